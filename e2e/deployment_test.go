@@ -193,7 +193,7 @@ func (d *deployment) awaitHealth(t testing.TB) {
 func (d *deployment) metrics(ctx context.Context, n *cluster.Node) string {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Addr()+"/metrics", http.NoBody)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.OpsAddr()+"/metrics", http.NoBody)
 	if err != nil {
 		return ""
 	}

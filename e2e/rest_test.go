@@ -79,7 +79,7 @@ func restRequest(ctx context.Context, n *cluster.Node, c call) (*http.Request, e
 	if err != nil {
 		return nil, err
 	}
-	req, err := http.NewRequestWithContext(ctx, verb, "http://"+n.Addr()+path, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, verb, "http://"+addrFor(n, c.request)+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}

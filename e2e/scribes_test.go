@@ -121,7 +121,7 @@ func (s scribe) send(ctx context.Context, n *cluster.Node, f form, request proto
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, f.verb, "http://"+n.Addr()+f.path, from)
+	req, err := http.NewRequestWithContext(ctx, f.verb, "http://"+addrFor(n, request)+f.path, from)
 	if err != nil {
 		return failed(err)
 	}

@@ -54,7 +54,7 @@ func connectSpeaker(t testing.TB, name string, http2 bool, options ...connect.Cl
 		if c.bearer != "" {
 			info.RequestHeader().Set("Authorization", "Bearer "+c.bearer)
 		}
-		url := "http://" + n.Addr()
+		url := "http://" + addrFor(n, c.request)
 		message, err := invoke(ctx, likewisev1connect.NewReactionServiceClient(client, url, options...),
 			likewisev1connect.NewAdminServiceClient(client, url, options...), c.request)
 		if err != nil {
@@ -62,6 +62,14 @@ func connectSpeaker(t testing.TB, name string, http2 bool, options ...connect.Cl
 		}
 		return reply{message: message, header: info.ResponseHeader()}
 	}}
+}
+
+// addrFor returns the address of the node's listener that serves request.
+func addrFor(n *cluster.Node, request proto.Message) string {
+	if _, ok := request.(*likewisev1.SetVideoStateRequest); ok {
+		return n.OpsAddr()
+	}
+	return n.Addr()
 }
 
 // invoke calls the method that takes a request.
@@ -127,7 +135,7 @@ func grpcSpeaker(t testing.TB) speaker {
 		return conn, err
 	}
 	return speaker{name: "gRPC", say: func(ctx context.Context, n *cluster.Node, c call) reply {
-		conn, err := dial(n.Addr())
+		conn, err := dial(addrFor(n, c.request))
 		if err != nil {
 			return failed(err)
 		}
@@ -167,7 +175,7 @@ func grpcCall(ctx context.Context, conn *grpc.ClientConn, c call) reply {
 }
 
 // bufCurl runs `buf curl`, which knows nothing of the service but what it
-// learns by reflection.
+// learns by reflection. It therefore calls the operators' listener.
 func bufCurl(t testing.TB) speaker {
 	t.Helper()
 	path := sync.OnceValues(func() (string, error) {
@@ -200,7 +208,7 @@ func runBufCurl(ctx context.Context, program string, n *cluster.Node, c call) re
 	if c.bearer != "" {
 		args = append(args, "--header", "Authorization: Bearer "+c.bearer)
 	}
-	cmd := exec.CommandContext(ctx, program, append(args, "http://"+n.Addr()+procedureOf(md))...)
+	cmd := exec.CommandContext(ctx, program, append(args, "http://"+n.OpsAddr()+procedureOf(md))...)
 	cmd.WaitDelay = time.Second
 	var told bytes.Buffer
 	cmd.Stderr = &told

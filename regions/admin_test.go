@@ -28,7 +28,7 @@ func (n *node) adminAs(t *testing.T, claims Claims) likewisev1connect.AdminServi
 	require.NoError(t, err)
 	transport := &http.Transport{}
 	t.Cleanup(transport.CloseIdleConnections)
-	return likewisev1connect.NewAdminServiceClient(&http.Client{Transport: transport}, "http://"+n.FrontAddr(),
+	return likewisev1connect.NewAdminServiceClient(&http.Client{Transport: transport}, "http://"+n.opsAddr(),
 		connect.WithInterceptors(withHeader("Authorization", "Bearer "+token)))
 }
 

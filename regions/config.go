@@ -36,6 +36,9 @@ type Config struct {
 	// Listener is a listener for users, which the Server then owns. It should be of
 	// Listen.
 	Listener net.Listener
+	// OpsListener is the listener for operators, which the Server then owns. Only it
+	// serves metrics, profiles, reflection, Health/Watch and AdminService. It may be nil.
+	OpsListener net.Listener
 
 	// HTTP says how users reach the front door: from which web pages, and by TLS.
 	HTTP HTTPConfig

@@ -4,7 +4,7 @@
 //
 // # A SetReaction, from socket to reply
 //
-//	server.go        two listeners: one for users, one for other nodes
+//	server.go        three listeners: for users, operators and other nodes
 //	front.go         path → RPC, REST or page; CORS is around it
 //	rpc.go, rest.go  what can be refused without knowing the caller
 //	codec.go         strict JSON and protobuf; what cannot be read is refused below

@@ -49,7 +49,7 @@ func anyPort(addr string) bool {
 // calls it before.
 func (s *Server) Open() error {
 	var errs []error
-	for _, l := range []net.Listener{s.frontListener, s.peerListener} {
+	for _, l := range []net.Listener{s.frontListener, s.peerListener, s.cfg.OpsListener} {
 		if l == nil {
 			continue
 		}

@@ -61,7 +61,10 @@ func (s *Server) drain(ctx context.Context) error {
 	defer time.AfterFunc(watchersHear, func() { close(s.left) }).Stop()
 	var both errgroup.Group
 	both.Go(func() error { return s.drainBack(ctx) })
-	return errors.Join(s.drainFront(ctx), both.Wait())
+	err := errors.Join(s.drainFront(ctx), both.Wait())
+	// The operators' listener closes last, so that metrics and health cover the drain.
+	s.opsConns.closeUnused()
+	return errors.Join(err, shutdown(ctx, s.ops, "calls of operators"))
 }
 
 // drainFront sends users elsewhere, and finishes their calls.

@@ -66,14 +66,14 @@ func startSlowNode(t *testing.T, options ...nodeOption) slowNode {
 func TestDrainFinishesWhatWasBegun(t *testing.T) {
 	t.Parallel()
 	s := startSlowNode(t)
-	health := healthv1.NewHealthClient(dialGRPC(t, s.FrontAddr()))
+	health := healthv1.NewHealthClient(dialGRPC(t, s.opsAddr()))
 	watch, err := health.Watch(t.Context(), &healthv1.HealthCheckRequest{})
 	require.NoError(t, err)
 	first, err := watch.Recv()
 	require.NoError(t, err)
 	require.Equal(t, healthv1.HealthCheckResponse_SERVING, first.GetStatus())
 
-	reflection := reflect(t, s.FrontAddr())
+	reflection := reflect(t, s.opsAddr())
 	_, err = reflection.ListServices()
 	require.NoError(t, err)
 

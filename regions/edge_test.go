@@ -405,7 +405,7 @@ func TestTLS(t *testing.T) {
 func TestReflectionListsTheAdministration(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
-	names, err := reflect(t, n.FrontAddr()).ListServices()
+	names, err := reflect(t, n.opsAddr()).ListServices()
 	require.NoError(t, err)
 	require.Contains(t, fmt.Sprint(names), likewisev1connect.AdminServiceName)
 }
@@ -452,10 +452,8 @@ func TestAHalfClosedCallerHearsOfItsWrite(t *testing.T) {
 func TestAPanicAtTheEdge(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
-	door, err := n.frontHandler()
+	inner, err := n.frontHandler()
 	require.NoError(t, err)
-	inner, ok := door.(*front)
-	require.True(t, ok)
 	inner.rpcs[setProcedure] = &rpcEdge{
 		procedure: setProcedure, metrics: n.Server.metrics,
 		handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("a body that cannot be") }),

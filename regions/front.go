@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"runtime/debug"
 	"strings"
 	"time"
@@ -21,7 +22,7 @@ import (
 // video ".." would become another path.
 type front struct {
 	rpcs     map[string]http.Handler // by procedure
-	services map[string]http.Handler // by /package.Service/
+	prefixes map[string]http.Handler // by path without its last segment
 	pages    map[string]http.Handler // by path
 	rest     http.Handler            // all of /v1/
 	unknown  http.Handler
@@ -32,7 +33,7 @@ type front struct {
 
 func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer f.breakOff(r)
-	f.handlerOf(r.URL.Path).ServeHTTP(w, r)
+	f.handlerOf(rawPath(r.URL)).ServeHTTP(w, r)
 }
 
 // breakOff ends a request whose handler panicked before the interceptors had it,
@@ -59,20 +60,36 @@ func (f *front) handlerOf(path string) http.Handler {
 	if handler, ok := f.pages[path]; ok {
 		return handler
 	}
-	if end := strings.LastIndexByte(path, '/'); end > 0 {
-		if handler, ok := f.services[path[:end+1]]; ok {
+	// These handlers match the decoded path themselves.
+	if end := strings.LastIndexByte(path, '/'); end > 0 && !strings.Contains(path, "%") {
+		if handler, ok := f.prefixes[path[:end+1]]; ok {
 			return handler
 		}
 	}
 	return f.unknown
 }
 
-// publicServices are those that users call.
-func publicServices() []protoreflect.ServiceDescriptor {
-	return []protoreflect.ServiceDescriptor{
-		likewisev1.File_likewise_v1_reaction_proto.Services().ByName("ReactionService"),
-		likewisev1.File_likewise_v1_admin_proto.Services().ByName("AdminService"),
+// rawPath returns the path as the client sent it. Routes match this form, so
+// /%6detrics cannot bypass a proxy's rule for /metrics. EscapedPath alone is not
+// enough: it encodes the decoded path again if the path contains a character such as "|".
+func rawPath(u *url.URL) string {
+	if !guardRawPath {
+		return u.Path
 	}
+	if u.RawPath != "" {
+		return u.RawPath
+	}
+	return u.EscapedPath()
+}
+
+// userServices are the services of the users' listener.
+func userServices() []protoreflect.ServiceDescriptor {
+	return []protoreflect.ServiceDescriptor{likewisev1.File_likewise_v1_reaction_proto.Services().ByName("ReactionService")}
+}
+
+// allServices are the services of the operators' listener.
+func allServices() []protoreflect.ServiceDescriptor {
+	return append(userServices(), likewisev1.File_likewise_v1_admin_proto.Services().ByName("AdminService"))
 }
 
 func procedureOf(method protoreflect.MethodDescriptor) string {
@@ -115,7 +132,7 @@ func document(contentType string, content []byte) http.Handler {
 // unknownProcedure is the label of calls to paths that do not exist.
 const unknownProcedure = "unknown"
 
-const nothingHere = "there is nothing at this path: RPCs are at /likewise.v1.ReactionService/<Method> and /likewise.v1.AdminService/<Method>, and REST is under /v1/, as /openapi.yaml says"
+const nothingHere = "there is nothing at this path: RPCs are at /likewise.v1.ReactionService/<Method>, and REST is under /v1/, as /openapi.yaml says; AdminService, metrics, reflection and Health/Watch are only on --ops-listen"
 
 // unknownPath says in the caller's own protocol where there is something.
 func unknownPath(m *metrics, writer *connect.ErrorWriter) http.Handler {

@@ -43,7 +43,7 @@ func curl(t *testing.T, url, body string, header map[string]string) (int, map[st
 	return resp.StatusCode, decoded
 }
 
-func (n *node) url(procedure string) string { return "http://" + n.FrontAddr() + procedure }
+func (n *node) url(procedure string) string { return "http://" + n.addrOf(procedure) + procedure }
 
 // dialGRPC is a grpc-go client; it needs no generated stub.
 func dialGRPC(t *testing.T, addr string) *grpc.ClientConn {
@@ -107,7 +107,7 @@ func TestHealthReflectionAndMetrics(t *testing.T) {
 	})
 
 	t.Run("reflection", func(t *testing.T) {
-		stream := reflect(t, n.FrontAddr())
+		stream := reflect(t, n.opsAddr())
 		names, err := stream.ListServices()
 		require.NoError(t, err)
 		require.EqualValues(t, likewisev1connect.ReactionServiceName, names[0])

@@ -13,6 +13,8 @@ const (
 	guardRemovals  = true // an older load puts back no shard that was removed
 	guardNewest    = true // only the newest load says as of when the counts are, and in which state the video
 	guardParting   = true // a node that leaves closes no connection of a user by surprise
+	guardOpsOnly   = true // only the operators' listener serves metrics, profiles, streams and AdminService
+	guardRawPath   = true // a percent-encoded fixed path segment matches no route
 
 	guardAlgorithms   = true // tokens are signed as the configuration says
 	guardKeyAlgorithm = true // a key serves the algorithm that its issuer says

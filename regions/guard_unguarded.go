@@ -14,6 +14,8 @@ var (
 	guardRemovals  = storage.InForce("removals")
 	guardNewest    = storage.InForce("newest")
 	guardParting   = storage.InForce("parting")
+	guardOpsOnly   = storage.InForce("ops-only")
+	guardRawPath   = storage.InForce("raw-path")
 
 	guardAlgorithms   = storage.InForce("algorithms")
 	guardKeyAlgorithm = storage.InForce("key-algorithm")

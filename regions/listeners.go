@@ -3,8 +3,8 @@ package regions
 import (
 	"context"
 	"crypto/tls"
-	"net"
 	"net/http"
+	"net/http/pprof"
 	"sync"
 	"time"
 
@@ -28,14 +28,29 @@ const (
 	maxStreams = 1000
 )
 
-// frontServer speaks REST, Connect, gRPC and gRPC-Web over HTTP/1.1 and HTTP/2:
-// over TLS if it has a certificate, and otherwise in plaintext.
+// frontServer serves users.
 func (s *Server) frontServer() (*http.Server, error) {
 	handler, err := s.frontHandler()
 	if err != nil {
 		return nil, err
 	}
-	server := s.httpServer(s.untilParting(withCORS(s.cfg.HTTP.CORSOrigins, handler)), &s.frontConns)
+	return s.apiServer(withCORS(s.cfg.HTTP.CORSOrigins, handler), &s.frontConns)
+}
+
+// opsServer serves operators. It uses the certificate of the users' listener,
+// because administrators send their tokens to it. It allows no CORS origin.
+func (s *Server) opsServer() (*http.Server, error) {
+	handler, err := s.opsHandler()
+	if err != nil {
+		return nil, err
+	}
+	return s.apiServer(handler, &s.opsConns)
+}
+
+// apiServer speaks REST, Connect, gRPC and gRPC-Web over HTTP/1.1 and HTTP/2:
+// over TLS if it has a certificate, and otherwise in plaintext.
+func (s *Server) apiServer(handler http.Handler, conns *openConns) (*http.Server, error) {
+	server := s.httpServer(s.untilParting(handler), conns)
 	server.Protocols = new(http.Protocols)
 	server.Protocols.SetHTTP1(true)
 	certificates, err := s.cfg.HTTP.certificates()
@@ -51,15 +66,34 @@ func (s *Server) frontServer() (*http.Server, error) {
 	return server, nil
 }
 
-// serveFront serves users until the server is shut down.
-func (s *Server) serveFront(l net.Listener) error {
-	if s.front.TLSConfig != nil {
-		return s.front.ServeTLS(l, "", "")
+// frontHandler serves no stream, no metrics, no profiles and no AdminService.
+func (s *Server) frontHandler() (*front, error) {
+	if !guardOpsOnly {
+		return s.opsHandler()
 	}
-	return s.front.Serve(l)
+	return s.apiHandler(userServices())
 }
 
-func (s *Server) frontHandler() (http.Handler, error) {
+// opsHandler serves the operators' endpoints. It also serves the users'
+// endpoints, so that a client can call every service that reflection lists.
+func (s *Server) opsHandler() (*front, error) {
+	handler, err := s.apiHandler(allServices())
+	if err != nil {
+		return nil, err
+	}
+	handler.prefixes = s.streamServices()
+	// pprof.Cmdline is left out: flags may contain secrets.
+	handler.prefixes["/debug/pprof/"] = readable(s.untilLeft(http.HandlerFunc(pprof.Index)))
+	handler.pages["/debug/pprof/profile"] = readable(s.untilLeft(http.HandlerFunc(pprof.Profile)))
+	handler.pages["/debug/pprof/trace"] = readable(s.untilLeft(http.HandlerFunc(pprof.Trace)))
+	if s.deps.Gatherer != nil {
+		handler.pages["/metrics"] = readable(promhttp.HandlerFor(s.deps.Gatherer, promhttp.HandlerOpts{}))
+	}
+	return handler, nil
+}
+
+// apiHandler serves the given services, health checks and the OpenAPI document.
+func (s *Server) apiHandler(services []protoreflect.ServiceDescriptor) (*front, error) {
 	// The body is bounded by rpcEdge, whose words are better.
 	calls := connect.WithHandlerOptions(connect.WithCompressMinBytes(minCompress), withCodecs(), withGzip(), s.frontChain())
 	handlers := make(map[string]http.Handler)
@@ -69,18 +103,19 @@ func (s *Server) frontHandler() (http.Handler, error) {
 		&adminService{store: s.deps.Store, counts: s.counts, log: s.log}, calls))
 
 	writer := connect.NewErrorWriter()
-	rest, err := newRESTEdge(handlers, publicServices(), s.metrics)
+	rest, err := newRESTEdge(handlers, services, s.metrics)
 	if err != nil {
 		return nil, err
 	}
+	rpcs := rpcEdges(handlers, services, writer, s.metrics)
+	rpcs[healthCheckProcedure] = s.healthCheckHandler()
 	return &front{
-		rpcs:     rpcEdges(handlers, publicServices(), writer, s.metrics),
-		services: s.otherServices(),
-		pages:    s.pages(),
-		rest:     rest,
-		unknown:  unknownPath(s.metrics, writer),
-		log:      s.log,
-		metrics:  s.metrics,
+		rpcs:    rpcs,
+		pages:   s.pages(),
+		rest:    rest,
+		unknown: unknownPath(s.metrics, writer),
+		log:     s.log,
+		metrics: s.metrics,
 	}, nil
 }
 
@@ -110,8 +145,8 @@ func rpcEdges(handlers map[string]http.Handler, services []protoreflect.ServiceD
 	return edges
 }
 
-// otherServices are those of gRPC itself, which stream.
-func (s *Server) otherServices() map[string]http.Handler {
+// streamServices are gRPC's health and reflection services, whose streams have no time limit.
+func (s *Server) streamServices() map[string]http.Handler {
 	limited := connect.WithHandlerOptions(connect.WithReadMaxBytes(maxBody), connect.WithCompressMinBytes(minCompress))
 	reflector := grpcreflect.NewStaticReflector(
 		likewisev1connect.ReactionServiceName, likewisev1connect.AdminServiceName, grpchealth.HealthV1ServiceName)
@@ -124,16 +159,12 @@ func (s *Server) otherServices() map[string]http.Handler {
 }
 
 func (s *Server) pages() map[string]http.Handler {
-	pages := map[string]http.Handler{
+	return map[string]http.Handler{
 		"/healthz":        readable(http.HandlerFunc(s.healthz)),
 		"/healthz/writes": readable(http.HandlerFunc(s.healthzWrites)),
 		"/openapi.yaml":   document("application/yaml", openapi.YAML),
 		"/openapi.json":   document("application/json", openapi.JSON),
 	}
-	if s.deps.Gatherer != nil {
-		pages["/metrics"] = readable(promhttp.HandlerFor(s.deps.Gatherer, promhttp.HandlerOpts{}))
-	}
-	return pages
 }
 
 // untilLeft ends the streams of a handler when the node leaves: they would hold

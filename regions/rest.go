@@ -65,7 +65,7 @@ func (e *restEdge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if method == http.MethodHead {
 		method = http.MethodGet // net/http leaves the body out
 	}
-	route, values, methods := e.routes.find(method, r.URL.EscapedPath())
+	route, values, methods := e.routes.find(method, rawPath(r.URL))
 	if route == nil {
 		c.refuseWith(noRoute(w, r, methods))
 		return

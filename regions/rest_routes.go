@@ -94,10 +94,11 @@ func patternOf(rule *annotations.HttpRule) (method, template string) {
 // decoded once. Without a route it returns the methods that the path takes;
 // without those there is nothing at the path.
 func (rs restRoutes) find(method, escapedPath string) (*restRoute, []string, []string) {
-	segments, ok := segmentsOf(escapedPath)
+	path, ok := strings.CutPrefix(escapedPath, "/")
 	if !ok {
 		return nil, nil, nil
 	}
+	segments := strings.Split(path, "/") // before decoding, so that a %2F stays in its segment
 	var methods []string
 	for _, route := range rs {
 		values, matches := route.match(segments)
@@ -113,24 +114,7 @@ func (rs restRoutes) find(method, escapedPath string) (*restRoute, []string, []s
 	return nil, nil, methods
 }
 
-// segmentsOf splits a path before it decodes it, so that a %2F stays in its
-// segment. Dots and empty segments are what they are.
-func segmentsOf(escapedPath string) ([]string, bool) {
-	path, ok := strings.CutPrefix(escapedPath, "/")
-	if !ok {
-		return nil, false
-	}
-	segments := strings.Split(path, "/")
-	for i, segment := range segments {
-		decoded, err := url.PathUnescape(segment)
-		if err != nil {
-			return nil, false
-		}
-		segments[i] = decoded
-	}
-	return segments, true
-}
-
+// match compares fixed segments without decoding them, and decodes the variables.
 func (route *restRoute) match(segments []string) ([]string, bool) {
 	if len(segments) != len(route.segments) {
 		return nil, false
@@ -139,7 +123,11 @@ func (route *restRoute) match(segments []string) ([]string, bool) {
 	for i, want := range route.segments {
 		switch {
 		case want == "":
-			values = append(values, segments[i])
+			value, err := url.PathUnescape(segments[i])
+			if err != nil {
+				return nil, false
+			}
+			values = append(values, value)
 		case want != segments[i]:
 			return nil, false
 		}

@@ -2,6 +2,7 @@ package regions
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"encoding/json"
@@ -30,6 +31,7 @@ type restCall struct {
 	Method, Path, Body string
 	Header             map[string]string
 	Chunked            bool
+	Addr               string // default: the listener that serves Path
 }
 
 func (n *node) rest(t *testing.T, call restCall) answer {
@@ -41,10 +43,11 @@ func (n *node) rest(t *testing.T, call restCall) answer {
 			body = io.MultiReader(body)
 		}
 	}
-	req, err := http.NewRequestWithContext(t.Context(), call.Method, n.url(""), body)
+	addr := cmp.Or(call.Addr, n.addrOf(call.Path))
+	req, err := http.NewRequestWithContext(t.Context(), call.Method, "http://"+addr, body)
 	require.NoError(t, err)
 	path, query, _ := strings.Cut(call.Path, "?")
-	req.URL.Opaque, req.URL.RawQuery = "//"+n.FrontAddr()+path, query
+	req.URL.Opaque, req.URL.RawQuery = "//"+addr+path, query
 	req.Header.Set("Authorization", "Bearer "+mint(t, "alice"))
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
@@ -171,7 +174,7 @@ func TestRESTPaths(t *testing.T) {
 		"/v1/videos/" + all + "/reaction":                      {video: all},
 		"/v1/videos/" + url.PathEscape(all) + "/reaction":      {video: all},
 		"/v1/videos/%63at/reaction":                            {video: "cat"},
-		"/%76%31/videos/cat/%72eaction":                        {video: "cat"},
+		"/%76%31/videos/cat/%72eaction":                        {status: 404},
 		"/v1/videos/../reaction":                               {video: ".."},
 		"/v1/videos/./reaction":                                {video: "."},
 		"/v1/videos/%2e%2e/reaction":                           {video: ".."},

@@ -39,6 +39,8 @@ type Server struct {
 	peerListener  net.Listener  // nil: this node runs alone
 	back          *http.Server  // nil: this node runs alone
 	backConns     openConns
+	ops           *http.Server
+	opsConns      openConns
 }
 
 // New checks cfg, takes the addresses for which it was given no listener, as Listen
@@ -69,7 +71,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 func (s *Server) assemble() error {
 	s.health = grpchealth.NewStaticChecker(likewisev1connect.ReactionServiceName)
 	avoided := newPeerHealth()
-	var authErr, countsErr, peersErr, backErr, frontErr error
+	var authErr, countsErr, peersErr, backErr, frontErr, opsErr error
 	s.auth, authErr = newAuthenticator(s.cfg.Auth, s.log, s.metrics)
 	s.counts, countsErr = newCountCache(s.deps.Store, s.deps.Clock, s.cfg.Counts, s.metrics)
 	if s.cfg.Peers != nil {
@@ -86,7 +88,8 @@ func (s *Server) assemble() error {
 		silent: s.silent,
 	}
 	s.front, frontErr = s.frontServer()
-	return errors.Join(authErr, countsErr, peersErr, backErr, frontErr, s.metrics.register(s.deps.Registerer, s.deps.Routes, avoided))
+	s.ops, opsErr = s.opsServer()
+	return errors.Join(authErr, countsErr, peersErr, backErr, frontErr, opsErr, s.metrics.register(s.deps.Registerer, s.deps.Routes, avoided))
 }
 
 func (s *Server) listen() error {
@@ -123,7 +126,7 @@ func (s *Server) PeerAddr() string {
 
 // Close closes the listeners of a Server that never ran.
 func (s *Server) Close() {
-	for _, l := range []net.Listener{s.frontListener, s.peerListener} {
+	for _, l := range []net.Listener{s.frontListener, s.peerListener, s.cfg.OpsListener} {
 		if l != nil {
 			_ = l.Close() // nothing was ever accepted
 		}
@@ -150,17 +153,18 @@ func (s *Server) Run(ctx context.Context) error {
 	g, stopping := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		defer close(s.frontServed)
-		err := serve(s.serveFront, s.frontListener)
+		err := serve(s.front, s.frontListener)
 		if stopping.Err() != nil && errors.Is(err, net.ErrClosed) {
 			return nil // by drain
 		}
 		return err
 	})
+	if s.cfg.OpsListener != nil {
+		g.Go(func() error { return serve(s.ops, s.cfg.OpsListener) })
+	}
 	g.Go(func() error { return s.auth.keys.run(stopping) })
 	if s.peers != nil {
-		g.Go(func() error {
-			return serve(func(l net.Listener) error { return s.back.ServeTLS(l, "", "") }, s.peerListener)
-		})
+		g.Go(func() error { return serve(s.back, s.peerListener) })
 		g.Go(func() error { return s.router.health.run(stopping, s.peers, s.deps.Routes) })
 	}
 	g.Go(func() error {
@@ -175,8 +179,14 @@ func (s *Server) Run(ctx context.Context) error {
 	return err
 }
 
-func serve(run func(net.Listener) error, l net.Listener) error {
-	if err := run(l); !errors.Is(err, http.ErrServerClosed) {
+// serve runs server until it is shut down.
+func serve(server *http.Server, l net.Listener) (err error) {
+	if server.TLSConfig != nil {
+		err = server.ServeTLS(l, "", "")
+	} else {
+		err = server.Serve(l)
+	}
+	if !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("serve %s: %w", l.Addr(), err)
 	}
 	return nil

@@ -53,6 +53,8 @@ func startNode(t *testing.T, name string, options ...nodeOption) *node {
 		option(&cfg, &deps)
 	}
 	var err error
+	cfg.OpsListener, err = Listen(t.Context(), "127.0.0.1:0")
+	require.NoError(t, err)
 	n.Server, err = New(cfg, deps)
 	require.NoError(t, err)
 	n.run(t)

@@ -23,6 +23,8 @@ func TestNegativeControls(t *testing.T) {
 		"a lost answer without a key":                          {[]*bool{&guardRepeatKey}, TestALostAnswerWithoutAKeyIsUnknown},
 		"a repeat after a broken connection":                   {[]*bool{&guardRepeatKey}, TestBrokenConnectionsRepeatNothing},
 		"connections closed by surprise":                       {[]*bool{&guardParting}, TestANodeLeavesWithoutAFailedCall},
+		"operators' endpoints on the users' listener":          {[]*bool{&guardOpsOnly}, TestOpsEndpointsAreOnlyOnOpsListener},
+		"routing by the decoded path":                          {[]*bool{&guardRawPath}, TestPercentEncodedFixedSegmentIsNotFound},
 		"an algorithm that is not pinned":                      {[]*bool{&guardAlgorithms}, TestOnlyPinnedAlgorithmsCount},
 		"a key for another algorithm":                          {[]*bool{&guardKeyAlgorithm}, TestAKeyIsForOneAlgorithm},
 		"a token for another service":                          {[]*bool{&guardAudience}, TestOnlyTokensForUsCount},

@@ -77,8 +77,8 @@ func baseURL(addr string) (string, error) {
 	return text, nil
 }
 
-// url returns where to call.
-func (f serverFlags) url() (string, error) {
+// url returns where to call. addrsOf selects the listeners of a demo's region.
+func (f serverFlags) url(addrsOf func(demo.RegionState) []string) (string, error) {
 	if f.Addr != "" {
 		return baseURL(f.Addr)
 	}
@@ -88,8 +88,8 @@ func (f serverFlags) url() (string, error) {
 	}
 	var names []string
 	for _, region := range state.Regions {
-		if (f.Region == "" || f.Region == region.Name) && len(region.Addrs) > 0 {
-			return baseURL(region.Addrs[0])
+		if addrs := addrsOf(region); (f.Region == "" || f.Region == region.Name) && len(addrs) > 0 {
+			return baseURL(addrs[0])
 		}
 		names = append(names, region.Name)
 	}
@@ -132,7 +132,7 @@ func call[Client, Req, Resp any](ctx context.Context, server serverFlags, token 
 	method func(Client, context.Context, Req) (Resp, error),
 ) (Resp, error) {
 	var none Resp
-	base, err := server.url()
+	base, err := server.url(func(r demo.RegionState) []string { return r.Addrs })
 	if err != nil {
 		return none, err
 	}

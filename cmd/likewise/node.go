@@ -27,6 +27,7 @@ type node struct {
 
 	store  *storage.Store
 	front  net.Listener
+	ops    net.Listener
 	peers  net.Listener    // nil if the node runs alone
 	gossip *routing.Gossip // nil if the node runs alone
 	routes routes
@@ -62,6 +63,9 @@ func newNode(ctx context.Context, flags serveCmd, files keyFiles, log *zap.Logge
 	if err := n.listen(ctx); err != nil { // before anything is written
 		return nil, err
 	}
+	if n.ops, err = listenOps(ctx, n.flags.OpsListen, n.log); err != nil {
+		return nil, err
+	}
 	topology, err := n.topology(ctx)
 	if err != nil {
 		return nil, err
@@ -77,7 +81,7 @@ func newNode(ctx context.Context, flags serveCmd, files keyFiles, log *zap.Logge
 
 // close closes what run has not. It is safe after a partial newNode.
 func (n *node) close() {
-	for _, ln := range []net.Listener{n.front, n.peers} {
+	for _, ln := range []net.Listener{n.front, n.ops, n.peers} {
 		if ln != nil {
 			ln.Close() // closed already, if the server ran
 		}
@@ -179,36 +183,6 @@ func (n *node) listen(ctx context.Context) (err error) {
 	return tryGossip(ctx, n.flags.GossipListen)
 }
 
-// tryGossip looks whether gossip can listen, as it does itself a moment later
-// without saying why it cannot.
-func tryGossip(ctx context.Context, addr string) error {
-	stream, err := listen(ctx, openly, "gossip-listen", addr)
-	if err != nil {
-		return err
-	}
-	defer stream.Close()
-	var lc net.ListenConfig
-	packets, err := lc.ListenPacket(ctx, "udp", addr)
-	if err != nil {
-		return explainListen("gossip-listen", addr, err)
-	}
-	return packets.Close()
-}
-
-// openly listens, and accepts at once.
-func openly(ctx context.Context, addr string) (net.Listener, error) {
-	return new(net.ListenConfig).Listen(ctx, "tcp", addr)
-}
-
-// listen listens in a way, and says what keeps it from that.
-func listen(ctx context.Context, way func(context.Context, string) (net.Listener, error), flag, addr string) (net.Listener, error) {
-	ln, err := way(ctx, addr)
-	if err != nil {
-		return nil, explainListen(flag, addr, err)
-	}
-	return ln, nil
-}
-
 func (n *node) self() routing.Node {
 	self := routing.Node{Name: n.flags.Name, Region: routing.Region(n.flags.Region), FrontAddr: n.front.Addr().String()}
 	if n.peers != nil {
@@ -290,6 +264,7 @@ func (n *node) serverConfig() regions.Config {
 		Node:          f.Name,
 		Region:        routing.Region(f.Region),
 		Listener:      n.front,
+		OpsListener:   n.ops,
 		HTTP:          regions.HTTPConfig{CORSOrigins: f.CORSOrigins, TLSCert: n.files.tlsCert, TLSKey: n.files.tlsKey},
 		Peers:         n.peersConfig(),
 		Auth:          f.authConfig(),
@@ -393,7 +368,7 @@ func (n *node) warmUp(ctx context.Context) {
 // announce says that the node serves: its listeners are open. It runs beside
 // the server, whose first calls wait in the listener's backlog at worst.
 func (n *node) announce(ctx context.Context) error {
-	fields := []zap.Field{zap.String("listen", n.front.Addr().String())}
+	fields := []zap.Field{zap.String("listen", n.front.Addr().String()), zap.String("ops_listen", n.ops.Addr().String())}
 	if n.flags.DevSecret {
 		n.log.Warn("--dev-secret: everybody knows this node's secret and can act as any user; never use it where others can call")
 	}

@@ -21,6 +21,7 @@ import (
 type running struct {
 	log  *logBuffer
 	addr string
+	ops  string
 	stop func() (status int)
 }
 
@@ -38,6 +39,7 @@ func startNode(t *testing.T, args []string) *running {
 	t.Cleanup(func() { n.stop() })
 	require.Eventually(t, func() bool { return n.log.serving().Front != "" }, 2*time.Minute, 20*time.Millisecond, "%s", n.log)
 	n.addr = n.log.serving().Front
+	n.ops = n.log.serving().Ops
 	return n
 }
 
@@ -46,7 +48,7 @@ func (n *running) says(t *testing.T, line string) bool {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.addr+"/metrics", http.NoBody)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.ops+"/metrics", http.NoBody)
 	require.NoError(t, err)
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	resp, err := client.Do(req)

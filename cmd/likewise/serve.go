@@ -13,8 +13,9 @@ import (
 type serveCmd struct {
 	Region      string `required:"" placeholder:"R" group:"self" help:"The region in which this node runs: one of those that the database was migrated with."`
 	Name        string `placeholder:"N" group:"self" help:"The node's name, unique among all that run; it should stay the same over restarts, as slots follow it. Default: the host's name."`
-	Listen      string `default:"127.0.0.1:8080" placeholder:"ADDR" group:"self" help:"host:port for users, who call by Connect, gRPC, gRPC-Web or REST, over HTTP/1.1 or HTTP/2; also /metrics, health and reflection. Port 0 takes a free one. Default ${default}."`
+	Listen      string `default:"127.0.0.1:8080" placeholder:"ADDR" group:"self" help:"host:port for users, who call by Connect, gRPC, gRPC-Web or REST, over HTTP/1.1 or HTTP/2; also health checks. Port 0 takes a free one. Default ${default}."`
 	DatabaseURL string `required:"" placeholder:"URL" group:"self" help:"The writer's database: postgres://user:password@host:port/name. Better given in the environment than on the command line, where every user of the machine reads it."`
+	OpsListen   string `placeholder:"ADDR" group:"self" help:"host:port for operators: /metrics, /debug/pprof/, reflection, Health/Watch, AdminService, and all that --listen serves. Keep it private: metrics and profiles need no token. Default: 127.0.0.1:8180, or a free port if that port is taken."`
 	LogFormat   string `default:"json" enum:"json,console" group:"self" help:"json or console. Default ${default}."`
 	LogLevel    string `default:"info" enum:"debug,info,warn,error" group:"self" help:"debug, info, warn or error. What is logged before the node serves is written once it does, and not at all if it cannot, but for debug. Default ${default}."`
 
@@ -22,7 +23,7 @@ type serveCmd struct {
 	ReplicaURL     string        `name:"replica-url" placeholder:"URL" group:"database" help:"Where counts are read that may be a little old: this region's hot standby on PostgreSQL; gateways of this region on CockroachDB, perhaps as a user who may only read. If it does not answer, or lags too far, the writer's database is read. Default: the primary on PostgreSQL, --read-url on CockroachDB."`
 	MaxClockOffset time.Duration `name:"max-clock-offset" default:"500ms" group:"database" help:"On CockroachDB, by how much the clocks of its nodes may differ: their own --max-offset. Counts say an age that is greater by so much. Means nothing on PostgreSQL. 0 takes the default, ${default}."`
 
-	TLSCert     string   `name:"tls-cert" placeholder:"FILE" type:"path" group:"http" help:"PEM certificate chain with which --listen speaks TLS. Default: plaintext, for a machine or a proxy of your own in front."`
+	TLSCert     string   `name:"tls-cert" placeholder:"FILE" type:"path" group:"http" help:"PEM certificate chain with which --listen and --ops-listen speak TLS. Default: plaintext, for a machine or a proxy of your own in front."`
 	TLSKey      string   `name:"tls-key" placeholder:"FILE" type:"path" group:"http" help:"PEM private key of --tls-cert."`
 	CORSOrigins []string `name:"cors-origins" placeholder:"ORIGIN" group:"http" help:"Web pages that may call from a browser with their visitors' tokens, such as https://www.example.com. No wildcard. Default: none but those of this node's own origin."`
 
@@ -91,6 +92,7 @@ A node that cannot start says why in one line, and logs nothing. Otherwise it lo
 }
 
 const (
+	defaultOpsListen    = "127.0.0.1:8180"
 	defaultGossipListen = "0.0.0.0:7946"
 	defaultPeerListen   = "0.0.0.0:7947"
 	defaultDrainTimeout = 10 * time.Second

@@ -30,6 +30,7 @@ func (b *logBuffer) Write(p []byte) (int, error) {
 // addresses are those in a node's line "serving".
 type addresses struct {
 	Front  string `json:"listen"`
+	Ops    string `json:"ops_listen"`
 	Gossip string `json:"gossip_listen"`
 }
 
@@ -84,16 +85,16 @@ func TestANodeAloneServesOnAnEmptyDatabase(t *testing.T) {
 		{[]string{"counts", "cat", "--addr", addr}, statusOK, "s ago, by the writer"},
 		{[]string{"counts", "dog", "cat", "dog", "--addr", addr}, statusOK, "dog: 0 likes, 1 dislike"},
 		{[]string{"counts", "cat", "dog", "--addr", addr, "--json"}, statusOK, `"likes": "1"`},
-		{[]string{"video", "dog", "disabled", "--addr", addr, "--token", token}, statusNo, "permission_denied"},
-		{[]string{"video", "dog", "disabled", "--addr", addr, "--token", admin}, statusOK, "dog: DISABLED (was ACTIVE)"},
-		{[]string{"video", "dog", "DISABLED", "--addr", addr, "--token", admin}, statusOK, "dog: DISABLED already"},
+		{[]string{"video", "dog", "disabled", "--addr", n.ops, "--token", token}, statusNo, "permission_denied"},
+		{[]string{"video", "dog", "disabled", "--addr", n.ops, "--token", admin}, statusOK, "dog: DISABLED (was ACTIVE)"},
+		{[]string{"video", "dog", "DISABLED", "--addr", n.ops, "--token", admin}, statusOK, "dog: DISABLED already"},
 		{[]string{"set", "dog", "like", "--addr", addr, "--token", token}, statusNo, "the video is DISABLED"},
-		{[]string{"video", "dog", "deleted", "--addr", addr, "--token", admin, "--json"}, statusOK, `"state": "DELETED"`},
+		{[]string{"video", "dog", "deleted", "--addr", n.ops, "--token", admin, "--json"}, statusOK, `"state": "DELETED"`},
 		{[]string{"counts", "dog", "--addr", addr}, statusNo, "not_found"},
 		{[]string{"counts", "dog", "cat", "--addr", addr}, statusNo, "cat: 1 like, 0 dislikes"},
 		{[]string{"verify", "dog", "--addr", addr, "--database-url", url}, statusOK, "dog, deleted"},
 		{[]string{"verify", "--all", "--addr", addr, "--database-url", url}, statusOK, "2 videos checked, 0 differ"},
-		{[]string{"video", "dog", "active", "--addr", addr, "--token", admin}, statusOK, "dog: ACTIVE (was DELETED)"},
+		{[]string{"video", "dog", "active", "--addr", n.ops, "--token", admin}, statusOK, "dog: ACTIVE (was DELETED)"},
 		{[]string{"set", "dog", "NONE", "--addr", addr, "--token", token}, statusOK, "NONE (was DISLIKE)"},
 		{[]string{"verify", "--all", "--addr", addr, "--database-url", url}, statusOK, "2 videos checked, 0 differ"},
 		{[]string{"verify", "cat", "--addr", addr, "--database-url", url, "--json"}, statusOK, `"differ": 0`},

@@ -38,7 +38,7 @@ func (c *serveCmd) checkSelf() error {
 	if c.DatabaseURL == "" {
 		errs = append(errs, wrongf("database-url", "is empty: want postgres://user:password@host:port/database"))
 	}
-	return gather(append(errs, checkListen("listen", c.Listen))...)
+	return gather(append(errs, checkListen("listen", c.Listen), checkListen("ops-listen", c.OpsListen))...)
 }
 
 func (c *serveCmd) checkDatabases() error {

@@ -93,6 +93,7 @@ func TestANodeSpeaksTLSAndTrustsAKeySet(t *testing.T) {
 	}{
 		"a like":                       {[]string{"set", "cat", "like", "--addr", "https://" + addr, "--ca", cert, "--token", alice}, statusOK, "LIKE"},
 		"a count":                      {[]string{"counts", "cat", "--addr", "https://" + addr, "--ca", cert}, statusOK, "likes"},
+		"TLS on --ops-listen":          {[]string{"video", "cat", "deleted", "--addr", "https://" + n.ops, "--ca", cert, "--token", alice}, statusNo, "permission_denied"},
 		"a token for another service":  {[]string{"get", "cat", "--addr", "https://" + addr, "--ca", cert, "--token", foreign}, statusNo, "unauthenticated"},
 		"the development secret's":     {[]string{"get", "cat", "--addr", "https://" + addr, "--ca", cert, "--token", dev}, statusNo, "unauthenticated"},
 		"a CA that is not trusted":     {[]string{"counts", "cat", "--addr", "https://" + addr}, statusCannot, "--ca: "},

@@ -45,7 +45,7 @@ func (*tokenCmd) Help() string {
 
 Examples:
   TOKEN=$(likewise token --user alice)
-  LIKEWISE_TOKEN=$(likewise token --scope likewise:admin --dev-secret) likewise video cat disabled --addr 127.0.0.1:8080`
+  LIKEWISE_TOKEN=$(likewise token --scope likewise:admin --dev-secret) likewise video cat disabled --addr 127.0.0.1:8180`
 }
 
 var errNoDevSecret = errors.New("tokens are minted only where the development secret is in use: start a demo, or give --dev-secret for a server that runs with it")

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"likewise/cmd/likewise/internal/demo"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions"
@@ -24,8 +25,8 @@ func (*videoCmd) Help() string {
 
 Example, while a demo runs:
   likewise video cat disabled
-Example for another server:
-  LIKEWISE_TOKEN=… likewise video cat deleted --addr https://likewise.example`
+Example for another server, at the address of a node's --ops-listen:
+  LIKEWISE_TOKEN=… likewise video cat deleted --addr 127.0.0.1:8180`
 }
 
 func (c *videoCmd) Run(ctx context.Context, std streams) error {
@@ -33,7 +34,11 @@ func (c *videoCmd) Run(ctx context.Context, std streams) error {
 	if err != nil {
 		return err
 	}
-	reply, err := call(ctx, c.serverFlags, token, likewisev1connect.NewAdminServiceClient, &likewisev1.SetVideoStateRequest{
+	server := c.serverFlags
+	if server.Addr, err = c.url(func(r demo.RegionState) []string { return r.OpsAddrs }); err != nil {
+		return err
+	}
+	reply, err := call(ctx, server, token, likewisev1connect.NewAdminServiceClient, &likewisev1.SetVideoStateRequest{
 		VideoId: c.Video,
 		State:   likewisev1.VideoState(likewisev1.VideoState_value[strings.ToUpper(c.State)]),
 	}, likewisev1connect.AdminServiceClient.SetVideoState)

@@ -10,6 +10,6 @@ RUN CGO_ENABLED=0 go build -trimpath -ldflags=-s -o /likewise ./cmd/likewise
 FROM alpine:3.22
 COPY --from=build /likewise /usr/local/bin/likewise
 USER 65532:65532
-EXPOSE 8080 7946/tcp 7946/udp 7947
+EXPOSE 8080 8180 7946/tcp 7946/udp 7947
 ENTRYPOINT ["likewise"]
 CMD ["serve"]

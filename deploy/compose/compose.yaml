@@ -31,6 +31,7 @@ x-likewise: &likewise
 
 x-environment: &environment
   LIKEWISE_LISTEN: 0.0.0.0:8080
+  LIKEWISE_OPS_LISTEN: 0.0.0.0:8180 # for Prometheus; not published, and not behind the balancer
   LIKEWISE_JOIN: likewise-eu-1:7946,likewise-eu-2:7946,likewise-us-1:7946,likewise-us-2:7946,likewise-ap-1:7946,likewise-ap-2:7946
   LIKEWISE_GOSSIP_KEY: ${LIKEWISE_GOSSIP_KEY:?run ./prepare first}
   LIKEWISE_PEER_CA: /secrets/ca.pem

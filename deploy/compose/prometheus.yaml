@@ -8,11 +8,11 @@ scrape_configs:
   - job_name: likewise
     static_configs:
       - labels: {region: eu}
-        targets: [likewise-eu-1:8080, likewise-eu-2:8080]
+        targets: [likewise-eu-1:8180, likewise-eu-2:8180]
       - labels: {region: us}
-        targets: [likewise-us-1:8080, likewise-us-2:8080]
+        targets: [likewise-us-1:8180, likewise-us-2:8180]
       - labels: {region: ap}
-        targets: [likewise-ap-1:8080, likewise-ap-2:8080]
+        targets: [likewise-ap-1:8180, likewise-ap-2:8180]
 
   - job_name: cockroachdb
     metrics_path: /_status/vars

@@ -179,8 +179,11 @@ func TestTheBalancerAndPrometheusKnowEachNode(t *testing.T) {
 		for _, group := range job.StaticConfigs {
 			requireServices(t, p, group.Targets)
 			for _, target := range group.Targets {
-				host, _, _ := strings.Cut(target, ":")
+				host, port, _ := strings.Cut(target, ":")
 				scraped[host] = true
+				if job.JobName == "likewise" {
+					require.Equal(t, new("0.0.0.0:"+port), p.Services[host].Environment["LIKEWISE_OPS_LISTEN"])
+				}
 				require.Equal(t, group.Labels["region"], strings.Split(host, "-")[1])
 			}
 		}

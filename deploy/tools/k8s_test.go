@@ -128,6 +128,7 @@ func TestEachServiceLeadsToPodsAndTheirPorts(t *testing.T) {
 				led++
 				for _, port := range service.Spec.Ports {
 					requirePort(t, set.Spec.Template.Spec.Containers[0], port.TargetPort.StrVal)
+					require.NotEqual(t, "ops", port.TargetPort.StrVal, "a Service exposes the operators' port")
 				}
 			}
 			require.Equal(t, 1, led, service.Name)

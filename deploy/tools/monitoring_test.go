@@ -125,8 +125,8 @@ func TestTheOperatorLabelsWhatItScrapes(t *testing.T) {
 				if !selector.Matches(labels.Set(pod.Labels)) {
 					continue
 				}
-				scraped[name]++
 				for _, endpoint := range monitor.Spec.PodMetricsEndpoints {
+					scraped[name+":"+endpoint.Port]++
 					requirePort(t, pod.Spec.Containers[0], endpoint.Port)
 					made, asked := relabelled(t, target(m, pod, endpoint.Port), "likewise-"+m.region+"/"+monitor.Name, endpoint.Relabelings)
 					require.True(t, asked)
@@ -137,7 +137,7 @@ func TestTheOperatorLabelsWhatItScrapes(t *testing.T) {
 				}
 			}
 		}
-		require.Equal(t, map[string]int{"likewise": 1, "cockroachdb": 1}, scraped)
+		require.Equal(t, map[string]int{"likewise:ops": 1, "cockroachdb:http": 1}, scraped)
 	})
 }
 
@@ -177,7 +177,7 @@ func TestPrometheusAloneLabelsWhatItScrapes(t *testing.T) {
 				}
 			}
 		}
-		require.Equal(t, map[string]int{"likewise:http": 1, "cockroachdb:http": 1}, scraped)
+		require.Equal(t, map[string]int{"likewise:ops": 1, "cockroachdb:http": 1}, scraped)
 	})
 }
 

@@ -228,7 +228,7 @@ func (c *caller) copied(ctx context.Context, limit time.Duration, at []*cluster.
 func (l lab) sample(ctx context.Context, n *cluster.Node, name string) (float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, askWithin)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Addr()+"/metrics", http.NoBody)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.OpsAddr()+"/metrics", http.NoBody)
 	if err != nil {
 		return 0, fmt.Errorf("metrics of %s: %w", n.Name(), err)
 	}

@@ -354,13 +354,13 @@ const soon = 10 * time.Second
 func everywhere(cfg *traffic.Config) {
 	regions := slices.Clone(cfg.Regions)
 	for i, own := range cfg.Regions {
-		addrs, doors := slices.Clone(own.Addrs), slices.Clone(own.Doors)
+		addrs, ops, doors := slices.Clone(own.Addrs), slices.Clone(own.OpsAddrs), slices.Clone(own.Doors)
 		for _, other := range cfg.Regions {
 			if other.Name != own.Name {
-				addrs, doors = append(addrs, other.Addrs...), append(doors, other.Doors...)
+				addrs, ops, doors = append(addrs, other.Addrs...), append(ops, other.OpsAddrs...), append(doors, other.Doors...)
 			}
 		}
-		regions[i].Addrs, regions[i].Doors = addrs, doors
+		regions[i].Addrs, regions[i].OpsAddrs, regions[i].Doors = addrs, ops, doors
 	}
 	cfg.Regions = regions
 }

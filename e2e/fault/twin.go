@@ -95,6 +95,8 @@ func listens(flag string) (service wan.Service, ok bool) {
 	switch flag {
 	case "--listen":
 		return wan.Front, true
+	case "--ops-listen":
+		return wan.Ops, true
 	case "--peer-listen", "--peer-advertise":
 		return wan.Peer, true
 	case "--gossip-listen", "--gossip-advertise":

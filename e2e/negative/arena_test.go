@@ -145,7 +145,7 @@ func (a *arena) metric(t *testing.T, n *cluster.Node, name string, labels ...str
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Addr()+"/metrics", http.NoBody)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.OpsAddr()+"/metrics", http.NoBody)
 	require.NoError(t, err)
 	resp, err := a.http.Do(req)
 	require.NoError(t, err)

@@ -111,7 +111,7 @@ func (d *deployment) metric(t *testing.T, region, prefix string, labels ...strin
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+d.node(region).Addr()+"/metrics", http.NoBody)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+d.node(region).OpsAddr()+"/metrics", http.NoBody)
 	require.NoError(t, err)
 	resp, err := d.http.Do(req)
 	require.NoError(t, err)

@@ -65,6 +65,7 @@ func (h *hall) regionOf(name string) traffic.Region {
 	for _, n := range h.world.Nodes() {
 		if n.Region() == name {
 			region.Addrs, region.Doors = append(region.Addrs, n.Addr()), append(region.Doors, n.Name())
+			region.OpsAddrs = append(region.OpsAddrs, n.OpsAddr())
 		}
 	}
 	return region

@@ -50,7 +50,7 @@ func (a *admin) set(ctx context.Context, turn uint64, state likewisev1.VideoStat
 	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
 	ctx, sent := watched(WithToken(ctx, a.cfg.More.AdminToken))
-	_, c.Err = d.at(d.next()).admin.SetVideoState(ctx, &likewisev1.SetVideoStateRequest{VideoId: c.Video, State: state})
+	_, c.Err = d.admins[d.next()%uint64(len(d.admins))].SetVideoState(ctx, &likewisev1.SetVideoStateRequest{VideoId: c.Video, State: state})
 	c.End = a.history.Now()
 	if c.Outcome = judge(c.Err).outcome; c.Outcome == Unknown && !sent.Load() {
 		c.Outcome = Failed

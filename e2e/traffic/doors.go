@@ -23,6 +23,7 @@ type TokenFunc func(user string) (string, error)
 type doors struct {
 	region string
 	all    []door
+	admins []likewisev1connect.AdminServiceClient
 	turn   atomic.Uint64
 	tokens *tokens
 }
@@ -31,7 +32,6 @@ type doors struct {
 type door struct {
 	name   string
 	client likewisev1connect.ReactionServiceClient
-	admin  likewisev1connect.AdminServiceClient
 }
 
 // Dial returns a client for the server at addr, a host:port. Replies are not
@@ -64,11 +64,10 @@ func newTransport(clients int) *http.Transport {
 func newDoors(region Region, client connect.HTTPClient, tokens *tokens) *doors {
 	d := &doors{region: region.Name, tokens: tokens}
 	for i, addr := range region.Addrs {
-		d.all = append(d.all, door{
-			name:   region.nameOf(i),
-			client: Dial(client, addr),
-			admin:  likewisev1connect.NewAdminServiceClient(client, "http://"+addr),
-		})
+		d.all = append(d.all, door{name: region.nameOf(i), client: Dial(client, addr)})
+	}
+	for _, addr := range region.OpsAddrs {
+		d.admins = append(d.admins, likewisev1connect.NewAdminServiceClient(client, "http://"+addr))
 	}
 	return d
 }

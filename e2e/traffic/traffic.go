@@ -24,6 +24,8 @@ type Region struct {
 	Addrs []string
 	// Doors are their names. Default: the region's, a dash and a number, from 1 on.
 	Doors []string
+	// OpsAddrs are the nodes' listeners for operators. More.AdminToken requires them.
+	OpsAddrs []string
 }
 
 // Attempt is a Set as an application would tell it to a counter of its own:
@@ -138,6 +140,9 @@ func (c Config) Validate() error {
 	for _, r := range c.Regions {
 		if len(r.Addrs) == 0 {
 			errs = append(errs, fmt.Errorf("Regions: %q has no address", r.Name))
+		}
+		if c.More.AdminToken != "" && len(r.OpsAddrs) == 0 {
+			errs = append(errs, fmt.Errorf("Regions: %q has no OpsAddrs, which More.AdminToken requires", r.Name))
 		}
 	}
 	if c.Token == nil {

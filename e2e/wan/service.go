@@ -19,6 +19,8 @@ const (
 	Gossip
 	// Database is PostgreSQL, for nodes and for standbys.
 	Database
+	// Ops is what operators call: metrics and AdminService.
+	Ops
 	// Other is everything else, packets without ports too.
 	Other
 
@@ -30,6 +32,7 @@ const (
 	peerPort     = 7947
 	gossipPort   = 7946
 	databasePort = 5432
+	opsPort      = 8180
 )
 
 // Port returns the port at which every host serves s, 0 for Any and Other.
@@ -43,6 +46,8 @@ func (s Service) Port() uint16 {
 		return gossipPort
 	case Database:
 		return databasePort
+	case Ops:
+		return opsPort
 	default:
 		return 0
 	}
@@ -61,6 +66,8 @@ func (s Service) String() string {
 		return "gossip"
 	case Database:
 		return "database"
+	case Ops:
+		return "ops"
 	case Other:
 		return "other"
 	default:
@@ -78,6 +85,8 @@ func serviceAt(port uint16) Service {
 		return Gossip
 	case databasePort:
 		return Database
+	case opsPort:
+		return Ops
 	default:
 		return Other
 	}

@@ -5,7 +5,7 @@
 // A program calls Start inside of wan.Enclose. What stands where:
 //
 //	host            what                                      port
-//	eu-1, eu-2, …   the nodes of each region                  8080, 7947, 7946
+//	eu-1, eu-2, …   the nodes of each region                  8080, 8180, 7947, 7946
 //	primary         the database, in the first region         5432
 //	us-standby, …   with Config.Standbys, in each further one 5432
 //	eu-clients, …   where Clients of a region dial from       -

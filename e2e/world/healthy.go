@@ -103,13 +103,13 @@ func (w *World) followed(ctx context.Context) error {
 }
 
 func (w *World) serves(ctx context.Context, n *cluster.Node) error {
-	_, err := w.page(ctx, n, "/healthz")
+	_, err := w.page(ctx, n.Addr(), "/healthz")
 	return err
 }
 
-// page gets a page of a node's front door.
-func (w *World) page(ctx context.Context, n *cluster.Node, path string) (string, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Addr()+path, http.NoBody)
+// page gets a page from one of a node's listeners.
+func (w *World) page(ctx context.Context, addr, path string) (string, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+path, http.NoBody)
 	if err != nil {
 		return "", fmt.Errorf("asking for %s: %w", path, err)
 	}
@@ -130,7 +130,7 @@ func (w *World) page(ctx context.Context, n *cluster.Node, path string) (string,
 
 // seesAll asks whether all nodes are ready in a node's map, and nobody else.
 func (w *World) seesAll(ctx context.Context, n *cluster.Node) error {
-	text, err := w.page(ctx, n, "/metrics")
+	text, err := w.page(ctx, n.OpsAddr(), "/metrics")
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ security:
 tags:
     - description: Takes reactions and answers counts.
       name: ReactionService
-    - description: For those who run the site.
+    - description: For operators. A node serves it only on its --ops-listen address.
       name: AdminService
 paths:
     /v1/reaction-counts:batchGet:
@@ -319,7 +319,7 @@ paths:
                 - ReactionService
     /v1/videos/{videoId}/state:
         put:
-            description: SetVideoState decides whether a video takes reactions. Once it has answered, no reaction is taken that the new state forbids, at any node of any region. Repeating it changes nothing. A video that was deleted is restored by ACTIVE, with the reactions that it had, for as long as they were not cleaned up.
+            description: SetVideoState decides whether a video takes reactions. Once it has answered, no reaction is taken that the new state forbids, at any node of any region. Repeating it changes nothing. A video that was deleted is restored by ACTIVE, with the reactions that it had, for as long as they were not cleaned up. A node serves this call only on its --ops-listen address.
             operationId: AdminService_SetVideoState
             parameters:
                 - description: As in SetReactionRequest.

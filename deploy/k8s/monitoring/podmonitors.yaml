@@ -7,7 +7,7 @@ metadata:
 spec:
   selector: {matchLabels: {app.kubernetes.io/name: likewise}}
   podMetricsEndpoints:
-    - port: http
+    - port: ops
       relabelings:
         - {sourceLabels: [__meta_kubernetes_pod_label_app_kubernetes_io_name], targetLabel: job}
         - {sourceLabels: [__meta_kubernetes_namespace], regex: likewise-(.+), targetLabel: region}

@@ -43,7 +43,7 @@ type Config struct {
 
 	// FrontPort is where the first node's front door listens on 127.0.0.1; those
 	// of the others follow. Where a port is taken another one is drawn. 0: all are
-	// drawn.
+	// drawn. A node's port for operators is 100 higher.
 	FrontPort int
 
 	// RTT is the round trip between regions. Default: none anywhere.

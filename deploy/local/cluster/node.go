@@ -21,6 +21,7 @@ import (
 type Node struct {
 	name, region        string
 	front, peer, gossip string
+	ops                 string
 	logFile             string
 	binary              string
 	files               certs.Files // zero if it has no peers
@@ -41,6 +42,9 @@ func (n *Node) Region() string { return n.region }
 
 // Addr returns the host:port of the node's front door.
 func (n *Node) Addr() string { return n.front }
+
+// OpsAddr returns the host:port for metrics, profiles, reflection and AdminService.
+func (n *Node) OpsAddr() string { return n.ops }
 
 // PeerAddr returns the host:port at which other nodes call it.
 func (n *Node) PeerAddr() string { return n.peer }
@@ -164,7 +168,7 @@ func (n *Node) serves(ctx context.Context) bool {
 
 // lostPort reports whether somebody else listens where the node should.
 func (n *Node) lostPort(ctx context.Context) bool {
-	for _, addr := range []string{n.front, n.peer, n.gossip} {
+	for _, addr := range []string{n.front, n.ops, n.peer, n.gossip} {
 		if !isFree(ctx, addr) {
 			return true
 		}

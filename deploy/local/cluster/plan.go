@@ -53,6 +53,7 @@ func (c *Cluster) newNode(name, region string) *Node {
 // The ports of a node that has a host of its own: the usual ones.
 const (
 	hostFrontPort  = 8080
+	hostOpsPort    = 8180
 	hostPeerPort   = 7947
 	hostGossipPort = 7946
 )
@@ -62,13 +63,17 @@ func (n *Node) settle(host Host) {
 	n.within = host.Within
 	n.health = newHealthClient(host.Dial)
 	n.front = netip.AddrPortFrom(host.Addr, hostFrontPort).String()
+	n.ops = netip.AddrPortFrom(host.Addr, hostOpsPort).String()
 	n.peer = netip.AddrPortFrom(host.Addr, hostPeerPort).String()
 	n.gossip = netip.AddrPortFrom(host.Addr, hostGossipPort).String()
 }
 
 // drawAddrs gives the i-th node its addresses on this host.
 func (c *Cluster) drawAddrs(ctx context.Context, n *Node, drawn ports, i int) (err error) {
-	if n.front, err = c.frontAddr(ctx, drawn, i); err != nil {
+	if n.front, err = c.offsetAddr(ctx, drawn, i); err != nil {
+		return err
+	}
+	if n.ops, err = c.offsetAddr(ctx, drawn, i+hostOpsPort-hostFrontPort); err != nil {
 		return err
 	}
 	if n.peer, err = drawn.draw(ctx); err != nil {
@@ -78,8 +83,8 @@ func (c *Cluster) drawAddrs(ctx context.Context, n *Node, drawn ports, i int) (e
 	return err
 }
 
-// frontAddr returns where the i-th node's front door listens.
-func (c *Cluster) frontAddr(ctx context.Context, drawn ports, i int) (string, error) {
+// offsetAddr returns the address i ports above FrontPort, or another free address.
+func (c *Cluster) offsetAddr(ctx context.Context, drawn ports, i int) (string, error) {
 	if c.config.FrontPort == 0 {
 		return drawn.draw(ctx)
 	}
@@ -106,7 +111,7 @@ func (c *Cluster) introduce(nodes []*Node, authority *certs.Authority) (err erro
 // equip gives a node its arguments and its environment. The others are those
 // that it joins; it may be among them.
 func (c *Cluster) equip(n *Node, others []*Node) {
-	n.args = []string{"serve", "--region", n.region, "--name", n.name, "--listen", n.front}
+	n.args = []string{"serve", "--region", n.region, "--name", n.name, "--listen", n.front, "--ops-listen", n.ops}
 	n.env = c.environment(c.config.DatabaseURLOf(n.name))
 	if url := c.config.ReplicaURLOf(n.region); url != "" {
 		n.env = append(n.env, "LIKEWISE_REPLICA_URL="+url)

@@ -76,6 +76,7 @@ func (s *service) serve(t *testing.T) []traffic.Region {
 			server := httptest.NewServer(mux)
 			t.Cleanup(server.Close)
 			region.Addrs = append(region.Addrs, server.Listener.Addr().String())
+			region.OpsAddrs = region.Addrs
 		}
 		regions = append(regions, region)
 	}

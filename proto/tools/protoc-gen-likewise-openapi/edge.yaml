@@ -23,7 +23,7 @@ tags:
   - name: ReactionService
     description: Takes reactions and answers counts.
   - name: AdminService
-    description: For those who run the site.
+    description: For operators. A node serves it only on its --ops-listen address.
 paths: {}
 components:
   securitySchemes:

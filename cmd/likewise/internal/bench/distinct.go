@@ -40,7 +40,7 @@ func (g *growing) distinct(ctx context.Context, at target) error {
 			return err
 		}
 		shown = n
-		m, err := memoryOf(ctx, at.doors[0])
+		m, err := memoryOf(ctx, at.ops[0])
 		if err != nil {
 			return err
 		}
@@ -119,17 +119,17 @@ type memory struct{ resident, heap float64 }
 
 var errNoMemory = errors.New("the node's metrics do not say how large it is")
 
-func memoryOf(ctx context.Context, door string) (m memory, err error) {
+func memoryOf(ctx context.Context, addr string) (m memory, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+door+"/metrics", nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/metrics", nil)
 	if err != nil {
-		return m, fmt.Errorf("asking %s for its metrics: %w", door, err)
+		return m, fmt.Errorf("asking %s for its metrics: %w", addr, err)
 	}
 	transport := &http.Transport{DisableKeepAlives: true}
 	resp, err := (&http.Client{Transport: transport}).Do(req)
 	if err != nil {
-		return m, fmt.Errorf("asking %s for its metrics: %w", door, err)
+		return m, fmt.Errorf("asking %s for its metrics: %w", addr, err)
 	}
 	defer resp.Body.Close()
 	const megabyte = 1 << 20

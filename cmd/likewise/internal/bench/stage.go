@@ -122,6 +122,7 @@ func facts(ctx context.Context, url string) (bulk.Facts, error) {
 type target struct {
 	name  string
 	doors []string // host:port
+	ops   []string // host:port for metrics; only real nodes have one
 	pids  []int
 }
 
@@ -144,6 +145,7 @@ func (r *run) nodes(ctx context.Context, args ...string) (target, error) {
 	t := target{name: "likewise"}
 	for _, n := range c.Nodes() {
 		t.doors, t.pids = append(t.doors, n.Addr()), append(t.pids, n.Pid())
+		t.ops = append(t.ops, n.OpsAddr())
 	}
 	return t, nil
 }

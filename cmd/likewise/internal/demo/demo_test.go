@@ -99,7 +99,7 @@ likewise_regions_forwarded_total_other{outcome="served"} 5
 func TestState(t *testing.T) {
 	t.Parallel()
 
-	state := State{PID: os.Getpid(), Regions: []RegionState{{"eu", []string{"127.0.0.1:1", "127.0.0.1:2"}}}, DatabaseURL: "postgres://x"}
+	state := State{PID: os.Getpid(), Regions: []RegionState{{"eu", []string{"127.0.0.1:1", "127.0.0.1:2"}, []string{"127.0.0.1:3", "127.0.0.1:4"}}}, DatabaseURL: "postgres://x"}
 
 	t.Run("is there for its owner while the demo runs, and gone afterwards", func(t *testing.T) {
 		t.Parallel()

@@ -22,7 +22,7 @@ const scrapeTimeout = 5 * time.Second
 func (s *stage) forwarded(ctx context.Context) (int64, error) {
 	var sum int64
 	for _, region := range s.regions() {
-		for _, addr := range region.Addrs {
+		for _, addr := range region.OpsAddrs {
 			n, err := scrapeForwarded(ctx, s.client, addr)
 			if err != nil {
 				return 0, fmt.Errorf("reading the metrics of %s: %w", addr, err)

@@ -80,7 +80,7 @@ func (s *stage) startNodes(ctx context.Context) (err error) {
 		return err
 	}
 	for _, n := range s.cluster.Nodes() {
-		s.cfg.say("%s serves at http://%s", n.Name(), n.Addr())
+		s.cfg.say("%s serves at http://%s, metrics at http://%s/metrics", n.Name(), n.Addr(), n.OpsAddr())
 	}
 	s.cfg.say("round trip between regions: %s; the ways to the database and of gossip are not delayed", s.cfg.RTT)
 	return nil
@@ -151,6 +151,7 @@ func (s *stage) regions() []traffic.Region {
 		for _, n := range s.cluster.Nodes() {
 			if n.Region() == name {
 				regions[i].Addrs = append(regions[i].Addrs, n.Addr())
+				regions[i].OpsAddrs = append(regions[i].OpsAddrs, n.OpsAddr())
 			}
 		}
 	}

@@ -27,6 +27,8 @@ type State struct {
 type RegionState struct {
 	Name  string   `json:"name"`
 	Addrs []string `json:"addrs"`
+	// OpsAddrs are the nodes' listeners for operators, in the order of Addrs.
+	OpsAddrs []string `json:"ops_addrs"`
 }
 
 // ErrNotRunning means that no demo of this user runs.
@@ -127,7 +129,7 @@ func (s State) Doors() []audit.Door {
 func (s *stage) state() State {
 	state := State{PID: os.Getpid(), DatabaseURL: s.databaseURL}
 	for _, region := range s.regions() {
-		state.Regions = append(state.Regions, RegionState{Name: region.Name, Addrs: region.Addrs})
+		state.Regions = append(state.Regions, RegionState{Name: region.Name, Addrs: region.Addrs, OpsAddrs: region.OpsAddrs})
 	}
 	return state
 }

@@ -49,6 +49,7 @@ spec:
               valueFrom: {secretKeyRef: {name: likewise-gossip, key: key}}
           ports:
             - {name: http, containerPort: 8080}
+            - {name: ops, containerPort: 8180} # in no Service: metrics and profiles need no token
             - {name: gossip, containerPort: 7946}
             - {name: gossip-udp, containerPort: 7946, protocol: UDP}
             - {name: peers, containerPort: 7947}

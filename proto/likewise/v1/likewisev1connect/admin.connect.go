@@ -44,6 +44,7 @@ type AdminServiceClient interface {
 	// no reaction is taken that the new state forbids, at any node of any region.
 	// Repeating it changes nothing. A video that was deleted is restored by ACTIVE,
 	// with the reactions that it had, for as long as they were not cleaned up.
+	// A node serves this call only on its --ops-listen address.
 	SetVideoState(context.Context, *v1.SetVideoStateRequest) (*v1.SetVideoStateResponse, error)
 }
 
@@ -87,6 +88,7 @@ type AdminServiceHandler interface {
 	// no reaction is taken that the new state forbids, at any node of any region.
 	// Repeating it changes nothing. A video that was deleted is restored by ACTIVE,
 	// with the reactions that it had, for as long as they were not cleaned up.
+	// A node serves this call only on its --ops-listen address.
 	SetVideoState(context.Context, *v1.SetVideoStateRequest) (*v1.SetVideoStateResponse, error)
 }
 

@@ -48,7 +48,7 @@ func parse() flags {
 	var f flags
 	fs := flag.NewFlagSet("serve", flag.ExitOnError)
 	for name, value := range map[string]*string{
-		"region": &f.region, "name": &f.name, "listen": &f.listen, "join": &f.join,
+		"region": &f.region, "name": &f.name, "listen": &f.listen, "ops-listen": new(string), "join": &f.join,
 		"gossip-listen": &f.gossip, "gossip-advertise": &f.gossipAdvertise,
 		"peer-listen": &f.peer, "peer-advertise": &f.peerAdvertise,
 		"peer-ca": &f.ca, "peer-cert": &f.cert, "peer-key": &f.key, "peer-proxy": &f.proxy,

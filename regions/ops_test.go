@@ -1,0 +1,179 @@
+package regions
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/stretchr/testify/require"
+	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/proto/likewise/v1/likewisev1connect"
+)
+
+func (n *node) opsAddr() string { return n.cfg.OpsListener.Addr().String() }
+
+// addrOf returns the operators' address for metrics and AdminService, and the
+// users' address for other paths.
+func (n *node) addrOf(target string) string {
+	path, _, _ := strings.Cut(target, "?")
+	if path == "/metrics" || strings.HasSuffix(path, "/state") || strings.Contains(path, likewisev1connect.AdminServiceName) {
+		return n.opsAddr()
+	}
+	return n.FrontAddr()
+}
+
+// protocolClients returns one client of a procedure for each RPC protocol. Unary
+// calls carry an administrator's token.
+func protocolClients[Req, Resp any](t *testing.T, addr, procedure string) map[string]*connect.Client[Req, Resp] {
+	t.Helper()
+	transport := &http.Transport{Protocols: new(http.Protocols)}
+	transport.Protocols.SetUnencryptedHTTP2(true)
+	t.Cleanup(transport.CloseIdleConnections)
+	clients := make(map[string]*connect.Client[Req, Resp])
+	for name, protocol := range map[string]connect.ClientOption{"Connect": connect.WithProtoJSON(), "gRPC": connect.WithGRPC(), "gRPC-Web": connect.WithGRPCWeb()} {
+		clients[name] = connect.NewClient[Req, Resp](&http.Client{Transport: transport}, "http://"+addr+procedure,
+			protocol, connect.WithInterceptors(withHeader("Authorization", opsBearer(t))))
+	}
+	return clients
+}
+
+func opsBearer(t *testing.T) string {
+	t.Helper()
+	return "Bearer " + mintClaims(t, Claims{Subject: "ops", Scopes: []string{ScopeAdmin}})
+}
+
+// rpcServed is true after a success and false after UNIMPLEMENTED. Other errors fail the test.
+func rpcServed(t *testing.T, err error) bool {
+	t.Helper()
+	if err != nil {
+		requireOnlyCode(t, connect.CodeUnimplemented, err)
+	}
+	return err == nil
+}
+
+// restServed is true after 200 and false after 404. Other statuses fail the test.
+func (n *node) restServed(t *testing.T, addr string, call restCall) bool {
+	t.Helper()
+	call.Addr, call.Header = addr, map[string]string{"Authorization": opsBearer(t)}
+	got := n.rest(t, call)
+	require.Contains(t, []int{http.StatusOK, http.StatusNotFound}, got.Status, "%s: %s", call.Path, got.Raw)
+	return got.Status == http.StatusOK
+}
+
+// opsEndpointsAt reports for each operators' endpoint whether addr serves it.
+func (n *node) opsEndpointsAt(t *testing.T, addr string) map[string]bool {
+	t.Helper()
+	served := make(map[string]bool)
+	for _, path := range []string{"/metrics", "/debug/pprof/", "/debug/pprof/heap", "/debug/pprof/profile?seconds=1", "/debug/pprof/trace?seconds=0.01"} {
+		served[path] = n.restServed(t, addr, restCall{Method: http.MethodGet, Path: path})
+	}
+	served["AdminService over REST"] = n.restServed(t, addr, restCall{Method: http.MethodPut, Path: "/v1/videos/cat/state", Body: `{"state":"DISABLED"}`})
+	for name, client := range protocolClients[likewisev1.SetVideoStateRequest, likewisev1.SetVideoStateResponse](t, addr, likewisev1connect.AdminServiceSetVideoStateProcedure) {
+		_, err := client.CallUnary(t.Context(), connect.NewRequest(toState(likewisev1.VideoState_DISABLED)))
+		served["AdminService over "+name] = rpcServed(t, err)
+	}
+	for name, client := range protocolClients[healthv1.HealthCheckRequest, healthv1.HealthCheckResponse](t, addr, healthv1.Health_Watch_FullMethodName) {
+		stream, err := client.CallServerStream(t.Context(), connect.NewRequest(&healthv1.HealthCheckRequest{}))
+		require.NoError(t, err)
+		received := stream.Receive()
+		served["Watch over "+name] = rpcServed(t, stream.Err()) && received
+		require.NoError(t, stream.Close())
+	}
+	reflection := reflect(t, addr) // tries v1, then v1alpha
+	_, err := reflection.ListServices()
+	served["reflection"] = rpcServed(t, err)
+	_, _ = reflection.Close()
+	return served
+}
+
+// R53, R59
+func TestOpsEndpointsAreOnlyOnOpsListener(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "n1")
+	for name, served := range n.opsEndpointsAt(t, n.opsAddr()) {
+		require.True(t, served, name)
+	}
+	for name, served := range n.opsEndpointsAt(t, n.FrontAddr()) {
+		requireGuard(t, !served, "the users' listener does not serve "+name)
+	}
+}
+
+// R57: flags may contain secrets.
+func TestOpsListenerHidesCommandLine(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, http.StatusNotFound, status(t, "http://"+startNode(t, "n1").opsAddr()+"/debug/pprof/cmdline"))
+}
+
+// R53, R59
+func TestHealthCheckOnBothListenersDoesNotEchoServiceName(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "n1")
+	for _, addr := range []string{n.FrontAddr(), n.opsAddr()} {
+		require.Equal(t, http.StatusOK, status(t, "http://"+addr+"/healthz"))
+		for name, client := range protocolClients[healthv1.HealthCheckRequest, healthv1.HealthCheckResponse](t, addr, healthCheckProcedure) {
+			_, err := client.CallUnary(t.Context(), connect.NewRequest(&healthv1.HealthCheckRequest{}))
+			require.NoError(t, err, name)
+			for length, want := range map[int]connect.Code{100: connect.CodeNotFound, 60_000: connect.CodeResourceExhausted} {
+				_, err = client.CallUnary(t.Context(), connect.NewRequest(&healthv1.HealthCheckRequest{Service: strings.Repeat("z", length)}))
+				require.NotContains(t, requireCode(t, want, err).Message(), "zz", name)
+			}
+		}
+	}
+}
+
+// R57
+func TestPercentEncodedFixedSegmentIsNotFound(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "n1")
+	both := []restCall{
+		{Method: http.MethodGet, Path: "/%68ealthz"},
+		{Method: http.MethodGet, Path: "/healthz%2Fwrites"},
+		{Method: http.MethodGet, Path: "/%761/videos/cat/reaction"},
+		{Method: http.MethodGet, Path: "/v1/%76ideos/cat/reaction"},
+		{Method: http.MethodGet, Path: "/v1/videos/a|b/%72eaction"}, // see rawPath
+		{Method: http.MethodPost, Path: "/v1/reactions%3AbatchGet", Body: `{"videoIds":["cat"]}`},
+		{Method: http.MethodPost, Path: "/grpc.health.v1.Health/%43heck", Body: `{}`},
+	}
+	ops := append([]restCall{
+		{Method: http.MethodGet, Path: "/%6detrics"},
+		{Method: http.MethodGet, Path: "/debug/pprof/%68eap"},
+		{Method: http.MethodPut, Path: "/v1/videos/cat/%73tate", Body: `{"state":"ACTIVE"}`},
+	}, both...)
+	for addr, calls := range map[string][]restCall{n.FrontAddr(): both, n.opsAddr(): ops} {
+		for _, call := range calls {
+			requireGuard(t, !n.restServed(t, addr, call), call.Path+" is not found")
+		}
+		for _, procedure := range []string{"/likewise.v1.ReactionService/%47etCounts", "/likewise%2Ev1.ReactionService/GetCounts"} {
+			for name, client := range protocolClients[likewisev1.GetCountsRequest, likewisev1.GetCountsResponse](t, addr, procedure) {
+				_, err := client.CallUnary(t.Context(), connect.NewRequest(&likewisev1.GetCountsRequest{VideoId: "cat"}))
+				requireGuard(t, !rpcServed(t, err), procedure+" is not found over "+name)
+			}
+		}
+	}
+}
+
+// R44, R53
+func TestOpsListenerServesMetricsAndHealthDuringDrain(t *testing.T) {
+	t.Parallel()
+	s := startSlowNode(t)
+	stopped := make(chan error, 1)
+	go func() { stopped <- s.stop() }()
+	<-s.left
+	eventually(t, func() bool { return status(t, "http://"+s.opsAddr()+"/healthz") == http.StatusServiceUnavailable },
+		10*time.Second, 10*time.Millisecond)
+	require.True(t, refuses(s.FrontAddr()))
+	require.Contains(t, page(t, s.url("/metrics")), "likewise_regions_map_epoch")
+	got, err := healthv1.NewHealthClient(dialGRPC(t, s.opsAddr())).Check(t.Context(), &healthv1.HealthCheckRequest{})
+	require.NoError(t, err)
+	require.Equal(t, healthv1.HealthCheckResponse_NOT_SERVING, got.GetStatus())
+
+	close(s.finish)
+	require.NoError(t, <-s.user)
+	require.NoError(t, <-s.peer)
+	require.NoError(t, <-stopped)
+	require.True(t, refuses(s.opsAddr()))
+}
