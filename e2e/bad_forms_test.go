@@ -37,8 +37,8 @@ func inFrames(s scribe) bool  { return s.framed }
 func notInREST(s scribe) bool { return !s.rest }
 
 const (
-	maxBody = 64 << 10 // bytes of a request
-	tooBig  = "65536 bytes"
+	maxBody = 16 << 10 // bytes of a request
+	tooBig  = "16384 bytes"
 )
 
 // testBadForms sends requests that are wrong before anybody looks at what they
@@ -211,18 +211,18 @@ func jsonForms() []badForm {
 	fields("reaction", `"reaction":""`, `"reaction":"like"`, `"reaction":"Like"`, `"reaction":"LIKE "`, `"reaction":"REACTION_UNSPECIFIED"`, `"reaction":"2"`,
 		`"reaction":99`, `"reaction":2.5`, `"reaction":true`, `"reaction":null`, `"reaction":[]`, `"reaction":{}`, `"reaction":["LIKE"]`,
 		`"reaction":"LIKE","reaction":"NONE"`, `"idempotencyKey":"a"`)
-	fields("JSON", `"reaction":`+strings.Repeat("[", 20_000)+strings.Repeat("]", 20_000))
+	fields("JSON", `"reaction":`+strings.Repeat("[", 12_000)+strings.Repeat("]", 3_000))
 	fields("user_id", `"reaction":"LIKE","user_id":"bob"`)
 	fields("userId", `"reaction":"LIKE","userId":"bob"`)
 	fields("sub", `"reaction":"LIKE","sub":"bob"`)
 	fields("Reaction", `"Reaction":"LIKE"`)
-	fields("deep", `"reaction":"LIKE","deep":`+strings.Repeat(`{"a":`, 9_000)+"1"+strings.Repeat("}", 9_000))
+	fields("deep", `"reaction":"LIKE","deep":`+strings.Repeat(`{"a":`, 2_500)+"1"+strings.Repeat("}", 2_500))
 	fields("idempotencyKey", `"reaction":"LIKE","idempotencyKey":7`, `"reaction":"LIKE","idempotencyKey":["a"]`, `"reaction":"LIKE","idempotencyKey":"a","idempotency_key":"a"`)
 	fields("expectedVersion", `"reaction":"LIKE","expectedVersion":"x"`, `"reaction":"LIKE","expectedVersion":1.5`, `"reaction":"LIKE","expectedVersion":true`,
 		`"reaction":"LIKE","expectedVersion":9223372036854775808`, `"reaction":"LIKE","expectedVersion":{}`, `"reaction":"LIKE","expectedVersion":""`)
 	for _, body := range []string{
 		`null`, `[]`, `"LIKE"`, `7`, `{`, `{"reaction":"LIKE"`, `{"reaction":"LIKE"}{}`, `{"reaction":"LIKE"} x`, `{"reaction":"LIKE",}`, `{reaction:"LIKE"}`,
-		"\ufeff" + `{"reaction":"LIKE"}`, "\x00", `reaction=LIKE`, `<reaction>LIKE</reaction>`, "{\"reaction\":\"LIKE\",\"idempotencyKey\":\"\xff\"}", strings.Repeat("[", 60_000),
+		"\ufeff" + `{"reaction":"LIKE"}`, "\x00", `reaction=LIKE`, `<reaction>LIKE</reaction>`, "{\"reaction\":\"LIKE\",\"idempotencyKey\":\"\xff\"}", strings.Repeat("[", 15_000),
 	} {
 		cases = append(cases, badForm{name: "the body " + body[:min(60, len(body))], in: inJSON, says: "JSON", spoil: func(_ scribe, f *form) { f.message = []byte(body) }})
 	}

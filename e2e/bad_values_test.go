@@ -32,7 +32,7 @@ const (
 	setRule   = "must be NONE, LIKE or DISLIKE"
 	batchRule = "must hold 1 to 100 ids"
 	someVideo = "cat"
-	longID    = 60_000 // bytes: within the limit of a request, far over that of an id
+	longID    = 15_000 // bytes: within the limit of a request, far over that of an id
 )
 
 // testBadValues sends each request that the protocol can say and the service
@@ -122,7 +122,7 @@ func badIDs() []badCall {
 		{name: "an id of 129", request: &likewisev1.SetReactionRequest{VideoId: idOf(129), Reaction: like}, says: "video_id: " + idRule},
 		{name: "a very long id", request: &likewisev1.SetReactionRequest{VideoId: idOf(longID), Reaction: like}, says: "video_id: " + idRule, notREST: true},
 		{name: "a very long content", request: &likewisev1.CastVoteRequest{ContentId: idOf(longID), Action: "like"}, says: "content_id: " + idRule},
-		{name: "an id of 64 k", request: &likewisev1.SetReactionRequest{VideoId: idOf(64 << 10), Reaction: like}, says: "65536 bytes", notREST: true},
+		{name: "an id of 64 k", request: &likewisev1.SetReactionRequest{VideoId: idOf(64 << 10), Reaction: like}, says: "16384 bytes", notREST: true},
 		{name: "deleting with an id of 129", request: &likewisev1.DeleteReactionRequest{VideoId: idOf(129)}, says: "video_id: " + idRule},
 		{name: "a video of 129", by: admin, request: &likewisev1.SetVideoStateRequest{VideoId: idOf(129), State: likewisev1.VideoState_DISABLED}, says: "video_id: " + idRule},
 	}

@@ -128,23 +128,24 @@ func (t *items) end(ctx context.Context, err error) *likewisev1.ItemError {
 		return nil
 	}
 	told := tell(ctx, err)
-	ends, ok := t.ended[told.Code()]
+	code := reportedCode(ctx, told, err)
+	ends, ok := t.ended[code]
 	if !ok {
 		ends = &likeEnds{first: err}
 		if t.ended == nil {
 			t.ended = make(map[connect.Code]*likeEnds)
 		}
-		t.ended[told.Code()] = ends
+		t.ended[code] = ends
 	}
 	ends.count++
 	return itemErrorToProto(told)
 }
 
-// report does for items what mapErrors and measure do for calls, with one line in
+// report does for items what observe does for calls, with one line in
 // the log for each code.
 func (t *items) report() {
 	if t.well > 0 {
-		t.metrics.batchItems.WithLabelValues(t.procedure, codeOf(nil)).Add(float64(t.well))
+		t.metrics.batchItems.WithLabelValues(t.procedure, codeOK).Add(float64(t.well))
 	}
 	for code, ends := range t.ended {
 		t.metrics.batchItems.WithLabelValues(t.procedure, code.String()).Add(float64(ends.count))

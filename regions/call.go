@@ -121,6 +121,9 @@ func tooLarge() *connect.Error { return connect.NewError(connect.CodeInvalidArgu
 
 // bodyError says why a body could not be read to its end.
 func bodyError(err error) *connect.Error {
+	if own, ok := errors.AsType[*connect.Error](err); ok {
+		return own
+	}
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return connect.NewError(connect.CodeDeadlineExceeded, errors.New("the body did not arrive in time, nothing was changed; send it faster"))
@@ -152,6 +155,9 @@ func (m *metrics) conclude(c *call, r *http.Request, began time.Time) {
 // refusedAs is the code of a refusal: the one that was noted, or what Connect's
 // status says.
 func (c *call) refusedAs() connect.Code {
+	if c.code == connect.CodeDeadlineExceeded {
+		return connect.CodeCanceled // the client was too slow, not the node
+	}
 	if c.code != 0 {
 		return c.code
 	}

@@ -35,10 +35,12 @@ type counter interface {
 //  2. the Follower, which is near and lags;
 //  3. the Writer, which may be in another region.
 //
+// A load from the Writer that began after the call arrived meets every token.
+//
 // Each side is asked once. Where the cache knows that the Follower lags, and that
 // it will meet the bound within maxLag, the caller waits so long before it asks.
 // The Writer, too, may say a time that is behind the database's: the clocks of its
-// nodes differ, or its clock was set back. A caller who wants more than that waits
+// nodes differ, or its clock was set back. A caller who demands a lower age waits
 // as long as clocks may differ, asks, and is refused if it is still too early. The
 // others do not wait: for them an answer is as old as its load. If nobody meets
 // the bound, a caller who gave no age of its own gets the youngest answer there

@@ -93,13 +93,12 @@ func TestAClockThatSeemsAheadHoldsUpNobody(t *testing.T) {
 			})
 		})
 
-		t.Run(fmt.Sprint("by ", ahead, ": a token of that clock is refused, after the writer was asked"), func(t *testing.T) {
+		t.Run(fmt.Sprint("by ", ahead, ": a token of that clock gets one strong read"), func(t *testing.T) {
 			t.Parallel()
 			inAheadCache(t, func(t *testing.T, c cacheBundle) {
 				for i, video := range videoIDs(4) {
 					_, err := ask(t, c, video, c.since(databaseTime().Add(ahead)))
-					var stale *staleCountsError
-					require.ErrorAs(t, err, &stale)
+					require.NoError(t, err)
 					require.EqualValues(t, i+1, c.store.asked[storage.Writer].Load())
 				}
 			})
@@ -164,12 +163,11 @@ func TestTheWriterIsWaitedForAsLongAsItsClocksMayDiffer(t *testing.T) {
 				after(2 * time.Minute)
 				cache.store.writerLag = c.lag
 				cache.meet(t)
-				written := cache.like("a")
 				after(time.Microsecond)
 				began := time.Now()
-				_, err := cache.get(t.Context(), "v", cache.since(written.CommittedAt))
+				_, err := cache.get(t.Context(), "v", within(0))
 				require.Equal(t, c.lag > c.waits, err != nil)
-				require.Equal(t, c.waits, time.Since(began).Truncate(time.Millisecond))
+				require.InDelta(t, c.waits, time.Since(began), float64(clockSlack))
 			})
 		})
 	}

@@ -101,8 +101,8 @@ func (s *season) read(t *testing.T, rng *rand.Rand) {
 	if b.demanded && age > b.maxAge+clockSlack || age > s.cfg.MaxStale+clockSlack {
 		t.Errorf("%s old, where %s was asked for", age, b.maxAge)
 	}
-	if !b.after.IsZero() && !got.asOf.After(b.after) {
-		t.Errorf("as of %s, by the %s, which is not after the token %s", got.asOf, got.side, b.after)
+	if !b.after.IsZero() && got.likes < s.ackedBefore(b.after.Add(time.Nanosecond)) {
+		t.Errorf("as of %s, by the %s, without the write of the token %s", got.asOf, got.side, b.after)
 	}
 }
 

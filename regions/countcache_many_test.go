@@ -137,29 +137,13 @@ func TestABatchThatJoinedTooOldLoadsLoadsOnceMore(t *testing.T) {
 	})
 }
 
-func TestBoundsOfABatch(t *testing.T) {
+func TestBatchWithFutureTokenReadsOnce(t *testing.T) {
 	t.Parallel()
-
-	t.Run("a token that the database will soon meet is waited for", func(t *testing.T) {
-		t.Parallel()
-		inCache(t, func(t *testing.T, c cacheBundle) {
-			soon := databaseTime().Add(100 * time.Millisecond)
-			for _, got := range c.getMany(t.Context(), videoIDs(5), bound{maxAge: time.Hour, after: soon}) {
-				require.NoError(t, got.err)
-				require.True(t, got.got.asOf.After(soon))
-			}
-			require.Equal(t, []int{5, 5}, c.countBatches())
-		})
-	})
-
-	t.Run("one of another world is refused for each", func(t *testing.T) {
-		t.Parallel()
-		inCache(t, func(t *testing.T, c cacheBundle) {
-			for _, got := range c.getMany(t.Context(), videoIDs(5), bound{maxAge: time.Hour, after: databaseTime().Add(time.Hour)}) {
-				var stale *staleCountsError
-				require.ErrorAs(t, got.err, &stale)
-			}
-		})
+	inCache(t, func(t *testing.T, c cacheBundle) {
+		for _, got := range c.getMany(t.Context(), videoIDs(5), bound{maxAge: time.Hour, after: databaseTime().Add(time.Hour)}) {
+			require.NoError(t, got.err)
+		}
+		require.Equal(t, []int{5}, c.countBatches())
 	})
 }
 

@@ -159,20 +159,20 @@ func TestABoundIsMetByWhoeverIsFirst(t *testing.T) {
 		})
 	})
 
-	t.Run("the writer, after a wait where it lags by its clocks' offset", func(t *testing.T) {
+	t.Run("the writer meets a token at once, despite its clock offset", func(t *testing.T) {
 		t.Parallel()
 		inFollowedCache(t, 5*time.Second, func(t *testing.T, c cacheBundle) {
 			const offset = 800 * time.Millisecond // also one above the usual wait
 			c.rest()
 			c.store.writerLag = offset
-			for range 2 { // with and without knowing it before
+			for i := range 2 { // with and without knowing it before
 				after(10 * time.Second)
 				written := c.like(storage.UserID(fmt.Sprint("u", time.Now().UnixMilli())))
 				c.clock.Observe(written.CommittedAt)
 				began := time.Now()
 				got := c.mustGet(t, c.since(written.CommittedAt))
-				require.True(t, got.asOf.After(written.CommittedAt))
-				require.Equal(t, offset, time.Since(began).Truncate(time.Millisecond))
+				require.EqualValues(t, i+1, got.likes)
+				require.Less(t, time.Since(began), time.Millisecond)
 			}
 		})
 	})

@@ -238,36 +238,16 @@ func TestBounds(t *testing.T) {
 		})
 	})
 
-	t.Run("one that no database will meet is refused, however far it lies", func(t *testing.T) {
+	t.Run("a token from the future gets a strong read at once", func(t *testing.T) {
 		t.Parallel()
 		inCache(t, func(t *testing.T, c cacheBundle) {
-			c.warmUp(t)
-			for _, after := range []time.Time{time.UnixMicro(math.MaxInt64), time.Date(3000, 1, 1, 0, 0, 0, 0, time.UTC), databaseTime().Add(time.Hour)} {
-				_, err := c.get(t.Context(), "v", bound{maxAge: time.Second, after: after})
-				var stale *staleCountsError
-				require.ErrorAs(t, err, &stale)
+			for i, token := range []time.Time{databaseTime().Add(100 * time.Millisecond), databaseTime().Add(time.Hour), time.UnixMicro(math.MaxInt64)} {
+				after(time.Microsecond)
+				c.like(storage.UserID(fmt.Sprint("user", i)))
+				began := time.Now()
+				require.EqualValues(t, i+1, c.mustGet(t, bound{maxAge: time.Hour, after: token}).likes)
+				require.Zero(t, time.Since(began))
 			}
-		})
-	})
-
-	t.Run("one that the database will soon meet is waited for", func(t *testing.T) {
-		t.Parallel()
-		inCache(t, func(t *testing.T, c cacheBundle) {
-			c.like("a")
-			soon := databaseTime().Add(100 * time.Millisecond)
-			got := c.mustGet(t, bound{maxAge: time.Hour, after: soon})
-			require.True(t, got.asOf.After(soon))
-		})
-	})
-
-	t.Run("a token of another world is refused, at once", func(t *testing.T) {
-		t.Parallel()
-		inCache(t, func(t *testing.T, c cacheBundle) {
-			began := time.Now()
-			_, err := c.get(t.Context(), "v", bound{maxAge: time.Hour, after: databaseTime().Add(time.Hour)})
-			var stale *staleCountsError
-			require.ErrorAs(t, err, &stale)
-			require.Zero(t, time.Since(began))
 		})
 	})
 

@@ -66,6 +66,9 @@ func (p prospect) age(got snapshot, w want) time.Duration {
 func (p prospect) shortfall(got snapshot, w want) time.Duration {
 	lack := p.age(got, w) - w.maxAge
 	after := w.after
+	if w.includesToken(got) {
+		after = time.Time{}
+	}
 	if got.changedAt.After(after) {
 		after = got.changedAt
 	}
@@ -87,7 +90,14 @@ func (p prospect) usable(got snapshot, w want) bool {
 
 // takes reports whether an answer would do if it were the youngest there is.
 func (w want) takes(got snapshot) bool {
-	return got.loaded() && !got.outdated() && !w.demanded && (w.after.IsZero() || got.asOf.After(w.after))
+	return got.loaded() && !got.outdated() && !w.demanded && w.includesToken(got)
+}
+
+// includesToken reports whether counts include the write of the caller's consistency
+// token. That write was acknowledged before the call arrived. So a strong read that began
+// later includes the write, even if the token names a time in the future.
+func (w want) includesToken(got snapshot) bool {
+	return w.after.IsZero() || got.asOf.After(w.after) || got.side == storage.Writer && !got.begun.Before(w.arrived)
 }
 
 // outlook is what a load from a side would give that began now, if the side lags
@@ -163,8 +173,7 @@ func (p prospect) promising(got snapshot, w want) bool {
 // writer is the leg to the Writer, if it helps. It is asked after a wait, and
 // once more if by how much it lags was not known, only for what a caller wants to
 // be later than a certain time. A wait that the clocks of the database do not
-// explain is not waited for: either the token is from another world, or the Clock
-// has seen one that was ahead, and the Writer knows better.
+// explain is not waited for: the Clock has seen a time that was ahead.
 func (p prospect) writer(got snapshot, w want, i inquiry) []leg {
 	wait, longest := p.wait(storage.Writer, got, w), maxLag+2*p.cfg.MaxClockOffset
 	switch {

@@ -62,11 +62,11 @@ func TestRefusalsBeforeTheInterceptors(t *testing.T) {
 		status             int
 		code, says         string
 	}{
-		"too large":           {body: large, status: 400, code: "invalid_argument", says: "the request is larger than 65536 bytes"},
-		"too large in chunks": {body: "chunked" + large, status: 400, code: "invalid_argument", says: "the request is larger than 65536 bytes"},
+		"too large":           {body: large, status: 400, code: "invalid_argument", says: "the request is larger than 16384 bytes"},
+		"too large in chunks": {body: "chunked" + large, status: 400, code: "invalid_argument", says: "the request is larger than 16384 bytes"},
 		"a bomb": {
 			body: zipped(strings.Repeat(" ", 1<<20)), header: map[string]string{"Content-Encoding": "gzip"},
-			status: 400, code: "invalid_argument", says: "the request is larger than 65536 bytes",
+			status: 400, code: "invalid_argument", says: "the request is larger than 16384 bytes",
 		},
 		"no gzip":           {body: "{}", header: map[string]string{"Content-Encoding": "gzip"}, status: 400, code: "invalid_argument", says: "the body is not gzip"},
 		"half a gzip":       {body: zipped("{}")[:12], header: map[string]string{"Content-Encoding": "gzip"}, status: 400, code: "invalid_argument", says: "the body is not gzip"},
@@ -159,7 +159,7 @@ func TestRefusalsOverGRPC(t *testing.T) {
 
 	said := invoke(setProcedure, like(strings.Repeat("a", 10<<20)))
 	require.Equal(t, codes.InvalidArgument, said.Code(), said.Message())
-	require.Contains(t, said.Message(), "the request is larger than 65536 bytes")
+	require.Contains(t, said.Message(), "the request is larger than 16384 bytes")
 
 	said = invoke("/likewise.v1.ReactionService/ToggleReaction", like("cat"))
 	require.Equal(t, codes.Unimplemented, said.Code())

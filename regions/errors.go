@@ -73,21 +73,15 @@ var (
 // retrySoon is what callers are told where nothing better is known.
 const retrySoon = 250 * time.Millisecond
 
-// mapErrors is the way out of every call: it logs the whole chain of an error,
-// once, and gives the caller a code, a fixed sentence and typed details.
-func mapErrors(log *zap.Logger) around {
-	return func(ctx context.Context, procedure string, call func(context.Context) error) error {
-		err := call(ctx)
-		if err == nil {
-			return nil
-		}
-		told := tell(ctx, err)
-		log.Log(levelOf(told.Code()), "call failed",
-			zap.String("procedure", procedure),
-			zap.Stringer("code", told.Code()),
-			zap.Error(err))
-		return told
+// reportedCode is the code under which a failed call is logged and counted. If the
+// client's own short deadline ended the call, the code is "canceled". Otherwise any client
+// could fill the log and raise alerts.
+func reportedCode(ctx context.Context, reply *connect.Error, cause error) connect.Code {
+	expired := errors.Is(cause, context.DeadlineExceeded) || errors.Is(cause, storage.ErrOutcomeUnknown)
+	if expired && ctx.Value(shortDeadlineKey{}) != nil {
+		return connect.CodeCanceled
 	}
+	return reply.Code()
 }
 
 // tell is what the caller of a call hears of its error.

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/gateway"
 )
 
 // front finds the handler of a path. It is no http.ServeMux, because that one
@@ -33,6 +34,9 @@ type front struct {
 
 func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer f.breakOff(r)
+	if guardSmallErrors {
+		gateway.LimitEcho(r)
+	}
 	f.handlerOf(rawPath(r.URL)).ServeHTTP(w, r)
 }
 

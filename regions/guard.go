@@ -6,6 +6,8 @@ package regions
 // with the tag unguarded switches it off and demands that a checker notices. In
 // this build they are constants, and nothing can.
 const (
+	guardSmallErrors = true // an error quotes no long input, and has at most one violation
+
 	guardRepeatKey = true // a write that may have been applied is sent again only under an idempotency key
 	guardDoubt     = true // a refusal after a hop that may have applied the write is no certain answer
 	guardRev       = true // of two values of a counter shard the one with the higher rev stays

@@ -7,6 +7,8 @@ import "likewise/storage"
 // The guards, each of which a negative control can switch off: a test of this
 // package by assignment, a whole process by its name in LIKEWISE_UNGUARDED.
 var (
+	guardSmallErrors = storage.InForce("small-errors")
+
 	guardRepeatKey = storage.InForce("repeat-key")
 	guardDoubt     = storage.InForce("doubt")
 	guardRev       = storage.InForce("rev")

@@ -7,14 +7,20 @@ import (
 	"runtime/debug"
 	"time"
 
+	"buf.build/go/protovalidate"
 	"connectrpc.com/connect"
 	"connectrpc.com/validate"
 	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
 )
 
-// maxBody bounds a request's message, in bytes. The largest valid one has some
-// hundreds.
-const maxBody = 64 << 10
+const (
+	// maxBody bounds a client's message in bytes, both compressed and decompressed. So it
+	// bounds the cost of decoding. The largest valid message has 13.3 kB: 100 ids in JSON.
+	maxBody = 16 << 10
+	// maxPeerMessage bounds a message between nodes, in bytes.
+	maxPeerMessage = 64 << 10
+)
 
 // minCompress is the size from which an answer is worth compressing: below it,
 // gzip costs more time than its bytes do.
@@ -24,13 +30,23 @@ const minCompress = 1024
 func (s *Server) frontChain() connect.Option {
 	return connect.WithInterceptors(
 		recoverPanics(s.log, s.metrics),
-		measure(s.metrics),
-		mapErrors(s.log),
+		limitTime(s.cfg.Deadline, s.cfg.MaxDeadline),
+		observe(s.log, s.metrics),
 		refuseUnread(),
-		limitTime(s.cfg.Deadline, s.cfg.MaxDeadline), // before authenticate, which may wait for keys
 		authenticate(s.auth, s.cfg.accessTable()),
-		validate.NewInterceptor(),
+		validate.NewInterceptor(validate.WithValidator(failFast{})),
 	)
+}
+
+// failFast validates a message up to its first violation, so that the error stays small.
+type failFast struct{}
+
+// Validate implements protovalidate.Validator.
+func (failFast) Validate(message proto.Message, options ...protovalidate.ValidationOption) error {
+	if guardSmallErrors {
+		options = append(options, protovalidate.WithFailFast())
+	}
+	return protovalidate.Validate(message, options...)
 }
 
 // peerChain is what every call of another node goes through. The listener has
@@ -38,9 +54,8 @@ func (s *Server) frontChain() connect.Option {
 func (s *Server) peerChain() connect.Option {
 	return connect.WithInterceptors(
 		recoverPanics(s.log, s.metrics),
-		measure(s.metrics),
-		mapErrors(s.log),
 		limitTime(s.cfg.Deadline, s.cfg.MaxDeadline),
+		observe(s.log, s.metrics),
 	)
 }
 
@@ -104,18 +119,26 @@ func caught(err *error) {
 	}
 }
 
-// measure counts a call under its code, also when it panics.
-func measure(m *metrics) around {
+// observe counts a call, also one that panics, and logs the whole chain of its error
+// once. The client gets only a code, a fixed sentence and typed details.
+func observe(log *zap.Logger, m *metrics) around {
 	return func(ctx context.Context, procedure string, call func(context.Context) error) error {
 		reach(ctx)
-		began, code := time.Now(), codeOf(toConnect(errPanicked))
+		began, label := time.Now(), connect.CodeInternal.String()
 		defer func() {
 			m.latency.WithLabelValues(procedure).Observe(time.Since(began).Seconds())
-			m.calls.WithLabelValues(procedure, code).Inc()
+			m.calls.WithLabelValues(procedure, label).Inc()
 		}()
 		err := call(ctx)
-		code = codeOf(err)
-		return err
+		if err == nil {
+			label = codeOK
+			return nil
+		}
+		reply := tell(ctx, err)
+		code := reportedCode(ctx, reply, err)
+		label = code.String()
+		log.Log(levelOf(code), "call failed", zap.String("procedure", procedure), zap.Stringer("code", code), zap.Error(err))
+		return reply
 	}
 }
 
@@ -137,13 +160,27 @@ var errCallTimeout = fmt.Errorf("%w: the call took too long", context.DeadlineEx
 // trip between far regions. It is a quarter of a time that is short.
 const answerTravels = 250 * time.Millisecond
 
+// shortDeadline is the timeout below which a call can expire on a healthy service. It is
+// a little less than a second, so that the usual timeout of one second is not short.
+const shortDeadline = 900 * time.Millisecond
+
+type shortDeadlineKey struct{}
+
+// withShortDeadline marks a call whose timeout is not reported as a failure of the node.
+func withShortDeadline(ctx context.Context) context.Context {
+	return context.WithValue(ctx, shortDeadlineKey{}, true)
+}
+
 // limitTime gives a call a deadline: usual, or the caller's, if it brings one, but
 // at most longest.
 func limitTime(usual, longest time.Duration) around {
 	return func(ctx context.Context, _ string, call func(context.Context) error) error {
 		limit := usual
 		if deadline, ok := ctx.Deadline(); ok {
-			limit = timeToServe(time.Until(deadline), longest)
+			timeout := time.Until(deadline)
+			if limit = timeToServe(timeout, longest); timeout < shortDeadline {
+				ctx = withShortDeadline(ctx)
+			}
 		}
 		ctx, cancel := context.WithTimeoutCause(ctx, limit, errCallTimeout)
 		defer cancel()

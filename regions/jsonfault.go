@@ -115,6 +115,9 @@ func faultInField(raw json.RawMessage, field protoreflect.FieldDescriptor) *faul
 	if json.Unmarshal(raw, &items) != nil {
 		return &fault{Field: field.JSONName(), Say: "must be a JSON array"}
 	}
+	if len(items) > maxBatch {
+		return &fault{Field: field.JSONName(), Say: fmt.Sprintf("must hold 1 to %d ids", maxBatch)}
+	}
 	for i, item := range items {
 		if why := faultInValue(item, field); why != nil {
 			return &fault{Field: fmt.Sprintf("%s[%d]", why.Field, i), Say: why.Say}

@@ -42,9 +42,9 @@ const (
 	// maxWaiting is how many writes wait in a lane: as many as wait for a worker, see
 	// storage.CommitterConfig.
 	maxWaiting = 4096
-	// maxSetsBytes bounds the writes of one call, so that they stay below maxBody
+	// maxSetsBytes bounds the writes of one call, so that they stay below maxPeerMessage
 	// whatever their encoding adds.
-	maxSetsBytes = maxBody / 2
+	maxSetsBytes = maxPeerMessage / 2
 )
 
 // lane is the way to one node.

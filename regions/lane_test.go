@@ -369,7 +369,7 @@ func TestTheSizeOfACall(t *testing.T) {
 		sets := ln.takeLocked()
 		require.Greater(t, len(sets), 50, name)
 		require.LessOrEqual(t, len(sets), maxSets, name)
-		require.Less(t, proto.Size((&laneCall{sets: sets}).toPeer()), maxBody, name)
+		require.Less(t, proto.Size((&laneCall{sets: sets}).toPeer()), maxPeerMessage, name)
 		require.Len(t, ln.waiting, maxWaiting-len(sets))
 	}
 }
@@ -420,7 +420,7 @@ func TestTheSizeOfAnAnswer(t *testing.T) {
 		settled = append(settled, settledSet{index: i, err: &nothingAppliedError{&storage.KeyReusedError{Key: strings.Repeat("x", maxID)}}})
 	}
 	ends := &items{log: n.log, metrics: n.metrics, procedure: "p"}
-	require.Less(t, proto.Size(answersToPeer(t.Context(), ends, settled)), maxBody/2)
+	require.Less(t, proto.Size(answersToPeer(t.Context(), ends, settled)), maxPeerMessage/2)
 }
 
 func TestALaneThatIsForgottenEndsWhatItBegan(t *testing.T) {

@@ -208,7 +208,7 @@ func (s *Server) backServer() (*http.Server, error) {
 			log:     s.log,
 			metrics: s.metrics,
 		},
-		connect.WithReadMaxBytes(maxBody),
+		connect.WithReadMaxBytes(maxPeerMessage),
 		connect.WithCompressMinBytes(minCompress),
 		s.peerChain())
 	mux := http.NewServeMux()

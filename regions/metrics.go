@@ -3,7 +3,6 @@ package regions
 import (
 	"errors"
 
-	"connectrpc.com/connect"
 	"github.com/prometheus/client_golang/prometheus"
 )
 
@@ -37,7 +36,7 @@ func newMetrics() *metrics {
 		}, []string{"procedure"}),
 		calls: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "likewise_regions_calls_total",
-			Help: "Calls answered, by code. A high share of unavailable or internal: users see errors.",
+			Help: "Calls answered, by code. A high share of unavailable or internal: users see errors. Canceled includes calls that missed a client's own deadline of less than 0.9 s.",
 		}, []string{"procedure", "code"}),
 		panics: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "likewise_regions_panics_total",
@@ -103,10 +102,5 @@ func (m *metrics) register(reg prometheus.Registerer, table routes, health *peer
 	return errors.Join(errs...)
 }
 
-// codeOf names the code of a call's end.
-func codeOf(err error) string {
-	if err == nil {
-		return "ok"
-	}
-	return connect.CodeOf(err).String()
-}
+// codeOK is the label of calls that succeeded.
+const codeOK = "ok"

@@ -88,7 +88,7 @@ func newPeerClient(cfg *PeersConfig, health *peerHealth, m *metrics) (*peerClien
 func dialer(through *http.Client) func(addr string) peerv1connect.PeerServiceClient {
 	return func(addr string) peerv1connect.PeerServiceClient {
 		return peerv1connect.NewPeerServiceClient(through, "https://"+addr,
-			connect.WithReadMaxBytes(maxBody),
+			connect.WithReadMaxBytes(maxPeerMessage),
 			connect.WithAcceptCompression("gzip", nil, nil)) // answers are small
 	}
 }

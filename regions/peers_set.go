@@ -21,7 +21,7 @@ const (
 	// maxSets is how many writes one call carries; the proto says the same.
 	maxSets = 256
 	// maxAnswers is how many answers one message carries, so that it stays below
-	// maxBody: the largest has some hundred bytes.
+	// maxPeerMessage: the largest has some hundred bytes.
 	maxAnswers = 64
 )
 
@@ -37,7 +37,8 @@ func (s *peerService) SetMany(ctx context.Context, req *peerv1.SetManyRequest, t
 	if n := len(req.GetSets()); n < 1 || n > maxSets {
 		return errBadSets
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	// Each write has its own client's deadline. The forwarding node reports a missed one.
+	ctx, cancel := context.WithCancel(withShortDeadline(ctx))
 	defer cancel()
 	settled := &settledSets{some: make(chan struct{}, 1)}
 	settle := func(i int, item *peerv1.SetItem) {

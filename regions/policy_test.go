@@ -49,7 +49,7 @@ func TestEveryProcedureHasAnAccess(t *testing.T) {
 func door(t *testing.T, table map[string]access) *httptest.Server {
 	t.Helper()
 	auth := newTestAuth(t, AuthConfig{Secret: testSecret})
-	chain := connect.WithInterceptors(mapErrors(zap.NewNop()), authenticate(auth, table))
+	chain := connect.WithInterceptors(observe(zap.NewNop(), newMetrics()), authenticate(auth, table))
 	mux := http.NewServeMux()
 	mux.Handle(likewisev1connect.NewReactionServiceHandler(likewisev1connect.UnimplementedReactionServiceHandler{}, chain))
 	mux.Handle(likewisev1connect.NewAdminServiceHandler(likewisev1connect.UnimplementedAdminServiceHandler{}, chain))

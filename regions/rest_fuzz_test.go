@@ -24,18 +24,18 @@ type fuzzEdge struct {
 	set     *storage.Set
 }
 
-func newFuzzEdge(f *testing.F) *fuzzEdge {
-	f.Helper()
+func newFuzzEdge(tb testing.TB) *fuzzEdge {
+	tb.Helper()
 	store, table := newFakeStore(), &fakeRoutes{}
 	top, err := routing.NewTopology(1, routing.Contiguous([]routing.Region{"here"}))
-	require.NoError(f, err)
+	require.NoError(tb, err)
 	table.m.Store(routing.SingleNode(top, routing.Node{Name: "n1", Region: "here"}))
 	s, err := New(Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: AuthConfig{Secret: testSecret}}, Deps{Store: store, Routes: table, Clock: store.clock})
-	require.NoError(f, err)
-	f.Cleanup(s.counts.close)
-	f.Cleanup(s.Close)
+	require.NoError(tb, err)
+	tb.Cleanup(s.counts.close)
+	tb.Cleanup(s.Close)
 	token, err := MintToken(testSecret, Claims{Subject: "alice"}, 1e12)
-	require.NoError(f, err)
+	require.NoError(tb, err)
 	e := &fuzzEdge{handler: s.front.Handler, token: "Bearer " + token}
 	store.beforeSet = func(_ context.Context, set storage.Set) error {
 		e.set = &set

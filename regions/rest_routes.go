@@ -139,6 +139,9 @@ func (route *restRoute) match(segments []string) ([]string, bool) {
 // .proto refuse the rest.
 func (route *restRoute) checkVariables(values []string) *refusal {
 	for i, value := range values {
+		if len(value) > maxBody {
+			return refusalFrom(tooLarge())
+		}
 		if !utf8.ValidString(value) {
 			why := &fault{Field: route.variables[i].JSONName(), Say: "must be UTF-8 that is percent-encoded"}
 			return refusalOf(why.toConnect())

@@ -66,12 +66,18 @@ func checkGet(raw string) *connect.Error {
 		if len(values) > 1 {
 			return badQuery(fmt.Sprintf("the query parameter %q is there twice: send it once", name))
 		}
+		if name != "message" && values[0] != short(values[0]) { // Connect would quote the whole value
+			return badQuery(fmt.Sprintf("the query parameter %q is too long: send one word", name))
+		}
 	}
 	if !query.Has("encoding") {
 		return badQuery("the query has no parameter encoding: send json or proto in it")
 	}
 	if !query.Has("message") {
 		return badQuery("the query has no parameter message: send the request in it")
+	}
+	if len(query.Get("message")) > base64.URLEncoding.EncodedLen(maxBody) {
+		return tooLarge()
 	}
 	switch query.Get("base64") {
 	case "", "0":

@@ -15,6 +15,7 @@ func TestNegativeControls(t *testing.T) {
 		test func(*testing.T)
 	}{
 		"shards without revs, and pushes that a load discards": {[]*bool{&guardRev, &guardPushes}, TestAPushWhileALoadRunsIsKept},
+		"errors that grow with the request":                    {[]*bool{&guardSmallErrors}, TestErrorSizeIsIndependentOfRequestSize},
 		"loads and pushes in any order":                        {[]*bool{&guardRev}, TestLoadsAndPushesMergeInAnyOrder},
 		"what came while a load ran":                           {[]*bool{&guardPushes}, TestALoadTakesBackNothingThatCameWhileItRan},
 		"what an older load says":                              {[]*bool{&guardNewest}, TestAnOlderLoadTakesNothingBack},

@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -315,6 +316,32 @@ func (s *Store) birth(ctx context.Context, pool *pgxpool.Pool) (time.Time, error
 		return time.Time{}, nil
 	}
 	return at, err
+}
+
+// CheckURL refuses a connection string that is malformed, or that could reach another
+// machine in plaintext without saying so. The error holds no part of the string.
+func CheckURL(text string) error {
+	cfg, err := pgxpool.ParseConfig(text)
+	if err != nil || text == "" || malformedURL(text) {
+		return errURL
+	}
+	for _, attempts := range hosts(cfg.ConnConfig) {
+		// The default, sslmode=prefer, tries TLS and then plaintext.
+		prefers := attempts[0].TLSConfig != nil && attempts[len(attempts)-1].TLSConfig == nil
+		if prefers && !isLoopback(attempts[0].Host) && !explicitPrefer.MatchString(text) {
+			return errNoSSLMode
+		}
+	}
+	return nil
+}
+
+var (
+	explicitPrefer = regexp.MustCompile(`(^|[?&\s])sslmode\s*=\s*'?prefer`)
+	errNoSSLMode   = errors.New("without sslmode, the connection to another machine may be plaintext: add sslmode=verify-full, or sslmode=disable on a network that you trust")
+)
+
+func isLoopback(host string) bool {
+	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
 }
 
 // malformedURL reports whether a URL is surely not what was meant: a slash or

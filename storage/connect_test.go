@@ -135,7 +135,7 @@ func TestOpenSaysWhyADatabaseRefuses(t *testing.T) {
 		refused := refusal(t, "postgres://ann:"+password+"@"+addr+"/likewise")
 		require.Equal(t, storage.ReasonUnreachable, refused.Reason)
 		require.Equal(t, addr, refused.Address)
-		require.Equal(t, storage.ReasonUnreachable, refusal(t, "postgres://ann@no-such-host.invalid/likewise").Reason)
+		require.Equal(t, storage.ReasonUnreachable, refusal(t, "postgres://ann@no-such-host.invalid/likewise?sslmode=disable").Reason)
 	})
 	t.Run("a caller who gives up is no fault of the database", func(t *testing.T) {
 		t.Parallel()
@@ -395,4 +395,23 @@ func TestAStandbyAmongTheWritersHostsIsPassedOver(t *testing.T) {
 	state, err := s.Get(t.Context(), slotOf("cat", "ann"), "cat", "ann")
 	require.NoError(t, err)
 	require.Equal(t, storage.State{Reaction: storage.Like, Version: done.Version}, state, "at once, and not when it is replayed")
+}
+
+// R57
+func TestCheckURLRequiresSSLModeForRemoteHosts(t *testing.T) {
+	t.Setenv("PGSSLMODE", "")
+	for _, text := range []string{
+		"postgres://db/x", "postgres://10.0.0.1/x", "postgres://localhost,db/x", "postgres://localhost/x?host=db",
+		"postgres://db/x?sslmode=", "postgres://db/x?application_name=sslmode", "host=db", "postgres://localhost.example.com/x",
+	} {
+		require.ErrorContains(t, storage.CheckURL(text), "add sslmode=verify-full", text)
+	}
+	for _, text := range []string{
+		"postgres://localhost/x", "postgres://127.0.0.2/x", "postgres://[::1]/x", "postgres:///x?host=/run/postgresql",
+		"postgres://db/x?sslmode=verify-full", "postgres://db/x?sslmode=disable", "postgres://db/x?sslmode=prefer", "host=db sslmode = 'prefer'",
+	} {
+		require.NoError(t, storage.CheckURL(text), text)
+	}
+	t.Setenv("PGSSLMODE", "require")
+	require.NoError(t, storage.CheckURL("postgres://db/x"))
 }

@@ -65,8 +65,8 @@ func (c Config) Validate() error {
 	c = c.withDefaults()
 	var errs []error
 	for _, u := range []struct{ field, url string }{{field: "URL", url: c.URL}, {field: "ReadURL", url: c.ReadURL}, {field: "ReplicaURL", url: c.ReplicaURL}} {
-		if _, err := pgxpool.ParseConfig(u.url); err != nil || malformedURL(u.url) || u.field == "URL" && u.url == "" {
-			errs = append(errs, fmt.Errorf("%s: %w", u.field, errURL))
+		if err := CheckURL(u.url); err != nil && (u.url != "" || u.field == "URL") {
+			errs = append(errs, fmt.Errorf("%s: %w", u.field, err))
 		}
 	}
 	if c.MaxClockOffset < 0 {
@@ -122,7 +122,7 @@ const (
 
 // errURL holds no part of the URL: a password may stand anywhere in one that
 // cannot be parsed.
-var errURL = errors.New("want postgres://user:password@host:port/database, with / @ : # ? % of a password as %2F %40 %3A %23 %3F %25")
+var errURL = errors.New("want postgres://user:password@host:port/database, with / @ : # ? % in a password written as %2F %40 %3A %23 %3F %25")
 
 // Open connects to the database and checks that it answers and takes writes. If
 // not, the error is a ConnectError. It starts no worker; see Run. The caller

@@ -260,7 +260,7 @@ func TestAFlagWinsOverTheEnvironmentAndThatOverTheFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "likewise.yaml")
 	require.NoError(t, os.WriteFile(file, []byte(`
 listen: 127.0.0.1:1001
-database-url: postgres://file/x
+database-url: postgres://localhost/file
 dev-secret: true
 serve:
   region: section
@@ -288,7 +288,7 @@ serve:
 		require.Equal(t, "127.0.0.1:1003", got.Listen, "flag")
 		require.Equal(t, "environment", got.Name)
 		require.Equal(t, "section", got.Region, "the command's own section")
-		require.Equal(t, "postgres://file/x", got.DatabaseURL, "the file's top level")
+		require.Equal(t, "postgres://localhost/file", got.DatabaseURL, "the file's top level")
 		require.Equal(t, []string{"a:1", "b:2"}, got.Join)
 		require.True(t, got.DevSecret)
 		require.Equal(t, 5*time.Second, got.Deadline, "default")
@@ -342,7 +342,7 @@ func TestAConfigurationThatIsWrongIsRefused(t *testing.T) {
 			t.Parallel()
 			file := filepath.Join(t.TempDir(), "likewise.yaml")
 			require.NoError(t, os.WriteFile(file, []byte(tt.content), 0o600))
-			status, _, stderr := invoke(t, "serve", "--config", file, "--database-url", "postgres://x/y")
+			status, _, stderr := invoke(t, "serve", "--config", file, "--database-url", "postgres://localhost/y")
 			require.Equal(t, statusUsage, status)
 			requireOneLine(t, stderr)
 			require.Contains(t, stderr, file)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -24,4 +25,20 @@ func TestTheFlagOfADatabaseIsTheOneThatNamedIt(t *testing.T) {
 	require.Equal(t, "replica-url", c.databaseFlag(about("stale", "standby:5432")))
 	require.Equal(t, "database-url", c.databaseFlag(about("nobody", "elsewhere:1")))
 	require.Equal(t, "database-url", c.databaseFlag(errors.New("something else")))
+}
+
+// R57
+func TestRemoteDatabaseWithoutSSLModeIsRefused(t *testing.T) {
+	t.Setenv("PGSSLMODE", "")
+	serve := "serve --region eu --dev-secret --database-url "
+	for _, command := range []string{
+		serve, serve + "postgres://localhost/x --read-url", serve + "postgres://localhost/x --replica-url",
+		"migrate --regions eu --database-url", "topology plan --database-url", "verify --all --addr localhost:1 --database-url",
+	} {
+		args := strings.Fields(command)
+		status, _, stderr := invoke(t, append(args, "postgres://user:secret@db.example.com/x")...)
+		require.Equal(t, statusUsage, status, stderr)
+		require.Contains(t, stderr, args[len(args)-1]+": without sslmode")
+		require.NotContains(t, stderr, "secret")
+	}
 }

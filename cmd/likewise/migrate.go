@@ -28,7 +28,7 @@ func (*migrateCmd) Help() string {
 	return `Creates what is missing and leaves what is there: running it again, or from several machines at once, does no harm. What is there already is changed by "likewise topology".
 
 Examples:
-  likewise migrate --database-url postgres://likewise@db/likewise --regions eu,us,ap
+  likewise migrate --database-url 'postgres://likewise@db/likewise?sslmode=verify-full' --regions eu,us,ap
   likewise migrate --print --dialect cockroach --regions us-east1,europe-west1,asia-northeast1 --survive region`
 }
 

@@ -36,7 +36,7 @@ func TestPlanDefaultsAreThePlanningFigures(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, plan.Defaults(), in)
 
-	require.NoError(t, line.parse([]string{"serve", "--region", "eu", "--database-url", "postgres://x/y", "--dev-secret"}))
+	require.NoError(t, line.parse([]string{"serve", "--region", "eu", "--database-url", "postgres://localhost/y", "--dev-secret"}))
 	serve := line.grammar.Serve
 	require.Equal(t, serve.CommitBatch, in.BatchLimit)
 	require.Equal(t, serve.CountsVideos, in.CachedVideos)

@@ -14,7 +14,7 @@ type serveCmd struct {
 	Region      string `required:"" placeholder:"R" group:"self" help:"The region in which this node runs: one of those that the database was migrated with."`
 	Name        string `placeholder:"N" group:"self" help:"The node's name, unique among all that run; it should stay the same over restarts, as slots follow it. Default: the host's name."`
 	Listen      string `default:"127.0.0.1:8080" placeholder:"ADDR" group:"self" help:"host:port for users, who call by Connect, gRPC, gRPC-Web or REST, over HTTP/1.1 or HTTP/2; also health checks. Port 0 takes a free one. Default ${default}."`
-	DatabaseURL string `required:"" placeholder:"URL" group:"self" help:"The writer's database: postgres://user:password@host:port/name. Better given in the environment than on the command line, where every user of the machine reads it."`
+	DatabaseURL string `required:"" placeholder:"URL" group:"self" help:"The writer's database: postgres://user:password@host:port/name?sslmode=verify-full. A host on another machine needs an sslmode. Better given in the environment than on the command line, where every user of the machine reads it."`
 	OpsListen   string `placeholder:"ADDR" group:"self" help:"host:port for operators: /metrics, /debug/pprof/, reflection, Health/Watch, AdminService, and all that --listen serves. Keep it private: metrics and profiles need no token. Default: 127.0.0.1:8180, or a free port if that port is taken."`
 	LogFormat   string `default:"json" enum:"json,console" group:"self" help:"json or console. Default ${default}."`
 	LogLevel    string `default:"info" enum:"debug,info,warn,error" group:"self" help:"debug, info, warn or error. What is logged before the node serves is written once it does, and not at all if it cannot, but for debug. Default ${default}."`
@@ -71,7 +71,7 @@ type serveCmd struct {
 func (*serveCmd) Help() string {
 	return `A node runs alone on a database of its own, which it prepares itself:
 
-  likewise serve --region eu --database-url postgres://likewise@db/likewise --dev-secret
+  likewise serve --region eu --database-url postgres://likewise@localhost/likewise --dev-secret
 
 With tokens of your own login, TLS, and a web page that calls from browsers:
 
@@ -84,7 +84,7 @@ As one of several:
 
 In a region with a hot standby of its own, which answers counts:
 
-  likewise serve --region us --name us-1 --database-url postgres://…@eu-primary/likewise --replica-url postgres://…@us-standby/likewise …
+  likewise serve --region us --name us-1 --database-url 'postgres://…@eu-primary/likewise?sslmode=verify-full' --replica-url 'postgres://…@us-standby/likewise?sslmode=verify-full' …
 
 Bearer tokens are JWTs: the claim sub names the user, and the claim scope may hold likewise:admin or likewise:service. At least one of --jwt-secret, --jwks-file and --jwks-url says whose count.
 

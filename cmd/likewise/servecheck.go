@@ -52,10 +52,10 @@ func (c *serveCmd) checkDatabases() error {
 
 // checkDatabase says nothing of the URL itself, which may hold a password.
 func checkDatabase(flag, text string) error {
-	if text == "" || (storage.Config{URL: text}).Validate() == nil {
-		return nil
+	if err := storage.CheckURL(text); err != nil && text != "" {
+		return wrongf(flag, "%w", err)
 	}
-	return wrongf(flag, "want postgres://user:password@host:port/database, with / @ : # ? %% in a password written as %%2F %%40 %%3A %%23 %%3F %%25")
+	return nil
 }
 
 // checkListen wants host:port, where no host is all interfaces.

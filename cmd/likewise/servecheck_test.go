@@ -39,8 +39,8 @@ func changes() []change {
 		setting(func(c *serveCmd) *string { return &c.Region }, "", "us", "a b"),
 		setting(func(c *serveCmd) *string { return &c.Name }, "eu.1", "a b"),
 		setting(func(c *serveCmd) *string { return &c.DatabaseURL }, "", "x", "postgres://a:b/c@x/y", "host=x user=y"),
-		setting(func(c *serveCmd) *string { return &c.ReadURL }, "", "x", "postgres://x/y", "postgres://a:b/c@x/y"),
-		setting(func(c *serveCmd) *string { return &c.ReplicaURL }, "", "x", "postgres://x/y", "postgres://a:b/c@x/y"),
+		setting(func(c *serveCmd) *string { return &c.ReadURL }, "", "x", "postgres://localhost/y", "postgres://a:b/c@x/y"),
+		setting(func(c *serveCmd) *string { return &c.ReplicaURL }, "", "x", "postgres://localhost/y", "postgres://a:b/c@x/y"),
 		duration(func(c *serveCmd) *time.Duration { return &c.MaxClockOffset }),
 		setting(func(c *serveCmd) *[]string { return &c.CORSOrigins }, []string{"https://a.example", "http://b.example:8080"},
 			[]string{"https://a.example/"}, []string{"https://A.example"}, []string{"http://b.example:80"}, []string{"*"}, []string{"null"}, []string{"https://a:"}, []string{""}),
@@ -77,7 +77,7 @@ func changes() []change {
 
 // rightFlags are those of a node alone, or of one among others.
 func rightFlags(alone bool) *serveCmd { //nolint:revive // drawn, or one of a table
-	c := &serveCmd{Region: "eu", Name: "eu-1", Listen: "127.0.0.1:0", DatabaseURL: "postgres://x/y", JWTSecret: "abcdef0123456789abcdef0123456789"}
+	c := &serveCmd{Region: "eu", Name: "eu-1", Listen: "127.0.0.1:0", DatabaseURL: "postgres://localhost/y", JWTSecret: "abcdef0123456789abcdef0123456789"}
 	if !alone {
 		c.GossipListen, c.GossipKey, c.PeerListen = "127.0.0.1:0", gossipKey, "127.0.0.1:0"
 		c.PeerCA, c.PeerCert, c.PeerKey = "ca.pem", "cert.pem", "key.pem"

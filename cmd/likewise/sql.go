@@ -28,7 +28,7 @@ With --explain it is the checklist for the first day on a cluster: look-ups stay
 
 Examples:
   likewise sql --regions eu,us,ap
-  likewise sql --explain --database-url postgres://root@db-eu:26257/likewise`
+  likewise sql --explain --database-url 'postgres://root@db-eu:26257/likewise?sslmode=verify-full'`
 }
 
 // check implements checker.

@@ -34,7 +34,7 @@ func TestSQLListsStatements(t *testing.T) {
 	require.Equal(t, statusOK, status)
 	require.Contains(t, stdout, "SURVIVE ZONE FAILURE; -- schema")
 
-	status, stdout, _ = invoke(t, "sql", "--regions", "eu", "--database-url", "host=x dbname=likes")
+	status, stdout, _ = invoke(t, "sql", "--regions", "eu", "--database-url", "host=localhost dbname=likes")
 	require.Equal(t, statusOK, status)
 	require.Contains(t, stdout, `CREATE DATABASE IF NOT EXISTS "likes"`)
 }

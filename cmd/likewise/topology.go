@@ -35,9 +35,9 @@ A region that serves no slot any more keeps its nodes: they send writes to the r
 Examples:
   likewise topology plan                     # who serves what in the running demo
   likewise topology plan --serve us=0-84
-  likewise topology plan --database-url postgres://likewise@db/likewise --regions eu,us,ap,sa --move-rows
-  likewise topology apply --database-url postgres://likewise@db/likewise --serve us=0-84 --yes
-  likewise topology apply --database-url postgres://likewise@db/likewise --survive region --yes`
+  likewise topology plan --database-url 'postgres://likewise@db/likewise?sslmode=verify-full' --regions eu,us,ap,sa --move-rows
+  likewise topology apply --database-url 'postgres://likewise@db/likewise?sslmode=verify-full' --serve us=0-84 --yes
+  likewise topology apply --database-url 'postgres://likewise@db/likewise?sslmode=verify-full' --survive region --yes`
 }
 
 // check implements checker.

@@ -30,7 +30,7 @@ func TestMigratePrintsWithoutAServer(t *testing.T) {
 	require.Contains(t, stdout, `video_id     TEXT COLLATE "C"`)
 	require.NotContains(t, stdout, "LOCALITY")
 
-	for _, address := range []string{"postgres://x@y/likes", "host=y dbname=likes user=x password=secret", "postgres://x@y/?dbname=likes"} {
+	for _, address := range []string{"postgres://x@localhost/likes", "host=localhost dbname=likes user=x password=secret", "postgres://x@localhost/?dbname=likes"} {
 		status, stdout, _ = invoke(t, "migrate", "--print", "--dialect", "cockroach", "--regions", "eu", "--json", "--database-url", address)
 		require.Equal(t, statusOK, status)
 		var printed struct {
@@ -77,7 +77,7 @@ func TestLeaveToChangeADatabaseIsNotInTheEnvironment(t *testing.T) {
 	t.Setenv("YES", "true")
 	line, err := newCommandLine(t.Context(), streams{})
 	require.NoError(t, err)
-	require.NoError(t, line.parse([]string{"topology", "apply", "--database-url", "postgres://x/y"}))
+	require.NoError(t, line.parse([]string{"topology", "apply", "--database-url", "postgres://localhost/y"}))
 	require.False(t, line.grammar.Topology.Yes)
 }
 

@@ -529,7 +529,7 @@ components:
                 application/problem+json:
                     schema:
                         $ref: '#/components/schemas/Problem'
-            description: urn:likewise:problem:too-large. The body is larger than 65536 bytes.
+            description: urn:likewise:problem:too-large. The body is larger than 16384 bytes.
         Unauthenticated:
             content:
                 application/problem+json:

@@ -102,7 +102,7 @@ components:
         ETag: {$ref: '#/components/headers/ETag'}
       content: *problem
     TooLarge:
-      description: "urn:likewise:problem:too-large. The body is larger than 65536 bytes."
+      description: "urn:likewise:problem:too-large. The body is larger than 16384 bytes."
       content: *problem
     UnsupportedMediaType:
       description: "urn:likewise:problem:unsupported-media-type. The body is not application/json, or its encoding is neither gzip nor none."

@@ -1,0 +1,113 @@
+package regions
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"testing"
+	"testing/iotest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
+	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/storage"
+)
+
+// jsonRequests returns one request each for REST, Connect and gRPC. The REST request
+// has the given target and body.
+func jsonRequests(procedure, message string, rest rawRequest) []rawRequest {
+	route, p := &restRoute{procedure: procedure}, payload{codec: "json", data: message}
+	rest.header = http.Header{"Content-Type": {"application/json"}}
+	return []rawRequest{rest, p.request(route, "Connect"), p.request(route, "gRPC")}
+}
+
+// R59
+func TestOnlyLongDeadlinesRaiseAlarms(t *testing.T) {
+	t.Parallel()
+	const batch = `{"videoIds":["cat"]}`
+	for name, requests := range map[string][]rawRequest{
+		"write": jsonRequests(setProcedure, `{"videoId":"cat","reaction":"LIKE"}`,
+			rawRequest{method: http.MethodPut, target: "/v1/videos/cat/reaction", body: `{"reaction":"LIKE"}`}),
+		"counts": jsonRequests(likewisev1connect.ReactionServiceGetCountsProcedure, `{"videoId":"cat"}`,
+			rawRequest{method: http.MethodGet, target: "/v1/videos/cat/reaction-counts"}),
+		"batch": jsonRequests(likewisev1connect.ReactionServiceBatchGetCountsProcedure, batch,
+			rawRequest{method: http.MethodPost, target: "/v1/reaction-counts:batchGet", body: batch}),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := startNode(t, "n1")
+			n.store.beforeSet = hang
+			n.store.beforeCount = func(context.Context) error {
+				<-t.Context().Done()
+				return nil
+			}
+			send := func(r rawRequest, millis int) {
+				r.header.Set("Authorization", "Bearer "+mint(t, "alice"))
+				r.header.Set("X-Server-Timeout", fmt.Sprint(float64(millis)/1000))
+				r.header.Set("Connect-Timeout-Ms", fmt.Sprint(millis))
+				r.header.Set("Grpc-Timeout", fmt.Sprint(millis, "m"))
+				r.serve(n.front.Handler)
+			}
+			for _, r := range requests {
+				for _, millis := range []int{0, 1, 30} {
+					send(r, millis)
+				}
+			}
+			requireNoAlarm(t, n)
+
+			send(requests[0], 1500)
+			require.NotEmpty(t, alertCodes(t, n))
+			require.Equal(t, 1, n.logs.FilterLevelExact(zap.WarnLevel).Len())
+		})
+	}
+}
+
+// R59
+func TestShortDeadlineOfForwardedWriteRaisesNoAlarm(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t)
+	c.home.store.beforeSet = hang
+	ctx, cancel := context.WithTimeout(t.Context(), 800*time.Millisecond)
+	defer cancel()
+	_, _ = c.front.as(t, c.user).SetReaction(ctx, like("cat"))
+	require.NoError(t, c.home.stop())
+	require.NoError(t, c.front.stop())
+	require.Positive(t, c.home.store.sets.Load())
+	requireNoAlarm(t, c.front)
+	requireNoAlarm(t, c.home)
+}
+
+// R59
+func TestSlowBodyRaisesNoAlarm(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "n1")
+	for _, r := range jsonRequests(setProcedure, "", rawRequest{method: http.MethodPut, target: "/v1/videos/cat/reaction"}) {
+		// This reader stands for a body that exceeds the server's read timeout of 35 s.
+		req := httptest.NewRequest(r.method, r.target, io.NopCloser(iotest.ErrReader(os.ErrDeadlineExceeded)))
+		req.Header, req.ProtoMajor = r.header, 2
+		w := httptest.NewRecorder()
+		n.front.Handler.ServeHTTP(w, req)
+		require.Contains(t, fmt.Sprint(w.Header(), w.Body), "did not arrive in time")
+	}
+	requireNoAlarm(t, n)
+}
+
+// R59
+func TestConsistencyTokenFromTheFutureGetsStrongRead(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "n1")
+	n.store.standby = &fakeStandby{lag: time.Second}
+	token := formatToken(time.Now().AddDate(100, 0, 0))
+	for i, r := range jsonRequests(likewisev1connect.ReactionServiceGetCountsProcedure, `{"videoId":"cat","consistencyToken":"`+token+`"}`,
+		rawRequest{method: http.MethodGet, target: "/v1/videos/cat/reaction-counts?consistencyToken=" + token}) {
+		n.store.db.set(storage.Set{Video: "cat", User: storage.UserID(fmt.Sprint("user", i)), Desired: storage.Like})
+		require.Regexp(t, fmt.Sprintf(`"likes": ?"%d".*"WRITER"`, i+1), r.serve(n.front.Handler).Body.String())
+		require.EqualValues(t, i+1, n.store.asked[storage.Writer].Load())
+	}
+	requireNoAlarm(t, n)
+}
