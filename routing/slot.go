@@ -23,7 +23,10 @@ const maxKey = 128 + 1 + 128
 //
 //	SHA-256(video || 0x00 || user)
 //
-// It is a pure function of the two ids that never changes. The zero byte, which
+// user is the stored form of the id (a!2Fb for the subject a/b), so the slot can be
+// computed from a row. For a subject without escaped bytes both forms are equal.
+//
+// SlotOf is a pure function of the two ids that never changes. The zero byte, which
 // no valid id holds, keeps ("ab", "c") and ("a", "bc") apart. Anyone can check
 // it, in a shell
 //

@@ -1,16 +1,78 @@
 package storage
 
-import "fmt"
+import (
+	"encoding/hex"
+	"fmt"
+	"strings"
+	"unicode/utf8"
+)
 
 type (
 	// VideoID names what is reacted to. It is opaque and compared byte by byte.
 	VideoID string
-	// UserID names who reacts. It is opaque and compared byte by byte.
+	// UserID is a user's id in the form that tables hold. It is compared byte by
+	// byte. EncodeUserID makes it from input, and DecodeUserID reverses that for output.
 	UserID string
 	// Slot is the partition of the key space in which a (video, user) lies:
 	// 0 to Slots-1. It is always routing.SlotOf of the two ids.
 	Slot int64
 )
+
+// MaxSubject is the most bytes of a subject, a user's id as a token gives it.
+// OpenID Connect sets this limit. A UserID is at most three times as long.
+const MaxSubject = 255
+
+// EncodeUserID returns the stored form of a subject. Every byte that IsIDByte
+// rejects becomes "!" and two hexadecimal digits: a/b is stored as a!2Fb.
+// It reports false unless the subject is 1 to MaxSubject bytes of UTF-8.
+func EncodeUserID(subject string) (UserID, bool) {
+	if subject == "" || len(subject) > MaxSubject || !utf8.ValidString(subject) {
+		return "", false
+	}
+	const digits = "0123456789ABCDEF"
+	id := make([]byte, 0, 3*MaxSubject)
+	for _, c := range []byte(subject) {
+		if IsIDByte(c) {
+			id = append(id, c)
+		} else {
+			id = append(id, '!', digits[c>>4], digits[c&0xF])
+		}
+	}
+	if len(id) == len(subject) {
+		return UserID(subject), true // saves an allocation
+	}
+	return UserID(id), true
+}
+
+// DecodeUserID returns the subject from which EncodeUserID made an id.
+// A "!" without two hexadecimal digits stays unchanged.
+func DecodeUserID(id UserID) string {
+	if !strings.Contains(string(id), "!") {
+		return string(id)
+	}
+	subject := make([]byte, 0, MaxSubject)
+	for i := 0; i < len(id); i++ {
+		if id[i] == '!' && i+2 < len(id) {
+			if longer, err := hex.AppendDecode(subject, []byte(id[i+1:i+3])); err == nil {
+				subject, i = longer, i+2
+				continue
+			}
+		}
+		subject = append(subject, id[i])
+	}
+	return string(subject)
+}
+
+// IsIDByte reports whether c is allowed in a video id and unescaped in a user id.
+// The set must never change, because stored user ids and their slots depend on it.
+func IsIDByte(c byte) bool {
+	switch c {
+	case '-', '.', '_', '~', ':', '@', '+', '=', ',', '|':
+		return true
+	default:
+		return c >= 'A' && c <= 'Z' || c >= 'a' && c <= 'z' || c >= '0' && c <= '9'
+	}
+}
 
 // Slots is how many slots there are. It never changes.
 const Slots = 256

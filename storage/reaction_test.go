@@ -1,0 +1,32 @@
+package storage
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/stretchr/testify/require"
+)
+
+// R2: the round trip shows that no two subjects share a stored id.
+func FuzzUserIDRoundTrip(f *testing.F) {
+	for c := range rune(256) {
+		f.Add(string(c))
+	}
+	for _, seed := range []string{"", "auth0|1", "a/b", "a!2Fb", "!2", "!!21", "\xff", strings.Repeat("/", 255), strings.Repeat("a", 256)} {
+		f.Add(seed)
+	}
+	plain := regexp.MustCompile(`^[A-Za-z0-9._~:@+=,|-]+$`)
+	stored := regexp.MustCompile(`^([A-Za-z0-9._~:@+=,|-]|![0-9A-F]{2})+$`)
+	f.Fuzz(func(t *testing.T, subject string) {
+		require.NotPanics(t, func() { DecodeUserID(UserID(subject)) })
+		id, ok := EncodeUserID(subject)
+		require.Equal(t, subject != "" && len(subject) <= 255 && utf8.ValidString(subject), ok)
+		if ok {
+			require.Regexp(t, stored, string(id))
+			require.Equal(t, subject, DecodeUserID(id))
+			require.Equal(t, plain.MatchString(subject), string(id) == subject)
+		}
+	})
+}
