@@ -31,7 +31,7 @@ func (d *deployment) testBadTokens(t *testing.T) {
 			me := "bad-tokens-" + identifier(s.name)
 			for _, c := range badTokens(t, me) {
 				if c.status != 0 && s.http2 {
-					continue // the client does not send it
+					continue // not every HTTP/2 client reports the status
 				}
 				t.Run(c.name, func(t *testing.T) {
 					for _, request := range []proto.Message{aLike(), &likewisev1.GetReactionRequest{VideoId: "forms"}} {
@@ -98,7 +98,7 @@ func badTokens(t *testing.T, me string) []badToken {
 		{name: "a password", authorization: []string{"Basic YWxpY2U6c2VjcmV0"}, says: "Authorization: Bearer"},
 		{name: "two tokens", authorization: []string{"Bearer " + signed, "Bearer " + signed}, says: "send one"},
 		{name: "rubbish", authorization: []string{"Bearer rubbish"}, says: "cannot be read"},
-		{name: "an over-long token", authorization: []string{"Bearer " + strings.Repeat("a", 10<<10)}, says: "longer than"},
+		{name: "long rubbish", authorization: []string{"Bearer " + strings.Repeat("a", 10<<10)}, says: "cannot be read"},
 		{name: "a token that fills the header", authorization: []string{"Bearer " + strings.Repeat("a", 32<<10)}, status: http.StatusRequestHeaderFieldsTooLarge},
 		{name: "an expired token", authorization: of(jwt.MapClaims{"sub": me, "exp": time.Now().Add(-time.Hour).Unix()}), says: "expired"},
 		{name: "a token of tomorrow", authorization: of(jwt.MapClaims{"sub": me, "exp": inAnHour(), "nbf": inAnHour()}), says: "not valid yet"},
@@ -109,8 +109,8 @@ func badTokens(t *testing.T, me string) []badToken {
 		{name: "no algorithm", authorization: by(jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType), says: "signed by HS256"},
 		{name: "another algorithm", authorization: by(jwt.SigningMethodHS512, []byte(secret)), says: "signed by HS256"},
 		{name: "a token of nobody", authorization: of(jwt.MapClaims{"exp": inAnHour()}), says: "'sub'"},
-		{name: "a user who is none", authorization: of(jwt.MapClaims{"sub": "a/b", "exp": inAnHour()}), says: "'sub'"},
-		{name: "a user of 129", authorization: of(jwt.MapClaims{"sub": idOf(129), "exp": inAnHour()}), says: "'sub'"},
+		{name: "a user who is none", authorization: of(jwt.MapClaims{"sub": "", "exp": inAnHour()}), says: "'sub'"},
+		{name: "a user of 256", authorization: of(jwt.MapClaims{"sub": strings.Repeat("a", 256), "exp": inAnHour()}), says: "'sub'"},
 		{name: "a user who is a number", authorization: of(jwt.MapClaims{"sub": 7, "exp": inAnHour()}), says: "'sub'"},
 	}
 }

@@ -10,6 +10,10 @@ import (
 	"likewise/storage"
 )
 
+// AuditLogger is the name of the logger that records administration. Deps.Log must
+// not sample its lines.
+const AuditLogger = "audit"
+
 // videoStates brings videos to a state, in force at every node when it returns.
 type videoStates interface {
 	SetVideoState(context.Context, storage.VideoID, storage.VideoState) (storage.VideoChange, error)
@@ -36,7 +40,7 @@ func (s *adminService) SetVideoState(ctx context.Context, req *likewisev1.SetVid
 	asked := time.Now()
 	change, err := s.store.SetVideoState(ctx, video, state)
 	who, _ := callerFrom(ctx)
-	log := s.log.With(
+	log := s.log.Named(AuditLogger).With(
 		zap.String("video_id", string(video)),
 		zap.String("subject", who.subject),
 		zap.Stringer("state", req.GetState()))

@@ -2,6 +2,7 @@ package regions
 
 import (
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"net/http"
 	"strings"
@@ -13,11 +14,9 @@ import (
 )
 
 const (
-	// maxToken bounds what is parsed of a token, in bytes.
-	maxToken = 8192
 	// maxVerified bounds the memory for tokens that were verified, in bytes.
 	maxVerified = 16 << 20
-	// verifiedBytes is about what one of them takes beside its text.
+	// verifiedBytes is about what a cache entry takes without its strings.
 	verifiedBytes = 256
 )
 
@@ -27,7 +26,7 @@ type authenticator struct {
 	methods  map[string]jwt.SigningMethod // those of cfg.Algorithms
 	keys     *keyring                     // nil: there is no key set
 	say      sentences
-	verified *otter.Cache[string, verifiedToken]
+	verified *otter.Cache[tokenHash, verifiedToken]
 }
 
 // verifiedToken is what a token that was once verified says. Afterwards only two
@@ -38,10 +37,26 @@ type verifiedToken struct {
 	keys    *keySet // those that it was verified with; nil: the secret
 }
 
+// tokenHash is the cache key of a token. With a hash as the key, a long token takes
+// no more memory than a short token.
+type tokenHash [sha256.Size]byte
+
+func hashToken(token string) tokenHash { return sha256.Sum256([]byte(token)) }
+
+// weighToken estimates the bytes of a cache entry.
+func weighToken(_ tokenHash, token verifiedToken) uint32 {
+	const stringHeader = 16
+	size := verifiedBytes + len(token.who.subject) + len(token.who.user)
+	for _, scope := range token.who.scopes {
+		size += stringHeader + len(scope)
+	}
+	return uint32(size) //nolint:gosec // maxHeader bounds the token
+}
+
 func newAuthenticator(cfg AuthConfig, log *zap.Logger, m *metrics) (*authenticator, error) {
-	verified, err := otter.New(&otter.Options[string, verifiedToken]{
+	verified, err := otter.New(&otter.Options[tokenHash, verifiedToken]{
 		MaximumWeight: maxVerified,
-		Weigher:       func(token string, _ verifiedToken) uint32 { return uint32(len(token)) + verifiedBytes }, //nolint:gosec // at most maxToken
+		Weigher:       weighToken,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("make the cache of tokens: %w", err)
@@ -66,7 +81,7 @@ func (a *authenticator) caller(ctx context.Context, header http.Header) (caller,
 	if err != nil {
 		return caller{}, err
 	}
-	known, ok := a.verified.GetIfPresent(token)
+	known, ok := a.verified.GetIfPresent(hashToken(token))
 	if !ok || !vouchedFor(known, a.keys) {
 		return a.meet(ctx, token)
 	}
@@ -83,12 +98,11 @@ func (a *authenticator) meet(ctx context.Context, token string) (caller, error) 
 	if err != nil {
 		return caller{}, err
 	}
-	a.verified.Set(token, known)
+	a.verified.Set(hashToken(token), known)
 	return known.who, nil
 }
 
-// bearer returns the token of a call. It bounds its length before anything looks
-// at it.
+// bearer returns the token of a call. limitHeaders has bounded its length.
 func bearer(header http.Header) (string, error) {
 	values := header.Values("Authorization")
 	if len(values) > 1 {
@@ -99,14 +113,10 @@ func bearer(header http.Header) (string, error) {
 	}
 	scheme, token, _ := strings.Cut(values[0], " ")
 	token = strings.Trim(token, " ")
-	switch {
-	case !strings.EqualFold(scheme, "Bearer") || token == "":
+	if !strings.EqualFold(scheme, "Bearer") || token == "" {
 		return "", errNoToken
-	case len(token) > maxToken:
-		return "", errLongToken
-	default:
-		return token, nil
 	}
+	return token, nil
 }
 
 // verify believes nothing of a token before its signature: the header only picks
@@ -124,7 +134,7 @@ func (a *authenticator) verify(ctx context.Context, token string) (verifiedToken
 	if err != nil {
 		return verifiedToken{}, err
 	}
-	claims, err := parseClaims(signed.payload)
+	claims, err := parseClaims(signed.payload, a.cfg.UserClaim)
 	if err != nil {
 		return verifiedToken{}, err
 	}

@@ -21,6 +21,9 @@ const minSecret = 32
 type AuthConfig struct {
 	// Secret signs tokens, by HS256. At least 32 bytes.
 	Secret []byte
+	// RefuseProxied refuses every call that has a header of a proxy. Set it if Secret
+	// is publicly known: a proxy can expose a node that listens on loopback.
+	RefuseProxied bool
 
 	// JWKSFile is a file with a JSON Web Key Set: the public keys that sign
 	// tokens. It is read again every 5 s, so it may be replaced at any time. One
@@ -40,12 +43,15 @@ type AuthConfig struct {
 	// JWKSTimeout bounds one fetch of JWKSURL. Default 5 s.
 	JWKSTimeout time.Duration
 
-	// Issuer is the claim 'iss' that every token must carry. Empty: any.
+	// Issuer is the claim 'iss' that every token must carry, whichever key or secret
+	// signed it. Empty: any.
 	Issuer string
 	// Audience lists names of this service. One of them must be in the claim 'aud'
 	// of every token. None: any, so that tokens which the issuer made for another
 	// service count here as well.
 	Audience []string
+	// UserClaim is the top-level claim that holds the user's id. Default "sub".
+	UserClaim string
 	// Algorithms lists those by which tokens may be signed: HS256 with Secret;
 	// RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384, ES512 and EdDSA with
 	// a key set. Default: HS256 if there is a Secret; RS256, ES256 and EdDSA if
@@ -64,6 +70,7 @@ func (c AuthConfig) withDefaults() AuthConfig {
 	c.JWKSRefresh = cmp.Or(c.JWKSRefresh, 5*time.Minute)
 	c.JWKSCooldown = cmp.Or(c.JWKSCooldown, min(10*time.Second, c.JWKSRefresh))
 	c.JWKSTimeout = cmp.Or(c.JWKSTimeout, 5*time.Second)
+	c.UserClaim = cmp.Or(c.UserClaim, "sub")
 	c.Leeway = cmp.Or(c.Leeway, 30*time.Second)
 	if len(c.Algorithms) == 0 {
 		c.Algorithms = c.usualAlgorithms()

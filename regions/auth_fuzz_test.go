@@ -14,6 +14,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
+
+	"likewise/storage"
 )
 
 // fuzzedDoor believes the secret and three keys, of one issuer and for one
@@ -136,7 +138,7 @@ func requireOurs(t *testing.T, h hand, header, payload string, who caller) {
 	}
 	subject, _ := body["sub"].(string)
 	require.Equal(t, subject, who.subject)
-	require.True(t, who.user == "" || string(who.user) == subject && validID(subject))
+	require.True(t, who.user == "" || storage.DecodeUserID(who.user) == subject)
 	text := fmt.Sprint(body["scope"], body["scp"])
 	require.True(t, !who.has(ScopeAdmin) || strings.Contains(text, ScopeAdmin))
 }

@@ -1,6 +1,7 @@
 package regions
 
 import (
+	"net/http"
 	"slices"
 
 	"github.com/golang-jwt/jwt/v5"
@@ -35,4 +36,9 @@ func meantFor(audience, ours []string) bool {
 // are still the same.
 func vouchedFor(known verifiedToken, keys *keyring) bool {
 	return known.keys == nil || known.keys == keys.now() || !guardWithdrawal
+}
+
+// proxied reports whether a request has a header that proxies add, even an empty one.
+func proxied(header http.Header) bool {
+	return guardProxied && len(header["Forwarded"])+len(header["X-Forwarded-For"])+len(header["Via"]) > 0
 }

@@ -3,16 +3,22 @@ package regions
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
+
+	"likewise/storage"
 )
 
 // Claims are what a minted token says.
 type Claims struct {
-	// Subject is the user for whom it speaks. It may be empty if there are Scopes.
+	// Subject is the user for whom it speaks. It may be empty if there are Scopes
+	// and none is ScopeAdmin.
 	Subject string
+	// UserClaim optionally names a second claim for Subject: see AuthConfig.UserClaim.
+	UserClaim string
 	// Scopes are what else its bearer may do, such as ScopeAdmin.
 	Scopes []string
 	// Issuer and Audience are what the nodes ask for, if they do.
@@ -36,6 +42,9 @@ func MintToken(secret []byte, claims Claims, ttl time.Duration) (string, error) 
 			fields[name] = value
 		}
 	}
+	if claims.UserClaim != "" && claims.Subject != "" {
+		fields[claims.UserClaim] = claims.Subject
+	}
 	if len(claims.Audience) > 0 {
 		fields["aud"] = claims.Audience
 	}
@@ -43,8 +52,8 @@ func MintToken(secret []byte, claims Claims, ttl time.Duration) (string, error) 
 	if err != nil {
 		return "", fmt.Errorf("mint a token: %w", err)
 	}
-	if len(signed) > maxToken {
-		return "", fmt.Errorf("mint a token: it would have %d bytes, and nodes take %d: give it fewer scopes", len(signed), maxToken)
+	if len(signed) > maxHeader {
+		return "", fmt.Errorf("mint a token: it would have %d bytes, and nodes take %d: give it fewer scopes", len(signed), maxHeader)
 	}
 	return signed, nil
 }
@@ -54,8 +63,9 @@ func mintable(secret []byte, claims Claims, ttl time.Duration) error {
 	if len(secret) < minSecret {
 		errs = append(errs, fmt.Errorf("the secret has %d bytes, want at least %d", len(secret), minSecret))
 	}
-	if !validID(claims.Subject) && (claims.Subject != "" || len(claims.Scopes) == 0) {
-		errs = append(errs, fmt.Errorf("user %q: want 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |", claims.Subject))
+	needsSubject := len(claims.Scopes) == 0 || slices.Contains(claims.Scopes, ScopeAdmin)
+	if _, ok := storage.EncodeUserID(claims.Subject); !ok && (claims.Subject != "" || needsSubject) {
+		errs = append(errs, fmt.Errorf("want a user of 1 to %d bytes of UTF-8, have %d bytes", storage.MaxSubject, len(claims.Subject)))
 	}
 	for _, scope := range claims.Scopes {
 		if !validScope(scope) {

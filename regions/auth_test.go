@@ -47,8 +47,7 @@ func TestWhichHeadersAreRead(t *testing.T) {
 		"rubbish":                {header: []string{"Bearer rubbish"}, want: errMalformed},
 		"only dots":              {header: []string{"Bearer .."}, want: errMalformed},
 		"four parts":             {header: []string{"Bearer " + good + ".e30"}, want: errMalformed},
-		"over-long":              {header: []string{"Bearer " + strings.Repeat("a", maxToken+1)}, want: errLongToken},
-		"signed and over-long":   {header: []string{"Bearer " + hs256Token(t, aliceClaims(`"pad":"`+strings.Repeat("a", maxToken)+`"`))}, want: errLongToken},
+		"long":                   {header: []string{"Bearer " + hs256Token(t, aliceClaims(`"pad":"`+strings.Repeat("a", maxHeader/2)+`"`))}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -134,9 +133,9 @@ func TestWhomATokenNames(t *testing.T) {
 	}{
 		"a user":                   {`"sub":"a|b"`, caller{subject: "a|b", user: "a|b"}},
 		"nobody":                   {`"x":1`, caller{}},
-		"a program":                {`"sub":"a/b"`, caller{subject: "a/b"}},
-		"129 characters":           {`"sub":"` + strings.Repeat("a", 129) + `"`, caller{subject: strings.Repeat("a", 129)}},
-		"a zero byte":              {`"sub":"a\u0000"`, caller{subject: "a\x00"}},
+		"a slash":                  {`"sub":"a/b"`, caller{subject: "a/b", user: "a!2Fb"}},
+		"256 characters":           {`"sub":"` + strings.Repeat("a", 256) + `"`, caller{subject: strings.Repeat("a", 256)}},
+		"a zero byte":              {`"sub":"a\u0000"`, caller{subject: "a\x00", user: "a!00"}},
 		"scopes in a string":       {`"scope":"likewise:admin x"`, caller{scopes: []string{ScopeAdmin, "x"}}},
 		"no scopes in a string":    {`"scope":""`, caller{scopes: []string{""}}},
 		"scopes in an array":       {`"scp":["x","likewise:service"]`, caller{scopes: []string{"x", ScopeService}}},
@@ -294,9 +293,9 @@ func TestARememberedTokenStillExpires(t *testing.T) {
 	auth := newTestAuth(t, AuthConfig{Secret: testSecret})
 	token := mint(t, "alice")
 	require.True(t, auth.accepts(t, token))
-	_, ok := auth.verified.GetIfPresent(token)
+	_, ok := auth.verified.GetIfPresent(hashToken(token))
 	require.True(t, ok)
-	auth.verified.Set(token, verifiedToken{who: caller{user: "alice"}, expires: time.Now().Add(-31 * time.Second)})
+	auth.verified.Set(hashToken(token), verifiedToken{who: caller{user: "alice"}, expires: time.Now().Add(-31 * time.Second)})
 	requireRefused(t, errExpired, auth, token)
 }
 
@@ -304,12 +303,12 @@ func TestARememberedTokenStillExpires(t *testing.T) {
 func TestTheMemoryForTokensIsBounded(t *testing.T) {
 	t.Parallel()
 	auth := newTestAuth(t, AuthConfig{Secret: testSecret})
-	long := strings.Repeat("a", maxToken-20)
-	for i := range 2 * maxVerified / maxToken {
-		auth.verified.Set(fmt.Sprintf("%s%d", long, i), verifiedToken{})
+	large := verifiedToken{who: caller{scopes: []string{strings.Repeat("a", maxHeader)}}}
+	for i := range 2 * maxVerified / maxHeader {
+		auth.verified.Set(hashToken(fmt.Sprintf("token-%d", i)), large)
 	}
 	auth.verified.CleanUp()
-	require.LessOrEqual(t, auth.verified.WeightedSize(), uint64(maxVerified))
+	require.LessOrEqual(t, auth.verified.EstimatedSize(), maxVerified/maxHeader)
 	require.NotZero(t, auth.verified.EstimatedSize())
 }
 
@@ -321,13 +320,14 @@ func TestMintTokenRefusesWhatNoNodeAccepts(t *testing.T) {
 		ttl    time.Duration
 	}{
 		"a short secret":     {testSecret[:31], Claims{Subject: "alice"}, time.Hour},
-		"a bad user":         {testSecret, Claims{Subject: "a b"}, time.Hour},
-		"a bad user, scopes": {testSecret, Claims{Subject: "a b", Scopes: []string{ScopeAdmin}}, time.Hour},
+		"a bad user":         {testSecret, Claims{Subject: "\xff"}, time.Hour},
+		"a bad user, scopes": {testSecret, Claims{Subject: "\xff", Scopes: []string{ScopeAdmin}}, time.Hour},
 		"nobody":             {testSecret, Claims{}, time.Hour},
+		"an unnamed admin":   {testSecret, Claims{Scopes: []string{ScopeAdmin}}, time.Hour},
 		"two scopes in one":  {testSecret, Claims{Subject: "alice", Scopes: []string{"a b"}}, time.Hour},
 		"an empty scope":     {testSecret, Claims{Subject: "alice", Scopes: []string{""}}, time.Hour},
 		"no lifetime":        {testSecret, Claims{Subject: "alice"}, 0},
-		"more than fits":     {testSecret, Claims{Subject: "alice", Scopes: []string{strings.Repeat("a", maxToken)}}, time.Hour},
+		"more than fits":     {testSecret, Claims{Subject: "alice", Scopes: []string{strings.Repeat("a", maxHeader)}}, time.Hour},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -32,19 +32,17 @@ type tokenHeader struct {
 
 // claims of a token, as far as they matter here.
 type claims struct {
+	user                         string // the claim that AuthConfig.UserClaim names
 	subject, issuer              string
 	audience, scopes             []string
 	expires, notBefore, issuedAt time.Time // the last two are zero if they are not there
 }
 
-// caller is whom the claims name. A subject that is no user's id is no mistake:
-// a program's token has one.
+// caller returns the caller that the claims name. A token without a user is valid:
+// it may belong to a program.
 func (c claims) caller() caller {
-	who := caller{subject: c.subject, scopes: c.scopes}
-	if validID(c.subject) {
-		who.user = storage.UserID(c.subject)
-	}
-	return who
+	user, _ := storage.EncodeUserID(c.user)
+	return caller{subject: c.subject, user: user, scopes: c.scopes}
 }
 
 // splitToken accepts one spelling of a token and no other: no padding, no line
@@ -107,7 +105,7 @@ func isAccessToken(kind jsontext.Value) bool {
 	return name == "jwt" || name == "at+jwt"
 }
 
-func parseClaims(raw []byte) (claims, error) {
+func parseClaims(raw []byte, userClaim string) (claims, error) {
 	fields, err := uniqueFields(raw)
 	if err != nil {
 		return claims{}, err
@@ -122,6 +120,9 @@ func parseClaims(raw []byte) (claims, error) {
 	c.audience, audOK = optional(fields, "aud", asStrings)
 	if !subOK || !issOK || !audOK {
 		return claims{}, errBadClaims
+	}
+	if user, ok := asString(fields[userClaim]); ok {
+		c.user = user
 	}
 	var expOK, nbfOK, iatOK bool
 	c.expires, expOK = optional(fields, "exp", asTime)

@@ -152,7 +152,7 @@ func videoChangeToProto(c storage.VideoChange) *likewisev1.SetVideoStateResponse
 // Idempotency-Key as leave to send a request again.
 func setToPeer(set storage.Set, patience time.Duration) *peerv1.SetItem {
 	return &peerv1.SetItem{
-		UserId:          string(set.User),
+		UserId:          storage.DecodeUserID(set.User),
 		VideoId:         string(set.Video),
 		Reaction:        reactionToProto(set.Desired),
 		IdempotencyKey:  set.IdempotencyKey,
@@ -194,10 +194,11 @@ func idsFromPeer(req peerRequest) (storage.VideoID, storage.UserID, error) {
 	if !validID(req.GetVideoId()) {
 		return "", "", errBadVideo
 	}
-	if !validID(req.GetUserId()) {
+	user, ok := storage.EncodeUserID(req.GetUserId())
+	if !ok {
 		return "", "", errBadUser
 	}
-	return storage.VideoID(req.GetVideoId()), storage.UserID(req.GetUserId()), nil
+	return storage.VideoID(req.GetVideoId()), user, nil
 }
 
 var (
@@ -252,7 +253,7 @@ func resultFromPeer(resp *peerv1.SetResult) (storage.Result, error) {
 }
 
 func batchToPeer(by routing.Topology, user storage.UserID, places []storage.Place) *peerv1.BatchGetRequest {
-	req := &peerv1.BatchGetRequest{TopologyEpoch: by.Epoch, TopologyHash: by.Hash(), UserId: string(user), VideoIds: make([]string, len(places))}
+	req := &peerv1.BatchGetRequest{TopologyEpoch: by.Epoch, TopologyHash: by.Hash(), UserId: storage.DecodeUserID(user), VideoIds: make([]string, len(places))}
 	for i, place := range places {
 		req.VideoIds[i] = string(place.Video)
 	}
@@ -262,11 +263,11 @@ func batchToPeer(by routing.Topology, user storage.UserID, places []storage.Plac
 var errBadBatch = &invalidError{Field: "video_ids", Say: fmt.Sprintf("must hold 1 to %d ids", maxBatch)}
 
 func batchFromPeer(req *peerv1.BatchGetRequest) (storage.UserID, []storage.Place, error) {
-	user := storage.UserID(req.GetUserId())
 	if n := len(req.GetVideoIds()); n < 1 || n > maxBatch {
 		return "", nil, errBadBatch
 	}
-	if !validID(req.GetUserId()) {
+	user, ok := storage.EncodeUserID(req.GetUserId())
+	if !ok {
 		return "", nil, errBadUser
 	}
 	places := make([]storage.Place, len(req.GetVideoIds()))

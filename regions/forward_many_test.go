@@ -405,7 +405,7 @@ func TestWhatANodeSendsInABatchIsCheckedAgain(t *testing.T) {
 		"no videos":   {UserId: "alice"},
 		"too many":    {UserId: "alice", VideoIds: make([]string, maxBatch+1)},
 		"no user":     {VideoIds: []string{"cat"}},
-		"a bad user":  {UserId: "a/b", VideoIds: []string{"cat"}},
+		"a bad user":  {UserId: string(make([]byte, storage.MaxSubject+1)), VideoIds: []string{"cat"}},
 		"a bad video": {UserId: "alice", VideoIds: []string{"cat", "a\x00"}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -22,4 +22,6 @@ const (
 	guardKeyAlgorithm = true // a key serves the algorithm that its issuer says
 	guardAudience     = true // tokens are for this service
 	guardWithdrawal   = true // a verified token counts no longer than its key
+	guardAdminSubject = true // an administrator's token has the claim 'sub'
+	guardProxied      = true // a node with the development secret refuses calls through a proxy
 )

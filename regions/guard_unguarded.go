@@ -23,4 +23,6 @@ var (
 	guardKeyAlgorithm = storage.InForce("key-algorithm")
 	guardAudience     = storage.InForce("audience")
 	guardWithdrawal   = storage.InForce("withdrawal")
+	guardAdminSubject = storage.InForce("admin-subject")
+	guardProxied      = storage.InForce("proxied")
 )

@@ -7,36 +7,27 @@ import (
 	"likewise/storage"
 )
 
-// maxID is the length of the longest user or video id.
+// maxID is the length of the longest video id or idempotency key.
 const maxID = 128
 
 // validID reports whether s is 1 to 128 of the characters A–Z a–z 0–9
-// - . _ ~ : @ + = , and the vertical bar: the form of user and video ids.
+// - . _ ~ : @ + = , and the vertical bar: the form of video ids.
 func validID(s string) bool {
 	if s == "" || len(s) > maxID {
 		return false
 	}
 	for i := range len(s) {
-		if !idByte(s[i]) {
+		if !storage.IsIDByte(s[i]) {
 			return false
 		}
 	}
 	return true
 }
 
-func idByte(c byte) bool {
-	switch c {
-	case '-', '.', '_', '~', ':', '@', '+', '=', ',', '|':
-		return true
-	default:
-		return c >= 'A' && c <= 'Z' || c >= 'a' && c <= 'z' || c >= '0' && c <= '9'
-	}
-}
-
 // caller is who calls, as the verified token says.
 type caller struct {
 	subject string         // the claim 'sub'
-	user    storage.UserID // the same, if it is a user's id; otherwise empty
+	user    storage.UserID // from AuthConfig.UserClaim; empty if that claim is missing or invalid
 	scopes  []string
 }
 
@@ -58,13 +49,9 @@ func callerFrom(ctx context.Context) (caller, bool) {
 
 // userFrom returns the user who calls.
 func userFrom(ctx context.Context) (storage.UserID, error) {
-	who, ok := callerFrom(ctx)
-	switch {
-	case !ok:
+	who, _ := callerFrom(ctx)
+	if who.user == "" {
 		return "", errNoToken
-	case who.user == "":
-		return "", errBadSubject
-	default:
-		return who.user, nil
 	}
+	return who.user, nil
 }

@@ -359,15 +359,16 @@ func TestTheSizeOfACall(t *testing.T) {
 	long := strings.Repeat("x", maxID)
 	version := int64(1) << 62
 	for name, set := range map[string]storage.Set{
-		"short": {Video: "v", User: "u"},
-		"long":  {Video: storage.VideoID(long), User: storage.UserID(long), IdempotencyKey: long, ExpectedVersion: &version, Desired: storage.Dislike},
+		"short":   {Video: "v", User: "u"},
+		"long":    {Video: storage.VideoID(long), User: storage.UserID(strings.Repeat("x", storage.MaxSubject)), IdempotencyKey: long, ExpectedVersion: &version, Desired: storage.Dislike},
+		"escaped": {Video: "v", User: storage.UserID(strings.Repeat("!2F", storage.MaxSubject))},
 	} {
 		ln := &lane{open: true}
 		for range maxWaiting {
 			ln.waiting = append(ln.waiting, &posted{set: set, deadline: time.Now().Add(time.Hour)})
 		}
 		sets := ln.takeLocked()
-		require.Greater(t, len(sets), 50, name)
+		require.Greater(t, len(sets), 32, name)
 		require.LessOrEqual(t, len(sets), maxSets, name)
 		require.Less(t, proto.Size((&laneCall{sets: sets}).toPeer()), maxPeerMessage, name)
 		require.Len(t, ln.waiting, maxWaiting-len(sets))

@@ -22,7 +22,8 @@ import (
 
 const (
 	headerTimeout = 5 * time.Second
-	maxHeader     = 16 << 10
+	// maxHeader bounds the URL and headers of a request. A token with 300 groups takes half.
+	maxHeader = 32 << 10
 	// maxStreams bounds the calls at once of one connection: all that another
 	// node forwards comes over few.
 	maxStreams = 1000
@@ -224,14 +225,14 @@ func (s *Server) httpServer(handler http.Handler, conns *openConns) *http.Server
 	// TLS. The error is for levels that do not exist.
 	errorLog, _ := zap.NewStdLogAt(s.log, zap.DebugLevel)
 	return &http.Server{
-		Handler:           handler,
+		Handler:           limitHeaders(handler),
 		ReadHeaderTimeout: headerTimeout,
 		// No call may last longer than MaxDeadline, so none is cut off by this.
 		ReadTimeout: s.cfg.MaxDeadline + headerTimeout,
 		// From the header on: for the body, the call, and a caller who reads slowly.
 		WriteTimeout:   2 * (s.cfg.MaxDeadline + headerTimeout),
 		IdleTimeout:    2 * time.Minute,
-		MaxHeaderBytes: maxHeader,
+		MaxHeaderBytes: 2 * maxHeader, // see limitHeaders
 		HTTP2:          &http.HTTP2Config{MaxConcurrentStreams: maxStreams},
 		ErrorLog:       errorLog,
 		ConnContext:    conns.know,

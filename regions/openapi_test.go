@@ -240,7 +240,7 @@ func situations(t *testing.T, name string, call restCall) []situation {
 	}
 	if name == "SetVideoState" {
 		call = with(call, func(c *restCall) {
-			c.Header["Authorization"] = "Bearer " + mintClaims(t, Claims{Scopes: []string{ScopeAdmin}})
+			c.Header["Authorization"] = "Bearer " + mintClaims(t, Claims{Subject: "operator", Scopes: []string{ScopeAdmin}})
 		})
 	}
 	private := func(cfg *Config, _ *Deps) { cfg.PrivateCounts = true }

@@ -132,7 +132,7 @@ func (c *peerClient) set(ctx context.Context, node routing.Node, by routing.Topo
 
 func (c *peerClient) get(ctx context.Context, node routing.Node, by routing.Topology, video storage.VideoID, user storage.UserID) (storage.State, error) {
 	resp, err := hop(ctx, c, "get", node, func(ctx context.Context) (*peerv1.GetResponse, error) {
-		return c.to(node).Get(ctx, &peerv1.GetRequest{TopologyEpoch: by.Epoch, TopologyHash: by.Hash(), UserId: string(user), VideoId: string(video)})
+		return c.to(node).Get(ctx, &peerv1.GetRequest{TopologyEpoch: by.Epoch, TopologyHash: by.Hash(), UserId: storage.DecodeUserID(user), VideoId: string(video)})
 	})
 	if err != nil {
 		return storage.State{}, err

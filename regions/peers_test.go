@@ -143,7 +143,7 @@ func TestWhatANodeSendsIsCheckedAgain(t *testing.T) {
 	spoils := map[string]func(*peerv1.SetItem){
 		"no reaction":   func(i *peerv1.SetItem) { i.Reaction = 0 },
 		"no user":       func(i *peerv1.SetItem) { i.UserId = "" },
-		"a bad user":    func(i *peerv1.SetItem) { i.UserId = "a/b" },
+		"a bad user":    func(i *peerv1.SetItem) { i.UserId = string(make([]byte, storage.MaxSubject+1)) },
 		"a bad video":   func(i *peerv1.SetItem) { i.VideoId = "a\x00" },
 		"a bad key":     func(i *peerv1.SetItem) { i.IdempotencyKey = "a b" },
 		"a bad version": func(i *peerv1.SetItem) { i.ExpectedVersion = new(int64(-1)) },

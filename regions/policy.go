@@ -25,7 +25,7 @@ const (
 	accessPublic        // everybody; a token is not even looked at
 	accessCaller        // whose token names a user, or carries one of the scopes
 	accessUser          // whose token names a user
-	accessAdmin         // whose token carries ScopeAdmin
+	accessAdmin         // whose token carries ScopeAdmin and the claim 'sub'
 )
 
 // accessTable says for each procedure who may call it. A procedure that is not in
@@ -56,13 +56,16 @@ func permissionDenied(say string) error { return &permissionDeniedError{Say: say
 
 // Sentences for callers whose token is good, and not enough.
 var (
-	errNobodyMay  = permissionDenied("no caller may use this procedure")
-	errNeedsAdmin = permissionDenied(fmt.Sprintf("this call needs the scope %s: ask the token's issuer for one that carries it in its claim 'scope'", ScopeAdmin))
-	errNeedsSome  = permissionDenied(fmt.Sprintf("this call needs a token whose claim 'sub' is a user's id, or one with the scope %s or %s", ScopeService, ScopeAdmin))
+	errNobodyMay    = permissionDenied("no caller may use this procedure")
+	errNeedsAdmin   = permissionDenied(fmt.Sprintf("this call needs the scope %s: ask the token's issuer for one that carries it in its claim 'scope'", ScopeAdmin))
+	errNeedsSubject = permissionDenied("this call needs a token with the claim 'sub': the log must name the administrator")
+	errNeedsSome    = permissionDenied(fmt.Sprintf("this call needs a token that names a user, or one with the scope %s or %s", ScopeService, ScopeAdmin))
 )
 
+var errProxied = permissionDenied("this node uses the development secret and refuses calls through a proxy: call it directly, or start it with a secret or key set of your own")
+
 // allow decides whether a caller with a good token may have that access.
-func (a access) allow(who caller) error {
+func (a access) allow(who caller, say sentences) error {
 	switch a {
 	case accessPublic:
 		return nil
@@ -73,12 +76,15 @@ func (a access) allow(who caller) error {
 		return nil
 	case accessUser:
 		if who.user == "" {
-			return errBadSubject
+			return say.user
 		}
 		return nil
 	case accessAdmin:
 		if !who.has(ScopeAdmin) {
 			return errNeedsAdmin
+		}
+		if who.subject == "" && guardAdminSubject {
+			return errNeedsSubject
 		}
 		return nil
 	case accessNobody:
@@ -91,6 +97,9 @@ func (a access) allow(who caller) error {
 func authenticate(auth *authenticator, table map[string]access) connect.UnaryInterceptorFunc {
 	return func(next connect.UnaryFunc) connect.UnaryFunc {
 		return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
+			if auth.cfg.RefuseProxied && proxied(req.Header()) {
+				return nil, errProxied
+			}
 			rule := table[req.Spec().Procedure]
 			switch rule {
 			case accessPublic:
@@ -103,7 +112,7 @@ func authenticate(auth *authenticator, table map[string]access) connect.UnaryInt
 			if err != nil {
 				return nil, err
 			}
-			if err := rule.allow(who); err != nil {
+			if err := rule.allow(who, auth.say); err != nil {
 				return nil, err
 			}
 			return next(withCaller(ctx, who), req)

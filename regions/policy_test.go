@@ -67,8 +67,8 @@ func TestWhoMayCallWhat(t *testing.T) {
 		"no token":          "",
 		"rubbish":           "rubbish",
 		"user":              token(`"sub":"alice"`),
-		"nobody":            token(`"sub":"a/b","scope":"x"`),
-		"service":           token(`"sub":"a/b","scp":["likewise:service"]`),
+		"nobody":            token(`"scope":"x"`),
+		"service":           token(`"scp":["likewise:service"]`),
 		"admin":             token(`"scope":"likewise:admin"`),
 		"user and admin":    token(`"sub":"alice","scope":"x likewise:admin"`),
 		"user and service":  token(`"sub":"alice","scope":"likewise:service"`),
@@ -79,7 +79,7 @@ func TestWhoMayCallWhat(t *testing.T) {
 		accessPublic: {"no token": 0, "rubbish": 0, "user": 0, "nobody": 0, "service": 0, "admin": 0, "user and admin": 0, "user and service": 0, "almost an admin": 0, "admin who expired": 0},
 		accessCaller: {"no token": 401, "rubbish": 401, "user": 0, "nobody": 403, "service": 0, "admin": 0, "user and admin": 0, "user and service": 0, "almost an admin": 0, "admin who expired": 401},
 		accessUser:   {"no token": 401, "rubbish": 401, "user": 0, "nobody": 401, "service": 401, "admin": 401, "user and admin": 0, "user and service": 0, "almost an admin": 0, "admin who expired": 401},
-		accessAdmin:  {"no token": 401, "rubbish": 401, "user": 403, "nobody": 403, "service": 403, "admin": 0, "user and admin": 0, "user and service": 403, "almost an admin": 403, "admin who expired": 401},
+		accessAdmin:  {"no token": 401, "rubbish": 401, "user": 403, "nobody": 403, "service": 403, "admin": 403, "user and admin": 0, "user and service": 403, "almost an admin": 403, "admin who expired": 401},
 		accessNobody: {"no token": 403, "rubbish": 403, "user": 403, "nobody": 403, "service": 403, "admin": 403, "user and admin": 403, "user and service": 403, "almost an admin": 403, "admin who expired": 403},
 	}
 	for _, private := range []bool{false, true} {
@@ -120,4 +120,21 @@ func TestRefusalsNameTheScope(t *testing.T) {
 	nobody := hs256Token(t, fmt.Sprintf(`{"exp":%d}`, inSeconds(time.Hour)))
 	_, said = curl(t, server.URL+likewisev1connect.ReactionServiceGetCountsProcedure, `{}`, map[string]string{"Authorization": "Bearer " + nobody})
 	require.Contains(t, said["message"], ScopeService)
+}
+
+// R2
+func TestAdminTokenWithoutSubjectIsRefused(t *testing.T) {
+	t.Parallel()
+	token := hs256Token(t, fmt.Sprintf(`{"exp":%d,"scope":"likewise:admin"}`, inSeconds(time.Hour)))
+	address := door(t, Config{}.accessTable()).URL + likewisev1connect.AdminServiceSetVideoStateProcedure
+	code, _ := curl(t, address, `{}`, map[string]string{"Authorization": "Bearer " + token})
+	requireGuard(t, code == http.StatusForbidden, "an administrator without a subject is refused")
+}
+
+// R2
+func TestProxiedCallIsRefusedIfConfigured(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Auth.RefuseProxied = true })
+	_, _ = n.as(t, "alice", connect.WithInterceptors(withHeader("Via", "1.1 proxy"))).SetReaction(t.Context(), like("cat"))
+	requireGuard(t, n.store.sets.Load() == 0, "a call through a proxy writes nothing")
 }

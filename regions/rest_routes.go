@@ -13,6 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
+
+	"likewise/storage"
 )
 
 // restRoute is one REST path and method, as the .proto files annotate it. The
@@ -161,7 +163,7 @@ func (route *restRoute) path(values []string) string {
 			continue
 		}
 		for _, c := range []byte(values[0]) {
-			if idByte(c) && c != ':' {
+			if storage.IsIDByte(c) && c != ':' {
 				b.WriteByte(c)
 			} else {
 				fmt.Fprintf(&b, "%%%02X", c)

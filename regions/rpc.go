@@ -107,3 +107,21 @@ func writeConnectJSON(w http.ResponseWriter, status int, err *connect.Error) {
 	w.WriteHeader(status)
 	_, _ = w.Write(body) // whoever asked has gone
 }
+
+// limitHeaders answers 431 if the URL and headers exceed maxHeader. The limit of
+// net/http is set higher: over HTTP/2 it closes the connection for one long header.
+func limitHeaders(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		size := len(r.RequestURI)
+		for name, values := range r.Header {
+			for _, value := range values {
+				size += len(name) + len(value)
+			}
+		}
+		if size > maxHeader {
+			http.Error(w, fmt.Sprintf("the URL and headers exceed %d bytes: send a shorter token or fewer headers", maxHeader), http.StatusRequestHeaderFieldsTooLarge)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}

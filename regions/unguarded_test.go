@@ -30,6 +30,8 @@ func TestNegativeControls(t *testing.T) {
 		"a key for another algorithm":                          {[]*bool{&guardKeyAlgorithm}, TestAKeyIsForOneAlgorithm},
 		"a token for another service":                          {[]*bool{&guardAudience}, TestOnlyTokensForUsCount},
 		"a token that outlives its key":                        {[]*bool{&guardWithdrawal}, TestAWithdrawnKeyCountsNoMore},
+		"an administrator without a subject":                   {[]*bool{&guardAdminSubject}, TestAdminTokenWithoutSubjectIsRefused},
+		"the development secret behind a proxy":                {[]*bool{&guardProxied}, TestProxiedCallIsRefusedIfConfigured},
 	}
 	for name, c := range controls {
 		t.Run(name, func(t *testing.T) {

@@ -43,7 +43,7 @@ type cli struct {
 	Counts countsCmd `cmd:"" group:"use" help:"Read the counts of videos."`
 	Video  videoCmd  `cmd:"" group:"use" help:"Decide whether a video takes reactions."`
 	Verify verifyCmd `cmd:"" group:"use" help:"Compare shown, stored and recounted counts."`
-	Token  tokenCmd  `cmd:"" group:"use" help:"Mint a token, where the development secret is in use."`
+	Token  tokenCmd  `cmd:"" group:"use" help:"Mint a token with your own secret or the development secret."`
 }
 
 // streams are where a command writes: its result, and what it says beside it.

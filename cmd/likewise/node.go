@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"io"
 	"net"
 	"slices"
 	"time"
@@ -11,7 +10,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
 	"golang.org/x/sync/errgroup"
 
 	"likewise/regions"
@@ -279,26 +277,6 @@ func (n *node) serverConfig() regions.Config {
 	}
 }
 
-func (c *serveCmd) authConfig() regions.AuthConfig {
-	return regions.AuthConfig{
-		Secret:      c.secret(),
-		JWKSFile:    c.JWKSFile,
-		JWKSURL:     c.JWKSURL,
-		JWKSRefresh: c.JWKSRefresh,
-		Issuer:      c.JWTIssuer,
-		Audience:    c.JWTAudience,
-		Algorithms:  c.JWTAlgorithms,
-		Leeway:      c.JWTLeeway,
-	}
-}
-
-func (c *serveCmd) secret() []byte {
-	if c.DevSecret {
-		return []byte(devSecret)
-	}
-	return []byte(c.JWTSecret)
-}
-
 // peersConfig returns nil if the node runs alone.
 func (n *node) peersConfig() *regions.PeersConfig {
 	if n.flags.alone() {
@@ -369,8 +347,8 @@ func (n *node) warmUp(ctx context.Context) {
 // the server, whose first calls wait in the listener's backlog at worst.
 func (n *node) announce(ctx context.Context) error {
 	fields := []zap.Field{zap.String("listen", n.front.Addr().String()), zap.String("ops_listen", n.ops.Addr().String())}
-	if n.flags.DevSecret {
-		n.log.Warn("--dev-secret: everybody knows this node's secret and can act as any user; never use it where others can call")
+	if n.flags.usesDevSecret() {
+		n.log.Warn("the development secret is publicly known: every client that reaches this node can act as any user")
 	}
 	if n.gossip != nil {
 		addr, err := n.gossip.Addr(ctx)
@@ -383,23 +361,4 @@ func (n *node) announce(ctx context.Context) error {
 	n.log.Info("serving", fields...)
 	n.started()
 	return nil
-}
-
-// newLogger logs to w. Both words were checked by the command line.
-func newLogger(w io.Writer, format, level string) *zap.Logger {
-	encoding := zap.NewProductionEncoderConfig()
-	encoding.EncodeTime = zapcore.RFC3339NanoTimeEncoder
-	encoder := zapcore.NewJSONEncoder(encoding)
-	if format == "console" {
-		encoding.EncodeLevel = zapcore.CapitalLevelEncoder
-		encoder = zapcore.NewConsoleEncoder(encoding)
-	}
-	enabled, err := zapcore.ParseLevel(level)
-	if err != nil {
-		enabled = zapcore.InfoLevel
-	}
-	core := zapcore.NewCore(encoder, zapcore.Lock(zapcore.AddSync(w)), enabled)
-	// Callers can make lines at will: of each message a hundred in a second, and
-	// then one in a hundred.
-	return zap.New(zapcore.NewSamplerWithOptions(core, time.Second, 100, 100))
 }

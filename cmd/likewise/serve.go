@@ -31,12 +31,15 @@ type serveCmd struct {
 	JWKSFile      string        `name:"jwks-file" placeholder:"FILE" type:"path" group:"auth" help:"File with a JSON Web Key Set: public keys of bearer tokens. It may be replaced at any time."`
 	JWKSURL       string        `name:"jwks-url" placeholder:"URL" group:"auth" help:"Where a JSON Web Key Set is fetched, by https://."`
 	JWKSRefresh   time.Duration `name:"jwks-refresh" default:"5m" group:"auth" help:"Time between two fetches of --jwks-url, and so how long a key that was withdrawn still counts. A token with an unknown key causes one, at most every 10s. 0 takes the default, ${default}."`
-	JWTIssuer     string        `name:"jwt-issuer" placeholder:"ISS" group:"auth" help:"The claim iss that every token must carry. Default: any."`
-	JWTAudience   []string      `name:"jwt-audience" placeholder:"AUD" group:"auth" help:"Names of this service, one of which must be in the claim aud of every token. Default: any, so that tokens made for other services count as well."`
+	JWTIssuer     string        `name:"jwt-issuer" placeholder:"ISS" group:"auth" help:"The claim iss that every token must carry, whichever key or secret signed it. Required with a key set; \"any\" accepts every issuer."`
+	JWTAudience   []string      `name:"jwt-audience" placeholder:"AUD" group:"auth" help:"Names of this service, one of which must be in the claim aud of every token. Required with a key set; \"any\" also accepts tokens made for other services."`
+	JWTUserClaim  string        `name:"jwt-user-claim" default:"sub" placeholder:"CLAIM" group:"auth" help:"The top-level claim that holds the user's id, a string of 1 to 255 bytes. Choose one that users cannot change, the same on every node. Default ${default}."`
 	JWTAlgorithms []string      `name:"jwt-algorithms" placeholder:"ALG" group:"auth" help:"How tokens may be signed: HS256 with --jwt-secret; RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384, ES512, EdDSA with a key set. Default: HS256 with the one, RS256, ES256 and EdDSA with the other."`
 	JWTLeeway     time.Duration `name:"jwt-leeway" default:"30s" group:"auth" help:"By how much the clocks of this node and of the tokens' issuer may differ. 0 takes the default, ${default}."`
-	DevSecret     bool          `group:"auth" help:"Use a secret that everybody knows, so that \"likewise token\" mints tokens for anybody. Never where others can call."`
 	PrivateCounts bool          `group:"auth" help:"Ask for a token before answering counts as well. Default: counts are public."`
+
+	DevSecret       bool `group:"auth" help:"Use the publicly known development secret, with which \"likewise token\" mints tokens for any user. The node must listen on loopback, and refuses calls through an HTTP proxy."`
+	DevSecretPublic bool `group:"auth" help:"Allow the development secret on an address other than loopback. Every client that reaches the node can then act as any user or administrator."`
 
 	Join            []string      `placeholder:"ADDR" group:"cluster" help:"Gossip addresses of other nodes, host:port. They are joined again and again for as long as this node runs, so they need not be up. None, and no --gossip-listen: the node runs alone, without gossip and without a peers' listener, and migrates its database itself."`
 	GossipListen    string        `placeholder:"ADDR" group:"cluster" help:"IP:port for gossip, by TCP and UDP. Port 0 takes a free one. Default: 0.0.0.0:7946 if --join is given."`
@@ -80,7 +83,7 @@ With tokens of your own login, TLS, and a web page that calls from browsers:
 As one of several:
 
   likewise migrate --database-url … --regions eu,us,ap
-  likewise serve --region eu --name eu-1 --listen :8080 --database-url … --jwks-url … --join eu-2:7946,us-1:7946 --gossip-key … --peer-advertise eu-1:7947 --peer-ca ca.pem --peer-cert eu-1.pem --peer-key eu-1.key
+  likewise serve --region eu --name eu-1 --listen :8080 --database-url … --jwks-url … --jwt-issuer … --jwt-audience … --join eu-2:7946,us-1:7946 --gossip-key … --peer-advertise eu-1:7947 --peer-ca ca.pem --peer-cert eu-1.pem --peer-key eu-1.key
 
 In a region with a hot standby of its own, which answers counts:
 

@@ -68,7 +68,7 @@ func TestANodeAloneServesOnAnEmptyDatabase(t *testing.T) {
 
 	token, err := mintUser("alice", time.Hour)
 	require.NoError(t, err)
-	admin, err := mint("token", regions.Claims{Scopes: []string{regions.ScopeAdmin}}, time.Hour)
+	admin, err := mint("token", regions.Claims{Subject: "operator", Scopes: []string{regions.ScopeAdmin}}, time.Hour)
 	require.NoError(t, err)
 	for _, step := range []struct {
 		args   []string
@@ -108,7 +108,7 @@ func TestANodeAloneServesOnAnEmptyDatabase(t *testing.T) {
 	}
 
 	require.Equal(t, statusOK, n.stop(), "%s", n.log)
-	require.Contains(t, n.log.String(), "everybody knows", "the development secret is warned of")
+	require.Contains(t, n.log.String(), "publicly known", "the development secret is warned of")
 	require.NotContains(t, n.log.String(), devSecret)
 }
 

@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"net"
 	"net/netip"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -86,74 +85,6 @@ func (c *serveCmd) checkHTTP() error {
 		if err := regions.CheckOrigin(origin); err != nil {
 			errs = append(errs, wrongf("cors-origins", "%w", err))
 		}
-	}
-	return gather(errs...)
-}
-
-func (c *serveCmd) checkAuth() error {
-	return gather(c.checkSecret(), c.checkKeySet(), c.checkAlgorithms(), c.checkAudience(),
-		notNegative("jwks-refresh", c.JWKSRefresh), notNegative("jwt-leeway", c.JWTLeeway))
-}
-
-func (c *serveCmd) hasKeySet() bool { return c.JWKSFile != "" || c.JWKSURL != "" }
-
-func (c *serveCmd) checkSecret() error {
-	switch {
-	case c.DevSecret && c.JWTSecret != "":
-		return disagreef([]string{"dev-secret", "jwt-secret"}, "and --jwt-secret exclude each other: leave one out")
-	case c.DevSecret && c.hasKeySet():
-		return disagreef([]string{"dev-secret", "jwks-file", "jwks-url"}, "leave it out: with it everybody can sign, whatever key set there is")
-	case c.JWTSecret == "" && !c.DevSecret && !c.hasKeySet():
-		return disagreef([]string{"jwt-secret", "jwks-file", "jwks-url"}, "give it, or --jwks-file, or --jwks-url: one must say whose tokens count; on your own machine --dev-secret will do")
-	case c.JWTSecret != "" && len(c.JWTSecret) < minSecret:
-		return wrongf("jwt-secret", "want at least %d bytes, have %d; \"openssl rand -base64 32\" prints a good one", minSecret, len(c.JWTSecret))
-	default:
-		return nil
-	}
-}
-
-func (c *serveCmd) checkKeySet() error {
-	if c.JWKSURL == "" {
-		return nil
-	}
-	if err := regions.CheckKeysURL(c.JWKSURL); err != nil {
-		return wrongf("jwks-url", "%w", err)
-	}
-	return nil
-}
-
-func (c *serveCmd) checkAudience() error {
-	if slices.Contains(c.JWTAudience, "") {
-		return wrongf("jwt-audience", "want names, have an empty one")
-	}
-	return nil
-}
-
-const hs256 = "HS256"
-
-func (c *serveCmd) checkAlgorithms() error {
-	if len(c.JWTAlgorithms) == 0 {
-		return nil
-	}
-	const flag = "jwt-algorithms"
-	public := []string{"ES256", "ES384", "ES512", "EdDSA", "PS256", "PS384", "PS512", "RS256", "RS384", "RS512"}
-	hasSecret := c.JWTSecret != "" || c.DevSecret
-	var errs []error
-	for _, name := range c.JWTAlgorithms {
-		switch {
-		case name != hs256 && !slices.Contains(public, name):
-			errs = append(errs, wrongf(flag, "want some of HS256, %s, have %q", strings.Join(public, ", "), name))
-		case name == hs256 && !hasSecret:
-			errs = append(errs, wrongf(flag, "HS256 needs --jwt-secret"))
-		case name != hs256 && !c.hasKeySet():
-			errs = append(errs, wrongf(flag, "%s needs --jwks-file or --jwks-url", name))
-		}
-	}
-	if hasSecret && !slices.Contains(c.JWTAlgorithms, hs256) {
-		errs = append(errs, wrongf(flag, "add HS256, or leave the secret out: nothing else is signed with it"))
-	}
-	if c.hasKeySet() && !slices.ContainsFunc(c.JWTAlgorithms, func(name string) bool { return name != hs256 }) {
-		errs = append(errs, wrongf(flag, "add RS256 or another algorithm of public keys, or leave the key set out"))
 	}
 	return gather(errs...)
 }

@@ -78,6 +78,7 @@ func changes() []change {
 // rightFlags are those of a node alone, or of one among others.
 func rightFlags(alone bool) *serveCmd { //nolint:revive // drawn, or one of a table
 	c := &serveCmd{Region: "eu", Name: "eu-1", Listen: "127.0.0.1:0", DatabaseURL: "postgres://localhost/y", JWTSecret: "abcdef0123456789abcdef0123456789"}
+	c.JWTIssuer, c.JWTAudience = anyValue, []string{anyValue}
 	if !alone {
 		c.GossipListen, c.GossipKey, c.PeerListen = "127.0.0.1:0", gossipKey, "127.0.0.1:0"
 		c.PeerCA, c.PeerCert, c.PeerKey = "ca.pem", "cert.pem", "key.pem"

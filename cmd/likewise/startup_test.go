@@ -246,7 +246,7 @@ func TestABadAddressOrFileIsSaidInOneLine(t *testing.T) {
 		"the users' port in use":         {b.alone(ready, "--listen", usersPort), statusCannot, []string{"--listen: " + usersPort + " is in use", "choose another port"}},
 		"the peers' port in use":         {b.among("eu-1", ready, "--peer-listen", peersPort), statusCannot, []string{"--peer-listen: " + peersPort + " is in use"}},
 		"gossip's port in use":           {b.among("eu-1", ready, "--gossip-listen", gossipPort), statusCannot, []string{"--gossip-listen: " + gossipPort + " is in use"}},
-		"an address of another machine":  {b.alone(ready, "--listen", "192.0.2.1:8080"), statusCannot, []string{"--listen: 192.0.2.1:8080 is no address of this machine"}},
+		"an address of another machine":  {b.alone(ready, "--listen", "192.0.2.1:8080", "--dev-secret-public"), statusCannot, []string{"--listen: 192.0.2.1:8080 is no address of this machine"}},
 		"a peer's key that is missing":   {b.among("eu-1", ready, "--peer-key", missing), statusUsage, []string{"--peer-key: " + missing + ": no such file"}},
 		"a peer's key that is a folder":  {b.among("eu-1", ready, "--peer-key", b.dir), statusUsage, []string{"--peer-key: " + b.dir + ": is a directory"}},
 		"a peer's key that is none":      {b.among("eu-1", ready, "--peer-key", text), statusUsage, []string{"--peer-key: " + text + " holds no PEM block \"PRIVATE KEY\""}},
@@ -275,7 +275,7 @@ func TestABadAddressOrFileIsSaidInOneLine(t *testing.T) {
 // keySet takes the development secret out of a command line, and a key set in.
 func keySet(args []string, file string) []string {
 	args = slices.DeleteFunc(args, func(arg string) bool { return arg == "--dev-secret" })
-	return append(args, "--jwks-file", file)
+	return append(args, "--jwks-file", file, "--jwt-issuer", "any", "--jwt-audience", "any")
 }
 
 // A node that serves stays, and the one that comes and does not fit says why.

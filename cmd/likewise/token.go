@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"likewise/cmd/likewise/internal/demo"
@@ -30,30 +32,32 @@ func mintUser(user string, ttl time.Duration) (string, error) {
 }
 
 type tokenCmd struct {
-	User      string        `placeholder:"U" aliases:"as" help:"Who the token speaks for. Needed without --scope."`
+	User      string        `placeholder:"U" aliases:"as" help:"The user's id, as in the claim sub. Optional with --scope likewise:service alone."`
 	Scope     []string      `placeholder:"S" help:"What else its bearer may do: likewise:admin, likewise:service."`
 	Issuer    string        `name:"jwt-issuer" placeholder:"ISS" help:"The claim iss, where the server asks for one."`
 	Audience  []string      `name:"jwt-audience" placeholder:"AUD" help:"The claim aud, where the server asks for one."`
+	UserClaim string        `name:"jwt-user-claim" placeholder:"CLAIM" help:"A second claim for --user, if the server reads the user from it."`
 	TTL       time.Duration `default:"24h" help:"How long it is valid, as a duration such as 30m. Default ${default}."`
-	JWTSecret string        `name:"jwt-secret" env:"-" hidden:"" help:"Refused: see below."`
+	JWTSecret string        `name:"jwt-secret" placeholder:"SECRET" help:"The server's secret. Give it in the environment: every user of the machine can read a command line."`
 	DevSecret bool          `help:"The server runs with --dev-secret. Not needed while a demo runs."`
 	JSON      bool          `name:"json" help:"Print JSON: the token, what it says, and when it ends."`
 }
 
 func (*tokenCmd) Help() string {
-	return `Works only where the development secret is in use: for a running demo, or for a server that was started with --dev-secret. Everywhere else tokens come from whoever knows the secret and knows who the caller is; this command cannot know that.
+	return `Signs with the secret in LIKEWISE_JWT_SECRET. Without that variable it signs with the development secret, for a running demo or with --dev-secret. It cannot sign for a key set.
 
 Examples:
   TOKEN=$(likewise token --user alice)
-  LIKEWISE_TOKEN=$(likewise token --scope likewise:admin --dev-secret) likewise video cat disabled --addr 127.0.0.1:8180`
+  LIKEWISE_JWT_SECRET=… likewise token --scope likewise:service --ttl 1h
+  LIKEWISE_TOKEN=$(likewise token --user ops --scope likewise:admin --dev-secret) likewise video cat disabled --addr 127.0.0.1:8180`
 }
 
-var errNoDevSecret = errors.New("tokens are minted only where the development secret is in use: start a demo, or give --dev-secret for a server that runs with it")
+var errNoSecret = errors.New("no secret to sign with: set LIKEWISE_JWT_SECRET, start a demo, or give --dev-secret for a server that runs with it")
 
 // check implements checker. Minting once says what no server would take.
 func (c *tokenCmd) check() error {
-	if c.JWTSecret != "" {
-		return wrongf("jwt-secret", "this command mints tokens of the development secret only: leave it out, and sign others where your users log in")
+	if c.DevSecret && c.JWTSecret != "" {
+		return twoSecrets()
 	}
 	var errs []error
 	if c.TTL < time.Second {
@@ -62,10 +66,13 @@ func (c *tokenCmd) check() error {
 	if c.User == "" && len(c.Scope) == 0 {
 		errs = append(errs, disagreef([]string{"user", "scope"}, "is missing: say who the token speaks for, or what its bearer may do by --scope"))
 	}
+	if c.User == "" && slices.Contains(c.Scope, regions.ScopeAdmin) {
+		errs = append(errs, wrongf("user", "is missing: a token with the scope %s must name the administrator", regions.ScopeAdmin))
+	}
 	if len(errs) == 0 {
 		errs = append(errs, c.checkClaims())
 	}
-	return gather(errs...)
+	return gather(append(errs, checkSecretLength(c.JWTSecret), checkUserClaim(c.UserClaim))...)
 }
 
 func (c *tokenCmd) checkClaims() error {
@@ -77,10 +84,7 @@ func (c *tokenCmd) checkClaims() error {
 	for _, scope := range c.Scope {
 		if scope != regions.ScopeAdmin && scope != regions.ScopeService {
 			errs = append(errs, wrongf("scope", "no node knows %q: want %s or %s", scope, regions.ScopeAdmin, regions.ScopeService))
-			continue
 		}
-		_, err := regions.MintToken([]byte(devSecret), regions.Claims{Scopes: []string{scope}}, c.TTL)
-		errs = append(errs, refused("scope", err))
 	}
 	return gather(errs...)
 }
@@ -93,13 +97,13 @@ func refused(flag string, err error) error {
 }
 
 func (c *tokenCmd) Run(_ context.Context, std streams) error {
-	if !c.DevSecret && !demoRuns() {
-		return &statusError{statusNo, errNoDevSecret}
+	if c.JWTSecret == "" && !c.DevSecret && !demoRuns() {
+		return &statusError{statusNo, errNoSecret}
 	}
-	claims := regions.Claims{Subject: c.User, Scopes: c.Scope, Issuer: c.Issuer, Audience: c.Audience}
-	token, err := mint("scope", claims, c.TTL)
+	claims := regions.Claims{Subject: c.User, UserClaim: c.UserClaim, Scopes: c.Scope, Issuer: c.Issuer, Audience: c.Audience}
+	token, err := regions.MintToken([]byte(cmp.Or(c.JWTSecret, devSecret)), claims, c.TTL)
 	if err != nil {
-		return err
+		return usage(err)
 	}
 	if c.JSON {
 		return printJSON(std.out, map[string]any{

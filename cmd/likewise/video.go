@@ -58,9 +58,9 @@ func (c *videoCmd) token() (string, error) {
 	case c.Token != "":
 		return c.Token, nil
 	case c.Addr != "":
-		return "", usage(wrongf("token", "is missing: --addr needs one with the scope %s; a node with --dev-secret takes what \"likewise token --scope %s --dev-secret\" prints", regions.ScopeAdmin, regions.ScopeAdmin))
+		return "", usage(wrongf("token", "is missing: --addr needs one with the scope %s; a node with --dev-secret takes what \"likewise token --user U --scope %s --dev-secret\" prints", regions.ScopeAdmin, regions.ScopeAdmin))
 	default:
-		return mint("token", regions.Claims{Scopes: []string{regions.ScopeAdmin}}, time.Hour)
+		return mint("token", regions.Claims{Subject: "operator", Scopes: []string{regions.ScopeAdmin}}, time.Hour)
 	}
 }
 

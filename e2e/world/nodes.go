@@ -153,5 +153,5 @@ func (w *World) Token(user string) (string, error) {
 
 // AdminToken mints the token of an administrator.
 func (w *World) AdminToken() (string, error) {
-	return regions.MintToken([]byte(secret), regions.Claims{Scopes: []string{regions.ScopeAdmin}}, tokenLife)
+	return regions.MintToken([]byte(secret), regions.Claims{Subject: "operator", Scopes: []string{regions.ScopeAdmin}}, tokenLife)
 }

@@ -122,6 +122,9 @@ func (c *Cluster) equip(n *Node, others []*Node) {
 	}
 	if c.config.JWTSecret == "" {
 		n.args = append(n.args, "--dev-secret")
+		if c.config.HostOf != nil { // the hosts have addresses other than loopback
+			n.env = append(n.env, "LIKEWISE_DEV_SECRET_PUBLIC=true")
+		}
 	}
 	n.args = slices.Concat(n.args, c.config.Args, c.config.ArgsOf(n.name))
 	n.env = append(n.env, c.config.EnvOf(n.name)...)

@@ -33,7 +33,7 @@ func (in Inputs) Validate() error {
 		lasts("changes-kept", in.ChangesKept, 0, 100*365*day),
 		lasts("keys-kept", in.KeysKept, 0, 100*365*day),
 		within("video-id-bytes", in.VideoID, 1, longestID),
-		within("user-id-bytes", in.UserID, 1, longestID),
+		within("user-id-bytes", in.UserID, 1, longestUserID),
 		within("key-bytes", in.Key, 1, longestID),
 		lasts("quorum", in.Quorum, 0, 10*time.Second),
 		within("commit-workers", in.Workers, 0, Slots),
@@ -49,8 +49,11 @@ func (in Inputs) Validate() error {
 	)
 }
 
-// longestID is the longest id that the service takes.
+// longestID is the longest video id or idempotency key.
 const longestID = 128
+
+// longestUserID is the longest stored user id: 255 bytes, each escaped as three.
+const longestUserID = 3 * 255
 
 func (in Inputs) checkDatabase() error {
 	if in.Database != Postgres && in.Database != Cockroach {
