@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -120,14 +120,14 @@ func cacheFolder() (string, error) {
 	return filepath.Join(dir, "likewise"), nil
 }
 
-// freePort returns a loopback port that nobody listens on now. Somebody may a
-// moment later: who uses it tries again with another.
+// freePort returns a loopback port that is free now. The port lies below the ephemeral
+// range, so that no outgoing connection takes it while the server starts or restarts.
 func freePort(ctx context.Context) (int, error) {
-	var lc net.ListenConfig
-	ln, err := lc.Listen(ctx, "tcp4", "127.0.0.1:0")
-	if err != nil {
-		return 0, fmt.Errorf("looking for a free port: %w", err)
+	const lowest, count = 12000, 8000 // nodes take the ports from 20000 on
+	for range 1000 {
+		if port := lowest + rand.IntN(count); portIsFree(ctx, port) { //nolint:gosec // no secret
+			return port, nil
+		}
 	}
-	port := ln.Addr().(*net.TCPAddr).Port //nolint:forcetypeassert // a TCP listener's address
-	return port, ln.Close()
+	return 0, fmt.Errorf("no free port on %s between %d and %d", loopback, lowest, lowest+count)
 }
