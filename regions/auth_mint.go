@@ -14,7 +14,7 @@ import (
 
 // Claims are what a minted token says.
 type Claims struct {
-	// Subject is the user for whom it speaks. It may be empty if there are Scopes
+	// Subject is the token's user. It may be empty if there are Scopes
 	// and none is ScopeAdmin.
 	Subject string
 	// UserClaim optionally names a second claim for Subject: see AuthConfig.UserClaim.
@@ -51,9 +51,6 @@ func MintToken(secret []byte, claims Claims, ttl time.Duration) (string, error) 
 	signed, err := jwt.NewWithClaims(jwt.SigningMethodHS256, fields).SignedString(secret)
 	if err != nil {
 		return "", fmt.Errorf("mint a token: %w", err)
-	}
-	if len(signed) > maxHeader {
-		return "", fmt.Errorf("mint a token: it would have %d bytes, and nodes take %d: give it fewer scopes", len(signed), maxHeader)
 	}
 	return signed, nil
 }

@@ -327,7 +327,6 @@ func TestMintTokenRefusesWhatNoNodeAccepts(t *testing.T) {
 		"two scopes in one":  {testSecret, Claims{Subject: "alice", Scopes: []string{"a b"}}, time.Hour},
 		"an empty scope":     {testSecret, Claims{Subject: "alice", Scopes: []string{""}}, time.Hour},
 		"no lifetime":        {testSecret, Claims{Subject: "alice"}, 0},
-		"more than fits":     {testSecret, Claims{Subject: "alice", Scopes: []string{strings.Repeat("a", maxHeader)}}, time.Hour},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

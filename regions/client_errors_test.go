@@ -68,18 +68,37 @@ func TestOnlyLongDeadlinesRaiseAlarms(t *testing.T) {
 }
 
 // R59
-func TestShortDeadlineOfForwardedWriteRaisesNoAlarm(t *testing.T) {
+func TestForwardedWriteRaisesAlarmOnlyForDatabaseFaults(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
-	c.home.store.beforeSet = hang
-	ctx, cancel := context.WithTimeout(t.Context(), 800*time.Millisecond)
-	defer cancel()
-	_, _ = c.front.as(t, c.user).SetReaction(ctx, like("cat"))
-	require.NoError(t, c.home.stop())
-	require.NoError(t, c.front.stop())
-	require.Positive(t, c.home.store.sets.Load())
+	c.home.store.beforeSet = func(ctx context.Context, set storage.Set) error {
+		switch set.Desired {
+		case storage.Like:
+			return hang(ctx, set)
+		case storage.Dislike:
+			return storage.ErrOutcomeUnknown // a lost COMMIT
+		default:
+			return nil
+		}
+	}
+	send := func(reaction, seconds string) answer {
+		return c.front.rest(t, restCall{
+			Method: http.MethodPut, Path: "/v1/videos/cat/reaction", Body: `{"reaction":"` + reaction + `"}`,
+			Header: map[string]string{"Authorization": "Bearer " + mint(t, c.user), timeoutHeader: seconds},
+		})
+	}
+	require.Equal(t, http.StatusOK, send("NONE", "").Status, "the first write opens the connection")
+
+	requireProblem(t, send("LIKE", "0.85"), http.StatusServiceUnavailable, "outcome-unknown")
+	eventually(t, func() bool { return c.home.logs.FilterMessage("items of a batch failed").Len() > 0 }, 10*time.Second, time.Millisecond)
 	requireNoAlarm(t, c.front)
 	requireNoAlarm(t, c.home)
+
+	eventually(t, func() bool {
+		send("DISLIKE", "")
+		return len(alertCodes(t, c.home)) > 0
+	}, 10*time.Second, 100*time.Millisecond)
+	require.NotEmpty(t, alertCodes(t, c.front))
 }
 
 // R59

@@ -37,7 +37,8 @@ type Config struct {
 	// Listen.
 	Listener net.Listener
 	// OpsListener is the listener for operators, which the Server then owns. Only it
-	// serves metrics, profiles, reflection, Health/Watch and AdminService. It may be nil.
+	// serves metrics, profiles, reflection, Health/Watch and AdminService. If it is nil,
+	// the node serves none of these endpoints.
 	OpsListener net.Listener
 
 	// HTTP says how users reach the front door: from which web pages, and by TLS.

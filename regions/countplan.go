@@ -172,8 +172,8 @@ func (p prospect) promising(got snapshot, w want) bool {
 
 // writer is the leg to the Writer, if it helps. It is asked after a wait, and
 // once more if by how much it lags was not known, only for what a caller wants to
-// be later than a certain time. A wait that the clocks of the database do not
-// explain is not waited for: the Clock has seen a time that was ahead.
+// be later than a certain time. The caller skips a wait that exceeds the allowed
+// clock offset: then the Clock has seen a time that was ahead.
 func (p prospect) writer(got snapshot, w want, i inquiry) []leg {
 	wait, longest := p.wait(storage.Writer, got, w), maxLag+2*p.cfg.MaxClockOffset
 	switch {

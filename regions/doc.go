@@ -8,7 +8,7 @@
 //	front.go         path → RPC, REST or page; CORS is around it
 //	rpc.go, rest.go  what can be refused without knowing the caller
 //	codec.go         strict JSON and protobuf; what cannot be read is refused below
-//	interceptors.go  recover, metrics, mapErrors, deadline, auth, validate
+//	interceptors.go  recover, deadline, observe, auth, validate
 //	reactions.go     proto to domain; counts are loaded beside the write
 //	forward.go       slot → route; this node, or one hop to another
 //	lane.go          what waits for the same node goes there in one call

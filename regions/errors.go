@@ -77,7 +77,7 @@ const retrySoon = 250 * time.Millisecond
 // client's own short deadline ended the call, the code is "canceled". Otherwise any client
 // could fill the log and raise alerts.
 func reportedCode(ctx context.Context, reply *connect.Error, cause error) connect.Code {
-	expired := errors.Is(cause, context.DeadlineExceeded) || errors.Is(cause, storage.ErrOutcomeUnknown)
+	expired := errors.Is(cause, context.DeadlineExceeded) || errors.Is(cause, errPeerUnknown)
 	if expired && ctx.Value(shortDeadlineKey{}) != nil {
 		return connect.CodeCanceled
 	}

@@ -2,6 +2,7 @@ package regions
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -369,5 +370,5 @@ func topology(t *testing.T, epoch int64) routing.Topology {
 // hang waits for the end of a call that nobody will answer.
 func hang(ctx context.Context, _ storage.Set) error {
 	<-ctx.Done()
-	return storage.ErrOutcomeUnknown
+	return fmt.Errorf("%w: %w", storage.ErrOutcomeUnknown, context.Cause(ctx))
 }

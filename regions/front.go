@@ -136,7 +136,7 @@ func document(contentType string, content []byte) http.Handler {
 // unknownProcedure is the label of calls to paths that do not exist.
 const unknownProcedure = "unknown"
 
-const nothingHere = "there is nothing at this path: RPCs are at /likewise.v1.ReactionService/<Method>, and REST is under /v1/, as /openapi.yaml says; AdminService, metrics, reflection and Health/Watch are only on --ops-listen"
+const nothingHere = "there is nothing at this path: RPCs are at /likewise.v1.ReactionService/<Method>, and REST is under /v1/, as /openapi.yaml says; AdminService, /metrics, /debug/pprof/, reflection and Health/Watch are only on --ops-listen"
 
 // unknownPath says in the caller's own protocol where there is something.
 func unknownPath(m *metrics, writer *connect.ErrorWriter) http.Handler {

@@ -131,8 +131,12 @@ func hostileEdits(size int) map[string]func(*rawRequest) {
 		"path segments":   func(r *rawRequest) { r.target = "/v1" + fill("/", size) },
 		"many parameters": query(fill("a=1&", size)),
 		"parameter name":  query(fill("<", size)),
-		"second frame":    func(r *rawRequest) { r.body += r.body },
-		"trailer frame":   func(r *rawRequest) { r.body += grpcFrame(0x80, fill("\x01", size/4)) },
+		"token header": func(r *rawRequest) {
+			header := `{"alg":"HS256","x":[` + fill("{},", size*3/4) + `1]}`
+			r.header.Set("Authorization", "Bearer "+base64.RawURLEncoding.EncodeToString([]byte(header))+".e30.AAAA")
+		},
+		"second frame":  func(r *rawRequest) { r.body += r.body },
+		"trailer frame": func(r *rawRequest) { r.body += grpcFrame(0x80, fill("\x01", size/4)) },
 	}
 	for _, name := range []string{"connect", "compression"} {
 		edits["parameter "+name] = query("encoding=json&message=&" + name + "=" + fill("<", size))
@@ -161,7 +165,7 @@ func drawValue[V any](t *rapid.T, from map[string]V, label string) V {
 	return from[rapid.SampledFrom(slices.Sorted(maps.Keys(from))).Draw(t, label)]
 }
 
-// R59. The operators' handler has every route of the users' handler, and AdminService.
+// R59
 func TestHostileRequestsGetSmallErrors(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
@@ -175,31 +179,28 @@ func TestHostileRequestsGetSmallErrors(t *testing.T) {
 			p = p.compressed()
 		}
 		authorization := rapid.SampledFrom([]string{"", "Bearer " + token}).Draw(t, "authorization")
+		handler := drawValue(t, map[string]http.Handler{"users": n.front.Handler, "operators": n.ops.Handler}, "listener")
 		edit := drawValue(t, hostileEdits(min(maxHeader-1000, 64<<10-size)), "edit")
 		for _, route := range routes {
 			for _, protocol := range rawProtocols {
 				r := p.request(route, protocol)
 				r.header.Set("Authorization", authorization)
-				requireSmallError(t, r.serve(n.ops.Handler), route.procedure, protocol)
+				requireSmallError(t, r.serve(handler), route.procedure, protocol)
 				edit(&r)
-				requireSmallError(t, r.serve(n.ops.Handler), route.procedure, protocol)
+				requireSmallError(t, r.serve(handler), route.procedure, protocol)
 			}
 		}
 	})
 	requireNoAlarm(t, n)
 }
 
-// R59: the random test above may miss one edit. This test sends each.
-func TestLongHeadersAndParametersAreNotEchoed(t *testing.T) {
+// R59: a random test can miss a payload or an edit. This test sends each of them.
+func TestEachHostileRequestGetsSmallError(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "n1")
-	for name, edit := range hostileEdits(maxHeader - 1000) {
-		for _, route := range allRoutes(t) {
-			for _, protocol := range rawProtocols {
-				r := payload{codec: "proto"}.request(route, protocol)
-				edit(&r)
-				requireSmallError(t, r.serve(n.ops.Handler), name, route.procedure, protocol)
-			}
+	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.HTTP.CORSOrigins = []string{"https://example.com"} })
+	for _, route := range allRoutes(t) {
+		for name, r := range hostileRequests(route) {
+			requireSmallError(t, r.serve(n.front.Handler), name, route.procedure)
 		}
 	}
 	requireNoAlarm(t, n)
@@ -328,7 +329,7 @@ func hostileRequests(route *restRoute) map[string]rawRequest {
 }
 
 // BenchmarkHostileRequests finds the most expensive hostile request, and compares it with a
-// valid batch of 100 cached ids in protobuf. The ratio should be at most 20 (R59).
+// valid batch of 100 cached ids in protobuf. The ratio must be at most 20 (R59).
 func BenchmarkHostileRequests(b *testing.B) {
 	handler := newFuzzEdge(b).handler
 	fastestOf := func(runs int, r rawRequest) time.Duration {
@@ -357,6 +358,7 @@ func BenchmarkHostileRequests(b *testing.B) {
 		worstTime += fastestOf(1, worst)
 		validTime += fastestOf(1, valid)
 	}
+	require.LessOrEqual(b, fastestOf(50, worst), 20*fastestOf(50, valid), worstName)
 	b.Logf("worst: %s", worstName)
 	b.ReportMetric(float64(validTime.Microseconds())/float64(b.N), "valid-µs")
 	b.ReportMetric(float64(worstTime)/float64(validTime), "worst/valid")

@@ -35,7 +35,7 @@ func (s *Server) frontServer() (*http.Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.apiServer(withCORS(s.cfg.HTTP.CORSOrigins, handler), &s.frontConns)
+	return s.apiServer(withCORS(s.cfg.HTTP.CORSOrigins, limitHeaders(handler)), &s.frontConns)
 }
 
 // opsServer serves operators. It uses the certificate of the users' listener,
@@ -45,7 +45,7 @@ func (s *Server) opsServer() (*http.Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.apiServer(handler, &s.opsConns)
+	return s.apiServer(limitHeaders(handler), &s.opsConns)
 }
 
 // apiServer speaks REST, Connect, gRPC and gRPC-Web over HTTP/1.1 and HTTP/2:
@@ -225,7 +225,7 @@ func (s *Server) httpServer(handler http.Handler, conns *openConns) *http.Server
 	// TLS. The error is for levels that do not exist.
 	errorLog, _ := zap.NewStdLogAt(s.log, zap.DebugLevel)
 	return &http.Server{
-		Handler:           limitHeaders(handler),
+		Handler:           handler,
 		ReadHeaderTimeout: headerTimeout,
 		// No call may last longer than MaxDeadline, so none is cut off by this.
 		ReadTimeout: s.cfg.MaxDeadline + headerTimeout,

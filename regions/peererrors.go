@@ -64,14 +64,17 @@ func fromDetail(code connect.Code, detail proto.Message) error {
 		return fromNothingApplied(code)
 	case *peerv1.StaleMap:
 		return &staleMapError{Epoch: detail.GetTopologyEpoch()}
-	default: // OutcomeUnknown is one of them
+	case *likewisev1.OutcomeUnknown:
+		return errPeerUnknown
+	default:
 		return nil
 	}
 }
 
 var (
-	errPeerFailed = &nothingAppliedError{errors.New("the node that was asked failed, and changed nothing")}
-	errPeerLate   = errors.New("the node that was asked had no time for it, and changed nothing")
+	errPeerFailed  = &nothingAppliedError{errors.New("the node that was asked failed, and changed nothing")}
+	errPeerUnknown = fmt.Errorf("%w: the other node reports it, and logs the cause", storage.ErrOutcomeUnknown)
+	errPeerLate    = errors.New("the node that was asked had no time for it, and changed nothing")
 )
 
 func fromNothingApplied(code connect.Code) error {

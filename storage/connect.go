@@ -328,17 +328,23 @@ func CheckURL(text string) error {
 	for _, attempts := range hosts(cfg.ConnConfig) {
 		// The default, sslmode=prefer, tries TLS and then plaintext.
 		prefers := attempts[0].TLSConfig != nil && attempts[len(attempts)-1].TLSConfig == nil
-		if prefers && !isLoopback(attempts[0].Host) && !explicitPrefer.MatchString(text) {
+		if prefers && !isLoopback(attempts[0].Host) && !namesPrefer(text) {
 			return errNoSSLMode
 		}
 	}
 	return nil
 }
 
-var (
-	explicitPrefer = regexp.MustCompile(`(^|[?&\s])sslmode\s*=\s*'?prefer`)
-	errNoSSLMode   = errors.New("without sslmode, the connection to another machine may be plaintext: add sslmode=verify-full, or sslmode=disable on a network that you trust")
-)
+var errNoSSLMode = errors.New("without sslmode, the connection to another machine may be plaintext: add sslmode=verify-full, or sslmode=disable on a network that you trust")
+
+// namesPrefer reports whether a connection string sets sslmode=prefer. pgx does not tell
+// that from the default, so pgx gets a copy with an invalid mode in that place.
+func namesPrefer(text string) bool {
+	_, err := pgconn.ParseConfig(preferMode.ReplaceAllString(text, "${0}-invalid"))
+	return err != nil
+}
+
+var preferMode = regexp.MustCompile(`sslmode\s*=\s*'?prefer`)
 
 func isLoopback(host string) bool {
 	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()

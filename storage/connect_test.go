@@ -402,6 +402,7 @@ func TestCheckURLRequiresSSLModeForRemoteHosts(t *testing.T) {
 	t.Setenv("PGSSLMODE", "")
 	for _, text := range []string{
 		"postgres://db/x", "postgres://10.0.0.1/x", "postgres://localhost,db/x", "postgres://localhost/x?host=db",
+		"postgres://u:a&sslmode=prefer@db/x",
 		"postgres://db/x?sslmode=", "postgres://db/x?application_name=sslmode", "host=db", "postgres://localhost.example.com/x",
 	} {
 		require.ErrorContains(t, storage.CheckURL(text), "add sslmode=verify-full", text)

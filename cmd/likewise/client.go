@@ -104,7 +104,7 @@ func (u userFlags) token(server serverFlags) (string, error) {
 	case u.Token != "":
 		return u.Token, nil
 	case server.Addr != "":
-		return "", usage(wrongf("token", "is missing: --addr needs it; a node with --dev-secret takes what \"likewise token --user U --dev-secret\" prints"))
+		return "", usage(wrongf("token", "is missing: --addr needs it; \"likewise token --user U\" prints one, with LIKEWISE_JWT_SECRET or --dev-secret"))
 	case u.As == "":
 		return "", usage(wrongf("as", "is missing: say who speaks, such as --as alice"))
 	default:

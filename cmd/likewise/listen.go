@@ -13,19 +13,19 @@ import (
 
 // listenOps opens the operators' listener. Only the default falls back to a free
 // port, so that several nodes can start on one machine without the flag.
-func listenOps(ctx context.Context, addr string, log *zap.Logger) (net.Listener, error) {
+func listenOps(ctx context.Context, addr, byDefault string, log *zap.Logger) (net.Listener, error) {
 	const flag = "ops-listen"
 	if addr != "" {
 		return listen(ctx, regions.Listen, flag, addr)
 	}
-	ln, err := openly(ctx, defaultOpsListen)
+	ln, err := listenTCP(ctx, byDefault)
 	if err == nil {
 		return ln, nil
 	}
 	if !errors.Is(err, syscall.EADDRINUSE) {
-		return nil, explainListen(flag, defaultOpsListen, err)
+		return nil, explainListen(flag, byDefault, err)
 	}
-	if ln, err = listen(ctx, openly, flag, "127.0.0.1:0"); err != nil {
+	if ln, err = listen(ctx, listenTCP, flag, "127.0.0.1:0"); err != nil {
 		return nil, err
 	}
 	log.Warn("the default port of --ops-listen is in use: using a free port", zap.Stringer("ops_listen", ln.Addr()))
@@ -35,7 +35,7 @@ func listenOps(ctx context.Context, addr string, log *zap.Logger) (net.Listener,
 // tryGossip looks whether gossip can listen, as it does itself a moment later
 // without saying why it cannot.
 func tryGossip(ctx context.Context, addr string) error {
-	stream, err := listen(ctx, openly, "gossip-listen", addr)
+	stream, err := listen(ctx, listenTCP, "gossip-listen", addr)
 	if err != nil {
 		return err
 	}
@@ -48,14 +48,14 @@ func tryGossip(ctx context.Context, addr string) error {
 	return packets.Close()
 }
 
-// openly listens, and accepts at once.
-func openly(ctx context.Context, addr string) (net.Listener, error) {
+// listenTCP listens, and accepts at once.
+func listenTCP(ctx context.Context, addr string) (net.Listener, error) {
 	return new(net.ListenConfig).Listen(ctx, "tcp", addr)
 }
 
-// listen listens in a way, and says what keeps it from that.
-func listen(ctx context.Context, way func(context.Context, string) (net.Listener, error), flag, addr string) (net.Listener, error) {
-	ln, err := way(ctx, addr)
+// listen opens addr. Its error names the flag.
+func listen(ctx context.Context, open func(context.Context, string) (net.Listener, error), flag, addr string) (net.Listener, error) {
+	ln, err := open(ctx, addr)
 	if err != nil {
 		return nil, explainListen(flag, addr, err)
 	}

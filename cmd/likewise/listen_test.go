@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -12,24 +11,22 @@ import (
 	"likewise/cmd/likewise/internal/demo"
 )
 
-// R53. The test is not parallel, because other tests' nodes take and release the default port.
+// R53
 func TestOpsListenFallsBackToFreePortOnlyByDefault(t *testing.T) {
-	b := newBench(t)
-	database := b.database(t, "eu")
-	if taken, err := openly(t.Context(), defaultOpsListen); err == nil {
-		defer taken.Close()
-	} else {
-		require.ErrorIs(t, err, syscall.EADDRINUSE)
-	}
+	t.Parallel()
+	taken, err := listenTCP(t.Context(), "127.0.0.1:0")
+	require.NoError(t, err)
+	defer taken.Close()
+	var out logBuffer
+	log := newLogger(&out, "json", "info")
 
-	n := startNode(t, b.alone(database))
-	require.NotEqual(t, defaultOpsListen, n.ops)
-	require.Contains(t, n.log.String(), "the default port of --ops-listen is in use")
-	require.True(t, n.says(t, "likewise_regions_map_epoch 1"))
+	free, err := listenOps(t.Context(), "", taken.Addr().String(), log)
+	require.NoError(t, err)
+	defer free.Close()
+	require.Contains(t, out.String(), `using a free port","ops_listen":"`+free.Addr().String())
 
-	status, _, stderr := invoke(t, b.alone(database, "--ops-listen", defaultOpsListen)...)
-	require.Equal(t, statusCannot, status, stderr)
-	require.Contains(t, stderr, "--ops-listen: "+defaultOpsListen+" is in use")
+	_, err = listenOps(t.Context(), taken.Addr().String(), defaultOpsListen, log)
+	require.ErrorContains(t, err, taken.Addr().String()+" is in use")
 }
 
 // R8

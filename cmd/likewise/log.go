@@ -10,7 +10,7 @@ import (
 	"likewise/regions"
 )
 
-// newLogger logs to w. Both words were checked by the command line.
+// newLogger logs to w. The command line has validated format and level.
 func newLogger(w io.Writer, format, level string) *zap.Logger {
 	encoding := zap.NewProductionEncoderConfig()
 	encoding.EncodeTime = zapcore.RFC3339NanoTimeEncoder
@@ -29,7 +29,7 @@ func newLogger(w io.Writer, format, level string) *zap.Logger {
 	return zap.New(auditCore{Core: zapcore.NewSamplerWithOptions(core, time.Second, 100, 100), unsampled: core})
 }
 
-// auditCore sends the lines of regions.AuditLogger past the sampler in Core.
+// auditCore sends the lines of regions.AuditLogger past the level and the sampler of Core.
 type auditCore struct {
 	zapcore.Core
 	unsampled zapcore.Core
@@ -40,10 +40,15 @@ func (c auditCore) With(fields []zapcore.Field) zapcore.Core {
 	return auditCore{Core: c.Core.With(fields), unsampled: c.unsampled.With(fields)}
 }
 
+// Enabled implements zapcore.Core. Audit lines have the level info.
+func (c auditCore) Enabled(level zapcore.Level) bool {
+	return level >= zapcore.InfoLevel || c.Core.Enabled(level)
+}
+
 // Check implements zapcore.Core.
 func (c auditCore) Check(entry zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.CheckedEntry {
 	if entry.LoggerName == regions.AuditLogger {
-		return c.unsampled.Check(entry, checked)
+		return checked.AddCore(entry, c.unsampled)
 	}
 	return c.Core.Check(entry, checked)
 }

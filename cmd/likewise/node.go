@@ -61,7 +61,7 @@ func newNode(ctx context.Context, flags serveCmd, files keyFiles, log *zap.Logge
 	if err := n.listen(ctx); err != nil { // before anything is written
 		return nil, err
 	}
-	if n.ops, err = listenOps(ctx, n.flags.OpsListen, n.log); err != nil {
+	if n.ops, err = listenOps(ctx, n.flags.OpsListen, defaultOpsListen, n.log); err != nil {
 		return nil, err
 	}
 	topology, err := n.topology(ctx)

@@ -89,7 +89,7 @@ In a region with a hot standby of its own, which answers counts:
 
   likewise serve --region us --name us-1 --database-url 'postgres://…@eu-primary/likewise?sslmode=verify-full' --replica-url 'postgres://…@us-standby/likewise?sslmode=verify-full' …
 
-Bearer tokens are JWTs: the claim sub names the user, and the claim scope may hold likewise:admin or likewise:service. At least one of --jwt-secret, --jwks-file and --jwks-url says whose count.
+Bearer tokens are JWTs: the claim sub names the user, and the claim scope or scp may hold likewise:admin or likewise:service. At least one of --jwt-secret, --jwks-file and --jwks-url must name the keys that sign tokens.
 
 A node that cannot start says why in one line, and logs nothing. Otherwise it logs a line "serving" with its addresses. Among others it may still have to end in its first seconds, if its name is taken, its gossip key is another one, or the others use another database: then that line comes last. SIGTERM, SIGINT or SIGHUP makes it leave the map, finish what it has and end; a second one ends it at once.`
 }

@@ -47,7 +47,7 @@ func (c *serveCmd) checkSecret() error {
 	case c.DevSecret && c.hasKeySet():
 		return disagreef([]string{"dev-secret", "jwks-file", "jwks-url"}, "leave it out: with it everybody can sign, whatever key set there is")
 	case c.usesDevSecret() && c.hasKeySet():
-		return wrongf("jwt-secret", "is the publicly known development secret: leave it out beside a key set")
+		return wrongf("jwt-secret", "is the publicly known development secret: do not combine it with a key set")
 	case c.JWTSecret == "" && !c.DevSecret && !c.hasKeySet():
 		return disagreef([]string{"jwt-secret", "jwks-file", "jwks-url"}, "give it, or --jwks-file, or --jwks-url: one must say whose tokens count; on your own machine --dev-secret will do")
 	default:

@@ -107,13 +107,13 @@ func TestAdministrationNeedsSubjectAndLogsIt(t *testing.T) {
 	})
 }
 
-func TestAuditLinesAreNotSampled(t *testing.T) {
+func TestAuditLinesIgnoreSamplingAndLogLevel(t *testing.T) {
 	t.Parallel()
 	const lines = 1000
 	var out logBuffer
-	log := newLogger(&out, "json", "info").With(zap.String("node", "eu-1"))
+	log := newLogger(&out, "json", "error").With(zap.String("node", "eu-1"))
 	for range lines {
-		log.Info("ordinary")
+		log.Error("ordinary")
 		log.Named(regions.AuditLogger).Info("administration")
 	}
 	require.Equal(t, lines, strings.Count(out.String(), "administration"))

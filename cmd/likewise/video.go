@@ -58,7 +58,7 @@ func (c *videoCmd) token() (string, error) {
 	case c.Token != "":
 		return c.Token, nil
 	case c.Addr != "":
-		return "", usage(wrongf("token", "is missing: --addr needs one with the scope %s; a node with --dev-secret takes what \"likewise token --user U --scope %s --dev-secret\" prints", regions.ScopeAdmin, regions.ScopeAdmin))
+		return "", usage(wrongf("token", "is missing: --addr needs one with the scope %s; \"likewise token --user U --scope %s\" prints one, with LIKEWISE_JWT_SECRET or --dev-secret", regions.ScopeAdmin, regions.ScopeAdmin))
 	default:
 		return mint("token", regions.Claims{Subject: "operator", Scopes: []string{regions.ScopeAdmin}}, time.Hour)
 	}

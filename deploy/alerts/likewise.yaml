@@ -41,6 +41,17 @@ groups:
           summary: "more than 1 % of the calls to {{ $labels.region }} fail"
           description: See likewise_storage_attempt_failures_total for the database and likewise_regions_forwarded_total for the ways between nodes.
 
+      # Any client can cause this alert, so it is never critical.
+      - alert: LikewiseCallsCanceled
+        expr: |
+          sum by (region) (rate(likewise_regions_calls_total{code="canceled"}[5m]))
+            / sum by (region) (rate(likewise_regions_calls_total[5m])) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "clients cancel more than 25 % of the calls to {{ $labels.region }}"
+          description: The nodes are slow, or clients set deadlines that are too short. See likewise_regions_call_seconds.
+
       - alert: LikewiseShedsLoad
         expr: sum by (region) (rate(likewise_regions_calls_total{code="resource_exhausted"}[5m])) > 1
         for: 5m
