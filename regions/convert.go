@@ -213,6 +213,7 @@ func resultToPeer(r storage.Result) *peerv1.SetResult {
 		PreviousReaction:  reactionToProto(r.Previous),
 		Changed:           r.Changed,
 		CommittedAtMicros: r.CommittedAt.UnixMicro(),
+		DatabaseIdentity:  r.Identity,
 	}
 	if r.Shard != nil {
 		resp.CounterShard = &peerv1.CounterShard{
@@ -240,6 +241,7 @@ func resultFromPeer(resp *peerv1.SetResult) (storage.Result, error) {
 		Version:     resp.GetVersion(),
 		Changed:     resp.GetChanged(),
 		CommittedAt: time.UnixMicro(resp.GetCommittedAtMicros()).UTC(),
+		Identity:    resp.GetDatabaseIdentity(),
 	}
 	if shard := resp.GetCounterShard(); shard != nil {
 		result.Shard = &storage.CounterShard{

@@ -16,6 +16,8 @@ import (
 type counter interface {
 	CountShards(context.Context, storage.Side, storage.VideoID) (storage.CountShards, error)
 	CountShardsOf(context.Context, storage.Side, []storage.VideoID) ([]storage.CountShards, error)
+	// Identity changes whenever the database may have lost writes.
+	Identity() string
 }
 
 // countCache keeps the counter shards of the videos that are asked for most. It
@@ -63,6 +65,12 @@ type counter interface {
 // nobody's request: it has a deadline of its own, and a caller who gives up fails no
 // other. Answers that are due are given all the same, and loaded anew behind the
 // caller's back. Errors are not kept.
+//
+// # Restores
+//
+// A restore lowers the revs of counter shards, so old cached shards would win every merge.
+// Therefore an entry belongs to one identity of the database, and accepts only loads and
+// pushes of that identity. When the identity changes, an empty entry replaces it.
 type countCache struct {
 	store     counter
 	clock     *storage.Clock
@@ -131,9 +139,10 @@ func (b bound) kind() string {
 }
 
 var (
-	errLoadTimeout = fmt.Errorf("%w: loading counts took too long", context.DeadlineExceeded)
-	errPatience    = fmt.Errorf("%w: waited long enough for younger counts", context.DeadlineExceeded)
-	errTooOld      = errors.New("neither side of the database has counts as young as asked for")
+	errLoadTimeout     = fmt.Errorf("%w: loading counts took too long", context.DeadlineExceeded)
+	errPatience        = fmt.Errorf("%w: waited long enough for younger counts", context.DeadlineExceeded)
+	errIdentityChanged = errors.New("the identity of the database changed during the load")
+	errTooOld          = errors.New("neither side of the database has counts as young as asked for")
 )
 
 // outcome is what became of one item: got, or why not.
@@ -238,7 +247,7 @@ func (c *countCache) learn(video storage.VideoID, result storage.Result) {
 	if result.Shard == nil {
 		return
 	}
-	if e, ok := c.lookup(video); ok {
+	if e, ok := c.lookup(video); ok && e.identity == result.Identity {
 		e.push(*result.Shard, result.CommittedAt)
 	}
 }
@@ -250,6 +259,9 @@ func (c *countCache) besideWrite(ctx context.Context, video storage.VideoID, res
 	q := c.forWrite(ctx, video)
 	if q.err != nil {
 		return snapshot{}, false, false
+	}
+	if q.entry.identity != result.Identity {
+		return q.got, false, true
 	}
 	if result.Shard != nil {
 		// Once more, into the very entry that answered: it may not have been there
@@ -284,12 +296,17 @@ func (c *countCache) lookup(video storage.VideoID) (*countEntry, bool) {
 	return e, ok
 }
 
-// entry returns the entry of a video, and makes an empty one if there is none.
+// entry returns the video's entry for the current identity of the database. If there is
+// none, it makes an empty entry.
 func (c *countCache) entry(video storage.VideoID) *countEntry {
-	e, ok := c.lookup(video)
-	if ok {
+	if e, ok := c.lookup(video); ok && e.identity == c.store.Identity() {
 		return e
 	}
-	e, _ = c.entries.SetIfAbsent(video, &countEntry{video: video})
+	e, _ := c.entries.Compute(video, func(e *countEntry, found bool) (*countEntry, otter.ComputeOp) {
+		if identity := c.store.Identity(); !found || e.identity != identity {
+			e = &countEntry{video: video, identity: identity}
+		}
+		return e, otter.WriteOp
+	})
 	return e
 }

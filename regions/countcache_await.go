@@ -192,6 +192,10 @@ func waitFor(ctx context.Context, f *flight) error {
 // judge takes what a load led to, and reports whether the question stays open.
 // A load that was too early for this caller says nothing of the side.
 func (c *countCache) judge(q *question, f *flight, w want) bool {
+	if q.entry.identity != c.store.Identity() {
+		q.entry, q.inquiry, q.easy, q.err = c.entry(q.entry.video), inquiry{}, false, errIdentityChanged
+		return true
+	}
 	q.got = q.entry.read()
 	if c.look().meets(q.got, w) {
 		return false

@@ -137,11 +137,16 @@ func (r *reads) late(limit time.Duration) int {
 func (c *countCache) refuseLocked(r *reads, n int, why error) {
 	for _, t := range r.waiting[:n] {
 		t.entry.fail(t.flight, why, time.Time{})
-		if !t.entry.loading() {
-			delete(c.loading, t.entry.video)
-		}
+		c.unpinLocked(t.entry)
 	}
 	r.waiting = slices.Delete(r.waiting, 0, n)
+}
+
+// unpinLocked lets an entry be evicted after its last load has ended.
+func (c *countCache) unpinLocked(e *countEntry) {
+	if c.loading[e.video] == e && !e.loading() {
+		delete(c.loading, e.video)
+	}
 }
 
 // timeout bounds a load. The Follower, being near, has half the time, so that
@@ -165,17 +170,18 @@ func (c *countCache) run(ctx context.Context, side storage.Side, begun []takeoff
 	c.reads[side].underWay--
 	for i, t := range begun {
 		next := time.Now().Add(jitter(c.cfg.RefreshAfter))
-		if err != nil {
+		switch {
+		case err != nil:
 			t.entry.fail(t.flight, err, next)
-		} else {
+		case loaded[i].Identity != t.entry.identity:
+			t.entry.fail(t.flight, errIdentityChanged, next)
+		default:
 			t.flight.lag = lag
 			t.entry.finish(t.flight, loaded[i], next)
 			// It may have been evicted while it loaded.
 			c.entries.SetIfAbsent(t.entry.video, t.entry)
 		}
-		if !t.entry.loading() {
-			delete(c.loading, t.entry.video)
-		}
+		c.unpinLocked(t.entry)
 	}
 }
 

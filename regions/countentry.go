@@ -22,7 +22,8 @@ const clockJump = 2 * time.Second
 // if outlives allows it. A push raises no as-of: it is one write, and says nothing
 // of the others. If the database's clock was set back, the as-of goes back with it.
 type countEntry struct {
-	video storage.VideoID
+	video    storage.VideoID
+	identity string // of the database
 
 	mu        sync.Mutex
 	shards    []cachedShard      // guarded by mu; of distinct slots

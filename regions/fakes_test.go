@@ -206,6 +206,8 @@ type fakeStore struct {
 	standby   *fakeStandby  // nil: the writer answers for the follower
 	writerLag time.Duration // of the as-of of what the writer answers
 
+	identity atomic.Value // a string; see Identity
+
 	// down makes counts unreadable, also while loads are under way.
 	down atomic.Bool
 
@@ -235,6 +237,11 @@ func (b *batchSizes) of(from *[]int) []int {
 }
 
 func newFakeStore() *fakeStore { return &fakeStore{db: newFakeDatabase(), clock: &storage.Clock{}} }
+
+func (s *fakeStore) Identity() string {
+	identity, _ := s.identity.Load().(string)
+	return identity
+}
 
 func (s *fakeStore) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
 	s.sets.Add(1)
@@ -313,6 +320,7 @@ func (s *fakeStore) countShards(ctx context.Context, side storage.Side, videos [
 	loaded := make([]storage.CountShards, len(videos))
 	for i, video := range videos {
 		loaded[i] = s.db.countShards(video)
+		loaded[i].Identity = s.Identity()
 		s.clock.Observe(loaded[i].AsOf)
 		loaded[i].AsOf = loaded[i].AsOf.Add(-s.writerLag)
 	}

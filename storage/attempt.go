@@ -12,6 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"likewise/storage/primary"
 )
 
 // attemptTimeout bounds one attempt on the client's side. The database's own
@@ -35,7 +37,8 @@ type attempter struct {
 	cfg  CommitterConfig
 	heat *heat
 	// clock is told when transactions committed.
-	clock *Clock
+	clock   *Clock
+	primary *primary.Tracker
 }
 
 // counterSlots says in which counter shard a reaction is counted that was NONE.
@@ -55,6 +58,7 @@ type attempt struct {
 	id          uuid.UUID
 	plan        *plan
 	committedAt time.Time
+	identity    string                    // of the database
 	shards      map[shardKey]CounterShard // as the transaction left them
 }
 
@@ -114,7 +118,7 @@ func (a *attempter) on(ctx context.Context, conn *pgxpool.Conn, sets []Set, want
 	if err != nil {
 		return nil, a.failed(fmt.Errorf("lock and read: %w", err), beforeCommit, by, nil)
 	}
-	att := &attempt{id: uuid.New(), plan: foldWanted(sets, wanted, snap, a.counterSlots(by)), shards: map[shardKey]CounterShard{}}
+	att := &attempt{id: uuid.New(), identity: snap.identity, plan: foldWanted(sets, wanted, snap, a.counterSlots(by)), shards: map[shardKey]CounterShard{}}
 	began := time.Now()
 	if at, err := a.write(ctx, conn, texts, att); err != nil {
 		return nil, a.failed(fmt.Errorf("write and commit: %w", err), at, by, att)
@@ -168,6 +172,7 @@ func (a *attempter) lockAndRead(ctx context.Context, conn *pgxpool.Conn, texts s
 	batch := &pgx.Batch{}
 	batch.Queue(a.sql.dialect.begin)
 	snap.queueFirst(batch, texts, asked)
+	a.primary.Queue(batch, &snap.identity)
 	if err := conn.SendBatch(ctx, batch).Close(); err != nil {
 		return snapshot{}, err
 	}
@@ -303,6 +308,7 @@ func (a *attempter) lookUp(ctx context.Context, att *attempt) (bool, error) {
 		})
 		return err
 	})
+	a.primary.Queue(batch, &att.identity)
 	batch.Queue(commitSQL).Exec(expectCommit(func() {}))
 	a.queueClock(batch, att)
 	err = send(ctx, conn, batch)

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -177,4 +178,21 @@ func leaving(err error) bool {
 func negativeCounter(err error) bool {
 	pgErr, ok := errors.AsType[*pgconn.PgError](err)
 	return ok && pgErr.SQLState() == "23514" && pgErr.TableName == "counter_shards"
+}
+
+// unsupported reports whether the server lacks or denies a function of the statement.
+func unsupported(err error) bool {
+	pgErr, answered := errors.AsType[*pgconn.PgError](err)
+	return answered && slices.Contains([]string{
+		"0A000", // feature_not_supported
+		"42501", // insufficient_privilege
+		"42883", // undefined_function
+		"55000", // object_not_in_prerequisite_state
+	}, pgErr.SQLState())
+}
+
+// readOnly reports whether the server refused to write, as a standby does.
+func readOnly(err error) bool {
+	pgErr, answered := errors.AsType[*pgconn.PgError](err)
+	return answered && pgErr.SQLState() == "25006" // read_only_sql_transaction
 }

@@ -280,3 +280,10 @@ func TestALockThatIsNotToBeHad(t *testing.T) {
 	require.False(t, lockedOut(&pgconn.PgError{Code: "40P01"}), "a deadlock is no lock that is held")
 	require.False(t, lockedOut(errors.New("the connection broke")))
 }
+
+func TestUnsupportedExcludesOutages(t *testing.T) {
+	t.Parallel()
+	require.True(t, unsupported(&pgconn.PgError{Code: "0A000"}))
+	require.False(t, unsupported(&pgconn.PgError{Code: "57P01"}))
+	require.False(t, unsupported(nil))
+}

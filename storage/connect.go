@@ -18,6 +18,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"likewise/storage/primary"
 )
 
 // ConnectReason says why a process cannot start on a database.
@@ -125,7 +127,7 @@ func oneLine(text string) string { return strings.Join(strings.Fields(text), " "
 
 // reasonOf reads SQLSTATEs and the types of errors, never texts.
 func reasonOf(err error) ConnectReason {
-	if errors.Is(err, errStandby) || errors.Is(err, errDeposed) {
+	if errors.Is(err, primary.ErrStandby) || errors.Is(err, primary.ErrReplaced) {
 		return ReasonNotAWriter
 	}
 	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok {

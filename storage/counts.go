@@ -9,6 +9,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"likewise/storage/primary"
 )
 
 // CounterShard is one addend of a video's counts.
@@ -56,6 +58,8 @@ type CountShards struct {
 	Side Side
 	// Video is the video's state in the same snapshot.
 	Video VideoState
+	// Identity is the identity of the database that the shards belong to: see Store.Identity.
+	Identity string
 }
 
 // CountShards reads the counter shards of a video, and as of when they are. It
@@ -98,21 +102,18 @@ func (s *Store) counts(side Side) counter {
 func (s *Store) prepareCounts(cfg Config) {
 	doubt := s.sql.dialect.doubt(cfg.MaxClockOffset)
 	s.writer = writerCounts{clock: s.clock, sum: &sum{
-		side: Writer, pool: s.reads, texts: s.sql.sums(readCounterShards, readManyCounterShards),
+		side: Writer, pool: s.reads, primary: s.primary, texts: s.sql.sums(readCounterShards, readManyCounterShards),
 		doubt: doubt, timeout: readTimeout,
 	}}
 	var reached floor
-	heart := newPulse(s.pulse, s.sql, s.clock, &reached, cfg)
+	heart := newPulse(s.askPulse, s.clock, &reached, cfg)
 	s.heart, s.committer.silence, s.committer.fell = heart, heart.refusal, heart.fell
-	if s.origin != nil {
-		heart.learn = func(ctx context.Context) { s.origin.learn(ctx, s.pulse) }
-	}
 	s.loops = append(s.loops, heart.run)
 	if s.stale == nil {
 		return
 	}
 	s.follower = newFollower(cfg, sum{
-		side: Follower, pool: s.stale, texts: s.sql.sums(followCounterShards, followManyCounterShards),
+		side: Follower, pool: s.stale, primary: s.primary, texts: s.sql.sums(followCounterShards, followManyCounterShards),
 		doubt: doubt + time.Microsecond, timeout: followTimeout, // now() was rounded to microseconds
 	}, s.clock, &reached)
 	s.follower.looker = s.newLooker()
@@ -124,7 +125,7 @@ func (s *Store) newLooker() looker {
 	if s.sql.dialect.follows {
 		return newLadderLooker(f.sum, s.probes, s.sql, s.clock, &f.asked)
 	}
-	return &standbyLooker{pool: s.stale, text: s.sql.text(followStandby), clock: s.clock, floor: f.floor, maxAge: s.MaxAge()}
+	return &standbyLooker{pool: s.stale, primary: s.primary, text: s.sql.text(followStandby), clock: s.clock, floor: f.floor, maxAge: s.MaxAge()}
 }
 
 // doubt is by how much the clocks of nodes may differ that give and read times.
@@ -133,15 +134,6 @@ func (d *dialect) doubt(offset time.Duration) time.Duration {
 		return offset
 	}
 	return 0 // one primary, one clock
-}
-
-// checked checks new connections of a role, where there is something to check.
-func (s *Store) checked(r role) func(context.Context, *pgx.Conn) error {
-	if r != roleStale || s.sql.dialect.follows {
-		return nil
-	}
-	s.origin = &origin{reads: s.reads, text: s.sql.text(followOrigin)}
-	return s.origin.check
 }
 
 // writerCounts reads what writers see: now() of an auto-commit statement is
@@ -200,53 +192,68 @@ func (t sumTexts) arguments(args ...any) []any {
 
 // sum reads counter shards in one statement.
 type sum struct {
-	side  Side
-	pool  *pgxpool.Pool
-	texts sumTexts
+	side    Side
+	pool    *pgxpool.Pool
+	texts   sumTexts
+	primary *primary.Tracker
 	// doubt is taken off the time that the statement says: by that much the node
 	// that gave it may be ahead of another one that acknowledged a write.
 	doubt   time.Duration
 	timeout time.Duration
 }
 
-// errNoAsOf means that whoever answered does not know as of when it is.
-var errNoAsOf = errors.New("it is no standby (any more), or has replayed no heartbeat")
+// errNoAsOf means that the follower cannot state an as-of for the current database.
+var errNoAsOf = errors.New("the server is no standby, or has replayed no heartbeat of the current primary")
 
-func (q *sum) one(ctx context.Context, video VideoID) (CountShards, error) {
+// query calls add for each row, and returns the identity of the database that the rows belong to.
+func (q *sum) query(ctx context.Context, text string, videos any, columns []any, add func() error) (identity string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, q.timeout)
 	defer cancel()
-	rows, _ := q.pool.Query(ctx, q.texts.one, q.texts.arguments(string(video))...) // ForEachRow returns the error
+	scan := func(rows pgx.Rows) error {
+		_, err := pgx.ForEachRow(rows, columns, add)
+		return err
+	}
+	if standby := q.side == Follower && q.primary != nil; standby {
+		identity = q.primary.Identity()
+		rows, _ := q.pool.Query(ctx, text, videos, identity) // scan returns the error
+		return identity, scan(rows)
+	}
+	return q.primary.Query(ctx, q.pool, scan, text, q.texts.arguments(videos)...)
+}
+
+func (q *sum) one(ctx context.Context, video VideoID) (CountShards, error) {
 	var counts CountShards
 	var asOf *time.Time
 	var state VideoState
 	var shard shardRow
-	_, err := pgx.ForEachRow(rows, append([]any{&asOf, &state}, shard.columns()...), func() error {
+	identity, err := q.query(ctx, q.texts.one, string(video), append([]any{&asOf, &state}, shard.columns()...), func() error {
 		return q.add(&counts, asOf, state, shard)
 	})
 	if err != nil {
 		return CountShards{}, err
 	}
+	counts.Identity = identity
 	return counts, nil
 }
 
 func (q *sum) many(ctx context.Context, videos []VideoID) ([]CountShards, error) {
-	ctx, cancel := context.WithTimeout(ctx, q.timeout)
-	defer cancel()
 	ids := make([]string, len(videos))
 	for i, video := range videos {
 		ids[i] = string(video)
 	}
-	rows, _ := q.pool.Query(ctx, q.texts.many, q.texts.arguments(ids)...) // ForEachRow returns the error
 	counts := make([]CountShards, len(videos))
 	var asOf *time.Time
 	var place int64
 	var state VideoState
 	var shard shardRow
-	_, err := pgx.ForEachRow(rows, append([]any{&asOf, &place, &state}, shard.columns()...), func() error {
+	identity, err := q.query(ctx, q.texts.many, ids, append([]any{&asOf, &place, &state}, shard.columns()...), func() error {
 		return q.add(&counts[place-1], asOf, state, shard)
 	})
 	if err != nil {
 		return nil, err
+	}
+	for i := range counts {
+		counts[i].Identity = identity
 	}
 	return counts, nil
 }

@@ -130,12 +130,6 @@ type dialect struct {
 	oneSlot bool
 	// gateways: the hosts of a URL are alike, and any of them will do.
 	gateways bool
-	// isStandby asks whether a server is a copy that lags behind the writer's.
-	// Empty: there are none.
-	isStandby string
-	// timeline asks a server that is none for the timeline of its log, in
-	// hexadecimal digits: each promotion of a standby begins a new one.
-	timeline string
 	// durable has the commits of a session with a primary wait for the disk, where the
 	// server was told that they need not.
 	durable string

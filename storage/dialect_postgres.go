@@ -21,10 +21,8 @@ func postgreSQL() *dialect {
 		unbounded: `SELECT set_config(name, value, true) FROM (VALUES
 		('statement_timeout', '0'), ('enable_seqscan', 'on'), ('enable_bitmapscan', 'on'), ('enable_hashjoin', 'on'),
 		('enable_mergejoin', 'on'), ('enable_material', 'on'), ('plan_cache_mode', 'force_custom_plan')) AS settings (name, value)`,
-		isStandby: "SELECT pg_is_in_recovery()",
-		timeline:  "SELECT CASE WHEN NOT pg_is_in_recovery() THEN substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8) END",
-		workers:   1,
-		lockHold:  1,
+		workers:  1,
+		lockHold: 1,
 		// Few heads at once, because the writes of all of them wait for the busiest.
 		barrierSlots: 16,
 		barrierConns: 1,
@@ -33,6 +31,18 @@ func postgreSQL() *dialect {
 		durable:      "SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'",
 		metAnother:   postgresMetAnother,
 	}
+}
+
+// Identity is the SQL expression for the database's identity. A physical restore, a failover
+// and an upgrade change the server's start time. A logical restore changes the table's file.
+// Only the OID differs if a copy made by CREATE DATABASE takes the database's name.
+func (s scope) Identity() string {
+	if !guardIdentity {
+		return "''"
+	}
+	return "concat_ws(':', extract(epoch FROM pg_postmaster_start_time()), " +
+		"(SELECT d.oid FROM pg_catalog.pg_database AS d WHERE d.datname = current_database()), " +
+		"pg_relation_filenode(to_regclass('counter_shards')))"
 }
 
 func scanTimestamp(row pgx.Row) (t time.Time, err error) { return t, row.Scan(&t) }

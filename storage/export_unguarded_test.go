@@ -18,6 +18,7 @@ func SessionLimits() Guard   { return &guardSessionLimits }
 func CounterSlot() Guard     { return &guardCounterSlot }
 func Leavers() Guard         { return &guardLeavers }
 func Timeline() Guard        { return &guardTimeline }
+func Identity() Guard        { return &guardIdentity }
 func Warnings() Guard        { return &guardWarnings }
 func Cancel() Guard          { return &guardCancel }
 func VideoBarrier() Guard    { return &guardVideoBarrier }

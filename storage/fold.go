@@ -48,10 +48,11 @@ type record struct {
 
 // snapshot is what a transaction read under the heads' lock.
 type snapshot struct {
-	heads   map[Slot]int64 // next offset
-	videos  map[VideoID]VideoState
-	rows    map[key]*row
-	records map[recordKey]record
+	identity string         // of the database
+	heads    map[Slot]int64 // next offset
+	videos   map[VideoID]VideoState
+	rows     map[key]*row
+	records  map[recordKey]record
 }
 
 // change is one transition, as the log has it.

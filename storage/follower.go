@@ -55,7 +55,6 @@ import (
 const (
 	followCounterShards     statement = "follow_counter_shards"
 	followManyCounterShards statement = "follow_many_counter_shards"
-	followOrigin            statement = "follow_origin"  // PostgreSQL
 	followStandby           statement = "follow_standby" // PostgreSQL
 )
 
@@ -82,7 +81,7 @@ const (
 	FollowerPaused
 	// FollowerDown: it does not answer, or fails.
 	FollowerDown
-	// FollowerForeign: it holds another database than the writer's. PostgreSQL.
+	// FollowerForeign: its heartbeat has another identity than the primary. PostgreSQL.
 	FollowerForeign
 	// FollowerPromoted: it is no standby, or none any more. PostgreSQL.
 	FollowerPromoted
@@ -300,7 +299,7 @@ func (s FollowerState) meaning() string {
 	case FollowerPaused:
 		return "it replays nothing: pg_wal_replay_resume() ends that"
 	case FollowerForeign:
-		return "it holds another database: name a standby of the writer's server and the same database"
+		return "the standby has not replayed the primary's last restart or restore: if this lasts, rebuild the standby or correct the replica's URL"
 	case FollowerPromoted:
 		return "it is no standby: name one of the writer's server, or leave the replica out"
 	case FollowerSilent:

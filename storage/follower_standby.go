@@ -2,13 +2,11 @@ package storage
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"sync/atomic"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"likewise/storage/primary"
 )
 
 // patientLooks is how many looks in a row must fail before a standby counts as
@@ -17,11 +15,12 @@ const patientLooks = 2
 
 // standbyLooker looks at a hot standby.
 type standbyLooker struct {
-	pool   *pgxpool.Pool
-	text   string // followStandby
-	clock  *Clock // read only
-	floor  *floor
-	maxAge time.Duration
+	pool    *pgxpool.Pool
+	primary *primary.Tracker
+	text    string // followStandby
+	clock   *Clock // read only
+	floor   *floor
+	maxAge  time.Duration
 
 	missed int
 	last   view
@@ -30,6 +29,7 @@ type standbyLooker struct {
 // standbyReport is what a standby says of itself.
 type standbyReport struct {
 	recovering, paused bool
+	otherIdentity      bool       // the heartbeat has another identity than the primary
 	beat               *time.Time // nil: none was replayed
 }
 
@@ -50,17 +50,16 @@ func (l *standbyLooker) ask(ctx context.Context) (standbyReport, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
 	var r standbyReport
-	err := l.pool.QueryRow(ctx, l.text).Scan(&r.recovering, &r.paused, &r.beat)
+	err := l.pool.QueryRow(ctx, l.text, l.primary.Identity()).Scan(&r.recovering, &r.paused, &r.beat, &r.otherIdentity)
 	return r, err
 }
 
-// miss is a look that led to nothing. The standby stays what it was, unless it
-// said itself what is wrong, or does not answer time and again.
+// miss records a failed check. The standby keeps its state until patientLooks checks
+// in a row have failed.
 func (l *standbyLooker) miss(err error) view {
 	l.missed++
-	refused := followerError(err)
-	if refused.State != FollowerDown || l.missed >= patientLooks || l.last.state == 0 {
-		l.last = view{state: refused.State, cause: err}
+	if l.missed >= patientLooks || l.last.state == 0 {
+		l.last = view{state: FollowerDown, cause: err}
 	}
 	return l.last
 }
@@ -84,6 +83,8 @@ func (r standbyReport) state(now time.Time, floor *floor, tolerance time.Duratio
 		return FollowerSilent
 	case !floor.below(*r.beat):
 		return FollowerAhead
+	case r.otherIdentity:
+		return FollowerForeign
 	case r.paused:
 		return FollowerPaused
 	case !now.IsZero() && now.Sub(*r.beat) > tolerance:
@@ -91,66 +92,4 @@ func (r standbyReport) state(now time.Time, floor *floor, tolerance time.Duratio
 	default:
 		return FollowerUp
 	}
-}
-
-// origin tells the writer's database from others. What it is, is learnt while the
-// writer's side answers, so that a copy that comes up while that is away can be
-// told then, too. It is safe for concurrent use.
-type origin struct {
-	reads queryer // strong ones
-	text  string  // followOrigin
-
-	known atomic.Pointer[time.Time] // nil: not yet
-}
-
-var errForeign = errors.New("it is no copy of the writer's database")
-
-// learn asks a connection to the writer's side, unless it is known what it is. It
-// tells nobody of a failure: there may be no schema yet, and whoever needs it asks
-// again.
-func (o *origin) learn(ctx context.Context, writer queryer) {
-	if o.known.Load() == nil {
-		_, _ = o.ask(ctx, writer)
-	}
-}
-
-func (o *origin) ask(ctx context.Context, writer queryer) (time.Time, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
-	defer cancel()
-	var here time.Time
-	if err := writer.QueryRow(ctx, o.text).Scan(&here); err != nil {
-		return time.Time{}, err
-	}
-	o.known.Store(&here)
-	return here, nil
-}
-
-// check fails unless a new connection leads to a copy of the writer's database.
-// A server behind a connection does not change; so each is checked once.
-func (o *origin) check(ctx context.Context, conn *pgx.Conn) error {
-	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
-	defer cancel()
-	var there time.Time
-	if err := conn.QueryRow(ctx, o.text).Scan(&there); err != nil {
-		return &FollowerError{State: FollowerDown, Cause: fmt.Errorf("read which database it holds: %w", err)}
-	}
-	same, err := o.is(ctx, there)
-	switch {
-	case err != nil:
-		return &FollowerError{State: FollowerDown, Cause: fmt.Errorf("read which database it should hold: %w", err)}
-	case !same:
-		return &FollowerError{State: FollowerForeign, Cause: errForeign}
-	default:
-		return nil
-	}
-}
-
-// is reports whether the writer's database has this origin. It asks it where it
-// does not know, or knows another one: the database may have been made anew.
-func (o *origin) is(ctx context.Context, there time.Time) (bool, error) {
-	if known := o.known.Load(); known != nil && known.Equal(there) {
-		return true, nil
-	}
-	here, err := o.ask(ctx, o.reads)
-	return err == nil && here.Equal(there), err
 }

@@ -53,7 +53,7 @@ func TestStateOfAStandby(t *testing.T) {
 	}
 }
 
-// One look may meet a busy moment; what the standby says itself counts at once.
+// One look may meet a busy moment.
 func TestAStandbyThatMissesALook(t *testing.T) {
 	t.Parallel()
 	conflict := &pgconn.PgError{Code: "40001"}
@@ -63,9 +63,6 @@ func TestAStandbyThatMissesALook(t *testing.T) {
 
 	fresh := standbyLooker{}
 	require.Equal(t, FollowerDown, fresh.miss(context.DeadlineExceeded).state, "never seen")
-
-	foreign := standbyLooker{last: view{state: FollowerUp}}
-	require.Equal(t, FollowerForeign, foreign.miss(&FollowerError{State: FollowerForeign, Cause: errForeign}).state)
 }
 
 func TestFollowerErrors(t *testing.T) {

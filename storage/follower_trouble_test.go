@@ -270,8 +270,7 @@ func conflicting(t *testing.T, b followerBundle) error {
 func TestACopyOfAnotherDatabaseIsNotFollowed(t *testing.T) {
 	t.Parallel()
 	other := storagetest.URL(t)
-	_, err := storagetest.Conn(t, other).Exec(t.Context(), "UPDATE topology SET created_at = created_at - INTERVAL '1 hour'")
-	require.NoError(t, err)
+	storagetest.Open(t, other) // writes heartbeats
 	standby := storagetest.SharedStandby(t)
 	b := followed(t, standby)
 	b.up(t)

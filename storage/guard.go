@@ -16,6 +16,7 @@ const (
 	guardCounterSlot     = true // an undo subtracts where the reaction was added
 	guardLeavers         = true // a caller who was told that nothing happened is left out of the commit
 	guardTimeline        = true // a primary that another has replaced is not written
+	guardIdentity        = true // counts from before a restore are not merged with counts from after it
 	guardWarnings        = true // a commit that came with a warning is looked up
 	guardCancel          = true // what may wait for standbys is not cancelled
 	guardQueueTime       = true // who would wait too long is refused at once

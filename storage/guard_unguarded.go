@@ -24,6 +24,7 @@ var (
 	guardCounterSlot     = InForce("counter-slot")
 	guardLeavers         = InForce("leavers")
 	guardTimeline        = InForce("timeline")
+	guardIdentity        = InForce("identity")
 	guardWarnings        = InForce("warnings")
 	guardCancel          = InForce("cancel")
 	guardQueueTime       = InForce("queue-time")

@@ -1,9 +1,7 @@
 package storage
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -12,6 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"likewise/storage/primary"
 )
 
 // hosts are the ways to a database that a URL names, in groups: a host may have a
@@ -43,29 +43,9 @@ func spread(cfg *pgx.ConnConfig) {
 	tryIn(cfg, groups)
 }
 
-// errStandby means that a host is a standby where the writer's side is wanted.
-var errStandby = errors.New("it is a standby")
-
-// errDeposed means that another primary has been promoted since this one was.
-var errDeposed = errors.New("it was the primary before another was promoted: stop it, or restart this node if it belongs to a new cluster")
-
-// leader knows which host of a URL was the primary last. It is safe for
+// leader remembers which host of a URL was the primary last. It is safe for
 // concurrent use.
-//
-// A URL may name several hosts, or a name that moves: whoever is reached must not
-// answer for the writer with what it has replayed so far, nor take writes that the
-// present primary knows nothing of. So a new connection is refused by a standby,
-// and by a server of an older timeline than was seen: each promotion begins a new
-// one. Connections that led to the old primary end when the new one is found, after
-// the transaction that they are in. (A
-// process that has not met the new primary yet cannot tell: stopping the old one
-// is the operator's part.)
-type leader struct {
-	dialect  *dialect
-	found    func()       // a newer timeline was
-	timeline atomic.Int64 // the newest that was seen; 0: none
-	host     atomic.Pointer[string]
-}
+type leader struct{ host atomic.Pointer[string] }
 
 // preferred has a connection try first where the primary was last: hosts before it
 // may be away, which each costs a time-out.
@@ -92,48 +72,31 @@ func hostPort(host string, port uint16) string {
 	return net.JoinHostPort(host, strconv.Itoa(int(port)))
 }
 
-// accept refuses a host that is not the primary, and makes commits durable there. A server
-// becomes a standby only by a restart, which ends its connections.
-func (l *leader) accept(ctx context.Context, conn *pgconn.PgConn) error {
-	results, err := conn.Exec(ctx, l.dialect.isStandby+"; "+l.dialect.durable+"; "+l.dialect.timeline).ReadAll()
-	if len(results) == 0 || len(results[0].Rows) == 0 {
-		return cmp.Or(err, errNoAnswer)
-	}
-	if string(results[0].Rows[0][0]) != "f" {
-		return errStandby
-	}
-	if err != nil || len(results) < 3 || len(results[2].Rows) == 0 {
-		if l.timeline.Load() > 0 {
-			return cmp.Or(err, errNoAnswer) // it may be one that was replaced
-		}
-		_, err = conn.Exec(ctx, l.dialect.durable).ReadAll() // it was rolled back
-		return err                                           // these servers do not tell their timelines
-	}
-	return l.follows(string(results[2].Rows[0][0]))
-}
-
-// follows takes note of a primary's timeline, and refuses one that is older than
-// what was seen.
-func (l *leader) follows(hex string) error {
-	timeline, err := strconv.ParseInt(hex, 16, 64)
-	if err != nil {
-		return nil //nolint:nilerr // it is none
-	}
-	for {
-		newest := l.timeline.Load()
-		switch {
-		case timeline < newest && guardTimeline:
-			return errDeposed
-		case timeline <= newest:
-			return nil
-		case !l.timeline.CompareAndSwap(newest, timeline):
-			continue
-		}
-		if newest > 0 {
-			l.found()
-		}
+// newTracker returns nil on CockroachDB, which has no primary.
+func (s *Store) newTracker() *primary.Tracker {
+	if s.sql.dialect.gateways {
 		return nil
 	}
+	t := &primary.Tracker{
+		SQL: s.sql.text(checkPrimary), FallbackSQL: s.sql.text(checkPrimaryFallback),
+		Unsupported: unsupported, OnNewPrimary: s.leaveOld, Log: s.log,
+	}
+	if !guardTimeline {
+		t.SQL = t.FallbackSQL
+	}
+	return t
+}
+
+// Identity returns the database's identity. It changes whenever the database may have
+// lost writes: see package primary. It is empty on CockroachDB.
+func (s *Store) Identity() string { return s.primary.Identity() }
+
+// acceptPrimary refuses a host that is not the primary, and makes the session's commits durable.
+func (s *Store) acceptPrimary(ctx context.Context, conn *pgconn.PgConn) error {
+	if err := s.primary.ValidateConnect(ctx, conn); err != nil {
+		return err
+	}
+	return conn.Exec(ctx, s.sql.dialect.durable).Close()
 }
 
 // met takes note of where a connection led.

@@ -25,19 +25,3 @@ func TestAConnectionTriesFirstWhereThePrimaryWas(t *testing.T) {
 	require.Equal(t, before, tried())
 	require.Equal(t, before, ways(parsed), "the pool's own configuration stays")
 }
-
-// A primary that another has replaced is refused for good, and what led to it ends.
-func TestAPrimaryThatWasReplacedIsRefused(t *testing.T) {
-	t.Parallel()
-	found := 0
-	l := leader{found: func() { found++ }}
-	require.NoError(t, l.follows("00000003"))
-	require.NoError(t, l.follows("00000003"))
-	require.Zero(t, found, "there was none before")
-	require.NoError(t, l.follows("0000000A"))
-	require.Equal(t, 1, found)
-	require.ErrorIs(t, l.follows("00000003"), errDeposed)
-	require.Equal(t, ReasonNotAWriter, reasonOf(l.follows("00000009")))
-	require.NoError(t, l.follows("0000000A"))
-	require.NoError(t, l.follows(""), "a server that does not tell")
-}

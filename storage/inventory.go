@@ -60,7 +60,7 @@ func kindOf(name statement) TextKind {
 		return KindWrite
 	case insertVideo, lockVideo, updateVideo:
 		return KindVideo
-	case readReaction, readOwnReactions, readCounterShards, readManyCounterShards:
+	case readReaction, readOwnReactions, readCounterShards, readManyCounterShards, checkPrimary, checkPrimaryFallback:
 		return KindRead
 	case recount, listVideos:
 		return KindCheck
@@ -70,7 +70,7 @@ func kindOf(name statement) TextKind {
 		return KindStart
 	case beatHeartbeat:
 		return KindPulse
-	case followCounterShards, followManyCounterShards, followOrigin, followStandby:
+	case followCounterShards, followManyCounterShards, followStandby:
 		return KindFollower
 	case readMoves, readClusterRegions, readDatabaseRegions, readSurvivalGoal, readLocalities, readRegionColumns, readSchemaChanges:
 		return KindPlan

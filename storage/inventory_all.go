@@ -148,10 +148,8 @@ func (d *dialect) pinned() []Text {
 		{Kind: KindCheck, Name: "give a check up", Purpose: "As the driver says it.", SQL: "rollback"},
 		{Kind: KindCheck, Name: "unbounded", Purpose: "A check may take long, and may scan.", SQL: d.unbounded},
 	}
-	if d.isStandby != "" {
-		all = append(all, Text{Kind: KindStart, Name: "is no copy", Purpose: "Whether a new connection for writes or strong reads leads to a standby, which is refused.", SQL: d.isStandby})
-		all = append(all, Text{Kind: KindStart, Name: "durable", Purpose: "Commits wait for the disk, whatever the database was told. Sent with the one before.", SQL: d.durable})
-		all = append(all, Text{Kind: KindStart, Name: "which timeline", Purpose: "Whether it leads to a primary that another has replaced, which is refused as well: each promotion begins a new timeline. Sent with the one before.", SQL: d.timeline})
+	if d.durable != "" {
+		all = append(all, Text{Kind: KindStart, Name: "durable", Purpose: "Commits wait for the disk, even where synchronous_commit is off.", SQL: d.durable})
 	}
 	if d.name == CockroachDB {
 		all = append(all,

@@ -35,6 +35,7 @@ func TestNegativeControls(t *testing.T) {
 		"a warning is overheard: no standby has what was acknowledged":           {[]storage.Guard{storage.Warnings()}, unreplicated, 1},
 		"what waits for standbys is cancelled: it is seen, and none has it":      {[]storage.Guard{storage.Cancel()}, unreplicatedRead, 1},
 		"a primary that was replaced is written":                                 {[]storage.Guard{storage.Timeline()}, deposed, 1},
+		"no identity: a standby shows likes that the primary has lost":           {[]storage.Guard{storage.Identity()}, standbyAfterDataLoss, 1},
 		"no barrier: a write commits that saw the video active":                  {[]storage.Guard{storage.VideoBarrier()}, barrier(late).postgres, 3},
 		"heads are not counted: an answer comes from a slot that is not there":   {[]storage.Guard{storage.ExactHeads()}, dialectScenario(missingHead).postgres, 1},
 	}

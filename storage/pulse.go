@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/jackc/pgx/v5"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"go.uber.org/zap"
@@ -29,7 +29,6 @@ type pulse struct {
 	ask     func(context.Context) (beat, error)
 	clock   *Clock
 	floor   *floor
-	learn   func(context.Context) // not nil: what else is to be known of the primary while it answers
 	failing prometheus.Gauge
 	ahead   prometheus.Gauge
 	log     *zap.Logger
@@ -50,10 +49,10 @@ type beat struct {
 	last time.Time
 }
 
-func newPulse(pool *pgxpool.Pool, sql *catalog, clock *Clock, floor *floor, cfg Config) *pulse {
+func newPulse(ask func(context.Context) (beat, error), clock *Clock, floor *floor, cfg Config) *pulse {
 	f := promauto.With(cfg.Registerer)
 	p := &pulse{
-		ask:   func(ctx context.Context) (beat, error) { return askPulse(ctx, pool, sql.text(beatHeartbeat)) },
+		ask:   ask,
 		clock: clock,
 		floor: floor,
 		failing: f.NewGauge(prometheus.GaugeOpts{
@@ -70,12 +69,19 @@ func newPulse(pool *pgxpool.Pool, sql *catalog, clock *Clock, floor *floor, cfg 
 	return p
 }
 
-func askPulse(ctx context.Context, pool *pgxpool.Pool, text string) (beat, error) {
+func (s *Store) askPulse(ctx context.Context) (beat, error) {
 	ctx, cancel := context.WithTimeout(ctx, pulseTimeout)
 	defer cancel()
 	var b beat
 	var last *time.Time
-	if err := pool.QueryRow(ctx, text).Scan(&b.now, &last); err != nil {
+	_, err := s.primary.Query(ctx, s.pulse, func(rows pgx.Rows) error {
+		_, err := pgx.ForEachRow(rows, []any{&b.now, &last}, func() error { return nil })
+		return err
+	}, s.sql.text(beatHeartbeat))
+	if readOnly(err) {
+		s.pulse.Reset() // a pooler now leads to a standby; a new connection tries the other hosts
+	}
+	if err != nil {
 		return beat{}, fmt.Errorf("take the pulse of the primary: %w", err)
 	}
 	if last != nil {
@@ -97,9 +103,6 @@ func (p *pulse) run(ctx context.Context) {
 			p.miss(err)
 		default:
 			p.take(b)
-			if p.learn != nil {
-				p.learn(ctx)
-			}
 		}
 		rest(ctx, pulseEvery*9/10, pulseEvery*11/10)
 	}

@@ -17,8 +17,8 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-// primary is what a pulse asks.
-type primary struct {
+// fakePrimary is what a pulse asks.
+type fakePrimary struct {
 	mu   sync.Mutex
 	lead time.Duration // of its clock over the bubble's
 	last time.Time     // its heartbeat
@@ -27,25 +27,25 @@ type primary struct {
 }
 
 // become changes it.
-func (p *primary) become(lead time.Duration, err error) {
+func (p *fakePrimary) become(lead time.Duration, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lead, p.err = lead, err
 }
 
-func (p *primary) heartbeat() time.Time {
+func (p *fakePrimary) heartbeat() time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.last
 }
 
-func (p *primary) asked() int {
+func (p *fakePrimary) asked() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.asks
 }
 
-func (p *primary) ask(context.Context) (beat, error) {
+func (p *fakePrimary) ask(context.Context) (beat, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.asks++
@@ -62,7 +62,7 @@ func (p *primary) ask(context.Context) (beat, error) {
 
 type pulseBundle struct {
 	*pulse
-	primary *primary
+	primary *fakePrimary
 	logs    *observer.ObservedLogs
 }
 
@@ -70,8 +70,8 @@ type pulseBundle struct {
 func pulsing(t *testing.T) pulseBundle {
 	t.Helper()
 	core, logs := observer.New(zapcore.InfoLevel)
-	db := &primary{}
-	p := newPulse(nil, &catalog{}, &Clock{}, &floor{}, Config{Log: zap.New(core), Registerer: prometheus.NewRegistry()})
+	db := &fakePrimary{}
+	p := newPulse(nil, &Clock{}, &floor{}, Config{Log: zap.New(core), Registerer: prometheus.NewRegistry()})
 	p.ask = db.ask
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan struct{})

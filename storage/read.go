@@ -15,17 +15,14 @@ import (
 func (s *Store) Get(ctx context.Context, slot Slot, video VideoID, user UserID) (State, error) {
 	ctx, cancel := s.reading(ctx)
 	defer cancel()
-	r, err := reread(ctx, s.reads, func() (r Reading, err error) {
-		err = s.reads.QueryRow(ctx, s.sql.text(readReaction), slot, video, user).Scan(&r.Reaction, &r.Version, &r.Video)
-		return r, err
-	})
+	readings, err := s.readReactions(ctx, readReaction, slot, video, user)
 	if err != nil {
 		return State{}, fmt.Errorf("read reaction to %q: %w", video, s.unread(err))
 	}
-	if r.Video == VideoDeleted {
+	if readings[0].Video == VideoDeleted {
 		return State{}, &VideoDeletedError{}
 	}
-	return r.State, nil
+	return readings[0].State, nil
 }
 
 // Place names where one reaction of a user lies.
@@ -49,16 +46,24 @@ func (s *Store) GetMany(ctx context.Context, user UserID, places []Place) ([]Rea
 	for i, place := range places {
 		slots[i], videos[i] = int64(place.Slot), string(place.Video)
 	}
-	readings, err := reread(ctx, s.reads, func() ([]Reading, error) {
-		rows, _ := s.reads.Query(ctx, s.sql.text(readOwnReactions), slots, videos, user) // CollectRows returns the error
-		return pgx.CollectRows(rows, func(row pgx.CollectableRow) (r Reading, err error) {
-			return r, row.Scan(&r.Reaction, &r.Version, &r.Video)
-		})
-	})
+	readings, err := s.readReactions(ctx, readOwnReactions, slots, videos, user)
 	if err != nil {
 		return nil, fmt.Errorf("read reactions to %d videos: %w", len(places), s.unread(err))
 	}
 	return readings, nil
+}
+
+// readReactions runs a statement on the primary that returns one Reading in each row.
+func (s *Store) readReactions(ctx context.Context, name statement, args ...any) ([]Reading, error) {
+	return reread(ctx, s.reads, func() (readings []Reading, err error) {
+		_, err = s.primary.Query(ctx, s.reads, func(rows pgx.Rows) (err error) {
+			readings, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (r Reading, err error) {
+				return r, row.Scan(&r.Reaction, &r.Version, &r.Video)
+			})
+			return err
+		}, s.sql.text(name), args...)
+		return readings, err
+	})
 }
 
 // Tally is a sum of likes and dislikes.

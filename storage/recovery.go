@@ -126,7 +126,7 @@ func (w *worker) answer(batch []*request, done *attempt) {
 	for i, r := range batch {
 		v := done.plan.verdicts[i]
 		w.count(v)
-		v.result.CommittedAt = done.committedAt
+		v.result.CommittedAt, v.result.Identity = done.committedAt, done.identity
 		if v.shard != nil {
 			if shard, ok := done.shards[*v.shard]; ok {
 				v.result.Shard = &shard

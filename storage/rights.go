@@ -62,10 +62,8 @@ func (s *Store) checkRights(ctx context.Context, db rows, of target, role string
 	}
 }
 
-// checkFollowerRights asks on a connection of its own: those of the pool read
-// which database they lead to before anybody is given them, which takes a right.
 func (s *Store) checkFollowerRights(ctx context.Context) error {
-	err := s.askFollowerRights(ctx)
+	err := s.checkRights(ctx, s.stale, target{s.stale.Config().ConnConfig}, StaleRole)
 	refused, ok := errors.AsType[*ConnectError](err)
 	switch {
 	case err == nil:
@@ -78,18 +76,6 @@ func (s *Store) checkFollowerRights(ctx context.Context) error {
 		s.log.Warn("replica is away: whether its user may read there is not known", zap.Error(err))
 		return nil
 	}
-}
-
-func (s *Store) askFollowerRights(ctx context.Context) error {
-	bounded, cancel := context.WithTimeoutCause(ctx, connectTimeout+pingTimeout, errNoAnswer)
-	defer cancel()
-	of := target{s.stale.Config().ConnConfig}
-	conn, err := pgx.ConnectConfig(bounded, of.cfg.Copy())
-	if err != nil {
-		return of.explain(ctx, err)
-	}
-	defer hangUp(ctx, conn)
-	return s.checkRights(bounded, conn, of, StaleRole)
 }
 
 // isOfUser tells reasons that lie with the user whom a process was told to be,

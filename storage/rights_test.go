@@ -37,6 +37,7 @@ func TestTheFollowersUserIsCheckedToo(t *testing.T) {
 	t.Run("a follower that is away is no reason not to start", func(t *testing.T) {
 		away := proxy.Arm(pgproxy.Refuse())
 		t.Cleanup(away.Heal)
+		proxy.ResetAll()
 		require.NoError(t, store.CheckRights(t.Context()))
 		require.Equal(t, 1, logs.FilterMessageSnippet("replica is away").Len())
 	})

@@ -265,9 +265,13 @@ func (s *Store) atStart(ctx context.Context, err error) error {
 func (s *Store) Topology(ctx context.Context) (Topology, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	t, err := topologyOf(s.reads.Query(ctx, s.sql.text(readTopology)))
+	var t Topology
+	_, err := s.primary.Query(ctx, s.reads, func(rows pgx.Rows) (err error) {
+		t, err = topologyOf(rows, nil)
+		return err
+	}, s.sql.text(readTopology))
 	switch {
-	case errors.Is(err, ErrNoSchema):
+	case errors.Is(err, ErrNoSchema), isUndefinedTable(err):
 		return Topology{}, ErrNoSchema
 	case err != nil:
 		return Topology{}, fmt.Errorf("read topology: %w", s.atStart(ctx, unavailable(err)))

@@ -30,6 +30,9 @@ type Result struct {
 	// as-of is later includes this write.
 	CommittedAt time.Time
 
+	// Identity is the identity of the database that committed the write: see Store.Identity.
+	Identity string
+
 	// Shard is the counter shard that this Set changed, with its values right
 	// after the transaction. It is nil if nothing changed, for a repeat, and
 	// where the outcome had to be looked up.

@@ -42,6 +42,8 @@ const (
 	listVideos            statement = "list_videos"
 	readTopology          statement = "read_topology"
 	nextIncarnation       statement = "next_incarnation"
+	checkPrimary          statement = "check_primary"
+	checkPrimaryFallback  statement = "check_primary_fallback"
 	missingRights         statement = "missing_rights"
 )
 

@@ -11,9 +11,12 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
+
+	"likewise/storage/primary"
 )
 
 // Config configures a Store. The zero value of each field but URL is good.
@@ -85,11 +88,11 @@ type Store struct {
 	writes    *pgxpool.Pool
 	reads     *pgxpool.Pool
 	admin     *pgxpool.Pool
-	stale     *pgxpool.Pool // follower reads; nil where there is no follower
-	probes    *pgxpool.Pool // one connection, whose statements may hang; nil where nothing is probed
-	pulse     *pgxpool.Pool // one connection, which nothing else may take
-	turns     chan struct{} // holds one for each that waits for a connection of admin's
-	origin    *origin       // of the writer's database; nil where no follower is to be compared with it
+	stale     *pgxpool.Pool    // follower reads; nil where there is no follower
+	probes    *pgxpool.Pool    // one connection, whose statements may hang; nil where nothing is probed
+	pulse     *pgxpool.Pool    // one connection, which nothing else may take
+	turns     chan struct{}    // holds one for each that waits for a connection of admin's
+	primary   *primary.Tracker // nil on CockroachDB
 	committer *committer
 	clock     *Clock
 	target    target
@@ -155,7 +158,8 @@ func (s *Store) open(ctx context.Context, cfg Config) error {
 	}
 	cfg.Committer.Workers = cmp.Or(cfg.Committer.Workers, d.workers)
 	logins, aside := make(chan struct{}, loginsAtOnce), make(chan struct{}, loginsAtOnce)
-	lead := &leader{dialect: d, found: s.leaveOld}
+	lead := &leader{}
+	s.primary = s.newTracker()
 	for _, p := range []struct {
 		pool **pgxpool.Pool
 		role role
@@ -173,7 +177,7 @@ func (s *Store) open(ctx context.Context, cfg Config) error {
 			continue
 		}
 		o := poolOptions{
-			settings: d.settings(p.role), size: p.size, check: s.checked(p.role), spread: d.gateways,
+			settings: d.settings(p.role), size: p.size, spread: d.gateways,
 			writes: p.role == roleWrite || p.role == roleAdmin,
 		}
 		switch p.role {
@@ -183,8 +187,8 @@ func (s *Store) open(ctx context.Context, cfg Config) error {
 		default:
 			o.turns = logins
 		}
-		if p.role != roleStale && d.isStandby != "" {
-			o.leader = lead
+		if p.role != roleStale && s.primary != nil {
+			o.leader, o.accept = lead, s.acceptPrimary
 		}
 		if *p.pool, err = openPool(ctx, p.url, o); err != nil {
 			return err
@@ -199,12 +203,9 @@ func (s *Store) open(ctx context.Context, cfg Config) error {
 		}
 	}
 	cfg.Committer.BatchLimit = s.batchLimit(ctx, cfg.Committer.BatchLimit)
-	tx := &attempter{pool: s.writes, sql: s.sql, cfg: cfg.Committer, heat: newHeat(d.lockHold), clock: s.clock}
+	tx := &attempter{pool: s.writes, sql: s.sql, cfg: cfg.Committer, heat: newHeat(d.lockHold), clock: s.clock, primary: s.primary}
 	watchHeat(cfg.Registerer, tx.heat)
 	s.committer = newCommitter(cfg.Committer, d.oneSlot, tx, newMetrics(cfg.Registerer), cfg.Log)
-	if s.origin != nil {
-		s.origin.learn(ctx, s.reads)
-	}
 	s.prepareCounts(cfg)
 	if d.oneSlot {
 		s.placer = &placer{sql: s.sql, log: cfg.Log, read: func(ctx context.Context) (int64, [Slots]string, error) {
@@ -268,9 +269,9 @@ func parseURL(url string) (*pgxpool.Config, error) {
 type poolOptions struct {
 	settings map[string]string // of each session
 	size     int
-	// check, if not nil, refuses new connections that nobody is to be given.
-	check func(context.Context, *pgx.Conn) error
-	// leader, if not nil, refuses hosts of the URL; the next one is tried.
+	// accept, if not nil, refuses hosts of the URL; the next one is tried.
+	accept pgconn.ValidateConnectFunc
+	// leader, if not nil, names the host to try first.
 	leader *leader
 	// turns, if not nil, holds one for each log-in under way.
 	turns chan struct{}
@@ -301,10 +302,9 @@ func openPool(ctx context.Context, url string, o poolOptions) (*pgxpool.Pool, er
 	}
 	maps.Copy(cfg.ConnConfig.RuntimeParams, o.settings)
 	cfg.MaxConns = int32(o.size) //nolint:gosec // bounded by Validate
-	cfg.AfterConnect = o.check
 	cfg.ConnConfig.OnNotice = noteWarning
-	if o.leader != nil { // in place of the URL's own wish, which may contradict the settings
-		cfg.ConnConfig.ValidateConnect = o.leader.accept
+	if o.accept != nil { // in place of the URL's own wish, which may contradict the settings
+		cfg.ConnConfig.ValidateConnect = o.accept
 	}
 	cfg.BeforeConnect = o.prepare
 	cfg.PingTimeout = pingTimeout
@@ -318,7 +318,7 @@ func openPool(ctx context.Context, url string, o poolOptions) (*pgxpool.Pool, er
 
 // leaveOld ends the connections that led to a primary before the present one.
 func (s *Store) leaveOld() {
-	s.log.Warn("another primary was promoted: leaving connections to the one before")
+	s.log.Warn("the database has a new primary: closing the connections to the old primary")
 	for _, pool := range []*pgxpool.Pool{s.pulse, s.admin, s.reads, s.writes} {
 		if pool != nil {
 			pool.Reset()

@@ -147,6 +147,7 @@ func (s *Store) sendAlone(ctx context.Context, batch *pgx.Batch) error {
 		return &notReachedError{err}
 	}
 	defer release(ctx, conn)
+	s.primary.Queue(batch, new(string))
 	return send(ctx, conn, batch)
 }
 

@@ -112,6 +112,9 @@ func readShards(ctx context.Context, c *counts, text string, video storage.Video
 	return got, nil
 }
 
+// Identity is always empty: the naive designs do not detect a restore.
+func (*counts) Identity() string { return "" }
+
 // CountShardsOf reads the counts of videos, one by one.
 func (c *counts) CountShardsOf(ctx context.Context, side storage.Side, videos []storage.VideoID) ([]storage.CountShards, error) {
 	all := make([]storage.CountShards, 0, len(videos))

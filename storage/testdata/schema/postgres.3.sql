@@ -111,6 +111,9 @@ CREATE TABLE IF NOT EXISTS heartbeat (
     CONSTRAINT heartbeat_pkey PRIMARY KEY (name)
 );
 
+-- The identity of the database that wrote the heartbeat. A standby with another identity holds other data.
+ALTER TABLE heartbeat ADD COLUMN IF NOT EXISTS identity TEXT NOT NULL DEFAULT '';
+
 -- Epoch 1, whole or not at all; whoever comes second leaves it as it is.
 INSERT INTO topology (epoch, slot, region)
 SELECT 1, slot, CASE WHEN slot <= 85 THEN 'us-east1' WHEN slot <= 170 THEN 'europe-west1' ELSE 'asia-northeast1' END

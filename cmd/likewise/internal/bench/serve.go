@@ -161,3 +161,5 @@ func (nowhere) CountShardsOf(context.Context, storage.Side, []storage.VideoID) (
 func (nowhere) SetVideoState(context.Context, storage.VideoID, storage.VideoState) (storage.VideoChange, error) {
 	return storage.VideoChange{}, errNowhere
 }
+
+func (nowhere) Identity() string { return "" }

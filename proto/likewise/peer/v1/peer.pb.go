@@ -328,9 +328,12 @@ type SetResult struct {
 	CommittedAtMicros int64 `protobuf:"varint,5,opt,name=committed_at_micros,json=committedAtMicros,proto3" json:"committed_at_micros,omitempty"`
 	// The counter shard that the write changed, with its new values; absent if
 	// it changed none or the values are not known.
-	CounterShard  *CounterShard `protobuf:"bytes,6,opt,name=counter_shard,json=counterShard,proto3" json:"counter_shard,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	CounterShard *CounterShard `protobuf:"bytes,6,opt,name=counter_shard,json=counterShard,proto3" json:"counter_shard,omitempty"`
+	// The identity of the database that committed the write. It changes at a restore.
+	// A node ignores a counter shard of another identity than the one it knows.
+	DatabaseIdentity string `protobuf:"bytes,7,opt,name=database_identity,json=databaseIdentity,proto3" json:"database_identity,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *SetResult) Reset() {
@@ -403,6 +406,13 @@ func (x *SetResult) GetCounterShard() *CounterShard {
 		return x.CounterShard
 	}
 	return nil
+}
+
+func (x *SetResult) GetDatabaseIdentity() string {
+	if x != nil {
+		return x.DatabaseIdentity
+	}
+	return ""
 }
 
 // CounterShard is one addend of a video's counts.
@@ -971,14 +981,15 @@ const file_likewise_peer_v1_peer_proto_rawDesc = "" +
 	"\x05index\x18\x01 \x01(\x05R\x05index\x125\n" +
 	"\x06result\x18\x02 \x01(\v2\x1b.likewise.peer.v1.SetResultH\x00R\x06result\x12.\n" +
 	"\x05error\x18\x03 \x01(\v2\x16.likewise.v1.ItemErrorH\x00R\x05errorB\t\n" +
-	"\aoutcome\"\xab\x02\n" +
+	"\aoutcome\"\xd8\x02\n" +
 	"\tSetResult\x121\n" +
 	"\breaction\x18\x01 \x01(\x0e2\x15.likewise.v1.ReactionR\breaction\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\x12B\n" +
 	"\x11previous_reaction\x18\x03 \x01(\x0e2\x15.likewise.v1.ReactionR\x10previousReaction\x12\x18\n" +
 	"\achanged\x18\x04 \x01(\bR\achanged\x12.\n" +
 	"\x13committed_at_micros\x18\x05 \x01(\x03R\x11committedAtMicros\x12C\n" +
-	"\rcounter_shard\x18\x06 \x01(\v2\x1e.likewise.peer.v1.CounterShardR\fcounterShard\"u\n" +
+	"\rcounter_shard\x18\x06 \x01(\v2\x1e.likewise.peer.v1.CounterShardR\fcounterShard\x12+\n" +
+	"\x11database_identity\x18\a \x01(\tR\x10databaseIdentity\"u\n" +
 	"\fCounterShard\x12!\n" +
 	"\fcounter_slot\x18\x01 \x01(\x03R\vcounterSlot\x12\x14\n" +
 	"\x05likes\x18\x02 \x01(\x03R\x05likes\x12\x1a\n" +

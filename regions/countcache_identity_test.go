@@ -1,0 +1,64 @@
+package regions
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/storage"
+)
+
+// restore replaces the counter shard of the video "v", and gives the database a new identity.
+func (c cacheBundle) restore(identity string, likes int64) {
+	c.store.db.put("v", storage.CounterShard{Likes: likes, Rev: likes})
+	c.store.identity.Store(identity)
+}
+
+// R46
+func TestNewIdentityDropsCachedCounts(t *testing.T) {
+	t.Parallel()
+	inCache(t, func(t *testing.T, c cacheBundle) {
+		c.restore("old", 7)
+		require.EqualValues(t, 7, c.mustGet(t, c.defaultBound()).likes)
+		c.restore("new", 3)
+		require.EqualValues(t, 3, c.mustGet(t, c.defaultBound()).likes)
+	})
+}
+
+// R46
+func TestNewIdentityRepeatsRunningLoad(t *testing.T) {
+	t.Parallel()
+	inCache(t, func(t *testing.T, c cacheBundle) {
+		c.restore("old", 7)
+		c.store.standby = &fakeStandby{fails: func(context.Context) error { return errDatabaseDown }}
+		c.store.afterCount = func(context.Context) error {
+			c.restore("new", 3)
+			return nil
+		}
+		require.EqualValues(t, 3, c.mustGet(t, within(0)).likes)
+	})
+}
+
+// R46
+func TestCounterShardOfOtherIdentityIsIgnored(t *testing.T) {
+	t.Parallel()
+	inCache(t, func(t *testing.T, c cacheBundle) {
+		c.restore("new", 3)
+		for _, want := range []struct {
+			identity string
+			likes    int64
+			included bool
+		}{{"old", 3, false}, {"new", 8, true}} {
+			result, err := resultFromPeer(resultToPeer(storage.Result{
+				Identity: want.identity, CommittedAt: databaseTime().Add(-time.Second), Shard: &storage.CounterShard{Likes: 8, Rev: 8},
+			}))
+			require.NoError(t, err)
+			got, included, ok := c.besideWrite(t.Context(), "v", result)
+			require.True(t, ok)
+			require.Equal(t, want.likes, got.likes)
+			require.Equal(t, want.included, included)
+		}
+	})
+}

@@ -1,0 +1,177 @@
+// Package primary checks that PostgreSQL's current primary ran a statement.
+//
+// A URL may name several hosts, a DNS name may move, and a pooler may change the server
+// behind an open connection. So the check runs at log-in, and again in the round trip of
+// each strong read and write. It refuses two kinds of servers:
+//
+//   - A standby, which may lack acknowledged writes.
+//   - A replaced primary. Each promotion starts a higher timeline, so a replaced primary
+//     has a lower timeline than another server with its system identifier.
+//
+// A process that has not reached the new primary cannot recognize the replaced one. The
+// operator must stop that server.
+//
+// The check also reads the database's identity. The identity changes at each restart,
+// failover, upgrade and restore. Data of two identities must not be merged, because the
+// database may have lost writes in between.
+package primary
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgtype"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"go.uber.org/zap"
+)
+
+// The reasons to refuse a server.
+var (
+	ErrStandby  = errors.New("the server is a standby")
+	ErrReplaced = errors.New("another server was promoted after this primary: stop this primary, or restart the node if it is a restored copy")
+)
+
+// Tracker remembers the newest primary. It is safe for concurrent use. All exported
+// fields are required. A nil Tracker checks nothing, and its identity is empty.
+type Tracker struct {
+	// SQL returns one row: in recovery, identity, system identifier, timeline.
+	SQL string
+	// FallbackSQL replaces SQL on servers that do not report their timeline.
+	FallbackSQL string
+	// Unsupported reports whether an error of SQL means that FallbackSQL is needed.
+	Unsupported func(error) bool
+	// OnNewPrimary is called after a promotion or an upgrade. It must not block.
+	OnNewPrimary func()
+	Log          *zap.Logger
+
+	useFallback atomic.Bool
+	identity    atomic.Pointer[string]
+
+	mu        sync.Mutex
+	timelines map[int64]int64 // guarded by mu; the highest timeline of each system identifier
+}
+
+// status is the row of Tracker.SQL.
+type status struct {
+	inRecovery       bool
+	identity         string
+	system, timeline int64
+}
+
+func (s *status) columns() []any { return []any{&s.inRecovery, &s.identity, &s.system, &s.timeline} }
+
+// Identity returns the database's identity as of the last check. It does not block.
+func (t *Tracker) Identity() string {
+	if t == nil || t.identity.Load() == nil {
+		return ""
+	}
+	return *t.identity.Load()
+}
+
+// ValidateConnect checks a new connection. After an error, pgx tries the URL's next host.
+func (t *Tracker) ValidateConnect(ctx context.Context, conn *pgconn.PgConn) error {
+	before := t.identity.Load()
+	s, err := readStatus(ctx, conn, t.sql())
+	if before == nil && t.Unsupported(err) { // later, the fallback could admit a replaced primary
+		cause := err
+		if s, err = readStatus(ctx, conn, t.FallbackSQL); err == nil && !s.inRecovery {
+			t.useFallback.Store(true)
+			t.Log.Warn("the database does not report its timeline: this node cannot recognize a replaced primary", zap.Error(cause))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return t.check(s, before)
+}
+
+func readStatus(ctx context.Context, conn *pgconn.PgConn, sql string) (status, error) {
+	rows := pgx.RowsFromResultReader(pgtype.NewMap(), conn.ExecParams(ctx, sql, nil, nil, nil, nil))
+	return pgx.CollectExactlyOneRow(rows, func(row pgx.CollectableRow) (s status, err error) {
+		err = row.Scan(s.columns()...)
+		return s, err
+	})
+}
+
+func (t *Tracker) sql() string {
+	if t.useFallback.Load() {
+		return t.FallbackSQL
+	}
+	return t.SQL
+}
+
+// Queue appends the check to a batch. Reading the batch's results sets *identity, and fails
+// if the server is refused. The server runs the other statements in either case.
+func (t *Tracker) Queue(batch *pgx.Batch, identity *string) {
+	if t == nil {
+		return
+	}
+	before := t.identity.Load()
+	batch.Queue(t.sql()).QueryRow(func(row pgx.Row) error {
+		var s status
+		if err := row.Scan(s.columns()...); err != nil {
+			return err
+		}
+		*identity = s.identity
+		return t.check(s, before)
+	})
+}
+
+// Query runs a statement and the check in one round trip. After an error, the caller must
+// discard the rows that scan has read.
+func (t *Tracker) Query(ctx context.Context, pool *pgxpool.Pool, scan func(pgx.Rows) error, sql string, args ...any) (identity string, err error) {
+	if t == nil {
+		rows, _ := pool.Query(ctx, sql, args...) // scan returns the error
+		defer rows.Close()
+		return "", scan(rows)
+	}
+	batch := &pgx.Batch{}
+	batch.Queue(sql, args...).Query(scan)
+	t.Queue(batch, &identity) // second, because the statement may wait for a restore to end
+	err = pool.SendBatch(ctx, batch).Close()
+	if errors.Is(err, ErrStandby) || errors.Is(err, ErrReplaced) {
+		pool.Reset() // new connections try the other hosts
+	}
+	return identity, err
+}
+
+// check refuses a server or adopts its identity. before is the identity at the time when
+// the statement was sent: a late reply must not replace a newer identity.
+func (t *Tracker) check(s status, before *string) error {
+	if s.inRecovery {
+		return ErrStandby
+	}
+	isNew, err := t.recordTimeline(s)
+	if err != nil {
+		return err
+	}
+	if isNew {
+		t.OnNewPrimary()
+	}
+	if before != nil && *before == s.identity {
+		return nil
+	}
+	if t.identity.CompareAndSwap(before, new(s.identity)) && before != nil {
+		t.Log.Info("the database was restarted, restored, replaced or migrated: dropping cached counts", zap.String("identity", s.identity))
+	}
+	return nil
+}
+
+// recordTimeline reports whether the server succeeds another primary.
+func (t *Tracker) recordTimeline(s status) (isNew bool, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.timelines == nil {
+		t.timelines = map[int64]int64{s.system: s.timeline}
+	}
+	highest := t.timelines[s.system]
+	if s.timeline < highest {
+		return false, ErrReplaced
+	}
+	t.timelines[s.system] = s.timeline
+	return s.timeline > highest, nil
+}
