@@ -134,7 +134,7 @@ func analyzed(t *testing.T, reactions int) string {
 	for _, statement := range []string{
 		`INSERT INTO reactions SELECT i %% 256, 'video-' || i %% 1000, 'user-' || i, 1, 1, i %% 256, now() FROM generate_series(1, %d) AS i`,
 		`INSERT INTO counter_shards SELECT 'video-' || i, i %% 256, 1, 0, 1, now() FROM generate_series(1, %d) AS i`,
-		`INSERT INTO changes SELECT i %% 256, i, 'video-' || i %% 1000, 'user-' || i, 0, 1, 1, i %% 256, gen_random_uuid(), now() FROM generate_series(1, %d) AS i`,
+		`INSERT INTO changes SELECT i %% 256, i, 'video-' || i %% 1000, 'user-' || i, 0, 1, 1, i %% 256, md5(i::TEXT)::UUID, now() FROM generate_series(1, %d) AS i`,
 		`INSERT INTO idempotency SELECT i %% 256, 'user-' || i, 'video-' || i %% 1000, 'key', '', 0, 1, 1, true, now() + '1 hour' FROM generate_series(1, %d) AS i`,
 		`INSERT INTO videos SELECT 'video-' || i, 2, 1, now() FROM generate_series(1, %d) AS i`,
 		`INSERT INTO nodes SELECT 'node-' || i, 1, now() FROM generate_series(1, least(100, %d)) AS i`,

@@ -30,6 +30,9 @@ func (s *Server) CreateDatabase(ctx context.Context, name string) error {
 			return nil
 		}
 	}
+	if err == nil && s.child.Load() != nil && s.programs.major < 15 {
+		err = s.Exec(ctx, name, "REVOKE CREATE ON SCHEMA public FROM PUBLIC") // the default since version 15
+	}
 	if err != nil {
 		return fmt.Errorf("creating database %q: %w", name, err)
 	}
@@ -39,7 +42,15 @@ func (s *Server) CreateDatabase(ctx context.Context, name string) error {
 // DropDatabase removes a database and disconnects who uses it. One that does
 // not exist is no error.
 func (s *Server) DropDatabase(ctx context.Context, name string) error {
-	if err := s.exec(ctx, "DROP DATABASE IF EXISTS "+pgx.Identifier{name}.Sanitize()+" WITH (FORCE)"); err != nil {
+	drop := "DROP DATABASE IF EXISTS " + pgx.Identifier{name}.Sanitize()
+	err := s.exec(ctx, drop+" WITH (FORCE)")
+	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok && pgErr.SQLState() == "42601" { // syntax_error: version 12 has no FORCE
+		err = errors.Join(
+			s.exec(ctx, "UPDATE pg_database SET datallowconn = false WHERE datname = "+literal(name)),
+			s.exec(ctx, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = "+literal(name)),
+			s.exec(ctx, drop))
+	}
+	if err != nil {
 		return fmt.Errorf("dropping database %q: %w", name, err)
 	}
 	return nil

@@ -89,7 +89,11 @@ func (s *Server) arguments() []string {
 		"log_destination":         "stderr",
 		"timezone":                "UTC",
 		"log_timezone":            "UTC",
-		"wal_keep_size":           keptLog,
+	}
+	if s.programs.major >= 13 {
+		settings["wal_keep_size"] = strconv.Itoa(keptLog)
+	} else {
+		settings["wal_keep_segments"] = strconv.Itoa(keptLog / 16) // a segment has 16 MB
 	}
 	if s.options.DataDir == "" {
 		// A server that is killed for good leaves files, which go with the folder.

@@ -13,9 +13,8 @@ import (
 	"time"
 )
 
-// oldestMajor is the oldest PostgreSQL that is still used: the first with
-// DROP DATABASE … WITH (FORCE).
-const oldestMajor = 13
+// oldestMajor is the oldest PostgreSQL that Likewise supports.
+const oldestMajor = 12
 
 // programs is a folder with the server's programs, of one version.
 type programs struct {

@@ -46,7 +46,7 @@ type Standby struct {
 // keptLog is how much log a server keeps for a standby that is away. It bounds
 // what a folder that outlives its standbys holds, which a replication slot would
 // not.
-const keptLog = "512MB"
+const keptLog = 512 // MB
 
 // Standby starts a hot standby of a server that was started here, and returns
 // once it answers: with all that had been committed before the call. It lies in
@@ -94,13 +94,14 @@ func (s *Server) standbyOptions(o StandbyOptions) Options {
 		options.Durability = Volatile
 	}
 	settings := map[string]string{
-		"hot_standby":    "on",
-		"shared_buffers": "64MB",
-		// While it is connected, the log is kept for it; no longer.
-		"wal_receiver_create_temp_slot": "on",
-		"wal_retrieve_retry_interval":   "100ms",
+		"hot_standby":                 "on",
+		"shared_buffers":              "64MB",
+		"wal_retrieve_retry_interval": "100ms",
 		// Counts that stay fresh for everybody are worth one slow statement.
 		"max_standby_streaming_delay": "500ms",
+	}
+	if s.programs.major >= 13 {
+		settings["wal_receiver_create_temp_slot"] = "on" // keeps the log only while the standby is connected
 	}
 	maps.Copy(settings, s.options.Settings)
 	maps.Copy(settings, o.Settings)
