@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"likewise/storage/pooler"
 	"likewise/storage/primary"
 )
 
@@ -173,7 +174,7 @@ func (a *attempter) lockAndRead(ctx context.Context, conn *pgxpool.Conn, texts s
 	batch.Queue(a.sql.dialect.begin)
 	snap.queueFirst(batch, texts, asked)
 	a.primary.Queue(batch, &snap.identity)
-	if err := conn.SendBatch(ctx, batch).Close(); err != nil {
+	if err := pooler.SendBatch(ctx, conn.Conn(), batch); err != nil {
 		return snapshot{}, err
 	}
 	if guardExactHeads && len(snap.heads) != len(asked.slots) {
@@ -337,9 +338,13 @@ func (a *attempter) freeHeads(ctx context.Context, slots []Slot) ([]Slot, error)
 	}
 	defer release(ctx, conn)
 	texts, _ := a.sql.in()
-	rows, _ := conn.Query(ctx, texts[findFreeHeads], slots) // CollectRows returns the error
-	free, err := pgx.CollectRows(rows, pgx.RowTo[Slot])
-	if err != nil {
+	var free []Slot
+	batch := &pgx.Batch{}
+	batch.Queue(texts[findFreeHeads], slots).Query(func(rows pgx.Rows) (err error) {
+		free, err = pgx.CollectRows(rows, pgx.RowTo[Slot])
+		return err
+	})
+	if err := pooler.SendBatch(ctx, conn.Conn(), batch); err != nil {
 		return nil, fmt.Errorf("find free heads: %w", err)
 	}
 	return free, nil

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"net/url"
 	"regexp"
@@ -19,6 +20,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"likewise/storage/pooler"
 	"likewise/storage/primary"
 )
 
@@ -212,6 +214,9 @@ func (t target) explain(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("connect to the database: %w", context.Cause(ctx))
 	}
+	if errors.Is(err, errTooOld) {
+		return fmt.Errorf("the database at %s: %w", t.address(), err)
+	}
 	reason := reasonOf(err)
 	if _, answered := errors.AsType[*pgconn.PgError](err); !answered && reason == ReasonOther {
 		reason = ReasonUnreachable // what answers does not speak as a database does
@@ -255,20 +260,27 @@ func (t target) refusesTLS(ctx context.Context) bool {
 	return err == nil && answer[0] == 'N'
 }
 
-// detect connects, and asks what answers there.
-func (t target) detect(ctx context.Context) (*dialect, error) {
+// detect connects and returns the dialect. On PostgreSQL it also returns a pooler detector for each URL.
+func (t target) detect(ctx context.Context, cfg Config) (*dialect, map[string]*pooler.Detector, error) {
 	bounded, cancel := context.WithTimeoutCause(ctx, connectTimeout+pingTimeout, errNoAnswer)
 	defer cancel()
-	conn, err := pgx.ConnectConfig(bounded, t.cfg.Copy())
+	unprepared := t.cfg.Copy()
+	unprepared.DefaultQueryExecMode = pgx.QueryExecModeExec // a named statement would stay in a pooler's server session
+	conn, err := pgx.ConnectConfig(bounded, unprepared)
 	if err != nil {
-		return nil, t.explain(ctx, err)
+		return nil, nil, t.explain(ctx, err)
 	}
 	defer conn.Close(bounded) //nolint:errcheck // the answer is in
 	d, err := detect(bounded, conn)
-	if err != nil {
-		return nil, t.explain(ctx, err)
+	var poolers map[string]*pooler.Detector
+	if err == nil && d.name == PostgreSQL {
+		poolers = pooler.Detectors(cfg.Log, cfg.URL, cfg.ReadURL, cfg.ReplicaURL)
+		err = poolers[cfg.URL].Probe(bounded, conn.PgConn())
 	}
-	return d, nil
+	if err != nil {
+		return nil, nil, t.explain(ctx, err)
+	}
+	return d, poolers, nil
 }
 
 var errNoAnswer = errors.New("the database did not answer in time")
@@ -324,6 +336,9 @@ func (s *Store) birth(ctx context.Context, pool *pgxpool.Pool) (time.Time, error
 // machine in plaintext without saying so. The error holds no part of the string.
 func CheckURL(text string) error {
 	cfg, err := pgxpool.ParseConfig(text)
+	if file, ok := errors.AsType[*fs.PathError](err); ok {
+		return fmt.Errorf("cannot read the file of %s: %w", fileParameter(text, file.Path), file.Err)
+	}
 	if err != nil || text == "" || malformedURL(text) {
 		return errURL
 	}
@@ -336,6 +351,19 @@ func CheckURL(text string) error {
 	}
 	return nil
 }
+
+// fileParameter returns the parameter of a connection string that has path as its value.
+func fileParameter(text, path string) string {
+	decoded, _ := url.PathUnescape(text) // empty if text is not URL-encoded
+	for _, match := range fileParameters.FindAllStringSubmatch(text+" "+decoded, -1) {
+		if strings.Trim(match[2], "'") == path {
+			return match[1]
+		}
+	}
+	return "sslrootcert, sslcert, sslkey or servicefile" // the path may come from the environment
+}
+
+var fileParameters = regexp.MustCompile(`(sslrootcert|sslcert|sslkey)\s*=\s*('[^']*'|[^&\s]*)`)
 
 var errNoSSLMode = errors.New("without sslmode, the connection to another machine may be plaintext: add sslmode=verify-full, or sslmode=disable on a network that you trust")
 

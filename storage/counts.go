@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"likewise/storage/pooler"
 	"likewise/storage/primary"
 )
 
@@ -215,8 +216,9 @@ func (q *sum) query(ctx context.Context, text string, videos any, columns []any,
 	}
 	if standby := q.side == Follower && q.primary != nil; standby {
 		identity = q.primary.Identity()
-		rows, _ := q.pool.Query(ctx, text, videos, identity) // scan returns the error
-		return identity, scan(rows)
+		batch := &pgx.Batch{}
+		batch.Queue(text, videos, identity).Query(scan)
+		return identity, pooler.Send(ctx, q.pool, batch)
 	}
 	return q.primary.Query(ctx, q.pool, scan, text, q.texts.arguments(videos)...)
 }

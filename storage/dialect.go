@@ -2,6 +2,7 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -130,9 +131,6 @@ type dialect struct {
 	oneSlot bool
 	// gateways: the hosts of a URL are alike, and any of them will do.
 	gateways bool
-	// durable has the commits of a session with a primary wait for the disk, where the
-	// server was told that they need not.
-	durable string
 	// follows: every gateway answers follower reads, with no address of its own.
 	follows bool
 	// workers is how many transactions of a node are in flight by default.
@@ -194,5 +192,14 @@ func detect(ctx context.Context, conn *pgx.Conn) (*dialect, error) {
 	if strings.HasPrefix(version, "CockroachDB") {
 		return CockroachDB.details(), nil
 	}
+	var major int
+	if _, err := fmt.Sscanf(version, "PostgreSQL %d", &major); err == nil && major < oldestPostgreSQL {
+		return nil, fmt.Errorf("PostgreSQL %d is %w: upgrade to %d or newer", major, errTooOld, oldestPostgreSQL)
+	}
 	return PostgreSQL.details(), nil
 }
+
+// oldestPostgreSQL is the first version with plan_cache_mode and tcp_user_timeout.
+const oldestPostgreSQL = 12
+
+var errTooOld = errors.New("too old")

@@ -28,7 +28,6 @@ func postgreSQL() *dialect {
 		barrierConns: 1,
 		maxAge:       2 * time.Second,
 		settings:     postgresSettings,
-		durable:      "SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'",
 		metAnother:   postgresMetAnother,
 	}
 }

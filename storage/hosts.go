@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"context"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -90,14 +89,6 @@ func (s *Store) newTracker() *primary.Tracker {
 // Identity returns the database's identity. It changes whenever the database may have
 // lost writes: see package primary. It is empty on CockroachDB.
 func (s *Store) Identity() string { return s.primary.Identity() }
-
-// acceptPrimary refuses a host that is not the primary, and makes the session's commits durable.
-func (s *Store) acceptPrimary(ctx context.Context, conn *pgconn.PgConn) error {
-	if err := s.primary.ValidateConnect(ctx, conn); err != nil {
-		return err
-	}
-	return conn.Exec(ctx, s.sql.dialect.durable).Close()
-}
 
 // met takes note of where a connection led.
 func (l *leader) met(host string) { l.host.Store(&host) }

@@ -7,6 +7,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"likewise/storage/oldsnapshot"
+	"likewise/storage/pooler"
 )
 
 // Inventory lists every statement that can be sent to a database of this
@@ -148,9 +151,6 @@ func (d *dialect) pinned() []Text {
 		{Kind: KindCheck, Name: "give a check up", Purpose: "As the driver says it.", SQL: "rollback"},
 		{Kind: KindCheck, Name: "unbounded", Purpose: "A check may take long, and may scan.", SQL: d.unbounded},
 	}
-	if d.durable != "" {
-		all = append(all, Text{Kind: KindStart, Name: "durable", Purpose: "Commits wait for the disk, even where synchronous_commit is off.", SQL: d.durable})
-	}
 	if d.name == CockroachDB {
 		all = append(all,
 			Text{Kind: KindStart, Name: "pipelining", Purpose: "How many writes of one statement the cluster sends at once.", SQL: showClusterSetting + pipelineSetting},
@@ -161,8 +161,26 @@ func (d *dialect) pinned() []Text {
 			Text{Kind: KindChecklist, Name: "zone of counter_shards", Purpose: "For how long counts of the past can be read.", SQL: showZone + "counter_shards"},
 		)
 	}
+	all = append(all, d.postgresTexts()...)
 	for i := range all {
 		all[i].SQL, all[i].Regions = oneLine(all[i].SQL), "none"
+	}
+	return all
+}
+
+// postgresTexts are the statements of the packages pooler and oldsnapshot.
+func (d *dialect) postgresTexts() []Text {
+	if d.name != PostgreSQL {
+		return nil
+	}
+	const local = "Behind a pooler, the first statement of a transaction."
+	all := []Text{
+		{Kind: KindStart, Name: "log in", Purpose: "Detects a pooler. Without one, makes the session's commits wait for the disk.", SQL: pooler.LogInSQL},
+		{Kind: KindCheck, Name: "oldest snapshot", Purpose: "Finds the oldest snapshot that keeps dead rows.", SQL: oldsnapshot.SQL},
+		{Kind: KindTransaction, Name: "settings of migrate", Purpose: local, SQL: pooler.LocalSQL(d.migrationSettings())},
+	}
+	for _, r := range d.roles() {
+		all = append(all, Text{Kind: KindTransaction, Name: "settings of " + string(r), Purpose: local, SQL: pooler.LocalSQL(d.settings(r))})
 	}
 	return all
 }

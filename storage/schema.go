@@ -10,6 +10,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"likewise/storage/pooler"
 )
 
 // The statements that read what a database is like; see observe.
@@ -309,7 +311,9 @@ func (s *Store) NextIncarnation(ctx context.Context, node string) (int64, error)
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	var incarnation int64
-	if err := s.writes.QueryRow(ctx, s.sql.text(nextIncarnation), node).Scan(&incarnation); err != nil {
+	batch := &pgx.Batch{}
+	batch.Queue(s.sql.text(nextIncarnation), node).QueryRow(func(row pgx.Row) error { return row.Scan(&incarnation) })
+	if err := pooler.Send(ctx, s.writes, batch); err != nil {
 		return 0, fmt.Errorf("draw an incarnation for %q: %w", node, s.atStart(ctx, unavailable(err)))
 	}
 	return incarnation, nil

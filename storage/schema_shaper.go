@@ -10,6 +10,8 @@ import (
 	"github.com/cenkalti/backoff/v5"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"likewise/storage/pooler"
 )
 
 // shaper changes what a database is like, on a connection of its own: its
@@ -22,12 +24,18 @@ type shaper struct {
 // patience is how long a statement is repeated that meets those of others.
 const patience = 30 * time.Second
 
+func (d *dialect) migrationSettings() map[string]string {
+	settings := map[string]string{"application_name": string(roleAdmin), "statement_timeout": "0"}
+	if d.name == PostgreSQL {
+		settings["lock_timeout"] = milliseconds(lockTimeout) // a waiting statement blocks all later ones
+	}
+	return settings
+}
+
 func (s *Store) shape(ctx context.Context) (*shaper, error) {
 	cfg := s.target.cfg.Copy()
-	cfg.RuntimeParams["application_name"] = string(roleAdmin)
-	cfg.RuntimeParams["statement_timeout"] = "0"
-	if s.Dialect() == PostgreSQL {
-		cfg.RuntimeParams["lock_timeout"] = milliseconds(lockTimeout) // who waits for a lock holds up all behind him
+	if err := s.pooler.Configure(ctx, cfg, s.sql.dialect.migrationSettings()); err != nil {
+		return nil, s.target.explain(ctx, err)
 	}
 	conn, err := pgx.ConnectConfig(ctx, cfg)
 	if err != nil {
@@ -52,7 +60,7 @@ func (d *shaper) runAll(ctx context.Context, steps []Step) error {
 // run runs one statement until it has not met another node's.
 func (d *shaper) run(ctx context.Context, step Step) error {
 	tag, err := backoff.Retry(ctx, func() (pgconn.CommandTag, error) {
-		tag, err := d.conn.Exec(ctx, step.SQL)
+		tag, err := pooler.Exec(ctx, d.conn, step.SQL)
 		pgErr, answered := errors.AsType[*pgconn.PgError](err)
 		if err == nil || answered && d.metAnother(pgErr.SQLState()) {
 			return tag, err

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"strconv"
 	"sync"
 	"time"
@@ -16,6 +15,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	"likewise/storage/oldsnapshot"
+	"likewise/storage/pooler"
 	"likewise/storage/primary"
 )
 
@@ -96,7 +97,8 @@ type Store struct {
 	committer *committer
 	clock     *Clock
 	target    target
-	placer    *placer // nil where rows lie is no matter of the database
+	pooler    *pooler.Detector // of the writer's URL; nil on CockroachDB
+	placer    *placer          // nil where rows lie is no matter of the database
 	heart     *pulse
 	writer    writerCounts
 	follower  *follower // nil where there is none
@@ -117,6 +119,9 @@ const (
 	connectTimeout = 3 * time.Second
 	pingTimeout    = time.Second
 	readTimeout    = 4 * time.Second
+
+	// snapshotInterval is the time between samples of the oldest snapshot, which harms after minutes.
+	snapshotInterval = 5 * time.Second
 
 	// connLifetime lets connections move to gateways that were added, and end
 	// before a node that drains ends them.
@@ -149,10 +154,11 @@ func (s *Store) open(ctx context.Context, cfg Config) error {
 		return err
 	}
 	s.target = target{parsed.ConnConfig}
-	d, err := s.target.detect(ctx)
+	d, poolers, err := s.target.detect(ctx, cfg)
 	if err != nil {
 		return err
 	}
+	s.pooler = poolers[cfg.URL]
 	if s.sql, err = newCatalog(d); err != nil {
 		return err
 	}
@@ -178,7 +184,7 @@ func (s *Store) open(ctx context.Context, cfg Config) error {
 		}
 		o := poolOptions{
 			settings: d.settings(p.role), size: p.size, spread: d.gateways,
-			writes: p.role == roleWrite || p.role == roleAdmin,
+			writes: p.role == roleWrite || p.role == roleAdmin, pooler: poolers[p.url],
 		}
 		switch p.role {
 		case rolePulse: // nothing else may hold that up
@@ -188,7 +194,7 @@ func (s *Store) open(ctx context.Context, cfg Config) error {
 			o.turns = logins
 		}
 		if p.role != roleStale && s.primary != nil {
-			o.leader, o.accept = lead, s.acceptPrimary
+			o.leader, o.accept = lead, s.primary.ValidateConnect
 		}
 		if *p.pool, err = openPool(ctx, p.url, o); err != nil {
 			return err
@@ -207,6 +213,9 @@ func (s *Store) open(ctx context.Context, cfg Config) error {
 	watchHeat(cfg.Registerer, tx.heat)
 	s.committer = newCommitter(cfg.Committer, d.oneSlot, tx, newMetrics(cfg.Registerer), cfg.Log)
 	s.prepareCounts(cfg)
+	if d.name == PostgreSQL {
+		s.loops = append(s.loops, oldsnapshot.New(s.reads, snapshotInterval, cfg.Registerer).Run)
+	}
 	if d.oneSlot {
 		s.placer = &placer{sql: s.sql, log: cfg.Log, read: func(ctx context.Context) (int64, [Slots]string, error) {
 			return placementOf(s.reads.Query(ctx, s.sql.text(readPlacement)))
@@ -268,6 +277,7 @@ func parseURL(url string) (*pgxpool.Config, error) {
 // poolOptions are what pools differ in.
 type poolOptions struct {
 	settings map[string]string // of each session
+	pooler   *pooler.Detector  // applies the settings
 	size     int
 	// accept, if not nil, refuses hosts of the URL; the next one is tried.
 	accept pgconn.ValidateConnectFunc
@@ -282,7 +292,7 @@ type poolOptions struct {
 }
 
 // prepare is a pool's BeforeConnect.
-func (o poolOptions) prepare(_ context.Context, cfg *pgx.ConnConfig) error {
+func (o poolOptions) prepare(ctx context.Context, cfg *pgx.ConnConfig) error {
 	met := func(string) {}
 	switch {
 	case o.leader != nil:
@@ -290,6 +300,9 @@ func (o poolOptions) prepare(_ context.Context, cfg *pgx.ConnConfig) error {
 		met = o.leader.met
 	case o.spread:
 		spread(cfg)
+	}
+	if err := o.pooler.Configure(ctx, cfg, o.settings); err != nil {
+		return err
 	}
 	wire(cfg, o, met)
 	return nil
@@ -300,7 +313,6 @@ func openPool(ctx context.Context, url string, o poolOptions) (*pgxpool.Pool, er
 	if err != nil {
 		return nil, err
 	}
-	maps.Copy(cfg.ConnConfig.RuntimeParams, o.settings)
 	cfg.MaxConns = int32(o.size) //nolint:gosec // bounded by Validate
 	cfg.ConnConfig.OnNotice = noteWarning
 	if o.accept != nil { // in place of the URL's own wish, which may contradict the settings

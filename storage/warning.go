@@ -7,6 +7,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"likewise/storage/pooler"
 )
 
 // A database may answer COMMIT with success and say by a mere warning that it is
@@ -35,7 +37,7 @@ func noteWarning(conn *pgconn.PgConn, notice *pgconn.Notice) {
 func send(ctx context.Context, conn *pgxpool.Conn, batch *pgx.Batch) error {
 	kept := conn.Conn().PgConn().CustomData()
 	delete(kept, warned)
-	if err := conn.SendBatch(ctx, batch).Close(); err != nil {
+	if err := pooler.SendBatch(ctx, conn.Conn(), batch); err != nil {
 		return err
 	}
 	if warning, ok := kept[warned].(*warnedError); ok {

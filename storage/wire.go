@@ -40,6 +40,9 @@ const (
 // by a cancellation, the wait makes the commit visible that no standby has, and
 // whoever reads it reads what a promotion takes back. The database's own limits end
 // everything else.
+//
+// No cancel request goes to a pooler: PgBouncer 1.18 crashes if the client closes that
+// connection before the request has reached the server.
 type wiring struct {
 	dialer net.Dialer
 	cancel bool              // statements may be cancelled
@@ -61,7 +64,7 @@ var errNoTurn = fmt.Errorf("%w: others were logging in", context.DeadlineExceede
 // would log in at once, which is a process and a password for the database each: on
 // a busy one none would be done in time, all would be thrown away, and begin anew.
 func wire(cfg *pgx.ConnConfig, o poolOptions, met func(hostPort string)) {
-	w := &wiring{dialer: patientDialer(), cancel: !o.writes, names: make(map[string]string), turns: o.turns}
+	w := &wiring{dialer: patientDialer(), cancel: !o.writes && !o.pooler.Pooled(), names: make(map[string]string), turns: o.turns}
 	lookUp := cfg.LookupFunc
 	cfg.LookupFunc = func(ctx context.Context, host string) ([]string, error) {
 		addrs, err := lookUp(ctx, host)

@@ -177,3 +177,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} misses {{ $value }} of the nodes that it should find"
           description: They are down, the network is cut, or they have another --gossip-key.
+
+  - name: likewise-postgresql
+    rules:
+      - alert: LikewiseOldSnapshot
+        expr: max(likewise_storage_oldest_snapshot_seconds) > 60
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: an open transaction keeps dead rows on the primary, and writes slow down
+          description: Find the oldest backend_xmin or backend_xid in pg_stat_activity, and end that session. Run dumps and reports on a standby.

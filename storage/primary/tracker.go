@@ -27,6 +27,8 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"go.uber.org/zap"
+
+	"likewise/storage/pooler"
 )
 
 // The reasons to refuse a server.
@@ -132,7 +134,7 @@ func (t *Tracker) Query(ctx context.Context, pool *pgxpool.Pool, scan func(pgx.R
 	batch := &pgx.Batch{}
 	batch.Queue(sql, args...).Query(scan)
 	t.Queue(batch, &identity) // second, because the statement may wait for a restore to end
-	err = pool.SendBatch(ctx, batch).Close()
+	err = pooler.Send(ctx, pool, batch)
 	if errors.Is(err, ErrStandby) || errors.Is(err, ErrReplaced) {
 		pool.Reset() // new connections try the other hosts
 	}

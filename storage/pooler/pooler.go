@@ -1,0 +1,134 @@
+// Package pooler applies session settings to PostgreSQL connections, with or without a
+// connection pooler such as PgBouncer.
+//
+// A direct connection sends its settings as start-up parameters. A pooler refuses or drops
+// those, and shares server sessions with other applications. So a pooled connection prepares
+// no named statement, and sets its settings for one transaction at a time.
+//
+// Every transaction that locks or writes must start with [SendBatch], [Send] or [Exec].
+// So must a read for a request: without statement_timeout, a blocked read outlives its client.
+package pooler
+
+import (
+	"context"
+	_ "embed"
+	"errors"
+	"maps"
+	"strconv"
+	"sync/atomic"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"go.uber.org/zap"
+)
+
+// LogInSQL reports whether the session has the process id that the log-in returned.
+// A pooler invents that id. Only on a direct connection does the statement also
+// replace synchronous_commit = off for the session.
+//
+//go:embed log_in.sql
+var LogInSQL string
+
+var errNewPooler = errors.New("the address now leads to a connection pooler: connect again")
+
+// Detector remembers whether one URL leads to a pooler. It is safe for concurrent use.
+// The result "pooled" is final, because pooled connections also work without a pooler.
+type Detector struct {
+	log            *zap.Logger
+	probed, pooled atomic.Bool
+}
+
+// Detectors returns one Detector for each distinct URL. Each logs one line if it finds a pooler.
+func Detectors(log *zap.Logger, urls ...string) map[string]*Detector {
+	detectors := map[string]*Detector{}
+	for _, url := range urls {
+		detectors[url] = &Detector{log: log}
+	}
+	return detectors
+}
+
+// Probe tests an open connection, so that Configure need not open one.
+func (d *Detector) Probe(ctx context.Context, conn *pgconn.PgConn) error {
+	pid := strconv.AppendUint(nil, uint64(conn.PID()), 10)
+	result := conn.ExecParams(ctx, LogInSQL, [][]byte{pid}, nil, nil, nil).Read()
+	if result.Err != nil {
+		return result.Err
+	}
+	if len(result.Rows) != 1 || string(result.Rows[0][0]) != "t" {
+		d.markPooled(conn)
+	}
+	d.probed.Store(true)
+	return nil
+}
+
+// Pooled reports whether the Detector has found a pooler.
+func (d *Detector) Pooled() bool { return d != nil && d.pooled.Load() }
+
+func (d *Detector) markPooled(conn *pgconn.PgConn) {
+	if !d.pooled.Swap(true) {
+		d.log.Info("connection pooler detected: each transaction sets its own timeouts", zap.Stringer("address", conn.Conn().RemoteAddr()))
+	}
+}
+
+// Configure adds settings to the configuration of one new connection. Until a probe has
+// succeeded, it first connects without the settings. A nil Detector assumes no pooler.
+func (d *Detector) Configure(ctx context.Context, cfg *pgx.ConnConfig, settings map[string]string) error {
+	if d == nil {
+		maps.Copy(cfg.RuntimeParams, settings)
+		return nil
+	}
+	if !d.probed.Load() {
+		probe := cfg.Config.Copy()
+		probe.ValidateConnect = d.Probe
+		conn, err := pgconn.ConnectConfig(ctx, probe)
+		if err != nil {
+			return err
+		}
+		_ = conn.Close(ctx) // the probe has its result
+	}
+	if d.pooled.Load() {
+		configurePooled(cfg, settings)
+	} else {
+		d.configureDirect(cfg, settings)
+	}
+	return nil
+}
+
+func configurePooled(cfg *pgx.ConnConfig, settings map[string]string) {
+	cfg.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
+	cfg.RuntimeParams[applicationName] = settings[applicationName]
+	addValidation(cfg, func(_ context.Context, conn *pgconn.PgConn) error {
+		conn.CustomData()[settingsKey] = LocalSQL(settings)
+		return nil
+	})
+}
+
+// configureDirect tests every connection again: an operator may put a pooler at the address
+// later. That connection fails, and the next one is configured for the pooler.
+func (d *Detector) configureDirect(cfg *pgx.ConnConfig, settings map[string]string) {
+	maps.Copy(cfg.RuntimeParams, settings)
+	keepOpen := cfg.OnPgError
+	cfg.OnPgError = func(conn *pgconn.PgConn, err *pgconn.PgError) bool {
+		if loggingIn := conn.PID() == 0; loggingIn && err.Code == "08P01" { // PgBouncer refuses a parameter
+			d.markPooled(conn)
+		}
+		return keepOpen(conn, err)
+	}
+	addValidation(cfg, func(ctx context.Context, conn *pgconn.PgConn) error {
+		if err := d.Probe(ctx, conn); err != nil || !d.pooled.Load() {
+			return err
+		}
+		return errNewPooler
+	})
+}
+
+// addValidation runs first before the validation that cfg already has.
+func addValidation(cfg *pgx.ConnConfig, first pgconn.ValidateConnectFunc) {
+	next := cfg.ValidateConnect
+	cfg.ValidateConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
+		if err := first(ctx, conn); err != nil || next == nil {
+			return err
+		}
+		return next(ctx, conn)
+	}
+}
