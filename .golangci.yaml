@@ -95,7 +95,7 @@ linters:
             - { pkg: database/sql, desc: SQL is known in storage only }
         # No test helper reaches the binary.
         binary:
-          files: ["$all", "!$test", "!**/e2e/check/**", "!**/e2e/fault/**", "!**/e2e/run/**", "!**/e2e/suite/**", "!**/e2e/world/**", "!**/storage/storagetest/**"]
+          files: ["$all", "!$test", "!**/e2e/check/**", "!**/e2e/environments/**", "!**/e2e/fault/**", "!**/e2e/run/**", "!**/e2e/suite/**", "!**/e2e/world/**", "!**/storage/storagetest/**"]
           list-mode: lax
           allow:
             - likewise/e2e/traffic # the demo's clients

@@ -24,7 +24,7 @@ ARGS ?=
 
 .PHONY: help
 help: ## Print this list
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: build
 build: ## Build ./bin/likewise
@@ -82,6 +82,15 @@ bench-once: ## Run the benchmarks of single pieces once, to see that they run
 .PHONY: test-race
 test-race: ## Run the tests that run in their own process with the race detector
 	go test -race -count=1 -p 3 -skip '^($(EMULATED))$$' $$(go list ./... | grep -vxFf <(go list $(PROCESSES)))
+
+.PHONY: test-environments
+test-environments: export LIKEWISE_BINARY := $(CURDIR)/bin/likewise
+test-environments: build ## Test behind PgBouncer, after restores, and on PostgreSQL 12, 15 and 18; installs missing programs
+	e2e/environments/with-programs go test -count=1 -p 1 -parallel 4 -tags environments ./e2e/environments/...
+	e2e/environments/with-programs $(MAKE) -j 3 test-storage-12 test-storage-15 test-storage-18
+
+test-storage-%:
+	LIKEWISE_POSTGRES_BIN=$${LIKEWISE_POSTGRES_$*_BIN} go test -count=1 -skip '^($(EMULATED))$$' ./storage
 
 # The negative controls on real nodes, which end with a table.
 NEGATIVE := ./e2e/negative
@@ -153,7 +162,7 @@ lint: ## Check the rules of .golangci.yaml and buf.yaml, and the OpenAPI documen
 	$(OPENAPI) ../openapi/openapi.yaml
 	$(OPENAPI) ../openapi/openapi.json
 	$(LINT) run
-	$(LINT) run --build-tags unguarded
+	$(LINT) run --build-tags unguarded,environments
 	cd proto/tools && go tool -modfile=../../.tools/go.mod golangci-lint run
 	go -C deploy/tools vet ./... # hundreds of packages of others, which the tests build as well
 

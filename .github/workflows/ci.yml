@@ -16,4 +16,8 @@ jobs:
         with: {persist-credentials: false}
       - uses: actions/setup-go@40f1582b2485089dde7abd97c1529aa768e1baff # v5.6.0
         with: {go-version-file: go.mod, cache-dependency-path: "**/go.sum"}
+      - name: Install micromamba, which fetches the PostgreSQL versions of make test-environments
+        run: |
+          "$CONDA/bin/conda" create --quiet --yes --prefix "$RUNNER_TEMP/micromamba" --override-channels -c conda-forge micromamba
+          sudo ln -s "$RUNNER_TEMP/micromamba/bin/micromamba" /usr/local/bin/micromamba
       - run: sudo env "PATH=$PATH" "HOME=$HOME" CI=true .ci/run
