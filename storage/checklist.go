@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"likewise/storage/ddl"
 )
 
 // Finding is what a cluster of CockroachDB says of one statement, or of one of
@@ -53,7 +55,10 @@ type checklist struct {
 // that Likewise relies on. It also writes a batch as a node does, and rolls it
 // back: for that moment it holds one slot. The schema must be older than what
 // follower reads read, which is some five seconds.
-func Checklist(ctx context.Context, url string) ([]Finding, error) {
+func Checklist(ctx context.Context, url string, schema ddl.SchemaName) ([]Finding, error) {
+	if err := schema.Validate(); err != nil {
+		return nil, fmt.Errorf("schema: %w", err)
+	}
 	cfg, err := parseURL(url)
 	if err != nil {
 		return nil, err
@@ -72,6 +77,7 @@ func Checklist(ctx context.Context, url string) ([]Finding, error) {
 	if c.dialect.name != CockroachDB {
 		return nil, ErrNotCockroach
 	}
+	c.dialect = c.dialect.in(schema)
 	if err := c.lookAround(ctx); err != nil {
 		return nil, err
 	}

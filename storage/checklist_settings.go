@@ -49,7 +49,7 @@ func (c *checklist) localities(ctx context.Context) error {
 // localityOf says where the rows of a table of the schema lie.
 func localityOf(table, column string) (locality string, known bool) {
 	switch table {
-	case "videos", "topology", "placements", "moves", "nodes":
+	case "videos", "topology", "placements", "moves", "nodes", "likewise_versions":
 		return "GLOBAL", true
 	case "slots", "reactions", "counter_shards", "changes", "idempotency":
 		return "REGIONAL BY ROW AS " + column, true
@@ -58,7 +58,7 @@ func localityOf(table, column string) (locality string, known bool) {
 }
 
 func (c *checklist) zone(ctx context.Context, table, want string) error {
-	sql := showZone + table
+	sql := showZone + c.dialect.schema.Prefix() + table
 	var said []string
 	err := c.ask(ctx, sql, func(row []string) { said = append(said, strings.Join(row, " ")) })
 	if err != nil {

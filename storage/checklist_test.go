@@ -137,9 +137,9 @@ func (g *gateway) rows(sql string) (rows [][]string) {
 			rows = append(rows, []string{table, "REGIONAL BY ROW AS home_region"})
 		}
 		return append(rows, []string{"somebody_elses", "REGIONAL BY TABLE IN PRIMARY REGION"})
-	case strings.HasSuffix(sql, "FROM TABLE slots"):
+	case strings.HasSuffix(sql, "FROM TABLE public.slots"):
 		return [][]string{{"TABLE slots", "ALTER TABLE slots CONFIGURE ZONE USING gc.ttlseconds = 600, num_replicas = 5"}}
-	case strings.HasSuffix(sql, "FROM TABLE counter_shards"):
+	case strings.HasSuffix(sql, "FROM TABLE public.counter_shards"):
 		return [][]string{{"TABLE counter_shards", "ALTER TABLE counter_shards CONFIGURE ZONE USING gc.ttlseconds = 3600, num_replicas = 5"}}
 	case strings.HasPrefix(sql, "SHOW CLUSTER SETTING kv.transaction.write_pipelining.max_batch_size"):
 		return [][]string{{"2048"}}
@@ -186,7 +186,7 @@ vectorized: true
 func TestChecklistOfAHealthyCluster(t *testing.T) {
 	t.Parallel()
 	g := healthy()
-	findings, err := storage.Checklist(t.Context(), g.serve(t))
+	findings, err := storage.Checklist(t.Context(), g.serve(t), "")
 	require.NoError(t, err)
 	regions := map[string]bool{}
 	for _, f := range findings {
@@ -227,21 +227,21 @@ func TestChecklistFinds(t *testing.T) {
 		of, region string
 		says       string
 	}{
-		"a head looked for in another region": {sick{in: "SELECT slot, next_offset FROM slots WHERE home_region = 'us'", old: "/'us'", new: "/'ap'"}, "lock_heads", "us", "reads rows of ap"},
-		"a head that is not locked":           {sick{in: "FROM slots WHERE home_region = 'eu'", old: "locking strength: for update", new: "locking strength: none"}, "lock_heads", "eu", `lacks "locking strength: for update"`},
+		"a head looked for in another region": {sick{in: "SELECT slot, next_offset FROM public.slots WHERE home_region = 'us'", old: "/'us'", new: "/'ap'"}, "lock_heads", "us", "reads rows of ap"},
+		"a head that is not locked":           {sick{in: "FROM public.slots WHERE home_region = 'eu'", old: "locking strength: for update", new: "locking strength: none"}, "lock_heads", "eu", `lacks "locking strength: for update"`},
 		"a scan":                              {sick{in: "EXPLAIN SELECT coalesce(max(reaction)", old: "[/'eu'/5 - /'eu'/5]", new: "FULL SCAN"}, "read_reaction", "", `holds "FULL SCAN"`},
-		"a hash join":                         {sick{in: "UPDATE reactions", old: "lookup join", new: "hash join"}, "update_reactions", "ap", `holds "hash join"`},
-		"a look-up in all regions":            {sick{in: "JOIN changes", old: "equality:", new: "lookup condition: (home_region IN ('ap', 'eu', 'us')) AND"}, "read_attempts", "", "several regions"},
-		"a check of uniqueness elsewhere":     {sick{in: "INSERT INTO changes", old: "• upsert", new: "• constraint-check"}, "insert_changes", "", `holds "constraint-check"`},
+		"a hash join":                         {sick{in: "UPDATE public.reactions", old: "lookup join", new: "hash join"}, "update_reactions", "ap", `holds "hash join"`},
+		"a look-up in all regions":            {sick{in: "JOIN public.changes", old: "equality:", new: "lookup condition: (home_region IN ('ap', 'eu', 'us')) AND"}, "read_attempts", "", "several regions"},
+		"a check of uniqueness elsewhere":     {sick{in: "INSERT INTO public.changes", old: "• upsert", new: "• constraint-check"}, "insert_changes", "", `holds "constraint-check"`},
 		"a count read that crosses regions":   {sick{in: "follower_read_timestamp()", old: "regions: eu", new: "regions: ap, eu"}, "follow_counter_shards", "", "ran in ap, eu"},
 		"a count read by no follower":         {sick{in: "AS OF SYSTEM TIME '", old: "used follower read", new: ""}, "follow_counter_shards", "", `lacks "used follower read"`},
 		"states of videos read far away":      {sick{in: "EXPLAIN ANALYZE SELECT video_id, state", old: "regions: eu", new: "regions: us"}, "read_videos under a lock", "", "ran in us"},
 		"a locality that is another":          {sick{in: "SHOW TABLES", old: "GLOBAL", new: "REGIONAL BY TABLE IN PRIMARY REGION"}, "locality of videos", "", "want GLOBAL"},
-		"garbage that is kept for long":       {sick{in: "FROM TABLE slots", old: "600", new: "14400"}, "zone of slots", "", "gc.ttlseconds = 600"},
-		"garbage that is thrown away early":   {sick{in: "FROM TABLE counter_shards", old: "3600", new: "600"}, "zone of counter_shards", "", "gc.ttlseconds = 3600"},
+		"garbage that is kept for long":       {sick{in: "FROM TABLE public.slots", old: "600", new: "14400"}, "zone of slots", "", "gc.ttlseconds = 600"},
+		"garbage that is thrown away early":   {sick{in: "FROM TABLE public.counter_shards", old: "3600", new: "600"}, "zone of counter_shards", "", "gc.ttlseconds = 3600"},
 		"a small pipeline":                    {sick{in: "SHOW CLUSTER SETTING", old: "2048", new: "128"}, "pipelining", "", "max_batch_size = 2048"},
 		"a setting that it may not read":      {sick{in: "SHOW CLUSTER SETTING", refuse: "42501"}, "pipelining", "", "cannot be read"},
-		"a rehearsal that is refused":         {sick{in: "INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)\nSELECT", refuse: "23514"}, "rehearsal", "eu", "SQLSTATE 23514"},
+		"a rehearsal that is refused":         {sick{in: "INSERT INTO public.counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)\nSELECT", refuse: "23514"}, "rehearsal", "eu", "SQLSTATE 23514"},
 		"a statement that is refused":         {sick{in: "LEFT LOOKUP JOIN", refuse: "XX000"}, "read_own_reactions", "", "SQLSTATE XX000"},
 		"a schema too young for the past":     {sick{in: "follower_read_timestamp()", refuse: "42P01"}, "follow_many_counter_shards", "", "SQLSTATE 42P01"},
 	} {
@@ -249,7 +249,7 @@ func TestChecklistFinds(t *testing.T) {
 			t.Parallel()
 			g := healthy()
 			g.sick = test.sick
-			findings, err := storage.Checklist(t.Context(), g.serve(t))
+			findings, err := storage.Checklist(t.Context(), g.serve(t), "")
 			require.NoError(t, err)
 			var problems []string
 			for _, f := range findings {
@@ -266,20 +266,20 @@ func TestChecklistIsForCockroachDBWithASchema(t *testing.T) {
 	t.Parallel()
 	g := healthy()
 	g.version = "PostgreSQL 15.18 on x86_64-pc-linux-gnu"
-	_, err := storage.Checklist(t.Context(), g.serve(t))
+	_, err := storage.Checklist(t.Context(), g.serve(t), "")
 	require.ErrorIs(t, err, storage.ErrNotCockroach)
 
 	g = healthy()
 	g.slots = 12
-	_, err = storage.Checklist(t.Context(), g.serve(t))
+	_, err = storage.Checklist(t.Context(), g.serve(t), "")
 	require.ErrorIs(t, err, storage.ErrNoSchema)
 
 	g = healthy()
 	g.in, g.refuse = "max(placement)", "42P01"
-	_, err = storage.Checklist(t.Context(), g.serve(t))
+	_, err = storage.Checklist(t.Context(), g.serve(t), "")
 	require.ErrorIs(t, err, storage.ErrNoSchema)
 
-	_, err = storage.Checklist(t.Context(), "postgres://root@127.0.0.1:1/likewise?sslmode=disable")
+	_, err = storage.Checklist(t.Context(), "postgres://root@127.0.0.1:1/likewise?sslmode=disable", "")
 	var refused *storage.ConnectError
 	require.ErrorAs(t, err, &refused)
 	require.Equal(t, storage.ReasonUnreachable, refused.Reason)

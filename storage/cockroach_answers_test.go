@@ -27,7 +27,7 @@ func change(t *testing.T, s *storage.Store) (storage.Set, storage.Result) {
 // and the answer tells it.
 func TestWhateverIsAnsweredASetHasOneEffect(t *testing.T) { // R20, R21
 	t.Parallel()
-	const insertChanges = "^INSERT INTO changes"
+	const insertChanges = "^INSERT INTO public.changes"
 	for name, rule := range map[string]cockroach.Rule{
 		"restart at the lock":                    {On: "^SELECT slot", Do: cockroach.Fail("40001")},
 		"restarts, more than in place":           {On: "^SELECT slot", Do: cockroach.Fail("40001"), Times: 6},
@@ -101,7 +101,7 @@ func TestWhatDoesNotPassIsSaid(t *testing.T) { // R43
 		e := onCockroach(t)
 		s := open(t, e.url, oneWorker, patient)
 		ask, _ := change(t, s)
-		e.Script(cockroach.Rule{On: "^INSERT INTO changes", Do: cockroach.Fail("0A000"), Times: cockroach.Always})
+		e.Script(cockroach.Rule{On: "^INSERT INTO public.changes", Do: cockroach.Fail("0A000"), Times: cockroach.Always})
 		_, err := s.Set(t.Context(), ask)
 		require.Error(t, err)
 		require.NotErrorIs(t, err, storage.ErrOutcomeUnknown)

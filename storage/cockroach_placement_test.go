@@ -18,7 +18,7 @@ func TestWritesGoOnWithoutAPlacement(t *testing.T) { // R42, R43
 	t.Parallel()
 	for name, harm := range map[string]func(*testing.T, *emulated) (heal func()){
 		"it cannot be read": func(_ *testing.T, e *emulated) func() {
-			return e.Script(cockroach.Rule{On: "FROM placements", Do: cockroach.Fail("XXUUU"), Times: cockroach.Always}).Heal
+			return e.Script(cockroach.Rule{On: "FROM public.placements", Do: cockroach.Fail("XXUUU"), Times: cockroach.Always}).Heal
 		},
 		"it is not whole": func(t *testing.T, e *emulated) func() {
 			t.Helper()

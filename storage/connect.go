@@ -44,7 +44,7 @@ const (
 	// ReasonNoDatabase: the server holds no database of this name.
 	ReasonNoDatabase
 	// ReasonNoRights: the user may not do what is needed, to the database, to
-	// its schema public or to a table.
+	// its schema or to a table.
 	ReasonNoRights
 	// ReasonTooManyConnections: the server, or the user's limit, is full.
 	ReasonTooManyConnections
@@ -289,14 +289,14 @@ var errNoAnswer = errors.New("the database did not answer in time")
 const takesWritesSQL = "SHOW transaction_read_only"
 
 // checkWriter connects, and asks the database whether it takes writes.
-func (s *Store) checkWriter(ctx context.Context) error {
+func (s *Store) checkWriter(ctx context.Context, cfg Config) error {
 	bounded, cancel := context.WithTimeoutCause(ctx, connectTimeout+pingTimeout, errNoAnswer)
 	defer cancel()
 	var readOnly string
 	if err := s.writes.QueryRow(bounded, takesWritesSQL).Scan(&readOnly); err != nil {
 		return s.target.explain(ctx, err)
 	}
-	if readOnly != "off" {
+	if readOnly != "off" && !cfg.ReadOnly {
 		return s.target.refused(ReasonNotAWriter, nil)
 	}
 	return nil

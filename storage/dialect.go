@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"likewise/storage/ddl"
 )
 
 // Dialect is one of the two databases that Likewise runs on.
@@ -34,6 +36,13 @@ func (d Dialect) details() *dialect {
 		return cockroachDB()
 	}
 	return postgreSQL()
+}
+
+// in returns the dialect for tables in a schema.
+func (d *dialect) in(schema ddl.SchemaName) *dialect {
+	qualified := *d
+	qualified.schema = schema
+	return &qualified
 }
 
 // role is what a pool of connections is for. Each has session settings of its
@@ -112,6 +121,8 @@ func (r role) statementTimeout() time.Duration {
 // dialect is what differs between the two databases.
 type dialect struct {
 	name Dialect
+	// schema holds the tables. Every statement names it.
+	schema ddl.SchemaName
 	// begin opens a write transaction.
 	begin string
 	// clock is sent behind COMMIT in the same pipeline: a count whose as-of is

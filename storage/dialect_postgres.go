@@ -41,7 +41,7 @@ func (s scope) Identity() string {
 	}
 	return "concat_ws(':', extract(epoch FROM pg_postmaster_start_time()), " +
 		"(SELECT d.oid FROM pg_catalog.pg_database AS d WHERE d.datname = current_database()), " +
-		"pg_relation_filenode(to_regclass('counter_shards')))"
+		"pg_relation_filenode(to_regclass('" + s.Schema() + "counter_shards')))"
 }
 
 func scanTimestamp(row pgx.Row) (t time.Time, err error) { return t, row.Scan(&t) }
@@ -97,6 +97,7 @@ func lookUps(settings map[string]string) map[string]string {
 func postgresMetAnother(state string) bool {
 	switch state {
 	case "23505", // unique_violation in the catalog
+		"42P06", // duplicate_schema
 		"42P07", // duplicate_table
 		"42710", // duplicate_object
 		"XX000", // tuple concurrently updated

@@ -12,6 +12,7 @@ func LockAlone() Guard       { return &guardLockAlone }
 func ExactHeads() Guard      { return &guardExactHeads }
 func Fences() Guard          { return &guardFences }
 func ShardOrder() Guard      { return &guardShardOrder }
+func ForeignTables() Guard   { return &guardForeignTables }
 func LookUp() Guard          { return &guardLookUp }
 func LookUpUnderLock() Guard { return &guardLookUpUnderLock }
 func SessionLimits() Guard   { return &guardSessionLimits }

@@ -10,6 +10,7 @@ import "github.com/jackc/pgx/v5"
 const (
 	guardExactHeads      = true // the lock must return exactly the heads asked for
 	guardShardOrder      = true // counter shards are locked in key order before they are written
+	guardForeignTables   = true // migrate refuses a table of another application
 	guardLookUp          = true // an unknown outcome is looked up, not simply run again
 	guardLookUpUnderLock = true // the look-up takes the heads first
 	guardSessionLimits   = true // the database ends the transaction of a node that vanished

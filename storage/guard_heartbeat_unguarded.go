@@ -18,5 +18,5 @@ func dated(text string) string {
 	if guardHeartbeat {
 		return text
 	}
-	return strings.ReplaceAll(text, "(SELECT h.beat_at FROM heartbeat AS h WHERE h.name = 'primary')", replayTime)
+	return strings.ReplaceAll(text, "(SELECT h.beat_at FROM public.heartbeat AS h WHERE h.name = 'primary')", replayTime)
 }

@@ -18,6 +18,7 @@ var (
 	guardExactHeads      = InForce("exact-heads")
 	guardFences          = InForce("fences")
 	guardShardOrder      = InForce("shard-order")
+	guardForeignTables   = InForce("foreign-tables")
 	guardLookUp          = InForce("look-up")
 	guardLookUpUnderLock = InForce("look-up-under-lock")
 	guardSessionLimits   = InForce("session-limits")

@@ -18,11 +18,14 @@ import (
 // other survival goal. Checklist also sends statements of these behind EXPLAIN,
 // with values for parameters, which are not listed again.
 func Inventory(dialect Dialect, schema Schema, database string) ([]Text, error) {
-	d := dialect.details()
+	d := dialect.details().in(schema.Name)
 	schema.Roles = true
 	steps, err := schema.Statements(dialect, database)
 	if err != nil {
 		return nil, err
+	}
+	if schema.Name.IsPublic() { // migrate creates it if the operator has dropped it
+		steps = append(steps, createSchema(schema.Name))
 	}
 	all := append(d.operator(), stepTexts(KindSchema, "migrate", steps)...)
 	plans, err := examplePlans(schema, dialect, database)
@@ -157,8 +160,8 @@ func (d *dialect) pinned() []Text {
 			Text{Kind: KindStart, Name: "pipelining, of old", Purpose: "The same, as older releases call it.", SQL: showClusterSetting + pipelineSettingOfOld},
 			Text{Kind: KindChecklist, Name: "plans with values", Purpose: "As the pools plan.", SQL: planWithValues},
 			Text{Kind: KindChecklist, Name: "gateway", Purpose: "In which region the gateway is.", SQL: showGateway},
-			Text{Kind: KindChecklist, Name: "zone of slots", Purpose: "For how long old heads are kept.", SQL: showZone + "slots"},
-			Text{Kind: KindChecklist, Name: "zone of counter_shards", Purpose: "For how long counts of the past can be read.", SQL: showZone + "counter_shards"},
+			Text{Kind: KindChecklist, Name: "zone of slots", Purpose: "For how long old heads are kept.", SQL: showZone + d.schema.Prefix() + "slots"},
+			Text{Kind: KindChecklist, Name: "zone of counter_shards", Purpose: "For how long counts of the past can be read.", SQL: showZone + d.schema.Prefix() + "counter_shards"},
 		)
 	}
 	all = append(all, d.postgresTexts()...)
@@ -177,7 +180,6 @@ func (d *dialect) postgresTexts() []Text {
 	all := []Text{
 		{Kind: KindStart, Name: "log in", Purpose: "Detects a pooler. Without one, makes the session's commits wait for the disk.", SQL: pooler.LogInSQL},
 		{Kind: KindCheck, Name: "oldest snapshot", Purpose: "Finds the oldest snapshot that keeps dead rows.", SQL: oldsnapshot.SQL},
-		{Kind: KindTransaction, Name: "settings of migrate", Purpose: local, SQL: pooler.LocalSQL(d.migrationSettings())},
 	}
 	for _, r := range d.roles() {
 		all = append(all, Text{Kind: KindTransaction, Name: "settings of " + string(r), Purpose: local, SQL: pooler.LocalSQL(d.settings(r))})

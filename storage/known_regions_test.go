@@ -47,6 +47,6 @@ func TestAReadOfTheTopologyReadsThePlacement(t *testing.T) {
 		before := len(e.Sent())
 		_, err := s.Topology(t.Context())
 		require.NoError(t, err)
-		require.Contains(t, strings.Join(e.Sent()[before:], "\n"), "FROM placements")
+		require.Contains(t, strings.Join(e.Sent()[before:], "\n"), "FROM public.placements")
 	}
 }

@@ -26,6 +26,7 @@ func TestNegativeControls(t *testing.T) {
 		"lock and read in one statement: rows are read as before the wait":       {[]storage.Guard{storage.LockAlone()}, dialectScenario(switching).postgres, 3},
 		"the same without fences: updates are lost":                              {[]storage.Guard{storage.LockAlone(), storage.Fences()}, dialectScenario(switching).postgres, 3},
 		"the same for duplicates: each counts":                                   {[]storage.Guard{storage.HeadLock(), storage.Fences()}, dialectScenario(duplicates).postgres, 3},
+		"no check for foreign tables: migrate inserts rows into one":             {[]storage.Guard{storage.ForeignTables()}, foreignTable("slots", foreignSlots), 1},
 		"no order of counter shards: deadlocks":                                  {[]storage.Guard{storage.ShardOrder()}, dialectScenario(sharedShards).postgres, 8},
 		"an undo subtracts elsewhere: counts would fall below zero":              {[]storage.Guard{storage.CounterSlot()}, dialectScenario(switching).postgres, 3},
 		"no look-up: a write that was applied is refused":                        {[]storage.Guard{storage.LookUp()}, ambiguous(pgproxy.DropCommitReplyAfter()).postgres, 1},

@@ -26,6 +26,11 @@ func onReadConnections() []string {
 	return []string{"read_reaction", "read_own_reactions", "read_counter_shards", "read_many_counter_shards"}
 }
 
+// ofMigrations are the statements that check or change the schema.
+func ofMigrations() []string {
+	return []string{"read_version", "read_columns", "read_index", "drop_index", "limit_step"}
+}
+
 // lookedUpBy are the columns that every scan of an index must be given.
 func lookedUpBy() map[string][]string {
 	return map[string][]string{
@@ -108,7 +113,7 @@ func scansOnRequestPath(t *testing.T, url string, reads, writes map[string]strin
 	require.NoError(t, err)
 	readConn, writeConn := session(t, url, reads), session(t, url, writes)
 	for _, name := range slices.Sorted(maps.Keys(statements)) {
-		if slices.Contains(offPath(), name) {
+		if slices.Contains(offPath(), name) || slices.Contains(ofMigrations(), name) {
 			continue
 		}
 		conn := writeConn

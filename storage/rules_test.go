@@ -38,6 +38,10 @@ func rules() []rule {
 			Text{SQL: "SELECT slot / 2 FROM slots"},
 		},
 		{
+			"tables are named with their schema", unqualifiedTables,
+			Text{SQL: "SELECT to_regclass('slots')"},
+		},
+		{
 			"columns are named", matches(`(?:SELECT|RETURNING|,) \*|\.\*`),
 			Text{SQL: "SELECT * FROM slots"},
 		},
@@ -113,14 +117,20 @@ func TestEachRuleNoticesASampleThatBreaksIt(t *testing.T) {
 	}
 }
 
-// unquoted is a statement with its literals empty.
+// unquoted is a statement with its literals empty and its tables unqualified.
 func unquoted(sql string) string {
+	sql = strings.ReplaceAll(sql, "public.", "")
 	return regexp.MustCompile(`'(?:[^']|'')*'|\$\$.*\$\$`).ReplaceAllString(sql, "''")
 }
 
 // matches is broken by a pattern outside of literals.
 func matches(pattern string) func(Text) []string {
 	return func(t Text) []string { return regexp.MustCompile(pattern).FindAllString(unquoted(t.SQL), -1) }
+}
+
+func unqualifiedTables(t Text) []string {
+	return regexp.MustCompile(`(?:(?:FROM|INTO|UPDATE|JOIN|TABLE|EXISTS|ON) "?|')`+
+		`(?:slots|videos|reactions|counter_shards|changes|idempotency|nodes|topology|heartbeat|placements|moves|likewise_versions)\b`).FindAllString(t.SQL, -1)
 }
 
 func asOfPlaceholder(t Text) (found []string) {
@@ -218,7 +228,7 @@ func otherConflict(t Text) (found []string) {
 	keys := map[string]string{
 		"slots": "slot", "reactions": "slot, video_id, user_id", "counter_shards": "video_id, counter_slot", "changes": "slot, log_offset",
 		"idempotency": "slot, user_id, video_id, key", "videos": "video_id", "nodes": "name", "heartbeat": "name",
-		"topology": "epoch, slot", "placements": "placement, slot", "moves": "placement, slot",
+		"topology": "epoch, slot", "placements": "placement, slot", "moves": "placement, slot", "likewise_versions": "version",
 	}
 	for _, insert := range strings.Split(unquoted(t.SQL), "INSERT INTO ")[1:] {
 		table, _, _ := strings.Cut(insert, " ")
@@ -235,7 +245,7 @@ func unrepeatable(t Text) (found []string) {
 	if t.Kind != KindSchema && t.Kind != KindPlan {
 		return nil
 	}
-	sql := unquoted(t.SQL)
+	sql := strings.ReplaceAll(unquoted(t.SQL), " CONCURRENTLY", "")
 	for _, pattern := range []string{
 		`CREATE (?:TABLE|DATABASE|INDEX|ROLE|USER) (?:[^I]|I[^F]).*`,
 		`DROP (?:TABLE|COLUMN|INDEX|ROLE|REGION|DATABASE) (?:[^I]|I[^F]).*`,

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"likewise/storage/ddl"
 	"likewise/storage/pooler"
 )
 
@@ -39,6 +40,8 @@ var ErrNoSchema = errors.New("the database holds no Likewise schema: run 'likewi
 
 // Schema is what a new database is to be like.
 type Schema struct {
+	// Name is the SQL schema that printed statements name. MigrateTo uses Config.Schema instead.
+	Name ddl.SchemaName
 	// Homes says which region serves a slot, and on CockroachDB also where the
 	// slot's rows lie. Slot 0's is the database's primary region.
 	Homes [Slots]string
@@ -56,6 +59,9 @@ func (s Schema) Validate() error {
 	if slices.Contains(s.Homes[:], "") {
 		return errors.New("every slot needs a region")
 	}
+	if err := s.Name.Validate(); err != nil {
+		return err
+	}
 	return s.survival().check(len(regionsOf(&s.Homes)))
 }
 
@@ -71,13 +77,16 @@ func (s Schema) Statements(dialect Dialect, database string) ([]Step, error) {
 	if dialect == CockroachDB {
 		steps = append(newDatabase(database, regionsOf(&s.Homes), s.survival()), unlocked())
 	}
-	tables, err := blueprint{dialect: dialect.details(), homes: s.Homes, column: placementColumn(1)}.tables(allMigrations)
+	if !s.Name.IsPublic() {
+		steps = append(steps, createSchema(s.Name))
+	}
+	tables, err := blueprint{dialect: dialect.details().in(s.Name), homes: s.Homes, column: placementColumn(1)}.tables(allMigrations)
 	if err != nil {
 		return nil, err
 	}
 	steps = append(steps, tables...)
 	if s.Roles {
-		steps = append(steps, roles(dialect.details(), database)...)
+		steps = append(steps, roles(dialect.details().in(s.Name), database)...)
 	}
 	return steps, nil
 }
@@ -162,12 +171,37 @@ func (s *Store) MigrateTo(ctx context.Context, schema Schema) error {
 	return nil
 }
 
-// migrate makes the tables last that say that all is there: a node that reads
-// the topology finds all others.
+// migrate leaves the tables of a newer schema alone: this binary's statements
+// could bring back what a later release has removed.
 func (d *shaper) migrate(ctx context.Context, schema Schema) error {
+	version, err := scanVersion(d.conn.QueryRow(ctx, d.sql.text(readVersion)))
+	if err != nil {
+		return err
+	}
+	if version.Number > ddl.Current().Number {
+		err = version.Check()
+	} else {
+		err = d.migrateTables(ctx, schema)
+	}
+	if err != nil || !schema.Roles {
+		return err
+	}
+	return d.runAll(ctx, roles(d.sql.dialect, d.database()))
+}
+
+// migrateTables changes nothing if a foreign table has one of its names.
+func (d *shaper) migrateTables(ctx context.Context, schema Schema) error {
 	plan := blueprint{dialect: d.sql.dialect, homes: schema.Homes, column: placementColumn(1)}
+	existing, err := d.existingTables(ctx, plan)
+	if err != nil {
+		return err
+	}
+	if len(existing) == 0 { // even with IF NOT EXISTS, the statement needs a right on the database
+		if err := d.run(ctx, createSchema(d.sql.dialect.schema)); err != nil {
+			return err
+		}
+	}
 	if d.sql.dialect.name == CockroachDB {
-		var err error
 		if plan, err = d.place(ctx, schema, plan); err != nil {
 			return err
 		}
@@ -176,10 +210,7 @@ func (d *shaper) migrate(ctx context.Context, schema Schema) error {
 	if err != nil {
 		return err
 	}
-	if schema.Roles {
-		steps = append(steps, roles(d.sql.dialect, d.database())...)
-	}
-	return d.runAll(ctx, steps)
+	return d.runAll(ctx, slices.DeleteFunc(steps, func(step Step) bool { return existing.HasAddedColumn(step.SQL) }))
 }
 
 // place gives a new database its regions and its first placement, and returns
@@ -302,7 +333,7 @@ func topologyOf(rows pgx.Rows, _ error) (t Topology, err error) { // ForEachRow 
 
 func isUndefinedTable(err error) bool {
 	pgErr, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && pgErr.SQLState() == "42P01"
+	return ok && (pgErr.SQLState() == "42P01" || pgErr.SQLState() == "3F000") // the table is missing, or its schema
 }
 
 // NextIncarnation returns a number that no earlier start of a node of this name

@@ -26,7 +26,7 @@ func TestAMigrationLeavesWhatAnOperatorSet(t *testing.T) {
 	_, err := storagetest.Conn(t, e.url).Exec(t.Context(), "ALTER TABLE counter_shards CONFIGURE ZONE USING gc.ttlseconds = 14400")
 	require.NoError(t, err)
 
-	expiry := e.Script(cockroach.Rule{On: "ALTER TABLE idempotency SET", Times: cockroach.Always, Do: cockroach.Fail("XXUUU")})
+	expiry := e.Script(cockroach.Rule{On: "ALTER TABLE public.idempotency SET", Times: cockroach.Always, Do: cockroach.Fail("XXUUU")})
 	require.NoError(t, e.open(t).Migrate(t.Context(), storagetest.Regions()))
 	require.Equal(t, "14400", e.kept(t, "counter_shards"))
 	require.Zero(t, expiry.Hits(), "when expired results are deleted is left as well")
@@ -37,7 +37,7 @@ func TestAMigrationThatStoppedSetsWhatItHadNot(t *testing.T) {
 	t.Parallel()
 	e := unmigrated(t)
 	s := e.open(t)
-	e.Script(cockroach.Rule{On: "ALTER TABLE slots CONFIGURE ZONE", Do: cockroach.FailAndClose("57P01")})
+	e.Script(cockroach.Rule{On: "ALTER TABLE public.slots CONFIGURE ZONE", Do: cockroach.FailAndClose("57P01")})
 	require.Error(t, s.Migrate(t.Context(), storagetest.Regions()))
 	require.NoError(t, s.Migrate(t.Context(), storagetest.Regions()))
 	require.Equal(t, "600", e.kept(t, "slots"))

@@ -75,9 +75,10 @@ func roles(d *dialect, database string) []Step {
 	} {
 		steps = append(steps, d.createRole(r.name, r.is),
 			Step{Purpose: r.is + " reach the database.", SQL: fmt.Sprintf("GRANT CONNECT ON DATABASE %s TO %s", identifier(database), r.name)},
-			Step{Purpose: r.is + " see its tables.", SQL: "GRANT USAGE ON SCHEMA public TO " + r.name})
+			Step{Purpose: r.is + " see its tables.", SQL: fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s", d.schema.Identifier(), r.name)})
 		for _, g := range d.grants(r.name) {
-			steps = append(steps, Step{Purpose: r.is + ".", SQL: fmt.Sprintf("GRANT %s ON TABLE %s TO %s", g.rights, strings.Join(g.tables, ", "), r.name)})
+			tables := d.schema.Prefix() + strings.Join(g.tables, ", "+d.schema.Prefix())
+			steps = append(steps, Step{Purpose: r.is + ".", SQL: fmt.Sprintf("GRANT %s ON TABLE %s TO %s", g.rights, tables, r.name)})
 		}
 		steps = append(steps, d.limits(r.name, r.pool, r.is)...)
 	}

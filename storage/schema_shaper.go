@@ -10,8 +10,6 @@ import (
 	"github.com/cenkalti/backoff/v5"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-
-	"likewise/storage/pooler"
 )
 
 // shaper changes what a database is like, on a connection of its own: its
@@ -27,7 +25,7 @@ const patience = 30 * time.Second
 func (d *dialect) migrationSettings() map[string]string {
 	settings := map[string]string{"application_name": string(roleAdmin), "statement_timeout": "0"}
 	if d.name == PostgreSQL {
-		settings["lock_timeout"] = milliseconds(lockTimeout) // a waiting statement blocks all later ones
+		settings["lock_timeout"] = "0" // for index builds; execStep limits all other steps
 	}
 	return settings
 }
@@ -60,7 +58,7 @@ func (d *shaper) runAll(ctx context.Context, steps []Step) error {
 // run runs one statement until it has not met another node's.
 func (d *shaper) run(ctx context.Context, step Step) error {
 	tag, err := backoff.Retry(ctx, func() (pgconn.CommandTag, error) {
-		tag, err := pooler.Exec(ctx, d.conn, step.SQL)
+		tag, err := d.execStep(ctx, step.SQL)
 		pgErr, answered := errors.AsType[*pgconn.PgError](err)
 		if err == nil || answered && d.metAnother(pgErr.SQLState()) {
 			return tag, err

@@ -58,7 +58,7 @@ func TestSchemaIsAsItsGoldenFiles(t *testing.T) {
 func TestSchemaStatementsStandAloneAndCanBeRepeated(t *testing.T) {
 	t.Parallel()
 	repeatable := regexp.MustCompile(`(?s)^(CREATE (DATABASE|TABLE|ROLE) IF NOT EXISTS|ALTER DATABASE \S+ (SET PRIMARY REGION|ADD REGION IF NOT EXISTS|SURVIVE)|ALTER TABLE \S+ (ADD COLUMN IF NOT EXISTS|CONFIGURE ZONE|SET \()|` +
-		`ALTER ROLE \S+ SET|GRANT|SET database|SELECT set_config|DO \$\$ BEGIN IF NOT EXISTS|INSERT .* ON CONFLICT \([a-z, ]+\) DO NOTHING$)`)
+		`CREATE INDEX CONCURRENTLY IF NOT EXISTS|ALTER ROLE \S+ SET|GRANT|SET database|SELECT set_config|DO \$\$ BEGIN IF NOT EXISTS|INSERT .* ON CONFLICT \([a-z, ]+\) DO NOTHING$)`)
 	for _, dialect := range []storage.Dialect{storage.PostgreSQL, storage.CockroachDB} {
 		for _, regions := range deployments() {
 			steps, err := storage.Schema{Homes: homesOf(regions...), Roles: true}.Statements(dialect, "likewise")
@@ -77,7 +77,7 @@ func TestSchemaStatementsStandAloneAndCanBeRepeated(t *testing.T) {
 // What plans move must be what the schema places.
 func TestPlansKnowEveryTableByRow(t *testing.T) {
 	t.Parallel()
-	byRow := regexp.MustCompile(`(?s)CREATE TABLE IF NOT EXISTS (\w+).*home_region crdb_internal_region NOT NULL AS \(\s*CASE WHEN (\w+) <= .*LOCALITY REGIONAL BY ROW AS home_region$`)
+	byRow := regexp.MustCompile(`(?s)CREATE TABLE IF NOT EXISTS public\.(\w+).*home_region public\.crdb_internal_region NOT NULL AS \(\s*CASE WHEN (\w+) <= .*LOCALITY REGIONAL BY ROW AS home_region$`)
 	schema := storage.Schema{Homes: homesOf(deployments()[3]...)}
 	steps, err := schema.Statements(storage.CockroachDB, "likewise")
 	require.NoError(t, err)
@@ -99,7 +99,7 @@ func TestEverySlotHasItsRegionInTheSchema(t *testing.T) {
 		steps, err := storage.Schema{Homes: homes}.Statements(storage.CockroachDB, "likewise")
 		require.NoError(t, err)
 		for _, step := range steps {
-			if !strings.HasPrefix(step.SQL, "CREATE TABLE IF NOT EXISTS slots") {
+			if !strings.HasPrefix(step.SQL, "CREATE TABLE IF NOT EXISTS public.slots") {
 				continue
 			}
 			branches := branch.FindAllStringSubmatch(step.SQL, -1)

@@ -8,6 +8,8 @@ import (
 	"text/template"
 
 	"github.com/jackc/pgx/v5"
+
+	"likewise/storage/ddl"
 )
 
 //go:embed migrations/*.sql migrations/topology/*.sql
@@ -37,6 +39,12 @@ type blueprint struct {
 	// stays as they have it.
 	complete bool
 }
+
+// Schema qualifies the table name that follows it.
+func (b blueprint) Schema() string { return b.dialect.schema.Prefix() }
+
+// Version is the schema version that the files create.
+func (blueprint) Version() ddl.Version { return ddl.Current() }
 
 // ID is the type of ids, which are compared byte by byte.
 func (b blueprint) ID() string {
@@ -73,7 +81,7 @@ func (b blueprint) Region(slot string) string {
 }
 
 func (b blueprint) regionColumn(slot string) string {
-	return fmt.Sprintf("%s crdb_internal_region NOT NULL AS (\n        %s) STORED", b.column, b.Homes(slot))
+	return fmt.Sprintf("%s public.crdb_internal_region NOT NULL AS (\n        %s) STORED", b.column, b.Homes(slot))
 }
 
 // Global is the locality of tables that are read everywhere and seldom written.

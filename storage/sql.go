@@ -61,6 +61,12 @@ type scope struct {
 	at string
 }
 
+// Schema qualifies the table name that follows it, also inside a string literal.
+func (s scope) Schema() string { return s.dialect.schema.Prefix() }
+
+// SchemaName is the schema's name as the database's catalog has it.
+func (s scope) SchemaName() string { return s.dialect.schema.String() }
+
 // Home restricts a table, by its alias, to the region of a write transaction.
 func (s scope) Home(alias string) string {
 	if s.region == "" {

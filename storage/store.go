@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	"likewise/storage/ddl"
 	"likewise/storage/oldsnapshot"
 	"likewise/storage/pooler"
 	"likewise/storage/primary"
@@ -35,6 +36,12 @@ type Config struct {
 	// as a user who may only read. Default: none on PostgreSQL, so that counts are
 	// read from the primary; ReadURL on CockroachDB.
 	ReplicaURL string
+
+	// Schema holds the tables. Default: public.
+	Schema ddl.SchemaName
+
+	// ReadOnly accepts a URL whose user cannot write. The caller must only read.
+	ReadOnly bool
 
 	// MaxClockOffset is by how much the clocks of CockroachDB's nodes may differ,
 	// their --max-offset. Default 500 ms. Unused on PostgreSQL.
@@ -72,6 +79,9 @@ func (c Config) Validate() error {
 		if err := CheckURL(u.url); err != nil && (u.url != "" || u.field == "URL") {
 			errs = append(errs, fmt.Errorf("%s: %w", u.field, err))
 		}
+	}
+	if err := c.Schema.Validate(); err != nil {
+		errs = append(errs, fmt.Errorf("schema: %w", err))
 	}
 	if c.MaxClockOffset < 0 {
 		errs = append(errs, fmt.Errorf("MaxClockOffset: want 0 or more, have %s", c.MaxClockOffset))
@@ -159,7 +169,7 @@ func (s *Store) open(ctx context.Context, cfg Config) error {
 		return err
 	}
 	s.pooler = poolers[cfg.URL]
-	if s.sql, err = newCatalog(d); err != nil {
+	if s.sql, err = newCatalog(d.in(cfg.Schema)); err != nil {
 		return err
 	}
 	cfg.Committer.Workers = cmp.Or(cfg.Committer.Workers, d.workers)
@@ -200,7 +210,7 @@ func (s *Store) open(ctx context.Context, cfg Config) error {
 			return err
 		}
 	}
-	if err := s.checkWriter(ctx); err != nil {
+	if err := s.checkWriter(ctx, cfg); err != nil {
 		return err
 	}
 	if cfg.ReadURL != cfg.URL {

@@ -10,12 +10,15 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"likewise/storage/ddl"
 )
 
 // Layout is what a database is like, as far as a plan may change it.
 type Layout struct {
 	Dialect  Dialect
 	Database string
+	Schema   ddl.SchemaName
 
 	// Epoch and Served are the topology in force: which region serves a slot.
 	Epoch  int64
@@ -72,7 +75,7 @@ func slotColumns() []struct{ table, slot string } {
 
 // Layout is what a database is like that the Schema's statements have just made.
 func (s Schema) Layout(dialect Dialect, database string) Layout {
-	layout := Layout{Dialect: dialect, Database: database, Epoch: 1, Served: s.Homes}
+	layout := Layout{Dialect: dialect, Database: database, Schema: s.Name, Epoch: 1, Served: s.Homes}
 	if dialect != CockroachDB {
 		return layout
 	}
@@ -129,7 +132,7 @@ func (d *shaper) observe(ctx context.Context) (Layout, error) {
 			return Layout{}, err
 		}
 	}
-	layout.Dialect, layout.Database = d.sql.dialect.name, d.database()
+	layout.Dialect, layout.Database, layout.Schema = d.sql.dialect.name, d.database(), d.sql.dialect.schema
 	layout.Epoch, layout.Served = topology.Epoch, topology.Regions
 	return layout, nil
 }

@@ -138,7 +138,7 @@ func TestANewDatabaseGetsRegionsAndGoal(t *testing.T) { // R42
 
 func TestAMigrationThatStoppedGoesOn(t *testing.T) {
 	t.Parallel()
-	for _, at := range []string{"SET PRIMARY REGION", "ADD REGION", "SURVIVE", "CREATE TABLE IF NOT EXISTS placements", "INSERT INTO placements", "EXISTS counter_shards", "INSERT INTO slots", "INSERT INTO topology"} {
+	for _, at := range []string{"SET PRIMARY REGION", "ADD REGION", "SURVIVE", "CREATE TABLE IF NOT EXISTS public.placements", "INSERT INTO public.placements", "EXISTS public.counter_shards", "INSERT INTO public.slots", "INSERT INTO public.topology"} {
 		t.Run(at, func(t *testing.T) {
 			t.Parallel()
 			e := unmigrated(t)

@@ -145,7 +145,7 @@ func (p *planner) rows() error {
 	}
 	number, begun := p.target()
 	text := planText{
-		blueprint: blueprint{dialect: p.Dialect.details(), homes: p.want.Served, column: placementColumn(number)},
+		blueprint: blueprint{dialect: p.Dialect.details().in(p.Schema), homes: p.want.Served, column: placementColumn(number)},
 		Placement: number, InForce: p.Placement, Before: p.Epoch,
 	}
 	if !begun {
@@ -165,7 +165,7 @@ func (p *planner) rows() error {
 
 // move makes the rows of one table lie by the blueprint's column.
 func (p *planner) move(table Table, slot string, to blueprint) {
-	name := identifier(table.Name)
+	name := p.Schema.Prefix() + identifier(table.Name)
 	if !slices.Contains(table.Columns, to.column) {
 		p.add(Step{
 			Purpose:  fmt.Sprintf("Where each row of %s is to lie.", table.Name),
@@ -192,7 +192,7 @@ func (p *planner) epoch() error {
 		return nil
 	}
 	return p.render("epoch", planText{
-		blueprint: blueprint{homes: p.want.Served},
+		blueprint: blueprint{dialect: p.Dialect.details().in(p.Schema), homes: p.want.Served},
 		Placement: p.Placement, InForce: p.Placement, Before: p.Epoch,
 	})
 }
@@ -212,7 +212,7 @@ func (p *planner) columns() {
 			}
 			p.add(Step{
 				Purpose: fmt.Sprintf("Where rows of %s lay by placement %d.", table.Name, number),
-				SQL:     fmt.Sprintf("ALTER TABLE %s DROP COLUMN IF EXISTS %s", identifier(table.Name), column),
+				SQL:     fmt.Sprintf("ALTER TABLE %s DROP COLUMN IF EXISTS %s", p.Schema.Prefix()+identifier(table.Name), column),
 			})
 		}
 	}

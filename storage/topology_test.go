@@ -188,12 +188,12 @@ func (c *cluster) check(t require.TestingT) {
 
 var (
 	addRegion    = regexp.MustCompile(`^ALTER DATABASE "likewise" ADD REGION IF NOT EXISTS "([^"]+)"$`)
-	addColumn    = regexp.MustCompile(`(?s)^ALTER TABLE "(\w+)" ADD COLUMN IF NOT EXISTS (\w+) crdb_internal_region NOT NULL AS \((.*)\) STORED$`)
-	setLocality  = regexp.MustCompile(`^ALTER TABLE "(\w+)" SET LOCALITY REGIONAL BY ROW AS (\w+)$`)
-	dropColumn   = regexp.MustCompile(`^ALTER TABLE "(\w+)" DROP COLUMN IF EXISTS (\w+)$`)
-	beginMove    = regexp.MustCompile(`(?s)^INSERT INTO moves .*SELECT (\d+), slot, (.*)\n  FROM generate_series`)
-	putInForce   = regexp.MustCompile(`(?s)^WITH moved .* WHERE placement = (\d+) AND \(SELECT max\(placement\) FROM placements\) = (\d+) AND \(SELECT max\(epoch\) FROM topology\) = (\d+)`)
-	raiseEpoch   = regexp.MustCompile(`(?s)^INSERT INTO topology .*SELECT (\d+), slot, (.*)\n  FROM generate_series.*= (\d+)\n`)
+	addColumn    = regexp.MustCompile(`(?s)^ALTER TABLE public\."(\w+)" ADD COLUMN IF NOT EXISTS (\w+) public\.crdb_internal_region NOT NULL AS \((.*)\) STORED$`)
+	setLocality  = regexp.MustCompile(`^ALTER TABLE public\."(\w+)" SET LOCALITY REGIONAL BY ROW AS (\w+)$`)
+	dropColumn   = regexp.MustCompile(`^ALTER TABLE public\."(\w+)" DROP COLUMN IF EXISTS (\w+)$`)
+	beginMove    = regexp.MustCompile(`(?s)^INSERT INTO public.moves .*SELECT (\d+), slot, (.*)\n  FROM generate_series`)
+	putInForce   = regexp.MustCompile(`(?s)^WITH moved .* WHERE placement = (\d+) AND \(SELECT max\(placement\) FROM public.placements\) = (\d+) AND \(SELECT max\(epoch\) FROM public.topology\) = (\d+)`)
+	raiseEpoch   = regexp.MustCompile(`(?s)^INSERT INTO public.topology .*SELECT (\d+), slot, (.*)\n  FROM generate_series.*= (\d+)\n`)
 	caseBranches = regexp.MustCompile(`(?:WHEN \w+ <= (\d+) THEN|ELSE) '([^']+)'`)
 )
 

@@ -32,9 +32,9 @@ func (e *emulated) sentSince(n int, beginning string) (found []string) {
 }
 
 const (
-	lockHead    = "SELECT slot, next_offset FROM slots"
-	touchHead   = "UPDATE slots SET next_offset = next_offset"
-	advanceHead = "UPDATE slots SET next_offset = CASE"
+	lockHead    = "SELECT slot, next_offset FROM public.slots"
+	touchHead   = "UPDATE public.slots SET next_offset = next_offset"
+	advanceHead = "UPDATE public.slots SET next_offset = CASE"
 )
 
 // likes has users like a video, all at once, and demands that all are done.

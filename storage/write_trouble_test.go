@@ -23,7 +23,7 @@ func TestALostRegionIsNoMatterOfTheOthers(t *testing.T) {
 	_, err := s.Topology(t.Context())
 	require.NoError(t, err)
 	likes(t, s, "dog", usersOf("dog", 0, 1)...)
-	lost := e.Script(cockroach.Rule{On: "FROM slots WHERE home_region = 'ap'", Do: cockroach.Stall(), Times: cockroach.Always})
+	lost := e.Script(cockroach.Rule{On: "FROM public.slots WHERE home_region = 'ap'", Do: cockroach.Stall(), Times: cockroach.Always})
 	within := func(limit time.Duration, user storage.UserID) error {
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		defer cancel()
@@ -65,7 +65,7 @@ func TestARefusalCostsNoSession(t *testing.T) { // R43
 				do()
 				return len(e.sentSince(before, "CONNECT"))
 			}
-			refusing := e.Script(cockroach.Rule{On: "FROM slots", Do: cockroach.Fail(state), Times: 24})
+			refusing := e.Script(cockroach.Rule{On: "FROM public.slots", Do: cockroach.Fail(state), Times: 24})
 			require.LessOrEqual(t, opened(func() { likes(t, s, "dog", users(0, 12)...) }), 12, "as many as are in use at once")
 			require.Equal(t, 24, refusing.Hits())
 			require.Empty(t, anomalies(t, e.direct))

@@ -12,10 +12,12 @@ import (
 	"likewise/deploy/local/postgres"
 	"likewise/routing"
 	"likewise/storage"
+	"likewise/storage/ddl"
 )
 
 type migrateCmd struct {
 	DatabaseURL string   `placeholder:"URL" help:"The writer's database: postgres://user:password@host:port/name. With --print it gives the name only; there the default is likewise."`
+	Schema      string   `default:"public" placeholder:"NAME" help:"The SQL schema for the tables. It is created if it is missing. Default ${default}."`
 	Regions     []string `required:"" placeholder:"R" help:"The regions, by name. On a new database each becomes the home of an equal, contiguous range of the 256 slots, and on CockroachDB the first one leads; where there is a topology already, it stays."`
 	Survive     string   `placeholder:"GOAL" help:"On CockroachDB, whose loss the database is to outlive: a zone, or a region, which takes three and makes each commit wait for a second one. Default: region with three regions or more, or where the database has that goal already; else zone."`
 	Roles       bool     `help:"Also make the roles likewise_write, likewise_read and likewise_stale, with the least rights that a node's --database-url, --read-url and --replica-url need."`
@@ -35,7 +37,7 @@ Examples:
 // check implements checker.
 func (c *migrateCmd) check() error {
 	_, err := checkRegions(c.Regions)
-	return gather(c.checkTarget(), checkDatabase("database-url", c.DatabaseURL), err, checkSurvive(c.Survive, c.Dialect, len(c.Regions)))
+	return gather(c.checkTarget(), checkDatabase("database-url", c.DatabaseURL), checkSchema(c.Schema), err, checkSurvive(c.Survive, c.Dialect, len(c.Regions)))
 }
 
 func (c *migrateCmd) checkTarget() error {
@@ -50,6 +52,13 @@ func (c *migrateCmd) checkTarget() error {
 	default:
 		return checkDialect(c.Dialect)
 	}
+}
+
+func checkSchema(name string) error {
+	if err := ddl.SchemaName(name).Validate(); err != nil {
+		return wrongf("schema", "%w", err)
+	}
+	return nil
 }
 
 func checkDialect(name string) error {
@@ -146,7 +155,7 @@ func databaseName(address string) string {
 
 func (c *migrateCmd) schema() (storage.Schema, error) {
 	homes, err := contiguous(c.Regions)
-	return storage.Schema{Homes: homes, Survive: storage.Survival(c.Survive), Roles: c.Roles}, err
+	return storage.Schema{Name: ddl.SchemaName(c.Schema), Homes: homes, Survive: storage.Survival(c.Survive), Roles: c.Roles}, err
 }
 
 // explain says why a database could not be migrated.
@@ -168,7 +177,7 @@ func (c *migrateCmd) migrate(ctx context.Context) (migrated, error) {
 	if err != nil {
 		return migrated{}, usage(err)
 	}
-	store, err := storage.Open(ctx, storage.Config{URL: c.DatabaseURL})
+	store, err := storage.Open(ctx, storage.Config{URL: c.DatabaseURL, Schema: ddl.SchemaName(c.Schema)})
 	if err != nil {
 		return migrated{}, err
 	}
@@ -208,9 +217,15 @@ func migrateTo(ctx context.Context, store *storage.Store, schema storage.Schema)
 	return readTopology(ctx, store)
 }
 
-// migrate prepares the database and returns the topology that it holds then,
-// which may be older and other than regions.
-func migrate(ctx context.Context, store *storage.Store, regions []string) (routing.Topology, error) {
+// migrateIfNeeded migrates a schema that is missing or too old, so a complete schema needs
+// no right to create tables. It returns the stored topology, which may name other regions.
+func migrateIfNeeded(ctx context.Context, store *storage.Store, regions []string) (routing.Topology, error) {
+	switch err := store.CheckVersion(ctx); {
+	case err == nil:
+		return readTopology(ctx, store)
+	case !errors.Is(err, storage.ErrNoSchema) && !errors.Is(err, ddl.ErrSchemaTooOld):
+		return routing.Topology{}, err
+	}
 	homes, err := contiguous(regions)
 	if err != nil {
 		return routing.Topology{}, err

@@ -15,6 +15,7 @@ import (
 	"likewise/regions"
 	"likewise/routing"
 	"likewise/storage"
+	"likewise/storage/ddl"
 )
 
 // node is everything that runs in a serving process.
@@ -92,6 +93,7 @@ func (n *node) close() {
 func (n *node) storageConfig() storage.Config {
 	return storage.Config{
 		URL:            n.flags.DatabaseURL,
+		Schema:         ddl.SchemaName(n.flags.Schema),
 		ReadURL:        n.flags.ReadURL,
 		ReplicaURL:     n.flags.ReplicaURL,
 		MaxClockOffset: n.flags.MaxClockOffset,
@@ -123,11 +125,14 @@ func (n *node) coldSlot(slot storage.Slot) storage.Slot {
 }
 
 // topology reads the topology, and checks that the node may do what serving
-// takes. A node that runs alone migrates its database first; with others around,
+// takes. A node that runs alone migrates its database if needed; with others around,
 // that is a step of its own.
 func (n *node) topology(ctx context.Context) (routing.Topology, error) {
 	if n.flags.alone() {
 		return n.ownTopology(ctx)
+	}
+	if err := n.store.CheckVersion(ctx); err != nil {
+		return routing.Topology{}, err
 	}
 	if err := n.store.CheckRights(ctx); err != nil {
 		return routing.Topology{}, err
@@ -159,7 +164,7 @@ func (n *node) checkRegion(ctx context.Context, topology routing.Topology) error
 
 func (n *node) ownTopology(ctx context.Context) (routing.Topology, error) {
 	self := n.flags.Region
-	topology, err := migrate(ctx, n.store, []string{self})
+	topology, err := migrateIfNeeded(ctx, n.store, []string{self})
 	if err != nil {
 		return topology, err
 	}

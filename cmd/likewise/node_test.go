@@ -110,5 +110,5 @@ func TestTopologyFindsTheRunningDemo(t *testing.T) {
 	status, stdout, stderr := invoke(t, "topology", "plan", "--serve", "us=0-9")
 	require.Equal(t, statusOK, status, stderr)
 	require.Contains(t, stdout, "-- postgres, topology epoch 1: eu serves 128 slots, us serves 128 slots")
-	require.Contains(t, stdout, "INSERT INTO topology")
+	require.Contains(t, stdout, "INSERT INTO public.topology")
 }

@@ -15,6 +15,7 @@ type serveCmd struct {
 	Name        string `placeholder:"N" group:"self" help:"The node's name, unique among all that run; it should stay the same over restarts, as slots follow it. Default: the host's name."`
 	Listen      string `default:"127.0.0.1:8080" placeholder:"ADDR" group:"self" help:"host:port for users, who call by Connect, gRPC, gRPC-Web or REST, over HTTP/1.1 or HTTP/2; also health checks. Port 0 takes a free one. Default ${default}."`
 	DatabaseURL string `required:"" placeholder:"URL" group:"self" help:"The writer's database: postgres://user:password@host:port/name?sslmode=verify-full. A host on another machine needs an sslmode. Better given in the environment than on the command line, where every user of the machine reads it."`
+	Schema      string `default:"public" placeholder:"NAME" group:"self" help:"The SQL schema that holds the tables, as given to migrate. Default ${default}."`
 	OpsListen   string `placeholder:"ADDR" group:"self" help:"host:port for operators: /metrics, /debug/pprof/, reflection, Health/Watch, AdminService, and all that --listen serves. Keep it private: metrics and profiles need no token. Default: 127.0.0.1:8180, or a free port if that port is taken."`
 	LogFormat   string `default:"json" enum:"json,console" group:"self" help:"json or console. Default ${default}."`
 	LogLevel    string `default:"info" enum:"debug,info,warn,error" group:"self" help:"debug, info, warn or error. What is logged before the node serves is written once it does, and not at all if it cannot, but for debug. Default ${default}."`

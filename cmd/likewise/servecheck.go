@@ -43,6 +43,7 @@ func (c *serveCmd) checkSelf() error {
 func (c *serveCmd) checkDatabases() error {
 	return gather(
 		checkDatabase("database-url", c.DatabaseURL),
+		checkSchema(c.Schema),
 		checkDatabase("read-url", c.ReadURL),
 		checkDatabase("replica-url", c.ReplicaURL),
 		notNegative("max-clock-offset", c.MaxClockOffset),

@@ -9,6 +9,7 @@ import (
 	"text/tabwriter"
 
 	"likewise/storage"
+	"likewise/storage/ddl"
 )
 
 type sqlCmd struct {
@@ -18,6 +19,7 @@ type sqlCmd struct {
 
 	Explain     bool   `help:"Ask a cluster of CockroachDB for its plans and settings instead, and judge them. It changes nothing, but holds one slot for a moment."`
 	DatabaseURL string `placeholder:"URL" help:"With --explain: a gateway of the cluster, postgres://user@host:port/name, once for each region. Else it gives the name only; there the default is likewise."`
+	Schema      string `default:"public" placeholder:"NAME" help:"The SQL schema that holds the tables, as given to migrate. Default ${default}."`
 	JSON        bool   `name:"json" help:"Print JSON: each statement with its purpose, regions and parameters; with --explain, each answer with its problems."`
 }
 
@@ -36,7 +38,7 @@ func (c *sqlCmd) check() error {
 	if c.Explain {
 		return c.checkExplain()
 	}
-	err := checkDatabase("database-url", c.DatabaseURL)
+	err := gather(checkDatabase("database-url", c.DatabaseURL), checkSchema(c.Schema))
 	if len(c.Regions) == 0 {
 		return gather(err, wrongf("regions", "name the regions whose statements are wanted, such as eu,us,ap; or ask a cluster by --explain"))
 	}
@@ -47,7 +49,7 @@ func (c *sqlCmd) check() error {
 // checkExplain refuses flags of what is not asked of a cluster: it says itself
 // what it is and which regions it has.
 func (c *sqlCmd) checkExplain() error {
-	errs := []error{checkDatabase("database-url", c.DatabaseURL)}
+	errs := []error{checkDatabase("database-url", c.DatabaseURL), checkSchema(c.Schema)}
 	if c.DatabaseURL == "" {
 		errs = append(errs, disagreef([]string{"explain", "database-url"}, "it asks a cluster: name one of its gateways by --database-url"))
 	}
@@ -63,7 +65,7 @@ func (c *sqlCmd) dialect() string { return cmp.Or(c.Dialect, string(storage.Cock
 
 func (c *sqlCmd) schema() (storage.Schema, error) {
 	homes, err := contiguous(c.Regions)
-	return storage.Schema{Homes: homes, Survive: storage.Survival(c.Survive)}, err
+	return storage.Schema{Name: ddl.SchemaName(c.Schema), Homes: homes, Survive: storage.Survival(c.Survive)}, err
 }
 
 func (c *sqlCmd) Run(ctx context.Context, std streams) error {
@@ -91,7 +93,7 @@ func (c *sqlCmd) Run(ctx context.Context, std streams) error {
 
 // explain runs the checklist.
 func (c *sqlCmd) explain(ctx context.Context, out io.Writer) error {
-	findings, err := storage.Checklist(ctx, c.DatabaseURL)
+	findings, err := storage.Checklist(ctx, c.DatabaseURL, ddl.SchemaName(c.Schema))
 	if errors.Is(err, storage.ErrNotCockroach) {
 		return wrongf("database-url", "%w", err)
 	}

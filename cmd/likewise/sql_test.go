@@ -114,12 +114,12 @@ func TestSQLExplain(t *testing.T) {
 // uniqueness in other regions.
 func scriptPlans(gateway *cockroach.Server) {
 	gateway.Reply(`^SHOW CLUSTER SETTING`, []string{"setting"}, []string{"2048"})
-	gateway.Reply(`FROM TABLE slots`, []string{"target", "raw_config_sql"}, []string{"TABLE slots", "gc.ttlseconds = 600"})
-	gateway.Reply(`FROM TABLE counter_shards`, []string{"target", "raw_config_sql"}, []string{"TABLE counter_shards", "gc.ttlseconds = 3600"})
+	gateway.Reply(`FROM TABLE public.slots`, []string{"target", "raw_config_sql"}, []string{"TABLE public.slots", "gc.ttlseconds = 600"})
+	gateway.Reply(`FROM TABLE public.counter_shards`, []string{"target", "raw_config_sql"}, []string{"TABLE public.counter_shards", "gc.ttlseconds = 3600"})
 	for _, region := range []string{"us", "ap", "eu"} {
 		named := `^EXPLAIN .*home_region = '` + region + `'`
 		if region == "eu" {
-			gateway.Reply(`^EXPLAIN INSERT INTO changes`, []string{"info"}, []string{"• constraint-check"})
+			gateway.Reply(`^EXPLAIN INSERT INTO public.changes`, []string{"info"}, []string{"• constraint-check"})
 			named = `^EXPLAIN `
 		}
 		gateway.Reply(named, []string{"info"},

@@ -11,6 +11,7 @@ import (
 	"likewise/regions"
 	"likewise/routing"
 	"likewise/storage"
+	"likewise/storage/ddl"
 )
 
 // This file holds the words for what keeps a process from starting: what was
@@ -69,7 +70,13 @@ func explainDatabase(flag string, err error) error {
 		return status
 	}
 	if errors.Is(err, storage.ErrNoSchema) {
-		return wrongf(flag, "the database holds no Likewise yet: run \"likewise migrate --regions …\" on it, with all regions by name")
+		return wrongf(flag, "the database holds no Likewise yet: run \"likewise migrate --regions …\" on it, with all regions by name, or correct --schema")
+	}
+	if foreign, ok := errors.AsType[*ddl.ForeignTableError](err); ok {
+		return wrongf("schema", "%w; nothing was changed: give Likewise a schema of its own, such as --schema likes", foreign)
+	}
+	if errors.Is(err, ddl.ErrSchemaTooOld) || errors.Is(err, ddl.ErrBinaryTooOld) {
+		return wrongf(flag, "%w", err)
 	}
 	if connect, ok := errors.AsType[*storage.ConnectError](err); ok {
 		return wrongf(flag, "%w; %s", connect, advice(connect))
@@ -110,7 +117,7 @@ func advice(err *storage.ConnectError) string {
 func grants(err *storage.ConnectError) string {
 	user := quoted(err.User)
 	if len(err.Missing) == 0 {
-		return fmt.Sprintf("let its owner do it, or GRANT CREATE, CONNECT ON DATABASE %s TO %s and GRANT USAGE, CREATE ON SCHEMA public TO %s", quoted(err.Database), user, user)
+		return fmt.Sprintf("let its owner do it, or GRANT CREATE, CONNECT ON DATABASE %s TO %s and GRANT USAGE, CREATE ON SCHEMA public TO %s (or on the schema that --schema names)", quoted(err.Database), user, user)
 	}
 	return fmt.Sprintf("GRANT these TO %s", user)
 }

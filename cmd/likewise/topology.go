@@ -12,11 +12,13 @@ import (
 	"likewise/cmd/likewise/internal/demo"
 	"likewise/routing"
 	"likewise/storage"
+	"likewise/storage/ddl"
 )
 
 type topologyCmd struct {
 	Action      string   `arg:"" enum:"plan,apply" help:"plan: print what would be done. apply: do it."`
 	DatabaseURL string   `placeholder:"URL" help:"The writer's database: postgres://user:password@host:port/name, as a user who may change its schema. Default: that of the running demo."`
+	Schema      string   `default:"public" placeholder:"NAME" help:"The SQL schema that holds the tables, as given to migrate. Default ${default}."`
 	Regions     []string `placeholder:"R" help:"All regions that are to serve, by name: each gets an equal share of the slots, and as few as possible change hands. Default: those that serve now, with what they have."`
 	Serve       []string `placeholder:"R=SLOTS" help:"Slots that a region is to serve, such as eu=0-84 or eu=7. Not with --regions."`
 	MoveRows    bool     `help:"On CockroachDB, also move each slot's rows to the region that is to serve it. This rewrites all big tables."`
@@ -54,7 +56,7 @@ func (c *topologyCmd) check() error {
 		_, err := parseShare(text)
 		errs = append(errs, err)
 	}
-	return gather(append(errs, checkDatabase("database-url", c.DatabaseURL), checkGoal(c.Survive))...)
+	return gather(append(errs, checkDatabase("database-url", c.DatabaseURL), checkSchema(c.Schema), checkGoal(c.Survive))...)
 }
 
 func (c *topologyCmd) Run(ctx context.Context, std streams) error {
@@ -69,7 +71,7 @@ func (c *topologyCmd) run(ctx context.Context, std streams) error {
 	if err != nil {
 		return err
 	}
-	store, err := storage.Open(ctx, storage.Config{URL: url})
+	store, err := storage.Open(ctx, storage.Config{URL: url, Schema: ddl.SchemaName(c.Schema)})
 	if err != nil {
 		return err
 	}

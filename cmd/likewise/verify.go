@@ -12,6 +12,7 @@ import (
 	"likewise/cmd/likewise/internal/demo"
 	"likewise/regions"
 	"likewise/storage"
+	"likewise/storage/ddl"
 )
 
 type verifyCmd struct {
@@ -19,6 +20,7 @@ type verifyCmd struct {
 
 	All         bool     `help:"Every video with a reaction or a count."`
 	DatabaseURL string   `placeholder:"URL" help:"The writer's database. Default: that of the running demo."`
+	Schema      string   `default:"public" placeholder:"NAME" help:"The SQL schema that holds the tables, as given to migrate. Default ${default}."`
 	Addr        []string `placeholder:"ADDR" help:"Nodes whose shown counts are compared: host:port, or https://host:port. Default: all nodes of the running demo."`
 	CA          string   `name:"ca" placeholder:"FILE" type:"path" help:"PEM certificates of the CA that signed https:// nodes'. Default: those that this machine trusts."`
 	Token       string   `placeholder:"JWT" help:"A bearer token, where counts are private."`
@@ -45,7 +47,7 @@ func (c *verifyCmd) check() error {
 		_, err := baseURL(addr)
 		errs = append(errs, err)
 	}
-	return gather(append(errs, checkCA(c.CA, c.Addr...), checkDatabase("database-url", c.DatabaseURL))...)
+	return gather(append(errs, checkCA(c.CA, c.Addr...), checkDatabase("database-url", c.DatabaseURL), checkSchema(c.Schema))...)
 }
 
 func (c *verifyCmd) Run(ctx context.Context, std streams) error {
@@ -59,7 +61,7 @@ func (c *verifyCmd) Run(ctx context.Context, std streams) error {
 	}
 	transport.MaxIdleConnsPerHost = audit.Parallel
 	defer transport.CloseIdleConnections()
-	store, err := storage.Open(ctx, storage.Config{URL: url})
+	store, err := storage.Open(ctx, storage.Config{URL: url, Schema: ddl.SchemaName(c.Schema), ReadOnly: true})
 	if err != nil {
 		return explainDatabase("database-url", err)
 	}

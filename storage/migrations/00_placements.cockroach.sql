@@ -1,5 +1,5 @@
 -- Where the rows of a slot lie. The highest placement is in force; each has a column of its own in every table by row.
-CREATE TABLE IF NOT EXISTS placements (
+CREATE TABLE IF NOT EXISTS {{.Schema}}placements (
     placement  INT8        NOT NULL,
     slot       INT8        NOT NULL,
     region     TEXT        NOT NULL,

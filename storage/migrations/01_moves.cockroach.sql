@@ -1,5 +1,5 @@
 -- Placements that were begun. A number is given once, so that a column means the same in every table, whoever goes on with a move or gives it up.
-CREATE TABLE IF NOT EXISTS moves (
+CREATE TABLE IF NOT EXISTS {{.Schema}}moves (
     placement  INT8        NOT NULL,
     slot       INT8        NOT NULL,
     region     TEXT        NOT NULL,

@@ -1,5 +1,5 @@
 -- How often each node name has started: what orders its words in gossip.
-CREATE TABLE IF NOT EXISTS nodes (
+CREATE TABLE IF NOT EXISTS {{.Schema}}nodes (
     name        TEXT        NOT NULL,
     incarnation INT8        NOT NULL,
     started_at  TIMESTAMPTZ NOT NULL,

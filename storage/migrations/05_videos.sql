@@ -1,5 +1,5 @@
 -- Only videos whose state an administrator set. No row: active.
-CREATE TABLE IF NOT EXISTS videos (
+CREATE TABLE IF NOT EXISTS {{.Schema}}videos (
     video_id   {{.ID}}     NOT NULL,
     state      INT2        NOT NULL,
     generation INT8        NOT NULL DEFAULT 1,

@@ -1,5 +1,5 @@
 -- Which region serves a slot. The highest epoch is in force.
-CREATE TABLE IF NOT EXISTS topology (
+CREATE TABLE IF NOT EXISTS {{.Schema}}topology (
     epoch      INT8        NOT NULL,
     slot       INT8        NOT NULL,
     region     TEXT        NOT NULL,

@@ -1,5 +1,5 @@
 -- The heads. Read and written by the write path only: a head is locked nearly always.
-CREATE TABLE IF NOT EXISTS slots (
+CREATE TABLE IF NOT EXISTS {{.Schema}}slots (
     slot        INT8 NOT NULL,{{.Region "slot"}}
     next_offset INT8 NOT NULL DEFAULT 1,
     CONSTRAINT slots_pkey PRIMARY KEY (slot),

@@ -1,2 +1,2 @@
 -- A head has a new version with every batch; nobody reads old ones.
-ALTER TABLE slots CONFIGURE ZONE USING gc.ttlseconds = 600;
+ALTER TABLE {{.Schema}}slots CONFIGURE ZONE USING gc.ttlseconds = 600;

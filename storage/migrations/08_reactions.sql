@@ -1,5 +1,5 @@
 -- The truth: one row per (video, user). reaction 0 is a tombstone. The key begins with the slot, so that a hot video is no hot range.
-CREATE TABLE IF NOT EXISTS reactions (
+CREATE TABLE IF NOT EXISTS {{.Schema}}reactions (
     slot         INT8        NOT NULL,
     video_id     {{.ID}}     NOT NULL,
     user_id      {{.ID}}     NOT NULL,{{.Region "slot"}}

@@ -1,5 +1,5 @@
 -- The addends of each video's counts. rev goes up by one per update, and starts at the clock's microseconds.
-CREATE TABLE IF NOT EXISTS counter_shards (
+CREATE TABLE IF NOT EXISTS {{.Schema}}counter_shards (
     video_id     {{.ID}}     NOT NULL,
     counter_slot INT8        NOT NULL,{{.Region "counter_slot"}}
     likes        INT8        NOT NULL,

@@ -1,5 +1,5 @@
 -- Every transition, gap-free and in commit order per slot. (slot, log_offset) is the event's id.
-CREATE TABLE IF NOT EXISTS changes (
+CREATE TABLE IF NOT EXISTS {{.Schema}}changes (
     slot         INT8        NOT NULL,
     log_offset   INT8        NOT NULL,{{.Region "slot"}}
     video_id     {{.ID}}     NOT NULL,

@@ -1,5 +1,5 @@
 -- Results of requests that carried a key. Every read filters expires_at.
-CREATE TABLE IF NOT EXISTS idempotency (
+CREATE TABLE IF NOT EXISTS {{.Schema}}idempotency (
     slot         INT8        NOT NULL,
     user_id      {{.ID}}     NOT NULL,
     video_id     {{.ID}}     NOT NULL,

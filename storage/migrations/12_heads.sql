@@ -1,2 +1,2 @@
 -- One head per slot.
-INSERT INTO slots (slot) SELECT g FROM generate_series(0, 255) AS t (g) ON CONFLICT (slot) DO NOTHING;
+INSERT INTO {{.Schema}}slots (slot) SELECT g FROM generate_series(0, 255) AS t (g) ON CONFLICT (slot) DO NOTHING;

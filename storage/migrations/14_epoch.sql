@@ -1,6 +1,6 @@
 -- Epoch 1, whole or not at all; whoever comes second leaves it as it is.
-INSERT INTO topology (epoch, slot, region)
+INSERT INTO {{.Schema}}topology (epoch, slot, region)
 SELECT 1, slot, {{.Homes "slot"}}
   FROM generate_series(0, 255) AS s (slot)
- WHERE NOT EXISTS (SELECT 1 FROM topology)
+ WHERE NOT EXISTS (SELECT 1 FROM {{.Schema}}topology)
     ON CONFLICT (epoch, slot) DO NOTHING;

@@ -5,7 +5,7 @@
 // those, and shares server sessions with other applications. So a pooled connection prepares
 // no named statement, and sets its settings for one transaction at a time.
 //
-// Every transaction that locks or writes must start with [SendBatch], [Send] or [Exec].
+// Every transaction that locks or writes must start with [SendBatch] or [Send].
 // So must a read for a request: without statement_timeout, a blocked read outlives its client.
 package pooler
 

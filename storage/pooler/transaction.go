@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
@@ -60,13 +59,4 @@ func SendBatch(ctx context.Context, conn *pgx.Conn, batch *pgx.Batch) error {
 // Send is SendBatch on a connection of pool.
 func Send(ctx context.Context, pool *pgxpool.Pool, batch *pgx.Batch) error {
 	return pool.AcquireFunc(ctx, func(conn *pgxpool.Conn) error { return SendBatch(ctx, conn.Conn(), batch) })
-}
-
-// Exec runs SQL without parameters. Behind a pooler, the SQL shares a transaction with the
-// settings. So Exec is not for statements such as CREATE INDEX CONCURRENTLY.
-func Exec(ctx context.Context, conn *pgx.Conn, sql string) (pgconn.CommandTag, error) {
-	if text, ok := pendingSettings(conn); ok {
-		sql = text + "; " + sql
-	}
-	return conn.Exec(ctx, sql)
 }

@@ -1,6 +1,6 @@
 -- Moves the heads, from the offsets read ($2) to the next ones ($3). A head that moved since it was locked becomes NULL: an error (23502), and nothing commits. The slots are values and no join, so that no plan can read heads that others hold.
 -- Index: slots_pkey.
 -- Regions: the slot's.
-UPDATE slots
+UPDATE {{.Schema}}slots
    SET next_offset = CASE WHEN next_offset = ($2::INT8[])[array_position($1::INT8[], slot)] THEN ($3::INT8[])[array_position($1::INT8[], slot)] END
  WHERE {{.Home ""}}slot = ANY ($1::INT8[]);

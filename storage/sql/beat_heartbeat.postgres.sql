@@ -2,9 +2,9 @@
 -- Index: heartbeat_pkey.
 -- Regions: the primary.
 WITH beaten AS (
-    INSERT INTO heartbeat AS h (name, beat_at, identity)
+    INSERT INTO {{.Schema}}heartbeat AS h (name, beat_at, identity)
     SELECT 'primary', now(), {{.Identity}}
-     WHERE NOT EXISTS (SELECT 1 FROM heartbeat AS l WHERE l.name = 'primary' AND l.beat_at > now() - INTERVAL '400 milliseconds')
+     WHERE NOT EXISTS (SELECT 1 FROM {{.Schema}}heartbeat AS l WHERE l.name = 'primary' AND l.beat_at > now() - INTERVAL '400 milliseconds')
         ON CONFLICT (name) DO UPDATE SET beat_at = excluded.beat_at, identity = excluded.identity WHERE h.beat_at <= excluded.beat_at - INTERVAL '400 milliseconds'
 )
-SELECT clock_timestamp(), (SELECT l.beat_at FROM heartbeat AS l WHERE l.name = 'primary');
+SELECT clock_timestamp(), (SELECT l.beat_at FROM {{.Schema}}heartbeat AS l WHERE l.name = 'primary');

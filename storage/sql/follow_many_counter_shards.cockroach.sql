@@ -3,6 +3,6 @@
 -- Regions: all, by local replicas.
 SELECT now() AS as_of, q.place, coalesce(v.state, 1)::INT2, c.counter_slot, c.likes, c.dislikes, c.rev
   FROM unnest($1::TEXT[]) WITH ORDINALITY AS q (video_id, place)
-  LEFT JOIN videos AS v ON v.video_id = q.video_id AND v.video_id = ANY ($1::TEXT[])
-  LEFT JOIN counter_shards AS c ON c.video_id = q.video_id AND c.video_id = ANY ($1::TEXT[])
+  LEFT JOIN {{.Schema}}videos AS v ON v.video_id = q.video_id AND v.video_id = ANY ($1::TEXT[])
+  LEFT JOIN {{.Schema}}counter_shards AS c ON c.video_id = q.video_id AND c.video_id = ANY ($1::TEXT[])
     {{.AsOf}};

@@ -3,5 +3,5 @@
 -- Regions: none.
 SELECT q.privilege || ' on ' || q.table_name
   FROM unnest($1::TEXT[], $2::TEXT[]) AS q (table_name, privilege)
- WHERE NOT has_table_privilege(q.table_name, q.privilege)
+ WHERE NOT has_table_privilege('{{.Schema}}' || q.table_name, q.privilege)
  ORDER BY q.table_name, q.privilege;

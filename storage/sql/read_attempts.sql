@@ -3,4 +3,4 @@
 -- Regions: the slot's.
 SELECT c.slot, c.attempt_id
   FROM unnest($1::INT8[], $2::INT8[]) AS q (slot, log_offset)
- INNER {{.Lookup}}JOIN changes AS c ON c.slot = q.slot AND c.log_offset = q.log_offset;
+ INNER {{.Lookup}}JOIN {{.Schema}}changes AS c ON c.slot = q.slot AND c.log_offset = q.log_offset;

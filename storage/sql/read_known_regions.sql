@@ -1,4 +1,4 @@
 -- Which regions any epoch has named.
 -- Reads all of topology.
 -- Regions: the local replica.
-SELECT DISTINCT region FROM topology ORDER BY region;
+SELECT DISTINCT region FROM {{.Schema}}topology ORDER BY region;

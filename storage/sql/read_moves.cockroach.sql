@@ -1,5 +1,5 @@
 -- The placements that were begun and are not in force.
 -- Index: moves_pkey, placements_pkey.
 -- Regions: the local replica.
-SELECT placement, slot, region FROM moves
- WHERE placement > (SELECT max(placement) FROM placements) ORDER BY placement, slot;
+SELECT placement, slot, region FROM {{.Schema}}moves
+ WHERE placement > (SELECT max(placement) FROM {{.Schema}}placements) ORDER BY placement, slot;

@@ -1,5 +1,5 @@
 -- Where rows lie, by the placement in force.
 -- Index: placements_pkey.
 -- Regions: the local replica.
-SELECT placement, slot, region FROM placements
- WHERE placement = (SELECT max(placement) FROM placements) ORDER BY slot;
+SELECT placement, slot, region FROM {{.Schema}}placements
+ WHERE placement = (SELECT max(placement) FROM {{.Schema}}placements) ORDER BY slot;

@@ -2,4 +2,4 @@
 -- Index: none.
 -- Regions: none.
 SELECT table_name, column_name FROM information_schema.columns
- WHERE table_schema = 'public' AND column_name LIKE 'home\_region%' ORDER BY table_name, column_name;
+ WHERE table_schema = '{{.SchemaName}}' AND column_name LIKE 'home\_region%' ORDER BY table_name, column_name;

@@ -2,7 +2,7 @@
 -- Index: counter_shards_pkey.
 -- Regions: the counter shard's.
 WITH updated AS (
-  UPDATE counter_shards AS c
+  UPDATE {{.Schema}}counter_shards AS c
      SET likes = c.likes + u.likes, dislikes = c.dislikes + u.dislikes, rev = c.rev + 1, updated_at = now()
     FROM unnest($1::TEXT[], $2::INT8[], $3::INT8[], $4::INT8[]) AS u (video_id, counter_slot, likes, dislikes)
    WHERE c.video_id = u.video_id AND c.counter_slot = u.counter_slot

@@ -1,4 +1,4 @@
 -- A look-up writes the heads that it locked, so that it cannot commit beside the attempt it asks about.
 -- Index: slots_pkey.
 -- Regions: the slot's.
-UPDATE slots SET next_offset = next_offset WHERE {{.Home ""}}slot = ANY ($1::INT8[]);
+UPDATE {{.Schema}}slots SET next_offset = next_offset WHERE {{.Home ""}}slot = ANY ($1::INT8[]);

@@ -1,6 +1,6 @@
 -- From here on these regions serve the slots. Running nodes read the higher epoch within seconds.
-INSERT INTO topology (epoch, slot, region)
+INSERT INTO {{.Schema}}topology (epoch, slot, region)
 SELECT {{.Epoch}}, slot, {{.Homes "slot"}}
   FROM generate_series(0, 255) AS s (slot)
- WHERE (SELECT max(epoch) FROM topology) = {{.Before}}
+ WHERE (SELECT max(epoch) FROM {{.Schema}}topology) = {{.Before}}
     ON CONFLICT (epoch, slot) DO NOTHING;

@@ -1,6 +1,6 @@
 -- A move begins: its number stands for these regions from now on, also if it is given up.
-INSERT INTO moves (placement, slot, region)
+INSERT INTO {{.Schema}}moves (placement, slot, region)
 SELECT {{.Placement}}, slot, {{.Homes "slot"}}
   FROM generate_series(0, 255) AS s (slot)
- WHERE NOT EXISTS (SELECT 1 FROM moves WHERE placement >= {{.Placement}})
+ WHERE NOT EXISTS (SELECT 1 FROM {{.Schema}}moves WHERE placement >= {{.Placement}})
     ON CONFLICT (placement, slot) DO NOTHING;

@@ -8,14 +8,17 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
+// tableName is a name with an optional schema. Its group holds the name alone.
+const tableName = `(?:"?\w+"?\.)?` + name
+
 // tableRewrites are the statements about tables that PostgreSQL does not know.
 func (s *Server) tableRewrites(whole func(string, func(*statement, []string) *refusal) rewrite) []rewrite {
 	return []rewrite{
-		whole(`ALTER TABLE (?:IF EXISTS )?`+name+` CONFIGURE ZONE USING ([a-z_.]+) = (.+)`, s.configureZone),
-		whole(`ALTER TABLE (?:IF EXISTS )?`+name+` SET LOCALITY (GLOBAL|REGIONAL BY ROW AS `+name+`)`, s.setLocality),
-		whole(`ALTER TABLE (?:IF EXISTS )?`+name+` SET \((.*)\)`, setParameters),
-		whole(`ALTER TABLE (?:IF EXISTS )?`+name+` DROP COLUMN (?:IF EXISTS )?`+name, s.dropColumn),
-		whole(`ALTER TABLE `+name+` SPLIT AT .*`, carriedOut("ALTER TABLE", nil)),
+		whole(`ALTER TABLE (?:IF EXISTS )?`+tableName+` CONFIGURE ZONE USING ([a-z_.]+) = (.+)`, s.configureZone),
+		whole(`ALTER TABLE (?:IF EXISTS )?`+tableName+` SET LOCALITY (GLOBAL|REGIONAL BY ROW AS `+name+`)`, s.setLocality),
+		whole(`ALTER TABLE (?:IF EXISTS )?`+tableName+` SET \((.*)\)`, setParameters),
+		whole(`ALTER TABLE (?:IF EXISTS )?`+tableName+` DROP COLUMN (?:IF EXISTS )?`+name, s.dropColumn),
+		whole(`ALTER TABLE `+tableName+` SPLIT AT .*`, carriedOut("ALTER TABLE", nil)),
 	}
 }
 
@@ -32,7 +35,7 @@ func carriedOut(tag string, do func(found []string) action) func(*statement, []s
 
 var (
 	localityPattern = regexp.MustCompile(`(?i) LOCALITY (GLOBAL|REGIONAL BY ROW(?: AS ` + name + `)?|REGIONAL BY TABLE(?: IN (?:PRIMARY REGION|` + name + `))?)$`)
-	createPattern   = regexp.MustCompile(`(?i)^CREATE TABLE (?:IF NOT EXISTS )?` + name)
+	createPattern   = regexp.MustCompile(`(?i)^CREATE TABLE (?:IF NOT EXISTS )?` + tableName)
 	textPattern     = regexp.MustCompile(`\bTEXT\b`)
 	ttlPattern      = regexp.MustCompile(`(?i) WITH \((ttl_[^()]*(?:\([^()]*\)[^()]*)*)\)`)
 )
@@ -119,7 +122,7 @@ func (s *Server) checkRegionColumn(ctx context.Context, database, table, column 
 	var nullable bool
 	err := s.admin(ctx, database, func(conn *pgx.Conn) error {
 		return conn.QueryRow(ctx, `SELECT udt_name::TEXT, is_nullable = 'YES' FROM information_schema.columns
-			WHERE table_schema = 'public' AND table_name = $1 AND column_name = $2`, table, column).Scan(&kind, &nullable)
+			WHERE table_name = $1 AND column_name = $2`, table, column).Scan(&kind, &nullable)
 	})
 	switch {
 	case err != nil:
@@ -157,7 +160,7 @@ func (s *Server) configureZone(st *statement, found []string) *refusal {
 	return carriedOut("CONFIGURE ZONE 1", func(found []string) action {
 		return func(ctx context.Context, on *session) *refusal {
 			err := s.admin(ctx, on.database, func(conn *pgx.Conn) error {
-				_, err := conn.Exec(ctx, `INSERT INTO emulated.zones (table_name, variable, value) SELECT $1::REGCLASS::TEXT, $2, $3
+				_, err := conn.Exec(ctx, `INSERT INTO emulated.zones (table_name, variable, value) SELECT (SELECT min(tablename::TEXT) FROM pg_tables WHERE tablename = $1), $2, $3
 					ON CONFLICT (table_name, variable) DO UPDATE SET value = excluded.value`, identifier(found[1]), strings.ToLower(found[2]), found[3])
 				return err
 			})

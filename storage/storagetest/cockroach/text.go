@@ -38,6 +38,9 @@ func identifier(text string) string {
 	return strings.ToLower(text)
 }
 
+// unqualified reads a table's name without its schema.
+func unqualified(text string) string { return identifier(text[strings.LastIndex(text, ".")+1:]) }
+
 // identifiers reads a list of names with commas.
 func identifiers(list string) []string {
 	var names []string
@@ -49,7 +52,7 @@ func identifiers(list string) []string {
 	return names
 }
 
-var wordPattern = regexp.MustCompile(`'(?:[^']|'')*'|"[^"]*"|[A-Za-z_][A-Za-z0-9_.]*|\$?[0-9]+|\S`)
+var wordPattern = regexp.MustCompile(`'(?:[^']|'')*'|"[^"]*"(?:\.\w+)?|[A-Za-z_][A-Za-z0-9_.]*|\$?[0-9]+|\S`)
 
 // words splits a normalised statement. Keywords and names are in capitals but
 // for what stands in quotes.
@@ -71,10 +74,10 @@ func tablesWritten(ws []string) []string {
 	for i, w := range ws {
 		switch {
 		case (w == "INSERT" || w == "UPSERT") && next(i+1) == "INTO", w == "DELETE" && next(i+1) == "FROM":
-			tables = append(tables, identifier(next(i+2)))
+			tables = append(tables, unqualified(next(i+2)))
 		case w == "UPDATE" && !slices.Contains([]string{"FOR", "DO", "ON", "KEY", ","}, ws[max(i-1, 0)]) &&
 			!slices.Contains([]string{"ON", "OF", ",", "UPDATE"}, next(i+1)):
-			tables = append(tables, identifier(next(i+1)))
+			tables = append(tables, unqualified(next(i+1)))
 		}
 	}
 	return tables
@@ -85,7 +88,7 @@ func tablesRead(ws []string) []string {
 	var tables []string
 	for i, w := range ws[:max(len(ws)-1, 0)] {
 		if (w == "FROM" || w == "JOIN") && ws[i+1] != "(" {
-			tables = append(tables, identifier(ws[i+1]))
+			tables = append(tables, unqualified(ws[i+1]))
 		}
 	}
 	return tables

@@ -23,7 +23,7 @@ SET database = "likewise";
 SELECT set_config(name, 'off', false) FROM pg_catalog.pg_settings WHERE name = 'create_table_with_schema_locked';
 
 -- Where the rows of a slot lie. The highest placement is in force; each has a column of its own in every table by row.
-CREATE TABLE IF NOT EXISTS placements (
+CREATE TABLE IF NOT EXISTS public.placements (
     placement  INT8        NOT NULL,
     slot       INT8        NOT NULL,
     region     TEXT        NOT NULL,
@@ -35,14 +35,14 @@ CREATE TABLE IF NOT EXISTS placements (
 ) LOCALITY GLOBAL;
 
 -- Placement 1, whole or not at all; whoever comes second leaves it as it is.
-INSERT INTO placements (placement, slot, region)
+INSERT INTO public.placements (placement, slot, region)
 SELECT 1, slot, CASE WHEN slot <= 255 THEN 'us-east1' ELSE 'us-east1' END
   FROM generate_series(0, 255) AS s (slot)
- WHERE NOT EXISTS (SELECT 1 FROM placements)
+ WHERE NOT EXISTS (SELECT 1 FROM public.placements)
     ON CONFLICT (placement, slot) DO NOTHING;
 
 -- Placements that were begun. A number is given once, so that a column means the same in every table, whoever goes on with a move or gives it up.
-CREATE TABLE IF NOT EXISTS moves (
+CREATE TABLE IF NOT EXISTS public.moves (
     placement  INT8        NOT NULL,
     slot       INT8        NOT NULL,
     region     TEXT        NOT NULL,
@@ -53,8 +53,18 @@ CREATE TABLE IF NOT EXISTS moves (
     CONSTRAINT moves_region_check CHECK (region <> '')
 ) LOCALITY GLOBAL;
 
+-- One row for each schema version that a migration completed. oldest_binary is the lowest schema version of a binary that may use it.
+CREATE TABLE IF NOT EXISTS public.likewise_versions (
+    version       INT8 NOT NULL,
+    oldest_binary INT8 NOT NULL,
+    CONSTRAINT likewise_versions_pkey PRIMARY KEY (version)
+) LOCALITY GLOBAL;
+
+-- Every role may read the version, so that existing roles need no new grant after an upgrade.
+GRANT SELECT ON TABLE public.likewise_versions TO public;
+
 -- How often each node name has started: what orders its words in gossip.
-CREATE TABLE IF NOT EXISTS nodes (
+CREATE TABLE IF NOT EXISTS public.nodes (
     name        TEXT        NOT NULL,
     incarnation INT8        NOT NULL,
     started_at  TIMESTAMPTZ NOT NULL,
@@ -63,7 +73,7 @@ CREATE TABLE IF NOT EXISTS nodes (
 ) LOCALITY GLOBAL;
 
 -- Only videos whose state an administrator set. No row: active.
-CREATE TABLE IF NOT EXISTS videos (
+CREATE TABLE IF NOT EXISTS public.videos (
     video_id   TEXT        NOT NULL,
     state      INT2        NOT NULL,
     generation INT8        NOT NULL DEFAULT 1,
@@ -73,7 +83,7 @@ CREATE TABLE IF NOT EXISTS videos (
 ) LOCALITY GLOBAL;
 
 -- Which region serves a slot. The highest epoch is in force.
-CREATE TABLE IF NOT EXISTS topology (
+CREATE TABLE IF NOT EXISTS public.topology (
     epoch      INT8        NOT NULL,
     slot       INT8        NOT NULL,
     region     TEXT        NOT NULL,
@@ -85,9 +95,9 @@ CREATE TABLE IF NOT EXISTS topology (
 ) LOCALITY GLOBAL;
 
 -- The heads. Read and written by the write path only: a head is locked nearly always.
-CREATE TABLE IF NOT EXISTS slots (
+CREATE TABLE IF NOT EXISTS public.slots (
     slot        INT8 NOT NULL,
-    home_region crdb_internal_region NOT NULL AS (
+    home_region public.crdb_internal_region NOT NULL AS (
         CASE WHEN slot <= 255 THEN 'us-east1' ELSE 'us-east1' END) STORED,
     next_offset INT8 NOT NULL DEFAULT 1,
     CONSTRAINT slots_pkey PRIMARY KEY (slot),
@@ -96,14 +106,14 @@ CREATE TABLE IF NOT EXISTS slots (
 ) LOCALITY REGIONAL BY ROW AS home_region;
 
 -- A head has a new version with every batch; nobody reads old ones.
-ALTER TABLE slots CONFIGURE ZONE USING gc.ttlseconds = 600;
+ALTER TABLE public.slots CONFIGURE ZONE USING gc.ttlseconds = 600;
 
 -- The truth: one row per (video, user). reaction 0 is a tombstone. The key begins with the slot, so that a hot video is no hot range.
-CREATE TABLE IF NOT EXISTS reactions (
+CREATE TABLE IF NOT EXISTS public.reactions (
     slot         INT8        NOT NULL,
     video_id     TEXT        NOT NULL,
     user_id      TEXT        NOT NULL,
-    home_region crdb_internal_region NOT NULL AS (
+    home_region public.crdb_internal_region NOT NULL AS (
         CASE WHEN slot <= 255 THEN 'us-east1' ELSE 'us-east1' END) STORED,
     reaction     INT2        NOT NULL,
     version      INT8        NOT NULL,
@@ -117,10 +127,10 @@ CREATE TABLE IF NOT EXISTS reactions (
 ) LOCALITY REGIONAL BY ROW AS home_region;
 
 -- The addends of each video's counts. rev goes up by one per update, and starts at the clock's microseconds.
-CREATE TABLE IF NOT EXISTS counter_shards (
+CREATE TABLE IF NOT EXISTS public.counter_shards (
     video_id     TEXT        NOT NULL,
     counter_slot INT8        NOT NULL,
-    home_region crdb_internal_region NOT NULL AS (
+    home_region public.crdb_internal_region NOT NULL AS (
         CASE WHEN counter_slot <= 255 THEN 'us-east1' ELSE 'us-east1' END) STORED,
     likes        INT8        NOT NULL,
     dislikes     INT8        NOT NULL,
@@ -133,13 +143,13 @@ CREATE TABLE IF NOT EXISTS counter_shards (
 ) LOCALITY REGIONAL BY ROW AS home_region;
 
 -- How far back counts can be read in a region that is cut off.
-ALTER TABLE counter_shards CONFIGURE ZONE USING gc.ttlseconds = 3600;
+ALTER TABLE public.counter_shards CONFIGURE ZONE USING gc.ttlseconds = 3600;
 
 -- Every transition, gap-free and in commit order per slot. (slot, log_offset) is the event's id.
-CREATE TABLE IF NOT EXISTS changes (
+CREATE TABLE IF NOT EXISTS public.changes (
     slot         INT8        NOT NULL,
     log_offset   INT8        NOT NULL,
-    home_region crdb_internal_region NOT NULL AS (
+    home_region public.crdb_internal_region NOT NULL AS (
         CASE WHEN slot <= 255 THEN 'us-east1' ELSE 'us-east1' END) STORED,
     video_id     TEXT        NOT NULL,
     user_id      TEXT        NOT NULL,
@@ -155,12 +165,12 @@ CREATE TABLE IF NOT EXISTS changes (
 ) LOCALITY REGIONAL BY ROW AS home_region;
 
 -- Results of requests that carried a key. Every read filters expires_at.
-CREATE TABLE IF NOT EXISTS idempotency (
+CREATE TABLE IF NOT EXISTS public.idempotency (
     slot         INT8        NOT NULL,
     user_id      TEXT        NOT NULL,
     video_id     TEXT        NOT NULL,
     key          TEXT        NOT NULL,
-    home_region crdb_internal_region NOT NULL AS (
+    home_region public.crdb_internal_region NOT NULL AS (
         CASE WHEN slot <= 255 THEN 'us-east1' ELSE 'us-east1' END) STORED,
     request_hash BYTEA       NOT NULL,
     previous     INT2        NOT NULL,
@@ -173,17 +183,21 @@ CREATE TABLE IF NOT EXISTS idempotency (
 ) LOCALITY REGIONAL BY ROW AS home_region;
 
 -- Expired results are deleted by the database.
-ALTER TABLE idempotency SET (ttl_expiration_expression = 'expires_at', ttl_job_cron = '0 */4 * * *', ttl_delete_batch_size = 500, ttl_delete_rate_limit = 5000);
+ALTER TABLE public.idempotency SET (ttl_expiration_expression = 'expires_at', ttl_job_cron = '0 */4 * * *', ttl_delete_batch_size = 500, ttl_delete_rate_limit = 5000);
 
 -- One head per slot.
-INSERT INTO slots (slot) SELECT g FROM generate_series(0, 255) AS t (g) ON CONFLICT (slot) DO NOTHING;
+INSERT INTO public.slots (slot) SELECT g FROM generate_series(0, 255) AS t (g) ON CONFLICT (slot) DO NOTHING;
 
 -- Epoch 1, whole or not at all; whoever comes second leaves it as it is.
-INSERT INTO topology (epoch, slot, region)
+INSERT INTO public.topology (epoch, slot, region)
 SELECT 1, slot, CASE WHEN slot <= 255 THEN 'us-east1' ELSE 'us-east1' END
   FROM generate_series(0, 255) AS s (slot)
- WHERE NOT EXISTS (SELECT 1 FROM topology)
+ WHERE NOT EXISTS (SELECT 1 FROM public.topology)
     ON CONFLICT (epoch, slot) DO NOTHING;
+
+-- The version is stored last: it marks the schema as complete.
+INSERT INTO public.likewise_versions (version, oldest_binary) VALUES (1, 1)
+    ON CONFLICT (version) DO NOTHING;
 
 -- A node's writes log in as likewise_write. It has no password: give it one, or certificates.
 CREATE ROLE IF NOT EXISTS likewise_write LOGIN;
@@ -195,16 +209,16 @@ GRANT CONNECT ON DATABASE "likewise" TO likewise_write;
 GRANT USAGE ON SCHEMA public TO likewise_write;
 
 -- A node's writes.
-GRANT SELECT ON TABLE topology, placements TO likewise_write;
+GRANT SELECT ON TABLE public.topology, public.placements TO likewise_write;
 
 -- A node's writes.
-GRANT SELECT, INSERT ON TABLE changes TO likewise_write;
+GRANT SELECT, INSERT ON TABLE public.changes TO likewise_write;
 
 -- A node's writes.
-GRANT SELECT, UPDATE ON TABLE slots TO likewise_write;
+GRANT SELECT, UPDATE ON TABLE public.slots TO likewise_write;
 
 -- A node's writes.
-GRANT SELECT, INSERT, UPDATE ON TABLE nodes, videos, reactions, counter_shards, idempotency TO likewise_write;
+GRANT SELECT, INSERT, UPDATE ON TABLE public.nodes, public.videos, public.reactions, public.counter_shards, public.idempotency TO likewise_write;
 
 -- A node's writes: a limit of every session.
 ALTER ROLE likewise_write SET idle_in_transaction_session_timeout = '2000';
@@ -225,7 +239,7 @@ GRANT CONNECT ON DATABASE "likewise" TO likewise_read;
 GRANT USAGE ON SCHEMA public TO likewise_read;
 
 -- A node's strong reads.
-GRANT SELECT ON TABLE topology, placements, videos, reactions, counter_shards TO likewise_read;
+GRANT SELECT ON TABLE public.topology, public.placements, public.videos, public.reactions, public.counter_shards TO likewise_read;
 
 -- A node's strong reads: a limit of every session.
 ALTER ROLE likewise_read SET default_transaction_read_only = 'on';
@@ -243,7 +257,7 @@ GRANT CONNECT ON DATABASE "likewise" TO likewise_stale;
 GRANT USAGE ON SCHEMA public TO likewise_stale;
 
 -- A node's follower reads.
-GRANT SELECT ON TABLE topology, videos, counter_shards TO likewise_stale;
+GRANT SELECT ON TABLE public.topology, public.videos, public.counter_shards TO likewise_stale;
 
 -- A node's follower reads: a limit of every session.
 ALTER ROLE likewise_stale SET default_transaction_read_only = 'on';

@@ -2,10 +2,10 @@
 ALTER DATABASE "likewise" ADD REGION IF NOT EXISTS "southamerica-east1";
 
 -- From here on these regions serve the slots. Running nodes read the higher epoch within seconds.
-INSERT INTO topology (epoch, slot, region)
+INSERT INTO public.topology (epoch, slot, region)
 SELECT 2, slot, CASE WHEN slot <= 127 THEN 'us-east1' ELSE 'southamerica-east1' END
   FROM generate_series(0, 255) AS s (slot)
- WHERE (SELECT max(epoch) FROM topology) = 1
+ WHERE (SELECT max(epoch) FROM public.topology) = 1
     ON CONFLICT (epoch, slot) DO NOTHING;
 
 -- Note: Have nodes in southamerica-east1 once the new epoch is in force. Until they are up, the next region serves their slots.

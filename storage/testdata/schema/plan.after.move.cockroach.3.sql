@@ -1,14 +1,14 @@
 -- Where rows of slots lay by placement 1.
-ALTER TABLE "slots" DROP COLUMN IF EXISTS home_region;
+ALTER TABLE public."slots" DROP COLUMN IF EXISTS home_region;
 
 -- Where rows of reactions lay by placement 1.
-ALTER TABLE "reactions" DROP COLUMN IF EXISTS home_region;
+ALTER TABLE public."reactions" DROP COLUMN IF EXISTS home_region;
 
 -- Where rows of counter_shards lay by placement 1.
-ALTER TABLE "counter_shards" DROP COLUMN IF EXISTS home_region;
+ALTER TABLE public."counter_shards" DROP COLUMN IF EXISTS home_region;
 
 -- Where rows of changes lay by placement 1.
-ALTER TABLE "changes" DROP COLUMN IF EXISTS home_region;
+ALTER TABLE public."changes" DROP COLUMN IF EXISTS home_region;
 
 -- Where rows of idempotency lay by placement 1.
-ALTER TABLE "idempotency" DROP COLUMN IF EXISTS home_region;
+ALTER TABLE public."idempotency" DROP COLUMN IF EXISTS home_region;

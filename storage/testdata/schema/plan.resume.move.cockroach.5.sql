@@ -1,54 +1,54 @@
 -- Opens reactions to the change that follows, where the version locks tables.
-ALTER TABLE "reactions" SET (schema_locked = false);
+ALTER TABLE public."reactions" SET (schema_locked = false);
 
 -- The rows of reactions move.
 -- This rewrites reactions.
-ALTER TABLE "reactions" SET LOCALITY REGIONAL BY ROW AS home_region_2;
+ALTER TABLE public."reactions" SET LOCALITY REGIONAL BY ROW AS home_region_2;
 
 -- Where each row of counter_shards is to lie.
 -- This rewrites counter_shards.
-ALTER TABLE "counter_shards" ADD COLUMN IF NOT EXISTS home_region_2 crdb_internal_region NOT NULL AS (
+ALTER TABLE public."counter_shards" ADD COLUMN IF NOT EXISTS home_region_2 public.crdb_internal_region NOT NULL AS (
         CASE WHEN counter_slot <= 42 THEN 'us-east1' WHEN counter_slot <= 51 THEN 'southamerica-east1' WHEN counter_slot <= 94 THEN 'us-west1' WHEN counter_slot <= 102 THEN 'southamerica-east1' WHEN counter_slot <= 145 THEN 'europe-west1' WHEN counter_slot <= 153 THEN 'southamerica-east1' WHEN counter_slot <= 196 THEN 'europe-west4' WHEN counter_slot <= 204 THEN 'southamerica-east1' WHEN counter_slot <= 246 THEN 'asia-northeast1' ELSE 'southamerica-east1' END) STORED;
 
 -- Opens counter_shards to the change that follows, where the version locks tables.
-ALTER TABLE "counter_shards" SET (schema_locked = false);
+ALTER TABLE public."counter_shards" SET (schema_locked = false);
 
 -- The rows of counter_shards move.
 -- This rewrites counter_shards.
-ALTER TABLE "counter_shards" SET LOCALITY REGIONAL BY ROW AS home_region_2;
+ALTER TABLE public."counter_shards" SET LOCALITY REGIONAL BY ROW AS home_region_2;
 
 -- Where each row of changes is to lie.
 -- This rewrites changes.
-ALTER TABLE "changes" ADD COLUMN IF NOT EXISTS home_region_2 crdb_internal_region NOT NULL AS (
+ALTER TABLE public."changes" ADD COLUMN IF NOT EXISTS home_region_2 public.crdb_internal_region NOT NULL AS (
         CASE WHEN slot <= 42 THEN 'us-east1' WHEN slot <= 51 THEN 'southamerica-east1' WHEN slot <= 94 THEN 'us-west1' WHEN slot <= 102 THEN 'southamerica-east1' WHEN slot <= 145 THEN 'europe-west1' WHEN slot <= 153 THEN 'southamerica-east1' WHEN slot <= 196 THEN 'europe-west4' WHEN slot <= 204 THEN 'southamerica-east1' WHEN slot <= 246 THEN 'asia-northeast1' ELSE 'southamerica-east1' END) STORED;
 
 -- Opens changes to the change that follows, where the version locks tables.
-ALTER TABLE "changes" SET (schema_locked = false);
+ALTER TABLE public."changes" SET (schema_locked = false);
 
 -- The rows of changes move.
 -- This rewrites changes.
-ALTER TABLE "changes" SET LOCALITY REGIONAL BY ROW AS home_region_2;
+ALTER TABLE public."changes" SET LOCALITY REGIONAL BY ROW AS home_region_2;
 
 -- Where each row of idempotency is to lie.
 -- This rewrites idempotency.
-ALTER TABLE "idempotency" ADD COLUMN IF NOT EXISTS home_region_2 crdb_internal_region NOT NULL AS (
+ALTER TABLE public."idempotency" ADD COLUMN IF NOT EXISTS home_region_2 public.crdb_internal_region NOT NULL AS (
         CASE WHEN slot <= 42 THEN 'us-east1' WHEN slot <= 51 THEN 'southamerica-east1' WHEN slot <= 94 THEN 'us-west1' WHEN slot <= 102 THEN 'southamerica-east1' WHEN slot <= 145 THEN 'europe-west1' WHEN slot <= 153 THEN 'southamerica-east1' WHEN slot <= 196 THEN 'europe-west4' WHEN slot <= 204 THEN 'southamerica-east1' WHEN slot <= 246 THEN 'asia-northeast1' ELSE 'southamerica-east1' END) STORED;
 
 -- Opens idempotency to the change that follows, where the version locks tables.
-ALTER TABLE "idempotency" SET (schema_locked = false);
+ALTER TABLE public."idempotency" SET (schema_locked = false);
 
 -- The rows of idempotency move.
 -- This rewrites idempotency.
-ALTER TABLE "idempotency" SET LOCALITY REGIONAL BY ROW AS home_region_2;
+ALTER TABLE public."idempotency" SET LOCALITY REGIONAL BY ROW AS home_region_2;
 
 -- The rows have moved: writes name their new regions from now on, and the regions serve the slots that they hold. Running nodes read the higher epoch and both within seconds.
 WITH moved AS (
-    INSERT INTO placements (placement, slot, region)
-    SELECT placement, slot, region FROM moves
-     WHERE placement = 2 AND (SELECT max(placement) FROM placements) = 1 AND (SELECT max(epoch) FROM topology) = 1
+    INSERT INTO public.placements (placement, slot, region)
+    SELECT placement, slot, region FROM public.moves
+     WHERE placement = 2 AND (SELECT max(placement) FROM public.placements) = 1 AND (SELECT max(epoch) FROM public.topology) = 1
         ON CONFLICT (placement, slot) DO NOTHING
     RETURNING slot, region)
-INSERT INTO topology (epoch, slot, region)
+INSERT INTO public.topology (epoch, slot, region)
 SELECT 2, slot, region FROM moved
     ON CONFLICT (epoch, slot) DO NOTHING;
 

@@ -1,5 +1,15 @@
+-- One row for each schema version that a migration completed. oldest_binary is the lowest schema version of a binary that may use it.
+CREATE TABLE IF NOT EXISTS public.likewise_versions (
+    version       INT8 NOT NULL,
+    oldest_binary INT8 NOT NULL,
+    CONSTRAINT likewise_versions_pkey PRIMARY KEY (version)
+);
+
+-- Every role may read the version, so that existing roles need no new grant after an upgrade.
+GRANT SELECT ON TABLE public.likewise_versions TO public;
+
 -- How often each node name has started: what orders its words in gossip.
-CREATE TABLE IF NOT EXISTS nodes (
+CREATE TABLE IF NOT EXISTS public.nodes (
     name        TEXT        NOT NULL,
     incarnation INT8        NOT NULL,
     started_at  TIMESTAMPTZ NOT NULL,
@@ -8,7 +18,7 @@ CREATE TABLE IF NOT EXISTS nodes (
 );
 
 -- Only videos whose state an administrator set. No row: active.
-CREATE TABLE IF NOT EXISTS videos (
+CREATE TABLE IF NOT EXISTS public.videos (
     video_id   TEXT COLLATE "C"     NOT NULL,
     state      INT2        NOT NULL,
     generation INT8        NOT NULL DEFAULT 1,
@@ -18,7 +28,7 @@ CREATE TABLE IF NOT EXISTS videos (
 );
 
 -- Which region serves a slot. The highest epoch is in force.
-CREATE TABLE IF NOT EXISTS topology (
+CREATE TABLE IF NOT EXISTS public.topology (
     epoch      INT8        NOT NULL,
     slot       INT8        NOT NULL,
     region     TEXT        NOT NULL,
@@ -30,7 +40,7 @@ CREATE TABLE IF NOT EXISTS topology (
 );
 
 -- The heads. Read and written by the write path only: a head is locked nearly always.
-CREATE TABLE IF NOT EXISTS slots (
+CREATE TABLE IF NOT EXISTS public.slots (
     slot        INT8 NOT NULL,
     next_offset INT8 NOT NULL DEFAULT 1,
     CONSTRAINT slots_pkey PRIMARY KEY (slot),
@@ -39,7 +49,7 @@ CREATE TABLE IF NOT EXISTS slots (
 );
 
 -- The truth: one row per (video, user). reaction 0 is a tombstone. The key begins with the slot, so that a hot video is no hot range.
-CREATE TABLE IF NOT EXISTS reactions (
+CREATE TABLE IF NOT EXISTS public.reactions (
     slot         INT8        NOT NULL,
     video_id     TEXT COLLATE "C"     NOT NULL,
     user_id      TEXT COLLATE "C"     NOT NULL,
@@ -55,7 +65,7 @@ CREATE TABLE IF NOT EXISTS reactions (
 );
 
 -- The addends of each video's counts. rev goes up by one per update, and starts at the clock's microseconds.
-CREATE TABLE IF NOT EXISTS counter_shards (
+CREATE TABLE IF NOT EXISTS public.counter_shards (
     video_id     TEXT COLLATE "C"     NOT NULL,
     counter_slot INT8        NOT NULL,
     likes        INT8        NOT NULL,
@@ -69,7 +79,7 @@ CREATE TABLE IF NOT EXISTS counter_shards (
 );
 
 -- Every transition, gap-free and in commit order per slot. (slot, log_offset) is the event's id.
-CREATE TABLE IF NOT EXISTS changes (
+CREATE TABLE IF NOT EXISTS public.changes (
     slot         INT8        NOT NULL,
     log_offset   INT8        NOT NULL,
     video_id     TEXT COLLATE "C"     NOT NULL,
@@ -86,7 +96,7 @@ CREATE TABLE IF NOT EXISTS changes (
 );
 
 -- Results of requests that carried a key. Every read filters expires_at.
-CREATE TABLE IF NOT EXISTS idempotency (
+CREATE TABLE IF NOT EXISTS public.idempotency (
     slot         INT8        NOT NULL,
     user_id      TEXT COLLATE "C"     NOT NULL,
     video_id     TEXT COLLATE "C"     NOT NULL,
@@ -102,24 +112,28 @@ CREATE TABLE IF NOT EXISTS idempotency (
 );
 
 -- One head per slot.
-INSERT INTO slots (slot) SELECT g FROM generate_series(0, 255) AS t (g) ON CONFLICT (slot) DO NOTHING;
+INSERT INTO public.slots (slot) SELECT g FROM generate_series(0, 255) AS t (g) ON CONFLICT (slot) DO NOTHING;
 
 -- The primary's clock, which a standby replays: how old a read there may be. It never goes back.
-CREATE TABLE IF NOT EXISTS heartbeat (
+CREATE TABLE IF NOT EXISTS public.heartbeat (
     name    TEXT        NOT NULL,
     beat_at TIMESTAMPTZ NOT NULL,
     CONSTRAINT heartbeat_pkey PRIMARY KEY (name)
 );
 
 -- The identity of the database that wrote the heartbeat. A standby with another identity holds other data.
-ALTER TABLE heartbeat ADD COLUMN IF NOT EXISTS identity TEXT NOT NULL DEFAULT '';
+ALTER TABLE public.heartbeat ADD COLUMN IF NOT EXISTS identity TEXT NOT NULL DEFAULT '';
 
 -- Epoch 1, whole or not at all; whoever comes second leaves it as it is.
-INSERT INTO topology (epoch, slot, region)
+INSERT INTO public.topology (epoch, slot, region)
 SELECT 1, slot, CASE WHEN slot <= 85 THEN 'us-east1' WHEN slot <= 170 THEN 'europe-west1' ELSE 'asia-northeast1' END
   FROM generate_series(0, 255) AS s (slot)
- WHERE NOT EXISTS (SELECT 1 FROM topology)
+ WHERE NOT EXISTS (SELECT 1 FROM public.topology)
     ON CONFLICT (epoch, slot) DO NOTHING;
+
+-- The version is stored last: it marks the schema as complete.
+INSERT INTO public.likewise_versions (version, oldest_binary) VALUES (1, 1)
+    ON CONFLICT (version) DO NOTHING;
 
 -- A node's writes log in as likewise_write. It has no password: give it one, or certificates.
 DO $$ BEGIN IF NOT EXISTS (SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = 'likewise_write') THEN CREATE ROLE likewise_write LOGIN; END IF; END $$;
@@ -131,16 +145,16 @@ GRANT CONNECT ON DATABASE "likewise" TO likewise_write;
 GRANT USAGE ON SCHEMA public TO likewise_write;
 
 -- A node's writes.
-GRANT SELECT ON TABLE topology TO likewise_write;
+GRANT SELECT ON TABLE public.topology TO likewise_write;
 
 -- A node's writes.
-GRANT SELECT, INSERT ON TABLE changes TO likewise_write;
+GRANT SELECT, INSERT ON TABLE public.changes TO likewise_write;
 
 -- A node's writes.
-GRANT SELECT, UPDATE ON TABLE slots TO likewise_write;
+GRANT SELECT, UPDATE ON TABLE public.slots TO likewise_write;
 
 -- A node's writes.
-GRANT SELECT, INSERT, UPDATE ON TABLE nodes, videos, reactions, counter_shards, idempotency, heartbeat TO likewise_write;
+GRANT SELECT, INSERT, UPDATE ON TABLE public.nodes, public.videos, public.reactions, public.counter_shards, public.idempotency, public.heartbeat TO likewise_write;
 
 -- A node's writes: a limit of every session.
 ALTER ROLE likewise_write SET idle_in_transaction_session_timeout = '2000';
@@ -164,7 +178,7 @@ GRANT CONNECT ON DATABASE "likewise" TO likewise_read;
 GRANT USAGE ON SCHEMA public TO likewise_read;
 
 -- A node's strong reads.
-GRANT SELECT ON TABLE topology, videos, reactions, counter_shards, heartbeat TO likewise_read;
+GRANT SELECT ON TABLE public.topology, public.videos, public.reactions, public.counter_shards, public.heartbeat TO likewise_read;
 
 -- A node's strong reads: a limit of every session.
 ALTER ROLE likewise_read SET default_transaction_read_only = 'on';
@@ -185,7 +199,7 @@ GRANT CONNECT ON DATABASE "likewise" TO likewise_stale;
 GRANT USAGE ON SCHEMA public TO likewise_stale;
 
 -- A node's follower reads.
-GRANT SELECT ON TABLE topology, videos, counter_shards, heartbeat TO likewise_stale;
+GRANT SELECT ON TABLE public.topology, public.videos, public.counter_shards, public.heartbeat TO likewise_stale;
 
 -- A node's follower reads: a limit of every session.
 ALTER ROLE likewise_stale SET default_transaction_read_only = 'on';

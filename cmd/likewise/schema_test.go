@@ -1,0 +1,117 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/storage"
+	"likewise/storage/ddl"
+	"likewise/storage/storagetest"
+)
+
+func execSQL(t *testing.T, address, sql string) {
+	t.Helper()
+	_, err := storagetest.Conn(t, address).Exec(t.Context(), sql)
+	require.NoError(t, err)
+}
+
+// requireOutput runs a command and checks its exit status and its output.
+func requireOutput(t *testing.T, wantStatus int, pattern string, args ...string) {
+	t.Helper()
+	status, stdout, stderr := invoke(t, args...)
+	require.Equal(t, wantStatus, status, stderr)
+	require.Regexp(t, pattern, stdout+stderr)
+}
+
+func requireLike(t *testing.T, n *running, video string) {
+	t.Helper()
+	token, err := mintUser("alice", time.Hour)
+	require.NoError(t, err)
+	requireOutput(t, statusOK, "was NONE", "set", video, "LIKE", "--addr", n.addr, "--token", token)
+}
+
+// R47, R57. It is not parallel, because roles belong to the whole server.
+func TestOwnSchemaWithLeastRightsServesBesideForeignTables(t *testing.T) {
+	noDemo(t)
+	b := newBench(t)
+	owner := b.database(t, "")
+	execSQL(t, owner, "CREATE TABLE videos (id INT8)")
+	migrate := []string{"migrate", "--database-url", owner, "--regions", "eu", "--roles"}
+	requireOutput(t, statusCannot, `table "videos".*--schema likes`, migrate...)
+	requireOutput(t, statusCannot, `table "videos".*--schema likes`, b.alone(owner)...)
+
+	t.Setenv("LIKEWISE_SCHEMA", "like") // a keyword of SQL
+	requireOutput(t, statusCannot, "holds no Likewise", b.among("eu-1", owner)...)
+	requireOutput(t, statusOK, "up to date", migrate...)
+	admin, as := storagetest.Conn(t, owner), map[string]string{}
+	for _, name := range []string{storage.WriteRole, storage.ReadRole, storage.StaleRole} {
+		execSQL(t, owner, "ALTER ROLE "+name+" PASSWORD '"+rolePassword+"'; ALTER ROLE "+name+" SET search_path = ''")
+		as[name] = with(t, owner, func(u *url.URL) { u.User = url.UserPassword(name, rolePassword) })
+		t.Cleanup(func() {
+			_, err := admin.Exec(context.WithoutCancel(t.Context()), "DROP OWNED BY "+name+"; DROP ROLE "+name)
+			require.NoError(t, err)
+		})
+	}
+	n := startNode(t, b.alone(as[storage.WriteRole], "--read-url", as[storage.ReadRole]))
+	requireLike(t, n, "cat")
+	requireOutput(t, statusOK, "1 video checked, 0 differ", "verify", "--all", "--addr", n.addr, "--database-url", as[storage.ReadRole])
+
+	execSQL(t, owner, `REVOKE INSERT ON "like".changes FROM `+storage.WriteRole)
+	requireOutput(t, statusCannot, "INSERT on changes", b.alone(as[storage.WriteRole])...)
+	requireOutput(t, statusOK, "", "topology", "apply", "--database-url", owner, "--regions", "eu,us", "--yes")
+	requireOutput(t, statusOK, "epoch 2", "migrate", "--database-url", owner, "--regions", "eu,us")
+}
+
+// R47
+func TestMigrateAsSchemaOwnerNeedsNoRightOnDatabase(t *testing.T) {
+	t.Parallel()
+	address := role(t, "schema_owner", storagetest.EmptyURL(t), "CREATE SCHEMA likes AUTHORIZATION schema_owner")
+	requireOutput(t, statusOK, "up to date", "migrate", "--database-url", address, "--regions", "eu", "--schema", "likes")
+}
+
+// R47
+func TestSchemaFlagQualifiesAllStatementsAndRefusesUnsafeNames(t *testing.T) {
+	t.Parallel()
+	for _, dialect := range []string{"postgres", "cockroach"} {
+		status, stdout, stderr := invoke(t, "sql", "--dialect", dialect, "--regions", "eu,us,ap", "--schema", "likes")
+		require.Equal(t, statusOK, status, stderr)
+		require.Contains(t, stdout, `FROM "likes".slots`)
+		require.NotContains(t, strings.NewReplacer("TO public", "", "public.crdb_internal_region", "").Replace(stdout), "public")
+	}
+	for _, name := range []string{"a'b", `a"b`, "a.b", "Likes", "pg_temp", strings.Repeat("a", 64)} {
+		requireOutput(t, statusUsage, "--schema", "sql", "--regions", "eu", "--schema", name)
+	}
+}
+
+// R47
+func TestSchemaVersionIsCheckedByMigrateAndServe(t *testing.T) {
+	noDemo(t)
+	b := newBench(t)
+	address := b.database(t, "eu")
+	migrate := []string{"migrate", "--database-url", address, "--regions", "eu"}
+	const removeVersion = "DROP TABLE likewise_versions; ALTER TABLE heartbeat DROP COLUMN identity"
+
+	execSQL(t, address, removeVersion)
+	requireOutput(t, statusCannot, "schema is too old.*likewise migrate", b.among("eu-1", address)...)
+	requireOutput(t, statusOK, "up to date", migrate...)
+	execSQL(t, address, removeVersion) // fails unless migrate has added both
+	requireLike(t, startNode(t, b.alone(address)), "upgraded")
+
+	// A newer, compatible schema is served. migrate leaves its tables alone.
+	own := ddl.Current().Number
+	execSQL(t, address, fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d); ALTER TABLE nodes RENAME TO renamed", own+1, own))
+	requireOutput(t, statusOK, "up to date", migrate...)
+	execSQL(t, address, "ALTER TABLE renamed RENAME TO nodes")
+	requireLike(t, startNode(t, b.alone(address)), "newer")
+
+	execSQL(t, address, fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d)", own+2, own+1))
+	for _, args := range [][]string{migrate, b.alone(address), b.among("eu-1", address)} {
+		requireOutput(t, statusCannot, "binary is too old", args...)
+	}
+}

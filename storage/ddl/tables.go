@@ -1,0 +1,69 @@
+package ddl
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// These patterns read the migration files, which declare one column a line and
+// spell types as pg_type does. Computed region columns do not match: a move of rows replaces them.
+var (
+	createTable = regexp.MustCompile(`^CREATE TABLE IF NOT EXISTS \S+\.(\w+) `)
+	columnLine  = regexp.MustCompile(`(?m)^ +([a-z][a-z0-9_]*) +([A-Z][A-Z0-9]+)\b`)
+	addColumn   = regexp.MustCompile(`^ALTER TABLE \S+\.(\w+) ADD COLUMN IF NOT EXISTS (\w+) `)
+	createIndex = regexp.MustCompile(`^CREATE INDEX CONCURRENTLY IF NOT EXISTS (\w+)\s`)
+)
+
+// Tables describes the existing relations of a schema: table, then column, then type.
+type Tables map[string]map[string]string
+
+// Add records one column.
+func (t Tables) Add(table, column, sqlType string) {
+	if t[table] == nil {
+		t[table] = map[string]string{}
+	}
+	t[table][column] = sqlType
+}
+
+// ForeignTableError means that another application's table has a name that Likewise needs.
+type ForeignTableError struct{ Table, Difference string }
+
+func (e *ForeignTableError) Error() string {
+	return fmt.Sprintf("the existing table %q does not belong to Likewise (%s)", e.Table, e.Difference)
+}
+
+// CheckForeign returns a ForeignTableError if the statement creates a table that
+// already exists with other columns. Additional columns are accepted once the table
+// topology exists: a later migration or the operator may have added them.
+func (t Tables) CheckForeign(statement string) error {
+	match := createTable.FindStringSubmatch(statement)
+	if match == nil || t[match[1]] == nil {
+		return nil
+	}
+	table, declared := match[1], columnLine.FindAllStringSubmatch(statement, -1)
+	for _, column := range declared {
+		if !strings.EqualFold(t[table][column[1]], column[2]) {
+			return &ForeignTableError{Table: table, Difference: fmt.Sprintf("it has no column %s of type %s", column[1], column[2])}
+		}
+	}
+	if t["topology"] == nil && len(t[table]) > len(declared) {
+		return &ForeignTableError{Table: table, Difference: "it has additional columns"}
+	}
+	return nil
+}
+
+// HasAddedColumn reports whether the statement adds a column that already exists.
+// Such a statement changes nothing, but it would lock its table exclusively.
+func (t Tables) HasAddedColumn(statement string) bool {
+	match := addColumn.FindStringSubmatch(statement)
+	return match != nil && t[match[1]][match[2]] != ""
+}
+
+// ConcurrentIndex returns the name of the index that the statement builds concurrently, or "".
+func ConcurrentIndex(statement string) string {
+	if match := createIndex.FindStringSubmatch(statement); match != nil {
+		return match[1]
+	}
+	return ""
+}

@@ -1,0 +1,35 @@
+package ddl
+
+import (
+	"errors"
+	"fmt"
+)
+
+// Version is the version of a schema. It is zero if no migration has stored one.
+type Version struct {
+	Number int64
+	// OldestBinary is the lowest Current().Number of a binary that may use the schema.
+	OldestBinary int64
+}
+
+// Current is the version that this binary creates and needs. Raise Number with
+// every change of the migrations. deploy/README.md says when to raise OldestBinary.
+func Current() Version { return Version{Number: 1, OldestBinary: 1} }
+
+// The errors that Check wraps.
+var (
+	ErrSchemaTooOld = errors.New("the schema is too old for this binary")
+	ErrBinaryTooOld = errors.New("this binary is too old for the schema")
+)
+
+// Check returns an error if this binary must not serve a schema of version v.
+func (v Version) Check() error {
+	switch own := Current().Number; {
+	case v.OldestBinary > own:
+		return fmt.Errorf("%w: it knows schema version %d; run a release that knows version %d or later", ErrBinaryTooOld, own, v.OldestBinary)
+	case v.Number < own:
+		return fmt.Errorf("%w: have version %d, want %d; run \"likewise migrate\" as the owner of the tables", ErrSchemaTooOld, v.Number, own)
+	default:
+		return nil
+	}
+}

@@ -1,0 +1,121 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/cenkalti/backoff/v5"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"likewise/storage/ddl"
+)
+
+const (
+	readVersion statement = "read_version"
+	readColumns statement = "read_columns"
+	readIndex   statement = "read_index"
+	dropIndex   statement = "drop_index"
+	limitStep   statement = "limit_step"
+)
+
+// CheckVersion returns nil if the schema is complete and this binary may serve it.
+// Otherwise it returns ErrNoSchema, an error of ddl.Version.Check, or a ConnectError.
+func (s *Store) CheckVersion(ctx context.Context) error {
+	bounded, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	version, err := scanVersion(s.admin.QueryRow(bounded, s.sql.text(readVersion)))
+	if err != nil {
+		return s.target.explain(ctx, err)
+	}
+	if version.Number == 0 {
+		// The tables are missing, foreign, or older than the first stored version.
+		_, err := s.Topology(ctx)
+		if refused, ok := errors.AsType[*ConnectError](err); ok {
+			return refused
+		}
+		if err != nil {
+			return ErrNoSchema
+		}
+	}
+	return version.Check()
+}
+
+func scanVersion(row pgx.Row) (ddl.Version, error) {
+	var version ddl.Version
+	if err := row.Scan(&version.Number, &version.OldestBinary); err != nil && !isUndefinedTable(err) {
+		return version, fmt.Errorf("read schema version: %w", err)
+	}
+	return version, nil
+}
+
+// existingTables reads the schema's tables, and refuses a foreign one. The result
+// is empty only if the schema does not exist.
+func (d *shaper) existingTables(ctx context.Context, plan blueprint) (ddl.Tables, error) {
+	existing := ddl.Tables{}
+	var table, column, sqlType string
+	rows, _ := d.conn.Query(ctx, d.sql.text(readColumns), d.sql.dialect.schema.String()) // ForEachRow returns the error
+	if _, err := pgx.ForEachRow(rows, []any{&table, &column, &sqlType}, func() error {
+		existing.Add(table, column, sqlType)
+		return nil
+	}); err != nil {
+		return nil, fmt.Errorf("read existing tables: %w", err)
+	}
+	steps, err := plan.tables(allMigrations)
+	if err != nil {
+		return nil, err
+	}
+	for _, step := range steps {
+		if err := existing.CheckForeign(step.SQL); err != nil && guardForeignTables {
+			return nil, err
+		}
+	}
+	return existing, nil
+}
+
+func createSchema(name ddl.SchemaName) Step {
+	return Step{Purpose: "The schema that holds all tables.", SQL: fmt.Sprintf("CREATE SCHEMA IF NOT EXISTS %s", name.Identifier())}
+}
+
+// execStep sends one step. On PostgreSQL it sets the timeouts for the step's
+// transaction only, so that no setting stays in a pooler's session.
+func (d *shaper) execStep(ctx context.Context, sql string) (pgconn.CommandTag, error) {
+	if d.sql.dialect.name != PostgreSQL {
+		return d.conn.Exec(ctx, sql)
+	}
+	if index := ddl.ConcurrentIndex(sql); index != "" {
+		return pgconn.CommandTag{}, d.buildIndex(ctx, index, sql)
+	}
+	return d.conn.Exec(ctx, d.sql.text(limitStep)+";\n"+sql) // one message is one transaction
+}
+
+var errIndexNotValid = errors.New("the index is not valid yet")
+
+// indexPollInterval is short against an index build, and long against a catalog read.
+const indexPollInterval = 250 * time.Millisecond
+
+// buildIndex returns when the index is valid. IF NOT EXISTS alone would accept the
+// invalid index of a failed build. No lock timeout applies: the build waits for
+// all older transactions, and blocks no write meanwhile.
+func (d *shaper) buildIndex(ctx context.Context, index, create string) error {
+	_, err := backoff.Retry(ctx, func() (struct{}, error) {
+		var valid, building bool
+		err := d.conn.QueryRow(ctx, d.sql.text(readIndex), d.sql.dialect.schema.Prefix()+index).Scan(&valid, &building)
+		switch {
+		case valid:
+			return struct{}{}, nil
+		case errors.Is(err, pgx.ErrNoRows):
+			_, err = d.conn.Exec(ctx, create)
+		case err == nil && !building:
+			_, err = d.conn.Exec(ctx, strings.TrimSuffix(d.sql.text(dropIndex), "invalid_index")+index)
+		}
+		if err != nil {
+			return struct{}{}, backoff.Permanent(err)
+		}
+		return struct{}{}, errIndexNotValid
+	}, backoff.WithBackOff(backoff.NewConstantBackOff(indexPollInterval)), backoff.WithMaxElapsedTime(0))
+	return err
+}
