@@ -69,9 +69,9 @@ func (a *Alone) Run(ctx context.Context) error {
 	return nil
 }
 
-// adopt swaps in a newer topology. Only Run calls it.
+// adopt swaps in a topology that differs. Only Run calls it.
 func (a *Alone) adopt(t Topology) error {
-	if t.Epoch > a.Map().Topology().Epoch {
+	if t.hash != a.Map().Topology().hash {
 		a.latest.Store(SingleNode(t, a.self))
 		logChange(a.reads.log, t)
 	}

@@ -39,7 +39,7 @@ type GossipConfig struct {
 
 	// Topology reads the topology from the database. It is called every few
 	// seconds, and when a peer names a higher epoch, until it answers one as high.
-	// Required.
+	// The read must be strong: the node adopts every answer. Required.
 	Topology func(context.Context) (Topology, error)
 
 	// Initial is the topology that the node starts with. Required.

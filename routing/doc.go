@@ -27,7 +27,8 @@
 //   - A map that is behind the topology's epoch is found out: every node looks at
 //     the database's topology by itself, nodes tell their epoch in gossip, the
 //     owner tells it in calls, and who hears of a higher one reads the topology
-//     until it has one as high.
+//     until it has one as high, or until no live node uses that epoch.
+//   - The database's topology wins, also if a restore lowered its epoch.
 //
 // # How stale a map may be
 //

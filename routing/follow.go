@@ -62,10 +62,15 @@ func (g *Gossip) catchUp(ctx context.Context, reads *topologyReader) {
 	}
 }
 
-// look reads the topology once, and adopts it if it is newer.
+// look reads the topology once and adopts it. Reads are strong and run one at a
+// time, so the last answer is right even if its epoch is lower.
 func (g *Gossip) look(ctx context.Context, reads *topologyReader) {
+	g.mu.Lock()
+	reported := g.known.epoch
+	g.mu.Unlock()
 	reads.once(ctx, func(t Topology) error {
 		g.adopt(t)
+		g.update(func(known *members) bool { return known.expireEpoch(reported) })
 		if g.behind() {
 			return errEpochTooLow
 		}
@@ -80,7 +85,7 @@ func (g *Gossip) behind() bool {
 	return g.known.behind()
 }
 
-// adopt swaps in a topology if it is newer, and tells the others that the node
+// adopt swaps in a topology if it differs, and tells the others that the node
 // has it.
 func (g *Gossip) adopt(t Topology) {
 	adopted := false

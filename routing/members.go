@@ -46,7 +46,7 @@ type members struct {
 	heard    roster // others' entries and our own
 	live     map[identity]struct{}
 	gone     map[identity]time.Time // since when an entry's process is not live
-	epoch    int64                  // highest topology epoch heard
+	epoch    int64                  // highest topology epoch reported; see expireEpoch
 }
 
 func newMembers(self Node, t Topology) *members {
@@ -98,15 +98,31 @@ func (m *members) seen(n Node) bool {
 	return live || identityOf(n) == identityOf(m.self)
 }
 
-// adopt takes a topology that was read from the database, if it is newer, and
-// reports whether it was.
+// adopt takes the topology that was read from the database, and reports whether
+// it differs from the previous one. After a restore its epoch may be lower.
 func (m *members) adopt(t Topology) bool {
-	if t.Epoch <= m.topology.Epoch {
+	if t.hash == m.topology.hash {
 		return false
 	}
 	m.topology = t
 	m.epoch = max(m.epoch, t.Epoch)
 	return true
+}
+
+// expireEpoch lowers the highest reported epoch to the highest one that a live
+// node still uses: a restore may have removed the reported epoch. checked is the
+// value from before a successful read. An epoch reported during that read stays.
+func (m *members) expireEpoch(checked int64) (lowered bool) {
+	if m.epoch != checked {
+		return false
+	}
+	m.epoch = m.topology.Epoch
+	for _, n := range m.current() {
+		if m.seen(n) {
+			m.epoch = max(m.epoch, n.TopologyEpoch)
+		}
+	}
+	return m.epoch < checked
 }
 
 // behind reports whether a higher topology epoch was heard than the one that

@@ -58,8 +58,8 @@ type Node struct {
 	// FrontAddr is the host:port where the node takes calls of users.
 	FrontAddr string
 
-	// Incarnation goes up by one each time a process starts under the name. It
-	// is drawn from a counter in the database, never from a clock.
+	// Incarnation goes up each time a process starts under the name. It is drawn
+	// from the database, never from the node's clock.
 	Incarnation uint64
 	// Seq goes up by one each time the process says something new of itself.
 	Seq uint64

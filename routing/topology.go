@@ -26,8 +26,8 @@ func (r Region) Validate() error {
 // value: copy it freely. The zero Topology has epoch 0 and no regions; every
 // other one comes from NewTopology.
 type Topology struct {
-	// Epoch goes up by one each time the database's topology changes. Of two
-	// topologies the one with the higher epoch is right.
+	// Epoch goes up by one each time the database's topology changes. A restore of
+	// the database can lower it.
 	Epoch int64
 
 	homes *[Slots]Region // never written after NewTopology
