@@ -226,7 +226,7 @@ func (n *node) newGossip(ctx context.Context, initial routing.Topology) (*routin
 	if err != nil {
 		return nil, err
 	}
-	self.Incarnation = uint64(incarnation) //nolint:gosec // counts up from 1
+	self.Incarnation = uint64(incarnation) //nolint:gosec // the table allows only positive values
 	return routing.NewGossip(n.gossipConfig(self, key, initial))
 }
 

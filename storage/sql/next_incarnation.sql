@@ -1,6 +1,6 @@
--- How often a node of this name has started.
+-- A higher number for each start of a node of this name. The clock keeps it rising after a restore.
 -- Index: nodes_pkey.
 -- Regions: the primary.
-INSERT INTO {{.Schema}}nodes (name, incarnation, started_at) VALUES ($1::TEXT, 1, now())
-    ON CONFLICT (name) DO UPDATE SET incarnation = nodes.incarnation + 1, started_at = now()
+INSERT INTO {{.Schema}}nodes (name, incarnation, started_at) VALUES ($1::TEXT, extract(epoch FROM now())::INT8, now())
+    ON CONFLICT (name) DO UPDATE SET incarnation = greatest(nodes.incarnation + 1, excluded.incarnation), started_at = now()
 RETURNING incarnation;
