@@ -81,10 +81,10 @@ func (h *hall) judge(ctx context.Context, s *Stage) (Verdict, error) {
 	}
 	told := s.clients.History()
 	ops := append(history.Ops(told.Ops()), s.recorded()...)
-	v, err := h.bench().Judge(ctx, Evidence{
+	v, err := h.bench().Judge(ctx, s.withoutLostHistory(Evidence{
 		Ops: ops, Answers: history.Answers(told.Looks(0), told.Began()), States: history.States(told.Changes()),
 		Videos: part.Videos, Reborn: h.reborn(),
-	})
+	}))
 	v.Add(part.Violations...)
 	return v, err
 }

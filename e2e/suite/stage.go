@@ -36,8 +36,36 @@ type Stage struct {
 	crowded bool
 
 	mu       sync.Mutex
-	injected []*Injected // guarded by mu
-	others   []check.Op  // guarded by mu
+	injected []*Injected   // guarded by mu
+	others   []check.Op    // guarded by mu
+	restored time.Duration // when Restored was called, or 0; guarded by mu
+}
+
+// Restored records that a restore has just discarded acknowledged writes on
+// purpose. The judge then checks the history only of keys that are first used
+// later, and no recorded count reads. It still checks the log and all final counts.
+func (s *Stage) Restored() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.restored = s.Now()
+}
+
+// withoutLostHistory removes the evidence that a restore made invalid.
+func (s *Stage) withoutLostHistory(e Evidence) Evidence {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.restored == 0 {
+		return e
+	}
+	usedBefore := map[check.Key]bool{}
+	for _, op := range e.Ops {
+		if op.Call < s.restored {
+			usedBefore[op.Key] = true
+		}
+	}
+	e.Videos, e.Answers = e.videos(), nil
+	e.Ops = slices.DeleteFunc(e.Ops, func(op check.Op) bool { return usedBefore[op.Key] })
+	return e
 }
 
 // Ask has somebody beside the clients carry out a Set or a Get, once, and has it

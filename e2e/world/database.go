@@ -208,6 +208,14 @@ func (w *World) openStore(ctx context.Context) error {
 	return nil
 }
 
+// Dump returns an archive of the nodes' database, made by pg_dump.
+func (w *World) Dump(ctx context.Context) ([]byte, error) { return w.Primary().Dump(ctx, database) }
+
+// Restore replaces the nodes' tables by those of an archive from Dump.
+func (w *World) Restore(ctx context.Context, archive []byte) error {
+	return w.Primary().Restore(ctx, database, archive)
+}
+
 // Store is the harness' own way to the truth. It leads to the database that takes
 // writes, past the network and so past every fault of it.
 func (w *World) Store() *storage.Store { return w.store }
