@@ -73,13 +73,13 @@ func (s *peerService) admit(caller interface {
 	if s.leaving.Load() {
 		return errLeaving
 	}
+	if s.silent() { // first: without its database, this node may hold an epoch that a restore has removed
+		return errSilent
+	}
 	own, epoch, hash := s.routes.Map().Topology(), caller.GetTopologyEpoch(), caller.GetTopologyHash()
 	stranger := epoch == own.Epoch && hash != 0 && hash != own.Hash()
 	if own.Epoch > epoch || stranger {
 		return &staleMapError{Epoch: own.Epoch}
-	}
-	if s.silent() {
-		return errSilent
 	}
 	return nil
 }

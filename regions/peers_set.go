@@ -61,7 +61,7 @@ func (s *peerService) SetMany(ctx context.Context, req *peerv1.SetManyRequest, t
 			holdBack(ctx)
 		}
 		if err := to.Send(answersToPeer(ctx, ends, sets)); err != nil {
-			gone = err
+			gone = fmt.Errorf("%w: send answers: %w", context.Canceled, err)
 			cancel() // what is not committed need not be
 		}
 	}

@@ -117,6 +117,7 @@ func isOutage(state string) bool {
 	switch state {
 	case "40003", // before COMMIT there is nothing to be unsure of
 		"3F000", "42P01", "42P10", // the schema, a table or its primary key is missing: pg_restore is running
+		"42501",          // insufficient_privilege: pg_restore restores the grants last
 		"55P03",          // lock_not_available: lock_timeout
 		"XXC01", "XXC02", // CockroachDB's licence: missing, or its limit on open transactions
 		"XXUUU", // CockroachDB's errors without a state: clocks apart, a node that lost others

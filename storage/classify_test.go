@@ -65,7 +65,7 @@ func TestClassifySQLStates(t *testing.T) {
 		{"22P02", "a version that moved, a counter shard that is missing", broken, broken, unknown},
 		{"22023", "a value that is refused", broken, broken, unknown},
 		{"0A000", "not implemented", broken, broken, unknown},
-		{"42501", "a right is missing", broken, broken, unknown},
+		{"42501", "a right is missing", outage, outage, unknown},
 		{"42703", "a column is missing", broken, broken, unknown},
 		{"42P01", "a table is missing", outage, outage, unknown},
 		{"42P10", "a primary key is missing", outage, outage, unknown},

@@ -301,7 +301,7 @@ func (s FollowerState) meaning() string {
 	case FollowerForeign:
 		return "the standby has not replayed the primary's last restart or restore: if this lasts, rebuild the standby or correct the replica's URL"
 	case FollowerPromoted:
-		return "it is no standby: name one of the writer's server, or leave the replica out"
+		return "the replica's URL leads to a primary: name a standby, or omit the URL"
 	case FollowerSilent:
 		return "it has replayed no heartbeat: a node must run on the writer's server, and its user may write the table heartbeat"
 	case FollowerAhead:

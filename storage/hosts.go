@@ -78,7 +78,7 @@ func (s *Store) newTracker() *primary.Tracker {
 	}
 	t := &primary.Tracker{
 		SQL: s.sql.text(checkPrimary), FallbackSQL: s.sql.text(checkPrimaryFallback),
-		Unsupported: unsupported, OnNewPrimary: s.leaveOld, Log: s.log,
+		Unsupported: unsupported, OnChange: s.resetPools, Log: s.log,
 	}
 	if !guardTimeline {
 		t.SQL = t.FallbackSQL

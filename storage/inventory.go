@@ -64,7 +64,7 @@ func kindOf(name statement) TextKind {
 		return KindRead
 	case recount, listVideos:
 		return KindCheck
-	case readRoles, readVersion, readColumns, readIndex, dropIndex, limitStep:
+	case readRoles, readVersion, readColumns, findInstallation, readIndex, dropIndex, limitStep:
 		return KindSchema
 	case readTopology, readPlacement, readKnownRegions, nextIncarnation, missingRights:
 		return KindStart

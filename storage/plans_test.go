@@ -17,7 +17,7 @@ import (
 
 // offPath are the statements that no request waits for.
 func offPath() []string {
-	return []string{"recount", "list_videos", "insert_topology", "missing_rights", "read_topology", "read_known_regions"}
+	return []string{"recount", "list_videos", "insert_topology", "missing_rights", "read_topology", "read_known_regions", "read_columns", "find_installation"}
 }
 
 // onReadConnections are the statements of the request path that read outside a

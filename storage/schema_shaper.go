@@ -35,6 +35,9 @@ func (s *Store) shape(ctx context.Context) (*shaper, error) {
 	if err := s.pooler.Configure(ctx, cfg, s.sql.dialect.migrationSettings()); err != nil {
 		return nil, s.target.explain(ctx, err)
 	}
+	if s.pooler.Pooled() {
+		wire(cfg, poolOptions{pooler: s.pooler}, func(string) {}) // sends no cancel requests
+	}
 	conn, err := pgx.ConnectConfig(ctx, cfg)
 	if err != nil {
 		return nil, s.target.explain(ctx, err)

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,11 +16,12 @@ import (
 )
 
 const (
-	readVersion statement = "read_version"
-	readColumns statement = "read_columns"
-	readIndex   statement = "read_index"
-	dropIndex   statement = "drop_index"
-	limitStep   statement = "limit_step"
+	readVersion      statement = "read_version"
+	readColumns      statement = "read_columns"
+	findInstallation statement = "find_installation"
+	readIndex        statement = "read_index"
+	dropIndex        statement = "drop_index"
+	limitStep        statement = "limit_step"
 )
 
 // CheckVersion returns nil if the schema is complete and this binary may serve it.
@@ -37,6 +39,9 @@ func (s *Store) CheckVersion(ctx context.Context) error {
 		if refused, ok := errors.AsType[*ConnectError](err); ok {
 			return refused
 		}
+		if _, down := errors.AsType[*UnavailableError](err); down || bounded.Err() != nil {
+			return s.target.explain(ctx, cmp.Or(err, bounded.Err()))
+		}
 		if err != nil {
 			return ErrNoSchema
 		}
@@ -52,6 +57,19 @@ func scanVersion(row pgx.Row) (ddl.Version, error) {
 	return version, nil
 }
 
+// refuseSecondInstallation returns an error if no schema was named, and another schema than
+// public holds the tables. New tables in public would show 0 likes without a warning.
+func (d *shaper) refuseSecondInstallation(ctx context.Context, existing ddl.Tables) error {
+	if d.sql.dialect.schema != "" || existing["counter_shards"] != nil {
+		return nil
+	}
+	var other ddl.SchemaName
+	if err := d.conn.QueryRow(ctx, d.sql.text(findInstallation)).Scan(&other); err != nil || other.IsPublic() {
+		return err
+	}
+	return fmt.Errorf("the schema %q already holds Likewise's tables: add --schema %[1]s, or --schema public for a second installation", other)
+}
+
 // existingTables reads the schema's tables, and refuses a foreign one. The result
 // is empty only if the schema does not exist.
 func (d *shaper) existingTables(ctx context.Context, plan blueprint) (ddl.Tables, error) {
@@ -63,6 +81,9 @@ func (d *shaper) existingTables(ctx context.Context, plan blueprint) (ddl.Tables
 		return nil
 	}); err != nil {
 		return nil, fmt.Errorf("read existing tables: %w", err)
+	}
+	if err := d.refuseSecondInstallation(ctx, existing); err != nil {
+		return nil, err
 	}
 	steps, err := plan.tables(allMigrations)
 	if err != nil {
@@ -86,8 +107,8 @@ func (d *shaper) execStep(ctx context.Context, sql string) (pgconn.CommandTag, e
 	if d.sql.dialect.name != PostgreSQL {
 		return d.conn.Exec(ctx, sql)
 	}
-	if index := ddl.ConcurrentIndex(sql); index != "" {
-		return pgconn.CommandTag{}, d.buildIndex(ctx, index, sql)
+	if index, table := ddl.ConcurrentIndex(sql); index != "" {
+		return pgconn.CommandTag{}, d.buildIndex(ctx, index, table, sql)
 	}
 	return d.conn.Exec(ctx, d.sql.text(limitStep)+";\n"+sql) // one message is one transaction
 }
@@ -100,11 +121,13 @@ const indexPollInterval = 250 * time.Millisecond
 // buildIndex returns when the index is valid. IF NOT EXISTS alone would accept the
 // invalid index of a failed build. No lock timeout applies: the build waits for
 // all older transactions, and blocks no write meanwhile.
-func (d *shaper) buildIndex(ctx context.Context, index, create string) error {
+func (d *shaper) buildIndex(ctx context.Context, index, table, create string) error {
 	_, err := backoff.Retry(ctx, func() (struct{}, error) {
-		var valid, building bool
-		err := d.conn.QueryRow(ctx, d.sql.text(readIndex), d.sql.dialect.schema.Prefix()+index).Scan(&valid, &building)
+		var foreign, valid, building bool
+		err := d.conn.QueryRow(ctx, d.sql.text(readIndex), d.sql.dialect.schema.Prefix()+index, table).Scan(&foreign, &valid, &building)
 		switch {
+		case foreign:
+			err = &ddl.ForeignTableError{Table: index, Difference: "it is no index of " + table}
 		case valid:
 			return struct{}{}, nil
 		case errors.Is(err, pgx.ErrNoRows):

@@ -31,8 +31,9 @@ func foreignTable(table, create string) scenario {
 		const relations = "SELECT count(*) FROM pg_class"
 		before := count(t, url, relations)
 		err := storagetest.Open(t, url).Migrate(t.Context(), storagetest.Regions())
-		if rows := count(t, url, "SELECT count(*) FROM "+table); rows > 0 || count(t, url, relations) != before {
-			found = append(found, fmt.Sprintf("migrate changed the database, and %s has %d rows", table, rows))
+		isTable := count(t, url, "SELECT count(*) FROM pg_tables WHERE tablename = '"+table+"'") > 0
+		if count(t, url, relations) != before || isTable && count(t, url, "SELECT count(*) FROM "+table) > 0 {
+			found = append(found, "migrate changed the database")
 		}
 		if foreign, ok := errors.AsType[*ddl.ForeignTableError](err); !ok || foreign.Table != table {
 			found = append(found, fmt.Sprintf("migrate returned %v", err))
@@ -45,11 +46,13 @@ func foreignTable(table, create string) scenario {
 func TestMigrateWithForeignTableChangesNothing(t *testing.T) {
 	t.Parallel()
 	for table, create := range map[string]string{
-		"slots":     foreignSlots,
-		"videos":    "CREATE TABLE videos (video_id UUID, state INT2, generation INT8, updated_at TIMESTAMPTZ)",
-		"heartbeat": "CREATE TABLE heartbeat (name TEXT PRIMARY KEY, beat_at TIMESTAMPTZ, host TEXT NOT NULL)",
-		"nodes":     "CREATE VIEW nodes AS SELECT ''::TEXT AS name, 1::INT8 AS incarnation, now() AS started_at WHERE false",
-		"topology":  "CREATE TABLE topology ()",
+		"slots":       foreignSlots,
+		"videos":      "CREATE TABLE videos (video_id UUID, state INT2, generation INT8, updated_at TIMESTAMPTZ)",
+		"heartbeat":   "CREATE TABLE heartbeat (name TEXT PRIMARY KEY, beat_at TIMESTAMPTZ, host TEXT NOT NULL)",
+		"nodes":       "CREATE VIEW nodes AS SELECT ''::TEXT AS name, 1::INT8 AS incarnation, now() AS started_at WHERE false",
+		"topology":    "CREATE TABLE topology ()",
+		"videos_pkey": "CREATE TABLE videos (id INT8 PRIMARY KEY); ALTER TABLE videos RENAME TO films",
+		"reactions":   "CREATE TYPE reactions AS ENUM ('like')",
 	} {
 		require.Empty(t, foreignTable(table, create)(t), create)
 	}

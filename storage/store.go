@@ -338,9 +338,8 @@ func openPool(ctx context.Context, url string, o poolOptions) (*pgxpool.Pool, er
 	return pool, nil
 }
 
-// leaveOld ends the connections that led to a primary before the present one.
-func (s *Store) leaveOld() {
-	s.log.Warn("the database has a new primary: closing the connections to the old primary")
+// resetPools closes the connections to the primary, because they may lead to a former primary.
+func (s *Store) resetPools() {
 	for _, pool := range []*pgxpool.Pool{s.pulse, s.admin, s.reads, s.writes} {
 		if pool != nil {
 			pool.Reset()

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
@@ -9,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"likewise/storage/pooler"
+	"likewise/storage/primary"
 )
 
 // A database may answer COMMIT with success and say by a mere warning that it is
@@ -38,6 +40,9 @@ func send(ctx context.Context, conn *pgxpool.Conn, batch *pgx.Batch) error {
 	kept := conn.Conn().PgConn().CustomData()
 	delete(kept, warned)
 	if err := pooler.SendBatch(ctx, conn.Conn(), batch); err != nil {
+		if readOnly(err) || errors.Is(err, primary.ErrReplaced) {
+			_ = conn.Conn().Close(ctx) // a new connection tries the other hosts
+		}
 		return err
 	}
 	if warning, ok := kept[warned].(*warnedError); ok {

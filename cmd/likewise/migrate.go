@@ -17,7 +17,7 @@ import (
 
 type migrateCmd struct {
 	DatabaseURL string   `placeholder:"URL" help:"The writer's database: postgres://user:password@host:port/name. With --print it gives the name only; there the default is likewise."`
-	Schema      string   `default:"public" placeholder:"NAME" help:"The SQL schema for the tables. It is created if it is missing. Default ${default}."`
+	Schema      string   `placeholder:"NAME" help:"The SQL schema for the tables. It is created if it is missing. Default public."`
 	Regions     []string `required:"" placeholder:"R" help:"The regions, by name. On a new database each becomes the home of an equal, contiguous range of the 256 slots, and on CockroachDB the first one leads; where there is a topology already, it stays."`
 	Survive     string   `placeholder:"GOAL" help:"On CockroachDB, whose loss the database is to outlive: a zone, or a region, which takes three and makes each commit wait for a second one. Default: region with three regions or more, or where the database has that goal already; else zone."`
 	Roles       bool     `help:"Also make the roles likewise_write, likewise_read and likewise_stale, with the least rights that a node's --database-url, --read-url and --replica-url need."`

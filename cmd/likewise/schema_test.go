@@ -37,7 +37,7 @@ func requireLike(t *testing.T, n *running, video string) {
 }
 
 // R47, R57. It is not parallel, because roles belong to the whole server.
-func TestOwnSchemaWithLeastRightsServesBesideForeignTables(t *testing.T) {
+func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	noDemo(t)
 	b := newBench(t)
 	owner := b.database(t, "")
@@ -66,6 +66,18 @@ func TestOwnSchemaWithLeastRightsServesBesideForeignTables(t *testing.T) {
 	requireOutput(t, statusCannot, "INSERT on changes", b.alone(as[storage.WriteRole])...)
 	requireOutput(t, statusOK, "", "topology", "apply", "--database-url", owner, "--regions", "eu,us", "--yes")
 	requireOutput(t, statusOK, "epoch 2", "migrate", "--database-url", owner, "--regions", "eu,us")
+}
+
+// R47
+func TestForgottenSchemaFlagCreatesNoSecondInstallation(t *testing.T) {
+	t.Parallel()
+	database := storagetest.EmptyURL(t)
+	migrate := []string{"migrate", "--database-url", database, "--regions", "eu"}
+	requireOutput(t, statusOK, "up to date", append(migrate, "--schema", "likes")...)
+	requireOutput(t, statusCannot, "add --schema likes", migrate...)
+	requireOutput(t, statusCannot, "add --schema likes", newBench(t).alone(database)...)
+	requireOutput(t, statusCannot, "correct --schema", "verify", "--all", "--addr", "localhost:1", "--database-url", database)
+	requireOutput(t, statusOK, "up to date", append(migrate, "--schema", "public")...)
 }
 
 // R47

@@ -15,7 +15,7 @@ type serveCmd struct {
 	Name        string `placeholder:"N" group:"self" help:"The node's name, unique among all that run; it should stay the same over restarts, as slots follow it. Default: the host's name."`
 	Listen      string `default:"127.0.0.1:8080" placeholder:"ADDR" group:"self" help:"host:port for users, who call by Connect, gRPC, gRPC-Web or REST, over HTTP/1.1 or HTTP/2; also health checks. Port 0 takes a free one. Default ${default}."`
 	DatabaseURL string `required:"" placeholder:"URL" group:"self" help:"The writer's database: postgres://user:password@host:port/name?sslmode=verify-full. A host on another machine needs an sslmode. Better given in the environment than on the command line, where every user of the machine reads it."`
-	Schema      string `default:"public" placeholder:"NAME" group:"self" help:"The SQL schema that holds the tables, as given to migrate. Default ${default}."`
+	Schema      string `placeholder:"NAME" group:"self" help:"The SQL schema that holds the tables, as given to migrate. Default public."`
 	OpsListen   string `placeholder:"ADDR" group:"self" help:"host:port for operators: /metrics, /debug/pprof/, reflection, Health/Watch, AdminService, and all that --listen serves. Keep it private: metrics and profiles need no token. Default: 127.0.0.1:8180, or a free port if that port is taken."`
 	LogFormat   string `default:"json" enum:"json,console" group:"self" help:"json or console. Default ${default}."`
 	LogLevel    string `default:"info" enum:"debug,info,warn,error" group:"self" help:"debug, info, warn or error. What is logged before the node serves is written once it does, and not at all if it cannot, but for debug. Default ${default}."`
@@ -42,7 +42,7 @@ type serveCmd struct {
 	DevSecret       bool `group:"auth" help:"Use the publicly known development secret, with which \"likewise token\" mints tokens for any user. The node must listen on loopback, and refuses calls through an HTTP proxy."`
 	DevSecretPublic bool `group:"auth" help:"Allow the development secret on an address other than loopback. Every client that reaches the node can then act as any user or administrator."`
 
-	Join            []string      `placeholder:"ADDR" group:"cluster" help:"Gossip addresses of other nodes, host:port. They are joined again and again for as long as this node runs, so they need not be up. None, and no --gossip-listen: the node runs alone, without gossip and without a peers' listener, and migrates its database itself."`
+	Join            []string      `placeholder:"ADDR" group:"cluster" help:"Gossip addresses of other nodes, host:port. They are joined again and again for as long as this node runs, so they need not be up. None, and no --gossip-listen: the node runs alone, without gossip and without a peers' listener, and migrates its database if the schema is missing or too old."`
 	GossipListen    string        `placeholder:"ADDR" group:"cluster" help:"IP:port for gossip, by TCP and UDP. Port 0 takes a free one. Default: 0.0.0.0:7946 if --join is given."`
 	GossipAdvertise string        `placeholder:"ADDR" group:"cluster" help:"IP or IP:port at which others reach --gossip-listen. Default: the address that was bound."`
 	GossipKey       string        `placeholder:"BASE64" group:"cluster" help:"Encrypts gossip: 16, 24 or 32 random bytes in base64, the same on every node (\"openssl rand -base64 32\")."`

@@ -117,7 +117,7 @@ func advice(err *storage.ConnectError) string {
 func grants(err *storage.ConnectError) string {
 	user := quoted(err.User)
 	if len(err.Missing) == 0 {
-		return fmt.Sprintf("let its owner do it, or GRANT CREATE, CONNECT ON DATABASE %s TO %s and GRANT USAGE, CREATE ON SCHEMA public TO %s (or on the schema that --schema names)", quoted(err.Database), user, user)
+		return `a node's role gets its rights from "likewise migrate --roles"; the user of migrate needs CONNECT, CREATE on the schema (or on the database, if the schema is missing), and CREATEROLE for --roles`
 	}
 	return fmt.Sprintf("GRANT these TO %s", user)
 }

@@ -76,6 +76,9 @@ func (c *topologyCmd) run(ctx context.Context, std streams) error {
 		return err
 	}
 	defer store.Close()
+	if err := store.CheckVersion(ctx); err != nil {
+		return err
+	}
 	layout, plan, err := c.observe(ctx, store)
 	if err == nil && c.Action == "apply" && c.Yes && plan.Shapes() && layout.UnderWay != "" {
 		// It may be what an earlier apply began: the plan is made when it has ended.

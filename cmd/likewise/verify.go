@@ -66,6 +66,9 @@ func (c *verifyCmd) Run(ctx context.Context, std streams) error {
 		return explainDatabase("database-url", err)
 	}
 	defer store.Close()
+	if err := store.CheckVersion(ctx); err != nil {
+		return explainDatabase("database-url", err)
+	}
 	auditor := audit.New(store, doors, &http.Client{Transport: transport}, c.tokenOrMinted())
 	report, err := c.audit(ctx, auditor, std)
 	if err != nil {

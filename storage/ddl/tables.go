@@ -12,7 +12,7 @@ var (
 	createTable = regexp.MustCompile(`^CREATE TABLE IF NOT EXISTS \S+\.(\w+) `)
 	columnLine  = regexp.MustCompile(`(?m)^ +([a-z][a-z0-9_]*) +([A-Z][A-Z0-9]+)\b`)
 	addColumn   = regexp.MustCompile(`^ALTER TABLE \S+\.(\w+) ADD COLUMN IF NOT EXISTS (\w+) `)
-	createIndex = regexp.MustCompile(`^CREATE INDEX CONCURRENTLY IF NOT EXISTS (\w+)\s`)
+	createIndex = regexp.MustCompile(`^CREATE INDEX CONCURRENTLY IF NOT EXISTS (\w+)\s+ON (\S+)`)
 )
 
 // Tables describes the existing relations of a schema: table, then column, then type.
@@ -38,10 +38,16 @@ func (e *ForeignTableError) Error() string {
 // topology exists: a later migration or the operator may have added them.
 func (t Tables) CheckForeign(statement string) error {
 	match := createTable.FindStringSubmatch(statement)
-	if match == nil || t[match[1]] == nil {
+	if match == nil {
 		return nil
 	}
 	table, declared := match[1], columnLine.FindAllStringSubmatch(statement, -1)
+	if t[table] == nil {
+		if index := table + "_pkey"; t[index] != nil { // a renamed table keeps the name of its index
+			return &ForeignTableError{Table: index, Difference: "it is no index of " + table}
+		}
+		return nil
+	}
 	for _, column := range declared {
 		if !strings.EqualFold(t[table][column[1]], column[2]) {
 			return &ForeignTableError{Table: table, Difference: fmt.Sprintf("it has no column %s of type %s", column[1], column[2])}
@@ -60,10 +66,11 @@ func (t Tables) HasAddedColumn(statement string) bool {
 	return match != nil && t[match[1]][match[2]] != ""
 }
 
-// ConcurrentIndex returns the name of the index that the statement builds concurrently, or "".
-func ConcurrentIndex(statement string) string {
+// ConcurrentIndex returns the index that the statement builds concurrently, and its table.
+// Both are empty for other statements.
+func ConcurrentIndex(statement string) (index, table string) {
 	if match := createIndex.FindStringSubmatch(statement); match != nil {
-		return match[1]
+		return match[1], match[2]
 	}
-	return ""
+	return "", ""
 }

@@ -57,7 +57,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	}
 }
 
-// sampleTimeout is that of other reads, which share the pool.
+// sampleTimeout equals the timeout of other reads, which share the pool.
 const sampleTimeout = 4 * time.Second
 
 func (w *Watcher) sample(ctx context.Context) (xmin string, err error) {

@@ -122,11 +122,11 @@ func (d *Detector) configureDirect(cfg *pgx.ConnConfig, settings map[string]stri
 	})
 }
 
-// addValidation runs first before the validation that cfg already has.
-func addValidation(cfg *pgx.ConnConfig, first pgconn.ValidateConnectFunc) {
+// addValidation runs check before the existing validation of cfg.
+func addValidation(cfg *pgx.ConnConfig, check pgconn.ValidateConnectFunc) {
 	next := cfg.ValidateConnect
 	cfg.ValidateConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
-		if err := first(ctx, conn); err != nil || next == nil {
+		if err := check(ctx, conn); err != nil || next == nil {
 			return err
 		}
 		return next(ctx, conn)

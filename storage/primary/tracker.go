@@ -40,18 +40,19 @@ var (
 // Tracker remembers the newest primary. It is safe for concurrent use. All exported
 // fields are required. A nil Tracker checks nothing, and its identity is empty.
 type Tracker struct {
-	// SQL returns one row: in recovery, identity, system identifier, timeline.
+	// SQL returns one row: in recovery, identity, system identifier, timeline. Its parameter
+	// is the known identity. For that identity, it need not return the system identifier.
 	SQL string
 	// FallbackSQL replaces SQL on servers that do not report their timeline.
 	FallbackSQL string
 	// Unsupported reports whether an error of SQL means that FallbackSQL is needed.
 	Unsupported func(error) bool
-	// OnNewPrimary is called after a promotion or an upgrade. It must not block.
-	OnNewPrimary func()
-	Log          *zap.Logger
+	// OnChange is called when the identity has changed. It must not block.
+	OnChange func()
+	Log      *zap.Logger
 
 	useFallback atomic.Bool
-	identity    atomic.Pointer[string]
+	current     atomic.Pointer[status] // nil before the first check
 
 	mu        sync.Mutex
 	timelines map[int64]int64 // guarded by mu; the highest timeline of each system identifier
@@ -68,15 +69,22 @@ func (s *status) columns() []any { return []any{&s.inRecovery, &s.identity, &s.s
 
 // Identity returns the database's identity as of the last check. It does not block.
 func (t *Tracker) Identity() string {
-	if t == nil || t.identity.Load() == nil {
+	if t == nil {
 		return ""
 	}
-	return *t.identity.Load()
+	return identityOf(t.current.Load())
+}
+
+func identityOf(s *status) string {
+	if s == nil {
+		return ""
+	}
+	return s.identity
 }
 
 // ValidateConnect checks a new connection. After an error, pgx tries the URL's next host.
 func (t *Tracker) ValidateConnect(ctx context.Context, conn *pgconn.PgConn) error {
-	before := t.identity.Load()
+	before := t.current.Load()
 	s, err := readStatus(ctx, conn, t.sql())
 	if before == nil && t.Unsupported(err) { // later, the fallback could admit a replaced primary
 		cause := err
@@ -92,7 +100,7 @@ func (t *Tracker) ValidateConnect(ctx context.Context, conn *pgconn.PgConn) erro
 }
 
 func readStatus(ctx context.Context, conn *pgconn.PgConn, sql string) (status, error) {
-	rows := pgx.RowsFromResultReader(pgtype.NewMap(), conn.ExecParams(ctx, sql, nil, nil, nil, nil))
+	rows := pgx.RowsFromResultReader(pgtype.NewMap(), conn.ExecParams(ctx, sql, [][]byte{{}}, nil, nil, nil))
 	return pgx.CollectExactlyOneRow(rows, func(row pgx.CollectableRow) (s status, err error) {
 		err = row.Scan(s.columns()...)
 		return s, err
@@ -112,8 +120,8 @@ func (t *Tracker) Queue(batch *pgx.Batch, identity *string) {
 	if t == nil {
 		return
 	}
-	before := t.identity.Load()
-	batch.Queue(t.sql()).QueryRow(func(row pgx.Row) error {
+	before := t.current.Load()
+	batch.Queue(t.sql(), identityOf(before)).QueryRow(func(row pgx.Row) error {
 		var s status
 		if err := row.Scan(s.columns()...); err != nil {
 			return err
@@ -141,39 +149,35 @@ func (t *Tracker) Query(ctx context.Context, pool *pgxpool.Pool, scan func(pgx.R
 	return identity, err
 }
 
-// check refuses a server or adopts its identity. before is the identity at the time when
-// the statement was sent: a late reply must not replace a newer identity.
-func (t *Tracker) check(s status, before *string) error {
+// check refuses a server or adopts its identity. before was current when the statement
+// was sent: a late reply must not replace a newer identity.
+func (t *Tracker) check(s status, before *status) error {
 	if s.inRecovery {
 		return ErrStandby
 	}
-	isNew, err := t.recordTimeline(s)
-	if err != nil {
+	if before != nil && before.identity == s.identity {
+		return t.checkTimeline(before.system, s.timeline)
+	}
+	if err := t.checkTimeline(s.system, s.timeline); err != nil {
 		return err
 	}
-	if isNew {
-		t.OnNewPrimary()
-	}
-	if before != nil && *before == s.identity {
-		return nil
-	}
-	if t.identity.CompareAndSwap(before, new(s.identity)) && before != nil {
-		t.Log.Info("the database was restarted, restored, replaced or migrated: dropping cached counts", zap.String("identity", s.identity))
+	if t.current.CompareAndSwap(before, new(s)) && before != nil {
+		t.Log.Info("the database was restarted, restored, replaced or migrated: dropping connections and cached counts", zap.String("identity", s.identity))
+		t.OnChange()
 	}
 	return nil
 }
 
-// recordTimeline reports whether the server succeeds another primary.
-func (t *Tracker) recordTimeline(s status) (isNew bool, err error) {
+// checkTimeline records a timeline, unless the system already had a higher one.
+func (t *Tracker) checkTimeline(system, timeline int64) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if timeline < t.timelines[system] {
+		return ErrReplaced
+	}
 	if t.timelines == nil {
-		t.timelines = map[int64]int64{s.system: s.timeline}
+		t.timelines = map[int64]int64{}
 	}
-	highest := t.timelines[s.system]
-	if s.timeline < highest {
-		return false, ErrReplaced
-	}
-	t.timelines[s.system] = s.timeline
-	return s.timeline > highest, nil
+	t.timelines[system] = timeline
+	return nil
 }

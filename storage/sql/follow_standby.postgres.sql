@@ -1,4 +1,4 @@
--- How a hot standby is: whether it is one, whether it was told to replay nothing more, the primary's clock that it has replayed, and whether its heartbeat has another identity than $1.
+-- Reads a standby's recovery state, pause state and heartbeat. The last column is true if the heartbeat's identity differs from $1.
 -- Index: heartbeat_pkey.
 -- Regions: the local replica.
 SELECT pg_is_in_recovery(), CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() ELSE false END,

@@ -157,17 +157,19 @@ func TestSwitchoverServesNoStrongReadFromStandbyOrOldPrimary(t *testing.T) {
 	inEachMode(t, func(t *testing.T, s *setup) {
 		t.Helper()
 		node := nodetest.Start(t, s.node)
-		requireRefused := func() {
+		requireRefused := func(reason string) {
 			for _, resource := range slices.Repeat([]string{"reaction", "reaction-counts?maxStaleness=0s"}, 2) {
 				reply, ok := node.Get(t.Context(), resource)
 				require.False(t, ok, reply)
+				require.Contains(t, reply, "unavailable")
 			}
+			require.Contains(t, node.Log(t), reason)
 		}
 		node.Set(t, "LIKE")
 		standby, err := s.server.Standby(t.Context(), postgres.StandbyOptions{})
 		require.NoError(t, err)
 		s.switchTo(t, standby.URL(nodetest.Database))
-		requireRefused()
+		requireRefused("the server is a standby")
 
 		_, err = standby.Promote(t.Context())
 		require.NoError(t, err)
@@ -179,7 +181,7 @@ func TestSwitchoverServesNoStrongReadFromStandbyOrOldPrimary(t *testing.T) {
 		node.Verify(t)
 
 		s.switchTo(t, s.server.URL(nodetest.Database))
-		requireRefused()
+		requireRefused("another server was promoted")
 		reply, ok := node.TrySet(t.Context(), "DISLIKE")
 		require.False(t, ok, reply)
 	})

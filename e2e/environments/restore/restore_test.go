@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"testing"
+	"time"
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/assert"
@@ -145,6 +146,9 @@ func TestCopyFromBeforeAPromotionIsRefusedUntilNodesRestart(t *testing.T) {
 	}
 	require.Equal(t, changes, query[int](t, s.url, countChanges))
 
+	require.Eventually(t, func() bool {
+		return query[bool](t, s.url, "SELECT extract(epoch FROM now())::INT8 > $1", lostIncarnation)
+	}, time.Minute, 100*time.Millisecond, "incarnations count whole seconds")
 	require.Greater(t, restart(s.nodes[0]), lostIncarnation)
 	restart(s.nodes[1])
 	s.requireRecovery(3)
