@@ -104,7 +104,7 @@ func TestTheRulesCanBeWrappedForTheOperator(t *testing.T) {
 	}
 	require.NoError(t, yaml.Unmarshal(text, &rule))
 	require.Equal(t, "PrometheusRule", rule.Kind)
-	require.Len(t, rule.Spec.Groups, 1)
+	require.Len(t, rule.Spec.Groups, 2)
 	require.NotEmpty(t, rule.Spec.Groups[0].Rules)
 }
 
