@@ -35,9 +35,16 @@ func standbyAfterDataLoss(t *testing.T) []string {
 	require.NoError(t, err)
 	require.Equal(t, s.Identity(), strong.Identity)
 	var f findings
-	if stale, err := s.CountShards(t.Context(), storage.Follower, "cat"); err == nil {
-		f.add("the standby shows %v, which the primary has lost", sum(stale))
-	}
+	until(t, func() bool { // a timeout says nothing about the identity
+		stale, err := s.CountShards(t.Context(), storage.Follower, "cat")
+		if err == nil {
+			f.add("the standby shows %v, which the primary has lost", sum(stale))
+			return true
+		}
+		var refused *storage.FollowerError
+		require.ErrorAs(t, err, &refused)
+		return refused.State == storage.FollowerForeign
+	}, "the standby answers, or is refused for its identity")
 
 	require.NoError(t, standby.ResumeReplay(t.Context()))
 	require.Zero(t, sum(answers(t, s, "cat", strong.AsOf)))
