@@ -142,7 +142,7 @@ func gzipped(message []byte) []byte {
 // typedForms have another type, encoding or method than they should.
 func typedForms() []badForm {
 	var cases []badForm
-	for _, kind := range []string{"text/plain", "application/xml", "application/x-www-form-urlencoded", "application/json; charset=latin1", "rubbish", "application/grpc+thrift", "*/*"} {
+	for _, kind := range []string{"text/plain", "application/xml", "application/x-www-form-urlencoded", "application/json; charset=latin1", "rubbish", "application/grpc-web+thrift", "*/*"} {
 		cases = append(cases, badForm{
 			name: "the content type " + kind, status: http.StatusUnsupportedMediaType, says: "application/json",
 			spoil: func(_ scribe, f *form) { f.header.Set("Content-Type", kind) },
@@ -159,7 +159,7 @@ func typedForms() []badForm {
 	}
 	return append(cases,
 		badForm{
-			name: "no content type", in: notInREST, status: http.StatusUnsupportedMediaType, says: "application/json",
+			name: "no content type", status: http.StatusUnsupportedMediaType, says: "application/json",
 			spoil: func(_ scribe, f *form) { f.header.Del("Content-Type") },
 		},
 		badForm{
@@ -189,7 +189,10 @@ func typedForms() []badForm {
 		},
 		badForm{
 			name: "a body of a deletion", request: &likewisev1.DeleteReactionRequest{VideoId: someVideo}, in: inREST, says: "body",
-			spoil: func(_ scribe, f *form) { f.message = []byte(`{}`) },
+			spoil: func(_ scribe, f *form) {
+				f.message = []byte(`{}`)
+				f.header.Set("Content-Type", "application/json")
+			},
 		},
 	)
 }

@@ -191,7 +191,7 @@ func badConditions() []badCall {
 			name: name + " if a version matches and there is no row", request: request,
 			header: http.Header{"If-Match": {`"7"`}}, code: "failed_precondition",
 		})
-		for _, value := range []string{`*`, `7`, `W/"7"`, `"7", "8"`, `"seven"`, `""`, `"-1"`, `"7`, `"9223372036854775808"`, `"07 "`} {
+		for _, value := range []string{`*`, `7`, `W/7`, `"7", "8"`, `"seven"`, `""`, `"-1"`, `"7`, `"9223372036854775808"`, `"07 "`} {
 			cases = append(cases, badCall{
 				name: name + " with If-Match " + value, request: request,
 				header: http.Header{"If-Match": {value}}, says: "If-Match",

@@ -27,7 +27,6 @@ func (s *reactionService) BatchGetReactions(ctx context.Context, req *likewisev1
 		func(ctx context.Context, videos []storage.VideoID) []outcome[storage.State] {
 			return s.router.getMany(ctx, user, videos)
 		}, reactionOutcomeToProto)
-	answerPrivately(ctx)
 	return &likewisev1.BatchGetReactionsResponse{Outcomes: outcomes}, err
 }
 
@@ -42,7 +41,22 @@ func (s *reactionService) BatchGetCounts(ctx context.Context, req *likewisev1.Ba
 		func(ctx context.Context, videos []storage.VideoID) []outcome[snapshot] {
 			return s.counts.getMany(ctx, videos, b)
 		}, countsOutcomeToProto)
+	if counts, complete := countsOf(outcomes); complete && err == nil {
+		s.allowCaching(ctx, b, counts...)
+	}
 	return &likewisev1.BatchGetCountsResponse{Outcomes: outcomes}, err
+}
+
+// countsOf returns the counts of each outcome, or nil for a deleted video. Any other
+// error makes the batch incomplete.
+func countsOf(outcomes []*likewisev1.CountsOutcome) (counts []*likewisev1.Counts, complete bool) {
+	counts = make([]*likewisev1.Counts, len(outcomes))
+	for i, item := range outcomes {
+		if counts[i] = item.GetCounts(); counts[i] == nil && item.GetError().GetCode() != connect.CodeNotFound.String() {
+			return nil, false
+		}
+	}
+	return counts, true
 }
 
 // batch reads each video once and answers each id, in order. What cannot be read

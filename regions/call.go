@@ -22,6 +22,7 @@ type call struct {
 	body io.ReadCloser
 
 	procedure string // what is called, as metrics name it
+	isGet     bool   // the client sent GET or HEAD
 	left      int    // bytes that the body may still have
 
 	reached bool         // the interceptors have the call, and count it
@@ -34,7 +35,8 @@ type call struct {
 const maxEnvelope = 5
 
 func newCall(w http.ResponseWriter, r *http.Request, procedure string) *call {
-	return &call{ResponseWriter: w, body: r.Body, procedure: procedure, left: maxBody + maxEnvelope}
+	isGet := r.Method == http.MethodGet || r.Method == http.MethodHead
+	return &call{ResponseWriter: w, body: r.Body, procedure: procedure, isGet: isGet, left: maxBody + maxEnvelope}
 }
 
 type callKey struct{}

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"connectrpc.com/connect"
+
+	"likewise/regions/gateway"
 )
 
 // What HTTP says in headers and the API in fields, in every protocol.
@@ -120,8 +122,9 @@ func versionOf(tags []string) (*int64, error) {
 	if len(tags) > 1 {
 		return nil, errBadMatch
 	}
-	version, err := strconv.ParseInt(strings.Trim(tags[0], `"`), 10, 64)
-	if err != nil || version < 0 || tags[0] != etag(version) { // there is one spelling
+	tag := gateway.PlainETag(tags[0])
+	version, err := strconv.ParseInt(strings.Trim(tag, `"`), 10, 64)
+	if err != nil || version < 0 || tag != etag(version) { // there is one spelling
 		return nil, errBadMatch
 	}
 	return &version, nil
@@ -138,15 +141,6 @@ func unconditional(ctx context.Context) error {
 
 // etag is a version as a strong validator.
 func etag(version int64) string { return fmt.Sprintf(`"%d"`, version) }
-
-// answerPrivately keeps caches from giving one user's answer to another, who
-// reads the same URL and may have the same ETag.
-func answerPrivately(ctx context.Context) {
-	if call, ok := connect.CallInfoForHandlerContext(ctx); ok {
-		call.ResponseHeader().Set("Cache-Control", "private, no-cache")
-		call.ResponseHeader().Add("Vary", "Authorization")
-	}
-}
 
 // answerETag puts the version into the headers of the answer.
 func answerETag(ctx context.Context, version int64) {

@@ -1,6 +1,7 @@
 package regions
 
 import (
+	"fmt"
 	"net/http"
 	"testing"
 
@@ -45,7 +46,7 @@ func FuzzConditions(f *testing.F) {
 		case version == nil:
 			require.Empty(t, match+noneMatch)
 		case match != "":
-			require.Equal(t, match, etag(*version))
+			require.Regexp(t, fmt.Sprintf(`^(W/)?"%d(-[a-z]+)?"$`, *version), match)
 			require.Empty(t, noneMatch)
 		default:
 			require.Equal(t, "*", noneMatch)

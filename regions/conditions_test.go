@@ -78,7 +78,7 @@ func conditions() map[string]condition {
 		"none yet that differs":  {asked: asked{expected: new(int64(6))}, header: http.Header{none: {"*"}}, refused: []string{"expected_version", none}},
 		"both headers":           {header: http.Header{match: {`"7"`}, none: {"*"}}, refused: []string{match, none}},
 		"any version":            {header: http.Header{match: {"*"}}, refused: []string{match, `"7"`}},
-		"a weak tag":             {header: http.Header{match: {`W/"7"`}}, refused: []string{match, `"7"`}},
+		"an unknown suffix":      {header: http.Header{match: {`"7-8"`}}, refused: []string{match, `"7"`}},
 		"a list":                 {header: http.Header{match: {`"7", "8"`}}, refused: []string{match, `"7"`}},
 		"several headers":        {header: http.Header{match: {`"7"`, `"7"`}}, refused: []string{match, `"7"`}},
 		"an unquoted version":    {header: http.Header{match: {"7"}}, refused: []string{match, `"7"`}},

@@ -252,24 +252,41 @@ func (c *countCache) learn(video storage.VideoID, result storage.Result) {
 	}
 }
 
-// besideWrite answers counts for the reply to a write, and whether they surely
-// include it. It does not wait long, and ok is false if there are none.
-func (c *countCache) besideWrite(ctx context.Context, video storage.VideoID, result storage.Result) (got snapshot, included, ok bool) {
+// besideWrite returns counts that include the caller's reaction, for the reply to a write.
+// ok is false if it cannot read such counts within BesideWrite.
+func (c *countCache) besideWrite(ctx context.Context, video storage.VideoID, result storage.Result) (got snapshot, ok bool) {
 	c.learn(video, result)
+	if hasRow := result.Version > 0; result.Shard == nil && hasRow || result.Identity != c.store.Identity() {
+		return c.readAfter(ctx, video, result)
+	}
 	q := c.forWrite(ctx, video)
-	if q.err != nil {
-		return snapshot{}, false, false
+	if q.err != nil || q.entry.identity != result.Identity {
+		return snapshot{}, false
 	}
-	if q.entry.identity != result.Identity {
-		return q.got, false, true
+	if result.Shard == nil {
+		return q.got, true
 	}
-	if result.Shard != nil {
-		// Once more, into the very entry that answered: it may not have been there
-		// before, and its load may have been too early to see this write.
-		got = q.entry.push(*result.Shard, result.CommittedAt)
-		return got, true, got.loaded() && got.shown() == nil
+	// Once more, into the very entry that answered: it may not have been there
+	// before, and its load may have been too early to see this write.
+	got = q.entry.push(*result.Shard, result.CommittedAt)
+	return got, got.loaded() && got.shown() == nil
+}
+
+// readAfter reads counts from the primary, for a write without a usable counter shard.
+func (c *countCache) readAfter(ctx context.Context, video storage.VideoID, result storage.Result) (got snapshot, ok bool) {
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.BesideWrite)
+	defer cancel()
+	w := want{bound{after: result.CommittedAt}, time.Now()}
+	for range 2 { // the first load may have begun before the write
+		e := c.entry(video)
+		if waitFor(ctx, c.load(ctx, storage.Writer, e)[0]) != nil {
+			break
+		}
+		if got = e.read(); w.takes(got) && e.identity == result.Identity {
+			return got, got.shown() == nil
+		}
 	}
-	return q.got, q.got.asOf.After(result.CommittedAt), true
+	return snapshot{}, false
 }
 
 // forWrite answers what is there, if it is young enough, and otherwise waits for

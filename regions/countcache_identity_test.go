@@ -55,10 +55,9 @@ func TestCounterShardOfOtherIdentityIsIgnored(t *testing.T) {
 				Identity: want.identity, CommittedAt: databaseTime().Add(-time.Second), Shard: &storage.CounterShard{Likes: 8, Rev: 8},
 			}))
 			require.NoError(t, err)
-			got, included, ok := c.besideWrite(t.Context(), "v", result)
-			require.True(t, ok)
-			require.Equal(t, want.likes, got.likes)
-			require.Equal(t, want.included, included)
+			_, ok := c.besideWrite(t.Context(), "v", result)
+			require.Equal(t, want.included, ok)
+			require.Equal(t, want.likes, c.mustGet(t, c.defaultBound()).likes)
 		}
 	})
 }

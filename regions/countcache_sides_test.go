@@ -341,9 +341,8 @@ func TestTheReplyToAWriteIncludesItWhereTheFollowerDoesNot(t *testing.T) {
 		after(10 * time.Second)
 		c.warm(t.Context(), "v")
 		written := c.like("c")
-		got, included, ok := c.besideWrite(t.Context(), "v", written)
+		got, ok := c.besideWrite(t.Context(), "v", written)
 		require.True(t, ok)
-		require.True(t, included)
 		require.EqualValues(t, 3, got.likes)
 		require.Equal(t, storage.Follower, got.side)
 

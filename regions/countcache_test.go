@@ -297,23 +297,22 @@ func TestTheReplyToAWriteIncludesIt(t *testing.T) {
 			c.warm(t.Context(), "v")
 			after(10 * time.Millisecond)
 			result := c.like("c")
-			got, included, ok := c.besideWrite(t.Context(), "v", result)
+			got, ok := c.besideWrite(t.Context(), "v", result)
 			require.True(t, ok)
-			require.True(t, included)
 			require.EqualValues(t, 3, got.likes, "the writer's own like is in")
 		})
 	})
 
-	t.Run("and says no where that is not sure", func(t *testing.T) {
+	t.Run("by a strong read if the counter shard is unknown", func(t *testing.T) {
 		t.Parallel()
 		inCache(t, func(t *testing.T, c cacheBundle) {
 			c.warmUp(t)
 			after(time.Millisecond)
 			result := c.like("c")
 			result.Shard = nil
-			_, included, ok := c.besideWrite(t.Context(), "v", result)
+			got, ok := c.besideWrite(t.Context(), "v", result)
 			require.True(t, ok)
-			require.False(t, included)
+			require.EqualValues(t, 3, got.likes)
 		})
 	})
 
@@ -323,7 +322,7 @@ func TestTheReplyToAWriteIncludesIt(t *testing.T) {
 			c.rest()
 			c.store.beforeCount = func(ctx context.Context) error { <-ctx.Done(); return context.Cause(ctx) }
 			began := time.Now()
-			_, _, ok := c.besideWrite(t.Context(), "v", c.like("a"))
+			_, ok := c.besideWrite(t.Context(), "v", c.like("a"))
 			require.False(t, ok)
 			require.Equal(t, c.cfg.BesideWrite, time.Since(began))
 		})

@@ -308,12 +308,13 @@ func TestCORS(t *testing.T) {
 	t.Run("preflights", func(t *testing.T) {
 		t.Parallel()
 		for _, method := range []string{http.MethodPut, http.MethodDelete, http.MethodPost, http.MethodGet} {
-			got := preflight("https://app.example", method, "authorization,content-type,idempotency-key,if-match,if-none-match", "/v1/videos/cat/reaction")
+			const headers = "authorization,baggage,content-type,idempotency-key,if-match,sentry-trace,traceparent,x-datadog-trace-id,x-requested-with"
+			got := preflight("https://app.example", method, headers, "/v1/videos/cat/reaction")
 			require.Equal(t, http.StatusNoContent, got.Status)
 			require.Equal(t, "https://app.example", got.Header.Get("Access-Control-Allow-Origin"))
-			require.Equal(t, "true", got.Header.Get("Access-Control-Allow-Credentials"))
+			require.Empty(t, got.Header.Get("Access-Control-Allow-Credentials"))
 			require.Equal(t, method, got.Header.Get("Access-Control-Allow-Methods"))
-			require.NotEmpty(t, got.Header.Get("Access-Control-Allow-Headers"))
+			require.Equal(t, headers, got.Header.Get("Access-Control-Allow-Headers"))
 		}
 		got := preflight("https://app.example", http.MethodPost, "connect-protocol-version,x-grpc-web", setProcedure)
 		require.Equal(t, "https://app.example", got.Header.Get("Access-Control-Allow-Origin"))

@@ -130,6 +130,7 @@ func hostileEdits(size int) map[string]func(*rawRequest) {
 		"id in the path":  func(r *rawRequest) { r.target = strings.Replace(r.target, "cat", fill("!", size), 1) },
 		"path segments":   func(r *rawRequest) { r.target = "/v1" + fill("/", size) },
 		"many parameters": query(fill("a=1&", size)),
+		"many ids":        query(fill("videoIds=a&", size)),
 		"parameter name":  query(fill("<", size)),
 		"token header": func(r *rawRequest) {
 			header := `{"alg":"HS256","x":[` + fill("{},", size*3/4) + `1]}`

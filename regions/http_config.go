@@ -6,14 +6,19 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
+	"time"
 )
 
 // HTTPConfig says how users reach the front door.
 type HTTPConfig struct {
-	// CORSOrigins are the web pages that may call from a browser, with the user's
-	// credentials: each scheme://host or scheme://host:port, compared as a whole.
+	// CORSOrigins are the web pages that may call from a browser:
+	// each scheme://host or scheme://host:port, compared as a whole.
 	// There is no wildcard. Empty: no page of another origin may.
 	CORSOrigins []string
+
+	// CountsMaxAge is how long HTTP caches may serve public counts, in whole seconds.
+	// 0 forbids caching.
+	CountsMaxAge time.Duration
 
 	// TLSCert and TLSKey are PEM: the certificate chain and the private key with
 	// which the front door speaks HTTP/1.1 and HTTP/2 over TLS. Both empty: it

@@ -116,7 +116,7 @@ func faultInField(raw json.RawMessage, field protoreflect.FieldDescriptor) *faul
 		return &fault{Field: field.JSONName(), Say: "must be a JSON array"}
 	}
 	if len(items) > maxBatch {
-		return &fault{Field: field.JSONName(), Say: fmt.Sprintf("must hold 1 to %d ids", maxBatch)}
+		return tooManyIDs(field)
 	}
 	for i, item := range items {
 		if why := faultInValue(item, field); why != nil {
@@ -124,6 +124,10 @@ func faultInField(raw json.RawMessage, field protoreflect.FieldDescriptor) *faul
 		}
 	}
 	return nil
+}
+
+func tooManyIDs(field protoreflect.FieldDescriptor) *fault {
+	return &fault{Field: field.JSONName(), Say: fmt.Sprintf("must hold 1 to %d ids", maxBatch)}
 }
 
 func faultInValue(raw json.RawMessage, field protoreflect.FieldDescriptor) *fault {

@@ -18,6 +18,7 @@ import (
 	"likewise/proto/likewise/peer/v1/peerv1connect"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/proto/openapi"
+	"likewise/regions/gateway"
 )
 
 const (
@@ -35,7 +36,7 @@ func (s *Server) frontServer() (*http.Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.apiServer(withCORS(s.cfg.HTTP.CORSOrigins, limitHeaders(handler)), &s.frontConns)
+	return s.apiServer(gateway.CORS(s.cfg.HTTP.CORSOrigins, s.log, limitHeaders(handler)), &s.frontConns)
 }
 
 // opsServer serves operators. It uses the certificate of the users' listener,
@@ -51,7 +52,7 @@ func (s *Server) opsServer() (*http.Server, error) {
 // apiServer speaks REST, Connect, gRPC and gRPC-Web over HTTP/1.1 and HTTP/2:
 // over TLS if it has a certificate, and otherwise in plaintext.
 func (s *Server) apiServer(handler http.Handler, conns *openConns) (*http.Server, error) {
-	server := s.httpServer(s.untilParting(handler), conns)
+	server := s.httpServer(s.untilParting(gateway.NoStore(handler)), conns)
 	server.Protocols = new(http.Protocols)
 	server.Protocols.SetHTTP1(true)
 	certificates, err := s.cfg.HTTP.certificates()
@@ -124,7 +125,11 @@ func (s *Server) service() likewisev1connect.ReactionServiceHandler {
 	if s.deps.Service != nil {
 		return s.deps.Service
 	}
-	return &reactionService{router: s.router, counts: s.counts, log: s.log, metrics: s.metrics}
+	service := &reactionService{router: s.router, counts: s.counts, log: s.log, metrics: s.metrics}
+	if !s.cfg.PrivateCounts {
+		service.httpMaxAge = s.cfg.HTTP.CountsMaxAge
+	}
+	return service
 }
 
 // rpcEdges has one edge for each procedure.

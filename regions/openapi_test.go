@@ -192,6 +192,9 @@ func TestTheOpenAPIDocumentIsTrue(t *testing.T) {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
 				call := restCall{Method: strings.ToUpper(method), Path: strings.ReplaceAll(path, "{videoId}", "cat"), Body: sampleBodies()[name]}
+				if name == "BatchGetCountsByQuery" {
+					call.Path += "?videoIds=cat"
+				}
 				if op.RequestBody != nil {
 					body := make(map[string]any)
 					require.NoError(t, json.Unmarshal([]byte(call.Body), &body))
@@ -264,10 +267,10 @@ func situations(t *testing.T, name string, call restCall) []situation {
 	for _, err := range refusalsOf(name) {
 		list = append(list, situation{private, func(n *node) { n.fail(err) }, []restCall{call}})
 	}
-	switch name {
-	case "GetReaction":
-		list = append(list, situation{private, nothing, []restCall{with(call, func(c *restCall) { c.Header["If-None-Match"] = `"0"` })}})
-	case "GetCounts", "BatchGetCounts", "SetVideoState":
+	if call.Method == http.MethodGet {
+		list = append(list, situation{cacheForOneSecond, nothing, []restCall{with(call, func(c *restCall) { c.Header["If-None-Match"] = "*" })}})
+	}
+	if strings.Contains(name, "GetCounts") || name == "SetVideoState" {
 		nobody := "Bearer " + mintClaims(t, Claims{Scopes: []string{"other"}})
 		list = append(list, situation{private, nothing, []restCall{with(call, func(c *restCall) { c.Header["Authorization"] = nobody })}})
 	}

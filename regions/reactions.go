@@ -2,11 +2,13 @@ package regions
 
 import (
 	"context"
+	"time"
 
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/gateway"
 	"likewise/storage"
 )
 
@@ -16,6 +18,8 @@ type reactionService struct {
 	counts  *countCache
 	log     *zap.Logger
 	metrics *metrics
+	// httpMaxAge is how long HTTP caches may serve counts. 0 forbids caching.
+	httpMaxAge time.Duration
 }
 
 // SetReaction brings the caller's reaction to the desired state.
@@ -78,8 +82,8 @@ func (s *reactionService) write(ctx context.Context, said storage.Set) (*likewis
 	}
 	answerETag(ctx, result.Version)
 	resp := resultToProto(result)
-	if counts, included, ok := s.counts.besideWrite(ctx, set.Video, result); ok {
-		resp.Counts, resp.CountsIncludeChange = countsToProto(counts), included
+	if counts, ok := s.counts.besideWrite(ctx, set.Video, result); ok {
+		resp.Counts, resp.CountsIncludeChange = countsToProto(counts), true
 	}
 	return resp, nil
 }
@@ -95,7 +99,6 @@ func (s *reactionService) GetReaction(ctx context.Context, req *likewisev1.GetRe
 		return nil, err
 	}
 	answerETag(ctx, state.Version)
-	answerPrivately(ctx)
 	return &likewisev1.GetReactionResponse{Reaction: reactionToProto(state.Reaction), Version: state.Version}, nil
 }
 
@@ -110,7 +113,16 @@ func (s *reactionService) GetCounts(ctx context.Context, req *likewisev1.GetCoun
 	if err != nil {
 		return nil, err
 	}
-	return &likewisev1.GetCountsResponse{Counts: countsToProto(counts)}, nil
+	resp := &likewisev1.GetCountsResponse{Counts: countsToProto(counts)}
+	s.allowCaching(ctx, b, resp.GetCounts())
+	return resp, nil
+}
+
+// allowCaching lets HTTP caches store counts that a GET requested without a maximum age or a token.
+func (s *reactionService) allowCaching(ctx context.Context, b bound, counts ...*likewisev1.Counts) {
+	if c, ok := ctx.Value(callKey{}).(*call); ok && c.isGet && s.httpMaxAge > 0 && b == s.counts.defaultBound() {
+		gateway.AllowCaching(c.Header(), s.httpMaxAge, counts...)
+	}
 }
 
 // setOf completes what a request says by what its headers and its token say.

@@ -76,7 +76,7 @@ func (e *restEdge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		c.refuseWith(refused)
 		return
 	}
-	answer := &restAnswer{call: c, match: route.ifNoneMatch(r)}
+	answer := &restAnswer{call: c, match: ifNoneMatch(r)}
 	e.transcoder.ServeHTTP(answer, req)
 	answer.finish()
 }
@@ -157,8 +157,13 @@ func (route *restRoute) query(raw string) (string, *refusal) {
 			return "", invalid(fmt.Sprintf("unknown query parameter %q: this path takes none", short(name)))
 		case field == nil:
 			return "", invalid(fmt.Sprintf("unknown query parameter %q: this path takes %s", short(name), route.takesNames()))
-		case len(values) > 1 || canonical.Has(field.JSONName()):
+		case len(values) > 1 && !field.IsList() || canonical.Has(field.JSONName()):
 			return "", invalid(fmt.Sprintf("the query parameter %q is there twice: send it once", field.JSONName()))
+		case len(values) > maxBatch:
+			return "", refusalOf(tooManyIDs(field).toConnect())
+		case field.IsList(): // of strings
+			canonical[field.JSONName()] = values
+			continue
 		}
 		value, refused := route.parameter(field, values[0])
 		if refused != nil {
@@ -254,11 +259,12 @@ func (route *restRoute) checkBody(body []byte) ([]byte, *refusal) {
 	}
 }
 
-// checkMediaType takes JSON, and a body of which nothing is said as JSON.
+// checkMediaType requires application/json. Browsers send a body without a content type
+// to any origin without a preflight.
 func checkMediaType(header http.Header) *refusal {
 	values := header.Values("Content-Type")
 	if len(values) == 0 {
-		return nil
+		return unread415("a request with a body needs the header Content-Type: application/json")
 	}
 	kind, params, err := mime.ParseMediaType(values[0])
 	charset, hasCharset := params["charset"]

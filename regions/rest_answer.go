@@ -11,7 +11,7 @@ import (
 	statuspb "google.golang.org/genproto/googleapis/rpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/gateway"
 )
 
 // restCodec is how the transcoder reads and writes JSON: as jsonCodec does.
@@ -79,7 +79,10 @@ func (a *restAnswer) WriteHeader(status int) {
 	}
 	header := a.Header()
 	header.Del("Accept-Encoding") // Connect says it to clients who ask for more
-	if etag := header.Get("ETag"); etag != "" && (slices.Contains(a.match, etag) || slices.Contains(a.match, "*")) {
+	if a.isGet && header.Get("Vary") == "" {
+		header.Set("Vary", "Accept-Encoding") // missing for a long URL, which reaches Connect as a POST
+	}
+	if etag := gateway.PlainETag(header.Get("ETag")); a.isGet && etag != "" && (slices.Contains(a.match, etag) || slices.Contains(a.match, "*")) {
 		for _, name := range []string{"Content-Type", "Content-Length", "Content-Encoding"} {
 			header.Del(name)
 		}
@@ -137,14 +140,11 @@ func (a *restAnswer) err() error {
 
 // ifNoneMatch returns the ETags of a conditional read. They are compared weakly,
 // as RFC 9110 asks of reads.
-func (route *restRoute) ifNoneMatch(r *http.Request) []string {
-	if route.procedure != likewisev1connect.ReactionServiceGetReactionProcedure {
-		return nil
-	}
+func ifNoneMatch(r *http.Request) []string {
 	var tags []string
 	for _, value := range r.Header.Values("If-None-Match") {
 		for tag := range strings.SplitSeq(value, ",") {
-			tags = append(tags, strings.TrimPrefix(strings.TrimSpace(tag), "W/"))
+			tags = append(tags, gateway.PlainETag(strings.TrimSpace(tag)))
 		}
 	}
 	return tags

@@ -129,6 +129,7 @@ func FuzzJSON(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		r := httptest.NewRequest(http.MethodPut, "/v1/videos/cat/reaction", bytes.NewReader(body))
+		r.Header.Set("Content-Type", "application/json")
 		w, overREST := e.serve(r)
 		requireClear(t, w)
 		requireSaid(t, body, overREST)

@@ -37,19 +37,22 @@ func restRoutesOf(services []protoreflect.ServiceDescriptor) (restRoutes, error)
 	var routes restRoutes
 	for _, service := range services {
 		for i := range service.Methods().Len() {
-			route, err := restRouteOf(service.Methods().Get(i))
-			if err != nil {
-				return nil, fmt.Errorf("read the REST path of %s: %w", service.Methods().Get(i).FullName(), err)
+			method := service.Methods().Get(i)
+			first, _ := proto.GetExtension(method.Options(), annotations.E_Http).(*annotations.HttpRule)
+			for _, rule := range append([]*annotations.HttpRule{first}, first.GetAdditionalBindings()...) {
+				route, err := restRouteOf(method, rule)
+				if err != nil {
+					return nil, fmt.Errorf("read the REST path of %s: %w", method.FullName(), err)
+				}
+				routes = append(routes, route)
 			}
-			routes = append(routes, route)
 		}
 	}
 	return routes, nil
 }
 
-func restRouteOf(method protoreflect.MethodDescriptor) (*restRoute, error) {
-	rule, ok := proto.GetExtension(method.Options(), annotations.E_Http).(*annotations.HttpRule)
-	if !ok || rule == nil {
+func restRouteOf(method protoreflect.MethodDescriptor, rule *annotations.HttpRule) (*restRoute, error) {
+	if rule == nil {
 		return nil, errors.New("it has none")
 	}
 	input, err := protoregistry.GlobalTypes.FindMessageByName(method.Input().FullName())
@@ -57,7 +60,7 @@ func restRouteOf(method protoreflect.MethodDescriptor) (*restRoute, error) {
 		return nil, err
 	}
 	verb, template := patternOf(rule)
-	if verb == "" || (rule.GetBody() != "" && rule.GetBody() != "*") || len(rule.GetAdditionalBindings()) > 0 {
+	if verb == "" || (rule.GetBody() != "" && rule.GetBody() != "*") {
 		return nil, errors.New("it is of a kind that is not known here")
 	}
 	route := &restRoute{procedure: procedureOf(method), method: verb, input: input, body: rule.GetBody() == "*"}

@@ -158,8 +158,7 @@ func TestAnswersToOneUserAreNotForOthers(t *testing.T) {
 	require.NoError(t, err)
 	for _, header := range []string{"", `"1"`} {
 		got := n.rest(t, restCall{Method: http.MethodGet, Path: "/v1/videos/cat/reaction", Header: map[string]string{"If-None-Match": header}})
-		require.Equal(t, "private, no-cache", got.Header.Get("Cache-Control"))
-		require.Contains(t, got.Header.Values("Vary"), "Authorization")
+		require.Equal(t, "private, no-store", got.Header.Get("Cache-Control"))
 	}
 }
 
@@ -325,7 +324,6 @@ func zipped(text string) string {
 func TestRESTTakesWhatIsClear(t *testing.T) {
 	t.Parallel()
 	for name, call := range map[string]restCall{
-		"no content type":       {Body: `{"reaction":"LIKE"}`, Header: map[string]string{"Content-Type": ""}},
 		"a charset":             {Body: `{"reaction":"LIKE"}`, Header: map[string]string{"Content-Type": "Application/JSON; charset=UTF-8"}},
 		"gzip":                  {Body: zipped(`{"reaction":"LIKE"}`), Header: map[string]string{"Content-Encoding": "gzip"}},
 		"chunks":                {Body: `{"reaction":"LIKE"}`, Chunked: true},

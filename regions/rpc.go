@@ -31,12 +31,26 @@ func (e *rpcEdge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := newCall(w, r, e.procedure)
 	c.empty = e.empty
 	defer e.metrics.conclude(c, r, time.Now())
+	if r.ProtoMajor == 1 && isGRPC(r) {
+		c.code = connect.CodeUnimplemented
+		writeConnectJSON(c, http.StatusHTTPVersionNotSupported, connect.NewError(c.code, errGRPCOverHTTP1))
+		return
+	}
 	if refusal := e.check(r); refusal != nil {
 		c.code = refusal.Code()
 		_ = e.errors.Write(c, r, refusal) // whoever asked has gone
 		return
 	}
 	e.handler.ServeHTTP(c, c.with(r))
+}
+
+// A proxy that speaks HTTP/1.1 drops gRPC's trailers, so the client would take a
+// successful write for a failure.
+var errGRPCOverHTTP1 = errors.New("gRPC needs HTTP/2, nothing was changed: use grpc_pass in nginx, or call by Connect or gRPC-Web")
+
+func isGRPC(r *http.Request) bool {
+	variant, found := strings.CutPrefix(strings.ToLower(r.Header.Get("Content-Type")), "application/grpc")
+	return found && !strings.HasPrefix(variant, "-web")
 }
 
 // check refuses what Connect would answer with 500, or read as another request

@@ -249,6 +249,7 @@ func (a *attempter) write(ctx context.Context, conn *pgxpool.Conn, texts stateme
 	commit := batch.Len()
 	batch.Queue(commitSQL).Exec(expectCommit(done))
 	a.queueClock(batch, att)
+	att.queueUnchangedShards(batch, texts)
 	err := send(ctx, conn, batch)
 	switch {
 	case answered < commit:

@@ -69,6 +69,7 @@ type change struct {
 type verdict struct {
 	result Result
 	shard  *shardKey // the counter shard that the Set changed
+	own    *shardKey // the counter shard that counts the reaction, changed or not; nil without a row
 	err    error
 }
 
@@ -111,11 +112,21 @@ func foldWanted(sets []Set, wanted func(int) bool, snap snapshot, counterSlot fu
 	for i, set := range sets {
 		if wanted(i) {
 			p.verdicts[i] = p.apply(set, snap, counterSlot)
+			p.verdicts[i].findOwnShard(set, snap)
 		} else {
 			p.verdicts[i] = verdict{err: errUnwanted}
 		}
 	}
 	return p
+}
+
+func (v *verdict) findOwnShard(set Set, snap snapshot) {
+	if v.own = v.shard; v.own != nil || v.err != nil {
+		return
+	}
+	if r := snap.rows[set.key()]; r != nil && r.Version > 0 {
+		v.own = &shardKey{set.Video, r.counterSlot}
+	}
 }
 
 // apply checks in the order of the contract: idempotency, state of the video,

@@ -60,7 +60,7 @@ func kindOf(name statement) TextKind {
 		return KindWrite
 	case insertVideo, lockVideo, updateVideo:
 		return KindVideo
-	case readReaction, readOwnReactions, readCounterShards, readManyCounterShards, checkPrimary, checkPrimaryFallback:
+	case readReaction, readOwnReactions, readOwnCounterShards, readCounterShards, readManyCounterShards, checkPrimary, checkPrimaryFallback:
 		return KindRead
 	case recount, listVideos:
 		return KindCheck

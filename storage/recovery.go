@@ -127,8 +127,8 @@ func (w *worker) answer(batch []*request, done *attempt) {
 		v := done.plan.verdicts[i]
 		w.count(v)
 		v.result.CommittedAt, v.result.Identity = done.committedAt, done.identity
-		if v.shard != nil {
-			if shard, ok := done.shards[*v.shard]; ok {
+		if v.own != nil {
+			if shard, ok := done.shards[*v.own]; ok {
 				v.result.Shard = &shard
 			}
 		}

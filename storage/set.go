@@ -33,9 +33,9 @@ type Result struct {
 	// Identity is the identity of the database that committed the write: see Store.Identity.
 	Identity string
 
-	// Shard is the counter shard that this Set changed, with its values right
-	// after the transaction. It is nil if nothing changed, for a repeat, and
-	// where the outcome had to be looked up.
+	// Shard is the counter shard that counts this reaction, with its values after the
+	// transaction, also for a no-op or a repeat. It is nil if the reaction has no row, or
+	// if the outcome had to be looked up.
 	Shard *CounterShard
 }
 

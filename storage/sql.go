@@ -33,6 +33,7 @@ const (
 	readAttempts          statement = "read_attempts"
 	readReaction          statement = "read_reaction"
 	readOwnReactions      statement = "read_own_reactions"
+	readOwnCounterShards  statement = "read_own_counter_shards"
 	readCounterShards     statement = "read_counter_shards"
 	readManyCounterShards statement = "read_many_counter_shards"
 	insertVideo           statement = "insert_video"

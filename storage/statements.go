@@ -162,6 +162,23 @@ func (att *attempt) queueShards(batch *pgx.Batch, texts statements, done func())
 	}
 }
 
+// queueUnchangedShards reads the counter shards of no-ops and repeated writes. It belongs
+// after COMMIT: on CockroachDB, reading a shared shard could restart the transaction.
+func (att *attempt) queueUnchangedShards(batch *pgx.Batch, texts statements) {
+	var unchanged shardColumns
+	for _, v := range att.plan.verdicts {
+		if v.own == nil || v.shard != nil {
+			continue
+		}
+		if _, written := att.plan.deltas[*v.own]; !written {
+			unchanged.add(*v.own, Delta{})
+		}
+	}
+	if len(unchanged.slots) > 0 {
+		batch.Queue(texts[readOwnCounterShards], unchanged.videos, unchanged.slots).Query(att.collectShards(func() {}))
+	}
+}
+
 // collectShards remembers the counter shards that a statement returns. rest are
 // columns behind theirs.
 func (att *attempt) collectShards(done func(), rest ...any) func(pgx.Rows) error {

@@ -84,7 +84,7 @@ func TestNineTransitions(t *testing.T) {
 					switch {
 					case !got.Changed:
 						require.Equal(t, before.Version, got.Version)
-						require.Nil(t, got.Shard)
+						require.Equal(t, got.Version > 0, got.Shard != nil)
 					case before.Version > 0:
 						require.Equal(t, before.Version+1, got.Version)
 					}
@@ -200,4 +200,18 @@ func requireSameResult(t require.TestingT, want, got storage.Result) {
 	want.Shard, got.Shard = nil, nil
 	want.CommittedAt = got.CommittedAt
 	require.Equal(t, want, got)
+}
+
+// R3
+func TestNoOpAndRepeatReturnOwnCounterShard(t *testing.T) {
+	t.Parallel()
+	s := storagetest.Store(t)
+	withKey := set("cat", "ann", storage.Like)
+	withKey.IdempotencyKey = "key"
+	for _, write := range []storage.Set{withKey, withKey, set("cat", "ann", storage.Like)} {
+		got, err := s.Set(t.Context(), write)
+		require.NoError(t, err)
+		require.NotNil(t, got.Shard)
+		require.EqualValues(t, 1, got.Shard.Likes)
+	}
 }

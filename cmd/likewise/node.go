@@ -268,7 +268,7 @@ func (n *node) serverConfig() regions.Config {
 		Region:        routing.Region(f.Region),
 		Listener:      n.front,
 		OpsListener:   n.ops,
-		HTTP:          regions.HTTPConfig{CORSOrigins: f.CORSOrigins, TLSCert: n.files.tlsCert, TLSKey: n.files.tlsKey},
+		HTTP:          regions.HTTPConfig{CORSOrigins: f.CORSOrigins, CountsMaxAge: f.CountsHTTPMaxAge, TLSCert: n.files.tlsCert, TLSKey: n.files.tlsKey},
 		Peers:         n.peersConfig(),
 		Auth:          f.authConfig(),
 		PrivateCounts: f.PrivateCounts,

@@ -82,6 +82,9 @@ func (c *serveCmd) checkHTTP() error {
 		missing := map[bool]string{true: "tls-cert", false: "tls-key"}[c.TLSCert == ""]
 		errs = append(errs, wrongf(missing, "is missing: --tls-cert and --tls-key go together"))
 	}
+	if age := c.CountsHTTPMaxAge; age < 0 || age%time.Second != 0 {
+		errs = append(errs, wrongf("counts-http-max-age", "want whole seconds, or 0 to forbid caching, have %s", age))
+	}
 	for _, origin := range c.CORSOrigins {
 		if err := regions.CheckOrigin(origin); err != nil {
 			errs = append(errs, wrongf("cors-origins", "%w", err))

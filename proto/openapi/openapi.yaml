@@ -25,8 +25,63 @@ tags:
       name: AdminService
 paths:
     /v1/reaction-counts:batchGet:
+        get:
+            description: BatchGetCounts reads the counts of up to 100 videos, each as GetCounts does. HTTP caches can serve its GET form. Sort the ids, so that a page has one URL.
+            operationId: ReactionService_BatchGetCountsByQuery
+            parameters:
+                - description: 1 to 100 ids, each as in SetReactionRequest. One may occur more than once.
+                  in: query
+                  name: videoIds
+                  required: true
+                  schema:
+                    items:
+                        pattern: ^[A-Za-z0-9._~:@+=,|-]{1,128}$
+                        type: string
+                    maxItems: 100
+                    minItems: 1
+                    type: array
+                - description: As in GetCountsRequest, for each.
+                  in: query
+                  name: maxStaleness
+                  schema:
+                    pattern: ^(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
+                    type: string
+                - description: As in GetCountsRequest, for each.
+                  in: query
+                  name: consistencyToken
+                  schema:
+                    maxLength: 64
+                    type: string
+                - $ref: '#/components/parameters/IfNoneMatch'
+                - $ref: '#/components/parameters/Timeout'
+            responses:
+                "200":
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/BatchGetCountsResponse'
+                    description: OK
+                "304":
+                    $ref: '#/components/responses/NotModified'
+                "400":
+                    $ref: '#/components/responses/InvalidRequest'
+                "401":
+                    $ref: '#/components/responses/Unauthenticated'
+                "403":
+                    $ref: '#/components/responses/PermissionDenied'
+                "499":
+                    $ref: '#/components/responses/Canceled'
+                "500":
+                    $ref: '#/components/responses/Internal'
+                "504":
+                    $ref: '#/components/responses/DeadlineExceeded'
+            security:
+                - {}
+                - token: []
+            tags:
+                - ReactionService
         post:
-            description: BatchGetCounts reads the counts of up to 100 videos, each as GetCounts does.
+            description: BatchGetCounts reads the counts of up to 100 videos, each as GetCounts does. HTTP caches can serve its GET form. Sort the ids, so that a page has one URL.
             operationId: ReactionService_BatchGetCounts
             parameters:
                 - $ref: '#/components/parameters/Timeout'
@@ -288,6 +343,7 @@ paths:
                   schema:
                     maxLength: 64
                     type: string
+                - $ref: '#/components/parameters/IfNoneMatch'
                 - $ref: '#/components/parameters/Timeout'
             responses:
                 "200":
@@ -296,6 +352,8 @@ paths:
                             schema:
                                 $ref: '#/components/schemas/GetCountsResponse'
                     description: OK
+                "304":
+                    $ref: '#/components/responses/NotModified'
                 "400":
                     $ref: '#/components/responses/InvalidRequest'
                 "401":
@@ -443,15 +501,15 @@ components:
                 pattern: ^[\x21-\x7e]{0,128}$
                 type: string
         IfMatch:
-            description: One strong ETag. Says the same as expectedVersion.
+            description: One ETag, also in the form that a compressing proxy gives it. Says the same as expectedVersion.
             example: '"7"'
             in: header
             name: If-Match
             schema:
-                pattern: ^"[0-9]+"$
+                pattern: ^(W/)?"[0-9]+(-gzip|-br|-zstd)?"$
                 type: string
         IfNoneMatch:
-            description: ETags of which the caller has the reaction; a match is answered with 304.
+            description: ETags of the responses that the client has stored; a match is answered with 304.
             example: '"7"'
             in: header
             name: If-None-Match
@@ -508,7 +566,9 @@ components:
             description: The caller has it already.
             headers:
                 ETag:
-                    $ref: '#/components/headers/ETag'
+                    required: true
+                    schema:
+                        type: string
         Overloaded:
             content:
                 application/problem+json:
@@ -897,7 +957,7 @@ components:
                 counts:
                     allOf:
                         - $ref: '#/components/schemas/Counts'
-                    description: The video's counts, if they could be had beside the write.
+                    description: The video's counts, which include the caller's reaction. Absent if the node could not read them in time.
                 countsIncludeChange:
                     description: Whether counts surely include this write.
                     type: boolean

@@ -1,4 +1,5 @@
-// Package gateway prepares HTTP requests for the Connect handlers.
+// Package gateway holds the HTTP rules around the RPC handlers: CORS, caching, and
+// the size of error responses.
 package gateway
 
 import (

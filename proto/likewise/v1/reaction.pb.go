@@ -284,7 +284,8 @@ type SetReactionResponse struct {
 	Changed bool `protobuf:"varint,4,opt,name=changed,proto3" json:"changed,omitempty"`
 	// Proves this write to later reads: see GetCountsRequest.consistency_token.
 	ConsistencyToken string `protobuf:"bytes,5,opt,name=consistency_token,json=consistencyToken,proto3" json:"consistency_token,omitempty"`
-	// The video's counts, if they could be had beside the write.
+	// The video's counts, which include the caller's reaction. Absent if the node
+	// could not read them in time.
 	Counts *Counts `protobuf:"bytes,6,opt,name=counts,proto3" json:"counts,omitempty"`
 	// Whether counts surely include this write.
 	CountsIncludeChange bool `protobuf:"varint,7,opt,name=counts_include_change,json=countsIncludeChange,proto3" json:"counts_include_change,omitempty"`
@@ -1887,15 +1888,15 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\n" +
 	"\x06ACTIVE\x10\x01\x12\f\n" +
 	"\bDISABLED\x10\x02\x12\v\n" +
-	"\aDELETED\x10\x032\xff\x06\n" +
+	"\aDELETED\x10\x032\x9f\a\n" +
 	"\x0fReactionService\x12{\n" +
 	"\vSetReaction\x12\x1f.likewise.v1.SetReactionRequest\x1a .likewise.v1.SetReactionResponse\")\x82\xd3\xe4\x93\x02#:\x01*\x1a\x1e/v1/videos/{video_id}/reaction\x12\x81\x01\n" +
 	"\x0eDeleteReaction\x12\".likewise.v1.DeleteReactionRequest\x1a#.likewise.v1.DeleteReactionResponse\"&\x82\xd3\xe4\x93\x02 *\x1e/v1/videos/{video_id}/reaction\x12]\n" +
 	"\bCastVote\x12\x1c.likewise.v1.CastVoteRequest\x1a\x1d.likewise.v1.CastVoteResponse\"\x14\x82\xd3\xe4\x93\x02\x0e:\x01*\"\t/v1/votes\x12{\n" +
 	"\vGetReaction\x12\x1f.likewise.v1.GetReactionRequest\x1a .likewise.v1.GetReactionResponse\")\x82\xd3\xe4\x93\x02 \x12\x1e/v1/videos/{video_id}/reaction\x90\x02\x01\x12\x88\x01\n" +
 	"\x11BatchGetReactions\x12%.likewise.v1.BatchGetReactionsRequest\x1a&.likewise.v1.BatchGetReactionsResponse\"$\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/v1/reactions:batchGet\x90\x02\x01\x12|\n" +
-	"\tGetCounts\x12\x1d.likewise.v1.GetCountsRequest\x1a\x1e.likewise.v1.GetCountsResponse\"0\x82\xd3\xe4\x93\x02'\x12%/v1/videos/{video_id}/reaction-counts\x90\x02\x01\x12\x85\x01\n" +
-	"\x0eBatchGetCounts\x12\".likewise.v1.BatchGetCountsRequest\x1a#.likewise.v1.BatchGetCountsResponse\"*\x82\xd3\xe4\x93\x02!:\x01*\"\x1c/v1/reaction-counts:batchGet\x90\x02\x01B'Z%likewise/proto/likewise/v1;likewisev1b\x06proto3"
+	"\tGetCounts\x12\x1d.likewise.v1.GetCountsRequest\x1a\x1e.likewise.v1.GetCountsResponse\"0\x82\xd3\xe4\x93\x02'\x12%/v1/videos/{video_id}/reaction-counts\x90\x02\x01\x12\xa5\x01\n" +
+	"\x0eBatchGetCounts\x12\".likewise.v1.BatchGetCountsRequest\x1a#.likewise.v1.BatchGetCountsResponse\"J\x82\xd3\xe4\x93\x02A:\x01*Z\x1e\x12\x1c/v1/reaction-counts:batchGet\"\x1c/v1/reaction-counts:batchGet\x90\x02\x01B'Z%likewise/proto/likewise/v1;likewisev1b\x06proto3"
 
 var (
 	file_likewise_v1_reaction_proto_rawDescOnce sync.Once

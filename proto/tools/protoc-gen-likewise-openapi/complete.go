@@ -4,6 +4,7 @@ import (
 	_ "embed"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,7 +43,10 @@ func complete(doc *openapi3.T, files []*protogen.File) error {
 			if method == nil {
 				return fmt.Errorf("%s %s: no method is called %s", verb, path, op.OperationID)
 			}
-			if err := (&operation{op: op, method: method, schemas: doc.Components.Schemas}).complete(); err != nil {
+			if verb == http.MethodGet && item.Post != nil {
+				op.OperationID += "ByQuery" // the POST has the plain id
+			}
+			if err := (&operation{op: op, isGet: verb == http.MethodGet, method: method, schemas: doc.Components.Schemas}).complete(); err != nil {
 				return fmt.Errorf("%s %s: %w", verb, path, err)
 			}
 		}
@@ -53,6 +57,7 @@ func complete(doc *openapi3.T, files []*protogen.File) error {
 // operation is one path and method, and the RPC that answers it.
 type operation struct {
 	op      *openapi3.Operation
+	isGet   bool
 	method  *protogen.Method
 	schemas openapi3.Schemas
 }
@@ -89,6 +94,7 @@ func (o *operation) constrain(inPath map[string]bool) error {
 		if err := constrain(p.Value.Schema.Value, fields[p.Value.Name]); err != nil {
 			return err
 		}
+		p.Value.Required = p.Value.Required || needed(fields[p.Value.Name])
 		p.Value.Schema.Value.Description = "" // the parameter has one
 	}
 	if o.op.RequestBody == nil {
@@ -129,7 +135,7 @@ func (o *operation) headers() {
 		add("IfMatch")
 		add("IfNoneMatchAny")
 	}
-	if o.readsReaction() {
+	if o.isGet {
 		add("IfNoneMatch")
 	}
 	add("Timeout")
@@ -147,9 +153,12 @@ func (o *operation) answers() {
 	if o.writesReaction() {
 		maps.Copy(known, map[int]string{409: "VideoNotActive", 410: "VideoDeleted", 412: "VersionMismatch", 422: "IdempotencyKeyReused", 429: "Overloaded"})
 	}
+	if o.isGet {
+		known[304] = "NotModified"
+	}
 	switch o.method.GoName {
 	case "GetReaction":
-		maps.Copy(known, map[int]string{304: "NotModified", 410: "VideoDeleted"})
+		known[410] = "VideoDeleted"
 	case "GetCounts":
 		maps.Copy(known, map[int]string{403: "PermissionDenied", 410: "VideoDeleted"})
 	case "BatchGetCounts", "SetVideoState":

@@ -40,8 +40,8 @@ components:
     IfMatch:
       name: If-Match
       in: header
-      description: One strong ETag. Says the same as expectedVersion.
-      schema: {type: string, pattern: '^"[0-9]+"$'}
+      description: One ETag, also in the form that a compressing proxy gives it. Says the same as expectedVersion.
+      schema: {type: string, pattern: '^(W/)?"[0-9]+(-gzip|-br|-zstd)?"$'}
       example: '"7"'
     IfNoneMatchAny:
       name: If-None-Match
@@ -51,7 +51,7 @@ components:
     IfNoneMatch:
       name: If-None-Match
       in: header
-      description: ETags of which the caller has the reaction; a match is answered with 304.
+      description: ETags of the responses that the client has stored; a match is answered with 304.
       schema: {type: string}
       example: '"7"'
     Timeout:
@@ -76,7 +76,7 @@ components:
     NotModified:
       description: The caller has it already.
       headers:
-        ETag: {$ref: '#/components/headers/ETag'}
+        ETag: {required: true, schema: {type: string}}
     InvalidRequest:
       description: "urn:likewise:problem:invalid-request. The request breaks a rule; violations name the fields."
       content: &problem

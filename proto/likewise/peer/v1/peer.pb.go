@@ -326,8 +326,8 @@ type SetResult struct {
 	Changed          bool                   `protobuf:"varint,4,opt,name=changed,proto3" json:"changed,omitempty"`
 	// The database's clock after the commit, in microseconds since 1970.
 	CommittedAtMicros int64 `protobuf:"varint,5,opt,name=committed_at_micros,json=committedAtMicros,proto3" json:"committed_at_micros,omitempty"`
-	// The counter shard that the write changed, with its new values; absent if
-	// it changed none or the values are not known.
+	// The counter shard that counts the caller's reaction, with its values after the
+	// write. Absent if the reaction has no row, or the values are not known.
 	CounterShard *CounterShard `protobuf:"bytes,6,opt,name=counter_shard,json=counterShard,proto3" json:"counter_shard,omitempty"`
 	// The identity of the database that committed the write. It changes at a restore.
 	// A node ignores a counter shard of another identity than the one it knows.

@@ -7,12 +7,14 @@
 package likewisev1connect
 
 import (
-	connect "connectrpc.com/connect"
 	context "context"
 	errors "errors"
-	v1 "likewise/proto/likewise/v1"
 	http "net/http"
 	strings "strings"
+
+	connect "connectrpc.com/connect"
+
+	v1 "likewise/proto/likewise/v1"
 )
 
 // This is a compile-time assertion to ensure that this generated file and the connect package are
@@ -80,6 +82,7 @@ type ReactionServiceClient interface {
 	// answer is.
 	GetCounts(context.Context, *v1.GetCountsRequest) (*v1.GetCountsResponse, error)
 	// BatchGetCounts reads the counts of up to 100 videos, each as GetCounts does.
+	// HTTP caches can serve its GET form. Sort the ids, so that a page has one URL.
 	BatchGetCounts(context.Context, *v1.BatchGetCountsRequest) (*v1.BatchGetCountsResponse, error)
 }
 
@@ -239,6 +242,7 @@ type ReactionServiceHandler interface {
 	// answer is.
 	GetCounts(context.Context, *v1.GetCountsRequest) (*v1.GetCountsResponse, error)
 	// BatchGetCounts reads the counts of up to 100 videos, each as GetCounts does.
+	// HTTP caches can serve its GET form. Sort the ids, so that a page has one URL.
 	BatchGetCounts(context.Context, *v1.BatchGetCountsRequest) (*v1.BatchGetCountsResponse, error)
 }
 

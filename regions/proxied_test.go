@@ -1,0 +1,184 @@
+package regions
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/storage"
+)
+
+const (
+	catReaction = "/v1/videos/cat/reaction"
+	catCounts   = "/v1/videos/cat/reaction-counts"
+	batchCounts = "/v1/reaction-counts:batchGet"
+	siteOrigin  = "https://app.example"
+)
+
+func cacheForOneSecond(cfg *Config, _ *Deps) {
+	cfg.HTTP.CountsMaxAge, cfg.HTTP.CORSOrigins = time.Second, []string{siteOrigin}
+}
+
+// R16
+func TestPublicCountsAreCacheable(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "n1", cacheForOneSecond)
+	n.store.db.setVideo("gone", storage.VideoDeleted)
+	for i, path := range []string{
+		catCounts,
+		batchCounts + "?videoIds=cat&videoIds=gone",
+		batchCounts + "?videoIds=cat" + strings.Repeat("&videoIds="+strings.Repeat("a", maxID), maxBatch-1),
+		likewisev1connect.ReactionServiceGetCountsProcedure + "?encoding=json&message=" + url.QueryEscape(`{"videoId":"cat"}`),
+	} {
+		get := func(etag string) answer {
+			got := n.rest(t, restCall{Method: http.MethodGet, Path: path, Header: map[string]string{"Origin": siteOrigin, "If-None-Match": etag}})
+			require.Equal(t, []string{"public, max-age=1, stale-while-revalidate=2"}, got.Header.Values("Cache-Control"), got.Raw)
+			require.Equal(t, []string{"*"}, got.Header.Values("Access-Control-Allow-Origin"))
+			require.Equal(t, []string{"Accept-Encoding"}, got.Header.Values("Vary"))
+			return got
+		}
+		etag := get("").Header.Get("ETag")
+		require.Regexp(t, `^W/"\w+"$`, etag)
+
+		n.rest(t, restCall{Method: http.MethodGet, Path: catCounts + "?maxStaleness=0s"})
+		require.Equal(t, etag, get("").Header.Get("ETag"), "only the as-of has changed")
+		if strings.HasPrefix(path, "/v1/") {
+			require.Equal(t, http.StatusNotModified, get(etag).Status)
+		}
+
+		_, err := n.as(t, storage.UserID(fmt.Sprint("user", i))).SetReaction(t.Context(), like("cat"))
+		require.NoError(t, err)
+		require.Equal(t, http.StatusOK, get(etag).Status)
+		require.NotEqual(t, etag, get("").Header.Get("ETag"))
+	}
+}
+
+// R16
+func TestOtherResponsesAreNotCacheable(t *testing.T) {
+	t.Parallel()
+	requireNoStore := func(n *node, call restCall) {
+		got := n.rest(t, call)
+		require.Equal(t, []string{"private, no-store"}, got.Header.Values("Cache-Control"), call.Path)
+		require.Empty(t, got.Header.Get("Access-Control-Allow-Origin"), call.Path)
+	}
+	n := startNode(t, "n1", cacheForOneSecond)
+	n.store.db.setVideo("gone", storage.VideoDeleted)
+	for _, path := range []string{
+		catReaction, catCounts + "?maxStaleness=60s", catCounts + "?consistencyToken=" + formatToken(time.Now()),
+		batchCounts + "?videoIds=cat&maxStaleness=60s", batchCounts, "/v1/videos/gone/reaction-counts",
+		"/healthz", "/nowhere", catCounts + "?" + strings.Repeat("a", maxHeader),
+	} {
+		requireNoStore(n, restCall{Method: http.MethodGet, Path: path})
+	}
+	requireNoStore(n, restCall{Method: http.MethodPut, Path: catReaction, Body: `{"reaction":"LIKE"}`})
+	requireNoStore(n, restCall{Method: http.MethodPost, Path: batchCounts, Body: `{"videoIds":["cat"]}`})
+	n.store.down.Store(true)
+	requireNoStore(n, restCall{Method: http.MethodGet, Path: batchCounts + "?videoIds=cat&videoIds=uncached"})
+
+	private := startNode(t, "private", cacheForOneSecond, func(cfg *Config, _ *Deps) { cfg.PrivateCounts = true })
+	requireNoStore(private, restCall{Method: http.MethodGet, Path: catCounts})
+	requireNoStore(startNode(t, "caching-off"), restCall{Method: http.MethodGet, Path: catCounts})
+}
+
+// R11
+func TestBatchGetCountsByQueryKeepsIDsAndOrder(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "n1")
+	get := func(query string) answer {
+		return n.rest(t, restCall{Method: http.MethodGet, Path: batchCounts + "?" + query})
+	}
+	require.Regexp(t, `"b,c".*"a\+\|".*"b,c"`, get("videoIds=b,c&videoIds=a%2B%7C&videoIds=b,c").Raw)
+	for _, query := range []string{"", "videoIds=", "videoIds=a&video_ids=b", strings.Repeat("videoIds=a&", maxBatch+1)} {
+		requireProblem(t, get(query), http.StatusBadRequest, "invalid-request")
+	}
+}
+
+// R10
+func TestETagOfCompressingProxyNamesTheVersion(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "n1")
+	n.store.beforeSet = func(_ context.Context, set storage.Set) error { // the fake store ignores conditions
+		if set.ExpectedVersion != nil && *set.ExpectedVersion != 1 {
+			return &storage.VersionMismatchError{}
+		}
+		return nil
+	}
+	put := func(etag string) int {
+		return n.rest(t, restCall{Method: http.MethodPut, Path: catReaction, Body: `{"reaction":"LIKE"}`, Header: map[string]string{"If-Match": etag}}).Status
+	}
+	require.Equal(t, http.StatusOK, put(""))
+	for _, form := range []string{`W/"%d"`, `"%d-gzip"`, `W/"%d-br"`} {
+		require.Equal(t, http.StatusOK, put(fmt.Sprintf(form, 1)), form)
+		require.Equal(t, http.StatusPreconditionFailed, put(fmt.Sprintf(form, 2)), form)
+		read := restCall{Method: http.MethodGet, Path: catReaction, Header: map[string]string{"If-None-Match": fmt.Sprintf(form, 1)}}
+		require.Equal(t, http.StatusNotModified, n.rest(t, read).Status, form)
+	}
+}
+
+// R12
+func TestGRPCOverHTTP1IsRefusedBeforeTheWrite(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "n1")
+	send := func(contentType string) answer {
+		return n.rest(t, restCall{Method: http.MethodPost, Path: setProcedure, Body: grpcFrame(0, "\x0a\x03cat\x10\x02"), Header: map[string]string{"Content-Type": contentType}})
+	}
+	for _, contentType := range []string{"application/grpc", "application/grpc+proto", "Application/GRPC"} {
+		got := send(contentType)
+		require.Equal(t, http.StatusHTTPVersionNotSupported, got.Status)
+		require.Regexp(t, "grpc_pass.*Connect or gRPC-Web", got.Raw)
+	}
+	require.Zero(t, n.store.sets.Load())
+	requireNoAlarm(t, n)
+	send("application/grpc-web")
+	require.EqualValues(t, 1, n.store.sets.Load())
+}
+
+// R12: a browser sends such a request to any origin without a preflight.
+func TestRESTBodyWithoutContentTypeIsRefused(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "n1")
+	got := n.rest(t, restCall{Method: http.MethodPost, Path: "/v1/votes", Body: `{"content_id":"cat","action":"like"}`, Header: map[string]string{"Content-Type": ""}})
+	requireProblem(t, got, http.StatusUnsupportedMediaType, "unsupported-media-type")
+	require.Zero(t, n.store.sets.Load())
+}
+
+func TestRefusedOriginIsLoggedOnce(t *testing.T) {
+	t.Parallel()
+	for _, n := range []*node{startNode(t, "no-origins"), startNode(t, "one-origin", cacheForOneSecond)} {
+		send := func(method, origin string) int {
+			rawRequest{method: method, target: catReaction, header: http.Header{"Origin": {origin}, "Access-Control-Request-Method": {"PUT"}}}.serve(n.front.Handler)
+			return n.logs.FilterMessageSnippet("--cors-origins").Len()
+		}
+		require.Zero(t, send(http.MethodPut, "https://same-origin.example"))
+		require.Equal(t, 1, send(http.MethodOptions, "https://other.example"))
+		require.Equal(t, 1, send(http.MethodGet, "https://other.example"))
+		for i := range 100 {
+			require.Less(t, send(http.MethodOptions, fmt.Sprintf("https://%d.example", i)), 30)
+		}
+	}
+}
+
+// R3
+func TestRepeatedWriteAtAnotherNodeIncludesOwnReaction(t *testing.T) {
+	t.Parallel()
+	for _, key := range []string{"", "retry"} {
+		first, second := startNode(t, "n1"), startNode(t, "n2")
+		second.store.db = first.store.db
+		_, err := second.as(t, "alice").GetCounts(t.Context(), &likewisev1.GetCountsRequest{VideoId: "cat"}) // caches 0 likes
+		require.NoError(t, err)
+		for _, n := range []*node{first, second} {
+			reply, err := n.as(t, "alice").SetReaction(t.Context(), withKey(like("cat"), key))
+			require.NoError(t, err)
+			require.EqualValues(t, 1, reply.GetCounts().GetLikes())
+			require.True(t, reply.GetCountsIncludeChange())
+		}
+	}
+}
