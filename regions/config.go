@@ -57,6 +57,9 @@ type Config struct {
 	Deadline time.Duration
 	// MaxDeadline caps the deadline that a caller brings. Default 30 s.
 	MaxDeadline time.Duration
+	// IdleTimeout is how long a client's idle connection stays open. Default 11 minutes,
+	// because load balancers reuse idle connections for up to 10 minutes.
+	IdleTimeout time.Duration
 	// DrainTimeout bounds how long Run waits for calls in flight once it was
 	// told to stop. Default 10 s.
 	DrainTimeout time.Duration
@@ -163,6 +166,7 @@ func (c Config) withDefaults() Config {
 	c.Auth = c.Auth.withDefaults()
 	c.Deadline = cmp.Or(c.Deadline, 5*time.Second)
 	c.MaxDeadline = cmp.Or(c.MaxDeadline, 30*time.Second)
+	c.IdleTimeout = cmp.Or(c.IdleTimeout, 11*time.Minute)
 	c.DrainTimeout = cmp.Or(c.DrainTimeout, 10*time.Second)
 	c.Counts = c.Counts.withDefaults()
 	if c.Peers != nil {
@@ -198,6 +202,7 @@ func (c Config) Validate() error {
 	errs = append(errs,
 		c.Auth.validate(),
 		positive("Deadline", c.Deadline),
+		positive("IdleTimeout", c.IdleTimeout),
 		positive("DrainTimeout", c.DrainTimeout),
 		c.HTTP.validate(),
 		c.Counts.validate(),

@@ -24,6 +24,7 @@ func TestConfigNamesWhatToChange(t *testing.T) {
 		"Auth.Leeway":         func(c *Config) { c.Auth.Leeway = -1 },
 		"Deadline":            func(c *Config) { c.Deadline = -1 },
 		"MaxDeadline":         func(c *Config) { c.MaxDeadline = time.Second },
+		"IdleTimeout":         func(c *Config) { c.IdleTimeout = -1 },
 		"DrainTimeout":        func(c *Config) { c.DrainTimeout = -1 },
 		"Counts.Videos":       func(c *Config) { c.Counts.Videos = -1 },
 		"Counts.RefreshAfter": func(c *Config) { c.Counts.RefreshAfter = -1 },

@@ -7,11 +7,8 @@ import (
 	"net/http"
 	"time"
 
-	"connectrpc.com/grpchealth"
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
-
-	"likewise/proto/likewise/v1/likewisev1connect"
 )
 
 // How a node goes without a failed call.
@@ -54,8 +51,7 @@ var (
 func (s *Server) drain(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.DrainTimeout, errDrainTimeout)
 	defer cancel()
-	s.health.SetStatus("", grpchealth.StatusNotServing)
-	s.health.SetStatus(likewisev1connect.ReactionServiceName, grpchealth.StatusNotServing)
+	s.FailHealthChecks()
 	// Streams have no end of their own: who watches the health hears of the
 	// leaving, and is then hung up on.
 	defer time.AfterFunc(watchersHear, func() { close(s.left) }).Stop()

@@ -108,6 +108,7 @@ func refuses(addr string) bool {
 func TestWhileDraining(t *testing.T) {
 	t.Parallel()
 	s := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Peers = newTestCA(t).peersConfig(t) })
+	s.FailHealthChecks()
 	s.parting.Store(true)
 	s.leaving.Store(true)
 	require.Equal(t, http.StatusServiceUnavailable, status(t, s.url("/healthz")))

@@ -9,6 +9,8 @@ import (
 
 	"connectrpc.com/connect"
 	"connectrpc.com/grpchealth"
+
+	"likewise/proto/likewise/v1/likewisev1connect"
 )
 
 // silenceSends is for how long the database may be silent before calls go to other
@@ -22,11 +24,19 @@ func (s *Server) silent() bool { return s.deps.Silence() > silenceSends }
 // restart is over sooner.
 const silenceCounts = 3 * time.Second
 
+// FailHealthChecks makes the HTTP and gRPC health checks fail from now on, so that
+// load balancers choose other nodes. The Server continues to serve all calls.
+func (s *Server) FailHealthChecks() {
+	s.unready.Store(true)
+	s.health.SetStatus("", grpchealth.StatusNotServing)
+	s.health.SetStatus(likewisev1connect.ReactionServiceName, grpchealth.StatusNotServing)
+}
+
 // healthz is for load balancers that do not speak gRPC. A node that cannot reach
 // its database takes calls all the same: it serves counts, and says of a write that
 // nothing was changed.
 func (s *Server) healthz(w http.ResponseWriter, _ *http.Request) {
-	if s.parting.Load() {
+	if s.unready.Load() {
 		http.Error(w, "draining", http.StatusServiceUnavailable)
 		return
 	}

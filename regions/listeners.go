@@ -220,6 +220,7 @@ func (s *Server) backServer() (*http.Server, error) {
 	mux := http.NewServeMux()
 	mux.Handle(path, withLastWrite(handler))
 	server := s.httpServer(mux, &s.backConns)
+	server.IdleTimeout = 2 * time.Minute // above idleTimeout, so that the calling node closes first
 	server.TLSConfig = config
 	server.Protocols = onlyHTTP2()
 	return server, nil
@@ -236,7 +237,7 @@ func (s *Server) httpServer(handler http.Handler, conns *openConns) *http.Server
 		ReadTimeout: s.cfg.MaxDeadline + headerTimeout,
 		// From the header on: for the body, the call, and a caller who reads slowly.
 		WriteTimeout:   2 * (s.cfg.MaxDeadline + headerTimeout),
-		IdleTimeout:    2 * time.Minute,
+		IdleTimeout:    s.cfg.IdleTimeout,
 		MaxHeaderBytes: 2 * maxHeader, // see limitHeaders
 		HTTP2:          &http.HTTP2Config{MaxConcurrentStreams: maxStreams},
 		ErrorLog:       errorLog,

@@ -28,6 +28,7 @@ type Server struct {
 	router  *router
 	peers   *peerClient // nil: this node runs alone
 	health  *grpchealth.StaticChecker
+	unready atomic.Bool   // health checks fail
 	parting atomic.Bool   // users are told to go elsewhere
 	leaving atomic.Bool   // other nodes are
 	left    chan struct{} // closed when streams must end

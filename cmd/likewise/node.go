@@ -274,6 +274,7 @@ func (n *node) serverConfig() regions.Config {
 		PrivateCounts: f.PrivateCounts,
 		Deadline:      f.Deadline,
 		MaxDeadline:   f.MaxDeadline,
+		IdleTimeout:   f.IdleTimeout,
 		DrainTimeout:  f.DrainTimeout * 4 / 5, // the rest is for what calls left to be committed
 		Counts: regions.CountsConfig{
 			Videos: f.CountsVideos, RefreshAfter: f.CountsRefresh, MaxAge: f.CountsMaxAge, MaxStale: f.CountsMaxStale,
@@ -293,7 +294,7 @@ func (n *node) peersConfig() *regions.PeersConfig {
 	}
 }
 
-// run warms up, and serves until ctx ends or a part fails. It ends in this order: the node
+// run warms up, and serves until ctx ends or a part fails. It ends in this order: --drain-delay passes, the node
 // leaves the map, calls in flight finish, what was accepted is committed, all that within
 // --drain-timeout, and then gossip stops. The pool is closed by close.
 func (n *node) run(ctx context.Context) error {
@@ -306,7 +307,9 @@ func (n *node) run(ctx context.Context) error {
 	defer stopFollowing()
 
 	open := make(chan struct{})
-	g, serving := errgroup.WithContext(ctx)
+	delayed, stopServing := n.withDrainDelay(ctx, open)
+	defer stopServing()
+	g, serving := errgroup.WithContext(delayed)
 	context.AfterFunc(serving, func() { time.AfterFunc(n.flags.DrainTimeout, giveUp) })
 	g.Go(func() error {
 		defer stopCommitting()

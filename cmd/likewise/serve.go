@@ -58,7 +58,9 @@ type serveCmd struct {
 
 	Deadline     time.Duration `default:"5s" group:"limits" help:"Deadline of a call that brings none. 0 takes the default, ${default}."`
 	MaxDeadline  time.Duration `default:"30s" group:"limits" help:"Caps the deadline that a caller brings. 0 takes the default, ${default}."`
-	DrainTimeout time.Duration `default:"10s" group:"limits" help:"How long calls in flight, and what they left to be committed, may go on once the node was told to stop. 0 takes the default, ${default}."`
+	IdleTimeout  time.Duration `default:"11m" group:"limits" help:"How long a client's idle connection stays open. Keep it above the load balancer's idle timeout, or the balancer may send a call on a closing connection. 0 takes the default, ${default}."`
+	DrainDelay   time.Duration `default:"0s" group:"limits" help:"How long the node serves as usual after a stop signal, while /healthz answers 503. Set it to twice the load balancer's check interval. Default ${default}."`
+	DrainTimeout time.Duration `default:"10s" group:"limits" help:"How long calls in flight, and what they left to be committed, may go on after a stop signal and --drain-delay. 0 takes the default, ${default}."`
 
 	CommitWorkers       int           `placeholder:"N" group:"limits" help:"Transactions in flight, on PostgreSQL twice as many in a crowd. Each worker owns a part of the slots. 0 takes the default of the database, 1 on PostgreSQL and 32 on CockroachDB, where each waits for a quorum."`
 	CommitBatch         int           `default:"512" placeholder:"N" group:"limits" help:"Most reactions of one transaction. 0 takes the default, ${default}."`
@@ -93,7 +95,7 @@ In a region with a hot standby of its own, which answers counts:
 
 Bearer tokens are JWTs: the claim sub names the user, and the claim scope or scp may hold likewise:admin or likewise:service. At least one of --jwt-secret, --jwks-file and --jwks-url must name the keys that sign tokens.
 
-A node that cannot start says why in one line, and logs nothing. Otherwise it logs a line "serving" with its addresses. Among others it may still have to end in its first seconds, if its name is taken, its gossip key is another one, or the others use another database: then that line comes last. SIGTERM, SIGINT or SIGHUP makes it leave the map, finish what it has and end; a second one ends it at once.`
+A node that cannot start says why in one line, and logs nothing. Otherwise it logs a line "serving" with its addresses. Among others it may still have to end in its first seconds, if its name is taken, its gossip key is another one, or the others use another database: then that line comes last. SIGTERM, SIGINT or SIGHUP makes it wait for --drain-delay, leave the map, finish what it has and end; a second one ends it at once.`
 }
 
 const (

@@ -224,6 +224,8 @@ func (c *serveCmd) checkLimits() error {
 	return gather(append(errs,
 		notNegative("deadline", c.Deadline),
 		notNegative("max-deadline", c.MaxDeadline),
+		notNegative("idle-timeout", c.IdleTimeout),
+		notNegative("drain-delay", c.DrainDelay),
 		notNegative("drain-timeout", c.DrainTimeout),
 		notNegative("idempotency-lifetime", c.IdempotencyLifetime),
 		between("commit-workers", c.CommitWorkers, storage.Slots),

@@ -62,6 +62,7 @@ func changes() []change {
 		duration(func(c *serveCmd) *time.Duration { return &c.PeerTimeout }),
 		duration(func(c *serveCmd) *time.Duration { return &c.Deadline }),
 		duration(func(c *serveCmd) *time.Duration { return &c.MaxDeadline }),
+		duration(func(c *serveCmd) *time.Duration { return &c.IdleTimeout }),
 		duration(func(c *serveCmd) *time.Duration { return &c.DrainTimeout }),
 		duration(func(c *serveCmd) *time.Duration { return &c.IdempotencyLifetime }),
 		number(func(c *serveCmd) *int { return &c.CommitWorkers }),
