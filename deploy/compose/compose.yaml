@@ -22,7 +22,7 @@ x-likewise: &likewise
   depends_on:
     migrate: {condition: service_completed_successfully}
   restart: unless-stopped
-  stop_grace_period: 30s # above the node's own --drain-timeout
+  stop_grace_period: 30s # above --drain-delay (2s) plus --drain-timeout (10s)
   healthcheck:
     test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:8080/healthz"]
     interval: 2s
@@ -32,6 +32,7 @@ x-likewise: &likewise
 x-environment: &environment
   LIKEWISE_LISTEN: 0.0.0.0:8080
   LIKEWISE_OPS_LISTEN: 0.0.0.0:8180 # for Prometheus; not published, and not behind the balancer
+  LIKEWISE_DRAIN_DELAY: 2s # twice the check interval in haproxy.cfg
   LIKEWISE_JOIN: likewise-eu-1:7946,likewise-eu-2:7946,likewise-us-1:7946,likewise-us-2:7946,likewise-ap-1:7946,likewise-ap-2:7946
   LIKEWISE_GOSSIP_KEY: ${LIKEWISE_GOSSIP_KEY:?run ./prepare first}
   LIKEWISE_PEER_CA: /secrets/ca.pem

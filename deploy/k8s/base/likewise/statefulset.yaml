@@ -12,7 +12,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false # a service "likewise" would set LIKEWISE_ variables
-      terminationGracePeriodSeconds: 30 # above preStop and the node's own --drain-timeout together
+      terminationGracePeriodSeconds: 30 # above --drain-delay (4s) plus --drain-timeout (10s)
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -53,7 +53,7 @@ spec:
             - {name: gossip, containerPort: 7946}
             - {name: gossip-udp, containerPort: 7946, protocol: UDP}
             - {name: peers, containerPort: 7947}
-          # Not ready once it leaves the map: it answers 503 then.
+          # /healthz answers 503 from the start of --drain-delay.
           readinessProbe:
             httpGet: {path: /healthz, port: http}
             periodSeconds: 2
@@ -68,8 +68,6 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 3
             failureThreshold: 6
-          lifecycle:
-            preStop: {sleep: {seconds: 5}} # until the balancers have heard of it
           resources:
             requests: {cpu: "1", memory: 512Mi}
             limits: {memory: 2Gi}
