@@ -85,7 +85,7 @@ test-race: ## Run the tests that run in their own process with the race detector
 
 .PHONY: test-environments
 test-environments: export LIKEWISE_BINARY := $(CURDIR)/bin/likewise
-test-environments: build ## Test behind PgBouncer, after restores, and on PostgreSQL 12, 15 and 18; installs missing programs
+test-environments: build ## Test behind PgBouncer, nginx and HAProxy, after restores, and on PostgreSQL 12, 15 and 18; installs missing programs
 	e2e/environments/with-programs go test -count=1 -p 1 -parallel 4 -tags environments ./e2e/environments/...
 	e2e/environments/with-programs $(MAKE) -j 3 test-storage-12 test-storage-15 test-storage-18
 

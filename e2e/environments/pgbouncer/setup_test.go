@@ -5,13 +5,9 @@ package pgbouncer
 
 import (
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -74,15 +70,10 @@ func inEachMode(t *testing.T, test func(*testing.T, *setup)) {
 
 func start(t *testing.T, node cluster.Config, mode, ignored string) *setup {
 	t.Helper()
-	path, err := exec.LookPath("pgbouncer")
-	if err != nil {
-		path, err = exec.LookPath("/usr/sbin/pgbouncer")
-	}
-	require.NoError(t, err, "install pgbouncer, or run make test-environments")
 	s := &setup{node: node, mode: mode, ignored: ignored, server: nodetest.StartPostgres(t, ""), dir: t.TempDir()}
 	primary := s.server.URL(nodetest.Database)
 	s.direct, s.pooled = nodetest.Connect(t, primary), parse(t, primary)
-	s.pooled.Host = freeAddress(t)
+	s.pooled.Host = nodetest.FreeAddress(t)
 	s.node.DatabaseURL = s.pooled.String()
 	password, _ := s.pooled.User.Password()
 	s.write(t, "users", fmt.Sprintf("%q %q\n", s.pooled.User.Username(), password))
@@ -91,7 +82,7 @@ func start(t *testing.T, node cluster.Config, mode, ignored string) *setup {
 	log, err := os.Create(filepath.Join(s.dir, "log"))
 	require.NoError(t, err)
 	defer log.Close()
-	spec := process.Spec{Path: path, Args: []string{"pgbouncer.ini"}, Dir: s.dir, Output: log}
+	spec := process.Spec{Path: nodetest.Program(t, "pgbouncer"), Args: []string{"pgbouncer.ini"}, Dir: s.dir, Output: log}
 	if os.Geteuid() == 0 { // PgBouncer refuses to run as root
 		spec.User = &syscall.Credential{Uid: 65534, Gid: 65534}
 		require.NoError(t, os.Chmod(filepath.Dir(s.dir), 0o755))
@@ -106,21 +97,6 @@ func start(t *testing.T, node cluster.Config, mode, ignored string) *setup {
 	})
 	s.awaitServer(t, primary)
 	return s
-}
-
-var (
-	firstPort  = 10000 + rand.Int32N(5000) // below the ports of nodes and of outgoing connections
-	portsTaken atomic.Int32
-)
-
-func freeAddress(t *testing.T) (address string) {
-	t.Helper()
-	nodetest.Until(t, "a port is free", func() bool {
-		address = fmt.Sprint("127.0.0.1:", firstPort+portsTaken.Add(1))
-		listener, err := net.Listen("tcp", address)
-		return err == nil && listener.Close() == nil
-	})
-	return address
 }
 
 func parse(t *testing.T, text string) *url.URL {

@@ -1,0 +1,152 @@
+//go:build environments
+
+package proxies
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/metadata"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/proto/likewise/v1/likewisev1connect"
+)
+
+// errRetried reports a hidden retry. net/http and grpc-go retry some calls, and have no option to prevent that.
+var errRetried = errors.New("the client library retried the call")
+
+// caller makes a user's n-th call. The calls cycle through like, read, dislike, counts and undo.
+type caller func(ctx context.Context, token, video string, n int) error
+
+const callKinds = 5
+
+var allProtocols = []string{"HTTP/1.1", "HTTP/2", "gRPC"}
+
+func (p *proxy) caller(t *testing.T, protocol string) caller {
+	t.Helper()
+	switch protocol {
+	case "HTTP/1.1":
+		return p.rest(t, 1).call
+	case "HTTP/2":
+		return p.rest(t, 2).call
+	default:
+		return p.grpc(t)
+	}
+}
+
+type restClient struct {
+	client *http.Client
+	url    string
+	major  int // the HTTP version
+}
+
+func (p *proxy) rest(t *testing.T, major int) restClient {
+	t.Helper()
+	transport := &http.Transport{TLSClientConfig: p.tls.Clone(), Protocols: new(http.Protocols), DisableCompression: true}
+	transport.Protocols.SetHTTP1(major == 1)
+	transport.Protocols.SetHTTP2(major == 2)
+	t.Cleanup(transport.CloseIdleConnections)
+	scheme := "https://"
+	if p.tls == nil {
+		scheme = "http://"
+	}
+	return restClient{&http.Client{Transport: transport, Timeout: time.Minute}, scheme + p.addr, major}
+}
+
+type request struct{ method, path, body, token, key string }
+
+// do returns the body of the response. Every status but 200 is an error.
+func (c restClient) do(ctx context.Context, r request) ([]byte, error) {
+	var attempts atomic.Int32
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { attempts.Add(1) }})
+	req, err := http.NewRequestWithContext(ctx, r.method, c.url+r.path, strings.NewReader(r.body))
+	if err != nil {
+		return nil, err
+	}
+	if r.body != "" {
+		req.Header.Set("Content-Type", "application/json")
+	}
+	if r.token != "" {
+		req.Header.Set("Authorization", "Bearer "+r.token)
+	}
+	if r.key != "" {
+		req.Header.Set("Idempotency-Key", r.key)
+	}
+	resp, err := c.client.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	if resp.StatusCode != http.StatusOK || resp.ProtoMajor != c.major {
+		return nil, fmt.Errorf("%s %.80s: %s %s: %s", req.Method, r.path, resp.Proto, resp.Status, body)
+	}
+	if attempts.Load() > 1 {
+		return nil, errRetried
+	}
+	return body, err
+}
+
+const likeBody = `{"reaction": "LIKE"}`
+
+func (c restClient) call(ctx context.Context, token, video string, n int) error {
+	path := "/v1/videos/" + video + "/reaction"
+	r := [callKinds]request{
+		{method: http.MethodPut, path: path, body: likeBody},
+		{path: path},
+		{method: http.MethodPost, path: likewisev1connect.ReactionServiceSetReactionProcedure, body: `{"videoId": "` + video + `", "reaction": "DISLIKE"}`},
+		{path: path + "-counts"},
+		{method: http.MethodDelete, path: path},
+	}[n%callKinds]
+	r.token = token
+	_, err := c.do(ctx, r)
+	return err
+}
+
+// attemptCounter counts the attempts of one gRPC call: grpc-go asks for credentials once per attempt.
+type attemptCounter struct{ atomic.Int32 }
+
+func (*attemptCounter) RequireTransportSecurity() bool { return true }
+
+func (a *attemptCounter) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
+	a.Add(1)
+	return map[string]string{}, nil
+}
+
+func (p *proxy) grpc(t *testing.T) caller {
+	t.Helper()
+	conn, err := grpc.NewClient("passthrough:///"+p.addr, grpc.WithTransportCredentials(credentials.NewTLS(p.tls)), grpc.WithDisableRetry(), grpc.WithNoProxy())
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, conn.Close()) })
+	return func(ctx context.Context, token, video string, n int) error {
+		call := [callKinds]struct {
+			method    string
+			req, resp any
+		}{
+			{"SetReaction", &likewisev1.SetReactionRequest{VideoId: video, Reaction: likewisev1.Reaction_LIKE}, &likewisev1.SetReactionResponse{}},
+			{"GetReaction", &likewisev1.GetReactionRequest{VideoId: video}, &likewisev1.GetReactionResponse{}},
+			{"SetReaction", &likewisev1.SetReactionRequest{VideoId: video, Reaction: likewisev1.Reaction_DISLIKE}, &likewisev1.SetReactionResponse{}},
+			{"GetCounts", &likewisev1.GetCountsRequest{VideoId: video}, &likewisev1.GetCountsResponse{}},
+			{"DeleteReaction", &likewisev1.DeleteReactionRequest{VideoId: video}, &likewisev1.DeleteReactionResponse{}},
+		}[n%callKinds]
+		ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+token), time.Minute)
+		defer cancel()
+		var attempts attemptCounter
+		err := conn.Invoke(ctx, "/"+likewisev1connect.ReactionServiceName+"/"+call.method, call.req, call.resp, grpc.PerRPCCredentials(&attempts))
+		if err == nil && attempts.Load() != 1 {
+			return errRetried
+		}
+		return err
+	}
+}
