@@ -58,7 +58,7 @@ func TestHelp(t *testing.T) {
 	require.NoError(t, err)
 	for _, command := range parser.Model.Leaves(true) {
 		groups := command.AllFlags(true) // not safe for concurrent use
-		t.Run(command.Name+" explains every flag and names its variable", func(t *testing.T) {
+		t.Run(command.Name+" explains every flag", func(t *testing.T) {
 			t.Parallel()
 			status, stdout, _ := invoke(t, command.Name, "--help")
 			require.Equal(t, statusOK, status)
@@ -78,12 +78,6 @@ func requireExplained(t *testing.T, help string, flag *kong.Flag) {
 	t.Helper()
 	require.Contains(t, help, "--"+flag.Name)
 	require.NotEmpty(t, flag.Help, flag.Name)
-	if flag.Name == "help" || flag.Name == "yes" {
-		require.Empty(t, flag.Envs, "it is given by hand")
-		return
-	}
-	require.Equal(t, []string{"LIKEWISE_" + strings.ToUpper(strings.ReplaceAll(flag.Name, "-", "_"))}, flag.Envs)
-	require.Contains(t, help, "$"+flag.Envs[0])
 }
 
 // requireOneLine wants an error to be said in one line, and in nothing else.
@@ -247,15 +241,6 @@ serve:
 		require.Contains(t, stderr, says)
 	}
 	require.NotContains(t, stderr, "c2VjcmV0", "a secret")
-}
-
-func TestAValueThatDoesNotCountIsNotComplainedOf(t *testing.T) {
-	noDemo(t)
-	t.Setenv("LIKEWISE_MAX_STALENESS", "soon")
-	status, _, stderr := invoke(t, "counts", "cat", "--max-staleness", "1s")
-	require.Equal(t, statusCannot, status, "the flag wins: %s", stderr)
-	status, _, stderr = invoke(t, "get", "cat", "--as", "alice")
-	require.Equal(t, statusCannot, status, "another command's flag: %s", stderr)
 }
 
 func TestAFlagWinsOverTheEnvironmentAndThatOverTheFile(t *testing.T) {

@@ -43,6 +43,7 @@ func (l *commandLine) parse(args []string) (err error) {
 	if l.parsed, err = kong.Trace(l.parser, args); err != nil {
 		return usage(err)
 	}
+	bindEnvironment(l.parsed)
 	if l.parsed.Error != nil || l.wantsHelp() {
 		return usage(l.parsed.Error)
 	}
@@ -123,7 +124,7 @@ func (l *commandLine) problem(value *kong.Value) error {
 		return wrongf(value.Name, "%w", err)
 	case value.Required && !value.Set && value.Flag == nil && value.Enum != "":
 		return fmt.Errorf("%s is missing: want one of %s", value.ShortSummary(), strings.Join(value.EnumSlice(), ", "))
-	case value.Required && !value.Set && value.Flag == nil:
+	case value.Required && !value.Set && len(value.Tag.Envs) == 0:
 		return fmt.Errorf("%s is missing: %s", value.ShortSummary(), firstSentence(value.Help))
 	case value.Required && !value.Set:
 		return fmt.Errorf("--%s (or %s) is missing: %s", value.Name, value.Flag.Envs[0], firstSentence(value.Help))

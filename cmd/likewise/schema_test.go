@@ -60,11 +60,11 @@ func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	}
 	n := startNode(t, b.alone(as[storage.WriteRole], "--read-url", as[storage.ReadRole]))
 	requireLike(t, n, "cat")
-	requireOutput(t, statusOK, "1 video checked, 0 differ", "verify", "--all", "--addr", n.addr, "--database-url", as[storage.ReadRole])
+	requireOutput(t, statusOK, "1 video checked, 0 differ", "verify", "--all", "--schema", "like", "--addr", n.addr, "--database-url", as[storage.ReadRole])
 
 	execSQL(t, owner, `REVOKE INSERT ON "like".changes FROM `+storage.WriteRole)
 	requireOutput(t, statusCannot, "INSERT on changes", b.alone(as[storage.WriteRole])...)
-	requireOutput(t, statusOK, "", "topology", "apply", "--database-url", owner, "--regions", "eu,us", "--yes")
+	requireOutput(t, statusOK, "", "topology", "apply", "--schema", "like", "--database-url", owner, "--regions", "eu,us", "--yes")
 	requireOutput(t, statusOK, "epoch 2", "migrate", "--database-url", owner, "--regions", "eu,us")
 }
 

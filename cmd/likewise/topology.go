@@ -23,7 +23,7 @@ type topologyCmd struct {
 	Serve       []string `placeholder:"R=SLOTS" help:"Slots that a region is to serve, such as eu=0-84 or eu=7. Not with --regions."`
 	MoveRows    bool     `help:"On CockroachDB, also move each slot's rows to the region that is to serve it. This rewrites all big tables."`
 	Survive     string   `placeholder:"GOAL" help:"On CockroachDB, whose loss the database is to outlive: a zone, or a region. Default: as it is."`
-	Yes         bool     `env:"-" help:"Apply. Without it, apply prints the plan and changes nothing. It is read from the command line alone."`
+	Yes         bool     `lineonly:"" help:"Apply. Without it, apply prints the plan and changes nothing. It is read from the command line alone."`
 	JSON        bool     `name:"json" help:"Print one JSON object: epoch, steps, notes, and whether they were applied."`
 }
 

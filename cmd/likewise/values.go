@@ -110,9 +110,36 @@ func wanted(value *kong.Value, have string) string {
 	}
 }
 
-// onLineOnly reports whether a flag is read from the command line alone, since it
-// says what a person means this time. No variable is named for it then.
-func onLineOnly(flag *kong.Flag) bool { return len(flag.Envs) == 0 }
+// bindEnvironment gives the selected command's flags their environment variables.
+// Parsing and help both use the result, so help names only variables that work.
+func bindEnvironment(ctx *kong.Context) {
+	command := ctx.Selected()
+	if command == nil {
+		return
+	}
+	for _, flag := range ctx.Flags() {
+		if readsEnvironment(command.Name, flag) {
+			flag.Envs = []string{"LIKEWISE_" + strings.ToUpper(strings.ReplaceAll(flag.Name, "-", "_"))}
+			flag.Tag.Envs = flag.Envs
+		}
+	}
+}
+
+// readsEnvironment reports whether a command reads a flag from the environment. Other commands
+// often run in a node's environment, and flags such as --region have another meaning for them.
+func readsEnvironment(command string, flag *kong.Flag) bool {
+	switch flag.Name {
+	case "addr", "token", "ca":
+		return true
+	case "jwt-secret", "database-url", "postgres-url": // other users of a machine can read command lines
+		return true
+	default:
+		return (command == "serve" || command == "migrate") && !onLineOnly(flag)
+	}
+}
+
+// onLineOnly reports whether a flag is read from neither the environment nor a file.
+func onLineOnly(flag *kong.Flag) bool { return flag.Name == helpName || flag.Tag.Has("lineonly") }
 
 // sourceOf returns where the value that counts came from, and its name there.
 func sourceOf(ctx *kong.Context, flag *kong.Flag, file *configFile) (source, string) {
