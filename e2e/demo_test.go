@@ -9,8 +9,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -43,10 +47,13 @@ func newSandbox(t *testing.T) sandbox {
 // command prepares a command of the shipped binary in the sandbox.
 func (s sandbox) command(ctx context.Context, t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
+	if dir := os.Getenv("LIKEWISE_POSTGRES_BIN"); dir != "" && args[0] == "demo" && !slices.Contains(args, "--postgres-url") {
+		args = append(args, "--postgres-bin", dir)
+	}
 	cmd := exec.CommandContext(ctx, binary(t), args...)
 	cmd.Dir = s.cwd
 	for _, v := range os.Environ() {
-		if !strings.HasPrefix(v, "LIKEWISE_") || strings.HasPrefix(v, "LIKEWISE_POSTGRES_") {
+		if !strings.HasPrefix(v, "LIKEWISE_") || strings.HasPrefix(v, "LIKEWISE_POSTGRES_URL=") {
 			cmd.Env = append(cmd.Env, v)
 		}
 	}
@@ -140,26 +147,7 @@ func TestDemoForPeople(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "it is the demo on PostgreSQL")
 	s := newSandbox(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
-	cmd := s.command(ctx, t, "demo", "--rate", "20", "--postgres-url", server(t).URL("postgres"))
-	said := &transcript{}
-	cmd.Stdout, cmd.Stderr = said, said
-	require.NoError(t, cmd.Start())
-	ended := make(chan struct{})
-	var exit error // written before ended is closed
-	go func() {
-		exit = cmd.Wait()
-		close(ended)
-	}()
-	t.Cleanup(func() {
-		cancel()
-		<-ended
-		if t.Failed() {
-			t.Log(said)
-		}
-	})
-	eventually(t, "the demo says how to use it", func() bool { return strings.Contains(said.String(), "Ctrl-C stops everything") })
+	demo := s.startDemo(t, "--rate", "20")
 	url := s.demoDatabase(t)
 
 	out, status := s.likewise(t, "set", "cat", "LIKE", "--as", "alice", "--region", "us")
@@ -192,18 +180,85 @@ func TestDemoForPeople(t *testing.T) {
 	require.Zero(t, status, out)
 
 	require.NoError(t, conn.Close(t.Context()))
-	require.NoError(t, cmd.Process.Signal(os.Interrupt))
-	select {
-	case <-ended:
-		require.NoError(t, exit)
-	case <-time.After(patience):
-		require.FailNow(t, "the demo did not end")
-	}
-	require.Contains(t, said.String(), "What happened")
-	require.NotContains(t, said.String(), "WRONG")
+	demo.stop(t)
 	s.requireEmpty(t)
 	_, err := pgx.Connect(t.Context(), url)
 	require.Error(t, err, "the demo's database is still there")
+}
+
+func TestDemoRestartsKilledNodeUnderTraffic(t *testing.T) {
+	t.Parallel()
+	s := newSandbox(t)
+	demo := s.startDemo(t, "--rate", "20", "--regions", "eu")
+	for i, signal := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM} {
+		demo.signalNode(t, signal)
+		eventually(t, "the node serves again", func() bool { return strings.Count(demo.output.String(), "serves again") > i })
+		out, status := s.likewise(t, "counts", "cat")
+		require.Zero(t, status, out)
+	}
+	demo.signalNode(t, syscall.SIGKILL)
+	eventually(t, "the third restart begins", func() bool { return strings.Count(demo.output.String(), "eu-1 was stopped; restarting") == 3 })
+	demo.stop(t)
+	s.requireEmpty(t)
+}
+
+func TestDemoEndsWhenNodeFailsByItself(t *testing.T) {
+	t.Parallel()
+	demo := newSandbox(t).startDemo(t, "--rate", "0", "--regions", "eu", "--nodes", "1")
+	demo.signalNode(t, syscall.SIGQUIT) // Go exits with status 2, as after a panic
+	require.Error(t, demo.wait())
+	require.Contains(t, demo.output.String(), "node eu-1 failed")
+}
+
+// runningDemo is a process of "likewise demo".
+type runningDemo struct {
+	process *os.Process
+	output  *transcript
+	wait    func() error
+}
+
+// startDemo starts a demo on the tests' database server, and waits for its welcome text.
+func (s sandbox) startDemo(t *testing.T, flags ...string) runningDemo {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	t.Cleanup(cancel)
+	cmd := s.command(ctx, t, append([]string{"demo", "--port", "0", "--postgres-url", server(t).URL("postgres")}, flags...)...)
+	output := &transcript{}
+	cmd.Stdout, cmd.Stderr = output, output
+	require.NoError(t, cmd.Start())
+	demo := runningDemo{cmd.Process, output, sync.OnceValue(cmd.Wait)}
+	t.Cleanup(func() {
+		if err := demo.wait(); t.Failed() {
+			t.Log(err, output)
+		}
+	})
+	eventually(t, "the demo prints its welcome", func() bool { return strings.Contains(output.String(), "Ctrl-C stops everything") })
+	return demo
+}
+
+// printed returns the first group of the pattern's last match in the demo's output.
+func (d runningDemo) printed(t *testing.T, pattern string) string {
+	t.Helper()
+	matches := regexp.MustCompile(pattern).FindAllStringSubmatch(d.output.String(), -1)
+	require.NotEmpty(t, matches, pattern)
+	return matches[len(matches)-1][1]
+}
+
+// signalNode sends a signal to the node eu-1.
+func (d runningDemo) signalNode(t *testing.T, signal syscall.Signal) {
+	t.Helper()
+	pid, err := strconv.Atoi(d.printed(t, `eu-1 \(pid (\d+)\)`))
+	require.NoError(t, err)
+	require.NoError(t, syscall.Kill(pid, signal))
+}
+
+// stop sends Ctrl-C and requires that the final check passes.
+func (d runningDemo) stop(t *testing.T) {
+	t.Helper()
+	require.NoError(t, d.process.Signal(os.Interrupt))
+	require.NoError(t, d.wait())
+	require.Contains(t, d.output.String(), "What happened")
+	require.NotContains(t, d.output.String(), "WRONG")
 }
 
 // demoDatabase returns the address of the running demo's database.

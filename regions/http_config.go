@@ -24,6 +24,9 @@ type HTTPConfig struct {
 	// which the front door speaks HTTP/1.1 and HTTP/2 over TLS. Both empty: it
 	// speaks the same in plaintext, and TLS ends before it.
 	TLSCert, TLSKey []byte
+
+	// IndexPage is the HTML document at the path "/". Nil: that path is not found.
+	IndexPage []byte
 }
 
 func (c HTTPConfig) validate() error {

@@ -165,12 +165,16 @@ func (s *Server) streamServices() map[string]http.Handler {
 }
 
 func (s *Server) pages() map[string]http.Handler {
-	return map[string]http.Handler{
+	pages := map[string]http.Handler{
 		"/healthz":        readable(http.HandlerFunc(s.healthz)),
 		"/healthz/writes": readable(http.HandlerFunc(s.healthzWrites)),
 		"/openapi.yaml":   document("application/yaml", openapi.YAML),
 		"/openapi.json":   document("application/json", openapi.JSON),
 	}
+	if index := s.cfg.HTTP.IndexPage; index != nil {
+		pages["/"] = document("text/html; charset=utf-8", index)
+	}
+	return pages
 }
 
 // untilLeft ends the streams of a handler when the node leaves: they would hold

@@ -39,7 +39,7 @@ type demoCmd struct {
 }
 
 func (*demoCmd) Help() string {
-	return `Finds or starts PostgreSQL and a standby in each region but the first, or CockroachDB, starts the regions as processes with a delay between them, and prints how to call them. Ctrl-C stops the traffic, checks, says what happened, and leaves no process and no file.
+	return `Finds or starts PostgreSQL and a standby in each region but the first, or CockroachDB, starts the regions as processes with a delay between them, and prints how to call them. Each node's address shows a page with like buttons. The demo restarts a node that is killed. Ctrl-C stops the traffic, checks, says what happened, and leaves no process and no file.
 
 The traffic likes, switches, undoes and repeats, sends the same request several times at once, gives up and asks again, and lets one user act from two regions at the same time. Two counters that people usually write are told of every attempt, in the same database.
 

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
+	"likewise/cmd/likewise/internal/demo"
 	"likewise/regions"
 	"likewise/routing"
 	"likewise/storage"
@@ -258,7 +259,14 @@ func (n *node) newServer() (*regions.Server, error) {
 	if n.gossip != nil {
 		deps.AnnounceLeaving = n.gossip.Leave
 	}
-	return regions.New(n.serverConfig(), deps)
+	cfg := n.serverConfig()
+	if n.flags.DemoPage {
+		var err error
+		if cfg.HTTP.IndexPage, err = demo.Page(n.flags.Name, mintUser); err != nil {
+			return nil, err
+		}
+	}
+	return regions.New(cfg, deps)
 }
 
 func (n *node) serverConfig() regions.Config {

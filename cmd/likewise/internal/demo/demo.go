@@ -102,5 +102,8 @@ func Run(ctx context.Context, cfg Config) (result Result, err error) {
 
 // say reports progress in one line.
 func (c Config) say(format string, args ...any) {
+	if c.Live {
+		fmt.Fprint(c.Out, clearLine)
+	}
 	fmt.Fprintf(c.Progress, format+"\n", args...)
 }

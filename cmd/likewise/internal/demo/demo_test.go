@@ -68,6 +68,14 @@ func TestResultPrintsForPeople(t *testing.T) {
 	}
 }
 
+func TestFiguresLineNamesHotVideo(t *testing.T) {
+	t.Parallel()
+
+	var l line
+	l.hot.Rows.Likes = 1200
+	require.Contains(t, l.String(), `video "hot": 1,200 likes`)
+}
+
 func TestGrouped(t *testing.T) {
 	t.Parallel()
 

@@ -13,6 +13,9 @@ import (
 // what happened since the last change is a rate.
 const liveEvery = time.Second
 
+// clearLine erases the line of figures on a terminal.
+const clearLine = "\r\x1b[K"
+
 // live keeps one line up to date until ctx ends. A figure that cannot be had
 // right now is left as it was: the line never ends the demo.
 func (p *show) live(ctx context.Context) error {
@@ -28,7 +31,7 @@ func (p *show) live(ctx context.Context) error {
 		}
 		l.total, l.recent = p.traffic.Figures(), p.traffic.Recent()
 		p.refresh(ctx, &l)
-		fmt.Fprintf(p.cfg.Out, "\r\x1b[K%s", l)
+		fmt.Fprint(p.cfg.Out, clearLine, l)
 	}
 }
 
@@ -52,7 +55,7 @@ func (l line) String() string {
 	stored, rows := traffic.Tally(l.hot.Stored), traffic.Tally(l.hot.Rows)
 	drift, _ := traffic.Drift(map[string]map[string]traffic.Tally{"": {traffic.HotVideo: stored}},
 		map[string]traffic.Tally{traffic.HotVideo: rows})
-	return fmt.Sprintf("%s acknowledged (%d/s)  p50 %.0f ms  p99 %.0f ms  %s forwarded  hot video: %s likes, %s dislikes, drift %d",
+	return fmt.Sprintf("%s acknowledged (%d/s)  p50 %.0f ms  p99 %.0f ms  %s forwarded  video %q: %s likes, %s dislikes, drift %d",
 		grouped(l.total.Acknowledged), l.recent.Acknowledged, milliseconds(l.recent.SetP50), milliseconds(l.recent.SetP99),
-		grouped(l.forwarded), grouped(rows.Likes), grouped(rows.Dislikes), drift)
+		grouped(l.forwarded), traffic.HotVideo, grouped(rows.Likes), grouped(rows.Dislikes), drift)
 }

@@ -140,7 +140,7 @@ func (p *show) run(ctx, begun context.Context) error {
 	if !p.cfg.Quiet {
 		acting.Go(func() error { return p.prober.Run(ctx) })
 	}
-	acting.Go(func() error { return p.watchNodes(ctx) })
+	acting.Go(func() error { return p.superviseNodes(ctx) })
 	if p.cfg.Live {
 		acting.Go(func() error { return p.live(ctx) })
 	}

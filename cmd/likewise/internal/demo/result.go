@@ -26,7 +26,8 @@ type Result struct {
 	Failed       int `json:"failed"`
 	Unknown      int `json:"unknown"`
 	// Forwarded is how many calls nodes sent on to other nodes and got
-	// answered, by their own metrics, up to the end of the traffic.
+	// answered, by their own metrics, up to the end of the traffic. A restarted
+	// node counts from zero.
 	Forwarded int64 `json:"forwarded"`
 
 	SetP50    float64 `json:"set_p50_ms"`

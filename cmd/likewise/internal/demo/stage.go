@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os/exec"
 	"strings"
 	"time"
 
@@ -71,7 +72,7 @@ func (s *stage) startNodes(ctx context.Context) (err error) {
 		DatabaseURLOf:  func(node string) string { return s.urlOf(regionOf(node)) },
 		ReplicaURLOf:   func(region string) string { return s.replicas[region] },
 		FrontPort:      s.cfg.FrontPort,
-		Args:           []string{"--read-connections", "3"},
+		Args:           []string{"--read-connections", "3", "--demo-page"},
 		RTT:            wan.Uniform(s.cfg.RTT),
 		StartTimeout:   s.startTimeout(),
 		Progress:       func(line string) { s.cfg.say("%s", line) },
@@ -80,7 +81,7 @@ func (s *stage) startNodes(ctx context.Context) (err error) {
 		return err
 	}
 	for _, n := range s.cluster.Nodes() {
-		s.cfg.say("%s serves at http://%s, metrics at http://%s/metrics", n.Name(), n.Addr(), n.OpsAddr())
+		s.cfg.say("%s (pid %d) serves at http://%s, metrics at http://%s/metrics", n.Name(), n.Pid(), n.Addr(), n.OpsAddr())
 	}
 	s.cfg.say("round trip between regions: %s; the ways to the database and of gossip are not delayed", s.cfg.RTT)
 	return nil
@@ -158,27 +159,53 @@ func (s *stage) regions() []traffic.Region {
 	return regions
 }
 
-// watchNodes returns an error as soon as a node ends by itself: a demo with
-// fewer nodes than it says would be a lie.
-func (s *stage) watchNodes(ctx context.Context) error {
+// superviseNodes restarts killed nodes until ctx ends.
+func (s *stage) superviseNodes(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, n := range s.cluster.Nodes() {
-		done := n.Done()
 		g.Go(func() error {
-			select {
-			case <-ctx.Done():
-				return nil
-			case <-done:
-				return fmt.Errorf("node %s ended by itself:\n%s", n.Name(), n.LogTail())
+			for {
+				select {
+				case <-ctx.Done():
+					return nil
+				case <-n.Done():
+				}
+				// Ctrl-C does not cancel a restart, because the final check calls every node.
+				if err := s.restart(context.WithoutCancel(ctx), n); err != nil {
+					return err
+				}
 			}
 		})
 	}
 	return g.Wait()
 }
 
+// restart starts a stopped node again. A node that failed by itself is an error,
+// because a restart would hide the defect.
+func (s *stage) restart(ctx context.Context, n *cluster.Node) error {
+	if err := n.Err(); err != nil && !killed(err) { // after SIGTERM a node exits with status 0
+		return fmt.Errorf("node %s failed: %w\n%s", n.Name(), err, n.LogTail())
+	}
+	s.cfg.say("%s was stopped; restarting it", n.Name())
+	err := n.Restart(ctx)
+	for killed(err) {
+		err = n.Restart(ctx)
+	}
+	if err == nil {
+		s.cfg.say("%s (pid %d) serves again at http://%s", n.Name(), n.Pid(), n.Addr())
+	}
+	return err
+}
+
+// killed reports whether a signal ended a process.
+func killed(err error) bool {
+	exit, ok := errors.AsType[*exec.ExitError](err)
+	return ok && !exit.Exited()
+}
+
 // welcome says how to use what runs.
 func (s *stage) welcome() error {
-	token, err := s.cfg.Mint("alice", tokenLife)
+	token, err := s.cfg.Mint(exampleUser, tokenLife)
 	if err != nil {
 		return err
 	}
@@ -188,22 +215,23 @@ func (s *stage) welcome() error {
 	for _, region := range regions {
 		fmt.Fprintf(&where, "  %-8s http://%s\n", region.Name, strings.Join(region.Addrs, "  http://"))
 	}
-	fmt.Fprintf(s.cfg.Out, welcomeText, where.String(), token, near, far, far, s.cfg.Program, s.cfg.Program, s.cfg.Program)
+	fmt.Fprintf(s.cfg.Out, welcomeText, where.String(), token, near, far, s.cfg.Program)
 	return nil
 }
 
 const welcomeText = `
-Likewise runs, and made-up people like and dislike videos in it:
+Likewise is running. Open http://%[3]s in a browser and like a video.
 
-%s
-A token for the user alice, and a like, a read and a count:
+%[1]s
+Or use REST. Like a video as the user alice, then read her reaction and the current counts:
 
-T=%s
-curl -X POST -H 'Content-Type: application/json' -H "Authorization: Bearer $T" -d '{"videoId":"cat","reaction":"LIKE"}' http://%s/likewise.v1.ReactionService/SetReaction; echo
-curl -X POST -H 'Content-Type: application/json' -H "Authorization: Bearer $T" -d '{"videoId":"cat"}' http://%s/likewise.v1.ReactionService/GetReaction; echo
-curl -X POST -H 'Content-Type: application/json' -d '{"videoId":"cat"}' http://%s/likewise.v1.ReactionService/GetCounts; echo
+TOKEN=%[2]s
+curl -X PUT http://%[3]s/v1/videos/cat/reaction -H "Authorization: Bearer $TOKEN" -H 'Content-Type: application/json' -d '{"reaction":"LIKE"}'; echo
+curl http://%[4]s/v1/videos/cat/reaction -H "Authorization: Bearer $TOKEN"; echo
+curl 'http://%[4]s/v1/videos/cat/reaction-counts?maxStaleness=0s'; echo
 
-Or: %s set cat LIKE --as alice; %s counts cat; %s verify --all
-Ctrl-C stops everything, and checks first what came of it; again, and it stops at once.
+Or: %[5]s set cat LIKE --as alice; %[5]s counts cat; %[5]s verify --all
+If you kill a node, the demo restarts it.
+Ctrl-C stops everything after a final check of the counts. A second Ctrl-C stops at once.
 
 `
