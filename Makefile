@@ -46,9 +46,13 @@ EMULATED = $(shell sed -n 's/^func \(Test[A-Za-z0-9]*\).*/\1/p' $$(grep -l onCoc
 .PHONY: test
 test: test-$(DB) ## Run the tests on a real database: PostgreSQL, or CockroachDB (DB=cockroach)
 
+.PHONY: testsummary
+testsummary:
+	go build -o bin/testsummary ./e2e/testsummary
+
 .PHONY: test-cockroach
-test-cockroach:
-	go run ./deploy/local/cockroach/with go test -race -count=1 -p 1 -timeout 90m $(EITHER_DATABASE)
+test-cockroach: testsummary
+	@bin/testsummary 'on CockroachDB' -- go run ./deploy/local/cockroach/with go test -json -race -count=1 -p 1 -timeout 90m $(EITHER_DATABASE)
 
 LONG := ./e2e/standby ./e2e/world ./e2e/program ./e2e/fault/... ./deploy/local/postgres ./deploy/local/cluster
 # The short form of the fault suite, which times what it sees.
@@ -59,12 +63,14 @@ BENCHES := ./cmd/likewise/internal/bench
 # watch the clients alone.
 PROCESSES := ./e2e/... ./deploy/... ./cmd/likewise $(BENCHES)
 
+# -p 3: many packages wait more than they compute.
 .PHONY: test-postgres
 test-postgres: export LIKEWISE_BINARY := $(CURDIR)/bin/likewise
-test-postgres: build
-	go test -count=1 -p 3 -skip '^($(EMULATED))$$' $$(go list ./... | grep -vxFf <(go list $(LONG) $(SHORT) $(BENCHES))) # many packages wait more than they work
-	go test -count=1 $(SHORT)
-	go -C proto/tools test -count=1 ./...
+test-postgres: build testsummary
+	@bin/testsummary 'not included: make test-environments test-long test-negative test-bench cover-dialect' \
+		-- go test -json -count=1 -p 3 -skip '^($(EMULATED))$$' $$(go list ./... | grep -vxFf <(go list $(LONG) $(SHORT) $(BENCHES))) \
+		-- go test -json -count=1 $(SHORT) \
+		-- go -C proto/tools test -json -count=1 ./...
 
 .PHONY: test-long
 test-long: export LIKEWISE_BINARY := $(CURDIR)/bin/likewise
@@ -85,9 +91,16 @@ test-race: ## Run the tests that run in their own process with the race detector
 
 .PHONY: test-environments
 test-environments: export LIKEWISE_BINARY := $(CURDIR)/bin/likewise
-test-environments: build ## Test behind PgBouncer, nginx and HAProxy, after restores, and on PostgreSQL 12, 15 and 18; installs missing programs
+test-environments: build test-clients ## Test behind PgBouncer, nginx and HAProxy, after restores, and on PostgreSQL 12, 15 and 18; installs missing programs
 	e2e/environments/with-programs go test -count=1 -p 1 -parallel 4 -tags environments ./e2e/environments/...
 	e2e/environments/with-programs $(MAKE) -j 3 test-storage-12 test-storage-15 test-storage-18
+
+# The first command compiles buf, unless Go's cache has it. No test compiles it.
+.PHONY: test-clients
+test-clients: export LIKEWISE_BINARY := $(CURDIR)/bin/likewise
+test-clients: build ## Call nodes with curl and buf curl; a part of test-environments
+	$(BUF) --version
+	LIKEWISE_BUF=$$(go tool -modfile=proto/tools/go.mod -n buf) go test -count=1 -tags environments -run 'TestEveryCaller|TestDemoPrinted' ./e2e
 
 test-storage-%:
 	LIKEWISE_POSTGRES_BIN=$${LIKEWISE_POSTGRES_$*_BIN} go test -count=1 -skip '^($(EMULATED))$$' ./storage

@@ -145,7 +145,7 @@ func deployCallers(t testing.TB, options ...func(*cluster.Config)) *deployment {
 // at once.
 func speakers(t testing.TB) []speaker {
 	t.Helper()
-	return []speaker{
+	return append([]speaker{
 		connectSpeaker(t, "Connect JSON", false, connect.WithProtoJSON()),
 		connectSpeaker(t, "Connect binary", false),
 		connectSpeaker(t, "Connect binary over HTTP/2", true),
@@ -154,9 +154,7 @@ func speakers(t testing.TB) []speaker {
 		connectSpeaker(t, "gRPC of connect-go", true, connect.WithGRPC()),
 		connectSpeaker(t, "gRPC-Web", false, connect.WithGRPCWeb()),
 		restSpeaker(t),
-		curl(),
-		bufCurl(t),
-	}
+	}, externalClients(t)...)
 }
 
 // mint makes a token of any claims, signed as the nodes want it.

@@ -1,19 +1,14 @@
 package e2e
 
 import (
-	"bytes"
 	"context"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"net/http"
-	"os/exec"
-	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
@@ -21,7 +16,6 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/anypb"
 
@@ -172,83 +166,6 @@ func grpcCall(ctx context.Context, conn *grpc.ClientConn, c call) reply {
 		}
 	}
 	return r
-}
-
-// bufCurl runs `buf curl`, which knows nothing of the service but what it
-// learns by reflection. It therefore calls the operators' listener.
-func bufCurl(t testing.TB) speaker {
-	t.Helper()
-	path := sync.OnceValues(func() (string, error) {
-		cmd := exec.Command("go", "tool", "-modfile=proto/tools/go.mod", "-n", "buf")
-		cmd.Dir = ".."
-		out, err := cmd.Output() // builds it
-		return strings.TrimSpace(string(out)), err
-	})
-	return speaker{name: "buf curl", curl: true, say: func(ctx context.Context, n *cluster.Node, c call) reply {
-		program, err := path()
-		if err != nil {
-			return failed(fmt.Errorf("building buf: %w", err))
-		}
-		return runBufCurl(ctx, program, n, c)
-	}}
-}
-
-func runBufCurl(ctx context.Context, program string, n *cluster.Node, c call) reply {
-	body, err := protojson.Marshal(c.request)
-	if err != nil {
-		return failed(err)
-	}
-	md := methodOf(c.request)
-	args := []string{"curl", "--protocol", "grpc", "--verbose", "--data", string(body)}
-	for key, values := range c.header {
-		for _, value := range values {
-			args = append(args, "--header", csv(key+": "+value))
-		}
-	}
-	if c.bearer != "" {
-		args = append(args, "--header", "Authorization: Bearer "+c.bearer)
-	}
-	cmd := exec.CommandContext(ctx, program, append(args, "http://"+n.OpsAddr()+procedureOf(md))...)
-	cmd.WaitDelay = time.Second
-	var told bytes.Buffer
-	cmd.Stderr = &told
-	out, err := cmd.Output()
-	r := reply{message: answerOf(md), header: curlHeader(told.String())}
-	if err == nil {
-		err = protojson.Unmarshal(out, r.message)
-	}
-	if err == nil {
-		return r
-	}
-	return curlFailure(r, fmt.Errorf("%w: %s%s", err, told.String(), out), told.String())
-}
-
-// csv quotes a value for a flag that takes several.
-func csv(value string) string { return `"` + strings.ReplaceAll(value, `"`, `""`) + `"` }
-
-// curlHeader reads headers and trailers out of what --verbose prints, in lines
-// such as `buf: < (#2) Etag: "7"`.
-func curlHeader(verbose string) http.Header {
-	header := http.Header{}
-	for line := range strings.Lines(verbose) {
-		rest, ok := strings.CutPrefix(line, "buf: < ")
-		if _, field, found := strings.Cut(rest, ") "); ok && found {
-			key, value, _ := strings.Cut(strings.TrimSpace(field), ": ")
-			header.Set(key, value)
-		}
-	}
-	return header
-}
-
-// curlFailure reads the error that stands, in Connect's JSON, in the midst of
-// what was printed.
-func curlFailure(r reply, err error, printed string) reply {
-	var body connectError
-	start := strings.Index(printed, "\n{\n")
-	if start < 0 || json.NewDecoder(strings.NewReader(printed[start:])).Decode(&body) != nil {
-		return failed(err)
-	}
-	return body.reply(r.header)
 }
 
 // connectError is how Connect writes an error.
