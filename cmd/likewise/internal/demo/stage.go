@@ -75,6 +75,7 @@ func (s *stage) startNodes(ctx context.Context) (err error) {
 		Args:           []string{"--read-connections", "3", "--demo-page"},
 		RTT:            wan.Uniform(s.cfg.RTT),
 		StartTimeout:   s.startTimeout(),
+		Env:            []string{"LIKEWISE_CORS_ORIGINS=http://127.0.0.1:3000,http://localhost:3000"}, // for deploy/example
 		Progress:       func(line string) { s.cfg.say("%s", line) },
 	})
 	if err != nil {
