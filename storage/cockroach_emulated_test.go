@@ -107,7 +107,7 @@ func TestCockroachDialectServes(t *testing.T) { // R42, R45
 	require.Empty(t, anomalies(t, e.direct))
 }
 
-// The README says so beside the number for PostgreSQL.
+// deploy/README.md states this number.
 func TestHowManyConnectionsANodeHasToCockroachDB(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, 214, storage.Connections(storagetest.Open(t, onCockroach(t).url)))

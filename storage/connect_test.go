@@ -315,7 +315,7 @@ func TestTheRightsAskedForAreEnough(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// The README tells operators, who have to set max_connections.
+// deploy/README.md states this number, because operators must set max_connections.
 func TestHowManyConnectionsANodeHas(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "there are more to CockroachDB")

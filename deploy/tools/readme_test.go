@@ -70,7 +70,7 @@ func lines(t *testing.T, path string) []string {
 // A key on a command line, in the checkout or readable by others is one that leaks.
 func TestTheCommandsForKeysLeaveNoneBehind(t *testing.T) {
 	t.Parallel()
-	dir := paste(t, commands(t, "openssl req"))
+	dir := paste(t, commands(t, "kubectl create secret"))
 	shown := lines(t, filepath.Join(dir, "secrets"))
 	key := regexp.MustCompile(`^[A-Za-z0-9+/]{43}=$`)
 	var gossip int
