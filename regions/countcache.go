@@ -239,9 +239,8 @@ func (c *countCache) renew(ctx context.Context, video storage.VideoID, changedAt
 	c.load(ctx, storage.Writer, e)
 }
 
-// learn takes what a write returned: the time of its commit, and the counter
-// shard that it changed. It begins no load, and keeps no video that nobody asked
-// for.
+// learn records a write's commit time, and the counter shard that counts the
+// reaction. It starts no load, and adds no video to the cache.
 func (c *countCache) learn(video storage.VideoID, result storage.Result) {
 	c.clock.Observe(result.CommittedAt)
 	if result.Shard == nil {
@@ -266,8 +265,8 @@ func (c *countCache) besideWrite(ctx context.Context, video storage.VideoID, res
 	if result.Shard == nil {
 		return q.got, true
 	}
-	// Once more, into the very entry that answered: it may not have been there
-	// before, and its load may have been too early to see this write.
+	// Push the shard again: the entry may not have existed when learn ran, and the
+	// entry's load may have started before this write.
 	got = q.entry.push(*result.Shard, result.CommittedAt)
 	return got, got.loaded() && got.shown() == nil
 }

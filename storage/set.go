@@ -34,8 +34,8 @@ type Result struct {
 	Identity string
 
 	// Shard is the counter shard that counts this reaction, with its values after the
-	// transaction, also for a no-op or a repeat. It is nil if the reaction has no row, or
-	// if the outcome had to be looked up.
+	// transaction, also for a no-op or a repeat. It is nil if the reaction has no row, if
+	// the outcome had to be looked up, or if the read after COMMIT failed.
 	Shard *CounterShard
 }
 

@@ -8,7 +8,8 @@ import (
 )
 
 // withDrainDelay returns a context that ends --drain-delay after ctx. Health checks fail
-// during the delay. If open is not closed yet, the node has no clients and skips the delay.
+// during the delay. The caller closes open when the node starts to serve. Before that,
+// the node has no clients and skips the delay.
 func (n *node) withDrainDelay(ctx context.Context, open <-chan struct{}) (context.Context, context.CancelFunc) {
 	if n.flags.DrainDelay == 0 {
 		return context.WithCancel(ctx)

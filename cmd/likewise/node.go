@@ -302,9 +302,9 @@ func (n *node) peersConfig() *regions.PeersConfig {
 	}
 }
 
-// run warms up, and serves until ctx ends or a part fails. It ends in this order: --drain-delay passes, the node
-// leaves the map, calls in flight finish, what was accepted is committed, all that within
-// --drain-timeout, and then gossip stops. The pool is closed by close.
+// run warms up, and serves until ctx ends or a part fails. After ctx ends, the node waits for
+// --drain-delay. Then it has --drain-timeout to leave the map, finish calls in flight and
+// commit accepted writes. Gossip stops last. The method close closes the pool.
 func (n *node) run(ctx context.Context) error {
 	detached := context.WithoutCancel(ctx)
 	committing, stopCommitting := context.WithCancel(detached)

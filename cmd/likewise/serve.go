@@ -72,8 +72,8 @@ type serveCmd struct {
 	CountsVideos     int           `default:"100000" placeholder:"N" group:"counts" help:"Most videos whose counts are cached. 0 takes the default, ${default}."`
 	CountsRefresh    time.Duration `default:"300ms" group:"counts" help:"Age at which counts are still answered and loaded anew behind the answer. 0 takes the default, ${default}."`
 	CountsMaxAge     time.Duration `default:"0s" group:"counts" help:"Age up to which counts are answered at once to callers who give no bound. 0 takes the default of the database, 2s on PostgreSQL and 6s on CockroachDB."`
-	CountsHTTPMaxAge time.Duration `name:"counts-http-max-age" default:"1s" group:"counts" help:"How long browsers, proxies and CDNs may serve public counts, in whole seconds. They may serve them twice as long again while they refresh. 0 forbids caching. Default ${default}."`
-	CountsMaxStale   time.Duration `default:"60s" group:"counts" help:"Age up to which such callers get counts while younger ones cannot be had. 0 takes the default, ${default}."`
+	CountsHTTPMaxAge time.Duration `name:"counts-http-max-age" default:"1s" group:"counts" help:"How long browsers, proxies and CDNs may serve public counts, in whole seconds. stale-while-revalidate is twice this time. 0 forbids caching. Default ${default}."`
+	CountsMaxStale   time.Duration `default:"60s" group:"counts" help:"Maximum age of counts for callers that give no bound, while the node cannot read newer counts. 0 takes the default, ${default}."`
 }
 
 func (*serveCmd) Help() string {

@@ -45,7 +45,7 @@ func (c *serveCmd) checkSecret() error {
 	case c.DevSecret && c.JWTSecret != "":
 		return twoSecrets()
 	case c.DevSecret && c.hasKeySet():
-		return disagreef([]string{"dev-secret", "jwks-file", "jwks-url"}, "leave it out: with it everybody can sign, whatever key set there is")
+		return disagreef([]string{"dev-secret", "jwks-file", "jwks-url"}, "leave it out: the development secret is public, so any client could sign tokens despite the key set")
 	case c.usesDevSecret() && c.hasKeySet():
 		return wrongf("jwt-secret", "is the publicly known development secret: do not combine it with a key set")
 	case c.JWTSecret == "" && !c.DevSecret && !c.hasKeySet():

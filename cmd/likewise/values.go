@@ -125,8 +125,8 @@ func bindEnvironment(ctx *kong.Context) {
 	}
 }
 
-// readsEnvironment reports whether a command reads a flag from the environment. Other commands
-// often run in a node's environment, and flags such as --region have another meaning for them.
+// readsEnvironment reports whether a command reads a flag from the environment. Client commands
+// read few flags there: they often run in a node's environment, where LIKEWISE_REGION names the node's region.
 func readsEnvironment(command string, flag *kong.Flag) bool {
 	switch flag.Name {
 	case "addr", "token", "ca":

@@ -33,7 +33,7 @@ func CORS(origins []string, log *zap.Logger, next http.Handler) http.Handler {
 	}
 	refused := &originLog{log: log, limit: rate.NewLimiter(rate.Every(time.Minute), 20), logged: map[string]bool{}}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// With other methods, a browser also sends Origin to the page's own server.
+		// Only OPTIONS and GET count: a browser also sends Origin with same-origin writes.
 		origin := r.Header.Get("Origin")
 		crossOrigin := origin != "" && (r.Method == http.MethodOptions || r.Method == http.MethodGet)
 		next.ServeHTTP(w, r)
