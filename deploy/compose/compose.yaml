@@ -39,7 +39,7 @@ x-environment: &environment
   LIKEWISE_PEER_CERT: /secrets/node.pem
   LIKEWISE_PEER_KEY: /secrets/node.key
   LIKEWISE_MAX_CLOCK_OFFSET: 250ms # as --max-offset of the CockroachDB nodes
-  LIKEWISE_DEV_SECRET: "true" # for a machine of one's own: everybody can mint tokens
+  LIKEWISE_DEV_SECRET: "true" # for development only: any client can mint tokens
   LIKEWISE_DEV_SECRET_PUBLIC: "true" # nodes listen on 0.0.0.0 in their containers; ports are published on loopback only
 
 services:
