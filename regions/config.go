@@ -111,9 +111,9 @@ type CountsConfig struct {
 	// load or many. Others wait within their time, and leave connections to strong
 	// reads. Default 6.
 	Loads int
-	// BesideWrite bounds how long the reply to a write waits for counts. Default
+	// ReplyTimeout bounds how long the reply to a write waits for counts. Default
 	// 250 ms.
-	BesideWrite time.Duration
+	ReplyTimeout time.Duration
 	// MaxClockOffset is by how much the clocks of the database's nodes may differ,
 	// as in storage.Config. A caller who wants counts later than a certain time
 	// waits for the writer's side up to 500 ms and twice as long as this. Default
@@ -184,7 +184,7 @@ func (c CountsConfig) withDefaults() CountsConfig {
 	c.MaxStale = cmp.Or(c.MaxStale, 60*time.Second)
 	c.LoadTimeout = cmp.Or(c.LoadTimeout, 2*time.Second)
 	c.Loads = cmp.Or(c.Loads, 6)
-	c.BesideWrite = cmp.Or(c.BesideWrite, 250*time.Millisecond)
+	c.ReplyTimeout = cmp.Or(c.ReplyTimeout, 250*time.Millisecond)
 	c.MaxClockOffset = cmp.Or(c.MaxClockOffset, 500*time.Millisecond)
 	return c
 }
@@ -229,7 +229,7 @@ func (c CountsConfig) validate() error {
 		positive("Counts.RefreshAfter", c.RefreshAfter),
 		positive("Counts.MaxAge", c.MaxAge),
 		positive("Counts.LoadTimeout", c.LoadTimeout),
-		positive("Counts.BesideWrite", c.BesideWrite),
+		positive("Counts.ReplyTimeout", c.ReplyTimeout),
 		positive("Counts.MaxClockOffset", c.MaxClockOffset),
 	)...)
 }

@@ -30,7 +30,7 @@ func TestConfigNamesWhatToChange(t *testing.T) {
 		"Counts.RefreshAfter": func(c *Config) { c.Counts.RefreshAfter = -1 },
 		"Counts.MaxStale":     func(c *Config) { c.Counts.MaxStale = time.Second },
 		"Counts.LoadTimeout":  func(c *Config) { c.Counts.LoadTimeout = -1 },
-		"Counts.BesideWrite":  func(c *Config) { c.Counts.BesideWrite = -1 },
+		"Counts.ReplyTimeout": func(c *Config) { c.Counts.ReplyTimeout = -1 },
 		"Peers.Listen":        func(c *Config) { c.Peers.Listen = "" },
 		"Peers.CA":            func(c *Config) { c.Peers.CA = nil },
 		"Peers.Cert":          func(c *Config) { c.Peers.Cert = nil },

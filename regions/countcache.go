@@ -251,11 +251,11 @@ func (c *countCache) learn(video storage.VideoID, result storage.Result) {
 	}
 }
 
-// besideWrite returns counts that include the caller's reaction, for the reply to a write.
-// ok is false if it cannot read such counts within BesideWrite.
-func (c *countCache) besideWrite(ctx context.Context, video storage.VideoID, result storage.Result) (got snapshot, ok bool) {
+// countsForReply returns counts that include the caller's reaction, for the reply to a write.
+// ok is false if it cannot read such counts within ReplyTimeout.
+func (c *countCache) countsForReply(ctx context.Context, video storage.VideoID, result storage.Result) (got snapshot, ok bool) {
 	c.learn(video, result)
-	if hasRow := result.Version > 0; result.Shard == nil && hasRow || result.Identity != c.store.Identity() {
+	if hasRow := result.Version > 0; (result.Shard == nil && hasRow) || result.Identity != c.store.Identity() {
 		return c.readAfter(ctx, video, result)
 	}
 	q := c.forWrite(ctx, video)
@@ -273,7 +273,7 @@ func (c *countCache) besideWrite(ctx context.Context, video storage.VideoID, res
 
 // readAfter reads counts from the primary, for a write without a usable counter shard.
 func (c *countCache) readAfter(ctx context.Context, video storage.VideoID, result storage.Result) (got snapshot, ok bool) {
-	ctx, cancel := context.WithTimeout(ctx, c.cfg.BesideWrite)
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.ReplyTimeout)
 	defer cancel()
 	w := want{bound{after: result.CommittedAt}, time.Now()}
 	for range 2 { // the first load may have begun before the write
@@ -295,7 +295,7 @@ func (c *countCache) forWrite(ctx context.Context, video storage.VideoID) *quest
 	w := want{c.defaultBound(), time.Now()}
 	q := &question{entry: c.entry(video)}
 	if !c.glance(q, w) {
-		ctx, cancel := context.WithTimeout(ctx, c.cfg.BesideWrite)
+		ctx, cancel := context.WithTimeout(ctx, c.cfg.ReplyTimeout)
 		defer cancel()
 		c.await(ctx, w, []*question{q})
 	}

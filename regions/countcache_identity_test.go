@@ -55,7 +55,7 @@ func TestCounterShardOfOtherIdentityIsIgnored(t *testing.T) {
 				Identity: want.identity, CommittedAt: databaseTime().Add(-time.Second), Shard: &storage.CounterShard{Likes: 8, Rev: 8},
 			}))
 			require.NoError(t, err)
-			_, ok := c.besideWrite(t.Context(), "v", result)
+			_, ok := c.countsForReply(t.Context(), "v", result)
 			require.Equal(t, want.included, ok)
 			require.Equal(t, want.likes, c.mustGet(t, c.defaultBound()).likes)
 		}

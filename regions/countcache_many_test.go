@@ -399,9 +399,9 @@ func TestAVideoThatIsDeletedWhileItIsCached(t *testing.T) {
 		inCache(t, func(t *testing.T, c cacheBundle) {
 			result := c.like("a")
 			c.store.db.setVideo("v", storage.VideoDeleted)
-			_, ok := c.besideWrite(t.Context(), "v", result)
+			_, ok := c.countsForReply(t.Context(), "v", result)
 			require.False(t, ok)
-			_, ok = c.besideWrite(t.Context(), "v", result)
+			_, ok = c.countsForReply(t.Context(), "v", result)
 			require.False(t, ok)
 		})
 	})

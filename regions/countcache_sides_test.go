@@ -341,7 +341,7 @@ func TestTheReplyToAWriteIncludesItWhereTheFollowerDoesNot(t *testing.T) {
 		after(10 * time.Second)
 		c.warm(t.Context(), "v")
 		written := c.like("c")
-		got, ok := c.besideWrite(t.Context(), "v", written)
+		got, ok := c.countsForReply(t.Context(), "v", written)
 		require.True(t, ok)
 		require.EqualValues(t, 3, got.likes)
 		require.Equal(t, storage.Follower, got.side)

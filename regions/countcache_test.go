@@ -297,7 +297,7 @@ func TestTheReplyToAWriteIncludesIt(t *testing.T) {
 			c.warm(t.Context(), "v")
 			after(10 * time.Millisecond)
 			result := c.like("c")
-			got, ok := c.besideWrite(t.Context(), "v", result)
+			got, ok := c.countsForReply(t.Context(), "v", result)
 			require.True(t, ok)
 			require.EqualValues(t, 3, got.likes, "the writer's own like is in")
 		})
@@ -310,7 +310,7 @@ func TestTheReplyToAWriteIncludesIt(t *testing.T) {
 			after(time.Millisecond)
 			result := c.like("c")
 			result.Shard = nil
-			got, ok := c.besideWrite(t.Context(), "v", result)
+			got, ok := c.countsForReply(t.Context(), "v", result)
 			require.True(t, ok)
 			require.EqualValues(t, 3, got.likes)
 		})
@@ -322,9 +322,9 @@ func TestTheReplyToAWriteIncludesIt(t *testing.T) {
 			c.rest()
 			c.store.beforeCount = func(ctx context.Context) error { <-ctx.Done(); return context.Cause(ctx) }
 			began := time.Now()
-			_, ok := c.besideWrite(t.Context(), "v", c.like("a"))
+			_, ok := c.countsForReply(t.Context(), "v", c.like("a"))
 			require.False(t, ok)
-			require.Equal(t, c.cfg.BesideWrite, time.Since(began))
+			require.Equal(t, c.cfg.ReplyTimeout, time.Since(began))
 		})
 	})
 }

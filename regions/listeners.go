@@ -224,7 +224,7 @@ func (s *Server) backServer() (*http.Server, error) {
 	mux := http.NewServeMux()
 	mux.Handle(path, withLastWrite(handler))
 	server := s.httpServer(mux, &s.backConns)
-	server.IdleTimeout = 2 * time.Minute // above idleTimeout, so that the calling node closes first
+	server.IdleTimeout = 2 * peerIdleTimeout // the calling node closes first
 	server.TLSConfig = config
 	server.Protocols = onlyHTTP2()
 	return server, nil

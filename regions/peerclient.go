@@ -47,9 +47,9 @@ const (
 	undelivered = 2 * time.Second
 	// A connection on which nothing comes back within pingAfter + pingTimeout is
 	// given up. Until then a node behind it is avoided, as calls to it time out.
-	pingAfter   = 2 * time.Second
-	pingTimeout = 2 * time.Second
-	idleTimeout = 90 * time.Second
+	pingAfter       = 2 * time.Second
+	pingTimeout     = 2 * time.Second
+	peerIdleTimeout = 90 * time.Second
 )
 
 func newPeerClient(cfg *PeersConfig, health *peerHealth, m *metrics) (*peerClient, error) {
@@ -71,7 +71,7 @@ func newPeerClient(cfg *PeersConfig, health *peerHealth, m *metrics) (*peerClien
 		},
 		Protocols:       onlyHTTP2(),
 		HTTP2:           &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
-		IdleConnTimeout: idleTimeout,
+		IdleConnTimeout: peerIdleTimeout,
 	}
 	if cfg.Proxy != nil {
 		transport.Proxy = http.ProxyURL(cfg.Proxy)

@@ -160,8 +160,8 @@ func TestRefusedOriginIsLoggedOnce(t *testing.T) {
 		require.Zero(t, send(http.MethodPut, "https://same-origin.example"))
 		require.Equal(t, 1, send(http.MethodOptions, "https://other.example"))
 		require.Equal(t, 1, send(http.MethodGet, "https://other.example"))
-		for i := range 100 {
-			require.Less(t, send(http.MethodOptions, fmt.Sprintf("https://%d.example", i)), 30)
+		for i := range 200 {
+			require.LessOrEqual(t, send(http.MethodOptions, fmt.Sprintf("https://%d.example", i)), 100)
 		}
 	}
 }

@@ -82,7 +82,7 @@ func (s *reactionService) write(ctx context.Context, said storage.Set) (*likewis
 	}
 	answerETag(ctx, result.Version)
 	resp := resultToProto(result)
-	if counts, ok := s.counts.besideWrite(ctx, set.Video, result); ok {
+	if counts, ok := s.counts.countsForReply(ctx, set.Video, result); ok {
 		resp.Counts, resp.CountsIncludeChange = countsToProto(counts), true
 	}
 	return resp, nil

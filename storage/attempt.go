@@ -256,6 +256,8 @@ func (a *attempter) write(ctx context.Context, conn *pgxpool.Conn, texts stateme
 		return commitSent, err
 	case answered == commit:
 		return atCommit, err
+	case !att.committedAt.IsZero() && conn.Conn().PgConn().CustomData()[warned] == nil:
+		return committed, nil // a failed read of counts does not fail the write
 	default:
 		return committed, err
 	}

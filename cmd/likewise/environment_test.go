@@ -11,8 +11,8 @@ import (
 func TestCommandsReadAndShowOnlyTheirEnvironmentVariables(t *testing.T) {
 	const client = "addr ca token"
 	reads := map[string]string{
-		"get": client, "set": client, "counts": client, "video": client, "verify": client + " database-url",
-		"token": "jwt-secret", "topology": "database-url", "sql": "database-url", "demo": "postgres-url", "bench": "postgres-url",
+		"get": client, "set": client, "counts": client, "video": client, "verify": client + " database-url schema",
+		"token": "jwt-secret", "topology": "database-url schema", "sql": "database-url schema", "demo": "postgres-url", "bench": "postgres-url",
 	}
 	parser, err := newParser(t.Context(), &cli{}, streams{})
 	require.NoError(t, err)

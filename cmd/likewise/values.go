@@ -133,6 +133,8 @@ func readsEnvironment(command string, flag *kong.Flag) bool {
 		return true
 	case "jwt-secret", "database-url", "postgres-url": // other users of a machine can read command lines
 		return true
+	case "schema": // without it, LIKEWISE_DATABASE_URL could lead to the tables of another installation
+		return true
 	default:
 		return (command == "serve" || command == "migrate") && !onLineOnly(flag)
 	}

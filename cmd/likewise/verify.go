@@ -90,7 +90,7 @@ func (c *verifyCmd) target() ([]audit.Door, string, error) {
 		return doors, c.DatabaseURL, err
 	}
 	if c.DatabaseURL != "" || len(c.Addr) > 0 { // the other one would be the demo's, and that of another service
-		return nil, "", usage(disagreef([]string{"addr", "database-url"}, "goes together with --database-url: name nodes and their database, or neither for the running demo"))
+		return nil, "", usage(disagreef([]string{"addr", "database-url"}, "goes together with --database-url (or LIKEWISE_DATABASE_URL): give both, such as --addr 127.0.0.1:8080, or neither for the running demo"))
 	}
 	state, err := demo.ReadState()
 	if err != nil {

@@ -14,7 +14,9 @@ const sessionUser = (request) => request.headers.cookie?.match(/(?:^|; )example_
 
 createServer((request, response) => {
   const [path, query] = request.url.split('?');
-  if (path === '/session') {
+  if (!/^(127\.0\.0\.1|localhost):\d+$/.test(request.headers.host)) {
+    response.writeHead(421).end(); // DNS rebinding would let any web page use the login
+  } else if (path === '/session') {
     const user = sessionUser(request);
     response.writeHead(200, { 'Content-Type': 'application/json', 'Cache-Control': 'no-store' });
     response.end(JSON.stringify({ api, user, token: user && mintToken(user, secret) }));

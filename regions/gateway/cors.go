@@ -4,19 +4,17 @@ import (
 	"net/http"
 	"slices"
 	"sync"
-	"time"
 
 	connectcors "connectrpc.com/cors"
 	"github.com/rs/cors"
 	"go.uber.org/zap"
-	"golang.org/x/time/rate"
 )
 
 const (
 	// preflightSeconds is how long a browser may cache a preflight. Chromium allows two hours.
 	preflightSeconds = 7200
-	// maxLoggedOrigins bounds the memory for refused origins.
-	maxLoggedOrigins = 1000
+	// maxLoggedOrigins bounds the memory and the log lines for refused origins.
+	maxLoggedOrigins = 100
 )
 
 // CORS lets pages of the given origins call next, with any request header. It allows no
@@ -31,7 +29,7 @@ func CORS(origins []string, log *zap.Logger, next http.Handler) http.Handler {
 			MaxAge:         preflightSeconds,
 		}).Handler(next)
 	}
-	refused := &originLog{log: log, limit: rate.NewLimiter(rate.Every(time.Minute), 20), logged: map[string]bool{}}
+	refused := &originLog{log: log, logged: map[string]bool{}}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// Only OPTIONS and GET count: a browser also sends Origin with same-origin writes.
 		origin := r.Header.Get("Origin")
@@ -43,10 +41,9 @@ func CORS(origins []string, log *zap.Logger, next http.Handler) http.Handler {
 	})
 }
 
-// originLog logs refused origins. Any client can invent origins, so the rate is limited.
+// originLog logs refused origins. Any client can invent origins, so their number is limited.
 type originLog struct {
-	log   *zap.Logger
-	limit *rate.Limiter
+	log *zap.Logger
 
 	mu     sync.Mutex
 	logged map[string]bool // guarded by mu
@@ -55,11 +52,8 @@ type originLog struct {
 func (l *originLog) once(origin string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(origin) > maxEchoed || l.logged[origin] || !l.limit.Allow() {
+	if len(origin) > maxEchoed || l.logged[origin] || len(l.logged) == maxLoggedOrigins {
 		return
-	}
-	if len(l.logged) == maxLoggedOrigins {
-		clear(l.logged)
 	}
 	l.logged[origin] = true
 	l.log.Info("refused a web page of another origin: to allow the page, add its origin to --cors-origins", zap.String("origin", origin))

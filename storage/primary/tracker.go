@@ -162,7 +162,7 @@ func (t *Tracker) check(s status, before *status) error {
 		return err
 	}
 	if t.current.CompareAndSwap(before, new(s)) && before != nil {
-		t.Log.Info("the database was restarted, restored, replaced or migrated: dropping connections and cached counts", zap.String("identity", s.identity))
+		t.Log.Info("reconnecting and reloading counts, as usual after a migration, restart or restore of the database", zap.String("identity", s.identity))
 		t.OnChange()
 	}
 	return nil

@@ -13,7 +13,7 @@ function wrapFetch({ secondNode, fault }) {
     const url = new URL(address, location);
     if (url.origin === location.origin) return original(address, options);
     if (sessionStorage.node === 'second') url.host = secondNode;
-    if (fault === 'no-consistency-token') url.searchParams.delete('consistencyToken');
+    if (fault === 'no-consistency-token') ['consistencyToken', 'maxStaleness'].forEach((name) => url.searchParams.delete(name));
     const traceparent = '00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01';
     const response = await original(url, { ...options, headers: { ...options.headers, traceparent } });
     if (options.method !== 'PUT') return response;

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 
 	likewisev1 "likewise/proto/likewise/v1"
@@ -60,6 +61,7 @@ func (p *proxy) rest(t *testing.T, major int) restClient {
 	scheme := "https://"
 	if p.tls == nil {
 		scheme = "http://"
+		transport.Protocols.SetUnencryptedHTTP2(major == 2)
 	}
 	return restClient{&http.Client{Transport: transport, Timeout: time.Minute}, scheme + p.addr, major}
 }
@@ -117,7 +119,7 @@ func (c restClient) call(ctx context.Context, token, video string, n int) error 
 // attemptCounter counts the attempts of one gRPC call: grpc-go asks for credentials once per attempt.
 type attemptCounter struct{ atomic.Int32 }
 
-func (*attemptCounter) RequireTransportSecurity() bool { return true }
+func (*attemptCounter) RequireTransportSecurity() bool { return false }
 
 func (a *attemptCounter) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
 	a.Add(1)
@@ -126,7 +128,11 @@ func (a *attemptCounter) GetRequestMetadata(context.Context, ...string) (map[str
 
 func (p *proxy) grpc(t *testing.T) caller {
 	t.Helper()
-	conn, err := grpc.NewClient("passthrough:///"+p.addr, grpc.WithTransportCredentials(credentials.NewTLS(p.tls)), grpc.WithDisableRetry(), grpc.WithNoProxy())
+	security := insecure.NewCredentials()
+	if p.tls != nil {
+		security = credentials.NewTLS(p.tls)
+	}
+	conn, err := grpc.NewClient("passthrough:///"+p.addr, grpc.WithTransportCredentials(security), grpc.WithDisableRetry(), grpc.WithNoProxy())
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, conn.Close()) })
 	return func(ctx context.Context, token, video string, n int) error {

@@ -26,19 +26,19 @@ const (
 // R44
 func TestRollingRestartBehindProxyFailsNoCall(t *testing.T) {
 	for _, tt := range []struct {
-		name      string
-		start     func(*testing.T, ...string) *proxy
-		protocols []string
+		name       string
+		start      func(*testing.T, ...string) *proxy
+		drainDelay string
 	}{
-		{"nginx", startNginx, allProtocols},
-		{"HAProxy", startHAProxy, allProtocols},
-		// In TCP mode the node's GOAWAY reaches an HTTP/2 client, which must then resend its newest calls.
-		{"Compose", startComposeHAProxy, []string{"HTTP/1.1"}},
+		{"nginx", startNginx, "0s"},
+		{"HAProxy", startHAProxy, "2s"},
+		{"Compose", startComposeHAProxy, "2s"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			cfg := nodeConfig(t)
+			cfg.Args = append(cfg.Args, "--drain-delay", tt.drainDelay)
 			nodes, addrs := startThreeNodes(t, cfg)
-			restartUnderLoad(t, nodes, tt.start(t, addrs...), tt.protocols)
+			restartUnderLoad(t, nodes, tt.start(t, addrs...))
 			report := nodetest.Run(t, cfg.Binary, "verify", "--all", "--database-url", cfg.DatabaseURL, "--addr", strings.Join(addrs, ","))
 			require.Contains(t, report, "10 videos checked, 0 differ")
 			t.Log(report)
@@ -49,7 +49,6 @@ func TestRollingRestartBehindProxyFailsNoCall(t *testing.T) {
 func startThreeNodes(t *testing.T, cfg cluster.Config) (nodes []*cluster.Node, addrs []string) {
 	t.Helper()
 	cfg.Regions, cfg.NodesPerRegion = []string{"eu"}, 3
-	cfg.Args = append(cfg.Args, "--drain-delay", "2s")
 	c, err := cluster.Start(t.Context(), cfg)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close(context.WithoutCancel(t.Context()))) })
@@ -66,10 +65,10 @@ func startThreeNodes(t *testing.T, cfg cluster.Config) (nodes []*cluster.Node, a
 }
 
 // restartUnderLoad restarts the nodes in turn, until each node has restarted and each protocol has carried minCalls.
-func restartUnderLoad(t *testing.T, nodes []*cluster.Node, p *proxy, protocols []string) {
+func restartUnderLoad(t *testing.T, nodes []*cluster.Node, p *proxy) {
 	t.Helper()
 	var loads []*load
-	for _, protocol := range protocols {
+	for _, protocol := range allProtocols {
 		l := startLoad(t, p, protocol)
 		defer l.stop(t)
 		loads = append(loads, l)

@@ -105,7 +105,7 @@ func (r Result) printRegions(w io.Writer) error {
 		return nil
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(t, "\n  Counts in\town reactions, 99 %% after\tother regions', 99 %% after\tanswered by a follower\tby the writer's side\n")
+	fmt.Fprintf(t, "\n  Counts in\tp99 until a local write shows\ta remote write\tanswered by a follower\tby the writer's side\n")
 	for _, region := range slices.Sorted(maps.Keys(r.Freshness)) {
 		fresh, sources := r.Freshness[region], r.Sources[region]
 		fmt.Fprintf(t, "  %s\t%s\t%s\t%s\t%s\n", region, measured(fresh.SameRegion), measured(fresh.OtherRegions), grouped(sources.Follower), grouped(sources.Writer))

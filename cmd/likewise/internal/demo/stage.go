@@ -189,7 +189,7 @@ func (s *stage) restart(ctx context.Context, n *cluster.Node) error {
 	}
 	s.cfg.say("%s was stopped; restarting it", n.Name())
 	err := n.Restart(ctx)
-	for killed(err) {
+	if killed(err) { // during its start
 		err = n.Restart(ctx)
 	}
 	if err == nil {
