@@ -122,20 +122,27 @@ test-negative: ## Switch each guard off, see that its test notices, and print wh
 # What `make e2e` and `make soak` do: make e2e SEED=7 SCENARIO='kill*'
 SEED ?=
 SCENARIO ?=
+COUNTING ?=
 DURATION ?= 10m
-REPEAT = $(if $(SEED),--seed $(SEED)) $(if $(SCENARIO),--scenario '$(SCENARIO)')
+REPEAT = $(if $(SEED),--seed $(SEED)) $(if $(SCENARIO),--scenario '$(SCENARIO)') $(if $(COUNTING),--counting $(COUNTING))
 
 .PHONY: e2e
 e2e: export LIKEWISE_BINARY := $(CURDIR)/bin/likewise
-e2e: build ## Break regions in every way there is, and check every promise (SEED= SCENARIO=); root, or a user who may make namespaces
+e2e: build ## Break regions in every way there is, and check every promise (SEED= SCENARIO= COUNTING=async); root, or a user who may make namespaces
 	go build -o bin/e2e ./e2e/run
 	@exec ./bin/e2e run $(REPEAT)
 
 .PHONY: soak
 soak: export LIKEWISE_BINARY := $(CURDIR)/bin/likewise
-soak: build ## Break regions at random for a while, and check every promise (DURATION= SEED= SCENARIO=)
+soak: build ## Break regions at random for a while, and check every promise (DURATION= SEED= SCENARIO= COUNTING=async)
 	go build -o bin/e2e ./e2e/run
 	@exec ./bin/e2e soak --duration $(DURATION) $(REPEAT)
+
+JOBS ?= ./storage/projection
+
+.PHONY: soak-jobs
+soak-jobs: ## Test the background jobs at full size, and measure whether they disturb writes (JOBS=)
+	LIKEWISE_FULL_SIZE=1 go test -count=1 -p 1 -v -timeout 90m -bench . -benchtime 1x $(JOBS)
 
 .PHONY: test-unit
 test-unit: ## Run the tests that need nothing beside Go, in a minute

@@ -98,7 +98,7 @@ func voteToProto(r *likewisev1.SetReactionResponse) *likewisev1.CastVoteResponse
 }
 
 func countsToProto(s snapshot) *likewisev1.Counts {
-	return &likewisev1.Counts{Likes: s.likes, Dislikes: s.dislikes, AsOf: timestamppb.New(s.asOf), Source: sourceToProto(s.side)}
+	return &likewisev1.Counts{Likes: s.likes, Dislikes: s.dislikes, AsOf: timestamppb.New(s.asOf()), Source: sourceToProto(s.side)}
 }
 
 func videoStateToProto(s storage.VideoState) likewisev1.VideoState {
@@ -215,6 +215,9 @@ func resultToPeer(r storage.Result) *peerv1.SetResult {
 		CommittedAtMicros: r.CommittedAt.UnixMicro(),
 		DatabaseIdentity:  r.Identity,
 	}
+	if c := r.Counts; c != nil {
+		resp.Counts = &likewisev1.Counts{Likes: c.Likes, Dislikes: c.Dislikes, AsOf: timestamppb.New(c.AsOf)}
+	}
 	if r.Shard != nil {
 		resp.CounterShard = &peerv1.CounterShard{
 			CounterSlot: int64(r.Shard.Slot),
@@ -242,6 +245,9 @@ func resultFromPeer(resp *peerv1.SetResult) (storage.Result, error) {
 		Changed:     resp.GetChanged(),
 		CommittedAt: time.UnixMicro(resp.GetCommittedAtMicros()).UTC(),
 		Identity:    resp.GetDatabaseIdentity(),
+	}
+	if c := resp.GetCounts(); c != nil {
+		result.Counts = &storage.Counts{Tally: storage.Tally{Likes: c.GetLikes(), Dislikes: c.GetDislikes()}, AsOf: c.GetAsOf().AsTime()}
 	}
 	if shard := resp.GetCounterShard(); shard != nil {
 		result.Shard = &storage.CounterShard{

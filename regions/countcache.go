@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -65,6 +66,12 @@ type counter interface {
 // nobody's request: it has a deadline of its own, and a caller who gives up fails no
 // other. Answers that are due are given all the same, and loaded anew behind the
 // caller's back. Errors are not kept.
+//
+// # Asynchronous counting
+//
+// The rules above compare the times of database snapshots. The counts in a snapshot
+// may lag behind that time. A caller with a token or a maximum age then waits for
+// the projection. Other callers get the counts with their true as-of.
 //
 // # Restores
 //
@@ -161,6 +168,9 @@ func (c *countCache) get(ctx context.Context, video storage.VideoID, b bound) (s
 	} else {
 		c.await(ctx, w, []*question{&q})
 	}
+	if q.awaitsProjection(w) {
+		c.awaitProjection(ctx, w, []*question{&q})
+	}
 	return q.got, q.err
 }
 
@@ -181,6 +191,7 @@ func (c *countCache) getMany(ctx context.Context, videos []storage.VideoID, b bo
 	}
 	c.refresh(ctx, w.arrived, known...)
 	c.await(ctx, w, waiting)
+	c.awaitProjection(ctx, w, slices.DeleteFunc(append(known, waiting...), func(q *question) bool { return !q.awaitsProjection(w) }))
 	outcomes := make([]outcome[snapshot], len(videos))
 	for i := range questions {
 		outcomes[i] = questions[i].outcome
@@ -213,7 +224,7 @@ func (c *countCache) glance(q *question, w want) bool {
 
 func (c *countCache) answer(how string, w want, got snapshot) snapshot {
 	c.metrics.counts.WithLabelValues(how, got.side.String(), w.kind()).Inc()
-	c.metrics.countsAge.WithLabelValues(got.side.String()).Observe(max(0, c.clock.Now().Sub(got.asOf)).Seconds())
+	c.metrics.countsAge.WithLabelValues(got.side.String()).Observe(max(0, c.clock.Now().Sub(got.asOf())).Seconds())
 	if got.saturated {
 		c.metrics.saturated.Inc()
 	}
@@ -255,12 +266,17 @@ func (c *countCache) learn(video storage.VideoID, result storage.Result) {
 // ok is false if it cannot read such counts within ReplyTimeout.
 func (c *countCache) countsForReply(ctx context.Context, video storage.VideoID, result storage.Result) (got snapshot, ok bool) {
 	c.learn(video, result)
-	if hasRow := result.Version > 0; (result.Shard == nil && hasRow) || result.Identity != c.store.Identity() {
+	if hasRow := result.Version > 0; (result.Shard == nil && result.Counts == nil && hasRow) || result.Identity != c.store.Identity() {
 		return c.readAfter(ctx, video, result)
 	}
 	q := c.forWrite(ctx, video)
 	if q.err != nil || q.entry.identity != result.Identity {
 		return snapshot{}, false
+	}
+	if own := result.Counts; own != nil {
+		// The reply keeps the cache's as-of if that is older, so that a node's as-of never falls.
+		q.got.tally, q.got.side = tally{likes: own.Likes, dislikes: own.Dislikes}, storage.Writer
+		q.got.projectionLag = max(q.got.projectionLag, q.got.snapshotTime.Sub(own.AsOf))
 	}
 	if result.Shard == nil {
 		return q.got, true
@@ -282,7 +298,7 @@ func (c *countCache) readAfter(ctx context.Context, video storage.VideoID, resul
 			break
 		}
 		if got = e.read(); w.takes(got) && e.identity == result.Identity {
-			return got, got.shown() == nil
+			return got, got.shown() == nil && (got.projectionLag == 0 || got.asOf().After(result.CommittedAt))
 		}
 	}
 	return snapshot{}, false

@@ -1,6 +1,7 @@
 package regions
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -240,6 +241,59 @@ func (c *countCache) probe(ctx context.Context, p prospect, w want, e *countEntr
 		idle := fare.failed || storage.Side(side) == storage.Follower && first != storage.Follower
 		if idle && c.standings[side].due(p.at, p.at.Add(jitter(c.cfg.RefreshAfter))) {
 			c.load(ctx, storage.Side(side), e)
+		}
+	}
+}
+
+const (
+	// projectionPoll is the time between two loads for a caller that waits for the projection.
+	projectionPoll = 100 * time.Millisecond
+	// maxProjectionLag is the lag at which callers are refused instead of waiting.
+	maxProjectionLag = 3 * time.Second
+)
+
+var errProjectionLags = errors.New("the projection of the change log is too far behind")
+
+// awaitsProjection reports whether the lag of the projection may break the caller's bound.
+func (q *question) awaitsProjection(w want) bool {
+	return q.err == nil && q.got.projectionLag > 0 && (w.demanded || !w.after.IsZero())
+}
+
+// awaitProjection reloads counts from the primary until they meet the caller's bound.
+// Each question holds a snapshot that would meet the bound with synchronous counting.
+// So counts that have reached the time of that snapshot also suffice, even for a token from the future.
+func (c *countCache) awaitProjection(ctx context.Context, w want, open []*question) {
+	if len(open) == 0 {
+		return
+	}
+	ctx, cancel := shareOf(ctx, 0.8, errProjectionLags)
+	defer cancel()
+	needed := w.after
+	if oldest := c.clock.Now().Add(-time.Since(w.arrived)).Add(-w.maxAge); w.demanded && oldest.After(needed) {
+		needed = oldest
+	}
+	var err error
+	for round := 0; len(open) > 0; round++ {
+		var entries []*countEntry
+		open = slices.DeleteFunc(open, func(q *question) bool {
+			switch got := q.entry.read(); {
+			case got.loaded() && (got.asOf().After(needed) || !got.asOf().Before(q.got.snapshotTime)):
+				q.got, q.err = got, got.shown()
+			case err != nil || (round > 0 && got.projectionLag > maxProjectionLag):
+				q.err = &staleCountsError{Cause: cmp.Or(err, errProjectionLags)}
+			default:
+				entries = append(entries, q.entry)
+				return false
+			}
+			return true
+		})
+		if round > 0 && len(entries) > 0 { // all callers wake at the same moments, and so share their loads
+			err = pause(ctx, time.Until(time.Now().Truncate(projectionPoll).Add(projectionPoll)))
+		}
+		for _, f := range c.load(ctx, storage.Writer, entries...) {
+			if err = cmp.Or(err, waitFor(ctx, f)); err == nil {
+				err = f.err
+			}
 		}
 	}
 }

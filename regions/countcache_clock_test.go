@@ -43,7 +43,7 @@ func TestAClockThatSeemsAheadHoldsUpNobody(t *testing.T) {
 					got, err := ask(t, c, video, c.defaultBound())
 					require.NoError(t, err)
 					require.Equal(t, storage.Writer, got.side)
-					require.Equal(t, databaseTime(), got.asOf, "what the writer says")
+					require.Equal(t, databaseTime(), got.snapshotTime, "what the writer says")
 				}
 				require.EqualValues(t, 4, c.store.asked[storage.Writer].Load())
 				for range 10 { // and from the cache
@@ -88,7 +88,7 @@ func TestAClockThatSeemsAheadHoldsUpNobody(t *testing.T) {
 					after(time.Microsecond)
 					got, err := ask(t, c, video, c.since(written.CommittedAt))
 					require.NoError(t, err)
-					require.True(t, got.asOf.After(written.CommittedAt))
+					require.True(t, got.snapshotTime.After(written.CommittedAt))
 				}
 			})
 		})
@@ -125,7 +125,7 @@ func TestWhatWasCachedBeforeAClockWasSetBackGivesWay(t *testing.T) {
 					began := time.Now()
 					got := c.mustGet(t, c.defaultBound())
 					require.EqualValues(t, 2+i, got.likes)
-					require.Equal(t, databaseTime(), got.asOf)
+					require.Equal(t, databaseTime(), got.snapshotTime)
 					require.Zero(t, time.Since(began))
 				}
 			})
@@ -144,7 +144,7 @@ func TestAnAsOfOfTheWriterThatGoesBackALittleIsNotBelieved(t *testing.T) {
 		after(3500 * time.Millisecond)
 		for range 3 {
 			got := c.mustGet(t, c.defaultBound())
-			require.Equal(t, first.asOf, got.asOf)
+			require.Equal(t, first.snapshotTime, got.snapshotTime)
 		}
 	})
 }

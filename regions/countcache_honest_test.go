@@ -94,15 +94,15 @@ func (s *season) read(t *testing.T, rng *rand.Rand) {
 		return
 	}
 	s.answers[kind].Add(1)
-	if missing := s.ackedBefore(got.asOf) - got.likes; missing > 0 {
-		t.Errorf("as of %s, by the %s, %d likes are missing", got.asOf, got.side, missing)
+	if missing := s.ackedBefore(got.snapshotTime) - got.likes; missing > 0 {
+		t.Errorf("as of %s, by the %s, %d likes are missing", got.snapshotTime, got.side, missing)
 	}
-	age := arrived.Sub(got.asOf)
+	age := arrived.Sub(got.snapshotTime)
 	if b.demanded && age > b.maxAge+clockSlack || age > s.cfg.MaxStale+clockSlack {
 		t.Errorf("%s old, where %s was asked for", age, b.maxAge)
 	}
 	if !b.after.IsZero() && got.likes < s.ackedBefore(b.after.Add(time.Nanosecond)) {
-		t.Errorf("as of %s, by the %s, without the write of the token %s", got.asOf, got.side, b.after)
+		t.Errorf("as of %s, by the %s, without the write of the token %s", got.snapshotTime, got.side, b.after)
 	}
 }
 

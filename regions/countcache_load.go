@@ -198,7 +198,7 @@ func (c *countCache) read(ctx context.Context, side storage.Side, begun []takeof
 		c.standings[side].fail(time.Now().Add(jitter(c.cfg.RefreshAfter)))
 		return nil, 0, err
 	}
-	lag = max(0, c.clock.Now().Add(-time.Since(asked)).Sub(loaded[0].AsOf)) // all are of one snapshot
+	lag = max(0, c.clock.Now().Add(-time.Since(asked)).Sub(loaded[0].SnapshotTime())) // all are of one snapshot
 	c.standings[side].answered(lag)
 	return loaded, lag, nil
 }

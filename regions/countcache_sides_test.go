@@ -206,7 +206,7 @@ func TestCallersWithAStrictBoundShareTheWriter(t *testing.T) {
 				arrived := time.Now()
 				got, err := c.get(t.Context(), "v", within(0))
 				_ = assert.NoError(t, err) && assert.Equal(t, storage.Writer, got.side)
-				assert.LessOrEqual(t, arrived.Sub(got.asOf), clockSlack)
+				assert.LessOrEqual(t, arrived.Sub(got.snapshotTime), clockSlack)
 				assert.LessOrEqual(t, time.Since(arrived), 200*time.Millisecond)
 			})
 		}
@@ -237,7 +237,7 @@ func TestTheLoadsOfTheTwoSidesDoNotMeet(t *testing.T) {
 			close(release)
 			synctest.Wait()
 			require.Equal(t, got.tally, c.mustGet(t, c.defaultBound()).tally, "what the follower says is older")
-			require.Equal(t, got.asOf, c.mustGet(t, c.defaultBound()).asOf)
+			require.Equal(t, got.snapshotTime, c.mustGet(t, c.defaultBound()).snapshotTime)
 			c.requireAsked(t, 1, 1)
 		})
 	})
@@ -350,7 +350,7 @@ func TestTheReplyToAWriteIncludesItWhereTheFollowerDoesNot(t *testing.T) {
 			after(200 * time.Millisecond)
 			require.EqualValues(t, 3, c.mustGet(t, c.defaultBound()).likes)
 		}
-		require.True(t, c.mustGet(t, c.defaultBound()).asOf.After(written.CommittedAt))
+		require.True(t, c.mustGet(t, c.defaultBound()).snapshotTime.After(written.CommittedAt))
 	})
 }
 

@@ -29,8 +29,8 @@ func TestALaggingFollowerBeatsAWriterThatFails(t *testing.T) {
 				got := c.mustGet(t, c.defaultBound())
 				require.Equal(t, storage.Follower, got.side)
 				require.EqualValues(t, 1, got.likes)
-				require.GreaterOrEqual(t, time.Since(got.asOf), 20*time.Second)
-				require.LessOrEqual(t, time.Since(got.asOf), 21*time.Second, "it is loaded anew")
+				require.GreaterOrEqual(t, time.Since(got.snapshotTime), 20*time.Second)
+				require.LessOrEqual(t, time.Since(got.snapshotTime), 21*time.Second, "it is loaded anew")
 				after(time.Second)
 			}
 		})

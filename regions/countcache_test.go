@@ -139,7 +139,7 @@ func TestAnOldAnswerBeatsNoneUpToALimit(t *testing.T) {
 			after(59 * time.Second)
 			got := c.mustGet(t, c.defaultBound())
 			require.EqualValues(t, 1, got.likes)
-			require.Equal(t, loaded.asOf, got.asOf)
+			require.Equal(t, loaded.snapshotTime, got.snapshotTime)
 
 			loads := c.store.counts.Load()
 			c.mustGet(t, c.defaultBound())
@@ -271,7 +271,7 @@ func TestPushes(t *testing.T) {
 			c.learn("v", c.like("c"))
 			got := c.mustGet(t, c.defaultBound())
 			require.EqualValues(t, 2, got.likes, "b's like was not pushed")
-			require.Equal(t, loaded.asOf, got.asOf)
+			require.Equal(t, loaded.snapshotTime, got.snapshotTime)
 		})
 	})
 

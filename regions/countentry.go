@@ -25,18 +25,19 @@ type countEntry struct {
 	video    storage.VideoID
 	identity string // of the database
 
-	mu        sync.Mutex
-	shards    []cachedShard      // guarded by mu; of distinct slots
-	sum       tally              // guarded by mu; over shards
-	asOf      time.Time          // guarded by mu; that of the newest of the merged loads, zero before the first
-	side      storage.Side       // guarded by mu; who answered the load that gave asOf
-	begun     time.Time          // guarded by mu; when the load that gave asOf began
-	lag       time.Duration      // guarded by mu; that of the load that gave asOf
-	came      time.Time          // guarded by mu; when the load that gave asOf ended
-	state     storage.VideoState // guarded by mu; as of asOf
-	changedAt time.Time          // guarded by mu; the database's time of a change of the state, which loads as of before may have missed
-	refreshAt time.Time          // guarded by mu
-	flights   sides[*flight]     // guarded by mu; the loads under way, nil where there is none
+	mu           sync.Mutex
+	shards       []cachedShard      // guarded by mu; of distinct slots
+	sum          tally              // guarded by mu; over shards
+	snapshotTime time.Time          // guarded by mu; that of the newest of the merged loads, zero before the first
+	asOf         time.Time          // guarded by mu; the as-of that clients see: snapshotTime, or earlier with asynchronous counting
+	side         storage.Side       // guarded by mu; who answered the load that gave snapshotTime
+	begun        time.Time          // guarded by mu; when the load that gave snapshotTime began
+	lag          time.Duration      // guarded by mu; that of the load that gave snapshotTime
+	came         time.Time          // guarded by mu; when the load that gave snapshotTime ended
+	state        storage.VideoState // guarded by mu; as of snapshotTime
+	changedAt    time.Time          // guarded by mu; the database's time of a change of the state, which loads as of before may have missed
+	refreshAt    time.Time          // guarded by mu
+	flights      sides[*flight]     // guarded by mu; the loads under way, nil where there is none
 }
 
 // tally is a sum of counter shards.
@@ -83,14 +84,18 @@ type flight struct {
 type snapshot struct {
 	tally
 	state            storage.VideoState
-	asOf             time.Time
+	snapshotTime     time.Time
+	projectionLag    time.Duration // how far the counts are behind snapshotTime
 	side             storage.Side
 	lag              time.Duration
 	begun, changedAt time.Time
 	refreshAt        time.Time
 }
 
-func (s snapshot) loaded() bool { return !s.asOf.IsZero() }
+func (s snapshot) loaded() bool { return !s.snapshotTime.IsZero() }
+
+// asOf is the as-of that clients see.
+func (s snapshot) asOf() time.Time { return s.snapshotTime.Add(-s.projectionLag) }
 
 // shown fails for a video that shows nothing.
 func (s snapshot) shown() error {
@@ -101,7 +106,7 @@ func (s snapshot) shown() error {
 }
 
 // outdated reports whether this node has changed the state since.
-func (s snapshot) outdated() bool { return !s.changedAt.IsZero() && !s.asOf.After(s.changedAt) }
+func (s snapshot) outdated() bool { return !s.changedAt.IsZero() && !s.snapshotTime.After(s.changedAt) }
 
 func (e *countEntry) read() snapshot {
 	e.mu.Lock()
@@ -112,8 +117,8 @@ func (e *countEntry) read() snapshot {
 func (e *countEntry) readLocked() snapshot {
 	return snapshot{
 		tally: e.sum, state: e.state,
-		asOf: e.asOf, side: e.side, lag: e.lag, begun: e.begun, changedAt: e.changedAt,
-		refreshAt: e.refreshAt,
+		snapshotTime: e.snapshotTime, side: e.side, lag: e.lag, begun: e.begun, changedAt: e.changedAt,
+		refreshAt: e.refreshAt, projectionLag: e.snapshotTime.Sub(e.asOf),
 	}
 }
 
@@ -144,7 +149,7 @@ func (e *countEntry) loadingLocked() bool { return e.flights != sides[*flight]{}
 func (e *countEntry) push(shard storage.CounterShard, committed time.Time) snapshot {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.loadingLocked() || !e.asOf.IsZero() {
+	if e.loadingLocked() || !e.snapshotTime.IsZero() {
 		e.mergeLocked(shard, committed)
 		e.addUpLocked()
 	}
@@ -155,7 +160,7 @@ func (e *countEntry) push(shard storage.CounterShard, committed time.Time) snaps
 func (e *countEntry) finish(f *flight, loaded storage.CountShards, refreshAt time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if newest(loaded.AsOf, e.asOf) || e.setBackLocked(f, loaded) {
+	if newest(loaded.SnapshotTime(), e.snapshotTime) || e.setBackLocked(f, loaded) {
 		e.replaceLocked(f, loaded)
 	} else {
 		e.supplementLocked(loaded)
@@ -169,25 +174,28 @@ func (e *countEntry) replaceLocked(f *flight, loaded storage.CountShards) {
 	found := make(map[storage.Slot]bool, len(loaded.Shards))
 	for _, shard := range loaded.Shards {
 		found[shard.Slot] = true
-		e.mergeLocked(shard, loaded.AsOf)
+		e.mergeLocked(shard, loaded.SnapshotTime())
 	}
-	e.asOf, e.side, e.begun, e.lag, e.state = loaded.AsOf, loaded.Side, f.begun, f.lag, loaded.Video
+	e.snapshotTime, e.side, e.begun, e.lag, e.state = loaded.SnapshotTime(), loaded.Side, f.begun, f.lag, loaded.Video
+	if loaded.AsOf.After(e.asOf) || e.asOf.After(e.snapshotTime) {
+		e.asOf = loaded.AsOf
+	}
 	e.came = time.Now()
-	e.shards = slices.DeleteFunc(e.shards, func(s cachedShard) bool { return !found[s.Slot] && !outlives(s, f, loaded.AsOf) })
+	e.shards = slices.DeleteFunc(e.shards, func(s cachedShard) bool { return !found[s.Slot] && !outlives(s, f, loaded.SnapshotTime()) })
 }
 
 // setBackLocked reports whether the database's clock was set back, so that the
 // time of what is here says nothing: the writer's side was asked after that came,
 // and says a time that lies long before.
 func (e *countEntry) setBackLocked(f *flight, loaded storage.CountShards) bool {
-	return loaded.Side == storage.Writer && f.begun.After(e.came) && e.asOf.Sub(loaded.AsOf) > clockJump
+	return loaded.Side == storage.Writer && f.begun.After(e.came) && e.snapshotTime.Sub(loaded.SnapshotTime()) > clockJump
 }
 
 // supplementLocked takes from an older load the shards that are newer.
 func (e *countEntry) supplementLocked(loaded storage.CountShards) {
 	for _, shard := range loaded.Shards {
-		if e.indexLocked(shard.Slot) >= 0 || appeared(shard, e.asOf) {
-			e.mergeLocked(shard, loaded.AsOf)
+		if e.indexLocked(shard.Slot) >= 0 || appeared(shard, e.snapshotTime) {
+			e.mergeLocked(shard, loaded.SnapshotTime())
 		}
 	}
 }
@@ -201,8 +209,8 @@ func (e *countEntry) outdate(changedAt time.Time, ago time.Duration) {
 	if changedAt.After(e.changedAt) {
 		e.changedAt = changedAt
 	}
-	if e.asOf.After(changedAt.Add(ago)) {
-		e.asOf = time.Time{} // the load that renew begins is the newest
+	if e.snapshotTime.After(changedAt.Add(ago)) {
+		e.snapshotTime = time.Time{} // the load that renew begins is the newest
 	}
 }
 

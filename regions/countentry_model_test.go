@@ -160,11 +160,11 @@ func (m *entryModel) finish(side storage.Side) {
 // as-of. One that was shown before may stay: a load that ran when it came cannot
 // tell a removal from a snapshot that is too old. The next one can.
 func (m *entryModel) requireGone(before map[storage.Slot]int64) {
-	asOf := m.entry.read().asOf.UnixMicro()
+	snapshotTime := m.entry.read().snapshotTime.UnixMicro()
 	for slot, rev := range m.revs() {
 		_, was := before[slot]
 		gone := m.purged[slot]
-		if !was && rev <= gone.rev && gone.at < asOf && m.fault == nil {
+		if !was && rev <= gone.rev && gone.at < snapshotTime && m.fault == nil {
 			m.fault = errors.New("a shard that was removed before the as-of stays away")
 		}
 	}
@@ -188,12 +188,12 @@ func (m *entryModel) requireRev(slot storage.Slot, rev int64, promise string) {
 // the as-of is never ahead, and the sums are those of the shards.
 func (m *entryModel) check() {
 	got := m.entry.read()
-	if got.asOf.After(time.UnixMicro(m.now)) {
+	if got.snapshotTime.After(time.UnixMicro(m.now)) {
 		m.fault = errors.New("the as-of is ahead of the database")
 	}
 	for slot, writes := range m.likes {
 		for _, w := range writes {
-			if got.loaded() && w.at < got.asOf.UnixMicro() {
+			if got.loaded() && w.at < got.snapshotTime.UnixMicro() {
 				m.requireRev(slot, w.rev, "a write before the as-of is in")
 			}
 		}
@@ -205,7 +205,7 @@ func (m *entryModel) check() {
 	if likes != got.likes {
 		m.fault = errors.New("the sum is that of the shards")
 	}
-	if got.state != m.newest.Video || got.side != m.newest.Side || !got.asOf.Equal(m.newest.AsOf) {
+	if got.state != m.newest.Video || got.side != m.newest.Side || !got.snapshotTime.Equal(m.newest.AsOf) {
 		m.fault = errors.New("as-of, state and side are those of the newest load")
 	}
 }

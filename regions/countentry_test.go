@@ -121,7 +121,7 @@ func TestAnOlderLoadTakesNothingBack(t *testing.T) {
 		e.finish(f, loaded, time.Time{})
 	}
 	got := e.read()
-	requireGuard(t, got.state == storage.VideoDeleted && got.likes == 1 && got.asOf.Equal(time.UnixMicro(30)),
+	requireGuard(t, got.state == storage.VideoDeleted && got.likes == 1 && got.snapshotTime.Equal(time.UnixMicro(30)),
 		"state, shards and as-of are those of the newer load")
 }
 
@@ -191,11 +191,11 @@ func TestCountEntry(t *testing.T) {
 	t.Run("never lowers its as-of", func(t *testing.T) {
 		t.Parallel()
 		var e countEntry
-		for _, asOf := range []int64{30, 20} {
+		for _, snapshotTime := range []int64{30, 20} {
 			f, _ := e.begin(storage.Writer, time.Now())
-			e.finish(f, storage.CountShards{AsOf: time.UnixMicro(asOf)}, time.Time{})
+			e.finish(f, storage.CountShards{AsOf: time.UnixMicro(snapshotTime)}, time.Time{})
 		}
 		e.push(storage.CounterShard{Slot: 1, Likes: 1, Rev: 99}, time.UnixMicro(99))
-		require.Equal(t, time.UnixMicro(30), e.read().asOf)
+		require.Equal(t, time.UnixMicro(30), e.read().snapshotTime)
 	})
 }

@@ -51,7 +51,7 @@ func (p prospect) age(got snapshot, w want) time.Duration {
 	if p.database.IsZero() {
 		return math.MaxInt64
 	}
-	age := p.database.Sub(got.asOf) - p.at.Sub(w.arrived) - clockSlack
+	age := p.database.Sub(got.snapshotTime) - p.at.Sub(w.arrived) - clockSlack
 	if got.side != storage.Writer {
 		return age
 	}
@@ -65,6 +65,9 @@ func (p prospect) age(got snapshot, w want) time.Duration {
 // less if it is young enough.
 func (p prospect) shortfall(got snapshot, w want) time.Duration {
 	lack := p.age(got, w) - w.maxAge
+	if !w.demanded && got.projectionLag < w.maxAge*3/4 { // with a longer lag, a new load would not meet the bound either
+		lack += got.projectionLag
+	}
 	after := w.after
 	if w.includesToken(got) {
 		after = time.Time{}
@@ -72,8 +75,8 @@ func (p prospect) shortfall(got snapshot, w want) time.Duration {
 	if got.changedAt.After(after) {
 		after = got.changedAt
 	}
-	if !after.IsZero() && !got.asOf.After(after) {
-		behind := min(after.Sub(got.asOf), math.MaxInt64-time.Microsecond) // a token may name any time
+	if !after.IsZero() && !got.snapshotTime.After(after) {
+		behind := min(after.Sub(got.snapshotTime), math.MaxInt64-time.Microsecond) // a token may name any time
 		lack = max(lack, behind+time.Microsecond)
 	}
 	return lack
@@ -97,7 +100,7 @@ func (w want) takes(got snapshot) bool {
 // token. That write was acknowledged before the call arrived. So a strong read that began
 // later includes the write, even if the token names a time in the future.
 func (w want) includesToken(got snapshot) bool {
-	return w.after.IsZero() || got.asOf.After(w.after) || got.side == storage.Writer && !got.begun.Before(w.arrived)
+	return w.after.IsZero() || got.snapshotTime.After(w.after) || got.side == storage.Writer && !got.begun.Before(w.arrived)
 }
 
 // outlook is what a load from a side would give that began now, if the side lags
@@ -105,7 +108,7 @@ func (w want) includesToken(got snapshot) bool {
 func (p prospect) outlook(side storage.Side, changedAt time.Time) snapshot {
 	expected := snapshot{side: side, begun: p.at, lag: p.fares[side].lag, changedAt: changedAt}
 	if !p.database.IsZero() {
-		expected.asOf = p.database.Add(-expected.lag)
+		expected.snapshotTime = p.database.Add(-expected.lag)
 	}
 	return expected
 }

@@ -203,8 +203,9 @@ type fakeStore struct {
 	afterCount  func(context.Context) error // after the snapshot
 	beforeState func(context.Context) error // before a video's state is set
 
-	standby   *fakeStandby  // nil: the writer answers for the follower
-	writerLag time.Duration // of the as-of of what the writer answers
+	standby       *fakeStandby  // nil: the writer answers for the follower
+	writerLag     time.Duration // of the as-of of what the writer answers
+	projectionLag time.Duration // of the primary
 
 	identity atomic.Value // a string; see Identity
 
@@ -322,7 +323,7 @@ func (s *fakeStore) countShards(ctx context.Context, side storage.Side, videos [
 		loaded[i] = s.db.countShards(video)
 		loaded[i].Identity = s.Identity()
 		s.clock.Observe(loaded[i].AsOf)
-		loaded[i].AsOf = loaded[i].AsOf.Add(-s.writerLag)
+		loaded[i].AsOf, loaded[i].ProjectionLag = loaded[i].AsOf.Add(-s.writerLag-s.projectionLag), s.projectionLag
 	}
 	if s.afterCount != nil {
 		if err := s.afterCount(ctx); err != nil {

@@ -38,29 +38,37 @@ type attempter struct {
 	cfg  CommitterConfig
 	heat *heat
 	// clock is told when transactions committed.
-	clock   *Clock
-	primary *primary.Tracker
+	clock *Clock
+	// clockOffset is the greatest difference between the clocks of the database's nodes.
+	clockOffset time.Duration
+	primary     *primary.Tracker
 }
 
 // counterSlots says in which counter shard a reaction is counted that was NONE.
 // That of a cold video lies in the region of the reaction's own rows, so that the
 // transaction commits in one region; who serves the slot says less of that than
 // the placement does.
-func (a *attempter) counterSlots(by *placement) func(VideoID, Slot) Slot {
+func (a *attempter) counterSlots(by *placement, async map[Slot]bool) func(VideoID, Slot) Slot {
 	cold := a.cfg.ColdSlot
 	if by != nil {
 		cold = by.lowestSlot
 	}
-	return func(video VideoID, slot Slot) Slot { return a.heat.slot(video, slot, cold(slot)) }
+	return func(video VideoID, slot Slot) Slot {
+		if async[slot] { // the projector writes a hot shard only once for many changes
+			return cold(slot)
+		}
+		return a.heat.slot(video, slot, cold(slot))
+	}
 }
 
 // attempt is one transaction: what it set out to do, and what is known of it.
 type attempt struct {
 	id          uuid.UUID
 	plan        *plan
+	replies     replyColumns
 	committedAt time.Time
 	identity    string                    // of the database
-	shards      map[shardKey]CounterShard // as the transaction left them
+	shards      map[ShardKey]CounterShard // as the transaction left them
 }
 
 // failure says how an attempt ended that did not surely commit.
@@ -119,7 +127,8 @@ func (a *attempter) on(ctx context.Context, conn *pgxpool.Conn, sets []Set, want
 	if err != nil {
 		return nil, a.failed(fmt.Errorf("lock and read: %w", err), beforeCommit, by, nil)
 	}
-	att := &attempt{id: uuid.New(), identity: snap.identity, plan: foldWanted(sets, wanted, snap, a.counterSlots(by)), shards: map[shardKey]CounterShard{}}
+	att := &attempt{id: uuid.New(), identity: snap.identity, plan: foldWanted(sets, wanted, snap, a.counterSlots(by, snap.async)), shards: map[ShardKey]CounterShard{}}
+	att.replies = att.plan.replyColumns(sets, snap)
 	began := time.Now()
 	if at, err := a.write(ctx, conn, texts, att); err != nil {
 		return nil, a.failed(fmt.Errorf("write and commit: %w", err), at, by, att)
@@ -166,6 +175,7 @@ func release(ctx context.Context, conn *pgxpool.Conn) {
 func (a *attempter) lockAndRead(ctx context.Context, conn *pgxpool.Conn, texts statements, asked question) (snapshot, error) {
 	snap := snapshot{
 		heads:   map[Slot]int64{},
+		async:   map[Slot]bool{},
 		videos:  map[VideoID]VideoState{},
 		rows:    map[key]*row{},
 		records: map[recordKey]record{},
@@ -186,8 +196,12 @@ func (a *attempter) lockAndRead(ctx context.Context, conn *pgxpool.Conn, texts s
 func (snap snapshot) queueHeads(batch *pgx.Batch, text string, asked question) {
 	batch.Queue(text, asked.slots).Query(func(rows pgx.Rows) error {
 		var slot, offset int64
-		_, err := pgx.ForEachRow(rows, []any{&slot, &offset}, func() error {
+		var async bool
+		_, err := pgx.ForEachRow(rows, []any{&slot, &offset, &async}, func() error {
 			snap.heads[Slot(slot)] = offset
+			if async {
+				snap.async[Slot(slot)] = true
+			}
 			return nil
 		})
 		return err
@@ -250,6 +264,7 @@ func (a *attempter) write(ctx context.Context, conn *pgxpool.Conn, texts stateme
 	batch.Queue(commitSQL).Exec(expectCommit(done))
 	a.queueClock(batch, att)
 	att.queueUnchangedShards(batch, texts)
+	att.replies.queue(batch, texts, a.clockOffset)
 	err := send(ctx, conn, batch)
 	switch {
 	case answered < commit:
@@ -294,7 +309,7 @@ func (a *attempter) lookUp(ctx context.Context, att *attempt) (bool, error) {
 	texts, by := a.sql.in(slots...)
 	if guardLookUpUnderLock {
 		batch.Queue(texts[lockHeads], slots).Query(func(rows pgx.Rows) error {
-			tag, err := pgx.ForEachRow(rows, []any{nil, nil}, func() error { return nil })
+			tag, err := pgx.ForEachRow(rows, []any{nil, nil, nil}, func() error { return nil })
 			locked = int(tag.RowsAffected())
 			return err
 		})

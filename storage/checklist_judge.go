@@ -47,7 +47,7 @@ func judgeReads(text Text, plan string) (problems []string) {
 		problems = append(problems, lacks(plan, "lookup join")...)
 		problems = append(problems, holds(plan, "hash join", "merge join")...)
 	}
-	if strings.Contains(sql, "LOOKUP JOIN") && text.Kind != KindCheck {
+	if strings.Contains(sql, "LOOKUP JOIN") && text.Kind != KindCheck && text.Kind != KindBackground {
 		problems = append(problems, lacks(plan, "equality cols are key")...)
 	}
 	if strings.Contains(sql, "FOR UPDATE") || strings.HasPrefix(sql, "UPDATE ") || strings.HasPrefix(sql, "WITH updated AS ( UPDATE ") {
@@ -139,6 +139,8 @@ func sample(kind string, slot, i int) string {
 		return strconv.Itoa(slot)
 	case "BOOL":
 		return "true"
+	case "TIMESTAMPTZ":
+		return sampleRung
 	case "UUID":
 		return "'00000000-0000-0000-0000-000000000000'"
 	case "BYTEA":

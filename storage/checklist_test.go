@@ -227,7 +227,7 @@ func TestChecklistFinds(t *testing.T) {
 		of, region string
 		says       string
 	}{
-		"a head looked for in another region": {sick{in: "SELECT slot, next_offset FROM public.slots WHERE home_region = 'us'", old: "/'us'", new: "/'ap'"}, "lock_heads", "us", "reads rows of ap"},
+		"a head looked for in another region": {sick{in: "SELECT slot, next_offset, counts_async FROM public.slots WHERE home_region = 'us'", old: "/'us'", new: "/'ap'"}, "lock_heads", "us", "reads rows of ap"},
 		"a head that is not locked":           {sick{in: "FROM public.slots WHERE home_region = 'eu'", old: "locking strength: for update", new: "locking strength: none"}, "lock_heads", "eu", `lacks "locking strength: for update"`},
 		"a scan":                              {sick{in: "EXPLAIN SELECT coalesce(max(reaction)", old: "[/'eu'/5 - /'eu'/5]", new: "FULL SCAN"}, "read_reaction", "", `holds "FULL SCAN"`},
 		"a hash join":                         {sick{in: "UPDATE public.reactions", old: "lookup join", new: "hash join"}, "update_reactions", "ap", `holds "hash join"`},

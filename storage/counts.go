@@ -55,6 +55,8 @@ type CountShards struct {
 	// AsOf is a time of the database's clock: every write acknowledged before
 	// it is in.
 	AsOf time.Time
+	// ProjectionLag is how much later AsOf would be with synchronous counting.
+	ProjectionLag time.Duration
 	// Side is who answered.
 	Side Side
 	// Video is the video's state in the same snapshot.
@@ -62,6 +64,9 @@ type CountShards struct {
 	// Identity is the identity of the database that the shards belong to: see Store.Identity.
 	Identity string
 }
+
+// SnapshotTime is the as-of of the snapshot that the shards and the video's state were read in.
+func (c CountShards) SnapshotTime() time.Time { return c.AsOf.Add(c.ProjectionLag) }
 
 // CountShards reads the counter shards of a video, and as of when they are. It
 // costs the same however many reactions there are. Where there is no follower,
@@ -162,7 +167,7 @@ func (w writerCounts) many(ctx context.Context, videos []VideoID) ([]CountShards
 
 func (w writerCounts) observe(counts ...CountShards) {
 	if len(counts) > 0 && !counts[0].AsOf.IsZero() {
-		w.clock.Observe(counts[0].AsOf.Add(w.doubt))
+		w.clock.Observe(counts[0].SnapshotTime().Add(w.doubt))
 	}
 }
 
@@ -225,11 +230,11 @@ func (q *sum) query(ctx context.Context, text string, videos any, columns []any,
 
 func (q *sum) one(ctx context.Context, video VideoID) (CountShards, error) {
 	var counts CountShards
-	var asOf *time.Time
+	var asOf, projected *time.Time
 	var state VideoState
 	var shard shardRow
-	identity, err := q.query(ctx, q.texts.one, string(video), append([]any{&asOf, &state}, shard.columns()...), func() error {
-		return q.add(&counts, asOf, state, shard)
+	identity, err := q.query(ctx, q.texts.one, string(video), append([]any{&asOf, &projected, &state}, shard.columns()...), func() error {
+		return q.add(&counts, asOf, projected, state, shard)
 	})
 	if err != nil {
 		return CountShards{}, err
@@ -244,12 +249,12 @@ func (q *sum) many(ctx context.Context, videos []VideoID) ([]CountShards, error)
 		ids[i] = string(video)
 	}
 	counts := make([]CountShards, len(videos))
-	var asOf *time.Time
+	var asOf, projected *time.Time
 	var place int64
 	var state VideoState
 	var shard shardRow
-	identity, err := q.query(ctx, q.texts.many, ids, append([]any{&asOf, &place, &state}, shard.columns()...), func() error {
-		return q.add(&counts[place-1], asOf, state, shard)
+	identity, err := q.query(ctx, q.texts.many, ids, append([]any{&asOf, &projected, &place, &state}, shard.columns()...), func() error {
+		return q.add(&counts[place-1], asOf, projected, state, shard)
 	})
 	if err != nil {
 		return nil, err
@@ -261,11 +266,14 @@ func (q *sum) many(ctx context.Context, videos []VideoID) ([]CountShards, error)
 }
 
 // add takes one row of a video. A standby may be promoted between two rows.
-func (q *sum) add(counts *CountShards, asOf *time.Time, state VideoState, shard shardRow) error {
+func (q *sum) add(counts *CountShards, asOf, projected *time.Time, state VideoState, shard shardRow) error {
 	if asOf == nil {
 		return errNoAsOf
 	}
-	counts.Side, counts.AsOf, counts.Video = q.side, asOf.Add(-q.doubt), state
+	if projected != nil {
+		counts.ProjectionLag = max(0, asOf.Sub(*projected))
+	}
+	counts.Side, counts.AsOf, counts.Video = q.side, asOf.Add(-q.doubt-counts.ProjectionLag), state
 	counts.Shards = shard.appendTo(counts.Shards)
 	return nil
 }

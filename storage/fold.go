@@ -17,10 +17,10 @@ type (
 		video VideoID
 		user  UserID
 	}
-	// shardKey names one counter shard.
-	shardKey struct {
-		video VideoID
-		slot  Slot
+	// ShardKey names one counter shard.
+	ShardKey struct {
+		Video VideoID
+		Slot  Slot
 	}
 	// recordKey names one idempotency record.
 	recordKey struct {
@@ -50,6 +50,7 @@ type record struct {
 type snapshot struct {
 	identity string         // of the database
 	heads    map[Slot]int64 // next offset
+	async    map[Slot]bool  // slots that count asynchronously
 	videos   map[VideoID]VideoState
 	rows     map[key]*row
 	records  map[recordKey]record
@@ -68,8 +69,8 @@ type change struct {
 // verdict is the answer to one Set of a batch, once the batch has committed.
 type verdict struct {
 	result Result
-	shard  *shardKey // the counter shard that the Set changed
-	own    *shardKey // the counter shard that counts the reaction, changed or not; nil without a row
+	shard  *ShardKey // the counter shard that the Set changed
+	own    *ShardKey // the counter shard that counts the reaction, changed or not; nil without a row, and in an asynchronous slot
 	err    error
 }
 
@@ -80,7 +81,7 @@ type plan struct {
 	next     map[Slot]int64 // the same, after the changes
 	rows     map[key]*row
 	changes  []change
-	deltas   map[shardKey]Delta
+	deltas   map[ShardKey]Delta
 	records  map[recordKey]record
 	verdicts []verdict
 }
@@ -105,7 +106,7 @@ func foldWanted(sets []Set, wanted func(int) bool, snap snapshot, counterSlot fu
 		heads:    map[Slot]int64{},
 		next:     map[Slot]int64{},
 		rows:     map[key]*row{},
-		deltas:   map[shardKey]Delta{},
+		deltas:   map[ShardKey]Delta{},
 		records:  map[recordKey]record{},
 		verdicts: make([]verdict, len(sets)),
 	}
@@ -121,11 +122,14 @@ func foldWanted(sets []Set, wanted func(int) bool, snap snapshot, counterSlot fu
 }
 
 func (v *verdict) findOwnShard(set Set, snap snapshot) {
+	if snap.async[set.Slot] {
+		return
+	}
 	if v.own = v.shard; v.own != nil || v.err != nil {
 		return
 	}
 	if r := snap.rows[set.key()]; r != nil && r.Version > 0 {
-		v.own = &shardKey{set.Video, r.counterSlot}
+		v.own = &ShardKey{set.Video, r.counterSlot}
 	}
 }
 
@@ -186,7 +190,7 @@ func (r *row) meets(expected *int64) bool {
 // transit moves the row to the desired reaction, and writes down the change.
 func (p *plan) transit(set Set, r *row, snap snapshot, counterSlot func(VideoID, Slot) Slot) verdict {
 	previous := r.Reaction
-	delta := transition(previous, set.Desired)
+	delta := Transition(previous, set.Desired)
 	result := Result{Previous: previous, Reaction: set.Desired, Version: r.Version, Changed: delta != Delta{}}
 	if !result.Changed {
 		return verdict{result: result}
@@ -204,9 +208,11 @@ func (p *plan) transit(set Set, r *row, snap snapshot, counterSlot func(VideoID,
 	}
 	r.Reaction, r.changed = set.Desired, true
 	result.Version = r.Version
-	shard := shardKey{set.Video, r.counterSlot}
+	shard := ShardKey{set.Video, r.counterSlot}
 	p.rows[set.key()] = r
-	p.deltas[shard] = p.deltas[shard].plus(delta)
+	if !snap.async[set.Slot] {
+		p.deltas[shard] = p.deltas[shard].Plus(delta)
+	}
 	p.changes = append(p.changes, change{
 		key: set.key(), offset: offset, previous: previous, next: set.Desired,
 		version: r.Version, counterSlot: r.counterSlot,
@@ -226,7 +232,7 @@ func (p *plan) nextOffset(slot Slot, snap snapshot) int64 {
 
 // shards returns the keys of the counter shards that the plan writes: first
 // those with a delta that subtracts, then the others, each in key order.
-func (p *plan) shards() (subtract, add []shardKey) {
+func (p *plan) shards() (subtract, add []ShardKey) {
 	for shard, delta := range p.deltas {
 		if delta.subtracts() {
 			subtract = append(subtract, shard)
@@ -239,11 +245,11 @@ func (p *plan) shards() (subtract, add []shardKey) {
 	return subtract, add
 }
 
-func compareShards(a, b shardKey) int {
-	if c := strings.Compare(string(a.video), string(b.video)); c != 0 {
+func compareShards(a, b ShardKey) int {
+	if c := strings.Compare(string(a.Video), string(b.Video)); c != 0 {
 		return c
 	}
-	return int(a.slot - b.slot)
+	return int(a.Slot - b.Slot)
 }
 
 // hash covers what must be equal for a repeat to be the same request.

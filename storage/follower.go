@@ -178,7 +178,7 @@ func (f *follower) one(ctx context.Context, video VideoID) (CountShards, error) 
 	f.asked.put(video)
 	return following(ctx, f, func(q *sum) (CountShards, time.Time, error) {
 		counts, err := q.one(ctx, video)
-		return counts, counts.AsOf, err
+		return counts, counts.SnapshotTime(), err
 	})
 }
 
@@ -192,7 +192,7 @@ func (f *follower) many(ctx context.Context, videos []VideoID) ([]CountShards, e
 		if err != nil {
 			return nil, time.Time{}, err
 		}
-		return counts, counts[0].AsOf, nil
+		return counts, counts[0].SnapshotTime(), nil
 	})
 }
 

@@ -70,7 +70,7 @@ func (l *ladderLooker) probe(ctx context.Context, at time.Time) (time.Time, erro
 	if err != nil {
 		return time.Time{}, err
 	}
-	return counts.AsOf.Add(q.doubt), nil
+	return counts.SnapshotTime().Add(q.doubt), nil
 }
 
 // textsAt are the statements that read as of a time: whole seconds, so that few

@@ -39,7 +39,7 @@ func InForce(name string) bool {
 }
 
 const (
-	unlockedHeadsSQL = `SELECT slot, next_offset FROM slots WHERE slot = ANY ($1::INT8[]) ORDER BY slot`
+	unlockedHeadsSQL = `SELECT slot, next_offset, counts_async FROM slots WHERE slot = ANY ($1::INT8[]) ORDER BY slot`
 
 	// One statement that waits for the lock and reads the rows: at READ
 	// COMMITTED it gives the rows as they were before the wait.

@@ -45,6 +45,7 @@ const (
 	KindRead        TextKind = "read"        // strongly, on the writer's side
 	KindPulse       TextKind = "pulse"       // by each node, all the time, on the primary
 	KindFollower    TextKind = "follower"    // of the recent past, in the same region
+	KindBackground  TextKind = "background"  // by the packages below storage, through Tx
 	KindCheck       TextKind = "check"       // for people who compare
 	KindChecklist   TextKind = "checklist"   // by Checklist, which also explains others
 )
@@ -54,13 +55,16 @@ const sampleRung = "'2026-11-30 10:15:07+00:00'"
 
 // kindOf says when a statement of sql/ is sent; "" is one that nobody thought of.
 func kindOf(name statement) TextKind {
+	if job, _, _ := strings.Cut(string(name), "_"); job == "projection" {
+		return KindBackground
+	}
 	switch name {
 	case lockHeads, findFreeHeads, touchHeads, advanceHeads, readIdempotency, readVideos, readReactions, insertReactions, updateReactions, insertChanges,
 		lockCounterShards, subtractCounterShards, addCounterShards, insertIdempotency, readAttempts:
 		return KindWrite
 	case insertVideo, lockVideo, updateVideo:
 		return KindVideo
-	case readReaction, readOwnReactions, readOwnCounterShards, readCounterShards, readManyCounterShards, checkPrimary, checkPrimaryFallback:
+	case readReaction, readOwnReactions, readOwnCounterShards, readReplyCounts, readCounterShards, readManyCounterShards, checkPrimary, checkPrimaryFallback:
 		return KindRead
 	case recount, listVideos:
 		return KindCheck

@@ -207,7 +207,7 @@ func (d *dialect) sessions() []Text {
 func sortTexts(texts []Text) {
 	order := []TextKind{
 		KindOperator, KindSchema, KindPlan, KindSession, KindStart, KindTransaction,
-		KindWrite, KindVideo, KindRead, KindPulse, KindFollower, KindCheck, KindChecklist,
+		KindWrite, KindVideo, KindRead, KindPulse, KindFollower, KindBackground, KindCheck, KindChecklist,
 	}
 	slices.SortStableFunc(texts, func(a, b Text) int {
 		return cmp.Compare(slices.Index(order, a.Kind), slices.Index(order, b.Kind))

@@ -40,6 +40,7 @@ func lookedUpBy() map[string][]string {
 		"slots_pkey":          {"slot"},
 		"changes_pkey":        {"slot", "log_offset"},
 		"idempotency_pkey":    {"slot", "user_id", "video_id", "key"},
+		"cursors_pkey":        {"name"},
 		"nodes_pkey":          {"name"},
 		"heartbeat_pkey":      {"name"},
 	}

@@ -17,7 +17,7 @@ import (
 func TestTheFollowersUserIsCheckedToo(t *testing.T) {
 	t.Parallel()
 	text := storagetest.URL(t)
-	user := role(t, text, "GRANT SELECT ON videos, counter_shards TO $ROLE")
+	user := role(t, text, "GRANT SELECT ON videos, counter_shards, cursors TO $ROLE")
 	proxy, proxied := through(t, storagetest.Replica(t, text))
 	core, logs := observer.New(zapcore.WarnLevel)
 	store := storagetest.Open(t, text, func(c *storage.Config) {

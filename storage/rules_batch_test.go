@@ -16,7 +16,7 @@ import (
 
 // batchesOf are what a transaction sends in both of its round trips.
 func batchesOf(texts statements, sets []Set, snap snapshot) []*pgx.QueuedQuery {
-	att := &attempt{id: uuid.New(), plan: fold(sets, snap, ownSlot), shards: map[shardKey]CounterShard{}}
+	att := &attempt{id: uuid.New(), plan: fold(sets, snap, ownSlot), shards: map[ShardKey]CounterShard{}}
 	a := &attempter{cfg: CommitterConfig{KeyLifetime: time.Hour}}
 	done := func() {}
 	batch := &pgx.Batch{}

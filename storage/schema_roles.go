@@ -50,13 +50,13 @@ func (d *dialect) grants(role string) []grant {
 		return []grant{
 			{rights: "SELECT", tables: slices.Concat([]string{"topology"}, placed)},
 			{rights: "SELECT, INSERT", tables: []string{"changes"}},
-			{rights: "SELECT, UPDATE", tables: []string{"slots"}},
+			{rights: "SELECT, UPDATE", tables: []string{"slots", "cursors"}},
 			{rights: "SELECT, INSERT, UPDATE", tables: slices.Concat([]string{"nodes", "videos", "reactions", "counter_shards", "idempotency"}, beats)},
 		}
 	case ReadRole:
-		return []grant{{rights: "SELECT", tables: slices.Concat([]string{"topology"}, placed, []string{"videos", "reactions", "counter_shards"}, beats)}}
+		return []grant{{rights: "SELECT", tables: slices.Concat([]string{"topology"}, placed, []string{"videos", "reactions", "counter_shards", "changes", "cursors"}, beats)}}
 	default:
-		return []grant{{rights: "SELECT", tables: slices.Concat([]string{"topology", "videos", "counter_shards"}, beats)}}
+		return []grant{{rights: "SELECT", tables: slices.Concat([]string{"topology", "videos", "counter_shards", "cursors"}, beats)}}
 	}
 }
 

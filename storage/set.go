@@ -37,6 +37,16 @@ type Result struct {
 	// transaction, also for a no-op or a repeat. It is nil if the reaction has no row, if
 	// the outcome had to be looked up, or if the read after COMMIT failed.
 	Shard *CounterShard
+
+	// Counts replaces Shard in a slot that counts asynchronously. It holds the stored counts
+	// plus the caller's uncounted changes. It may be nil while the projection is far behind.
+	Counts *Counts
+}
+
+// Counts are the counts of a video. They include every write acknowledged before AsOf.
+type Counts struct {
+	Tally
+	AsOf time.Time
 }
 
 // State is the reaction of one (video, user). Version 0 means that there is

@@ -31,3 +31,12 @@ func (r *slotRegions) complete() error {
 	}
 	return nil
 }
+
+// AllSlots returns every slot, in order.
+func AllSlots() []Slot {
+	slots := make([]Slot, Slots)
+	for i := range slots {
+		slots[i] = Slot(i)
+	}
+	return slots
+}

@@ -34,6 +34,7 @@ const (
 	readReaction          statement = "read_reaction"
 	readOwnReactions      statement = "read_own_reactions"
 	readOwnCounterShards  statement = "read_own_counter_shards"
+	readReplyCounts       statement = "read_reply_counts"
 	readCounterShards     statement = "read_counter_shards"
 	readManyCounterShards statement = "read_many_counter_shards"
 	insertVideo           statement = "insert_video"
@@ -82,6 +83,12 @@ func (s scope) Home(alias string) string {
 // Lookup makes a join one look-up by key for each row, where the dialect has a
 // word for it.
 func (s scope) Lookup() string { return s.dialect.lookup }
+
+// ProjectedAsOf is a subquery for the lowest as-of of the projector's cursors. It is NULL
+// if all slots count synchronously.
+func (s scope) ProjectedAsOf() string {
+	return "(SELECT min(p.as_of) FROM " + s.Schema() + "cursors AS p WHERE p.name = 'counts' AND p.as_of < 'infinity')"
+}
 
 // AsOf says of what time a follower read is.
 func (s scope) AsOf() string { return "AS OF SYSTEM TIME " + s.at }

@@ -1,7 +1,9 @@
 package storage
 
 import (
+	"cmp"
 	"fmt"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -126,9 +128,9 @@ type shardColumns struct {
 	slots, likes, dislikes []int64
 }
 
-func (c *shardColumns) add(k shardKey, d Delta) {
-	c.videos = append(c.videos, string(k.video))
-	c.slots = append(c.slots, int64(k.slot))
+func (c *shardColumns) add(k ShardKey, d Delta) {
+	c.videos = append(c.videos, string(k.Video))
+	c.slots = append(c.slots, int64(k.Slot))
 	c.likes = append(c.likes, d.Likes)
 	c.dislikes = append(c.dislikes, d.Dislikes)
 }
@@ -179,6 +181,70 @@ func (att *attempt) queueUnchangedShards(batch *pgx.Batch, texts statements) {
 	}
 }
 
+// maxReplySearch bounds the changes that one batch reads for the counts in its replies.
+// Without a bound, a lagging projection would slow down writes.
+const maxReplySearch = 1 << 16
+
+// searchTooLong is the result of read_reply_counts for a key that exceeds its share of maxReplySearch.
+const searchTooLong Reaction = -1
+
+// replyColumns are the writes to asynchronous slots, as columns for read_reply_counts.
+type replyColumns struct {
+	question
+	from, to   []int64 // the range of the log that may hold uncounted changes of the key
+	withCounts []bool  // true for the first key of each video
+	results    []*Result
+	reactions  []Reaction // after the transaction
+}
+
+func (p *plan) replyColumns(sets []Set, snap snapshot) (c replyColumns) {
+	seen := map[VideoID]bool{}
+	for i, set := range sets {
+		if !snap.async[set.Slot] || p.verdicts[i].err != nil {
+			continue
+		}
+		r := cmp.Or(snap.rows[set.key()], &row{})
+		var from int64
+		if r.versionRead == 0 { // the row is new
+			from = snap.heads[set.Slot]
+		}
+		c.addKey(set.key())
+		c.from, c.to = append(c.from, from), append(c.to, max(snap.heads[set.Slot], p.next[set.Slot]))
+		c.withCounts, seen[set.Video] = append(c.withCounts, !seen[set.Video]), true
+		c.results, c.reactions = append(c.results, &p.verdicts[i].result), append(c.reactions, r.Reaction)
+	}
+	return c
+}
+
+// queue reads the stored counts after COMMIT, and adds each caller's uncounted changes.
+// The sum of these changes is the transition from the counted reaction to the current one.
+func (c replyColumns) queue(batch *pgx.Batch, texts statements, clockOffset time.Duration) {
+	n := len(c.results)
+	if n == 0 {
+		return
+	}
+	batch.Queue(texts[readReplyCounts], c.keySlots, c.keyVideos, c.keyUsers, c.from, c.to, c.withCounts, maxReplySearch/n).Query(func(rows pgx.Rows) error {
+		var asOf time.Time
+		var sum Delta
+		var counted *Reaction
+		i, stored := 0, map[string]Delta{}
+		_, err := pgx.ForEachRow(rows, []any{&asOf, &sum.Likes, &sum.Dislikes, &counted}, func() error {
+			if c.withCounts[i] {
+				stored[c.keyVideos[i]] = sum
+			}
+			if before := *cmp.Or(counted, &c.reactions[i]); before != searchTooLong {
+				own := stored[c.keyVideos[i]].Plus(Transition(before, c.reactions[i]))
+				if !own.subtracts() { // only drift makes a count negative
+					c.results[i].Counts = &Counts{Tally(own), asOf.Add(-clockOffset)}
+				}
+			}
+			i++
+			return nil
+		})
+		return err
+	})
+}
+
 // collectShards remembers the counter shards that a statement returns. rest are
 // columns behind theirs.
 func (att *attempt) collectShards(done func(), rest ...any) func(pgx.Rows) error {
@@ -187,7 +253,7 @@ func (att *attempt) collectShards(done func(), rest ...any) func(pgx.Rows) error
 		var shard CounterShard
 		columns := append([]any{&video, &shard.Slot, &shard.Likes, &shard.Dislikes, &shard.Rev}, rest...)
 		_, err := pgx.ForEachRow(rows, columns, func() error {
-			att.shards[shardKey{video, shard.Slot}] = shard
+			att.shards[ShardKey{video, shard.Slot}] = shard
 			return nil
 		})
 		if err == nil {

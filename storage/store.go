@@ -219,7 +219,7 @@ func (s *Store) open(ctx context.Context, cfg Config) error {
 		}
 	}
 	cfg.Committer.BatchLimit = s.batchLimit(ctx, cfg.Committer.BatchLimit)
-	tx := &attempter{pool: s.writes, sql: s.sql, cfg: cfg.Committer, heat: newHeat(d.lockHold), clock: s.clock, primary: s.primary}
+	tx := &attempter{pool: s.writes, sql: s.sql, cfg: cfg.Committer, heat: newHeat(d.lockHold), clock: s.clock, clockOffset: d.doubt(cfg.MaxClockOffset), primary: s.primary}
 	watchHeat(cfg.Registerer, tx.heat)
 	s.committer = newCommitter(cfg.Committer, d.oneSlot, tx, newMetrics(cfg.Registerer), cfg.Log)
 	s.prepareCounts(cfg)

@@ -70,6 +70,7 @@ func slotColumns() []struct{ table, slot string } {
 		{table: "counter_shards", slot: "counter_slot"},
 		{table: "changes", slot: "slot"},
 		{table: "idempotency", slot: "slot"},
+		{table: "cursors", slot: "slot"},
 	}
 }
 

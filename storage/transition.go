@@ -3,9 +3,9 @@ package storage
 // Delta is what a transition adds to the counts of its video.
 type Delta struct{ Likes, Dislikes int64 }
 
-// transition is the only place that knows what a change of one reaction does to
+// Transition is the only place that knows what a change of one reaction does to
 // the counts. It is zero exactly if nothing changes.
-func transition(previous, desired Reaction) Delta {
+func Transition(previous, desired Reaction) Delta {
 	return contribution(desired).minus(contribution(previous))
 }
 
@@ -21,7 +21,12 @@ func contribution(r Reaction) Delta {
 	}
 }
 
-func (d Delta) plus(e Delta) Delta  { return Delta{d.Likes + e.Likes, d.Dislikes + e.Dislikes} }
+// Plus returns the sum of two deltas.
+func (d Delta) Plus(e Delta) Delta { return Delta{d.Likes + e.Likes, d.Dislikes + e.Dislikes} }
+
+// Times returns the delta of n equal transitions.
+func (d Delta) Times(n int64) Delta { return Delta{n * d.Likes, n * d.Dislikes} }
+
 func (d Delta) minus(e Delta) Delta { return Delta{d.Likes - e.Likes, d.Dislikes - e.Dislikes} }
 
 // subtracts reports whether d takes something away, so that its counter shard

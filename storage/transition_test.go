@@ -27,7 +27,7 @@ func TestTransitionOfEachPair(t *testing.T) {
 	for _, c := range cases {
 		t.Run(fmt.Sprintf("%s to %s", c.previous, c.desired), func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, c.want, transition(c.previous, c.desired))
+			require.Equal(t, c.want, Transition(c.previous, c.desired))
 		})
 	}
 }

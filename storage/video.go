@@ -113,7 +113,7 @@ func (s *Store) passHeads(ctx context.Context, slots []int64) error {
 	batch := &pgx.Batch{}
 	batch.Queue(s.sql.dialect.begin)
 	batch.Queue(texts[lockHeads], slots).Query(func(rows pgx.Rows) error {
-		tag, err := pgx.ForEachRow(rows, []any{nil, nil}, func() error { return nil })
+		tag, err := pgx.ForEachRow(rows, []any{nil, nil, nil}, func() error { return nil })
 		locked = int(tag.RowsAffected())
 		return err
 	})

@@ -32,7 +32,7 @@ func (e *emulated) sentSince(n int, beginning string) (found []string) {
 }
 
 const (
-	lockHead    = "SELECT slot, next_offset FROM public.slots"
+	lockHead    = "SELECT slot, next_offset, counts_async FROM public.slots"
 	touchHead   = "UPDATE public.slots SET next_offset = next_offset"
 	advanceHead = "UPDATE public.slots SET next_offset = CASE"
 )

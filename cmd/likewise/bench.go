@@ -26,10 +26,11 @@ type benchCmd struct {
 	Seed     uint64        `group:"traffic" placeholder:"N" help:"Makes the choice of videos repeatable. 0 takes the default, 1."`
 	Runs     int           `group:"traffic" default:"1" placeholder:"N" help:"How often to measure, each time on a fresh database. Figures are medians, with their spread. Default ${default}."`
 
-	Regions []string      `group:"stage" placeholder:"R" help:"For hot and mixed, a node in each of these; two thirds of the calls to three are forwarded. Default eu."`
-	Nodes   int           `group:"stage" placeholder:"N" help:"For hot and mixed, nodes in each region. 0 takes the default, 1."`
-	RTT     time.Duration `name:"rtt" group:"stage" placeholder:"TIME" help:"For hot and mixed, the round trip of a call between two regions. Default: none."`
-	NodeArg []string      `name:"node-arg" sep:"none" group:"stage" placeholder:"ARG" help:"Further argument of every \"likewise serve\", such as --node-arg=--commit-workers=2. May be given several times."`
+	Regions  []string      `group:"stage" placeholder:"R" help:"For hot and mixed, a node in each of these; two thirds of the calls to three are forwarded. Default eu."`
+	Nodes    int           `group:"stage" placeholder:"N" help:"For hot and mixed, nodes in each region. 0 takes the default, 1."`
+	RTT      time.Duration `name:"rtt" group:"stage" placeholder:"TIME" help:"For hot and mixed, the round trip of a call between two regions. Default: none."`
+	Counting string        `group:"stage" placeholder:"MODE" help:"For hot, the counting mode: sync or async. Default sync."`
+	NodeArg  []string      `name:"node-arg" sep:"none" group:"stage" placeholder:"ARG" help:"Further argument of every \"likewise serve\", such as --node-arg=--commit-workers=2. May be given several times."`
 
 	NoCompare bool          `name:"no-compare" group:"limits" help:"Leave out the naive designs, which hot measures in the same run to compare with."`
 	Slow      time.Duration `group:"limits" placeholder:"TIME" help:"For overload, by how much a transaction takes longer. 0 takes the default, 50ms."`
@@ -75,7 +76,7 @@ func (c *benchCmd) check() error {
 		notLess("duration", c.Duration), notLess("warm-up", c.WarmUp), notLess("rtt", c.RTT), notLess("slow", c.Slow), notLess("deadline", c.Deadline),
 		demoRange("clients", c.Clients, 0, 10_000), demoRange("videos", c.Videos, 0, 10_000_000), demoRange("users", c.Users, 0, 10_000_000),
 		demoRange("runs", c.Runs, 1, 100), demoRange("nodes", c.Nodes, 0, 100), demoRange("distinct", c.Distinct, 0, 100_000_000),
-		checkDatabase("postgres-url", c.PostgresURL),
+		checkDatabase("postgres-url", c.PostgresURL), checkCounting(c.Counting),
 	}
 	if !(c.Rate >= 0) {
 		errs = append(errs, wrongf("rate", "want 0 or more, have %g", c.Rate))
@@ -106,6 +107,7 @@ func (c *benchCmd) foreign() []error {
 		{setFlag{"rtt", c.RTT != 0}, []string{"hot", "mixed"}},
 		{setFlag{"node-arg", len(c.NodeArg) > 0}, []string{"hot", "mixed", "reads", "cold", "grow", "overload"}},
 		{setFlag{"no-compare", c.NoCompare}, []string{"hot"}},
+		{setFlag{"counting", c.Counting != ""}, []string{"hot"}},
 		{setFlag{"slow", c.Slow != 0}, []string{"overload"}},
 		{setFlag{"deadline", c.Deadline != 0}, []string{"overload"}},
 		{setFlag{"sizes", len(c.Sizes) > 0}, []string{"grow"}},
@@ -152,7 +154,7 @@ func (c *benchCmd) config(std streams) (benchmark.Config, error) {
 		Runs:     c.Runs, WarmUp: c.WarmUp, Duration: c.Duration, Clients: c.Clients, Rate: c.Rate,
 		Videos: c.Videos, Users: c.Users, Seed: c.Seed, Regions: c.Regions, Nodes: c.Nodes, RTT: c.RTT, NodeArgs: c.NodeArg,
 		Alone: c.NoCompare, Slow: c.Slow, Deadline: c.Deadline, Sizes: c.Sizes, Distinct: c.Distinct,
-		Progress: std.err,
+		Counting: c.Counting, Progress: std.err,
 	}
 	if isTerminal(std.err) {
 		cfg.ProgressEvery = time.Second

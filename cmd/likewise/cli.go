@@ -29,7 +29,7 @@ type cli struct {
 
 	Serve    serveCmd    `cmd:"" group:"node" help:"Run a node."`
 	Migrate  migrateCmd  `cmd:"" group:"node" help:"Prepare a database, or bring it up to date."`
-	Topology topologyCmd `cmd:"" group:"node" help:"Change which region serves what, and where rows lie."`
+	Topology topologyCmd `cmd:"" group:"node" help:"Change which region serves what, where rows lie, and the counting mode."`
 	SQL      sqlCmd      `cmd:"" name:"sql" group:"node" help:"List every statement that can be sent, or have a cluster explain them."`
 	Plan     planCmd     `cmd:"" group:"node" help:"Compute what a site needs: load, nodes, bytes, times."`
 	Version  versionCmd  `cmd:"" group:"node" help:"Say which version this is."`

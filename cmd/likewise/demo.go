@@ -22,6 +22,7 @@ type demoCmd struct {
 	RTT     time.Duration `name:"rtt" default:"40ms" group:"stage" help:"Round trip of a call between two regions; 0: none. The ways to the database and of gossip are not delayed. Default ${default}."`
 
 	DB              string `name:"db" default:"postgres" enum:"postgres,cockroach" group:"database" help:"postgres or cockroach. Default ${default}."`
+	Counting        string `placeholder:"MODE" group:"database" help:"sync changes counts in each write's transaction, async lets counts follow the change log. Default: sync, or the mode stored in --data."`
 	Data            string `placeholder:"DIR" type:"path" group:"database" help:"Keep PostgreSQL's data here, for the next demo. Default: a temporary folder."`
 	PostgresURL     string `placeholder:"URL" group:"database" help:"Use this running PostgreSQL, with a database of the demo's own that is dropped at the end. Default: start one, and a standby in each region but the first."`
 	PostgresBin     string `placeholder:"DIR" type:"path" group:"database" help:"Folder of PostgreSQL's server programs, initdb and postgres. Default: look for it."`
@@ -58,6 +59,7 @@ func (c *demoCmd) check() error {
 	_, err := checkRegions(c.regions())
 	errs := []error{
 		err,
+		checkCounting(c.Counting),
 		demoRange("nodes", c.Nodes, 1, 100),
 		demoRange("port", c.Port, 0, 65535),
 		demoRange("clients", c.Clients, 0, 10_000),
@@ -131,6 +133,7 @@ func (c *demoCmd) config(std streams) (demo.Config, error) {
 		Mint:           mintUser,
 		Regions:        c.regions(),
 		NodesPerRegion: c.Nodes,
+		Counting:       c.Counting,
 		FrontPort:      c.Port,
 		RTT:            c.RTT,
 		Postgres:       postgres.Options{URL: c.PostgresURL, BinDir: c.PostgresBin, DataDir: c.Data, InstallPackages: c.InstallPackages},

@@ -20,6 +20,7 @@ type migrateCmd struct {
 	Schema      string   `placeholder:"NAME" help:"The SQL schema for the tables. It is created if it is missing. Default public."`
 	Regions     []string `required:"" placeholder:"R" help:"The regions, by name. On a new database each becomes the home of an equal, contiguous range of the 256 slots, and on CockroachDB the first one leads; where there is a topology already, it stays."`
 	Survive     string   `placeholder:"GOAL" help:"On CockroachDB, whose loss the database is to outlive: a zone, or a region, which takes three and makes each commit wait for a second one. Default: region with three regions or more, or where the database has that goal already; else zone."`
+	Counting    string   `placeholder:"MODE" help:"For a new database: sync changes counts in each write's transaction, async lets counts follow the change log. Default sync."`
 	Roles       bool     `help:"Also make the roles likewise_write, likewise_read and likewise_stale, with the least rights that a node's --database-url, --read-url and --replica-url need."`
 	Print       bool     `help:"Print the statements, and send them to no server."`
 	Dialect     string   `placeholder:"NAME" help:"postgres or cockroach: what to print for. Without --print it is an error if the server is another."`
@@ -37,7 +38,7 @@ Examples:
 // check implements checker.
 func (c *migrateCmd) check() error {
 	_, err := checkRegions(c.Regions)
-	return gather(c.checkTarget(), checkDatabase("database-url", c.DatabaseURL), checkSchema(c.Schema), err, checkSurvive(c.Survive, c.Dialect, len(c.Regions)))
+	return gather(c.checkTarget(), checkCounting(c.Counting), checkDatabase("database-url", c.DatabaseURL), checkSchema(c.Schema), err, checkSurvive(c.Survive, c.Dialect, len(c.Regions)))
 }
 
 func (c *migrateCmd) checkTarget() error {
@@ -45,6 +46,8 @@ func (c *migrateCmd) checkTarget() error {
 		return errors.New("--database-url (or LIKEWISE_DATABASE_URL) is missing: The writer's database")
 	}
 	switch {
+	case c.Print && c.Counting != "":
+		return wrongf("counting", "cannot be printed: run \"likewise topology counting\" after the printed statements")
 	case c.Dialect == "" && c.Print:
 		return errors.New("--dialect (or LIKEWISE_DIALECT) is missing: postgres or cockroach, what to print for")
 	case c.Dialect == "":
@@ -185,9 +188,13 @@ func (c *migrateCmd) migrate(ctx context.Context) (migrated, error) {
 	if c.Dialect != "" && c.Dialect != string(store.Dialect()) {
 		return migrated{}, usage(wrongf("dialect", "the server is %s: leave this out, or name another database", store.Dialect()))
 	}
+	isNew := errors.Is(store.CheckVersion(ctx), storage.ErrNoSchema)
 	topology, made, err := c.migrateTo(ctx, store, schema)
 	if err == nil && !sameRegions(topology, c.Regions) {
 		err = usage(disagreef([]string{"regions", "database-url"}, "this database serves the regions %s, which stay as they are: name those, or another database, or change them by \"likewise topology\"", names(topology)))
+	}
+	if err == nil && c.Counting != "" {
+		err = c.initCounting(ctx, store, isNew)
 	}
 	return migrated{topology, made}, err
 }

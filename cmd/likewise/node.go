@@ -33,6 +33,7 @@ type node struct {
 	routes routes
 	server *regions.Server
 	files  keyFiles
+	jobs   []func(context.Context)
 
 	started func() // called once the node serves
 }
@@ -73,6 +74,7 @@ func newNode(ctx context.Context, flags serveCmd, files keyFiles, log *zap.Logge
 	if err := n.newRoutes(ctx, topology); err != nil {
 		return nil, err
 	}
+	n.newJobs()
 	if n.server, err = n.newServer(); err != nil {
 		return nil, err
 	}
@@ -333,6 +335,10 @@ func (n *node) run(ctx context.Context) error {
 		return n.store.Run(committing, finish)
 	})
 	g.Go(func() error { return n.routes.Run(following) })
+	g.Go(func() error {
+		n.runJobs(serving)
+		return nil
+	})
 	g.Go(func() error {
 		select {
 		case <-open:

@@ -16,7 +16,8 @@ import (
 )
 
 type topologyCmd struct {
-	Action      string   `arg:"" enum:"plan,apply" help:"plan: print what would be done. apply: do it."`
+	Action      string   `arg:"" enum:"plan,apply,counting" help:"plan: print what would be done. apply: do it. counting: print the counting mode, or switch to <mode>; it needs no --yes."`
+	Mode        string   `arg:"" optional:"" help:"For counting: sync changes counts in each write's transaction, async lets counts follow the change log."`
 	DatabaseURL string   `placeholder:"URL" help:"The writer's database: postgres://user:password@host:port/name, as a user who may change its schema. Default: that of the running demo."`
 	Schema      string   `default:"public" placeholder:"NAME" help:"The SQL schema that holds the tables, as given to migrate. Default ${default}."`
 	Regions     []string `placeholder:"R" help:"All regions that are to serve, by name: each gets an equal share of the slots, and as few as possible change hands. Default: those that serve now, with what they have."`
@@ -24,7 +25,7 @@ type topologyCmd struct {
 	MoveRows    bool     `help:"On CockroachDB, also move each slot's rows to the region that is to serve it. This rewrites all big tables."`
 	Survive     string   `placeholder:"GOAL" help:"On CockroachDB, whose loss the database is to outlive: a zone, or a region. Default: as it is."`
 	Yes         bool     `lineonly:"" help:"Apply. Without it, apply prints the plan and changes nothing. It is read from the command line alone."`
-	JSON        bool     `name:"json" help:"Print one JSON object: epoch, steps, notes, and whether they were applied."`
+	JSON        bool     `name:"json" help:"Print one JSON object: epoch, steps, notes, and whether they were applied. For counting: sync_slots and async_slots."`
 }
 
 func (*topologyCmd) Help() string {
@@ -37,6 +38,7 @@ A region that serves no slot any more keeps its nodes: they send writes to the r
 Examples:
   likewise topology plan                     # who serves what in the running demo
   likewise topology plan --serve us=0-84
+  likewise topology counting async           # slot by slot, while nodes serve
   likewise topology plan --database-url 'postgres://likewise@db/likewise?sslmode=verify-full' --regions eu,us,ap,sa --move-rows
   likewise topology apply --database-url 'postgres://likewise@db/likewise?sslmode=verify-full' --serve us=0-84 --yes
   likewise topology apply --database-url 'postgres://likewise@db/likewise?sslmode=verify-full' --survive region --yes`
@@ -56,7 +58,7 @@ func (c *topologyCmd) check() error {
 		_, err := parseShare(text)
 		errs = append(errs, err)
 	}
-	return gather(append(errs, checkDatabase("database-url", c.DatabaseURL), checkSchema(c.Schema), checkGoal(c.Survive))...)
+	return gather(append(errs, c.checkMode(), checkDatabase("database-url", c.DatabaseURL), checkSchema(c.Schema), checkGoal(c.Survive))...)
 }
 
 func (c *topologyCmd) Run(ctx context.Context, std streams) error {
@@ -78,6 +80,9 @@ func (c *topologyCmd) run(ctx context.Context, std streams) error {
 	defer store.Close()
 	if err := store.CheckVersion(ctx); err != nil {
 		return err
+	}
+	if c.Action == "counting" {
+		return c.counting(ctx, std, store)
 	}
 	layout, plan, err := c.observe(ctx, store)
 	if err == nil && c.Action == "apply" && c.Yes && plan.Shapes() && layout.UnderWay != "" {

@@ -178,6 +178,14 @@ groups:
           summary: "{{ $labels.instance }} misses {{ $value }} of the nodes that it should find"
           description: They are down, the network is cut, or they have another --gossip-key.
 
+      - alert: LikewiseProjectionLags
+        expr: max(likewise_projection_lag_seconds) > 10
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: asynchronous counts are {{ $value | humanizeDuration }} behind the writes
+          description: Search the logs for "projection failed". Without such a line, the database is too slow for the backlog.
+
   - name: likewise-postgresql
     rules:
       - alert: LikewiseOldSnapshot

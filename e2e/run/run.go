@@ -23,6 +23,7 @@ import (
 type common struct {
 	Seed     *uint64  `placeholder:"N" help:"Repeats the plans of clients and the choices of scenarios. Default: another one each time; it is printed."`
 	Scenario []string `placeholder:"NAME" sep:"none" help:"Run those of this name, in which * stands for anything. May be given more than once. Default: all."`
+	Counting string   `enum:",sync,async" default:"" placeholder:"MODE" help:"The counting mode of the databases: sync or async. Default sync."`
 	JSON     string   `name:"json" placeholder:"FILE" help:"Write the rows as one JSON object; - is standard output."`
 	Keep     string   `placeholder:"DIR" type:"path" help:"Keep histories and logs of failures here. Default: a new temporary folder."`
 }
@@ -96,7 +97,7 @@ func (c *common) prepare(ctx context.Context, w io.Writer, scenarios int) (*benc
 	suite.Heading(w)
 	b.Runner = suite.New(suite.Config{
 		Seed:     b.seed,
-		World:    world.Config{Binary: binary, Standbys: true, Seed: b.seed},
+		World:    world.Config{Binary: binary, Standbys: true, Seed: b.seed, Counting: c.Counting},
 		Keep:     b.keep,
 		Progress: b.live.progress,
 		Done: func(row suite.Row) {

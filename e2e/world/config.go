@@ -48,6 +48,9 @@ type Config struct {
 	Dir string
 	// Progress, if not nil, is told in one line what takes long.
 	Progress func(string)
+
+	// Counting is the counting mode, sync or async. Empty keeps the mode of the database.
+	Counting string
 }
 
 const (

@@ -49,6 +49,7 @@ func (w *World) startNodes(ctx context.Context) (err error) {
 		DatabaseURLOf:  w.databaseURL,
 		ReplicaURLOf:   w.replicaURL,
 		HostOf:         w.hostOf,
+		Counting:       w.config.Counting,
 		JWTSecret:      secret,
 		ArgsOf:         w.config.NodeArgs,
 		Env:            w.config.Env,

@@ -1,7 +1,7 @@
 -- The counter shards of many videos in one snapshot, on the writer's side; see read_counter_shards. Each join names the videos as values, too: no plan can then read others.
--- Index: counter_shards_pkey, videos_pkey.
+-- Index: counter_shards_pkey, videos_pkey, cursors_pkey.
 -- Regions: all.
-SELECT now() AS as_of, q.place, coalesce(v.state, 1)::INT2, c.counter_slot, c.likes, c.dislikes, c.rev
+SELECT now() AS as_of, {{.ProjectedAsOf}}, q.place, coalesce(v.state, 1)::INT2, c.counter_slot, c.likes, c.dislikes, c.rev
   FROM unnest($1::TEXT[]) WITH ORDINALITY AS q (video_id, place)
   LEFT JOIN {{.Schema}}videos AS v ON v.video_id = q.video_id AND v.video_id = ANY ($1::TEXT[])
   LEFT JOIN {{.Schema}}counter_shards AS c ON c.video_id = q.video_id AND c.video_id = ANY ($1::TEXT[]);

@@ -1,8 +1,14 @@
 -- What a video's counter shards add up to, and what its reaction rows do: a check, in one statement and so in one snapshot. A sum beyond 63 bits stays at the highest of them.
--- Index: reactions_pkey, counter_shards_pkey.
+-- The stored counts include the changes that wait for the projector.
+-- Index: reactions_pkey, counter_shards_pkey, cursors_pkey, changes_pkey.
 -- Regions: all.
-SELECT stored.likes, stored.dislikes, counted.likes, counted.dislikes
+SELECT stored.likes + waiting.likes, stored.dislikes + waiting.dislikes, counted.likes, counted.dislikes
   FROM (SELECT least(coalesce(sum(likes), 0), 9223372036854775807)::INT8 AS likes, least(coalesce(sum(dislikes), 0), 9223372036854775807)::INT8 AS dislikes
           FROM {{.Schema}}counter_shards WHERE video_id = $1::TEXT) AS stored,
+       (SELECT count(*) FILTER (WHERE c.next = 1) - count(*) FILTER (WHERE c.previous = 1) AS likes,
+               count(*) FILTER (WHERE c.next = 2) - count(*) FILTER (WHERE c.previous = 2) AS dislikes
+          FROM {{.Schema}}cursors AS k,
+               LATERAL (SELECT previous, next FROM {{.Schema}}changes WHERE slot = k.slot AND log_offset >= k.next_offset AND video_id = $1::TEXT OFFSET 0) AS c
+         WHERE k.name = 'counts' AND k.as_of < 'infinity') AS waiting,
        (SELECT count(*) FILTER (WHERE r.reaction = 1) AS likes, count(*) FILTER (WHERE r.reaction = 2) AS dislikes
           FROM generate_series(0::INT8, 255::INT8) AS s (slot) INNER {{.Lookup}}JOIN {{.Schema}}reactions AS r ON r.slot = s.slot AND r.video_id = $1::TEXT) AS counted;

@@ -126,7 +126,7 @@ func (c *Cluster) migrate(ctx context.Context) error {
 	child, err := process.Start(process.Spec{
 		Path:   c.config.Binary,
 		Args:   []string{"migrate", "--regions", strings.Join(c.config.Regions, ",")},
-		Env:    c.environment(c.config.DatabaseURL),
+		Env:    append(c.environment(c.config.DatabaseURL), "LIKEWISE_COUNTING="+c.config.Counting),
 		Output: log,
 	})
 	if err != nil {

@@ -71,6 +71,9 @@ type Config struct {
 
 	// Progress, if not nil, is told in one line what happens.
 	Progress func(string)
+
+	// Counting is the counting mode, sync or async. Empty keeps the mode of the database.
+	Counting string
 }
 
 // Host is where a node runs.

@@ -21,7 +21,7 @@ const (
 
 // Settle waits until no transaction of a node is open in a PostgreSQL database,
 // and none changes anything, for so long that what may still take effect afterwards,
-// never will.
+// never will. It also waits until the projection has caught up.
 func Settle(ctx context.Context, url string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, settleTimeout, errNotQuiet)
 	defer cancel()
@@ -50,11 +50,12 @@ func Settle(ctx context.Context, url string) error {
 	return nil
 }
 
-var errNotQuiet = errors.New("the database does not come to rest: transactions of nodes are open, or change things")
+var errNotQuiet = errors.New("the database does not come to rest: transactions of nodes are open, or the projection lags")
 
 func activity(ctx context.Context, conn *pgx.Conn) (busy bool, changes int64, err error) {
 	err = conn.QueryRow(ctx, `SELECT (SELECT count(*) FROM pg_stat_activity
-		WHERE datname = current_database() AND application_name = 'likewise-write' AND state <> 'idle') > 0,
+		WHERE datname = current_database() AND application_name = 'likewise-write' AND state <> 'idle') > 0
+		OR EXISTS (SELECT FROM slots AS s JOIN cursors AS c USING (slot) WHERE c.name = 'counts' AND s.counts_async AND c.next_offset <> s.next_offset),
 		(SELECT sum(next_offset)::INT8 FROM slots)`).Scan(&busy, &changes)
 	return busy, changes, err
 }

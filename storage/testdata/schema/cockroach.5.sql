@@ -117,6 +117,9 @@ CREATE TABLE IF NOT EXISTS public.slots (
     CONSTRAINT slots_next_offset_check CHECK (next_offset >= 1)
 ) LOCALITY REGIONAL BY ROW AS home_region;
 
+-- The slot's counting mode. If it is true, a write leaves the counter shards to the projector.
+ALTER TABLE public.slots ADD COLUMN IF NOT EXISTS counts_async BOOL NOT NULL DEFAULT false;
+
 -- A head has a new version with every batch; nobody reads old ones.
 ALTER TABLE public.slots CONFIGURE ZONE USING gc.ttlseconds = 600;
 
@@ -207,8 +210,28 @@ SELECT 1, slot, CASE WHEN slot <= 51 THEN 'us-east1' WHEN slot <= 102 THEN 'us-w
  WHERE NOT EXISTS (SELECT 1 FROM public.topology)
     ON CONFLICT (epoch, slot) DO NOTHING;
 
+-- The position of each background job in each slot. The cursor 'counts' belongs to the projector: the counter shards include the changes before next_offset, and every write acknowledged before as_of.
+CREATE TABLE IF NOT EXISTS public.cursors (
+    name        TEXT        NOT NULL,
+    slot        INT8        NOT NULL,
+    home_region public.crdb_internal_region NOT NULL AS (
+        CASE WHEN slot <= 51 THEN 'us-east1' WHEN slot <= 102 THEN 'us-west1' WHEN slot <= 153 THEN 'europe-west1' WHEN slot <= 204 THEN 'europe-west4' ELSE 'asia-northeast1' END) STORED,
+    next_offset INT8        NOT NULL,
+    as_of       TIMESTAMPTZ NOT NULL,
+    updated_at  TIMESTAMPTZ NOT NULL,
+    CONSTRAINT cursors_pkey PRIMARY KEY (name, slot),
+    CONSTRAINT cursors_slot_check CHECK (slot BETWEEN 0 AND 255)
+) LOCALITY REGIONAL BY ROW AS home_region;
+
+-- Every slot starts with synchronous counting, which has the as-of 'infinity' and ignores next_offset.
+INSERT INTO public.cursors (name, slot, next_offset, as_of, updated_at)
+SELECT 'counts', g, 1, 'infinity'::TIMESTAMPTZ, now() FROM generate_series(0, 255) AS t (g) ON CONFLICT (name, slot) DO NOTHING;
+
+-- Count reads also read the cursors, so old cursors must stay as long as old counter shards.
+ALTER TABLE public.cursors CONFIGURE ZONE USING gc.ttlseconds = 3600;
+
 -- The version is stored last: it marks the schema as complete.
-INSERT INTO public.likewise_versions (version, oldest_binary) VALUES (1, 1)
+INSERT INTO public.likewise_versions (version, oldest_binary) VALUES (2, 2)
     ON CONFLICT (version) DO NOTHING;
 
 -- A node's writes log in as likewise_write. It has no password: give it one, or certificates.
@@ -227,7 +250,7 @@ GRANT SELECT ON TABLE public.topology, public.placements TO likewise_write;
 GRANT SELECT, INSERT ON TABLE public.changes TO likewise_write;
 
 -- A node's writes.
-GRANT SELECT, UPDATE ON TABLE public.slots TO likewise_write;
+GRANT SELECT, UPDATE ON TABLE public.slots, public.cursors TO likewise_write;
 
 -- A node's writes.
 GRANT SELECT, INSERT, UPDATE ON TABLE public.nodes, public.videos, public.reactions, public.counter_shards, public.idempotency TO likewise_write;
@@ -251,7 +274,7 @@ GRANT CONNECT ON DATABASE "likewise" TO likewise_read;
 GRANT USAGE ON SCHEMA public TO likewise_read;
 
 -- A node's strong reads.
-GRANT SELECT ON TABLE public.topology, public.placements, public.videos, public.reactions, public.counter_shards TO likewise_read;
+GRANT SELECT ON TABLE public.topology, public.placements, public.videos, public.reactions, public.counter_shards, public.changes, public.cursors TO likewise_read;
 
 -- A node's strong reads: a limit of every session.
 ALTER ROLE likewise_read SET default_transaction_read_only = 'on';
@@ -269,7 +292,7 @@ GRANT CONNECT ON DATABASE "likewise" TO likewise_stale;
 GRANT USAGE ON SCHEMA public TO likewise_stale;
 
 -- A node's follower reads.
-GRANT SELECT ON TABLE public.topology, public.videos, public.counter_shards TO likewise_stale;
+GRANT SELECT ON TABLE public.topology, public.videos, public.counter_shards, public.cursors TO likewise_stale;
 
 -- A node's follower reads: a limit of every session.
 ALTER ROLE likewise_stale SET default_transaction_read_only = 'on';

@@ -12,3 +12,6 @@ ALTER TABLE public."changes" DROP COLUMN IF EXISTS home_region;
 
 -- Where rows of idempotency lay by placement 1.
 ALTER TABLE public."idempotency" DROP COLUMN IF EXISTS home_region;
+
+-- Where rows of cursors lay by placement 1.
+ALTER TABLE public."cursors" DROP COLUMN IF EXISTS home_region;

@@ -89,6 +89,9 @@ type Config struct {
 	// Progress is told in a line what happens, while it measures every ProgressEvery.
 	Progress      io.Writer
 	ProgressEvery time.Duration
+
+	// Counting is the counting mode, sync or async. Empty keeps the mode of the database.
+	Counting string
 }
 
 // defaultsOf are what a workload is measured with.

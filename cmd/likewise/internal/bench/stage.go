@@ -134,6 +134,7 @@ func (r *run) nodes(ctx context.Context, args ...string) (target, error) {
 		Regions:        r.cfg.Regions,
 		NodesPerRegion: r.cfg.Nodes,
 		DatabaseURL:    r.url,
+		Counting:       r.cfg.Counting,
 		Args:           slices.Concat(args, r.cfg.NodeArgs),
 		RTT:            wan.Uniform(r.cfg.RTT),
 		Progress:       func(line string) { r.cfg.say("%s", line) },

@@ -58,6 +58,9 @@ type Config struct {
 	Live bool
 	// Out takes the welcome and the live line, Progress what is being done.
 	Out, Progress io.Writer
+
+	// Counting is the counting mode, sync or async. Empty keeps the mode of the database.
+	Counting string
 }
 
 // tokenLife is longer than any demo.

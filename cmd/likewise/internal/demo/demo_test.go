@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -87,21 +86,17 @@ func TestGrouped(t *testing.T) {
 	}
 }
 
-func TestSumServedAddsUpAnsweredHopsOnly(t *testing.T) {
+func TestSumSamplesSelectsByNameAndLabel(t *testing.T) {
 	t.Parallel()
 
-	sum, err := sumServed(strings.NewReader(`# HELP likewise_regions_forwarded_total Calls sent to another node.
+	sum := sumSamples(`# HELP likewise_regions_forwarded_total Calls sent to another node.
 # TYPE likewise_regions_forwarded_total counter
 likewise_regions_forwarded_total{call="get",outcome="served"} 40
 likewise_regions_forwarded_total{call="set",outcome="served"} 1.002e+03
 likewise_regions_forwarded_total{call="set",outcome="unknown"} 9
 likewise_regions_forwarded_total_other{outcome="served"} 5
-`))
-	require.NoError(t, err)
-	require.EqualValues(t, 1042, sum)
-
-	_, err = sumServed(strings.NewReader(`likewise_regions_forwarded_total{outcome="served"} many`))
-	require.ErrorContains(t, err, "many")
+`, forwardedMetric, `outcome="served"`)
+	require.InDelta(t, 1042, sum, 0)
 }
 
 func TestState(t *testing.T) {

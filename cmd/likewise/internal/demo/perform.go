@@ -35,6 +35,7 @@ type show struct {
 	naive    *naive.Feeder
 	before   map[storage.VideoID]storage.Tally
 	duration time.Duration
+	lag      ProjectionLag
 }
 
 // perform lets traffic run, and checks. Once it has begun, the end of ctx ends
@@ -141,6 +142,10 @@ func (p *show) run(ctx, begun context.Context) error {
 		acting.Go(func() error { return p.prober.Run(ctx) })
 	}
 	acting.Go(func() error { return p.superviseNodes(ctx) })
+	acting.Go(func() error {
+		p.watchProjection(ctx)
+		return nil
+	})
 	if p.cfg.Live {
 		acting.Go(func() error { return p.live(ctx) })
 	}
@@ -170,7 +175,7 @@ func (p *show) check(ctx context.Context) (Result, error) {
 	r := Result{
 		Database: p.describe(), Regions: len(p.cfg.Regions), Nodes: len(p.cfg.Regions) * p.cfg.NodesPerRegion,
 		Acknowledged: summary.Acknowledged, Changed: summary.Changed, Unchanged: summary.Unchanged,
-		Failed: summary.Failed, Unknown: summary.Unknown, Forwarded: forwarded,
+		Failed: summary.Failed, Unknown: summary.Unknown, Forwarded: forwarded, ProjectionLag: p.lag,
 		SetP50: milliseconds(figures.SetP50), SetP99: milliseconds(figures.SetP99), CountsP99: milliseconds(figures.CountsP99),
 		NaiveEvents: p.naive.Fed(), DurationSeconds: seconds(p.duration), RTT: milliseconds(p.cfg.RTT), Seed: p.cfg.Seed,
 	}

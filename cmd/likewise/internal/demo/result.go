@@ -39,6 +39,8 @@ type Result struct {
 	Freshness map[string]Freshness `json:"freshness_p99_ms"`
 	Sources   map[string]Sources   `json:"counts_sources"`
 
+	ProjectionLag ProjectionLag `json:"projection_lag"`
+
 	VideosChecked int `json:"videos_checked"`
 	// VideosDeleted were deleted by somebody meanwhile: nothing is shown of them,
 	// and nothing compared.
@@ -79,6 +81,9 @@ func (r Result) Print(w io.Writer) error {
 	fmt.Fprintf(t, "  forwarded\t%s\tcalls that one node sent on to another\n", grouped(r.Forwarded))
 	fmt.Fprintf(t, "  latency\t%.1f ms\tmedian of a Set; 99 %%: %.1f ms; of a count: %.1f ms\n", r.SetP50, r.SetP99, r.CountsP99)
 	fmt.Fprintf(t, "  lost\t%s\tkeys that do not read as they were acknowledged last\n", grouped(r.Lost))
+	if lag := r.ProjectionLag; lag.Seconds > 0 {
+		fmt.Fprintf(t, "  projection lag\t%.2f s\tat most, and at most %s changes on one node\n", lag.Seconds, grouped(lag.Changes))
+	}
 	if r.VideosDeleted > 0 {
 		fmt.Fprintf(t, "  deleted\t%s\tvideos, by somebody meanwhile, that show nothing and were left out\n", grouped(r.VideosDeleted))
 	}

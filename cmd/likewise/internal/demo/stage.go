@@ -71,6 +71,7 @@ func (s *stage) startNodes(ctx context.Context) (err error) {
 		DatabaseURL:    s.databaseURL,
 		DatabaseURLOf:  func(node string) string { return s.urlOf(regionOf(node)) },
 		ReplicaURLOf:   func(region string) string { return s.replicas[region] },
+		Counting:       s.cfg.Counting,
 		FrontPort:      s.cfg.FrontPort,
 		Args:           []string{"--read-connections", "3", "--demo-page"},
 		RTT:            wan.Uniform(s.cfg.RTT),

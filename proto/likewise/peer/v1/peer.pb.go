@@ -332,8 +332,11 @@ type SetResult struct {
 	// The identity of the database that committed the write. It changes at a restore.
 	// A node ignores a counter shard of another identity than the one it knows.
 	DatabaseIdentity string `protobuf:"bytes,7,opt,name=database_identity,json=databaseIdentity,proto3" json:"database_identity,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Replaces counter_shard with asynchronous counting: the stored counts plus the
+	// caller's uncounted changes.
+	Counts        *v1.Counts `protobuf:"bytes,8,opt,name=counts,proto3" json:"counts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetResult) Reset() {
@@ -413,6 +416,13 @@ func (x *SetResult) GetDatabaseIdentity() string {
 		return x.DatabaseIdentity
 	}
 	return ""
+}
+
+func (x *SetResult) GetCounts() *v1.Counts {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
 }
 
 // CounterShard is one addend of a video's counts.
@@ -981,7 +991,7 @@ const file_likewise_peer_v1_peer_proto_rawDesc = "" +
 	"\x05index\x18\x01 \x01(\x05R\x05index\x125\n" +
 	"\x06result\x18\x02 \x01(\v2\x1b.likewise.peer.v1.SetResultH\x00R\x06result\x12.\n" +
 	"\x05error\x18\x03 \x01(\v2\x16.likewise.v1.ItemErrorH\x00R\x05errorB\t\n" +
-	"\aoutcome\"\xd8\x02\n" +
+	"\aoutcome\"\x85\x03\n" +
 	"\tSetResult\x121\n" +
 	"\breaction\x18\x01 \x01(\x0e2\x15.likewise.v1.ReactionR\breaction\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\x12B\n" +
@@ -989,7 +999,8 @@ const file_likewise_peer_v1_peer_proto_rawDesc = "" +
 	"\achanged\x18\x04 \x01(\bR\achanged\x12.\n" +
 	"\x13committed_at_micros\x18\x05 \x01(\x03R\x11committedAtMicros\x12C\n" +
 	"\rcounter_shard\x18\x06 \x01(\v2\x1e.likewise.peer.v1.CounterShardR\fcounterShard\x12+\n" +
-	"\x11database_identity\x18\a \x01(\tR\x10databaseIdentity\"u\n" +
+	"\x11database_identity\x18\a \x01(\tR\x10databaseIdentity\x12+\n" +
+	"\x06counts\x18\b \x01(\v2\x13.likewise.v1.CountsR\x06counts\"u\n" +
 	"\fCounterShard\x12!\n" +
 	"\fcounter_slot\x18\x01 \x01(\x03R\vcounterSlot\x12\x14\n" +
 	"\x05likes\x18\x02 \x01(\x03R\x05likes\x12\x1a\n" +
@@ -1059,6 +1070,7 @@ var file_likewise_peer_v1_peer_proto_goTypes = []any{
 	(*Leaving)(nil),          // 14: likewise.peer.v1.Leaving
 	(v1.Reaction)(0),         // 15: likewise.v1.Reaction
 	(*v1.ItemError)(nil),     // 16: likewise.v1.ItemError
+	(*v1.Counts)(nil),        // 17: likewise.v1.Counts
 }
 var file_likewise_peer_v1_peer_proto_depIdxs = []int32{
 	1,  // 0: likewise.peer.v1.SetManyRequest.sets:type_name -> likewise.peer.v1.SetItem
@@ -1069,22 +1081,23 @@ var file_likewise_peer_v1_peer_proto_depIdxs = []int32{
 	15, // 5: likewise.peer.v1.SetResult.reaction:type_name -> likewise.v1.Reaction
 	15, // 6: likewise.peer.v1.SetResult.previous_reaction:type_name -> likewise.v1.Reaction
 	5,  // 7: likewise.peer.v1.SetResult.counter_shard:type_name -> likewise.peer.v1.CounterShard
-	15, // 8: likewise.peer.v1.GetResponse.reaction:type_name -> likewise.v1.Reaction
-	10, // 9: likewise.peer.v1.BatchGetResponse.readings:type_name -> likewise.peer.v1.Reading
-	15, // 10: likewise.peer.v1.Reading.reaction:type_name -> likewise.v1.Reaction
-	0,  // 11: likewise.peer.v1.PeerService.SetMany:input_type -> likewise.peer.v1.SetManyRequest
-	6,  // 12: likewise.peer.v1.PeerService.Get:input_type -> likewise.peer.v1.GetRequest
-	8,  // 13: likewise.peer.v1.PeerService.BatchGet:input_type -> likewise.peer.v1.BatchGetRequest
-	11, // 14: likewise.peer.v1.PeerService.Probe:input_type -> likewise.peer.v1.ProbeRequest
-	2,  // 15: likewise.peer.v1.PeerService.SetMany:output_type -> likewise.peer.v1.SetManyResponse
-	7,  // 16: likewise.peer.v1.PeerService.Get:output_type -> likewise.peer.v1.GetResponse
-	9,  // 17: likewise.peer.v1.PeerService.BatchGet:output_type -> likewise.peer.v1.BatchGetResponse
-	12, // 18: likewise.peer.v1.PeerService.Probe:output_type -> likewise.peer.v1.ProbeResponse
-	15, // [15:19] is the sub-list for method output_type
-	11, // [11:15] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	17, // 8: likewise.peer.v1.SetResult.counts:type_name -> likewise.v1.Counts
+	15, // 9: likewise.peer.v1.GetResponse.reaction:type_name -> likewise.v1.Reaction
+	10, // 10: likewise.peer.v1.BatchGetResponse.readings:type_name -> likewise.peer.v1.Reading
+	15, // 11: likewise.peer.v1.Reading.reaction:type_name -> likewise.v1.Reaction
+	0,  // 12: likewise.peer.v1.PeerService.SetMany:input_type -> likewise.peer.v1.SetManyRequest
+	6,  // 13: likewise.peer.v1.PeerService.Get:input_type -> likewise.peer.v1.GetRequest
+	8,  // 14: likewise.peer.v1.PeerService.BatchGet:input_type -> likewise.peer.v1.BatchGetRequest
+	11, // 15: likewise.peer.v1.PeerService.Probe:input_type -> likewise.peer.v1.ProbeRequest
+	2,  // 16: likewise.peer.v1.PeerService.SetMany:output_type -> likewise.peer.v1.SetManyResponse
+	7,  // 17: likewise.peer.v1.PeerService.Get:output_type -> likewise.peer.v1.GetResponse
+	9,  // 18: likewise.peer.v1.PeerService.BatchGet:output_type -> likewise.peer.v1.BatchGetResponse
+	12, // 19: likewise.peer.v1.PeerService.Probe:output_type -> likewise.peer.v1.ProbeResponse
+	16, // [16:20] is the sub-list for method output_type
+	12, // [12:16] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_likewise_peer_v1_peer_proto_init() }

@@ -1,0 +1,122 @@
+package projection
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/cenkalti/backoff/v5"
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage"
+)
+
+// Mode says when a slot's counter shards change.
+type Mode string
+
+// The modes.
+const (
+	Sync  Mode = "sync"  // in the transaction of the write
+	Async Mode = "async" // later, in a transaction of the projector
+)
+
+const (
+	// maxChangesUnderLock bounds the changes that a switch projects while it blocks the slot's writes.
+	maxChangesUnderLock = 1000
+	// switchTimeout bounds the retries for one slot.
+	switchTimeout = 30 * time.Second
+)
+
+var (
+	errLongBacklog  = errors.New("the projection is too far behind")
+	errCursorLocked = errors.New("another transaction holds the slot's row in the table cursors")
+)
+
+// AsyncSlots returns how many slots count asynchronously.
+func AsyncSlots(ctx context.Context, store *storage.Store) (int, error) {
+	backlogs, err := readBacklogs(ctx, store, storage.AllSlots())
+	return len(backlogs), err
+}
+
+// SetMode switches all slots to a mode, one after the other, while nodes serve. It calls
+// progress with the number of finished slots. After an error, the slots may have
+// different modes. Counts stay correct then, and another call continues the switch.
+func SetMode(ctx context.Context, store *storage.Store, mode Mode, progress func(slots int)) error {
+	if mode != Sync && mode != Async {
+		return fmt.Errorf("counting mode: want sync or async, have %q", mode)
+	}
+	for slot := range storage.Slot(storage.Slots) {
+		_, err := backoff.Retry(ctx, func() (struct{}, error) {
+			err := switchSlot(ctx, store, slot, mode)
+			if damaged(err) || sqlState(err) == "42501" { // insufficient_privilege
+				err = backoff.Permanent(err)
+			}
+			return struct{}{}, err
+		}, backoff.WithBackOff(backoff.NewConstantBackOff(10*time.Millisecond)), backoff.WithMaxElapsedTime(switchTimeout))
+		if err != nil {
+			return fmt.Errorf("switch slot %d to %s: %w", slot, mode, err)
+		}
+		progress(int(slot) + 1)
+	}
+	return CheckMode(ctx, store, mode) // another switch may have run concurrently
+}
+
+// ErrOtherMode means that some slots do not have the expected mode.
+var ErrOtherMode = errors.New("this database has another mode")
+
+// CheckMode returns ErrOtherMode unless all slots have the mode.
+func CheckMode(ctx context.Context, store *storage.Store, mode Mode) error {
+	async, err := AsyncSlots(ctx, store)
+	if err == nil && async != map[Mode]int{Async: storage.Slots}[mode] {
+		return fmt.Errorf("%w: %d of %d slots are async", ErrOtherMode, async, storage.Slots)
+	}
+	return err
+}
+
+// switchSlot tries to switch one slot. If the backlog is long, it shortens the backlog
+// without the head's lock, and the caller must try again.
+func switchSlot(ctx context.Context, store *storage.Store, slot storage.Slot, mode Mode) error {
+	err := store.Transact(ctx, func(ctx context.Context, tx *storage.Tx) error { return switchLocked(ctx, tx, slot, mode) })
+	if !errors.Is(err, errLongBacklog) {
+		return err
+	}
+	backlogs, err := readBacklogs(ctx, store, []storage.Slot{slot})
+	backlogs = slices.DeleteFunc(backlogs, func(b backlog) bool { return b.Slot != slot })
+	return cmp.Or(err, catchUp(ctx, store, backlogs, func(int64) {}), errLongBacklog)
+}
+
+// switchLocked changes the mode under the head's lock. So either the write or the
+// projector counts each change, never both.
+func switchLocked(ctx context.Context, tx *storage.Tx, slot storage.Slot, mode Mode) error {
+	b, slots, isAsync := backlog{Slot: slot}, []storage.Slot{slot}, false
+	tx.Queue("lock_heads", slots).QueryRow(func(row pgx.Row) error { return row.Scan(nil, &b.Head, &isAsync) })
+	tx.Queue("projection_try_cursor", slot).QueryRow(func(row pgx.Row) error {
+		err := row.Scan(&b.Cursor)
+		if errors.Is(err, pgx.ErrNoRows) {
+			return nil
+		}
+		return err
+	})
+	if err := tx.Flush(ctx); err != nil || isAsync == (mode == Async) {
+		return err
+	}
+	if b.Cursor == 0 {
+		return errCursorLocked
+	}
+	if isAsync {
+		if b.Head-b.Cursor > maxChangesUnderLock {
+			return errLongBacklog
+		}
+		rest, _ := nextStep([]backlog{b})
+		deltas, err := rest.readDeltas(ctx, tx)
+		if err != nil {
+			return err
+		}
+		tx.AddToCounterShards(deltas)
+	}
+	tx.Queue("projection_set_mode", slot, mode == Async, b.Head)
+	return nil
+}

@@ -1,0 +1,191 @@
+package projection
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
+	"likewise/storage"
+	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
+)
+
+func TestMain(m *testing.M) {
+	jobtest.Main(m, func(ctx context.Context, store *storage.Store) { newProjector(store).Run(ctx) })
+}
+
+func newProjector(store *storage.Store) *Projector {
+	return New(store, storage.AllSlots, zap.NewNop(), nil)
+}
+
+// database counts asynchronously, and has no projector yet.
+type database struct {
+	url   string
+	store *storage.Store
+	conn  *pgx.Conn
+}
+
+func newDatabase(tb testing.TB) database {
+	tb.Helper()
+	url := storagetest.URL(tb)
+	db := database{url, storagetest.Open(tb, url), storagetest.Conn(tb, url)}
+	db.setMode(tb, Async)
+	return db
+}
+
+func (db database) setMode(tb testing.TB, mode Mode) {
+	tb.Helper()
+	require.NoError(tb, SetMode(tb.Context(), db.store, mode, func(int) {}))
+}
+
+func (db database) project(t *testing.T) {
+	t.Helper()
+	backlogs, err := readBacklogs(t.Context(), db.store, storage.AllSlots())
+	require.NoError(t, err)
+	require.NoError(t, catchUp(t.Context(), db.store, backlogs, func(int64) {}))
+}
+
+func (db database) counts(t *testing.T, video storage.VideoID) storage.Counts {
+	t.Helper()
+	read, err := db.store.CountShards(t.Context(), storage.Writer, video)
+	require.NoError(t, err)
+	counts := storage.Counts{AsOf: read.AsOf}
+	for _, shard := range read.Shards {
+		counts.Likes += shard.Likes
+		counts.Dislikes += shard.Dislikes
+	}
+	return counts
+}
+
+// addBacklog writes likes of the videos bulk-0 to bulk-99 by SQL, perSlot in each slot from first to last.
+func (db database) addBacklog(t *testing.T, first, last storage.Slot, perSlot int) {
+	t.Helper()
+	jobtest.Exec(t, db.conn, `WITH heads AS (UPDATE slots SET next_offset = next_offset + $3 WHERE slot BETWEEN $1 AND $2 RETURNING slot, next_offset),
+		logged AS (INSERT INTO changes SELECT slot, n, 'bulk-' || n % 100, slot || '-' || n, 0, 1, n, 0, md5('')::UUID, now()
+			FROM heads, generate_series(next_offset - $3, next_offset - 1) AS n RETURNING *)
+		INSERT INTO reactions SELECT slot, video_id, user_id, 1, version, 0, now() FROM logged`, first, last, perSlot)
+}
+
+// R32
+func TestPausedProjectionServesCountsWithTrueAsOf(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	written := jobtest.Write(t, db.store, "cat", "ann", storage.Like)
+	require.Zero(t, db.counts(t, "cat").Likes)
+	require.Less(t, db.counts(t, "cat").AsOf, written.CommittedAt)
+	recount, err := db.store.Recount(t.Context(), "cat")
+	require.NoError(t, err)
+	require.Equal(t, recount.Rows, recount.Stored, "lag is no drift")
+
+	db.project(t)
+	projected := db.counts(t, "cat")
+	require.EqualValues(t, 1, projected.Likes)
+	require.Greater(t, projected.AsOf, written.CommittedAt)
+	jobtest.Run(t, newProjector(db.store).Run)
+	jobtest.Until(t, "an idle round renews the as-of", func() bool { return db.counts(t, "cat").AsOf.After(projected.AsOf) })
+}
+
+// R3, R32
+func TestReplyAddsExactlyTheCallersUncountedChanges(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	write := func(user string, desired storage.Reaction, likes, dislikes int64) {
+		t.Helper()
+		require.Equal(t, storage.Tally{Likes: likes, Dislikes: dislikes}, jobtest.Write(t, db.store, "cat", user, desired).Counts.Tally)
+	}
+	write("ann", storage.None, 0, 0)
+	write("ann", storage.Like, 1, 0)
+	write("bob", storage.Like, 1, 0)
+	write("ann", storage.Like, 1, 0)
+	write("ann", storage.Dislike, 0, 1)
+	db.project(t)
+	write("ann", storage.Dislike, 1, 1)
+	write("ann", storage.None, 1, 0)
+	write("ann", storage.Like, 2, 0)
+	write("bob", storage.None, 0, 1)
+}
+
+// R32
+func TestLongBacklogIsNotSearchedForRepliesAndIsCountedBeforeSwitchToSync(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	slot := jobtest.Set("cat", "ann", storage.Like).Slot
+	db.addBacklog(t, slot, slot, 66_000)
+	require.EqualValues(t, 1, jobtest.Write(t, db.store, "cat", "ann", storage.Like).Counts.Likes, "a new row needs no search")
+	require.Nil(t, jobtest.Write(t, db.store, "cat", "ann", storage.Dislike).Counts)
+	db.setMode(t, Sync)
+	require.Zero(t, jobtest.Drift(t, db.conn))
+}
+
+// R32
+func TestAsOfStaysUntilTheBacklogIsApplied(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	db.addBacklog(t, 0, storage.Slots-1, jobtest.Size(80, 7813))
+	left, before, began := jobtest.Backlog(t, db.conn), db.counts(t, "bulk-1").AsOf, time.Now()
+	backlogs, err := readBacklogs(t.Context(), db.store, storage.AllSlots())
+	require.NoError(t, err)
+	stop, total := jobtest.Load(t, db.store, 8, 10*time.Millisecond, jobtest.Random(10, 1000)), left
+	require.NoError(t, catchUp(t.Context(), db.store, backlogs, func(changes int64) {
+		left -= changes
+		require.Equal(t, left == 0, db.counts(t, "bulk-1").AsOf.After(before))
+	}))
+	t.Logf("applied %d changes in %s, concurrently with %d writes", total, time.Since(began), len(stop()))
+	db.project(t)
+	require.Zero(t, jobtest.Drift(t, db.conn))
+}
+
+// repeatStep applies one like twice, as two projectors would, and returns the drift.
+func repeatStep(t *testing.T, between func(database)) int64 {
+	t.Helper()
+	db := newDatabase(t)
+	jobtest.Write(t, db.store, "cat", "ann", storage.Like)
+	backlogs, err := readBacklogs(t.Context(), db.store, storage.AllSlots())
+	require.NoError(t, err)
+	between(db)
+	require.ErrorIs(t, catchUp(t.Context(), db.store, backlogs, func(int64) {}), errCursorMoved)
+	return jobtest.Drift(t, db.conn)
+}
+
+// R32
+func TestLateProjectorChangesNothing(t *testing.T) {
+	t.Parallel()
+	require.Zero(t, repeatStep(t, func(db database) { db.project(t) }))
+	require.Zero(t, repeatStep(t, func(db database) { db.setMode(t, Sync) }))
+}
+
+// R32
+func TestAbandonedSlotsAreTakenOver(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	jobtest.Write(t, db.store, "cat", "ann", storage.Like)
+	jobtest.Run(t, New(db.store, func() []storage.Slot { return nil }, zap.NewNop(), nil).Run)
+	require.Zero(t, jobtest.Drift(t, db.conn))
+}
+
+// R32
+func TestDamagedSlotHoldsBackAsOfButNoOtherSlot(t *testing.T) {
+	t.Parallel()
+	for _, damage := range []string{"DELETE FROM counter_shards", "UPDATE counter_shards SET likes = 0", "DELETE FROM changes"} {
+		db := newDatabase(t)
+		jobtest.Write(t, db.store, "cat", "ann", storage.Like)
+		db.project(t)
+		undone := jobtest.Write(t, db.store, "cat", "ann", storage.None)
+		jobtest.Exec(t, db.conn, damage)
+		jobtest.Write(t, db.store, "dog", "bob", storage.Like)
+
+		p := newProjector(db.store)
+		_, err := p.round(t.Context())
+		require.ErrorContains(t, err, fmt.Sprintf("slot %d:", jobtest.Set("cat", "ann", storage.None).Slot))
+		require.EqualValues(t, 1, db.counts(t, "dog").Likes)
+		require.Less(t, db.counts(t, "cat").AsOf, undone.CommittedAt)
+		require.Positive(t, testutil.ToFloat64(p.lagChanges))
+		require.Positive(t, p.lagSeconds())
+	}
+}

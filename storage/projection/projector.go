@@ -1,0 +1,118 @@
+package projection
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"go.uber.org/zap"
+	"golang.org/x/time/rate"
+
+	"likewise/storage"
+)
+
+const (
+	// busyInterval is the time between rounds while changes arrive.
+	busyInterval = 100 * time.Millisecond
+	// idleInterval is the time between rounds that only renew the as-of.
+	idleInterval = 500 * time.Millisecond
+	// takeOverAfter is how long a cursor may stay unwritten before every node projects its slot.
+	// Gossip does not notice a home node that has lost the database, and one old cursor ages all counts.
+	takeOverAfter = 1500 * time.Millisecond
+)
+
+// Projector projects the asynchronous slots of one node.
+type Projector struct {
+	store *storage.Store
+	slots func() []storage.Slot
+	log   *zap.Logger
+
+	oldestAsOf atomic.Pointer[time.Time] // nil without asynchronous slots
+	lagChanges prometheus.Gauge
+	applied    prometheus.Counter
+}
+
+// New returns a Projector. Each round calls slots to get the node's current slots.
+// registerer may be nil.
+func New(store *storage.Store, slots func() []storage.Slot, log *zap.Logger, registerer prometheus.Registerer) *Projector {
+	metrics := promauto.With(registerer)
+	p := &Projector{
+		store: store, slots: slots, log: log,
+		lagChanges: metrics.NewGauge(prometheus.GaugeOpts{
+			Name: "likewise_projection_lag_changes", Help: "Changes that this node found uncounted at the start of its last round.",
+		}),
+		applied: metrics.NewCounter(prometheus.CounterOpts{
+			Name: "likewise_projection_changes_total", Help: "Changes that this node has added to the counter shards asynchronously.",
+		}),
+	}
+	metrics.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "likewise_projection_lag_seconds", Help: "Age of the oldest as-of among the slots that this node projects. 0 with synchronous counting.",
+	}, p.lagSeconds)
+	return p
+}
+
+func (p *Projector) lagSeconds() float64 {
+	if oldest := p.oldestAsOf.Load(); oldest != nil {
+		return max(0, p.store.Clock().Now().Sub(*oldest).Seconds())
+	}
+	return 0
+}
+
+// Run projects until ctx ends. After an error, it continues from the stored cursors.
+func (p *Projector) Run(ctx context.Context) {
+	warn := rate.Sometimes{Interval: time.Minute}
+	for ctx.Err() == nil {
+		began, interval := time.Now(), idleInterval
+		changes, err := p.round(ctx)
+		switch {
+		case damaged(err), err != nil && !errors.Is(err, errCursorMoved):
+			if ctx.Err() == nil {
+				warn.Do(func() { p.log.Warn("projection failed: asynchronous counts lag until it succeeds", zap.Error(err)) })
+			}
+		case changes > 0:
+			interval = busyInterval
+		}
+		select {
+		case <-time.After(interval - time.Since(began)):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// round catches up with the current heads, and returns how many changes it found.
+func (p *Projector) round(ctx context.Context) (changes int64, err error) {
+	slots := p.slots()
+	backlogs, err := readBacklogs(ctx, p.store, slots)
+	if err != nil {
+		p.oldestAsOf.Store(nil) // the nodes that take over report the lag
+		return 0, err
+	}
+	var own, abandoned []backlog
+	var oldest *time.Time
+	for _, b := range backlogs {
+		switch {
+		case b.Cursor == b.Head && b.HeadAsOf.Sub(b.AsOf).Abs() < idleInterval/2: // renewing it in every round would bloat the table
+		case slices.Contains(slots, b.Slot):
+			own = append(own, b)
+		default:
+			abandoned = append(abandoned, b)
+		}
+		if oldest == nil || b.AsOf.Before(*oldest) {
+			oldest = &b.AsOf
+		}
+		changes += b.Head - b.Cursor
+	}
+	p.oldestAsOf.Store(oldest)
+	p.lagChanges.Set(float64(changes))
+	count := func(n int64) { p.applied.Add(float64(n)) }
+	// All nodes compete for abandoned slots, so these slots get transactions of their own.
+	err = errors.Join(catchUp(ctx, p.store, own, count), catchUp(ctx, p.store, abandoned, count))
+	if err == nil && len(backlogs) > 0 && len(own)+len(abandoned) == len(backlogs) {
+		p.oldestAsOf.Store(&backlogs[0].HeadAsOf)
+	}
+	return changes, err
+}

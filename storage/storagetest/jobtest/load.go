@@ -1,0 +1,124 @@
+// Package jobtest tests background jobs: it writes to a store meanwhile, runs a job in
+// a process that can be killed, and measures whether a job disturbs writes.
+package jobtest
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"likewise/storage"
+)
+
+// Size returns short in "make test", and full in "make soak-jobs".
+func Size[T any](short, full T) T {
+	if os.Getenv("LIKEWISE_FULL_SIZE") != "" {
+		return full
+	}
+	return short
+}
+
+// Set returns a write, with the slot of its key.
+func Set(video, user string, desired storage.Reaction) storage.Set {
+	slot := storage.Slot(sha256.Sum256([]byte(video + "\x00" + user))[0])
+	return storage.Set{Slot: slot, Video: storage.VideoID(video), User: storage.UserID(user), Desired: desired}
+}
+
+// Write commits one write.
+func Write(tb testing.TB, store *storage.Store, video, user string, desired storage.Reaction) storage.Result {
+	tb.Helper()
+	result, err := store.Set(tb.Context(), Set(video, user, desired))
+	require.NoError(tb, err)
+	return result
+}
+
+// Random returns a source of random writes to video-0, video-1 and so on.
+func Random(videos, users int) func() storage.Set {
+	return func() storage.Set { //nolint:gosec // no secret
+		return Set(fmt.Sprint("video-", rand.N(videos)), fmt.Sprint("user-", rand.N(users)), rand.N(storage.Dislike+1))
+	}
+}
+
+// Load starts writers, each of which pauses for a random time below pause between its
+// writes. Every write must succeed. stop ends the writers and returns the sorted latencies.
+func Load(tb testing.TB, store *storage.Store, writers int, pause time.Duration, next func() storage.Set) (stop func() []time.Duration) {
+	tb.Helper()
+	running, cancel := context.WithCancel(tb.Context())
+	latencies := make([][]time.Duration, writers)
+	var all sync.WaitGroup
+	for i := range writers {
+		all.Go(func() {
+			for running.Err() == nil {
+				set, began := next(), time.Now()
+				if _, err := store.Set(context.WithoutCancel(running), set); !assert.NoError(tb, err) {
+					return
+				}
+				latencies[i] = append(latencies[i], time.Since(began))
+				<-time.After(rand.N(pause + 1)) //nolint:gosec // no secret
+			}
+		})
+	}
+	stop = func() []time.Duration {
+		cancel()
+		all.Wait()
+		return slices.Sorted(slices.Values(slices.Concat(latencies...)))
+	}
+	tb.Cleanup(func() { stop() })
+	return stop
+}
+
+// Run runs a job in this process until stop is called or the test ends.
+func Run(tb testing.TB, job func(context.Context)) (stop func()) {
+	tb.Helper()
+	ctx, cancel := context.WithCancel(tb.Context())
+	var running sync.WaitGroup
+	running.Go(func() { job(ctx) })
+	stop = func() {
+		cancel()
+		running.Wait()
+	}
+	tb.Cleanup(stop)
+	return stop
+}
+
+// Until waits until a condition holds.
+func Until(tb testing.TB, what string, holds func() bool) {
+	tb.Helper()
+	for deadline := time.Now().Add(Size(time.Minute, 5*time.Minute)); !holds(); <-time.After(20 * time.Millisecond) {
+		require.True(tb, time.Now().Before(deadline), "timed out waiting until %s", what)
+	}
+}
+
+// Disturbance measures write latency with and without a disturbance, in seven pairs of
+// alternating order. It reports the median ratios of p50 and p99.
+func Disturbance(b *testing.B, store *storage.Store, next func() storage.Set, disturb func() (end func())) {
+	b.Helper()
+	var p50, p99 []float64
+	for pair := range 7 {
+		latencies := map[bool][]time.Duration{}
+		for _, disturbed := range []bool{pair%2 == 0, pair%2 != 0} {
+			end := func() {}
+			if disturbed {
+				end = disturb()
+			}
+			stop := Load(b, store, 32, 24*time.Millisecond, next) // about 2,000 writes a second
+			<-time.After(2 * time.Second)
+			latencies[disturbed] = stop()
+			end()
+		}
+		with, without := latencies[true], latencies[false]
+		p50 = append(p50, float64(with[len(with)/2])/float64(without[len(without)/2]))
+		p99 = append(p99, float64(with[len(with)*99/100])/float64(without[len(without)*99/100]))
+	}
+	b.ReportMetric(slices.Sorted(slices.Values(p50))[3], "p50-ratio")
+	b.ReportMetric(slices.Sorted(slices.Values(p99))[3], "p99-ratio")
+}

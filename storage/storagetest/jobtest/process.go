@@ -1,0 +1,91 @@
+package jobtest
+
+import (
+	"context"
+	"os"
+	"syscall"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"likewise/deploy/local/process"
+	"likewise/storage"
+	"likewise/storage/storagetest"
+)
+
+const databaseVariable = "LIKEWISE_JOB_DATABASE_URL"
+
+// Main is a package's TestMain. In a process that Start created, it runs job instead of the tests.
+func Main(m *testing.M, job func(context.Context, *storage.Store)) {
+	url := os.Getenv(databaseVariable)
+	if url == "" {
+		storagetest.Main(m)
+		return
+	}
+	ctx := context.Background() //nolint:forbidigo // the start of a process
+	store, err := storage.Open(ctx, storage.Config{URL: url})
+	if err != nil {
+		panic(err)
+	}
+	job(ctx, store)
+}
+
+// Start runs the package's job in a new process.
+func Start(tb testing.TB, url string) *process.Process {
+	tb.Helper()
+	self, err := os.Executable()
+	require.NoError(tb, err)
+	child, err := process.Start(process.Spec{Path: self, Env: append(os.Environ(), databaseVariable+"="+url), Output: os.Stderr})
+	require.NoError(tb, err)
+	tb.Cleanup(child.Kill)
+	return child
+}
+
+// StopInTransaction starts the package's job, and sends it SIGSTOP in the middle of a
+// transaction. lock is a statement that locks rows which this transaction needs. It
+// releases the lock before it returns. No other job may wait for these rows.
+func StopInTransaction(tb testing.TB, url, lock string) *process.Process {
+	tb.Helper()
+	conn := storagetest.Conn(tb, url)
+	Exec(tb, conn, "BEGIN; "+lock)
+	child := Start(tb, url)
+	Until(tb, "the job waits for the lock", func() bool {
+		return Number(tb, conn, "SELECT count(*) FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid))") > 0
+	})
+	require.NoError(tb, child.Signal(syscall.SIGSTOP))
+	Exec(tb, conn, "ROLLBACK")
+	return child
+}
+
+// Exec runs SQL.
+func Exec(tb testing.TB, conn *pgx.Conn, sql string, args ...any) {
+	tb.Helper()
+	_, err := conn.Exec(tb.Context(), sql, args...)
+	require.NoError(tb, err)
+}
+
+// Number runs a query that returns one number.
+func Number(tb testing.TB, conn *pgx.Conn, sql string, args ...any) (n int64) {
+	tb.Helper()
+	require.NoError(tb, conn.QueryRow(tb.Context(), sql, args...).Scan(&n))
+	return n
+}
+
+// Backlog returns how many changes wait for the projector.
+func Backlog(tb testing.TB, conn *pgx.Conn) int64 {
+	tb.Helper()
+	return Number(tb, conn, `SELECT coalesce(sum(s.next_offset - c.next_offset), 0)::INT8
+		FROM slots AS s JOIN cursors AS c USING (slot) WHERE c.name = 'counts' AND s.counts_async`)
+}
+
+// Drift waits until the projection has caught up. It returns how many counter shards
+// then differ from their reaction rows. Writes must have stopped.
+func Drift(tb testing.TB, conn *pgx.Conn) int64 {
+	tb.Helper()
+	Until(tb, "the projection has caught up", func() bool { return Backlog(tb, conn) == 0 })
+	return Number(tb, conn, `SELECT count(*) FROM (SELECT 1 FROM (
+			SELECT video_id, counter_slot, likes, dislikes FROM counter_shards
+			UNION ALL SELECT video_id, counter_slot, -(reaction = 1)::INT4, -(reaction = 2)::INT4 FROM reactions) AS parts
+		GROUP BY video_id, counter_slot HAVING sum(likes) <> 0 OR sum(dislikes) <> 0) AS wrong`)
+}
