@@ -99,6 +99,7 @@ linters:
           list-mode: lax
           allow:
             - likewise/e2e/traffic # the demo's clients
+            - likewise/e2e/verify
           deny:
             - { pkg: testing, desc: no test helper in the binary }
             - { pkg: github.com/anishathalye/porcupine, desc: no test helper in the binary }

@@ -138,7 +138,7 @@ soak: build ## Break regions at random for a while, and check every promise (DUR
 	go build -o bin/e2e ./e2e/run
 	@exec ./bin/e2e soak --duration $(DURATION) $(REPEAT)
 
-JOBS ?= ./storage/projection
+JOBS ?= ./storage/projection ./storage/reconcile ./storage/retention
 
 .PHONY: soak-jobs
 soak-jobs: ## Test the background jobs at full size, and measure whether they disturb writes (JOBS=)
@@ -146,7 +146,7 @@ soak-jobs: ## Test the background jobs at full size, and measure whether they di
 
 .PHONY: test-unit
 test-unit: ## Run the tests that need nothing beside Go, in a minute
-	go test ./routing ./regions ./proto/... ./e2e/check ./e2e/traffic ./deploy/local/{wan,certs,process,cockroach} ./cmd/likewise/internal/{audit,demo,load}
+	go test ./routing ./regions ./proto/... ./e2e/check ./e2e/traffic ./e2e/verify ./deploy/local/{wan,certs,process,cockroach} ./cmd/likewise/internal/{demo,load}
 	go test -run 'Transition|Fold|Classify' ./storage
 
 .PHONY: cover-dialect

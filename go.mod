@@ -27,6 +27,7 @@ require (
 	github.com/maypok86/otter/v2 v2.4.0 // a bounded cache without a lock
 	github.com/prometheus/client_golang v1.25.0 // metrics
 	github.com/rs/cors v1.11.1 // answers browsers from other origins
+	github.com/schollz/progressbar/v3 v3.19.1 // progress bars of long commands
 	github.com/stretchr/testify v1.12.1 // tests: require
 	github.com/vishvananda/netlink v1.3.1 // tests: addresses of network namespaces
 	github.com/vishvananda/netns v0.0.5 // tests: a network namespace for each host
@@ -68,10 +69,12 @@ require (
 	github.com/kylelemons/godebug v1.1.0 // indirect
 	github.com/lib/pq v1.10.9 // indirect
 	github.com/miekg/dns v1.1.73 // indirect
+	github.com/mitchellh/colorstring v0.0.0-20190213212951-d06e56a500db // indirect
 	github.com/munnerz/goautoneg v0.0.0-20191010083416-a7dc8b61c822 // indirect
 	github.com/prometheus/client_model v0.6.3 // indirect
 	github.com/prometheus/common v0.72.0 // indirect
 	github.com/prometheus/procfs v0.22.0 // indirect
+	github.com/rivo/uniseg v0.4.7 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
 	github.com/xi2/xz v0.0.0-20171230120015-48954b6210f8 // indirect
 	go.uber.org/multierr v1.10.0 // indirect

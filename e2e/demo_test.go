@@ -22,6 +22,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
 )
 
 // sandbox is where one demo runs. Whatever the demo and its children leave
@@ -107,6 +108,7 @@ func TestHeadlessDemo(t *testing.T) {
 		Database                  string `json:"database"`
 		Regions, Nodes            int
 		Acknowledged, Unchanged   int
+		Repairs                   int
 		Forwarded, Drift, Lost    int
 		BlindCounterOffBy         int `json:"blind_counter_off_by"`
 		ReadThenWriteCounterOffBy int `json:"read_then_write_off_by"`
@@ -123,6 +125,7 @@ func TestHeadlessDemo(t *testing.T) {
 	require.Equal(t, 3, result.Regions)
 	require.Equal(t, 6, result.Nodes)
 	require.Zero(t, result.Drift)
+	require.Zero(t, result.Repairs)
 	require.Zero(t, result.Lost)
 	require.Positive(t, result.Acknowledged)
 	require.Positive(t, result.Unchanged)
@@ -166,16 +169,19 @@ func TestDemoForPeople(t *testing.T) {
 	require.Contains(t, out, " 0 differ")
 
 	conn := storagetest.Conn(t, url)
-	tamper := func(by int) {
-		_, err := conn.Exec(t.Context(), `UPDATE counter_shards SET likes = likes + $1, rev = rev + 1 WHERE video_id = 'cat'`, by)
-		require.NoError(t, err)
-	}
-	tamper(1)
+	jobtest.Exec(t, conn, `ALTER TABLE audits ADD CHECK (actor LIKE 'administrator %'); -- or a node could repair it first
+		UPDATE counter_shards SET likes = likes + 1, rev = rev + 1 WHERE video_id = 'cat'`)
 	out, status = s.likewise(t, "verify", "--all")
 	require.Equal(t, 1, status, out)
 	require.Contains(t, out, "cat in eu-1")
 	require.Contains(t, out, "DIFFERS")
-	tamper(-1)
+	out, status = s.likewise(t, "reconcile", "--slots", "0-255", "--dry-run")
+	require.Equal(t, 1, status, out)
+	require.Contains(t, out, `"cat": wrong, likes 2 → 1`)
+	out, status = s.likewise(t, "reconcile", "--all")
+	require.Zero(t, status, out)
+	out, _ = s.likewise(t, "audits", "cat")
+	require.Regexp(t, "cat .* 2 → 1 .* administrator", out)
 	out, status = s.likewise(t, "verify", "--all")
 	require.Zero(t, status, out)
 

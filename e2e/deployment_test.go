@@ -52,6 +52,7 @@ func deploy(t testing.TB, options ...func(*cluster.Config)) *deployment {
 		RTT:         wan.Uniform(40 * time.Millisecond),
 		DatabaseURL: freshDatabase(t),
 		JWTSecret:   secret,
+		Env:         []string{"LIKEWISE_RECONCILE_RATE=0"}, // some tests change counts by SQL
 		Args:        []string{"--gossip-rejoin", "500ms"},
 	}
 	if storagetest.OnCockroachDB() {

@@ -12,6 +12,7 @@ import (
 	"likewise/e2e/check/stored"
 	"likewise/e2e/suite"
 	"likewise/e2e/traffic"
+	"likewise/e2e/verify"
 	"likewise/storage"
 )
 
@@ -48,11 +49,11 @@ func (d *deployment) bench() *suite.Judge {
 
 // counts returns what every node shows of videos, what is stored, and what a
 // recount gives.
-func (d *deployment) counts(t *testing.T, videos []string) []check.Counts {
+func (d *deployment) counts(t *testing.T, videos []string) []verify.Row {
 	t.Helper()
 	counts, err := d.bench().Counts(t.Context(), videos)
 	require.NoError(t, err)
-	return counts
+	return counts.Rows
 }
 
 // requireCounts fails the test unless every node shows these counts of a video.
@@ -60,9 +61,9 @@ func (d *deployment) requireCounts(t *testing.T, video string, likes, dislikes i
 	t.Helper()
 	for _, c := range d.counts(t, []string{video}) {
 		want := storage.Tally{Likes: likes, Dislikes: dislikes}
-		require.Equal(t, want, c.Rows, "recount of %s", video)
-		for node, tally := range c.Shown {
-			require.Equal(t, want, tally, "%s shown by %s", video, node)
+		require.Equal(t, want, c.Recount, "recount of %s", video)
+		for _, shown := range c.Shown {
+			require.Equal(t, want, shown.Tally, "%s shown by %s", video, shown.Node)
 		}
 	}
 }

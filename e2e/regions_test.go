@@ -113,7 +113,7 @@ func (d *deployment) likeAndDislike(t *testing.T, p *people, video string) {
 	}
 	done := p.crowd(t.Context(), []*cluster.Node{d.node("eu-1"), d.node("us-2")}, ops)
 	require.Equal(t, callers, count(done, succeeded))
-	counts := d.counts(t, []string{video})[0].Rows
+	counts := d.counts(t, []string{video})[0].Recount
 	require.EqualValues(t, 1, counts.Likes+counts.Dislikes)
 }
 

@@ -17,6 +17,7 @@ import (
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/routing"
 	"likewise/storage"
+	"likewise/storage/reconcile"
 )
 
 // PeerName is the DNS name that the certificate of every node carries, and the
@@ -128,6 +129,8 @@ type Deps struct {
 	// Routes answers the current map. If it can also Refresh, as routing.Gossip
 	// can, it is asked to when another node knows a newer topology. Required.
 	Routes routes
+	// Reconciler serves VerifyVideo and ListAudits. Without its Store, these calls are refused.
+	Reconciler reconcile.Reconciler
 	// Service answers users in place of the real one, so that what is around it can
 	// be measured alone. nil: the real one.
 	Service likewisev1connect.ReactionServiceHandler

@@ -102,7 +102,7 @@ func (s *Server) apiHandler(services []protoreflect.ServiceDescriptor) (*front, 
 	mount := func(path string, handler http.Handler) { handlers[path] = handler }
 	mount(likewisev1connect.NewReactionServiceHandler(s.service(), calls))
 	mount(likewisev1connect.NewAdminServiceHandler(
-		&adminService{store: s.deps.Store, counts: s.counts, log: s.log}, calls))
+		&adminService{store: s.deps.Store, reconciler: s.deps.Reconciler, counts: s.counts, log: s.log}, calls))
 
 	writer := connect.NewErrorWriter()
 	rest, err := newRESTEdge(handlers, services, s.metrics)

@@ -44,6 +44,8 @@ func (c Config) accessTable() map[string]access {
 		likewisev1connect.ReactionServiceGetCountsProcedure:         counts,
 		likewisev1connect.ReactionServiceBatchGetCountsProcedure:    counts,
 		likewisev1connect.AdminServiceSetVideoStateProcedure:        accessAdmin,
+		likewisev1connect.AdminServiceVerifyVideoProcedure:          accessAdmin,
+		likewisev1connect.AdminServiceListAuditsProcedure:           accessAdmin,
 	}
 }
 

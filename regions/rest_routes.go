@@ -39,6 +39,9 @@ func restRoutesOf(services []protoreflect.ServiceDescriptor) (restRoutes, error)
 		for i := range service.Methods().Len() {
 			method := service.Methods().Get(i)
 			first, _ := proto.GetExtension(method.Options(), annotations.E_Http).(*annotations.HttpRule)
+			if first == nil { // an RPC without a REST path
+				continue
+			}
 			for _, rule := range append([]*annotations.HttpRule{first}, first.GetAdditionalBindings()...) {
 				route, err := restRouteOf(method, rule)
 				if err != nil {
@@ -52,9 +55,6 @@ func restRoutesOf(services []protoreflect.ServiceDescriptor) (restRoutes, error)
 }
 
 func restRouteOf(method protoreflect.MethodDescriptor, rule *annotations.HttpRule) (*restRoute, error) {
-	if rule == nil {
-		return nil, errors.New("it has none")
-	}
 	input, err := protoregistry.GlobalTypes.FindMessageByName(method.Input().FullName())
 	if err != nil {
 		return nil, err

@@ -174,11 +174,12 @@ func release(ctx context.Context, conn *pgxpool.Conn) {
 // lockAndRead is the first round trip.
 func (a *attempter) lockAndRead(ctx context.Context, conn *pgxpool.Conn, texts statements, asked question) (snapshot, error) {
 	snap := snapshot{
-		heads:   map[Slot]int64{},
-		async:   map[Slot]bool{},
-		videos:  map[VideoID]VideoState{},
-		rows:    map[key]*row{},
-		records: map[recordKey]record{},
+		heads:       map[Slot]int64{},
+		async:       map[Slot]bool{},
+		videos:      map[VideoID]VideoState{},
+		generations: map[VideoID]int64{},
+		rows:        map[key]*row{},
+		records:     map[recordKey]record{},
 	}
 	batch := &pgx.Batch{}
 	batch.Queue(a.sql.dialect.begin)
@@ -215,8 +216,9 @@ func (snap snapshot) queueReads(batch *pgx.Batch, texts statements, asked questi
 	batch.Queue(texts[readVideos], asked.videos).Query(func(rows pgx.Rows) error {
 		var video VideoID
 		var state VideoState
-		_, err := pgx.ForEachRow(rows, []any{&video, &state}, func() error {
-			snap.videos[video] = state
+		var generation int64
+		_, err := pgx.ForEachRow(rows, []any{&video, &state, &generation}, func() error {
+			snap.videos[video], snap.generations[video] = state, generation
 			return nil
 		})
 		return err
@@ -303,13 +305,19 @@ func (a *attempter) lookUp(ctx context.Context, att *attempt) (bool, error) {
 	for i, slot := range slots {
 		offsets[i] = att.plan.heads[Slot(slot)]
 	}
-	locked, own, others := 0, 0, 0
+	locked, used, own, others := 0, 0, 0, 0
 	batch := &pgx.Batch{}
 	batch.Queue(a.sql.dialect.begin)
 	texts, by := a.sql.in(slots...)
 	if guardLookUpUnderLock {
 		batch.Queue(texts[lockHeads], slots).Query(func(rows pgx.Rows) error {
-			tag, err := pgx.ForEachRow(rows, []any{nil, nil, nil}, func() error { return nil })
+			var slot, next int64
+			tag, err := pgx.ForEachRow(rows, []any{&slot, &next, nil}, func() error {
+				if next > att.plan.heads[Slot(slot)] {
+					used++
+				}
+				return nil
+			})
 			locked = int(tag.RowsAffected())
 			return err
 		})
@@ -339,6 +347,9 @@ func (a *attempter) lookUp(ctx context.Context, att *attempt) (bool, error) {
 	}
 	if err != nil {
 		return false, fmt.Errorf("look up: %w", err)
+	}
+	if own+others < used {
+		return false, fmt.Errorf("look up: the changes at the offsets of attempt %s were deleted", att.id)
 	}
 	if own != 0 && own != len(slots) {
 		return false, fmt.Errorf("look up: attempt %s was applied in %d of %d slots, beside %d others", att.id, own, len(slots), others)

@@ -51,7 +51,7 @@ func localityOf(table, column string) (locality string, known bool) {
 	switch table {
 	case "videos", "topology", "placements", "moves", "nodes", "likewise_versions":
 		return "GLOBAL", true
-	case "slots", "reactions", "counter_shards", "changes", "idempotency", "cursors":
+	case "slots", "reactions", "counter_shards", "changes", "idempotency", "cursors", "audits":
 		return "REGIONAL BY ROW AS " + column, true
 	}
 	return "", false

@@ -110,5 +110,5 @@ func TestCockroachDialectServes(t *testing.T) { // R42, R45
 // deploy/README.md states this number.
 func TestHowManyConnectionsANodeHasToCockroachDB(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, 214, storage.Connections(storagetest.Open(t, onCockroach(t).url)))
+	require.Equal(t, 215, storage.Connections(storagetest.Open(t, onCockroach(t).url)))
 }

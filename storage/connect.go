@@ -274,7 +274,7 @@ func (t target) detect(ctx context.Context, cfg Config) (*dialect, map[string]*p
 	d, err := detect(bounded, conn)
 	var poolers map[string]*pooler.Detector
 	if err == nil && d.name == PostgreSQL {
-		poolers = pooler.Detectors(cfg.Log, cfg.URL, cfg.ReadURL, cfg.ReplicaURL)
+		poolers = pooler.Detectors(cfg.Log, cfg.URL, cfg.ReadURL, cfg.ReplicaURL, cfg.SweepURL)
 		err = poolers[cfg.URL].Probe(bounded, conn.PgConn())
 	}
 	if err != nil {

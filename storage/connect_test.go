@@ -291,10 +291,10 @@ func TestTheRightsAskedForAreEnough(t *testing.T) {
 	t.Parallel()
 	text := storagetest.URL(t)
 	user := role(t, text,
-		"GRANT SELECT ON topology, nodes, videos, slots, cursors, reactions, counter_shards, changes, idempotency, heartbeat TO $ROLE",
-		"GRANT INSERT ON nodes, videos, reactions, counter_shards, changes, idempotency, heartbeat TO $ROLE",
+		"GRANT SELECT ON topology, nodes, videos, slots, cursors, reactions, counter_shards, changes, audits, idempotency, heartbeat TO $ROLE",
+		"GRANT INSERT ON nodes, videos, reactions, counter_shards, changes, audits, idempotency, heartbeat TO $ROLE",
 		"GRANT UPDATE ON nodes, videos, slots, cursors, reactions, counter_shards, idempotency, heartbeat TO $ROLE")
-	reader := role(t, text, "GRANT SELECT ON topology, videos, reactions, counter_shards, changes, cursors, heartbeat TO $ROLE")
+	reader := role(t, text, "GRANT SELECT ON topology, videos, reactions, counter_shards, changes, audits, cursors, heartbeat TO $ROLE")
 	store := storagetest.Open(t, with(t, text, user, ""), func(c *storage.Config) { c.ReadURL = with(t, text, reader, "") })
 	require.NoError(t, store.CheckRights(t.Context()))
 	_, err := store.NextIncarnation(t.Context(), "node-1")
@@ -319,13 +319,13 @@ func TestTheRightsAskedForAreEnough(t *testing.T) {
 func TestHowManyConnectionsANodeHas(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "there are more to CockroachDB")
-	require.Equal(t, 19, storage.Connections(storagetest.Store(t)))
+	require.Equal(t, 20, storage.Connections(storagetest.Store(t)))
 }
 
 func TestRightsToReadAreNamed(t *testing.T) {
 	t.Parallel()
 	text := storagetest.URL(t)
-	reader := role(t, text, "GRANT SELECT ON topology, videos, counter_shards, changes, cursors, heartbeat TO $ROLE")
+	reader := role(t, text, "GRANT SELECT ON topology, videos, counter_shards, changes, audits, cursors, heartbeat TO $ROLE")
 	store, err := storage.Open(t.Context(), storage.Config{URL: text, ReadURL: with(t, text, reader, "")})
 	require.NoError(t, err)
 	t.Cleanup(store.Close)

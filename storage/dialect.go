@@ -125,6 +125,8 @@ type dialect struct {
 	schema ddl.SchemaName
 	// begin opens a write transaction.
 	begin string
+	// beginSnapshot opens a read-only transaction with one snapshot.
+	beginSnapshot string
 	// clock is sent behind COMMIT in the same pipeline: a count whose as-of is
 	// later than this clock includes the transaction. scanClock reads its answer.
 	clock     string

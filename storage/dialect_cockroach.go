@@ -16,18 +16,19 @@ import (
 // and in the files that end in .cockroach.sql, and nowhere else.
 func cockroachDB() *dialect {
 	return &dialect{
-		name:      CockroachDB,
-		begin:     "BEGIN ISOLATION LEVEL SERIALIZABLE",
-		clock:     "SHOW COMMIT TIMESTAMP",
-		scanClock: scanCommitTimestamp,
-		now:       "SELECT clock_timestamp()",
-		unbounded: "SET LOCAL statement_timeout = 0",
-		lookup:    "LOOKUP ",
-		followAt:  "follower_read_timestamp()",
-		oneSlot:   true,
-		gateways:  true,
-		follows:   true,
-		workers:   32,
+		name:          CockroachDB,
+		begin:         "BEGIN ISOLATION LEVEL SERIALIZABLE",
+		beginSnapshot: "BEGIN READ ONLY AS OF SYSTEM TIME follower_read_timestamp()",
+		clock:         "SHOW COMMIT TIMESTAMP",
+		scanClock:     scanCommitTimestamp,
+		now:           "SELECT clock_timestamp()",
+		unbounded:     "SET LOCAL statement_timeout = 0",
+		lookup:        "LOOKUP ",
+		followAt:      "follower_read_timestamp()",
+		oneSlot:       true,
+		gateways:      true,
+		follows:       true,
+		workers:       32,
 		// A commit is answered after one quorum; its locks go after the second, which
 		// makes it explicit.
 		lockHold:     2,

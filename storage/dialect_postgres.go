@@ -14,10 +14,11 @@ func postgreSQL() *dialect {
 		// READ COMMITTED is enough, since the heads, locked first, put the
 		// transactions of a slot in order; and every statement after the lock sees
 		// what was committed before it.
-		begin:     "BEGIN ISOLATION LEVEL READ COMMITTED",
-		clock:     "SELECT clock_timestamp()",
-		scanClock: scanTimestamp,
-		now:       "SELECT clock_timestamp()",
+		begin:         "BEGIN ISOLATION LEVEL READ COMMITTED",
+		beginSnapshot: "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY",
+		clock:         "SELECT clock_timestamp()",
+		scanClock:     scanTimestamp,
+		now:           "SELECT clock_timestamp()",
 		unbounded: `SELECT set_config(name, value, true) FROM (VALUES
 		('statement_timeout', '0'), ('enable_seqscan', 'on'), ('enable_bitmapscan', 'on'), ('enable_hashjoin', 'on'),
 		('enable_mergejoin', 'on'), ('enable_material', 'on'), ('plan_cache_mode', 'force_custom_plan')) AS settings (name, value)`,
@@ -54,6 +55,9 @@ func postgresSettings(r role) map[string]string {
 		return map[string]string{"application_name": string(r)}
 	}
 	settings := liveness(lookUps(limitsOf(r)))
+	if r == roleAdmin {
+		settings["row_security"] = "off" // a policy that hides rows must fail a recount, not lower it
+	}
 	if r == roleWrite {
 		settings["lock_timeout"] = milliseconds(headTimeout)
 	}
@@ -88,6 +92,7 @@ func lookUps(settings map[string]string) map[string]string {
 	settings["enable_hashjoin"] = "off"
 	settings["enable_mergejoin"] = "off"
 	settings["enable_material"] = "off"
+	settings["jit"] = "off" // while pg_restore has dropped an index, the high cost of a scan would make each statement compile
 	settings["plan_cache_mode"] = "force_generic_plan"
 	return settings
 }

@@ -62,3 +62,6 @@ func (*VideoDeletedError) Error() string { return "video is deleted" }
 type KeyReusedError struct{ Key string }
 
 func (e *KeyReusedError) Error() string { return fmt.Sprintf("idempotency key %q was reused", e.Key) }
+
+// ErrRestored refuses the clean-up of a video whose state has changed since its deletion.
+var ErrRestored = errors.New("the video was restored")

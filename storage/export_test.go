@@ -15,7 +15,7 @@ func WriteSetting(ctx context.Context, s *Store, name string) (value string, err
 // Connections is how many a Store can have open at once.
 func Connections(s *Store) int {
 	sum := 0
-	for _, pool := range []*pgxpool.Pool{s.writes, s.reads, s.stale, s.admin, s.pulse, s.probes} {
+	for _, pool := range []*pgxpool.Pool{s.writes, s.reads, s.stale, s.admin, s.sweeps, s.pulse, s.probes} {
 		if pool != nil {
 			sum += int(pool.Config().MaxConns)
 		}

@@ -21,6 +21,7 @@ func Leavers() Guard         { return &guardLeavers }
 func Timeline() Guard        { return &guardTimeline }
 func Identity() Guard        { return &guardIdentity }
 func Warnings() Guard        { return &guardWarnings }
+func Cleanup() Guard         { return &guardCleanup }
 func Cancel() Guard          { return &guardCancel }
 func VideoBarrier() Guard    { return &guardVideoBarrier }
 

@@ -7,6 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/e2e/fault/pgproxy"
+	"likewise/storage"
+	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
 )
 
 func TestNodesThatAllOwnASlotAgree(t *testing.T) { // R20, R21, R41
@@ -48,4 +51,17 @@ func TestVanishedNodeFreesItsSlots(t *testing.T) { // R43
 func TestMissingHeadIsAStaleMap(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, missingHead(t, onPostgreSQL(t)))
+}
+
+// R28
+func TestLookUpOfDeletedChangeIsAnUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "a rule drops the change, as an early sweeper would")
+	url := storagetest.URL(t)
+	jobtest.Exec(t, storagetest.Conn(t, url), "CREATE RULE swept AS ON INSERT TO changes DO INSTEAD NOTHING")
+	proxy, proxied := through(t, url)
+	store := storagetest.Open(t, proxied)
+	proxy.Arm(pgproxy.DropCommitReplyAfter())
+	_, err := store.Set(t.Context(), set("cat", "ann", storage.Like))
+	require.ErrorIs(t, err, storage.ErrOutcomeUnknown)
 }

@@ -48,12 +48,13 @@ type record struct {
 
 // snapshot is what a transaction read under the heads' lock.
 type snapshot struct {
-	identity string         // of the database
-	heads    map[Slot]int64 // next offset
-	async    map[Slot]bool  // slots that count asynchronously
-	videos   map[VideoID]VideoState
-	rows     map[key]*row
-	records  map[recordKey]record
+	identity    string         // of the database
+	heads       map[Slot]int64 // next offset
+	async       map[Slot]bool  // slots that count asynchronously
+	videos      map[VideoID]VideoState
+	generations map[VideoID]int64
+	rows        map[key]*row
+	records     map[recordKey]record
 }
 
 // change is one transition, as the log has it.
@@ -141,7 +142,12 @@ func (p *plan) apply(set Set, snap snapshot, counterSlot func(VideoID, Slot) Slo
 			return replay(set, found)
 		}
 	}
-	if state, ok := snap.videos[set.Video]; ok && state != VideoActive {
+	switch state, ok := snap.videos[set.Video]; {
+	case set.DeletedGeneration != 0:
+		if guardCleanup && (state != VideoDeleted || snap.generations[set.Video] != set.DeletedGeneration) {
+			return verdict{err: ErrRestored}
+		}
+	case ok && state != VideoActive:
 		return verdict{err: &VideoStateError{State: state}}
 	}
 	r := snap.rows[set.key()]

@@ -29,6 +29,7 @@ var (
 	guardWarnings        = InForce("warnings")
 	guardCancel          = InForce("cancel")
 	guardQueueTime       = InForce("queue-time")
+	guardCleanup         = InForce("cleanup")
 	guardVideoBarrier    = InForce("video-barrier")
 )
 

@@ -145,6 +145,7 @@ func (d *dialect) pinned() []Text {
 		{Kind: KindStart, Name: "detect", Purpose: "Which database this is.", SQL: detectSQL},
 		{Kind: KindStart, Name: "takes writes", Purpose: "Whether this is the writer's database.", SQL: takesWritesSQL},
 		{Kind: KindTransaction, Name: "begin", Purpose: "A write begins; its first round trip.", SQL: d.begin},
+		{Kind: KindTransaction, Name: "begin a snapshot", Purpose: "A background job begins to read.", SQL: d.beginSnapshot},
 		{Kind: KindTransaction, Name: "commit", Purpose: "A write ends; in its second round trip.", SQL: commitSQL},
 		{Kind: KindTransaction, Name: "rollback", Purpose: "A write is given up.", SQL: rollbackSQL},
 		{Kind: KindTransaction, Name: "clock", Purpose: "Behind COMMIT, in the same pipeline: the token of the write.", SQL: d.clock},

@@ -8,9 +8,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
 
 	"likewise/storage"
+	"likewise/storage/projection"
+	"likewise/storage/reconcile"
 	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
 )
 
 // R45: what a process sends in earnest is what the inventory says it can send.
@@ -51,6 +55,13 @@ func TestWhatIsSentIsInTheInventory(t *testing.T) {
 	require.NoError(t, err)
 	_, err = s.Layout(ctx)
 	require.NoError(t, err)
+	require.NoError(t, projection.SetMode(ctx, s, projection.Async, func(int) {}))
+	require.EqualValues(t, 1, jobtest.Write(t, s, "dog", "ann", storage.Like).Counts.Likes)
+	jobtest.Exec(t, storagetest.Conn(t, e.direct), "DELETE FROM counter_shards")
+	_, err = reconcile.Reconciler{Store: s}.Reconcile(ctx, "cat")
+	require.NoError(t, err)
+	jobtest.Run(t, projection.New(s, storage.AllSlots, zap.NewNop(), nil).Run)
+	require.Zero(t, jobtest.Drift(t, storagetest.Conn(t, e.direct)))
 
 	can := texts(t, schema, e.direct)
 	sent := e.Sent()

@@ -54,3 +54,8 @@ func TestNegativeControls(t *testing.T) {
 		})
 	}
 }
+
+func TestNegativeCleanupWithoutGenerationRemovesALaterLike(t *testing.T) { //nolint:paralleltest // switches a guard off
+	storage.SwitchOff(t, storage.Cleanup())
+	require.NoError(t, lateCleanup(t))
+}

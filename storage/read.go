@@ -67,7 +67,10 @@ func (s *Store) readReactions(ctx context.Context, name statement, args ...any) 
 }
 
 // Tally is a sum of likes and dislikes.
-type Tally struct{ Likes, Dislikes int64 }
+type Tally struct {
+	Likes    int64 `json:"likes"`
+	Dislikes int64 `json:"dislikes"`
+}
 
 // Recount holds, in one snapshot, what the counter shards of a video add up to,
 // and what its reaction rows do. They are equal, or something is broken.
@@ -88,16 +91,9 @@ func (s *Store) Recount(ctx context.Context, video VideoID) (Recount, error) {
 }
 
 // Videos lists, in order, up to limit videos after the given one that have a
-// reaction row or a counter shard. It reads the whole table of reactions, and
-// is for checks.
+// reaction row or a counter shard. The list is empty only at the end.
 func (s *Store) Videos(ctx context.Context, after VideoID, limit int) ([]VideoID, error) {
-	var videos []VideoID
-	err := s.check(ctx, func(tx pgx.Tx) error {
-		rows, _ := tx.Query(ctx, s.sql.text(listVideos), after, limit) // CollectRows returns the error
-		var err error
-		videos, err = pgx.CollectRows(rows, pgx.RowTo[VideoID])
-		return err
-	})
+	videos, err := Collect(ctx, s.Transact, pgx.RowTo[VideoID], string(listVideos), after, limit, AllSlots())
 	if err != nil {
 		return nil, fmt.Errorf("list videos: %w", err)
 	}

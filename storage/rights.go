@@ -30,6 +30,22 @@ func (s *Store) CheckRights(ctx context.Context) error {
 	return s.checkFollowerRights(ctx)
 }
 
+// ErrSweepsOtherDatabase means that Config.SweepURL and Config.URL lead to different databases.
+var ErrSweepsOtherDatabase = errors.New("--sweep-url does not lead to the database of --database-url")
+
+// CheckSweep checks the rights of Config.SweepURL, and on PostgreSQL its database. Missing rights are a ConnectError.
+func (s *Store) CheckSweep(ctx context.Context) error {
+	sweeper := target{s.sweeps.Config().ConnConfig}
+	if err := s.Sweep(ctx, func(context.Context, *Tx) error { return nil }); err != nil {
+		return fmt.Errorf("--sweep-url: %w", sweeper.explain(ctx, err))
+	}
+	if s.primary != nil && s.sweepPrimary.Identity() != s.Identity() {
+		s.sweeps.Reset() // it may be a former primary
+		return ErrSweepsOtherDatabase
+	}
+	return s.checkRights(ctx, s.sweeps, sweeper, SweepRole)
+}
+
 // rows asks a database for rows.
 type rows interface {
 	Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error)

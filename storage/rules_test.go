@@ -130,7 +130,7 @@ func matches(pattern string) func(Text) []string {
 
 func unqualifiedTables(t Text) []string {
 	return regexp.MustCompile(`(?:(?:FROM|INTO|UPDATE|JOIN|TABLE|EXISTS|ON) "?|')`+
-		`(?:slots|videos|reactions|counter_shards|changes|idempotency|cursors|nodes|topology|heartbeat|placements|moves|likewise_versions)\b`).FindAllString(t.SQL, -1)
+		`(?:slots|videos|reactions|counter_shards|changes|idempotency|cursors|audits|nodes|topology|heartbeat|placements|moves|likewise_versions)\b`).FindAllString(t.SQL, -1)
 }
 
 func asOfPlaceholder(t Text) (found []string) {

@@ -49,7 +49,7 @@ type Schema struct {
 	// region with three regions or more, or where the database does so already; else
 	// that of a zone.
 	Survive Survival
-	// Roles also makes the roles likewise_write, likewise_read and likewise_stale,
+	// Roles also makes the roles likewise_write, likewise_read, likewise_stale and likewise_sweep,
 	// with no more rights than a node's connections of that kind need.
 	Roles bool
 }

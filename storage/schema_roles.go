@@ -18,6 +18,7 @@ const (
 	WriteRole = "likewise_write" // --database-url
 	ReadRole  = "likewise_read"  // --read-url
 	StaleRole = "likewise_stale" // --replica-url
+	SweepRole = "likewise_sweep" // --sweep-url
 )
 
 // Roles lists which of the roles there are, on the whole server.
@@ -39,7 +40,7 @@ type grant struct {
 }
 
 // grants are the least rights of a role. To lock rows takes the right to update
-// them, and nothing may delete.
+// them, and only the sweeper may delete.
 func (d *dialect) grants(role string) []grant {
 	placed, beats := []string{"placements"}, []string(nil)
 	if d.name == PostgreSQL {
@@ -49,12 +50,18 @@ func (d *dialect) grants(role string) []grant {
 	case WriteRole:
 		return []grant{
 			{rights: "SELECT", tables: slices.Concat([]string{"topology"}, placed)},
-			{rights: "SELECT, INSERT", tables: []string{"changes"}},
+			{rights: "SELECT, INSERT", tables: []string{"changes", "audits"}},
 			{rights: "SELECT, UPDATE", tables: []string{"slots", "cursors"}},
 			{rights: "SELECT, INSERT, UPDATE", tables: slices.Concat([]string{"nodes", "videos", "reactions", "counter_shards", "idempotency"}, beats)},
 		}
+	case SweepRole:
+		return []grant{
+			{rights: "SELECT, DELETE", tables: []string{"reactions", "changes", "idempotency"}},
+			{rights: "SELECT, UPDATE", tables: []string{"slots"}},
+			{rights: "SELECT, INSERT, UPDATE", tables: []string{"cursors"}},
+		}
 	case ReadRole:
-		return []grant{{rights: "SELECT", tables: slices.Concat([]string{"topology"}, placed, []string{"videos", "reactions", "counter_shards", "changes", "cursors"}, beats)}}
+		return []grant{{rights: "SELECT", tables: slices.Concat([]string{"topology"}, placed, []string{"videos", "reactions", "counter_shards", "changes", "cursors", "audits"}, beats)}}
 	default:
 		return []grant{{rights: "SELECT", tables: slices.Concat([]string{"topology", "videos", "counter_shards", "cursors"}, beats)}}
 	}
@@ -72,6 +79,7 @@ func roles(d *dialect, database string) []Step {
 		{name: WriteRole, pool: roleWrite, is: "A node's writes"},
 		{name: ReadRole, pool: roleRead, is: "A node's strong reads"},
 		{name: StaleRole, pool: roleStale, is: "A node's follower reads"},
+		{name: SweepRole, pool: roleAdmin, is: "A node's deletions"},
 	} {
 		steps = append(steps, d.createRole(r.name, r.is),
 			Step{Purpose: r.is + " reach the database.", SQL: fmt.Sprintf("GRANT CONNECT ON DATABASE %s TO %s", identifier(database), r.name)},

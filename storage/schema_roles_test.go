@@ -25,7 +25,7 @@ func TestRolesHaveTheRightsThatServingTakesAndNoMore(t *testing.T) {
 		require.NoError(t, owner.MigrateTo(t.Context(), schema))
 	}
 	const password = "of-the-roles"
-	roles := []string{storage.WriteRole, storage.ReadRole, storage.StaleRole}
+	roles := []string{storage.WriteRole, storage.ReadRole, storage.StaleRole, storage.SweepRole}
 	t.Cleanup(func() {
 		ctx := context.WithoutCancel(t.Context())
 		for _, role := range roles {

@@ -17,6 +17,10 @@ type Set struct {
 	// IdempotencyKey, if not empty, makes a repeat of the same Set return the
 	// stored result and do nothing. Its scope is (Video, User).
 	IdempotencyKey string
+
+	// DeletedGeneration, if not 0, marks the clean-up of a deleted video. The write fails
+	// with ErrRestored unless the video's state still has this generation.
+	DeletedGeneration int64
 }
 
 // Result is what a Set led to.

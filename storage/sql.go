@@ -90,6 +90,33 @@ func (s scope) ProjectedAsOf() string {
 	return "(SELECT min(p.as_of) FROM " + s.Schema() + "cursors AS p WHERE p.name = 'counts' AND p.as_of < 'infinity')"
 }
 
+// LogEnd is an expression for the offset after the last change of a slot.
+func (s scope) LogEnd(slot string) string {
+	return "coalesce((SELECT e.log_offset + 1 FROM " + s.Schema() + "changes AS e WHERE e.slot = " + slot + " ORDER BY e.log_offset DESC LIMIT 1), " + s.LogStart(slot) + ")"
+}
+
+// LogStart is an expression for the first offset of a slot that the sweeper has not deleted.
+func (s scope) LogStart(slot string) string {
+	return "coalesce((SELECT w.next_offset FROM " + s.Schema() + "cursors AS w WHERE w.name = 'sweep_changes' AND w.slot = " + slot + "), 1)"
+}
+
+// SweptTo is an expression for the time from which a sweeper searches a slot for rows that
+// are older than $2 seconds. It always includes the last overdue minute, because a row
+// commits some seconds after the time that it stores.
+func (s scope) SweptTo(cursor, slot string) string {
+	return "least(now() - ($2::FLOAT8 + 60) * INTERVAL '1 second', coalesce((SELECT w.as_of FROM " + s.Schema() +
+		"cursors AS w WHERE w.name = 'sweep_" + cursor + "' AND w.slot = " + slot + "), '1970-01-01'))"
+}
+
+// AmongRows begins a condition that the row is one of a subquery's rows. FROM and two closing
+// parentheses follow. On PostgreSQL, a join by the key columns could scan the whole table.
+func (s scope) AmongRows(key string) string {
+	if s.dialect.name == PostgreSQL {
+		return "ctid = ANY (ARRAY(SELECT ctid"
+	}
+	return "((" + key + ") IN (SELECT " + key
+}
+
 // AsOf says of what time a follower read is.
 func (s scope) AsOf() string { return "AS OF SYSTEM TIME " + s.at }
 

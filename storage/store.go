@@ -37,6 +37,9 @@ type Config struct {
 	// read from the primary; ReadURL on CockroachDB.
 	ReplicaURL string
 
+	// SweepURL is the same database, as a user who may delete old rows. Default: URL.
+	SweepURL string
+
 	// Schema holds the tables. Default: public.
 	Schema ddl.SchemaName
 
@@ -62,6 +65,7 @@ type Config struct {
 
 func (c Config) withDefaults() Config {
 	c.ReadConnections = cmp.Or(c.ReadConnections, 8)
+	c.SweepURL = cmp.Or(c.SweepURL, c.URL)
 	c.ReadURL = cmp.Or(c.ReadURL, c.URL)
 	c.MaxClockOffset = cmp.Or(c.MaxClockOffset, 500*time.Millisecond)
 	if c.Log == nil {
@@ -75,7 +79,7 @@ func (c Config) withDefaults() Config {
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	var errs []error
-	for _, u := range []struct{ field, url string }{{field: "URL", url: c.URL}, {field: "ReadURL", url: c.ReadURL}, {field: "ReplicaURL", url: c.ReplicaURL}} {
+	for _, u := range []struct{ field, url string }{{field: "URL", url: c.URL}, {field: "ReadURL", url: c.ReadURL}, {field: "ReplicaURL", url: c.ReplicaURL}, {field: "SweepURL", url: c.SweepURL}} {
 		if err := CheckURL(u.url); err != nil && (u.url != "" || u.field == "URL") {
 			errs = append(errs, fmt.Errorf("%s: %w", u.field, err))
 		}
@@ -95,24 +99,26 @@ func (c Config) Validate() error {
 // Store is the database. It is safe for concurrent use. Sets are committed only
 // while Run runs.
 type Store struct {
-	sql       *catalog
-	writes    *pgxpool.Pool
-	reads     *pgxpool.Pool
-	admin     *pgxpool.Pool
-	stale     *pgxpool.Pool    // follower reads; nil where there is no follower
-	probes    *pgxpool.Pool    // one connection, whose statements may hang; nil where nothing is probed
-	pulse     *pgxpool.Pool    // one connection, which nothing else may take
-	turns     chan struct{}    // holds one for each that waits for a connection of admin's
-	primary   *primary.Tracker // nil on CockroachDB
-	committer *committer
-	clock     *Clock
-	target    target
-	pooler    *pooler.Detector // of the writer's URL; nil on CockroachDB
-	placer    *placer          // nil where rows lie is no matter of the database
-	heart     *pulse
-	writer    writerCounts
-	follower  *follower // nil where there is none
-	log       *zap.Logger
+	sql          *catalog
+	writes       *pgxpool.Pool
+	reads        *pgxpool.Pool
+	admin        *pgxpool.Pool
+	sweeps       *pgxpool.Pool
+	stale        *pgxpool.Pool    // follower reads; nil where there is no follower
+	probes       *pgxpool.Pool    // one connection, whose statements may hang; nil where nothing is probed
+	pulse        *pgxpool.Pool    // one connection, which nothing else may take
+	turns        chan struct{}    // holds one for each that waits for a connection of admin's
+	primary      *primary.Tracker // nil on CockroachDB
+	sweepPrimary *primary.Tracker // separate, so that a wrong SweepURL cannot replace the primary
+	committer    *committer
+	clock        *Clock
+	target       target
+	pooler       *pooler.Detector // of the writer's URL; nil on CockroachDB
+	placer       *placer          // nil where rows lie is no matter of the database
+	heart        *pulse
+	writer       writerCounts
+	follower     *follower // nil where there is none
+	log          *zap.Logger
 	// loops run beside the committer, until it has ended.
 	loops []func(context.Context)
 }
@@ -175,7 +181,10 @@ func (s *Store) open(ctx context.Context, cfg Config) error {
 	cfg.Committer.Workers = cmp.Or(cfg.Committer.Workers, d.workers)
 	logins, aside := make(chan struct{}, loginsAtOnce), make(chan struct{}, loginsAtOnce)
 	lead := &leader{}
-	s.primary = s.newTracker()
+	s.primary, s.sweepPrimary = s.newTracker(), s.newTracker()
+	if s.sweepPrimary != nil {
+		s.sweepPrimary.Log, s.sweepPrimary.OnChange = zap.NewNop(), func() {}
+	}
 	for _, p := range []struct {
 		pool **pgxpool.Pool
 		role role
@@ -186,6 +195,7 @@ func (s *Store) open(ctx context.Context, cfg Config) error {
 		{pool: &s.reads, role: roleRead, url: cfg.ReadURL, size: cfg.ReadConnections},
 		{pool: &s.stale, role: roleStale, url: d.followerURL(cfg), size: cfg.ReadConnections},
 		{pool: &s.admin, role: roleAdmin, url: cfg.URL, size: adminConnections + d.barrierConns},
+		{pool: &s.sweeps, role: roleAdmin, url: cfg.SweepURL, size: 1},
 		{pool: &s.pulse, role: rolePulse, url: cfg.URL, size: 1},
 		{pool: &s.probes, role: roleProbe, url: d.probeURL(cfg), size: 1},
 	} {
@@ -205,6 +215,9 @@ func (s *Store) open(ctx context.Context, cfg Config) error {
 		}
 		if p.role != roleStale && s.primary != nil {
 			o.leader, o.accept = lead, s.primary.ValidateConnect
+			if p.pool == &s.sweeps {
+				o.leader, o.accept = &leader{}, s.sweepPrimary.ValidateConnect
+			}
 		}
 		if *p.pool, err = openPool(ctx, p.url, o); err != nil {
 			return err
@@ -340,7 +353,7 @@ func openPool(ctx context.Context, url string, o poolOptions) (*pgxpool.Pool, er
 
 // resetPools closes the connections to the primary, because they may lead to a former primary.
 func (s *Store) resetPools() {
-	for _, pool := range []*pgxpool.Pool{s.pulse, s.admin, s.reads, s.writes} {
+	for _, pool := range []*pgxpool.Pool{s.pulse, s.admin, s.sweeps, s.reads, s.writes} {
 		if pool != nil {
 			pool.Reset()
 		}
@@ -349,7 +362,7 @@ func (s *Store) resetPools() {
 
 // Close ends all connections. It waits for those in use.
 func (s *Store) Close() {
-	for _, pool := range []*pgxpool.Pool{s.pulse, s.probes, s.admin, s.stale, s.reads, s.writes} {
+	for _, pool := range []*pgxpool.Pool{s.pulse, s.probes, s.admin, s.sweeps, s.stale, s.reads, s.writes} {
 		if pool != nil {
 			pool.Close()
 		}

@@ -71,6 +71,7 @@ func slotColumns() []struct{ table, slot string } {
 		{table: "changes", slot: "slot"},
 		{table: "idempotency", slot: "slot"},
 		{table: "cursors", slot: "slot"},
+		{table: "audits", slot: "counter_slot"},
 	}
 }
 

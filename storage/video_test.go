@@ -340,3 +340,24 @@ func requireChange(t *testing.T, want, have storage.VideoChange, message ...any)
 	have.CommittedAt = time.Time{}
 	require.Equal(t, want, have, message...)
 }
+
+// lateCleanup removes a like that came after a restore, with the generation of the deletion before it.
+func lateCleanup(t *testing.T) error {
+	t.Helper()
+	s := storagetest.Store(t)
+	for _, state := range []storage.VideoState{storage.VideoDeleted, storage.VideoActive, storage.VideoDeleted} {
+		_, err := s.SetVideoState(t.Context(), "cat", state)
+		require.NoError(t, err)
+		_, _ = s.Set(t.Context(), set("cat", "ann", storage.Like)) // only the active video accepts it
+	}
+	removal := set("cat", "ann", storage.None)
+	removal.DeletedGeneration = 1
+	_, err := s.Set(t.Context(), removal)
+	return err
+}
+
+// R8
+func TestCleanupOfAnEarlierDeletionIsRefused(t *testing.T) {
+	t.Parallel()
+	require.ErrorIs(t, lateCleanup(t), storage.ErrRestored)
+}

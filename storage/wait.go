@@ -16,3 +16,12 @@ func rest(ctx context.Context, least, most time.Duration) {
 	case <-ctx.Done():
 	}
 }
+
+// Sleep waits for a duration. It returns false as soon as ctx ends.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}

@@ -27,12 +27,14 @@ Exit status: 0 it worked; 1 a check found a difference, or a request was refused
 type cli struct {
 	Config string `placeholder:"FILE" type:"path" help:"YAML file with values of flags."`
 
-	Serve    serveCmd    `cmd:"" group:"node" help:"Run a node."`
-	Migrate  migrateCmd  `cmd:"" group:"node" help:"Prepare a database, or bring it up to date."`
-	Topology topologyCmd `cmd:"" group:"node" help:"Change which region serves what, where rows lie, and the counting mode."`
-	SQL      sqlCmd      `cmd:"" name:"sql" group:"node" help:"List every statement that can be sent, or have a cluster explain them."`
-	Plan     planCmd     `cmd:"" group:"node" help:"Compute what a site needs: load, nodes, bytes, times."`
-	Version  versionCmd  `cmd:"" group:"node" help:"Say which version this is."`
+	Serve     serveCmd     `cmd:"" group:"node" help:"Run a node."`
+	Migrate   migrateCmd   `cmd:"" group:"node" help:"Prepare a database, or bring it up to date."`
+	Topology  topologyCmd  `cmd:"" group:"node" help:"Change which region serves what, where rows lie, and the counting mode."`
+	Reconcile reconcileCmd `cmd:"" group:"node" help:"Find wrong counts, repair them, and record the repairs."`
+	Audits    auditsCmd    `cmd:"" group:"node" help:"List the repairs of counts."`
+	SQL       sqlCmd       `cmd:"" name:"sql" group:"node" help:"List every statement that can be sent, or have a cluster explain them."`
+	Plan      planCmd      `cmd:"" group:"node" help:"Compute what a site needs: load, nodes, bytes, times."`
+	Version   versionCmd   `cmd:"" group:"node" help:"Say which version this is."`
 
 	Demo      demoCmd      `cmd:"" group:"try" help:"Run three regions on this machine, with a real database."`
 	Bench     benchCmd     `cmd:"" group:"try" help:"Measure throughput and latency, and check what came of it."`
@@ -133,6 +135,7 @@ func newParser(ctx context.Context, grammar *cli, std streams) (*kong.Kong, erro
 			{Key: "auth", Title: "Who may call:"},
 			{Key: "cluster", Title: "Other nodes:"},
 			{Key: "limits", Title: "Limits:"},
+			{Key: "jobs", Title: "Background jobs:"},
 			{Key: "counts", Title: "Cache of counts:"},
 			{Key: "stage", Title: "Regions:"},
 			{Key: "database", Title: "Database:"},

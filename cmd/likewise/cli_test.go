@@ -176,6 +176,7 @@ func TestExitStatus(t *testing.T) {
 		"a counting mode that does not exist":     {[]string{"demo", "--counting", "later"}, statusUsage, "--counting: want sync or async"},
 		"a switch to an unknown mode":             {[]string{"topology", "counting", "later"}, statusUsage, "<mode>: want sync or async"},
 		"a plan with a counting mode":             {[]string{"topology", "plan", "async"}, statusUsage, "unexpected argument"},
+		"a log too short for look-ups":            {with("--dev-secret", "--changes-retention", "5s"), statusUsage, "--changes-retention: want at least 40s"},
 		"a negative drain delay":                  {with("--dev-secret", "--drain-delay", "-5s"), statusUsage, "--drain-delay: "},
 		"a drain below zero":                      {with("--dev-secret", "--drain-timeout", "-5s"), statusUsage, "--drain-timeout: "},
 		"too many workers":                        {with("--dev-secret", "--commit-workers", "1000"), statusUsage, "--commit-workers: want 1 to 256"},

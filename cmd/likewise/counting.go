@@ -59,10 +59,11 @@ func (c *topologyCmd) counting(ctx context.Context, std streams, store *storage.
 }
 
 // initCounting sets the mode of a new database. It refuses to switch an existing
-// database, whose nodes may be too old to know the modes.
-func (c *migrateCmd) initCounting(ctx context.Context, store *storage.Store, isNew bool) error {
+// database, whose nodes may be too old to know the modes. before is the result of
+// CheckVersion before the migration.
+func (c *migrateCmd) initCounting(ctx context.Context, store *storage.Store, before error) error {
 	mode := projection.Mode(c.Counting)
-	if isNew {
+	if errors.Is(before, storage.ErrNoSchema) {
 		return projection.SetMode(ctx, store, mode, func(int) {})
 	}
 	err := projection.CheckMode(ctx, store, mode)

@@ -12,6 +12,7 @@ func TestCommandsReadAndShowOnlyTheirEnvironmentVariables(t *testing.T) {
 	const client = "addr ca token"
 	reads := map[string]string{
 		"get": client, "set": client, "counts": client, "video": client, "verify": client + " database-url schema",
+		"reconcile": "database-url schema", "audits": "database-url schema",
 		"token": "jwt-secret", "topology": "database-url schema", "sql": "database-url schema", "demo": "postgres-url", "bench": "postgres-url",
 	}
 	parser, err := newParser(t.Context(), &cli{}, streams{})

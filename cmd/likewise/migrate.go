@@ -21,7 +21,7 @@ type migrateCmd struct {
 	Regions     []string `required:"" placeholder:"R" help:"The regions, by name. On a new database each becomes the home of an equal, contiguous range of the 256 slots, and on CockroachDB the first one leads; where there is a topology already, it stays."`
 	Survive     string   `placeholder:"GOAL" help:"On CockroachDB, whose loss the database is to outlive: a zone, or a region, which takes three and makes each commit wait for a second one. Default: region with three regions or more, or where the database has that goal already; else zone."`
 	Counting    string   `placeholder:"MODE" help:"For a new database: sync changes counts in each write's transaction, async lets counts follow the change log. Default sync."`
-	Roles       bool     `help:"Also make the roles likewise_write, likewise_read and likewise_stale, with the least rights that a node's --database-url, --read-url and --replica-url need."`
+	Roles       bool     `help:"Also make the roles likewise_write, likewise_read, likewise_stale and likewise_sweep, with the least rights that a node's --database-url, --read-url, --replica-url and --sweep-url need."`
 	Print       bool     `help:"Print the statements, and send them to no server."`
 	Dialect     string   `placeholder:"NAME" help:"postgres or cockroach: what to print for. Without --print it is an error if the server is another."`
 	JSON        bool     `name:"json" help:"Print the topology as JSON: epoch and regions. With --roles also roles_made. With --print, a list of statements with their purposes."`
@@ -188,13 +188,13 @@ func (c *migrateCmd) migrate(ctx context.Context) (migrated, error) {
 	if c.Dialect != "" && c.Dialect != string(store.Dialect()) {
 		return migrated{}, usage(wrongf("dialect", "the server is %s: leave this out, or name another database", store.Dialect()))
 	}
-	isNew := errors.Is(store.CheckVersion(ctx), storage.ErrNoSchema)
+	before := store.CheckVersion(ctx)
 	topology, made, err := c.migrateTo(ctx, store, schema)
 	if err == nil && !sameRegions(topology, c.Regions) {
 		err = usage(disagreef([]string{"regions", "database-url"}, "this database serves the regions %s, which stay as they are: name those, or another database, or change them by \"likewise topology\"", names(topology)))
 	}
 	if err == nil && c.Counting != "" {
-		err = c.initCounting(ctx, store, isNew)
+		err = c.initCounting(ctx, store, before)
 	}
 	return migrated{topology, made}, err
 }
@@ -227,17 +227,22 @@ func migrateTo(ctx context.Context, store *storage.Store, schema storage.Schema)
 // migrateIfNeeded migrates a schema that is missing or too old, so a complete schema needs
 // no right to create tables. It returns the stored topology, which may name other regions.
 func migrateIfNeeded(ctx context.Context, store *storage.Store, regions []string) (routing.Topology, error) {
-	switch err := store.CheckVersion(ctx); {
-	case err == nil:
+	outdated := store.CheckVersion(ctx)
+	switch {
+	case outdated == nil:
 		return readTopology(ctx, store)
-	case !errors.Is(err, storage.ErrNoSchema) && !errors.Is(err, ddl.ErrSchemaTooOld):
-		return routing.Topology{}, err
+	case !errors.Is(outdated, storage.ErrNoSchema) && !errors.Is(outdated, ddl.ErrSchemaTooOld):
+		return routing.Topology{}, outdated
 	}
 	homes, err := contiguous(regions)
 	if err != nil {
 		return routing.Topology{}, err
 	}
-	return migrateTo(ctx, store, storage.Schema{Homes: homes})
+	topology, err := migrateTo(ctx, store, storage.Schema{Homes: homes})
+	if refused, ok := errors.AsType[*storage.ConnectError](err); ok && refused.Reason == storage.ReasonNoRights && errors.Is(outdated, ddl.ErrSchemaTooOld) {
+		err = outdated
+	}
+	return topology, err
 }
 
 // sameRegions reports whether a topology has these regions, in any order.

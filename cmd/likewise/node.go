@@ -97,6 +97,7 @@ func (n *node) storageConfig() storage.Config {
 	return storage.Config{
 		URL:            n.flags.DatabaseURL,
 		Schema:         ddl.SchemaName(n.flags.Schema),
+		SweepURL:       n.flags.SweepURL,
 		ReadURL:        n.flags.ReadURL,
 		ReplicaURL:     n.flags.ReplicaURL,
 		MaxClockOffset: n.flags.MaxClockOffset,
@@ -251,6 +252,7 @@ func (n *node) gossipConfig(self routing.Node, key []byte, initial routing.Topol
 func (n *node) newServer() (*regions.Server, error) {
 	deps := regions.Deps{
 		Store:      n.store,
+		Reconciler: n.reconciler(),
 		Routes:     n.routes,
 		Clock:      n.store.Clock(),
 		Silence:    n.store.Silence,

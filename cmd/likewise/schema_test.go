@@ -50,7 +50,7 @@ func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	requireOutput(t, statusCannot, "holds no Likewise", b.among("eu-1", owner)...)
 	requireOutput(t, statusOK, "up to date", migrate...)
 	admin, as := storagetest.Conn(t, owner), map[string]string{}
-	for _, name := range []string{storage.WriteRole, storage.ReadRole, storage.StaleRole} {
+	for _, name := range []string{storage.WriteRole, storage.ReadRole, storage.StaleRole, storage.SweepRole} {
 		execSQL(t, owner, "ALTER ROLE "+name+" PASSWORD '"+rolePassword+"'; ALTER ROLE "+name+" SET search_path = ''")
 		as[name] = with(t, owner, func(u *url.URL) { u.User = url.UserPassword(name, rolePassword) })
 		t.Cleanup(func() {

@@ -21,6 +21,7 @@ type serveCmd struct {
 	LogLevel    string `default:"info" enum:"debug,info,warn,error" group:"self" help:"debug, info, warn or error. What is logged before the node serves is written once it does, and not at all if it cannot, but for debug. Default ${default}."`
 
 	ReadURL        string        `name:"read-url" placeholder:"URL" group:"database" help:"Where strong reads go: the same database as --database-url, perhaps as a user who may only read. Default: --database-url."`
+	SweepURL       string        `name:"sweep-url" placeholder:"URL" group:"database" help:"The database of --database-url, as a user who may delete old rows, such as likewise_sweep. Without that right, the node serves and keeps old rows. Default: --database-url."`
 	ReplicaURL     string        `name:"replica-url" placeholder:"URL" group:"database" help:"Where counts are read that may be a little old: this region's hot standby on PostgreSQL; gateways of this region on CockroachDB, perhaps as a user who may only read. If it does not answer, or lags too far, the writer's database is read. Default: the primary on PostgreSQL, --read-url on CockroachDB."`
 	MaxClockOffset time.Duration `name:"max-clock-offset" default:"500ms" group:"database" help:"On CockroachDB, by how much the clocks of its nodes may differ: their own --max-offset. Counts say an age that is greater by so much. Means nothing on PostgreSQL. 0 takes the default, ${default}."`
 
@@ -68,6 +69,12 @@ type serveCmd struct {
 	CommitQueue         int           `default:"4096" placeholder:"N" group:"limits" help:"Most reactions that wait at one worker; more are refused at once as RESOURCE_EXHAUSTED. 0 takes the default, ${default}."`
 	IdempotencyLifetime time.Duration `default:"24h" group:"limits" help:"How long the result of a write with an idempotency key is kept. 0 takes the default, ${default}."`
 	ReadConnections     int           `default:"8" placeholder:"N" group:"limits" help:"Most database connections for reads; --commit-workers decides those for writes. 0 takes the default, ${default}."`
+
+	ReconcileRate     int           `default:"20" placeholder:"N" group:"jobs" help:"Videos a second whose counts this node checks and repairs. Every 2,500 reactions count as one more video. 0 turns it off. Default ${default}."`
+	SweepRate         int           `default:"50000" placeholder:"N" group:"jobs" help:"The most old changes, tombstones and idempotency records that this node deletes in a second. 0 turns it off. Default ${default}."`
+	ChangesRetention  time.Duration `default:"168h" group:"jobs" help:"How long the change log keeps a change, at least --max-deadline plus 10s. Changes that are not counted yet always stay. Default ${default}."`
+	TombstoneLifetime time.Duration `default:"24h" group:"jobs" help:"How long an undone reaction keeps its row and its version, at least 1s. Keep it above --counts-max-stale and the time for which clients retry. Default ${default}."`
+	DeletedRetention  time.Duration `default:"168h" group:"jobs" help:"How long a deleted video keeps its reactions. 0 keeps them for ever. Default ${default}."`
 
 	CountsVideos     int           `default:"100000" placeholder:"N" group:"counts" help:"Most videos whose counts are cached. 0 takes the default, ${default}."`
 	CountsRefresh    time.Duration `default:"300ms" group:"counts" help:"Age at which counts are still answered and loaded anew behind the answer. 0 takes the default, ${default}."`

@@ -45,6 +45,7 @@ func (c *serveCmd) checkDatabases() error {
 		checkDatabase("database-url", c.DatabaseURL),
 		checkSchema(c.Schema),
 		checkDatabase("read-url", c.ReadURL),
+		checkDatabase("sweep-url", c.SweepURL),
 		checkDatabase("replica-url", c.ReplicaURL),
 		notNegative("max-clock-offset", c.MaxClockOffset),
 	)
@@ -228,6 +229,9 @@ func (c *serveCmd) checkLimits() error {
 		notNegative("drain-delay", c.DrainDelay),
 		notNegative("drain-timeout", c.DrainTimeout),
 		notNegative("idempotency-lifetime", c.IdempotencyLifetime),
+		c.checkSweep(),
+		demoRange("reconcile-rate", c.ReconcileRate, 0, 10_000),
+		notLess("deleted-retention", c.DeletedRetention),
 		between("commit-workers", c.CommitWorkers, storage.Slots),
 		between("commit-batch", c.CommitBatch, 100_000),
 		between("commit-queue", c.CommitQueue, 1_000_000),

@@ -9,27 +9,24 @@ import (
 	"strconv"
 	"strings"
 
-	"likewise/cmd/likewise/internal/demo"
 	"likewise/routing"
 	"likewise/storage"
-	"likewise/storage/ddl"
 )
 
 type topologyCmd struct {
-	Action      string   `arg:"" enum:"plan,apply,counting" help:"plan: print what would be done. apply: do it. counting: print the counting mode, or switch to <mode>; it needs no --yes."`
-	Mode        string   `arg:"" optional:"" help:"For counting: sync changes counts in each write's transaction, async lets counts follow the change log."`
-	DatabaseURL string   `placeholder:"URL" help:"The writer's database: postgres://user:password@host:port/name, as a user who may change its schema. Default: that of the running demo."`
-	Schema      string   `default:"public" placeholder:"NAME" help:"The SQL schema that holds the tables, as given to migrate. Default ${default}."`
-	Regions     []string `placeholder:"R" help:"All regions that are to serve, by name: each gets an equal share of the slots, and as few as possible change hands. Default: those that serve now, with what they have."`
-	Serve       []string `placeholder:"R=SLOTS" help:"Slots that a region is to serve, such as eu=0-84 or eu=7. Not with --regions."`
-	MoveRows    bool     `help:"On CockroachDB, also move each slot's rows to the region that is to serve it. This rewrites all big tables."`
-	Survive     string   `placeholder:"GOAL" help:"On CockroachDB, whose loss the database is to outlive: a zone, or a region. Default: as it is."`
-	Yes         bool     `lineonly:"" help:"Apply. Without it, apply prints the plan and changes nothing. It is read from the command line alone."`
-	JSON        bool     `name:"json" help:"Print one JSON object: epoch, steps, notes, and whether they were applied. For counting: sync_slots and async_slots."`
+	Action string `arg:"" enum:"plan,apply,counting" help:"plan: print what would be done. apply: do it. counting: print the counting mode, or switch to <mode>; it needs no --yes."`
+	Mode   string `arg:"" optional:"" help:"For counting: sync changes counts in each write's transaction, async lets counts follow the change log."`
+	databaseFlags
+	Regions  []string `placeholder:"R" help:"All regions that are to serve, by name: each gets an equal share of the slots, and as few as possible change hands. Default: those that serve now, with what they have."`
+	Serve    []string `placeholder:"R=SLOTS" help:"Slots that a region is to serve, such as eu=0-84 or eu=7. Not with --regions."`
+	MoveRows bool     `help:"On CockroachDB, also move each slot's rows to the region that is to serve it. This rewrites all big tables."`
+	Survive  string   `placeholder:"GOAL" help:"On CockroachDB, whose loss the database is to outlive: a zone, or a region. Default: as it is."`
+	Yes      bool     `lineonly:"" help:"Apply. Without it, apply prints the plan and changes nothing. It is read from the command line alone."`
+	JSON     bool     `name:"json" help:"Print one JSON object: epoch, steps, notes, and whether they were applied. For counting: sync_slots and async_slots."`
 }
 
 func (*topologyCmd) Help() string {
-	return `Compares the database with what is wanted, and lists what is left to do. Nodes serve all along, whichever step is under way. Each statement can be repeated: whoever stops in between gives the same command again, and it goes on from there.
+	return `Compares the database with what is wanted, and lists what is left to do. The database user must own the tables. Nodes serve all along, whichever step is under way. Each statement can be repeated: whoever stops in between gives the same command again, and it goes on from there.
 
 Who serves a slot, and where its rows lie, are two things. The first is a row in a table, and nodes that run go by it within seconds. The second is CockroachDB's, takes --move-rows, and as long as the tables are big; the old columns go by the same command, given once more when all nodes have read the new epoch.
 
@@ -58,7 +55,7 @@ func (c *topologyCmd) check() error {
 		_, err := parseShare(text)
 		errs = append(errs, err)
 	}
-	return gather(append(errs, c.checkMode(), checkDatabase("database-url", c.DatabaseURL), checkSchema(c.Schema), checkGoal(c.Survive))...)
+	return gather(append(errs, c.checkMode(), c.checkDatabase(), checkGoal(c.Survive))...)
 }
 
 func (c *topologyCmd) Run(ctx context.Context, std streams) error {
@@ -69,18 +66,11 @@ func (c *topologyCmd) Run(ctx context.Context, std streams) error {
 }
 
 func (c *topologyCmd) run(ctx context.Context, std streams) error {
-	url, err := c.database()
-	if err != nil {
-		return err
-	}
-	store, err := storage.Open(ctx, storage.Config{URL: url, Schema: ddl.SchemaName(c.Schema)})
+	store, err := c.open(ctx, false)
 	if err != nil {
 		return err
 	}
 	defer store.Close()
-	if err := store.CheckVersion(ctx); err != nil {
-		return err
-	}
 	if c.Action == "counting" {
 		return c.counting(ctx, std, store)
 	}
@@ -98,18 +88,6 @@ func (c *topologyCmd) run(ctx context.Context, std streams) error {
 		return c.printPlan(std.out, layout, plan)
 	}
 	return c.apply(ctx, std, store, layout, plan)
-}
-
-// database is the one that was named, or that of the running demo.
-func (c *topologyCmd) database() (url string, err error) {
-	if c.DatabaseURL != "" {
-		return c.DatabaseURL, nil
-	}
-	state, err := demo.ReadState()
-	if errors.Is(err, demo.ErrNotRunning) {
-		return "", usage(wrongf("database-url", "is missing, and no demo is running: name the writer's database"))
-	}
-	return state.DatabaseURL, err
 }
 
 // observe plans by what the database is like now.
@@ -256,19 +234,25 @@ type share struct {
 // parseShare reads "eu=0-84" or "eu=7".
 func parseShare(text string) (share, error) {
 	region, slots, _ := strings.Cut(strings.TrimSpace(text), "=")
-	first, last, ranged := strings.Cut(slots, "-")
-	if !ranged {
-		last = first
-	}
-	from, errFrom := strconv.Atoi(first)
-	to, errTo := strconv.Atoi(last)
-	if errors.Join(errFrom, errTo) != nil || from < 0 || from > to || to >= storage.Slots {
+	from, to, ok := parseSlots(slots)
+	if !ok {
 		return share{}, wrongf("serve", "want a region and its slots, such as eu=0-84 or eu=7, of 0 to %d, have %q", storage.Slots-1, text)
 	}
 	if err := routing.Region(region).Validate(); err != nil {
 		return share{}, wrongf("serve", "%w", err)
 	}
 	return share{region, from, to}, nil
+}
+
+// parseSlots reads one slot or a range, such as 7 or 0-84.
+func parseSlots(text string) (from, to int, ok bool) {
+	first, last, ranged := strings.Cut(text, "-")
+	if !ranged {
+		last = first
+	}
+	from, errFrom := strconv.Atoi(first)
+	to, errTo := strconv.Atoi(last)
+	return from, to, errors.Join(errFrom, errTo) == nil && from >= 0 && from <= to && to < storage.Slots
 }
 
 // explain says why a topology could not be planned or applied.

@@ -122,7 +122,7 @@ func TestMigrateSaysWhichRolesItMade(t *testing.T) {
 	status, stdout, stderr := invoke(t, migrate...)
 	require.Equal(t, statusOK, status, stderr)
 	require.Equal(t, `schema is up to date; topology epoch 1: eu, us
-roles made: likewise_read, likewise_stale, likewise_write. They have no password yet: give each one by ALTER ROLE likewise_read PASSWORD '…', or a certificate
+roles made: likewise_read, likewise_stale, likewise_sweep, likewise_write. They have no password yet: give each one by ALTER ROLE likewise_read PASSWORD '…', or a certificate
 `, stdout)
 
 	status, stdout, _ = invoke(t, migrate...)
@@ -158,8 +158,8 @@ func TestTopologyInTheDialectOfCockroachDB(t *testing.T) {
 		{topology("apply", "--survive", "region", "--yes"), statusOK, "1 step applied"},
 		{topology("apply", "--serve", "sa=0-63", "--yes"), statusOK, "64 slots are served by a region other than that of their rows"},
 		{topology("plan", "--move-rows"), statusOK, "This rewrites slots, reactions"},
-		{topology("apply", "--move-rows", "--yes"), statusOK, "Left to do: 6 steps. Give the same command again when all nodes have read epoch 3"},
-		{topology("apply", "--move-rows", "--yes"), statusOK, "6 steps applied"},
+		{topology("apply", "--move-rows", "--yes"), statusOK, "Left to do: 7 steps. Give the same command again when all nodes have read epoch 3"},
+		{topology("apply", "--move-rows", "--yes"), statusOK, "7 steps applied"},
 		{topology("plan", "--move-rows"), statusOK, "There is nothing to do"},
 	} {
 		status, stdout, stderr := invoke(t, step.args...)

@@ -8,23 +8,22 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"likewise/cmd/likewise/internal/audit"
 	"likewise/cmd/likewise/internal/demo"
+	"likewise/e2e/verify"
+	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions"
 	"likewise/storage"
-	"likewise/storage/ddl"
 )
 
 type verifyCmd struct {
-	Videos []string `arg:"" optional:"" help:"Ids of videos."`
+	Videos []storage.VideoID `arg:"" optional:"" help:"Ids of videos."`
 
-	All         bool     `help:"Every video with a reaction or a count."`
-	DatabaseURL string   `placeholder:"URL" help:"The writer's database. Default: that of the running demo."`
-	Schema      string   `default:"public" placeholder:"NAME" help:"The SQL schema that holds the tables, as given to migrate. Default ${default}."`
-	Addr        []string `placeholder:"ADDR" help:"Nodes whose shown counts are compared: host:port, or https://host:port. Default: all nodes of the running demo."`
-	CA          string   `name:"ca" placeholder:"FILE" type:"path" help:"PEM certificates of the CA that signed https:// nodes'. Default: those that this machine trusts."`
-	Token       string   `placeholder:"JWT" help:"A bearer token, where counts are private."`
-	JSON        bool     `name:"json" help:"Print one JSON object: how many were checked, differ and were changing, and the videos themselves; with --all, those that differ."`
+	All bool `help:"Every video with a reaction or a count."`
+	databaseFlags
+	Addr  []string `placeholder:"ADDR" help:"Nodes whose shown counts are compared: host:port, or https://host:port. Default: all nodes of the running demo."`
+	CA    string   `name:"ca" placeholder:"FILE" type:"path" help:"PEM certificates of the CA that signed https:// nodes'. Default: those that this machine trusts."`
+	Token string   `placeholder:"JWT" help:"A bearer token, where counts are private."`
+	JSON  bool     `name:"json" help:"Print one JSON object: how many were checked, differ and were changing, and the videos themselves; with --all, those that differ."`
 }
 
 func (*verifyCmd) Help() string {
@@ -47,11 +46,11 @@ func (c *verifyCmd) check() error {
 		_, err := baseURL(addr)
 		errs = append(errs, err)
 	}
-	return gather(append(errs, checkCA(c.CA, c.Addr...), checkDatabase("database-url", c.DatabaseURL), checkSchema(c.Schema))...)
+	return gather(append(errs, checkCA(c.CA, c.Addr...), c.checkDatabase())...)
 }
 
 func (c *verifyCmd) Run(ctx context.Context, std streams) error {
-	doors, url, err := c.target()
+	urls, err := c.nodeURLs()
 	if err != nil {
 		return err
 	}
@@ -59,56 +58,51 @@ func (c *verifyCmd) Run(ctx context.Context, std streams) error {
 	if err != nil {
 		return err
 	}
-	transport.MaxIdleConnsPerHost = audit.Parallel
 	defer transport.CloseIdleConnections()
-	store, err := storage.Open(ctx, storage.Config{URL: url, Schema: ddl.SchemaName(c.Schema), ReadOnly: true})
+	store, err := c.open(ctx, true)
 	if err != nil {
 		return explainDatabase("database-url", err)
 	}
 	defer store.Close()
-	if err := store.CheckVersion(ctx); err != nil {
-		return explainDatabase("database-url", err)
+	verifier := verify.Verifier{Store: store, Nodes: verify.Nodes{}, Token: c.tokenOrMinted()}
+	for name, url := range urls {
+		verifier.Nodes[name] = likewisev1connect.NewReactionServiceClient(&http.Client{Transport: transport}, url)
 	}
-	auditor := audit.New(store, doors, &http.Client{Transport: transport}, c.tokenOrMinted())
-	report, err := c.audit(ctx, auditor, std)
+	report, err := c.verify(ctx, verifier, std)
 	if err != nil {
 		return explainDatabase("database-url", err)
 	}
 	if err := c.print(std.out, report); err != nil {
 		return err
 	}
-	if n := report.Differences(); n > 0 {
-		return &statusError{statusNo, fmt.Errorf("%d of %d videos differ", n, report.Checked)}
+	if n := len(report.Wrong()); n > 0 {
+		return &statusError{statusNo, fmt.Errorf("%d of %d videos differ; \"likewise reconcile\" repairs stored counts", n, report.Checked)}
+	}
+	for _, row := range report.Rows {
+		if row.Unavailable != "" {
+			return fmt.Errorf("stored counts are right, but some shown counts were not compared: %s", row.Unavailable)
+		}
 	}
 	return nil
 }
 
-// target says which nodes and which database to compare.
-func (c *verifyCmd) target() ([]audit.Door, string, error) {
+// nodeURLs returns the URLs of the nodes to compare, by name.
+func (c *verifyCmd) nodeURLs() (map[string]string, error) {
 	if c.DatabaseURL != "" && len(c.Addr) > 0 {
-		doors, err := doorsAt(c.Addr)
-		return doors, c.DatabaseURL, err
+		urls := map[string]string{}
+		for _, addr := range c.Addr {
+			urls[addr], _ = baseURL(addr) // check has accepted it
+		}
+		return urls, nil
 	}
 	if c.DatabaseURL != "" || len(c.Addr) > 0 { // the other one would be the demo's, and that of another service
-		return nil, "", usage(disagreef([]string{"addr", "database-url"}, "goes together with --database-url (or LIKEWISE_DATABASE_URL): give both, such as --addr 127.0.0.1:8080, or neither for the running demo"))
+		return nil, usage(disagreef([]string{"addr", "database-url"}, "goes together with --database-url (or LIKEWISE_DATABASE_URL): give both, such as --addr 127.0.0.1:8080, or neither for the running demo"))
 	}
 	state, err := demo.ReadState()
 	if err != nil {
-		return nil, "", fmt.Errorf("%w; without a demo, verify needs both --addr and --database-url", err)
+		return nil, fmt.Errorf("%w; without a demo, verify needs both --addr and --database-url", err)
 	}
-	return state.Doors(), state.DatabaseURL, nil
-}
-
-func doorsAt(addrs []string) ([]audit.Door, error) {
-	var doors []audit.Door
-	for _, addr := range addrs {
-		base, err := baseURL(addr)
-		if err != nil {
-			return nil, usage(err)
-		}
-		doors = append(doors, audit.Door{Name: addr, URL: base})
-	}
-	return doors, nil
+	return state.Doors(), nil
 }
 
 // tokenOrMinted lets a demo's counts be read even where they are private.
@@ -123,25 +117,23 @@ func (c *verifyCmd) tokenOrMinted() string {
 	return token
 }
 
-func (c *verifyCmd) audit(ctx context.Context, auditor *audit.Auditor, std streams) (audit.Report, error) {
-	if c.All {
-		return auditor.All(ctx, func(checked int) { fmt.Fprintf(std.err, "%s checked\n", counted(checked, "video")) })
+func (c *verifyCmd) verify(ctx context.Context, verifier verify.Verifier, std streams) (verify.Report, error) {
+	if !c.All {
+		return verifier.Videos(ctx, c.Videos)
 	}
-	var videos []storage.VideoID
-	for _, video := range c.Videos {
-		videos = append(videos, storage.VideoID(video))
-	}
-	return auditor.Videos(ctx, videos)
+	bar := newBar(std, "verifying", -1)
+	defer bar.Close() //nolint:errcheck // it only clears the line
+	return verifier.All(ctx, func(checked int) { _ = bar.Set(checked) })
 }
 
-func (c *verifyCmd) print(w io.Writer, report audit.Report) error {
+func (c *verifyCmd) print(w io.Writer, report verify.Report) error {
 	rows := report.Rows
 	if c.All {
 		rows = report.Wrong()
 	}
 	if c.JSON {
 		return printJSON(w, map[string]any{
-			"checked": report.Checked, "differ": report.Differences(), "changing": report.Changing(), "videos": rows,
+			"checked": report.Checked, "differ": len(report.Wrong()), "changing": report.Changing(), "videos": rows,
 		})
 	}
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
@@ -149,12 +141,16 @@ func (c *verifyCmd) print(w io.Writer, report audit.Report) error {
 		fmt.Fprintln(table, "\tlikes:\tshown\tstored\trecount\tdislikes:\tshown\tstored\trecount\t\t")
 	}
 	for _, row := range rows {
-		if row.Deleted && len(row.Shown) == 0 {
-			fmt.Fprintf(table, "%s, deleted\t\t-\t%d\t%d\t\t-\t%d\t%d\t%s\t\n", row.Video,
+		if len(row.Shown) == 0 {
+			why := "unavailable"
+			if row.Deleted {
+				why = "deleted"
+			}
+			fmt.Fprintf(table, "%s, %s\t\t-\t%d\t%d\t\t-\t%d\t%d\t%s\t\n", row.Video, why,
 				row.Stored.Likes, row.Recount.Likes, row.Stored.Dislikes, row.Recount.Dislikes, storedVerdict(row))
 		}
 		for _, shown := range row.Shown {
-			fmt.Fprintf(table, "%s in %s\t\t%d\t%d\t%d\t\t%d\t%d\t%d\t%s\t\n", row.Video, shown.Door,
+			fmt.Fprintf(table, "%s in %s\t\t%d\t%d\t%d\t\t%d\t%d\t%d\t%s\t\n", row.Video, shown.Node,
 				shown.Likes, row.Stored.Likes, row.Recount.Likes,
 				shown.Dislikes, row.Stored.Dislikes, row.Recount.Dislikes, verdict(row, shown))
 		}
@@ -162,7 +158,7 @@ func (c *verifyCmd) print(w io.Writer, report audit.Report) error {
 	if err := table.Flush(); err != nil {
 		return fmt.Errorf("writing the table: %w", err)
 	}
-	fmt.Fprintf(w, "%s checked, %d differ", counted(report.Checked, "video"), report.Differences())
+	fmt.Fprintf(w, "%s checked, %d differ", counted(report.Checked, "video"), len(report.Wrong()))
 	if n := report.Changing(); n > 0 {
 		fmt.Fprintf(w, "; %d changed too fast to compare what is shown", n)
 	}
@@ -170,16 +166,16 @@ func (c *verifyCmd) print(w io.Writer, report audit.Report) error {
 	return nil
 }
 
-func storedVerdict(row audit.Row) string {
+func storedVerdict(row verify.Row) string {
 	if row.Stored == row.Recount {
 		return "equal"
 	}
 	return "DIFFERS"
 }
 
-func verdict(row audit.Row, shown audit.Shown) string {
+func verdict(row verify.Row, shown verify.Shown) string {
 	switch {
-	case row.Right(shown):
+	case shown.Tally == row.Recount && row.Stored == row.Recount:
 		return "equal"
 	case row.Changing && row.Stored == row.Recount:
 		return "changing"

@@ -21,7 +21,7 @@ type videoCmd struct {
 }
 
 func (*videoCmd) Help() string {
-	return `Once it has answered, no node of any region takes a reaction that the state forbids. A deleted video comes back by active, with the reactions that it had, for as long as they were not cleaned up.
+	return `Once it has answered, no node of any region takes a reaction that the state forbids. A deleted video comes back by active, with the reactions that it had, for 7 days (the nodes' --deleted-retention). After that time, nodes remove its reactions.
 
 Example, while a demo runs:
   likewise video cat disabled

@@ -186,6 +186,29 @@ groups:
           summary: asynchronous counts are {{ $value | humanizeDuration }} behind the writes
           description: Search the logs for "projection failed". Without such a line, the database is too slow for the backlog.
 
+      - alert: LikewiseCountMismatch
+        expr: sum(increase(likewise_reconcile_mismatches_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: a stored count differed from its reactions
+          description: Run "likewise audits". Unless rows were changed by hand, report a bug.
+
+      - alert: LikewiseReconcileFails
+        expr: sum(increase(likewise_reconcile_failures_total[10m])) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: checks or repairs of counts keep failing
+          description: Search the logs for "reconcile failed".
+
+      - alert: LikewiseSweeperLags
+        expr: max(likewise_retention_lag_seconds) > 3600 or sum(increase(likewise_retention_failures_total[5m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: old rows are not deleted, and the database grows
+          description: Search the logs for "old rows". Otherwise check the projection, or raise --sweep-rate.
+
   - name: likewise-postgresql
     rules:
       - alert: LikewiseOldSnapshot

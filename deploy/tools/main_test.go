@@ -83,7 +83,7 @@ func requireParsed(t *testing.T, p program) {
 // elsewhere puts what is not on this machine to where it can be looked for.
 func (p prepared) elsewhere(flag, value string) string {
 	switch flag {
-	case "DATABASE_URL", "READ_URL", "REPLICA_URL":
+	case "DATABASE_URL", "READ_URL", "REPLICA_URL", "SWEEP_URL":
 		user, _, _ := strings.Cut(value, "@")
 		return user + "@127.0.0.1:1/likewise?sslmode=disable&connect_timeout=1"
 	case "PEER_CA":

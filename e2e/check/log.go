@@ -40,6 +40,8 @@ type Final struct {
 	Changes []Change
 	Rows    []Row
 	Shards  map[ShardKey]storage.Tally
+	// Repaired lists the counter shards with an audit record. Counts must be right without a repair.
+	Repaired []ShardKey
 	// Heads holds each slot's next offset.
 	Heads map[storage.Slot]int64
 }
@@ -88,6 +90,9 @@ func inOrder(changes []Change) []Change {
 func Replay(f Final) []Violation {
 	r := replayLog(inOrder(f.Changes))
 	violations := append(r.violations, r.compareRows(f.Rows)...)
+	for _, k := range f.Repaired {
+		violations = append(violations, Violation{Rule: Drift, Where: string(k.Video), What: fmt.Sprintf("reconcile repaired shard %d", k.Slot)})
+	}
 	return append(violations, r.compareShards(f.Shards)...)
 }
 
@@ -220,3 +225,7 @@ func (r *replayed) compareShards(shards map[ShardKey]storage.Tally) []Violation 
 }
 
 func slotName(s storage.Slot) string { return fmt.Sprintf("slot %d", s) }
+
+func tally(t storage.Tally) string {
+	return fmt.Sprintf("%d likes, %d dislikes", t.Likes, t.Dislikes)
+}

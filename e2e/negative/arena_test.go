@@ -70,7 +70,7 @@ func (s stage) build(t *testing.T, binary, off string) *arena {
 			Binary: binary, Regions: s.regions, NodesPerRegion: 1, RTT: wan.Uniform(s.rtt),
 			DatabaseURL: a.url, JWTSecret: secret,
 			Args: append([]string{"--gossip-rejoin", "500ms"}, s.args...),
-			Env:  []string{"LIKEWISE_UNGUARDED=" + off},
+			Env:  []string{"LIKEWISE_UNGUARDED=" + off, "LIKEWISE_RECONCILE_RATE=0"},
 		}
 		if s.linked && i == 0 {
 			cfg.DatabaseURLOf = a.throughLink(t)

@@ -2,6 +2,8 @@ package suite
 
 import (
 	"context"
+	"errors"
+	"slices"
 
 	"likewise/e2e/check/history"
 	"likewise/e2e/check/stored"
@@ -24,9 +26,15 @@ func (r *Runner) openWorld(ctx context.Context, setting Setting, dir string) (ve
 	if setting.Change != nil {
 		setting.Change(&cfg)
 	}
+	// Short lifetimes make the sweepers delete during the scenarios.
+	// Idempotency keys must outlive a scenario, because clients repeat any of its earlier requests.
+	cfg.Env = append(slices.Clip(cfg.Env), "LIKEWISE_TOMBSTONE_LIFETIME=5s", "LIKEWISE_CHANGES_RETENTION=40s", "LIKEWISE_IDEMPOTENCY_LIFETIME=3m")
 	w, err := world.Start(ctx, cfg)
 	if err != nil {
 		return nil, err
+	}
+	if err := stored.KeepDeletedChanges(ctx, w.DatabaseURL()); err != nil {
+		return nil, errors.Join(err, w.Close(context.WithoutCancel(ctx)))
 	}
 	return &hall{world: w, journal: NewJournal(w.DatabaseURL()), folder: dir}, nil
 }
@@ -83,7 +91,7 @@ func (h *hall) judge(ctx context.Context, s *Stage) (Verdict, error) {
 	ops := append(history.Ops(told.Ops()), s.recorded()...)
 	v, err := h.bench().Judge(ctx, s.withoutLostHistory(Evidence{
 		Ops: ops, Answers: history.Answers(told.Looks(0), told.Began()), States: history.States(told.Changes()),
-		Videos: part.Videos, Reborn: h.reborn(),
+		Videos: part.Videos, Reborn: h.reborn(), Sweeps: true,
 	}))
 	v.Add(part.Violations...)
 	return v, err

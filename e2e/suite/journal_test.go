@@ -81,11 +81,3 @@ func TestJournal(t *testing.T) {
 		require.Equal(t, check.RowsDiffer, p.Violations[0].Rule)
 	})
 }
-
-func TestDriftIsADistance(t *testing.T) {
-	t.Parallel()
-	require.EqualValues(t, 1+2+3, drift([]check.Counts{{
-		Rows: storage.Tally{Likes: 5, Dislikes: 1}, Stored: storage.Tally{Likes: 4, Dislikes: 1},
-		Shown: map[string]storage.Tally{"eu-1": {Likes: 7, Dislikes: 1}, "us-1": {Likes: 5, Dislikes: 4}},
-	}}))
-}

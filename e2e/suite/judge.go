@@ -14,6 +14,7 @@ import (
 	"likewise/e2e/check"
 	"likewise/e2e/check/history"
 	"likewise/e2e/traffic"
+	"likewise/e2e/verify"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/storage"
@@ -44,6 +45,8 @@ type Evidence struct {
 	// Reborn names the nodes that were started again meanwhile, which remember
 	// nothing of the counts that they showed before.
 	Reborn []string
+	// Sweeps means that tombstones may have been deleted meanwhile.
+	Sweeps bool
 }
 
 // Verdict is what a judge finds.
@@ -79,17 +82,30 @@ func (j *Judge) Judge(ctx context.Context, e Evidence) (Verdict, error) {
 	}
 	ops := slices.Concat(e.Ops, read)
 	v := Verdict{Checked: int64(len(ops)), Answers: int64(len(e.Answers))}
-	v.Add(check.Linearizable(ops, check.Options{States: e.States})...)
+	v.Add(check.Linearizable(ops, check.Options{States: e.States, Sweeps: e.Sweeps})...)
 	v.Add(check.Versions(ops)...)
 	v.Add(check.States(ops, e.States)...)
 	v.Add(e.answers()...)
-	counts, err := j.Counts(ctx, e.videos())
+	report, err := j.Counts(ctx, e.videos())
 	if err != nil {
 		return v, err
 	}
-	v.Add(check.Count(counts)...)
-	v.Drift = drift(counts)
+	for _, row := range report.Rows {
+		if row.Drift() != 0 || row.Deleted { // every scenario restores the videos that it deletes
+			v.Add(check.Violation{Rule: check.Drift, Where: string(row.Video), What: row.String()})
+			v.Drift += row.Drift()
+		}
+	}
 	return v, nil
+}
+
+// Counts compares the shown and the stored counts of videos with a recount.
+func (j *Judge) Counts(ctx context.Context, videos []string) (verify.Report, error) {
+	ids := make([]storage.VideoID, len(videos))
+	for i, video := range videos {
+		ids[i] = storage.VideoID(video)
+	}
+	return verify.Verifier{Store: j.Store, Nodes: j.Doors, WritesStopped: true}.Videos(ctx, ids)
 }
 
 // answers judges what was said of counts while clients ran.

@@ -86,41 +86,6 @@ func TestLost(t *testing.T) {
 	})
 }
 
-func TestDrift(t *testing.T) {
-	t.Parallel()
-
-	recount := map[string]Tally{"cat": {Likes: 3, Dislikes: 1}, "dog": {Likes: 2}}
-
-	t.Run("is zero where shown equals recount", func(t *testing.T) {
-		t.Parallel()
-		sum, diffs := Drift(map[string]map[string]Tally{"eu": recount, "us": recount}, recount)
-		require.Zero(t, sum)
-		require.Empty(t, diffs)
-	})
-	t.Run("adds up regions, likes and dislikes in both directions", func(t *testing.T) {
-		t.Parallel()
-		sum, diffs := Drift(map[string]map[string]Tally{
-			"eu": {"cat": {Likes: 5, Dislikes: 0}, "dog": {Likes: 2}},
-			"us": {"cat": {Likes: 2, Dislikes: 1}, "dog": {Likes: 2}},
-		}, recount)
-		require.EqualValues(t, 2+1+1, sum)
-		require.Equal(t, []Difference{
-			{Region: "eu", Video: "cat", Shown: Tally{5, 0}, Recount: Tally{3, 1}},
-			{Region: "us", Video: "cat", Shown: Tally{2, 1}, Recount: Tally{3, 1}},
-		}, diffs)
-	})
-	t.Run("a video that one side does not know counts as zero there", func(t *testing.T) {
-		t.Parallel()
-		sum, _ := Drift(map[string]map[string]Tally{"eu": {"cat": {Likes: 3, Dislikes: 1}, "ghost": {Likes: 1}}}, recount)
-		require.EqualValues(t, 2+1, sum)
-	})
-	t.Run("errors of opposite sign do not cancel out", func(t *testing.T) {
-		t.Parallel()
-		sum, _ := Drift(map[string]map[string]Tally{"eu": {"cat": {Likes: 2, Dislikes: 2}, "dog": {Likes: 2}}}, recount)
-		require.EqualValues(t, 2, sum)
-	})
-}
-
 func TestSummarizeCountsAChangeOnce(t *testing.T) {
 	t.Parallel()
 

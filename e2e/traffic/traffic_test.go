@@ -168,17 +168,6 @@ func TestTrafficFindsNothingWrongWithAModel(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, Lost(ops, final))
 
-	recount := m.recount()
-	var videos []string
-	for video := range recount {
-		videos = append(videos, video)
-	}
-	shown, err := traffic.Shown(t.Context(), "auditor", videos, time.Now())
-	require.NoError(t, err)
-	require.Len(t, shown, 2)
-	sum, diffs := Drift(shown, recount)
-	require.Zero(t, sum, "%v", diffs)
-
 	summary := Summarize(ops)
 	require.EqualValues(t, traffic.Figures().Acknowledged, summary.Acknowledged)
 	require.Equal(t, m.changes, summary.Changed, "every change of the model was acknowledged to someone, and none twice")

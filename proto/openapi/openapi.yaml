@@ -976,7 +976,7 @@ components:
                         - DISLIKE
                     type: string
                 version:
-                    description: Its version. The first is a number above all that this reaction ever had; from then on it goes up by one at every change.
+                    description: Its version. The first is a number above all that this reaction ever had; from then on it goes up by one at every change. 24 hours after an undo, the version reads as 0 again. So to expect NONE, send the expected version 0.
                     type: string
             type: object
         SetVideoStateRequest:

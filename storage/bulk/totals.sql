@@ -7,7 +7,8 @@ stored AS (
 SELECT count(*),
        coalesce(sum(counted.likes), 0)::INT8,
        coalesce(sum(counted.dislikes), 0)::INT8,
-       coalesce(sum(abs(coalesce(stored.likes, 0) - coalesce(counted.likes, 0)) + abs(coalesce(stored.dislikes, 0) - coalesce(counted.dislikes, 0))), 0)::INT8,
+       coalesce(sum(abs(coalesce(stored.likes, 0) - coalesce(counted.likes, 0)) + abs(coalesce(stored.dislikes, 0) - coalesce(counted.dislikes, 0))), 0)::INT8
+         + (SELECT count(*) FROM audits), -- a repair must not hide drift
        (SELECT count(*) FROM changes),
        (SELECT coalesce(sum(next_offset - 1), 0)::INT8 FROM slots)
   FROM counted FULL JOIN stored USING (video_id);

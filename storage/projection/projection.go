@@ -44,15 +44,8 @@ type backlog struct {
 
 // readBacklogs returns the backlogs of the given slots, if they are asynchronous. It adds
 // every asynchronous slot whose cursor was not written within takeOverAfter.
-func readBacklogs(ctx context.Context, store *storage.Store, slots []storage.Slot) (backlogs []backlog, err error) {
-	err = store.Transact(ctx, func(_ context.Context, tx *storage.Tx) error {
-		tx.Queue("projection_read_backlogs", slots, takeOverAfter.Seconds()).Query(func(rows pgx.Rows) (err error) {
-			backlogs, err = pgx.CollectRows(rows, pgx.RowToStructByPos[backlog])
-			return err
-		})
-		return nil
-	})
-	return backlogs, err
+func readBacklogs(ctx context.Context, store *storage.Store, slots []storage.Slot) ([]backlog, error) {
+	return storage.Collect(ctx, store.Transact, pgx.RowToStructByPos[backlog], "projection_read_backlogs", slots, takeOverAfter.Seconds())
 }
 
 // step is the part of some backlogs that one transaction applies, as columns for SQL.
@@ -155,7 +148,7 @@ func catchUp(ctx context.Context, store *storage.Store, backlogs []backlog, appl
 		case damaged(err) && half > 0:
 			return cmp.Or(catchUp(ctx, store, backlogs[:half], applied), catchUp(ctx, store, backlogs[half:], applied))
 		case damaged(err):
-			return fmt.Errorf("slot %d: %w", backlogs[0].Slot, err)
+			return fmt.Errorf(`slot %d: %w; "likewise reconcile --slots %[1]d" repairs wrong counts`, backlogs[0].Slot, err)
 		case err != nil:
 			return err
 		}

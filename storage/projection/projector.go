@@ -76,10 +76,7 @@ func (p *Projector) Run(ctx context.Context) {
 		case changes > 0:
 			interval = busyInterval
 		}
-		select {
-		case <-time.After(interval - time.Since(began)):
-		case <-ctx.Done():
-		}
+		storage.Sleep(ctx, interval-time.Since(began))
 	}
 }
 

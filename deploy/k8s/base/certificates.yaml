@@ -78,3 +78,16 @@ spec:
   privateKey: {algorithm: RSA, size: 2048, rotationPolicy: Always}
   duration: 2160h
   renewBefore: 720h
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: likewise-sweep
+spec:
+  secretName: likewise-sweep
+  commonName: likewise_sweep
+  issuerRef: {name: likewise-ca, kind: ClusterIssuer}
+  usages: [digital signature, client auth]
+  privateKey: {algorithm: RSA, size: 2048, rotationPolicy: Always}
+  duration: 2160h
+  renewBefore: 720h

@@ -4,6 +4,7 @@ package stored
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/jackc/pgx/v5"
@@ -29,6 +30,20 @@ func Part(ctx context.Context, url string, from map[storage.Slot]int64, prefix s
 	return part, nil
 }
 
+// KeepDeletedChanges copies each change that a sweeper deletes, so that Part still reads the whole log.
+func KeepDeletedChanges(ctx context.Context, url string) error {
+	conn, err := pgx.Connect(ctx, url)
+	if err != nil {
+		return err
+	}
+	defer conn.Close(context.WithoutCancel(ctx)) //nolint:errcheck // everything is committed
+	_, err = conn.Exec(ctx, `CREATE TABLE deleted_changes (LIKE changes INCLUDING INDEXES);
+		CREATE VIEW all_changes AS TABLE changes UNION ALL TABLE deleted_changes;
+		CREATE FUNCTION keep_change() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO deleted_changes SELECT OLD.*; RETURN NULL; END';
+		CREATE TRIGGER keep AFTER DELETE ON changes FOR EACH ROW EXECUTE FUNCTION keep_change()`)
+	return err
+}
+
 // snapshot reads by a connection of its own, in one snapshot.
 func snapshot(ctx context.Context, url string, read func(pgx.Tx) error) error {
 	conn, err := pgx.Connect(ctx, url)
@@ -47,10 +62,14 @@ func readPart(ctx context.Context, tx pgx.Tx, from map[storage.Slot]int64, prefi
 	if err != nil {
 		return part, err
 	}
+	var log string
+	if err := tx.QueryRow(ctx, "SELECT coalesce(to_regclass('all_changes')::TEXT, 'changes')").Scan(&log); err != nil {
+		return part, err
+	}
 	slots, offsets := starts(part.Heads, from)
 	var c check.Change
 	err = each(ctx, tx, `SELECT slot, log_offset, video_id, user_id, previous, next, version, counter_slot
-		FROM changes JOIN unnest($1::INT8[], $2::INT8[]) AS s (slot, first) USING (slot)
+		FROM `+log+` JOIN unnest($1::INT8[], $2::INT8[]) AS s (slot, first) USING (slot)
 		WHERE log_offset >= first ORDER BY slot, log_offset`, []any{slots, offsets},
 		[]any{&c.Slot, &c.Offset, &c.Key.Video, &c.Key.User, &c.Previous, &c.Next, &c.Version, &c.CounterSlot},
 		func() { part.Changes = append(part.Changes, c) })
@@ -71,7 +90,8 @@ func readPart(ctx context.Context, tx pgx.Tx, from map[storage.Slot]int64, prefi
 		FROM counter_shards WHERE left(video_id, length($1)) = $1`, []any{prefix},
 		[]any{&k.Video, &k.Slot, &tally.Likes, &tally.Dislikes},
 		func() { part.Shards[k] = tally })
-	return part, err
+	return part, errors.Join(err, each(ctx, tx, `SELECT video_id, counter_slot FROM audits WHERE left(video_id, length($1)) = $1`, []any{prefix},
+		[]any{&k.Video, &k.Slot}, func() { part.Repaired = append(part.Repaired, k) }))
 }
 
 // starts is where reading starts in every slot.

@@ -11,6 +11,7 @@ import (
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -150,11 +151,443 @@ func (x *SetVideoStateResponse) GetGeneration() int64 {
 	return 0
 }
 
+// VerifyVideoRequest names the video to verify.
+type VerifyVideoRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in SetReactionRequest.
+	VideoId       string `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VerifyVideoRequest) Reset() {
+	*x = VerifyVideoRequest{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VerifyVideoRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VerifyVideoRequest) ProtoMessage() {}
+
+func (x *VerifyVideoRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VerifyVideoRequest.ProtoReflect.Descriptor instead.
+func (*VerifyVideoRequest) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *VerifyVideoRequest) GetVideoId() string {
+	if x != nil {
+		return x.VideoId
+	}
+	return ""
+}
+
+// VerifyVideoResponse compares a video's counts. They are right if drifts is empty.
+type VerifyVideoResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The counts that this node shows. They may be older than the other two fields.
+	// Absent if the node shows no counts, as for a deleted video.
+	Shown *Counts `protobuf:"bytes,1,opt,name=shown,proto3" json:"shown,omitempty"`
+	// The sum of the counter shards, plus the changes that are not projected yet.
+	Stored *Tally `protobuf:"bytes,2,opt,name=stored,proto3" json:"stored,omitempty"`
+	// The sum of the reactions, at the same moment as stored.
+	Recount       *Tally   `protobuf:"bytes,3,opt,name=recount,proto3" json:"recount,omitempty"`
+	Drifts        []*Drift `protobuf:"bytes,4,rep,name=drifts,proto3" json:"drifts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VerifyVideoResponse) Reset() {
+	*x = VerifyVideoResponse{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VerifyVideoResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VerifyVideoResponse) ProtoMessage() {}
+
+func (x *VerifyVideoResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VerifyVideoResponse.ProtoReflect.Descriptor instead.
+func (*VerifyVideoResponse) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *VerifyVideoResponse) GetShown() *Counts {
+	if x != nil {
+		return x.Shown
+	}
+	return nil
+}
+
+func (x *VerifyVideoResponse) GetStored() *Tally {
+	if x != nil {
+		return x.Stored
+	}
+	return nil
+}
+
+func (x *VerifyVideoResponse) GetRecount() *Tally {
+	if x != nil {
+		return x.Recount
+	}
+	return nil
+}
+
+func (x *VerifyVideoResponse) GetDrifts() []*Drift {
+	if x != nil {
+		return x.Drifts
+	}
+	return nil
+}
+
+// Tally is a number of likes and dislikes.
+type Tally struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Likes         int64                  `protobuf:"varint,1,opt,name=likes,proto3" json:"likes,omitempty"`
+	Dislikes      int64                  `protobuf:"varint,2,opt,name=dislikes,proto3" json:"dislikes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Tally) Reset() {
+	*x = Tally{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Tally) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Tally) ProtoMessage() {}
+
+func (x *Tally) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Tally.ProtoReflect.Descriptor instead.
+func (*Tally) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Tally) GetLikes() int64 {
+	if x != nil {
+		return x.Likes
+	}
+	return 0
+}
+
+func (x *Tally) GetDislikes() int64 {
+	if x != nil {
+		return x.Dislikes
+	}
+	return 0
+}
+
+// Drift is a counter shard that differed from its reactions.
+type Drift struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	CounterSlot int64                  `protobuf:"varint,1,opt,name=counter_slot,json=counterSlot,proto3" json:"counter_slot,omitempty"`
+	// The wrong counts: the value before a repair.
+	Stored *Tally `protobuf:"bytes,2,opt,name=stored,proto3" json:"stored,omitempty"`
+	// The right counts: the value after a repair.
+	Recount *Tally `protobuf:"bytes,3,opt,name=recount,proto3" json:"recount,omitempty"`
+	// The probable cause, guessed from the numbers. The text may change.
+	Cause         string `protobuf:"bytes,4,opt,name=cause,proto3" json:"cause,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Drift) Reset() {
+	*x = Drift{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Drift) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Drift) ProtoMessage() {}
+
+func (x *Drift) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Drift.ProtoReflect.Descriptor instead.
+func (*Drift) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Drift) GetCounterSlot() int64 {
+	if x != nil {
+		return x.CounterSlot
+	}
+	return 0
+}
+
+func (x *Drift) GetStored() *Tally {
+	if x != nil {
+		return x.Stored
+	}
+	return nil
+}
+
+func (x *Drift) GetRecount() *Tally {
+	if x != nil {
+		return x.Recount
+	}
+	return nil
+}
+
+func (x *Drift) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+// ListAuditsRequest asks for one page of audit records.
+type ListAuditsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty selects all videos.
+	VideoId string `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
+	// 0 means 100.
+	PageSize int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The next_page_token of the previous page, or empty for the first page.
+	PageToken     string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListAuditsRequest) Reset() {
+	*x = ListAuditsRequest{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListAuditsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListAuditsRequest) ProtoMessage() {}
+
+func (x *ListAuditsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListAuditsRequest.ProtoReflect.Descriptor instead.
+func (*ListAuditsRequest) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ListAuditsRequest) GetVideoId() string {
+	if x != nil {
+		return x.VideoId
+	}
+	return ""
+}
+
+func (x *ListAuditsRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListAuditsRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+// ListAuditsResponse is one page of audit records.
+type ListAuditsResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Audits []*Audit               `protobuf:"bytes,1,rep,name=audits,proto3" json:"audits,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListAuditsResponse) Reset() {
+	*x = ListAuditsResponse{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListAuditsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListAuditsResponse) ProtoMessage() {}
+
+func (x *ListAuditsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListAuditsResponse.ProtoReflect.Descriptor instead.
+func (*ListAuditsResponse) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ListAuditsResponse) GetAudits() []*Audit {
+	if x != nil {
+		return x.Audits
+	}
+	return nil
+}
+
+func (x *ListAuditsResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+// Audit records the repair of one counter shard.
+type Audit struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	VideoId string                 `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
+	Drift   *Drift                 `protobuf:"bytes,2,opt,name=drift,proto3" json:"drift,omitempty"`
+	// The node or the administrator that made the repair.
+	Actor         string                 `protobuf:"bytes,3,opt,name=actor,proto3" json:"actor,omitempty"`
+	Time          *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=time,proto3" json:"time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Audit) Reset() {
+	*x = Audit{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Audit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Audit) ProtoMessage() {}
+
+func (x *Audit) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Audit.ProtoReflect.Descriptor instead.
+func (*Audit) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Audit) GetVideoId() string {
+	if x != nil {
+		return x.VideoId
+	}
+	return ""
+}
+
+func (x *Audit) GetDrift() *Drift {
+	if x != nil {
+		return x.Drift
+	}
+	return nil
+}
+
+func (x *Audit) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+func (x *Audit) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
 var File_likewise_v1_admin_proto protoreflect.FileDescriptor
 
 const file_likewise_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x17likewise/v1/admin.proto\x12\vlikewise.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1alikewise/v1/reaction.proto\"\xb0\x02\n" +
+	"\x17likewise/v1/admin.proto\x12\vlikewise.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1alikewise/v1/reaction.proto\"\xb0\x02\n" +
 	"\x14SetVideoStateRequest\x12\xa1\x01\n" +
 	"\bvideo_id\x18\x01 \x01(\tB\x85\x01\xbaH\x81\x01\xba\x01~\n" +
 	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{1,128}$')R\avideoId\x12t\n" +
@@ -166,9 +599,43 @@ const file_likewise_v1_admin_proto_rawDesc = "" +
 	"\achanged\x18\x03 \x01(\bR\achanged\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x04 \x01(\x03R\n" +
-	"generation2\x8e\x01\n" +
+	"generation\"\xb8\x01\n" +
+	"\x12VerifyVideoRequest\x12\xa1\x01\n" +
+	"\bvideo_id\x18\x01 \x01(\tB\x85\x01\xbaH\x81\x01\xba\x01~\n" +
+	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{1,128}$')R\avideoId\"\xc6\x01\n" +
+	"\x13VerifyVideoResponse\x12)\n" +
+	"\x05shown\x18\x01 \x01(\v2\x13.likewise.v1.CountsR\x05shown\x12*\n" +
+	"\x06stored\x18\x02 \x01(\v2\x12.likewise.v1.TallyR\x06stored\x12,\n" +
+	"\arecount\x18\x03 \x01(\v2\x12.likewise.v1.TallyR\arecount\x12*\n" +
+	"\x06drifts\x18\x04 \x03(\v2\x12.likewise.v1.DriftR\x06drifts\"9\n" +
+	"\x05Tally\x12\x14\n" +
+	"\x05likes\x18\x01 \x01(\x03R\x05likes\x12\x1a\n" +
+	"\bdislikes\x18\x02 \x01(\x03R\bdislikes\"\x9a\x01\n" +
+	"\x05Drift\x12!\n" +
+	"\fcounter_slot\x18\x01 \x01(\x03R\vcounterSlot\x12*\n" +
+	"\x06stored\x18\x02 \x01(\v2\x12.likewise.v1.TallyR\x06stored\x12,\n" +
+	"\arecount\x18\x03 \x01(\v2\x12.likewise.v1.TallyR\arecount\x12\x14\n" +
+	"\x05cause\x18\x04 \x01(\tR\x05cause\"\xb4\x02\n" +
+	"\x11ListAuditsRequest\x12\xa1\x01\n" +
+	"\bvideo_id\x18\x01 \x01(\tB\x85\x01\xbaH\x81\x01\xba\x01~\n" +
+	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{0,128}$')R\avideoId\x12\\\n" +
+	"\tpage_size\x18\x02 \x01(\x05B?\xbaH<\xba\x019\n" +
+	"\tpage_size\x12\x11must be 0 to 1000\x1a\x19this >= 0 && this <= 1000R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x03 \x01(\tR\tpageToken\"h\n" +
+	"\x12ListAuditsResponse\x12*\n" +
+	"\x06audits\x18\x01 \x03(\v2\x12.likewise.v1.AuditR\x06audits\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x92\x01\n" +
+	"\x05Audit\x12\x19\n" +
+	"\bvideo_id\x18\x01 \x01(\tR\avideoId\x12(\n" +
+	"\x05drift\x18\x02 \x01(\v2\x12.likewise.v1.DriftR\x05drift\x12\x14\n" +
+	"\x05actor\x18\x03 \x01(\tR\x05actor\x12.\n" +
+	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time2\xb9\x02\n" +
 	"\fAdminService\x12~\n" +
-	"\rSetVideoState\x12!.likewise.v1.SetVideoStateRequest\x1a\".likewise.v1.SetVideoStateResponse\"&\x82\xd3\xe4\x93\x02 :\x01*\x1a\x1b/v1/videos/{video_id}/stateB'Z%likewise/proto/likewise/v1;likewisev1b\x06proto3"
+	"\rSetVideoState\x12!.likewise.v1.SetVideoStateRequest\x1a\".likewise.v1.SetVideoStateResponse\"&\x82\xd3\xe4\x93\x02 :\x01*\x1a\x1b/v1/videos/{video_id}/state\x12U\n" +
+	"\vVerifyVideo\x12\x1f.likewise.v1.VerifyVideoRequest\x1a .likewise.v1.VerifyVideoResponse\"\x03\x90\x02\x01\x12R\n" +
+	"\n" +
+	"ListAudits\x12\x1e.likewise.v1.ListAuditsRequest\x1a\x1f.likewise.v1.ListAuditsResponse\"\x03\x90\x02\x01B'Z%likewise/proto/likewise/v1;likewisev1b\x06proto3"
 
 var (
 	file_likewise_v1_admin_proto_rawDescOnce sync.Once
@@ -182,23 +649,45 @@ func file_likewise_v1_admin_proto_rawDescGZIP() []byte {
 	return file_likewise_v1_admin_proto_rawDescData
 }
 
-var file_likewise_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_likewise_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_likewise_v1_admin_proto_goTypes = []any{
 	(*SetVideoStateRequest)(nil),  // 0: likewise.v1.SetVideoStateRequest
 	(*SetVideoStateResponse)(nil), // 1: likewise.v1.SetVideoStateResponse
-	(VideoState)(0),               // 2: likewise.v1.VideoState
+	(*VerifyVideoRequest)(nil),    // 2: likewise.v1.VerifyVideoRequest
+	(*VerifyVideoResponse)(nil),   // 3: likewise.v1.VerifyVideoResponse
+	(*Tally)(nil),                 // 4: likewise.v1.Tally
+	(*Drift)(nil),                 // 5: likewise.v1.Drift
+	(*ListAuditsRequest)(nil),     // 6: likewise.v1.ListAuditsRequest
+	(*ListAuditsResponse)(nil),    // 7: likewise.v1.ListAuditsResponse
+	(*Audit)(nil),                 // 8: likewise.v1.Audit
+	(VideoState)(0),               // 9: likewise.v1.VideoState
+	(*Counts)(nil),                // 10: likewise.v1.Counts
+	(*timestamppb.Timestamp)(nil), // 11: google.protobuf.Timestamp
 }
 var file_likewise_v1_admin_proto_depIdxs = []int32{
-	2, // 0: likewise.v1.SetVideoStateRequest.state:type_name -> likewise.v1.VideoState
-	2, // 1: likewise.v1.SetVideoStateResponse.state:type_name -> likewise.v1.VideoState
-	2, // 2: likewise.v1.SetVideoStateResponse.previous_state:type_name -> likewise.v1.VideoState
-	0, // 3: likewise.v1.AdminService.SetVideoState:input_type -> likewise.v1.SetVideoStateRequest
-	1, // 4: likewise.v1.AdminService.SetVideoState:output_type -> likewise.v1.SetVideoStateResponse
-	4, // [4:5] is the sub-list for method output_type
-	3, // [3:4] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	9,  // 0: likewise.v1.SetVideoStateRequest.state:type_name -> likewise.v1.VideoState
+	9,  // 1: likewise.v1.SetVideoStateResponse.state:type_name -> likewise.v1.VideoState
+	9,  // 2: likewise.v1.SetVideoStateResponse.previous_state:type_name -> likewise.v1.VideoState
+	10, // 3: likewise.v1.VerifyVideoResponse.shown:type_name -> likewise.v1.Counts
+	4,  // 4: likewise.v1.VerifyVideoResponse.stored:type_name -> likewise.v1.Tally
+	4,  // 5: likewise.v1.VerifyVideoResponse.recount:type_name -> likewise.v1.Tally
+	5,  // 6: likewise.v1.VerifyVideoResponse.drifts:type_name -> likewise.v1.Drift
+	4,  // 7: likewise.v1.Drift.stored:type_name -> likewise.v1.Tally
+	4,  // 8: likewise.v1.Drift.recount:type_name -> likewise.v1.Tally
+	8,  // 9: likewise.v1.ListAuditsResponse.audits:type_name -> likewise.v1.Audit
+	5,  // 10: likewise.v1.Audit.drift:type_name -> likewise.v1.Drift
+	11, // 11: likewise.v1.Audit.time:type_name -> google.protobuf.Timestamp
+	0,  // 12: likewise.v1.AdminService.SetVideoState:input_type -> likewise.v1.SetVideoStateRequest
+	2,  // 13: likewise.v1.AdminService.VerifyVideo:input_type -> likewise.v1.VerifyVideoRequest
+	6,  // 14: likewise.v1.AdminService.ListAudits:input_type -> likewise.v1.ListAuditsRequest
+	1,  // 15: likewise.v1.AdminService.SetVideoState:output_type -> likewise.v1.SetVideoStateResponse
+	3,  // 16: likewise.v1.AdminService.VerifyVideo:output_type -> likewise.v1.VerifyVideoResponse
+	7,  // 17: likewise.v1.AdminService.ListAudits:output_type -> likewise.v1.ListAuditsResponse
+	15, // [15:18] is the sub-list for method output_type
+	12, // [12:15] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_likewise_v1_admin_proto_init() }
@@ -213,7 +702,7 @@ func file_likewise_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_likewise_v1_admin_proto_rawDesc), len(file_likewise_v1_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -276,7 +276,8 @@ type SetReactionResponse struct {
 	// The reaction now.
 	Reaction Reaction `protobuf:"varint,1,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
 	// Its version. The first is a number above all that this reaction ever had;
-	// from then on it goes up by one at every change.
+	// from then on it goes up by one at every change. 24 hours after an undo, the
+	// version reads as 0 again. So to expect NONE, send the expected version 0.
 	Version int64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	// The reaction before.
 	PreviousReaction Reaction `protobuf:"varint,3,opt,name=previous_reaction,json=previousReaction,proto3,enum=likewise.v1.Reaction" json:"previous_reaction,omitempty"`

@@ -134,7 +134,7 @@ func firstTwice(names []string) string {
 
 // refuseAsOf is for what may not stand beside or behind AS OF SYSTEM TIME.
 func refuseAsOf(st *statement) *refusal {
-	if !strings.Contains(strings.ToUpper(st.sent), "AS OF SYSTEM TIME") {
+	if sql := strings.ToUpper(st.sent); !strings.Contains(sql, "AS OF SYSTEM TIME") || strings.HasPrefix(sql, "BEGIN READ ONLY AS OF") { // that snapshot is of the present here
 		return nil
 	}
 	found := asOfPattern.FindAllStringSubmatchIndex(st.sent, -1)

@@ -43,8 +43,8 @@ func Write(tb testing.TB, store *storage.Store, video, user string, desired stor
 
 // Random returns a source of random writes to video-0, video-1 and so on.
 func Random(videos, users int) func() storage.Set {
-	return func() storage.Set { //nolint:gosec // no secret
-		return Set(fmt.Sprint("video-", rand.N(videos)), fmt.Sprint("user-", rand.N(users)), rand.N(storage.Dislike+1))
+	return func() storage.Set {
+		return Set(fmt.Sprint("video-", rand.N(videos)), fmt.Sprint("user-", rand.N(users)), rand.N(storage.Dislike+1)) //nolint:gosec // no secret
 	}
 }
 

@@ -23,10 +23,10 @@ func Main(m *testing.M, job func(context.Context, *storage.Store)) {
 		storagetest.Main(m)
 		return
 	}
-	ctx := context.Background() //nolint:forbidigo // the start of a process
+	ctx := context.Background()
 	store, err := storage.Open(ctx, storage.Config{URL: url})
 	if err != nil {
-		panic(err)
+		panic(err) //nolint:forbidigo // the parent test has just opened this database
 	}
 	job(ctx, store)
 }
@@ -43,19 +43,36 @@ func Start(tb testing.TB, url string) *process.Process {
 }
 
 // StopInTransaction starts the package's job, and sends it SIGSTOP in the middle of a
-// transaction. lock is a statement that locks rows which this transaction needs. It
-// releases the lock before it returns. No other job may wait for these rows.
+// transaction. lock is a statement that locks rows which this transaction needs. The lock
+// is released after the signal. No other job may wait for these rows.
 func StopInTransaction(tb testing.TB, url, lock string) *process.Process {
+	tb.Helper()
+	return signalInTransaction(tb, url, lock, syscall.SIGSTOP)
+}
+
+// KillInTransaction is StopInTransaction with SIGKILL.
+func KillInTransaction(tb testing.TB, url, lock string) *process.Process {
+	tb.Helper()
+	return signalInTransaction(tb, url, lock, syscall.SIGKILL)
+}
+
+func signalInTransaction(tb testing.TB, url, lock string, signal syscall.Signal) *process.Process {
 	tb.Helper()
 	conn := storagetest.Conn(tb, url)
 	Exec(tb, conn, "BEGIN; "+lock)
 	child := Start(tb, url)
+	UntilBlocking(tb, conn)
+	require.NoError(tb, child.Signal(signal))
+	Exec(tb, conn, "ROLLBACK")
+	return child
+}
+
+// UntilBlocking waits until another session waits for a lock that conn holds.
+func UntilBlocking(tb testing.TB, conn *pgx.Conn) {
+	tb.Helper()
 	Until(tb, "the job waits for the lock", func() bool {
 		return Number(tb, conn, "SELECT count(*) FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid))") > 0
 	})
-	require.NoError(tb, child.Signal(syscall.SIGSTOP))
-	Exec(tb, conn, "ROLLBACK")
-	return child
 }
 
 // Exec runs SQL.

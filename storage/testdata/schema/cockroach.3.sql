@@ -224,8 +224,37 @@ SELECT 'counts', g, 1, 'infinity'::TIMESTAMPTZ, now() FROM generate_series(0, 25
 -- Count reads also read the cursors, so old cursors must stay as long as old counter shards.
 ALTER TABLE public.cursors CONFIGURE ZONE USING gc.ttlseconds = 3600;
 
+-- The last key that a job has finished, for jobs that walk through a table instead of the log.
+ALTER TABLE public.cursors ADD COLUMN IF NOT EXISTS last_key TEXT NOT NULL DEFAULT '';
+
+-- The reconciler's walk through all videos has one cursor, in slot 0.
+INSERT INTO public.cursors (name, slot, next_offset, as_of, updated_at) VALUES ('reconcile', 0, 1, now(), now()) ON CONFLICT (name, slot) DO NOTHING;
+
+-- One row for each repair of a counter shard. repair counts a shard's repairs from 1, so two repairs of one measurement collide.
+CREATE TABLE IF NOT EXISTS public.audits (
+    video_id        TEXT        NOT NULL,
+    counter_slot    INT8        NOT NULL,
+    repair          INT8        NOT NULL,
+    home_region public.crdb_internal_region NOT NULL AS (
+        CASE WHEN counter_slot <= 85 THEN 'us-east1' WHEN counter_slot <= 170 THEN 'europe-west1' ELSE 'asia-northeast1' END) STORED,
+    likes_before    INT8        NOT NULL,
+    dislikes_before INT8        NOT NULL,
+    likes_after     INT8        NOT NULL,
+    dislikes_after  INT8        NOT NULL,
+    cause           TEXT        NOT NULL,
+    actor           TEXT        NOT NULL,
+    created_at      TIMESTAMPTZ NOT NULL,
+    CONSTRAINT audits_pkey PRIMARY KEY (video_id, counter_slot, repair)
+) LOCALITY REGIONAL BY ROW AS home_region;
+
+-- Audit records are listed newest first.
+CREATE INDEX IF NOT EXISTS audits_by_time ON public.audits (created_at, video_id, counter_slot);
+
+-- The sweeper finds tombstones by their age.
+CREATE INDEX CONCURRENTLY IF NOT EXISTS reactions_tombstones ON public.reactions (slot, updated_at) WHERE reaction = 0;
+
 -- The version is stored last: it marks the schema as complete.
-INSERT INTO public.likewise_versions (version, oldest_binary) VALUES (2, 2)
+INSERT INTO public.likewise_versions (version, oldest_binary) VALUES (4, 2)
     ON CONFLICT (version) DO NOTHING;
 
 -- A node's writes log in as likewise_write. It has no password: give it one, or certificates.
@@ -241,7 +270,7 @@ GRANT USAGE ON SCHEMA public TO likewise_write;
 GRANT SELECT ON TABLE public.topology, public.placements TO likewise_write;
 
 -- A node's writes.
-GRANT SELECT, INSERT ON TABLE public.changes TO likewise_write;
+GRANT SELECT, INSERT ON TABLE public.changes, public.audits TO likewise_write;
 
 -- A node's writes.
 GRANT SELECT, UPDATE ON TABLE public.slots, public.cursors TO likewise_write;
@@ -268,7 +297,7 @@ GRANT CONNECT ON DATABASE "likewise" TO likewise_read;
 GRANT USAGE ON SCHEMA public TO likewise_read;
 
 -- A node's strong reads.
-GRANT SELECT ON TABLE public.topology, public.placements, public.videos, public.reactions, public.counter_shards, public.changes, public.cursors TO likewise_read;
+GRANT SELECT ON TABLE public.topology, public.placements, public.videos, public.reactions, public.counter_shards, public.changes, public.cursors, public.audits TO likewise_read;
 
 -- A node's strong reads: a limit of every session.
 ALTER ROLE likewise_read SET default_transaction_read_only = 'on';
@@ -293,6 +322,33 @@ ALTER ROLE likewise_stale SET default_transaction_read_only = 'on';
 
 -- A node's follower reads: a limit of every session.
 ALTER ROLE likewise_stale SET statement_timeout = '1000';
+
+-- A node's deletions log in as likewise_sweep. It has no password: give it one, or certificates.
+CREATE ROLE IF NOT EXISTS likewise_sweep LOGIN;
+
+-- A node's deletions reach the database.
+GRANT CONNECT ON DATABASE "likewise" TO likewise_sweep;
+
+-- A node's deletions see its tables.
+GRANT USAGE ON SCHEMA public TO likewise_sweep;
+
+-- A node's deletions.
+GRANT SELECT, DELETE ON TABLE public.reactions, public.changes, public.idempotency TO likewise_sweep;
+
+-- A node's deletions.
+GRANT SELECT, UPDATE ON TABLE public.slots TO likewise_sweep;
+
+-- A node's deletions.
+GRANT SELECT, INSERT, UPDATE ON TABLE public.cursors TO likewise_sweep;
+
+-- A node's deletions: a limit of every session.
+ALTER ROLE likewise_sweep SET idle_in_transaction_session_timeout = '2000';
+
+-- A node's deletions: a limit of every session.
+ALTER ROLE likewise_sweep SET lock_timeout = '3000';
+
+-- A node's deletions: a limit of every session.
+ALTER ROLE likewise_sweep SET statement_timeout = '4000';
 
 -- A node reads how many writes of one statement the cluster sends at once, and makes its batches as big.
 GRANT SYSTEM VIEWCLUSTERSETTING TO likewise_write;

@@ -15,3 +15,6 @@ ALTER TABLE public."idempotency" DROP COLUMN IF EXISTS home_region;
 
 -- Where rows of cursors lay by placement 1.
 ALTER TABLE public."cursors" DROP COLUMN IF EXISTS home_region;
+
+-- Where rows of audits lay by placement 1.
+ALTER TABLE public."audits" DROP COLUMN IF EXISTS home_region;

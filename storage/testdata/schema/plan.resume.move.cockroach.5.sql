@@ -53,6 +53,18 @@ ALTER TABLE public."cursors" SET (schema_locked = false);
 -- This rewrites cursors.
 ALTER TABLE public."cursors" SET LOCALITY REGIONAL BY ROW AS home_region_2;
 
+-- Where each row of audits is to lie.
+-- This rewrites audits.
+ALTER TABLE public."audits" ADD COLUMN IF NOT EXISTS home_region_2 public.crdb_internal_region NOT NULL AS (
+        CASE WHEN counter_slot <= 42 THEN 'us-east1' WHEN counter_slot <= 51 THEN 'southamerica-east1' WHEN counter_slot <= 94 THEN 'us-west1' WHEN counter_slot <= 102 THEN 'southamerica-east1' WHEN counter_slot <= 145 THEN 'europe-west1' WHEN counter_slot <= 153 THEN 'southamerica-east1' WHEN counter_slot <= 196 THEN 'europe-west4' WHEN counter_slot <= 204 THEN 'southamerica-east1' WHEN counter_slot <= 246 THEN 'asia-northeast1' ELSE 'southamerica-east1' END) STORED;
+
+-- Opens audits to the change that follows, where the version locks tables.
+ALTER TABLE public."audits" SET (schema_locked = false);
+
+-- The rows of audits move.
+-- This rewrites audits.
+ALTER TABLE public."audits" SET LOCALITY REGIONAL BY ROW AS home_region_2;
+
 -- The rows have moved: writes name their new regions from now on, and the regions serve the slots that they hold. Running nodes read the higher epoch and both within seconds.
 WITH moved AS (
     INSERT INTO public.placements (placement, slot, region)
@@ -66,6 +78,6 @@ SELECT 2, slot, region FROM moved
 
 -- Note: Have nodes in southamerica-east1 once the new epoch is in force. Until they are up, the next region serves their slots.
 
--- Note: This rewrites reactions, counter_shards, changes, idempotency, cursors: every row is read and written again, which takes hours where there are billions, up to three times their space meanwhile, and capacity that requests would have. Nodes go on to serve. Look at SHOW JOBS.
+-- Note: This rewrites reactions, counter_shards, changes, idempotency, cursors, audits: every row is read and written again, which takes hours where there are billions, up to three times their space meanwhile, and capacity that requests would have. Nodes go on to serve. Look at SHOW JOBS.
 
 -- Note: When all nodes have read the new epoch, the same plan drops the old columns.

@@ -6,7 +6,8 @@ import (
 	"net/http"
 	"time"
 
-	"likewise/cmd/likewise/internal/audit"
+	"likewise/e2e/traffic"
+	"likewise/e2e/verify"
 	"likewise/storage"
 	"likewise/storage/bulk"
 )
@@ -72,19 +73,13 @@ func (r *run) checkShown(ctx context.Context, result *Result, at target, videos 
 	defer store.Close()
 	transport := &http.Transport{}
 	defer transport.CloseIdleConnections()
-	var doors []audit.Door
+	verifier := verify.Verifier{Store: store, Nodes: verify.Nodes{}, WritesStopped: true}
 	for _, door := range at.doors {
-		doors = append(doors, audit.Door{Name: door, URL: "http://" + door})
+		verifier.Nodes[door] = traffic.Dial(&http.Client{Transport: transport}, door)
 	}
-	report, err := audit.New(store, doors, &http.Client{Transport: transport, Timeout: checkTimeout}, "").Videos(ctx, videos)
-	if err != nil {
-		return err
-	}
+	report, err := verifier.Videos(ctx, videos)
 	for _, row := range report.Wrong() {
-		for _, shown := range row.Shown {
-			drifted(result, distance(shown.Likes, row.Recount.Likes)+distance(shown.Dislikes, row.Recount.Dislikes),
-				fmt.Sprintf("what %s shows of %s differs from a recount", shown.Door, row.Video))
-		}
+		drifted(result, row.Drift(), row.String())
 	}
-	return nil
+	return err
 }

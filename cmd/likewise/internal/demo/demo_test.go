@@ -11,8 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
-
-	"likewise/cmd/likewise/internal/audit"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -116,7 +114,7 @@ func TestState(t *testing.T) {
 		got, err := readStateFile(path)
 		require.NoError(t, err)
 		require.Equal(t, state, got)
-		require.Equal(t, []audit.Door{{Name: "eu-1", URL: "http://127.0.0.1:1"}, {Name: "eu-2", URL: "http://127.0.0.1:2"}}, got.Doors())
+		require.Equal(t, map[string]string{"eu-1": "http://127.0.0.1:1", "eu-2": "http://127.0.0.1:2"}, got.Doors())
 		info, err := os.Stat(path)
 		require.NoError(t, err)
 		require.EqualValues(t, 0o600, info.Mode().Perm())

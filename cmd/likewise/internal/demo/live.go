@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"likewise/e2e/traffic"
+	"likewise/e2e/verify"
 	"likewise/storage"
 )
 
@@ -52,9 +53,7 @@ func (p *show) refresh(ctx context.Context, l *line) {
 }
 
 func (l line) String() string {
-	stored, rows := traffic.Tally(l.hot.Stored), traffic.Tally(l.hot.Rows)
-	drift, _ := traffic.Drift(map[string]map[string]traffic.Tally{"": {traffic.HotVideo: stored}},
-		map[string]traffic.Tally{traffic.HotVideo: rows})
+	rows, drift := l.hot.Rows, verify.Row{Stored: l.hot.Stored, Recount: l.hot.Rows}.Drift()
 	return fmt.Sprintf("%s acknowledged (%d/s)  p50 %.0f ms  p99 %.0f ms  %s forwarded  video %q: %s likes, %s dislikes, drift %d",
 		grouped(l.total.Acknowledged), l.recent.Acknowledged, milliseconds(l.recent.SetP50), milliseconds(l.recent.SetP99),
 		grouped(l.forwarded), traffic.HotVideo, grouped(rows.Likes), grouped(rows.Dislikes), drift)

@@ -2,15 +2,19 @@ package demo
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"strconv"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"likewise/e2e/traffic"
+	"likewise/e2e/verify"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/storage"
 	"likewise/storage/naive"
+	"likewise/storage/reconcile"
 )
 
 const (
@@ -206,35 +210,32 @@ func (p *show) checkKeys(ctx context.Context, ops []traffic.Op, r *Result) error
 }
 
 func (p *show) checkCounts(ctx context.Context, r *Result) error {
-	now, err := p.store.Now(ctx)
-	if err != nil {
-		return err
-	}
 	after, err := p.recountAll(ctx)
 	if err != nil {
 		return err
 	}
-	gone, err := deletedOf(ctx, p.store, setOf(after))
+	p.cfg.say("comparing what every node shows of %s videos with a recount", grouped(len(after)))
+	verifier := verify.Verifier{Store: p.store, Nodes: verify.Nodes{}, WritesStopped: true}
+	for _, n := range p.cluster.Nodes() {
+		verifier.Nodes[n.Name()] = traffic.Dial(p.client, n.Addr())
+	}
+	report, err := verifier.Videos(ctx, slices.Sorted(maps.Keys(after)))
 	if err != nil {
 		return err
 	}
-	recount := make(map[string]traffic.Tally, len(after))
-	for video, tally := range after {
-		if !gone[video] {
-			recount[string(video)] = traffic.Tally(tally)
+	for _, row := range report.Rows {
+		if row.Deleted {
+			r.VideosDeleted++
+		}
+		if r.Drift += row.Drift(); row.Drift() != 0 && len(r.Details) < 2*maxDetails {
+			r.Details = append(r.Details, row.String())
 		}
 	}
-	r.VideosChecked, r.VideosDeleted = len(recount), len(gone)
-	p.cfg.say("comparing what every node shows of %s videos with a recount", grouped(r.VideosChecked))
-	shown, err := p.traffic.Shown(ctx, "demo", keysOf(recount), now)
+	repairs, err := reconcile.Reconciler{Store: p.store}.Audits(ctx, "", reconcile.Audit{}, page)
 	if err != nil {
 		return err
 	}
-	drift, differences := traffic.Drift(shown, recount)
-	r.Drift = drift
-	for _, difference := range differences[:min(len(differences), maxDetails)] {
-		r.Details = append(r.Details, difference.String())
-	}
+	r.VideosChecked, r.Repairs = report.Checked-r.VideosDeleted, len(repairs)
 	return p.checkNaive(ctx, r, p.ofThisRun(after))
 }
 
@@ -284,22 +285,6 @@ func (s *stage) recountAll(ctx context.Context) (map[storage.VideoID]storage.Tal
 		}
 		after = videos[len(videos)-1]
 	}
-}
-
-func setOf[K comparable, V any](m map[K]V) map[K]bool {
-	set := make(map[K]bool, len(m))
-	for key := range m {
-		set[key] = true
-	}
-	return set
-}
-
-func keysOf[V any](m map[string]V) []string {
-	keys := make([]string, 0, len(m))
-	for key := range m {
-		keys = append(keys, key)
-	}
-	return keys
 }
 
 func pause(ctx context.Context, d time.Duration) {

@@ -48,6 +48,8 @@ type Result struct {
 	// Drift is Σ |shown − recount| over videos, likes, dislikes and the front
 	// doors of every region.
 	Drift int64 `json:"drift"`
+	// Repairs counts the audit records, up to 1,000. It is 0 unless counts were changed by hand.
+	Repairs int `json:"repairs"`
 	// Lost is how many keys do not read as they were acknowledged last.
 	Lost int `json:"lost"`
 	// BlindOffBy and ReadThenWriteOffBy are Σ |counted − recount| over the
@@ -83,6 +85,9 @@ func (r Result) Print(w io.Writer) error {
 	fmt.Fprintf(t, "  lost\t%s\tkeys that do not read as they were acknowledged last\n", grouped(r.Lost))
 	if lag := r.ProjectionLag; lag.Seconds > 0 {
 		fmt.Fprintf(t, "  projection lag\t%.2f s\tat most, and at most %s changes on one node\n", lag.Seconds, grouped(lag.Changes))
+	}
+	if r.Repairs > 0 {
+		fmt.Fprintf(t, "  REPAIRED\t%s\tcounter shards were wrong; unless you changed rows by hand, that is a bug\n", grouped(r.Repairs))
 	}
 	if r.VideosDeleted > 0 {
 		fmt.Fprintf(t, "  deleted\t%s\tvideos, by somebody meanwhile, that show nothing and were left out\n", grouped(r.VideosDeleted))

@@ -73,7 +73,7 @@ func (s *stage) startNodes(ctx context.Context) (err error) {
 		ReplicaURLOf:   func(region string) string { return s.replicas[region] },
 		Counting:       s.cfg.Counting,
 		FrontPort:      s.cfg.FrontPort,
-		Args:           []string{"--read-connections", "3", "--demo-page"},
+		Args:           []string{"--read-connections", "3", "--demo-page", "--tombstone-lifetime", "8760h"}, // the final check compares the versions of undone reactions
 		RTT:            wan.Uniform(s.cfg.RTT),
 		StartTimeout:   s.startTimeout(),
 		Env:            []string{"LIKEWISE_CORS_ORIGINS=http://127.0.0.1:3000,http://localhost:3000"}, // for deploy/example

@@ -8,8 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
-
-	"likewise/cmd/likewise/internal/audit"
 )
 
 // State is what a running demo tells the other commands of the same user. It
@@ -116,11 +114,11 @@ func makeDir(dir string) (remove func() error) {
 }
 
 // Doors names the front doors of all nodes: eu-1, eu-2, us-1 …
-func (s State) Doors() []audit.Door {
-	var doors []audit.Door
+func (s State) Doors() map[string]string {
+	doors := map[string]string{}
 	for _, region := range s.Regions {
 		for i, addr := range region.Addrs {
-			doors = append(doors, audit.Door{Name: fmt.Sprintf("%s-%d", region.Name, i+1), URL: "http://" + addr})
+			doors[fmt.Sprintf("%s-%d", region.Name, i+1)] = "http://" + addr
 		}
 	}
 	return doors

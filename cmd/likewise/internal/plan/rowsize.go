@@ -42,7 +42,7 @@ func postgresRow(in Inputs) rowSizes {
 		// slot, offset, ids, previous, next; version, counter_slot; attempt, then the time.
 		change: heap(aligned(2*int8s+v+u+2*int2)+aligned(2*int8s+uuid)+int8s) + index(2*int8s, growingFill),
 		// slot, ids, key, hash, previous, reaction; version, changed; expires_at.
-		key: heap(aligned(int8s+v+u+k+hash+2*int2)+aligned(int8s+1)+int8s) + index(int8s+v+u+k, randomFill),
+		key: heap(aligned(int8s+v+u+k+hash+2*int2)+aligned(int8s+1)+int8s) + index(int8s+v+u+k, randomFill) + index(2*int8s, growingFill),
 		// video; counter_slot, likes, dislikes, rev, updated_at.
 		shard: heap(aligned(v)+5*int8s) + index(aligned(v)+int8s, randomFill),
 	}

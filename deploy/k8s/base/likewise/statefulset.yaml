@@ -80,6 +80,7 @@ spec:
             - {name: write, mountPath: /certs/write, readOnly: true}
             - {name: read, mountPath: /certs/read, readOnly: true}
             - {name: stale, mountPath: /certs/stale, readOnly: true}
+            - {name: sweep, mountPath: /certs/sweep, readOnly: true}
       volumes:
         - name: peer
           secret: {secretName: likewise-peer, defaultMode: 0440}
@@ -89,3 +90,5 @@ spec:
           secret: {secretName: likewise-read, defaultMode: 0440}
         - name: stale
           secret: {secretName: likewise-stale, defaultMode: 0440}
+        - name: sweep
+          secret: {secretName: likewise-sweep, defaultMode: 0440}

@@ -36,6 +36,11 @@ const (
 	// AdminServiceSetVideoStateProcedure is the fully-qualified name of the AdminService's
 	// SetVideoState RPC.
 	AdminServiceSetVideoStateProcedure = "/likewise.v1.AdminService/SetVideoState"
+	// AdminServiceVerifyVideoProcedure is the fully-qualified name of the AdminService's VerifyVideo
+	// RPC.
+	AdminServiceVerifyVideoProcedure = "/likewise.v1.AdminService/VerifyVideo"
+	// AdminServiceListAuditsProcedure is the fully-qualified name of the AdminService's ListAudits RPC.
+	AdminServiceListAuditsProcedure = "/likewise.v1.AdminService/ListAudits"
 )
 
 // AdminServiceClient is a client for the likewise.v1.AdminService service.
@@ -46,6 +51,11 @@ type AdminServiceClient interface {
 	// with the reactions that it had, for as long as they were not cleaned up.
 	// A node serves this call only on its --ops-listen address.
 	SetVideoState(context.Context, *v1.SetVideoStateRequest) (*v1.SetVideoStateResponse, error)
+	// VerifyVideo compares a video's stored counts with a recount of its reactions.
+	// It changes nothing. A video with millions of reactions needs a longer deadline.
+	VerifyVideo(context.Context, *v1.VerifyVideoRequest) (*v1.VerifyVideoResponse, error)
+	// ListAudits lists the repairs of counts, newest first.
+	ListAudits(context.Context, *v1.ListAuditsRequest) (*v1.ListAuditsResponse, error)
 }
 
 // NewAdminServiceClient constructs a client for the likewise.v1.AdminService service. By default,
@@ -65,17 +75,51 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			connect.WithSchema(adminServiceMethods.ByName("SetVideoState")),
 			connect.WithClientOptions(opts...),
 		),
+		verifyVideo: connect.NewClient[v1.VerifyVideoRequest, v1.VerifyVideoResponse](
+			httpClient,
+			baseURL+AdminServiceVerifyVideoProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("VerifyVideo")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		listAudits: connect.NewClient[v1.ListAuditsRequest, v1.ListAuditsResponse](
+			httpClient,
+			baseURL+AdminServiceListAuditsProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("ListAudits")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // adminServiceClient implements AdminServiceClient.
 type adminServiceClient struct {
 	setVideoState *connect.Client[v1.SetVideoStateRequest, v1.SetVideoStateResponse]
+	verifyVideo   *connect.Client[v1.VerifyVideoRequest, v1.VerifyVideoResponse]
+	listAudits    *connect.Client[v1.ListAuditsRequest, v1.ListAuditsResponse]
 }
 
 // SetVideoState calls likewise.v1.AdminService.SetVideoState.
 func (c *adminServiceClient) SetVideoState(ctx context.Context, req *v1.SetVideoStateRequest) (*v1.SetVideoStateResponse, error) {
 	response, err := c.setVideoState.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// VerifyVideo calls likewise.v1.AdminService.VerifyVideo.
+func (c *adminServiceClient) VerifyVideo(ctx context.Context, req *v1.VerifyVideoRequest) (*v1.VerifyVideoResponse, error) {
+	response, err := c.verifyVideo.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListAudits calls likewise.v1.AdminService.ListAudits.
+func (c *adminServiceClient) ListAudits(ctx context.Context, req *v1.ListAuditsRequest) (*v1.ListAuditsResponse, error) {
+	response, err := c.listAudits.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -90,6 +134,11 @@ type AdminServiceHandler interface {
 	// with the reactions that it had, for as long as they were not cleaned up.
 	// A node serves this call only on its --ops-listen address.
 	SetVideoState(context.Context, *v1.SetVideoStateRequest) (*v1.SetVideoStateResponse, error)
+	// VerifyVideo compares a video's stored counts with a recount of its reactions.
+	// It changes nothing. A video with millions of reactions needs a longer deadline.
+	VerifyVideo(context.Context, *v1.VerifyVideoRequest) (*v1.VerifyVideoResponse, error)
+	// ListAudits lists the repairs of counts, newest first.
+	ListAudits(context.Context, *v1.ListAuditsRequest) (*v1.ListAuditsResponse, error)
 }
 
 // NewAdminServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -105,10 +154,28 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 		connect.WithSchema(adminServiceMethods.ByName("SetVideoState")),
 		connect.WithHandlerOptions(opts...),
 	)
+	adminServiceVerifyVideoHandler := connect.NewUnaryHandlerSimple(
+		AdminServiceVerifyVideoProcedure,
+		svc.VerifyVideo,
+		connect.WithSchema(adminServiceMethods.ByName("VerifyVideo")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	adminServiceListAuditsHandler := connect.NewUnaryHandlerSimple(
+		AdminServiceListAuditsProcedure,
+		svc.ListAudits,
+		connect.WithSchema(adminServiceMethods.ByName("ListAudits")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/likewise.v1.AdminService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case AdminServiceSetVideoStateProcedure:
 			adminServiceSetVideoStateHandler.ServeHTTP(w, r)
+		case AdminServiceVerifyVideoProcedure:
+			adminServiceVerifyVideoHandler.ServeHTTP(w, r)
+		case AdminServiceListAuditsProcedure:
+			adminServiceListAuditsHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -120,4 +187,12 @@ type UnimplementedAdminServiceHandler struct{}
 
 func (UnimplementedAdminServiceHandler) SetVideoState(context.Context, *v1.SetVideoStateRequest) (*v1.SetVideoStateResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.SetVideoState is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) VerifyVideo(context.Context, *v1.VerifyVideoRequest) (*v1.VerifyVideoResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.VerifyVideo is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) ListAudits(context.Context, *v1.ListAuditsRequest) (*v1.ListAuditsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.ListAudits is not implemented"))
 }

@@ -1,18 +1,18 @@
-package audit
+package verify
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
-	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
-	"google.golang.org/protobuf/types/known/timestamppb"
+	"google.golang.org/protobuf/encoding/protojson"
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
@@ -49,36 +49,32 @@ func (s *site) Videos(_ context.Context, after storage.VideoID, limit int) ([]st
 	return page, nil
 }
 
-func (s *site) GetCounts(_ context.Context, req *likewisev1.GetCountsRequest) (*likewisev1.GetCountsResponse, error) {
+func (*site) Now(context.Context) (time.Time, error) { return time.Now(), nil }
+
+func (s *site) BatchGetCounts(_ context.Context, req *likewisev1.BatchGetCountsRequest) (*likewisev1.BatchGetCountsResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	video := storage.VideoID(req.GetVideoId())
-	if video == s.deleted {
-		return nil, deletedError()
+	var outcomes []string
+	for _, id := range req.GetVideoIds() {
+		video := storage.VideoID(id)
+		if s.writes > 0 {
+			s.writes--
+			r := s.recounts[video]
+			r.Rows.Likes++
+			r.Stored.Likes++
+			s.recounts[video], s.shown[video] = r, r.Rows
+		}
+		outcome := fmt.Sprintf(`{"counts":{"likes":%d,"dislikes":%d}}`, s.shown[video].Likes, s.shown[video].Dislikes)
+		if video == s.deleted {
+			outcome = `{"error":{"code":"not_found"}}`
+		}
+		outcomes = append(outcomes, outcome)
 	}
-	tally := s.shown[video]
-	if s.writes > 0 {
-		s.writes--
-		r := s.recounts[video]
-		r.Rows.Likes++
-		r.Stored.Likes++
-		s.recounts[video] = r
-		s.shown[video] = r.Rows
-	}
-	return &likewisev1.GetCountsResponse{Counts: &likewisev1.Counts{
-		Likes: tally.Likes, Dislikes: tally.Dislikes, AsOf: timestamppb.Now(),
-	}}, nil
+	reply := &likewisev1.BatchGetCountsResponse{}
+	return reply, protojson.Unmarshal([]byte(`{"outcomes":[`+strings.Join(outcomes, ",")+`]}`), reply)
 }
 
-func deletedError() error {
-	refused := connect.NewError(connect.CodeNotFound, errors.New("the video is deleted"))
-	if detail, err := connect.NewErrorDetail(&likewisev1.VideoNotActive{State: likewisev1.VideoState_DELETED}); err == nil {
-		refused.AddDetail(detail)
-	}
-	return refused
-}
-
-func setup(t *testing.T) (*site, *Auditor) {
+func setup(t *testing.T) (*site, Verifier) {
 	t.Helper()
 	same := storage.Tally{Likes: 3, Dislikes: 1}
 	s := &site{
@@ -92,13 +88,10 @@ func setup(t *testing.T) (*site, *Auditor) {
 	mux.Handle(likewisev1connect.NewReactionServiceHandler(s))
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
-	addr := strings.TrimPrefix(server.URL, "http://")
-	transport := &http.Transport{}
-	t.Cleanup(transport.CloseIdleConnections)
-	return s, New(s, []Door{{"eu-1", "http://" + addr}}, &http.Client{Transport: transport}, "")
+	return s, Verifier{Store: s, Nodes: Nodes{"eu-1": likewisev1connect.NewReactionServiceClient(server.Client(), server.URL)}}
 }
 
-func TestAuditor(t *testing.T) { // R51
+func TestVerifier(t *testing.T) { // R51
 	t.Parallel()
 
 	t.Run("finds nothing where all are equal, over all pages", func(t *testing.T) {
@@ -117,8 +110,9 @@ func TestAuditor(t *testing.T) { // R51
 		s.shown["b"] = storage.Tally{Likes: 4, Dislikes: 1}
 		report, err := a.All(t.Context(), func(int) {})
 		require.NoError(t, err)
-		require.Equal(t, 1, report.Differences())
-		require.Equal(t, "b", report.Wrong()[0].Video)
+		require.Len(t, report.Wrong(), 1)
+		require.EqualValues(t, "b", report.Wrong()[0].Video)
+		require.EqualValues(t, 1, report.Wrong()[0].Drift())
 	})
 
 	t.Run("finds a stored count that is not the recount, even if it is shown", func(t *testing.T) {
@@ -127,17 +121,17 @@ func TestAuditor(t *testing.T) { // R51
 		s.recounts["c"] = storage.Recount{Stored: storage.Tally{Likes: 3, Dislikes: 1}, Rows: storage.Tally{Likes: 2, Dislikes: 1}}
 		report, err := a.Videos(t.Context(), []storage.VideoID{"a", "c"})
 		require.NoError(t, err)
-		require.Equal(t, 1, report.Differences())
+		require.Len(t, report.Wrong(), 1)
 		require.Len(t, report.Rows, 2, "videos asked for by name are listed, right or not")
 	})
 
 	t.Run("looks again while a video changes", func(t *testing.T) {
 		t.Parallel()
 		s, a := setup(t)
-		s.writes = looks - 1
+		s.writes = attempts - 1
 		report, err := a.Videos(t.Context(), []storage.VideoID{"a"})
 		require.NoError(t, err)
-		require.Zero(t, report.Differences())
+		require.Empty(t, report.Wrong())
 		require.Zero(t, report.Changing())
 	})
 
@@ -147,7 +141,7 @@ func TestAuditor(t *testing.T) { // R51
 		s.writes = 1000
 		report, err := a.Videos(t.Context(), []storage.VideoID{"a"})
 		require.NoError(t, err)
-		require.Zero(t, report.Differences())
+		require.Empty(t, report.Wrong())
 		require.Equal(t, 1, report.Changing())
 	})
 
@@ -157,14 +151,14 @@ func TestAuditor(t *testing.T) { // R51
 		s.deleted = "b"
 		report, err := a.Videos(t.Context(), []storage.VideoID{"b"})
 		require.NoError(t, err)
-		require.Zero(t, report.Differences())
+		require.Empty(t, report.Wrong())
 		require.True(t, report.Rows[0].Deleted)
 		require.Empty(t, report.Rows[0].Shown)
 
 		s.recounts["b"] = storage.Recount{Stored: storage.Tally{Likes: 3}, Rows: storage.Tally{Likes: 2}}
 		report, err = a.All(t.Context(), func(int) {})
 		require.NoError(t, err)
-		require.Equal(t, 1, report.Differences())
+		require.Len(t, report.Wrong(), 1)
 	})
 
 	t.Run("names the node that does not answer", func(t *testing.T) {
@@ -172,7 +166,7 @@ func TestAuditor(t *testing.T) { // R51
 		s, _ := setup(t)
 		transport := &http.Transport{}
 		t.Cleanup(transport.CloseIdleConnections)
-		a := New(s, []Door{{"us-2", "http://127.0.0.1:1"}}, &http.Client{Transport: transport}, "")
+		a := Verifier{Store: s, Nodes: Nodes{"us-2": likewisev1connect.NewReactionServiceClient(&http.Client{Transport: transport}, "http://127.0.0.1:1")}}
 		_, err := a.Videos(t.Context(), []storage.VideoID{"a"})
 		require.ErrorContains(t, err, "us-2")
 	})

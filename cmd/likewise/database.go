@@ -1,0 +1,43 @@
+package main
+
+import (
+	"context"
+	"errors"
+
+	"likewise/cmd/likewise/internal/demo"
+	"likewise/storage"
+	"likewise/storage/ddl"
+)
+
+// databaseFlags name the database of a command that opens it directly.
+type databaseFlags struct {
+	DatabaseURL string `placeholder:"URL" help:"The writer's database: postgres://user:password@host:port/name. Default: that of the running demo."`
+	Schema      string `default:"public" placeholder:"NAME" help:"The SQL schema that holds the tables, as given to migrate. Default ${default}."`
+}
+
+func (f databaseFlags) checkDatabase() error {
+	return gather(checkDatabase("database-url", f.DatabaseURL), checkSchema(f.Schema))
+}
+
+// open connects and checks the schema's version. The caller closes the Store.
+func (f databaseFlags) open(ctx context.Context, readOnly bool) (*storage.Store, error) {
+	if f.DatabaseURL == "" {
+		state, err := demo.ReadState()
+		if errors.Is(err, demo.ErrNotRunning) {
+			err = usage(wrongf("database-url", "is missing, and no demo is running: name the writer's database"))
+		}
+		if err != nil {
+			return nil, err
+		}
+		f.DatabaseURL = state.DatabaseURL
+	}
+	store, err := storage.Open(ctx, storage.Config{URL: f.DatabaseURL, Schema: ddl.SchemaName(f.Schema), ReadOnly: readOnly})
+	if err != nil {
+		return nil, err
+	}
+	if err := store.CheckVersion(ctx); err != nil {
+		store.Close()
+		return nil, err
+	}
+	return store, nil
+}

@@ -1,0 +1,107 @@
+// Package cleanup removes the reactions of videos that were deleted long ago.
+//
+// Each removal is an ordinary write to NONE, so it has a change in the log and the counts
+// follow. The write names the generation of the deletion. Its transaction compares that
+// generation after it has locked the head, so restoring a video stops the clean-up.
+package cleanup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
+
+	"likewise/storage"
+)
+
+const (
+	// chunk is the number of removals that wait for a commit at once.
+	chunk = 32
+	// pausePerRemoval limits a node to 1,000 removals a second.
+	pausePerRemoval = time.Millisecond
+)
+
+// Job cleans up the slots of one node.
+type Job struct {
+	Store *storage.Store
+	// Retention is how long a deleted video keeps its reactions.
+	Retention time.Duration
+	// Slots returns the node's current slots.
+	Slots func() []storage.Slot
+	Log   *zap.Logger
+}
+
+// video is a row of cleanup_list_videos.
+type video struct {
+	ID         storage.VideoID
+	Generation int64
+	Due        bool
+}
+
+// Run cleans up until ctx ends. The Store must be running.
+func (j Job) Run(ctx context.Context) {
+	for storage.Sleep(ctx, min(max(j.Retention/10, time.Second), 10*time.Minute)) {
+		if err := j.pass(ctx); err != nil && ctx.Err() == nil {
+			j.Log.Warn("the clean-up of deleted videos failed", zap.Error(err))
+		}
+	}
+}
+
+// pass cleans up every video that is due. A video that fails does not stop the pass.
+func (j Job) pass(ctx context.Context) (failed error) {
+	var after storage.VideoID
+	for {
+		videos, err := storage.Collect(ctx, j.Store.Snapshot, pgx.RowToStructByPos[video], "cleanup_list_videos", after, j.Retention.Seconds())
+		if err != nil || len(videos) == 0 {
+			return errors.Join(failed, err)
+		}
+		for _, v := range videos {
+			if after = v.ID; !v.Due {
+				continue
+			}
+			if err := j.cleanVideo(ctx, v); err != nil && !errors.Is(err, storage.ErrRestored) {
+				failed = fmt.Errorf("video %q: %w", v.ID, err)
+			}
+		}
+	}
+}
+
+func (j Job) cleanVideo(ctx context.Context, v video) error {
+	slots, err := storage.Collect(ctx, j.Store.Snapshot, pgx.RowTo[storage.Slot], "cleanup_list_slots", v.ID, j.Slots())
+	if len(slots) > 0 {
+		j.Log.Info("removing the reactions of a deleted video", zap.String("video_id", string(v.ID)))
+	}
+	for _, slot := range slots {
+		if err = cmp.Or(j.cleanSlot(ctx, v, slot), err); errors.Is(err, storage.ErrRestored) {
+			break
+		}
+	}
+	return err
+}
+
+func (j Job) cleanSlot(ctx context.Context, v video, slot storage.Slot) error {
+	var after storage.UserID
+	for {
+		users, err := storage.Collect(ctx, j.Store.Snapshot, pgx.RowTo[storage.UserID], "cleanup_list_reactions", slot, v.ID, after, chunk)
+		if err != nil {
+			return err
+		}
+		var removals errgroup.Group
+		for _, user := range users {
+			removals.Go(func() error {
+				_, err := j.Store.Set(ctx, storage.Set{Slot: slot, Video: v.ID, User: user, Desired: storage.None, DeletedGeneration: v.Generation})
+				return err
+			})
+		}
+		storage.Sleep(ctx, time.Duration(len(users))*pausePerRemoval)
+		if err := removals.Wait(); err != nil || len(users) < chunk {
+			return err
+		}
+		after = users[len(users)-1]
+	}
+}

@@ -1,0 +1,72 @@
+package cleanup
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
+	"likewise/storage"
+	"likewise/storage/projection"
+	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
+)
+
+func TestMain(m *testing.M) { storagetest.Main(m) }
+
+// R8
+func TestCountsEqualRowsThroughTheLifeOfAVideo(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []projection.Mode{projection.Sync, projection.Async} {
+		t.Run(string(mode), func(t *testing.T) {
+			t.Parallel()
+			url := storagetest.URL(t)
+			store, conn, blocker := storagetest.Open(t, url), storagetest.Conn(t, url), storagetest.Conn(t, url)
+			require.NoError(t, projection.SetMode(t.Context(), store, mode, func(int) {}))
+			jobtest.Run(t, projection.New(store, storage.AllSlots, zap.NewNop(), nil).Run)
+			job := Job{Store: store, Slots: storage.AllSlots, Retention: time.Hour, Log: zap.NewNop()}
+			rows := func() int64 { return jobtest.Number(t, conn, "SELECT count(*) FROM reactions WHERE reaction <> 0") }
+			step := func(state storage.VideoState, wantRows int64) {
+				t.Helper()
+				_, err := store.SetVideoState(t.Context(), "cat", state)
+				require.NoError(t, err)
+				require.NoError(t, job.pass(t.Context()))
+				require.Zero(t, jobtest.Drift(t, conn))
+				require.Equal(t, wantRows, rows())
+			}
+			const perSlot = chunk + 8
+			likeInSlots(t, store, perSlot, 1, 2)
+			step(storage.VideoDeleted, 2*perSlot) // within the retention
+			job.Retention = 0
+			step(storage.VideoActive, 2*perSlot)
+			step(storage.VideoDisabled, 2*perSlot)
+
+			// The restore commits while a removal waits for the head of slot 2.
+			_, err := store.SetVideoState(t.Context(), "cat", storage.VideoDeleted)
+			require.NoError(t, err)
+			jobtest.Exec(t, blocker, "BEGIN; SELECT FROM slots WHERE slot = 2 FOR UPDATE")
+			wait := jobtest.Run(t, func(context.Context) { assert.NoError(t, job.pass(t.Context())) })
+			jobtest.UntilBlocking(t, blocker)
+			jobtest.Exec(t, blocker, "UPDATE videos SET state = 1, generation = generation + 1; COMMIT")
+			wait()
+			jobtest.Write(t, store, "cat", "ann", storage.Like)
+			step(storage.VideoActive, perSlot+1)
+			step(storage.VideoDeleted, 0)
+			storagetest.Audit(t, url)
+		})
+	}
+}
+
+func likeInSlots(t *testing.T, store *storage.Store, perSlot int, slots ...storage.Slot) {
+	t.Helper()
+	for _, slot := range slots {
+		for i := range perSlot {
+			_, err := store.Set(t.Context(), storage.Set{Slot: slot, Video: "cat", User: storage.UserID(fmt.Sprint(slot, "-", i)), Desired: storage.Like})
+			require.NoError(t, err)
+		}
+	}
+}

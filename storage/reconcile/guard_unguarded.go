@@ -1,0 +1,5 @@
+//go:build unguarded
+
+package reconcile
+
+var guardFollowLog, guardSource, guardAuditNumber = true, true, true

@@ -1,0 +1,158 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"go.uber.org/zap"
+	"golang.org/x/time/rate"
+
+	"likewise/storage"
+)
+
+const (
+	// rowsPerCheck is the number of rows that cost as much as the check of a small video.
+	rowsPerCheck = 2500
+	// roundInterval is the pause before each pass through a queue.
+	roundInterval = 30 * time.Second
+	// walkPage is the number of videos after which the walk stores its position.
+	walkPage = 100
+)
+
+// Job reconciles continuously. Its queues share one rate limit, and so take turns:
+//
+//   - videos that changed recently in this node's slots;
+//   - the large videos among them, which would delay the small ones;
+//   - a walk through all videos by id, so the least recently checked video comes next.
+//     The home node of slot 0 runs the walk.
+type Job struct {
+	reconciler Reconciler
+	slots      func() []storage.Slot
+	log        *zap.Logger
+	interval   time.Duration
+	maxRecent  int
+	large      sync.Map // a set of video ids
+
+	checked, mismatches, failures prometheus.Counter
+}
+
+// NewJob returns a Job that checks up to videosPerSecond videos a second. It calls slots
+// to get the node's current slots. registerer may be nil.
+func NewJob(r Reconciler, videosPerSecond int, slots func() []storage.Slot, log *zap.Logger, registerer prometheus.Registerer) *Job {
+	limiter := rate.NewLimiter(rate.Limit(videosPerSecond), 1)
+	r.pace = func(ctx context.Context, rows int64) (err error) {
+		for ; rows >= 0 && err == nil; rows -= rowsPerCheck {
+			err = limiter.Wait(ctx)
+		}
+		return err
+	}
+	metrics := promauto.With(registerer)
+	return &Job{
+		reconciler: r, slots: slots, log: log, interval: roundInterval, maxRecent: videosPerSecond * int(roundInterval.Seconds()),
+		checked: metrics.NewCounter(prometheus.CounterOpts{
+			Name: "likewise_reconcile_checked_total", Help: "Videos whose counter shards this node has compared with their reactions.",
+		}),
+		mismatches: metrics.NewCounter(prometheus.CounterOpts{
+			Name: "likewise_reconcile_mismatches_total", Help: "Counter shards that differed from their reactions.",
+		}),
+		failures: metrics.NewCounter(prometheus.CounterOpts{
+			Name: "likewise_reconcile_failures_total", Help: "Checks and repairs that failed.",
+		}),
+	}
+}
+
+// Run reconciles until ctx ends.
+func (j *Job) Run(ctx context.Context) {
+	var queues sync.WaitGroup
+	repeat := func(pass func(context.Context) error, pause time.Duration) {
+		for storage.Sleep(ctx, pause) {
+			j.reportFailure(ctx, pass(ctx))
+		}
+	}
+	queues.Go(func() { repeat(j.checkRecent, j.interval) })
+	queues.Go(func() { repeat(j.checkLarge, j.interval/10) })
+	queues.Go(func() { repeat(j.walk, j.interval) })
+	queues.Wait()
+}
+
+func (j *Job) checkRecent(ctx context.Context) error {
+	small := j.reconciler
+	small.skipLarge = true
+	videos, err := storage.Collect(ctx, small.Store.Snapshot, pgx.RowTo[storage.VideoID], "reconcile_list_recent", j.slots(), j.maxRecent)
+	for _, video := range videos {
+		j.check(ctx, small, video)
+	}
+	return err
+}
+
+func (j *Job) checkLarge(ctx context.Context) error {
+	for key := range j.large.Range {
+		video, _ := key.(storage.VideoID)
+		j.check(ctx, j.reconciler, video)
+		j.large.Delete(key)
+	}
+	return nil
+}
+
+// walk checks the videos from the stored position to the last one.
+func (j *Job) walk(ctx context.Context) error {
+	store := j.reconciler.Store
+	for slices.Contains(j.slots(), 0) {
+		var last storage.VideoID
+		err := store.Transact(ctx, func(_ context.Context, tx *storage.Tx) error {
+			tx.Queue("reconcile_read_position").QueryRow(func(row pgx.Row) error { return row.Scan(&last) })
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+		videos, err := j.reconciler.Videos(ctx, storage.AllSlots(), last, walkPage)
+		if err != nil {
+			return err
+		}
+		last = "" // after an empty page, the next walk starts again
+		for _, last = range videos {
+			j.check(ctx, j.reconciler, last)
+		}
+		err = store.Transact(ctx, func(_ context.Context, tx *storage.Tx) error {
+			tx.Queue("reconcile_save_position", last)
+			return nil
+		})
+		if err != nil || len(videos) == 0 {
+			return err
+		}
+	}
+	return nil
+}
+
+// check reconciles one video. A video that fails must not stop its queue.
+func (j *Job) check(ctx context.Context, r Reconciler, video storage.VideoID) {
+	report, err := r.Reconcile(ctx, video)
+	if errors.Is(err, errLarge) {
+		j.large.Store(video, nil)
+		return
+	}
+	j.mismatches.Add(float64(len(report.Drifts)))
+	if j.reportFailure(ctx, err); err != nil {
+		return
+	}
+	j.checked.Inc()
+	if len(report.Drifts) > 0 {
+		j.log.Warn(`repaired a wrong count: see "likewise audits"`, zap.String("video_id", string(video)), zap.String("cause", report.Drifts[0].Cause))
+	}
+}
+
+// reportFailure counts and logs an error. It then pauses, because the database may be down.
+func (j *Job) reportFailure(ctx context.Context, err error) {
+	if err != nil && ctx.Err() == nil {
+		j.failures.Inc()
+		j.log.Warn("reconcile failed", zap.Error(err))
+		storage.Sleep(ctx, j.interval/10)
+	}
+}

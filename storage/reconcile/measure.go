@@ -1,0 +1,287 @@
+// Package reconcile compares counter shards with the reaction rows, repairs the
+// difference, and records each repair.
+//
+// [Reconciler.Measure] finds the drift in one snapshot. A write changes rows and counts
+// alike, so the drift stays constant under live writes. A short transaction can therefore
+// add the correction later, without locking a head. [Job] does this continuously.
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage"
+)
+
+const (
+	// maxSnapshotRows is the size from which a video is counted slot by slot.
+	maxSnapshotRows = 20_000
+	// maxSnapshotChanges bounds the new changes that one snapshot adds to such a count.
+	maxSnapshotChanges = 20_000
+)
+
+// ErrIncomplete means that the database cannot be the source of a repair at present.
+var ErrIncomplete = errors.New("the source is incomplete")
+
+var (
+	errLarge    = errors.New("the video is too large for one snapshot")
+	errReplaced = fmt.Errorf("%w: the database was restarted or restored meanwhile", ErrIncomplete)
+)
+
+// Reconciler checks and repairs videos. It is safe for concurrent use.
+type Reconciler struct {
+	Store *storage.Store
+	// Actor names the node or the administrator in audit records.
+	Actor string
+
+	// pace, if set, is called after each snapshot with the number of rows that it read.
+	pace func(ctx context.Context, rows int64) error
+	// skipLarge makes Measure return errLarge instead of counting slot by slot.
+	skipLarge bool
+}
+
+// Report compares a video's counts at one moment. Stored includes the changes that the
+// projector has not counted yet.
+type Report struct {
+	Video           storage.VideoID
+	Stored, Recount storage.Tally
+	// Drifts lists the wrong counter shards, even if their errors cancel out.
+	Drifts []Drift
+
+	identity string // of the database
+}
+
+// Drift is a counter shard that differs from its reaction rows.
+type Drift struct {
+	CounterSlot storage.Slot  `json:"counter_slot"`
+	Stored      storage.Tally `json:"stored"`
+	Recount     storage.Tally `json:"recount"`
+	// Cause is a guess from the numbers.
+	Cause string `json:"cause"`
+
+	repairs int64 // the shard's audit records at that moment
+}
+
+// shardSums has one sum for each counter slot.
+type shardSums [storage.Slots]storage.Delta
+
+// measurement collects the numbers of one video, from one snapshot or several.
+type measurement struct {
+	Reconciler
+	video    storage.VideoID
+	identity string
+	rowsRead int64 // in the current snapshot
+
+	recount, stored shardSums
+	exists          [storage.Slots]bool
+	repairs         [storage.Slots]int64
+}
+
+// Measure compares a video's counter shards with its reaction rows, and changes nothing.
+func (r Reconciler) Measure(ctx context.Context, video storage.VideoID) (Report, error) {
+	m := &measurement{Reconciler: r, video: video}
+	err := m.snapshot(ctx, func(ctx context.Context, tx *storage.Tx) error {
+		m.queueRows(tx, storage.AllSlots(), maxSnapshotRows)
+		if err := tx.Flush(ctx); err != nil {
+			return err
+		}
+		if m.rowsRead == maxSnapshotRows {
+			return errLarge
+		}
+		return m.readStored(ctx, tx)
+	})
+	if errors.Is(err, errLarge) && !r.skipLarge {
+		m = &measurement{Reconciler: r, video: video}
+		err = m.countBySlot(ctx)
+	}
+	if err != nil {
+		return Report{}, fmt.Errorf("measure %q: %w", video, err)
+	}
+	return m.report(), nil
+}
+
+// snapshot runs read in a new snapshot of the database that the earlier snapshots saw.
+func (m *measurement) snapshot(ctx context.Context, read func(context.Context, *storage.Tx) error) error {
+	m.rowsRead = 0
+	err := m.Store.Snapshot(ctx, func(ctx context.Context, tx *storage.Tx) error {
+		if err := read(ctx, tx); err != nil {
+			return err
+		}
+		if err := tx.Flush(ctx); err != nil {
+			return err
+		}
+		if m.identity != "" && m.identity != tx.Identity() {
+			return errReplaced
+		}
+		m.identity = tx.Identity()
+		return nil
+	})
+	if m.pace != nil {
+		return errors.Join(err, m.pace(ctx, m.rowsRead))
+	}
+	return err
+}
+
+// countBySlot counts each slot in a snapshot of its own. It then follows the log from
+// these snapshots, until one snapshot reaches the end of every slot's log.
+func (m *measurement) countBySlot(ctx context.Context) error {
+	var counted []int64 // for each slot, the first change that the recount lacks
+	for _, slot := range storage.AllSlots() {
+		err := m.snapshot(ctx, func(ctx context.Context, tx *storage.Tx) error {
+			m.queueRows(tx, []storage.Slot{slot}, math.MaxInt64)
+			tx.Queue("reconcile_read_log_ends", []storage.Slot{slot}).Query(storage.AppendTo(&counted, pgx.RowTo[int64]))
+			return checkSource(ctx, tx)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	m.pace = nil // the log may grow faster than the paced rate
+	for done := false; !done; {
+		err := m.snapshot(ctx, func(ctx context.Context, tx *storage.Tx) (err error) {
+			if done, err = m.followLog(ctx, tx, counted); err != nil || !done {
+				return err
+			}
+			return m.readStored(ctx, tx)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// followLog adds new changes to the recount, and advances counted. It reports whether no change is left.
+func (m *measurement) followLog(ctx context.Context, tx *storage.Tx, counted []int64) (done bool, err error) {
+	var ends []int64
+	tx.Queue("reconcile_read_log_ends", storage.AllSlots()).Query(storage.AppendTo(&ends, pgx.RowTo[int64]))
+	if err := tx.Flush(ctx); err != nil || !guardFollowLog {
+		return true, err
+	}
+	ranges, left := make([]logRange, len(ends)), int64(maxSnapshotChanges)
+	for slot, end := range ends {
+		to := min(end, counted[slot]+left)
+		ranges[slot] = logRange{storage.Slot(slot), counted[slot], to}
+		left, counted[slot] = left-(to-counted[slot]), to
+	}
+	return left > 0, m.addChanges(ctx, tx, ranges, &m.recount)
+}
+
+func (m *measurement) queueRows(tx *storage.Tx, slots []storage.Slot, limit int64) {
+	var slot, n int64
+	var sum storage.Delta
+	tx.Queue("reconcile_count_rows", m.video, slots, limit).Query(forEach([]any{&slot, &sum.Likes, &sum.Dislikes, &n}, func() {
+		m.recount[slot] = m.recount[slot].Plus(sum)
+		m.rowsRead += n
+	}))
+}
+
+// readStored reads the counter shards and the projector's backlog. If they differ from the
+// recount, it also checks the source and reads the newest audit records.
+func (m *measurement) readStored(ctx context.Context, tx *storage.Tx) error {
+	var slot, repairs int64
+	var sum storage.Delta
+	var backlogs []logRange
+	tx.Queue("reconcile_read_shards", m.video).Query(forEach([]any{&slot, &sum.Likes, &sum.Dislikes}, func() {
+		m.stored[slot], m.exists[slot] = sum, true
+	}))
+	tx.Queue("reconcile_read_backlogs").Query(storage.AppendTo(&backlogs, pgx.RowToStructByPos[logRange]))
+	if err := tx.Flush(ctx); err != nil {
+		return err
+	}
+	if err := m.addChanges(ctx, tx, backlogs, &m.stored); err != nil || m.stored == m.recount {
+		return err
+	}
+	tx.Queue("reconcile_read_repairs", m.video).Query(forEach([]any{&slot, &repairs}, func() { m.repairs[slot] = repairs }))
+	return checkSource(ctx, tx)
+}
+
+// checkSource sends the queued statements, and refuses a database that is being restored.
+func checkSource(ctx context.Context, tx *storage.Tx) error {
+	var problem string
+	tx.Queue("reconcile_check_source").QueryRow(func(row pgx.Row) error { return row.Scan(&problem) })
+	if err := tx.Flush(ctx); err != nil || problem == "" || !guardSource {
+		return err
+	}
+	return fmt.Errorf("%w: %s", ErrIncomplete, problem)
+}
+
+// logRange holds the changes of a slot from the offset From up to, and without, To.
+type logRange struct {
+	Slot     storage.Slot
+	From, To int64
+}
+
+// addChanges adds the video's changes in some ranges to sums. The ranges must have no gap.
+func (m *measurement) addChanges(ctx context.Context, tx *storage.Tx, ranges []logRange, sums *shardSums) error {
+	var slots, from, to []int64
+	var missing, slot, n int64
+	for _, r := range ranges {
+		if r.From != r.To {
+			slots, from, to = append(slots, int64(r.Slot)), append(from, r.From), append(to, r.To)
+			missing += max(r.To-r.From, r.From-r.To) // a log that has shrunk lacks changes too
+		}
+	}
+	if missing == 0 {
+		return nil
+	}
+	m.rowsRead += missing
+	var previous, next storage.Reaction
+	tx.Queue("reconcile_sum_changes", m.video, slots, from, to).Query(forEach([]any{&slot, &previous, &next, &n}, func() {
+		if missing -= n; slot >= 0 {
+			sums[slot] = sums[slot].Plus(storage.Transition(previous, next).Times(n))
+		}
+	}))
+	if err := tx.Flush(ctx); err != nil || missing == 0 {
+		return err
+	}
+	return fmt.Errorf("%w: the table changes lacks %d rows", ErrIncomplete, missing)
+}
+
+// forEach returns a callback that scans each row into columns, and then calls do.
+func forEach(columns []any, do func()) func(pgx.Rows) error {
+	return func(rows pgx.Rows) error {
+		_, err := pgx.ForEachRow(rows, columns, func() error {
+			do()
+			return nil
+		})
+		return err
+	}
+}
+
+func (m *measurement) report() Report {
+	var stored, recount storage.Delta
+	for slot := range storage.Slots {
+		stored, recount = stored.Plus(m.stored[slot]), recount.Plus(m.recount[slot])
+	}
+	report := Report{Video: m.video, Stored: storage.Tally(stored), Recount: storage.Tally(recount), identity: m.identity}
+	for _, slot := range storage.AllSlots() {
+		d := Drift{CounterSlot: slot, Stored: storage.Tally(m.stored[slot]), Recount: storage.Tally(m.recount[slot]), repairs: m.repairs[slot]}
+		if d.Stored != d.Recount {
+			d.Cause = probableCause(d, m.exists[slot], stored == recount)
+			report.Drifts = append(report.Drifts, d)
+		}
+	}
+	return report
+}
+
+func probableCause(d Drift, shardExists, totalIsRight bool) string {
+	switch surplus := d.Stored.Likes - d.Recount.Likes + d.Stored.Dislikes - d.Recount.Dislikes; {
+	case totalIsRight:
+		return "reactions counted in the wrong shard"
+	case !shardExists:
+		return "counter shard missing"
+	case d.Recount == storage.Tally{}:
+		return "counter shard without reactions"
+	case surplus == 0:
+		return "likes and dislikes swapped"
+	case surplus > 0:
+		return "reactions deleted or count raised"
+	default:
+		return "reactions inserted or count lowered"
+	}
+}

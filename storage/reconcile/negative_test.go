@@ -1,0 +1,30 @@
+//go:build unguarded
+
+package reconcile
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func switchOff(t *testing.T, guard *bool) {
+	t.Helper()
+	*guard = false
+	t.Cleanup(func() { *guard = true })
+}
+
+func TestNegativeWithoutAuditRecordTwoRepairsAddUp(t *testing.T) {
+	switchOff(t, &guardAuditNumber)
+	require.Positive(t, repairTwice(t))
+}
+
+func TestNegativeWithoutSourceCheckHalfRestoredRowsAreBelieved(t *testing.T) {
+	switchOff(t, &guardSource)
+	require.NoError(t, reconcileAfter(t, duringRestore))
+}
+
+func TestNegativeWithoutFollowingTheLogRebuildIsWrong(t *testing.T) {
+	switchOff(t, &guardFollowLog)
+	require.Positive(t, rebuildLarge(t, newDatabase(t)))
+}

@@ -1,0 +1,252 @@
+package reconcile
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
+
+	"likewise/storage"
+	"likewise/storage/projection"
+	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
+)
+
+func TestMain(m *testing.M) {
+	jobtest.Main(m, func(ctx context.Context, store *storage.Store) {
+		if err := newJob(store, 300).walk(ctx); err != nil {
+			panic(err)
+		}
+	})
+}
+
+func newJob(store *storage.Store, rate int) *Job {
+	return NewJob(Reconciler{Store: store, Actor: "job"}, rate, storage.AllSlots, zap.NewNop(), nil)
+}
+
+type database struct {
+	Reconciler
+	url  string
+	conn *pgx.Conn
+}
+
+func newDatabase(tb testing.TB) database {
+	tb.Helper()
+	url := storagetest.URL(tb)
+	return database{Reconciler{Store: storagetest.Open(tb, url), Actor: "test"}, url, storagetest.Conn(tb, url)}
+}
+
+func inBothModes(t *testing.T, test func(*testing.T, database)) {
+	t.Helper()
+	for _, mode := range []projection.Mode{projection.Sync, projection.Async} {
+		t.Run(string(mode), func(t *testing.T) {
+			db := newDatabase(t)
+			require.NoError(t, projection.SetMode(t.Context(), db.Store, mode, func(int) {}))
+			jobtest.Run(t, projection.New(db.Store, storage.AllSlots, zap.NewNop(), nil).Run)
+			test(t, db)
+		})
+	}
+}
+
+// addRows inserts likes of video-0, video-1 and so on by SQL, without counting them.
+func (db database) addRows(tb testing.TB, videos, perVideo int) {
+	tb.Helper()
+	jobtest.Exec(tb, db.conn, `INSERT INTO reactions SELECT (u + v) % 256, 'video-' || v, 'old-' || u, 1, 1, u % 256, now()
+		FROM generate_series(0, $1 - 1) AS v, generate_series(1, $2) AS u ORDER BY 1`, videos, perVideo)
+}
+
+// damages change a video that has 3 likes and 1 dislike in the counter slot 201.
+func damages() map[string]struct{ sql, cause string } {
+	const shard, row = " WHERE video_id = $1 AND counter_slot = 201", " WHERE video_id = $1 AND user_id = 'old-1'"
+	return map[string]struct{ sql, cause string }{
+		"one-more":      {"UPDATE counter_shards SET likes = likes + 1 WHERE video_id = $1", "count raised"},
+		"one-less":      {"UPDATE counter_shards SET dislikes = dislikes - 1" + shard, "count lowered"},
+		"shard-missing": {"DELETE FROM counter_shards" + shard, "shard missing"},
+		"all-missing":   {"DELETE FROM counter_shards WHERE video_id = $1", "shard missing"},
+		"extra-shard":   {"INSERT INTO counter_shards VALUES ($1, 202, 9, 9, 1, now())", "without reactions"},
+		"duplicate":     {"UPDATE counter_shards SET likes = 2 * likes, dislikes = 2 * dislikes WHERE video_id = $1", "count raised"},
+		"swapped":       {"UPDATE counter_shards SET likes = dislikes, dislikes = likes" + shard, "swapped"},
+		"row-removed":   {"DELETE FROM reactions" + row, "reactions deleted"},
+		"row-inserted":  {"INSERT INTO reactions VALUES (9, $1, 'new', 1, 1, 201, now())", "reactions inserted"},
+		"row-changed":   {"UPDATE reactions SET reaction = 2" + row, "swapped"},
+		"wrong-slot":    {"UPDATE reactions SET counter_slot = 202" + row, "wrong shard"},
+	}
+}
+
+// R50
+func TestEachKindOfDriftIsRepairedAndRecordedInOnePass(t *testing.T) {
+	inBothModes(t, func(t *testing.T, db database) {
+		videos := slices.Collect(maps.Keys(damages()))
+		var users atomic.Int64
+		stop := jobtest.Load(t, db.Store, 8, 5*time.Millisecond, func() storage.Set { // only new users: an undo would fail on a missing shard
+			for {
+				if set := jobtest.Set(videos[rand.N(len(videos))], fmt.Sprint(users.Add(1)), storage.Like); set.Slot < 200 {
+					return set
+				}
+			}
+		})
+		jobtest.Until(t, "the load runs", func() bool { return users.Load() > 200 })
+		for video, damage := range damages() {
+			jobtest.Exec(t, db.conn, `WITH shard AS (INSERT INTO counter_shards VALUES ($1, 201, 3, 1, 1, now()))
+				INSERT INTO reactions SELECT u, $1, 'old-' || u, 1 + u / 4, 1, 201, now() FROM generate_series(1, 4) AS u`, video)
+			jobtest.Exec(t, db.conn, damage.sql, video)
+		}
+		require.NoError(t, newJob(db.Store, 1000).walk(t.Context()))
+		stop()
+		require.Zero(t, jobtest.Drift(t, db.conn))
+		require.Zero(t, jobtest.Number(t, db.conn, "SELECT count(*) FROM counter_shards JOIN audits USING (video_id, counter_slot) WHERE rev < 1e15"), "caches must accept the repaired shards")
+		for video, damage := range damages() {
+			audits, err := db.Audits(t.Context(), storage.VideoID(video), Audit{}, 1)
+			require.NoError(t, err)
+			require.Len(t, audits, 1, video)
+			require.Contains(t, audits[0].Cause, damage.cause, video)
+			require.NotEqual(t, audits[0].Stored, audits[0].Recount)
+		}
+	})
+}
+
+// R50
+func TestChecksUnderHeavyWritesRepairNothing(t *testing.T) {
+	inBothModes(t, func(t *testing.T, db database) {
+		stop, checks := jobtest.Load(t, db.Store, 64, 20*time.Millisecond, jobtest.Random(20, 50)), jobtest.Size(100, 50_000)
+		var checkers errgroup.Group
+		checkers.SetLimit(4)
+		for i := range checks {
+			checkers.Go(func() error {
+				_, err := db.Reconcile(t.Context(), storage.VideoID(fmt.Sprint("video-", i%20)))
+				return err
+			})
+		}
+		require.NoError(t, checkers.Wait())
+		t.Logf("%d checks during %d writes", checks, len(stop()))
+		require.Zero(t, jobtest.Number(t, db.conn, "SELECT count(*) FROM audits"))
+	})
+}
+
+// repairTwice applies one measurement twice, as two reconcilers would, and returns the drift.
+func repairTwice(t *testing.T) int64 {
+	t.Helper()
+	db := newDatabase(t)
+	db.addRows(t, 1, 3)
+	report, err := db.Measure(t.Context(), "video-0")
+	require.NoError(t, err)
+	require.NoError(t, db.repair(t.Context(), report))
+	_ = db.repair(t.Context(), report)
+	return jobtest.Drift(t, db.conn)
+}
+
+// R50
+func TestSecondRepairOfOneMeasurementIsRefused(t *testing.T) { require.Zero(t, repairTwice(t)) }
+
+// reconcileAfter damages the source, and returns the error of a repair.
+func reconcileAfter(t *testing.T, damage string) error {
+	t.Helper()
+	db := newDatabase(t)
+	jobtest.Write(t, db.Store, "dog", "ann", storage.Like)
+	for _, reaction := range []storage.Reaction{storage.Like, storage.Dislike} {
+		jobtest.Write(t, db.Store, "cat", "ann", reaction)
+	}
+	jobtest.Exec(t, db.conn, "DELETE FROM reactions WHERE video_id = 'cat';"+damage)
+	_, err := db.Reconcile(t.Context(), "cat")
+	return err
+}
+
+const duringRestore = "ALTER TABLE reactions DROP CONSTRAINT reactions_pkey"
+
+// R50
+func TestIncompleteSourceIsRefused(t *testing.T) {
+	for _, damage := range []string{
+		duringRestore, "TRUNCATE reactions", "DELETE FROM cursors WHERE slot = 7",
+		"UPDATE cursors SET as_of = now(); DELETE FROM changes WHERE log_offset = 1",
+	} {
+		require.ErrorIs(t, reconcileAfter(t, damage), ErrIncomplete, damage)
+	}
+}
+
+// R50
+func TestMeasurementFromBeforeRestoreIsRefused(t *testing.T) {
+	db := newDatabase(t)
+	db.addRows(t, 1, 3)
+	report, err := db.Measure(t.Context(), "video-0")
+	require.NoError(t, err)
+	jobtest.Exec(t, db.conn, "TRUNCATE counter_shards") // changes the database's identity, as a restore does
+	require.ErrorIs(t, db.repair(t.Context(), report), ErrIncomplete)
+}
+
+// R32, R50
+func TestRepairUnblocksTheProjection(t *testing.T) {
+	db := newDatabase(t)
+	jobtest.Write(t, db.Store, "cat", "ann", storage.Like)
+	require.NoError(t, projection.SetMode(t.Context(), db.Store, projection.Async, func(int) {}))
+	jobtest.Exec(t, db.conn, "DELETE FROM counter_shards")
+	jobtest.Write(t, db.Store, "cat", "ann", storage.Dislike)
+	jobtest.Write(t, db.Store, "dog", "ann", storage.Like)
+	jobtest.Exec(t, db.conn, "DELETE FROM reactions WHERE video_id = 'cat'") // so the repair also waits for the projector
+	jobtest.Run(t, projection.New(db.Store, storage.AllSlots, zap.NewNop(), nil).Run)
+	require.NoError(t, newJob(db.Store, 1000).checkRecent(t.Context()))
+	require.Zero(t, jobtest.Drift(t, db.conn))
+}
+
+// rebuildLarge rebuilds a large video from zero under writes, and returns the drift.
+func rebuildLarge(t *testing.T, db database) int64 {
+	t.Helper()
+	rows, users := jobtest.Size(maxSnapshotRows, 1_000_000), 5000
+	db.addRows(t, 1, rows)
+	stop := jobtest.Load(t, db.Store, 16, 10*time.Millisecond, jobtest.Random(1, users))
+	stopReader := jobtest.Run(t, func(ctx context.Context) {
+		for storage.Sleep(ctx, time.Millisecond) {
+			var likes int
+			assert.NoError(t, db.conn.QueryRow(t.Context(), "SELECT coalesce(sum(likes), 0) FROM counter_shards").Scan(&likes)) //nolint:testifylint // not the test's goroutine
+			assert.True(t, likes <= users || likes >= rows, "a reader saw the partial count %d", likes)
+		}
+	})
+	began := time.Now()
+	last, longest := began, time.Duration(0)
+	db.pace = func(context.Context, int64) error {
+		last, longest = time.Now(), max(longest, time.Since(last))
+		return nil
+	}
+	report, err := db.Measure(t.Context(), "video-0")
+	require.NoError(t, err)
+	longest = max(longest, time.Since(last)) // the snapshots that follow the log
+	require.NoError(t, db.repair(t.Context(), report))
+	took := time.Since(began)
+	db.pace = nil
+	if guardFollowLog {
+		report, err = db.Measure(t.Context(), "video-0")
+		require.NoError(t, err)
+		require.Empty(t, report.Drifts)
+	}
+	t.Logf("rebuilt %d reactions in %s during %d writes; no snapshot took more than %s", rows, took, len(stop()), longest)
+	stopReader()
+	return jobtest.Drift(t, db.conn)
+}
+
+// R32, R50
+func TestLargeVideoIsRebuiltFromZeroUnderWrites(t *testing.T) {
+	inBothModes(t, func(t *testing.T, db database) { require.Zero(t, rebuildLarge(t, db)) })
+}
+
+// R50
+func TestVideosListsEachVideoOnce(t *testing.T) {
+	db := newDatabase(t)
+	db.addRows(t, 3000, 5)
+	jobtest.Exec(t, db.conn, "INSERT INTO counter_shards SELECT 'video-' || v, 0, 1, 0, 1, now() FROM generate_series(2000, 5999) AS v")
+	all := []storage.VideoID{""}
+	for before := 0; len(all) > before; {
+		page, err := db.Videos(t.Context(), storage.AllSlots(), all[len(all)-1], 10_000)
+		require.NoError(t, err)
+		before, all = len(all), append(all, page...)
+	}
+	require.Len(t, all[1:], 6000)
+}

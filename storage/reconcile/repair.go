@@ -1,0 +1,112 @@
+package reconcile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"likewise/storage"
+)
+
+const (
+	repairAttempts = 8
+	// retryPause lets a projector or a concurrent repair finish. All pauses together exceed
+	// the age of a snapshot on CockroachDB.
+	retryPause = 250 * time.Millisecond
+)
+
+// Reconcile measures a video and repairs its drift. The report lists the drift of the last
+// measurement. If the error is nil, this call has repaired that drift.
+func (r Reconciler) Reconcile(ctx context.Context, video storage.VideoID) (Report, error) {
+	for attempt := 1; ; attempt++ {
+		report, err := r.Measure(ctx, video)
+		if err != nil || len(report.Drifts) == 0 {
+			return report, err
+		}
+		if err = r.repair(ctx, report); err == nil {
+			return report, nil
+		}
+		refusal, refused := errors.AsType[*pgconn.PgError](err)
+		if refused && attempt > 2 && (refusal.Code == "23514" || refusal.Code == "22P02") { // a shard would become negative, or is missing
+			_ = r.repair(ctx, report.increases()) // the next measurement shows the outcome
+		}
+		if denied := refused && refusal.Code == "42501"; !refused || denied || attempt == repairAttempts || !storage.Sleep(ctx, time.Duration(attempt)*retryPause) {
+			return report, fmt.Errorf("repair %q: %w", video, err)
+		}
+	}
+}
+
+// increases keeps only the corrections that raise a count. A decrease may have to wait for
+// the projector, which may itself wait for an increase.
+func (r Report) increases() Report {
+	var drifts []Drift
+	for _, d := range r.Drifts {
+		d.Recount = storage.Tally{Likes: max(d.Stored.Likes, d.Recount.Likes), Dislikes: max(d.Stored.Dislikes, d.Recount.Dislikes)}
+		if d.Recount != d.Stored {
+			drifts = append(drifts, d)
+		}
+	}
+	r.Drifts = drifts
+	return r
+}
+
+// repair corrects all shards of a video in one transaction, so no reader sees a partial
+// count. It fails if another repair of one of these shards came after the measurement.
+func (r Reconciler) repair(ctx context.Context, report Report) error {
+	return r.Store.Transact(ctx, func(ctx context.Context, tx *storage.Tx) error {
+		corrections := map[storage.ShardKey]storage.Delta{}
+		var slots []storage.Slot
+		for _, d := range report.Drifts {
+			slots = append(slots, d.CounterSlot)
+			if guardAuditNumber {
+				tx.Queue("reconcile_insert_audit", report.Video, d.CounterSlot, d.repairs+1,
+					d.Stored.Likes, d.Stored.Dislikes, d.Recount.Likes, d.Recount.Dislikes, d.Cause, r.Actor)
+			}
+			corrections[storage.ShardKey{Video: report.Video, Slot: d.CounterSlot}] = storage.Delta(d.Recount).Plus(storage.Delta(d.Stored).Times(-1))
+		}
+		if err := tx.Flush(ctx); err != nil {
+			return err
+		}
+		if tx.Identity() != report.identity {
+			return errReplaced
+		}
+		tx.AddToCounterShards(corrections) // with COMMIT, because writes wait for these locks
+		tx.Queue("reconcile_raise_revs", report.Video, slots)
+		return nil
+	})
+}
+
+// Audit records the repair of one counter shard. Stored and Recount are the shard's
+// counts before and after the repair, at the moment of the measurement.
+type Audit struct {
+	Video storage.VideoID `json:"video"`
+	Drift
+	Actor string    `json:"actor"`
+	Time  time.Time `json:"time"`
+}
+
+// Audits lists up to limit records, newest first. An empty video selects all videos.
+// after is the last record of the previous page, or the zero Audit for the first page.
+func (r Reconciler) Audits(ctx context.Context, video storage.VideoID, after Audit, limit int) (audits []Audit, err error) {
+	if after.Time.IsZero() {
+		after.Time = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
+	}
+	audits, err = storage.Collect(ctx, r.Store.Transact, func(row pgx.CollectableRow) (a Audit, err error) {
+		err = row.Scan(&a.Video, &a.CounterSlot, &a.Stored.Likes, &a.Stored.Dislikes, &a.Recount.Likes, &a.Recount.Dislikes, &a.Cause, &a.Actor, &a.Time)
+		return a, err
+	}, "reconcile_list_audits", video, after.Time, after.Video, after.CounterSlot, limit)
+	if err != nil {
+		return nil, fmt.Errorf("list audit records: %w", err)
+	}
+	return audits, nil
+}
+
+// Videos lists some of the next videos after a given one that have a reaction or a counter
+// shard in the slots. The list is in order, and empty only at the end.
+func (r Reconciler) Videos(ctx context.Context, slots []storage.Slot, after storage.VideoID, limit int) ([]storage.VideoID, error) {
+	return storage.Collect(ctx, r.Store.Snapshot, pgx.RowTo[storage.VideoID], "list_videos", after, limit, slots)
+}

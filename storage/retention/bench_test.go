@@ -1,0 +1,186 @@
+package retention
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/go-analyze/charts"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"likewise/storage"
+	"likewise/storage/storagetest/jobtest"
+)
+
+func (db database) megabytes(tb testing.TB, table string) float64 {
+	tb.Helper()
+	return float64(jobtest.Number(tb, db.conn, "SELECT pg_total_relation_size($1)", table)) / 1e6
+}
+
+// writePairs writes a like and its undo for each of n new users, as fast as it can.
+func (db database) writePairs(tb testing.TB, n int64) {
+	tb.Helper()
+	var writers errgroup.Group
+	var begun atomic.Int64
+	for range 512 {
+		writers.Go(func() (err error) {
+			for err == nil && begun.Add(1) <= n {
+				err = db.likeAndUndo(tb.Context(), rand.Text())
+			}
+			return err
+		})
+	}
+	require.NoError(tb, writers.Wait())
+}
+
+// R23, R28
+func TestSecondRoundOfLikesAndUndosReusesTheSpace(t *testing.T) {
+	db := newDatabase(t, atOnce)
+	var peaks [2]float64
+	for round := range peaks {
+		db.writePairs(t, jobtest.Size[int64](20, 1_000_000))
+		peaks[round] = db.megabytes(t, "changes") + db.megabytes(t, "reactions") + db.megabytes(t, "idempotency")
+		db.sweep(t)
+		require.Zero(t, db.count(t))
+		jobtest.Exec(t, db.conn, "VACUUM") // in place of autovacuum
+		jobtest.Exec(t, db.conn, "SELECT txid_current()")
+		jobtest.Exec(t, db.conn, "VACUUM") // frees the index pages that the first one emptied
+	}
+	t.Logf("MB before each sweep: %.1f", peaks)
+	require.Less(t, peaks[1], 1.05*peaks[0]+1) // only the full size can exceed this
+}
+
+func BenchmarkWritesWithStoppedOrKilledSweeper(b *testing.B) {
+	for name, interrupt := range interruptions() {
+		b.Run(name, func(b *testing.B) {
+			db := newDatabase(b, atOnce)
+			jobtest.Disturbance(b, db.store, jobtest.Random(20, 100_000), func() func() {
+				jobtest.Exec(b, db.conn, "TRUNCATE changes") // so that the sweeper reaches the tombstones at once
+				require.NoError(b, db.likeAndUndo(b.Context(), "ann"))
+				return interrupt(b, db.url, blockSweep).Kill
+			})
+		})
+	}
+}
+
+// BenchmarkDeleteCost compares the time of the commit path for some changes with the
+// time of the transactions that delete their rows again.
+func BenchmarkDeleteCost(b *testing.B) {
+	db, shares := newDatabase(b, atOnce), map[string][]float64{}
+	for range 7 {
+		began := time.Now()
+		db.writePairs(b, 50_000)
+		writing := time.Since(began)
+		for _, t := range db.tables {
+			began = time.Now()
+			for _, slot := range storage.AllSlots() {
+				for full := true; full; {
+					n, err := db.deleteBatch(b.Context(), t, slot)
+					require.NoError(b, err)
+					full = n == t.batch
+				}
+			}
+			shares[t.name] = append(shares[t.name], 100*float64(time.Since(began))/float64(writing))
+		}
+	}
+	for name, all := range shares {
+		b.ReportMetric(slices.Sorted(slices.Values(all))[3], "%-"+name)
+	}
+}
+
+// latencies collects durations in seconds. It is a prometheus.Observer.
+type latencies struct {
+	mu  sync.Mutex
+	all []float64
+}
+
+func (l *latencies) Observe(seconds float64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.all = append(l.all, seconds)
+}
+
+// take returns p50 and p99 in milliseconds, and starts again.
+func (l *latencies) take() (p50, p99 float64, n int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	sorted := slices.Sorted(slices.Values(append(l.all, 0)))
+	l.all = nil
+	return 1000 * sorted[len(sorted)/2], 1000 * sorted[len(sorted)*99/100], len(sorted) - 1
+}
+
+// writeSteadily makes 2,000 changes a second: every 10 ms, ten new users like a video and undo it.
+func (db database) writeSteadily(ctx context.Context, writes *latencies) error {
+	var users errgroup.Group
+	for i, began := 0, time.Now(); storage.Sleep(ctx, time.Until(began.Add(time.Duration(i)*10*time.Millisecond))); i++ {
+		for range 10 {
+			users.Go(func() error {
+				user := rand.Text()
+				for _, desired := range []storage.Reaction{storage.Like, storage.None} {
+					sent := time.Now()
+					if _, err := db.store.Set(context.WithoutCancel(ctx), keyed("video-"+user[:1], user, desired)); err != nil {
+						return err
+					}
+					writes.Observe(time.Since(sent).Seconds())
+				}
+				return nil
+			})
+		}
+	}
+	return users.Wait()
+}
+
+// BenchmarkHalfAnHour prints sizes and latencies for each minute. LIKEWISE_PLOT names an SVG file for them.
+func BenchmarkHalfAnHour(b *testing.B) {
+	db := newDatabase(b, 5*time.Minute)
+	var writes, sweeps latencies
+	var err error
+	db.batchSeconds = &sweeps
+	jobtest.Run(b, db.Run)
+	stop := jobtest.Run(b, func(ctx context.Context) { err = db.writeSteadily(ctx, &writes) })
+	series, minutes, tick := make([][]float64, 7), []string{}, time.Tick(time.Minute)
+	for minute := 1; minute <= 30; minute++ {
+		<-tick
+		writeP50, writeP99, n := writes.take()
+		sweepP50, sweepP99, _ := sweeps.take()
+		values := []float64{db.megabytes(b, "changes"), db.megabytes(b, "reactions"), db.megabytes(b, "idempotency"), writeP50, writeP99, sweepP50, sweepP99}
+		b.Logf("minute %d: %d changes; MB %.0f; write ms %.1f; sweep ms %.1f", minute, n, values[:3], values[3:5], values[5:])
+		for i, value := range values {
+			series[i] = append(series[i], value)
+		}
+		minutes = append(minutes, fmt.Sprint(minute))
+	}
+	stop()
+	if file := os.Getenv("LIKEWISE_PLOT"); file != "" {
+		plot(b, file, minutes, series)
+	}
+	require.NoError(b, err)
+	for _, sizes := range series[:3] {
+		require.Less(b, sizes[29], 1.2*sizes[19], "without sweeping, the factor would be 1.5")
+	}
+	require.Zero(b, jobtest.Drift(b, db.conn))
+}
+
+func plot(tb testing.TB, file string, minutes []string, series [][]float64) {
+	tb.Helper()
+	painter := charts.NewPainter(charts.PainterOptions{OutputFormat: charts.ChartOutputSVG, Width: 800, Height: 520})
+	draw := func(top int, unit string, values [][]float64, names ...string) {
+		chart := charts.NewLineChartOptionWithData(values)
+		chart.Legend.SeriesNames, chart.Symbol = names, charts.Symbol{Shape: charts.SymbolNone}
+		chart.XAxis = charts.XAxisOption{Title: "minute", Labels: minutes, BoundaryGap: new(false)}
+		chart.YAxis = []charts.YAxisOption{{Title: unit, Min: new(0.0)}}
+		require.NoError(tb, painter.Child(charts.PainterBoxOption(charts.NewBox(0, top, 800, top+260))).LineChart(chart))
+	}
+	draw(0, "MB with indexes", series[:3], "changes", "reactions", "idempotency")
+	draw(260, "latency, ms", series[3:], "write p50", "write p99", "sweep p50", "sweep p99")
+	svg, err := painter.Bytes()
+	require.NoError(tb, err)
+	require.NoError(tb, os.WriteFile(file, svg, 0o600))
+}

@@ -1,0 +1,21 @@
+//go:build unguarded
+
+package retention
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestNegativeWithoutHeadLockTombstoneVanishesUnderAWrite(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t, atOnce)
+	db.tables[1].locksHead = false
+	require.False(t, sweepDuringWrite(t, db))
+}
+
+func TestNegativeIgnoringTheProjectorLosesChanges(t *testing.T) {
+	t.Parallel()
+	require.ErrorContains(t, sweepBacklog(t, "UPDATE slots SET counts_async = false"), "lacks rows")
+}

@@ -1,0 +1,207 @@
+// Package retention deletes old changes, old tombstones and expired idempotency records.
+//
+// A slot's home node sweeps it in small batches, oldest rows first. A cursor for each slot
+// and kind of row lets the next batch skip the index entries of deleted rows. The sweeper
+// sends a batch and its COMMIT in one round trip, so a stopped node holds no lock. Two
+// sweepers of one slot are harmless.
+package retention
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"go.uber.org/zap"
+
+	"likewise/storage"
+)
+
+// Config configures a Sweeper.
+type Config struct {
+	// Changes and Tombstones are the ages at which these rows are deleted.
+	Changes, Tombstones time.Duration
+	// Idempotency is the lifetime of new records. It only affects metrics, because each record stores its expiry.
+	Idempotency time.Duration
+	// Rate is the most rows to delete in a second.
+	Rate int
+	// Slots returns the node's current slots.
+	Slots      func() []storage.Slot
+	Log        *zap.Logger
+	Registerer prometheus.Registerer // may be nil
+}
+
+// table is one kind of row. Its statements are retention_oldest_<name> and retention_delete_<name>.
+type table struct {
+	name      string
+	relation  string // whose statistics count the rows
+	lifetime  time.Duration
+	keep      time.Duration // how long a row stays after the time that it stores
+	batch     int64
+	locksHead bool
+}
+
+// minPause separates batches, so that small batches do not keep a head locked or the disk busy.
+const minPause = 5 * time.Millisecond
+
+// maxTurn keeps the backlog of one table from stopping the other tables and the metrics.
+const maxTurn = 10 * time.Second
+
+// Sweeper sweeps the slots of one node.
+type Sweeper struct {
+	store  *storage.Store
+	cfg    Config
+	tables []table
+	// refused is true once missing rights were logged.
+	refused bool
+
+	rows, age, lag *prometheus.GaugeVec
+	deleted        *prometheus.CounterVec
+	failures       prometheus.Counter
+	batchSeconds   prometheus.Observer
+}
+
+// New returns a Sweeper.
+func New(store *storage.Store, cfg Config) *Sweeper {
+	metrics := promauto.With(cfg.Registerer)
+	s := &Sweeper{
+		store: store, cfg: cfg,
+		tables: []table{
+			{name: "changes", relation: "changes", lifetime: cfg.Changes, keep: cfg.Changes, batch: 1000},
+			{name: "tombstones", relation: "reactions_tombstones", lifetime: cfg.Tombstones, keep: cfg.Tombstones, batch: 200, locksHead: true},
+		},
+		rows: metrics.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "likewise_retention_rows", Help: "Rows in all slots, as estimated by PostgreSQL's last VACUUM or ANALYZE.",
+		}, []string{"table"}),
+		age: metrics.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "likewise_retention_oldest_row_seconds", Help: "Age of the oldest row in this node's slots, before the last pass.",
+		}, []string{"table"}),
+		lag: metrics.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "likewise_retention_lag_seconds", Help: "How long the oldest row in this node's slots was overdue, before the last pass.",
+		}, []string{"table"}),
+		deleted:      metrics.NewCounterVec(prometheus.CounterOpts{Name: "likewise_retention_deleted_total", Help: "Rows that this node has deleted."}, []string{"table"}),
+		failures:     metrics.NewCounter(prometheus.CounterOpts{Name: "likewise_retention_failures_total", Help: "Passes of the sweeper that had an error."}),
+		batchSeconds: metrics.NewHistogram(prometheus.HistogramOpts{Name: "likewise_retention_batch_seconds", Help: "Duration of one transaction of the sweeper."}),
+	}
+	if store.Dialect() == storage.PostgreSQL { // CockroachDB deletes these records by row-level TTL
+		s.tables = append(s.tables, table{name: "idempotency", relation: "idempotency", lifetime: cfg.Idempotency, batch: 1000})
+	}
+	for i, t := range s.tables {
+		s.tables[i].batch = min(t.batch, int64(cfg.Rate))
+		s.lag.WithLabelValues(t.name)
+		s.deleted.WithLabelValues(t.name)
+	}
+	return s
+}
+
+// Run sweeps until ctx ends. Without the rights to delete, it only updates the metrics.
+func (s *Sweeper) Run(ctx context.Context) {
+	interval := max(time.Second, min(30*time.Second, s.cfg.Changes/10, s.cfg.Tombstones/10))
+	for ctx.Err() == nil {
+		more, err := s.pass(ctx)
+		if err != nil && ctx.Err() == nil {
+			s.failures.Inc()
+			s.cfg.Log.Warn("deleting old rows failed", zap.Error(err))
+		}
+		if !more {
+			storage.Sleep(ctx, interval)
+		}
+	}
+}
+
+// pass sweeps each table. It reports whether overdue rows are left.
+func (s *Sweeper) pass(ctx context.Context) (more bool, failed error) {
+	mayDelete, failed := s.checkConnection(ctx)
+	for _, t := range s.tables {
+		slots, err := s.findOverdue(ctx, t)
+		if err == nil && mayDelete {
+			slots, err = s.sweepSlots(ctx, t, slots)
+			more = more || len(slots) > 0
+		}
+		failed = cmp.Or(failed, err)
+	}
+	return more, failed
+}
+
+// sweepSlots deletes batches from the slots in turn. After maxTurn it finishes the round,
+// and returns the slots whose last batch was full.
+func (s *Sweeper) sweepSlots(ctx context.Context, t table, slots []storage.Slot) (left []storage.Slot, failed error) {
+	for began := time.Now(); len(slots) > 0 && time.Since(began) < maxTurn; {
+		slots = slices.DeleteFunc(slots, func(slot storage.Slot) bool {
+			n, err := s.deleteBatch(ctx, t, slot)
+			if err != nil { // one locked slot must not stop the others
+				failed = fmt.Errorf("%s of slot %d: %w", t.name, slot, err)
+			}
+			storage.Sleep(ctx, max(minPause, time.Duration(n)*time.Second/time.Duration(s.cfg.Rate)))
+			return n < t.batch
+		})
+	}
+	return slots, failed
+}
+
+// checkConnection logs missing rights once, and returns other errors.
+func (s *Sweeper) checkConnection(ctx context.Context) (mayDelete bool, err error) {
+	err = s.store.CheckSweep(ctx)
+	if refusal, ok := errors.AsType[*storage.ConnectError](err); !ok || refusal.Reason != storage.ReasonNoRights {
+		s.refused = s.refused && err != nil
+		return err == nil, err
+	}
+	if !s.refused {
+		s.cfg.Log.Warn(`old rows are not deleted: run "likewise migrate --roles", and set --sweep-url to the role likewise_sweep`, zap.Error(err))
+	}
+	s.refused = true
+	return false, nil
+}
+
+// findOverdue returns the node's slots that have overdue rows, and updates the table's gauges.
+func (s *Sweeper) findOverdue(ctx context.Context, t table) (slots []storage.Slot, err error) {
+	type oldestRow struct {
+		Slot    storage.Slot
+		Overdue float64 // in seconds; negative while the row must stay
+	}
+	var oldest []oldestRow
+	var estimates []float64
+	err = s.store.Snapshot(ctx, func(_ context.Context, tx *storage.Tx) error {
+		tx.Queue("retention_oldest_"+t.name, s.cfg.Slots(), t.keep.Seconds()).Query(storage.AppendTo(&oldest, pgx.RowToStructByPos[oldestRow]))
+		if s.store.Dialect() == storage.PostgreSQL {
+			tx.Queue("retention_estimate_rows", t.relation).Query(storage.AppendTo(&estimates, pgx.RowTo[float64]))
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("find old %s: %w", t.name, err)
+	}
+	var age float64
+	for _, row := range oldest {
+		if age = max(age, t.lifetime.Seconds()+row.Overdue); row.Overdue >= 0 {
+			slots = append(slots, row.Slot)
+		}
+	}
+	s.age.WithLabelValues(t.name).Set(age)
+	s.lag.WithLabelValues(t.name).Set(max(0, age-t.lifetime.Seconds()))
+	if len(estimates) > 0 {
+		s.rows.WithLabelValues(t.name).Set(estimates[0])
+	}
+	return slots, nil
+}
+
+func (s *Sweeper) deleteBatch(ctx context.Context, t table, slot storage.Slot) (n int64, err error) {
+	defer prometheus.NewTimer(s.batchSeconds).ObserveDuration()
+	err = s.store.Sweep(ctx, func(_ context.Context, tx *storage.Tx) error {
+		if t.locksHead { // a write that has read the tombstone must still find it
+			tx.Queue("lock_heads", []storage.Slot{slot})
+		}
+		tx.Queue("retention_delete_"+t.name, slot, t.keep.Seconds(), t.batch).QueryRow(func(row pgx.Row) error { return row.Scan(&n) })
+		return nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	s.deleted.WithLabelValues(t.name).Add(float64(n))
+	return n, nil
+}

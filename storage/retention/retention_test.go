@@ -1,0 +1,255 @@
+package retention
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
+	"pgregory.net/rapid"
+
+	"likewise/deploy/local/process"
+	"likewise/storage"
+	"likewise/storage/projection"
+	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
+)
+
+func TestMain(m *testing.M) {
+	jobtest.Main(m, func(ctx context.Context, store *storage.Store) { newSweeper(store, atOnce).Run(ctx) })
+}
+
+const (
+	// atOnce is a lifetime after which every row is overdue.
+	atOnce = time.Microsecond
+	// defaultRate is the default of --sweep-rate.
+	defaultRate = 50_000
+)
+
+func newSweeper(store *storage.Store, lifetime time.Duration) *Sweeper {
+	return New(store, Config{Changes: lifetime, Tombstones: lifetime, Idempotency: lifetime, Rate: defaultRate, Slots: storage.AllSlots, Log: zap.NewNop()})
+}
+
+type database struct {
+	*Sweeper
+	url  string
+	conn *pgx.Conn
+}
+
+func newDatabase(tb testing.TB, lifetime time.Duration) database {
+	tb.Helper()
+	address := storagetest.URL(tb)
+	store := storagetest.Open(tb, address, func(c *storage.Config) { c.Committer.KeyLifetime, c.Committer.QueueTime = lifetime, time.Minute })
+	return database{newSweeper(store, lifetime), address, storagetest.Conn(tb, address)}
+}
+
+func (db database) sweep(tb testing.TB) {
+	tb.Helper()
+	for more := true; more; {
+		var err error
+		more, err = db.pass(tb.Context())
+		require.NoError(tb, err)
+	}
+}
+
+// keyed returns a write with a new idempotency key.
+func keyed(video, user string, desired storage.Reaction) storage.Set {
+	set := jobtest.Set(video, user, desired)
+	set.IdempotencyKey = rand.Text()
+	return set
+}
+
+func (db database) likeAndUndo(ctx context.Context, user string) error {
+	_, err := db.store.Set(ctx, keyed("cat", user, storage.Like))
+	if err == nil {
+		_, err = db.store.Set(ctx, keyed("cat", user, storage.None))
+	}
+	return err
+}
+
+// count returns the rows of changes, reactions and idempotency.
+func (db database) count(tb testing.TB) (rows [3]int64) {
+	tb.Helper()
+	for i, table := range []string{"changes", "reactions", "idempotency"} {
+		rows[i] = jobtest.Number(tb, db.conn, "SELECT count(*) FROM "+table)
+	}
+	return rows
+}
+
+// R9, R23, R28
+func TestOnlyOverdueRowsAreDeleted(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t, time.Hour)
+	require.NoError(t, db.likeAndUndo(t.Context(), "old"))
+	jobtest.Write(t, db.store, "cat", "loyal", storage.Like)
+	jobtest.Exec(t, db.conn, `UPDATE changes SET changed_at = now() - INTERVAL '2 hours'; UPDATE reactions SET updated_at = now() - INTERVAL '2 hours';
+		UPDATE idempotency SET expires_at = now() - INTERVAL '1 hour'`)
+	young := "young"
+	for i := 0; jobtest.Set("cat", young, storage.None).Slot != jobtest.Set("cat", "old", storage.None).Slot; i++ {
+		young = fmt.Sprint(i)
+	}
+	require.NoError(t, db.likeAndUndo(t.Context(), young))
+	jobtest.Exec(t, db.conn, "UPDATE changes SET changed_at = '2000-01-01' WHERE log_offset = 4; ANALYZE") // after a young change, so it must stay
+	for i := range db.tables {
+		db.tables[i].batch = 1 // full batches, which end between rows with equal times
+	}
+
+	db.sweep(t)
+	require.Equal(t, [3]int64{2, 2, 2}, db.count(t))
+	for table, rows := range map[string][2]float64{"changes": {5, 3}, "tombstones": {2, 1}, "idempotency": {4, 2}} {
+		require.InDelta(t, rows[0], testutil.ToFloat64(db.rows.WithLabelValues(table)), 0, table)
+		require.InDelta(t, rows[1], testutil.ToFloat64(db.deleted.WithLabelValues(table)), 0, table)
+		require.InDelta(t, 3600, testutil.ToFloat64(db.lag.WithLabelValues(table)), 60, table)
+	}
+	db.sweep(t)
+	require.Zero(t, testutil.ToFloat64(db.lag.WithLabelValues("changes")))
+}
+
+// sweepBacklog sweeps an undo that is not projected yet, and returns the error of the projection.
+func sweepBacklog(t *testing.T, before string) error {
+	t.Helper()
+	db := newDatabase(t, atOnce)
+	jobtest.Write(t, db.store, "cat", "ann", storage.Like)
+	require.NoError(t, projection.SetMode(t.Context(), db.store, projection.Async, func(int) {}))
+	jobtest.Write(t, db.store, "cat", "ann", storage.None)
+	jobtest.Exec(t, db.conn, before)
+	db.sweep(t)
+	jobtest.Exec(t, db.conn, "UPDATE slots SET counts_async = true")
+	require.EqualValues(t, 1, db.count(t)[1], "the tombstone stays")
+	require.Less(t, db.count(t)[0], int64(2), "the counted change is deleted")
+	return projection.SetMode(t.Context(), db.store, projection.Sync, func(int) {})
+}
+
+// R28, R32
+func TestUnprojectedChangesAndTheirTombstonesStay(t *testing.T) {
+	t.Parallel()
+	require.NoError(t, sweepBacklog(t, ""))
+}
+
+// R28, R50
+func TestEmptiedLogKeepsItsEnd(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t, atOnce)
+	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
+	db.sweep(t)
+	ends, err := storage.Collect(t.Context(), db.store.Snapshot, pgx.RowTo[int64], "reconcile_read_log_ends", []storage.Slot{jobtest.Set("cat", "ann", storage.None).Slot})
+	require.NoError(t, err)
+	require.Equal(t, []int64{3}, ends)
+}
+
+// sweepDuringWrite sweeps a tombstone after a write has read it. It reports whether the tombstone is still there.
+func sweepDuringWrite(t *testing.T, db database) bool {
+	t.Helper()
+	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
+	jobtest.Exec(t, db.conn, "BEGIN; SELECT FROM slots FOR UPDATE") // as a write does
+	if _, err := db.pass(t.Context()); err != nil {
+		require.ErrorContains(t, err, "lock timeout")
+	}
+	return db.count(t)[1] == 1
+}
+
+// R23
+func TestTombstoneStaysWhileItsHeadIsLocked(t *testing.T) {
+	t.Parallel()
+	require.True(t, sweepDuringWrite(t, newDatabase(t, atOnce)))
+}
+
+// R9
+func TestRecordRenewedDuringItsDeletionStays(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t, atOnce)
+	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
+	jobtest.Exec(t, db.conn, "BEGIN; UPDATE idempotency SET expires_at = now() + INTERVAL '1 day' WHERE reaction = 1")
+	jobtest.Run(t, db.Run)
+	jobtest.UntilBlocking(t, db.conn)
+	jobtest.Exec(t, db.conn, "COMMIT")
+	jobtest.Until(t, "the batch has committed", func() bool { return db.count(t)[2] < 2 })
+	require.EqualValues(t, 1, db.count(t)[2])
+}
+
+// R22
+func TestVersionsRiseAcrossSweepsAtRandomMoments(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t, atOnce)
+	highest, swept := map[storage.UserID]int64{}, int64(0)
+	rapid.Check(t, func(rt *rapid.T) {
+		for range jobtest.Size(8, 100) {
+			if rapid.Bool().Draw(rt, "sweep") {
+				n, err := db.deleteBatch(t.Context(), db.tables[1], 0)
+				require.NoError(rt, err)
+				swept += n
+			}
+			user := rapid.SampledFrom([]storage.UserID{"ann", "bob"}).Draw(rt, "user")
+			result, err := db.store.Set(t.Context(), storage.Set{Video: "cat", User: user, Desired: storage.Reaction(rapid.Int16Range(0, 2).Draw(rt, "reaction"))})
+			require.NoError(rt, err)
+			if result.Changed {
+				require.Greater(rt, result.Version, highest[user])
+				highest[user] = result.Version
+			}
+		}
+	})
+	require.Positive(t, swept)
+	storagetest.Audit(t, db.url)
+}
+
+func interruptions() map[string]func(testing.TB, string, string) *process.Process {
+	return map[string]func(testing.TB, string, string) *process.Process{"stopped": jobtest.StopInTransaction, "killed": jobtest.KillInTransaction}
+}
+
+// blockSweep holds up a sweeper after it has locked a head.
+const blockSweep = "SELECT FROM reactions WHERE reaction = 0 FOR UPDATE"
+
+// R28
+func TestStoppedOrKilledSweeperHoldsNoHeadAndIsReplaced(t *testing.T) {
+	t.Parallel()
+	for _, interrupt := range interruptions() {
+		db := newDatabase(t, atOnce)
+		require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
+		require.NoError(t, db.likeAndUndo(t.Context(), "bob"))
+		interrupt(t, db.url, blockSweep)
+		jobtest.Exec(t, db.conn, "SET lock_timeout = '1500ms'; SELECT FROM slots FOR UPDATE") // before the database ends an idle transaction
+		require.Positive(t, db.count(t)[1])
+		db.sweep(t)
+		require.Zero(t, db.count(t))
+	}
+}
+
+// R28
+func TestMissingRightsAreLoggedOnceAndTheSweepRoleSuffices(t *testing.T) {
+	t.Parallel()
+	db, name := newDatabase(t, atOnce), "sweeper_"+strings.ToLower(rand.Text())
+	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
+	require.NoError(t, db.store.MigrateTo(t.Context(), storage.Schema{Homes: storagetest.Regions(), Roles: true}))
+	jobtest.Exec(t, db.conn, "CREATE ROLE "+name+" LOGIN PASSWORD 'secret'")
+	as, err := url.Parse(db.url)
+	require.NoError(t, err)
+	as.User = url.UserPassword(name, "secret")
+	core, logs := observer.New(zap.WarnLevel)
+	db.store, db.cfg.Log = storagetest.Open(t, db.url, func(c *storage.Config) { c.SweepURL = as.String() }), zap.New(core)
+
+	db.sweep(t)
+	db.sweep(t)
+	require.Equal(t, 1, logs.FilterMessageSnippet("--sweep-url").Len())
+	require.Positive(t, testutil.ToFloat64(db.lag.WithLabelValues("changes")))
+	jobtest.Exec(t, db.conn, "GRANT "+storage.SweepRole+" TO "+name)
+	db.sweep(t)
+	require.Zero(t, db.count(t))
+}
+
+// R28
+func TestSweepURLOfAnotherDatabaseIsRefused(t *testing.T) {
+	t.Parallel()
+	store := storagetest.Store(t, func(c *storage.Config) { c.SweepURL = storagetest.URL(t) })
+	identity := store.Identity()
+	_, err := newSweeper(store, atOnce).pass(t.Context())
+	require.Equal(t, identity, store.Identity())
+	require.ErrorIs(t, err, storage.ErrSweepsOtherDatabase)
+}

@@ -1,0 +1,17 @@
+-- Deletes up to $3 tombstones that are older than $2 seconds, and moves the cursor. The slot's head must be locked.
+-- A tombstone stays until its undo is projected, because a write's reply assumes that a key without a row has no uncounted change. An undo commits less than 10 s after its updated_at.
+-- Index: reactions_tombstones, reactions_pkey, cursors_pkey, slots_pkey.
+-- Regions: the slot's.
+WITH deleted AS (
+  DELETE FROM {{.Schema}}reactions WHERE reaction <= 0 AND EXISTS (SELECT 1 FROM {{.Schema}}slots WHERE slot = $1::INT8)
+     AND {{.AmongRows "slot, video_id, user_id"}} FROM {{.Schema}}reactions
+     WHERE slot = $1::INT8 AND reaction = 0 AND updated_at >= {{.SweptTo "tombstones" "$1::INT8"}}
+       AND updated_at <= least(now() - $2::FLOAT8 * INTERVAL '1 second',
+             (SELECT as_of - INTERVAL '10 seconds' FROM {{.Schema}}cursors WHERE name = 'counts' AND slot = $1::INT8 AND as_of < 'infinity'))
+     ORDER BY updated_at LIMIT $3::INT8))
+  RETURNING updated_at),
+moved AS (
+  INSERT INTO {{.Schema}}cursors (name, slot, next_offset, as_of, updated_at)
+  SELECT 'sweep_tombstones', $1::INT8, 1, max(updated_at), now() FROM deleted HAVING count(*) > 0
+      ON CONFLICT (name, slot) DO UPDATE SET as_of = excluded.as_of, updated_at = now() RETURNING 1)
+SELECT count(*) FROM deleted;
