@@ -8,6 +8,10 @@ BUF  := go tool -modfile=proto/tools/go.mod buf
 LINT := go tool -modfile=.tools/go.mod golangci-lint
 # It fails on a document that is not OpenAPI 3.
 OPENAPI := go -C proto/tools tool validate
+# It bundles the browser client.
+BUNDLE := go tool -modfile=proto/tools/go.mod esbuild deploy/web/src/index.ts --bundle --minify --format=esm --target=es2022 \
+	--log-level=warning --banner:js='// Likewise, Apache-2.0. Generated from deploy/web by make generate. Do not edit.'
+SCRIPT := regions/gateway/web/likewise.js
 
 # What `make breaking` compares the protocol with.
 AGAINST ?= .git\#branch=main
@@ -165,11 +169,18 @@ bench: ## Measure what a call costs the server in each protocol (BENCHMARKS.md)
 	go test -run '^$$' -bench Protocols -benchtime 1s ./e2e
 
 .PHONY: generate
-generate: ## Generate code and OpenAPI from proto/
+generate: ## Generate code and OpenAPI from proto/, and likewise.js from deploy/web
 	$(BUF) generate
+	$(BUNDLE) --outfile=$(SCRIPT)
+
+.PHONY: web-package
+web-package: ## Pack the browser client as an npm tarball in ./bin; needs npm
+	mkdir -p bin
+	cd deploy/web && npm pack --ignore-scripts=false --pack-destination ../../bin
 
 .PHONY: checkgenerate
-checkgenerate: ## Fail if the generated code is not what proto/ gives
+checkgenerate: ## Fail if the generated code is not what proto/ and deploy/web give
+	@$(BUNDLE) | cmp - $(SCRIPT) || { echo "$(SCRIPT) is not current: run make generate" >&2; exit 1; }
 	@fresh=$$(mktemp -d); trap 'rm -rf "$$fresh"' EXIT; \
 	$(BUF) generate -o "$$fresh"; \
 	{ diff -r -x '*.proto' "$$fresh/proto/likewise" proto/likewise && diff -r -x '*.go' "$$fresh/proto/openapi" proto/openapi; } \

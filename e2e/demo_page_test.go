@@ -28,7 +28,7 @@ func TestDemoAddressServesPageWithValidToken(t *testing.T) {
 	url := demo.printed(t, `Open (\S+) in a browser`)
 	resp, page := getPage(t, url)
 	require.Contains(t, resp.Header.Get("Content-Type"), "text/html")
-	match := regexp.MustCompile(`data-token="(.+?)"`).FindStringSubmatch(page)
+	match := regexp.MustCompile(` token="(.+?)"`).FindStringSubmatch(page)
 	require.NotNil(t, match, page)
 	out, status := s.likewise(t, "set", "cat", "LIKE", "--addr", url, "--token", match[1])
 	require.Zero(t, status, out)

@@ -37,7 +37,15 @@ func (s *reactionService) BatchGetCounts(ctx context.Context, req *likewisev1.Ba
 	if err != nil {
 		return nil, err
 	}
-	outcomes, err := batch(ctx, s.items(likewisev1connect.ReactionServiceBatchGetCountsProcedure), req.GetVideoIds(),
+	ends := s.items(likewisev1connect.ReactionServiceBatchGetCountsProcedure)
+	if req.GetOwnReaction() {
+		outcomes, err := batch(ctx, ends, req.GetVideoIds(),
+			func(ctx context.Context, videos []storage.VideoID) []countsWithOwn {
+				return s.getWithOwn(ctx, videos, b)
+			}, ownOutcomeToProto)
+		return &likewisev1.BatchGetCountsResponse{Outcomes: outcomes}, err
+	}
+	outcomes, err := batch(ctx, ends, req.GetVideoIds(),
 		func(ctx context.Context, videos []storage.VideoID) []outcome[snapshot] {
 			return s.counts.getMany(ctx, videos, b)
 		}, countsOutcomeToProto)
@@ -45,6 +53,13 @@ func (s *reactionService) BatchGetCounts(ctx context.Context, req *likewisev1.Ba
 		s.allowCaching(ctx, b, counts...)
 	}
 	return &likewisev1.BatchGetCountsResponse{Outcomes: outcomes}, err
+}
+
+func ownOutcomeToProto(id string, read *likewisev1.GetCountsResponse, failed *likewisev1.ItemError) *likewisev1.CountsOutcome {
+	if failed != nil {
+		return countsOutcomeToProto(id, snapshot{}, failed)
+	}
+	return &likewisev1.CountsOutcome{VideoId: id, Outcome: &likewisev1.CountsOutcome_Counts{Counts: read.GetCounts()}, OwnReaction: read.GetOwnReaction()}
 }
 
 // countsOf returns the counts of each outcome, or nil for a deleted video. Any other

@@ -75,6 +75,9 @@ func (c *call) WriteHeader(status int) {
 // of them.
 func (c *call) Flush() { _ = http.NewResponseController(c.ResponseWriter).Flush() }
 
+// FlushError is Flush with its error, for http.ResponseController.
+func (c *call) FlushError() error { return http.NewResponseController(c.ResponseWriter).Flush() }
+
 // Unwrap returns the writer of net/http.
 func (c *call) Unwrap() http.ResponseWriter { return c.ResponseWriter }
 

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/gateway"
 	"likewise/routing"
 	"likewise/storage"
 	"likewise/storage/reconcile"
@@ -53,6 +54,13 @@ type Config struct {
 	Auth AuthConfig
 	// PrivateCounts makes counts need a token, as the other calls do.
 	PrivateCounts bool
+
+	// TrustedProxies tells the addresses of clients. If it is nil, no limit applies to an address.
+	TrustedProxies gateway.Proxies
+	// WatchStreams and WatchStreamsPerClient limit the open WatchCounts calls. Defaults: 20,000 and 100.
+	WatchStreams, WatchStreamsPerClient int
+	// Visitors issues tokens to browsers without an account. It needs Auth.Secret and TrustedProxies.
+	Visitors bool
 
 	// Deadline is for calls that bring none. Default 5 s.
 	Deadline time.Duration
@@ -129,6 +137,8 @@ type Deps struct {
 	// Routes answers the current map. If it can also Refresh, as routing.Gossip
 	// can, it is asked to when another node knows a newer topology. Required.
 	Routes routes
+	// ReadOwn is storage.Store.GetWithCounts. Reads of counts with own_reaction need it.
+	ReadOwn ownReader
 	// Reconciler serves VerifyVideo and ListAudits. Without its Store, these calls are refused.
 	Reconciler reconcile.Reconciler
 	// Service answers users in place of the real one, so that what is around it can

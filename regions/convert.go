@@ -70,6 +70,7 @@ func resultToProto(r storage.Result) *likewisev1.SetReactionResponse {
 		PreviousReaction: reactionToProto(r.Previous),
 		Changed:          r.Changed,
 		ConsistencyToken: formatToken(r.CommittedAt),
+		CommittedAt:      timestamppb.New(r.CommittedAt),
 	}
 }
 
@@ -80,6 +81,7 @@ func deletionToProto(r *likewisev1.SetReactionResponse) *likewisev1.DeleteReacti
 		PreviousReaction:    r.GetPreviousReaction(),
 		Changed:             r.GetChanged(),
 		ConsistencyToken:    r.GetConsistencyToken(),
+		CommittedAt:         r.GetCommittedAt(),
 		Counts:              r.GetCounts(),
 		CountsIncludeChange: r.GetCountsIncludeChange(),
 	}
@@ -92,6 +94,7 @@ func voteToProto(r *likewisev1.SetReactionResponse) *likewisev1.CastVoteResponse
 		PreviousReaction:    r.GetPreviousReaction(),
 		Changed:             r.GetChanged(),
 		ConsistencyToken:    r.GetConsistencyToken(),
+		CommittedAt:         r.GetCommittedAt(),
 		Counts:              r.GetCounts(),
 		CountsIncludeChange: r.GetCountsIncludeChange(),
 	}

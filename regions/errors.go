@@ -19,6 +19,8 @@ import (
 
 	peerv1 "likewise/proto/likewise/peer/v1"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/visitor"
+	"likewise/regions/watch"
 	"likewise/storage"
 )
 
@@ -195,6 +197,11 @@ func troubleToConnect(err error) *connect.Error {
 	}
 	if _, ok := errors.AsType[*staleCountsError](err); ok {
 		return retryable(connect.CodeUnavailable, "counts this young cannot be had now; come back later, or allow older ones", retrySoon)
+	}
+	for _, limit := range []error{watch.ErrNodeFull, watch.ErrClientFull, visitor.ErrTooMany} {
+		if errors.Is(err, limit) {
+			return retryable(connect.CodeResourceExhausted, limit.Error(), time.Minute)
+		}
 	}
 	if errors.Is(err, storage.ErrClosing) {
 		return retryable(connect.CodeUnavailable, "this node is leaving, nothing was changed; try another", retrySoon)

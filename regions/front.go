@@ -22,7 +22,7 @@ import (
 // redirects paths which it finds unclean: a POST would lose its body, and the
 // video ".." would become another path.
 type front struct {
-	rpcs     map[string]http.Handler // by procedure
+	rpcs     map[string]http.Handler // by path
 	prefixes map[string]http.Handler // by path without its last segment
 	pages    map[string]http.Handler // by path
 	rest     http.Handler            // all of /v1/

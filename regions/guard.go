@@ -23,5 +23,6 @@ const (
 	guardAudience     = true // tokens are for this service
 	guardWithdrawal   = true // a verified token counts no longer than its key
 	guardAdminSubject = true // an administrator's token has the claim 'sub'
+	guardStreamAuth   = true // the access table also holds for streams
 	guardProxied      = true // a node with the development secret refuses calls through a proxy
 )

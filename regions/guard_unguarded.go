@@ -25,4 +25,5 @@ var (
 	guardWithdrawal   = storage.InForce("withdrawal")
 	guardAdminSubject = storage.InForce("admin-subject")
 	guardProxied      = storage.InForce("proxied")
+	guardStreamAuth   = storage.InForce("stream-auth")
 )

@@ -2,7 +2,9 @@ package regions
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"runtime/debug"
 	"time"
@@ -12,6 +14,8 @@ import (
 	"connectrpc.com/validate"
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
+
+	"likewise/proto/likewise/v1/likewisev1connect"
 )
 
 const (
@@ -27,15 +31,16 @@ const (
 const minCompress = 1024
 
 // frontChain is what every call of a user goes through, from the outside in.
-func (s *Server) frontChain() connect.Option {
-	return connect.WithInterceptors(
+func (s *Server) frontChain() []connect.Interceptor {
+	return []connect.Interceptor{
 		recoverPanics(s.log, s.metrics),
-		limitTime(s.cfg.Deadline, s.cfg.MaxDeadline),
+		byKind{limitTime(s.cfg.Deadline, s.cfg.MaxDeadline).WrapUnary, limitWrites},
 		observe(s.log, s.metrics),
+		byKind{func(next connect.UnaryFunc) connect.UnaryFunc { return next }, s.endOnDrain},
 		refuseUnread(),
 		authenticate(s.auth, s.cfg.accessTable()),
 		validate.NewInterceptor(validate.WithValidator(failFast{})),
-	)
+	}
 }
 
 // failFast validates a message up to its first violation, so that the error stays small.
@@ -126,7 +131,9 @@ func observe(log *zap.Logger, m *metrics) around {
 		reach(ctx)
 		began, label := time.Now(), connect.CodeInternal.String()
 		defer func() {
-			m.latency.WithLabelValues(procedure).Observe(time.Since(began).Seconds())
+			if procedure != likewisev1connect.ReactionServiceWatchCountsProcedure { // the length of a stream is no latency
+				m.latency.WithLabelValues(procedure).Observe(time.Since(began).Seconds())
+			}
 			m.calls.WithLabelValues(procedure, label).Inc()
 		}()
 		err := call(ctx)
@@ -143,15 +150,93 @@ func observe(log *zap.Logger, m *metrics) around {
 }
 
 // refuseUnread refuses a message that its codec could not read.
-func refuseUnread() connect.UnaryInterceptorFunc {
-	return func(next connect.UnaryFunc) connect.UnaryFunc {
-		return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
-			if why := unread(req.Any()); why != nil {
-				return nil, why.toConnect()
+func refuseUnread() byKind {
+	return byKind{
+		func(next connect.UnaryFunc) connect.UnaryFunc {
+			return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
+				if why := unread(req.Any()); why != nil {
+					return nil, why.toConnect()
+				}
+				return next(ctx, req)
 			}
-			return next(ctx, req)
-		}
+		},
+		func(ctx context.Context, conn connect.StreamingHandlerConn, next connect.StreamingHandlerFunc) error {
+			err := next(ctx, strictConn{conn})
+			if connect.CodeOf(err) == connect.CodeUnimplemented { // Connect's code for no message or several
+				return errBadFrames
+			}
+			return err
+		},
 	}
+}
+
+// strictConn refuses a streamed message that its codec could not read.
+type strictConn struct{ connect.StreamingHandlerConn }
+
+// Receive reads the next message.
+func (c strictConn) Receive(message any) error {
+	err := c.StreamingHandlerConn.Receive(message)
+	if why := unread(message); why != nil {
+		return why.toConnect()
+	}
+	if err != nil && !errors.Is(err, io.EOF) { // Connect calls some broken frames internal errors
+		return errBadFrames
+	}
+	return err
+}
+
+var errBadFrames = &invalidError{Field: "the body", Say: "must be exactly one framed message of at most 16 KiB"}
+
+// byKind is an interceptor with one function for unary calls and one for streams.
+// A connect.UnaryInterceptorFunc alone would let every stream pass.
+type byKind struct {
+	connect.UnaryInterceptorFunc
+	stream func(context.Context, connect.StreamingHandlerConn, connect.StreamingHandlerFunc) error
+}
+
+// WrapStreamingHandler wraps a stream.
+func (k byKind) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
+	return func(ctx context.Context, conn connect.StreamingHandlerConn) error { return k.stream(ctx, conn, next) }
+}
+
+// streamWriteTimeout ends a stream whose client has stopped reading. It is shorter than the default --drain-timeout.
+const streamWriteTimeout = 5 * time.Second
+
+// limitWrites replaces the deadline of a call by a deadline for each message of a stream.
+func limitWrites(ctx context.Context, conn connect.StreamingHandlerConn, next connect.StreamingHandlerFunc) error {
+	c, _ := ctx.Value(callKey{}).(*call)
+	timed := timedConn{conn, http.NewResponseController(c)}
+	defer timed.startTimer() // for the end of the stream
+	conn.ResponseHeader().Set("X-Accel-Buffering", "no")
+	return next(withShortDeadline(ctx), timed) // a stream that reaches its client's deadline is no failure
+}
+
+type timedConn struct {
+	connect.StreamingHandlerConn
+	response *http.ResponseController
+}
+
+func (c timedConn) startTimer() { _ = c.response.SetWriteDeadline(time.Now().Add(streamWriteTimeout)) }
+
+// Send writes a message. If that fails, the client has left or has stopped reading.
+func (c timedConn) Send(message any) error {
+	c.startTimer()
+	if c.StreamingHandlerConn.Send(message) != nil {
+		return context.Canceled
+	}
+	_ = c.response.SetWriteDeadline(time.Time{})
+	return nil
+}
+
+// endOnDrain ends a stream without an error when the node drains or the client closes the stream.
+func (s *Server) endOnDrain(ctx context.Context, conn connect.StreamingHandlerConn, next connect.StreamingHandlerFunc) error {
+	ctx, cancel := context.WithCancel(ctx)
+	c, _ := ctx.Value(callKey{}).(*call)
+	defer s.cancelOnDrain(ctx, cancel, c)()
+	if err := next(ctx, conn); !errors.Is(err, context.Canceled) {
+		return err
+	}
+	return nil
 }
 
 var errCallTimeout = fmt.Errorf("%w: the call took too long", context.DeadlineExceeded)

@@ -19,6 +19,7 @@ import (
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/proto/openapi"
 	"likewise/regions/gateway"
+	"likewise/regions/gateway/web"
 )
 
 const (
@@ -68,7 +69,7 @@ func (s *Server) apiServer(handler http.Handler, conns *openConns) (*http.Server
 	return server, nil
 }
 
-// frontHandler serves no stream, no metrics, no profiles and no AdminService.
+// frontHandler serves no reflection, no metrics, no profiles and no AdminService.
 func (s *Server) frontHandler() (*front, error) {
 	if !guardOpsOnly {
 		return s.opsHandler()
@@ -97,7 +98,7 @@ func (s *Server) opsHandler() (*front, error) {
 // apiHandler serves the given services, health checks and the OpenAPI document.
 func (s *Server) apiHandler(services []protoreflect.ServiceDescriptor) (*front, error) {
 	// The body is bounded by rpcEdge, whose words are better.
-	calls := connect.WithHandlerOptions(connect.WithCompressMinBytes(minCompress), withCodecs(), withGzip(), s.frontChain())
+	calls := connect.WithHandlerOptions(connect.WithCompressMinBytes(minCompress), withCodecs(), withGzip(), connect.WithInterceptors(s.frontChain()...))
 	handlers := make(map[string]http.Handler)
 	mount := func(path string, handler http.Handler) { handlers[path] = handler }
 	mount(likewisev1connect.NewReactionServiceHandler(s.service(), calls))
@@ -111,6 +112,8 @@ func (s *Server) apiHandler(services []protoreflect.ServiceDescriptor) (*front, 
 	}
 	rpcs := rpcEdges(handlers, services, writer, s.metrics)
 	rpcs[healthCheckProcedure] = s.healthCheckHandler()
+	rpcs["/v1/reaction-counts:watch"] = s.eventsHandler()
+	rpcs[visitorsPath] = s.visitorsHandler()
 	return &front{
 		rpcs:    rpcs,
 		pages:   s.pages(),
@@ -125,7 +128,7 @@ func (s *Server) service() likewisev1connect.ReactionServiceHandler {
 	if s.deps.Service != nil {
 		return s.deps.Service
 	}
-	service := &reactionService{router: s.router, counts: s.counts, log: s.log, metrics: s.metrics}
+	service := &reactionService{watch: s.watch, readOwn: s.deps.ReadOwn, router: s.router, counts: s.counts, log: s.log, metrics: s.metrics}
 	if !s.cfg.PrivateCounts {
 		service.httpMaxAge = s.cfg.HTTP.CountsMaxAge
 	}
@@ -168,6 +171,7 @@ func (s *Server) pages() map[string]http.Handler {
 	pages := map[string]http.Handler{
 		"/healthz":        readable(http.HandlerFunc(s.healthz)),
 		"/healthz/writes": readable(http.HandlerFunc(s.healthzWrites)),
+		"/likewise.js":    readable(web.Script()),
 		"/openapi.yaml":   document("application/yaml", openapi.YAML),
 		"/openapi.json":   document("application/json", openapi.JSON),
 	}
@@ -182,22 +186,29 @@ func (s *Server) pages() map[string]http.Handler {
 func (s *Server) untilLeft(handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithCancel(r.Context())
-		var watch sync.WaitGroup
-		defer watch.Wait()
-		defer cancel()
-		watch.Go(func() {
-			select {
-			case <-s.left:
-				cancel()
-				// It may be waiting for the caller's next message. An error would mean
-				// that it is not.
-				_ = http.NewResponseController(w).SetReadDeadline(time.Now())
-			case <-ctx.Done():
-			}
-		})
+		defer s.cancelOnDrain(ctx, cancel, w)()
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Time{}) // a stream has no end of its own
 		handler.ServeHTTP(w, r.WithContext(ctx))
 	})
+}
+
+// cancelOnDrain cancels a stream when the node drains. The handler must call stop before it returns.
+func (s *Server) cancelOnDrain(ctx context.Context, cancel context.CancelFunc, w http.ResponseWriter) (stop func()) {
+	var watch sync.WaitGroup
+	watch.Go(func() {
+		select {
+		case <-s.left:
+			cancel()
+			// It may be waiting for the caller's next message. An error would mean
+			// that it is not.
+			_ = http.NewResponseController(w).SetReadDeadline(time.Now())
+		case <-ctx.Done():
+		}
+	})
+	return func() {
+		cancel()
+		watch.Wait()
+	}
 }
 
 // backServer speaks Connect over HTTP/2 and mutual TLS, and nothing else.

@@ -176,7 +176,7 @@ func sampleBodies() map[string]string {
 		"CastVote":          `{"content_id":"cat","action":"like","idempotencyKey":"k2","expectedVersion":"1"}`,
 		"SetVideoState":     `{"state":"DISABLED"}`,
 		"BatchGetReactions": `{"videoIds":["cat","dog"]}`,
-		"BatchGetCounts":    `{"videoIds":["cat"],"maxStaleness":"1.5s","consistencyToken":""}`,
+		"BatchGetCounts":    `{"videoIds":["cat"],"maxStaleness":"1.5s","consistencyToken":"","ownReaction":false}`,
 	}
 }
 

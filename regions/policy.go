@@ -1,12 +1,16 @@
 package regions
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"net/http"
+	"time"
 
 	"connectrpc.com/connect"
 
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/storage"
 )
 
 // Scopes that a token may carry, in its claim 'scope' or 'scp'.
@@ -43,6 +47,7 @@ func (c Config) accessTable() map[string]access {
 		likewisev1connect.ReactionServiceBatchGetReactionsProcedure: accessUser,
 		likewisev1connect.ReactionServiceGetCountsProcedure:         counts,
 		likewisev1connect.ReactionServiceBatchGetCountsProcedure:    counts,
+		likewisev1connect.ReactionServiceWatchCountsProcedure:       counts,
 		likewisev1connect.AdminServiceSetVideoStateProcedure:        accessAdmin,
 		likewisev1connect.AdminServiceVerifyVideoProcedure:          accessAdmin,
 		likewisev1connect.AdminServiceListAuditsProcedure:           accessAdmin,
@@ -96,28 +101,67 @@ func (a access) allow(who caller, say sentences) error {
 
 // authenticate finds out who calls, by the bearer token, refuses who may not, and
 // puts the caller into the context. Nothing else ever does.
-func authenticate(auth *authenticator, table map[string]access) connect.UnaryInterceptorFunc {
-	return func(next connect.UnaryFunc) connect.UnaryFunc {
-		return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
-			if auth.cfg.RefuseProxied && proxied(req.Header()) {
-				return nil, errProxied
-			}
-			rule := table[req.Spec().Procedure]
-			switch rule {
-			case accessPublic:
+func authenticate(auth *authenticator, table map[string]access) byKind {
+	return byKind{
+		func(next connect.UnaryFunc) connect.UnaryFunc {
+			return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
+				rule := table[req.Spec().Procedure]
+				if read, ok := req.Any().(interface{ GetOwnReaction() bool }); ok && read.GetOwnReaction() && rule != accessNobody {
+					rule = accessUser
+				}
+				ctx, err := auth.admit(ctx, rule, req.Header())
+				if err != nil {
+					return nil, err
+				}
 				return next(ctx, req)
-			case accessNobody:
-				return nil, errNobodyMay
-			case accessCaller, accessUser, accessAdmin:
 			}
-			who, err := auth.caller(ctx, req.Header())
-			if err != nil {
-				return nil, err
+		},
+		func(ctx context.Context, conn connect.StreamingHandlerConn, next connect.StreamingHandlerFunc) error {
+			if !guardStreamAuth {
+				return next(ctx, conn)
 			}
-			if err := rule.allow(who, auth.say); err != nil {
-				return nil, err
-			}
-			return next(withCaller(ctx, who), req)
-		}
+			return auth.stream(ctx, table[conn.Spec().Procedure], conn, next)
+		},
 	}
+}
+
+// admit applies an access rule to a request, and returns a context with its caller.
+func (a *authenticator) admit(ctx context.Context, rule access, header http.Header) (context.Context, error) {
+	switch {
+	case a.cfg.RefuseProxied && proxied(header):
+		return nil, errProxied
+	case rule == accessPublic:
+		return ctx, nil
+	case rule == accessNobody:
+		return nil, errNobodyMay
+	}
+	who, err := a.caller(ctx, header)
+	if err != nil {
+		return nil, err
+	}
+	return withCaller(ctx, who), rule.allow(who, a.say)
+}
+
+// stream admits a stream, and checks its token again every second. So the stream ends when
+// the token expires or its key is withdrawn.
+func (a *authenticator) stream(ctx context.Context, rule access, conn connect.StreamingHandlerConn, next connect.StreamingHandlerFunc) error {
+	token := http.Header{"Authorization": conn.RequestHeader().Values("Authorization")}
+	if _, missing := bearer(token); rule == accessPublic && missing == nil { // the limit on streams then counts the user, not the address
+		rule = accessCaller
+	}
+	ctx, err := a.admit(ctx, rule, conn.RequestHeader())
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() {
+		for rule != accessPublic && storage.Sleep(ctx, time.Second) {
+			if _, err := a.caller(ctx, token); err != nil {
+				cancel(err)
+			}
+		}
+	}()
+	err = next(ctx, conn)
+	return cmp.Or(context.Cause(ctx), err)
 }

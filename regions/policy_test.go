@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -87,6 +88,9 @@ func TestWhoMayCallWhat(t *testing.T) {
 		server := door(t, table)
 		for procedure, rule := range table {
 			for who, want := range let[rule] {
+				if strings.HasSuffix(procedure, "/WatchCounts") && who != "no token" { // a stream checks each token that it gets
+					want = let[accessCaller][who]
+				}
 				requireLetIn(t, want, server.URL+procedure, callers[who], "%s calls %s", who, procedure)
 			}
 		}
@@ -101,6 +105,10 @@ func TestWhoMayCallWhat(t *testing.T) {
 
 func requireLetIn(t *testing.T, refusal int, address, token, format string, args ...any) {
 	t.Helper()
+	if strings.HasSuffix(address, "/WatchCounts") {
+		requireStreamLetIn(t, refusal, strings.TrimSuffix(address, likewisev1connect.ReactionServiceWatchCountsProcedure), token)
+		return
+	}
 	headers := map[string]string{}
 	if token != "" {
 		headers["Authorization"] = "Bearer " + token
@@ -137,4 +145,17 @@ func TestProxiedCallIsRefusedIfConfigured(t *testing.T) {
 	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Auth.RefuseProxied = true })
 	_, _ = n.as(t, "alice", connect.WithInterceptors(withHeader("Via", "1.1 proxy"))).SetReaction(t.Context(), like("cat"))
 	requireGuard(t, n.store.sets.Load() == 0, "a call through a proxy writes nothing")
+}
+
+func requireStreamLetIn(t *testing.T, refusal int, url, token string) {
+	t.Helper()
+	ctx, info := connect.NewClientContext(t.Context())
+	if token != "" {
+		info.RequestHeader().Set("Authorization", "Bearer "+token)
+	}
+	client := likewisev1connect.NewReactionServiceClient(&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, url)
+	stream, err := client.WatchCounts(ctx, &likewisev1.WatchCountsRequest{})
+	require.NoError(t, err)
+	requireOnlyCode(t, map[int]connect.Code{0: connect.CodeInternal, 401: connect.CodeUnauthenticated, 403: connect.CodePermissionDenied}[refusal], endOf(stream))
+	require.NoError(t, stream.Close())
 }

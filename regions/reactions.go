@@ -1,9 +1,11 @@
 package regions
 
 import (
+	"cmp"
 	"context"
 	"time"
 
+	"connectrpc.com/connect"
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -16,6 +18,8 @@ import (
 type reactionService struct {
 	router  *router
 	counts  *countCache
+	readOwn ownReader
+	watch   func(context.Context, *likewisev1.WatchCountsRequest, connect.StreamingHandlerConn) error
 	log     *zap.Logger
 	metrics *metrics
 	// httpMaxAge is how long HTTP caches may serve counts. 0 forbids caching.
@@ -109,6 +113,10 @@ func (s *reactionService) GetCounts(ctx context.Context, req *likewisev1.GetCoun
 	if err != nil {
 		return nil, err
 	}
+	if req.GetOwnReaction() {
+		read := s.getWithOwn(ctx, []storage.VideoID{storage.VideoID(req.GetVideoId())}, b)[0]
+		return read.got, read.err
+	}
 	counts, err := s.counts.get(ctx, storage.VideoID(req.GetVideoId()), b)
 	if err != nil {
 		return nil, err
@@ -116,6 +124,49 @@ func (s *reactionService) GetCounts(ctx context.Context, req *likewisev1.GetCoun
 	resp := &likewisev1.GetCountsResponse{Counts: countsToProto(counts)}
 	s.allowCaching(ctx, b, resp.GetCounts())
 	return resp, nil
+}
+
+// WatchCounts streams the newest counts of videos.
+func (s *reactionService) WatchCounts(ctx context.Context, req *likewisev1.WatchCountsRequest, stream *connect.ServerStream[likewisev1.WatchCountsResponse]) error {
+	return s.watch(ctx, req, stream.Conn())
+}
+
+type (
+	ownReader     func(ctx context.Context, user storage.UserID, places []storage.Place, asOf []time.Time) ([]storage.Own, error)
+	countsWithOwn = outcome[*likewisev1.GetCountsResponse]
+)
+
+func noOwnReader(context.Context, storage.UserID, []storage.Place, []time.Time) ([]storage.Own, error) {
+	return nil, &invalidError{Field: "own_reaction", Say: "is not supported by this server"}
+}
+
+// getWithOwn reads counts from the cache, then the caller's reactions from the primary.
+// The primary also returns the counts of each video whose cached counts may lack the reaction.
+func (s *reactionService) getWithOwn(ctx context.Context, videos []storage.VideoID, b bound) []countsWithOwn {
+	who, _ := callerFrom(ctx)
+	cached := s.counts.getMany(ctx, videos, b)
+	places, asOf := make([]storage.Place, len(videos)), make([]time.Time, len(videos))
+	for i, video := range videos {
+		places[i], asOf[i] = storage.Place{Slot: slotOf(video, who.user), Video: video}, cached[i].got.asOf()
+	}
+	own, err := s.readOwn(ctx, who.user, places, asOf)
+	results := make([]countsWithOwn, len(videos))
+	for i := range results {
+		if results[i].err = cmp.Or(cached[i].err, err); results[i].err != nil {
+			continue
+		}
+		counts := cached[i].got
+		if fresh := own[i].Counts; fresh != nil {
+			counts = snapshot{tally: tally{likes: fresh.Likes, dislikes: fresh.Dislikes}, snapshotTime: fresh.AsOf, side: storage.Writer}
+		} else if own[i].Recent {
+			results[i].err = &staleCountsError{Cause: errProjectionLags}
+			continue
+		}
+		results[i].got = &likewisev1.GetCountsResponse{
+			Counts: countsToProto(counts), OwnReaction: &likewisev1.ReactionState{Reaction: reactionToProto(own[i].Reaction), Version: own[i].Version},
+		}
+	}
+	return results
 }
 
 // allowCaching lets HTTP caches store counts that a GET requested without a maximum age or a token.

@@ -8,6 +8,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
@@ -63,7 +64,7 @@ func TestTheAnswersToWritesHaveTheSameFields(t *testing.T) {
 	t.Parallel()
 	all := &likewisev1.SetReactionResponse{
 		Reaction: likewisev1.Reaction_LIKE, Version: 7, PreviousReaction: likewisev1.Reaction_DISLIKE, Changed: true,
-		ConsistencyToken: "token", Counts: &likewisev1.Counts{Likes: 1}, CountsIncludeChange: true,
+		ConsistencyToken: "token", Counts: &likewisev1.Counts{Likes: 1}, CountsIncludeChange: true, CommittedAt: timestamppb.Now(),
 	}
 	fields := all.ProtoReflect().Descriptor().Fields()
 	for i := range fields.Len() {

@@ -190,6 +190,9 @@ func (route *restRoute) parameter(field protoreflect.FieldDescriptor, value stri
 	if err != nil {
 		return "", refusalFrom(err) // never: it is a string
 	}
+	if field.Kind() == protoreflect.BoolKind && (value == "true" || value == "false") {
+		return value, nil
+	}
 	if why := faultInField(quoted, field); why != nil {
 		return "", refusalOf(why.toConnect())
 	}

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/watch"
 )
 
 // Server is the front door of one node, and, if the node has peers, the door
@@ -26,6 +27,7 @@ type Server struct {
 	auth    *authenticator
 	counts  *countCache
 	router  *router
+	hub     *watch.Hub
 	peers   *peerClient // nil: this node runs alone
 	health  *grpchealth.StaticChecker
 	unready atomic.Bool   // health checks fail
@@ -55,6 +57,9 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	}
 	if deps.Log == nil {
 		deps.Log = zap.NewNop()
+	}
+	if deps.ReadOwn == nil {
+		deps.ReadOwn = noOwnReader
 	}
 	if deps.Silence == nil {
 		deps.Silence = func() time.Duration { return 0 }
@@ -88,6 +93,7 @@ func (s *Server) assemble() error {
 		health: avoided,
 		silent: s.silent,
 	}
+	s.hub = s.newHub()
 	s.front, frontErr = s.frontServer()
 	s.ops, opsErr = s.opsServer()
 	return errors.Join(authErr, countsErr, peersErr, backErr, frontErr, opsErr, s.metrics.register(s.deps.Registerer, s.deps.Routes, avoided))
@@ -164,6 +170,10 @@ func (s *Server) Run(ctx context.Context) error {
 		g.Go(func() error { return serve(s.ops, s.cfg.OpsListener) })
 	}
 	g.Go(func() error { return s.auth.keys.run(stopping) })
+	g.Go(func() error {
+		s.hub.Run(stopping)
+		return nil
+	})
 	if s.peers != nil {
 		g.Go(func() error { return serve(s.back, s.peerListener) })
 		g.Go(func() error { return s.router.health.run(stopping, s.peers, s.deps.Routes) })

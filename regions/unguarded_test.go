@@ -31,6 +31,7 @@ func TestNegativeControls(t *testing.T) {
 		"a token for another service":                          {[]*bool{&guardAudience}, TestOnlyTokensForUsCount},
 		"a token that outlives its key":                        {[]*bool{&guardWithdrawal}, TestAWithdrawnKeyCountsNoMore},
 		"an administrator without a subject":                   {[]*bool{&guardAdminSubject}, TestAdminTokenWithoutSubjectIsRefused},
+		"a stream without a token":                             {[]*bool{&guardStreamAuth}, TestStreamWithoutTokenIsRefused},
 		"the development secret behind a proxy":                {[]*bool{&guardProxied}, TestProxiedCallIsRefusedIfConfigured},
 	}
 	for name, c := range controls {

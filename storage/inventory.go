@@ -64,7 +64,7 @@ func kindOf(name statement) TextKind {
 		return KindWrite
 	case insertVideo, lockVideo, updateVideo:
 		return KindVideo
-	case readReaction, readOwnReactions, readOwnCounterShards, readReplyCounts, readCounterShards, readManyCounterShards, checkPrimary, checkPrimaryFallback:
+	case readReaction, readOwnReactions, readOwnCounterShards, readReplyCounts, readWithCounts, readCounterShards, readManyCounterShards, checkPrimary, checkPrimaryFallback:
 		return KindRead
 	case recount, listVideos:
 		return KindCheck

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,10 +43,7 @@ type Reading struct {
 func (s *Store) GetMany(ctx context.Context, user UserID, places []Place) ([]Reading, error) {
 	ctx, cancel := s.reading(ctx)
 	defer cancel()
-	slots, videos := make([]int64, len(places)), make([]string, len(places))
-	for i, place := range places {
-		slots[i], videos[i] = int64(place.Slot), string(place.Video)
-	}
+	slots, videos := placeColumns(places)
 	readings, err := s.readReactions(ctx, readOwnReactions, slots, videos, user)
 	if err != nil {
 		return nil, fmt.Errorf("read reactions to %d videos: %w", len(places), s.unread(err))
@@ -64,6 +62,59 @@ func (s *Store) readReactions(ctx context.Context, name statement, args ...any) 
 		}, s.sql.text(name), args...)
 		return readings, err
 	})
+}
+
+// Own is a user's reaction to a video.
+type Own struct {
+	State
+	// Recent means that the caller's counts may lack the reaction. Counts then includes it,
+	// or is nil while the projection is far behind.
+	Recent bool
+	Counts *Counts
+}
+
+// GetWithCounts reads a user's reactions strongly, in the order of places. asOf holds the
+// as-of of the counts that the caller has for each place.
+func (s *Store) GetWithCounts(ctx context.Context, user UserID, places []Place, asOf []time.Time) ([]Own, error) {
+	ctx, cancel := s.reading(ctx)
+	defer cancel()
+	slots, videos := placeColumns(places)
+	all, err := reread(ctx, s.reads, func() (all []Own, err error) {
+		_, err = s.primary.Query(ctx, s.reads, AppendTo(&all, s.scanOwn), s.sql.text(readWithCounts), slots, videos, asOf, user, maxReplySearch/max(1, len(places)))
+		return all, err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read reactions to %d videos: %w", len(places), s.unread(err))
+	}
+	return all, nil
+}
+
+func (s *Store) scanOwn(row pgx.CollectableRow) (own Own, err error) {
+	var asOf *time.Time
+	var stored Delta
+	var counted *Reaction
+	if err = row.Scan(&own.Reaction, &own.Version, &asOf, &stored.Likes, &stored.Dislikes, &counted); asOf != nil {
+		own.Recent, own.Counts = true, withUncounted(stored, counted, own.Reaction, asOf.Add(-s.writer.doubt))
+	}
+	return own, err
+}
+
+// withUncounted adds a user's uncounted changes to stored counts. Their sum is the transition
+// from the counted reaction to the current one. counted is nil if there is no such change.
+func withUncounted(stored Delta, counted *Reaction, current Reaction, asOf time.Time) *Counts {
+	before := *cmp.Or(counted, &current)
+	sum := stored.Plus(Transition(before, current))
+	if before == searchTooLong || sum.subtracts() { // only drift makes a count negative
+		return nil
+	}
+	return &Counts{Tally(sum), asOf}
+}
+
+func placeColumns(places []Place) (slots []int64, videos []string) {
+	for _, place := range places {
+		slots, videos = append(slots, int64(place.Slot)), append(videos, string(place.Video))
+	}
+	return slots, videos
 }
 
 // Tally is a sum of likes and dislikes.

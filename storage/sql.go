@@ -34,6 +34,7 @@ const (
 	readReaction          statement = "read_reaction"
 	readOwnReactions      statement = "read_own_reactions"
 	readOwnCounterShards  statement = "read_own_counter_shards"
+	readWithCounts        statement = "read_reactions_with_counts"
 	readReplyCounts       statement = "read_reply_counts"
 	readCounterShards     statement = "read_counter_shards"
 	readManyCounterShards statement = "read_many_counter_shards"

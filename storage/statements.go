@@ -217,7 +217,6 @@ func (p *plan) replyColumns(sets []Set, snap snapshot) (c replyColumns) {
 }
 
 // queue reads the stored counts after COMMIT, and adds each caller's uncounted changes.
-// The sum of these changes is the transition from the counted reaction to the current one.
 func (c replyColumns) queue(batch *pgx.Batch, texts statements, clockOffset time.Duration) {
 	n := len(c.results)
 	if n == 0 {
@@ -232,12 +231,7 @@ func (c replyColumns) queue(batch *pgx.Batch, texts statements, clockOffset time
 			if c.withCounts[i] {
 				stored[c.keyVideos[i]] = sum
 			}
-			if before := *cmp.Or(counted, &c.reactions[i]); before != searchTooLong {
-				own := stored[c.keyVideos[i]].Plus(Transition(before, c.reactions[i]))
-				if !own.subtracts() { // only drift makes a count negative
-					c.results[i].Counts = &Counts{Tally(own), asOf.Add(-clockOffset)}
-				}
-			}
+			c.results[i].Counts = withUncounted(stored[c.keyVideos[i]], counted, c.reactions[i], asOf.Add(-clockOffset))
 			i++
 			return nil
 		})

@@ -14,6 +14,7 @@ import (
 
 	"likewise/cmd/likewise/internal/demo"
 	"likewise/regions"
+	"likewise/regions/gateway"
 	"likewise/routing"
 	"likewise/storage"
 	"likewise/storage/ddl"
@@ -252,6 +253,7 @@ func (n *node) gossipConfig(self routing.Node, key []byte, initial routing.Topol
 func (n *node) newServer() (*regions.Server, error) {
 	deps := regions.Deps{
 		Store:      n.store,
+		ReadOwn:    n.store.GetWithCounts,
 		Reconciler: n.reconciler(),
 		Routes:     n.routes,
 		Clock:      n.store.Clock(),
@@ -275,6 +277,7 @@ func (n *node) newServer() (*regions.Server, error) {
 
 func (n *node) serverConfig() regions.Config {
 	f := n.flags
+	proxies, _ := gateway.ParseProxies(f.TrustedProxies) // check has accepted them
 	return regions.Config{
 		Node:          f.Name,
 		Region:        routing.Region(f.Region),
@@ -292,6 +295,7 @@ func (n *node) serverConfig() regions.Config {
 			Videos: f.CountsVideos, RefreshAfter: f.CountsRefresh, MaxAge: f.CountsMaxAge, MaxStale: f.CountsMaxStale,
 			MaxClockOffset: f.MaxClockOffset,
 		},
+		TrustedProxies: proxies, Visitors: f.Visitors, WatchStreams: f.WatchStreams, WatchStreamsPerClient: f.WatchStreamsPerClient,
 	}
 }
 

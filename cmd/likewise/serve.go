@@ -25,9 +25,10 @@ type serveCmd struct {
 	ReplicaURL     string        `name:"replica-url" placeholder:"URL" group:"database" help:"Where counts are read that may be a little old: this region's hot standby on PostgreSQL; gateways of this region on CockroachDB, perhaps as a user who may only read. If it does not answer, or lags too far, the writer's database is read. Default: the primary on PostgreSQL, --read-url on CockroachDB."`
 	MaxClockOffset time.Duration `name:"max-clock-offset" default:"500ms" group:"database" help:"On CockroachDB, by how much the clocks of its nodes may differ: their own --max-offset. Counts say an age that is greater by so much. Means nothing on PostgreSQL. 0 takes the default, ${default}."`
 
-	TLSCert     string   `name:"tls-cert" placeholder:"FILE" type:"path" group:"http" help:"PEM certificate chain with which --listen and --ops-listen speak TLS. Default: plaintext, for a machine or a proxy of your own in front."`
-	TLSKey      string   `name:"tls-key" placeholder:"FILE" type:"path" group:"http" help:"PEM private key of --tls-cert."`
-	CORSOrigins []string `name:"cors-origins" placeholder:"ORIGIN" group:"http" help:"Web pages that may call from a browser with their visitors' tokens, such as https://www.example.com. No wildcard. Default: none but those of this node's own origin."`
+	TLSCert        string   `name:"tls-cert" placeholder:"FILE" type:"path" group:"http" help:"PEM certificate chain with which --listen and --ops-listen speak TLS. Default: plaintext, for a machine or a proxy of your own in front."`
+	TLSKey         string   `name:"tls-key" placeholder:"FILE" type:"path" group:"http" help:"PEM private key of --tls-cert."`
+	CORSOrigins    []string `name:"cors-origins" placeholder:"ORIGIN" group:"http" help:"Web pages that may call from a browser with their visitors' tokens, such as https://www.example.com. No wildcard. Default: none but those of this node's own origin."`
+	TrustedProxies []string `placeholder:"NETWORK" group:"http" help:"Networks of your proxies, such as 10.0.0.0/8. The node trusts their X-Forwarded-For. \"none\" means that clients connect directly. Default: no limit applies to an address."`
 
 	JWTSecret     string        `name:"jwt-secret" placeholder:"SECRET" group:"auth" help:"Secret of bearer tokens by HS256, at least 32 bytes. Better given in the environment than on the command line, where every user of the machine reads it."`
 	JWKSFile      string        `name:"jwks-file" placeholder:"FILE" type:"path" group:"auth" help:"File with a JSON Web Key Set: public keys of bearer tokens. It may be replaced at any time."`
@@ -38,6 +39,7 @@ type serveCmd struct {
 	JWTUserClaim  string        `name:"jwt-user-claim" default:"sub" placeholder:"CLAIM" group:"auth" help:"The top-level claim that holds the user's id, a string of 1 to 255 bytes. Choose one that users cannot change, the same on every node. Default ${default}."`
 	JWTAlgorithms []string      `name:"jwt-algorithms" placeholder:"ALG" group:"auth" help:"How tokens may be signed: HS256 with --jwt-secret; RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384, ES512, EdDSA with a key set. Default: HS256 with the one, RS256, ES256 and EdDSA with the other."`
 	JWTLeeway     time.Duration `name:"jwt-leeway" default:"30s" group:"auth" help:"By how much the clocks of this node and of the tokens' issuer may differ. 0 takes the default, ${default}."`
+	Visitors      bool          `group:"auth" help:"Give tokens to browsers without an account, at POST /v1/visitors. One person can get many, so the counts are easy to inflate. Needs --jwt-secret, equal on all nodes, and --trusted-proxies."`
 	PrivateCounts bool          `group:"auth" help:"Ask for a token before answering counts as well. Default: counts are public."`
 
 	DevSecret       bool `group:"auth" help:"Use the publicly known development secret, with which \"likewise token\" mints tokens for any user. The node must listen on loopback, and refuses calls through an HTTP proxy."`
@@ -64,11 +66,13 @@ type serveCmd struct {
 	DrainDelay   time.Duration `default:"0s" group:"limits" help:"How long the node serves as usual after a stop signal, while /healthz answers 503. Set it to twice the load balancer's check interval. Default ${default}."`
 	DrainTimeout time.Duration `default:"10s" group:"limits" help:"How long calls in flight, and what they left to be committed, may go on after a stop signal and --drain-delay. 0 takes the default, ${default}."`
 
-	CommitWorkers       int           `placeholder:"N" group:"limits" help:"Transactions in flight, on PostgreSQL twice as many in a crowd. Each worker owns a part of the slots. 0 takes the default of the database, 1 on PostgreSQL and 32 on CockroachDB, where each waits for a quorum."`
-	CommitBatch         int           `default:"512" placeholder:"N" group:"limits" help:"Most reactions of one transaction. 0 takes the default, ${default}."`
-	CommitQueue         int           `default:"4096" placeholder:"N" group:"limits" help:"Most reactions that wait at one worker; more are refused at once as RESOURCE_EXHAUSTED. 0 takes the default, ${default}."`
-	IdempotencyLifetime time.Duration `default:"24h" group:"limits" help:"How long the result of a write with an idempotency key is kept. 0 takes the default, ${default}."`
-	ReadConnections     int           `default:"8" placeholder:"N" group:"limits" help:"Most database connections for reads; --commit-workers decides those for writes. 0 takes the default, ${default}."`
+	CommitWorkers         int           `placeholder:"N" group:"limits" help:"Transactions in flight, on PostgreSQL twice as many in a crowd. Each worker owns a part of the slots. 0 takes the default of the database, 1 on PostgreSQL and 32 on CockroachDB, where each waits for a quorum."`
+	CommitBatch           int           `default:"512" placeholder:"N" group:"limits" help:"Most reactions of one transaction. 0 takes the default, ${default}."`
+	CommitQueue           int           `default:"4096" placeholder:"N" group:"limits" help:"Most reactions that wait at one worker; more are refused at once as RESOURCE_EXHAUSTED. 0 takes the default, ${default}."`
+	IdempotencyLifetime   time.Duration `default:"24h" group:"limits" help:"How long the result of a write with an idempotency key is kept. 0 takes the default, ${default}."`
+	WatchStreams          int           `default:"20000" placeholder:"N" group:"limits" help:"Most open streams of live counts. 0 takes the default, ${default}."`
+	WatchStreamsPerClient int           `default:"100" placeholder:"N" group:"limits" help:"Most such streams of one user, or of one address with --trusted-proxies. A stream counts once for every 20 videos. 0 takes the default, ${default}."`
+	ReadConnections       int           `default:"8" placeholder:"N" group:"limits" help:"Most database connections for reads; --commit-workers decides those for writes. 0 takes the default, ${default}."`
 
 	ReconcileRate     int           `default:"20" placeholder:"N" group:"jobs" help:"Videos a second whose counts this node checks and repairs. Every 2,500 reactions count as one more video. 0 turns it off. Default ${default}."`
 	SweepRate         int           `default:"50000" placeholder:"N" group:"jobs" help:"The most old changes, tombstones and idempotency records that this node deletes in a second. 0 turns it off. Default ${default}."`

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"likewise/regions"
+	"likewise/regions/gateway"
 )
 
 func (c *serveCmd) authConfig() regions.AuthConfig {
@@ -33,7 +34,7 @@ func (c *serveCmd) authConfig() regions.AuthConfig {
 
 func (c *serveCmd) checkAuth() error {
 	return gather(c.checkSecret(), c.checkKeySet(), c.checkAlgorithms(), c.checkAudience(),
-		c.checkIssuer(), checkUserClaim(c.JWTUserClaim),
+		c.checkIssuer(), c.checkVisitors(), checkUserClaim(c.JWTUserClaim),
 		c.checkDevSecret("listen", c.Listen), c.checkDevSecret("ops-listen", c.OpsListen),
 		notNegative("jwks-refresh", c.JWKSRefresh), notNegative("jwt-leeway", c.JWTLeeway))
 }
@@ -150,4 +151,19 @@ func (c *serveCmd) checkAlgorithms() error {
 		errs = append(errs, wrongf(flag, "add RS256 or another algorithm of public keys, or leave the key set out"))
 	}
 	return gather(errs...)
+}
+
+func (c *serveCmd) checkVisitors() error {
+	switch proxies, err := gateway.ParseProxies(c.TrustedProxies); {
+	case err != nil:
+		return wrongf("trusted-proxies", "%w", err)
+	case c.Visitors && c.JWTSecret == "":
+		return wrongf("visitors", "needs --jwt-secret, equal on all nodes")
+	case c.Visitors && c.PrivateCounts:
+		return disagreef([]string{"visitors", "private-counts"}, "would let any browser read --private-counts: leave one out")
+	case c.Visitors && proxies == nil:
+		return wrongf("visitors", "needs --trusted-proxies for its limit per network: name the networks of your proxies, or none")
+	default:
+		return nil
+	}
 }

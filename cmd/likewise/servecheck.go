@@ -229,6 +229,8 @@ func (c *serveCmd) checkLimits() error {
 		notNegative("drain-delay", c.DrainDelay),
 		notNegative("drain-timeout", c.DrainTimeout),
 		notNegative("idempotency-lifetime", c.IdempotencyLifetime),
+		between("watch-streams", c.WatchStreams, 1_000_000),
+		between("watch-streams-per-client", c.WatchStreamsPerClient, 1_000_000),
 		c.checkSweep(),
 		demoRange("reconcile-rate", c.ReconcileRate, 0, 10_000),
 		notLess("deleted-retention", c.DeletedRetention),

@@ -53,7 +53,7 @@ groups:
           description: The nodes are slow, or clients set deadlines that are too short. See likewise_regions_call_seconds.
 
       - alert: LikewiseShedsLoad
-        expr: sum by (region) (rate(likewise_regions_calls_total{code="resource_exhausted"}[5m])) > 1
+        expr: sum by (region) (rate(likewise_regions_calls_total{code="resource_exhausted", procedure!~"/likewise.v1.ReactionService/WatchCounts|/v1/visitors"}[5m])) > 1
         for: 5m
         labels: {severity: warning}
         annotations:

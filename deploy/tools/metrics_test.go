@@ -32,7 +32,8 @@ type metric struct {
 func declared(t *testing.T) map[string]metric {
 	t.Helper()
 	found, words := map[string]metric{}, map[string]map[string]bool{}
-	for _, dir := range []string{"cmd", "regions", "routing", "storage"} {
+	const procedures = "proto/likewise/v1/likewisev1connect" // regions uses its constants as label values
+	for _, dir := range []string{"cmd", "regions", "routing", "storage", procedures} {
 		err := filepath.WalkDir(filepath.Join("../..", dir), func(path string, entry fs.DirEntry, err error) error {
 			if err != nil || entry.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
@@ -41,7 +42,7 @@ func declared(t *testing.T) map[string]metric {
 			if err != nil {
 				return err
 			}
-			folder := filepath.Dir(path)
+			folder := strings.Replace(filepath.Dir(path), procedures, "regions", 1)
 			if words[folder] == nil {
 				words[folder] = map[string]bool{}
 			}

@@ -52,6 +52,11 @@ paths:
                   schema:
                     maxLength: 64
                     type: string
+                - description: As in GetCountsRequest, for each.
+                  in: query
+                  name: ownReaction
+                  schema:
+                    type: boolean
                 - $ref: '#/components/parameters/IfNoneMatch'
                 - $ref: '#/components/parameters/Timeout'
             responses:
@@ -343,6 +348,11 @@ paths:
                   schema:
                     maxLength: 64
                     type: string
+                - description: Also read the caller's reaction. The counts then include that reaction. The call needs a user's token, and HTTP caches do not store the reply.
+                  in: query
+                  name: ownReaction
+                  schema:
+                    type: boolean
                 - $ref: '#/components/parameters/IfNoneMatch'
                 - $ref: '#/components/parameters/Timeout'
             responses:
@@ -648,6 +658,9 @@ components:
                     description: As in GetCountsRequest, for each.
                     pattern: ^(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
+                ownReaction:
+                    description: As in GetCountsRequest, for each.
+                    type: boolean
                 videoIds:
                     description: 1 to 100 ids, each as in SetReactionRequest. One may occur more than once.
                     items:
@@ -722,6 +735,10 @@ components:
             properties:
                 changed:
                     type: boolean
+                committedAt:
+                    description: As in SetReactionResponse.
+                    format: date-time
+                    type: string
                 consistencyToken:
                     type: string
                 counts:
@@ -769,6 +786,10 @@ components:
                     $ref: '#/components/schemas/Counts'
                 error:
                     $ref: '#/components/schemas/ItemError'
+                ownReaction:
+                    allOf:
+                        - $ref: '#/components/schemas/ReactionState'
+                    description: The caller's reaction, if the request asked for it.
                 videoId:
                     type: string
             type: object
@@ -777,6 +798,10 @@ components:
             properties:
                 changed:
                     type: boolean
+                committedAt:
+                    description: As in SetReactionResponse.
+                    format: date-time
+                    type: string
                 consistencyToken:
                     type: string
                 counts:
@@ -804,6 +829,10 @@ components:
             properties:
                 counts:
                     $ref: '#/components/schemas/Counts'
+                ownReaction:
+                    allOf:
+                        - $ref: '#/components/schemas/ReactionState'
+                    description: The caller's reaction, if the request asked for it.
             type: object
         GetReactionResponse:
             description: GetReactionResponse is the caller's reaction.
@@ -951,6 +980,10 @@ components:
                 changed:
                     description: Whether this write changed anything.
                     type: boolean
+                committedAt:
+                    description: A time of the database after the commit. Counts with a later as_of include this write.
+                    format: date-time
+                    type: string
                 consistencyToken:
                     description: 'Proves this write to later reads: see GetCountsRequest.consistency_token.'
                     type: string

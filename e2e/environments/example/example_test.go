@@ -1,6 +1,6 @@
 //go:build environments
 
-// Package example tests the site in deploy/example with real nodes and headless Chromium.
+// Package example tests deploy/web and the site in deploy/example, with real nodes and headless Chromium.
 package example
 
 import (
@@ -8,7 +8,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"slices"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -21,26 +21,63 @@ import (
 	"likewise/e2e/program"
 )
 
-const siteDir = "../../../deploy/example"
+const (
+	siteDir = "../../../deploy/example"
+	webDir  = "../../../deploy/web"
+)
 
-// R3, R61: the visitor logs in, likes, switches and undoes, and reloads through the other node after each click.
-func TestPageCountsAlwaysIncludeOwnReaction(t *testing.T) {
-	t.Parallel()
-	for fault, want := range map[string][]string{
-		"none":       {"0/0", "1/0 You like this", "0/1 You dislike this", "0/0"},
-		"lost-reply": {"0/0", "1/0 You like this", "0/1 You dislike this", "0/0"},
-		"no-counts":  {"0/0", "–/– You like this", "1/0 You like this", "–/– You dislike this", "0/1 You dislike this", "0/0"},
-	} {
-		t.Run(fault, func(t *testing.T) {
-			require.Equal(t, want, visit(t, fault))
-		})
+// R3, R14, R15, R61: browser.mjs has the scenarios.
+func TestButtonInChromium(t *testing.T) {
+	const secret = "the secret of the site and of all nodes"
+	site, listed, unlisted := nodetest.FreeAddress(t), nodetest.FreeAddress(t), nodetest.FreeAddress(t)
+	cfg := nodeConfig(t)
+	cfg.JWTSecret = secret
+	start := func(args ...string) *nodetest.Node {
+		// Reconcile would repair the count that this test inserts.
+		cfg.Args = append([]string{"--cors-origins", "http://" + site + ",http://" + listed, "--reconcile-rate", "0"}, args...)
+		return nodetest.Start(t, cfg)
 	}
+	node := start("--visitors", "--trusted-proxies", "none")
+	private := start("--private-counts")
+	stale := start("--counts-refresh", "5m", "--counts-max-age", "10m", "--counts-max-stale", "10m")
+	nodetest.Exec(t, nodetest.Connect(t, cfg.DatabaseURL), `
+		INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)
+		VALUES ('huge', 0, 9007199254740993, 0, 1, now())`)
+	t.Setenv("LIKEWISE_JWT_SECRET", secret)
+	admin := run(t, cfg.Binary, "token", "--user", "admin", "--scope", "likewise:admin")
+	for _, state := range []string{"disabled", "deleted"} {
+		nodetest.Run(t, cfg.Binary, "video", state+"-video", state, "--addr", node.OpsAddr(), "--token", admin)
+	}
+	startSite(t, site, node.Addr(), secret)
+	t.Log(run(t, "node", "--test-reporter=spec", "browser.mjs", lookPath(t, "chromium"),
+		site, listed, unlisted, node.Addr(), private.Addr(), stale.Addr()))
 }
 
 // R61
-func TestNegativePageWithoutConsistencyTokenShowsOwnLikeWithZeroLikes(t *testing.T) {
+func TestClientKeepsLastClickAndCountsUserOnce(t *testing.T) {
 	t.Parallel()
-	require.Contains(t, visit(t, "no-consistency-token"), "0/0 You like this")
+	require.Equal(t, "1000 schedules passed", run(t, "node", "schedules.mjs"))
+}
+
+// R61: the scripted server withdraws a guarantee that the client relies on.
+func TestNegativeSchedulesDetectBrokenServer(t *testing.T) {
+	t.Parallel()
+	require.Contains(t, run(t, "node", "schedules.mjs", "ignore-keys"), "the last click was lost")
+	require.Contains(t, run(t, "node", "schedules.mjs", "false-as-of"), "the user is not counted exactly once")
+}
+
+// R61
+func TestSourcesAndTarballPassTypeCheck(t *testing.T) {
+	t.Parallel()
+	const tsc = "node_modules/.bin/tsc"
+	run(t, tsc, "--project", webDir)
+
+	app := t.TempDir()
+	require.NoError(t, os.CopyFS(app, os.DirFS("testdata/app")))
+	tarball := run(t, "npm", "pack", webDir, "--silent", "--ignore-scripts=false", "--pack-destination", app)
+	run(t, "npm", "install", "--offline", "--no-audit", "--prefix", app, filepath.Join(app, tarball))
+	run(t, tsc, "--project", app)
+	require.Equal(t, "none", run(t, "node", filepath.Join(app, "app.mjs")))
 }
 
 // R2, R61
@@ -69,29 +106,12 @@ func nodeConfig(t *testing.T) cluster.Config {
 	return cluster.Config{Binary: binary, DatabaseURL: nodetest.StartPostgres(t, "").URL(nodetest.Database)}
 }
 
-// visit runs visit.mjs against two nodes. It returns each state that the page showed, as "likes/dislikes text".
-func visit(t *testing.T, fault string) []string {
-	t.Helper()
-	reserved, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	site := reserved.Addr().String()
-	// The nodes share only the database, and cache counts for longer than a visit.
-	// So the other node's cache is always stale after a write, however slow the machine is.
-	cfg := nodeConfig(t)
-	cfg.Args = []string{"--cors-origins", "http://" + site, "--counts-refresh", "5m", "--counts-max-age", "10m", "--counts-max-stale", "10m"}
-	first, second := nodetest.Start(t, cfg), nodetest.Start(t, cfg)
-	require.NoError(t, reserved.Close())
-	startSite(t, site, first.Addr())
-	states := run(t, "node", "visit.mjs", lookPath(t, "chromium"), "http://"+site, second.Addr(), fault)
-	return slices.Compact(strings.Split(states, "\n"))
-}
-
-func startSite(t *testing.T, addr, nodeAddr string) {
+func startSite(t *testing.T, addr, nodeAddr, secret string) {
 	t.Helper()
 	_, port, _ := strings.Cut(addr, ":")
 	server, err := process.Start(process.Spec{
 		Path: lookPath(t, "node"), Args: []string{"server.mjs"}, Dir: siteDir, Output: os.Stderr,
-		Env: []string{"PATH=" + os.Getenv("PATH"), "PORT=" + port, "LIKEWISE_URL=http://" + nodeAddr},
+		Env: []string{"PATH=" + os.Getenv("PATH"), "PORT=" + port, "LIKEWISE_URL=http://" + nodeAddr, "LIKEWISE_JWT_SECRET=" + secret},
 	})
 	require.NoError(t, err)
 	t.Cleanup(server.Kill)
@@ -112,7 +132,7 @@ func lookPath(t *testing.T, name string) string {
 // run is nodetest.Run with the test's environment variables, which Go and Chromium need.
 func run(t *testing.T, name string, args ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, lookPath(t, name), args...)

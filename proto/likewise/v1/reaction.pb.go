@@ -290,8 +290,10 @@ type SetReactionResponse struct {
 	Counts *Counts `protobuf:"bytes,6,opt,name=counts,proto3" json:"counts,omitempty"`
 	// Whether counts surely include this write.
 	CountsIncludeChange bool `protobuf:"varint,7,opt,name=counts_include_change,json=countsIncludeChange,proto3" json:"counts_include_change,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// A time of the database after the commit. Counts with a later as_of include this write.
+	CommittedAt   *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=committed_at,json=committedAt,proto3" json:"committed_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetReactionResponse) Reset() {
@@ -373,6 +375,13 @@ func (x *SetReactionResponse) GetCountsIncludeChange() bool {
 	return false
 }
 
+func (x *SetReactionResponse) GetCommittedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CommittedAt
+	}
+	return nil
+}
+
 // DeleteReactionRequest asks for NONE.
 type DeleteReactionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -448,8 +457,10 @@ type DeleteReactionResponse struct {
 	ConsistencyToken    string   `protobuf:"bytes,5,opt,name=consistency_token,json=consistencyToken,proto3" json:"consistency_token,omitempty"`
 	Counts              *Counts  `protobuf:"bytes,6,opt,name=counts,proto3" json:"counts,omitempty"`
 	CountsIncludeChange bool     `protobuf:"varint,7,opt,name=counts_include_change,json=countsIncludeChange,proto3" json:"counts_include_change,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// As in SetReactionResponse.
+	CommittedAt   *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=committed_at,json=committedAt,proto3" json:"committed_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteReactionResponse) Reset() {
@@ -529,6 +540,13 @@ func (x *DeleteReactionResponse) GetCountsIncludeChange() bool {
 		return x.CountsIncludeChange
 	}
 	return false
+}
+
+func (x *DeleteReactionResponse) GetCommittedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CommittedAt
+	}
+	return nil
 }
 
 // CastVoteRequest asks for a state.
@@ -615,8 +633,10 @@ type CastVoteResponse struct {
 	ConsistencyToken    string   `protobuf:"bytes,5,opt,name=consistency_token,json=consistencyToken,proto3" json:"consistency_token,omitempty"`
 	Counts              *Counts  `protobuf:"bytes,6,opt,name=counts,proto3" json:"counts,omitempty"`
 	CountsIncludeChange bool     `protobuf:"varint,7,opt,name=counts_include_change,json=countsIncludeChange,proto3" json:"counts_include_change,omitempty"`
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	// As in SetReactionResponse.
+	CommittedAt   *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=committed_at,json=committedAt,proto3" json:"committed_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CastVoteResponse) Reset() {
@@ -696,6 +716,13 @@ func (x *CastVoteResponse) GetCountsIncludeChange() bool {
 		return x.CountsIncludeChange
 	}
 	return false
+}
+
+func (x *CastVoteResponse) GetCommittedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CommittedAt
+	}
+	return nil
 }
 
 // GetReactionRequest names a video; the user is the caller.
@@ -1110,8 +1137,11 @@ type GetCountsRequest struct {
 	MaxStaleness *durationpb.Duration `protobuf:"bytes,2,opt,name=max_staleness,json=maxStaleness,proto3" json:"max_staleness,omitempty"`
 	// If set, the token of an earlier write that the answer must include.
 	ConsistencyToken string `protobuf:"bytes,3,opt,name=consistency_token,json=consistencyToken,proto3" json:"consistency_token,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Also read the caller's reaction. The counts then include that reaction.
+	// The call needs a user's token, and HTTP caches do not store the reply.
+	OwnReaction   bool `protobuf:"varint,4,opt,name=own_reaction,json=ownReaction,proto3" json:"own_reaction,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetCountsRequest) Reset() {
@@ -1165,10 +1195,19 @@ func (x *GetCountsRequest) GetConsistencyToken() string {
 	return ""
 }
 
+func (x *GetCountsRequest) GetOwnReaction() bool {
+	if x != nil {
+		return x.OwnReaction
+	}
+	return false
+}
+
 // GetCountsResponse holds the counts.
 type GetCountsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Counts        *Counts                `protobuf:"bytes,1,opt,name=counts,proto3" json:"counts,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Counts *Counts                `protobuf:"bytes,1,opt,name=counts,proto3" json:"counts,omitempty"`
+	// The caller's reaction, if the request asked for it.
+	OwnReaction   *ReactionState `protobuf:"bytes,2,opt,name=own_reaction,json=ownReaction,proto3" json:"own_reaction,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1210,6 +1249,13 @@ func (x *GetCountsResponse) GetCounts() *Counts {
 	return nil
 }
 
+func (x *GetCountsResponse) GetOwnReaction() *ReactionState {
+	if x != nil {
+		return x.OwnReaction
+	}
+	return nil
+}
+
 // BatchGetCountsRequest names videos, and how old the answers may be.
 type BatchGetCountsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1219,8 +1265,10 @@ type BatchGetCountsRequest struct {
 	MaxStaleness *durationpb.Duration `protobuf:"bytes,2,opt,name=max_staleness,json=maxStaleness,proto3" json:"max_staleness,omitempty"`
 	// As in GetCountsRequest, for each.
 	ConsistencyToken string `protobuf:"bytes,3,opt,name=consistency_token,json=consistencyToken,proto3" json:"consistency_token,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// As in GetCountsRequest, for each.
+	OwnReaction   bool `protobuf:"varint,4,opt,name=own_reaction,json=ownReaction,proto3" json:"own_reaction,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BatchGetCountsRequest) Reset() {
@@ -1272,6 +1320,13 @@ func (x *BatchGetCountsRequest) GetConsistencyToken() string {
 		return x.ConsistencyToken
 	}
 	return ""
+}
+
+func (x *BatchGetCountsRequest) GetOwnReaction() bool {
+	if x != nil {
+		return x.OwnReaction
+	}
+	return false
 }
 
 // BatchGetCountsResponse holds one outcome for each id, in the order of the
@@ -1328,7 +1383,9 @@ type CountsOutcome struct {
 	//
 	//	*CountsOutcome_Counts
 	//	*CountsOutcome_Error
-	Outcome       isCountsOutcome_Outcome `protobuf_oneof:"outcome"`
+	Outcome isCountsOutcome_Outcome `protobuf_oneof:"outcome"`
+	// The caller's reaction, if the request asked for it.
+	OwnReaction   *ReactionState `protobuf:"bytes,4,opt,name=own_reaction,json=ownReaction,proto3" json:"own_reaction,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1391,6 +1448,13 @@ func (x *CountsOutcome) GetError() *ItemError {
 		if x, ok := x.Outcome.(*CountsOutcome_Error); ok {
 			return x.Error
 		}
+	}
+	return nil
+}
+
+func (x *CountsOutcome) GetOwnReaction() *ReactionState {
+	if x != nil {
+		return x.OwnReaction
 	}
 	return nil
 }
@@ -1755,6 +1819,98 @@ func (x *RetryAfter) GetDelay() *durationpb.Duration {
 	return nil
 }
 
+// WatchCountsRequest names the videos to watch.
+type WatchCountsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 1 to 100 ids, each as in SetReactionRequest. One may occur more than once.
+	VideoIds      []string `protobuf:"bytes,1,rep,name=video_ids,json=videoIds,proto3" json:"video_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatchCountsRequest) Reset() {
+	*x = WatchCountsRequest{}
+	mi := &file_likewise_v1_reaction_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatchCountsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatchCountsRequest) ProtoMessage() {}
+
+func (x *WatchCountsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_reaction_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatchCountsRequest.ProtoReflect.Descriptor instead.
+func (*WatchCountsRequest) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *WatchCountsRequest) GetVideoIds() []string {
+	if x != nil {
+		return x.VideoIds
+	}
+	return nil
+}
+
+// WatchCountsResponse has each video once in the first message, and later the videos
+// whose counts have changed. An empty message comes every 15 seconds.
+type WatchCountsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Outcomes      []*CountsOutcome       `protobuf:"bytes,1,rep,name=outcomes,proto3" json:"outcomes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatchCountsResponse) Reset() {
+	*x = WatchCountsResponse{}
+	mi := &file_likewise_v1_reaction_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatchCountsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatchCountsResponse) ProtoMessage() {}
+
+func (x *WatchCountsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_reaction_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatchCountsResponse.ProtoReflect.Descriptor instead.
+func (*WatchCountsResponse) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *WatchCountsResponse) GetOutcomes() []*CountsOutcome {
+	if x != nil {
+		return x.Outcomes
+	}
+	return nil
+}
+
 var File_likewise_v1_reaction_proto protoreflect.FileDescriptor
 
 const file_likewise_v1_reaction_proto_rawDesc = "" +
@@ -1768,7 +1924,7 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\x0fidempotency_key\x18\x03 \x01(\tBo\xbaHl\xba\x01i\n" +
 	"\x0fidempotency_key\x12.must be at most 128 printable ASCII characters\x1a&this.matches('^[\\\\x21-\\\\x7e]{0,128}$')R\x0eidempotencyKey\x127\n" +
 	"\x10expected_version\x18\x04 \x01(\x03B\a\xbaH\x04\"\x02(\x00H\x00R\x0fexpectedVersion\x88\x01\x01B\x13\n" +
-	"\x11_expected_version\"\xce\x02\n" +
+	"\x11_expected_version\"\x8d\x03\n" +
 	"\x13SetReactionResponse\x121\n" +
 	"\breaction\x18\x01 \x01(\x0e2\x15.likewise.v1.ReactionR\breaction\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\x12B\n" +
@@ -1776,14 +1932,15 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\achanged\x18\x04 \x01(\bR\achanged\x12+\n" +
 	"\x11consistency_token\x18\x05 \x01(\tR\x10consistencyToken\x12+\n" +
 	"\x06counts\x18\x06 \x01(\v2\x13.likewise.v1.CountsR\x06counts\x122\n" +
-	"\x15counts_include_change\x18\a \x01(\bR\x13countsIncludeChange\"\xa4\x03\n" +
+	"\x15counts_include_change\x18\a \x01(\bR\x13countsIncludeChange\x12=\n" +
+	"\fcommitted_at\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\vcommittedAt\"\xa4\x03\n" +
 	"\x15DeleteReactionRequest\x12\xa1\x01\n" +
 	"\bvideo_id\x18\x01 \x01(\tB\x85\x01\xbaH\x81\x01\xba\x01~\n" +
 	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{1,128}$')R\avideoId\x12\x98\x01\n" +
 	"\x0fidempotency_key\x18\x02 \x01(\tBo\xbaHl\xba\x01i\n" +
 	"\x0fidempotency_key\x12.must be at most 128 printable ASCII characters\x1a&this.matches('^[\\\\x21-\\\\x7e]{0,128}$')R\x0eidempotencyKey\x127\n" +
 	"\x10expected_version\x18\x03 \x01(\x03B\a\xbaH\x04\"\x02(\x00H\x00R\x0fexpectedVersion\x88\x01\x01B\x13\n" +
-	"\x11_expected_version\"\xd1\x02\n" +
+	"\x11_expected_version\"\x90\x03\n" +
 	"\x16DeleteReactionResponse\x121\n" +
 	"\breaction\x18\x01 \x01(\x0e2\x15.likewise.v1.ReactionR\breaction\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\x12B\n" +
@@ -1791,7 +1948,8 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\achanged\x18\x04 \x01(\bR\achanged\x12+\n" +
 	"\x11consistency_token\x18\x05 \x01(\tR\x10consistencyToken\x12+\n" +
 	"\x06counts\x18\x06 \x01(\v2\x13.likewise.v1.CountsR\x06counts\x122\n" +
-	"\x15counts_include_change\x18\a \x01(\bR\x13countsIncludeChange\"\x92\x04\n" +
+	"\x15counts_include_change\x18\a \x01(\bR\x13countsIncludeChange\x12=\n" +
+	"\fcommitted_at\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\vcommittedAt\"\x92\x04\n" +
 	"\x0fCastVoteRequest\x12\xa9\x01\n" +
 	"\n" +
 	"content_id\x18\x01 \x01(\tB\x88\x01\xbaH\x84\x01\xba\x01\x80\x01\n" +
@@ -1803,7 +1961,7 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\x0fidempotency_key\x18\x03 \x01(\tBo\xbaHl\xba\x01i\n" +
 	"\x0fidempotency_key\x12.must be at most 128 printable ASCII characters\x1a&this.matches('^[\\\\x21-\\\\x7e]{0,128}$')R\x0eidempotencyKey\x127\n" +
 	"\x10expected_version\x18\x04 \x01(\x03B\a\xbaH\x04\"\x02(\x00H\x00R\x0fexpectedVersion\x88\x01\x01B\x13\n" +
-	"\x11_expected_version\"\xcb\x02\n" +
+	"\x11_expected_version\"\x8a\x03\n" +
 	"\x10CastVoteResponse\x121\n" +
 	"\breaction\x18\x01 \x01(\x0e2\x15.likewise.v1.ReactionR\breaction\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\x12B\n" +
@@ -1811,7 +1969,8 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\achanged\x18\x04 \x01(\bR\achanged\x12+\n" +
 	"\x11consistency_token\x18\x05 \x01(\tR\x10consistencyToken\x12+\n" +
 	"\x06counts\x18\x06 \x01(\v2\x13.likewise.v1.CountsR\x06counts\x122\n" +
-	"\x15counts_include_change\x18\a \x01(\bR\x13countsIncludeChange\"\xb8\x01\n" +
+	"\x15counts_include_change\x18\a \x01(\bR\x13countsIncludeChange\x12=\n" +
+	"\fcommitted_at\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\vcommittedAt\"\xb8\x01\n" +
 	"\x12GetReactionRequest\x12\xa1\x01\n" +
 	"\bvideo_id\x18\x01 \x01(\tB\x85\x01\xbaH\x81\x01\xba\x01~\n" +
 	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{1,128}$')R\avideoId\"b\n" +
@@ -1835,26 +1994,30 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\tItemError\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12.\n" +
-	"\adetails\x18\x03 \x03(\v2\x14.google.protobuf.AnyR\adetails\"\xb6\x02\n" +
+	"\adetails\x18\x03 \x03(\v2\x14.google.protobuf.AnyR\adetails\"\xd9\x02\n" +
 	"\x10GetCountsRequest\x12\xa1\x01\n" +
 	"\bvideo_id\x18\x01 \x01(\tB\x85\x01\xbaH\x81\x01\xba\x01~\n" +
 	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{1,128}$')R\avideoId\x12H\n" +
 	"\rmax_staleness\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\b\xbaH\x05\xaa\x01\x022\x00R\fmaxStaleness\x124\n" +
-	"\x11consistency_token\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18@R\x10consistencyToken\"@\n" +
+	"\x11consistency_token\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18@R\x10consistencyToken\x12!\n" +
+	"\fown_reaction\x18\x04 \x01(\bR\vownReaction\"\x7f\n" +
 	"\x11GetCountsResponse\x12+\n" +
-	"\x06counts\x18\x01 \x01(\v2\x13.likewise.v1.CountsR\x06counts\"\x92\x03\n" +
+	"\x06counts\x18\x01 \x01(\v2\x13.likewise.v1.CountsR\x06counts\x12=\n" +
+	"\fown_reaction\x18\x02 \x01(\v2\x1a.likewise.v1.ReactionStateR\vownReaction\"\xb5\x03\n" +
 	"\x15BatchGetCountsRequest\x12\xf8\x01\n" +
 	"\tvideo_ids\x18\x01 \x03(\tB\xda\x01\xbaH\xd6\x01\xba\x01K\n" +
 	"\tvideo_ids\x12\x16must hold 1 to 100 ids\x1a&this.size() >= 1 && this.size() <= 100\x92\x01\x84\x01\"\x81\x01\xba\x01~\n" +
 	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{1,128}$')R\bvideoIds\x12H\n" +
 	"\rmax_staleness\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\b\xbaH\x05\xaa\x01\x022\x00R\fmaxStaleness\x124\n" +
-	"\x11consistency_token\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18@R\x10consistencyToken\"P\n" +
+	"\x11consistency_token\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18@R\x10consistencyToken\x12!\n" +
+	"\fown_reaction\x18\x04 \x01(\bR\vownReaction\"P\n" +
 	"\x16BatchGetCountsResponse\x126\n" +
-	"\boutcomes\x18\x01 \x03(\v2\x1a.likewise.v1.CountsOutcomeR\boutcomes\"\x94\x01\n" +
+	"\boutcomes\x18\x01 \x03(\v2\x1a.likewise.v1.CountsOutcomeR\boutcomes\"\xd3\x01\n" +
 	"\rCountsOutcome\x12\x19\n" +
 	"\bvideo_id\x18\x01 \x01(\tR\avideoId\x12-\n" +
 	"\x06counts\x18\x02 \x01(\v2\x13.likewise.v1.CountsH\x00R\x06counts\x12.\n" +
-	"\x05error\x18\x03 \x01(\v2\x16.likewise.v1.ItemErrorH\x00R\x05errorB\t\n" +
+	"\x05error\x18\x03 \x01(\v2\x16.likewise.v1.ItemErrorH\x00R\x05error\x12=\n" +
+	"\fown_reaction\x18\x04 \x01(\v2\x1a.likewise.v1.ReactionStateR\vownReactionB\t\n" +
 	"\aoutcome\"\x9d\x01\n" +
 	"\x06Counts\x12\x14\n" +
 	"\x05likes\x18\x01 \x01(\x03R\x05likes\x12\x1a\n" +
@@ -1872,7 +2035,13 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\x0eNothingChanged\"=\n" +
 	"\n" +
 	"RetryAfter\x12/\n" +
-	"\x05delay\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x05delay*E\n" +
+	"\x05delay\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x05delay\"\x8f\x02\n" +
+	"\x12WatchCountsRequest\x12\xf8\x01\n" +
+	"\tvideo_ids\x18\x01 \x03(\tB\xda\x01\xbaH\xd6\x01\xba\x01K\n" +
+	"\tvideo_ids\x12\x16must hold 1 to 100 ids\x1a&this.size() >= 1 && this.size() <= 100\x92\x01\x84\x01\"\x81\x01\xba\x01~\n" +
+	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{1,128}$')R\bvideoIds\"M\n" +
+	"\x13WatchCountsResponse\x126\n" +
+	"\boutcomes\x18\x01 \x03(\v2\x1a.likewise.v1.CountsOutcomeR\boutcomes*E\n" +
 	"\bReaction\x12\x18\n" +
 	"\x14REACTION_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04NONE\x10\x01\x12\b\n" +
@@ -1889,7 +2058,7 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\n" +
 	"\x06ACTIVE\x10\x01\x12\f\n" +
 	"\bDISABLED\x10\x02\x12\v\n" +
-	"\aDELETED\x10\x032\x9f\a\n" +
+	"\aDELETED\x10\x032\xf3\a\n" +
 	"\x0fReactionService\x12{\n" +
 	"\vSetReaction\x12\x1f.likewise.v1.SetReactionRequest\x1a .likewise.v1.SetReactionResponse\")\x82\xd3\xe4\x93\x02#:\x01*\x1a\x1e/v1/videos/{video_id}/reaction\x12\x81\x01\n" +
 	"\x0eDeleteReaction\x12\".likewise.v1.DeleteReactionRequest\x1a#.likewise.v1.DeleteReactionResponse\"&\x82\xd3\xe4\x93\x02 *\x1e/v1/videos/{video_id}/reaction\x12]\n" +
@@ -1897,7 +2066,8 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\vGetReaction\x12\x1f.likewise.v1.GetReactionRequest\x1a .likewise.v1.GetReactionResponse\")\x82\xd3\xe4\x93\x02 \x12\x1e/v1/videos/{video_id}/reaction\x90\x02\x01\x12\x88\x01\n" +
 	"\x11BatchGetReactions\x12%.likewise.v1.BatchGetReactionsRequest\x1a&.likewise.v1.BatchGetReactionsResponse\"$\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/v1/reactions:batchGet\x90\x02\x01\x12|\n" +
 	"\tGetCounts\x12\x1d.likewise.v1.GetCountsRequest\x1a\x1e.likewise.v1.GetCountsResponse\"0\x82\xd3\xe4\x93\x02'\x12%/v1/videos/{video_id}/reaction-counts\x90\x02\x01\x12\xa5\x01\n" +
-	"\x0eBatchGetCounts\x12\".likewise.v1.BatchGetCountsRequest\x1a#.likewise.v1.BatchGetCountsResponse\"J\x82\xd3\xe4\x93\x02A:\x01*Z\x1e\x12\x1c/v1/reaction-counts:batchGet\"\x1c/v1/reaction-counts:batchGet\x90\x02\x01B'Z%likewise/proto/likewise/v1;likewisev1b\x06proto3"
+	"\x0eBatchGetCounts\x12\".likewise.v1.BatchGetCountsRequest\x1a#.likewise.v1.BatchGetCountsResponse\"J\x82\xd3\xe4\x93\x02A:\x01*Z\x1e\x12\x1c/v1/reaction-counts:batchGet\"\x1c/v1/reaction-counts:batchGet\x90\x02\x01\x12R\n" +
+	"\vWatchCounts\x12\x1f.likewise.v1.WatchCountsRequest\x1a .likewise.v1.WatchCountsResponse0\x01B'Z%likewise/proto/likewise/v1;likewisev1b\x06proto3"
 
 var (
 	file_likewise_v1_reaction_proto_rawDescOnce sync.Once
@@ -1912,7 +2082,7 @@ func file_likewise_v1_reaction_proto_rawDescGZIP() []byte {
 }
 
 var file_likewise_v1_reaction_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_likewise_v1_reaction_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_likewise_v1_reaction_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_likewise_v1_reaction_proto_goTypes = []any{
 	(Reaction)(0),                     // 0: likewise.v1.Reaction
 	(CountSource)(0),                  // 1: likewise.v1.CountSource
@@ -1942,57 +2112,67 @@ var file_likewise_v1_reaction_proto_goTypes = []any{
 	(*OutcomeUnknown)(nil),            // 25: likewise.v1.OutcomeUnknown
 	(*NothingChanged)(nil),            // 26: likewise.v1.NothingChanged
 	(*RetryAfter)(nil),                // 27: likewise.v1.RetryAfter
-	(*anypb.Any)(nil),                 // 28: google.protobuf.Any
-	(*durationpb.Duration)(nil),       // 29: google.protobuf.Duration
+	(*WatchCountsRequest)(nil),        // 28: likewise.v1.WatchCountsRequest
+	(*WatchCountsResponse)(nil),       // 29: likewise.v1.WatchCountsResponse
 	(*timestamppb.Timestamp)(nil),     // 30: google.protobuf.Timestamp
+	(*anypb.Any)(nil),                 // 31: google.protobuf.Any
+	(*durationpb.Duration)(nil),       // 32: google.protobuf.Duration
 }
 var file_likewise_v1_reaction_proto_depIdxs = []int32{
 	0,  // 0: likewise.v1.SetReactionRequest.reaction:type_name -> likewise.v1.Reaction
 	0,  // 1: likewise.v1.SetReactionResponse.reaction:type_name -> likewise.v1.Reaction
 	0,  // 2: likewise.v1.SetReactionResponse.previous_reaction:type_name -> likewise.v1.Reaction
 	21, // 3: likewise.v1.SetReactionResponse.counts:type_name -> likewise.v1.Counts
-	0,  // 4: likewise.v1.DeleteReactionResponse.reaction:type_name -> likewise.v1.Reaction
-	0,  // 5: likewise.v1.DeleteReactionResponse.previous_reaction:type_name -> likewise.v1.Reaction
-	21, // 6: likewise.v1.DeleteReactionResponse.counts:type_name -> likewise.v1.Counts
-	0,  // 7: likewise.v1.CastVoteResponse.reaction:type_name -> likewise.v1.Reaction
-	0,  // 8: likewise.v1.CastVoteResponse.previous_reaction:type_name -> likewise.v1.Reaction
-	21, // 9: likewise.v1.CastVoteResponse.counts:type_name -> likewise.v1.Counts
-	0,  // 10: likewise.v1.GetReactionResponse.reaction:type_name -> likewise.v1.Reaction
-	13, // 11: likewise.v1.BatchGetReactionsResponse.outcomes:type_name -> likewise.v1.ReactionOutcome
-	14, // 12: likewise.v1.ReactionOutcome.state:type_name -> likewise.v1.ReactionState
-	15, // 13: likewise.v1.ReactionOutcome.error:type_name -> likewise.v1.ItemError
-	0,  // 14: likewise.v1.ReactionState.reaction:type_name -> likewise.v1.Reaction
-	28, // 15: likewise.v1.ItemError.details:type_name -> google.protobuf.Any
-	29, // 16: likewise.v1.GetCountsRequest.max_staleness:type_name -> google.protobuf.Duration
-	21, // 17: likewise.v1.GetCountsResponse.counts:type_name -> likewise.v1.Counts
-	29, // 18: likewise.v1.BatchGetCountsRequest.max_staleness:type_name -> google.protobuf.Duration
-	20, // 19: likewise.v1.BatchGetCountsResponse.outcomes:type_name -> likewise.v1.CountsOutcome
-	21, // 20: likewise.v1.CountsOutcome.counts:type_name -> likewise.v1.Counts
-	15, // 21: likewise.v1.CountsOutcome.error:type_name -> likewise.v1.ItemError
-	30, // 22: likewise.v1.Counts.as_of:type_name -> google.protobuf.Timestamp
-	1,  // 23: likewise.v1.Counts.source:type_name -> likewise.v1.CountSource
-	0,  // 24: likewise.v1.VersionMismatch.reaction:type_name -> likewise.v1.Reaction
-	2,  // 25: likewise.v1.VideoNotActive.state:type_name -> likewise.v1.VideoState
-	29, // 26: likewise.v1.RetryAfter.delay:type_name -> google.protobuf.Duration
-	3,  // 27: likewise.v1.ReactionService.SetReaction:input_type -> likewise.v1.SetReactionRequest
-	5,  // 28: likewise.v1.ReactionService.DeleteReaction:input_type -> likewise.v1.DeleteReactionRequest
-	7,  // 29: likewise.v1.ReactionService.CastVote:input_type -> likewise.v1.CastVoteRequest
-	9,  // 30: likewise.v1.ReactionService.GetReaction:input_type -> likewise.v1.GetReactionRequest
-	11, // 31: likewise.v1.ReactionService.BatchGetReactions:input_type -> likewise.v1.BatchGetReactionsRequest
-	16, // 32: likewise.v1.ReactionService.GetCounts:input_type -> likewise.v1.GetCountsRequest
-	18, // 33: likewise.v1.ReactionService.BatchGetCounts:input_type -> likewise.v1.BatchGetCountsRequest
-	4,  // 34: likewise.v1.ReactionService.SetReaction:output_type -> likewise.v1.SetReactionResponse
-	6,  // 35: likewise.v1.ReactionService.DeleteReaction:output_type -> likewise.v1.DeleteReactionResponse
-	8,  // 36: likewise.v1.ReactionService.CastVote:output_type -> likewise.v1.CastVoteResponse
-	10, // 37: likewise.v1.ReactionService.GetReaction:output_type -> likewise.v1.GetReactionResponse
-	12, // 38: likewise.v1.ReactionService.BatchGetReactions:output_type -> likewise.v1.BatchGetReactionsResponse
-	17, // 39: likewise.v1.ReactionService.GetCounts:output_type -> likewise.v1.GetCountsResponse
-	19, // 40: likewise.v1.ReactionService.BatchGetCounts:output_type -> likewise.v1.BatchGetCountsResponse
-	34, // [34:41] is the sub-list for method output_type
-	27, // [27:34] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	30, // 4: likewise.v1.SetReactionResponse.committed_at:type_name -> google.protobuf.Timestamp
+	0,  // 5: likewise.v1.DeleteReactionResponse.reaction:type_name -> likewise.v1.Reaction
+	0,  // 6: likewise.v1.DeleteReactionResponse.previous_reaction:type_name -> likewise.v1.Reaction
+	21, // 7: likewise.v1.DeleteReactionResponse.counts:type_name -> likewise.v1.Counts
+	30, // 8: likewise.v1.DeleteReactionResponse.committed_at:type_name -> google.protobuf.Timestamp
+	0,  // 9: likewise.v1.CastVoteResponse.reaction:type_name -> likewise.v1.Reaction
+	0,  // 10: likewise.v1.CastVoteResponse.previous_reaction:type_name -> likewise.v1.Reaction
+	21, // 11: likewise.v1.CastVoteResponse.counts:type_name -> likewise.v1.Counts
+	30, // 12: likewise.v1.CastVoteResponse.committed_at:type_name -> google.protobuf.Timestamp
+	0,  // 13: likewise.v1.GetReactionResponse.reaction:type_name -> likewise.v1.Reaction
+	13, // 14: likewise.v1.BatchGetReactionsResponse.outcomes:type_name -> likewise.v1.ReactionOutcome
+	14, // 15: likewise.v1.ReactionOutcome.state:type_name -> likewise.v1.ReactionState
+	15, // 16: likewise.v1.ReactionOutcome.error:type_name -> likewise.v1.ItemError
+	0,  // 17: likewise.v1.ReactionState.reaction:type_name -> likewise.v1.Reaction
+	31, // 18: likewise.v1.ItemError.details:type_name -> google.protobuf.Any
+	32, // 19: likewise.v1.GetCountsRequest.max_staleness:type_name -> google.protobuf.Duration
+	21, // 20: likewise.v1.GetCountsResponse.counts:type_name -> likewise.v1.Counts
+	14, // 21: likewise.v1.GetCountsResponse.own_reaction:type_name -> likewise.v1.ReactionState
+	32, // 22: likewise.v1.BatchGetCountsRequest.max_staleness:type_name -> google.protobuf.Duration
+	20, // 23: likewise.v1.BatchGetCountsResponse.outcomes:type_name -> likewise.v1.CountsOutcome
+	21, // 24: likewise.v1.CountsOutcome.counts:type_name -> likewise.v1.Counts
+	15, // 25: likewise.v1.CountsOutcome.error:type_name -> likewise.v1.ItemError
+	14, // 26: likewise.v1.CountsOutcome.own_reaction:type_name -> likewise.v1.ReactionState
+	30, // 27: likewise.v1.Counts.as_of:type_name -> google.protobuf.Timestamp
+	1,  // 28: likewise.v1.Counts.source:type_name -> likewise.v1.CountSource
+	0,  // 29: likewise.v1.VersionMismatch.reaction:type_name -> likewise.v1.Reaction
+	2,  // 30: likewise.v1.VideoNotActive.state:type_name -> likewise.v1.VideoState
+	32, // 31: likewise.v1.RetryAfter.delay:type_name -> google.protobuf.Duration
+	20, // 32: likewise.v1.WatchCountsResponse.outcomes:type_name -> likewise.v1.CountsOutcome
+	3,  // 33: likewise.v1.ReactionService.SetReaction:input_type -> likewise.v1.SetReactionRequest
+	5,  // 34: likewise.v1.ReactionService.DeleteReaction:input_type -> likewise.v1.DeleteReactionRequest
+	7,  // 35: likewise.v1.ReactionService.CastVote:input_type -> likewise.v1.CastVoteRequest
+	9,  // 36: likewise.v1.ReactionService.GetReaction:input_type -> likewise.v1.GetReactionRequest
+	11, // 37: likewise.v1.ReactionService.BatchGetReactions:input_type -> likewise.v1.BatchGetReactionsRequest
+	16, // 38: likewise.v1.ReactionService.GetCounts:input_type -> likewise.v1.GetCountsRequest
+	18, // 39: likewise.v1.ReactionService.BatchGetCounts:input_type -> likewise.v1.BatchGetCountsRequest
+	28, // 40: likewise.v1.ReactionService.WatchCounts:input_type -> likewise.v1.WatchCountsRequest
+	4,  // 41: likewise.v1.ReactionService.SetReaction:output_type -> likewise.v1.SetReactionResponse
+	6,  // 42: likewise.v1.ReactionService.DeleteReaction:output_type -> likewise.v1.DeleteReactionResponse
+	8,  // 43: likewise.v1.ReactionService.CastVote:output_type -> likewise.v1.CastVoteResponse
+	10, // 44: likewise.v1.ReactionService.GetReaction:output_type -> likewise.v1.GetReactionResponse
+	12, // 45: likewise.v1.ReactionService.BatchGetReactions:output_type -> likewise.v1.BatchGetReactionsResponse
+	17, // 46: likewise.v1.ReactionService.GetCounts:output_type -> likewise.v1.GetCountsResponse
+	19, // 47: likewise.v1.ReactionService.BatchGetCounts:output_type -> likewise.v1.BatchGetCountsResponse
+	29, // 48: likewise.v1.ReactionService.WatchCounts:output_type -> likewise.v1.WatchCountsResponse
+	41, // [41:49] is the sub-list for method output_type
+	33, // [33:41] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_likewise_v1_reaction_proto_init() }
@@ -2017,7 +2197,7 @@ func file_likewise_v1_reaction_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_likewise_v1_reaction_proto_rawDesc), len(file_likewise_v1_reaction_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   25,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -98,9 +98,19 @@ func Until(tb testing.TB, what string, holds func() bool) {
 	}
 }
 
-// Disturbance measures write latency with and without a disturbance, in seven pairs of
-// alternating order. It reports the median ratios of p50 and p99.
+// Disturbance measures write latency with and without a disturbance: see Pairs.
 func Disturbance(b *testing.B, store *storage.Store, next func() storage.Set, disturb func() (end func())) {
+	b.Helper()
+	Pairs(b, func() []time.Duration {
+		stop := Load(b, store, 32, 24*time.Millisecond, next) // about 2,000 writes a second
+		<-time.After(2 * time.Second)
+		return stop()
+	}, disturb)
+}
+
+// Pairs measures sorted latencies with and without a disturbance, in seven pairs of
+// alternating order. It reports the median ratios of p50 and p99.
+func Pairs(b *testing.B, measure func() []time.Duration, disturb func() (end func())) {
 	b.Helper()
 	var p50, p99 []float64
 	for pair := range 7 {
@@ -110,9 +120,7 @@ func Disturbance(b *testing.B, store *storage.Store, next func() storage.Set, di
 			if disturbed {
 				end = disturb()
 			}
-			stop := Load(b, store, 32, 24*time.Millisecond, next) // about 2,000 writes a second
-			<-time.After(2 * time.Second)
-			latencies[disturbed] = stop()
+			latencies[disturbed] = measure()
 			end()
 		}
 		with, without := latencies[true], latencies[false]

@@ -56,6 +56,9 @@ const (
 	// ReactionServiceBatchGetCountsProcedure is the fully-qualified name of the ReactionService's
 	// BatchGetCounts RPC.
 	ReactionServiceBatchGetCountsProcedure = "/likewise.v1.ReactionService/BatchGetCounts"
+	// ReactionServiceWatchCountsProcedure is the fully-qualified name of the ReactionService's
+	// WatchCounts RPC.
+	ReactionServiceWatchCountsProcedure = "/likewise.v1.ReactionService/WatchCounts"
 )
 
 // ReactionServiceClient is a client for the likewise.v1.ReactionService service.
@@ -82,6 +85,10 @@ type ReactionServiceClient interface {
 	// BatchGetCounts reads the counts of up to 100 videos, each as GetCounts does.
 	// HTTP caches can serve its GET form. Sort the ids, so that a page has one URL.
 	BatchGetCounts(context.Context, *v1.BatchGetCountsRequest) (*v1.BatchGetCountsResponse, error)
+	// WatchCounts streams the newest counts of up to 100 videos. A slow reader skips
+	// values. The stream ends without an error when its node stops: open another one.
+	// GET /v1/reaction-counts:watch?videoIds=a&videoIds=b sends it as Server-Sent Events.
+	WatchCounts(context.Context, *v1.WatchCountsRequest) (*connect.ServerStreamForClient[v1.WatchCountsResponse], error)
 }
 
 // NewReactionServiceClient constructs a client for the likewise.v1.ReactionService service. By
@@ -141,6 +148,12 @@ func NewReactionServiceClient(httpClient connect.HTTPClient, baseURL string, opt
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
+		watchCounts: connect.NewClient[v1.WatchCountsRequest, v1.WatchCountsResponse](
+			httpClient,
+			baseURL+ReactionServiceWatchCountsProcedure,
+			connect.WithSchema(reactionServiceMethods.ByName("WatchCounts")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -153,6 +166,7 @@ type reactionServiceClient struct {
 	batchGetReactions *connect.Client[v1.BatchGetReactionsRequest, v1.BatchGetReactionsResponse]
 	getCounts         *connect.Client[v1.GetCountsRequest, v1.GetCountsResponse]
 	batchGetCounts    *connect.Client[v1.BatchGetCountsRequest, v1.BatchGetCountsResponse]
+	watchCounts       *connect.Client[v1.WatchCountsRequest, v1.WatchCountsResponse]
 }
 
 // SetReaction calls likewise.v1.ReactionService.SetReaction.
@@ -218,6 +232,11 @@ func (c *reactionServiceClient) BatchGetCounts(ctx context.Context, req *v1.Batc
 	return nil, err
 }
 
+// WatchCounts calls likewise.v1.ReactionService.WatchCounts.
+func (c *reactionServiceClient) WatchCounts(ctx context.Context, req *v1.WatchCountsRequest) (*connect.ServerStreamForClient[v1.WatchCountsResponse], error) {
+	return c.watchCounts.CallServerStream(ctx, connect.NewRequest(req))
+}
+
 // ReactionServiceHandler is an implementation of the likewise.v1.ReactionService service.
 type ReactionServiceHandler interface {
 	// SetReaction brings the caller's reaction to a video to the given state.
@@ -242,6 +261,10 @@ type ReactionServiceHandler interface {
 	// BatchGetCounts reads the counts of up to 100 videos, each as GetCounts does.
 	// HTTP caches can serve its GET form. Sort the ids, so that a page has one URL.
 	BatchGetCounts(context.Context, *v1.BatchGetCountsRequest) (*v1.BatchGetCountsResponse, error)
+	// WatchCounts streams the newest counts of up to 100 videos. A slow reader skips
+	// values. The stream ends without an error when its node stops: open another one.
+	// GET /v1/reaction-counts:watch?videoIds=a&videoIds=b sends it as Server-Sent Events.
+	WatchCounts(context.Context, *v1.WatchCountsRequest, *connect.ServerStream[v1.WatchCountsResponse]) error
 }
 
 // NewReactionServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -297,6 +320,12 @@ func NewReactionServiceHandler(svc ReactionServiceHandler, opts ...connect.Handl
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
+	reactionServiceWatchCountsHandler := connect.NewServerStreamHandlerSimple(
+		ReactionServiceWatchCountsProcedure,
+		svc.WatchCounts,
+		connect.WithSchema(reactionServiceMethods.ByName("WatchCounts")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/likewise.v1.ReactionService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case ReactionServiceSetReactionProcedure:
@@ -313,6 +342,8 @@ func NewReactionServiceHandler(svc ReactionServiceHandler, opts ...connect.Handl
 			reactionServiceGetCountsHandler.ServeHTTP(w, r)
 		case ReactionServiceBatchGetCountsProcedure:
 			reactionServiceBatchGetCountsHandler.ServeHTTP(w, r)
+		case ReactionServiceWatchCountsProcedure:
+			reactionServiceWatchCountsHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -348,4 +379,8 @@ func (UnimplementedReactionServiceHandler) GetCounts(context.Context, *v1.GetCou
 
 func (UnimplementedReactionServiceHandler) BatchGetCounts(context.Context, *v1.BatchGetCountsRequest) (*v1.BatchGetCountsResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.ReactionService.BatchGetCounts is not implemented"))
+}
+
+func (UnimplementedReactionServiceHandler) WatchCounts(context.Context, *v1.WatchCountsRequest, *connect.ServerStream[v1.WatchCountsResponse]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.ReactionService.WatchCounts is not implemented"))
 }

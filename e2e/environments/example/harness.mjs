@@ -1,0 +1,133 @@
+// The browser, the test pages and the network faults for browser.mjs.
+// Playwright's request interception would answer CORS preflights itself, so a real proxy injects the faults.
+import assert from 'node:assert/strict';
+import { createHmac, randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { createServer, request as httpRequest } from 'node:http';
+import { pipeline } from 'node:stream';
+import { it } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
+import { chromium } from 'playwright-core';
+
+export const [site, listed, unlisted, node, privateNode, staleNode] = process.argv.slice(3).map((address) => `http://${address}`);
+export const browser = await chromium.launch({ executablePath: process.argv[2], chromiumSandbox: process.getuid() !== 0, args: ['--disable-gpu'] });
+const twoLines = readFileSync('testdata/two-lines.html', 'utf8');
+const visits = new Map();
+
+export function mint(sub, seconds = 900) {
+  const parts = [{ alg: 'HS256', typ: 'JWT' }, { sub, exp: Math.floor(Date.now() / 1000) + seconds }];
+  const payload = parts.map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.');
+  return `${payload}.${createHmac('sha256', process.env.LIKEWISE_JWT_SECRET).update(payload).digest('base64url')}`;
+}
+
+export async function until(read, expected) {
+  for (const deadline = Date.now() + 30_000; Date.now() < deadline; await delay(50)) if ((await read()) === expected) return;
+  assert.equal(await read(), expected);
+}
+
+async function listen(port, handler) {
+  const server = createServer(handler).listen(port, '127.0.0.1').unref();
+  await once(server, 'listening');
+  return `http://127.0.0.1:${server.address().port}`;
+}
+
+for (const origin of [listed, unlisted]) {
+  await listen(new URL(origin).port, async (request, response) => {
+    const visit = visits.get(request.headers.cookie?.match(/visit=([\w-]+)/)[1]);
+    if (request.url === '/like-token') response.end(await visit.token());
+    else response.writeHead(200, { 'Content-Type': 'text/html' }).end(visit?.html);
+  });
+}
+
+// Runs in the page. It records each state of the first button as "likes/dislikes reaction state".
+function recordStates() {
+  window.states = [];
+  new MutationObserver(() => {
+    const button = document.querySelector('like-button[state]');
+    if (!button) return;
+    const counts = [...button.shadowRoot.querySelectorAll('b')].map((count) => count.textContent).join('/');
+    const pressed = button.shadowRoot.querySelector('[aria-pressed=true]')?.id ?? 'none';
+    states.push(`${counts} ${pressed} ${button.getAttribute('state')}`);
+  }).observe(document, { subtree: true, attributes: true });
+}
+
+export const shows = (page, state) => until(() => page.evaluate(() => states.at(-1)), state);
+export const click = (page, part) => page.locator(`[part=${part}]`).first().click();
+
+// One user with one browser profile, one video, and a proxy in front of a node.
+class Visit {
+  id = randomUUID();
+  node = node;
+  token = () => mint('ann');
+  latency = () => 0;
+  lostReplies = 0;
+  requests = [];
+  streams = new Set();
+  errors = [];
+  // Chromium itself logs each failed request. A scenario names the failures that it causes.
+  expectedErrors = /^$/;
+
+  async start(options) {
+    visits.set(this.id, this);
+    this.proxy = await listen(0, (request, response) => this.forward(request, response));
+    this.context = await browser.newContext({ locale: 'en-US', reducedMotion: 'reduce', viewport: { width: 800, height: 400 }, ...options });
+    await this.context.addCookies([{ name: 'visit', value: this.id, url: listed }]);
+    await this.context.addInitScript(recordStates);
+    this.context.on('console', (message) => this.errors.push(message.text()));
+    this.context.on('weberror', (error) => this.errors.push(`uncaught: ${error.error()}`));
+  }
+
+  async forward(request, response) {
+    const { method, url, headers } = request;
+    this.requests.push(`${method} ${url}`);
+    if (url.includes(':watch')) this.streams.add(response.on('close', () => this.streams.delete(response)));
+    const oneWay = this.latency() / 2;
+    await delay(oneWay);
+    const upstream = httpRequest(this.node + url, { method, headers, agent: false }, async (reply) => {
+      await delay(oneWay);
+      if (method === 'PUT' && this.lostReplies-- > 0) response.destroy();
+      if (response.destroyed) return upstream.destroy();
+      // Chromium repeats a request by itself if a reused connection closes.
+      pipeline(reply, response.writeHead(reply.statusCode, { ...reply.headers, connection: 'close' }), () => upstream.destroy());
+    });
+    request.pipe(upstream.on('error', () => response.destroy()));
+  }
+
+  count(pattern) {
+    return this.requests.filter((line) => pattern.test(line)).length;
+  }
+
+  async open({ origin = listed, id = this.id, attributes = '', api = this.proxy, more = '' } = {}) {
+    this.html = twoLines.replace('https://likes.example.com', api).replace('"cat"', `"${id}" ${attributes}`) + more;
+    const page = await this.context.newPage();
+    await page.goto(origin);
+    return page;
+  }
+
+  async call(user, id, init) {
+    const headers = { Authorization: `Bearer ${mint(user)}`, 'Content-Type': 'application/json' };
+    const response = await fetch(`${node}/v1/videos/${id}/reaction`, { ...init, headers });
+    assert.equal(response.status, 200);
+    return (await response.json()).reaction;
+  }
+
+  storedReaction = () => this.call('ann', this.id);
+  likeAs = (user, id = this.id) => this.call(user, id, { method: 'PUT', body: '{"reaction":"LIKE"}' });
+}
+
+export function scenario(name, run, options) {
+  it(name, async (t) => {
+    const visit = new Visit();
+    await visit.start(options);
+    try {
+      await run(visit);
+      assert.deepEqual(visit.errors.filter((text) => text.startsWith('uncaught') || !visit.expectedErrors.test(text)), []);
+    } catch (error) {
+      t.diagnostic([...visit.errors, ...visit.requests].map((line) => line.slice(0, 200)).join('\n'));
+      throw error;
+    } finally {
+      await visit.context.close();
+    }
+  });
+}

@@ -1,0 +1,81 @@
+package watch
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/storage"
+)
+
+// site replaces the count cache, so that the test can move the time. Its counts are one second old.
+type site struct{ likes, loads atomic.Int64 }
+
+func (s *site) load(_ context.Context, videos []storage.VideoID) (outcomes []*likewisev1.CountsOutcome) {
+	for _, video := range videos {
+		s.loads.Add(1)
+		counts := &likewisev1.Counts{Likes: s.likes.Load(), AsOf: timestamppb.New(time.Now().Add(-time.Second))}
+		outcomes = append(outcomes, &likewisev1.CountsOutcome{VideoId: string(video), Outcome: &likewisev1.CountsOutcome_Counts{Counts: counts}})
+	}
+	return outcomes
+}
+
+// open watches one video. The watcher blocks until the test reads its message. nil is an empty message.
+func open(ctx context.Context, h *Hub, client string) <-chan *likewisev1.Counts {
+	messages := make(chan *likewisev1.Counts)
+	go func() {
+		_ = h.Watch(ctx, client, []storage.VideoID{"cat"}, func(message *likewisev1.WatchCountsResponse) error {
+			select {
+			case messages <- append(message.GetOutcomes(), nil)[0].GetCounts():
+			case <-ctx.Done():
+			}
+			return nil
+		})
+	}()
+	synctest.Wait()
+	return messages
+}
+
+// R14
+func TestStalledWatcherSkipsValuesAndDelaysNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, began := &site{}, time.Now()
+		h := New(Config{Load: s.load, Now: time.Now, PerNode: 2})
+		go h.Run(t.Context())
+		stalled, quick := open(t.Context(), h, ""), open(t.Context(), h, "")
+		for round := range int64(10) {
+			s.likes.Store(round)
+			require.Equal(t, round, (<-quick).GetLikes())
+			require.Equal(t, time.Duration(round)*minInterval, time.Since(began))
+		}
+		require.EqualValues(t, 10, s.loads.Load(), "one load per round, for both watchers")
+		require.Zero(t, (<-stalled).GetLikes())
+		require.EqualValues(t, 9, (<-stalled).GetLikes())
+
+		changed := time.Now()
+		require.True(t, (<-quick).GetAsOf().AsTime().After(changed), "one more message once the as-of has passed the change")
+		require.Nil(t, <-quick)
+		require.Equal(t, keepAlive, time.Since(began))
+	})
+}
+
+// R14
+func TestLimitsCountOnlyOpenStreams(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := New(Config{Load: new(site).load, Now: time.Now, PerNode: 2, PerClient: 1})
+		ctx, cancel := context.WithCancel(t.Context())
+		open(ctx, h, "ann")
+		require.ErrorIs(t, h.Watch(ctx, "ann", nil, nil), ErrClientFull)
+		open(ctx, h, "bob")
+		require.ErrorIs(t, h.Watch(ctx, "", nil, nil), ErrNodeFull)
+		cancel()
+		synctest.Wait()
+		require.Zero(t, int(h.Watchers())+len(h.topics)+len(h.clients))
+	})
+}
