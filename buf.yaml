@@ -4,17 +4,13 @@ modules:
 lint:
   use:
     - STANDARD
-    - UNARY_RPC
+    - RPC_NO_CLIENT_STREAMING # a browser cannot stream a request
   except:
     # The JSON names of reactions are LIKE, DISLIKE and NONE: what a person writes by hand.
     - ENUM_VALUE_PREFIX
   ignore:
     - proto/buf
     - proto/google
-  ignore_only:
-    # SetMany answers each of its items as soon as it can.
-    UNARY_RPC:
-      - proto/likewise/peer
   disallow_comment_ignores: true
 breaking:
   use:
