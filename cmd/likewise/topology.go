@@ -26,7 +26,7 @@ type topologyCmd struct {
 }
 
 func (*topologyCmd) Help() string {
-	return `Compares the database with what is wanted, and lists what is left to do. The database user must own the tables. Nodes serve all along, whichever step is under way. Each statement can be repeated: whoever stops in between gives the same command again, and it goes on from there.
+	return `Compares the database with the requested topology, and lists the remaining steps. The database user must own the tables. Nodes keep serving during every step. If the command is interrupted, run it again to resume.
 
 Who serves a slot, and where its rows lie, are two things. The first is a row in a table, and nodes that run go by it within seconds. The second is CockroachDB's, takes --move-rows, and as long as the tables are big; the old columns go by the same command, given once more when all nodes have read the new epoch.
 
