@@ -4,11 +4,13 @@ import (
 	"io"
 	"net/http"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/cluster"
+	"likewise/regions"
 )
 
 func getPage(t *testing.T, url string) (*http.Response, string) {
@@ -35,7 +37,7 @@ func TestDemoAddressServesPageWithValidToken(t *testing.T) {
 	demo.stop(t)
 }
 
-func TestServeWithDevSecretHasNoDemoPage(t *testing.T) {
+func TestServeWithDevSecretHasNoDemoPageAndReportsNoHops(t *testing.T) {
 	t.Parallel()
 	nodes, err := cluster.Start(t.Context(), cluster.Config{
 		Binary: binary(t), DatabaseURL: freshDatabase(t), Regions: []string{"eu"}, NodesPerRegion: 1,
@@ -45,4 +47,14 @@ func TestServeWithDevSecretHasNoDemoPage(t *testing.T) {
 	defer func() { require.NoError(t, nodes.Close(t.Context())) }()
 	resp, _ := getPage(t, "http://"+nodes.Nodes()[0].Addr())
 	require.Equal(t, http.StatusNotFound, resp.StatusCode)
+
+	token, _ := newSandbox(t).likewise(t, "token", "--dev-secret", "--user", "ann")
+	undo, err := http.NewRequest(http.MethodDelete, "http://"+nodes.Nodes()[0].Addr()+"/v1/videos/cat/reaction", http.NoBody)
+	require.NoError(t, err)
+	undo.Header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
+	resp, err = httpClient(t, false).Do(undo)
+	require.NoError(t, err)
+	defer resp.Body.Close()
+	require.Equal(t, http.StatusOK, resp.StatusCode)
+	require.Empty(t, resp.Header.Values(regions.HopHeader))
 }

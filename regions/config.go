@@ -62,6 +62,9 @@ type Config struct {
 	// Visitors issues tokens to browsers without an account. It needs Auth.Secret and TrustedProxies.
 	Visitors bool
 
+	// ReportHops adds HopHeader to the replies of writes. It reveals node names, so only the demo sets it.
+	ReportHops bool
+
 	// Deadline is for calls that bring none. Default 5 s.
 	Deadline time.Duration
 	// MaxDeadline caps the deadline that a caller brings. Default 30 s.

@@ -2,8 +2,10 @@ package regions
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
@@ -30,6 +32,8 @@ type router struct {
 	health *peerHealth
 	// silent reports whether this node's database is known not to answer.
 	silent func() bool
+	// reportHops is Config.ReportHops.
+	reportHops bool
 }
 
 // verdict is what a hop's end means for the call.
@@ -95,7 +99,10 @@ func (r *router) set(ctx context.Context, set storage.Set) (storage.Result, erro
 	return storage.Result{}, &nothingAppliedError{nobody(ctx, last)}
 }
 
-func (r *router) setAt(ctx context.Context, node routing.Node, by routing.Topology, set storage.Set) (storage.Result, error) {
+func (r *router) setAt(ctx context.Context, node routing.Node, by routing.Topology, set storage.Set) (_ storage.Result, err error) {
+	if r.reportHops {
+		defer func(start time.Time) { reportHop(ctx, node, start, err) }(time.Now())
+	}
 	if node.Name == r.node {
 		result, err := r.store.Set(ctx, set)
 		if err != nil && !errors.Is(err, storage.ErrOutcomeUnknown) {
@@ -104,6 +111,39 @@ func (r *router) setAt(ctx context.Context, node routing.Node, by routing.Topolo
 		return result, err
 	}
 	return r.peers.set(ctx, node, by, set)
+}
+
+// HopHeader is the response header of Config.ReportHops. Each value is a Hop in JSON.
+const HopHeader = "Likewise-Hop"
+
+// Hop is the attempt to commit a write at one node.
+type Hop struct {
+	Node string `json:"node"`
+	// Start and End are Unix times in microseconds.
+	Start int64 `json:"start"`
+	End   int64 `json:"end"`
+	// Failure is empty if the node committed the write.
+	Failure string `json:"failure"`
+}
+
+func reportHop(ctx context.Context, node routing.Node, start time.Time, err error) {
+	if c, ok := ctx.Value(callKey{}).(*call); ok {
+		failure := map[verdict]string{refused: "refused", elsewhere: "unreachable", unknown: "no reply"}[judge(err)]
+		hop, _ := json.Marshal(Hop{node.Name, start.UnixMicro(), time.Now().UnixMicro(), failure}) // cannot fail
+		c.Header().Add(HopHeader, string(hop))
+	}
+}
+
+// serveRoutes lists, for each slot, the node that would get the next write from this node.
+func (r *router) serveRoutes(w http.ResponseWriter, _ *http.Request) {
+	var names [routing.Slots]string
+	m := r.routes.Map()
+	for slot := range names {
+		node, _ := (&way{router: r, slot: routing.Slot(slot), m: m}).next() // the first call always finds a node
+		names[slot] = node.Name
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(map[string]any{"slots": names}) // fails only if the client has gone
 }
 
 // get reads a reaction strongly, through a node of the serving region.

@@ -89,6 +89,7 @@ func (s *Server) opsHandler() (*front, error) {
 	handler.prefixes["/debug/pprof/"] = readable(s.untilLeft(http.HandlerFunc(pprof.Index)))
 	handler.pages["/debug/pprof/profile"] = readable(s.untilLeft(http.HandlerFunc(pprof.Profile)))
 	handler.pages["/debug/pprof/trace"] = readable(s.untilLeft(http.HandlerFunc(pprof.Trace)))
+	handler.pages["/debug/routes"] = readable(http.HandlerFunc(s.router.serveRoutes))
 	if s.deps.Gatherer != nil {
 		handler.pages["/metrics"] = readable(promhttp.HandlerFor(s.deps.Gatherer, promhttp.HandlerOpts{}))
 	}

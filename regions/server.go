@@ -92,6 +92,8 @@ func (s *Server) assemble() error {
 		peers:  s.peers,
 		health: avoided,
 		silent: s.silent,
+
+		reportHops: s.cfg.ReportHops,
 	}
 	s.hub = s.newHub()
 	s.front, frontErr = s.frontServer()

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"os/signal"
 	"time"
 
 	"golang.org/x/term"
@@ -18,7 +19,7 @@ import (
 type demoCmd struct {
 	Regions []string      `placeholder:"R" group:"stage" help:"Names of the regions. Default eu,us,ap."`
 	Nodes   int           `default:"2" placeholder:"N" group:"stage" help:"Nodes in each region. Default ${default}."`
-	Port    int           `default:"8080" placeholder:"N" group:"stage" help:"Port of the first node's front door on 127.0.0.1; those of the others follow. Each node's --ops-listen is 100 higher. Where one is taken, another is drawn. 0: all are drawn. Default ${default}."`
+	Port    int           `default:"8080" placeholder:"N" group:"stage" help:"Port of the first node's front door on 127.0.0.1; those of the others follow. Each node's --ops-listen is 100 higher. The Lab's port is one lower. Where one is taken, another is drawn. 0: all are drawn. Default ${default}."`
 	RTT     time.Duration `name:"rtt" default:"40ms" group:"stage" help:"Round trip of a call between two regions; 0: none. The ways to the database and of gossip are not delayed. Default ${default}."`
 
 	DB              string `name:"db" default:"postgres" enum:"postgres,cockroach" group:"database" help:"postgres or cockroach. Default ${default}."`
@@ -31,7 +32,7 @@ type demoCmd struct {
 	CockroachNodes  int    `default:"1" placeholder:"N" group:"database" help:"Nodes of CockroachDB itself in each region, for --db cockroach. Default ${default}."`
 	CockroachGlobal bool   `group:"database" help:"For --db cockroach: run \"cockroach demo --global --nodes 9\", one process that delays what is between its nodes, in three regions of its own instead of --regions."`
 
-	Headless bool          `group:"traffic" help:"No welcome and no line of figures: run traffic, check, end. Needs --duration."`
+	Headless bool          `group:"traffic" help:"No Lab, no welcome and no line of figures: run traffic, check, end. Needs --duration."`
 	Duration time.Duration `group:"traffic" help:"How long traffic runs, such as 20s. 0: until Ctrl-C."`
 	Rate     *float64      `placeholder:"N" group:"traffic" help:"Steps of traffic per second, all clients together. 0: no traffic, or with --headless no bound. Default: 200, or with --headless no bound."`
 	Clients  int           `default:"48" placeholder:"N" group:"traffic" help:"Steps that run at once from each region. 0 takes the default, ${default}."`
@@ -40,7 +41,7 @@ type demoCmd struct {
 }
 
 func (*demoCmd) Help() string {
-	return `Finds or starts PostgreSQL and a standby in each region but the first, or CockroachDB, starts the regions as processes with a delay between them, and prints how to call them. Each node's address shows a page with like buttons. The demo restarts a node that is killed. Ctrl-C stops the traffic, checks, says what happened, and leaves no process and no file.
+	return `Finds or starts PostgreSQL and a standby in each region but the first, or CockroachDB, starts the regions as processes with a delay between them, and prints how to call them. The first address is the Lab, a page that shows the system and lets you break it. Each node's address shows a page with like buttons. The demo restarts a node that is killed. Ctrl-C stops the traffic, checks, says what happened, and leaves no process and no file.
 
 The traffic likes, switches, undoes and repeats, sends the same request several times at once, gives up and asks again, and lets one user act from two regions at the same time. Two counters that people usually write are told of every attempt, in the same database.
 
@@ -101,6 +102,9 @@ func (c *demoCmd) Run(ctx context.Context, std streams) error {
 	if err := c.tryServer(ctx); err != nil {
 		return errors.Join(err, report.Close())
 	}
+	running, finished := context.WithCancel(context.WithoutCancel(ctx))
+	defer finished()
+	cfg.SkipCheck = secondInterrupt(running)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	cfg.Out, cfg.Progress = untilBroken{cfg.Out, cancel}, untilBroken{cfg.Progress, cancel}
@@ -115,6 +119,24 @@ func (c *demoCmd) Run(ctx context.Context, std streams) error {
 		return &statusError{statusNo, fmt.Errorf("drift is %d, %d reactions are lost: neither may be", result.Drift, result.Lost)}
 	}
 	return nil
+}
+
+// secondInterrupt returns a channel that the second Ctrl-C closes. It stops listening when ctx ends.
+func secondInterrupt(ctx context.Context) <-chan struct{} {
+	interrupts, second := make(chan os.Signal, 2), make(chan struct{})
+	signal.Notify(interrupts, os.Interrupt)
+	go func() {
+		defer signal.Stop(interrupts)
+		for range 2 {
+			select {
+			case <-interrupts:
+			case <-ctx.Done():
+				return
+			}
+		}
+		close(second)
+	}()
+	return second
 }
 
 func (c *demoCmd) config(std streams) (demo.Config, error) {
@@ -143,7 +165,7 @@ func (c *demoCmd) config(std streams) (demo.Config, error) {
 		Quiet:          rate == 0 && !c.Headless,
 		Clients:        c.Clients,
 		Seed:           c.seed(),
-		Welcome:        !c.Headless,
+		Interactive:    !c.Headless,
 		Live:           !c.Headless && isTerminal(out),
 		Out:            out,
 		Progress:       std.err,

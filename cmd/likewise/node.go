@@ -286,6 +286,7 @@ func (n *node) serverConfig() regions.Config {
 		HTTP:          regions.HTTPConfig{CORSOrigins: f.CORSOrigins, CountsMaxAge: f.CountsHTTPMaxAge, TLSCert: n.files.tlsCert, TLSKey: n.files.tlsKey},
 		Peers:         n.peersConfig(),
 		Auth:          f.authConfig(),
+		ReportHops:    f.DemoPage,
 		PrivateCounts: f.PrivateCounts,
 		Deadline:      f.Deadline,
 		MaxDeadline:   f.MaxDeadline,

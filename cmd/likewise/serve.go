@@ -44,7 +44,7 @@ type serveCmd struct {
 
 	DevSecret       bool `group:"auth" help:"Use the publicly known development secret, with which \"likewise token\" mints tokens for any user. The node must listen on loopback, and refuses calls through an HTTP proxy."`
 	DevSecretPublic bool `group:"auth" help:"Allow the development secret on an address other than loopback. Every client that reaches the node can then act as any user or administrator."`
-	DemoPage        bool `hidden:"" lineonly:"" help:"Serve the page of \"likewise demo\" at /. The page's token works only with --dev-secret."`
+	DemoPage        bool `hidden:"" lineonly:"" help:"Serve the page of \"likewise demo\" at /, and report each write's hops to the Lab. The page's token works only with --dev-secret."`
 
 	Join            []string      `placeholder:"ADDR" group:"cluster" help:"Gossip addresses of other nodes, host:port. They are joined again and again for as long as this node runs, so they need not be up. None, and no --gossip-listen: the node runs alone, without gossip and without a peers' listener, and migrates its database if the schema is missing or too old."`
 	GossipListen    string        `placeholder:"ADDR" group:"cluster" help:"IP:port for gossip, by TCP and UDP. Port 0 takes a free one. Default: 0.0.0.0:7946 if --join is given."`

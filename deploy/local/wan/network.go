@@ -75,6 +75,13 @@ func (n *Network) regionOf(addr string) (string, bool) {
 // URL. It answers once Run runs. All of a network's Listen calls come before
 // its Run.
 func (n *Network) Listen(ctx context.Context, region string) (proxyURL string, err error) {
+	addr, err := n.Forward(ctx, region, "")
+	return "http://" + addr, err
+}
+
+// Forward is like Listen, for clients that cannot use a proxy. It returns a host:port
+// whose connections lead from the region to a placed target.
+func (n *Network) Forward(ctx context.Context, region, target string) (addr string, err error) {
 	var lc net.ListenConfig
 	ln, err := lc.Listen(ctx, "tcp4", "127.0.0.1:0")
 	if err != nil {
@@ -82,8 +89,8 @@ func (n *Network) Listen(ctx context.Context, region string) (proxyURL string, e
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.proxies = append(n.proxies, &proxy{network: n, region: region, ln: ln})
-	return "http://" + ln.Addr().String(), nil
+	n.proxies = append(n.proxies, &proxy{network: n, region: region, target: target, ln: ln})
+	return ln.Addr().String(), nil
 }
 
 // Run serves the proxies until ctx ends, and returns after every connection

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"sync"
@@ -22,6 +23,7 @@ const (
 type proxy struct {
 	network *Network
 	region  string
+	target  string // empty: each client names its target by CONNECT
 	ln      net.Listener
 }
 
@@ -67,10 +69,14 @@ func (p *proxy) serve(ctx context.Context, client *net.TCPConn) {
 		return
 	}
 	t := &tunnel{
-		out:    p.network.link(p.region, to),
-		back:   p.network.link(to, p.region),
-		client: client,
-		abort:  abort,
+		out:     p.network.link(p.region, to),
+		back:    p.network.link(to, p.region),
+		client:  client,
+		abort:   abort,
+		replies: client,
+	}
+	if p.target != "" {
+		t.replies = io.Discard
 	}
 	t.out.add(t)
 	defer t.out.remove(t)
@@ -78,6 +84,9 @@ func (p *proxy) serve(ctx context.Context, client *net.TCPConn) {
 }
 
 func (p *proxy) readTarget(client net.Conn, in *bufio.Reader) (target string, status int) {
+	if p.target != "" {
+		return p.target, http.StatusOK
+	}
 	if err := client.SetReadDeadline(time.Now().Add(requestTimeout)); err != nil {
 		return "", http.StatusBadRequest
 	}
@@ -96,7 +105,7 @@ func (p *proxy) readTarget(client net.Conn, in *bufio.Reader) (target string, st
 
 // answer writes the whole response to a CONNECT. An error shows at the next
 // read or write of the connection.
-func answer(client net.Conn, status int) {
+func answer(client io.Writer, status int) {
 	header := ""
 	if status != http.StatusOK {
 		header = "Content-Length: 0\r\nConnection: close\r\n"
@@ -119,12 +128,12 @@ func (t *tunnel) connect(ctx context.Context, target string) (*net.TCPConn, erro
 		return nil, err
 	}
 	if dialErr != nil {
-		answer(t.client, http.StatusBadGateway)
+		answer(t.replies, http.StatusBadGateway)
 		// Closed in order, not broken, or the answer could be lost.
 		return nil, errors.Join(dialErr, t.client.Close())
 	}
 	t.connected.Store(true)
 	t.out.connections.Add(1)
-	answer(t.client, http.StatusOK)
+	answer(t.replies, http.StatusOK)
 	return conn.(*net.TCPConn), nil //nolint:forcetypeassert // "tcp" dials nothing else
 }

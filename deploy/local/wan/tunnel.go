@@ -30,6 +30,7 @@ type piece struct {
 type tunnel struct {
 	out, back *link
 	client    *net.TCPConn
+	replies   io.Writer               // takes the response to CONNECT
 	abort     context.CancelCauseFunc // closes both ends
 	connected atomic.Bool
 }

@@ -1,6 +1,6 @@
 //go:build environments
 
-// Package example tests deploy/web and the site in deploy/example, with real nodes and headless Chromium.
+// Package example tests deploy/web, the Lab and the site in deploy/example, with real nodes and headless Chromium.
 package example
 
 import (
@@ -53,6 +53,13 @@ func TestButtonInChromium(t *testing.T) {
 		site, listed, unlisted, node.Addr(), private.Addr(), stale.Addr()))
 }
 
+// R60: lab.mjs has the scenarios. LIKEWISE_PICTURES names a folder for pictures of the panels.
+func TestLabInChromium(t *testing.T) {
+	binary, err := program.Shipped(t.Context(), t.TempDir())
+	require.NoError(t, err)
+	t.Log(run(t, "node", "--test-reporter=spec", "lab.mjs", lookPath(t, "chromium"), binary))
+}
+
 // R61
 func TestClientKeepsLastClickAndCountsUserOnce(t *testing.T) {
 	t.Parallel()
@@ -71,6 +78,7 @@ func TestSourcesAndTarballPassTypeCheck(t *testing.T) {
 	t.Parallel()
 	const tsc = "node_modules/.bin/tsc"
 	run(t, tsc, "--project", webDir)
+	run(t, tsc, "--project", "../../../cmd/likewise/internal/lab")
 
 	app := t.TempDir()
 	require.NoError(t, os.CopyFS(app, os.DirFS("testdata/app")))
@@ -132,7 +140,7 @@ func lookPath(t *testing.T, name string) string {
 // run is nodetest.Run with the test's environment variables, which Go and Chromium need.
 func run(t *testing.T, name string, args ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 7*time.Minute)
 	defer cancel()
 	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, lookPath(t, name), args...)

@@ -44,7 +44,7 @@ func (s *stage) startDatabase(ctx context.Context) error {
 	}
 	// Standbys first: what is made later comes to them by the log, and need not be
 	// on the primary's disk before they can be copied from it.
-	if err := s.startStandbys(ctx, name); err != nil {
+	if err := s.startStandbys(ctx); err != nil {
 		return err
 	}
 	return s.server.CreateDatabase(ctx, name)
@@ -72,7 +72,7 @@ func (s *stage) startServer(ctx context.Context) (err error) {
 // startStandbys gives each region but the first, which has the primary, a copy
 // of the database to read counts from. CockroachDB has copies everywhere by
 // itself, and a server that was given has those that it has.
-func (s *stage) startStandbys(ctx context.Context, name string) error {
+func (s *stage) startStandbys(ctx context.Context) error {
 	further := s.cfg.Regions[1:]
 	if s.postgres == nil || s.cfg.Postgres.URL != "" || len(further) == 0 {
 		return nil
@@ -88,7 +88,7 @@ func (s *stage) startStandbys(ctx context.Context, name string) error {
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			s.replicas[region] = standby.URL(name)
+			s.standbys[region] = standby
 			return nil
 		})
 	}
@@ -98,10 +98,18 @@ func (s *stage) startStandbys(ctx context.Context, name string) error {
 	return nil
 }
 
+// replicaURL returns the URL of a region's standby, or "" if the region has none.
+func (s *stage) replicaURL(region string) string {
+	if standby := s.standbys[region]; standby != nil {
+		return standby.URL(keptDatabase)
+	}
+	return ""
+}
+
 // describe names what the demo ran on, in words.
 func (s *stage) describe() string {
-	if len(s.replicas) == 0 {
+	if len(s.standbys) == 0 {
 		return s.server.Describe()
 	}
-	return fmt.Sprintf("%s, standbys in the other regions: %d", s.server.Describe(), len(s.replicas))
+	return fmt.Sprintf("%s, standbys in the other regions: %d", s.server.Describe(), len(s.standbys))
 }

@@ -52,8 +52,10 @@ type Config struct {
 	// Seed makes the clients' plans repeatable.
 	Seed uint64
 
-	// Welcome prints how to use the demo, once it runs.
-	Welcome bool
+	// Interactive serves the Lab, and prints how to use the demo.
+	Interactive bool
+	// SkipCheck, when closed, cancels the final check. The demo still removes its files.
+	SkipCheck <-chan struct{}
 	// Live keeps a line of figures up to date, on a terminal.
 	Live bool
 	// Out takes the welcome and the live line, Progress what is being done.
@@ -61,6 +63,9 @@ type Config struct {
 
 	// Counting is the counting mode, sync or async. Empty keeps the mode of the database.
 	Counting string
+
+	// firstLine, if set, runs before progress is printed. So a demo that fails at once prints only its error.
+	firstLine func()
 }
 
 // tokenLife is longer than any demo.
@@ -89,7 +94,7 @@ func Run(ctx context.Context, cfg Config) (result Result, err error) {
 		defer cancel()
 		err = errors.Join(err, s.strike(stopping))
 	}()
-	if cfg.Welcome {
+	if cfg.Interactive {
 		if err := s.welcome(); err != nil {
 			return Result{}, err
 		}
@@ -105,6 +110,9 @@ func Run(ctx context.Context, cfg Config) (result Result, err error) {
 
 // say reports progress in one line.
 func (c Config) say(format string, args ...any) {
+	if c.firstLine != nil {
+		c.firstLine()
+	}
 	if c.Live {
 		fmt.Fprint(c.Out, clearLine)
 	}

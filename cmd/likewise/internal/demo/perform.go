@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"likewise/cmd/likewise/internal/lab"
 	"likewise/e2e/traffic"
 	"likewise/e2e/verify"
 	likewisev1 "likewise/proto/likewise/v1"
@@ -47,6 +48,14 @@ type show struct {
 func (s *stage) perform(ctx context.Context) (Result, error) {
 	begun, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
+	go func() {
+		select {
+		case <-s.cfg.SkipCheck:
+			s.cfg.say("skipping the check; another Ctrl-C stops at once and leaves temporary files")
+			cancel()
+		case <-begun.Done():
+		}
+	}()
 	p, err := s.open(begun)
 	if err != nil {
 		return Result{}, err
@@ -145,7 +154,7 @@ func (p *show) run(ctx, begun context.Context) error {
 	if !p.cfg.Quiet {
 		acting.Go(func() error { return p.prober.Run(ctx) })
 	}
-	acting.Go(func() error { return p.superviseNodes(ctx) })
+	acting.Go(func() error { return p.runLabAndRestarts(ctx) })
 	acting.Go(func() error {
 		p.watchProjection(ctx)
 		return nil
@@ -235,6 +244,7 @@ func (p *show) checkCounts(ctx context.Context, r *Result) error {
 	if err != nil {
 		return err
 	}
+	repairs = slices.DeleteFunc(repairs, func(a reconcile.Audit) bool { return a.Video == lab.RepairVideo })
 	r.VideosChecked, r.Repairs = report.Checked-r.VideosDeleted, len(repairs)
 	return p.checkNaive(ctx, r, p.ofThisRun(after))
 }

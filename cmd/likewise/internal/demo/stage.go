@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os/exec"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -26,14 +28,19 @@ type stage struct {
 	postgres    *postgres.Server  // closes its standbys
 	cockroach   *cockroach.Server //
 	databaseURL string
-	urlOf       func(region string) string // the same, at a region's own door
-	replicas    map[string]string          // region → URL of its copy
-	dropped     string                     // a database to drop at the end, if any
+	urlOf       func(region string) string   // the same, at a region's own door
+	standbys    map[string]*postgres.Standby // by region
+	dropped     string                       // a database to drop at the end, if any
 	cluster     *cluster.Cluster
 	store       *storage.Store
 	client      *http.Client
 	transport   *http.Transport
 	removeState func() error
+
+	labListener   net.Listener // nil without the Lab
+	databaseLinks *wan.Network
+	stopLinks     func() error
+	restarts      sync.RWMutex // read-locked during a restart; the Lab locks it during a fault
 }
 
 // idleConnections are enough for warming up, and for a probe of each region.
@@ -42,8 +49,11 @@ const idleConnections = 8
 // raise starts everything. On an error nothing is left.
 func raise(ctx context.Context, cfg Config) (*stage, error) {
 	transport := &http.Transport{MaxIdleConnsPerHost: idleConnections}
-	s := &stage{cfg: cfg, replicas: make(map[string]string), transport: transport, client: &http.Client{Transport: transport}}
-	for _, step := range []func(context.Context) error{s.startDatabase, s.startNodes, s.connect, s.publish} {
+	s := &stage{
+		cfg: cfg, standbys: make(map[string]*postgres.Standby), databaseLinks: wan.New(wan.Uniform(0)),
+		transport: transport, client: &http.Client{Transport: transport},
+	}
+	for _, step := range []func(context.Context) error{s.listenForLab, s.startDatabase, s.linkDatabase, s.startNodes, s.connect, s.publish} {
 		if err := step(ctx); err != nil {
 			stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 			defer cancel()
@@ -70,7 +80,7 @@ func (s *stage) startNodes(ctx context.Context) (err error) {
 		NodesPerRegion: s.cfg.NodesPerRegion,
 		DatabaseURL:    s.databaseURL,
 		DatabaseURLOf:  func(node string) string { return s.urlOf(regionOf(node)) },
-		ReplicaURLOf:   func(region string) string { return s.replicas[region] },
+		ReplicaURLOf:   s.replicaURL,
 		Counting:       s.cfg.Counting,
 		FrontPort:      s.cfg.FrontPort,
 		Args:           []string{"--read-connections", "3", "--demo-page", "--tombstone-lifetime", "8760h"}, // the final check compares the versions of undone reactions
@@ -137,6 +147,12 @@ func (s *stage) strike(ctx context.Context) error {
 	if s.cluster != nil {
 		errs = append(errs, s.cluster.Close(ctx))
 	}
+	if s.stopLinks != nil {
+		errs = append(errs, s.stopLinks())
+	}
+	if s.labListener != nil {
+		s.labListener.Close()
+	}
 	if s.dropped != "" {
 		errs = append(errs, s.server.DropDatabase(ctx, s.dropped))
 	}
@@ -161,15 +177,23 @@ func (s *stage) regions() []traffic.Region {
 	return regions
 }
 
-// superviseNodes restarts killed nodes until ctx ends.
-func (s *stage) superviseNodes(ctx context.Context) error {
+// runLabAndRestarts serves the Lab and restarts killed nodes until ctx ends. The restarts end
+// after the Lab, because the Lab may have killed nodes.
+func (s *stage) runLabAndRestarts(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
+	labDone := make(chan struct{})
+	g.Go(func() error {
+		defer close(labDone)
+		return s.serveLab(ctx)
+	})
 	for _, n := range s.cluster.Nodes() {
 		g.Go(func() error {
 			for {
 				select {
-				case <-ctx.Done():
-					return nil
+				case <-labDone:
+					if n.Err() == nil {
+						return nil
+					}
 				case <-n.Done():
 				}
 				// Ctrl-C does not cancel a restart, because the final check calls every node.
@@ -188,6 +212,8 @@ func (s *stage) restart(ctx context.Context, n *cluster.Node) error {
 	if err := n.Err(); err != nil && !killed(err) { // after SIGTERM a node exits with status 0
 		return fmt.Errorf("node %s failed: %w\n%s", n.Name(), err, n.LogTail())
 	}
+	s.restarts.RLock()
+	defer s.restarts.RUnlock()
 	s.cfg.say("%s was stopped; restarting it", n.Name())
 	err := n.Restart(ctx)
 	if killed(err) { // during its start
@@ -217,12 +243,14 @@ func (s *stage) welcome() error {
 	for _, region := range regions {
 		fmt.Fprintf(&where, "  %-8s http://%s\n", region.Name, strings.Join(region.Addrs, "  http://"))
 	}
-	fmt.Fprintf(s.cfg.Out, welcomeText, where.String(), token, near, far, s.cfg.Program)
+	fmt.Fprintf(s.cfg.Out, welcomeText, where.String(), token, near, far, s.cfg.Program, s.labListener.Addr())
 	return nil
 }
 
 const welcomeText = `
-Likewise is running. Open http://%[3]s in a browser and like a video.
+Likewise is running. See how it works, and try to break it, in the Lab: http://%[6]s
+
+Each node also serves plain like buttons. Open http://%[3]s in a browser and like a video.
 
 %[1]s
 Or use REST. Like a video as the user alice, then read her reaction and the current counts:
@@ -234,6 +262,6 @@ curl 'http://%[4]s/v1/videos/cat/reaction-counts?maxStaleness=0s'; echo
 
 Or: %[5]s set cat LIKE --as alice; %[5]s counts cat; %[5]s verify --all
 If you kill a node, the demo restarts it.
-Ctrl-C stops everything after a final check of the counts. A second Ctrl-C stops at once.
+Ctrl-C stops everything after a final check of the counts. A second Ctrl-C skips the check.
 
 `

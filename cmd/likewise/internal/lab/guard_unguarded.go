@@ -1,0 +1,5 @@
+//go:build unguarded
+
+package lab
+
+var guardAccess = true

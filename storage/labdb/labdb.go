@@ -1,0 +1,114 @@
+// Package labdb holds the SQL of the demo's Lab: three wrong counters, damage to a
+// stored count, and a scratch schema for measurements. No node uses this package.
+package labdb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"likewise/storage"
+)
+
+// ScratchSchema holds the tables of one measurement.
+const ScratchSchema = "lab_scratch"
+
+// DB is the demo's database. It is safe for concurrent use.
+type DB struct{ pool *pgxpool.Pool }
+
+// Open connects and creates the tables of the wrong counters.
+func Open(ctx context.Context, url string) (*DB, error) {
+	pool, err := pgxpool.New(ctx, url)
+	if err != nil {
+		return nil, fmt.Errorf("open the Lab's database: %w", err)
+	}
+	for _, table := range []string{
+		`lab_counts (video_id TEXT PRIMARY KEY, blind INT8 NOT NULL, read_write INT8 NOT NULL)`,
+		`lab_toggles (video_id TEXT, user_id TEXT, liked BOOL NOT NULL, PRIMARY KEY (video_id, user_id))`,
+	} {
+		if _, err := pool.Exec(ctx, "CREATE TABLE IF NOT EXISTS "+table); err != nil {
+			pool.Close()
+			return nil, fmt.Errorf("create the Lab's tables: %w", err)
+		}
+	}
+	return &DB{pool}, nil
+}
+
+// Close closes all connections.
+func (db *DB) Close() { db.pool.Close() }
+
+// Effect describes how one like changed each wrong counter.
+type Effect struct {
+	// Blind is the blind counter's value after the like.
+	Blind int64 `json:"blind"`
+	// Liked is the user's toggle after the like.
+	Liked bool `json:"liked"`
+	// Read is the value that the read-then-write counter read. It then wrote Read + 1.
+	Read int64 `json:"read"`
+}
+
+const (
+	blindSQL  = `INSERT INTO lab_counts AS c VALUES ($1, 1, 0) ON CONFLICT (video_id) DO UPDATE SET blind = c.blind + 1 RETURNING blind`
+	toggleSQL = `INSERT INTO lab_toggles AS t VALUES ($1, $2, true) ON CONFLICT (video_id, user_id) DO UPDATE SET liked = NOT t.liked RETURNING liked`
+	readSQL   = `SELECT read_write FROM lab_counts WHERE video_id = $1`
+	writeSQL  = `UPDATE lab_counts SET read_write = $2 WHERE video_id = $1`
+	countsSQL = `SELECT coalesce(max(blind), 0), (SELECT count(*) FROM lab_toggles WHERE video_id = $1 AND liked), coalesce(max(read_write), 0)
+  FROM lab_counts WHERE video_id = $1`
+)
+
+// Like sends simultaneous likes to the wrong counters. All reads of the read-then-write
+// counter come before its first write, so the lost update does not depend on timing.
+func (db *DB) Like(ctx context.Context, video storage.VideoID, users []string) ([]Effect, error) {
+	effects := make([]Effect, len(users))
+	var reads, writes pgx.Batch
+	for i, user := range users {
+		reads.Queue(blindSQL, video).QueryRow(func(row pgx.Row) error { return row.Scan(&effects[i].Blind) })
+		reads.Queue(toggleSQL, video, user).QueryRow(func(row pgx.Row) error { return row.Scan(&effects[i].Liked) })
+		reads.Queue(readSQL, video).QueryRow(func(row pgx.Row) error { return row.Scan(&effects[i].Read) })
+	}
+	if err := db.pool.SendBatch(ctx, &reads).Close(); err != nil {
+		return nil, err
+	}
+	for _, effect := range effects {
+		writes.Queue(writeSQL, video, effect.Read+1)
+	}
+	return effects, db.pool.SendBatch(ctx, &writes).Close()
+}
+
+// Counts holds the likes of a video according to each wrong counter.
+type Counts struct {
+	Blind     int64 `json:"blind"`
+	Toggle    int64 `json:"toggle"`
+	ReadWrite int64 `json:"readwrite"`
+}
+
+// Counts reads the wrong counters.
+func (db *DB) Counts(ctx context.Context, video storage.VideoID) (c Counts, err error) {
+	err = db.pool.QueryRow(ctx, countsSQL, video).Scan(&c.Blind, &c.Toggle, &c.ReadWrite)
+	return c, err
+}
+
+// AddToCount changes a video's first counter shard without a reaction, as a careless operator might.
+func (db *DB) AddToCount(ctx context.Context, video storage.VideoID, likes int64) error {
+	tag, err := db.pool.Exec(ctx, `UPDATE counter_shards SET likes = likes + $2, rev = rev + 1
+ WHERE video_id = $1 AND likes + $2 >= 0 AND counter_slot = (SELECT min(counter_slot) FROM counter_shards WHERE video_id = $1)`, video, likes)
+	if err == nil && tag.RowsAffected() == 0 {
+		return errors.New("the count cannot change further until the next check")
+	}
+	return err
+}
+
+// DeleteCount deletes a video's counter shards and keeps its reactions.
+func (db *DB) DeleteCount(ctx context.Context, video storage.VideoID) error {
+	_, err := db.pool.Exec(ctx, `DELETE FROM counter_shards WHERE video_id = $1`, video)
+	return err
+}
+
+// ResetScratch replaces ScratchSchema with an empty schema. It needs PostgreSQL.
+func (db *DB) ResetScratch(ctx context.Context) error {
+	_, err := db.pool.Exec(ctx, "DROP SCHEMA IF EXISTS "+ScratchSchema+" CASCADE; CREATE SCHEMA "+ScratchSchema)
+	return err
+}
