@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/userdata"
 	"likewise/storage"
 	"likewise/storage/reconcile"
 )
@@ -28,6 +29,7 @@ type videoStates interface {
 
 // adminService is likewise.v1.AdminService. Who may call it is decided before.
 type adminService struct {
+	userdata.Service
 	store      videoStates
 	reconciler reconcile.Reconciler
 	counts     *countCache

@@ -25,14 +25,14 @@ import (
 
 func (s *Server) newHub() *watch.Hub {
 	hub := watch.New(watch.Config{
-		Load: s.loadWatched, Now: s.deps.Clock.Now,
+		Load: s.loadCounts, Now: s.deps.Clock.Now,
 		PerNode: cmp.Or(s.cfg.WatchStreams, 20_000), PerClient: cmp.Or(s.cfg.WatchStreamsPerClient, 100),
 	})
 	promauto.With(s.deps.Registerer).NewGaugeFunc(prometheus.GaugeOpts{Name: "likewise_regions_watch_streams", Help: "Open streams of live counts."}, hub.Watchers)
 	return hub
 }
 
-func (s *Server) loadWatched(ctx context.Context, videos []storage.VideoID) []*likewisev1.CountsOutcome {
+func (s *Server) loadCounts(ctx context.Context, videos []storage.VideoID) []*likewisev1.CountsOutcome {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Deadline)
 	defer cancel()
 	outcomes := make([]*likewisev1.CountsOutcome, len(videos))

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/storage"
 )
 
 // Whatever the headers hold, a condition is understood as it was meant, or
@@ -67,11 +68,11 @@ func FuzzRulesOfIDsAndKeys(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, id, key string) {
 		set := &likewisev1.SetReactionRequest{VideoId: id, Reaction: likewisev1.Reaction_LIKE}
-		require.Equal(t, validID(id), validator.Validate(set) == nil, "video_id")
+		require.Equal(t, storage.VideoID(id).Valid(), validator.Validate(set) == nil, "video_id")
 		vote := &likewisev1.CastVoteRequest{ContentId: id, Action: "like"}
-		require.Equal(t, validID(id), validator.Validate(vote) == nil, "content_id")
+		require.Equal(t, storage.VideoID(id).Valid(), validator.Validate(vote) == nil, "content_id")
 		batch := &likewisev1.BatchGetCountsRequest{VideoIds: []string{"cat", id}}
-		require.Equal(t, validID(id), validator.Validate(batch) == nil, "video_ids")
+		require.Equal(t, storage.VideoID(id).Valid(), validator.Validate(batch) == nil, "video_ids")
 		named := &likewisev1.DeleteReactionRequest{VideoId: "cat", IdempotencyKey: key}
 		require.Equal(t, validKey(key), validator.Validate(named) == nil, "idempotency_key")
 	})

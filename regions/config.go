@@ -16,6 +16,7 @@ import (
 
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/gateway"
+	"likewise/regions/userdata"
 	"likewise/routing"
 	"likewise/storage"
 	"likewise/storage/reconcile"
@@ -144,6 +145,8 @@ type Deps struct {
 	ReadOwn ownReader
 	// Reconciler serves VerifyVideo and ListAudits. Without its Store, these calls are refused.
 	Reconciler reconcile.Reconciler
+	// UserData serves the calls that list, export and erase reactions.
+	UserData userdata.Backend
 	// Service answers users in place of the real one, so that what is around it can
 	// be measured alone. nil: the real one.
 	Service likewisev1connect.ReactionServiceHandler

@@ -194,7 +194,7 @@ type peerRequest interface {
 // idsFromPeer checks once more what the front door has checked: ids of another
 // form must never get into the database, whatever version a peer has.
 func idsFromPeer(req peerRequest) (storage.VideoID, storage.UserID, error) {
-	if !validID(req.GetVideoId()) {
+	if !storage.VideoID(req.GetVideoId()).Valid() {
 		return "", "", errBadVideo
 	}
 	user, ok := storage.EncodeUserID(req.GetUserId())
@@ -283,7 +283,7 @@ func batchFromPeer(req *peerv1.BatchGetRequest) (storage.UserID, []storage.Place
 	}
 	places := make([]storage.Place, len(req.GetVideoIds()))
 	for i, id := range req.GetVideoIds() {
-		if !validID(id) {
+		if !storage.VideoID(id).Valid() {
 			return "", nil, errBadVideo
 		}
 		video := storage.VideoID(id)

@@ -14,6 +14,8 @@ import (
 
 	"likewise/routing"
 	"likewise/storage"
+	"likewise/storage/erasure"
+	"likewise/storage/lists"
 )
 
 // fakeDatabase keeps reactions and counter shards in memory, as storage promises
@@ -274,6 +276,21 @@ func (s *fakeStore) Get(ctx context.Context, _ storage.Slot, video storage.Video
 		return storage.State{}, &storage.VideoDeletedError{}
 	}
 	return s.db.state(video, user), nil
+}
+
+// ByUser, ByVideo and Erase return fixed values, or fail as Get does.
+func (s *fakeStore) ByUser(ctx context.Context, user storage.UserID, _ lists.Entry, _ int) ([]lists.Entry, error) {
+	_, err := s.Get(ctx, 0, "cat", user)
+	return []lists.Entry{{Video: "cat", User: user, Reaction: storage.Like}}, err
+}
+
+func (s *fakeStore) ByVideo(ctx context.Context, _ storage.VideoID, after lists.Entry, limit int) ([]lists.Entry, error) {
+	return s.ByUser(ctx, "alice", after, limit)
+}
+
+func (s *fakeStore) Erase(ctx context.Context, user storage.UserID, _ func(erasure.Receipt)) (erasure.Receipt, error) {
+	_, err := s.Get(ctx, 0, "cat", user)
+	return erasure.Receipt{}, err
 }
 
 func (s *fakeStore) GetMany(ctx context.Context, user storage.UserID, places []storage.Place) ([]storage.Reading, error) {

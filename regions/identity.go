@@ -10,20 +10,6 @@ import (
 // maxID is the length of the longest video id or idempotency key.
 const maxID = 128
 
-// validID reports whether s is 1 to 128 of the characters A–Z a–z 0–9
-// - . _ ~ : @ + = , and the vertical bar: the form of video ids.
-func validID(s string) bool {
-	if s == "" || len(s) > maxID {
-		return false
-	}
-	for i := range len(s) {
-		if !storage.IsIDByte(s[i]) {
-			return false
-		}
-	}
-	return true
-}
-
 // caller is who calls, as the verified token says.
 type caller struct {
 	subject string         // the claim 'sub'

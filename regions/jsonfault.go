@@ -143,6 +143,8 @@ func faultInValue(raw json.RawMessage, field protoreflect.FieldDescriptor) *faul
 		probe, want = &wrapperspb.StringValue{}, "must be a string of valid Unicode"
 	case protoreflect.Int64Kind:
 		probe, want = &wrapperspb.Int64Value{}, "must be a whole number of 64 bits"
+	case protoreflect.Int32Kind:
+		probe, want = &wrapperspb.Int32Value{}, "must be a whole number of 32 bits"
 	case protoreflect.BoolKind:
 		probe, want = &wrapperspb.BoolValue{}, "must be true or false"
 	case protoreflect.MessageKind:

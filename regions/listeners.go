@@ -20,6 +20,8 @@ import (
 	"likewise/proto/openapi"
 	"likewise/regions/gateway"
 	"likewise/regions/gateway/web"
+	"likewise/regions/userdata"
+	"likewise/storage"
 )
 
 const (
@@ -104,7 +106,7 @@ func (s *Server) apiHandler(services []protoreflect.ServiceDescriptor) (*front, 
 	mount := func(path string, handler http.Handler) { handlers[path] = handler }
 	mount(likewisev1connect.NewReactionServiceHandler(s.service(), calls))
 	mount(likewisev1connect.NewAdminServiceHandler(
-		&adminService{store: s.deps.Store, reconciler: s.deps.Reconciler, counts: s.counts, log: s.log}, calls))
+		&adminService{Service: s.userData(), store: s.deps.Store, reconciler: s.deps.Reconciler, counts: s.counts, log: s.log}, calls))
 
 	writer := connect.NewErrorWriter()
 	rest, err := newRESTEdge(handlers, services, s.metrics)
@@ -129,11 +131,21 @@ func (s *Server) service() likewisev1connect.ReactionServiceHandler {
 	if s.deps.Service != nil {
 		return s.deps.Service
 	}
-	service := &reactionService{watch: s.watch, readOwn: s.deps.ReadOwn, router: s.router, counts: s.counts, log: s.log, metrics: s.metrics}
+	service := &reactionService{Service: s.userData(), watch: s.watch, readOwn: s.deps.ReadOwn, router: s.router, counts: s.counts, log: s.log, metrics: s.metrics}
 	if !s.cfg.PrivateCounts {
 		service.httpMaxAge = s.cfg.HTTP.CountsMaxAge
 	}
 	return service
+}
+
+func (s *Server) userData() userdata.Service {
+	return userdata.Service{
+		Backend: s.deps.UserData, Counts: s.loadCounts, Audit: s.log.Named(AuditLogger),
+		Caller: func(ctx context.Context) (storage.UserID, string) {
+			who, _ := callerFrom(ctx)
+			return who.user, who.subject
+		},
+	}
 }
 
 // rpcEdges has one edge for each procedure.

@@ -185,13 +185,13 @@ func sampleBodies() map[string]string {
 func TestTheOpenAPIDocumentIsTrue(t *testing.T) {
 	t.Parallel()
 	doc := readOpenAPI(t)
-	require.Len(t, doc.Paths, 6)
+	require.Len(t, doc.Paths, 11)
 	for path, item := range doc.Paths {
 		for method, op := range item {
 			_, name, _ := strings.Cut(op.OperationID, "_")
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
-				call := restCall{Method: strings.ToUpper(method), Path: strings.ReplaceAll(path, "{videoId}", "cat"), Body: sampleBodies()[name]}
+				call := restCall{Method: strings.ToUpper(method), Path: strings.NewReplacer("{videoId}", "cat", "{userId}", "bob").Replace(path), Body: sampleBodies()[name]}
 				if name == "BatchGetCountsByQuery" {
 					call.Path += "?videoIds=cat"
 				}
@@ -241,7 +241,8 @@ func situations(t *testing.T, name string, call restCall) []situation {
 		change(&call)
 		return call
 	}
-	if name == "SetVideoState" {
+	admin := slices.Contains([]string{"SetVideoState", "ListReactions", "EraseUser"}, name)
+	if admin {
 		call = with(call, func(c *restCall) {
 			c.Header["Authorization"] = "Bearer " + mintClaims(t, Claims{Subject: "operator", Scopes: []string{ScopeAdmin}})
 		})
@@ -270,7 +271,7 @@ func situations(t *testing.T, name string, call restCall) []situation {
 	if call.Method == http.MethodGet {
 		list = append(list, situation{cacheForOneSecond, nothing, []restCall{with(call, func(c *restCall) { c.Header["If-None-Match"] = "*" })}})
 	}
-	if strings.Contains(name, "GetCounts") || name == "SetVideoState" {
+	if strings.Contains(name, "GetCounts") || admin {
 		nobody := "Bearer " + mintClaims(t, Claims{Scopes: []string{"other"}})
 		list = append(list, situation{private, nothing, []restCall{with(call, func(c *restCall) { c.Header["Authorization"] = nobody })}})
 	}

@@ -2,6 +2,7 @@ package regions
 
 import (
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -20,7 +21,7 @@ func (n *node) opsAddr() string { return n.cfg.OpsListener.Addr().String() }
 // users' address for other paths.
 func (n *node) addrOf(target string) string {
 	path, _, _ := strings.Cut(target, "?")
-	if path == "/metrics" || strings.HasSuffix(path, "/state") || strings.Contains(path, likewisev1connect.AdminServiceName) {
+	if path == "/metrics" || regexp.MustCompile(`/state$|^/v1/users/|^/v1/videos/.*/reactions$`).MatchString(path) || strings.Contains(path, likewisev1connect.AdminServiceName) {
 		return n.opsAddr()
 	}
 	return n.FrontAddr()

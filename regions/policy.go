@@ -45,11 +45,16 @@ func (c Config) accessTable() map[string]access {
 		likewisev1connect.ReactionServiceCastVoteProcedure:          accessUser,
 		likewisev1connect.ReactionServiceGetReactionProcedure:       accessUser,
 		likewisev1connect.ReactionServiceBatchGetReactionsProcedure: accessUser,
+		likewisev1connect.ReactionServiceListMyReactionsProcedure:   accessUser,
+		likewisev1connect.ReactionServiceExportMyDataProcedure:      accessUser,
+		likewisev1connect.ReactionServiceEraseMeProcedure:           accessUser,
 		likewisev1connect.ReactionServiceGetCountsProcedure:         counts,
 		likewisev1connect.ReactionServiceBatchGetCountsProcedure:    counts,
 		likewisev1connect.ReactionServiceWatchCountsProcedure:       counts,
 		likewisev1connect.AdminServiceSetVideoStateProcedure:        accessAdmin,
 		likewisev1connect.AdminServiceVerifyVideoProcedure:          accessAdmin,
+		likewisev1connect.AdminServiceListReactionsProcedure:        accessAdmin,
+		likewisev1connect.AdminServiceEraseUserProcedure:            accessAdmin,
 		likewisev1connect.AdminServiceListAuditsProcedure:           accessAdmin,
 	}
 }

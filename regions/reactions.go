@@ -11,11 +11,13 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/gateway"
+	"likewise/regions/userdata"
 	"likewise/storage"
 )
 
 // reactionService is likewise.v1.ReactionService.
 type reactionService struct {
+	userdata.Service
 	router  *router
 	counts  *countCache
 	readOwn ownReader

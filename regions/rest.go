@@ -53,9 +53,9 @@ func newRESTEdge(handlers map[string]http.Handler, services []protoreflect.Servi
 	return &restEdge{routes: routes, transcoder: transcoder, metrics: m}, nil
 }
 
-// maxAnswer bounds an answer that the transcoder holds, in bytes: a hundred
-// outcomes have some ten thousands.
-const maxAnswer = 1 << 20
+// maxAnswer bounds an answer that the transcoder holds, in bytes: a page of
+// 1,000 reactions with the longest ids has less than half.
+const maxAnswer = 4 << 20
 
 func (e *restEdge) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := newCall(w, r, unknownProcedure)
@@ -196,7 +196,7 @@ func (route *restRoute) parameter(field protoreflect.FieldDescriptor, value stri
 	if why := faultInField(quoted, field); why != nil {
 		return "", refusalOf(why.toConnect())
 	}
-	if field.Kind() != protoreflect.Int64Kind {
+	if field.Kind() != protoreflect.Int64Kind && field.Kind() != protoreflect.Int32Kind {
 		return value, nil
 	}
 	msg := route.input.New()

@@ -30,7 +30,7 @@ func newFuzzEdge(tb testing.TB) *fuzzEdge {
 	top, err := routing.NewTopology(1, routing.Contiguous([]routing.Region{"here"}))
 	require.NoError(tb, err)
 	table.m.Store(routing.SingleNode(top, routing.Node{Name: "n1", Region: "here"}))
-	s, err := New(Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: AuthConfig{Secret: testSecret}}, Deps{Store: store, Routes: table, Clock: store.clock})
+	s, err := New(Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: AuthConfig{Secret: testSecret}}, Deps{Store: store, UserData: store, Routes: table, Clock: store.clock})
 	require.NoError(tb, err)
 	tb.Cleanup(s.counts.close)
 	tb.Cleanup(s.Close)

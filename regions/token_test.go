@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"likewise/storage"
+
 	"github.com/stretchr/testify/require"
 )
 
@@ -66,7 +68,7 @@ func FuzzValidID(f *testing.F) {
 	f.Add("a/b")
 	f.Add("a\x00")
 	f.Fuzz(func(t *testing.T, id string) {
-		if !validID(id) {
+		if !storage.VideoID(id).Valid() {
 			return
 		}
 		require.LessOrEqual(t, len(id), maxID)

@@ -229,7 +229,7 @@ func (snap snapshot) queueReads(batch *pgx.Batch, texts statements, asked questi
 func (snap snapshot) readRows(rows pgx.Rows) error {
 	var k key
 	var r row
-	_, err := pgx.ForEachRow(rows, []any{&k.slot, &k.video, &k.user, &r.Reaction, &r.Version, &r.counterSlot}, func() error {
+	_, err := pgx.ForEachRow(rows, []any{&k.slot, &k.video, &k.user, &r.Reaction, &r.Version, &r.counterSlot, &r.updatedAt}, func() error {
 		found := r
 		found.versionRead = r.Version
 		snap.rows[k] = &found

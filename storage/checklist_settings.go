@@ -49,7 +49,7 @@ func (c *checklist) localities(ctx context.Context) error {
 // localityOf says where the rows of a table of the schema lie.
 func localityOf(table, column string) (locality string, known bool) {
 	switch table {
-	case "videos", "topology", "placements", "moves", "nodes", "likewise_versions":
+	case "videos", "topology", "placements", "moves", "nodes", "likewise_versions", "erasures", "erasure_key", "likewise_imports":
 		return "GLOBAL", true
 	case "slots", "reactions", "counter_shards", "changes", "idempotency", "cursors", "audits":
 		return "REGIONAL BY ROW AS " + column, true

@@ -291,9 +291,9 @@ func TestTheRightsAskedForAreEnough(t *testing.T) {
 	t.Parallel()
 	text := storagetest.URL(t)
 	user := role(t, text,
-		"GRANT SELECT ON topology, nodes, videos, slots, cursors, reactions, counter_shards, changes, audits, idempotency, heartbeat TO $ROLE",
-		"GRANT INSERT ON nodes, videos, reactions, counter_shards, changes, audits, idempotency, heartbeat TO $ROLE",
-		"GRANT UPDATE ON nodes, videos, slots, cursors, reactions, counter_shards, idempotency, heartbeat TO $ROLE")
+		"GRANT SELECT ON topology, erasure_key, nodes, videos, slots, cursors, reactions, counter_shards, changes, audits, idempotency, heartbeat, erasures, likewise_imports TO $ROLE",
+		"GRANT INSERT ON nodes, videos, reactions, counter_shards, changes, audits, idempotency, heartbeat, erasures, likewise_imports TO $ROLE",
+		"GRANT UPDATE ON nodes, videos, slots, cursors, reactions, counter_shards, idempotency, heartbeat, erasures, likewise_imports TO $ROLE")
 	reader := role(t, text, "GRANT SELECT ON topology, videos, reactions, counter_shards, changes, audits, cursors, heartbeat TO $ROLE")
 	store := storagetest.Open(t, with(t, text, user, ""), func(c *storage.Config) { c.ReadURL = with(t, text, reader, "") })
 	require.NoError(t, store.CheckRights(t.Context()))

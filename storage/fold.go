@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 type (
@@ -36,8 +37,8 @@ func (s Set) recordKey() recordKey { return recordKey{s.key(), s.IdempotencyKey}
 type row struct {
 	State
 	counterSlot Slot
-	versionRead int64 // 0: there was no row
-	changed     bool
+	versionRead int64     // 0: there was no row
+	updatedAt   time.Time // zero: the time of this transaction
 }
 
 // record is what an idempotency key stands for.
@@ -147,7 +148,7 @@ func (p *plan) apply(set Set, snap snapshot, counterSlot func(VideoID, Slot) Slo
 		if guardCleanup && (state != VideoDeleted || snap.generations[set.Video] != set.DeletedGeneration) {
 			return verdict{err: ErrRestored}
 		}
-	case ok && state != VideoActive:
+	case ok && state != VideoActive && !set.Erasure:
 		return verdict{err: &VideoStateError{State: state}}
 	}
 	r := snap.rows[set.key()]
@@ -157,6 +158,12 @@ func (p *plan) apply(set Set, snap snapshot, counterSlot func(VideoID, Slot) Slo
 	}
 	if !r.meets(set.ExpectedVersion) {
 		return verdict{err: &VersionMismatchError{Current: r.State}}
+	}
+	if imported := set.ImportedTime; !imported.IsZero() && r.Version > 0 {
+		if guardImportTime && (r.updatedAt.IsZero() || !imported.After(r.updatedAt)) {
+			return verdict{result: Result{Previous: r.Reaction, Reaction: r.Reaction, Version: r.Version}}
+		}
+		r.updatedAt, p.rows[set.key()] = imported, r // also for an equal reaction, so that the order of a file's lines does not matter
 	}
 	v := p.transit(set, r, snap, counterSlot)
 	if set.IdempotencyKey != "" {
@@ -212,7 +219,7 @@ func (p *plan) transit(set Set, r *row, snap snapshot, counterSlot func(VideoID,
 	} else {
 		r.Version++
 	}
-	r.Reaction, r.changed = set.Desired, true
+	r.Reaction, r.updatedAt = set.Desired, set.ImportedTime
 	result.Version = r.Version
 	shard := ShardKey{set.Video, r.counterSlot}
 	p.rows[set.key()] = r

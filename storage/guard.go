@@ -21,6 +21,7 @@ const (
 	guardWarnings        = true // a commit that came with a warning is looked up
 	guardCancel          = true // what may wait for standbys is not cancelled
 	guardQueueTime       = true // who would wait too long is refused at once
+	guardImportTime      = true // an import does not overwrite a newer reaction
 	guardCleanup         = true // the clean-up of a video reads its state under the head's lock
 	guardVideoBarrier    = true // a video's state is in force only when every head was taken once
 )

@@ -29,6 +29,7 @@ var (
 	guardWarnings        = InForce("warnings")
 	guardCancel          = InForce("cancel")
 	guardQueueTime       = InForce("queue-time")
+	guardImportTime      = InForce("import-time")
 	guardCleanup         = InForce("cleanup")
 	guardVideoBarrier    = InForce("video-barrier")
 )
@@ -53,15 +54,15 @@ SELECT s.slot, s.next_offset, r.video_id, r.user_id, r.reaction, r.version, r.co
 
 	unfencedInsertSQL = `
 INSERT INTO reactions (slot, video_id, user_id, reaction, version, counter_slot, updated_at)
-SELECT u.slot, u.video_id, u.user_id, u.reaction, u.version, u.counter_slot, now()
-  FROM unnest($1::INT8[], $2::TEXT[], $3::TEXT[], $4::INT2[], $5::INT8[], $6::INT8[]) AS u (slot, video_id, user_id, reaction, version, counter_slot)
+SELECT u.slot, u.video_id, u.user_id, u.reaction, u.version, u.counter_slot, coalesce(u.updated_at, now())
+  FROM unnest($1::INT8[], $2::TEXT[], $3::TEXT[], $4::INT2[], $5::INT8[], $6::INT8[], $7::TIMESTAMPTZ[]) AS u (slot, video_id, user_id, reaction, version, counter_slot, updated_at)
     ON CONFLICT (slot, video_id, user_id) DO UPDATE
    SET reaction = excluded.reaction, version = excluded.version, counter_slot = excluded.counter_slot, updated_at = excluded.updated_at`
 
 	unfencedUpdateSQL = `
 UPDATE reactions AS r
-   SET reaction = u.reaction, version = u.version, counter_slot = u.counter_slot, updated_at = now()
-  FROM unnest($1::INT8[], $2::TEXT[], $3::TEXT[], $4::INT2[], $5::INT8[], $6::INT8[], $7::INT8[]) AS u (slot, video_id, user_id, reaction, version, counter_slot, version_read)
+   SET reaction = u.reaction, version = u.version, counter_slot = u.counter_slot, updated_at = coalesce(u.updated_at, now())
+  FROM unnest($1::INT8[], $2::TEXT[], $3::TEXT[], $4::INT2[], $5::INT8[], $6::INT8[], $7::INT8[], $9::TIMESTAMPTZ[]) AS u (slot, video_id, user_id, reaction, version, counter_slot, version_read, updated_at)
  WHERE r.slot = u.slot AND r.video_id = u.video_id AND r.user_id = u.user_id AND $8::INT8 > 0`
 
 	unfencedHeadsSQL = `

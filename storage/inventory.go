@@ -55,7 +55,7 @@ const sampleRung = "'2026-11-30 10:15:07+00:00'"
 
 // kindOf says when a statement of sql/ is sent; "" is one that nobody thought of.
 func kindOf(name statement) TextKind {
-	if job, _, _ := strings.Cut(string(name), "_"); slices.Contains([]string{"projection", "reconcile", "cleanup", "retention"}, job) {
+	if job, _, _ := strings.Cut(string(name), "_"); slices.Contains([]string{"projection", "reconcile", "cleanup", "retention", "lists", "erasure", "transfer"}, job) {
 		return KindBackground
 	}
 	switch name {

@@ -31,20 +31,27 @@ func ofMigrations() []string {
 	return []string{"read_version", "read_columns", "read_index", "drop_index", "limit_step"}
 }
 
+// readRanges lists further statements that read a range of keys.
+func readRanges() []string {
+	return []string{"lists_all", "erasure_scan_changes", "erasure_scan_idempotency", "erasure_delete_idempotency", "erasure_delete_tombstones"}
+}
+
 // lookedUpBy are the columns that every scan of an index must be given.
 func lookedUpBy() map[string][]string {
 	return map[string][]string{
-		"reactions_pkey":        {"slot", "video_id", "user_id"},
-		"counter_shards_pkey":   {"video_id"},
-		"videos_pkey":           {"video_id"},
-		"slots_pkey":            {"slot"},
-		"changes_pkey":          {"slot", "log_offset"},
-		"idempotency_pkey":      {"slot", "user_id", "video_id", "key"},
-		"cursors_pkey":          {"name"},
-		"reactions_tombstones":  {"slot", "updated_at"},
-		"idempotency_by_expiry": {"slot", "expires_at"},
-		"nodes_pkey":            {"name"},
-		"heartbeat_pkey":        {"name"},
+		"reactions_pkey":           {"slot", "video_id", "user_id"},
+		"counter_shards_pkey":      {"video_id"},
+		"videos_pkey":              {"video_id"},
+		"slots_pkey":               {"slot"},
+		"changes_pkey":             {"slot", "log_offset"},
+		"idempotency_pkey":         {"slot", "user_id", "video_id", "key"},
+		"cursors_pkey":             {"name"},
+		"reactions_tombstones":     {"slot", "updated_at"},
+		"idempotency_by_expiry":    {"slot", "expires_at"},
+		"reactions_by_user":        {"user_id", "updated_at"},
+		"reactions_undone_by_user": {"user_id", "slot"},
+		"nodes_pkey":               {"name"},
+		"heartbeat_pkey":           {"name"},
 	}
 }
 
@@ -128,7 +135,7 @@ func scansOnRequestPath(t *testing.T, url string, reads, writes map[string]strin
 			found = append(found, name+": a plan of a kind that is switched off")
 		}
 		for _, scan := range p.scans() {
-			if job, _, _ := strings.Cut(name, "_"); strings.Contains(scan, "without") && !strings.Contains(scan, `with ""`) && (job == "reconcile" || job == "cleanup") {
+			if job, _, _ := strings.Cut(name, "_"); strings.Contains(scan, "without") && !strings.Contains(scan, `with ""`) && (job == "reconcile" || job == "cleanup" || slices.Contains(readRanges(), name)) {
 				continue // these jobs read ranges of keys
 			}
 			found = append(found, name+": "+scan)

@@ -63,6 +63,16 @@ func DecodeUserID(id UserID) string {
 	return string(subject)
 }
 
+// Valid reports whether the id has 1 to 128 bytes that IsIDByte accepts.
+func (v VideoID) Valid() bool {
+	for i := range len(v) {
+		if !IsIDByte(v[i]) {
+			return false
+		}
+	}
+	return v != "" && len(v) <= 128
+}
+
 // IsIDByte reports whether c is allowed in a video id and unescaped in a user id.
 // The set must never change, because stored user ids and their slots depend on it.
 func IsIDByte(c byte) bool {

@@ -168,7 +168,7 @@ func typeOf(argument any) string {
 		return "BYTEA[]"
 	}
 	name := fmt.Sprintf("%T", argument)
-	sql := map[string]string{"int64": "INT8", "int16": "INT2", "string": "TEXT", "bool": "BOOL", "float64": "FLOAT8"}
+	sql := map[string]string{"int64": "INT8", "int16": "INT2", "string": "TEXT", "bool": "BOOL", "float64": "FLOAT8", "pgtype.Timestamptz": "TIMESTAMPTZ"}
 	element := regexp.MustCompile(`^\[\]`).ReplaceAllString(name, "")
 	if element != name {
 		return sql[element] + "[]"

@@ -130,7 +130,7 @@ func matches(pattern string) func(Text) []string {
 
 func unqualifiedTables(t Text) []string {
 	return regexp.MustCompile(`(?:(?:FROM|INTO|UPDATE|JOIN|TABLE|EXISTS|ON) "?|')`+
-		`(?:slots|videos|reactions|counter_shards|changes|idempotency|cursors|audits|nodes|topology|heartbeat|placements|moves|likewise_versions)\b`).FindAllString(t.SQL, -1)
+		`(?:slots|videos|reactions|counter_shards|changes|idempotency|cursors|audits|nodes|topology|heartbeat|placements|moves|likewise_versions|erasures|erasure_key|likewise_imports)\b`).FindAllString(t.SQL, -1)
 }
 
 func asOfPlaceholder(t Text) (found []string) {
@@ -229,6 +229,7 @@ func otherConflict(t Text) (found []string) {
 		"slots": "slot", "reactions": "slot, video_id, user_id", "counter_shards": "video_id, counter_slot", "changes": "slot, log_offset",
 		"idempotency": "slot, user_id, video_id, key", "videos": "video_id", "nodes": "name", "heartbeat": "name", "cursors": "name, slot",
 		"topology": "epoch, slot", "placements": "placement, slot", "moves": "placement, slot", "likewise_versions": "version",
+		"erasures": "user_hash", "erasure_key": "id", "likewise_imports": "file_hash",
 	}
 	for _, insert := range strings.Split(unquoted(t.SQL), "INSERT INTO ")[1:] {
 		table, _, _ := strings.Cut(insert, " ")

@@ -49,14 +49,15 @@ func (d *dialect) grants(role string) []grant {
 	switch role {
 	case WriteRole:
 		return []grant{
-			{rights: "SELECT", tables: slices.Concat([]string{"topology"}, placed)},
+			{rights: "SELECT", tables: slices.Concat([]string{"topology", "erasure_key"}, placed)},
 			{rights: "SELECT, INSERT", tables: []string{"changes", "audits"}},
 			{rights: "SELECT, UPDATE", tables: []string{"slots", "cursors"}},
-			{rights: "SELECT, INSERT, UPDATE", tables: slices.Concat([]string{"nodes", "videos", "reactions", "counter_shards", "idempotency"}, beats)},
+			{rights: "SELECT, INSERT, UPDATE", tables: slices.Concat([]string{"nodes", "videos", "reactions", "counter_shards", "idempotency", "erasures", "likewise_imports"}, beats)},
 		}
 	case SweepRole:
 		return []grant{
-			{rights: "SELECT, DELETE", tables: []string{"reactions", "changes", "idempotency"}},
+			{rights: "SELECT, DELETE", tables: []string{"reactions", "idempotency"}},
+			{rights: "SELECT, UPDATE, DELETE", tables: []string{"changes"}},
 			{rights: "SELECT, UPDATE", tables: []string{"slots"}},
 			{rights: "SELECT, INSERT, UPDATE", tables: []string{"cursors"}},
 		}

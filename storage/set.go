@@ -21,6 +21,13 @@ type Set struct {
 	// DeletedGeneration, if not 0, marks the clean-up of a deleted video. The write fails
 	// with ErrRestored unless the video's state still has this generation.
 	DeletedGeneration int64
+
+	// Erasure marks a removal for an erased user. The video's state does not refuse it.
+	Erasure bool
+
+	// ImportedTime, if not zero, becomes the row's updated_at. The write is a no-op
+	// if the key has a row or a tombstone of that time or later.
+	ImportedTime time.Time
 }
 
 // Result is what a Set led to.

@@ -101,6 +101,13 @@ func (s scope) LogStart(slot string) string {
 	return "coalesce((SELECT w.next_offset FROM " + s.Schema() + "cursors AS w WHERE w.name = 'sweep_changes' AND w.slot = " + slot + "), 1)"
 }
 
+// LogNeeded is an expression for the first offset of a slot that a consumer has not read yet.
+// It is the only place that knows the consumers of the log.
+func (s scope) LogNeeded(slot string) string {
+	return "(SELECT CASE WHEN h.counts_async THEN k.next_offset ELSE h.next_offset END FROM " + s.Schema() + "slots AS h, " + s.Schema() +
+		"cursors AS k WHERE h.slot = " + slot + " AND k.name = 'counts' AND k.slot = " + slot + ")"
+}
+
 // SweptTo is an expression for the time from which a sweeper searches a slot for rows that
 // are older than $2 seconds. It always includes the last overdue minute, because a row
 // commits some seconds after the time that it stores.
@@ -111,6 +118,7 @@ func (s scope) SweptTo(cursor, slot string) string {
 
 // AmongRows begins a condition that the row is one of a subquery's rows. FROM and two closing
 // parentheses follow. On PostgreSQL, a join by the key columns could scan the whole table.
+// The subquery must not have a JOIN: ctid would then mean the outer row, and every row would match.
 func (s scope) AmongRows(key string) string {
 	if s.dialect.name == PostgreSQL {
 		return "ctid = ANY (ARRAY(SELECT ctid"

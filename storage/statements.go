@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgtype"
 )
 
 // question is what a batch asks in its first round trip, as columns for unnest,
@@ -65,6 +66,7 @@ type rowColumns struct {
 	slots, versions, counterSlots, versionsRead []int64
 	videos, users                               []string
 	reactions                                   []int16
+	times                                       []pgtype.Timestamptz // NULL: the time of this transaction
 }
 
 func (c *rowColumns) add(k key, r *row) {
@@ -75,6 +77,7 @@ func (c *rowColumns) add(k key, r *row) {
 	c.versions = append(c.versions, r.Version)
 	c.counterSlots = append(c.counterSlots, int64(r.counterSlot))
 	c.versionsRead = append(c.versionsRead, r.versionRead)
+	c.times = append(c.times, pgtype.Timestamptz{Time: r.updatedAt, Valid: !r.updatedAt.IsZero()})
 }
 
 // queueRows writes each changed row once, in its last state. Callers of queue
@@ -89,11 +92,11 @@ func (att *attempt) queueRows(batch *pgx.Batch, texts statements, done func()) {
 		}
 	}
 	if n := len(fresh.slots); n > 0 {
-		batch.Queue(texts.fenced(insertReactions), fresh.slots, fresh.videos, fresh.users, fresh.reactions, fresh.versions, fresh.counterSlots).
+		batch.Queue(texts.fenced(insertReactions), fresh.slots, fresh.videos, fresh.users, fresh.reactions, fresh.versions, fresh.counterSlots, fresh.times).
 			Exec(counted(done))
 	}
 	if n := len(known.slots); n > 0 {
-		batch.Queue(texts.fenced(updateReactions), known.slots, known.videos, known.users, known.reactions, known.versions, known.counterSlots, known.versionsRead, int64(n)).
+		batch.Queue(texts.fenced(updateReactions), known.slots, known.videos, known.users, known.reactions, known.versions, known.counterSlots, known.versionsRead, int64(n), known.times).
 			Exec(counted(done))
 	}
 }

@@ -31,6 +31,11 @@ func (s *Store) Snapshot(ctx context.Context, do func(context.Context, *Tx) erro
 	return s.transact(ctx, s.admin, s.primary, s.sql.dialect.beginSnapshot, do)
 }
 
+// Read is like Transact, on the read-only connections that serve clients.
+func (s *Store) Read(ctx context.Context, do func(context.Context, *Tx) error) error {
+	return s.transact(ctx, s.reads, s.primary, s.sql.dialect.begin, do)
+}
+
 // Sweep is like Transact, on the connection of Config.SweepURL, whose user may delete rows.
 func (s *Store) Sweep(ctx context.Context, do func(context.Context, *Tx) error) error {
 	return s.transact(ctx, s.sweeps, s.sweepPrimary, s.sql.dialect.begin, do)
@@ -91,7 +96,7 @@ func AppendTo[T any](to *[]T, row pgx.RowToFunc[T]) func(pgx.Rows) error {
 }
 
 // Collect runs one statement in a transaction of its own, and returns its rows.
-// run is Store.Transact or Store.Snapshot.
+// run is Store.Transact, Store.Snapshot, Store.Read or Store.Sweep.
 func Collect[T any](ctx context.Context, run func(context.Context, func(context.Context, *Tx) error) error, row pgx.RowToFunc[T], name string, args ...any) ([]T, error) {
 	var all []T
 	err := run(ctx, func(_ context.Context, tx *Tx) error {

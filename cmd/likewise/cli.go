@@ -32,6 +32,9 @@ type cli struct {
 	Topology  topologyCmd  `cmd:"" group:"node" help:"Change which region serves what, where rows lie, and the counting mode."`
 	Reconcile reconcileCmd `cmd:"" group:"node" help:"Find wrong counts, repair them, and record the repairs."`
 	Audits    auditsCmd    `cmd:"" group:"node" help:"List the repairs of counts."`
+	Import    importCmd    `cmd:"" group:"node" help:"Import reactions from CSV or JSON lines."`
+	Export    exportCmd    `cmd:"" group:"node" help:"Export all reactions."`
+	User      userCmd      `cmd:"" group:"node" help:"Erase or export one user's data."`
 	SQL       sqlCmd       `cmd:"" name:"sql" group:"node" help:"List every statement that can be sent, or have a cluster explain them."`
 	Plan      planCmd      `cmd:"" group:"node" help:"Compute what a site needs: load, nodes, bytes, times."`
 	Version   versionCmd   `cmd:"" group:"node" help:"Say which version this is."`

@@ -21,6 +21,11 @@ func (f databaseFlags) checkDatabase() error {
 
 // open connects and checks the schema's version. The caller closes the Store.
 func (f databaseFlags) open(ctx context.Context, readOnly bool) (*storage.Store, error) {
+	return f.openWith(ctx, storage.Config{ReadOnly: readOnly})
+}
+
+// openWith is like open. It sets the URL and the schema of cfg.
+func (f databaseFlags) openWith(ctx context.Context, cfg storage.Config) (*storage.Store, error) {
 	if f.DatabaseURL == "" {
 		state, err := demo.ReadState()
 		if errors.Is(err, demo.ErrNotRunning) {
@@ -31,7 +36,8 @@ func (f databaseFlags) open(ctx context.Context, readOnly bool) (*storage.Store,
 		}
 		f.DatabaseURL = state.DatabaseURL
 	}
-	store, err := storage.Open(ctx, storage.Config{URL: f.DatabaseURL, Schema: ddl.SchemaName(f.Schema), ReadOnly: readOnly})
+	cfg.URL, cfg.Schema = f.DatabaseURL, ddl.SchemaName(f.Schema)
+	store, err := storage.Open(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ func TestCommandsReadAndShowOnlyTheirEnvironmentVariables(t *testing.T) {
 	reads := map[string]string{
 		"get": client, "set": client, "counts": client, "video": client, "verify": client + " database-url schema",
 		"reconcile": "database-url schema", "audits": "database-url schema",
+		"import": "database-url schema", "export": "database-url schema", "user": "database-url schema",
 		"token": "jwt-secret", "topology": "database-url schema", "sql": "database-url schema", "demo": "postgres-url", "bench": "postgres-url",
 	}
 	parser, err := newParser(t.Context(), &cli{}, streams{})

@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
+	"likewise/regions"
 	"likewise/routing"
 	"likewise/storage"
 	"likewise/storage/cleanup"
+	"likewise/storage/erasure"
 	"likewise/storage/projection"
 	"likewise/storage/reconcile"
 	"likewise/storage/retention"
@@ -18,6 +21,8 @@ import (
 // newJobs creates the node's background jobs and registers their metrics.
 func (n *node) newJobs() {
 	n.jobs = append(n.jobs, projection.New(n.store, n.homeSlots, n.log, n.registry).Run)
+	erases := func() bool { return slices.Contains(n.homeSlots(), 0) }
+	n.jobs = append(n.jobs, erasure.NewJob(n.store, erases, n.log, n.log.Named(regions.AuditLogger), n.registry).Run)
 	if n.flags.ReconcileRate > 0 {
 		n.jobs = append(n.jobs, reconcile.NewJob(n.reconciler(), n.flags.ReconcileRate, n.homeSlots, n.log, n.registry).Run)
 	}

@@ -15,6 +15,7 @@ import (
 	"likewise/cmd/likewise/internal/demo"
 	"likewise/regions"
 	"likewise/regions/gateway"
+	"likewise/regions/userdata"
 	"likewise/routing"
 	"likewise/storage"
 	"likewise/storage/ddl"
@@ -121,7 +122,11 @@ func (n *node) storageConfig() storage.Config {
 // slot, so that a count read touches few rows. Where the database itself says in
 // which region rows lie, storage goes by that and does not ask.
 func (n *node) coldSlot(slot storage.Slot) storage.Slot {
-	topology := n.routes.Map().Topology()
+	return lowestSlot(n.routes.Map().Topology(), slot)
+}
+
+// lowestSlot returns the lowest slot with the same home region.
+func lowestSlot(topology routing.Topology, slot storage.Slot) storage.Slot {
 	lowest, ok := topology.LowestSlot(topology.Home(routing.Slot(slot))) //nolint:gosec // 0 to 255
 	if !ok {
 		return slot // every slot has a home, so this does not happen; any choice is right
@@ -254,6 +259,7 @@ func (n *node) newServer() (*regions.Server, error) {
 	deps := regions.Deps{
 		Store:      n.store,
 		ReadOwn:    n.store.GetWithCounts,
+		UserData:   userdata.NewBackend(n.store),
 		Reconciler: n.reconciler(),
 		Routes:     n.routes,
 		Clock:      n.store.Clock(),

@@ -209,6 +209,14 @@ groups:
           summary: old rows are not deleted, and the database grows
           description: Search the logs for "old rows". Otherwise check the projection, or raise --sweep-rate.
 
+      - alert: LikewiseErasureLags
+        expr: max(likewise_erasure_pending_seconds) > 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: the erasure of a user is not complete after a day
+          description: Search the logs for "erasure failed".
+
   - name: likewise-postgresql
     rules:
       - alert: LikewiseOldSnapshot

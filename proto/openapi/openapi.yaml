@@ -24,6 +24,111 @@ tags:
     - description: For operators. A node serves it only on its --ops-listen address.
       name: AdminService
 paths:
+    /v1/me:
+        delete:
+            description: EraseMe removes the caller's reactions, and then the caller's id, from the database. It returns when the request is stored. The nodes finish it in the background.
+            operationId: ReactionService_EraseMe
+            parameters:
+                - $ref: '#/components/parameters/Timeout'
+            responses:
+                "200":
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/EraseMeResponse'
+                    description: OK
+                "400":
+                    $ref: '#/components/responses/InvalidRequest'
+                "401":
+                    $ref: '#/components/responses/Unauthenticated'
+                "499":
+                    $ref: '#/components/responses/Canceled'
+                "500":
+                    $ref: '#/components/responses/Internal'
+                "503":
+                    $ref: '#/components/responses/Unavailable'
+                "504":
+                    $ref: '#/components/responses/DeadlineExceeded'
+            tags:
+                - ReactionService
+    /v1/me/data:
+        get:
+            description: ExportMyData returns the caller's id and current reactions, in pages of 1,000.
+            operationId: ReactionService_ExportMyData
+            parameters:
+                - description: The next_page_token of the previous page, or empty for the first page.
+                  in: query
+                  name: pageToken
+                  schema:
+                    type: string
+                - $ref: '#/components/parameters/Timeout'
+            responses:
+                "200":
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ExportMyDataResponse'
+                    description: OK
+                "400":
+                    $ref: '#/components/responses/InvalidRequest'
+                "401":
+                    $ref: '#/components/responses/Unauthenticated'
+                "499":
+                    $ref: '#/components/responses/Canceled'
+                "500":
+                    $ref: '#/components/responses/Internal'
+                "503":
+                    $ref: '#/components/responses/Unavailable'
+                "504":
+                    $ref: '#/components/responses/DeadlineExceeded'
+            tags:
+                - ReactionService
+    /v1/me/reactions:
+        get:
+            description: ListMyReactions lists the caller's likes and dislikes, newest first. A reaction that does not change meanwhile appears on exactly one page.
+            operationId: ReactionService_ListMyReactions
+            parameters:
+                - description: 0 means 100.
+                  in: query
+                  name: pageSize
+                  required: true
+                  schema:
+                    format: int32
+                    maximum: 100
+                    minimum: 0
+                    type: integer
+                - description: The next_page_token of the previous page, or empty for the first page.
+                  in: query
+                  name: pageToken
+                  schema:
+                    type: string
+                - description: Also return each video's counts, as GetCounts does.
+                  in: query
+                  name: withCounts
+                  schema:
+                    type: boolean
+                - $ref: '#/components/parameters/Timeout'
+            responses:
+                "200":
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListMyReactionsResponse'
+                    description: OK
+                "400":
+                    $ref: '#/components/responses/InvalidRequest'
+                "401":
+                    $ref: '#/components/responses/Unauthenticated'
+                "499":
+                    $ref: '#/components/responses/Canceled'
+                "500":
+                    $ref: '#/components/responses/Internal'
+                "503":
+                    $ref: '#/components/responses/Unavailable'
+                "504":
+                    $ref: '#/components/responses/DeadlineExceeded'
+            tags:
+                - ReactionService
     /v1/reaction-counts:batchGet:
         get:
             description: BatchGetCounts reads the counts of up to 100 videos, each as GetCounts does. HTTP caches can serve its GET form. Sort the ids, so that a page has one URL.
@@ -159,6 +264,41 @@ paths:
                     $ref: '#/components/responses/DeadlineExceeded'
             tags:
                 - ReactionService
+    /v1/users/{userId}:
+        delete:
+            description: EraseUser is EraseMe for any user. A node serves this call only on its --ops-listen address.
+            operationId: AdminService_EraseUser
+            parameters:
+                - description: 'The id as in the user''s token: 1 to 255 bytes.'
+                  in: path
+                  name: userId
+                  required: true
+                  schema:
+                    type: string
+                - $ref: '#/components/parameters/Timeout'
+            responses:
+                "200":
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/EraseUserResponse'
+                    description: OK
+                "400":
+                    $ref: '#/components/responses/InvalidRequest'
+                "401":
+                    $ref: '#/components/responses/Unauthenticated'
+                "403":
+                    $ref: '#/components/responses/PermissionDenied'
+                "499":
+                    $ref: '#/components/responses/Canceled'
+                "500":
+                    $ref: '#/components/responses/Internal'
+                "503":
+                    $ref: '#/components/responses/Unavailable'
+                "504":
+                    $ref: '#/components/responses/DeadlineExceeded'
+            tags:
+                - AdminService
     /v1/videos/{videoId}/reaction:
         delete:
             description: DeleteReaction is SetReaction with NONE, for callers who think in HTTP.
@@ -385,6 +525,56 @@ paths:
                 - token: []
             tags:
                 - ReactionService
+    /v1/videos/{videoId}/reactions:
+        get:
+            description: ListReactions lists the users who like or dislike a video, in a fixed order without meaning. A reaction that does not change meanwhile appears on exactly one page. A node serves this call only on its --ops-listen address.
+            operationId: AdminService_ListReactions
+            parameters:
+                - description: As in SetReactionRequest.
+                  in: path
+                  name: videoId
+                  required: true
+                  schema:
+                    pattern: ^[A-Za-z0-9._~:@+=,|-]{1,128}$
+                    type: string
+                - description: 0 means 100.
+                  in: query
+                  name: pageSize
+                  required: true
+                  schema:
+                    format: int32
+                    maximum: 1000
+                    minimum: 0
+                    type: integer
+                - description: The next_page_token of the previous page, or empty for the first page.
+                  in: query
+                  name: pageToken
+                  schema:
+                    type: string
+                - $ref: '#/components/parameters/Timeout'
+            responses:
+                "200":
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListReactionsResponse'
+                    description: OK
+                "400":
+                    $ref: '#/components/responses/InvalidRequest'
+                "401":
+                    $ref: '#/components/responses/Unauthenticated'
+                "403":
+                    $ref: '#/components/responses/PermissionDenied'
+                "499":
+                    $ref: '#/components/responses/Canceled'
+                "500":
+                    $ref: '#/components/responses/Internal'
+                "503":
+                    $ref: '#/components/responses/Unavailable'
+                "504":
+                    $ref: '#/components/responses/DeadlineExceeded'
+            tags:
+                - AdminService
     /v1/videos/{videoId}/state:
         put:
             description: SetVideoState decides whether a video takes reactions. Once it has answered, no reaction is taken that the new state forbids, at any node of any region. Repeating it changes nothing. A video that was deleted is restored by ACTIVE, with the reactions that it had, for as long as they were not cleaned up. A node serves this call only on its --ops-listen address.
@@ -824,6 +1014,33 @@ components:
                 version:
                     type: string
             type: object
+        EraseMeResponse:
+            description: EraseMeResponse confirms that the erasure is stored.
+            properties:
+                cutoff:
+                    description: Reactions from before this time are erased. A reaction that changes later stays.
+                    format: date-time
+                    type: string
+            type: object
+        EraseUserResponse:
+            description: EraseUserResponse confirms that the erasure is stored.
+            properties:
+                cutoff:
+                    description: As in EraseMeResponse.
+                    format: date-time
+                    type: string
+            type: object
+        ExportMyDataResponse:
+            description: ExportMyDataResponse is one page of the caller's data.
+            properties:
+                nextPageToken:
+                    description: Empty on the last page.
+                    type: string
+                reactions:
+                    items:
+                        $ref: '#/components/schemas/ListedReaction'
+                    type: array
+            type: object
         GetCountsResponse:
             description: GetCountsResponse holds the counts.
             properties:
@@ -868,6 +1085,52 @@ components:
                     type: array
                 message:
                     description: A fixed sentence.
+                    type: string
+            type: object
+        ListMyReactionsResponse:
+            description: ListMyReactionsResponse is one page of the caller's reactions.
+            properties:
+                nextPageToken:
+                    description: Empty on the last page.
+                    type: string
+                reactions:
+                    items:
+                        $ref: '#/components/schemas/ListedReaction'
+                    type: array
+            type: object
+        ListReactionsResponse:
+            description: ListReactionsResponse is one page of a video's reactions.
+            properties:
+                nextPageToken:
+                    description: Empty on the last page.
+                    type: string
+                reactions:
+                    items:
+                        $ref: '#/components/schemas/ListedReaction'
+                    type: array
+            type: object
+        ListedReaction:
+            description: ListedReaction is a stored like or dislike.
+            properties:
+                counts:
+                    allOf:
+                        - $ref: '#/components/schemas/Counts'
+                    description: Absent unless requested. Also absent if the video is deleted, or its counts cannot be read.
+                reaction:
+                    enum:
+                        - NONE
+                        - LIKE
+                        - DISLIKE
+                    type: string
+                updatedAt:
+                    description: The time of the last change, or the created_at of an imported reaction.
+                    format: date-time
+                    type: string
+                userId:
+                    type: string
+                version:
+                    type: string
+                videoId:
                     type: string
             type: object
         Problem:

@@ -14,7 +14,7 @@ type Version struct {
 
 // Current is the version that this binary creates and needs. Raise Number with
 // every change of the migrations. deploy/README.md says when to raise OldestBinary.
-func Current() Version { return Version{Number: 4, OldestBinary: 2} }
+func Current() Version { return Version{Number: 5, OldestBinary: 2} }
 
 // The errors that Check wraps.
 var (

@@ -1,15 +1,11 @@
 -- Deletes up to $3 changes that are older than $2 seconds from the start of a slot's log, and moves the cursor. The log keeps no gap.
--- "needed" is the only place that knows the consumers of the log.
 -- Index: changes_pkey, cursors_pkey, slots_pkey.
 -- Regions: the slot's.
-WITH needed AS (
-  SELECT CASE WHEN s.counts_async THEN k.next_offset ELSE s.next_offset END AS first_offset
-    FROM {{.Schema}}slots AS s, {{.Schema}}cursors AS k WHERE s.slot = $1::INT8 AND k.name = 'counts' AND k.slot = $1::INT8),
-due AS (
+WITH due AS (
   SELECT min(log_offset) AS first_offset,
          coalesce(min(log_offset) FILTER (WHERE changed_at > now() - $2::FLOAT8 * INTERVAL '1 second'), max(log_offset) + 1) AS next_offset
     FROM (SELECT log_offset, changed_at FROM {{.Schema}}changes
-           WHERE slot = $1::INT8 AND log_offset >= {{.LogStart "$1::INT8"}} AND log_offset < (SELECT first_offset FROM needed)
+           WHERE slot = $1::INT8 AND log_offset >= {{.LogStart "$1::INT8"}} AND log_offset < {{.LogNeeded "$1::INT8"}}
            ORDER BY log_offset LIMIT $3::INT8) AS oldest),
 deleted AS (
   DELETE FROM {{.Schema}}changes

@@ -583,6 +583,216 @@ func (x *Audit) GetTime() *timestamppb.Timestamp {
 	return nil
 }
 
+// ListReactionsRequest asks for one page of a video's reactions.
+type ListReactionsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in SetReactionRequest.
+	VideoId string `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
+	// 0 means 100.
+	PageSize int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The next_page_token of the previous page, or empty for the first page.
+	PageToken     string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListReactionsRequest) Reset() {
+	*x = ListReactionsRequest{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListReactionsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListReactionsRequest) ProtoMessage() {}
+
+func (x *ListReactionsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListReactionsRequest.ProtoReflect.Descriptor instead.
+func (*ListReactionsRequest) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ListReactionsRequest) GetVideoId() string {
+	if x != nil {
+		return x.VideoId
+	}
+	return ""
+}
+
+func (x *ListReactionsRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListReactionsRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+// ListReactionsResponse is one page of a video's reactions.
+type ListReactionsResponse struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Reactions []*ListedReaction      `protobuf:"bytes,1,rep,name=reactions,proto3" json:"reactions,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListReactionsResponse) Reset() {
+	*x = ListReactionsResponse{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListReactionsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListReactionsResponse) ProtoMessage() {}
+
+func (x *ListReactionsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListReactionsResponse.ProtoReflect.Descriptor instead.
+func (*ListReactionsResponse) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ListReactionsResponse) GetReactions() []*ListedReaction {
+	if x != nil {
+		return x.Reactions
+	}
+	return nil
+}
+
+func (x *ListReactionsResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+// EraseUserRequest names the user to erase.
+type EraseUserRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id as in the user's token: 1 to 255 bytes.
+	UserId        string `protobuf:"bytes,1,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EraseUserRequest) Reset() {
+	*x = EraseUserRequest{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EraseUserRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EraseUserRequest) ProtoMessage() {}
+
+func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EraseUserRequest.ProtoReflect.Descriptor instead.
+func (*EraseUserRequest) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *EraseUserRequest) GetUserId() string {
+	if x != nil {
+		return x.UserId
+	}
+	return ""
+}
+
+// EraseUserResponse confirms that the erasure is stored.
+type EraseUserResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in EraseMeResponse.
+	Cutoff        *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=cutoff,proto3" json:"cutoff,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EraseUserResponse) Reset() {
+	*x = EraseUserResponse{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EraseUserResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EraseUserResponse) ProtoMessage() {}
+
+func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EraseUserResponse.ProtoReflect.Descriptor instead.
+func (*EraseUserResponse) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *EraseUserResponse) GetCutoff() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Cutoff
+	}
+	return nil
+}
+
 var File_likewise_v1_admin_proto protoreflect.FileDescriptor
 
 const file_likewise_v1_admin_proto_rawDesc = "" +
@@ -630,10 +840,26 @@ const file_likewise_v1_admin_proto_rawDesc = "" +
 	"\bvideo_id\x18\x01 \x01(\tR\avideoId\x12(\n" +
 	"\x05drift\x18\x02 \x01(\v2\x12.likewise.v1.DriftR\x05drift\x12\x14\n" +
 	"\x05actor\x18\x03 \x01(\tR\x05actor\x12.\n" +
-	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time2\xb9\x02\n" +
+	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\"\xb7\x02\n" +
+	"\x14ListReactionsRequest\x12\xa1\x01\n" +
+	"\bvideo_id\x18\x01 \x01(\tB\x85\x01\xbaH\x81\x01\xba\x01~\n" +
+	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{1,128}$')R\avideoId\x12\\\n" +
+	"\tpage_size\x18\x02 \x01(\x05B?\xbaH<\xba\x019\n" +
+	"\tpage_size\x12\x11must be 0 to 1000\x1a\x19this >= 0 && this <= 1000R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x03 \x01(\tR\tpageToken\"z\n" +
+	"\x15ListReactionsResponse\x129\n" +
+	"\treactions\x18\x01 \x03(\v2\x1b.likewise.v1.ListedReactionR\treactions\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"+\n" +
+	"\x10EraseUserRequest\x12\x17\n" +
+	"\auser_id\x18\x01 \x01(\tR\x06userId\"G\n" +
+	"\x11EraseUserResponse\x122\n" +
+	"\x06cutoff\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x06cutoff2\xa7\x04\n" +
 	"\fAdminService\x12~\n" +
 	"\rSetVideoState\x12!.likewise.v1.SetVideoStateRequest\x1a\".likewise.v1.SetVideoStateResponse\"&\x82\xd3\xe4\x93\x02 :\x01*\x1a\x1b/v1/videos/{video_id}/state\x12U\n" +
-	"\vVerifyVideo\x12\x1f.likewise.v1.VerifyVideoRequest\x1a .likewise.v1.VerifyVideoResponse\"\x03\x90\x02\x01\x12R\n" +
+	"\vVerifyVideo\x12\x1f.likewise.v1.VerifyVideoRequest\x1a .likewise.v1.VerifyVideoResponse\"\x03\x90\x02\x01\x12\x82\x01\n" +
+	"\rListReactions\x12!.likewise.v1.ListReactionsRequest\x1a\".likewise.v1.ListReactionsResponse\"*\x82\xd3\xe4\x93\x02!\x12\x1f/v1/videos/{video_id}/reactions\x90\x02\x01\x12g\n" +
+	"\tEraseUser\x12\x1d.likewise.v1.EraseUserRequest\x1a\x1e.likewise.v1.EraseUserResponse\"\x1b\x82\xd3\xe4\x93\x02\x15*\x13/v1/users/{user_id}\x12R\n" +
 	"\n" +
 	"ListAudits\x12\x1e.likewise.v1.ListAuditsRequest\x1a\x1f.likewise.v1.ListAuditsResponse\"\x03\x90\x02\x01B'Z%likewise/proto/likewise/v1;likewisev1b\x06proto3"
 
@@ -649,7 +875,7 @@ func file_likewise_v1_admin_proto_rawDescGZIP() []byte {
 	return file_likewise_v1_admin_proto_rawDescData
 }
 
-var file_likewise_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_likewise_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_likewise_v1_admin_proto_goTypes = []any{
 	(*SetVideoStateRequest)(nil),  // 0: likewise.v1.SetVideoStateRequest
 	(*SetVideoStateResponse)(nil), // 1: likewise.v1.SetVideoStateResponse
@@ -660,15 +886,20 @@ var file_likewise_v1_admin_proto_goTypes = []any{
 	(*ListAuditsRequest)(nil),     // 6: likewise.v1.ListAuditsRequest
 	(*ListAuditsResponse)(nil),    // 7: likewise.v1.ListAuditsResponse
 	(*Audit)(nil),                 // 8: likewise.v1.Audit
-	(VideoState)(0),               // 9: likewise.v1.VideoState
-	(*Counts)(nil),                // 10: likewise.v1.Counts
-	(*timestamppb.Timestamp)(nil), // 11: google.protobuf.Timestamp
+	(*ListReactionsRequest)(nil),  // 9: likewise.v1.ListReactionsRequest
+	(*ListReactionsResponse)(nil), // 10: likewise.v1.ListReactionsResponse
+	(*EraseUserRequest)(nil),      // 11: likewise.v1.EraseUserRequest
+	(*EraseUserResponse)(nil),     // 12: likewise.v1.EraseUserResponse
+	(VideoState)(0),               // 13: likewise.v1.VideoState
+	(*Counts)(nil),                // 14: likewise.v1.Counts
+	(*timestamppb.Timestamp)(nil), // 15: google.protobuf.Timestamp
+	(*ListedReaction)(nil),        // 16: likewise.v1.ListedReaction
 }
 var file_likewise_v1_admin_proto_depIdxs = []int32{
-	9,  // 0: likewise.v1.SetVideoStateRequest.state:type_name -> likewise.v1.VideoState
-	9,  // 1: likewise.v1.SetVideoStateResponse.state:type_name -> likewise.v1.VideoState
-	9,  // 2: likewise.v1.SetVideoStateResponse.previous_state:type_name -> likewise.v1.VideoState
-	10, // 3: likewise.v1.VerifyVideoResponse.shown:type_name -> likewise.v1.Counts
+	13, // 0: likewise.v1.SetVideoStateRequest.state:type_name -> likewise.v1.VideoState
+	13, // 1: likewise.v1.SetVideoStateResponse.state:type_name -> likewise.v1.VideoState
+	13, // 2: likewise.v1.SetVideoStateResponse.previous_state:type_name -> likewise.v1.VideoState
+	14, // 3: likewise.v1.VerifyVideoResponse.shown:type_name -> likewise.v1.Counts
 	4,  // 4: likewise.v1.VerifyVideoResponse.stored:type_name -> likewise.v1.Tally
 	4,  // 5: likewise.v1.VerifyVideoResponse.recount:type_name -> likewise.v1.Tally
 	5,  // 6: likewise.v1.VerifyVideoResponse.drifts:type_name -> likewise.v1.Drift
@@ -676,18 +907,24 @@ var file_likewise_v1_admin_proto_depIdxs = []int32{
 	4,  // 8: likewise.v1.Drift.recount:type_name -> likewise.v1.Tally
 	8,  // 9: likewise.v1.ListAuditsResponse.audits:type_name -> likewise.v1.Audit
 	5,  // 10: likewise.v1.Audit.drift:type_name -> likewise.v1.Drift
-	11, // 11: likewise.v1.Audit.time:type_name -> google.protobuf.Timestamp
-	0,  // 12: likewise.v1.AdminService.SetVideoState:input_type -> likewise.v1.SetVideoStateRequest
-	2,  // 13: likewise.v1.AdminService.VerifyVideo:input_type -> likewise.v1.VerifyVideoRequest
-	6,  // 14: likewise.v1.AdminService.ListAudits:input_type -> likewise.v1.ListAuditsRequest
-	1,  // 15: likewise.v1.AdminService.SetVideoState:output_type -> likewise.v1.SetVideoStateResponse
-	3,  // 16: likewise.v1.AdminService.VerifyVideo:output_type -> likewise.v1.VerifyVideoResponse
-	7,  // 17: likewise.v1.AdminService.ListAudits:output_type -> likewise.v1.ListAuditsResponse
-	15, // [15:18] is the sub-list for method output_type
-	12, // [12:15] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	15, // 11: likewise.v1.Audit.time:type_name -> google.protobuf.Timestamp
+	16, // 12: likewise.v1.ListReactionsResponse.reactions:type_name -> likewise.v1.ListedReaction
+	15, // 13: likewise.v1.EraseUserResponse.cutoff:type_name -> google.protobuf.Timestamp
+	0,  // 14: likewise.v1.AdminService.SetVideoState:input_type -> likewise.v1.SetVideoStateRequest
+	2,  // 15: likewise.v1.AdminService.VerifyVideo:input_type -> likewise.v1.VerifyVideoRequest
+	9,  // 16: likewise.v1.AdminService.ListReactions:input_type -> likewise.v1.ListReactionsRequest
+	11, // 17: likewise.v1.AdminService.EraseUser:input_type -> likewise.v1.EraseUserRequest
+	6,  // 18: likewise.v1.AdminService.ListAudits:input_type -> likewise.v1.ListAuditsRequest
+	1,  // 19: likewise.v1.AdminService.SetVideoState:output_type -> likewise.v1.SetVideoStateResponse
+	3,  // 20: likewise.v1.AdminService.VerifyVideo:output_type -> likewise.v1.VerifyVideoResponse
+	10, // 21: likewise.v1.AdminService.ListReactions:output_type -> likewise.v1.ListReactionsResponse
+	12, // 22: likewise.v1.AdminService.EraseUser:output_type -> likewise.v1.EraseUserResponse
+	7,  // 23: likewise.v1.AdminService.ListAudits:output_type -> likewise.v1.ListAuditsResponse
+	19, // [19:24] is the sub-list for method output_type
+	14, // [14:19] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_likewise_v1_admin_proto_init() }
@@ -702,7 +939,7 @@ func file_likewise_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_likewise_v1_admin_proto_rawDesc), len(file_likewise_v1_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1911,6 +1911,394 @@ func (x *WatchCountsResponse) GetOutcomes() []*CountsOutcome {
 	return nil
 }
 
+// ListMyReactionsRequest asks for one page of the caller's reactions.
+type ListMyReactionsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 0 means 100.
+	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The next_page_token of the previous page, or empty for the first page.
+	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Also return each video's counts, as GetCounts does.
+	WithCounts    bool `protobuf:"varint,3,opt,name=with_counts,json=withCounts,proto3" json:"with_counts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListMyReactionsRequest) Reset() {
+	*x = ListMyReactionsRequest{}
+	mi := &file_likewise_v1_reaction_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListMyReactionsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListMyReactionsRequest) ProtoMessage() {}
+
+func (x *ListMyReactionsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_reaction_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListMyReactionsRequest.ProtoReflect.Descriptor instead.
+func (*ListMyReactionsRequest) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *ListMyReactionsRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListMyReactionsRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+func (x *ListMyReactionsRequest) GetWithCounts() bool {
+	if x != nil {
+		return x.WithCounts
+	}
+	return false
+}
+
+// ListMyReactionsResponse is one page of the caller's reactions.
+type ListMyReactionsResponse struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Reactions []*ListedReaction      `protobuf:"bytes,1,rep,name=reactions,proto3" json:"reactions,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListMyReactionsResponse) Reset() {
+	*x = ListMyReactionsResponse{}
+	mi := &file_likewise_v1_reaction_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListMyReactionsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListMyReactionsResponse) ProtoMessage() {}
+
+func (x *ListMyReactionsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_reaction_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListMyReactionsResponse.ProtoReflect.Descriptor instead.
+func (*ListMyReactionsResponse) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *ListMyReactionsResponse) GetReactions() []*ListedReaction {
+	if x != nil {
+		return x.Reactions
+	}
+	return nil
+}
+
+func (x *ListMyReactionsResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+// ListedReaction is a stored like or dislike.
+type ListedReaction struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	VideoId  string                 `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
+	UserId   string                 `protobuf:"bytes,2,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
+	Reaction Reaction               `protobuf:"varint,3,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
+	Version  int64                  `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
+	// The time of the last change, or the created_at of an imported reaction.
+	UpdatedAt *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	// Absent unless requested. Also absent if the video is deleted, or its counts cannot be read.
+	Counts        *Counts `protobuf:"bytes,6,opt,name=counts,proto3" json:"counts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListedReaction) Reset() {
+	*x = ListedReaction{}
+	mi := &file_likewise_v1_reaction_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListedReaction) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListedReaction) ProtoMessage() {}
+
+func (x *ListedReaction) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_reaction_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListedReaction.ProtoReflect.Descriptor instead.
+func (*ListedReaction) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *ListedReaction) GetVideoId() string {
+	if x != nil {
+		return x.VideoId
+	}
+	return ""
+}
+
+func (x *ListedReaction) GetUserId() string {
+	if x != nil {
+		return x.UserId
+	}
+	return ""
+}
+
+func (x *ListedReaction) GetReaction() Reaction {
+	if x != nil {
+		return x.Reaction
+	}
+	return Reaction_REACTION_UNSPECIFIED
+}
+
+func (x *ListedReaction) GetVersion() int64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *ListedReaction) GetUpdatedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.UpdatedAt
+	}
+	return nil
+}
+
+func (x *ListedReaction) GetCounts() *Counts {
+	if x != nil {
+		return x.Counts
+	}
+	return nil
+}
+
+// ExportMyDataRequest asks for one page of the caller's data.
+type ExportMyDataRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The next_page_token of the previous page, or empty for the first page.
+	PageToken     string `protobuf:"bytes,1,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportMyDataRequest) Reset() {
+	*x = ExportMyDataRequest{}
+	mi := &file_likewise_v1_reaction_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportMyDataRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportMyDataRequest) ProtoMessage() {}
+
+func (x *ExportMyDataRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_reaction_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportMyDataRequest.ProtoReflect.Descriptor instead.
+func (*ExportMyDataRequest) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *ExportMyDataRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+// ExportMyDataResponse is one page of the caller's data.
+type ExportMyDataResponse struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Reactions []*ListedReaction      `protobuf:"bytes,1,rep,name=reactions,proto3" json:"reactions,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportMyDataResponse) Reset() {
+	*x = ExportMyDataResponse{}
+	mi := &file_likewise_v1_reaction_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportMyDataResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportMyDataResponse) ProtoMessage() {}
+
+func (x *ExportMyDataResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_reaction_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportMyDataResponse.ProtoReflect.Descriptor instead.
+func (*ExportMyDataResponse) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *ExportMyDataResponse) GetReactions() []*ListedReaction {
+	if x != nil {
+		return x.Reactions
+	}
+	return nil
+}
+
+func (x *ExportMyDataResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+// EraseMeRequest is empty: the token names the user.
+type EraseMeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EraseMeRequest) Reset() {
+	*x = EraseMeRequest{}
+	mi := &file_likewise_v1_reaction_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EraseMeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EraseMeRequest) ProtoMessage() {}
+
+func (x *EraseMeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_reaction_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EraseMeRequest.ProtoReflect.Descriptor instead.
+func (*EraseMeRequest) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{32}
+}
+
+// EraseMeResponse confirms that the erasure is stored.
+type EraseMeResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Reactions from before this time are erased. A reaction that changes later stays.
+	Cutoff        *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=cutoff,proto3" json:"cutoff,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EraseMeResponse) Reset() {
+	*x = EraseMeResponse{}
+	mi := &file_likewise_v1_reaction_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EraseMeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EraseMeResponse) ProtoMessage() {}
+
+func (x *EraseMeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_reaction_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EraseMeResponse.ProtoReflect.Descriptor instead.
+func (*EraseMeResponse) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *EraseMeResponse) GetCutoff() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Cutoff
+	}
+	return nil
+}
+
 var File_likewise_v1_reaction_proto protoreflect.FileDescriptor
 
 const file_likewise_v1_reaction_proto_rawDesc = "" +
@@ -2041,7 +2429,34 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\tvideo_ids\x12\x16must hold 1 to 100 ids\x1a&this.size() >= 1 && this.size() <= 100\x92\x01\x84\x01\"\x81\x01\xba\x01~\n" +
 	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{1,128}$')R\bvideoIds\"M\n" +
 	"\x13WatchCountsResponse\x126\n" +
-	"\boutcomes\x18\x01 \x03(\v2\x1a.likewise.v1.CountsOutcomeR\boutcomes*E\n" +
+	"\boutcomes\x18\x01 \x03(\v2\x1a.likewise.v1.CountsOutcomeR\boutcomes\"\xb4\x01\n" +
+	"\x16ListMyReactionsRequest\x12Z\n" +
+	"\tpage_size\x18\x01 \x01(\x05B=\xbaH:\xba\x017\n" +
+	"\tpage_size\x12\x10must be 0 to 100\x1a\x18this >= 0 && this <= 100R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x02 \x01(\tR\tpageToken\x12\x1f\n" +
+	"\vwith_counts\x18\x03 \x01(\bR\n" +
+	"withCounts\"|\n" +
+	"\x17ListMyReactionsResponse\x129\n" +
+	"\treactions\x18\x01 \x03(\v2\x1b.likewise.v1.ListedReactionR\treactions\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xf9\x01\n" +
+	"\x0eListedReaction\x12\x19\n" +
+	"\bvideo_id\x18\x01 \x01(\tR\avideoId\x12\x17\n" +
+	"\auser_id\x18\x02 \x01(\tR\x06userId\x121\n" +
+	"\breaction\x18\x03 \x01(\x0e2\x15.likewise.v1.ReactionR\breaction\x12\x18\n" +
+	"\aversion\x18\x04 \x01(\x03R\aversion\x129\n" +
+	"\n" +
+	"updated_at\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tupdatedAt\x12+\n" +
+	"\x06counts\x18\x06 \x01(\v2\x13.likewise.v1.CountsR\x06counts\"4\n" +
+	"\x13ExportMyDataRequest\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x01 \x01(\tR\tpageToken\"y\n" +
+	"\x14ExportMyDataResponse\x129\n" +
+	"\treactions\x18\x01 \x03(\v2\x1b.likewise.v1.ListedReactionR\treactions\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x10\n" +
+	"\x0eEraseMeRequest\"E\n" +
+	"\x0fEraseMeResponse\x122\n" +
+	"\x06cutoff\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x06cutoff*E\n" +
 	"\bReaction\x12\x18\n" +
 	"\x14REACTION_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04NONE\x10\x01\x12\b\n" +
@@ -2058,7 +2473,8 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\n" +
 	"\x06ACTIVE\x10\x01\x12\f\n" +
 	"\bDISABLED\x10\x02\x12\v\n" +
-	"\aDELETED\x10\x032\xf3\a\n" +
+	"\aDELETED\x10\x032\xb1\n" +
+	"\n" +
 	"\x0fReactionService\x12{\n" +
 	"\vSetReaction\x12\x1f.likewise.v1.SetReactionRequest\x1a .likewise.v1.SetReactionResponse\")\x82\xd3\xe4\x93\x02#:\x01*\x1a\x1e/v1/videos/{video_id}/reaction\x12\x81\x01\n" +
 	"\x0eDeleteReaction\x12\".likewise.v1.DeleteReactionRequest\x1a#.likewise.v1.DeleteReactionResponse\"&\x82\xd3\xe4\x93\x02 *\x1e/v1/videos/{video_id}/reaction\x12]\n" +
@@ -2067,7 +2483,10 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\x11BatchGetReactions\x12%.likewise.v1.BatchGetReactionsRequest\x1a&.likewise.v1.BatchGetReactionsResponse\"$\x82\xd3\xe4\x93\x02\x1b:\x01*\"\x16/v1/reactions:batchGet\x90\x02\x01\x12|\n" +
 	"\tGetCounts\x12\x1d.likewise.v1.GetCountsRequest\x1a\x1e.likewise.v1.GetCountsResponse\"0\x82\xd3\xe4\x93\x02'\x12%/v1/videos/{video_id}/reaction-counts\x90\x02\x01\x12\xa5\x01\n" +
 	"\x0eBatchGetCounts\x12\".likewise.v1.BatchGetCountsRequest\x1a#.likewise.v1.BatchGetCountsResponse\"J\x82\xd3\xe4\x93\x02A:\x01*Z\x1e\x12\x1c/v1/reaction-counts:batchGet\"\x1c/v1/reaction-counts:batchGet\x90\x02\x01\x12R\n" +
-	"\vWatchCounts\x12\x1f.likewise.v1.WatchCountsRequest\x1a .likewise.v1.WatchCountsResponse0\x01B'Z%likewise/proto/likewise/v1;likewisev1b\x06proto3"
+	"\vWatchCounts\x12\x1f.likewise.v1.WatchCountsRequest\x1a .likewise.v1.WatchCountsResponse0\x01\x12y\n" +
+	"\x0fListMyReactions\x12#.likewise.v1.ListMyReactionsRequest\x1a$.likewise.v1.ListMyReactionsResponse\"\x1b\x82\xd3\xe4\x93\x02\x12\x12\x10/v1/me/reactions\x90\x02\x01\x12k\n" +
+	"\fExportMyData\x12 .likewise.v1.ExportMyDataRequest\x1a!.likewise.v1.ExportMyDataResponse\"\x16\x82\xd3\xe4\x93\x02\r\x12\v/v1/me/data\x90\x02\x01\x12T\n" +
+	"\aEraseMe\x12\x1b.likewise.v1.EraseMeRequest\x1a\x1c.likewise.v1.EraseMeResponse\"\x0e\x82\xd3\xe4\x93\x02\b*\x06/v1/meB'Z%likewise/proto/likewise/v1;likewisev1b\x06proto3"
 
 var (
 	file_likewise_v1_reaction_proto_rawDescOnce sync.Once
@@ -2082,7 +2501,7 @@ func file_likewise_v1_reaction_proto_rawDescGZIP() []byte {
 }
 
 var file_likewise_v1_reaction_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_likewise_v1_reaction_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_likewise_v1_reaction_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_likewise_v1_reaction_proto_goTypes = []any{
 	(Reaction)(0),                     // 0: likewise.v1.Reaction
 	(CountSource)(0),                  // 1: likewise.v1.CountSource
@@ -2114,65 +2533,84 @@ var file_likewise_v1_reaction_proto_goTypes = []any{
 	(*RetryAfter)(nil),                // 27: likewise.v1.RetryAfter
 	(*WatchCountsRequest)(nil),        // 28: likewise.v1.WatchCountsRequest
 	(*WatchCountsResponse)(nil),       // 29: likewise.v1.WatchCountsResponse
-	(*timestamppb.Timestamp)(nil),     // 30: google.protobuf.Timestamp
-	(*anypb.Any)(nil),                 // 31: google.protobuf.Any
-	(*durationpb.Duration)(nil),       // 32: google.protobuf.Duration
+	(*ListMyReactionsRequest)(nil),    // 30: likewise.v1.ListMyReactionsRequest
+	(*ListMyReactionsResponse)(nil),   // 31: likewise.v1.ListMyReactionsResponse
+	(*ListedReaction)(nil),            // 32: likewise.v1.ListedReaction
+	(*ExportMyDataRequest)(nil),       // 33: likewise.v1.ExportMyDataRequest
+	(*ExportMyDataResponse)(nil),      // 34: likewise.v1.ExportMyDataResponse
+	(*EraseMeRequest)(nil),            // 35: likewise.v1.EraseMeRequest
+	(*EraseMeResponse)(nil),           // 36: likewise.v1.EraseMeResponse
+	(*timestamppb.Timestamp)(nil),     // 37: google.protobuf.Timestamp
+	(*anypb.Any)(nil),                 // 38: google.protobuf.Any
+	(*durationpb.Duration)(nil),       // 39: google.protobuf.Duration
 }
 var file_likewise_v1_reaction_proto_depIdxs = []int32{
 	0,  // 0: likewise.v1.SetReactionRequest.reaction:type_name -> likewise.v1.Reaction
 	0,  // 1: likewise.v1.SetReactionResponse.reaction:type_name -> likewise.v1.Reaction
 	0,  // 2: likewise.v1.SetReactionResponse.previous_reaction:type_name -> likewise.v1.Reaction
 	21, // 3: likewise.v1.SetReactionResponse.counts:type_name -> likewise.v1.Counts
-	30, // 4: likewise.v1.SetReactionResponse.committed_at:type_name -> google.protobuf.Timestamp
+	37, // 4: likewise.v1.SetReactionResponse.committed_at:type_name -> google.protobuf.Timestamp
 	0,  // 5: likewise.v1.DeleteReactionResponse.reaction:type_name -> likewise.v1.Reaction
 	0,  // 6: likewise.v1.DeleteReactionResponse.previous_reaction:type_name -> likewise.v1.Reaction
 	21, // 7: likewise.v1.DeleteReactionResponse.counts:type_name -> likewise.v1.Counts
-	30, // 8: likewise.v1.DeleteReactionResponse.committed_at:type_name -> google.protobuf.Timestamp
+	37, // 8: likewise.v1.DeleteReactionResponse.committed_at:type_name -> google.protobuf.Timestamp
 	0,  // 9: likewise.v1.CastVoteResponse.reaction:type_name -> likewise.v1.Reaction
 	0,  // 10: likewise.v1.CastVoteResponse.previous_reaction:type_name -> likewise.v1.Reaction
 	21, // 11: likewise.v1.CastVoteResponse.counts:type_name -> likewise.v1.Counts
-	30, // 12: likewise.v1.CastVoteResponse.committed_at:type_name -> google.protobuf.Timestamp
+	37, // 12: likewise.v1.CastVoteResponse.committed_at:type_name -> google.protobuf.Timestamp
 	0,  // 13: likewise.v1.GetReactionResponse.reaction:type_name -> likewise.v1.Reaction
 	13, // 14: likewise.v1.BatchGetReactionsResponse.outcomes:type_name -> likewise.v1.ReactionOutcome
 	14, // 15: likewise.v1.ReactionOutcome.state:type_name -> likewise.v1.ReactionState
 	15, // 16: likewise.v1.ReactionOutcome.error:type_name -> likewise.v1.ItemError
 	0,  // 17: likewise.v1.ReactionState.reaction:type_name -> likewise.v1.Reaction
-	31, // 18: likewise.v1.ItemError.details:type_name -> google.protobuf.Any
-	32, // 19: likewise.v1.GetCountsRequest.max_staleness:type_name -> google.protobuf.Duration
+	38, // 18: likewise.v1.ItemError.details:type_name -> google.protobuf.Any
+	39, // 19: likewise.v1.GetCountsRequest.max_staleness:type_name -> google.protobuf.Duration
 	21, // 20: likewise.v1.GetCountsResponse.counts:type_name -> likewise.v1.Counts
 	14, // 21: likewise.v1.GetCountsResponse.own_reaction:type_name -> likewise.v1.ReactionState
-	32, // 22: likewise.v1.BatchGetCountsRequest.max_staleness:type_name -> google.protobuf.Duration
+	39, // 22: likewise.v1.BatchGetCountsRequest.max_staleness:type_name -> google.protobuf.Duration
 	20, // 23: likewise.v1.BatchGetCountsResponse.outcomes:type_name -> likewise.v1.CountsOutcome
 	21, // 24: likewise.v1.CountsOutcome.counts:type_name -> likewise.v1.Counts
 	15, // 25: likewise.v1.CountsOutcome.error:type_name -> likewise.v1.ItemError
 	14, // 26: likewise.v1.CountsOutcome.own_reaction:type_name -> likewise.v1.ReactionState
-	30, // 27: likewise.v1.Counts.as_of:type_name -> google.protobuf.Timestamp
+	37, // 27: likewise.v1.Counts.as_of:type_name -> google.protobuf.Timestamp
 	1,  // 28: likewise.v1.Counts.source:type_name -> likewise.v1.CountSource
 	0,  // 29: likewise.v1.VersionMismatch.reaction:type_name -> likewise.v1.Reaction
 	2,  // 30: likewise.v1.VideoNotActive.state:type_name -> likewise.v1.VideoState
-	32, // 31: likewise.v1.RetryAfter.delay:type_name -> google.protobuf.Duration
+	39, // 31: likewise.v1.RetryAfter.delay:type_name -> google.protobuf.Duration
 	20, // 32: likewise.v1.WatchCountsResponse.outcomes:type_name -> likewise.v1.CountsOutcome
-	3,  // 33: likewise.v1.ReactionService.SetReaction:input_type -> likewise.v1.SetReactionRequest
-	5,  // 34: likewise.v1.ReactionService.DeleteReaction:input_type -> likewise.v1.DeleteReactionRequest
-	7,  // 35: likewise.v1.ReactionService.CastVote:input_type -> likewise.v1.CastVoteRequest
-	9,  // 36: likewise.v1.ReactionService.GetReaction:input_type -> likewise.v1.GetReactionRequest
-	11, // 37: likewise.v1.ReactionService.BatchGetReactions:input_type -> likewise.v1.BatchGetReactionsRequest
-	16, // 38: likewise.v1.ReactionService.GetCounts:input_type -> likewise.v1.GetCountsRequest
-	18, // 39: likewise.v1.ReactionService.BatchGetCounts:input_type -> likewise.v1.BatchGetCountsRequest
-	28, // 40: likewise.v1.ReactionService.WatchCounts:input_type -> likewise.v1.WatchCountsRequest
-	4,  // 41: likewise.v1.ReactionService.SetReaction:output_type -> likewise.v1.SetReactionResponse
-	6,  // 42: likewise.v1.ReactionService.DeleteReaction:output_type -> likewise.v1.DeleteReactionResponse
-	8,  // 43: likewise.v1.ReactionService.CastVote:output_type -> likewise.v1.CastVoteResponse
-	10, // 44: likewise.v1.ReactionService.GetReaction:output_type -> likewise.v1.GetReactionResponse
-	12, // 45: likewise.v1.ReactionService.BatchGetReactions:output_type -> likewise.v1.BatchGetReactionsResponse
-	17, // 46: likewise.v1.ReactionService.GetCounts:output_type -> likewise.v1.GetCountsResponse
-	19, // 47: likewise.v1.ReactionService.BatchGetCounts:output_type -> likewise.v1.BatchGetCountsResponse
-	29, // 48: likewise.v1.ReactionService.WatchCounts:output_type -> likewise.v1.WatchCountsResponse
-	41, // [41:49] is the sub-list for method output_type
-	33, // [33:41] is the sub-list for method input_type
-	33, // [33:33] is the sub-list for extension type_name
-	33, // [33:33] is the sub-list for extension extendee
-	0,  // [0:33] is the sub-list for field type_name
+	32, // 33: likewise.v1.ListMyReactionsResponse.reactions:type_name -> likewise.v1.ListedReaction
+	0,  // 34: likewise.v1.ListedReaction.reaction:type_name -> likewise.v1.Reaction
+	37, // 35: likewise.v1.ListedReaction.updated_at:type_name -> google.protobuf.Timestamp
+	21, // 36: likewise.v1.ListedReaction.counts:type_name -> likewise.v1.Counts
+	32, // 37: likewise.v1.ExportMyDataResponse.reactions:type_name -> likewise.v1.ListedReaction
+	37, // 38: likewise.v1.EraseMeResponse.cutoff:type_name -> google.protobuf.Timestamp
+	3,  // 39: likewise.v1.ReactionService.SetReaction:input_type -> likewise.v1.SetReactionRequest
+	5,  // 40: likewise.v1.ReactionService.DeleteReaction:input_type -> likewise.v1.DeleteReactionRequest
+	7,  // 41: likewise.v1.ReactionService.CastVote:input_type -> likewise.v1.CastVoteRequest
+	9,  // 42: likewise.v1.ReactionService.GetReaction:input_type -> likewise.v1.GetReactionRequest
+	11, // 43: likewise.v1.ReactionService.BatchGetReactions:input_type -> likewise.v1.BatchGetReactionsRequest
+	16, // 44: likewise.v1.ReactionService.GetCounts:input_type -> likewise.v1.GetCountsRequest
+	18, // 45: likewise.v1.ReactionService.BatchGetCounts:input_type -> likewise.v1.BatchGetCountsRequest
+	28, // 46: likewise.v1.ReactionService.WatchCounts:input_type -> likewise.v1.WatchCountsRequest
+	30, // 47: likewise.v1.ReactionService.ListMyReactions:input_type -> likewise.v1.ListMyReactionsRequest
+	33, // 48: likewise.v1.ReactionService.ExportMyData:input_type -> likewise.v1.ExportMyDataRequest
+	35, // 49: likewise.v1.ReactionService.EraseMe:input_type -> likewise.v1.EraseMeRequest
+	4,  // 50: likewise.v1.ReactionService.SetReaction:output_type -> likewise.v1.SetReactionResponse
+	6,  // 51: likewise.v1.ReactionService.DeleteReaction:output_type -> likewise.v1.DeleteReactionResponse
+	8,  // 52: likewise.v1.ReactionService.CastVote:output_type -> likewise.v1.CastVoteResponse
+	10, // 53: likewise.v1.ReactionService.GetReaction:output_type -> likewise.v1.GetReactionResponse
+	12, // 54: likewise.v1.ReactionService.BatchGetReactions:output_type -> likewise.v1.BatchGetReactionsResponse
+	17, // 55: likewise.v1.ReactionService.GetCounts:output_type -> likewise.v1.GetCountsResponse
+	19, // 56: likewise.v1.ReactionService.BatchGetCounts:output_type -> likewise.v1.BatchGetCountsResponse
+	29, // 57: likewise.v1.ReactionService.WatchCounts:output_type -> likewise.v1.WatchCountsResponse
+	31, // 58: likewise.v1.ReactionService.ListMyReactions:output_type -> likewise.v1.ListMyReactionsResponse
+	34, // 59: likewise.v1.ReactionService.ExportMyData:output_type -> likewise.v1.ExportMyDataResponse
+	36, // 60: likewise.v1.ReactionService.EraseMe:output_type -> likewise.v1.EraseMeResponse
+	50, // [50:61] is the sub-list for method output_type
+	39, // [39:50] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_likewise_v1_reaction_proto_init() }
@@ -2197,7 +2635,7 @@ func file_likewise_v1_reaction_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_likewise_v1_reaction_proto_rawDesc), len(file_likewise_v1_reaction_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   27,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -126,6 +126,9 @@ func (o *operation) writesReaction() bool {
 
 func (o *operation) readsReaction() bool { return o.method.GoName == "GetReaction" }
 
+// hasETag is false for lists.
+func (o *operation) hasETag() bool { return o.isGet && strings.Contains(o.method.GoName, "Get") }
+
 func (o *operation) headers() {
 	add := func(name string) {
 		o.op.Parameters = append(o.op.Parameters, &openapi3.ParameterRef{Ref: "#/components/parameters/" + name})
@@ -135,7 +138,7 @@ func (o *operation) headers() {
 		add("IfMatch")
 		add("IfNoneMatchAny")
 	}
-	if o.isGet {
+	if o.hasETag() {
 		add("IfNoneMatch")
 	}
 	add("Timeout")
@@ -153,7 +156,7 @@ func (o *operation) answers() {
 	if o.writesReaction() {
 		maps.Copy(known, map[int]string{409: "VideoNotActive", 410: "VideoDeleted", 412: "VersionMismatch", 422: "IdempotencyKeyReused", 429: "Overloaded"})
 	}
-	if o.isGet {
+	if o.hasETag() {
 		known[304] = "NotModified"
 	}
 	switch o.method.GoName {
@@ -161,7 +164,7 @@ func (o *operation) answers() {
 		known[410] = "VideoDeleted"
 	case "GetCounts":
 		maps.Copy(known, map[int]string{403: "PermissionDenied", 410: "VideoDeleted"})
-	case "BatchGetCounts", "SetVideoState":
+	case "BatchGetCounts", "SetVideoState", "ListReactions", "EraseUser":
 		known[403] = "PermissionDenied"
 	}
 	for status, name := range known {

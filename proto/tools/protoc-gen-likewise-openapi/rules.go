@@ -52,6 +52,7 @@ func constrain(schema *openapi3.Schema, field *protogen.Field) error {
 var (
 	matches = regexp.MustCompile(`^this\.matches\('(.*)'\)$`)
 	sizes   = regexp.MustCompile(`^this\.size\(\) >= ([0-9]+) && this\.size\(\) <= ([0-9]+)$`)
+	atMost  = regexp.MustCompile(`^this >= 0 && this <= ([0-9]+)$`)
 	words   = regexp.MustCompile(`^this in \['(.*)'\]$`)
 	numbers = regexp.MustCompile(`^this in \[[0-9, ]+\]$`)
 )
@@ -66,6 +67,11 @@ func constrainCEL(schema *openapi3.Schema, rule string) error {
 		for word := range strings.SplitSeq(found[1], "', '") {
 			schema.Enum = append(schema.Enum, word)
 		}
+		return nil
+	}
+	if found := atMost.FindStringSubmatch(rule); found != nil {
+		most, _ := strconv.ParseFloat(found[1], 64) // digits, by the pattern
+		schema.WithMin(0).WithMax(most)
 		return nil
 	}
 	if found := sizes.FindStringSubmatch(rule); found != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"likewise/storage"
 )
@@ -39,6 +40,20 @@ func Write(tb testing.TB, store *storage.Store, video, user string, desired stor
 	result, err := store.Set(tb.Context(), Set(video, user, desired))
 	require.NoError(tb, err)
 	return result
+}
+
+// WriteMany commits n writes concurrently.
+func WriteMany(tb testing.TB, store *storage.Store, n int, set func(i int) storage.Set) {
+	tb.Helper()
+	var writes errgroup.Group
+	writes.SetLimit(500) // fits one batch, so no write is refused
+	for i := range n {
+		writes.Go(func() error {
+			_, err := store.Set(tb.Context(), set(i))
+			return err
+		})
+	}
+	require.NoError(tb, writes.Wait())
 }
 
 // Random returns a source of random writes to video-0, video-1 and so on.

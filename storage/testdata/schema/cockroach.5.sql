@@ -259,8 +259,47 @@ CREATE INDEX IF NOT EXISTS audits_by_time ON public.audits (created_at, video_id
 -- The sweeper finds tombstones by their age.
 CREATE INDEX CONCURRENTLY IF NOT EXISTS reactions_tombstones ON public.reactions (slot, updated_at) WHERE reaction = 0;
 
+-- A user's reactions are listed by time. No user id is empty: that condition only keeps other statements from choosing this index.
+CREATE INDEX CONCURRENTLY IF NOT EXISTS reactions_by_user ON public.reactions (user_id, updated_at, video_id) WHERE reaction <> 0 AND user_id <> '';
+
+-- An erasure finds a user's tombstones. The condition is spelled unlike that of reactions_tombstones, so that each statement has only one choice.
+CREATE INDEX CONCURRENTLY IF NOT EXISTS reactions_undone_by_user ON public.reactions (user_id, slot) WHERE reaction < 1 AND user_id <> '';
+
+-- One row for each erased user. step is -1 while reactions are removed, then the next slot to anonymize. At step 256 the erasure is complete, and user_id and salt are empty.
+CREATE TABLE IF NOT EXISTS public.erasures (
+    user_hash    TEXT        NOT NULL,
+    user_id      TEXT        NOT NULL,
+    salt         TEXT        NOT NULL,
+    cutoff       TIMESTAMPTZ NOT NULL,
+    step         INT8        NOT NULL,
+    requested_at TIMESTAMPTZ NOT NULL,
+    CONSTRAINT erasures_pkey PRIMARY KEY (user_hash)
+) LOCALITY GLOBAL;
+
+-- The job finds incomplete erasures.
+CREATE INDEX CONCURRENTLY IF NOT EXISTS erasures_pending ON public.erasures (step) WHERE user_id <> '';
+
+-- The key for the hashes of erased user ids. It never changes, so every backup has it.
+CREATE TABLE IF NOT EXISTS public.erasure_key (
+    id     INT8 NOT NULL,
+    secret TEXT NOT NULL,
+    CONSTRAINT erasure_key_pkey PRIMARY KEY (id)
+) LOCALITY GLOBAL;
+
+-- The database draws the key, so that a printed schema holds no secret.
+INSERT INTO public.erasure_key (id, secret) VALUES (1, gen_random_uuid()::TEXT) ON CONFLICT (id) DO NOTHING;
+
+-- One row for each imported file. An interrupted import continues after last_line.
+CREATE TABLE IF NOT EXISTS public.likewise_imports (
+    file_hash  TEXT        NOT NULL,
+    started_at TIMESTAMPTZ NOT NULL,
+    last_line  INT8        NOT NULL,
+    finished   BOOL        NOT NULL,
+    CONSTRAINT likewise_imports_pkey PRIMARY KEY (file_hash)
+) LOCALITY GLOBAL;
+
 -- The version is stored last: it marks the schema as complete.
-INSERT INTO public.likewise_versions (version, oldest_binary) VALUES (4, 2)
+INSERT INTO public.likewise_versions (version, oldest_binary) VALUES (5, 2)
     ON CONFLICT (version) DO NOTHING;
 
 -- A node's writes log in as likewise_write. It has no password: give it one, or certificates.
@@ -273,7 +312,7 @@ GRANT CONNECT ON DATABASE "likewise" TO likewise_write;
 GRANT USAGE ON SCHEMA public TO likewise_write;
 
 -- A node's writes.
-GRANT SELECT ON TABLE public.topology, public.placements TO likewise_write;
+GRANT SELECT ON TABLE public.topology, public.erasure_key, public.placements TO likewise_write;
 
 -- A node's writes.
 GRANT SELECT, INSERT ON TABLE public.changes, public.audits TO likewise_write;
@@ -282,7 +321,7 @@ GRANT SELECT, INSERT ON TABLE public.changes, public.audits TO likewise_write;
 GRANT SELECT, UPDATE ON TABLE public.slots, public.cursors TO likewise_write;
 
 -- A node's writes.
-GRANT SELECT, INSERT, UPDATE ON TABLE public.nodes, public.videos, public.reactions, public.counter_shards, public.idempotency TO likewise_write;
+GRANT SELECT, INSERT, UPDATE ON TABLE public.nodes, public.videos, public.reactions, public.counter_shards, public.idempotency, public.erasures, public.likewise_imports TO likewise_write;
 
 -- A node's writes: a limit of every session.
 ALTER ROLE likewise_write SET idle_in_transaction_session_timeout = '2000';
@@ -339,7 +378,10 @@ GRANT CONNECT ON DATABASE "likewise" TO likewise_sweep;
 GRANT USAGE ON SCHEMA public TO likewise_sweep;
 
 -- A node's deletions.
-GRANT SELECT, DELETE ON TABLE public.reactions, public.changes, public.idempotency TO likewise_sweep;
+GRANT SELECT, DELETE ON TABLE public.reactions, public.idempotency TO likewise_sweep;
+
+-- A node's deletions.
+GRANT SELECT, UPDATE, DELETE ON TABLE public.changes TO likewise_sweep;
 
 -- A node's deletions.
 GRANT SELECT, UPDATE ON TABLE public.slots TO likewise_sweep;

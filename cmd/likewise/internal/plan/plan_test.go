@@ -165,7 +165,7 @@ func TestPlanIsExplainedAndStable(t *testing.T) {
 	require.NoError(t, p.Print(&out))
 	p.Explain(&out)
 	for _, says := range []string{
-		"46,296", "9,259 changes/s", "counted in 256 counter shards", "239 TB",
+		"46,296", "9,259 changes/s", "counted in 256 counter shards", "447 TB",
 		"writes, peak = 46,296/s\n    5,787/s × 8\n",
 		"changes of a transaction in us-east1 = 32.7\n    181/s × 181 ms, 1 at least\n",
 		"Set p95 < 100 ms in every region: no.",

@@ -38,7 +38,7 @@ func postgresRow(in Inputs) rowSizes {
 	v, u, k := text(in.VideoID), text(in.UserID), text(in.Key)
 	const int8s, int2, uuid, hash = 8.0, 2.0, 16.0, 1 + 32.0
 	return rowSizes{
-		reaction: reactionHeap(in) + index(int8s+v+u, randomFill),
+		reaction: reactionHeap(in) + index(int8s+v+u, randomFill) + index(aligned(u)+int8s+v, randomFill),
 		// slot, offset, ids, previous, next; version, counter_slot; attempt, then the time.
 		change: heap(aligned(2*int8s+v+u+2*int2)+aligned(2*int8s+uuid)+int8s) + index(2*int8s, growingFill),
 		// slot, ids, key, hash, previous, reaction; version, changed; expires_at.
@@ -86,7 +86,7 @@ func cockroachRow(in Inputs) rowSizes {
 		valueTag = 2.0
 	)
 	return rowSizes{
-		reaction: inKey + texts + v + u + number + offset + 2*number + moment,
+		reaction: 2*(inKey+texts+v+u+moment) + number + offset + 2*number, // with the index by user
 		change:   inKey + offset + 2*valueTag + v + u + 2*number + offset + 2*number + uuid + moment,
 		key:      inKey + texts + textInKey + v + u + k + hash + 2*number + offset + number + moment,
 		shard:    inKey + textInKey + v + number + 3*offset + moment,

@@ -39,6 +39,11 @@ const (
 	// AdminServiceVerifyVideoProcedure is the fully-qualified name of the AdminService's VerifyVideo
 	// RPC.
 	AdminServiceVerifyVideoProcedure = "/likewise.v1.AdminService/VerifyVideo"
+	// AdminServiceListReactionsProcedure is the fully-qualified name of the AdminService's
+	// ListReactions RPC.
+	AdminServiceListReactionsProcedure = "/likewise.v1.AdminService/ListReactions"
+	// AdminServiceEraseUserProcedure is the fully-qualified name of the AdminService's EraseUser RPC.
+	AdminServiceEraseUserProcedure = "/likewise.v1.AdminService/EraseUser"
 	// AdminServiceListAuditsProcedure is the fully-qualified name of the AdminService's ListAudits RPC.
 	AdminServiceListAuditsProcedure = "/likewise.v1.AdminService/ListAudits"
 )
@@ -54,6 +59,12 @@ type AdminServiceClient interface {
 	// VerifyVideo compares a video's stored counts with a recount of its reactions.
 	// It changes nothing. A video with millions of reactions needs a longer deadline.
 	VerifyVideo(context.Context, *v1.VerifyVideoRequest) (*v1.VerifyVideoResponse, error)
+	// ListReactions lists the users who like or dislike a video, in a fixed order without meaning.
+	// A reaction that does not change meanwhile appears on exactly one page.
+	// A node serves this call only on its --ops-listen address.
+	ListReactions(context.Context, *v1.ListReactionsRequest) (*v1.ListReactionsResponse, error)
+	// EraseUser is EraseMe for any user. A node serves this call only on its --ops-listen address.
+	EraseUser(context.Context, *v1.EraseUserRequest) (*v1.EraseUserResponse, error)
 	// ListAudits lists the repairs of counts, newest first.
 	ListAudits(context.Context, *v1.ListAuditsRequest) (*v1.ListAuditsResponse, error)
 }
@@ -82,6 +93,19 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
+		listReactions: connect.NewClient[v1.ListReactionsRequest, v1.ListReactionsResponse](
+			httpClient,
+			baseURL+AdminServiceListReactionsProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("ListReactions")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		eraseUser: connect.NewClient[v1.EraseUserRequest, v1.EraseUserResponse](
+			httpClient,
+			baseURL+AdminServiceEraseUserProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("EraseUser")),
+			connect.WithClientOptions(opts...),
+		),
 		listAudits: connect.NewClient[v1.ListAuditsRequest, v1.ListAuditsResponse](
 			httpClient,
 			baseURL+AdminServiceListAuditsProcedure,
@@ -96,6 +120,8 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 type adminServiceClient struct {
 	setVideoState *connect.Client[v1.SetVideoStateRequest, v1.SetVideoStateResponse]
 	verifyVideo   *connect.Client[v1.VerifyVideoRequest, v1.VerifyVideoResponse]
+	listReactions *connect.Client[v1.ListReactionsRequest, v1.ListReactionsResponse]
+	eraseUser     *connect.Client[v1.EraseUserRequest, v1.EraseUserResponse]
 	listAudits    *connect.Client[v1.ListAuditsRequest, v1.ListAuditsResponse]
 }
 
@@ -111,6 +137,24 @@ func (c *adminServiceClient) SetVideoState(ctx context.Context, req *v1.SetVideo
 // VerifyVideo calls likewise.v1.AdminService.VerifyVideo.
 func (c *adminServiceClient) VerifyVideo(ctx context.Context, req *v1.VerifyVideoRequest) (*v1.VerifyVideoResponse, error) {
 	response, err := c.verifyVideo.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListReactions calls likewise.v1.AdminService.ListReactions.
+func (c *adminServiceClient) ListReactions(ctx context.Context, req *v1.ListReactionsRequest) (*v1.ListReactionsResponse, error) {
+	response, err := c.listReactions.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// EraseUser calls likewise.v1.AdminService.EraseUser.
+func (c *adminServiceClient) EraseUser(ctx context.Context, req *v1.EraseUserRequest) (*v1.EraseUserResponse, error) {
+	response, err := c.eraseUser.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -137,6 +181,12 @@ type AdminServiceHandler interface {
 	// VerifyVideo compares a video's stored counts with a recount of its reactions.
 	// It changes nothing. A video with millions of reactions needs a longer deadline.
 	VerifyVideo(context.Context, *v1.VerifyVideoRequest) (*v1.VerifyVideoResponse, error)
+	// ListReactions lists the users who like or dislike a video, in a fixed order without meaning.
+	// A reaction that does not change meanwhile appears on exactly one page.
+	// A node serves this call only on its --ops-listen address.
+	ListReactions(context.Context, *v1.ListReactionsRequest) (*v1.ListReactionsResponse, error)
+	// EraseUser is EraseMe for any user. A node serves this call only on its --ops-listen address.
+	EraseUser(context.Context, *v1.EraseUserRequest) (*v1.EraseUserResponse, error)
 	// ListAudits lists the repairs of counts, newest first.
 	ListAudits(context.Context, *v1.ListAuditsRequest) (*v1.ListAuditsResponse, error)
 }
@@ -161,6 +211,19 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
+	adminServiceListReactionsHandler := connect.NewUnaryHandlerSimple(
+		AdminServiceListReactionsProcedure,
+		svc.ListReactions,
+		connect.WithSchema(adminServiceMethods.ByName("ListReactions")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	adminServiceEraseUserHandler := connect.NewUnaryHandlerSimple(
+		AdminServiceEraseUserProcedure,
+		svc.EraseUser,
+		connect.WithSchema(adminServiceMethods.ByName("EraseUser")),
+		connect.WithHandlerOptions(opts...),
+	)
 	adminServiceListAuditsHandler := connect.NewUnaryHandlerSimple(
 		AdminServiceListAuditsProcedure,
 		svc.ListAudits,
@@ -174,6 +237,10 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 			adminServiceSetVideoStateHandler.ServeHTTP(w, r)
 		case AdminServiceVerifyVideoProcedure:
 			adminServiceVerifyVideoHandler.ServeHTTP(w, r)
+		case AdminServiceListReactionsProcedure:
+			adminServiceListReactionsHandler.ServeHTTP(w, r)
+		case AdminServiceEraseUserProcedure:
+			adminServiceEraseUserHandler.ServeHTTP(w, r)
 		case AdminServiceListAuditsProcedure:
 			adminServiceListAuditsHandler.ServeHTTP(w, r)
 		default:
@@ -191,6 +258,14 @@ func (UnimplementedAdminServiceHandler) SetVideoState(context.Context, *v1.SetVi
 
 func (UnimplementedAdminServiceHandler) VerifyVideo(context.Context, *v1.VerifyVideoRequest) (*v1.VerifyVideoResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.VerifyVideo is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) ListReactions(context.Context, *v1.ListReactionsRequest) (*v1.ListReactionsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.ListReactions is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) EraseUser(context.Context, *v1.EraseUserRequest) (*v1.EraseUserResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.EraseUser is not implemented"))
 }
 
 func (UnimplementedAdminServiceHandler) ListAudits(context.Context, *v1.ListAuditsRequest) (*v1.ListAuditsResponse, error) {

@@ -59,6 +59,14 @@ const (
 	// ReactionServiceWatchCountsProcedure is the fully-qualified name of the ReactionService's
 	// WatchCounts RPC.
 	ReactionServiceWatchCountsProcedure = "/likewise.v1.ReactionService/WatchCounts"
+	// ReactionServiceListMyReactionsProcedure is the fully-qualified name of the ReactionService's
+	// ListMyReactions RPC.
+	ReactionServiceListMyReactionsProcedure = "/likewise.v1.ReactionService/ListMyReactions"
+	// ReactionServiceExportMyDataProcedure is the fully-qualified name of the ReactionService's
+	// ExportMyData RPC.
+	ReactionServiceExportMyDataProcedure = "/likewise.v1.ReactionService/ExportMyData"
+	// ReactionServiceEraseMeProcedure is the fully-qualified name of the ReactionService's EraseMe RPC.
+	ReactionServiceEraseMeProcedure = "/likewise.v1.ReactionService/EraseMe"
 )
 
 // ReactionServiceClient is a client for the likewise.v1.ReactionService service.
@@ -89,6 +97,14 @@ type ReactionServiceClient interface {
 	// values. The stream ends without an error when its node stops: open another one.
 	// GET /v1/reaction-counts:watch?videoIds=a&videoIds=b sends it as Server-Sent Events.
 	WatchCounts(context.Context, *v1.WatchCountsRequest) (*connect.ServerStreamForClient[v1.WatchCountsResponse], error)
+	// ListMyReactions lists the caller's likes and dislikes, newest first. A reaction
+	// that does not change meanwhile appears on exactly one page.
+	ListMyReactions(context.Context, *v1.ListMyReactionsRequest) (*v1.ListMyReactionsResponse, error)
+	// ExportMyData returns the caller's id and current reactions, in pages of 1,000.
+	ExportMyData(context.Context, *v1.ExportMyDataRequest) (*v1.ExportMyDataResponse, error)
+	// EraseMe removes the caller's reactions, and then the caller's id, from the database.
+	// It returns when the request is stored. The nodes finish it in the background.
+	EraseMe(context.Context, *v1.EraseMeRequest) (*v1.EraseMeResponse, error)
 }
 
 // NewReactionServiceClient constructs a client for the likewise.v1.ReactionService service. By
@@ -154,6 +170,26 @@ func NewReactionServiceClient(httpClient connect.HTTPClient, baseURL string, opt
 			connect.WithSchema(reactionServiceMethods.ByName("WatchCounts")),
 			connect.WithClientOptions(opts...),
 		),
+		listMyReactions: connect.NewClient[v1.ListMyReactionsRequest, v1.ListMyReactionsResponse](
+			httpClient,
+			baseURL+ReactionServiceListMyReactionsProcedure,
+			connect.WithSchema(reactionServiceMethods.ByName("ListMyReactions")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		exportMyData: connect.NewClient[v1.ExportMyDataRequest, v1.ExportMyDataResponse](
+			httpClient,
+			baseURL+ReactionServiceExportMyDataProcedure,
+			connect.WithSchema(reactionServiceMethods.ByName("ExportMyData")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		eraseMe: connect.NewClient[v1.EraseMeRequest, v1.EraseMeResponse](
+			httpClient,
+			baseURL+ReactionServiceEraseMeProcedure,
+			connect.WithSchema(reactionServiceMethods.ByName("EraseMe")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -167,6 +203,9 @@ type reactionServiceClient struct {
 	getCounts         *connect.Client[v1.GetCountsRequest, v1.GetCountsResponse]
 	batchGetCounts    *connect.Client[v1.BatchGetCountsRequest, v1.BatchGetCountsResponse]
 	watchCounts       *connect.Client[v1.WatchCountsRequest, v1.WatchCountsResponse]
+	listMyReactions   *connect.Client[v1.ListMyReactionsRequest, v1.ListMyReactionsResponse]
+	exportMyData      *connect.Client[v1.ExportMyDataRequest, v1.ExportMyDataResponse]
+	eraseMe           *connect.Client[v1.EraseMeRequest, v1.EraseMeResponse]
 }
 
 // SetReaction calls likewise.v1.ReactionService.SetReaction.
@@ -237,6 +276,33 @@ func (c *reactionServiceClient) WatchCounts(ctx context.Context, req *v1.WatchCo
 	return c.watchCounts.CallServerStream(ctx, connect.NewRequest(req))
 }
 
+// ListMyReactions calls likewise.v1.ReactionService.ListMyReactions.
+func (c *reactionServiceClient) ListMyReactions(ctx context.Context, req *v1.ListMyReactionsRequest) (*v1.ListMyReactionsResponse, error) {
+	response, err := c.listMyReactions.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ExportMyData calls likewise.v1.ReactionService.ExportMyData.
+func (c *reactionServiceClient) ExportMyData(ctx context.Context, req *v1.ExportMyDataRequest) (*v1.ExportMyDataResponse, error) {
+	response, err := c.exportMyData.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// EraseMe calls likewise.v1.ReactionService.EraseMe.
+func (c *reactionServiceClient) EraseMe(ctx context.Context, req *v1.EraseMeRequest) (*v1.EraseMeResponse, error) {
+	response, err := c.eraseMe.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
 // ReactionServiceHandler is an implementation of the likewise.v1.ReactionService service.
 type ReactionServiceHandler interface {
 	// SetReaction brings the caller's reaction to a video to the given state.
@@ -265,6 +331,14 @@ type ReactionServiceHandler interface {
 	// values. The stream ends without an error when its node stops: open another one.
 	// GET /v1/reaction-counts:watch?videoIds=a&videoIds=b sends it as Server-Sent Events.
 	WatchCounts(context.Context, *v1.WatchCountsRequest, *connect.ServerStream[v1.WatchCountsResponse]) error
+	// ListMyReactions lists the caller's likes and dislikes, newest first. A reaction
+	// that does not change meanwhile appears on exactly one page.
+	ListMyReactions(context.Context, *v1.ListMyReactionsRequest) (*v1.ListMyReactionsResponse, error)
+	// ExportMyData returns the caller's id and current reactions, in pages of 1,000.
+	ExportMyData(context.Context, *v1.ExportMyDataRequest) (*v1.ExportMyDataResponse, error)
+	// EraseMe removes the caller's reactions, and then the caller's id, from the database.
+	// It returns when the request is stored. The nodes finish it in the background.
+	EraseMe(context.Context, *v1.EraseMeRequest) (*v1.EraseMeResponse, error)
 }
 
 // NewReactionServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -326,6 +400,26 @@ func NewReactionServiceHandler(svc ReactionServiceHandler, opts ...connect.Handl
 		connect.WithSchema(reactionServiceMethods.ByName("WatchCounts")),
 		connect.WithHandlerOptions(opts...),
 	)
+	reactionServiceListMyReactionsHandler := connect.NewUnaryHandlerSimple(
+		ReactionServiceListMyReactionsProcedure,
+		svc.ListMyReactions,
+		connect.WithSchema(reactionServiceMethods.ByName("ListMyReactions")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	reactionServiceExportMyDataHandler := connect.NewUnaryHandlerSimple(
+		ReactionServiceExportMyDataProcedure,
+		svc.ExportMyData,
+		connect.WithSchema(reactionServiceMethods.ByName("ExportMyData")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	reactionServiceEraseMeHandler := connect.NewUnaryHandlerSimple(
+		ReactionServiceEraseMeProcedure,
+		svc.EraseMe,
+		connect.WithSchema(reactionServiceMethods.ByName("EraseMe")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/likewise.v1.ReactionService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case ReactionServiceSetReactionProcedure:
@@ -344,6 +438,12 @@ func NewReactionServiceHandler(svc ReactionServiceHandler, opts ...connect.Handl
 			reactionServiceBatchGetCountsHandler.ServeHTTP(w, r)
 		case ReactionServiceWatchCountsProcedure:
 			reactionServiceWatchCountsHandler.ServeHTTP(w, r)
+		case ReactionServiceListMyReactionsProcedure:
+			reactionServiceListMyReactionsHandler.ServeHTTP(w, r)
+		case ReactionServiceExportMyDataProcedure:
+			reactionServiceExportMyDataHandler.ServeHTTP(w, r)
+		case ReactionServiceEraseMeProcedure:
+			reactionServiceEraseMeHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -383,4 +483,16 @@ func (UnimplementedReactionServiceHandler) BatchGetCounts(context.Context, *v1.B
 
 func (UnimplementedReactionServiceHandler) WatchCounts(context.Context, *v1.WatchCountsRequest, *connect.ServerStream[v1.WatchCountsResponse]) error {
 	return connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.ReactionService.WatchCounts is not implemented"))
+}
+
+func (UnimplementedReactionServiceHandler) ListMyReactions(context.Context, *v1.ListMyReactionsRequest) (*v1.ListMyReactionsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.ReactionService.ListMyReactions is not implemented"))
+}
+
+func (UnimplementedReactionServiceHandler) ExportMyData(context.Context, *v1.ExportMyDataRequest) (*v1.ExportMyDataResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.ReactionService.ExportMyData is not implemented"))
+}
+
+func (UnimplementedReactionServiceHandler) EraseMe(context.Context, *v1.EraseMeRequest) (*v1.EraseMeResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.ReactionService.EraseMe is not implemented"))
 }

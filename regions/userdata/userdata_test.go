@@ -1,0 +1,80 @@
+package userdata
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/storage"
+	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
+)
+
+func TestMain(m *testing.M) { storagetest.Main(m) }
+
+type page interface {
+	GetReactions() []*likewisev1.ListedReaction
+	GetNextPageToken() string
+}
+
+// R55, R56: the writes of one batch have the same time, so the lists also have ties.
+func TestPagesListUnchangedReactionOnce(t *testing.T) {
+	const n = 60
+	store := storagetest.Store(t)
+	s := Service{Backend: NewBackend(store), Caller: func(context.Context) (storage.UserID, string) { return "ann", "" }}
+	for name, list := range map[string]struct {
+		set  func(id string, r storage.Reaction) storage.Set
+		read func(size int32, token string) (page, error)
+	}{
+		"by user": {
+			func(id string, r storage.Reaction) storage.Set { return jobtest.Set(id, "ann", r) },
+			func(size int32, token string) (page, error) {
+				return s.ListMyReactions(t.Context(), &likewisev1.ListMyReactionsRequest{PageSize: size, PageToken: token})
+			},
+		},
+		"by video": {
+			func(id string, r storage.Reaction) storage.Set { return jobtest.Set("cat", id, r) },
+			func(size int32, token string) (page, error) {
+				return s.ListReactions(t.Context(), &likewisev1.ListReactionsRequest{VideoId: "cat", PageSize: size, PageToken: token})
+			},
+		},
+	} {
+		jobtest.WriteMany(t, store, n, func(i int) storage.Set { return list.set(fmt.Sprint("fixed-", i), storage.Like) })
+		for _, changes := range []int{0, 10} {
+			for size, quietPages := range map[int32]int{0: 1, 1: n, n - 1: 2, n: 1, n + 1: 1} {
+				var fixed []string
+				var times []int64
+				pages := 0
+				for token := ""; pages == 0 || token != ""; pages++ {
+					jobtest.WriteMany(t, store, changes, func(i int) storage.Set { return list.set(fmt.Sprint("changing-", i), storage.Reaction((i+pages)%3)) })
+					p, err := list.read(size, token)
+					require.NoError(t, err)
+					for _, r := range p.GetReactions() {
+						times = append(times, -r.GetUpdatedAt().AsTime().UnixMicro())
+						if key := r.GetVideoId() + r.GetUserId(); strings.Contains(key, "fixed") {
+							fixed = append(fixed, key)
+						}
+					}
+					token = p.GetNextPageToken()
+				}
+				require.Len(t, fixed, n, "%s, size %d", name, size)
+				require.Len(t, slices.Compact(slices.Sorted(slices.Values(fixed))), n, "%s, size %d", name, size)
+				require.True(t, changes > 0 || pages == quietPages, "%s, size %d: %d pages", name, size, pages)
+				require.True(t, name != "by user" || slices.IsSorted(times), "newest first")
+			}
+		}
+	}
+}
+
+func TestDamagedPageTokenIsRefused(t *testing.T) {
+	for _, text := range []string{"x", "256 1 v u\n", "-1 1 v u\n", "1 -1 v u\n", "1 1 v \x00\n", "1 1 v \xff\n", "1 1 v u"} {
+		_, ok := decodePosition(base64.RawURLEncoding.EncodeToString([]byte(text)))
+		require.False(t, ok, "%q", text)
+	}
+}

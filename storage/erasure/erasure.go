@@ -1,0 +1,137 @@
+// Package erasure removes a user's reactions, and then the user's id, from the database.
+//
+// [Request] stores the erasure, and [Job] carries it out in the background. Reactions
+// that the user changes after the request stay. A restore can undo an erasure, so each
+// erasure has a [Receipt] for the log. [Repeat] erases the users of such receipts again.
+package erasure
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage"
+)
+
+// The first and the last step of an erasure. Each step between them is the next slot to anonymize.
+const (
+	removing = -1
+	complete = storage.Slots
+)
+
+// record is a row of the table erasures.
+type record struct {
+	Hash        string
+	User        storage.UserID
+	Salt        string
+	Cutoff      time.Time
+	Step        int64
+	RequestedAt time.Time
+}
+
+func readRecords(ctx context.Context, store *storage.Store, statement string, args ...any) ([]record, error) {
+	return storage.Collect(ctx, store.Transact, pgx.RowToStructByPos[record], statement, args...)
+}
+
+// hashKey is the secret of the table erasure_key.
+type hashKey string
+
+func readKey(ctx context.Context, store *storage.Store) (key hashKey, now time.Time, err error) {
+	err = store.Transact(ctx, func(_ context.Context, tx *storage.Tx) error {
+		tx.Queue("erasure_read_key").QueryRow(func(row pgx.Row) error { return row.Scan(&key, &now) })
+		return nil
+	})
+	return key, now, err
+}
+
+func (k hashKey) hash(user storage.UserID) string {
+	mac := hmac.New(sha256.New, []byte(k))
+	mac.Write([]byte(user))
+	return hex.EncodeToString(mac.Sum(nil)[:16])
+}
+
+// id identifies the key in receipts. No user has the empty id.
+func (k hashKey) id() string { return k.hash("")[:8] }
+
+// Request stores the erasure of a user. Repeating it is safe. It calls log before the
+// commit, so that no stored erasure lacks its receipt.
+func Request(ctx context.Context, store *storage.Store, user storage.UserID, log func(Receipt)) (Receipt, error) {
+	key, now, err := readKey(ctx, store)
+	if err != nil {
+		return Receipt{}, err
+	}
+	receipt := Receipt{keyID: key.id(), hash: key.hash(user), Cutoff: now}
+	log(receipt)
+	if err := save(ctx, store, receipt, user); err != nil {
+		return receipt, errors.Join(storage.ErrOutcomeUnknown, err)
+	}
+	return receipt, nil
+}
+
+// Restart runs a user's stored erasure again, with its stored cutoff.
+func Restart(ctx context.Context, store *storage.Store, user storage.UserID) error {
+	key, _, err := readKey(ctx, store)
+	if err != nil {
+		return err
+	}
+	return save(ctx, store, Receipt{hash: key.hash(user)}, user)
+}
+
+// save starts an erasure. Without a user, it only records a complete erasure, which imports respect.
+func save(ctx context.Context, store *storage.Store, receipt Receipt, user storage.UserID) error {
+	salt, step := rand.Text(), removing
+	if user == "" {
+		salt, step = "", complete
+	}
+	return store.Transact(ctx, func(_ context.Context, tx *storage.Tx) error {
+		tx.Queue("erasure_request", receipt.hash, user, salt, receipt.Cutoff, step)
+		return nil
+	})
+}
+
+// Progress returns the number of anonymized slots of the least advanced erasure.
+// The result is -1 while reactions are removed, and storage.Slots at the end.
+func Progress(ctx context.Context, store *storage.Store, receipts []Receipt) (int64, error) {
+	var hashes []string
+	for _, receipt := range receipts {
+		hashes = append(hashes, receipt.hash)
+	}
+	records, err := readRecords(ctx, store, "erasure_read", hashes)
+	if err == nil && len(records) < len(receipts) {
+		err = errors.New("the erasure is no longer stored, as after a restore: request it again")
+	}
+	step := int64(complete)
+	for _, r := range records {
+		step = min(step, r.Step)
+	}
+	return step, err
+}
+
+// Cutoffs returns the time of the last erasure for each of the users who has one.
+func Cutoffs(ctx context.Context, store *storage.Store, users []storage.UserID) (map[storage.UserID]time.Time, error) {
+	if found, err := readRecords(ctx, store, "erasure_find_any"); len(found) == 0 {
+		return nil, err // saves the hashing in a new database
+	}
+	key, _, err := readKey(ctx, store)
+	if err != nil {
+		return nil, err
+	}
+	byHash := make(map[string]storage.UserID, len(users))
+	for _, user := range users {
+		byHash[key.hash(user)] = user
+	}
+	records, err := readRecords(ctx, store, "erasure_read", slices.Collect(maps.Keys(byHash)))
+	cutoffs := map[storage.UserID]time.Time{}
+	for _, r := range records {
+		cutoffs[byHash[r.Hash]] = r.Cutoff
+	}
+	return cutoffs, err
+}

@@ -1,0 +1,5 @@
+//go:build unguarded
+
+package erasure
+
+var guardConsumers = true

@@ -1,0 +1,145 @@
+package erasure
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/time/rate"
+
+	"likewise/storage"
+	"likewise/storage/lists"
+)
+
+const (
+	// removalChunk is the number of removals that wait for a commit at once.
+	removalChunk = 64
+	// chunksPerTurn keeps a user with many reactions from delaying other erasures.
+	chunksPerTurn = 128
+)
+
+// Job carries out erasures. It stores its progress, and a second Job only repeats work.
+type Job struct {
+	store      *storage.Store
+	active     func() bool
+	log, audit *zap.Logger
+	age        *prometheus.GaugeVec
+	// pauseFactor is the ratio of pauses to work. It keeps the Job from slowing down writes.
+	pauseFactor time.Duration
+}
+
+// NewJob returns a Job that works while active returns true. It writes receipts to audit. registerer may be nil.
+func NewJob(store *storage.Store, active func() bool, log, audit *zap.Logger, registerer prometheus.Registerer) *Job {
+	return &Job{store: store, active: active, log: log, audit: audit, pauseFactor: 7, age: promauto.With(registerer).NewGaugeVec(prometheus.GaugeOpts{
+		Name: "likewise_erasure_pending_seconds", Help: "Age of the oldest erasure that this node is working on, by phase: remove or anonymize.",
+	}, []string{"phase"})}
+}
+
+// Run works until ctx ends. The Store must be running. Each phase has its own loop,
+// because counts should fall at once while anonymizing a long log takes hours.
+func (j *Job) Run(ctx context.Context) {
+	var phases sync.WaitGroup
+	phases.Go(func() { j.runPhase(ctx, "remove", removing, removing, j.removeAll) })
+	phases.Go(func() { j.runPhase(ctx, "anonymize", 0, complete, j.anonymize) })
+	phases.Wait()
+}
+
+// runPhase calls work with the pending erasures between two steps. work changes their Step, and runPhase stores it.
+func (j *Job) runPhase(ctx context.Context, phase string, first, last int64, work func(context.Context, []record) error) {
+	warn, age := rate.Sometimes{Interval: time.Minute}, j.age.WithLabelValues(phase)
+	for ctx.Err() == nil {
+		var pending []record
+		var err error
+		identity, oldest := j.store.Identity(), time.Duration(0)
+		if j.active() {
+			pending, err = readRecords(ctx, j.store, "erasure_list_pending", first, last)
+		}
+		for _, r := range pending {
+			oldest = max(oldest, j.store.Clock().Now().Sub(r.RequestedAt))
+		}
+		if err == nil {
+			age.Set(oldest.Seconds())
+		}
+		if len(pending) > 0 {
+			advanced := slices.Clone(pending)
+			err = errors.Join(work(ctx, advanced), j.saveSteps(ctx, identity, pending, advanced))
+		}
+		if err != nil && ctx.Err() == nil {
+			warn.Do(func() { j.log.Warn("erasure failed, and will be retried", zap.String("phase", phase), zap.Error(err)) })
+		}
+		if err != nil || len(pending) == 0 {
+			storage.Sleep(ctx, time.Second)
+		}
+	}
+}
+
+// saveSteps stores progress, unless a restore may have undone the work meanwhile.
+func (j *Job) saveSteps(ctx context.Context, identity string, before, after []record) error {
+	return j.store.Transact(ctx, func(ctx context.Context, tx *storage.Tx) error {
+		if err := tx.Flush(ctx); err != nil || tx.Identity() != identity {
+			return err
+		}
+		for i, r := range before {
+			if after[i].Step != r.Step {
+				tx.Queue("erasure_advance", r.Hash, r.RequestedAt, r.Step, after[i].Step)
+			}
+		}
+		return nil
+	})
+}
+
+// pause sleeps in proportion to the work since began.
+func (j *Job) pause(ctx context.Context, began time.Time) {
+	storage.Sleep(ctx, min(j.pauseFactor*time.Since(began), time.Second))
+}
+
+// removeAll gives each erasure one turn. A failed erasure does not stop the others.
+func (j *Job) removeAll(ctx context.Context, pending []record) error {
+	key, _, failed := readKey(ctx, j.store)
+	if failed != nil {
+		return failed
+	}
+	for i, r := range pending {
+		j.audit.Info("erasing a user", zap.Stringer("receipt", Receipt{key.id(), r.Hash, r.Cutoff}))
+		done, err := j.remove(ctx, r)
+		if failed = cmp.Or(failed, err); done {
+			pending[i].Step = 0
+		}
+	}
+	return failed
+}
+
+// remove sets reactions from before the cutoff to NONE. It reports whether it found the end.
+func (j *Job) remove(ctx context.Context, r record) (done bool, err error) {
+	last := lists.Entry{UpdatedAt: r.Cutoff}
+	for range chunksPerTurn {
+		began := time.Now()
+		entries, err := lists.ByUser(ctx, j.store, r.User, last, removalChunk)
+		if err != nil || len(entries) == 0 {
+			return err == nil, err
+		}
+		var removals errgroup.Group
+		for _, e := range entries {
+			removals.Go(func() error {
+				_, err := j.store.Set(ctx, storage.Set{Slot: e.Slot, Video: e.Video, User: e.User, Desired: storage.None, ExpectedVersion: &e.Version, Erasure: true})
+				if _, changed := errors.AsType[*storage.VersionMismatchError](err); changed {
+					return nil // the user has reacted again since the request
+				}
+				return err
+			})
+		}
+		if err := removals.Wait(); err != nil {
+			return false, err
+		}
+		last = entries[len(entries)-1]
+		j.pause(ctx, began)
+	}
+	return false, nil
+}

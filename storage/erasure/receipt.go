@@ -1,0 +1,110 @@
+package erasure
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"maps"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage"
+	"likewise/storage/lists"
+)
+
+// Receipt identifies an erasure without the user's id.
+type Receipt struct {
+	keyID, hash string
+	// Cutoff is the time of the request. Earlier reactions are erased.
+	Cutoff time.Time
+}
+
+const receiptPrefix = "likewise-erasure_"
+
+var receiptPattern = regexp.MustCompile(receiptPrefix + `(?:([0-9a-f]{8})_([0-9a-f]{32})_([0-9T:.-]+Z))?`)
+
+// String returns one word that no log format escapes. Later releases must be able to read it.
+func (r Receipt) String() string {
+	return receiptPrefix + r.keyID + "_" + r.hash + "_" + r.Cutoff.UTC().Format(time.RFC3339Nano)
+}
+
+// ReadReceipts returns each user's latest receipt in a log of any format. It also returns the numbers of
+// lines whose receipt is damaged or has another key. Such lines are no error, because clients can put text into a log.
+func ReadReceipts(ctx context.Context, store *storage.Store, log io.Reader) (receipts []Receipt, unusable []int, err error) {
+	key, _, err := readKey(ctx, store)
+	if err != nil {
+		return nil, nil, err
+	}
+	latest := map[string]Receipt{}
+	lines := bufio.NewScanner(log)
+	lines.Buffer(nil, 64<<20)
+	for number := 1; lines.Scan(); number++ {
+		for _, match := range receiptPattern.FindAllStringSubmatch(lines.Text(), -1) {
+			if cutoff, err := time.Parse(time.RFC3339Nano, match[3]); err != nil || match[1] != key.id() {
+				unusable = append(unusable, number)
+			} else if cutoff.After(latest[match[2]].Cutoff) {
+				latest[match[2]] = Receipt{match[1], match[2], cutoff}
+			}
+		}
+	}
+	return slices.Collect(maps.Values(latest)), unusable, lines.Err()
+}
+
+// Repeat requests the erasures that the database has lost, and returns how many of their users it found.
+// A hash cannot be reversed, so Repeat hashes every stored user id. It calls progress for each id.
+func Repeat(ctx context.Context, store *storage.Store, receipts []Receipt, progress func()) (found int, err error) {
+	key, _, err := readKey(ctx, store)
+	if err != nil {
+		return 0, err
+	}
+	lost, users := map[string]Receipt{}, map[string]storage.UserID{}
+	for _, receipt := range receipts {
+		lost[receipt.hash] = receipt
+	}
+	stored, err := readRecords(ctx, store, "erasure_read", slices.Collect(maps.Keys(lost)))
+	for _, r := range stored {
+		if !r.Cutoff.Before(lost[r.Hash].Cutoff) {
+			delete(lost, r.Hash)
+		}
+	}
+	if err != nil || len(lost) == 0 {
+		return 0, err
+	}
+	err = scanUsers(ctx, store, func(user storage.UserID) {
+		if receipt, ok := lost[key.hash(user)]; ok {
+			users[receipt.hash] = user
+		}
+		progress()
+	})
+	for hash, receipt := range lost {
+		if err == nil {
+			err = save(ctx, store, receipt, users[hash])
+		}
+	}
+	return len(users), err
+}
+
+// scanUsers visits the user id of every reaction, tombstone, change and idempotency record.
+func scanUsers(ctx context.Context, store *storage.Store, visit func(storage.UserID)) error {
+	type row struct {
+		Slot   storage.Slot
+		User   storage.UserID
+		Offset int64
+	}
+	scan := func(statement string, position func(row) any) error {
+		return lists.Walk(func(after row) ([]row, error) {
+			return storage.Collect(ctx, store.Snapshot, pgx.RowToStructByPos[row], statement, after.Slot, position(after))
+		}, func(r row) error { visit(r.User); return nil })
+	}
+	if err := scan("erasure_scan_changes", func(r row) any { return r.Offset }); err != nil {
+		return err
+	}
+	if err := scan("erasure_scan_idempotency", func(r row) any { return r.User }); err != nil {
+		return err
+	}
+	return lists.Walk(func(after lists.Entry) ([]lists.Entry, error) { return lists.All(ctx, store, after) },
+		func(e lists.Entry) error { visit(e.User); return nil })
+}

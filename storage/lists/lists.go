@@ -1,0 +1,68 @@
+// Package lists reads reactions page by page: of a user, of a video, or all of them.
+//
+// A page starts after the last entry of the previous page, not at an offset. So a
+// reaction that does not change is listed exactly once, while other reactions change.
+package lists
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage"
+)
+
+// slotsPerStatement bounds the rows that one statement of ByVideo sorts.
+const slotsPerStatement = 16
+
+// Entry is a row of the table reactions. The zero Entry is the position before the first page.
+type Entry struct {
+	Slot      storage.Slot
+	Video     storage.VideoID
+	User      storage.UserID
+	Reaction  storage.Reaction
+	Version   int64
+	UpdatedAt time.Time
+}
+
+// ByUser lists up to limit reactions of a user, newest first. It uses the UpdatedAt and Video of after.
+func ByUser(ctx context.Context, store *storage.Store, user storage.UserID, after Entry, limit int) ([]Entry, error) {
+	if after.UpdatedAt.IsZero() {
+		after.UpdatedAt = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
+	}
+	return storage.Collect(ctx, store.Read, pgx.RowToStructByPos[Entry], "lists_by_user", user, after.UpdatedAt, after.Video, limit)
+}
+
+// ByVideo lists up to limit reactions to a video, by slot and user. It uses the Slot and User of after.
+func ByVideo(ctx context.Context, store *storage.Store, video storage.VideoID, after Entry, limit int) (page []Entry, err error) {
+	for slots := range slices.Chunk(storage.AllSlots()[after.Slot:], slotsPerStatement) {
+		entries, err := storage.Collect(ctx, store.Read, pgx.RowToStructByPos[Entry], "lists_by_video", video, slots, after.User, limit-len(page))
+		if page, after.User = append(page, entries...), ""; err != nil || len(page) == limit {
+			return page, err
+		}
+	}
+	return page, nil
+}
+
+// All lists the next reactions and tombstones in key order. Only the last page is empty.
+func All(ctx context.Context, store *storage.Store, after Entry) ([]Entry, error) {
+	return storage.Collect(ctx, store.Snapshot, pgx.RowToStructByPos[Entry], "lists_all", after.Slot, after.Video, after.User)
+}
+
+// Walk calls visit for each row of each page, until a page is empty.
+func Walk[Row any](nextPage func(after Row) ([]Row, error), visit func(Row) error) error {
+	var last Row
+	for {
+		page, err := nextPage(last)
+		if err != nil || len(page) == 0 {
+			return err
+		}
+		for _, last = range page {
+			if err := visit(last); err != nil {
+				return err
+			}
+		}
+	}
+}

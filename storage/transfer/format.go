@@ -1,0 +1,177 @@
+// Package transfer imports and exports reactions as CSV or JSON lines.
+//
+// Each line has the fields user_id, video_id, reaction and created_at. An import is a
+// series of ordinary writes, so nodes keep serving, and counts are right at every moment.
+package transfer
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/csv"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"likewise/storage"
+	"likewise/storage/lists"
+)
+
+// fields are the texts of one line, in the order of fieldNames.
+type fields [4]string
+
+func fieldNames() fields { return fields{"user_id", "video_id", "reaction", "created_at"} }
+
+// otherNames are accepted too, because a site's own table often has them.
+func otherNames() fields { return fields{"user_id", "item_id", "value", "created_at"} }
+
+// ErrFormat means that a file cannot be read at all.
+var ErrFormat = errors.New("want JSON lines, or CSV with the header user_id,video_id,reaction,created_at")
+
+// line is one record of a file. If problem is not nil, the line is rejected.
+type line struct {
+	number  int
+	fields  fields
+	problem error
+}
+
+// newReader returns a function that reads the next line, or returns io.EOF.
+func newReader(file io.Reader) (func() (line, error), error) {
+	const byteOrderMark = "\uFEFF"
+	in := bufio.NewReader(file)
+	start, _ := in.Peek(512) // the next read repeats an error
+	if rest, found := bytes.CutPrefix(start, []byte(byteOrderMark)); found {
+		start = rest
+		_, _ = in.Discard(len(byteOrderMark))
+	}
+	if bytes.HasPrefix(bytes.TrimSpace(start), []byte("{")) {
+		return jsonReader(in), nil
+	}
+	return csvReader(csv.NewReader(in))
+}
+
+func csvReader(in *csv.Reader) (func() (line, error), error) {
+	header, err := in.Read()
+	if err != nil {
+		return nil, fmt.Errorf("%w: the header cannot be read: %w", ErrFormat, err)
+	}
+	var columns [len(fields{})]int
+	for i, name := range fieldNames() {
+		if columns[i] = cmp.Or(slices.Index(header, name)+1, slices.Index(header, otherNames()[i])+1) - 1; columns[i] < 0 {
+			return nil, fmt.Errorf("%w: the first line lacks %s", ErrFormat, name)
+		}
+	}
+	return func() (l line, err error) {
+		record, err := in.Read()
+		if broken, ok := errors.AsType[*csv.ParseError](err); ok {
+			if broken.Line > broken.StartLine {
+				broken.Err = fmt.Errorf("%w; all lines up to %d are rejected with it", broken.Err, broken.Line)
+			}
+			return line{number: broken.StartLine, problem: broken.Err}, nil
+		}
+		if err != nil {
+			return l, err
+		}
+		l.number, _ = in.FieldPos(0)
+		for i, column := range columns {
+			l.fields[i] = record[column]
+		}
+		return l, nil
+	}, nil
+}
+
+func jsonReader(in *bufio.Reader) func() (line, error) {
+	number := 0
+	return func() (line, error) {
+		for {
+			text, err := in.ReadBytes('\n')
+			if number++; len(bytes.TrimSpace(text)) > 0 && (err == nil || errors.Is(err, io.EOF)) {
+				f, problem := parseJSON(text)
+				return line{number, f, problem}, nil
+			}
+			if err != nil {
+				return line{}, err
+			}
+		}
+	}
+}
+
+// parseJSON accepts strings and numbers. A number keeps its exact digits.
+func parseJSON(text []byte) (f fields, err error) {
+	var object map[string]json.RawMessage
+	if json.Unmarshal(text, &object) != nil || !utf8.Valid(text) {
+		return f, errors.New("want one JSON object in UTF-8")
+	}
+	for i, name := range fieldNames() {
+		value, ok := object[name]
+		if !ok {
+			value = object[otherNames()[i]]
+		}
+		if json.Unmarshal(value, &f[i]) != nil && json.Unmarshal(value, (*json.Number)(&f[i])) != nil {
+			return f, fmt.Errorf("%s: want a string or a number", name)
+		}
+	}
+	return f, nil
+}
+
+// toSet checks the fields. The result lacks its slot.
+func (f fields) toSet(now time.Time) (set storage.Set, err error) {
+	var ok bool
+	if set.User, ok = storage.EncodeUserID(f[0]); !ok {
+		return set, errors.New("user_id: want 1 to 255 bytes of UTF-8")
+	}
+	if set.Video = storage.VideoID(f[1]); !set.Video.Valid() {
+		return set, errors.New("video_id: want 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |")
+	}
+	switch strings.ToUpper(f[2]) {
+	case "LIKE", "1":
+		set.Desired = storage.Like
+	case "DISLIKE", "-1":
+		set.Desired = storage.Dislike
+	default:
+		return set, fmt.Errorf("reaction: want LIKE, DISLIKE, 1 or -1, have %.20q", f[2])
+	}
+	set.ImportedTime, err = parseTime(f[3], now)
+	return set, err
+}
+
+// parseTime reads RFC 3339, and the forms that PostgreSQL and MySQL print. Without a zone, the time is in UTC.
+func parseTime(text string, now time.Time) (time.Time, error) {
+	for _, layout := range []string{"2006-01-02T15:04:05Z07", time.RFC3339, "2006-01-02T15:04:05", time.DateOnly} {
+		switch t, err := time.Parse(layout, strings.Replace(text, " ", "T", 1)); {
+		case err != nil:
+		case t.Unix() < 0 || t.After(now):
+			return t, fmt.Errorf("created_at: want a time between 1970 and now, have %.40q", text)
+		default:
+			return t.Truncate(time.Microsecond), nil // as stored, so that a second import finds the same time
+		}
+	}
+	return time.Time{}, fmt.Errorf("created_at: want a time such as 2024-05-01T12:00:00Z, have %.40q", text)
+}
+
+// Export writes the reactions of all pages in the format "csv" or "jsonl". It calls progress for each reaction.
+func Export(file io.Writer, format string, nextPage func(after lists.Entry) ([]lists.Entry, error), progress func()) error {
+	out, names := bufio.NewWriter(file), fieldNames()
+	table, objects := csv.NewWriter(out), json.NewEncoder(out)
+	if format == "csv" {
+		_ = table.Write(names[:]) // Flush returns the error
+	}
+	err := lists.Walk(nextPage, func(e lists.Entry) error {
+		if e.Reaction == storage.None {
+			return nil
+		}
+		progress()
+		f := fields{storage.DecodeUserID(e.User), string(e.Video), e.Reaction.String(), e.UpdatedAt.UTC().Format(time.RFC3339Nano)}
+		if format == "csv" {
+			return table.Write(f[:])
+		}
+		return objects.Encode(map[string]string{names[0]: f[0], names[1]: f[1], names[2]: f[2], names[3]: f[3]})
+	})
+	table.Flush()
+	return cmp.Or(err, out.Flush())
+}

@@ -1,0 +1,240 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/cenkalti/backoff/v5"
+	"github.com/jackc/pgx/v5"
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/time/rate"
+
+	"likewise/storage"
+	"likewise/storage/erasure"
+)
+
+const (
+	// chunkLines is the number of lines after which the import stores its progress.
+	chunkLines = 16_384
+	// inFlight is the number of writes that wait for a commit at once.
+	inFlight = 1536
+	// repeatWindow is the default lifetime of a tombstone. Afterwards, an undo no longer wins against the file.
+	repeatWindow = 24 * time.Hour
+)
+
+// ErrImportedBefore refuses a file that could bring undone reactions back.
+var ErrImportedBefore = errors.New("importing it again would bring back reactions that users have undone since")
+
+// Importer imports files. Only Again and Rate are optional.
+type Importer struct {
+	// Store must be running.
+	Store  *storage.Store
+	SlotOf func(storage.VideoID, storage.UserID) storage.Slot
+	// Again accepts a file whose import began more than 24 hours ago and has finished.
+	Again bool
+	// Rate limits the lines per second. 0 is unlimited.
+	Rate int
+	// Reject receives each rejected line. Progress receives the number of bytes that are done.
+	Reject   func(line int, reason error)
+	Progress func(done, total int64)
+}
+
+// Summary counts the lines of a file by their result.
+type Summary struct {
+	// Unchanged lines met an equal or newer reaction. Erased lines are older than their user's erasure.
+	// Skipped lines were done by an interrupted import.
+	Changed, Unchanged, Erased, Skipped, Rejected int
+}
+
+// run is the state of one import.
+type run struct {
+	Importer
+	Summary
+	hash     string
+	identity string // of the database
+	lastLine int    // of an interrupted import
+	now      time.Time
+	limiter  *rate.Limiter
+}
+
+// write is a valid line, and its result.
+type write struct {
+	line             int
+	set              storage.Set
+	changed, refused bool
+}
+
+// Import imports a file, or continues its interrupted import. It recognizes the file by its SHA-256.
+func (im Importer) Import(ctx context.Context, file *io.SectionReader) (Summary, error) {
+	next, err := newReader(file)
+	if err != nil {
+		return Summary{}, err
+	}
+	r := &run{Importer: im, limiter: rate.NewLimiter(cmp.Or(rate.Limit(im.Rate), rate.Inf), 1+im.Rate/100)}
+	err = r.begin(ctx, io.NewSectionReader(file, 0, file.Size()))
+	for err == nil {
+		var chunk []write
+		if chunk, err = r.readChunk(next); err != nil {
+			break
+		}
+		if len(chunk) == 0 {
+			return r.Summary, r.saveProgress(ctx, 0)
+		}
+		last := chunk[len(chunk)-1].line
+		if err = r.writeChunk(ctx, chunk); err == nil {
+			err = r.saveProgress(ctx, last)
+			position, _ := file.Seek(0, io.SeekCurrent) // cannot fail
+			r.Progress(position, file.Size())
+		}
+	}
+	return r.Summary, err
+}
+
+func (r *run) begin(ctx context.Context, file io.Reader) error {
+	hash := sha256.New()
+	if _, err := io.Copy(hash, file); err != nil {
+		return err
+	}
+	r.hash = hex.EncodeToString(hash.Sum(nil))
+	r.identity = r.Store.Identity()
+	var started time.Time
+	var finished bool
+	err := r.Store.Transact(ctx, func(_ context.Context, tx *storage.Tx) error {
+		tx.Queue("transfer_begin", r.hash, r.Again).QueryRow(func(row pgx.Row) error { return row.Scan(&started, &r.lastLine, &finished, &r.now) })
+		return nil
+	})
+	if err == nil && finished && r.now.Sub(started) > repeatWindow {
+		return fmt.Errorf("this file was imported at %s: %w", started.UTC().Format(time.RFC3339), ErrImportedBefore)
+	}
+	return err
+}
+
+// saveProgress stores the last line that is done. Line 0 marks the import as finished.
+func (r *run) saveProgress(ctx context.Context, line int) error {
+	return r.Store.Transact(ctx, func(ctx context.Context, tx *storage.Tx) error {
+		if err := tx.Flush(ctx); err != nil || tx.Identity() != r.identity {
+			return cmp.Or(err, errors.New("the database was restarted or restored, and may have lost lines"))
+		}
+		tx.Queue("transfer_save_progress", r.hash, line, line == 0)
+		return nil
+	})
+}
+
+// readChunk returns the next valid lines that are not done yet. It is empty at the end of the file.
+func (r *run) readChunk(next func() (line, error)) (chunk []write, err error) {
+	for len(chunk) < min(chunkLines, cmp.Or(r.Rate, chunkLines)) { // a slow import also stores its progress every second
+		l, err := next()
+		if errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		switch set, invalid := l.fields.toSet(r.now); {
+		case l.problem != nil || invalid != nil:
+			r.Rejected++
+			r.Reject(l.number, cmp.Or(l.problem, invalid))
+		case l.number <= r.lastLine:
+			r.Skipped++
+		default:
+			set.Slot = r.SlotOf(set.Video, set.User)
+			chunk = append(chunk, write{line: l.number, set: set})
+		}
+	}
+	return chunk, nil
+}
+
+// writeChunk writes in slot order. So a transaction locks few heads, and few live writes wait for it.
+func (r *run) writeChunk(ctx context.Context, chunk []write) error {
+	erased, err := r.erasedAmong(ctx, chunk)
+	if err != nil {
+		return err
+	}
+	kept := slices.DeleteFunc(chunk, erased)
+	r.Erased += len(chunk) - len(kept)
+	slices.SortFunc(kept, func(a, b write) int { return cmp.Or(compareWrites(a, b), a.line-b.line) })
+	chunk = slices.CompactFunc(kept, func(a, b write) bool { return compareWrites(a, b) == 0 }) // at equal times, the first line wins
+	r.Unchanged += len(kept) - len(chunk)
+	if err := r.commitAll(ctx, chunk); err != nil {
+		return err
+	}
+	if erased, err = r.erasedAmong(ctx, chunk); err != nil {
+		return err
+	}
+	restarted := map[storage.UserID]bool{}
+	for _, w := range chunk {
+		if user := w.set.User; erased(w) && !restarted[user] && err == nil { // the user was erased during this chunk
+			restarted[user], err = true, erasure.Restart(ctx, r.Store, user)
+		}
+	}
+	return err
+}
+
+func compareWrites(a, b write) int {
+	if a.set.Slot != b.set.Slot {
+		return cmp.Compare(a.set.Slot, b.set.Slot)
+	}
+	return cmp.Or(cmp.Compare(a.set.Video, b.set.Video), cmp.Compare(a.set.User, b.set.User), a.set.ImportedTime.Compare(b.set.ImportedTime))
+}
+
+func (r *run) commitAll(ctx context.Context, chunk []write) error {
+	writers, writing := errgroup.WithContext(ctx)
+	var taken atomic.Int64
+	for range min(inFlight, len(chunk)) {
+		writers.Go(func() (err error) {
+			for i := taken.Add(1); err == nil && i <= int64(len(chunk)); i = taken.Add(1) {
+				err = r.commit(writing, &chunk[i-1])
+			}
+			return err
+		})
+	}
+	if err := writers.Wait(); err != nil {
+		return err
+	}
+	for _, w := range chunk {
+		switch {
+		case w.refused:
+			r.Rejected++
+			r.Reject(w.line, errors.New("the video is disabled or deleted"))
+		case w.changed:
+			r.Changed++
+		default:
+			r.Unchanged++
+		}
+	}
+	return nil
+}
+
+// erasedAmong returns a predicate: is a line of the chunk older than its user's erasure?
+func (r *run) erasedAmong(ctx context.Context, chunk []write) (func(write) bool, error) {
+	users := make([]storage.UserID, len(chunk))
+	for i, w := range chunk {
+		users[i] = w.set.User
+	}
+	cutoffs, err := erasure.Cutoffs(ctx, r.Store, users)
+	return func(w write) bool { return w.set.ImportedTime.Before(cutoffs[w.set.User]) }, err
+}
+
+// commit retries for up to a minute. That is safe after any error, because a line never overwrites a newer reaction.
+func (r *run) commit(ctx context.Context, w *write) error {
+	if err := r.limiter.Wait(ctx); err != nil {
+		return err
+	}
+	_, err := backoff.Retry(ctx, func() (struct{}, error) {
+		result, err := r.Store.Set(ctx, w.set)
+		if _, w.refused = errors.AsType[*storage.VideoStateError](err); w.refused {
+			err = nil
+		}
+		w.changed = result.Changed
+		return struct{}{}, err
+	}, backoff.WithMaxElapsedTime(time.Minute))
+	return err
+}

@@ -1,0 +1,21 @@
+//go:build unguarded
+
+package transfer
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/storage"
+	"likewise/storage/storagetest/jobtest"
+)
+
+func TestNegativeImportOverwritesUndoWithoutTimeCheck(t *testing.T) {
+	t.Setenv("LIKEWISE_UNGUARDED", "import-time")
+	db := newDatabase(t)
+	jobtest.Write(t, db.store, "old-0", "user-0", storage.Like)
+	jobtest.Write(t, db.store, "old-0", "user-0", storage.None)
+	<-jobtest.Start(t, db.url).Done()
+	require.Equal(t, 1, db.number("SELECT reaction FROM reactions WHERE user_id = 'user-0'"))
+}

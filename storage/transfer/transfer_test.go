@@ -1,0 +1,170 @@
+package transfer
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"likewise/storage"
+	"likewise/storage/erasure"
+	"likewise/storage/lists"
+	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
+)
+
+const header = "user_id,video_id,reaction,created_at\n"
+
+var largeLines = jobtest.Size(chunkLines+500, 1_000_000)
+
+func TestMain(m *testing.M) {
+	jobtest.Main(m, func(ctx context.Context, store *storage.Store) {
+		go func() { _ = store.Run(ctx, ctx) }()
+		_, _, _ = importText(ctx, Importer{Store: store}, largeFile())
+	})
+}
+
+// largeFile has likes of 1,000 videos. A line of its second half likes the video "marker".
+func largeFile() string {
+	file := []byte(header)
+	for i := range largeLines {
+		video := fmt.Sprint("old-", i%1000)
+		if i == max(chunkLines, largeLines/2) {
+			video = "marker"
+		}
+		file = fmt.Appendf(file, "user-%d,%s,1,2020-01-01\n", i, video)
+	}
+	return string(file)
+}
+
+func importText(ctx context.Context, im Importer, text string) (sum Summary, rejected []string, err error) {
+	im.SlotOf = func(v storage.VideoID, u storage.UserID) storage.Slot {
+		return jobtest.Set(string(v), string(u), 0).Slot
+	}
+	im.Reject = func(line int, reason error) { rejected = append(rejected, fmt.Sprintf("%d %.10s", line, reason)) }
+	im.Progress = func(int64, int64) {}
+	sum, err = im.Import(ctx, io.NewSectionReader(strings.NewReader(text), 0, int64(len(text))))
+	return sum, rejected, err
+}
+
+type database struct {
+	testing.TB
+	url   string
+	store *storage.Store
+	conn  *pgx.Conn
+}
+
+func newDatabase(tb testing.TB) database {
+	url := storagetest.URL(tb)
+	return database{tb, url, storagetest.Open(tb, url), storagetest.Conn(tb, url)}
+}
+
+func (db database) number(sql string) int { return int(jobtest.Number(db, db.conn, sql)) }
+
+func (db database) load(text string, wantRejected ...string) Summary {
+	sum, rejected, err := importText(db.Context(), Importer{Store: db.store}, text)
+	require.NoError(db, err)
+	require.Equal(db, wantRejected, rejected)
+	return sum
+}
+
+func (db database) export(format string) string {
+	var out strings.Builder
+	require.NoError(db, Export(&out, format, func(after lists.Entry) ([]lists.Entry, error) { return lists.All(db.Context(), db.store, after) }, func() {}))
+	return out.String()
+}
+
+// R58
+func TestKilledImportContinuesAndSecondImportChangesNothing(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	stop := jobtest.Load(t, db.store, 4, 50*time.Millisecond, jobtest.Random(20, 1000))
+	jobtest.KillInTransaction(t, db.url, "INSERT INTO counter_shards SELECT 'marker', g, 0, 0, 1, now() FROM generate_series(0, 255) AS g")
+	require.Zero(t, jobtest.Drift(t, db.conn), "during the import")
+
+	jobtest.Exec(t, db.conn, "UPDATE likewise_imports SET started_at = now() - INTERVAL '25 hours'")
+	sum := db.load(largeFile())
+	require.GreaterOrEqual(t, sum.Skipped, chunkLines)
+	require.Less(t, sum.Skipped, largeLines)
+	stop()
+	require.Equal(t, largeLines, db.number("SELECT sum(likes) FROM counter_shards WHERE video_id NOT LIKE 'video-%'"))
+	require.Zero(t, jobtest.Drift(t, db.conn))
+
+	const state = "SELECT sum(hashtext(r::TEXT)) + (SELECT count(*) FROM changes) FROM reactions AS r"
+	before := db.number(state)
+	_, _, err := importText(t.Context(), Importer{Store: db.store}, largeFile())
+	require.ErrorIs(t, err, ErrImportedBefore)
+	sum, _, err = importText(t.Context(), Importer{Store: db.store, Again: true}, largeFile())
+	require.NoError(t, err)
+	require.Equal(t, Summary{Unchanged: largeLines}, sum)
+	require.Equal(t, before, db.number(state))
+}
+
+// R55, R58
+func TestNewestReactionUndoAndErasureWinAgainstFile(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	jobtest.Write(t, db.store, "cat", "undone", storage.Like)
+	jobtest.Write(t, db.store, "cat", "undone", storage.None)
+	_, err := erasure.Request(t.Context(), db.store, "erased", func(erasure.Receipt) {})
+	require.NoError(t, err)
+	for range 2 {
+		require.Equal(t, Summary{Unchanged: 1, Erased: 1}, db.load(header+"undone,cat,1,2020-01-01\nerased,cat,1,2020-01-01\n"))
+	}
+	for _, line := range []string{"-1,2019-01-01", "1,2020-01-01", "1,2022-01-01\nann,cat,-1,2022-01-01", "-1,2021-01-01", "-1,2022-01-01"} {
+		db.load(header + "ann,cat," + line)
+	}
+	require.Equal(t, header+"ann,cat,LIKE,2022-01-01T00:00:00Z\n", db.export("csv"))
+}
+
+// R55, R58
+func TestErasureAndRestoreDuringChunkAreNoticed(t *testing.T) {
+	t.Parallel()
+	db, failed := newDatabase(t), make(chan error, 1)
+	jobtest.Exec(t, db.conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE")
+	go func() {
+		_, _, err := importText(t.Context(), Importer{Store: db.store}, header+"ann,cat,1,2020-01-01")
+		failed <- err
+	}()
+	jobtest.UntilBlocking(t, db.conn)
+	_, err := erasure.Request(t.Context(), db.store, "ann", func(erasure.Receipt) {})
+	require.NoError(t, err)
+	jobtest.Exec(t, storagetest.Conn(t, db.url), "UPDATE erasures SET step = 256, user_id = '', salt = ''; TRUNCATE counter_shards") // TRUNCATE changes the identity, as a restore does
+	jobtest.Exec(t, db.conn, "ROLLBACK")
+	require.ErrorContains(t, <-failed, "restored")
+	require.Equal(t, -1, db.number("SELECT step FROM erasures WHERE user_id = 'ann'"))
+}
+
+// R58
+func TestImportRejectsBadLinesAndExportRoundTrips(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	jobtest.Exec(t, db.conn, "INSERT INTO videos VALUES ('closed', 2, 1, now())")
+	db.load("\uFEFF"+`id,value,item_id,user_id,created_at
+1,-1,"a,b","Zoë ""/""",2020-01-01 12:00:00.5+02
+2,0,cat,ann,2020-01-01
+3,1,c t,ann,2020-01-01
+4,1,cat,,2020-01-01
+5,1,cat,ann,2999-01-01
+6,1,cat
+7,1,closed,ann,2020-01-01`, "3 reaction: ", "4 video_id: ", "5 user_id: w", "6 created_at", "7 wrong numb", "8 the video ")
+	db.load(`{"user_id":9007199254740993,"item_id":7,"value":1,"created_at":"2020-01-01T00:00:00+05:30"}
+
+{"user_id":{}}
+[`, "3 user_id: w", "4 want one J")
+	want := db.export("csv")
+	require.Contains(t, want, `"Zoë ""/""","a,b",DISLIKE,2020-01-01T10:00:00.5Z`)
+	require.Contains(t, want, "9007199254740993,7,LIKE,2019-12-31T18:30:00Z")
+	for _, format := range []string{"csv", "jsonl"} {
+		other := newDatabase(t)
+		require.Equal(t, Summary{Changed: 2}, other.load(db.export(format)))
+		require.Equal(t, want, other.export("csv"))
+	}
+	_, _, err := importText(t.Context(), Importer{Store: db.store}, "ann,cat,1,2020-01-01")
+	require.ErrorIs(t, err, ErrFormat)
+}
