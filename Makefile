@@ -143,7 +143,7 @@ soak: build ## Break regions at random for a while, and check every promise (DUR
 	go build -o bin/e2e ./e2e/run
 	@exec ./bin/e2e soak --duration $(DURATION) $(REPEAT)
 
-JOBS ?= ./storage/projection ./storage/reconcile ./storage/retention ./storage/erasure ./storage/transfer
+JOBS ?= ./storage/projection ./storage/reconcile ./storage/retention ./storage/erasure ./storage/transfer ./regions/limits
 
 .PHONY: soak-jobs
 soak-jobs: ## Test the background jobs at full size, and measure whether they disturb writes (JOBS=)

@@ -48,10 +48,11 @@ func (s *Server) loadCounts(ctx context.Context, videos []storage.VideoID) []*li
 
 // watch serves WatchCounts over any protocol. A client is its token's user, or else its address.
 func (s *Server) watch(ctx context.Context, req *likewisev1.WatchCountsRequest, conn connect.StreamingHandlerConn) error {
-	client := s.cfg.TrustedProxies.Client(conn.Peer().Addr, conn.RequestHeader(), 32, 64)
-	if who, _ := callerFrom(ctx); who.user != "" && !visitor.IsID(who.subject) { // one address can collect many visitors' tokens
-		client = "user " + string(who.user)
+	if err := s.limitRead(ctx, conn.Peer(), conn.RequestHeader(), req); err != nil {
+		return err
 	}
+	who, _ := callerFrom(ctx)
+	client := s.clientOf(who, conn.Peer(), conn.RequestHeader())
 	videos, _ := distinct(req.GetVideoIds())
 	return s.hub.Watch(ctx, client, videos, func(message *likewisev1.WatchCountsResponse) error { return conn.Send(message) })
 }

@@ -16,6 +16,7 @@ import (
 
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/gateway"
+	"likewise/regions/limits"
 	"likewise/regions/userdata"
 	"likewise/routing"
 	"likewise/storage"
@@ -58,6 +59,8 @@ type Config struct {
 
 	// TrustedProxies tells the addresses of clients. If it is nil, no limit applies to an address.
 	TrustedProxies gateway.Proxies
+	// Limits are the limits of each client. The zero value has none.
+	Limits limits.Config
 	// WatchStreams and WatchStreamsPerClient limit the open WatchCounts calls. Defaults: 20,000 and 100.
 	WatchStreams, WatchStreamsPerClient int
 	// Visitors issues tokens to browsers without an account. It needs Auth.Secret and TrustedProxies.

@@ -161,7 +161,16 @@ func setToPeer(set storage.Set, patience time.Duration) *peerv1.SetItem {
 		IdempotencyKey:  set.IdempotencyKey,
 		ExpectedVersion: set.ExpectedVersion,
 		TimeoutMicros:   patience.Microseconds(),
+		OverLimit:       usageToPeer(set.OverLimit),
 	}
+}
+
+func usageToPeer(u storage.Usage) *peerv1.Usage {
+	return &peerv1.Usage{Reaction: u.Reaction, Video: u.Video, Key: u.Key}
+}
+
+func usageFromPeer(u *peerv1.Usage) storage.Usage {
+	return storage.Usage{Reaction: u.GetReaction(), Video: u.GetVideo(), Key: u.GetKey()}
 }
 
 func setFromPeer(item *peerv1.SetItem) (storage.Set, error) {
@@ -183,6 +192,7 @@ func setFromPeer(item *peerv1.SetItem) (storage.Set, error) {
 		Desired:         desired,
 		ExpectedVersion: item.ExpectedVersion,
 		IdempotencyKey:  item.GetIdempotencyKey(),
+		OverLimit:       usageFromPeer(item.GetOverLimit()),
 	}, nil
 }
 
@@ -217,6 +227,7 @@ func resultToPeer(r storage.Result) *peerv1.SetResult {
 		Changed:           r.Changed,
 		CommittedAtMicros: r.CommittedAt.UnixMicro(),
 		DatabaseIdentity:  r.Identity,
+		Used:              usageToPeer(r.Used),
 	}
 	if c := r.Counts; c != nil {
 		resp.Counts = &likewisev1.Counts{Likes: c.Likes, Dislikes: c.Dislikes, AsOf: timestamppb.New(c.AsOf)}
@@ -248,6 +259,7 @@ func resultFromPeer(resp *peerv1.SetResult) (storage.Result, error) {
 		Changed:     resp.GetChanged(),
 		CommittedAt: time.UnixMicro(resp.GetCommittedAtMicros()).UTC(),
 		Identity:    resp.GetDatabaseIdentity(),
+		Used:        usageFromPeer(resp.GetUsed()),
 	}
 	if c := resp.GetCounts(); c != nil {
 		result.Counts = &storage.Counts{Tally: storage.Tally{Likes: c.GetLikes(), Dislikes: c.GetDislikes()}, AsOf: c.GetAsOf().AsTime()}

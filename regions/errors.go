@@ -189,6 +189,10 @@ func mismatchToConnect(current storage.State) *connect.Error {
 
 // troubleToConnect maps what the service cannot do now. Nothing was applied.
 func troubleToConnect(err error) *connect.Error {
+	if over, ok := errors.AsType[*storage.LimitError](err); ok {
+		return retryable(connect.CodeResourceExhausted, over.Error(), over.RetryAfter,
+			&likewisev1.LimitExceeded{Limit: string(over.Limit), RetryAfter: durationpb.New(over.RetryAfter)})
+	}
 	if overloaded, ok := errors.AsType[*storage.OverloadedError](err); ok {
 		return retryable(connect.CodeResourceExhausted, "overloaded, nothing was changed; come back later", overloaded.RetryAfter)
 	}
@@ -279,11 +283,11 @@ func addDetail(err *connect.Error, message proto.Message) {
 
 // retryable says when to come back, in a detail, and in the header that HTTP
 // clients know, which takes whole seconds.
-func retryable(code connect.Code, sentence string, after time.Duration) *connect.Error {
+func retryable(code connect.Code, sentence string, after time.Duration, details ...proto.Message) *connect.Error {
 	if after <= 0 {
 		after = retrySoon
 	}
-	err := public(code, sentence, &likewisev1.RetryAfter{Delay: durationpb.New(after)})
+	err := public(code, sentence, append(details, &likewisev1.RetryAfter{Delay: durationpb.New(after)})...)
 	err.Meta().Set("Retry-After", strconv.Itoa(int(math.Ceil(after.Seconds()))))
 	return err
 }

@@ -75,6 +75,9 @@ func (r *router) set(ctx context.Context, set storage.Set) (storage.Result, erro
 		result, err := r.setAt(ctx, node, way.topology(), set)
 		switch judge(err) {
 		case served:
+			if isNew := result.Changed && result.Previous == storage.None; doubt != nil { // the earlier attempt may have used the limits
+				result.Used = storage.Usage{Reaction: isNew, Video: isNew, Key: true}
+			}
 			return result, nil
 		case refused:
 			if doubt != nil {

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/storage"
 )
 
 const (
@@ -40,6 +41,7 @@ func (s *Server) frontChain() []connect.Interceptor {
 		refuseUnread(),
 		authenticate(s.auth, s.cfg.accessTable()),
 		validate.NewInterceptor(validate.WithValidator(failFast{})),
+		connect.UnaryInterceptorFunc(s.limitCalls),
 	}
 }
 
@@ -144,6 +146,9 @@ func observe(log *zap.Logger, m *metrics) around {
 		reply := tell(ctx, err)
 		code := reportedCode(ctx, reply, err)
 		label = code.String()
+		if _, limited := errors.AsType[*storage.LimitError](err); limited && code == connect.CodeResourceExhausted {
+			label = "limit_exceeded" // one client must not raise the alert for overload
+		}
 		log.Log(levelOf(code), "call failed", zap.String("procedure", procedure), zap.Stringer("code", code), zap.Error(err))
 		return reply
 	}

@@ -131,7 +131,7 @@ func (s *Server) service() likewisev1connect.ReactionServiceHandler {
 	if s.deps.Service != nil {
 		return s.deps.Service
 	}
-	service := &reactionService{Service: s.userData(), watch: s.watch, readOwn: s.deps.ReadOwn, router: s.router, counts: s.counts, log: s.log, metrics: s.metrics}
+	service := &reactionService{Service: s.userData(), watch: s.watch, readOwn: s.deps.ReadOwn, router: s.router, limiter: s.limiter, counts: s.counts, log: s.log, metrics: s.metrics}
 	if !s.cfg.PrivateCounts {
 		service.httpMaxAge = s.cfg.HTTP.CountsMaxAge
 	}

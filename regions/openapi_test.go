@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/proto/openapi"
+	"likewise/regions/limits"
 	"likewise/storage"
 )
 
@@ -259,6 +260,11 @@ func situations(t *testing.T, name string, call restCall) []situation {
 		{private, func(n *node) { n.fail(errDatabaseDown) }, []restCall{call}},
 		{private, func(n *node) { n.fail(storage.ErrClosing) }, []restCall{call}},
 	}
+	limited := func(cfg *Config, _ *Deps) { cfg.PrivateCounts, cfg.Limits = true, limits.Config{Calls: 1, Erasures: 1} }
+	list = append(list, situation{limited, func(n *node) {
+		for n.limiter.Read(t.Context(), "user alice", 0) == nil { //nolint:revive // it empties the bucket
+		}
+	}, slices.Repeat([]restCall{call}, 4)})
 	if call.Body != "" {
 		list = append(list, situation{private, nothing, []restCall{
 			with(call, func(c *restCall) { c.Body = strings.Repeat(" ", maxBody+1) }),

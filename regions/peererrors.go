@@ -56,6 +56,8 @@ func fromDetail(code connect.Code, detail proto.Message) error {
 		return fromNotActive(code, detail)
 	case *likewisev1.IdempotencyKeyReused:
 		return &storage.KeyReusedError{Key: detail.GetIdempotencyKey()}
+	case *likewisev1.LimitExceeded:
+		return &storage.LimitError{Limit: storage.Limit(detail.GetLimit()), RetryAfter: detail.GetRetryAfter().AsDuration()}
 	case *likewisev1.RetryAfter:
 		return fromRetryAfter(code, detail.GetDelay().AsDuration())
 	case *peerv1.Leaving:

@@ -26,7 +26,7 @@ type access int
 
 const (
 	accessNobody access = iota
-	accessPublic        // everybody; a token is not even looked at
+	accessPublic        // everybody; an invalid token is ignored
 	accessCaller        // whose token names a user, or carries one of the scopes
 	accessUser          // whose token names a user
 	accessAdmin         // whose token carries ScopeAdmin and the claim 'sub'

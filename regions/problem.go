@@ -34,6 +34,7 @@ const (
 	kindMediaType
 	kindKeyReused
 	kindOverloaded
+	kindLimit
 	kindCanceled
 	kindInternal
 	kindNotServed
@@ -68,6 +69,8 @@ func (k problemKind) describe() (slug, title string, status int) {
 		return "unsupported-media-type", "The body is of a kind that is not read here", http.StatusUnsupportedMediaType
 	case kindKeyReused:
 		return "idempotency-key-reused", "The idempotency key was used for another request", http.StatusUnprocessableEntity
+	case kindLimit:
+		return "limit-exceeded", "The client has exceeded a limit", http.StatusTooManyRequests
 	case kindOverloaded:
 		return "overloaded", "There is too much to do at present", http.StatusTooManyRequests
 	case kindCanceled:
@@ -109,6 +112,7 @@ type problem struct {
 	Reaction   string             `json:"reaction,omitempty"`
 	Version    string             `json:"version,omitempty"`
 	State      string             `json:"state,omitempty"`
+	Limit      string             `json:"limit,omitempty"`
 	Violations []problemViolation `json:"violations,omitempty"`
 }
 
@@ -128,6 +132,8 @@ func refusalOf(err *connect.Error) *refusal {
 		switch said := message.(type) {
 		case *likewisev1.VersionMismatch:
 			kind = kindMismatch
+		case *likewisev1.LimitExceeded:
+			kind = kindLimit
 		case *likewisev1.VideoNotActive:
 			kind = kindNotActive
 			if said.GetState() == likewisev1.VideoState_DELETED {
@@ -186,6 +192,8 @@ func (r *refusal) problem() problem {
 			p.Reaction, p.Version = said.GetReaction().String(), strconv.FormatInt(said.GetVersion(), 10)
 		case *likewisev1.VideoNotActive:
 			p.State = said.GetState().String()
+		case *likewisev1.LimitExceeded:
+			p.Limit = said.GetLimit()
 		case *validate.Violations:
 			p.Violations = violationsOf(said)
 			if p.Detail == ruleSentence(said, protovalidate.FieldPathString) {

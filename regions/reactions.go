@@ -11,6 +11,7 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/gateway"
+	"likewise/regions/limits"
 	"likewise/regions/userdata"
 	"likewise/storage"
 )
@@ -19,6 +20,7 @@ import (
 type reactionService struct {
 	userdata.Service
 	router  *router
+	limiter *limits.Limiter
 	counts  *countCache
 	readOwn ownReader
 	watch   func(context.Context, *likewisev1.WatchCountsRequest, connect.StreamingHandlerConn) error
@@ -81,14 +83,19 @@ func (s *reactionService) write(ctx context.Context, said storage.Set) (*likewis
 	if err != nil {
 		return nil, err
 	}
-	s.counts.warm(ctx, set.Video)
-	result, err := s.router.set(ctx, set)
+	withCounts := s.counts.uncached((*likewisev1.GetCountsRequest)(nil), string(set.Video)) == 0 || s.limiter.AllowCacheMiss(userClient(set.User))
+	if withCounts {
+		s.counts.warm(ctx, set.Video)
+	}
+	result, err := s.limiter.Receive(ctx, set, s.router.set)
 	if err != nil {
 		return nil, err
 	}
 	answerETag(ctx, result.Version)
 	resp := resultToProto(result)
-	if counts, ok := s.counts.countsForReply(ctx, set.Video, result); ok {
+	if !withCounts {
+		s.counts.learn(set.Video, result)
+	} else if counts, ok := s.counts.countsForReply(ctx, set.Video, result); ok {
 		resp.Counts, resp.CountsIncludeChange = countsToProto(counts), true
 	}
 	return resp, nil
@@ -193,6 +200,7 @@ func setOf(ctx context.Context, said storage.Set) (storage.Set, error) {
 type youngRequest interface {
 	GetMaxStaleness() *durationpb.Duration
 	GetConsistencyToken() string
+	GetOwnReaction() bool
 }
 
 // boundOf says how old counts may be for a caller.

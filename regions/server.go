@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/limits"
 	"likewise/regions/watch"
 )
 
@@ -27,6 +28,7 @@ type Server struct {
 	auth    *authenticator
 	counts  *countCache
 	router  *router
+	limiter *limits.Limiter
 	hub     *watch.Hub
 	peers   *peerClient // nil: this node runs alone
 	health  *grpchealth.StaticChecker
@@ -80,7 +82,9 @@ func (s *Server) assemble() error {
 	var authErr, countsErr, peersErr, backErr, frontErr, opsErr error
 	s.auth, authErr = newAuthenticator(s.cfg.Auth, s.log, s.metrics)
 	s.counts, countsErr = newCountCache(s.deps.Store, s.deps.Clock, s.cfg.Counts, s.metrics)
+	s.limiter = limits.New(s.cfg.Limits, s.deps.Registerer)
 	if s.cfg.Peers != nil {
+		s.deps.Store = limitedStore{s.deps.Store, s.limiter} // a single node already sees all writes of a user
 		s.peers, peersErr = newPeerClient(s.cfg.Peers, avoided, s.metrics)
 		s.back, backErr = s.backServer()
 	}

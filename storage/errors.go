@@ -65,3 +65,39 @@ func (e *KeyReusedError) Error() string { return fmt.Sprintf("idempotency key %q
 
 // ErrRestored refuses the clean-up of a video whose state has changed since its deletion.
 var ErrRestored = errors.New("the video was restored")
+
+// Limit names a limit of one client, in the API and in metrics. Its flag is --limit- and the name.
+type Limit string
+
+// The limits.
+const (
+	LimitReactions   Limit = "reactions"
+	LimitVideos      Limit = "videos"
+	LimitKeys        Limit = "keys"
+	LimitErasures    Limit = "erasures"
+	LimitCalls       Limit = "calls"
+	LimitCacheMisses Limit = "cache-misses"
+)
+
+// AllLimits lists the limits.
+func AllLimits() []Limit {
+	return []Limit{LimitReactions, LimitVideos, LimitKeys, LimitErasures, LimitCalls, LimitCacheMisses}
+}
+
+// LimitError refuses a client that has exceeded a limit. Nothing was applied.
+type LimitError struct {
+	Limit      Limit
+	RetryAfter time.Duration
+}
+
+// Error returns a text that clients may read.
+func (e *LimitError) Error() string {
+	return fmt.Sprintf("limit '%s' exceeded, nothing was changed: %s", e.Limit, map[Limit]string{
+		LimitReactions:   "too many new reactions a second; retry later",
+		LimitVideos:      "too many new videos a day; retry later",
+		LimitKeys:        "too many idempotency keys a day; repeat the write without a key, or retry later",
+		LimitErasures:    "too many erasures a day; retry later",
+		LimitCalls:       "too many reads a second; retry later",
+		LimitCacheMisses: "too many ids a second that are not cached; retry later",
+	}[e.Limit])
+}

@@ -165,11 +165,31 @@ func (p *plan) apply(set Set, snap snapshot, counterSlot func(VideoID, Slot) Slo
 		}
 		r.updatedAt, p.rows[set.key()] = imported, r // also for an equal reaction, so that the order of a file's lines does not matter
 	}
+	isNew := r.Reaction == None && set.Desired != None
+	used := Usage{Reaction: isNew, Video: isNew && r.Version == 0, Key: set.IdempotencyKey != ""}
+	if limit := used.exceeds(set.OverLimit); limit != "" {
+		return verdict{err: &LimitError{Limit: limit}}
+	}
 	v := p.transit(set, r, snap, counterSlot)
 	if set.IdempotencyKey != "" {
 		p.records[set.recordKey()] = record{hash: set.hash(), result: v.result}
 	}
+	v.result.Used = used
 	return v
+}
+
+// exceeds returns a limit that is marked in both u and exhausted, or "".
+func (u Usage) exceeds(exhausted Usage) Limit {
+	switch {
+	case u.Video && exhausted.Video:
+		return LimitVideos
+	case u.Key && exhausted.Key:
+		return LimitKeys
+	case u.Reaction && exhausted.Reaction:
+		return LimitReactions
+	default:
+		return ""
+	}
 }
 
 func (p *plan) record(set Set, snap snapshot) (record, bool) {

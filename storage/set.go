@@ -28,6 +28,20 @@ type Set struct {
 	// ImportedTime, if not zero, becomes the row's updated_at. The write is a no-op
 	// if the key has a row or a tombstone of that time or later.
 	ImportedTime time.Time
+
+	// OverLimit marks the limits that the user has exhausted. The write fails with a
+	// LimitError only if it would count against one of them.
+	OverLimit Usage
+}
+
+// Usage has one flag for each limit on writes.
+type Usage struct {
+	// Reaction is a change from NONE to LIKE or DISLIKE.
+	Reaction bool
+	// Video is a new reaction whose key has neither a row nor a tombstone.
+	Video bool
+	// Key is a new idempotency record.
+	Key bool
 }
 
 // Result is what a Set led to.
@@ -36,6 +50,9 @@ type Result struct {
 	Reaction Reaction
 	Version  int64
 	Changed  bool
+
+	// Used marks the limits that the write counts against. A repeated idempotency key counts against none.
+	Used Usage
 
 	// CommittedAt is the database's clock, read after the commit. A count whose
 	// as-of is later includes this write.

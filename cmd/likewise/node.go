@@ -15,6 +15,7 @@ import (
 	"likewise/cmd/likewise/internal/demo"
 	"likewise/regions"
 	"likewise/regions/gateway"
+	"likewise/regions/limits"
 	"likewise/regions/userdata"
 	"likewise/routing"
 	"likewise/storage"
@@ -301,6 +302,10 @@ func (n *node) serverConfig() regions.Config {
 		Counts: regions.CountsConfig{
 			Videos: f.CountsVideos, RefreshAfter: f.CountsRefresh, MaxAge: f.CountsMaxAge, MaxStale: f.CountsMaxStale,
 			MaxClockOffset: f.MaxClockOffset,
+		},
+		Limits: limits.Config{
+			Reactions: f.LimitReactions, Videos: f.LimitVideos, Keys: f.LimitKeys, Erasures: f.LimitErasures,
+			Calls: f.LimitCalls, CacheMisses: f.LimitCacheMisses,
 		},
 		TrustedProxies: proxies, Visitors: f.Visitors, WatchStreams: f.WatchStreams, WatchStreamsPerClient: f.WatchStreamsPerClient,
 	}

@@ -66,13 +66,20 @@ type serveCmd struct {
 	DrainDelay   time.Duration `default:"0s" group:"limits" help:"How long the node serves as usual after a stop signal, while /healthz answers 503. Set it to twice the load balancer's check interval. Default ${default}."`
 	DrainTimeout time.Duration `default:"10s" group:"limits" help:"How long calls in flight, and what they left to be committed, may go on after a stop signal and --drain-delay. 0 takes the default, ${default}."`
 
-	CommitWorkers         int           `placeholder:"N" group:"limits" help:"Transactions in flight, on PostgreSQL twice as many in a crowd. Each worker owns a part of the slots. 0 takes the default of the database, 1 on PostgreSQL and 32 on CockroachDB, where each waits for a quorum."`
-	CommitBatch           int           `default:"512" placeholder:"N" group:"limits" help:"Most reactions of one transaction. 0 takes the default, ${default}."`
-	CommitQueue           int           `default:"4096" placeholder:"N" group:"limits" help:"Most reactions that wait at one worker; more are refused at once as RESOURCE_EXHAUSTED. 0 takes the default, ${default}."`
-	IdempotencyLifetime   time.Duration `default:"24h" group:"limits" help:"How long the result of a write with an idempotency key is kept. 0 takes the default, ${default}."`
-	WatchStreams          int           `default:"20000" placeholder:"N" group:"limits" help:"Most open streams of live counts. 0 takes the default, ${default}."`
-	WatchStreamsPerClient int           `default:"100" placeholder:"N" group:"limits" help:"Most such streams of one user, or of one address with --trusted-proxies. A stream counts once for every 20 videos. 0 takes the default, ${default}."`
-	ReadConnections       int           `default:"8" placeholder:"N" group:"limits" help:"Most database connections for reads; --commit-workers decides those for writes. 0 takes the default, ${default}."`
+	CommitWorkers       int           `placeholder:"N" group:"limits" help:"Transactions in flight, on PostgreSQL twice as many in a crowd. Each worker owns a part of the slots. 0 takes the default of the database, 1 on PostgreSQL and 32 on CockroachDB, where each waits for a quorum."`
+	CommitBatch         int           `default:"512" placeholder:"N" group:"limits" help:"Most reactions of one transaction. 0 takes the default, ${default}."`
+	CommitQueue         int           `default:"4096" placeholder:"N" group:"limits" help:"Most reactions that wait at one worker; more are refused at once as RESOURCE_EXHAUSTED. 0 takes the default, ${default}."`
+	IdempotencyLifetime time.Duration `default:"24h" group:"limits" help:"How long the result of a write with an idempotency key is kept. 0 takes the default, ${default}."`
+	LimitReactions      int           `default:"10" placeholder:"N" group:"limits" help:"New likes and dislikes of one user a second, with a burst of five seconds. Undo, switch and no-op always pass. 0 turns it off. Default ${default}."`
+	LimitVideos         int           `default:"2000" placeholder:"N" group:"limits" help:"Videos a day to which one user reacts for the first time. 0 turns it off. Default ${default}."`
+	LimitKeys           int           `default:"5000" placeholder:"N" group:"limits" help:"New idempotency keys of one user a day. 0 turns it off. Default ${default}."`
+	LimitErasures       int           `default:"10" placeholder:"N" group:"limits" help:"Requests of one user a day to be erased. 0 turns it off. Default ${default}."`
+	LimitCalls          int           `default:"200" placeholder:"N" group:"limits" help:"Reads a second of one user, or of one address with --trusted-proxies. 0 turns it off. Default ${default}."`
+	LimitCacheMisses    int           `default:"1000" placeholder:"N" group:"limits" help:"Ids a second that such reads take from the database. 0 turns it off. Default ${default}."`
+
+	WatchStreams          int `default:"20000" placeholder:"N" group:"limits" help:"Most open streams of live counts. 0 takes the default, ${default}."`
+	WatchStreamsPerClient int `default:"100" placeholder:"N" group:"limits" help:"Most such streams of one user, or of one address with --trusted-proxies. A stream counts once for every 20 videos. 0 takes the default, ${default}."`
+	ReadConnections       int `default:"8" placeholder:"N" group:"limits" help:"Most database connections for reads; --commit-workers decides those for writes. 0 takes the default, ${default}."`
 
 	ReconcileRate     int           `default:"20" placeholder:"N" group:"jobs" help:"Videos a second whose counts this node checks and repairs. Every 2,500 reactions count as one more video. 0 turns it off. Default ${default}."`
 	SweepRate         int           `default:"50000" placeholder:"N" group:"jobs" help:"The most old changes, tombstones and idempotency records that this node deletes in a second. 0 turns it off. Default ${default}."`

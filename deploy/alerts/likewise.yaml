@@ -60,6 +60,14 @@ groups:
           summary: "{{ $labels.region }} refuses calls because its queues are full"
           description: Commits are slower than what arrives. See likewise_storage_commit_seconds and likewise_storage_batch_sets.
 
+      - alert: LikewiseLimitsRefuse
+        expr: sum by (limit) (rate(likewise_limits_refusals_total[5m])) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "clients keep exceeding --limit-{{ $labels.limit }}"
+          description: A client is abusive or broken, or the limit is too low. Look for status 429 in your proxy's log.
+
       - alert: LikewiseDatabaseOutage
         expr: sum by (region) (rate(likewise_storage_attempt_failures_total{class="outage"}[5m])) > 0.1
         for: 5m

@@ -41,6 +41,8 @@ paths:
                     $ref: '#/components/responses/InvalidRequest'
                 "401":
                     $ref: '#/components/responses/Unauthenticated'
+                "429":
+                    $ref: '#/components/responses/Overloaded'
                 "499":
                     $ref: '#/components/responses/Canceled'
                 "500":
@@ -73,6 +75,8 @@ paths:
                     $ref: '#/components/responses/InvalidRequest'
                 "401":
                     $ref: '#/components/responses/Unauthenticated'
+                "429":
+                    $ref: '#/components/responses/Overloaded'
                 "499":
                     $ref: '#/components/responses/Canceled'
                 "500":
@@ -119,6 +123,8 @@ paths:
                     $ref: '#/components/responses/InvalidRequest'
                 "401":
                     $ref: '#/components/responses/Unauthenticated'
+                "429":
+                    $ref: '#/components/responses/Overloaded'
                 "499":
                     $ref: '#/components/responses/Canceled'
                 "500":
@@ -179,6 +185,8 @@ paths:
                     $ref: '#/components/responses/Unauthenticated'
                 "403":
                     $ref: '#/components/responses/PermissionDenied'
+                "429":
+                    $ref: '#/components/responses/Overloaded'
                 "499":
                     $ref: '#/components/responses/Canceled'
                 "500":
@@ -218,6 +226,8 @@ paths:
                     $ref: '#/components/responses/TooLarge'
                 "415":
                     $ref: '#/components/responses/UnsupportedMediaType'
+                "429":
+                    $ref: '#/components/responses/Overloaded'
                 "499":
                     $ref: '#/components/responses/Canceled'
                 "500":
@@ -256,6 +266,8 @@ paths:
                     $ref: '#/components/responses/TooLarge'
                 "415":
                     $ref: '#/components/responses/UnsupportedMediaType'
+                "429":
+                    $ref: '#/components/responses/Overloaded'
                 "499":
                     $ref: '#/components/responses/Canceled'
                 "500":
@@ -392,6 +404,8 @@ paths:
                     $ref: '#/components/responses/Unauthenticated'
                 "410":
                     $ref: '#/components/responses/VideoDeleted'
+                "429":
+                    $ref: '#/components/responses/Overloaded'
                 "499":
                     $ref: '#/components/responses/Canceled'
                 "500":
@@ -512,6 +526,8 @@ paths:
                     $ref: '#/components/responses/PermissionDenied'
                 "410":
                     $ref: '#/components/responses/VideoDeleted'
+                "429":
+                    $ref: '#/components/responses/Overloaded'
                 "499":
                     $ref: '#/components/responses/Canceled'
                 "500":
@@ -774,7 +790,7 @@ components:
                 application/problem+json:
                     schema:
                         $ref: '#/components/schemas/Problem'
-            description: urn:likewise:problem:overloaded. There is too much to do; nothing was changed.
+            description: 'urn:likewise:problem:overloaded: the node has too much to do. urn:likewise:problem:limit-exceeded: this client has exceeded a limit. Nothing was changed.'
             headers:
                 Retry-After:
                     $ref: '#/components/headers/RetryAfter'
@@ -1143,6 +1159,9 @@ components:
                     type: string
                 detail:
                     description: What to do about it.
+                    type: string
+                limit:
+                    description: 'Of limit-exceeded: the name of the limit.'
                     type: string
                 reaction:
                     description: 'Of version-mismatch: what the reaction is.'

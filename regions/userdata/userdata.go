@@ -21,9 +21,10 @@ import (
 	"likewise/storage/lists"
 )
 
+// The page sizes of a list that names none, and of an export.
 const (
-	defaultPageSize = 100
-	exportPageSize  = 1000
+	DefaultPageSize = 100
+	ExportPageSize  = 1000
 )
 
 // Service implements a part of ReactionService and a part of AdminService.
@@ -61,7 +62,7 @@ func (s Service) ListMyReactions(ctx context.Context, req *likewisev1.ListMyReac
 
 // ExportMyData returns the caller's reactions in large pages.
 func (s Service) ExportMyData(ctx context.Context, req *likewisev1.ExportMyDataRequest) (*likewisev1.ExportMyDataResponse, error) {
-	page, err := s.ListMyReactions(ctx, &likewisev1.ListMyReactionsRequest{PageToken: req.GetPageToken(), PageSize: exportPageSize})
+	page, err := s.ListMyReactions(ctx, &likewisev1.ListMyReactionsRequest{PageToken: req.GetPageToken(), PageSize: ExportPageSize})
 	return &likewisev1.ExportMyDataResponse{Reactions: page.GetReactions(), NextPageToken: page.GetNextPageToken()}, err
 }
 
@@ -106,7 +107,7 @@ func readPage(token string, size int32, list func(after lists.Entry, limit int) 
 	if !ok {
 		return nil, "", connect.NewError(connect.CodeInvalidArgument, errors.New("page_token must be the next_page_token of an earlier reply"))
 	}
-	limit := cmp.Or(int(size), defaultPageSize)
+	limit := cmp.Or(int(size), DefaultPageSize)
 	entries, err := list(after, limit+1)
 	if len(entries) > limit {
 		entries, next = entries[:limit], encodePosition(entries[limit-1])

@@ -52,6 +52,9 @@ type Config struct {
 	// JWTSecret signs the users' tokens. Empty: the nodes run with
 	// --dev-secret, so that "likewise token" mints them.
 	JWTSecret string
+	// DefaultLimits keeps the default limits of each client. Otherwise the nodes count
+	// against very high limits, because simulated users are much faster than people.
+	DefaultLimits bool
 	// Args are further arguments of every "likewise serve".
 	Args []string
 	// Env are further environment variables of every node, as NAME=value. A

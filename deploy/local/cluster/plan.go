@@ -162,5 +162,10 @@ func (c *Cluster) environment(databaseURL string) []string {
 	if c.config.JWTSecret != "" {
 		env = append(env, "LIKEWISE_JWT_SECRET="+c.config.JWTSecret)
 	}
+	if !c.config.DefaultLimits {
+		for _, limit := range []string{"REACTIONS", "VIDEOS", "KEYS", "CALLS", "CACHE_MISSES"} {
+			env = append(env, "LIKEWISE_LIMIT_"+limit+"=100000000")
+		}
+	}
 	return append(env, c.config.Env...)
 }

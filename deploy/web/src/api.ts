@@ -25,7 +25,7 @@ export interface WriteReply {
   committedAt?: string;
 }
 
-/** One click. All its attempts have the same idempotency key and user. */
+/** One click. All its attempts have the same user and idempotency key. Beyond the quota of keys, they have no key. */
 export interface Intent {
   reaction: Reaction;
   key: string;

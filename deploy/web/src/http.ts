@@ -5,7 +5,7 @@ const maxBackoff = 60_000;
 
 /** A reply with an error status. */
 export class StatusError extends Error {
-  constructor(readonly status: number, message: string, readonly retryAfter = 0) {
+  constructor(readonly status: number, message: string, readonly retryAfter = 0, readonly limit = '') {
     super(message);
   }
 }
@@ -32,7 +32,7 @@ export async function open(url: string, init: RequestInit): Promise<Response> {
   if (response.ok) return response;
   const problem = await response.json().catch(() => null);
   const retryAfter = Number(response.headers.get('Retry-After')) * 1000 || 0;
-  throw new StatusError(response.status, problem?.detail ?? `HTTP status ${response.status}`, retryAfter);
+  throw new StatusError(response.status, problem?.detail ?? `HTTP status ${response.status}`, retryAfter, problem?.limit);
 }
 
 /** Returns the body of the reply. */

@@ -4,7 +4,7 @@
 // The counts of the other users come only from counts for which the included own reaction is known.
 import type { Counts, Reaction, Video, View } from '../likewise';
 import type { Api, Intent, Outcome, WireCounts } from './api';
-import { backoff, isOffline, isTemporary, randomId, sleep, statusOf, untilOnline } from './http';
+import { backoff, isOffline, isTemporary, randomId, sleep, StatusError, statusOf, untilOnline } from './http';
 
 const maxAttempts = 5;
 const otherTabTimeout = 30_000; // a closed tab never reports the end of its write
@@ -175,7 +175,10 @@ export class VideoState implements Video {
         else this.#stale = true;
         return;
       } catch (error) {
-        if (!statusOf(error) && isOffline()) await untilOnline();
+        const limit = error instanceof StatusError && error.limit;
+        if (limit === 'videos') throw error; // the wait would be too long for a pending click
+        if (limit === 'keys' && intent.attempts === 1) intent.key = ''; // no earlier attempt can still commit
+        else if (!statusOf(error) && isOffline()) await untilOnline();
         else if (isTemporary(error) && ++failures < maxAttempts) await sleep(backoff(failures, error));
         else throw error;
       }

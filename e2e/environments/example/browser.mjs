@@ -190,6 +190,16 @@ describe('like-button', { concurrency: 3 }, () => {
     await until(() => visit.streams.size, 1);
   });
 
+  scenario('an undo passes after the quota of idempotency keys is used up', async (visit) => {
+    Object.assign(visit, { node: privateNode, expectedErrors: /status of (401|429)/ });
+    const page = await openReady(visit);
+    for (const state of ['1/0 like ready', '0/0 none ready']) {
+      await click(page, 'like');
+      await shows(page, state);
+    }
+    assert.equal(visit.count(/^PUT/), 3);
+  });
+
   scenario("a node with a stale cache shows the user's reaction from another node", async (visit) => {
     visit.node = staleNode;
     const page = await openReady(visit);

@@ -38,7 +38,7 @@ func TestButtonInChromium(t *testing.T) {
 		return nodetest.Start(t, cfg)
 	}
 	node := start("--visitors", "--trusted-proxies", "none")
-	private := start("--private-counts")
+	private := start("--private-counts", "--limit-keys", "1")
 	stale := start("--counts-refresh", "5m", "--counts-max-age", "10m", "--counts-max-stale", "10m")
 	nodetest.Exec(t, nodetest.Connect(t, cfg.DatabaseURL), `
 		INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)

@@ -1819,6 +1819,62 @@ func (x *RetryAfter) GetDelay() *durationpb.Duration {
 	return nil
 }
 
+// LimitExceeded is the detail of the error RESOURCE_EXHAUSTED that refuses one client.
+// Nothing was changed.
+type LimitExceeded struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The limit's name, such as "reactions" or "keys".
+	Limit string `protobuf:"bytes,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	// The same as in the detail RetryAfter.
+	RetryAfter    *durationpb.Duration `protobuf:"bytes,2,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LimitExceeded) Reset() {
+	*x = LimitExceeded{}
+	mi := &file_likewise_v1_reaction_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LimitExceeded) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LimitExceeded) ProtoMessage() {}
+
+func (x *LimitExceeded) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_reaction_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LimitExceeded.ProtoReflect.Descriptor instead.
+func (*LimitExceeded) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *LimitExceeded) GetLimit() string {
+	if x != nil {
+		return x.Limit
+	}
+	return ""
+}
+
+func (x *LimitExceeded) GetRetryAfter() *durationpb.Duration {
+	if x != nil {
+		return x.RetryAfter
+	}
+	return nil
+}
+
 // WatchCountsRequest names the videos to watch.
 type WatchCountsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1830,7 +1886,7 @@ type WatchCountsRequest struct {
 
 func (x *WatchCountsRequest) Reset() {
 	*x = WatchCountsRequest{}
-	mi := &file_likewise_v1_reaction_proto_msgTypes[25]
+	mi := &file_likewise_v1_reaction_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1842,7 +1898,7 @@ func (x *WatchCountsRequest) String() string {
 func (*WatchCountsRequest) ProtoMessage() {}
 
 func (x *WatchCountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_reaction_proto_msgTypes[25]
+	mi := &file_likewise_v1_reaction_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1855,7 +1911,7 @@ func (x *WatchCountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchCountsRequest.ProtoReflect.Descriptor instead.
 func (*WatchCountsRequest) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{25}
+	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *WatchCountsRequest) GetVideoIds() []string {
@@ -1876,7 +1932,7 @@ type WatchCountsResponse struct {
 
 func (x *WatchCountsResponse) Reset() {
 	*x = WatchCountsResponse{}
-	mi := &file_likewise_v1_reaction_proto_msgTypes[26]
+	mi := &file_likewise_v1_reaction_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1888,7 +1944,7 @@ func (x *WatchCountsResponse) String() string {
 func (*WatchCountsResponse) ProtoMessage() {}
 
 func (x *WatchCountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_reaction_proto_msgTypes[26]
+	mi := &file_likewise_v1_reaction_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1901,7 +1957,7 @@ func (x *WatchCountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchCountsResponse.ProtoReflect.Descriptor instead.
 func (*WatchCountsResponse) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{26}
+	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *WatchCountsResponse) GetOutcomes() []*CountsOutcome {
@@ -1926,7 +1982,7 @@ type ListMyReactionsRequest struct {
 
 func (x *ListMyReactionsRequest) Reset() {
 	*x = ListMyReactionsRequest{}
-	mi := &file_likewise_v1_reaction_proto_msgTypes[27]
+	mi := &file_likewise_v1_reaction_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1938,7 +1994,7 @@ func (x *ListMyReactionsRequest) String() string {
 func (*ListMyReactionsRequest) ProtoMessage() {}
 
 func (x *ListMyReactionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_reaction_proto_msgTypes[27]
+	mi := &file_likewise_v1_reaction_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1951,7 +2007,7 @@ func (x *ListMyReactionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMyReactionsRequest.ProtoReflect.Descriptor instead.
 func (*ListMyReactionsRequest) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{27}
+	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListMyReactionsRequest) GetPageSize() int32 {
@@ -1987,7 +2043,7 @@ type ListMyReactionsResponse struct {
 
 func (x *ListMyReactionsResponse) Reset() {
 	*x = ListMyReactionsResponse{}
-	mi := &file_likewise_v1_reaction_proto_msgTypes[28]
+	mi := &file_likewise_v1_reaction_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1999,7 +2055,7 @@ func (x *ListMyReactionsResponse) String() string {
 func (*ListMyReactionsResponse) ProtoMessage() {}
 
 func (x *ListMyReactionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_reaction_proto_msgTypes[28]
+	mi := &file_likewise_v1_reaction_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2012,7 +2068,7 @@ func (x *ListMyReactionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMyReactionsResponse.ProtoReflect.Descriptor instead.
 func (*ListMyReactionsResponse) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{28}
+	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListMyReactionsResponse) GetReactions() []*ListedReaction {
@@ -2046,7 +2102,7 @@ type ListedReaction struct {
 
 func (x *ListedReaction) Reset() {
 	*x = ListedReaction{}
-	mi := &file_likewise_v1_reaction_proto_msgTypes[29]
+	mi := &file_likewise_v1_reaction_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2058,7 +2114,7 @@ func (x *ListedReaction) String() string {
 func (*ListedReaction) ProtoMessage() {}
 
 func (x *ListedReaction) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_reaction_proto_msgTypes[29]
+	mi := &file_likewise_v1_reaction_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2071,7 +2127,7 @@ func (x *ListedReaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListedReaction.ProtoReflect.Descriptor instead.
 func (*ListedReaction) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{29}
+	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListedReaction) GetVideoId() string {
@@ -2127,7 +2183,7 @@ type ExportMyDataRequest struct {
 
 func (x *ExportMyDataRequest) Reset() {
 	*x = ExportMyDataRequest{}
-	mi := &file_likewise_v1_reaction_proto_msgTypes[30]
+	mi := &file_likewise_v1_reaction_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2139,7 +2195,7 @@ func (x *ExportMyDataRequest) String() string {
 func (*ExportMyDataRequest) ProtoMessage() {}
 
 func (x *ExportMyDataRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_reaction_proto_msgTypes[30]
+	mi := &file_likewise_v1_reaction_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2152,7 +2208,7 @@ func (x *ExportMyDataRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportMyDataRequest.ProtoReflect.Descriptor instead.
 func (*ExportMyDataRequest) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{30}
+	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ExportMyDataRequest) GetPageToken() string {
@@ -2174,7 +2230,7 @@ type ExportMyDataResponse struct {
 
 func (x *ExportMyDataResponse) Reset() {
 	*x = ExportMyDataResponse{}
-	mi := &file_likewise_v1_reaction_proto_msgTypes[31]
+	mi := &file_likewise_v1_reaction_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2186,7 +2242,7 @@ func (x *ExportMyDataResponse) String() string {
 func (*ExportMyDataResponse) ProtoMessage() {}
 
 func (x *ExportMyDataResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_reaction_proto_msgTypes[31]
+	mi := &file_likewise_v1_reaction_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2199,7 +2255,7 @@ func (x *ExportMyDataResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportMyDataResponse.ProtoReflect.Descriptor instead.
 func (*ExportMyDataResponse) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{31}
+	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ExportMyDataResponse) GetReactions() []*ListedReaction {
@@ -2225,7 +2281,7 @@ type EraseMeRequest struct {
 
 func (x *EraseMeRequest) Reset() {
 	*x = EraseMeRequest{}
-	mi := &file_likewise_v1_reaction_proto_msgTypes[32]
+	mi := &file_likewise_v1_reaction_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2237,7 +2293,7 @@ func (x *EraseMeRequest) String() string {
 func (*EraseMeRequest) ProtoMessage() {}
 
 func (x *EraseMeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_reaction_proto_msgTypes[32]
+	mi := &file_likewise_v1_reaction_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2250,7 +2306,7 @@ func (x *EraseMeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseMeRequest.ProtoReflect.Descriptor instead.
 func (*EraseMeRequest) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{32}
+	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{33}
 }
 
 // EraseMeResponse confirms that the erasure is stored.
@@ -2264,7 +2320,7 @@ type EraseMeResponse struct {
 
 func (x *EraseMeResponse) Reset() {
 	*x = EraseMeResponse{}
-	mi := &file_likewise_v1_reaction_proto_msgTypes[33]
+	mi := &file_likewise_v1_reaction_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2276,7 +2332,7 @@ func (x *EraseMeResponse) String() string {
 func (*EraseMeResponse) ProtoMessage() {}
 
 func (x *EraseMeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_reaction_proto_msgTypes[33]
+	mi := &file_likewise_v1_reaction_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2289,7 +2345,7 @@ func (x *EraseMeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseMeResponse.ProtoReflect.Descriptor instead.
 func (*EraseMeResponse) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{33}
+	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *EraseMeResponse) GetCutoff() *timestamppb.Timestamp {
@@ -2423,7 +2479,11 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\x0eNothingChanged\"=\n" +
 	"\n" +
 	"RetryAfter\x12/\n" +
-	"\x05delay\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x05delay\"\x8f\x02\n" +
+	"\x05delay\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x05delay\"a\n" +
+	"\rLimitExceeded\x12\x14\n" +
+	"\x05limit\x18\x01 \x01(\tR\x05limit\x12:\n" +
+	"\vretry_after\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"retryAfter\"\x8f\x02\n" +
 	"\x12WatchCountsRequest\x12\xf8\x01\n" +
 	"\tvideo_ids\x18\x01 \x03(\tB\xda\x01\xbaH\xd6\x01\xba\x01K\n" +
 	"\tvideo_ids\x12\x16must hold 1 to 100 ids\x1a&this.size() >= 1 && this.size() <= 100\x92\x01\x84\x01\"\x81\x01\xba\x01~\n" +
@@ -2501,7 +2561,7 @@ func file_likewise_v1_reaction_proto_rawDescGZIP() []byte {
 }
 
 var file_likewise_v1_reaction_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_likewise_v1_reaction_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_likewise_v1_reaction_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_likewise_v1_reaction_proto_goTypes = []any{
 	(Reaction)(0),                     // 0: likewise.v1.Reaction
 	(CountSource)(0),                  // 1: likewise.v1.CountSource
@@ -2531,86 +2591,88 @@ var file_likewise_v1_reaction_proto_goTypes = []any{
 	(*OutcomeUnknown)(nil),            // 25: likewise.v1.OutcomeUnknown
 	(*NothingChanged)(nil),            // 26: likewise.v1.NothingChanged
 	(*RetryAfter)(nil),                // 27: likewise.v1.RetryAfter
-	(*WatchCountsRequest)(nil),        // 28: likewise.v1.WatchCountsRequest
-	(*WatchCountsResponse)(nil),       // 29: likewise.v1.WatchCountsResponse
-	(*ListMyReactionsRequest)(nil),    // 30: likewise.v1.ListMyReactionsRequest
-	(*ListMyReactionsResponse)(nil),   // 31: likewise.v1.ListMyReactionsResponse
-	(*ListedReaction)(nil),            // 32: likewise.v1.ListedReaction
-	(*ExportMyDataRequest)(nil),       // 33: likewise.v1.ExportMyDataRequest
-	(*ExportMyDataResponse)(nil),      // 34: likewise.v1.ExportMyDataResponse
-	(*EraseMeRequest)(nil),            // 35: likewise.v1.EraseMeRequest
-	(*EraseMeResponse)(nil),           // 36: likewise.v1.EraseMeResponse
-	(*timestamppb.Timestamp)(nil),     // 37: google.protobuf.Timestamp
-	(*anypb.Any)(nil),                 // 38: google.protobuf.Any
-	(*durationpb.Duration)(nil),       // 39: google.protobuf.Duration
+	(*LimitExceeded)(nil),             // 28: likewise.v1.LimitExceeded
+	(*WatchCountsRequest)(nil),        // 29: likewise.v1.WatchCountsRequest
+	(*WatchCountsResponse)(nil),       // 30: likewise.v1.WatchCountsResponse
+	(*ListMyReactionsRequest)(nil),    // 31: likewise.v1.ListMyReactionsRequest
+	(*ListMyReactionsResponse)(nil),   // 32: likewise.v1.ListMyReactionsResponse
+	(*ListedReaction)(nil),            // 33: likewise.v1.ListedReaction
+	(*ExportMyDataRequest)(nil),       // 34: likewise.v1.ExportMyDataRequest
+	(*ExportMyDataResponse)(nil),      // 35: likewise.v1.ExportMyDataResponse
+	(*EraseMeRequest)(nil),            // 36: likewise.v1.EraseMeRequest
+	(*EraseMeResponse)(nil),           // 37: likewise.v1.EraseMeResponse
+	(*timestamppb.Timestamp)(nil),     // 38: google.protobuf.Timestamp
+	(*anypb.Any)(nil),                 // 39: google.protobuf.Any
+	(*durationpb.Duration)(nil),       // 40: google.protobuf.Duration
 }
 var file_likewise_v1_reaction_proto_depIdxs = []int32{
 	0,  // 0: likewise.v1.SetReactionRequest.reaction:type_name -> likewise.v1.Reaction
 	0,  // 1: likewise.v1.SetReactionResponse.reaction:type_name -> likewise.v1.Reaction
 	0,  // 2: likewise.v1.SetReactionResponse.previous_reaction:type_name -> likewise.v1.Reaction
 	21, // 3: likewise.v1.SetReactionResponse.counts:type_name -> likewise.v1.Counts
-	37, // 4: likewise.v1.SetReactionResponse.committed_at:type_name -> google.protobuf.Timestamp
+	38, // 4: likewise.v1.SetReactionResponse.committed_at:type_name -> google.protobuf.Timestamp
 	0,  // 5: likewise.v1.DeleteReactionResponse.reaction:type_name -> likewise.v1.Reaction
 	0,  // 6: likewise.v1.DeleteReactionResponse.previous_reaction:type_name -> likewise.v1.Reaction
 	21, // 7: likewise.v1.DeleteReactionResponse.counts:type_name -> likewise.v1.Counts
-	37, // 8: likewise.v1.DeleteReactionResponse.committed_at:type_name -> google.protobuf.Timestamp
+	38, // 8: likewise.v1.DeleteReactionResponse.committed_at:type_name -> google.protobuf.Timestamp
 	0,  // 9: likewise.v1.CastVoteResponse.reaction:type_name -> likewise.v1.Reaction
 	0,  // 10: likewise.v1.CastVoteResponse.previous_reaction:type_name -> likewise.v1.Reaction
 	21, // 11: likewise.v1.CastVoteResponse.counts:type_name -> likewise.v1.Counts
-	37, // 12: likewise.v1.CastVoteResponse.committed_at:type_name -> google.protobuf.Timestamp
+	38, // 12: likewise.v1.CastVoteResponse.committed_at:type_name -> google.protobuf.Timestamp
 	0,  // 13: likewise.v1.GetReactionResponse.reaction:type_name -> likewise.v1.Reaction
 	13, // 14: likewise.v1.BatchGetReactionsResponse.outcomes:type_name -> likewise.v1.ReactionOutcome
 	14, // 15: likewise.v1.ReactionOutcome.state:type_name -> likewise.v1.ReactionState
 	15, // 16: likewise.v1.ReactionOutcome.error:type_name -> likewise.v1.ItemError
 	0,  // 17: likewise.v1.ReactionState.reaction:type_name -> likewise.v1.Reaction
-	38, // 18: likewise.v1.ItemError.details:type_name -> google.protobuf.Any
-	39, // 19: likewise.v1.GetCountsRequest.max_staleness:type_name -> google.protobuf.Duration
+	39, // 18: likewise.v1.ItemError.details:type_name -> google.protobuf.Any
+	40, // 19: likewise.v1.GetCountsRequest.max_staleness:type_name -> google.protobuf.Duration
 	21, // 20: likewise.v1.GetCountsResponse.counts:type_name -> likewise.v1.Counts
 	14, // 21: likewise.v1.GetCountsResponse.own_reaction:type_name -> likewise.v1.ReactionState
-	39, // 22: likewise.v1.BatchGetCountsRequest.max_staleness:type_name -> google.protobuf.Duration
+	40, // 22: likewise.v1.BatchGetCountsRequest.max_staleness:type_name -> google.protobuf.Duration
 	20, // 23: likewise.v1.BatchGetCountsResponse.outcomes:type_name -> likewise.v1.CountsOutcome
 	21, // 24: likewise.v1.CountsOutcome.counts:type_name -> likewise.v1.Counts
 	15, // 25: likewise.v1.CountsOutcome.error:type_name -> likewise.v1.ItemError
 	14, // 26: likewise.v1.CountsOutcome.own_reaction:type_name -> likewise.v1.ReactionState
-	37, // 27: likewise.v1.Counts.as_of:type_name -> google.protobuf.Timestamp
+	38, // 27: likewise.v1.Counts.as_of:type_name -> google.protobuf.Timestamp
 	1,  // 28: likewise.v1.Counts.source:type_name -> likewise.v1.CountSource
 	0,  // 29: likewise.v1.VersionMismatch.reaction:type_name -> likewise.v1.Reaction
 	2,  // 30: likewise.v1.VideoNotActive.state:type_name -> likewise.v1.VideoState
-	39, // 31: likewise.v1.RetryAfter.delay:type_name -> google.protobuf.Duration
-	20, // 32: likewise.v1.WatchCountsResponse.outcomes:type_name -> likewise.v1.CountsOutcome
-	32, // 33: likewise.v1.ListMyReactionsResponse.reactions:type_name -> likewise.v1.ListedReaction
-	0,  // 34: likewise.v1.ListedReaction.reaction:type_name -> likewise.v1.Reaction
-	37, // 35: likewise.v1.ListedReaction.updated_at:type_name -> google.protobuf.Timestamp
-	21, // 36: likewise.v1.ListedReaction.counts:type_name -> likewise.v1.Counts
-	32, // 37: likewise.v1.ExportMyDataResponse.reactions:type_name -> likewise.v1.ListedReaction
-	37, // 38: likewise.v1.EraseMeResponse.cutoff:type_name -> google.protobuf.Timestamp
-	3,  // 39: likewise.v1.ReactionService.SetReaction:input_type -> likewise.v1.SetReactionRequest
-	5,  // 40: likewise.v1.ReactionService.DeleteReaction:input_type -> likewise.v1.DeleteReactionRequest
-	7,  // 41: likewise.v1.ReactionService.CastVote:input_type -> likewise.v1.CastVoteRequest
-	9,  // 42: likewise.v1.ReactionService.GetReaction:input_type -> likewise.v1.GetReactionRequest
-	11, // 43: likewise.v1.ReactionService.BatchGetReactions:input_type -> likewise.v1.BatchGetReactionsRequest
-	16, // 44: likewise.v1.ReactionService.GetCounts:input_type -> likewise.v1.GetCountsRequest
-	18, // 45: likewise.v1.ReactionService.BatchGetCounts:input_type -> likewise.v1.BatchGetCountsRequest
-	28, // 46: likewise.v1.ReactionService.WatchCounts:input_type -> likewise.v1.WatchCountsRequest
-	30, // 47: likewise.v1.ReactionService.ListMyReactions:input_type -> likewise.v1.ListMyReactionsRequest
-	33, // 48: likewise.v1.ReactionService.ExportMyData:input_type -> likewise.v1.ExportMyDataRequest
-	35, // 49: likewise.v1.ReactionService.EraseMe:input_type -> likewise.v1.EraseMeRequest
-	4,  // 50: likewise.v1.ReactionService.SetReaction:output_type -> likewise.v1.SetReactionResponse
-	6,  // 51: likewise.v1.ReactionService.DeleteReaction:output_type -> likewise.v1.DeleteReactionResponse
-	8,  // 52: likewise.v1.ReactionService.CastVote:output_type -> likewise.v1.CastVoteResponse
-	10, // 53: likewise.v1.ReactionService.GetReaction:output_type -> likewise.v1.GetReactionResponse
-	12, // 54: likewise.v1.ReactionService.BatchGetReactions:output_type -> likewise.v1.BatchGetReactionsResponse
-	17, // 55: likewise.v1.ReactionService.GetCounts:output_type -> likewise.v1.GetCountsResponse
-	19, // 56: likewise.v1.ReactionService.BatchGetCounts:output_type -> likewise.v1.BatchGetCountsResponse
-	29, // 57: likewise.v1.ReactionService.WatchCounts:output_type -> likewise.v1.WatchCountsResponse
-	31, // 58: likewise.v1.ReactionService.ListMyReactions:output_type -> likewise.v1.ListMyReactionsResponse
-	34, // 59: likewise.v1.ReactionService.ExportMyData:output_type -> likewise.v1.ExportMyDataResponse
-	36, // 60: likewise.v1.ReactionService.EraseMe:output_type -> likewise.v1.EraseMeResponse
-	50, // [50:61] is the sub-list for method output_type
-	39, // [39:50] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	40, // 31: likewise.v1.RetryAfter.delay:type_name -> google.protobuf.Duration
+	40, // 32: likewise.v1.LimitExceeded.retry_after:type_name -> google.protobuf.Duration
+	20, // 33: likewise.v1.WatchCountsResponse.outcomes:type_name -> likewise.v1.CountsOutcome
+	33, // 34: likewise.v1.ListMyReactionsResponse.reactions:type_name -> likewise.v1.ListedReaction
+	0,  // 35: likewise.v1.ListedReaction.reaction:type_name -> likewise.v1.Reaction
+	38, // 36: likewise.v1.ListedReaction.updated_at:type_name -> google.protobuf.Timestamp
+	21, // 37: likewise.v1.ListedReaction.counts:type_name -> likewise.v1.Counts
+	33, // 38: likewise.v1.ExportMyDataResponse.reactions:type_name -> likewise.v1.ListedReaction
+	38, // 39: likewise.v1.EraseMeResponse.cutoff:type_name -> google.protobuf.Timestamp
+	3,  // 40: likewise.v1.ReactionService.SetReaction:input_type -> likewise.v1.SetReactionRequest
+	5,  // 41: likewise.v1.ReactionService.DeleteReaction:input_type -> likewise.v1.DeleteReactionRequest
+	7,  // 42: likewise.v1.ReactionService.CastVote:input_type -> likewise.v1.CastVoteRequest
+	9,  // 43: likewise.v1.ReactionService.GetReaction:input_type -> likewise.v1.GetReactionRequest
+	11, // 44: likewise.v1.ReactionService.BatchGetReactions:input_type -> likewise.v1.BatchGetReactionsRequest
+	16, // 45: likewise.v1.ReactionService.GetCounts:input_type -> likewise.v1.GetCountsRequest
+	18, // 46: likewise.v1.ReactionService.BatchGetCounts:input_type -> likewise.v1.BatchGetCountsRequest
+	29, // 47: likewise.v1.ReactionService.WatchCounts:input_type -> likewise.v1.WatchCountsRequest
+	31, // 48: likewise.v1.ReactionService.ListMyReactions:input_type -> likewise.v1.ListMyReactionsRequest
+	34, // 49: likewise.v1.ReactionService.ExportMyData:input_type -> likewise.v1.ExportMyDataRequest
+	36, // 50: likewise.v1.ReactionService.EraseMe:input_type -> likewise.v1.EraseMeRequest
+	4,  // 51: likewise.v1.ReactionService.SetReaction:output_type -> likewise.v1.SetReactionResponse
+	6,  // 52: likewise.v1.ReactionService.DeleteReaction:output_type -> likewise.v1.DeleteReactionResponse
+	8,  // 53: likewise.v1.ReactionService.CastVote:output_type -> likewise.v1.CastVoteResponse
+	10, // 54: likewise.v1.ReactionService.GetReaction:output_type -> likewise.v1.GetReactionResponse
+	12, // 55: likewise.v1.ReactionService.BatchGetReactions:output_type -> likewise.v1.BatchGetReactionsResponse
+	17, // 56: likewise.v1.ReactionService.GetCounts:output_type -> likewise.v1.GetCountsResponse
+	19, // 57: likewise.v1.ReactionService.BatchGetCounts:output_type -> likewise.v1.BatchGetCountsResponse
+	30, // 58: likewise.v1.ReactionService.WatchCounts:output_type -> likewise.v1.WatchCountsResponse
+	32, // 59: likewise.v1.ReactionService.ListMyReactions:output_type -> likewise.v1.ListMyReactionsResponse
+	35, // 60: likewise.v1.ReactionService.ExportMyData:output_type -> likewise.v1.ExportMyDataResponse
+	37, // 61: likewise.v1.ReactionService.EraseMe:output_type -> likewise.v1.EraseMeResponse
+	51, // [51:62] is the sub-list for method output_type
+	40, // [40:51] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_likewise_v1_reaction_proto_init() }
@@ -2635,7 +2697,7 @@ func file_likewise_v1_reaction_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_likewise_v1_reaction_proto_rawDesc), len(file_likewise_v1_reaction_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   34,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -154,7 +154,10 @@ func (o *operation) answers() {
 		maps.Copy(known, map[int]string{413: "TooLarge", 415: "UnsupportedMediaType"})
 	}
 	if o.writesReaction() {
-		maps.Copy(known, map[int]string{409: "VideoNotActive", 410: "VideoDeleted", 412: "VersionMismatch", 422: "IdempotencyKeyReused", 429: "Overloaded"})
+		maps.Copy(known, map[int]string{409: "VideoNotActive", 410: "VideoDeleted", 412: "VersionMismatch", 422: "IdempotencyKeyReused"})
+	}
+	if o.method.Parent.GoName == "ReactionService" {
+		known[429] = "Overloaded"
 	}
 	if o.hasETag() {
 		known[304] = "NotModified"

@@ -111,7 +111,7 @@ components:
       description: "urn:likewise:problem:idempotency-key-reused. The key was used with another reaction or condition; nothing was changed."
       content: *problem
     Overloaded:
-      description: "urn:likewise:problem:overloaded. There is too much to do; nothing was changed."
+      description: "urn:likewise:problem:overloaded: the node has too much to do. urn:likewise:problem:limit-exceeded: this client has exceeded a limit. Nothing was changed."
       headers:
         Retry-After: {$ref: '#/components/headers/RetryAfter'}
       content: *problem
@@ -144,6 +144,7 @@ components:
         reaction: {type: string, enum: [NONE, LIKE, DISLIKE], description: 'Of version-mismatch: what the reaction is.'}
         version: {type: string, pattern: '^[0-9]+$', description: 'Of version-mismatch: which version it has.'}
         state: {type: string, enum: [ACTIVE, DISABLED, DELETED], description: 'Of video-not-active: the state of the video.'}
+        limit: {type: string, description: 'Of limit-exceeded: the name of the limit.'}
         violations:
           description: "Of invalid-request: the fields that break a rule."
           type: array

@@ -103,6 +103,8 @@ type SetItem struct {
 	ExpectedVersion *int64                 `protobuf:"varint,5,opt,name=expected_version,json=expectedVersion,proto3,oneof" json:"expected_version,omitempty"`
 	// How long its caller waits from when the call was sent, in microseconds.
 	TimeoutMicros int64 `protobuf:"varint,6,opt,name=timeout_micros,json=timeoutMicros,proto3" json:"timeout_micros,omitempty"`
+	// The limits that the user has exhausted at the receiving node.
+	OverLimit     *Usage `protobuf:"bytes,7,opt,name=over_limit,json=overLimit,proto3" json:"over_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -179,6 +181,74 @@ func (x *SetItem) GetTimeoutMicros() int64 {
 	return 0
 }
 
+func (x *SetItem) GetOverLimit() *Usage {
+	if x != nil {
+		return x.OverLimit
+	}
+	return nil
+}
+
+// Usage has one flag for each limit on writes.
+type Usage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Reaction      bool                   `protobuf:"varint,1,opt,name=reaction,proto3" json:"reaction,omitempty"`
+	Video         bool                   `protobuf:"varint,2,opt,name=video,proto3" json:"video,omitempty"`
+	Key           bool                   `protobuf:"varint,3,opt,name=key,proto3" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Usage) Reset() {
+	*x = Usage{}
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Usage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Usage) ProtoMessage() {}
+
+func (x *Usage) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Usage.ProtoReflect.Descriptor instead.
+func (*Usage) Descriptor() ([]byte, []int) {
+	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Usage) GetReaction() bool {
+	if x != nil {
+		return x.Reaction
+	}
+	return false
+}
+
+func (x *Usage) GetVideo() bool {
+	if x != nil {
+		return x.Video
+	}
+	return false
+}
+
+func (x *Usage) GetKey() bool {
+	if x != nil {
+		return x.Key
+	}
+	return false
+}
+
 // SetManyResponse holds what was settled since the last one.
 type SetManyResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -189,7 +259,7 @@ type SetManyResponse struct {
 
 func (x *SetManyResponse) Reset() {
 	*x = SetManyResponse{}
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[2]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -201,7 +271,7 @@ func (x *SetManyResponse) String() string {
 func (*SetManyResponse) ProtoMessage() {}
 
 func (x *SetManyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[2]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -214,7 +284,7 @@ func (x *SetManyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetManyResponse.ProtoReflect.Descriptor instead.
 func (*SetManyResponse) Descriptor() ([]byte, []int) {
-	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{2}
+	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *SetManyResponse) GetAnswers() []*SetAnswer {
@@ -240,7 +310,7 @@ type SetAnswer struct {
 
 func (x *SetAnswer) Reset() {
 	*x = SetAnswer{}
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -252,7 +322,7 @@ func (x *SetAnswer) String() string {
 func (*SetAnswer) ProtoMessage() {}
 
 func (x *SetAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[3]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -265,7 +335,7 @@ func (x *SetAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAnswer.ProtoReflect.Descriptor instead.
 func (*SetAnswer) Descriptor() ([]byte, []int) {
-	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{3}
+	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *SetAnswer) GetIndex() int32 {
@@ -334,14 +404,16 @@ type SetResult struct {
 	DatabaseIdentity string `protobuf:"bytes,7,opt,name=database_identity,json=databaseIdentity,proto3" json:"database_identity,omitempty"`
 	// Replaces counter_shard with asynchronous counting: the stored counts plus the
 	// caller's uncounted changes.
-	Counts        *v1.Counts `protobuf:"bytes,8,opt,name=counts,proto3" json:"counts,omitempty"`
+	Counts *v1.Counts `protobuf:"bytes,8,opt,name=counts,proto3" json:"counts,omitempty"`
+	// The limits that the write counts against.
+	Used          *Usage `protobuf:"bytes,9,opt,name=used,proto3" json:"used,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetResult) Reset() {
 	*x = SetResult{}
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -353,7 +425,7 @@ func (x *SetResult) String() string {
 func (*SetResult) ProtoMessage() {}
 
 func (x *SetResult) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[4]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -366,7 +438,7 @@ func (x *SetResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetResult.ProtoReflect.Descriptor instead.
 func (*SetResult) Descriptor() ([]byte, []int) {
-	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{4}
+	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SetResult) GetReaction() v1.Reaction {
@@ -425,6 +497,13 @@ func (x *SetResult) GetCounts() *v1.Counts {
 	return nil
 }
 
+func (x *SetResult) GetUsed() *Usage {
+	if x != nil {
+		return x.Used
+	}
+	return nil
+}
+
 // CounterShard is one addend of a video's counts.
 type CounterShard struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -439,7 +518,7 @@ type CounterShard struct {
 
 func (x *CounterShard) Reset() {
 	*x = CounterShard{}
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -451,7 +530,7 @@ func (x *CounterShard) String() string {
 func (*CounterShard) ProtoMessage() {}
 
 func (x *CounterShard) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[5]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -464,7 +543,7 @@ func (x *CounterShard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CounterShard.ProtoReflect.Descriptor instead.
 func (*CounterShard) Descriptor() ([]byte, []int) {
-	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{5}
+	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CounterShard) GetCounterSlot() int64 {
@@ -509,7 +588,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -521,7 +600,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[6]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -534,7 +613,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{6}
+	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GetRequest) GetTopologyEpoch() int64 {
@@ -576,7 +655,7 @@ type GetResponse struct {
 
 func (x *GetResponse) Reset() {
 	*x = GetResponse{}
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -588,7 +667,7 @@ func (x *GetResponse) String() string {
 func (*GetResponse) ProtoMessage() {}
 
 func (x *GetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[7]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -601,7 +680,7 @@ func (x *GetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
 func (*GetResponse) Descriptor() ([]byte, []int) {
-	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{7}
+	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GetResponse) GetReaction() v1.Reaction {
@@ -632,7 +711,7 @@ type BatchGetRequest struct {
 
 func (x *BatchGetRequest) Reset() {
 	*x = BatchGetRequest{}
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -644,7 +723,7 @@ func (x *BatchGetRequest) String() string {
 func (*BatchGetRequest) ProtoMessage() {}
 
 func (x *BatchGetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[8]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -657,7 +736,7 @@ func (x *BatchGetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchGetRequest.ProtoReflect.Descriptor instead.
 func (*BatchGetRequest) Descriptor() ([]byte, []int) {
-	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *BatchGetRequest) GetTopologyEpoch() int64 {
@@ -698,7 +777,7 @@ type BatchGetResponse struct {
 
 func (x *BatchGetResponse) Reset() {
 	*x = BatchGetResponse{}
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -710,7 +789,7 @@ func (x *BatchGetResponse) String() string {
 func (*BatchGetResponse) ProtoMessage() {}
 
 func (x *BatchGetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -723,7 +802,7 @@ func (x *BatchGetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchGetResponse.ProtoReflect.Descriptor instead.
 func (*BatchGetResponse) Descriptor() ([]byte, []int) {
-	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *BatchGetResponse) GetReadings() []*Reading {
@@ -745,7 +824,7 @@ type Reading struct {
 
 func (x *Reading) Reset() {
 	*x = Reading{}
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -757,7 +836,7 @@ func (x *Reading) String() string {
 func (*Reading) ProtoMessage() {}
 
 func (x *Reading) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -770,7 +849,7 @@ func (x *Reading) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reading.ProtoReflect.Descriptor instead.
 func (*Reading) Descriptor() ([]byte, []int) {
-	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Reading) GetReaction() v1.Reaction {
@@ -803,7 +882,7 @@ type ProbeRequest struct {
 
 func (x *ProbeRequest) Reset() {
 	*x = ProbeRequest{}
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -815,7 +894,7 @@ func (x *ProbeRequest) String() string {
 func (*ProbeRequest) ProtoMessage() {}
 
 func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -828,7 +907,7 @@ func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeRequest.ProtoReflect.Descriptor instead.
 func (*ProbeRequest) Descriptor() ([]byte, []int) {
-	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 // ProbeResponse says who answered.
@@ -843,7 +922,7 @@ type ProbeResponse struct {
 
 func (x *ProbeResponse) Reset() {
 	*x = ProbeResponse{}
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -855,7 +934,7 @@ func (x *ProbeResponse) String() string {
 func (*ProbeResponse) ProtoMessage() {}
 
 func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -868,7 +947,7 @@ func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeResponse.ProtoReflect.Descriptor instead.
 func (*ProbeResponse) Descriptor() ([]byte, []int) {
-	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ProbeResponse) GetNode() string {
@@ -895,7 +974,7 @@ type StaleMap struct {
 
 func (x *StaleMap) Reset() {
 	*x = StaleMap{}
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -907,7 +986,7 @@ func (x *StaleMap) String() string {
 func (*StaleMap) ProtoMessage() {}
 
 func (x *StaleMap) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -920,7 +999,7 @@ func (x *StaleMap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StaleMap.ProtoReflect.Descriptor instead.
 func (*StaleMap) Descriptor() ([]byte, []int) {
-	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StaleMap) GetTopologyEpoch() int64 {
@@ -940,7 +1019,7 @@ type Leaving struct {
 
 func (x *Leaving) Reset() {
 	*x = Leaving{}
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -952,7 +1031,7 @@ func (x *Leaving) String() string {
 func (*Leaving) ProtoMessage() {}
 
 func (x *Leaving) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -965,7 +1044,7 @@ func (x *Leaving) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leaving.ProtoReflect.Descriptor instead.
 func (*Leaving) Descriptor() ([]byte, []int) {
-	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 var File_likewise_peer_v1_peer_proto protoreflect.FileDescriptor
@@ -976,22 +1055,28 @@ const file_likewise_peer_v1_peer_proto_rawDesc = "" +
 	"\x0eSetManyRequest\x12%\n" +
 	"\x0etopology_epoch\x18\x01 \x01(\x03R\rtopologyEpoch\x12#\n" +
 	"\rtopology_hash\x18\x02 \x01(\x06R\ftopologyHash\x12-\n" +
-	"\x04sets\x18\x03 \x03(\v2\x19.likewise.peer.v1.SetItemR\x04sets\"\x85\x02\n" +
+	"\x04sets\x18\x03 \x03(\v2\x19.likewise.peer.v1.SetItemR\x04sets\"\xbd\x02\n" +
 	"\aSetItem\x12\x17\n" +
 	"\auser_id\x18\x01 \x01(\tR\x06userId\x12\x19\n" +
 	"\bvideo_id\x18\x02 \x01(\tR\avideoId\x121\n" +
 	"\breaction\x18\x03 \x01(\x0e2\x15.likewise.v1.ReactionR\breaction\x12'\n" +
 	"\x0fidempotency_key\x18\x04 \x01(\tR\x0eidempotencyKey\x12.\n" +
 	"\x10expected_version\x18\x05 \x01(\x03H\x00R\x0fexpectedVersion\x88\x01\x01\x12%\n" +
-	"\x0etimeout_micros\x18\x06 \x01(\x03R\rtimeoutMicrosB\x13\n" +
-	"\x11_expected_version\"H\n" +
+	"\x0etimeout_micros\x18\x06 \x01(\x03R\rtimeoutMicros\x126\n" +
+	"\n" +
+	"over_limit\x18\a \x01(\v2\x17.likewise.peer.v1.UsageR\toverLimitB\x13\n" +
+	"\x11_expected_version\"K\n" +
+	"\x05Usage\x12\x1a\n" +
+	"\breaction\x18\x01 \x01(\bR\breaction\x12\x14\n" +
+	"\x05video\x18\x02 \x01(\bR\x05video\x12\x10\n" +
+	"\x03key\x18\x03 \x01(\bR\x03key\"H\n" +
 	"\x0fSetManyResponse\x125\n" +
 	"\aanswers\x18\x01 \x03(\v2\x1b.likewise.peer.v1.SetAnswerR\aanswers\"\x93\x01\n" +
 	"\tSetAnswer\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x05R\x05index\x125\n" +
 	"\x06result\x18\x02 \x01(\v2\x1b.likewise.peer.v1.SetResultH\x00R\x06result\x12.\n" +
 	"\x05error\x18\x03 \x01(\v2\x16.likewise.v1.ItemErrorH\x00R\x05errorB\t\n" +
-	"\aoutcome\"\x85\x03\n" +
+	"\aoutcome\"\xb2\x03\n" +
 	"\tSetResult\x121\n" +
 	"\breaction\x18\x01 \x01(\x0e2\x15.likewise.v1.ReactionR\breaction\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\x12B\n" +
@@ -1000,7 +1085,8 @@ const file_likewise_peer_v1_peer_proto_rawDesc = "" +
 	"\x13committed_at_micros\x18\x05 \x01(\x03R\x11committedAtMicros\x12C\n" +
 	"\rcounter_shard\x18\x06 \x01(\v2\x1e.likewise.peer.v1.CounterShardR\fcounterShard\x12+\n" +
 	"\x11database_identity\x18\a \x01(\tR\x10databaseIdentity\x12+\n" +
-	"\x06counts\x18\b \x01(\v2\x13.likewise.v1.CountsR\x06counts\"u\n" +
+	"\x06counts\x18\b \x01(\v2\x13.likewise.v1.CountsR\x06counts\x12+\n" +
+	"\x04used\x18\t \x01(\v2\x17.likewise.peer.v1.UsageR\x04used\"u\n" +
 	"\fCounterShard\x12!\n" +
 	"\fcounter_slot\x18\x01 \x01(\x03R\vcounterSlot\x12\x14\n" +
 	"\x05likes\x18\x02 \x01(\x03R\x05likes\x12\x1a\n" +
@@ -1051,53 +1137,56 @@ func file_likewise_peer_v1_peer_proto_rawDescGZIP() []byte {
 	return file_likewise_peer_v1_peer_proto_rawDescData
 }
 
-var file_likewise_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_likewise_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_likewise_peer_v1_peer_proto_goTypes = []any{
 	(*SetManyRequest)(nil),   // 0: likewise.peer.v1.SetManyRequest
 	(*SetItem)(nil),          // 1: likewise.peer.v1.SetItem
-	(*SetManyResponse)(nil),  // 2: likewise.peer.v1.SetManyResponse
-	(*SetAnswer)(nil),        // 3: likewise.peer.v1.SetAnswer
-	(*SetResult)(nil),        // 4: likewise.peer.v1.SetResult
-	(*CounterShard)(nil),     // 5: likewise.peer.v1.CounterShard
-	(*GetRequest)(nil),       // 6: likewise.peer.v1.GetRequest
-	(*GetResponse)(nil),      // 7: likewise.peer.v1.GetResponse
-	(*BatchGetRequest)(nil),  // 8: likewise.peer.v1.BatchGetRequest
-	(*BatchGetResponse)(nil), // 9: likewise.peer.v1.BatchGetResponse
-	(*Reading)(nil),          // 10: likewise.peer.v1.Reading
-	(*ProbeRequest)(nil),     // 11: likewise.peer.v1.ProbeRequest
-	(*ProbeResponse)(nil),    // 12: likewise.peer.v1.ProbeResponse
-	(*StaleMap)(nil),         // 13: likewise.peer.v1.StaleMap
-	(*Leaving)(nil),          // 14: likewise.peer.v1.Leaving
-	(v1.Reaction)(0),         // 15: likewise.v1.Reaction
-	(*v1.ItemError)(nil),     // 16: likewise.v1.ItemError
-	(*v1.Counts)(nil),        // 17: likewise.v1.Counts
+	(*Usage)(nil),            // 2: likewise.peer.v1.Usage
+	(*SetManyResponse)(nil),  // 3: likewise.peer.v1.SetManyResponse
+	(*SetAnswer)(nil),        // 4: likewise.peer.v1.SetAnswer
+	(*SetResult)(nil),        // 5: likewise.peer.v1.SetResult
+	(*CounterShard)(nil),     // 6: likewise.peer.v1.CounterShard
+	(*GetRequest)(nil),       // 7: likewise.peer.v1.GetRequest
+	(*GetResponse)(nil),      // 8: likewise.peer.v1.GetResponse
+	(*BatchGetRequest)(nil),  // 9: likewise.peer.v1.BatchGetRequest
+	(*BatchGetResponse)(nil), // 10: likewise.peer.v1.BatchGetResponse
+	(*Reading)(nil),          // 11: likewise.peer.v1.Reading
+	(*ProbeRequest)(nil),     // 12: likewise.peer.v1.ProbeRequest
+	(*ProbeResponse)(nil),    // 13: likewise.peer.v1.ProbeResponse
+	(*StaleMap)(nil),         // 14: likewise.peer.v1.StaleMap
+	(*Leaving)(nil),          // 15: likewise.peer.v1.Leaving
+	(v1.Reaction)(0),         // 16: likewise.v1.Reaction
+	(*v1.ItemError)(nil),     // 17: likewise.v1.ItemError
+	(*v1.Counts)(nil),        // 18: likewise.v1.Counts
 }
 var file_likewise_peer_v1_peer_proto_depIdxs = []int32{
 	1,  // 0: likewise.peer.v1.SetManyRequest.sets:type_name -> likewise.peer.v1.SetItem
-	15, // 1: likewise.peer.v1.SetItem.reaction:type_name -> likewise.v1.Reaction
-	3,  // 2: likewise.peer.v1.SetManyResponse.answers:type_name -> likewise.peer.v1.SetAnswer
-	4,  // 3: likewise.peer.v1.SetAnswer.result:type_name -> likewise.peer.v1.SetResult
-	16, // 4: likewise.peer.v1.SetAnswer.error:type_name -> likewise.v1.ItemError
-	15, // 5: likewise.peer.v1.SetResult.reaction:type_name -> likewise.v1.Reaction
-	15, // 6: likewise.peer.v1.SetResult.previous_reaction:type_name -> likewise.v1.Reaction
-	5,  // 7: likewise.peer.v1.SetResult.counter_shard:type_name -> likewise.peer.v1.CounterShard
-	17, // 8: likewise.peer.v1.SetResult.counts:type_name -> likewise.v1.Counts
-	15, // 9: likewise.peer.v1.GetResponse.reaction:type_name -> likewise.v1.Reaction
-	10, // 10: likewise.peer.v1.BatchGetResponse.readings:type_name -> likewise.peer.v1.Reading
-	15, // 11: likewise.peer.v1.Reading.reaction:type_name -> likewise.v1.Reaction
-	0,  // 12: likewise.peer.v1.PeerService.SetMany:input_type -> likewise.peer.v1.SetManyRequest
-	6,  // 13: likewise.peer.v1.PeerService.Get:input_type -> likewise.peer.v1.GetRequest
-	8,  // 14: likewise.peer.v1.PeerService.BatchGet:input_type -> likewise.peer.v1.BatchGetRequest
-	11, // 15: likewise.peer.v1.PeerService.Probe:input_type -> likewise.peer.v1.ProbeRequest
-	2,  // 16: likewise.peer.v1.PeerService.SetMany:output_type -> likewise.peer.v1.SetManyResponse
-	7,  // 17: likewise.peer.v1.PeerService.Get:output_type -> likewise.peer.v1.GetResponse
-	9,  // 18: likewise.peer.v1.PeerService.BatchGet:output_type -> likewise.peer.v1.BatchGetResponse
-	12, // 19: likewise.peer.v1.PeerService.Probe:output_type -> likewise.peer.v1.ProbeResponse
-	16, // [16:20] is the sub-list for method output_type
-	12, // [12:16] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	16, // 1: likewise.peer.v1.SetItem.reaction:type_name -> likewise.v1.Reaction
+	2,  // 2: likewise.peer.v1.SetItem.over_limit:type_name -> likewise.peer.v1.Usage
+	4,  // 3: likewise.peer.v1.SetManyResponse.answers:type_name -> likewise.peer.v1.SetAnswer
+	5,  // 4: likewise.peer.v1.SetAnswer.result:type_name -> likewise.peer.v1.SetResult
+	17, // 5: likewise.peer.v1.SetAnswer.error:type_name -> likewise.v1.ItemError
+	16, // 6: likewise.peer.v1.SetResult.reaction:type_name -> likewise.v1.Reaction
+	16, // 7: likewise.peer.v1.SetResult.previous_reaction:type_name -> likewise.v1.Reaction
+	6,  // 8: likewise.peer.v1.SetResult.counter_shard:type_name -> likewise.peer.v1.CounterShard
+	18, // 9: likewise.peer.v1.SetResult.counts:type_name -> likewise.v1.Counts
+	2,  // 10: likewise.peer.v1.SetResult.used:type_name -> likewise.peer.v1.Usage
+	16, // 11: likewise.peer.v1.GetResponse.reaction:type_name -> likewise.v1.Reaction
+	11, // 12: likewise.peer.v1.BatchGetResponse.readings:type_name -> likewise.peer.v1.Reading
+	16, // 13: likewise.peer.v1.Reading.reaction:type_name -> likewise.v1.Reaction
+	0,  // 14: likewise.peer.v1.PeerService.SetMany:input_type -> likewise.peer.v1.SetManyRequest
+	7,  // 15: likewise.peer.v1.PeerService.Get:input_type -> likewise.peer.v1.GetRequest
+	9,  // 16: likewise.peer.v1.PeerService.BatchGet:input_type -> likewise.peer.v1.BatchGetRequest
+	12, // 17: likewise.peer.v1.PeerService.Probe:input_type -> likewise.peer.v1.ProbeRequest
+	3,  // 18: likewise.peer.v1.PeerService.SetMany:output_type -> likewise.peer.v1.SetManyResponse
+	8,  // 19: likewise.peer.v1.PeerService.Get:output_type -> likewise.peer.v1.GetResponse
+	10, // 20: likewise.peer.v1.PeerService.BatchGet:output_type -> likewise.peer.v1.BatchGetResponse
+	13, // 21: likewise.peer.v1.PeerService.Probe:output_type -> likewise.peer.v1.ProbeResponse
+	18, // [18:22] is the sub-list for method output_type
+	14, // [14:18] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_likewise_peer_v1_peer_proto_init() }
@@ -1106,7 +1195,7 @@ func file_likewise_peer_v1_peer_proto_init() {
 		return
 	}
 	file_likewise_peer_v1_peer_proto_msgTypes[1].OneofWrappers = []any{}
-	file_likewise_peer_v1_peer_proto_msgTypes[3].OneofWrappers = []any{
+	file_likewise_peer_v1_peer_proto_msgTypes[4].OneofWrappers = []any{
 		(*SetAnswer_Result)(nil),
 		(*SetAnswer_Error)(nil),
 	}
@@ -1116,7 +1205,7 @@ func file_likewise_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_likewise_peer_v1_peer_proto_rawDesc), len(file_likewise_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   15,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,0 +1,106 @@
+package regions
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"time"
+
+	"connectrpc.com/connect"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/limits"
+	"likewise/regions/userdata"
+	"likewise/regions/visitor"
+	"likewise/storage"
+)
+
+// This file connects the package limits to the tokens, the count cache and the store of a node.
+
+// limitedStore applies the limit of the node that commits a write.
+type limitedStore struct {
+	store
+	limiter *limits.Limiter
+}
+
+func (s limitedStore) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
+	return s.limiter.Decide(ctx, set, s.store.Set)
+}
+
+// limitCalls limits reads and erasures. Writes have their own limits, so that an undo always passes.
+func (s *Server) limitCalls(next connect.UnaryFunc) connect.UnaryFunc {
+	return func(ctx context.Context, req connect.AnyRequest) (_ connect.AnyResponse, err error) {
+		if _, erases := req.Any().(*likewisev1.EraseMeRequest); erases {
+			who, _ := callerFrom(ctx)
+			err = s.limiter.Erase(ctx, who.user)
+		} else if req.Spec().IdempotencyLevel == connect.IdempotencyNoSideEffects {
+			err = s.limitRead(ctx, req.Peer(), req.Header(), req.Any())
+		}
+		if err != nil {
+			return nil, err
+		}
+		return next(ctx, req)
+	}
+}
+
+// limitRead charges a read to its client. Services and administrators have no limit.
+func (s *Server) limitRead(ctx context.Context, peer connect.Peer, header http.Header, request any) error {
+	who, verified := callerFrom(ctx)
+	if !verified && s.cfg.TrustedProxies != nil && header.Get("Authorization") != "" {
+		who, _ = s.auth.caller(ctx, header) // a public read with an invalid token counts against its address
+	}
+	client := cmp.Or(s.clientOf(who, peer, header), string(who.user))
+	if client == "" || who.has(ScopeService) || who.has(ScopeAdmin) {
+		return nil
+	}
+	return s.limiter.Read(ctx, client, s.cacheMisses(request))
+}
+
+func userClient(user storage.UserID) string { return "user " + string(user) }
+
+// clientOf returns the caller's user, or else its address, or "" if both are unknown.
+// A visitor counts as its address, because one address can collect many visitors' tokens.
+func (s *Server) clientOf(who caller, peer connect.Peer, header http.Header) string {
+	if who.user != "" && !visitor.IsID(who.subject) {
+		return userClient(who.user)
+	}
+	return s.cfg.TrustedProxies.Client(peer.Addr, header, 32, 64)
+}
+
+// cacheMisses returns the number of ids that a request will read from the database.
+func (s *Server) cacheMisses(request any) int {
+	switch req := request.(type) {
+	case *likewisev1.GetCountsRequest:
+		return s.counts.uncached(req, req.GetVideoId())
+	case *likewisev1.BatchGetCountsRequest:
+		return s.counts.uncached(req, req.GetVideoIds()...)
+	case *likewisev1.WatchCountsRequest:
+		return s.counts.uncached(&likewisev1.GetCountsRequest{}, req.GetVideoIds()...)
+	case *likewisev1.BatchGetReactionsRequest:
+		return len(req.GetVideoIds())
+	case *likewisev1.ListMyReactionsRequest:
+		return cmp.Or(int(req.GetPageSize()), userdata.DefaultPageSize)
+	case *likewisev1.ExportMyDataRequest:
+		return userdata.ExportPageSize
+	default:
+		return 1
+	}
+}
+
+// uncached counts the ids whose cached counts do not meet the request. It adds no entry to the cache.
+func (c *countCache) uncached(req youngRequest, ids ...string) (misses int) {
+	b, err := boundOf(req, c.defaultBound())
+	if err != nil || req.GetOwnReaction() {
+		return len(ids)
+	}
+	sources, w := c.look(), want{b, time.Now()}
+	for _, id := range ids {
+		if e, ok := c.lookup(storage.VideoID(id)); ok {
+			if cached := e.read(); sources.meets(cached, w) || sources.usable(cached, w) && sources.hopeless(cached, w) {
+				continue
+			}
+		}
+		misses++
+	}
+	return misses
+}

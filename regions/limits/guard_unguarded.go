@@ -1,0 +1,5 @@
+//go:build unguarded
+
+package limits
+
+var guardHomeLimit = true

@@ -1,0 +1,193 @@
+// Package limits keeps one client from exhausting a node or the database.
+//
+// Each limit is a token bucket per client, in this node's memory. Only the transaction
+// knows whether a write is a new reaction or an undo. So a write takes its tokens in
+// advance, is marked if a bucket is empty, and returns the tokens that it did not need.
+package limits
+
+import (
+	"context"
+	"errors"
+	"hash/maphash"
+	"sync"
+	"time"
+
+	"github.com/maypok86/otter/v2"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"golang.org/x/time/rate"
+
+	"likewise/storage"
+)
+
+const (
+	// maxClients bounds the buckets of one limit. The cache evicts rarely seen clients first.
+	maxClients = 100_000
+	// burstSeconds is the size of a bucket whose limit is per second.
+	burstSeconds = 5
+	// refusalDelay slows down clients that ignore the time to retry. A refused write still costs a transaction.
+	refusalDelay = 100 * time.Millisecond
+)
+
+// Config sets the limits of each client. 0 turns a limit off.
+type Config struct {
+	// Reactions, Calls and CacheMisses are per second.
+	Reactions, Calls, CacheMisses int
+	// Videos, Keys and Erasures are per day.
+	Videos, Keys, Erasures int
+}
+
+// Limiter applies the limits. It is safe for concurrent use.
+type Limiter struct {
+	reactions, reactionsPerVideo, videos, keys, erasures, calls, cacheMisses *buckets
+
+	refusals *prometheus.CounterVec
+}
+
+// New returns a Limiter. registerer may be nil.
+func New(cfg Config, registerer prometheus.Registerer) *Limiter {
+	perSecond := func(n int) *buckets { return newBuckets(n*burstSeconds, burstSeconds*time.Second) }
+	perDay := func(n int) *buckets { return newBuckets(n, 24*time.Hour) }
+	l := &Limiter{
+		reactions: perSecond(cfg.Reactions), reactionsPerVideo: perSecond(cfg.Reactions), calls: perSecond(cfg.Calls), cacheMisses: perSecond(cfg.CacheMisses),
+		videos: perDay(cfg.Videos), keys: perDay(cfg.Keys), erasures: perDay(cfg.Erasures),
+		refusals: promauto.With(registerer).NewCounterVec(prometheus.CounterOpts{
+			Name: "likewise_limits_refusals_total", Help: "Calls that this node refused because their client exceeded a limit.",
+		}, []string{"limit"}),
+	}
+	for _, limit := range storage.AllLimits() {
+		l.refusals.WithLabelValues(string(limit))
+	}
+	return l
+}
+
+// SetFunc commits a write.
+type SetFunc func(context.Context, storage.Set) (storage.Result, error)
+
+// Receive applies a user's limits at the node that the client has called.
+func (l *Limiter) Receive(ctx context.Context, set storage.Set, commit SetFunc) (storage.Result, error) {
+	var reaction, video, key ticket
+	if set.Desired != storage.None {
+		reaction, video = l.reactions.take(string(set.User), 1), l.videos.take(string(set.User), 1)
+	}
+	if set.IdempotencyKey != "" {
+		key = l.keys.take(string(set.User), 1)
+	}
+	set.OverLimit = storage.Usage{Reaction: reaction.wait > 0, Video: video.wait > 0, Key: key.wait > 0}
+	result, err := commit(ctx, set)
+	reaction.settle(result.Used.Reaction, err)
+	video.settle(result.Used.Video, err)
+	key.settle(result.Used.Key, err)
+	if over, ok := errors.AsType[*storage.LimitError](err); ok && !errors.Is(err, storage.ErrOutcomeUnknown) {
+		waits := map[storage.Limit]time.Duration{storage.LimitReactions: reaction.wait, storage.LimitVideos: video.wait, storage.LimitKeys: key.wait}
+		return result, l.refuse(ctx, over.Limit, max(over.RetryAfter, waits[over.Limit]))
+	}
+	return result, err
+}
+
+// Decide limits the new reactions of one user to one video, at the node that commits the write.
+// All nodes forward these writes to one home node, so calling several nodes gains nothing.
+func (l *Limiter) Decide(ctx context.Context, set storage.Set, commit SetFunc) (storage.Result, error) {
+	if set.Desired == storage.None || set.OverLimit.Reaction || !guardHomeLimit {
+		return commit(ctx, set)
+	}
+	reaction := l.reactionsPerVideo.take(string(set.Video)+" "+string(set.User), 1)
+	set.OverLimit.Reaction = reaction.wait > 0
+	result, err := commit(ctx, set)
+	reaction.settle(result.Used.Reaction, err)
+	if over, ok := errors.AsType[*storage.LimitError](err); ok {
+		over.RetryAfter = reaction.wait
+	}
+	return result, err
+}
+
+// Read charges a client for one call, and for the ids that the call reads from the database.
+func (l *Limiter) Read(ctx context.Context, client string, cacheMisses int) error {
+	if wait := l.calls.take(client, 1).wait; wait > 0 {
+		return l.refuse(ctx, storage.LimitCalls, wait)
+	}
+	if wait := l.cacheMisses.take(client, cacheMisses).wait; wait > 0 {
+		return l.refuse(ctx, storage.LimitCacheMisses, wait)
+	}
+	return nil
+}
+
+// AllowCacheMiss charges a client for the uncached counts in a write's reply. It refuses no write.
+func (l *Limiter) AllowCacheMiss(client string) bool { return l.cacheMisses.take(client, 1).wait == 0 }
+
+// Erase charges a user for one request to be erased. Each request writes log lines and reads the change log.
+func (l *Limiter) Erase(ctx context.Context, user storage.UserID) error {
+	if wait := l.erasures.take(string(user), 1).wait; wait > 0 {
+		return l.refuse(ctx, storage.LimitErasures, wait)
+	}
+	return nil
+}
+
+func (l *Limiter) refuse(ctx context.Context, limit storage.Limit, retryAfter time.Duration) error {
+	l.refusals.WithLabelValues(string(limit)).Inc()
+	delay := refusalDelay
+	if deadline, ok := ctx.Deadline(); ok {
+		delay = min(delay, time.Until(deadline)/2)
+	}
+	storage.Sleep(ctx, delay)
+	return &storage.LimitError{Limit: limit, RetryAfter: retryAfter}
+}
+
+// buckets holds the token buckets of one limit. A nil *buckets allows everything.
+type buckets struct {
+	size   int
+	refill rate.Limit
+	// The keys are hashes, so that long ids take no more memory. The random seed prevents chosen collisions.
+	seed     maphash.Seed
+	byClient *otter.Cache[uint64, *bucket]
+}
+
+// newBuckets returns buckets that hold size tokens, and fill from empty in one period.
+func newBuckets(size int, period time.Duration) *buckets {
+	if size == 0 {
+		return nil
+	}
+	return &buckets{size, rate.Limit(float64(size) / period.Seconds()), maphash.MakeSeed(), otter.Must(&otter.Options[uint64, *bucket]{MaximumSize: maxClients})}
+}
+
+// bucket reads the clock under a lock. With times out of order, a rate.Limiter would refill an interval twice.
+type bucket struct {
+	mu     sync.Mutex
+	tokens *rate.Limiter
+}
+
+func (b *bucket) take(n int) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.tokens.AllowN(time.Now(), n)
+}
+
+// ticket is the result of taking tokens. If wait is not 0, the bucket had too few, and none were taken.
+type ticket struct {
+	takenFrom *bucket
+	wait      time.Duration
+}
+
+func (b *buckets) take(client string, tokens int) ticket {
+	if b == nil || tokens == 0 {
+		return ticket{}
+	}
+	hash := maphash.String(b.seed, client)
+	own, ok := b.byClient.GetIfPresent(hash)
+	if !ok {
+		own, _ = b.byClient.SetIfAbsent(hash, &bucket{tokens: rate.NewLimiter(b.refill, b.size)})
+	}
+	tokens = min(tokens, b.size) // a full bucket allows any call
+	if own.take(tokens) {
+		return ticket{takenFrom: own}
+	}
+	missing := max(0, float64(tokens)-own.tokens.Tokens())
+	return ticket{wait: time.Millisecond + time.Duration(missing/float64(b.refill)*float64(time.Second))}
+}
+
+// settle returns a write's token, unless the write has used it or may have used it.
+func (t ticket) settle(used bool, err error) { //nolint:revive // used is a result, not a mode
+	if t.takenFrom != nil && !used && !errors.Is(err, storage.ErrOutcomeUnknown) {
+		t.takenFrom.take(-1) // Reservation.Cancel returns nothing for a past reservation
+	}
+}

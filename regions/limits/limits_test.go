@@ -1,0 +1,141 @@
+package limits
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/storage"
+	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
+)
+
+func TestMain(m *testing.M) { storagetest.Main(m) }
+
+// defaults are those of "likewise serve".
+var defaults = Config{Reactions: 10, Videos: 2000, Keys: 5000, Erasures: 10, Calls: 200, CacheMisses: 1000}
+
+// R54, R59
+func TestQuotasRefuseOnlyNewVideosAndNewKeys(t *testing.T) {
+	store, l := storagetest.Store(t), New(Config{Videos: 2, Keys: 2}, nil)
+	for i, step := range []struct {
+		video   string
+		desired storage.Reaction
+		key     string
+		refused storage.Limit
+	}{
+		{"a", storage.Like, "1", ""},
+		{"a", storage.Like, "1", ""},
+		{"a", storage.Dislike, "", ""},
+		{"b", storage.Like, "", ""},
+		{"c", storage.Like, "2", storage.LimitVideos},
+		{"a", storage.None, "3", ""},
+		{"a", storage.Like, "", ""},
+		{"b", storage.None, "4", storage.LimitKeys},
+		{"b", storage.None, "", ""},
+		{"a", storage.Like, "1", ""},
+	} {
+		set := jobtest.Set(step.video, "ann", step.desired)
+		set.IdempotencyKey = step.key
+		_, err := l.Receive(t.Context(), set, store.Set)
+		if step.refused == "" {
+			require.NoError(t, err, "step %d", i)
+			continue
+		}
+		var over *storage.LimitError
+		require.ErrorAs(t, err, &over, "step %d", i)
+		require.Equal(t, step.refused, over.Limit)
+		require.InDelta(t, 12, over.RetryAfter.Hours(), 0.1)
+		state, err := store.Get(t.Context(), set.Slot, set.Video, set.User)
+		require.NoError(t, err)
+		require.NotEqual(t, step.desired, state.Reaction, "a refused write changes nothing")
+	}
+}
+
+// R54: the day has 20 visits, each with three clicks a second. The clock is simulated, and the database is real.
+func TestHeaviestNormalDayMeetsNoLimit(t *testing.T) {
+	store, sets, results := storagetest.Store(t), make(chan storage.Set), make(chan func() (storage.Result, error))
+	defer close(sets)
+	go func() { // outside the simulated clock
+		for set := range sets {
+			result, err := store.Set(t.Context(), set)
+			results <- func() (storage.Result, error) { return result, err }
+		}
+	}()
+	synctest.Test(t, func(t *testing.T) {
+		l := New(defaults, nil)
+		commit := func(ctx context.Context, set storage.Set) (storage.Result, error) {
+			return l.Decide(ctx, set, func(_ context.Context, set storage.Set) (storage.Result, error) {
+				sets <- set
+				return (<-results)()
+			})
+		}
+		for i := range 1000 {
+			clicks := []storage.Reaction{storage.Like}
+			if i%5 == 0 { // a retry, and a change of mind with its retry
+				clicks = []storage.Reaction{storage.Like, storage.Like, storage.None, storage.Dislike, storage.Dislike}
+			}
+			for _, desired := range clicks {
+				set := jobtest.Set(fmt.Sprint("video-", i), "ann", desired)
+				set.IdempotencyKey = desired.String()
+				_, err := l.Receive(t.Context(), set, commit)
+				require.NoError(t, errors.Join(err, l.Read(t.Context(), "ann", 100)))
+				<-time.After(time.Second / 3)
+			}
+			if i%50 == 49 {
+				<-time.After(time.Hour)
+			}
+		}
+	})
+}
+
+// unmarkedOf200 sends 200 likes at one moment, each with an unknown outcome. It counts the likes that could commit.
+func unmarkedOf200(t *testing.T, limit func(*Limiter, context.Context, storage.Set, SetFunc) (storage.Result, error)) (n int) {
+	synctest.Test(t, func(t *testing.T) {
+		l := New(defaults, nil)
+		for range 200 {
+			_, _ = limit(l, t.Context(), jobtest.Set("cat", "ann", storage.Like), func(_ context.Context, set storage.Set) (storage.Result, error) {
+				if !set.OverLimit.Reaction {
+					n++
+				}
+				return storage.Result{}, storage.ErrOutcomeUnknown
+			})
+		}
+	})
+	return n
+}
+
+// R54: otherwise a client could escape the limit by disconnecting.
+func TestUnknownOutcomeCountsAgainstLimit(t *testing.T) {
+	require.Equal(t, 50, unmarkedOf200(t, (*Limiter).Receive))
+	require.Equal(t, 50, unmarkedOf200(t, (*Limiter).Decide))
+}
+
+// R59: "make soak-jobs" has 10 million clients.
+func TestManyClientsStayWithinMemoryBoundAndFreeNoAbuser(t *testing.T) {
+	l := New(defaults, nil)
+	abuserPassed := 0
+	for i := range jobtest.Size(maxClients*3/2, 10_000_000) {
+		client := strconv.Itoa(i)
+		for _, limit := range []*buckets{l.reactions, l.reactionsPerVideo, l.videos, l.keys, l.erasures, l.calls, l.cacheMisses} {
+			limit.take(client, 1)
+		}
+		if i > maxClients && i%100 == 0 && l.erasures.take("abuser", 1).wait == 0 {
+			abuserPassed++
+		}
+	}
+	var memory runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&memory)
+	t.Log(memory.HeapAlloc/1e6, "MB")
+	require.Less(t, memory.HeapAlloc, uint64(160e6))
+	require.InDelta(t, defaults.Erasures, abuserPassed, 5, "a full cache may forget a new client's first calls")
+	runtime.KeepAlive(l)
+}
