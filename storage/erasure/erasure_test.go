@@ -98,8 +98,18 @@ func TestErasureUnderLoadContinuesAfterKills(t *testing.T) {
 	receipt := db.request(person)
 	require.Equal(t, []string{"changes", "erasures", "idempotency", "reactions"}, db.tablesWith(person))
 
+	// The kills need an open transaction, which would slow down a long run. So a large erasure first gets close.
+	approach := func(reached string) {
+		if n > 2000 {
+			defer jobtest.Start(t, db.url).Kill()
+			jobtest.Until(t, reached, func() bool { return db.number(reached) > 0 })
+		}
+	}
+	near := jobtest.Set(fmt.Sprint("liked-", n/2+5000), person, 0)
+	approach(fmt.Sprintf("SELECT count(*) FROM reactions WHERE slot = %d AND video_id = '%s' AND reaction + 1 = 1", near.Slot, near.Video))
 	jobtest.KillInTransaction(t, db.url, fmt.Sprintf("SELECT 1 FROM reactions WHERE video_id = 'liked-%d' FOR UPDATE", n/2))
 	require.InDelta(t, n/2, db.number(likes), 900, "killed half-way through the removal")
+approach("SELECT step - 90 FROM erasures")
 	jobtest.KillInTransaction(t, db.url, "SELECT 1 FROM changes WHERE slot = 130 AND user_id = '"+person+"' FOR UPDATE")
 	require.Equal(t, 128, db.number("SELECT step FROM erasures"), "killed half-way through the log")
 	jobtest.Start(t, db.url)
