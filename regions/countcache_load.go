@@ -82,6 +82,7 @@ type reads struct {
 	waiting  []takeoff // in order of arrival
 	underWay int
 	began    time.Time // the last one
+	shared   bool      // the last read had several videos
 	timed    bool      // departLocked will be called when its patience is over
 }
 
@@ -98,7 +99,8 @@ func (c *countCache) departLocked(ctx context.Context, side storage.Side) {
 	if len(r.waiting) == 0 || r.underWay == c.cfg.Loads {
 		return
 	}
-	if r.underWay == 0 || time.Since(r.began) >= readPatience {
+	// After a read of several videos, the next read waits even if the side is idle, so that it gets more videos.
+	if r.underWay == 0 && (!r.shared || len(r.waiting) >= maxBatch) || time.Since(r.began) >= readPatience {
 		c.readLocked(ctx, side)
 	}
 	if len(r.waiting) > 0 && !r.timed {
@@ -119,7 +121,7 @@ func (c *countCache) readLocked(ctx context.Context, side storage.Side) {
 	begun := slices.Clone(r.waiting[:n])
 	r.waiting = slices.Delete(r.waiting, 0, n)
 	r.underWay++
-	r.began = time.Now()
+	r.began, r.shared = time.Now(), n > 1
 	c.loads.Go(func() { c.run(ctx, side, begun) })
 }
 

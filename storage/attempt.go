@@ -10,7 +10,6 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"likewise/storage/pooler"
@@ -75,26 +74,18 @@ type attempt struct {
 type failure struct {
 	class   class
 	err     error
-	attempt *attempt      // for the look-up
-	took    time.Duration // of an attempt at one slot; 0 of others
-	since   time.Time     // of a suspicion: when it arose; else zero
+	attempt *attempt // for the look-up
 }
 
-// doubtLasts is for how long a suspicion keeps those out who have too little time to meet
-// the same again. After it whoever comes finds out whether it still holds.
-const doubtLasts = 5 * time.Second
+func (f *failure) Error() string { return f.err.Error() }
 
-// needs is for how long it is worth trying again: where a statement ran into the
-// database's own limit, the next one will, and whoever has less time learns more
-// from a refusal.
-func (f *failure) needs() time.Duration {
-	if !f.since.IsZero() && time.Since(f.since) >= doubtLasts {
-		return 0
+// SQLState returns "40001" exactly if the transaction may run again at once. crdb.ExecuteCtx retries on that code.
+// The cause's own code would also retry a transaction that has committed.
+func (f *failure) SQLState() string {
+	if f.class == restart {
+		return "40001"
 	}
-	if pgErr, ok := errors.AsType[*pgconn.PgError](f.err); ok && pgErr.SQLState() == "57014" { // query_canceled
-		return max(refusalMargin, f.took)
-	}
-	return refusalMargin
+	return ""
 }
 
 // run commits a batch in one transaction of two round trips. ctx belongs to the

@@ -6,53 +6,41 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"go.uber.org/zap"
 )
 
-// CommitterConfig configures group commit. The zero value is good.
+// CommitterConfig configures group commit. A zero field takes its default.
 type CommitterConfig struct {
-	// Workers own disjoint sets of slots; each has one transaction in flight, or two
-	// while more waits than one can hold. Default 1 on PostgreSQL, where whatever waits
-	// shares a transaction, and 32 on CockroachDB, where a transaction is one slot's
-	// and waits for a quorum.
+	// Workers is the number of concurrent transactions. On PostgreSQL the default is 1, and
+	// twice as many run while a full batch waits. On CockroachDB the default is 32.
 	Workers int
 
-	// BatchLimit bounds the sets of one transaction. Default 512. CockroachDB's
-	// own limit on what it pipelines may be lower, and then counts.
+	// BatchLimit is the most writes in one transaction. Default 512. CockroachDB's
+	// limit on pipelined writes can lower it.
 	BatchLimit int
 
-	// QueueLimit bounds the sets that wait at one worker; more are refused. Those of
-	// slots that are stuck have as much room again. Default 4096.
+	// QueueLimit is the most writes that may wait for each worker. Default 4096.
 	QueueLimit int
 
-	// QueueTime bounds the time of the transactions that wait before a set's own, as
-	// they took of late; the one in flight is not among them. A set that would wait
-	// longer is refused at once, save one that fits the next transaction of its slot:
-	// however long that takes, it costs the database hardly more with it. Default
-	// 100 ms: thousands of callers in turn stay below it on a database that is well.
+	// QueueTime is the longest expected time for the full batches ahead of a new write.
+	// A write that would wait longer is refused at once. Default 100 ms.
 	QueueTime time.Duration
 
-	// RequestTimeout caps the time of a Set; its context may end earlier. Default
-	// 5 s.
+	// RequestTimeout is the longest time that a write may take. Default 5 s.
 	RequestTimeout time.Duration
 
-	// KeyLifetime is how long the result of a Set with an idempotency key is
-	// kept. Default 24 h.
+	// KeyLifetime is how long an idempotency record is kept. Default 24 h.
 	KeyLifetime time.Duration
 
-	// ColdSlot says in which counter shard a key is counted whose video is cold,
-	// such as the lowest slot of its region, so that a count read touches few
-	// rows. A hot video is counted in the key's own slot. Any choice is correct.
-	// It must be fast and safe for concurrent use. nil: always the own slot. Where
-	// the database says in which region rows lie, it is not asked: then it is the
-	// lowest slot whose rows lie in the same region as the key's.
+	// ColdSlot maps a reaction's slot to its counter shard while the video is not hot. Any choice
+	// is correct, but few shards make count reads cheap. It must be fast and safe for concurrent use.
+	// Default: the reaction's own slot. CockroachDB uses the lowest slot of the row's region instead.
 	ColdSlot func(Slot) Slot
 }
 
-// withDefaults leaves to the database what is its own matter: Workers.
+// withDefaults sets all defaults but Workers, which depends on the database.
 func (c CommitterConfig) withDefaults() CommitterConfig {
 	c.BatchLimit = cmp.Or(c.BatchLimit, 512)
 	c.QueueLimit = cmp.Or(c.QueueLimit, 4096)
@@ -82,87 +70,84 @@ func (c CommitterConfig) validate() error {
 	return errors.Join(errs...)
 }
 
-// recoveriesPerWorker is how many failed batches of a worker may use a
-// connection at once while it goes on with its other slots.
-const recoveriesPerWorker = 3
-
-// connections is how many the workers may use at once.
-func (c CommitterConfig) connections(d *dialect) int {
-	each := 1 + recoveriesPerWorker
-	if !d.oneSlot {
-		each++ // see worker.beside
+// connections returns the most transactions that may be in flight, retries included.
+func (c CommitterConfig) connections(oneSlot bool) int { //nolint:revive // oneSlot describes the database
+	if oneSlot {
+		return c.Workers * (1 + retriesPerWorker)
 	}
-	return c.Workers * each
+	return c.Workers * (2 + retriesPerWorker)
 }
 
-// retryAfter is what refused callers are told where nothing better is known.
+// retryAfter is the time after which a refused caller should retry, if no better estimate exists.
 const retryAfter = 250 * time.Millisecond
 
-// transactor runs one transaction. Its implementation is the attempter.
+// transactor runs write transactions. Tests replace it with a scripted database.
 type transactor interface {
-	// run asks once for each set, by its index, whether it is still wanted, and
-	// commits those that are. What ends before that was not committed.
-	run(ctx context.Context, sets []Set, wanted func(int) bool) (*attempt, *failure)
-	lookUp(context.Context, *attempt) (applied bool, err error)
-	// freeHeads returns those of several slots whose heads nobody holds.
+	// run commits a batch. Just before COMMIT, it asks for each index whether that write should still be included.
+	run(ctx context.Context, sets []Set, include func(int) bool) (*attempt, *failure)
+	// lookUp reports whether an attempt with an unknown outcome has committed.
+	lookUp(context.Context, *attempt) (bool, error)
+	// freeHeads returns the slots whose heads no transaction has locked.
 	freeHeads(context.Context, []Slot) ([]Slot, error)
 }
 
-// committer gathers sets into transactions.
+// committer groups writes into transactions. Each slot has one queue and at most one
+// transaction in flight, so the writes of a slot commit in their order of arrival.
 type committer struct {
 	cfg     CommitterConfig
-	workers []*worker
+	oneSlot bool // a transaction may write only one slot
+	tx      transactor
 	metrics *metrics
 	log     *zap.Logger
-	closing atomic.Bool
+	drained chan struct{} // closed when the last accepted write has its reply
 
-	// silence is an UnavailableError while the database is known to answer nobody; what
-	// fell returns is closed when that begins.
+	// silence returns an UnavailableError while the primary is down.
 	silence func() error
-	fell    func() <-chan struct{}
+	// fell returns a channel that is closed when the primary goes down.
+	fell func() <-chan struct{}
+
+	mu          sync.Mutex   // guards the fields below
+	start       func(*batch) // nil before run, and after the drain
+	closed      bool
+	slots       [Slots]slotQueue
+	turns       []Slot   // the slots with waiting writes, in the order in which they get a transaction
+	running     []*batch // oldest first
+	waiting     int      // writes in all queues
+	unhealthy   int      // slots whose last transaction failed
+	prunedAt    time.Time
+	expected    int // the next batch waits for this many writes, but only until lingerUntil
+	lingerUntil time.Time
+	latency     median // of a transaction
+	commitTime  median // of the round trip with COMMIT
 }
 
 func newCommitter(cfg CommitterConfig, oneSlot bool, tx transactor, m *metrics, log *zap.Logger) *committer {
-	c := &committer{
-		cfg: cfg, metrics: m, log: log,
+	return &committer{
+		cfg: cfg, oneSlot: oneSlot, tx: tx, metrics: m, log: log, drained: make(chan struct{}),
 		silence: func() error { return nil },
 		fell:    func() <-chan struct{} { return nil },
 	}
-	for range cfg.Workers {
-		c.workers = append(c.workers, newWorker(cfg, oneSlot, tx, m, log))
-	}
-	return c
 }
 
 var errDrainTimeout = errors.New("drain timed out")
 
-// run commits sets until ctx ends, and then those that it has accepted, until finish
-// ends.
+// run accepts writes until ctx ends. It then commits the accepted writes, until finish ends.
 func (c *committer) run(ctx, finish context.Context) error {
-	// Detached: accepted sets outlive the cancellation that stops new ones.
 	work, abort := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer abort(nil)
-	var workers sync.WaitGroup
-	for _, w := range c.workers {
-		workers.Go(func() { w.run(work) })
-	}
+	c.update(func() { c.start = func(b *batch) { go c.commit(work, b) } })
 	<-ctx.Done()
-	c.closing.Store(true)
-	for _, w := range c.workers {
-		w.close()
-	}
+	c.update(func() { c.closed = true })
 	inTime := context.AfterFunc(finish, func() { abort(errDrainTimeout) })
-	workers.Wait()
+	<-c.drained
 	if inTime() {
 		return nil
 	}
-	return fmt.Errorf("commit accepted sets: %w", errDrainTimeout)
+	return fmt.Errorf("commit accepted writes: %w", errDrainTimeout)
 }
 
-// Set brings one (video, user) to the desired reaction, in a transaction that
-// it may share with others. An error is one of those in this package, or the
-// context's if it ended before COMMIT was sent: then nothing was applied. A Set that
-// ends with its context after that returns [ErrOutcomeUnknown].
+// Set brings one (video, user) to the desired reaction, in a transaction that other writes may share.
+// After ErrOutcomeUnknown, the write may have been applied. After any other error, it was not applied.
 func (s *Store) Set(ctx context.Context, set Set) (Result, error) {
 	result, err := s.committer.set(ctx, set)
 	if err != nil {
@@ -171,44 +156,40 @@ func (s *Store) Set(ctx context.Context, set Set) (Result, error) {
 	return result, nil
 }
 
-func (c *committer) set(ctx context.Context, set Set) (Result, error) {
+// set queues a write and waits for its reply.
+func (c *committer) set(ctx context.Context, set Set) (_ Result, err error) {
 	if set.Slot < 0 || set.Slot >= Slots || !set.Desired.Valid() {
-		return Result{}, fmt.Errorf("slot %d, reaction %d: no such thing", set.Slot, set.Desired)
-	}
-	if c.closing.Load() {
-		return Result{}, ErrClosing
+		return Result{}, fmt.Errorf("invalid slot %d or reaction %d", set.Slot, set.Desired)
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.RequestTimeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
-	r := newRequest(set, deadline)
-	if err := c.workers[int(set.Slot)%len(c.workers)].enqueue(r); err != nil {
+	r := &request{set: set, arrived: time.Now(), deadline: deadline, reply: make(chan verdict, 1)}
+	if c.update(func() { err = c.enqueueLocked(r, time.Now()) }); err != nil {
 		return Result{}, err
 	}
 	return c.await(ctx, r)
 }
 
-// await waits for the answer, or until ctx ends. Of a database that has answered
-// nobody for a while it waits for a sign of life as long as it is certain that
-// nothing happened: whoever comes then is told soon, and does not fill the queue.
+// await waits for a write's reply, or until ctx ends. While the primary is down, a write
+// whose COMMIT was not sent fails after a grace period. So an outage does not fill the queues.
 func (c *committer) await(ctx context.Context, r *request) (Result, error) {
-	var doubt <-chan time.Time
-	fell := c.fell()
+	var grace <-chan time.Time
+	down := c.fell()
 	if c.silence() != nil {
-		doubt, fell = time.After(silentPatience), nil
+		grace, down = time.After(silentPatience), nil
 	}
 	for {
 		select {
-		case <-fell:
-			doubt, fell = time.After(silentPatience), nil
-		case v := <-r.answer:
+		case <-down:
+			grace, down = time.After(silentPatience), nil
+		case v := <-r.reply:
 			return v.result, v.err
 		case <-ctx.Done():
 			return r.abandon(late(ctx, c.silence()))
-		case <-doubt:
-			doubt = nil
-			if silence := c.silence(); silence != nil && r.leave() {
-				return Result{}, silence
+		case <-grace:
+			if err := c.silence(); err != nil && r.state.CompareAndSwap(pending, abandoned) {
+				return Result{}, err
 			}
 		}
 	}

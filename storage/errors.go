@@ -71,17 +71,18 @@ type Limit string
 
 // The limits.
 const (
-	LimitReactions   Limit = "reactions"
-	LimitVideos      Limit = "videos"
-	LimitKeys        Limit = "keys"
-	LimitErasures    Limit = "erasures"
-	LimitCalls       Limit = "calls"
-	LimitCacheMisses Limit = "cache-misses"
+	LimitReactions     Limit = "reactions"
+	LimitVideos        Limit = "videos"
+	LimitKeys          Limit = "keys"
+	LimitErasures      Limit = "erasures"
+	LimitCalls         Limit = "calls"
+	LimitCacheMisses   Limit = "cache-misses"
+	LimitWaitingWrites Limit = "waiting-writes"
 )
 
 // AllLimits lists the limits.
 func AllLimits() []Limit {
-	return []Limit{LimitReactions, LimitVideos, LimitKeys, LimitErasures, LimitCalls, LimitCacheMisses}
+	return []Limit{LimitReactions, LimitVideos, LimitKeys, LimitErasures, LimitCalls, LimitCacheMisses, LimitWaitingWrites}
 }
 
 // LimitError refuses a client that has exceeded a limit. Nothing was applied.
@@ -93,11 +94,12 @@ type LimitError struct {
 // Error returns a text that clients may read.
 func (e *LimitError) Error() string {
 	return fmt.Sprintf("limit '%s' exceeded, nothing was changed: %s", e.Limit, map[Limit]string{
-		LimitReactions:   "too many new reactions a second; retry later",
-		LimitVideos:      "too many new videos a day; retry later",
-		LimitKeys:        "too many idempotency keys a day; repeat the write without a key, or retry later",
-		LimitErasures:    "too many erasures a day; retry later",
-		LimitCalls:       "too many reads a second; retry later",
-		LimitCacheMisses: "too many ids a second that are not cached; retry later",
+		LimitReactions:     "too many new reactions a second; retry later",
+		LimitVideos:        "too many new videos a day; retry later",
+		LimitKeys:          "too many idempotency keys a day; repeat the write without a key, or retry later",
+		LimitErasures:      "too many erasures a day; retry later",
+		LimitCalls:         "too many reads a second; retry later",
+		LimitCacheMisses:   "too many ids a second that are not cached; retry later",
+		LimitWaitingWrites: "too many writes at once; wait for their replies",
 	}[e.Limit])
 }

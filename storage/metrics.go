@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -8,82 +9,82 @@ import (
 )
 
 type metrics struct {
-	batchSize   prometheus.Histogram
-	commit      prometheus.Histogram
-	waiting     prometheus.Gauge
-	sets        *prometheus.CounterVec
-	failures    *prometheus.CounterVec
-	lookUps     *prometheus.CounterVec
-	negative    prometheus.Counter
-	setChanged  prometheus.Counter
-	setNoOp     prometheus.Counter
-	setReplayed prometheus.Counter
-	setRefused  prometheus.Counter
-	setFailed   prometheus.Counter
-	setUnknown  prometheus.Counter
+	batchSize, commit prometheus.Histogram
+	waiting           prometheus.Gauge
+	failures, lookUps *prometheus.CounterVec
+	negative          prometheus.Counter
+
+	changed, noOp, replayed, refused, failed, unknown prometheus.Counter // writes, by outcome
 }
 
 func newMetrics(registerer prometheus.Registerer) *metrics {
 	f := promauto.With(registerer)
-	m := &metrics{
+	writes := f.NewCounterVec(prometheus.CounterOpts{
+		Name: "likewise_storage_writes_total",
+		Help: "Writes by outcome. Many noop or replayed writes mean that clients repeat requests. Unknown means that the database was lost during a commit.",
+	}, []string{"outcome"}).WithLabelValues
+	return &metrics{
+		changed: writes("changed"), noOp: writes("noop"), replayed: writes("replayed"), refused: writes("refused"), failed: writes("failed"), unknown: writes("unknown"),
 		batchSize: f.NewHistogram(prometheus.HistogramOpts{
-			Name: "likewise_storage_batch_sets", Buckets: prometheus.ExponentialBuckets(1, 2, 11),
-			Help: "Sets per transaction. High means that commits are slow compared with what arrives, and that each one carries much.",
+			Name: "likewise_storage_batch_writes", Buckets: prometheus.ExponentialBuckets(1, 2, 11),
+			Help: "Writes per transaction. A high value means that many writes arrive during one commit.",
 		}),
 		commit: f.NewHistogram(prometheus.HistogramOpts{
 			Name: "likewise_storage_commit_seconds", Buckets: prometheus.ExponentialBuckets(0.0005, 2, 14),
-			Help: "Time of a transaction that committed, both round trips. High means a slow disk, a far database, or slots that other nodes lock.",
+			Help: "Duration of committed transactions. A high value means a slow disk, a distant database, or slots that other nodes have locked.",
 		}),
 		waiting: f.NewGauge(prometheus.GaugeOpts{
-			Name: "likewise_storage_waiting_sets",
-			Help: "Sets that wait for a transaction. Many mean that more arrives than the database takes; those that would wait too long are refused.",
+			Name: "likewise_storage_waiting_writes", Help: "Writes that wait for a transaction. A high value means that writes arrive faster than the database commits them.",
 		}),
-		sets: f.NewCounterVec(prometheus.CounterOpts{
-			Name: "likewise_storage_sets_total",
-			Help: "Sets by outcome. A high share of noop or replayed means clients that repeat themselves; unknown means a database that vanishes in mid-commit.",
-		}, []string{"outcome"}),
 		failures: f.NewCounterVec(prometheus.CounterOpts{
 			Name: "likewise_storage_attempt_failures_total",
-			Help: "Transactions that failed, by class: restart (conflicts), outage (database or lock not to be had), broken (a statement was refused), unknown (looked up).",
+			Help: "Failed transactions by class: restart (a conflict), outage (database or lock unavailable), broken (a statement was refused), unknown (the outcome is looked up).",
 		}, []string{"class"}),
 		lookUps: f.NewCounterVec(prometheus.CounterOpts{
-			Name: "likewise_storage_lookups_total",
-			Help: "Look-ups of unknown outcomes, by what they found.",
+			Name: "likewise_storage_lookups_total", Help: "Look-ups of transactions with an unknown outcome, by result.",
 		}, []string{"found"}),
 		negative: f.NewCounter(prometheus.CounterOpts{
 			Name: "likewise_storage_refused_negatives_total",
-			Help: "Transactions that the database refused because a count would have fallen below zero. Anything but 0 means that a count had drifted.",
+			Help: "Transactions that the database refused because a count would have fallen below zero. Any value above 0 means that a count was wrong.",
 		}),
 	}
-	m.setChanged = m.sets.WithLabelValues("changed")
-	m.setNoOp = m.sets.WithLabelValues("noop")
-	m.setReplayed = m.sets.WithLabelValues("replayed")
-	m.setRefused = m.sets.WithLabelValues("refused")
-	m.setFailed = m.sets.WithLabelValues("failed")
-	m.setUnknown = m.sets.WithLabelValues("unknown")
-	return m
 }
 
-// watchHeat exports what stands out among videos and slots. Which video it is, no
-// label says: there are too many.
+// outcomeOf returns the counter for a write's reply.
+func (m *metrics) outcomeOf(v verdict) prometheus.Counter {
+	switch {
+	case errors.Is(v.err, ErrOutcomeUnknown):
+		return m.unknown
+	case v.err != nil:
+		return m.refused
+	case v.shard != nil:
+		return m.changed
+	case v.result.Changed:
+		return m.replayed
+	default:
+		return m.noOp
+	}
+}
+
+// watchHeat registers the metrics of hot videos and slots. They have no label for the video, because there are too many videos.
 func watchHeat(registerer prometheus.Registerer, h *heat) {
 	f := promauto.With(registerer)
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "likewise_storage_hot_videos",
-		Help: "Videos whose commits overlap at this node, each of which is counted in a shard for every slot. Many mean reads that touch many rows.",
+		Help: "Videos whose commits overlap at this node. Each is counted in up to 256 shards, which makes its count reads slower.",
 	}, func() float64 {
 		hot, _ := h.hottest(time.Now())
 		return float64(hot)
 	})
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "likewise_storage_hottest_video_changes_per_second",
-		Help: "Changes of the video that has most of them at this node, over the last second. High means that one video makes much of the load.",
+		Help: "Changes of this node's busiest video in the last second.",
 	}, func() float64 {
 		_, most := h.hottest(time.Now())
 		return most
 	})
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "likewise_storage_slot_skew_ratio",
-		Help: "Changes of the slot with the most of them at this node, over the last second, in relation to the mean of its slots. Well above 3 under load means that a few users write again and again.",
+		Help: "Changes of this node's busiest slot in the last second, divided by the mean of its slots. A value well above 3 under load means that a few users write again and again.",
 	}, func() float64 { return h.skew(time.Now()) })
 }

@@ -24,7 +24,7 @@ func reread[T any](ctx context.Context, pool *pgxpool.Pool, read func() (T, erro
 		if leaving(err) {
 			pool.Reset()
 		}
-		pause(ctx, n)
+		Sleep(ctx, backoffAfter(n))
 	}
 }
 

@@ -191,7 +191,7 @@ func (s *Store) open(ctx context.Context, cfg Config) error {
 		url  string
 		size int
 	}{
-		{pool: &s.writes, role: roleWrite, url: cfg.URL, size: cfg.Committer.connections(d)},
+		{pool: &s.writes, role: roleWrite, url: cfg.URL, size: cfg.Committer.connections(d.oneSlot)},
 		{pool: &s.reads, role: roleRead, url: cfg.ReadURL, size: cfg.ReadConnections},
 		{pool: &s.stale, role: roleStale, url: d.followerURL(cfg), size: cfg.ReadConnections},
 		{pool: &s.admin, role: roleAdmin, url: cfg.URL, size: adminConnections + d.barrierConns},

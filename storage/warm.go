@@ -20,7 +20,7 @@ func (s *Store) Warm(ctx context.Context) error {
 		return err
 	}
 	warming, ctx := errgroup.WithContext(ctx)
-	for worker := range s.committer.workers {
+	for worker := range s.committer.cfg.Workers {
 		warming.Go(func() error {
 			_, err := s.Set(ctx, Set{Slot: Slot(worker), Video: nothing, User: nobody, Desired: None})
 			return err
@@ -43,7 +43,7 @@ func (s *Store) Warm(ctx context.Context) error {
 // once, or the second worker would get that of the first.
 func (s *Store) warmWriters(ctx context.Context) error {
 	opening, ctx := errgroup.WithContext(ctx)
-	conns := make([]*pgxpool.Conn, len(s.committer.workers)+1)
+	conns := make([]*pgxpool.Conn, s.committer.cfg.Workers+1)
 	for i := range conns {
 		opening.Go(func() (err error) {
 			conns[i], err = acquire(ctx, s.writes)

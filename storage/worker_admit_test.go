@@ -187,7 +187,7 @@ func TestWhoFitsTheNextTransactionIsNotRefused(t *testing.T) {
 		known(t, c)
 		var all sync.WaitGroup
 		require.Zero(t, burst(t, &all, c, 1, 1, "alone"))
-		sleep(loopPatience / 5)
+		sleep(slowAfter / 5)
 		require.Zero(t, burst(t, &all, c, 2, 8, "beside"))
 		require.Zero(t, burst(t, &all, c, 3, 8, "next"))
 		require.Equal(t, 8, burst(t, &all, c, 4, 8, "later"))
@@ -322,7 +322,7 @@ func TestAStuckSlotRefusesItsOwn(t *testing.T) {
 // that the worker cannot go on beside them, only the next one gathers.
 func TestStalledTransactionsAreNotQueuedFor(t *testing.T) {
 	t.Parallel()
-	const first, last = 7, 7 + recoveriesPerWorker + 1 // with the place beside
+	const first, last = 7, 7 + retriesPerWorker + 1 // with the place beside
 	db := taking(5 * time.Millisecond)
 	for slot := Slot(first); slot <= last; slot++ {
 		db.stuck[slot] = func() { sleep(10 * time.Second) }
@@ -336,7 +336,7 @@ func TestStalledTransactionsAreNotQueuedFor(t *testing.T) {
 			require.NoError(t, ask(t, c, 1, fmt.Sprint("beside-", slot)))
 		}
 		require.Zero(t, burst(t, &all, c, last, 1, "late"))
-		sleep(loopPatience)
+		sleep(slowAfter)
 		require.Zero(t, burst(t, &all, c, 1, 2, "soon"), "it may end at any moment")
 		sleep(time.Second)
 		require.Equal(t, 8, burst(t, &all, c, 2, 10, "behind"))
@@ -386,7 +386,7 @@ func TestWhatIsLeftToItselfKeepsNobodyOut(t *testing.T) {
 		}
 		var all sync.WaitGroup
 		require.Zero(t, burst(t, &all, c, 1, 1, "first"))
-		require.NoError(t, within(t, c, 2, 3*loopPatience))
+		require.NoError(t, within(t, c, 2, 3*slowAfter))
 		all.Wait()
 	})
 }
@@ -412,11 +412,11 @@ func TestWhoComesTooLateIsRefusedAtOnce(t *testing.T) {
 
 func TestTempoIsWhatMostTake(t *testing.T) {
 	t.Parallel()
-	var tempo tempo
+	var latency median
 	var got []time.Duration
 	for _, took := range []time.Duration{9, 9, 9, 9, 9, 5000, 9, 9, 9, 9, 70, 70, 70, 1, 1, 1} {
-		tempo.keep(took)
-		got = append(got, tempo.get())
+		latency.add(took)
+		got = append(got, latency.get())
 	}
 	require.Equal(t, []time.Duration{0, 0, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 70, 70, 70, 1}, got)
 }

@@ -99,7 +99,7 @@ func kept(t *testing.T, wg *sync.WaitGroup, c *committer, slot Slot, stop <-chan
 }
 
 // R43: a region that has lost its quorum costs its own slots, and of the others'
-// time no more than loopPatience for each of them, once.
+// time no more than slowAfter for each of them, once.
 func TestLostSlotsHoldTheOthersOnce(t *testing.T) {
 	t.Parallel()
 	db := losing(7, 8, 9)
@@ -114,7 +114,7 @@ func TestLostSlotsHoldTheOthersOnce(t *testing.T) {
 			asked := time.Now()
 			require.NoError(t, within(t, c, 1, 5*time.Second))
 			took := time.Since(asked)
-			require.LessOrEqual(t, took, 3*loopPatience+50*time.Millisecond)
+			require.LessOrEqual(t, took, 3*slowAfter+50*time.Millisecond)
 			if took > 100*time.Millisecond {
 				held++
 			}
@@ -131,10 +131,10 @@ func TestLostSlotsHoldTheOthersOnce(t *testing.T) {
 		close(stop)
 		wg.Wait()
 		synctest.Wait()
-		require.Empty(t, c.workers[0].suspect, "a success ends suspicion")
+		require.Empty(t, c.unhealthy, "a success ends suspicion")
 	})
 	require.False(t, db.twice, "one batch of a slot at a time")
-	require.LessOrEqual(t, db.most, 1+recoveriesPerWorker, "as many attempts as there are connections")
+	require.LessOrEqual(t, db.most, 1+retriesPerWorker, "as many attempts as there are connections")
 }
 
 // holding is a database in which others hold the heads of some slots.
@@ -146,7 +146,7 @@ type holding struct {
 // holdingMany holds more than there are places to wait for them in.
 func holdingMany() holding {
 	h := holding{held: map[Slot]bool{}}
-	for slot := range Slot(2 * recoveriesPerWorker) {
+	for slot := range Slot(2 * retriesPerWorker) {
 		h.held[slot] = true
 	}
 	h.scripted = &scripted{attempt: func(_ context.Context, sets []Set) *failure {
@@ -208,7 +208,7 @@ func TestWhatIsFreeDoesNotWaitForAPlaceBehindHeldSlots(t *testing.T) {
 			sleep(20 * time.Millisecond)
 		}
 	}, func(slot Slot, took time.Duration) {
-		assert.LessOrEqual(t, took, loopPatience+headTimeout+10*time.Millisecond, "slot %d", slot)
+		assert.LessOrEqual(t, took, slowAfter+headTimeout+10*time.Millisecond, "slot %d", slot)
 	})
 }
 
@@ -228,7 +228,7 @@ func TestASlotThatIsWellAgainIsServedToWhoHasLittleTime(t *testing.T) {
 		require.Error(t, within(t, c, 7, 5*time.Second))
 		well = true
 		require.Error(t, within(t, c, 7, 250*time.Millisecond), "it is as if nothing had changed")
-		sleep(doubtLasts)
+		sleep(quarantineTime)
 		require.NoError(t, within(t, c, 7, 250*time.Millisecond))
 		require.NoError(t, within(t, c, 7, 250*time.Millisecond))
 	})
@@ -255,7 +255,7 @@ func TestManyLostSlotsTakeNoMoreThanTheirPlaces(t *testing.T) {
 		wg.Wait()
 	})
 	require.False(t, db.twice)
-	require.LessOrEqual(t, db.most, 1+recoveriesPerWorker)
+	require.LessOrEqual(t, db.most, 1+retriesPerWorker)
 }
 
 // What is slow, but no more, is left to itself and keeps the order of its key.
@@ -281,14 +281,14 @@ func TestAnAttemptThatTakesLongIsLeftToItself(t *testing.T) {
 				require.NoError(t, err)
 			})
 		}
-		sleep(loopPatience + time.Millisecond)
+		sleep(slowAfter + time.Millisecond)
 		for range 10 {
 			require.NoError(t, within(t, c, 1, 10*time.Millisecond))
 		}
 		wg.Wait()
 		synctest.Wait()
 		require.Equal(t, want, order)
-		require.Empty(t, c.workers[0].suspect)
-		require.Empty(t, c.workers[0].recoveries, "places are given back")
+		require.Empty(t, c.unhealthy)
+		require.Empty(t, c.running, "places are given back")
 	})
 }

@@ -283,11 +283,10 @@ func TestASilentDatabaseIsNotWaitedForLong(t *testing.T) {
 		for range 100 {
 			refusedAfter(5 * time.Second)
 		}
-		c.workers[0].mu.Lock()
-		defer c.workers[0].mu.Unlock()
-		c.workers[0].swept = time.Time{}
-		c.workers[0].dropLateLocked(time.Now())
-		require.Empty(t, c.workers[0].waiting)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.pruneAllLocked(time.Now())
+		require.Empty(t, c.waiting)
 	})
 }
 
@@ -399,7 +398,7 @@ func TestTheDeadDoNotFillTheQueue(t *testing.T) {
 		return nil
 	}}
 	inBubble(t, CommitterConfig{Workers: 1, QueueLimit: 20}, db, func(t *testing.T, c *committer) {
-		c.workers[0].busy[7] = true // as while its batch is recovered
+		c.update(func() { c.slots[7].batch = &batch{began: time.Now()} }) // as if its transaction were in flight
 		var wg sync.WaitGroup
 		for range 20 {
 			wg.Go(func() { assert.Error(t, within(t, c, 7, 100*time.Millisecond)) })

@@ -305,7 +305,7 @@ func (n *node) serverConfig() regions.Config {
 		},
 		Limits: limits.Config{
 			Reactions: f.LimitReactions, Videos: f.LimitVideos, Keys: f.LimitKeys, Erasures: f.LimitErasures,
-			Calls: f.LimitCalls, CacheMisses: f.LimitCacheMisses,
+			Calls: f.LimitCalls, CacheMisses: f.LimitCacheMisses, WaitingWrites: f.LimitWaitingWrites,
 		},
 		TrustedProxies: proxies, Visitors: f.Visitors, WatchStreams: f.WatchStreams, WatchStreamsPerClient: f.WatchStreamsPerClient,
 	}

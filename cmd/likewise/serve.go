@@ -66,14 +66,15 @@ type serveCmd struct {
 	DrainDelay   time.Duration `default:"0s" group:"limits" help:"How long the node serves as usual after a stop signal, while /healthz answers 503. Set it to twice the load balancer's check interval. Default ${default}."`
 	DrainTimeout time.Duration `default:"10s" group:"limits" help:"How long calls in flight, and what they left to be committed, may go on after a stop signal and --drain-delay. 0 takes the default, ${default}."`
 
-	CommitWorkers       int           `placeholder:"N" group:"limits" help:"Transactions in flight, on PostgreSQL twice as many in a crowd. Each worker owns a part of the slots. 0 takes the default of the database, 1 on PostgreSQL and 32 on CockroachDB, where each waits for a quorum."`
+	CommitWorkers       int           `placeholder:"N" group:"limits" help:"Transactions in flight, on PostgreSQL twice as many while a full batch waits. 0 takes the default of the database, 1 on PostgreSQL and 32 on CockroachDB, where each waits for a quorum."`
 	CommitBatch         int           `default:"512" placeholder:"N" group:"limits" help:"Most reactions of one transaction. 0 takes the default, ${default}."`
-	CommitQueue         int           `default:"4096" placeholder:"N" group:"limits" help:"Most reactions that wait at one worker; more are refused at once as RESOURCE_EXHAUSTED. 0 takes the default, ${default}."`
+	CommitQueue         int           `default:"4096" placeholder:"N" group:"limits" help:"Most reactions that wait for each worker; more are refused at once as RESOURCE_EXHAUSTED. 0 takes the default, ${default}."`
 	IdempotencyLifetime time.Duration `default:"24h" group:"limits" help:"How long the result of a write with an idempotency key is kept. 0 takes the default, ${default}."`
 	LimitReactions      int           `default:"10" placeholder:"N" group:"limits" help:"New likes and dislikes of one user a second, with a burst of five seconds. Undo, switch and no-op always pass. 0 turns it off. Default ${default}."`
 	LimitVideos         int           `default:"2000" placeholder:"N" group:"limits" help:"Videos a day to which one user reacts for the first time. 0 turns it off. Default ${default}."`
 	LimitKeys           int           `default:"5000" placeholder:"N" group:"limits" help:"New idempotency keys of one user a day. 0 turns it off. Default ${default}."`
 	LimitErasures       int           `default:"10" placeholder:"N" group:"limits" help:"Requests of one user a day to be erased. 0 turns it off. Default ${default}."`
+	LimitWaitingWrites  int           `default:"32" placeholder:"N" group:"limits" help:"Writes of one user that wait for their replies at once. 0 turns it off. Default ${default}."`
 	LimitCalls          int           `default:"200" placeholder:"N" group:"limits" help:"Reads a second of one user, or of one address with --trusted-proxies. 0 turns it off. Default ${default}."`
 	LimitCacheMisses    int           `default:"1000" placeholder:"N" group:"limits" help:"Ids a second that such reads take from the database. 0 turns it off. Default ${default}."`
 

@@ -35,11 +35,16 @@ type Config struct {
 	Reactions, Calls, CacheMisses int
 	// Videos, Keys and Erasures are per day.
 	Videos, Keys, Erasures int
+	// WaitingWrites is the most writes of one user that wait for their replies at once.
+	WaitingWrites int
 }
 
 // Limiter applies the limits. It is safe for concurrent use.
 type Limiter struct {
 	reactions, reactionsPerVideo, videos, keys, erasures, calls, cacheMisses *buckets
+
+	// A write waits in a queue of the receiving node, and then in a queue of the committing node.
+	receiving, committing *waitingWrites
 
 	refusals *prometheus.CounterVec
 }
@@ -51,6 +56,7 @@ func New(cfg Config, registerer prometheus.Registerer) *Limiter {
 	l := &Limiter{
 		reactions: perSecond(cfg.Reactions), reactionsPerVideo: perSecond(cfg.Reactions), calls: perSecond(cfg.Calls), cacheMisses: perSecond(cfg.CacheMisses),
 		videos: perDay(cfg.Videos), keys: perDay(cfg.Keys), erasures: perDay(cfg.Erasures),
+		receiving: newWaitingWrites(cfg.WaitingWrites), committing: newWaitingWrites(cfg.WaitingWrites),
 		refusals: promauto.With(registerer).NewCounterVec(prometheus.CounterOpts{
 			Name: "likewise_limits_refusals_total", Help: "Calls that this node refused because their client exceeded a limit.",
 		}, []string{"limit"}),
@@ -74,7 +80,7 @@ func (l *Limiter) Receive(ctx context.Context, set storage.Set, commit SetFunc) 
 		key = l.keys.take(string(set.User), 1)
 	}
 	set.OverLimit = storage.Usage{Reaction: reaction.wait > 0, Video: video.wait > 0, Key: key.wait > 0}
-	result, err := commit(ctx, set)
+	result, err := l.receiving.admit(ctx, set, commit)
 	reaction.settle(result.Used.Reaction, err)
 	video.settle(result.Used.Video, err)
 	key.settle(result.Used.Key, err)
@@ -89,14 +95,14 @@ func (l *Limiter) Receive(ctx context.Context, set storage.Set, commit SetFunc) 
 // All nodes forward these writes to one home node, so calling several nodes gains nothing.
 func (l *Limiter) Decide(ctx context.Context, set storage.Set, commit SetFunc) (storage.Result, error) {
 	if set.Desired == storage.None || set.OverLimit.Reaction || !guardHomeLimit {
-		return commit(ctx, set)
+		return l.committing.admit(ctx, set, commit)
 	}
 	reaction := l.reactionsPerVideo.take(string(set.Video)+" "+string(set.User), 1)
 	set.OverLimit.Reaction = reaction.wait > 0
-	result, err := commit(ctx, set)
+	result, err := l.committing.admit(ctx, set, commit)
 	reaction.settle(result.Used.Reaction, err)
 	if over, ok := errors.AsType[*storage.LimitError](err); ok {
-		over.RetryAfter = reaction.wait
+		over.RetryAfter = max(over.RetryAfter, reaction.wait)
 	}
 	return result, err
 }
@@ -129,7 +135,9 @@ func (l *Limiter) refuse(ctx context.Context, limit storage.Limit, retryAfter ti
 	if deadline, ok := ctx.Deadline(); ok {
 		delay = min(delay, time.Until(deadline)/2)
 	}
-	storage.Sleep(ctx, delay)
+	if limit != storage.LimitWaitingWrites { // this refusal costs no transaction
+		storage.Sleep(ctx, delay)
+	}
 	return &storage.LimitError{Limit: limit, RetryAfter: retryAfter}
 }
 

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"runtime"
 	"strconv"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -138,4 +140,38 @@ func TestManyClientsStayWithinMemoryBoundAndFreeNoAbuser(t *testing.T) {
 	require.Less(t, memory.HeapAlloc, uint64(160e6))
 	require.InDelta(t, defaults.Erasures, abuserPassed, 5, "a full cache may forget a new client's first calls")
 	runtime.KeepAlive(l)
+}
+
+// R59: the queue holds 4,096 writes, and the database is locked while they arrive. Limit 0 is the negative control.
+func TestUserWith5000OpenWritesLeavesRoomForOthers(t *testing.T) {
+	for _, limit := range []int{32, 0} {
+		url := storagetest.URL(t)
+		store := storagetest.Open(t, url, func(c *storage.Config) { c.Committer.RequestTimeout = time.Minute })
+		conn, l := storagetest.Conn(t, url), New(Config{WaitingWrites: limit}, nil)
+		jobtest.Exec(t, conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE")
+		var writes sync.WaitGroup
+		var limited, overloaded, othersFailed atomic.Int64
+		for range 5000 {
+			writes.Go(func() {
+				_, err := l.Receive(t.Context(), jobtest.Set("cat", "flooder", storage.Like), store.Set)
+				if _, ok := errors.AsType[*storage.LimitError](err); ok {
+					limited.Add(1)
+				} else if err != nil {
+					overloaded.Add(1)
+				}
+			})
+		}
+		jobtest.Until(t, "the excess is refused", func() bool { return limited.Load() == 5000-32 || overloaded.Load() > 0 })
+		for i := range 8 {
+			writes.Go(func() {
+				if _, err := l.Receive(t.Context(), jobtest.Set(fmt.Sprint(i), "ann", storage.Like), store.Set); err != nil {
+					othersFailed.Add(1)
+				}
+			})
+		}
+		jobtest.Exec(t, conn, "ROLLBACK")
+		writes.Wait()
+		require.Equal(t, limit == 0, overloaded.Load()+othersFailed.Load() > 0, "limit %d", limit)
+		require.Empty(t, l.receiving.byUser)
+	}
 }

@@ -163,7 +163,7 @@ func (c *Cluster) environment(databaseURL string) []string {
 		env = append(env, "LIKEWISE_JWT_SECRET="+c.config.JWTSecret)
 	}
 	if !c.config.DefaultLimits {
-		for _, limit := range []string{"REACTIONS", "VIDEOS", "KEYS", "CALLS", "CACHE_MISSES"} {
+		for _, limit := range []string{"REACTIONS", "VIDEOS", "KEYS", "CALLS", "CACHE_MISSES", "WAITING_WRITES"} {
 			env = append(env, "LIKEWISE_LIMIT_"+limit+"=100000000")
 		}
 	}

@@ -1,0 +1,215 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/cockroachdb/cockroach-go/v2/crdb"
+	"github.com/jackc/pgx/v5/pgconn"
+	"go.uber.org/zap"
+)
+
+const (
+	// restartLimit is how often a whole batch runs again after a conflict. Then each of its slots is retried alone.
+	restartLimit = 2
+	backoffBase  = 4 * time.Millisecond
+	backoffMax   = 250 * time.Millisecond
+	// A database that throttles transactions gets a longer backoff.
+	throttleBase = 250 * time.Millisecond
+	throttleMax  = 2 * time.Second
+	// refusalMargin is the least time that a retry needs: one backoff, and the way of the reply.
+	refusalMargin = backoffMax + 50*time.Millisecond
+	// maxCommitBudget caps the expected time of a COMMIT, so that a few slow commits do not exclude most writes.
+	maxCommitBudget = 250 * time.Millisecond
+	// quarantineTime is how long a slot's failure refuses writes with short deadlines.
+	quarantineTime = 5 * time.Second
+)
+
+// retryState belongs to a slot whose last transaction failed. The slot runs alone until it commits.
+type retryState struct {
+	cause       error
+	failures    int // in a row
+	notBefore   time.Time
+	batchLimit  int
+	minTimeLeft time.Duration // that a write needs for another attempt
+}
+
+func (s *retryState) tooLate(r *request, now time.Time) bool {
+	return now.Sub(s.notBefore) < quarantineTime && r.deadline.Sub(now) <= s.minTimeLeft
+}
+
+// commit runs a batch. Each write then has its reply, or was certainly not applied and is back in its queue.
+func (c *committer) commit(ctx context.Context, b *batch) {
+	defer c.dispatchAfter(slowAfter).Stop()
+	done, f := c.runBatch(ctx, b)
+	var unlocked []Slot
+	switch {
+	case f == nil:
+		c.metrics.batchSize.Observe(float64(len(b.requests)))
+		c.metrics.commit.Observe(time.Since(b.began).Seconds())
+	case f.class == unknown && c.resolveOutcome(ctx, b, f):
+		f = nil
+	case lockedOut(f.err) && len(b.slots) > 1:
+		unlocked, _ = c.tx.freeHeads(ctx, slices.Clone(b.slots)) // after an error, every slot is retried alone
+	}
+	c.update(func() {
+		if done != nil {
+			c.committedLocked(b, time.Now())
+			c.answer(b, done)
+		}
+		c.running = slices.DeleteFunc(c.running, func(other *batch) bool { return other == b })
+		for _, slot := range b.slots {
+			q := &c.slots[slot]
+			previous := q.retry
+			if q.batch, q.retry = nil, nil; previous != nil {
+				c.unhealthy--
+			}
+			if f != nil && c.requeueLocked(ctx, b, slot, f) && !slices.Contains(unlocked, slot) {
+				q.retry = c.nextRetry(previous, b, f)
+				c.unhealthy++
+			}
+		}
+	})
+}
+
+// runBatch runs a batch's transaction, and runs it again after a serialization failure or a deadlock.
+func (c *committer) runBatch(ctx context.Context, b *batch) (done *attempt, f *failure) {
+	sets := make([]Set, len(b.requests))
+	for i, r := range b.requests {
+		sets[i] = r.set
+	}
+	f = &failure{class: outage, err: errDrainTimeout} // stays if ctx has ended before the first attempt
+	restarts := 0
+	_ = crdb.ExecuteCtx(crdb.WithMaxRetries(ctx, restartLimit), func(ctx context.Context, _ ...any) error {
+		done, f = c.tx.run(ctx, sets, func(i int) bool {
+			b.commitSentAt = time.Now()
+			return b.requests[i].beginCommit(b.commitSentAt.Add(b.commitBudget))
+		})
+		if f == nil {
+			return nil
+		}
+		if c.metrics.failures.WithLabelValues(f.class.String()).Inc(); negativeCounter(f.err) {
+			c.metrics.negative.Inc()
+		}
+		c.log.Warn("transaction failed", zap.Stringer("class", f.class), zap.Error(f.err))
+		if f.class == restart {
+			for _, r := range b.requests {
+				r.rollback()
+			}
+			restarts++
+			Sleep(ctx, backoffAfter(restarts)) // crdb does not wait between attempts
+		}
+		return f
+	})
+	return done, f
+}
+
+// answer sends each write of a committed batch its reply.
+func (c *committer) answer(b *batch, done *attempt) {
+	for i, r := range b.requests {
+		v := done.plan.verdicts[i]
+		v.result.CommittedAt, v.result.Identity = done.committedAt, done.identity
+		if v.own != nil {
+			if shard, ok := done.shards[*v.own]; ok {
+				v.result.Shard = &shard
+			}
+		}
+		c.metrics.outcomeOf(v).Inc()
+		r.reply <- v
+	}
+}
+
+// refuse fails a write that was certainly not applied.
+func (c *committer) refuse(r *request, err error) {
+	c.metrics.failed.Inc()
+	r.reply <- verdict{err: err}
+}
+
+// resolveOutcome looks up whether a transaction with an unknown outcome has committed, and replies to
+// its writes. It returns false, without replies, if the writes were not applied and can run again.
+func (c *committer) resolveOutcome(ctx context.Context, b *batch, f *failure) bool {
+	if len(f.attempt.plan.changes) == 0 || !guardLookUp {
+		return false // a batch of no-ops can simply run again
+	}
+	c.update(func() { b.isolated = true })
+	for n := 1; ; n++ {
+		applied, err := c.tx.lookUp(ctx, f.attempt)
+		switch {
+		case err == nil && applied:
+			c.metrics.lookUps.WithLabelValues("applied").Inc()
+			f.attempt.shards = nil
+			c.answer(b, f.attempt)
+			return true
+		case err == nil:
+			c.metrics.lookUps.WithLabelValues("not applied").Inc()
+			return false
+		case ctx.Err() != nil || !time.Now().Before(slices.MaxFunc(b.requests, byDeadline).deadline):
+			c.metrics.lookUps.WithLabelValues("nothing").Inc()
+			c.log.Error("could not find out whether a transaction committed; its clients get \"outcome unknown\"", zap.Stringer("attempt_id", f.attempt.id), zap.Error(errors.Join(f.err, err)))
+			for i, v := range f.attempt.plan.verdicts {
+				if !errors.Is(v.err, errUnwanted) {
+					f.attempt.plan.verdicts[i] = verdict{err: fmt.Errorf("%w: %w", ErrOutcomeUnknown, f.err)}
+				}
+			}
+			c.answer(b, f.attempt)
+			return true
+		}
+		c.log.Warn("the check whether a transaction committed failed, and will be retried", zap.Stringer("attempt_id", f.attempt.id), zap.Error(err))
+		Sleep(ctx, backoffAfter(n))
+	}
+}
+
+// requeueLocked puts a slot's writes of a failed batch back at the front of the slot's queue, which keeps
+// their order. If a retry is pointless, it refuses the writes instead and returns false.
+func (c *committer) requeueLocked(ctx context.Context, b *batch, slot Slot, f *failure) bool {
+	var writes []*request
+	for _, r := range b.requests {
+		switch {
+		case r.set.Slot != slot:
+		case ctx.Err() != nil:
+			c.refuse(r, &UnavailableError{RetryAfter: retryAfter, Cause: f.err})
+		case f.class == broken && len(b.requests) == 1:
+			c.refuse(r, f.err)
+		default:
+			r.rollback()
+			writes = append(writes, r)
+		}
+	}
+	q := &c.slots[slot]
+	if len(q.waiting) == 0 && len(writes) > 0 {
+		c.turns = slices.Insert(c.turns, 0, slot)
+	}
+	q.waiting = slices.Insert(q.waiting, 0, writes...)
+	c.waiting += len(writes)
+	return len(writes) > 0
+}
+
+// nextRetry schedules the next attempt for a slot of a failed batch. previous may be nil.
+func (c *committer) nextRetry(previous *retryState, b *batch, f *failure) *retryState {
+	s := &retryState{cause: f.err, failures: cmp.Or(previous, &retryState{}).failures + 1, batchLimit: c.cfg.BatchLimit, minTimeLeft: refusalMargin}
+	wait := backoffAfter(s.failures)
+	switch pgErr, _ := errors.AsType[*pgconn.PgError](f.err); {
+	case f.class == broken: // one write is the cause: halve the batch until that write fails alone
+		wait, s.batchLimit, s.minTimeLeft = 0, (len(b.requests)+1)/2, 0
+	case throttled(f.err):
+		most := min(throttleBase<<min(s.failures, 16), throttleMax, time.Until(slices.MinFunc(b.requests, byDeadline).deadline)-refusalMargin)
+		wait = most/2 + rand.N(max(most/2, 1)) //nolint:gosec // jitter
+	case pgErr != nil && pgErr.Code == "57014" && len(b.slots) == 1: // a statement timeout, which the next attempt will probably meet too
+		s.minTimeLeft = max(refusalMargin, time.Since(b.began))
+	}
+	s.notBefore = time.Now().Add(wait)
+	c.dispatchAfter(wait)
+	return s
+}
+
+// backoffAfter returns an exponential backoff with full jitter, for a number of failures in a row.
+func backoffAfter(failures int) time.Duration {
+	return rand.N(min(backoffBase<<min(failures, 16), backoffMax)) //nolint:gosec // jitter
+}
+
+func byDeadline(a, b *request) int { return a.deadline.Compare(b.deadline) }
