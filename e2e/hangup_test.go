@@ -199,7 +199,7 @@ func (h *hungUp) queue(t *testing.T, all []writer) (hangUp func()) {
 		asking.Go(func() { replies[i] = w.say(ctx) })
 	}
 	eventually(t, "all writes wait", func() bool {
-		return h.metric(t.Context(), h.node, "likewise_storage_waiting_sets") == float64(len(all))
+		return h.metric(t.Context(), h.node, "likewise_storage_waiting_writes") == float64(len(all))
 	})
 	before := h.canceled(t)
 	return func() {

@@ -162,7 +162,7 @@ func sets(keys []check.Key, desired storage.Reaction) []check.Op {
 func (b *broken) awaitQueue(t *testing.T, n int) {
 	t.Helper()
 	eventually(t, "writes wait in the victim", func() bool {
-		return b.metric(t.Context(), b.node, "likewise_storage_waiting_sets") >= float64(n)
+		return b.metric(t.Context(), b.node, "likewise_storage_waiting_writes") >= float64(n)
 	})
 }
 

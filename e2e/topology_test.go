@@ -136,7 +136,7 @@ func (d *deployment) committed(t *testing.T) map[string]float64 {
 	t.Helper()
 	sums := make(map[string]float64)
 	for _, n := range d.Nodes() {
-		value := d.metric(t.Context(), n, `likewise_storage_sets_total{outcome="changed"}`)
+		value := d.metric(t.Context(), n, `likewise_storage_writes_total{outcome="changed"}`)
 		require.GreaterOrEqual(t, value, 0.0)
 		sums[n.Region()] += value
 	}

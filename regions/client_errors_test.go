@@ -126,7 +126,7 @@ func TestConsistencyTokenFromTheFutureGetsStrongRead(t *testing.T) {
 		rawRequest{method: http.MethodGet, target: "/v1/videos/cat/reaction-counts?consistencyToken=" + token}) {
 		n.store.db.set(storage.Set{Video: "cat", User: storage.UserID(fmt.Sprint("user", i)), Desired: storage.Like})
 		require.Regexp(t, fmt.Sprintf(`"likes": ?"%d".*"WRITER"`, i+1), r.serve(n.front.Handler).Body.String())
-		require.EqualValues(t, i+1, n.store.asked[storage.Writer].Load())
+		require.EqualValues(t, i+1, n.store.asked[storage.Primary].Load())
 	}
 	requireNoAlarm(t, n)
 }

@@ -275,7 +275,7 @@ func resultFromPeer(resp *peerv1.SetResult) (storage.Result, error) {
 	return result, nil
 }
 
-func batchToPeer(by routing.Topology, user storage.UserID, places []storage.Place) *peerv1.BatchGetRequest {
+func batchToPeer(by routing.Topology, user storage.UserID, places []storage.Key) *peerv1.BatchGetRequest {
 	req := &peerv1.BatchGetRequest{TopologyEpoch: by.Epoch, TopologyHash: by.Hash(), UserId: storage.DecodeUserID(user), VideoIds: make([]string, len(places))}
 	for i, place := range places {
 		req.VideoIds[i] = string(place.Video)
@@ -285,7 +285,7 @@ func batchToPeer(by routing.Topology, user storage.UserID, places []storage.Plac
 
 var errBadBatch = &invalidError{Field: "video_ids", Say: fmt.Sprintf("must hold 1 to %d ids", maxBatch)}
 
-func batchFromPeer(req *peerv1.BatchGetRequest) (storage.UserID, []storage.Place, error) {
+func batchFromPeer(req *peerv1.BatchGetRequest) (storage.UserID, []storage.Key, error) {
 	if n := len(req.GetVideoIds()); n < 1 || n > maxBatch {
 		return "", nil, errBadBatch
 	}
@@ -293,18 +293,18 @@ func batchFromPeer(req *peerv1.BatchGetRequest) (storage.UserID, []storage.Place
 	if !ok {
 		return "", nil, errBadUser
 	}
-	places := make([]storage.Place, len(req.GetVideoIds()))
+	places := make([]storage.Key, len(req.GetVideoIds()))
 	for i, id := range req.GetVideoIds() {
 		if !storage.VideoID(id).Valid() {
 			return "", nil, errBadVideo
 		}
 		video := storage.VideoID(id)
-		places[i] = storage.Place{Slot: slotOf(video, user), Video: video}
+		places[i] = storage.Key{Slot: slotOf(video, user), Video: video}
 	}
 	return user, places, nil
 }
 
-func readingsToPeer(readings []storage.Reading) *peerv1.BatchGetResponse {
+func readingsToPeer(readings []storage.VideoReaction) *peerv1.BatchGetResponse {
 	resp := &peerv1.BatchGetResponse{Readings: make([]*peerv1.Reading, len(readings))}
 	for i, r := range readings {
 		resp.Readings[i] = &peerv1.Reading{
@@ -320,17 +320,17 @@ var errOtherBatch = errors.New("another number of reactions was answered than wa
 
 // readingsFromPeer takes the answer to a request for n. Of the videos it knows
 // only whether they are deleted.
-func readingsFromPeer(resp *peerv1.BatchGetResponse, n int) ([]storage.Reading, error) {
+func readingsFromPeer(resp *peerv1.BatchGetResponse, n int) ([]storage.VideoReaction, error) {
 	if len(resp.GetReadings()) != n {
 		return nil, errOtherBatch
 	}
-	readings := make([]storage.Reading, len(resp.GetReadings()))
+	readings := make([]storage.VideoReaction, len(resp.GetReadings()))
 	for i, r := range resp.GetReadings() {
 		reaction, err := reactionFromProto(r.GetReaction())
 		if err != nil {
 			return nil, err
 		}
-		readings[i] = storage.Reading{State: storage.State{Reaction: reaction, Version: r.GetVersion()}, Video: storage.VideoActive}
+		readings[i] = storage.VideoReaction{State: storage.State{Reaction: reaction, Version: r.GetVersion()}, Video: storage.VideoActive}
 		if r.GetVideoDeleted() {
 			readings[i].Video = storage.VideoDeleted
 		}
@@ -365,11 +365,11 @@ func countsOutcomeToProto(id string, counts snapshot, failed *likewisev1.ItemErr
 	return &likewisev1.CountsOutcome{VideoId: id, Outcome: &likewisev1.CountsOutcome_Counts{Counts: countsToProto(counts)}}
 }
 
-func sourceToProto(side storage.Side) likewisev1.CountSource {
+func sourceToProto(side storage.Source) likewisev1.CountSource {
 	switch side {
 	case storage.Follower:
 		return likewisev1.CountSource_FOLLOWER
-	case storage.Writer:
+	case storage.Primary:
 		return likewisev1.CountSource_WRITER
 	default:
 		return likewisev1.CountSource_COUNT_SOURCE_UNSPECIFIED

@@ -15,8 +15,8 @@ import (
 
 // counter reads all counter shards of a video, or of several, in one snapshot.
 type counter interface {
-	CountShards(context.Context, storage.Side, storage.VideoID) (storage.CountShards, error)
-	CountShardsOf(context.Context, storage.Side, []storage.VideoID) ([]storage.CountShards, error)
+	CountShards(context.Context, storage.Source, storage.VideoID) (storage.CountShards, error)
+	CountShardsOf(context.Context, storage.Source, []storage.VideoID) ([]storage.CountShards, error)
 	// Identity changes whenever the database may have lost writes.
 	Identity() string
 }
@@ -247,7 +247,7 @@ func (c *countCache) renew(ctx context.Context, video storage.VideoID, changedAt
 	c.clock.Observe(changedAt)
 	e := c.entry(video)
 	e.outdate(changedAt, time.Since(asked))
-	c.load(ctx, storage.Writer, e)
+	c.load(ctx, storage.Primary, e)
 }
 
 // learn records a write's commit time, and the counter shard that counts the
@@ -275,7 +275,7 @@ func (c *countCache) countsForReply(ctx context.Context, video storage.VideoID, 
 	}
 	if own := result.Counts; own != nil {
 		// The reply keeps the cache's as-of if that is older, so that a node's as-of never falls.
-		q.got.tally, q.got.side = tally{likes: own.Likes, dislikes: own.Dislikes}, storage.Writer
+		q.got.tally, q.got.side = tally{likes: own.Likes, dislikes: own.Dislikes}, storage.Primary
 		q.got.projectionLag = max(q.got.projectionLag, q.got.snapshotTime.Sub(own.AsOf))
 	}
 	if result.Shard == nil {
@@ -294,7 +294,7 @@ func (c *countCache) readAfter(ctx context.Context, video storage.VideoID, resul
 	w := want{bound{after: result.CommittedAt}, time.Now()}
 	for range 2 { // the first load may have begun before the write
 		e := c.entry(video)
-		if waitFor(ctx, c.load(ctx, storage.Writer, e)[0]) != nil {
+		if waitFor(ctx, c.load(ctx, storage.Primary, e)[0]) != nil {
 			break
 		}
 		if got = e.read(); w.takes(got) && e.identity == result.Identity {

@@ -169,7 +169,7 @@ func (c *countCache) board(ctx context.Context, questions []*question) []*flight
 		for j, i := range some {
 			entries[j] = questions[i].entry
 		}
-		for j, f := range c.load(ctx, storage.Side(side), entries...) {
+		for j, f := range c.load(ctx, storage.Source(side), entries...) {
 			flights[some[j]] = f
 		}
 	}
@@ -208,7 +208,7 @@ func (c *countCache) judge(q *question, f *flight, w want) bool {
 	if f.begun.Before(q.ready) {
 		return true
 	}
-	told := f.side == storage.Writer && f.err == nil
+	told := f.side == storage.Primary && f.err == nil
 	q.done[f.side] = !told || q.told
 	q.told = q.told || told
 	return true
@@ -225,7 +225,7 @@ func (c *countCache) conclude(ctx context.Context, w want, q *question) {
 		q.got, q.err = c.answer(stale, w, older), older.shown()
 		return
 	}
-	c.metrics.counts.WithLabelValues(unmet, storage.Side(0).String(), w.kind()).Inc()
+	c.metrics.counts.WithLabelValues(unmet, storage.Source(0).String(), w.kind()).Inc()
 	if ended := context.Cause(ctx); ended != nil && errors.Is(q.err, ended) {
 		q.err = fmt.Errorf("wait for counts of %q: %w", q.entry.video, q.err)
 		return
@@ -238,9 +238,9 @@ func (c *countCache) conclude(ctx context.Context, w want, q *question) {
 func (c *countCache) probe(ctx context.Context, p prospect, w want, e *countEntry) {
 	first := p.first(e.read().changedAt, w)
 	for side, fare := range p.fares {
-		idle := fare.failed || storage.Side(side) == storage.Follower && first != storage.Follower
+		idle := fare.failed || storage.Source(side) == storage.Follower && first != storage.Follower
 		if idle && c.standings[side].due(p.at, p.at.Add(jitter(c.cfg.RefreshAfter))) {
-			c.load(ctx, storage.Side(side), e)
+			c.load(ctx, storage.Source(side), e)
 		}
 	}
 }
@@ -290,7 +290,7 @@ func (c *countCache) awaitProjection(ctx context.Context, w want, open []*questi
 		if round > 0 && len(entries) > 0 { // all callers wake at the same moments, and so share their loads
 			err = pause(ctx, time.Until(time.Now().Truncate(projectionPoll).Add(projectionPoll)))
 		}
-		for _, f := range c.load(ctx, storage.Writer, entries...) {
+		for _, f := range c.load(ctx, storage.Primary, entries...) {
 			if err = cmp.Or(err, waitFor(ctx, f)); err == nil {
 				err = f.err
 			}

@@ -42,16 +42,16 @@ func TestAClockThatSeemsAheadHoldsUpNobody(t *testing.T) {
 				for _, video := range videoIDs(4) {
 					got, err := ask(t, c, video, c.defaultBound())
 					require.NoError(t, err)
-					require.Equal(t, storage.Writer, got.side)
+					require.Equal(t, storage.Primary, got.side)
 					require.Equal(t, databaseTime(), got.snapshotTime, "what the writer says")
 				}
-				require.EqualValues(t, 4, c.store.asked[storage.Writer].Load())
+				require.EqualValues(t, 4, c.store.asked[storage.Primary].Load())
 				for range 10 { // and from the cache
 					after(100 * time.Millisecond)
 					_, err := ask(t, c, "v0", c.defaultBound())
 					require.NoError(t, err)
 				}
-				require.LessOrEqual(t, c.store.asked[storage.Writer].Load(), int64(8), "it is loaded anew behind them")
+				require.LessOrEqual(t, c.store.asked[storage.Primary].Load(), int64(8), "it is loaded anew behind them")
 			})
 		})
 
@@ -75,7 +75,7 @@ func TestAClockThatSeemsAheadHoldsUpNobody(t *testing.T) {
 					_, err := ask(t, c, video, within(time.Second))
 					var stale *staleCountsError
 					require.ErrorAs(t, err, &stale)
-					require.EqualValues(t, i+1, c.store.asked[storage.Writer].Load())
+					require.EqualValues(t, i+1, c.store.asked[storage.Primary].Load())
 				}
 			})
 		})
@@ -99,7 +99,7 @@ func TestAClockThatSeemsAheadHoldsUpNobody(t *testing.T) {
 				for i, video := range videoIDs(4) {
 					_, err := ask(t, c, video, c.since(databaseTime().Add(ahead)))
 					require.NoError(t, err)
-					require.EqualValues(t, i+1, c.store.asked[storage.Writer].Load())
+					require.EqualValues(t, i+1, c.store.asked[storage.Primary].Load())
 				}
 			})
 		})
@@ -117,7 +117,7 @@ func TestWhatWasCachedBeforeAClockWasSetBackGivesWay(t *testing.T) {
 				before.AsOf = before.AsOf.Add(back)
 				c.clock.Observe(before.AsOf)
 				e := c.entry("v")
-				f, _ := e.begin(storage.Writer, time.Now())
+				f, _ := e.begin(storage.Primary, time.Now())
 				e.finish(f, before, time.Now())
 				for i := range 5 {
 					after(59 * time.Second)
@@ -179,12 +179,12 @@ func TestAVideoThatIsTakenAwayWhileTheClockWasSetBackIsNotShown(t *testing.T) {
 	t.Parallel()
 	now := databaseTime()
 	e := &countEntry{video: "cat"}
-	f, _ := e.begin(storage.Writer, time.Now())
-	e.finish(f, storage.CountShards{AsOf: now, Side: storage.Writer, Video: storage.VideoActive}, time.Now())
+	f, _ := e.begin(storage.Primary, time.Now())
+	e.finish(f, storage.CountShards{AsOf: now, Source: storage.Primary, Video: storage.VideoActive}, time.Now())
 	require.True(t, e.read().loaded())
 	e.outdate(now.Add(-time.Second), 0) // less than what a load would notice by itself
 	require.False(t, e.read().loaded())
-	f, _ = e.begin(storage.Writer, time.Now())
-	e.finish(f, storage.CountShards{AsOf: now.Add(-time.Second / 2), Side: storage.Writer, Video: storage.VideoDeleted}, time.Now())
+	f, _ = e.begin(storage.Primary, time.Now())
+	e.finish(f, storage.CountShards{AsOf: now.Add(-time.Second / 2), Source: storage.Primary, Video: storage.VideoDeleted}, time.Now())
 	require.Error(t, e.read().shown())
 }

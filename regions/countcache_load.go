@@ -34,7 +34,7 @@ func (c *countCache) loadInUse(ctx context.Context, p prospect, w want, entries 
 	}
 	for side, some := range from {
 		if len(some) > 0 && !p.fares[side].failed {
-			c.load(ctx, storage.Side(side), some...)
+			c.load(ctx, storage.Source(side), some...)
 		}
 	}
 	c.probe(ctx, p, w, entries[0])
@@ -48,7 +48,7 @@ type takeoff struct {
 
 // load returns the loads under way of distinct entries from a side, after it has
 // begun those that are not, as one. It takes from ctx nothing but its values.
-func (c *countCache) load(ctx context.Context, side storage.Side, entries ...*countEntry) []*flight {
+func (c *countCache) load(ctx context.Context, side storage.Source, entries ...*countEntry) []*flight {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
@@ -66,7 +66,7 @@ func (c *countCache) load(ctx context.Context, side storage.Side, entries ...*co
 	return flights
 }
 
-func (c *countCache) startLocked(ctx context.Context, side storage.Side, begun []takeoff) {
+func (c *countCache) startLocked(ctx context.Context, side storage.Source, begun []takeoff) {
 	for _, t := range begun {
 		c.loading[t.entry.video] = t.entry
 	}
@@ -90,7 +90,7 @@ const readPatience = 5 * time.Millisecond
 
 // departLocked reads what waits, if it is time for that. The end of each read calls it,
 // too. ctx has no end.
-func (c *countCache) departLocked(ctx context.Context, side storage.Side) {
+func (c *countCache) departLocked(ctx context.Context, side storage.Source) {
 	r := &c.reads[side]
 	if c.closed {
 		c.refuseLocked(r, len(r.waiting), storage.ErrClosing)
@@ -115,7 +115,7 @@ func (c *countCache) departLocked(ctx context.Context, side storage.Side) {
 }
 
 // readLocked begins a read of the first that wait.
-func (c *countCache) readLocked(ctx context.Context, side storage.Side) {
+func (c *countCache) readLocked(ctx context.Context, side storage.Source) {
 	r := &c.reads[side]
 	n := min(len(r.waiting), maxBatch)
 	begun := slices.Clone(r.waiting[:n])
@@ -153,14 +153,14 @@ func (c *countCache) unpinLocked(e *countEntry) {
 
 // timeout bounds a load. The Follower, being near, has half the time, so that
 // some is left for the Writer.
-func (c *countCache) timeout(side storage.Side) time.Duration {
+func (c *countCache) timeout(side storage.Source) time.Duration {
 	if side == storage.Follower {
 		return c.cfg.LoadTimeout / 2
 	}
 	return c.cfg.LoadTimeout
 }
 
-func (c *countCache) run(ctx context.Context, side storage.Side, begun []takeoff) {
+func (c *countCache) run(ctx context.Context, side storage.Source, begun []takeoff) {
 	limited, cancel := context.WithTimeoutCause(ctx, c.timeout(side), errLoadTimeout)
 	defer cancel()
 	loaded, lag, err := c.read(limited, side, begun)
@@ -190,7 +190,7 @@ func (c *countCache) run(ctx context.Context, side storage.Side, begun []takeoff
 // read reads a side, once, and takes note of how the side fares. A panic says
 // nothing of the side. lag is how far the answer lay behind the Clock when it was
 // asked for.
-func (c *countCache) read(ctx context.Context, side storage.Side, begun []takeoff) (loaded []storage.CountShards, lag time.Duration, err error) {
+func (c *countCache) read(ctx context.Context, side storage.Source, begun []takeoff) (loaded []storage.CountShards, lag time.Duration, err error) {
 	defer caught(&err)
 	asked := time.Now()
 	for _, t := range begun {
@@ -205,7 +205,7 @@ func (c *countCache) read(ctx context.Context, side storage.Side, begun []takeof
 	return loaded, lag, nil
 }
 
-func (c *countCache) ask(ctx context.Context, side storage.Side, begun []takeoff) ([]storage.CountShards, error) {
+func (c *countCache) ask(ctx context.Context, side storage.Source, begun []takeoff) ([]storage.CountShards, error) {
 	if len(begun) == 1 {
 		one, err := c.store.CountShards(ctx, side, begun[0].entry.video)
 		return []storage.CountShards{one}, err

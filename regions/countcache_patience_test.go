@@ -41,7 +41,7 @@ func TestAShortDeadlineIsSharedOut(t *testing.T) {
 			defer cancel()
 			got, err := c.get(ctx, "v", c.defaultBound())
 			require.NoError(t, err)
-			require.Equal(t, storage.Writer, got.side)
+			require.Equal(t, storage.Primary, got.side)
 			after(c.cfg.LoadTimeout)
 		})
 	})

@@ -29,7 +29,7 @@ func inFollowedCache(t *testing.T, lag time.Duration, test func(t *testing.T, c 
 // meet lets the cache know by how far each side lags.
 func (c cacheBundle) meet(t *testing.T) {
 	t.Helper()
-	for _, side := range []storage.Side{storage.Follower, storage.Writer} {
+	for _, side := range []storage.Source{storage.Follower, storage.Primary} {
 		c.load(t.Context(), side, &countEntry{video: "any"})
 		synctest.Wait()
 		c.store.asked[side].Store(0)
@@ -40,7 +40,7 @@ func (c cacheBundle) requireAsked(t *testing.T, follower, writer int) {
 	t.Helper()
 	synctest.Wait()
 	require.EqualValues(t, follower, c.store.asked[storage.Follower].Load(), "loads from the follower")
-	require.EqualValues(t, writer, c.store.asked[storage.Writer].Load(), "loads from the writer")
+	require.EqualValues(t, writer, c.store.asked[storage.Primary].Load(), "loads from the writer")
 }
 
 func (c cacheBundle) requireStale(t *testing.T, b bound) {
@@ -51,7 +51,7 @@ func (c cacheBundle) requireStale(t *testing.T, b bound) {
 }
 
 // assertSide is for goroutines that are not the test's.
-func (c cacheBundle) assertSide(t *testing.T, want storage.Side, b bound) {
+func (c cacheBundle) assertSide(t *testing.T, want storage.Source, b bound) {
 	t.Helper()
 	got, err := c.get(t.Context(), "v", b)
 	_ = assert.NoError(t, err) && assert.Equal(t, want, got.side)
@@ -141,7 +141,7 @@ func TestABoundIsMetByWhoeverIsFirst(t *testing.T) {
 				written := c.like(storage.UserID(fmt.Sprint("u", time.Now().UnixMilli())))
 				began := time.Now()
 				got := c.mustGet(t, ask(written.CommittedAt))
-				require.Equal(t, storage.Writer, got.side)
+				require.Equal(t, storage.Primary, got.side)
 				require.LessOrEqual(t, time.Since(began), time.Microsecond, "nobody waits for a follower that is of no use")
 			}
 		})
@@ -154,7 +154,7 @@ func TestABoundIsMetByWhoeverIsFirst(t *testing.T) {
 			c.meet(t)
 			c.rest()
 			c.store.standby.lag = 5 * time.Second
-			require.Equal(t, storage.Writer, c.mustGet(t, within(time.Second)).side)
+			require.Equal(t, storage.Primary, c.mustGet(t, within(time.Second)).side)
 			c.requireAsked(t, 1, 1)
 		})
 	})
@@ -187,7 +187,7 @@ func TestABoundIsMetByWhoeverIsFirst(t *testing.T) {
 			c.store.beforeCount = down
 			c.requireStale(t, c.since(written.CommittedAt))
 			c.requireStale(t, within(time.Second))
-			require.InDelta(t, 1, testutil.ToFloat64(c.metrics.counts.WithLabelValues(unmet, "nobody", "age")), 0)
+			require.InDelta(t, 1, testutil.ToFloat64(c.metrics.counts.WithLabelValues(unmet, "none", "age")), 0)
 		})
 	})
 }
@@ -205,13 +205,13 @@ func TestCallersWithAStrictBoundShareTheWriter(t *testing.T) {
 				time.Sleep(time.Duration(i) * 200 * time.Microsecond) //nolint:forbidigo // in a bubble
 				arrived := time.Now()
 				got, err := c.get(t.Context(), "v", within(0))
-				_ = assert.NoError(t, err) && assert.Equal(t, storage.Writer, got.side)
+				_ = assert.NoError(t, err) && assert.Equal(t, storage.Primary, got.side)
 				assert.LessOrEqual(t, arrived.Sub(got.snapshotTime), clockSlack)
 				assert.LessOrEqual(t, time.Since(arrived), 200*time.Millisecond)
 			})
 		}
 		calls.Wait()
-		require.LessOrEqual(t, c.store.asked[storage.Writer].Load(), int64(5), "over 300 ms, with loads of 100 ms")
+		require.LessOrEqual(t, c.store.asked[storage.Primary].Load(), int64(5), "over 300 ms, with loads of 100 ms")
 	})
 }
 
@@ -231,7 +231,7 @@ func TestTheLoadsOfTheTwoSidesDoNotMeet(t *testing.T) {
 			synctest.Wait()
 			began := time.Now()
 			got := c.mustGet(t, within(0))
-			require.Equal(t, storage.Writer, got.side)
+			require.Equal(t, storage.Primary, got.side)
 			require.Zero(t, time.Since(began))
 
 			close(release)
@@ -269,7 +269,7 @@ func TestTheLoadsOfTheTwoSidesDoNotMeet(t *testing.T) {
 			c.store.standby.fails = func(context.Context) error { <-release; return nil }
 			e := c.entry("v")
 			c.load(t.Context(), storage.Follower, e)
-			c.load(t.Context(), storage.Writer, e)
+			c.load(t.Context(), storage.Primary, e)
 			synctest.Wait()
 			c.entries.Invalidate("v")
 			same, ok := c.lookup("v")
@@ -328,7 +328,7 @@ func TestAgesAreOfTheDatabase(t *testing.T) {
 		t.Parallel()
 		inCache(t, func(t *testing.T, c cacheBundle) {
 			c.store.standby = &fakeStandby{lag: time.Hour}
-			require.Equal(t, storage.Writer, c.mustGet(t, c.defaultBound()).side)
+			require.Equal(t, storage.Primary, c.mustGet(t, c.defaultBound()).side)
 		})
 	})
 }

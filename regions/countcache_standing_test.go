@@ -80,12 +80,12 @@ func TestAFollowerThatFailsIsPassedOver(t *testing.T) {
 			for i := range 1000 {
 				got, err := c.get(t.Context(), storage.VideoID(fmt.Sprint("v", i)), c.defaultBound())
 				require.NoError(t, err)
-				require.Equal(t, storage.Writer, got.side)
+				require.Equal(t, storage.Primary, got.side)
 				after(time.Millisecond)
 			}
 			require.LessOrEqual(t, c.store.asked[storage.Follower].Load(), int64(5), "in a second")
 			require.GreaterOrEqual(t, c.store.asked[storage.Follower].Load(), int64(3))
-			require.EqualValues(t, 1000, c.store.asked[storage.Writer].Load())
+			require.EqualValues(t, 1000, c.store.asked[storage.Primary].Load())
 		})
 	})
 
@@ -95,7 +95,7 @@ func TestAFollowerThatFailsIsPassedOver(t *testing.T) {
 			c.rest()
 			c.store.standby.fails = hanging
 			began := time.Now()
-			require.Equal(t, storage.Writer, c.mustGet(t, c.defaultBound()).side)
+			require.Equal(t, storage.Primary, c.mustGet(t, c.defaultBound()).side)
 			require.Equal(t, c.cfg.LoadTimeout/2, time.Since(began))
 			for i := range 100 {
 				began = time.Now()
@@ -131,7 +131,7 @@ func TestAFollowerThatFailsIsPassedOver(t *testing.T) {
 		inFollowedCache(t, 10*time.Second, func(t *testing.T, c cacheBundle) {
 			after(20 * time.Second)
 			c.meet(t)
-			require.Equal(t, storage.Writer, c.mustGet(t, c.defaultBound()).side)
+			require.Equal(t, storage.Primary, c.mustGet(t, c.defaultBound()).side)
 			c.rest()
 			c.store.standby.lag = 100 * time.Millisecond
 			for range 5 {
@@ -147,7 +147,7 @@ func TestAFollowerThatFailsIsPassedOver(t *testing.T) {
 		inFollowedCache(t, 0, func(t *testing.T, c cacheBundle) {
 			c.rest()
 			c.store.standby.fails = func(context.Context) error { panic("a row that cannot be") }
-			require.Equal(t, storage.Writer, c.mustGet(t, c.defaultBound()).side)
+			require.Equal(t, storage.Primary, c.mustGet(t, c.defaultBound()).side)
 			require.False(t, c.standings[storage.Follower].read().failed)
 		})
 	})
@@ -163,7 +163,7 @@ func TestWhoJoinsAFollowerThatTurnsOutToLagGoesOn(t *testing.T) {
 		c.warm(t.Context(), "v")
 		after(time.Millisecond)
 		var calls sync.WaitGroup
-		calls.Go(func() { c.assertSide(t, storage.Writer, within(time.Second)) })
+		calls.Go(func() { c.assertSide(t, storage.Primary, within(time.Second)) })
 		synctest.Wait()
 		close(release)
 		calls.Wait()

@@ -30,7 +30,7 @@ type countEntry struct {
 	sum          tally              // guarded by mu; over shards
 	snapshotTime time.Time          // guarded by mu; that of the newest of the merged loads, zero before the first
 	asOf         time.Time          // guarded by mu; the as-of that clients see: snapshotTime, or earlier with asynchronous counting
-	side         storage.Side       // guarded by mu; who answered the load that gave snapshotTime
+	side         storage.Source     // guarded by mu; who answered the load that gave snapshotTime
 	begun        time.Time          // guarded by mu; when the load that gave snapshotTime began
 	lag          time.Duration      // guarded by mu; that of the load that gave snapshotTime
 	came         time.Time          // guarded by mu; when the load that gave snapshotTime ended
@@ -73,7 +73,7 @@ type cachedShard struct {
 
 // flight is one load of one video from one side.
 type flight struct {
-	side  storage.Side
+	side  storage.Source
 	begun time.Time
 	lag   time.Duration // how far its answer lay behind the Clock when it was asked for; of a load that is finished
 	done  chan struct{}
@@ -86,7 +86,7 @@ type snapshot struct {
 	state            storage.VideoState
 	snapshotTime     time.Time
 	projectionLag    time.Duration // how far the counts are behind snapshotTime
-	side             storage.Side
+	side             storage.Source
 	lag              time.Duration
 	begun, changedAt time.Time
 	refreshAt        time.Time
@@ -124,7 +124,7 @@ func (e *countEntry) readLocked() snapshot {
 
 // begin returns the load under way from a side, or a new one, which its caller
 // must end by finish or fail.
-func (e *countEntry) begin(side storage.Side, now time.Time) (f *flight, begun bool) {
+func (e *countEntry) begin(side storage.Source, now time.Time) (f *flight, begun bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if under := e.flights[side]; under != nil {
@@ -176,7 +176,7 @@ func (e *countEntry) replaceLocked(f *flight, loaded storage.CountShards) {
 		found[shard.Slot] = true
 		e.mergeLocked(shard, loaded.SnapshotTime())
 	}
-	e.snapshotTime, e.side, e.begun, e.lag, e.state = loaded.SnapshotTime(), loaded.Side, f.begun, f.lag, loaded.Video
+	e.snapshotTime, e.side, e.begun, e.lag, e.state = loaded.SnapshotTime(), loaded.Source, f.begun, f.lag, loaded.Video
 	if loaded.AsOf.After(e.asOf) || e.asOf.After(e.snapshotTime) {
 		e.asOf = loaded.AsOf
 	}
@@ -188,7 +188,7 @@ func (e *countEntry) replaceLocked(f *flight, loaded storage.CountShards) {
 // time of what is here says nothing: the writer's side was asked after that came,
 // and says a time that lies long before.
 func (e *countEntry) setBackLocked(f *flight, loaded storage.CountShards) bool {
-	return loaded.Side == storage.Writer && f.begun.After(e.came) && e.snapshotTime.Sub(loaded.SnapshotTime()) > clockJump
+	return loaded.Source == storage.Primary && f.begun.After(e.came) && e.snapshotTime.Sub(loaded.SnapshotTime()) > clockJump
 }
 
 // supplementLocked takes from an older load the shards that are newer.

@@ -67,8 +67,8 @@ func newEntryModel() *entryModel {
 }
 
 // hold is what the database holds now.
-func (m *entryModel) hold(side storage.Side) storage.CountShards {
-	return storage.CountShards{Side: side, Video: m.state, Shards: slices.Collect(maps.Values(m.shards))}
+func (m *entryModel) hold(side storage.Source) storage.CountShards {
+	return storage.CountShards{Source: side, Video: m.state, Shards: slices.Collect(maps.Values(m.shards))}
 }
 
 func (m *entryModel) remember() {
@@ -115,16 +115,16 @@ func (m *entryModel) setState(state storage.VideoState) {
 	m.remember()
 }
 
-func (m *entryModel) begin(side storage.Side) {
+func (m *entryModel) begin(side storage.Source) {
 	m.flights[side], _ = m.entry.begin(side, time.UnixMicro(m.now))
 }
 
 // write reads the writer's side.
 func (m *entryModel) write() {
-	held := m.hold(storage.Writer)
+	held := m.hold(storage.Primary)
 	held.AsOf = time.UnixMicro(m.now)
 	m.now++
-	m.loaded[storage.Writer] = &held
+	m.loaded[storage.Primary] = &held
 }
 
 // follow lets the standby replay until it lags by so many moments, and its heart
@@ -141,7 +141,7 @@ func (m *entryModel) follow(lag int, before int64) {
 	m.loaded[storage.Follower] = &held
 }
 
-func (m *entryModel) finish(side storage.Side) {
+func (m *entryModel) finish(side storage.Source) {
 	before, loaded := m.revs(), *m.loaded[side]
 	m.entry.finish(m.flights[side], loaded, time.Time{})
 	if loaded.AsOf.After(m.newest.AsOf) {
@@ -205,7 +205,7 @@ func (m *entryModel) check() {
 	if likes != got.likes {
 		m.fault = errors.New("the sum is that of the shards")
 	}
-	if got.state != m.newest.Video || got.side != m.newest.Side || !got.snapshotTime.Equal(m.newest.AsOf) {
+	if got.state != m.newest.Video || got.side != m.newest.Source || !got.snapshotTime.Equal(m.newest.AsOf) {
 		m.fault = errors.New("as-of, state and side are those of the newest load")
 	}
 }
@@ -217,18 +217,18 @@ func (m *entryModel) settle() {
 		m.follow(0, 0)
 		m.finish(storage.Follower)
 	}
-	if m.flights[storage.Writer] != nil {
+	if m.flights[storage.Primary] != nil {
 		m.write()
-		m.finish(storage.Writer)
+		m.finish(storage.Primary)
 	}
 	for len(m.pushes) > 0 {
 		m.push(0)
 	}
 	m.now += 2
-	m.begin(storage.Writer)
+	m.begin(storage.Primary)
 	m.begin(storage.Follower)
 	m.write()
-	m.finish(storage.Writer)
+	m.finish(storage.Primary)
 	m.follow(0, 0)
 	m.finish(storage.Follower)
 	m.check()
@@ -256,19 +256,19 @@ func (m *entryModel) step(t *rapid.T) {
 	case step < 12:
 		m.load(t, storage.Follower)
 	default:
-		m.load(t, storage.Writer)
+		m.load(t, storage.Primary)
 	}
 	m.check()
 }
 
 // load takes a load from a side one step further.
-func (m *entryModel) load(t *rapid.T, side storage.Side) {
+func (m *entryModel) load(t *rapid.T, side storage.Source) {
 	switch {
 	case m.flights[side] == nil:
 		m.begin(side)
 	case m.loaded[side] != nil:
 		m.finish(side)
-	case side == storage.Writer:
+	case side == storage.Primary:
 		m.write()
 	default:
 		m.follow(rapid.IntRange(0, 4).Draw(t, "lag"), rapid.Int64Range(0, 4).Draw(t, "beat"))

@@ -41,7 +41,7 @@ func TestAnOlderLoadPutsNothingBack(t *testing.T) {
 // slot 3 alone, and one of the follower as of 20.
 func mergeBoth(e *countEntry, shards ...storage.CounterShard) {
 	follower, _ := e.begin(storage.Follower, time.Now())
-	writer, _ := e.begin(storage.Writer, time.Now())
+	writer, _ := e.begin(storage.Primary, time.Now())
 	e.finish(writer, storage.CountShards{AsOf: time.UnixMicro(30), Shards: []storage.CounterShard{{Slot: 3, Likes: 1, Rev: 10}}}, time.Time{})
 	e.finish(follower, storage.CountShards{AsOf: time.UnixMicro(20), Shards: shards}, time.Time{})
 }
@@ -49,11 +49,11 @@ func mergeBoth(e *countEntry, shards ...storage.CounterShard) {
 func oldLoadAfterPush(t *testing.T) {
 	m := newEntryModel()
 	m.commit(1, 0)
-	m.begin(storage.Writer)
+	m.begin(storage.Primary)
 	m.write()
 	m.commit(1, 0)
 	m.push(1)
-	m.finish(storage.Writer)
+	m.finish(storage.Primary)
 	require.Error(t, m.fault)
 }
 
@@ -63,7 +63,7 @@ func TestAPushWhileALoadRunsIsKept(t *testing.T) {
 	t.Run("over an older value in the load", func(t *testing.T) {
 		t.Parallel()
 		var e countEntry
-		f, _ := e.begin(storage.Writer, time.Now())
+		f, _ := e.begin(storage.Primary, time.Now())
 		e.push(storage.CounterShard{Slot: 1, Likes: 2, Rev: 20}, time.UnixMicro(20))
 		e.finish(f, storage.CountShards{AsOf: time.UnixMicro(15), Shards: []storage.CounterShard{{Slot: 1, Likes: 1, Rev: 10}}}, time.Time{})
 		requireGuard(t, e.read().likes == 2, "the newer value stays")
@@ -72,7 +72,7 @@ func TestAPushWhileALoadRunsIsKept(t *testing.T) {
 	t.Run("where the load's snapshot came before the shard", func(t *testing.T) {
 		t.Parallel()
 		var e countEntry
-		f, _ := e.begin(storage.Writer, time.Now())
+		f, _ := e.begin(storage.Primary, time.Now())
 		// The shard's rev is the clock when it was written, before its commit; the
 		// snapshot lies between the two.
 		e.push(storage.CounterShard{Slot: 1, Likes: 1, Rev: 10}, time.UnixMicro(20))
@@ -90,7 +90,7 @@ func TestALoadTakesBackNothingThatCameWhileItRan(t *testing.T) {
 	t.Run("from the other side", func(t *testing.T) {
 		t.Parallel()
 		var e countEntry
-		writer, _ := e.begin(storage.Writer, time.Now())
+		writer, _ := e.begin(storage.Primary, time.Now())
 		follower, _ := e.begin(storage.Follower, time.Now())
 		e.finish(follower, storage.CountShards{AsOf: time.UnixMicro(97), Shards: []storage.CounterShard{shard}}, time.Time{})
 		e.finish(writer, storage.CountShards{AsOf: time.UnixMicro(100)}, time.Time{})
@@ -100,7 +100,7 @@ func TestALoadTakesBackNothingThatCameWhileItRan(t *testing.T) {
 	t.Run("nor a push before a follower's load", func(t *testing.T) {
 		t.Parallel()
 		var e countEntry
-		f, _ := e.begin(storage.Writer, time.Now())
+		f, _ := e.begin(storage.Primary, time.Now())
 		e.finish(f, storage.CountShards{AsOf: time.UnixMicro(90)}, time.Time{})
 		e.push(shard, time.UnixMicro(101))
 		f, _ = e.begin(storage.Follower, time.Now())
@@ -117,7 +117,7 @@ func TestAnOlderLoadTakesNothingBack(t *testing.T) {
 		{AsOf: time.UnixMicro(30), Video: storage.VideoDeleted, Shards: []storage.CounterShard{{Slot: 1, Likes: 1, Rev: 10}}},
 		{AsOf: time.UnixMicro(20), Video: storage.VideoActive},
 	} {
-		f, _ := e.begin(storage.Writer, time.Now())
+		f, _ := e.begin(storage.Primary, time.Now())
 		e.finish(f, loaded, time.Time{})
 	}
 	got := e.read()
@@ -146,7 +146,7 @@ func TestSumsStayAtTheLargestCount(t *testing.T) {
 				loaded.Shards = append(loaded.Shards, storage.CounterShard{Slot: storage.Slot(slot), Likes: n, Dislikes: n, Rev: 1})
 			}
 			loaded.AsOf = time.UnixMicro(10)
-			f, _ := e.begin(storage.Writer, time.Now())
+			f, _ := e.begin(storage.Primary, time.Now())
 			e.finish(f, loaded, time.Time{})
 			require.Equal(t, tally{likes: c.likes, dislikes: c.likes, saturated: c.saturated}, e.read().tally)
 
@@ -165,10 +165,10 @@ func TestCountEntry(t *testing.T) {
 	t.Run("drops a shard that an own later load does not find", func(t *testing.T) {
 		t.Parallel()
 		var e countEntry
-		f, _ := e.begin(storage.Writer, time.Now())
+		f, _ := e.begin(storage.Primary, time.Now())
 		e.push(storage.CounterShard{Slot: 1, Likes: 1, Rev: 10}, time.UnixMicro(20))
 		e.finish(f, storage.CountShards{AsOf: time.UnixMicro(15)}, time.Time{})
-		f, _ = e.begin(storage.Writer, time.Now())
+		f, _ = e.begin(storage.Primary, time.Now())
 		e.finish(f, storage.CountShards{AsOf: time.UnixMicro(30)}, time.Time{})
 		require.Zero(t, e.read().likes)
 	})
@@ -192,7 +192,7 @@ func TestCountEntry(t *testing.T) {
 		t.Parallel()
 		var e countEntry
 		for _, snapshotTime := range []int64{30, 20} {
-			f, _ := e.begin(storage.Writer, time.Now())
+			f, _ := e.begin(storage.Primary, time.Now())
 			e.finish(f, storage.CountShards{AsOf: time.UnixMicro(snapshotTime)}, time.Time{})
 		}
 		e.push(storage.CounterShard{Slot: 1, Likes: 1, Rev: 99}, time.UnixMicro(99))

@@ -52,7 +52,7 @@ func (p prospect) age(got snapshot, w want) time.Duration {
 		return math.MaxInt64
 	}
 	age := p.database.Sub(got.snapshotTime) - p.at.Sub(w.arrived) - clockSlack
-	if got.side != storage.Writer {
+	if got.side != storage.Primary {
 		return age
 	}
 	if !w.demanded {
@@ -100,12 +100,12 @@ func (w want) takes(got snapshot) bool {
 // token. That write was acknowledged before the call arrived. So a strong read that began
 // later includes the write, even if the token names a time in the future.
 func (w want) includesToken(got snapshot) bool {
-	return w.after.IsZero() || got.snapshotTime.After(w.after) || got.side == storage.Writer && !got.begun.Before(w.arrived)
+	return w.after.IsZero() || got.snapshotTime.After(w.after) || got.side == storage.Primary && !got.begun.Before(w.arrived)
 }
 
 // outlook is what a load from a side would give that began now, if the side lags
 // as it did. It is not loaded while nothing is known.
-func (p prospect) outlook(side storage.Side, changedAt time.Time) snapshot {
+func (p prospect) outlook(side storage.Source, changedAt time.Time) snapshot {
 	expected := snapshot{side: side, begun: p.at, lag: p.fares[side].lag, changedAt: changedAt}
 	if !p.database.IsZero() {
 		expected.snapshotTime = p.database.Add(-expected.lag)
@@ -115,7 +115,7 @@ func (p prospect) outlook(side storage.Side, changedAt time.Time) snapshot {
 
 // wait is for how long it is of no use to ask a side. Where nothing is known, it
 // is worth asking.
-func (p prospect) wait(side storage.Side, got snapshot, w want) time.Duration {
+func (p prospect) wait(side storage.Source, got snapshot, w want) time.Duration {
 	outlook := p.outlook(side, got.changedAt)
 	if !outlook.loaded() {
 		return 0
@@ -125,7 +125,7 @@ func (p prospect) wait(side storage.Side, got snapshot, w want) time.Duration {
 
 // leg is one step on the way to an answer: a side that is asked, after a wait.
 type leg struct {
-	side storage.Side
+	side storage.Source
 	wait time.Duration
 }
 
@@ -142,14 +142,14 @@ type inquiry struct {
 func (p prospect) plan(got snapshot, w want, i inquiry) []leg {
 	follower, promising := p.follower(got, w, i)
 	writer := p.writer(got, w, i)
-	if promising || p.fares[storage.Writer].failed {
+	if promising || p.fares[storage.Primary].failed {
 		return append(follower, writer...)
 	}
 	return append(writer, follower...)
 }
 
 // first is whom a caller asks first who has nothing yet.
-func (p prospect) first(changedAt time.Time, w want) storage.Side {
+func (p prospect) first(changedAt time.Time, w want) storage.Source {
 	return p.plan(snapshot{changedAt: changedAt}, w, inquiry{})[0].side
 }
 
@@ -178,20 +178,20 @@ func (p prospect) promising(got snapshot, w want) bool {
 // be later than a certain time. The caller skips a wait that exceeds the allowed
 // clock offset: then the Clock has seen a time that was ahead.
 func (p prospect) writer(got snapshot, w want, i inquiry) []leg {
-	wait, longest := p.wait(storage.Writer, got, w), maxLag+2*p.cfg.MaxClockOffset
+	wait, longest := p.wait(storage.Primary, got, w), maxLag+2*p.cfg.MaxClockOffset
 	switch {
-	case i.done[storage.Writer], p.fares[storage.Writer].failed && p.usable(got, w):
+	case i.done[storage.Primary], p.fares[storage.Primary].failed && p.usable(got, w):
 		return nil
 	case i.told && (w.takes(got) || wait > longest):
 		return nil
 	case wait > longest:
-		return []leg{{side: storage.Writer}}
+		return []leg{{side: storage.Primary}}
 	default:
-		return []leg{{storage.Writer, wait}}
+		return []leg{{storage.Primary, wait}}
 	}
 }
 
 // hopeless reports whether no side is known that would meet a bound.
 func (p prospect) hopeless(got snapshot, w want) bool {
-	return p.fares[storage.Writer].failed && !p.promising(got, w)
+	return p.fares[storage.Primary].failed && !p.promising(got, w)
 }

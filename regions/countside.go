@@ -9,7 +9,7 @@ import (
 )
 
 // sides has one of something for each side of the database.
-type sides[T any] [storage.Writer + 1]T
+type sides[T any] [storage.Primary + 1]T
 
 // fare is what the last load from a side said of it. Nothing is known of one
 // that is zero.

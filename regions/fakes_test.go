@@ -154,7 +154,7 @@ func (db *fakeDatabase) put(video storage.VideoID, shards ...storage.CounterShar
 func (db *fakeDatabase) countShards(video storage.VideoID) storage.CountShards {
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	loaded := storage.CountShards{AsOf: databaseTime(), Side: storage.Writer, Video: db.videoLocked(video)}
+	loaded := storage.CountShards{AsOf: databaseTime(), Source: storage.Primary, Video: db.videoLocked(video)}
 	for _, shard := range db.shards[video] {
 		loaded.Shards = append(loaded.Shards, shard)
 	}
@@ -166,7 +166,7 @@ func (db *fakeDatabase) countShards(video storage.VideoID) storage.CountShards {
 func (db *fakeDatabase) replayed(video storage.VideoID, to, asOf time.Time) storage.CountShards {
 	db.mu.Lock()
 	defer db.mu.Unlock()
-	loaded := storage.CountShards{AsOf: asOf, Side: storage.Follower, Video: storage.VideoActive}
+	loaded := storage.CountShards{AsOf: asOf, Source: storage.Follower, Video: storage.VideoActive}
 	shards := make(map[storage.Slot]storage.CounterShard)
 	for _, commit := range db.log {
 		switch {
@@ -293,7 +293,7 @@ func (s *fakeStore) Erase(ctx context.Context, user storage.UserID, _ func(erasu
 	return erasure.Receipt{}, err
 }
 
-func (s *fakeStore) GetMany(ctx context.Context, user storage.UserID, places []storage.Place) ([]storage.Reading, error) {
+func (s *fakeStore) GetMany(ctx context.Context, user storage.UserID, places []storage.Key) ([]storage.VideoReaction, error) {
 	s.gets.Add(1)
 	s.batches.add(&s.batches.gets, len(places))
 	if s.beforeGet != nil {
@@ -301,14 +301,14 @@ func (s *fakeStore) GetMany(ctx context.Context, user storage.UserID, places []s
 			return nil, err
 		}
 	}
-	readings := make([]storage.Reading, len(places))
+	readings := make([]storage.VideoReaction, len(places))
 	for i, place := range places {
-		readings[i] = storage.Reading{State: s.db.state(place.Video, user), Video: s.db.video(place.Video)}
+		readings[i] = storage.VideoReaction{State: s.db.state(place.Video, user), Video: s.db.video(place.Video)}
 	}
 	return readings, nil
 }
 
-func (s *fakeStore) CountShards(ctx context.Context, side storage.Side, video storage.VideoID) (storage.CountShards, error) {
+func (s *fakeStore) CountShards(ctx context.Context, side storage.Source, video storage.VideoID) (storage.CountShards, error) {
 	loaded, err := s.countShards(ctx, side, []storage.VideoID{video})
 	if err != nil {
 		return storage.CountShards{}, err
@@ -316,12 +316,12 @@ func (s *fakeStore) CountShards(ctx context.Context, side storage.Side, video st
 	return loaded[0], nil
 }
 
-func (s *fakeStore) CountShardsOf(ctx context.Context, side storage.Side, videos []storage.VideoID) ([]storage.CountShards, error) {
+func (s *fakeStore) CountShardsOf(ctx context.Context, side storage.Source, videos []storage.VideoID) ([]storage.CountShards, error) {
 	s.batches.add(&s.batches.counts, len(videos))
 	return s.countShards(ctx, side, videos)
 }
 
-func (s *fakeStore) countShards(ctx context.Context, side storage.Side, videos []storage.VideoID) ([]storage.CountShards, error) {
+func (s *fakeStore) countShards(ctx context.Context, side storage.Source, videos []storage.VideoID) ([]storage.CountShards, error) {
 	s.counts.Add(1)
 	s.asked[side].Add(1)
 	if side == storage.Follower && s.standby != nil {

@@ -17,7 +17,7 @@ import (
 type reactions interface {
 	Set(context.Context, storage.Set) (storage.Result, error)
 	Get(context.Context, storage.Slot, storage.VideoID, storage.UserID) (storage.State, error)
-	GetMany(context.Context, storage.UserID, []storage.Place) ([]storage.Reading, error)
+	GetMany(context.Context, storage.UserID, []storage.Key) ([]storage.VideoReaction, error)
 }
 
 // router sends a reaction to the node that should serve it: this one, or

@@ -11,7 +11,7 @@ import (
 // part is what one region serves of a batch. The region's first node for the
 // first slot gets all of it: any node can read any slot.
 type part struct {
-	places []storage.Place
+	places []storage.Key
 	at     []int // where in the batch each is
 }
 
@@ -44,17 +44,17 @@ func partition(m *routing.Map, user storage.UserID, videos []storage.VideoID) ma
 			p = &part{}
 			parts[region] = p
 		}
-		p.places, p.at = append(p.places, storage.Place{Slot: slotOf(video, user), Video: video}), append(p.at, i)
+		p.places, p.at = append(p.places, storage.Key{Slot: slotOf(video, user), Video: video}), append(p.at, i)
 	}
 	return parts
 }
 
-func (r *router) readPart(ctx context.Context, m *routing.Map, user storage.UserID, p *part) (readings []storage.Reading, err error) {
+func (r *router) readPart(ctx context.Context, m *routing.Map, user storage.UserID, p *part) (readings []storage.VideoReaction, err error) {
 	defer caught(&err)
 	way := r.wayBy(m, p.places[0].Video, user)
 	return read(ctx, way,
-		func() ([]storage.Reading, error) { return r.store.GetMany(ctx, user, p.places) },
-		func(node routing.Node) ([]storage.Reading, error) {
+		func() ([]storage.VideoReaction, error) { return r.store.GetMany(ctx, user, p.places) },
+		func(node routing.Node) ([]storage.VideoReaction, error) {
 			return r.peers.getMany(ctx, node, way.topology(), user, p.places)
 		})
 }

@@ -419,7 +419,7 @@ func TestWhatANodeSendsInABatchIsCheckedAgain(t *testing.T) {
 
 func TestANodeThatAnswersAnotherBatchIsNotBelieved(t *testing.T) {
 	t.Parallel()
-	readings := []storage.Reading{
+	readings := []storage.VideoReaction{
 		{State: storage.State{Reaction: storage.Like, Version: 7}, Video: storage.VideoActive},
 		{Video: storage.VideoDeleted},
 	}

@@ -142,7 +142,7 @@ func (c *peerClient) get(ctx context.Context, node routing.Node, by routing.Topo
 }
 
 // getMany reads reactions of one user, in the order of places.
-func (c *peerClient) getMany(ctx context.Context, node routing.Node, by routing.Topology, user storage.UserID, places []storage.Place) ([]storage.Reading, error) {
+func (c *peerClient) getMany(ctx context.Context, node routing.Node, by routing.Topology, user storage.UserID, places []storage.Key) ([]storage.VideoReaction, error) {
 	resp, err := hop(ctx, c, "batch_get", node, func(ctx context.Context) (*peerv1.BatchGetResponse, error) {
 		return c.to(node).BatchGet(ctx, batchToPeer(by, user, places))
 	})

@@ -141,11 +141,11 @@ func (s *reactionService) WatchCounts(ctx context.Context, req *likewisev1.Watch
 }
 
 type (
-	ownReader     func(ctx context.Context, user storage.UserID, places []storage.Place, asOf []time.Time) ([]storage.Own, error)
+	ownReader     func(ctx context.Context, user storage.UserID, places []storage.Key, asOf []time.Time) ([]storage.Own, error)
 	countsWithOwn = outcome[*likewisev1.GetCountsResponse]
 )
 
-func noOwnReader(context.Context, storage.UserID, []storage.Place, []time.Time) ([]storage.Own, error) {
+func noOwnReader(context.Context, storage.UserID, []storage.Key, []time.Time) ([]storage.Own, error) {
 	return nil, &invalidError{Field: "own_reaction", Say: "is not supported by this server"}
 }
 
@@ -154,9 +154,9 @@ func noOwnReader(context.Context, storage.UserID, []storage.Place, []time.Time) 
 func (s *reactionService) getWithOwn(ctx context.Context, videos []storage.VideoID, b bound) []countsWithOwn {
 	who, _ := callerFrom(ctx)
 	cached := s.counts.getMany(ctx, videos, b)
-	places, asOf := make([]storage.Place, len(videos)), make([]time.Time, len(videos))
+	places, asOf := make([]storage.Key, len(videos)), make([]time.Time, len(videos))
 	for i, video := range videos {
-		places[i], asOf[i] = storage.Place{Slot: slotOf(video, who.user), Video: video}, cached[i].got.asOf()
+		places[i], asOf[i] = storage.Key{Slot: slotOf(video, who.user), Video: video}, cached[i].got.asOf()
 	}
 	own, err := s.readOwn(ctx, who.user, places, asOf)
 	results := make([]countsWithOwn, len(videos))
@@ -166,7 +166,7 @@ func (s *reactionService) getWithOwn(ctx context.Context, videos []storage.Video
 		}
 		counts := cached[i].got
 		if fresh := own[i].Counts; fresh != nil {
-			counts = snapshot{tally: tally{likes: fresh.Likes, dislikes: fresh.Dislikes}, snapshotTime: fresh.AsOf, side: storage.Writer}
+			counts = snapshot{tally: tally{likes: fresh.Likes, dislikes: fresh.Dislikes}, snapshotTime: fresh.AsOf, side: storage.Primary}
 		} else if own[i].Recent {
 			results[i].err = &staleCountsError{Cause: errProjectionLags}
 			continue

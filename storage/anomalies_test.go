@@ -9,11 +9,11 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// anomalies are queries that find nothing in a database that is right. They
-// read the truth, its log and its counts against each other.
+// anomalyQueries returns queries that find no rows in a consistent database. They compare the
+// reactions, the change log and the counter shards with each other.
 func anomalyQueries() map[string]string {
 	return map[string]string{
-		"a log has gaps, or its head is elsewhere": `
+		"a log has gaps, or its head has the wrong offset": `
 			SELECT s.slot::text FROM slots AS s LEFT JOIN changes AS c ON c.slot = s.slot
 			 GROUP BY s.slot, s.next_offset HAVING s.next_offset <> coalesce(max(c.log_offset), 0) + 1 OR count(c.log_offset) <> s.next_offset - 1`,
 		"a change does not start where the last one of its key ended": `
@@ -21,7 +21,7 @@ func anomalyQueries() map[string]string {
 			  SELECT *, lag(next, 1, 0::int2) OVER w AS was, lag(version) OVER w AS version_was FROM changes
 			  WINDOW w AS (PARTITION BY slot, video_id, user_id ORDER BY log_offset)) AS c
 			 WHERE previous <> was OR version <> coalesce(version_was + 1, log_offset)`,
-		"a row is not what its last change says": `
+		"a row differs from its last change": `
 			SELECT format('%s/%s', video_id, user_id) FROM reactions AS r
 			  FULL JOIN (SELECT DISTINCT ON (slot, video_id, user_id) * FROM changes ORDER BY slot, video_id, user_id, log_offset DESC) AS c USING (slot, video_id, user_id)
 			 WHERE r.reaction IS DISTINCT FROM c.next OR r.version IS DISTINCT FROM c.version`,
@@ -33,7 +33,7 @@ func anomalyQueries() map[string]string {
 	}
 }
 
-// anomalies lists what is wrong with a database in the quiet.
+// anomalies lists the inconsistencies in an idle database.
 func anomalies(t *testing.T, url string) []string {
 	t.Helper()
 	conn := storagetest.Conn(t, url)

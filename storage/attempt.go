@@ -16,38 +16,38 @@ import (
 	"likewise/storage/primary"
 )
 
-// attemptTimeout bounds one attempt on the client's side. The database's own
-// limits are shorter; this one is for a link that is gone.
+// attemptTimeout limits one attempt on the client side. The database's own timeouts are
+// shorter, so this one only fires when the network link is dead.
 const attemptTimeout = 5 * time.Second
 
-// acquireTimeout bounds the wait for a connection, new or used: there is one
-// for each transaction that a worker can have, so it is a database that does
-// not answer. It leaves callers time to be told.
+// acquireTimeout limits the wait for a new or pooled connection. The pool has a connection
+// for every possible transaction, so a timeout means that the database does not answer. The
+// timeout is short enough for callers to receive the error before their deadline.
 const acquireTimeout = connectTimeout + pingTimeout
 
 var (
-	errAttemptTimeout = errors.New("the database did not answer within the time of an attempt")
-	errAcquireTimeout = errors.New("no connection to the database in time")
+	errAttemptTimeout = errors.New("transaction attempt timed out")
+	errAcquireTimeout = errors.New("timed out waiting for a database connection")
 )
 
-// attempter runs single transactions. It retries nothing.
-type attempter struct {
-	pool *pgxpool.Pool
-	sql  *catalog
-	cfg  CommitterConfig
-	heat *heat
-	// clock is told when transactions committed.
+// txnRunner runs single transactions. It does not retry.
+type txnRunner struct {
+	pool     *pgxpool.Pool
+	sql      *catalog
+	cfg      CommitterConfig
+	detector *hotDetector
+	// clock observes the commit time of each transaction.
 	clock *Clock
 	// clockOffset is the greatest difference between the clocks of the database's nodes.
 	clockOffset time.Duration
 	primary     *primary.Tracker
 }
 
-// counterSlots says in which counter shard a reaction is counted that was NONE.
-// That of a cold video lies in the region of the reaction's own rows, so that the
-// transaction commits in one region; who serves the slot says less of that than
-// the placement does.
-func (a *attempter) counterSlots(by *placement, async map[Slot]bool) func(VideoID, Slot) Slot {
+// counterSlots returns a function that chooses the counter shard of a new reaction. A cold
+// video uses a shard in the region of the reaction's rows, so that the transaction commits
+// in one region. The placement, if known, identifies that region more reliably than the node
+// that serves the slot.
+func (a *txnRunner) counterSlots(by *placement, async map[Slot]bool) func(VideoID, Slot) Slot {
 	cold := a.cfg.ColdSlot
 	if by != nil {
 		cold = by.lowestSlot
@@ -56,11 +56,11 @@ func (a *attempter) counterSlots(by *placement, async map[Slot]bool) func(VideoI
 		if async[slot] { // the projector writes a hot shard only once for many changes
 			return cold(slot)
 		}
-		return a.heat.slot(video, slot, cold(slot))
+		return a.detector.slot(video, slot, cold(slot))
 	}
 }
 
-// attempt is one transaction: what it set out to do, and what is known of it.
+// attempt is one transaction: its plan and the results received so far.
 type attempt struct {
 	id          uuid.UUID
 	plan        *plan
@@ -70,11 +70,11 @@ type attempt struct {
 	shards      map[ShardKey]CounterShard // as the transaction left them
 }
 
-// failure says how an attempt ended that did not surely commit.
+// failure describes an attempt that failed or whose outcome is unknown.
 type failure struct {
 	class   class
 	err     error
-	attempt *attempt // for the look-up
+	attempt *attempt // needed to look up an unknown outcome
 }
 
 func (f *failure) Error() string { return f.err.Error() }
@@ -88,59 +88,59 @@ func (f *failure) SQLState() string {
 	return ""
 }
 
-// run commits a batch in one transaction of two round trips. ctx belongs to the
-// committer, never to a caller. Between the two it asks, once for each set, whether
-// that is still wanted; what is not is left out.
-func (a *attempter) run(ctx context.Context, sets []Set, wanted func(int) bool) (*attempt, *failure) {
+// run commits a batch in one transaction of two round trips. ctx belongs to the committer,
+// never to a caller. Between the round trips, run calls stillWaiting once for each write,
+// and omits the write if the result is false.
+func (a *txnRunner) run(ctx context.Context, sets []Set, stillWaiting func(int) bool) (*attempt, *failure) {
 	ctx, cancel := context.WithTimeoutCause(ctx, attemptTimeout, errAttemptTimeout)
 	defer cancel()
 	conn, err := acquire(ctx, a.pool)
 	if err != nil {
-		return nil, &failure{class: outage, err: err} // a wrong password, too
+		return nil, &failure{class: outage, err: err} // includes a wrong password
 	}
 	defer release(ctx, conn)
 
-	att, f := a.on(ctx, conn, sets, wanted)
+	att, f := a.runOn(ctx, conn, sets, stillWaiting)
 	if f != nil && f.class == outage && endsSession(f.err) {
-		_ = conn.Conn().Close(ctx) // it may stay as it is, such as read-only
+		_ = conn.Conn().Close(ctx) // the session may stay unusable, for example read-only
 	}
-	if f != nil && leaving(f.err) {
-		a.pool.Reset() // the others that lead there end as well, each by an error
+	if f != nil && isShutdown(f.err) {
+		a.pool.Reset() // the other connections to this server would each fail too
 	}
 	return att, f
 }
 
-// on runs the transaction on a connection.
-func (a *attempter) on(ctx context.Context, conn *pgxpool.Conn, sets []Set, wanted func(int) bool) (*attempt, *failure) {
-	asked := newQuestion(sets)
-	texts, by := a.sql.in(asked.slots...)
-	snap, err := a.lockAndRead(ctx, conn, texts, asked)
+// runOn runs the transaction on a connection.
+func (a *txnRunner) runOn(ctx context.Context, conn *pgxpool.Conn, sets []Set, stillWaiting func(int) bool) (*attempt, *failure) {
+	keys := newLookupKeys(sets)
+	texts, by := a.sql.forSlots(keys.slots...)
+	snap, err := a.lockAndRead(ctx, conn, texts, keys)
 	if err != nil {
-		return nil, a.failed(fmt.Errorf("lock and read: %w", err), beforeCommit, by, nil)
+		return nil, a.newFailure(fmt.Errorf("lock and read: %w", err), beforeCommit, by, nil)
 	}
-	att := &attempt{id: uuid.New(), identity: snap.identity, plan: foldWanted(sets, wanted, snap, a.counterSlots(by, snap.async)), shards: map[ShardKey]CounterShard{}}
+	att := &attempt{id: uuid.New(), identity: snap.identity, plan: foldWaiting(sets, stillWaiting, snap, a.counterSlots(by, snap.async)), shards: map[ShardKey]CounterShard{}}
 	att.replies = att.plan.replyColumns(sets, snap)
 	began := time.Now()
 	if at, err := a.write(ctx, conn, texts, att); err != nil {
-		return nil, a.failed(fmt.Errorf("write and commit: %w", err), at, by, att)
+		return nil, a.newFailure(fmt.Errorf("write and commit: %w", err), at, by, att)
 	}
 	a.clock.Observe(att.committedAt)
 	now := time.Now()
-	a.heat.observe(att.plan.changes, now.Sub(began), now)
+	a.detector.observe(att.plan.changes, now.Sub(began), now)
 	return att, nil
 }
 
-// failed says how a transaction ended, whose statements named regions by a
-// placement. If rows did not lie there, it runs again without.
-func (a *attempter) failed(err error, at stage, by *placement, att *attempt) *failure {
+// newFailure classifies the error of a transaction whose statements used the placement by.
+// If that placement was stale, the transaction restarts without naming regions.
+func (a *txnRunner) newFailure(err error, at stage, by *placement, att *attempt) *failure {
 	f := &failure{class: classify(err, at), err: err, attempt: att}
-	if f.class == broken && misplaced(err) && a.sql.unplace(by) {
+	if f.class == broken && isStalePlacement(err) && a.sql.invalidate(by) {
 		f.class = restart
 	}
 	return f
 }
 
-// acquire takes a connection, or makes one.
+// acquire takes a connection from the pool, or opens a new one.
 func acquire(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, acquireTimeout, errAcquireTimeout)
 	defer cancel()
@@ -151,7 +151,7 @@ func acquire(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
 	return conn, nil
 }
 
-// release gives a connection back, without a transaction on it.
+// release rolls back any open transaction and returns the connection to the pool.
 func release(ctx context.Context, conn *pgxpool.Conn) {
 	defer conn.Release() // destroys a connection that is broken or still in a transaction
 	if conn.Conn().IsClosed() || conn.Conn().PgConn().TxStatus() == 'I' {
@@ -159,34 +159,34 @@ func release(ctx context.Context, conn *pgxpool.Conn) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pingTimeout)
 	defer cancel()
-	_, _ = conn.Exec(ctx, rollbackSQL) // if it cannot be said, the connection is destroyed, which says the same
+	_, _ = conn.Exec(ctx, rollbackSQL) // on failure, Release closes the connection, which also rolls back
 }
 
-// lockAndRead is the first round trip.
-func (a *attempter) lockAndRead(ctx context.Context, conn *pgxpool.Conn, texts statements, asked question) (snapshot, error) {
+// lockAndRead is the first round trip. It locks the slot heads and reads the batch's rows.
+func (a *txnRunner) lockAndRead(ctx context.Context, conn *pgxpool.Conn, texts statements, keys lookupKeys) (snapshot, error) {
 	snap := snapshot{
 		heads:       map[Slot]int64{},
 		async:       map[Slot]bool{},
 		videos:      map[VideoID]VideoState{},
 		generations: map[VideoID]int64{},
 		rows:        map[key]*row{},
-		records:     map[recordKey]record{},
+		records:     map[recordKey]idempotencyRecord{},
 	}
 	batch := &pgx.Batch{}
 	batch.Queue(a.sql.dialect.begin)
-	snap.queueFirst(batch, texts, asked)
+	snap.queueFirst(batch, texts, keys)
 	a.primary.Queue(batch, &snap.identity)
 	if err := pooler.SendBatch(ctx, conn.Conn(), batch); err != nil {
 		return snapshot{}, err
 	}
-	if guardExactHeads && len(snap.heads) != len(asked.slots) {
+	if guardExactHeads && len(snap.heads) != len(keys.slots) {
 		return snapshot{}, ErrStaleMap
 	}
 	return snap, nil
 }
 
-func (snap snapshot) queueHeads(batch *pgx.Batch, text string, asked question) {
-	batch.Queue(text, asked.slots).Query(func(rows pgx.Rows) error {
+func (snap snapshot) queueHeads(batch *pgx.Batch, text string, keys lookupKeys) {
+	batch.Queue(text, keys.slots).Query(func(rows pgx.Rows) error {
 		var slot, offset int64
 		var async bool
 		_, err := pgx.ForEachRow(rows, []any{&slot, &offset, &async}, func() error {
@@ -200,11 +200,11 @@ func (snap snapshot) queueHeads(batch *pgx.Batch, text string, asked question) {
 	})
 }
 
-func (snap snapshot) queueReads(batch *pgx.Batch, texts statements, asked question) {
-	if len(asked.recordNames) > 0 {
-		snap.queueRecordReads(batch, texts, asked)
+func (snap snapshot) queueReads(batch *pgx.Batch, texts statements, keys lookupKeys) {
+	if len(keys.recordNames) > 0 {
+		snap.queueRecordReads(batch, texts, keys)
 	}
-	batch.Queue(texts[readVideos], asked.videos).Query(func(rows pgx.Rows) error {
+	batch.Queue(texts[readVideos], keys.videos).Query(func(rows pgx.Rows) error {
 		var video VideoID
 		var state VideoState
 		var generation int64
@@ -214,7 +214,7 @@ func (snap snapshot) queueReads(batch *pgx.Batch, texts statements, asked questi
 		})
 		return err
 	})
-	batch.Queue(texts[readReactions], asked.keySlots, asked.keyVideos, asked.keyUsers).Query(snap.readRows)
+	batch.Queue(texts[readReactions], keys.keySlots, keys.keyVideos, keys.keyUsers).Query(snap.readRows)
 }
 
 func (snap snapshot) readRows(rows pgx.Rows) error {
@@ -229,23 +229,23 @@ func (snap snapshot) readRows(rows pgx.Rows) error {
 	return err
 }
 
-func (snap snapshot) queueRecordReads(batch *pgx.Batch, texts statements, asked question) {
-	batch.Queue(texts[readIdempotency], asked.recordSlots, asked.recordUsers, asked.recordVideos, asked.recordNames).Query(func(rows pgx.Rows) error {
+func (snap snapshot) queueRecordReads(batch *pgx.Batch, texts statements, keys lookupKeys) {
+	batch.Queue(texts[readIdempotency], keys.recordSlots, keys.recordUsers, keys.recordVideos, keys.recordNames).Query(func(rows pgx.Rows) error {
 		var k recordKey
 		var hash []byte
 		var r Result
 		_, err := pgx.ForEachRow(rows, []any{&k.key.slot, &k.key.user, &k.key.video, &k.name, &hash, &r.Previous, &r.Reaction, &r.Version, &r.Changed}, func() error {
-			snap.records[k] = record{hash: slices.Clone(hash), result: r}
+			snap.records[k] = idempotencyRecord{hash: slices.Clone(hash), result: r}
 			return nil
 		})
 		return err
 	})
 }
 
-// write is the second round trip. Its COMMIT cannot be taken back by anything
-// that Go finds out afterwards, so every condition is an error in SQL. The
-// stage says where an error struck.
-func (a *attempter) write(ctx context.Context, conn *pgxpool.Conn, texts statements, att *attempt) (stage, error) {
+// write is the second round trip. It sends COMMIT together with the writes, so Go code
+// cannot abort the transaction, and every check must raise an error in SQL. The returned
+// stage tells where an error occurred.
+func (a *txnRunner) write(ctx context.Context, conn *pgxpool.Conn, texts statements, att *attempt) (stage, error) {
 	batch := &pgx.Batch{}
 	answered := 0
 	done := func() { answered++ }
@@ -264,7 +264,7 @@ func (a *attempter) write(ctx context.Context, conn *pgxpool.Conn, texts stateme
 		return commitSent, err
 	case answered == commit:
 		return atCommit, err
-	case !att.committedAt.IsZero() && conn.Conn().PgConn().CustomData()[warned] == nil:
+	case !att.committedAt.IsZero() && conn.Conn().PgConn().CustomData()[warningKey] == nil:
 		return committed, nil // a failed read of counts does not fail the write
 	default:
 		return committed, err
@@ -272,17 +272,17 @@ func (a *attempter) write(ctx context.Context, conn *pgxpool.Conn, texts stateme
 }
 
 // queueClock asks for the database's time after COMMIT.
-func (a *attempter) queueClock(batch *pgx.Batch, att *attempt) {
+func (a *txnRunner) queueClock(batch *pgx.Batch, att *attempt) {
 	batch.Queue(a.sql.dialect.clock).QueryRow(func(row pgx.Row) (err error) {
 		att.committedAt, err = a.sql.dialect.scanClock(row)
 		return err
 	})
 }
 
-// lookUp finds out whether an attempt of unknown outcome was applied. Under the
-// lock of the heads that the attempt had locked, it has ended by now: either
-// its changes stand at the offsets that it meant to use, or they never will.
-func (a *attempter) lookUp(ctx context.Context, att *attempt) (bool, error) {
+// lookUp reports whether an attempt with an unknown outcome committed. It first locks the
+// heads that the attempt had locked, which guarantees that the attempt has ended. The
+// attempt's changes are then either in the log at the planned offsets, or never will be.
+func (a *txnRunner) lookUp(ctx context.Context, att *attempt) (bool, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, attemptTimeout, errAttemptTimeout)
 	defer cancel()
 	conn, err := acquire(ctx, a.pool)
@@ -299,7 +299,7 @@ func (a *attempter) lookUp(ctx context.Context, att *attempt) (bool, error) {
 	locked, used, own, others := 0, 0, 0, 0
 	batch := &pgx.Batch{}
 	batch.Queue(a.sql.dialect.begin)
-	texts, by := a.sql.in(slots...)
+	texts, by := a.sql.forSlots(slots...)
 	if guardLookUpUnderLock {
 		batch.Queue(texts[lockHeads], slots).Query(func(rows pgx.Rows) error {
 			var slot, next int64
@@ -333,8 +333,8 @@ func (a *attempter) lookUp(ctx context.Context, att *attempt) (bool, error) {
 	if err == nil && guardLookUpUnderLock && locked != len(slots) {
 		err = ErrStaleMap
 	}
-	if misplaced(err) {
-		a.sql.unplace(by) // the next look-up names no region
+	if isStalePlacement(err) {
+		a.sql.invalidate(by) // the next look-up names no region
 	}
 	if err != nil {
 		return false, fmt.Errorf("look up: %w", err)
@@ -343,13 +343,13 @@ func (a *attempter) lookUp(ctx context.Context, att *attempt) (bool, error) {
 		return false, fmt.Errorf("look up: the changes at the offsets of attempt %s were deleted", att.id)
 	}
 	if own != 0 && own != len(slots) {
-		return false, fmt.Errorf("look up: attempt %s was applied in %d of %d slots, beside %d others", att.id, own, len(slots), others)
+		return false, fmt.Errorf("look up: attempt %s was applied in %d of %d slots; %d slots hold changes of other attempts", att.id, own, len(slots), others)
 	}
 	return own > 0, nil
 }
 
-// freeHeads asks without waiting, and holds no head afterwards.
-func (a *attempter) freeHeads(ctx context.Context, slots []Slot) ([]Slot, error) {
+// unlockedSlots returns the slots whose heads are not locked. It does not wait, and keeps no lock.
+func (a *txnRunner) unlockedSlots(ctx context.Context, slots []Slot) ([]Slot, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, attemptTimeout, errAttemptTimeout)
 	defer cancel()
 	conn, err := acquire(ctx, a.pool)
@@ -357,7 +357,7 @@ func (a *attempter) freeHeads(ctx context.Context, slots []Slot) ([]Slot, error)
 		return nil, err
 	}
 	defer release(ctx, conn)
-	texts, _ := a.sql.in()
+	texts, _ := a.sql.forSlots()
 	var free []Slot
 	batch := &pgx.Batch{}
 	batch.Queue(texts[findFreeHeads], slots).Query(func(rows pgx.Rows) (err error) {
@@ -365,7 +365,7 @@ func (a *attempter) freeHeads(ctx context.Context, slots []Slot) ([]Slot, error)
 		return err
 	})
 	if err := pooler.SendBatch(ctx, conn.Conn(), batch); err != nil {
-		return nil, fmt.Errorf("find free heads: %w", err)
+		return nil, fmt.Errorf("find unlocked heads: %w", err)
 	}
 	return free, nil
 }

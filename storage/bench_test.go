@@ -12,24 +12,24 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// benched is a store with a few hundred videos that ann and others reacted to.
-func benched(b *testing.B) (s *storage.Store, videos []storage.VideoID, places []storage.Place) {
+// benchStore returns a store with 300 videos that ann has liked.
+func benchStore(b *testing.B) (s *storage.Store, videos []storage.VideoID, keys []storage.Key) {
 	b.Helper()
 	s = storagetest.Store(b)
 	for i := range 300 {
 		video := storage.VideoID(fmt.Sprintf("video-%d", i))
 		_, err := s.Set(b.Context(), set(video, "ann", storage.Like))
 		require.NoError(b, err)
-		videos, places = append(videos, video), append(places, place(video))
+		videos, keys = append(videos, video), append(keys, annKey(video))
 	}
-	return s, videos, places
+	return s, videos, keys
 }
 
 func BenchmarkGet(b *testing.B) {
-	s, _, places := benched(b)
+	s, _, keys := benchStore(b)
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
-		p := places[i%len(places)]
+		p := keys[i%len(keys)]
 		got, err := s.Get(b.Context(), p.Slot, p.Video, "ann")
 		if err != nil || got.Reaction != storage.Like {
 			b.Fatal(got, err)
@@ -38,12 +38,12 @@ func BenchmarkGet(b *testing.B) {
 }
 
 func BenchmarkGetMany(b *testing.B) {
-	s, _, places := benched(b)
+	s, _, keys := benchStore(b)
 	for _, n := range []int{1, 10, 100} {
 		b.Run(fmt.Sprintf("videos=%d", n), func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				got, err := s.GetMany(b.Context(), "ann", places[:n])
+				got, err := s.GetMany(b.Context(), "ann", keys[:n])
 				if err != nil || len(got) != n {
 					b.Fatal(len(got), err)
 				}
@@ -53,10 +53,10 @@ func BenchmarkGetMany(b *testing.B) {
 }
 
 func BenchmarkCountShards(b *testing.B) {
-	s, videos, _ := benched(b)
+	s, videos, _ := benchStore(b)
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
-		got, err := s.CountShards(b.Context(), storage.Writer, videos[i%len(videos)])
+		got, err := s.CountShards(b.Context(), storage.Primary, videos[i%len(videos)])
 		if err != nil || len(got.Shards) != 1 {
 			b.Fatal(got, err)
 		}
@@ -64,12 +64,12 @@ func BenchmarkCountShards(b *testing.B) {
 }
 
 func BenchmarkCountShardsOf(b *testing.B) {
-	s, videos, _ := benched(b)
+	s, videos, _ := benchStore(b)
 	for _, n := range []int{1, 10, 100} {
 		b.Run(fmt.Sprintf("videos=%d", n), func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				got, err := s.CountShardsOf(b.Context(), storage.Writer, videos[:n])
+				got, err := s.CountShardsOf(b.Context(), storage.Primary, videos[:n])
 				if err != nil || len(got) != n {
 					b.Fatal(len(got), err)
 				}
@@ -78,9 +78,9 @@ func BenchmarkCountShardsOf(b *testing.B) {
 	}
 }
 
-// BenchmarkSet is group commit without a call around it: many callers, each of
-// whose sets changes something. What it says depends on the disk; see also
-// "likewise bench commit".
+// BenchmarkSet measures group commit without the RPC layer. Many callers write concurrently,
+// and every write changes a reaction. The result depends on the disk; see also "likewise bench
+// commit".
 func BenchmarkSet(b *testing.B) {
 	const callers = 2048
 	for _, videos := range []int{1, 100_000} {

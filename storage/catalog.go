@@ -8,17 +8,18 @@ import (
 // safe for concurrent use.
 type catalog struct {
 	dialect *dialect
-	// anywhere are the texts that name no region.
+	// anywhere holds the statements without a region filter.
 	anywhere statements
-	// placed is nil while it is not known where rows lie.
-	placed atomic.Pointer[placement]
-	// refused is the newest placement by which the database did not find a row.
-	refused atomic.Int64
-	// lost holds one: a placement was refused, and there may be a newer one.
-	lost chan struct{}
+	// current is nil while the rows' regions are unknown.
+	current atomic.Pointer[placement]
+	// newestStale is the number of the newest placement that was invalidated.
+	newestStale atomic.Int64
+	// stale signals that the placement must be reloaded. Its capacity is one.
+	stale chan struct{}
 }
 
-// placement says where rows lie: what the schema on CockroachDB computes.
+// placement maps each slot to the region that stores its rows, as the schema on
+// CockroachDB computes it.
 type placement struct {
 	number int64
 	homes  [Slots]string
@@ -26,7 +27,7 @@ type placement struct {
 	lowest map[string]Slot       // by region
 }
 
-// lowestSlot is the lowest slot whose rows lie where this slot's do.
+// lowestSlot returns the lowest slot that has the same home region as slot.
 func (p *placement) lowestSlot(slot Slot) Slot { return p.lowest[p.homes[slot]] }
 
 func newCatalog(d *dialect) (*catalog, error) {
@@ -34,29 +35,29 @@ func newCatalog(d *dialect) (*catalog, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &catalog{dialect: d, anywhere: anywhere, lost: make(chan struct{}, 1)}, nil
+	return &catalog{dialect: d, anywhere: anywhere, stale: make(chan struct{}, 1)}, nil
 }
 
-// text returns a statement that names no region.
+// text returns a statement without a region filter.
 func (c *catalog) text(name statement) string { return c.anywhere[name] }
 
-// in returns the statements of a write transaction on slots, and the placement
-// by which they name a region: nil if they name none. Those of one slot do,
-// where it is known in which region its rows lie. A transaction takes all its
+// forSlots returns the statements for a write transaction on slots. For a single slot with
+// a known home region, the statements filter by that region, and forSlots also returns the
+// placement used. Otherwise the placement is nil. A transaction must take all its
 // statements from one call.
-func (c *catalog) in(slots ...int64) (statements, *placement) {
-	p := c.placed.Load()
+func (c *catalog) forSlots(slots ...int64) (statements, *placement) {
+	p := c.current.Load()
 	if p == nil || len(slots) != 1 {
 		return c.anywhere, nil
 	}
 	return p.texts[p.homes[slots[0]]], p
 }
 
-// place takes note of where rows lie. It reports whether that is news; what is
-// older than the placement in use, or was refused, is not.
-func (c *catalog) place(number int64, homes [Slots]string) (news bool, err error) {
-	before := c.placed.Load()
-	if number <= c.refused.Load() || before != nil && number <= before.number {
+// setPlacement installs a placement and reports whether it did. It ignores a placement
+// unless it is newer than the current one and all invalidated ones.
+func (c *catalog) setPlacement(number int64, homes [Slots]string) (changed bool, err error) {
+	before := c.current.Load()
+	if number <= c.newestStale.Load() || before != nil && number <= before.number {
 		return false, nil
 	}
 	p := &placement{number: number, homes: homes, texts: map[string]statements{}, lowest: map[string]Slot{}}
@@ -70,28 +71,29 @@ func (c *catalog) place(number int64, homes [Slots]string) (news bool, err error
 		}
 		p.texts[region], p.lowest[region] = texts, Slot(slot)
 	}
-	return c.placed.CompareAndSwap(before, p), nil
+	return c.current.CompareAndSwap(before, p), nil
 }
 
-// unplace forgets a placement by which a row was not found. It reports whether
-// a repeat can go otherwise: not if no region was named.
-func (c *catalog) unplace(p *placement) bool {
+// invalidate drops a placement after a statement based on it missed a row. It reports
+// whether a retry can help. A retry cannot help if p is nil, because the statement had no
+// region filter.
+func (c *catalog) invalidate(p *placement) bool {
 	if p == nil {
 		return false
 	}
-	for old := c.refused.Load(); old < p.number && !c.refused.CompareAndSwap(old, p.number); {
-		old = c.refused.Load()
+	for old := c.newestStale.Load(); old < p.number && !c.newestStale.CompareAndSwap(old, p.number); {
+		old = c.newestStale.Load()
 	}
-	if c.placed.CompareAndSwap(p, nil) {
-		c.signalLost()
+	if c.current.CompareAndSwap(p, nil) {
+		c.signalStale()
 	}
 	return true
 }
 
-// signalLost asks for the placement to be read anew.
-func (c *catalog) signalLost() {
+// signalStale requests a reload of the placement.
+func (c *catalog) signalStale() {
 	select {
-	case c.lost <- struct{}{}:
-	default: // asked already
+	case c.stale <- struct{}{}:
+	default: // a reload is already pending
 	}
 }

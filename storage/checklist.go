@@ -14,49 +14,46 @@ import (
 	"likewise/storage/ddl"
 )
 
-// Finding is what a cluster of CockroachDB says of one statement, or of one of
-// its own settings.
+// Finding is the result of checking one statement or setting on a CockroachDB cluster.
 type Finding struct {
 	Name   string `json:"name"`
 	Region string `json:"region,omitempty"`
-	// SQL is what was asked, with values in place of parameters.
+	// SQL is the statement that was sent, with values in place of parameters.
 	SQL string `json:"sql"`
 	// Answer is the plan, or the setting.
 	Answer string `json:"answer"`
-	// Problems are what the answer must not hold and does, or must and does not.
+	// Problems lists how Answer differs from the expected answer.
 	Problems []string `json:"problems,omitempty"`
 }
 
-// ErrNotCockroach means that the first-day checklist was asked for on another
-// database, where it says nothing.
+// ErrNotCockroach means that Preflight was run on a database other than CockroachDB.
 var ErrNotCockroach = errors.New("the checklist is for CockroachDB, and this is PostgreSQL")
 
 const (
-	checklistTimeout = 30 * time.Second // for one question, on the slowest of days
-	ladderSample     = 10 * time.Second // how old the rung is that is tried
+	preflightTimeout   = 30 * time.Second // per query, generous enough for a slow cluster
+	staleReadSampleAge = 10 * time.Second // age of the timestamp used to check stale reads
 
-	planWithValues = "SET plan_cache_mode = " + customPlans // as the pools plan
+	planWithValues = "SET plan_cache_mode = " + customPlans // the mode that the pools use
 	showGateway    = "SELECT gateway_region()"
 )
 
-// checklist asks one cluster, through one gateway.
-type checklist struct {
+// clusterChecker checks one cluster through one gateway.
+type clusterChecker struct {
 	conn    *pgx.Conn
 	dialect *dialect
 	gateway string
-	// column computes the region of a row, and homes says which it is.
-	column string
-	homes  [Slots]string
-	found  []Finding
+	// column is the computed region column. homes maps each slot to its region.
+	column   string
+	homes    [Slots]string
+	findings []Finding
 }
 
-// Checklist asks a cluster of CockroachDB, through the gateway that url names,
-// for the plan of every statement of the request path, and for the settings
-// that Likewise relies on. It also writes a batch as a node does, and rolls it
-// back: for that moment it holds one slot. The schema must be older than what
-// follower reads read, which is some five seconds.
-func Checklist(ctx context.Context, url string, schema ddl.SchemaName) ([]Finding, error) {
-	if err := schema.Validate(); err != nil {
+// Preflight checks a CockroachDB cluster through the gateway at url. It checks the plan of
+// every statement on the request path, and the settings that Likewise relies on. It also writes
+// a batch and rolls it back, which briefly locks one slot. The schema must be older than the
+// follower read timestamp, about five seconds.
+func Preflight(ctx context.Context, url string, schemaName ddl.SchemaName) ([]Finding, error) {
+	if err := schemaName.Validate(); err != nil {
 		return nil, fmt.Errorf("schema: %w", err)
 	}
 	cfg, err := parseURL(url)
@@ -69,27 +66,27 @@ func Checklist(ctx context.Context, url string, schema ddl.SchemaName) ([]Findin
 	if err != nil {
 		return nil, connecting.explain(ctx, err)
 	}
-	defer hangUp(ctx, conn)
-	c := checklist{conn: conn}
+	defer closeConn(ctx, conn)
+	c := clusterChecker{conn: conn}
 	if c.dialect, err = detect(ctx, conn); err != nil {
 		return nil, connecting.explain(ctx, err)
 	}
 	if c.dialect.name != CockroachDB {
 		return nil, ErrNotCockroach
 	}
-	c.dialect = c.dialect.in(schema)
-	if err := c.lookAround(ctx); err != nil {
+	c.dialect = c.dialect.in(schemaName)
+	if err := c.prepare(ctx); err != nil {
 		return nil, err
 	}
-	return c.found, c.run(ctx)
+	return c.findings, c.run(ctx)
 }
 
-// lookAround learns where the gateway is, and where rows lie.
-func (c *checklist) lookAround(ctx context.Context) error {
-	if err := c.ask(ctx, planWithValues, nil); err != nil {
+// prepare sets the plan mode, and reads the gateway's region and the current placement.
+func (c *clusterChecker) prepare(ctx context.Context) error {
+	if err := c.query(ctx, planWithValues, nil); err != nil {
 		return err
 	}
-	if err := c.ask(ctx, showGateway, func(row []string) { c.gateway = row[0] }); err != nil {
+	if err := c.query(ctx, showGateway, func(row []string) { c.gateway = row[0] }); err != nil {
 		return err
 	}
 	text, err := scope{dialect: c.dialect}.render(sqlFiles, "sql/read_placement.cockroach.sql")
@@ -98,29 +95,29 @@ func (c *checklist) lookAround(ctx context.Context) error {
 	}
 	var number int64
 	var read slotRegions
-	var wrong error
-	err = c.ask(ctx, text, func(row []string) {
+	var scanErr error
+	err = c.query(ctx, text, func(row []string) {
 		var slot int64
 		_, err := fmt.Sscan(row[0]+" "+row[1], &number, &slot)
 		if err == nil {
 			err = read.put(slot, row[2])
 		}
-		wrong = cmp.Or(wrong, err)
+		scanErr = cmp.Or(scanErr, err)
 	})
-	if err = cmp.Or(err, wrong); isUndefinedTable(err) || err == nil && read.complete() != nil {
+	if err = cmp.Or(err, scanErr); isUndefinedTable(err) || err == nil && read.complete() != nil {
 		return ErrNoSchema
 	}
 	c.homes, c.column = read.regions, placementColumn(number)
 	return err
 }
 
-// run asks all questions.
-func (c *checklist) run(ctx context.Context) error {
-	if err := c.settings(ctx); err != nil {
+// run runs all checks.
+func (c *clusterChecker) run(ctx context.Context) error {
+	if err := c.checkSettings(ctx); err != nil {
 		return err
 	}
-	rung := literal(time.Now().Add(-ladderSample).UTC().Truncate(time.Second).Format("2006-01-02 15:04:05-07:00"))
-	texts, err := variety{dialect: c.dialect, regions: regionsOf(&c.homes), column: c.column, rung: rung}.texts()
+	staleAt := literal(time.Now().Add(-staleReadSampleAge).UTC().Truncate(time.Second).Format("2006-01-02 15:04:05-07:00"))
+	texts, err := statementVariants{dialect: c.dialect, regions: regionsOf(&c.homes), column: c.column, staleAt: staleAt}.all()
 	if err != nil {
 		return err
 	}
@@ -132,17 +129,17 @@ func (c *checklist) run(ctx context.Context) error {
 			return err
 		}
 	}
-	return errors.Join(c.videosUnderLock(ctx), c.rehearse(ctx))
+	return errors.Join(c.checkVideosUnderLock(ctx), c.dryRun(ctx))
 }
 
-// explainable are statements that read or write rows.
-func explainable(t Text) bool {
-	return len(t.Whole) > 0 || len(t.Indexes) > 0 && t.Indexes[0] != "none"
+// explainable reports whether a statement reads or writes rows.
+func explainable(t Statement) bool {
+	return len(t.FullScans) > 0 || len(t.Indexes) > 0 && t.Indexes[0] != "none"
 }
 
-// explain asks for one plan, and judges it. Reads of the past are run, too: who
-// answered them does not stand in a plan.
-func (c *checklist) explain(ctx context.Context, text Text) error {
+// explain fetches and checks one plan. It also executes follower reads, because a plan alone
+// does not show which replica answered.
+func (c *clusterChecker) explain(ctx context.Context, text Statement) error {
 	home := text.Region
 	if home == "" {
 		home = c.homes[0]
@@ -156,38 +153,39 @@ func (c *checklist) explain(ctx context.Context, text Text) error {
 	if err != nil {
 		return err
 	}
-	c.found = append(c.found, Finding{
+	c.findings = append(c.findings, Finding{
 		Name: text.Name, Region: text.Region, SQL: how + sql, Answer: plan,
-		Problems: judge(text, plan, home, c.gateway),
+		Problems: checkPlan(text, plan, home, c.gateway),
 	})
 	return nil
 }
 
-// plan returns what the database says of a statement, or why it says nothing.
-func (c *checklist) plan(ctx context.Context, sql string) (string, error) {
+// plan runs an EXPLAIN and returns its output. If the database rejects the statement, plan
+// returns refusedPrefix and the reason instead.
+func (c *clusterChecker) plan(ctx context.Context, sql string) (string, error) {
 	var lines []string
-	err := c.ask(ctx, sql, func(row []string) { lines = append(lines, row[0]) })
+	err := c.query(ctx, sql, func(row []string) { lines = append(lines, row[0]) })
 	if refused := causeText(err); refused != "" && ctx.Err() == nil && !c.conn.IsClosed() {
-		return refusal + refused, nil
+		return refusedPrefix + refused, nil
 	}
 	return strings.Join(lines, "\n"), err
 }
 
-// refusal begins the answer to a statement that was not planned.
-const refusal = "refused: "
+// refusedPrefix starts the Answer for a statement that the database rejected.
+const refusedPrefix = "refused: "
 
-// videosUnderLock reads the states of videos as a write does, holding a head:
-// the local replica must answer nevertheless.
-func (c *checklist) videosUnderLock(ctx context.Context) error {
+// checkVideosUnderLock reads video states while it locks a slot's head, as a write does. The
+// local replica must still serve the read.
+func (c *clusterChecker) checkVideosUnderLock(ctx context.Context) error {
 	texts, err := scope{dialect: c.dialect, column: c.column, region: c.homes[0]}.statements()
 	if err != nil {
 		return err
 	}
-	if err := c.ask(ctx, c.dialect.begin, nil); err != nil {
+	if err := c.query(ctx, c.dialect.begin, nil); err != nil {
 		return err
 	}
-	defer func() { _ = c.ask(context.WithoutCancel(ctx), rollbackSQL, nil) }()
-	if err := c.ask(ctx, withValues(oneLine(texts[lockHeads]), 0), nil); err != nil {
+	defer func() { _ = c.query(context.WithoutCancel(ctx), rollbackSQL, nil) }()
+	if err := c.query(ctx, withValues(oneLine(texts[lockHeads]), 0), nil); err != nil {
 		return err
 	}
 	sql := "EXPLAIN ANALYZE " + withValues(oneLine(texts[readVideos]), 0)
@@ -195,20 +193,20 @@ func (c *checklist) videosUnderLock(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.found = append(c.found, Finding{
+	c.findings = append(c.findings, Finding{
 		Name: string(readVideos) + " under a lock", SQL: sql, Answer: plan,
-		Problems: append(refusedPlan(plan), judgeRan(plan, c.gateway)...),
+		Problems: append(refusedPlan(plan), checkRanLocally(plan, c.gateway)...),
 	})
 	return nil
 }
 
-// ask runs a statement and hands on its rows as text. NULL is "".
-func (c *checklist) ask(ctx context.Context, sql string, take func(row []string), args ...any) error {
-	ctx, cancel := context.WithTimeout(ctx, checklistTimeout)
+// query runs a statement and passes each row to onRow as text. NULL becomes "".
+func (c *clusterChecker) query(ctx context.Context, sql string, onRow func(row []string), args ...any) error {
+	ctx, cancel := context.WithTimeout(ctx, preflightTimeout)
 	defer cancel()
 	rows, err := c.conn.Query(ctx, sql, args...)
 	if err != nil {
-		return fmt.Errorf("ask %q: %w", oneLine(sql), err)
+		return fmt.Errorf("query %q: %w", oneLine(sql), err)
 	}
 	defer rows.Close()
 	for rows.Next() {
@@ -216,12 +214,12 @@ func (c *checklist) ask(ctx context.Context, sql string, take func(row []string)
 		for i, raw := range rows.RawValues() {
 			row[i] = string(raw)
 		}
-		if take != nil {
-			take(row)
+		if onRow != nil {
+			onRow(row)
 		}
 	}
 	if err := rows.Err(); err != nil {
-		return fmt.Errorf("ask %q: %w", oneLine(sql), err)
+		return fmt.Errorf("query %q: %w", oneLine(sql), err)
 	}
 	return nil
 }

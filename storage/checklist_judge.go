@@ -8,61 +8,61 @@ import (
 	"strings"
 )
 
-// judge says what is wrong with the plan of a statement whose keys have their
-// home in one region, asked for through a gateway in another or the same.
-func judge(text Text, plan, home, gateway string) []string {
+// checkPlan returns the problems in a statement's plan. home is the region of the statement's
+// keys, and gateway is the region of the node that planned it.
+func checkPlan(text Statement, plan, home, gateway string) []string {
 	if refused := refusedPlan(plan); refused != nil {
 		return refused
 	}
-	problems := judgeReads(text, plan)
+	problems := checkAccessPaths(text, plan)
 	if text.Regions == "the slot's" || text.Regions == "the counter shard's" {
-		problems = append(problems, judgeRegions(plan, home)...)
+		problems = append(problems, checkPlanRegions(plan, home)...)
 	}
 	if text.Kind == KindFollower {
-		problems = append(problems, judgeRan(plan, gateway)...)
-		problems = append(problems, lacks(plan, "used follower read")...)
+		problems = append(problems, checkRanLocally(plan, gateway)...)
+		problems = append(problems, requirePhrase(plan, "used follower read")...)
 	}
 	return problems
 }
 
 func refusedPlan(plan string) []string {
-	if cause, refused := strings.CutPrefix(plan, refusal); refused {
+	if cause, refused := strings.CutPrefix(plan, refusedPrefix); refused {
 		return []string{cause}
 	}
 	return nil
 }
 
-// judgeReads says what in a plan reads more than was asked for, or looks for
-// rows otherwise than it should.
-func judgeReads(text Text, plan string) (problems []string) {
-	if len(text.Whole) == 0 {
-		problems = append(problems, holds(plan, "FULL SCAN")...)
+// checkAccessPaths reports where a plan reads too many rows, or uses the wrong join, lock or
+// write method.
+func checkAccessPaths(text Statement, plan string) (problems []string) {
+	if len(text.FullScans) == 0 {
+		problems = append(problems, forbidPhrases(plan, "FULL SCAN")...)
 	}
-	problems = append(problems, holds(plan, "constraint-check", "uniqueness check")...)
+	problems = append(problems, forbidPhrases(plan, "constraint-check", "uniqueness check")...)
 	sql := text.SQL
 	switch {
 	case strings.Contains(sql, "FROM unnest(") && strings.Contains(sql, "UPDATE "),
 		strings.Contains(sql, "ON CONFLICT") && strings.Contains(sql, "FROM unnest("),
 		strings.Contains(sql, "LOOKUP JOIN"):
-		problems = append(problems, lacks(plan, "lookup join")...)
-		problems = append(problems, holds(plan, "hash join", "merge join")...)
+		problems = append(problems, requirePhrase(plan, "lookup join")...)
+		problems = append(problems, forbidPhrases(plan, "hash join", "merge join")...)
 	}
 	if strings.Contains(sql, "LOOKUP JOIN") && text.Kind != KindCheck && text.Kind != KindBackground {
-		problems = append(problems, lacks(plan, "equality cols are key")...)
+		problems = append(problems, requirePhrase(plan, "equality cols are key")...)
 	}
 	if strings.Contains(sql, "FOR UPDATE") || strings.HasPrefix(sql, "UPDATE ") || strings.HasPrefix(sql, "WITH updated AS ( UPDATE ") {
-		problems = append(problems, lacks(plan, "locking strength: for update")...)
+		problems = append(problems, requirePhrase(plan, "locking strength: for update")...)
 	}
 	if strings.Contains(sql, "ON CONFLICT") && strings.Contains(sql, "DO UPDATE") {
-		problems = append(problems, lacks(plan, "upsert")...)
+		problems = append(problems, requirePhrase(plan, "upsert")...)
 	}
 	return problems
 }
 
-// judgeRegions says where a plan reads rows that do not lie at home.
-func judgeRegions(plan, home string) (problems []string) {
+// checkPlanRegions reports where a plan reads rows outside the home region.
+func checkPlanRegions(plan, home string) (problems []string) {
 	for line := range strings.Lines(plan) {
-		switch field, value := fieldOf(line); field {
+		switch field, value := planField(line); field {
 		case "spans":
 			for _, start := range spanStart().FindAllStringSubmatch(value, -1) {
 				if start[1] != home {
@@ -78,46 +78,46 @@ func judgeRegions(plan, home string) (problems []string) {
 	return slices.Compact(problems)
 }
 
-// fieldOf reads "name: value" from a line of the tree that a plan is.
-func fieldOf(line string) (name, value string) {
+// planField parses "name: value" from a line of a plan tree.
+func planField(line string) (name, value string) {
 	name, value, _ = strings.Cut(strings.TrimLeft(strings.TrimSpace(line), "│├└─ "), ": ")
 	return name, value
 }
 
-// spanStart finds the first part of a key, which in a table by row is a region.
+// spanStart matches the first part of a key, which is the region in a REGIONAL BY ROW table.
 func spanStart() *regexp.Regexp { return regexp.MustCompile(`/'([^']+)'`) }
 
-// judgeRan says where a statement ran beside the gateway's own region.
-func judgeRan(plan, gateway string) []string {
+// checkRanLocally reports a problem unless the statement ran only in the gateway's region.
+func checkRanLocally(plan, gateway string) []string {
 	for line := range strings.Lines(plan) {
-		if field, regions := fieldOf(line); field == "regions" && regions != gateway {
+		if field, regions := planField(line); field == "regions" && regions != gateway {
 			return []string{fmt.Sprintf("ran in %s, and not in the gateway's %s alone", regions, gateway)}
 		}
 	}
-	return lacks(plan, "regions: "+gateway)
+	return requirePhrase(plan, "regions: "+gateway)
 }
 
-func holds(plan string, phrases ...string) (problems []string) {
+func forbidPhrases(plan string, phrases ...string) (problems []string) {
 	for _, phrase := range phrases {
 		if strings.Contains(plan, phrase) {
-			problems = append(problems, "holds "+strconv.Quote(phrase))
+			problems = append(problems, "contains "+strconv.Quote(phrase))
 		}
 	}
 	return problems
 }
 
-func lacks(plan, phrase string) []string {
+func requirePhrase(plan, phrase string) []string {
 	if strings.Contains(plan, phrase) {
 		return nil
 	}
 	return []string{"lacks " + strconv.Quote(phrase)}
 }
 
-// sampleKeys is how many keys the plans are asked for: a usual batch.
+// sampleKeys is the number of keys in an explained statement: a typical batch size.
 const sampleKeys = 32
 
-// withValues puts values in place of a statement's parameters, by their types.
-// Whatever is a number is the slot.
+// withValues replaces a statement's parameters with sample values of their types. Every numeric
+// parameter becomes slot.
 func withValues(sql string, slot int) string {
 	return castParameter().ReplaceAllStringFunc(sql, func(found string) string {
 		kind := castParameter().FindStringSubmatch(found)[2]
@@ -140,7 +140,7 @@ func sample(kind string, slot, i int) string {
 	case "BOOL":
 		return "true"
 	case "TIMESTAMPTZ":
-		return sampleRung
+		return sampleTimestamp
 	case "UUID":
 		return "'00000000-0000-0000-0000-000000000000'"
 	case "BYTEA":

@@ -8,45 +8,45 @@ import (
 // showZone asks for the zone configuration of a table.
 const showZone = "SHOW ZONE CONFIGURATION FROM TABLE "
 
-// settings asks for what Likewise relies on beside plans: where tables lie, for
-// how long the past can be read, and how many writes one statement may pipeline.
-func (c *checklist) settings(ctx context.Context) error {
-	if err := c.localities(ctx); err != nil {
+// checkSettings checks the table localities, the retention of old row versions, and the number
+// of writes that one statement may pipeline.
+func (c *clusterChecker) checkSettings(ctx context.Context) error {
+	if err := c.checkLocalities(ctx); err != nil {
 		return err
 	}
-	for _, t := range []struct{ table, keep string }{
-		{table: "slots", keep: "600"},
-		{table: "counter_shards", keep: "3600"},
+	for _, t := range []struct{ table, ttl string }{
+		{table: "slots", ttl: "600"},
+		{table: "counter_shards", ttl: "3600"},
 	} {
-		if err := c.zone(ctx, t.table, "gc.ttlseconds = "+t.keep); err != nil {
+		if err := c.checkZone(ctx, t.table, "gc.ttlseconds = "+t.ttl); err != nil {
 			return err
 		}
 	}
-	c.pipelining(ctx)
+	c.checkPipelining(ctx)
 	return nil
 }
 
-// localities compares each table's with that of the schema.
-func (c *checklist) localities(ctx context.Context) error {
+// checkLocalities compares each table's locality with the expected locality.
+func (c *clusterChecker) checkLocalities(ctx context.Context) error {
 	text, err := scope{dialect: c.dialect}.render(sqlFiles, "sql/read_localities.cockroach.sql")
 	if err != nil {
 		return err
 	}
-	return c.ask(ctx, text, func(row []string) {
-		table, is := row[0], row[1]
+	return c.query(ctx, text, func(row []string) {
+		table, have := row[0], row[1]
 		want, known := localityOf(table, c.column)
 		if !known {
 			return
 		}
-		f := Finding{Name: "locality of " + table, SQL: oneLine(text), Answer: is}
-		if is != want {
+		f := Finding{Name: "locality of " + table, SQL: oneLine(text), Answer: have}
+		if have != want {
 			f.Problems = []string{"want " + want}
 		}
-		c.found = append(c.found, f)
+		c.findings = append(c.findings, f)
 	})
 }
 
-// localityOf says where the rows of a table of the schema lie.
+// localityOf returns the expected locality of a Likewise table.
 func localityOf(table, column string) (locality string, known bool) {
 	switch table {
 	case "videos", "topology", "placements", "moves", "nodes", "likewise_versions", "erasures", "erasure_key", "likewise_imports":
@@ -57,24 +57,25 @@ func localityOf(table, column string) (locality string, known bool) {
 	return "", false
 }
 
-func (c *checklist) zone(ctx context.Context, table, want string) error {
+func (c *clusterChecker) checkZone(ctx context.Context, table, want string) error {
 	sql := showZone + c.dialect.schema.Prefix() + table
-	var said []string
-	err := c.ask(ctx, sql, func(row []string) { said = append(said, strings.Join(row, " ")) })
+	var lines []string
+	err := c.query(ctx, sql, func(row []string) { lines = append(lines, strings.Join(row, " ")) })
 	if err != nil {
 		return err
 	}
-	answer := strings.Join(said, "\n")
-	c.found = append(c.found, Finding{Name: "zone of " + table, SQL: sql, Answer: answer, Problems: lacks(answer, want)})
+	answer := strings.Join(lines, "\n")
+	c.findings = append(c.findings, Finding{Name: "zone of " + table, SQL: sql, Answer: answer, Problems: requirePhrase(answer, want)})
 	return nil
 }
 
-// pipelining warns as a node does at its start.
-func (c *checklist) pipelining(ctx context.Context) {
+// checkPipelining reports the warning about the pipelining limit that a node would log at
+// startup.
+func (c *clusterChecker) checkPipelining(ctx context.Context) {
 	_, advice := c.dialect.batchLimit(ctx, c.conn)
 	f := Finding{Name: "pipelining", SQL: showClusterSetting + pipelineSetting, Answer: advice}
 	if advice != "" {
 		f.Problems = []string{"a batch of 512 waits for several quorums, or the setting cannot be read: " + advice}
 	}
-	c.found = append(c.found, f)
+	c.findings = append(c.findings, f)
 }

@@ -15,30 +15,29 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// gateway is a script that speaks the protocol as a node of CockroachDB in eu
-// would, of a database in eu, us and ap. It plans nothing: its plans are what a
-// healthy cluster is expected to say.
-type gateway struct {
-	sick
-	// version is what the server says it is.
+// fakeGateway imitates a CockroachDB node in eu, for a database with the regions eu, us and
+// ap. It has no query planner: it returns the plans expected of a healthy cluster.
+type fakeGateway struct {
+	gatewayFault
+	// version is the result of SELECT version().
 	version string
 	// slots is how many rows the placement has.
 	slots int
 
-	mu    sync.Mutex
-	asked []string // guarded by mu
+	mu       sync.Mutex
+	received []string // guarded by mu
 }
 
-// sick is what a script says instead: in answers to statements that hold in, old
-// becomes new once; or they are refused with a SQLSTATE.
-type sick struct{ in, old, new, refuse string }
+// gatewayFault alters the responses to statements that contain match. If sqlState is set,
+// these statements fail with it. Otherwise new replaces the first old in each returned value.
+type gatewayFault struct{ match, old, new, sqlState string }
 
-func healthy() *gateway {
-	return &gateway{version: "CockroachDB CCL v25.4.1 (x86_64-pc-linux-gnu)", slots: storage.Slots}
+func healthyGateway() *fakeGateway {
+	return &fakeGateway{version: "CockroachDB CCL v25.4.1 (x86_64-pc-linux-gnu)", slots: storage.Slots}
 }
 
-// serve answers until the test has ended.
-func (g *gateway) serve(t *testing.T) string {
+// serve accepts connections until the test ends, and returns the gateway's URL.
+func (g *fakeGateway) serve(t *testing.T) string {
 	t.Helper()
 	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -55,14 +54,14 @@ func (g *gateway) serve(t *testing.T) string {
 			}
 			open.Go(func() {
 				defer conn.Close()
-				_ = g.talk(pgproto3.NewBackend(conn, conn)) // whoever hangs up has heard enough
+				_ = g.serveConn(pgproto3.NewBackend(conn, conn)) // fails when the client disconnects
 			})
 		}
 	})
 	return fmt.Sprintf("postgres://root@%s/likewise?sslmode=disable", listener.Addr())
 }
 
-func (g *gateway) talk(client *pgproto3.Backend) error {
+func (g *fakeGateway) serveConn(client *pgproto3.Backend) error {
 	if _, err := client.ReceiveStartupMessage(); err != nil {
 		return err
 	}
@@ -80,19 +79,19 @@ func (g *gateway) talk(client *pgproto3.Backend) error {
 		}
 		query, is := message.(*pgproto3.Query)
 		if !is {
-			return errors.New("the script knows the simple protocol only")
+			return errors.New("the fake gateway supports only the simple protocol")
 		}
 		g.answer(client, query.String)
 	}
 }
 
-func (g *gateway) answer(client *pgproto3.Backend, sql string) {
+func (g *fakeGateway) answer(client *pgproto3.Backend, sql string) {
 	g.mu.Lock()
-	g.asked = append(g.asked, sql)
+	g.received = append(g.received, sql)
 	g.mu.Unlock()
-	aimed := g.in != "" && strings.Contains(sql, g.in)
-	if aimed && g.refuse != "" {
-		client.Send(&pgproto3.ErrorResponse{Severity: "ERROR", Code: g.refuse, Message: "as the script wants"})
+	matches := g.match != "" && strings.Contains(sql, g.match)
+	if matches && g.sqlState != "" {
+		client.Send(&pgproto3.ErrorResponse{Severity: "ERROR", Code: g.sqlState, Message: "injected error"})
 		return
 	}
 	rows := g.rows(sql)
@@ -106,7 +105,7 @@ func (g *gateway) answer(client *pgproto3.Backend, sql string) {
 	for _, row := range rows {
 		values := make([][]byte, len(row))
 		for i, value := range row {
-			if aimed {
+			if matches {
 				value = strings.Replace(value, g.old, g.new, 1)
 			}
 			values[i] = []byte(value)
@@ -116,7 +115,7 @@ func (g *gateway) answer(client *pgproto3.Backend, sql string) {
 	client.Send(&pgproto3.CommandComplete{CommandTag: []byte("SELECT")})
 }
 
-func (g *gateway) rows(sql string) (rows [][]string) {
+func (g *fakeGateway) rows(sql string) (rows [][]string) {
 	switch {
 	case sql == "SELECT version()":
 		return [][]string{{g.version}}
@@ -136,7 +135,7 @@ func (g *gateway) rows(sql string) (rows [][]string) {
 		for _, table := range []string{"slots", "reactions", "counter_shards", "changes", "idempotency"} {
 			rows = append(rows, []string{table, "REGIONAL BY ROW AS home_region"})
 		}
-		return append(rows, []string{"somebody_elses", "REGIONAL BY TABLE IN PRIMARY REGION"})
+		return append(rows, []string{"unrelated_table", "REGIONAL BY TABLE IN PRIMARY REGION"})
 	case strings.HasSuffix(sql, "FROM TABLE public.slots"):
 		return [][]string{{"TABLE slots", "ALTER TABLE slots CONFIGURE ZONE USING gc.ttlseconds = 600, num_replicas = 5"}}
 	case strings.HasSuffix(sql, "FROM TABLE public.counter_shards"):
@@ -144,15 +143,15 @@ func (g *gateway) rows(sql string) (rows [][]string) {
 	case strings.HasPrefix(sql, "SHOW CLUSTER SETTING kv.transaction.write_pipelining.max_batch_size"):
 		return [][]string{{"2048"}}
 	case strings.HasPrefix(sql, "EXPLAIN "):
-		for line := range strings.Lines(planOf(sql)) {
+		for line := range strings.Lines(healthyPlan(sql)) {
 			rows = append(rows, []string{strings.TrimSuffix(line, "\n")})
 		}
 	}
 	return rows
 }
 
-// planOf is a plan that holds all that is looked for.
-func planOf(sql string) string {
+// healthyPlan returns a query plan that passes every preflight check.
+func healthyPlan(sql string) string {
 	home := "eu"
 	for _, region := range []string{"us", "ap"} {
 		if strings.Contains(sql, "home_region = '"+region+"'") {
@@ -182,19 +181,20 @@ vectorized: true
 	return plan
 }
 
-// R42, R45: the first-day checklist, on a script; no cluster was at hand.
-func TestChecklistOfAHealthyCluster(t *testing.T) {
+// R42, R45: the preflight check passes on a healthy fake gateway. No real cluster was
+// available.
+func TestPreflightPassesOnHealthyCluster(t *testing.T) {
 	t.Parallel()
-	g := healthy()
-	findings, err := storage.Checklist(t.Context(), g.serve(t), "")
+	g := healthyGateway()
+	findings, err := storage.Preflight(t.Context(), g.serve(t), "")
 	require.NoError(t, err)
 	regions := map[string]bool{}
 	for _, f := range findings {
-		if f.Name == "rehearsal" { // a machine with much to do may be late
+		if f.Name == "rehearsal" { // the dry run may be too slow on a busy machine
 			require.NotContains(t, f.Answer, "refused")
 		} else {
 			require.Empty(t, f.Problems, "%s: %s", f.Name, f.Answer)
-			require.NotRegexp(t, `\$[0-9]`, f.SQL, "values stand in place of parameters")
+			require.NotRegexp(t, `\$[0-9]`, f.SQL, "parameters are replaced by values")
 		}
 		if f.Name == "lock_heads" {
 			regions[f.Region] = true
@@ -204,7 +204,7 @@ func TestChecklistOfAHealthyCluster(t *testing.T) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	inside, wrote := false, 0
-	for _, sql := range g.asked {
+	for _, sql := range g.received {
 		require.Regexp(t, `^(SELECT|SHOW|EXPLAIN|BEGIN|ROLLBACK$|SET plan_cache_mode|INSERT|UPDATE)`, sql)
 		switch verb, _, _ := strings.Cut(sql, " "); verb {
 		case "BEGIN":
@@ -213,43 +213,43 @@ func TestChecklistOfAHealthyCluster(t *testing.T) {
 			inside = false
 		case "INSERT", "UPDATE":
 			wrote++
-			require.True(t, inside, "it changes nothing: %s", sql)
+			require.True(t, inside, "a write outside a rolled-back transaction: %s", sql)
 		}
 	}
 	require.False(t, inside)
 	require.Equal(t, 5, wrote, "rows, changes, head, counter shards and records")
 }
 
-func TestChecklistFinds(t *testing.T) {
+func TestPreflightReportsProblems(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
-		sick       sick
+		fault      gatewayFault
 		of, region string
-		says       string
+		want       string
 	}{
-		"a head looked for in another region": {sick{in: "SELECT slot, next_offset, counts_async FROM public.slots WHERE home_region = 'us'", old: "/'us'", new: "/'ap'"}, "lock_heads", "us", "reads rows of ap"},
-		"a head that is not locked":           {sick{in: "FROM public.slots WHERE home_region = 'eu'", old: "locking strength: for update", new: "locking strength: none"}, "lock_heads", "eu", `lacks "locking strength: for update"`},
-		"a scan":                              {sick{in: "EXPLAIN SELECT coalesce(max(reaction)", old: "[/'eu'/5 - /'eu'/5]", new: "FULL SCAN"}, "read_reaction", "", `holds "FULL SCAN"`},
-		"a hash join":                         {sick{in: "UPDATE public.reactions", old: "lookup join", new: "hash join"}, "update_reactions", "ap", `holds "hash join"`},
-		"a look-up in all regions":            {sick{in: "JOIN public.changes", old: "equality:", new: "lookup condition: (home_region IN ('ap', 'eu', 'us')) AND"}, "read_attempts", "", "several regions"},
-		"a check of uniqueness elsewhere":     {sick{in: "INSERT INTO public.changes", old: "• upsert", new: "• constraint-check"}, "insert_changes", "", `holds "constraint-check"`},
-		"a count read that crosses regions":   {sick{in: "follower_read_timestamp()", old: "regions: eu", new: "regions: ap, eu"}, "follow_counter_shards", "", "ran in ap, eu"},
-		"a count read by no follower":         {sick{in: "AS OF SYSTEM TIME '", old: "used follower read", new: ""}, "follow_counter_shards", "", `lacks "used follower read"`},
-		"states of videos read far away":      {sick{in: "EXPLAIN ANALYZE SELECT video_id, state", old: "regions: eu", new: "regions: us"}, "read_videos under a lock", "", "ran in us"},
-		"a locality that is another":          {sick{in: "SHOW TABLES", old: "GLOBAL", new: "REGIONAL BY TABLE IN PRIMARY REGION"}, "locality of videos", "", "want GLOBAL"},
-		"garbage that is kept for long":       {sick{in: "FROM TABLE public.slots", old: "600", new: "14400"}, "zone of slots", "", "gc.ttlseconds = 600"},
-		"garbage that is thrown away early":   {sick{in: "FROM TABLE public.counter_shards", old: "3600", new: "600"}, "zone of counter_shards", "", "gc.ttlseconds = 3600"},
-		"a small pipeline":                    {sick{in: "SHOW CLUSTER SETTING", old: "2048", new: "128"}, "pipelining", "", "max_batch_size = 2048"},
-		"a setting that it may not read":      {sick{in: "SHOW CLUSTER SETTING", refuse: "42501"}, "pipelining", "", "cannot be read"},
-		"a rehearsal that is refused":         {sick{in: "INSERT INTO public.counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)\nSELECT", refuse: "23514"}, "rehearsal", "eu", "SQLSTATE 23514"},
-		"a statement that is refused":         {sick{in: "LEFT LOOKUP JOIN", refuse: "XX000"}, "read_own_reactions", "", "SQLSTATE XX000"},
-		"a schema too young for the past":     {sick{in: "follower_read_timestamp()", refuse: "42P01"}, "follow_many_counter_shards", "", "SQLSTATE 42P01"},
+		"a head read in another region":         {gatewayFault{match: "SELECT slot, next_offset, counts_async FROM public.slots WHERE home_region = 'us'", old: "/'us'", new: "/'ap'"}, "lock_heads", "us", "reads rows of ap"},
+		"a head that is not locked":             {gatewayFault{match: "FROM public.slots WHERE home_region = 'eu'", old: "locking strength: for update", new: "locking strength: none"}, "lock_heads", "eu", `lacks "locking strength: for update"`},
+		"a scan":                                {gatewayFault{match: "EXPLAIN SELECT coalesce(max(reaction)", old: "[/'eu'/5 - /'eu'/5]", new: "FULL SCAN"}, "read_reaction", "", `contains "FULL SCAN"`},
+		"a hash join":                           {gatewayFault{match: "UPDATE public.reactions", old: "lookup join", new: "hash join"}, "update_reactions", "ap", `contains "hash join"`},
+		"a lookup in all regions":               {gatewayFault{match: "JOIN public.changes", old: "equality:", new: "lookup condition: (home_region IN ('ap', 'eu', 'us')) AND"}, "read_attempts", "", "several regions"},
+		"a cross-region uniqueness check":       {gatewayFault{match: "INSERT INTO public.changes", old: "• upsert", new: "• constraint-check"}, "insert_changes", "", `contains "constraint-check"`},
+		"a count read that crosses regions":     {gatewayFault{match: "follower_read_timestamp()", old: "regions: eu", new: "regions: ap, eu"}, "follow_counter_shards", "", "ran in ap, eu"},
+		"a count read that is no follower read": {gatewayFault{match: "AS OF SYSTEM TIME '", old: "used follower read", new: ""}, "follow_counter_shards", "", `lacks "used follower read"`},
+		"video states read in another region":   {gatewayFault{match: "EXPLAIN ANALYZE SELECT video_id, state", old: "regions: eu", new: "regions: us"}, "read_videos under a lock", "", "ran in us"},
+		"a wrong table locality":                {gatewayFault{match: "SHOW TABLES", old: "GLOBAL", new: "REGIONAL BY TABLE IN PRIMARY REGION"}, "locality of videos", "", "want GLOBAL"},
+		"a GC TTL that is too long":             {gatewayFault{match: "FROM TABLE public.slots", old: "600", new: "14400"}, "zone of slots", "", "gc.ttlseconds = 600"},
+		"a GC TTL that is too short":            {gatewayFault{match: "FROM TABLE public.counter_shards", old: "3600", new: "600"}, "zone of counter_shards", "", "gc.ttlseconds = 3600"},
+		"a small pipeline":                      {gatewayFault{match: "SHOW CLUSTER SETTING", old: "2048", new: "128"}, "pipelining", "", "max_batch_size = 2048"},
+		"an unreadable setting":                 {gatewayFault{match: "SHOW CLUSTER SETTING", sqlState: "42501"}, "pipelining", "", "cannot be read"},
+		"a dry run that fails":                  {gatewayFault{match: "INSERT INTO public.counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)\nSELECT", sqlState: "23514"}, "rehearsal", "eu", "SQLSTATE 23514"},
+		"a statement that fails":                {gatewayFault{match: "LEFT LOOKUP JOIN", sqlState: "XX000"}, "read_own_reactions", "", "SQLSTATE XX000"},
+		"tables too new for follower reads":     {gatewayFault{match: "follower_read_timestamp()", sqlState: "42P01"}, "follow_many_counter_shards", "", "SQLSTATE 42P01"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			g := healthy()
-			g.sick = test.sick
-			findings, err := storage.Checklist(t.Context(), g.serve(t), "")
+			g := healthyGateway()
+			g.gatewayFault = test.fault
+			findings, err := storage.Preflight(t.Context(), g.serve(t), "")
 			require.NoError(t, err)
 			var problems []string
 			for _, f := range findings {
@@ -257,29 +257,29 @@ func TestChecklistFinds(t *testing.T) {
 					problems = append(problems, f.Problems...)
 				}
 			}
-			require.Contains(t, strings.Join(problems, "; "), test.says)
+			require.Contains(t, strings.Join(problems, "; "), test.want)
 		})
 	}
 }
 
-func TestChecklistIsForCockroachDBWithASchema(t *testing.T) {
+func TestPreflightRequiresCockroachDBAndSchema(t *testing.T) {
 	t.Parallel()
-	g := healthy()
+	g := healthyGateway()
 	g.version = "PostgreSQL 15.18 on x86_64-pc-linux-gnu"
-	_, err := storage.Checklist(t.Context(), g.serve(t), "")
+	_, err := storage.Preflight(t.Context(), g.serve(t), "")
 	require.ErrorIs(t, err, storage.ErrNotCockroach)
 
-	g = healthy()
+	g = healthyGateway()
 	g.slots = 12
-	_, err = storage.Checklist(t.Context(), g.serve(t), "")
+	_, err = storage.Preflight(t.Context(), g.serve(t), "")
 	require.ErrorIs(t, err, storage.ErrNoSchema)
 
-	g = healthy()
-	g.in, g.refuse = "max(placement)", "42P01"
-	_, err = storage.Checklist(t.Context(), g.serve(t), "")
+	g = healthyGateway()
+	g.match, g.sqlState = "max(placement)", "42P01"
+	_, err = storage.Preflight(t.Context(), g.serve(t), "")
 	require.ErrorIs(t, err, storage.ErrNoSchema)
 
-	_, err = storage.Checklist(t.Context(), "postgres://root@127.0.0.1:1/likewise?sslmode=disable", "")
+	_, err = storage.Preflight(t.Context(), "postgres://root@127.0.0.1:1/likewise?sslmode=disable", "")
 	var refused *storage.ConnectError
 	require.ErrorAs(t, err, &refused)
 	require.Equal(t, storage.ReasonUnreachable, refused.Reason)

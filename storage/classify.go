@@ -8,15 +8,15 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// class is what an error says about the transaction that met it.
+// class is the outcome of a transaction that returned an error.
 type class int
 
 const (
-	// restart: rolled back for the sake of another transaction. The same batch
-	// is worth running again at once.
+	// restart: the transaction was rolled back because of a conflict. The batch can be retried
+	// immediately.
 	restart class = iota
-	// outage: nothing was applied, and the cause lies outside the batch: a lock
-	// that is not free, a session or a server that went away.
+	// outage: nothing was applied, and the batch is not the cause. Examples are a lock
+	// timeout, a lost session and a server that is down.
 	outage
 	// broken: nothing was applied, and the batch itself may be the cause.
 	broken
@@ -28,32 +28,31 @@ func (c class) String() string {
 	return [...]string{"restart", "outage", "broken", "unknown"}[c]
 }
 
-// stage is how far an attempt had come when it met an error.
+// stage is how far an attempt had progressed when it failed.
 type stage int
 
 const (
-	// beforeCommit: COMMIT was not handed to the network.
+	// beforeCommit: COMMIT was not sent.
 	beforeCommit stage = iota
-	// commitSent: COMMIT may have reached the database; the error came in place
-	// of the answer to an earlier statement.
+	// commitSent: an earlier statement failed, but COMMIT may have reached the database.
 	commitSent
-	// atCommit: the error came in place of the answer to COMMIT itself.
+	// atCommit: COMMIT itself returned the error.
 	atCommit
-	// committed: COMMIT was answered with success, and what followed was not.
+	// committed: COMMIT succeeded, and a later statement failed.
 	committed
 )
 
-// classify is the only code that decides by SQLSTATEs what became of a
-// transaction, on either database. It never reads message text.
+// classify derives a transaction's outcome from its error, on both databases. No other
+// code maps SQLSTATEs to outcomes. It never reads message text.
 func classify(err error, at stage) class {
 	pgErr, answered := errors.AsType[*pgconn.PgError](err)
 	switch {
 	case at == committed:
-		return unknown // the look-up finds it applied
+		return unknown // the outcome lookup will find the transaction committed
 	case errors.Is(err, ErrStaleMap):
 		return broken
 	case !answered:
-		return classifyBroken(err, at)
+		return classifyClientError(err, at)
 	}
 	switch state := pgErr.SQLState(); {
 	case isRestart(state):
@@ -69,39 +68,38 @@ func classify(err error, at stage) class {
 	}
 }
 
-// classifyBroken is for errors that no server sent: a dial that failed, a
-// connection that broke, a deadline.
-func classifyBroken(err error, at stage) class {
+// classifyClientError classifies errors that the server did not send: a failed dial, a
+// broken connection, a deadline.
+func classifyClientError(err error, at stage) class {
 	if at == beforeCommit || pgconn.SafeToRetry(err) {
 		return outage
 	}
 	return unknown
 }
 
-// isRestart lists what says of a whole transaction that it was rolled back for
-// the sake of another one, also in answer to COMMIT.
+// isRestart reports whether a SQLSTATE means that a conflict rolled back the whole
+// transaction, even if COMMIT returned it.
 func isRestart(state string) bool {
 	return state == "40001" || // serialization_failure; CockroachDB's deadlocks, too
 		state == "40P01" // deadlock_detected
 }
 
-// definiteAtCommit reports whether a COMMIT that was answered so has surely
-// not been applied: a constraint that is checked at commit.
+// definiteAtCommit reports whether a COMMIT that returned this SQLSTATE certainly failed.
+// Only the violation of a deferred constraint proves that.
 func definiteAtCommit(state string) bool { return ofClass(state, "23") }
 
-// fromExecutor reports whether an answer in place of an earlier statement
-// proves that COMMIT was not run: the statements of a pipeline are run in order
-// and none after one that failed. It does not where the database itself says
-// that it does not know, nor where it may be a proxy that speaks of a
-// connection behind it.
+// fromExecutor reports whether this SQLSTATE from an earlier statement proves that COMMIT
+// did not run. A pipeline runs in order and stops at the first failure. The exceptions are
+// an ambiguous result, and a connection error, which a proxy may report about its
+// connection to the server.
 func fromExecutor(state string) bool {
 	return len(state) == 5 &&
 		state != "40003" && // statement_completion_unknown: CockroachDB's ambiguous results
 		!ofClass(state, "08") // connection exception
 }
 
-// isOutage lists what is not the batch's fault. Whoever answers so has rolled
-// back: the answer came in place of a statement before COMMIT.
+// isOutage reports whether a SQLSTATE has a cause other than the batch. It applies to
+// statements before COMMIT, so the server has rolled back.
 func isOutage(state string) bool {
 	for _, class := range []string{
 		"08", // connection exception
@@ -111,16 +109,16 @@ func isOutage(state string) bool {
 		"58", // system error; CockroachDB's ranges without a quorum
 	} {
 		if ofClass(state, class) {
-			return state != "53400" // configuration_limit_exceeded: a smaller batch may do
+			return state != "53400" // configuration_limit_exceeded: a smaller batch may succeed
 		}
 	}
 	switch state {
-	case "40003", // before COMMIT there is nothing to be unsure of
+	case "40003", // statement_completion_unknown: without COMMIT, nothing was applied
 		"3F000", "42P01", "42P10", // the schema, a table or its primary key is missing: pg_restore is running
 		"42501",          // insufficient_privilege: pg_restore restores the grants last
 		"55P03",          // lock_not_available: lock_timeout
 		"XXC01", "XXC02", // CockroachDB's licence: missing, or its limit on open transactions
-		"XXUUU", // CockroachDB's errors without a state: clocks apart, a node that lost others
+		"XXUUU", // CockroachDB's uncategorized errors: clock skew, a partitioned node
 		"":      // no state at all
 		return true
 	}
@@ -130,16 +128,16 @@ func isOutage(state string) bool {
 // ofClass reports whether a SQLSTATE is of a class, its first two characters.
 func ofClass(state, class string) bool { return strings.HasPrefix(state, class) }
 
-// misplaced reports whether an error can mean that rows do not lie in the region
-// that a statement named: the head is not there, or the column is gone.
-func misplaced(err error) bool {
+// isStalePlacement reports whether an error can mean that a statement filtered by the
+// wrong region: the slot's head was not found, or the region column was dropped.
+func isStalePlacement(err error) bool {
 	pgErr, answered := errors.AsType[*pgconn.PgError](err)
 	return errors.Is(err, ErrStaleMap) || answered && pgErr.SQLState() == "42703" // undefined_column
 }
 
-// endsSession reports whether an outage is one of the session that met it, or may
-// be: another one can do better. Otherwise a ROLLBACK makes the session as good as
-// a new one, which would cost a log-in just when the database is in trouble.
+// endsSession reports whether an outage may be specific to the session, so that a new
+// session could succeed. Otherwise ROLLBACK is enough, which spares an overloaded database
+// another login.
 func endsSession(err error) bool {
 	pgErr, answered := errors.AsType[*pgconn.PgError](err)
 	if !answered {
@@ -155,22 +153,21 @@ func endsSession(err error) bool {
 	}
 }
 
-// throttled reports whether the database takes fewer transactions than it is
-// sent: CockroachDB's limit where its licence is not in order.
+// throttled reports whether CockroachDB limits open transactions because it has no valid licence.
 func throttled(err error) bool {
 	pgErr, answered := errors.AsType[*pgconn.PgError](err)
 	return answered && pgErr.SQLState() == "XXC02"
 }
 
-// lockedOut reports whether a lock was not to be had in time.
-func lockedOut(err error) bool {
+// isLockTimeout reports whether a wait for a lock timed out.
+func isLockTimeout(err error) bool {
 	pgErr, answered := errors.AsType[*pgconn.PgError](err)
 	return answered && pgErr.SQLState() == "55P03" // lock_not_available
 }
 
-// leaving reports whether a server ended a session because it goes away itself:
-// a shutdown, or a CockroachDB node that drains.
-func leaving(err error) bool {
+// isShutdown reports whether the server ended a session because it is shutting down or, on
+// CockroachDB, draining.
+func isShutdown(err error) bool {
 	pgErr, answered := errors.AsType[*pgconn.PgError](err)
 	return answered && pgErr.SQLState() == "57P01" // admin_shutdown
 }

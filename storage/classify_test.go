@@ -22,14 +22,14 @@ func TestClassifySQLStates(t *testing.T) {
 	for _, c := range []struct {
 		state              string
 		what               string
-		before, in, commit class // where the error struck
+		before, in, commit class // by the phase in which the error occurred
 	}{
 		{"40001", "serialization failure; on CockroachDB a deadlock, too", restart, restart, restart},
 		{"40P01", "deadlock", restart, restart, restart},
 		{"40003", "CockroachDB does not know the result", outage, unknown, unknown},
 
 		{"55P03", "lock_timeout", outage, outage, unknown},
-		{"25001", "BEGIN in a transaction that somebody left", outage, outage, unknown},
+		{"25001", "BEGIN inside an abandoned transaction", outage, outage, unknown},
 		{"25006", "read-only: a standby, or a full disk", outage, outage, unknown},
 		{"25P02", "an earlier error of the transaction", outage, outage, unknown},
 		{"25P03", "idle_in_transaction_session_timeout", outage, outage, unknown},
@@ -48,7 +48,7 @@ func TestClassifySQLStates(t *testing.T) {
 		{"58C01", "CockroachDB's nodes do not reach each other", outage, outage, unknown},
 		{"XXC01", "CockroachDB's licence is missing", outage, outage, unknown},
 		{"XXC02", "CockroachDB's licence limits open transactions", outage, outage, unknown},
-		{"XXUUU", "CockroachDB has no state for it", outage, outage, unknown},
+		{"XXUUU", "CockroachDB's uncategorised error", outage, outage, unknown},
 
 		{"08000", "a proxy lost the database behind it", outage, unknown, unknown},
 		{"08003", "the connection does not exist", outage, unknown, unknown},
@@ -56,10 +56,10 @@ func TestClassifySQLStates(t *testing.T) {
 		{"08007", "transaction resolution unknown", outage, unknown, unknown},
 		{"08P01", "protocol violation", outage, unknown, unknown},
 		{"", "no state", outage, unknown, unknown},
-		{"5", "no state, either", broken, unknown, unknown},
+		{"5", "malformed state", broken, unknown, unknown},
 
-		{"23502", "a head that moved, a key that lives", broken, broken, broken},
-		{"23505", "an offset or a row that is there", broken, broken, broken},
+		{"23502", "a head that moved, or an unexpired idempotency key", broken, broken, broken},
+		{"23505", "a duplicate offset or row", broken, broken, broken},
 		{"23514", "a count below zero", broken, broken, broken},
 		{"21000", "a row twice in one statement", broken, broken, unknown},
 		{"22P02", "a version that moved, a counter shard that is missing", broken, broken, unknown},
@@ -80,27 +80,27 @@ func TestClassifySQLStates(t *testing.T) {
 			t.Parallel()
 			err := fmt.Errorf("wrapped: %w", &pgconn.PgError{Code: c.state})
 			require.Equal(t, c.before, classify(err, beforeCommit), "before COMMIT was sent")
-			require.Equal(t, c.in, classify(err, commitSent), "in place of a statement before COMMIT")
+			require.Equal(t, c.in, classify(err, commitSent), "in response to a statement pipelined before COMMIT")
 			require.Equal(t, c.commit, classify(err, atCommit), "in answer to COMMIT")
 			require.Equal(t, unknown, classify(err, committed), "after COMMIT was answered")
-			require.Equal(t, c.state == "42703", misplaced(err))
-			require.Equal(t, c.state == "57P01", leaving(err))
+			require.Equal(t, c.state == "42703", isStalePlacement(err))
+			require.Equal(t, c.state == "57P01", isShutdown(err))
 		})
 	}
 }
 
-func TestClassifyAStaleMap(t *testing.T) {
+func TestClassifyStaleMap(t *testing.T) {
 	t.Parallel()
 	err := fmt.Errorf("lock and read: %w", ErrStaleMap)
-	require.Equal(t, broken, classify(err, beforeCommit), "no repeat will find the heads")
-	require.True(t, misplaced(err), "but for one that names no region")
-	require.False(t, misplaced(io.EOF))
-	require.False(t, misplaced(nil))
-	require.False(t, leaving(io.EOF))
+	require.Equal(t, broken, classify(err, beforeCommit), "a plain retry will not find the heads")
+	require.True(t, isStalePlacement(err), "a retry that names no region may find the heads")
+	require.False(t, isStalePlacement(io.EOF))
+	require.False(t, isStalePlacement(nil))
+	require.False(t, isShutdown(io.EOF))
 }
 
-// A session that met an outage of the database's is kept: see endsSession.
-func TestWhatEndsASession(t *testing.T) {
+// An outage of the database, as opposed to a failure of the session, leaves the session open.
+func TestEndsSessionBySQLState(t *testing.T) {
 	t.Parallel()
 	for state, ends := range map[string]bool{
 		"55P03": false, "57014": false, "XXC01": false, "XXC02": false, "XXUUU": false, "53200": false, "58C00": false,
@@ -114,7 +114,7 @@ func TestWhatEndsASession(t *testing.T) {
 	require.False(t, throttled(io.EOF))
 }
 
-func TestClassifyErrorsThatNoServerSent(t *testing.T) {
+func TestClassifyClientSideErrors(t *testing.T) {
 	t.Parallel()
 	for _, err := range []error{
 		io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, os.ErrDeadlineExceeded,
@@ -133,17 +133,17 @@ func TestClassifyErrorsThatNoServerSent(t *testing.T) {
 	}
 }
 
-// These errors are the driver's own, each from a connection that broke so.
+// Each case breaks a real connection, so the classified errors come from pgx itself.
 func TestClassifyBrokenConnections(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		// serve plays the server once the connection stands.
+		// serve acts as the server after the login.
 		serve func(*net.TCPConn, *pgproto3.Backend)
-		// act is what the client does with it, to meet the error.
+		// act is the client call that fails.
 		act        func(context.Context, *pgx.Conn) error
 		commitSent class
 	}{
-		"the server hangs up": {
+		"the server closes the connection": {
 			serve: func(c *net.TCPConn, b *pgproto3.Backend) { _, _ = b.Receive(); _ = c.Close() },
 			act:   query, commitSent: unknown,
 		},
@@ -155,7 +155,7 @@ func TestClassifyBrokenConnections(t *testing.T) {
 			},
 			act: query, commitSent: unknown,
 		},
-		"half of a message, and nothing more": {
+		"a truncated message": {
 			serve: func(c *net.TCPConn, b *pgproto3.Backend) {
 				_, _ = b.Receive()
 				_, _ = c.Write([]byte{'E', 0, 0})
@@ -163,7 +163,7 @@ func TestClassifyBrokenConnections(t *testing.T) {
 			},
 			act: query, commitSent: unknown,
 		},
-		"something that is no message": {
+		"a malformed message": {
 			serve: func(c *net.TCPConn, b *pgproto3.Backend) {
 				_, _ = b.Receive()
 				_, _ = c.Write([]byte("HTTP/1.1 400 Bad Request\r\n\r\n"))
@@ -180,7 +180,7 @@ func TestClassifyBrokenConnections(t *testing.T) {
 			},
 			commitSent: unknown,
 		},
-		"a context that had ended before": {
+		"an already canceled context": {
 			serve: waitForEnd,
 			act: func(ctx context.Context, conn *pgx.Conn) error {
 				ctx, cancel := context.WithCancel(ctx)
@@ -189,7 +189,7 @@ func TestClassifyBrokenConnections(t *testing.T) {
 			},
 			commitSent: outage,
 		},
-		"a connection that was closed here": {
+		"the client closed the connection": {
 			serve: waitForEnd,
 			act: func(ctx context.Context, conn *pgx.Conn) error {
 				_ = conn.Close(ctx)
@@ -213,7 +213,7 @@ func TestClassifyBrokenConnections(t *testing.T) {
 			defer cancel()
 			conn, err := pgx.Connect(ctx, "postgres://ann@"+scriptedServer(t, c.serve)+"/likewise?sslmode=disable")
 			require.NoError(t, err)
-			defer conn.Close(ctx) //nolint:errcheck // it is broken
+			defer conn.Close(ctx) //nolint:errcheck // the connection is broken
 			err = c.act(ctx, conn)
 			require.Error(t, err)
 			require.Equal(t, outage, classify(err, beforeCommit), "%v", err)
@@ -222,7 +222,7 @@ func TestClassifyBrokenConnections(t *testing.T) {
 	}
 }
 
-func TestClassifyConnectionsThatNeverStood(t *testing.T) {
+func TestClassifyFailedConnect(t *testing.T) {
 	t.Parallel()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -245,7 +245,8 @@ func oneQuery() *pgx.Batch {
 
 func waitForEnd(_ *net.TCPConn, b *pgproto3.Backend) { _, _ = b.Receive() }
 
-// scriptedServer lets one client in, and then does as it is told.
+// scriptedServer accepts one client, completes the login and calls serve. It returns the
+// server's address.
 func scriptedServer(t *testing.T, serve func(*net.TCPConn, *pgproto3.Backend)) string {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -276,11 +277,11 @@ func scriptedServer(t *testing.T, serve func(*net.TCPConn, *pgproto3.Backend)) s
 	return ln.Addr().String()
 }
 
-func TestALockThatIsNotToBeHad(t *testing.T) {
+func TestLockTimeoutIsRecognized(t *testing.T) {
 	t.Parallel()
-	require.True(t, lockedOut(fmt.Errorf("lock and read: %w", &pgconn.PgError{Code: "55P03"})))
-	require.False(t, lockedOut(&pgconn.PgError{Code: "40P01"}), "a deadlock is no lock that is held")
-	require.False(t, lockedOut(errors.New("the connection broke")))
+	require.True(t, isLockTimeout(fmt.Errorf("lock and read: %w", &pgconn.PgError{Code: "55P03"})))
+	require.False(t, isLockTimeout(&pgconn.PgError{Code: "40P01"}), "a deadlock is not a lock timeout")
+	require.False(t, isLockTimeout(errors.New("the connection broke")))
 }
 
 func TestUnsupportedExcludesOutages(t *testing.T) {

@@ -5,34 +5,32 @@ import (
 	"time"
 )
 
-// clockMemory is for how long an observation counts. Two clocks that differ in
-// rate by 100 millionths part by 6 ms in twice that time.
-const clockMemory = 30 * time.Second
+// clockWindow is the length of a sampling window. A sample counts for up to two windows. In
+// that time, two clocks whose rates differ by 100 ppm drift by 6 ms.
+const clockWindow = 30 * time.Second
 
-// Clock estimates the time of the database's primary: the highest time seen
-// from it of late, carried forward by this process's monotonic clock. No wall
-// clock of a node decides anything. The zero Clock is ready; it is safe for
-// concurrent use.
+// Clock estimates the time on the database's primary. It advances the highest recently
+// observed time by this process's monotonic clock, and never uses the node's wall clock. The
+// zero Clock is ready to use. It is safe for concurrent use.
 type Clock struct {
 	mu     sync.Mutex
-	older  sighting  // guarded by mu; the highest of the memory before
-	newer  sighting  // guarded by mu; the highest of the present memory
-	rotate time.Time // guarded by mu; when newer becomes older
+	older  clockSample // guarded by mu; highest sample of the previous window
+	newer  clockSample // guarded by mu; highest sample of the current window
+	rotate time.Time   // guarded by mu; when newer becomes older
 }
 
-// sighting is a time of the database, and when it was seen.
-type sighting struct{ database, local time.Time }
+// clockSample pairs a database time with the local time at which it was observed.
+type clockSample struct{ database, local time.Time }
 
-// at is the database's time at a local time, by this sighting.
-func (s sighting) at(local time.Time) time.Time {
+// at extrapolates the database's time from the sample to a local time.
+func (s clockSample) at(local time.Time) time.Time {
 	if s.database.IsZero() {
 		return time.Time{}
 	}
 	return s.database.Add(local.Sub(s.local))
 }
 
-// Observe takes note of a time that the database's primary gave. The zero time
-// is none.
+// Observe records a time reported by the primary. It ignores the zero time.
 func (c *Clock) Observe(t time.Time) {
 	if t.IsZero() {
 		return
@@ -41,10 +39,10 @@ func (c *Clock) Observe(t time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if now.After(c.rotate) {
-		c.older, c.newer, c.rotate = c.newer, sighting{}, now.Add(clockMemory)
+		c.older, c.newer, c.rotate = c.newer, clockSample{}, now.Add(clockWindow)
 	}
 	if t.After(c.newer.at(now)) {
-		c.newer = sighting{database: t.Round(0), local: now} // without t's own monotonic reading
+		c.newer = clockSample{database: t.Round(0), local: now} // without t's own monotonic reading
 	}
 }
 

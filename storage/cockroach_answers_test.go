@@ -11,38 +11,37 @@ import (
 	"likewise/storage/storagetest/cockroach"
 )
 
-// change is a conditional Set of a reaction that is there: with two effects its
-// version would tell.
-func change(t *testing.T, s *storage.Store) (storage.Set, storage.Result) {
+// conditionalWrite stores a like. It returns a write that is conditional on the like's
+// version, and the like's result. The version would show if that write were applied twice.
+func conditionalWrite(t *testing.T, s *storage.Store) (storage.Set, storage.Result) {
 	t.Helper()
 	first, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
 	require.NoError(t, err)
-	ask := set("cat", "ann", storage.Dislike)
-	ask.ExpectedVersion = &first.Version
-	return ask, first
+	write := set("cat", "ann", storage.Dislike)
+	write.ExpectedVersion = &first.Version
+	return write, first
 }
 
-// What CockroachDB answers to a statement of a write transaction, or does to its
-// connection, costs the caller time and nothing else: the change has one effect,
-// and the answer tells it.
-func TestWhateverIsAnsweredASetHasOneEffect(t *testing.T) { // R20, R21
+// A transient CockroachDB error or a broken connection during a write transaction only delays
+// the caller. The write is applied once, and its result says so.
+func TestWriteAppliesOnceUnderTransientCockroachErrors(t *testing.T) { // R20, R21
 	t.Parallel()
 	const insertChanges = "^INSERT INTO public.changes"
 	for name, rule := range map[string]cockroach.Rule{
 		"restart at the lock":                    {On: "^SELECT slot", Do: cockroach.Fail("40001")},
-		"restarts, more than in place":           {On: "^SELECT slot", Do: cockroach.Fail("40001"), Times: 6},
+		"more restarts than immediate retries":   {On: "^SELECT slot", Do: cockroach.Fail("40001"), Times: 6},
 		"restart among the writes":               {On: insertChanges, Do: cockroach.Fail("40001")},
 		"restart at COMMIT":                      {On: "^COMMIT$", Do: cockroach.Fail("40001"), Times: 3},
 		"ambiguous COMMIT that was applied":      {On: "^COMMIT$", Do: cockroach.Fail("40003"), Applied: true},
-		"ambiguous COMMIT that was not":          {On: "^COMMIT$", Do: cockroach.Fail("40003")},
-		"ambiguous in place of a write":          {On: insertChanges, Do: cockroach.Fail("40003")},
-		"a broken link in place of a write":      {On: insertChanges, Do: cockroach.FailAndClose("08006")},
+		"ambiguous COMMIT that was not applied":  {On: "^COMMIT$", Do: cockroach.Fail("40003")},
+		"ambiguous result among the writes":      {On: insertChanges, Do: cockroach.Fail("40003")},
+		"connection failure among the writes":    {On: insertChanges, Do: cockroach.FailAndClose("08006")},
 		"draining at BEGIN":                      {On: "^BEGIN", Do: cockroach.FailAndClose("57P01")},
 		"draining among the writes":              {On: insertChanges, Do: cockroach.FailAndClose("57P01")},
 		"draining at COMMIT that was applied":    {On: "^COMMIT$", Do: cockroach.FailAndClose("57P01"), Applied: true},
 		"canceled at the lock":                   {On: "^SELECT slot", Do: cockroach.Fail("57014")},
 		"canceled at COMMIT that was applied":    {On: "^COMMIT$", Do: cockroach.Fail("57014"), Applied: true},
-		"canceled at COMMIT that was not":        {On: "^COMMIT$", Do: cockroach.Fail("57014")},
+		"canceled at COMMIT, not applied":        {On: "^COMMIT$", Do: cockroach.Fail("57014")},
 		"licence throttle at BEGIN":              {On: "^BEGIN", Do: cockroach.Fail("XXC02"), Times: 3},
 		"licence throttle at the lock":           {On: "^SELECT slot", Do: cockroach.Fail("XXC02"), Times: 2},
 		"uncategorised error":                    {On: "^SELECT slot", Do: cockroach.Fail("XXUUU"), Times: 2},
@@ -54,22 +53,22 @@ func TestWhateverIsAnsweredASetHasOneEffect(t *testing.T) { // R20, R21
 		"closed among the writes":                {On: insertChanges, Do: cockroach.Close()},
 		"closed at COMMIT that was applied":      {On: "^COMMIT$", Do: cockroach.Close(), Applied: true},
 		"reset at COMMIT that was applied":       {On: "^COMMIT$", Do: cockroach.Reset(), Applied: true},
-		"reset at COMMIT that was not":           {On: "^COMMIT$", Do: cockroach.Reset()},
-		"restart at the time behind COMMIT":      {On: "^SHOW COMMIT TIMESTAMP$", Do: cockroach.Fail("40001")},
-		"closed at the time behind COMMIT":       {On: "^SHOW COMMIT TIMESTAMP$", Do: cockroach.Close()},
+		"reset at COMMIT that was not applied":   {On: "^COMMIT$", Do: cockroach.Reset()},
+		"restart at SHOW COMMIT TIMESTAMP":       {On: "^SHOW COMMIT TIMESTAMP$", Do: cockroach.Fail("40001")},
+		"closed at SHOW COMMIT TIMESTAMP":        {On: "^SHOW COMMIT TIMESTAMP$", Do: cockroach.Close()},
 		"no connection at first":                 {On: "^CONNECT$", Do: cockroach.FailAndClose("57P01"), Times: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			e := onCockroach(t)
-			s := open(t, e.url, oneWorker, patient)
-			ask, first := change(t, s)
+			s := open(t, e.url, oneWorker, longTimeout)
+			write, first := conditionalWrite(t, s)
 			script := e.Script(rule)
 			if rule.On == "^CONNECT$" {
 				e.ResetAll()
 			}
 
-			got, err := s.Set(t.Context(), ask)
+			got, err := s.Set(t.Context(), write)
 			require.NoError(t, err)
 			require.Equal(t, first.Version+1, got.Version)
 			require.Equal(t, storage.Like, got.Previous)
@@ -80,43 +79,43 @@ func TestWhateverIsAnsweredASetHasOneEffect(t *testing.T) { // R20, R21
 	}
 }
 
-// What does not pass ends the Set in time, and says that nothing happened or
-// that nobody knows.
-func TestWhatDoesNotPassIsSaid(t *testing.T) { // R43
+// A persistent error fails the write by its deadline. The returned error says either that
+// nothing was written or that the outcome is unknown.
+func TestWriteReportsPersistentCockroachErrors(t *testing.T) { // R43
 	t.Parallel()
 	t.Run("a throttled cluster is unavailable", func(t *testing.T) {
 		t.Parallel()
 		e := onCockroach(t)
-		s := open(t, e.url, oneWorker, patient)
-		ask, _ := change(t, s)
+		s := open(t, e.url, oneWorker, longTimeout)
+		write, _ := conditionalWrite(t, s)
 		e.Script(cockroach.Rule{On: "^BEGIN", Do: cockroach.Fail("XXC02"), Times: cockroach.Always})
 		ctx, cancel := context.WithTimeout(t.Context(), 900*time.Millisecond)
 		defer cancel()
-		_, err := s.Set(ctx, ask)
+		_, err := s.Set(ctx, write)
 		var unavailable *storage.UnavailableError
 		require.ErrorAs(t, err, &unavailable)
 	})
-	t.Run("a statement that is wrong is refused", func(t *testing.T) {
+	t.Run("an invalid statement fails the write", func(t *testing.T) {
 		t.Parallel()
 		e := onCockroach(t)
-		s := open(t, e.url, oneWorker, patient)
-		ask, _ := change(t, s)
+		s := open(t, e.url, oneWorker, longTimeout)
+		write, _ := conditionalWrite(t, s)
 		e.Script(cockroach.Rule{On: "^INSERT INTO public.changes", Do: cockroach.Fail("0A000"), Times: cockroach.Always})
-		_, err := s.Set(t.Context(), ask)
+		_, err := s.Set(t.Context(), write)
 		require.Error(t, err)
 		require.NotErrorIs(t, err, storage.ErrOutcomeUnknown)
 		require.Empty(t, anomalies(t, e.direct))
 	})
-	t.Run("a COMMIT that nobody can look up stays unknown", func(t *testing.T) {
+	t.Run("the outcome stays unknown if its lookup fails", func(t *testing.T) {
 		t.Parallel()
 		e := onCockroach(t)
-		s := open(t, e.url, oneWorker, patient)
-		ask, _ := change(t, s)
+		s := open(t, e.url, oneWorker, longTimeout)
+		write, _ := conditionalWrite(t, s)
 		e.Script(cockroach.Rule{On: "^COMMIT$", Do: cockroach.Fail("40003"), Applied: true})
 		e.Script(cockroach.Rule{On: "^BEGIN", Skip: 1, Do: cockroach.Fail("XXC02"), Times: cockroach.Always})
 		ctx, cancel := context.WithTimeout(t.Context(), 900*time.Millisecond)
 		defer cancel()
-		_, err := s.Set(ctx, ask)
+		_, err := s.Set(ctx, write)
 		require.ErrorIs(t, err, storage.ErrOutcomeUnknown)
 	})
 }

@@ -13,30 +13,30 @@ import (
 	"likewise/storage/storagetest/cockroach"
 )
 
-// emulated is a database behind a server that speaks CockroachDB: see package
-// cockroach for what a test on it does not show.
+// emulated is a PostgreSQL database behind the CockroachDB emulator. Package cockroach lists
+// the limits of the emulation.
 type emulated struct {
 	*cockroach.Server
 
-	url    string // through the server
-	direct string // of the PostgreSQL behind it, to look into it
+	url    string // connects through the emulator
+	direct string // connects to PostgreSQL directly, for inspection
 }
 
-// onCockroach makes a database with the schema in it. What its server refuses
-// without having been told to fails the test.
+// onCockroach creates a migrated database behind the emulator. The test fails if the emulator
+// rejects a statement that no rule told it to reject.
 func onCockroach(t *testing.T, options ...func(*cockroach.Options)) *emulated {
 	t.Helper()
 	return emulate(t, storagetest.Copy(t, "emulated CockroachDB", migrateEmulated), options...)
 }
 
-// migrateEmulated migrates a database through an emulation of its own.
+// migrateEmulated migrates a database through a temporary emulator.
 func migrateEmulated(ctx context.Context, direct string) error {
 	server, err := cockroach.New(ctx, direct, cockroach.Options{})
 	if err != nil {
 		return err
 	}
-	defer server.Close() //nolint:errcheck // what was migrated is
-	store, err := storage.Open(ctx, storage.Config{URL: behind(server, direct)})
+	defer server.Close() //nolint:errcheck // the migration is already committed
+	store, err := storage.Open(ctx, storage.Config{URL: emulatorURL(server, direct)})
 	if err != nil {
 		return err
 	}
@@ -44,8 +44,8 @@ func migrateEmulated(ctx context.Context, direct string) error {
 	return store.Migrate(ctx, storagetest.Regions())
 }
 
-// behind is the address of a database of PostgreSQL's behind a server.
-func behind(server *cockroach.Server, direct string) string {
+// emulatorURL returns the URL that reaches a PostgreSQL database through the emulator.
+func emulatorURL(server *cockroach.Server, direct string) string {
 	u, err := url.Parse(direct)
 	if err != nil {
 		return direct
@@ -53,7 +53,7 @@ func behind(server *cockroach.Server, direct string) string {
 	return server.URL(strings.TrimPrefix(u.Path, "/"))
 }
 
-// unmigrated is a database with nothing in it.
+// unmigrated creates an empty database behind the emulator.
 func unmigrated(t *testing.T, options ...func(*cockroach.Options)) *emulated {
 	t.Helper()
 	storagetest.NeedsPostgreSQL(t, "it runs on an emulation in front of PostgreSQL")
@@ -72,17 +72,17 @@ func emulate(t *testing.T, direct string, options ...func(*cockroach.Options)) *
 		require.NoError(t, server.Close())
 		require.Empty(t, server.Refusals())
 	})
-	return &emulated{Server: server, url: behind(server, direct), direct: direct}
+	return &emulated{Server: server, url: emulatorURL(server, direct), direct: direct}
 }
 
-// open runs a store on the database. Its workers are few: there is one machine.
+// open runs a store on the database. It uses few workers, because all tests share one machine.
 func (e *emulated) open(t *testing.T, options ...storagetest.Option) *storage.Store {
 	t.Helper()
 	few := func(c *storage.Config) { c.Committer.Workers = 3 }
 	return storagetest.Open(t, e.url, append([]storagetest.Option{few}, options...)...)
 }
 
-// database is e as a scenario wants it.
+// database returns e's URLs in the form that scenarios take.
 func (e *emulated) database() database { return database{e.url, e.direct} }
 
 func TestCockroachDialectServes(t *testing.T) { // R42, R45
@@ -108,7 +108,7 @@ func TestCockroachDialectServes(t *testing.T) { // R42, R45
 }
 
 // deploy/README.md states this number.
-func TestHowManyConnectionsANodeHasToCockroachDB(t *testing.T) {
+func TestMaxConnectionsPerNodeOnCockroachDB(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, 215, storage.Connections(storagetest.Open(t, onCockroach(t).url)))
 }

@@ -16,21 +16,21 @@ import (
 	"likewise/storage/storagetest/cockroach"
 )
 
-// R9, R10, R20, R22, R41: what holds on PostgreSQL holds in the dialect of
-// CockroachDB: see the scenarios of these names.
+// R9, R10, R20, R22, R41: the scenarios that run on PostgreSQL also pass in the CockroachDB
+// dialect.
 func TestScenariosInCockroachDialect(t *testing.T) {
 	t.Parallel()
 	for name, run := range map[string]dialectScenario{
-		"nodes that all own a slot agree":         switching,
-		"duplicates at once have one effect":      duplicates,
-		"shared counter shards do not deadlock":   sharedShards,
-		"a vanished node frees its slots":         vanishing,
-		"a missing head is a stale map":           missingHead,
-		"a dropped COMMIT has one effect":         ambiguous(pgproxy.DropCommitBefore()),
-		"a lost answer to COMMIT has one effect":  ambiguous(pgproxy.DropCommitReplyAfter()),
-		"a COMMIT that comes late has one effect": ambiguous(pgproxy.HoldCommit().HealAfter(700 * time.Millisecond)),
-		"a flush that comes too late has none":    ambiguous(pgproxy.HoldFlush().HealAfter(2500 * time.Millisecond)),
-		"nothing commits behind the barrier":      barrier(pgproxy.HoldCommit().HealAfter(700 * time.Millisecond)),
+		"nodes that all own a slot agree":            concurrentSwitches,
+		"concurrent duplicates have one effect":      duplicates,
+		"shared counter shards do not deadlock":      sharedShards,
+		"a vanished node frees its slots":            unreachableNode,
+		"a missing head is a stale map":              missingHead,
+		"a dropped COMMIT has one effect":            ambiguousCommit(pgproxy.DropCommitBefore()),
+		"a lost answer to COMMIT has one effect":     ambiguousCommit(pgproxy.DropCommitReplyAfter()),
+		"a COMMIT that comes late has one effect":    ambiguousCommit(pgproxy.HoldCommit().HealAfter(700 * time.Millisecond)),
+		"a flush after the timeout has no effect":    ambiguousCommit(pgproxy.HoldFlush().HealAfter(2500 * time.Millisecond)),
+		"no write commits after a video is disabled": disableDuringWrites(pgproxy.HoldCommit().HealAfter(700 * time.Millisecond)),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -39,14 +39,14 @@ func TestScenariosInCockroachDialect(t *testing.T) {
 	}
 }
 
-// Whoever waited for a lock restarts: PostgreSQL's SERIALIZABLE is harsher there
-// than CockroachDB's. Two nodes write the same two users' reactions.
-func TestWhoeverWaitedRestarts(t *testing.T) { // R41
+// Two nodes write the reactions of the same two users. Every transaction that waited for a
+// lock restarts, because PostgreSQL's SERIALIZABLE is stricter here than CockroachDB's.
+func TestSerializableTransactionRestartsAfterLockWait(t *testing.T) { // R41
 	t.Parallel()
 	e := onCockroach(t, func(o *cockroach.Options) { o.Serializable = true })
 	registry := prometheus.NewRegistry()
-	nodes := []*storage.Store{open(t, e.url, oneWorker, patient), open(t, e.url, oneWorker, patient, func(c *storage.Config) { c.Registerer = registry })}
-	restarts := func() float64 { return counted(t, registry, "likewise_storage_attempt_failures_total") }
+	nodes := []*storage.Store{open(t, e.url, oneWorker, longTimeout), open(t, e.url, oneWorker, longTimeout, func(c *storage.Config) { c.Registerer = registry })}
+	restarts := func() float64 { return metricSum(t, registry, "likewise_storage_attempt_failures_total") }
 	var changes atomic.Int64
 	var f findings
 	for round := 0; round < 30 && (round < 3 || restarts() == 0); round++ {
@@ -68,14 +68,14 @@ func TestWhoeverWaitedRestarts(t *testing.T) { // R41
 		wg.Wait()
 	}
 	require.Empty(t, f.found)
-	require.Positive(t, restarts(), "nobody restarted")
+	require.Positive(t, restarts(), "no transaction restarted")
 	require.Equal(t, changes.Load(), count(t, e.direct, "SELECT count(*) FROM changes"))
 	require.Empty(t, anomalies(t, e.direct))
 }
 
 func TestModelInCockroachDialect(t *testing.T) { // R9, R10, R22
 	t.Parallel()
-	s := open(t, onCockroach(t).url, oneWorker, patient)
+	s := open(t, onCockroach(t).url, oneWorker, longTimeout)
 	runs := 0
 	ctx := t.Context()
 	rapid.Check(t, func(t *rapid.T) {
@@ -85,7 +85,7 @@ func TestModelInCockroachDialect(t *testing.T) { // R9, R10, R22
 		video := storage.VideoID(fmt.Sprintf("run-%d", runs))
 		r := &register{keys: map[string]remembered{}}
 		for range rapid.IntRange(1, 15).Draw(t, "steps") {
-			step(ctx, t, s, r, video, "ann")
+			checkRandomWrite(ctx, t, s, r, video, "ann")
 		}
 		state, err := s.Get(ctx, slotOf(video, "ann"), video, "ann")
 		require.NoError(t, err)

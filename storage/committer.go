@@ -87,8 +87,8 @@ type transactor interface {
 	run(ctx context.Context, sets []Set, include func(int) bool) (*attempt, *failure)
 	// lookUp reports whether an attempt with an unknown outcome has committed.
 	lookUp(context.Context, *attempt) (bool, error)
-	// freeHeads returns the slots whose heads no transaction has locked.
-	freeHeads(context.Context, []Slot) ([]Slot, error)
+	// unlockedSlots returns the slots whose heads no transaction has locked.
+	unlockedSlots(context.Context, []Slot) ([]Slot, error)
 }
 
 // committer groups writes into transactions. Each slot has one queue and at most one
@@ -101,10 +101,10 @@ type committer struct {
 	log     *zap.Logger
 	drained chan struct{} // closed when the last accepted write has its reply
 
-	// silence returns an UnavailableError while the primary is down.
-	silence func() error
-	// fell returns a channel that is closed when the primary goes down.
-	fell func() <-chan struct{}
+	// outage returns an UnavailableError while the primary is down.
+	outage func() error
+	// down returns a channel that is closed when the primary goes down.
+	down func() <-chan struct{}
 
 	mu          sync.Mutex   // guards the fields below
 	start       func(*batch) // nil before run, and after the drain
@@ -124,8 +124,8 @@ type committer struct {
 func newCommitter(cfg CommitterConfig, oneSlot bool, tx transactor, m *metrics, log *zap.Logger) *committer {
 	return &committer{
 		cfg: cfg, oneSlot: oneSlot, tx: tx, metrics: m, log: log, drained: make(chan struct{}),
-		silence: func() error { return nil },
-		fell:    func() <-chan struct{} { return nil },
+		outage: func() error { return nil },
+		down:   func() <-chan struct{} { return nil },
 	}
 }
 
@@ -164,7 +164,7 @@ func (c *committer) set(ctx context.Context, set Set) (_ Result, err error) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.RequestTimeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
-	r := &request{set: set, arrived: time.Now(), deadline: deadline, reply: make(chan verdict, 1)}
+	r := &request{set: set, arrived: time.Now(), deadline: deadline, reply: make(chan reply, 1)}
 	if c.update(func() { err = c.enqueueLocked(r, time.Now()) }); err != nil {
 		return Result{}, err
 	}
@@ -175,20 +175,20 @@ func (c *committer) set(ctx context.Context, set Set) (_ Result, err error) {
 // whose COMMIT was not sent fails after a grace period. So an outage does not fill the queues.
 func (c *committer) await(ctx context.Context, r *request) (Result, error) {
 	var grace <-chan time.Time
-	down := c.fell()
-	if c.silence() != nil {
-		grace, down = time.After(silentPatience), nil
+	down := c.down()
+	if c.outage() != nil {
+		grace, down = time.After(outageGracePeriod), nil
 	}
 	for {
 		select {
 		case <-down:
-			grace, down = time.After(silentPatience), nil
+			grace, down = time.After(outageGracePeriod), nil
 		case v := <-r.reply:
 			return v.result, v.err
 		case <-ctx.Done():
-			return r.abandon(late(ctx, c.silence()))
+			return r.abandon(timeoutCause(ctx, c.outage()))
 		case <-grace:
-			if err := c.silence(); err != nil && r.state.CompareAndSwap(pending, abandoned) {
+			if err := c.outage(); err != nil && r.state.CompareAndSwap(pending, abandoned) {
 				return Result{}, err
 			}
 		}

@@ -16,8 +16,8 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// holdHead locks a slot's head in a transaction of its own, as a node does that
-// is slow between the two round trips, until the test says release.
+// holdHead locks a slot's head in a separate transaction until the test calls release. It
+// imitates a node that stalls between the two round trips of a write transaction.
 func holdHead(t *testing.T, url string, slot storage.Slot) (release func()) {
 	t.Helper()
 	conn := storagetest.Conn(t, url)
@@ -28,8 +28,9 @@ func holdHead(t *testing.T, url string, slot storage.Slot) (release func()) {
 	return func() { require.NoError(t, tx.Rollback(t.Context())) }
 }
 
-// otherSlot returns a user whose reaction to the video lies in another slot.
-func otherSlot(video storage.VideoID, user storage.UserID) storage.UserID {
+// userInOtherSlot returns a user whose reaction to the video is in a different slot than the
+// given user's.
+func userInOtherSlot(video storage.VideoID, user storage.UserID) storage.UserID {
 	for i := 0; ; i++ {
 		other := storage.UserID(fmt.Sprintf("user-%d", i))
 		if slotOf(video, other) != slotOf(video, user) {
@@ -40,10 +41,11 @@ func otherSlot(video storage.VideoID, user storage.UserID) storage.UserID {
 
 func oneWorker(c *storage.Config) { c.Committer.Workers = 1 }
 
-// patient is for where a deadline is not what is tested: no load reaches it.
-func patient(c *storage.Config) { c.Committer.RequestTimeout = soon }
+// longTimeout sets a request timeout that even a busy machine does not reach. It is for tests
+// that are not about deadlines.
+func longTimeout(c *storage.Config) { c.Committer.RequestTimeout = pollTimeout }
 
-func TestOneStuckHeadHoldsTheOthersOnlyOnce(t *testing.T) {
+func TestLockedHeadDelaysOtherSlotsOnlyOnce(t *testing.T) {
 	t.Parallel()
 	url := storagetest.URL(t)
 	store := storagetest.Open(t, url, oneWorker)
@@ -57,8 +59,8 @@ func TestOneStuckHeadHoldsTheOthersOnlyOnce(t *testing.T) {
 		}
 		assert.True(t, got.Changed)
 	})
-	// The first attempt waits for the lock; the worker goes on without this slot.
-	bob := otherSlot("cat", "ann")
+	// The first attempt waits for the lock. The worker then continues without the locked slot.
+	bob := userInOtherSlot("cat", "ann")
 	require.Eventually(t, func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -70,12 +72,13 @@ func TestOneStuckHeadHoldsTheOthersOnlyOnce(t *testing.T) {
 	require.Empty(t, anomalies(t, url))
 }
 
-// Of many slots in a batch some are held by others, more than there are places to wait
-// for them in: the rest goes on as soon as that is known, and stays apart from then on.
-func TestHeldHeadsHoldUpNobodyElseForLong(t *testing.T) {
+// Other transactions lock more heads of a batch than the retry limit allows to wait for. The
+// unlocked slots continue as soon as the committer has identified the locked ones. From then
+// on, the locked slots are isolated.
+func TestManyLockedHeadsDelayOtherSlotsBriefly(t *testing.T) {
 	t.Parallel()
 	url := storagetest.URL(t)
-	store := storagetest.Open(t, url, oneWorker, patient)
+	store := storagetest.Open(t, url, oneWorker, longTimeout)
 	users := map[storage.Slot]storage.UserID{}
 	for i := 0; len(users) < 40; i++ {
 		user := storage.UserID(fmt.Sprintf("user-%d", i))
@@ -117,12 +120,12 @@ func TestHeldHeadsHoldUpNobodyElseForLong(t *testing.T) {
 		free()
 	}
 	held.Wait()
-	require.LessOrEqual(t, slow, 2, "each waits for the held heads at most once, and for those who find out")
+	require.LessOrEqual(t, slow, 2, "an unlocked slot waits at most twice: for the locked heads, and while they are identified")
 }
 
 func TestPoisonedRequestFailsAlone(t *testing.T) {
 	t.Parallel()
-	storagetest.NeedsPostgreSQL(t, "its poison is a trigger in PostgreSQL's language")
+	storagetest.NeedsPostgreSQL(t, "it injects the error with a PL/pgSQL trigger")
 	url := storagetest.URL(t)
 	conn := storagetest.Conn(t, url)
 	_, err := conn.Exec(t.Context(), `
@@ -134,10 +137,10 @@ func TestPoisonedRequestFailsAlone(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	store := storagetest.Open(t, url, oneWorker, func(c *storage.Config) { c.Registerer = registry })
 	slot := slotOf("first", "ann")
-	release := holdHead(t, url, slot) // so that what is in its slot gathers in one batch
+	release := holdHead(t, url, slot) // so that the slot's writes queue up and form one batch
 	var wg sync.WaitGroup
 	wg.Go(func() { _, _ = store.Set(t.Context(), set("first", "ann", storage.Like)) })
-	until(t, func() bool { return waitsForLock(t, url) }, "somebody waits for the lock")
+	until(t, func() bool { return waitsForLock(t, url) }, "a transaction waits for the lock")
 	var failed sync.Map
 	like := func(video storage.VideoID, user storage.UserID) {
 		wg.Go(func() {
@@ -146,10 +149,10 @@ func TestPoisonedRequestFailsAlone(t *testing.T) {
 			}
 		})
 	}
-	const beside = 9
-	for i, n := 0, 0; n <= beside; i++ {
+	const healthy = 9
+	for i, n := 0, 0; n <= healthy; i++ {
 		user, video := storage.UserID(fmt.Sprintf("user-%d", i)), storage.VideoID(fmt.Sprintf("video-%d", n))
-		if n == beside/2 {
+		if n == healthy/2 {
 			video = "poison"
 		}
 		if slotOf(video, user) == slot {
@@ -157,7 +160,7 @@ func TestPoisonedRequestFailsAlone(t *testing.T) {
 			n++
 		}
 	}
-	until(t, func() bool { return counted(t, registry, "likewise_storage_waiting_sets") > beside }, "all wait")
+	until(t, func() bool { return metricSum(t, registry, "likewise_storage_waiting_writes") > healthy }, "all writes are queued")
 	release()
 	wg.Wait()
 	failed.Range(func(video, err any) bool {
@@ -169,22 +172,22 @@ func TestPoisonedRequestFailsAlone(t *testing.T) {
 	require.Empty(t, anomalies(t, url))
 }
 
-// R9: who leaves before COMMIT is told so, and right.
-func TestCallersThatLeaveBeforeCommit(t *testing.T) {
+// R9: a caller that gives up before COMMIT is told that nothing was written, and nothing is.
+func TestWriteAbandonedBeforeCommitIsNotApplied(t *testing.T) {
 	t.Parallel()
-	require.Empty(t, leaving(t, onPostgreSQL(t)))
+	require.Empty(t, abandonedCallers(t, onPostgreSQL(t)))
 }
 
-// leaving has two callers leave while a slot's head is held: ann, whose
-// transaction waits for it, and one who waits behind that.
-func leaving(t *testing.T, db database) []string {
-	storagetest.NeedsPostgreSQL(t, "it sees in pg_stat_activity who waits for a lock")
+// abandonedCallers lets two callers time out while a slot's head is locked. Ann's transaction
+// waits for the lock, and bob's write is queued behind that transaction.
+func abandonedCallers(t *testing.T, db database) []string {
+	storagetest.NeedsPostgreSQL(t, "it reads lock waits from pg_stat_activity")
 	store := storagetest.Open(t, db.url, oneWorker)
 	release := holdHead(t, db.direct, slotOf("cat", "ann"))
-	bob := otherSlot("cat", "ann")
+	bob := userInOtherSlot("cat", "ann")
 	var f findings
 	var wg sync.WaitGroup
-	leave := func(user storage.UserID) {
+	abandon := func(user storage.UserID) {
 		wg.Go(func() {
 			ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 			defer cancel()
@@ -194,12 +197,12 @@ func leaving(t *testing.T, db database) []string {
 			}
 		})
 	}
-	leave("ann")
-	until(t, func() bool { return waitsForLock(t, db.direct) }, "somebody waits for the lock")
-	leave(bob)
+	abandon("ann")
+	until(t, func() bool { return waitsForLock(t, db.direct) }, "a transaction waits for the lock")
+	abandon(bob)
 	wg.Wait()
 	release()
-	_, err := store.Set(t.Context(), set("dog", "ann", storage.Like)) // behind them, by the one worker
+	_, err := store.Set(t.Context(), set("dog", "ann", storage.Like)) // the only worker handles this write after the abandoned ones
 	require.NoError(t, err)
 	for _, user := range []storage.UserID{"ann", bob} {
 		state, err := store.Get(t.Context(), slotOf("cat", user), "cat", user)
@@ -219,15 +222,15 @@ func waitsForLock(t *testing.T, url string) bool {
 	return n > 0
 }
 
-func TestFullQueueRefusesAtOnce(t *testing.T) { // R54
+func TestFullQueueRejectsImmediately(t *testing.T) { // R54
 	t.Parallel()
-	storagetest.NeedsPostgreSQL(t, "it sees in pg_stat_activity who waits for a lock")
+	storagetest.NeedsPostgreSQL(t, "it reads lock waits from pg_stat_activity")
 	url := storagetest.URL(t)
 	store := storagetest.Open(t, url, oneWorker, func(c *storage.Config) { c.Committer.QueueLimit = 5 })
 	release := holdHead(t, url, slotOf("cat", "ann"))
 	var wg sync.WaitGroup
 	wg.Go(func() { _, _ = store.Set(t.Context(), set("cat", "ann", storage.Like)) })
-	until(t, func() bool { return waitsForLock(t, url) }, "somebody waits for the lock")
+	until(t, func() bool { return waitsForLock(t, url) }, "a transaction waits for the lock")
 	refused := make(chan error, 20)
 	for i := range 20 {
 		wg.Go(func() {
@@ -236,7 +239,7 @@ func TestFullQueueRefusesAtOnce(t *testing.T) { // R54
 		})
 	}
 	var overloaded *storage.OverloadedError
-	for range 15 { // five wait; the others have their answer while the head is still held
+	for range 15 { // five writes are queued; the other 15 are rejected while the head is still locked
 		require.ErrorAs(t, <-refused, &overloaded)
 		require.Positive(t, overloaded.RetryAfter)
 	}
@@ -245,7 +248,7 @@ func TestFullQueueRefusesAtOnce(t *testing.T) { // R54
 	require.Empty(t, anomalies(t, url))
 }
 
-func TestDrainFinishesWhatWasAccepted(t *testing.T) { // R44
+func TestDrainFinishesAcceptedWrites(t *testing.T) { // R44
 	t.Parallel()
 	url := storagetest.URL(t)
 	store, err := storage.Open(t.Context(), storage.Config{URL: url, Committer: storage.CommitterConfig{BatchLimit: 4}})
@@ -269,7 +272,7 @@ func TestDrainFinishesWhatWasAccepted(t *testing.T) { // R44
 		})
 	}
 	go func() { ended <- store.Run(ctx, t.Context()) }()
-	require.Eventually(t, func() bool { // some are done, and others under way
+	require.Eventually(t, func() bool { // stop when some writes are done and others are in flight
 		some := false
 		done.Range(func(any, any) bool { some = true; return false })
 		return some
@@ -286,7 +289,7 @@ func TestDrainFinishesWhatWasAccepted(t *testing.T) { // R44
 	require.ErrorIs(t, err, storage.ErrClosing)
 }
 
-func TestDisabledVideoRefuses(t *testing.T) { // R8
+func TestDisabledVideoRejectsWrites(t *testing.T) { // R8
 	t.Parallel()
 	url := storagetest.URL(t)
 	store := storagetest.Open(t, url)
@@ -299,16 +302,16 @@ func TestDisabledVideoRefuses(t *testing.T) { // R8
 	require.Empty(t, anomalies(t, url))
 }
 
-func TestExpiredKeyIsForgotten(t *testing.T) { // R9
+func TestExpiredIdempotencyKeyCanBeReused(t *testing.T) { // R9
 	t.Parallel()
 	store := storagetest.Store(t, func(c *storage.Config) { c.Committer.KeyLifetime = 50 * time.Millisecond })
-	ask := set("cat", "ann", storage.Like)
-	ask.IdempotencyKey = "k"
-	_, err := store.Set(t.Context(), ask)
+	write := set("cat", "ann", storage.Like)
+	write.IdempotencyKey = "k"
+	_, err := store.Set(t.Context(), write)
 	require.NoError(t, err)
-	ask.Desired = storage.Dislike
+	write.Desired = storage.Dislike
 	require.Eventually(t, func() bool {
-		got, err := store.Set(t.Context(), ask)
+		got, err := store.Set(t.Context(), write)
 		return err == nil && got.Reaction == storage.Dislike
 	}, 2*time.Second, 20*time.Millisecond)
 }
@@ -320,18 +323,18 @@ func TestDriftedCountIsNotClamped(t *testing.T) { // R26, R52
 	store := storagetest.Open(t, url, func(c *storage.Config) { c.Registerer = registry })
 	_, err := store.Set(t.Context(), set("cat", "ann", storage.Like))
 	require.NoError(t, err)
-	_, err = storagetest.Conn(t, url).Exec(t.Context(), "UPDATE counter_shards SET likes = 0") // as no path of Likewise does
+	_, err = storagetest.Conn(t, url).Exec(t.Context(), "UPDATE counter_shards SET likes = 0") // corruption that Likewise itself never causes
 	require.NoError(t, err)
 	_, err = store.Set(t.Context(), set("cat", "ann", storage.None))
 	require.Error(t, err)
 	require.NotErrorIs(t, err, storage.ErrOutcomeUnknown)
-	require.Positive(t, counted(t, registry, "likewise_storage_refused_negatives_total"))
+	require.Positive(t, metricSum(t, registry, "likewise_storage_refused_negatives_total"))
 	state, err := store.Get(t.Context(), slotOf("cat", "ann"), "cat", "ann")
 	require.NoError(t, err)
-	require.Equal(t, storage.Like, state.Reaction, "refused as a whole")
+	require.Equal(t, storage.Like, state.Reaction, "the whole write is rolled back")
 }
 
-func TestMigrateFromSeveralNodesAtOnce(t *testing.T) { // R30
+func TestMigrateFromSeveralNodesConcurrently(t *testing.T) { // R30
 	t.Parallel()
 	url := storagetest.EmptyURL(t)
 	var wg sync.WaitGroup
@@ -360,15 +363,15 @@ func TestMigrateFromSeveralNodesAtOnce(t *testing.T) { // R30
 			}
 			assert.EqualValues(t, 1, topology.Epoch)
 			for _, region := range topology.Regions {
-				assert.Equal(t, topology.Regions[0], region, "one node's topology, whole")
+				assert.Equal(t, topology.Regions[0], region, "the whole topology comes from one node")
 			}
 		})
 	}
 	wg.Wait()
 }
 
-// Every write acknowledged before a count's as-of is in it.
-func TestCountsNeverClaimToBeNewerThanTheyAre(t *testing.T) { // R5, R33
+// A count includes every write that was acknowledged before the count's as-of.
+func TestPrimaryCountIncludesWritesBeforeAsOf(t *testing.T) { // R5, R33
 	t.Parallel()
 	url := storagetest.URL(t)
 	store := storagetest.Open(t, url)
@@ -392,7 +395,7 @@ func TestCountsNeverClaimToBeNewerThanTheyAre(t *testing.T) { // R5, R33
 		})
 	}
 	for ctx.Err() == nil {
-		counts, err := store.CountShards(t.Context(), storage.Writer, "hot")
+		counts, err := store.CountShards(t.Context(), storage.Primary, "hot")
 		require.NoError(t, err)
 		likes := int64(0)
 		for _, s := range counts.Shards {

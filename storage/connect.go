@@ -27,42 +27,41 @@ import (
 // ConnectReason says why a process cannot start on a database.
 type ConnectReason int
 
-// The reasons. Each is known from a SQLSTATE or from the type of an error.
+// Each reason is derived from a SQLSTATE or from an error's type.
 const (
-	// ReasonOther: the database said something else; see the error's text.
+	// ReasonOther: any other database error; see the error's text.
 	ReasonOther ConnectReason = iota
 	// ReasonUnreachable: no database answers at the address in time.
 	ReasonUnreachable
-	// ReasonStarting: a database answers there that does not take connections
-	// yet, or not any more. It is worth trying again.
+	// ReasonStarting: the database is starting or shutting down, and accepts no connections. A
+	// retry may succeed.
 	ReasonStarting
-	// ReasonTLS: the two do not agree on TLS, or the certificate is not valid.
+	// ReasonTLS: TLS negotiation failed, or the certificate is invalid.
 	ReasonTLS
-	// ReasonWrongPassword: the database does not let this user in: an unknown
-	// user, a wrong password, or a rule for the address it comes from.
+	// ReasonWrongPassword: authentication failed because of an unknown user, a wrong password,
+	// or a rule for the client's address.
 	ReasonWrongPassword
 	// ReasonNoDatabase: the server holds no database of this name.
 	ReasonNoDatabase
-	// ReasonNoRights: the user may not do what is needed, to the database, to
-	// its schema or to a table.
+	// ReasonNoRights: the user lacks a privilege on the database, the schema or a table.
 	ReasonNoRights
-	// ReasonTooManyConnections: the server, or the user's limit, is full.
+	// ReasonTooManyConnections: the server's or the user's connection limit is reached.
 	ReasonTooManyConnections
-	// ReasonNotAWriter: it is a standby, or read-only.
-	ReasonNotAWriter
-	// ReasonOtherDatabase: it is not the database that is written.
-	ReasonOtherDatabase
+	// ReasonReadOnly: the server is a standby, or read-only.
+	ReasonReadOnly
+	// ReasonWrongDatabase: the URL leads to a different database than the URL for writes.
+	ReasonWrongDatabase
 )
 
-// sentence is what an operator should know. It fits behind "the database at …".
-func (r ConnectReason) sentence() string {
+// description explains the reason to an operator. It follows "the database at …".
+func (r ConnectReason) description() string {
 	switch r {
 	case ReasonUnreachable:
 		return "no database answers there"
 	case ReasonStarting:
-		return "it does not take connections at present"
+		return "the server does not accept connections now"
 	case ReasonTLS:
-		return "no agreement on TLS"
+		return "TLS negotiation failed"
 	case ReasonWrongPassword:
 		return "the user or the password was refused"
 	case ReasonNoDatabase:
@@ -70,32 +69,32 @@ func (r ConnectReason) sentence() string {
 	case ReasonNoRights:
 		return "the user lacks a right"
 	case ReasonTooManyConnections:
-		return "it has no connection left"
-	case ReasonOtherDatabase:
-		return "it is another database than the one that is written"
-	case ReasonNotAWriter:
-		return "it takes no writes: a standby, or read-only"
+		return "too many connections"
+	case ReasonWrongDatabase:
+		return "not the database that receives the writes"
+	case ReasonReadOnly:
+		return "the server is a standby, or read-only"
 	default:
-		return "it refused"
+		return "the server returned an error"
 	}
 }
 
-// ConnectError means that a process cannot start on the database that it was
-// told. Its text is one line, and holds neither the URL nor the password.
+// ConnectError means that a process cannot start on the configured database. Its text is
+// one line, and contains neither the URL nor the password.
 type ConnectError struct {
 	Reason ConnectReason
-	// Address, User and Database are what was tried. Address is host:port, or
-	// several with commas.
+	// Address, User and Database describe the connection attempt. Address is a comma-separated
+	// list of host:port.
 	Address, User, Database string
-	// Missing are the rights that ReasonNoRights is about, as far as they are
-	// known: "INSERT on changes".
+	// Missing lists the privileges known to be missing for ReasonNoRights, such as "INSERT on
+	// changes".
 	Missing []string
-	// Cause is what was met; nil where Missing says it. Its text is the driver's.
+	// Cause is the driver's error. It is nil if Missing explains the failure.
 	Cause error
 }
 
 func (e *ConnectError) Error() string {
-	text := fmt.Sprintf("the database %q at %s, as user %q: %s", e.Database, e.Address, e.User, e.Reason.sentence())
+	text := fmt.Sprintf("the database %q at %s, as user %q: %s", e.Database, e.Address, e.User, e.Reason.description())
 	if len(e.Missing) > 0 {
 		return text + ": " + strings.Join(e.Missing, ", ")
 	}
@@ -107,8 +106,8 @@ func (e *ConnectError) Error() string {
 
 func (e *ConnectError) Unwrap() error { return e.Cause }
 
-// causeText is what may be said of a cause. The texts of the driver itself tell
-// how it was configured; those of the server and of the network do not.
+// causeText returns the part of an error that is safe to show: the server's or the
+// network's message. The driver's own messages reveal the connection settings.
 func causeText(err error) string {
 	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return oneLine(pgErr.Message) + " (SQLSTATE " + pgErr.Code + ")"
@@ -127,10 +126,10 @@ func causeText(err error) string {
 
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 
-// reasonOf reads SQLSTATEs and the types of errors, never texts.
+// reasonOf classifies an error by its SQLSTATE or type, never by its text.
 func reasonOf(err error) ConnectReason {
 	if errors.Is(err, primary.ErrStandby) || errors.Is(err, primary.ErrReplaced) {
-		return ReasonNotAWriter
+		return ReasonReadOnly
 	}
 	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return reasonOfState(pgErr.SQLState())
@@ -155,7 +154,7 @@ func reasonOfState(state string) ConnectReason {
 	case "53300": // too_many_connections
 		return ReasonTooManyConnections
 	case "25006": // read_only_sql_transaction
-		return ReasonNotAWriter
+		return ReasonReadOnly
 	case "57P03": // cannot_connect_now
 		return ReasonStarting
 	default:
@@ -179,20 +178,20 @@ func isNetworkError(err error) bool {
 		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
-// target is what a Store was told to connect to.
+// target is the database that a Store is configured to connect to.
 type target struct {
 	cfg *pgx.ConnConfig
 }
 
-// refused is a ConnectError about the target.
-func (t target) refused(reason ConnectReason, cause error) *ConnectError {
+// connectError returns a ConnectError for the target.
+func (t target) connectError(reason ConnectReason, cause error) *ConnectError {
 	return &ConnectError{
 		Reason: reason, Cause: cause,
 		Address: t.address(), User: t.cfg.User, Database: t.cfg.Database,
 	}
 }
 
-// address names every host that is tried, once.
+// address lists the target's hosts without duplicates.
 func (t target) address() string {
 	addrs := []string{joinHostPort(t.cfg.Host, t.cfg.Port)}
 	for _, f := range t.cfg.Fallbacks {
@@ -208,8 +207,8 @@ func joinHostPort(host string, port uint16) string {
 	return addr
 }
 
-// explain says of an error met at start why it was met. What is neither of the
-// target nor of its answer, such as a caller who gave up, it only wraps.
+// explain converts a startup error into a ConnectError. If ctx is done or the server is
+// too old, it returns a plain wrapped error instead.
 func (t target) explain(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("connect to the database: %w", context.Cause(ctx))
@@ -219,25 +218,25 @@ func (t target) explain(ctx context.Context, err error) error {
 	}
 	reason := reasonOf(err)
 	if _, answered := errors.AsType[*pgconn.PgError](err); !answered && reason == ReasonOther {
-		reason = ReasonUnreachable // what answers does not speak as a database does
-		if t.demandsTLS() && t.refusesTLS(ctx) {
+		reason = ReasonUnreachable // the peer does not speak the PostgreSQL protocol
+		if t.requiresTLS() && t.refusesTLS(ctx) {
 			reason = ReasonTLS
 		}
 	}
-	return t.refused(reason, err)
+	return t.connectError(reason, err)
 }
 
-// demandsTLS reports whether the client takes no connection without TLS.
-func (t target) demandsTLS() bool {
+// requiresTLS reports whether the configuration forbids plaintext connections.
+func (t target) requiresTLS() bool {
 	return t.cfg.TLSConfig != nil && !slices.ContainsFunc(t.cfg.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.TLSConfig == nil })
 }
 
-// sslRequest is the message in which a client asks for TLS: its length, and the
-// number that stands in place of a protocol version.
+// sslRequest is the code of the SSLRequest message. It follows the message's length, in
+// place of a protocol version.
 const sslRequest = 80877103
 
-// refusesTLS asks the server for TLS once more: the driver has no type for its
-// "no".
+// refusesTLS reports whether the server rejects an SSLRequest. It sends its own request,
+// because the driver has no error type for this rejection.
 func (t target) refusesTLS(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
@@ -251,9 +250,9 @@ func (t target) refusesTLS(ctx context.Context) bool {
 	if conn.SetDeadline(deadline) != nil {
 		return false
 	}
-	ask := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, 8), sslRequest)
+	message := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, 8), sslRequest)
 	answer := make([]byte, 1)
-	if _, err := conn.Write(ask); err != nil {
+	if _, err := conn.Write(message); err != nil {
 		return false
 	}
 	_, err = io.ReadFull(conn, answer)
@@ -270,7 +269,7 @@ func (t target) detect(ctx context.Context, cfg Config) (*dialect, map[string]*p
 	if err != nil {
 		return nil, nil, t.explain(ctx, err)
 	}
-	defer conn.Close(bounded) //nolint:errcheck // the answer is in
+	defer conn.Close(bounded) //nolint:errcheck // the result is already read
 	d, err := detect(bounded, conn)
 	var poolers map[string]*pooler.Detector
 	if err == nil && d.name == PostgreSQL {
@@ -285,45 +284,45 @@ func (t target) detect(ctx context.Context, cfg Config) (*dialect, map[string]*p
 
 var errNoAnswer = errors.New("the database did not answer in time")
 
-// takesWritesSQL is understood by both; the answer is "off" where it takes them.
-const takesWritesSQL = "SHOW transaction_read_only"
+// readOnlySQL returns "off" if the server accepts writes. It works on both databases.
+const readOnlySQL = "SHOW transaction_read_only"
 
-// checkWriter connects, and asks the database whether it takes writes.
-func (s *Store) checkWriter(ctx context.Context, cfg Config) error {
+// checkWritable connects and checks that the database accepts writes.
+func (s *Store) checkWritable(ctx context.Context, cfg Config) error {
 	bounded, cancel := context.WithTimeoutCause(ctx, connectTimeout+pingTimeout, errNoAnswer)
 	defer cancel()
 	var readOnly string
-	if err := s.writes.QueryRow(bounded, takesWritesSQL).Scan(&readOnly); err != nil {
+	if err := s.writes.QueryRow(bounded, readOnlySQL).Scan(&readOnly); err != nil {
 		return s.target.explain(ctx, err)
 	}
 	if readOnly != "off" && !cfg.ReadOnly {
-		return s.target.refused(ReasonNotAWriter, nil)
+		return s.target.connectError(ReasonReadOnly, nil)
 	}
 	return nil
 }
 
-// checkReader asks where strong reads go whether it is the writer's database.
+// checkReader checks that strong reads and writes go to the same database.
 func (s *Store) checkReader(ctx context.Context) error {
 	bounded, cancel := context.WithTimeoutCause(ctx, connectTimeout+pingTimeout, errNoAnswer)
 	defer cancel()
-	of := target{s.reads.Config().ConnConfig}
-	theirs, err := s.birth(bounded, s.reads)
+	reader := target{s.reads.Config().ConnConfig}
+	readID, err := s.databaseID(bounded, s.reads)
 	if err != nil {
-		return of.explain(ctx, err)
+		return reader.explain(ctx, err)
 	}
-	ours, err := s.birth(bounded, s.writes)
+	writeID, err := s.databaseID(bounded, s.writes)
 	if err != nil {
 		return s.target.explain(ctx, err)
 	}
-	if !theirs.Equal(ours) {
-		return of.refused(ReasonOtherDatabase, nil)
+	if !readID.Equal(writeID) {
+		return reader.connectError(ReasonWrongDatabase, nil)
 	}
 	return nil
 }
 
-// birth is when the first row of a database's topology was written, which tells
-// it from others; the zero time where there is none yet.
-func (s *Store) birth(ctx context.Context, pool *pgxpool.Pool) (time.Time, error) {
+// databaseID returns the creation time of the first topology row, which distinguishes
+// databases. It returns the zero time if there is no topology yet.
+func (s *Store) databaseID(ctx context.Context, pool *pgxpool.Pool) (time.Time, error) {
 	var at time.Time
 	err := pool.QueryRow(ctx, s.sql.text(readTopology)).Scan(nil, nil, nil, &at)
 	if errors.Is(err, pgx.ErrNoRows) || isUndefinedTable(err) {
@@ -380,9 +379,9 @@ func isLoopback(host string) bool {
 	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
 }
 
-// malformedURL reports whether a URL is surely not what was meant: a slash or
-// an at sign that stands unescaped in a password moves the rest of it into the
-// name of the database, where it would be shown.
+// malformedURL reports whether a URL's database name contains a slash or an at sign. If a
+// password has these characters unescaped, its remainder becomes part of the database
+// name, which error messages show.
 func malformedURL(text string) bool {
 	u, err := url.Parse(text)
 	if err != nil || (u.Scheme != "postgres" && u.Scheme != "postgresql") {

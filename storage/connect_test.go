@@ -26,17 +26,17 @@ import (
 
 const password = "pa55-w0rd"
 
-// refusal opens a Store and returns the ConnectError that says why not.
-func refusal(t *testing.T, text string) *storage.ConnectError {
+// openError requires that opening a Store fails, and returns the ConnectError.
+func openError(t *testing.T, text string) *storage.ConnectError {
 	t.Helper()
 	store, err := storage.Open(t.Context(), storage.Config{URL: text})
 	if err == nil {
 		store.Close()
 	}
-	return requireRefused(t, err)
+	return requireConnectError(t, err)
 }
 
-func requireRefused(t *testing.T, err error) *storage.ConnectError {
+func requireConnectError(t *testing.T, err error) *storage.ConnectError {
 	t.Helper()
 	var refused *storage.ConnectError
 	require.ErrorAs(t, err, &refused)
@@ -46,9 +46,9 @@ func requireRefused(t *testing.T, err error) *storage.ConnectError {
 	return refused
 }
 
-// with returns a URL as another user, on another database or with a setting;
-// what is empty stays.
-func with(t *testing.T, text, user, database string, settings ...string) string {
+// modifyURL replaces a URL's user, database and settings (name-value pairs). An empty user or
+// database leaves that part unchanged.
+func modifyURL(t *testing.T, text, user, database string, settings ...string) string {
 	t.Helper()
 	u, err := url.Parse(text)
 	require.NoError(t, err)
@@ -66,8 +66,9 @@ func with(t *testing.T, text, user, database string, settings ...string) string 
 	return u.String()
 }
 
-// role makes a user of the test's database, which may do what grants say.
-func role(t *testing.T, text string, grants ...string) (name string) {
+// createTestRole creates a database user and runs the grants, with $ROLE replaced by the
+// user's name.
+func createTestRole(t *testing.T, text string, grants ...string) (name string) {
 	t.Helper()
 	storagetest.NeedsPostgreSQL(t, "it makes roles with passwords")
 	name = "likewise_role_" + strings.ToLower(rand.Text()[:8])
@@ -85,7 +86,7 @@ func role(t *testing.T, text string, grants ...string) (name string) {
 		defer cancel()
 		conn, err := pgx.Connect(ctx, text)
 		require.NoError(t, err)
-		defer conn.Close(ctx) //nolint:errcheck // the statements' results are in
+		defer conn.Close(ctx) //nolint:errcheck // the statements have completed
 		for _, statement := range []string{"DROP OWNED BY $ROLE", "DROP ROLE $ROLE"} {
 			_, err := conn.Exec(ctx, strings.ReplaceAll(statement, "$ROLE", pgx.Identifier{name}.Sanitize()))
 			require.NoError(t, err)
@@ -94,54 +95,54 @@ func role(t *testing.T, text string, grants ...string) (name string) {
 	return name
 }
 
-func TestOpenSaysWhyADatabaseRefuses(t *testing.T) {
+func TestOpenReportsConnectReason(t *testing.T) {
 	t.Parallel()
-	storagetest.NeedsPostgreSQL(t, "it is about PostgreSQL's refusals")
-	whole := storagetest.URL(t)
+	storagetest.NeedsPostgreSQL(t, "it tests PostgreSQL's connection errors")
+	migrated := storagetest.URL(t)
 
-	t.Run("no such user, or another password", func(t *testing.T) {
+	t.Run("unknown user or wrong password", func(t *testing.T) {
 		t.Parallel()
-		refused := refusal(t, with(t, whole, "nobody_of_this_name", ""))
+		refused := openError(t, modifyURL(t, migrated, "no_such_user", ""))
 		require.Equal(t, storage.ReasonWrongPassword, refused.Reason)
-		require.Equal(t, "nobody_of_this_name", refused.User)
-		user := role(t, whole, "ALTER ROLE $ROLE PASSWORD 'another'")
-		require.Equal(t, storage.ReasonWrongPassword, refusal(t, with(t, whole, user, "")).Reason)
+		require.Equal(t, "no_such_user", refused.User)
+		user := createTestRole(t, migrated, "ALTER ROLE $ROLE PASSWORD 'another'")
+		require.Equal(t, storage.ReasonWrongPassword, openError(t, modifyURL(t, migrated, user, "")).Reason)
 	})
 	t.Run("no such database", func(t *testing.T) {
 		t.Parallel()
-		refused := refusal(t, with(t, whole, "", "nothing_of_this_name"))
+		refused := openError(t, modifyURL(t, migrated, "", "no_such_database"))
 		require.Equal(t, storage.ReasonNoDatabase, refused.Reason)
-		require.Equal(t, "nothing_of_this_name", refused.Database)
+		require.Equal(t, "no_such_database", refused.Database)
 	})
 	t.Run("no connection left", func(t *testing.T) {
 		t.Parallel()
-		user := role(t, whole, "ALTER ROLE $ROLE CONNECTION LIMIT 0")
-		require.Equal(t, storage.ReasonTooManyConnections, refusal(t, with(t, whole, user, "")).Reason)
+		user := createTestRole(t, migrated, "ALTER ROLE $ROLE CONNECTION LIMIT 0")
+		require.Equal(t, storage.ReasonTooManyConnections, openError(t, modifyURL(t, migrated, user, "")).Reason)
 	})
-	t.Run("a session that takes no writes, as on a standby", func(t *testing.T) {
+	t.Run("a read-only session, as on a standby", func(t *testing.T) {
 		t.Parallel()
-		user := role(t, whole, "ALTER ROLE $ROLE SET default_transaction_read_only = on")
-		require.Equal(t, storage.ReasonNotAWriter, refusal(t, with(t, whole, user, "")).Reason)
+		user := createTestRole(t, migrated, "ALTER ROLE $ROLE SET default_transaction_read_only = on")
+		require.Equal(t, storage.ReasonReadOnly, openError(t, modifyURL(t, migrated, user, "")).Reason)
 	})
 	t.Run("a server without TLS, where TLS is demanded", func(t *testing.T) {
 		t.Parallel()
 		for _, mode := range []string{"require", "verify-full"} {
-			require.Equal(t, storage.ReasonTLS, refusal(t, with(t, whole, "", "", "sslmode", mode)).Reason)
+			require.Equal(t, storage.ReasonTLS, openError(t, modifyURL(t, migrated, "", "", "sslmode", mode)).Reason)
 		}
 	})
-	t.Run("nobody there", func(t *testing.T) {
+	t.Run("unreachable server", func(t *testing.T) {
 		t.Parallel()
 		addr := freeAddr(t)
-		refused := refusal(t, "postgres://ann:"+password+"@"+addr+"/likewise")
+		refused := openError(t, "postgres://ann:"+password+"@"+addr+"/likewise")
 		require.Equal(t, storage.ReasonUnreachable, refused.Reason)
 		require.Equal(t, addr, refused.Address)
-		require.Equal(t, storage.ReasonUnreachable, refusal(t, "postgres://ann@no-such-host.invalid/likewise?sslmode=disable").Reason)
+		require.Equal(t, storage.ReasonUnreachable, openError(t, "postgres://ann@no-such-host.invalid/likewise?sslmode=disable").Reason)
 	})
-	t.Run("a caller who gives up is no fault of the database", func(t *testing.T) {
+	t.Run("a canceled context is not a ConnectError", func(t *testing.T) {
 		t.Parallel()
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		_, err := storage.Open(ctx, storage.Config{URL: whole})
+		_, err := storage.Open(ctx, storage.Config{URL: migrated})
 		require.ErrorIs(t, err, context.Canceled)
 		var refused *storage.ConnectError
 		require.NotErrorAs(t, err, &refused)
@@ -156,8 +157,9 @@ func freeAddr(t *testing.T) string {
 	return ln.Addr().String()
 }
 
-// serving answers every connection until the test has ended.
-func serving(t *testing.T, answer func(net.Conn)) string {
+// serveTCP calls answer for every connection until the test ends. It returns the listener's
+// address.
+func serveTCP(t *testing.T, answer func(net.Conn)) string {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -180,7 +182,7 @@ func serving(t *testing.T, answer func(net.Conn)) string {
 	return ln.Addr().String()
 }
 
-func TestOpenReadsTheServersState(t *testing.T) {
+func TestOpenMapsSQLStateToConnectReason(t *testing.T) {
 	t.Parallel()
 	for state, want := range map[string]storage.ConnectReason{
 		"28P01": storage.ReasonWrongPassword,
@@ -189,27 +191,27 @@ func TestOpenReadsTheServersState(t *testing.T) {
 		"42501": storage.ReasonNoRights,
 		"53300": storage.ReasonTooManyConnections,
 		"57P03": storage.ReasonStarting,
-		"25006": storage.ReasonNotAWriter,
+		"25006": storage.ReasonReadOnly,
 		"XX000": storage.ReasonOther,
 	} {
-		addr := serving(t, func(conn net.Conn) {
+		addr := serveTCP(t, func(conn net.Conn) {
 			server := pgproto3.NewBackend(conn, conn)
 			if _, err := server.ReceiveStartupMessage(); err != nil {
 				return
 			}
-			server.Send(&pgproto3.ErrorResponse{Severity: "FATAL", Code: state, Message: "the password is wrong,\n and nobody reads this"})
+			server.Send(&pgproto3.ErrorResponse{Severity: "FATAL", Code: state, Message: "the password is wrong,\n and this text is ignored"})
 			_ = server.Flush()
 		})
 		t.Run(state, func(t *testing.T) {
 			t.Parallel()
-			refused := refusal(t, "postgres://ann:"+password+"@"+addr+"/likewise?sslmode=disable")
+			refused := openError(t, "postgres://ann:"+password+"@"+addr+"/likewise?sslmode=disable")
 			require.Equal(t, want, refused.Reason)
 			require.Contains(t, refused.Error(), "(SQLSTATE "+state+")")
 		})
 	}
 }
 
-func TestOpenSaysWhatAnswersInPlaceOfADatabase(t *testing.T) {
+func TestOpenReportsReasonForNonDatabaseServer(t *testing.T) {
 	t.Parallel()
 	certificate := selfSigned(t)
 	for name, c := range map[string]struct {
@@ -221,17 +223,17 @@ func TestOpenSaysWhatAnswersInPlaceOfADatabase(t *testing.T) {
 			_, _ = io.ReadFull(conn, make([]byte, 8))
 			_, _ = io.WriteString(conn, "HTTP/1.1 400 Bad Request\r\n\r\n")
 		}, "disable", storage.ReasonUnreachable},
-		"somebody who hangs up": {func(net.Conn) {}, "disable", storage.ReasonUnreachable},
-		"a certificate that nobody signed": {func(conn net.Conn) {
+		"a server that disconnects": {func(net.Conn) {}, "disable", storage.ReasonUnreachable},
+		"a self-signed certificate": {func(conn net.Conn) {
 			_, _ = io.ReadFull(conn, make([]byte, 8))
 			_ = binary.Write(conn, binary.BigEndian, uint8('S'))
 			_ = tls.Server(conn, &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS12}).Handshake()
 		}, "verify-full", storage.ReasonTLS},
 	} {
-		addr := serving(t, c.answer)
+		addr := serveTCP(t, c.answer)
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			refused := refusal(t, "postgres://ann:"+password+"@"+addr+"/likewise?sslmode="+c.mode)
+			refused := openError(t, "postgres://ann:"+password+"@"+addr+"/likewise?sslmode="+c.mode)
 			require.Equal(t, c.want, refused.Reason, refused)
 		})
 	}
@@ -247,36 +249,36 @@ func selfSigned(t *testing.T) tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
 
-func TestMigrateSaysThatARightIsMissing(t *testing.T) {
+func TestMigrateReportsMissingRights(t *testing.T) {
 	t.Parallel()
 	empty := storagetest.EmptyURL(t)
-	user := role(t, empty)
-	store, err := storage.Open(t.Context(), storage.Config{URL: with(t, empty, user, "")})
+	user := createTestRole(t, empty)
+	store, err := storage.Open(t.Context(), storage.Config{URL: modifyURL(t, empty, user, "")})
 	require.NoError(t, err)
 	t.Cleanup(store.Close)
-	require.Equal(t, storage.ReasonNoRights, requireRefused(t, store.Migrate(t.Context(), storagetest.Regions())).Reason)
+	require.Equal(t, storage.ReasonNoRights, requireConnectError(t, store.Migrate(t.Context(), storagetest.Regions())).Reason)
 	require.ErrorIs(t, store.CheckRights(t.Context()), storage.ErrNoSchema)
 }
 
-func TestRightsThatAreMissingAreNamed(t *testing.T) {
+func TestCheckRightsListsMissingRights(t *testing.T) {
 	t.Parallel()
-	whole := storagetest.URL(t)
+	migrated := storagetest.URL(t)
 	open := func(grants ...string) *storage.Store {
-		store, err := storage.Open(t.Context(), storage.Config{URL: with(t, whole, role(t, whole, grants...), "")})
+		store, err := storage.Open(t.Context(), storage.Config{URL: modifyURL(t, migrated, createTestRole(t, migrated, grants...), "")})
 		require.NoError(t, err)
 		t.Cleanup(store.Close)
 		return store
 	}
 	nothing := open()
 	_, err := nothing.Topology(t.Context())
-	require.Equal(t, storage.ReasonNoRights, requireRefused(t, err).Reason)
+	require.Equal(t, storage.ReasonNoRights, requireConnectError(t, err).Reason)
 	_, err = nothing.NextIncarnation(t.Context(), "node-1")
-	require.Equal(t, storage.ReasonNoRights, requireRefused(t, err).Reason)
+	require.Equal(t, storage.ReasonNoRights, requireConnectError(t, err).Reason)
 
 	reader := open("GRANT SELECT ON ALL TABLES IN SCHEMA public TO $ROLE", "GRANT INSERT ON changes TO $ROLE")
 	_, err = reader.Topology(t.Context())
 	require.NoError(t, err)
-	refused := requireRefused(t, reader.CheckRights(t.Context()))
+	refused := requireConnectError(t, reader.CheckRights(t.Context()))
 	require.Equal(t, storage.ReasonNoRights, refused.Reason)
 	require.Contains(t, refused.Missing, "UPDATE on slots")
 	require.NotContains(t, refused.Missing, "INSERT on changes")
@@ -285,56 +287,55 @@ func TestRightsThatAreMissingAreNamed(t *testing.T) {
 	require.NoError(t, all.CheckRights(t.Context()))
 }
 
-// With the rights that CheckRights asks for, and no others, everything that
-// serving does works.
-func TestTheRightsAskedForAreEnough(t *testing.T) {
+// A node can serve every request with only the rights that CheckRights requires.
+func TestCheckedRightsSufficeForServing(t *testing.T) {
 	t.Parallel()
 	text := storagetest.URL(t)
-	user := role(t, text,
+	user := createTestRole(t, text,
 		"GRANT SELECT ON topology, erasure_key, nodes, videos, slots, cursors, reactions, counter_shards, changes, audits, idempotency, heartbeat, erasures, likewise_imports TO $ROLE",
 		"GRANT INSERT ON nodes, videos, reactions, counter_shards, changes, audits, idempotency, heartbeat, erasures, likewise_imports TO $ROLE",
 		"GRANT UPDATE ON nodes, videos, slots, cursors, reactions, counter_shards, idempotency, heartbeat, erasures, likewise_imports TO $ROLE")
-	reader := role(t, text, "GRANT SELECT ON topology, videos, reactions, counter_shards, changes, audits, cursors, heartbeat TO $ROLE")
-	store := storagetest.Open(t, with(t, text, user, ""), func(c *storage.Config) { c.ReadURL = with(t, text, reader, "") })
+	reader := createTestRole(t, text, "GRANT SELECT ON topology, videos, reactions, counter_shards, changes, audits, cursors, heartbeat TO $ROLE")
+	store := storagetest.Open(t, modifyURL(t, text, user, ""), func(c *storage.Config) { c.ReadURL = modifyURL(t, text, reader, "") })
 	require.NoError(t, store.CheckRights(t.Context()))
 	_, err := store.NextIncarnation(t.Context(), "node-1")
 	require.NoError(t, err)
 	for _, desired := range []storage.Reaction{storage.Like, storage.Dislike, storage.None} {
-		ask := set("cat", "ann", desired)
-		ask.IdempotencyKey = "key-" + desired.String()
-		_, err = store.Set(t.Context(), ask)
+		write := set("cat", "ann", desired)
+		write.IdempotencyKey = "key-" + desired.String()
+		_, err = store.Set(t.Context(), write)
 		require.NoError(t, err)
 	}
 	_, err = store.SetVideoState(t.Context(), "cat", storage.VideoDisabled)
 	require.NoError(t, err)
 	_, err = store.Get(t.Context(), slotOf("cat", "ann"), "cat", "ann")
 	require.NoError(t, err)
-	_, err = store.CountShards(t.Context(), storage.Writer, "cat")
+	_, err = store.CountShards(t.Context(), storage.Primary, "cat")
 	require.NoError(t, err)
 	_, err = store.Topology(t.Context())
 	require.NoError(t, err)
 }
 
 // deploy/README.md states this number, because operators must set max_connections.
-func TestHowManyConnectionsANodeHas(t *testing.T) {
+func TestMaxConnectionsPerNodeOnPostgreSQL(t *testing.T) {
 	t.Parallel()
-	storagetest.NeedsPostgreSQL(t, "there are more to CockroachDB")
+	storagetest.NeedsPostgreSQL(t, "a node opens more connections to CockroachDB")
 	require.Equal(t, 20, storage.Connections(storagetest.Store(t)))
 }
 
-func TestRightsToReadAreNamed(t *testing.T) {
+func TestCheckRightsListsMissingReadRights(t *testing.T) {
 	t.Parallel()
 	text := storagetest.URL(t)
-	reader := role(t, text, "GRANT SELECT ON topology, videos, counter_shards, changes, audits, cursors, heartbeat TO $ROLE")
-	store, err := storage.Open(t.Context(), storage.Config{URL: text, ReadURL: with(t, text, reader, "")})
+	reader := createTestRole(t, text, "GRANT SELECT ON topology, videos, counter_shards, changes, audits, cursors, heartbeat TO $ROLE")
+	store, err := storage.Open(t.Context(), storage.Config{URL: text, ReadURL: modifyURL(t, text, reader, "")})
 	require.NoError(t, err)
 	t.Cleanup(store.Close)
-	refused := requireRefused(t, store.CheckRights(t.Context()))
+	refused := requireConnectError(t, store.CheckRights(t.Context()))
 	require.Equal(t, []string{"SELECT on reactions"}, refused.Missing)
 	require.Equal(t, reader, refused.User)
 }
 
-func TestAURLThatHidesItsPasswordBadlyIsRefused(t *testing.T) {
+func TestMalformedURLIsRejectedWithoutLeakingPassword(t *testing.T) {
 	t.Parallel()
 	for _, bad := range []string{
 		"postgres://ann:12/" + password + "@db/likewise", // the host would be ann, its port 12, the rest the database
@@ -351,15 +352,16 @@ func TestAURLThatHidesItsPasswordBadlyIsRefused(t *testing.T) {
 	require.NoError(t, storage.Config{URL: "host=/run/postgresql user=ann dbname=likewise"}.Validate())
 }
 
-// migratedAnew is a database that is no copy of the others of these tests.
-func migratedAnew(t *testing.T) string {
+// newMigratedURL migrates an empty database. The other test databases are copies of one
+// template; this one has its own database id.
+func newMigratedURL(t *testing.T) string {
 	t.Helper()
 	empty := storagetest.EmptyURL(t)
 	require.NoError(t, storagetest.Open(t, empty).Migrate(t.Context(), storagetest.Regions()))
 	return empty
 }
 
-func TestStrongReadsNeverGoToACopy(t *testing.T) { // R4
+func TestReadURLMustReachPrimary(t *testing.T) { // R4
 	t.Parallel()
 	text := storagetest.URL(t)
 	standby := storagetest.Replica(t, text)
@@ -368,33 +370,33 @@ func TestStrongReadsNeverGoToACopy(t *testing.T) { // R4
 		if err == nil {
 			store.Close()
 		}
-		return requireRefused(t, err)
+		return requireConnectError(t, err)
 	}
-	require.Equal(t, storage.ReasonNotAWriter, open(standby).Reason)
-	require.Equal(t, storage.ReasonOtherDatabase, open(migratedAnew(t)).Reason)
-	require.Equal(t, storage.ReasonOtherDatabase, open(storagetest.EmptyURL(t)).Reason)
-	nobody := open(with(t, text, "nobody_of_this_name", ""))
-	require.Equal(t, storage.ReasonWrongPassword, nobody.Reason)
-	require.Equal(t, "nobody_of_this_name", nobody.User)
+	require.Equal(t, storage.ReasonReadOnly, open(standby).Reason)
+	require.Equal(t, storage.ReasonWrongDatabase, open(newMigratedURL(t)).Reason)
+	require.Equal(t, storage.ReasonWrongDatabase, open(storagetest.EmptyURL(t)).Reason)
+	unknownUser := open(modifyURL(t, text, "no_such_user", ""))
+	require.Equal(t, storage.ReasonWrongPassword, unknownUser.Reason)
+	require.Equal(t, "no_such_user", unknownUser.User)
 }
 
-// Of several hosts in the writer's URL, a standby answers nothing: not while the
-// primary is away, and not for a connection that it would have kept.
-func TestAStandbyAmongTheWritersHostsIsPassedOver(t *testing.T) {
+// If the primary's URL lists several hosts, a standby among them serves no query. The store
+// neither falls back to the standby while the primary is down nor keeps a connection to it.
+func TestStandbyInPrimaryURLIsSkipped(t *testing.T) {
 	t.Parallel()
 	primary := storagetest.URL(t)
 	standby := storagetest.Replica(t, primary)
 	both, err := url.Parse(standby)
 	require.NoError(t, err)
-	writer, err := url.Parse(primary)
+	primaryURL, err := url.Parse(primary)
 	require.NoError(t, err)
-	both.Host += "," + writer.Host
+	both.Host += "," + primaryURL.Host
 	s := open(t, both.String()+"&target_session_attrs=read-write")
 	done, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
 	require.NoError(t, err)
 	state, err := s.Get(t.Context(), slotOf("cat", "ann"), "cat", "ann")
 	require.NoError(t, err)
-	require.Equal(t, storage.State{Reaction: storage.Like, Version: done.Version}, state, "at once, and not when it is replayed")
+	require.Equal(t, storage.State{Reaction: storage.Like, Version: done.Version}, state, "the write is visible without replica lag")
 }
 
 // R57

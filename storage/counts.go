@@ -19,46 +19,43 @@ type CounterShard struct {
 	Slot     Slot
 	Likes    int64
 	Dislikes int64
-	// Rev goes up at every update of the shard, also over a removal. It starts
-	// at the database's clock in microseconds.
+	// Rev increases with every update of the shard, even across a removal. It starts at the
+	// database's time in microseconds.
 	Rev int64
 }
 
-// Side says where counts are read. The zero value is neither.
-type Side int
+// Source selects where counts are read. The zero value means no source.
+type Source int
 
-// The sides.
+// The sources.
 const (
-	// Follower is a copy in this region that lags a little: a hot standby, or a
-	// follower read. It costs no way to another region, and is there while the
-	// writer's side is not.
-	Follower Side = iota + 1
-	// Writer is what writers see: every write that was acknowledged before the read
-	// began is in.
-	Writer
+	// Follower is a slightly stale replica in this region: a hot standby, or a follower read.
+	// It needs no cross-region round trip and works while the primary is down.
+	Follower Source = iota + 1
+	// Primary gives strong reads, which include every write acknowledged before the read began.
+	Primary
 )
 
-func (s Side) String() string {
+func (s Source) String() string {
 	switch s {
 	case Follower:
 		return "follower"
-	case Writer:
+	case Primary:
 		return "writer"
 	default:
-		return "nobody"
+		return "none"
 	}
 }
 
 // CountShards are all counter shards of one video in one snapshot.
 type CountShards struct {
 	Shards []CounterShard
-	// AsOf is a time of the database's clock: every write acknowledged before
-	// it is in.
+	// AsOf is a time on the database's clock. The shards include every write acknowledged before AsOf.
 	AsOf time.Time
 	// ProjectionLag is how much later AsOf would be with synchronous counting.
 	ProjectionLag time.Duration
-	// Side is who answered.
-	Side Side
+	// Source is where the shards were read.
+	Source Source
 	// Video is the video's state in the same snapshot.
 	Video VideoState
 	// Identity is the identity of the database that the shards belong to: see Store.Identity.
@@ -68,12 +65,12 @@ type CountShards struct {
 // SnapshotTime is the as-of of the snapshot that the shards and the video's state were read in.
 func (c CountShards) SnapshotTime() time.Time { return c.AsOf.Add(c.ProjectionLag) }
 
-// CountShards reads the counter shards of a video, and as of when they are. It
-// costs the same however many reactions there are. Where there is no follower,
-// the writer's side answers for it: see CountShards.Side. A follower that cannot
-// answer says so by a FollowerError; the caller may then ask the Writer.
-func (s *Store) CountShards(ctx context.Context, side Side, video VideoID) (CountShards, error) {
-	counts, err := s.counts(side).one(ctx, video)
+// CountShards reads the counter shards of a video and their as-of. The cost does not
+// depend on the number of reactions. If no follower is configured, it reads from the
+// primary: see CountShards.Source. If the follower is unusable, it returns a
+// FollowerError, and the caller may retry with Primary.
+func (s *Store) CountShards(ctx context.Context, source Source, video VideoID) (CountShards, error) {
+	counts, err := s.counts(source).one(ctx, video)
 	if err != nil {
 		return CountShards{}, fmt.Errorf("read counts of %q: %w", video, err)
 	}
@@ -82,92 +79,93 @@ func (s *Store) CountShards(ctx context.Context, side Side, video VideoID) (Coun
 
 // CountShardsOf reads the counter shards of many videos, each as CountShards
 // does, in one snapshot and in the order of videos, which must be distinct.
-func (s *Store) CountShardsOf(ctx context.Context, side Side, videos []VideoID) ([]CountShards, error) {
-	counts, err := s.counts(side).many(ctx, videos)
+func (s *Store) CountShardsOf(ctx context.Context, source Source, videos []VideoID) ([]CountShards, error) {
+	counts, err := s.counts(source).many(ctx, videos)
 	if err != nil {
 		return nil, fmt.Errorf("read counts of %d videos: %w", len(videos), err)
 	}
 	return counts, nil
 }
 
-// counter reads counts on one side.
-type counter interface {
+// countReader reads counts from one source.
+type countReader interface {
 	one(context.Context, VideoID) (CountShards, error)
 	many(context.Context, []VideoID) ([]CountShards, error)
 }
 
-func (s *Store) counts(side Side) counter {
-	if side == Follower && s.follower != nil {
+func (s *Store) counts(source Source) countReader {
+	if source == Follower && s.follower != nil {
 		return s.follower
 	}
-	return s.writer
+	return s.primaryCounts
 }
 
-// prepareCounts makes what reads counts on both sides, the pulse, and the watch
-// over the follower.
+// prepareCounts sets up the count readers of both sources, the heartbeat, and the
+// follower's health check.
 func (s *Store) prepareCounts(cfg Config) {
-	doubt := s.sql.dialect.doubt(cfg.MaxClockOffset)
-	s.writer = writerCounts{clock: s.clock, sum: &sum{
-		side: Writer, pool: s.reads, primary: s.primary, texts: s.sql.sums(readCounterShards, readManyCounterShards),
-		doubt: doubt, timeout: readTimeout,
+	uncertainty := s.sql.dialect.clockUncertainty(cfg.MaxClockOffset)
+	s.primaryCounts = primaryCounts{clock: s.clock, countQuery: &countQuery{
+		source: Primary, pool: s.reads, primary: s.primary, texts: s.sql.countSQL(readCounterShards, readManyCounterShards),
+		clockUncertainty: uncertainty, timeout: readTimeout,
 	}}
-	var reached floor
-	heart := newPulse(s.askPulse, s.clock, &reached, cfg)
-	s.heart, s.committer.silence, s.committer.fell = heart, heart.refusal, heart.fell
-	s.loops = append(s.loops, heart.run)
+	var bound minAsOf
+	hb := newHeartbeat(s.sendHeartbeat, s.clock, &bound, cfg)
+	s.heartbeat, s.committer.outage, s.committer.down = hb, hb.err, hb.down
+	s.loops = append(s.loops, hb.run)
 	if s.stale == nil {
 		return
 	}
-	s.follower = newFollower(cfg, sum{
-		side: Follower, pool: s.stale, primary: s.primary, texts: s.sql.sums(followCounterShards, followManyCounterShards),
-		doubt: doubt + time.Microsecond, timeout: followTimeout, // now() was rounded to microseconds
-	}, s.clock, &reached)
-	s.follower.looker = s.newLooker()
+	s.follower = newFollower(cfg, countQuery{
+		source: Follower, pool: s.stale, primary: s.primary, texts: s.sql.countSQL(followCounterShards, followManyCounterShards),
+		clockUncertainty: uncertainty + time.Microsecond, timeout: followTimeout, // now() was rounded to microseconds
+	}, s.clock, &bound)
+	s.follower.checker = s.newFollowerChecker()
 	s.loops = append(s.loops, s.follower.watch)
 }
 
-func (s *Store) newLooker() looker {
+func (s *Store) newFollowerChecker() followerChecker {
 	f := s.follower
-	if s.sql.dialect.follows {
-		return newLadderLooker(f.sum, s.probes, s.sql, s.clock, &f.asked)
+	if s.sql.dialect.followerReads {
+		return newStaleReadChecker(f.query, s.probes, s.sql, s.clock, &f.lastVideo)
 	}
-	return &standbyLooker{pool: s.stale, primary: s.primary, text: s.sql.text(followStandby), clock: s.clock, floor: f.floor, maxAge: s.MaxAge()}
+	return &standbyChecker{pool: s.stale, primary: s.primary, text: s.sql.text(followStandby), clock: s.clock, minAsOf: f.minAsOf, maxAge: s.MaxAge()}
 }
 
-// doubt is by how much the clocks of nodes may differ that give and read times.
-func (d *dialect) doubt(offset time.Duration) time.Duration {
-	if d.follows {
+// clockUncertainty returns the maximum difference between the clocks of database nodes.
+func (d *dialect) clockUncertainty(offset time.Duration) time.Duration {
+	if d.followerReads {
 		return offset
 	}
 	return 0 // one primary, one clock
 }
 
-// writerCounts reads what writers see: now() of an auto-commit statement is
-// taken before its snapshot, so every write acknowledged before it is in.
-type writerCounts struct {
-	*sum
+// primaryCounts reads counts from the primary, with now() as the as-of. An auto-commit
+// statement takes now() before its snapshot, so the snapshot includes every write
+// acknowledged before the as-of.
+type primaryCounts struct {
+	*countQuery
 	clock *Clock
 }
 
-func (w writerCounts) one(ctx context.Context, video VideoID) (CountShards, error) {
+func (w primaryCounts) one(ctx context.Context, video VideoID) (CountShards, error) {
 	ctx, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()
-	counts, err := reread(ctx, w.pool, func() (CountShards, error) { return w.sum.one(ctx, video) })
+	counts, err := retryRead(ctx, w.pool, func() (CountShards, error) { return w.countQuery.one(ctx, video) })
 	w.observe(counts)
 	return counts, unavailableOrNil(err)
 }
 
-func (w writerCounts) many(ctx context.Context, videos []VideoID) ([]CountShards, error) {
+func (w primaryCounts) many(ctx context.Context, videos []VideoID) ([]CountShards, error) {
 	ctx, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()
-	counts, err := reread(ctx, w.pool, func() ([]CountShards, error) { return w.sum.many(ctx, videos) })
+	counts, err := retryRead(ctx, w.pool, func() ([]CountShards, error) { return w.countQuery.many(ctx, videos) })
 	w.observe(counts...)
 	return counts, unavailableOrNil(err)
 }
 
-func (w writerCounts) observe(counts ...CountShards) {
+func (w primaryCounts) observe(counts ...CountShards) {
 	if len(counts) > 0 && !counts[0].AsOf.IsZero() {
-		w.clock.Observe(counts[0].SnapshotTime().Add(w.doubt))
+		w.clock.Observe(counts[0].SnapshotTime().Add(w.clockUncertainty))
 	}
 }
 
@@ -178,48 +176,48 @@ func unavailableOrNil(err error) error {
 	return unavailable(err)
 }
 
-// sumTexts are the two statements that sum counts.
-type sumTexts struct {
+// countSQL holds the statements that read the counter shards of one video and of many.
+type countSQL struct {
 	one, many string
-	// changing: the texts differ from second to second, and are not prepared.
-	changing bool
+	// unprepared is set if the SQL contains a timestamp, and so changes too often to prepare.
+	unprepared bool
 }
 
-func (c *catalog) sums(one, many statement) sumTexts {
-	return sumTexts{one: dated(c.text(one)), many: dated(c.text(many))}
+func (c *catalog) countSQL(one, many statement) countSQL {
+	return countSQL{one: withAsOf(c.text(one)), many: withAsOf(c.text(many))}
 }
 
-func (t sumTexts) arguments(args ...any) []any {
-	if t.changing {
+func (t countSQL) arguments(args ...any) []any {
+	if t.unprepared {
 		return slices.Concat([]any{pgx.QueryExecModeExec}, args)
 	}
 	return args
 }
 
-// sum reads counter shards in one statement.
-type sum struct {
-	side    Side
+// countQuery reads counter shards in one statement.
+type countQuery struct {
+	source  Source
 	pool    *pgxpool.Pool
-	texts   sumTexts
+	texts   countSQL
 	primary *primary.Tracker
-	// doubt is taken off the time that the statement says: by that much the node
-	// that gave it may be ahead of another one that acknowledged a write.
-	doubt   time.Duration
-	timeout time.Duration
+	// clockUncertainty is subtracted from the statement's timestamp. The database node that
+	// chose the timestamp may be this far ahead of a node that acknowledged a write.
+	clockUncertainty time.Duration
+	timeout          time.Duration
 }
 
 // errNoAsOf means that the follower cannot state an as-of for the current database.
-var errNoAsOf = errors.New("the server is no standby, or has replayed no heartbeat of the current primary")
+var errNoAsOf = errors.New("the server is not a standby, or has replayed no heartbeat of the current primary")
 
 // query calls add for each row, and returns the identity of the database that the rows belong to.
-func (q *sum) query(ctx context.Context, text string, videos any, columns []any, add func() error) (identity string, err error) {
+func (q *countQuery) query(ctx context.Context, text string, videos any, columns []any, add func() error) (identity string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, q.timeout)
 	defer cancel()
 	scan := func(rows pgx.Rows) error {
 		_, err := pgx.ForEachRow(rows, columns, add)
 		return err
 	}
-	if standby := q.side == Follower && q.primary != nil; standby {
+	if standby := q.source == Follower && q.primary != nil; standby {
 		identity = q.primary.Identity()
 		batch := &pgx.Batch{}
 		batch.Queue(text, videos, identity).Query(scan)
@@ -228,7 +226,7 @@ func (q *sum) query(ctx context.Context, text string, videos any, columns []any,
 	return q.primary.Query(ctx, q.pool, scan, text, q.texts.arguments(videos)...)
 }
 
-func (q *sum) one(ctx context.Context, video VideoID) (CountShards, error) {
+func (q *countQuery) one(ctx context.Context, video VideoID) (CountShards, error) {
 	var counts CountShards
 	var asOf, projected *time.Time
 	var state VideoState
@@ -243,18 +241,18 @@ func (q *sum) one(ctx context.Context, video VideoID) (CountShards, error) {
 	return counts, nil
 }
 
-func (q *sum) many(ctx context.Context, videos []VideoID) ([]CountShards, error) {
+func (q *countQuery) many(ctx context.Context, videos []VideoID) ([]CountShards, error) {
 	ids := make([]string, len(videos))
 	for i, video := range videos {
 		ids[i] = string(video)
 	}
 	counts := make([]CountShards, len(videos))
 	var asOf, projected *time.Time
-	var place int64
+	var position int64
 	var state VideoState
 	var shard shardRow
-	identity, err := q.query(ctx, q.texts.many, ids, append([]any{&asOf, &projected, &place, &state}, shard.columns()...), func() error {
-		return q.add(&counts[place-1], asOf, projected, state, shard)
+	identity, err := q.query(ctx, q.texts.many, ids, append([]any{&asOf, &projected, &position, &state}, shard.columns()...), func() error {
+		return q.add(&counts[position-1], asOf, projected, state, shard)
 	})
 	if err != nil {
 		return nil, err
@@ -265,21 +263,22 @@ func (q *sum) many(ctx context.Context, videos []VideoID) ([]CountShards, error)
 	return counts, nil
 }
 
-// add takes one row of a video. A standby may be promoted between two rows.
-func (q *sum) add(counts *CountShards, asOf, projected *time.Time, state VideoState, shard shardRow) error {
+// add adds one row to a video's counts. It checks the as-of of every row, because a
+// standby may be promoted between two rows.
+func (q *countQuery) add(counts *CountShards, asOf, projected *time.Time, state VideoState, shard shardRow) error {
 	if asOf == nil {
 		return errNoAsOf
 	}
 	if projected != nil {
 		counts.ProjectionLag = max(0, asOf.Sub(*projected))
 	}
-	counts.Side, counts.AsOf, counts.Video = q.side, asOf.Add(-q.doubt-counts.ProjectionLag), state
+	counts.Source, counts.AsOf, counts.Video = q.source, asOf.Add(-q.clockUncertainty-counts.ProjectionLag), state
 	counts.Shards = shard.appendTo(counts.Shards)
 	return nil
 }
 
-// shardRow takes one row of a video's counter shards; all are nil for a
-// video without any.
+// shardRow is the scan target for one counter shard. All fields are nil for a video
+// without shards.
 type shardRow struct{ slot, likes, dislikes, rev *int64 }
 
 func (c *shardRow) columns() []any { return []any{&c.slot, &c.likes, &c.dislikes, &c.rev} }

@@ -45,38 +45,38 @@ func (d *dialect) in(schema ddl.SchemaName) *dialect {
 	return &qualified
 }
 
-// role is what a pool of connections is for. Each has session settings of its
-// own, and no more rights than it needs.
+// role is the purpose of a connection pool. Each role has its own session settings and
+// only the privileges that it needs.
 type role string
 
 const (
-	roleWrite role = "likewise-write"
-	roleRead  role = "likewise-read"  // strong reads, on the writer's side
-	roleStale role = "likewise-stale" // follower reads
-	roleProbe role = "likewise-probe" // finds out as of when follower reads are answered; on CockroachDB
-	roleAdmin role = "likewise-admin" // what operators ask for, and checks
-	rolePulse role = "likewise-pulse" // the heartbeat, which nothing else may hold up
+	roleWrite     role = "likewise-write"
+	roleRead      role = "likewise-read"      // strong reads on the primary
+	roleStale     role = "likewise-stale"     // follower reads
+	roleProbe     role = "likewise-probe"     // finds a timestamp for follower reads; CockroachDB only
+	roleAdmin     role = "likewise-admin"     // operator commands and checks
+	roleHeartbeat role = "likewise-heartbeat" // the heartbeat, which other queries must not delay
 )
 
-// roles are those that a Store has connections of.
+// roles returns the roles for which a Store has connections.
 func (d *dialect) roles() []role {
-	all := []role{roleWrite, roleRead, roleStale, roleAdmin, rolePulse}
-	if d.follows {
+	all := []role{roleWrite, roleRead, roleStale, roleAdmin, roleHeartbeat}
+	if d.followerReads {
 		all = append(all, roleProbe)
 	}
 	return all
 }
 
-// The limits of sessions. The first two free the slots of a node that stopped or
-// vanished between the two round trips; a healthy node takes a millisecond there.
+// Session timeouts. The first two free the slots of a node that stops or disappears
+// between a transaction's two round trips. For a healthy node that gap is a millisecond.
 const (
 	idleInTransactionTimeout = 2 * time.Second
 	lockTimeout              = 3 * time.Second
 	statementTimeout         = 4 * time.Second
-	staleTimeout             = time.Second // who waits longer for a copy had better ask elsewhere
+	staleTimeout             = time.Second // follower reads; after this long the caller should try the primary
 )
 
-// limitsOf are what bounds a role's sessions on either database, and its name.
+// limitsOf returns a role's timeouts and other session settings common to both databases.
 func limitsOf(r role) map[string]string {
 	limits := map[string]string{
 		"application_name":  string(r),
@@ -94,13 +94,13 @@ func limitsOf(r role) map[string]string {
 // reads reports whether a role only reads.
 func (r role) reads() bool { return r == roleRead || r == roleStale || r == roleProbe }
 
-// The ends of a transaction are the same on both.
+// The statements that end a transaction, on both databases.
 const (
 	commitSQL   = "COMMIT"
 	rollbackSQL = "ROLLBACK"
 )
 
-// queryer asks the database one thing.
+// queryer runs a single-row query.
 type queryer interface {
 	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
@@ -111,14 +111,14 @@ func (r role) statementTimeout() time.Duration {
 		return staleTimeout
 	case roleProbe:
 		return probeTimeout
-	case rolePulse:
-		return pulseTimeout
+	case roleHeartbeat:
+		return heartbeatTimeout
 	default:
 		return statementTimeout
 	}
 }
 
-// dialect is what differs between the two databases.
+// dialect holds the differences between the two databases.
 type dialect struct {
 	name Dialect
 	// schema holds the tables. Every statement names it.
@@ -127,76 +127,76 @@ type dialect struct {
 	begin string
 	// beginSnapshot opens a read-only transaction with one snapshot.
 	beginSnapshot string
-	// clock is sent behind COMMIT in the same pipeline: a count whose as-of is
-	// later than this clock includes the transaction. scanClock reads its answer.
+	// clock is the query that follows COMMIT in the same pipeline and returns a time. A count
+	// with a later as-of includes the transaction. scanClock parses the result.
 	clock     string
 	scanClock func(pgx.Row) (time.Time, error)
 	// now reads the time of the database.
 	now string
-	// unbounded is for one transaction that reads whole tables: it lifts the
-	// limit on a statement's time, and lets plans scan.
+	// unbounded lets one transaction read whole tables. It disables the statement timeout and
+	// allows table scans.
 	unbounded string
-	// lookup is the hint that makes a join look-ups by key.
+	// lookup is the hint that forces a lookup join.
 	lookup string
-	// followAt stands behind AS OF SYSTEM TIME in follower reads.
+	// followAt is the expression after AS OF SYSTEM TIME in follower reads.
 	followAt string
-	// oneSlot: a write transaction holds one slot, whose rows lie in one region.
+	// oneSlot limits a write transaction to one slot, so that its rows are in one region.
 	oneSlot bool
-	// gateways: the hosts of a URL are alike, and any of them will do.
+	// gateways means that the hosts of a URL are interchangeable.
 	gateways bool
-	// follows: every gateway answers follower reads, with no address of its own.
-	follows bool
+	// followerReads means that every gateway serves follower reads, so they need no separate URL.
+	followerReads bool
 	// workers is how many transactions of a node are in flight by default.
 	workers int
-	// lockHold is for how many times the time to its answer a transaction holds
-	// its locks.
+	// lockHold is how long a transaction holds its locks, as a multiple of its latency.
 	lockHold int64
-	// barrierSlots is how many heads a barrier holds at once, in one transaction;
-	// barrierConns is how many such transactions run beside each other.
+	// A barrier waits for in-flight writes by locking and releasing the slots' heads.
+	// barrierSlots is how many heads it locks in one transaction, and barrierConns is how many
+	// such transactions run concurrently.
 	barrierSlots, barrierConns int
-	// locksCanGo: a lock that nothing was written under may be lost while its
-	// transaction lives, so that who must come after a transaction writes.
-	locksCanGo bool
-	// batchLimit asks how many sets a transaction may hold without its statements
-	// waiting for each other, and what raises that; "" where it is plenty. nil:
-	// there is no such limit.
+	// mayLoseLocks means that an open transaction can lose its lock on a row that it has not
+	// written. To be ordered after that transaction, another one must write the row.
+	mayLoseLocks bool
+	// batchLimit returns how many writes a transaction can hold before its statements stop
+	// being pipelined. advice says how to raise the limit, and is empty if the limit is high
+	// enough. batchLimit is nil if the database has no such limit.
 	batchLimit func(context.Context, queryer) (limit int, advice string)
 	// maxAge is how old counts may be by default.
 	maxAge time.Duration
 	// settings are the session settings of a role's connections.
 	settings func(role) map[string]string
-	// metAnother lists the SQLSTATEs that a repeatable statement of the schema can
-	// meet when several processes run it at once.
-	metAnother func(state string) bool
+	// isConcurrentDDL reports whether an idempotent DDL statement can fail with this SQLSTATE
+	// because several processes run it concurrently.
+	isConcurrentDDL func(state string) bool
 }
 
-// followerURL is where follower reads go; "" is nowhere.
+// followerURL returns the URL for follower reads, or "" if there is no follower.
 func (d *dialect) followerURL(cfg Config) string {
-	if cfg.ReplicaURL == "" && d.follows {
+	if cfg.ReplicaURL == "" && d.followerReads {
 		return cfg.ReadURL
 	}
 	return cfg.ReplicaURL
 }
 
-// probeURL is where follower reads are probed; "" is nowhere.
+// probeURL returns the URL for probing follower reads, or "" if the dialect needs no probes.
 func (d *dialect) probeURL(cfg Config) string {
-	if !d.follows {
+	if !d.followerReads {
 		return ""
 	}
 	return d.followerURL(cfg)
 }
 
-// owns reports whether a file belongs to the dialect, and its name without the
-// dialect's: "follow_counter_shards.cockroach" is one's, "lock_heads" is both's.
+// owns returns a file's name without the dialect suffix, and whether the dialect uses the
+// file. Only CockroachDB uses "follow_counter_shards.cockroach"; both use "lock_heads".
 func (d *dialect) owns(file string) (name string, ours bool) {
 	name, of, specific := strings.Cut(file, ".")
 	return name, !specific || of == string(d.name)
 }
 
-// detectSQL is understood by both.
+// detectSQL works on both databases.
 const detectSQL = "SELECT version()"
 
-// detect asks a server what it is.
+// detect returns the server's dialect.
 func detect(ctx context.Context, conn *pgx.Conn) (*dialect, error) {
 	var version string
 	if err := conn.QueryRow(ctx, detectSQL).Scan(&version); err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// What is true of CockroachDB and otherwise on PostgreSQL stands in this file
-// and in the files that end in .cockroach.sql, and nowhere else.
+// cockroachDB returns the CockroachDB dialect. Everything specific to CockroachDB belongs
+// in this file or in the *.cockroach.sql files.
 func cockroachDB() *dialect {
 	return &dialect{
 		name:          CockroachDB,
@@ -27,20 +27,20 @@ func cockroachDB() *dialect {
 		followAt:      "follower_read_timestamp()",
 		oneSlot:       true,
 		gateways:      true,
-		follows:       true,
+		followerReads: true,
 		workers:       32,
-		// A commit is answered after one quorum; its locks go after the second, which
-		// makes it explicit.
+		// COMMIT returns after one consensus round. The locks are released after a second round,
+		// which makes the commit explicit.
 		lockHold:     2,
 		barrierSlots: 1,
-		// On paper a head of another continent takes 0.8 s, and 256 heads of three
-		// regions 113 s together: a barrier is to end within a caller's 5 s.
-		barrierConns: 64,
-		locksCanGo:   true,
-		batchLimit:   pipelinedSets,
-		maxAge:       6 * time.Second,
-		settings:     cockroachSettings,
-		metAnother:   cockroachMetAnother,
+		// Locking a head on another continent takes an estimated 0.8 s, so 256 heads in three
+		// regions take 113 s in sequence. A barrier must finish within the caller's 5 s.
+		barrierConns:    64,
+		mayLoseLocks:    true,
+		batchLimit:      pipelinedWrites,
+		maxAge:          6 * time.Second,
+		settings:        cockroachSettings,
+		isConcurrentDDL: cockroachConcurrentDDL,
 	}
 }
 
@@ -58,14 +58,14 @@ func parseHLC(text string) (time.Time, error) {
 	wall, _, _ := strings.Cut(text, ".")
 	nanos, ok := new(big.Int).SetString(wall, 10)
 	if !ok || !nanos.IsInt64() {
-		return time.Time{}, fmt.Errorf("%q is no hybrid logical time", text)
+		return time.Time{}, fmt.Errorf("%q is not a hybrid logical time", text)
 	}
 	t := time.Unix(0, nanos.Int64()).UTC()
 	return t.Truncate(time.Microsecond).Add(time.Microsecond), nil
 }
 
-// customPlans is a plan_cache_mode: with its values a plan knows in which region
-// a slot's rows lie.
+// customPlans is the plan_cache_mode that plans with the parameter values. The planner
+// needs them to derive a slot's region.
 const customPlans = "force_custom_plan"
 
 func cockroachSettings(r role) map[string]string {
@@ -77,8 +77,8 @@ func cockroachSettings(r role) map[string]string {
 	return settings
 }
 
-// cockroachMetAnother lists what schema changes of several processes can meet.
-func cockroachMetAnother(state string) bool {
+// cockroachConcurrentDDL reports whether concurrent schema changes can cause this SQLSTATE.
+func cockroachConcurrentDDL(state string) bool {
 	switch state {
 	case "40001", "40003", "42P07", "42710", "23505":
 		return true
@@ -87,27 +87,27 @@ func cockroachMetAnother(state string) bool {
 	}
 }
 
-// CockroachDB replicates the writes of a statement while the next one runs, but
-// only if they are few; a statement with more waits for its own quorum.
+// CockroachDB replicates a statement's key-value pairs while the next statement runs, up
+// to a limit. A statement with more pairs waits for its own quorum.
 const (
 	pipelinedByDefault = 128  // key-value pairs of one statement
-	pipelinedWanted    = 2048 // as many as 512 sets have
-	pairsOfASet        = 4    // its row, and entries of the secondary indexes that go and come
+	pipelinedTarget    = 2048 // enough for 512 writes
+	pairsPerWrite      = 4    // the row, and the deleted and inserted secondary index entries
 
-	pipelineSetting      = "kv.transaction.write_pipelining.max_batch_size"
-	pipelineSettingOfOld = "kv.transaction.write_pipelining_max_batch_size"
-	// pipelineAdvice is for an operator, in the system tenant.
+	pipelineSetting       = "kv.transaction.write_pipelining.max_batch_size"
+	legacyPipelineSetting = "kv.transaction.write_pipelining_max_batch_size"
+	// pipelineAdvice is the statement that an operator should run in the system tenant.
 	pipelineAdvice = "SET CLUSTER SETTING " + pipelineSetting + " = 2048"
 
 	showClusterSetting = "SHOW CLUSTER SETTING "
 )
 
-// pipelinedSets reads the limit, by its name and by that of older releases. Who
-// may not read it assumes the default.
-func pipelinedSets(ctx context.Context, db queryer) (limit int, advice string) {
+// pipelinedWrites derives the batch limit from the cluster setting, under its current or
+// its legacy name. It assumes the default if the user may not read the setting.
+func pipelinedWrites(ctx context.Context, db queryer) (limit int, advice string) {
 	pairs := int64(pipelinedByDefault)
-	for _, name := range []string{pipelineSetting, pipelineSettingOfOld} {
-		var text string // whatever type it is sent as
+	for _, name := range []string{pipelineSetting, legacyPipelineSetting} {
+		var text string // a string accepts any column type
 		if err := db.QueryRow(ctx, showClusterSetting+name, pgx.QueryExecModeSimpleProtocol).Scan(&text); err != nil {
 			continue
 		}
@@ -119,8 +119,8 @@ func pipelinedSets(ctx context.Context, db queryer) (limit int, advice string) {
 	switch {
 	case pairs == 0: // no limit
 		return math.MaxInt, ""
-	case pairs < pipelinedWanted:
+	case pairs < pipelinedTarget:
 		advice = pipelineAdvice
 	}
-	return int(max(pairs/pairsOfASet, 1)), advice
+	return int(max(pairs/pairsPerWrite, 1)), advice
 }

@@ -14,55 +14,54 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// answers gives one text for each query that holds a word, and an error for the
-// others.
-type answers map[string]string
+// fakeQuerier maps the suffix of a query to the query's result. All other queries fail.
+type fakeQuerier map[string]string
 
-func (a answers) QueryRow(_ context.Context, sql string, _ ...any) pgx.Row {
-	for word, text := range a {
-		if strings.HasSuffix(sql, word) {
-			return answer{text: text}
+func (a fakeQuerier) QueryRow(_ context.Context, sql string, _ ...any) pgx.Row {
+	for suffix, text := range a {
+		if strings.HasSuffix(sql, suffix) {
+			return fakeRow{text: text}
 		}
 	}
-	return answer{err: &pgconn.PgError{Code: "42501"}}
+	return fakeRow{err: &pgconn.PgError{Code: "42501"}}
 }
 
-type answer struct {
+type fakeRow struct {
 	text string
 	err  error
 }
 
-func (a answer) Scan(into ...any) error {
+func (a fakeRow) Scan(into ...any) error {
 	*into[0].(*string) = a.text //nolint:forcetypeassert // one column of text is read
 	return a.err
 }
 
-func TestBatchesKeepToWhatCockroachDBPipelines(t *testing.T) {
+func TestBatchLimitFollowsCockroachPipelineSetting(t *testing.T) {
 	t.Parallel()
 	const older = "kv.transaction.write_pipelining_max_batch_size"
 	for name, c := range map[string]struct {
-		db     answers
+		db     fakeQuerier
 		limit  int
 		advice string
 	}{
-		"the default":                   {answers{pipelineSetting: "128"}, 32, pipelineAdvice},
-		"an older release":              {answers{older: "256"}, 64, pipelineAdvice},
-		"the newer name goes first":     {answers{pipelineSetting: "4096", older: "128"}, 1024, ""},
-		"raised as advised":             {answers{pipelineSetting: "2048"}, 512, ""},
-		"no limit":                      {answers{pipelineSetting: "0"}, math.MaxInt, ""},
-		"very little":                   {answers{pipelineSetting: "3"}, 1, pipelineAdvice},
-		"not to be read":                {answers{}, 32, pipelineAdvice},
-		"an answer that nobody expects": {answers{pipelineSetting: "plenty"}, 32, pipelineAdvice},
+		"the default":                     {fakeQuerier{pipelineSetting: "128"}, 32, pipelineAdvice},
+		"an older release":                {fakeQuerier{older: "256"}, 64, pipelineAdvice},
+		"the newer name takes precedence": {fakeQuerier{pipelineSetting: "4096", older: "128"}, 1024, ""},
+		"raised as advised":               {fakeQuerier{pipelineSetting: "2048"}, 512, ""},
+		"no limit":                        {fakeQuerier{pipelineSetting: "0"}, math.MaxInt, ""},
+		"a very small limit":              {fakeQuerier{pipelineSetting: "3"}, 1, pipelineAdvice},
+		"an unreadable setting":           {fakeQuerier{}, 32, pipelineAdvice},
+		"an unparsable value":             {fakeQuerier{pipelineSetting: "plenty"}, 32, pipelineAdvice},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			limit, advice := pipelinedSets(t.Context(), c.db)
+			limit, advice := pipelinedWrites(t.Context(), c.db)
 			require.Equal(t, c.limit, limit)
 			require.Equal(t, c.advice, advice)
 		})
 	}
 	require.Equal(t, 512, CommitterConfig{}.withDefaults().BatchLimit)
-	require.Equal(t, pipelinedWanted/pairsOfASet, CommitterConfig{}.withDefaults().BatchLimit, "what is advised suits the default")
+	require.Equal(t, pipelinedTarget/pairsPerWrite, CommitterConfig{}.withDefaults().BatchLimit, "the advised setting fits the default batch limit")
 }
 
 func TestHybridLogicalTimesAreRoundedUp(t *testing.T) {
@@ -76,21 +75,20 @@ func TestHybridLogicalTimesAreRoundedUp(t *testing.T) {
 		"1700000000000001000.0000000000": at(1700000000000002),
 		"1700000000000000000":            at(1700000000000001),
 	} {
-		got, err := scanCommitTimestamp(answer{text: text})
+		got, err := scanCommitTimestamp(fakeRow{text: text})
 		require.NoError(t, err)
 		require.Equal(t, want, got, text)
 	}
 	for _, text := range []string{"", "now", ".5", "170000000000000000000000000.0", "2026-11-30 10:15:07+00:00"} {
-		_, err := scanCommitTimestamp(answer{text: text})
+		_, err := scanCommitTimestamp(fakeRow{text: text})
 		require.Error(t, err, text)
 	}
 	lost := errors.New("the connection broke")
-	_, err := scanCommitTimestamp(answer{err: lost})
+	_, err := scanCommitTimestamp(fakeRow{err: lost})
 	require.ErrorIs(t, err, lost)
 }
 
-// Sessions are bounded and have no more rights than their pool needs, on both
-// databases.
+// On both databases, sessions have timeouts and only the rights that their pool needs.
 func TestSessionSettings(t *testing.T) { // R57
 	t.Parallel()
 	for _, d := range []*dialect{postgreSQL(), cockroachDB()} {
@@ -106,7 +104,7 @@ func TestSessionSettings(t *testing.T) { // R57
 				require.Equal(t, !reads, settings["lock_timeout"] != "", r)
 			}
 			require.Equal(t, "1000", d.settings(roleStale)["statement_timeout"])
-			require.Equal(t, d.follows, slices.Contains(d.roles(), roleProbe))
+			require.Equal(t, d.followerReads, slices.Contains(d.roles(), roleProbe))
 		})
 	}
 	require.Equal(t, "force_custom_plan", cockroachDB().settings(roleWrite)["plan_cache_mode"], "a plan must know its slot to know its region")
@@ -115,20 +113,20 @@ func TestSessionSettings(t *testing.T) { // R57
 func TestFollowerURL(t *testing.T) {
 	t.Parallel()
 	cfg := Config{URL: "write", ReadURL: "read"}
-	require.Empty(t, postgreSQL().followerURL(cfg), "a primary is no follower")
-	require.Equal(t, "read", cockroachDB().followerURL(cfg), "every gateway is")
+	require.Empty(t, postgreSQL().followerURL(cfg), "a primary is not a follower")
+	require.Equal(t, "read", cockroachDB().followerURL(cfg), "every gateway serves follower reads")
 	cfg.ReplicaURL = "stale"
 	require.Equal(t, "stale", postgreSQL().followerURL(cfg))
 	require.Equal(t, "stale", cockroachDB().followerURL(cfg))
 }
 
-func TestWhatSchemaChangesMeet(t *testing.T) {
+func TestCockroachConcurrentDDLStates(t *testing.T) {
 	t.Parallel()
 	for state, want := range map[string]bool{
 		"40001": true, "40003": true, "42P07": true, "42710": true, "23505": true,
 		"42501": false, "42601": false, "XX000": false,
 	} {
-		require.Equal(t, want, cockroachMetAnother(state), state)
+		require.Equal(t, want, cockroachConcurrentDDL(state), state)
 	}
 }
 

@@ -6,14 +6,13 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// What is true of PostgreSQL and otherwise on CockroachDB stands in this file
-// and in the files that end in .postgres.sql, and nowhere else.
+// postgreSQL returns the PostgreSQL dialect. Everything specific to PostgreSQL belongs in
+// this file or in the *.postgres.sql files.
 func postgreSQL() *dialect {
 	return &dialect{
 		name: PostgreSQL,
-		// READ COMMITTED is enough, since the heads, locked first, put the
-		// transactions of a slot in order; and every statement after the lock sees
-		// what was committed before it.
+		// READ COMMITTED is enough. A transaction first locks its slots' heads, which serializes
+		// the transactions of a slot. Every statement after the lock sees all earlier commits.
 		begin:         "BEGIN ISOLATION LEVEL READ COMMITTED",
 		beginSnapshot: "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY",
 		clock:         "SELECT clock_timestamp()",
@@ -24,12 +23,12 @@ func postgreSQL() *dialect {
 		('enable_mergejoin', 'on'), ('enable_material', 'on'), ('plan_cache_mode', 'force_custom_plan')) AS settings (name, value)`,
 		workers:  1,
 		lockHold: 1,
-		// Few heads at once, because the writes of all of them wait for the busiest.
-		barrierSlots: 16,
-		barrierConns: 1,
-		maxAge:       2 * time.Second,
-		settings:     postgresSettings,
-		metAnother:   postgresMetAnother,
+		// Lock few heads at once: writes to all these slots wait for the busiest slot.
+		barrierSlots:    16,
+		barrierConns:    1,
+		maxAge:          2 * time.Second,
+		settings:        postgresSettings,
+		isConcurrentDDL: postgresConcurrentDDL,
 	}
 }
 
@@ -47,14 +46,14 @@ func (s scope) Identity() string {
 
 func scanTimestamp(row pgx.Row) (t time.Time, err error) { return t, row.Scan(&t) }
 
-// tcpUserTimeout is after how long a database gives up a node that takes nothing.
+// tcpUserTimeout is how long sent data may stay unacknowledged before the connection is closed.
 const tcpUserTimeout = 3 * time.Second
 
 func postgresSettings(r role) map[string]string {
 	if r == roleWrite && !guardSessionLimits {
 		return map[string]string{"application_name": string(r)}
 	}
-	settings := liveness(lookUps(limitsOf(r)))
+	settings := withKeepAlive(withIndexLookups(limitsOf(r)))
 	if r == roleAdmin {
 		settings["row_security"] = "off" // a policy that hides rows must fail a recount, not lower it
 	}
@@ -64,16 +63,15 @@ func postgresSettings(r role) map[string]string {
 	return settings
 }
 
-// headTimeout is for how long a batch waits for the heads of its slots, which others
-// have who hold up no head of theirs for longer than a commit. It is longer than the
-// server takes to look for a deadlock (deadlock_timeout, 1 s), or that would not be told
-// from a lock which is held.
+// headTimeout is how long a batch waits to lock its slots' heads. Other transactions
+// normally hold a head for one commit only. The timeout exceeds deadlock_timeout (1 s);
+// otherwise a deadlock would be reported as a lock timeout.
 const headTimeout = 1500 * time.Millisecond
 
-// liveness makes the database notice within 3 s that a node's machine or link
-// is gone, also where it waits in the middle of a pipeline: there no limit on
-// idle transactions runs.
-func liveness(settings map[string]string) map[string]string {
+// withKeepAlive adds settings with which the database detects a dead node or link within 3
+// s. They also work in the middle of a pipeline, where the idle transaction timeout does
+// not apply.
+func withKeepAlive(settings map[string]string) map[string]string {
 	settings["tcp_user_timeout"] = milliseconds(tcpUserTimeout)
 	settings["tcp_keepalives_idle"] = "1"
 	settings["tcp_keepalives_interval"] = "1"
@@ -81,12 +79,11 @@ func liveness(settings map[string]string) map[string]string {
 	return settings
 }
 
-// lookUps makes look-ups by key stay look-ups while tables are small or
-// statistics are missing: no plan may turn them into scans or hash joins, nor
-// read a whole index once and keep it for all keys. Every statement of the
-// request path looks up by key, so one plan serves all values; it lives until
-// the table is analyzed again, however much the table grows before that.
-func lookUps(settings map[string]string) map[string]string {
+// withIndexLookups adds settings that force index lookups, even if tables are small or
+// statistics are missing. They disable scans, hash joins, and materializing a whole index.
+// Every statement on the request path looks up by key, so one generic plan serves all
+// values. That plan stays cached until the next ANALYZE, however much the table grows.
+func withIndexLookups(settings map[string]string) map[string]string {
 	settings["enable_seqscan"] = "off"
 	settings["enable_bitmapscan"] = "off"
 	settings["enable_hashjoin"] = "off"
@@ -97,9 +94,10 @@ func lookUps(settings map[string]string) map[string]string {
 	return settings
 }
 
-// postgresMetAnother lists what several first starts at once can meet although
-// every statement is repeatable: PostgreSQL checks IF NOT EXISTS before it locks.
-func postgresMetAnother(state string) bool {
+// postgresConcurrentDDL reports whether concurrent schema creation can cause this
+// SQLSTATE. Even idempotent statements can fail, because PostgreSQL checks IF NOT EXISTS
+// before it locks.
+func postgresConcurrentDDL(state string) bool {
 	switch state {
 	case "23505", // unique_violation in the catalog
 		"42P06", // duplicate_schema

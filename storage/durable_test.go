@@ -11,17 +11,18 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// A database may have been told to acknowledge what it has not written yet.
-func TestCommitsWaitForTheDiskWhateverTheDatabaseWasTold(t *testing.T) {
+// An operator may configure a database to acknowledge commits before they are on disk. Write
+// sessions override that setting, but keep a stricter one.
+func TestWriteSessionsForceSynchronousCommit(t *testing.T) {
 	t.Parallel()
-	for told, want := range map[string]string{"off": "on", "remote_apply": "remote_apply"} {
-		t.Run(told, func(t *testing.T) {
+	for configured, want := range map[string]string{"off": "on", "remote_apply": "remote_apply"} {
+		t.Run(configured, func(t *testing.T) {
 			t.Parallel()
 			url := storagetest.URL(t)
 			conn, err := pgx.Connect(t.Context(), url)
 			require.NoError(t, err)
 			defer func() { require.NoError(t, conn.Close(context.WithoutCancel(t.Context()))) }()
-			_, err = conn.Exec(t.Context(), "ALTER DATABASE "+pgx.Identifier{conn.Config().Database}.Sanitize()+" SET synchronous_commit = "+told)
+			_, err = conn.Exec(t.Context(), "ALTER DATABASE "+pgx.Identifier{conn.Config().Database}.Sanitize()+" SET synchronous_commit = "+configured)
 			require.NoError(t, err)
 			got, err := storage.WriteSetting(t.Context(), open(t, url), "synchronous_commit")
 			require.NoError(t, err)

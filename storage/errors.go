@@ -6,22 +6,21 @@ import (
 	"time"
 )
 
-// ErrOutcomeUnknown means that the write may or may not have been applied.
-// Repeating it with the same idempotency key has one effect; without a key, or
-// with another one, it may overtake a later write of the same user.
+// ErrOutcomeUnknown means that the write may or may not have been applied. A retry with the
+// same idempotency key takes effect only once. A retry without that key may overwrite a
+// later write of the same user.
 var ErrOutcomeUnknown = errors.New("outcome unknown")
 
-// ErrStaleMap means that the database does not hold the slots that were asked
-// for. Nothing was applied.
+// ErrStaleMap means that the database does not hold the requested slots. Nothing was applied.
 var ErrStaleMap = errors.New("stale map: the database does not hold these slots")
 
 // ErrClosing means that the committer is draining. Nothing was applied.
 var ErrClosing = errors.New("committer is closing")
 
-// OverloadedError means that the Set was refused before anything was tried: the
-// queue is full, it would have waited too long, or the deadline cannot be met.
+// OverloadedError means that admission control rejected the write before any attempt: the
+// queue is full, the wait would be too long, or the deadline cannot be met.
 type OverloadedError struct {
-	// RetryAfter is when it is worth coming back.
+	// RetryAfter is how long the client should wait before it retries.
 	RetryAfter time.Duration
 }
 
@@ -29,7 +28,7 @@ func (e *OverloadedError) Error() string {
 	return fmt.Sprintf("overloaded: retry after %s", e.RetryAfter)
 }
 
-// UnavailableError means that the database could not do it within the
+// UnavailableError means that the database could not complete the operation before the
 // deadline. Nothing was applied.
 type UnavailableError struct {
 	RetryAfter time.Duration
@@ -40,14 +39,14 @@ type UnavailableError struct {
 func (e *UnavailableError) Error() string { return fmt.Sprintf("database unavailable: %v", e.Cause) }
 func (e *UnavailableError) Unwrap() error { return e.Cause }
 
-// VersionMismatchError refuses a conditional Set. Nothing was applied.
+// VersionMismatchError refuses a conditional write. Nothing was applied.
 type VersionMismatchError struct{ Current State }
 
 func (e *VersionMismatchError) Error() string {
 	return fmt.Sprintf("version is %d (%s)", e.Current.Version, e.Current.Reaction)
 }
 
-// VideoStateError refuses a Set on a video that takes no reactions.
+// VideoStateError refuses a write to a video that accepts no reactions.
 type VideoStateError struct{ State VideoState }
 
 func (e *VideoStateError) Error() string { return fmt.Sprintf("video is in state %d", e.State) }

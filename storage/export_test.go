@@ -7,15 +7,15 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// WriteSetting is a setting of a session in which writes commit.
+// WriteSetting returns the value of a setting in a session of the write pool.
 func WriteSetting(ctx context.Context, s *Store, name string) (value string, err error) {
 	return value, s.writes.QueryRow(ctx, "SELECT current_setting($1)", name).Scan(&value)
 }
 
-// Connections is how many a Store can have open at once.
+// Connections returns the maximum number of connections that a Store opens.
 func Connections(s *Store) int {
 	sum := 0
-	for _, pool := range []*pgxpool.Pool{s.writes, s.reads, s.stale, s.admin, s.sweeps, s.pulse, s.probes} {
+	for _, pool := range []*pgxpool.Pool{s.writes, s.reads, s.stale, s.admin, s.sweeps, s.heartbeatPool, s.probes} {
 		if pool != nil {
 			sum += int(pool.Config().MaxConns)
 		}
@@ -23,11 +23,11 @@ func Connections(s *Store) int {
 	return sum
 }
 
-// KeepCold makes no video hot: all are counted in their cold slots. It must be
-// called before the Store is used.
+// KeepCold disables hot-video detection, so every video is counted in its cold slot. It must
+// be called before the Store is used.
 func KeepCold(s *Store) {
-	if a, ok := s.committer.tx.(*attempter); ok {
-		a.heat.hotFrom = math.Inf(1)
+	if a, ok := s.committer.tx.(*txnRunner); ok {
+		a.detector.threshold = math.Inf(1)
 	}
 }
 
@@ -44,5 +44,5 @@ func Statements() (map[string]string, error) {
 func WriteSettings() map[string]string { return postgreSQL().settings(roleWrite) }
 func ReadSettings() map[string]string  { return postgreSQL().settings(roleRead) }
 
-// UnboundedSQL begins a transaction that may scan.
+// UnboundedSQL returns the SQL that begins a transaction in which table scans are allowed.
 func UnboundedSQL() string { return postgreSQL().unbounded }

@@ -1,7 +1,6 @@
 package storage
 
-// SlotColumns are the tables by row that plans move, and their columns with the
-// slot.
+// SlotColumns maps each REGIONAL BY ROW table that a topology plan moves to its slot column.
 func SlotColumns() map[string]string {
 	columns := map[string]string{}
 	for _, t := range slotColumns() {
@@ -12,5 +11,5 @@ func SlotColumns() map[string]string {
 
 // IsChangeOf reports whether a job with this description changes the database.
 func IsChangeOf(database, description string) bool {
-	return schemaChange{Description: description}.isOf(database)
+	return schemaChange{Description: description}.affects(database)
 }

@@ -14,9 +14,9 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// ownServer is a PostgreSQL server of one test, with a database that holds the
-// schema.
-func ownServer(t *testing.T) (*postgres.Server, string) {
+// dedicatedServer starts a PostgreSQL server for one test. It also returns the URL of a
+// migrated database on that server.
+func dedicatedServer(t *testing.T) (*postgres.Server, string) {
 	t.Helper()
 	storagetest.NeedsPostgreSQL(t, "it stops, promotes and configures the server")
 	o := postgres.FromEnvironment()
@@ -25,15 +25,15 @@ func ownServer(t *testing.T) (*postgres.Server, string) {
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, server.Close(context.WithoutCancel(t.Context()))) })
 	require.NoError(t, server.CreateDatabase(t.Context(), "likewise"))
-	here := server.URL("likewise")
-	s, err := storage.Open(t.Context(), storage.Config{URL: here})
+	primaryURL := server.URL("likewise")
+	s, err := storage.Open(t.Context(), storage.Config{URL: primaryURL})
 	require.NoError(t, err)
 	defer s.Close()
 	require.NoError(t, s.Migrate(t.Context(), storagetest.Regions()))
-	return server, here
+	return server, primaryURL
 }
 
-// setWithin is a Set under a deadline.
+// setWithin writes the user's like of "cat" with a timeout.
 func setWithin(t *testing.T, s *storage.Store, user storage.UserID, limit time.Duration) error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
@@ -42,53 +42,53 @@ func setWithin(t *testing.T, s *storage.Store, user storage.UserID, limit time.D
 	return err
 }
 
-// Acknowledged means that a standby has it, where the operator asks for that.
-func TestACommitThatNoStandbyHasIsNotAcknowledged(t *testing.T) {
+// With synchronous replication, a write is acknowledged only after a standby has it.
+func TestUnreplicatedCommitIsNotAcknowledged(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, unreplicated(t))
 }
 
-// unreplicated has a commit wait for a standby that is not there, until somebody
-// ends the wait: the database calls that a success, with a warning.
+// unreplicated makes a commit wait for a missing standby, and then cancels the wait.
+// PostgreSQL reports such a commit as a success, with a warning.
 func unreplicated(t *testing.T) []string {
-	server, here := ownServer(t)
-	s := storagetest.Open(t, here, oneWorker, func(c *storage.Config) { c.Committer.RequestTimeout = time.Minute })
+	server, primaryURL := dedicatedServer(t)
+	s := storagetest.Open(t, primaryURL, oneWorker, func(c *storage.Config) { c.Committer.RequestTimeout = time.Minute })
 	require.NoError(t, setWithin(t, s, "ann", 10*time.Second))
-	require.NoError(t, server.Set(t.Context(), "synchronous_standby_names", "ANY 1 (nobody)"))
+	require.NoError(t, server.Set(t.Context(), "synchronous_standby_names", "ANY 1 (missing)"))
 	var f findings
 	ended := make(chan error, 1)
 	go func() { ended <- setWithin(t, s, "bob", time.Minute) }()
-	until(t, func() bool { return count(t, here, endWaits) > 0 }, "a commit waits for a standby")
+	until(t, func() bool { return count(t, primaryURL, cancelReplicationWaits) > 0 }, "a commit waits for a standby")
 	select {
 	case err := <-ended:
 		f.add("bob was told: %v", err)
 		ended <- err
-	case <-time.After(2 * time.Second): // what the warned commit would take is over
+	case <-time.After(2 * time.Second): // long enough for a wrong acknowledgement to arrive
 	}
 	require.NoError(t, server.Reset(t.Context(), "synchronous_standby_names"))
-	require.NoError(t, <-ended, "the look-up waits until all is well")
-	return append(f.found, anomalies(t, here)...)
+	require.NoError(t, <-ended, "the outcome lookup waits until commits succeed again")
+	return append(f.found, anomalies(t, primaryURL)...)
 }
 
-// Nobody sees what no standby has, for as long as that may be: who has seen it would
-// miss it after a promotion.
-func TestACommitThatNoStandbyHasIsNotSeen(t *testing.T) {
+// A write stays invisible until a standby has it, however long that takes. Otherwise a client
+// could read a write that a failover then loses.
+func TestUnreplicatedCommitIsNotVisible(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, unreplicatedRead(t))
 }
 
-// unreplicatedRead has a commit wait for a standby that is not there, until the node
-// gives its connection up, and looks for it meanwhile.
+// unreplicatedRead makes a commit wait for a missing standby until the node closes the
+// connection. Meanwhile it checks that reads do not see the write.
 func unreplicatedRead(t *testing.T) []string {
-	const patience = 7 * time.Second // longer than an attempt, and what follows it
-	server, here := ownServer(t)
-	s := storagetest.Open(t, here, oneWorker, func(c *storage.Config) { c.Committer.RequestTimeout = time.Minute })
+	const readFor = 7 * time.Second // longer than an attempt and its cleanup
+	server, primaryURL := dedicatedServer(t)
+	s := storagetest.Open(t, primaryURL, oneWorker, func(c *storage.Config) { c.Committer.RequestTimeout = time.Minute })
 	require.NoError(t, setWithin(t, s, "ann", 10*time.Second))
-	require.NoError(t, server.Set(t.Context(), "synchronous_standby_names", "ANY 1 (nobody)"))
+	require.NoError(t, server.Set(t.Context(), "synchronous_standby_names", "ANY 1 (missing)"))
 	ended := make(chan error, 1)
 	go func() { ended <- setWithin(t, s, "bob", time.Minute) }()
 	var f findings
-	for began := time.Now(); time.Since(began) < patience && len(f.found) == 0; {
+	for began := time.Now(); time.Since(began) < readFor && len(f.found) == 0; {
 		state, err := s.Get(t.Context(), slotOf("cat", "bob"), "cat", "bob")
 		if err != nil {
 			f.add("reading failed: %v", err)
@@ -97,27 +97,27 @@ func unreplicatedRead(t *testing.T) []string {
 		}
 	}
 	require.NoError(t, server.Reset(t.Context(), "synchronous_standby_names"))
-	require.NoError(t, <-ended, "it was committed, or is anew")
-	return append(f.found, anomalies(t, here)...)
+	require.NoError(t, <-ended, "the write commits, in the first attempt or in a retry")
+	return append(f.found, anomalies(t, primaryURL)...)
 }
 
-const endWaits = "SELECT count(*) FILTER (WHERE pg_cancel_backend(pid)) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'likewise-write' AND wait_event = 'SyncRep'"
+const cancelReplicationWaits = "SELECT count(*) FILTER (WHERE pg_cancel_backend(pid)) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'likewise-write' AND wait_event = 'SyncRep'"
 
-// R43: behind a URL with several hosts a promoted standby is found in seconds, and
-// the primary before is not written again, should it come back.
-func TestAPromotedStandbyIsFound(t *testing.T) {
+// R43: if the URL lists several hosts, the store finds a promoted standby within seconds. The
+// store does not write to the old primary if that server comes back.
+func TestFailoverFindsPromotedStandby(t *testing.T) {
 	t.Parallel()
-	require.Empty(t, deposed(t))
+	require.Empty(t, stalePrimaryReturns(t))
 }
 
-// deposed promotes a standby, and then brings back the server that was the primary.
-func deposed(t *testing.T) []string {
-	server, here := ownServer(t)
+// stalePrimaryReturns promotes a standby, and then restarts the old primary.
+func stalePrimaryReturns(t *testing.T) []string {
+	server, primaryURL := dedicatedServer(t)
 	standby, err := server.Standby(t.Context(), postgres.StandbyOptions{})
 	require.NoError(t, err)
-	s := storagetest.Open(t, twoHosts(t, here, standby.URL("likewise")), oneWorker)
+	s := storagetest.Open(t, twoHosts(t, primaryURL, standby.URL("likewise")), oneWorker)
 	require.NoError(t, setWithin(t, s, "ann", 20*time.Second))
-	require.Eventually(t, func() bool { // it follows a little behind
+	require.Eventually(t, func() bool { // replication is asynchronous
 		return count(t, standby.URL("likewise"), "SELECT count(*) FROM reactions") == 1
 	}, 20*time.Second, 20*time.Millisecond)
 
@@ -135,13 +135,13 @@ func deposed(t *testing.T) []string {
 	if err := setWithin(t, s, "cid", 5*time.Second); err == nil {
 		f.add("written to a primary that was replaced")
 	}
-	if n := count(t, here, "SELECT count(*) FROM reactions"); n != 1 {
+	if n := count(t, primaryURL, "SELECT count(*) FROM reactions"); n != 1 {
 		f.add("%s", fmt.Sprintf("%d reactions where there was one", n))
 	}
 	return f.found
 }
 
-// twoHosts is a URL that names the hosts of both.
+// twoHosts returns the first URL with the host of the second URL added.
 func twoHosts(t *testing.T, first, second string) string {
 	t.Helper()
 	u, err := url.Parse(first)

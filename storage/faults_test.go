@@ -14,10 +14,10 @@ import (
 
 func TestNodesThatAllOwnASlotAgree(t *testing.T) { // R20, R21, R41
 	t.Parallel()
-	require.Empty(t, switching(t, onPostgreSQL(t)))
+	require.Empty(t, concurrentSwitches(t, onPostgreSQL(t)))
 }
 
-func TestDuplicatesAtOnceHaveOneEffect(t *testing.T) { // R6, R20
+func TestConcurrentDuplicatesHaveOneEffect(t *testing.T) { // R6, R20
 	t.Parallel()
 	require.Empty(t, duplicates(t, onPostgreSQL(t)))
 }
@@ -34,18 +34,18 @@ func TestAmbiguousCommitHasOneEffect(t *testing.T) { // R9, R21
 		pgproxy.DropCommitReplyAfter(),
 		pgproxy.HoldCommit().HealAfter(700 * time.Millisecond),
 		pgproxy.HoldFlush().HealAfter(700 * time.Millisecond),
-		pgproxy.HoldFlush().HealAfter(2500 * time.Millisecond), // the database has given up on it before
+		pgproxy.HoldFlush().HealAfter(2500 * time.Millisecond), // the database times the transaction out first
 	} {
 		t.Run(fault.Name+" "+fault.After.String(), func(t *testing.T) {
 			t.Parallel()
-			require.Empty(t, ambiguous(fault).postgres(t))
+			require.Empty(t, ambiguousCommit(fault).postgres(t))
 		})
 	}
 }
 
 func TestVanishedNodeFreesItsSlots(t *testing.T) { // R43
 	t.Parallel()
-	require.Empty(t, vanishing(t, onPostgreSQL(t)))
+	require.Empty(t, unreachableNode(t, onPostgreSQL(t)))
 }
 
 func TestMissingHeadIsAStaleMap(t *testing.T) {
@@ -59,7 +59,7 @@ func TestLookUpOfDeletedChangeIsAnUnknownOutcome(t *testing.T) {
 	storagetest.NeedsPostgreSQL(t, "a rule drops the change, as an early sweeper would")
 	url := storagetest.URL(t)
 	jobtest.Exec(t, storagetest.Conn(t, url), "CREATE RULE swept AS ON INSERT TO changes DO INSTEAD NOTHING")
-	proxy, proxied := through(t, url)
+	proxy, proxied := startProxy(t, url)
 	store := storagetest.Open(t, proxied)
 	proxy.Arm(pgproxy.DropCommitReplyAfter())
 	_, err := store.Set(t.Context(), set("cat", "ann", storage.Like))

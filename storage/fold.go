@@ -12,7 +12,7 @@ import (
 )
 
 type (
-	// key names one register.
+	// key identifies one user's reaction to one video.
 	key struct {
 		slot  Slot
 		video VideoID
@@ -33,7 +33,7 @@ type (
 func (s Set) key() key             { return key{s.Slot, s.Video, s.User} }
 func (s Set) recordKey() recordKey { return recordKey{s.key(), s.IdempotencyKey} }
 
-// row is a reaction as it was read, and as the batch has left it so far.
+// row is a reaction row as read, with the batch's writes so far applied to it.
 type row struct {
 	State
 	counterSlot Slot
@@ -41,13 +41,13 @@ type row struct {
 	updatedAt   time.Time // zero: the time of this transaction
 }
 
-// record is what an idempotency key stands for.
-type record struct {
+// idempotencyRecord is the request hash and the result stored under an idempotency key.
+type idempotencyRecord struct {
 	hash   []byte
 	result Result // previous, reaction, version, changed
 }
 
-// snapshot is what a transaction read under the heads' lock.
+// snapshot holds the data that a transaction read while it held the locks of the slot heads.
 type snapshot struct {
 	identity    string         // of the database
 	heads       map[Slot]int64 // next offset
@@ -55,10 +55,10 @@ type snapshot struct {
 	videos      map[VideoID]VideoState
 	generations map[VideoID]int64
 	rows        map[key]*row
-	records     map[recordKey]record
+	records     map[recordKey]idempotencyRecord
 }
 
-// change is one transition, as the log has it.
+// change is one transition: an entry in a slot's change log.
 type change struct {
 	key
 	offset      int64
@@ -68,62 +68,63 @@ type change struct {
 	counterSlot Slot
 }
 
-// verdict is the answer to one Set of a batch, once the batch has committed.
-type verdict struct {
+// reply is the answer to one write of a batch. It is valid once the batch has committed.
+type reply struct {
 	result Result
-	shard  *ShardKey // the counter shard that the Set changed
+	shard  *ShardKey // the counter shard that the write changed
 	own    *ShardKey // the counter shard that counts the reaction, changed or not; nil without a row, and in an asynchronous slot
 	err    error
 }
 
-// plan is all that a transaction writes, and what it will answer.
+// plan holds everything that a transaction writes, and its replies.
 type plan struct {
-	slots    []int64        // all that are locked, in order
-	heads    map[Slot]int64 // as read, of the slots that change
-	next     map[Slot]int64 // the same, after the changes
-	rows     map[key]*row
-	changes  []change
-	deltas   map[ShardKey]Delta
-	records  map[recordKey]record
-	verdicts []verdict
+	slots   []int64        // all locked slots, sorted
+	heads   map[Slot]int64 // next offset of each changed slot, as read
+	next    map[Slot]int64 // next offset of each changed slot, after the changes
+	rows    map[key]*row
+	changes []change
+	deltas  map[ShardKey]Delta
+	records map[recordKey]idempotencyRecord
+	replies []reply
 }
 
-// fold applies a batch to what was read, in order of arrival, and decides all
-// there is to decide. It is pure but for writing to snap.rows. counterSlot says
-// where a reaction is counted whose key has no row.
+// fold applies a batch to a snapshot in order of arrival, and returns the plan. Its only
+// side effect is to modify snap.rows. counterSlot chooses the counter shard for a key that
+// has no row.
 func fold(sets []Set, snap snapshot, counterSlot func(VideoID, Slot) Slot) *plan {
-	return foldWanted(sets, everyOne, snap, counterSlot)
+	return foldWaiting(sets, allWaiting, snap, counterSlot)
 }
 
-func everyOne(int) bool { return true }
+func allWaiting(int) bool { return true }
 
-// errUnwanted answers a Set that nobody waits for any more, or will once it could be
-// answered. It was left out of the transaction.
-var errUnwanted = fmt.Errorf("%w: the time was up before it could be committed", context.DeadlineExceeded)
+// errAbandoned is the reply to a write whose caller has given up, or will time out before
+// the commit. The transaction omitted the write.
+var errAbandoned = fmt.Errorf("%w: the write timed out before its commit", context.DeadlineExceeded)
 
-// foldWanted folds those of a batch for which wanted holds. It asks once for each.
-func foldWanted(sets []Set, wanted func(int) bool, snap snapshot, counterSlot func(VideoID, Slot) Slot) *plan {
+// foldWaiting is like fold, but skips writes for which stillWaiting returns false. It calls
+// stillWaiting once for each write.
+func foldWaiting(sets []Set, stillWaiting func(int) bool, snap snapshot, counterSlot func(VideoID, Slot) Slot) *plan {
 	p := &plan{
-		slots:    sortedSlots(snap.heads),
-		heads:    map[Slot]int64{},
-		next:     map[Slot]int64{},
-		rows:     map[key]*row{},
-		deltas:   map[ShardKey]Delta{},
-		records:  map[recordKey]record{},
-		verdicts: make([]verdict, len(sets)),
+		slots:   sortedSlots(snap.heads),
+		heads:   map[Slot]int64{},
+		next:    map[Slot]int64{},
+		rows:    map[key]*row{},
+		deltas:  map[ShardKey]Delta{},
+		records: map[recordKey]idempotencyRecord{},
+		replies: make([]reply, len(sets)),
 	}
 	for i, set := range sets {
-		if wanted(i) {
-			p.verdicts[i] = p.apply(set, snap, counterSlot)
-			p.verdicts[i].findOwnShard(set, snap)
+		if stillWaiting(i) {
+			p.replies[i] = p.apply(set, snap, counterSlot)
+			p.replies[i].findOwnShard(set, snap)
 		} else {
-			p.verdicts[i] = verdict{err: errUnwanted}
+			p.replies[i] = reply{err: errAbandoned}
 		}
 	}
 	return p
 }
 
-func (v *verdict) findOwnShard(set Set, snap snapshot) {
+func (v *reply) findOwnShard(set Set, snap snapshot) {
 	if snap.async[set.Slot] {
 		return
 	}
@@ -135,9 +136,9 @@ func (v *verdict) findOwnShard(set Set, snap snapshot) {
 	}
 }
 
-// apply checks in the order of the contract: idempotency, state of the video,
-// expected version; each against what the batch has made of it so far.
-func (p *plan) apply(set Set, snap snapshot, counterSlot func(VideoID, Slot) Slot) verdict {
+// apply adds one write to the plan. It checks in the order of the API contract: idempotency
+// key, video state, expected version. Each check sees the earlier writes of the batch.
+func (p *plan) apply(set Set, snap snapshot, counterSlot func(VideoID, Slot) Slot) reply {
 	if set.IdempotencyKey != "" {
 		if found, ok := p.record(set, snap); ok {
 			return replay(set, found)
@@ -146,10 +147,10 @@ func (p *plan) apply(set Set, snap snapshot, counterSlot func(VideoID, Slot) Slo
 	switch state, ok := snap.videos[set.Video]; {
 	case set.DeletedGeneration != 0:
 		if guardCleanup && (state != VideoDeleted || snap.generations[set.Video] != set.DeletedGeneration) {
-			return verdict{err: ErrRestored}
+			return reply{err: ErrRestored}
 		}
 	case ok && state != VideoActive && !set.Erasure:
-		return verdict{err: &VideoStateError{State: state}}
+		return reply{err: &VideoStateError{State: state}}
 	}
 	r := snap.rows[set.key()]
 	if r == nil {
@@ -157,22 +158,22 @@ func (p *plan) apply(set Set, snap snapshot, counterSlot func(VideoID, Slot) Slo
 		snap.rows[set.key()] = r
 	}
 	if !r.meets(set.ExpectedVersion) {
-		return verdict{err: &VersionMismatchError{Current: r.State}}
+		return reply{err: &VersionMismatchError{Current: r.State}}
 	}
 	if imported := set.ImportedTime; !imported.IsZero() && r.Version > 0 {
 		if guardImportTime && (r.updatedAt.IsZero() || !imported.After(r.updatedAt)) {
-			return verdict{result: Result{Previous: r.Reaction, Reaction: r.Reaction, Version: r.Version}}
+			return reply{result: Result{Previous: r.Reaction, Reaction: r.Reaction, Version: r.Version}}
 		}
 		r.updatedAt, p.rows[set.key()] = imported, r // also for an equal reaction, so that the order of a file's lines does not matter
 	}
 	isNew := r.Reaction == None && set.Desired != None
 	used := Usage{Reaction: isNew, Video: isNew && r.Version == 0, Key: set.IdempotencyKey != ""}
 	if limit := used.exceeds(set.OverLimit); limit != "" {
-		return verdict{err: &LimitError{Limit: limit}}
+		return reply{err: &LimitError{Limit: limit}}
 	}
-	v := p.transit(set, r, snap, counterSlot)
+	v := p.applyTransition(set, r, snap, counterSlot)
 	if set.IdempotencyKey != "" {
-		p.records[set.recordKey()] = record{hash: set.hash(), result: v.result}
+		p.records[set.recordKey()] = idempotencyRecord{hash: set.hash(), result: v.result}
 	}
 	v.result.Used = used
 	return v
@@ -192,7 +193,7 @@ func (u Usage) exceeds(exhausted Usage) Limit {
 	}
 }
 
-func (p *plan) record(set Set, snap snapshot) (record, bool) {
+func (p *plan) record(set Set, snap snapshot) (idempotencyRecord, bool) {
 	if found, ok := p.records[set.recordKey()]; ok {
 		return found, true
 	}
@@ -200,11 +201,11 @@ func (p *plan) record(set Set, snap snapshot) (record, bool) {
 	return found, ok
 }
 
-func replay(set Set, found record) verdict {
+func replay(set Set, found idempotencyRecord) reply {
 	if !bytes.Equal(found.hash, set.hash()) {
-		return verdict{err: &KeyReusedError{Key: set.IdempotencyKey}}
+		return reply{err: &KeyReusedError{Key: set.IdempotencyKey}}
 	}
-	return verdict{result: found.result}
+	return reply{result: found.result}
 }
 
 // meets reports whether the row has the expected version. Version 0 means NONE,
@@ -220,17 +221,17 @@ func (r *row) meets(expected *int64) bool {
 	}
 }
 
-// transit moves the row to the desired reaction, and writes down the change.
-func (p *plan) transit(set Set, r *row, snap snapshot, counterSlot func(VideoID, Slot) Slot) verdict {
+// applyTransition moves the row to the desired reaction and records the change.
+func (p *plan) applyTransition(set Set, r *row, snap snapshot, counterSlot func(VideoID, Slot) Slot) reply {
 	previous := r.Reaction
 	delta := Transition(previous, set.Desired)
 	result := Result{Previous: previous, Reaction: set.Desired, Version: r.Version, Changed: delta != Delta{}}
 	if !result.Changed {
-		return verdict{result: result}
+		return reply{result: result}
 	}
 	offset := p.nextOffset(set.Slot, snap)
-	// A reaction that comes back is counted where it was: whoever merges counter
-	// shards of different times must not hold two of one user.
+	// A key that has a row keeps its counter shard. Otherwise a cache that merges counter shards
+	// read at different times could count one user twice.
 	if r.Version == 0 || !guardCounterSlot {
 		r.counterSlot = counterSlot(set.Video, set.Slot)
 	}
@@ -250,7 +251,7 @@ func (p *plan) transit(set Set, r *row, snap snapshot, counterSlot func(VideoID,
 		key: set.key(), offset: offset, previous: previous, next: set.Desired,
 		version: r.Version, counterSlot: r.counterSlot,
 	})
-	return verdict{result: result, shard: &shard}
+	return reply{result: result, shard: &shard}
 }
 
 // nextOffset takes the next offset of a slot's log.
@@ -263,8 +264,8 @@ func (p *plan) nextOffset(slot Slot, snap snapshot) int64 {
 	return offset
 }
 
-// shards returns the keys of the counter shards that the plan writes: first
-// those with a delta that subtracts, then the others, each in key order.
+// shards returns the keys of the counter shards that the plan writes, split by whether the
+// delta subtracts. Both lists are sorted.
 func (p *plan) shards() (subtract, add []ShardKey) {
 	for shard, delta := range p.deltas {
 		if delta.subtracts() {
@@ -285,7 +286,7 @@ func compareShards(a, b ShardKey) int {
 	return int(a.Slot - b.Slot)
 }
 
-// hash covers what must be equal for a repeat to be the same request.
+// hash covers the fields that must be equal when a write repeats an idempotency key.
 func (s Set) hash() []byte {
 	text := make([]byte, 0, 11)
 	text = binary.BigEndian.AppendUint16(text, uint16(s.Desired)) //nolint:gosec // one of three

@@ -12,7 +12,7 @@ func emptySnapshot(next int64) snapshot {
 		heads:   map[Slot]int64{1: next, 2: next},
 		videos:  map[VideoID]VideoState{},
 		rows:    map[key]*row{},
-		records: map[recordKey]record{},
+		records: map[recordKey]idempotencyRecord{},
 	}
 }
 
@@ -30,7 +30,7 @@ func TestFold(t *testing.T) {
 	t.Run("a new row's version is the offset of its first change", func(t *testing.T) { // R22
 		t.Parallel()
 		p := fold([]Set{like}, emptySnapshot(41), ownSlot)
-		require.Equal(t, Result{Reaction: Like, Version: 41, Changed: true}, p.verdicts[0].result)
+		require.Equal(t, Result{Reaction: Like, Version: 41, Changed: true}, p.replies[0].result)
 		require.Equal(t, map[Slot]int64{1: 42}, p.next)
 	})
 
@@ -39,7 +39,7 @@ func TestFold(t *testing.T) {
 		p := fold([]Set{like, like, like}, emptySnapshot(1), ownSlot)
 		require.Len(t, p.changes, 1)
 		require.Equal(t, Delta{Likes: 1}, p.deltas[ShardKey{"cat", 1}])
-		require.Equal(t, Result{Previous: Like, Reaction: Like, Version: 1}, p.verdicts[2].result)
+		require.Equal(t, Result{Previous: Like, Reaction: Like, Version: 1}, p.replies[2].result)
 	})
 
 	t.Run("a switch stays in the counter shard of the like", func(t *testing.T) { // R31
@@ -50,7 +50,7 @@ func TestFold(t *testing.T) {
 		require.Equal(t, map[ShardKey]Delta{{"cat", 200}: {Likes: -1, Dislikes: 1}}, p.deltas)
 	})
 
-	t.Run("a like that comes back is counted where it was", func(t *testing.T) { // R31
+	t.Run("a restored like keeps its counter shard", func(t *testing.T) { // R31
 		t.Parallel()
 		snap := emptySnapshot(9)
 		snap.rows[like.key()] = &row{State: State{Like, 3}, versionRead: 3, counterSlot: 200}
@@ -60,61 +60,61 @@ func TestFold(t *testing.T) {
 
 		snap.rows[like.key()] = &row{State: State{None, 4}, versionRead: 4, counterSlot: 200}
 		p = fold([]Set{like}, snap, ownSlot)
-		require.Equal(t, map[ShardKey]Delta{{"cat", 200}: {Likes: 1}}, p.deltas, "of a tombstone, too: shards are merged apart, and he must not be in two")
+		require.Equal(t, map[ShardKey]Delta{{"cat", 200}: {Likes: 1}}, p.deltas, "a tombstone keeps its shard too: shards are merged independently, so a user must not be in two")
 	})
 
-	t.Run("a condition is checked against what the batch has made", func(t *testing.T) { // R10
+	t.Run("a condition sees earlier writes of the batch", func(t *testing.T) { // R10
 		t.Parallel()
 		p := fold([]Set{
 			with(func(s *Set) { s.ExpectedVersion = new(int64(0)) }),
 			with(func(s *Set) { s.ExpectedVersion = new(int64(0)); s.Desired = Dislike }),
 			with(func(s *Set) { s.ExpectedVersion = new(int64(7)); s.Desired = Dislike }),
 		}, emptySnapshot(7), ownSlot)
-		require.True(t, p.verdicts[0].result.Changed)
-		require.Equal(t, &VersionMismatchError{State{Like, 7}}, p.verdicts[1].err)
-		require.Equal(t, int64(8), p.verdicts[2].result.Version)
+		require.True(t, p.replies[0].result.Changed)
+		require.Equal(t, &VersionMismatchError{State{Like, 7}}, p.replies[1].err)
+		require.Equal(t, int64(8), p.replies[2].result.Version)
 	})
 
-	t.Run("version 0 means NONE, with a tombstone as without a row", func(t *testing.T) { // R10
+	t.Run("version 0 matches a tombstone as well as a missing row", func(t *testing.T) { // R10
 		t.Parallel()
 		snap := emptySnapshot(9)
 		snap.rows[like.key()] = &row{State: State{None, 4}, versionRead: 4}
 		p := fold([]Set{with(func(s *Set) { s.ExpectedVersion = new(int64(0)) })}, snap, ownSlot)
-		require.Equal(t, Result{Reaction: Like, Version: 5, Changed: true}, p.verdicts[0].result)
+		require.Equal(t, Result{Reaction: Like, Version: 5, Changed: true}, p.replies[0].result)
 	})
 
-	t.Run("a repeated key gets the first result, another request under it an error", func(t *testing.T) { // R9
+	t.Run("an idempotency key replays the first result and rejects a different request", func(t *testing.T) { // R9
 		t.Parallel()
 		keyed := with(func(s *Set) { s.IdempotencyKey = "k" })
 		other := with(func(s *Set) { s.IdempotencyKey = "k"; s.Desired = None })
 		p := fold([]Set{keyed, with(func(s *Set) { s.Desired = None }), keyed, other}, emptySnapshot(1), ownSlot)
-		require.Equal(t, p.verdicts[0].result, p.verdicts[2].result)
-		require.Nil(t, p.verdicts[2].shard)
-		require.Equal(t, &KeyReusedError{"k"}, p.verdicts[3].err)
+		require.Equal(t, p.replies[0].result, p.replies[2].result)
+		require.Nil(t, p.replies[2].shard)
+		require.Equal(t, &KeyReusedError{"k"}, p.replies[3].err)
 		require.Len(t, p.changes, 2)
 	})
 
-	t.Run("a refusal is not kept under its key", func(t *testing.T) { // R9
+	t.Run("a rejected write leaves no idempotency record", func(t *testing.T) { // R9
 		t.Parallel()
 		p := fold([]Set{with(func(s *Set) { s.IdempotencyKey = "k"; s.ExpectedVersion = new(int64(5)) })}, emptySnapshot(1), ownSlot)
-		require.Error(t, p.verdicts[0].err)
+		require.Error(t, p.replies[0].err)
 		require.Empty(t, p.records)
 	})
 
-	t.Run("a key comes before the video's state, and that before the version", func(t *testing.T) { // R8
+	t.Run("checks run in order: idempotency key, video state, version", func(t *testing.T) { // R8
 		t.Parallel()
 		snap := emptySnapshot(1)
 		snap.videos["cat"] = VideoDisabled
 		keyed := with(func(s *Set) { s.IdempotencyKey = "k" })
 		stored := Result{Reaction: Like, Version: 3, Changed: true}
-		snap.records[keyed.recordKey()] = record{hash: keyed.hash(), result: stored}
+		snap.records[keyed.recordKey()] = idempotencyRecord{hash: keyed.hash(), result: stored}
 		p := fold([]Set{keyed, with(func(s *Set) { s.ExpectedVersion = new(int64(77)) })}, snap, ownSlot)
-		require.Equal(t, stored, p.verdicts[0].result)
-		require.Equal(t, &VideoStateError{VideoDisabled}, p.verdicts[1].err)
+		require.Equal(t, stored, p.replies[0].result)
+		require.Equal(t, &VideoStateError{VideoDisabled}, p.replies[1].err)
 	})
 }
 
-// One key is in at most one counter, and a batch's deltas are what its rows say.
+// A reaction is counted in at most one counter shard, and a batch's deltas match its rows.
 func TestFoldDeltasFollowRows(t *testing.T) { // R26
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

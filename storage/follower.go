@@ -9,49 +9,43 @@ import (
 	"go.uber.org/zap"
 )
 
-// Why an as-of of a follower can be believed.
+// Why a follower's as-of is correct.
 //
-// A count's as-of T promises that every write acknowledged before T is in, where
-// "before T" is told by the token of the write: the primary's clock, read after
-// its COMMIT had been answered.
+// A count with as-of T includes every write whose consistency token is before T. The token
+// is the primary's time, read after the write's COMMIT has returned.
 //
-// On a hot standby, T is the heartbeat that the statement of the sum itself
-// reads, in the same snapshot as the counter shards. A heartbeat carries now()
-// of the statement that wrote it: it was taken before that statement's own
-// commit record was written to the log. Let a write W have the token t < T.
-// Then W's token was read before T was, so W had ended, and its commit record
-// stood in the log, before the heartbeat's commit record was written. A standby
-// replays commit records in the order of the log, and a snapshot there sees
-// every transaction whose commit record was replayed. So a snapshot that sees
-// the heartbeat sees W. (On a primary the same holds, as W had ended there before
-// the heartbeat did.)
+// On a hot standby, T is the heartbeat that the count query reads in the same snapshot as
+// the counter shards. A heartbeat stores now() of the statement that wrote it, so T was
+// read before the heartbeat's commit record reached the WAL. Let a write W have the token
+// t < T. Then t was read before T, so W's commit record precedes the heartbeat's in the
+// WAL. A standby replays commit records in WAL order, and its snapshots see every replayed
+// commit. So a snapshot that sees the heartbeat also sees W. (This also holds on a
+// primary, where W ended before the heartbeat did.)
 //
-// The time of the last transaction replayed will not do instead. It is no part
-// of the snapshot: while a statement runs, replay goes on, and the time is that
-// of transactions which the statement does not see. Nor will the time of the
-// standby or of the node, however little the standby seems to lag.
+// The time of the last replayed transaction cannot serve as T, because it is not part of
+// the snapshot. Replay continues while a statement runs, so that time may belong to a
+// transaction that the statement does not see. The clocks of the standby and of the node
+// cannot serve either, however small the lag seems.
 //
-// The argument takes one clock that does not go back. If the primary's clock is
-// set back, or a primary takes over whose clock is behind, a heartbeat may name a
-// time that tokens have still to come to. The heartbeat never follows the clock
-// back; the pulse sees that it is ahead, and from then on no answer of the
-// follower is taken that is not of a later heartbeat (floor). Later than it are
-// only beats that were written after the clock had come to it again, and so after
-// all those writes. What was read before keeps its as-of: for as long as it is
-// kept, and the clock was behind, a token can be met too early. Clocks of database
-// servers are to be slewed, not set.
+// The argument assumes one clock that never goes back. The primary's clock may be set
+// back, or a new primary's clock may be behind. New writes can then get tokens that are
+// before an existing heartbeat. The stored heartbeat never decreases, so the heartbeat
+// loop notices that it is ahead of the clock. From then on, the node accepts only follower
+// reads with a later heartbeat (minAsOf). A later heartbeat is written only once the clock
+// has caught up, and so after all the affected writes. Counts that were read earlier keep
+// their as-of. While cached, they can wrongly satisfy a token issued while the clock was
+// behind. Operators must slew the clocks of database servers, not step them.
 //
-// On CockroachDB, T is the timestamp that the statement reads at, less the
-// clusters' maximum clock offset. A token is a commit timestamp, and every write
-// with a commit timestamp up to the one read at is in. With the offset taken off,
-// so is every write that was acknowledged while any node's clock was before T.
+// On CockroachDB, T is the statement's read timestamp minus the cluster's maximum clock
+// offset. A token is a commit timestamp, and the read includes every write committed up to
+// the read timestamp. Because the offset is subtracted, it also includes every write
+// acknowledged while any node's clock was before T.
 //
-// A follower tells nothing of the present: the Clock is fed by commits, by reads
-// of the writer's side and by the pulse, and never by a follower. If a heartbeat
-// were observed, then with the primary away, or replay paused, the newest time
-// seen would be the heartbeat's own, and counts would look fresh for ever.
+// Follower reads never update the Clock; only commits, primary reads and the heartbeat
+// loop do. Otherwise, with the primary down or replay paused, the last replayed heartbeat
+// would count as the current time, and counts would look fresh forever.
 
-// The statements of followers.
+// The statements that run on a follower.
 const (
 	followCounterShards     statement = "follow_counter_shards"
 	followManyCounterShards statement = "follow_many_counter_shards"
@@ -59,43 +53,44 @@ const (
 )
 
 const (
-	// followTimeout bounds a read of the follower. It is in the same region, and
-	// answers in a millisecond or two; who waits longer had better ask elsewhere.
+	// followTimeout bounds a follower read. The follower is in this region and normally
+	// responds in 1 to 2 ms, so after this long the caller should try the primary.
 	followTimeout = time.Second
-	// lookTimeout bounds one look at how the follower is.
-	lookTimeout = 500 * time.Millisecond
-	// lookEvery is the pause between two looks.
-	lookEvery = 200 * time.Millisecond
+	// followerCheckTimeout bounds one health check of the follower.
+	followerCheckTimeout = 500 * time.Millisecond
+	// followerCheckInterval is the pause between two health checks.
+	followerCheckInterval = 200 * time.Millisecond
 )
 
-// FollowerState says how the follower of this region is.
+// FollowerState is the health of this region's follower.
 type FollowerState int
 
-// The states. In the first three it answers.
+// The follower serves reads in the first three states only.
 const (
-	// FollowerUp: it keeps up.
+	// FollowerUp: the follower's lag is within the default maximum age of counts.
 	FollowerUp FollowerState = iota + 1
-	// FollowerLagging: its answers are older than counts may be by default.
+	// FollowerLagging: the follower's lag exceeds the default maximum age of counts.
 	FollowerLagging
-	// FollowerPaused: it was told to replay nothing new. PostgreSQL.
+	// FollowerPaused: WAL replay is paused. PostgreSQL only.
 	FollowerPaused
-	// FollowerDown: it does not answer, or fails.
+	// FollowerDown: queries on the follower time out or fail.
 	FollowerDown
-	// FollowerForeign: its heartbeat has another identity than the primary. PostgreSQL.
-	FollowerForeign
-	// FollowerPromoted: it is no standby, or none any more. PostgreSQL.
+	// FollowerWrongDatabase: the identity in the standby's heartbeat differs from the
+	// primary's. PostgreSQL only.
+	FollowerWrongDatabase
+	// FollowerPromoted: the server is not a standby. PostgreSQL only.
 	FollowerPromoted
-	// FollowerSilent: it has replayed no heartbeat. PostgreSQL.
-	FollowerSilent
-	// FollowerAhead: its heartbeat is of a time that the primary's clock has still
-	// to come to: that clock was set back. PostgreSQL.
-	FollowerAhead
+	// FollowerNoHeartbeat: the standby has replayed no heartbeat. PostgreSQL only.
+	FollowerNoHeartbeat
+	// FollowerClockAhead: the standby's heartbeat is ahead of the primary's clock, which was
+	// set back. PostgreSQL only.
+	FollowerClockAhead
 )
 
 func followerStates() []FollowerState {
 	return []FollowerState{
 		FollowerUp, FollowerLagging, FollowerPaused, FollowerDown,
-		FollowerForeign, FollowerPromoted, FollowerSilent, FollowerAhead,
+		FollowerWrongDatabase, FollowerPromoted, FollowerNoHeartbeat, FollowerClockAhead,
 	}
 }
 
@@ -103,10 +98,10 @@ func (s FollowerState) String() string {
 	return [...]string{"unknown", "up", "lagging", "paused", "down", "foreign", "promoted", "silent", "ahead"}[s]
 }
 
-func (s FollowerState) answers() bool { return s <= FollowerPaused }
+func (s FollowerState) servesReads() bool { return s <= FollowerPaused }
 
-// FollowerError means that the follower cannot answer at present. The writer's
-// side can be asked instead.
+// FollowerError means that the follower cannot serve reads now. The caller can read from
+// the primary instead.
 type FollowerError struct {
 	State FollowerState
 	// Cause is for the log, never for a client. It may be nil.
@@ -123,60 +118,62 @@ func (e *FollowerError) Error() string {
 
 func (e *FollowerError) Unwrap() error { return e.Cause }
 
-// follower reads counts from the copy in this region. It answers as soon as it
-// is there; watch finds out how the copy is. It is safe for concurrent use.
+// follower reads counts from this region's replica. It does not wait for the first health
+// check, which watch runs. It is safe for concurrent use.
 type follower struct {
-	looker  looker
-	sum     sum       // its texts are those of reading
-	clock   *Clock    // read only
-	floor   *floor    // raised by the pulse
-	asked   lastAsked // what looks may ask, too
-	metrics *followerMetrics
-	log     *zap.Logger
+	checker   followerChecker
+	query     countQuery // requests replace its SQL with currentSQL
+	clock     *Clock     // read only
+	minAsOf   *minAsOf   // raised by the heartbeat loop
+	lastVideo lastVideo  // the video that health checks read
+	metrics   *followerMetrics
+	log       *zap.Logger
 
-	reading atomic.Pointer[sumTexts]      // what requests send
-	refusal atomic.Pointer[FollowerError] // not nil: what requests are told at once
-	seen    atomic.Pointer[time.Time]     // as of when the follower was, when it was last looked at
+	currentSQL atomic.Pointer[countSQL]      // the statements that requests send
+	err        atomic.Pointer[FollowerError] // if not nil, requests fail fast with this error
+	lastAsOf   atomic.Pointer[time.Time]     // the last as-of that a health check found
 
-	state FollowerState // of the last look; watch alone uses it
+	state FollowerState // from the last health check; used only by watch
 }
 
-// looker looks at how the follower is. Its calls are one after the other.
-type looker interface{ look(context.Context) view }
+// followerChecker checks the follower's health. Calls are never concurrent.
+type followerChecker interface {
+	check(context.Context) followerStatus
+}
 
-// view is what a look has found.
-type view struct {
+// followerStatus is the result of a health check.
+type followerStatus struct {
 	state FollowerState
-	// asOf is as of when the follower answers. Zero: not known.
+	// asOf is the follower's as-of, or zero if unknown.
 	asOf time.Time
-	// cause is why it does not.
+	// cause is why the follower is unhealthy.
 	cause error
-	// texts are what requests shall send from now on. nil: what they sent before.
-	texts *sumTexts
+	// texts, if not nil, replaces the statements that requests send.
+	texts *countSQL
 }
 
-// lastAsked is the video that a request asked for last, or none.
-type lastAsked struct{ video atomic.Pointer[VideoID] }
+// lastVideo holds the most recently requested video, if any.
+type lastVideo struct{ video atomic.Pointer[VideoID] }
 
-func (a *lastAsked) put(video VideoID) { a.video.Store(&video) }
+func (a *lastVideo) put(video VideoID) { a.video.Store(&video) }
 
-func (a *lastAsked) get() VideoID {
+func (a *lastVideo) get() VideoID {
 	if video := a.video.Load(); video != nil {
 		return *video
 	}
 	return ""
 }
 
-func newFollower(cfg Config, s sum, clock *Clock, floor *floor) *follower {
-	f := &follower{sum: s, clock: clock, floor: floor, log: cfg.Log}
-	f.reading.Store(&s.texts)
+func newFollower(cfg Config, s countQuery, clock *Clock, bound *minAsOf) *follower {
+	f := &follower{query: s, clock: clock, minAsOf: bound, log: cfg.Log}
+	f.currentSQL.Store(&s.texts)
 	f.metrics = newFollowerMetrics(cfg.Registerer, f.lag)
 	return f
 }
 
 func (f *follower) one(ctx context.Context, video VideoID) (CountShards, error) {
-	f.asked.put(video)
-	return following(ctx, f, func(q *sum) (CountShards, time.Time, error) {
+	f.lastVideo.put(video)
+	return readFollower(ctx, f, func(q *countQuery) (CountShards, time.Time, error) {
 		counts, err := q.one(ctx, video)
 		return counts, counts.SnapshotTime(), err
 	})
@@ -186,8 +183,8 @@ func (f *follower) many(ctx context.Context, videos []VideoID) ([]CountShards, e
 	if len(videos) == 0 {
 		return nil, nil
 	}
-	f.asked.put(videos[0])
-	return following(ctx, f, func(q *sum) ([]CountShards, time.Time, error) {
+	f.lastVideo.put(videos[0])
+	return readFollower(ctx, f, func(q *countQuery) ([]CountShards, time.Time, error) {
 		counts, err := q.many(ctx, videos)
 		if err != nil {
 			return nil, time.Time{}, err
@@ -196,29 +193,29 @@ func (f *follower) many(ctx context.Context, videos []VideoID) ([]CountShards, e
 	})
 }
 
-// following reads from the follower unless it is known to be of no use, and
-// takes no answer whose as-of cannot be believed.
-func following[T any](ctx context.Context, f *follower, read func(*sum) (T, time.Time, error)) (T, error) {
+// readFollower calls read unless the follower is known to be unusable. It rejects a result
+// whose as-of is not after the minimum trusted as-of.
+func readFollower[T any](ctx context.Context, f *follower, read func(*countQuery) (T, time.Time, error)) (T, error) {
 	var none T
-	if refused := f.refusal.Load(); refused != nil {
+	if refused := f.err.Load(); refused != nil {
 		f.metrics.refused.Inc()
 		return none, refused
 	}
-	q := f.sum
-	q.texts = *f.reading.Load()
+	q := f.query
+	q.texts = *f.currentSQL.Load()
 	got, asOf, err := read(&q)
-	if err == nil && !f.floor.below(asOf) {
-		err = &FollowerError{State: FollowerAhead}
+	if err == nil && !f.minAsOf.allows(asOf) {
+		err = &FollowerError{State: FollowerClockAhead}
 	}
 	if err != nil {
-		return none, f.failed(ctx, err)
+		return none, f.readError(ctx, err)
 	}
 	f.metrics.answered.Inc()
 	return got, nil
 }
 
-// failed says what an error means to who asked.
-func (f *follower) failed(ctx context.Context, err error) error {
+// readError counts a failed read and returns the error for the caller.
+func (f *follower) readError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -231,91 +228,90 @@ func followerError(err error) *FollowerError {
 		return known
 	}
 	if errors.Is(err, errNoAsOf) {
-		return &FollowerError{State: FollowerSilent, Cause: err}
+		return &FollowerError{State: FollowerNoHeartbeat, Cause: err}
 	}
 	return &FollowerError{State: FollowerDown, Cause: err}
 }
 
-// lag is by how much the follower's answers are behind the primary's clock. It
-// goes on rising while the follower, or the primary, is away.
+// lag returns how far the follower's as-of is behind the primary's clock. The lag keeps
+// growing while the follower or the primary is down.
 func (f *follower) lag() (lag time.Duration, known bool) {
-	seen, now := f.seen.Load(), f.clock.Now()
+	seen, now := f.lastAsOf.Load(), f.clock.Now()
 	if seen == nil || now.IsZero() {
 		return 0, false
 	}
 	return max(0, now.Sub(*seen)), true
 }
 
-// watch looks at the follower until ctx ends.
+// watch checks the follower's health periodically until ctx is done.
 func (f *follower) watch(ctx context.Context) {
 	for ctx.Err() == nil {
-		v := f.looker.look(ctx)
+		v := f.checker.check(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		f.take(v)
-		rest(ctx, lookEvery*9/10, lookEvery*11/10)
+		f.publish(v)
+		sleepJitter(ctx, followerCheckInterval*9/10, followerCheckInterval*11/10)
 	}
 }
 
-// take makes a view known to requests, to metrics and, if it is news, to the
-// operator.
-func (f *follower) take(v view) {
+// publish applies a health check's result to requests and metrics, and logs a state change.
+func (f *follower) publish(v followerStatus) {
 	if !v.asOf.IsZero() {
-		f.seen.Store(&v.asOf)
+		f.lastAsOf.Store(&v.asOf)
 	}
 	if v.texts != nil {
-		f.reading.Store(v.texts)
+		f.currentSQL.Store(v.texts)
 	}
-	if v.state.answers() {
-		f.refusal.Store(nil)
+	if v.state.servesReads() {
+		f.err.Store(nil)
 	} else {
-		f.refusal.Store(&FollowerError{State: v.state, Cause: v.cause})
+		f.err.Store(&FollowerError{State: v.state, Cause: v.cause})
 	}
 	f.metrics.setState(v.state)
 	if f.state != v.state {
 		f.state = v.state
-		f.tell(v)
+		f.logState(v)
 	}
 }
 
-func (f *follower) tell(v view) {
+func (f *follower) logState(v followerStatus) {
 	fields := []zap.Field{zap.Stringer("state", v.state)}
 	if lag, known := f.lag(); known {
 		fields = append(fields, zap.Duration("lag", lag))
 	}
 	if v.state == FollowerUp {
-		f.log.Info("follower keeps up", fields...)
+		f.log.Info("follower is up", fields...)
 		return
 	}
-	f.log.Warn("follower changed", append(fields, zap.NamedError("error", v.cause), zap.String("means", v.state.meaning()))...)
+	f.log.Warn("follower state changed", append(fields, zap.NamedError("error", v.cause), zap.String("means", v.state.meaning()))...)
 }
 
-// meaning is what an operator should know.
+// meaning explains the state to an operator.
 func (s FollowerState) meaning() string {
 	switch s {
 	case FollowerLagging:
-		return "counts are older than they may be by default; callers who bound their age go to the writer's side"
+		return "the follower's lag exceeds the default maximum age; reads that need fresher counts go to the primary"
 	case FollowerPaused:
-		return "it replays nothing: pg_wal_replay_resume() ends that"
-	case FollowerForeign:
+		return "WAL replay is paused: resume it with pg_wal_replay_resume()"
+	case FollowerWrongDatabase:
 		return "the standby has not replayed the primary's last restart or restore: if this lasts, rebuild the standby or correct the replica's URL"
 	case FollowerPromoted:
 		return "the replica's URL leads to a primary: name a standby, or omit the URL"
-	case FollowerSilent:
-		return "it has replayed no heartbeat: a node must run on the writer's server, and its user may write the table heartbeat"
-	case FollowerAhead:
-		return "the primary's clock is behind its own heartbeat: it was set back; counts come from the writer's side until it has caught up"
+	case FollowerNoHeartbeat:
+		return "the standby has replayed no heartbeat: a node must be connected to the primary, as a user that may write the table heartbeat"
+	case FollowerClockAhead:
+		return "the primary's clock is behind its own heartbeat: the clock was set back; counts come from the primary until the clock has caught up"
 	default:
-		return "counts come from the writer's side"
+		return "counts come from the primary"
 	}
 }
 
-// floor is a time that the as-of of a follower must be later than.
-type floor struct{ at atomic.Pointer[time.Time] }
+// minAsOf is an exclusive lower bound for the follower as-ofs that can be trusted.
+type minAsOf struct{ at atomic.Pointer[time.Time] }
 
-// raise moves the floor up to t, and never down.
-func (f *floor) raise(t time.Time) {
+// raise sets the bound to t, unless the bound is already later.
+func (f *minAsOf) raise(t time.Time) {
 	for {
 		at := f.at.Load()
 		if at != nil && !t.After(*at) || f.at.CompareAndSwap(at, &t) {
@@ -324,8 +320,8 @@ func (f *floor) raise(t time.Time) {
 	}
 }
 
-// below reports whether the floor lies below t.
-func (f *floor) below(t time.Time) bool {
+// allows reports whether t is after the bound.
+func (f *minAsOf) allows(t time.Time) bool {
 	at := f.at.Load()
 	return at == nil || t.After(*at)
 }

@@ -15,16 +15,16 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// watched is a ledger of likes, with all that counts said meanwhile. Videos only
-// gain likes.
-type watched struct {
+// asOfChecker holds a ledger of likes and every count that was read while they were written.
+// Videos only gain likes.
+type asOfChecker struct {
 	*check.Ledger
 	mu    sync.Mutex
 	reads []check.CountRead // guarded by mu
-	found []check.Violation // guarded by mu; when they had just been read
+	found []check.Violation // guarded by mu; violations detected at the time of the read
 }
 
-func (w *watched) read(video storage.VideoID, c storage.CountShards) {
+func (w *asOfChecker) record(video storage.VideoID, c storage.CountShards) {
 	r := check.CountRead{Video: video, Where: "the standby", Likes: sum(c).Likes, AsOf: c.AsOf}
 	found := w.AsOf(r)
 	w.mu.Lock()
@@ -33,15 +33,15 @@ func (w *watched) read(video storage.VideoID, c storage.CountShards) {
 	w.found = append(w.found, found...)
 }
 
-// done reports whether there is enough: so many readings, or something wrong.
-func (w *watched) done(readings int) bool {
+// done reports whether the given number of counts was read or a violation was found.
+func (w *asOfChecker) done(readings int) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return len(w.reads) >= readings || len(w.found) > 0
 }
 
-// wrong is all that is wrong with readings, now that every reply is known.
-func (w *watched) wrong() (found []string) {
+// violations checks every count again. Call it after all writes have returned.
+func (w *asOfChecker) violations() (found []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, r := range w.reads {
@@ -54,7 +54,7 @@ func (w *watched) wrong() (found []string) {
 
 func ledgerVideo(i int) storage.VideoID { return storage.VideoID(fmt.Sprint("video-", i)) }
 
-// someVideo is one of a few, every other time.
+// someVideo returns a random video. Half of the calls choose among only four videos.
 func someVideo(rng *rand.Rand) storage.VideoID {
 	if rng.IntN(2) == 0 {
 		return ledgerVideo(rng.IntN(4))
@@ -62,8 +62,8 @@ func someVideo(rng *rand.Rand) storage.VideoID {
 	return ledgerVideo(rng.IntN(asOfVideos))
 }
 
-// write likes random videos, each time as a user of its own, until ctx ends.
-func (w *watched) write(ctx context.Context, t *testing.T, s *storage.Store, writer int, rng *rand.Rand) {
+// write likes random videos, each time as a new user, until ctx ends.
+func (w *asOfChecker) write(ctx context.Context, t *testing.T, s *storage.Store, writer int, rng *rand.Rand) {
 	for n := 0; ctx.Err() == nil; n++ {
 		video := someVideo(rng)
 		w.Begin(video)
@@ -76,12 +76,13 @@ func (w *watched) write(ctx context.Context, t *testing.T, s *storage.Store, wri
 	}
 }
 
-// look reads some random videos, one by one, and then all of them at once.
-func (w *watched) look(ctx context.Context, s *storage.Store, rng *rand.Rand) {
+// readCounts reads the counts of some random videos one by one, and then the counts of all
+// videos in one query.
+func (w *asOfChecker) readCounts(ctx context.Context, s *storage.Store, rng *rand.Rand) {
 	for range asOfSingles {
 		video := someVideo(rng)
 		if one, err := s.CountShards(ctx, storage.Follower, video); err == nil {
-			w.read(video, one)
+			w.record(video, one)
 		}
 	}
 	all := make([]storage.VideoID, asOfVideos)
@@ -90,10 +91,10 @@ func (w *watched) look(ctx context.Context, s *storage.Store, rng *rand.Rand) {
 	}
 	many, err := s.CountShardsOf(ctx, storage.Follower, all)
 	if err != nil {
-		return // a recovery conflict, or the end
+		return // a recovery conflict, or ctx has ended
 	}
 	for i, c := range many {
-		w.read(all[i], c)
+		w.record(all[i], c)
 	}
 }
 
@@ -102,15 +103,15 @@ const (
 	asOfSingles = 10
 )
 
-// followedWhileWritten has writers and readers at work until so many counts
-// were read on a standby, or one of them was wrong, and returns those that lack
-// what was acknowledged before their as-of.
-func followedWhileWritten(readings int) scenario {
+// standbyReadsDuringWrites runs writers and readers until the given number of counts was read
+// from a standby, or a count was wrong. The scenario reports each count that lacks a write
+// acknowledged before the count's as-of.
+func standbyReadsDuringWrites(readings int) scenario {
 	return func(t *testing.T) []string {
 		url := storagetest.URL(t)
-		s := following(t, url, storagetest.On(t, storagetest.Standby(t), url))
-		answers(t, s, "nothing", time.Time{})
-		w := &watched{Ledger: check.NewLedger()}
+		s := openWithReplica(t, url, storagetest.StandbyURL(t, storagetest.Standby(t), url))
+		awaitFollowerCount(t, s, "nothing", time.Time{})
+		w := &asOfChecker{Ledger: check.NewLedger()}
 		ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer stop()
 		var wg sync.WaitGroup
@@ -122,19 +123,19 @@ func followedWhileWritten(readings int) scenario {
 				defer stop()
 				rng := rand.New(rand.NewPCG(2, uint64(reader)))
 				for ctx.Err() == nil && !w.done(readings) {
-					w.look(ctx, s, rng)
+					w.readCounts(ctx, s, rng)
 				}
 			})
 		}
 		wg.Wait()
 		require.True(t, w.done(readings), "%d readings", len(w.reads))
-		return w.wrong()
+		return w.violations()
 	}
 }
 
-// R42: no write that was acknowledged before a count's as-of is missing from it.
-// The test of whole processes looks at more of them.
-func TestAStandbysCountsIncludeWhatWasAcknowledgedBeforeTheirAsOf(t *testing.T) {
+// R42: a count includes every write that was acknowledged before the count's as-of. The
+// end-to-end test checks a larger number of counts.
+func TestStandbyCountIncludesWritesBeforeAsOf(t *testing.T) {
 	t.Parallel()
-	require.Empty(t, followedWhileWritten(20_000)(t))
+	require.Empty(t, standbyReadsDuringWrites(20_000)(t))
 }

@@ -17,76 +17,77 @@ import (
 	"likewise/storage/storagetest/cockroach"
 )
 
-// readAt are the times that sums of counts were read at which hold a text, of the
-// statements from the n-th on, in the order in which they were sent.
-func (e *emulated) readAt(n int, with string) (times []string) {
+// readAt returns the AS OF SYSTEM TIME expressions of the count queries that contain
+// substring, in the order sent. It skips the first n statements.
+func (e *emulated) readAt(n int, substring string) (times []string) {
 	for _, text := range e.Sent()[n:] {
-		if _, at, found := strings.Cut(text, "AS OF SYSTEM TIME "); found && strings.Contains(text, "counter_shards") && strings.Contains(text, with) {
+		if _, at, found := strings.Cut(text, "AS OF SYSTEM TIME "); found && strings.Contains(text, "counter_shards") && strings.Contains(text, substring) {
 			times = append(times, strings.TrimSpace(at))
 		}
 	}
 	return times
 }
 
-// What sums are told apart by: looks are at one video, as are some requests.
+// Substrings that tell count queries apart. Follower probes read one video, and so do some
+// requests.
 const (
 	ofOneVideo   = "AS present"
 	ofManyVideos = "WITH ORDINALITY"
 	newest       = "follower_read_timestamp()"
 )
 
-// R42, R43: on CockroachDB counts are follower reads; a region that is cut off
-// goes on reading as of the last second that it can, without making its callers
-// wait, and comes back when it is healed. (How replicas behave is played.)
-func TestARegionThatIsCutOffReadsThePast(t *testing.T) {
+// R42, R43: on CockroachDB, counts are follower reads. A partitioned region keeps reading as
+// of its last readable second, without making callers wait. It reads fresh counts again after
+// the partition heals. The emulator imitates the behaviour of replicas.
+func TestPartitionedRegionServesStaleReads(t *testing.T) {
 	t.Parallel()
 	const staleness, offset = time.Second, 250 * time.Millisecond
 	e := onCockroach(t, func(o *cockroach.Options) { o.Staleness = staleness })
 	core, logs := observer.New(zapcore.InfoLevel)
-	b := followerBundle{url: e.direct, registry: prometheus.NewRegistry(), logs: logs}
+	b := followerFixture{url: e.direct, registry: prometheus.NewRegistry(), logs: logs}
 	b.Store = e.open(t, func(c *storage.Config) {
 		c.MaxClockOffset, c.Registerer, c.Log = offset, b.registry, zap.New(core)
 	})
 	result, err := b.Set(t.Context(), set("cat", "ann", storage.Like))
 	require.NoError(t, err)
-	got := answers(t, b.Store, "cat", result.CommittedAt)
-	require.Equal(t, storage.Follower, got.Side)
+	got := awaitFollowerCount(t, b.Store, "cat", result.CommittedAt)
+	require.Equal(t, storage.Follower, got.Source)
 	require.Equal(t, storage.Tally{Likes: 1}, sum(got))
-	require.GreaterOrEqual(t, b.now(t).Sub(got.AsOf), staleness+offset, "the time read at, minus what clocks may differ by")
-	b.becomes(t, storage.FollowerUp)
+	require.GreaterOrEqual(t, b.now(t).Sub(got.AsOf), staleness+offset, "the as-of is the read timestamp minus the maximum clock offset")
+	b.awaitState(t, storage.FollowerUp)
 	require.Equal(t, newest, e.readAt(0, "")[0])
-	require.False(t, b.Clock().Now().Before(result.CommittedAt), "its time is the writers'")
+	require.False(t, b.Clock().Now().Before(result.CommittedAt), "the store's clock follows the primary")
 
 	e.Freeze()
 	cut, frozen := b.now(t), len(e.Sent())
-	// The look that begins after the next one follows what that has found.
+	// When the second probe after the freeze begins, the result of the first probe is in effect.
 	until(t, func() bool {
 		return slices.Index(e.readAt(frozen, ofOneVideo), newest) < lastIndex(e.readAt(frozen, ofOneVideo), newest)
-	}, "two looks begin")
-	b.becomes(t, storage.FollowerLagging)
+	}, "two probes begin")
+	b.awaitState(t, storage.FollowerLagging)
 	asked := len(e.Sent())
 	for range 20 {
-		many := readsOf(t, b.Store, "cat", "dog")
-		require.Equal(t, storage.Follower, many[0].Side)
+		many := awaitFollowerCounts(t, b.Store, "cat", "dog")
+		require.Equal(t, storage.Follower, many[0].Source)
 		require.Equal(t, many[0].AsOf, many[1].AsOf)
-		require.True(t, many[0].AsOf.Before(cut), "as of what the region can read")
+		require.True(t, many[0].AsOf.Before(cut), "the as-of is before the partition")
 		second := many[0].AsOf.Add(offset + time.Microsecond)
 		require.Equal(t, second.Truncate(time.Second), second, "a whole second")
 	}
-	// So callers pay no timeout.
+	// Requests do not try the newest timestamp, so callers wait for no timeout.
 	require.GreaterOrEqual(t, len(e.readAt(asked, ofManyVideos)), 20)
 	require.NotContains(t, e.readAt(asked, ofManyVideos), newest)
 	require.Greater(t, b.metric(t, "likewise_storage_follower_lag_seconds", ""), staleness.Seconds())
-	b.toldOnce(t)
+	b.requireStatesLoggedOnce(t)
 
 	e.Thaw()
-	answers(t, b.Store, "cat", cut)
-	b.becomes(t, storage.FollowerUp)
+	awaitFollowerCount(t, b.Store, "cat", cut)
+	b.awaitState(t, storage.FollowerUp)
 }
 
-// readsOf are the first counts that the follower gives. Under load a look may find
-// no rung; then the next one does.
-func readsOf(t *testing.T, s *storage.Store, videos ...storage.VideoID) (counts []storage.CountShards) {
+// awaitFollowerCounts retries until the follower returns the counts. Under load, one probe may
+// find no readable timestamp; the next probe then finds one.
+func awaitFollowerCounts(t *testing.T, s *storage.Store, videos ...storage.VideoID) (counts []storage.CountShards) {
 	t.Helper()
 	until(t, func() bool {
 		var err error
@@ -105,25 +106,25 @@ func lastIndex(all []string, one string) int {
 	return -1
 }
 
-// R43: a region that is cut off may not be able to log in, so that it lives on the
-// connections that it has: looking for what it can read costs none of them.
-func TestLookingForThePastCostsNoConnection(t *testing.T) {
+// R43: a node in a partitioned region may be unable to log in, so it depends on its open
+// connections. The search for a readable timestamp must not close any of them.
+func TestStaleReadSearchKeepsConnections(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t, func(o *cockroach.Options) { o.Staleness = time.Second })
-	b := followerBundle{url: e.direct, registry: prometheus.NewRegistry()}
+	b := followerFixture{url: e.direct, registry: prometheus.NewRegistry()}
 	b.Store = e.open(t, func(c *storage.Config) {
 		c.MaxClockOffset, c.Registerer = 250*time.Millisecond, b.registry
 	})
 	result, err := b.Set(t.Context(), set("cat", "ann", storage.Like))
 	require.NoError(t, err)
-	answers(t, b.Store, "cat", result.CommittedAt)
+	awaitFollowerCount(t, b.Store, "cat", result.CommittedAt)
 
 	e.Freeze()
-	b.becomes(t, storage.FollowerLagging)
+	b.awaitState(t, storage.FollowerLagging)
 	e.Script(cockroach.Rule{On: "^CONNECT$", Do: cockroach.FailAndClose("57P03"), Times: cockroach.Always})
 	before := len(e.Sent())
-	for len(e.readAt(before, newest)) < 4 { // each of these tries hangs
-		// Right after the freeze a read may be of a time that is frozen, and fail.
+	for len(e.readAt(before, newest)) < 4 { // each read at the newest timestamp hangs
+		// Right after the freeze, a read may use an unreadable timestamp and fail.
 		_, err := b.CountShards(t.Context(), storage.Follower, "cat")
 		var refused *storage.FollowerError
 		require.True(t, err == nil || errors.As(err, &refused), "%v", err)
@@ -131,22 +132,23 @@ func TestLookingForThePastCostsNoConnection(t *testing.T) {
 	_, err = b.CountShards(t.Context(), storage.Follower, "cat")
 	require.NoError(t, err)
 	e.Thaw()
-	b.becomes(t, storage.FollowerUp)
+	b.awaitState(t, storage.FollowerUp)
 }
 
-// A follower read fails while its past has no tables; the writer's side answers.
-func TestFollowerReadsBeforeTheirTablesFail(t *testing.T) {
+// A follower read fails if the tables did not exist yet at its timestamp. Reads from the
+// primary succeed.
+func TestFollowerReadFailsBeforeTablesExist(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
-	young := e.Script(cockroach.Rule{On: "AS OF SYSTEM TIME", Do: cockroach.Fail("42P01"), Times: cockroach.Always})
-	b := followerBundle{url: e.direct, registry: prometheus.NewRegistry()}
+	noTables := e.Script(cockroach.Rule{On: "AS OF SYSTEM TIME", Do: cockroach.Fail("42P01"), Times: cockroach.Always})
+	b := followerFixture{url: e.direct, registry: prometheus.NewRegistry()}
 	b.Store = e.open(t, func(c *storage.Config) { c.Registerer = b.registry })
 	_, err := b.CountShards(t.Context(), storage.Follower, "cat")
 	var refused *storage.FollowerError
 	require.ErrorAs(t, err, &refused)
 	require.Equal(t, storage.FollowerDown, refused.State)
-	_, err = b.CountShards(t.Context(), storage.Writer, "cat")
+	_, err = b.CountShards(t.Context(), storage.Primary, "cat")
 	require.NoError(t, err)
-	young.Heal()
-	answers(t, b.Store, "cat", time.Time{})
+	noTables.Heal()
+	awaitFollowerCount(t, b.Store, "cat", time.Time{})
 }

@@ -9,78 +9,78 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// errPast means that only what was some time ago can be read here.
-var errPast = errors.New("local replicas do not keep up: this region is cut off, or its clock is")
+// errReplicasBehind means that this region can read only at timestamps older than the default.
+var errReplicasBehind = errors.New("local replicas are behind: this region is partitioned, or its clock is wrong")
 
 const (
-	// probeTimeout bounds a probe: on the database's side, so that one that hangs
-	// costs no connection. A region that is cut off lives on those that it has, as
-	// it may not be able to log in.
+	// probeTimeout bounds a probe on the server, so that a blocked probe does not cost a
+	// connection. A partitioned region must keep its connections, because new logins may fail.
 	probeTimeout = 400 * time.Millisecond
-	// probePatience is for a gateway that does not even say that time is up.
-	probePatience = 5 * probeTimeout
+	// probeClientTimeout bounds a probe if the gateway does not even report the timeout.
+	probeClientTimeout = 5 * probeTimeout
 )
 
-// ladderLooker finds out as of when CockroachDB answers in this region.
-type ladderLooker struct {
-	ladder ladder
-	sum    sum
-	sql    *catalog
-	clock  *Clock // read only
-	asked  *lastAsked
+// staleReadChecker finds a timestamp at which CockroachDB serves reads in this region.
+type staleReadChecker struct {
+	search    staleSearch
+	query     countQuery
+	sql       *catalog
+	clock     *Clock // read only
+	lastVideo *lastVideo
 
-	at    time.Time // what texts name
-	texts *sumTexts
+	at    time.Time // the timestamp in texts
+	texts *countSQL
 }
 
-// newLadderLooker probes on a pool of its own, whose sessions end statements after
-// probeTimeout.
-func newLadderLooker(s sum, probes *pgxpool.Pool, sql *catalog, clock *Clock, asked *lastAsked) *ladderLooker {
-	s.pool, s.timeout = probes, probePatience
-	return &ladderLooker{sum: s, sql: sql, clock: clock, asked: asked, texts: &s.texts}
+// newStaleReadChecker returns a checker that uses the dedicated pool probes, whose
+// statement timeout is probeTimeout.
+func newStaleReadChecker(s countQuery, probes *pgxpool.Pool, sql *catalog, clock *Clock, video *lastVideo) *staleReadChecker {
+	s.pool, s.timeout = probes, probeClientTimeout
+	return &staleReadChecker{query: s, sql: sql, clock: clock, lastVideo: video, texts: &s.texts}
 }
 
-func (l *ladderLooker) look(ctx context.Context) view {
-	found, err := l.ladder.round(ctx, l.clock.Now(), l)
+func (l *staleReadChecker) check(ctx context.Context) followerStatus {
+	found, err := l.search.round(ctx, l.clock.Now(), l)
 	if err != nil {
-		return view{state: FollowerDown, cause: err}
+		return followerStatus{state: FollowerDown, cause: err}
 	}
 	texts, err := l.textsAt(found.at)
 	if err != nil {
-		return view{state: FollowerDown, cause: err}
+		return followerStatus{state: FollowerDown, cause: err}
 	}
 	l.at, l.texts = found.at, texts
-	v := view{state: FollowerUp, asOf: found.asOf.Add(-l.sum.doubt), texts: texts}
+	v := followerStatus{state: FollowerUp, asOf: found.asOf.Add(-l.query.clockUncertainty), texts: texts}
 	if !found.at.IsZero() {
-		v.state, v.cause = FollowerLagging, errPast
+		v.state, v.cause = FollowerLagging, errReplicasBehind
 	}
 	return v
 }
 
-// probe reads the counts that were asked for last, in the very way of requests:
-// one span of each region.
-func (l *ladderLooker) probe(ctx context.Context, at time.Time) (time.Time, error) {
+// probe reads the counts of the most recently requested video. It uses the same query as
+// requests, which reads one span of each region.
+func (l *staleReadChecker) probe(ctx context.Context, at time.Time) (time.Time, error) {
 	texts, err := l.textsAt(at)
 	if err != nil {
 		return time.Time{}, err
 	}
-	q := l.sum
+	q := l.query
 	q.texts = *texts
-	counts, err := q.one(ctx, l.asked.get())
+	counts, err := q.one(ctx, l.lastVideo.get())
 	if err != nil {
 		return time.Time{}, err
 	}
-	return counts.SnapshotTime().Add(q.doubt), nil
+	return counts.SnapshotTime().Add(q.clockUncertainty), nil
 }
 
-// textsAt are the statements that read as of a time: whole seconds, so that few
-// texts are sent; the zero time is the database's own choice.
-func (l *ladderLooker) textsAt(at time.Time) (*sumTexts, error) {
+// textsAt returns the statements that read at a timestamp. It uses whole seconds to limit
+// the number of distinct statements. The zero time selects the database's default
+// timestamp.
+func (l *staleReadChecker) textsAt(at time.Time) (*countSQL, error) {
 	switch {
 	case at.Equal(l.at):
 		return l.texts, nil
 	case at.IsZero():
-		return &l.sum.texts, nil
+		return &l.query.texts, nil
 	}
 	past := scope{dialect: l.sql.dialect, at: literal(at.UTC().Format("2006-01-02 15:04:05-07:00"))}
 	one, err := past.named(followCounterShards)
@@ -91,10 +91,10 @@ func (l *ladderLooker) textsAt(at time.Time) (*sumTexts, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &sumTexts{one: one, many: many, changing: true}, nil
+	return &countSQL{one: one, many: many, unprepared: true}, nil
 }
 
-// named renders one of the dialect's own statements.
+// named renders a dialect-specific statement.
 func (s scope) named(name statement) (string, error) {
 	return s.render(sqlFiles, fmt.Sprintf("sql/%s.%s.sql", name, s.dialect.name))
 }

@@ -17,7 +17,7 @@ func newFollowerMetrics(registerer prometheus.Registerer, lag func() (time.Durat
 	f := promauto.With(registerer)
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "likewise_storage_follower_lag_seconds",
-		Help: "How far this region's copy is behind the primary's clock; NaN before it is known. High: replay is paused or slow, the region is cut off, or the primary is away.",
+		Help: "How far this region's follower is behind the primary's clock; NaN until known. High: replay is paused or slow, the region is partitioned, or the primary is down.",
 	}, func() float64 {
 		if lag, known := lag(); known {
 			return lag.Seconds()
@@ -26,11 +26,11 @@ func newFollowerMetrics(registerer prometheus.Registerer, lag func() (time.Durat
 	})
 	states := f.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "likewise_storage_follower_state",
-		Help: "1 for the state that this region's copy is in. Anything but up or lagging means that counts come from the writer's side, or grow older (paused).",
+		Help: "1 for the current state of this region's follower. In states other than up and lagging, counts come from the primary, or grow older (paused).",
 	}, []string{"state"})
 	reads := f.NewCounterVec(prometheus.CounterOpts{
 		Name: "likewise_storage_follower_reads_total",
-		Help: "Reads of this region's copy by outcome. Many failed or refused mean that it is of no use; its state and the log say why.",
+		Help: "Reads from this region's follower by outcome. Many failed or refused reads mean that the follower is unusable; its state and the log say why.",
 	}, []string{"outcome"})
 	m := &followerMetrics{
 		states:   map[FollowerState]prometheus.Gauge{},

@@ -10,17 +10,17 @@ import (
 	"likewise/storage"
 )
 
-// A standby says when the transaction was made that it has replayed last, and it
-// goes on replaying while a statement runs: taken for the as-of, that time covers
-// writes which the statement does not see.
+// Without the heartbeat, the as-of is the commit time of the standby's last replayed
+// transaction. Replay continues while a statement runs, so that time covers writes that the
+// statement does not see.
 func TestNegativeControlOfTheHeartbeat(t *testing.T) {
 	storage.SwitchOff(t, storage.Heartbeat())
 	var found []string
 	for range 3 {
-		if found = followedWhileWritten(30_000)(t); len(found) > 0 {
+		if found = standbyReadsDuringWrites(30_000)(t); len(found) > 0 {
 			break
 		}
 	}
-	require.NotEmpty(t, found, "the guard is off, and nothing was noticed")
+	require.NotEmpty(t, found, "the guard is off, but the test found no violation")
 	t.Log(len(found), found[0])
 }

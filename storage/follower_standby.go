@@ -9,85 +9,85 @@ import (
 	"likewise/storage/primary"
 )
 
-// patientLooks is how many looks in a row must fail before a standby counts as
-// down: one may have met a recovery conflict, or a busy moment.
-const patientLooks = 2
+// failuresBeforeDown is how many consecutive checks must fail before a standby counts as
+// down. A single failure may come from a recovery conflict or a load spike.
+const failuresBeforeDown = 2
 
-// standbyLooker looks at a hot standby.
-type standbyLooker struct {
+// standbyChecker checks the health of a hot standby.
+type standbyChecker struct {
 	pool    *pgxpool.Pool
 	primary *primary.Tracker
 	text    string // followStandby
 	clock   *Clock // read only
-	floor   *floor
+	minAsOf *minAsOf
 	maxAge  time.Duration
 
-	missed int
-	last   view
+	failures int
+	last     followerStatus
 }
 
-// standbyReport is what a standby says of itself.
+// standbyReport is the result of the health query on a standby.
 type standbyReport struct {
 	recovering, paused bool
 	otherIdentity      bool       // the heartbeat has another identity than the primary
-	beat               *time.Time // nil: none was replayed
+	heartbeat          *time.Time // nil: none was replayed
 }
 
-func (l *standbyLooker) look(ctx context.Context) view {
-	report, err := l.ask(ctx)
+func (l *standbyChecker) check(ctx context.Context) followerStatus {
+	report, err := l.query(ctx)
 	if err != nil {
-		return l.miss(err)
+		return l.recordFailure(err)
 	}
-	l.missed = 0
-	l.last = view{state: report.state(l.clock.Now(), l.floor, l.tolerance())}
-	if report.beat != nil && report.recovering {
-		l.last.asOf = *report.beat
+	l.failures = 0
+	l.last = followerStatus{state: report.state(l.clock.Now(), l.minAsOf, l.tolerance())}
+	if report.heartbeat != nil && report.recovering {
+		l.last.asOf = *report.heartbeat
 	}
 	return l.last
 }
 
-func (l *standbyLooker) ask(ctx context.Context) (standbyReport, error) {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+func (l *standbyChecker) query(ctx context.Context) (standbyReport, error) {
+	ctx, cancel := context.WithTimeout(ctx, followerCheckTimeout)
 	defer cancel()
 	var r standbyReport
-	err := l.pool.QueryRow(ctx, l.text, l.primary.Identity()).Scan(&r.recovering, &r.paused, &r.beat, &r.otherIdentity)
+	err := l.pool.QueryRow(ctx, l.text, l.primary.Identity()).Scan(&r.recovering, &r.paused, &r.heartbeat, &r.otherIdentity)
 	return r, err
 }
 
-// miss records a failed check. The standby keeps its state until patientLooks checks
-// in a row have failed.
-func (l *standbyLooker) miss(err error) view {
-	l.missed++
-	if l.missed >= patientLooks || l.last.state == 0 {
-		l.last = view{state: FollowerDown, cause: err}
+// recordFailure records a failed check. The standby keeps its state until
+// failuresBeforeDown checks in a row have failed.
+func (l *standbyChecker) recordFailure(err error) followerStatus {
+	l.failures++
+	if l.failures >= failuresBeforeDown || l.last.state == 0 {
+		l.last = followerStatus{state: FollowerDown, cause: err}
 	}
 	return l.last
 }
 
-// tolerance is how old a heartbeat may be. A standby that lagged must catch up by
-// a good part before it lags no more.
-func (l *standbyLooker) tolerance() time.Duration {
+// tolerance returns the heartbeat age above which the standby counts as lagging. The limit
+// is halved for a lagging standby, so that the state does not flap.
+func (l *standbyChecker) tolerance() time.Duration {
 	if l.last.state == FollowerLagging {
 		return l.maxAge / 2
 	}
 	return l.maxAge
 }
 
-// state judges a report at a time of the primary's clock, zero if that is not
-// known.
-func (r standbyReport) state(now time.Time, floor *floor, tolerance time.Duration) FollowerState {
+// state derives the follower's state from the report. now is the primary's time, or zero
+// if unknown.
+func (r standbyReport) state(now time.Time, bound *minAsOf, tolerance time.Duration) FollowerState {
 	switch {
 	case !r.recovering:
 		return FollowerPromoted
-	case r.beat == nil:
-		return FollowerSilent
-	case !floor.below(*r.beat):
-		return FollowerAhead
+	case r.heartbeat == nil:
+		return FollowerNoHeartbeat
+	case !bound.allows(*r.heartbeat):
+		return FollowerClockAhead
 	case r.otherIdentity:
-		return FollowerForeign
+		return FollowerWrongDatabase
 	case r.paused:
 		return FollowerPaused
-	case !now.IsZero() && now.Sub(*r.beat) > tolerance:
+	case !now.IsZero() && now.Sub(*r.heartbeat) > tolerance:
 		return FollowerLagging
 	default:
 		return FollowerUp

@@ -15,7 +15,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-func TestStateOfAStandby(t *testing.T) {
+func TestStandbyStateFromReport(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	ago := func(d time.Duration) *time.Time {
@@ -29,40 +29,40 @@ func TestStateOfAStandby(t *testing.T) {
 		was    FollowerState
 		want   FollowerState
 	}{
-		"a fresh heartbeat":                      {standbyReport{recovering: true, beat: ago(time.Second)}, now, nil, FollowerUp, FollowerUp},
-		"a heartbeat that has just come":         {standbyReport{recovering: true, beat: ago(-time.Millisecond)}, now, nil, FollowerUp, FollowerUp},
-		"an old heartbeat":                       {standbyReport{recovering: true, beat: ago(3 * time.Second)}, now, nil, FollowerUp, FollowerLagging},
-		"a heartbeat younger, but not by much":   {standbyReport{recovering: true, beat: ago(1500 * time.Millisecond)}, now, nil, FollowerLagging, FollowerLagging},
-		"a heartbeat younger by a good part":     {standbyReport{recovering: true, beat: ago(900 * time.Millisecond)}, now, nil, FollowerLagging, FollowerUp},
-		"an old heartbeat, nobody knows by what": {standbyReport{recovering: true, beat: ago(time.Hour)}, time.Time{}, nil, FollowerUp, FollowerUp},
-		"paused":                                 {standbyReport{recovering: true, paused: true, beat: ago(3 * time.Second)}, now, nil, FollowerUp, FollowerPaused},
-		"no heartbeat":                           {standbyReport{recovering: true}, now, nil, FollowerUp, FollowerSilent},
-		"promoted":                               {standbyReport{beat: ago(0)}, now, nil, FollowerUp, FollowerPromoted},
-		"the clock was set back":                 {standbyReport{recovering: true, beat: ago(0)}, now, ago(0), FollowerUp, FollowerAhead},
-		"it has caught up since":                 {standbyReport{recovering: true, beat: ago(0)}, now, ago(time.Microsecond), FollowerUp, FollowerUp},
+		"a fresh heartbeat":                       {standbyReport{recovering: true, heartbeat: ago(time.Second)}, now, nil, FollowerUp, FollowerUp},
+		"a heartbeat slightly in the future":      {standbyReport{recovering: true, heartbeat: ago(-time.Millisecond)}, now, nil, FollowerUp, FollowerUp},
+		"an old heartbeat":                        {standbyReport{recovering: true, heartbeat: ago(3 * time.Second)}, now, nil, FollowerUp, FollowerLagging},
+		"lagging, slightly below the maximum age": {standbyReport{recovering: true, heartbeat: ago(1500 * time.Millisecond)}, now, nil, FollowerLagging, FollowerLagging},
+		"lagging, well below the maximum age":     {standbyReport{recovering: true, heartbeat: ago(900 * time.Millisecond)}, now, nil, FollowerLagging, FollowerUp},
+		"an old heartbeat, current time unknown":  {standbyReport{recovering: true, heartbeat: ago(time.Hour)}, time.Time{}, nil, FollowerUp, FollowerUp},
+		"paused":                                  {standbyReport{recovering: true, paused: true, heartbeat: ago(3 * time.Second)}, now, nil, FollowerUp, FollowerPaused},
+		"no heartbeat":                            {standbyReport{recovering: true}, now, nil, FollowerUp, FollowerNoHeartbeat},
+		"promoted":                                {standbyReport{heartbeat: ago(0)}, now, nil, FollowerUp, FollowerPromoted},
+		"the clock was set back":                  {standbyReport{recovering: true, heartbeat: ago(0)}, now, ago(0), FollowerUp, FollowerClockAhead},
+		"the clock has caught up again":           {standbyReport{recovering: true, heartbeat: ago(0)}, now, ago(time.Microsecond), FollowerUp, FollowerUp},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			var f floor
+			var f minAsOf
 			if c.floor != nil {
 				f.raise(*c.floor)
 			}
-			l := standbyLooker{maxAge: 2 * time.Second, last: view{state: c.was}}
+			l := standbyChecker{maxAge: 2 * time.Second, last: followerStatus{state: c.was}}
 			require.Equal(t, c.want, c.report.state(c.now, &f, l.tolerance()))
 		})
 	}
 }
 
-// One look may meet a busy moment.
-func TestAStandbyThatMissesALook(t *testing.T) {
+// One failed probe does not mark a standby as down, because the standby may be briefly busy.
+func TestStandbyIsDownAfterTwoFailedProbes(t *testing.T) {
 	t.Parallel()
 	conflict := &pgconn.PgError{Code: "40001"}
-	l := standbyLooker{last: view{state: FollowerUp}}
-	require.Equal(t, FollowerUp, l.miss(conflict).state)
-	require.Equal(t, FollowerDown, l.miss(conflict).state)
+	l := standbyChecker{last: followerStatus{state: FollowerUp}}
+	require.Equal(t, FollowerUp, l.recordFailure(conflict).state)
+	require.Equal(t, FollowerDown, l.recordFailure(conflict).state)
 
-	fresh := standbyLooker{}
-	require.Equal(t, FollowerDown, fresh.miss(context.DeadlineExceeded).state, "never seen")
+	fresh := standbyChecker{}
+	require.Equal(t, FollowerDown, fresh.recordFailure(context.DeadlineExceeded).state, "a standby that never responded is down after one failure")
 }
 
 func TestFollowerErrors(t *testing.T) {
@@ -75,41 +75,41 @@ func TestFollowerErrors(t *testing.T) {
 		{&pgconn.PgError{Code: "40001"}, FollowerDown}, // a recovery conflict
 		{&pgconn.PgError{Code: "42P01"}, FollowerDown}, // no schema yet
 		{context.DeadlineExceeded, FollowerDown},
-		{errNoAsOf, FollowerSilent},
-		{&FollowerError{State: FollowerForeign}, FollowerForeign},
+		{errNoAsOf, FollowerNoHeartbeat},
+		{&FollowerError{State: FollowerWrongDatabase}, FollowerWrongDatabase},
 	} {
 		require.Equal(t, c.want, followerError(c.err).State)
 	}
 	err := &FollowerError{State: FollowerDown, Cause: cause}
 	require.ErrorIs(t, err, cause)
 	require.EqualError(t, err, "the follower is down: it hangs")
-	require.EqualError(t, &FollowerError{State: FollowerAhead}, "the follower is ahead")
+	require.EqualError(t, &FollowerError{State: FollowerClockAhead}, "the follower is ahead")
 	for _, state := range followerStates() {
 		require.NotEmpty(t, state.String())
 		require.NotEmpty(t, state.meaning())
 	}
 }
 
-// What a look finds is known to requests at once, and told once.
-func TestWhatALookFinds(t *testing.T) {
+// The result of a probe applies to requests immediately. Each change of state is logged once.
+func TestFollowerProbeUpdatesStateAndLogsOnce(t *testing.T) {
 	t.Parallel()
 	core, logs := observer.New(zapcore.InfoLevel)
 	var clock Clock
-	f := newFollower(Config{Log: zap.New(core), Registerer: prometheus.NewRegistry()}, sum{}, &clock, &floor{})
+	f := newFollower(Config{Log: zap.New(core), Registerer: prometheus.NewRegistry()}, countQuery{}, &clock, &minAsOf{})
 	_, known := f.lag()
 	require.False(t, known)
 
 	now := time.Now()
 	clock.Observe(now)
-	f.take(view{state: FollowerUp, asOf: now.Add(-time.Second)})
+	f.publish(followerStatus{state: FollowerUp, asOf: now.Add(-time.Second)})
 	lag, known := f.lag()
 	require.True(t, known)
 	require.InDelta(t, time.Second, lag, float64(500*time.Millisecond))
-	require.Nil(t, f.refusal.Load())
+	require.Nil(t, f.err.Load())
 
 	down := errors.New("connection refused")
 	for range 3 {
-		f.take(view{state: FollowerDown, cause: down})
+		f.publish(followerStatus{state: FollowerDown, cause: down})
 	}
 	_, err := f.one(t.Context(), "cat")
 	var refused *FollowerError
@@ -120,42 +120,43 @@ func TestWhatALookFinds(t *testing.T) {
 	require.InDelta(t, 0, testutil.ToFloat64(f.metrics.states[FollowerUp]), 0)
 	require.InDelta(t, 1, testutil.ToFloat64(f.metrics.refused), 0)
 	_, known = f.lag()
-	require.True(t, known, "it goes on rising")
+	require.True(t, known, "the lag is still reported while the follower is down")
 
-	f.take(view{state: FollowerPaused})
-	require.Nil(t, f.refusal.Load(), "a paused standby answers")
+	f.publish(followerStatus{state: FollowerPaused})
+	require.Nil(t, f.err.Load(), "a paused standby answers")
 	require.Equal(t, 3, logs.Len())
 }
 
-// The time that a follower tells is never taken for the present.
-func TestFollowersDoNotTellTheTime(t *testing.T) {
+// A follower's as-of is in the past, so it must never set the store's clock.
+func TestFollowerAsOfDoesNotSetClock(t *testing.T) {
 	t.Parallel()
 	var clock Clock
-	f := newFollower(Config{Log: zap.NewNop()}, sum{}, &clock, &floor{})
+	f := newFollower(Config{Log: zap.NewNop()}, countQuery{}, &clock, &minAsOf{})
 	asOf := time.Now().Add(-time.Hour)
-	got, err := following(t.Context(), f, func(*sum) (int, time.Time, error) { return 7, asOf, nil })
+	got, err := readFollower(t.Context(), f, func(*countQuery) (int, time.Time, error) { return 7, asOf, nil })
 	require.NoError(t, err)
 	require.Equal(t, 7, got)
-	f.take(view{state: FollowerLagging, asOf: asOf})
+	f.publish(followerStatus{state: FollowerLagging, asOf: asOf})
 	require.Zero(t, clock.Now())
 }
 
-// An answer that began before the clock was seen to be set back is not taken.
-func TestAnAnswerBelowTheFloorIsNotTaken(t *testing.T) {
+// A follower read is rejected if, while it runs, the node detects that the primary's clock was
+// set back.
+func TestFollowerReadBelowMinimumAsOfIsRejected(t *testing.T) {
 	t.Parallel()
-	f := newFollower(Config{Log: zap.NewNop()}, sum{}, &Clock{}, &floor{})
+	f := newFollower(Config{Log: zap.NewNop()}, countQuery{}, &Clock{}, &minAsOf{})
 	asOf := time.Now()
-	_, err := following(t.Context(), f, func(*sum) (int, time.Time, error) {
-		f.floor.raise(asOf)
+	_, err := readFollower(t.Context(), f, func(*countQuery) (int, time.Time, error) {
+		f.minAsOf.raise(asOf)
 		return 7, asOf, nil
 	})
 	var refused *FollowerError
 	require.ErrorAs(t, err, &refused)
-	require.Equal(t, FollowerAhead, refused.State)
+	require.Equal(t, FollowerClockAhead, refused.State)
 
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err = following(ctx, f, func(*sum) (int, time.Time, error) { return 0, time.Time{}, context.Canceled })
+	_, err = readFollower(ctx, f, func(*countQuery) (int, time.Time, error) { return 0, time.Time{}, context.Canceled })
 	require.ErrorIs(t, err, context.Canceled)
-	require.NotErrorAs(t, err, &refused, "the caller gave up, not the follower")
+	require.NotErrorAs(t, err, &refused, "a canceled context is not a FollowerError")
 }

@@ -2,5 +2,5 @@
 
 package storage
 
-// dated is the text of a sum, which reads as of when it is: in its own snapshot.
-func dated(text string) string { return text }
+// withAsOf returns the SQL of a count query unchanged: the query reads its as-of in its own snapshot.
+func withAsOf(text string) string { return text }

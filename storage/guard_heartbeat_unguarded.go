@@ -4,17 +4,17 @@ package storage
 
 import "strings"
 
-// guardHeartbeat: a count on a standby is as of the heartbeat in its snapshot,
-// and not as of the transaction that was replayed last. It is in force for
-// stores that are opened later.
+// guardHeartbeat takes the as-of of a standby's count from the heartbeat row in the query's
+// snapshot, not from the last replayed transaction. A change only affects stores opened
+// later.
 var guardHeartbeat = InForce("heartbeat")
 
-// replayTime is read after the statement's snapshot was taken. The pause stands for
-// what a busy machine does between the two, now and then: without it, a fast one may
-// show nothing for minutes.
+// replayTime is evaluated after the statement takes its snapshot. The sleep simulates an
+// occasional delay on a busy server. Without it, a fast server may not show the anomaly for
+// minutes.
 const replayTime = "(SELECT pg_last_xact_replay_timestamp() FROM pg_sleep(0.01))"
 
-func dated(text string) string {
+func withAsOf(text string) string {
 	if guardHeartbeat {
 		return text
 	}

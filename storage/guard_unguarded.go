@@ -10,32 +10,32 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// The guards, each of which a negative control can switch off: a test of this
-// package by assignment, a whole process by its name in LIKEWISE_UNGUARDED.
+// The guards, as variables that a negative control can disable. A test in this package
+// assigns the variable. For a whole process, LIKEWISE_UNGUARDED lists the names to disable.
 var (
-	guardHeadLock        = InForce("head-lock")
-	guardLockAlone       = InForce("lock-alone")
-	guardExactHeads      = InForce("exact-heads")
-	guardFences          = InForce("fences")
-	guardShardOrder      = InForce("shard-order")
-	guardForeignTables   = InForce("foreign-tables")
-	guardLookUp          = InForce("look-up")
-	guardLookUpUnderLock = InForce("look-up-under-lock")
-	guardSessionLimits   = InForce("session-limits")
-	guardCounterSlot     = InForce("counter-slot")
-	guardLeavers         = InForce("leavers")
-	guardTimeline        = InForce("timeline")
-	guardIdentity        = InForce("identity")
-	guardWarnings        = InForce("warnings")
-	guardCancel          = InForce("cancel")
-	guardQueueTime       = InForce("queue-time")
-	guardImportTime      = InForce("import-time")
-	guardCleanup         = InForce("cleanup")
-	guardVideoBarrier    = InForce("video-barrier")
+	guardHeadLock         = InForce("head-lock")
+	guardLockAlone        = InForce("lock-alone")
+	guardExactHeads       = InForce("exact-heads")
+	guardFences           = InForce("fences")
+	guardShardOrder       = InForce("shard-order")
+	guardForeignTables    = InForce("foreign-tables")
+	guardLookUp           = InForce("look-up")
+	guardLookUpUnderLock  = InForce("look-up-under-lock")
+	guardSessionLimits    = InForce("session-limits")
+	guardCounterSlot      = InForce("counter-slot")
+	guardAbandonedCallers = InForce("leavers")
+	guardTimeline         = InForce("timeline")
+	guardIdentity         = InForce("identity")
+	guardWarnings         = InForce("warnings")
+	guardCancel           = InForce("cancel")
+	guardQueueTime        = InForce("queue-time")
+	guardImportTime       = InForce("import-time")
+	guardCleanup          = InForce("cleanup")
+	guardVideoBarrier     = InForce("video-barrier")
 )
 
-// InForce reports whether a guard is in force, which may be one of another package.
-// Only this build has it.
+// InForce reports whether the named guard, of any package, is enabled. It exists only in the
+// unguarded build.
 func InForce(name string) bool {
 	return !slices.Contains(strings.Split(os.Getenv("LIKEWISE_UNGUARDED"), ","), name)
 }
@@ -43,8 +43,8 @@ func InForce(name string) bool {
 const (
 	unlockedHeadsSQL = `SELECT slot, next_offset, counts_async FROM slots WHERE slot = ANY ($1::INT8[]) ORDER BY slot`
 
-	// One statement that waits for the lock and reads the rows: at READ
-	// COMMITTED it gives the rows as they were before the wait.
+	// lockAndReadSQL waits for the lock and reads the rows in one statement. At READ COMMITTED
+	// it returns the rows as they were before the wait.
 	lockAndReadSQL = `
 SELECT s.slot, s.next_offset, r.video_id, r.user_id, r.reaction, r.version, r.counter_slot
   FROM slots AS s
@@ -71,24 +71,24 @@ UPDATE slots AS s SET next_offset = greatest(s.next_offset, u.next_offset)
  WHERE s.slot = u.slot`
 )
 
-func (snap snapshot) queueFirst(batch *pgx.Batch, texts statements, asked question) {
+func (snap snapshot) queueFirst(batch *pgx.Batch, texts statements, keys lookupKeys) {
 	switch {
 	case !guardLockAlone:
-		snap.queueLockAndRead(batch, texts, asked)
+		snap.queueLockAndRead(batch, texts, keys)
 	case !guardHeadLock:
-		snap.queueHeads(batch, unlockedHeadsSQL, asked)
-		snap.queueReads(batch, texts, asked)
+		snap.queueHeads(batch, unlockedHeadsSQL, keys)
+		snap.queueReads(batch, texts, keys)
 	default:
-		snap.queueHeads(batch, texts[lockHeads], asked)
-		snap.queueReads(batch, texts, asked)
+		snap.queueHeads(batch, texts[lockHeads], keys)
+		snap.queueReads(batch, texts, keys)
 	}
 }
 
-func (snap snapshot) queueLockAndRead(batch *pgx.Batch, texts statements, asked question) {
-	if len(asked.recordNames) > 0 {
-		snap.queueRecordReads(batch, texts, asked)
+func (snap snapshot) queueLockAndRead(batch *pgx.Batch, texts statements, keys lookupKeys) {
+	if len(keys.recordNames) > 0 {
+		snap.queueRecordReads(batch, texts, keys)
 	}
-	batch.Queue(lockAndReadSQL, asked.slots, asked.keySlots, asked.keyVideos, asked.keyUsers).Query(func(rows pgx.Rows) error {
+	batch.Queue(lockAndReadSQL, keys.slots, keys.keySlots, keys.keyVideos, keys.keyUsers).Query(func(rows pgx.Rows) error {
 		var slot, offset int64
 		var video, user *string
 		var reaction *Reaction
@@ -108,7 +108,7 @@ func (snap snapshot) queueLockAndRead(batch *pgx.Batch, texts statements, asked 
 	})
 }
 
-// fenced gives texts that fail at nothing while the fences are off.
+// fenced returns the SQL of a write. While guardFences is off, the SQL has no conflict checks.
 func (s statements) fenced(name statement) string {
 	if guardFences {
 		return s[name]

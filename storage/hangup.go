@@ -8,14 +8,14 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// hangUpTimeout is how long a database may take to take leave.
-const hangUpTimeout = time.Second
+// disconnectTimeout bounds the graceful close of a connection.
+const disconnectTimeout = time.Second
 
-var errHangUp = errors.New("the database did not take leave in time")
+var errDisconnectTimeout = errors.New("timed out closing the database connection")
 
-// hangUp ends a connection when all was said, also after ctx has ended.
-func hangUp(ctx context.Context, conn *pgx.Conn) {
-	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), hangUpTimeout, errHangUp)
+// closeConn closes a connection gracefully, even if ctx is done.
+func closeConn(ctx context.Context, conn *pgx.Conn) {
+	ctx, cancel := context.WithTimeoutCause(context.WithoutCancel(ctx), disconnectTimeout, errDisconnectTimeout)
 	defer cancel()
-	_ = conn.Close(ctx) // what was done is done
+	_ = conn.Close(ctx) // a failed close does not affect completed statements
 }

@@ -13,23 +13,23 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// heartbeat is the last beat, or the epoch of Unix before the first.
-func heartbeat(t *testing.T, conn *pgx.Conn) (beat time.Time) {
+// lastHeartbeat returns the time of the last heartbeat, or the Unix epoch if there is none.
+func lastHeartbeat(t *testing.T, conn *pgx.Conn) (beat time.Time) {
 	t.Helper()
 	require.NoError(t, conn.QueryRow(t.Context(), "SELECT coalesce(max(beat_at), 'epoch') FROM heartbeat WHERE name = 'primary'").Scan(&beat))
 	return beat
 }
 
-// Whoever waits for another one's beat looks at that one, and not at the older
-// one that its snapshot holds.
-func TestABeatBehindAnotherOneIsNone(t *testing.T) {
+// A heartbeat update that waited for a concurrent update checks the newly committed heartbeat,
+// not the older one in its snapshot. It therefore writes nothing.
+func TestConcurrentHeartbeatUpdateIsSkipped(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "there is no heartbeat on CockroachDB")
 	texts, err := storage.Statements()
 	require.NoError(t, err)
 	url := storagetest.URL(t)
-	first, second, beside := storagetest.Conn(t, url), storagetest.Conn(t, url), storagetest.Conn(t, url)
-	_, err = beside.Exec(t.Context(), "INSERT INTO heartbeat (name, beat_at) VALUES ('primary', now() - INTERVAL '1 hour')")
+	first, second, observer := storagetest.Conn(t, url), storagetest.Conn(t, url), storagetest.Conn(t, url)
+	_, err = observer.Exec(t.Context(), "INSERT INTO heartbeat (name, beat_at) VALUES ('primary', now() - INTERVAL '1 hour')")
 	require.NoError(t, err)
 
 	late, err := second.Begin(t.Context())
@@ -46,21 +46,21 @@ func TestABeatBehindAnotherOneIsNone(t *testing.T) {
 		_, err := late.Exec(t.Context(), texts["beat_heartbeat"])
 		waited <- err
 	}()
-	until(t, func() bool { return waitsForLock(t, url) }, "the second waits for the first")
+	until(t, func() bool { return waitsForLock(t, url) }, "the second update waits for the first")
 	require.NoError(t, tx.Commit(t.Context()))
 	require.NoError(t, <-waited)
 	require.NoError(t, late.Commit(t.Context()))
-	require.Equal(t, written.UTC(), heartbeat(t, beside).UTC())
+	require.Equal(t, written.UTC(), lastHeartbeat(t, observer).UTC())
 
-	_, err = beside.Exec(t.Context(), "UPDATE heartbeat SET beat_at = beat_at - INTERVAL '400 milliseconds'")
+	_, err = observer.Exec(t.Context(), "UPDATE heartbeat SET beat_at = beat_at - INTERVAL '400 milliseconds'")
 	require.NoError(t, err)
 	_, err = second.Exec(t.Context(), texts["beat_heartbeat"])
 	require.NoError(t, err)
-	require.True(t, heartbeat(t, beside).After(written), "an old one is followed by another")
+	require.True(t, lastHeartbeat(t, observer).After(written), "an old heartbeat is updated")
 }
 
-// Ten administrators at once, who all wait, do not stop the heartbeat.
-func TestAdministratorsDoNotStopTheHeartbeat(t *testing.T) {
+// Ten concurrent admin calls that are all blocked do not stop the heartbeat.
+func TestBlockedAdminCallsDoNotStopHeartbeat(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "there is no heartbeat on CockroachDB")
 	url := storagetest.URL(t)
@@ -79,12 +79,12 @@ func TestAdministratorsDoNotStopTheHeartbeat(t *testing.T) {
 	until(t, func() bool {
 		var n int
 		require.NoError(t, watcher.QueryRow(t.Context(), waiting).Scan(&n))
-		return n == 5 // all that there are
-	}, "every connection of administrators waits")
-	last := heartbeat(t, watcher)
+		return n == 5 // the size of the admin pool
+	}, "every admin connection waits for a lock")
+	last := lastHeartbeat(t, watcher)
 	for beats := 0; beats < 5; {
-		until(t, func() bool { return heartbeat(t, watcher).After(last) }, "the heart beats")
-		last = heartbeat(t, watcher)
+		until(t, func() bool { return lastHeartbeat(t, watcher).After(last) }, "the heartbeat advances")
+		last = lastHeartbeat(t, watcher)
 		beats++
 	}
 	release()
@@ -93,15 +93,15 @@ func TestAdministratorsDoNotStopTheHeartbeat(t *testing.T) {
 	}
 }
 
-// A copy that comes up while the primary is away is known by what was learnt of
-// the primary before.
-func TestAStandbyThatComesUpWithoutThePrimaryIsOfUse(t *testing.T) {
+// A standby may come up while the primary is down. The node then verifies the standby with the
+// database id that it read from the primary earlier.
+func TestStandbyIsUsedIfItStartsWhilePrimaryIsDown(t *testing.T) {
 	t.Parallel()
 	url := storagetest.URL(t)
-	replica, copied := through(t, storagetest.Replica(t, url))
-	primary, writer := through(t, url)
-	late := replica.Arm(pgproxy.Refuse())
-	s := following(t, writer, copied)
+	replica, replicaURL := startProxy(t, storagetest.Replica(t, url))
+	primary, primaryURL := startProxy(t, url)
+	replicaDown := replica.Arm(pgproxy.Refuse())
+	s := openWithReplica(t, primaryURL, replicaURL)
 	result, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
 	require.NoError(t, err)
 	direct := storagetest.Conn(t, storagetest.Replica(t, url))
@@ -111,11 +111,11 @@ func TestAStandbyThatComesUpWithoutThePrimaryIsOfUse(t *testing.T) {
 		return err == nil && beat.After(result.CommittedAt)
 	}, "the write is replayed")
 
-	away := primary.Arm(pgproxy.Refuse())
-	t.Cleanup(away.Heal)
+	primaryDown := primary.Arm(pgproxy.Refuse())
+	t.Cleanup(primaryDown.Heal)
 	primary.ResetAll()
-	late.Heal()
-	got := answers(t, s, "cat", result.CommittedAt)
-	require.Equal(t, storage.Follower, got.Side)
+	replicaDown.Heal()
+	got := awaitFollowerCount(t, s, "cat", result.CommittedAt)
+	require.Equal(t, storage.Follower, got.Source)
 	require.Equal(t, storage.Tally{Likes: 1}, sum(got))
 }

@@ -7,51 +7,49 @@ import (
 )
 
 const (
-	// A video is hot when this many of its writes are between their locks and
-	// their commit on average, and cold again below the lower bound. Between the
-	// two it stays what it was, so that it does not flicker.
-	hotFrom   = 0.5
-	coldBelow = 0.1
+	// A video becomes hot when, on average, hotThreshold of its writes hold locks at once. It
+	// becomes cold again below coldThreshold. The gap between the two prevents flapping.
+	hotThreshold  = 0.5
+	coldThreshold = 0.1
 
-	// heatMemory is over what time writes are averaged.
-	heatMemory = time.Second
+	// rateWindow is the time over which write rates are averaged.
+	rateWindow = time.Second
 
-	// heatVideos bounds the videos that are measured. Beyond it those that have
-	// cooled down are forgotten, and if that is not enough, new ones are cold.
-	heatVideos = 16384
+	// maxTrackedVideos limits the number of videos with a measured rate. At the limit, cold
+	// videos are evicted. If that frees no room, new videos count as cold.
+	maxTrackedVideos = 16384
 )
 
-// heat measures how far the commits of each video overlap at this node: writes
-// per second times the seconds that a commit holds its locks (Little's law). It
-// is safe for concurrent use. Nothing of it is stored or agreed on, and wherever
-// a reaction is counted is right.
-type heat struct {
-	hotFrom float64 // the constant, but for tests that want no video hot
-	// perAnswer is for how many times the time to its answer a commit holds its
-	// locks.
-	perAnswer int64
+// hotDetector measures how much the commits of each video overlap on this node: writes per
+// second times the seconds that a commit holds its locks (Little's law). Its state is
+// neither stored nor shared, because counts are correct with any choice of counter shard. It
+// is safe for concurrent use.
+type hotDetector struct {
+	threshold float64 // hotThreshold, except in tests that need every video cold
+	// lockHoldFactor is the time that a commit holds its locks, as a multiple of its latency.
+	lockHoldFactor int64
 
-	mu     sync.Mutex
-	videos map[VideoID]*warmth // guarded by mu
-	slots  [Slots]warmth       // guarded by mu; none is ever hot
-	hold   time.Duration       // guarded by mu; smoothed time of a write phase
-	swept  time.Time           // guarded by mu; when the cold were last forgotten
+	mu           sync.Mutex
+	videos       map[VideoID]*writeRate // guarded by mu
+	slots        [Slots]writeRate       // guarded by mu; their hot flag is unused
+	hold         time.Duration          // guarded by mu; moving average of the time that a commit holds its locks
+	lastEviction time.Time              // guarded by mu; time of the last eviction
 }
 
-// warmth is the decayed rate of one video's writes.
-type warmth struct {
+// writeRate is the exponentially decaying write rate of one video or slot.
+type writeRate struct {
 	perSecond float64
 	at        time.Time
 	hot       bool
 }
 
-func newHeat(perAnswer int64) *heat {
-	return &heat{hotFrom: hotFrom, perAnswer: perAnswer, videos: map[VideoID]*warmth{}}
+func newHotDetector(lockHoldFactor int64) *hotDetector {
+	return &hotDetector{threshold: hotThreshold, lockHoldFactor: lockHoldFactor, videos: map[VideoID]*writeRate{}}
 }
 
-// slot chooses the counter shard of a reaction that was NONE: the key's own if
-// the video is hot, so that its commits share no row, otherwise the cold one.
-func (h *heat) slot(video VideoID, own, cold Slot) Slot {
+// slot chooses the counter shard of a new reaction. A hot video uses the key's own slot, so
+// that concurrent commits share no row. Other videos use the cold slot.
+func (h *hotDetector) slot(video VideoID, own, cold Slot) Slot {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if w := h.videos[video]; w != nil && w.hot {
@@ -60,83 +58,82 @@ func (h *heat) slot(video VideoID, own, cold Slot) Slot {
 	return cold
 }
 
-// observe takes note of a transaction: what it changed, how long its answer
-// took from when it took its locks, and when that came.
-func (h *heat) observe(changes []change, answered time.Duration, now time.Time) {
+// observe records the changes of a transaction that ended at now. latency is the duration of
+// the round trip that locked the counter shards and committed.
+func (h *hotDetector) observe(changes []change, latency time.Duration, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	held := time.Duration(h.perAnswer * int64(answered))
+	held := time.Duration(h.lockHoldFactor * int64(latency))
 	if h.hold == 0 {
 		h.hold = held
 	}
 	h.hold += (held - h.hold) / 16
 	for _, c := range changes {
-		h.warmLocked(c.video, now)
+		h.addWriteLocked(c.video, now)
 		h.slots[c.slot].add(now)
 	}
 	for _, c := range changes {
 		if w := h.videos[c.video]; w != nil {
-			w.judge(h.hold, h.hotFrom)
+			w.updateHot(h.hold, h.threshold)
 		}
 	}
 }
 
-func (h *heat) warmLocked(video VideoID, now time.Time) {
+func (h *hotDetector) addWriteLocked(video VideoID, now time.Time) {
 	w := h.videos[video]
 	if w == nil {
-		if len(h.videos) >= heatVideos && !h.forgetLocked(now) {
+		if len(h.videos) >= maxTrackedVideos && !h.evictLocked(now) {
 			return
 		}
-		w = &warmth{at: now}
+		w = &writeRate{at: now}
 		h.videos[video] = w
 	}
 	w.add(now)
 }
 
-// add is one write more.
-func (w *warmth) add(now time.Time) {
+// add records one write.
+func (w *writeRate) add(now time.Time) {
 	w.decay(now)
-	w.perSecond += 1 / heatMemory.Seconds()
+	w.perSecond += 1 / rateWindow.Seconds()
 }
 
-// forgetLocked drops the videos that have cooled down, at most once in the memory's
-// time.
-func (h *heat) forgetLocked(now time.Time) bool {
-	if now.Sub(h.swept) < heatMemory {
+// evictLocked drops cold videos, at most once per rateWindow. It reports whether it made room.
+func (h *hotDetector) evictLocked(now time.Time) bool {
+	if now.Sub(h.lastEviction) < rateWindow {
 		return false
 	}
-	h.swept = now
+	h.lastEviction = now
 	for video, w := range h.videos {
-		if w.decay(now); w.perSecond*h.hold.Seconds() < coldBelow {
+		if w.decay(now); w.perSecond*h.hold.Seconds() < coldThreshold {
 			delete(h.videos, video)
 		}
 	}
-	return len(h.videos) < heatVideos
+	return len(h.videos) < maxTrackedVideos
 }
 
-func (w *warmth) decay(now time.Time) {
+func (w *writeRate) decay(now time.Time) {
 	if passed := now.Sub(w.at); passed > 0 {
-		w.perSecond *= math.Exp(-passed.Seconds() / heatMemory.Seconds())
+		w.perSecond *= math.Exp(-passed.Seconds() / rateWindow.Seconds())
 		w.at = now
 	}
 }
 
-func (w *warmth) judge(hold time.Duration, hotFrom float64) {
+func (w *writeRate) updateHot(hold time.Duration, threshold float64) {
 	switch overlap := w.perSecond * hold.Seconds(); {
-	case overlap >= hotFrom:
+	case overlap >= threshold:
 		w.hot = true
-	case overlap < coldBelow:
+	case overlap < coldThreshold:
 		w.hot = false
 	}
 }
 
-// hottest returns how many videos are hot, and how many writes per second the one
-// has that has the most. It takes up to a millisecond, and decides nothing.
-func (h *heat) hottest(now time.Time) (hot int, most float64) {
+// hottest returns the number of hot videos and the highest writes per second of any video.
+// It takes up to a millisecond and only feeds metrics.
+func (h *hotDetector) hottest(now time.Time) (hot int, most float64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, w := range h.videos {
-		if w.decay(now); w.hot && w.perSecond*h.hold.Seconds() >= coldBelow {
+		if w.decay(now); w.hot && w.perSecond*h.hold.Seconds() >= coldThreshold {
 			hot++
 		}
 		most = max(most, w.perSecond)
@@ -144,16 +141,16 @@ func (h *heat) hottest(now time.Time) (hot int, most float64) {
 	return hot, most
 }
 
-// skew compares the slot with the most writes with the mean of those that had one
-// of late. It is 0 if there is none.
-func (h *heat) skew(now time.Time) float64 {
-	const lately = 0.01 // of a write per second: one 5 s ago
+// skew returns the write rate of the busiest slot divided by the mean rate of the recently
+// written slots. It returns 0 if no slot was written recently.
+func (h *hotDetector) skew(now time.Time) float64 {
+	const minActiveRate = 0.01 // writes per second; equals a single write 5 s ago
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var most, sum, n float64
 	for i := range h.slots {
 		w := &h.slots[i]
-		if w.decay(now); w.perSecond >= lately {
+		if w.decay(now); w.perSecond >= minActiveRate {
 			most, sum, n = max(most, w.perSecond), sum+w.perSecond, n+1
 		}
 	}

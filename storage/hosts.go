@@ -13,42 +13,42 @@ import (
 	"likewise/storage/primary"
 )
 
-// hosts are the ways to a database that a URL names, in groups: a host may have a
-// way with TLS and one without.
+// hosts returns a URL's connection attempts, grouped by host. A host may have one attempt
+// with TLS and one without.
 func hosts(cfg *pgx.ConnConfig) [][]*pgconn.FallbackConfig {
-	ways := append([]*pgconn.FallbackConfig{{Host: cfg.Host, Port: cfg.Port, TLSConfig: cfg.TLSConfig}}, cfg.Fallbacks...)
+	endpoints := append([]*pgconn.FallbackConfig{{Host: cfg.Host, Port: cfg.Port, TLSConfig: cfg.TLSConfig}}, cfg.Fallbacks...)
 	var groups [][]*pgconn.FallbackConfig
-	for i, way := range ways {
-		if i == 0 || way.Host != ways[i-1].Host || way.Port != ways[i-1].Port {
+	for i, endpoint := range endpoints {
+		if i == 0 || endpoint.Host != endpoints[i-1].Host || endpoint.Port != endpoints[i-1].Port {
 			groups = append(groups, nil)
 		}
 		last := &groups[len(groups)-1]
-		*last = append(*last, way)
+		*last = append(*last, endpoint)
 	}
 	return groups
 }
 
-// tryIn has a connection try hosts in this order.
-func tryIn(cfg *pgx.ConnConfig, groups [][]*pgconn.FallbackConfig) {
-	ways := slices.Concat(groups...)
-	cfg.Host, cfg.Port, cfg.TLSConfig, cfg.Fallbacks = ways[0].Host, ways[0].Port, ways[0].TLSConfig, ways[1:]
+// setHostOrder makes cfg try the hosts in the given order.
+func setHostOrder(cfg *pgx.ConnConfig, groups [][]*pgconn.FallbackConfig) {
+	endpoints := slices.Concat(groups...)
+	cfg.Host, cfg.Port, cfg.TLSConfig, cfg.Fallbacks = endpoints[0].Host, endpoints[0].Port, endpoints[0].TLSConfig, endpoints[1:]
 }
 
-// spread puts the hosts of a URL into an order of chance, so that each of them
-// gets its part of the connections and the next one is tried where one is away.
-func spread(cfg *pgx.ConnConfig) {
+// shuffleHosts randomizes the order of a URL's hosts to balance connections across them.
+// If a host is down, the driver still tries the next one.
+func shuffleHosts(cfg *pgx.ConnConfig) {
 	groups := hosts(cfg)
 	rand.Shuffle(len(groups), func(i, j int) { groups[i], groups[j] = groups[j], groups[i] }) //nolint:gosec // not a secret
-	tryIn(cfg, groups)
+	setHostOrder(cfg, groups)
 }
 
-// leader remembers which host of a URL was the primary last. It is safe for
+// lastPrimary remembers which host of a URL was most recently the primary. It is safe for
 // concurrent use.
-type leader struct{ host atomic.Pointer[string] }
+type lastPrimary struct{ host atomic.Pointer[string] }
 
-// preferred has a connection try first where the primary was last: hosts before it
-// may be away, which each costs a time-out.
-func (l *leader) preferred(cfg *pgx.ConnConfig) {
+// tryFirst moves the last known primary to the front of cfg's hosts. Other hosts may be
+// down, and each would cost a timeout.
+func (l *lastPrimary) tryFirst(cfg *pgx.ConnConfig) {
 	last := l.host.Load()
 	if last == nil || len(cfg.Fallbacks) == 0 {
 		return
@@ -57,11 +57,11 @@ func (l *leader) preferred(cfg *pgx.ConnConfig) {
 	slices.SortStableFunc(groups, func(a, b []*pgconn.FallbackConfig) int {
 		return rank(a[0], *last) - rank(b[0], *last)
 	})
-	tryIn(cfg, groups)
+	setHostOrder(cfg, groups)
 }
 
-func rank(way *pgconn.FallbackConfig, last string) int {
-	if hostPort(way.Host, way.Port) == last {
+func rank(endpoint *pgconn.FallbackConfig, last string) int {
+	if hostPort(endpoint.Host, endpoint.Port) == last {
 		return 0
 	}
 	return 1
@@ -90,5 +90,5 @@ func (s *Store) newTracker() *primary.Tracker {
 // lost writes: see package primary. It is empty on CockroachDB.
 func (s *Store) Identity() string { return s.primary.Identity() }
 
-// met takes note of where a connection led.
-func (l *leader) met(host string) { l.host.Store(&host) }
+// remember records the host of a successful connection.
+func (l *lastPrimary) remember(host string) { l.host.Store(&host) }

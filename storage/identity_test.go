@@ -20,18 +20,18 @@ func TestStandbyOfOldIdentityIsRefused(t *testing.T) {
 
 // standbyAfterDataLoss removes a like on the primary while a paused standby still has it.
 func standbyAfterDataLoss(t *testing.T) []string {
-	server, here := ownServer(t)
+	server, here := dedicatedServer(t)
 	standby, err := server.Standby(t.Context(), postgres.StandbyOptions{})
 	require.NoError(t, err)
-	s := following(t, here, standby.URL("likewise"))
+	s := openWithReplica(t, here, standby.URL("likewise"))
 	written, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
 	require.NoError(t, err)
-	require.Equal(t, written.Identity, answers(t, s, "cat", written.CommittedAt).Identity)
+	require.Equal(t, written.Identity, awaitFollowerCount(t, s, "cat", written.CommittedAt).Identity)
 
 	require.NoError(t, standby.PauseReplay(t.Context()))
 	_, err = storagetest.Conn(t, here).Exec(t.Context(), "TRUNCATE counter_shards")
 	require.NoError(t, err)
-	strong, err := s.CountShards(t.Context(), storage.Writer, "cat")
+	strong, err := s.CountShards(t.Context(), storage.Primary, "cat")
 	require.NoError(t, err)
 	require.Equal(t, s.Identity(), strong.Identity)
 	var f findings
@@ -43,18 +43,18 @@ func standbyAfterDataLoss(t *testing.T) []string {
 		}
 		var refused *storage.FollowerError
 		require.ErrorAs(t, err, &refused)
-		return refused.State == storage.FollowerForeign
+		return refused.State == storage.FollowerWrongDatabase
 	}, "the standby answers, or is refused for its identity")
 
 	require.NoError(t, standby.ResumeReplay(t.Context()))
-	require.Zero(t, sum(answers(t, s, "cat", strong.AsOf)))
+	require.Zero(t, sum(awaitFollowerCount(t, s, "cat", strong.AsOf)))
 	return f.found
 }
 
 // R46: some managed servers deny the functions that report the timeline.
 func TestIdentityChangesAtRestartWithoutTimeline(t *testing.T) {
 	t.Parallel()
-	server, here := ownServer(t)
+	server, here := dedicatedServer(t)
 	_, err := storagetest.Conn(t, here).Exec(t.Context(), `CREATE ROLE app LOGIN PASSWORD 'app';
 		GRANT ALL ON ALL TABLES IN SCHEMA public TO app; REVOKE EXECUTE ON FUNCTION pg_current_wal_lsn FROM PUBLIC`)
 	require.NoError(t, err)

@@ -8,53 +8,53 @@ import (
 	"strings"
 )
 
-// Text is one statement that a process can send to its database.
-type Text struct {
-	// Kind says when it is sent, and Name which it is. A text that differs between
-	// regions stands once for each, with its Region.
-	Kind   TextKind `json:"kind"`
-	Name   string   `json:"name"`
-	Region string   `json:"region,omitempty"`
-	// Purpose is one sentence or more.
+// Statement describes an SQL statement that a process can send to its database.
+type Statement struct {
+	// Kind says when the statement is sent, and Name identifies it. A statement whose SQL differs
+	// by region is listed once for each Region.
+	Kind   StatementKind `json:"kind"`
+	Name   string        `json:"name"`
+	Region string        `json:"region,omitempty"`
+	// Purpose describes the statement in one or more sentences.
 	Purpose string `json:"purpose"`
 	// Regions says which regions the statement touches.
 	Regions string `json:"regions"`
-	// Indexes are those that it looks up in; Whole are tables that it reads as a
-	// whole.
-	Indexes []string `json:"indexes,omitempty"`
-	Whole   []string `json:"whole,omitempty"`
+	// Indexes lists the indexes that the statement uses. FullScans lists the tables that it reads
+	// completely.
+	Indexes   []string `json:"indexes,omitempty"`
+	FullScans []string `json:"whole,omitempty"`
 	// Parameters are the types of $1, $2 and so on.
 	Parameters []string `json:"parameters,omitempty"`
 	// SQL is on one line, without a semicolon.
 	SQL string `json:"sql"`
 }
 
-// TextKind says when a statement is sent.
-type TextKind string
+// StatementKind says when a statement is sent.
+type StatementKind string
 
-// The kinds, in the order of an inventory.
+// The kinds, in the order in which ListStatements returns them.
 const (
-	KindOperator    TextKind = "operator"    // by hand, with rights that Likewise does not ask for
-	KindSchema      TextKind = "schema"      // by migrate
-	KindPlan        TextKind = "plan"        // by topology apply
-	KindSession     TextKind = "session"     // the settings of a connection
-	KindStart       TextKind = "start"       // when a process starts, and when it looks around again
-	KindTransaction TextKind = "transaction" // around others
-	KindWrite       TextKind = "write"       // in the transaction of a Set
-	KindVideo       TextKind = "video"       // in the transaction of a video's state
-	KindRead        TextKind = "read"        // strongly, on the writer's side
-	KindPulse       TextKind = "pulse"       // by each node, all the time, on the primary
-	KindFollower    TextKind = "follower"    // of the recent past, in the same region
-	KindBackground  TextKind = "background"  // by the packages below storage, through Tx
-	KindCheck       TextKind = "check"       // for people who compare
-	KindChecklist   TextKind = "checklist"   // by Checklist, which also explains others
+	KindOperator    StatementKind = "operator"    // by hand, with rights that Likewise does not ask for
+	KindSchema      StatementKind = "schema"      // by migrate
+	KindPlan        StatementKind = "plan"        // by topology apply
+	KindSession     StatementKind = "session"     // the settings of a connection
+	KindStart       StatementKind = "start"       // at startup and on later refreshes
+	KindTransaction StatementKind = "transaction" // to begin, configure or end a transaction
+	KindWrite       StatementKind = "write"       // in a write transaction
+	KindVideo       StatementKind = "video"       // in a transaction that changes a video's state
+	KindRead        StatementKind = "read"        // strong reads on the primary
+	KindHeartbeat   StatementKind = "pulse"       // periodically by each node, on the primary
+	KindFollower    StatementKind = "follower"    // stale reads in the node's region
+	KindBackground  StatementKind = "background"  // by the packages below storage, through Tx
+	KindCheck       StatementKind = "check"       // by consistency checks that an operator runs
+	KindPreflight   StatementKind = "checklist"   // by Preflight, in addition to its EXPLAINs
 )
 
-// sampleRung stands for the timestamps of the ladder.
-const sampleRung = "'2026-11-30 10:15:07+00:00'"
+// sampleTimestamp is a placeholder for the timestamp of a stale read.
+const sampleTimestamp = "'2026-11-30 10:15:07+00:00'"
 
-// kindOf says when a statement of sql/ is sent; "" is one that nobody thought of.
-func kindOf(name statement) TextKind {
+// kindOf returns the kind of a statement in sql/, or "" if the statement is not listed here.
+func kindOf(name statement) StatementKind {
 	if job, _, _ := strings.Cut(string(name), "_"); slices.Contains([]string{"projection", "reconcile", "cleanup", "retention", "lists", "erasure", "transfer"}, job) {
 		return KindBackground
 	}
@@ -72,8 +72,8 @@ func kindOf(name statement) TextKind {
 		return KindSchema
 	case readTopology, readPlacement, readKnownRegions, nextIncarnation, missingRights:
 		return KindStart
-	case beatHeartbeat:
-		return KindPulse
+	case updateHeartbeat:
+		return KindHeartbeat
 	case followCounterShards, followManyCounterShards, followStandby:
 		return KindFollower
 	case readMoves, readClusterRegions, readDatabaseRegions, readSurvivalGoal, readLocalities, readRegionColumns, readSchemaChanges:
@@ -83,28 +83,28 @@ func kindOf(name statement) TextKind {
 	}
 }
 
-// variety is all that statements can look like beside their files: the regions
-// that they name by a column, and what stands for a rung of the ladder.
-type variety struct {
+// statementVariants holds the values that vary between renderings of an SQL file: the regions,
+// the region column and the timestamp of a stale read.
+type statementVariants struct {
 	dialect *dialect
 	regions []string
 	column  string
-	rung    string
+	staleAt string
 }
 
-// texts are the statements of sql/.
-func (v variety) texts() ([]Text, error) {
+// all returns every variant of every statement in sql/.
+func (v statementVariants) all() ([]Statement, error) {
 	files, err := fs.Glob(sqlFiles, "sql/*.sql")
 	if err != nil {
 		return nil, fmt.Errorf("list statements: %w", err)
 	}
-	var all []Text
+	var all []Statement
 	for _, file := range files { // fs.Glob sorts
 		name, ours := v.dialect.owns(strings.TrimSuffix(strings.TrimPrefix(file, "sql/"), ".sql"))
 		if !ours {
 			continue
 		}
-		texts, err := v.of(file, statement(name))
+		texts, err := v.ofFile(file, statement(name))
 		if err != nil {
 			return nil, err
 		}
@@ -113,9 +113,9 @@ func (v variety) texts() ([]Text, error) {
 	return all, nil
 }
 
-// of are the texts of one file: without a region, one for each region if they
-// differ, and one of the ladder if it reads the past.
-func (v variety) of(file string, name statement) ([]Text, error) {
+// ofFile returns the distinct variants of one file: without a region, for each region, and with
+// an explicit stale-read timestamp.
+func (v statementVariants) ofFile(file string, name statement) ([]Statement, error) {
 	raw, err := fs.ReadFile(sqlFiles, file)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", file, err)
@@ -125,7 +125,7 @@ func (v variety) of(file string, name statement) ([]Text, error) {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	text.Kind, text.Name = kindOf(name), string(name)
-	var texts []Text
+	var texts []Statement
 	for _, s := range v.scopes() {
 		rendered, err := s.render(sqlFiles, file)
 		if err != nil {
@@ -133,26 +133,26 @@ func (v variety) of(file string, name statement) ([]Text, error) {
 		}
 		text.SQL, text.Region = oneLine(rendered), s.region
 		text.Parameters = parameters(text.SQL)
-		if !slices.ContainsFunc(texts, func(t Text) bool { return t.SQL == text.SQL }) {
+		if !slices.ContainsFunc(texts, func(t Statement) bool { return t.SQL == text.SQL }) {
 			texts = append(texts, text)
 		}
 	}
 	return texts, nil
 }
 
-func (v variety) scopes() []scope {
+func (v statementVariants) scopes() []scope {
 	d := v.dialect
 	scopes := []scope{{dialect: d, at: d.followAt}}
 	for _, region := range v.regions {
 		scopes = append(scopes, scope{dialect: d, at: d.followAt, column: v.column, region: region})
 	}
-	return append(scopes, scope{dialect: d, at: v.rung})
+	return append(scopes, scope{dialect: d, at: v.staleAt})
 }
 
-// parseHeader reads what a file says of its statement: lines of its purpose,
-// then one of indexes or of tables that are read as a whole, then its regions.
-func parseHeader(raw string) (Text, error) {
-	var t Text
+// parseHeader parses the leading comment of an SQL file: the purpose, then the indexes or fully
+// scanned tables, then the regions.
+func parseHeader(raw string) (Statement, error) {
+	var t Statement
 	var purpose []string
 	for line := range strings.Lines(raw) {
 		words, ok := strings.CutPrefix(strings.TrimSpace(line), "-- ")
@@ -160,9 +160,9 @@ func parseHeader(raw string) (Text, error) {
 			break
 		}
 		if list, is := strings.CutPrefix(words, "Index: "); is {
-			t.Indexes = listed(list)
+			t.Indexes = parseHeaderList(list)
 		} else if list, is := strings.CutPrefix(words, "Reads all of "); is {
-			t.Whole = listed(list)
+			t.FullScans = parseHeaderList(list)
 		} else if regions, is := strings.CutPrefix(words, "Regions: "); is {
 			t.Regions = strings.TrimSuffix(regions, ".")
 		} else {
@@ -170,14 +170,14 @@ func parseHeader(raw string) (Text, error) {
 		}
 	}
 	t.Purpose = strings.Join(purpose, " ")
-	if t.Purpose == "" || t.Regions == "" || t.Indexes == nil && t.Whole == nil {
-		return Text{}, fmt.Errorf("its comment must say a purpose, an index and regions, as %q, %q, %q", "-- …", "-- Index: t_pkey.", "-- Regions: the slot's.")
+	if t.Purpose == "" || t.Regions == "" || t.Indexes == nil && t.FullScans == nil {
+		return Statement{}, fmt.Errorf("the header comment must state a purpose, an index and regions, as %q, %q, %q", "-- …", "-- Index: t_pkey.", "-- Regions: the slot's.")
 	}
 	return t, nil
 }
 
-// listed reads "a, b: because." as a and b.
-func listed(list string) []string {
+// parseHeaderList parses "a, b: reason." into a and b.
+func parseHeaderList(list string) []string {
 	list, _, _ = strings.Cut(list, ":")
 	return strings.Split(strings.TrimSuffix(list, "."), ", ")
 }

@@ -12,52 +12,51 @@ import (
 	"likewise/storage/pooler"
 )
 
-// Inventory lists every statement that can be sent to a database of this
-// schema, in the order of their kinds. Plans are those of examples: a region
-// more, whose share of the rows moves to it, another one that serves, and the
-// other survival goal. Checklist also sends statements of these behind EXPLAIN,
-// with values for parameters, which are not listed again.
-func Inventory(dialect Dialect, schema Schema, database string) ([]Text, error) {
-	d := dialect.details().in(schema.Name)
-	schema.Roles = true
-	steps, err := schema.Statements(dialect, database)
+// ListStatements lists every statement that Likewise can send to a database with this schema,
+// ordered by kind. Topology plans are represented by examples: serving from a new region,
+// moving rows to it, and changing the survival goal. The list omits the EXPLAIN forms that
+// Preflight sends.
+func ListStatements(dialect Dialect, spec Schema, database string) ([]Statement, error) {
+	d := dialect.details().in(spec.Name)
+	spec.Roles = true
+	steps, err := spec.Statements(dialect, database)
 	if err != nil {
 		return nil, err
 	}
-	if schema.Name.IsPublic() { // migrate creates it if the operator has dropped it
-		steps = append(steps, createSchema(schema.Name))
+	if spec.Name.IsPublic() { // migrate creates it if the operator has dropped it
+		steps = append(steps, createSchema(spec.Name))
 	}
-	all := append(d.operator(), stepTexts(KindSchema, "migrate", steps)...)
-	plans, err := examplePlans(schema, dialect, database)
+	all := append(d.operatorStatements(), stepStatements(KindSchema, "migrate", steps)...)
+	plans, err := examplePlans(spec, dialect, database)
 	if err != nil {
 		return nil, err
 	}
 	all = append(all, plans...)
-	all = append(all, d.sessions()...)
-	all = append(all, d.pinned()...)
-	statements := variety{dialect: d, column: placementColumn(1), rung: sampleRung}
+	all = append(all, d.sessionStatements()...)
+	all = append(all, d.fixedStatements()...)
+	statements := statementVariants{dialect: d, column: placementColumn(1), staleAt: sampleTimestamp}
 	if dialect == CockroachDB {
-		statements.regions = regionsOf(&schema.Homes)
+		statements.regions = regionsOf(&spec.Homes)
 	}
-	texts, err := statements.texts()
+	texts, err := statements.all()
 	if err != nil {
 		return nil, err
 	}
 	all = append(all, texts...)
-	sortTexts(all)
+	sortByKind(all)
 	return all, nil
 }
 
-// stepTexts are steps as texts.
-func stepTexts(kind TextKind, name string, steps []Step) []Text {
-	texts := make([]Text, len(steps))
+// stepStatements converts steps to numbered Statements.
+func stepStatements(kind StatementKind, name string, steps []Step) []Statement {
+	texts := make([]Statement, len(steps))
 	for i, step := range steps {
-		texts[i] = Text{
+		texts[i] = Statement{
 			Kind: kind, Name: fmt.Sprintf("%s %d", name, i+1),
 			Purpose: step.Purpose, Regions: "all", SQL: oneLine(step.SQL),
 		}
 		if step.Rewrites != "" {
-			texts[i].Whole = []string{step.Rewrites}
+			texts[i].FullScans = []string{step.Rewrites}
 		}
 	}
 	return texts
@@ -66,16 +65,16 @@ func stepTexts(kind TextKind, name string, steps []Step) []Text {
 // addedRegion is the region that examples add.
 const addedRegion = "added"
 
-// examplePlans are the statements of plans that start from a new database.
-func examplePlans(schema Schema, dialect Dialect, database string) ([]Text, error) {
-	layout := schema.Layout(dialect, database)
-	more := schema.Homes
-	for slot := range Slots / (len(regionsOf(&schema.Homes)) + 1) {
+// examplePlans returns the statements of example plans that start from a new database.
+func examplePlans(spec Schema, dialect Dialect, database string) ([]Statement, error) {
+	layout := spec.Layout(dialect, database)
+	more := spec.Homes
+	for slot := range Slots / (len(regionsOf(&spec.Homes)) + 1) {
 		more[Slots-1-slot] = addedRegion
 	}
-	serve := examplePlan{name: "serve", from: layout, want: Wanted{Served: more}}
+	serve := examplePlan{name: "serve", from: layout, want: Target{Served: more}}
 	if dialect != CockroachDB {
-		return serve.texts()
+		return serve.statements()
 	}
 	layout.Cluster = append(slices.Clone(layout.Cluster), addedRegion)
 	serve.from = layout
@@ -87,19 +86,19 @@ func examplePlans(schema Schema, dialect Dialect, database string) ([]Text, erro
 	moved.Regions, moved.Epoch, moved.Served, moved.Placement, moved.Placed = layout.Cluster, 2, more, 2, more
 	moved.Tables = slices.Clone(layout.Tables)
 	for i := range moved.Tables {
-		moved.Tables[i].By, moved.Tables[i].Columns = placementColumn(2), []string{placementColumn(1), placementColumn(2)}
+		moved.Tables[i].RegionColumn, moved.Tables[i].Columns = placementColumn(2), []string{placementColumn(1), placementColumn(2)}
 	}
 	examples := []examplePlan{
 		serve,
-		{name: "move", from: layout, want: Wanted{Served: more, MoveRows: true}},
-		{name: "move, later", from: moved, want: Wanted{Served: more, MoveRows: true}},
+		{name: "move", from: layout, want: Target{Served: more, MoveRows: true}},
+		{name: "move, later", from: moved, want: Target{Served: more, MoveRows: true}},
 	}
 	if goal.check(len(layout.Regions)) == nil {
-		examples = append(examples, examplePlan{name: "survive", from: layout, want: Wanted{Served: schema.Homes, Survive: goal}})
+		examples = append(examples, examplePlan{name: "survive", from: layout, want: Target{Served: spec.Homes, Survive: goal}})
 	}
-	var all []Text
+	var all []Statement
 	for _, example := range examples {
-		texts, err := example.texts()
+		texts, err := example.statements()
 		if err != nil {
 			return nil, err
 		}
@@ -108,16 +107,16 @@ func examplePlans(schema Schema, dialect Dialect, database string) ([]Text, erro
 	return all, nil
 }
 
-// examplePlan is one plan, by its name.
+// examplePlan is the named input of one plan.
 type examplePlan struct {
 	name string
 	from Layout
-	want Wanted
+	want Target
 }
 
-var errEmptyPlan = errors.New("an example plans nothing")
+var errEmptyPlan = errors.New("the example plan has no steps")
 
-func (p examplePlan) texts() ([]Text, error) {
+func (p examplePlan) statements() ([]Statement, error) {
 	plan, err := p.from.Plan(p.want)
 	if err == nil && len(plan.Steps) == 0 {
 		err = errEmptyPlan
@@ -125,77 +124,79 @@ func (p examplePlan) texts() ([]Text, error) {
 	if err != nil {
 		return nil, fmt.Errorf("example %q: %w", p.name, err)
 	}
-	return stepTexts(KindPlan, p.name, plan.Steps), nil
+	return stepStatements(KindPlan, p.name, plan.Steps), nil
 }
 
-// operator is what somebody with more rights than Likewise asks for sends once.
-func (d *dialect) operator() []Text {
+// operatorStatements returns the statements that an operator runs once, with more rights than
+// Likewise needs.
+func (d *dialect) operatorStatements() []Statement {
 	if d.name != CockroachDB {
 		return nil
 	}
-	return []Text{{
+	return []Statement{{
 		Kind: KindOperator, Name: "pipelining", Regions: "none", SQL: pipelineAdvice,
-		Purpose: "In the system tenant: a batch's writes wait for one quorum together, and not each statement for its own.",
+		Purpose: "Run in the system tenant. Lets a batch wait for one quorum, instead of one for each statement.",
 	}}
 }
 
-// pinned are the statements that stand in no file: those around others.
-func (d *dialect) pinned() []Text {
-	all := []Text{
-		{Kind: KindStart, Name: "detect", Purpose: "Which database this is.", SQL: detectSQL},
-		{Kind: KindStart, Name: "takes writes", Purpose: "Whether this is the writer's database.", SQL: takesWritesSQL},
-		{Kind: KindTransaction, Name: "begin", Purpose: "A write begins; its first round trip.", SQL: d.begin},
-		{Kind: KindTransaction, Name: "begin a snapshot", Purpose: "A background job begins to read.", SQL: d.beginSnapshot},
-		{Kind: KindTransaction, Name: "commit", Purpose: "A write ends; in its second round trip.", SQL: commitSQL},
-		{Kind: KindTransaction, Name: "rollback", Purpose: "A write is given up.", SQL: rollbackSQL},
-		{Kind: KindTransaction, Name: "clock", Purpose: "Behind COMMIT, in the same pipeline: the token of the write.", SQL: d.clock},
-		{Kind: KindRead, Name: "now", Purpose: "The time of the database.", SQL: d.now},
-		{Kind: KindCheck, Name: "begin a check", Purpose: "As the driver says it.", SQL: "begin read only"},
-		{Kind: KindCheck, Name: "end a check", Purpose: "As the driver says it.", SQL: "commit"},
-		{Kind: KindCheck, Name: "give a check up", Purpose: "As the driver says it.", SQL: "rollback"},
-		{Kind: KindCheck, Name: "unbounded", Purpose: "A check may take long, and may scan.", SQL: d.unbounded},
+// fixedStatements returns the statements that are defined in Go rather than in sql/, such as
+// BEGIN and COMMIT.
+func (d *dialect) fixedStatements() []Statement {
+	all := []Statement{
+		{Kind: KindStart, Name: "detect", Purpose: "Detects CockroachDB or PostgreSQL.", SQL: detectSQL},
+		{Kind: KindStart, Name: "takes writes", Purpose: "Checks whether the server is the primary.", SQL: readOnlySQL},
+		{Kind: KindTransaction, Name: "begin", Purpose: "Begins a write transaction, in its first round trip.", SQL: d.begin},
+		{Kind: KindTransaction, Name: "begin a snapshot", Purpose: "Begins a background job's read transaction.", SQL: d.beginSnapshot},
+		{Kind: KindTransaction, Name: "commit", Purpose: "Commits a write transaction, in its second round trip.", SQL: commitSQL},
+		{Kind: KindTransaction, Name: "rollback", Purpose: "Rolls back a write transaction.", SQL: rollbackSQL},
+		{Kind: KindTransaction, Name: "clock", Purpose: "Reads the write's consistency token after COMMIT, in the same pipeline.", SQL: d.clock},
+		{Kind: KindRead, Name: "now", Purpose: "Reads the database's clock.", SQL: d.now},
+		{Kind: KindCheck, Name: "begin a check", Purpose: "Sent by the driver.", SQL: "begin read only"},
+		{Kind: KindCheck, Name: "end a check", Purpose: "Sent by the driver.", SQL: "commit"},
+		{Kind: KindCheck, Name: "roll back a check", Purpose: "Sent by the driver.", SQL: "rollback"},
+		{Kind: KindCheck, Name: "unbounded", Purpose: "Allows a check to run long and to scan tables.", SQL: d.unbounded},
 	}
 	if d.name == CockroachDB {
 		all = append(all,
-			Text{Kind: KindStart, Name: "pipelining", Purpose: "How many writes of one statement the cluster sends at once.", SQL: showClusterSetting + pipelineSetting},
-			Text{Kind: KindStart, Name: "pipelining, of old", Purpose: "The same, as older releases call it.", SQL: showClusterSetting + pipelineSettingOfOld},
-			Text{Kind: KindChecklist, Name: "plans with values", Purpose: "As the pools plan.", SQL: planWithValues},
-			Text{Kind: KindChecklist, Name: "gateway", Purpose: "In which region the gateway is.", SQL: showGateway},
-			Text{Kind: KindChecklist, Name: "zone of slots", Purpose: "For how long old heads are kept.", SQL: showZone + d.schema.Prefix() + "slots"},
-			Text{Kind: KindChecklist, Name: "zone of counter_shards", Purpose: "For how long counts of the past can be read.", SQL: showZone + d.schema.Prefix() + "counter_shards"},
+			Statement{Kind: KindStart, Name: "pipelining", Purpose: "Reads how many writes of one statement the cluster pipelines.", SQL: showClusterSetting + pipelineSetting},
+			Statement{Kind: KindStart, Name: "pipelining, old name", Purpose: "Reads the pipelining limit under its name in older releases.", SQL: showClusterSetting + legacyPipelineSetting},
+			Statement{Kind: KindPreflight, Name: "plans with values", Purpose: "Sets the plan mode that the pools use.", SQL: planWithValues},
+			Statement{Kind: KindPreflight, Name: "gateway", Purpose: "Reads the gateway's region.", SQL: showGateway},
+			Statement{Kind: KindPreflight, Name: "zone of slots", Purpose: "Reads how long old versions of heads are kept.", SQL: showZone + d.schema.Prefix() + "slots"},
+			Statement{Kind: KindPreflight, Name: "zone of counter_shards", Purpose: "Reads how long old versions of counts stay readable.", SQL: showZone + d.schema.Prefix() + "counter_shards"},
 		)
 	}
-	all = append(all, d.postgresTexts()...)
+	all = append(all, d.postgresStatements()...)
 	for i := range all {
 		all[i].SQL, all[i].Regions = oneLine(all[i].SQL), "none"
 	}
 	return all
 }
 
-// postgresTexts are the statements of the packages pooler and oldsnapshot.
-func (d *dialect) postgresTexts() []Text {
+// postgresStatements returns the statements of the packages pooler and oldsnapshot.
+func (d *dialect) postgresStatements() []Statement {
 	if d.name != PostgreSQL {
 		return nil
 	}
 	const local = "Behind a pooler, the first statement of a transaction."
-	all := []Text{
+	all := []Statement{
 		{Kind: KindStart, Name: "log in", Purpose: "Detects a pooler. Without one, makes the session's commits wait for the disk.", SQL: pooler.LogInSQL},
 		{Kind: KindCheck, Name: "oldest snapshot", Purpose: "Finds the oldest snapshot that keeps dead rows.", SQL: oldsnapshot.SQL},
 	}
 	for _, r := range d.roles() {
-		all = append(all, Text{Kind: KindTransaction, Name: "settings of " + string(r), Purpose: local, SQL: pooler.LocalSQL(d.settings(r))})
+		all = append(all, Statement{Kind: KindTransaction, Name: "settings of " + string(r), Purpose: local, SQL: pooler.LocalSQL(d.settings(r))})
 	}
 	return all
 }
 
-// sessions are the settings of the pools' connections, as statements that would
-// set them. They are sent when a connection begins.
-func (d *dialect) sessions() []Text {
-	var all []Text
+// sessionStatements returns the pools' session settings as SET statements. The settings are
+// sent when a connection opens.
+func (d *dialect) sessionStatements() []Statement {
+	var all []Statement
 	for _, r := range d.roles() {
 		settings := d.settings(r)
 		for _, name := range slices.Sorted(maps.Keys(settings)) {
-			all = append(all, Text{
+			all = append(all, Statement{
 				Kind: KindSession, Name: string(r) + " " + name, Purpose: "A setting of connections as " + string(r) + ".",
 				Regions: "none", SQL: "SET " + name + " = " + literal(settings[name]),
 			})
@@ -204,19 +205,19 @@ func (d *dialect) sessions() []Text {
 	return all
 }
 
-// sortTexts puts texts in the order of their kinds, and leaves it within one.
-func sortTexts(texts []Text) {
-	order := []TextKind{
+// sortByKind sorts statements by kind, and keeps their order within a kind.
+func sortByKind(texts []Statement) {
+	order := []StatementKind{
 		KindOperator, KindSchema, KindPlan, KindSession, KindStart, KindTransaction,
-		KindWrite, KindVideo, KindRead, KindPulse, KindFollower, KindBackground, KindCheck, KindChecklist,
+		KindWrite, KindVideo, KindRead, KindHeartbeat, KindFollower, KindBackground, KindCheck, KindPreflight,
 	}
-	slices.SortStableFunc(texts, func(a, b Text) int {
+	slices.SortStableFunc(texts, func(a, b Statement) int {
 		return cmp.Compare(slices.Index(order, a.Kind), slices.Index(order, b.Kind))
 	})
 }
 
-// String is a line: the statement, and behind it what it is for.
-func (t Text) String() string {
+// String returns one line: the SQL, followed by a comment with its purpose.
+func (t Statement) String() string {
 	label := string(t.Kind) + ", " + t.Name
 	if t.Region != "" {
 		label += " in " + t.Region

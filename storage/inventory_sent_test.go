@@ -17,33 +17,33 @@ import (
 	"likewise/storage/storagetest/jobtest"
 )
 
-// R45: what a process sends in earnest is what the inventory says it can send.
-func TestWhatIsSentIsInTheInventory(t *testing.T) {
+// R45: ListStatements lists every statement that a running process sends.
+func TestListStatementsCoversSentStatements(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
 	s := e.open(t)
 	ctx := t.Context()
-	schema := storage.Schema{Homes: storagetest.Regions(), Roles: true}
-	require.NoError(t, s.MigrateTo(ctx, schema))
+	spec := storage.Schema{Homes: storagetest.Regions(), Roles: true}
+	require.NoError(t, s.MigrateTo(ctx, spec))
 	_, err := s.Topology(ctx)
 	require.NoError(t, err)
 	_, err = s.NextIncarnation(ctx, "eu-1")
 	require.NoError(t, err)
 	require.NoError(t, s.CheckRights(ctx))
 	for i, desired := range []storage.Reaction{storage.Like, storage.Dislike, storage.Dislike, storage.None, storage.Like} {
-		wanted := set("cat", "ann", desired)
-		wanted.IdempotencyKey = fmt.Sprint(i)
-		_, err := s.Set(ctx, wanted)
+		write := set("cat", "ann", desired)
+		write.IdempotencyKey = fmt.Sprint(i)
+		_, err := s.Set(ctx, write)
 		require.NoError(t, err)
-		_, err = s.Get(ctx, wanted.Slot, "cat", "ann")
+		_, err = s.Get(ctx, write.Slot, "cat", "ann")
 		require.NoError(t, err)
 	}
-	_, err = s.GetMany(ctx, "ann", []storage.Place{{Slot: slotOf("cat", "ann"), Video: "cat"}})
+	_, err = s.GetMany(ctx, "ann", []storage.Key{{Slot: slotOf("cat", "ann"), Video: "cat"}})
 	require.NoError(t, err)
-	for _, side := range []storage.Side{storage.Follower, storage.Writer} {
-		_, err = s.CountShards(ctx, side, "cat")
+	for _, source := range []storage.Source{storage.Follower, storage.Primary} {
+		_, err = s.CountShards(ctx, source, "cat")
 		require.NoError(t, err)
-		_, err = s.CountShardsOf(ctx, side, []storage.VideoID{"cat", "dog"})
+		_, err = s.CountShardsOf(ctx, source, []storage.VideoID{"cat", "dog"})
 		require.NoError(t, err)
 	}
 	_, err = s.SetVideoState(ctx, "cat", storage.VideoDisabled)
@@ -63,32 +63,32 @@ func TestWhatIsSentIsInTheInventory(t *testing.T) {
 	jobtest.Run(t, projection.New(s, storage.AllSlots, zap.NewNop(), nil).Run)
 	require.Zero(t, jobtest.Drift(t, storagetest.Conn(t, e.direct)))
 
-	can := texts(t, schema, e.direct)
+	listed := listedSQL(t, spec, e.direct)
 	sent := e.Sent()
 	require.Greater(t, len(sent), 40)
 	for _, sql := range sent {
-		if sql = plain(sql); sql != "" && sql != "CONNECT" { // a ping says nothing
-			require.True(t, can[sql], "not in the inventory: %s", sql)
+		if sql = normalizeSQL(sql); sql != "" && sql != "CONNECT" { // a ping has no SQL text
+			require.True(t, listed[sql], "missing from ListStatements: %s", sql)
 		}
 	}
 }
 
-// texts are those of the inventory for this database.
-func texts(t *testing.T, schema storage.Schema, direct string) map[string]bool {
+// listedSQL returns the normalized SQL of every statement that ListStatements lists for the database.
+func listedSQL(t *testing.T, spec storage.Schema, direct string) map[string]bool {
 	t.Helper()
 	at, err := url.Parse(direct)
 	require.NoError(t, err)
-	inventory, err := storage.Inventory(storage.CockroachDB, schema, strings.TrimPrefix(at.Path, "/"))
+	inventory, err := storage.ListStatements(storage.CockroachDB, spec, strings.TrimPrefix(at.Path, "/"))
 	require.NoError(t, err)
-	can := make(map[string]bool, len(inventory))
+	listed := make(map[string]bool, len(inventory))
 	for _, text := range inventory {
-		can[plain(text.SQL)] = true
+		listed[normalizeSQL(text.SQL)] = true
 	}
-	return can
+	return listed
 }
 
-// plain is a statement without what differs from one time to the next.
-func plain(sql string) string {
+// normalizeSQL collapses white space, drops the final semicolon and masks timestamps.
+func normalizeSQL(sql string) string {
 	sql = strings.TrimSuffix(strings.Join(strings.Fields(sql), " "), ";")
 	return regexp.MustCompile(`'20[0-9-]+ [0-9:.]+\+00:00'`).ReplaceAllString(sql, "'then'")
 }

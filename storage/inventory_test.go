@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// regionNames are those of a database of so many regions; the first one leads.
+// regionNames returns n region names. The first is the primary region.
 func regionNames(n int) []string {
 	return []string{"eu", "us", "ap", "sa", "af"}[:n]
 }
@@ -29,14 +29,14 @@ func contiguous(regions []string) (homes [Slots]string) {
 	return homes
 }
 
-func inventoryOf(t *testing.T, dialect Dialect, regions int) []Text {
+func listedStatements(t *testing.T, dialect Dialect, regions int) []Statement {
 	t.Helper()
-	texts, err := Inventory(dialect, Schema{Homes: contiguous(regionNames(regions))}, "likewise")
+	texts, err := ListStatements(dialect, Schema{Homes: contiguous(regionNames(regions))}, "likewise")
 	require.NoError(t, err)
 	return texts
 }
 
-// golden compares a text with a file of testdata, or writes it if
+// golden compares text with a file in testdata. It first rewrites the file if
 // LIKEWISE_GOLDEN is "write".
 func golden(t *testing.T, file, text string) {
 	t.Helper()
@@ -47,18 +47,18 @@ func golden(t *testing.T, file, text string) {
 	}
 	want, err := os.ReadFile(path)
 	require.NoError(t, err)
-	require.Equal(t, string(want), text, "%s differs; LIKEWISE_GOLDEN=write writes it anew", path)
+	require.Equal(t, string(want), text, "%s differs; LIKEWISE_GOLDEN=write regenerates it", path)
 }
 
-// R42, R45: every statement that can be sent, as it would be.
-func TestInventory(t *testing.T) {
+// R42, R45: the golden files hold the exact text of every statement that can be sent.
+func TestListStatementsMatchesGoldenFiles(t *testing.T) {
 	t.Parallel()
 	for _, dialect := range []Dialect{PostgreSQL, CockroachDB} {
 		for _, regions := range []int{1, 3, 5} {
 			t.Run(fmt.Sprintf("%s %d", dialect, regions), func(t *testing.T) {
 				t.Parallel()
 				var lines strings.Builder
-				for _, text := range inventoryOf(t, dialect, regions) {
+				for _, text := range listedStatements(t, dialect, regions) {
 					require.NotEmpty(t, text.Kind, text.Name)
 					require.NotContains(t, text.String(), "\n")
 					lines.WriteString(text.String() + "\n")
@@ -69,11 +69,11 @@ func TestInventory(t *testing.T) {
 	}
 }
 
-func TestTextsOfTheInventoryHaveNames(t *testing.T) {
+func TestListStatementsHasNoDuplicates(t *testing.T) {
 	t.Parallel()
 	for _, dialect := range []Dialect{PostgreSQL, CockroachDB} {
 		seen := map[string]bool{}
-		for _, text := range inventoryOf(t, dialect, 3) {
+		for _, text := range listedStatements(t, dialect, 3) {
 			id := fmt.Sprint(text.Kind, text.Name, text.Region, text.SQL)
 			require.False(t, seen[id], id)
 			seen[id] = true
@@ -81,13 +81,13 @@ func TestTextsOfTheInventoryHaveNames(t *testing.T) {
 	}
 }
 
-// What a file says of its statement has one form, and one of few words for the
-// regions.
-func TestHeaders(t *testing.T) {
+// The header of each SQL file states a purpose, indexes and regions. The regions come from a
+// fixed list of phrases.
+func TestSQLFileHeadersAreValid(t *testing.T) {
 	t.Parallel()
 	words := []string{"the slot's", "all, by local replicas", "all", "the counter shard's", "the local replica", "the primary", "none"}
 	for _, dialect := range []Dialect{PostgreSQL, CockroachDB} {
-		texts, err := variety{dialect: dialect.details()}.texts()
+		texts, err := statementVariants{dialect: dialect.details()}.all()
 		require.NoError(t, err)
 		for _, text := range texts {
 			require.Contains(t, words, text.Regions, text.Name)
@@ -109,28 +109,28 @@ func TestHeaders(t *testing.T) {
 	}
 }
 
-// Whatever text in the source of this package begins like a statement is in the
-// inventory, as a whole or as the beginning of a statement with values in it.
-func TestNoStatementIsMissingInTheInventory(t *testing.T) {
+// ListStatements must cover every string literal of this package that starts like SQL. A
+// literal may be a whole statement, a format string or a prefix.
+func TestListStatementsCoversSQLLiterals(t *testing.T) {
 	t.Parallel()
 	var sent []string
 	for _, dialect := range []Dialect{PostgreSQL, CockroachDB} {
-		for _, text := range inventoryOf(t, dialect, 3) {
+		for _, text := range listedStatements(t, dialect, 3) {
 			sent = append(sent, text.SQL)
 		}
 	}
 	found := 0
 	for at, sql := range statementsInSource(t, ".") {
 		found++
-		pattern := pattern(sql)
-		require.True(t, slices.ContainsFunc(sent, pattern.MatchString), "%s: no text of the inventory is like %q", at, sql)
+		pattern := literalPattern(sql)
+		require.True(t, slices.ContainsFunc(sent, pattern.MatchString), "%s: no listed statement matches %q", at, sql)
 	}
 	require.Greater(t, found, 10)
 }
 
-// pattern matches what a literal can become: its verbs are anything, and if it
-// ends in a space more follows.
-func pattern(sql string) *regexp.Regexp {
+// literalPattern matches the statements that can be built from a string literal. A format
+// verb matches any text. A literal that ends in a space is a prefix.
+func literalPattern(sql string) *regexp.Regexp {
 	text := regexp.QuoteMeta(oneLine(sql))
 	text = regexp.MustCompile(`%[sdqv]`).ReplaceAllString(text, ".+")
 	if strings.HasSuffix(sql, " ") {
@@ -139,8 +139,8 @@ func pattern(sql string) *regexp.Regexp {
 	return regexp.MustCompile("^" + text + "$")
 }
 
-// statementsInSource finds, by their places, literals of the package's own files
-// that begin like a statement.
+// statementsInSource returns the string literals that start like SQL, keyed by source
+// position. It skips tests and unguarded files.
 func statementsInSource(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	begins := regexp.MustCompile(`^\s*(?:(?:SELECT|INSERT INTO|UPDATE|DELETE FROM|UPSERT INTO|WITH|BEGIN|SHOW|SET|ALTER|CREATE|DROP|GRANT|REVOKE)\s|(?:COMMIT|ROLLBACK|BEGIN)$)`)

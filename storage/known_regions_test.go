@@ -10,15 +10,15 @@ import (
 	"likewise/storage/storagetest"
 )
 
-func TestARegionThatServesNoMoreIsKnown(t *testing.T) {
+func TestKnownRegionsIncludesRemovedRegions(t *testing.T) {
 	t.Parallel()
 	s := storagetest.Open(t, storagetest.URL(t))
 	requireKnown(t, s, "ap", "eu", "us")
 	for _, regions := range [][]string{{"sa", "us"}, {"us"}} {
 		topology, err := s.Topology(t.Context())
 		require.NoError(t, err)
-		served := storage.Spread(topology.Regions, regions)
-		require.NoError(t, s.Apply(t.Context(), planFor(t, s, storage.Wanted{Served: served}), &told{}))
+		served := storage.Rebalance(topology.Regions, regions)
+		require.NoError(t, s.Apply(t.Context(), planFor(t, s, storage.Target{Served: served}), &progressRecorder{}))
 		requireKnown(t, s, "ap", "eu", "sa", "us")
 	}
 }
@@ -30,15 +30,15 @@ func requireKnown(t *testing.T, s *storage.Store, want ...string) {
 	require.Equal(t, want, known)
 }
 
-func TestAnEmptyDatabaseKnowsNoRegion(t *testing.T) {
+func TestKnownRegionsFailsOnEmptyDatabase(t *testing.T) {
 	t.Parallel()
 	s := storagetest.Open(t, storagetest.EmptyURL(t))
 	_, err := s.KnownRegions(t.Context())
 	require.Error(t, err)
 }
 
-// R42, R45: whoever looks who serves, learns where rows lie as well.
-func TestAReadOfTheTopologyReadsThePlacement(t *testing.T) {
+// R42, R45: each read of the topology also reloads the placement of rows.
+func TestTopologyReloadsPlacement(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
 	s := e.open(t)

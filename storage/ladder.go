@@ -5,58 +5,57 @@ import (
 	"time"
 )
 
-// followerHistory is for how long CockroachDB keeps what counter shards were:
-// gc.ttlseconds of their table. What is older is refused, also by a replica that
-// still has it.
+// followerHistory is how long CockroachDB keeps old versions of counter shards: the
+// table's gc.ttlseconds. A replica rejects older reads even if it still has the data.
 const followerHistory = time.Hour
 
-// historyMargin keeps a read that begins near the end of history inside it.
+// historyMargin keeps a read's timestamp from becoming older than followerHistory while
+// the read runs.
 const historyMargin = time.Minute
 
-// ladderSteps are the ages of the timestamps that are tried where the database's
-// own choice is not answered.
-func ladderSteps() []time.Duration {
+// staleReadAges returns the timestamp ages to try when a read at the default timestamp,
+// follower_read_timestamp(), fails.
+func staleReadAges() []time.Duration {
 	return []time.Duration{10 * time.Second, 30 * time.Second, time.Minute, 5 * time.Minute, 30 * time.Minute}
 }
 
-// prober asks the follower for counts, as requests do, as of a time; of the zero
-// time, as of one that the database chooses. It says as of when the answer is.
+// prober reads counts from the follower at a timestamp, like a request, and returns the
+// result's as-of. The zero time selects the database's default timestamp.
 type prober interface {
 	probe(ctx context.Context, at time.Time) (asOf time.Time, err error)
 }
 
-// footing is where requests can read.
-type footing struct {
-	// at is the timestamp to name. Zero: the database's own choice.
+// readableTime is a timestamp at which follower reads succeed.
+type readableTime struct {
+	// at is the value for AS OF SYSTEM TIME. Zero selects the database's default.
 	at time.Time
-	// asOf is as of when an answer is.
+	// asOf is the as-of of a read at that timestamp.
 	asOf time.Time
 }
 
-// ladder finds the newest time that a region can read which was cut off from
-// others. There, replicas answer what lies before the last timestamp that was
-// closed while they were connected, and wait in vain for what is later; so every
-// try at a later time costs its timeout, and is made by the ladder and not by
-// requests. A replica that has answered a time answers it again, and all before
-// it: whole seconds at or before an answer are rungs, and newer ones are tried.
+// staleSearch finds the newest timestamp that a partitioned region can read. The region's
+// replicas serve reads up to the last timestamp that was closed before the partition.
+// Reads at later timestamps block until they time out, so the search probes in the
+// background and spares requests that wait. A replica that has served a timestamp keeps
+// serving it and all earlier ones. The search therefore remembers the newest whole second
+// that succeeded, and tries newer ones.
 //
-// It is a state machine: one round of probes moves it on.
-type ladder struct {
-	best time.Time // the newest whole second that was answered; zero: none
-	turn int       // counts the tries at newer rungs
+// It is a state machine that advances with each round of probes.
+type staleSearch struct {
+	best  time.Time // the newest whole second that was readable; zero: none
+	tries int       // counts the probes of newer timestamps
 }
 
-// round probes until it knows where requests can read. now is the time of the
-// database, zero if that is not known. Without an answer the error is that of the
-// last probe.
-func (l *ladder) round(ctx context.Context, now time.Time, p prober) (footing, error) {
+// round probes until it finds a readable timestamp. now is the database's time, or zero if
+// unknown. If all probes fail, round returns the last error.
+func (l *staleSearch) round(ctx context.Context, now time.Time, p prober) (readableTime, error) {
 	asOf, err := p.probe(ctx, time.Time{})
 	if err == nil {
-		l.best, l.turn = asOf.Truncate(time.Second), 0
-		return footing{asOf: asOf}, nil
+		l.best, l.tries = asOf.Truncate(time.Second), 0
+		return readableTime{asOf: asOf}, nil
 	}
 	if now.IsZero() {
-		return footing{}, err
+		return readableTime{}, err
 	}
 	if l.best.Before(now.Add(historyMargin - followerHistory)) {
 		l.best = time.Time{}
@@ -67,42 +66,42 @@ func (l *ladder) round(ctx context.Context, now time.Time, p prober) (footing, e
 	if at := l.newer(now); !at.IsZero() {
 		if _, err := p.probe(ctx, at); err == nil {
 			l.best = at
-			return l.standing(), nil
+			return l.result(), nil
 		}
 	}
 	if _, err := p.probe(ctx, l.best); err != nil {
-		l.best = time.Time{} // its replica has gone: look for another one in the next round
-		return footing{}, err
+		l.best = time.Time{} // the replica that served it is gone: search again in the next round
+		return readableTime{}, err
 	}
-	return l.standing(), nil
+	return l.result(), nil
 }
 
-func (l *ladder) standing() footing { return footing{at: l.best, asOf: l.best} }
+func (l *staleSearch) result() readableTime { return readableTime{at: l.best, asOf: l.best} }
 
-// newer returns one rung above the best, another one in each round. Zero: there
-// is none.
-func (l *ladder) newer(now time.Time) time.Time {
-	var above []time.Time
-	for _, step := range ladderSteps() {
+// newer returns a candidate timestamp after l.best, or zero if there is none. Successive
+// calls rotate through the candidates.
+func (l *staleSearch) newer(now time.Time) time.Time {
+	var candidates []time.Time
+	for _, step := range staleReadAges() {
 		if at := now.Add(-step).Truncate(time.Second); at.After(l.best) {
-			above = append(above, at)
+			candidates = append(candidates, at)
 		}
 	}
-	if len(above) == 0 {
+	if len(candidates) == 0 {
 		return time.Time{}
 	}
-	l.turn++
-	return above[l.turn%len(above)]
+	l.tries++
+	return candidates[l.tries%len(candidates)]
 }
 
-// search goes down the ladder until a rung is answered.
-func (l *ladder) search(ctx context.Context, now time.Time, p prober, err error) (footing, error) {
-	for _, step := range ladderSteps() {
+// search probes increasingly old timestamps until a probe succeeds.
+func (l *staleSearch) search(ctx context.Context, now time.Time, p prober, err error) (readableTime, error) {
+	for _, step := range staleReadAges() {
 		at := now.Add(-step).Truncate(time.Second)
 		if _, err = p.probe(ctx, at); err == nil {
 			l.best = at
-			return l.standing(), nil
+			return l.result(), nil
 		}
 	}
-	return footing{}, err
+	return readableTime{}, err
 }

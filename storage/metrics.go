@@ -51,7 +51,7 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 }
 
 // outcomeOf returns the counter for a write's reply.
-func (m *metrics) outcomeOf(v verdict) prometheus.Counter {
+func (m *metrics) outcomeOf(v reply) prometheus.Counter {
 	switch {
 	case errors.Is(v.err, ErrOutcomeUnknown):
 		return m.unknown
@@ -67,7 +67,7 @@ func (m *metrics) outcomeOf(v verdict) prometheus.Counter {
 }
 
 // watchHeat registers the metrics of hot videos and slots. They have no label for the video, because there are too many videos.
-func watchHeat(registerer prometheus.Registerer, h *heat) {
+func watchHeat(registerer prometheus.Registerer, h *hotDetector) {
 	f := promauto.With(registerer)
 	f.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "likewise_storage_hot_videos",

@@ -12,8 +12,8 @@ import (
 	"likewise/storage"
 )
 
-// Each guard of the write path, switched off, makes the scenario that it is for
-// find something. A scenario that depends on chance may run several times.
+// With a guard of the write path switched off, the guard's scenario must report a violation.
+// A scenario that depends on chance may run several times.
 func TestNegativeControls(t *testing.T) {
 	late := pgproxy.HoldCommit().HealAfter(700 * time.Millisecond)
 	controls := map[string]struct {
@@ -21,24 +21,24 @@ func TestNegativeControls(t *testing.T) {
 		run   scenario
 		tries int
 	}{
-		"no head lock: transactions of a slot fail each other":                   {[]storage.Guard{storage.HeadLock()}, dialectScenario(switching).postgres, 3},
-		"no head lock and no fences: updates are lost":                           {[]storage.Guard{storage.HeadLock(), storage.Fences()}, dialectScenario(switching).postgres, 3},
-		"lock and read in one statement: rows are read as before the wait":       {[]storage.Guard{storage.LockAlone()}, dialectScenario(switching).postgres, 3},
-		"the same without fences: updates are lost":                              {[]storage.Guard{storage.LockAlone(), storage.Fences()}, dialectScenario(switching).postgres, 3},
-		"the same for duplicates: each counts":                                   {[]storage.Guard{storage.HeadLock(), storage.Fences()}, dialectScenario(duplicates).postgres, 3},
-		"no check for foreign tables: migrate inserts rows into one":             {[]storage.Guard{storage.ForeignTables()}, foreignTable("slots", foreignSlots), 1},
-		"no order of counter shards: deadlocks":                                  {[]storage.Guard{storage.ShardOrder()}, dialectScenario(sharedShards).postgres, 8},
-		"an undo subtracts elsewhere: counts would fall below zero":              {[]storage.Guard{storage.CounterSlot()}, dialectScenario(switching).postgres, 3},
-		"no look-up: a write that was applied is refused":                        {[]storage.Guard{storage.LookUp()}, ambiguous(pgproxy.DropCommitReplyAfter()).postgres, 1},
-		"a look-up without the lock: a late commit is taken for one that failed": {[]storage.Guard{storage.LookUpUnderLock()}, ambiguous(late).postgres, 1},
-		"no limits on sessions: a node that vanished holds its slots":            {[]storage.Guard{storage.SessionLimits()}, dialectScenario(vanishing).postgres, 1},
-		"who has left is committed: what was told not to happen, does":           {[]storage.Guard{storage.Leavers()}, dialectScenario(leaving).postgres, 1},
-		"a warning is overheard: no standby has what was acknowledged":           {[]storage.Guard{storage.Warnings()}, unreplicated, 1},
-		"what waits for standbys is cancelled: it is seen, and none has it":      {[]storage.Guard{storage.Cancel()}, unreplicatedRead, 1},
-		"a primary that was replaced is written":                                 {[]storage.Guard{storage.Timeline()}, deposed, 1},
-		"no identity: a standby shows likes that the primary has lost":           {[]storage.Guard{storage.Identity()}, standbyAfterDataLoss, 1},
-		"no barrier: a write commits that saw the video active":                  {[]storage.Guard{storage.VideoBarrier()}, barrier(late).postgres, 3},
-		"heads are not counted: an answer comes from a slot that is not there":   {[]storage.Guard{storage.ExactHeads()}, dialectScenario(missingHead).postgres, 1},
+		"no head lock: transactions of a slot fail each other":                {[]storage.Guard{storage.HeadLock()}, dialectScenario(concurrentSwitches).postgres, 3},
+		"no head lock and no fences: updates are lost":                        {[]storage.Guard{storage.HeadLock(), storage.Fences()}, dialectScenario(concurrentSwitches).postgres, 3},
+		"lock and read in one statement: rows are stale after a lock wait":    {[]storage.Guard{storage.LockAlone()}, dialectScenario(concurrentSwitches).postgres, 3},
+		"lock and read in one statement, no fences: updates are lost":         {[]storage.Guard{storage.LockAlone(), storage.Fences()}, dialectScenario(concurrentSwitches).postgres, 3},
+		"no head lock and no fences: duplicates are counted":                  {[]storage.Guard{storage.HeadLock(), storage.Fences()}, dialectScenario(duplicates).postgres, 3},
+		"no check for foreign tables: migrate inserts rows into one":          {[]storage.Guard{storage.ForeignTables()}, foreignTable("slots", foreignSlots), 1},
+		"no order of counter shards: deadlocks":                               {[]storage.Guard{storage.ShardOrder()}, dialectScenario(sharedShards).postgres, 8},
+		"an undo subtracts from another shard: counts would be negative":      {[]storage.Guard{storage.CounterSlot()}, dialectScenario(concurrentSwitches).postgres, 3},
+		"no outcome lookup: a committed write is reported as failed":          {[]storage.Guard{storage.LookUp()}, ambiguousCommit(pgproxy.DropCommitReplyAfter()).postgres, 1},
+		"outcome lookup without the lock: a late commit is treated as failed": {[]storage.Guard{storage.LookUpUnderLock()}, ambiguousCommit(late).postgres, 1},
+		"no session limits: an unreachable node keeps its slots locked":       {[]storage.Guard{storage.SessionLimits()}, dialectScenario(unreachableNode).postgres, 1},
+		"abandoned writes commit: a write reported as failed is applied":      {[]storage.Guard{storage.AbandonedCallers()}, dialectScenario(abandonedCallers).postgres, 1},
+		"warnings are ignored: an acknowledged write is on no standby":        {[]storage.Guard{storage.Warnings()}, unreplicated, 1},
+		"replication waits are cancelled: an unreplicated write is visible":   {[]storage.Guard{storage.Cancel()}, unreplicatedRead, 1},
+		"no timeline check: a stale primary receives writes":                  {[]storage.Guard{storage.Timeline()}, stalePrimaryReturns, 1},
+		"no identity: a standby shows likes that the primary has lost":        {[]storage.Guard{storage.Identity()}, standbyAfterDataLoss, 1},
+		"no wait for writers: a write commits after the video is disabled":    {[]storage.Guard{storage.VideoBarrier()}, disableDuringWrites(late).postgres, 3},
+		"heads are not counted: a write to a missing slot succeeds":           {[]storage.Guard{storage.ExactHeads()}, dialectScenario(missingHead).postgres, 1},
 	}
 	for name, c := range controls {
 		t.Run(name, func(t *testing.T) {
@@ -49,7 +49,7 @@ func TestNegativeControls(t *testing.T) {
 					break
 				}
 			}
-			require.NotEmpty(t, found, "the guard is off, and nothing was noticed")
+			require.NotEmpty(t, found, "the guard is off, but the scenario found no violation")
 			t.Log(found[0])
 		})
 	}

@@ -11,11 +11,11 @@ import (
 	"go.uber.org/zap"
 )
 
-// readPlacement reads where rows lie; on CockroachDB.
+// readPlacement reads the region that stores each slot's rows. Only CockroachDB has it.
 const readPlacement statement = "read_placement"
 
-// placementColumn names the column that computes a row's region by a placement.
-// Each placement has a column of its own in every table whose rows lie by slot.
+// placementColumn returns the column that computes a row's region under a placement. Each
+// placement has its own column in every table that is partitioned by slot.
 func placementColumn(number int64) string {
 	if number == 1 {
 		return "home_region"
@@ -25,88 +25,88 @@ func placementColumn(number int64) string {
 
 const (
 	placementTimeout = 2 * time.Second
-	// A placement that is not in force yet, or cannot be read, is asked for again
-	// after these. Writes go on meanwhile.
+	// These values bound the backoff between reads of a placement that is unreadable or not yet
+	// active. Writes continue meanwhile.
 	placementWait    = 250 * time.Millisecond
 	placementWaitMax = 30 * time.Second
 )
 
-// placer tells a catalog where rows lie.
-type placer struct {
+// placementLoader keeps a catalog's placement, the region of each slot's rows, up to date.
+type placementLoader struct {
 	sql  *catalog
 	read func(context.Context) (number int64, homes [Slots]string, err error)
 	log  *zap.Logger
 
-	missed atomic.Bool // the last read failed, and that was told
+	failing atomic.Bool // the last read failed, and the failure was logged
 }
 
-// tell logs that reading begins to fail, and nothing more until it succeeds.
-func (p *placer) tell(err error) {
-	if failed := err != nil; !p.missed.Swap(failed) && failed {
-		p.log.Warn("placement not read; statements leave regions to the database, and it is tried again", zap.Error(err))
+// logFirstFailure logs a failed read, unless the previous read also failed.
+func (p *placementLoader) logFirstFailure(err error) {
+	if failed := err != nil; !p.failing.Swap(failed) && failed {
+		p.log.Warn("placement not read; statements name no regions until a retry succeeds", zap.Error(err))
 	}
 }
 
-// load hands the placement in force to the catalog. It reports whether
-// statements name regions now.
-func (p *placer) load(ctx context.Context) (placed bool, err error) {
+// load reads the active placement and passes it to the catalog. It reports whether
+// statements now name the regions of their rows.
+func (p *placementLoader) load(ctx context.Context) (placed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, placementTimeout)
 	defer cancel()
 	number, homes, err := p.read(ctx)
 	if err != nil {
 		return false, fmt.Errorf("read placement: %w", err)
 	}
-	news, err := p.sql.place(number, homes)
-	if news {
+	changed, err := p.sql.setPlacement(number, homes)
+	if changed {
 		p.log.Info("statements name the regions of their rows", zap.Int64("placement", number))
 	}
-	return p.sql.placed.Load() != nil, err
+	return p.sql.current.Load() != nil, err
 }
 
-// run reads the placement anew whenever the catalog has lost it, until ctx ends.
-func (p *placer) run(ctx context.Context) {
+// run reloads the placement whenever the catalog invalidates it, until ctx ends.
+func (p *placementLoader) run(ctx context.Context) {
 	for {
 		select {
-		case <-p.sql.lost:
-			p.log.Info("statements leave regions to the database until a placement is read")
-			p.search(ctx)
+		case <-p.sql.stale:
+			p.log.Info("statements name no regions until a placement is read")
+			p.reload(ctx)
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// search reads until statements name regions again, or there is nothing to find.
-func (p *placer) search(ctx context.Context) {
+// reload retries load until the catalog has a placement. It gives up if the table does not exist.
+func (p *placementLoader) reload(ctx context.Context) {
 	for wait := placementWait; ctx.Err() == nil; wait = min(2*wait, placementWaitMax) {
 		placed, err := p.load(ctx)
 		if placed || isUndefinedTable(err) {
 			return
 		}
 		if ctx.Err() == nil {
-			p.tell(err)
+			p.logFirstFailure(err)
 		}
-		rest(ctx, wait/2, wait)
+		sleepJitter(ctx, wait/2, wait)
 	}
 }
 
-// learnPlacement reads where rows lie, where that is a matter of the database.
-// A failure costs no write anything but a longer plan, so it is only noted.
-func (s *Store) learnPlacement(ctx context.Context) {
-	if s.placer == nil {
+// loadPlacement reads the placement, if the database places rows in regions. It logs a
+// failure and returns no error, because writes then only get a longer query plan.
+func (s *Store) loadPlacement(ctx context.Context) {
+	if s.placementLoader == nil {
 		return
 	}
-	_, err := s.placer.load(ctx)
+	_, err := s.placementLoader.load(ctx)
 	if isUndefinedTable(err) {
 		return
 	}
-	if s.placer.tell(err); err != nil {
-		s.sql.signalLost()
+	if s.placementLoader.logFirstFailure(err); err != nil {
+		s.sql.signalStale()
 	}
 }
 
-// placementOf reads the rows of readPlacement.
-func placementOf(rows pgx.Rows, _ error) (number int64, homes [Slots]string, err error) { // ForEachRow returns the error
+// scanPlacement scans the rows of readPlacement.
+func scanPlacement(rows pgx.Rows, _ error) (number int64, homes [Slots]string, err error) { // ForEachRow returns the error
 	var read slotRegions
 	var slot int64
 	var region string

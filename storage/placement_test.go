@@ -22,7 +22,7 @@ func TestPlacementColumns(t *testing.T) {
 	require.Equal(t, "home_region_10", placementColumn(10))
 }
 
-// scriptedPlacement is what the database says of where rows lie.
+// scriptedPlacement is a fake database that returns the placement number or error set by the test.
 type scriptedPlacement struct {
 	mu     sync.Mutex
 	number int64 // guarded by mu
@@ -30,13 +30,13 @@ type scriptedPlacement struct {
 	reads  int   // guarded by mu
 }
 
-func (s *scriptedPlacement) say(number int64, err error) {
+func (s *scriptedPlacement) setResult(number int64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.number, s.err = number, err
 }
 
-func (s *scriptedPlacement) asked() int {
+func (s *scriptedPlacement) readCount() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.reads
@@ -49,11 +49,11 @@ func (s *scriptedPlacement) read(context.Context) (int64, [Slots]string, error) 
 	return s.number, threeRegions("eu", "us", "ap"), s.err
 }
 
-// placing runs a placer over a scripted database, in a bubble.
-func placing(t *testing.T, db *scriptedPlacement, test func(t *testing.T, p *placer)) {
+// withPlacementLoader runs test in a synctest bubble, with a placementLoader that reads from db.
+func withPlacementLoader(t *testing.T, db *scriptedPlacement, test func(t *testing.T, p *placementLoader)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		p := &placer{sql: newTestCatalog(t, cockroachDB()), read: db.read, log: zap.NewNop()}
+		p := &placementLoader{sql: newTestCatalog(t, cockroachDB()), read: db.read, log: zap.NewNop()}
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan struct{})
 		go func() {
@@ -68,61 +68,61 @@ func placing(t *testing.T, db *scriptedPlacement, test func(t *testing.T, p *pla
 	})
 }
 
-func (p *placer) inUse() int64 {
-	if _, by := p.sql.in(0); by != nil {
+func (p *placementLoader) inUse() int64 {
+	if _, by := p.sql.forSlots(0); by != nil {
 		return by.number
 	}
 	return 0
 }
 
-func TestAPlacementThatIsGoneIsReadAnew(t *testing.T) { // R42
+func TestStalePlacementIsReloaded(t *testing.T) { // R42
 	t.Parallel()
 	db := &scriptedPlacement{number: 1}
-	placing(t, db, func(t *testing.T, p *placer) {
+	withPlacementLoader(t, db, func(t *testing.T, p *placementLoader) {
 		placed, err := p.load(t.Context())
 		require.NoError(t, err)
 		require.True(t, placed)
 		require.EqualValues(t, 1, p.inUse())
 
-		// A column is dropped before the node has heard of the next placement.
-		_, by := p.sql.in(0)
-		require.True(t, p.sql.unplace(by))
+		// The region column is dropped before the node has loaded the next placement.
+		_, by := p.sql.forSlots(0)
+		require.True(t, p.sql.invalidate(by))
 		sleep(time.Minute)
-		require.Zero(t, p.inUse(), "the old one is no help")
-		require.Less(t, db.asked(), 20, "the database is asked with patience")
+		require.Zero(t, p.inUse(), "the stale placement must not be used")
+		require.Less(t, db.readCount(), 20, "reloads back off")
 
-		db.say(1, errors.New("the database is away"))
+		db.setResult(1, errors.New("the database is down"))
 		sleep(time.Minute)
-		db.say(2, nil)
+		db.setResult(2, nil)
 		sleep(placementWaitMax)
 		require.EqualValues(t, 2, p.inUse())
-		before := db.asked()
+		before := db.readCount()
 		sleep(time.Hour)
-		require.Equal(t, before, db.asked(), "what is known is not asked for")
+		require.Equal(t, before, db.readCount(), "a current placement is not reloaded")
 	})
 }
 
-func TestWithoutPlacementsNothingIsLookedFor(t *testing.T) {
+func TestPlacementReloadStopsWithoutTable(t *testing.T) {
 	t.Parallel()
 	db := &scriptedPlacement{err: fmt.Errorf("read: %w", &pgconn.PgError{Code: "42P01"})}
-	placing(t, db, func(t *testing.T, p *placer) {
-		p.sql.signalLost()
-		p.sql.signalLost()
+	withPlacementLoader(t, db, func(t *testing.T, p *placementLoader) {
+		p.sql.signalStale()
+		p.sql.signalStale()
 		sleep(time.Hour)
-		require.LessOrEqual(t, db.asked(), 2)
+		require.LessOrEqual(t, db.readCount(), 2)
 	})
 }
 
-func TestAPlacementThatCannotBeReadIsToldOnce(t *testing.T) {
+func TestPlacementLoadFailureIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	core, logs := observer.New(zap.WarnLevel)
-	p := &placer{log: zap.New(core)}
-	away := errors.New("no route to the database")
+	p := &placementLoader{log: zap.New(core)}
+	unreachable := errors.New("no route to the database")
 	for range 3 {
-		p.tell(away)
+		p.logFirstFailure(unreachable)
 	}
 	require.Equal(t, 1, logs.Len())
-	p.tell(nil)
-	p.tell(away)
+	p.logFirstFailure(nil)
+	p.logFirstFailure(unreachable)
 	require.Equal(t, 2, logs.Len())
 }

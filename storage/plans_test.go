@@ -65,7 +65,7 @@ type planNode struct {
 	Plans     []planNode `json:"Plans"`
 }
 
-// scans returns what in a plan reads more than the keys that were asked for.
+// scans describes the plan nodes that read more than the requested keys.
 func (p planNode) scans() (found []string) {
 	switch {
 	case p.Type == "Seq Scan", p.Type == "Hash Join", p.Type == "Merge Join", p.Type == "Bitmap Heap Scan":
@@ -132,7 +132,7 @@ func scansOnRequestPath(t *testing.T, url string, reads, writes map[string]strin
 		}
 		p := plan(t, conn, name, statements[name])
 		if p.Cost > 1e9 {
-			found = append(found, name+": a plan of a kind that is switched off")
+			found = append(found, name+": the plan uses a disabled node type")
 		}
 		for _, scan := range p.scans() {
 			if job, _, _ := strings.Cut(name, "_"); strings.Contains(scan, "without") && !strings.Contains(scan, `with ""`) && (job == "reconcile" || job == "cleanup" || slices.Contains(readRanges(), name)) {
@@ -144,8 +144,8 @@ func scansOnRequestPath(t *testing.T, url string, reads, writes map[string]strin
 	return found
 }
 
-// analyzed is a database with so many reactions, of which the planner knows.
-func analyzed(t *testing.T, reactions int) string {
+// analyzedURL creates a database with the given number of reactions, runs ANALYZE and returns the URL.
+func analyzedURL(t *testing.T, reactions int) string {
 	t.Helper()
 	url := storagetest.URL(t)
 	conn := storagetest.Conn(t, url)
@@ -165,17 +165,16 @@ func analyzed(t *testing.T, reactions int) string {
 	return url
 }
 
-// R24, R33: no request scans a table, whatever the planner believes of it. (A
-// table that was analyzed while it held nothing at all is believed to cost
-// nothing, until it is analyzed again. PostgreSQL does that by itself when fifty
-// rows have come.)
+// R24, R33: no request scans a table, regardless of the planner's statistics. The exception
+// is a table that was analyzed while empty: the planner treats scanning it as free.
+// PostgreSQL analyzes such a table again automatically after fifty new rows.
 func TestRequestsLookUpByKey(t *testing.T) {
 	t.Parallel()
-	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's plans; likewise sql --explain judges CockroachDB's")
+	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's plans; likewise sql --explain checks CockroachDB's")
 	for name, url := range map[string]func(*testing.T) string{
-		"a new database":            func(t *testing.T) string { t.Helper(); return storagetest.URL(t) },
-		"one analyzed when small":   func(t *testing.T) string { t.Helper(); return analyzed(t, 10) },
-		"one analyzed when it grew": func(t *testing.T) string { t.Helper(); return analyzed(t, 50_000) },
+		"a new database":          func(t *testing.T) string { t.Helper(); return storagetest.URL(t) },
+		"analyzed with few rows":  func(t *testing.T) string { t.Helper(); return analyzedURL(t, 10) },
+		"analyzed with many rows": func(t *testing.T) string { t.Helper(); return analyzedURL(t, 50_000) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -185,23 +184,23 @@ func TestRequestsLookUpByKey(t *testing.T) {
 }
 
 // The negative control: without the settings, the planner scans.
-func TestWithoutItsSettingsASessionScans(t *testing.T) {
+func TestPlannerScansWithoutSessionSettings(t *testing.T) {
 	t.Parallel()
-	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's plans; likewise sql --explain judges CockroachDB's")
-	url := analyzed(t, 10)
+	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's plans; likewise sql --explain checks CockroachDB's")
+	url := analyzedURL(t, 10)
 	generic := map[string]string{"plan_cache_mode": "force_generic_plan"}
-	require.NotEmpty(t, scansOnRequestPath(t, url, generic, storage.WriteSettings()), "those that read")
-	require.NotEmpty(t, scansOnRequestPath(t, url, storage.ReadSettings(), generic), "those that write")
+	require.NotEmpty(t, scansOnRequestPath(t, url, generic, storage.WriteSettings()), "read connections")
+	require.NotEmpty(t, scansOnRequestPath(t, url, storage.ReadSettings(), generic), "write connections")
 }
 
-// What counts all rows may scan them: plans that are switched off would cost it
-// dearly.
-func TestChecksMayScan(t *testing.T) {
+// Queries that count all rows may use table scans. With scans disabled, these queries would
+// be very slow.
+func TestLongReadsMayScan(t *testing.T) {
 	t.Parallel()
-	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's plans; likewise sql --explain judges CockroachDB's")
+	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's plans; likewise sql --explain checks CockroachDB's")
 	statements, err := storage.Statements()
 	require.NoError(t, err)
-	conn := session(t, analyzed(t, 10_000), storage.ReadSettings())
+	conn := session(t, analyzedURL(t, 10_000), storage.ReadSettings())
 	tx, err := conn.Begin(t.Context())
 	require.NoError(t, err)
 	_, err = tx.Exec(t.Context(), storage.UnboundedSQL())
@@ -212,8 +211,8 @@ func TestChecksMayScan(t *testing.T) {
 	}
 	require.NoError(t, tx.Rollback(t.Context()))
 	for setting, want := range map[string]string{"statement_timeout": "4s", "enable_seqscan": "off", "enable_material": "off"} {
-		var is string
-		require.NoError(t, conn.QueryRow(t.Context(), "SHOW "+setting).Scan(&is))
-		require.Equal(t, want, is, "%s, for one transaction only", setting)
+		var got string
+		require.NoError(t, conn.QueryRow(t.Context(), "SHOW "+setting).Scan(&got))
+		require.Equal(t, want, got, "%s, for one transaction only", setting)
 	}
 }

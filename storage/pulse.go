@@ -12,77 +12,77 @@ import (
 	"go.uber.org/zap"
 )
 
-// beatHeartbeat beats, where there is a heartbeat, and reads the primary's clock.
-const beatHeartbeat statement = "beat_heartbeat"
+// updateHeartbeat updates the heartbeat row, if the database has one, and reads the primary's clock.
+const updateHeartbeat statement = "beat_heartbeat"
 
 const (
-	// pulseEvery is the pause between two pulses of a node. The heartbeat is beaten
-	// when it is older than two of them, by whichever node comes first.
-	pulseEvery   = 200 * time.Millisecond
-	pulseTimeout = time.Second
+	// heartbeatInterval is the pause between two heartbeats of a node. The first node to find
+	// the heartbeat row older than two intervals updates the row.
+	heartbeatInterval = 200 * time.Millisecond
+	heartbeatTimeout  = time.Second
 )
 
-// pulse keeps the time of the database's primary, and beats the heartbeat that
-// standbys replay. Every node has one, whether or not it has a follower. It has a
-// connection of its own: whatever else a node does must not stop it.
-type pulse struct {
-	ask     func(context.Context) (beat, error)
+// heartbeat tracks the primary's clock and health, and updates the heartbeat row that
+// standbys replay. Every node runs one, with or without a follower. It has its own
+// connection, so that the node's other work cannot block it.
+type heartbeat struct {
+	query   func(context.Context) (heartbeatReading, error)
 	clock   *Clock
-	floor   *floor
+	minAsOf *minAsOf
 	failing prometheus.Gauge
 	ahead   prometheus.Gauge
 	log     *zap.Logger
 
-	answered atomic.Pointer[time.Time] // when one was last answered
-	trouble  atomic.Pointer[error]     // what the last one met; nil: it was answered
-	falls    atomic.Pointer[fall]      // of the time since one was last answered
+	lastSuccess atomic.Pointer[time.Time]  // time of the last successful heartbeat
+	lastErr     atomic.Pointer[error]      // error of the last heartbeat; nil if it succeeded
+	signal      atomic.Pointer[downSignal] // replaced when the primary recovers
 
-	failed bool // the last one did; run alone uses it
-	back   bool // the clock was behind the heartbeat; run alone uses it
+	failed      bool // the last heartbeat failed; only run uses it
+	clockBehind bool // the primary's clock was behind the heartbeat row; only run uses it
 }
 
-// beat is what the primary says.
-type beat struct {
-	// now is its clock, read after the snapshot that last was read in.
+// heartbeatReading is the primary's answer to one heartbeat.
+type heartbeatReading struct {
+	// now is the primary's clock, read after the statement took its snapshot.
 	now time.Time
-	// last is the heartbeat before this one; zero if there was none.
+	// last is the time in the heartbeat row in that snapshot; zero without a row.
 	last time.Time
 }
 
-func newPulse(ask func(context.Context) (beat, error), clock *Clock, floor *floor, cfg Config) *pulse {
+func newHeartbeat(ask func(context.Context) (heartbeatReading, error), clock *Clock, floor *minAsOf, cfg Config) *heartbeat {
 	f := promauto.With(cfg.Registerer)
-	p := &pulse{
-		ask:   ask,
-		clock: clock,
-		floor: floor,
+	h := &heartbeat{
+		query:   ask,
+		clock:   clock,
+		minAsOf: floor,
 		failing: f.NewGauge(prometheus.GaugeOpts{
-			Name: "likewise_storage_pulse_failing",
-			Help: "1: the primary answers no pulse of this node. Standbys get no heartbeat from it, and counts grow older.",
+			Name: "likewise_storage_heartbeat_failing",
+			Help: "1 while this node's heartbeats to the primary fail. Standbys then get no heartbeat from this node, and counts grow older.",
 		}),
 		ahead: f.NewGauge(prometheus.GaugeOpts{
 			Name: "likewise_storage_heartbeat_ahead_seconds",
-			Help: "By how much the heartbeat is ahead of the primary's clock. Anything but 0: the clock was set back, and standbys are of no use until it has caught up.",
+			Help: "How far the heartbeat is ahead of the primary's clock. Above 0, the clock was set back, and standbys serve no counts until the clock has caught up.",
 		}),
 		log: cfg.Log,
 	}
-	p.hear() // whoever opens a Store has just asked
-	return p
+	h.markUp() // Open has just reached the primary
+	return h
 }
 
-func (s *Store) askPulse(ctx context.Context) (beat, error) {
-	ctx, cancel := context.WithTimeout(ctx, pulseTimeout)
+func (s *Store) sendHeartbeat(ctx context.Context) (heartbeatReading, error) {
+	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout)
 	defer cancel()
-	var b beat
+	var b heartbeatReading
 	var last *time.Time
-	_, err := s.primary.Query(ctx, s.pulse, func(rows pgx.Rows) error {
+	_, err := s.primary.Query(ctx, s.heartbeatPool, func(rows pgx.Rows) error {
 		_, err := pgx.ForEachRow(rows, []any{&b.now, &last}, func() error { return nil })
 		return err
-	}, s.sql.text(beatHeartbeat))
+	}, s.sql.text(updateHeartbeat))
 	if readOnly(err) {
-		s.pulse.Reset() // a pooler now leads to a standby; a new connection tries the other hosts
+		s.heartbeatPool.Reset() // a pooler now leads to a standby; a new connection tries the other hosts
 	}
 	if err != nil {
-		return beat{}, fmt.Errorf("take the pulse of the primary: %w", err)
+		return heartbeatReading{}, fmt.Errorf("send heartbeat to the primary: %w", err)
 	}
 	if last != nil {
 		b.last = *last
@@ -90,76 +90,76 @@ func (s *Store) askPulse(ctx context.Context) (beat, error) {
 	return b, nil
 }
 
-// run takes the pulse until ctx ends.
-func (p *pulse) run(ctx context.Context) {
+// run sends heartbeats until ctx ends.
+func (h *heartbeat) run(ctx context.Context) {
 	for ctx.Err() == nil {
-		b, err := p.ask(ctx)
+		b, err := h.query(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return
-		case isUndefinedTable(err): // the schema is still to come
-			p.hear()
+		case isUndefinedTable(err): // the schema has not been created yet
+			h.markUp()
 		case err != nil:
-			p.miss(err)
+			h.recordFailure(err)
 		default:
-			p.take(b)
+			h.recordSuccess(b)
 		}
-		rest(ctx, pulseEvery*9/10, pulseEvery*11/10)
+		sleepJitter(ctx, heartbeatInterval*9/10, heartbeatInterval*11/10)
 	}
 }
 
-// hear takes note that the primary has answered.
-func (p *pulse) hear() {
+// markUp records that the primary has answered.
+func (h *heartbeat) markUp() {
 	now := time.Now()
-	p.answered.Store(&now)
-	p.trouble.Store(nil)
-	if falls := p.falls.Load(); falls == nil || falls.told {
-		p.falls.Store(&fall{silent: make(chan struct{})})
+	h.lastSuccess.Store(&now)
+	h.lastErr.Store(nil)
+	if signal := h.signal.Load(); signal == nil || signal.closed {
+		h.signal.Store(&downSignal{ch: make(chan struct{})})
 	}
 }
 
-// silence is for how long the primary has answered no pulse, and what the last
-// one met; nil while it answers.
-func (p *pulse) silence() (time.Duration, error) {
-	trouble, answered := p.trouble.Load(), p.answered.Load()
-	if trouble == nil || answered == nil {
+// outage returns the time since the last successful heartbeat, and the last error. It
+// returns 0 and nil while the primary answers.
+func (h *heartbeat) outage() (time.Duration, error) {
+	lastErr, lastSuccess := h.lastErr.Load(), h.lastSuccess.Load()
+	if lastErr == nil || lastSuccess == nil {
 		return 0, nil
 	}
-	return time.Since(*answered), *trouble
+	return time.Since(*lastSuccess), *lastErr
 }
 
-func (p *pulse) miss(err error) {
-	p.trouble.Store(&err)
-	if falls := p.falls.Load(); !falls.told && p.refusal() != nil {
-		falls.told = true
-		close(falls.silent)
+func (h *heartbeat) recordFailure(err error) {
+	h.lastErr.Store(&err)
+	if signal := h.signal.Load(); !signal.closed && h.err() != nil {
+		signal.closed = true
+		close(signal.ch)
 	}
-	p.failing.Set(1)
-	if !p.failed {
-		p.failed = true
-		p.log.Warn("primary answers no pulse", zap.Error(err))
+	h.failing.Set(1)
+	if !h.failed {
+		h.failed = true
+		h.log.Warn("heartbeat to the primary failed", zap.Error(err))
 	}
 }
 
-func (p *pulse) take(b beat) {
-	p.hear()
-	p.failing.Set(0)
-	if p.failed {
-		p.failed = false
-		p.log.Info("primary answers the pulse again")
+func (h *heartbeat) recordSuccess(b heartbeatReading) {
+	h.markUp()
+	h.failing.Set(0)
+	if h.failed {
+		h.failed = false
+		h.log.Info("heartbeat to the primary succeeds again")
 	}
-	p.clock.Observe(b.now)
+	h.clock.Observe(b.now)
 	ahead := b.last.After(b.now)
 	if !ahead {
-		p.ahead.Set(0)
-		p.back = false
+		h.ahead.Set(0)
+		h.clockBehind = false
 		return
 	}
-	p.floor.raise(b.last)
-	p.ahead.Set(b.last.Sub(b.now).Seconds())
-	if !p.back {
-		p.back = true
-		p.log.Warn("primary's clock is behind its own heartbeat: it was set back, and followers answer again when it has caught up",
+	h.minAsOf.raise(b.last)
+	h.ahead.Set(b.last.Sub(b.now).Seconds())
+	if !h.clockBehind {
+		h.clockBehind = true
+		h.log.Warn("primary's clock is behind its own heartbeat: the clock was set back, and followers serve no counts until it has caught up",
 			zap.Duration("behind", b.last.Sub(b.now)))
 	}
 }

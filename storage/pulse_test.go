@@ -17,17 +17,17 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-// fakePrimary is what a pulse asks.
+// fakePrimary answers heartbeat queries.
 type fakePrimary struct {
-	mu   sync.Mutex
-	lead time.Duration // of its clock over the bubble's
-	last time.Time     // its heartbeat
-	err  error
-	asks int
+	mu      sync.Mutex
+	lead    time.Duration // how far the primary's clock is ahead of the test's clock
+	last    time.Time     // the stored heartbeat
+	err     error
+	queries int
 }
 
-// become changes it.
-func (p *fakePrimary) become(lead time.Duration, err error) {
+// configure sets the primary's clock offset and the error that queries return.
+func (p *fakePrimary) configure(lead time.Duration, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lead, p.err = lead, err
@@ -39,40 +39,40 @@ func (p *fakePrimary) heartbeat() time.Time {
 	return p.last
 }
 
-func (p *fakePrimary) asked() int {
+func (p *fakePrimary) queryCount() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.asks
+	return p.queries
 }
 
-func (p *fakePrimary) ask(context.Context) (beat, error) {
+func (p *fakePrimary) query(context.Context) (heartbeatReading, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.asks++
+	p.queries++
 	if p.err != nil {
-		return beat{}, p.err
+		return heartbeatReading{}, p.err
 	}
 	now := time.Now().Add(p.lead)
-	b := beat{now: now, last: p.last}
-	if now.Sub(p.last) > 2*pulseEvery {
+	b := heartbeatReading{now: now, last: p.last}
+	if now.Sub(p.last) > 2*heartbeatInterval {
 		p.last = now
 	}
 	return b, nil
 }
 
-type pulseBundle struct {
-	*pulse
+type heartbeatFixture struct {
+	*heartbeat
 	primary *fakePrimary
 	logs    *observer.ObservedLogs
 }
 
-// pulsing runs a pulse in the bubble until the test has ended.
-func pulsing(t *testing.T) pulseBundle {
+// startHeartbeat runs a heartbeat until the test ends. Call it in a synctest bubble.
+func startHeartbeat(t *testing.T) heartbeatFixture {
 	t.Helper()
 	core, logs := observer.New(zapcore.InfoLevel)
 	db := &fakePrimary{}
-	p := newPulse(nil, &Clock{}, &floor{}, Config{Log: zap.New(core), Registerer: prometheus.NewRegistry()})
-	p.ask = db.ask
+	p := newHeartbeat(nil, &Clock{}, &minAsOf{}, Config{Log: zap.New(core), Registerer: prometheus.NewRegistry()})
+	p.query = db.query
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() {
@@ -83,82 +83,82 @@ func pulsing(t *testing.T) pulseBundle {
 		stop()
 		<-ended
 	})
-	return pulseBundle{p, db, logs}
+	return heartbeatFixture{p, db, logs}
 }
 
-func (p pulseBundle) messages() (messages []string) {
+func (p heartbeatFixture) messages() (messages []string) {
 	for _, entry := range p.logs.All() {
 		messages = append(messages, entry.Message)
 	}
 	return messages
 }
 
-func TestPulse(t *testing.T) {
+func TestHeartbeatLoop(t *testing.T) {
 	t.Parallel()
-	bubble := func(name string, test func(*testing.T, pulseBundle)) {
+	bubble := func(name string, test func(*testing.T, heartbeatFixture)) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) { test(t, pulsing(t)) })
+			synctest.Test(t, func(t *testing.T) { test(t, startHeartbeat(t)) })
 		})
 	}
 
-	bubble("tells the clock what the primary says", func(t *testing.T, p pulseBundle) {
-		p.primary.become(time.Hour, nil)
+	bubble("sets the clock to the primary's time", func(t *testing.T, p heartbeatFixture) {
+		p.primary.configure(time.Hour, nil)
 		elapse(10 * time.Second)
 		require.Equal(t, time.Now().Add(time.Hour).UTC(), p.clock.Now().UTC())
-		require.InDelta(t, 50, p.primary.asked(), 10)
+		require.InDelta(t, 50, p.primary.queryCount(), 10)
 		require.Empty(t, p.messages())
 	})
 
-	bubble("says once that the primary is away, and once that it is back", func(t *testing.T, p pulseBundle) {
+	bubble("logs an outage once and the recovery once", func(t *testing.T, p heartbeatFixture) {
 		elapse(time.Second)
-		p.primary.become(0, errors.New("connection refused"))
+		p.primary.configure(0, errors.New("connection refused"))
 		elapse(10 * time.Second)
-		require.Equal(t, []string{"primary answers no pulse"}, p.messages())
+		require.Equal(t, []string{"heartbeat to the primary failed"}, p.messages())
 		require.InDelta(t, 1, testutil.ToFloat64(p.failing), 0)
-		require.Equal(t, time.Now().UTC(), p.clock.Now().UTC(), "time goes on without it")
-		p.primary.become(0, nil)
+		require.Equal(t, time.Now().UTC(), p.clock.Now().UTC(), "the clock advances during the outage")
+		p.primary.configure(0, nil)
 		elapse(time.Second)
 		require.Len(t, p.messages(), 2)
 		require.InDelta(t, 0, testutil.ToFloat64(p.failing), 0)
 	})
 
-	bubble("knows for how long the primary has been silent", func(t *testing.T, p pulseBundle) {
+	bubble("reports the duration of an outage", func(t *testing.T, p heartbeatFixture) {
 		elapse(time.Minute)
-		silent, trouble := p.silence()
-		require.Zero(t, silent)
-		require.NoError(t, trouble)
-		away := errors.New("connection refused")
-		p.primary.become(0, away)
+		duration, lastErr := p.outage()
+		require.Zero(t, duration)
+		require.NoError(t, lastErr)
+		refused := errors.New("connection refused")
+		p.primary.configure(0, refused)
 		elapse(10 * time.Second)
-		silent, trouble = p.silence()
-		require.InDelta(t, 10*time.Second, silent, float64(2*pulseEvery))
-		require.ErrorIs(t, trouble, away)
-		p.primary.become(0, nil)
+		duration, lastErr = p.outage()
+		require.InDelta(t, 10*time.Second, duration, float64(2*heartbeatInterval))
+		require.ErrorIs(t, lastErr, refused)
+		p.primary.configure(0, nil)
 		elapse(time.Second)
-		_, trouble = p.silence()
-		require.NoError(t, trouble)
+		_, lastErr = p.outage()
+		require.NoError(t, lastErr)
 	})
 
-	bubble("waits for a schema without a word", func(t *testing.T, p pulseBundle) {
-		p.primary.become(0, &pgconn.PgError{Code: "42P01"})
+	bubble("retries without logging while the schema is missing", func(t *testing.T, p heartbeatFixture) {
+		p.primary.configure(0, &pgconn.PgError{Code: "42P01"})
 		elapse(10 * time.Second)
 		require.Empty(t, p.messages())
-		require.Greater(t, p.primary.asked(), 10)
+		require.Greater(t, p.primary.queryCount(), 10)
 	})
 
-	bubble("believes no follower while the clock is behind the heartbeat, nor an old heartbeat after that", func(t *testing.T, p pulseBundle) {
+	bubble("distrusts followers while the clock is behind the heartbeat, and old heartbeats afterwards", func(t *testing.T, p heartbeatFixture) {
 		elapse(time.Second)
-		require.True(t, p.floor.below(p.primary.heartbeat()))
-		p.primary.become(-5*time.Second, nil)
+		require.True(t, p.minAsOf.allows(p.primary.heartbeat()))
+		p.primary.configure(-5*time.Second, nil)
 		elapse(time.Second)
-		set := p.primary.heartbeat()
-		require.False(t, p.floor.below(set))
+		stored := p.primary.heartbeat()
+		require.False(t, p.minAsOf.allows(stored))
 		require.Positive(t, testutil.ToFloat64(p.ahead))
 		elapse(6 * time.Second)
-		require.True(t, p.primary.heartbeat().After(set), "it beats again when it has caught up")
-		require.True(t, p.floor.below(p.primary.heartbeat()))
-		require.False(t, p.floor.below(set))
+		require.True(t, p.primary.heartbeat().After(stored), "the heartbeat advances after the clock has caught up")
+		require.True(t, p.minAsOf.allows(p.primary.heartbeat()))
+		require.False(t, p.minAsOf.allows(stored))
 		require.Zero(t, testutil.ToFloat64(p.ahead))
 		require.Len(t, p.messages(), 1)
 	})

@@ -8,18 +8,18 @@ import (
 )
 
 type (
-	// VideoID names what is reacted to. It is opaque and compared byte by byte.
+	// VideoID identifies a video. It is opaque and compared byte by byte.
 	VideoID string
 	// UserID is a user's id in the form that tables hold. It is compared byte by
 	// byte. EncodeUserID makes it from input, and DecodeUserID reverses that for output.
 	UserID string
-	// Slot is the partition of the key space in which a (video, user) lies:
-	// 0 to Slots-1. It is always routing.SlotOf of the two ids.
+	// Slot is the partition of the key space that holds a (video, user): 0 to Slots-1. It is
+	// always routing.SlotOf of the two ids.
 	Slot int64
 )
 
-// MaxSubject is the most bytes of a subject, a user's id as a token gives it.
-// OpenID Connect sets this limit. A UserID is at most three times as long.
+// MaxSubject is the maximum length in bytes of a subject, the user id in a token. OpenID
+// Connect sets this limit. A UserID is at most three times as long.
 const MaxSubject = 255
 
 // EncodeUserID returns the stored form of a subject. Every byte that IsIDByte
@@ -84,7 +84,7 @@ func IsIDByte(c byte) bool {
 	}
 }
 
-// Slots is how many slots there are. It never changes.
+// Slots is the number of slots. It never changes.
 const Slots = 256
 
 // Reaction is the state of one (video, user). The numbers are stored.
@@ -114,7 +114,7 @@ func (r Reaction) String() string {
 	}
 }
 
-// VideoState says whether a video takes reactions. The numbers are stored.
+// VideoState says whether a video accepts reactions. The numbers are stored.
 type VideoState int16
 
 // The states of a video. A video without a row is active.

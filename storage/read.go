@@ -11,56 +11,56 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// Get reads one reaction strongly: it is never older than the last acknowledged
-// Set of its key, from any node. Of a deleted video it is a VideoDeletedError.
+// Get reads one reaction strongly: the result includes every write to its key that any node
+// has acknowledged. For a deleted video, Get returns a VideoDeletedError.
 func (s *Store) Get(ctx context.Context, slot Slot, video VideoID, user UserID) (State, error) {
-	ctx, cancel := s.reading(ctx)
+	ctx, cancel := s.readContext(ctx)
 	defer cancel()
-	readings, err := s.readReactions(ctx, readReaction, slot, video, user)
+	reactions, err := s.readReactions(ctx, readReaction, slot, video, user)
 	if err != nil {
-		return State{}, fmt.Errorf("read reaction to %q: %w", video, s.unread(err))
+		return State{}, fmt.Errorf("read reaction to %q: %w", video, s.readError(err))
 	}
-	if readings[0].Video == VideoDeleted {
+	if reactions[0].Video == VideoDeleted {
 		return State{}, &VideoDeletedError{}
 	}
-	return readings[0].State, nil
+	return reactions[0].State, nil
 }
 
-// Place names where one reaction of a user lies.
-type Place struct {
+// Key identifies one reaction of a given user.
+type Key struct {
 	Slot  Slot
 	Video VideoID
 }
 
-// Reading is one reaction, and the state of its video.
-type Reading struct {
+// VideoReaction is one reaction and the state of its video.
+type VideoReaction struct {
 	State
 	Video VideoState
 }
 
-// GetMany reads reactions of one user strongly, as Get does, in one round trip
-// and in the order of places.
-func (s *Store) GetMany(ctx context.Context, user UserID, places []Place) ([]Reading, error) {
-	ctx, cancel := s.reading(ctx)
+// GetMany is like Get for several reactions of one user. It takes one round trip and returns
+// the reactions in the order of keys.
+func (s *Store) GetMany(ctx context.Context, user UserID, keys []Key) ([]VideoReaction, error) {
+	ctx, cancel := s.readContext(ctx)
 	defer cancel()
-	slots, videos := placeColumns(places)
-	readings, err := s.readReactions(ctx, readOwnReactions, slots, videos, user)
+	slots, videos := keyColumns(keys)
+	reactions, err := s.readReactions(ctx, readOwnReactions, slots, videos, user)
 	if err != nil {
-		return nil, fmt.Errorf("read reactions to %d videos: %w", len(places), s.unread(err))
+		return nil, fmt.Errorf("read reactions to %d videos: %w", len(keys), s.readError(err))
 	}
-	return readings, nil
+	return reactions, nil
 }
 
-// readReactions runs a statement on the primary that returns one Reading in each row.
-func (s *Store) readReactions(ctx context.Context, name statement, args ...any) ([]Reading, error) {
-	return reread(ctx, s.reads, func() (readings []Reading, err error) {
+// readReactions runs a statement on the primary that returns one VideoReaction per row.
+func (s *Store) readReactions(ctx context.Context, name statement, args ...any) ([]VideoReaction, error) {
+	return retryRead(ctx, s.reads, func() (reactions []VideoReaction, err error) {
 		_, err = s.primary.Query(ctx, s.reads, func(rows pgx.Rows) (err error) {
-			readings, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (r Reading, err error) {
+			reactions, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (r VideoReaction, err error) {
 				return r, row.Scan(&r.Reaction, &r.Version, &r.Video)
 			})
 			return err
 		}, s.sql.text(name), args...)
-		return readings, err
+		return reactions, err
 	})
 }
 
@@ -73,18 +73,18 @@ type Own struct {
 	Counts *Counts
 }
 
-// GetWithCounts reads a user's reactions strongly, in the order of places. asOf holds the
-// as-of of the counts that the caller has for each place.
-func (s *Store) GetWithCounts(ctx context.Context, user UserID, places []Place, asOf []time.Time) ([]Own, error) {
-	ctx, cancel := s.reading(ctx)
+// GetWithCounts reads a user's reactions strongly, in the order of keys. asOf holds the
+// as-of of the counts that the caller has for each key.
+func (s *Store) GetWithCounts(ctx context.Context, user UserID, keys []Key, asOf []time.Time) ([]Own, error) {
+	ctx, cancel := s.readContext(ctx)
 	defer cancel()
-	slots, videos := placeColumns(places)
-	all, err := reread(ctx, s.reads, func() (all []Own, err error) {
-		_, err = s.primary.Query(ctx, s.reads, AppendTo(&all, s.scanOwn), s.sql.text(readWithCounts), slots, videos, asOf, user, maxReplySearch/max(1, len(places)))
+	slots, videos := keyColumns(keys)
+	all, err := retryRead(ctx, s.reads, func() (all []Own, err error) {
+		_, err = s.primary.Query(ctx, s.reads, AppendTo(&all, s.scanOwn), s.sql.text(readWithCounts), slots, videos, asOf, user, maxReplySearch/max(1, len(keys)))
 		return all, err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("read reactions to %d videos: %w", len(places), s.unread(err))
+		return nil, fmt.Errorf("read reactions to %d videos: %w", len(keys), s.readError(err))
 	}
 	return all, nil
 }
@@ -94,7 +94,7 @@ func (s *Store) scanOwn(row pgx.CollectableRow) (own Own, err error) {
 	var stored Delta
 	var counted *Reaction
 	if err = row.Scan(&own.Reaction, &own.Version, &asOf, &stored.Likes, &stored.Dislikes, &counted); asOf != nil {
-		own.Recent, own.Counts = true, withUncounted(stored, counted, own.Reaction, asOf.Add(-s.writer.doubt))
+		own.Recent, own.Counts = true, withUncounted(stored, counted, own.Reaction, asOf.Add(-s.primaryCounts.clockUncertainty))
 	}
 	return own, err
 }
@@ -110,9 +110,9 @@ func withUncounted(stored Delta, counted *Reaction, current Reaction, asOf time.
 	return &Counts{Tally(sum), asOf}
 }
 
-func placeColumns(places []Place) (slots []int64, videos []string) {
-	for _, place := range places {
-		slots, videos = append(slots, int64(place.Slot)), append(videos, string(place.Video))
+func keyColumns(keys []Key) (slots []int64, videos []string) {
+	for _, k := range keys {
+		slots, videos = append(slots, int64(k.Slot)), append(videos, string(k.Video))
 	}
 	return slots, videos
 }
@@ -123,15 +123,15 @@ type Tally struct {
 	Dislikes int64 `json:"dislikes"`
 }
 
-// Recount holds, in one snapshot, what the counter shards of a video add up to,
-// and what its reaction rows do. They are equal, or something is broken.
+// Recount holds the sum of a video's counter shards and the count of its reaction rows, both
+// from one snapshot. A difference means that the data is corrupt.
 type Recount struct{ Stored, Rows Tally }
 
-// Recount counts the reactions of a video, at a cost that grows with them. It
-// is for checks, not for the request path.
+// Recount counts the reaction rows of a video. Its cost grows with their number, so it is
+// for checks, not for the request path.
 func (s *Store) Recount(ctx context.Context, video VideoID) (Recount, error) {
 	var r Recount
-	err := s.check(ctx, func(tx pgx.Tx) error {
+	err := s.longRead(ctx, func(tx pgx.Tx) error {
 		return tx.QueryRow(ctx, s.sql.text(recount), video).
 			Scan(&r.Stored.Likes, &r.Stored.Dislikes, &r.Rows.Likes, &r.Rows.Dislikes)
 	})
@@ -151,8 +151,8 @@ func (s *Store) Videos(ctx context.Context, after VideoID, limit int) ([]VideoID
 	return videos, nil
 }
 
-// check runs a read that may take long: the caller's context alone bounds it.
-func (s *Store) check(ctx context.Context, read func(pgx.Tx) error) error {
+// longRead runs a read-only transaction that only ctx limits in time.
+func (s *Store) longRead(ctx context.Context, read func(pgx.Tx) error) error {
 	err := pgx.BeginTxFunc(ctx, s.admin, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, s.sql.dialect.unbounded); err != nil {
 			return err
@@ -176,12 +176,12 @@ func (s *Store) Now(ctx context.Context) (time.Time, error) {
 	return now, nil
 }
 
-// unavailable marks errors of reads that are not the statement's fault.
+// unavailable wraps a read error in an UnavailableError, unless the statement or the context caused it.
 func unavailable(err error) error {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
-	_, refused := errors.AsType[*pgconn.ConnectError](err) // whatever the server says to whom it does not let in
+	_, refused := errors.AsType[*pgconn.ConnectError](err) // a failed login counts as unavailable, whatever its SQLSTATE
 	if !refused && classify(err, beforeCommit) == broken {
 		return err
 	}

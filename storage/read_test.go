@@ -15,42 +15,42 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// mark gives a video a reaction of ann's: the i-th of a cycle, or none.
-func mark(t *testing.T, s *storage.Store, video storage.VideoID, i int) storage.State {
+// setNthReaction sets ann's reaction to a video to none, like or dislike, chosen by i modulo 3.
+func setNthReaction(t *testing.T, s *storage.Store, video storage.VideoID, i int) storage.State {
 	t.Helper()
 	got, err := s.Set(t.Context(), set(video, "ann", storage.Reaction(i%3)))
 	require.NoError(t, err)
 	return storage.State{Reaction: got.Reaction, Version: got.Version}
 }
 
-func place(video storage.VideoID) storage.Place {
-	return storage.Place{Slot: slotOf(video, "ann"), Video: video}
+func annKey(video storage.VideoID) storage.Key {
+	return storage.Key{Slot: slotOf(video, "ann"), Video: video}
 }
 
-// R11: a batch of reactions is what single reads say, in the order asked for.
+// R11: GetMany returns the same reactions as single reads, in request order.
 func TestGetMany(t *testing.T) {
 	t.Parallel()
 	s := storagetest.Store(t)
-	var places []storage.Place
-	var want []storage.Reading
+	var keys []storage.Key
+	var want []storage.VideoReaction
 	for i := range 100 {
-		video := storage.VideoID(fmt.Sprintf("video-%d", 7*i%100)) // not in the order of the bytes
-		places = append(places, place(video))
-		want = append(want, storage.Reading{State: mark(t, s, video, i), Video: storage.VideoActive})
+		video := storage.VideoID(fmt.Sprintf("video-%d", 7*i%100)) // not in sorted order
+		keys = append(keys, annKey(video))
+		want = append(want, storage.VideoReaction{State: setNthReaction(t, s, video, i), Video: storage.VideoActive})
 	}
-	setState(t, s, places[10].Video, storage.VideoDisabled)
-	setState(t, s, places[20].Video, storage.VideoDeleted)
+	setState(t, s, keys[10].Video, storage.VideoDisabled)
+	setState(t, s, keys[20].Video, storage.VideoDeleted)
 	want[10].Video, want[20].Video = storage.VideoDisabled, storage.VideoDeleted
 
-	t.Run("a hundred", func(t *testing.T) {
+	t.Run("100 videos", func(t *testing.T) {
 		t.Parallel()
-		got, err := s.GetMany(t.Context(), "ann", places)
+		got, err := s.GetMany(t.Context(), "ann", keys)
 		require.NoError(t, err)
 		require.Equal(t, want, got)
 	})
-	t.Run("the other way round, some twice", func(t *testing.T) {
+	t.Run("reversed, with duplicates", func(t *testing.T) {
 		t.Parallel()
-		asked, expected := append(slices.Clone(places), places[:30]...), append(slices.Clone(want), want[:30]...)
+		asked, expected := append(slices.Clone(keys), keys[:30]...), append(slices.Clone(want), want[:30]...)
 		slices.Reverse(asked)
 		slices.Reverse(expected)
 		got, err := s.GetMany(t.Context(), "ann", asked)
@@ -63,15 +63,15 @@ func TestGetMany(t *testing.T) {
 		require.NoError(t, err)
 		require.Empty(t, got)
 	})
-	t.Run("of somebody else, and of videos that nobody reacted to", func(t *testing.T) {
+	t.Run("another user, and a video without reactions", func(t *testing.T) {
 		t.Parallel()
-		got, err := s.GetMany(t.Context(), "bob", []storage.Place{place("nowhere"), places[1]})
+		got, err := s.GetMany(t.Context(), "bob", []storage.Key{annKey("nowhere"), keys[1]})
 		require.NoError(t, err)
-		require.Equal(t, []storage.Reading{{Video: storage.VideoActive}, {Video: storage.VideoActive}}, got)
+		require.Equal(t, []storage.VideoReaction{{Video: storage.VideoActive}, {Video: storage.VideoActive}}, got)
 	})
 	t.Run("single reads agree", func(t *testing.T) {
 		t.Parallel()
-		for i, p := range places[:25] {
+		for i, p := range keys[:25] {
 			got, err := s.Get(t.Context(), p.Slot, p.Video, "ann")
 			var deleted *storage.VideoDeletedError
 			if want[i].Video == storage.VideoDeleted {
@@ -92,8 +92,7 @@ func sum(c storage.CountShards) (total storage.Tally) {
 	return total
 }
 
-// R11: a batch of counts is what single reads say, in the order asked for and
-// of one moment.
+// R11: CountShardsOf returns the same counts as single reads, in request order and from one snapshot.
 func TestCountShardsOf(t *testing.T) {
 	t.Parallel()
 	s := storagetest.Store(t)
@@ -101,7 +100,7 @@ func TestCountShardsOf(t *testing.T) {
 	for i := range 100 {
 		video := storage.VideoID(fmt.Sprintf("video-%d", 7*i%100))
 		videos = append(videos, video)
-		for user := range i % 4 { // some have no counter shard
+		for user := range i % 4 { // every fourth video has no counter shard
 			_, err := s.Set(t.Context(), set(video, storage.UserID(fmt.Sprintf("user-%d", user)), storage.Reaction(1+user%2)))
 			require.NoError(t, err)
 		}
@@ -109,18 +108,18 @@ func TestCountShardsOf(t *testing.T) {
 	setState(t, s, videos[10], storage.VideoDisabled)
 	setState(t, s, videos[20], storage.VideoDeleted)
 
-	t.Run("a hundred", func(t *testing.T) {
+	t.Run("100 videos", func(t *testing.T) {
 		t.Parallel()
-		got, err := s.CountShardsOf(t.Context(), storage.Writer, videos)
+		got, err := s.CountShardsOf(t.Context(), storage.Primary, videos)
 		require.NoError(t, err)
 		require.Len(t, got, 100)
 		for i, c := range got {
-			single, err := s.CountShards(t.Context(), storage.Writer, videos[i])
+			single, err := s.CountShards(t.Context(), storage.Primary, videos[i])
 			require.NoError(t, err)
 			require.ElementsMatch(t, single.Shards, c.Shards, videos[i])
 			require.Equal(t, single.Video, c.Video)
-			require.Equal(t, got[0].AsOf, c.AsOf, "one moment")
-			require.False(t, single.AsOf.Before(c.AsOf), "a later read is not of an earlier moment")
+			require.Equal(t, got[0].AsOf, c.AsOf, "all counts share one as-of")
+			require.False(t, single.AsOf.Before(c.AsOf), "a later read must not have an earlier as-of")
 			require.Equal(t, storage.Tally{Likes: int64((i%4 + 1) / 2), Dislikes: int64(i % 4 / 2)}, sum(c))
 		}
 		require.Equal(t, storage.VideoDisabled, got[10].Video)
@@ -128,15 +127,15 @@ func TestCountShardsOf(t *testing.T) {
 	})
 	t.Run("none", func(t *testing.T) {
 		t.Parallel()
-		got, err := s.CountShardsOf(t.Context(), storage.Writer, nil)
+		got, err := s.CountShardsOf(t.Context(), storage.Primary, nil)
 		require.NoError(t, err)
 		require.Empty(t, got)
 	})
-	t.Run("a video that nobody reacted to has counts as of now", func(t *testing.T) {
+	t.Run("a video without reactions has counts as of now", func(t *testing.T) {
 		t.Parallel()
 		now, err := s.Now(t.Context())
 		require.NoError(t, err)
-		got, err := s.CountShardsOf(t.Context(), storage.Writer, []storage.VideoID{"nowhere", videos[3], "elsewhere"})
+		got, err := s.CountShardsOf(t.Context(), storage.Primary, []storage.VideoID{"nowhere", videos[3], "elsewhere"})
 		require.NoError(t, err)
 		require.Len(t, got, 3)
 		for _, c := range []storage.CountShards{got[0], got[2]} {
@@ -148,16 +147,16 @@ func TestCountShardsOf(t *testing.T) {
 	})
 }
 
-// acknowledged is a write of the n-th like of each of two videos, the first
-// before the second.
+// acknowledged records the time by which both test videos had received their n-th like. The
+// video "first" is always written before "second".
 type acknowledged struct {
 	at time.Time
 	n  int64
 }
 
-// R17, R18: under writes, a batch of counts is of one snapshot, and it includes
-// what was acknowledged before its as-of, as a single read does.
-func TestCountsIncludeWhatWasAcknowledgedBeforeTheirAsOf(t *testing.T) {
+// R17, R18: during writes, a batch of counts comes from one snapshot. Batches and single
+// reads include every write that was acknowledged before their as-of.
+func TestCountsIncludeWritesAcknowledgedBeforeAsOf(t *testing.T) {
 	t.Parallel()
 	url := storagetest.URL(t)
 	writer, reader := storagetest.Open(t, url), storagetest.Open(t, url)
@@ -188,7 +187,7 @@ func TestCountsIncludeWhatWasAcknowledgedBeforeTheirAsOf(t *testing.T) {
 	var batches, singles []seen
 	wg.Go(func() {
 		for ctx.Err() == nil {
-			got, err := reader.CountShardsOf(t.Context(), storage.Writer, []storage.VideoID{"first", "second"})
+			got, err := reader.CountShardsOf(t.Context(), storage.Primary, []storage.VideoID{"first", "second"})
 			if err != nil {
 				t.Error(err)
 				return
@@ -198,7 +197,7 @@ func TestCountsIncludeWhatWasAcknowledgedBeforeTheirAsOf(t *testing.T) {
 	})
 	wg.Go(func() {
 		for ctx.Err() == nil {
-			got, err := reader.CountShards(t.Context(), storage.Writer, "second")
+			got, err := reader.CountShards(t.Context(), storage.Primary, "second")
 			if err != nil {
 				t.Error(err)
 				return
@@ -209,7 +208,7 @@ func TestCountsIncludeWhatWasAcknowledgedBeforeTheirAsOf(t *testing.T) {
 	wg.Wait()
 	for _, s := range batches {
 		require.GreaterOrEqual(t, s.first, s.second, "the second is written after the first")
-		require.LessOrEqual(t, s.first, s.second+1, "of one snapshot")
+		require.LessOrEqual(t, s.first, s.second+1, "both counts come from one snapshot")
 	}
 	for _, s := range append(batches, singles...) {
 		before := int64(0)
@@ -224,7 +223,7 @@ func TestCountsIncludeWhatWasAcknowledgedBeforeTheirAsOf(t *testing.T) {
 	require.Greater(t, len(singles), 10)
 }
 
-// R25: counts that no float holds come through, and never wrap.
+// R25: counts beyond the precision of float64 stay exact, and counts never wrap around.
 func TestHugeCounts(t *testing.T) {
 	t.Parallel()
 	const beyondFloats = 1<<53 + 1
@@ -240,9 +239,9 @@ func TestHugeCounts(t *testing.T) {
 			_, err := conn.Exec(t.Context(), "INSERT INTO counter_shards VALUES ($1, $2, $3, $4, 1, now())", video, slot, shard.Likes, shard.Dislikes)
 			require.NoError(t, err)
 		}
-		single, err := s.CountShards(t.Context(), storage.Writer, video)
+		single, err := s.CountShards(t.Context(), storage.Primary, video)
 		require.NoError(t, err)
-		many, err := s.CountShardsOf(t.Context(), storage.Writer, []storage.VideoID{video})
+		many, err := s.CountShardsOf(t.Context(), storage.Primary, []storage.VideoID{video})
 		require.NoError(t, err)
 		for _, c := range []storage.CountShards{single, many[0]} {
 			require.Len(t, c.Shards, len(shards))
@@ -254,14 +253,14 @@ func TestHugeCounts(t *testing.T) {
 	}
 	recount, err := s.Recount(t.Context(), "over")
 	require.NoError(t, err)
-	require.Equal(t, storage.Tally{Likes: math.MaxInt64, Dislikes: math.MaxInt64}, recount.Stored, "a sum stays at its highest")
+	require.Equal(t, storage.Tally{Likes: math.MaxInt64, Dislikes: math.MaxInt64}, recount.Stored, "the sum saturates at MaxInt64")
 
 	got, err := s.Set(t.Context(), set("floats", "ann", storage.Like))
 	require.NoError(t, err)
 	require.EqualValues(t, beyondFloats+1, got.Shard.Likes)
 
 	_, err = s.Set(t.Context(), set("full", "ann", storage.Like))
-	require.Error(t, err, "a counter shard that is full refuses")
+	require.Error(t, err, "a write that would overflow the counter shard fails")
 	require.NotErrorIs(t, err, storage.ErrOutcomeUnknown)
 	state, err := s.Get(t.Context(), slotOf("full", "ann"), "full", "ann")
 	require.NoError(t, err)

@@ -11,7 +11,7 @@ import (
 type request struct {
 	set               Set
 	arrived, deadline time.Time
-	reply             chan verdict // buffers the only reply
+	reply             chan reply // buffers the only reply
 	state             atomic.Int32
 }
 
@@ -26,7 +26,7 @@ const (
 // returns false if the caller has given up or will time out before. That caller gets the
 // error "nothing was changed", so its write must stay out of the transaction.
 func (r *request) beginCommit(replyBy time.Time) bool {
-	return replyBy.Before(r.deadline) && r.state.CompareAndSwap(pending, committing) || !guardLeavers
+	return replyBy.Before(r.deadline) && r.state.CompareAndSwap(pending, committing) || !guardAbandonedCallers
 }
 
 // rollback returns the request to pending after a COMMIT that certainly failed.

@@ -9,32 +9,31 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// readLimit bounds how often a read is sent: a restart leaves several
-// connections behind that are broken, and each is found out by a read.
-const readLimit = 3
+// maxReadAttempts limits how often a read is sent. A database restart leaves several broken
+// connections in the pool, and each attempt discovers only one.
+const maxReadAttempts = 3
 
-// reread runs a read, and again where its connection or its server went away
-// under it: a read changes nothing, so that a repeat is harmless.
-func reread[T any](ctx context.Context, pool *pgxpool.Pool, read func() (T, error)) (T, error) {
+// retryRead runs a read, and retries it if the connection broke or the server shut down. A
+// read changes nothing, so a retry is safe.
+func retryRead[T any](ctx context.Context, pool *pgxpool.Pool, read func() (T, error)) (T, error) {
 	for n := 1; ; n++ {
 		got, err := read()
-		if err == nil || n == readLimit || ctx.Err() != nil || !worthReading(err) {
+		if err == nil || n == maxReadAttempts || ctx.Err() != nil || !isRetryableRead(err) {
 			return got, err
 		}
-		if leaving(err) {
+		if isShutdown(err) {
 			pool.Reset()
 		}
 		Sleep(ctx, backoffAfter(n))
 	}
 }
 
-// worthReading reports whether a read that met an error may be answered at once
-// on another connection.
-func worthReading(err error) bool {
+// isRetryableRead reports whether a failed read may succeed immediately on another connection.
+func isRetryableRead(err error) bool {
 	if _, refused := errors.AsType[*pgconn.ConnectError](err); refused || pgconn.Timeout(err) {
-		return false // it has taken its time, or there is nothing to connect to
+		return false // the read has used up its time, or no server accepts connections
 	}
 	_, answered := errors.AsType[*pgconn.PgError](err)
 	broke := !answered && !errors.Is(err, pgx.ErrNoRows)
-	return broke || leaving(err) || classify(err, beforeCommit) == restart
+	return broke || isShutdown(err) || classify(err, beforeCommit) == restart
 }

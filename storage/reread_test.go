@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestReadsAreRepeatedWhereThatHelps(t *testing.T) {
+func TestRetryReadRetriesOnlyTransientErrors(t *testing.T) {
 	t.Parallel()
 	pool, err := pgxpool.New(t.Context(), "postgres://ann@127.0.0.1:1/nothing")
 	require.NoError(t, err)
@@ -23,19 +23,19 @@ func TestReadsAreRepeatedWhereThatHelps(t *testing.T) {
 		err   error
 		reads int
 	}{
-		"a connection that broke":            {io.ErrUnexpectedEOF, readLimit},
-		"a server that goes away":            {&pgconn.PgError{Code: "57P01"}, readLimit},
-		"a serialization failure":            {&pgconn.PgError{Code: "40001"}, readLimit},
-		"a statement that took its time":     {&pgconn.PgError{Code: "57014"}, 1},
-		"a statement that is wrong":          {&pgconn.PgError{Code: "42601"}, 1},
-		"nobody there":                       {err, 1},
-		"no row where there should be one":   {pgx.ErrNoRows, 1},
-		"an answer that came the first time": {nil, 1},
+		"broken connection":     {io.ErrUnexpectedEOF, maxReadAttempts},
+		"server shutdown":       {&pgconn.PgError{Code: "57P01"}, maxReadAttempts},
+		"serialization failure": {&pgconn.PgError{Code: "40001"}, maxReadAttempts},
+		"statement timeout":     {&pgconn.PgError{Code: "57014"}, 1},
+		"syntax error":          {&pgconn.PgError{Code: "42601"}, 1},
+		"connection refused":    {err, 1},
+		"missing row":           {pgx.ErrNoRows, 1},
+		"success":               {nil, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			reads := 0
-			_, err := reread(t.Context(), pool, func() (int, error) {
+			_, err := retryRead(t.Context(), pool, func() (int, error) {
 				reads++
 				return 0, c.err
 			})
@@ -44,11 +44,11 @@ func TestReadsAreRepeatedWhereThatHelps(t *testing.T) {
 		})
 	}
 
-	t.Run("not for a caller who has gone", func(t *testing.T) {
+	t.Run("no retry after the caller cancels", func(t *testing.T) {
 		t.Parallel()
 		ctx, cancel := context.WithCancel(t.Context())
 		reads := 0
-		_, err := reread(ctx, pool, func() (int, error) {
+		_, err := retryRead(ctx, pool, func() (int, error) {
 			reads++
 			cancel()
 			return 0, errors.New("broken")

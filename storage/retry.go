@@ -54,8 +54,8 @@ func (c *committer) commit(ctx context.Context, b *batch) {
 		c.metrics.commit.Observe(time.Since(b.began).Seconds())
 	case f.class == unknown && c.resolveOutcome(ctx, b, f):
 		f = nil
-	case lockedOut(f.err) && len(b.slots) > 1:
-		unlocked, _ = c.tx.freeHeads(ctx, slices.Clone(b.slots)) // after an error, every slot is retried alone
+	case isLockTimeout(f.err) && len(b.slots) > 1:
+		unlocked, _ = c.tx.unlockedSlots(ctx, slices.Clone(b.slots)) // after an error, every slot is retried alone
 	}
 	c.update(func() {
 		if done != nil {
@@ -112,7 +112,7 @@ func (c *committer) runBatch(ctx context.Context, b *batch) (done *attempt, f *f
 // answer sends each write of a committed batch its reply.
 func (c *committer) answer(b *batch, done *attempt) {
 	for i, r := range b.requests {
-		v := done.plan.verdicts[i]
+		v := done.plan.replies[i]
 		v.result.CommittedAt, v.result.Identity = done.committedAt, done.identity
 		if v.own != nil {
 			if shard, ok := done.shards[*v.own]; ok {
@@ -127,7 +127,7 @@ func (c *committer) answer(b *batch, done *attempt) {
 // refuse fails a write that was certainly not applied.
 func (c *committer) refuse(r *request, err error) {
 	c.metrics.failed.Inc()
-	r.reply <- verdict{err: err}
+	r.reply <- reply{err: err}
 }
 
 // resolveOutcome looks up whether a transaction with an unknown outcome has committed, and replies to
@@ -151,9 +151,9 @@ func (c *committer) resolveOutcome(ctx context.Context, b *batch, f *failure) bo
 		case ctx.Err() != nil || !time.Now().Before(slices.MaxFunc(b.requests, byDeadline).deadline):
 			c.metrics.lookUps.WithLabelValues("nothing").Inc()
 			c.log.Error("could not find out whether a transaction committed; its clients get \"outcome unknown\"", zap.Stringer("attempt_id", f.attempt.id), zap.Error(errors.Join(f.err, err)))
-			for i, v := range f.attempt.plan.verdicts {
-				if !errors.Is(v.err, errUnwanted) {
-					f.attempt.plan.verdicts[i] = verdict{err: fmt.Errorf("%w: %w", ErrOutcomeUnknown, f.err)}
+			for i, v := range f.attempt.plan.replies {
+				if !errors.Is(v.err, errAbandoned) {
+					f.attempt.plan.replies[i] = reply{err: fmt.Errorf("%w: %w", ErrOutcomeUnknown, f.err)}
 				}
 			}
 			c.answer(b, f.attempt)

@@ -10,13 +10,13 @@ import (
 	"go.uber.org/zap"
 )
 
-// CheckRights reports whether the Store's users may do all that serving does, as
-// a ConnectError that names what is missing. Where there are no tables yet it
-// returns ErrNoSchema. Whoever only reads, as a check does, needs less.
+// CheckRights checks that the Store's database users have every right needed for serving. It
+// returns a ConnectError that lists the missing rights, or ErrNoSchema if the tables do not
+// exist. Read-only callers, such as checks, need fewer rights.
 //
-// A follower that is away, or that holds no tables yet, is left out with a
-// warning: a node serves without it. One that is there and lets its user do too
-// little is an error, as it would be away for ever.
+// A follower that is unreachable or has no tables yet only causes a warning, because a node
+// can serve without it. Missing rights on a reachable follower are an error, because the
+// follower would never become usable.
 func (s *Store) CheckRights(ctx context.Context) error {
 	if err := s.checkRights(ctx, s.writes, s.target, WriteRole); err != nil {
 		return err
@@ -46,12 +46,12 @@ func (s *Store) CheckSweep(ctx context.Context) error {
 	return s.checkRights(ctx, s.sweeps, sweeper, SweepRole)
 }
 
-// rows asks a database for rows.
-type rows interface {
+// rowQuerier runs a query that returns rows.
+type rowQuerier interface {
 	Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error)
 }
 
-func (s *Store) checkRights(ctx context.Context, db rows, of target, role string) error {
+func (s *Store) checkRights(ctx context.Context, db rowQuerier, of target, role string) error {
 	bounded, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	var tables, rights []string
@@ -70,7 +70,7 @@ func (s *Store) checkRights(ctx context.Context, db rows, of target, role string
 	case err != nil:
 		return of.explain(ctx, err)
 	case len(missing) > 0:
-		refused := of.refused(ReasonNoRights, nil)
+		refused := of.connectError(ReasonNoRights, nil)
 		refused.Missing = missing
 		return refused
 	default:
@@ -86,14 +86,14 @@ func (s *Store) checkFollowerRights(ctx context.Context) error {
 		return nil
 	case ctx.Err() != nil:
 		return fmt.Errorf("check the replica's rights: %w", context.Cause(ctx))
-	case ok && refused.Reason.isOfUser():
+	case ok && refused.Reason.isUserError():
 		return refused
 	default:
-		s.log.Warn("replica is away: whether its user may read there is not known", zap.Error(err))
+		s.log.Warn("replica is unavailable: its user's rights were not checked", zap.Error(err))
 		return nil
 	}
 }
 
-// isOfUser tells reasons that lie with the user whom a process was told to be,
-// and stay until somebody changes that.
-func (r ConnectReason) isOfUser() bool { return r == ReasonNoRights || r == ReasonWrongPassword }
+// isUserError reports whether the configured database user causes the failure. Such a
+// failure lasts until an operator fixes it.
+func (r ConnectReason) isUserError() bool { return r == ReasonNoRights || r == ReasonWrongPassword }

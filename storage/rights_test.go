@@ -13,33 +13,33 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// The follower's user is checked with the others, and named.
-func TestTheFollowersUserIsCheckedToo(t *testing.T) {
+// CheckRights also checks the follower's database user, and the error names that user.
+func TestCheckRightsCoversFollowerUser(t *testing.T) {
 	t.Parallel()
 	text := storagetest.URL(t)
-	user := role(t, text, "GRANT SELECT ON videos, counter_shards, cursors TO $ROLE")
-	proxy, proxied := through(t, storagetest.Replica(t, text))
+	user := createTestRole(t, text, "GRANT SELECT ON videos, counter_shards, cursors TO $ROLE")
+	proxy, proxied := startProxy(t, storagetest.Replica(t, text))
 	core, logs := observer.New(zapcore.WarnLevel)
 	store := storagetest.Open(t, text, func(c *storage.Config) {
-		c.ReplicaURL, c.Log = with(t, proxied, user, ""), zap.New(core)
+		c.ReplicaURL, c.Log = modifyURL(t, proxied, user, ""), zap.New(core)
 	})
 
 	var refused *storage.ConnectError
-	until(t, func() bool { // the standby has replayed that there is this user, and some rights
-		refused = requireRefused(t, store.CheckRights(t.Context()))
+	until(t, func() bool { // wait until the standby has replayed the user and its grants
+		refused = requireConnectError(t, store.CheckRights(t.Context()))
 		return len(refused.Missing) == 2
-	}, "the rights that are missing are named")
+	}, "the error lists the missing rights")
 	require.Equal(t, storage.ReasonNoRights, refused.Reason)
 	require.Equal(t, user, refused.User)
 	require.Contains(t, proxied, refused.Address)
 	require.Equal(t, []string{"SELECT on heartbeat", "SELECT on topology"}, refused.Missing)
 
-	t.Run("a follower that is away is no reason not to start", func(t *testing.T) {
-		away := proxy.Arm(pgproxy.Refuse())
-		t.Cleanup(away.Heal)
+	t.Run("an unreachable follower does not prevent startup", func(t *testing.T) {
+		fault := proxy.Arm(pgproxy.Refuse())
+		t.Cleanup(fault.Heal)
 		proxy.ResetAll()
 		require.NoError(t, store.CheckRights(t.Context()))
-		require.Equal(t, 1, logs.FilterMessageSnippet("replica is away").Len())
+		require.Equal(t, 1, logs.FilterMessageSnippet("replica is unavailable").Len())
 	})
 
 	_, err := storagetest.Conn(t, text).Exec(t.Context(), "GRANT SELECT ON topology, heartbeat TO "+user)

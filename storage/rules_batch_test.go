@@ -14,13 +14,13 @@ import (
 	"pgregory.net/rapid"
 )
 
-// batchesOf are what a transaction sends in both of its round trips.
+// batchesOf returns the queries that a write transaction sends in its two round trips.
 func batchesOf(texts statements, sets []Set, snap snapshot) []*pgx.QueuedQuery {
 	att := &attempt{id: uuid.New(), plan: fold(sets, snap, ownSlot), shards: map[ShardKey]CounterShard{}}
-	a := &attempter{cfg: CommitterConfig{KeyLifetime: time.Hour}}
+	a := &txnRunner{cfg: CommitterConfig{KeyLifetime: time.Hour}}
 	done := func() {}
 	batch := &pgx.Batch{}
-	snap.queueFirst(batch, texts, newQuestion(sets))
+	snap.queueFirst(batch, texts, newLookupKeys(sets))
 	att.queueRows(batch, texts, done)
 	att.queueChanges(batch, texts, done)
 	att.queueShards(batch, texts, done)
@@ -28,7 +28,7 @@ func batchesOf(texts statements, sets []Set, snap snapshot) []*pgx.QueuedQuery {
 	return batch.QueuedQueries
 }
 
-// repeatedSets draws sets of few users, videos and keys, so that much is twice.
+// repeatedSets draws writes from few users, videos and keys, so duplicates are frequent.
 func repeatedSets(t *rapid.T) []Set {
 	return rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Set {
 		return Set{
@@ -41,8 +41,8 @@ func repeatedSets(t *rapid.T) []Set {
 	}), 1, 20).Draw(t, "sets")
 }
 
-// someRows are in the snapshot of some keys.
-func someRows(t *rapid.T, sets []Set) snapshot {
+// randomSnapshot returns a snapshot with rows for a random subset of the writes.
+func randomSnapshot(t *rapid.T, sets []Set) snapshot {
 	snap := emptySnapshot(9)
 	for _, set := range sets {
 		if rapid.Bool().Draw(t, "row") {
@@ -52,21 +52,21 @@ func someRows(t *rapid.T, sets []Set) snapshot {
 	return snap
 }
 
-// R20: a statement that meets one row twice is an error on both databases, or
-// changes it once.
-func TestNoBatchNamesARowTwice(t *testing.T) {
+// R20: no statement may contain a row twice. On both databases, such a statement fails or
+// changes the row only once.
+func TestBatchHasNoDuplicateRows(t *testing.T) {
 	t.Parallel()
 	texts, err := scope{dialect: cockroachDB()}.statements()
 	require.NoError(t, err)
 	rapid.Check(t, func(t *rapid.T) {
 		sets := repeatedSets(t)
-		for _, query := range batchesOf(texts, sets, someRows(t, sets)) {
+		for _, query := range batchesOf(texts, sets, randomSnapshot(t, sets)) {
 			require.Empty(t, repeatedRows(query), query.SQL)
 		}
 	})
 }
 
-func TestARowThatIsNamedTwiceIsNoticed(t *testing.T) {
+func TestRepeatedRowsDetectsDuplicate(t *testing.T) {
 	t.Parallel()
 	texts, err := scope{dialect: postgreSQL()}.statements()
 	require.NoError(t, err)
@@ -76,7 +76,7 @@ func TestARowThatIsNamedTwiceIsNoticed(t *testing.T) {
 	}))
 }
 
-// repeatedRows finds keys that the columns of an unnest hold twice.
+// repeatedRows returns the keys that occur more than once in the arguments of an unnest call.
 func repeatedRows(query *pgx.QueuedQuery) (repeated []string) {
 	for _, call := range unnested(query.SQL) {
 		seen := map[string]bool{}
@@ -96,8 +96,8 @@ func repeatedRows(query *pgx.QueuedQuery) (repeated []string) {
 	return repeated
 }
 
-// keyOf names the columns that tell the rows of a call apart. Beside the slot of
-// a row the counter slot is only remembered; in the log the offset is the key.
+// keyOf returns the columns that identify a row of an unnest call. In the change log, slot
+// and offset are the key. If a row has a slot, its counter slot is not part of the key.
 func keyOf(call unnest) []string {
 	switch {
 	case slices.Contains(call.names, "log_offset"):
@@ -137,9 +137,9 @@ func elementOf(list any, i int) any {
 	}
 }
 
-// Slots go as INT8[], and whatever else a statement casts to comes as that: a
-// value of another width is converted, and on CockroachDB read in all regions.
-func TestBatchesFitTheTypesOfTheirStatements(t *testing.T) {
+// Each argument must have the type that the statement casts it to, such as INT8[] for slots.
+// A value of another width needs a conversion, which makes CockroachDB read all regions.
+func TestBatchArgumentsMatchParameterTypes(t *testing.T) {
 	t.Parallel()
 	texts, err := scope{dialect: cockroachDB(), column: "home_region", region: "eu"}.statements()
 	require.NoError(t, err)
@@ -150,7 +150,7 @@ func TestBatchesFitTheTypesOfTheirStatements(t *testing.T) {
 	snap := emptySnapshot(9)
 	snap.rows[sets[1].key()] = &row{State: State{Like, 3}, versionRead: 3, counterSlot: 200}
 	queries := batchesOf(texts, sets, snap)
-	require.Len(t, queries, 12, "all but those of a look-up")
+	require.Len(t, queries, 12, "all write statements except the outcome lookup")
 	for _, query := range queries {
 		types := parameters(query.SQL)
 		require.Len(t, query.Arguments, len(types), query.SQL)

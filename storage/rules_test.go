@@ -10,99 +10,99 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// rule is what holds of every statement that can be sent, in either dialect. It
-// can be checked without a server, and catches what PostgreSQL lets pass.
+// rule is a requirement for every statement in both dialects. Rules are checked without a
+// server and catch mistakes that PostgreSQL accepts.
 type rule struct {
-	name   string
-	broken func(Text) []string
-	// sample breaks it.
-	sample Text
+	name       string
+	violations func(Statement) []string
+	// sample is a statement that violates the rule.
+	sample Statement
 }
 
 func rules() []rule {
 	return []rule{
 		{
 			"AS OF SYSTEM TIME takes a literal or follower_read_timestamp(), and no placeholder", asOfPlaceholder,
-			Text{SQL: "SELECT now() FROM videos AS OF SYSTEM TIME $1::TIMESTAMPTZ"},
+			Statement{SQL: "SELECT now() FROM videos AS OF SYSTEM TIME $1::TIMESTAMPTZ"},
 		},
 		{
 			"no table is changed twice in one statement", changedTwice,
-			Text{SQL: "WITH a AS (UPDATE slots SET next_offset = 1 RETURNING 1), b AS (INSERT INTO slots (slot) VALUES (1) RETURNING 1) SELECT 1 FROM a, b"},
+			Statement{SQL: "WITH a AS (UPDATE slots SET next_offset = 1 RETURNING 1), b AS (INSERT INTO slots (slot) VALUES (1) RETURNING 1) SELECT 1 FROM a, b"},
 		},
 		{
-			"no advisory lock, which CockroachDB takes and does not hold", matches(`pg_(try_)?advisory`),
-			Text{SQL: "SELECT pg_advisory_xact_lock(1)"},
+			"no advisory lock, which CockroachDB accepts but does not hold", matches(`pg_(try_)?advisory`),
+			Statement{SQL: "SELECT pg_advisory_xact_lock(1)"},
 		},
 		{
-			"no division: of whole numbers it is a decimal on CockroachDB", matches(`/`),
-			Text{SQL: "SELECT slot / 2 FROM slots"},
+			"no division: integer division returns a decimal on CockroachDB", matches(`/`),
+			Statement{SQL: "SELECT slot / 2 FROM slots"},
 		},
 		{
 			"tables are named with their schema", unqualifiedTables,
-			Text{SQL: "SELECT to_regclass('slots')"},
+			Statement{SQL: "SELECT to_regclass('slots')"},
 		},
 		{
 			"columns are named", matches(`(?:SELECT|RETURNING|,) \*|\.\*`),
-			Text{SQL: "SELECT * FROM slots"},
+			Statement{SQL: "SELECT * FROM slots"},
 		},
 		{
-			"slots and other numbers of 64 bits are INT8 in columns and arrays: with another type CockroachDB reads all regions", narrowNumbers,
-			Text{SQL: "SELECT r.slot FROM unnest($1::INT2[], $2::TEXT[]) AS q (slot, video_id) JOIN reactions AS r ON r.slot = q.slot"},
+			"slots and other 64-bit numbers are INT8 in columns and arrays: with another type CockroachDB reads all regions", narrowNumbers,
+			Statement{SQL: "SELECT r.slot FROM unnest($1::INT2[], $2::TEXT[]) AS q (slot, video_id) JOIN reactions AS r ON r.slot = q.slot"},
 		},
 		{
-			"parameters are counted from $1 without gaps, and each has a type", parametersWithGaps,
-			Text{SQL: "SELECT state FROM videos WHERE video_id = $2::TEXT"},
+			"parameters are numbered from $1 without gaps, and each has a type", parametersWithGaps,
+			Statement{SQL: "SELECT state FROM videos WHERE video_id = $2::TEXT"},
 		},
 		{
-			"one statement a text", matches(`;`),
-			Text{SQL: "SELECT 1; SELECT 2"},
+			"one statement per string", matches(`;`),
+			Statement{SQL: "SELECT 1; SELECT 2"},
 		},
 		{
 			"global and regional tables are not written together", mixedLocalities,
-			Text{SQL: "WITH a AS (UPDATE videos SET state = 1 RETURNING 1) UPDATE slots SET next_offset = 1"},
+			Statement{SQL: "WITH a AS (UPDATE videos SET state = 1 RETURNING 1) UPDATE slots SET next_offset = 1"},
 		},
 		{
-			"a conflict is one of the declared primary key, without the region", otherConflict,
-			Text{SQL: "INSERT INTO slots (slot) VALUES (1) ON CONFLICT (home_region, slot) DO NOTHING"},
+			"ON CONFLICT names the declared primary key, without the region", otherConflict,
+			Statement{SQL: "INSERT INTO slots (slot) VALUES (1) ON CONFLICT (home_region, slot) DO NOTHING"},
 		},
 		{
-			"schema and plans are repeatable", unrepeatable,
-			Text{Kind: KindSchema, SQL: "CREATE TABLE slots (slot INT8)"},
+			"schema and plan statements are idempotent", unrepeatable,
+			Statement{Kind: KindSchema, SQL: "CREATE TABLE slots (slot INT8)"},
 		},
 		{
-			"only schema and plans define", definitions,
-			Text{Kind: KindWrite, SQL: "ALTER TABLE slots ADD COLUMN x INT8"},
+			"only schema and plan statements contain DDL", definitions,
+			Statement{Kind: KindWrite, SQL: "ALTER TABLE slots ADD COLUMN x INT8"},
 		},
 		{
-			"a region computed from a key is never NULL, or no join derives it", nullableRegion,
-			Text{Kind: KindSchema, SQL: "CREATE TABLE IF NOT EXISTS slots (home_region crdb_internal_region AS (CASE WHEN slot <= 1 THEN 'eu' ELSE 'us' END) STORED)"},
+			"a computed region column is NOT NULL, so that joins can derive the region", nullableRegion,
+			Statement{Kind: KindSchema, SQL: "CREATE TABLE IF NOT EXISTS slots (home_region crdb_internal_region AS (CASE WHEN slot <= 1 THEN 'eu' ELSE 'us' END) STORED)"},
 		},
 		{
-			"no key is unique but the primary one: others are looked for in every region", matches(`\bUNIQUE\b`),
-			Text{Kind: KindSchema, SQL: "CREATE TABLE IF NOT EXISTS idempotency (key TEXT, UNIQUE (key))"},
+			"only the primary key is unique: other unique keys are checked in every region", matches(`\bUNIQUE\b`),
+			Statement{Kind: KindSchema, SQL: "CREATE TABLE IF NOT EXISTS idempotency (key TEXT, UNIQUE (key))"},
 		},
 		{
-			"regions are named in the transaction of a write only, and there the one of its slot", namedRegions,
-			Text{Kind: KindRead, SQL: "SELECT reaction FROM reactions WHERE home_region = 'eu' AND slot = $1::INT8"},
+			"only write transactions name a region, and only the region of their slot", namedRegions,
+			Statement{Kind: KindRead, SQL: "SELECT reaction FROM reactions WHERE home_region = 'eu' AND slot = $1::INT8"},
 		},
 		{
-			"counter shards may lie in another region than the slot", regionOfShards,
-			Text{Kind: KindWrite, Region: "eu", SQL: "SELECT c.likes FROM counter_shards AS c WHERE c.home_region = 'eu'"},
+			"counter shard queries name no region: a shard may be outside the slot's region", regionOfShards,
+			Statement{Kind: KindWrite, Region: "eu", SQL: "SELECT c.likes FROM counter_shards AS c WHERE c.home_region = 'eu'"},
 		},
 	}
 }
 
 // R42, R45
-func TestRules(t *testing.T) {
+func TestStatementsFollowSQLRules(t *testing.T) {
 	t.Parallel()
 	for _, dialect := range []Dialect{PostgreSQL, CockroachDB} {
 		for _, regions := range []int{1, 3, 5} {
-			texts := inventoryOf(t, dialect, regions)
+			texts := listedStatements(t, dialect, regions)
 			for _, r := range rules() {
 				t.Run(fmt.Sprintf("%s of %d: %s", dialect, regions, r.name), func(t *testing.T) {
 					t.Parallel()
 					for _, text := range texts {
-						require.Empty(t, r.broken(text), text.String())
+						require.Empty(t, r.violations(text), text.String())
 					}
 				})
 			}
@@ -110,30 +110,30 @@ func TestRules(t *testing.T) {
 	}
 }
 
-func TestEachRuleNoticesASampleThatBreaksIt(t *testing.T) {
+func TestSQLRulesDetectViolations(t *testing.T) {
 	t.Parallel()
 	for _, r := range rules() {
-		require.NotEmpty(t, r.broken(r.sample), r.name)
+		require.NotEmpty(t, r.violations(r.sample), r.name)
 	}
 }
 
-// unquoted is a statement with its literals empty and its tables unqualified.
+// unquoted empties the string literals of a statement and removes the schema from table names.
 func unquoted(sql string) string {
 	sql = strings.ReplaceAll(sql, "public.", "")
 	return regexp.MustCompile(`'(?:[^']|'')*'|\$\$.*\$\$`).ReplaceAllString(sql, "''")
 }
 
-// matches is broken by a pattern outside of literals.
-func matches(pattern string) func(Text) []string {
-	return func(t Text) []string { return regexp.MustCompile(pattern).FindAllString(unquoted(t.SQL), -1) }
+// matches returns a check that reports every match of pattern outside string literals.
+func matches(pattern string) func(Statement) []string {
+	return func(t Statement) []string { return regexp.MustCompile(pattern).FindAllString(unquoted(t.SQL), -1) }
 }
 
-func unqualifiedTables(t Text) []string {
+func unqualifiedTables(t Statement) []string {
 	return regexp.MustCompile(`(?:(?:FROM|INTO|UPDATE|JOIN|TABLE|EXISTS|ON) "?|')`+
 		`(?:slots|videos|reactions|counter_shards|changes|idempotency|cursors|audits|nodes|topology|heartbeat|placements|moves|likewise_versions|erasures|erasure_key|likewise_imports)\b`).FindAllString(t.SQL, -1)
 }
 
-func asOfPlaceholder(t Text) (found []string) {
+func asOfPlaceholder(t Statement) (found []string) {
 	for _, at := range regexp.MustCompile(`(?:AS OF SYSTEM TIME|with_m(?:ax_staleness|in_timestamp)\() *(\S+)`).FindAllStringSubmatch(t.SQL, -1) {
 		if at[1] != "follower_read_timestamp()" && !strings.HasPrefix(at[1], "'") {
 			found = append(found, at[0])
@@ -142,8 +142,8 @@ func asOfPlaceholder(t Text) (found []string) {
 	return found
 }
 
-// written are the tables that a statement writes, once for each time.
-func written(sql string) (tables []string) {
+// writtenTables returns the tables that a statement writes. A table written twice is listed twice.
+func writtenTables(sql string) (tables []string) {
 	sql = regexp.MustCompile(`(?:DO|FOR) UPDATE`).ReplaceAllString(unquoted(sql), "")
 	for _, found := range regexp.MustCompile(`(?:INSERT INTO|UPDATE|DELETE FROM|UPSERT INTO) ([a-z_]+)`).FindAllStringSubmatch(sql, -1) {
 		tables = append(tables, found[1])
@@ -151,8 +151,8 @@ func written(sql string) (tables []string) {
 	return tables
 }
 
-func changedTwice(t Text) (found []string) {
-	tables := written(t.SQL)
+func changedTwice(t Statement) (found []string) {
+	tables := writtenTables(t.SQL)
 	slices.Sort(tables)
 	for i, table := range tables {
 		if i > 0 && tables[i-1] == table {
@@ -167,8 +167,8 @@ func isGlobal(table string) bool {
 	return locality == "GLOBAL"
 }
 
-func mixedLocalities(t Text) (found []string) {
-	tables := written(t.SQL)
+func mixedLocalities(t Statement) (found []string) {
+	tables := writtenTables(t.SQL)
 	for _, table := range tables {
 		if isGlobal(table) != isGlobal(tables[0]) {
 			found = append(found, tables[0]+" and "+table)
@@ -180,9 +180,8 @@ func mixedLocalities(t Text) (found []string) {
 	return found
 }
 
-// narrowNumbers finds numbers of 64 bits that are declared, cast or unnested as
-// something else.
-func narrowNumbers(t Text) (found []string) {
+// narrowNumbers finds 64-bit columns that are declared, cast or unnested as a type other than INT8.
+func narrowNumbers(t Statement) (found []string) {
 	const names = `(?:slot|counter_slot|log_offset|next_offset|offset_read|version|version_read|likes|dislikes|rev)`
 	sql := unquoted(t.SQL)
 	found = regexp.MustCompile(`[(,] *`+names+` +(?:INT|INT2|INT4|BIGINT|INTEGER|SMALLINT)\b`).FindAllString(sql, -1)
@@ -214,7 +213,7 @@ func unnested(sql string) (calls []unnest) {
 	return calls
 }
 
-func parametersWithGaps(t Text) (found []string) {
+func parametersWithGaps(t Statement) (found []string) {
 	sql := unquoted(t.SQL)
 	for i, kind := range parameters(sql) {
 		if kind == "" {
@@ -224,7 +223,7 @@ func parametersWithGaps(t Text) (found []string) {
 	return append(found, regexp.MustCompile(`\$[0-9]+(?:[^0-9:]|:[^:]|$)`).FindAllString(sql, -1)...)
 }
 
-func otherConflict(t Text) (found []string) {
+func otherConflict(t Statement) (found []string) {
 	keys := map[string]string{
 		"slots": "slot", "reactions": "slot, video_id, user_id", "counter_shards": "video_id, counter_slot", "changes": "slot, log_offset",
 		"idempotency": "slot, user_id, video_id, key", "videos": "video_id", "nodes": "name", "heartbeat": "name", "cursors": "name, slot",
@@ -240,9 +239,9 @@ func otherConflict(t Text) (found []string) {
 	return found
 }
 
-// unrepeatable finds definitions that fail when they are sent again, and more
-// than one definition in a statement.
-func unrepeatable(t Text) (found []string) {
+// unrepeatable finds DDL and inserts that fail when they run twice, and statements that
+// begin or commit a transaction.
+func unrepeatable(t Statement) (found []string) {
 	if t.Kind != KindSchema && t.Kind != KindPlan {
 		return nil
 	}
@@ -263,14 +262,14 @@ func unrepeatable(t Text) (found []string) {
 	return found
 }
 
-func definitions(t Text) []string {
+func definitions(t Statement) []string {
 	if t.Kind == KindSchema || t.Kind == KindPlan || t.Kind == KindOperator {
 		return nil
 	}
 	return regexp.MustCompile(`\b(?:CREATE|ALTER|DROP|TRUNCATE|GRANT|REVOKE) +[A-Z]+.*`).FindAllString(unquoted(t.SQL), -1)
 }
 
-func nullableRegion(t Text) (found []string) {
+func nullableRegion(t Statement) (found []string) {
 	for _, column := range regexp.MustCompile(`crdb_internal_region (.{9})`).FindAllStringSubmatch(t.SQL, -1) {
 		if column[1] != "NOT NULL " {
 			found = append(found, column[0])
@@ -282,8 +281,8 @@ func nullableRegion(t Text) (found []string) {
 	return found
 }
 
-// namedRegions finds the column of regions, or a region, where it must not be.
-func namedRegions(t Text) (found []string) {
+// namedRegions finds region columns and region names that a statement must not contain.
+func namedRegions(t Statement) (found []string) {
 	switch t.Kind {
 	case KindSchema, KindPlan, KindOperator, KindSession:
 		return nil
@@ -301,7 +300,7 @@ func namedRegions(t Text) (found []string) {
 	return found
 }
 
-func regionOfShards(t Text) []string {
+func regionOfShards(t Statement) []string {
 	if !strings.Contains(t.SQL, "counter_shards") {
 		return nil
 	}

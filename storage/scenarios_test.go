@@ -17,21 +17,20 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// A scenario runs on a database of its own and returns what it found wrong. The
-// tests demand that this is nothing; the negative controls switch a guard off
-// and demand that it is something.
+// A scenario runs on its own database and returns the violations it found. Tests require no
+// violations. Negative controls switch a guard off and require at least one.
 type scenario func(t *testing.T) []string
 
-// dialectScenario is one that is worth running in either dialect.
+// dialectScenario is a scenario that runs in both dialects.
 type dialectScenario func(t *testing.T, db database) []string
 
-// database is a fresh one with the schema in it.
+// database holds the URLs of a new, migrated database.
 type database struct {
 	url    string // for stores
-	direct string // to look into it; another one where an emulation stands before it
+	direct string // for inspection; bypasses the CockroachDB emulator, if there is one
 }
 
-// postgres is the scenario on PostgreSQL.
+// postgres runs the scenario on PostgreSQL.
 func (s dialectScenario) postgres(t *testing.T) []string {
 	t.Helper()
 	return s(t, onPostgreSQL(t))
@@ -43,7 +42,7 @@ func onPostgreSQL(t *testing.T) database {
 	return database{url, url}
 }
 
-// open runs a store on a database, which knows where rows lie.
+// open starts a store and loads the placement of rows.
 func open(t *testing.T, url string, options ...storagetest.Option) *storage.Store {
 	t.Helper()
 	s := storagetest.Open(t, url, options...)
@@ -52,7 +51,7 @@ func open(t *testing.T, url string, options ...storagetest.Option) *storage.Stor
 	return s
 }
 
-// findings collects what goes wrong at several places at once.
+// findings collects violations from concurrent goroutines.
 type findings struct {
 	mu    sync.Mutex
 	found []string // guarded by mu
@@ -74,12 +73,12 @@ func withShards(choose func(storage.Slot) storage.Slot) storagetest.Option {
 	return func(c *storage.Config) { c.Committer.ColdSlot = choose }
 }
 
-// switching has a hundred callers on four nodes switch a few users' reactions,
-// each node believing that every slot is its own.
-func switching(t *testing.T, db database) []string {
+// concurrentSwitches has 100 callers on four nodes switch the reactions of a few users.
+// Every node writes to every slot.
+func concurrentSwitches(t *testing.T, db database) []string {
 	var nodes []*storage.Store
 	for range 4 {
-		nodes = append(nodes, open(t, db.url, withShards(randomShard), patient))
+		nodes = append(nodes, open(t, db.url, withShards(randomShard), longTimeout))
 	}
 	var f findings
 	var wg sync.WaitGroup
@@ -88,8 +87,8 @@ func switching(t *testing.T, db database) []string {
 			rng := rand.New(rand.NewPCG(1, uint64(caller)))
 			for range 12 {
 				user := storage.UserID(fmt.Sprintf("user-%d", rng.IntN(5)))
-				ask := set("hot", user, storage.Reaction(rng.IntN(3)))
-				if _, err := nodes[rng.IntN(len(nodes))].Set(t.Context(), ask); err != nil {
+				write := set("hot", user, storage.Reaction(rng.IntN(3)))
+				if _, err := nodes[rng.IntN(len(nodes))].Set(t.Context(), write); err != nil {
 					f.add("set: %v", err)
 				}
 			}
@@ -99,11 +98,11 @@ func switching(t *testing.T, db database) []string {
 	return append(f.found, anomalies(t, db.direct)...)
 }
 
-// duplicates sends the same like a hundred times at once, to four nodes.
+// duplicates sends the same like 100 times concurrently, to four nodes.
 func duplicates(t *testing.T, db database) []string {
 	var nodes []*storage.Store
 	for range 4 {
-		nodes = append(nodes, open(t, db.url, withShards(randomShard), patient))
+		nodes = append(nodes, open(t, db.url, withShards(randomShard), longTimeout))
 	}
 	var f findings
 	var wg sync.WaitGroup
@@ -123,68 +122,68 @@ func duplicates(t *testing.T, db database) []string {
 			changed++
 		}
 		if r.Reaction != storage.Like || r.Version != results[0].Version {
-			f.add("one of the repeats says %v", r)
+			f.add("a duplicate returned %v", r)
 		}
 	}
 	if changed != 1 {
-		f.add("%d of the repeats say that they changed it", changed)
+		f.add("%d duplicates reported a change, want 1", changed)
 	}
 	return append(f.found, anomalies(t, db.direct)...)
 }
 
-// sharedShards has eight workers write overlapping sets of counter shards,
-// which exist, and reports each time that the database had to break a deadlock.
+// sharedShards has eight workers update overlapping groups of existing counter shards. It
+// reports transactions that the database aborted because of a deadlock.
 func sharedShards(t *testing.T, db database) []string {
 	registry := prometheus.NewRegistry()
 	video := func(i int) storage.VideoID { return storage.VideoID(fmt.Sprintf("video-%d", i)) }
 	toShard := func(slot storage.Slot) storage.Slot { return slot % 2 }
-	store := open(t, db.url, withShards(toShard), patient, func(c *storage.Config) {
+	store := open(t, db.url, withShards(toShard), longTimeout, func(c *storage.Config) {
 		c.Committer.Workers, c.Committer.BatchLimit, c.Registerer = 8, 16, registry
 	})
-	storage.KeepCold(store) // so that the shards are those that exist
+	storage.KeepCold(store) // a hot video would create new counter shards
 	var f findings
 	var wg sync.WaitGroup
-	turn := func(user int, n int, desired func(int) storage.Reaction) {
+	startUser := func(user int, n int, desired func(int) storage.Reaction) {
 		wg.Go(func() {
 			rng := rand.New(rand.NewPCG(2, uint64(user)))
 			for i := range n {
-				ask := set(video(rng.IntN(5)), storage.UserID(fmt.Sprintf("user-%d", user)), desired(i))
-				if _, err := store.Set(t.Context(), ask); err != nil {
+				write := set(video(rng.IntN(5)), storage.UserID(fmt.Sprintf("user-%d", user)), desired(i))
+				if _, err := store.Set(t.Context(), write); err != nil {
 					f.add("set: %v", err)
 				}
 			}
 		})
 	}
-	fill(t, store, video)
-	before := counted(t, registry, "likewise_storage_attempt_failures_total")
+	createShards(t, store, video)
+	before := metricSum(t, registry, "likewise_storage_attempt_failures_total")
 	for user := range 96 {
-		turn(user, 40, func(i int) storage.Reaction { return storage.Reaction(i % 3) })
+		startUser(user, 40, func(i int) storage.Reaction { return storage.Reaction(i % 3) })
 	}
 	wg.Wait()
-	if n := counted(t, registry, "likewise_storage_attempt_failures_total") - before; n > 0 {
-		f.add("%v transactions had to be broken", n)
+	if n := metricSum(t, registry, "likewise_storage_attempt_failures_total") - before; n > 0 {
+		f.add("%v transactions were aborted", n)
 	}
 	return append(f.found, anomalies(t, db.direct)...)
 }
 
-// fill makes every counter shard that sharedShards writes.
-func fill(t *testing.T, store *storage.Store, video func(int) storage.VideoID) {
+// createShards creates every counter shard that sharedShards writes.
+func createShards(t *testing.T, store *storage.Store, video func(int) storage.VideoID) {
 	t.Helper()
 	for i := range 5 {
 		made := map[storage.Slot]bool{}
 		for user := 0; len(made) < 2; user++ {
-			ask := set(video(i), storage.UserID(fmt.Sprintf("filler-%d", user)), storage.Like)
-			if made[ask.Slot%2] {
+			write := set(video(i), storage.UserID(fmt.Sprintf("filler-%d", user)), storage.Like)
+			if made[write.Slot%2] {
 				continue
 			}
-			made[ask.Slot%2] = true
-			_, err := store.Set(t.Context(), ask)
+			made[write.Slot%2] = true
+			_, err := store.Set(t.Context(), write)
 			require.NoError(t, err)
 		}
 	}
 }
 
-func counted(t *testing.T, registry *prometheus.Registry, name string) float64 {
+func metricSum(t *testing.T, registry *prometheus.Registry, name string) float64 {
 	t.Helper()
 	families, err := registry.Gather()
 	require.NoError(t, err)
@@ -199,33 +198,32 @@ func counted(t *testing.T, registry *prometheus.Registry, name string) float64 {
 	return sum
 }
 
-// ambiguous breaks the commit of one conditional Set, and one that changes
-// nothing, with a fault, and demands that each has exactly one effect, and that
-// the answer says which.
-func ambiguous(fault pgproxy.Fault) dialectScenario {
+// ambiguousCommit injects a fault into the commits of a conditional write and of a no-op
+// write. Each write must take effect exactly once and return the correct result.
+func ambiguousCommit(fault pgproxy.Fault) dialectScenario {
 	return func(t *testing.T, db database) []string {
 		proxy, err := pgproxy.New(t.Context(), target(t, db.url))
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, proxy.Close()) })
 		through, err := proxy.URL(db.url)
 		require.NoError(t, err)
-		store := open(t, through, oneWorker, patient)
+		store := open(t, through, oneWorker, longTimeout)
 		var f findings
 		first, err := store.Set(t.Context(), set("cat", "ann", storage.Like))
 		require.NoError(t, err)
 
-		ask := set("cat", "ann", storage.Dislike)
-		ask.ExpectedVersion = new(first.Version)
+		write := set("cat", "ann", storage.Dislike)
+		write.ExpectedVersion = new(first.Version)
 		armed := proxy.Arm(fault)
-		got, err := store.Set(t.Context(), ask)
-		tookHold(t, armed)
+		got, err := store.Set(t.Context(), write)
+		awaitFault(t, armed)
 		if err != nil || !got.Changed || got.Previous != storage.Like || got.Version != first.Version+1 {
 			f.add("a change: %+v, %v", got, err)
 		}
 
 		armed = proxy.Arm(fault)
 		noop, err := store.Set(t.Context(), set("cat", "ann", storage.Dislike))
-		tookHold(t, armed)
+		awaitFault(t, armed)
 		if err != nil || noop.Changed || noop.Version != got.Version {
 			f.add("no change: %+v, %v", noop, err)
 		}
@@ -240,18 +238,18 @@ func target(t *testing.T, url string) string {
 	return addr
 }
 
-func tookHold(t *testing.T, armed *pgproxy.Armed) {
+func awaitFault(t *testing.T, armed *pgproxy.Armed) {
 	t.Helper()
 	select {
 	case <-armed.TookHold():
 	case <-time.After(10 * time.Second):
-		t.Fatalf("the fault %q did not take hold", armed.Fault().Name)
+		t.Fatalf("the fault %q was not triggered", armed.Fault().Name)
 	}
 }
 
-// vanishing makes the link of a node go dark between the two round trips of a
-// transaction, and demands that another node can write the slot within 3 s.
-func vanishing(t *testing.T, db database) []string {
+// unreachableNode drops all traffic of a node between the two round trips of a transaction.
+// Another node must be able to write the slot within 3 s.
+func unreachableNode(t *testing.T, db database) []string {
 	proxy, err := pgproxy.New(t.Context(), target(t, db.url))
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, proxy.Close()) })
@@ -267,7 +265,7 @@ func vanishing(t *testing.T, db database) []string {
 	wg.Go(func() { _, _ = lost.Set(t.Context(), set("cat", "ann", storage.Dislike)) })
 	defer wg.Wait()
 	defer armed.Heal()
-	tookHold(t, armed)
+	awaitFault(t, armed)
 
 	var f findings
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
@@ -278,14 +276,13 @@ func vanishing(t *testing.T, db database) []string {
 	return f.found
 }
 
-// missingHead takes a slot out of the database and demands that nothing is
-// answered from it, not even that nothing changed.
+// missingHead deletes the head of a slot. Even a no-op write to that slot must then fail.
 func missingHead(t *testing.T, db database) []string {
 	store := open(t, db.url)
 	_, err := storagetest.Conn(t, db.direct).Exec(t.Context(), "DELETE FROM slots WHERE slot = $1", int64(slotOf("cat", "ann")))
 	require.NoError(t, err)
 	if _, err := store.Set(t.Context(), set("cat", "ann", storage.None)); !errors.Is(err, storage.ErrStaleMap) {
-		return []string{fmt.Sprintf("set on a slot that is not there: %v", err)}
+		return []string{fmt.Sprintf("write to a missing slot: %v", err)}
 	}
 	return nil
 }

@@ -64,7 +64,7 @@ func (d *faultyDatabase) run(_ context.Context, sets []Set, include func(int) bo
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.active--
-	att := &attempt{plan: &plan{verdicts: make([]verdict, len(sets)), changes: make([]change, 1)}}
+	att := &attempt{plan: &plan{replies: make([]reply, len(sets)), changes: make([]change, 1)}}
 	for i, set := range sets {
 		if set.Video == "poison" || !include(i) {
 			return nil, &failure{class: broken, err: errors.New("poison")}
@@ -96,7 +96,7 @@ func TestRandomFailuresApplyEachWriteOnceAndInOrder(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			db, want := &faultyDatabase{order: map[Slot][]UserID{}, outcomes: map[*attempt]bool{}}, map[Slot][]UserID{}
 			cfg := CommitterConfig{Workers: workers, QueueTime: time.Hour, RequestTimeout: time.Hour}
-			running(t, cfg, oneSlot, db, func(t *testing.T, c *committer) {
+			withCommitter(t, cfg, oneSlot, db, func(t *testing.T, c *committer) {
 				var writes sync.WaitGroup
 				for i := range 3000 {
 					set := Set{Slot: rand.N[Slot](64), User: UserID(fmt.Sprint(i)), Video: "poison"}

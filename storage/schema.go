@@ -15,7 +15,7 @@ import (
 	"likewise/storage/pooler"
 )
 
-// The statements that read what a database is like; see observe.
+// Statements that read a database's layout; see observe.
 const (
 	readMoves           statement = "read_moves"
 	readClusterRegions  statement = "read_cluster_regions"
@@ -27,34 +27,33 @@ const (
 
 // Topology says which region serves a slot.
 type Topology struct {
-	// Epoch rises with every change; the highest one is in force.
+	// Epoch increases with every change. The highest epoch is the current one.
 	Epoch   int64
 	Regions [Slots]string
-	// Origin tells the database from others: it is the same for all who read it,
-	// and stays in a copy.
+	// Origin identifies the database. All nodes read the same value, and a copy of the database
+	// keeps it.
 	Origin string
 }
 
-// ErrNoSchema means that the database holds no Likewise, or only part of it.
+// ErrNoSchema means that Likewise's schema is missing or incomplete.
 var ErrNoSchema = errors.New("the database holds no Likewise schema: run 'likewise migrate --regions …'")
 
-// Schema is what a new database is to be like.
+// Schema specifies a new database.
 type Schema struct {
 	// Name is the SQL schema that printed statements name. MigrateTo uses Config.Schema instead.
 	Name ddl.SchemaName
-	// Homes says which region serves a slot, and on CockroachDB also where the
-	// slot's rows lie. Slot 0's is the database's primary region.
+	// Homes maps each slot to the region that serves it. On CockroachDB that region also stores
+	// the slot's rows. Slot 0's region is the database's primary region.
 	Homes [Slots]string
-	// Survive is what the database outlives, on CockroachDB. Default: the loss of a
-	// region with three regions or more, or where the database does so already; else
-	// that of a zone.
+	// Survive is the survival goal on CockroachDB. It defaults to SurviveRegion if the database
+	// has three or more regions or already has that goal, else to SurviveZone.
 	Survive Survival
-	// Roles also makes the roles likewise_write, likewise_read, likewise_stale and likewise_sweep,
-	// with no more rights than a node's connections of that kind need.
+	// Roles also creates the roles likewise_write, likewise_read, likewise_stale and
+	// likewise_sweep. Each role gets only the rights that its connection pool needs.
 	Roles bool
 }
 
-// Validate says what is missing or cannot be.
+// Validate returns an error if a field is missing or invalid.
 func (s Schema) Validate() error {
 	if slices.Contains(s.Homes[:], "") {
 		return errors.New("every slot needs a region")
@@ -67,60 +66,60 @@ func (s Schema) Validate() error {
 
 func (s Schema) survival() Survival { return s.Survive.orDefault(len(regionsOf(&s.Homes))) }
 
-// Statements are what makes a database on a server that holds none, in order.
-// Whatever of it is there already, they leave alone.
+// Statements returns the steps that create the database, in order. The steps skip objects that
+// already exist.
 func (s Schema) Statements(dialect Dialect, database string) ([]Step, error) {
 	if err := s.Validate(); err != nil {
 		return nil, fmt.Errorf("schema: %w", err)
 	}
 	var steps []Step
 	if dialect == CockroachDB {
-		steps = append(newDatabase(database, regionsOf(&s.Homes), s.survival()), unlocked())
+		steps = append(newDatabase(database, regionsOf(&s.Homes), s.survival()), disableSchemaLock())
 	}
 	if !s.Name.IsPublic() {
 		steps = append(steps, createSchema(s.Name))
 	}
-	tables, err := blueprint{dialect: dialect.details().in(s.Name), homes: s.Homes, column: placementColumn(1)}.tables(allMigrations)
+	tables, err := ddlData{dialect: dialect.details().in(s.Name), homes: s.Homes, column: placementColumn(1)}.steps(allMigrations)
 	if err != nil {
 		return nil, err
 	}
 	steps = append(steps, tables...)
 	if s.Roles {
-		steps = append(steps, roles(dialect.details().in(s.Name), database)...)
+		steps = append(steps, roleSteps(dialect.details().in(s.Name), database)...)
 	}
 	return steps, nil
 }
 
-// forOneUse begins a script: its statements can be repeated, but say how a
-// database begins, and not how it is to be later.
-const forOneUse = `-- For a new database. Run again later, it puts back this primary region, this survival goal and these settings of
--- tables, whatever was changed since. Then "likewise migrate --database-url …" adds what is missing and leaves the rest,
--- and "likewise topology plan" says how regions, the survival goal and the homes of slots are changed.
+// scriptHeader warns that a script describes a new database: running the script again reverts
+// an operator's later changes.
+const scriptHeader = `-- For a new database. Running this script again resets the primary region, the survival goal and the table settings.
+-- For an existing database, "likewise migrate --database-url …" adds only the missing objects,
+-- and "likewise topology plan" shows how to change regions, the survival goal and the homes of slots.
 
 `
 
-// forOperators is about the cluster, not about this database, and takes rights
-// that the service does not need.
-const forOperators = `-- For the operator of the cluster, once, in the system tenant. Without it a batch of writes is cut to 32 changes.
+// operatorAdvice lists cluster-wide settings. Changing them requires rights that the service
+// does not need.
+const operatorAdvice = `-- For the operator of the cluster, once, in the system tenant. Without it a batch of writes is cut to 32 changes.
 -- SET CLUSTER SETTING kv.transaction.write_pipelining.max_batch_size = 2048;
 -- (In older versions: kv.transaction.write_pipelining_max_batch_size.)
--- Start the nodes with --max-offset=250ms, and give Likewise the same --max-clock-offset: counts are younger by the difference.
+-- Start the nodes with --max-offset=250ms, and give Likewise the same --max-clock-offset: counts are fresher by the difference.
 
 `
 
-// Script is what Statements lists, as a text to run.
+// Script returns the result of Statements as an SQL script.
 func (s Schema) Script(dialect Dialect, database string) (string, error) {
 	steps, err := s.Statements(dialect, database)
 	if err != nil {
 		return "", err
 	}
 	if dialect == CockroachDB {
-		return forOneUse + forOperators + Script(steps), nil
+		return scriptHeader + operatorAdvice + Script(steps), nil
 	}
 	return Script(steps), nil
 }
 
-// Script writes steps as a text to run, each with its purpose.
+// Script formats steps as an SQL script, with each step's purpose as a comment.
 func Script(steps []Step) string {
 	var text strings.Builder
 	for i, step := range steps {
@@ -136,44 +135,44 @@ func Script(steps []Step) string {
 	return text.String()
 }
 
-// Migrate is MigrateTo with nothing but regions.
+// Migrate calls MigrateTo with a Schema that sets only Homes.
 func (s *Store) Migrate(ctx context.Context, regions [Slots]string) error {
 	return s.MigrateTo(ctx, Schema{Homes: regions})
 }
 
-// MigrateTo brings the schema up to date, and where there is no topology yet
-// makes that of the Schema. It is repeatable, goes on where an earlier one
-// stopped, and is safe when several nodes do it at once: each statement stands
-// alone and is repeatable itself, and one that met another is run again.
-// Existing data stays, and so does where it lies and who serves it. What a
-// database that is complete was told of its regions, its survival goal and for how
-// long old versions are kept, stays too. A goal that the Schema does not name is
-// never lower than that of a database which somebody made before.
+// MigrateTo brings the schema up to date, and creates the first topology from Homes if none
+// exists. It resumes an interrupted migration, and several nodes may run it at once. Each
+// statement is idempotent, runs in its own transaction, and is retried if it conflicts with
+// concurrent DDL.
 //
-// Where the database does not let it, the error is a ConnectError; where the
-// cluster lacks a region, a RegionsError; where the database was made with
-// another survival goal than the Schema names, a SurvivalError.
-func (s *Store) MigrateTo(ctx context.Context, schema Schema) error {
-	if err := schema.Validate(); err != nil {
+// Existing data, placement and topology do not change. A fully migrated database also keeps its
+// regions, its survival goal and its retention of old row versions. The default survival goal
+// never lowers the goal of an existing database.
+//
+// MigrateTo returns a ConnectError if it cannot access the database, and a RegionsError if the
+// cluster lacks a region. It returns a SurvivalError if Survive is set and differs from the
+// existing database's goal.
+func (s *Store) MigrateTo(ctx context.Context, spec Schema) error {
+	if err := spec.Validate(); err != nil {
 		return fmt.Errorf("migrate: %w", err)
 	}
-	if schema.Survive != "" && s.Dialect() == PostgreSQL {
-		return fmt.Errorf("migrate: %w", ErrOneWriter)
+	if spec.Survive != "" && s.Dialect() == PostgreSQL {
+		return fmt.Errorf("migrate: %w", ErrSinglePrimary)
 	}
-	d, err := s.shape(ctx)
+	d, err := s.connectSchemaDB(ctx)
 	if err != nil {
 		return err
 	}
 	defer d.close(ctx)
-	if err := d.migrate(ctx, schema); err != nil {
-		return fmt.Errorf("migrate: %w", s.atStart(ctx, err))
+	if err := d.migrate(ctx, spec); err != nil {
+		return fmt.Errorf("migrate: %w", s.asConnectError(ctx, err))
 	}
 	return nil
 }
 
 // migrate leaves the tables of a newer schema alone: this binary's statements
 // could bring back what a later release has removed.
-func (d *shaper) migrate(ctx context.Context, schema Schema) error {
+func (d *schemaDB) migrate(ctx context.Context, spec Schema) error {
 	version, err := scanVersion(d.conn.QueryRow(ctx, d.sql.text(readVersion)))
 	if err != nil {
 		return err
@@ -181,17 +180,18 @@ func (d *shaper) migrate(ctx context.Context, schema Schema) error {
 	if version.Number > ddl.Current().Number {
 		err = version.Check()
 	} else {
-		err = d.migrateTables(ctx, schema)
+		err = d.migrateTables(ctx, spec)
 	}
-	if err != nil || !schema.Roles {
+	if err != nil || !spec.Roles {
 		return err
 	}
-	return d.runAll(ctx, roles(d.sql.dialect, d.database()))
+	return d.runAll(ctx, roleSteps(d.sql.dialect, d.database()))
 }
 
-// migrateTables changes nothing if a foreign table has one of its names.
-func (d *shaper) migrateTables(ctx context.Context, schema Schema) error {
-	plan := blueprint{dialect: d.sql.dialect, homes: schema.Homes, column: placementColumn(1)}
+// migrateTables creates or upgrades the tables. It changes nothing if another application's
+// table has the name of a Likewise table.
+func (d *schemaDB) migrateTables(ctx context.Context, spec Schema) error {
+	plan := ddlData{dialect: d.sql.dialect, homes: spec.Homes, column: placementColumn(1)}
 	existing, err := d.existingTables(ctx, plan)
 	if err != nil {
 		return err
@@ -202,58 +202,59 @@ func (d *shaper) migrateTables(ctx context.Context, schema Schema) error {
 		}
 	}
 	if d.sql.dialect.name == CockroachDB {
-		if plan, err = d.place(ctx, schema, plan); err != nil {
+		if plan, err = d.ensurePlacement(ctx, spec, plan); err != nil {
 			return err
 		}
 	}
-	steps, err := plan.tables(allMigrations)
+	steps, err := plan.steps(allMigrations)
 	if err != nil {
 		return err
 	}
 	return d.runAll(ctx, slices.DeleteFunc(steps, func(step Step) bool { return existing.HasAddedColumn(step.SQL) }))
 }
 
-// place gives a new database its regions and its first placement, and returns
-// the plan for the placement in force: that of whoever came first.
-func (d *shaper) place(ctx context.Context, schema Schema, plan blueprint) (blueprint, error) {
-	if err := d.run(ctx, unlocked()); err != nil {
+// ensurePlacement gives a new database its regions and first placement. It returns template
+// data for the current placement, which another node may have written first.
+func (d *schemaDB) ensurePlacement(ctx context.Context, spec Schema, plan ddlData) (ddlData, error) {
+	if err := d.run(ctx, disableSchemaLock()); err != nil {
 		return plan, err
 	}
-	in, err := d.placement(ctx)
+	current, err := d.placement(ctx)
 	if err != nil {
 		return plan, err
 	}
-	if in.number > 0 {
-		plan = plan.by(in)
-		if plan.complete, err = d.complete(ctx); err != nil {
+	if current.number > 0 {
+		plan = plan.withPlacement(current)
+		if plan.migrated, err = d.isMigrated(ctx); err != nil {
 			return plan, err
 		}
-		return plan, d.outlives(ctx, schema.Survive)
+		return plan, d.checkSurvivalGoal(ctx, spec.Survive)
 	}
-	if err := d.found(ctx, schema, plan); err != nil {
+	if err := d.initDatabase(ctx, spec, plan); err != nil {
 		return plan, err
 	}
-	in, err = d.placement(ctx)
-	return plan.by(in), err
+	current, err = d.placement(ctx)
+	return plan.withPlacement(current), err
 }
 
-// by is the blueprint for a placement.
-func (b blueprint) by(in inForce) blueprint {
-	b.homes, b.column = in.homes, placementColumn(in.number)
+// withPlacement returns a copy of b that uses the placement's homes and region column.
+func (b ddlData) withPlacement(current storedPlacement) ddlData {
+	b.homes, b.column = current.homes, placementColumn(current.number)
 	return b
 }
 
-// complete reports whether a migration came to its end: the first epoch.
-func (d *shaper) complete(ctx context.Context) (bool, error) {
-	_, err := topologyOf(d.conn.Query(ctx, d.sql.text(readTopology)))
+// isMigrated reports whether a migration has finished, that is, written the first epoch.
+func (d *schemaDB) isMigrated(ctx context.Context) (bool, error) {
+	_, err := scanTopology(d.conn.Query(ctx, d.sql.text(readTopology)))
 	if errors.Is(err, ErrNoSchema) {
 		return false, nil
 	}
 	return err == nil, err
 }
 
-// outlives reports a goal that is not that of a database which is there already.
-func (d *shaper) outlives(ctx context.Context, goal Survival) error {
+// checkSurvivalGoal returns a SurvivalError if goal is set and differs from the database's
+// goal.
+func (d *schemaDB) checkSurvivalGoal(ctx context.Context, goal Survival) error {
 	if goal == "" {
 		return nil
 	}
@@ -264,58 +265,59 @@ func (d *shaper) outlives(ctx context.Context, goal Survival) error {
 	return err
 }
 
-// found prepares a database for its first table by row.
-func (d *shaper) found(ctx context.Context, schema Schema, plan blueprint) error {
+// initDatabase sets the regions, survival goal and first placement. They must exist before the
+// first REGIONAL BY ROW table.
+func (d *schemaDB) initDatabase(ctx context.Context, spec Schema, plan ddlData) error {
 	layout, err := d.observeDatabase(ctx)
 	if err != nil {
 		return err
 	}
-	goal := schema.survival()
-	if schema.Survive == "" && layout.Survive == SurviveRegion {
-		goal = SurviveRegion // a default takes nothing away
+	goal := spec.survival()
+	if spec.Survive == "" && layout.Survive == SurviveRegion {
+		goal = SurviveRegion // the default never lowers the goal
 	}
-	steps, err := layout.settle(regionsOf(&schema.Homes), goal)
+	steps, err := layout.regionSteps(regionsOf(&spec.Homes), goal)
 	if err != nil {
 		return err
 	}
-	first, err := plan.tables(placementMigrations)
+	first, err := plan.steps(placementMigrations)
 	if err != nil {
 		return err
 	}
 	return d.runAll(ctx, append(steps, first...))
 }
 
-// atStart turns an error into a ConnectError where it is one of those reasons.
-func (s *Store) atStart(ctx context.Context, err error) error {
+// asConnectError wraps err in a ConnectError if err has a known ConnectReason.
+func (s *Store) asConnectError(ctx context.Context, err error) error {
 	if ctx.Err() != nil || reasonOf(err) == ReasonOther {
 		return err
 	}
-	return s.target.refused(reasonOf(err), err)
+	return s.target.connectError(reasonOf(err), err)
 }
 
-// Topology reads the topology in force. It returns ErrNoSchema where there is
-// none, and a ConnectError where the database does not let it.
+// Topology reads the current topology. It returns ErrNoSchema if none exists, and a
+// ConnectError if it cannot access the database.
 func (s *Store) Topology(ctx context.Context) (Topology, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	var t Topology
 	_, err := s.primary.Query(ctx, s.reads, func(rows pgx.Rows) (err error) {
-		t, err = topologyOf(rows, nil)
+		t, err = scanTopology(rows, nil)
 		return err
 	}, s.sql.text(readTopology))
 	switch {
 	case errors.Is(err, ErrNoSchema), isUndefinedTable(err):
 		return Topology{}, ErrNoSchema
 	case err != nil:
-		return Topology{}, fmt.Errorf("read topology: %w", s.atStart(ctx, unavailable(err)))
+		return Topology{}, fmt.Errorf("read topology: %w", s.asConnectError(ctx, unavailable(err)))
 	default:
-		s.learnPlacement(ctx)
+		s.loadPlacement(ctx)
 		return t, nil
 	}
 }
 
-// topologyOf reads the rows of readTopology.
-func topologyOf(rows pgx.Rows, _ error) (t Topology, err error) { // ForEachRow returns the error
+// scanTopology scans the result of readTopology.
+func scanTopology(rows pgx.Rows, _ error) (t Topology, err error) { // ForEachRow returns the error
 	var read slotRegions
 	var slot int64
 	var region string
@@ -336,8 +338,7 @@ func isUndefinedTable(err error) bool {
 	return ok && (pgErr.SQLState() == "42P01" || pgErr.SQLState() == "3F000") // the table is missing, or its schema
 }
 
-// NextIncarnation returns a number that no earlier start of a node of this name
-// was given, and that is higher than all of theirs.
+// NextIncarnation returns a number higher than any returned before for this node name.
 func (s *Store) NextIncarnation(ctx context.Context, node string) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
@@ -345,7 +346,7 @@ func (s *Store) NextIncarnation(ctx context.Context, node string) (int64, error)
 	batch := &pgx.Batch{}
 	batch.Queue(s.sql.text(nextIncarnation), node).QueryRow(func(row pgx.Row) error { return row.Scan(&incarnation) })
 	if err := pooler.Send(ctx, s.writes, batch); err != nil {
-		return 0, fmt.Errorf("draw an incarnation for %q: %w", node, s.atStart(ctx, unavailable(err)))
+		return 0, fmt.Errorf("allocate an incarnation for %q: %w", node, s.asConnectError(ctx, unavailable(err)))
 	}
 	return incarnation, nil
 }

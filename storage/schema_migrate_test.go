@@ -10,55 +10,56 @@ import (
 	"likewise/storage/storagetest/cockroach"
 )
 
-// kept reads for how many seconds old versions of a table are kept.
-func (e *emulated) kept(t *testing.T, table string) (seconds string) {
+// gcTTL returns how many seconds a table keeps old row versions.
+func (e *emulated) gcTTL(t *testing.T, table string) (seconds string) {
 	t.Helper()
 	conn := storagetest.Conn(t, e.direct)
 	require.NoError(t, conn.QueryRow(t.Context(), "SELECT value FROM emulated.zones WHERE table_name = $1 AND variable = 'gc.ttlseconds'", table).Scan(&seconds))
 	return seconds
 }
 
-func TestAMigrationLeavesWhatAnOperatorSet(t *testing.T) {
+func TestMigrateKeepsOperatorSettings(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
-	require.Equal(t, "3600", e.kept(t, "counter_shards"))
-	require.Equal(t, "600", e.kept(t, "slots"))
+	require.Equal(t, "3600", e.gcTTL(t, "counter_shards"))
+	require.Equal(t, "600", e.gcTTL(t, "slots"))
 	_, err := storagetest.Conn(t, e.url).Exec(t.Context(), "ALTER TABLE counter_shards CONFIGURE ZONE USING gc.ttlseconds = 14400")
 	require.NoError(t, err)
 
 	expiry := e.Script(cockroach.Rule{On: "ALTER TABLE public.idempotency SET", Times: cockroach.Always, Do: cockroach.Fail("XXUUU")})
 	require.NoError(t, e.open(t).Migrate(t.Context(), storagetest.Regions()))
-	require.Equal(t, "14400", e.kept(t, "counter_shards"))
-	require.Zero(t, expiry.Hits(), "when expired results are deleted is left as well")
+	require.Equal(t, "14400", e.gcTTL(t, "counter_shards"))
+	require.Zero(t, expiry.Hits(), "the expiry settings of idempotency records are also kept")
 }
 
-// A placement is not yet a database: what comes behind it is made good.
-func TestAMigrationThatStoppedSetsWhatItHadNot(t *testing.T) {
+// A stored placement does not mean that the migration finished. A second run applies the
+// remaining steps.
+func TestResumedMigrateConfiguresZones(t *testing.T) {
 	t.Parallel()
 	e := unmigrated(t)
 	s := e.open(t)
 	e.Script(cockroach.Rule{On: "ALTER TABLE public.slots CONFIGURE ZONE", Do: cockroach.FailAndClose("57P01")})
 	require.Error(t, s.Migrate(t.Context(), storagetest.Regions()))
 	require.NoError(t, s.Migrate(t.Context(), storagetest.Regions()))
-	require.Equal(t, "600", e.kept(t, "slots"))
-	require.Equal(t, "3600", e.kept(t, "counter_shards"))
+	require.Equal(t, "600", e.gcTTL(t, "slots"))
+	require.Equal(t, "3600", e.gcTTL(t, "counter_shards"))
 }
 
-// Somebody may have made the database, with its regions and its goal.
-func TestADefaultGoalIsNeverLowerThanThatOfTheDatabase(t *testing.T) {
+// An operator may have created the database with its regions and its survival goal.
+func TestMigrateKeepsHigherSurvivalGoalByDefault(t *testing.T) {
 	t.Parallel()
 	all := []string{`SET PRIMARY REGION "eu"`, `ADD REGION "us"`, `ADD REGION "ap"`}
-	outlivesRegion := append(all[:3:3], "SURVIVE REGION FAILURE")
+	survivesRegion := append(all[:3:3], "SURVIVE REGION FAILURE")
 	for name, tt := range map[string]struct {
 		made    []string
 		regions []string
 		asked   storage.Survival
 		want    storage.Survival
 	}{
-		"it outlives a region, and two regions are named": {outlivesRegion, []string{"eu", "us"}, "", storage.SurviveRegion},
-		"a lower goal was asked for":                      {outlivesRegion, []string{"eu", "us"}, storage.SurviveZone, storage.SurviveZone},
-		"it outlives a zone, and three regions are named": {all, []string{"eu", "us", "ap"}, "", storage.SurviveRegion},
-		"it outlives a zone, and two regions are named":   {all, []string{"eu", "us"}, "", storage.SurviveZone},
+		"region survival, two regions": {survivesRegion, []string{"eu", "us"}, "", storage.SurviveRegion},
+		"explicit lower goal":          {survivesRegion, []string{"eu", "us"}, storage.SurviveZone, storage.SurviveZone},
+		"zone survival, three regions": {all, []string{"eu", "us", "ap"}, "", storage.SurviveRegion},
+		"zone survival, two regions":   {all, []string{"eu", "us"}, "", storage.SurviveZone},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -6,37 +6,37 @@ import (
 	"strings"
 )
 
-// Survival is what a database on CockroachDB outlives without loss.
+// Survival is a CockroachDB survival goal: the failure that a database survives without loss.
 type Survival string
 
-// The survival goals. A commit that outlives a region waits for a second one:
-// some 60 to 200 ms, where one that outlives a zone takes 2 ms.
+// The survival goals. With SurviveRegion a commit waits for a second region, about 60 to 200
+// ms. With SurviveZone a commit takes 2 ms.
 const (
 	SurviveZone   Survival = "zone"
 	SurviveRegion Survival = "region"
 )
 
-// survivors is how many regions the loss of one takes, to be outlived.
-const survivors = 3
+// minSurvivalRegions is the number of regions needed to survive the loss of one region.
+const minSurvivalRegions = 3
 
 func (s Survival) orDefault(regions int) Survival {
 	switch {
 	case s != "":
 		return s
-	case regions >= survivors:
+	case regions >= minSurvivalRegions:
 		return SurviveRegion
 	default:
 		return SurviveZone
 	}
 }
 
-// check says why a database of so many regions cannot have the goal.
+// check returns a GoalError if the goal is unknown or needs more regions.
 func (s Survival) check(regions int) error {
 	switch {
 	case s != SurviveZone && s != SurviveRegion:
 		return &GoalError{fmt.Sprintf("want %s or %s, have %q", SurviveZone, SurviveRegion, string(s))}
-	case s == SurviveRegion && regions < survivors:
-		return &GoalError{fmt.Sprintf("a database outlives the loss of a region with %d regions or more, and this one has %d", survivors, regions)}
+	case s == SurviveRegion && regions < minSurvivalRegions:
+		return &GoalError{fmt.Sprintf("a database survives the loss of a region with %d regions or more, and this one has %d", minSurvivalRegions, regions)}
 	default:
 		return nil
 	}
@@ -50,7 +50,7 @@ func (e *GoalError) Error() string { return "survival goal: " + e.reason }
 // regionsOf lists the regions in the order of their first slots.
 func regionsOf(homes *[Slots]string) []string {
 	var regions []string
-	for r := range runs(homes) {
+	for r := range slotRanges(homes) {
 		if !slices.Contains(regions, r.region) {
 			regions = append(regions, r.region)
 		}
@@ -58,10 +58,9 @@ func regionsOf(homes *[Slots]string) []string {
 	return regions
 }
 
-// RegionsError means that a cluster has no nodes in regions that a database is
-// to span.
+// RegionsError means that the cluster has no nodes in some requested regions.
 type RegionsError struct {
-	// Missing are the regions that no node is in, Have those that there are.
+	// Missing lists the requested regions without nodes. Have lists the cluster's regions.
 	Missing, Have []string
 }
 
@@ -74,17 +73,17 @@ func (e *RegionsError) Error() string {
 		strings.Join(e.Missing, ", "), have, e.Missing[0])
 }
 
-// SurvivalError means that a database is there already, with another survival
-// goal than a migration names.
+// SurvivalError means that the database exists with a different survival goal than the
+// migration requested.
 type SurvivalError struct{ Have Survival }
 
 func (e *SurvivalError) Error() string {
-	return fmt.Sprintf("the database is there already, and outlives the loss of a %s", e.Have)
+	return fmt.Sprintf("the database already exists, and survives the loss of a %s", e.Have)
 }
 
-// settle lists what a database lacks of regions and survival. Regions come
-// before the survival goal, which takes three of them.
-func (l Layout) settle(want []string, survive Survival) ([]Step, error) {
+// regionSteps returns the steps that add missing regions and set the survival goal. Regions
+// come first, because SurviveRegion needs three regions.
+func (l Layout) regionSteps(want []string, survive Survival) ([]Step, error) {
 	missing := without(want, l.Regions)
 	if absent := without(missing, l.Cluster); len(absent) > 0 {
 		return nil, &RegionsError{Missing: absent, Have: l.Cluster}
@@ -103,19 +102,19 @@ func (l Layout) settle(want []string, survive Survival) ([]Step, error) {
 	return steps, nil
 }
 
-// without returns the elements of list that are not in gone.
-func without(list, gone []string) []string {
+// without returns the elements of list that are not in excluded.
+func without(list, excluded []string) []string {
 	var rest []string
 	for _, element := range list {
-		if !slices.Contains(gone, element) {
+		if !slices.Contains(excluded, element) {
 			rest = append(rest, element)
 		}
 	}
 	return rest
 }
 
-// newDatabase makes a database in regions, or gives one that is there what it
-// lacks.
+// newDatabase returns the steps that create a multi-region database. The steps also set the
+// regions and survival goal of an existing database.
 func newDatabase(name string, regions []string, survive Survival) []Step {
 	text := fmt.Sprintf("CREATE DATABASE IF NOT EXISTS %s PRIMARY REGION %s", identifier(name), identifier(regions[0]))
 	if more := regions[1:]; len(more) > 0 {
@@ -126,44 +125,44 @@ func newDatabase(name string, regions []string, survive Survival) []Step {
 		text += " REGIONS " + strings.Join(quoted, ", ")
 	}
 	steps := []Step{
-		{Purpose: "The database, in its regions. The first one leads: its zones hold the tables that are global.", SQL: text + " SURVIVE " + survive.keyword() + " FAILURE"},
+		{Purpose: "Creates the database. The first region is the primary region, whose zones hold the global tables.", SQL: text + " SURVIVE " + survive.keyword() + " FAILURE"},
 		setPrimary(name, regions[0]),
 	}
 	for _, region := range regions[1:] {
 		steps = append(steps, addRegion(name, region))
 	}
 	return append(steps, setSurvival(name, survive),
-		Step{Purpose: "What follows is about this database.", SQL: "SET database = " + identifier(name)})
+		Step{Purpose: "Selects the database for the following statements.", SQL: "SET database = " + identifier(name)})
 }
 
 func (s Survival) keyword() string { return strings.ToUpper(string(s)) }
 
 func setPrimary(database, region string) Step {
 	return Step{
-		Purpose: "A database that was made without regions gets its first.",
+		Purpose: "Sets the primary region of a database that was created without regions.",
 		SQL:     fmt.Sprintf("ALTER DATABASE %s SET PRIMARY REGION %s", identifier(database), identifier(region)),
 	}
 }
 
 func addRegion(database, region string) Step {
 	return Step{
-		Purpose: "Copies of every table come to " + region + ".",
+		Purpose: "Replicates every table to " + region + ".",
 		SQL:     fmt.Sprintf("ALTER DATABASE %s ADD REGION IF NOT EXISTS %s", identifier(database), identifier(region)),
 	}
 }
 
 func setSurvival(database string, goal Survival) Step {
 	return Step{
-		Purpose: "What the loss of a " + string(goal) + " must not take away.",
+		Purpose: "Makes the database survive the loss of a " + string(goal) + ".",
 		SQL:     fmt.Sprintf("ALTER DATABASE %s SURVIVE %s FAILURE", identifier(database), goal.keyword()),
 	}
 }
 
-// unlocked keeps new tables open to changes of their locality. Versions that
-// lock no table know no such setting, and the statement then does nothing.
-func unlocked() Step {
+// disableSchemaLock returns a step that keeps the locality of new tables changeable. The step
+// does nothing on CockroachDB versions that lack the setting.
+func disableSchemaLock() Step {
 	return Step{
-		Purpose: "New tables stay open to changes of their locality.",
+		Purpose: "Keeps the locality of new tables changeable.",
 		SQL:     "SELECT set_config(name, 'off', false) FROM pg_catalog.pg_settings WHERE name = 'create_table_with_schema_locked'",
 	}
 }

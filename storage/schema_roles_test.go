@@ -13,16 +13,16 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// R57. The roles belong to the server, so this is the one test that makes them.
-func TestRolesHaveTheRightsThatServingTakesAndNoMore(t *testing.T) {
+// R57. All databases of a server share the roles, so only this test creates them.
+func TestRolesHaveLeastPrivilege(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "it gives roles passwords and looks into PostgreSQL's catalog")
 	at := storagetest.URL(t)
 	admin := storagetest.Conn(t, at)
-	schema := storage.Schema{Homes: storagetest.Regions(), Roles: true}
+	spec := storage.Schema{Homes: storagetest.Regions(), Roles: true}
 	owner := storagetest.Open(t, at)
-	for range 2 { // it can be repeated
-		require.NoError(t, owner.MigrateTo(t.Context(), schema))
+	for range 2 { // the migration is idempotent
+		require.NoError(t, owner.MigrateTo(t.Context(), spec))
 	}
 	const password = "of-the-roles"
 	roles := []string{storage.WriteRole, storage.ReadRole, storage.StaleRole, storage.SweepRole}
@@ -59,10 +59,10 @@ func TestRolesHaveTheRightsThatServingTakesAndNoMore(t *testing.T) {
 	require.NoError(t, err)
 	_, err = store.SetVideoState(t.Context(), "cat", storage.VideoDisabled)
 	require.NoError(t, err)
-	_, err = store.CountShards(t.Context(), storage.Writer, "cat")
+	_, err = store.CountShards(t.Context(), storage.Primary, "cat")
 	require.NoError(t, err)
 	_, err = store.CountShards(t.Context(), storage.Follower, "cat")
-	require.NotEqual(t, "42501", stateOf(err), "a primary is no follower, but no right is missing")
+	require.NotEqual(t, "42501", stateOf(err), "a follower read may fail on a primary, but not for a missing right")
 	_, err = store.Recount(t.Context(), "cat")
 	require.NoError(t, err)
 

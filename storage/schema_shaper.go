@@ -12,15 +12,15 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// shaper changes what a database is like, on a connection of its own: its
-// statements may take as long as the tables are big. It is for one goroutine.
-type shaper struct {
+// schemaDB reads and changes a database's schema. It has its own connection, because DDL on
+// large tables can run for a long time. It is not safe for concurrent use.
+type schemaDB struct {
 	conn *pgx.Conn
 	sql  *catalog
 }
 
-// patience is how long a statement is repeated that meets those of others.
-const patience = 30 * time.Second
+// ddlRetryTime is how long run retries a statement that conflicts with concurrent DDL.
+const ddlRetryTime = 30 * time.Second
 
 func (d *dialect) migrationSettings() map[string]string {
 	settings := map[string]string{"application_name": string(roleAdmin), "statement_timeout": "0"}
@@ -30,26 +30,26 @@ func (d *dialect) migrationSettings() map[string]string {
 	return settings
 }
 
-func (s *Store) shape(ctx context.Context) (*shaper, error) {
+func (s *Store) connectSchemaDB(ctx context.Context) (*schemaDB, error) {
 	cfg := s.target.cfg.Copy()
 	if err := s.pooler.Configure(ctx, cfg, s.sql.dialect.migrationSettings()); err != nil {
 		return nil, s.target.explain(ctx, err)
 	}
 	if s.pooler.Pooled() {
-		wire(cfg, poolOptions{pooler: s.pooler}, func(string) {}) // sends no cancel requests
+		installDialer(cfg, poolOptions{pooler: s.pooler}, func(string) {}) // sends no cancel requests
 	}
 	conn, err := pgx.ConnectConfig(ctx, cfg)
 	if err != nil {
 		return nil, s.target.explain(ctx, err)
 	}
-	return &shaper{conn: conn, sql: s.sql}, nil
+	return &schemaDB{conn: conn, sql: s.sql}, nil
 }
 
-func (d *shaper) close(ctx context.Context) { hangUp(ctx, d.conn) }
+func (d *schemaDB) close(ctx context.Context) { closeConn(ctx, d.conn) }
 
-func (d *shaper) database() string { return d.conn.Config().Database }
+func (d *schemaDB) database() string { return d.conn.Config().Database }
 
-func (d *shaper) runAll(ctx context.Context, steps []Step) error {
+func (d *schemaDB) runAll(ctx context.Context, steps []Step) error {
 	for _, step := range steps {
 		if err := d.run(ctx, step); err != nil {
 			return err
@@ -58,30 +58,29 @@ func (d *shaper) runAll(ctx context.Context, steps []Step) error {
 	return nil
 }
 
-// run runs one statement until it has not met another node's.
-func (d *shaper) run(ctx context.Context, step Step) error {
+// run executes one step, and retries it while it conflicts with concurrent DDL.
+func (d *schemaDB) run(ctx context.Context, step Step) error {
 	tag, err := backoff.Retry(ctx, func() (pgconn.CommandTag, error) {
 		tag, err := d.execStep(ctx, step.SQL)
 		pgErr, answered := errors.AsType[*pgconn.PgError](err)
-		if err == nil || answered && d.metAnother(pgErr.SQLState()) {
+		if err == nil || answered && d.isConcurrentDDL(pgErr.SQLState()) {
 			return tag, err
 		}
 		return tag, backoff.Permanent(err)
-	}, backoff.WithMaxElapsedTime(patience))
+	}, backoff.WithMaxElapsedTime(ddlRetryTime))
 	if err != nil {
 		return fmt.Errorf("%s: %w", firstLine(step.SQL), err)
 	}
-	if step.rows && tag.RowsAffected() == 0 {
+	if step.writesRows && tag.RowsAffected() == 0 {
 		return ErrTopologyChanged
 	}
 	return nil
 }
 
-// metAnother reports whether a statement met that of another, and so can be run
-// again: on CockroachDB also a change of the same table or database that has
-// not ended yet.
-func (d *shaper) metAnother(state string) bool {
-	if d.sql.dialect.metAnother(state) {
+// isConcurrentDDL reports whether an SQLSTATE means a retryable conflict with another session's
+// DDL. On CockroachDB this includes an unfinished schema change of the same table or database.
+func (d *schemaDB) isConcurrentDDL(state string) bool {
+	if d.sql.dialect.isConcurrentDDL(state) {
 		return true
 	}
 	switch state {
@@ -98,26 +97,26 @@ func firstLine(text string) string {
 	return line
 }
 
-// inForce is a placement; its number is 0 where there is none.
-type inForce struct {
+// storedPlacement is a placement read from the database. Number 0 means that none exists.
+type storedPlacement struct {
 	number int64
 	homes  [Slots]string
 }
 
-// placement reads the placement in force.
-func (d *shaper) placement(ctx context.Context) (inForce, error) {
+// placement reads the current placement.
+func (d *schemaDB) placement(ctx context.Context) (storedPlacement, error) {
 	all, err := d.placements(ctx, readPlacement)
 	if isUndefinedTable(err) || err == nil && len(all) == 0 {
-		return inForce{}, nil
+		return storedPlacement{}, nil
 	}
 	if err != nil {
-		return inForce{}, fmt.Errorf("read placement: %w", err)
+		return storedPlacement{}, fmt.Errorf("read placement: %w", err)
 	}
 	return all[0], nil
 }
 
 // placements reads rows of (placement, slot, region), in order.
-func (d *shaper) placements(ctx context.Context, read statement) ([]inForce, error) {
+func (d *schemaDB) placements(ctx context.Context, read statement) ([]storedPlacement, error) {
 	rows, _ := d.conn.Query(ctx, d.sql.text(read)) // ForEachRow returns the error
 	var numbers []int64
 	homes := map[int64]*slotRegions{}
@@ -132,12 +131,12 @@ func (d *shaper) placements(ctx context.Context, read statement) ([]inForce, err
 	if err != nil {
 		return nil, err
 	}
-	all := make([]inForce, len(numbers))
+	all := make([]storedPlacement, len(numbers))
 	for i, n := range numbers {
 		if err := homes[n].complete(); err != nil {
 			return nil, fmt.Errorf("placement %d: %w", n, err)
 		}
-		all[i] = inForce{number: n, homes: homes[n].regions}
+		all[i] = storedPlacement{number: n, homes: homes[n].regions}
 	}
 	return all, nil
 }

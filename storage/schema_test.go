@@ -21,7 +21,7 @@ func homesOf(regions ...string) (homes [storage.Slots]string) {
 	return homes
 }
 
-// deployments are what golden files are kept of, by their number of regions.
+// deployments returns the region lists that have golden files, keyed by number of regions.
 func deployments() map[int][]string {
 	return map[int][]string{
 		1: {"us-east1"},
@@ -30,7 +30,7 @@ func deployments() map[int][]string {
 	}
 }
 
-// requireGolden compares a text with a file. LIKEWISE_GOLDEN=write writes it.
+// requireGolden compares text with a golden file. LIKEWISE_GOLDEN=write regenerates the file.
 func requireGolden(t *testing.T, name, text string) {
 	t.Helper()
 	path := filepath.Join("testdata", "schema", name)
@@ -39,14 +39,14 @@ func requireGolden(t *testing.T, name, text string) {
 	}
 	want, err := os.ReadFile(path)
 	require.NoError(t, err)
-	require.Equal(t, string(want), text, "see the difference, and write %s anew with LIKEWISE_GOLDEN=write", path)
+	require.Equal(t, string(want), text, "review the difference, then regenerate %s with LIKEWISE_GOLDEN=write", path)
 }
 
-func TestSchemaIsAsItsGoldenFiles(t *testing.T) {
+func TestSchemaMatchesGoldenFiles(t *testing.T) {
 	t.Parallel()
 	for n, regions := range deployments() {
-		schema := storage.Schema{Homes: homesOf(regions...), Roles: true}
-		text, err := schema.Script(storage.CockroachDB, "likewise")
+		spec := storage.Schema{Homes: homesOf(regions...), Roles: true}
+		text, err := spec.Script(storage.CockroachDB, "likewise")
 		require.NoError(t, err)
 		requireGolden(t, fmt.Sprintf("cockroach.%d.sql", n), text)
 	}
@@ -55,7 +55,7 @@ func TestSchemaIsAsItsGoldenFiles(t *testing.T) {
 	requireGolden(t, "postgres.3.sql", text)
 }
 
-func TestSchemaStatementsStandAloneAndCanBeRepeated(t *testing.T) {
+func TestSchemaStepsAreSingleIdempotentStatements(t *testing.T) {
 	t.Parallel()
 	repeatable := regexp.MustCompile(`(?s)^(CREATE (DATABASE|TABLE|ROLE) IF NOT EXISTS|ALTER DATABASE \S+ (SET PRIMARY REGION|ADD REGION IF NOT EXISTS|SURVIVE)|ALTER TABLE \S+ (ADD COLUMN IF NOT EXISTS|CONFIGURE ZONE|SET \()|` +
 		`CREATE INDEX (CONCURRENTLY )?IF NOT EXISTS|ALTER ROLE \S+ SET|GRANT|SET database|SELECT set_config|DO \$\$ BEGIN (IF NOT EXISTS|INSERT .* DO NOTHING; END)|INSERT .* ON CONFLICT \([a-z, ]+\) DO NOTHING$)`)
@@ -74,12 +74,12 @@ func TestSchemaStatementsStandAloneAndCanBeRepeated(t *testing.T) {
 	}
 }
 
-// What plans move must be what the schema places.
-func TestPlansKnowEveryTableByRow(t *testing.T) {
+// Plans must move exactly the tables that the schema creates as REGIONAL BY ROW.
+func TestPlansCoverAllRegionalByRowTables(t *testing.T) {
 	t.Parallel()
 	byRow := regexp.MustCompile(`(?s)CREATE TABLE IF NOT EXISTS public\.(\w+).*home_region public\.crdb_internal_region NOT NULL AS \(\s*CASE WHEN (\w+) <= .*LOCALITY REGIONAL BY ROW AS home_region$`)
-	schema := storage.Schema{Homes: homesOf(deployments()[3]...)}
-	steps, err := schema.Statements(storage.CockroachDB, "likewise")
+	spec := storage.Schema{Homes: homesOf(deployments()[3]...)}
+	steps, err := spec.Statements(storage.CockroachDB, "likewise")
 	require.NoError(t, err)
 	placed := map[string]string{}
 	for _, step := range steps {
@@ -114,31 +114,31 @@ func TestEverySlotHasItsRegionInTheSchema(t *testing.T) {
 func regionBy(branches [][]string, slot int) string {
 	for _, b := range branches {
 		var last int
-		if _, err := fmt.Sscan(b[1], &last); err != nil || slot <= last { // ELSE has none
+		if _, err := fmt.Sscan(b[1], &last); err != nil || slot <= last { // ELSE has no upper bound
 			return b[2]
 		}
 	}
 	return ""
 }
 
-func TestSchemasThatCannotBe(t *testing.T) {
+func TestInvalidSchemaIsRejected(t *testing.T) {
 	t.Parallel()
 	three := homesOf("a", "b", "c")
 	for name, tt := range map[string]struct {
-		schema storage.Schema
-		says   string
+		spec    storage.Schema
+		wantErr string
 	}{
 		"a slot without a region": {storage.Schema{}, "every slot needs a region"},
-		"two regions, one of which may be lost": {
+		"region survival with two regions": {
 			storage.Schema{Homes: homesOf("a", "b"), Survive: storage.SurviveRegion},
 			"with 3 regions or more, and this one has 2",
 		},
-		"a goal that is none": {storage.Schema{Homes: three, Survive: "planet"}, `want zone or region, have "planet"`},
+		"unknown survival goal": {storage.Schema{Homes: three, Survive: "planet"}, `want zone or region, have "planet"`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, err := tt.schema.Statements(storage.CockroachDB, "likewise")
-			require.ErrorContains(t, err, tt.says)
+			_, err := tt.spec.Statements(storage.CockroachDB, "likewise")
+			require.ErrorContains(t, err, tt.wantErr)
 		})
 	}
 	require.NoError(t, storage.Schema{Homes: three, Survive: storage.SurviveZone}.Validate())

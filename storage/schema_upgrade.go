@@ -59,7 +59,7 @@ func scanVersion(row pgx.Row) (ddl.Version, error) {
 
 // refuseSecondInstallation returns an error if no schema was named, and another schema than
 // public holds the tables. New tables in public would show 0 likes without a warning.
-func (d *shaper) refuseSecondInstallation(ctx context.Context, existing ddl.Tables) error {
+func (d *schemaDB) refuseSecondInstallation(ctx context.Context, existing ddl.Tables) error {
 	if d.sql.dialect.schema != "" || existing["counter_shards"] != nil {
 		return nil
 	}
@@ -72,7 +72,7 @@ func (d *shaper) refuseSecondInstallation(ctx context.Context, existing ddl.Tabl
 
 // existingTables reads the schema's tables, and refuses a foreign one. The result
 // is empty only if the schema does not exist.
-func (d *shaper) existingTables(ctx context.Context, plan blueprint) (ddl.Tables, error) {
+func (d *schemaDB) existingTables(ctx context.Context, plan ddlData) (ddl.Tables, error) {
 	existing := ddl.Tables{}
 	var table, column, sqlType string
 	rows, _ := d.conn.Query(ctx, d.sql.text(readColumns), d.sql.dialect.schema.String()) // ForEachRow returns the error
@@ -85,7 +85,7 @@ func (d *shaper) existingTables(ctx context.Context, plan blueprint) (ddl.Tables
 	if err := d.refuseSecondInstallation(ctx, existing); err != nil {
 		return nil, err
 	}
-	steps, err := plan.tables(allMigrations)
+	steps, err := plan.steps(allMigrations)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +103,7 @@ func createSchema(name ddl.SchemaName) Step {
 
 // execStep sends one step. On PostgreSQL it sets the timeouts for the step's
 // transaction only, so that no setting stays in a pooler's session.
-func (d *shaper) execStep(ctx context.Context, sql string) (pgconn.CommandTag, error) {
+func (d *schemaDB) execStep(ctx context.Context, sql string) (pgconn.CommandTag, error) {
 	if d.sql.dialect.name != PostgreSQL {
 		return d.conn.Exec(ctx, sql)
 	}
@@ -115,19 +115,19 @@ func (d *shaper) execStep(ctx context.Context, sql string) (pgconn.CommandTag, e
 
 var errIndexNotValid = errors.New("the index is not valid yet")
 
-// indexPollInterval is short against an index build, and long against a catalog read.
+// indexPollInterval is much shorter than an index build and much longer than a catalog read.
 const indexPollInterval = 250 * time.Millisecond
 
 // buildIndex returns when the index is valid. IF NOT EXISTS alone would accept the
 // invalid index of a failed build. No lock timeout applies: the build waits for
 // all older transactions, and blocks no write meanwhile.
-func (d *shaper) buildIndex(ctx context.Context, index, table, create string) error {
+func (d *schemaDB) buildIndex(ctx context.Context, index, table, create string) error {
 	_, err := backoff.Retry(ctx, func() (struct{}, error) {
 		var foreign, valid, building bool
 		err := d.conn.QueryRow(ctx, d.sql.text(readIndex), d.sql.dialect.schema.Prefix()+index, table).Scan(&foreign, &valid, &building)
 		switch {
 		case foreign:
-			err = &ddl.ForeignTableError{Table: index, Difference: "it is no index of " + table}
+			err = &ddl.ForeignTableError{Table: index, Difference: "it is not an index of " + table}
 		case valid:
 			return struct{}{}, nil
 		case errors.Is(err, pgx.ErrNoRows):

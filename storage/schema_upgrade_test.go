@@ -92,7 +92,7 @@ func TestIndexBuildOutlastsLockTimeoutAndReplacesInvalidIndex(t *testing.T) {
 	_, err := writer.Exec(t.Context(), "BEGIN; LOCK reactions IN ROW EXCLUSIVE MODE")
 	require.NoError(t, err)
 	done := make(chan error, 2)
-	build := func() { done <- s.Apply(t.Context(), plan, &told{}) }
+	build := func() { done <- s.Apply(t.Context(), plan, &progressRecorder{}) }
 	go build()
 	observer := storagetest.Conn(t, url)
 	until(t, func() bool {
@@ -121,9 +121,9 @@ func TestOwnSchemaInCockroachDialectServesAndMovesRows(t *testing.T) {
 	require.NoError(t, s.Migrate(t.Context(), storagetest.Regions()))
 	layout, err := s.Layout(t.Context())
 	require.NoError(t, err)
-	plan, err := layout.Plan(storage.Wanted{Served: homesOf("eu", "us"), MoveRows: true})
+	plan, err := layout.Plan(storage.Target{Served: homesOf("eu", "us"), MoveRows: true})
 	require.NoError(t, err)
-	require.NoError(t, s.Apply(t.Context(), plan, &told{}))
+	require.NoError(t, s.Apply(t.Context(), plan, &progressRecorder{}))
 	require.NoError(t, s.Migrate(t.Context(), storagetest.Regions()))
 	_, err = s.Set(t.Context(), set("cat", "ann", storage.Like))
 	require.NoError(t, err)

@@ -2,7 +2,7 @@ package storage
 
 import "time"
 
-// Set asks for one state of one (video, user).
+// Set is a write: it requests a reaction for one (video, user).
 type Set struct {
 	Slot    Slot
 	Video   VideoID
@@ -14,15 +14,15 @@ type Set struct {
 	// without a row.
 	ExpectedVersion *int64
 
-	// IdempotencyKey, if not empty, makes a repeat of the same Set return the
-	// stored result and do nothing. Its scope is (Video, User).
+	// IdempotencyKey, if not empty, makes a repeat of the write return the stored result and
+	// change nothing. Its scope is (Video, User).
 	IdempotencyKey string
 
 	// DeletedGeneration, if not 0, marks the clean-up of a deleted video. The write fails
 	// with ErrRestored unless the video's state still has this generation.
 	DeletedGeneration int64
 
-	// Erasure marks a removal for an erased user. The video's state does not refuse it.
+	// Erasure marks a removal for an erased user. It succeeds in every video state.
 	Erasure bool
 
 	// ImportedTime, if not zero, becomes the row's updated_at. The write is a no-op
@@ -44,7 +44,7 @@ type Usage struct {
 	Key bool
 }
 
-// Result is what a Set led to.
+// Result is the outcome of a write.
 type Result struct {
 	Previous Reaction
 	Reaction Reaction

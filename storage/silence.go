@@ -6,57 +6,57 @@ import (
 	"time"
 )
 
-// silentPatience is how long a caller waits for a database that has answered nobody
-// for a while.
-const silentPatience = time.Second
+// outageGracePeriod is how long a caller waits while the primary is known to be down.
+const outageGracePeriod = time.Second
 
-// Silence is for how long the writer's database, which is asked several times a
-// second while Run runs, has not said that it takes writes; 0 while it does.
-func (s *Store) Silence() time.Duration {
-	silent, _ := s.heart.silence() // the pulse has logged the cause
-	return silent
+// Outage returns how long the primary has not confirmed that it accepts writes, or 0 while
+// it is up. Run checks the primary several times a second.
+func (s *Store) Outage() time.Duration {
+	downtime, _ := s.heartbeat.outage() // the heartbeat has logged the cause
+	return downtime
 }
 
-// refusal is an UnavailableError while the primary is known to answer nobody. One
-// pulse that is lost is enough: that nobody waits here for some tenths of a second in
-// vain costs less than that everybody waits for a second more when all are.
-func (p *pulse) refusal() error {
-	if silent, trouble := p.silence(); silent > pulseTimeout {
-		return &UnavailableError{RetryAfter: retryAfter, Cause: trouble}
+// err returns an UnavailableError while the primary is down. One timed-out heartbeat is
+// enough: failing fast by mistake for a few hundred milliseconds costs less than making
+// every caller wait another second in a real outage.
+func (h *heartbeat) err() error {
+	if downtime, cause := h.outage(); downtime > heartbeatTimeout {
+		return &UnavailableError{RetryAfter: retryAfter, Cause: cause}
 	}
 	return nil
 }
 
-// fall tells those who wait already that the primary has fallen silent.
-type fall struct {
-	silent chan struct{} // closed when refusal begins to refuse
-	told   bool          // it is closed; pulse.run alone uses it
+// downSignal tells waiting callers that the primary has gone down.
+type downSignal struct {
+	ch     chan struct{} // closed when heartbeat.err starts to return an error
+	closed bool          // whether ch is closed; only heartbeat.run uses it
 }
 
-// fell returns a channel that is closed when refusal begins to refuse, or soon after.
-func (p *pulse) fell() <-chan struct{} { return p.falls.Load().silent }
+// down returns a channel that is closed when err starts to return an error, or soon after.
+func (h *heartbeat) down() <-chan struct{} { return h.signal.Load().ch }
 
-// late is what a caller waited for in vain whose time is up: the database, if that
-// is silent.
-func late(ctx context.Context, silence error) error {
-	if silence != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return silence
+// timeoutCause returns the error for a caller whose context has ended: outageErr if the
+// deadline passed during an outage, otherwise the context's cause.
+func timeoutCause(ctx context.Context, outageErr error) error {
+	if outageErr != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return outageErr
 	}
 	return context.Cause(ctx)
 }
 
-// reading bounds a strong read.
-func (s *Store) reading(ctx context.Context) (context.Context, context.CancelFunc) {
-	if s.heart.refusal() != nil {
-		return context.WithTimeout(ctx, silentPatience)
+// readContext applies the timeout of a strong read, which is shorter during an outage.
+func (s *Store) readContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	if s.heartbeat.err() != nil {
+		return context.WithTimeout(ctx, outageGracePeriod)
 	}
 	return context.WithTimeout(ctx, readTimeout)
 }
 
-// unread says why a strong read failed.
-func (s *Store) unread(err error) error {
-	if silence := s.heart.refusal(); silence != nil && errors.Is(err, context.DeadlineExceeded) {
-		return silence
+// readError returns the error to report for a failed strong read. A timeout during an outage
+// is reported as that outage.
+func (s *Store) readError(err error) error {
+	if outageErr := s.heartbeat.err(); outageErr != nil && errors.Is(err, context.DeadlineExceeded) {
+		return outageErr
 	}
 	return unavailable(err)
 }

@@ -2,18 +2,18 @@ package storage
 
 import "fmt"
 
-// slotRegions gathers which region each slot has from rows of a database, which
-// may say anything. The zero value is ready.
+// slotRegions collects and validates the region of each slot from database rows. The zero
+// value is ready to use.
 type slotRegions struct {
 	regions [Slots]string
 	seen    int
 }
 
-// put takes one row. Each slot stands in one, with a region.
+// put adds one row. Each slot must appear only once and must have a region.
 func (r *slotRegions) put(slot int64, region string) error {
 	switch {
 	case slot < 0 || slot >= Slots:
-		return fmt.Errorf("slot %d: they are 0 to %d", slot, Slots-1)
+		return fmt.Errorf("slot %d: want 0 to %d", slot, Slots-1)
 	case region == "":
 		return fmt.Errorf("slot %d has no region", slot)
 	case r.regions[slot] != "":

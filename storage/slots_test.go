@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Whatever a database says of slots, it is read or refused.
-func TestRegionsOfSlotsAreChecked(t *testing.T) {
+// slotRegions returns an error for invalid or incomplete rows from the database.
+func TestSlotRegionsRejectsInvalidRows(t *testing.T) {
 	t.Parallel()
 	var r slotRegions
 	for slot := range int64(Slots) {
@@ -22,9 +22,9 @@ func TestRegionsOfSlotsAreChecked(t *testing.T) {
 		region string
 		want   string
 	}{
-		{slot: -1, region: "eu", want: "slot -1: they are 0 to 255"},
-		{slot: Slots, region: "eu", want: "slot 256: they are 0 to 255"},
-		{slot: 1 << 40, region: "eu", want: "slot 1099511627776: they are 0 to 255"},
+		{slot: -1, region: "eu", want: "slot -1: want 0 to 255"},
+		{slot: Slots, region: "eu", want: "slot 256: want 0 to 255"},
+		{slot: 1 << 40, region: "eu", want: "slot 1099511627776: want 0 to 255"},
 		{slot: 7, region: "", want: "slot 7 has no region"},
 		{slot: 7, region: "us", want: `slot 7 has two regions, "eu" and "us"`},
 	} {

@@ -11,8 +11,8 @@ import (
 //go:embed sql/*.sql
 var sqlFiles embed.FS
 
-// statement names a file of sql/ without its ending. Each statement counts its
-// parameters from $1, without gaps.
+// statement is the name of a file in sql/ without its extension. Each statement numbers
+// its parameters from $1, without gaps.
 type statement string
 
 const (
@@ -50,17 +50,16 @@ const (
 	missingRights         statement = "missing_rights"
 )
 
-// statements are texts by name, in one dialect and scope.
+// statements maps names to SQL, rendered for one dialect and scope.
 type statements map[statement]string
 
-// scope is what a text depends on beside its file. Its methods are called by
-// the files' templates.
+// scope is the data for the SQL templates, which call its methods.
 type scope struct {
 	dialect *dialect
-	// column and region name the rows of a write transaction: on CockroachDB they
-	// lie in one region. Without a region the database derives it from the slot.
+	// column and region restrict a write transaction on CockroachDB to the region that stores
+	// its rows. If region is empty, the database derives it from the slot.
 	column, region string
-	// at stands behind AS OF SYSTEM TIME.
+	// at is the expression after AS OF SYSTEM TIME.
 	at string
 }
 
@@ -81,8 +80,7 @@ func (s scope) Home(alias string) string {
 	return alias + s.column + " = " + literal(s.region) + " AND "
 }
 
-// Lookup makes a join one look-up by key for each row, where the dialect has a
-// word for it.
+// Lookup returns the hint that forces a lookup join, if the dialect has one.
 func (s scope) Lookup() string { return s.dialect.lookup }
 
 // ProjectedAsOf is a subquery for the lowest as-of of the projector's cursors. It is NULL
@@ -126,7 +124,7 @@ func (s scope) AmongRows(key string) string {
 	return "((" + key + ") IN (SELECT " + key
 }
 
-// AsOf says of what time a follower read is.
+// AsOf returns the AS OF SYSTEM TIME clause of a follower read.
 func (s scope) AsOf() string { return "AS OF SYSTEM TIME " + s.at }
 
 // statements renders the texts of the dialect's statements.
@@ -154,7 +152,7 @@ func (s scope) render(files fs.FS, name string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read %s: %w", name, err)
 	}
-	parsed, err := template.New(name).Option("missingkey=error").Parse(bare(string(text)))
+	parsed, err := template.New(name).Option("missingkey=error").Parse(stripComments(string(text)))
 	if err != nil {
 		return "", fmt.Errorf("parse %s: %w", name, err)
 	}
@@ -165,7 +163,7 @@ func (s scope) render(files fs.FS, name string) (string, error) {
 	return out.String(), nil
 }
 
-func bare(text string) string {
+func stripComments(text string) string {
 	lines := strings.Split(text, "\n")
 	kept := lines[:0]
 	for _, line := range lines {

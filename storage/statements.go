@@ -10,10 +10,9 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 )
 
-// question is what a batch asks in its first round trip, as columns for unnest,
-// each thing once.
-type question struct {
-	slots  []int64 // in order
+// lookupKeys holds the distinct keys that a batch reads in its first round trip, as columns for unnest.
+type lookupKeys struct {
+	slots  []int64 // sorted
 	videos []string
 
 	keySlots            []int64
@@ -23,8 +22,8 @@ type question struct {
 	recordUsers, recordVideos, recordNames []string
 }
 
-func newQuestion(sets []Set) question {
-	var q question
+func newLookupKeys(sets []Set) lookupKeys {
+	var q lookupKeys
 	slots := map[Slot]int64{}
 	videos := map[VideoID]bool{}
 	keys := map[key]bool{}
@@ -48,13 +47,13 @@ func newQuestion(sets []Set) question {
 	return q
 }
 
-func (q *question) addKey(k key) {
+func (q *lookupKeys) addKey(k key) {
 	q.keySlots = append(q.keySlots, int64(k.slot))
 	q.keyVideos = append(q.keyVideos, string(k.video))
 	q.keyUsers = append(q.keyUsers, string(k.user))
 }
 
-func (q *question) addRecord(k recordKey) {
+func (q *lookupKeys) addRecord(k recordKey) {
 	q.recordSlots = append(q.recordSlots, int64(k.key.slot))
 	q.recordUsers = append(q.recordUsers, string(k.key.user))
 	q.recordVideos = append(q.recordVideos, string(k.key.video))
@@ -80,8 +79,9 @@ func (c *rowColumns) add(k key, r *row) {
 	c.times = append(c.times, pgtype.Timestamptz{Time: r.updatedAt, Valid: !r.updatedAt.IsZero()})
 }
 
-// queueRows writes each changed row once, in its last state. Callers of queue
-// methods count the answers that came: done is called for each.
+// queueRows writes each changed row once, in its final state. Like the other queue methods,
+// it calls done for each statement that succeeds, so that the caller can tell which one
+// failed.
 func (att *attempt) queueRows(batch *pgx.Batch, texts statements, done func()) {
 	var fresh, known rowColumns
 	for k, r := range att.plan.rows {
@@ -138,8 +138,8 @@ func (c *shardColumns) add(k ShardKey, d Delta) {
 	c.dislikes = append(c.dislikes, d.Dislikes)
 }
 
-// queueShards locks the counter shards that exist in key order, then writes
-// those that lose something, which must exist, then the others.
+// queueShards locks the existing counter shards in key order. It then applies the
+// subtracting deltas, whose shards must exist, and finally the other deltas.
 func (att *attempt) queueShards(batch *pgx.Batch, texts statements, done func()) {
 	subtract, add := att.plan.shards()
 	var all, minus, plus shardColumns
@@ -171,7 +171,7 @@ func (att *attempt) queueShards(batch *pgx.Batch, texts statements, done func())
 // after COMMIT: on CockroachDB, reading a shared shard could restart the transaction.
 func (att *attempt) queueUnchangedShards(batch *pgx.Batch, texts statements) {
 	var unchanged shardColumns
-	for _, v := range att.plan.verdicts {
+	for _, v := range att.plan.replies {
 		if v.own == nil || v.shard != nil {
 			continue
 		}
@@ -193,7 +193,7 @@ const searchTooLong Reaction = -1
 
 // replyColumns are the writes to asynchronous slots, as columns for read_reply_counts.
 type replyColumns struct {
-	question
+	lookupKeys
 	from, to   []int64 // the range of the log that may hold uncounted changes of the key
 	withCounts []bool  // true for the first key of each video
 	results    []*Result
@@ -203,7 +203,7 @@ type replyColumns struct {
 func (p *plan) replyColumns(sets []Set, snap snapshot) (c replyColumns) {
 	seen := map[VideoID]bool{}
 	for i, set := range sets {
-		if !snap.async[set.Slot] || p.verdicts[i].err != nil {
+		if !snap.async[set.Slot] || p.replies[i].err != nil {
 			continue
 		}
 		r := cmp.Or(snap.rows[set.key()], &row{})
@@ -214,7 +214,7 @@ func (p *plan) replyColumns(sets []Set, snap snapshot) (c replyColumns) {
 		c.addKey(set.key())
 		c.from, c.to = append(c.from, from), append(c.to, max(snap.heads[set.Slot], p.next[set.Slot]))
 		c.withCounts, seen[set.Video] = append(c.withCounts, !seen[set.Video]), true
-		c.results, c.reactions = append(c.results, &p.verdicts[i].result), append(c.reactions, r.Reaction)
+		c.results, c.reactions = append(c.results, &p.replies[i].result), append(c.reactions, r.Reaction)
 	}
 	return c
 }
@@ -242,13 +242,13 @@ func (c replyColumns) queue(batch *pgx.Batch, texts statements, clockOffset time
 	})
 }
 
-// collectShards remembers the counter shards that a statement returns. rest are
-// columns behind theirs.
-func (att *attempt) collectShards(done func(), rest ...any) func(pgx.Rows) error {
+// collectShards returns a callback that stores a statement's counter shards in att.shards.
+// extra holds the scan targets for any further columns.
+func (att *attempt) collectShards(done func(), extra ...any) func(pgx.Rows) error {
 	return func(rows pgx.Rows) error {
 		var video VideoID
 		var shard CounterShard
-		columns := append([]any{&video, &shard.Slot, &shard.Likes, &shard.Dislikes, &shard.Rev}, rest...)
+		columns := append([]any{&video, &shard.Slot, &shard.Likes, &shard.Dislikes, &shard.Rev}, extra...)
 		_, err := pgx.ForEachRow(rows, columns, func() error {
 			att.shards[ShardKey{video, shard.Slot}] = shard
 			return nil
@@ -260,12 +260,12 @@ func (att *attempt) collectShards(done func(), rest ...any) func(pgx.Rows) error
 	}
 }
 
-// queueRecords keeps the results of requests that carried a key.
-func (a *attempter) queueRecords(batch *pgx.Batch, texts statements, att *attempt, done func()) {
+// queueRecords stores the results of the writes that have an idempotency key.
+func (a *txnRunner) queueRecords(batch *pgx.Batch, texts statements, att *attempt, done func()) {
 	if len(att.plan.records) == 0 {
 		return
 	}
-	var q question
+	var q lookupKeys
 	var hashes [][]byte
 	var previous, reactions []int16
 	var versions []int64
@@ -289,8 +289,8 @@ func counted(done func()) func(pgconn.CommandTag) error {
 	}
 }
 
-// expectCommit fails where the database answered something else, as it answers
-// ROLLBACK to the COMMIT of a transaction that had failed.
+// expectCommit returns a callback that fails unless the command tag is COMMIT. The database
+// answers the COMMIT of a failed transaction with ROLLBACK.
 func expectCommit(done func()) func(pgconn.CommandTag) error {
 	return func(tag pgconn.CommandTag) error {
 		if tag.String() != "COMMIT" {

@@ -21,20 +21,19 @@ import (
 	"likewise/storage/primary"
 )
 
-// Config configures a Store. The zero value of each field but URL is good.
+// Config configures a Store. Only URL is required.
 type Config struct {
-	// URL says where the writer's database is: postgres://user@host:port/name. On
-	// CockroachDB it names gateways of this process's own region.
+	// URL is the address of the primary: postgres://user@host:port/name. On CockroachDB it names
+	// gateways in this process's region.
 	URL string
 
-	// ReadURL is where strong reads go: the same database, perhaps as a user who
-	// may only read. Default: URL.
+	// ReadURL serves strong reads. It leads to the same database as URL, optionally as a
+	// read-only user. Default: URL.
 	ReadURL string
 
-	// ReplicaURL is where counts are read that need not be of this instant: this
-	// region's hot standby on PostgreSQL, the same gateways on CockroachDB, perhaps
-	// as a user who may only read. Default: none on PostgreSQL, so that counts are
-	// read from the primary; ReadURL on CockroachDB.
+	// ReplicaURL serves count reads that may be stale, optionally as a read-only user. On
+	// PostgreSQL it names this region's hot standby; without it, the primary serves counts. On
+	// CockroachDB it names the same gateways as URL, and defaults to ReadURL.
 	ReplicaURL string
 
 	// SweepURL is the same database, as a user who may delete old rows. Default: URL.
@@ -46,8 +45,8 @@ type Config struct {
 	// ReadOnly accepts a URL whose user cannot write. The caller must only read.
 	ReadOnly bool
 
-	// MaxClockOffset is by how much the clocks of CockroachDB's nodes may differ,
-	// their --max-offset. Default 500 ms. Unused on PostgreSQL.
+	// MaxClockOffset is the --max-offset of CockroachDB: the largest difference between the
+	// clocks of its nodes. Default 500 ms. Unused on PostgreSQL.
 	MaxClockOffset time.Duration
 
 	// Committer configures group commit.
@@ -56,10 +55,10 @@ type Config struct {
 	// ReadConnections bounds the connections for reads. Default 8.
 	ReadConnections int
 
-	// Registerer takes the metrics. nil: none.
+	// Registerer registers the metrics. nil disables them.
 	Registerer prometheus.Registerer
 
-	// Log takes what an operator should know. nil: nothing.
+	// Log receives messages for operators. nil disables logging.
 	Log *zap.Logger
 }
 
@@ -75,7 +74,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Validate names every field that cannot work.
+// Validate returns an error that lists every invalid field.
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	var errs []error
@@ -96,67 +95,66 @@ func (c Config) Validate() error {
 	return errors.Join(append(errs, c.Committer.validate())...)
 }
 
-// Store is the database. It is safe for concurrent use. Sets are committed only
-// while Run runs.
+// Store reads and writes the database. It is safe for concurrent use. It commits writes only
+// while Run is running.
 type Store struct {
-	sql          *catalog
-	writes       *pgxpool.Pool
-	reads        *pgxpool.Pool
-	admin        *pgxpool.Pool
-	sweeps       *pgxpool.Pool
-	stale        *pgxpool.Pool    // follower reads; nil where there is no follower
-	probes       *pgxpool.Pool    // one connection, whose statements may hang; nil where nothing is probed
-	pulse        *pgxpool.Pool    // one connection, which nothing else may take
-	turns        chan struct{}    // holds one for each that waits for a connection of admin's
-	primary      *primary.Tracker // nil on CockroachDB
-	sweepPrimary *primary.Tracker // separate, so that a wrong SweepURL cannot replace the primary
-	committer    *committer
-	clock        *Clock
-	target       target
-	pooler       *pooler.Detector // of the writer's URL; nil on CockroachDB
-	placer       *placer          // nil where rows lie is no matter of the database
-	heart        *pulse
-	writer       writerCounts
-	follower     *follower // nil where there is none
-	log          *zap.Logger
-	// loops run beside the committer, until it has ended.
+	sql             *catalog
+	writes          *pgxpool.Pool
+	reads           *pgxpool.Pool
+	admin           *pgxpool.Pool
+	sweeps          *pgxpool.Pool
+	stale           *pgxpool.Pool    // follower reads; nil where there is no follower
+	probes          *pgxpool.Pool    // one connection, whose statements may hang; nil where nothing is probed
+	heartbeatPool   *pgxpool.Pool    // one connection, reserved for the heartbeat
+	adminLogins     chan struct{}    // semaphore that limits concurrent acquires from admin
+	primary         *primary.Tracker // nil on CockroachDB
+	sweepPrimary    *primary.Tracker // separate, so that a wrong SweepURL cannot replace the primary
+	committer       *committer
+	clock           *Clock
+	target          target
+	pooler          *pooler.Detector // for Config.URL; nil on CockroachDB
+	placementLoader *placementLoader // nil unless the database places rows in regions
+	heartbeat       *heartbeat
+	primaryCounts   primaryCounts
+	follower        *follower // nil without a replica
+	log             *zap.Logger
+	// loops run concurrently with the committer, until the committer has stopped.
 	loops []func(context.Context)
 }
 
 const (
-	// adminConnections are for what operators ask for, and checks.
+	// adminConnections is the number of connections for operator requests and checks.
 	adminConnections = 4
-	// adminLogins is how many of those, and of a barrier's, are begun at once.
+	// adminLogins limits how many connections acquireAdmin opens concurrently.
 	adminLogins = 4
 
-	// loginsAtOnce is how many log-ins of a Store are under way at once.
-	loginsAtOnce = 4
+	// maxConcurrentLogins limits the concurrent logins of a Store.
+	maxConcurrentLogins = 4
 
 	connectTimeout = 3 * time.Second
 	pingTimeout    = time.Second
 	readTimeout    = 4 * time.Second
 
-	// snapshotInterval is the time between samples of the oldest snapshot, which harms after minutes.
+	// snapshotInterval is the time between samples of the oldest snapshot's age. An old snapshot
+	// only does harm after minutes.
 	snapshotInterval = 5 * time.Second
 
-	// connLifetime lets connections move to gateways that were added, and end
-	// before a node that drains ends them.
+	// connLifetime lets connections move to new gateways. It also closes connections before a
+	// draining database node terminates them.
 	connLifetime = 5 * time.Minute
 )
 
-// errURL holds no part of the URL: a password may stand anywhere in one that
-// cannot be parsed.
+// errURL quotes no part of the URL, because any part of a malformed URL may be the password.
 var errURL = errors.New("want postgres://user:password@host:port/database, with / @ : # ? % in a password written as %2F %40 %3A %23 %3F %25")
 
-// Open connects to the database and checks that it answers and takes writes. If
-// not, the error is a ConnectError. It starts no worker; see Run. The caller
-// closes the Store.
+// Open connects to the database. It returns a ConnectError unless the database answers and
+// accepts writes. Open starts no worker; see Run. The caller must close the Store.
 func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("open storage: %w", err)
 	}
 	cfg = cfg.withDefaults()
-	s := &Store{clock: &Clock{}, log: cfg.Log, turns: make(chan struct{}, adminLogins)}
+	s := &Store{clock: &Clock{}, log: cfg.Log, adminLogins: make(chan struct{}, adminLogins)}
 	if err := s.open(ctx, cfg); err != nil {
 		s.Close()
 		return nil, err
@@ -179,8 +177,8 @@ func (s *Store) open(ctx context.Context, cfg Config) error {
 		return err
 	}
 	cfg.Committer.Workers = cmp.Or(cfg.Committer.Workers, d.workers)
-	logins, aside := make(chan struct{}, loginsAtOnce), make(chan struct{}, loginsAtOnce)
-	lead := &leader{}
+	logins, followerLogins := make(chan struct{}, maxConcurrentLogins), make(chan struct{}, maxConcurrentLogins)
+	lead := &lastPrimary{}
 	s.primary, s.sweepPrimary = s.newTracker(), s.newTracker()
 	if s.sweepPrimary != nil {
 		s.sweepPrimary.Log, s.sweepPrimary.OnChange = zap.NewNop(), func() {}
@@ -196,34 +194,34 @@ func (s *Store) open(ctx context.Context, cfg Config) error {
 		{pool: &s.stale, role: roleStale, url: d.followerURL(cfg), size: cfg.ReadConnections},
 		{pool: &s.admin, role: roleAdmin, url: cfg.URL, size: adminConnections + d.barrierConns},
 		{pool: &s.sweeps, role: roleAdmin, url: cfg.SweepURL, size: 1},
-		{pool: &s.pulse, role: rolePulse, url: cfg.URL, size: 1},
+		{pool: &s.heartbeatPool, role: roleHeartbeat, url: cfg.URL, size: 1},
 		{pool: &s.probes, role: roleProbe, url: d.probeURL(cfg), size: 1},
 	} {
 		if p.url == "" {
 			continue
 		}
 		o := poolOptions{
-			settings: d.settings(p.role), size: p.size, spread: d.gateways,
+			settings: d.settings(p.role), size: p.size, shuffleHosts: d.gateways,
 			writes: p.role == roleWrite || p.role == roleAdmin, pooler: poolers[p.url],
 		}
 		switch p.role {
-		case rolePulse: // nothing else may hold that up
-		case roleStale, roleProbe: // nor may a standby that hangs hold up the primary's
-			o.turns = aside
+		case roleHeartbeat: // no limit: other logins must not delay the heartbeat
+		case roleStale, roleProbe: // separate limit: a hanging standby must not delay logins to the primary
+			o.logins = followerLogins
 		default:
-			o.turns = logins
+			o.logins = logins
 		}
 		if p.role != roleStale && s.primary != nil {
-			o.leader, o.accept = lead, s.primary.ValidateConnect
+			o.tracker, o.accept = lead, s.primary.ValidateConnect
 			if p.pool == &s.sweeps {
-				o.leader, o.accept = &leader{}, s.sweepPrimary.ValidateConnect
+				o.tracker, o.accept = &lastPrimary{}, s.sweepPrimary.ValidateConnect
 			}
 		}
 		if *p.pool, err = openPool(ctx, p.url, o); err != nil {
 			return err
 		}
 	}
-	if err := s.checkWriter(ctx, cfg); err != nil {
+	if err := s.checkWritable(ctx, cfg); err != nil {
 		return err
 	}
 	if cfg.ReadURL != cfg.URL {
@@ -232,47 +230,46 @@ func (s *Store) open(ctx context.Context, cfg Config) error {
 		}
 	}
 	cfg.Committer.BatchLimit = s.batchLimit(ctx, cfg.Committer.BatchLimit)
-	tx := &attempter{pool: s.writes, sql: s.sql, cfg: cfg.Committer, heat: newHeat(d.lockHold), clock: s.clock, clockOffset: d.doubt(cfg.MaxClockOffset), primary: s.primary}
-	watchHeat(cfg.Registerer, tx.heat)
+	tx := &txnRunner{pool: s.writes, sql: s.sql, cfg: cfg.Committer, detector: newHotDetector(d.lockHold), clock: s.clock, clockOffset: d.clockUncertainty(cfg.MaxClockOffset), primary: s.primary}
+	watchHeat(cfg.Registerer, tx.detector)
 	s.committer = newCommitter(cfg.Committer, d.oneSlot, tx, newMetrics(cfg.Registerer), cfg.Log)
 	s.prepareCounts(cfg)
 	if d.name == PostgreSQL {
 		s.loops = append(s.loops, oldsnapshot.New(s.reads, snapshotInterval, cfg.Registerer).Run)
 	}
 	if d.oneSlot {
-		s.placer = &placer{sql: s.sql, log: cfg.Log, read: func(ctx context.Context) (int64, [Slots]string, error) {
-			return placementOf(s.reads.Query(ctx, s.sql.text(readPlacement)))
+		s.placementLoader = &placementLoader{sql: s.sql, log: cfg.Log, read: func(ctx context.Context) (int64, [Slots]string, error) {
+			return scanPlacement(s.reads.Query(ctx, s.sql.text(readPlacement)))
 		}}
-		s.loops = append(s.loops, s.placer.run)
+		s.loops = append(s.loops, s.placementLoader.run)
 	}
 	return nil
 }
 
-// batchLimit is how many sets a transaction may hold on this database.
-func (s *Store) batchLimit(ctx context.Context, wanted int) int {
+// batchLimit returns the maximum number of writes per transaction on this database.
+func (s *Store) batchLimit(ctx context.Context, configured int) int {
 	if s.sql.dialect.batchLimit == nil {
-		return wanted
+		return configured
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, connectTimeout+pingTimeout, errNoAnswer)
 	defer cancel()
 	limit, advice := s.sql.dialect.batchLimit(ctx, s.admin)
 	if advice != "" {
-		s.log.Warn("transactions are kept small: the database pipelines no more writes of one statement",
-			zap.Int("sets", min(limit, wanted)), zap.String("raise_by", advice))
+		s.log.Warn("transactions are kept small: the database limits the pipelined writes per statement",
+			zap.Int("sets", min(limit, configured)), zap.String("raise_by", advice))
 	}
-	return min(limit, wanted)
+	return min(limit, configured)
 }
 
-// Run commits what Set brings, until ctx ends. Then it refuses new sets,
-// finishes those that it has accepted, and returns nil; or an error, where finish
-// ended before that.
+// Run commits the writes passed to Set until ctx ends. It then rejects new writes, drains
+// the accepted writes, and returns nil. It returns an error if finish ends during the drain.
 func (s *Store) Run(ctx, finish context.Context) error {
-	aside, stop := context.WithCancel(context.WithoutCancel(ctx)) // while the committer drains, too
+	background, stop := context.WithCancel(context.WithoutCancel(ctx)) // the loops keep running while the committer drains
 	var loops sync.WaitGroup
 	defer loops.Wait()
 	defer stop()
 	for _, loop := range s.loops {
-		loops.Go(func() { loop(aside) })
+		loops.Go(func() { loop(background) })
 	}
 	return s.committer.run(ctx, finish)
 }
@@ -280,10 +277,10 @@ func (s *Store) Run(ctx, finish context.Context) error {
 // Dialect says which database this is.
 func (s *Store) Dialect() Dialect { return s.sql.dialect.name }
 
-// MaxAge is how old counts may be on this database, to callers who do not say.
+// MaxAge returns the default maximum age of counts on this database.
 func (s *Store) MaxAge() time.Duration { return s.sql.dialect.maxAge }
 
-// Clock is the time of the database, as far as this Store has seen it.
+// Clock returns the Store's estimate of the database's time.
 func (s *Store) Clock() *Clock { return s.clock }
 
 func parseURL(url string) (*pgxpool.Config, error) {
@@ -292,42 +289,42 @@ func parseURL(url string) (*pgxpool.Config, error) {
 		return nil, fmt.Errorf("open storage: %w", errURL)
 	}
 	cfg.ConnConfig.ConnectTimeout = connectTimeout
-	dialer := patientDialer()
+	dialer := keepAliveDialer()
 	cfg.ConnConfig.DialFunc = dialer.DialContext
 	return cfg, nil
 }
 
-// poolOptions are what pools differ in.
+// poolOptions holds the settings that differ between connection pools.
 type poolOptions struct {
 	settings map[string]string // of each session
 	pooler   *pooler.Detector  // applies the settings
 	size     int
-	// accept, if not nil, refuses hosts of the URL; the next one is tried.
+	// accept, if not nil, may reject a host of the URL. The driver then tries the next host.
 	accept pgconn.ValidateConnectFunc
-	// leader, if not nil, names the host to try first.
-	leader *leader
-	// turns, if not nil, holds one for each log-in under way.
-	turns chan struct{}
-	// spread has each connection choose among the URL's hosts, which are alike.
-	spread bool
-	// writes says that its transactions may wait for standbys to have them.
+	// tracker, if not nil, names the host to try first.
+	tracker *lastPrimary
+	// logins, if not nil, is a semaphore that limits concurrent logins.
+	logins chan struct{}
+	// shuffleHosts makes each connection try the URL's hosts in random order. The hosts must be equivalent.
+	shuffleHosts bool
+	// writes means that the pool's commits may wait for synchronous standbys.
 	writes bool
 }
 
 // prepare is a pool's BeforeConnect.
 func (o poolOptions) prepare(ctx context.Context, cfg *pgx.ConnConfig) error {
-	met := func(string) {}
+	rememberHost := func(string) {}
 	switch {
-	case o.leader != nil:
-		o.leader.preferred(cfg)
-		met = o.leader.met
-	case o.spread:
-		spread(cfg)
+	case o.tracker != nil:
+		o.tracker.tryFirst(cfg)
+		rememberHost = o.tracker.remember
+	case o.shuffleHosts:
+		shuffleHosts(cfg)
 	}
 	if err := o.pooler.Configure(ctx, cfg, o.settings); err != nil {
 		return err
 	}
-	wire(cfg, o, met)
+	installDialer(cfg, o, rememberHost)
 	return nil
 }
 
@@ -337,8 +334,8 @@ func openPool(ctx context.Context, url string, o poolOptions) (*pgxpool.Pool, er
 		return nil, err
 	}
 	cfg.MaxConns = int32(o.size) //nolint:gosec // bounded by Validate
-	cfg.ConnConfig.OnNotice = noteWarning
-	if o.accept != nil { // in place of the URL's own wish, which may contradict the settings
+	cfg.ConnConfig.OnNotice = recordWarning
+	if o.accept != nil { // overrides the URL's target_session_attrs, which may contradict the settings
 		cfg.ConnConfig.ValidateConnect = o.accept
 	}
 	cfg.BeforeConnect = o.prepare
@@ -353,16 +350,16 @@ func openPool(ctx context.Context, url string, o poolOptions) (*pgxpool.Pool, er
 
 // resetPools closes the connections to the primary, because they may lead to a former primary.
 func (s *Store) resetPools() {
-	for _, pool := range []*pgxpool.Pool{s.pulse, s.admin, s.sweeps, s.reads, s.writes} {
+	for _, pool := range []*pgxpool.Pool{s.heartbeatPool, s.admin, s.sweeps, s.reads, s.writes} {
 		if pool != nil {
 			pool.Reset()
 		}
 	}
 }
 
-// Close ends all connections. It waits for those in use.
+// Close closes all connections. It waits until connections in use are released.
 func (s *Store) Close() {
-	for _, pool := range []*pgxpool.Pool{s.pulse, s.probes, s.admin, s.sweeps, s.stale, s.reads, s.writes} {
+	for _, pool := range []*pgxpool.Pool{s.heartbeatPool, s.probes, s.admin, s.sweeps, s.stale, s.reads, s.writes} {
 		if pool != nil {
 			pool.Close()
 		}

@@ -14,55 +14,55 @@ import (
 	"likewise/storage/ddl"
 )
 
-// Layout is what a database is like, as far as a plan may change it.
+// Layout is the part of a database's state that a plan can change.
 type Layout struct {
 	Dialect  Dialect
 	Database string
 	Schema   ddl.SchemaName
 
-	// Epoch and Served are the topology in force: which region serves a slot.
+	// Epoch and Served are the current topology: which region serves each slot.
 	Epoch  int64
 	Served [Slots]string
 
-	// The rest is of CockroachDB only.
+	// The remaining fields apply only to CockroachDB.
 
-	// Cluster are the regions that nodes of the cluster are in.
+	// Cluster lists the regions in which the cluster has nodes.
 	Cluster []string
 	// Primary is the database's primary region, "" if it was made without regions.
 	Primary string
-	// Regions are those of the database.
+	// Regions lists the database's regions.
 	Regions []string
 	Survive Survival
-	// Placement and Placed are the placement in force: where a slot's rows lie.
+	// Placement and Placed are the current placement: which region stores each slot's rows.
 	Placement int64
 	Placed    [Slots]string
-	// Moves are placements that were begun and are not in force, in order.
-	Moves []Move
-	// Tables are those whose rows lie by their slot.
+	// Pending lists the placements that were started but not activated, in order.
+	Pending []PendingPlacement
+	// Tables lists the REGIONAL BY ROW tables.
 	Tables []Table
-	// UnderWay are changes of this database's schema that have not ended, in words:
-	// what is observed beside them may soon be otherwise.
-	UnderWay string
+	// RunningChanges describes the database's unfinished schema changes. If there are any, the
+	// other fields may soon be out of date.
+	RunningChanges string
 }
 
-// Move is a placement that was begun.
-type Move struct {
+// PendingPlacement is a placement that was started but not activated.
+type PendingPlacement struct {
 	Placement int64
 	Homes     [Slots]string
 }
 
-// Table is one whose rows lie by their slot.
+// Table is a REGIONAL BY ROW table: a row's slot determines its region.
 type Table struct {
 	Name string
-	// By is the column that says where a row lies.
-	By string
-	// Columns are all that were made for it: one for each placement that was begun
-	// and whose column was not dropped yet.
+	// RegionColumn is the column that currently determines a row's region.
+	RegionColumn string
+	// Columns lists all region columns of the table. Each started placement adds one, which stays
+	// until a plan drops it.
 	Columns []string
 }
 
-// slotColumns are the tables by row, in the order in which they are changed, and
-// their column with the slot.
+// slotColumns lists the REGIONAL BY ROW tables with their slot columns, in the order in which a
+// plan changes the tables.
 func slotColumns() []struct{ table, slot string } {
 	return []struct{ table, slot string }{
 		{table: "slots", slot: "slot"},
@@ -75,7 +75,7 @@ func slotColumns() []struct{ table, slot string } {
 	}
 }
 
-// Layout is what a database is like that the Schema's statements have just made.
+// Layout returns the layout of a database that was just created from s.
 func (s Schema) Layout(dialect Dialect, database string) Layout {
 	layout := Layout{Dialect: dialect, Database: database, Schema: s.Name, Epoch: 1, Served: s.Homes}
 	if dialect != CockroachDB {
@@ -85,7 +85,7 @@ func (s Schema) Layout(dialect Dialect, database string) Layout {
 	layout.Cluster, layout.Primary, layout.Survive = slices.Clone(layout.Regions), layout.Regions[0], s.survival()
 	layout.Placement, layout.Placed = 1, s.Homes
 	for _, t := range slotColumns() {
-		layout.Tables = append(layout.Tables, Table{Name: t.table, By: placementColumn(1), Columns: []string{placementColumn(1)}})
+		layout.Tables = append(layout.Tables, Table{Name: t.table, RegionColumn: placementColumn(1), Columns: []string{placementColumn(1)}})
 	}
 	return layout
 }
@@ -93,10 +93,10 @@ func (s Schema) Layout(dialect Dialect, database string) Layout {
 // observeTimeout is generous: SHOW TABLES asks for statistics.
 const observeTimeout = 20 * time.Second
 
-// Layout observes what the database is like. It returns ErrNoSchema where nothing
-// was migrated, and a ConnectError where the database does not let it.
+// Layout reads the database's layout. It returns ErrNoSchema if the database was not migrated,
+// and a ConnectError if it cannot access the database.
 func (s *Store) Layout(ctx context.Context) (Layout, error) {
-	d, err := s.shape(ctx)
+	d, err := s.connectSchemaDB(ctx)
 	if err != nil {
 		return Layout{}, err
 	}
@@ -108,14 +108,14 @@ func (s *Store) Layout(ctx context.Context) (Layout, error) {
 	case errors.Is(err, ErrNoSchema) || isUndefinedTable(err):
 		return Layout{}, ErrNoSchema
 	case err != nil:
-		return Layout{}, fmt.Errorf("observe the database: %w", s.atStart(ctx, err))
+		return Layout{}, fmt.Errorf("observe the database: %w", s.asConnectError(ctx, err))
 	default:
 		return layout, nil
 	}
 }
 
-func (d *shaper) observe(ctx context.Context) (Layout, error) {
-	topology, err := topologyOf(d.conn.Query(ctx, d.sql.text(readTopology)))
+func (d *schemaDB) observe(ctx context.Context) (Layout, error) {
+	topology, err := scanTopology(d.conn.Query(ctx, d.sql.text(readTopology)))
 	if err != nil {
 		return Layout{}, err
 	}
@@ -130,7 +130,7 @@ func (d *shaper) observe(ctx context.Context) (Layout, error) {
 		if layout.Tables, err = d.tables(ctx); err != nil {
 			return Layout{}, err
 		}
-		if layout.UnderWay, err = d.underWay(ctx); err != nil {
+		if layout.RunningChanges, err = d.runningChanges(ctx); err != nil {
 			return Layout{}, err
 		}
 	}
@@ -139,8 +139,8 @@ func (d *shaper) observe(ctx context.Context) (Layout, error) {
 	return layout, nil
 }
 
-// observeDatabase reads what there is also before there is a table.
-func (d *shaper) observeDatabase(ctx context.Context) (Layout, error) {
+// observeDatabase reads the regions and the survival goal. It works before any table exists.
+func (d *schemaDB) observeDatabase(ctx context.Context) (Layout, error) {
 	layout := Layout{Dialect: d.sql.dialect.name, Database: d.database()}
 	var err error
 	rows, _ := d.conn.Query(ctx, d.sql.text(readClusterRegions)) // CollectRows returns the error
@@ -168,32 +168,32 @@ func (d *shaper) observeDatabase(ctx context.Context) (Layout, error) {
 	return layout, nil
 }
 
-func (d *shaper) observePlacements(ctx context.Context, layout *Layout) error {
-	in, err := d.placement(ctx)
+func (d *schemaDB) observePlacements(ctx context.Context, layout *Layout) error {
+	current, err := d.placement(ctx)
 	if err != nil {
 		return err
 	}
-	if in.number == 0 {
+	if current.number == 0 {
 		return ErrNoSchema
 	}
-	layout.Placement, layout.Placed = in.number, in.homes
+	layout.Placement, layout.Placed = current.number, current.homes
 	begun, err := d.placements(ctx, readMoves)
 	if err != nil {
 		return fmt.Errorf("read moves: %w", err)
 	}
 	for _, move := range begun {
-		layout.Moves = append(layout.Moves, Move{Placement: move.number, Homes: move.homes})
+		layout.Pending = append(layout.Pending, PendingPlacement{Placement: move.number, Homes: move.homes})
 	}
 	return nil
 }
 
-// tables reads by which columns the rows of each table lie.
-func (d *shaper) tables(ctx context.Context) ([]Table, error) {
-	localities, err := d.pairs(ctx, readLocalities)
+// tables reads the region columns of each REGIONAL BY ROW table.
+func (d *schemaDB) tables(ctx context.Context) ([]Table, error) {
+	localities, err := d.valuesByTable(ctx, readLocalities)
 	if err != nil {
 		return nil, fmt.Errorf("read localities: %w", err)
 	}
-	columns, err := d.pairs(ctx, readRegionColumns)
+	columns, err := d.valuesByTable(ctx, readRegionColumns)
 	if err != nil {
 		return nil, fmt.Errorf("read region columns: %w", err)
 	}
@@ -201,18 +201,18 @@ func (d *shaper) tables(ctx context.Context) ([]Table, error) {
 	for _, t := range slotColumns() {
 		table := Table{Name: t.table, Columns: columns[t.table]}
 		for _, locality := range localities[t.table] {
-			table.By = strings.TrimPrefix(locality, "REGIONAL BY ROW AS ")
+			table.RegionColumn = strings.TrimPrefix(locality, "REGIONAL BY ROW AS ")
 		}
-		if !slices.Contains(table.Columns, table.By) {
-			return nil, fmt.Errorf("the rows of table %s lie by %q, not by a column of ours: run \"likewise migrate\", or see SHOW CREATE TABLE %s", t.table, table.By, t.table)
+		if !slices.Contains(table.Columns, table.RegionColumn) {
+			return nil, fmt.Errorf("table %s is partitioned by %q, not by a Likewise region column: run \"likewise migrate\", or see SHOW CREATE TABLE %s", t.table, table.RegionColumn, t.table)
 		}
 		tables = append(tables, table)
 	}
 	return tables, nil
 }
 
-// pairs reads rows of (table, text).
-func (d *shaper) pairs(ctx context.Context, read statement) (map[string][]string, error) {
+// valuesByTable reads rows of (table, text) and groups the texts by table.
+func (d *schemaDB) valuesByTable(ctx context.Context, read statement) (map[string][]string, error) {
 	rows, _ := d.conn.Query(ctx, d.sql.text(read)) // ForEachRow returns the error
 	found := make(map[string][]string)
 	var table string
@@ -226,7 +226,8 @@ func (d *shaper) pairs(ctx context.Context, read statement) (map[string][]string
 	return found, err
 }
 
-// placementNumber is the placement whose column this is, 0 if it is none's.
+// placementNumber returns the placement that a region column belongs to, or 0 for any other
+// column.
 func placementNumber(column string) int64 {
 	if column == placementColumn(1) {
 		return 1

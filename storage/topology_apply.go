@@ -14,71 +14,70 @@ import (
 
 const readSchemaChanges statement = "read_schema_changes"
 
-// Progress hears what Apply does. It is called from Apply, one call at a time.
+// Progress receives progress reports from Apply. Calls are never concurrent.
 type Progress interface {
-	// Waiting is told again and again while changes of this database's schema that
-	// others began are under way, and which.
+	// Waiting is called repeatedly while other sessions' schema changes run in this database.
+	// changes describes them.
 	Waiting(changes string)
-	// Begin is told before each step.
+	// Begin is called before each step.
 	Begin(Step)
 }
 
-// Await returns when no change of this database's schema is under way: what an
-// earlier Apply began whose connection was lost, or what somebody else did. A plan
-// that is made then does not list it again. A change that is paused is waited for
-// as well, until somebody resumes or cancels it. What is under way in other
-// databases of the cluster is not.
-func (s *Store) Await(ctx context.Context, to Progress) error {
-	d, err := s.shape(ctx)
+// Await waits until no schema change is running in this database, so that the next plan does
+// not repeat one. The change may come from another session, or from an Apply that lost its
+// connection. Await also waits for a paused change, until an operator resumes or cancels it.
+// Await ignores the cluster's other databases.
+func (s *Store) Await(ctx context.Context, progress Progress) error {
+	d, err := s.connectSchemaDB(ctx)
 	if err != nil {
 		return err
 	}
 	defer d.close(ctx)
-	if err := d.await(ctx, to); err != nil {
-		return fmt.Errorf("await changes of the schema: %w", s.atStart(ctx, err))
+	if err := d.await(ctx, progress); err != nil {
+		return fmt.Errorf("wait for schema changes: %w", s.asConnectError(ctx, err))
 	}
 	return nil
 }
 
-// Apply runs a plan. One that shapes the database first waits as Await does. It
-// stops at the first step that fails: what was done stays, and a new plan goes on
-// from there. Where another plan came first, the error is ErrTopologyChanged.
+// Apply runs a plan. If the plan contains DDL, Apply first waits as Await does. Apply stops at
+// the first failed step; completed steps remain, and a new plan continues from there. It
+// returns ErrTopologyChanged if another plan was applied first.
 //
-// A step takes as long as the tables are big. If ctx ends meanwhile, or the
-// connection is lost, the database goes on with it; see Await.
-func (s *Store) Apply(ctx context.Context, plan Plan, to Progress) error {
-	d, err := s.shape(ctx)
+// A step takes time proportional to the table size. If ctx ends or the connection is lost, the
+// database continues the step; see Await.
+func (s *Store) Apply(ctx context.Context, plan Plan, progress Progress) error {
+	d, err := s.connectSchemaDB(ctx)
 	if err != nil {
 		return err
 	}
 	defer d.close(ctx)
-	if plan.Shapes() {
-		if err := d.await(ctx, to); err != nil {
-			return fmt.Errorf("apply: %w", s.atStart(ctx, err))
+	if plan.HasDDL() {
+		if err := d.await(ctx, progress); err != nil {
+			return fmt.Errorf("apply: %w", s.asConnectError(ctx, err))
 		}
 	}
 	for _, step := range plan.Steps {
-		to.Begin(step)
+		progress.Begin(step)
 		if err := d.run(ctx, step); err != nil {
-			return fmt.Errorf("apply: %w", s.atStart(ctx, err))
+			return fmt.Errorf("apply: %w", s.asConnectError(ctx, err))
 		}
 	}
 	return nil
 }
 
-var errUnderWay = errors.New("changes of the schema are under way")
+var errSchemaChangesRunning = errors.New("schema changes are running")
 
-func (d *shaper) await(ctx context.Context, to Progress) error {
+func (d *schemaDB) await(ctx context.Context, progress Progress) error {
 	policy := backoff.NewExponentialBackOff()
 	policy.MaxInterval = 15 * time.Second
 	_, err := backoff.Retry(ctx, func() (struct{}, error) {
-		changes, err := d.underWay(ctx)
+		changes, err := d.runningChanges(ctx)
 		switch {
 		case err != nil:
 			return struct{}{}, backoff.Permanent(err)
 		case changes != "":
-			to.Waiting(changes)
-			return struct{}{}, errUnderWay
+			progress.Waiting(changes)
+			return struct{}{}, errSchemaChangesRunning
 		default:
 			return struct{}{}, nil
 		}
@@ -86,9 +85,9 @@ func (d *shaper) await(ctx context.Context, to Progress) error {
 	return err
 }
 
-// underWay says which changes of this database's schema have not ended; "" if
-// none, and on PostgreSQL, where each ends with its statement.
-func (d *shaper) underWay(ctx context.Context) (string, error) {
+// runningChanges describes the database's unfinished schema changes, or returns "". PostgreSQL
+// has none, because its schema changes end with their statements.
+func (d *schemaDB) runningChanges(ctx context.Context) (string, error) {
 	if d.sql.dialect.name != CockroachDB {
 		return "", nil
 	}
@@ -101,7 +100,7 @@ func (d *shaper) underWay(ctx context.Context) (string, error) {
 	}
 	var ours []string
 	for _, job := range jobs {
-		if job.isOf(d.database()) {
+		if job.affects(d.database()) {
 			ours = append(ours, job.String())
 		}
 	}
@@ -111,9 +110,9 @@ func (d *shaper) underWay(ctx context.Context) (string, error) {
 // schemaChange is a job that changes a schema.
 type schemaChange struct{ ID, Status, Description string }
 
-// isOf reports whether the job changes a database or a table in it. A description
-// is the statement as CockroachDB writes it, with its tables named in full.
-func (c schemaChange) isOf(database string) bool {
+// affects reports whether the job changes the database or one of its tables. A job's
+// description is its statement, in which CockroachDB fully qualifies table names.
+func (c schemaChange) affects(database string) bool {
 	name := "(?:" + regexp.QuoteMeta(database) + "|" + regexp.QuoteMeta(identifier(database)) + ")"
 	ours := regexp.MustCompile(`(?:^|[\s(,])` + name + `\.|\bDATABASE ` + name + `(?:[\s;]|$)`)
 	return ours.MatchString(c.Description)

@@ -17,26 +17,26 @@ import (
 	"likewise/storage/storagetest/cockroach"
 )
 
-// told collects what Apply tells.
-type told struct {
+// progressRecorder records the progress that Apply reports.
+type progressRecorder struct {
 	mu      sync.Mutex
 	steps   []string // guarded by mu
 	waiting []string // guarded by mu
 }
 
-func (p *told) Waiting(changes string) {
+func (p *progressRecorder) Waiting(changes string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.waiting = append(p.waiting, changes)
 }
 
-func (p *told) Begin(step storage.Step) {
+func (p *progressRecorder) Begin(step storage.Step) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.steps = append(p.steps, step.SQL)
 }
 
-func planFor(t *testing.T, s *storage.Store, want storage.Wanted) storage.Plan {
+func planFor(t *testing.T, s *storage.Store, want storage.Target) storage.Plan {
 	t.Helper()
 	layout, err := s.Layout(t.Context())
 	require.NoError(t, err)
@@ -45,27 +45,27 @@ func planFor(t *testing.T, s *storage.Store, want storage.Wanted) storage.Plan {
 	return plan
 }
 
-func TestEpochsRiseOneByOneAndTheFirstPlanWins(t *testing.T) {
+func TestApplyIncrementsEpochAndRejectsStalePlan(t *testing.T) {
 	t.Parallel()
 	at := storagetest.URL(t)
 	s := storagetest.Open(t, at)
 	before, err := s.Topology(t.Context())
 	require.NoError(t, err)
-	eu := storage.Wanted{Served: storage.Spread(before.Regions, []string{"eu"})}
-	us := storage.Wanted{Served: storage.Spread(before.Regions, []string{"us"})}
+	eu := storage.Target{Served: storage.Rebalance(before.Regions, []string{"eu"})}
+	us := storage.Target{Served: storage.Rebalance(before.Regions, []string{"us"})}
 	first, second := planFor(t, s, eu), planFor(t, s, us)
 	require.Len(t, first.Steps, 1)
 
-	require.NoError(t, s.Apply(t.Context(), first, &told{}))
-	require.ErrorIs(t, s.Apply(t.Context(), second, &told{}), storage.ErrTopologyChanged)
-	require.ErrorIs(t, s.Apply(t.Context(), first, &told{}), storage.ErrTopologyChanged, "it was applied already")
+	require.NoError(t, s.Apply(t.Context(), first, &progressRecorder{}))
+	require.ErrorIs(t, s.Apply(t.Context(), second, &progressRecorder{}), storage.ErrTopologyChanged)
+	require.ErrorIs(t, s.Apply(t.Context(), first, &progressRecorder{}), storage.ErrTopologyChanged, "the plan was already applied")
 	after, err := s.Topology(t.Context())
 	require.NoError(t, err)
 	require.EqualValues(t, 2, after.Epoch)
 	require.Equal(t, eu.Served, after.Regions)
 	require.Equal(t, before.Origin, after.Origin)
 
-	require.NoError(t, s.Apply(t.Context(), planFor(t, s, us), &told{}))
+	require.NoError(t, s.Apply(t.Context(), planFor(t, s, us), &progressRecorder{}))
 	require.Empty(t, planFor(t, s, us).Steps)
 	require.NoError(t, s.Migrate(t.Context(), storagetest.Regions()), "a migration leaves the topology as it is")
 	after, err = s.Topology(t.Context())
@@ -74,20 +74,20 @@ func TestEpochsRiseOneByOneAndTheFirstPlanWins(t *testing.T) {
 	require.Equal(t, us.Served, after.Regions)
 }
 
-func TestPlansAtOnceLeaveOneWholeEpoch(t *testing.T) {
+func TestConcurrentApplyHasOneWinner(t *testing.T) {
 	t.Parallel()
 	at := storagetest.URL(t)
 	s := storagetest.Open(t, at)
-	wanted := []storage.Wanted{{Served: homesOf("eu")}, {Served: homesOf("us")}, {Served: homesOf("ap", "us")}, {Served: homesOf("us", "ap")}}
+	targets := []storage.Target{{Served: homesOf("eu")}, {Served: homesOf("us")}, {Served: homesOf("ap", "us")}, {Served: homesOf("us", "ap")}}
 	var plans []storage.Plan
-	for _, want := range wanted {
+	for _, want := range targets {
 		plans = append(plans, planFor(t, s, want))
 	}
 	var won sync.Map
 	g, ctx := errgroup.WithContext(t.Context())
 	for i, plan := range plans {
 		g.Go(func() error {
-			if err := s.Apply(ctx, plan, &told{}); err == nil {
+			if err := s.Apply(ctx, plan, &progressRecorder{}); err == nil {
 				won.Store(i, true)
 			}
 			return nil
@@ -98,7 +98,7 @@ func TestPlansAtOnceLeaveOneWholeEpoch(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 2, topology.Epoch)
 	winners := 0
-	for i, want := range wanted {
+	for i, want := range targets {
 		if _, ok := won.Load(i); ok {
 			winners++
 			require.Equal(t, want.Served, topology.Regions)
@@ -107,16 +107,15 @@ func TestPlansAtOnceLeaveOneWholeEpoch(t *testing.T) {
 	require.Equal(t, 1, winners)
 }
 
-func TestAnUnmigratedDatabaseHasNoLayout(t *testing.T) {
+func TestLayoutFailsWithoutSchema(t *testing.T) {
 	t.Parallel()
 	s := storagetest.Open(t, storagetest.EmptyURL(t))
 	_, err := s.Layout(t.Context())
 	require.ErrorIs(t, err, storage.ErrNoSchema)
 }
 
-// fourRegions is a migrated database in the dialect of CockroachDB, whose
-// cluster has one region more; see package cockroach for what that does not
-// show.
+// fourRegions returns a migrated three-region database in an emulated CockroachDB cluster of
+// four regions. Package cockroach describes the limits of the emulator.
 func fourRegions(t *testing.T) *emulated {
 	t.Helper()
 	e := unmigrated(t, func(o *cockroach.Options) { o.Regions = []string{"eu", "us", "ap", "sa"} })
@@ -124,7 +123,7 @@ func fourRegions(t *testing.T) *emulated {
 	return e
 }
 
-func TestANewDatabaseGetsRegionsAndGoal(t *testing.T) { // R42
+func TestMigrateSetsRegionsAndSurvivalGoal(t *testing.T) { // R42
 	t.Parallel()
 	e := fourRegions(t)
 	layout, err := e.open(t).Layout(t.Context())
@@ -133,10 +132,10 @@ func TestANewDatabaseGetsRegionsAndGoal(t *testing.T) { // R42
 	require.ElementsMatch(t, []string{"eu", "us", "ap", "sa"}, layout.Cluster)
 	require.ElementsMatch(t, want.Regions, layout.Regions)
 	layout.Cluster, layout.Regions = want.Cluster, want.Regions
-	require.Equal(t, want, layout, "what is observed is what the schema says it makes")
+	require.Equal(t, want, layout, "the observed layout matches Schema.Layout")
 }
 
-func TestAMigrationThatStoppedGoesOn(t *testing.T) {
+func TestMigrateResumesAfterInterruption(t *testing.T) {
 	t.Parallel()
 	for _, at := range []string{"SET PRIMARY REGION", "ADD REGION", "SURVIVE", "CREATE TABLE IF NOT EXISTS public.placements", "INSERT INTO public.placements", "EXISTS public.counter_shards", "INSERT INTO public.slots", "INSERT INTO public.topology"} {
 		t.Run(at, func(t *testing.T) {
@@ -147,7 +146,7 @@ func TestAMigrationThatStoppedGoesOn(t *testing.T) {
 			require.Error(t, s.Migrate(t.Context(), storagetest.Regions()))
 			require.Equal(t, 1, script.Hits())
 			_, err := s.Topology(t.Context())
-			require.ErrorIs(t, err, storage.ErrNoSchema, "nobody serves half a schema")
+			require.ErrorIs(t, err, storage.ErrNoSchema, "a node must not serve from an incomplete schema")
 
 			require.NoError(t, s.Migrate(t.Context(), storagetest.Regions()))
 			topology, err := s.Topology(t.Context())
@@ -157,7 +156,7 @@ func TestAMigrationThatStoppedGoesOn(t *testing.T) {
 	}
 }
 
-func TestMigrationsForOtherRegionsLeaveWhereRowsLie(t *testing.T) {
+func TestMigrateWithOtherRegionsKeepsPlacement(t *testing.T) {
 	t.Parallel()
 	e := fourRegions(t)
 	s := e.open(t)
@@ -173,7 +172,7 @@ func TestMigrationsForOtherRegionsLeaveWhereRowsLie(t *testing.T) {
 	require.Equal(t, storage.SurviveRegion, other.Have)
 }
 
-func TestAClusterWithoutTheRegionsIsLeftAlone(t *testing.T) {
+func TestMigrateWithMissingRegionsChangesNothing(t *testing.T) {
 	t.Parallel()
 	e := unmigrated(t, func(o *cockroach.Options) { o.Regions = []string{"eu"} })
 	s := e.open(t)
@@ -188,9 +187,9 @@ func TestAClusterWithoutTheRegionsIsLeftAlone(t *testing.T) {
 	}
 }
 
-// Nodes write and read while rows move, whichever step is under way, and whether
-// or not they have heard of it.
-func TestRowsMoveUnderWritesThroughEveryStep(t *testing.T) { // R42
+// Nodes can write and read after every step of a row move, whether or not they have reloaded
+// the topology.
+func TestWritesSucceedAtEveryStepOfRowMove(t *testing.T) { // R42
 	t.Parallel()
 	e := fourRegions(t)
 	unaware, aware, admin := e.open(t), e.open(t), e.open(t)
@@ -206,7 +205,7 @@ func TestRowsMoveUnderWritesThroughEveryStep(t *testing.T) { // R42
 			for _, user := range []storage.UserID{"ann", "bob", "cid", "dan"} {
 				got, err := s.Set(t.Context(), set("cat", user, reactions[(wrote+i)%2]))
 				require.NoError(t, err)
-				require.True(t, got.Changed, "each write switches what the other node wrote")
+				require.True(t, got.Changed, "each write switches the reaction that the other node wrote")
 				state, err := s.Get(t.Context(), slotOf("cat", user), "cat", user)
 				require.NoError(t, err)
 				require.Equal(t, got.Version, state.Version)
@@ -214,12 +213,12 @@ func TestRowsMoveUnderWritesThroughEveryStep(t *testing.T) { // R42
 		}
 	}
 	write()
-	want := storage.Wanted{Served: storage.Spread(storagetest.Regions(), []string{"eu", "us", "ap", "sa"}), MoveRows: true}
-	for round := range 3 { // move, drop the old columns, nothing
+	want := storage.Target{Served: storage.Rebalance(storagetest.Regions(), []string{"eu", "us", "ap", "sa"}), MoveRows: true}
+	for round := range 3 { // round 0 moves rows, round 1 drops the old columns, round 2 has no steps
 		plan := planFor(t, admin, want)
 		for _, step := range plan.Steps {
-			require.NoError(t, admin.Apply(t.Context(), storage.Plan{Steps: []storage.Step{step}}, &told{}), step.SQL)
-			_, err := aware.Topology(t.Context()) // as one does who hears of a new epoch
+			require.NoError(t, admin.Apply(t.Context(), storage.Plan{Steps: []storage.Step{step}}, &progressRecorder{}), step.SQL)
+			_, err := aware.Topology(t.Context()) // as a node does when it learns of a new epoch
 			require.NoError(t, err)
 			write()
 		}
@@ -233,59 +232,59 @@ func TestRowsMoveUnderWritesThroughEveryStep(t *testing.T) { // R42
 	require.Empty(t, anomalies(t, e.direct))
 	sent := strings.Join(e.Sent(), "\n")
 	require.Positive(t, strings.Count(sent, "WHERE home_region = '"), "writes named regions")
-	require.Positive(t, strings.Count(sent, "WHERE home_region_2 = '"), "and then the new ones")
+	require.Positive(t, strings.Count(sent, "WHERE home_region_2 = '"), "later writes used the new region column")
 }
 
-// A plan of another is taken up where its numbers say what it wants, and given a
-// number of its own where not.
-func TestAMoveThatWasGivenUpLendsItsNumberToNobody(t *testing.T) {
+// A plan resumes a pending placement only if that placement matches the plan's target.
+// Otherwise the plan uses a new placement number.
+func TestAbandonedPlacementNumberIsNotReused(t *testing.T) {
 	t.Parallel()
 	e := fourRegions(t)
 	s := e.open(t)
-	given := planFor(t, s, storage.Wanted{Served: homesOf("us", "eu"), MoveRows: true})
-	require.NoError(t, s.Apply(t.Context(), storage.Plan{Steps: given.Steps[:5]}, &told{}))
+	abandoned := planFor(t, s, storage.Target{Served: homesOf("us", "eu"), MoveRows: true})
+	require.NoError(t, s.Apply(t.Context(), storage.Plan{Steps: abandoned.Steps[:5]}, &progressRecorder{}))
 
-	want := storage.Wanted{Served: homesOf("ap", "eu"), MoveRows: true}
+	want := storage.Target{Served: homesOf("ap", "eu"), MoveRows: true}
 	for range 2 {
-		require.NoError(t, s.Apply(t.Context(), planFor(t, s, want), &told{}))
+		require.NoError(t, s.Apply(t.Context(), planFor(t, s, want), &progressRecorder{}))
 	}
 	layout, err := s.Layout(t.Context())
 	require.NoError(t, err)
 	require.EqualValues(t, 3, layout.Placement)
 	require.Equal(t, want.Served, layout.Placed)
 	for _, table := range layout.Tables {
-		require.Equal(t, storage.Table{Name: table.Name, By: "home_region_3", Columns: []string{"home_region_3"}}, table)
+		require.Equal(t, storage.Table{Name: table.Name, RegionColumn: "home_region_3", Columns: []string{"home_region_3"}}, table)
 	}
 }
 
-func TestApplyWaitsForWhatIsUnderWay(t *testing.T) {
+func TestApplyWaitsForRunningSchemaChanges(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
 	s := e.open(t)
 	ours := "ALTER TABLE " + e.name(t) + ".public.reactions SET LOCALITY REGIONAL BY ROW AS home_region_2"
 	e.showJobs([]string{"41", "running", "CREATE INDEX ON shop.public.orders (customer)"}, []string{"42", "paused", ours})
-	plan := planFor(t, s, storage.Wanted{Served: homesOf("eu"), MoveRows: true})
-	says := ours + " (job 42, paused: RESUME JOB 42, or CANCEL JOB 42)"
-	require.Contains(t, plan.Notes[0], says)
+	plan := planFor(t, s, storage.Target{Served: homesOf("eu"), MoveRows: true})
+	wantNote := ours + " (job 42, paused: RESUME JOB 42, or CANCEL JOB 42)"
+	require.Contains(t, plan.Notes[0], wantNote)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	p := &stopper{stop: stop}
+	p := &cancelOnWait{stop: stop}
 	require.ErrorIs(t, s.Apply(ctx, plan, p), context.Canceled)
-	require.Equal(t, says, p.waited)
+	require.Equal(t, wantNote, p.waited)
 	require.Zero(t, p.begun)
 	ctx, p.stop = context.WithCancel(t.Context())
 	require.ErrorIs(t, s.Await(ctx, p), context.Canceled)
 }
 
-func TestApplyWaitsForNothingThatDoesNotMeetIt(t *testing.T) {
+func TestApplyIgnoresUnrelatedSchemaChanges(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		job    string
-		want   storage.Wanted
-		shapes bool
+		want   storage.Target
+		hasDDL bool
 	}{
-		"a plan that writes rows":     {"ALTER TABLE %s.public.reactions ADD COLUMN x INT8", storage.Wanted{Served: homesOf("eu")}, false},
-		"a change of another's table": {"CREATE INDEX ON shop.public.orders (customer)", storage.Wanted{Served: homesOf("eu"), Survive: storage.SurviveZone}, true},
+		"a plan without DDL":           {"ALTER TABLE %s.public.reactions ADD COLUMN x INT8", storage.Target{Served: homesOf("eu")}, false},
+		"a change in another database": {"CREATE INDEX ON shop.public.orders (customer)", storage.Target{Served: homesOf("eu"), Survive: storage.SurviveZone}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -293,11 +292,11 @@ func TestApplyWaitsForNothingThatDoesNotMeetIt(t *testing.T) {
 			e.showJobs([]string{"42", "running", strings.ReplaceAll(tt.job, "%s", e.name(t))})
 			s := e.open(t)
 			plan := planFor(t, s, tt.want)
-			require.Equal(t, tt.shapes, plan.Shapes())
+			require.Equal(t, tt.hasDDL, plan.HasDDL())
 			require.NotContains(t, strings.Join(plan.Notes, " "), "job 42")
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
-			p := &told{}
+			p := &progressRecorder{}
 			require.NoError(t, s.Apply(ctx, plan, p))
 			require.Empty(t, p.waiting)
 			require.Len(t, p.steps, len(plan.Steps))
@@ -305,12 +304,12 @@ func TestApplyWaitsForNothingThatDoesNotMeetIt(t *testing.T) {
 	}
 }
 
-// showJobs has the cluster run jobs of (id, status, description).
+// showJobs sets the rows that SHOW JOBS returns: id, status and description.
 func (e *emulated) showJobs(jobs ...[]string) {
 	e.Reply(`\[SHOW JOBS\]`, []string{"job_id", "status", "description"}, jobs...)
 }
 
-// name is the database's.
+// name returns the name of the database.
 func (e *emulated) name(t *testing.T) string {
 	t.Helper()
 	u, err := url.Parse(e.url)
@@ -318,21 +317,21 @@ func (e *emulated) name(t *testing.T) string {
 	return path.Base(u.Path)
 }
 
-// stopper stops at the first thing that it is told.
-type stopper struct {
+// cancelOnWait receives progress reports and cancels a context at the first call of Waiting.
+type cancelOnWait struct {
 	stop   context.CancelFunc
 	waited string
 	begun  int
 }
 
-func (s *stopper) Waiting(changes string) {
+func (s *cancelOnWait) Waiting(changes string) {
 	s.waited = changes
 	s.stop()
 }
 
-func (s *stopper) Begin(storage.Step) { s.begun++ }
+func (s *cancelOnWait) Begin(storage.Step) { s.begun++ }
 
-func TestAScriptMakesWhatAMigrationMakes(t *testing.T) {
+func TestSchemaScriptMatchesMigrate(t *testing.T) {
 	t.Parallel()
 	e := unmigrated(t)
 	conn := storagetest.Conn(t, e.url)
@@ -341,7 +340,7 @@ func TestAScriptMakesWhatAMigrationMakes(t *testing.T) {
 	for range 2 {
 		for _, step := range steps {
 			if strings.HasPrefix(step.SQL, "CREATE DATABASE") || strings.HasPrefix(step.SQL, "SET database") {
-				continue // the test's database is there
+				continue // the test database already exists
 			}
 			_, err := conn.Exec(t.Context(), step.SQL)
 			require.NoError(t, err, step.SQL)

@@ -8,63 +8,63 @@ import (
 	"strings"
 )
 
-// Wanted is what a database is to be like.
-type Wanted struct {
-	// Served says which region is to serve a slot.
+// Target is the desired state of a database.
+type Target struct {
+	// Served maps each slot to the region that should serve it.
 	Served [Slots]string
-	// MoveRows also moves each slot's rows to the region that is to serve it. On
-	// CockroachDB only, where they lie elsewhere otherwise: right, and slower.
+	// MoveRows also moves each slot's rows to its serving region. Otherwise the rows stay in their
+	// old region, which is correct but slower. CockroachDB only.
 	MoveRows bool
-	// Survive is the survival goal. "": as it is. CockroachDB only.
+	// Survive is the survival goal; "" keeps the current goal. CockroachDB only.
 	Survive Survival
 }
 
-// Plan is how a database becomes what is wanted.
+// Plan takes a database from its Layout to a Target.
 type Plan struct {
-	// Steps are in order. Each can be repeated, and whoever stops between two of
-	// them makes a new plan, which goes on from there.
+	// Steps run in order, and each is safe to repeat. After an interruption, a new plan lists the
+	// remaining steps.
 	Steps []Step `json:"steps"`
 	// Notes are sentences for an operator.
 	Notes []string `json:"notes"`
 }
 
-// Shapes reports whether a step changes a table or the database itself, which
-// meets whatever else does. The other steps only write rows.
-func (p Plan) Shapes() bool {
-	return slices.ContainsFunc(p.Steps, func(step Step) bool { return !step.rows })
+// HasDDL reports whether a step alters a table or the database, and so can conflict with other
+// schema changes. All other steps only write rows.
+func (p Plan) HasDDL() bool {
+	return slices.ContainsFunc(p.Steps, func(step Step) bool { return !step.writesRows })
 }
 
 var (
-	// ErrOneWriter means that somebody asks of PostgreSQL what it does not have.
-	ErrOneWriter = errors.New("on PostgreSQL all rows lie with the primary, and what it outlives is a matter of its replication: only who serves a slot can be changed there")
+	// ErrSinglePrimary means that the caller asked to move rows or set a survival goal on
+	// PostgreSQL.
+	ErrSinglePrimary = errors.New("on PostgreSQL the primary stores all rows, and replication determines which failures it survives: only the region that serves a slot can be changed")
 
-	// ErrTopologyChanged means that the database is no longer as it was when the
-	// plan was made.
-	ErrTopologyChanged = errors.New("the topology is not what this plan was made for: another plan was applied, or this one was already: make a new one")
+	// ErrTopologyChanged means that the topology changed after the plan was made.
+	ErrTopologyChanged = errors.New("the topology changed after this plan was made: another plan was applied, or this one already was: make a new one")
 )
 
-// Plan lists the steps from the layout to what is wanted. Where the cluster has
-// no nodes in a region that is named, the error is a RegionsError.
+// Plan returns the steps from the layout to the target. It returns a RegionsError if
+// the cluster has no nodes in a target region.
 //
-// The order is such that nodes serve all along, whichever step is under way:
+// This order lets nodes keep serving during every step:
 //
-//  1. Regions are added. Nodes see nothing of it, but for statements that meet
-//     the change of a table and run again.
-//  2. The survival goal changes. Commits get slower or faster.
-//  3. Rows move: a move gets its number, then each table a new column and, by
-//     it, a new locality. Nodes go on to name regions by the old column, which
-//     stays right: it holds the same values, and only is not the one any more by
-//     which rows lie, so that a write may ask more regions than it must.
-//  4. Placement and epoch rise in one statement. Nodes look every few seconds;
-//     one that has not yet is where it was before.
-//  5. The old columns go, in a plan of their own, since by then every node
-//     should have heard. One that has not meets an undefined column, which is
-//     definite: nothing was applied. It leaves regions out, and reads the
-//     placement anew.
+//  1. Add regions. Nodes only have to retry statements that conflict with a schema
+//     change.
+//  2. Change the survival goal. Commits get slower or faster.
+//  3. Move rows: number the new placement, then give each table a new region column
+//     and a locality based on it. Nodes still use the old column, whose values do not
+//     change. That column no longer partitions the table, so a write may contact
+//     more regions than necessary.
+//  4. Activate the placement and the epoch in one statement. Nodes poll every few
+//     seconds and use the old placement and epoch until then.
+//  5. Drop the old columns in a later plan, when every node should know the new
+//     placement. An outdated node gets an undefined-column error, which guarantees
+//     that nothing was applied. That node then omits regions from its statements
+//     and reloads the placement.
 //
-// Without rows to move, 4 is an epoch alone, after 1 and 2: a region serves only
-// once it has copies of what it reads.
-func (l Layout) Plan(want Wanted) (Plan, error) {
+// If no rows move, step 4 only raises the epoch. It still follows steps 1 and 2,
+// because a region needs replicas of the tables before it serves.
+func (l Layout) Plan(want Target) (Plan, error) {
 	if slices.Contains(want.Served[:], "") {
 		return Plan{}, errors.New("plan: every slot needs a region")
 	}
@@ -72,20 +72,20 @@ func (l Layout) Plan(want Wanted) (Plan, error) {
 		return l.planPostgreSQL(want)
 	}
 	p := planner{Layout: l, want: want}
-	if err := errors.Join(p.database(), p.rows(), p.epoch()); err != nil {
+	if err := errors.Join(p.planRegions(), p.planRowMoves(), p.planEpoch()); err != nil {
 		return Plan{}, fmt.Errorf("plan: %w", err)
 	}
-	p.columns()
+	p.dropUnusedColumns()
 	p.advise()
 	return p.plan, nil
 }
 
-func (l Layout) planPostgreSQL(want Wanted) (Plan, error) {
+func (l Layout) planPostgreSQL(want Target) (Plan, error) {
 	if want.MoveRows || want.Survive != "" {
-		return Plan{}, fmt.Errorf("plan: %w", ErrOneWriter)
+		return Plan{}, fmt.Errorf("plan: %w", ErrSinglePrimary)
 	}
 	p := planner{Layout: l, want: want}
-	err := p.epoch()
+	err := p.planEpoch()
 	p.adviseServing()
 	return p.plan, err
 }
@@ -93,10 +93,10 @@ func (l Layout) planPostgreSQL(want Wanted) (Plan, error) {
 // planner makes one plan.
 type planner struct {
 	Layout
-	want Wanted
+	want Target
 	plan Plan
-	// raised: a step before raises the epoch.
-	raised bool
+	// epochRaised is true if an earlier step raises the epoch.
+	epochRaised bool
 }
 
 func (p *planner) add(steps ...Step) { p.plan.Steps = append(p.plan.Steps, steps...) }
@@ -105,29 +105,29 @@ func (p *planner) note(format string, args ...any) {
 	p.plan.Notes = append(p.plan.Notes, fmt.Sprintf(format, args...))
 }
 
-// database adds regions, and then changes the survival goal.
-func (p *planner) database() error {
+// planRegions adds regions, and then changes the survival goal.
+func (p *planner) planRegions() error {
 	wanted := regionsOf(&p.want.Served)
 	goal := cmp.Or(p.want.Survive, p.Survive)
 	if err := goal.check(len(p.Regions) + len(without(wanted, p.Regions))); err != nil {
 		return err
 	}
-	steps, err := p.settle(wanted, goal)
+	steps, err := p.regionSteps(wanted, goal)
 	p.add(steps...)
 	if goal == SurviveZone && p.Survive == SurviveRegion {
-		p.note("After this the loss of a region takes its rows away until it is back: writes to its slots fail, and counts that include them grow old.")
+		p.note("After this the loss of a region makes its rows unavailable until it is back: writes to its slots fail, and counts that include them become stale.")
 	}
 	return err
 }
 
-// target is the placement that is wanted: the one in force, one that was begun,
-// or a new one.
-func (p *planner) target() (number int64, begun bool) {
+// targetPlacement returns the number of the placement that matches the target: the current, a
+// pending or a new placement. begun is false for a new placement.
+func (p *planner) targetPlacement() (number int64, begun bool) {
 	if !p.want.MoveRows || p.want.Served == p.Placed {
 		return p.Placement, true
 	}
 	highest := p.Placement
-	for _, move := range p.Moves {
+	for _, move := range p.Pending {
 		if move.Homes == p.want.Served {
 			return move.Placement, true
 		}
@@ -136,16 +136,15 @@ func (p *planner) target() (number int64, begun bool) {
 	return highest + 1, false
 }
 
-// rows moves rows to where they are to be served, table by table. The numbers
-// of moves are never given twice, so a column that is there already computes
-// what this move wants.
-func (p *planner) rows() error {
+// planRowMoves moves rows to their serving regions, table by table. Placement numbers are never
+// reused, so an existing column with the target's number computes the right regions.
+func (p *planner) planRowMoves() error {
 	if !p.want.MoveRows {
 		return nil
 	}
-	number, begun := p.target()
-	text := planText{
-		blueprint: blueprint{dialect: p.Dialect.details().in(p.Schema), homes: p.want.Served, column: placementColumn(number)},
+	number, begun := p.targetPlacement()
+	text := planData{
+		ddlData:   ddlData{dialect: p.Dialect.details().in(p.Schema), homes: p.want.Served, column: placementColumn(number)},
 		Placement: number, InForce: p.Placement, Before: p.Epoch,
 	}
 	if !begun {
@@ -154,89 +153,89 @@ func (p *planner) rows() error {
 		}
 	}
 	for i, table := range p.Tables {
-		p.move(table, slotColumns()[i].slot, text.blueprint)
+		p.moveTable(table, slotColumns()[i].slot, text.ddlData)
 	}
 	if number == p.Placement {
 		return nil
 	}
-	p.raised = true
+	p.epochRaised = true
 	return p.render("placement", text)
 }
 
-// move makes the rows of one table lie by the blueprint's column.
-func (p *planner) move(table Table, slot string, to blueprint) {
+// moveTable adds the steps that partition one table by the region column to.column.
+func (p *planner) moveTable(table Table, slot string, to ddlData) {
 	name := p.Schema.Prefix() + identifier(table.Name)
 	if !slices.Contains(table.Columns, to.column) {
 		p.add(Step{
-			Purpose:  fmt.Sprintf("Where each row of %s is to lie.", table.Name),
+			Purpose:  fmt.Sprintf("Computes the new region of each row of %s.", table.Name),
 			SQL:      fmt.Sprintf("ALTER TABLE %s ADD COLUMN IF NOT EXISTS %s", name, to.regionColumn(slot)),
 			Rewrites: table.Name,
 		})
 	}
-	if table.By == to.column {
+	if table.RegionColumn == to.column {
 		return
 	}
 	p.add(Step{
-		Purpose: fmt.Sprintf("Opens %s to the change that follows, where the version locks tables.", table.Name),
+		Purpose: fmt.Sprintf("Unlocks the schema of %s for the next step, on versions that lock tables.", table.Name),
 		SQL:     fmt.Sprintf("ALTER TABLE %s SET (schema_locked = false)", name),
 	}, Step{
-		Purpose:  fmt.Sprintf("The rows of %s move.", table.Name),
+		Purpose:  fmt.Sprintf("Moves the rows of %s.", table.Name),
 		SQL:      fmt.Sprintf("ALTER TABLE %s SET LOCALITY REGIONAL BY ROW AS %s", name, to.column),
 		Rewrites: table.Name,
 	})
 }
 
-// epoch changes who serves, unless a step before does.
-func (p *planner) epoch() error {
-	if p.raised || p.want.Served == p.Served {
+// planEpoch adds the step that changes the serving regions, unless an earlier step changes
+// them.
+func (p *planner) planEpoch() error {
+	if p.epochRaised || p.want.Served == p.Served {
 		return nil
 	}
-	return p.render("epoch", planText{
-		blueprint: blueprint{dialect: p.Dialect.details().in(p.Schema), homes: p.want.Served},
+	return p.render("epoch", planData{
+		ddlData:   ddlData{dialect: p.Dialect.details().in(p.Schema), homes: p.want.Served},
 		Placement: p.Placement, InForce: p.Placement, Before: p.Epoch,
 	})
 }
 
-// columns drops what no placement uses any more, where nothing else is to do:
-// the columns of placements that were in force, and with MoveRows those of moves
-// that were given up.
-func (p *planner) columns() {
+// dropUnusedColumns drops the region columns of former placements, and with MoveRows also of
+// abandoned placements. It does nothing if the plan has other steps.
+func (p *planner) dropUnusedColumns() {
 	if len(p.plan.Steps) > 0 {
 		return
 	}
 	for _, table := range p.Tables {
 		for _, column := range table.Columns {
 			number := placementNumber(column)
-			if column == table.By || number == 0 || number == p.Placement || number > p.Placement && !p.want.MoveRows {
+			if column == table.RegionColumn || number == 0 || number == p.Placement || number > p.Placement && !p.want.MoveRows {
 				continue
 			}
 			p.add(Step{
-				Purpose: fmt.Sprintf("Where rows of %s lay by placement %d.", table.Name, number),
+				Purpose: fmt.Sprintf("Drops the region column of %s for placement %d.", table.Name, number),
 				SQL:     fmt.Sprintf("ALTER TABLE %s DROP COLUMN IF EXISTS %s", p.Schema.Prefix()+identifier(table.Name), column),
 			})
 		}
 	}
 }
 
-// advise says what an operator should know of the plan and of what it leaves.
+// advise adds notes for the operator about the plan's effects and the remaining work.
 func (p *planner) advise() {
-	if p.UnderWay != "" && p.plan.Shapes() {
-		p.note("Under way: %s. Steps that it makes needless may be listed all the same; apply waits for it first.", p.UnderWay)
+	if p.RunningChanges != "" && p.plan.HasDDL() {
+		p.note("Running schema changes: %s. They may make some listed steps unnecessary; apply waits for them first.", p.RunningChanges)
 	}
 	p.adviseServing()
-	if tables := p.rewritten(); len(tables) > 0 {
-		p.note("This rewrites %s: every row is read and written again, which takes hours where there are billions, up to three times their space meanwhile, and capacity that requests would have. Nodes go on to serve. Look at SHOW JOBS.", strings.Join(tables, ", "))
+	if tables := p.rewrittenTables(); len(tables) > 0 {
+		p.note("This rewrites %s: every row is read and written again. That takes hours for billions of rows, needs up to three times their space, and competes with requests. Nodes keep serving. See SHOW JOBS for progress.", strings.Join(tables, ", "))
 		p.note("When all nodes have read the new epoch, the same plan drops the old columns.")
 	}
 	if !p.want.MoveRows {
-		p.adviseApart()
+		p.adviseRemoteRows()
 	}
-	if number := p.unfinished(); number > 0 && !p.want.MoveRows {
-		p.note("Placement %d was begun and is not in force. --move-rows goes on with it, or gives it up where other regions are named.", number)
+	if number := p.unfinishedPlacement(); number > 0 && !p.want.MoveRows {
+		p.note("Placement %d was started but is not active. --move-rows resumes it, or abandons it if you name other regions.", number)
 	}
 	for _, region := range p.Regions {
 		if region != p.Primary && !slices.Contains(p.want.Served[:], region) && !slices.Contains(p.Placed[:], region) {
-			p.note("Region %s neither serves nor is home to a slot. What is left in it are copies: ALTER DATABASE %s DROP REGION %s takes it out.", region, identifier(p.Database), identifier(region))
+			p.note("Region %s neither serves nor is home to a slot. It holds only replicas: ALTER DATABASE %s DROP REGION %s removes it.", region, identifier(p.Database), identifier(region))
 		}
 	}
 }
@@ -245,8 +244,8 @@ func (p *planner) adviseServing() {
 	p.plan.Notes = append(p.plan.Notes, AdviseServing(p.Served, p.want.Served)...)
 }
 
-// rewritten lists the tables that the plan writes anew.
-func (p *planner) rewritten() []string {
+// rewrittenTables lists the tables that the plan rewrites.
+func (p *planner) rewrittenTables() []string {
 	var tables []string
 	for _, step := range p.plan.Steps {
 		if step.Rewrites != "" && !slices.Contains(tables, step.Rewrites) {
@@ -256,22 +255,23 @@ func (p *planner) rewritten() []string {
 	return tables
 }
 
-// adviseApart tells of slots that are served by a region where their rows do not
-// lie.
-func (p *planner) adviseApart() {
-	apart := 0
+// adviseRemoteRows adds a note if some slots are served outside the region that stores their
+// rows.
+func (p *planner) adviseRemoteRows() {
+	remote := 0
 	for slot, region := range p.want.Served {
 		if region != p.Placed[slot] {
-			apart++
+			remote++
 		}
 	}
-	if apart > 0 {
-		p.note("%d slots are served by a region other than that of their rows: each of their writes crosses regions, there and back, until --move-rows moves them.", apart)
+	if remote > 0 {
+		p.note("%d slots are served by a region that does not store their rows: each of their writes crosses regions until --move-rows moves the rows.", remote)
 	}
 }
 
-// unfinished is the latest move of which a table still has the column.
-func (p *planner) unfinished() (number int64) {
+// unfinishedPlacement returns the newest pending placement that has a column in some table, or
+// 0.
+func (p *planner) unfinishedPlacement() (number int64) {
 	for _, table := range p.Tables {
 		for _, column := range table.Columns {
 			if n := placementNumber(column); n > p.Placement {
@@ -282,23 +282,23 @@ func (p *planner) unfinished() (number int64) {
 	return number
 }
 
-// planText is what the files of migrations/topology are rendered with.
-type planText struct {
-	blueprint
-	// Placement is the one that is begun or comes into force after InForce.
+// planData is the data for the templates in migrations/topology.
+type planData struct {
+	ddlData
+	// Placement is the placement to start or activate. InForce is the current placement.
 	Placement, InForce int64
-	// Before is the epoch in force.
+	// Before is the current epoch.
 	Before int64
 }
 
-// Epoch is the one that comes into force.
-func (t planText) Epoch() int64 { return t.Before + 1 }
+// Epoch returns the new epoch.
+func (t planData) Epoch() int64 { return t.Before + 1 }
 
-// render adds the step of a file, which writes rows or finds that another plan
-// was first.
-func (p *planner) render(file string, text planText) error {
+// render adds the step from a file in migrations/topology. The step writes rows, unless another
+// plan was applied first.
+func (p *planner) render(file string, text planData) error {
 	step, err := render("migrations/topology/"+file+".sql", text)
-	step.rows = true
+	step.writesRows = true
 	p.add(step)
 	return err
 }

@@ -14,19 +14,19 @@ import (
 	"likewise/storage"
 )
 
-func TestPlansAreAsTheirGoldenFiles(t *testing.T) {
+func TestPlansMatchGoldenFiles(t *testing.T) {
 	t.Parallel()
 	for n, regions := range deployments() {
 		homes := homesOf(regions...)
 		layout := storage.Schema{Homes: homes}.Layout(storage.CockroachDB, "likewise")
 		layout.Cluster = append(layout.Cluster, "southamerica-east1", "us-west4")
-		more := storage.Spread(homes, append(slices.Clone(regions), "southamerica-east1"))
-		three := storage.Spread(homes, append(slices.Clone(regions), "southamerica-east1", "us-west4"))
+		more := storage.Rebalance(homes, append(slices.Clone(regions), "southamerica-east1"))
+		three := storage.Rebalance(homes, append(slices.Clone(regions), "southamerica-east1", "us-west4"))
 		other := homes
 		for slot := range 16 {
 			other[slot] = regions[len(regions)-1]
 		}
-		for name, want := range map[string]storage.Wanted{
+		for name, want := range map[string]storage.Target{
 			"add":      {Served: more},
 			"add.move": {Served: more, MoveRows: true},
 			"serve":    {Served: other},
@@ -36,7 +36,7 @@ func TestPlansAreAsTheirGoldenFiles(t *testing.T) {
 				requirePlan(t, layout, want, fmt.Sprintf("plan.%s.cockroach.%d.sql", name, n))
 			}
 		}
-		moving := storage.Wanted{Served: more, MoveRows: true}
+		moving := storage.Target{Served: more, MoveRows: true}
 		plan, err := layout.Plan(moving)
 		require.NoError(t, err)
 		c := newCluster(homes)
@@ -49,12 +49,12 @@ func TestPlansAreAsTheirGoldenFiles(t *testing.T) {
 		requirePlan(t, c.Layout, moving, fmt.Sprintf("plan.after.move.cockroach.%d.sql", n))
 	}
 	layout := storage.Schema{Homes: homesOf("eu", "us", "ap")}.Layout(storage.PostgreSQL, "likewise")
-	plan, err := layout.Plan(storage.Wanted{Served: storage.Spread(layout.Served, []string{"eu", "us"})})
+	plan, err := layout.Plan(storage.Target{Served: storage.Rebalance(layout.Served, []string{"eu", "us"})})
 	require.NoError(t, err)
 	requireGolden(t, "plan.serve.postgres.3.sql", scriptOf(plan))
 }
 
-func requirePlan(t *testing.T, layout storage.Layout, want storage.Wanted, golden string) {
+func requirePlan(t *testing.T, layout storage.Layout, want storage.Target, golden string) {
 	t.Helper()
 	plan, err := layout.Plan(want)
 	require.NoError(t, err)
@@ -69,10 +69,10 @@ func scriptOf(plan storage.Plan) string {
 	return text
 }
 
-func TestPlansForRegionsThatAreNot(t *testing.T) {
+func TestPlanRejectsUnknownRegions(t *testing.T) {
 	t.Parallel()
 	layout := storage.Schema{Homes: homesOf("eu", "us", "ap")}.Layout(storage.CockroachDB, "likewise")
-	_, err := layout.Plan(storage.Wanted{Served: homesOf("eu", "us", "mars")})
+	_, err := layout.Plan(storage.Target{Served: homesOf("eu", "us", "mars")})
 	var missing *storage.RegionsError
 	require.ErrorAs(t, err, &missing)
 	require.Equal(t, []string{"mars"}, missing.Missing)
@@ -80,30 +80,30 @@ func TestPlansForRegionsThatAreNot(t *testing.T) {
 	require.ErrorContains(t, err, "--locality=region=mars")
 
 	layout.Cluster = nil // nodes without --locality
-	_, err = layout.Plan(storage.Wanted{Served: homesOf("eu", "us", "mars")})
+	_, err = layout.Plan(storage.Target{Served: homesOf("eu", "us", "mars")})
 	require.ErrorContains(t, err, "lists no region at all")
 }
 
-func TestPlansThatCannotBe(t *testing.T) {
+func TestPlanRejectsInvalidTarget(t *testing.T) {
 	t.Parallel()
 	two := storage.Schema{Homes: homesOf("eu", "us")}.Layout(storage.CockroachDB, "likewise")
-	_, err := two.Plan(storage.Wanted{Served: two.Served, Survive: storage.SurviveRegion})
+	_, err := two.Plan(storage.Target{Served: two.Served, Survive: storage.SurviveRegion})
 	require.ErrorContains(t, err, "with 3 regions or more, and this one has 2")
-	_, err = two.Plan(storage.Wanted{})
+	_, err = two.Plan(storage.Target{})
 	require.ErrorContains(t, err, "every slot needs a region")
 	primary := storage.Schema{Homes: homesOf("eu", "us")}.Layout(storage.PostgreSQL, "likewise")
-	for _, want := range []storage.Wanted{{Served: primary.Served, MoveRows: true}, {Served: primary.Served, Survive: storage.SurviveZone}} {
+	for _, want := range []storage.Target{{Served: primary.Served, MoveRows: true}, {Served: primary.Served, Survive: storage.SurviveZone}} {
 		_, err = primary.Plan(want)
-		require.ErrorIs(t, err, storage.ErrOneWriter)
+		require.ErrorIs(t, err, storage.ErrSinglePrimary)
 	}
 }
 
-func TestAPlanForWhatIsHasNoSteps(t *testing.T) {
+func TestPlanForCurrentLayoutHasNoSteps(t *testing.T) {
 	t.Parallel()
 	for _, dialect := range []storage.Dialect{storage.PostgreSQL, storage.CockroachDB} {
 		for _, regions := range deployments() {
 			layout := storage.Schema{Homes: homesOf(regions...)}.Layout(dialect, "likewise")
-			plan, err := layout.Plan(storage.Wanted{Served: layout.Served, MoveRows: dialect == storage.CockroachDB})
+			plan, err := layout.Plan(storage.Target{Served: layout.Served, MoveRows: dialect == storage.CockroachDB})
 			require.NoError(t, err)
 			require.Empty(t, plan.Steps)
 			require.Empty(t, plan.Notes)
@@ -111,15 +111,15 @@ func TestAPlanForWhatIsHasNoSteps(t *testing.T) {
 	}
 }
 
-// Whoever stops after any step, or is followed by one who wants another thing,
-// makes a new plan that leads to what is wanted; each step can run twice; and at
-// every moment a row lies where the columns in force say that it does.
-func TestPlansGoOnFromWhereOthersStopped(t *testing.T) {
+// After a plan stops at any step, a new plan reaches its target, even if the target is
+// different. Each step can run twice. The region columns of the current placement always
+// match that placement.
+func TestPlanResumesAfterAnyStep(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		c := newCluster(drawHomes(t, "homes"))
 		for range rapid.IntRange(1, 5).Draw(t, "plans") {
-			want := storage.Wanted{Served: drawHomes(t, "served"), MoveRows: rapid.Bool().Draw(t, "move")}
+			want := storage.Target{Served: drawHomes(t, "served"), MoveRows: rapid.Bool().Draw(t, "move")}
 			plan, err := c.Plan(want)
 			require.NoError(t, err)
 			stop := rapid.IntRange(0, len(plan.Steps)).Draw(t, "stop")
@@ -131,8 +131,8 @@ func TestPlansGoOnFromWhereOthersStopped(t *testing.T) {
 				c.check(t)
 			}
 		}
-		last := storage.Wanted{Served: drawHomes(t, "last"), MoveRows: true}
-		for range 2 { // the second one drops old columns
+		last := storage.Target{Served: drawHomes(t, "last"), MoveRows: true}
+		for range 2 { // the second plan drops the old columns
 			plan, err := c.Plan(last)
 			require.NoError(t, err)
 			for _, step := range plan.Steps {
@@ -143,7 +143,7 @@ func TestPlansGoOnFromWhereOthersStopped(t *testing.T) {
 		require.Equal(t, last.Served, c.Served)
 		require.Equal(t, last.Served, c.Placed)
 		for _, table := range c.Tables {
-			require.Equal(t, []string{table.By}, table.Columns)
+			require.Equal(t, []string{table.RegionColumn}, table.Columns)
 		}
 		plan, err := c.Plan(last)
 		require.NoError(t, err)
@@ -159,7 +159,7 @@ func drawHomes(t *rapid.T, label string) (homes [storage.Slots]string) {
 // cluster runs the steps of plans as the database would.
 type cluster struct {
 	storage.Layout
-	// computed are the values of the columns of each table.
+	// computed holds the values of the region columns, by table and column.
 	computed map[string]map[string][storage.Slots]string
 }
 
@@ -167,13 +167,13 @@ func newCluster(homes [storage.Slots]string) *cluster {
 	c := &cluster{storage.Schema{Homes: homes}.Layout(storage.CockroachDB, "likewise"), map[string]map[string][storage.Slots]string{}}
 	c.Cluster = []string{"ap", "eu", "sa", "us"}
 	for _, table := range c.Tables {
-		c.computed[table.Name] = map[string][storage.Slots]string{table.By: homes}
+		c.computed[table.Name] = map[string][storage.Slots]string{table.RegionColumn: homes}
 	}
 	return c
 }
 
-// check wants the columns that statements name to be there, and to say what the
-// placement says: that of nodes that have heard of it.
+// check requires that each table has the region column of the current placement, with
+// matching values. Nodes that have loaded the placement use this column in their statements.
 func (c *cluster) check(t require.TestingT) {
 	column := "home_region"
 	if c.Placement > 1 {
@@ -181,20 +181,20 @@ func (c *cluster) check(t require.TestingT) {
 	}
 	for _, table := range c.Tables {
 		require.Equal(t, c.Placed, c.computed[table.Name][column], "%s by %s", table.Name, column)
-		require.Contains(t, c.computed[table.Name], table.By)
+		require.Contains(t, c.computed[table.Name], table.RegionColumn)
 		require.Contains(t, c.Regions, c.Placed[0])
 	}
 }
 
 var (
-	addRegion    = regexp.MustCompile(`^ALTER DATABASE "likewise" ADD REGION IF NOT EXISTS "([^"]+)"$`)
-	addColumn    = regexp.MustCompile(`(?s)^ALTER TABLE public\."(\w+)" ADD COLUMN IF NOT EXISTS (\w+) public\.crdb_internal_region NOT NULL AS \((.*)\) STORED$`)
-	setLocality  = regexp.MustCompile(`^ALTER TABLE public\."(\w+)" SET LOCALITY REGIONAL BY ROW AS (\w+)$`)
-	dropColumn   = regexp.MustCompile(`^ALTER TABLE public\."(\w+)" DROP COLUMN IF EXISTS (\w+)$`)
-	beginMove    = regexp.MustCompile(`(?s)^INSERT INTO public.moves .*SELECT (\d+), slot, (.*)\n  FROM generate_series`)
-	putInForce   = regexp.MustCompile(`(?s)^WITH moved .* WHERE placement = (\d+) AND \(SELECT max\(placement\) FROM public.placements\) = (\d+) AND \(SELECT max\(epoch\) FROM public.topology\) = (\d+)`)
-	raiseEpoch   = regexp.MustCompile(`(?s)^INSERT INTO public.topology .*SELECT (\d+), slot, (.*)\n  FROM generate_series.*= (\d+)\n`)
-	caseBranches = regexp.MustCompile(`(?:WHEN \w+ <= (\d+) THEN|ELSE) '([^']+)'`)
+	addRegion         = regexp.MustCompile(`^ALTER DATABASE "likewise" ADD REGION IF NOT EXISTS "([^"]+)"$`)
+	addColumn         = regexp.MustCompile(`(?s)^ALTER TABLE public\."(\w+)" ADD COLUMN IF NOT EXISTS (\w+) public\.crdb_internal_region NOT NULL AS \((.*)\) STORED$`)
+	setLocality       = regexp.MustCompile(`^ALTER TABLE public\."(\w+)" SET LOCALITY REGIONAL BY ROW AS (\w+)$`)
+	dropColumn        = regexp.MustCompile(`^ALTER TABLE public\."(\w+)" DROP COLUMN IF EXISTS (\w+)$`)
+	beginMove         = regexp.MustCompile(`(?s)^INSERT INTO public.moves .*SELECT (\d+), slot, (.*)\n  FROM generate_series`)
+	activatePlacement = regexp.MustCompile(`(?s)^WITH moved .* WHERE placement = (\d+) AND \(SELECT max\(placement\) FROM public.placements\) = (\d+) AND \(SELECT max\(epoch\) FROM public.topology\) = (\d+)`)
+	raiseEpoch        = regexp.MustCompile(`(?s)^INSERT INTO public.topology .*SELECT (\d+), slot, (.*)\n  FROM generate_series.*= (\d+)\n`)
+	caseBranches      = regexp.MustCompile(`(?:WHEN \w+ <= (\d+) THEN|ELSE) '([^']+)'`)
 )
 
 func (c *cluster) run(t require.TestingT, step storage.Step) {
@@ -214,18 +214,18 @@ func (c *cluster) run(t require.TestingT, step storage.Step) {
 	case setLocality.MatchString(sql):
 		m := setLocality.FindStringSubmatch(sql)
 		require.Contains(t, c.computed[m[1]], m[2])
-		c.table(m[1]).By = m[2]
+		c.table(m[1]).RegionColumn = m[2]
 	case dropColumn.MatchString(sql):
 		m := dropColumn.FindStringSubmatch(sql)
 		table := c.table(m[1])
-		require.NotEqual(t, table.By, m[2], "rows lie by it")
+		require.NotEqual(t, table.RegionColumn, m[2], "the dropped column is the table's region column")
 		delete(c.computed[m[1]], m[2])
 		table.Columns = slices.DeleteFunc(slices.Clone(table.Columns), func(column string) bool { return column == m[2] })
 	case beginMove.MatchString(sql):
 		c.begin(number(beginMove.FindStringSubmatch(sql)[1]), evaluate(beginMove.FindStringSubmatch(sql)[2]))
-	case putInForce.MatchString(sql):
-		m := putInForce.FindStringSubmatch(sql)
-		c.putInForce(number(m[1]), number(m[2]), number(m[3]))
+	case activatePlacement.MatchString(sql):
+		m := activatePlacement.FindStringSubmatch(sql)
+		c.activatePlacement(number(m[1]), number(m[2]), number(m[3]))
 	case raiseEpoch.MatchString(sql):
 		m := raiseEpoch.FindStringSubmatch(sql)
 		if c.Epoch == number(m[3]) {
@@ -237,20 +237,20 @@ func (c *cluster) run(t require.TestingT, step storage.Step) {
 }
 
 func (c *cluster) begin(placement int64, homes [storage.Slots]string) {
-	for _, move := range c.Moves {
+	for _, move := range c.Pending {
 		if move.Placement >= placement {
 			return
 		}
 	}
-	c.Moves = append(slices.Clone(c.Moves), storage.Move{Placement: placement, Homes: homes})
+	c.Pending = append(slices.Clone(c.Pending), storage.PendingPlacement{Placement: placement, Homes: homes})
 }
 
-func (c *cluster) putInForce(placement, inForce, epoch int64) {
-	if c.Placement != inForce || c.Epoch != epoch {
+func (c *cluster) activatePlacement(placement, current, epoch int64) {
+	if c.Placement != current || c.Epoch != epoch {
 		return
 	}
-	var later []storage.Move
-	for _, move := range c.Moves {
+	var later []storage.PendingPlacement
+	for _, move := range c.Pending {
 		if move.Placement == placement {
 			c.Placement, c.Placed = placement, move.Homes
 			c.Epoch, c.Served = epoch+1, move.Homes
@@ -259,7 +259,7 @@ func (c *cluster) putInForce(placement, inForce, epoch int64) {
 			later = append(later, move)
 		}
 	}
-	c.Moves = later
+	c.Pending = later
 }
 
 func (c *cluster) table(name string) *storage.Table {
@@ -284,16 +284,16 @@ func number(text string) int64 {
 	return n
 }
 
-func TestSpreadIsEvenAndChangesLittle(t *testing.T) {
+func TestRebalanceIsEvenAndMovesFewestSlots(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		served := drawHomes(t, "served")
 		regions := rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"eu", "us", "ap", "sa", "af"}), 1, 5, rapid.ID).Draw(t, "regions")
-		spread := storage.Spread(served, regions)
+		balanced := storage.Rebalance(served, regions)
 
 		has := map[string]int{}
 		moved := 0
-		for slot, region := range spread {
+		for slot, region := range balanced {
 			has[region]++
 			if region != served[slot] {
 				moved++
@@ -308,10 +308,10 @@ func TestSpreadIsEvenAndChangesLittle(t *testing.T) {
 		require.Equal(t, storage.Slots-most, moved, "no slot moves without need")
 		for _, region := range regions {
 			if lowest := slices.Index(served[:], region); lowest >= 0 {
-				require.Equal(t, region, spread[lowest], "the lowest slot stays")
+				require.Equal(t, region, balanced[lowest], "the lowest slot stays")
 			}
 		}
-		require.Equal(t, spread, storage.Spread(spread, regions), "once is enough")
+		require.Equal(t, balanced, storage.Rebalance(balanced, regions), "Rebalance is idempotent")
 	})
 }
 
@@ -324,7 +324,7 @@ func slotsOf(homes [storage.Slots]string, region string) (n int) {
 	return n
 }
 
-func TestJobsAreKnownByTheirDatabase(t *testing.T) {
+func TestSchemaChangeJobsAreMatchedByDatabase(t *testing.T) {
 	t.Parallel()
 	for description, ours := range map[string]bool{
 		"ALTER TABLE likes.public.slots ADD COLUMN x INT8":            true,

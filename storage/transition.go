@@ -1,15 +1,15 @@
 package storage
 
-// Delta is what a transition adds to the counts of its video.
+// Delta is the amount that a transition adds to the counts of its video.
 type Delta struct{ Likes, Dislikes int64 }
 
-// Transition is the only place that knows what a change of one reaction does to
-// the counts. It is zero exactly if nothing changes.
+// Transition returns the effect of one reaction change on the counts. No other code computes
+// this effect. The delta is zero if and only if the reaction is unchanged.
 func Transition(previous, desired Reaction) Delta {
 	return contribution(desired).minus(contribution(previous))
 }
 
-// contribution is what one reaction counts for: it is in at most one counter.
+// contribution returns the amount that one reaction adds to the counts. At most one counter gets it.
 func contribution(r Reaction) Delta {
 	switch r {
 	case Like:
@@ -29,6 +29,5 @@ func (d Delta) Times(n int64) Delta { return Delta{n * d.Likes, n * d.Dislikes} 
 
 func (d Delta) minus(e Delta) Delta { return Delta{d.Likes - e.Likes, d.Dislikes - e.Dislikes} }
 
-// subtracts reports whether d takes something away, so that its counter shard
-// must exist.
+// subtracts reports whether d lowers a count. The counter shard of such a delta must already exist.
 func (d Delta) subtracts() bool { return d.Likes < 0 || d.Dislikes < 0 }

@@ -14,7 +14,8 @@ import (
 
 func TestMain(m *testing.M) { storagetest.Main(m) }
 
-// slotOf is any pure function of the key: storage takes the slot from outside.
+// slotOf hashes a key to a slot. Any pure function works, because storage gets the slot from
+// its caller.
 func slotOf(video storage.VideoID, user storage.UserID) storage.Slot {
 	sum := 0
 	for _, b := range []byte(string(video) + "\x00" + string(user)) {
@@ -27,14 +28,15 @@ func set(video storage.VideoID, user storage.UserID, desired storage.Reaction) s
 	return storage.Set{Slot: slotOf(video, user), Video: video, User: user, Desired: desired}
 }
 
-// requireExact demands that the stored counts are those of the rows.
+// requireExact requires that the reaction rows, the counter shards and a count read all add
+// up to want.
 func requireExact(t *testing.T, s *storage.Store, video storage.VideoID, want storage.Tally) {
 	t.Helper()
 	recount, err := s.Recount(t.Context(), video)
 	require.NoError(t, err)
 	require.Equal(t, want, recount.Rows, "rows")
 	require.Equal(t, want, recount.Stored, "counter shards")
-	shown, err := s.CountShards(t.Context(), storage.Writer, video)
+	shown, err := s.CountShards(t.Context(), storage.Primary, video)
 	require.NoError(t, err)
 	var sum storage.Tally
 	for _, shard := range shown.Shards {
@@ -55,8 +57,8 @@ func tally(r storage.Reaction) storage.Tally {
 	}
 }
 
-// R1, R6, R7, R21, R25: each of the nine transitions, by a plain Set, under a
-// condition, and under a key.
+// R1, R6, R7, R21, R25: each of the nine transitions works as a plain write, with an
+// expected version, and with an idempotency key.
 func TestNineTransitions(t *testing.T) {
 	t.Parallel()
 	s := storagetest.Store(t)
@@ -125,7 +127,7 @@ func TestSetAndGetFollowTheModel(t *testing.T) {
 			if model[user] == nil {
 				model[user] = &register{keys: map[string]remembered{}}
 			}
-			step(ctx, t, s, model[user], video, user)
+			checkRandomWrite(ctx, t, s, model[user], video, user)
 		}
 		want := storage.Tally{}
 		for user, r := range model {
@@ -141,22 +143,22 @@ func TestSetAndGetFollowTheModel(t *testing.T) {
 	})
 }
 
-// step makes one drawn Set and checks its answer against the model.
-func step(ctx context.Context, t *rapid.T, s *storage.Store, r *register, video storage.VideoID, user storage.UserID) {
-	ask := set(video, user, storage.Reaction(rapid.IntRange(0, 2).Draw(t, "desired")))
-	ask.IdempotencyKey = rapid.SampledFrom([]string{"", "", "k1", "k2"}).Draw(t, "key")
+// checkRandomWrite sends one random write and checks its result against the model.
+func checkRandomWrite(ctx context.Context, t *rapid.T, s *storage.Store, r *register, video storage.VideoID, user storage.UserID) {
+	write := set(video, user, storage.Reaction(rapid.IntRange(0, 2).Draw(t, "desired")))
+	write.IdempotencyKey = rapid.SampledFrom([]string{"", "", "k1", "k2"}).Draw(t, "key")
 	switch rapid.IntRange(0, 4).Draw(t, "condition") {
 	case 0:
-		ask.ExpectedVersion = new(int64(0))
+		write.ExpectedVersion = new(int64(0))
 	case 1:
-		ask.ExpectedVersion = new(r.state.Version)
+		write.ExpectedVersion = new(r.state.Version)
 	case 2:
-		ask.ExpectedVersion = new(r.state.Version + 1)
+		write.ExpectedVersion = new(r.state.Version + 1)
 	}
-	got, err := s.Set(ctx, ask)
+	got, err := s.Set(ctx, write)
 
-	if old, ok := r.keys[ask.IdempotencyKey]; ok {
-		if old.desired == ask.Desired && equal(old.expected, ask.ExpectedVersion) {
+	if old, ok := r.keys[write.IdempotencyKey]; ok {
+		if old.desired == write.Desired && equal(old.expected, write.ExpectedVersion) {
 			require.NoError(t, err)
 			requireSameResult(t, old.result, got)
 		} else {
@@ -165,7 +167,7 @@ func step(ctx context.Context, t *rapid.T, s *storage.Store, r *register, video 
 		}
 		return
 	}
-	if e := ask.ExpectedVersion; e != nil && *e != r.state.Version && (*e != 0 || r.state.Reaction != storage.None) {
+	if e := write.ExpectedVersion; e != nil && *e != r.state.Version && (*e != 0 || r.state.Reaction != storage.None) {
 		var mismatch *storage.VersionMismatchError
 		require.ErrorAs(t, err, &mismatch)
 		require.Equal(t, r.state, mismatch.Current)
@@ -173,11 +175,11 @@ func step(ctx context.Context, t *rapid.T, s *storage.Store, r *register, video 
 	}
 	require.NoError(t, err)
 	require.Equal(t, r.state.Reaction, got.Previous)
-	require.Equal(t, r.state.Reaction != ask.Desired, got.Changed)
-	r.follow(t, ask, got)
+	require.Equal(t, r.state.Reaction != write.Desired, got.Changed)
+	r.follow(t, write, got)
 }
 
-func (r *register) follow(t *rapid.T, ask storage.Set, got storage.Result) {
+func (r *register) follow(t *rapid.T, write storage.Set, got storage.Result) {
 	switch {
 	case !got.Changed:
 		require.Equal(t, r.state.Version, got.Version)
@@ -187,8 +189,8 @@ func (r *register) follow(t *rapid.T, ask storage.Set, got storage.Result) {
 		require.Equal(t, r.state.Version+1, got.Version)
 	}
 	r.state = storage.State{Reaction: got.Reaction, Version: got.Version}
-	if ask.IdempotencyKey != "" {
-		r.keys[ask.IdempotencyKey] = remembered{ask.Desired, ask.ExpectedVersion, got}
+	if write.IdempotencyKey != "" {
+		r.keys[write.IdempotencyKey] = remembered{write.Desired, write.ExpectedVersion, got}
 	}
 }
 

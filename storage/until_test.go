@@ -5,21 +5,21 @@ import (
 	"time"
 )
 
-// soon is how long what must come may take: no load reaches it.
-const soon = 30 * time.Second
+// pollTimeout limits the wait for a condition. It is long enough for a heavily loaded machine.
+const pollTimeout = 30 * time.Second
 
-// until asks again and again until something is so. It asks in the test's own
-// goroutine, so that what it asks may end the test.
-func until(t *testing.T, so func() bool, format string, args ...any) {
+// until polls condition until it returns true. It calls condition in the test's goroutine,
+// so condition may fail the test.
+func until(t *testing.T, condition func() bool, format string, args ...any) {
 	t.Helper()
-	late := time.After(soon)
-	again := time.NewTicker(5 * time.Millisecond)
-	defer again.Stop()
-	for !so() {
+	timeout := time.After(pollTimeout)
+	ticker := time.NewTicker(5 * time.Millisecond)
+	defer ticker.Stop()
+	for !condition() {
 		select {
-		case <-again.C:
-		case <-late:
-			t.Fatalf("not within %s: "+format, append([]any{soon}, args...)...)
+		case <-ticker.C:
+		case <-timeout:
+			t.Fatalf("not within %s: "+format, append([]any{pollTimeout}, args...)...)
 		}
 	}
 }

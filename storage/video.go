@@ -13,37 +13,36 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// VideoChange is what SetVideoState led to.
+// VideoChange is the result of SetVideoState.
 type VideoChange struct {
 	Previous VideoState
 	State    VideoState
 	Changed  bool
-	// Generation goes up by one at every change of the video's state. 0: there
-	// never was one.
+	// Generation increases by one with every change of the video's state. It is 0 if the state
+	// has never changed.
 	Generation int64
-	// CommittedAt is the database's clock, read after the commit. Counts whose
-	// as-of is later know this state.
+	// CommittedAt is the database's clock, read after the commit. Counts with a later as-of
+	// reflect this state.
 	CommittedAt time.Time
 }
 
-// UnsettledError means that a video's state may or may not have been set, or
-// is set but not yet in force everywhere. Setting it again has one effect.
+// UnsettledError means that a video's state may or may not have been stored, or that
+// in-flight writes may still use the old state. A retry is safe.
 type UnsettledError struct{ Cause error }
 
 func (e *UnsettledError) Error() string { return fmt.Sprintf("video state is unsettled: %v", e.Cause) }
 func (e *UnsettledError) Unwrap() error { return e.Cause }
 
-// SetVideoState brings a video to a state. When it returns without an error, no
-// Set commits any more, at any node, that saw another state: the state is
-// committed first, and then every slot's head is taken once and released, so
-// that each transaction which had read the old state has ended.
+// SetVideoState changes the state of a video. After it succeeds, no node commits a write
+// that read an earlier state. It commits the state, then locks and releases every slot's
+// head, which waits for all transactions that read the old state.
 //
-// It is tried again until ctx ends, which then is an UnsettledError, or an
-// UnavailableError if the database was never reached. After a repeat inside,
-// Previous and Changed are those of the last attempt.
+// SetVideoState retries until ctx ends. It then returns an UnsettledError, or an
+// UnavailableError if it never reached the database. After a retry, Previous and Changed
+// describe the last attempt.
 func (s *Store) SetVideoState(ctx context.Context, video VideoID, state VideoState) (VideoChange, error) {
 	reached := false
-	change, err := persist(ctx, func() (VideoChange, error) {
+	change, err := retryIdempotent(ctx, func() (VideoChange, error) {
 		change, err := s.setVideoState(ctx, video, state)
 		reached = reached || !notReached(err)
 		return change, err
@@ -52,7 +51,7 @@ func (s *Store) SetVideoState(ctx context.Context, video VideoID, state VideoSta
 		return VideoChange{}, fmt.Errorf("set the state of %q: %w", video, &UnavailableError{RetryAfter: retryAfter, Cause: err})
 	}
 	if err == nil && guardVideoBarrier {
-		err = s.barrier(ctx)
+		err = s.waitForWriters(ctx)
 	}
 	if err != nil {
 		return VideoChange{}, fmt.Errorf("set the state of %q: %w", video, &UnsettledError{err})
@@ -76,7 +75,7 @@ func (s *Store) setVideoState(ctx context.Context, video VideoID, state VideoSta
 		change.CommittedAt, err = s.sql.dialect.scanClock(row)
 		return err
 	})
-	if err := s.sendAlone(ctx, batch); err != nil {
+	if err := s.sendTransaction(ctx, batch); err != nil {
 		return VideoChange{}, err
 	}
 	if change.Changed = change.Previous != state; change.Changed {
@@ -85,30 +84,31 @@ func (s *Store) setVideoState(ctx context.Context, video VideoID, state VideoSta
 	return change, nil
 }
 
-// barrier takes and releases the head of every slot.
-func (s *Store) barrier(ctx context.Context) error {
+// waitForWriters waits for all in-flight writes by locking and releasing every slot's head.
+func (s *Store) waitForWriters(ctx context.Context) error {
 	all := make([]int64, Slots)
 	for i := range all {
 		all[i] = int64(i)
 	}
-	passing, ctx := errgroup.WithContext(ctx)
-	passing.SetLimit(s.sql.dialect.barrierConns)
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(s.sql.dialect.barrierConns)
 	for slots := range slices.Chunk(all, s.sql.dialect.barrierSlots) {
-		passing.Go(func() error {
-			_, err := persist(ctx, func() (struct{}, error) { return struct{}{}, s.passHeads(ctx, slots) })
+		group.Go(func() error {
+			_, err := retryIdempotent(ctx, func() (struct{}, error) { return struct{}{}, s.lockAndReleaseHeads(ctx, slots) })
 			return err
 		})
 	}
-	if err := passing.Wait(); err != nil {
+	if err := group.Wait(); err != nil {
 		return fmt.Errorf("wait for writes in flight: %w", err)
 	}
 	return nil
 }
 
-// passHeads takes heads as a write does, and releases them. Where a lock can be
-// lost it writes them, so that nobody who had taken one before commits after it.
-func (s *Store) passHeads(ctx context.Context, slots []int64) error {
-	texts, by := s.sql.in(slots...)
+// lockAndReleaseHeads locks heads as a write does, and releases them. On a database that can
+// lose locks it also updates the heads, so that an earlier lock holder cannot commit
+// afterwards.
+func (s *Store) lockAndReleaseHeads(ctx context.Context, slots []int64) error {
+	texts, by := s.sql.forSlots(slots...)
 	locked := 0
 	batch := &pgx.Batch{}
 	batch.Queue(s.sql.dialect.begin)
@@ -117,32 +117,32 @@ func (s *Store) passHeads(ctx context.Context, slots []int64) error {
 		locked = int(tag.RowsAffected())
 		return err
 	})
-	if s.sql.dialect.locksCanGo {
+	if s.sql.dialect.mayLoseLocks {
 		batch.Queue(texts[touchHeads], slots)
 	}
 	batch.Queue(commitSQL).Exec(expectCommit(func() {}))
-	err := s.sendAlone(ctx, batch)
+	err := s.sendTransaction(ctx, batch)
 	if err == nil && locked != len(slots) {
 		err = ErrStaleMap
 	}
-	if misplaced(err) && s.sql.unplace(by) {
-		return &misplacedError{err}
+	if isStalePlacement(err) && s.sql.invalidate(by) {
+		return &stalePlacementError{err}
 	}
 	return err
 }
 
-// misplacedError means that rows did not lie where a placement said. A repeat
-// does not ask it. It has no Unwrap, on purpose: its cause, a stale map or an
-// undefined column, would be classified as an end, and a repeat is not one.
-type misplacedError struct{ cause error }
+// stalePlacementError means that rows were not in the regions that the placement named. The
+// retry does not use that placement. The type has no Unwrap on purpose: its cause, a stale
+// map or an undefined column, would be classified as permanent and prevent the retry.
+type stalePlacementError struct{ cause error }
 
-func (e *misplacedError) Error() string { return e.cause.Error() }
+func (e *stalePlacementError) Error() string { return e.cause.Error() }
 
-// sendAlone runs a whole transaction in one flush on a connection that writes.
-func (s *Store) sendAlone(ctx context.Context, batch *pgx.Batch) error {
+// sendTransaction runs a whole transaction in one round trip on an admin connection.
+func (s *Store) sendTransaction(ctx context.Context, batch *pgx.Batch) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, attemptTimeout, errAttemptTimeout)
 	defer cancel()
-	conn, err := s.inTurn(ctx)
+	conn, err := s.acquireAdmin(ctx)
 	if err != nil {
 		return &notReachedError{err}
 	}
@@ -151,20 +151,20 @@ func (s *Store) sendAlone(ctx context.Context, batch *pgx.Batch) error {
 	return send(ctx, conn, batch)
 }
 
-// inTurn takes a connection when it is its turn. A barrier wants many at once:
-// if all logged in together, on a busy machine none would be let in within its
-// time, and all would come again.
-func (s *Store) inTurn(ctx context.Context) (*pgxpool.Conn, error) {
+// acquireAdmin acquires an admin connection, for at most adminLogins callers at a time.
+// waitForWriters needs many connections. On a busy server, that many concurrent logins would
+// all time out and then all be retried.
+func (s *Store) acquireAdmin(ctx context.Context) (*pgxpool.Conn, error) {
 	select {
-	case s.turns <- struct{}{}:
-		defer func() { <-s.turns }()
+	case s.adminLogins <- struct{}{}:
+		defer func() { <-s.adminLogins }()
 		return acquire(ctx, s.admin)
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
 }
 
-// notReachedError means that there was no connection to send anything on.
+// notReachedError means that no connection was available, so nothing was sent.
 type notReachedError struct{ cause error }
 
 func (e *notReachedError) Error() string { return e.cause.Error() }
@@ -175,15 +175,15 @@ func notReached(err error) bool {
 	return is
 }
 
-// persist repeats what is harmless to repeat, until ctx ends or an error says
-// that no repeat will help.
-func persist[T any](ctx context.Context, do func() (T, error)) (T, error) {
+// retryIdempotent retries an idempotent operation with backoff until it succeeds, fails
+// permanently, or ctx ends.
+func retryIdempotent[T any](ctx context.Context, do func() (T, error)) (T, error) {
 	wait := backoff.NewExponentialBackOff()
 	wait.InitialInterval, wait.MaxInterval = backoffBase, backoffMax
 	return backoff.Retry(ctx, func() (T, error) {
 		done, err := do()
-		hopeless := !notReached(err) && classify(err, commitSent) == broken
-		if err != nil && ctx.Err() == nil && hopeless {
+		permanent := !notReached(err) && classify(err, commitSent) == broken
+		if err != nil && ctx.Err() == nil && permanent {
 			return done, backoff.Permanent(err)
 		}
 		return done, err

@@ -21,7 +21,7 @@ func videoStates() []storage.VideoState {
 	return []storage.VideoState{storage.VideoActive, storage.VideoDisabled, storage.VideoDeleted}
 }
 
-// setState sets a video's state and returns what that led to.
+// setState sets a video's state and returns the resulting change.
 func setState(t *testing.T, s *storage.Store, video storage.VideoID, state storage.VideoState) storage.VideoChange {
 	t.Helper()
 	change, err := s.SetVideoState(t.Context(), video, state)
@@ -29,8 +29,8 @@ func setState(t *testing.T, s *storage.Store, video storage.VideoID, state stora
 	return change
 }
 
-// R13: each state from each, and again.
-func TestEveryVideoStateFromEvery(t *testing.T) {
+// R13: a video can change from any state to any state, and repeating the call changes nothing.
+func TestSetVideoStateForEveryPair(t *testing.T) {
 	t.Parallel()
 	s := storagetest.Store(t)
 	for _, previous := range videoStates() {
@@ -39,7 +39,7 @@ func TestEveryVideoStateFromEvery(t *testing.T) {
 				t.Parallel()
 				video := storage.VideoID(fmt.Sprintf("video-%d-%d", previous, desired))
 				first := setState(t, s, video, previous)
-				require.Equal(t, storage.VideoActive, first.Previous, "all begin so")
+				require.Equal(t, storage.VideoActive, first.Previous, "every video starts active")
 
 				generation := first.Generation
 				if previous != desired {
@@ -55,18 +55,18 @@ func TestEveryVideoStateFromEvery(t *testing.T) {
 	}
 }
 
-// requireVideoState demands that every call goes by the state.
+// requireVideoState requires that all reads and writes treat the video as being in state want.
 func requireVideoState(t *testing.T, s *storage.Store, video storage.VideoID, want storage.VideoState) {
 	t.Helper()
-	counts, err := s.CountShards(t.Context(), storage.Writer, video)
+	single, err := s.CountShards(t.Context(), storage.Primary, video)
 	require.NoError(t, err)
-	require.Equal(t, want, counts.Video)
-	many, err := s.CountShardsOf(t.Context(), storage.Writer, []storage.VideoID{video})
+	require.Equal(t, want, single.Video)
+	many, err := s.CountShardsOf(t.Context(), storage.Primary, []storage.VideoID{video})
 	require.NoError(t, err)
 	require.Equal(t, want, many[0].Video)
-	readings, err := s.GetMany(t.Context(), "ann", []storage.Place{{Slot: slotOf(video, "ann"), Video: video}})
+	reactions, err := s.GetMany(t.Context(), "ann", []storage.Key{{Slot: slotOf(video, "ann"), Video: video}})
 	require.NoError(t, err)
-	require.Equal(t, want, readings[0].Video)
+	require.Equal(t, want, reactions[0].Video)
 
 	_, err = s.Get(t.Context(), slotOf(video, "ann"), video, "ann")
 	var deleted *storage.VideoDeletedError
@@ -85,7 +85,7 @@ func requireVideoState(t *testing.T, s *storage.Store, video storage.VideoID, wa
 	require.Equal(t, want, refused.State)
 }
 
-func TestAnUnknownVideoThatStaysActiveLeavesNoRow(t *testing.T) {
+func TestActivatingUnknownVideoWritesNoRow(t *testing.T) {
 	t.Parallel()
 	url := storagetest.URL(t)
 	s := storagetest.Open(t, url)
@@ -93,14 +93,14 @@ func TestAnUnknownVideoThatStaysActiveLeavesNoRow(t *testing.T) {
 	require.Zero(t, count(t, url, "SELECT count(*) FROM videos"))
 }
 
-// count returns the number that a query finds.
+// count runs a query that returns one number.
 func count(t *testing.T, url, query string) (n int64) {
 	t.Helper()
 	require.NoError(t, storagetest.Conn(t, url).QueryRow(t.Context(), query).Scan(&n))
 	return n
 }
 
-func TestARestoredVideoHasItsReactionsAndCounts(t *testing.T) {
+func TestRestoredVideoKeepsReactionsAndCounts(t *testing.T) {
 	t.Parallel()
 	s := storagetest.Store(t)
 	liked, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
@@ -120,23 +120,23 @@ func TestARestoredVideoHasItsReactionsAndCounts(t *testing.T) {
 	require.Equal(t, liked.Version+1, again.Version)
 }
 
-// A key that was used while the video was active is replayed afterwards: what
-// happened, happened.
-func TestAReplayOutlivesTheVideosState(t *testing.T) {
+// A retry with an idempotency key returns the original result, even if the video was
+// disabled in between.
+func TestIdempotentReplayAfterVideoIsDisabled(t *testing.T) {
 	t.Parallel()
 	s := storagetest.Store(t)
-	ask := set("cat", "ann", storage.Like)
-	ask.IdempotencyKey = "once"
-	first, err := s.Set(t.Context(), ask)
+	write := set("cat", "ann", storage.Like)
+	write.IdempotencyKey = "once"
+	first, err := s.Set(t.Context(), write)
 	require.NoError(t, err)
 	setState(t, s, "cat", storage.VideoDisabled)
-	again, err := s.Set(t.Context(), ask)
+	again, err := s.Set(t.Context(), write)
 	require.NoError(t, err)
 	requireSameResult(t, first, again)
 }
 
-// Whoever comes at once, each change of state is one generation.
-func TestAdministratorsAtOnce(t *testing.T) {
+// Each state change increments the generation exactly once, even with concurrent callers.
+func TestConcurrentSetVideoStateCountsGenerations(t *testing.T) {
 	t.Parallel()
 	url := storagetest.URL(t)
 	var wg sync.WaitGroup
@@ -162,8 +162,8 @@ func TestAdministratorsAtOnce(t *testing.T) {
 	require.Equal(t, changed.Load(), count(t, url, "SELECT coalesce(max(generation), 0) FROM videos"))
 }
 
-// through returns the URL of a proxy before a database.
-func through(t *testing.T, url string) (*pgproxy.Proxy, string) {
+// startProxy starts a proxy in front of a database. It returns the proxy and its URL.
+func startProxy(t *testing.T, url string) (*pgproxy.Proxy, string) {
 	t.Helper()
 	proxy, err := pgproxy.New(t.Context(), target(t, url))
 	require.NoError(t, err)
@@ -173,13 +173,13 @@ func through(t *testing.T, url string) (*pgproxy.Proxy, string) {
 	return proxy, proxied
 }
 
-// barrier disables a video while three nodes write it, and while the flush of a
-// fourth, which has read that the video is active, is held by a fault. It
-// reports changes that were committed after SetVideoState had returned.
-func barrier(fault pgproxy.Fault) dialectScenario {
+// disableDuringWrites disables a video while three nodes write to it. A fault delays the
+// transaction of a fourth node, which has already read the video as active. The scenario
+// reports changes that committed after SetVideoState returned.
+func disableDuringWrites(fault pgproxy.Fault) dialectScenario {
 	return func(t *testing.T, db database) []string {
-		proxy, proxied := through(t, db.url)
-		slow := open(t, proxied, oneWorker, patient)
+		proxy, proxied := startProxy(t, db.url)
+		slow := open(t, proxied, oneWorker, longTimeout)
 		nodes := []*storage.Store{open(t, db.url), open(t, db.url), open(t, db.url)}
 		_, err := slow.Set(t.Context(), set("cat", "ann", storage.Like))
 		require.NoError(t, err)
@@ -190,15 +190,15 @@ func barrier(fault pgproxy.Fault) dialectScenario {
 			wg.Go(func() {
 				for i := 0; !disabled.Load(); i++ {
 					user := storage.UserID(fmt.Sprintf("user-%d-%d", caller, i))
-					_, _ = nodes[i%len(nodes)].Set(t.Context(), set("cat", user, storage.Like)) // refused in the end
+					_, _ = nodes[i%len(nodes)].Set(t.Context(), set("cat", user, storage.Like)) // fails once the video is disabled
 				}
 			})
 		}
 		written := "SELECT count(*) FROM changes WHERE video_id = 'cat'"
-		until(t, func() bool { return count(t, db.direct, written) > 1 }, "they write")
+		until(t, func() bool { return count(t, db.direct, written) > 1 }, "the nodes are writing")
 		armed := proxy.Arm(fault)
 		wg.Go(func() { _, _ = slow.Set(t.Context(), set("cat", "ann", storage.Dislike)) })
-		tookHold(t, armed)
+		awaitFault(t, armed)
 
 		change, err := nodes[0].SetVideoState(t.Context(), "cat", storage.VideoDisabled)
 		before := count(t, db.direct, written)
@@ -212,40 +212,41 @@ func barrier(fault pgproxy.Fault) dialectScenario {
 			f.add("%d changes were committed after the video was disabled", after-before)
 		}
 		if before < 2 {
-			f.add("nobody wrote")
+			f.add("no concurrent write committed")
 		}
 		return append(f.found, anomalies(t, db.direct)...)
 	}
 }
 
-// Nobody who saw the video active commits after it was disabled: held between
-// two round trips, in the middle of the last, or gone for good.
-func TestNothingCommitsBehindTheBarrier(t *testing.T) {
+// A transaction that read the video as active must not commit after SetVideoState has
+// disabled the video. The faults delay the transaction between its round trips, delay its
+// COMMIT, or drop all its traffic.
+func TestNoWriteCommitsAfterVideoIsDisabled(t *testing.T) {
 	t.Parallel()
 	for _, fault := range []pgproxy.Fault{
 		pgproxy.HoldFlush().HealAfter(700 * time.Millisecond),
 		pgproxy.HoldCommit().HealAfter(700 * time.Millisecond),
-		pgproxy.HoldFlush().HealAfter(2500 * time.Millisecond), // the database has given up on it before
+		pgproxy.HoldFlush().HealAfter(2500 * time.Millisecond), // the database aborts the transaction before the fault heals
 		pgproxy.BlackHoleInTransaction().HealAfter(4 * time.Second),
 	} {
 		t.Run(fault.Name+" "+fault.After.String(), func(t *testing.T) {
 			t.Parallel()
-			require.Empty(t, barrier(fault).postgres(t))
+			require.Empty(t, disableDuringWrites(fault).postgres(t))
 		})
 	}
 }
 
-// A node that was stopped while it holds heads holds up the barrier until the
-// database ends its transaction.
-func TestTheBarrierEndsWithoutAStoppedNode(t *testing.T) {
+// A stopped node that holds head locks blocks SetVideoState only until the database aborts
+// the node's transaction.
+func TestSetVideoStateCompletesDespiteStoppedNode(t *testing.T) {
 	t.Parallel()
 	url := storagetest.URL(t)
-	proxy, proxied := through(t, url)
+	proxy, proxied := startProxy(t, url)
 	stopped := storagetest.Open(t, proxied, oneWorker)
 	armed := proxy.Arm(pgproxy.BlackHoleInTransaction())
 	var wg sync.WaitGroup
 	wg.Go(func() { _, _ = stopped.Set(t.Context(), set("cat", "ann", storage.Like)) })
-	tookHold(t, armed)
+	awaitFault(t, armed)
 
 	other := storagetest.Open(t, url)
 	require.True(t, setState(t, other, "cat", storage.VideoDisabled).Changed, "idle_in_transaction_session_timeout is 2 s")
@@ -254,7 +255,7 @@ func TestTheBarrierEndsWithoutAStoppedNode(t *testing.T) {
 	require.Zero(t, count(t, url, "SELECT count(*) FROM changes"))
 }
 
-func TestAVideoStateThatIsNotInForceIsUnsettled(t *testing.T) {
+func TestSetVideoStateCancelledAfterCommitIsUnsettled(t *testing.T) {
 	t.Parallel()
 	url := storagetest.URL(t)
 	s := storagetest.Open(t, url)
@@ -266,8 +267,8 @@ func TestAVideoStateThatIsNotInForceIsUnsettled(t *testing.T) {
 		_, err := s.SetVideoState(ctx, "cat", storage.VideoDisabled)
 		ended <- err
 	}()
-	until(t, func() bool { return count(t, url, "SELECT count(*) FROM videos WHERE state = 2") == 1 }, "it is disabled")
-	require.Empty(t, ended, "it waits for the head")
+	until(t, func() bool { return count(t, url, "SELECT count(*) FROM videos WHERE state = 2") == 1 }, "the video is disabled")
+	require.Empty(t, ended, "SetVideoState waits for the head lock")
 	cancel()
 	err := <-ended
 	var unsettled *storage.UnsettledError
@@ -276,13 +277,13 @@ func TestAVideoStateThatIsNotInForceIsUnsettled(t *testing.T) {
 	release()
 
 	requireChange(t, storage.VideoChange{Previous: storage.VideoDisabled, State: storage.VideoDisabled, Generation: 1},
-		setState(t, s, "cat", storage.VideoDisabled), "it was committed, and the repeat brings it into force")
+		setState(t, s, "cat", storage.VideoDisabled), "the first call committed the state, and the retry waits for writers")
 }
 
-func TestAVideoStateWithoutADatabaseIsDefinite(t *testing.T) {
+func TestSetVideoStateWithoutDatabaseIsUnavailable(t *testing.T) {
 	t.Parallel()
 	url := storagetest.URL(t)
-	proxy, proxied := through(t, url)
+	proxy, proxied := startProxy(t, url)
 	s := storagetest.Open(t, proxied)
 	proxy.Arm(pgproxy.Refuse())
 	proxy.ResetAll()
@@ -292,24 +293,24 @@ func TestAVideoStateWithoutADatabaseIsDefinite(t *testing.T) {
 		_, err := s.SetVideoState(ctx, "cat", storage.VideoDisabled)
 		return err
 	}
-	require.Error(t, set(), "it meets the connections that broke, which might have carried it")
+	require.Error(t, set(), "the first call uses broken connections, so its outcome may be unknown")
 	var unavailable *storage.UnavailableError
 	require.ErrorAs(t, set(), &unavailable, "nothing was sent")
 	require.Zero(t, count(t, url, "SELECT count(*) FROM videos"))
 }
 
-func TestAVideoStateWithoutItsSlotsIsAnError(t *testing.T) {
+func TestSetVideoStateFailsOnMissingSlot(t *testing.T) {
 	t.Parallel()
 	url := storagetest.URL(t)
 	s := storagetest.Open(t, url)
 	_, err := storagetest.Conn(t, url).Exec(t.Context(), "DELETE FROM slots WHERE slot = 99")
 	require.NoError(t, err)
 	_, err = s.SetVideoState(t.Context(), "cat", storage.VideoDisabled)
-	require.ErrorIs(t, err, storage.ErrStaleMap, "at once, although the context has time")
+	require.ErrorIs(t, err, storage.ErrStaleMap, "the call fails without waiting for a deadline")
 }
 
-// Lost commits, and lost answers to them, of the state and of the barrier.
-func TestAVideoStateOutlivesLostCommits(t *testing.T) {
+// The faults drop a COMMIT or its reply, either in the state change or in the wait for writers.
+func TestSetVideoStateRetriesLostCommits(t *testing.T) {
 	t.Parallel()
 	for _, fault := range []pgproxy.Fault{
 		pgproxy.DropCommitBefore(),
@@ -321,19 +322,19 @@ func TestAVideoStateOutlivesLostCommits(t *testing.T) {
 		t.Run(fmt.Sprintf("%s, commit %d, %s", fault.Name, max(fault.Nth, 1), fault.After), func(t *testing.T) {
 			t.Parallel()
 			url := storagetest.URL(t)
-			proxy, proxied := through(t, url)
+			proxy, proxied := startProxy(t, url)
 			s := storagetest.Open(t, proxied)
 			armed := proxy.Arm(fault)
 			change := setState(t, s, "cat", storage.VideoDisabled)
-			tookHold(t, armed)
+			awaitFault(t, armed)
 			require.Equal(t, storage.VideoDisabled, change.State)
-			require.EqualValues(t, 1, change.Generation, "once, however often it was tried")
+			require.EqualValues(t, 1, change.Generation, "retries must not increment the generation again")
 			requireVideoState(t, s, "cat", storage.VideoDisabled)
 		})
 	}
 }
 
-// requireChange compares but for the time of the commit, which must be there.
+// requireChange compares two changes except for CommittedAt, which must be set in have.
 func requireChange(t *testing.T, want, have storage.VideoChange, message ...any) {
 	t.Helper()
 	require.False(t, have.CommittedAt.IsZero())
@@ -341,7 +342,8 @@ func requireChange(t *testing.T, want, have storage.VideoChange, message ...any)
 	require.Equal(t, want, have, message...)
 }
 
-// lateCleanup removes a like that came after a restore, with the generation of the deletion before it.
+// lateCleanup tries to remove a like that was written after a restore. It passes the
+// generation of the deletion before that restore.
 func lateCleanup(t *testing.T) error {
 	t.Helper()
 	s := storagetest.Store(t)

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// rest waits for a time of chance from least up to most, so that those who
-// started together part, or until ctx ends.
-func rest(ctx context.Context, least, most time.Duration) {
+// sleepJitter sleeps for a random time between least and most, or until ctx ends. The jitter
+// desynchronizes callers that started together.
+func sleepJitter(ctx context.Context, least, most time.Duration) {
 	timer := time.NewTimer(least + rand.N(max(most-least, 1))) //nolint:gosec // jitter
 	defer timer.Stop()
 	select {

@@ -7,50 +7,50 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// warmReads is how many connections for strong reads Warm opens.
-const warmReads = 2
+// prewarmReads is the number of connections for strong reads that Prewarm opens.
+const prewarmReads = 2
 
-// Warm opens the connections that the first calls would wait for, and has their
-// statements prepared: with a database that is far that takes a second, in which
-// another node would give this one up. It writes nothing. It needs Run.
-func (s *Store) Warm(ctx context.Context) error {
-	// No reaction has this name.
-	const nobody, nothing = UserID(""), VideoID("")
-	if err := s.warmWriters(ctx); err != nil {
+// Prewarm opens connections and prepares statements before the first calls need them. With a
+// distant database this takes a second, long enough for a forwarding node to give up on this
+// node. Prewarm writes nothing. Run must be running.
+func (s *Store) Prewarm(ctx context.Context) error {
+	// No reaction has empty ids.
+	const noUser, noVideo = UserID(""), VideoID("")
+	if err := s.prewarmWriters(ctx); err != nil {
 		return err
 	}
-	warming, ctx := errgroup.WithContext(ctx)
+	group, ctx := errgroup.WithContext(ctx)
 	for worker := range s.committer.cfg.Workers {
-		warming.Go(func() error {
-			_, err := s.Set(ctx, Set{Slot: Slot(worker), Video: nothing, User: nobody, Desired: None})
+		group.Go(func() error {
+			_, err := s.Set(ctx, Set{Slot: Slot(worker), Video: noVideo, User: noUser, Desired: None})
 			return err
 		})
 	}
-	for range warmReads {
-		warming.Go(func() error {
-			_, err := s.Get(ctx, 0, nothing, nobody)
+	for range prewarmReads {
+		group.Go(func() error {
+			_, err := s.Get(ctx, 0, noVideo, noUser)
 			return err
 		})
 	}
-	warming.Go(func() error {
-		_, err := s.CountShards(ctx, Writer, nothing)
+	group.Go(func() error {
+		_, err := s.CountShards(ctx, Primary, noVideo)
 		return err
 	})
-	return warming.Wait()
+	return group.Wait()
 }
 
-// warmWriters opens a connection for each worker and one for the first crowd, all at
-// once, or the second worker would get that of the first.
-func (s *Store) warmWriters(ctx context.Context) error {
-	opening, ctx := errgroup.WithContext(ctx)
+// prewarmWriters opens one connection per worker, and one more for the first burst. It holds
+// them all at once, because the pool would otherwise reuse the first connection.
+func (s *Store) prewarmWriters(ctx context.Context) error {
+	group, ctx := errgroup.WithContext(ctx)
 	conns := make([]*pgxpool.Conn, s.committer.cfg.Workers+1)
 	for i := range conns {
-		opening.Go(func() (err error) {
+		group.Go(func() (err error) {
 			conns[i], err = acquire(ctx, s.writes)
 			return err
 		})
 	}
-	err := opening.Wait()
+	err := group.Wait()
 	for _, conn := range conns {
 		if conn != nil {
 			conn.Release()

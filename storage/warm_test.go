@@ -9,13 +9,13 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// R44: a node that starts is warm before it is called, and has written nothing.
-func TestWarmingUpOpensTheConnectionsOfTheFirstCalls(t *testing.T) {
+// R44: a starting node opens its connections before the first request, and writes no rows.
+func TestPrewarmOpensConnectionsWithoutWriting(t *testing.T) {
 	t.Parallel()
-	storagetest.NeedsPostgreSQL(t, "it sees in pg_stat_activity who has logged in")
+	storagetest.NeedsPostgreSQL(t, "it counts sessions in pg_stat_activity")
 	url := storagetest.URL(t)
 	s := storagetest.Open(t, url, func(c *storage.Config) { c.Committer.Workers = 3 })
-	require.NoError(t, s.Warm(t.Context()))
+	require.NoError(t, s.Prewarm(t.Context()))
 	const loggedIn = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = "
 	require.GreaterOrEqual(t, count(t, url, loggedIn+"'likewise-write'"), int64(3), "one for each worker")
 	require.Positive(t, count(t, url, loggedIn+"'likewise-read'"))

@@ -13,39 +13,38 @@ import (
 	"likewise/storage/primary"
 )
 
-// A database may answer COMMIT with success and say by a mere warning that it is
-// none: PostgreSQL does so where a time-out or an operator ended the wait for its
-// standbys. The transaction is committed, and a standby that takes over may not
-// have it. So nobody is told of a success that came with a warning: the outcome is
-// unknown, and the look-up, whose own COMMIT waits for all that was before it,
-// finds out.
+// PostgreSQL answers COMMIT with success and a warning if a timeout or an operator ends
+// its wait for standbys. The transaction is then committed locally, but a failover may
+// lose it. A success with a warning therefore counts as an unknown outcome. The outcome
+// lookup resolves it, because the lookup's own COMMIT waits until the standbys have all
+// earlier commits.
 
-// warnedError means that a warning came with an answer.
-type warnedError struct{ text string }
+// warningError means that the database sent a warning with its response.
+type warningError struct{ text string }
 
-func (e *warnedError) Error() string { return "the database warned: " + e.text }
+func (e *warningError) Error() string { return "the database warned: " + e.text }
 
-// warned is where a connection keeps the last warning that came.
-const warned = "likewise.warned"
+// warningKey is the CustomData key for a connection's last warning.
+const warningKey = "likewise.warned"
 
-// noteWarning is a connection's OnNotice.
-func noteWarning(conn *pgconn.PgConn, notice *pgconn.Notice) {
+// recordWarning is a connection's OnNotice callback.
+func recordWarning(conn *pgconn.PgConn, notice *pgconn.Notice) {
 	if notice.SeverityUnlocalized == "WARNING" && guardWarnings {
-		conn.CustomData()[warned] = &warnedError{fmt.Sprintf("%s (SQLSTATE %s)", oneLine(notice.Message), notice.Code)}
+		conn.CustomData()[warningKey] = &warningError{fmt.Sprintf("%s (SQLSTATE %s)", oneLine(notice.Message), notice.Code)}
 	}
 }
 
 // send sends a batch that ends a transaction, and fails if a warning came back.
 func send(ctx context.Context, conn *pgxpool.Conn, batch *pgx.Batch) error {
-	kept := conn.Conn().PgConn().CustomData()
-	delete(kept, warned)
+	data := conn.Conn().PgConn().CustomData()
+	delete(data, warningKey)
 	if err := pooler.SendBatch(ctx, conn.Conn(), batch); err != nil {
 		if readOnly(err) || errors.Is(err, primary.ErrReplaced) {
 			_ = conn.Conn().Close(ctx) // a new connection tries the other hosts
 		}
 		return err
 	}
-	if warning, ok := kept[warned].(*warnedError); ok {
+	if warning, ok := data[warningKey].(*warningError); ok {
 		return warning
 	}
 	return nil

@@ -16,210 +16,206 @@ import (
 )
 
 const (
-	// dialTimeout bounds making a TCP connection to one host. What hides behind it
-	// is one round trip; whoever waits longer than that waits for a host that is
-	// gone, or for the second try of a packet that was lost, and had better try anew.
+	// dialTimeout bounds the TCP handshake with one host, which takes one round trip. A longer
+	// wait means that the host is down or a packet was lost, so dialing again is better.
 	dialTimeout = time.Second
-	// probeIdleAfter is when a connection without traffic is first asked for a sign
-	// of life.
-	probeIdleAfter = 3 * time.Second
-	// farewell bounds how long the end of a connection may take that is of no use.
-	farewell = 500 * time.Millisecond
+	// keepAliveIdle is how long a connection is idle before the first TCP keep-alive probe.
+	keepAliveIdle = 3 * time.Second
+	// closeTimeout bounds the cleanup of a connection that has timed out.
+	closeTimeout = 500 * time.Millisecond
 )
 
-// wiring makes the network connections of one database connection.
+// netDialer opens the network connections of one database connection.
 //
-// The driver takes leave of a database that does not answer: it asks it, on a
-// connection of its own, to cancel the statement, and waits for the answer and then
-// for the end, up to 15 s. So long it keeps the place in the pool. With a link
-// that swallows everything, or a server that is stopped, the whole pool would
-// soon consist of connections that are gone, also for that long after all is well.
-// So whatever follows the first time-out has a farewell to end in.
+// When a query times out, pgx dials the server again to cancel it, then waits up to 15 s
+// for the old connection to close. The connection keeps its place in the pool meanwhile. A
+// dead link or a frozen server would fill the pool with dead connections, and keep it full
+// for 15 s after recovery. Everything after the first timeout is therefore limited to
+// closeTimeout.
 //
-// And nothing is ever cancelled that may wait for standbys to have a commit: ended
-// by a cancellation, the wait makes the commit visible that no standby has, and
-// whoever reads it reads what a promotion takes back. The database's own limits end
-// everything else.
+// A statement that may wait for standbys to confirm a commit is never cancelled.
+// Cancelling the wait makes the unreplicated commit visible, so clients could read data
+// that a failover loses. The server's own timeouts end all other statements.
 //
 // No cancel request goes to a pooler: PgBouncer 1.18 crashes if the client closes that
 // connection before the request has reached the server.
-type wiring struct {
-	dialer net.Dialer
-	cancel bool              // statements may be cancelled
-	names  map[string]string // of hosts, by address; only written before the connection is made
-	turns  chan struct{}     // holds one for each log-in under way; nil: they are not counted
-	made   atomic.Bool       // the connection; what is dialled from then on is to cancel
+type netDialer struct {
+	dialer      net.Dialer
+	allowCancel bool              // statements may be cancelled
+	hostnames   map[string]string // by address; written only while connecting
+	logins      chan struct{}     // semaphore that limits concurrent logins; nil: no limit
+	connected   atomic.Bool       // later dials are cancel requests
 }
 
 // errNoCancel keeps a statement from being cancelled.
-var errNoCancel = errors.New("what may wait for standbys is not cancelled")
+var errNoCancel = errors.New("cancel request not sent: the statement may be waiting for standbys")
 
-// errNoTurn means that others logged in all the time.
-var errNoTurn = fmt.Errorf("%w: others were logging in", context.DeadlineExceeded)
+// errLoginWait means that the wait for the login semaphore timed out.
+var errLoginWait = fmt.Errorf("%w: too many concurrent logins", context.DeadlineExceeded)
 
-// wire has a connection made by a wiring of its own. It tells where that led, by
-// the host's name and port.
+// installDialer gives cfg its own netDialer. After a successful login, it calls onConnect
+// with the host's name and port.
 //
-// A log-in waits for its turn. When a database comes back, every pool of every node
-// would log in at once, which is a process and a password for the database each: on
-// a busy one none would be done in time, all would be thrown away, and begin anew.
-func wire(cfg *pgx.ConnConfig, o poolOptions, met func(hostPort string)) {
-	w := &wiring{dialer: patientDialer(), cancel: !o.writes && !o.pooler.Pooled(), names: make(map[string]string), turns: o.turns}
+// Concurrent logins are limited. When a database recovers, every pool of every node would
+// otherwise log in at once. Each login costs the server a process and a password check, so
+// on a busy server all logins would time out and start again.
+func installDialer(cfg *pgx.ConnConfig, o poolOptions, onConnect func(hostPort string)) {
+	w := &netDialer{dialer: keepAliveDialer(), allowCancel: !o.writes && !o.pooler.Pooled(), hostnames: make(map[string]string), logins: o.logins}
 	lookUp := cfg.LookupFunc
 	cfg.LookupFunc = func(ctx context.Context, host string) ([]string, error) {
 		addrs, err := lookUp(ctx, host)
 		for _, addr := range addrs {
-			w.names[addr] = host
+			w.hostnames[addr] = host
 		}
 		return addrs, err
 	}
 	cfg.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := w.dial(ctx, network, addr)
 		if err != nil {
-			return nil, err // and no conn that is not nil
+			return nil, err // avoids a non-nil net.Conn that holds a nil pointer
 		}
 		return conn, nil
 	}
 	cfg.AfterConnect = func(_ context.Context, conn *pgconn.PgConn) error {
-		w.made.Store(true)
-		endTurn(conn.Conn())
-		met(w.nameOf(conn.Conn().RemoteAddr().String()))
+		w.connected.Store(true)
+		releaseLogin(conn.Conn())
+		onConnect(w.nameOf(conn.Conn().RemoteAddr().String()))
 		return nil
 	}
 }
 
-// endTurn ends the turn to log in of the connection that was made. It may not be the
-// last that was dialled: of a host that had not become one, the driver takes leave
-// meanwhile, on yet another.
-func endTurn(conn net.Conn) {
+// releaseLogin releases the login semaphore that conn holds. conn may not be the most
+// recently dialed connection: pgx may meanwhile dial a failed host again to send a cancel
+// request.
+func releaseLogin(conn net.Conn) {
 	if secured, ok := conn.(*tls.Conn); ok {
 		conn = secured.NetConn()
 	}
-	if made, ok := conn.(*wireConn); ok {
-		made.leave()
+	if wrapped, ok := conn.(*netConn); ok {
+		wrapped.release()
 	}
 }
 
-// nameOf is an address by the name that was looked up for it.
-func (w *wiring) nameOf(addr string) string {
+// nameOf replaces the IP address in addr with the hostname that resolved to it.
+func (w *netDialer) nameOf(addr string) string {
 	host, port, err := net.SplitHostPort(addr)
-	if name, ok := w.names[host]; ok && err == nil {
+	if name, ok := w.hostnames[host]; ok && err == nil {
 		return net.JoinHostPort(name, port)
 	}
 	return addr
 }
 
-func (w *wiring) dial(ctx context.Context, network, addr string) (*wireConn, error) {
-	if w.made.Load() || isFarewell(ctx) {
+func (w *netDialer) dial(ctx context.Context, network, addr string) (*netConn, error) {
+	if w.connected.Load() || isCancelDial(ctx) {
 		return w.dialToCancel(ctx, network, addr)
 	}
-	leave, err := w.enter(ctx)
+	release, err := w.acquireLogin(ctx)
 	if err != nil {
 		return nil, err
 	}
 	conn, err := w.dialer.DialContext(ctx, network, addr)
 	if err != nil {
-		leave()
+		release()
 		return nil, err
 	}
-	return &wireConn{Conn: conn, leave: leave}, nil
+	return &netConn{Conn: conn, release: release}, nil
 }
 
-// isFarewell reports whether the driver takes leave of a connection that was not
-// made in time: for that it gives itself longer than for making one.
-func isFarewell(ctx context.Context) bool {
+// isCancelDial reports whether pgx dials to cancel a connection attempt that timed out.
+// pgx uses a longer deadline for a cancel request than for connecting.
+func isCancelDial(ctx context.Context) bool {
 	end, ok := ctx.Deadline()
 	return ok && time.Until(end) > connectTimeout
 }
 
-func (w *wiring) dialToCancel(ctx context.Context, network, addr string) (*wireConn, error) {
-	if !w.cancel && guardCancel {
+func (w *netDialer) dialToCancel(ctx context.Context, network, addr string) (*netConn, error) {
+	if !w.allowCancel && guardCancel {
 		return nil, errNoCancel
 	}
-	ctx, cancel := context.WithTimeout(ctx, farewell)
+	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
 	conn, err := w.dialer.DialContext(ctx, network, addr)
 	if err != nil {
 		return nil, err
 	}
-	made := &wireConn{Conn: conn, leave: func() {}}
-	made.give(farewell)
-	return made, nil
+	wrapped := &netConn{Conn: conn, release: func() {}}
+	wrapped.expireIn(closeTimeout)
+	return wrapped, nil
 }
 
-// enter waits for a turn to log in. leave ends it, and may be called again.
-func (w *wiring) enter(ctx context.Context) (leave func(), err error) {
-	if w.turns == nil {
+// acquireLogin acquires the login semaphore. release is idempotent.
+func (w *netDialer) acquireLogin(ctx context.Context) (release func(), err error) {
+	if w.logins == nil {
 		return func() {}, nil
 	}
 	select {
-	case w.turns <- struct{}{}:
-		return sync.OnceFunc(func() { <-w.turns }), nil
+	case w.logins <- struct{}{}:
+		return sync.OnceFunc(func() { <-w.logins }), nil
 	case <-ctx.Done():
-		return nil, errNoTurn
+		return nil, errLoginWait
 	}
 }
 
-// wireConn is a network connection that gets no more time, once its time was up,
-// than a farewell takes.
-type wireConn struct {
+// netConn is a network connection that stays usable for at most closeTimeout after its
+// first timeout.
+type netConn struct {
 	net.Conn
-	leave func() // ends the turn to log in
+	release func() // releases the login semaphore
 
-	mu   sync.Mutex
-	over time.Time // guarded by mu; not zero: when it must be over
+	mu            sync.Mutex
+	finalDeadline time.Time // guarded by mu; if not zero, caps all deadlines
 }
 
-// Close ends the turn of a log-in that came to nothing.
-func (c *wireConn) Close() error {
-	c.leave()
+// Close also releases the login semaphore, which a failed login still holds.
+func (c *netConn) Close() error {
+	c.release()
 	return c.Conn.Close()
 }
 
-// give gives the connection its last time.
-func (c *wireConn) give(d time.Duration) {
+// expireIn sets the connection's final deadline, unless it is already set.
+func (c *netConn) expireIn(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.over.IsZero() {
-		c.over = time.Now().Add(d)
-		_ = c.Conn.SetDeadline(c.over) // it fails on what is closed
+	if c.finalDeadline.IsZero() {
+		c.finalDeadline = time.Now().Add(d)
+		_ = c.Conn.SetDeadline(c.finalDeadline) // fails only on a closed connection
 	}
 }
 
-func (c *wireConn) Read(p []byte) (int, error) {
+func (c *netConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	c.note(err)
+	c.expireOnTimeout(err)
 	return n, err
 }
 
-func (c *wireConn) Write(p []byte) (int, error) {
+func (c *netConn) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
-	c.note(err)
+	c.expireOnTimeout(err)
 	return n, err
 }
 
-func (c *wireConn) note(err error) {
+func (c *netConn) expireOnTimeout(err error) {
 	if err != nil && errors.Is(err, os.ErrDeadlineExceeded) {
-		c.give(farewell)
+		c.expireIn(closeTimeout)
 	}
 }
 
-// SetDeadline gives no more time than there is.
-func (c *wireConn) SetDeadline(t time.Time) error { return c.bounded(t, c.Conn.SetDeadline) }
+// SetDeadline caps t at the final deadline.
+func (c *netConn) SetDeadline(t time.Time) error { return c.bounded(t, c.Conn.SetDeadline) }
 
-// SetReadDeadline does so for reading.
-func (c *wireConn) SetReadDeadline(t time.Time) error { return c.bounded(t, c.Conn.SetReadDeadline) }
+// SetReadDeadline caps t at the final deadline.
+func (c *netConn) SetReadDeadline(t time.Time) error { return c.bounded(t, c.Conn.SetReadDeadline) }
 
-// SetWriteDeadline does so for writing.
-func (c *wireConn) SetWriteDeadline(t time.Time) error {
+// SetWriteDeadline caps t at the final deadline.
+func (c *netConn) SetWriteDeadline(t time.Time) error {
 	return c.bounded(t, c.Conn.SetWriteDeadline)
 }
 
-func (c *wireConn) bounded(t time.Time, set func(time.Time) error) error {
+func (c *netConn) bounded(t time.Time, set func(time.Time) error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.over.IsZero() && (t.IsZero() || t.After(c.over)) {
-		t = c.over
+	if !c.finalDeadline.IsZero() && (t.IsZero() || t.After(c.finalDeadline)) {
+		t = c.finalDeadline
 	}
 	return set(t)
 }

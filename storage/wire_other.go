@@ -4,9 +4,9 @@ package storage
 
 import "net"
 
-// patientDialer makes connections. That the other end takes nothing is noticed by
-// the time-outs of statements alone.
-func patientDialer() net.Dialer {
+// keepAliveDialer returns a dialer with TCP keep-alive. Without TCP_USER_TIMEOUT, only
+// statement timeouts detect a server that stops acknowledging data.
+func keepAliveDialer() net.Dialer {
 	return net.Dialer{
 		Timeout:         dialTimeout,
 		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: probeIdleAfter, Interval: probeIdleAfter / 3, Count: 3},

@@ -9,10 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Without the bound everybody waits who has the time, each longer than the one before.
-func TestNegativeControlOfTheQueueTime(t *testing.T) {
+// Without the QueueTime limit, every write with a distant deadline is queued, and waiting
+// times keep growing.
+func TestNegativeControlOfQueueTime(t *testing.T) {
 	SwitchOff(t, &guardQueueTime)
-	found := threefold(t, 60*time.Millisecond)
-	require.NotEmpty(t, found, "the guard is off, and nothing was noticed")
+	found := tripleLoad(t, 60*time.Millisecond)
+	require.NotEmpty(t, found, "the guard is off, but the scenario found no violation")
 	t.Log(len(found), found[0])
 }

@@ -13,82 +13,81 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// ledger is a database whose transactions take a time, and which keeps what each of
-// them took.
-type ledger struct {
-	narrow bool // it does one after the other
+// timedDB is a fake database whose transactions take a configurable time. It records the
+// writes of each transaction.
+type timedDB struct {
+	serial bool // transactions run one at a time
 
-	mu    sync.Mutex
-	takes time.Duration   // guarded by mu
-	free  time.Time       // guarded by mu; when it has done all that began, if it is narrow
-	in    map[UserID]int  // guarded by mu; the transaction that took a user's set, from 1
-	sizes []int           // guarded by mu; of all that began
-	stuck map[Slot]func() // what an attempt at a slot waits for
+	mu      sync.Mutex
+	latency time.Duration   // guarded by mu
+	free    time.Time       // guarded by mu; if serial, when all started transactions will have ended
+	in      map[UserID]int  // guarded by mu; number of the transaction with the user's write, from 1
+	sizes   []int           // guarded by mu; batch size of each started transaction
+	block   map[Slot]func() // called by an attempt on the slot, to block it
 }
 
-func taking(d time.Duration) *ledger {
-	return &ledger{takes: d, in: map[UserID]int{}, stuck: map[Slot]func(){}}
+func newTimedDB(d time.Duration) *timedDB {
+	return &timedDB{latency: d, in: map[UserID]int{}, block: map[Slot]func(){}}
 }
 
-func (l *ledger) attempt(_ context.Context, sets []Set) *failure {
+func (l *timedDB) attempt(_ context.Context, sets []Set) *failure {
 	done, wait := l.enter(sets)
 	wait()
 	sleep(time.Until(done))
 	return nil
 }
 
-func (l *ledger) enter(sets []Set) (done time.Time, wait func()) {
+func (l *timedDB) enter(sets []Set) (done time.Time, wait func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.sizes = append(l.sizes, len(sets))
-	if now := time.Now(); l.free.Before(now) || !l.narrow {
+	if now := time.Now(); l.free.Before(now) || !l.serial {
 		l.free = now
 	}
-	l.free = l.free.Add(l.takes)
+	l.free = l.free.Add(l.latency)
 	wait = func() {}
 	for _, set := range sets {
 		l.in[set.User] = len(l.sizes)
-		if f := l.stuck[set.Slot]; f != nil {
+		if f := l.block[set.Slot]; f != nil {
 			wait = f
 		}
 	}
 	return l.free, wait
 }
 
-func (l *ledger) take(d time.Duration) {
+func (l *timedDB) setLatency(d time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.takes = d
+	l.latency = d
 }
 
-func (l *ledger) transactions() int {
+func (l *timedDB) transactions() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.sizes)
 }
 
-func (l *ledger) of(user UserID) int {
+func (l *timedDB) transactionOf(user UserID) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.in[user]
 }
 
-// ask sets the reaction of a user with all the time that there is.
-func ask(t *testing.T, c *committer, slot Slot, user string) error {
+// submitLike writes a user's like with a context that has no deadline.
+func submitLike(t *testing.T, c *committer, slot Slot, user string) error {
 	t.Helper()
 	_, err := c.set(t.Context(), Set{Slot: slot, Video: "cat", User: UserID(user), Desired: Like})
 	return err
 }
 
-// burst has many ask at once, which no moment passes between, and returns how many
-// were refused before time went on.
+// burst submits many writes at the same instant. It returns how many were rejected immediately.
 func burst(t *testing.T, all *sync.WaitGroup, c *committer, slot Slot, many int, name string) (refused int) {
 	t.Helper()
 	var mu sync.Mutex
 	began := time.Now()
 	for i := range many {
 		all.Go(func() {
-			err := ask(t, c, slot, fmt.Sprintf("%s-%d", name, i))
+			err := submitLike(t, c, slot, fmt.Sprintf("%s-%d", name, i))
 			if err == nil {
 				return
 			}
@@ -96,7 +95,7 @@ func burst(t *testing.T, all *sync.WaitGroup, c *committer, slot Slot, many int,
 			if !assert.ErrorAs(t, err, &overloaded) { //nolint:testifylint // require is not for goroutines
 				return
 			}
-			assert.Zero(t, time.Since(began), "at once")
+			assert.Zero(t, time.Since(began), "the rejection is immediate")
 			assert.Positive(t, overloaded.RetryAfter)
 			mu.Lock()
 			defer mu.Unlock()
@@ -111,45 +110,45 @@ func burst(t *testing.T, all *sync.WaitGroup, c *committer, slot Slot, many int,
 
 const forever = time.Hour // no deadline
 
-// known has a worker learn how long transactions take.
-func known(t *testing.T, c *committer) {
+// primeLatency runs enough transactions for the committer to estimate their latency.
+func primeLatency(t *testing.T, c *committer) {
 	t.Helper()
 	for i := range 5 {
-		require.NoError(t, ask(t, c, 1, fmt.Sprintf("first-%d", i)))
+		require.NoError(t, submitLike(t, c, 1, fmt.Sprintf("first-%d", i)))
 	}
 }
 
-// threefold asks for three times what a worker can do, whose transactions take a time,
-// and reports what it sees that should not be: sets before which many more transactions
-// waited than fit into QueueTime, and transactions that were not full.
-func threefold(t *testing.T, takes time.Duration) (found []string) {
+// tripleLoad offers three times the committer's capacity, with the given transaction
+// latency. It reports writes that waited for far more transactions than fit into QueueTime,
+// and batches that were not full.
+func tripleLoad(t *testing.T, takes time.Duration) (found []string) {
 	t.Helper()
 	const limit, transactions = 16, 40
-	db := taking(takes)
-	db.narrow = true
+	db := newTimedDB(takes)
+	db.serial = true
 	cfg := CommitterConfig{Workers: 1, BatchLimit: limit, RequestTimeout: forever}
-	// Who comes for a slot whose turn it is goes before others, and two run at once.
+	// A write for the next slot in line overtakes other writes, and two transactions run concurrently.
 	most := 2*int(cfg.withDefaults().QueueTime/takes) + 2
 	inBubble(t, cfg, &scripted{attempt: db.attempt}, func(t *testing.T, c *committer) {
-		known(t, c)
+		primeLatency(t, c)
 		var all sync.WaitGroup
 		require.Zero(t, burst(t, &all, c, 1, 1, "first"))
-		sleep(takes / (6 * limit)) // so that nobody comes when a transaction ends
+		sleep(takes / (6 * limit)) // so that no write arrives exactly when a transaction ends
 		var mu sync.Mutex
 		refused := 0
 		for i := range 3 * limit * transactions {
 			inFlight := db.transactions()
 			all.Go(func() {
 				user := fmt.Sprintf("user-%d", i)
-				err := ask(t, c, Slot(i%Slots), user)
+				err := submitLike(t, c, Slot(i%Slots), user)
 				mu.Lock()
 				defer mu.Unlock()
 				if err != nil {
 					refused++
 					return
 				}
-				if between := db.of(UserID(user)) - inFlight - 1; between > most {
-					found = append(found, fmt.Sprintf("%s came in transaction %d, and %d were between that and its own", user, inFlight, between))
+				if between := db.transactionOf(UserID(user)) - inFlight - 1; between > most {
+					found = append(found, fmt.Sprintf("%s arrived during transaction %d and waited for %d more transactions", user, inFlight, between))
 				}
 			})
 			sleep(takes / (3 * limit))
@@ -159,36 +158,36 @@ func threefold(t *testing.T, takes time.Duration) (found []string) {
 			found = append(found, fmt.Sprintf("%d of %d were refused: want two thirds", refused, asked))
 		}
 	})
-	for i, n := range db.sizes[7 : 7+transactions] { // those before came before the crowd
+	for i, n := range db.sizes[7 : 7+transactions] { // the first seven transactions ran before the overload
 		if n != limit {
-			found = append(found, fmt.Sprintf("transaction %d had %d sets", i+8, n))
+			found = append(found, fmt.Sprintf("transaction %d had %d writes", i+8, n))
 		}
 	}
 	return found
 }
 
-// R54: what is accepted is done soon, and what is not costs nothing of that.
-func TestThreeTimesTooMuch(t *testing.T) {
+// R54: under overload, admitted writes finish quickly, and rejected writes do not slow them down.
+func TestAdmissionBoundsQueueTimeUnderOverload(t *testing.T) {
 	t.Parallel()
 	for _, takes := range []time.Duration{5 * time.Millisecond, 60 * time.Millisecond, 300 * time.Millisecond} {
 		t.Run(takes.String(), func(t *testing.T) {
 			t.Parallel()
-			require.Empty(t, threefold(t, takes))
+			require.Empty(t, tripleLoad(t, takes))
 		})
 	}
 }
 
-// However long a transaction takes, whoever fits the next one waits for that.
-func TestWhoFitsTheNextTransactionIsNotRefused(t *testing.T) {
+// A write that fits into the next batch is admitted, however slow transactions are.
+func TestAdmissionAcceptsWritesThatFitNextBatch(t *testing.T) {
 	t.Parallel()
-	db := taking(2 * time.Second)
+	db := newTimedDB(2 * time.Second)
 	cfg := CommitterConfig{Workers: 1, BatchLimit: 8, RequestTimeout: forever}
 	inBubble(t, cfg, &scripted{attempt: db.attempt}, func(t *testing.T, c *committer) {
-		known(t, c)
+		primeLatency(t, c)
 		var all sync.WaitGroup
 		require.Zero(t, burst(t, &all, c, 1, 1, "alone"))
 		sleep(slowAfter / 5)
-		require.Zero(t, burst(t, &all, c, 2, 8, "beside"))
+		require.Zero(t, burst(t, &all, c, 2, 8, "concurrent"))
 		require.Zero(t, burst(t, &all, c, 3, 8, "next"))
 		require.Equal(t, 8, burst(t, &all, c, 4, 8, "later"))
 		all.Wait()
@@ -198,21 +197,20 @@ func TestWhoFitsTheNextTransactionIsNotRefused(t *testing.T) {
 	require.Equal(t, []int{1, 1, 1, 1, 1, 1, 8, 8, 1}, db.sizes)
 }
 
-// Many callers who each ask again when they were answered make no overload of a
-// database that is well.
-func TestManyCallersInTurnAreNotRefused(t *testing.T) {
+// Callers that wait for each reply before their next write do not overload a healthy database.
+func TestAdmissionAcceptsClosedLoopCallers(t *testing.T) {
 	t.Parallel()
 	for _, callers := range []int{256, 2048} {
 		t.Run(fmt.Sprint(callers), func(t *testing.T) {
 			t.Parallel()
-			db := taking(40 * time.Millisecond) // a slow disk
+			db := newTimedDB(40 * time.Millisecond) // a slow disk
 			cfg := CommitterConfig{Workers: 1, RequestTimeout: forever}
 			inBubble(t, cfg, &scripted{attempt: db.attempt}, func(t *testing.T, c *committer) {
 				var all sync.WaitGroup
 				for caller := range callers {
 					all.Go(func() {
 						for turn := range 20 {
-							assert.NoError(t, ask(t, c, Slot((caller*7+turn*13)%Slots), fmt.Sprintf("%d-%d", caller, turn)))
+							assert.NoError(t, submitLike(t, c, Slot((caller*7+turn*13)%Slots), fmt.Sprintf("%d-%d", caller, turn)))
 						}
 					})
 				}
@@ -222,15 +220,14 @@ func TestManyCallersInTurnAreNotRefused(t *testing.T) {
 	}
 }
 
-// The guess follows the database within three transactions, and until then each of
-// them is full.
-func TestRefusalsEndWhenTheDatabaseIsFastAgain(t *testing.T) {
+// The latency estimate adapts within three transactions. Until then, every batch is full.
+func TestAdmissionRecoversWhenLatencyDrops(t *testing.T) {
 	t.Parallel()
-	db := taking(time.Second)
+	db := newTimedDB(time.Second)
 	cfg := CommitterConfig{Workers: 1, BatchLimit: 4, RequestTimeout: forever}
 	inBubble(t, cfg, &scripted{attempt: db.attempt}, func(t *testing.T, c *committer) {
-		known(t, c)
-		db.take(5 * time.Millisecond)
+		primeLatency(t, c)
+		db.setLatency(5 * time.Millisecond)
 		before, last, refused := db.transactions(), 0, 0
 		for range 20 {
 			var all sync.WaitGroup
@@ -240,24 +237,23 @@ func TestRefusalsEndWhenTheDatabaseIsFastAgain(t *testing.T) {
 			}
 			all.Wait()
 		}
-		require.Positive(t, refused, "it was slow a moment ago")
+		require.Positive(t, refused, "the latency estimate is still high at first")
 		require.LessOrEqual(t, last, 3)
 	})
 }
 
-// Neither a transaction that took long once, nor one that failed, says how long the
-// next will take.
-func TestOneSlowTransactionKeepsNobodyOut(t *testing.T) {
+// One slow transaction does not change the latency estimate, whether it commits or fails.
+func TestAdmissionIgnoresOneSlowTransaction(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]*failure{
-		"it commits": nil,
-		"it fails":   {class: outage, err: errors.New("the lock was not to be had")},
+		"commit":  nil,
+		"failure": {class: outage, err: errors.New("lock timeout")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			const slow = 7
-			db := taking(5 * time.Millisecond)
-			db.stuck[slow] = func() { sleep(3 * time.Second) }
+			db := newTimedDB(5 * time.Millisecond)
+			db.block[slow] = func() { sleep(3 * time.Second) }
 			attempt := func(ctx context.Context, sets []Set) *failure {
 				if db.attempt(ctx, sets); sets[0].Slot == slow {
 					return end
@@ -266,9 +262,9 @@ func TestOneSlowTransactionKeepsNobodyOut(t *testing.T) {
 			}
 			cfg := CommitterConfig{Workers: 1, BatchLimit: 4, RequestTimeout: 8 * time.Second}
 			inBubble(t, cfg, &scripted{attempt: attempt}, func(t *testing.T, c *committer) {
-				known(t, c)
+				primeLatency(t, c)
 				var all, others sync.WaitGroup
-				all.Go(func() { _ = ask(t, c, slow, "slow") }) // what becomes of it is not the matter
+				all.Go(func() { _ = submitLike(t, c, slow, "slow") }) // the result is irrelevant
 				sleep(4 * time.Second)
 				require.Zero(t, burst(t, &others, c, 1, 20, "other"))
 				others.Wait()
@@ -278,20 +274,20 @@ func TestOneSlowTransactionKeepsNobodyOut(t *testing.T) {
 	}
 }
 
-// What waits for a slot that is settled aside is not before the others, and fills no
-// more than the slot's next transaction, until it is settled.
-func TestAStuckSlotRefusesItsOwn(t *testing.T) {
+// While a slot is retried in isolation, it queues at most one batch. Its queued writes do
+// not count against other slots.
+func TestAdmissionLimitsBlockedSlotToOneBatch(t *testing.T) {
 	t.Parallel()
-	const stuck = 7
-	db := taking(150 * time.Millisecond)
-	var release chan struct{} // of the bubble
+	const blocked = 7
+	db := newTimedDB(150 * time.Millisecond)
+	var release chan struct{} // must be created inside the synctest bubble
 	tries := 0
 	attempt := func(ctx context.Context, sets []Set) *failure {
-		if sets[0].Slot != stuck {
+		if sets[0].Slot != blocked {
 			return db.attempt(ctx, sets)
 		}
 		if tries++; tries == 1 {
-			return &failure{class: outage, err: errors.New("the lock was not to be had")}
+			return &failure{class: outage, err: errors.New("lock timeout")}
 		}
 		<-release
 		return nil
@@ -299,63 +295,63 @@ func TestAStuckSlotRefusesItsOwn(t *testing.T) {
 	cfg := CommitterConfig{Workers: 1, BatchLimit: 4, RequestTimeout: forever}
 	inBubble(t, cfg, &scripted{attempt: attempt}, func(t *testing.T, c *committer) {
 		release = make(chan struct{})
-		known(t, c)
+		primeLatency(t, c)
 		var all, others sync.WaitGroup
-		require.Zero(t, burst(t, &all, c, stuck, 1, "first"))
-		sleep(time.Second) // it is tried again, aside
-		require.Equal(t, 6, burst(t, &all, c, stuck, 10, "stuck"))
+		require.Zero(t, burst(t, &all, c, blocked, 1, "first"))
+		sleep(time.Second) // the write is retried in isolation
+		require.Equal(t, 6, burst(t, &all, c, blocked, 10, "stuck"))
 		for i := range 10 {
 			require.Zero(t, burst(t, &others, c, 1, 1, fmt.Sprintf("alone-%d", i)))
-			require.Zero(t, burst(t, &others, c, 2, 4, fmt.Sprintf("next-%d", i)), "it is the next, whoever else waits")
+			require.Zero(t, burst(t, &others, c, 2, 4, fmt.Sprintf("next-%d", i)), "these writes fit the next batch, despite the blocked slot's queue")
 			others.Wait()
 		}
 		close(release)
 		all.Wait()
-		db.take(5 * time.Millisecond)
-		known(t, c)
-		require.Zero(t, burst(t, &all, c, stuck, 10, "free"), "it is as the others are")
+		db.setLatency(5 * time.Millisecond)
+		primeLatency(t, c)
+		require.Zero(t, burst(t, &all, c, blocked, 10, "free"), "the recovered slot has the normal limit")
 		all.Wait()
 	})
 }
 
-// Transactions that are much later than usual may take for ever. When there are so many
-// that the worker cannot go on beside them, only the next one gathers.
-func TestStalledTransactionsAreNotQueuedFor(t *testing.T) {
+// A transaction that takes much longer than usual may never end. When such transactions use
+// all of the committer's connections, it queues only one batch.
+func TestAdmissionQueuesOneBatchWhenTransactionsStall(t *testing.T) {
 	t.Parallel()
 	const first, last = 7, 7 + retriesPerWorker + 1 // with the place beside
-	db := taking(5 * time.Millisecond)
+	db := newTimedDB(5 * time.Millisecond)
 	for slot := Slot(first); slot <= last; slot++ {
-		db.stuck[slot] = func() { sleep(10 * time.Second) }
+		db.block[slot] = func() { sleep(10 * time.Second) }
 	}
 	cfg := CommitterConfig{Workers: 1, BatchLimit: 4, RequestTimeout: forever}
 	inBubble(t, cfg, &scripted{attempt: db.attempt}, func(t *testing.T, c *committer) {
-		known(t, c)
+		primeLatency(t, c)
 		var all sync.WaitGroup
 		for slot := Slot(first); slot < last; slot++ {
 			require.Zero(t, burst(t, &all, c, slot, 1, fmt.Sprint("late-", slot)))
-			require.NoError(t, ask(t, c, 1, fmt.Sprint("beside-", slot)))
+			require.NoError(t, submitLike(t, c, 1, fmt.Sprint("concurrent-", slot)))
 		}
 		require.Zero(t, burst(t, &all, c, last, 1, "late"))
 		sleep(slowAfter)
-		require.Zero(t, burst(t, &all, c, 1, 2, "soon"), "it may end at any moment")
+		require.Zero(t, burst(t, &all, c, 1, 2, "soon"), "the last transaction does not count as stalled yet")
 		sleep(time.Second)
 		require.Equal(t, 8, burst(t, &all, c, 2, 10, "behind"))
 		all.Wait()
-		known(t, c)
+		primeLatency(t, c)
 		require.Zero(t, burst(t, &all, c, 2, 10, "again"))
 		all.Wait()
 	})
 }
 
-// Where a transaction holds one slot, and takes as long as between continents, a
-// request waits for its slot's turn.
-func TestSlotsTakeTurnsAndRefuseNobody(t *testing.T) {
+// With one slot per transaction and intercontinental latency, a write is admitted and waits
+// until its slot is scheduled.
+func TestAdmissionAcceptsOneBatchPerSlot(t *testing.T) {
 	t.Parallel()
 	const slots, limit = 8, 16
-	db := taking(200 * time.Millisecond)
+	db := newTimedDB(200 * time.Millisecond)
 	cfg := CommitterConfig{Workers: 1, BatchLimit: limit, RequestTimeout: forever}
 	inBubbleBySlots(t, cfg, &scripted{attempt: db.attempt}, func(t *testing.T, c *committer) {
-		known(t, c)
+		primeLatency(t, c)
 		var all sync.WaitGroup
 		require.Zero(t, burst(t, &all, c, 1, 1, "first"))
 		for slot := range Slot(slots) {
@@ -363,7 +359,7 @@ func TestSlotsTakeTurnsAndRefuseNobody(t *testing.T) {
 		}
 		require.Equal(t, 5, burst(t, &all, c, 1, 5, "more"))
 		var overloaded *OverloadedError
-		require.ErrorAs(t, within(t, c, slots, time.Second), &overloaded, "its turn comes too late")
+		require.ErrorAs(t, within(t, c, slots, time.Second), &overloaded, "the slot would be scheduled after the deadline")
 		require.GreaterOrEqual(t, overloaded.RetryAfter, slots*200*time.Millisecond)
 		all.Wait()
 	})
@@ -373,16 +369,16 @@ func TestSlotsTakeTurnsAndRefuseNobody(t *testing.T) {
 	}
 }
 
-// One slot that takes long is left to itself, and does not hold up the others for as
-// long as that.
-func TestWhatIsLeftToItselfKeepsNobodyOut(t *testing.T) {
+// Other slots do not wait for a slow transaction to end, so one slow slot must not cause
+// their writes to be rejected.
+func TestAdmissionIgnoresLatencyOfSlowSlot(t *testing.T) {
 	t.Parallel()
 	const slow = 7
-	db := taking(100 * time.Millisecond)
-	db.stuck[slow] = func() { sleep(2 * time.Second) }
+	db := newTimedDB(100 * time.Millisecond)
+	db.block[slow] = func() { sleep(2 * time.Second) }
 	inBubbleBySlots(t, CommitterConfig{Workers: 1}, &scripted{attempt: db.attempt}, func(t *testing.T, c *committer) {
 		for i := range 5 {
-			require.NoError(t, ask(t, c, slow, fmt.Sprint(i)))
+			require.NoError(t, submitLike(t, c, slow, fmt.Sprint(i)))
 		}
 		var all sync.WaitGroup
 		require.Zero(t, burst(t, &all, c, 1, 1, "first"))
@@ -391,13 +387,13 @@ func TestWhatIsLeftToItselfKeepsNobodyOut(t *testing.T) {
 	})
 }
 
-// Who has not the time for the transaction in flight and for its own is refused at
-// once, whether it fits the next or not.
-func TestWhoComesTooLateIsRefusedAtOnce(t *testing.T) {
+// A write needs time for the in-flight transaction and for its own. With a shorter deadline
+// it is rejected immediately, even if the next batch has room.
+func TestAdmissionRejectsShortDeadlineImmediately(t *testing.T) {
 	t.Parallel()
-	db := taking(200 * time.Millisecond)
+	db := newTimedDB(200 * time.Millisecond)
 	inBubble(t, CommitterConfig{Workers: 1}, &scripted{attempt: db.attempt}, func(t *testing.T, c *committer) {
-		known(t, c)
+		primeLatency(t, c)
 		var all sync.WaitGroup
 		require.Zero(t, burst(t, &all, c, 1, 1, "first"))
 		sleep(50 * time.Millisecond)
@@ -410,7 +406,7 @@ func TestWhoComesTooLateIsRefusedAtOnce(t *testing.T) {
 	})
 }
 
-func TestTempoIsWhatMostTake(t *testing.T) {
+func TestLatencyEstimateIsMedian(t *testing.T) {
 	t.Parallel()
 	var latency median
 	var got []time.Duration

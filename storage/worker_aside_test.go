@@ -14,26 +14,26 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// regional is a database that answers at once but for slots that are lost: their
-// attempts end by a timeout.
-type regional struct {
-	mu       sync.Mutex
-	lost     map[Slot]bool // guarded by mu
-	inFlight map[Slot]int  // guarded by mu
-	most     int           // guarded by mu; attempts in flight at once
-	twice    bool          // guarded by mu; two of a slot were
-	tried    map[Slot]int  // guarded by mu
+// partialOutageDB is a fake database in which attempts on unavailable slots time out. Other
+// attempts succeed quickly.
+type partialOutageDB struct {
+	mu          sync.Mutex
+	lost        map[Slot]bool // guarded by mu
+	inFlight    map[Slot]int  // guarded by mu
+	maxInFlight int           // guarded by mu; peak number of concurrent attempts
+	overlapped  bool          // guarded by mu; a slot had two concurrent attempts
+	tried       map[Slot]int  // guarded by mu
 }
 
-func losing(lost ...Slot) *regional {
-	r := &regional{lost: map[Slot]bool{}, inFlight: map[Slot]int{}, tried: map[Slot]int{}}
+func newPartialOutageDB(lost ...Slot) *partialOutageDB {
+	r := &partialOutageDB{lost: map[Slot]bool{}, inFlight: map[Slot]int{}, tried: map[Slot]int{}}
 	for _, slot := range lost {
 		r.lost[slot] = true
 	}
 	return r
 }
 
-func (r *regional) attempt(ctx context.Context, sets []Set) *failure {
+func (r *partialOutageDB) attempt(ctx context.Context, sets []Set) *failure {
 	slot := sets[0].Slot
 	lost := r.begin(slot)
 	defer r.end(slot)
@@ -49,41 +49,41 @@ func (r *regional) attempt(ctx context.Context, sets []Set) *failure {
 	}
 }
 
-func (r *regional) begin(slot Slot) (lost bool) {
+func (r *partialOutageDB) begin(slot Slot) (lost bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.inFlight[slot]++
 	r.tried[slot]++
-	r.twice = r.twice || r.inFlight[slot] > 1
+	r.overlapped = r.overlapped || r.inFlight[slot] > 1
 	sum := 0
 	for _, n := range r.inFlight {
 		sum += n
 	}
-	r.most = max(r.most, sum)
+	r.maxInFlight = max(r.maxInFlight, sum)
 	return r.lost[slot]
 }
 
-func (r *regional) end(slot Slot) {
+func (r *partialOutageDB) end(slot Slot) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.inFlight[slot]--
 }
 
-func (r *regional) triesAt(slot Slot) int {
+func (r *partialOutageDB) triesAt(slot Slot) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.tried[slot]
 }
 
-func (r *regional) heal() {
+func (r *partialOutageDB) heal() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	clear(r.lost)
 }
 
-// kept has a caller set a slot again and again, each time for as long as a caller
-// waits, until stop is closed.
-func kept(t *testing.T, wg *sync.WaitGroup, c *committer, slot Slot, stop <-chan struct{}) {
+// keepWriting starts a caller that writes to a slot until stop is closed. Each write has a 5
+// s timeout.
+func keepWriting(t *testing.T, wg *sync.WaitGroup, c *committer, slot Slot, stop <-chan struct{}) {
 	t.Helper()
 	wg.Go(func() {
 		for {
@@ -98,16 +98,16 @@ func kept(t *testing.T, wg *sync.WaitGroup, c *committer, slot Slot, stop <-chan
 	})
 }
 
-// R43: a region that has lost its quorum costs its own slots, and of the others'
-// time no more than slowAfter for each of them, once.
-func TestLostSlotsHoldTheOthersOnce(t *testing.T) {
+// R43: when a region loses its quorum, only its own slots fail. Each of these slots delays
+// other slots once, by at most slowAfter.
+func TestUnavailableSlotsDelayOtherSlotsOnce(t *testing.T) {
 	t.Parallel()
-	db := losing(7, 8, 9)
+	db := newPartialOutageDB(7, 8, 9)
 	inBubbleBySlots(t, CommitterConfig{Workers: 1}, &scripted{attempt: db.attempt}, func(t *testing.T, c *committer) {
 		stop := make(chan struct{})
 		var wg sync.WaitGroup
 		for _, slot := range []Slot{7, 8, 9} {
-			kept(t, &wg, c, slot, stop)
+			keepWriting(t, &wg, c, slot, stop)
 		}
 		held := 0
 		for began := time.Now(); time.Since(began) < time.Minute; {
@@ -120,8 +120,8 @@ func TestLostSlotsHoldTheOthersOnce(t *testing.T) {
 			}
 			sleep(20 * time.Millisecond)
 		}
-		require.LessOrEqual(t, held, 3, "each of the lost holds the loop once")
-		require.Greater(t, db.triesAt(7), 5, "and is tried on")
+		require.LessOrEqual(t, held, 3, "each unavailable slot delays other slots once")
+		require.Greater(t, db.triesAt(7), 5, "an unavailable slot is still retried")
 
 		db.heal()
 		sleep(6 * time.Second)
@@ -133,19 +133,19 @@ func TestLostSlotsHoldTheOthersOnce(t *testing.T) {
 		synctest.Wait()
 		require.Empty(t, c.unhealthy, "a success ends suspicion")
 	})
-	require.False(t, db.twice, "one batch of a slot at a time")
-	require.LessOrEqual(t, db.most, 1+retriesPerWorker, "as many attempts as there are connections")
+	require.False(t, db.overlapped, "one batch of a slot at a time")
+	require.LessOrEqual(t, db.maxInFlight, 1+retriesPerWorker, "as many attempts as there are connections")
 }
 
-// holding is a database in which others hold the heads of some slots.
-type holding struct {
+// lockedHeadsDB is a fake database in which other nodes have locked the heads of some slots.
+type lockedHeadsDB struct {
 	*scripted
 	held map[Slot]bool
 }
 
-// holdingMany holds more than there are places to wait for them in.
-func holdingMany() holding {
-	h := holding{held: map[Slot]bool{}}
+// newLockedHeadsDB locks more slots than the committer can retry concurrently.
+func newLockedHeadsDB() lockedHeadsDB {
+	h := lockedHeadsDB{held: map[Slot]bool{}}
 	for slot := range Slot(2 * retriesPerWorker) {
 		h.held[slot] = true
 	}
@@ -160,26 +160,27 @@ func holdingMany() holding {
 	return h
 }
 
-func (h holding) freeHeads(_ context.Context, slots []Slot) ([]Slot, error) {
+func (h lockedHeadsDB) unlockedSlots(_ context.Context, slots []Slot) ([]Slot, error) {
 	return slices.DeleteFunc(slots, func(slot Slot) bool { return h.held[slot] }), nil
 }
 
-// inHolding sets 40 slots, and tells how long each time took that was not held.
-func inHolding(t *testing.T, set func(slot Slot, once func()), judge func(slot Slot, took time.Duration)) {
+// writeWithLockedHeads writes to 40 slots. It calls check with the latency of each write to
+// an unlocked slot.
+func writeWithLockedHeads(t *testing.T, set func(slot Slot, once func()), check func(slot Slot, took time.Duration)) {
 	t.Helper()
-	db := holdingMany()
+	db := newLockedHeadsDB()
 	synctest.Test(t, func(t *testing.T) {
-		running(t, CommitterConfig{Workers: 1}, false, db, func(t *testing.T, c *committer) {
+		withCommitter(t, CommitterConfig{Workers: 1}, false, db, func(t *testing.T, c *committer) {
 			var all sync.WaitGroup
 			all.Go(func() { assert.NoError(t, within(t, c, 255, time.Second)) })
-			synctest.Wait() // what comes now is one batch
+			synctest.Wait() // the following writes form one batch
 			for slot := range Slot(40) {
 				all.Go(func() {
 					set(slot, func() {
 						began := time.Now()
 						if err := within(t, c, slot, 5*time.Second); !db.held[slot] {
 							assert.NoError(t, err)
-							judge(slot, time.Since(began))
+							check(slot, time.Since(began))
 						}
 					})
 				})
@@ -189,19 +190,19 @@ func inHolding(t *testing.T, set func(slot Slot, once func()), judge func(slot S
 	})
 }
 
-// Of many slots in a batch some are held by others. The rest waits with them once, and
-// goes on as soon as it is known which those are.
-func TestHeldSlotsHoldTheirBatchOnce(t *testing.T) {
+// Other nodes have locked some slots of a batch. The unlocked slots wait for one lock
+// timeout, and proceed as soon as the committer knows which slots are locked.
+func TestLockedSlotsDelayTheirBatchOnce(t *testing.T) {
 	t.Parallel()
-	inHolding(t, func(_ Slot, once func()) { once() }, func(slot Slot, took time.Duration) {
+	writeWithLockedHeads(t, func(_ Slot, once func()) { once() }, func(slot Slot, took time.Duration) {
 		assert.Equal(t, time.Millisecond+headTimeout+time.Millisecond, took, "slot %d", slot)
 	})
 }
 
-// The places in which held slots are waited for are no others' way.
-func TestWhatIsFreeDoesNotWaitForAPlaceBehindHeldSlots(t *testing.T) {
+// Locked slots that use up the retry limit must not block unlocked slots.
+func TestUnlockedSlotsDoNotWaitForRetryLimit(t *testing.T) {
 	t.Parallel()
-	inHolding(t, func(slot Slot, once func()) {
+	writeWithLockedHeads(t, func(slot Slot, once func()) {
 		sleep(time.Duration(slot*37%40) * 50 * time.Millisecond)
 		for range 50 {
 			once()
@@ -212,13 +213,14 @@ func TestWhatIsFreeDoesNotWaitForAPlaceBehindHeldSlots(t *testing.T) {
 	})
 }
 
-// Who has less time than the last attempt at a slot took is refused at once, but not for
-// ever: somebody must find out that it is well again.
-func TestASlotThatIsWellAgainIsServedToWhoHasLittleTime(t *testing.T) {
+// A write is rejected immediately if it has less time left than the slot's last attempt
+// took. This quarantine expires, because only a new attempt can show that the slot has
+// recovered.
+func TestQuarantineExpiresForShortDeadlines(t *testing.T) {
 	t.Parallel()
-	well := false
+	recovered := false
 	db := &scripted{attempt: func(context.Context, []Set) *failure {
-		if well {
+		if recovered {
 			return nil
 		}
 		sleep(statementTimeout)
@@ -226,27 +228,27 @@ func TestASlotThatIsWellAgainIsServedToWhoHasLittleTime(t *testing.T) {
 	}}
 	inBubble(t, CommitterConfig{Workers: 1}, db, func(t *testing.T, c *committer) {
 		require.Error(t, within(t, c, 7, 5*time.Second))
-		well = true
-		require.Error(t, within(t, c, 7, 250*time.Millisecond), "it is as if nothing had changed")
+		recovered = true
+		require.Error(t, within(t, c, 7, 250*time.Millisecond), "the slot is still quarantined")
 		sleep(quarantineTime)
 		require.NoError(t, within(t, c, 7, 250*time.Millisecond))
 		require.NoError(t, within(t, c, 7, 250*time.Millisecond))
 	})
 }
 
-// More slots are lost than there are places: connections stay bounded, and every
-// caller has an answer in time.
-func TestManyLostSlotsTakeNoMoreThanTheirPlaces(t *testing.T) {
+// More slots are unavailable than the committer can retry concurrently. The number of
+// connections stays bounded, and every caller gets a reply in time.
+func TestUnavailableSlotsStayWithinRetryLimit(t *testing.T) {
 	t.Parallel()
 	lost := []Slot{10, 11, 12, 13, 14, 15, 16, 17, 18, 19}
-	db := losing(lost...)
+	db := newPartialOutageDB(lost...)
 	inBubbleBySlots(t, CommitterConfig{Workers: 1}, &scripted{attempt: db.attempt}, func(t *testing.T, c *committer) {
 		stop := make(chan struct{})
 		var wg sync.WaitGroup
 		for _, slot := range lost {
-			kept(t, &wg, c, slot, stop)
+			keepWriting(t, &wg, c, slot, stop)
 		}
-		sleep(30 * time.Second) // each has been found out
+		sleep(30 * time.Second) // by now every unavailable slot is marked unhealthy
 		for range 200 {
 			require.NoError(t, within(t, c, 1, 50*time.Millisecond))
 			sleep(50 * time.Millisecond)
@@ -254,12 +256,13 @@ func TestManyLostSlotsTakeNoMoreThanTheirPlaces(t *testing.T) {
 		close(stop)
 		wg.Wait()
 	})
-	require.False(t, db.twice)
-	require.LessOrEqual(t, db.most, 1+retriesPerWorker)
+	require.False(t, db.overlapped)
+	require.LessOrEqual(t, db.maxInFlight, 1+retriesPerWorker)
 }
 
-// What is slow, but no more, is left to itself and keeps the order of its key.
-func TestAnAttemptThatTakesLongIsLeftToItself(t *testing.T) {
+// A slow but successful transaction does not block other slots, and the writes to its key
+// stay in order.
+func TestSlowTransactionIsIsolatedAndKeepsOrder(t *testing.T) {
 	t.Parallel()
 	var order []Reaction
 	db := &scripted{attempt: func(_ context.Context, sets []Set) *failure {

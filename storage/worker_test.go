@@ -17,52 +17,51 @@ import (
 	"go.uber.org/zap"
 )
 
-// scripted is a database whose transactions do as the test says. It stands in
-// for the real one where time is what matters: slow, stuck or away.
+// scripted is a fake database whose transactions call functions of the test. It simulates a
+// database that is slow, blocked or down.
 type scripted struct {
 	attempt func(ctx context.Context, sets []Set) *failure
 	commit  func()       // nil: takes no time
-	applied atomic.Int64 // sets of transactions that committed
+	applied atomic.Int64 // number of committed writes
 }
 
-func (s *scripted) run(ctx context.Context, sets []Set, wanted func(int) bool) (*attempt, *failure) {
+func (s *scripted) run(ctx context.Context, sets []Set, stillWaiting func(int) bool) (*attempt, *failure) {
 	if f := s.attempt(ctx, sets); f != nil {
 		return nil, f
 	}
-	verdicts := make([]verdict, len(sets))
+	replies := make([]reply, len(sets))
 	for i := range sets {
-		if wanted(i) {
+		if stillWaiting(i) {
 			s.applied.Add(1)
 		} else {
-			verdicts[i].err = errUnwanted
+			replies[i].err = errAbandoned
 		}
 	}
 	if s.commit != nil {
 		s.commit()
 	}
-	return &attempt{plan: &plan{verdicts: verdicts}}, nil
+	return &attempt{plan: &plan{replies: replies}}, nil
 }
 
-func (s *scripted) freeHeads(_ context.Context, slots []Slot) ([]Slot, error) { return slots, nil }
+func (s *scripted) unlockedSlots(_ context.Context, slots []Slot) ([]Slot, error) { return slots, nil }
 
 func (s *scripted) lookUp(context.Context, *attempt) (bool, error) {
 	return false, errors.New("no look-up in this test")
 }
 
-// inBubble runs a committer over a scripted database, in a bubble whose time
-// the test moves.
+// inBubble runs test with a committer and a scripted database, in a synctest bubble.
 func inBubble(t *testing.T, cfg CommitterConfig, db *scripted, test func(t *testing.T, c *committer)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) { running(t, cfg, false, db, test) })
+	synctest.Test(t, func(t *testing.T) { withCommitter(t, cfg, false, db, test) })
 }
 
-// inBubbleBySlots does so where a batch holds one slot.
+// inBubbleBySlots is like inBubble, but each batch holds only one slot.
 func inBubbleBySlots(t *testing.T, cfg CommitterConfig, db *scripted, test func(t *testing.T, c *committer)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) { running(t, cfg, true, db, test) })
+	synctest.Test(t, func(t *testing.T) { withCommitter(t, cfg, true, db, test) })
 }
 
-func running(t *testing.T, cfg CommitterConfig, oneSlot bool, db transactor, test func(t *testing.T, c *committer)) {
+func withCommitter(t *testing.T, cfg CommitterConfig, oneSlot bool, db transactor, test func(t *testing.T, c *committer)) {
 	t.Helper()
 	c := newCommitter(cfg.withDefaults(), oneSlot, db, newMetrics(prometheus.NewRegistry()), zap.NewNop())
 	ctx, stop := context.WithCancel(t.Context())
@@ -70,7 +69,7 @@ func running(t *testing.T, cfg CommitterConfig, oneSlot bool, db transactor, tes
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		_ = c.run(ctx, finish) // a test that cares runs it itself
+		_ = c.run(ctx, finish) // tests that check this error call run directly
 	}()
 	defer func() {
 		stop()
@@ -89,10 +88,10 @@ func within(t *testing.T, c *committer, slot Slot, limit time.Duration) error {
 }
 
 func sleep(d time.Duration) {
-	time.Sleep(d) //nolint:forbidigo // in a bubble: moves its clock
+	time.Sleep(d) //nolint:forbidigo // advances the fake clock of synctest
 }
 
-func TestASlowSpellIsForgotten(t *testing.T) {
+func TestIdleCommitterAdmitsWriteAfterSlowPeriod(t *testing.T) {
 	t.Parallel()
 	slow := true
 	db := &scripted{attempt: func(context.Context, []Set) *failure {
@@ -107,13 +106,13 @@ func TestASlowSpellIsForgotten(t *testing.T) {
 		}
 		slow = false
 		sleep(10 * time.Minute)
-		require.NoError(t, within(t, c, 1, time.Second), "an idle worker tries")
+		require.NoError(t, within(t, c, 1, time.Second), "an idle committer attempts the write")
 	})
 }
 
-// On CockroachDB a transaction holds one slot: what waits for others does not
-// wait for it.
-func TestABatchHoldsOneSlotWhereRowsLieApart(t *testing.T) {
+// On CockroachDB a transaction holds one slot, so writes to other slots do not depend on
+// that transaction.
+func TestBatchHoldsOneSlotOnCockroachDB(t *testing.T) {
 	t.Parallel()
 	var batches [][]Set
 	db := &scripted{attempt: func(_ context.Context, sets []Set) *failure {
@@ -129,7 +128,7 @@ func TestABatchHoldsOneSlotWhereRowsLieApart(t *testing.T) {
 		wg.Wait()
 	})
 	require.Equal(t, int64(60), db.applied.Load())
-	require.LessOrEqual(t, len(batches), 10, "each as full as may be")
+	require.LessOrEqual(t, len(batches), 10, "batches are as full as possible")
 	for _, batch := range batches {
 		require.LessOrEqual(t, len(batch), 8)
 		for _, set := range batch {
@@ -138,7 +137,7 @@ func TestABatchHoldsOneSlotWhereRowsLieApart(t *testing.T) {
 	}
 }
 
-func TestWhatWasNeverTriedIsNotUnknown(t *testing.T) {
+func TestUnsentWriteNeverHasUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	db := &scripted{attempt: func(ctx context.Context, _ []Set) *failure {
 		select { // a database that cannot be reached
@@ -154,7 +153,7 @@ func TestWhatWasNeverTriedIsNotUnknown(t *testing.T) {
 			wg.Go(func() {
 				err := within(t, c, slot, 5*time.Second)
 				if err == nil {
-					t.Error("it was done")
+					t.Error("the write succeeded without a database")
 				}
 				if errors.Is(err, ErrOutcomeUnknown) {
 					unknowns.Add(1)
@@ -164,12 +163,12 @@ func TestWhatWasNeverTriedIsNotUnknown(t *testing.T) {
 		wg.Wait()
 		require.Zero(t, unknowns.Load())
 		sleep(time.Minute)
-		require.Zero(t, db.applied.Load(), "nothing is tried for callers who have gone")
+		require.Zero(t, db.applied.Load(), "abandoned writes are not applied")
 	})
 }
 
-// R9: whoever leaves before COMMIT is told that nothing happened, and nothing does.
-func TestACallerWhoLeavesBeforeCommitIsLeftOut(t *testing.T) {
+// R9: a caller that gives up before COMMIT gets a definite error, and its write is not applied.
+func TestCommitterSkipsWriteAbandonedBeforeCommit(t *testing.T) {
 	t.Parallel()
 	db := &scripted{attempt: func(context.Context, []Set) *failure { sleep(2 * time.Second); return nil }}
 	inBubble(t, CommitterConfig{Workers: 1}, db, func(t *testing.T, c *committer) {
@@ -177,7 +176,7 @@ func TestACallerWhoLeavesBeforeCommitIsLeftOut(t *testing.T) {
 		wg.Go(func() {
 			err := within(t, c, 1, time.Second)
 			assert.ErrorIs(t, err, context.DeadlineExceeded) //nolint:testifylint // require is not for goroutines
-			assert.NotErrorIs(t, err, ErrOutcomeUnknown, "it is certain")
+			assert.NotErrorIs(t, err, ErrOutcomeUnknown, "the outcome is known")
 		})
 		wg.Wait()
 		sleep(time.Minute)
@@ -185,9 +184,9 @@ func TestACallerWhoLeavesBeforeCommitIsLeftOut(t *testing.T) {
 	})
 }
 
-// A commit that cannot be answered in time is not begun: its caller would have to be
-// told that nobody knows.
-func TestWhoHasNoTimeForACommitIsLeftOut(t *testing.T) {
+// A write is left out of a COMMIT whose reply would arrive after the write's deadline.
+// Otherwise the caller would get an unknown outcome.
+func TestWriteWithoutTimeForCommitIsNotApplied(t *testing.T) {
 	t.Parallel()
 	var locked atomic.Int64
 	db := &scripted{
@@ -205,12 +204,12 @@ func TestWhoHasNoTimeForACommitIsLeftOut(t *testing.T) {
 		sleep(time.Second)
 		require.Equal(t, int64(40), db.applied.Load())
 		locked.Store(int64(850 * time.Millisecond))
-		require.NoError(t, within(t, c, 2, time.Second), "there is time for both")
+		require.NoError(t, within(t, c, 2, time.Second), "the deadline covers the lock wait and the commit")
 	})
 }
 
-// The pace of a slow spell keeps nobody out for long, however little time he has.
-func TestSlowCommitsAreForgotten(t *testing.T) {
+// After a period of slow commits, writes with short deadlines soon succeed again.
+func TestCommitTimeBudgetRecoversAfterSlowPeriod(t *testing.T) {
 	t.Parallel()
 	var takes atomic.Int64
 	takes.Store(int64(3 * time.Second))
@@ -232,7 +231,7 @@ func TestSlowCommitsAreForgotten(t *testing.T) {
 	})
 }
 
-func TestACallerWhoLeavesAtCommitKnowsNothing(t *testing.T) {
+func TestWriteAbandonedDuringCommitHasUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	db := &scripted{
 		attempt: func(context.Context, []Set) *failure { return nil },
@@ -245,19 +244,19 @@ func TestACallerWhoLeavesAtCommitKnowsNothing(t *testing.T) {
 	})
 }
 
-// R43: of a database that answers nobody a caller hears soon; of one that answered
-// a moment ago, when its time is up.
-func TestASilentDatabaseIsNotWaitedForLong(t *testing.T) {
+// R43: a write fails fast while the database is known to be down. While the database appears
+// to be up, the write waits until its deadline.
+func TestWriteFailsFastWhileDatabaseIsDown(t *testing.T) {
 	t.Parallel()
 	db := &scripted{attempt: func(ctx context.Context, _ []Set) *failure {
 		<-ctx.Done()
 		return &failure{class: outage, err: context.Cause(ctx)}
 	}}
 	inBubble(t, CommitterConfig{Workers: 1}, db, func(t *testing.T, c *committer) {
-		require.ErrorIs(t, within(t, c, 1, 5*time.Second), context.DeadlineExceeded, "it answers others")
-		silent := atomic.Bool{}
-		c.silence = func() error {
-			if silent.Load() {
+		require.ErrorIs(t, within(t, c, 1, 5*time.Second), context.DeadlineExceeded, "the database appears to be up")
+		isDown := atomic.Bool{}
+		c.outage = func() error {
+			if isDown.Load() {
 				return &UnavailableError{Cause: errors.New("no route to the database")}
 			}
 			return nil
@@ -270,16 +269,16 @@ func TestASilentDatabaseIsNotWaitedForLong(t *testing.T) {
 			require.NotErrorIs(t, err, ErrOutcomeUnknown)
 			return time.Since(began)
 		}
-		falls := time.AfterFunc(time.Second, func() { silent.Store(true) })
-		defer falls.Stop()
-		require.Equal(t, 5*time.Second, refusedAfter(5*time.Second), "it fell silent meanwhile")
-		require.Equal(t, silentPatience, refusedAfter(5*time.Second))
-		silent.Store(false)
-		fell := make(chan struct{})
-		c.fell = func() <-chan struct{} { return fell }
-		time.AfterFunc(time.Second, func() { silent.Store(true); close(fell) })
-		require.Equal(t, time.Second+silentPatience, refusedAfter(5*time.Second), "it fell silent, and said so")
-		require.Equal(t, silentPatience/2, refusedAfter(silentPatience/2))
+		timer := time.AfterFunc(time.Second, func() { isDown.Store(true) })
+		defer timer.Stop()
+		require.Equal(t, 5*time.Second, refusedAfter(5*time.Second), "the database went down during the wait, without a signal")
+		require.Equal(t, outageGracePeriod, refusedAfter(5*time.Second))
+		isDown.Store(false)
+		down := make(chan struct{})
+		c.down = func() <-chan struct{} { return down }
+		time.AfterFunc(time.Second, func() { isDown.Store(true); close(down) })
+		require.Equal(t, time.Second+outageGracePeriod, refusedAfter(5*time.Second), "the database went down during the wait, with a signal")
+		require.Equal(t, outageGracePeriod/2, refusedAfter(outageGracePeriod/2))
 		for range 100 {
 			refusedAfter(5 * time.Second)
 		}
@@ -290,23 +289,23 @@ func TestASilentDatabaseIsNotWaitedForLong(t *testing.T) {
 	})
 }
 
-// Who is certain to have changed nothing does not wait for a silent database; who
-// may have, waits for the look-up.
-func TestACommitUnderWayIsAwaited(t *testing.T) {
+// Only a write that certainly was not applied fails fast when the database is down. A write
+// whose COMMIT is in flight waits for the outcome.
+func TestInFlightCommitIsAwaitedWhileDatabaseIsDown(t *testing.T) {
 	t.Parallel()
 	db := &scripted{
 		attempt: func(context.Context, []Set) *failure { return nil },
 		commit:  func() { sleep(3 * time.Second) },
 	}
 	inBubble(t, CommitterConfig{Workers: 1}, db, func(t *testing.T, c *committer) {
-		c.silence = func() error { return &UnavailableError{} }
+		c.outage = func() error { return &UnavailableError{} }
 		require.NoError(t, within(t, c, 1, 5*time.Second))
 	})
 }
 
-// R43: where statements run into the database's limit, a caller who has not that
-// much time is refused, and not left to its deadline.
-func TestNobodyIsTriedWhoHasNoTime(t *testing.T) {
+// R43: while statements hit the statement timeout, a write with less time left than that
+// timeout is rejected before its deadline.
+func TestStatementTimeoutRejectsShortDeadlines(t *testing.T) {
 	t.Parallel()
 	db := &scripted{attempt: func(context.Context, []Set) *failure {
 		sleep(statementTimeout)
@@ -322,17 +321,16 @@ func TestNobodyIsTriedWhoHasNoTime(t *testing.T) {
 	})
 }
 
-// What one slot's statement met says nothing of how long others take, that were in
-// the same batch.
-func TestASlotThatTakesTooLongKeepsNobodyElseOut(t *testing.T) {
+// A statement timeout caused by one slot does not predict the latency of the other slots in the batch.
+func TestStatementTimeoutOfOneSlotDoesNotRejectOthers(t *testing.T) {
 	t.Parallel()
-	const first, stuck, other = 1, 3, 5
+	const first, blocked, other = 1, 3, 5
 	db := &scripted{attempt: func(_ context.Context, sets []Set) *failure {
 		for _, set := range sets {
 			switch set.Slot {
 			case first:
-				sleep(100 * time.Millisecond) // the others gather
-			case stuck:
+				sleep(100 * time.Millisecond) // meanwhile the other two writes queue up as one batch
+			case blocked:
 				sleep(statementTimeout)
 				return &failure{class: outage, err: &pgconn.PgError{Code: "57014"}}
 			}
@@ -344,25 +342,26 @@ func TestASlotThatTakesTooLongKeepsNobodyElseOut(t *testing.T) {
 		defer all.Wait()
 		all.Go(func() { assert.NoError(t, within(t, c, first, time.Second)) })
 		sleep(50 * time.Millisecond)
-		all.Go(func() { assert.Error(t, within(t, c, stuck, statementTimeout+2*time.Second)) })
+		all.Go(func() { assert.Error(t, within(t, c, blocked, statementTimeout+2*time.Second)) })
 		all.Go(func() { assert.NoError(t, within(t, c, other, statementTimeout+2*time.Second)) })
 	})
 }
 
-// A commit that failed for the sake of another leaves no doubt behind.
-func TestACallerMayLeaveBetweenTwoAttempts(t *testing.T) {
+// A COMMIT that failed because of a conflict certainly applied nothing. A caller that gives
+// up during the retry gets a definite error.
+func TestWriteAbandonedBetweenAttemptsIsNotApplied(t *testing.T) {
 	t.Parallel()
 	tries := 0
 	db := &scripted{attempt: func(context.Context, []Set) *failure { return nil }}
-	tx := &failing{scripted: db, attempt: func() *failure {
+	tx := &failingCommitDB{scripted: db, attempt: func() *failure {
 		if tries++; tries == 1 {
-			return &failure{class: restart, err: errors.New("rolled back for the sake of another")}
+			return &failure{class: restart, err: errors.New("serialization failure")}
 		}
 		sleep(2 * time.Second)
 		return nil
 	}}
 	synctest.Test(t, func(t *testing.T) {
-		running(t, CommitterConfig{Workers: 1}, false, tx, func(t *testing.T, c *committer) {
+		withCommitter(t, CommitterConfig{Workers: 1}, false, tx, func(t *testing.T, c *committer) {
 			err := within(t, c, 1, time.Second)
 			require.ErrorIs(t, err, context.DeadlineExceeded)
 			require.NotErrorIs(t, err, ErrOutcomeUnknown)
@@ -372,23 +371,23 @@ func TestACallerMayLeaveBetweenTwoAttempts(t *testing.T) {
 	})
 }
 
-// failing is a database whose transactions fail behind their COMMIT.
-type failing struct {
+// failingCommitDB is a fake database whose transactions can fail after COMMIT was sent.
+type failingCommitDB struct {
 	*scripted
 	attempt func() *failure
 }
 
-func (d *failing) run(ctx context.Context, sets []Set, wanted func(int) bool) (*attempt, *failure) {
+func (d *failingCommitDB) run(ctx context.Context, sets []Set, stillWaiting func(int) bool) (*attempt, *failure) {
 	if f := d.attempt(); f != nil {
 		for i := range sets {
-			wanted(i)
+			stillWaiting(i)
 		}
 		return nil, f
 	}
-	return d.scripted.run(ctx, sets, wanted)
+	return d.scripted.run(ctx, sets, stillWaiting)
 }
 
-func TestTheDeadDoNotFillTheQueue(t *testing.T) {
+func TestExpiredWritesDoNotFillQueue(t *testing.T) {
 	t.Parallel()
 	db := &scripted{attempt: func(ctx context.Context, sets []Set) *failure {
 		if sets[0].Slot == 7 {
@@ -408,7 +407,7 @@ func TestTheDeadDoNotFillTheQueue(t *testing.T) {
 	})
 }
 
-func TestDrainThatTakesTooLong(t *testing.T) { // R44
+func TestDrainTimeoutFailsPendingWrites(t *testing.T) { // R44
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		db := &scripted{attempt: func(ctx context.Context, _ []Set) *failure {
@@ -425,7 +424,7 @@ func TestDrainThatTakesTooLong(t *testing.T) { // R44
 		for slot := range Slot(5) {
 			wg.Go(func() {
 				var unavailable *UnavailableError
-				assert.ErrorAs(t, within(t, c, slot, time.Minute), &unavailable, "each gets its answer: nothing was applied")
+				assert.ErrorAs(t, within(t, c, slot, time.Minute), &unavailable, "every caller learns that its write was not applied")
 			})
 		}
 		synctest.Wait()

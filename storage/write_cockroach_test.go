@@ -21,10 +21,10 @@ import (
 	"likewise/storage/storagetest/cockroach"
 )
 
-// sentSince lists the statements that begin so, of those sent after the first n.
-func (e *emulated) sentSince(n int, beginning string) (found []string) {
+// sentSince returns the sent statements that start with prefix, skipping the first n statements sent.
+func (e *emulated) sentSince(n int, prefix string) (found []string) {
 	for _, statement := range e.Sent()[n:] {
-		if strings.HasPrefix(statement, beginning) {
+		if strings.HasPrefix(statement, prefix) {
 			found = append(found, statement)
 		}
 	}
@@ -37,8 +37,9 @@ const (
 	advanceHead = "UPDATE public.slots SET next_offset = CASE"
 )
 
-// likes has users like a video, all at once, and demands that all are done.
-func likes(t *testing.T, s *storage.Store, video storage.VideoID, users ...storage.UserID) {
+// likeConcurrently has the users like a video concurrently. Every write must succeed and
+// report a change.
+func likeConcurrently(t *testing.T, s *storage.Store, video storage.VideoID, users ...storage.UserID) {
 	t.Helper()
 	var wg sync.WaitGroup
 	for _, user := range users {
@@ -54,7 +55,7 @@ func likes(t *testing.T, s *storage.Store, video storage.VideoID, users ...stora
 	wg.Wait()
 }
 
-// usersOf names n users whose reactions to a video lie in one slot.
+// usersOf returns n users whose reactions to the video belong to the slot.
 func usersOf(video storage.VideoID, slot storage.Slot, n int) (users []storage.UserID) {
 	for i := 0; len(users) < n; i++ {
 		if user := storage.UserID(fmt.Sprintf("user-%d", i)); slotOf(video, user) == slot {
@@ -69,18 +70,18 @@ func TestWritesNameTheRegionOfTheirSlot(t *testing.T) { // R42
 	e := onCockroach(t)
 	s := e.open(t)
 	before := len(e.Sent())
-	likes(t, s, "cat", "ann")
-	require.NotContains(t, strings.Join(e.sentSince(before, ""), "\n"), "home_region", "nobody has said yet where rows lie")
+	likeConcurrently(t, s, "cat", "ann")
+	require.NotContains(t, strings.Join(e.sentSince(before, ""), "\n"), "home_region", "the store has not loaded the placement yet")
 
 	_, err := s.Topology(t.Context())
 	require.NoError(t, err)
 	regions := storagetest.Regions()
 	for slot := storage.Slot(5); slot < storage.Slots; slot += 50 {
 		before := len(e.Sent())
-		likes(t, s, "dog", usersOf("dog", slot, 1)...)
+		likeConcurrently(t, s, "dog", usersOf("dog", slot, 1)...)
 		named := "home_region = '" + regions[slot] + "'"
-		for _, beginning := range []string{lockHead, advanceHead} {
-			found := e.sentSince(before, beginning)
+		for _, prefix := range []string{lockHead, advanceHead} {
+			found := e.sentSince(before, prefix)
 			require.NotEmpty(t, found)
 			for _, statement := range found {
 				require.Contains(t, statement, named)
@@ -90,15 +91,15 @@ func TestWritesNameTheRegionOfTheirSlot(t *testing.T) { // R42
 	require.Empty(t, anomalies(t, e.direct))
 }
 
-// A placement is replaced while a node does not look: the column that it names
-// goes away, and later a newer placement is in force.
-func TestAColumnThatIsGoneCostsARepeat(t *testing.T) { // R42
+// The placement changes without the node's knowledge. First the region column in the node's
+// statements disappears. Later a new placement becomes current.
+func TestWriteRetriesAfterRegionColumnIsDropped(t *testing.T) { // R42
 	t.Parallel()
 	e := onCockroach(t)
 	s := e.open(t)
 	_, err := s.Topology(t.Context())
 	require.NoError(t, err)
-	likes(t, s, "cat", "ann")
+	likeConcurrently(t, s, "cat", "ann")
 
 	conn := storagetest.Conn(t, e.direct)
 	tables := []string{"slots", "reactions", "counter_shards", "changes", "idempotency"}
@@ -107,7 +108,7 @@ func TestAColumnThatIsGoneCostsARepeat(t *testing.T) { // R42
 		require.NoError(t, err)
 	}
 	before := len(e.Sent())
-	likes(t, s, "cat", "bob", "cid", "dan")
+	likeConcurrently(t, s, "cat", "bob", "cid", "dan")
 	require.NotEmpty(t, e.sentSince(before, lockHead))
 	state, err := s.SetVideoState(t.Context(), "dog", storage.VideoDisabled)
 	require.NoError(t, err)
@@ -115,9 +116,9 @@ func TestAColumnThatIsGoneCostsARepeat(t *testing.T) { // R42
 
 	_, err = conn.Exec(t.Context(), "INSERT INTO placements (placement, slot, region) SELECT 2, slot, region FROM placements WHERE placement = 1")
 	require.NoError(t, err)
-	for i := 0; ; i++ { // the node finds it by itself
+	for i := 0; ; i++ { // the node reloads the placement in the background
 		before := len(e.Sent())
-		likes(t, s, "cat", storage.UserID(fmt.Sprintf("user-%d", i)))
+		likeConcurrently(t, s, "cat", storage.UserID(fmt.Sprintf("user-%d", i)))
 		if strings.Contains(e.sentSince(before, lockHead)[0], "home_region_2 = ") {
 			break
 		}
@@ -126,9 +127,9 @@ func TestAColumnThatIsGoneCostsARepeat(t *testing.T) { // R42
 	require.Empty(t, anomalies(t, e.direct))
 }
 
-// A column computes something else than the placement says: heads are not found
-// by it, and are by their slots.
-func TestARegionWithoutItsHeadCostsARepeat(t *testing.T) {
+// The region column disagrees with the placement. A query by region and slot misses the
+// head, and the retry by slot alone finds it.
+func TestWriteRetriesWithoutRegionWhenHeadIsNotFound(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
 	conn := storagetest.Conn(t, e.direct)
@@ -138,22 +139,23 @@ func TestARegionWithoutItsHeadCostsARepeat(t *testing.T) {
 	_, err = s.Topology(t.Context())
 	require.NoError(t, err)
 	before := len(e.Sent())
-	likes(t, s, "cat", "ann")
+	likeConcurrently(t, s, "cat", "ann")
 	heads := e.sentSince(before, lockHead)
 	require.Len(t, heads, 2)
 	require.Contains(t, heads[0], "home_region")
 	require.NotContains(t, heads[1], "home_region")
 	require.Empty(t, anomalies(t, e.direct))
 
-	// A head that is nowhere stays a stale map.
+	// A head that exists in no region still causes ErrStaleMap.
 	_, err = conn.Exec(t.Context(), "DELETE FROM slots WHERE slot = $1", int64(slotOf("cat", "bob")))
 	require.NoError(t, err)
 	_, err = s.Set(t.Context(), set("cat", "bob", storage.Like))
 	require.ErrorIs(t, err, storage.ErrStaleMap)
 }
 
-// The column goes away between an attempt of unknown outcome and its look-up.
-func TestALookUpFindsAnAttemptOfAnOlderPlacement(t *testing.T) { // R21
+// The region column disappears between a COMMIT with an unknown outcome and the lookup of
+// that outcome.
+func TestOutcomeLookupSurvivesPlacementChange(t *testing.T) { // R21
 	t.Parallel()
 	e := onCockroach(t)
 	s := e.open(t)
@@ -174,13 +176,13 @@ func TestALookUpFindsAnAttemptOfAnOlderPlacement(t *testing.T) { // R21
 	before := len(e.Sent())
 	e.ResetAll()
 	got, ok := <-done
-	require.True(t, ok, "the write was applied, and its caller is told")
+	require.True(t, ok, "the write was applied, so Set must succeed")
 	require.True(t, got.Changed)
-	require.Len(t, e.sentSince(before, touchHead), 1, "once the look-up names no region")
+	require.Len(t, e.sentSince(before, touchHead), 1, "only the lookup without a region updates the head")
 	require.Empty(t, anomalies(t, e.direct))
 }
 
-func TestABarrierPassesHeadsOneByOne(t *testing.T) { // R8
+func TestSetVideoStateLocksHeadsOneByOne(t *testing.T) { // R8
 	t.Parallel()
 	e := onCockroach(t)
 	s := e.open(t)
@@ -190,7 +192,7 @@ func TestABarrierPassesHeadsOneByOne(t *testing.T) { // R8
 	_, err = s.SetVideoState(t.Context(), "cat", storage.VideoDisabled)
 	require.NoError(t, err)
 	require.Len(t, e.sentSince(before, lockHead), storage.Slots)
-	require.Len(t, e.sentSince(before, touchHead), storage.Slots, "written, as an unreplicated lock can be lost")
+	require.Len(t, e.sentSince(before, touchHead), storage.Slots, "each head is updated, because an unreplicated lock can be lost")
 	regions := regexp.MustCompile(`home_region = '(\w+)'`)
 	seen := map[string]int{}
 	for _, statement := range e.sentSince(before, touchHead) {
@@ -208,7 +210,7 @@ func largestBatch(t *testing.T, registry *prometheus.Registry) (bound float64) {
 	families, err := registry.Gather()
 	require.NoError(t, err)
 	for _, family := range families {
-		if family.GetName() != "likewise_storage_batch_sets" {
+		if family.GetName() != "likewise_storage_batch_writes" {
 			continue
 		}
 		below := uint64(0)
@@ -221,27 +223,27 @@ func largestBatch(t *testing.T, registry *prometheus.Registry) (bound float64) {
 	return bound
 }
 
-// gathered opens a store whose log is kept, lets a hundred likes of one slot
-// gather behind its head, and returns the size of the largest batch.
-func gathered(t *testing.T, e *emulated) (largest float64, warnings int) {
+// queueBehindLockedHead opens a store and queues 100 likes behind the locked head of one
+// slot. It returns the size of the largest batch and the number of pipelining warnings.
+func queueBehindLockedHead(t *testing.T, e *emulated) (largest float64, warnings int) {
 	t.Helper()
 	core, logs := observer.New(zap.WarnLevel)
 	registry := prometheus.NewRegistry()
 	s := e.open(t, func(c *storage.Config) { c.Log, c.Registerer = zap.New(core), registry })
 	release := holdHead(t, e.direct, 7)
 	var wg sync.WaitGroup
-	wg.Go(func() { likes(t, s, "cat", usersOf("cat", 7, 100)...) })
-	until(t, func() bool { return waitsForLock(t, e.direct) }, "somebody waits for the lock")
+	wg.Go(func() { likeConcurrently(t, s, "cat", usersOf("cat", 7, 100)...) })
+	until(t, func() bool { return waitsForLock(t, e.direct) }, "a transaction waits for the lock")
 	release()
 	wg.Wait()
 	return largestBatch(t, registry), logs.FilterField(zap.String("raise_by", "SET CLUSTER SETTING kv.transaction.write_pipelining.max_batch_size = 2048")).Len()
 }
 
-func TestBatchesStayWithinWhatIsPipelined(t *testing.T) {
+func TestBatchesStayWithinPipeliningLimit(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
-	largest, warnings := gathered(t, e)
-	require.InDelta(t, 32, largest, 0, "128 pairs, four a set")
+	largest, warnings := queueBehindLockedHead(t, e)
+	require.InDelta(t, 32, largest, 0, "128 key-value pairs, four per write")
 	require.Equal(t, 1, warnings)
 	require.Empty(t, anomalies(t, e.direct))
 
@@ -250,14 +252,13 @@ func TestBatchesStayWithinWhatIsPipelined(t *testing.T) {
 	require.NoError(t, err)
 	_, err = storagetest.Conn(t, e.direct).Exec(t.Context(), "TRUNCATE reactions, counter_shards")
 	require.NoError(t, err)
-	largest, warnings = gathered(t, e)
+	largest, warnings = queueBehindLockedHead(t, e)
 	require.Greater(t, largest, 32.0)
 	require.Zero(t, warnings)
 }
 
-// A gateway drains: those who had connections to it go to another one, and no
-// caller is told anything.
-func TestAGatewayThatDrainsIsLeft(t *testing.T) { // R44
+// When a gateway drains, the store reconnects to another gateway, and no caller gets an error.
+func TestGatewayDrainCausesNoErrors(t *testing.T) { // R44
 	t.Parallel()
 	e := onCockroach(t)
 	other, err := cockroach.New(t.Context(), e.direct, cockroach.Options{})

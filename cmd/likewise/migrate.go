@@ -76,7 +76,7 @@ func checkDialect(name string) error {
 func checkSurvive(goal, dialect string, regions int) error {
 	switch {
 	case goal != "" && dialect == string(storage.PostgreSQL):
-		return wrongf("survive", "%w", storage.ErrOneWriter)
+		return wrongf("survive", "%w", storage.ErrSinglePrimary)
 	case goal == string(storage.SurviveRegion) && regions < 3:
 		return wrongf("survive", "the loss of a region is outlived by three or more: name more by --regions, or leave this out")
 	default:
@@ -169,8 +169,8 @@ func (c *migrateCmd) explain(err error) error {
 	if other, ok := errors.AsType[*storage.SurvivalError](err); ok {
 		return usage(wrongf("survive", "%w: \"likewise topology apply --survive %s\" changes it", other, c.Survive))
 	}
-	if errors.Is(err, storage.ErrOneWriter) {
-		return usage(wrongf("survive", "%w", storage.ErrOneWriter))
+	if errors.Is(err, storage.ErrSinglePrimary) {
+		return usage(wrongf("survive", "%w", storage.ErrSinglePrimary))
 	}
 	return explainDatabase("database-url", err)
 }

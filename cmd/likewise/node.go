@@ -264,7 +264,7 @@ func (n *node) newServer() (*regions.Server, error) {
 		Reconciler: n.reconciler(),
 		Routes:     n.routes,
 		Clock:      n.store.Clock(),
-		Silence:    n.store.Silence,
+		Silence:    n.store.Outage,
 		Log:        n.log,
 		Registerer: n.registry,
 		Gatherer:   n.registry,
@@ -378,7 +378,7 @@ const warmTimeout = 3 * time.Second
 func (n *node) warmUp(ctx context.Context) {
 	bounded, cancel := context.WithTimeout(ctx, warmTimeout)
 	defer cancel()
-	if err := n.store.Warm(bounded); err != nil && ctx.Err() == nil {
+	if err := n.store.Prewarm(bounded); err != nil && ctx.Err() == nil {
 		n.log.Warn("serving without all connections", zap.Error(err))
 	}
 }

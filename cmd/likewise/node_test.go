@@ -66,7 +66,7 @@ func TestARegionThatServesNoMoreStartsItsNodes(t *testing.T) {
 	database := b.database(t, "eu,us")
 	status, stdout, stderr := invoke(t, "topology", "apply", "--database-url", database, "--regions", "us", "--yes")
 	require.Equal(t, statusOK, status, stderr)
-	require.Contains(t, stdout, "Nodes in eu serve no slot once the new epoch is in force.")
+	require.Contains(t, stdout, "Nodes in eu serve no slot once the new epoch is active.")
 	require.Contains(t, stdout, "Nodes that run go by epoch 2 within seconds")
 
 	n := startNode(t, b.among("eu-1", database))

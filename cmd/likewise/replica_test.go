@@ -20,7 +20,7 @@ func TestANodeAnswersCountsFromItsReplica(t *testing.T) {
 
 	n := startNode(t, []string{
 		"serve", "--region", "eu", "--name", "eu-1", "--listen", "127.0.0.1:0", "--dev-secret",
-		"--database-url", url, "--replica-url", storagetest.On(t, standby, url),
+		"--database-url", url, "--replica-url", storagetest.StandbyURL(t, standby, url),
 	})
 	token, err := mintUser("alice", time.Hour)
 	require.NoError(t, err)

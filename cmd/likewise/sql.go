@@ -76,7 +76,7 @@ func (c *sqlCmd) Run(ctx context.Context, std streams) error {
 	if err != nil {
 		return err
 	}
-	texts, err := storage.Inventory(storage.Dialect(c.dialect()), schema, databaseName(c.DatabaseURL))
+	texts, err := storage.ListStatements(storage.Dialect(c.dialect()), schema, databaseName(c.DatabaseURL))
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (c *sqlCmd) Run(ctx context.Context, std streams) error {
 
 // explain runs the checklist.
 func (c *sqlCmd) explain(ctx context.Context, out io.Writer) error {
-	findings, err := storage.Checklist(ctx, c.DatabaseURL, ddl.SchemaName(c.Schema))
+	findings, err := storage.Preflight(ctx, c.DatabaseURL, ddl.SchemaName(c.Schema))
 	if errors.Is(err, storage.ErrNotCockroach) {
 		return wrongf("database-url", "%w", err)
 	}

@@ -25,7 +25,7 @@ func TestSQLListsStatements(t *testing.T) {
 
 	status, stdout, stderr = invoke(t, "sql", "--dialect", "postgres", "--regions", "eu", "--json")
 	require.Equal(t, statusOK, status, stderr)
-	var texts []storage.Text
+	var texts []storage.Statement
 	require.NoError(t, json.Unmarshal([]byte(stdout), &texts))
 	require.NotEmpty(t, texts)
 	require.NotContains(t, stdout, "LOCALITY")
@@ -95,7 +95,7 @@ func TestSQLExplain(t *testing.T) {
 	status, stdout, stderr := invoke(t, "sql", "--explain", "--database-url", at)
 	require.Equal(t, statusNo, status, "%s%s", stdout, stderr)
 	require.Regexp(t, `ok +lock_heads +us\b`, stdout)
-	require.Regexp(t, `WRONG +insert_changes +holds "constraint-check"`, stdout)
+	require.Regexp(t, `WRONG +insert_changes +contains "constraint-check"`, stdout)
 	require.Contains(t, stderr, "answers are not as they should be")
 	require.NotContains(t, stdout, "SQLSTATE", "the rehearsal works where its statements do")
 

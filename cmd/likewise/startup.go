@@ -104,9 +104,9 @@ func advice(err *storage.ConnectError) string {
 		return grants(err)
 	case storage.ReasonTooManyConnections:
 		return "raise its max_connections or the user's limit, or give each node fewer by --commit-workers and --read-connections"
-	case storage.ReasonOtherDatabase:
+	case storage.ReasonWrongDatabase:
 		return "name the same database as --database-url does"
-	case storage.ReasonNotAWriter:
+	case storage.ReasonReadOnly:
 		return "name the primary"
 	default:
 		return "see the database's own log"

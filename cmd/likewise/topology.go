@@ -75,7 +75,7 @@ func (c *topologyCmd) run(ctx context.Context, std streams) error {
 		return c.counting(ctx, std, store)
 	}
 	layout, plan, err := c.observe(ctx, store)
-	if err == nil && c.Action == "apply" && c.Yes && plan.Shapes() && layout.UnderWay != "" {
+	if err == nil && c.Action == "apply" && c.Yes && plan.HasDDL() && layout.RunningChanges != "" {
 		// It may be what an earlier apply began: the plan is made when it has ended.
 		if err = store.Await(ctx, &progress{to: std.err}); err == nil {
 			layout, plan, err = c.observe(ctx, store)
@@ -105,7 +105,7 @@ func (c *topologyCmd) plan(layout storage.Layout) (storage.Plan, error) {
 	for _, name := range c.Regions {
 		regions = append(regions, strings.TrimSpace(name))
 	}
-	served := storage.Spread(layout.Served, regions)
+	served := storage.Rebalance(layout.Served, regions)
 	for _, text := range c.Serve {
 		share, err := parseShare(text)
 		if err != nil {
@@ -115,7 +115,7 @@ func (c *topologyCmd) plan(layout storage.Layout) (storage.Plan, error) {
 			served[slot] = share.region
 		}
 	}
-	plan, err := layout.Plan(storage.Wanted{Served: served, MoveRows: c.MoveRows, Survive: storage.Survival(c.Survive)})
+	plan, err := layout.Plan(storage.Target{Served: served, MoveRows: c.MoveRows, Survive: storage.Survival(c.Survive)})
 	if _, ok := errors.AsType[*storage.GoalError](err); ok {
 		return plan, usage(wrongf("survive", "%w", err))
 	}
@@ -264,12 +264,12 @@ func (c *topologyCmd) explain(err error) error {
 		}
 		return wrongf(flag, "%w", missing)
 	}
-	if errors.Is(err, storage.ErrOneWriter) {
+	if errors.Is(err, storage.ErrSinglePrimary) {
 		flag := "survive"
 		if c.MoveRows {
 			flag = "move-rows"
 		}
-		return usage(wrongf(flag, "%w", storage.ErrOneWriter))
+		return usage(wrongf(flag, "%w", storage.ErrSinglePrimary))
 	}
 	if errors.Is(err, storage.ErrTopologyChanged) {
 		return &statusError{statusNo, storage.ErrTopologyChanged}

@@ -156,7 +156,7 @@ func TestTopologyInTheDialectOfCockroachDB(t *testing.T) {
 		{topology("plan"), statusOK, "There is nothing to do"},
 		{topology("plan", "--regions", "eu,mars"), statusCannot, "--regions: no node of the cluster is in mars"},
 		{topology("apply", "--survive", "region", "--yes"), statusOK, "1 step applied"},
-		{topology("apply", "--serve", "sa=0-63", "--yes"), statusOK, "64 slots are served by a region other than that of their rows"},
+		{topology("apply", "--serve", "sa=0-63", "--yes"), statusOK, "64 slots are served by a region that does not store their rows"},
 		{topology("plan", "--move-rows"), statusOK, "This rewrites slots, reactions"},
 		{topology("apply", "--move-rows", "--yes"), statusOK, "Left to do: 7 steps. Give the same command again when all nodes have read epoch 3"},
 		{topology("apply", "--move-rows", "--yes"), statusOK, "7 steps applied"},

@@ -58,7 +58,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.region }} refuses calls because its queues are full"
-          description: Commits are slower than what arrives. See likewise_storage_commit_seconds and likewise_storage_batch_sets.
+          description: Commits are slower than what arrives. See likewise_storage_commit_seconds and likewise_storage_batch_writes.
 
       - alert: LikewiseLimitsRefuse
         expr: sum by (limit) (rate(likewise_limits_refusals_total[5m])) > 1
@@ -77,7 +77,7 @@ groups:
           description: Writes of the slots concerned are answered UNAVAILABLE. Look at the database.
 
       - alert: LikewiseOutcomesUnknown
-        expr: sum by (region) (increase(likewise_storage_sets_total{outcome="unknown"}[10m])) > 0
+        expr: sum by (region) (increase(likewise_storage_writes_total{outcome="unknown"}[10m])) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.region }} has told callers that an outcome is unknown"
@@ -139,7 +139,7 @@ groups:
           description: Counts there come from the writer's side. The nodes' logs say what they met.
 
       - alert: LikewisePulseFails
-        expr: max by (region) (likewise_storage_pulse_failing) > 0
+        expr: max by (region) (likewise_storage_heartbeat_failing) > 0
         for: 1m
         labels: {severity: critical}
         annotations:

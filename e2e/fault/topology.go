@@ -35,7 +35,7 @@ func (l lab) apply(ctx context.Context, change func(slot int, home string) strin
 	for slot, home := range layout.Served {
 		wanted[slot] = change(slot, home)
 	}
-	plan, err := layout.Plan(storage.Wanted{Served: wanted})
+	plan, err := layout.Plan(storage.Target{Served: wanted})
 	if err != nil {
 		return 0, err
 	}

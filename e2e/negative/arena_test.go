@@ -76,7 +76,7 @@ func (s stage) build(t *testing.T, binary, off string) *arena {
 			cfg.DatabaseURLOf = a.throughLink(t)
 		}
 		if s.replica && i == s.clusters-1 {
-			cfg.ReplicaURLOf = func(string) string { return storagetest.On(t, a.standby, a.url) }
+			cfg.ReplicaURLOf = func(string) string { return storagetest.StandbyURL(t, a.standby, a.url) }
 		}
 		a.start(t, cfg)
 	}

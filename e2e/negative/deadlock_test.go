@@ -96,7 +96,7 @@ func (p *people) gather(t *testing.T, q *queue, busy string, slot routing.Slot, 
 		q.ask(t.Context(), w)
 	}
 	node := p.nodes[q.door]
-	p.step(t, func() bool { return p.metric(t, node, "likewise_storage_waiting_sets") == float64(len(wishes)) })
+	p.step(t, func() bool { return p.metric(t, node, "likewise_storage_waiting_writes") == float64(len(wishes)) })
 	release()
 	leader.asking.Wait()
 	p.step(t, func() bool { return p.blocked(t) > waiting })

@@ -58,7 +58,7 @@ func deploy(t *testing.T, options ...func(*cluster.Config)) *deployment {
 			if d.standbys[region] == nil {
 				return ""
 			}
-			return storagetest.On(t, d.standbys[region], d.url)
+			return storagetest.StandbyURL(t, d.standbys[region], d.url)
 		},
 		JWTSecret: secret,
 		// Callers who give no bound take old counts here, so that what the standby

@@ -26,8 +26,8 @@ const (
 	defaultMaxAge = 2 * time.Second
 	// answered is how many counts a node has answered, by whose they were.
 	answered   = "likewise_regions_counts_total"
-	ofFollower = `side="follower"`
-	ofWriter   = `side="writer"`
+	ofFollower = `source="follower"`
+	ofWriter   = `source="writer"`
 )
 
 // R42: counts are read in the region, and say how old they are. People like and

@@ -1,5 +1,5 @@
-// Package bulk looks at, and makes, very many rows at once, past the write path.
-// It is for benchmarks: no node imports it. It is written for PostgreSQL.
+// Package bulk reads and inserts many rows at once, bypassing the write path. Only benchmarks
+// use it. It is written for PostgreSQL.
 package bulk
 
 import (
@@ -13,7 +13,7 @@ import (
 // DB is one connection to a database. It is not safe for concurrent use.
 type DB struct{ conn *pgx.Conn }
 
-// connectTimeout bounds the way to a database that is there.
+// connectTimeout limits how long Open waits for a connection.
 const connectTimeout = 10 * time.Second
 
 // Open connects. The caller closes the DB.
@@ -35,35 +35,35 @@ func (db *DB) Close(ctx context.Context) error {
 	return nil
 }
 
-// Facts are what a measurement depends on.
-type Facts struct {
+// ServerInfo holds the server's properties that affect a measurement.
+type ServerInfo struct {
 	// Version names the database, such as "PostgreSQL 15.18".
 	Version string
 	// Durable means that a commit waits for the disk.
 	Durable bool
 }
 
-// Facts asks the server.
-func (db *DB) Facts(ctx context.Context) (f Facts, err error) {
-	if err := db.conn.QueryRow(ctx, factsSQL).Scan(&f.Version, &f.Durable); err != nil {
-		return Facts{}, fmt.Errorf("ask for the server's settings: %w", err)
+// ServerInfo reads the server's version and durability.
+func (db *DB) ServerInfo(ctx context.Context) (f ServerInfo, err error) {
+	if err := db.conn.QueryRow(ctx, serverInfoSQL).Scan(&f.Version, &f.Durable); err != nil {
+		return ServerInfo{}, fmt.Errorf("read the server's settings: %w", err)
 	}
 	return f, nil
 }
 
 // Totals are sums over a whole database.
 type Totals struct {
-	Videos int64 // that have a reaction row or a counter shard
+	Videos int64 // videos with a reaction row or a counter shard
 	// Likes and Dislikes are a recount of the reaction rows.
 	Likes, Dislikes int64
 	// Drift is Σ |stored − recounted| over videos, likes and dislikes.
 	Drift int64
-	// Changes is how many entries the logs hold, Offsets how many they were given.
+	// Changes is the number of log entries. Offsets is the number of offsets that the heads have
+	// assigned.
 	Changes, Offsets int64
 }
 
-// Totals compares, in one snapshot, all that is stored with a recount. It reads
-// whole tables.
+// Totals compares all stored counts with a recount, in one snapshot. It reads whole tables.
 func (db *DB) Totals(ctx context.Context) (t Totals, err error) {
 	row := db.conn.QueryRow(ctx, totalsSQL)
 	if err := row.Scan(&t.Videos, &t.Likes, &t.Dislikes, &t.Drift, &t.Changes, &t.Offsets); err != nil {
@@ -72,10 +72,10 @@ func (db *DB) Totals(ctx context.Context) (t Totals, err error) {
 	return t, nil
 }
 
-// Slow makes every transaction that moves heads, which is every one that changes
-// a reaction, hold them for longer, as a database does whose disk is slow.
-func (db *DB) Slow(ctx context.Context, by time.Duration) error {
-	// A definition takes no parameters; a number needs no quotes.
+// DelayWrites simulates a slow disk. Every transaction that changes a reaction then holds its
+// heads longer by the given duration.
+func (db *DB) DelayWrites(ctx context.Context, by time.Duration) error {
+	// DDL takes no parameters. A number is safe to format without quotes.
 	text := fmt.Sprintf(slowSQL, by.Seconds())
 	if _, err := db.conn.Exec(ctx, text, pgx.QueryExecModeSimpleProtocol); err != nil {
 		return fmt.Errorf("slow the database: %w", err)

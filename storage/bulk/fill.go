@@ -5,21 +5,21 @@ import (
 	"fmt"
 )
 
-// atOnce is how many reactions are made in one transaction.
-const atOnce = 250_000
+// fillBatchSize is how many reactions one transaction inserts.
+const fillBatchSize = 250_000
 
-// Fill makes n reactions to a video that has none, in a database that nobody else
-// writes to, and returns how many of them are likes. Everything is as if each had
-// been set. progress, which may be nil, is told how many there are.
+// Fill inserts n reactions to a video, with the same effect as n writes, and returns the number
+// of likes. The video must have no reactions, and the database no other writer. progress, if
+// not nil, receives the number of reactions inserted so far.
 func (db *DB) Fill(ctx context.Context, video string, n int, progress func(int)) (likes int, err error) {
-	// None of it is measured, and all of it can be made again.
+	// The fill needs no durability: it is not measured and can be repeated.
 	if _, err := db.conn.Exec(ctx, "SET synchronous_commit = off; SET work_mem = '256MB'"); err != nil {
-		return 0, fmt.Errorf("make reactions to %q: %w", video, err)
+		return 0, fmt.Errorf("insert reactions to %q: %w", video, err)
 	}
-	for first := 1; first <= n; first += atOnce {
-		last := min(first+atOnce-1, n)
+	for first := 1; first <= n; first += fillBatchSize {
+		last := min(first+fillBatchSize-1, n)
 		if _, err := db.conn.Exec(ctx, fillSQL, video, first, last); err != nil {
-			return 0, fmt.Errorf("make reactions %d to %d to %q: %w", first, last, video, err)
+			return 0, fmt.Errorf("insert reactions %d to %d to %q: %w", first, last, video, err)
 		}
 		if progress != nil {
 			progress(last)
@@ -28,12 +28,12 @@ func (db *DB) Fill(ctx context.Context, video string, n int, progress func(int))
 	return n - n/10, nil
 }
 
-// Settle leaves to a database that was filled nothing to do in the background:
-// statistics, visibility, what is not on the disk yet.
-func (db *DB) Settle(ctx context.Context) error {
+// VacuumAndCheckpoint updates statistics and visibility maps and flushes dirty pages. After
+// Fill, the database would otherwise do this work during the measurement.
+func (db *DB) VacuumAndCheckpoint(ctx context.Context) error {
 	for _, text := range []string{"VACUUM (ANALYZE) reactions, changes, slots, counter_shards", "CHECKPOINT"} {
 		if _, err := db.conn.Exec(ctx, text); err != nil {
-			return fmt.Errorf("settle the database: %w", err)
+			return fmt.Errorf("vacuum and checkpoint: %w", err)
 		}
 	}
 	return nil

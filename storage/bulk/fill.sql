@@ -1,4 +1,4 @@
--- Makes reactions of users $2 to $3 to a video ($1), nine likes of ten, as if each had been set: rows, changes, heads and one counter shard.
+-- Inserts reactions of the users $2 to $3 to the video $1. Nine of ten are likes. It updates the same tables as a write: reactions, changes, heads and one counter shard.
 WITH people AS (
   SELECT n, 'bulk-' || lpad(n::TEXT, 10, '0') AS user_id, CASE WHEN n % 10 = 0 THEN 2 ELSE 1 END AS reaction
     FROM generate_series($2::INT8, $3::INT8) AS g (n)),

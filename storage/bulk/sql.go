@@ -2,7 +2,7 @@ package bulk
 
 import _ "embed"
 
-const factsSQL = `
+const serverInfoSQL = `
 SELECT split_part(version(), ' ', 1) || ' ' || split_part(version(), ' ', 2),
        current_setting('fsync') = 'on' AND current_setting('full_page_writes') = 'on'
        AND current_setting('synchronous_commit') NOT IN ('off')`

@@ -1,4 +1,4 @@
--- What every video's counter shards add up to against what its reaction rows do, and the logs against their heads.
+-- Compares each video's counter shards with a recount of its reaction rows, and the logs with their heads.
 WITH counted AS (
   SELECT video_id, count(*) FILTER (WHERE reaction = 1) AS likes, count(*) FILTER (WHERE reaction = 2) AS dislikes
     FROM reactions GROUP BY video_id),

@@ -44,7 +44,7 @@ func (t Tables) CheckForeign(statement string) error {
 	table, declared := match[1], columnLine.FindAllStringSubmatch(statement, -1)
 	if t[table] == nil {
 		if index := table + "_pkey"; t[index] != nil { // a renamed table keeps the name of its index
-			return &ForeignTableError{Table: index, Difference: "it is no index of " + table}
+			return &ForeignTableError{Table: index, Difference: "it is not an index of " + table}
 		}
 		return nil
 	}

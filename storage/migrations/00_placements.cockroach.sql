@@ -1,4 +1,4 @@
--- Where the rows of a slot lie. The highest placement is in force; each has a column of its own in every table by row.
+-- The region that stores each slot's rows. The highest placement is the current one. Each placement has its own column in every REGIONAL BY ROW table.
 CREATE TABLE IF NOT EXISTS {{.Schema}}placements (
     placement  INT8        NOT NULL,
     slot       INT8        NOT NULL,

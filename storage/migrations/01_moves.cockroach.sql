@@ -1,4 +1,4 @@
--- Placements that were begun. A number is given once, so that a column means the same in every table, whoever goes on with a move or gives it up.
+-- The placements that were started. A number is never reused, so its column has one meaning in every table, even if another process resumes or abandons the move.
 CREATE TABLE IF NOT EXISTS {{.Schema}}moves (
     placement  INT8        NOT NULL,
     slot       INT8        NOT NULL,

@@ -1,4 +1,4 @@
--- How often each node name has started: what orders its words in gossip.
+-- The incarnation of each node name. It rises with each start and orders the node's gossip messages.
 CREATE TABLE IF NOT EXISTS {{.Schema}}nodes (
     name        TEXT        NOT NULL,
     incarnation INT8        NOT NULL,

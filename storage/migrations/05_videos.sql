@@ -1,4 +1,4 @@
--- Only videos whose state an administrator set. No row: active.
+-- The videos whose state an administrator has set. A video without a row is active.
 CREATE TABLE IF NOT EXISTS {{.Schema}}videos (
     video_id   {{.ID}}     NOT NULL,
     state      INT2        NOT NULL,

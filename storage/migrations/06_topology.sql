@@ -1,4 +1,4 @@
--- Which region serves a slot. The highest epoch is in force.
+-- The region that serves each slot. The highest epoch is the current one.
 CREATE TABLE IF NOT EXISTS {{.Schema}}topology (
     epoch      INT8        NOT NULL,
     slot       INT8        NOT NULL,

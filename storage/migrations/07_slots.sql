@@ -1,4 +1,4 @@
--- The heads. Read and written by the write path only: a head is locked nearly always.
+-- The head of each slot: the next offset of its log. Writes keep a head locked nearly always, so client reads avoid this table.
 CREATE TABLE IF NOT EXISTS {{.Schema}}slots (
     slot        INT8 NOT NULL,{{.Region "slot"}}
     next_offset INT8 NOT NULL DEFAULT 1,

@@ -1,2 +1,2 @@
--- A head has a new version with every batch; nobody reads old ones.
+-- Every batch writes a new version of a head. Old versions are never read, so they can expire early.
 ALTER TABLE {{.Schema}}slots CONFIGURE ZONE USING gc.ttlseconds = 600;

@@ -1,4 +1,4 @@
--- The truth: one row per (video, user). reaction 0 is a tombstone. The key begins with the slot, so that a hot video is no hot range.
+-- The source of truth: one row per (video, user). reaction 0 is a tombstone. The key begins with the slot, so that a hot video does not create a hot range.
 CREATE TABLE IF NOT EXISTS {{.Schema}}reactions (
     slot         INT8        NOT NULL,
     video_id     {{.ID}}     NOT NULL,

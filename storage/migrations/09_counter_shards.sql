@@ -1,4 +1,4 @@
--- The addends of each video's counts. rev goes up by one per update, and starts at the clock's microseconds.
+-- A video's counts are the sum of its counter shards. rev starts at the current time in microseconds and rises by one per update.
 CREATE TABLE IF NOT EXISTS {{.Schema}}counter_shards (
     video_id     {{.ID}}     NOT NULL,
     counter_slot INT8        NOT NULL,{{.Region "counter_slot"}}

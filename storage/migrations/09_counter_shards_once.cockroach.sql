@@ -1,2 +1,2 @@
--- How far back counts can be read in a region that is cut off.
+-- Keeps old row versions for an hour. A region that is cut off can read counts that far back.
 ALTER TABLE {{.Schema}}counter_shards CONFIGURE ZONE USING gc.ttlseconds = 3600;

@@ -1,4 +1,4 @@
--- Results of requests that carried a key. Every read filters expires_at.
+-- The results of writes that had an idempotency key. Every read filters by expires_at.
 CREATE TABLE IF NOT EXISTS {{.Schema}}idempotency (
     slot         INT8        NOT NULL,
     user_id      {{.ID}}     NOT NULL,

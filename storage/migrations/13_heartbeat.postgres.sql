@@ -1,4 +1,4 @@
--- The primary's clock, which a standby replays: how old a read there may be. It never goes back.
+-- The primary's clock, which never goes back in this table. On a standby, the replayed value bounds the age of a read.
 CREATE TABLE IF NOT EXISTS {{.Schema}}heartbeat (
     name    TEXT        NOT NULL,
     beat_at TIMESTAMPTZ NOT NULL,

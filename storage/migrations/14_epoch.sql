@@ -1,4 +1,4 @@
--- Epoch 1, whole or not at all; whoever comes second leaves it as it is.
+-- Inserts epoch 1 atomically. A later or concurrent migration leaves it unchanged.
 INSERT INTO {{.Schema}}topology (epoch, slot, region)
 SELECT 1, slot, {{.Homes "slot"}}
   FROM generate_series(0, 255) AS s (slot)

@@ -12,15 +12,14 @@ import (
 	"likewise/storage"
 )
 
-// Event is one request as an application tells it to its counter.
+// Event is one request, as an application reports it to a counter.
 type Event struct {
 	Video storage.VideoID
-	// From is what the user's device believes the reaction was, To what it is
-	// now.
+	// From is the previous reaction according to the user's device. To is the new reaction.
 	From, To storage.Reaction
 }
 
-// delta is what an event adds to a video's counts.
+// delta returns the event's effect on the video's counts.
 func (e Event) delta() storage.Tally {
 	after, before := tallyOf(e.To), tallyOf(e.From)
 	return storage.Tally{Likes: after.Likes - before.Likes, Dislikes: after.Dislikes - before.Dislikes}
@@ -50,9 +49,8 @@ ON CONFLICT (video_id) DO UPDATE
 SET likes = excluded.likes, dislikes = excluded.dislikes`
 )
 
-// applyBlind adds the deltas of events, in one round trip. Each UPDATE is
-// atomic, so nothing is lost; what is wrong is that an event is added as often as
-// it arrives.
+// applyBlind adds the deltas of events in one round trip. Each UPDATE is atomic, so no update
+// is lost. But a duplicate event is counted again.
 func applyBlind(ctx context.Context, pool *pgxpool.Pool, events []Event) error {
 	batch := &pgx.Batch{}
 	for _, e := range events {
@@ -65,9 +63,9 @@ func applyBlind(ctx context.Context, pool *pgxpool.Pool, events []Event) error {
 	return nil
 }
 
-// applyReadThenWrite reads, adds and writes without a lock in between: whoever
-// writes in that time is overwritten. Events of different videos go together,
-// as those of so many users at once would; those of one video one by one.
+// applyReadThenWrite reads, adds and writes without a lock, so it overwrites concurrent
+// updates. Events of different videos share a round trip, like requests of concurrent users.
+// Events of one video run one after another.
 func applyReadThenWrite(ctx context.Context, pool *pgxpool.Pool, events []Event) error {
 	for len(events) > 0 {
 		var now, later []Event
@@ -90,13 +88,13 @@ func applyReadThenWrite(ctx context.Context, pool *pgxpool.Pool, events []Event)
 
 // readThenWrite handles one event of each of several videos.
 func readThenWrite(ctx context.Context, pool *pgxpool.Pool, events []Event) error {
-	// In one order, so that those who write together do not deadlock.
+	// Lock rows in one order, so that concurrent workers do not deadlock.
 	slices.SortFunc(events, func(a, b Event) int { return strings.Compare(string(a.Video), string(b.Video)) })
-	counts := make([]storage.Tally, len(events)) // zero for a video without a row
+	tallies := make([]storage.Tally, len(events)) // zero for a video without a row
 	reads := &pgx.Batch{}
 	for i, e := range events {
 		reads.Queue(readSQL, string(e.Video)).Query(func(rows pgx.Rows) error {
-			_, err := pgx.ForEachRow(rows, []any{&counts[i].Likes, &counts[i].Dislikes}, func() error { return nil })
+			_, err := pgx.ForEachRow(rows, []any{&tallies[i].Likes, &tallies[i].Dislikes}, func() error { return nil })
 			return err
 		})
 	}
@@ -106,7 +104,7 @@ func readThenWrite(ctx context.Context, pool *pgxpool.Pool, events []Event) erro
 	writes := &pgx.Batch{}
 	for i, e := range events {
 		d := e.delta()
-		writes.Queue(writeSQL, string(e.Video), counts[i].Likes+d.Likes, counts[i].Dislikes+d.Dislikes)
+		writes.Queue(writeSQL, string(e.Video), tallies[i].Likes+d.Likes, tallies[i].Dislikes+d.Dislikes)
 	}
 	if err := pool.SendBatch(ctx, writes).Close(); err != nil {
 		return fmt.Errorf("writing counts: %w", err)
@@ -114,8 +112,8 @@ func readThenWrite(ctx context.Context, pool *pgxpool.Pool, events []Event) erro
 	return nil
 }
 
-// OffBy is Σ |counted − recount| over videos, likes and dislikes. A video that
-// only one side knows counts as zero on the other.
+// OffBy is Σ |counted − recount| over videos, likes and dislikes. A video that is missing from
+// one map counts as zero there.
 func OffBy(counted, recount map[storage.VideoID]storage.Tally) int64 {
 	var sum int64
 	for video, c := range counted {

@@ -18,13 +18,12 @@ import (
 	"likewise/storage"
 )
 
-// Config says how the counters are fed.
+// Config configures a Feeder.
 type Config struct {
 	// URL is the database, postgres://…
 	URL string
-	// Workers is how many events the counter that reads and then writes takes at
-	// once. One worker would hide the lost updates. The blind counter, which
-	// loses none, needs no more than one. Zero: 4.
+	// Workers is the concurrency of the read-then-write counter. One worker would hide the lost
+	// updates. The blind counter loses no updates and always has one worker. Zero: 4.
 	Workers int
 	// Queue is how many events may wait for each of the two counters before
 	// Feed blocks. Zero: 4096.
@@ -57,7 +56,7 @@ type Feeder struct {
 //go:embed schema.sql
 var schemaSQL string
 
-// Open connects, and makes both tables anew and empty.
+// Open connects, and creates or empties the tables of both counters.
 func Open(ctx context.Context, cfg Config) (*Feeder, error) {
 	cfg = cfg.withDefaults()
 	pool, err := openPool(ctx, cfg)
@@ -66,7 +65,7 @@ func Open(ctx context.Context, cfg Config) (*Feeder, error) {
 	}
 	if _, err := pool.Exec(ctx, schemaSQL, pgx.QueryExecModeSimpleProtocol); err != nil {
 		pool.Close()
-		return nil, fmt.Errorf("making the naive counters' tables: %w", err)
+		return nil, fmt.Errorf("creating the naive counters' tables: %w", err)
 	}
 	return &Feeder{
 		pool: pool, workers: cfg.Workers,
@@ -89,8 +88,8 @@ func openPool(ctx context.Context, cfg Config) (*pgxpool.Pool, error) {
 // Close closes the connections. Run must have returned.
 func (f *Feeder) Close() { f.pool.Close() }
 
-// Run applies what is fed. It returns after Finish, when every queued event is
-// applied; or with the first error; or when ctx ends, leaving the rest.
+// Run applies queued events. After Finish, it returns when the queues are empty. It returns
+// early at the first error or when ctx ends.
 func (f *Feeder) Run(ctx context.Context) error {
 	defer close(f.stopped)
 	g, ctx := errgroup.WithContext(ctx)
@@ -101,14 +100,13 @@ func (f *Feeder) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// maxBatch is how many events may share a round trip: on the machine that runs
-// everything else as well, the comparison must not cost more than what it
-// compares with.
+// maxBatch is how many events may share a round trip. The counters share a machine with
+// Likewise, so they must not cost more than Likewise does.
 const maxBatch = 64
 
 type applyFunc func(context.Context, *pgxpool.Pool, []Event) error
 
-// drain applies events, those that wait together at once.
+// drain applies queued events in batches.
 func (f *Feeder) drain(ctx context.Context, events <-chan Event, apply applyFunc) error {
 	for {
 		select {
@@ -118,27 +116,27 @@ func (f *Feeder) drain(ctx context.Context, events <-chan Event, apply applyFunc
 			if !open {
 				return nil
 			}
-			if err := persist(ctx, f.pool, waiting(events, []Event{e}), apply); err != nil {
+			if err := applyWithRetry(ctx, f.pool, fillBatch(events, []Event{e}), apply); err != nil {
 				return err
 			}
 		}
 	}
 }
 
-// patience is how long a database that is away is asked again.
-const patience = 20 * time.Second
+// retryTimeout is how long a failed batch is retried.
+const retryTimeout = 20 * time.Second
 
-// persist applies events, again where the database failed, as applications do:
-// if it had applied them before, they count twice.
-func persist(ctx context.Context, pool *pgxpool.Pool, events []Event, apply applyFunc) error {
+// applyWithRetry applies events and retries after an error, as applications do. If the failed
+// attempt had committed, the events count twice.
+func applyWithRetry(ctx context.Context, pool *pgxpool.Pool, events []Event, apply applyFunc) error {
 	_, err := backoff.Retry(ctx, func() (struct{}, error) {
 		return struct{}{}, apply(ctx, pool, events)
-	}, backoff.WithMaxElapsedTime(patience))
+	}, backoff.WithMaxElapsedTime(retryTimeout))
 	return err
 }
 
-// waiting adds events that wait already to batch, up to maxBatch in all.
-func waiting(events <-chan Event, batch []Event) []Event {
+// fillBatch adds queued events to batch without blocking, up to maxBatch in all.
+func fillBatch(events <-chan Event, batch []Event) []Event {
 	for len(batch) < maxBatch {
 		select {
 		case e, open := <-events:
@@ -153,9 +151,9 @@ func waiting(events <-chan Event, batch []Event) []Event {
 	return batch
 }
 
-// Feed queues an event for both counters. It blocks while a queue is full, so
-// that no event is dropped. An event that changes nothing is not worth a
-// request to an application's counter either, and is not counted as fed.
+// Feed queues an event for both counters. It blocks while a queue is full, so that no event is
+// dropped. Like an application, it skips an event that changes nothing. Fed does not count
+// skipped events.
 func (f *Feeder) Feed(ctx context.Context, e Event) error {
 	if e.delta() == (storage.Tally{}) {
 		return nil
@@ -185,7 +183,7 @@ func (f *Feeder) enqueue(ctx context.Context, queue chan<- Event, e Event) error
 	}
 }
 
-// Finish says that no more events come. Run returns when the queues are empty.
+// Finish closes the queues. Run returns when they are empty.
 func (f *Feeder) Finish() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -199,12 +197,12 @@ func (f *Feeder) Finish() {
 // Fed is how many events were queued so far.
 func (f *Feeder) Fed() int64 { return f.fed.Load() }
 
-// Blind returns what the blind counter counts.
+// Blind returns the counts of the blind counter.
 func (f *Feeder) Blind(ctx context.Context) (map[storage.VideoID]storage.Tally, error) {
 	return f.counts(ctx, `SELECT video_id, likes, dislikes FROM naive_blind`)
 }
 
-// ReadThenWrite returns what the read-then-write counter counts.
+// ReadThenWrite returns the counts of the read-then-write counter.
 func (f *Feeder) ReadThenWrite(ctx context.Context) (map[storage.VideoID]storage.Tally, error) {
 	return f.counts(ctx, `SELECT video_id, likes, dislikes FROM naive_read_then_write`)
 }
@@ -214,15 +212,15 @@ func (f *Feeder) counts(ctx context.Context, query string) (map[storage.VideoID]
 	if err != nil {
 		return nil, fmt.Errorf("reading the naive counts: %w", err)
 	}
-	counts := make(map[storage.VideoID]storage.Tally)
+	tallies := make(map[storage.VideoID]storage.Tally)
 	var video storage.VideoID
 	var t storage.Tally
 	_, err = pgx.ForEachRow(rows, []any{&video, &t.Likes, &t.Dislikes}, func() error {
-		counts[video] = t
+		tallies[video] = t
 		return nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("reading the naive counts: %w", err)
 	}
-	return counts, nil
+	return tallies, nil
 }

@@ -11,18 +11,17 @@ import (
 	"likewise/storage"
 )
 
-// HandStore sets a reaction as package storage does, in the same two round trips
-// on the same tables, with nothing around them: no batch, no check, no recovery. It
-// is what a lone Set can cost at best.
-type HandStore struct{ *counts }
+// MinimalStore writes a reaction in the same two round trips and tables as package storage, but
+// without batches, checks or retries. It shows the lowest possible cost of a single write.
+type MinimalStore struct{ *baseStore }
 
-// OpenByHand opens one, on a database that was migrated.
-func OpenByHand(ctx context.Context, cfg StoreConfig) (*HandStore, error) {
-	c, err := openCounts(ctx, cfg)
+// OpenMinimal opens a MinimalStore on a database with Likewise's schema.
+func OpenMinimal(ctx context.Context, cfg StoreConfig) (*MinimalStore, error) {
+	c, err := openBaseStore(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
-	return &HandStore{c}, nil
+	return &MinimalStore{c}, nil
 }
 
 const readShardsSQL = `
@@ -30,8 +29,8 @@ SELECT now(), c.counter_slot, c.likes, c.dislikes, c.rev
   FROM (SELECT 1) AS one LEFT JOIN counter_shards AS c ON c.video_id = $1`
 
 // CountShards reads the counts of a video.
-func (s *HandStore) CountShards(ctx context.Context, _ storage.Side, video storage.VideoID) (storage.CountShards, error) {
-	return readShards(ctx, s.counts, readShardsSQL, video)
+func (s *MinimalStore) CountShards(ctx context.Context, _ storage.Source, video storage.VideoID) (storage.CountShards, error) {
+	return readShards(ctx, s.baseStore, readShardsSQL, video)
 }
 
 const (
@@ -55,20 +54,20 @@ RETURNING likes, dislikes, rev`
 )
 
 // Set locks and reads, then writes and commits.
-func (s *HandStore) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
+func (s *MinimalStore) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
 	conn, err := s.writes.Acquire(ctx)
 	if err != nil {
-		return storage.Result{}, fmt.Errorf("setting by hand: %w", err)
+		return storage.Result{}, fmt.Errorf("writing to the minimal store: %w", err)
 	}
-	defer conn.Release() // which ends a connection that is left in a transaction
+	defer conn.Release() // closes the connection if it is still in a transaction
 	offset, state, err := lockAndRead(ctx, conn.Conn(), set)
 	if err != nil {
-		return storage.Result{}, fmt.Errorf("setting by hand: %w", err)
+		return storage.Result{}, fmt.Errorf("writing to the minimal store: %w", err)
 	}
 	result := storage.Result{Previous: state.Reaction, Reaction: set.Desired, Version: max(state.Version+1, offset), Changed: true}
 	a, err := writeAndCommit(ctx, conn.Conn(), set, result, offset)
 	if err != nil {
-		return storage.Result{}, fmt.Errorf("setting by hand: %w", err)
+		return storage.Result{}, fmt.Errorf("writing to the minimal store: %w", err)
 	}
 	return s.result(result, 0, a), nil
 }
@@ -86,9 +85,9 @@ func lockAndRead(ctx context.Context, conn *pgx.Conn, set storage.Set) (offset i
 	return offset, state, conn.SendBatch(ctx, batch).Close()
 }
 
-// writeAndCommit has one statement for what package storage needs two: it holds
-// one slot only, and is no model for more.
-func writeAndCommit(ctx context.Context, conn *pgx.Conn, set storage.Set, result storage.Result, offset int64) (a answered, err error) {
+// writeAndCommit updates the counter shard in one statement, where package storage needs two.
+// That is safe only because the transaction holds a single slot.
+func writeAndCommit(ctx context.Context, conn *pgx.Conn, set storage.Set, result storage.Result, offset int64) (a counterRow, err error) {
 	delta := Event{From: result.Previous, To: set.Desired}.delta()
 	batch := &pgx.Batch{}
 	batch.Queue(upsertReactionSQL, set.Slot, set.Video, set.User, set.Desired, result.Version)

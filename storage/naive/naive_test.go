@@ -13,7 +13,7 @@ import (
 	"likewise/storage"
 )
 
-// newURL returns a database with nothing in it.
+// newURL returns the URL of an empty database.
 func newURL(t *testing.T, server *postgres.Server, name string) string {
 	t.Helper()
 	require.NoError(t, server.CreateDatabase(t.Context(), name))
@@ -30,7 +30,7 @@ func startServer(t *testing.T) *postgres.Server {
 	return server
 }
 
-// run opens a feeder, lets feed feed it and waits until all is counted.
+// run opens a Feeder, calls feed and waits until all events are applied.
 func run(t *testing.T, cfg Config, feed func(context.Context, *Feeder) error) *Feeder {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -49,19 +49,19 @@ func run(t *testing.T, cfg Config, feed func(context.Context, *Feeder) error) *F
 
 func offBy(t *testing.T, f *Feeder, truth map[storage.VideoID]storage.Tally) (blind, readThenWrite int64) {
 	t.Helper()
-	counts, err := f.Blind(t.Context())
+	tallies, err := f.Blind(t.Context())
 	require.NoError(t, err)
-	blind = OffBy(counts, truth)
-	counts, err = f.ReadThenWrite(t.Context())
+	blind = OffBy(tallies, truth)
+	tallies, err = f.ReadThenWrite(t.Context())
 	require.NoError(t, err)
-	return blind, OffBy(counts, truth)
+	return blind, OffBy(tallies, truth)
 }
 
 func TestNaiveCounters(t *testing.T) {
 	t.Parallel()
 	server := startServer(t)
 
-	t.Run("both are exact when fed serially and never twice", func(t *testing.T) {
+	t.Run("both counters are exact without concurrency and duplicates", func(t *testing.T) {
 		f := run(t, Config{URL: newURL(t, server, "serial"), Workers: 1}, func(ctx context.Context, f *Feeder) error {
 			for _, e := range []Event{
 				{"cat", storage.None, storage.Like},
@@ -98,7 +98,7 @@ func TestNaiveCounters(t *testing.T) {
 
 	t.Run("reading and then writing loses updates under concurrency, adding blindly does not", func(t *testing.T) {
 		const events = 4000
-		// A short queue: Feed has to wait, and must not drop.
+		// With a short queue, Feed must block instead of dropping events.
 		f := run(t, Config{URL: newURL(t, server, "concurrent"), Queue: 16}, func(ctx context.Context, f *Feeder) error {
 			for range events {
 				if err := f.Feed(ctx, Event{"hot", storage.None, storage.Like}); err != nil {
@@ -112,7 +112,7 @@ func TestNaiveCounters(t *testing.T) {
 		require.Positive(t, readThenWrite)
 	})
 
-	t.Run("opening again starts from nothing", func(t *testing.T) {
+	t.Run("Open resets the counts", func(t *testing.T) {
 		url := newURL(t, server, "again")
 		run(t, Config{URL: url}, func(ctx context.Context, f *Feeder) error {
 			return f.Feed(ctx, Event{"cat", storage.None, storage.Like})
@@ -122,7 +122,7 @@ func TestNaiveCounters(t *testing.T) {
 		require.Zero(t, blind+readThenWrite)
 	})
 
-	t.Run("an event after Finish is refused, and so is one after Run ended early", func(t *testing.T) {
+	t.Run("Feed fails after Finish and after Run ended early", func(t *testing.T) {
 		f := run(t, Config{URL: newURL(t, server, "finished")}, func(context.Context, *Feeder) error { return nil })
 		require.ErrorIs(t, f.Feed(t.Context(), Event{"cat", storage.None, storage.Like}), ErrFinished)
 
@@ -145,7 +145,7 @@ func feedUntilRefused(ctx context.Context, f *Feeder) error {
 	return nil
 }
 
-func TestOffByAddsUpBothSides(t *testing.T) {
+func TestOffByIncludesVideosMissingFromEitherMap(t *testing.T) {
 	t.Parallel()
 
 	counted := map[storage.VideoID]storage.Tally{"cat": {Likes: 3, Dislikes: 0}, "ghost": {Dislikes: 2}}

@@ -14,26 +14,25 @@ import (
 	"likewise/storage"
 )
 
-// StoreConfig says where a store's database is and how many connections write to
-// it. Callers beyond these wait for one.
+// StoreConfig holds a store's database URL and its number of write connections. A write waits
+// while all connections are in use.
 type StoreConfig struct {
 	URL         string
 	Connections int
 }
 
-// readConnections read counts, beside those that write.
+// readConnections is the size of the separate pool for count reads.
 const readConnections = 2
 
-// Migrate makes the tables of the stores that count naively, in a database that
-// has none of them.
+// Migrate creates the tables of BlindStore and RowStore. The tables must not exist yet.
 func Migrate(ctx context.Context, url string) error {
 	conn, err := pgx.Connect(ctx, url)
 	if err != nil {
-		return fmt.Errorf("making the naive stores' tables: %w", err)
+		return fmt.Errorf("creating the naive stores' tables: %w", err)
 	}
-	defer conn.Close(ctx) //nolint:errcheck // what was made is committed
+	defer conn.Close(ctx) //nolint:errcheck // the tables are already committed
 	if _, err := conn.Exec(ctx, storeSchemaSQL, pgx.QueryExecModeSimpleProtocol); err != nil {
-		return fmt.Errorf("making the naive stores' tables: %w", err)
+		return fmt.Errorf("creating the naive stores' tables: %w", err)
 	}
 	return nil
 }
@@ -41,15 +40,14 @@ func Migrate(ctx context.Context, url string) error {
 //go:embed store_schema.sql
 var storeSchemaSQL string
 
-// counts are the parts of a store that all naive ones have: it reads what they
-// count, and has the database's time from their answers. It is safe for concurrent
-// use.
-type counts struct {
+// baseStore is the common part of the naive stores. It reads counts and tracks the database's
+// clock from query results. It is safe for concurrent use.
+type baseStore struct {
 	writes, reads *pgxpool.Pool
 	clock         storage.Clock
 }
 
-func openCounts(ctx context.Context, cfg StoreConfig) (*counts, error) {
+func openBaseStore(ctx context.Context, cfg StoreConfig) (*baseStore, error) {
 	writes, err := openStorePool(ctx, cfg.URL, cfg.Connections)
 	if err != nil {
 		return nil, err
@@ -59,7 +57,7 @@ func openCounts(ctx context.Context, cfg StoreConfig) (*counts, error) {
 		writes.Close()
 		return nil, err
 	}
-	return &counts{writes: writes, reads: reads}, nil
+	return &baseStore{writes: writes, reads: reads}, nil
 }
 
 func openStorePool(ctx context.Context, url string, connections int) (*pgxpool.Pool, error) {
@@ -75,28 +73,28 @@ func openStorePool(ctx context.Context, url string, connections int) (*pgxpool.P
 	return pool, nil
 }
 
-// Close ends all connections. It waits for those in use.
-func (c *counts) Close() {
+// Close closes all connections. It waits for connections that are in use.
+func (c *baseStore) Close() {
 	c.writes.Close()
 	c.reads.Close()
 }
 
-// Clock is the time of the database, as far as it was seen.
-func (c *counts) Clock() *storage.Clock { return &c.clock }
+// Clock returns the database's clock, as observed in query results.
+func (c *baseStore) Clock() *storage.Clock { return &c.clock }
 
 const readStoreCountsSQL = `
 SELECT now(), c.shard, c.likes, c.dislikes, c.rev
   FROM (SELECT 1) AS one LEFT JOIN naive_counts AS c ON c.video_id = $1`
 
 // CountShards reads the counts of a video.
-func (c *counts) CountShards(ctx context.Context, _ storage.Side, video storage.VideoID) (storage.CountShards, error) {
+func (c *baseStore) CountShards(ctx context.Context, _ storage.Source, video storage.VideoID) (storage.CountShards, error) {
 	return readShards(ctx, c, readStoreCountsSQL, video)
 }
 
-// readShards reads counts by a statement that says the time first, and of a video
-// that has none nothing more.
-func readShards(ctx context.Context, c *counts, text string, video storage.VideoID) (storage.CountShards, error) {
-	got := storage.CountShards{Side: storage.Writer, Video: storage.VideoActive}
+// readShards runs a query that returns the time and a counter shard in each row. The shard's
+// columns are NULL if the video has no counts.
+func readShards(ctx context.Context, c *baseStore, text string, video storage.VideoID) (storage.CountShards, error) {
+	got := storage.CountShards{Source: storage.Primary, Video: storage.VideoActive}
 	rows, _ := c.reads.Query(ctx, text, string(video)) // ForEachRow returns the error
 	var slot, likes, dislikes, rev *int64
 	_, err := pgx.ForEachRow(rows, []any{&got.AsOf, &slot, &likes, &dislikes, &rev}, func() error {
@@ -113,13 +111,13 @@ func readShards(ctx context.Context, c *counts, text string, video storage.Video
 }
 
 // Identity is always empty: the naive designs do not detect a restore.
-func (*counts) Identity() string { return "" }
+func (*baseStore) Identity() string { return "" }
 
 // CountShardsOf reads the counts of videos, one by one.
-func (c *counts) CountShardsOf(ctx context.Context, side storage.Side, videos []storage.VideoID) ([]storage.CountShards, error) {
+func (c *baseStore) CountShardsOf(ctx context.Context, source storage.Source, videos []storage.VideoID) ([]storage.CountShards, error) {
 	all := make([]storage.CountShards, 0, len(videos))
 	for _, video := range videos {
-		one, err := c.CountShards(ctx, side, video)
+		one, err := c.CountShards(ctx, source, video)
 		if err != nil {
 			return nil, err
 		}
@@ -128,32 +126,32 @@ func (c *counts) CountShardsOf(ctx context.Context, side storage.Side, videos []
 	return all, nil
 }
 
-var errNotOffered = errors.New("a store that is there to be compared with only sets reactions and reads counts")
+var errNotSupported = errors.New("a naive store only writes reactions and reads counts")
 
-// Get is not offered.
-func (c *counts) Get(context.Context, storage.Slot, storage.VideoID, storage.UserID) (storage.State, error) {
-	return storage.State{}, errNotOffered
+// Get is not supported.
+func (c *baseStore) Get(context.Context, storage.Slot, storage.VideoID, storage.UserID) (storage.State, error) {
+	return storage.State{}, errNotSupported
 }
 
-// GetMany is not offered.
-func (c *counts) GetMany(context.Context, storage.UserID, []storage.Place) ([]storage.Reading, error) {
-	return nil, errNotOffered
+// GetMany is not supported.
+func (c *baseStore) GetMany(context.Context, storage.UserID, []storage.Key) ([]storage.VideoReaction, error) {
+	return nil, errNotSupported
 }
 
-// SetVideoState is not offered.
-func (c *counts) SetVideoState(context.Context, storage.VideoID, storage.VideoState) (storage.VideoChange, error) {
-	return storage.VideoChange{}, errNotOffered
+// SetVideoState is not supported.
+func (c *baseStore) SetVideoState(context.Context, storage.VideoID, storage.VideoState) (storage.VideoChange, error) {
+	return storage.VideoChange{}, errNotSupported
 }
 
-// answered is what an update of a count gives back.
-type answered struct {
+// counterRow is a counter row after an update, with the database's time.
+type counterRow struct {
 	likes, dislikes, rev int64
 	at                   time.Time
 }
 
-func (a *answered) scan(row pgx.Row) error { return row.Scan(&a.likes, &a.dislikes, &a.rev, &a.at) }
+func (a *counterRow) scan(row pgx.Row) error { return row.Scan(&a.likes, &a.dislikes, &a.rev, &a.at) }
 
-func (c *counts) result(change storage.Result, shard int64, a answered) storage.Result {
+func (c *baseStore) result(change storage.Result, shard int64, a counterRow) storage.Result {
 	c.clock.Observe(a.at)
 	change.CommittedAt = a.at
 	change.Shard = &storage.CounterShard{Slot: storage.Slot(shard), Likes: a.likes, Dislikes: a.dislikes, Rev: a.rev}
@@ -176,8 +174,8 @@ type querier interface {
 	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
 
-// add adds to a count, which it makes if it is not there.
-func add(ctx context.Context, q querier, video storage.VideoID, shard int64, d storage.Tally) (a answered, err error) {
+// add adds d to a counter row, and creates the row if it is missing.
+func add(ctx context.Context, q querier, video storage.VideoID, shard int64, d storage.Tally) (a counterRow, err error) {
 	err = a.scan(q.QueryRow(ctx, updateCountSQL, string(video), shard, d.Likes, d.Dislikes))
 	if errors.Is(err, pgx.ErrNoRows) {
 		err = a.scan(q.QueryRow(ctx, insertCountSQL, string(video), shard, d.Likes, d.Dislikes))
@@ -185,20 +183,20 @@ func add(ctx context.Context, q querier, video storage.VideoID, shard int64, d s
 	return a, err
 }
 
-// BlindStore adds one for each request, "likes = likes + 1", and knows of no user.
-// What comes twice counts twice.
-type BlindStore struct{ *counts }
+// BlindStore adds one for each request, "likes = likes + 1", and stores no users. It counts a
+// duplicate request twice.
+type BlindStore struct{ *baseStore }
 
-// OpenBlind opens one, whose tables are there.
+// OpenBlind opens a BlindStore. Migrate must have run.
 func OpenBlind(ctx context.Context, cfg StoreConfig) (*BlindStore, error) {
-	c, err := openCounts(ctx, cfg)
+	c, err := openBaseStore(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
 	return &BlindStore{c}, nil
 }
 
-// Set adds what is asked for, in one statement.
+// Set adds one to the count of the desired reaction, in one statement.
 func (s *BlindStore) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
 	a, err := add(ctx, s.writes, set.Video, 0, tallyOf(set.Desired))
 	if err != nil {
@@ -207,17 +205,17 @@ func (s *BlindStore) Set(ctx context.Context, set storage.Set) (storage.Result, 
 	return s.result(storage.Result{Reaction: set.Desired, Version: 1, Changed: true}, 0, a), nil
 }
 
-// RowStore changes a reaction in a transaction of its own, together with one of
-// few rows that count its video.
+// RowStore runs one transaction for each write. The transaction changes the reaction and one of
+// the video's counter rows.
 type RowStore struct {
-	*counts
+	*baseStore
 	rows int64
 }
 
-// OpenRows opens one, whose tables are there. A video is counted in as many rows
-// as are asked for.
+// OpenRows opens a RowStore with the given number of counter rows for each video. Migrate must
+// have run.
 func OpenRows(ctx context.Context, cfg StoreConfig, rows int) (*RowStore, error) {
-	c, err := openCounts(ctx, cfg)
+	c, err := openBaseStore(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -231,15 +229,15 @@ INSERT INTO naive_reactions (video_id, user_id, reaction, version) VALUES ($1, $
     ON CONFLICT (video_id, user_id) DO UPDATE SET reaction = excluded.reaction, version = excluded.version`
 )
 
-// Set reads, writes and counts in one transaction, as one would by hand. The count
-// comes last, so that its lock is held for a short time.
+// Set reads the reaction, writes it and updates a counter row in one transaction. The counter
+// row comes last, so that its lock is held briefly.
 func (s *RowStore) Set(ctx context.Context, set storage.Set) (result storage.Result, err error) {
 	err = pgx.BeginFunc(ctx, s.writes, func(tx pgx.Tx) error {
 		result, err = s.set(ctx, tx, set)
 		return err
 	})
 	if err != nil {
-		return storage.Result{}, fmt.Errorf("setting a reaction in a transaction of its own: %w", err)
+		return storage.Result{}, fmt.Errorf("writing to the row store: %w", err)
 	}
 	return result, nil
 }

@@ -14,14 +14,14 @@ SELECT (SELECT coalesce(sum(likes), 0)::INT8 FROM naive_counts), (SELECT coalesc
        count(*) FILTER (WHERE reaction = 1), count(*) FILTER (WHERE reaction = 2)
   FROM naive_reactions`
 
-// Totals are what the naive stores of a database counted, and a recount of the
-// reactions, of which a BlindStore keeps none.
+// Totals returns the sum of the naive stores' counts and a recount of their reaction rows. A
+// BlindStore writes no reaction rows.
 func Totals(ctx context.Context, url string) (counted, recount storage.Tally, err error) {
 	conn, err := pgx.Connect(ctx, url)
 	if err != nil {
 		return counted, recount, fmt.Errorf("recounting naive counts: %w", err)
 	}
-	defer conn.Close(ctx) //nolint:errcheck // it only read
+	defer conn.Close(ctx) //nolint:errcheck // the connection wrote nothing
 	err = conn.QueryRow(ctx, totalsSQL).Scan(&counted.Likes, &counted.Dislikes, &recount.Likes, &recount.Dislikes)
 	if err != nil {
 		return counted, recount, fmt.Errorf("recounting naive counts: %w", err)

@@ -53,7 +53,7 @@ func (db database) project(t *testing.T) {
 
 func (db database) counts(t *testing.T, video storage.VideoID) storage.Counts {
 	t.Helper()
-	read, err := db.store.CountShards(t.Context(), storage.Writer, video)
+	read, err := db.store.CountShards(t.Context(), storage.Primary, video)
 	require.NoError(t, err)
 	counts := storage.Counts{AsOf: read.AsOf}
 	for _, shard := range read.Shards {

@@ -1,4 +1,4 @@
--- Adds deltas without a negative part, after all others, in the order given: that of the bytes, as in lock_counter_shards.
+-- Adds the deltas that have no negative part. It runs after subtract_counter_shards. The caller sorts the shards bytewise, which is the lock order of lock_counter_shards.
 -- Index: counter_shards_pkey.
 -- Regions: the counter shard's.
 INSERT INTO {{.Schema}}counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)

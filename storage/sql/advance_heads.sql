@@ -1,4 +1,5 @@
--- Moves the heads, from the offsets read ($2) to the next ones ($3). A head that moved since it was locked becomes NULL: an error (23502), and nothing commits. The slots are values and no join, so that no plan can read heads that others hold.
+-- Moves the heads from the offsets $2 to the offsets $3. A head that moved since it was locked becomes NULL. That is an error (23502), and nothing commits.
+-- The statement has no join, so that no plan can read heads that other transactions have locked.
 -- Index: slots_pkey.
 -- Regions: the slot's.
 UPDATE {{.Schema}}slots

@@ -1,4 +1,5 @@
--- Beats if the last beat is older than 400 ms, and reads the primary's clock and the beat before. Whoever waited for another one's beat looks at that one. now() is taken before the statement's own commit record, and the beat never goes back.
+-- Writes a heartbeat if the last one is older than 400 ms. Returns the primary's clock and the previous heartbeat.
+-- After waiting for a concurrent heartbeat, the statement checks the age again. now() is taken before the statement's commit record, and the heartbeat never goes back.
 -- Index: heartbeat_pkey.
 -- Regions: the primary.
 WITH beaten AS (

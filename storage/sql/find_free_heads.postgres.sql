@@ -1,4 +1,4 @@
--- Which of these heads nobody holds. Sent where a batch has waited in vain for one of its heads, and nobody knows for which.
+-- The slots among $1 whose heads are not locked. Sent after a batch's lock timeout, because the error does not say which head was locked.
 -- Index: slots_pkey.
 -- Regions: the slot's.
 SELECT slot FROM {{.Schema}}slots WHERE slot = ANY ($1::INT8[]) FOR UPDATE SKIP LOCKED;

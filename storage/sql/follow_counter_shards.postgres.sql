@@ -1,4 +1,4 @@
--- A video's counter shards on a hot standby, as of the primary's clock that it has replayed. The as-of is NULL unless the server is a standby whose heartbeat has the identity $2.
+-- A video's counter shards on a hot standby, as of the last replayed heartbeat. The as-of is NULL unless the server is a standby whose heartbeat has the identity $2.
 -- Index: counter_shards_pkey, videos_pkey, heartbeat_pkey, cursors_pkey.
 -- Regions: all, by local replicas.
 SELECT CASE WHEN pg_is_in_recovery() AND (SELECT i.identity FROM {{.Schema}}heartbeat AS i WHERE i.name = 'primary') = $2::TEXT

@@ -1,4 +1,4 @@
--- Appends to the slots' logs. An offset that is taken is an error (23505), and nothing commits.
+-- Appends to the slots' logs. A duplicate offset is an error (23505), and nothing commits.
 -- Index: changes_pkey.
 -- Regions: the slot's.
 INSERT INTO {{.Schema}}changes (slot, log_offset, video_id, user_id, previous, next, version, counter_slot, attempt_id, changed_at)

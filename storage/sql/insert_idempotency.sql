@@ -1,4 +1,4 @@
--- Keeps results under their keys for so many seconds ($10). A key that has expired is used again; one that lives becomes NULL: an error (23502), and nothing commits.
+-- Stores idempotency records for $10 seconds, and overwrites expired records. The hash of an unexpired record becomes NULL. That is an error (23502), and nothing commits.
 -- Index: idempotency_pkey.
 -- Regions: the slot's.
 INSERT INTO {{.Schema}}idempotency (slot, user_id, video_id, key, request_hash, previous, reaction, version, changed, expires_at)

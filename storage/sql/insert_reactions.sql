@@ -1,4 +1,4 @@
--- Writes keys without a row. A row that appeared since the read is an error (23505), and nothing commits.
+-- Inserts the reactions of keys that have no row. A row that appeared since the read is an error (23505), and nothing commits.
 -- Index: reactions_pkey.
 -- Regions: the slot's.
 INSERT INTO {{.Schema}}reactions (slot, video_id, user_id, reaction, version, counter_slot, updated_at)

@@ -1,4 +1,4 @@
--- A row to lock, where a video leaves the state that all begin with.
+-- Inserts a row for lock_video to lock, unless the new state $2 is active. A video without a row is active already.
 -- Index: videos_pkey.
 -- Regions: the primary.
 INSERT INTO {{.Schema}}videos (video_id, state, generation, updated_at)

@@ -1,4 +1,4 @@
--- Locks the counter shards that are there before any of them is written: whoever shares shards takes them in one order.
+-- Locks the batch's existing counter shards before any shard is written. All transactions lock shards in this order, which prevents deadlocks.
 -- Index: counter_shards_pkey.
 -- Regions: the counter shard's.
 SELECT c.counter_slot

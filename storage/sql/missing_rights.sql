@@ -1,4 +1,4 @@
--- Which of these rights the session's user lacks. A table that is missing is an error (42P01).
+-- The given privileges that the session's user lacks. A missing table is an error (42P01).
 -- Index: none.
 -- Regions: none.
 SELECT q.privilege || ' on ' || q.table_name

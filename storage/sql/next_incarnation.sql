@@ -1,4 +1,4 @@
--- A higher number for each start of a node of this name. The clock keeps it rising after a restore.
+-- Raises and returns the incarnation of a node that starts. The incarnation is at least the Unix time, so it also rises after a restore.
 -- Index: nodes_pkey.
 -- Regions: the primary.
 INSERT INTO {{.Schema}}nodes (name, incarnation, started_at) VALUES ($1::TEXT, extract(epoch FROM now())::INT8, now())

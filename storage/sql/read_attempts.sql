@@ -1,4 +1,4 @@
--- Who wrote the change at each of these offsets.
+-- The id of the attempt that wrote the change at each given offset.
 -- Index: changes_pkey.
 -- Regions: the slot's.
 SELECT c.slot, c.attempt_id

@@ -1,4 +1,4 @@
--- The regions that nodes of the cluster say they are in, by --locality.
+-- The regions that the cluster's nodes declare with --locality.
 -- Index: none.
 -- Regions: none.
 SELECT region FROM [SHOW REGIONS FROM CLUSTER] ORDER BY region;

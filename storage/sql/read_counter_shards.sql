@@ -1,4 +1,4 @@
--- A video's counter shards, on the writer's side. now() of an auto-commit statement is taken before its snapshot, so every write acknowledged before it is in.
+-- A video's counter shards, on the primary. An auto-commit statement takes now() before its snapshot, so the snapshot includes every write acknowledged before now().
 -- Index: counter_shards_pkey, videos_pkey, cursors_pkey.
 -- Regions: all.
 SELECT now() AS as_of, {{.ProjectedAsOf}}, coalesce((SELECT v.state FROM {{.Schema}}videos AS v WHERE v.video_id = $1::TEXT), 1)::INT2, c.counter_slot, c.likes, c.dislikes, c.rev

@@ -1,4 +1,4 @@
--- The results kept under the batch's idempotency keys. Sent only for batches with keys.
+-- The unexpired idempotency records of a batch. Sent only if the batch has idempotency keys.
 -- Index: idempotency_pkey.
 -- Regions: the slot's.
 SELECT i.slot, i.user_id, i.video_id, i.key, i.request_hash, i.previous, i.reaction, i.version, i.changed

@@ -1,4 +1,4 @@
--- Which regions any epoch has named.
+-- The regions of all epochs, current and past.
 -- Reads all of topology.
 -- Regions: the local replica.
 SELECT DISTINCT region FROM {{.Schema}}topology ORDER BY region;

@@ -1,4 +1,4 @@
--- By which column the rows of each table are placed.
+-- The locality of each table, which names the column that holds a row's region.
 -- Index: none.
 -- Regions: none.
 SELECT table_name, locality FROM [SHOW TABLES] WHERE schema_name = '{{.SchemaName}}' ORDER BY table_name;

@@ -1,4 +1,4 @@
--- The placements that were begun and are not in force.
+-- The pending placements: started, and newer than the current placement.
 -- Index: moves_pkey, placements_pkey.
 -- Regions: the local replica.
 SELECT placement, slot, region FROM {{.Schema}}moves

@@ -1,4 +1,4 @@
--- One's own reactions to many videos, in the order asked for, on the writer's database.
+-- A user's reactions to many videos, in the order of the request, on the primary.
 -- Index: reactions_pkey, videos_pkey.
 -- Regions: the slot's.
 SELECT coalesce(r.reaction, 0)::INT2, coalesce(r.version, 0)::INT8, coalesce(v.state, 1)::INT2

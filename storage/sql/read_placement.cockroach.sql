@@ -1,4 +1,4 @@
--- Where rows lie, by the placement in force.
+-- The region that stores each slot's rows in the current placement.
 -- Index: placements_pkey.
 -- Regions: the local replica.
 SELECT placement, slot, region FROM {{.Schema}}placements

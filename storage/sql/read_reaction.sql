@@ -1,4 +1,4 @@
--- One's own reaction, on the writer's database. The aggregates are over one row or none, so that an answer always comes.
+-- A user's reaction to a video, on the primary. The aggregates return a row even if the user has no reaction.
 -- Index: reactions_pkey, videos_pkey.
 -- Regions: the slot's.
 SELECT coalesce(max(reaction), 0)::INT2, coalesce(max(version), 0)::INT8,

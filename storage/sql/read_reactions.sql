@@ -1,4 +1,4 @@
--- The batch's reaction rows. No lock: whoever writes these rows holds their slot's head.
+-- The batch's reaction rows. They need no lock, because every transaction that writes them holds their slot's head.
 -- Index: reactions_pkey.
 -- Regions: the slot's.
 SELECT r.slot, r.video_id, r.user_id, r.reaction, r.version, r.counter_slot, r.updated_at

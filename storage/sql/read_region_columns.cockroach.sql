@@ -1,4 +1,4 @@
--- The columns that compute a region: one for each placement that was begun.
+-- The computed region columns: one for each placement that was started.
 -- Index: none.
 -- Regions: none.
 SELECT table_name, column_name FROM information_schema.columns

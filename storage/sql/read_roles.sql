@@ -1,4 +1,4 @@
--- Which of the roles there are that nodes log in as.
+-- The nodes' login roles that exist in the database.
 -- Index: none.
 -- Regions: none.
 SELECT rolname::TEXT FROM pg_catalog.pg_roles

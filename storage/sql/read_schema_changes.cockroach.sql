@@ -1,4 +1,4 @@
--- The changes of the schema that have not ended, in all databases, as far as the user may see them.
+-- The unfinished schema changes that the user may see, in all databases.
 -- Index: none.
 -- Regions: none.
 SELECT job_id::TEXT, status, description FROM [SHOW JOBS]

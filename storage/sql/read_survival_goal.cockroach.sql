@@ -1,4 +1,4 @@
--- What this database survives: zone or region.
+-- The database's survival goal: zone or region.
 -- Index: none.
 -- Regions: none.
 SELECT survival_goal FROM [SHOW SURVIVAL GOAL FROM DATABASE];

@@ -1,4 +1,4 @@
--- Who serves which slot, by the epoch in force. When the first row of all was written tells this database from others.
+-- The region that serves each slot in the current epoch. The last column, the creation time of the table's first row, identifies the database.
 -- Index: topology_pkey.
 -- Regions: the local replica.
 SELECT epoch, slot, region, (SELECT created_at FROM {{.Schema}}topology ORDER BY epoch, slot LIMIT 1)

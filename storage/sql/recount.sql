@@ -1,4 +1,4 @@
--- What a video's counter shards add up to, and what its reaction rows do: a check, in one statement and so in one snapshot. A sum beyond 63 bits stays at the highest of them.
+-- A video's stored counts and a recount of its reaction rows, in one snapshot. The sum of the counter shards is capped at the largest INT8.
 -- The stored counts include the changes that wait for the projector.
 -- Index: reactions_pkey, counter_shards_pkey, cursors_pkey, changes_pkey.
 -- Regions: all.

@@ -1,4 +1,4 @@
--- Adds deltas with a negative part. The shard exists, or something is broken: fewer rows than $5 is an error (22P02), and nothing commits.
+-- Adds the deltas that have a negative part. Their counter shards must exist: fewer rows than $5 is an error (22P02), and nothing commits.
 -- Index: counter_shards_pkey.
 -- Regions: the counter shard's.
 WITH updated AS (

@@ -1,4 +1,4 @@
--- A look-up writes the heads that it locked, so that it cannot commit beside the attempt it asks about.
+-- Rewrites the locked heads unchanged, for the lookup of an unknown outcome. The write conflict keeps the lookup and the original attempt from committing concurrently.
 -- Index: slots_pkey.
 -- Regions: the slot's.
 UPDATE {{.Schema}}slots SET next_offset = next_offset WHERE {{.Home ""}}slot = ANY ($1::INT8[]);

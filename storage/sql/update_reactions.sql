@@ -1,4 +1,4 @@
--- Writes keys with a row. A version other than the one read ($7) leaves fewer rows than asked for ($8): an error (22P02), and nothing commits.
+-- Updates the reactions of keys that have a row. A row whose version differs from $7 leaves fewer rows than $8. That is an error (22P02), and nothing commits.
 -- Index: reactions_pkey.
 -- Regions: the slot's.
 WITH updated AS (

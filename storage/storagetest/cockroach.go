@@ -15,20 +15,19 @@ import (
 	"likewise/storage"
 )
 
-// makeTimeout bounds making a database on CockroachDB, whose schema changes are
-// jobs, one after the other, that wait for the leases of all nodes; and removing
-// one.
-const makeTimeout = 5 * time.Minute
+// cockroachDDLTimeout limits creating or dropping a database on CockroachDB. Its schema changes
+// run as sequential jobs, and each job waits for the leases of all nodes.
+const cockroachDDLTimeout = 5 * time.Minute
 
-// making is how long making or removing a database may take.
-func (s *server) making() time.Duration {
-	if s.up == nil {
-		return makeTimeout
+// ddlTimeout is how long creating or dropping a database may take.
+func (s *server) ddlTimeout() time.Duration {
+	if s.pg == nil {
+		return cockroachDDLTimeout
 	}
 	return stepTimeout
 }
 
-// launchCockroach starts a node in each region, or uses a cluster that runs.
+// launchCockroach starts a node in each region, or uses a running cluster.
 func (s *server) launchCockroach(ctx context.Context) error {
 	options := cockroach.FromEnvironment()
 	regions := Regions()
@@ -44,10 +43,9 @@ func (s *server) launchCockroach(ctx context.Context) error {
 	return nil
 }
 
-// makeOnCockroach makes a database and its schema: there are no templates. It
-// returns once follower reads see the tables, which are that much younger than
-// the past in which those read.
-func (s *server) makeOnCockroach(ctx context.Context, name string) error {
+// createOnCockroach creates and migrates a database, because CockroachDB has no templates.
+// Follower reads use a past timestamp, so it waits until they see the new tables.
+func (s *server) createOnCockroach(ctx context.Context, name string) error {
 	if err := s.database.CreateDatabase(ctx, name); err != nil {
 		return err
 	}
@@ -59,16 +57,16 @@ func (s *server) makeOnCockroach(ctx context.Context, name string) error {
 	if err != nil {
 		return fmt.Errorf("connecting to the test server: %w", err)
 	}
-	defer conn.Close(ctx) //nolint:errcheck // the statement's result is in
-	return awaitPast(ctx, conn)
+	defer conn.Close(ctx) //nolint:errcheck // the statement has finished
+	return awaitFollowerReads(ctx, conn)
 }
 
-// awaitPast waits until a follower read finds the table of counts.
-func awaitPast(ctx context.Context, conn *pgx.Conn) error {
+// awaitFollowerReads waits until a follower read finds the table counter_shards.
+func awaitFollowerReads(ctx context.Context, conn *pgx.Conn) error {
 	_, err := backoff.Retry(ctx, func() (struct{}, error) {
 		_, err := conn.Exec(ctx, "SELECT count(*) FROM counter_shards AS OF SYSTEM TIME follower_read_timestamp()")
 		return struct{}{}, err
-	}, backoff.WithBackOff(backoff.NewConstantBackOff(250*time.Millisecond)), backoff.WithMaxElapsedTime(makeTimeout))
+	}, backoff.WithBackOff(backoff.NewConstantBackOff(250*time.Millisecond)), backoff.WithMaxElapsedTime(cockroachDDLTimeout))
 	if err != nil {
 		return fmt.Errorf("waiting until follower reads see the schema: %w", err)
 	}
@@ -78,12 +76,11 @@ func awaitPast(ctx context.Context, conn *pgx.Conn) error {
 // OnCockroachDB reports whether this run's database is CockroachDB.
 func OnCockroachDB() bool { return os.Getenv(databaseVariable) == string(storage.CockroachDB) }
 
-// reportVariable names a file to which each test that is not run adds a line.
+// reportVariable names a file to which each skipped test adds a line.
 const reportVariable = "LIKEWISE_TEST_REPORT"
 
-// NeedsPostgreSQL ends a test that is about PostgreSQL itself, or that looks into
-// it, where the database is CockroachDB. The test counts as not run there, and the
-// run's report lists it.
+// NeedsPostgreSQL skips the test on CockroachDB and lists it in the run's report. It is for
+// tests that depend on PostgreSQL's behaviour or internals.
 func NeedsPostgreSQL(t testing.TB, why string) {
 	t.Helper()
 	if !OnCockroachDB() {
@@ -91,14 +88,14 @@ func NeedsPostgreSQL(t testing.TB, why string) {
 	}
 	if path := os.Getenv(reportVariable); path != "" {
 		if err := appendLine(path, t.Name()+": "+why); err != nil {
-			t.Fatalf("noting that this test is not run: %v", err)
+			t.Fatalf("reporting the skipped test: %v", err)
 		}
 	}
 	t.Skipf("not run on CockroachDB: %s", why)
 }
 
 func appendLine(path, line string) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600) //nolint:gosec // the developer's own environment names it
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600) //nolint:gosec // the path comes from the developer's environment
 	if err != nil {
 		return err
 	}

@@ -21,14 +21,14 @@ func Regions() [storage.Slots]string {
 	return regions
 }
 
-// URL returns the address of a fresh database with the schema and the topology
-// in it. It is dropped when the test has ended, whoever still uses it.
+// URL returns the URL of a fresh database with the schema and the topology. The database is
+// dropped when the test ends, even if it still has connections.
 func URL(t testing.TB) string {
 	t.Helper()
 	return fresh(t, (*server).copyTemplate)
 }
 
-// EmptyURL is URL with nothing in the database, for tests of migrations.
+// EmptyURL is like URL, but the database is empty. It is for tests of migrations.
 func EmptyURL(t testing.TB) string {
 	t.Helper()
 	return fresh(t, func(s *server, ctx context.Context, name string) error {
@@ -40,13 +40,13 @@ func fresh(t testing.TB, create func(*server, context.Context, string) error) st
 	t.Helper()
 	s := running(t)
 	name := "likewise_test_" + random()
-	ctx, cancel := context.WithTimeout(t.Context(), s.making())
+	ctx, cancel := context.WithTimeout(t.Context(), s.ddlTimeout())
 	defer cancel()
 	if err := create(s, ctx, name); err != nil {
-		t.Fatalf("making a database for this test: %v", err)
+		t.Fatalf("creating a database for this test: %v", err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), s.making())
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), s.ddlTimeout())
 		defer cancel()
 		if err := s.database.DropDatabase(ctx, name); err != nil {
 			t.Errorf("removing this test's database: %v", err)
@@ -64,8 +64,8 @@ func Store(t testing.TB, options ...Option) *storage.Store {
 	return Open(t, URL(t), options...)
 }
 
-// Open runs a Store on a database, by itself or beside others, until the test
-// has ended. The URL may lead through a proxy.
+// Open runs a Store on a database until the test ends. Several Stores may share the database.
+// The URL may point to a proxy.
 func Open(t testing.TB, url string, options ...Option) *storage.Store {
 	t.Helper()
 	cfg := storage.Config{URL: url}
@@ -83,8 +83,8 @@ func Open(t testing.TB, url string, options ...Option) *storage.Store {
 	return store
 }
 
-// runUntilEnd runs the store's committer. It does not end with the test's
-// context, so that other cleanups of the test can still write.
+// runUntilEnd runs the store's committer. The committer outlives the test's context, so that
+// other cleanups of the test can still write.
 func runUntilEnd(t testing.TB, store *storage.Store) {
 	t.Helper()
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
@@ -103,8 +103,7 @@ func runUntilEnd(t testing.TB, store *storage.Store) {
 	})
 }
 
-// Conn connects to a database beside the stores that use it, until the test has
-// ended.
+// Conn opens a direct connection to a database and closes it when the test ends.
 func Conn(t testing.TB, url string) *pgx.Conn {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), stepTimeout)
@@ -114,15 +113,15 @@ func Conn(t testing.TB, url string) *pgx.Conn {
 		t.Fatalf("connecting to this test's database: %v", err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := cleanup(t)
+		ctx, cancel := cleanupContext(t)
 		defer cancel()
 		_ = conn.Close(ctx) // a fault test may have broken it
 	})
 	return conn
 }
 
-// cleanup returns a context for what is done after the test's own has ended.
-func cleanup(t testing.TB) (context.Context, context.CancelFunc) {
+// cleanupContext returns a context that outlives the test's context.
+func cleanupContext(t testing.TB) (context.Context, context.CancelFunc) {
 	t.Helper()
 	return context.WithTimeout(context.WithoutCancel(t.Context()), stepTimeout)
 }

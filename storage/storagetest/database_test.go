@@ -21,7 +21,7 @@ func TestStoreServesOnAFreshDatabase(t *testing.T) {
 
 		result, err := store.Set(t.Context(), set)
 		require.NoError(t, err)
-		require.True(t, result.Changed, "nobody else writes here")
+		require.True(t, result.Changed, "each store has a fresh database")
 		state, err := store.Get(t.Context(), set.Slot, set.Video, set.User)
 		require.NoError(t, err)
 		require.Equal(t, storage.State{Reaction: storage.Like, Version: result.Version}, state)
@@ -64,7 +64,7 @@ func TestDatabaseIsDroppedWithItsTest(t *testing.T) {
 	t.Parallel()
 	conn := storagetest.Conn(t, storagetest.EmptyURL(t))
 	var name string
-	t.Run("uses it", func(t *testing.T) {
+	t.Run("database exists during its test", func(t *testing.T) {
 		at := storagetest.URL(t)
 		u, err := url.Parse(at)
 		require.NoError(t, err)

@@ -1,16 +1,15 @@
-// Package storagetest gives each test a database of its own on a real server.
+// Package storagetest gives each test its own database on a real server.
 //
-// A test package calls [Main] from its TestMain. The first test that asks for a
-// database starts the server: PostgreSQL without durability, which ends with
-// the process and leaves no file; or the server that LIKEWISE_TEST_DATABASE_URL
-// names. A test that cannot have a database fails; none is ever skipped.
+// A test package calls [Main] from its TestMain. The first test that needs a database starts
+// PostgreSQL without durability. This server stops with the process and leaves no files.
+// LIKEWISE_TEST_DATABASE_URL selects a running server instead. A test that cannot get a
+// database fails; it is never skipped.
 //
-// With LIKEWISE_TEST_DATABASE=cockroach the server is CockroachDB instead: three
-// nodes of the program that COCKROACH_BINARY or the PATH names, one in each
-// region, or the cluster at LIKEWISE_TEST_DATABASE_URL. Without a program the
-// tests fail, and nothing is downloaded. What is about PostgreSQL alone says so by
-// [NeedsPostgreSQL], and is reported as not run.
+// With LIKEWISE_TEST_DATABASE=cockroach, the server is CockroachDB: one node in each of three
+// regions, or the cluster at LIKEWISE_TEST_DATABASE_URL. The binary comes from COCKROACH_BINARY
+// or the PATH. Without a binary the tests fail, and nothing is downloaded. Tests that call
+// [NeedsPostgreSQL] are reported as not run.
 //
-// It is for tests only, and for tests outside package storage only
-// (storage_test may use it), since it imports storage.
+// This package is for tests only. It imports storage, so package storage_test can use it, but
+// package storage cannot.
 package storagetest

@@ -10,7 +10,7 @@ import (
 	"likewise/storage/storagetest"
 )
 
-func TestFinalReadsWhatIsThere(t *testing.T) {
+func TestFinalReturnsChangesHeadsAndRows(t *testing.T) {
 	t.Parallel()
 	at := storagetest.URL(t)
 	store := storagetest.Open(t, at)
@@ -27,7 +27,7 @@ func TestFinalReadsWhatIsThere(t *testing.T) {
 	require.Equal(t, check.Key{Video: "cat", User: "alice"}, final.Rows[0].Key)
 }
 
-func TestAuditSeesDamage(t *testing.T) {
+func TestAuditDetectsCorruption(t *testing.T) {
 	t.Parallel()
 	for name, damage := range map[string]struct {
 		sql  string
@@ -35,7 +35,7 @@ func TestAuditSeesDamage(t *testing.T) {
 	}{
 		"a lost change":   {"DELETE FROM changes WHERE log_offset = 1", check.Gap},
 		"a lost row":      {"DELETE FROM reactions", check.RowsDiffer},
-		"a moved count":   {"UPDATE counter_shards SET likes = likes + 1", check.ShardsDiffer},
+		"a wrong count":   {"UPDATE counter_shards SET likes = likes + 1", check.ShardsDiffer},
 		"a head set back": {"UPDATE slots SET next_offset = 1", check.Gap},
 	} {
 		t.Run(name, func(t *testing.T) {

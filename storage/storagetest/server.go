@@ -19,16 +19,16 @@ import (
 )
 
 const (
-	// startTimeout covers making a cluster on a busy machine.
+	// startTimeout is long enough to create a cluster on a busy machine.
 	startTimeout = 2 * time.Minute
-	// stepTimeout bounds every single thing done to a database.
+	// stepTimeout limits each operation on a database.
 	stepTimeout = 30 * time.Second
 )
 
-// What a developer's environment says of the tests' database.
+// Environment variables that select the tests' database.
 const (
 	databaseVariable = "LIKEWISE_TEST_DATABASE"     // postgres, the default, or cockroach
-	urlVariable      = "LIKEWISE_TEST_DATABASE_URL" // of a running server
+	urlVariable      = "LIKEWISE_TEST_DATABASE_URL" // the URL of a running server
 )
 
 var (
@@ -36,24 +36,24 @@ var (
 	errNotStarted = errors.New("the database server did not start in time")
 )
 
-// shared is the server of this process. Main puts it there before any test runs
-// and takes it away after the last.
-var shared *server //nolint:gochecknoglobals // TestMain and tests have no other way to meet
+// shared is the server of this process. Main sets it before the first test and stops it after
+// the last test.
+var shared *server //nolint:gochecknoglobals // TestMain cannot pass a value to tests
 
 // server starts a database server at its first use.
 type server struct {
-	template string // the database that fresh ones are copied from
+	template string // the database that fresh databases are copied from
 
 	start    sync.Once
 	database database         // set by start, nil if that failed
-	up       *postgres.Server // the same, where that is PostgreSQL
+	pg       *postgres.Server // equals database on PostgreSQL, nil on CockroachDB
 	err      error            // why start failed
 
 	prepared prepared      // templates of Copy
-	replica  sharedStandby // of SharedStandby
+	replica  sharedStandby // used by SharedStandby
 }
 
-// database is a server of either kind.
+// database is a PostgreSQL or CockroachDB server.
 type database interface {
 	URL(database string) string
 	Describe() string
@@ -76,14 +76,14 @@ func run(m *testing.M) int {
 	return code
 }
 
-// running returns the server and its template, started if need be.
+// running returns the shared server. The first call starts the server and creates its template.
 func running(t testing.TB) *server {
 	t.Helper()
 	if shared == nil {
 		t.Fatal(errNoMain)
 	}
 	s := shared
-	// Detached: the server outlives the test that happens to come first.
+	// The server outlives the first test, so it must not use that test's cancellation.
 	s.start.Do(func() { s.err = s.launch(context.WithoutCancel(t.Context())) })
 	if s.err != nil {
 		t.Fatalf("this test needs a database: %v", s.err)
@@ -91,7 +91,7 @@ func running(t testing.TB) *server {
 	return s
 }
 
-// launch starts the database that the environment asks for.
+// launch starts the server that the environment selects.
 func (s *server) launch(ctx context.Context) error {
 	switch name := os.Getenv(databaseVariable); name {
 	case "", string(storage.PostgreSQL):
@@ -115,15 +115,14 @@ func (s *server) launchPostgres(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.up, s.database = up, up
+	s.pg, s.database = up, up
 	if err := up.CreateDatabase(ctx, s.template); err != nil {
 		return err
 	}
 	return migrate(ctx, up.URL(s.template))
 }
 
-// stop removes what the process left on the server, and the server if it is
-// ours.
+// stop drops the templates. It also stops the server if this process started it.
 func (s *server) stop() error {
 	if s.database == nil {
 		return nil
@@ -131,13 +130,14 @@ func (s *server) stop() error {
 	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
 	defer cancel()
 	var err error
-	if s.up != nil {
-		err = errors.Join(s.replica.stop(ctx), s.up.DropDatabase(ctx, s.template), s.dropPrepared(ctx))
+	if s.pg != nil {
+		err = errors.Join(s.replica.stop(ctx), s.pg.DropDatabase(ctx, s.template), s.dropPrepared(ctx))
 	}
 	return errors.Join(err, s.database.Close(ctx))
 }
 
-// migrate leaves no connection behind: a database in use cannot be copied.
+// migrate creates the schema and closes its connections, because a database in use cannot be
+// copied.
 func migrate(ctx context.Context, url string) error {
 	store, err := storage.Open(ctx, storage.Config{URL: url})
 	if err != nil {
@@ -147,21 +147,21 @@ func migrate(ctx context.Context, url string) error {
 	return store.Migrate(ctx, Regions())
 }
 
-// copyTemplate makes a database with the schema in it.
+// copyTemplate creates a database with the schema.
 func (s *server) copyTemplate(ctx context.Context, name string) error {
-	if s.up == nil {
-		return s.makeOnCockroach(ctx, name)
+	if s.pg == nil {
+		return s.createOnCockroach(ctx, name)
 	}
 	return s.copy(ctx, s.template, name)
 }
 
-// copy makes a database of another one, which nobody uses.
+// copy creates a database from a template. The template must have no connections.
 func (s *server) copy(ctx context.Context, template, name string) error {
-	conn, err := pgx.Connect(ctx, s.up.URL("postgres"))
+	conn, err := pgx.Connect(ctx, s.pg.URL("postgres"))
 	if err != nil {
 		return fmt.Errorf("connecting to the test server: %w", err)
 	}
-	defer conn.Close(ctx) //nolint:errcheck // the statement's result is in
+	defer conn.Close(ctx) //nolint:errcheck // the statement has finished
 	_, err = conn.Exec(ctx, fmt.Sprintf("CREATE DATABASE %s TEMPLATE %s",
 		pgx.Identifier{name}.Sanitize(), pgx.Identifier{template}.Sanitize()))
 	if err != nil {

@@ -14,22 +14,21 @@ import (
 	"likewise/deploy/local/postgres"
 )
 
-// Standby starts a hot standby of the server that the tests' databases are on,
-// and closes it when the test has ended. It is this test's alone: replay can be
-// paused, and the process stopped or killed. What other tests write is replayed,
-// too.
+// Standby starts a hot standby of the shared server and closes it when the test ends. Only this
+// test uses the standby, so the test may pause, stop or kill it. The standby also replays the
+// writes of other tests.
 func Standby(t testing.TB) *postgres.Standby {
 	t.Helper()
-	NeedsPostgreSQL(t, "a hot standby is PostgreSQL's")
+	NeedsPostgreSQL(t, "only PostgreSQL has hot standbys")
 	s := running(t)
 	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
 	defer cancel()
-	standby, err := s.up.Standby(ctx, postgres.StandbyOptions{Name: "standby_" + random()})
+	standby, err := s.pg.Standby(ctx, postgres.StandbyOptions{Name: "standby_" + random()})
 	if err != nil {
 		t.Fatalf("starting this test's standby: %v", err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := cleanup(t)
+		ctx, cancel := cleanupContext(t)
 		defer cancel()
 		if err := standby.Close(ctx); err != nil {
 			t.Errorf("closing this test's standby: %v", err)
@@ -38,25 +37,25 @@ func Standby(t testing.TB) *postgres.Standby {
 	return standby
 }
 
-// sharedStandby is the standby of all tests that break none, started at its first use.
+// sharedStandby holds the standby that SharedStandby starts at its first call.
 type sharedStandby struct {
 	start   sync.Once
 	standby *postgres.Standby // set by start, nil if that failed
 	err     error             // why start failed
 }
 
-// SharedStandby is a hot standby that all tests of the process share, to be read
-// and to be reached, or not, through proxies. Whoever pauses its replay or stops
-// it takes one of their own, by Standby.
+// SharedStandby returns a hot standby that all tests of the process share. A test may read from
+// it and inject faults through a proxy. A test that pauses replay or stops the standby must use
+// Standby instead.
 func SharedStandby(t testing.TB) *postgres.Standby {
 	t.Helper()
-	NeedsPostgreSQL(t, "a hot standby is PostgreSQL's")
+	NeedsPostgreSQL(t, "only PostgreSQL has hot standbys")
 	s := running(t)
 	s.replica.start.Do(func() {
-		// Detached: the standby outlives the test that happens to come first.
+		// The standby outlives the first test, so it must not use that test's cancellation.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), startTimeout)
 		defer cancel()
-		s.replica.standby, s.replica.err = s.up.Standby(ctx, postgres.StandbyOptions{Name: "standby_shared_" + random()})
+		s.replica.standby, s.replica.err = s.pg.Standby(ctx, postgres.StandbyOptions{Name: "standby_shared_" + random()})
 	})
 	if s.replica.err != nil {
 		t.Fatalf("starting the tests' standby: %v", s.replica.err)
@@ -64,11 +63,11 @@ func SharedStandby(t testing.TB) *postgres.Standby {
 	return s.replica.standby
 }
 
-// Replica is the address of a database on the standby that tests share. It is
-// there by then.
+// Replica returns the URL of a database on the shared standby. It waits until the database
+// exists there.
 func Replica(t testing.TB, at string) string {
 	t.Helper()
-	replica := On(t, SharedStandby(t), at)
+	replica := StandbyURL(t, SharedStandby(t), at)
 	_, err := backoff.Retry(t.Context(), func() (struct{}, error) {
 		conn, err := pgx.Connect(t.Context(), replica)
 		if err == nil {
@@ -90,12 +89,12 @@ func (s *sharedStandby) stop(ctx context.Context) error {
 	return s.standby.Close(ctx)
 }
 
-// On is the address on a standby of the database at a URL.
-func On(t testing.TB, standby *postgres.Standby, at string) string {
+// StandbyURL converts a database's URL on the primary to its URL on a standby.
+func StandbyURL(t testing.TB, standby *postgres.Standby, at string) string {
 	t.Helper()
 	u, err := url.Parse(at)
 	if err != nil {
-		t.Fatalf("reading this test's address: %v", err)
+		t.Fatalf("parsing the database URL: %v", err)
 	}
 	return standby.URL(strings.TrimPrefix(u.Path, "/"))
 }

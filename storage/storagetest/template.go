@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// prepared are the templates of Copy, by the names that tests give them.
+// prepared holds the templates of Copy, by name.
 type prepared struct {
 	mu    sync.Mutex
 	ready map[string]*template // guarded by mu
@@ -21,9 +21,9 @@ type template struct {
 	err      error
 }
 
-// Copy is EmptyURL for tests that share a slow beginning: prepare fills a
-// database once for all tests of the process that give it the same name, and
-// each gets a copy. It must leave no connection behind. On PostgreSQL only.
+// Copy returns the URL of a fresh copy of a template, for tests that share a slow setup.
+// prepare fills the empty template once for each name and process, and must close its
+// connections. Copy needs PostgreSQL.
 func Copy(t testing.TB, name string, prepare func(ctx context.Context, url string) error) string {
 	t.Helper()
 	NeedsPostgreSQL(t, "it copies a database")
@@ -52,10 +52,10 @@ func (s *server) preparedAs(name string) *template {
 func (s *server) prepare(ctx context.Context, t *template, prepare func(context.Context, string) error) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	if err := s.up.CreateDatabase(ctx, t.database); err != nil {
+	if err := s.pg.CreateDatabase(ctx, t.database); err != nil {
 		return err
 	}
-	return prepare(ctx, s.up.URL(t.database))
+	return prepare(ctx, s.pg.URL(t.database))
 }
 
 // dropPrepared removes all templates.
@@ -64,7 +64,7 @@ func (s *server) dropPrepared(ctx context.Context) error {
 	defer s.prepared.mu.Unlock()
 	var errs []error
 	for _, t := range s.prepared.ready {
-		errs = append(errs, s.up.DropDatabase(ctx, t.database))
+		errs = append(errs, s.pg.DropDatabase(ctx, t.database))
 	}
 	return errors.Join(errs...)
 }

@@ -1,4 +1,4 @@
--- From here on these regions serve the slots. Running nodes read the higher epoch within seconds.
+-- Assigns the slots to these regions in a new epoch. Running nodes read the new epoch within seconds.
 INSERT INTO {{.Schema}}topology (epoch, slot, region)
 SELECT {{.Epoch}}, slot, {{.Homes "slot"}}
   FROM generate_series(0, 255) AS s (slot)

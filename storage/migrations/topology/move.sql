@@ -1,4 +1,4 @@
--- A move begins: its number stands for these regions from now on, also if it is given up.
+-- Records a pending placement. Its number stays reserved for these regions, even if the move is abandoned.
 INSERT INTO {{.Schema}}moves (placement, slot, region)
 SELECT {{.Placement}}, slot, {{.Homes "slot"}}
   FROM generate_series(0, 255) AS s (slot)

@@ -1,4 +1,4 @@
--- The rows have moved: writes name their new regions from now on, and the regions serve the slots that they hold. Running nodes read the higher epoch and both within seconds.
+-- Activates the placement after the rows have moved: writes name the new regions, and each region serves the slots that it stores. Running nodes read the new epoch and placement within seconds.
 WITH moved AS (
     INSERT INTO {{.Schema}}placements (placement, slot, region)
     SELECT placement, slot, region FROM {{.Schema}}moves

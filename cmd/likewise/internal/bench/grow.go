@@ -76,7 +76,7 @@ func (g *growing) fill(ctx context.Context) error {
 				return struct{}{}, err
 			}
 		}
-		return struct{}{}, db.Settle(ctx)
+		return struct{}{}, db.VacuumAndCheckpoint(ctx)
 	})
 	return err
 }
@@ -132,7 +132,7 @@ func (g *growing) look(ctx context.Context, s *sized) (read, set time.Duration, 
 	user := "new-" + strconv.Itoa(g.users)
 	g.users++
 	began := time.Now()
-	if _, err := g.store.CountShards(ctx, storage.Writer, s.video); err != nil {
+	if _, err := g.store.CountShards(ctx, storage.Primary, s.video); err != nil {
 		return 0, 0, err
 	}
 	between := time.Now()

@@ -32,7 +32,7 @@ func overload(ctx context.Context, r *run) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	_, err = inDatabase(ctx, r.url, func(db *bulk.DB) (struct{}, error) { return struct{}{}, db.Slow(ctx, r.cfg.Slow) })
+	_, err = inDatabase(ctx, r.url, func(db *bulk.DB) (struct{}, error) { return struct{}{}, db.DelayWrites(ctx, r.cfg.Slow) })
 	if err != nil {
 		return Result{}, err
 	}

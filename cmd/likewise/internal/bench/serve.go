@@ -92,7 +92,7 @@ func (c ServeConfig) deps(ctx context.Context) (deps regions.Deps, stop func(), 
 		}
 		return regions.Deps{Store: s, Clock: s.Clock()}, s.Close, nil
 	case ByHand:
-		s, err := naive.OpenByHand(ctx, store)
+		s, err := naive.OpenMinimal(ctx, store)
 		if err != nil {
 			return deps, nil, err
 		}
@@ -146,15 +146,15 @@ func (nowhere) Get(context.Context, storage.Slot, storage.VideoID, storage.UserI
 	return storage.State{}, errNowhere
 }
 
-func (nowhere) GetMany(context.Context, storage.UserID, []storage.Place) ([]storage.Reading, error) {
+func (nowhere) GetMany(context.Context, storage.UserID, []storage.Key) ([]storage.VideoReaction, error) {
 	return nil, errNowhere
 }
 
-func (nowhere) CountShards(context.Context, storage.Side, storage.VideoID) (storage.CountShards, error) {
+func (nowhere) CountShards(context.Context, storage.Source, storage.VideoID) (storage.CountShards, error) {
 	return storage.CountShards{}, errNowhere
 }
 
-func (nowhere) CountShardsOf(context.Context, storage.Side, []storage.VideoID) ([]storage.CountShards, error) {
+func (nowhere) CountShardsOf(context.Context, storage.Source, []storage.VideoID) ([]storage.CountShards, error) {
 	return nil, errNowhere
 }
 

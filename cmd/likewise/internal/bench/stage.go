@@ -55,7 +55,7 @@ func raise(ctx context.Context, cfg Config) (*stage, error) {
 type run struct {
 	*stage
 	url   string
-	facts bulk.Facts
+	facts bulk.ServerInfo
 	ends  []func(context.Context) error
 }
 
@@ -114,8 +114,8 @@ func inDatabase[T any](ctx context.Context, url string, do func(*bulk.DB) (T, er
 	return do(db)
 }
 
-func facts(ctx context.Context, url string) (bulk.Facts, error) {
-	return inDatabase(ctx, url, func(db *bulk.DB) (bulk.Facts, error) { return db.Facts(ctx) })
+func facts(ctx context.Context, url string) (bulk.ServerInfo, error) {
+	return inDatabase(ctx, url, func(db *bulk.DB) (bulk.ServerInfo, error) { return db.ServerInfo(ctx) })
 }
 
 // target is where calls go: front doors, and the processes behind them.

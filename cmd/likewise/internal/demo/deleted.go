@@ -14,7 +14,7 @@ const statesAtOnce = 100
 
 // states reads the states of videos, beside their counts.
 type states interface {
-	CountShardsOf(context.Context, storage.Side, []storage.VideoID) ([]storage.CountShards, error)
+	CountShardsOf(context.Context, storage.Source, []storage.VideoID) ([]storage.CountShards, error)
 }
 
 // deletedOf returns those of some videos that somebody has deleted while the demo
@@ -22,7 +22,7 @@ type states interface {
 func deletedOf(ctx context.Context, from states, videos map[storage.VideoID]bool) (map[storage.VideoID]bool, error) {
 	gone := make(map[storage.VideoID]bool)
 	for some := range slices.Chunk(slices.Sorted(maps.Keys(videos)), statesAtOnce) {
-		read, err := from.CountShardsOf(ctx, storage.Writer, some)
+		read, err := from.CountShardsOf(ctx, storage.Primary, some)
 		if err != nil {
 			return nil, err
 		}

@@ -14,7 +14,7 @@ import (
 // withDeleted is a database in which one video is deleted.
 type withDeleted storage.VideoID
 
-func (w withDeleted) CountShardsOf(_ context.Context, _ storage.Side, videos []storage.VideoID) ([]storage.CountShards, error) {
+func (w withDeleted) CountShardsOf(_ context.Context, _ storage.Source, videos []storage.VideoID) ([]storage.CountShards, error) {
 	if len(videos) > statesAtOnce {
 		return nil, fmt.Errorf("asked for %d at once", len(videos))
 	}
