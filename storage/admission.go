@@ -20,7 +20,8 @@ func (c *committer) enqueueLocked(r *request, now time.Time) error {
 		c.pruneAllLocked(now)
 		wait, full = c.estimateLocked(q, now)
 	}
-	if idle := len(c.running) == 0 && c.waiting == 0; full || !idle && r.deadline.Sub(now) < wait+c.latency.get() {
+	f := c.inFlightLocked(now)
+	if idle := f.regular == 0 && c.readyLocked(f, now) == 0; full || !idle && r.deadline.Sub(now) < wait+c.latency.get() {
 		return &OverloadedError{RetryAfter: max(wait, retryAfter)}
 	}
 	if len(q.waiting) == 0 {

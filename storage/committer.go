@@ -106,19 +106,20 @@ type committer struct {
 	// down returns a channel that is closed when the primary goes down.
 	down func() <-chan struct{}
 
-	mu          sync.Mutex   // guards the fields below
-	start       func(*batch) // nil before run, and after the drain
-	closed      bool
-	slots       [Slots]slotQueue
-	turns       []Slot   // the slots with waiting writes, in the order in which they get a transaction
-	running     []*batch // oldest first
-	waiting     int      // writes in all queues
-	unhealthy   int      // slots whose last transaction failed
-	prunedAt    time.Time
-	expected    int // the next batch waits for this many writes, but only until lingerUntil
-	lingerUntil time.Time
-	latency     median // of a transaction
-	commitTime  median // of the round trip with COMMIT
+	mu            sync.Mutex   // guards the fields below
+	start         func(*batch) // nil before run, and after the drain
+	closed        bool
+	slots         [Slots]slotQueue
+	turns         []Slot   // the slots with waiting writes, in the order in which they get a transaction
+	running       []*batch // oldest first
+	waiting       int      // writes in all queues
+	unhealthy     int      // slots whose last transaction failed
+	prunedAt      time.Time
+	expected      int // the next batch waits for this many writes, but only until lingerUntil
+	lingerUntil   time.Time
+	sharedBatches int    // batches in a row during which several writes were in flight or waiting
+	latency       median // of a transaction
+	commitTime    median // of the round trip with COMMIT
 }
 
 func newCommitter(cfg CommitterConfig, oneSlot bool, tx transactor, m *metrics, log *zap.Logger) *committer {

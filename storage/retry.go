@@ -36,6 +36,7 @@ type retryState struct {
 	failures    int // in a row
 	notBefore   time.Time
 	batchLimit  int
+	suspects    int           // one of this many writes at the front of the queue may make its batch fail
 	minTimeLeft time.Duration // that a write needs for another attempt
 }
 
@@ -64,17 +65,32 @@ func (c *committer) commit(ctx context.Context, b *batch) {
 		}
 		c.running = slices.DeleteFunc(c.running, func(other *batch) bool { return other == b })
 		for _, slot := range b.slots {
-			q := &c.slots[slot]
-			previous := q.retry
-			if q.batch, q.retry = nil, nil; previous != nil {
-				c.unhealthy--
-			}
-			if f != nil && c.requeueLocked(ctx, b, slot, f) && !slices.Contains(unlocked, slot) {
-				q.retry = c.nextRetry(previous, b, f)
-				c.unhealthy++
-			}
+			c.slots[slot].unlocked = slices.Contains(unlocked, slot)
+			c.releaseLocked(ctx, b, slot, f)
 		}
 	})
+}
+
+// releaseLocked frees a slot of a finished batch, and decides whether the slot must run alone next. f is nil after a commit.
+func (c *committer) releaseLocked(ctx context.Context, b *batch, slot Slot, f *failure) {
+	q := &c.slots[slot]
+	previous := q.retry
+	if q.batch, q.retry = nil, nil; previous != nil {
+		c.unhealthy--
+		previous.suspects -= len(b.requests)
+	}
+	switch {
+	case f != nil && c.requeueLocked(ctx, b, slot, f) && !q.unlocked:
+		q.retry = c.nextRetry(previous, b, f)
+		if f.class == broken {
+			q.retry.suspects = min(len(q.waiting), len(b.requests))
+		}
+	case f == nil && previous != nil && previous.suspects > 0: // the bad write is in the other half
+		q.retry = previous
+	default:
+		return
+	}
+	c.unhealthy++
 }
 
 // runBatch runs a batch's transaction, and runs it again after a serialization failure or a deadlock.
@@ -182,7 +198,11 @@ func (c *committer) requeueLocked(ctx context.Context, b *batch, slot Slot, f *f
 	}
 	q := &c.slots[slot]
 	if len(q.waiting) == 0 && len(writes) > 0 {
-		c.turns = slices.Insert(c.turns, 0, slot)
+		turn := 0
+		if b.isolated { // slots that keep failing must not take every retry
+			turn = len(c.turns)
+		}
+		c.turns = slices.Insert(c.turns, turn, slot)
 	}
 	q.waiting = slices.Insert(q.waiting, 0, writes...)
 	c.waiting += len(writes)

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"slices"
-	"sort"
 	"time"
 )
 
@@ -21,6 +20,8 @@ type slotQueue struct {
 	waiting []*request
 	batch   *batch      // the slot's transaction in flight, or nil
 	retry   *retryState // nil unless the slot's last transaction failed
+	// unlocked means that the last batch timed out on another slot's lock. Such slots share a batch only with each other.
+	unlocked bool
 }
 
 // blocked reports whether the slot is being retried, or waits for a slow transaction.
@@ -96,7 +97,7 @@ func (c *committer) capacityLocked(f inFlight, now time.Time) (regular, retry bo
 	ready := c.readyLocked(f, now)
 	regular = f.regular < c.cfg.Workers && (ready >= c.expected || !now.Before(c.lingerUntil))
 	fullBatch := !c.oneSlot && ready >= c.cfg.BatchLimit && len(c.running)-f.isolated < 2*c.cfg.Workers
-	return regular || fullBatch, c.unhealthy > 0 && f.detached < c.cfg.Workers*retriesPerWorker
+	return regular || fullBatch, c.unhealthy > 0 && (f.detached < c.cfg.Workers*retriesPerWorker || f.isolated == 0 && f.regular > 0)
 }
 
 // nextBatchLocked takes the next batch out of the queues, or returns nil. Slots take turns, each with
@@ -112,7 +113,7 @@ func (c *committer) nextBatchLocked() *batch {
 	c.turns = slices.DeleteFunc(c.turns, func(slot Slot) bool {
 		q, first := &c.slots[slot], len(b.requests) == 0
 		switch {
-		case q.batch != nil, len(b.requests) >= c.cfg.BatchLimit, !first && (b.isolated || c.oneSlot):
+		case q.batch != nil, len(b.requests) >= c.cfg.BatchLimit, !first && (b.isolated || c.oneSlot || q.unlocked != c.slots[b.slots[0]].unlocked):
 			return false
 		case q.retry == nil && regular, q.retry != nil && retry && first && !now.Before(q.retry.notBefore):
 			c.takeLocked(b, slot)
@@ -126,10 +127,11 @@ func (c *committer) nextBatchLocked() *batch {
 	}
 	if last := b.slots[len(b.slots)-1]; len(c.slots[last].waiting) > 0 {
 		// The slot's remaining writes get their turn by their age, so a busy slot neither starves nor overtakes others.
-		newer := func(i int) bool {
-			return c.slots[c.turns[i]].waiting[0].arrived.After(c.slots[last].waiting[0].arrived)
+		newer := slices.IndexFunc(c.turns, func(slot Slot) bool { return c.slots[slot].waiting[0].arrived.After(c.slots[last].waiting[0].arrived) })
+		if newer < 0 {
+			newer = len(c.turns)
 		}
-		c.turns = slices.Insert(c.turns, sort.Search(len(c.turns), newer), last)
+		c.turns = slices.Insert(c.turns, newer, last)
 	}
 	return b
 }
@@ -167,15 +169,20 @@ func (c *committer) pruneLocked(q *slotQueue, now time.Time) (empty bool) {
 
 // committedLocked records the times of a committed batch, and decides whether the next batch lingers.
 //
-// A transaction costs the database about ten statements, however few writes it has. So after a batch
-// with several writes, the next batch waits for as many writes as were just in flight or waiting.
+// A transaction costs the database about ten statements, however few writes it has. So after two batches
+// with concurrent writes, the next batch waits for as many writes as were just in flight or waiting.
 // Clients that each wait for their reply reach that number at once, and a single client never waits.
 func (c *committer) committedLocked(b *batch, now time.Time) {
-	perWorker := (max(b.concurrent, c.inFlightLocked(now).regular) + c.cfg.Workers - 1) / c.cfg.Workers
+	f := c.inFlightLocked(now)
+	perWorker := (max(b.concurrent, f.regular) + c.cfg.Workers - 1) / c.cfg.Workers
 	c.latency.add(min(now.Sub(b.began), slowAfter) / time.Duration(perWorker))
 	c.commitTime.add(now.Sub(b.commitSentAt))
-	if c.expected = 0; len(b.requests) > 1 && !b.isolated && !c.oneSlot {
-		c.expected, c.lingerUntil = min(len(b.requests)+c.waiting, c.cfg.BatchLimit), now.Add(maxLinger)
+	writes := len(b.requests) + c.readyLocked(f, now)
+	if c.sharedBatches++; writes == 1 || b.isolated || c.oneSlot {
+		c.sharedBatches = 0
+	}
+	if c.expected = 0; c.sharedBatches > 1 {
+		c.expected, c.lingerUntil = min(writes, c.cfg.BatchLimit), now.Add(maxLinger)
 		c.dispatchAfter(maxLinger)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -30,7 +31,7 @@ func TestLingerJoinsWritesButDelaysNoSingleClient(t *testing.T) {
 		writes.Wait()
 		require.Less(t, transactions.Load(), int64(125), "without lingering, there are 500")
 
-		for clients, most := range map[Slot]time.Duration{1: 100 * time.Millisecond, 8: 102*time.Millisecond + maxLinger} {
+		for clients, most := range map[Slot]time.Duration{1: 100 * time.Millisecond, 8: 105*time.Millisecond + maxLinger} {
 			sleep(maxLinger)
 			began := time.Now()
 			for client := range clients {
@@ -116,4 +117,36 @@ func TestRandomFailuresApplyEachWriteOnceAndInOrder(t *testing.T) {
 			require.LessOrEqual(t, db.maxActive, cfg.connections(oneSlot))
 		})
 	}
+}
+
+// R43
+func TestBadWriteFailsOnlyOneSharedBatch(t *testing.T) {
+	t.Parallel()
+	var sharedFailures atomic.Int64
+	db := &scripted{attempt: func(_ context.Context, sets []Set) *failure {
+		sleep(time.Millisecond)
+		if !slices.ContainsFunc(sets, func(s Set) bool { return s.User == "63" }) {
+			return nil
+		}
+		if slices.ContainsFunc(sets, func(s Set) bool { return s.Slot != 1 }) {
+			sharedFailures.Add(1)
+		}
+		return &failure{class: broken, err: errors.New("poison")}
+	}}
+	inBubble(t, CommitterConfig{Workers: 1}, db, func(t *testing.T, c *committer) {
+		var writes sync.WaitGroup
+		for i := range 64 {
+			writes.Go(func() {
+				_, err := c.set(t.Context(), Set{Slot: 1, User: UserID(fmt.Sprint(i))})
+				assert.Equal(t, i == 63, err != nil)
+			})
+			synctest.Wait()
+		}
+		for range 500 {
+			writes.Go(func() { assert.NoError(t, within(t, c, 2, time.Second)) })
+			sleep(time.Millisecond / 4)
+		}
+		writes.Wait()
+	})
+	require.Equal(t, int64(1), sharedFailures.Load())
 }
