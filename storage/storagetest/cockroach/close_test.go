@@ -8,14 +8,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Close waits for nothing that PostgreSQL has still to answer.
-func TestCloseEndsWhatWaitsBehindTheGateway(t *testing.T) {
+// Close does not wait for pending replies from PostgreSQL.
+func TestCloseInterruptsBlockedStatements(t *testing.T) {
 	t.Parallel()
 	s, url := gateway(t)
 	conn := connect(t, url)
 	exec(t, conn, slotsTable)
 	exec(t, conn, "INSERT INTO slots (slot) VALUES (1)")
-	holder, err := connect(t, upstream.URL(conn.Config().Database)).Begin(t.Context()) // beside the gateway
+	holder, err := connect(t, upstream.URL(conn.Config().Database)).Begin(t.Context()) // bypasses the gateway
 	require.NoError(t, err)
 	_, err = holder.Exec(t.Context(), "SELECT slot FROM slots WHERE slot = 1 FOR UPDATE")
 	require.NoError(t, err)
@@ -39,7 +39,7 @@ func TestCloseEndsWhatWaitsBehindTheGateway(t *testing.T) {
 	case err := <-closed:
 		require.NoError(t, err)
 	case <-time.After(10 * time.Second):
-		t.Fatal("it waits for the lock")
+		t.Fatal("Close is blocked by the lock")
 	}
 	require.Error(t, <-failed)
 }

@@ -1,7 +1,7 @@
-# Prints from a coverage profile how much of each file of the CockroachDB dialect
-# has run, and each block that has not. Fails where that is less than all of
-# classify.go or dialect_cockroach.go. A block that a guard of the negative controls
-# switches on is not counted: no binary has it.
+# Reads a coverage profile. Prints the coverage and the uncovered blocks of each file of
+# the CockroachDB dialect. Fails unless classify.go and dialect_cockroach.go are fully
+# covered. Blocks that run only in negative controls are not counted, because the
+# shipped binary does not contain them.
 BEGIN {
 	all["classify.go"]; all["dialect_cockroach.go"]
 	shown["placement.go"]; shown["ladder.go"]; shown["follower_ladder.go"]

@@ -12,9 +12,10 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// bookkeeping is where a database's CockroachDB side is written down. It lies in
-// the database, so that several gateways see the same, and a copy has it too.
-const bookkeeping = `
+// metadataDDL creates the tables for a database's CockroachDB-specific state. The state is
+// stored in the database, so that all gateways share it and a copy of the database includes
+// it.
+const metadataDDL = `
 CREATE SCHEMA IF NOT EXISTS emulated;
 CREATE TABLE IF NOT EXISTS emulated.regions (region TEXT PRIMARY KEY, is_primary BOOL NOT NULL);
 CREATE TABLE IF NOT EXISTS emulated.goals (one BOOL PRIMARY KEY DEFAULT true CHECK (one), survive TEXT NOT NULL);
@@ -24,21 +25,20 @@ CREATE TABLE IF NOT EXISTS emulated.settings (name TEXT PRIMARY KEY, value TEXT 
 GRANT USAGE ON SCHEMA emulated TO PUBLIC;
 GRANT SELECT ON ALL TABLES IN SCHEMA emulated TO PUBLIC;`
 
-// bookkeepingLock serialises who makes the bookkeeping first.
-const bookkeepingLock = 20251130
+// metadataLock is the advisory lock that serialises runs of metadataDDL.
+const metadataLock = 20251130
 
-// admin runs work on a database with the rights of the server's own URL, on a
-// connection that is kept for the next time.
+// admin runs work on a pooled connection to database, as the user of the upstream URL.
 func (s *Server) admin(ctx context.Context, database string, work func(*pgx.Conn) error) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	conn, err := s.borrow(ctx, database)
+	conn, err := s.acquire(ctx, database)
 	if err != nil {
 		return err
 	}
 	err = work(conn)
 	if _, answered := errors.AsType[*pgconn.PgError](err); err != nil && !answered {
-		_ = conn.Close(ctx) // who knows what state it is in
+		_ = conn.Close(ctx) // the connection's state is unknown
 		return err
 	}
 	s.mu.Lock()
@@ -47,7 +47,7 @@ func (s *Server) admin(ctx context.Context, database string, work func(*pgx.Conn
 	return err
 }
 
-func (s *Server) borrow(ctx context.Context, database string) (*pgx.Conn, error) {
+func (s *Server) acquire(ctx context.Context, database string) (*pgx.Conn, error) {
 	s.mu.Lock()
 	if n := len(s.idle[database]); n > 0 {
 		defer s.mu.Unlock()
@@ -64,39 +64,39 @@ func (s *Server) borrow(ctx context.Context, database string) (*pgx.Conn, error)
 	return pgx.ConnectConfig(ctx, cfg)
 }
 
-// keepBooks makes a database's bookkeeping unless it is there.
-func (s *Server) keepBooks(ctx context.Context, database string) error {
-	if _, done := s.kept.Load(database); done {
+// ensureMetadata creates a database's metadata tables if they are missing.
+func (s *Server) ensureMetadata(ctx context.Context, database string) error {
+	if _, done := s.hasMetadata.Load(database); done {
 		return nil
 	}
 	err := s.admin(ctx, database, func(conn *pgx.Conn) error {
 		return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
-			if _, err := tx.Exec(ctx, "SELECT pg_advisory_xact_lock($1)", int64(bookkeepingLock)); err != nil {
+			if _, err := tx.Exec(ctx, "SELECT pg_advisory_xact_lock($1)", int64(metadataLock)); err != nil {
 				return err
 			}
-			_, err := tx.Exec(ctx, bookkeeping, pgx.QueryExecModeSimpleProtocol)
+			_, err := tx.Exec(ctx, metadataDDL, pgx.QueryExecModeSimpleProtocol)
 			return err
 		})
 	})
 	if err == nil {
-		s.kept.Store(database, true)
+		s.hasMetadata.Store(database, true)
 	}
 	return err
 }
 
-// regional is what a database's regions are.
-type regional struct {
+// regionConfig holds a database's regions and survival goal.
+type regionConfig struct {
 	primary string
 	regions []string
 	survive string
 }
 
-// databaseRewrites are the statements about databases and their regions, which
-// the gateway carries out itself.
+// databaseRewrites returns the rewrites for CREATE DATABASE and ALTER DATABASE. The gateway
+// executes these statements itself.
 func (s *Server) databaseRewrites(whole func(string, func(*statement, []string) *refusal) rewrite) []rewrite {
 	own := func(tag string, do func(context.Context, []string) *refusal) func(*statement, []string) *refusal {
 		return func(st *statement, found []string) *refusal {
-			st.sql, st.tag = nothing, tag
+			st.sql, st.tag = noopSQL, tag
 			st.do = func(ctx context.Context, _ *session) *refusal { return do(ctx, found) }
 			return nil
 		}
@@ -112,7 +112,7 @@ func (s *Server) databaseRewrites(whole func(string, func(*statement, []string) 
 
 func (s *Server) createDatabase(ctx context.Context, found []string) *refusal {
 	database, lists := identifier(found[2]), identifiers(found[4])
-	want := regional{regions: lists, survive: strings.ToLower(found[5])}
+	want := regionConfig{regions: lists, survive: strings.ToLower(found[5])}
 	if found[3] != "" {
 		want.primary = identifier(found[3])
 		if !slices.Contains(lists, want.primary) {
@@ -127,10 +127,10 @@ func (s *Server) createDatabase(ctx context.Context, found []string) *refusal {
 		return err
 	})
 	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok && pgErr.Code == "42P04" && found[1] != "" {
-		return nil // and nothing of it changes
+		return nil // the existing database stays unchanged
 	}
 	if err == nil {
-		err = s.keepBooks(ctx, database)
+		err = s.ensureMetadata(ctx, database)
 	}
 	if err == nil && want.primary != "" {
 		err = s.admin(ctx, database, func(conn *pgx.Conn) error { return want.store(ctx, conn) })
@@ -141,15 +141,15 @@ func (s *Server) createDatabase(ctx context.Context, found []string) *refusal {
 	return nil
 }
 
-// checkRegions refuses what no cluster of this shape can hold.
-func (s *Server) checkRegions(want regional) *refusal {
+// checkRegions refuses a configuration that is invalid or names a region outside the cluster.
+func (s *Server) checkRegions(want regionConfig) *refusal {
 	switch {
 	case want.primary == "" && (len(want.regions) > 0 || want.survive != ""):
 		return refuse("42602", "PRIMARY REGION must be specified")
 	case want.survive == "region" && len(want.regions) < 3:
 		return refuse("42602", "at least 3 regions are required for surviving a region failure")
-	case firstTwice(want.regions) != "":
-		return refuse("42602", "region %q defined multiple times", firstTwice(want.regions))
+	case firstDuplicate(want.regions) != "":
+		return refuse("42602", "region %q defined multiple times", firstDuplicate(want.regions))
 	}
 	for _, region := range want.regions {
 		if !slices.Contains(s.options.Regions, region) {
@@ -159,8 +159,8 @@ func (s *Server) checkRegions(want regional) *refusal {
 	return nil
 }
 
-// store makes a database one of several regions.
-func (r regional) store(ctx context.Context, conn *pgx.Conn) error {
+// store makes a database multi-region: it creates the region enum and saves r.
+func (r regionConfig) store(ctx context.Context, conn *pgx.Conn) error {
 	quoted := make([]string, len(r.regions))
 	for i, region := range r.regions {
 		quoted[i] = literal(region)
@@ -173,39 +173,39 @@ func (r regional) store(ctx context.Context, conn *pgx.Conn) error {
 	return conn.SendBatch(ctx, batch).Close()
 }
 
-// change reads a database's regions and hands them to work.
-func (s *Server) change(ctx context.Context, database, doing string, work func(*pgx.Conn, regional) *refusal) *refusal {
+// withRegions reads a database's region configuration and passes it to work.
+func (s *Server) withRegions(ctx context.Context, database, operation string, work func(*pgx.Conn, regionConfig) *refusal) *refusal {
 	var refused *refusal
-	if err := s.keepBooks(ctx, database); err != nil {
+	if err := s.ensureMetadata(ctx, database); err != nil {
 		return refuse(noDatabase, "database %q does not exist: %v", database, err)
 	}
 	err := s.admin(ctx, database, func(conn *pgx.Conn) error {
-		var now regional
+		var current regionConfig
 		err := conn.QueryRow(ctx, `SELECT coalesce(array_agg(region ORDER BY region), '{}'), coalesce(max(region) FILTER (WHERE is_primary), ''),
-			coalesce((SELECT survive FROM emulated.goals), '') FROM emulated.regions`).Scan(&now.regions, &now.primary, &now.survive)
+			coalesce((SELECT survive FROM emulated.goals), '') FROM emulated.regions`).Scan(&current.regions, &current.primary, &current.survive)
 		if err != nil {
 			return err
 		}
-		refused = work(conn, now)
+		refused = work(conn, current)
 		return nil
 	})
 	if err != nil {
-		return failure(doing, err)
+		return failure(operation, err)
 	}
 	return refused
 }
 
 func (s *Server) setPrimary(ctx context.Context, found []string) *refusal {
 	region := identifier(found[2])
-	return s.change(ctx, identifier(found[1]), "set primary region", func(conn *pgx.Conn, now regional) *refusal {
-		if now.primary == "" {
-			want := regional{primary: region, regions: []string{region}}
+	return s.withRegions(ctx, identifier(found[1]), "set primary region", func(conn *pgx.Conn, current regionConfig) *refusal {
+		if current.primary == "" {
+			want := regionConfig{primary: region, regions: []string{region}}
 			if r := s.checkRegions(want); r != nil {
 				return r
 			}
 			return asRefusal("set primary region", want.store(ctx, conn))
 		}
-		if !slices.Contains(now.regions, region) {
+		if !slices.Contains(current.regions, region) {
 			return refuse("42602", "region %q has not been added to the database", region)
 		}
 		_, err := conn.Exec(ctx, "UPDATE emulated.regions SET is_primary = region = $1", region)
@@ -215,16 +215,16 @@ func (s *Server) setPrimary(ctx context.Context, found []string) *refusal {
 
 func (s *Server) addRegion(ctx context.Context, found []string) *refusal {
 	region := identifier(found[3])
-	return s.change(ctx, identifier(found[1]), "add region", func(conn *pgx.Conn, now regional) *refusal {
+	return s.withRegions(ctx, identifier(found[1]), "add region", func(conn *pgx.Conn, current regionConfig) *refusal {
 		switch {
-		case now.primary == "":
+		case current.primary == "":
 			return refuse("42602", "cannot add region %q to database: it has no primary region", region)
-		case slices.Contains(now.regions, region) && found[2] != "":
+		case slices.Contains(current.regions, region) && found[2] != "":
 			return nil
-		case slices.Contains(now.regions, region):
+		case slices.Contains(current.regions, region):
 			return refuse("42710", "region %q already added to database", region)
 		}
-		if r := s.checkRegions(regional{primary: region, regions: []string{region}}); r != nil {
+		if r := s.checkRegions(regionConfig{primary: region, regions: []string{region}}); r != nil {
 			return r
 		}
 		_, err := conn.Exec(ctx, "ALTER TYPE public.crdb_internal_region ADD VALUE IF NOT EXISTS "+literal(region))
@@ -235,19 +235,19 @@ func (s *Server) addRegion(ctx context.Context, found []string) *refusal {
 	})
 }
 
-// dropRegion refuses while a table's rows may lie in the region. The enum keeps
-// the value, which PostgreSQL cannot drop.
+// dropRegion fails while a computed column uses the region. The enum keeps the value, because
+// PostgreSQL cannot drop enum values.
 func (s *Server) dropRegion(ctx context.Context, found []string) *refusal {
 	region := identifier(found[3])
-	return s.change(ctx, identifier(found[1]), "drop region", func(conn *pgx.Conn, now regional) *refusal {
+	return s.withRegions(ctx, identifier(found[1]), "drop region", func(conn *pgx.Conn, current regionConfig) *refusal {
 		switch {
-		case !slices.Contains(now.regions, region) && found[2] != "":
+		case !slices.Contains(current.regions, region) && found[2] != "":
 			return nil
-		case !slices.Contains(now.regions, region):
+		case !slices.Contains(current.regions, region):
 			return refuse("42602", "region %q has not been added to the database", region)
-		case now.primary == region && len(now.regions) > 1:
+		case current.primary == region && len(current.regions) > 1:
 			return refuse("42602", "cannot drop region %q: it is the primary region", region)
-		case now.survive == "region" && len(now.regions) <= 3:
+		case current.survive == "region" && len(current.regions) <= 3:
 			return refuse("42602", "at least 3 regions are required for surviving a region failure")
 		}
 		var used int
@@ -265,12 +265,12 @@ func (s *Server) dropRegion(ctx context.Context, found []string) *refusal {
 
 func (s *Server) survive(ctx context.Context, found []string) *refusal {
 	goal := strings.ToLower(found[2])
-	return s.change(ctx, identifier(found[1]), "survive", func(conn *pgx.Conn, now regional) *refusal {
-		if now.primary == "" {
+	return s.withRegions(ctx, identifier(found[1]), "survive", func(conn *pgx.Conn, current regionConfig) *refusal {
+		if current.primary == "" {
 			return refuse("42602", "database must have associated regions before a survival goal can be set")
 		}
-		now.survive = goal
-		if r := s.checkRegions(now); r != nil {
+		current.survive = goal
+		if r := s.checkRegions(current); r != nil {
 			return r
 		}
 		_, err := conn.Exec(ctx, "UPDATE emulated.goals SET survive = $1", goal)
@@ -278,14 +278,14 @@ func (s *Server) survive(ctx context.Context, found []string) *refusal {
 	})
 }
 
-func asRefusal(doing string, err error) *refusal {
+func asRefusal(operation string, err error) *refusal {
 	if err != nil {
-		return failure(doing, err)
+		return failure(operation, err)
 	}
 	return nil
 }
 
-// show is what a SHOW statement reads, by itself or in brackets as a table.
+// show maps a SHOW statement to the query that emulates it.
 type show struct {
 	pattern string
 	sql     func(found []string) string
@@ -301,7 +301,7 @@ func (s *Server) shows() []show {
 		{pattern: `SHOW SURVIVAL GOAL FROM DATABASE(?: ` + name + `)?`, sql: func(found []string) string {
 			return `SELECT current_database()::TEXT AS database, survive AS survival_goal FROM emulated.goals WHERE ` + ofDatabase(found)
 		}},
-		// Schema changes are done when they are answered.
+		// Schema changes are synchronous here, so no job is ever running.
 		{pattern: `SHOW JOBS`, sql: func([]string) string {
 			return `SELECT 0::INT8 AS job_id, ''::TEXT AS job_type, ''::TEXT AS description, ''::TEXT AS user_name, ''::TEXT AS status,
 				now() AS created, now() AS started, now() AS finished, now() AS modified, 0::FLOAT4 AS fraction_completed WHERE false`
@@ -315,7 +315,7 @@ func (s *Server) shows() []show {
 	}
 }
 
-// showRewrites are the forms of each SHOW.
+// showRewrites returns two rewrites for each SHOW: as a statement, and in brackets as a table.
 func (s *Server) showRewrites(whole, clause func(string, func(*statement, []string) *refusal) rewrite) []rewrite {
 	var rewrites []rewrite
 	for _, sh := range s.shows() {
@@ -341,8 +341,8 @@ func (s *Server) clusterRegions() string {
 	return "SELECT region, zones FROM (VALUES " + strings.Join(rows, ", ") + ") AS r (region, zones)"
 }
 
-// ofDatabase is a condition that lets nothing through of another database than
-// the session's.
+// ofDatabase returns an SQL condition that is false if a SHOW names a database other than the
+// session's.
 func ofDatabase(found []string) string {
 	if len(found) < 2 || found[1] == "" {
 		return "true"

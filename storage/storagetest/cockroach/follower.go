@@ -9,22 +9,22 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// awaitPast lets a read AS OF SYSTEM TIME go on when this region can serve its
-// time. A time that is out of reach is refused; one that is not closed here yet
-// is waited for as CockroachDB waits for a leaseholder that is cut off.
-func (on *session) awaitPast(ctx context.Context, st *statement) (*refusal, error) {
-	if st.asOf == "" || on.tx.failed {
+// awaitAsOf blocks a read AS OF SYSTEM TIME until its timestamp is closed in this region.
+// CockroachDB blocks likewise when the leaseholder is unreachable. A timestamp in the future
+// or before the GC threshold is refused.
+func (sess *session) awaitAsOf(ctx context.Context, st *statement) (*refusal, error) {
+	if st.asOf == "" || sess.tx.failed {
 		return nil, nil
 	}
 	now := time.Now()
-	at, ok := on.gateway.timeOf(st.asOf, now)
+	at, ok := sess.gateway.parseAsOf(st.asOf, now)
 	switch {
 	case !ok:
-		return refuse("22023", "AS OF SYSTEM TIME: %s is no timestamp that is played here", st.asOf), nil
+		return refuse("22023", "AS OF SYSTEM TIME: %s is not a supported timestamp", st.asOf), nil
 	case at.After(now):
 		return refuse("22023", "AS OF SYSTEM TIME: cannot specify timestamp in the future"), nil
 	}
-	ttl, err := on.gateway.ttlOf(ctx, on.database, st.reads)
+	ttl, err := sess.gateway.ttlOf(ctx, sess.database, st.reads)
 	if err != nil {
 		return nil, err
 	}
@@ -32,18 +32,18 @@ func (on *session) awaitPast(ctx context.Context, st *statement) (*refusal, erro
 		return refuse(uncategorised, "batch timestamp %s must be after replica GC threshold", at), nil
 	}
 	for {
-		served, change := on.gateway.served(at)
-		if served {
+		canServe, change := sess.gateway.canServe(at)
+		if canServe {
 			return nil, nil
 		}
-		if refused, err := on.hold(ctx, change); refused != nil || err != nil {
+		if refused, err := sess.block(ctx, change); refused != nil || err != nil {
 			return refused, err
 		}
 	}
 }
 
-// timeOf reads what stands behind AS OF SYSTEM TIME.
-func (s *Server) timeOf(text string, now time.Time) (time.Time, bool) {
+// parseAsOf parses the argument of AS OF SYSTEM TIME.
+func (s *Server) parseAsOf(text string, now time.Time) (time.Time, bool) {
 	if strings.EqualFold(text, "follower_read_timestamp()") {
 		return now.Add(-s.options.Staleness), true
 	}
@@ -59,7 +59,7 @@ func (s *Server) timeOf(text string, now time.Time) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// ttlOf returns for how long old rows of all these tables are kept.
+// ttlOf returns the shortest gc.ttlseconds of the tables, at most defaultTTL.
 func (s *Server) ttlOf(ctx context.Context, database string, tables []string) (time.Duration, error) {
 	key := database + " " + strings.Join(tables, " ")
 	if known, ok := s.ttls.Load(key); ok {

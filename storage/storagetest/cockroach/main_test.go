@@ -41,10 +41,10 @@ func run(m *testing.M) int {
 	return code
 }
 
-// gateway starts a gateway, and a database in its three regions.
+// gateway starts a gateway and creates a database with three regions.
 func gateway(t *testing.T, options ...func(*cockroach.Options)) (*cockroach.Server, string) {
 	t.Helper()
-	s := bare(t, options...)
+	s := gatewayWithoutDatabase(t, options...)
 	database := "crdb_" + strings.ToLower(rand.Text()[:10])
 	conn := connect(t, s.URL(database))
 	exec(t, conn, `CREATE DATABASE IF NOT EXISTS `+database+` PRIMARY REGION "eu" REGIONS "us", "ap" SURVIVE REGION FAILURE`)
@@ -52,7 +52,7 @@ func gateway(t *testing.T, options ...func(*cockroach.Options)) (*cockroach.Serv
 	return s, s.URL(database)
 }
 
-func bare(t *testing.T, options ...func(*cockroach.Options)) *cockroach.Server {
+func gatewayWithoutDatabase(t *testing.T, options ...func(*cockroach.Options)) *cockroach.Server {
 	t.Helper()
 	var o cockroach.Options
 	for _, option := range options {
@@ -84,7 +84,7 @@ func exec(t *testing.T, conn *pgx.Conn, sql string, args ...any) {
 	require.NoError(t, err, sql)
 }
 
-// refused demands that a statement is answered with a SQLSTATE.
+// refused asserts that a statement fails with the given SQLSTATE.
 func refused(t *testing.T, conn *pgx.Conn, code, sql string) {
 	t.Helper()
 	_, err := conn.Exec(t.Context(), sql)
@@ -106,7 +106,7 @@ func value[T any](t *testing.T, conn *pgx.Conn, sql string, args ...any) T {
 	return v
 }
 
-// table makes a table as Likewise lays its own out.
+// slotsTable creates a table with the locality of Likewise's regional tables.
 const slotsTable = `CREATE TABLE IF NOT EXISTS slots (
 	slot INT8 NOT NULL,
 	home_region crdb_internal_region NOT NULL AS (

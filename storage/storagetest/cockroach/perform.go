@@ -11,194 +11,192 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// protocol is how a statement came: as an Execute, or as a Query.
+// protocol is the way a statement arrived: in an Execute or a Query message.
 type protocol interface {
-	// forward has PostgreSQL run the statement, and queues its answers.
+	// forward runs the statement on PostgreSQL and buffers the replies.
 	forward(*statement) (result, error)
-	// fail answers an error in place of it.
+	// fail replies with an error instead of the statement's result.
 	fail(*refusal, *statement) error
 }
 
 type extended struct {
-	on *session
-	m  *pgproto3.Execute
+	sess *session
+	m    *pgproto3.Execute
 }
 
-func (e extended) forward(st *statement) (result, error) { return e.on.step(e.m, st) }
+func (e extended) forward(st *statement) (result, error) { return e.sess.step(e.m, st) }
 
-func (e extended) fail(r *refusal, st *statement) error { return e.on.fail(r, st.kind) }
+func (e extended) fail(r *refusal, st *statement) error { return e.sess.fail(r, st.kind) }
 
-// simple is the simple query protocol. Its answers end with ReadyForQuery, which
-// is kept back until perform is through.
-type simple struct{ on *session }
+// simple is the simple query protocol. It drops PostgreSQL's ReadyForQuery, because
+// session.query sends that message after perform returns.
+type simple struct{ sess *session }
 
 func (s simple) forward(st *statement) (result, error) {
-	s.on.up.Send(&pgproto3.Query{String: st.sql})
-	if err := s.on.up.Flush(); err != nil {
+	s.sess.up.Send(&pgproto3.Query{String: st.sql})
+	if err := s.sess.up.Flush(); err != nil {
 		return result{}, err
 	}
 	ready := 0
-	r, err := s.on.answers(st, func(reply pgproto3.BackendMessage) bool {
+	r, err := s.sess.relayReplies(st, func(reply pgproto3.BackendMessage) bool {
 		m, ok := reply.(*pgproto3.ReadyForQuery)
 		if ok {
-			ready = len(s.on.out) - 6 // the size of that message
-			s.on.tx.failed = m.TxStatus == 'E'
+			ready = len(s.sess.out) - 6 // the size of ReadyForQuery
+			s.sess.tx.failed = m.TxStatus == 'E'
 		}
 		return ok
 	})
 	if err == nil {
-		s.on.out = s.on.out[:ready]
+		s.sess.out = s.sess.out[:ready]
 	}
 	return r, err
 }
 
 func (s simple) fail(r *refusal, st *statement) error {
-	mark := len(s.on.out)
+	mark := len(s.sess.out)
 	broken := &statement{sql: "emulated failure"}
 	if st != nil && st.kind == commit {
 		broken.sql = "ROLLBACK"
-		s.on.tx.open = false
+		s.sess.tx.open = false
 	}
 	if _, err := s.forward(broken); err != nil {
 		return err
 	}
-	s.on.out = r.encode(s.on.out[:mark])
+	s.sess.out = r.encode(s.sess.out[:mark])
 	if r.severity == "FATAL" {
-		return errors.Join(s.on.flush(), errHungUp)
+		return errors.Join(s.sess.flush(), errDisconnected)
 	}
 	return nil
 }
 
 // query serves one message of the simple protocol.
-func (on *session) query(ctx context.Context, m *pgproto3.Query) error {
-	st, refused := on.gateway.understand(m.String)
+func (sess *session) query(ctx context.Context, m *pgproto3.Query) error {
+	st, refused := sess.gateway.translate(m.String)
 	var err error
 	if refused != nil {
-		on.gateway.noteRefusal(refused, normalise(m.String))
-		err = simple{on}.fail(refused, nil)
+		sess.gateway.recordRefusal(refused, normalise(m.String))
+		err = simple{sess}.fail(refused, nil)
 	} else {
-		err = on.perform(ctx, st, simple{on})
+		err = sess.perform(ctx, st, simple{sess})
 	}
 	if err != nil {
 		return err
 	}
 	status := byte('I')
 	switch {
-	case on.tx.open && on.tx.failed:
+	case sess.tx.open && sess.tx.failed:
 		status = 'E'
-	case on.tx.open:
+	case sess.tx.open:
 		status = 'T'
 	}
-	on.ended(status)
-	on.send(&pgproto3.ReadyForQuery{TxStatus: status})
-	return on.flush()
+	sess.setTxStatus(status)
+	sess.send(&pgproto3.ReadyForQuery{TxStatus: status})
+	return sess.flush()
 }
 
-// perform runs one statement: what scripts want, what CockroachDB would refuse
-// at this point, the gateway's own part, PostgreSQL's, and the rules that show
-// only afterwards.
-func (on *session) perform(ctx context.Context, st *statement, via protocol) error {
-	if on.gateway.isDraining() && !on.tx.open {
+// perform runs one statement. In order, it applies scripts, checks the session's state, runs
+// the gateway's action, forwards the statement and checks the transaction rules.
+func (sess *session) perform(ctx context.Context, st *statement, via protocol) error {
+	if sess.gateway.isDraining() && !sess.tx.open {
 		return via.fail(fatal(draining, "server is shutting down"), st)
 	}
-	script := on.gateway.strike(st.sent)
+	script := sess.gateway.matchScript(st.sent)
 	if script != nil && !script.rule.Applied {
-		if over, err := on.inflict(ctx, script, st, via); over || err != nil {
+		if over, err := sess.injectBefore(ctx, script, st, via); over || err != nil {
 			return err
 		}
 	}
-	if refused := on.forbid(st); refused != nil {
-		on.gateway.noteRefusal(refused, st.sent)
+	if refused := sess.checkState(st); refused != nil {
+		sess.gateway.recordRefusal(refused, st.sent)
 		return via.fail(refused, st)
 	}
-	if refused, err := on.awaitPast(ctx, st); refused != nil || err != nil {
-		return on.orFail(refused, err, st, via)
+	if refused, err := sess.awaitAsOf(ctx, st); refused != nil || err != nil {
+		return sess.orFail(refused, err, st, via)
 	}
-	if st.do != nil && !on.tx.failed {
-		if refused := st.do(ctx, on); refused != nil {
+	if st.do != nil && !sess.tx.failed {
+		if refused := st.do(ctx, sess); refused != nil {
 			return via.fail(refused, st)
 		}
 	}
-	mark := len(on.out)
+	mark := len(sess.out)
 	r, err := via.forward(st)
 	if err != nil {
 		return err
 	}
-	on.note(st, r)
-	refused := on.review(ctx, st, r)
+	sess.trackTransaction(st, r)
+	refused := sess.checkWriteRules(ctx, st, r)
 	if refused != nil {
-		on.gateway.noteRefusal(refused, st.sent)
+		sess.gateway.recordRefusal(refused, st.sent)
 	}
 	if refused == nil && !r.failed && st.after != nil {
-		refused = st.after(ctx, on)
+		refused = st.after(ctx, sess)
 	}
 	if refused != nil {
-		on.out = on.out[:mark]
+		sess.out = sess.out[:mark]
 		return via.fail(refused, st)
 	}
 	if script != nil && script.rule.Applied {
-		return on.inflictAfter(ctx, script, st, via, mark)
+		return sess.injectAfter(ctx, script, st, via, mark)
 	}
-	return on.found(ctx, st, r)
+	return sess.reconnectIfCreated(ctx, st, r)
 }
 
-func (on *session) orFail(refused *refusal, err error, st *statement, via protocol) error {
+func (sess *session) orFail(refused *refusal, err error, st *statement, via protocol) error {
 	if err != nil {
 		return err
 	}
 	return via.fail(refused, st)
 }
 
-// inflict does what a script says in place of a statement. It reports whether
-// that was all.
-func (on *session) inflict(ctx context.Context, sc *Script, st *statement, via protocol) (over bool, err error) {
+// injectBefore injects a script's fault before a statement runs. It reports whether the fault
+// ended the statement.
+func (sess *session) injectBefore(ctx context.Context, sc *Script, st *statement, via protocol) (over bool, err error) {
 	switch act := sc.rule.Do; act.kind {
 	case fail:
 		return true, via.fail(act.refusal, st)
 	case stall:
-		refused, err := on.hold(ctx, sc.healed)
+		refused, err := sess.block(ctx, sc.healed)
 		if refused != nil {
 			return true, via.fail(refused, st)
 		}
 		return err != nil, err
 	default:
-		return true, on.hangUp(act)
+		return true, sess.disconnect(act)
 	}
 }
 
-// inflictAfter does what a script says in place of a statement's answer, which
-// begins at mark.
-func (on *session) inflictAfter(ctx context.Context, sc *Script, st *statement, via protocol, mark int) error {
+// injectAfter injects a script's fault after a statement has run. The statement's reply starts
+// at offset mark of the output buffer.
+func (sess *session) injectAfter(ctx context.Context, sc *Script, st *statement, via protocol, mark int) error {
 	switch act := sc.rule.Do; act.kind {
 	case fail:
-		on.out = on.out[:mark]
+		sess.out = sess.out[:mark]
 		return via.fail(act.refusal, st)
 	case stall:
-		_, err := on.hold(ctx, sc.healed)
+		_, err := sess.block(ctx, sc.healed)
 		return err
 	default:
-		return on.hangUp(act)
+		return sess.disconnect(act)
 	}
 }
 
-// hangUp ends the connection. What was answered in this flush is lost, as it is
-// where a node dies.
-func (on *session) hangUp(act Act) error {
-	on.out = nil
-	if act.kind == resetLink {
-		reset(on.conn)
+// disconnect ends the connection. Buffered replies are lost, as in a node crash.
+func (sess *session) disconnect(act Act) error {
+	sess.out = nil
+	if act.kind == resetConn {
+		reset(sess.conn)
 	}
-	return errHungUp
+	return errDisconnected
 }
 
-// hold answers nothing until release is closed. It ends with the session's
-// statement_timeout, as a refusal, and with the client, as an error.
-func (on *session) hold(ctx context.Context, release <-chan struct{}) (*refusal, error) {
-	gone, stop := on.watch()
+// block waits until release is closed. It returns a refusal after the session's
+// statement_timeout, and an error if the client disconnects.
+func (sess *session) block(ctx context.Context, release <-chan struct{}) (*refusal, error) {
+	gone, stop := sess.watchDisconnect()
 	defer stop()
 	var late <-chan time.Time
-	if on.timeout > 0 {
-		timer := time.NewTimer(on.timeout)
+	if sess.timeout > 0 {
+		timer := time.NewTimer(sess.timeout)
 		defer timer.Stop()
 		late = timer.C
 	}
@@ -208,19 +206,19 @@ func (on *session) hold(ctx context.Context, release <-chan struct{}) (*refusal,
 	case <-late:
 		return refuse(timedOut, "query execution canceled due to statement timeout"), nil
 	case <-gone:
-		return nil, errHungUp
+		return nil, errDisconnected
 	case <-ctx.Done():
-		return nil, errHungUp
+		return nil, errDisconnected
 	}
 }
 
-// watch tells when the client has hung up, without taking what it sends.
-func (on *session) watch() (gone <-chan struct{}, stop func()) {
+// watchDisconnect closes gone when the client disconnects. It consumes no input.
+func (sess *session) watchDisconnect() (gone <-chan struct{}, stop func()) {
 	left, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
 		for {
-			_, err := on.in.Peek(on.in.Buffered() + 1)
+			_, err := sess.in.Peek(sess.in.Buffered() + 1)
 			if err == nil {
 				continue
 			}
@@ -234,79 +232,79 @@ func (on *session) watch() (gone <-chan struct{}, stop func()) {
 		}
 	}()
 	return left, func() {
-		_ = on.conn.SetReadDeadline(time.Now())
+		_ = sess.conn.SetReadDeadline(time.Now())
 		<-ended
-		_ = on.conn.SetReadDeadline(time.Time{})
+		_ = sess.conn.SetReadDeadline(time.Time{})
 	}
 }
 
-// forbid refuses what CockroachDB refuses at this point of a session.
-func (on *session) forbid(st *statement) *refusal {
-	if on.tx.failed {
-		return nil // PostgreSQL says it, with the same code
+// checkState refuses a statement that is not allowed in the session's current state.
+func (sess *session) checkState(st *statement) *refusal {
+	if sess.tx.failed {
+		return nil // PostgreSQL refuses the statement with CockroachDB's SQLSTATE
 	}
-	if refused := on.lacksDatabase(st); refused != nil {
+	if refused := sess.lacksDatabase(st); refused != nil {
 		return refused
 	}
 	switch {
-	case st.kind == begin && on.tx.open:
+	case st.kind == begin && sess.tx.open:
 		return refuse(activeTx, "there is already a transaction in progress")
-	case st.kind == begin && on.tx.ran:
-		return refuse(activeTx, "BEGIN behind another statement of the same Sync: there is already a transaction in progress")
-	case st.kind == definition && on.tx.open:
-		return refuse(ownRule, "a schema change in a transaction: CockroachDB commits what came before it")
-	case strings.HasPrefix(st.sent, "SHOW COMMIT TIMESTAMP") && !on.tx.committed:
+	case st.kind == begin && sess.tx.ran:
+		return refuse(activeTx, "BEGIN after another statement of the same Sync: there is already a transaction in progress")
+	case st.kind == ddl && sess.tx.open:
+		return refuse(likewiseRule, "a schema change in a transaction: CockroachDB commits the earlier statements")
+	case strings.HasPrefix(st.sent, "SHOW COMMIT TIMESTAMP") && !sess.tx.committed:
 		return refuse(noTx, "no previous transaction")
 	}
 	return nil
 }
 
-// note keeps up with the transaction.
-func (on *session) note(st *statement, r result) {
+// trackTransaction updates the transaction state after a statement.
+func (sess *session) trackTransaction(st *statement, r result) {
 	switch {
 	case r.failed:
-		on.tx.failed = true
+		sess.tx.failed = true
 	case st.kind == begin:
-		on.tx = transaction{open: true, committed: on.tx.committed, heads: map[string]bool{}}
+		sess.tx = transaction{open: true, committed: sess.tx.committed, heads: map[string]bool{}}
 	case st.kind == commit || st.kind == rollback:
-		on.tx = transaction{committed: on.tx.committed || r.tag == "COMMIT"}
-	case !on.tx.open:
-		on.tx.ran = true
+		sess.tx = transaction{committed: sess.tx.committed || r.tag == "COMMIT"}
+	case !sess.tx.open:
+		sess.tx.ran = true
 	}
 }
 
-// review holds a statement that has run against the rules of a write
-// transaction: one slot, and GLOBAL tables apart from regional ones.
-func (on *session) review(ctx context.Context, st *statement, r result) *refusal {
-	if r.failed || !on.tx.open {
+// checkWriteRules checks two rules after a statement has run. A transaction locks at most one
+// slot, and does not write both GLOBAL and regional tables.
+func (sess *session) checkWriteRules(ctx context.Context, st *statement, r result) *refusal {
+	if r.failed || !sess.tx.open {
 		return nil
 	}
 	if st.locks && slices.Contains(st.reads, "slots") {
 		for _, slot := range r.first {
-			on.tx.heads[string(slot)] = true
+			sess.tx.heads[string(slot)] = true
 		}
-		if len(on.tx.heads) > 1 {
-			return refuse(ownRule, "a transaction locks %d slots: on CockroachDB it takes one", len(on.tx.heads))
+		if len(sess.tx.heads) > 1 {
+			return refuse(likewiseRule, "a transaction locks %d slots: the limit on CockroachDB is one", len(sess.tx.heads))
 		}
 	}
 	for _, table := range st.writes {
-		locality, err := on.gateway.localityOf(ctx, on.database, table)
+		locality, err := sess.gateway.localityOf(ctx, sess.database, table)
 		switch {
 		case err != nil:
 			return failure("read locality", err)
 		case locality == "GLOBAL":
-			on.tx.global = table
+			sess.tx.global = table
 		case locality != "":
-			on.tx.regional = table
+			sess.tx.regional = table
 		}
 	}
-	if on.tx.global != "" && on.tx.regional != "" {
-		return refuse(ownRule, "a transaction writes %q, which is GLOBAL, and %q, which is not: it would commit in the future and wait", on.tx.global, on.tx.regional)
+	if sess.tx.global != "" && sess.tx.regional != "" {
+		return refuse(likewiseRule, "a transaction writes %q, which is GLOBAL, and %q, which is not: it would commit in the future and wait", sess.tx.global, sess.tx.regional)
 	}
 	return nil
 }
 
-// localityOf returns how a table is laid out; "" where that is not known.
+// localityOf returns a table's locality, or "" if the locality is unknown.
 func (s *Server) localityOf(ctx context.Context, database, table string) (string, error) {
 	if known, ok := s.localities.Load(database); ok {
 		if tables, ok := known.(map[string]string); ok && tables[table] != "" {
@@ -327,21 +325,22 @@ func (s *Server) localityOf(ctx context.Context, database, table string) (string
 	return tables[table], err
 }
 
-// found moves the session to its database when that has come to be.
-func (on *session) found(ctx context.Context, st *statement, r result) error {
-	if !on.missing || r.failed || !strings.HasPrefix(strings.ToUpper(st.sent), "CREATE DATABASE") {
+// reconnectIfCreated connects the session to its database if st has just created that
+// database.
+func (sess *session) reconnectIfCreated(ctx context.Context, st *statement, r result) error {
+	if !sess.missing || r.failed || !strings.HasPrefix(strings.ToUpper(st.sent), "CREATE DATABASE") {
 		return nil
 	}
-	cfg := on.cfg.Copy()
-	cfg.Database = on.database
+	cfg := sess.cfg.Copy()
+	cfg.Database = sess.database
 	up, err := connect(ctx, cfg)
-	if is(err, noDatabase) {
-		return nil // it was another one
+	if hasSQLState(err, noDatabase) {
+		return nil // st created a different database
 	}
 	if err != nil {
 		return err
 	}
-	_ = on.server.Close()
-	on.server, on.up, on.missing = up.Conn, up.Frontend, false
+	_ = sess.server.Close()
+	sess.server, sess.up, sess.missing = up.Conn, up.Frontend, false
 	return nil
 }

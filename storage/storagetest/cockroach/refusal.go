@@ -16,37 +16,37 @@ const (
 	timedOut      = "57014"
 	draining      = "57P01"
 	uncategorised = "XXUUU"
-	ownRule       = "XXLIK" // no server has this: a rule of Likewise's own was broken
+	likewiseRule  = "XXLIK" // not a real SQLSTATE: the statement breaks a Likewise rule
 )
 
-// refusal is an error that the gateway answers.
+// refusal is an error that the gateway sends to a client.
 type refusal struct {
 	severity, code, message string
-	// proper: a client that asks so has done nothing wrong.
-	proper bool
+	// expected is true if the client made no mistake. Server.Refusals omits such errors.
+	expected bool
 }
 
 func refuse(code, format string, args ...any) *refusal {
 	return &refusal{severity: "ERROR", code: code, message: fmt.Sprintf(format, args...)}
 }
 
-// decline is a refusal of something that a client may well ask.
-func decline(code, format string, args ...any) *refusal {
+// refuseExpected returns a refusal that a correct client can receive.
+func refuseExpected(code, format string, args ...any) *refusal {
 	r := refuse(code, format, args...)
-	r.proper = true
+	r.expected = true
 	return r
 }
 
-// fatal is a refusal behind which the gateway hangs up.
+// fatal returns a refusal after which the gateway closes the connection.
 func fatal(code, format string, args ...any) *refusal {
 	r := refuse(code, format, args...)
 	r.severity = "FATAL"
 	return r
 }
 
-// failure is a refusal because the gateway itself could not go on.
-func failure(doing string, err error) *refusal {
-	return refuse(uncategorised, "%s: %v", doing, err)
+// failure returns a refusal for an internal error of the gateway.
+func failure(operation string, err error) *refusal {
+	return refuse(uncategorised, "%s: %v", operation, err)
 }
 
 func (r *refusal) encode(to []byte) []byte {

@@ -10,8 +10,8 @@ import (
 	"likewise/storage/storagetest/cockroach"
 )
 
-// What CockroachDB refuses and PostgreSQL does not, and what Likewise may not
-// send it: each is refused here, and remembered.
+// The gateway refuses and records statements that CockroachDB rejects or that break a Likewise
+// rule.
 func TestRefusals(t *testing.T) {
 	t.Parallel()
 	s, url := gateway(t)
@@ -20,19 +20,19 @@ func TestRefusals(t *testing.T) {
 	exec(t, setup, videosTable)
 	exec(t, setup, "INSERT INTO slots (slot) SELECT g FROM generate_series(0, 255) AS t (g)")
 	tests := map[string]struct {
-		before []string // what stands in the transaction before it
+		before []string // earlier statements of the transaction
 		sql    string
 		args   []any
 		code   string
 	}{
-		"a placeholder behind AS OF SYSTEM TIME":      {sql: "SELECT slot FROM slots AS OF SYSTEM TIME $1", args: []any{"-5s"}, code: "42601"},
-		"a placeholder in a function there":           {sql: "SELECT slot FROM slots AS OF SYSTEM TIME with_max_staleness($1)", args: []any{"5s"}, code: "42601"},
+		"a placeholder after AS OF SYSTEM TIME":       {sql: "SELECT slot FROM slots AS OF SYSTEM TIME $1", args: []any{"-5s"}, code: "42601"},
+		"a placeholder in an as-of function":          {sql: "SELECT slot FROM slots AS OF SYSTEM TIME with_max_staleness($1)", args: []any{"5s"}, code: "42601"},
 		"bounded staleness":                           {sql: "SELECT slot FROM slots AS OF SYSTEM TIME with_max_staleness('5s')", code: "0A000"},
 		"AS OF SYSTEM TIME in a subquery alone":       {sql: "SELECT x.slot FROM (SELECT slot FROM slots AS OF SYSTEM TIME '-5s') AS x", code: "42601"},
-		"a lock of the past":                          {sql: "SELECT slot FROM slots AS OF SYSTEM TIME '-5s' FOR UPDATE", code: "25006"},
-		"a write of the past":                         {sql: "WITH x AS (UPDATE slots SET next_offset = 2 WHERE slot = 1 RETURNING 1) SELECT 1 FROM x AS OF SYSTEM TIME '-5s'", code: "25006"},
-		"a time to come":                              {sql: "SELECT slot FROM slots AS OF SYSTEM TIME '2100-01-01 00:00:00+00:00'", code: "22023"},
-		"a time beyond the garbage collection":        {sql: "SELECT slot FROM slots AS OF SYSTEM TIME '-20h'", code: "XXUUU"},
+		"a lock in an as-of read":                     {sql: "SELECT slot FROM slots AS OF SYSTEM TIME '-5s' FOR UPDATE", code: "25006"},
+		"a write in an as-of read":                    {sql: "WITH x AS (UPDATE slots SET next_offset = 2 WHERE slot = 1 RETURNING 1) SELECT 1 FROM x AS OF SYSTEM TIME '-5s'", code: "25006"},
+		"a future timestamp":                          {sql: "SELECT slot FROM slots AS OF SYSTEM TIME '2100-01-01 00:00:00+00:00'", code: "22023"},
+		"a timestamp before the GC threshold":         {sql: "SELECT slot FROM slots AS OF SYSTEM TIME '-20h'", code: "XXUUU"},
 		"a table that is changed twice in a WITH":     {sql: "WITH a AS (UPDATE slots SET next_offset = 2 WHERE slot = 1 RETURNING 1), b AS (UPDATE slots SET next_offset = 2 WHERE slot = 2 RETURNING 1) SELECT 1", code: "0A000"},
 		"a schema change in a transaction":            {before: []string{"BEGIN"}, sql: "CREATE TABLE more (a INT8)", code: "XXLIK"},
 		"a cluster setting in a transaction":          {before: []string{"BEGIN"}, sql: "SET CLUSTER SETTING kv.rangefeed.enabled = true", code: "XXLIK"},
@@ -42,18 +42,18 @@ func TestRefusals(t *testing.T) {
 		"GLOBAL and regional tables in a transaction": {before: []string{"BEGIN", "INSERT INTO videos (video_id, state) VALUES ('cat', 1)"}, sql: "UPDATE slots SET next_offset = 2 WHERE slot = 1", code: "XXLIK"},
 		"an advisory lock":                            {sql: "SELECT pg_advisory_lock(1)", code: "0A000"},
 		"a collation":                                 {sql: `SELECT video_id FROM videos ORDER BY video_id COLLATE "C"`, code: "0A000"},
-		"a setting of PostgreSQL's":                   {sql: "SET enable_seqscan = off", code: "42704"},
-		"a question about one":                        {sql: "SHOW enable_seqscan", code: "42704"},
-		"a language that it has not":                  {sql: "DO 'BEGIN END'", code: "0A000"},
-		"a storage parameter that it has not":         {sql: "ALTER TABLE slots SET (fillfactor = 50)", code: "22023"},
-		"the time of a commit before there was any":   {sql: "SHOW COMMIT TIMESTAMP", code: "25000"},
-		"a plan that nobody wrote down":               {sql: "EXPLAIN SELECT 1", code: "0A000"},
-		"a region that the table's row is not in":     {sql: "ALTER TABLE slots CONFIGURE ZONE USING num_replicas = 1", code: "0A000"},
+		"SET of a PostgreSQL-only variable":           {sql: "SET enable_seqscan = off", code: "42704"},
+		"SHOW of a PostgreSQL-only variable":          {sql: "SHOW enable_seqscan", code: "42704"},
+		"a DO block":                                  {sql: "DO 'BEGIN END'", code: "0A000"},
+		"an unknown storage parameter":                {sql: "ALTER TABLE slots SET (fillfactor = 50)", code: "22023"},
+		"a commit timestamp before any commit":        {sql: "SHOW COMMIT TIMESTAMP", code: "25000"},
+		"EXPLAIN without a scripted reply":            {sql: "EXPLAIN SELECT 1", code: "0A000"},
+		"an unsupported zone variable":                {sql: "ALTER TABLE slots CONFIGURE ZONE USING num_replicas = 1", code: "0A000"},
 	}
 	for name, test := range tests {
 		for _, mode := range []pgx.QueryExecMode{pgx.QueryExecModeCacheStatement, pgx.QueryExecModeSimpleProtocol} {
 			if mode == pgx.QueryExecModeSimpleProtocol && len(test.args) > 0 {
-				continue // the client fills them in
+				continue // the client interpolates the arguments
 			}
 			t.Run(name+" "+mode.String(), func(t *testing.T) {
 				t.Parallel()
@@ -64,7 +64,7 @@ func TestRefusals(t *testing.T) {
 				_, err := conn.Exec(t.Context(), test.sql, append([]any{mode}, test.args...)...)
 				requireState(t, test.code, err)
 				if len(test.before) > 0 {
-					refused(t, conn, "25P02", "SELECT 1") // its transaction is over
+					refused(t, conn, "25P02", "SELECT 1") // the transaction is aborted
 					exec(t, conn, "ROLLBACK", mode)
 				}
 				exec(t, conn, "SELECT 1", mode)
@@ -74,8 +74,9 @@ func TestRefusals(t *testing.T) {
 	t.Cleanup(func() { require.NotEmpty(t, s.Refusals()) })
 }
 
-// BEGIN must come first in its flush: what stands before is a transaction.
-func TestBeginComesFirstInAFlush(t *testing.T) {
+// BEGIN must come first in a pipeline, because an earlier statement opens an implicit
+// transaction.
+func TestBeginMustComeFirstInPipeline(t *testing.T) {
 	t.Parallel()
 	_, url := gateway(t)
 	conn := connect(t, url)
@@ -91,7 +92,7 @@ func TestBeginComesFirstInAFlush(t *testing.T) {
 	require.NoError(t, conn.SendBatch(t.Context(), batch).Close())
 }
 
-func TestConnectionsNeedSettingsThatAreKnown(t *testing.T) {
+func TestConnectRefusesUnknownVariables(t *testing.T) {
 	t.Parallel()
 	s, url := gateway(t)
 	conn := connect(t, url, "statement_timeout=1234", "plan_cache_mode=force_custom_plan", "autocommit_before_ddl=off")
@@ -106,10 +107,10 @@ func TestConnectionsNeedSettingsThatAreKnown(t *testing.T) {
 	require.Len(t, s.Refusals(), 1)
 }
 
-// A client is let in before its database is there, as on CockroachDB.
-func TestADatabaseCanComeLater(t *testing.T) {
+// A client can connect before its database exists, as on CockroachDB.
+func TestConnectBeforeDatabaseExists(t *testing.T) {
 	t.Parallel()
-	s := bare(t)
+	s := gatewayWithoutDatabase(t)
 	conn := connect(t, s.URL("not_there_yet"))
 	refused(t, conn, "3D000", "SELECT slot FROM slots")
 	exec(t, conn, `CREATE DATABASE IF NOT EXISTS not_there_yet PRIMARY REGION "eu"`)
@@ -120,7 +121,7 @@ func TestADatabaseCanComeLater(t *testing.T) {
 
 func TestLocalitiesNeedRegions(t *testing.T) {
 	t.Parallel()
-	s := bare(t)
+	s := gatewayWithoutDatabase(t)
 	conn := connect(t, s.URL("without_regions"))
 	exec(t, conn, "CREATE DATABASE without_regions")
 	t.Cleanup(func() {

@@ -8,19 +8,19 @@ import (
 	"strings"
 )
 
-// rewrite is one form that CockroachDB takes and PostgreSQL does not.
+// rewrite translates one form of CockroachDB's SQL for PostgreSQL.
 type rewrite struct {
 	pattern *regexp.Regexp
-	// whole: the pattern is a whole statement, and no other rewrite follows.
+	// whole is true if the pattern matches a whole statement. Later rewrites are then skipped.
 	whole bool
 	// apply changes the statement; found are the pattern's groups.
 	apply func(st *statement, found []string) *refusal
 }
 
-// name is one name in a pattern: plain or quoted, a group.
+// name matches and captures a plain or quoted identifier.
 const name = `("[^"]+"|[A-Za-z_][A-Za-z0-9_]*)`
 
-// statementRewrites are the forms of whole statements, then of clauses.
+// statementRewrites returns all rewrites in the order in which they are tried.
 func (s *Server) statementRewrites() []rewrite {
 	whole := func(pattern string, apply func(*statement, []string) *refusal) rewrite {
 		return rewrite{pattern: regexp.MustCompile(`(?i)^` + pattern + `$`), whole: true, apply: apply}
@@ -45,13 +45,13 @@ func (s *Server) statementRewrites() []rewrite {
 	})
 }
 
-// version answers as a server of this release would.
+// version makes SELECT version() return Version.
 func (s *Server) version(st *statement, _ []string) *refusal {
 	st.sql = "SELECT " + literal(Version) + " AS version"
 	return nil
 }
 
-// begin leaves the isolation to the options: see the package's comment.
+// begin chooses the isolation level according to Options.Serializable.
 func (s *Server) begin(st *statement, _ []string) *refusal {
 	st.sql = "BEGIN ISOLATION LEVEL READ COMMITTED"
 	if s.options.Serializable {
@@ -63,15 +63,14 @@ func (s *Server) begin(st *statement, _ []string) *refusal {
 	return nil
 }
 
-// commitTimestamp answers a hybrid logical time after the last commit, of the
-// type that CockroachDB gives it.
+// commitTimestamp returns a hybrid logical clock timestamp later than the last commit. Its SQL
+// type is the one that CockroachDB uses.
 func commitTimestamp(st *statement, _ []string) *refusal {
 	st.sql = "SELECT (floor(extract(epoch FROM clock_timestamp()) * 1000000) * 1000 + 1)::NUMERIC(30, 10) AS commit_timestamp"
 	return nil
 }
 
-// clusterSettings are those that somebody may ask for, with the type and the
-// default of each.
+// clusterSettings returns the emulated cluster settings with their types and defaults.
 func clusterSettings() map[string]struct{ sqlType, value string } {
 	return map[string]struct{ sqlType, value string }{
 		"kv.transaction.write_pipelining.max_batch_size": {sqlType: "INT8", value: "128"},
@@ -85,15 +84,15 @@ func clusterSettings() map[string]struct{ sqlType, value string } {
 func (s *Server) showSetting(st *statement, found []string) *refusal {
 	setting, ok := clusterSettings()[strings.ToLower(found[1])]
 	if !ok || slices.Contains(s.options.UnknownSettings, found[1]) {
-		return decline(unknownObject, "unknown setting: %q", found[1])
+		return refuseExpected(unknownObject, "unknown setting: %q", found[1])
 	}
 	st.sql = fmt.Sprintf("SELECT coalesce((SELECT value FROM emulated.settings WHERE name = %s), %s)::%s AS %q",
 		literal(found[1]), literal(setting.value), setting.sqlType, found[1])
 	return nil
 }
 
-// sessionVariables are those that CockroachDB knows and PostgreSQL does not
-// (false), and those that both know (true).
+// sessionVariables returns CockroachDB's session variables. The value is true if PostgreSQL
+// also has the variable.
 func sessionVariables() map[string]bool {
 	known := map[string]bool{}
 	for both := range strings.FieldsSeq(`application_name client_encoding datestyle default_transaction_isolation
@@ -119,27 +118,28 @@ func isVariable(variable string) (known, shared bool) {
 	return known, shared
 }
 
-// setVariable has PostgreSQL keep what it knows. The rest changes nothing here.
+// setVariable forwards SET if PostgreSQL has the variable. Other CockroachDB variables have no
+// effect.
 func setVariable(st *statement, found []string) *refusal {
 	if limit := strings.Trim(found[2], "'"); strings.EqualFold(found[1], "statement_timeout") {
-		st.do = func(_ context.Context, on *session) *refusal {
-			on.timeout = millis(limit)
+		st.do = func(_ context.Context, sess *session) *refusal {
+			sess.timeout = parseTimeout(limit)
 			return nil
 		}
 	}
 	switch known, shared := isVariable(found[1]); {
 	case strings.EqualFold(found[1], "database"):
-		st.sql, st.tag = nothing, "SET"
-		st.do = func(_ context.Context, on *session) *refusal {
-			if database := identifier(found[2]); database != on.database {
-				return refuse(notSupported, "SET database to another one than the connection's, %q, is not played here", on.database)
+		st.sql, st.tag = noopSQL, "SET"
+		st.do = func(_ context.Context, sess *session) *refusal {
+			if database := identifier(found[2]); database != sess.database {
+				return refuse(notSupported, "SET database to a database other than the connection's, %q, is not emulated", sess.database)
 			}
 			return nil
 		}
 	case !known:
 		return refuse(unknownObject, "unrecognized configuration parameter %q", found[1])
 	case !shared:
-		st.sql, st.tag = nothing, "SET"
+		st.sql, st.tag = noopSQL, "SET"
 	}
 	return nil
 }
@@ -149,14 +149,15 @@ func showVariable(st *statement, found []string) *refusal {
 	case !known:
 		return refuse(unknownObject, "unrecognized configuration parameter %q", found[2])
 	case !shared:
-		return refuse(notSupported, "SHOW %s is not played here", found[2])
+		return refuse(notSupported, "SHOW %s is not emulated", found[2])
 	}
 	return nil
 }
 
-// systemPrivilege is CockroachDB's alone: here everybody has all of them.
+// systemPrivilege ignores the statement. In the emulation, every role has all system
+// privileges.
 func systemPrivilege(st *statement, found []string) *refusal {
-	st.sql, st.tag = nothing, strings.ToUpper(found[1])
+	st.sql, st.tag = noopSQL, strings.ToUpper(found[1])
 	return nil
 }
 
@@ -166,7 +167,7 @@ func lookupJoin(st *statement, _ []string) *refusal {
 	return nil
 }
 
-// asOf takes the clause out, and makes now() what it is in a read of the past.
+// asOf removes the AS OF SYSTEM TIME clause and replaces now() with the read's timestamp.
 func (s *Server) asOf(st *statement, _ []string) *refusal {
 	at := asOfPattern.FindStringSubmatch(st.sql)
 	st.asOf = at[1]
@@ -179,16 +180,16 @@ func (s *Server) asOf(st *statement, _ []string) *refusal {
 	case strings.HasPrefix(at[1], "'"):
 		then = "(" + at[1] + "::TIMESTAMPTZ)"
 	default:
-		return refuse(notSupported, "AS OF SYSTEM TIME %s is not played here", at[1])
+		return refuse(notSupported, "AS OF SYSTEM TIME %s is not emulated", at[1])
 	}
 	st.sql = nowPattern.ReplaceAllString(asOfPattern.ReplaceAllString(st.sql, ""), then)
 	return nil
 }
 
-// regionColumns gives the literals of a computed region their type, which
-// CockroachDB infers, and spells the column as PostgreSQL does.
+// regionColumns translates a computed region column to PostgreSQL's syntax. It casts the
+// region literals, because only CockroachDB infers their type.
 func regionColumns(st *statement, _ []string) *refusal {
-	if st.kind != definition {
+	if st.kind != ddl {
 		return nil
 	}
 	computed := regexp.MustCompile(`(?i)(crdb_internal_region NOT NULL) (?:GENERATED ALWAYS )?AS \(\s?(.*?)\s?\) STORED`)

@@ -11,7 +11,7 @@ import (
 	"likewise/storage/storagetest/cockroach"
 )
 
-func TestItSaysWhatItIs(t *testing.T) {
+func TestVersionReportsCockroachDB(t *testing.T) {
 	t.Parallel()
 	_, url := gateway(t)
 	require.Equal(t, cockroach.Version, value[string](t, connect(t, url), "SELECT version()"))
@@ -43,19 +43,19 @@ func TestDatabasesHaveRegionsAndGoals(t *testing.T) {
 	require.Equal(t, []string{"ap", "eu", "sa", "us"}, list(regions))
 	require.Equal(t, []string{"us"}, list(`SELECT region FROM [SHOW REGIONS FROM DATABASE] WHERE "primary"`))
 	exec(t, conn, `ALTER DATABASE `+database+` DROP REGION "sa"`)
-	refused(t, conn, "42602", `ALTER DATABASE `+database+` DROP REGION "ap"`) // two regions cannot survive one
+	refused(t, conn, "42602", `ALTER DATABASE `+database+` DROP REGION "ap"`) // surviving a region failure needs three regions
 	exec(t, conn, `ALTER DATABASE `+database+` SURVIVE ZONE FAILURE`)
 	exec(t, conn, `ALTER DATABASE `+database+` DROP REGION "ap"`)
 	refused(t, conn, "42602", `ALTER DATABASE `+database+` SURVIVE REGION FAILURE`)
 	refused(t, conn, "42602", `ALTER DATABASE `+database+` ADD REGION "mars"`)
-	require.Empty(t, s.Refusals(), "what a cluster answers is not a refusal of the gateway's")
+	require.Empty(t, s.Refusals(), "region configuration errors are not recorded as refusals")
 }
 
-func TestRowsLieInTheRegionOfTheirSlot(t *testing.T) {
+func TestRowRegionIsComputedFromSlot(t *testing.T) {
 	t.Parallel()
 	s, url := gateway(t)
 	conn := connect(t, url)
-	for range 2 { // repeatable
+	for range 2 { // the statements are idempotent
 		exec(t, conn, slotsTable)
 		exec(t, conn, "ALTER TABLE slots CONFIGURE ZONE USING gc.ttlseconds = 600")
 	}
@@ -69,7 +69,7 @@ func TestRowsLieInTheRegionOfTheirSlot(t *testing.T) {
 	require.Empty(t, s.Refusals())
 }
 
-func TestRowsMoveWithTheirTable(t *testing.T) {
+func TestSetLocalityChangesRegionColumn(t *testing.T) {
 	t.Parallel()
 	_, url := gateway(t)
 	conn := connect(t, url)
@@ -86,7 +86,7 @@ func TestRowsMoveWithTheirTable(t *testing.T) {
 	require.EqualValues(t, 11, value[int64](t, conn, "SELECT count(*) FROM slots WHERE home_region_2 = 'us'"))
 }
 
-func TestFollowerReadsSayWhenTheyAre(t *testing.T) {
+func TestFollowerReadsReportAsOf(t *testing.T) {
 	t.Parallel()
 	s, url := gateway(t)
 	conn := connect(t, url)
@@ -105,7 +105,7 @@ func TestFollowerReadsSayWhenTheyAre(t *testing.T) {
 	require.Empty(t, s.Refusals())
 }
 
-func TestClusterSettingsAreRemembered(t *testing.T) {
+func TestClusterSettingsPersist(t *testing.T) {
 	t.Parallel()
 	s, url := gateway(t, func(o *cockroach.Options) {
 		o.UnknownSettings = []string{"kv.transaction.write_pipelining.max_batch_size"}

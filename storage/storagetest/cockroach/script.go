@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// Act is what a script does to a statement.
+// Act is a fault that a script injects into a statement.
 type Act struct {
 	kind    actKind
 	refusal *refusal
@@ -17,57 +17,56 @@ type actKind int
 
 const (
 	fail actKind = iota
-	hangUp
-	resetLink
+	disconnect
+	resetConn
 	stall
 )
 
-// Fail answers with an error. Before a statement takes effect it also ends what
-// the statement stands in, as on CockroachDB: a COMMIT so answered has rolled
-// back.
+// Fail replies with an error. As on CockroachDB, the error aborts the open transaction. A
+// COMMIT rolls back unless Rule.Applied is true.
 func Fail(code string) Act {
 	return Act{kind: fail, refusal: refuse(code, "scripted")}
 }
 
-// FailAndClose answers with an error behind which the connection is closed, as
-// a node does that drains or shuts down.
+// FailAndClose replies with an error and closes the connection, like a node that drains or
+// shuts down.
 func FailAndClose(code string) Act {
 	return Act{kind: fail, refusal: fatal(code, "scripted")}
 }
 
-// Close ends the connection in order (FIN), without an answer.
-func Close() Act { return Act{kind: hangUp} }
+// Close closes the connection normally (FIN), without a reply.
+func Close() Act { return Act{kind: disconnect} }
 
-// Reset ends the connection with a reset (RST), without an answer.
-func Reset() Act { return Act{kind: resetLink} }
+// Reset resets the connection (RST), without a reply.
+func Reset() Act { return Act{kind: resetConn} }
 
-// Stall answers nothing until the script is healed, the client has gone, or the
-// session's statement_timeout has passed. Then the statement goes on.
+// Stall blocks the statement until Script.Heal lets it continue. The wait also ends when the
+// client disconnects or the session's statement_timeout expires.
 func Stall() Act { return Act{kind: stall} }
 
-// Rule says what happens to which statements.
+// Rule selects statements and the fault to inject into them.
 type Rule struct {
 	// On is a regular expression. Statements are matched as they were sent, without
 	// comments and with single spaces.
 	On string
-	// Skip lets as many matches pass unharmed.
+	// Skip is the number of initial matches that run without the fault.
 	Skip int
-	// Times is how many matches are struck after those. Default 1.
+	// Times is the number of matches that get the fault after the skipped matches. Default 1.
 	Times int
-	// Do is what the statement meets.
+	// Do is the fault.
 	Do Act
-	// Applied has the statement take effect first: Do comes in place of its answer.
+	// Applied lets the statement take effect first. The fault then affects only the reply.
 	Applied bool
 }
 
-// Always is a number of Times without end.
+// Always is the value of Rule.Times that means no limit.
 const Always = int(^uint(0) >> 1)
 
-// Script is a rule in force. It is safe for concurrent use.
+// Script is an active rule. It is safe for concurrent use.
 type Script struct {
 	rule    Rule
 	pattern *regexp.Regexp
-	struck  chan struct{} // closed when the rule strikes for the first time
+	fired   chan struct{} // closed when the rule first fires
 	healed  chan struct{}
 
 	mu    sync.Mutex
@@ -77,13 +76,12 @@ type Script struct {
 	ended bool // guarded by mu
 }
 
-// Script puts a rule in force. Of several that match a statement the first one
-// strikes.
+// Script activates a rule. If several rules match a statement, the oldest rule fires.
 func (s *Server) Script(r Rule) *Script {
 	r.Times = cmp.Or(r.Times, 1)
 	sc := &Script{
 		rule: r, pattern: regexp.MustCompile(r.On), skip: r.Skip, left: r.Times,
-		struck: make(chan struct{}), healed: make(chan struct{}),
+		fired: make(chan struct{}), healed: make(chan struct{}),
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -91,17 +89,17 @@ func (s *Server) Script(r Rule) *Script {
 	return sc
 }
 
-// Hits is how many statements the rule has struck.
+// Hits returns how often the rule has fired.
 func (sc *Script) Hits() int {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
 	return sc.hits
 }
 
-// Struck is closed when the rule has struck once.
-func (sc *Script) Struck() <-chan struct{} { return sc.struck }
+// Struck returns a channel that is closed when the rule first fires.
+func (sc *Script) Struck() <-chan struct{} { return sc.fired }
 
-// Heal ends the rule, and lets go on what it stalls. Healing again does nothing.
+// Heal deactivates the rule and releases its stalled statements. Heal is idempotent.
 func (sc *Script) Heal() {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
@@ -111,8 +109,8 @@ func (sc *Script) Heal() {
 	}
 }
 
-// strikes reports whether the rule strikes this statement.
-func (sc *Script) strikes(sent string) bool {
+// fires counts a matching statement and reports whether it gets the fault.
+func (sc *Script) fires(sent string) bool {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
 	switch {
@@ -124,28 +122,27 @@ func (sc *Script) strikes(sent string) bool {
 	}
 	sc.left--
 	if sc.hits++; sc.hits == 1 {
-		close(sc.struck)
+		close(sc.fired)
 	}
 	return true
 }
 
-// strike returns the script that strikes a statement, or nil.
-func (s *Server) strike(sent string) *Script {
+// matchScript records a statement for Sent and returns the script that fires on it, or nil.
+func (s *Server) matchScript(sent string) *Script {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.sent = append(s.sent, sent)
 	for _, sc := range s.scripts {
-		if sc.strikes(sent) {
+		if sc.fires(sent) {
 			return sc
 		}
 	}
 	return nil
 }
 
-// Reply makes every statement that matches answer with these rows of text, such
-// as EXPLAIN's, which is not played otherwise. It is to be called before the
-// statement is first sent.
-func (s *Server) Reply(on string, columns []string, rows ...[]string) {
+// Reply makes every matching statement return the given rows of text. Use it for statements
+// that are not emulated, such as EXPLAIN. Call it before a client first sends the statement.
+func (s *Server) Reply(pattern string, columns []string, rows ...[]string) {
 	values := make([]string, len(rows))
 	for i, row := range rows {
 		cells := make([]string, len(row))
@@ -161,10 +158,10 @@ func (s *Server) Reply(on string, columns []string, rows ...[]string) {
 	sql := "SELECT * FROM (VALUES " + strings.Join(values, ", ") + ") AS r (" + strings.Join(quoted, ", ") + ")"
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.replies = append(s.replies, reply{pattern: regexp.MustCompile(on), sql: sql})
+	s.replies = append(s.replies, reply{pattern: regexp.MustCompile(pattern), sql: sql})
 }
 
-// reply is an answer from Reply, as SQL.
+// reply holds the query that produces the rows given to Reply.
 type reply struct {
 	pattern *regexp.Regexp
 	sql     string

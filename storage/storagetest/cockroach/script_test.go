@@ -15,7 +15,7 @@ import (
 	"likewise/storage/storagetest/cockroach"
 )
 
-// write is a transaction in one flush.
+// write runs a transaction in one pipeline.
 func write(ctx context.Context, conn *pgx.Conn) error {
 	batch := &pgx.Batch{}
 	batch.Queue("BEGIN")
@@ -25,25 +25,25 @@ func write(ctx context.Context, conn *pgx.Conn) error {
 	return conn.SendBatch(ctx, batch).Close()
 }
 
-// Each act ends in what the client sees, and in what the database has.
+// For each fault, the test checks the client's error and the database's contents.
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		rule    cockroach.Rule
 		check   func(*testing.T, error)
 		applied bool
-		alive   bool // the connection serves on
+		alive   bool // the connection stays usable
 	}{
-		"an error at COMMIT rolls back":       {cockroach.Rule{On: "^COMMIT$", Do: cockroach.Fail("40001")}, state("40001"), false, true},
-		"an error after COMMIT does not":      {cockroach.Rule{On: "^COMMIT$", Do: cockroach.Fail("40003"), Applied: true}, state("40003"), true, true},
-		"an error at a write aborts":          {cockroach.Rule{On: "^UPDATE", Do: cockroach.Fail("40001")}, state("40001"), false, true},
-		"an error behind a write aborts, too": {cockroach.Rule{On: "^UPDATE", Do: cockroach.Fail("40001"), Applied: true}, state("40001"), false, true},
-		"an error behind COMMIT comes late":   {cockroach.Rule{On: "^SHOW", Do: cockroach.Fail("XXUUU")}, state("XXUUU"), true, true},
-		"a node that goes":                    {cockroach.Rule{On: "^UPDATE", Do: cockroach.FailAndClose("57P01")}, state("57P01"), false, false},
-		"a node that goes at COMMIT":          {cockroach.Rule{On: "^COMMIT$", Do: cockroach.FailAndClose("57P01")}, state("57P01"), false, false},
-		"a closed connection":                 {cockroach.Rule{On: "^COMMIT$", Do: cockroach.Close()}, broken(io.EOF, io.ErrUnexpectedEOF), false, false},
-		"a closed connection after COMMIT":    {cockroach.Rule{On: "^COMMIT$", Do: cockroach.Close(), Applied: true}, broken(io.EOF, io.ErrUnexpectedEOF), true, false},
-		"a reset connection":                  {cockroach.Rule{On: "^UPDATE", Do: cockroach.Reset()}, broken(syscall.ECONNRESET), false, false},
+		"an error at COMMIT rolls back":         {cockroach.Rule{On: "^COMMIT$", Do: cockroach.Fail("40001")}, state("40001"), false, true},
+		"an error after COMMIT keeps the write": {cockroach.Rule{On: "^COMMIT$", Do: cockroach.Fail("40003"), Applied: true}, state("40003"), true, true},
+		"an error at a write aborts":            {cockroach.Rule{On: "^UPDATE", Do: cockroach.Fail("40001")}, state("40001"), false, true},
+		"an error after a write aborts":         {cockroach.Rule{On: "^UPDATE", Do: cockroach.Fail("40001"), Applied: true}, state("40001"), false, true},
+		"an error at SHOW keeps the write":      {cockroach.Rule{On: "^SHOW", Do: cockroach.Fail("XXUUU")}, state("XXUUU"), true, true},
+		"a node shutdown":                       {cockroach.Rule{On: "^UPDATE", Do: cockroach.FailAndClose("57P01")}, state("57P01"), false, false},
+		"a node shutdown at COMMIT":             {cockroach.Rule{On: "^COMMIT$", Do: cockroach.FailAndClose("57P01")}, state("57P01"), false, false},
+		"a closed connection":                   {cockroach.Rule{On: "^COMMIT$", Do: cockroach.Close()}, broken(io.EOF, io.ErrUnexpectedEOF), false, false},
+		"a closed connection after COMMIT":      {cockroach.Rule{On: "^COMMIT$", Do: cockroach.Close(), Applied: true}, broken(io.EOF, io.ErrUnexpectedEOF), true, false},
+		"a reset connection":                    {cockroach.Rule{On: "^UPDATE", Do: cockroach.Reset()}, broken(syscall.ECONNRESET), false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -63,10 +63,10 @@ func TestScripts(t *testing.T) {
 			require.Equal(t, want, value[int64](t, other, "SELECT next_offset FROM slots WHERE slot = 1"))
 			require.Equal(t, !test.alive, conn.IsClosed())
 			if test.alive {
-				exec(t, conn, "ROLLBACK") // what is over already only warns
+				exec(t, conn, "ROLLBACK") // only warns if the transaction has already ended
 				require.NoError(t, write(t.Context(), conn))
 			}
-			require.Empty(t, s.Refusals(), "a script is no refusal")
+			require.Empty(t, s.Refusals(), "scripted faults are not recorded as refusals")
 		})
 	}
 }
@@ -89,11 +89,11 @@ func broken(causes ...error) func(*testing.T, error) {
 				return
 			}
 		}
-		require.Fail(t, "unforeseen", "%v is none of %v", err, causes)
+		require.Fail(t, "unexpected error", "%v is none of %v", err, causes)
 	}
 }
 
-func TestRulesCountWhatTheyStrike(t *testing.T) {
+func TestRuleSkipTimesAndHits(t *testing.T) {
 	t.Parallel()
 	s, url := gateway(t)
 	conn := connect(t, url)
@@ -113,10 +113,10 @@ func TestRulesCountWhatTheyStrike(t *testing.T) {
 	require.Contains(t, s.Sent(), "SELECT 2")
 }
 
-func TestAStallEndsWithWhoeverGivesUp(t *testing.T) {
+func TestStallEndsOnHealTimeoutOrDisconnect(t *testing.T) {
 	t.Parallel()
 	s, url := gateway(t)
-	t.Run("the script", func(t *testing.T) {
+	t.Run("Heal", func(t *testing.T) {
 		t.Parallel()
 		conn := connect(t, url)
 		script := s.Script(cockroach.Rule{On: "^SELECT 11$", Do: cockroach.Stall()})
@@ -129,7 +129,7 @@ func TestAStallEndsWithWhoeverGivesUp(t *testing.T) {
 		script.Heal()
 		require.NoError(t, <-done)
 	})
-	t.Run("the statement's time", func(t *testing.T) {
+	t.Run("statement timeout", func(t *testing.T) {
 		t.Parallel()
 		conn := connect(t, url, "statement_timeout=100")
 		s.Script(cockroach.Rule{On: "^SELECT 12$", Do: cockroach.Stall(), Times: 2})
@@ -138,7 +138,7 @@ func TestAStallEndsWithWhoeverGivesUp(t *testing.T) {
 		refused(t, conn, "57014", "SELECT 12")
 		exec(t, conn, "SELECT 12")
 	})
-	t.Run("the client", func(t *testing.T) {
+	t.Run("client disconnect", func(t *testing.T) {
 		t.Parallel()
 		conn := connect(t, url)
 		script := s.Script(cockroach.Rule{On: "^SELECT 13$", Do: cockroach.Stall()})
@@ -150,13 +150,13 @@ func TestAStallEndsWithWhoeverGivesUp(t *testing.T) {
 	})
 }
 
-func TestADrainingGatewayTakesLeave(t *testing.T) {
+func TestDrainClosesSessionsAndRefusesConnections(t *testing.T) {
 	t.Parallel()
 	s, url := gateway(t)
 	conn := connect(t, url)
 	exec(t, conn, "BEGIN")
 	s.Drain()
-	exec(t, conn, "SELECT 1") // a transaction may end
+	exec(t, conn, "SELECT 1") // an open transaction may finish
 	exec(t, conn, "COMMIT")
 	refused(t, conn, "57P01", "SELECT 1")
 	require.True(t, conn.IsClosed())
@@ -166,15 +166,15 @@ func TestADrainingGatewayTakesLeave(t *testing.T) {
 	exec(t, connect(t, url), "SELECT 1")
 }
 
-// A region that is cut off answers what it has, and nothing newer.
-func TestACutOffRegionAnswersThePast(t *testing.T) {
+// A partitioned region serves reads only up to its last closed timestamp.
+func TestFreezeBlocksReadsAfterClosedTimestamp(t *testing.T) {
 	t.Parallel()
 	s, url := gateway(t, func(o *cockroach.Options) { o.Staleness = 50 * time.Millisecond })
 	conn := connect(t, url, "statement_timeout=300")
 	newest := "SELECT 1 FROM (SELECT 1) AS one AS OF SYSTEM TIME follower_read_timestamp()"
 	exec(t, conn, newest)
 	s.Freeze()
-	s.Freeze() // twice is once
+	s.Freeze() // Freeze is idempotent
 	old := time.Now().Add(-time.Second).UTC().Format("2006-01-02 15:04:05.999999-07:00")
 	require.Eventually(t, func() bool {
 		_, err := conn.Exec(t.Context(), newest)

@@ -15,27 +15,27 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// Version is what the server says it is.
+// Version is the version string that the server reports.
 const Version = "CockroachDB CCL v25.4.0 (x86_64-pc-linux-gnu, emulated by likewise tests)"
 
 const (
-	// stepTimeout bounds what the gateway does by itself on PostgreSQL.
+	// stepTimeout limits each of the gateway's own operations on PostgreSQL.
 	stepTimeout = 20 * time.Second
-	// maintenance is the database of PostgreSQL that is always there.
+	// maintenance is the PostgreSQL database that always exists.
 	maintenance = "postgres"
 	// defaultTTL is CockroachDB's gc.ttlseconds.
 	defaultTTL = 14400 * time.Second
 )
 
-// Options say what cluster is played. The zero value is good.
+// Options configure the emulated cluster. The zero value is valid.
 type Options struct {
-	// Regions are the cluster's. Default: eu, us, ap.
+	// Regions lists the cluster's regions. Default: eu, us, ap.
 	Regions []string
 	// Staleness is how old follower_read_timestamp() is. Default 4.2 s, which is
 	// CockroachDB's.
 	Staleness time.Duration
-	// Serializable runs write transactions at PostgreSQL's SERIALIZABLE, which
-	// restarts whoever waited for a lock. Otherwise READ COMMITTED.
+	// Serializable runs write transactions at PostgreSQL's SERIALIZABLE instead of READ COMMITTED.
+	// A transaction that waited for a lock must then restart.
 	Serializable bool
 	// UnknownSettings are cluster settings that this release does not have.
 	UnknownSettings []string
@@ -49,8 +49,8 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Server is one gateway of the cluster. Several may stand before the same
-// PostgreSQL. It is safe for concurrent use.
+// Server is one gateway node of the emulated cluster. Several gateways may share a PostgreSQL
+// server. It is safe for concurrent use.
 type Server struct {
 	upstream string // the URL of PostgreSQL
 	options  Options
@@ -59,26 +59,25 @@ type Server struct {
 	running  sync.WaitGroup
 	stop     context.CancelFunc
 
-	kept       sync.Map // databases whose bookkeeping is there
-	localities sync.Map // by database: a map from table to locality
-	ttls       sync.Map // by database and tables: gc.ttlseconds
+	hasMetadata sync.Map // databases whose metadata tables exist
+	localities  sync.Map // by database: a map from table to locality
+	ttls        sync.Map // by database and tables: gc.ttlseconds
 
 	mu       sync.Mutex
 	closed   bool                   // guarded by mu
 	draining bool                   // guarded by mu
-	frozen   time.Time              // guarded by mu; zero: timestamps go on being closed
+	frozen   time.Time              // guarded by mu; the last closed timestamp, or zero if not frozen
 	thawed   chan struct{}          // guarded by mu; closed by Thaw
 	conns    map[net.Conn]struct{}  // guarded by mu
-	idle     map[string][]*pgx.Conn // guarded by mu; the server's own, by database
+	idle     map[string][]*pgx.Conn // guarded by mu; admin connections, by database
 	scripts  []*Script              // guarded by mu
 	replies  []reply                // guarded by mu
 	sent     []string               // guarded by mu
 	refusals []string               // guarded by mu
 }
 
-// New listens on a free port of the loopback interface, before the PostgreSQL
-// server at a URL whose user may do everything. It lives until Close; ctx
-// bounds the start only.
+// New starts a gateway on a free loopback port. upstream is the URL of a PostgreSQL superuser.
+// The gateway runs until Close; ctx limits only the start.
 func New(ctx context.Context, upstream string, o Options) (*Server, error) {
 	if _, err := url.Parse(upstream); err != nil {
 		return nil, fmt.Errorf("parsing the database's URL: %w", err)
@@ -111,8 +110,8 @@ func (s *Server) URL(database string) string {
 	return u.String()
 }
 
-// Close ends all connections, to clients and to PostgreSQL, whatever is waited
-// for on them, and returns when nothing of the server is left.
+// Close closes all client and PostgreSQL connections, even during a statement. It returns when
+// the server's goroutines have exited.
 func (s *Server) Close() error {
 	s.mu.Lock()
 	s.closed = true
@@ -144,13 +143,13 @@ func (s *Server) closeIdle() {
 // connection, and ends each session at its next statement outside a transaction.
 func (s *Server) Drain() { s.setDraining(true) }
 
-// Undrain ends that.
+// Undrain reverses Drain.
 func (s *Server) Undrain() { s.setDraining(false) }
 
-func (s *Server) setDraining(on bool) {
+func (s *Server) setDraining(sess bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.draining = on
+	s.draining = sess
 }
 
 func (s *Server) isDraining() bool {
@@ -159,8 +158,8 @@ func (s *Server) isDraining() bool {
 	return s.draining
 }
 
-// Freeze cuts the gateway's region off from the others: from this moment on no
-// timestamp is closed here, and a read AS OF SYSTEM TIME of a later one waits.
+// Freeze simulates a partition of the gateway's region. The closed timestamp stops advancing,
+// and reads AS OF SYSTEM TIME at a later timestamp block.
 func (s *Server) Freeze() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -169,7 +168,7 @@ func (s *Server) Freeze() {
 	}
 }
 
-// Thaw ends that, and lets waiting reads go on.
+// Thaw reverses Freeze and releases the blocked reads.
 func (s *Server) Thaw() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -179,32 +178,32 @@ func (s *Server) Thaw() {
 	}
 }
 
-// served reports whether this region can answer a read of a time, and what to
-// wait for if not.
-func (s *Server) served(at time.Time) (bool, <-chan struct{}) {
+// canServe reports whether this region can serve a read at the given time. If not, the caller
+// can wait on the returned channel.
+func (s *Server) canServe(at time.Time) (bool, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.frozen.IsZero() || !at.After(s.frozen), s.thawed
 }
 
-// Sent lists the statements that clients ran, in order of arrival, as they sent
-// them but for comments and spaces.
+// Sent lists the clients' statements in order of arrival, without comments and with single
+// spaces.
 func (s *Server) Sent() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.sent)
 }
 
-// Refusals lists what the gateway refused without having been scripted to: on
-// CockroachDB it would not have worked, or breaks a rule of Likewise's own.
+// Refusals lists the statements that the gateway refused, except for scripted faults. Each
+// would fail on CockroachDB, is not emulated, or breaks a Likewise rule.
 func (s *Server) Refusals() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.refusals)
 }
 
-func (s *Server) noteRefusal(r *refusal, sent string) {
-	if r.proper {
+func (s *Server) recordRefusal(r *refusal, sent string) {
+	if r.expected {
 		return
 	}
 	s.mu.Lock()
@@ -225,7 +224,7 @@ func (s *Server) accept(ctx context.Context) {
 	for {
 		conn, err := s.listener.Accept()
 		if err != nil {
-			return // closed: a loopback listener has no other end
+			return // a loopback listener fails only when it is closed
 		}
 		s.running.Go(func() {
 			defer conn.Close()
@@ -252,7 +251,7 @@ func (s *Server) untrack(conn net.Conn) {
 	delete(s.conns, conn)
 }
 
-// reset closes a connection without saying goodbye.
+// reset closes a connection with a TCP reset (RST).
 func reset(conn net.Conn) {
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0)

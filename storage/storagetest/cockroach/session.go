@@ -12,12 +12,12 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// session is one client's connection and its session on PostgreSQL. It takes
-// one message at a time: the next one is read when PostgreSQL has answered.
+// session pairs a client connection with a PostgreSQL connection. It reads the client's next
+// message only after PostgreSQL has replied.
 type session struct {
 	gateway  *Server
 	conn     net.Conn
-	in       *bufio.Reader // what client reads from
+	in       *bufio.Reader // buffers conn for the client field
 	client   *pgproto3.Backend
 	server   net.Conn
 	up       *pgproto3.Frontend
@@ -28,20 +28,20 @@ type session struct {
 
 	prepared map[string]*statement
 	portals  map[string]*statement
-	out      []byte // answers that the client has not been sent
-	skipping bool   // an error was answered: nothing runs until Sync
+	out      []byte // replies not yet sent to the client
+	skipping bool   // after an error, messages are ignored until Sync
 	tx       transaction
 }
 
-// transaction is what a session knows of the one it is in.
+// transaction is a session's transaction state.
 type transaction struct {
-	open      bool // explicitly
+	open      bool // an explicit transaction is open
 	failed    bool
-	ran       bool            // a statement, since the last Sync, outside an explicit one
-	committed bool            // one has been, on this session
+	ran       bool            // a statement ran in an implicit transaction since the last Sync
+	committed bool            // the session has committed at least once
 	heads     map[string]bool // slots that are locked
 	global    string          // a GLOBAL table that was written
-	regional  string          // a REGIONAL one
+	regional  string          // a REGIONAL table that was written
 }
 
 func newSession(s *Server, conn net.Conn, client *pgproto3.Backend, up *pgconn.HijackedConn, cfg *pgconn.Config, database string) *session {
@@ -52,111 +52,111 @@ func newSession(s *Server, conn net.Conn, client *pgproto3.Backend, up *pgconn.H
 }
 
 var (
-	errHungUp   = errors.New("the gateway hung up")
-	errBadReply = errors.New("PostgreSQL answered something unforeseen")
+	errDisconnected = errors.New("the gateway closed the connection")
+	errBadReply     = errors.New("unexpected reply from PostgreSQL")
 )
 
-// welcome tells the client that its session has begun.
-func (on *session) welcome(up *pgconn.HijackedConn) error {
-	on.send(&pgproto3.AuthenticationOk{})
+// finishStartup tells the client that its session is ready.
+func (sess *session) finishStartup(up *pgconn.HijackedConn) error {
+	sess.send(&pgproto3.AuthenticationOk{})
 	for status, value := range up.ParameterStatuses {
 		if status != "server_version" {
-			on.send(&pgproto3.ParameterStatus{Name: status, Value: value})
+			sess.send(&pgproto3.ParameterStatus{Name: status, Value: value})
 		}
 	}
-	on.send(&pgproto3.ParameterStatus{Name: "server_version", Value: "13.0.0"})
-	on.send(&pgproto3.ParameterStatus{Name: "crdb_version", Value: Version})
-	on.send(&pgproto3.BackendKeyData{ProcessID: up.PID, SecretKey: up.SecretKey})
-	on.send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
-	return on.flush()
+	sess.send(&pgproto3.ParameterStatus{Name: "server_version", Value: "13.0.0"})
+	sess.send(&pgproto3.ParameterStatus{Name: "crdb_version", Value: Version})
+	sess.send(&pgproto3.BackendKeyData{ProcessID: up.PID, SecretKey: up.SecretKey})
+	sess.send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
+	return sess.flush()
 }
 
-// send puts an answer where the next flush finds it.
-func (on *session) send(m pgproto3.BackendMessage) {
-	if out, err := m.Encode(on.out); err == nil { // only messages beyond 1 GiB do not fit
-		on.out = out
+// send buffers a reply until the next flush.
+func (sess *session) send(m pgproto3.BackendMessage) {
+	if out, err := m.Encode(sess.out); err == nil { // only messages beyond 1 GiB do not fit
+		sess.out = out
 	}
 }
 
-func (on *session) flush() error {
-	_, err := on.conn.Write(on.out)
-	on.out = on.out[:0]
+func (sess *session) flush() error {
+	_, err := sess.conn.Write(sess.out)
+	sess.out = sess.out[:0]
 	return err
 }
 
-// run serves the client until it has left or is hung up on.
-func (on *session) run(ctx context.Context) {
+// run serves the client until either side closes the connection.
+func (sess *session) run(ctx context.Context) {
 	for {
-		msg, err := on.client.Receive()
+		msg, err := sess.client.Receive()
 		if err != nil {
 			return
 		}
-		if _, sync := msg.(*pgproto3.Sync); on.skipping && !sync {
+		if _, sync := msg.(*pgproto3.Sync); sess.skipping && !sync {
 			continue
 		}
-		if err := on.handle(ctx, msg); err != nil {
-			if !errors.Is(err, errHungUp) {
-				_ = on.flush()
+		if err := sess.handle(ctx, msg); err != nil {
+			if !errors.Is(err, errDisconnected) {
+				_ = sess.flush()
 			}
 			return
 		}
 	}
 }
 
-func (on *session) handle(ctx context.Context, msg pgproto3.FrontendMessage) error {
+func (sess *session) handle(ctx context.Context, msg pgproto3.FrontendMessage) error {
 	switch m := msg.(type) {
 	case *pgproto3.Query:
-		return on.query(ctx, m)
+		return sess.query(ctx, m)
 	case *pgproto3.Parse:
-		return on.parse(m)
+		return sess.parse(m)
 	case *pgproto3.Bind:
-		on.portals[m.DestinationPortal] = on.prepared[m.PreparedStatement]
-		_, err := on.step(m, nil)
+		sess.portals[m.DestinationPortal] = sess.prepared[m.PreparedStatement]
+		_, err := sess.step(m, nil)
 		return err
 	case *pgproto3.Describe, *pgproto3.Close:
-		_, err := on.step(m, nil)
+		_, err := sess.step(m, nil)
 		return err
 	case *pgproto3.Execute:
-		st := on.portals[m.Portal]
+		st := sess.portals[m.Portal]
 		if st == nil {
-			return on.fail(refuse("34000", "portal %q does not exist", m.Portal), ordinary)
+			return sess.fail(refuse("34000", "portal %q does not exist", m.Portal), ordinary)
 		}
-		return on.perform(ctx, st, extended{on, m})
+		return sess.perform(ctx, st, extended{sess, m})
 	case *pgproto3.Flush:
-		return on.flush()
+		return sess.flush()
 	case *pgproto3.Sync:
-		return on.sync()
+		return sess.sync()
 	case *pgproto3.Terminate:
-		return errHungUp
+		return errDisconnected
 	default:
-		return on.fail(refuse(notSupported, "message %T is not played here", m), ordinary)
+		return sess.fail(refuse(notSupported, "message %T is not emulated", m), ordinary)
 	}
 }
 
-// parse understands a statement, and has PostgreSQL prepare what it becomes.
-func (on *session) parse(m *pgproto3.Parse) error {
-	st, refused := on.gateway.understand(m.Query)
+// parse translates a statement and prepares the translation on PostgreSQL.
+func (sess *session) parse(m *pgproto3.Parse) error {
+	st, refused := sess.gateway.translate(m.Query)
 	if refused != nil {
-		on.gateway.noteRefusal(refused, normalise(m.Query))
-		return on.fail(refused, ordinary)
+		sess.gateway.recordRefusal(refused, normalise(m.Query))
+		return sess.fail(refused, ordinary)
 	}
-	if refused := on.lacksDatabase(st); refused != nil {
-		return on.fail(refused, ordinary)
+	if refused := sess.lacksDatabase(st); refused != nil {
+		return sess.fail(refused, ordinary)
 	}
-	on.prepared[m.Name] = st
-	_, err := on.step(&pgproto3.Parse{Name: m.Name, Query: st.sql, ParameterOIDs: m.ParameterOIDs}, nil)
+	sess.prepared[m.Name] = st
+	_, err := sess.step(&pgproto3.Parse{Name: m.Name, Query: st.sql, ParameterOIDs: m.ParameterOIDs}, nil)
 	return err
 }
 
-// lacksDatabase refuses what needs the database while there is none.
-func (on *session) lacksDatabase(st *statement) *refusal {
-	if on.missing && st.kind != definition && len(st.reads)+len(st.writes) > 0 {
-		return decline(noDatabase, "database %q does not exist", on.database)
+// lacksDatabase refuses access to tables while the session's database does not exist.
+func (sess *session) lacksDatabase(st *statement) *refusal {
+	if sess.missing && st.kind != ddl && len(st.reads)+len(st.writes) > 0 {
+		return refuseExpected(noDatabase, "database %q does not exist", sess.database)
 	}
 	return nil
 }
 
-// result is how PostgreSQL answered a message.
+// result summarises PostgreSQL's replies to a message.
 type result struct {
 	failed bool
 	rows   int64
@@ -164,21 +164,21 @@ type result struct {
 	first  [][]byte // the first column of each row
 }
 
-// step gives PostgreSQL one message of the extended protocol, and the client
-// its answers.
-func (on *session) step(m pgproto3.FrontendMessage, st *statement) (result, error) {
-	on.up.Send(m)
-	on.up.Send(&pgproto3.Flush{})
-	if err := on.up.Flush(); err != nil {
+// step sends PostgreSQL one message of the extended protocol, and buffers the replies for the
+// client.
+func (sess *session) step(m pgproto3.FrontendMessage, st *statement) (result, error) {
+	sess.up.Send(m)
+	sess.up.Send(&pgproto3.Flush{})
+	if err := sess.up.Flush(); err != nil {
 		return result{}, err
 	}
-	return on.answers(st, func(reply pgproto3.BackendMessage) bool {
+	return sess.relayReplies(st, func(reply pgproto3.BackendMessage) bool {
 		switch reply.(type) {
 		case *pgproto3.ParseComplete, *pgproto3.BindComplete, *pgproto3.CloseComplete, *pgproto3.RowDescription, *pgproto3.NoData,
 			*pgproto3.CommandComplete, *pgproto3.EmptyQueryResponse, *pgproto3.PortalSuspended:
 			return true
 		case *pgproto3.ErrorResponse:
-			on.skipping = true
+			sess.skipping = true
 			return true
 		default:
 			return false
@@ -186,11 +186,11 @@ func (on *session) step(m pgproto3.FrontendMessage, st *statement) (result, erro
 	})
 }
 
-// answers passes on what PostgreSQL says, up to the last answer.
-func (on *session) answers(st *statement, last func(pgproto3.BackendMessage) bool) (result, error) {
+// relayReplies buffers PostgreSQL's replies for the client until last returns true.
+func (sess *session) relayReplies(st *statement, last func(pgproto3.BackendMessage) bool) (result, error) {
 	var r result
 	for {
-		reply, err := on.up.Receive()
+		reply, err := sess.up.Receive()
 		if err != nil {
 			return r, err
 		}
@@ -208,33 +208,33 @@ func (on *session) answers(st *statement, last func(pgproto3.BackendMessage) boo
 		case *pgproto3.ErrorResponse:
 			r.failed = true
 			if m.Severity == "FATAL" || m.Severity == "PANIC" {
-				on.send(reply)
+				sess.send(reply)
 				return r, fmt.Errorf("%s: %w", m.Code, errBadReply)
 			}
 		case *pgproto3.CopyInResponse, *pgproto3.CopyOutResponse, *pgproto3.CopyBothResponse:
 			return r, errBadReply
 		}
-		on.send(reply)
+		sess.send(reply)
 		if last(reply) {
 			return r, nil
 		}
 	}
 }
 
-// sync ends a flush of the extended protocol, and what it held open.
-func (on *session) sync() error {
-	on.skipping = false
-	on.up.Send(&pgproto3.Sync{})
-	if err := on.up.Flush(); err != nil {
+// sync ends a pipeline of the extended protocol, and its implicit transaction.
+func (sess *session) sync() error {
+	sess.skipping = false
+	sess.up.Send(&pgproto3.Sync{})
+	if err := sess.up.Flush(); err != nil {
 		return err
 	}
-	return on.settle()
+	return sess.relayUntilReady()
 }
 
-// settle passes on answers up to the end of a round, and gives them out.
-func (on *session) settle() error {
+// relayUntilReady sends the client PostgreSQL's replies up to ReadyForQuery.
+func (sess *session) relayUntilReady() error {
 	var status byte
-	_, err := on.answers(nil, func(reply pgproto3.BackendMessage) bool {
+	_, err := sess.relayReplies(nil, func(reply pgproto3.BackendMessage) bool {
 		ready, ok := reply.(*pgproto3.ReadyForQuery)
 		if ok {
 			status = ready.TxStatus
@@ -244,23 +244,23 @@ func (on *session) settle() error {
 	if err != nil {
 		return err
 	}
-	on.ended(status)
-	return on.flush()
+	sess.setTxStatus(status)
+	return sess.flush()
 }
 
-// ended takes note of the state that a round of messages left.
-func (on *session) ended(status byte) {
+// setTxStatus updates the transaction state from the status in ReadyForQuery.
+func (sess *session) setTxStatus(status byte) {
 	if status == 'I' {
-		on.tx = transaction{committed: on.tx.committed || on.tx.ran && !on.tx.failed}
+		sess.tx = transaction{committed: sess.tx.committed || sess.tx.ran && !sess.tx.failed}
 	}
-	on.tx.ran, on.tx.failed = false, status == 'E'
+	sess.tx.ran, sess.tx.failed = false, status == 'E'
 }
 
-// fail answers an error, and brings PostgreSQL to the same state: what the
-// statement stood in is over. A COMMIT that fails has rolled back.
-func (on *session) fail(r *refusal, of kind) error {
+// fail replies with an error and also aborts the transaction on PostgreSQL. A failed COMMIT
+// rolls back.
+func (sess *session) fail(r *refusal, of kind) error {
 	committing := of == commit
-	mark := len(on.out)
+	mark := len(sess.out)
 	broken := "emulated failure"
 	if committing {
 		broken = "ROLLBACK"
@@ -270,17 +270,17 @@ func (on *session) fail(r *refusal, of kind) error {
 		steps = append(steps, &pgproto3.Bind{}, &pgproto3.Execute{})
 	}
 	for _, m := range steps {
-		if _, err := on.step(m, nil); err != nil {
+		if _, err := sess.step(m, nil); err != nil {
 			return err
 		}
 	}
-	on.out = r.encode(on.out[:mark])
-	on.skipping, on.tx.failed = true, on.tx.open && !committing
+	sess.out = r.encode(sess.out[:mark])
+	sess.skipping, sess.tx.failed = true, sess.tx.open && !committing
 	if committing {
-		on.tx.open = false
+		sess.tx.open = false
 	}
 	if r.severity == "FATAL" {
-		return errors.Join(on.flush(), errHungUp)
+		return errors.Join(sess.flush(), errDisconnected)
 	}
 	return nil
 }

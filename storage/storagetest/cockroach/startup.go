@@ -14,11 +14,11 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// serve carries one connection from its start to its end.
+// serve handles one client connection until it closes.
 func (s *Server) serve(ctx context.Context, conn net.Conn) {
 	in := bufio.NewReader(conn)
 	client := pgproto3.NewBackend(in, conn)
-	start, err := greet(client, conn)
+	start, err := receiveStartup(client, conn)
 	if err != nil {
 		return
 	}
@@ -30,30 +30,30 @@ func (s *Server) serve(ctx context.Context, conn net.Conn) {
 	if !ok {
 		return
 	}
-	on, refused := s.open(ctx, conn, client, opening.Parameters)
+	sess, refused := s.open(ctx, conn, client, opening.Parameters)
 	if refused != nil {
-		s.noteUnlessDown(refused, "connect")
+		s.recordConnectRefusal(refused, "connect")
 		_, _ = conn.Write(refused.encode(nil))
 		return
 	}
-	if on == nil {
+	if sess == nil {
 		return // the client left
 	}
-	on.in = in
-	defer func() { _ = on.server.Close() }() // the one it has by then
-	on.run(ctx)
+	sess.in = in
+	defer func() { _ = sess.server.Close() }() // sess.server may change during run
+	sess.run(ctx)
 }
 
-// noteUnlessDown takes note of a refusal to connect that says something of the
-// client.
-func (s *Server) noteUnlessDown(r *refusal, sent string) {
+// recordConnectRefusal records a refused connection only if the client sent an unknown
+// setting.
+func (s *Server) recordConnectRefusal(r *refusal, sent string) {
 	if r.code == unknownObject {
-		s.noteRefusal(r, sent)
+		s.recordRefusal(r, sent)
 	}
 }
 
-// greet declines encryption and returns the message that opens the session.
-func greet(client *pgproto3.Backend, conn net.Conn) (pgproto3.FrontendMessage, error) {
+// receiveStartup declines encryption and returns the message that opens the session.
+func receiveStartup(client *pgproto3.Backend, conn net.Conn) (pgproto3.FrontendMessage, error) {
 	for {
 		msg, err := client.ReceiveStartupMessage()
 		if err != nil {
@@ -70,8 +70,8 @@ func greet(client *pgproto3.Backend, conn net.Conn) (pgproto3.FrontendMessage, e
 	}
 }
 
-// open asks the client who it is, and opens the same session on PostgreSQL. It
-// returns neither where the client has left.
+// open logs in to PostgreSQL with the client's credentials and settings. It returns nil, nil
+// if the client has disconnected.
 func (s *Server) open(ctx context.Context, conn net.Conn, client *pgproto3.Backend, params map[string]string) (*session, *refusal) {
 	if s.isDraining() {
 		return nil, fatal(draining, "server is not accepting clients, try another node")
@@ -84,7 +84,7 @@ func (s *Server) open(ctx context.Context, conn net.Conn, client *pgproto3.Backe
 	if err != nil {
 		return nil, nil
 	}
-	if sc := s.strike("CONNECT"); sc != nil && sc.rule.Do.kind == fail {
+	if sc := s.matchScript("CONNECT"); sc != nil && sc.rule.Do.kind == fail {
 		return nil, sc.rule.Do.refusal
 	}
 	cfg, err := pgconn.ParseConfig(s.upstream)
@@ -96,8 +96,8 @@ func (s *Server) open(ctx context.Context, conn net.Conn, client *pgproto3.Backe
 	database := cfg.Database
 	missing := false
 	up, err := connect(ctx, cfg)
-	if is(err, noDatabase) {
-		// CockroachDB lets a client in, and refuses its statements.
+	if hasSQLState(err, noDatabase) {
+		// CockroachDB accepts a connection to a missing database, and refuses its statements.
 		missing, cfg.Database = true, maintenance
 		up, err = connect(ctx, cfg)
 	}
@@ -105,23 +105,23 @@ func (s *Server) open(ctx context.Context, conn net.Conn, client *pgproto3.Backe
 		return nil, asFatal(err)
 	}
 	if !missing {
-		if err := s.keepBooks(ctx, database); err != nil {
+		if err := s.ensureMetadata(ctx, database); err != nil {
 			_ = up.Conn.Close()
 			return nil, failure("connect", err)
 		}
 	}
-	on := newSession(s, conn, client, up, cfg, database)
-	on.missing = missing
-	on.timeout = millis(settings["statement_timeout"])
-	if err := on.welcome(up); err != nil {
+	sess := newSession(s, conn, client, up, cfg, database)
+	sess.missing = missing
+	sess.timeout = parseTimeout(settings["statement_timeout"])
+	if err := sess.finishStartup(up); err != nil {
 		_ = up.Conn.Close()
 		return nil, nil
 	}
-	return on, nil
+	return sess, nil
 }
 
-// settingsOf refuses variables that CockroachDB does not know, and returns
-// those that PostgreSQL knows too.
+// settingsOf refuses variables that CockroachDB lacks. It returns the variables that
+// PostgreSQL also has.
 func settingsOf(params map[string]string) (map[string]string, *refusal) {
 	settings := map[string]string{}
 	for variable, value := range params {
@@ -136,7 +136,7 @@ func settingsOf(params map[string]string) (map[string]string, *refusal) {
 	return settings, nil
 }
 
-// askPassword lets the client say its password, which PostgreSQL then checks.
+// askPassword requests the client's password, which PostgreSQL then checks.
 func askPassword(client *pgproto3.Backend) (string, error) {
 	client.Send(&pgproto3.AuthenticationCleartextPassword{})
 	if err := client.Flush(); err != nil {
@@ -156,8 +156,8 @@ func askPassword(client *pgproto3.Backend) (string, error) {
 	return answer.Password, nil
 }
 
-// connect opens a session on PostgreSQL and takes its connection over. It ends
-// with ctx: whoever waits for an answer on it waits no longer than that.
+// connect opens a PostgreSQL session and hijacks its connection. The connection closes when
+// ctx ends, which interrupts any blocked read.
 func connect(ctx context.Context, cfg *pgconn.Config) (*pgconn.HijackedConn, error) {
 	bounded, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
@@ -173,31 +173,31 @@ func connect(ctx context.Context, cfg *pgconn.Config) (*pgconn.HijackedConn, err
 	if err != nil {
 		return nil, err
 	}
-	up.Conn = endWith(ctx, up.Conn)
+	up.Conn = closeWithContext(ctx, up.Conn)
 	return up, nil
 }
 
-// mortal is a connection that ends with a context.
-type mortal struct {
+// contextConn is a connection that closes when a context ends.
+type contextConn struct {
 	net.Conn
-	forget func() bool // the context
+	stop func() bool // stops watching the context
 }
 
-func endWith(ctx context.Context, conn net.Conn) net.Conn {
-	return mortal{Conn: conn, forget: context.AfterFunc(ctx, func() { _ = conn.Close() })}
+func closeWithContext(ctx context.Context, conn net.Conn) net.Conn {
+	return contextConn{Conn: conn, stop: context.AfterFunc(ctx, func() { _ = conn.Close() })}
 }
 
-func (m mortal) Close() error {
-	m.forget()
-	return m.Conn.Close()
+func (c contextConn) Close() error {
+	c.stop()
+	return c.Conn.Close()
 }
 
-func is(err error, code string) bool {
+func hasSQLState(err error, code string) bool {
 	pgErr, ok := errors.AsType[*pgconn.PgError](err)
 	return ok && pgErr.Code == code
 }
 
-// asFatal passes on why PostgreSQL let nobody in.
+// asFatal converts an error from connecting to PostgreSQL into a fatal refusal.
 func asFatal(err error) *refusal {
 	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return fatal(pgErr.Code, "%s", pgErr.Message)
@@ -205,8 +205,8 @@ func asFatal(err error) *refusal {
 	return fatal("08006", "%v", err)
 }
 
-// millis reads a time limit as session settings hold it.
-func millis(text string) time.Duration {
+// parseTimeout parses a timeout setting. A number without a unit means milliseconds.
+func parseTimeout(text string) time.Duration {
 	if d, err := time.ParseDuration(text); err == nil {
 		return d
 	}
@@ -217,13 +217,13 @@ func millis(text string) time.Duration {
 	return d
 }
 
-// cancel passes a cancel request on, and hangs up when the server has.
+// cancel forwards a cancel request and waits until PostgreSQL closes the connection.
 func (s *Server) cancel(ctx context.Context, request *pgproto3.CancelRequest) {
 	cfg, err := pgconn.ParseConfig(s.upstream)
 	if err != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout) // of all of it
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout) // covers the dial, the write and the wait
 	defer cancel()
 	network, address := pgconn.NetworkAddress(cfg.Host, cfg.Port)
 	var dialer net.Dialer
@@ -231,7 +231,7 @@ func (s *Server) cancel(ctx context.Context, request *pgproto3.CancelRequest) {
 	if err != nil {
 		return
 	}
-	conn = endWith(ctx, conn)
+	conn = closeWithContext(ctx, conn)
 	defer conn.Close()
 	out, err := request.Encode(nil)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// kind is what a statement does to the transaction it stands in.
+// kind classifies a statement by its effect on the transaction.
 type kind int
 
 const (
@@ -15,36 +15,35 @@ const (
 	begin
 	commit
 	rollback
-	definition // DDL
+	ddl
 )
 
-// statement is one that a client sent, understood.
+// statement is a client's statement after analysis and translation.
 type statement struct {
 	sent string // normalised
-	sql  string // what PostgreSQL is sent in its place
+	sql  string // the translation for PostgreSQL
 	kind kind
 
 	writes []string // tables
 	reads  []string // tables
-	locks  bool     // the rows it reads
-	asOf   string   // what stands behind AS OF SYSTEM TIME
+	locks  bool     // the statement locks the rows that it reads
+	asOf   string   // the argument of AS OF SYSTEM TIME
 
-	// do is done before sql runs, after in the same transaction's time when it
-	// has run well.
+	// do runs before sql. after runs as soon as sql has succeeded.
 	do, after action
 	// tag replaces PostgreSQL's command tag.
 	tag string
 }
 
-// action is what the gateway itself does for a statement.
+// action is work that the gateway itself does for a statement.
 type action func(context.Context, *session) *refusal
 
-// nothing is what PostgreSQL is sent for a statement that the gateway carries
-// out: it returns no rows.
-const nothing = "DO 'BEGIN END'"
+// noopSQL is sent to PostgreSQL instead of a statement that the gateway executes. It returns
+// no rows.
+const noopSQL = "DO 'BEGIN END'"
 
-// understand refuses what CockroachDB would, and rewrites the rest.
-func (s *Server) understand(sql string) (*statement, *refusal) {
+// translate rewrites a statement for PostgreSQL, or refuses it as CockroachDB would.
+func (s *Server) translate(sql string) (*statement, *refusal) {
 	st := &statement{sent: normalise(sql)}
 	st.sql = st.sent
 	ws := words(st.sent)
@@ -84,10 +83,10 @@ func kindOf(ws []string) kind {
 	case "ROLLBACK", "ABORT":
 		return rollback
 	case "CREATE", "ALTER", "DROP", "GRANT", "REVOKE", "TRUNCATE", "COMMENT":
-		return definition
+		return ddl
 	case "SET":
 		if len(ws) > 1 && ws[1] == "CLUSTER" {
-			return definition
+			return ddl
 		}
 	}
 	return ordinary
@@ -98,7 +97,7 @@ var (
 	nowPattern  = regexp.MustCompile(`(?i)\bnow\(\)`)
 )
 
-// refuseText is for what shows in a statement's text.
+// refuseText runs the checks that need only the statement's text.
 func refuseText(st *statement, ws []string) *refusal {
 	upper := " " + strings.Join(ws, " ") + " "
 	for _, foreign := range []struct{ has, code, why string }{
@@ -112,18 +111,18 @@ func refuseText(st *statement, ws []string) *refusal {
 		}
 	}
 	if len(ws) > 0 && slices.Contains([]string{"LISTEN", "NOTIFY", "LOCK", "DO", "COPY", "VACUUM", "CLUSTER", "EXPLAIN"}, ws[0]) {
-		return refuse(notSupported, "%s is not played here", ws[0])
+		return refuse(notSupported, "%s is not emulated", ws[0])
 	}
 	if slices.Contains(ws, ";") {
-		return refuse(notSupported, "several statements in one message are not played here")
+		return refuse(notSupported, "several statements in one message are not emulated")
 	}
-	if twice := firstTwice(st.writes); twice != "" {
+	if twice := firstDuplicate(st.writes); twice != "" {
 		return refuse(notSupported, "multiple modification subqueries of the same table %q are not supported", twice)
 	}
 	return refuseAsOf(st)
 }
 
-func firstTwice(names []string) string {
+func firstDuplicate(names []string) string {
 	for i, name := range names {
 		if slices.Contains(names[:i], name) {
 			return name
@@ -132,15 +131,15 @@ func firstTwice(names []string) string {
 	return ""
 }
 
-// refuseAsOf is for what may not stand beside or behind AS OF SYSTEM TIME.
+// refuseAsOf refuses invalid or unsupported uses of AS OF SYSTEM TIME.
 func refuseAsOf(st *statement) *refusal {
-	if sql := strings.ToUpper(st.sent); !strings.Contains(sql, "AS OF SYSTEM TIME") || strings.HasPrefix(sql, "BEGIN READ ONLY AS OF") { // that snapshot is of the present here
+	if sql := strings.ToUpper(st.sent); !strings.Contains(sql, "AS OF SYSTEM TIME") || strings.HasPrefix(sql, "BEGIN READ ONLY AS OF") { // the emulation gives this transaction a current snapshot
 		return nil
 	}
 	found := asOfPattern.FindAllStringSubmatchIndex(st.sent, -1)
 	switch {
 	case len(found) != 1 || st.kind != ordinary:
-		return refuse(notSupported, "AS OF SYSTEM TIME is played once in a statement of its own, before a constant or a function of constants")
+		return refuse(notSupported, "AS OF SYSTEM TIME is emulated only once per standalone statement, with a constant or a function of constants")
 	case strings.Contains(st.sent[found[0][2]:found[0][3]], "$"):
 		return refuse("42601", "AS OF SYSTEM TIME: only constant expressions, with_min_timestamp, with_max_staleness, or follower_read_timestamp are allowed")
 	case strings.Count(st.sent[:found[0][0]], "(") != strings.Count(st.sent[:found[0][0]], ")"):

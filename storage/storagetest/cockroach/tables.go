@@ -8,24 +8,25 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// tableName is a name with an optional schema. Its group holds the name alone.
+// tableName matches a table name with an optional schema, and captures only the name.
 const tableName = `(?:"?\w+"?\.)?` + name
 
-// tableRewrites are the statements about tables that PostgreSQL does not know.
+// tableRewrites returns the rewrites for CockroachDB's forms of ALTER TABLE.
 func (s *Server) tableRewrites(whole func(string, func(*statement, []string) *refusal) rewrite) []rewrite {
 	return []rewrite{
 		whole(`ALTER TABLE (?:IF EXISTS )?`+tableName+` CONFIGURE ZONE USING ([a-z_.]+) = (.+)`, s.configureZone),
 		whole(`ALTER TABLE (?:IF EXISTS )?`+tableName+` SET LOCALITY (GLOBAL|REGIONAL BY ROW AS `+name+`)`, s.setLocality),
 		whole(`ALTER TABLE (?:IF EXISTS )?`+tableName+` SET \((.*)\)`, setParameters),
 		whole(`ALTER TABLE (?:IF EXISTS )?`+tableName+` DROP COLUMN (?:IF EXISTS )?`+name, s.dropColumn),
-		whole(`ALTER TABLE `+tableName+` SPLIT AT .*`, carriedOut("ALTER TABLE", nil)),
+		whole(`ALTER TABLE `+tableName+` SPLIT AT .*`, inGateway("ALTER TABLE", nil)),
 	}
 }
 
-// carriedOut lets the gateway act in the place of PostgreSQL.
-func carriedOut(tag string, do func(found []string) action) func(*statement, []string) *refusal {
+// inGateway returns a rewrite function that makes the gateway execute the statement instead of
+// PostgreSQL.
+func inGateway(tag string, do func(found []string) action) func(*statement, []string) *refusal {
 	return func(st *statement, found []string) *refusal {
-		st.sql, st.tag = nothing, tag
+		st.sql, st.tag = noopSQL, tag
 		if do != nil {
 			st.do = do(found)
 		}
@@ -40,16 +41,16 @@ var (
 	ttlPattern      = regexp.MustCompile(`(?i) WITH \((ttl_[^()]*(?:\([^()]*\)[^()]*)*)\)`)
 )
 
-// createTable takes the locality out of the text and writes it down. Texts
-// compare by their bytes, as they do on CockroachDB.
+// createTable moves the LOCALITY clause from the statement to the metadata. It makes TEXT
+// columns compare bytewise, as on CockroachDB.
 func (s *Server) createTable(st *statement, _ []string) *refusal {
 	table := createPattern.FindStringSubmatch(st.sql)
 	if table == nil {
-		return refuse(notSupported, "this form of CREATE TABLE is not played here")
+		return refuse(notSupported, "this form of CREATE TABLE is not emulated")
 	}
 	locality, column := "", ""
 	if found := localityPattern.FindStringSubmatch(st.sql); found != nil {
-		locality, column = layout(found[1]), identifier(found[2])
+		locality, column = localityKind(found[1]), identifier(found[2])
 		st.sql = localityPattern.ReplaceAllString(st.sql, "")
 	}
 	st.sql = ttlPattern.ReplaceAllString(st.sql, "")
@@ -57,25 +58,25 @@ func (s *Server) createTable(st *statement, _ []string) *refusal {
 	if locality == "" {
 		return nil
 	}
-	place := func(ctx context.Context, on *session) *refusal {
-		return s.place(ctx, on.database, identifier(table[1]), locality, column, "DO NOTHING")
+	saveLocality := func(ctx context.Context, sess *session) *refusal {
+		return s.saveLocality(ctx, sess.database, identifier(table[1]), locality, column, "DO NOTHING")
 	}
-	st.do = func(ctx context.Context, on *session) *refusal { return s.isRegional(ctx, on.database) }
-	st.after = place
+	st.do = func(ctx context.Context, sess *session) *refusal { return s.checkMultiRegion(ctx, sess.database) }
+	st.after = saveLocality
 	return nil
 }
 
-func (s *Server) isRegional(ctx context.Context, database string) *refusal {
-	return s.change(ctx, database, "set locality", func(_ *pgx.Conn, now regional) *refusal {
-		if now.primary == "" {
+func (s *Server) checkMultiRegion(ctx context.Context, database string) *refusal {
+	return s.withRegions(ctx, database, "set locality", func(_ *pgx.Conn, current regionConfig) *refusal {
+		if current.primary == "" {
 			return refuse("42P16", "cannot set LOCALITY on a table in a database that is not multi-region enabled")
 		}
 		return nil
 	})
 }
 
-// layout is a locality without the names in it.
-func layout(clause string) string {
+// localityKind returns a locality without its region column.
+func localityKind(clause string) string {
 	if strings.HasPrefix(strings.ToUpper(clause), "REGIONAL BY ROW") {
 		return byRow
 	}
@@ -84,10 +85,10 @@ func layout(clause string) string {
 
 const byRow = "REGIONAL BY ROW"
 
-// place writes a table's locality down.
-func (s *Server) place(ctx context.Context, database, table, locality, column, conflict string) *refusal {
+// saveLocality stores a table's locality in the metadata.
+func (s *Server) saveLocality(ctx context.Context, database, table, locality, column, conflict string) *refusal {
 	if locality == byRow && column == "" {
-		return refuse(ownRule, "table %q: name the column of its region", table)
+		return refuse(likewiseRule, "table %q: name the column of its region", table)
 	}
 	err := s.admin(ctx, database, func(conn *pgx.Conn) error {
 		_, err := conn.Exec(ctx, `INSERT INTO emulated.localities (table_name, locality, region_column) VALUES ($1, $2, $3)
@@ -99,24 +100,24 @@ func (s *Server) place(ctx context.Context, database, table, locality, column, c
 }
 
 func (s *Server) setLocality(st *statement, found []string) *refusal {
-	return carriedOut("ALTER TABLE", func(found []string) action {
+	return inGateway("ALTER TABLE", func(found []string) action {
 		table, column := identifier(found[1]), identifier(found[3])
-		return func(ctx context.Context, on *session) *refusal {
-			if r := s.isRegional(ctx, on.database); r != nil {
+		return func(ctx context.Context, sess *session) *refusal {
+			if r := s.checkMultiRegion(ctx, sess.database); r != nil {
 				return r
 			}
 			if column != "" {
-				if r := s.checkRegionColumn(ctx, on.database, table, column); r != nil {
+				if r := s.checkRegionColumn(ctx, sess.database, table, column); r != nil {
 					return r
 				}
 			}
-			return s.place(ctx, on.database, table, layout(found[2]), column,
+			return s.saveLocality(ctx, sess.database, table, localityKind(found[2]), column,
 				"DO UPDATE SET locality = excluded.locality, region_column = excluded.region_column")
 		}
 	})(st, found)
 }
 
-// checkRegionColumn refuses a column that no table can be laid out by.
+// checkRegionColumn refuses a column that cannot be a table's region column.
 func (s *Server) checkRegionColumn(ctx context.Context, database, table, column string) *refusal {
 	var kind string
 	var nullable bool
@@ -136,16 +137,15 @@ func (s *Server) checkRegionColumn(ctx context.Context, database, table, column 
 	}
 }
 
-// dropColumn refuses while the table is laid out by the column. Elsewhere it is
-// PostgreSQL's.
+// dropColumn refuses to drop a table's region column. PostgreSQL drops any other column.
 func (s *Server) dropColumn(st *statement, found []string) *refusal {
 	table, column := identifier(found[1]), identifier(found[2])
-	st.do = func(ctx context.Context, on *session) *refusal {
-		var laidOut bool
-		err := s.admin(ctx, on.database, func(conn *pgx.Conn) error {
-			return conn.QueryRow(ctx, "SELECT EXISTS (SELECT 1 FROM emulated.localities WHERE table_name = $1 AND region_column = $2)", table, column).Scan(&laidOut)
+	st.do = func(ctx context.Context, sess *session) *refusal {
+		var isRegionColumn bool
+		err := s.admin(ctx, sess.database, func(conn *pgx.Conn) error {
+			return conn.QueryRow(ctx, "SELECT EXISTS (SELECT 1 FROM emulated.localities WHERE table_name = $1 AND region_column = $2)", table, column).Scan(&isRegionColumn)
 		})
-		if err == nil && laidOut {
+		if err == nil && isRegionColumn {
 			return refuse("42P16", "cannot drop column %q as it is used to store the region in a REGIONAL BY ROW table", column)
 		}
 		return asRefusal("drop column", err)
@@ -155,11 +155,11 @@ func (s *Server) dropColumn(st *statement, found []string) *refusal {
 
 func (s *Server) configureZone(st *statement, found []string) *refusal {
 	if !strings.EqualFold(found[2], "gc.ttlseconds") {
-		return refuse(notSupported, "CONFIGURE ZONE USING %s is not played here", found[2])
+		return refuse(notSupported, "CONFIGURE ZONE USING %s is not emulated", found[2])
 	}
-	return carriedOut("CONFIGURE ZONE 1", func(found []string) action {
-		return func(ctx context.Context, on *session) *refusal {
-			err := s.admin(ctx, on.database, func(conn *pgx.Conn) error {
+	return inGateway("CONFIGURE ZONE 1", func(found []string) action {
+		return func(ctx context.Context, sess *session) *refusal {
+			err := s.admin(ctx, sess.database, func(conn *pgx.Conn) error {
 				_, err := conn.Exec(ctx, `INSERT INTO emulated.zones (table_name, variable, value) SELECT (SELECT min(tablename::TEXT) FROM pg_tables WHERE tablename = $1), $2, $3
 					ON CONFLICT (table_name, variable) DO UPDATE SET value = excluded.value`, identifier(found[1]), strings.ToLower(found[2]), found[3])
 				return err
@@ -170,7 +170,7 @@ func (s *Server) configureZone(st *statement, found []string) *refusal {
 	})(st, found)
 }
 
-// setParameters takes the storage parameters that Likewise sets.
+// setParameters accepts and ignores the storage parameters that Likewise sets.
 func setParameters(st *statement, found []string) *refusal {
 	known := regexp.MustCompile(`^(ttl_expiration_expression|ttl_job_cron|ttl_delete_batch_size|ttl_delete_rate_limit|ttl_select_batch_size|schema_locked)$`)
 	for parameter := range strings.SplitSeq(regexp.MustCompile(`'[^']*'`).ReplaceAllString(found[2], "''"), ",") {
@@ -179,10 +179,10 @@ func setParameters(st *statement, found []string) *refusal {
 			return refuse("22023", "invalid storage parameter %q", key)
 		}
 	}
-	return carriedOut("ALTER TABLE", nil)(st, found)
+	return inGateway("ALTER TABLE", nil)(st, found)
 }
 
-// createRole is repeatable, as PostgreSQL's is not.
+// createRole emulates CREATE ROLE IF NOT EXISTS, which PostgreSQL lacks.
 func createRole(st *statement, found []string) *refusal {
 	role := identifier(found[1])
 	st.tag = "CREATE ROLE"
@@ -194,9 +194,9 @@ func (s *Server) setSetting(st *statement, found []string) *refusal {
 	if _, ok := clusterSettings()[strings.ToLower(found[1])]; !ok {
 		return refuse(unknownObject, "unknown cluster setting %q", found[1])
 	}
-	return carriedOut("SET CLUSTER SETTING", func(found []string) action {
-		return func(ctx context.Context, on *session) *refusal {
-			err := s.admin(ctx, on.database, func(conn *pgx.Conn) error {
+	return inGateway("SET CLUSTER SETTING", func(found []string) action {
+		return func(ctx context.Context, sess *session) *refusal {
+			err := s.admin(ctx, sess.database, func(conn *pgx.Conn) error {
 				_, err := conn.Exec(ctx, `INSERT INTO emulated.settings (name, value) VALUES ($1, $2) ON CONFLICT (name) DO UPDATE SET value = excluded.value`,
 					found[1], strings.Trim(found[2], "'"))
 				return err

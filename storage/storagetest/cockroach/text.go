@@ -8,8 +8,7 @@ import (
 	"likewise/e2e/fault/pgproxy"
 )
 
-// normalise returns a statement without comments and closing semicolon, and
-// with one space where there was any.
+// normalise removes comments and the final semicolon, and collapses whitespace.
 func normalise(sql string) string {
 	var out strings.Builder
 	for sql != "" {
@@ -30,7 +29,7 @@ func normalise(sql string) string {
 // literal quotes a string for SQL.
 func literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
 
-// identifier reads a name as SQL does.
+// identifier unquotes a quoted name and lowercases an unquoted name.
 func identifier(text string) string {
 	if strings.HasPrefix(text, `"`) {
 		return strings.ReplaceAll(strings.Trim(text, `"`), `""`, `"`)
@@ -38,10 +37,10 @@ func identifier(text string) string {
 	return strings.ToLower(text)
 }
 
-// unqualified reads a table's name without its schema.
+// unqualified returns a table's name without its schema.
 func unqualified(text string) string { return identifier(text[strings.LastIndex(text, ".")+1:]) }
 
-// identifiers reads a list of names with commas.
+// identifiers parses a comma-separated list of names.
 func identifiers(list string) []string {
 	var names []string
 	for name := range strings.SplitSeq(list, ",") {
@@ -54,8 +53,7 @@ func identifiers(list string) []string {
 
 var wordPattern = regexp.MustCompile(`'(?:[^']|'')*'|"[^"]*"(?:\.\w+)?|[A-Za-z_][A-Za-z0-9_.]*|\$?[0-9]+|\S`)
 
-// words splits a normalised statement. Keywords and names are in capitals but
-// for what stands in quotes.
+// words splits a normalised statement into tokens, and uppercases the unquoted tokens.
 func words(text string) []string {
 	found := wordPattern.FindAllString(text, -1)
 	for i, w := range found {
@@ -66,8 +64,7 @@ func words(text string) []string {
 	return found
 }
 
-// tablesWritten lists the tables that a statement changes, once for each
-// clause that does.
+// tablesWritten lists the tables that a statement changes, with one entry per clause.
 func tablesWritten(ws []string) []string {
 	var tables []string
 	next := func(i int) string { return ws[min(i, len(ws)-1)] }
@@ -83,7 +80,7 @@ func tablesWritten(ws []string) []string {
 	return tables
 }
 
-// tablesRead lists the names behind FROM and JOIN.
+// tablesRead lists the names after FROM and JOIN.
 func tablesRead(ws []string) []string {
 	var tables []string
 	for i, w := range ws[:max(len(ws)-1, 0)] {

@@ -19,7 +19,7 @@ func TestStatementsAreNormalised(t *testing.T) {
 	}
 }
 
-func TestStatementsAreUnderstood(t *testing.T) {
+func TestStatementTablesAndLocksAreDetected(t *testing.T) {
 	t.Parallel()
 	for sql, want := range map[string]struct {
 		writes, reads string
@@ -59,11 +59,11 @@ func TestRewrites(t *testing.T) {
 		"CREATE TABLE t (a TEXT NOT NULL, r crdb_internal_region NOT NULL AS (CASE WHEN b < 1 THEN 'eu' ELSE 'us' END) STORED) LOCALITY REGIONAL BY ROW AS r": `CREATE TABLE t (a TEXT COLLATE "C" NOT NULL, ` +
 			"r crdb_internal_region NOT NULL GENERATED ALWAYS AS (CASE WHEN b < 1 THEN 'eu'::crdb_internal_region ELSE 'us'::crdb_internal_region END) STORED)",
 		"CREATE TABLE t (a INT8) LOCALITY GLOBAL":   "CREATE TABLE t (a INT8)",
-		"ALTER TABLE t SET (schema_locked = false)": nothing,
-		"SET enforce_home_region = on":              nothing,
+		"ALTER TABLE t SET (schema_locked = false)": noopSQL,
+		"SET enforce_home_region = on":              noopSQL,
 		"SET statement_timeout = '4s'":              "SET statement_timeout = '4s'",
 	} {
-		st, refused := s.understand(sql)
+		st, refused := s.translate(sql)
 		require.Nil(t, refused, sql)
 		require.Equal(t, want, st.sql, sql)
 	}
