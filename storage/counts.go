@@ -70,44 +70,52 @@ func (c CountShards) SnapshotTime() time.Time { return c.AsOf.Add(c.ProjectionLa
 // primary: see CountShards.Source. If the follower is unusable, it returns a
 // FollowerError, and the caller may retry with Primary.
 func (s *Store) CountShards(ctx context.Context, source Source, video VideoID) (CountShards, error) {
-	counts, err := s.counts(source).one(ctx, video)
+	counts, err := s.readCounts(ctx, source, []VideoID{video})
 	if err != nil {
 		return CountShards{}, fmt.Errorf("read counts of %q: %w", video, err)
 	}
-	return counts, nil
+	return counts[0], nil
 }
 
 // CountShardsOf reads the counter shards of many videos, each as CountShards
 // does, in one snapshot and in the order of videos, which must be distinct.
 func (s *Store) CountShardsOf(ctx context.Context, source Source, videos []VideoID) ([]CountShards, error) {
-	counts, err := s.counts(source).many(ctx, videos)
+	counts, err := s.readCounts(ctx, source, videos)
 	if err != nil {
 		return nil, fmt.Errorf("read counts of %d videos: %w", len(videos), err)
 	}
 	return counts, nil
 }
 
-// countReader reads counts from one source.
-type countReader interface {
-	one(context.Context, VideoID) (CountShards, error)
-	many(context.Context, []VideoID) ([]CountShards, error)
-}
-
-func (s *Store) counts(source Source) countReader {
-	if source == Follower && s.follower != nil {
-		return s.follower
+// readCounts reads counts from one source. On the primary, the as-of is now(). An auto-commit
+// statement takes now() before its snapshot, so the snapshot includes every write
+// acknowledged before the as-of.
+func (s *Store) readCounts(ctx context.Context, source Source, videos []VideoID) ([]CountShards, error) {
+	if len(videos) == 0 {
+		return nil, nil
 	}
-	return s.primaryCounts
+	if source == Follower && s.follower != nil {
+		return s.follower.read(ctx, videos)
+	}
+	q := &s.primaryCounts
+	ctx, cancel := context.WithTimeout(ctx, q.timeout)
+	defer cancel()
+	counts, err := retryRead(ctx, q.pool, func() ([]CountShards, error) { return q.read(ctx, videos) })
+	if err != nil {
+		return nil, unavailable(err)
+	}
+	s.clock.Observe(counts[0].SnapshotTime().Add(q.clockUncertainty))
+	return counts, nil
 }
 
 // prepareCounts sets up the count readers of both sources, the heartbeat, and the
 // follower's health check.
 func (s *Store) prepareCounts(cfg Config) {
 	uncertainty := s.sql.dialect.clockUncertainty(cfg.MaxClockOffset)
-	s.primaryCounts = primaryCounts{clock: s.clock, countQuery: &countQuery{
-		source: Primary, pool: s.reads, primary: s.primary, texts: s.sql.countSQL(readCounterShards, readManyCounterShards),
+	s.primaryCounts = countQuery{
+		source: Primary, pool: s.reads, primary: s.primary, texts: countSQL{text: withAsOf(s.sql.text(readManyCounterShards))},
 		clockUncertainty: uncertainty, timeout: readTimeout,
-	}}
+	}
 	var bound minAsOf
 	hb := newHeartbeat(s.sendHeartbeat, s.clock, &bound, cfg)
 	s.heartbeat, s.committer.outage, s.committer.down = hb, hb.err, hb.down
@@ -116,7 +124,7 @@ func (s *Store) prepareCounts(cfg Config) {
 		return
 	}
 	s.follower = newFollower(cfg, countQuery{
-		source: Follower, pool: s.stale, primary: s.primary, texts: s.sql.countSQL(followCounterShards, followManyCounterShards),
+		source: Follower, pool: s.stale, primary: s.primary, texts: countSQL{text: withAsOf(s.sql.text(followManyCounterShards))},
 		clockUncertainty: uncertainty + time.Microsecond, timeout: followTimeout, // now() was rounded to microseconds
 	}, s.clock, &bound)
 	s.follower.checker = s.newFollowerChecker()
@@ -139,36 +147,6 @@ func (d *dialect) clockUncertainty(offset time.Duration) time.Duration {
 	return 0 // one primary, one clock
 }
 
-// primaryCounts reads counts from the primary, with now() as the as-of. An auto-commit
-// statement takes now() before its snapshot, so the snapshot includes every write
-// acknowledged before the as-of.
-type primaryCounts struct {
-	*countQuery
-	clock *Clock
-}
-
-func (w primaryCounts) one(ctx context.Context, video VideoID) (CountShards, error) {
-	ctx, cancel := context.WithTimeout(ctx, w.timeout)
-	defer cancel()
-	counts, err := retryRead(ctx, w.pool, func() (CountShards, error) { return w.countQuery.one(ctx, video) })
-	w.observe(counts)
-	return counts, unavailableOrNil(err)
-}
-
-func (w primaryCounts) many(ctx context.Context, videos []VideoID) ([]CountShards, error) {
-	ctx, cancel := context.WithTimeout(ctx, w.timeout)
-	defer cancel()
-	counts, err := retryRead(ctx, w.pool, func() ([]CountShards, error) { return w.countQuery.many(ctx, videos) })
-	w.observe(counts...)
-	return counts, unavailableOrNil(err)
-}
-
-func (w primaryCounts) observe(counts ...CountShards) {
-	if len(counts) > 0 && !counts[0].AsOf.IsZero() {
-		w.clock.Observe(counts[0].SnapshotTime().Add(w.clockUncertainty))
-	}
-}
-
 func unavailableOrNil(err error) error {
 	if err == nil {
 		return nil
@@ -176,15 +154,11 @@ func unavailableOrNil(err error) error {
 	return unavailable(err)
 }
 
-// countSQL holds the statements that read the counter shards of one video and of many.
+// countSQL holds the statement that reads counter shards.
 type countSQL struct {
-	one, many string
+	text string
 	// unprepared is set if the SQL contains a timestamp, and so changes too often to prepare.
 	unprepared bool
-}
-
-func (c *catalog) countSQL(one, many statement) countSQL {
-	return countSQL{one: withAsOf(c.text(one)), many: withAsOf(c.text(many))}
 }
 
 func (t countSQL) arguments(args ...any) []any {
@@ -210,7 +184,7 @@ type countQuery struct {
 var errNoAsOf = errors.New("the server is not a standby, or has replayed no heartbeat of the current primary")
 
 // query calls add for each row, and returns the identity of the database that the rows belong to.
-func (q *countQuery) query(ctx context.Context, text string, videos any, columns []any, add func() error) (identity string, err error) {
+func (q *countQuery) query(ctx context.Context, videos []string, columns []any, add func() error) (identity string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, q.timeout)
 	defer cancel()
 	scan := func(rows pgx.Rows) error {
@@ -220,28 +194,13 @@ func (q *countQuery) query(ctx context.Context, text string, videos any, columns
 	if standby := q.source == Follower && q.primary != nil; standby {
 		identity = q.primary.Identity()
 		batch := &pgx.Batch{}
-		batch.Queue(text, videos, identity).Query(scan)
+		batch.Queue(q.texts.text, videos, identity).Query(scan)
 		return identity, pooler.Send(ctx, q.pool, batch)
 	}
-	return q.primary.Query(ctx, q.pool, scan, text, q.texts.arguments(videos)...)
+	return q.primary.Query(ctx, q.pool, scan, q.texts.text, q.texts.arguments(videos)...)
 }
 
-func (q *countQuery) one(ctx context.Context, video VideoID) (CountShards, error) {
-	var counts CountShards
-	var asOf, projected *time.Time
-	var state VideoState
-	var shard shardRow
-	identity, err := q.query(ctx, q.texts.one, string(video), append([]any{&asOf, &projected, &state}, shard.columns()...), func() error {
-		return q.add(&counts, asOf, projected, state, shard)
-	})
-	if err != nil {
-		return CountShards{}, err
-	}
-	counts.Identity = identity
-	return counts, nil
-}
-
-func (q *countQuery) many(ctx context.Context, videos []VideoID) ([]CountShards, error) {
+func (q *countQuery) read(ctx context.Context, videos []VideoID) ([]CountShards, error) {
 	ids := make([]string, len(videos))
 	for i, video := range videos {
 		ids[i] = string(video)
@@ -251,7 +210,7 @@ func (q *countQuery) many(ctx context.Context, videos []VideoID) ([]CountShards,
 	var position int64
 	var state VideoState
 	var shard shardRow
-	identity, err := q.query(ctx, q.texts.many, ids, append([]any{&asOf, &projected, &position, &state}, shard.columns()...), func() error {
+	identity, err := q.query(ctx, ids, append([]any{&asOf, &projected, &position, &state}, shard.columns()...), func() error {
 		return q.add(&counts[position-1], asOf, projected, state, shard)
 	})
 	if err != nil {

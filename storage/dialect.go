@@ -187,7 +187,7 @@ func (d *dialect) probeURL(cfg Config) string {
 }
 
 // owns returns a file's name without the dialect suffix, and whether the dialect uses the
-// file. Only CockroachDB uses "follow_counter_shards.cockroach"; both use "lock_heads".
+// file. Only CockroachDB uses "follow_many_counter_shards.cockroach"; both use "lock_heads".
 func (d *dialect) owns(file string) (name string, ours bool) {
 	name, of, specific := strings.Cut(file, ".")
 	return name, !specific || of == string(d.name)

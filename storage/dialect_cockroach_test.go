@@ -133,9 +133,9 @@ func TestCockroachConcurrentDDLStates(t *testing.T) {
 func TestStatementFilesBelongToDialects(t *testing.T) {
 	t.Parallel()
 	for file, owners := range map[string][]Dialect{
-		"lock_heads":                      {PostgreSQL, CockroachDB},
-		"follow_counter_shards.cockroach": {CockroachDB},
-		"follow_counter_shards.postgres":  {PostgreSQL},
+		"lock_heads":                           {PostgreSQL, CockroachDB},
+		"follow_many_counter_shards.cockroach": {CockroachDB},
+		"follow_many_counter_shards.postgres":  {PostgreSQL},
 	} {
 		var owning []Dialect
 		for _, name := range []Dialect{PostgreSQL, CockroachDB} {

@@ -47,7 +47,6 @@ import (
 
 // The statements that run on a follower.
 const (
-	followCounterShards     statement = "follow_counter_shards"
 	followManyCounterShards statement = "follow_many_counter_shards"
 	followStandby           statement = "follow_standby" // PostgreSQL
 )
@@ -171,44 +170,27 @@ func newFollower(cfg Config, s countQuery, clock *Clock, bound *minAsOf) *follow
 	return f
 }
 
-func (f *follower) one(ctx context.Context, video VideoID) (CountShards, error) {
-	f.lastVideo.put(video)
-	return readFollower(ctx, f, func(q *countQuery) (CountShards, time.Time, error) {
-		counts, err := q.one(ctx, video)
-		return counts, counts.SnapshotTime(), err
-	})
-}
-
-func (f *follower) many(ctx context.Context, videos []VideoID) ([]CountShards, error) {
-	if len(videos) == 0 {
-		return nil, nil
-	}
+// read reads the counts of at least one video, unless the follower is known to be unusable.
+// It rejects a result whose as-of is not after the minimum trusted as-of.
+func (f *follower) read(ctx context.Context, videos []VideoID) ([]CountShards, error) {
 	f.lastVideo.put(videos[0])
-	return readFollower(ctx, f, func(q *countQuery) ([]CountShards, time.Time, error) {
-		counts, err := q.many(ctx, videos)
-		if err != nil {
-			return nil, time.Time{}, err
-		}
-		return counts, counts[0].SnapshotTime(), nil
-	})
-}
-
-// readFollower calls read unless the follower is known to be unusable. It rejects a result
-// whose as-of is not after the minimum trusted as-of.
-func readFollower[T any](ctx context.Context, f *follower, read func(*countQuery) (T, time.Time, error)) (T, error) {
-	var none T
 	if refused := f.err.Load(); refused != nil {
 		f.metrics.refused.Inc()
-		return none, refused
+		return nil, refused
 	}
 	q := f.query
 	q.texts = *f.currentSQL.Load()
-	got, asOf, err := read(&q)
-	if err == nil && !f.minAsOf.allows(asOf) {
+	got, err := q.read(ctx, videos)
+	return f.checkRead(ctx, got, err)
+}
+
+// checkRead counts a finished read, and rejects it if its as-of cannot be trusted.
+func (f *follower) checkRead(ctx context.Context, got []CountShards, err error) ([]CountShards, error) {
+	if err == nil && !f.minAsOf.allows(got[0].SnapshotTime()) {
 		err = &FollowerError{State: FollowerClockAhead}
 	}
 	if err != nil {
-		return none, f.readError(ctx, err)
+		return nil, f.readError(ctx, err)
 	}
 	f.metrics.answered.Inc()
 	return got, nil

@@ -28,13 +28,7 @@ func (e *emulated) readAt(n int, substring string) (times []string) {
 	return times
 }
 
-// Substrings that tell count queries apart. Follower probes read one video, and so do some
-// requests.
-const (
-	ofOneVideo   = "AS present"
-	ofManyVideos = "WITH ORDINALITY"
-	newest       = "follower_read_timestamp()"
-)
+const newest = "follower_read_timestamp()"
 
 // R42, R43: on CockroachDB, counts are follower reads. A partitioned region keeps reading as
 // of its last readable second, without making callers wait. It reads fresh counts again after
@@ -62,10 +56,10 @@ func TestPartitionedRegionServesStaleReads(t *testing.T) {
 	cut, frozen := b.now(t), len(e.Sent())
 	// When the second probe after the freeze begins, the result of the first probe is in effect.
 	until(t, func() bool {
-		return slices.Index(e.readAt(frozen, ofOneVideo), newest) < lastIndex(e.readAt(frozen, ofOneVideo), newest)
+		return slices.Index(e.readAt(frozen, ""), newest) < lastIndex(e.readAt(frozen, ""), newest)
 	}, "two probes begin")
 	b.awaitState(t, storage.FollowerLagging)
-	asked := len(e.Sent())
+	asked, failed := len(e.Sent()), b.metric(t, "likewise_storage_follower_reads_total", "failed")
 	for range 20 {
 		many := awaitFollowerCounts(t, b.Store, "cat", "dog")
 		require.Equal(t, storage.Follower, many[0].Source)
@@ -75,8 +69,8 @@ func TestPartitionedRegionServesStaleReads(t *testing.T) {
 		require.Equal(t, second.Truncate(time.Second), second, "a whole second")
 	}
 	// Requests do not try the newest timestamp, so callers wait for no timeout.
-	require.GreaterOrEqual(t, len(e.readAt(asked, ofManyVideos)), 20)
-	require.NotContains(t, e.readAt(asked, ofManyVideos), newest)
+	require.GreaterOrEqual(t, len(e.readAt(asked, "")), 20)
+	require.InDelta(t, failed, b.metric(t, "likewise_storage_follower_reads_total", "failed"), 0)
 	require.Greater(t, b.metric(t, "likewise_storage_follower_lag_seconds", ""), staleness.Seconds())
 	b.requireStatesLoggedOnce(t)
 

@@ -3,7 +3,6 @@ package storage
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -65,11 +64,11 @@ func (l *staleReadChecker) probe(ctx context.Context, at time.Time) (time.Time, 
 	}
 	q := l.query
 	q.texts = *texts
-	counts, err := q.one(ctx, l.lastVideo.get())
+	counts, err := q.read(ctx, []VideoID{l.lastVideo.get()})
 	if err != nil {
 		return time.Time{}, err
 	}
-	return counts.SnapshotTime().Add(q.clockUncertainty), nil
+	return counts[0].SnapshotTime().Add(q.clockUncertainty), nil
 }
 
 // textsAt returns the statements that read at a timestamp. It uses whole seconds to limit
@@ -83,18 +82,6 @@ func (l *staleReadChecker) textsAt(at time.Time) (*countSQL, error) {
 		return &l.query.texts, nil
 	}
 	past := scope{dialect: l.sql.dialect, at: literal(at.UTC().Format("2006-01-02 15:04:05-07:00"))}
-	one, err := past.named(followCounterShards)
-	if err != nil {
-		return nil, err
-	}
-	many, err := past.named(followManyCounterShards)
-	if err != nil {
-		return nil, err
-	}
-	return &countSQL{one: one, many: many, unprepared: true}, nil
-}
-
-// named renders a dialect-specific statement.
-func (s scope) named(name statement) (string, error) {
-	return s.render(sqlFiles, fmt.Sprintf("sql/%s.%s.sql", name, s.dialect.name))
+	text, err := past.render(sqlFiles, "sql/follow_many_counter_shards.cockroach.sql")
+	return &countSQL{text: text, unprepared: true}, err
 }

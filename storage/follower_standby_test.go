@@ -111,7 +111,7 @@ func TestFollowerProbeUpdatesStateAndLogsOnce(t *testing.T) {
 	for range 3 {
 		f.publish(followerStatus{state: FollowerDown, cause: down})
 	}
-	_, err := f.one(t.Context(), "cat")
+	_, err := f.read(t.Context(), []VideoID{"cat"})
 	var refused *FollowerError
 	require.ErrorAs(t, err, &refused)
 	require.Equal(t, FollowerDown, refused.State)
@@ -133,9 +133,9 @@ func TestFollowerAsOfDoesNotSetClock(t *testing.T) {
 	var clock Clock
 	f := newFollower(Config{Log: zap.NewNop()}, countQuery{}, &clock, &minAsOf{})
 	asOf := time.Now().Add(-time.Hour)
-	got, err := readFollower(t.Context(), f, func(*countQuery) (int, time.Time, error) { return 7, asOf, nil })
+	got, err := f.checkRead(t.Context(), []CountShards{{AsOf: asOf}}, nil)
 	require.NoError(t, err)
-	require.Equal(t, 7, got)
+	require.Equal(t, asOf, got[0].AsOf)
 	f.publish(followerStatus{state: FollowerLagging, asOf: asOf})
 	require.Zero(t, clock.Now())
 }
@@ -146,17 +146,15 @@ func TestFollowerReadBelowMinimumAsOfIsRejected(t *testing.T) {
 	t.Parallel()
 	f := newFollower(Config{Log: zap.NewNop()}, countQuery{}, &Clock{}, &minAsOf{})
 	asOf := time.Now()
-	_, err := readFollower(t.Context(), f, func(*countQuery) (int, time.Time, error) {
-		f.minAsOf.raise(asOf)
-		return 7, asOf, nil
-	})
+	f.minAsOf.raise(asOf)
+	_, err := f.checkRead(t.Context(), []CountShards{{AsOf: asOf}}, nil)
 	var refused *FollowerError
 	require.ErrorAs(t, err, &refused)
 	require.Equal(t, FollowerClockAhead, refused.State)
 
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err = readFollower(ctx, f, func(*countQuery) (int, time.Time, error) { return 0, time.Time{}, context.Canceled })
+	_, err = f.checkRead(ctx, nil, context.Canceled)
 	require.ErrorIs(t, err, context.Canceled)
 	require.NotErrorAs(t, err, &refused, "a canceled context is not a FollowerError")
 }

@@ -64,7 +64,7 @@ func kindOf(name statement) StatementKind {
 		return KindWrite
 	case insertVideo, lockVideo, updateVideo:
 		return KindVideo
-	case readReaction, readOwnReactions, readOwnCounterShards, readReplyCounts, readWithCounts, readCounterShards, readManyCounterShards, checkPrimary, checkPrimaryFallback:
+	case readOwnReactions, readOwnCounterShards, readReplyCounts, readWithCounts, readManyCounterShards, checkPrimary, checkPrimaryFallback:
 		return KindRead
 	case recount, listVideos:
 		return KindCheck
@@ -74,7 +74,7 @@ func kindOf(name statement) StatementKind {
 		return KindStart
 	case updateHeartbeat:
 		return KindHeartbeat
-	case followCounterShards, followManyCounterShards, followStandby:
+	case followManyCounterShards, followStandby:
 		return KindFollower
 	case readMoves, readClusterRegions, readDatabaseRegions, readSurvivalGoal, readLocalities, readRegionColumns, readSchemaChanges:
 		return KindPlan

@@ -217,20 +217,17 @@ func TestStaleReadSQLUsesTimestampLiteral(t *testing.T) {
 	sql, err := newCatalog(CockroachDB.details())
 	require.NoError(t, err)
 	var clock Clock
-	l := newStaleReadChecker(countQuery{texts: sql.countSQL(followCounterShards, followManyCounterShards)}, nil, sql, &clock, &lastVideo{})
+	l := newStaleReadChecker(countQuery{texts: countSQL{text: withAsOf(sql.text(followManyCounterShards))}}, nil, sql, &clock, &lastVideo{})
 
 	live, err := l.textsAt(time.Time{})
 	require.NoError(t, err)
 	require.False(t, live.unprepared)
-	require.Contains(t, live.one, "AS OF SYSTEM TIME follower_read_timestamp()")
+	require.Contains(t, live.text, "AS OF SYSTEM TIME follower_read_timestamp()")
 
 	at := time.Date(2026, 11, 30, 11, 15, 7, 0, time.FixedZone("CET", 3600))
 	past, err := l.textsAt(at)
 	require.NoError(t, err)
 	require.True(t, past.unprepared)
-	for _, text := range []string{past.one, past.many} {
-		require.Contains(t, text, "AS OF SYSTEM TIME '2026-11-30 10:15:07+00:00'")
-	}
-	require.Equal(t, live.one, strings.ReplaceAll(past.one, "'2026-11-30 10:15:07+00:00'", "follower_read_timestamp()"))
-	require.Equal(t, live.many, strings.ReplaceAll(past.many, "'2026-11-30 10:15:07+00:00'", "follower_read_timestamp()"))
+	require.Contains(t, past.text, "AS OF SYSTEM TIME '2026-11-30 10:15:07+00:00'")
+	require.Equal(t, live.text, strings.ReplaceAll(past.text, "'2026-11-30 10:15:07+00:00'", "follower_read_timestamp()"))
 }

@@ -23,7 +23,7 @@ func offPath() []string {
 // onReadConnections are the statements of the request path that read outside a
 // transaction. All others run on connections that write.
 func onReadConnections() []string {
-	return []string{"read_reaction", "read_own_reactions", "read_counter_shards", "read_many_counter_shards"}
+	return []string{"read_own_reactions", "read_many_counter_shards"}
 }
 
 // ofMigrations are the statements that check or change the schema.

@@ -14,11 +14,9 @@ import (
 // Get reads one reaction strongly: the result includes every write to its key that any node
 // has acknowledged. For a deleted video, Get returns a VideoDeletedError.
 func (s *Store) Get(ctx context.Context, slot Slot, video VideoID, user UserID) (State, error) {
-	ctx, cancel := s.readContext(ctx)
-	defer cancel()
-	reactions, err := s.readReactions(ctx, readReaction, slot, video, user)
+	reactions, err := s.GetMany(ctx, user, []Key{{slot, video}})
 	if err != nil {
-		return State{}, fmt.Errorf("read reaction to %q: %w", video, s.readError(err))
+		return State{}, err
 	}
 	if reactions[0].Video == VideoDeleted {
 		return State{}, &VideoDeletedError{}
@@ -41,27 +39,10 @@ type VideoReaction struct {
 // GetMany is like Get for several reactions of one user. It takes one round trip and returns
 // the reactions in the order of keys.
 func (s *Store) GetMany(ctx context.Context, user UserID, keys []Key) ([]VideoReaction, error) {
-	ctx, cancel := s.readContext(ctx)
-	defer cancel()
-	slots, videos := keyColumns(keys)
-	reactions, err := s.readReactions(ctx, readOwnReactions, slots, videos, user)
-	if err != nil {
-		return nil, fmt.Errorf("read reactions to %d videos: %w", len(keys), s.readError(err))
+	scan := func(row pgx.CollectableRow) (r VideoReaction, err error) {
+		return r, row.Scan(&r.Reaction, &r.Version, &r.Video)
 	}
-	return reactions, nil
-}
-
-// readReactions runs a statement on the primary that returns one VideoReaction per row.
-func (s *Store) readReactions(ctx context.Context, name statement, args ...any) ([]VideoReaction, error) {
-	return retryRead(ctx, s.reads, func() (reactions []VideoReaction, err error) {
-		_, err = s.primary.Query(ctx, s.reads, func(rows pgx.Rows) (err error) {
-			reactions, err = pgx.CollectRows(rows, func(row pgx.CollectableRow) (r VideoReaction, err error) {
-				return r, row.Scan(&r.Reaction, &r.Version, &r.Video)
-			})
-			return err
-		}, s.sql.text(name), args...)
-		return reactions, err
-	})
+	return readKeys(ctx, s, scan, readOwnReactions, keys, user)
 }
 
 // Own is a user's reaction to a video.
@@ -76,11 +57,16 @@ type Own struct {
 // GetWithCounts reads a user's reactions strongly, in the order of keys. asOf holds the
 // as-of of the counts that the caller has for each key.
 func (s *Store) GetWithCounts(ctx context.Context, user UserID, keys []Key, asOf []time.Time) ([]Own, error) {
+	return readKeys(ctx, s, s.scanOwn, readWithCounts, keys, asOf, user, maxReplySearch/max(1, len(keys)))
+}
+
+// readKeys runs a strong read whose first two parameters are the slots and videos of keys.
+func readKeys[T any](ctx context.Context, s *Store, scan pgx.RowToFunc[T], name statement, keys []Key, args ...any) ([]T, error) {
 	ctx, cancel := s.readContext(ctx)
 	defer cancel()
 	slots, videos := keyColumns(keys)
-	all, err := retryRead(ctx, s.reads, func() (all []Own, err error) {
-		_, err = s.primary.Query(ctx, s.reads, AppendTo(&all, s.scanOwn), s.sql.text(readWithCounts), slots, videos, asOf, user, maxReplySearch/max(1, len(keys)))
+	all, err := retryRead(ctx, s.reads, func() (all []T, err error) {
+		_, err = s.primary.Query(ctx, s.reads, AppendTo(&all, scan), s.sql.text(name), append([]any{slots, videos}, args...)...)
 		return all, err
 	})
 	if err != nil {

@@ -115,7 +115,7 @@ type Store struct {
 	pooler          *pooler.Detector // for Config.URL; nil on CockroachDB
 	placementLoader *placementLoader // nil unless the database places rows in regions
 	heartbeat       *heartbeat
-	primaryCounts   primaryCounts
+	primaryCounts   countQuery
 	follower        *follower // nil without a replica
 	log             *zap.Logger
 	// loops run concurrently with the committer, until the committer has stopped.

@@ -1,4 +1,4 @@
--- The counter shards of many videos in one snapshot, on the primary; see read_counter_shards.
+-- The counter shards of many videos in one snapshot, on the primary. An auto-commit statement takes now() before its snapshot, so the snapshot includes every write acknowledged before now().
 -- Index: counter_shards_pkey, videos_pkey, cursors_pkey.
 -- Regions: all.
 SELECT now() AS as_of, {{.ProjectedAsOf}}, q.place, coalesce(v.state, 1)::INT2, c.counter_slot, c.likes, c.dislikes, c.rev
