@@ -201,7 +201,7 @@ func (snap snapshot) queueHeads(batch *pgx.Batch, text string, keys lookupKeys) 
 }
 
 func (snap snapshot) queueReads(batch *pgx.Batch, texts statements, keys lookupKeys) {
-	if len(keys.recordNames) > 0 {
+	if len(keys.records) > 0 {
 		snap.queueRecordReads(batch, texts, keys)
 	}
 	batch.Queue(texts[readVideos], keys.videos).Query(func(rows pgx.Rows) error {
@@ -214,7 +214,7 @@ func (snap snapshot) queueReads(batch *pgx.Batch, texts statements, keys lookupK
 		})
 		return err
 	})
-	batch.Queue(texts[readReactions], keys.keySlots, keys.keyVideos, keys.keyUsers).Query(snap.readRows)
+	batch.Queue(texts[readReactions], keyArgs(keys.keys)...).Query(snap.readRows)
 }
 
 func (snap snapshot) readRows(rows pgx.Rows) error {
@@ -230,11 +230,11 @@ func (snap snapshot) readRows(rows pgx.Rows) error {
 }
 
 func (snap snapshot) queueRecordReads(batch *pgx.Batch, texts statements, keys lookupKeys) {
-	batch.Queue(texts[readIdempotency], keys.recordSlots, keys.recordUsers, keys.recordVideos, keys.recordNames).Query(func(rows pgx.Rows) error {
+	batch.Queue(texts[readIdempotency], recordArgs(keys.records)...).Query(func(rows pgx.Rows) error {
 		var k recordKey
 		var hash []byte
 		var r Result
-		_, err := pgx.ForEachRow(rows, []any{&k.key.slot, &k.key.user, &k.key.video, &k.name, &hash, &r.Previous, &r.Reaction, &r.Version, &r.Changed}, func() error {
+		_, err := pgx.ForEachRow(rows, []any{&k.slot, &k.user, &k.video, &k.name, &hash, &r.Previous, &r.Reaction, &r.Version, &r.Changed}, func() error {
 			snap.records[k] = idempotencyRecord{hash: slices.Clone(hash), result: r}
 			return nil
 		})

@@ -201,10 +201,7 @@ func (q *countQuery) query(ctx context.Context, videos []string, columns []any, 
 }
 
 func (q *countQuery) read(ctx context.Context, videos []VideoID) ([]CountShards, error) {
-	ids := make([]string, len(videos))
-	for i, video := range videos {
-		ids[i] = string(video)
-	}
+	ids := column(videos, func(v VideoID) string { return string(v) })
 	counts := make([]CountShards, len(videos))
 	var asOf, projected *time.Time
 	var position int64

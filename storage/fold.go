@@ -25,7 +25,7 @@ type (
 	}
 	// recordKey names one idempotency record.
 	recordKey struct {
-		key  key
+		key
 		name string
 	}
 )

@@ -85,10 +85,10 @@ func (snap snapshot) queueFirst(batch *pgx.Batch, texts statements, keys lookupK
 }
 
 func (snap snapshot) queueLockAndRead(batch *pgx.Batch, texts statements, keys lookupKeys) {
-	if len(keys.recordNames) > 0 {
+	if len(keys.records) > 0 {
 		snap.queueRecordReads(batch, texts, keys)
 	}
-	batch.Queue(lockAndReadSQL, keys.slots, keys.keySlots, keys.keyVideos, keys.keyUsers).Query(func(rows pgx.Rows) error {
+	batch.Queue(lockAndReadSQL, append([]any{keys.slots}, keyArgs(keys.keys)...)...).Query(func(rows pgx.Rows) error {
 		var slot, offset int64
 		var video, user *string
 		var reaction *Reaction

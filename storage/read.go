@@ -64,7 +64,8 @@ func (s *Store) GetWithCounts(ctx context.Context, user UserID, keys []Key, asOf
 func readKeys[T any](ctx context.Context, s *Store, scan pgx.RowToFunc[T], name statement, keys []Key, args ...any) ([]T, error) {
 	ctx, cancel := s.readContext(ctx)
 	defer cancel()
-	slots, videos := keyColumns(keys)
+	slots := column(keys, func(k Key) int64 { return int64(k.Slot) })
+	videos := column(keys, func(k Key) string { return string(k.Video) })
 	all, err := retryRead(ctx, s.reads, func() (all []T, err error) {
 		_, err = s.primary.Query(ctx, s.reads, AppendTo(&all, scan), s.sql.text(name), append([]any{slots, videos}, args...)...)
 		return all, err
@@ -94,13 +95,6 @@ func withUncounted(stored Delta, counted *Reaction, current Reaction, asOf time.
 		return nil
 	}
 	return &Counts{Tally(sum), asOf}
-}
-
-func keyColumns(keys []Key) (slots []int64, videos []string) {
-	for _, k := range keys {
-		slots, videos = append(slots, int64(k.Slot)), append(videos, string(k.Video))
-	}
-	return slots, videos
 }
 
 // Tally is a sum of likes and dislikes.

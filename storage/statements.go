@@ -3,6 +3,8 @@ package storage
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -10,16 +12,12 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 )
 
-// lookupKeys holds the distinct keys that a batch reads in its first round trip, as columns for unnest.
+// lookupKeys holds the distinct keys that a batch reads in its first round trip.
 type lookupKeys struct {
-	slots  []int64 // sorted
-	videos []string
-
-	keySlots            []int64
-	keyVideos, keyUsers []string
-
-	recordSlots                            []int64
-	recordUsers, recordVideos, recordNames []string
+	slots   []int64 // sorted
+	videos  []string
+	keys    []key
+	records []recordKey
 }
 
 func newLookupKeys(sets []Set) lookupKeys {
@@ -36,133 +34,117 @@ func newLookupKeys(sets []Set) lookupKeys {
 		}
 		if k := set.key(); !keys[k] {
 			keys[k] = true
-			q.addKey(k)
+			q.keys = append(q.keys, k)
 		}
 		if k := set.recordKey(); k.name != "" && !records[k] {
 			records[k] = true
-			q.addRecord(k)
+			q.records = append(q.records, k)
 		}
 	}
 	q.slots = sortedSlots(slots)
 	return q
 }
 
-func (q *lookupKeys) addKey(k key) {
-	q.keySlots = append(q.keySlots, int64(k.slot))
-	q.keyVideos = append(q.keyVideos, string(k.video))
-	q.keyUsers = append(q.keyUsers, string(k.user))
+// column returns one field of each row, as an array for unnest.
+func column[R, F any](rows []R, field func(R) F) []F {
+	values := make([]F, len(rows))
+	for i, r := range rows {
+		values[i] = field(r)
+	}
+	return values
 }
 
-func (q *lookupKeys) addRecord(k recordKey) {
-	q.recordSlots = append(q.recordSlots, int64(k.key.slot))
-	q.recordUsers = append(q.recordUsers, string(k.key.user))
-	q.recordVideos = append(q.recordVideos, string(k.key.video))
-	q.recordNames = append(q.recordNames, k.name)
+func (k key) slotID() int64   { return int64(k.slot) }
+func (k key) videoID() string { return string(k.video) }
+func (k key) userID() string  { return string(k.user) }
+
+// keyArgs returns the slot, video and user columns of keys, followed by more.
+func keyArgs(keys []key, more ...any) []any {
+	return append([]any{column(keys, key.slotID), column(keys, key.videoID), column(keys, key.userID)}, more...)
 }
 
-// rowColumns are reaction rows as columns for unnest.
-type rowColumns struct {
-	slots, versions, counterSlots, versionsRead []int64
-	videos, users                               []string
-	reactions                                   []int16
-	times                                       []pgtype.Timestamptz // NULL: the time of this transaction
-}
-
-func (c *rowColumns) add(k key, r *row) {
-	c.slots = append(c.slots, int64(k.slot))
-	c.videos = append(c.videos, string(k.video))
-	c.users = append(c.users, string(k.user))
-	c.reactions = append(c.reactions, int16(r.Reaction))
-	c.versions = append(c.versions, r.Version)
-	c.counterSlots = append(c.counterSlots, int64(r.counterSlot))
-	c.versionsRead = append(c.versionsRead, r.versionRead)
-	c.times = append(c.times, pgtype.Timestamptz{Time: r.updatedAt, Valid: !r.updatedAt.IsZero()})
+// recordArgs returns the slot, user, video and name columns of keys, followed by more.
+func recordArgs(keys []recordKey, more ...any) []any {
+	names := column(keys, func(k recordKey) string { return k.name })
+	return append([]any{column(keys, recordKey.slotID), column(keys, recordKey.userID), column(keys, recordKey.videoID), names}, more...)
 }
 
 // queueRows writes each changed row once, in its final state. Like the other queue methods,
 // it calls done for each statement that succeeds, so that the caller can tell which one
 // failed.
 func (att *attempt) queueRows(batch *pgx.Batch, texts statements, done func()) {
-	var fresh, known rowColumns
+	var fresh, known []key
 	for k, r := range att.plan.rows {
 		if r.versionRead == 0 {
-			fresh.add(k, r)
+			fresh = append(fresh, k)
 		} else {
-			known.add(k, r)
+			known = append(known, k)
 		}
 	}
-	if n := len(fresh.slots); n > 0 {
-		batch.Queue(texts.fenced(insertReactions), fresh.slots, fresh.videos, fresh.users, fresh.reactions, fresh.versions, fresh.counterSlots, fresh.times).
-			Exec(counted(done))
+	queue := func(name statement, keys []key, conditions ...any) {
+		rows := column(keys, func(k key) *row { return att.plan.rows[k] })
+		args := keyArgs(keys,
+			column(rows, func(r *row) int16 { return int16(r.Reaction) }),
+			column(rows, func(r *row) int64 { return r.Version }),
+			column(rows, func(r *row) int64 { return int64(r.counterSlot) }))
+		times := column(rows, func(r *row) pgtype.Timestamptz {
+			return pgtype.Timestamptz{Time: r.updatedAt, Valid: !r.updatedAt.IsZero()}
+		}) // NULL: the time of this transaction
+		batch.Queue(texts.fenced(name), slices.Concat(args, conditions, []any{times})...).Exec(counted(done))
 	}
-	if n := len(known.slots); n > 0 {
-		batch.Queue(texts.fenced(updateReactions), known.slots, known.videos, known.users, known.reactions, known.versions, known.counterSlots, known.versionsRead, int64(n), known.times).
-			Exec(counted(done))
+	if len(fresh) > 0 {
+		queue(insertReactions, fresh)
+	}
+	if len(known) > 0 {
+		queue(updateReactions, known, column(known, func(k key) int64 { return att.plan.rows[k].versionRead }), int64(len(known)))
 	}
 }
 
 // queueChanges appends to the logs and moves their heads.
 func (att *attempt) queueChanges(batch *pgx.Batch, texts statements, done func()) {
 	changes := att.plan.changes
-	n := len(changes)
-	if n == 0 {
+	if len(changes) == 0 {
 		return
 	}
-	slots, offsets, versions, counterSlots := make([]int64, n), make([]int64, n), make([]int64, n), make([]int64, n)
-	videos, users := make([]string, n), make([]string, n)
-	previous, next := make([]int16, n), make([]int16, n)
-	for i, c := range changes {
-		slots[i], offsets[i], versions[i], counterSlots[i] = int64(c.slot), c.offset, c.version, int64(c.counterSlot)
-		videos[i], users[i] = string(c.video), string(c.user)
-		previous[i], next[i] = int16(c.previous), int16(c.next)
-	}
-	batch.Queue(texts.fenced(insertChanges), slots, offsets, videos, users, previous, next, versions, counterSlots, att.id).Exec(counted(done))
+	offsets := column(changes, func(c change) int64 { return c.offset })
+	batch.Queue(texts.fenced(insertChanges), column(changes, change.slotID), offsets, column(changes, change.videoID), column(changes, change.userID),
+		column(changes, func(c change) int16 { return int16(c.previous) }),
+		column(changes, func(c change) int16 { return int16(c.next) }),
+		column(changes, func(c change) int64 { return c.version }),
+		column(changes, func(c change) int64 { return int64(c.counterSlot) }),
+		att.id).Exec(counted(done))
 	heads := sortedSlots(att.plan.heads)
-	read, moved := make([]int64, len(heads)), make([]int64, len(heads))
-	for i, slot := range heads {
-		read[i], moved[i] = att.plan.heads[Slot(slot)], att.plan.next[Slot(slot)]
-	}
+	read := column(heads, func(slot int64) int64 { return att.plan.heads[Slot(slot)] })
+	moved := column(heads, func(slot int64) int64 { return att.plan.next[Slot(slot)] })
 	batch.Queue(texts.fenced(advanceHeads), heads, read, moved).Exec(counted(done))
 }
 
-// shardColumns are deltas of counter shards as columns for unnest.
-type shardColumns struct {
-	videos                 []string
-	slots, likes, dislikes []int64
+// shardArgs returns the video and slot columns of keys.
+func shardArgs(keys []ShardKey) []any {
+	videos := column(keys, func(k ShardKey) string { return string(k.Video) })
+	return []any{videos, column(keys, func(k ShardKey) int64 { return int64(k.Slot) })}
 }
 
-func (c *shardColumns) add(k ShardKey, d Delta) {
-	c.videos = append(c.videos, string(k.Video))
-	c.slots = append(c.slots, int64(k.Slot))
-	c.likes = append(c.likes, d.Likes)
-	c.dislikes = append(c.dislikes, d.Dislikes)
+// deltaArgs returns shardArgs, followed by the columns of the likes and dislikes to add.
+func (p *plan) deltaArgs(keys []ShardKey) []any {
+	return append(shardArgs(keys),
+		column(keys, func(k ShardKey) int64 { return p.deltas[k].Likes }),
+		column(keys, func(k ShardKey) int64 { return p.deltas[k].Dislikes }))
 }
 
 // queueShards locks the existing counter shards in key order. It then applies the
 // subtracting deltas, whose shards must exist, and finally the other deltas.
 func (att *attempt) queueShards(batch *pgx.Batch, texts statements, done func()) {
 	subtract, add := att.plan.shards()
-	var all, minus, plus shardColumns
-	for _, k := range subtract {
-		all.add(k, Delta{})
-		minus.add(k, att.plan.deltas[k])
+	if guardShardOrder && len(subtract)+len(add) > 1 {
+		batch.Queue(texts[lockCounterShards], shardArgs(slices.Concat(subtract, add))...).Exec(counted(done))
 	}
-	for _, k := range add {
-		all.add(k, Delta{})
-		plus.add(k, att.plan.deltas[k])
-	}
-	if len(all.slots) == 0 {
-		return
-	}
-	if guardShardOrder && len(all.slots) > 1 {
-		batch.Queue(texts[lockCounterShards], all.videos, all.slots).Exec(counted(done))
-	}
-	if n := len(minus.slots); n > 0 {
-		batch.Queue(texts[subtractCounterShards], minus.videos, minus.slots, minus.likes, minus.dislikes, int64(n)).
+	if n := len(subtract); n > 0 {
+		batch.Queue(texts[subtractCounterShards], append(att.plan.deltaArgs(subtract), int64(n))...).
 			Query(att.collectShards(done, new(int64)))
 	}
-	if len(plus.slots) > 0 {
-		batch.Queue(texts[addCounterShards], plus.videos, plus.slots, plus.likes, plus.dislikes).
+	if len(add) > 0 {
+		batch.Queue(texts[addCounterShards], att.plan.deltaArgs(add)...).
 			Query(att.collectShards(done))
 	}
 }
@@ -170,17 +152,17 @@ func (att *attempt) queueShards(batch *pgx.Batch, texts statements, done func())
 // queueUnchangedShards reads the counter shards of no-ops and repeated writes. It belongs
 // after COMMIT: on CockroachDB, reading a shared shard could restart the transaction.
 func (att *attempt) queueUnchangedShards(batch *pgx.Batch, texts statements) {
-	var unchanged shardColumns
+	var unchanged []ShardKey
 	for _, v := range att.plan.replies {
 		if v.own == nil || v.shard != nil {
 			continue
 		}
 		if _, written := att.plan.deltas[*v.own]; !written {
-			unchanged.add(*v.own, Delta{})
+			unchanged = append(unchanged, *v.own)
 		}
 	}
-	if len(unchanged.slots) > 0 {
-		batch.Queue(texts[readOwnCounterShards], unchanged.videos, unchanged.slots).Query(att.collectShards(func() {}))
+	if len(unchanged) > 0 {
+		batch.Queue(texts[readOwnCounterShards], shardArgs(unchanged)...).Query(att.collectShards(func() {}))
 	}
 }
 
@@ -193,7 +175,7 @@ const searchTooLong Reaction = -1
 
 // replyColumns are the writes to asynchronous slots, as columns for read_reply_counts.
 type replyColumns struct {
-	lookupKeys
+	keys       []key
 	from, to   []int64 // the range of the log that may hold uncounted changes of the key
 	withCounts []bool  // true for the first key of each video
 	results    []*Result
@@ -211,7 +193,7 @@ func (p *plan) replyColumns(sets []Set, snap snapshot) (c replyColumns) {
 		if r.versionRead == 0 { // the row is new
 			from = snap.heads[set.Slot]
 		}
-		c.addKey(set.key())
+		c.keys = append(c.keys, set.key())
 		c.from, c.to = append(c.from, from), append(c.to, max(snap.heads[set.Slot], p.next[set.Slot]))
 		c.withCounts, seen[set.Video] = append(c.withCounts, !seen[set.Video]), true
 		c.results, c.reactions = append(c.results, &p.replies[i].result), append(c.reactions, r.Reaction)
@@ -225,16 +207,16 @@ func (c replyColumns) queue(batch *pgx.Batch, texts statements, clockOffset time
 	if n == 0 {
 		return
 	}
-	batch.Queue(texts[readReplyCounts], c.keySlots, c.keyVideos, c.keyUsers, c.from, c.to, c.withCounts, maxReplySearch/n).Query(func(rows pgx.Rows) error {
+	batch.Queue(texts[readReplyCounts], keyArgs(c.keys, c.from, c.to, c.withCounts, maxReplySearch/n)...).Query(func(rows pgx.Rows) error {
 		var asOf time.Time
 		var sum Delta
 		var counted *Reaction
-		i, stored := 0, map[string]Delta{}
+		i, stored := 0, map[VideoID]Delta{}
 		_, err := pgx.ForEachRow(rows, []any{&asOf, &sum.Likes, &sum.Dislikes, &counted}, func() error {
 			if c.withCounts[i] {
-				stored[c.keyVideos[i]] = sum
+				stored[c.keys[i].video] = sum
 			}
-			c.results[i].Counts = withUncounted(stored[c.keyVideos[i]], counted, c.reactions[i], asOf.Add(-clockOffset))
+			c.results[i].Counts = withUncounted(stored[c.keys[i].video], counted, c.reactions[i], asOf.Add(-clockOffset))
 			i++
 			return nil
 		})
@@ -265,21 +247,15 @@ func (a *txnRunner) queueRecords(batch *pgx.Batch, texts statements, att *attemp
 	if len(att.plan.records) == 0 {
 		return
 	}
-	var q lookupKeys
-	var hashes [][]byte
-	var previous, reactions []int16
-	var versions []int64
-	var changed []bool
-	for k, r := range att.plan.records {
-		q.addRecord(k)
-		hashes = append(hashes, r.hash)
-		previous = append(previous, int16(r.result.Previous))
-		reactions = append(reactions, int16(r.result.Reaction))
-		versions = append(versions, r.result.Version)
-		changed = append(changed, r.result.Changed)
-	}
-	batch.Queue(texts[insertIdempotency], q.recordSlots, q.recordUsers, q.recordVideos, q.recordNames,
-		hashes, previous, reactions, versions, changed, a.cfg.KeyLifetime.Seconds()).Exec(counted(done))
+	keys := slices.AppendSeq(make([]recordKey, 0, len(att.plan.records)), maps.Keys(att.plan.records))
+	records := column(keys, func(k recordKey) idempotencyRecord { return att.plan.records[k] })
+	batch.Queue(texts[insertIdempotency], recordArgs(keys,
+		column(records, func(r idempotencyRecord) []byte { return r.hash }),
+		column(records, func(r idempotencyRecord) int16 { return int16(r.result.Previous) }),
+		column(records, func(r idempotencyRecord) int16 { return int16(r.result.Reaction) }),
+		column(records, func(r idempotencyRecord) int64 { return r.result.Version }),
+		column(records, func(r idempotencyRecord) bool { return r.result.Changed }),
+		a.cfg.KeyLifetime.Seconds())...).Exec(counted(done))
 }
 
 func counted(done func()) func(pgconn.CommandTag) error {
