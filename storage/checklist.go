@@ -89,7 +89,7 @@ func (c *clusterChecker) prepare(ctx context.Context) error {
 	if err := c.query(ctx, showGateway, func(row []string) { c.gateway = row[0] }); err != nil {
 		return err
 	}
-	text, err := scope{dialect: c.dialect}.render(sqlFiles, "sql/read_placement.cockroach.sql")
+	text, err := scope{dialect: c.dialect}.render(sqlFiles, "sql/start/read_placement.cockroach.sql")
 	if err != nil {
 		return err
 	}

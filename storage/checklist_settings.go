@@ -28,7 +28,7 @@ func (c *clusterChecker) checkSettings(ctx context.Context) error {
 
 // checkLocalities compares each table's locality with the expected locality.
 func (c *clusterChecker) checkLocalities(ctx context.Context) error {
-	text, err := scope{dialect: c.dialect}.render(sqlFiles, "sql/read_localities.cockroach.sql")
+	text, err := scope{dialect: c.dialect}.render(sqlFiles, "sql/plan/read_localities.cockroach.sql")
 	if err != nil {
 		return err
 	}

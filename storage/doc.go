@@ -38,7 +38,7 @@
 //	                   (CockroachDB)
 //	pulse              the primary's time, and the heartbeat         pulse.go
 //
-// Statements are in sql/, one a file; the schema is in migrations/. What differs
+// Statements are in sql/KIND/, one a file; the schema is in migrations/. What differs
 // between PostgreSQL and CockroachDB is in dialect_postgres.go and
 // dialect_cockroach.go, and in files that end in .postgres.sql or .cockroach.sql.
 //

@@ -82,6 +82,6 @@ func (l *staleReadChecker) textsAt(at time.Time) (*countSQL, error) {
 		return &l.query.texts, nil
 	}
 	past := scope{dialect: l.sql.dialect, at: literal(at.UTC().Format("2006-01-02 15:04:05-07:00"))}
-	text, err := past.render(sqlFiles, "sql/follow_many_counter_shards.cockroach.sql")
+	text, err := past.render(sqlFiles, "sql/follower/follow_many_counter_shards.cockroach.sql")
 	return &countSQL{text: text, unprepared: true}, err
 }

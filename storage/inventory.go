@@ -3,6 +3,7 @@ package storage
 import (
 	"fmt"
 	"io/fs"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -29,7 +30,7 @@ type Statement struct {
 	SQL string `json:"sql"`
 }
 
-// StatementKind says when a statement is sent.
+// StatementKind says when a statement is sent. The kind of a file in sql/ is its folder.
 type StatementKind string
 
 // The kinds, in the order in which ListStatements returns them.
@@ -53,36 +54,6 @@ const (
 // sampleTimestamp is a placeholder for the timestamp of a stale read.
 const sampleTimestamp = "'2026-11-30 10:15:07+00:00'"
 
-// kindOf returns the kind of a statement in sql/, or "" if the statement is not listed here.
-func kindOf(name statement) StatementKind {
-	if job, _, _ := strings.Cut(string(name), "_"); slices.Contains([]string{"projection", "reconcile", "cleanup", "retention", "lists", "erasure", "transfer"}, job) {
-		return KindBackground
-	}
-	switch name {
-	case lockHeads, findFreeHeads, touchHeads, advanceHeads, readIdempotency, readVideos, readReactions, insertReactions, updateReactions, insertChanges,
-		lockCounterShards, subtractCounterShards, addCounterShards, insertIdempotency, readAttempts:
-		return KindWrite
-	case insertVideo, lockVideo, updateVideo:
-		return KindVideo
-	case readOwnReactions, readOwnCounterShards, readReplyCounts, readWithCounts, readManyCounterShards, checkPrimary, checkPrimaryFallback:
-		return KindRead
-	case recount, listVideos:
-		return KindCheck
-	case readRoles, readVersion, readColumns, findInstallation, readIndex, dropIndex, limitStep:
-		return KindSchema
-	case readTopology, readPlacement, readKnownRegions, nextIncarnation, missingRights:
-		return KindStart
-	case updateHeartbeat:
-		return KindHeartbeat
-	case followManyCounterShards, followStandby:
-		return KindFollower
-	case readMoves, readClusterRegions, readDatabaseRegions, readSurvivalGoal, readLocalities, readRegionColumns, readSchemaChanges:
-		return KindPlan
-	default:
-		return ""
-	}
-}
-
 // statementVariants holds the values that vary between renderings of an SQL file: the regions,
 // the region column and the timestamp of a stale read.
 type statementVariants struct {
@@ -94,13 +65,13 @@ type statementVariants struct {
 
 // all returns every variant of every statement in sql/.
 func (v statementVariants) all() ([]Statement, error) {
-	files, err := fs.Glob(sqlFiles, "sql/*.sql")
+	files, err := fs.Glob(sqlFiles, "sql/*/*.sql")
 	if err != nil {
 		return nil, fmt.Errorf("list statements: %w", err)
 	}
 	var all []Statement
 	for _, file := range files { // fs.Glob sorts
-		name, ours := v.dialect.owns(strings.TrimSuffix(strings.TrimPrefix(file, "sql/"), ".sql"))
+		name, ours := v.dialect.owns(strings.TrimSuffix(path.Base(file), ".sql"))
 		if !ours {
 			continue
 		}
@@ -124,7 +95,7 @@ func (v statementVariants) ofFile(file string, name statement) ([]Statement, err
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
-	text.Kind, text.Name = kindOf(name), string(name)
+	text.Kind, text.Name = StatementKind(path.Base(path.Dir(file))), string(name)
 	var texts []Statement
 	for _, s := range v.scopes() {
 		rendered, err := s.render(sqlFiles, file)

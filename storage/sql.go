@@ -4,11 +4,12 @@ import (
 	"embed"
 	"fmt"
 	"io/fs"
+	"path"
 	"strings"
 	"text/template"
 )
 
-//go:embed sql/*.sql
+//go:embed sql/*/*.sql
 var sqlFiles embed.FS
 
 // statement is the name of a file in sql/ without its extension. Each statement numbers
@@ -127,13 +128,13 @@ func (s scope) AsOf() string { return "AS OF SYSTEM TIME " + s.at }
 
 // statements renders the texts of the dialect's statements.
 func (s scope) statements() (statements, error) {
-	names, err := fs.Glob(sqlFiles, "sql/*.sql")
+	names, err := fs.Glob(sqlFiles, "sql/*/*.sql")
 	if err != nil {
 		return nil, fmt.Errorf("list statements: %w", err)
 	}
 	texts := make(statements, len(names))
 	for _, file := range names {
-		name, ours := s.dialect.owns(strings.TrimSuffix(strings.TrimPrefix(file, "sql/"), ".sql"))
+		name, ours := s.dialect.owns(strings.TrimSuffix(path.Base(file), ".sql"))
 		if !ours {
 			continue
 		}

@@ -66,7 +66,7 @@ func (tx *Tx) Identity() string { return tx.identity }
 func (tx *Tx) Queue(name string, args ...any) *pgx.QueuedQuery {
 	text := tx.store.sql.text(statement(name))
 	if text == "" {
-		panic("storage: no statement sql/" + name + ".sql") //nolint:forbidigo // a bug, and the database would accept the empty text
+		panic("storage: no statement sql/*/" + name + ".sql") //nolint:forbidigo // a bug, and the database would accept the empty text
 	}
 	return tx.batch.Queue(text, args...)
 }
