@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -121,18 +122,14 @@ func (e *FollowerError) Unwrap() error { return e.Cause }
 // check, which watch runs. It is safe for concurrent use.
 type follower struct {
 	checker   followerChecker
-	query     countQuery // requests replace its SQL with currentSQL
+	query     countQuery // requests replace its SQL with status.texts
 	clock     *Clock     // read only
 	minAsOf   *minAsOf   // raised by the heartbeat loop
 	lastVideo lastVideo  // the video that health checks read
 	metrics   *followerMetrics
 	log       *zap.Logger
 
-	currentSQL atomic.Pointer[countSQL]      // the statements that requests send
-	err        atomic.Pointer[FollowerError] // if not nil, requests fail fast with this error
-	lastAsOf   atomic.Pointer[time.Time]     // the last as-of that a health check found
-
-	state FollowerState // from the last health check; used only by watch
+	status atomic.Pointer[followerStatus] // from the last health check, with the last known asOf and texts
 }
 
 // followerChecker checks the follower's health. Calls are never concurrent.
@@ -165,7 +162,7 @@ func (a *lastVideo) get() VideoID {
 
 func newFollower(cfg Config, s countQuery, clock *Clock, bound *minAsOf) *follower {
 	f := &follower{query: s, clock: clock, minAsOf: bound, log: cfg.Log}
-	f.currentSQL.Store(&s.texts)
+	f.status.Store(&followerStatus{texts: &s.texts})
 	f.metrics = newFollowerMetrics(cfg.Registerer, f.lag)
 	return f
 }
@@ -174,12 +171,13 @@ func newFollower(cfg Config, s countQuery, clock *Clock, bound *minAsOf) *follow
 // It rejects a result whose as-of is not after the minimum trusted as-of.
 func (f *follower) read(ctx context.Context, videos []VideoID) ([]CountShards, error) {
 	f.lastVideo.put(videos[0])
-	if refused := f.err.Load(); refused != nil {
+	status := f.status.Load()
+	if !status.state.servesReads() {
 		f.metrics.refused.Inc()
-		return nil, refused
+		return nil, &FollowerError{State: status.state, Cause: status.cause}
 	}
 	q := f.query
-	q.texts = *f.currentSQL.Load()
+	q.texts = *status.texts
 	got, err := q.read(ctx, videos)
 	return f.checkRead(ctx, got, err)
 }
@@ -218,11 +216,11 @@ func followerError(err error) *FollowerError {
 // lag returns how far the follower's as-of is behind the primary's clock. The lag keeps
 // growing while the follower or the primary is down.
 func (f *follower) lag() (lag time.Duration, known bool) {
-	seen, now := f.lastAsOf.Load(), f.clock.Now()
-	if seen == nil || now.IsZero() {
+	seen, now := f.status.Load().asOf, f.clock.Now()
+	if seen.IsZero() || now.IsZero() {
 		return 0, false
 	}
-	return max(0, now.Sub(*seen)), true
+	return max(0, now.Sub(seen)), true
 }
 
 // watch checks the follower's health periodically until ctx is done.
@@ -239,20 +237,14 @@ func (f *follower) watch(ctx context.Context) {
 
 // publish applies a health check's result to requests and metrics, and logs a state change.
 func (f *follower) publish(v followerStatus) {
-	if !v.asOf.IsZero() {
-		f.lastAsOf.Store(&v.asOf)
+	last := f.status.Load()
+	if v.asOf.IsZero() {
+		v.asOf = last.asOf
 	}
-	if v.texts != nil {
-		f.currentSQL.Store(v.texts)
-	}
-	if v.state.servesReads() {
-		f.err.Store(nil)
-	} else {
-		f.err.Store(&FollowerError{State: v.state, Cause: v.cause})
-	}
+	v.texts = cmp.Or(v.texts, last.texts)
+	f.status.Store(&v)
 	f.metrics.setState(v.state)
-	if f.state != v.state {
-		f.state = v.state
+	if last.state != v.state {
 		f.logState(v)
 	}
 }

@@ -105,7 +105,7 @@ func TestFollowerProbeUpdatesStateAndLogsOnce(t *testing.T) {
 	lag, known := f.lag()
 	require.True(t, known)
 	require.InDelta(t, time.Second, lag, float64(500*time.Millisecond))
-	require.Nil(t, f.err.Load())
+	require.True(t, f.status.Load().state.servesReads())
 
 	down := errors.New("connection refused")
 	for range 3 {
@@ -123,7 +123,7 @@ func TestFollowerProbeUpdatesStateAndLogsOnce(t *testing.T) {
 	require.True(t, known, "the lag is still reported while the follower is down")
 
 	f.publish(followerStatus{state: FollowerPaused})
-	require.Nil(t, f.err.Load(), "a paused standby answers")
+	require.True(t, f.status.Load().state.servesReads(), "a paused standby answers")
 	require.Equal(t, 3, logs.Len())
 }
 

@@ -33,12 +33,17 @@ type heartbeat struct {
 	ahead   prometheus.Gauge
 	log     *zap.Logger
 
-	lastSuccess atomic.Pointer[time.Time]  // time of the last successful heartbeat
-	lastErr     atomic.Pointer[error]      // error of the last heartbeat; nil if it succeeded
-	signal      atomic.Pointer[downSignal] // replaced when the primary recovers
+	status atomic.Pointer[primaryStatus]
 
-	failed      bool // the last heartbeat failed; only run uses it
 	clockBehind bool // the primary's clock was behind the heartbeat row; only run uses it
+}
+
+// primaryStatus is the primary's health. The heartbeat replaces it as a whole.
+type primaryStatus struct {
+	lastSuccess time.Time
+	err         error         // of the last heartbeat
+	down        chan struct{} // closed when heartbeat.err starts to return an error
+	closed      bool          // whether down is closed
 }
 
 // heartbeatReading is the primary's answer to one heartbeat.
@@ -110,44 +115,42 @@ func (h *heartbeat) run(ctx context.Context) {
 
 // markUp records that the primary has answered.
 func (h *heartbeat) markUp() {
-	now := time.Now()
-	h.lastSuccess.Store(&now)
-	h.lastErr.Store(nil)
-	if signal := h.signal.Load(); signal == nil || signal.closed {
-		h.signal.Store(&downSignal{ch: make(chan struct{})})
+	next := primaryStatus{lastSuccess: time.Now(), down: make(chan struct{})}
+	if last := h.status.Load(); last != nil && !last.closed {
+		next.down = last.down
 	}
+	h.status.Store(&next)
 }
 
 // outage returns the time since the last successful heartbeat, and the last error. It
 // returns 0 and nil while the primary answers.
 func (h *heartbeat) outage() (time.Duration, error) {
-	lastErr, lastSuccess := h.lastErr.Load(), h.lastSuccess.Load()
-	if lastErr == nil || lastSuccess == nil {
-		return 0, nil
+	if s := h.status.Load(); s.err != nil {
+		return time.Since(s.lastSuccess), s.err
 	}
-	return time.Since(*lastSuccess), *lastErr
+	return 0, nil
 }
 
 func (h *heartbeat) recordFailure(err error) {
-	h.lastErr.Store(&err)
-	if signal := h.signal.Load(); !signal.closed && h.err() != nil {
-		signal.closed = true
-		close(signal.ch)
+	last := h.status.Load()
+	next := *last
+	next.err, next.closed = err, time.Since(last.lastSuccess) > heartbeatTimeout
+	h.status.Store(&next)
+	if next.closed && !last.closed {
+		close(next.down)
 	}
 	h.failing.Set(1)
-	if !h.failed {
-		h.failed = true
+	if last.err == nil {
 		h.log.Warn("heartbeat to the primary failed", zap.Error(err))
 	}
 }
 
 func (h *heartbeat) recordSuccess(b heartbeatReading) {
-	h.markUp()
-	h.failing.Set(0)
-	if h.failed {
-		h.failed = false
+	if h.status.Load().err != nil {
 		h.log.Info("heartbeat to the primary succeeds again")
 	}
+	h.markUp()
+	h.failing.Set(0)
 	h.clock.Observe(b.now)
 	ahead := b.last.After(b.now)
 	if !ahead {

@@ -26,14 +26,8 @@ func (h *heartbeat) err() error {
 	return nil
 }
 
-// downSignal tells waiting callers that the primary has gone down.
-type downSignal struct {
-	ch     chan struct{} // closed when heartbeat.err starts to return an error
-	closed bool          // whether ch is closed; only heartbeat.run uses it
-}
-
 // down returns a channel that is closed when err starts to return an error, or soon after.
-func (h *heartbeat) down() <-chan struct{} { return h.signal.Load().ch }
+func (h *heartbeat) down() <-chan struct{} { return h.status.Load().down }
 
 // timeoutCause returns the error for a caller whose context has ended: outageErr if the
 // deadline passed during an outage, otherwise the context's cause.
