@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
 	"github.com/jackc/pgx/v5"
 	"go.uber.org/zap"
 )
@@ -78,16 +79,16 @@ func (p *placementLoader) run(ctx context.Context) {
 
 // reload retries load until the catalog has a placement. It gives up if the table does not exist.
 func (p *placementLoader) reload(ctx context.Context) {
-	for wait := placementWait; ctx.Err() == nil; wait = min(2*wait, placementWaitMax) {
+	// Each wait is between a half of its bound and the bound.
+	policy := &backoff.ExponentialBackOff{InitialInterval: placementWait * 3 / 4, MaxInterval: placementWaitMax * 3 / 4, RandomizationFactor: 1.0 / 3, Multiplier: 2}
+	_, _ = backoff.Retry(ctx, func() (bool, error) { // fails only when ctx ends
 		placed, err := p.load(ctx)
-		if placed || isUndefinedTable(err) {
-			return
+		if placed || isUndefinedTable(err) || ctx.Err() != nil {
+			return placed, nil
 		}
-		if ctx.Err() == nil {
-			p.logFirstFailure(err)
-		}
-		sleepJitter(ctx, wait/2, wait)
-	}
+		p.logFirstFailure(err)
+		return false, ErrStaleMap
+	}, backoff.WithBackOff(policy), backoff.WithMaxElapsedTime(0))
 }
 
 // loadPlacement reads the placement, if the database places rows in regions. It logs a
