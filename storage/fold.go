@@ -83,7 +83,7 @@ type plan struct {
 	next    map[Slot]int64 // next offset of each changed slot, after the changes
 	rows    map[key]*row
 	changes []change
-	deltas  map[ShardKey]Delta
+	deltas  map[ShardKey]Tally
 	records map[recordKey]idempotencyRecord
 	replies []reply
 }
@@ -109,7 +109,7 @@ func foldWaiting(sets []Set, stillWaiting func(int) bool, snap snapshot, counter
 		heads:   map[Slot]int64{},
 		next:    map[Slot]int64{},
 		rows:    map[key]*row{},
-		deltas:  map[ShardKey]Delta{},
+		deltas:  map[ShardKey]Tally{},
 		records: map[recordKey]idempotencyRecord{},
 		replies: make([]reply, len(sets)),
 	}
@@ -225,7 +225,7 @@ func (r *row) meets(expected *int64) bool {
 func (p *plan) applyTransition(set Set, r *row, snap snapshot, counterSlot func(VideoID, Slot) Slot) reply {
 	previous := r.Reaction
 	delta := Transition(previous, set.Desired)
-	result := Result{Previous: previous, Reaction: set.Desired, Version: r.Version, Changed: delta != Delta{}}
+	result := Result{Previous: previous, Reaction: set.Desired, Version: r.Version, Changed: delta != Tally{}}
 	if !result.Changed {
 		return reply{result: result}
 	}

@@ -38,7 +38,7 @@ func TestFold(t *testing.T) {
 		t.Parallel()
 		p := fold([]Set{like, like, like}, emptySnapshot(1), ownSlot)
 		require.Len(t, p.changes, 1)
-		require.Equal(t, Delta{Likes: 1}, p.deltas[ShardKey{"cat", 1}])
+		require.Equal(t, Tally{Likes: 1}, p.deltas[ShardKey{"cat", 1}])
 		require.Equal(t, Result{Previous: Like, Reaction: Like, Version: 1}, p.replies[2].result)
 	})
 
@@ -47,7 +47,7 @@ func TestFold(t *testing.T) {
 		snap := emptySnapshot(9)
 		snap.rows[like.key()] = &row{State: State{Like, 3}, versionRead: 3, counterSlot: 200}
 		p := fold([]Set{with(func(s *Set) { s.Desired = Dislike })}, snap, ownSlot)
-		require.Equal(t, map[ShardKey]Delta{{"cat", 200}: {Likes: -1, Dislikes: 1}}, p.deltas)
+		require.Equal(t, map[ShardKey]Tally{{"cat", 200}: {Likes: -1, Dislikes: 1}}, p.deltas)
 	})
 
 	t.Run("a restored like keeps its counter shard", func(t *testing.T) { // R31
@@ -55,12 +55,12 @@ func TestFold(t *testing.T) {
 		snap := emptySnapshot(9)
 		snap.rows[like.key()] = &row{State: State{Like, 3}, versionRead: 3, counterSlot: 200}
 		p := fold([]Set{with(func(s *Set) { s.Desired = None }), like}, snap, ownSlot)
-		require.Equal(t, map[ShardKey]Delta{{"cat", 200}: {}}, p.deltas)
+		require.Equal(t, map[ShardKey]Tally{{"cat", 200}: {}}, p.deltas)
 		require.Equal(t, State{Like, 5}, p.rows[like.key()].State)
 
 		snap.rows[like.key()] = &row{State: State{None, 4}, versionRead: 4, counterSlot: 200}
 		p = fold([]Set{like}, snap, ownSlot)
-		require.Equal(t, map[ShardKey]Delta{{"cat", 200}: {Likes: 1}}, p.deltas, "a tombstone keeps its shard too: shards are merged independently, so a user must not be in two")
+		require.Equal(t, map[ShardKey]Tally{{"cat", 200}: {Likes: 1}}, p.deltas, "a tombstone keeps its shard too: shards are merged independently, so a user must not be in two")
 	})
 
 	t.Run("a condition sees earlier writes of the batch", func(t *testing.T) { // R10
@@ -119,7 +119,7 @@ func TestFoldDeltasFollowRows(t *testing.T) { // R26
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		snap := emptySnapshot(1)
-		total := map[ShardKey]Delta{}
+		total := map[ShardKey]Tally{}
 		sets := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Set {
 			return Set{
 				Slot:    Slot(rapid.IntRange(1, 2).Draw(t, "slot")),
@@ -132,7 +132,7 @@ func TestFoldDeltasFollowRows(t *testing.T) { // R26
 		p := fold(sets, snap, choice)
 		for k, r := range p.rows {
 			shard := ShardKey{k.video, r.counterSlot}
-			total[shard] = total[shard].Plus(contribution(r.Reaction))
+			total[shard] = total[shard].Plus(r.Reaction.Tally())
 		}
 		for shard, delta := range p.deltas {
 			require.Equal(t, total[shard], delta, "all rows were NONE before")

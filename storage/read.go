@@ -78,7 +78,7 @@ func readKeys[T any](ctx context.Context, s *Store, scan pgx.RowToFunc[T], name 
 
 func (s *Store) scanOwn(row pgx.CollectableRow) (own Own, err error) {
 	var asOf *time.Time
-	var stored Delta
+	var stored Tally
 	var counted *Reaction
 	if err = row.Scan(&own.Reaction, &own.Version, &asOf, &stored.Likes, &stored.Dislikes, &counted); asOf != nil {
 		own.Recent, own.Counts = true, withUncounted(stored, counted, own.Reaction, asOf.Add(-s.primaryCounts.clockUncertainty))
@@ -88,19 +88,13 @@ func (s *Store) scanOwn(row pgx.CollectableRow) (own Own, err error) {
 
 // withUncounted adds a user's uncounted changes to stored counts. Their sum is the transition
 // from the counted reaction to the current one. counted is nil if there is no such change.
-func withUncounted(stored Delta, counted *Reaction, current Reaction, asOf time.Time) *Counts {
+func withUncounted(stored Tally, counted *Reaction, current Reaction, asOf time.Time) *Counts {
 	before := *cmp.Or(counted, &current)
 	sum := stored.Plus(Transition(before, current))
 	if before == searchTooLong || sum.subtracts() { // only drift makes a count negative
 		return nil
 	}
-	return &Counts{Tally(sum), asOf}
-}
-
-// Tally is a sum of likes and dislikes.
-type Tally struct {
-	Likes    int64 `json:"likes"`
-	Dislikes int64 `json:"dislikes"`
+	return &Counts{sum, asOf}
 }
 
 // Recount holds the sum of a video's counter shards and the count of its reaction rows, both

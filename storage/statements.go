@@ -209,9 +209,9 @@ func (c replyColumns) queue(batch *pgx.Batch, texts statements, clockOffset time
 	}
 	batch.Queue(texts[readReplyCounts], keyArgs(c.keys, c.from, c.to, c.withCounts, maxReplySearch/n)...).Query(func(rows pgx.Rows) error {
 		var asOf time.Time
-		var sum Delta
+		var sum Tally
 		var counted *Reaction
-		i, stored := 0, map[VideoID]Delta{}
+		i, stored := 0, map[VideoID]Tally{}
 		_, err := pgx.ForEachRow(rows, []any{&asOf, &sum.Likes, &sum.Dislikes, &counted}, func() error {
 			if c.withCounts[i] {
 				stored[c.keys[i].video] = sum

@@ -1,33 +1,37 @@
 package storage
 
-// Delta is the amount that a transition adds to the counts of its video.
-type Delta struct{ Likes, Dislikes int64 }
+// Tally is a sum of likes and dislikes, or the difference between two sums.
+type Tally struct {
+	Likes    int64 `json:"likes"`
+	Dislikes int64 `json:"dislikes"`
+}
 
 // Transition returns the effect of one reaction change on the counts. No other code computes
 // this effect. The delta is zero if and only if the reaction is unchanged.
-func Transition(previous, desired Reaction) Delta {
-	return contribution(desired).minus(contribution(previous))
+func Transition(previous, desired Reaction) Tally {
+	return desired.Tally().Minus(previous.Tally())
 }
 
-// contribution returns the amount that one reaction adds to the counts. At most one counter gets it.
-func contribution(r Reaction) Delta {
+// Tally returns the amount that one reaction adds to the counts. At most one counter gets it.
+func (r Reaction) Tally() Tally {
 	switch r {
 	case Like:
-		return Delta{Likes: 1}
+		return Tally{Likes: 1}
 	case Dislike:
-		return Delta{Dislikes: 1}
+		return Tally{Dislikes: 1}
 	default:
-		return Delta{}
+		return Tally{}
 	}
 }
 
 // Plus returns the sum of two deltas.
-func (d Delta) Plus(e Delta) Delta { return Delta{d.Likes + e.Likes, d.Dislikes + e.Dislikes} }
+func (d Tally) Plus(e Tally) Tally { return Tally{d.Likes + e.Likes, d.Dislikes + e.Dislikes} }
 
 // Times returns the delta of n equal transitions.
-func (d Delta) Times(n int64) Delta { return Delta{n * d.Likes, n * d.Dislikes} }
+func (d Tally) Times(n int64) Tally { return Tally{n * d.Likes, n * d.Dislikes} }
 
-func (d Delta) minus(e Delta) Delta { return Delta{d.Likes - e.Likes, d.Dislikes - e.Dislikes} }
+// Minus returns the difference of two tallies.
+func (d Tally) Minus(e Tally) Tally { return Tally{d.Likes - e.Likes, d.Dislikes - e.Dislikes} }
 
 // subtracts reports whether d lowers a count. The counter shard of such a delta must already exist.
-func (d Delta) subtracts() bool { return d.Likes < 0 || d.Dislikes < 0 }
+func (d Tally) subtracts() bool { return d.Likes < 0 || d.Dislikes < 0 }

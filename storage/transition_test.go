@@ -12,17 +12,17 @@ func TestTransitionOfEachPair(t *testing.T) {
 	t.Parallel()
 	cases := []struct {
 		previous, desired Reaction
-		want              Delta
+		want              Tally
 	}{
-		{None, None, Delta{}},
-		{None, Like, Delta{Likes: 1}},
-		{None, Dislike, Delta{Dislikes: 1}},
-		{Like, None, Delta{Likes: -1}},
-		{Like, Like, Delta{}},
-		{Like, Dislike, Delta{Likes: -1, Dislikes: 1}},
-		{Dislike, None, Delta{Dislikes: -1}},
-		{Dislike, Like, Delta{Likes: 1, Dislikes: -1}},
-		{Dislike, Dislike, Delta{}},
+		{None, None, Tally{}},
+		{None, Like, Tally{Likes: 1}},
+		{None, Dislike, Tally{Dislikes: 1}},
+		{Like, None, Tally{Likes: -1}},
+		{Like, Like, Tally{}},
+		{Like, Dislike, Tally{Likes: -1, Dislikes: 1}},
+		{Dislike, None, Tally{Dislikes: -1}},
+		{Dislike, Like, Tally{Likes: 1, Dislikes: -1}},
+		{Dislike, Dislike, Tally{}},
 	}
 	for _, c := range cases {
 		t.Run(fmt.Sprintf("%s to %s", c.previous, c.desired), func(t *testing.T) {

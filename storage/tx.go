@@ -72,7 +72,7 @@ func (tx *Tx) Queue(name string, args ...any) *pgx.QueuedQuery {
 }
 
 // AddToCounterShards queues the statements that add deltas, in the lock order of a write.
-func (tx *Tx) AddToCounterShards(deltas map[ShardKey]Delta) {
+func (tx *Tx) AddToCounterShards(deltas map[ShardKey]Tally) {
 	att := &attempt{plan: &plan{deltas: deltas}, shards: map[ShardKey]CounterShard{}}
 	att.queueShards(tx.batch, tx.store.sql.anywhere, func() {})
 }

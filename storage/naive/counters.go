@@ -19,23 +19,6 @@ type Event struct {
 	From, To storage.Reaction
 }
 
-// delta returns the event's effect on the video's counts.
-func (e Event) delta() storage.Tally {
-	after, before := tallyOf(e.To), tallyOf(e.From)
-	return storage.Tally{Likes: after.Likes - before.Likes, Dislikes: after.Dislikes - before.Dislikes}
-}
-
-func tallyOf(r storage.Reaction) storage.Tally {
-	switch r {
-	case storage.Like:
-		return storage.Tally{Likes: 1}
-	case storage.Dislike:
-		return storage.Tally{Dislikes: 1}
-	default:
-		return storage.Tally{}
-	}
-}
-
 const blindSQL = `
 INSERT INTO naive_blind AS b (video_id, likes, dislikes) VALUES ($1, $2, $3)
 ON CONFLICT (video_id) DO UPDATE
@@ -54,7 +37,7 @@ SET likes = excluded.likes, dislikes = excluded.dislikes`
 func applyBlind(ctx context.Context, pool *pgxpool.Pool, events []Event) error {
 	batch := &pgx.Batch{}
 	for _, e := range events {
-		d := e.delta()
+		d := storage.Transition(e.From, e.To)
 		batch.Queue(blindSQL, string(e.Video), d.Likes, d.Dislikes)
 	}
 	if err := pool.SendBatch(ctx, batch).Close(); err != nil {
@@ -103,7 +86,7 @@ func readThenWrite(ctx context.Context, pool *pgxpool.Pool, events []Event) erro
 	}
 	writes := &pgx.Batch{}
 	for i, e := range events {
-		d := e.delta()
+		d := storage.Transition(e.From, e.To)
 		writes.Queue(writeSQL, string(e.Video), tallies[i].Likes+d.Likes, tallies[i].Dislikes+d.Dislikes)
 	}
 	if err := pool.SendBatch(ctx, writes).Close(); err != nil {

@@ -155,7 +155,7 @@ func fillBatch(events <-chan Event, batch []Event) []Event {
 // dropped. Like an application, it skips an event that changes nothing. Fed does not count
 // skipped events.
 func (f *Feeder) Feed(ctx context.Context, e Event) error {
-	if e.delta() == (storage.Tally{}) {
+	if storage.Transition(e.From, e.To) == (storage.Tally{}) {
 		return nil
 	}
 	f.mu.RLock()

@@ -88,7 +88,7 @@ func lockAndRead(ctx context.Context, conn *pgx.Conn, set storage.Set) (offset i
 // writeAndCommit updates the counter shard in one statement, where package storage needs two.
 // That is safe only because the transaction holds a single slot.
 func writeAndCommit(ctx context.Context, conn *pgx.Conn, set storage.Set, result storage.Result, offset int64) (a counterRow, err error) {
-	delta := Event{From: result.Previous, To: set.Desired}.delta()
+	delta := storage.Transition(result.Previous, set.Desired)
 	batch := &pgx.Batch{}
 	batch.Queue(upsertReactionSQL, set.Slot, set.Video, set.User, set.Desired, result.Version)
 	batch.Queue(appendChangeSQL, set.Slot, offset, set.Video, set.User, result.Previous, set.Desired, result.Version, [16]byte(uuid.New()))

@@ -198,7 +198,7 @@ func OpenBlind(ctx context.Context, cfg StoreConfig) (*BlindStore, error) {
 
 // Set adds one to the count of the desired reaction, in one statement.
 func (s *BlindStore) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
-	a, err := add(ctx, s.writes, set.Video, 0, tallyOf(set.Desired))
+	a, err := add(ctx, s.writes, set.Video, 0, set.Desired.Tally())
 	if err != nil {
 		return storage.Result{}, fmt.Errorf("adding blindly: %w", err)
 	}
@@ -257,6 +257,6 @@ func (s *RowStore) set(ctx context.Context, tx pgx.Tx, set storage.Set) (storage
 		return storage.Result{}, err
 	}
 	shard := rand.Int64N(s.rows) //nolint:gosec // no secret
-	a, err := add(ctx, tx, set.Video, shard, Event{From: state.Reaction, To: set.Desired}.delta())
+	a, err := add(ctx, tx, set.Video, shard, storage.Transition(state.Reaction, set.Desired))
 	return s.result(result, shard, a), err
 }

@@ -9,4 +9,4 @@ import (
 )
 
 // injectFault does nothing. With the build tag unguarded, it breaks a step for the negative controls.
-func injectFault(context.Context, *storage.Store, step, map[storage.ShardKey]storage.Delta) {}
+func injectFault(context.Context, *storage.Store, step, map[storage.ShardKey]storage.Tally) {}

@@ -10,7 +10,7 @@ import (
 
 // injectFault breaks a step between its read and its write, as LIKEWISE_UNGUARDED says.
 // It ignores errors: a control without its fault finds no violation, and so fails too.
-func injectFault(ctx context.Context, store *storage.Store, s step, deltas map[storage.ShardKey]storage.Delta) {
+func injectFault(ctx context.Context, store *storage.Store, s step, deltas map[storage.ShardKey]storage.Tally) {
 	if !storage.InForce("cursor-with-counts") {
 		_ = store.Transact(ctx, func(_ context.Context, tx *storage.Tx) error {
 			tx.AddToCounterShards(deltas)

@@ -96,8 +96,8 @@ func (s step) commit(ctx context.Context, store *storage.Store) error {
 }
 
 // readDeltas sums the step's changes for each counter shard.
-func (s step) readDeltas(ctx context.Context, tx *storage.Tx) (map[storage.ShardKey]storage.Delta, error) {
-	deltas := map[storage.ShardKey]storage.Delta{}
+func (s step) readDeltas(ctx context.Context, tx *storage.Tx) (map[storage.ShardKey]storage.Tally, error) {
+	deltas := map[storage.ShardKey]storage.Tally{}
 	if s.changes == 0 {
 		return deltas, nil
 	}

@@ -67,7 +67,7 @@ type Drift struct {
 }
 
 // shardSums has one sum for each counter slot.
-type shardSums [storage.Slots]storage.Delta
+type shardSums [storage.Slots]storage.Tally
 
 // measurement collects the numbers of one video, from one snapshot or several.
 type measurement struct {
@@ -173,7 +173,7 @@ func (m *measurement) followLog(ctx context.Context, tx *storage.Tx, counted []i
 
 func (m *measurement) queueRows(tx *storage.Tx, slots []storage.Slot, limit int64) {
 	var slot, n int64
-	var sum storage.Delta
+	var sum storage.Tally
 	tx.Queue("reconcile_count_rows", m.video, slots, limit).Query(forEach([]any{&slot, &sum.Likes, &sum.Dislikes, &n}, func() {
 		m.recount[slot] = m.recount[slot].Plus(sum)
 		m.rowsRead += n
@@ -184,7 +184,7 @@ func (m *measurement) queueRows(tx *storage.Tx, slots []storage.Slot, limit int6
 // recount, it also checks the source and reads the newest audit records.
 func (m *measurement) readStored(ctx context.Context, tx *storage.Tx) error {
 	var slot, repairs int64
-	var sum storage.Delta
+	var sum storage.Tally
 	var backlogs []logRange
 	tx.Queue("reconcile_read_shards", m.video).Query(forEach([]any{&slot, &sum.Likes, &sum.Dislikes}, func() {
 		m.stored[slot], m.exists[slot] = sum, true
@@ -254,13 +254,13 @@ func forEach(columns []any, do func()) func(pgx.Rows) error {
 }
 
 func (m *measurement) report() Report {
-	var stored, recount storage.Delta
+	var stored, recount storage.Tally
 	for slot := range storage.Slots {
 		stored, recount = stored.Plus(m.stored[slot]), recount.Plus(m.recount[slot])
 	}
-	report := Report{Video: m.video, Stored: storage.Tally(stored), Recount: storage.Tally(recount), identity: m.identity}
+	report := Report{Video: m.video, Stored: stored, Recount: recount, identity: m.identity}
 	for _, slot := range storage.AllSlots() {
-		d := Drift{CounterSlot: slot, Stored: storage.Tally(m.stored[slot]), Recount: storage.Tally(m.recount[slot]), repairs: m.repairs[slot]}
+		d := Drift{CounterSlot: slot, Stored: m.stored[slot], Recount: m.recount[slot], repairs: m.repairs[slot]}
 		if d.Stored != d.Recount {
 			d.Cause = probableCause(d, m.exists[slot], stored == recount)
 			report.Drifts = append(report.Drifts, d)

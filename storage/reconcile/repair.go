@@ -58,7 +58,7 @@ func (r Report) increases() Report {
 // count. It fails if another repair of one of these shards came after the measurement.
 func (r Reconciler) repair(ctx context.Context, report Report) error {
 	return r.Store.Transact(ctx, func(ctx context.Context, tx *storage.Tx) error {
-		corrections := map[storage.ShardKey]storage.Delta{}
+		corrections := map[storage.ShardKey]storage.Tally{}
 		var slots []storage.Slot
 		for _, d := range report.Drifts {
 			slots = append(slots, d.CounterSlot)
@@ -66,7 +66,7 @@ func (r Reconciler) repair(ctx context.Context, report Report) error {
 				tx.Queue("reconcile_insert_audit", report.Video, d.CounterSlot, d.repairs+1,
 					d.Stored.Likes, d.Stored.Dislikes, d.Recount.Likes, d.Recount.Dislikes, d.Cause, r.Actor)
 			}
-			corrections[storage.ShardKey{Video: report.Video, Slot: d.CounterSlot}] = storage.Delta(d.Recount).Plus(storage.Delta(d.Stored).Times(-1))
+			corrections[storage.ShardKey{Video: report.Video, Slot: d.CounterSlot}] = d.Recount.Minus(d.Stored)
 		}
 		if err := tx.Flush(ctx); err != nil {
 			return err
