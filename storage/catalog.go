@@ -22,7 +22,7 @@ type catalog struct {
 // CockroachDB computes it.
 type placement struct {
 	number int64
-	homes  [Slots]string
+	homes  SlotRegions
 	texts  map[string]statements // by region
 	lowest map[string]Slot       // by region
 }
@@ -55,7 +55,7 @@ func (c *catalog) forSlots(slots ...int64) (statements, *placement) {
 
 // setPlacement installs a placement and reports whether it did. It ignores a placement
 // unless it is newer than the current one and all invalidated ones.
-func (c *catalog) setPlacement(number int64, homes [Slots]string) (changed bool, err error) {
+func (c *catalog) setPlacement(number int64, homes SlotRegions) (changed bool, err error) {
 	before := c.current.Load()
 	if number <= c.newestStale.Load() || before != nil && number <= before.number {
 		return false, nil

@@ -7,7 +7,7 @@ import (
 )
 
 // threeRegions divides the slots into equal consecutive ranges, one per given region.
-func threeRegions(names ...string) (homes [Slots]string) {
+func threeRegions(names ...string) (homes SlotRegions) {
 	for slot := range homes {
 		homes[slot] = names[slot*len(names)/Slots]
 	}

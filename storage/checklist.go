@@ -44,7 +44,7 @@ type clusterChecker struct {
 	gateway string
 	// column is the computed region column. homes maps each slot to its region.
 	column   string
-	homes    [Slots]string
+	homes    SlotRegions
 	findings []Finding
 }
 
@@ -94,7 +94,7 @@ func (c *clusterChecker) prepare(ctx context.Context) error {
 		return err
 	}
 	var number int64
-	var read slotRegions
+	var read slotCollector
 	var scanErr error
 	err = c.query(ctx, text, func(row []string) {
 		var slot int64
@@ -117,7 +117,7 @@ func (c *clusterChecker) run(ctx context.Context) error {
 		return err
 	}
 	staleAt := literal(time.Now().Add(-staleReadSampleAge).UTC().Truncate(time.Second).Format("2006-01-02 15:04:05-07:00"))
-	texts, err := statementVariants{dialect: c.dialect, regions: regionsOf(&c.homes), column: c.column, staleAt: staleAt}.all()
+	texts, err := statementVariants{dialect: c.dialect, regions: c.homes.Regions(), column: c.column, staleAt: staleAt}.all()
 	if err != nil {
 		return err
 	}

@@ -346,7 +346,7 @@ func TestMigrateFromSeveralNodesConcurrently(t *testing.T) { // R30
 				return
 			}
 			defer store.Close()
-			var regions [storage.Slots]string
+			var regions storage.SlotRegions
 			for i := range regions {
 				regions[i] = fmt.Sprintf("region-%d", node)
 			}

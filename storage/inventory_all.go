@@ -36,7 +36,7 @@ func ListStatements(dialect Dialect, spec Schema, database string) ([]Statement,
 	all = append(all, d.fixedStatements()...)
 	statements := statementVariants{dialect: d, column: placementColumn(1), staleAt: sampleTimestamp}
 	if dialect == CockroachDB {
-		statements.regions = regionsOf(&spec.Homes)
+		statements.regions = spec.Homes.Regions()
 	}
 	texts, err := statements.all()
 	if err != nil {
@@ -69,7 +69,7 @@ const addedRegion = "added"
 func examplePlans(spec Schema, dialect Dialect, database string) ([]Statement, error) {
 	layout := spec.Layout(dialect, database)
 	more := spec.Homes
-	for slot := range Slots / (len(regionsOf(&spec.Homes)) + 1) {
+	for slot := range Slots / (len(spec.Homes.Regions()) + 1) {
 		more[Slots-1-slot] = addedRegion
 	}
 	serve := examplePlan{name: "serve", from: layout, want: Target{Served: more}}

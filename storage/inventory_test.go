@@ -22,7 +22,7 @@ func regionNames(n int) []string {
 }
 
 // contiguous gives each region a range of slots.
-func contiguous(regions []string) (homes [Slots]string) {
+func contiguous(regions []string) (homes SlotRegions) {
 	for slot := range homes {
 		homes[slot] = regions[slot*len(regions)/Slots]
 	}

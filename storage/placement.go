@@ -35,7 +35,7 @@ const (
 // placementLoader keeps a catalog's placement, the region of each slot's rows, up to date.
 type placementLoader struct {
 	sql  *catalog
-	read func(context.Context) (number int64, homes [Slots]string, err error)
+	read func(context.Context) (number int64, homes SlotRegions, err error)
 	log  *zap.Logger
 
 	failing atomic.Bool // the last read failed, and the failure was logged
@@ -107,8 +107,8 @@ func (s *Store) loadPlacement(ctx context.Context) {
 }
 
 // scanPlacement scans the rows of readPlacement.
-func scanPlacement(rows pgx.Rows, _ error) (number int64, homes [Slots]string, err error) { // ForEachRow returns the error
-	var read slotRegions
+func scanPlacement(rows pgx.Rows, _ error) (number int64, homes SlotRegions, err error) { // ForEachRow returns the error
+	var read slotCollector
 	var slot int64
 	var region string
 	_, err = pgx.ForEachRow(rows, []any{&number, &slot, &region}, func() error { return read.put(slot, region) })

@@ -42,7 +42,7 @@ func (s *scriptedPlacement) readCount() int {
 	return s.reads
 }
 
-func (s *scriptedPlacement) read(context.Context) (int64, [Slots]string, error) {
+func (s *scriptedPlacement) read(context.Context) (int64, SlotRegions, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.reads++

@@ -29,7 +29,7 @@ const (
 type Topology struct {
 	// Epoch increases with every change. The highest epoch is the current one.
 	Epoch   int64
-	Regions [Slots]string
+	Regions SlotRegions
 	// Origin identifies the database. All nodes read the same value, and a copy of the database
 	// keeps it.
 	Origin string
@@ -44,7 +44,7 @@ type Schema struct {
 	Name ddl.SchemaName
 	// Homes maps each slot to the region that serves it. On CockroachDB that region also stores
 	// the slot's rows. Slot 0's region is the database's primary region.
-	Homes [Slots]string
+	Homes SlotRegions
 	// Survive is the survival goal on CockroachDB. It defaults to SurviveRegion if the database
 	// has three or more regions or already has that goal, else to SurviveZone.
 	Survive Survival
@@ -61,10 +61,10 @@ func (s Schema) Validate() error {
 	if err := s.Name.Validate(); err != nil {
 		return err
 	}
-	return s.survival().check(len(regionsOf(&s.Homes)))
+	return s.survival().check(len(s.Homes.Regions()))
 }
 
-func (s Schema) survival() Survival { return s.Survive.orDefault(len(regionsOf(&s.Homes))) }
+func (s Schema) survival() Survival { return s.Survive.orDefault(len(s.Homes.Regions())) }
 
 // Statements returns the steps that create the database, in order. The steps skip objects that
 // already exist.
@@ -74,7 +74,7 @@ func (s Schema) Statements(dialect Dialect, database string) ([]Step, error) {
 	}
 	var steps []Step
 	if dialect == CockroachDB {
-		steps = append(newDatabase(database, regionsOf(&s.Homes), s.survival()), disableSchemaLock())
+		steps = append(newDatabase(database, s.Homes.Regions(), s.survival()), disableSchemaLock())
 	}
 	if !s.Name.IsPublic() {
 		steps = append(steps, createSchema(s.Name))
@@ -136,7 +136,7 @@ func Script(steps []Step) string {
 }
 
 // Migrate calls MigrateTo with a Schema that sets only Homes.
-func (s *Store) Migrate(ctx context.Context, regions [Slots]string) error {
+func (s *Store) Migrate(ctx context.Context, regions SlotRegions) error {
 	return s.MigrateTo(ctx, Schema{Homes: regions})
 }
 
@@ -276,7 +276,7 @@ func (d *schemaDB) initDatabase(ctx context.Context, spec Schema, plan ddlData) 
 	if spec.Survive == "" && layout.Survive == SurviveRegion {
 		goal = SurviveRegion // the default never lowers the goal
 	}
-	steps, err := layout.regionSteps(regionsOf(&spec.Homes), goal)
+	steps, err := layout.regionSteps(spec.Homes.Regions(), goal)
 	if err != nil {
 		return err
 	}
@@ -318,7 +318,7 @@ func (s *Store) Topology(ctx context.Context) (Topology, error) {
 
 // scanTopology scans the result of readTopology.
 func scanTopology(rows pgx.Rows, _ error) (t Topology, err error) { // ForEachRow returns the error
-	var read slotRegions
+	var read slotCollector
 	var slot int64
 	var region string
 	var written time.Time

@@ -47,17 +47,6 @@ type GoalError struct{ reason string }
 
 func (e *GoalError) Error() string { return "survival goal: " + e.reason }
 
-// regionsOf lists the regions in the order of their first slots.
-func regionsOf(homes *[Slots]string) []string {
-	var regions []string
-	for r := range slotRanges(homes) {
-		if !slices.Contains(regions, r.region) {
-			regions = append(regions, r.region)
-		}
-	}
-	return regions
-}
-
 // RegionsError means that the cluster has no nodes in some requested regions.
 type RegionsError struct {
 	// Missing lists the requested regions without nodes. Have lists the cluster's regions.

@@ -100,7 +100,7 @@ func firstLine(text string) string {
 // storedPlacement is a placement read from the database. Number 0 means that none exists.
 type storedPlacement struct {
 	number int64
-	homes  [Slots]string
+	homes  SlotRegions
 }
 
 // placement reads the current placement.
@@ -119,12 +119,12 @@ func (d *schemaDB) placement(ctx context.Context) (storedPlacement, error) {
 func (d *schemaDB) placements(ctx context.Context, read statement) ([]storedPlacement, error) {
 	rows, _ := d.conn.Query(ctx, d.sql.text(read)) // ForEachRow returns the error
 	var numbers []int64
-	homes := map[int64]*slotRegions{}
+	homes := map[int64]*slotCollector{}
 	var number, slot int64
 	var region string
 	_, err := pgx.ForEachRow(rows, []any{&number, &slot, &region}, func() error {
 		if homes[number] == nil {
-			numbers, homes[number] = append(numbers, number), &slotRegions{}
+			numbers, homes[number] = append(numbers, number), &slotCollector{}
 		}
 		return homes[number].put(slot, region)
 	})

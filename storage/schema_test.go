@@ -14,7 +14,7 @@ import (
 )
 
 // homesOf gives each region one range of slots.
-func homesOf(regions ...string) (homes [storage.Slots]string) {
+func homesOf(regions ...string) (homes storage.SlotRegions) {
 	for slot := range homes {
 		homes[slot] = regions[slot*len(regions)/len(homes)]
 	}

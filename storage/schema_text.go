@@ -32,7 +32,7 @@ type Step struct {
 // ddlData is the data for the migration templates, which call its methods.
 type ddlData struct {
 	dialect *dialect
-	homes   [Slots]string
+	homes   SlotRegions
 	column  string
 	// migrated is true if an earlier migration finished. Settings that an operator may have
 	// changed since then are not applied again.
@@ -56,7 +56,7 @@ func (b ddlData) ID() string {
 // Homes returns an SQL expression that maps the named slot column to its home region.
 func (b ddlData) Homes(slot string) string {
 	var when strings.Builder
-	for end, last := range slotRanges(&b.homes) {
+	for end, last := range b.homes.ranges() {
 		if last && end.first > 0 {
 			fmt.Fprintf(&when, " ELSE %s", literal(end.region))
 			continue
@@ -96,28 +96,6 @@ func (b ddlData) ByRow() string {
 		return ""
 	}
 	return " LOCALITY REGIONAL BY ROW AS " + b.column
-}
-
-// slotRange is a range of consecutive slots with the same home region.
-type slotRange struct {
-	first, last int
-	region      string
-}
-
-// slotRanges yields the ranges in order. The second value is true for the last range.
-func slotRanges(homes *[Slots]string) func(yield func(slotRange, bool) bool) {
-	return func(yield func(slotRange, bool) bool) {
-		for first := 0; first < Slots; {
-			end := first + 1
-			for end < Slots && homes[end] == homes[first] {
-				end++
-			}
-			if !yield(slotRange{first, end - 1, homes[first]}, end == Slots) {
-				return
-			}
-			first = end
-		}
-	}
 }
 
 // Patterns for all migration files and for the placement files. onceMigrations is the suffix of

@@ -1,16 +1,19 @@
 package storage
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
-// slotRegions collects and validates the region of each slot from database rows. The zero
+// slotCollector collects and validates the region of each slot from database rows. The zero
 // value is ready to use.
-type slotRegions struct {
-	regions [Slots]string
+type slotCollector struct {
+	regions SlotRegions
 	seen    int
 }
 
 // put adds one row. Each slot must appear only once and must have a region.
-func (r *slotRegions) put(slot int64, region string) error {
+func (r *slotCollector) put(slot int64, region string) error {
 	switch {
 	case slot < 0 || slot >= Slots:
 		return fmt.Errorf("slot %d: want 0 to %d", slot, Slots-1)
@@ -25,7 +28,7 @@ func (r *slotRegions) put(slot int64, region string) error {
 }
 
 // complete fails unless every slot has a region.
-func (r *slotRegions) complete() error {
+func (r *slotCollector) complete() error {
 	if r.seen != Slots {
 		return fmt.Errorf("%d of %d slots have a region", r.seen, Slots)
 	}
@@ -39,4 +42,40 @@ func AllSlots() []Slot {
 		slots[i] = Slot(i)
 	}
 	return slots
+}
+
+// SlotRegions maps each slot to a region.
+type SlotRegions [Slots]string
+
+// Regions lists the regions in the order of their first slots.
+func (homes *SlotRegions) Regions() []string {
+	var regions []string
+	for r := range homes.ranges() {
+		if !slices.Contains(regions, r.region) {
+			regions = append(regions, r.region)
+		}
+	}
+	return regions
+}
+
+// slotRange is a range of consecutive slots with the same home region.
+type slotRange struct {
+	first, last int
+	region      string
+}
+
+// ranges yields the ranges in order. The second value is true for the last range.
+func (homes *SlotRegions) ranges() func(yield func(slotRange, bool) bool) {
+	return func(yield func(slotRange, bool) bool) {
+		for first := 0; first < Slots; {
+			end := first + 1
+			for end < Slots && homes[end] == homes[first] {
+				end++
+			}
+			if !yield(slotRange{first, end - 1, homes[first]}, end == Slots) {
+				return
+			}
+			first = end
+		}
+	}
 }

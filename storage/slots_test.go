@@ -6,16 +6,16 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// slotRegions returns an error for invalid or incomplete rows from the database.
+// slotCollector returns an error for invalid or incomplete rows from the database.
 func TestSlotRegionsRejectsInvalidRows(t *testing.T) {
 	t.Parallel()
-	var r slotRegions
+	var r slotCollector
 	for slot := range int64(Slots) {
-		require.EqualError(t, r.complete(), (&slotRegions{seen: int(slot)}).complete().Error())
+		require.EqualError(t, r.complete(), (&slotCollector{seen: int(slot)}).complete().Error())
 		require.NoError(t, r.put(slot, "eu"))
 	}
 	require.NoError(t, r.complete())
-	require.EqualError(t, (&slotRegions{seen: 255}).complete(), "255 of 256 slots have a region")
+	require.EqualError(t, (&slotCollector{seen: 255}).complete(), "255 of 256 slots have a region")
 
 	for _, c := range []struct {
 		slot   int64

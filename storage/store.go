@@ -238,7 +238,7 @@ func (s *Store) open(ctx context.Context, cfg Config) error {
 		s.loops = append(s.loops, oldsnapshot.New(s.reads, snapshotInterval, cfg.Registerer).Run)
 	}
 	if d.oneSlot {
-		s.placementLoader = &placementLoader{sql: s.sql, log: cfg.Log, read: func(ctx context.Context) (int64, [Slots]string, error) {
+		s.placementLoader = &placementLoader{sql: s.sql, log: cfg.Log, read: func(ctx context.Context) (int64, SlotRegions, error) {
 			return scanPlacement(s.reads.Query(ctx, s.sql.text(readPlacement)))
 		}}
 		s.loops = append(s.loops, s.placementLoader.run)

@@ -22,7 +22,7 @@ type Layout struct {
 
 	// Epoch and Served are the current topology: which region serves each slot.
 	Epoch  int64
-	Served [Slots]string
+	Served SlotRegions
 
 	// The remaining fields apply only to CockroachDB.
 
@@ -35,7 +35,7 @@ type Layout struct {
 	Survive Survival
 	// Placement and Placed are the current placement: which region stores each slot's rows.
 	Placement int64
-	Placed    [Slots]string
+	Placed    SlotRegions
 	// Pending lists the placements that were started but not activated, in order.
 	Pending []PendingPlacement
 	// Tables lists the REGIONAL BY ROW tables.
@@ -48,7 +48,7 @@ type Layout struct {
 // PendingPlacement is a placement that was started but not activated.
 type PendingPlacement struct {
 	Placement int64
-	Homes     [Slots]string
+	Homes     SlotRegions
 }
 
 // Table is a REGIONAL BY ROW table: a row's slot determines its region.
@@ -81,7 +81,7 @@ func (s Schema) Layout(dialect Dialect, database string) Layout {
 	if dialect != CockroachDB {
 		return layout
 	}
-	layout.Regions = regionsOf(&s.Homes)
+	layout.Regions = s.Homes.Regions()
 	layout.Cluster, layout.Primary, layout.Survive = slices.Clone(layout.Regions), layout.Regions[0], s.survival()
 	layout.Placement, layout.Placed = 1, s.Homes
 	for _, t := range slotColumns() {

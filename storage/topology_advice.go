@@ -6,8 +6,8 @@ import (
 )
 
 // AdviseServing returns notes for the operator about regions that start or stop serving slots.
-func AdviseServing(before, after [Slots]string) (notes []string) {
-	old, serving := regionsOf(&before), regionsOf(&after)
+func AdviseServing(before, after SlotRegions) (notes []string) {
+	old, serving := before.Regions(), after.Regions()
 	if fresh := without(serving, old); len(fresh) > 0 {
 		notes = append(notes, fmt.Sprintf("Run nodes in %s once the new epoch is active. Until they are up, the next region serves their slots.", strings.Join(fresh, ", ")))
 	}

@@ -11,7 +11,7 @@ import (
 // Target is the desired state of a database.
 type Target struct {
 	// Served maps each slot to the region that should serve it.
-	Served [Slots]string
+	Served SlotRegions
 	// MoveRows also moves each slot's rows to its serving region. Otherwise the rows stay in their
 	// old region, which is correct but slower. CockroachDB only.
 	MoveRows bool
@@ -107,7 +107,7 @@ func (p *planner) note(format string, args ...any) {
 
 // planRegions adds regions, and then changes the survival goal.
 func (p *planner) planRegions() error {
-	wanted := regionsOf(&p.want.Served)
+	wanted := p.want.Served.Regions()
 	goal := cmp.Or(p.want.Survive, p.Survive)
 	if err := goal.check(len(p.Regions) + len(without(wanted, p.Regions))); err != nil {
 		return err

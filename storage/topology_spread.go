@@ -5,7 +5,7 @@ import "slices"
 // Rebalance gives each region an equal share of the slots, plus or minus one, and reassigns as
 // few slots as possible. A region keeps its lowest slots, because its lowest slot holds the
 // counts of its cold videos. If regions is empty, nothing changes.
-func Rebalance(served [Slots]string, regions []string) [Slots]string {
+func Rebalance(served SlotRegions, regions []string) SlotRegions {
 	if len(regions) == 0 {
 		return served
 	}
@@ -28,7 +28,7 @@ func Rebalance(served [Slots]string, regions []string) [Slots]string {
 
 // slotQuotas returns how many slots each region should serve. The remainder goes to the regions
 // that now have the most slots, one slot each.
-func slotQuotas(served *[Slots]string, regions []string) map[string]int {
+func slotQuotas(served *SlotRegions, regions []string) map[string]int {
 	has := make(map[string]int, len(regions))
 	for _, region := range served {
 		has[region]++

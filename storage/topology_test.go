@@ -151,7 +151,7 @@ func TestPlanResumesAfterAnyStep(t *testing.T) {
 	})
 }
 
-func drawHomes(t *rapid.T, label string) (homes [storage.Slots]string) {
+func drawHomes(t *rapid.T, label string) (homes storage.SlotRegions) {
 	regions := rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"eu", "us", "ap", "sa"}), 1, 4, rapid.ID).Draw(t, label)
 	return homesOf(regions...)
 }
@@ -160,14 +160,14 @@ func drawHomes(t *rapid.T, label string) (homes [storage.Slots]string) {
 type cluster struct {
 	storage.Layout
 	// computed holds the values of the region columns, by table and column.
-	computed map[string]map[string][storage.Slots]string
+	computed map[string]map[string]storage.SlotRegions
 }
 
-func newCluster(homes [storage.Slots]string) *cluster {
-	c := &cluster{storage.Schema{Homes: homes}.Layout(storage.CockroachDB, "likewise"), map[string]map[string][storage.Slots]string{}}
+func newCluster(homes storage.SlotRegions) *cluster {
+	c := &cluster{storage.Schema{Homes: homes}.Layout(storage.CockroachDB, "likewise"), map[string]map[string]storage.SlotRegions{}}
 	c.Cluster = []string{"ap", "eu", "sa", "us"}
 	for _, table := range c.Tables {
-		c.computed[table.Name] = map[string][storage.Slots]string{table.RegionColumn: homes}
+		c.computed[table.Name] = map[string]storage.SlotRegions{table.RegionColumn: homes}
 	}
 	return c
 }
@@ -236,7 +236,7 @@ func (c *cluster) run(t require.TestingT, step storage.Step) {
 	}
 }
 
-func (c *cluster) begin(placement int64, homes [storage.Slots]string) {
+func (c *cluster) begin(placement int64, homes storage.SlotRegions) {
 	for _, move := range c.Pending {
 		if move.Placement >= placement {
 			return
@@ -271,7 +271,7 @@ func (c *cluster) table(name string) *storage.Table {
 	return nil
 }
 
-func evaluate(expression string) (homes [storage.Slots]string) {
+func evaluate(expression string) (homes storage.SlotRegions) {
 	branches := caseBranches.FindAllStringSubmatch(expression, -1)
 	for slot := range homes {
 		homes[slot] = regionBy(branches, slot)
@@ -315,7 +315,7 @@ func TestRebalanceIsEvenAndMovesFewestSlots(t *testing.T) {
 	})
 }
 
-func slotsOf(homes [storage.Slots]string, region string) (n int) {
+func slotsOf(homes storage.SlotRegions, region string) (n int) {
 	for _, home := range homes {
 		if home == region {
 			n++

@@ -114,7 +114,7 @@ func TestColdVideoIsCountedInRegionOfRow(t *testing.T) { // R42
 	require.Empty(t, anomalies(t, e.direct))
 }
 
-func regionNames(homes [storage.Slots]string) map[string]bool {
+func regionNames(homes storage.SlotRegions) map[string]bool {
 	names := map[string]bool{}
 	for _, region := range homes {
 		names[region] = true

@@ -263,10 +263,10 @@ func names(topology routing.Topology) string {
 }
 
 // contiguous gives each region a range of slots.
-func contiguous(regions []string) ([storage.Slots]string, error) {
+func contiguous(regions []string) (storage.SlotRegions, error) {
 	named, err := checkRegions(regions)
 	if err != nil {
-		return [storage.Slots]string{}, err
+		return storage.SlotRegions{}, err
 	}
 	return slotNames(routing.Contiguous(named)), nil
 }
@@ -290,8 +290,8 @@ func checkRegions(regions []string) (named []routing.Region, err error) {
 	return named, gather(errs...)
 }
 
-func slotNames(homes [routing.Slots]routing.Region) [storage.Slots]string {
-	var names [storage.Slots]string
+func slotNames(homes [routing.Slots]routing.Region) storage.SlotRegions {
+	var names storage.SlotRegions
 	for slot, region := range homes {
 		names[slot] = string(region)
 	}

@@ -209,7 +209,7 @@ func list[T any](values []T) []T {
 }
 
 // shares says how many slots each region serves.
-func shares(served [storage.Slots]string) string {
+func shares(served storage.SlotRegions) string {
 	has := make(map[string]int)
 	var order []string
 	for _, region := range served {

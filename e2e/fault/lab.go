@@ -101,7 +101,7 @@ func (l lab) healthy(ctx context.Context) (*routing.Map, error) {
 	return routing.NewMap(topology, nodes), nil
 }
 
-func regionsOf(names [storage.Slots]string) [routing.Slots]routing.Region {
+func regionsOf(names storage.SlotRegions) [routing.Slots]routing.Region {
 	var regions [routing.Slots]routing.Region
 	for slot, name := range names {
 		regions[slot] = routing.Region(name)

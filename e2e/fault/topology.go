@@ -52,7 +52,7 @@ var errNotApplied = errors.New("the topology has the same epoch as before")
 // Its Inject returns when some nodes go by that, its Heal when all do.
 func (l lab) reserved(name string, heardBy []*cluster.Node, change func(slot int, home string) string) suite.Fault {
 	var was, is int64
-	var before [storage.Slots]string
+	var before storage.SlotRegions
 	return suite.Fault{
 		Name: name,
 		Inject: func(ctx context.Context) (err error) {

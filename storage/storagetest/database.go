@@ -12,9 +12,9 @@ import (
 
 // Regions returns the topology of the test databases: eu, us and ap, each with
 // one contiguous range of slots.
-func Regions() [storage.Slots]string {
+func Regions() storage.SlotRegions {
 	names := [...]string{"eu", "us", "ap"}
-	var regions [storage.Slots]string
+	var regions storage.SlotRegions
 	for slot := range regions {
 		regions[slot] = names[slot*len(names)/len(regions)]
 	}

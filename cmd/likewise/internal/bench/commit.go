@@ -62,7 +62,7 @@ func (r *run) openStore(ctx context.Context) (store *storage.Store, stop func() 
 // lowestSlot is where a node of the only region counts cold videos.
 func lowestSlot(storage.Slot) storage.Slot { return 0 }
 
-func homes(region string) (homes [storage.Slots]string) {
+func homes(region string) (homes storage.SlotRegions) {
 	for i := range homes {
 		homes[i] = region
 	}

@@ -19,7 +19,7 @@ type setup struct {
 	Regions []region `json:"regions"`
 	Primary string   `json:"primary"`
 	// Homes has the home region of each slot.
-	Homes [storage.Slots]string `json:"homes"`
+	Homes storage.SlotRegions `json:"homes"`
 }
 
 type region struct {

@@ -129,7 +129,7 @@ func (l *lab) openLikewise(ctx context.Context, mode projection.Mode) (design, e
 	if err != nil {
 		return design{}, err
 	}
-	if err = store.Migrate(ctx, [storage.Slots]string(slices.Repeat([]string{"lab"}, storage.Slots))); err == nil && mode == projection.Async {
+	if err = store.Migrate(ctx, storage.SlotRegions(slices.Repeat([]string{"lab"}, storage.Slots))); err == nil && mode == projection.Async {
 		err = projection.SetMode(ctx, store, mode, func(int) {})
 	}
 	if err != nil {
