@@ -279,9 +279,9 @@ func (a *txnRunner) queueClock(batch *pgx.Batch, att *attempt) {
 	})
 }
 
-// lookUp reports whether an attempt with an unknown outcome committed. It first locks the
-// heads that the attempt had locked, which guarantees that the attempt has ended. The
-// attempt's changes are then either in the log at the planned offsets, or never will be.
+// lookUp reports whether an attempt with an unknown outcome committed. The attempt must have a
+// change. lookUp first locks the head of one changed slot, which guarantees that the attempt
+// has ended. A transaction is atomic, so the change at the planned offset tells the outcome.
 func (a *txnRunner) lookUp(ctx context.Context, att *attempt) (bool, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, attemptTimeout, errAttemptTimeout)
 	defer cancel()
@@ -291,46 +291,32 @@ func (a *txnRunner) lookUp(ctx context.Context, att *attempt) (bool, error) {
 	}
 	defer release(ctx, conn)
 
-	slots := sortedSlots(att.plan.heads)
-	offsets := make([]int64, len(slots))
-	for i, slot := range slots {
-		offsets[i] = att.plan.heads[Slot(slot)]
-	}
-	locked, used, own, others := 0, 0, 0, 0
+	first := att.plan.changes[0]
+	slots, offsets := []int64{int64(first.slot)}, []int64{first.offset}
+	var next int64
+	var writer uuid.UUID
+	var locked, found bool
 	batch := &pgx.Batch{}
 	batch.Queue(a.sql.dialect.begin)
 	texts, by := a.sql.forSlots(slots...)
 	if guardLookUpUnderLock {
 		batch.Queue(texts[lockHeads], slots).Query(func(rows pgx.Rows) error {
-			var slot, next int64
-			tag, err := pgx.ForEachRow(rows, []any{&slot, &next, nil}, func() error {
-				if next > att.plan.heads[Slot(slot)] {
-					used++
-				}
-				return nil
-			})
-			locked = int(tag.RowsAffected())
+			tag, err := pgx.ForEachRow(rows, []any{nil, &next, nil}, func() error { return nil })
+			locked = tag.RowsAffected() == 1
 			return err
 		})
 		batch.Queue(texts[touchHeads], slots)
 	}
 	batch.Queue(texts[readAttempts], slots, offsets).Query(func(rows pgx.Rows) error {
-		var id uuid.UUID
-		_, err := pgx.ForEachRow(rows, []any{nil, &id}, func() error {
-			if id == att.id {
-				own++
-			} else {
-				others++
-			}
-			return nil
-		})
+		tag, err := pgx.ForEachRow(rows, []any{nil, &writer}, func() error { return nil })
+		found = tag.RowsAffected() > 0
 		return err
 	})
 	a.primary.Queue(batch, &att.identity)
 	batch.Queue(commitSQL).Exec(expectCommit(func() {}))
 	a.queueClock(batch, att)
 	err = send(ctx, conn, batch)
-	if err == nil && guardLookUpUnderLock && locked != len(slots) {
+	if err == nil && guardLookUpUnderLock && !locked {
 		err = ErrStaleMap
 	}
 	if isStalePlacement(err) {
@@ -339,13 +325,10 @@ func (a *txnRunner) lookUp(ctx context.Context, att *attempt) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("look up: %w", err)
 	}
-	if own+others < used {
+	if !found && next > first.offset {
 		return false, fmt.Errorf("look up: the changes at the offsets of attempt %s were deleted", att.id)
 	}
-	if own != 0 && own != len(slots) {
-		return false, fmt.Errorf("look up: attempt %s was applied in %d of %d slots; %d slots hold changes of other attempts", att.id, own, len(slots), others)
-	}
-	return own > 0, nil
+	return writer == att.id, nil
 }
 
 // unlockedSlots returns the slots whose heads are not locked. It does not wait, and keeps no lock.
