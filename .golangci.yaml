@@ -88,7 +88,7 @@ linters:
           deny:
             - { pkg: github.com/hashicorp/memberlist, desc: routing/gossip.go is the only file that knows memberlist }
         pgx:
-          files: ["$all", "!**/deploy/local/**", "!**/e2e/**", "!**/storage/**"]
+          files: ["$all", "!**/cmd/likewise/internal/bench/bulk/**", "!**/deploy/local/**", "!**/e2e/**", "!**/storage/**"]
           deny:
             - { pkg: github.com/jackc/pgx, desc: SQL is known in storage only }
             - { pkg: github.com/cockroachdb/cockroach-go, desc: SQL is known in storage only }

@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"time"
 
+	"likewise/cmd/likewise/internal/bench/bulk"
 	"likewise/e2e/traffic"
 	"likewise/e2e/verify"
 	"likewise/storage"
-	"likewise/storage/bulk"
 )
 
 // checkTimeout bounds the checks.

@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"time"
 
+	"likewise/cmd/likewise/internal/bench/bulk"
 	"likewise/cmd/likewise/internal/load"
 	"likewise/routing"
 	"likewise/storage"
-	"likewise/storage/bulk"
 )
 
 // comparedSize is what the costs of other sizes are compared with, if it is among

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strconv"
 
+	"likewise/cmd/likewise/internal/bench/bulk"
 	"likewise/cmd/likewise/internal/load"
-	"likewise/storage/bulk"
 )
 
 // What bounds what: the database sleeps in every transaction, and one worker has one

@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"time"
 
+	"likewise/cmd/likewise/internal/bench/bulk"
 	"likewise/deploy/local/cluster"
 	"likewise/deploy/local/postgres"
 	"likewise/deploy/local/wan"
-	"likewise/storage/bulk"
 )
 
 // stage is what stays over several runs: the database's server.
