@@ -118,7 +118,7 @@ func (a *txnRunner) runOn(ctx context.Context, conn *pgxpool.Conn, sets []Set, s
 	if err != nil {
 		return nil, a.newFailure(fmt.Errorf("lock and read: %w", err), beforeCommit, by, nil)
 	}
-	att := &attempt{id: uuid.New(), identity: snap.identity, plan: foldWaiting(sets, stillWaiting, snap, a.counterSlots(by, snap.async)), shards: map[ShardKey]CounterShard{}}
+	att := &attempt{id: uuid.New(), identity: snap.identity, plan: fold(sets, stillWaiting, snap, a.counterSlots(by, snap.async)), shards: map[ShardKey]CounterShard{}}
 	att.replies = att.plan.replyColumns(sets, snap)
 	began := time.Now()
 	if at, err := a.write(ctx, conn, texts, att); err != nil {

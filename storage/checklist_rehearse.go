@@ -61,7 +61,7 @@ func dryRunQueries(texts statements, slot Slot, next int64) []*pgx.QueuedQuery {
 		heads: map[Slot]int64{slot: next}, videos: map[VideoID]VideoState{},
 		rows: map[key]*row{}, records: map[recordKey]idempotencyRecord{},
 	}
-	att := &attempt{id: uuid.New(), plan: fold(sets, snap, func(_ VideoID, own Slot) Slot { return own })}
+	att := &attempt{id: uuid.New(), plan: fold(sets, allWaiting, snap, func(_ VideoID, own Slot) Slot { return own })}
 	batch, done := &pgx.Batch{}, func() {}
 	att.queueRows(batch, texts, done)
 	att.queueChanges(batch, texts, done)

@@ -147,13 +147,6 @@ func (d *dialect) clockUncertainty(offset time.Duration) time.Duration {
 	return 0 // one primary, one clock
 }
 
-func unavailableOrNil(err error) error {
-	if err == nil {
-		return nil
-	}
-	return unavailable(err)
-}
-
 // countSQL holds the statement that reads counter shards.
 type countSQL struct {
 	text string

@@ -78,7 +78,6 @@ type reply struct {
 
 // plan holds everything that a transaction writes, and its replies.
 type plan struct {
-	slots   []int64        // all locked slots, sorted
 	heads   map[Slot]int64 // next offset of each changed slot, as read
 	next    map[Slot]int64 // next offset of each changed slot, after the changes
 	rows    map[key]*row
@@ -88,24 +87,18 @@ type plan struct {
 	replies []reply
 }
 
-// fold applies a batch to a snapshot in order of arrival, and returns the plan. Its only
-// side effect is to modify snap.rows. counterSlot chooses the counter shard for a key that
-// has no row.
-func fold(sets []Set, snap snapshot, counterSlot func(VideoID, Slot) Slot) *plan {
-	return foldWaiting(sets, allWaiting, snap, counterSlot)
-}
-
 func allWaiting(int) bool { return true }
 
 // errAbandoned is the reply to a write whose caller has given up, or will time out before
 // the commit. The transaction omitted the write.
 var errAbandoned = fmt.Errorf("%w: the write timed out before its commit", context.DeadlineExceeded)
 
-// foldWaiting is like fold, but skips writes for which stillWaiting returns false. It calls
+// fold applies a batch to a snapshot in order of arrival, and returns the plan. Its only
+// side effect is to modify snap.rows. counterSlot chooses the counter shard for a key that
+// has no row. fold skips writes for which stillWaiting returns false. It calls
 // stillWaiting once for each write.
-func foldWaiting(sets []Set, stillWaiting func(int) bool, snap snapshot, counterSlot func(VideoID, Slot) Slot) *plan {
+func fold(sets []Set, stillWaiting func(int) bool, snap snapshot, counterSlot func(VideoID, Slot) Slot) *plan {
 	p := &plan{
-		slots:   sortedSlots(snap.heads),
 		heads:   map[Slot]int64{},
 		next:    map[Slot]int64{},
 		rows:    map[key]*row{},

@@ -29,14 +29,14 @@ func TestFold(t *testing.T) {
 
 	t.Run("a new row's version is the offset of its first change", func(t *testing.T) { // R22
 		t.Parallel()
-		p := fold([]Set{like}, emptySnapshot(41), ownSlot)
+		p := fold([]Set{like}, allWaiting, emptySnapshot(41), ownSlot)
 		require.Equal(t, Result{Reaction: Like, Version: 41, Changed: true}, p.replies[0].result)
 		require.Equal(t, map[Slot]int64{1: 42}, p.next)
 	})
 
 	t.Run("a repeat in the same batch changes nothing", func(t *testing.T) { // R6
 		t.Parallel()
-		p := fold([]Set{like, like, like}, emptySnapshot(1), ownSlot)
+		p := fold([]Set{like, like, like}, allWaiting, emptySnapshot(1), ownSlot)
 		require.Len(t, p.changes, 1)
 		require.Equal(t, Tally{Likes: 1}, p.deltas[ShardKey{"cat", 1}])
 		require.Equal(t, Result{Previous: Like, Reaction: Like, Version: 1}, p.replies[2].result)
@@ -46,7 +46,7 @@ func TestFold(t *testing.T) {
 		t.Parallel()
 		snap := emptySnapshot(9)
 		snap.rows[like.key()] = &row{State: State{Like, 3}, versionRead: 3, counterSlot: 200}
-		p := fold([]Set{with(func(s *Set) { s.Desired = Dislike })}, snap, ownSlot)
+		p := fold([]Set{with(func(s *Set) { s.Desired = Dislike })}, allWaiting, snap, ownSlot)
 		require.Equal(t, map[ShardKey]Tally{{"cat", 200}: {Likes: -1, Dislikes: 1}}, p.deltas)
 	})
 
@@ -54,12 +54,12 @@ func TestFold(t *testing.T) {
 		t.Parallel()
 		snap := emptySnapshot(9)
 		snap.rows[like.key()] = &row{State: State{Like, 3}, versionRead: 3, counterSlot: 200}
-		p := fold([]Set{with(func(s *Set) { s.Desired = None }), like}, snap, ownSlot)
+		p := fold([]Set{with(func(s *Set) { s.Desired = None }), like}, allWaiting, snap, ownSlot)
 		require.Equal(t, map[ShardKey]Tally{{"cat", 200}: {}}, p.deltas)
 		require.Equal(t, State{Like, 5}, p.rows[like.key()].State)
 
 		snap.rows[like.key()] = &row{State: State{None, 4}, versionRead: 4, counterSlot: 200}
-		p = fold([]Set{like}, snap, ownSlot)
+		p = fold([]Set{like}, allWaiting, snap, ownSlot)
 		require.Equal(t, map[ShardKey]Tally{{"cat", 200}: {Likes: 1}}, p.deltas, "a tombstone keeps its shard too: shards are merged independently, so a user must not be in two")
 	})
 
@@ -69,7 +69,7 @@ func TestFold(t *testing.T) {
 			with(func(s *Set) { s.ExpectedVersion = new(int64(0)) }),
 			with(func(s *Set) { s.ExpectedVersion = new(int64(0)); s.Desired = Dislike }),
 			with(func(s *Set) { s.ExpectedVersion = new(int64(7)); s.Desired = Dislike }),
-		}, emptySnapshot(7), ownSlot)
+		}, allWaiting, emptySnapshot(7), ownSlot)
 		require.True(t, p.replies[0].result.Changed)
 		require.Equal(t, &VersionMismatchError{State{Like, 7}}, p.replies[1].err)
 		require.Equal(t, int64(8), p.replies[2].result.Version)
@@ -79,7 +79,7 @@ func TestFold(t *testing.T) {
 		t.Parallel()
 		snap := emptySnapshot(9)
 		snap.rows[like.key()] = &row{State: State{None, 4}, versionRead: 4}
-		p := fold([]Set{with(func(s *Set) { s.ExpectedVersion = new(int64(0)) })}, snap, ownSlot)
+		p := fold([]Set{with(func(s *Set) { s.ExpectedVersion = new(int64(0)) })}, allWaiting, snap, ownSlot)
 		require.Equal(t, Result{Reaction: Like, Version: 5, Changed: true}, p.replies[0].result)
 	})
 
@@ -87,7 +87,7 @@ func TestFold(t *testing.T) {
 		t.Parallel()
 		keyed := with(func(s *Set) { s.IdempotencyKey = "k" })
 		other := with(func(s *Set) { s.IdempotencyKey = "k"; s.Desired = None })
-		p := fold([]Set{keyed, with(func(s *Set) { s.Desired = None }), keyed, other}, emptySnapshot(1), ownSlot)
+		p := fold([]Set{keyed, with(func(s *Set) { s.Desired = None }), keyed, other}, allWaiting, emptySnapshot(1), ownSlot)
 		require.Equal(t, p.replies[0].result, p.replies[2].result)
 		require.Nil(t, p.replies[2].shard)
 		require.Equal(t, &KeyReusedError{"k"}, p.replies[3].err)
@@ -96,7 +96,7 @@ func TestFold(t *testing.T) {
 
 	t.Run("a rejected write leaves no idempotency record", func(t *testing.T) { // R9
 		t.Parallel()
-		p := fold([]Set{with(func(s *Set) { s.IdempotencyKey = "k"; s.ExpectedVersion = new(int64(5)) })}, emptySnapshot(1), ownSlot)
+		p := fold([]Set{with(func(s *Set) { s.IdempotencyKey = "k"; s.ExpectedVersion = new(int64(5)) })}, allWaiting, emptySnapshot(1), ownSlot)
 		require.Error(t, p.replies[0].err)
 		require.Empty(t, p.records)
 	})
@@ -108,7 +108,7 @@ func TestFold(t *testing.T) {
 		keyed := with(func(s *Set) { s.IdempotencyKey = "k" })
 		stored := Result{Reaction: Like, Version: 3, Changed: true}
 		snap.records[keyed.recordKey()] = idempotencyRecord{hash: keyed.hash(), result: stored}
-		p := fold([]Set{keyed, with(func(s *Set) { s.ExpectedVersion = new(int64(77)) })}, snap, ownSlot)
+		p := fold([]Set{keyed, with(func(s *Set) { s.ExpectedVersion = new(int64(77)) })}, allWaiting, snap, ownSlot)
 		require.Equal(t, stored, p.replies[0].result)
 		require.Equal(t, &VideoStateError{VideoDisabled}, p.replies[1].err)
 	})
@@ -129,7 +129,7 @@ func TestFoldDeltasFollowRows(t *testing.T) { // R26
 			}
 		}), 0, 40).Draw(t, "sets")
 		choice := func(VideoID, Slot) Slot { return Slot(rapid.IntRange(0, 3).Draw(t, "counter")) }
-		p := fold(sets, snap, choice)
+		p := fold(sets, allWaiting, snap, choice)
 		for k, r := range p.rows {
 			shard := ShardKey{k.video, r.counterSlot}
 			total[shard] = total[shard].Plus(r.Reaction.Tally())

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -106,17 +107,11 @@ func (s *Store) loadPlacement(ctx context.Context) {
 	}
 }
 
-// scanPlacement scans the rows of readPlacement.
-func scanPlacement(rows pgx.Rows, _ error) (number int64, homes SlotRegions, err error) { // ForEachRow returns the error
-	var read slotCollector
-	var slot int64
-	var region string
-	_, err = pgx.ForEachRow(rows, []any{&number, &slot, &region}, func() error { return read.put(slot, region) })
-	if err == nil {
-		err = read.complete()
+// scanPlacement scans the rows of readPlacement. It returns ErrNoSchema if there are none.
+func scanPlacement(rows pgx.Rows, err error) (int64, SlotRegions, error) {
+	all, err := scanPlacements(rows, err)
+	if len(all) == 0 {
+		return 0, SlotRegions{}, cmp.Or(err, ErrNoSchema)
 	}
-	if err != nil {
-		return 0, homes, fmt.Errorf("placement %d: %w", number, err)
-	}
-	return number, read.regions, nil
+	return all[0].number, all[0].homes, nil
 }

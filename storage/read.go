@@ -133,10 +133,7 @@ func (s *Store) longRead(ctx context.Context, read func(pgx.Tx) error) error {
 		}
 		return read(tx)
 	})
-	if err != nil {
-		return unavailable(err)
-	}
-	return nil
+	return unavailable(err)
 }
 
 // Now returns the time of the database's clock.
@@ -151,8 +148,9 @@ func (s *Store) Now(ctx context.Context) (time.Time, error) {
 }
 
 // unavailable wraps a read error in an UnavailableError, unless the statement or the context caused it.
+// It returns nil for nil.
 func unavailable(err error) error {
-	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
 	_, refused := errors.AsType[*pgconn.ConnectError](err) // a failed login counts as unavailable, whatever its SQLSTATE

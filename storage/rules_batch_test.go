@@ -16,7 +16,7 @@ import (
 
 // batchesOf returns the queries that a write transaction sends in its two round trips.
 func batchesOf(texts statements, sets []Set, snap snapshot) []*pgx.QueuedQuery {
-	att := &attempt{id: uuid.New(), plan: fold(sets, snap, ownSlot), shards: map[ShardKey]CounterShard{}}
+	att := &attempt{id: uuid.New(), plan: fold(sets, allWaiting, snap, ownSlot), shards: map[ShardKey]CounterShard{}}
 	a := &txnRunner{cfg: CommitterConfig{KeyLifetime: time.Hour}}
 	done := func() {}
 	batch := &pgx.Batch{}

@@ -105,7 +105,7 @@ type storedPlacement struct {
 
 // placement reads the current placement.
 func (d *schemaDB) placement(ctx context.Context) (storedPlacement, error) {
-	all, err := d.placements(ctx, readPlacement)
+	all, err := scanPlacements(d.conn.Query(ctx, d.sql.text(readPlacement)))
 	if isUndefinedTable(err) || err == nil && len(all) == 0 {
 		return storedPlacement{}, nil
 	}
@@ -115,9 +115,8 @@ func (d *schemaDB) placement(ctx context.Context) (storedPlacement, error) {
 	return all[0], nil
 }
 
-// placements reads rows of (placement, slot, region), in order.
-func (d *schemaDB) placements(ctx context.Context, read statement) ([]storedPlacement, error) {
-	rows, _ := d.conn.Query(ctx, d.sql.text(read)) // ForEachRow returns the error
+// scanPlacements scans rows of (placement, slot, region), in order.
+func scanPlacements(rows pgx.Rows, _ error) ([]storedPlacement, error) { // ForEachRow returns the error
 	var numbers []int64
 	homes := map[int64]*slotCollector{}
 	var number, slot int64

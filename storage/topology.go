@@ -177,7 +177,7 @@ func (d *schemaDB) observePlacements(ctx context.Context, layout *Layout) error 
 		return ErrNoSchema
 	}
 	layout.Placement, layout.Placed = current.number, current.homes
-	begun, err := d.placements(ctx, readMoves)
+	begun, err := scanPlacements(d.conn.Query(ctx, d.sql.text(readMoves)))
 	if err != nil {
 		return fmt.Errorf("read moves: %w", err)
 	}

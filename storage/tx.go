@@ -84,7 +84,7 @@ func (tx *Tx) Flush(ctx context.Context) error {
 		return nil
 	}
 	tx.batch = &pgx.Batch{}
-	return unavailableOrNil(send(ctx, tx.conn, batch))
+	return unavailable(send(ctx, tx.conn, batch))
 }
 
 // AppendTo returns a callback for a queued statement that appends its rows to a slice.

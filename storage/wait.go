@@ -9,12 +9,7 @@ import (
 // sleepJitter sleeps for a random time between least and most, or until ctx ends. The jitter
 // desynchronizes callers that started together.
 func sleepJitter(ctx context.Context, least, most time.Duration) {
-	timer := time.NewTimer(least + rand.N(max(most-least, 1))) //nolint:gosec // jitter
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
+	Sleep(ctx, least+rand.N(max(most-least, 1))) //nolint:gosec // jitter
 }
 
 // Sleep waits for a duration. It returns false as soon as ctx ends.
