@@ -186,34 +186,26 @@ func (a *txnRunner) lockAndRead(ctx context.Context, conn *pgxpool.Conn, texts s
 }
 
 func (snap snapshot) queueHeads(batch *pgx.Batch, text string, keys lookupKeys) {
-	batch.Queue(text, keys.slots).Query(func(rows pgx.Rows) error {
-		var slot, offset int64
-		var async bool
-		_, err := pgx.ForEachRow(rows, []any{&slot, &offset, &async}, func() error {
-			snap.heads[Slot(slot)] = offset
-			if async {
-				snap.async[Slot(slot)] = true
-			}
-			return nil
-		})
-		return err
-	})
+	var slot, offset int64
+	var async bool
+	batch.Queue(text, keys.slots).Query(ForEach([]any{&slot, &offset, &async}, func() {
+		snap.heads[Slot(slot)] = offset
+		if async {
+			snap.async[Slot(slot)] = true
+		}
+	}))
 }
 
 func (snap snapshot) queueReads(batch *pgx.Batch, texts statements, keys lookupKeys) {
 	if len(keys.records) > 0 {
 		snap.queueRecordReads(batch, texts, keys)
 	}
-	batch.Queue(texts[readVideos], keys.videos).Query(func(rows pgx.Rows) error {
-		var video VideoID
-		var state VideoState
-		var generation int64
-		_, err := pgx.ForEachRow(rows, []any{&video, &state, &generation}, func() error {
-			snap.videos[video], snap.generations[video] = state, generation
-			return nil
-		})
-		return err
-	})
+	var video VideoID
+	var state VideoState
+	var generation int64
+	batch.Queue(texts[readVideos], keys.videos).Query(ForEach([]any{&video, &state, &generation}, func() {
+		snap.videos[video], snap.generations[video] = state, generation
+	}))
 	batch.Queue(texts[readReactions], keyArgs(keys.keys)...).Query(snap.readRows)
 }
 
@@ -230,16 +222,12 @@ func (snap snapshot) readRows(rows pgx.Rows) error {
 }
 
 func (snap snapshot) queueRecordReads(batch *pgx.Batch, texts statements, keys lookupKeys) {
-	batch.Queue(texts[readIdempotency], recordArgs(keys.records)...).Query(func(rows pgx.Rows) error {
-		var k recordKey
-		var hash []byte
-		var r Result
-		_, err := pgx.ForEachRow(rows, []any{&k.slot, &k.user, &k.video, &k.name, &hash, &r.Previous, &r.Reaction, &r.Version, &r.Changed}, func() error {
-			snap.records[k] = idempotencyRecord{hash: slices.Clone(hash), result: r}
-			return nil
-		})
-		return err
-	})
+	var k recordKey
+	var hash []byte
+	var r Result
+	batch.Queue(texts[readIdempotency], recordArgs(keys.records)...).Query(ForEach([]any{&k.slot, &k.user, &k.video, &k.name, &hash, &r.Previous, &r.Reaction, &r.Version, &r.Changed}, func() {
+		snap.records[k] = idempotencyRecord{hash: slices.Clone(hash), result: r}
+	}))
 }
 
 // write is the second round trip. It sends COMMIT together with the writes, so Go code
@@ -255,7 +243,7 @@ func (a *txnRunner) write(ctx context.Context, conn *pgxpool.Conn, texts stateme
 	a.queueRecords(batch, texts, att, done)
 	commit := batch.Len()
 	batch.Queue(commitSQL).Exec(expectCommit(done))
-	a.queueClock(batch, att)
+	a.sql.dialect.queueClock(batch, &att.committedAt)
 	att.queueUnchangedShards(batch, texts)
 	att.replies.queue(batch, texts, a.clockOffset)
 	err := send(ctx, conn, batch)
@@ -272,9 +260,9 @@ func (a *txnRunner) write(ctx context.Context, conn *pgxpool.Conn, texts stateme
 }
 
 // queueClock asks for the database's time after COMMIT.
-func (a *txnRunner) queueClock(batch *pgx.Batch, att *attempt) {
-	batch.Queue(a.sql.dialect.clock).QueryRow(func(row pgx.Row) (err error) {
-		att.committedAt, err = a.sql.dialect.scanClock(row)
+func (d *dialect) queueClock(batch *pgx.Batch, at *time.Time) {
+	batch.Queue(d.clock).QueryRow(func(row pgx.Row) (err error) {
+		*at, err = d.scanClock(row)
 		return err
 	})
 }
@@ -295,28 +283,20 @@ func (a *txnRunner) lookUp(ctx context.Context, att *attempt) (bool, error) {
 	slots, offsets := []int64{int64(first.slot)}, []int64{first.offset}
 	var next int64
 	var writer uuid.UUID
-	var locked, found bool
+	var locked, found int
 	batch := &pgx.Batch{}
 	batch.Queue(a.sql.dialect.begin)
 	texts, by := a.sql.forSlots(slots...)
 	if guardLookUpUnderLock {
-		batch.Queue(texts[lockHeads], slots).Query(func(rows pgx.Rows) error {
-			tag, err := pgx.ForEachRow(rows, []any{nil, &next, nil}, func() error { return nil })
-			locked = tag.RowsAffected() == 1
-			return err
-		})
+		batch.Queue(texts[lockHeads], slots).Query(scanInto(&locked, nil, &next, nil))
 		batch.Queue(texts[touchHeads], slots)
 	}
-	batch.Queue(texts[readAttempts], slots, offsets).Query(func(rows pgx.Rows) error {
-		tag, err := pgx.ForEachRow(rows, []any{nil, &writer}, func() error { return nil })
-		found = tag.RowsAffected() > 0
-		return err
-	})
+	batch.Queue(texts[readAttempts], slots, offsets).Query(scanInto(&found, nil, &writer))
 	a.primary.Queue(batch, &att.identity)
 	batch.Queue(commitSQL).Exec(expectCommit(func() {}))
-	a.queueClock(batch, att)
+	a.sql.dialect.queueClock(batch, &att.committedAt)
 	err = send(ctx, conn, batch)
-	if err == nil && guardLookUpUnderLock && !locked {
+	if err == nil && guardLookUpUnderLock && locked == 0 {
 		err = ErrStaleMap
 	}
 	if isStalePlacement(err) {
@@ -325,7 +305,7 @@ func (a *txnRunner) lookUp(ctx context.Context, att *attempt) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("look up: %w", err)
 	}
-	if !found && next > first.offset {
+	if found == 0 && next > first.offset {
 		return false, fmt.Errorf("look up: the changes at the offsets of attempt %s were deleted", att.id)
 	}
 	return writer == att.id, nil
@@ -343,10 +323,7 @@ func (a *txnRunner) unlockedSlots(ctx context.Context, slots []Slot) ([]Slot, er
 	texts, _ := a.sql.forSlots()
 	var free []Slot
 	batch := &pgx.Batch{}
-	batch.Queue(texts[findFreeHeads], slots).Query(func(rows pgx.Rows) (err error) {
-		free, err = pgx.CollectRows(rows, pgx.RowTo[Slot])
-		return err
-	})
+	batch.Queue(texts[findFreeHeads], slots).Query(AppendTo(&free, pgx.RowTo[Slot]))
 	if err := pooler.SendBatch(ctx, conn.Conn(), batch); err != nil {
 		return nil, fmt.Errorf("find unlocked heads: %w", err)
 	}

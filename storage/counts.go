@@ -199,9 +199,20 @@ func (q *countQuery) read(ctx context.Context, videos []VideoID) ([]CountShards,
 	var asOf, projected *time.Time
 	var position int64
 	var state VideoState
-	var shard shardRow
-	identity, err := q.query(ctx, ids, append([]any{&asOf, &projected, &position, &state}, shard.columns()...), func() error {
-		return q.add(&counts[position-1], asOf, projected, state, shard)
+	var slot, likes, dislikes, rev *int64 // nil for a video without shards
+	identity, err := q.query(ctx, ids, []any{&asOf, &projected, &position, &state, &slot, &likes, &dislikes, &rev}, func() error {
+		if asOf == nil { // checked in every row, because a standby may be promoted between two rows
+			return errNoAsOf
+		}
+		c := &counts[position-1]
+		if projected != nil {
+			c.ProjectionLag = max(0, asOf.Sub(*projected))
+		}
+		c.Source, c.AsOf, c.Video = q.source, asOf.Add(-q.clockUncertainty-c.ProjectionLag), state
+		if slot != nil {
+			c.Shards = append(c.Shards, CounterShard{Slot: Slot(*slot), Likes: *likes, Dislikes: *dislikes, Rev: *rev})
+		}
+		return nil
 	})
 	if err != nil {
 		return nil, err
@@ -210,31 +221,4 @@ func (q *countQuery) read(ctx context.Context, videos []VideoID) ([]CountShards,
 		counts[i].Identity = identity
 	}
 	return counts, nil
-}
-
-// add adds one row to a video's counts. It checks the as-of of every row, because a
-// standby may be promoted between two rows.
-func (q *countQuery) add(counts *CountShards, asOf, projected *time.Time, state VideoState, shard shardRow) error {
-	if asOf == nil {
-		return errNoAsOf
-	}
-	if projected != nil {
-		counts.ProjectionLag = max(0, asOf.Sub(*projected))
-	}
-	counts.Source, counts.AsOf, counts.Video = q.source, asOf.Add(-q.clockUncertainty-counts.ProjectionLag), state
-	counts.Shards = shard.appendTo(counts.Shards)
-	return nil
-}
-
-// shardRow is the scan target for one counter shard. All fields are nil for a video
-// without shards.
-type shardRow struct{ slot, likes, dislikes, rev *int64 }
-
-func (c *shardRow) columns() []any { return []any{&c.slot, &c.likes, &c.dislikes, &c.rev} }
-
-func (c *shardRow) appendTo(shards []CounterShard) []CounterShard {
-	if c.slot == nil {
-		return shards
-	}
-	return append(shards, CounterShard{Slot: Slot(*c.slot), Likes: *c.likes, Dislikes: *c.dislikes, Rev: *c.rev})
 }

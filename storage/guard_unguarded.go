@@ -88,24 +88,20 @@ func (snap snapshot) queueLockAndRead(batch *pgx.Batch, texts statements, keys l
 	if len(keys.records) > 0 {
 		snap.queueRecordReads(batch, texts, keys)
 	}
-	batch.Queue(lockAndReadSQL, append([]any{keys.slots}, keyArgs(keys.keys)...)...).Query(func(rows pgx.Rows) error {
-		var slot, offset int64
-		var video, user *string
-		var reaction *Reaction
-		var version, counterSlot *int64
-		_, err := pgx.ForEachRow(rows, []any{&slot, &offset, &video, &user, &reaction, &version, &counterSlot}, func() error {
-			snap.heads[Slot(slot)] = offset
-			if video != nil {
-				snap.rows[key{Slot(slot), VideoID(*video), UserID(*user)}] = &row{
-					State:       State{*reaction, *version},
-					counterSlot: Slot(*counterSlot),
-					versionRead: *version,
-				}
+	var slot, offset int64
+	var video, user *string
+	var reaction *Reaction
+	var version, counterSlot *int64
+	batch.Queue(lockAndReadSQL, append([]any{keys.slots}, keyArgs(keys.keys)...)...).Query(ForEach([]any{&slot, &offset, &video, &user, &reaction, &version, &counterSlot}, func() {
+		snap.heads[Slot(slot)] = offset
+		if video != nil {
+			snap.rows[key{Slot(slot), VideoID(*video), UserID(*user)}] = &row{
+				State:       State{*reaction, *version},
+				counterSlot: Slot(*counterSlot),
+				versionRead: *version,
 			}
-			return nil
-		})
-		return err
-	})
+		}
+	}))
 }
 
 // fenced returns the SQL of a write. While guardFences is off, the SQL has no conflict checks.

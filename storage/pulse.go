@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"go.uber.org/zap"
@@ -79,10 +78,7 @@ func (s *Store) sendHeartbeat(ctx context.Context) (heartbeatReading, error) {
 	defer cancel()
 	var b heartbeatReading
 	var last *time.Time
-	_, err := s.primary.Query(ctx, s.heartbeatPool, func(rows pgx.Rows) error {
-		_, err := pgx.ForEachRow(rows, []any{&b.now, &last}, func() error { return nil })
-		return err
-	}, s.sql.text(updateHeartbeat))
+	_, err := s.primary.Query(ctx, s.heartbeatPool, scanInto(new(int), &b.now, &last), s.sql.text(updateHeartbeat))
 	if readOnly(err) {
 		s.heartbeatPool.Reset() // a pooler now leads to a standby; a new connection tries the other hosts
 	}

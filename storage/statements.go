@@ -207,21 +207,17 @@ func (c replyColumns) queue(batch *pgx.Batch, texts statements, clockOffset time
 	if n == 0 {
 		return
 	}
-	batch.Queue(texts[readReplyCounts], keyArgs(c.keys, c.from, c.to, c.withCounts, maxReplySearch/n)...).Query(func(rows pgx.Rows) error {
-		var asOf time.Time
-		var sum Tally
-		var counted *Reaction
-		i, stored := 0, map[VideoID]Tally{}
-		_, err := pgx.ForEachRow(rows, []any{&asOf, &sum.Likes, &sum.Dislikes, &counted}, func() error {
-			if c.withCounts[i] {
-				stored[c.keys[i].video] = sum
-			}
-			c.results[i].Counts = withUncounted(stored[c.keys[i].video], counted, c.reactions[i], asOf.Add(-clockOffset))
-			i++
-			return nil
-		})
-		return err
-	})
+	var asOf time.Time
+	var sum Tally
+	var counted *Reaction
+	i, stored := 0, map[VideoID]Tally{}
+	batch.Queue(texts[readReplyCounts], keyArgs(c.keys, c.from, c.to, c.withCounts, maxReplySearch/n)...).Query(ForEach([]any{&asOf, &sum.Likes, &sum.Dislikes, &counted}, func() {
+		if c.withCounts[i] {
+			stored[c.keys[i].video] = sum
+		}
+		c.results[i].Counts = withUncounted(stored[c.keys[i].video], counted, c.reactions[i], asOf.Add(-clockOffset))
+		i++
+	}))
 }
 
 // collectShards returns a callback that stores a statement's counter shards in att.shards.

@@ -87,6 +87,17 @@ func (tx *Tx) Flush(ctx context.Context) error {
 	return unavailable(send(ctx, tx.conn, batch))
 }
 
+// ForEach returns a callback for a queued statement that scans each row into targets and calls do.
+func ForEach(targets []any, do func()) func(pgx.Rows) error {
+	return func(rows pgx.Rows) error {
+		_, err := pgx.ForEachRow(rows, targets, func() error {
+			do()
+			return nil
+		})
+		return err
+	}
+}
+
 // AppendTo returns a callback for a queued statement that appends its rows to a slice.
 func AppendTo[T any](to *[]T, row pgx.RowToFunc[T]) func(pgx.Rows) error {
 	return func(rows pgx.Rows) (err error) {
@@ -107,4 +118,13 @@ func Collect[T any](ctx context.Context, run func(context.Context, func(context.
 		return nil, err
 	}
 	return all, nil
+}
+
+// scanInto returns a callback that scans each row into targets, and stores the number of rows in count.
+func scanInto(count *int, targets ...any) func(pgx.Rows) error {
+	return func(rows pgx.Rows) error {
+		tag, err := pgx.ForEachRow(rows, targets, func() error { return nil })
+		*count = int(tag.RowsAffected())
+		return err
+	}
 }

@@ -65,16 +65,10 @@ func (s *Store) setVideoState(ctx context.Context, video VideoID, state VideoSta
 	batch := &pgx.Batch{}
 	batch.Queue(s.sql.dialect.begin)
 	batch.Queue(s.sql.text(insertVideo), video, state)
-	batch.Queue(s.sql.text(lockVideo), video).Query(func(rows pgx.Rows) error {
-		_, err := pgx.ForEachRow(rows, []any{&change.Previous, &change.Generation}, func() error { return nil })
-		return err
-	})
+	batch.Queue(s.sql.text(lockVideo), video).Query(scanInto(new(int), &change.Previous, &change.Generation))
 	batch.Queue(s.sql.text(updateVideo), video, state)
 	batch.Queue(commitSQL).Exec(expectCommit(func() {}))
-	batch.Queue(s.sql.dialect.clock).QueryRow(func(row pgx.Row) (err error) {
-		change.CommittedAt, err = s.sql.dialect.scanClock(row)
-		return err
-	})
+	s.sql.dialect.queueClock(batch, &change.CommittedAt)
 	if err := s.sendTransaction(ctx, batch); err != nil {
 		return VideoChange{}, err
 	}
@@ -86,10 +80,7 @@ func (s *Store) setVideoState(ctx context.Context, video VideoID, state VideoSta
 
 // waitForWriters waits for all in-flight writes by locking and releasing every slot's head.
 func (s *Store) waitForWriters(ctx context.Context) error {
-	all := make([]int64, Slots)
-	for i := range all {
-		all[i] = int64(i)
-	}
+	all := column(AllSlots(), func(slot Slot) int64 { return int64(slot) })
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(s.sql.dialect.barrierConns)
 	for slots := range slices.Chunk(all, s.sql.dialect.barrierSlots) {
@@ -112,11 +103,7 @@ func (s *Store) lockAndReleaseHeads(ctx context.Context, slots []int64) error {
 	locked := 0
 	batch := &pgx.Batch{}
 	batch.Queue(s.sql.dialect.begin)
-	batch.Queue(texts[lockHeads], slots).Query(func(rows pgx.Rows) error {
-		tag, err := pgx.ForEachRow(rows, []any{nil, nil, nil}, func() error { return nil })
-		locked = int(tag.RowsAffected())
-		return err
-	})
+	batch.Queue(texts[lockHeads], slots).Query(scanInto(&locked, nil, nil, nil))
 	if s.sql.dialect.mayLoseLocks {
 		batch.Queue(texts[touchHeads], slots)
 	}

@@ -102,17 +102,13 @@ func (s step) readDeltas(ctx context.Context, tx *storage.Tx) (map[storage.Shard
 		return deltas, nil
 	}
 	var found int64
-	tx.Queue("projection_read_changes", s.slots, s.from, s.to).Query(func(rows pgx.Rows) error {
-		var shard storage.ShardKey
-		var previous, next storage.Reaction
-		var n int64
-		_, err := pgx.ForEachRow(rows, []any{&shard.Video, &shard.Slot, &previous, &next, &n}, func() error {
-			deltas[shard] = deltas[shard].Plus(storage.Transition(previous, next).Times(n))
-			found += n
-			return nil
-		})
-		return err
-	})
+	var shard storage.ShardKey
+	var previous, next storage.Reaction
+	var n int64
+	tx.Queue("projection_read_changes", s.slots, s.from, s.to).Query(storage.ForEach([]any{&shard.Video, &shard.Slot, &previous, &next, &n}, func() {
+		deltas[shard] = deltas[shard].Plus(storage.Transition(previous, next).Times(n))
+		found += n
+	}))
 	if err := tx.Flush(ctx); err != nil {
 		return nil, err
 	}
