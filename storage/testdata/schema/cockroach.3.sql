@@ -1,34 +1,34 @@
--- For a new database. Run again later, it puts back this primary region, this survival goal and these settings of
--- tables, whatever was changed since. Then "likewise migrate --database-url …" adds what is missing and leaves the rest,
--- and "likewise topology plan" says how regions, the survival goal and the homes of slots are changed.
+-- For a new database. Running this script again resets the primary region, the survival goal and the table settings.
+-- For an existing database, "likewise migrate --database-url …" adds only the missing objects,
+-- and "likewise topology plan" shows how to change regions, the survival goal and the homes of slots.
 
 -- For the operator of the cluster, once, in the system tenant. Without it a batch of writes is cut to 32 changes.
 -- SET CLUSTER SETTING kv.transaction.write_pipelining.max_batch_size = 2048;
 -- (In older versions: kv.transaction.write_pipelining_max_batch_size.)
--- Start the nodes with --max-offset=250ms, and give Likewise the same --max-clock-offset: counts are younger by the difference.
+-- Start the nodes with --max-offset=250ms, and give Likewise the same --max-clock-offset: counts are fresher by the difference.
 
--- The database, in its regions. The first one leads: its zones hold the tables that are global.
+-- Creates the database. The first region is the primary region, whose zones hold the global tables.
 CREATE DATABASE IF NOT EXISTS "likewise" PRIMARY REGION "us-east1" REGIONS "europe-west1", "asia-northeast1" SURVIVE REGION FAILURE;
 
--- A database that was made without regions gets its first.
+-- Sets the primary region of a database that was created without regions.
 ALTER DATABASE "likewise" SET PRIMARY REGION "us-east1";
 
--- Copies of every table come to europe-west1.
+-- Replicates every table to europe-west1.
 ALTER DATABASE "likewise" ADD REGION IF NOT EXISTS "europe-west1";
 
--- Copies of every table come to asia-northeast1.
+-- Replicates every table to asia-northeast1.
 ALTER DATABASE "likewise" ADD REGION IF NOT EXISTS "asia-northeast1";
 
--- What the loss of a region must not take away.
+-- Makes the database survive the loss of a region.
 ALTER DATABASE "likewise" SURVIVE REGION FAILURE;
 
--- What follows is about this database.
+-- Selects the database for the following statements.
 SET database = "likewise";
 
--- New tables stay open to changes of their locality.
+-- Keeps the locality of new tables changeable.
 SELECT set_config(name, 'off', false) FROM pg_catalog.pg_settings WHERE name = 'create_table_with_schema_locked';
 
--- Where the rows of a slot lie. The highest placement is in force; each has a column of its own in every table by row.
+-- The region that stores each slot's rows. The highest placement is the current one. Each placement has its own column in every REGIONAL BY ROW table.
 CREATE TABLE IF NOT EXISTS public.placements (
     placement  INT8        NOT NULL,
     slot       INT8        NOT NULL,
@@ -40,14 +40,14 @@ CREATE TABLE IF NOT EXISTS public.placements (
     CONSTRAINT placements_region_check CHECK (region <> '')
 ) LOCALITY GLOBAL;
 
--- Placement 1, whole or not at all; whoever comes second leaves it as it is.
+-- Inserts placement 1 atomically. A later or concurrent migration leaves it unchanged.
 INSERT INTO public.placements (placement, slot, region)
 SELECT 1, slot, CASE WHEN slot <= 85 THEN 'us-east1' WHEN slot <= 170 THEN 'europe-west1' ELSE 'asia-northeast1' END
   FROM generate_series(0, 255) AS s (slot)
  WHERE NOT EXISTS (SELECT 1 FROM public.placements)
     ON CONFLICT (placement, slot) DO NOTHING;
 
--- Placements that were begun. A number is given once, so that a column means the same in every table, whoever goes on with a move or gives it up.
+-- The placements that were started. A number is never reused, so its column has one meaning in every table, even if another process resumes or abandons the move.
 CREATE TABLE IF NOT EXISTS public.moves (
     placement  INT8        NOT NULL,
     slot       INT8        NOT NULL,
@@ -69,7 +69,7 @@ CREATE TABLE IF NOT EXISTS public.likewise_versions (
 -- Every role may read the version, so that existing roles need no new grant after an upgrade.
 GRANT SELECT ON TABLE public.likewise_versions TO public;
 
--- How often each node name has started: what orders its words in gossip.
+-- The incarnation of each node name. It rises with each start and orders the node's gossip messages.
 CREATE TABLE IF NOT EXISTS public.nodes (
     name        TEXT        NOT NULL,
     incarnation INT8        NOT NULL,
@@ -78,7 +78,7 @@ CREATE TABLE IF NOT EXISTS public.nodes (
     CONSTRAINT nodes_incarnation_check CHECK (incarnation >= 1)
 ) LOCALITY GLOBAL;
 
--- Only videos whose state an administrator set. No row: active.
+-- The videos whose state an administrator has set. A video without a row is active.
 CREATE TABLE IF NOT EXISTS public.videos (
     video_id   TEXT        NOT NULL,
     state      INT2        NOT NULL,
@@ -88,7 +88,7 @@ CREATE TABLE IF NOT EXISTS public.videos (
     CONSTRAINT videos_state_check CHECK (state IN (1, 2, 3))
 ) LOCALITY GLOBAL;
 
--- Which region serves a slot. The highest epoch is in force.
+-- The region that serves each slot. The highest epoch is the current one.
 CREATE TABLE IF NOT EXISTS public.topology (
     epoch      INT8        NOT NULL,
     slot       INT8        NOT NULL,
@@ -100,7 +100,7 @@ CREATE TABLE IF NOT EXISTS public.topology (
     CONSTRAINT topology_region_check CHECK (region <> '')
 ) LOCALITY GLOBAL;
 
--- The heads. Read and written by the write path only: a head is locked nearly always.
+-- The head of each slot: the next offset of its log. Writes keep a head locked nearly always, so client reads avoid this table.
 CREATE TABLE IF NOT EXISTS public.slots (
     slot        INT8 NOT NULL,
     home_region public.crdb_internal_region NOT NULL AS (
@@ -114,10 +114,10 @@ CREATE TABLE IF NOT EXISTS public.slots (
 -- The slot's counting mode. If it is true, a write leaves the counter shards to the projector.
 ALTER TABLE public.slots ADD COLUMN IF NOT EXISTS counts_async BOOL NOT NULL DEFAULT false;
 
--- A head has a new version with every batch; nobody reads old ones.
+-- Every batch writes a new version of a head. Old versions are never read, so they can expire early.
 ALTER TABLE public.slots CONFIGURE ZONE USING gc.ttlseconds = 600;
 
--- The truth: one row per (video, user). reaction 0 is a tombstone. The key begins with the slot, so that a hot video is no hot range.
+-- The source of truth: one row per (video, user). reaction 0 is a tombstone. The key begins with the slot, so that a hot video does not create a hot range.
 CREATE TABLE IF NOT EXISTS public.reactions (
     slot         INT8        NOT NULL,
     video_id     TEXT        NOT NULL,
@@ -135,7 +135,7 @@ CREATE TABLE IF NOT EXISTS public.reactions (
     CONSTRAINT reactions_counter_slot_check CHECK (counter_slot BETWEEN 0 AND 255)
 ) LOCALITY REGIONAL BY ROW AS home_region;
 
--- The addends of each video's counts. rev goes up by one per update, and starts at the clock's microseconds.
+-- A video's counts are the sum of its counter shards. rev starts at the current time in microseconds and rises by one per update.
 CREATE TABLE IF NOT EXISTS public.counter_shards (
     video_id     TEXT        NOT NULL,
     counter_slot INT8        NOT NULL,
@@ -151,7 +151,7 @@ CREATE TABLE IF NOT EXISTS public.counter_shards (
     CONSTRAINT counter_shards_dislikes_check CHECK (dislikes >= 0)
 ) LOCALITY REGIONAL BY ROW AS home_region;
 
--- How far back counts can be read in a region that is cut off.
+-- Keeps old row versions for an hour. A region that is cut off can read counts that far back.
 ALTER TABLE public.counter_shards CONFIGURE ZONE USING gc.ttlseconds = 3600;
 
 -- Every transition, gap-free and in commit order per slot. (slot, log_offset) is the event's id.
@@ -173,7 +173,7 @@ CREATE TABLE IF NOT EXISTS public.changes (
     CONSTRAINT changes_transition_check CHECK (previous IN (0, 1, 2) AND next IN (0, 1, 2) AND previous <> next)
 ) LOCALITY REGIONAL BY ROW AS home_region;
 
--- Results of requests that carried a key. Every read filters expires_at.
+-- The results of writes that had an idempotency key. Every read filters by expires_at.
 CREATE TABLE IF NOT EXISTS public.idempotency (
     slot         INT8        NOT NULL,
     user_id      TEXT        NOT NULL,
@@ -191,13 +191,13 @@ CREATE TABLE IF NOT EXISTS public.idempotency (
     CONSTRAINT idempotency_slot_check CHECK (slot BETWEEN 0 AND 255)
 ) LOCALITY REGIONAL BY ROW AS home_region;
 
--- Expired results are deleted by the database.
+-- The database deletes expired idempotency records.
 ALTER TABLE public.idempotency SET (ttl_expiration_expression = 'expires_at', ttl_job_cron = '0 */4 * * *', ttl_delete_batch_size = 500, ttl_delete_rate_limit = 5000);
 
 -- One head per slot.
 INSERT INTO public.slots (slot) SELECT g FROM generate_series(0, 255) AS t (g) ON CONFLICT (slot) DO NOTHING;
 
--- Epoch 1, whole or not at all; whoever comes second leaves it as it is.
+-- Inserts epoch 1 atomically. A later or concurrent migration leaves it unchanged.
 INSERT INTO public.topology (epoch, slot, region)
 SELECT 1, slot, CASE WHEN slot <= 85 THEN 'us-east1' WHEN slot <= 170 THEN 'europe-west1' ELSE 'asia-northeast1' END
   FROM generate_series(0, 255) AS s (slot)
@@ -299,10 +299,10 @@ INSERT INTO public.likewise_versions (version, oldest_binary) VALUES (5, 2)
 -- A node's writes log in as likewise_write. It has no password: give it one, or certificates.
 CREATE ROLE IF NOT EXISTS likewise_write LOGIN;
 
--- A node's writes reach the database.
+-- A node's writes may connect to the database.
 GRANT CONNECT ON DATABASE "likewise" TO likewise_write;
 
--- A node's writes see its tables.
+-- A node's writes may use the schema.
 GRANT USAGE ON SCHEMA public TO likewise_write;
 
 -- A node's writes.
@@ -317,58 +317,58 @@ GRANT SELECT, UPDATE ON TABLE public.slots, public.cursors TO likewise_write;
 -- A node's writes.
 GRANT SELECT, INSERT, UPDATE ON TABLE public.nodes, public.videos, public.reactions, public.counter_shards, public.idempotency, public.erasures, public.likewise_imports TO likewise_write;
 
--- A node's writes: a limit of every session.
+-- A node's writes: a limit for every session.
 ALTER ROLE likewise_write SET idle_in_transaction_session_timeout = '2000';
 
--- A node's writes: a limit of every session.
+-- A node's writes: a limit for every session.
 ALTER ROLE likewise_write SET lock_timeout = '3000';
 
--- A node's writes: a limit of every session.
+-- A node's writes: a limit for every session.
 ALTER ROLE likewise_write SET statement_timeout = '4000';
 
 -- A node's strong reads log in as likewise_read. It has no password: give it one, or certificates.
 CREATE ROLE IF NOT EXISTS likewise_read LOGIN;
 
--- A node's strong reads reach the database.
+-- A node's strong reads may connect to the database.
 GRANT CONNECT ON DATABASE "likewise" TO likewise_read;
 
--- A node's strong reads see its tables.
+-- A node's strong reads may use the schema.
 GRANT USAGE ON SCHEMA public TO likewise_read;
 
 -- A node's strong reads.
 GRANT SELECT ON TABLE public.topology, public.placements, public.videos, public.reactions, public.counter_shards, public.changes, public.cursors, public.audits TO likewise_read;
 
--- A node's strong reads: a limit of every session.
+-- A node's strong reads: a limit for every session.
 ALTER ROLE likewise_read SET default_transaction_read_only = 'on';
 
--- A node's strong reads: a limit of every session.
+-- A node's strong reads: a limit for every session.
 ALTER ROLE likewise_read SET statement_timeout = '4000';
 
 -- A node's follower reads log in as likewise_stale. It has no password: give it one, or certificates.
 CREATE ROLE IF NOT EXISTS likewise_stale LOGIN;
 
--- A node's follower reads reach the database.
+-- A node's follower reads may connect to the database.
 GRANT CONNECT ON DATABASE "likewise" TO likewise_stale;
 
--- A node's follower reads see its tables.
+-- A node's follower reads may use the schema.
 GRANT USAGE ON SCHEMA public TO likewise_stale;
 
 -- A node's follower reads.
 GRANT SELECT ON TABLE public.topology, public.videos, public.counter_shards, public.cursors TO likewise_stale;
 
--- A node's follower reads: a limit of every session.
+-- A node's follower reads: a limit for every session.
 ALTER ROLE likewise_stale SET default_transaction_read_only = 'on';
 
--- A node's follower reads: a limit of every session.
+-- A node's follower reads: a limit for every session.
 ALTER ROLE likewise_stale SET statement_timeout = '1000';
 
 -- A node's deletions log in as likewise_sweep. It has no password: give it one, or certificates.
 CREATE ROLE IF NOT EXISTS likewise_sweep LOGIN;
 
--- A node's deletions reach the database.
+-- A node's deletions may connect to the database.
 GRANT CONNECT ON DATABASE "likewise" TO likewise_sweep;
 
--- A node's deletions see its tables.
+-- A node's deletions may use the schema.
 GRANT USAGE ON SCHEMA public TO likewise_sweep;
 
 -- A node's deletions.
@@ -383,14 +383,14 @@ GRANT SELECT, UPDATE ON TABLE public.slots TO likewise_sweep;
 -- A node's deletions.
 GRANT SELECT, INSERT, UPDATE ON TABLE public.cursors TO likewise_sweep;
 
--- A node's deletions: a limit of every session.
+-- A node's deletions: a limit for every session.
 ALTER ROLE likewise_sweep SET idle_in_transaction_session_timeout = '2000';
 
--- A node's deletions: a limit of every session.
+-- A node's deletions: a limit for every session.
 ALTER ROLE likewise_sweep SET lock_timeout = '3000';
 
--- A node's deletions: a limit of every session.
+-- A node's deletions: a limit for every session.
 ALTER ROLE likewise_sweep SET statement_timeout = '4000';
 
--- A node reads how many writes of one statement the cluster sends at once, and makes its batches as big.
+-- Lets a node read how many writes of one statement the cluster pipelines. The node sizes its batches to match.
 GRANT SYSTEM VIEWCLUSTERSETTING TO likewise_write;

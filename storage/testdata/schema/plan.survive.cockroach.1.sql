@@ -1,19 +1,19 @@
--- Copies of every table come to southamerica-east1.
+-- Replicates every table to southamerica-east1.
 ALTER DATABASE "likewise" ADD REGION IF NOT EXISTS "southamerica-east1";
 
--- Copies of every table come to us-west4.
+-- Replicates every table to us-west4.
 ALTER DATABASE "likewise" ADD REGION IF NOT EXISTS "us-west4";
 
--- What the loss of a region must not take away.
+-- Makes the database survive the loss of a region.
 ALTER DATABASE "likewise" SURVIVE REGION FAILURE;
 
--- From here on these regions serve the slots. Running nodes read the higher epoch within seconds.
+-- Assigns the slots to these regions in a new epoch. Running nodes read the new epoch within seconds.
 INSERT INTO public.topology (epoch, slot, region)
 SELECT 2, slot, CASE WHEN slot <= 85 THEN 'us-east1' WHEN slot <= 170 THEN 'southamerica-east1' ELSE 'us-west4' END
   FROM generate_series(0, 255) AS s (slot)
  WHERE (SELECT max(epoch) FROM public.topology) = 1
     ON CONFLICT (epoch, slot) DO NOTHING;
 
--- Note: Have nodes in southamerica-east1, us-west4 once the new epoch is in force. Until they are up, the next region serves their slots.
+-- Note: Run nodes in southamerica-east1, us-west4 once the new epoch is active. Until they are up, the next region serves their slots.
 
--- Note: 170 slots are served by a region other than that of their rows: each of their writes crosses regions, there and back, until --move-rows moves them.
+-- Note: 170 slots are served by a region that does not store their rows: each of their writes crosses regions until --move-rows moves the rows.

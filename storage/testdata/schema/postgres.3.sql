@@ -8,7 +8,7 @@ CREATE TABLE IF NOT EXISTS public.likewise_versions (
 -- Every role may read the version, so that existing roles need no new grant after an upgrade.
 GRANT SELECT ON TABLE public.likewise_versions TO public;
 
--- How often each node name has started: what orders its words in gossip.
+-- The incarnation of each node name. It rises with each start and orders the node's gossip messages.
 CREATE TABLE IF NOT EXISTS public.nodes (
     name        TEXT        NOT NULL,
     incarnation INT8        NOT NULL,
@@ -17,7 +17,7 @@ CREATE TABLE IF NOT EXISTS public.nodes (
     CONSTRAINT nodes_incarnation_check CHECK (incarnation >= 1)
 );
 
--- Only videos whose state an administrator set. No row: active.
+-- The videos whose state an administrator has set. A video without a row is active.
 CREATE TABLE IF NOT EXISTS public.videos (
     video_id   TEXT COLLATE "C"     NOT NULL,
     state      INT2        NOT NULL,
@@ -27,7 +27,7 @@ CREATE TABLE IF NOT EXISTS public.videos (
     CONSTRAINT videos_state_check CHECK (state IN (1, 2, 3))
 );
 
--- Which region serves a slot. The highest epoch is in force.
+-- The region that serves each slot. The highest epoch is the current one.
 CREATE TABLE IF NOT EXISTS public.topology (
     epoch      INT8        NOT NULL,
     slot       INT8        NOT NULL,
@@ -39,7 +39,7 @@ CREATE TABLE IF NOT EXISTS public.topology (
     CONSTRAINT topology_region_check CHECK (region <> '')
 );
 
--- The heads. Read and written by the write path only: a head is locked nearly always.
+-- The head of each slot: the next offset of its log. Writes keep a head locked nearly always, so client reads avoid this table.
 CREATE TABLE IF NOT EXISTS public.slots (
     slot        INT8 NOT NULL,
     next_offset INT8 NOT NULL DEFAULT 1,
@@ -51,7 +51,7 @@ CREATE TABLE IF NOT EXISTS public.slots (
 -- The slot's counting mode. If it is true, a write leaves the counter shards to the projector.
 ALTER TABLE public.slots ADD COLUMN IF NOT EXISTS counts_async BOOL NOT NULL DEFAULT false;
 
--- The truth: one row per (video, user). reaction 0 is a tombstone. The key begins with the slot, so that a hot video is no hot range.
+-- The source of truth: one row per (video, user). reaction 0 is a tombstone. The key begins with the slot, so that a hot video does not create a hot range.
 CREATE TABLE IF NOT EXISTS public.reactions (
     slot         INT8        NOT NULL,
     video_id     TEXT COLLATE "C"     NOT NULL,
@@ -67,7 +67,7 @@ CREATE TABLE IF NOT EXISTS public.reactions (
     CONSTRAINT reactions_counter_slot_check CHECK (counter_slot BETWEEN 0 AND 255)
 );
 
--- The addends of each video's counts. rev goes up by one per update, and starts at the clock's microseconds.
+-- A video's counts are the sum of its counter shards. rev starts at the current time in microseconds and rises by one per update.
 CREATE TABLE IF NOT EXISTS public.counter_shards (
     video_id     TEXT COLLATE "C"     NOT NULL,
     counter_slot INT8        NOT NULL,
@@ -98,7 +98,7 @@ CREATE TABLE IF NOT EXISTS public.changes (
     CONSTRAINT changes_transition_check CHECK (previous IN (0, 1, 2) AND next IN (0, 1, 2) AND previous <> next)
 );
 
--- Results of requests that carried a key. Every read filters expires_at.
+-- The results of writes that had an idempotency key. Every read filters by expires_at.
 CREATE TABLE IF NOT EXISTS public.idempotency (
     slot         INT8        NOT NULL,
     user_id      TEXT COLLATE "C"     NOT NULL,
@@ -117,7 +117,7 @@ CREATE TABLE IF NOT EXISTS public.idempotency (
 -- One head per slot.
 INSERT INTO public.slots (slot) SELECT g FROM generate_series(0, 255) AS t (g) ON CONFLICT (slot) DO NOTHING;
 
--- The primary's clock, which a standby replays: how old a read there may be. It never goes back.
+-- The primary's clock, which never goes back in this table. On a standby, the replayed value bounds the age of a read.
 CREATE TABLE IF NOT EXISTS public.heartbeat (
     name    TEXT        NOT NULL,
     beat_at TIMESTAMPTZ NOT NULL,
@@ -127,7 +127,7 @@ CREATE TABLE IF NOT EXISTS public.heartbeat (
 -- The identity of the database that wrote the heartbeat. A standby with another identity holds other data.
 ALTER TABLE public.heartbeat ADD COLUMN IF NOT EXISTS identity TEXT NOT NULL DEFAULT '';
 
--- Epoch 1, whole or not at all; whoever comes second leaves it as it is.
+-- Inserts epoch 1 atomically. A later or concurrent migration leaves it unchanged.
 INSERT INTO public.topology (epoch, slot, region)
 SELECT 1, slot, CASE WHEN slot <= 85 THEN 'us-east1' WHEN slot <= 170 THEN 'europe-west1' ELSE 'asia-northeast1' END
   FROM generate_series(0, 255) AS s (slot)
@@ -226,10 +226,10 @@ INSERT INTO public.likewise_versions (version, oldest_binary) VALUES (5, 2)
 -- A node's writes log in as likewise_write. It has no password: give it one, or certificates.
 DO $$ BEGIN IF NOT EXISTS (SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = 'likewise_write') THEN CREATE ROLE likewise_write LOGIN; END IF; END $$;
 
--- A node's writes reach the database.
+-- A node's writes may connect to the database.
 GRANT CONNECT ON DATABASE "likewise" TO likewise_write;
 
--- A node's writes see its tables.
+-- A node's writes may use the schema.
 GRANT USAGE ON SCHEMA public TO likewise_write;
 
 -- A node's writes.
@@ -244,67 +244,67 @@ GRANT SELECT, UPDATE ON TABLE public.slots, public.cursors TO likewise_write;
 -- A node's writes.
 GRANT SELECT, INSERT, UPDATE ON TABLE public.nodes, public.videos, public.reactions, public.counter_shards, public.idempotency, public.erasures, public.likewise_imports, public.heartbeat TO likewise_write;
 
--- A node's writes: a limit of every session.
+-- A node's writes: a limit for every session.
 ALTER ROLE likewise_write SET idle_in_transaction_session_timeout = '2000';
 
--- A node's writes: a limit of every session.
+-- A node's writes: a limit for every session.
 ALTER ROLE likewise_write SET lock_timeout = '1500';
 
--- A node's writes: a limit of every session.
+-- A node's writes: a limit for every session.
 ALTER ROLE likewise_write SET statement_timeout = '4000';
 
--- A node's writes: a limit of every session.
+-- A node's writes: a limit for every session.
 ALTER ROLE likewise_write SET tcp_user_timeout = '3000';
 
 -- A node's strong reads log in as likewise_read. It has no password: give it one, or certificates.
 DO $$ BEGIN IF NOT EXISTS (SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = 'likewise_read') THEN CREATE ROLE likewise_read LOGIN; END IF; END $$;
 
--- A node's strong reads reach the database.
+-- A node's strong reads may connect to the database.
 GRANT CONNECT ON DATABASE "likewise" TO likewise_read;
 
--- A node's strong reads see its tables.
+-- A node's strong reads may use the schema.
 GRANT USAGE ON SCHEMA public TO likewise_read;
 
 -- A node's strong reads.
 GRANT SELECT ON TABLE public.topology, public.videos, public.reactions, public.counter_shards, public.changes, public.cursors, public.audits, public.heartbeat TO likewise_read;
 
--- A node's strong reads: a limit of every session.
+-- A node's strong reads: a limit for every session.
 ALTER ROLE likewise_read SET default_transaction_read_only = 'on';
 
--- A node's strong reads: a limit of every session.
+-- A node's strong reads: a limit for every session.
 ALTER ROLE likewise_read SET statement_timeout = '4000';
 
--- A node's strong reads: a limit of every session.
+-- A node's strong reads: a limit for every session.
 ALTER ROLE likewise_read SET tcp_user_timeout = '3000';
 
 -- A node's follower reads log in as likewise_stale. It has no password: give it one, or certificates.
 DO $$ BEGIN IF NOT EXISTS (SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = 'likewise_stale') THEN CREATE ROLE likewise_stale LOGIN; END IF; END $$;
 
--- A node's follower reads reach the database.
+-- A node's follower reads may connect to the database.
 GRANT CONNECT ON DATABASE "likewise" TO likewise_stale;
 
--- A node's follower reads see its tables.
+-- A node's follower reads may use the schema.
 GRANT USAGE ON SCHEMA public TO likewise_stale;
 
 -- A node's follower reads.
 GRANT SELECT ON TABLE public.topology, public.videos, public.counter_shards, public.cursors, public.heartbeat TO likewise_stale;
 
--- A node's follower reads: a limit of every session.
+-- A node's follower reads: a limit for every session.
 ALTER ROLE likewise_stale SET default_transaction_read_only = 'on';
 
--- A node's follower reads: a limit of every session.
+-- A node's follower reads: a limit for every session.
 ALTER ROLE likewise_stale SET statement_timeout = '1000';
 
--- A node's follower reads: a limit of every session.
+-- A node's follower reads: a limit for every session.
 ALTER ROLE likewise_stale SET tcp_user_timeout = '3000';
 
 -- A node's deletions log in as likewise_sweep. It has no password: give it one, or certificates.
 DO $$ BEGIN IF NOT EXISTS (SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = 'likewise_sweep') THEN CREATE ROLE likewise_sweep LOGIN; END IF; END $$;
 
--- A node's deletions reach the database.
+-- A node's deletions may connect to the database.
 GRANT CONNECT ON DATABASE "likewise" TO likewise_sweep;
 
--- A node's deletions see its tables.
+-- A node's deletions may use the schema.
 GRANT USAGE ON SCHEMA public TO likewise_sweep;
 
 -- A node's deletions.
@@ -319,14 +319,14 @@ GRANT SELECT, UPDATE ON TABLE public.slots TO likewise_sweep;
 -- A node's deletions.
 GRANT SELECT, INSERT, UPDATE ON TABLE public.cursors TO likewise_sweep;
 
--- A node's deletions: a limit of every session.
+-- A node's deletions: a limit for every session.
 ALTER ROLE likewise_sweep SET idle_in_transaction_session_timeout = '2000';
 
--- A node's deletions: a limit of every session.
+-- A node's deletions: a limit for every session.
 ALTER ROLE likewise_sweep SET lock_timeout = '3000';
 
--- A node's deletions: a limit of every session.
+-- A node's deletions: a limit for every session.
 ALTER ROLE likewise_sweep SET statement_timeout = '4000';
 
--- A node's deletions: a limit of every session.
+-- A node's deletions: a limit for every session.
 ALTER ROLE likewise_sweep SET tcp_user_timeout = '3000';
