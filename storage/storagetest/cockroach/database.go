@@ -103,9 +103,8 @@ func (s *Server) databaseRewrites(whole func(string, func(*statement, []string) 
 	}
 	return []rewrite{
 		whole(`CREATE DATABASE (IF NOT EXISTS )?`+name+`(?: PRIMARY REGION `+name+`)?(?: REGIONS (.*?))?(?: SURVIVE (REGION|ZONE) FAILURE)?`, own("CREATE DATABASE", s.createDatabase)),
-		whole(`ALTER DATABASE `+name+` (?:SET )?PRIMARY REGION `+name, own("ALTER DATABASE", s.setPrimary)),
-		whole(`ALTER DATABASE `+name+` ADD REGION (IF NOT EXISTS )?`+name, own("ALTER DATABASE", s.addRegion)),
-		whole(`ALTER DATABASE `+name+` DROP REGION (IF EXISTS )?`+name, own("ALTER DATABASE", s.dropRegion)),
+		whole(`ALTER DATABASE `+name+` SET PRIMARY REGION `+name, own("ALTER DATABASE", s.setPrimary)),
+		whole(`ALTER DATABASE `+name+` ADD REGION IF NOT EXISTS `+name, own("ALTER DATABASE", s.addRegion)),
 		whole(`ALTER DATABASE `+name+` SURVIVE (REGION|ZONE) FAILURE`, own("ALTER DATABASE", s.survive)),
 	}
 }
@@ -214,15 +213,13 @@ func (s *Server) setPrimary(ctx context.Context, found []string) *refusal {
 }
 
 func (s *Server) addRegion(ctx context.Context, found []string) *refusal {
-	region := identifier(found[3])
+	region := identifier(found[2])
 	return s.withRegions(ctx, identifier(found[1]), "add region", func(conn *pgx.Conn, current regionConfig) *refusal {
 		switch {
 		case current.primary == "":
 			return refuse("42602", "cannot add region %q to database: it has no primary region", region)
-		case slices.Contains(current.regions, region) && found[2] != "":
-			return nil
 		case slices.Contains(current.regions, region):
-			return refuse("42710", "region %q already added to database", region)
+			return nil
 		}
 		if r := s.checkRegions(regionConfig{primary: region, regions: []string{region}}); r != nil {
 			return r
@@ -232,34 +229,6 @@ func (s *Server) addRegion(ctx context.Context, found []string) *refusal {
 			_, err = conn.Exec(ctx, "INSERT INTO emulated.regions (region, is_primary) VALUES ($1, false)", region)
 		}
 		return asRefusal("add region", err)
-	})
-}
-
-// dropRegion fails while a computed column uses the region. The enum keeps the value, because
-// PostgreSQL cannot drop enum values.
-func (s *Server) dropRegion(ctx context.Context, found []string) *refusal {
-	region := identifier(found[3])
-	return s.withRegions(ctx, identifier(found[1]), "drop region", func(conn *pgx.Conn, current regionConfig) *refusal {
-		switch {
-		case !slices.Contains(current.regions, region) && found[2] != "":
-			return nil
-		case !slices.Contains(current.regions, region):
-			return refuse("42602", "region %q has not been added to the database", region)
-		case current.primary == region && len(current.regions) > 1:
-			return refuse("42602", "cannot drop region %q: it is the primary region", region)
-		case current.survive == "region" && len(current.regions) <= 3:
-			return refuse("42602", "at least 3 regions are required for surviving a region failure")
-		}
-		var used int
-		err := conn.QueryRow(ctx, `SELECT count(*) FROM pg_attrdef AS d INNER JOIN pg_class AS c ON c.oid = d.adrelid
-			WHERE c.relnamespace = 'public'::regnamespace AND pg_get_expr(d.adbin, d.adrelid) LIKE '%' || quote_literal($1::TEXT) || '::%crdb_internal_region%'`, region).Scan(&used)
-		if err == nil && used > 0 {
-			return refuse("2BP01", "could not remove enum value %q: it is being used by %d computed columns", region, used)
-		}
-		if err == nil {
-			_, err = conn.Exec(ctx, "DELETE FROM emulated.regions WHERE region = $1", region)
-		}
-		return asRefusal("drop region", err)
 	})
 }
 
@@ -288,47 +257,33 @@ func asRefusal(operation string, err error) *refusal {
 // show maps a SHOW statement to the query that emulates it.
 type show struct {
 	pattern string
-	sql     func(found []string) string
+	sql     string
 }
 
 func (s *Server) shows() []show {
 	return []show{
-		{pattern: `SHOW REGIONS FROM CLUSTER`, sql: func([]string) string { return s.clusterRegions() }},
-		{pattern: `SHOW REGIONS FROM DATABASE(?: ` + name + `)?`, sql: func(found []string) string {
-			return `SELECT current_database()::TEXT AS database, region, is_primary AS "primary", '{}'::TEXT[] AS zones
-				FROM emulated.regions WHERE ` + ofDatabase(found) + ` ORDER BY is_primary DESC, region`
-		}},
-		{pattern: `SHOW SURVIVAL GOAL FROM DATABASE(?: ` + name + `)?`, sql: func(found []string) string {
-			return `SELECT current_database()::TEXT AS database, survive AS survival_goal FROM emulated.goals WHERE ` + ofDatabase(found)
-		}},
+		{pattern: `SHOW REGIONS FROM CLUSTER`, sql: s.clusterRegions()},
+		{pattern: `SHOW REGIONS FROM DATABASE`, sql: `SELECT current_database()::TEXT AS database, region, is_primary AS "primary", '{}'::TEXT[] AS zones
+				FROM emulated.regions ORDER BY is_primary DESC, region`},
+		{pattern: `SHOW SURVIVAL GOAL FROM DATABASE`, sql: `SELECT current_database()::TEXT AS database, survive AS survival_goal FROM emulated.goals`},
 		// Schema changes are synchronous here, so no job is ever running.
-		{pattern: `SHOW JOBS`, sql: func([]string) string {
-			return `SELECT 0::INT8 AS job_id, ''::TEXT AS job_type, ''::TEXT AS description, ''::TEXT AS user_name, ''::TEXT AS status,
-				now() AS created, now() AS started, now() AS finished, now() AS modified, 0::FLOAT4 AS fraction_completed WHERE false`
-		}},
-		{pattern: `SHOW TABLES`, sql: func([]string) string {
-			return `SELECT t.table_schema::TEXT AS schema_name, t.table_name::TEXT AS table_name, 'table'::TEXT AS type,
+		{pattern: `SHOW JOBS`, sql: `SELECT 0::INT8 AS job_id, ''::TEXT AS job_type, ''::TEXT AS description, ''::TEXT AS user_name, ''::TEXT AS status,
+				now() AS created, now() AS started, now() AS finished, now() AS modified, 0::FLOAT4 AS fraction_completed WHERE false`},
+		{pattern: `SHOW TABLES`, sql: `SELECT t.table_schema::TEXT AS schema_name, t.table_name::TEXT AS table_name, 'table'::TEXT AS type,
 				l.locality || CASE WHEN l.region_column <> '' AND l.locality = 'REGIONAL BY ROW' THEN ' AS ' || l.region_column ELSE '' END AS locality
 				FROM information_schema.tables AS t LEFT JOIN emulated.localities AS l ON l.table_name = t.table_name
-				WHERE t.table_schema NOT IN ('pg_catalog', 'information_schema', 'emulated')`
-		}},
+				WHERE t.table_schema NOT IN ('pg_catalog', 'information_schema', 'emulated')`},
 	}
 }
 
-// showRewrites returns two rewrites for each SHOW: as a statement, and in brackets as a table.
-func (s *Server) showRewrites(whole, clause func(string, func(*statement, []string) *refusal) rewrite) []rewrite {
+// showRewrites returns a rewrite for each SHOW that is used in brackets, as a table.
+func (s *Server) showRewrites(clause func(string, func(*statement, []string) *refusal) rewrite) []rewrite {
 	var rewrites []rewrite
 	for _, sh := range s.shows() {
-		bracketed := `\[` + sh.pattern + `\]`
-		rewrites = append(rewrites,
-			whole(sh.pattern, func(st *statement, found []string) *refusal {
-				st.sql = sh.sql(found)
-				return nil
-			}),
-			clause(bracketed, func(st *statement, found []string) *refusal {
-				st.sql = strings.Replace(st.sql, found[0], "("+sh.sql(found)+") AS shown", 1)
-				return nil
-			}))
+		rewrites = append(rewrites, clause(`\[`+sh.pattern+`\]`, func(st *statement, found []string) *refusal {
+			st.sql = strings.Replace(st.sql, found[0], "("+sh.sql+") AS shown", 1)
+			return nil
+		}))
 	}
 	return rewrites
 }
@@ -339,13 +294,4 @@ func (s *Server) clusterRegions() string {
 		rows[i] = "(" + literal(region) + "::TEXT, '{}'::TEXT[])"
 	}
 	return "SELECT region, zones FROM (VALUES " + strings.Join(rows, ", ") + ") AS r (region, zones)"
-}
-
-// ofDatabase returns an SQL condition that is false if a SHOW names a database other than the
-// session's.
-func ofDatabase(found []string) string {
-	if len(found) < 2 || found[1] == "" {
-		return "true"
-	}
-	return "current_database() = " + literal(identifier(found[1]))
 }

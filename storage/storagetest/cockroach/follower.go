@@ -47,16 +47,8 @@ func (s *Server) parseAsOf(text string, now time.Time) (time.Time, bool) {
 	if strings.EqualFold(text, "follower_read_timestamp()") {
 		return now.Add(-s.options.Staleness), true
 	}
-	text = strings.Trim(text, "'")
-	if ago, err := time.ParseDuration(text); err == nil && ago < 0 {
-		return now.Add(ago), true
-	}
-	for _, layout := range []string{"2006-01-02 15:04:05.999999999-07:00", "2006-01-02 15:04:05.999999999-07", time.RFC3339Nano, "2006-01-02 15:04:05.999999999"} {
-		if at, err := time.Parse(layout, text); err == nil {
-			return at, true
-		}
-	}
-	return time.Time{}, false
+	at, err := time.Parse("2006-01-02 15:04:05-07:00", strings.Trim(text, "'"))
+	return at, err == nil
 }
 
 // ttlOf returns the shortest gc.ttlseconds of the tables, at most defaultTTL.

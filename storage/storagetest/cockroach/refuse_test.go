@@ -28,14 +28,14 @@ func TestRefusals(t *testing.T) {
 		"a placeholder after AS OF SYSTEM TIME":       {sql: "SELECT slot FROM slots AS OF SYSTEM TIME $1", args: []any{"-5s"}, code: "42601"},
 		"a placeholder in an as-of function":          {sql: "SELECT slot FROM slots AS OF SYSTEM TIME with_max_staleness($1)", args: []any{"5s"}, code: "42601"},
 		"bounded staleness":                           {sql: "SELECT slot FROM slots AS OF SYSTEM TIME with_max_staleness('5s')", code: "0A000"},
-		"AS OF SYSTEM TIME in a subquery alone":       {sql: "SELECT x.slot FROM (SELECT slot FROM slots AS OF SYSTEM TIME '-5s') AS x", code: "42601"},
-		"a lock in an as-of read":                     {sql: "SELECT slot FROM slots AS OF SYSTEM TIME '-5s' FOR UPDATE", code: "25006"},
-		"a write in an as-of read":                    {sql: "WITH x AS (UPDATE slots SET next_offset = 2 WHERE slot = 1 RETURNING 1) SELECT 1 FROM x AS OF SYSTEM TIME '-5s'", code: "25006"},
+		"AS OF SYSTEM TIME in a subquery alone":       {sql: "SELECT x.slot FROM (SELECT slot FROM slots AS OF SYSTEM TIME follower_read_timestamp()) AS x", code: "42601"},
+		"a lock in an as-of read":                     {sql: "SELECT slot FROM slots AS OF SYSTEM TIME follower_read_timestamp() FOR UPDATE", code: "25006"},
+		"a write in an as-of read":                    {sql: "WITH x AS (UPDATE slots SET next_offset = 2 WHERE slot = 1 RETURNING 1) SELECT 1 FROM x AS OF SYSTEM TIME follower_read_timestamp()", code: "25006"},
 		"a future timestamp":                          {sql: "SELECT slot FROM slots AS OF SYSTEM TIME '2100-01-01 00:00:00+00:00'", code: "22023"},
-		"a timestamp before the GC threshold":         {sql: "SELECT slot FROM slots AS OF SYSTEM TIME '-20h'", code: "XXUUU"},
+		"a timestamp before the GC threshold":         {sql: "SELECT slot FROM slots AS OF SYSTEM TIME '2000-01-01 00:00:00+00:00'", code: "XXUUU"},
 		"a table that is changed twice in a WITH":     {sql: "WITH a AS (UPDATE slots SET next_offset = 2 WHERE slot = 1 RETURNING 1), b AS (UPDATE slots SET next_offset = 2 WHERE slot = 2 RETURNING 1) SELECT 1", code: "0A000"},
 		"a schema change in a transaction":            {before: []string{"BEGIN"}, sql: "CREATE TABLE more (a INT8)", code: "XXLIK"},
-		"a cluster setting in a transaction":          {before: []string{"BEGIN"}, sql: "SET CLUSTER SETTING kv.rangefeed.enabled = true", code: "XXLIK"},
+		"a cluster setting in a transaction":          {before: []string{"BEGIN"}, sql: "SET CLUSTER SETTING kv.transaction.write_pipelining.max_batch_size = 2048", code: "XXLIK"},
 		"BEGIN in a transaction":                      {before: []string{"BEGIN"}, sql: "BEGIN", code: "25001"},
 		"two slots in a transaction":                  {before: []string{"BEGIN", "SELECT slot FROM slots WHERE slot = 1 FOR UPDATE"}, sql: "SELECT slot FROM slots WHERE slot = 2 FOR UPDATE", code: "XXLIK"},
 		"two slots in a statement":                    {before: []string{"BEGIN"}, sql: "SELECT slot FROM slots WHERE slot < 2 FOR UPDATE", code: "XXLIK"},
@@ -95,7 +95,7 @@ func TestBeginMustComeFirstInPipeline(t *testing.T) {
 func TestConnectRefusesUnknownVariables(t *testing.T) {
 	t.Parallel()
 	s, url := gateway(t)
-	conn := connect(t, url, "statement_timeout=1234", "plan_cache_mode=force_custom_plan", "autocommit_before_ddl=off")
+	conn := connect(t, url, "statement_timeout=1234", "plan_cache_mode=force_custom_plan")
 	require.Equal(t, "1234ms", value[string](t, conn, "SHOW statement_timeout"))
 	require.Empty(t, s.Refusals())
 
@@ -129,12 +129,11 @@ func TestLocalitiesNeedRegions(t *testing.T) {
 	})
 	refused(t, conn, "42P16", videosTable)
 	refused(t, conn, "42602", `ALTER DATABASE without_regions SURVIVE REGION FAILURE`)
-	refused(t, conn, "42602", `ALTER DATABASE without_regions ADD REGION "us"`)
+	refused(t, conn, "42602", `ALTER DATABASE without_regions ADD REGION IF NOT EXISTS "us"`)
 	refused(t, conn, "42602", `CREATE DATABASE other PRIMARY REGION "eu" SURVIVE REGION FAILURE`)
 	refused(t, conn, "42602", `CREATE DATABASE other REGIONS "eu"`)
 	exec(t, conn, `ALTER DATABASE without_regions SET PRIMARY REGION "eu"`)
-	exec(t, conn, `ALTER DATABASE without_regions ADD REGION "us"`)
-	refused(t, conn, "42710", `ALTER DATABASE without_regions ADD REGION "us"`)
+	exec(t, conn, `ALTER DATABASE without_regions ADD REGION IF NOT EXISTS "us"`)
 	exec(t, conn, videosTable)
 	require.Equal(t, cockroach.Version, value[string](t, conn, "SELECT version()"))
 }

@@ -28,7 +28,7 @@ func (s *Server) statementRewrites() []rewrite {
 	clause := func(pattern string, apply func(*statement, []string) *refusal) rewrite {
 		return rewrite{pattern: regexp.MustCompile(`(?i)` + pattern), apply: apply}
 	}
-	return slices.Concat(s.databaseRewrites(whole), s.tableRewrites(whole), s.showRewrites(whole, clause), []rewrite{
+	return slices.Concat(s.databaseRewrites(whole), s.tableRewrites(whole), s.showRewrites(clause), []rewrite{
 		whole(`SELECT version\(\)`, s.version),
 		whole(`BEGIN( TRANSACTION)?( ISOLATION LEVEL SERIALIZABLE| READ ONLY| READ WRITE|,)*`, s.begin),
 		whole(`SHOW COMMIT TIMESTAMP`, commitTimestamp),
@@ -36,8 +36,8 @@ func (s *Server) statementRewrites() []rewrite {
 		whole(`SET CLUSTER SETTING ([a-z0-9_.]+) = (.+)`, s.setSetting),
 		whole(`SET (?:SESSION |LOCAL )?([a-z0-9_]+) (?:=|TO) (.+)`, setVariable),
 		whole(`(SHOW) ([a-z0-9_]+)`, showVariable),
-		whole(`(GRANT|REVOKE) SYSTEM [A-Z, ]+ (?:TO|FROM) .+`, systemPrivilege),
-		whole(`CREATE (?:ROLE|USER) IF NOT EXISTS `+name+`(.*)`, createRole),
+		whole(`GRANT SYSTEM [A-Z, ]+ TO .+`, systemPrivilege),
+		whole(`CREATE ROLE IF NOT EXISTS `+name+`(.*)`, createRole),
 		clause(`^CREATE TABLE `, s.createTable),
 		clause(`\bcrdb_internal_region\b`, regionColumns),
 		clause(`\b(?:INNER|LEFT) LOOKUP JOIN\b`, lookupJoin),
@@ -75,15 +75,12 @@ func clusterSettings() map[string]struct{ sqlType, value string } {
 	return map[string]struct{ sqlType, value string }{
 		"kv.transaction.write_pipelining.max_batch_size": {sqlType: "INT8", value: "128"},
 		"kv.transaction.write_pipelining_max_batch_size": {sqlType: "INT8", value: "128"},
-		"kv.closed_timestamp.target_duration":            {sqlType: "INTERVAL", value: "3s"},
-		"kv.rangefeed.enabled":                           {sqlType: "BOOL", value: "false"},
-		"version":                                        {sqlType: "TEXT", value: "25.4"},
 	}
 }
 
 func (s *Server) showSetting(st *statement, found []string) *refusal {
 	setting, ok := clusterSettings()[strings.ToLower(found[1])]
-	if !ok || slices.Contains(s.options.UnknownSettings, found[1]) {
+	if !ok {
 		return refuseExpected(unknownObject, "unknown setting: %q", found[1])
 	}
 	st.sql = fmt.Sprintf("SELECT coalesce((SELECT value FROM emulated.settings WHERE name = %s), %s)::%s AS %q",
@@ -91,35 +88,16 @@ func (s *Server) showSetting(st *statement, found []string) *refusal {
 	return nil
 }
 
-// sessionVariables returns CockroachDB's session variables. The value is true if PostgreSQL
-// also has the variable.
-func sessionVariables() map[string]bool {
-	known := map[string]bool{}
-	for both := range strings.FieldsSeq(`application_name client_encoding datestyle default_transaction_isolation
+// isVariable reports whether both CockroachDB and PostgreSQL have a session variable.
+func isVariable(variable string) bool {
+	shared := strings.Fields(`application_name client_encoding datestyle default_transaction_isolation
 		default_transaction_read_only extra_float_digits idle_in_transaction_session_timeout idle_session_timeout intervalstyle
 		lock_timeout plan_cache_mode role search_path standard_conforming_strings statement_timeout timezone transaction_isolation
-		transaction_read_only server_version server_version_num`) {
-		known[both] = true
-	}
-	for own := range strings.FieldsSeq(`autocommit_before_ddl create_table_with_schema_locked database
-		default_transaction_use_follower_reads enable_durable_locking_for_serializable
-		enable_implicit_transaction_for_batch_statements enforce_home_region inject_retry_errors_enabled
-		inject_retry_errors_on_commit_enabled locality_optimized_partitioned_index_scan results_buffer_size
-		transaction_timeout`) {
-		known[own] = false
-	}
-	return known
+		transaction_read_only server_version server_version_num`)
+	return slices.Contains(shared, strings.ToLower(variable))
 }
 
-// isVariable reports whether CockroachDB knows a session variable, and whether
-// PostgreSQL does, too.
-func isVariable(variable string) (known, shared bool) {
-	shared, known = sessionVariables()[strings.ToLower(variable)]
-	return known, shared
-}
-
-// setVariable forwards SET if PostgreSQL has the variable. Other CockroachDB variables have no
-// effect.
+// setVariable forwards SET of a known variable. SET database may name only the current database.
 func setVariable(st *statement, found []string) *refusal {
 	if limit := strings.Trim(found[2], "'"); strings.EqualFold(found[1], "statement_timeout") {
 		st.do = func(_ context.Context, sess *session) *refusal {
@@ -127,7 +105,7 @@ func setVariable(st *statement, found []string) *refusal {
 			return nil
 		}
 	}
-	switch known, shared := isVariable(found[1]); {
+	switch {
 	case strings.EqualFold(found[1], "database"):
 		st.sql, st.tag = noopSQL, "SET"
 		st.do = func(_ context.Context, sess *session) *refusal {
@@ -136,28 +114,23 @@ func setVariable(st *statement, found []string) *refusal {
 			}
 			return nil
 		}
-	case !known:
+	case !isVariable(found[1]):
 		return refuse(unknownObject, "unrecognized configuration parameter %q", found[1])
-	case !shared:
-		st.sql, st.tag = noopSQL, "SET"
 	}
 	return nil
 }
 
 func showVariable(st *statement, found []string) *refusal {
-	switch known, shared := isVariable(found[2]); {
-	case !known:
+	if !isVariable(found[2]) {
 		return refuse(unknownObject, "unrecognized configuration parameter %q", found[2])
-	case !shared:
-		return refuse(notSupported, "SHOW %s is not emulated", found[2])
 	}
 	return nil
 }
 
 // systemPrivilege ignores the statement. In the emulation, every role has all system
 // privileges.
-func systemPrivilege(st *statement, found []string) *refusal {
-	st.sql, st.tag = noopSQL, strings.ToUpper(found[1])
+func systemPrivilege(st *statement, _ []string) *refusal {
+	st.sql, st.tag = noopSQL, "GRANT"
 	return nil
 }
 
@@ -175,8 +148,6 @@ func (s *Server) asOf(st *statement, _ []string) *refusal {
 	switch {
 	case strings.EqualFold(at[1], "follower_read_timestamp()"):
 		then = fmt.Sprintf("(now() - INTERVAL '%d microseconds')", s.options.Staleness.Microseconds())
-	case strings.HasPrefix(at[1], "'-"):
-		then = "(now() + INTERVAL " + at[1] + ")"
 	case strings.HasPrefix(at[1], "'"):
 		then = "(" + at[1] + "::TIMESTAMPTZ)"
 	default:

@@ -33,7 +33,7 @@ func TestDatabasesHaveRegionsAndGoals(t *testing.T) {
 
 	require.Equal(t, []string{"ap", "eu", "us"}, list(regions))
 	require.Equal(t, []string{"ap", "eu", "sa", "us"}, list("SELECT region FROM [SHOW REGIONS FROM CLUSTER] ORDER BY region"))
-	require.Equal(t, []string{"eu"}, list(`SELECT region FROM [SHOW REGIONS FROM DATABASE `+database+`] WHERE "primary"`))
+	require.Equal(t, []string{"eu"}, list(`SELECT region FROM [SHOW REGIONS FROM DATABASE] WHERE "primary"`))
 	require.Equal(t, []string{"region"}, list("SELECT survival_goal FROM [SHOW SURVIVAL GOAL FROM DATABASE]"))
 
 	require.Empty(t, list("SELECT description FROM [SHOW JOBS] WHERE job_type LIKE '%SCHEMA CHANGE%' AND status NOT IN ('succeeded', 'failed')"))
@@ -42,12 +42,8 @@ func TestDatabasesHaveRegionsAndGoals(t *testing.T) {
 	exec(t, conn, `ALTER DATABASE `+database+` SET PRIMARY REGION "us"`)
 	require.Equal(t, []string{"ap", "eu", "sa", "us"}, list(regions))
 	require.Equal(t, []string{"us"}, list(`SELECT region FROM [SHOW REGIONS FROM DATABASE] WHERE "primary"`))
-	exec(t, conn, `ALTER DATABASE `+database+` DROP REGION "sa"`)
-	refused(t, conn, "42602", `ALTER DATABASE `+database+` DROP REGION "ap"`) // surviving a region failure needs three regions
 	exec(t, conn, `ALTER DATABASE `+database+` SURVIVE ZONE FAILURE`)
-	exec(t, conn, `ALTER DATABASE `+database+` DROP REGION "ap"`)
-	refused(t, conn, "42602", `ALTER DATABASE `+database+` SURVIVE REGION FAILURE`)
-	refused(t, conn, "42602", `ALTER DATABASE `+database+` ADD REGION "mars"`)
+	refused(t, conn, "42602", `ALTER DATABASE `+database+` ADD REGION IF NOT EXISTS "mars"`)
 	require.Empty(t, s.Refusals(), "region configuration errors are not recorded as refusals")
 }
 
@@ -91,27 +87,19 @@ func TestFollowerReadsReportAsOf(t *testing.T) {
 	s, url := gateway(t)
 	conn := connect(t, url)
 	exec(t, conn, videosTable)
-	for text, age := range map[string]time.Duration{
-		"SELECT now() FROM (SELECT 1 AS present) AS one LEFT JOIN videos AS v ON v.video_id = $1::TEXT AS OF SYSTEM TIME follower_read_timestamp()": 4200 * time.Millisecond,
-		"SELECT now() FROM (SELECT $1::TEXT AS q) AS one AS OF SYSTEM TIME '-30s'":                                                                  30 * time.Second,
-	} {
-		before := time.Now()
-		at := value[time.Time](t, conn, text, "cat")
-		require.WithinDuration(t, before.Add(-age), at, 2*time.Second)
-	}
+	before := time.Now()
+	at := value[time.Time](t, conn, "SELECT now() FROM (SELECT 1 AS present) AS one LEFT JOIN videos AS v ON v.video_id = $1::TEXT AS OF SYSTEM TIME follower_read_timestamp()", "cat")
+	require.WithinDuration(t, before.Add(-4200*time.Millisecond), at, 2*time.Second)
 	literal := time.Now().Add(-time.Minute).UTC().Truncate(time.Second)
-	at := value[time.Time](t, conn, "SELECT now() FROM (SELECT 1) AS one AS OF SYSTEM TIME '"+literal.Format("2006-01-02 15:04:05-07:00")+"'", pgx.QueryExecModeExec)
+	at = value[time.Time](t, conn, "SELECT now() FROM (SELECT 1) AS one AS OF SYSTEM TIME '"+literal.Format("2006-01-02 15:04:05-07:00")+"'", pgx.QueryExecModeExec)
 	require.True(t, literal.Equal(at), at)
 	require.Empty(t, s.Refusals())
 }
 
 func TestClusterSettingsPersist(t *testing.T) {
 	t.Parallel()
-	s, url := gateway(t, func(o *cockroach.Options) {
-		o.UnknownSettings = []string{"kv.transaction.write_pipelining.max_batch_size"}
-	})
+	s, url := gateway(t)
 	conn := connect(t, url)
-	refused(t, conn, "42704", "SHOW CLUSTER SETTING kv.transaction.write_pipelining.max_batch_size")
 	require.EqualValues(t, 128, value[int64](t, conn, "SHOW CLUSTER SETTING kv.transaction.write_pipelining_max_batch_size"))
 	exec(t, conn, "SET CLUSTER SETTING kv.transaction.write_pipelining_max_batch_size = 2048")
 	require.EqualValues(t, 2048, value[int64](t, connect(t, url), "SHOW CLUSTER SETTING kv.transaction.write_pipelining_max_batch_size"))

@@ -162,8 +162,6 @@ func TestDrainClosesSessionsAndRefusesConnections(t *testing.T) {
 	require.True(t, conn.IsClosed())
 	_, err := pgx.Connect(t.Context(), url)
 	requireState(t, "57P01", err)
-	s.Undrain()
-	exec(t, connect(t, url), "SELECT 1")
 }
 
 // A partitioned region serves reads only up to its last closed timestamp.

@@ -37,8 +37,6 @@ type Options struct {
 	// Serializable runs write transactions at PostgreSQL's SERIALIZABLE instead of READ COMMITTED.
 	// A transaction that waited for a lock must then restart.
 	Serializable bool
-	// UnknownSettings are cluster settings that this release does not have.
-	UnknownSettings []string
 }
 
 func (o Options) withDefaults() Options {
@@ -141,15 +139,10 @@ func (s *Server) closeIdle() {
 
 // Drain makes the gateway behave as a node that shuts down: it takes no new
 // connection, and ends each session at its next statement outside a transaction.
-func (s *Server) Drain() { s.setDraining(true) }
-
-// Undrain reverses Drain.
-func (s *Server) Undrain() { s.setDraining(false) }
-
-func (s *Server) setDraining(sess bool) {
+func (s *Server) Drain() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.draining = sess
+	s.draining = true
 }
 
 func (s *Server) isDraining() bool {

@@ -120,16 +120,15 @@ func (s *Server) open(ctx context.Context, conn net.Conn, client *pgproto3.Backe
 	return sess, nil
 }
 
-// settingsOf refuses variables that CockroachDB lacks. It returns the variables that
-// PostgreSQL also has.
+// settingsOf returns the session variables of a startup message. It refuses unknown variables.
 func settingsOf(params map[string]string) (map[string]string, *refusal) {
 	settings := map[string]string{}
 	for variable, value := range params {
-		switch known, shared := isVariable(variable); {
+		switch {
 		case variable == "user" || variable == "database" || variable == "options" && value == "":
-		case !known:
+		case !isVariable(variable):
 			return nil, fatal(unknownObject, "unrecognized configuration parameter %q", variable)
-		case shared:
+		default:
 			settings[variable] = value
 		}
 	}

@@ -15,10 +15,9 @@ const tableName = `(?:"?\w+"?\.)?` + name
 func (s *Server) tableRewrites(whole func(string, func(*statement, []string) *refusal) rewrite) []rewrite {
 	return []rewrite{
 		whole(`ALTER TABLE (?:IF EXISTS )?`+tableName+` CONFIGURE ZONE USING ([a-z_.]+) = (.+)`, s.configureZone),
-		whole(`ALTER TABLE (?:IF EXISTS )?`+tableName+` SET LOCALITY (GLOBAL|REGIONAL BY ROW AS `+name+`)`, s.setLocality),
+		whole(`ALTER TABLE (?:IF EXISTS )?`+tableName+` SET LOCALITY REGIONAL BY ROW AS `+name, s.setLocality),
 		whole(`ALTER TABLE (?:IF EXISTS )?`+tableName+` SET \((.*)\)`, setParameters),
 		whole(`ALTER TABLE (?:IF EXISTS )?`+tableName+` DROP COLUMN (?:IF EXISTS )?`+name, s.dropColumn),
-		whole(`ALTER TABLE `+tableName+` SPLIT AT .*`, inGateway("ALTER TABLE", nil)),
 	}
 }
 
@@ -35,10 +34,9 @@ func inGateway(tag string, do func(found []string) action) func(*statement, []st
 }
 
 var (
-	localityPattern = regexp.MustCompile(`(?i) LOCALITY (GLOBAL|REGIONAL BY ROW(?: AS ` + name + `)?|REGIONAL BY TABLE(?: IN (?:PRIMARY REGION|` + name + `))?)$`)
+	localityPattern = regexp.MustCompile(`(?i) LOCALITY (GLOBAL|REGIONAL BY ROW AS ` + name + `)$`)
 	createPattern   = regexp.MustCompile(`(?i)^CREATE TABLE (?:IF NOT EXISTS )?` + tableName)
 	textPattern     = regexp.MustCompile(`\bTEXT\b`)
-	ttlPattern      = regexp.MustCompile(`(?i) WITH \((ttl_[^()]*(?:\([^()]*\)[^()]*)*)\)`)
 )
 
 // createTable moves the LOCALITY clause from the statement to the metadata. It makes TEXT
@@ -53,7 +51,6 @@ func (s *Server) createTable(st *statement, _ []string) *refusal {
 		locality, column = localityKind(found[1]), identifier(found[2])
 		st.sql = localityPattern.ReplaceAllString(st.sql, "")
 	}
-	st.sql = ttlPattern.ReplaceAllString(st.sql, "")
 	st.sql = textPattern.ReplaceAllString(st.sql, `TEXT COLLATE "C"`)
 	if locality == "" {
 		return nil
@@ -87,9 +84,6 @@ const byRow = "REGIONAL BY ROW"
 
 // saveLocality stores a table's locality in the metadata.
 func (s *Server) saveLocality(ctx context.Context, database, table, locality, column, conflict string) *refusal {
-	if locality == byRow && column == "" {
-		return refuse(likewiseRule, "table %q: name the column of its region", table)
-	}
 	err := s.admin(ctx, database, func(conn *pgx.Conn) error {
 		_, err := conn.Exec(ctx, `INSERT INTO emulated.localities (table_name, locality, region_column) VALUES ($1, $2, $3)
 			ON CONFLICT (table_name) `+conflict, table, locality, column)
@@ -101,17 +95,15 @@ func (s *Server) saveLocality(ctx context.Context, database, table, locality, co
 
 func (s *Server) setLocality(st *statement, found []string) *refusal {
 	return inGateway("ALTER TABLE", func(found []string) action {
-		table, column := identifier(found[1]), identifier(found[3])
+		table, column := identifier(found[1]), identifier(found[2])
 		return func(ctx context.Context, sess *session) *refusal {
 			if r := s.checkMultiRegion(ctx, sess.database); r != nil {
 				return r
 			}
-			if column != "" {
-				if r := s.checkRegionColumn(ctx, sess.database, table, column); r != nil {
-					return r
-				}
+			if r := s.checkRegionColumn(ctx, sess.database, table, column); r != nil {
+				return r
 			}
-			return s.saveLocality(ctx, sess.database, table, localityKind(found[2]), column,
+			return s.saveLocality(ctx, sess.database, table, byRow, column,
 				"DO UPDATE SET locality = excluded.locality, region_column = excluded.region_column")
 		}
 	})(st, found)
@@ -172,7 +164,7 @@ func (s *Server) configureZone(st *statement, found []string) *refusal {
 
 // setParameters accepts and ignores the storage parameters that Likewise sets.
 func setParameters(st *statement, found []string) *refusal {
-	known := regexp.MustCompile(`^(ttl_expiration_expression|ttl_job_cron|ttl_delete_batch_size|ttl_delete_rate_limit|ttl_select_batch_size|schema_locked)$`)
+	known := regexp.MustCompile(`^(ttl_expiration_expression|ttl_job_cron|ttl_delete_batch_size|ttl_delete_rate_limit|schema_locked)$`)
 	for parameter := range strings.SplitSeq(regexp.MustCompile(`'[^']*'`).ReplaceAllString(found[2], "''"), ",") {
 		key, _, _ := strings.Cut(strings.TrimSpace(parameter), " ")
 		if !known.MatchString(key) {

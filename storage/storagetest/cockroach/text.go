@@ -70,7 +70,7 @@ func tablesWritten(ws []string) []string {
 	next := func(i int) string { return ws[min(i, len(ws)-1)] }
 	for i, w := range ws {
 		switch {
-		case (w == "INSERT" || w == "UPSERT") && next(i+1) == "INTO", w == "DELETE" && next(i+1) == "FROM":
+		case w == "INSERT" && next(i+1) == "INTO", w == "DELETE" && next(i+1) == "FROM":
 			tables = append(tables, unqualified(next(i+2)))
 		case w == "UPDATE" && !slices.Contains([]string{"FOR", "DO", "ON", "KEY", ","}, ws[max(i-1, 0)]) &&
 			!slices.Contains([]string{"ON", "OF", ",", "UPDATE"}, next(i+1)):

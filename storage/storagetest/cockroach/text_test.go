@@ -34,7 +34,6 @@ func TestStatementTablesAndLocksAreDetected(t *testing.T) {
 		"WITH a AS (UPDATE t SET b = 1 RETURNING 1), b AS (INSERT INTO t SELECT 1) SELECT 1": {"t t", "", false},
 		"GRANT SELECT, INSERT, UPDATE ON TABLE t TO r":                                       {"", "", false},
 		"GRANT SELECT, UPDATE ON TABLE t TO r":                                               {"", "", false},
-		"UPSERT INTO t (a) VALUES (1)":                                                       {"t", "", false},
 	} {
 		ws := words(normalise(sql))
 		require.Equal(t, want.writes, strings.Join(tablesWritten(ws), " "), sql)
@@ -60,7 +59,6 @@ func TestRewrites(t *testing.T) {
 			"r crdb_internal_region NOT NULL GENERATED ALWAYS AS (CASE WHEN b < 1 THEN 'eu'::crdb_internal_region ELSE 'us'::crdb_internal_region END) STORED)",
 		"CREATE TABLE t (a INT8) LOCALITY GLOBAL":   "CREATE TABLE t (a INT8)",
 		"ALTER TABLE t SET (schema_locked = false)": noopSQL,
-		"SET enforce_home_region = on":              noopSQL,
 		"SET statement_timeout = '4s'":              "SET statement_timeout = '4s'",
 	} {
 		st, refused := s.translate(sql)
