@@ -73,6 +73,36 @@ linters:
           files: ["**/regions/**"]
           deny:
             - { pkg: likewise/cmd, desc: imports go cmd → regions → routing and storage }
+        # Each package of storage imports the contract, and only packages below itself.
+        storage-contract:
+          files: ["**/storage/*.go", "**/storage/guard/*.go", "**/storage/ddl/*.go", "**/storage/naive/*.go", "**/storage/labdb/*.go", "!$test"]
+          list-mode: lax
+          deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
+        storage-sqldb:
+          files: ["**/storage/sqldb/*.go", "!$test"]
+          list-mode: lax
+          allow: [likewise/storage/ddl, likewise/storage/guard, likewise/storage/oldsnapshot, likewise/storage/pooler, likewise/storage/primary]
+          deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
+        storage-parts:
+          files: ["**/storage/txn/*.go", "**/storage/counts/*.go", "**/storage/schema/*.go", "!$test"]
+          list-mode: lax
+          allow: [likewise/storage/ddl, likewise/storage/guard, likewise/storage/oldsnapshot, likewise/storage/pooler, likewise/storage/primary, likewise/storage/sqldb]
+          deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
+        storage-jobs:
+          files: ["**/storage/groupcommit/*.go", "**/storage/projection/*.go", "**/storage/reconcile/*.go", "**/storage/retention/*.go", "!$test"]
+          list-mode: lax
+          allow: [likewise/storage/guard, likewise/storage/sqldb, likewise/storage/txn]
+          deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
+        storage-store:
+          files: ["**/storage/sqlstore/*.go", "**/storage/preflight/*.go", "!$test"]
+          list-mode: lax
+          allow: [likewise/storage/ddl, likewise/storage/guard, likewise/storage/oldsnapshot, likewise/storage/pooler, likewise/storage/primary, likewise/storage/counts, likewise/storage/groupcommit, likewise/storage/schema, likewise/storage/sqldb, likewise/storage/txn]
+          deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
+        regions-storage:
+          files: ["**/regions/*.go", "!$test"]
+          list-mode: lax
+          allow: [likewise/storage/guard, likewise/storage/reconcile]
+          deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         # Each library has one home.
         connect:
           files: ["$all", "!**/cmd/**", "!**/e2e/**", "!**/proto/**", "!**/regions/**"]
@@ -95,7 +125,7 @@ linters:
             - { pkg: database/sql, desc: SQL is known in storage only }
         # No test helper reaches the binary.
         binary:
-          files: ["$all", "!$test", "!**/e2e/check/**", "!**/e2e/environments/**", "!**/e2e/fault/**", "!**/e2e/run/**", "!**/e2e/suite/**", "!**/e2e/world/**", "!**/storage/storagetest/**"]
+          files: ["$all", "!$test", "!**/e2e/check/**", "!**/e2e/environments/**", "!**/e2e/fakecockroach/**", "!**/e2e/fault/**", "!**/e2e/run/**", "!**/e2e/suite/**", "!**/e2e/world/**", "!**/storage/storagetest/**"]
           list-mode: lax
           allow:
             - likewise/e2e/traffic # the demo's clients

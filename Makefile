@@ -41,12 +41,12 @@ demo: build ## Run three regions on a real database; stop with Ctrl-C (ARGS="…
 	@exec ./bin/likewise demo $(if $(filter cockroach,$(DB)),--db cockroach) $(ARGS)
 
 # The tests that go through storagetest or e2e and so run on either database.
-EITHER_DATABASE := ./storage ./storage/storagetest ./e2e ./e2e/fault
+EITHER_DATABASE := ./storage/sqlstore ./storage/storagetest ./e2e ./e2e/fault
 
 # The tests that send what CockroachDB alone is sent, to an emulation of it, and
 # those of what its answers mean: whole files. "make test" leaves them to
 # "make cover-dialect", so a test of PostgreSQL belongs in another file.
-EMULATED = $(shell sed -n 's/^func \(Test[A-Za-z0-9]*\).*/\1/p' $$(grep -l onCockroach storage/*_test.go) storage/dialect_cockroach_test.go storage/classify_test.go | paste -sd'|' -)
+EMULATED = $(shell sed -n 's/^func \(Test[A-Za-z0-9]*\).*/\1/p' $$(grep -l onCockroach storage/sqlstore/*_test.go) storage/sqldb/cockroach_test.go storage/sqldb/classify_test.go | paste -sd'|' -)
 
 .PHONY: test
 test: test-$(DB) ## Run the tests on a real database: PostgreSQL, or CockroachDB (DB=cockroach)
@@ -88,7 +88,7 @@ test-bench: bench-once ## Run every benchmark for a moment, and check what it sa
 
 .PHONY: bench-once
 bench-once: ## Run the benchmarks of single pieces once, to see that they run
-	go test -run '^$$' -bench . -benchtime 1x ./storage ./regions ./cmd/likewise/internal/load
+	go test -run '^$$' -bench . -benchtime 1x ./storage/sqlstore ./regions ./cmd/likewise/internal/load
 
 .PHONY: test-race
 test-race: ## Run the tests that run in their own process with the race detector
@@ -108,7 +108,7 @@ test-clients: build ## Call nodes with curl and buf curl; a part of test-environ
 	LIKEWISE_BUF=$$(go tool -modfile=proto/tools/go.mod -n buf) go test -count=1 -tags environments -run 'TestEveryCaller|TestDemoPrinted' ./e2e
 
 test-storage-%:
-	LIKEWISE_POSTGRES_BIN=$${LIKEWISE_POSTGRES_$*_BIN} go test -count=1 -skip '^($(EMULATED))$$' ./storage
+	LIKEWISE_POSTGRES_BIN=$${LIKEWISE_POSTGRES_$*_BIN} go test -count=1 -skip '^($(EMULATED))$$' ./storage/sqlstore ./storage/erasure
 
 # The negative controls on real nodes, which end with a table.
 NEGATIVE := ./e2e/negative
@@ -152,13 +152,13 @@ soak-jobs: ## Test the background jobs at full size, and measure whether they di
 .PHONY: test-unit
 test-unit: ## Run the tests that need nothing beside Go, in a minute
 	go test ./routing ./regions ./proto/... ./e2e/check ./e2e/traffic ./e2e/verify ./deploy/local/{wan,certs,process,cockroach} ./cmd/likewise/internal/{demo,load}
-	go test -run 'Transition|Fold|Classify' ./storage
+	go test ./storage ./storage/{counts,groupcommit,preflight,schema,sqldb,txn}
 
 .PHONY: cover-dialect
 cover-dialect: ## Fail unless tests on the emulated CockroachDB run the whole of its dialect and of classify
 	@profile=$$(mktemp); trap 'rm -f "$$profile"' EXIT; \
-	go test -count=1 -coverprofile="$$profile" -coverpkg=likewise/storage -run '^($(EMULATED))$$' ./storage; \
-	awk -f storage/storagetest/cockroach/coverage.awk "$$profile"
+	go test -count=1 -coverprofile="$$profile" -coverpkg=./storage/sqldb,./storage/counts -run '^($(EMULATED))$$' ./storage/sqlstore ./storage/sqldb; \
+	awk -f e2e/fakecockroach/coverage.awk "$$profile"
 
 .PHONY: check-deploy
 check-deploy: export LIKEWISE_BINARY := $(CURDIR)/bin/likewise

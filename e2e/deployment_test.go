@@ -21,6 +21,7 @@ import (
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/routing"
 	"likewise/storage"
+	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )
 
@@ -37,7 +38,7 @@ var regionNames = []string{"eu", "us", "ap"}
 type deployment struct {
 	*cluster.Cluster
 	url     string // of the database
-	store   *storage.Store
+	store   *sqlstore.Store
 	pool    *pgxpool.Pool // to look into the database
 	http    *http.Client
 	clients map[string]likewisev1connect.ReactionServiceClient // by node
@@ -71,7 +72,7 @@ func deploy(t testing.TB, options ...func(*cluster.Config)) *deployment {
 	require.NoError(t, err)
 	d := &deployment{Cluster: c, url: cfg.DatabaseURL, clients: map[string]likewisev1connect.ReactionServiceClient{}}
 	t.Cleanup(func() { d.close(t) })
-	d.store, err = storage.Open(t.Context(), storage.Config{URL: d.url})
+	d.store, err = sqlstore.Open(t.Context(), sqlstore.Config{URL: d.url})
 	require.NoError(t, err)
 	d.pool, err = pgxpool.New(t.Context(), d.url)
 	require.NoError(t, err)

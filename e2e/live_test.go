@@ -61,7 +61,7 @@ func TestCountsWithOwnReactionIncludeAWriteThatTheCacheLacks(t *testing.T) {
 	jobtest.Write(t, elsewhere, "cat", "ann", storage.Like)
 	requireShown(likewisev1.Reaction_LIKE, storage.Tally{Likes: 2})
 
-	require.NoError(t, projection.SetMode(t.Context(), elsewhere, projection.Async, func(int) {}))
+	require.NoError(t, projection.SetMode(t.Context(), elsewhere.DB, projection.Async, func(int) {}))
 	jobtest.Exec(t, conn, "BEGIN; LOCK cursors IN EXCLUSIVE MODE") // pauses the projection
 	jobtest.Write(t, elsewhere, "cat", "ann", storage.Dislike)
 	requireShown(likewisev1.Reaction_DISLIKE, storage.Tally{Likes: 1, Dislikes: 1})

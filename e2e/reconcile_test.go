@@ -30,7 +30,7 @@ func TestAdminVerifiesVideoAndListsAudits(t *testing.T) {
 	_, err := d.pool.Exec(ctx, "INSERT INTO reactions SELECT u, 'cat', 'user-' || u, 1, 1, u, now() FROM generate_series(1, 3) AS u")
 	require.NoError(t, err)
 	require.Len(t, verify().GetDrifts(), 3)
-	_, err = reconcile.Reconciler{Store: d.store}.Reconcile(ctx, "cat")
+	_, err = reconcile.Reconciler{Store: d.store.DB}.Reconcile(ctx, "cat")
 	require.NoError(t, err)
 	require.Empty(t, verify().GetDrifts())
 	eventually(t, "the node shows the repair", func() bool { return verify().GetShown().GetLikes() == 3 })

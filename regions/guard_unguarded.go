@@ -2,28 +2,30 @@
 
 package regions
 
-import "likewise/storage"
+import (
+	"likewise/storage/guard"
+)
 
 // The guards, each of which a negative control can switch off: a test of this
 // package by assignment, a whole process by its name in LIKEWISE_UNGUARDED.
 var (
-	guardSmallErrors = storage.InForce("small-errors")
+	guardSmallErrors = guard.InForce("small-errors")
 
-	guardRepeatKey = storage.InForce("repeat-key")
-	guardDoubt     = storage.InForce("doubt")
-	guardRev       = storage.InForce("rev")
-	guardPushes    = storage.InForce("pushes")
-	guardRemovals  = storage.InForce("removals")
-	guardNewest    = storage.InForce("newest")
-	guardParting   = storage.InForce("parting")
-	guardOpsOnly   = storage.InForce("ops-only")
-	guardRawPath   = storage.InForce("raw-path")
+	guardRepeatKey = guard.InForce("repeat-key")
+	guardDoubt     = guard.InForce("doubt")
+	guardRev       = guard.InForce("rev")
+	guardPushes    = guard.InForce("pushes")
+	guardRemovals  = guard.InForce("removals")
+	guardNewest    = guard.InForce("newest")
+	guardParting   = guard.InForce("parting")
+	guardOpsOnly   = guard.InForce("ops-only")
+	guardRawPath   = guard.InForce("raw-path")
 
-	guardAlgorithms   = storage.InForce("algorithms")
-	guardKeyAlgorithm = storage.InForce("key-algorithm")
-	guardAudience     = storage.InForce("audience")
-	guardWithdrawal   = storage.InForce("withdrawal")
-	guardAdminSubject = storage.InForce("admin-subject")
-	guardProxied      = storage.InForce("proxied")
-	guardStreamAuth   = storage.InForce("stream-auth")
+	guardAlgorithms   = guard.InForce("algorithms")
+	guardKeyAlgorithm = guard.InForce("key-algorithm")
+	guardAudience     = guard.InForce("audience")
+	guardWithdrawal   = guard.InForce("withdrawal")
+	guardAdminSubject = guard.InForce("admin-subject")
+	guardProxied      = guard.InForce("proxied")
+	guardStreamAuth   = guard.InForce("stream-auth")
 )

@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"likewise/storage"
-
 	"github.com/stretchr/testify/require"
+
+	"likewise/storage"
 )
 
 func TestTokensComeBack(t *testing.T) {

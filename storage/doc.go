@@ -1,49 +1,21 @@
-// Package storage keeps reactions, their changes and their counts.
+// Package storage is the contract between a store and its callers: ids, reactions, counts and errors.
 //
-// The truth is one row per (video, user). A [Set] is a transition of that row:
-// it changes the row, appends one change to the log of the row's slot, and adds
-// the difference to one counter shard, all in one transaction. Everything else
-// is derived and can be rebuilt.
+// The truth is one row per (video, user). A [Set] is a transition of that row. One transaction
+// changes the row, appends a change to the slot's log, and updates a counter shard.
 //
-// # What is promised
+//   - Writes and reads of one (video, user) are linearizable, through any node.
+//   - A successful write is as durable as the database.
+//   - After [ErrOutcomeUnknown], a write may have been applied. After any other error, it was not.
+//   - Counts include every write that was acknowledged before their as-of.
 //
-//   - A (video, user) is one register with versions, and Set and Get of it are
-//     linearizable, whichever nodes they go through, and whatever those believe
-//     about the map. The first statement of every write transaction locks the
-//     heads of its slots, so the transactions of a slot are strictly one after
-//     the other.
-//   - A Set that returned without an error is as durable as the database.
-//   - An error of a Set says whether nothing happened or the outcome is unknown
-//     ([ErrOutcomeUnknown]).
-//   - Counts carry an as-of: a time of the database's clock such that every
-//     write acknowledged before it is in.
+// Each package below imports only packages of lower rows:
 //
-// # From Set to SQL
+//	cleanup, erasure, lists, transfer               features that use a Store
+//	sqlstore, preflight                             the Store; checks of a new cluster
+//	groupcommit, projection, reconcile, retention   batches of writes; background jobs
+//	txn, counts, schema                             one transaction; count reads; tables
+//	sqldb                                           connections, statements, SQLSTATEs
+//	storage, guard, ddl, oldsnapshot, pooler, primary
 //
-//	Store.Set        queues the request at the worker of its slot    committer.go
-//	worker           gathers what waits into one batch               worker.go
-//	attempt          two round trips: lock and read; write, COMMIT   attempt.go
-//	fold             decides, in Go, without I/O                     fold.go
-//	transition       the one function of (previous, desired)         transition.go
-//	recovery         what to do when an attempt failed               recovery.go
-//	classify         what an error says about the transaction        classify.go
-//
-// # From a count to SQL
-//
-//	Store.CountShards  asks the writer's side, or the follower       counts.go
-//	follower           the copy in this region, and why its as-of    follower.go
-//	                   can be believed
-//	standbyLooker      how a hot standby is (PostgreSQL)             follower_standby.go
-//	ladder             what a region that is cut off can read        ladder.go
-//	                   (CockroachDB)
-//	pulse              the primary's time, and the heartbeat         pulse.go
-//
-// Statements are in sql/KIND/, one a file; the schema is in migrations/. What differs
-// between PostgreSQL and CockroachDB is in dialect_postgres.go and
-// dialect_cockroach.go, and in files that end in .postgres.sql or .cockroach.sql.
-//
-// # Lock order
-//
-// Heads in slot order, then counter shards in key order. Nothing else is locked
-// for long.
+// naive and labdb serve the demo and the benchmarks. storagetest starts databases for tests.
 package storage

@@ -102,3 +102,6 @@ func (e *LimitError) Error() string {
 		LimitWaitingWrites: "too many writes at once; wait for their replies",
 	}[e.Limit])
 }
+
+// RetryAfter is the time after which a refused caller should retry, if no better estimate exists.
+const RetryAfter = 250 * time.Millisecond

@@ -1,6 +1,8 @@
 package storage
 
-import "time"
+import (
+	"time"
+)
 
 // Set is a write: it requests a reaction for one (video, user).
 type Set struct {
@@ -82,4 +84,16 @@ type Counts struct {
 type State struct {
 	Reaction Reaction
 	Version  int64
+}
+
+// Key identifies one reaction of a given user.
+type Key struct {
+	Slot  Slot
+	Video VideoID
+}
+
+// VideoReaction is one reaction and the state of its video.
+type VideoReaction struct {
+	State
+	Video VideoState
 }

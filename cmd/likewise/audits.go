@@ -36,7 +36,7 @@ func (c *auditsCmd) Run(ctx context.Context, std streams) error {
 		return explainDatabase("database-url", err)
 	}
 	defer store.Close()
-	audits, err := reconcile.Reconciler{Store: store}.Audits(ctx, c.Video, reconcile.Audit{}, c.Limit)
+	audits, err := reconcile.Reconciler{Store: store.DB}.Audits(ctx, c.Video, reconcile.Audit{}, c.Limit)
 	switch {
 	case err != nil:
 		return err

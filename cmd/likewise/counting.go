@@ -7,6 +7,8 @@ import (
 
 	"likewise/storage"
 	"likewise/storage/projection"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
 )
 
 // checkCounting accepts a counting mode, or none.
@@ -36,9 +38,9 @@ func (c *topologyCmd) checkMode() error {
 }
 
 // counting switches to the mode if one is given, and prints the modes of the slots.
-func (c *topologyCmd) counting(ctx context.Context, std streams, store *storage.Store) error {
+func (c *topologyCmd) counting(ctx context.Context, std streams, store *sqlstore.Store) error {
 	if c.Mode != "" {
-		err := projection.SetMode(ctx, store, projection.Mode(c.Mode), func(slots int) {
+		err := projection.SetMode(ctx, store.DB, projection.Mode(c.Mode), func(slots int) {
 			if slots%64 == 0 {
 				fmt.Fprintf(std.err, "%d of %d slots\n", slots, storage.Slots)
 			}
@@ -47,7 +49,7 @@ func (c *topologyCmd) counting(ctx context.Context, std streams, store *storage.
 			return fmt.Errorf("%w; remove the cause, then repeat the command to continue", err)
 		}
 	}
-	async, err := projection.AsyncSlots(ctx, store)
+	async, err := projection.AsyncSlots(ctx, store.DB)
 	if err != nil {
 		return err
 	}
@@ -61,12 +63,12 @@ func (c *topologyCmd) counting(ctx context.Context, std streams, store *storage.
 // initCounting sets the mode of a new database. It refuses to switch an existing
 // database, whose nodes may be too old to know the modes. before is the result of
 // CheckVersion before the migration.
-func (c *migrateCmd) initCounting(ctx context.Context, store *storage.Store, before error) error {
+func (c *migrateCmd) initCounting(ctx context.Context, store *sqlstore.Store, before error) error {
 	mode := projection.Mode(c.Counting)
-	if errors.Is(before, storage.ErrNoSchema) {
-		return projection.SetMode(ctx, store, mode, func(int) {})
+	if errors.Is(before, sqldb.ErrNoSchema) {
+		return projection.SetMode(ctx, store.DB, mode, func(int) {})
 	}
-	err := projection.CheckMode(ctx, store, mode)
+	err := projection.CheckMode(ctx, store.DB, mode)
 	if errors.Is(err, projection.ErrOtherMode) {
 		return usage(wrongf("counting", "%w; leave the flag out, or run \"likewise topology counting %s\"", err, mode))
 	}

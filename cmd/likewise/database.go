@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"likewise/cmd/likewise/internal/demo"
-	"likewise/storage"
 	"likewise/storage/ddl"
+	"likewise/storage/sqlstore"
 )
 
 // databaseFlags name the database of a command that opens it directly.
@@ -20,12 +20,12 @@ func (f databaseFlags) checkDatabase() error {
 }
 
 // open connects and checks the schema's version. The caller closes the Store.
-func (f databaseFlags) open(ctx context.Context, readOnly bool) (*storage.Store, error) {
-	return f.openWith(ctx, storage.Config{ReadOnly: readOnly})
+func (f databaseFlags) open(ctx context.Context, readOnly bool) (*sqlstore.Store, error) {
+	return f.openWith(ctx, sqlstore.Config{ReadOnly: readOnly})
 }
 
 // openWith is like open. It sets the URL and the schema of cfg.
-func (f databaseFlags) openWith(ctx context.Context, cfg storage.Config) (*storage.Store, error) {
+func (f databaseFlags) openWith(ctx context.Context, cfg sqlstore.Config) (*sqlstore.Store, error) {
 	if f.DatabaseURL == "" {
 		state, err := demo.ReadState()
 		if errors.Is(err, demo.ErrNotRunning) {
@@ -37,7 +37,7 @@ func (f databaseFlags) openWith(ctx context.Context, cfg storage.Config) (*stora
 		f.DatabaseURL = state.DatabaseURL
 	}
 	cfg.URL, cfg.Schema = f.DatabaseURL, ddl.SchemaName(f.Schema)
-	store, err := storage.Open(ctx, cfg)
+	store, err := sqlstore.Open(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}

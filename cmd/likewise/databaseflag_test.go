@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/storage"
+	"likewise/storage/sqldb"
 )
 
 func TestTheFlagOfADatabaseIsTheOneThatNamedIt(t *testing.T) {
@@ -18,7 +18,7 @@ func TestTheFlagOfADatabaseIsTheOneThatNamedIt(t *testing.T) {
 		ReplicaURL:  "postgres://stale@standby:5432/likewise",
 	}
 	about := func(user, address string) error {
-		return &storage.ConnectError{Reason: storage.ReasonNoRights, User: user, Address: address, Database: "likewise"}
+		return &sqldb.ConnectError{Reason: sqldb.ReasonNoRights, User: user, Address: address, Database: "likewise"}
 	}
 	require.Equal(t, "database-url", c.databaseFlag(about("writer", "primary:5432")))
 	require.Equal(t, "read-url", c.databaseFlag(about("reader", "primary:5432")))

@@ -8,11 +8,12 @@ import (
 
 	"likewise/cmd/likewise/internal/demo"
 	"likewise/deploy/local/cockroach"
-	"likewise/storage"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
 )
 
 // onCockroach reports whether the demo runs on CockroachDB.
-func (c *demoCmd) onCockroach() bool { return c.DB == string(storage.CockroachDB) }
+func (c *demoCmd) onCockroach() bool { return c.DB == string(sqldb.CockroachDB) }
 
 // checkDatabase reports flags of the database that do not go together.
 func (c *demoCmd) checkDatabase() error {
@@ -84,7 +85,7 @@ func (c *demoCmd) tryServer(ctx context.Context) error {
 	if c.PostgresURL == "" {
 		return nil
 	}
-	store, err := storage.Open(ctx, storage.Config{URL: c.PostgresURL})
+	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: c.PostgresURL})
 	if err != nil {
 		return explainDatabase("postgres-url", err)
 	}

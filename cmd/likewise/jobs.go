@@ -20,14 +20,14 @@ import (
 
 // newJobs creates the node's background jobs and registers their metrics.
 func (n *node) newJobs() {
-	n.jobs = append(n.jobs, projection.New(n.store, n.homeSlots, n.log, n.registry).Run)
+	n.jobs = append(n.jobs, projection.New(n.store.DB, n.homeSlots, n.log, n.registry).Run)
 	erases := func() bool { return slices.Contains(n.homeSlots(), 0) }
 	n.jobs = append(n.jobs, erasure.NewJob(n.store, erases, n.log, n.log.Named(regions.AuditLogger), n.registry).Run)
 	if n.flags.ReconcileRate > 0 {
 		n.jobs = append(n.jobs, reconcile.NewJob(n.reconciler(), n.flags.ReconcileRate, n.homeSlots, n.log, n.registry).Run)
 	}
 	if f := n.flags; f.SweepRate > 0 {
-		n.jobs = append(n.jobs, retention.New(n.store, retention.Config{
+		n.jobs = append(n.jobs, retention.New(n.store.DB, retention.Config{
 			Changes: f.ChangesRetention, Tombstones: f.TombstoneLifetime, Idempotency: cmp.Or(f.IdempotencyLifetime, 24*time.Hour),
 			Rate: f.SweepRate, Slots: n.homeSlots, Log: n.log, Registerer: n.registry,
 		}).Run)
@@ -38,7 +38,7 @@ func (n *node) newJobs() {
 }
 
 func (n *node) reconciler() reconcile.Reconciler {
-	return reconcile.Reconciler{Store: n.store, Actor: "node " + n.flags.Name}
+	return reconcile.Reconciler{Store: n.store.DB, Actor: "node " + n.flags.Name}
 }
 
 // runJobs runs the background jobs until ctx ends.

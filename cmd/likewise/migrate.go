@@ -13,6 +13,9 @@ import (
 	"likewise/routing"
 	"likewise/storage"
 	"likewise/storage/ddl"
+	"likewise/storage/schema"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
 )
 
 type migrateCmd struct {
@@ -65,8 +68,8 @@ func checkSchema(name string) error {
 }
 
 func checkDialect(name string) error {
-	if _, err := storage.ParseDialect(name); err != nil {
-		return wrongf("dialect", "want %s or %s, have %q", storage.PostgreSQL, storage.CockroachDB, name)
+	if _, err := sqldb.ParseDialect(name); err != nil {
+		return wrongf("dialect", "want %s or %s, have %q", sqldb.PostgreSQL, sqldb.CockroachDB, name)
 	}
 	return nil
 }
@@ -75,9 +78,9 @@ func checkDialect(name string) error {
 // dialect may be empty: the server says it later.
 func checkSurvive(goal, dialect string, regions int) error {
 	switch {
-	case goal != "" && dialect == string(storage.PostgreSQL):
-		return wrongf("survive", "%w", storage.ErrSinglePrimary)
-	case goal == string(storage.SurviveRegion) && regions < 3:
+	case goal != "" && dialect == string(sqldb.PostgreSQL):
+		return wrongf("survive", "%w", schema.ErrSinglePrimary)
+	case goal == string(schema.SurviveRegion) && regions < 3:
 		return wrongf("survive", "the loss of a region is outlived by three or more: name more by --regions, or leave this out")
 	default:
 		return checkGoal(goal)
@@ -86,11 +89,11 @@ func checkSurvive(goal, dialect string, regions int) error {
 
 // checkGoal wants a goal that there is.
 func checkGoal(goal string) error {
-	switch storage.Survival(goal) {
-	case "", storage.SurviveZone, storage.SurviveRegion:
+	switch schema.Survival(goal) {
+	case "", schema.SurviveZone, schema.SurviveRegion:
 		return nil
 	default:
-		return wrongf("survive", "want %s or %s, have %q", storage.SurviveZone, storage.SurviveRegion, goal)
+		return wrongf("survive", "want %s or %s, have %q", schema.SurviveZone, schema.SurviveRegion, goal)
 	}
 }
 
@@ -127,19 +130,19 @@ type migrated struct {
 
 // print writes the schema for a new database, without a server.
 func (c *migrateCmd) print(w io.Writer) error {
-	schema, err := c.schema()
+	spec, err := c.schema()
 	if err != nil {
 		return usage(err)
 	}
-	dialect, database := storage.Dialect(c.Dialect), databaseName(c.DatabaseURL)
+	dialect, database := sqldb.Dialect(c.Dialect), databaseName(c.DatabaseURL)
 	if c.JSON {
-		steps, err := schema.Statements(dialect, database)
+		steps, err := spec.Statements(dialect, database)
 		if err != nil {
 			return usage(err)
 		}
 		return printJSON(w, map[string]any{"dialect": dialect, "statements": steps})
 	}
-	script, err := schema.Script(dialect, database)
+	script, err := spec.Script(dialect, database)
 	if err != nil {
 		return usage(err)
 	}
@@ -156,31 +159,31 @@ func databaseName(address string) string {
 	return cmp.Or(at.Database, "likewise")
 }
 
-func (c *migrateCmd) schema() (storage.Schema, error) {
+func (c *migrateCmd) schema() (schema.Spec, error) {
 	homes, err := contiguous(c.Regions)
-	return storage.Schema{Name: ddl.SchemaName(c.Schema), Homes: homes, Survive: storage.Survival(c.Survive), Roles: c.Roles}, err
+	return schema.Spec{Name: ddl.SchemaName(c.Schema), Homes: homes, Survive: schema.Survival(c.Survive), Roles: c.Roles}, err
 }
 
 // explain says why a database could not be migrated.
 func (c *migrateCmd) explain(err error) error {
-	if missing, ok := errors.AsType[*storage.RegionsError](err); ok {
+	if missing, ok := errors.AsType[*schema.RegionsError](err); ok {
 		return wrongf("regions", "%w", missing)
 	}
-	if other, ok := errors.AsType[*storage.SurvivalError](err); ok {
+	if other, ok := errors.AsType[*schema.SurvivalError](err); ok {
 		return usage(wrongf("survive", "%w: \"likewise topology apply --survive %s\" changes it", other, c.Survive))
 	}
-	if errors.Is(err, storage.ErrSinglePrimary) {
-		return usage(wrongf("survive", "%w", storage.ErrSinglePrimary))
+	if errors.Is(err, schema.ErrSinglePrimary) {
+		return usage(wrongf("survive", "%w", schema.ErrSinglePrimary))
 	}
 	return explainDatabase("database-url", err)
 }
 
 func (c *migrateCmd) migrate(ctx context.Context) (migrated, error) {
-	schema, err := c.schema()
+	spec, err := c.schema()
 	if err != nil {
 		return migrated{}, usage(err)
 	}
-	store, err := storage.Open(ctx, storage.Config{URL: c.DatabaseURL, Schema: ddl.SchemaName(c.Schema)})
+	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: c.DatabaseURL, Schema: ddl.SchemaName(c.Schema)})
 	if err != nil {
 		return migrated{}, err
 	}
@@ -189,7 +192,7 @@ func (c *migrateCmd) migrate(ctx context.Context) (migrated, error) {
 		return migrated{}, usage(wrongf("dialect", "the server is %s: leave this out, or name another database", store.Dialect()))
 	}
 	before := store.CheckVersion(ctx)
-	topology, made, err := c.migrateTo(ctx, store, schema)
+	topology, made, err := c.migrateTo(ctx, store, spec)
 	if err == nil && !sameRegions(topology, c.Regions) {
 		err = usage(disagreef([]string{"regions", "database-url"}, "this database serves the regions %s, which stay as they are: name those, or another database, or change them by \"likewise topology\"", names(topology)))
 	}
@@ -200,16 +203,16 @@ func (c *migrateCmd) migrate(ctx context.Context) (migrated, error) {
 }
 
 // migrateTo also says which roles were not there before.
-func (c *migrateCmd) migrateTo(ctx context.Context, store *storage.Store, schema storage.Schema) (topology routing.Topology, made []string, err error) {
+func (c *migrateCmd) migrateTo(ctx context.Context, store *sqlstore.Store, spec schema.Spec) (topology routing.Topology, made []string, err error) {
 	if !c.Roles {
-		topology, err = migrateTo(ctx, store, schema)
+		topology, err = migrateTo(ctx, store, spec)
 		return topology, nil, err
 	}
 	before, err := store.Roles(ctx)
 	if err != nil {
 		return topology, nil, err
 	}
-	if topology, err = migrateTo(ctx, store, schema); err != nil {
+	if topology, err = migrateTo(ctx, store, spec); err != nil {
 		return topology, nil, err
 	}
 	after, err := store.Roles(ctx)
@@ -217,8 +220,8 @@ func (c *migrateCmd) migrateTo(ctx context.Context, store *storage.Store, schema
 	return topology, made, err
 }
 
-func migrateTo(ctx context.Context, store *storage.Store, schema storage.Schema) (routing.Topology, error) {
-	if err := store.MigrateTo(ctx, schema); err != nil {
+func migrateTo(ctx context.Context, store *sqlstore.Store, spec schema.Spec) (routing.Topology, error) {
+	if err := store.MigrateTo(ctx, spec); err != nil {
 		return routing.Topology{}, err
 	}
 	return readTopology(ctx, store)
@@ -226,20 +229,20 @@ func migrateTo(ctx context.Context, store *storage.Store, schema storage.Schema)
 
 // migrateIfNeeded migrates a schema that is missing or too old, so a complete schema needs
 // no right to create tables. It returns the stored topology, which may name other regions.
-func migrateIfNeeded(ctx context.Context, store *storage.Store, regions []string) (routing.Topology, error) {
+func migrateIfNeeded(ctx context.Context, store *sqlstore.Store, regions []string) (routing.Topology, error) {
 	outdated := store.CheckVersion(ctx)
 	switch {
 	case outdated == nil:
 		return readTopology(ctx, store)
-	case !errors.Is(outdated, storage.ErrNoSchema) && !errors.Is(outdated, ddl.ErrSchemaTooOld):
+	case !errors.Is(outdated, sqldb.ErrNoSchema) && !errors.Is(outdated, ddl.ErrSchemaTooOld):
 		return routing.Topology{}, outdated
 	}
 	homes, err := contiguous(regions)
 	if err != nil {
 		return routing.Topology{}, err
 	}
-	topology, err := migrateTo(ctx, store, storage.Schema{Homes: homes})
-	if refused, ok := errors.AsType[*storage.ConnectError](err); ok && refused.Reason == storage.ReasonNoRights && errors.Is(outdated, ddl.ErrSchemaTooOld) {
+	topology, err := migrateTo(ctx, store, schema.Spec{Homes: homes})
+	if refused, ok := errors.AsType[*sqldb.ConnectError](err); ok && refused.Reason == sqldb.ReasonNoRights && errors.Is(outdated, ddl.ErrSchemaTooOld) {
 		err = outdated
 	}
 	return topology, err
@@ -299,7 +302,7 @@ func slotNames(homes [routing.Slots]routing.Region) storage.SlotRegions {
 }
 
 // readTopology reads the database's topology in the terms of routing.
-func readTopology(ctx context.Context, store *storage.Store) (routing.Topology, error) {
+func readTopology(ctx context.Context, store *sqlstore.Store) (routing.Topology, error) {
 	stored, err := store.Topology(ctx)
 	if err != nil {
 		return routing.Topology{}, err

@@ -20,6 +20,8 @@ import (
 	"likewise/routing"
 	"likewise/storage"
 	"likewise/storage/ddl"
+	"likewise/storage/groupcommit"
+	"likewise/storage/sqlstore"
 )
 
 // node is everything that runs in a serving process.
@@ -28,7 +30,7 @@ type node struct {
 	log      *zap.Logger
 	registry *prometheus.Registry
 
-	store  *storage.Store
+	store  *sqlstore.Store
 	front  net.Listener
 	ops    net.Listener
 	peers  net.Listener    // nil if the node runs alone
@@ -57,7 +59,7 @@ func newNode(ctx context.Context, flags serveCmd, files keyFiles, log *zap.Logge
 		}
 	}()
 	n.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	if n.store, err = storage.Open(ctx, n.storageConfig()); err != nil {
+	if n.store, err = sqlstore.Open(ctx, n.storageConfig()); err != nil {
 		return nil, err
 	}
 	n.flags.CountsMaxAge = cmp.Or(n.flags.CountsMaxAge, n.store.MaxAge())
@@ -96,15 +98,15 @@ func (n *node) close() {
 	}
 }
 
-func (n *node) storageConfig() storage.Config {
-	return storage.Config{
+func (n *node) storageConfig() sqlstore.Config {
+	return sqlstore.Config{
 		URL:            n.flags.DatabaseURL,
 		Schema:         ddl.SchemaName(n.flags.Schema),
 		SweepURL:       n.flags.SweepURL,
 		ReadURL:        n.flags.ReadURL,
 		ReplicaURL:     n.flags.ReplicaURL,
 		MaxClockOffset: n.flags.MaxClockOffset,
-		Committer: storage.CommitterConfig{
+		Committer: groupcommit.Config{
 			Workers:     n.flags.CommitWorkers,
 			BatchLimit:  n.flags.CommitBatch,
 			QueueLimit:  n.flags.CommitQueue,

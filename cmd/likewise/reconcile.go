@@ -54,7 +54,7 @@ func (c *reconcileCmd) Run(ctx context.Context, std streams) error {
 		return explainDatabase("database-url", err)
 	}
 	defer store.Close()
-	r := reconcile.Reconciler{Store: store, Actor: administrator()}
+	r := reconcile.Reconciler{Store: store.DB, Actor: administrator()}
 	videos, err := c.videos(ctx, std, r)
 	if err != nil {
 		return err

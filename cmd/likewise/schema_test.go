@@ -10,8 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/storage"
 	"likewise/storage/ddl"
+	"likewise/storage/sqldb"
 	"likewise/storage/storagetest"
 )
 
@@ -50,7 +50,7 @@ func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	requireOutput(t, statusCannot, "holds no Likewise", b.among("eu-1", owner)...)
 	requireOutput(t, statusOK, "up to date", migrate...)
 	admin, as := storagetest.Conn(t, owner), map[string]string{}
-	for _, name := range []string{storage.WriteRole, storage.ReadRole, storage.StaleRole, storage.SweepRole} {
+	for _, name := range []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.StaleRole, sqldb.SweepRole} {
 		execSQL(t, owner, "ALTER ROLE "+name+" PASSWORD '"+rolePassword+"'; ALTER ROLE "+name+" SET search_path = ''")
 		as[name] = with(t, owner, func(u *url.URL) { u.User = url.UserPassword(name, rolePassword) })
 		t.Cleanup(func() {
@@ -58,12 +58,12 @@ func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 			require.NoError(t, err)
 		})
 	}
-	n := startNode(t, b.alone(as[storage.WriteRole], "--read-url", as[storage.ReadRole]))
+	n := startNode(t, b.alone(as[sqldb.WriteRole], "--read-url", as[sqldb.ReadRole]))
 	requireLike(t, n, "cat")
-	requireOutput(t, statusOK, "1 video checked, 0 differ", "verify", "--all", "--schema", "like", "--addr", n.addr, "--database-url", as[storage.ReadRole])
+	requireOutput(t, statusOK, "1 video checked, 0 differ", "verify", "--all", "--schema", "like", "--addr", n.addr, "--database-url", as[sqldb.ReadRole])
 
-	execSQL(t, owner, `REVOKE INSERT ON "like".changes FROM `+storage.WriteRole)
-	requireOutput(t, statusCannot, "INSERT on changes", b.alone(as[storage.WriteRole])...)
+	execSQL(t, owner, `REVOKE INSERT ON "like".changes FROM `+sqldb.WriteRole)
+	requireOutput(t, statusCannot, "INSERT on changes", b.alone(as[sqldb.WriteRole])...)
 	requireOutput(t, statusOK, "", "topology", "apply", "--schema", "like", "--database-url", owner, "--regions", "eu,us", "--yes")
 	requireOutput(t, statusOK, "epoch 2", "migrate", "--database-url", owner, "--regions", "eu,us")
 }

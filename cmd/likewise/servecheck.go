@@ -12,6 +12,7 @@ import (
 	"likewise/regions"
 	"likewise/routing"
 	"likewise/storage"
+	"likewise/storage/sqldb"
 )
 
 // minSecret is the length of an HMAC-SHA256 key that loses no strength.
@@ -53,7 +54,7 @@ func (c *serveCmd) checkDatabases() error {
 
 // checkDatabase says nothing of the URL itself, which may hold a password.
 func checkDatabase(flag, text string) error {
-	if err := storage.CheckURL(text); err != nil && text != "" {
+	if err := sqldb.CheckURL(text); err != nil && text != "" {
 		return wrongf(flag, "%w", err)
 	}
 	return nil

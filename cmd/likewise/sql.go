@@ -8,8 +8,10 @@ import (
 	"io"
 	"text/tabwriter"
 
-	"likewise/storage"
 	"likewise/storage/ddl"
+	"likewise/storage/preflight"
+	"likewise/storage/schema"
+	"likewise/storage/sqldb"
 )
 
 type sqlCmd struct {
@@ -61,22 +63,22 @@ func (c *sqlCmd) checkExplain() error {
 	return gather(errs...)
 }
 
-func (c *sqlCmd) dialect() string { return cmp.Or(c.Dialect, string(storage.CockroachDB)) }
+func (c *sqlCmd) dialect() string { return cmp.Or(c.Dialect, string(sqldb.CockroachDB)) }
 
-func (c *sqlCmd) schema() (storage.Schema, error) {
+func (c *sqlCmd) schema() (schema.Spec, error) {
 	homes, err := contiguous(c.Regions)
-	return storage.Schema{Name: ddl.SchemaName(c.Schema), Homes: homes, Survive: storage.Survival(c.Survive)}, err
+	return schema.Spec{Name: ddl.SchemaName(c.Schema), Homes: homes, Survive: schema.Survival(c.Survive)}, err
 }
 
 func (c *sqlCmd) Run(ctx context.Context, std streams) error {
 	if c.Explain {
 		return c.explain(ctx, std.out)
 	}
-	schema, err := c.schema()
+	spec, err := c.schema()
 	if err != nil {
 		return err
 	}
-	texts, err := storage.ListStatements(storage.Dialect(c.dialect()), schema, databaseName(c.DatabaseURL))
+	texts, err := preflight.ListStatements(sqldb.Dialect(c.dialect()), spec, databaseName(c.DatabaseURL))
 	if err != nil {
 		return err
 	}
@@ -93,8 +95,8 @@ func (c *sqlCmd) Run(ctx context.Context, std streams) error {
 
 // explain runs the checklist.
 func (c *sqlCmd) explain(ctx context.Context, out io.Writer) error {
-	findings, err := storage.Preflight(ctx, c.DatabaseURL, ddl.SchemaName(c.Schema))
-	if errors.Is(err, storage.ErrNotCockroach) {
+	findings, err := preflight.Check(ctx, c.DatabaseURL, ddl.SchemaName(c.Schema))
+	if errors.Is(err, preflight.ErrNotCockroach) {
 		return wrongf("database-url", "%w", err)
 	}
 	if err != nil {
@@ -121,7 +123,7 @@ func (c *sqlCmd) explain(ctx context.Context, out io.Writer) error {
 }
 
 // printFindings writes a line for each answer, and one for each further problem.
-func printFindings(out io.Writer, findings []storage.Finding) error {
+func printFindings(out io.Writer, findings []preflight.Finding) error {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "\tSTATEMENT\tREGION\tPROBLEM")
 	for _, f := range findings {

@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/storage"
+	"likewise/e2e/fakecockroach"
+	"likewise/storage/preflight"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/cockroach"
 )
 
 // R45: every statement, one a line.
@@ -25,7 +25,7 @@ func TestSQLListsStatements(t *testing.T) {
 
 	status, stdout, stderr = invoke(t, "sql", "--dialect", "postgres", "--regions", "eu", "--json")
 	require.Equal(t, statusOK, status, stderr)
-	var texts []storage.Statement
+	var texts []preflight.Statement
 	require.NoError(t, json.Unmarshal([]byte(stdout), &texts))
 	require.NotEmpty(t, texts)
 	require.NotContains(t, stdout, "LOCALITY")
@@ -79,7 +79,7 @@ func TestSQLSaysWhatIsWrong(t *testing.T) {
 func TestSQLExplain(t *testing.T) {
 	noDemo(t)
 	url := storagetest.EmptyURL(t)
-	gateway, err := cockroach.New(t.Context(), url, cockroach.Options{})
+	gateway, err := fakecockroach.New(t.Context(), url, fakecockroach.Options{})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, gateway.Close()) })
 	gateway.Reply(`^SELECT gateway_region\(\)`, []string{"region"}, []string{"eu"})
@@ -101,7 +101,7 @@ func TestSQLExplain(t *testing.T) {
 
 	status, stdout, _ = invoke(t, "sql", "--explain", "--database-url", at, "--json")
 	require.Equal(t, statusNo, status)
-	var findings []storage.Finding
+	var findings []preflight.Finding
 	require.NoError(t, json.Unmarshal([]byte(stdout), &findings))
 	require.NotEmpty(t, findings)
 
@@ -112,7 +112,7 @@ func TestSQLExplain(t *testing.T) {
 
 // scriptPlans answers what the gateway does not play: one statement checks
 // uniqueness in other regions.
-func scriptPlans(gateway *cockroach.Server) {
+func scriptPlans(gateway *fakecockroach.Server) {
 	gateway.Reply(`^SHOW CLUSTER SETTING`, []string{"setting"}, []string{"2048"})
 	gateway.Reply(`FROM TABLE public.slots`, []string{"target", "raw_config_sql"}, []string{"TABLE public.slots", "gc.ttlseconds = 600"})
 	gateway.Reply(`FROM TABLE public.counter_shards`, []string{"target", "raw_config_sql"}, []string{"TABLE public.counter_shards", "gc.ttlseconds = 3600"})

@@ -10,8 +10,8 @@ import (
 	"likewise/deploy/local/postgres"
 	"likewise/regions"
 	"likewise/routing"
-	"likewise/storage"
 	"likewise/storage/ddl"
+	"likewise/storage/sqldb"
 )
 
 // This file holds the words for what keeps a process from starting: what was
@@ -36,7 +36,7 @@ func (c *serveCmd) explain(err error) error {
 
 // databaseFlag names the flag of the database that an error is about.
 func (c *serveCmd) databaseFlag(err error) string {
-	connect, ok := errors.AsType[*storage.ConnectError](err)
+	connect, ok := errors.AsType[*sqldb.ConnectError](err)
 	switch {
 	case !ok || isOf(connect, c.DatabaseURL):
 		return "database-url"
@@ -50,7 +50,7 @@ func (c *serveCmd) databaseFlag(err error) string {
 }
 
 // isOf reports whether an error is about the database of a connection string.
-func isOf(err *storage.ConnectError, text string) bool {
+func isOf(err *sqldb.ConnectError, text string) bool {
 	at, parseErr := postgres.ParseAddress(text)
 	return text != "" && parseErr == nil && strings.Contains(err.Address, at.Host) &&
 		at.User == err.User && at.Database == err.Database
@@ -69,7 +69,7 @@ func explainDatabase(flag string, err error) error {
 	if status, ok := errors.AsType[*statusError](err); ok {
 		return status
 	}
-	if errors.Is(err, storage.ErrNoSchema) {
+	if errors.Is(err, sqldb.ErrNoSchema) {
 		return wrongf(flag, "the database holds no Likewise yet: run \"likewise migrate --regions …\" on it, with all regions by name, or correct --schema")
 	}
 	if foreign, ok := errors.AsType[*ddl.ForeignTableError](err); ok {
@@ -78,7 +78,7 @@ func explainDatabase(flag string, err error) error {
 	if errors.Is(err, ddl.ErrSchemaTooOld) || errors.Is(err, ddl.ErrBinaryTooOld) {
 		return wrongf(flag, "%w", err)
 	}
-	if connect, ok := errors.AsType[*storage.ConnectError](err); ok {
+	if connect, ok := errors.AsType[*sqldb.ConnectError](err); ok {
 		return wrongf(flag, "%w; %s", connect, advice(connect))
 	}
 	if _, ok := errors.AsType[*flagError](err); ok || !errors.Is(err, context.Canceled) {
@@ -88,25 +88,25 @@ func explainDatabase(flag string, err error) error {
 }
 
 // advice says what to do about a database that cannot be used.
-func advice(err *storage.ConnectError) string {
+func advice(err *sqldb.ConnectError) string {
 	switch err.Reason {
-	case storage.ReasonUnreachable:
+	case sqldb.ReasonUnreachable:
 		return "start it, or correct host and port"
-	case storage.ReasonStarting:
+	case sqldb.ReasonStarting:
 		return "try again once it is up"
-	case storage.ReasonTLS:
+	case sqldb.ReasonTLS:
 		return "correct sslmode and sslrootcert in the URL, or the server's certificate"
-	case storage.ReasonWrongPassword:
+	case sqldb.ReasonWrongPassword:
 		return "correct user and password, or what pg_hba.conf says of this host"
-	case storage.ReasonNoDatabase:
+	case sqldb.ReasonNoDatabase:
 		return fmt.Sprintf("create it (CREATE DATABASE %s), or correct the name", quoted(err.Database))
-	case storage.ReasonNoRights:
+	case sqldb.ReasonNoRights:
 		return grants(err)
-	case storage.ReasonTooManyConnections:
+	case sqldb.ReasonTooManyConnections:
 		return "raise its max_connections or the user's limit, or give each node fewer by --commit-workers and --read-connections"
-	case storage.ReasonWrongDatabase:
+	case sqldb.ReasonWrongDatabase:
 		return "name the same database as --database-url does"
-	case storage.ReasonReadOnly:
+	case sqldb.ReasonReadOnly:
 		return "name the primary"
 	default:
 		return "see the database's own log"
@@ -114,7 +114,7 @@ func advice(err *storage.ConnectError) string {
 }
 
 // grants says which statements give a user what is missing.
-func grants(err *storage.ConnectError) string {
+func grants(err *sqldb.ConnectError) string {
 	user := quoted(err.User)
 	if len(err.Missing) == 0 {
 		return `a node's role gets its rights from "likewise migrate --roles"; the user of migrate needs CONNECT, CREATE on the schema (or on the database, if the schema is missing), and CREATEROLE for --roles`

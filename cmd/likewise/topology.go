@@ -11,6 +11,8 @@ import (
 
 	"likewise/routing"
 	"likewise/storage"
+	"likewise/storage/schema"
+	"likewise/storage/sqlstore"
 )
 
 type topologyCmd struct {
@@ -91,38 +93,38 @@ func (c *topologyCmd) run(ctx context.Context, std streams) error {
 }
 
 // observe plans by what the database is like now.
-func (c *topologyCmd) observe(ctx context.Context, store *storage.Store) (storage.Layout, storage.Plan, error) {
+func (c *topologyCmd) observe(ctx context.Context, store *sqlstore.Store) (schema.Layout, schema.Plan, error) {
 	layout, err := store.Layout(ctx)
 	if err != nil {
-		return storage.Layout{}, storage.Plan{}, err
+		return schema.Layout{}, schema.Plan{}, err
 	}
 	plan, err := c.plan(layout)
 	return layout, plan, err
 }
 
-func (c *topologyCmd) plan(layout storage.Layout) (storage.Plan, error) {
+func (c *topologyCmd) plan(layout schema.Layout) (schema.Plan, error) {
 	var regions []string
 	for _, name := range c.Regions {
 		regions = append(regions, strings.TrimSpace(name))
 	}
-	served := storage.Rebalance(layout.Served, regions)
+	served := schema.Rebalance(layout.Served, regions)
 	for _, text := range c.Serve {
 		share, err := parseShare(text)
 		if err != nil {
-			return storage.Plan{}, usage(err)
+			return schema.Plan{}, usage(err)
 		}
 		for slot := share.first; slot <= share.last; slot++ {
 			served[slot] = share.region
 		}
 	}
-	plan, err := layout.Plan(storage.Target{Served: served, MoveRows: c.MoveRows, Survive: storage.Survival(c.Survive)})
-	if _, ok := errors.AsType[*storage.GoalError](err); ok {
+	plan, err := layout.Plan(schema.Target{Served: served, MoveRows: c.MoveRows, Survive: schema.Survival(c.Survive)})
+	if _, ok := errors.AsType[*schema.GoalError](err); ok {
 		return plan, usage(wrongf("survive", "%w", err))
 	}
 	return plan, err
 }
 
-func (c *topologyCmd) apply(ctx context.Context, std streams, store *storage.Store, layout storage.Layout, plan storage.Plan) error {
+func (c *topologyCmd) apply(ctx context.Context, std streams, store *sqlstore.Store, layout schema.Layout, plan schema.Plan) error {
 	if !c.Yes {
 		if err := c.printPlan(std.out, layout, plan); err != nil {
 			return err
@@ -140,7 +142,7 @@ func (c *topologyCmd) apply(ctx context.Context, std streams, store *storage.Sto
 	if err != nil {
 		return err
 	}
-	plan.Notes = append(storage.AdviseServing(layout.Served, after.Served), left.Notes...)
+	plan.Notes = append(schema.AdviseServing(layout.Served, after.Served), left.Notes...)
 	if after.Epoch > layout.Epoch {
 		plan.Notes = append(plan.Notes, fmt.Sprintf("Nodes that run go by epoch %d within seconds; each tells by the metric likewise_regions_map_epoch.", after.Epoch))
 	}
@@ -151,7 +153,7 @@ func (c *topologyCmd) apply(ctx context.Context, std streams, store *storage.Sto
 }
 
 // printPlan writes what is to be done, as a script.
-func (c *topologyCmd) printPlan(w io.Writer, layout storage.Layout, plan storage.Plan) error {
+func (c *topologyCmd) printPlan(w io.Writer, layout schema.Layout, plan schema.Plan) error {
 	if c.JSON {
 		return printTopology(w, layout, plan, false)
 	}
@@ -162,7 +164,7 @@ func (c *topologyCmd) printPlan(w io.Writer, layout storage.Layout, plan storage
 }
 
 // printApplied writes what was done, and what there is now.
-func (c *topologyCmd) printApplied(w io.Writer, layout storage.Layout, plan storage.Plan) error {
+func (c *topologyCmd) printApplied(w io.Writer, layout schema.Layout, plan schema.Plan) error {
 	if c.JSON {
 		return printTopology(w, layout, plan, true)
 	}
@@ -171,7 +173,7 @@ func (c *topologyCmd) printApplied(w io.Writer, layout storage.Layout, plan stor
 	return nil
 }
 
-func printTopology(w io.Writer, layout storage.Layout, plan storage.Plan, applied bool) error {
+func printTopology(w io.Writer, layout schema.Layout, plan schema.Plan, applied bool) error {
 	return printJSON(w, map[string]any{
 		"dialect": layout.Dialect, "epoch": layout.Epoch, "applied": applied,
 		"steps": list(plan.Steps), "notes": list(plan.Notes),
@@ -184,12 +186,12 @@ func printNotes(w io.Writer, notes []string) {
 	}
 }
 
-func printSteps(w io.Writer, steps []storage.Step) {
+func printSteps(w io.Writer, steps []schema.Step) {
 	if len(steps) == 0 {
 		fmt.Fprintln(w, "-- There is nothing to do.")
 		return
 	}
-	fmt.Fprintf(w, "-- %s, each of which can be repeated:\n\n%s", counted(len(steps), "step"), storage.Script(steps))
+	fmt.Fprintf(w, "-- %s, each of which can be repeated:\n\n%s", counted(len(steps), "step"), schema.Script(steps))
 }
 
 // counted says how many there are of something.
@@ -257,22 +259,22 @@ func parseSlots(text string) (from, to int, ok bool) {
 
 // explain says why a topology could not be planned or applied.
 func (c *topologyCmd) explain(err error) error {
-	if missing, ok := errors.AsType[*storage.RegionsError](err); ok {
+	if missing, ok := errors.AsType[*schema.RegionsError](err); ok {
 		flag := "regions"
 		if len(c.Regions) == 0 {
 			flag = "serve"
 		}
 		return wrongf(flag, "%w", missing)
 	}
-	if errors.Is(err, storage.ErrSinglePrimary) {
+	if errors.Is(err, schema.ErrSinglePrimary) {
 		flag := "survive"
 		if c.MoveRows {
 			flag = "move-rows"
 		}
-		return usage(wrongf(flag, "%w", storage.ErrSinglePrimary))
+		return usage(wrongf(flag, "%w", schema.ErrSinglePrimary))
 	}
-	if errors.Is(err, storage.ErrTopologyChanged) {
-		return &statusError{statusNo, storage.ErrTopologyChanged}
+	if errors.Is(err, schema.ErrTopologyChanged) {
+		return &statusError{statusNo, schema.ErrTopologyChanged}
 	}
 	return explainDatabase("database-url", err)
 }
@@ -289,7 +291,7 @@ func (p *progress) Waiting(changes string) {
 }
 
 // Begin implements storage.Progress.
-func (p *progress) Begin(step storage.Step) {
+func (p *progress) Begin(step schema.Step) {
 	p.done++
 	line, _, _ := strings.Cut(step.SQL, "\n")
 	fmt.Fprintf(p.to, "%d/%d %s\n", p.done, p.of, line)

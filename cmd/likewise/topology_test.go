@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/storage"
+	"likewise/e2e/fakecockroach"
+	"likewise/storage/schema"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/cockroach"
 )
 
 func TestMigratePrintsWithoutAServer(t *testing.T) {
@@ -34,7 +34,7 @@ func TestMigratePrintsWithoutAServer(t *testing.T) {
 		status, stdout, _ = invoke(t, "migrate", "--print", "--dialect", "cockroach", "--regions", "eu", "--json", "--database-url", address)
 		require.Equal(t, statusOK, status)
 		var printed struct {
-			Statements []storage.Step `json:"statements"`
+			Statements []schema.Step `json:"statements"`
 		}
 		require.NoError(t, json.Unmarshal([]byte(stdout), &printed))
 		require.Equal(t, `CREATE DATABASE IF NOT EXISTS "likes" PRIMARY REGION "eu" SURVIVE ZONE FAILURE`, printed.Statements[0].SQL)
@@ -133,11 +133,11 @@ roles made: likewise_read, likewise_stale, likewise_sweep, likewise_write. They 
 	require.JSONEq(t, `{"epoch": 1, "regions": ["eu", "us"], "roles_made": []}`, stdout)
 }
 
-// The server only speaks as CockroachDB does; see package cockroach.
+// The server only speaks as CockroachDB does; see package fakecockroach.
 func TestTopologyInTheDialectOfCockroachDB(t *testing.T) {
 	t.Parallel()
 	at := storagetest.EmptyURL(t)
-	gateway, err := cockroach.New(t.Context(), at, cockroach.Options{Regions: []string{"eu", "us", "ap", "sa"}})
+	gateway, err := fakecockroach.New(t.Context(), at, fakecockroach.Options{Regions: []string{"eu", "us", "ap", "sa"}})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, gateway.Close()) })
 	database := gateway.URL(nameOf(t, at))

@@ -13,7 +13,9 @@ import (
 
 	"likewise/routing"
 	"likewise/storage"
+	"likewise/storage/groupcommit"
 	"likewise/storage/lists"
+	"likewise/storage/sqlstore"
 	"likewise/storage/transfer"
 )
 
@@ -82,9 +84,9 @@ func explainImport(err error) error {
 }
 
 // runStore opens the database, and runs group commit until stop is called.
-func (c *importCmd) runStore(ctx context.Context) (store *storage.Store, stop func(), err error) {
+func (c *importCmd) runStore(ctx context.Context) (store *sqlstore.Store, stop func(), err error) {
 	var topology routing.Topology
-	store, err = c.openWith(ctx, storage.Config{Committer: storage.CommitterConfig{
+	store, err = c.openWith(ctx, sqlstore.Config{Committer: groupcommit.Config{
 		QueueTime: time.Second, ColdSlot: func(slot storage.Slot) storage.Slot { return lowestSlot(topology, slot) },
 	}})
 	if err != nil {
@@ -146,7 +148,7 @@ func (c *exportCmd) check() error { return c.checkDatabase() }
 
 func (c *exportCmd) Run(ctx context.Context, std streams) error { return c.export(ctx, std, lists.All) }
 
-func (c *exportCmd) export(ctx context.Context, std streams, list func(context.Context, *storage.Store, lists.Entry) ([]lists.Entry, error)) error {
+func (c *exportCmd) export(ctx context.Context, std streams, list func(context.Context, *sqlstore.Store, lists.Entry) ([]lists.Entry, error)) error {
 	store, err := c.open(ctx, true)
 	if err != nil {
 		return explainDatabase("database-url", err)

@@ -10,6 +10,7 @@ import (
 	"likewise/storage"
 	"likewise/storage/erasure"
 	"likewise/storage/lists"
+	"likewise/storage/sqlstore"
 )
 
 type userCmd struct {
@@ -44,7 +45,7 @@ func (c *userCmd) check() error {
 func (c *userCmd) Run(ctx context.Context, std streams) error {
 	user, _ := storage.EncodeUserID(c.ID)
 	if c.Action == "export" {
-		return c.export(ctx, std, func(ctx context.Context, store *storage.Store, after lists.Entry) ([]lists.Entry, error) {
+		return c.export(ctx, std, func(ctx context.Context, store *sqlstore.Store, after lists.Entry) ([]lists.Entry, error) {
 			return lists.ByUser(ctx, store, user, after, 10_000)
 		})
 	}
@@ -66,7 +67,7 @@ func (c *userCmd) Run(ctx context.Context, std streams) error {
 	return awaitErasures(ctx, std, store, []erasure.Receipt{receipt})
 }
 
-func (c *userCmd) repeat(ctx context.Context, std streams, store *storage.Store) error {
+func (c *userCmd) repeat(ctx context.Context, std streams, store *sqlstore.Store) error {
 	log, err := openInput(c.Repeat)
 	if err != nil {
 		return usage(wrongf("repeat", "%w", err))
@@ -92,7 +93,7 @@ func (c *userCmd) repeat(ctx context.Context, std streams, store *storage.Store)
 		counted(len(unusable), "receipt"), unusable[0])}
 }
 
-func awaitErasures(ctx context.Context, std streams, store *storage.Store, receipts []erasure.Receipt) error {
+func awaitErasures(ctx context.Context, std streams, store *sqlstore.Store, receipts []erasure.Receipt) error {
 	fmt.Fprintln(std.err, `the request is stored, and a running node carries it out; if it stalls, search the nodes' logs for "erasure failed"`)
 	bar := newProgress(std, "erasing", storage.Slots)
 	for {

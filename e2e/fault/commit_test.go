@@ -14,6 +14,7 @@ import (
 	"likewise/e2e/check"
 	"likewise/e2e/fault/pgproxy"
 	"likewise/storage"
+	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )
 
@@ -45,7 +46,7 @@ func TestCommitFaultsUnderTraffic(t *testing.T) {
 				proxy := proxyTo(t, at)
 				throughProxy, err := proxy.URL(at)
 				require.NoError(t, err)
-				stores := []*storage.Store{storagetest.Open(t, throughProxy), storagetest.Open(t, at)}
+				stores := []*sqlstore.Store{storagetest.Open(t, throughProxy), storagetest.Open(t, at)}
 
 				t.Cleanup(proxy.ResetAll) // pgx waits 15 s for the end of a connection that it gave up
 
@@ -104,7 +105,7 @@ type recorder struct {
 }
 
 // traffic lets clients set and read one reaction, each through any store.
-func (r *recorder) traffic(ctx context.Context, stores []*storage.Store, seed uint64) {
+func (r *recorder) traffic(ctx context.Context, stores []*sqlstore.Store, seed uint64) {
 	var running sync.WaitGroup
 	for id := range clients {
 		rng := rand.New(rand.NewPCG(seed, uint64(id)))
@@ -135,7 +136,7 @@ func draw(rng *rand.Rand, client int) check.Op {
 }
 
 // do carries out an operation and records how it ended.
-func (r *recorder) do(ctx context.Context, store *storage.Store, op check.Op) {
+func (r *recorder) do(ctx context.Context, store *sqlstore.Store, op check.Op) {
 	op.Call = time.Since(r.began)
 	var err error
 	if op.Kind == check.Get {

@@ -9,6 +9,7 @@ import (
 	"likewise/deploy/local/cluster"
 	"likewise/e2e/suite"
 	"likewise/storage"
+	"likewise/storage/schema"
 )
 
 // followWithin is the promise: how soon every node goes by a topology that was
@@ -20,8 +21,8 @@ const epochOf = "likewise_routing_topology_epoch"
 // silent is told what an operator would watch.
 type silent struct{}
 
-func (silent) Waiting(string)     {}
-func (silent) Begin(storage.Step) {}
+func (silent) Waiting(string)    {}
+func (silent) Begin(schema.Step) {}
 
 // apply changes who serves a slot, as an operator does, and returns the epoch from
 // which that is so. No node is told.
@@ -35,7 +36,7 @@ func (l lab) apply(ctx context.Context, change func(slot int, home string) strin
 	for slot, home := range layout.Served {
 		wanted[slot] = change(slot, home)
 	}
-	plan, err := layout.Plan(storage.Target{Served: wanted})
+	plan, err := layout.Plan(schema.Target{Served: wanted})
 	if err != nil {
 		return 0, err
 	}

@@ -18,6 +18,7 @@ import (
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/storage"
+	"likewise/storage/sqlstore"
 )
 
 // Judge decides from what clients were told, and from what the nodes and the
@@ -26,7 +27,7 @@ import (
 // (stored.Settle).
 type Judge struct {
 	// Store leads to the database, not through anything that may be broken.
-	Store *storage.Store
+	Store *sqlstore.Store
 	// Doors are the front doors of all nodes, by node.
 	Doors map[string]likewisev1connect.ReactionServiceClient
 	// Token mints the token of a user.

@@ -16,7 +16,7 @@ import (
 	"likewise/deploy/local/postgres"
 	"likewise/e2e/fault/pgproxy"
 	"likewise/e2e/wan"
-	"likewise/storage"
+	"likewise/storage/sqlstore"
 )
 
 const (
@@ -190,7 +190,7 @@ func with(u *url.URL, parameters ...string) string {
 
 // openStore opens the harness' own Store. The database has its tables by then.
 func (w *World) openStore(ctx context.Context) error {
-	store, err := storage.Open(ctx, storage.Config{URL: w.localURL()})
+	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: w.localURL()})
 	if err != nil {
 		return fmt.Errorf("opening the harness' own way to the database: %w", err)
 	}
@@ -218,7 +218,7 @@ func (w *World) Restore(ctx context.Context, archive []byte) error {
 
 // Store is the harness' own way to the truth. It leads to the database that takes
 // writes, past the network and so past every fault of it.
-func (w *World) Store() *storage.Store { return w.store }
+func (w *World) Store() *sqlstore.Store { return w.store }
 
 // DatabaseURL returns the address by which Store reaches the database that takes
 // writes. It stays good after Promote.

@@ -15,7 +15,7 @@ import (
 	"likewise/deploy/local/postgres"
 	"likewise/e2e/fault/pgproxy"
 	"likewise/e2e/wan"
-	"likewise/storage"
+	"likewise/storage/sqlstore"
 )
 
 // World is everything that runs. Its methods are safe for concurrent use.
@@ -27,7 +27,7 @@ type World struct {
 	primary  *postgres.Server // the one that was started
 	standbys map[string]*postgres.Standby
 	proxies  map[string]*pgproxy.Proxy
-	store    *storage.Store
+	store    *sqlstore.Store
 	cluster  *cluster.Cluster
 	clients  map[string]*http.Client
 	probes   probes

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/storage"
+	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 	"likewise/storage/storagetest/jobtest"
 )
@@ -146,7 +147,7 @@ func TestManyClientsStayWithinMemoryBoundAndFreeNoAbuser(t *testing.T) {
 func TestUserWith5000OpenWritesLeavesRoomForOthers(t *testing.T) {
 	for _, limit := range []int{32, 0} {
 		url := storagetest.URL(t)
-		store := storagetest.Open(t, url, func(c *storage.Config) { c.Committer.RequestTimeout = time.Minute })
+		store := storagetest.Open(t, url, func(c *sqlstore.Config) { c.Committer.RequestTimeout = time.Minute })
 		conn, l := storagetest.Conn(t, url), New(Config{WaitingWrites: limit}, nil)
 		jobtest.Exec(t, conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE")
 		var writes sync.WaitGroup

@@ -6,6 +6,7 @@ import (
 	"likewise/storage"
 	"likewise/storage/erasure"
 	"likewise/storage/lists"
+	"likewise/storage/sqlstore"
 )
 
 // Backend has the functions of the packages lists and erasure. Tests of the protocols replace it to inject errors.
@@ -16,9 +17,9 @@ type Backend interface {
 }
 
 // NewBackend returns the Backend of a database.
-func NewBackend(store *storage.Store) Backend { return database{store} }
+func NewBackend(store *sqlstore.Store) Backend { return database{store} }
 
-type database struct{ store *storage.Store }
+type database struct{ store *sqlstore.Store }
 
 func (d database) ByUser(ctx context.Context, user storage.UserID, after lists.Entry, limit int) ([]lists.Entry, error) {
 	return lists.ByUser(ctx, d.store, user, after, limit)

@@ -17,6 +17,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"likewise/storage"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
 )
 
 const (
@@ -28,7 +30,7 @@ const (
 
 // Job cleans up the slots of one node.
 type Job struct {
-	Store *storage.Store
+	Store *sqlstore.Store
 	// Retention is how long a deleted video keeps its reactions.
 	Retention time.Duration
 	// Slots returns the node's current slots.
@@ -56,7 +58,7 @@ func (j Job) Run(ctx context.Context) {
 func (j Job) pass(ctx context.Context) (failed error) {
 	var after storage.VideoID
 	for {
-		videos, err := storage.Collect(ctx, j.Store.Snapshot, pgx.RowToStructByPos[video], "cleanup_list_videos", after, j.Retention.Seconds())
+		videos, err := sqldb.Collect(ctx, j.Store.Snapshot, pgx.RowToStructByPos[video], "cleanup_list_videos", after, j.Retention.Seconds())
 		if err != nil || len(videos) == 0 {
 			return errors.Join(failed, err)
 		}
@@ -72,7 +74,7 @@ func (j Job) pass(ctx context.Context) (failed error) {
 }
 
 func (j Job) cleanVideo(ctx context.Context, v video) error {
-	slots, err := storage.Collect(ctx, j.Store.Snapshot, pgx.RowTo[storage.Slot], "cleanup_list_slots", v.ID, j.Slots())
+	slots, err := sqldb.Collect(ctx, j.Store.Snapshot, pgx.RowTo[storage.Slot], "cleanup_list_slots", v.ID, j.Slots())
 	if len(slots) > 0 {
 		j.Log.Info("removing the reactions of a deleted video", zap.String("video_id", string(v.ID)))
 	}
@@ -87,7 +89,7 @@ func (j Job) cleanVideo(ctx context.Context, v video) error {
 func (j Job) cleanSlot(ctx context.Context, v video, slot storage.Slot) error {
 	var after storage.UserID
 	for {
-		users, err := storage.Collect(ctx, j.Store.Snapshot, pgx.RowTo[storage.UserID], "cleanup_list_reactions", slot, v.ID, after, chunk)
+		users, err := sqldb.Collect(ctx, j.Store.Snapshot, pgx.RowTo[storage.UserID], "cleanup_list_reactions", slot, v.ID, after, chunk)
 		if err != nil {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 
 	"likewise/storage"
 	"likewise/storage/projection"
+	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 	"likewise/storage/storagetest/jobtest"
 )
@@ -26,8 +27,8 @@ func TestCountsEqualRowsThroughTheLifeOfAVideo(t *testing.T) {
 			t.Parallel()
 			url := storagetest.URL(t)
 			store, conn, blocker := storagetest.Open(t, url), storagetest.Conn(t, url), storagetest.Conn(t, url)
-			require.NoError(t, projection.SetMode(t.Context(), store, mode, func(int) {}))
-			jobtest.Run(t, projection.New(store, storage.AllSlots, zap.NewNop(), nil).Run)
+			require.NoError(t, projection.SetMode(t.Context(), store.DB, mode, func(int) {}))
+			jobtest.Run(t, projection.New(store.DB, storage.AllSlots, zap.NewNop(), nil).Run)
 			job := Job{Store: store, Slots: storage.AllSlots, Retention: time.Hour, Log: zap.NewNop()}
 			rows := func() int64 { return jobtest.Number(t, conn, "SELECT count(*) FROM reactions WHERE reaction <> 0") }
 			step := func(state storage.VideoState, wantRows int64) {
@@ -61,7 +62,7 @@ func TestCountsEqualRowsThroughTheLifeOfAVideo(t *testing.T) {
 	}
 }
 
-func likeInSlots(t *testing.T, store *storage.Store, perSlot int, slots ...storage.Slot) {
+func likeInSlots(t *testing.T, store *sqlstore.Store, perSlot int, slots ...storage.Slot) {
 	t.Helper()
 	for _, slot := range slots {
 		for i := range perSlot {

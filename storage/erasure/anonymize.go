@@ -11,6 +11,7 @@ import (
 
 	"likewise/storage"
 	"likewise/storage/lists"
+	"likewise/storage/sqldb"
 )
 
 const (
@@ -63,14 +64,14 @@ func (j *Job) anonymizeSlot(ctx context.Context, slot int64, users, salts []stri
 			more = more || tag.RowsAffected() == deleteChunk
 			return nil
 		}
-		err = j.sweep(ctx, func(tx *storage.Tx) {
+		err = j.sweep(ctx, func(tx *sqldb.Tx) {
 			tx.Queue("lock_heads", []int64{slot})
 			tx.Queue("erasure_delete_tombstones", slot, users, log.Head, deleteChunk).Exec(checkFull)
 			tx.Queue("erasure_delete_idempotency", slot, users, deleteChunk).Exec(checkFull)
 		})
 	}
 	for from := log.Start; from < log.Head && err == nil; from += logChunk {
-		err = j.sweep(ctx, func(tx *storage.Tx) {
+		err = j.sweep(ctx, func(tx *sqldb.Tx) {
 			tx.Queue("erasure_anonymize_changes", slot, from, min(from+logChunk, log.Head), users, salts)
 		})
 	}
@@ -78,9 +79,9 @@ func (j *Job) anonymizeSlot(ctx context.Context, slot int64, users, salts []stri
 }
 
 // sweep commits statements in one round trip, so that a stopped node holds no lock. Then it pauses.
-func (j *Job) sweep(ctx context.Context, queue func(*storage.Tx)) error {
+func (j *Job) sweep(ctx context.Context, queue func(*sqldb.Tx)) error {
 	defer j.pause(ctx, time.Now())
-	return j.store.Sweep(ctx, func(_ context.Context, tx *storage.Tx) error {
+	return j.store.Sweep(ctx, func(_ context.Context, tx *sqldb.Tx) error {
 		queue(tx)
 		return nil
 	})
@@ -95,7 +96,7 @@ func (j *Job) awaitConsumers(ctx context.Context, slot int64) (first logRange, e
 	defer cancel()
 	for {
 		var current logRange
-		err := j.store.Transact(ctx, func(_ context.Context, tx *storage.Tx) error {
+		err := j.store.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
 			tx.Queue("erasure_read_log", slot).QueryRow(func(row pgx.Row) error { return row.Scan(&current.Start, &current.Needed, &current.Head) })
 			return nil
 		})

@@ -19,6 +19,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"likewise/storage"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
 )
 
 // The first and the last step of an erasure. Each step between them is the next slot to anonymize.
@@ -37,15 +39,15 @@ type record struct {
 	RequestedAt time.Time
 }
 
-func readRecords(ctx context.Context, store *storage.Store, statement string, args ...any) ([]record, error) {
-	return storage.Collect(ctx, store.Transact, pgx.RowToStructByPos[record], statement, args...)
+func readRecords(ctx context.Context, store *sqlstore.Store, statement string, args ...any) ([]record, error) {
+	return sqldb.Collect(ctx, store.Transact, pgx.RowToStructByPos[record], statement, args...)
 }
 
 // hashKey is the secret of the table erasure_key.
 type hashKey string
 
-func readKey(ctx context.Context, store *storage.Store) (key hashKey, now time.Time, err error) {
-	err = store.Transact(ctx, func(_ context.Context, tx *storage.Tx) error {
+func readKey(ctx context.Context, store *sqlstore.Store) (key hashKey, now time.Time, err error) {
+	err = store.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
 		tx.Queue("erasure_read_key").QueryRow(func(row pgx.Row) error { return row.Scan(&key, &now) })
 		return nil
 	})
@@ -63,7 +65,7 @@ func (k hashKey) id() string { return k.hash("")[:8] }
 
 // Request stores the erasure of a user. Repeating it is safe. It calls log before the
 // commit, so that no stored erasure lacks its receipt.
-func Request(ctx context.Context, store *storage.Store, user storage.UserID, log func(Receipt)) (Receipt, error) {
+func Request(ctx context.Context, store *sqlstore.Store, user storage.UserID, log func(Receipt)) (Receipt, error) {
 	key, now, err := readKey(ctx, store)
 	if err != nil {
 		return Receipt{}, err
@@ -77,7 +79,7 @@ func Request(ctx context.Context, store *storage.Store, user storage.UserID, log
 }
 
 // Restart runs a user's stored erasure again, with its stored cutoff.
-func Restart(ctx context.Context, store *storage.Store, user storage.UserID) error {
+func Restart(ctx context.Context, store *sqlstore.Store, user storage.UserID) error {
 	key, _, err := readKey(ctx, store)
 	if err != nil {
 		return err
@@ -86,12 +88,12 @@ func Restart(ctx context.Context, store *storage.Store, user storage.UserID) err
 }
 
 // save starts an erasure. Without a user, it only records a complete erasure, which imports respect.
-func save(ctx context.Context, store *storage.Store, receipt Receipt, user storage.UserID) error {
+func save(ctx context.Context, store *sqlstore.Store, receipt Receipt, user storage.UserID) error {
 	salt, step := rand.Text(), removing
 	if user == "" {
 		salt, step = "", complete
 	}
-	return store.Transact(ctx, func(_ context.Context, tx *storage.Tx) error {
+	return store.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
 		tx.Queue("erasure_request", receipt.hash, user, salt, receipt.Cutoff, step)
 		return nil
 	})
@@ -99,7 +101,7 @@ func save(ctx context.Context, store *storage.Store, receipt Receipt, user stora
 
 // Progress returns the number of anonymized slots of the least advanced erasure.
 // The result is -1 while reactions are removed, and storage.Slots at the end.
-func Progress(ctx context.Context, store *storage.Store, receipts []Receipt) (int64, error) {
+func Progress(ctx context.Context, store *sqlstore.Store, receipts []Receipt) (int64, error) {
 	var hashes []string
 	for _, receipt := range receipts {
 		hashes = append(hashes, receipt.hash)
@@ -116,7 +118,7 @@ func Progress(ctx context.Context, store *storage.Store, receipts []Receipt) (in
 }
 
 // Cutoffs returns the time of the last erasure for each of the users who has one.
-func Cutoffs(ctx context.Context, store *storage.Store, users []storage.UserID) (map[storage.UserID]time.Time, error) {
+func Cutoffs(ctx context.Context, store *sqlstore.Store, users []storage.UserID) (map[storage.UserID]time.Time, error) {
 	if found, err := readRecords(ctx, store, "erasure_find_any"); len(found) == 0 {
 		return nil, err // saves the hashing in a new database
 	}

@@ -14,6 +14,7 @@ import (
 
 	"likewise/storage"
 	"likewise/storage/projection"
+	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 	"likewise/storage/storagetest/jobtest"
 )
@@ -21,17 +22,17 @@ import (
 const person = "the-person"
 
 func TestMain(m *testing.M) {
-	jobtest.Main(m, func(ctx context.Context, store *storage.Store) {
+	jobtest.Main(m, func(ctx context.Context, store *sqlstore.Store) {
 		go func() { _ = store.Run(ctx, ctx) }()
 		fastJob(store).Run(ctx)
 	})
 }
 
-func newJob(store *storage.Store) *Job {
+func newJob(store *sqlstore.Store) *Job {
 	return NewJob(store, func() bool { return true }, zap.NewExample(), zap.NewNop(), nil)
 }
 
-func fastJob(store *storage.Store) *Job {
+func fastJob(store *sqlstore.Store) *Job {
 	job := newJob(store)
 	job.pauseFactor = 0
 	return job
@@ -40,7 +41,7 @@ func fastJob(store *storage.Store) *Job {
 type database struct {
 	testing.TB
 	url   string
-	store *storage.Store
+	store *sqlstore.Store
 	conn  *pgx.Conn
 }
 
@@ -109,7 +110,7 @@ func TestErasureUnderLoadContinuesAfterKills(t *testing.T) {
 	approach(fmt.Sprintf("SELECT count(*) FROM reactions WHERE slot = %d AND video_id = '%s' AND reaction + 1 = 1", near.Slot, near.Video))
 	jobtest.KillInTransaction(t, db.url, fmt.Sprintf("SELECT 1 FROM reactions WHERE video_id = 'liked-%d' FOR UPDATE", n/2))
 	require.InDelta(t, n/2, db.number(likes), 900, "killed half-way through the removal")
-approach("SELECT step - 90 FROM erasures")
+	approach("SELECT step - 90 FROM erasures")
 	jobtest.KillInTransaction(t, db.url, "SELECT 1 FROM changes WHERE slot = 130 AND user_id = '"+person+"' FOR UPDATE")
 	require.Equal(t, 128, db.number("SELECT step FROM erasures"), "killed half-way through the log")
 	jobtest.Start(t, db.url)
@@ -145,7 +146,7 @@ func TestErasureCoversClosedVideosAndLateWritesButKeepsLaterReactions(t *testing
 // anonymizeUnprojected tries to anonymize an undo that no projector has counted.
 func anonymizeUnprojected(t *testing.T, timeout time.Duration) (database, error) {
 	db := newDatabase(t)
-	require.NoError(t, projection.SetMode(t.Context(), db.store, projection.Async, func(int) {}))
+	require.NoError(t, projection.SetMode(t.Context(), db.store.DB, projection.Async, func(int) {}))
 	jobtest.Write(t, db.store, "cat", person, storage.Like)
 	jobtest.Write(t, db.store, "cat", person, storage.None)
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
@@ -160,7 +161,7 @@ func TestErasureWaitsForProjection(t *testing.T) {
 	require.ErrorContains(t, err, "wait for the projection")
 	require.Equal(t, []string{"changes", "reactions"}, db.tablesWith(person))
 	receipt := db.request(person)
-	jobtest.Run(t, projection.New(db.store, storage.AllSlots, zap.NewNop(), nil).Run)
+	jobtest.Run(t, projection.New(db.store.DB, storage.AllSlots, zap.NewNop(), nil).Run)
 	jobtest.Run(t, fastJob(db.store).Run)
 	db.awaitStep(complete, receipt)
 	require.Empty(t, db.tablesWith(person))

@@ -16,6 +16,8 @@ import (
 
 	"likewise/storage"
 	"likewise/storage/lists"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
 )
 
 const (
@@ -27,7 +29,7 @@ const (
 
 // Job carries out erasures. It stores its progress, and a second Job only repeats work.
 type Job struct {
-	store      *storage.Store
+	store      *sqlstore.Store
 	active     func() bool
 	log, audit *zap.Logger
 	age        *prometheus.GaugeVec
@@ -36,7 +38,7 @@ type Job struct {
 }
 
 // NewJob returns a Job that works while active returns true. It writes receipts to audit. registerer may be nil.
-func NewJob(store *storage.Store, active func() bool, log, audit *zap.Logger, registerer prometheus.Registerer) *Job {
+func NewJob(store *sqlstore.Store, active func() bool, log, audit *zap.Logger, registerer prometheus.Registerer) *Job {
 	return &Job{store: store, active: active, log: log, audit: audit, pauseFactor: 7, age: promauto.With(registerer).NewGaugeVec(prometheus.GaugeOpts{
 		Name: "likewise_erasure_pending_seconds", Help: "Age of the oldest erasure that this node is working on, by phase: remove or anonymize.",
 	}, []string{"phase"})}
@@ -82,7 +84,7 @@ func (j *Job) runPhase(ctx context.Context, phase string, first, last int64, wor
 
 // saveSteps stores progress, unless a restore may have undone the work meanwhile.
 func (j *Job) saveSteps(ctx context.Context, identity string, before, after []record) error {
-	return j.store.Transact(ctx, func(ctx context.Context, tx *storage.Tx) error {
+	return j.store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
 		if err := tx.Flush(ctx); err != nil || tx.Identity() != identity {
 			return err
 		}

@@ -13,6 +13,8 @@ import (
 
 	"likewise/storage"
 	"likewise/storage/lists"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
 )
 
 // Receipt identifies an erasure without the user's id.
@@ -33,7 +35,7 @@ func (r Receipt) String() string {
 
 // ReadReceipts returns each user's latest receipt in a log of any format. It also returns the numbers of
 // lines whose receipt is damaged or has another key. Such lines are no error, because clients can put text into a log.
-func ReadReceipts(ctx context.Context, store *storage.Store, log io.Reader) (receipts []Receipt, unusable []int, err error) {
+func ReadReceipts(ctx context.Context, store *sqlstore.Store, log io.Reader) (receipts []Receipt, unusable []int, err error) {
 	key, _, err := readKey(ctx, store)
 	if err != nil {
 		return nil, nil, err
@@ -55,7 +57,7 @@ func ReadReceipts(ctx context.Context, store *storage.Store, log io.Reader) (rec
 
 // Repeat requests the erasures that the database has lost, and returns how many of their users it found.
 // A hash cannot be reversed, so Repeat hashes every stored user id. It calls progress for each id.
-func Repeat(ctx context.Context, store *storage.Store, receipts []Receipt, progress func()) (found int, err error) {
+func Repeat(ctx context.Context, store *sqlstore.Store, receipts []Receipt, progress func()) (found int, err error) {
 	key, _, err := readKey(ctx, store)
 	if err != nil {
 		return 0, err
@@ -88,7 +90,7 @@ func Repeat(ctx context.Context, store *storage.Store, receipts []Receipt, progr
 }
 
 // scanUsers visits the user id of every reaction, tombstone, change and idempotency record.
-func scanUsers(ctx context.Context, store *storage.Store, visit func(storage.UserID)) error {
+func scanUsers(ctx context.Context, store *sqlstore.Store, visit func(storage.UserID)) error {
 	type row struct {
 		Slot   storage.Slot
 		User   storage.UserID
@@ -96,7 +98,7 @@ func scanUsers(ctx context.Context, store *storage.Store, visit func(storage.Use
 	}
 	scan := func(statement string, position func(row) any) error {
 		return lists.Walk(func(after row) ([]row, error) {
-			return storage.Collect(ctx, store.Snapshot, pgx.RowToStructByPos[row], statement, after.Slot, position(after))
+			return sqldb.Collect(ctx, store.Snapshot, pgx.RowToStructByPos[row], statement, after.Slot, position(after))
 		}, func(r row) error { visit(r.User); return nil })
 	}
 	if err := scan("erasure_scan_changes", func(r row) any { return r.Offset }); err != nil {

@@ -12,6 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"likewise/storage"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
 )
 
 // slotsPerStatement bounds the rows that one statement of ByVideo sorts.
@@ -28,17 +30,17 @@ type Entry struct {
 }
 
 // ByUser lists up to limit reactions of a user, newest first. It uses the UpdatedAt and Video of after.
-func ByUser(ctx context.Context, store *storage.Store, user storage.UserID, after Entry, limit int) ([]Entry, error) {
+func ByUser(ctx context.Context, store *sqlstore.Store, user storage.UserID, after Entry, limit int) ([]Entry, error) {
 	if after.UpdatedAt.IsZero() {
 		after.UpdatedAt = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
 	}
-	return storage.Collect(ctx, store.Read, pgx.RowToStructByPos[Entry], "lists_by_user", user, after.UpdatedAt, after.Video, limit)
+	return sqldb.Collect(ctx, store.Read, pgx.RowToStructByPos[Entry], "lists_by_user", user, after.UpdatedAt, after.Video, limit)
 }
 
 // ByVideo lists up to limit reactions to a video, by slot and user. It uses the Slot and User of after.
-func ByVideo(ctx context.Context, store *storage.Store, video storage.VideoID, after Entry, limit int) (page []Entry, err error) {
+func ByVideo(ctx context.Context, store *sqlstore.Store, video storage.VideoID, after Entry, limit int) (page []Entry, err error) {
 	for slots := range slices.Chunk(storage.AllSlots()[after.Slot:], slotsPerStatement) {
-		entries, err := storage.Collect(ctx, store.Read, pgx.RowToStructByPos[Entry], "lists_by_video", video, slots, after.User, limit-len(page))
+		entries, err := sqldb.Collect(ctx, store.Read, pgx.RowToStructByPos[Entry], "lists_by_video", video, slots, after.User, limit-len(page))
 		if page, after.User = append(page, entries...), ""; err != nil || len(page) == limit {
 			return page, err
 		}
@@ -47,8 +49,8 @@ func ByVideo(ctx context.Context, store *storage.Store, video storage.VideoID, a
 }
 
 // All lists the next reactions and tombstones in key order. Only the last page is empty.
-func All(ctx context.Context, store *storage.Store, after Entry) ([]Entry, error) {
-	return storage.Collect(ctx, store.Snapshot, pgx.RowToStructByPos[Entry], "lists_all", after.Slot, after.Video, after.User)
+func All(ctx context.Context, store *sqlstore.Store, after Entry) ([]Entry, error) {
+	return sqldb.Collect(ctx, store.Snapshot, pgx.RowToStructByPos[Entry], "lists_all", after.Slot, after.Video, after.User)
 }
 
 // Walk calls visit for each row of each page, until a page is empty.

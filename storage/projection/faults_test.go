@@ -61,7 +61,7 @@ func TestTwoProjectorsAndModeSwitchesLeaveNoDrift(t *testing.T) {
 		jobtest.Start(t, db.url)
 		for i := range jobtest.Size(2, 12) {
 			switched := make(chan error)
-			go func() { switched <- SetMode(t.Context(), db.store, []Mode{Sync, Async}[i%2], func(int) {}) }()
+			go func() { switched <- SetMode(t.Context(), db.store.DB, []Mode{Sync, Async}[i%2], func(int) {}) }()
 			found := db.likeAndRead(t, jobtest.Size(time.Second, 10*time.Second))
 			require.NoError(t, <-switched)
 			require.Empty(t, found)

@@ -6,7 +6,8 @@ import (
 	"context"
 
 	"likewise/storage"
+	"likewise/storage/sqldb"
 )
 
 // injectFault does nothing. With the build tag unguarded, it breaks a step for the negative controls.
-func injectFault(context.Context, *storage.Store, step, map[storage.ShardKey]storage.Tally) {}
+func injectFault(context.Context, *sqldb.DB, step, map[storage.ShardKey]storage.Tally) {}

@@ -12,6 +12,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"likewise/storage"
+	"likewise/storage/sqldb"
+	"likewise/storage/txn"
 )
 
 // Mode says when a slot's counter shards change.
@@ -36,7 +38,7 @@ var (
 )
 
 // AsyncSlots returns how many slots count asynchronously.
-func AsyncSlots(ctx context.Context, store *storage.Store) (int, error) {
+func AsyncSlots(ctx context.Context, store *sqldb.DB) (int, error) {
 	backlogs, err := readBacklogs(ctx, store, storage.AllSlots())
 	return len(backlogs), err
 }
@@ -44,7 +46,7 @@ func AsyncSlots(ctx context.Context, store *storage.Store) (int, error) {
 // SetMode switches all slots to a mode, one after the other, while nodes serve. It calls
 // progress with the number of finished slots. After an error, the slots may have
 // different modes. Counts stay correct then, and another call continues the switch.
-func SetMode(ctx context.Context, store *storage.Store, mode Mode, progress func(slots int)) error {
+func SetMode(ctx context.Context, store *sqldb.DB, mode Mode, progress func(slots int)) error {
 	if mode != Sync && mode != Async {
 		return fmt.Errorf("counting mode: want sync or async, have %q", mode)
 	}
@@ -68,7 +70,7 @@ func SetMode(ctx context.Context, store *storage.Store, mode Mode, progress func
 var ErrOtherMode = errors.New("this database has another mode")
 
 // CheckMode returns ErrOtherMode unless all slots have the mode.
-func CheckMode(ctx context.Context, store *storage.Store, mode Mode) error {
+func CheckMode(ctx context.Context, store *sqldb.DB, mode Mode) error {
 	async, err := AsyncSlots(ctx, store)
 	if err == nil && async != map[Mode]int{Async: storage.Slots}[mode] {
 		return fmt.Errorf("%w: %d of %d slots are async", ErrOtherMode, async, storage.Slots)
@@ -78,8 +80,8 @@ func CheckMode(ctx context.Context, store *storage.Store, mode Mode) error {
 
 // switchSlot tries to switch one slot. If the backlog is long, it shortens the backlog
 // without the head's lock, and the caller must try again.
-func switchSlot(ctx context.Context, store *storage.Store, slot storage.Slot, mode Mode) error {
-	err := store.Transact(ctx, func(ctx context.Context, tx *storage.Tx) error { return switchLocked(ctx, tx, slot, mode) })
+func switchSlot(ctx context.Context, store *sqldb.DB, slot storage.Slot, mode Mode) error {
+	err := store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error { return switchLocked(ctx, tx, slot, mode) })
 	if !errors.Is(err, errLongBacklog) {
 		return err
 	}
@@ -90,7 +92,7 @@ func switchSlot(ctx context.Context, store *storage.Store, slot storage.Slot, mo
 
 // switchLocked changes the mode under the head's lock. So either the write or the
 // projector counts each change, never both.
-func switchLocked(ctx context.Context, tx *storage.Tx, slot storage.Slot, mode Mode) error {
+func switchLocked(ctx context.Context, tx *sqldb.Tx, slot storage.Slot, mode Mode) error {
 	b, slots, isAsync := backlog{Slot: slot}, []storage.Slot{slot}, false
 	tx.Queue("lock_heads", slots).QueryRow(func(row pgx.Row) error { return row.Scan(nil, &b.Head, &isAsync) })
 	tx.Queue("projection_try_cursor", slot).QueryRow(func(row pgx.Row) error {
@@ -115,7 +117,7 @@ func switchLocked(ctx context.Context, tx *storage.Tx, slot storage.Slot, mode M
 		if err != nil {
 			return err
 		}
-		tx.AddToCounterShards(deltas)
+		txn.AddToCounterShards(tx, deltas)
 	}
 	tx.Queue("projection_set_mode", slot, mode == Async, b.Head)
 	return nil

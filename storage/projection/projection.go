@@ -22,6 +22,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"likewise/storage"
+	"likewise/storage/sqldb"
+	"likewise/storage/txn"
 )
 
 // maxChanges bounds the changes of one transaction.
@@ -44,8 +46,8 @@ type backlog struct {
 
 // readBacklogs returns the backlogs of the given slots, if they are asynchronous. It adds
 // every asynchronous slot whose cursor was not written within takeOverAfter.
-func readBacklogs(ctx context.Context, store *storage.Store, slots []storage.Slot) ([]backlog, error) {
-	return storage.Collect(ctx, store.Transact, pgx.RowToStructByPos[backlog], "projection_read_backlogs", slots, takeOverAfter.Seconds())
+func readBacklogs(ctx context.Context, store *sqldb.DB, slots []storage.Slot) ([]backlog, error) {
+	return sqldb.Collect(ctx, store.Transact, pgx.RowToStructByPos[backlog], "projection_read_backlogs", slots, takeOverAfter.Seconds())
 }
 
 // step is the part of some backlogs that one transaction applies, as columns for SQL.
@@ -73,9 +75,9 @@ func nextStep(backlogs []backlog) (s step, rest []backlog) {
 
 // commit applies the step. It reads the changes in the transaction that counts them,
 // because a failover between two transactions could lose these changes.
-func (s step) commit(ctx context.Context, store *storage.Store) error {
+func (s step) commit(ctx context.Context, store *sqldb.DB) error {
 	advanced := false
-	err := store.Transact(ctx, func(ctx context.Context, tx *storage.Tx) error {
+	err := store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
 		deltas, err := s.readDeltas(ctx, tx)
 		if err != nil {
 			return err
@@ -86,7 +88,7 @@ func (s step) commit(ctx context.Context, store *storage.Store) error {
 			advanced = true
 			return nil
 		})
-		tx.AddToCounterShards(deltas)
+		txn.AddToCounterShards(tx, deltas)
 		return nil
 	})
 	if state := sqlState(err); state == "40001" || (state == failedCondition && !advanced) {
@@ -96,7 +98,7 @@ func (s step) commit(ctx context.Context, store *storage.Store) error {
 }
 
 // readDeltas sums the step's changes for each counter shard.
-func (s step) readDeltas(ctx context.Context, tx *storage.Tx) (map[storage.ShardKey]storage.Tally, error) {
+func (s step) readDeltas(ctx context.Context, tx *sqldb.Tx) (map[storage.ShardKey]storage.Tally, error) {
 	deltas := map[storage.ShardKey]storage.Tally{}
 	if s.changes == 0 {
 		return deltas, nil
@@ -105,7 +107,7 @@ func (s step) readDeltas(ctx context.Context, tx *storage.Tx) (map[storage.Shard
 	var shard storage.ShardKey
 	var previous, next storage.Reaction
 	var n int64
-	tx.Queue("projection_read_changes", s.slots, s.from, s.to).Query(storage.ForEach([]any{&shard.Video, &shard.Slot, &previous, &next, &n}, func() {
+	tx.Queue("projection_read_changes", s.slots, s.from, s.to).Query(sqldb.ForEach([]any{&shard.Video, &shard.Slot, &previous, &next, &n}, func() {
 		deltas[shard] = deltas[shard].Plus(storage.Transition(previous, next).Times(n))
 		found += n
 	}))
@@ -136,7 +138,7 @@ func damaged(err error) bool {
 
 // catchUp applies backlogs up to their heads, and reports the changes of each transaction.
 // It splits a step that meets damaged data, so that only the damaged slots stay behind.
-func catchUp(ctx context.Context, store *storage.Store, backlogs []backlog, applied func(changes int64)) error {
+func catchUp(ctx context.Context, store *sqldb.DB, backlogs []backlog, applied func(changes int64)) error {
 	for len(backlogs) > 0 {
 		s, rest := nextStep(backlogs)
 		err := s.commit(ctx, store)

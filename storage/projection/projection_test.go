@@ -12,22 +12,23 @@ import (
 	"go.uber.org/zap"
 
 	"likewise/storage"
+	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 	"likewise/storage/storagetest/jobtest"
 )
 
 func TestMain(m *testing.M) {
-	jobtest.Main(m, func(ctx context.Context, store *storage.Store) { newProjector(store).Run(ctx) })
+	jobtest.Main(m, func(ctx context.Context, store *sqlstore.Store) { newProjector(store).Run(ctx) })
 }
 
-func newProjector(store *storage.Store) *Projector {
-	return New(store, storage.AllSlots, zap.NewNop(), nil)
+func newProjector(store *sqlstore.Store) *Projector {
+	return New(store.DB, storage.AllSlots, zap.NewNop(), nil)
 }
 
 // database counts asynchronously, and has no projector yet.
 type database struct {
 	url   string
-	store *storage.Store
+	store *sqlstore.Store
 	conn  *pgx.Conn
 }
 
@@ -41,14 +42,14 @@ func newDatabase(tb testing.TB) database {
 
 func (db database) setMode(tb testing.TB, mode Mode) {
 	tb.Helper()
-	require.NoError(tb, SetMode(tb.Context(), db.store, mode, func(int) {}))
+	require.NoError(tb, SetMode(tb.Context(), db.store.DB, mode, func(int) {}))
 }
 
 func (db database) project(t *testing.T) {
 	t.Helper()
-	backlogs, err := readBacklogs(t.Context(), db.store, storage.AllSlots())
+	backlogs, err := readBacklogs(t.Context(), db.store.DB, storage.AllSlots())
 	require.NoError(t, err)
-	require.NoError(t, catchUp(t.Context(), db.store, backlogs, func(int64) {}))
+	require.NoError(t, catchUp(t.Context(), db.store.DB, backlogs, func(int64) {}))
 }
 
 func (db database) counts(t *testing.T, video storage.VideoID) storage.Counts {
@@ -129,10 +130,10 @@ func TestAsOfStaysUntilTheBacklogIsApplied(t *testing.T) {
 	db := newDatabase(t)
 	db.addBacklog(t, 0, storage.Slots-1, jobtest.Size(80, 7813))
 	left, before, began := jobtest.Backlog(t, db.conn), db.counts(t, "bulk-1").AsOf, time.Now()
-	backlogs, err := readBacklogs(t.Context(), db.store, storage.AllSlots())
+	backlogs, err := readBacklogs(t.Context(), db.store.DB, storage.AllSlots())
 	require.NoError(t, err)
 	stop, total := jobtest.Load(t, db.store, 8, 10*time.Millisecond, jobtest.Random(10, 1000)), left
-	require.NoError(t, catchUp(t.Context(), db.store, backlogs, func(changes int64) {
+	require.NoError(t, catchUp(t.Context(), db.store.DB, backlogs, func(changes int64) {
 		left -= changes
 		require.Equal(t, left == 0, db.counts(t, "bulk-1").AsOf.After(before))
 	}))
@@ -146,10 +147,10 @@ func repeatStep(t *testing.T, between func(database)) int64 {
 	t.Helper()
 	db := newDatabase(t)
 	jobtest.Write(t, db.store, "cat", "ann", storage.Like)
-	backlogs, err := readBacklogs(t.Context(), db.store, storage.AllSlots())
+	backlogs, err := readBacklogs(t.Context(), db.store.DB, storage.AllSlots())
 	require.NoError(t, err)
 	between(db)
-	require.ErrorIs(t, catchUp(t.Context(), db.store, backlogs, func(int64) {}), errCursorMoved)
+	require.ErrorIs(t, catchUp(t.Context(), db.store.DB, backlogs, func(int64) {}), errCursorMoved)
 	return jobtest.Drift(t, db.conn)
 }
 
@@ -165,7 +166,7 @@ func TestAbandonedSlotsAreTakenOver(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	jobtest.Write(t, db.store, "cat", "ann", storage.Like)
-	jobtest.Run(t, New(db.store, func() []storage.Slot { return nil }, zap.NewNop(), nil).Run)
+	jobtest.Run(t, New(db.store.DB, func() []storage.Slot { return nil }, zap.NewNop(), nil).Run)
 	require.Zero(t, jobtest.Drift(t, db.conn))
 }
 

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"likewise/storage"
+	"likewise/storage/sqldb"
 )
 
 const (
@@ -27,7 +28,7 @@ const (
 
 // Projector projects the asynchronous slots of one node.
 type Projector struct {
-	store *storage.Store
+	store *sqldb.DB
 	slots func() []storage.Slot
 	log   *zap.Logger
 
@@ -38,7 +39,7 @@ type Projector struct {
 
 // New returns a Projector. Each round calls slots to get the node's current slots.
 // registerer may be nil.
-func New(store *storage.Store, slots func() []storage.Slot, log *zap.Logger, registerer prometheus.Registerer) *Projector {
+func New(store *sqldb.DB, slots func() []storage.Slot, log *zap.Logger, registerer prometheus.Registerer) *Projector {
 	metrics := promauto.With(registerer)
 	p := &Projector{
 		store: store, slots: slots, log: log,

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"likewise/storage"
+	"likewise/storage/sqldb"
 )
 
 const (
@@ -84,7 +85,7 @@ func (j *Job) Run(ctx context.Context) {
 func (j *Job) checkRecent(ctx context.Context) error {
 	small := j.reconciler
 	small.skipLarge = true
-	videos, err := storage.Collect(ctx, small.Store.Snapshot, pgx.RowTo[storage.VideoID], "reconcile_list_recent", j.slots(), j.maxRecent)
+	videos, err := sqldb.Collect(ctx, small.Store.Snapshot, pgx.RowTo[storage.VideoID], "reconcile_list_recent", j.slots(), j.maxRecent)
 	for _, video := range videos {
 		j.check(ctx, small, video)
 	}
@@ -105,7 +106,7 @@ func (j *Job) walk(ctx context.Context) error {
 	store := j.reconciler.Store
 	for slices.Contains(j.slots(), 0) {
 		var last storage.VideoID
-		err := store.Transact(ctx, func(_ context.Context, tx *storage.Tx) error {
+		err := store.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
 			tx.Queue("reconcile_read_position").QueryRow(func(row pgx.Row) error { return row.Scan(&last) })
 			return nil
 		})
@@ -120,7 +121,7 @@ func (j *Job) walk(ctx context.Context) error {
 		for _, last = range videos {
 			j.check(ctx, j.reconciler, last)
 		}
-		err = store.Transact(ctx, func(_ context.Context, tx *storage.Tx) error {
+		err = store.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
 			tx.Queue("reconcile_save_position", last)
 			return nil
 		})

@@ -18,11 +18,11 @@ const defaultRate = 20
 func TestKilledWalkIsContinuedByTwoReconcilers(t *testing.T) {
 	db, videos := newDatabase(t), jobtest.Size(2*walkPage, 1000)
 	db.addRows(t, videos, 1)
-	stop := jobtest.Load(t, db.Store, 8, 10*time.Millisecond, jobtest.Random(videos, 10))
+	stop := jobtest.Load(t, db.store, 8, 10*time.Millisecond, jobtest.Random(videos, 10))
 	jobtest.KillInTransaction(t, db.url, "INSERT INTO audits VALUES ('video-5', 1, 1, 0, 0, 0, 0, '', '', now())") // not in the first page
 	require.Positive(t, jobtest.Number(t, db.conn, "SELECT length(last_key) FROM cursors WHERE name = 'reconcile'"))
 	second := jobtest.Start(t, db.url)
-	require.NoError(t, newJob(db.Store, 300).walk(t.Context()))
+	require.NoError(t, newJob(db.store, 300).walk(t.Context()))
 	<-second.Done()
 	require.NoError(t, second.Err())
 	stop()
@@ -36,7 +36,7 @@ func TestWalkStartsAtItsStoredPosition(t *testing.T) {
 	db.addRows(t, 5, 1)
 	jobtest.Exec(t, db.conn, "UPDATE cursors SET last_key = 'video-2' WHERE name = 'reconcile'")
 	for _, left := range []int64{3, 0} {
-		require.NoError(t, newJob(db.Store, 1000).walk(t.Context()))
+		require.NoError(t, newJob(db.store, 1000).walk(t.Context()))
 		require.Equal(t, left, jobtest.Drift(t, db.conn))
 	}
 }
@@ -52,11 +52,11 @@ func TestJobFindsRecentlyChangedVideosBeforeTheWalkDoes(t *testing.T) {
 	db := newDatabase(t)
 	db.addIdleVideos(t)
 	db.addRows(t, 1, maxSnapshotRows) // a large video without counts
-	jobtest.Write(t, db.Store, "video-0", "ann", storage.Like)
-	jobtest.Write(t, db.Store, "zebra", "ann", storage.Like)
+	jobtest.Write(t, db.store, "video-0", "ann", storage.Like)
+	jobtest.Write(t, db.store, "zebra", "ann", storage.Like)
 	jobtest.Exec(t, db.conn, "UPDATE counter_shards SET likes = 2 WHERE video_id = 'zebra'")
-	jobtest.Load(t, db.Store, 4, 40*time.Millisecond, jobtest.Random(jobtest.Size(5, 300), 1000))
-	job, began := newJob(db.Store, jobtest.Size(2000, defaultRate)), time.Now()
+	jobtest.Load(t, db.store, 4, 40*time.Millisecond, jobtest.Random(jobtest.Size(5, 300), 1000))
+	job, began := newJob(db.store, jobtest.Size(2000, defaultRate)), time.Now()
 	jobtest.Exec(t, db.conn, "ALTER TABLE cursors ADD CHECK (last_key < 'idle-9')") // the walk never reaches the wrong videos
 	job.interval = jobtest.Size(10*time.Millisecond, roundInterval)
 	jobtest.Run(t, job.Run)
@@ -72,8 +72,8 @@ func TestJobFindsRecentlyChangedVideosBeforeTheWalkDoes(t *testing.T) {
 func BenchmarkWritesWithReconcileAtDefaultRate(b *testing.B) {
 	db := newDatabase(b)
 	db.addIdleVideos(b)
-	jobtest.Disturbance(b, db.Store, jobtest.Random(100, 100_000), func() func() {
-		job := newJob(db.Store, defaultRate)
+	jobtest.Disturbance(b, db.store, jobtest.Random(100, 100_000), func() func() {
+		job := newJob(db.store, defaultRate)
 		job.interval = 10 * time.Millisecond
 		return jobtest.Run(b, job.Run)
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"likewise/storage"
+	"likewise/storage/sqldb"
 )
 
 const (
@@ -34,7 +35,7 @@ var (
 
 // Reconciler checks and repairs videos. It is safe for concurrent use.
 type Reconciler struct {
-	Store *storage.Store
+	Store *sqldb.DB
 	// Actor names the node or the administrator in audit records.
 	Actor string
 
@@ -84,7 +85,7 @@ type measurement struct {
 // Measure compares a video's counter shards with its reaction rows, and changes nothing.
 func (r Reconciler) Measure(ctx context.Context, video storage.VideoID) (Report, error) {
 	m := &measurement{Reconciler: r, video: video}
-	err := m.snapshot(ctx, func(ctx context.Context, tx *storage.Tx) error {
+	err := m.snapshot(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
 		m.queueRows(tx, storage.AllSlots(), maxSnapshotRows)
 		if err := tx.Flush(ctx); err != nil {
 			return err
@@ -105,9 +106,9 @@ func (r Reconciler) Measure(ctx context.Context, video storage.VideoID) (Report,
 }
 
 // snapshot runs read in a new snapshot of the database that the earlier snapshots saw.
-func (m *measurement) snapshot(ctx context.Context, read func(context.Context, *storage.Tx) error) error {
+func (m *measurement) snapshot(ctx context.Context, read func(context.Context, *sqldb.Tx) error) error {
 	m.rowsRead = 0
-	err := m.Store.Snapshot(ctx, func(ctx context.Context, tx *storage.Tx) error {
+	err := m.Store.Snapshot(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
 		if err := read(ctx, tx); err != nil {
 			return err
 		}
@@ -131,9 +132,9 @@ func (m *measurement) snapshot(ctx context.Context, read func(context.Context, *
 func (m *measurement) countBySlot(ctx context.Context) error {
 	var counted []int64 // for each slot, the first change that the recount lacks
 	for _, slot := range storage.AllSlots() {
-		err := m.snapshot(ctx, func(ctx context.Context, tx *storage.Tx) error {
+		err := m.snapshot(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
 			m.queueRows(tx, []storage.Slot{slot}, math.MaxInt64)
-			tx.Queue("reconcile_read_log_ends", []storage.Slot{slot}).Query(storage.AppendTo(&counted, pgx.RowTo[int64]))
+			tx.Queue("reconcile_read_log_ends", []storage.Slot{slot}).Query(sqldb.AppendTo(&counted, pgx.RowTo[int64]))
 			return checkSource(ctx, tx)
 		})
 		if err != nil {
@@ -142,7 +143,7 @@ func (m *measurement) countBySlot(ctx context.Context) error {
 	}
 	m.pace = nil // the log may grow faster than the paced rate
 	for done := false; !done; {
-		err := m.snapshot(ctx, func(ctx context.Context, tx *storage.Tx) (err error) {
+		err := m.snapshot(ctx, func(ctx context.Context, tx *sqldb.Tx) (err error) {
 			if done, err = m.followLog(ctx, tx, counted); err != nil || !done {
 				return err
 			}
@@ -156,9 +157,9 @@ func (m *measurement) countBySlot(ctx context.Context) error {
 }
 
 // followLog adds new changes to the recount, and advances counted. It reports whether no change is left.
-func (m *measurement) followLog(ctx context.Context, tx *storage.Tx, counted []int64) (done bool, err error) {
+func (m *measurement) followLog(ctx context.Context, tx *sqldb.Tx, counted []int64) (done bool, err error) {
 	var ends []int64
-	tx.Queue("reconcile_read_log_ends", storage.AllSlots()).Query(storage.AppendTo(&ends, pgx.RowTo[int64]))
+	tx.Queue("reconcile_read_log_ends", storage.AllSlots()).Query(sqldb.AppendTo(&ends, pgx.RowTo[int64]))
 	if err := tx.Flush(ctx); err != nil || !guardFollowLog {
 		return true, err
 	}
@@ -171,7 +172,7 @@ func (m *measurement) followLog(ctx context.Context, tx *storage.Tx, counted []i
 	return left > 0, m.addChanges(ctx, tx, ranges, &m.recount)
 }
 
-func (m *measurement) queueRows(tx *storage.Tx, slots []storage.Slot, limit int64) {
+func (m *measurement) queueRows(tx *sqldb.Tx, slots []storage.Slot, limit int64) {
 	var slot, n int64
 	var sum storage.Tally
 	tx.Queue("reconcile_count_rows", m.video, slots, limit).Query(forEach([]any{&slot, &sum.Likes, &sum.Dislikes, &n}, func() {
@@ -182,14 +183,14 @@ func (m *measurement) queueRows(tx *storage.Tx, slots []storage.Slot, limit int6
 
 // readStored reads the counter shards and the projector's backlog. If they differ from the
 // recount, it also checks the source and reads the newest audit records.
-func (m *measurement) readStored(ctx context.Context, tx *storage.Tx) error {
+func (m *measurement) readStored(ctx context.Context, tx *sqldb.Tx) error {
 	var slot, repairs int64
 	var sum storage.Tally
 	var backlogs []logRange
 	tx.Queue("reconcile_read_shards", m.video).Query(forEach([]any{&slot, &sum.Likes, &sum.Dislikes}, func() {
 		m.stored[slot], m.exists[slot] = sum, true
 	}))
-	tx.Queue("reconcile_read_backlogs").Query(storage.AppendTo(&backlogs, pgx.RowToStructByPos[logRange]))
+	tx.Queue("reconcile_read_backlogs").Query(sqldb.AppendTo(&backlogs, pgx.RowToStructByPos[logRange]))
 	if err := tx.Flush(ctx); err != nil {
 		return err
 	}
@@ -201,7 +202,7 @@ func (m *measurement) readStored(ctx context.Context, tx *storage.Tx) error {
 }
 
 // checkSource sends the queued statements, and refuses a database that is being restored.
-func checkSource(ctx context.Context, tx *storage.Tx) error {
+func checkSource(ctx context.Context, tx *sqldb.Tx) error {
 	var problem string
 	tx.Queue("reconcile_check_source").QueryRow(func(row pgx.Row) error { return row.Scan(&problem) })
 	if err := tx.Flush(ctx); err != nil || problem == "" || !guardSource {
@@ -217,7 +218,7 @@ type logRange struct {
 }
 
 // addChanges adds the video's changes in some ranges to sums. The ranges must have no gap.
-func (m *measurement) addChanges(ctx context.Context, tx *storage.Tx, ranges []logRange, sums *shardSums) error {
+func (m *measurement) addChanges(ctx context.Context, tx *sqldb.Tx, ranges []logRange, sums *shardSums) error {
 	var slots, from, to []int64
 	var missing, slot, n int64
 	for _, r := range ranges {

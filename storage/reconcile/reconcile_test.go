@@ -18,32 +18,35 @@ import (
 
 	"likewise/storage"
 	"likewise/storage/projection"
+	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 	"likewise/storage/storagetest/jobtest"
 )
 
 func TestMain(m *testing.M) {
-	jobtest.Main(m, func(ctx context.Context, store *storage.Store) {
+	jobtest.Main(m, func(ctx context.Context, store *sqlstore.Store) {
 		if err := newJob(store, 300).walk(ctx); err != nil {
 			panic(err)
 		}
 	})
 }
 
-func newJob(store *storage.Store, rate int) *Job {
-	return NewJob(Reconciler{Store: store, Actor: "job"}, rate, storage.AllSlots, zap.NewNop(), nil)
+func newJob(store *sqlstore.Store, rate int) *Job {
+	return NewJob(Reconciler{Store: store.DB, Actor: "job"}, rate, storage.AllSlots, zap.NewNop(), nil)
 }
 
 type database struct {
 	Reconciler
-	url  string
-	conn *pgx.Conn
+	store *sqlstore.Store
+	url   string
+	conn  *pgx.Conn
 }
 
 func newDatabase(tb testing.TB) database {
 	tb.Helper()
 	url := storagetest.URL(tb)
-	return database{Reconciler{Store: storagetest.Open(tb, url), Actor: "test"}, url, storagetest.Conn(tb, url)}
+	store := storagetest.Open(tb, url)
+	return database{Reconciler{Store: store.DB, Actor: "test"}, store, url, storagetest.Conn(tb, url)}
 }
 
 func inBothModes(t *testing.T, test func(*testing.T, database)) {
@@ -88,7 +91,7 @@ func TestEachKindOfDriftIsRepairedAndRecordedInOnePass(t *testing.T) {
 	inBothModes(t, func(t *testing.T, db database) {
 		videos := slices.Collect(maps.Keys(damages()))
 		var users atomic.Int64
-		stop := jobtest.Load(t, db.Store, 8, 5*time.Millisecond, func() storage.Set { // only new users: an undo would fail on a missing shard
+		stop := jobtest.Load(t, db.store, 8, 5*time.Millisecond, func() storage.Set { // only new users: an undo would fail on a missing shard
 			for {
 				if set := jobtest.Set(videos[rand.N(len(videos))], fmt.Sprint(users.Add(1)), storage.Like); set.Slot < 200 {
 					return set
@@ -101,7 +104,7 @@ func TestEachKindOfDriftIsRepairedAndRecordedInOnePass(t *testing.T) {
 				INSERT INTO reactions SELECT u, $1, 'old-' || u, 1 + u / 4, 1, 201, now() FROM generate_series(1, 4) AS u`, video)
 			jobtest.Exec(t, db.conn, damage.sql, video)
 		}
-		require.NoError(t, newJob(db.Store, 1000).walk(t.Context()))
+		require.NoError(t, newJob(db.store, 1000).walk(t.Context()))
 		stop()
 		require.Zero(t, jobtest.Drift(t, db.conn))
 		require.Zero(t, jobtest.Number(t, db.conn, "SELECT count(*) FROM counter_shards JOIN audits USING (video_id, counter_slot) WHERE rev < 1e15"), "caches must accept the repaired shards")
@@ -118,7 +121,7 @@ func TestEachKindOfDriftIsRepairedAndRecordedInOnePass(t *testing.T) {
 // R50
 func TestChecksUnderHeavyWritesRepairNothing(t *testing.T) {
 	inBothModes(t, func(t *testing.T, db database) {
-		stop, checks := jobtest.Load(t, db.Store, 64, 20*time.Millisecond, jobtest.Random(20, 50)), jobtest.Size(100, 50_000)
+		stop, checks := jobtest.Load(t, db.store, 64, 20*time.Millisecond, jobtest.Random(20, 50)), jobtest.Size(100, 50_000)
 		var checkers errgroup.Group
 		checkers.SetLimit(4)
 		for i := range checks {
@@ -152,9 +155,9 @@ func TestSecondRepairOfOneMeasurementIsRefused(t *testing.T) { require.Zero(t, r
 func reconcileAfter(t *testing.T, damage string) error {
 	t.Helper()
 	db := newDatabase(t)
-	jobtest.Write(t, db.Store, "dog", "ann", storage.Like)
+	jobtest.Write(t, db.store, "dog", "ann", storage.Like)
 	for _, reaction := range []storage.Reaction{storage.Like, storage.Dislike} {
-		jobtest.Write(t, db.Store, "cat", "ann", reaction)
+		jobtest.Write(t, db.store, "cat", "ann", reaction)
 	}
 	jobtest.Exec(t, db.conn, "DELETE FROM reactions WHERE video_id = 'cat';"+damage)
 	_, err := db.Reconcile(t.Context(), "cat")
@@ -186,14 +189,14 @@ func TestMeasurementFromBeforeRestoreIsRefused(t *testing.T) {
 // R32, R50
 func TestRepairUnblocksTheProjection(t *testing.T) {
 	db := newDatabase(t)
-	jobtest.Write(t, db.Store, "cat", "ann", storage.Like)
+	jobtest.Write(t, db.store, "cat", "ann", storage.Like)
 	require.NoError(t, projection.SetMode(t.Context(), db.Store, projection.Async, func(int) {}))
 	jobtest.Exec(t, db.conn, "DELETE FROM counter_shards")
-	jobtest.Write(t, db.Store, "cat", "ann", storage.Dislike)
-	jobtest.Write(t, db.Store, "dog", "ann", storage.Like)
+	jobtest.Write(t, db.store, "cat", "ann", storage.Dislike)
+	jobtest.Write(t, db.store, "dog", "ann", storage.Like)
 	jobtest.Exec(t, db.conn, "DELETE FROM reactions WHERE video_id = 'cat'") // so the repair also waits for the projector
 	jobtest.Run(t, projection.New(db.Store, storage.AllSlots, zap.NewNop(), nil).Run)
-	require.NoError(t, newJob(db.Store, 1000).checkRecent(t.Context()))
+	require.NoError(t, newJob(db.store, 1000).checkRecent(t.Context()))
 	require.Zero(t, jobtest.Drift(t, db.conn))
 }
 
@@ -202,7 +205,7 @@ func rebuildLarge(t *testing.T, db database) int64 {
 	t.Helper()
 	rows, users := jobtest.Size(maxSnapshotRows, 1_000_000), 5000
 	db.addRows(t, 1, rows)
-	stop := jobtest.Load(t, db.Store, 16, 10*time.Millisecond, jobtest.Random(1, users))
+	stop := jobtest.Load(t, db.store, 16, 10*time.Millisecond, jobtest.Random(1, users))
 	stopReader := jobtest.Run(t, func(ctx context.Context) {
 		for storage.Sleep(ctx, time.Millisecond) {
 			var likes int

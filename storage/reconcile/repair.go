@@ -10,6 +10,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"likewise/storage"
+	"likewise/storage/sqldb"
+	"likewise/storage/txn"
 )
 
 const (
@@ -57,7 +59,7 @@ func (r Report) increases() Report {
 // repair corrects all shards of a video in one transaction, so no reader sees a partial
 // count. It fails if another repair of one of these shards came after the measurement.
 func (r Reconciler) repair(ctx context.Context, report Report) error {
-	return r.Store.Transact(ctx, func(ctx context.Context, tx *storage.Tx) error {
+	return r.Store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
 		corrections := map[storage.ShardKey]storage.Tally{}
 		var slots []storage.Slot
 		for _, d := range report.Drifts {
@@ -74,7 +76,7 @@ func (r Reconciler) repair(ctx context.Context, report Report) error {
 		if tx.Identity() != report.identity {
 			return errReplaced
 		}
-		tx.AddToCounterShards(corrections) // with COMMIT, because writes wait for these locks
+		txn.AddToCounterShards(tx, corrections) // with COMMIT, because writes wait for these locks
 		tx.Queue("reconcile_raise_revs", report.Video, slots)
 		return nil
 	})
@@ -95,7 +97,7 @@ func (r Reconciler) Audits(ctx context.Context, video storage.VideoID, after Aud
 	if after.Time.IsZero() {
 		after.Time = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
 	}
-	audits, err = storage.Collect(ctx, r.Store.Transact, func(row pgx.CollectableRow) (a Audit, err error) {
+	audits, err = sqldb.Collect(ctx, r.Store.Transact, func(row pgx.CollectableRow) (a Audit, err error) {
 		err = row.Scan(&a.Video, &a.CounterSlot, &a.Stored.Likes, &a.Stored.Dislikes, &a.Recount.Likes, &a.Recount.Dislikes, &a.Cause, &a.Actor, &a.Time)
 		return a, err
 	}, "reconcile_list_audits", video, after.Time, after.Video, after.CounterSlot, limit)
@@ -108,5 +110,5 @@ func (r Reconciler) Audits(ctx context.Context, video storage.VideoID, after Aud
 // Videos lists some of the next videos after a given one that have a reaction or a counter
 // shard in the slots. The list is in order, and empty only at the end.
 func (r Reconciler) Videos(ctx context.Context, slots []storage.Slot, after storage.VideoID, limit int) ([]storage.VideoID, error) {
-	return storage.Collect(ctx, r.Store.Snapshot, pgx.RowTo[storage.VideoID], "list_videos", after, limit, slots)
+	return sqldb.Collect(ctx, r.Store.Snapshot, pgx.RowTo[storage.VideoID], "list_videos", after, limit, slots)
 }

@@ -61,7 +61,7 @@ func BenchmarkWritesWithStoppedOrKilledSweeper(b *testing.B) {
 	for name, interrupt := range interruptions() {
 		b.Run(name, func(b *testing.B) {
 			db := newDatabase(b, atOnce)
-			jobtest.Disturbance(b, db.store, jobtest.Random(20, 100_000), func() func() {
+			jobtest.Disturbance(b, db.writer, jobtest.Random(20, 100_000), func() func() {
 				jobtest.Exec(b, db.conn, "TRUNCATE changes") // so that the sweeper reaches the tombstones at once
 				require.NoError(b, db.likeAndUndo(b.Context(), "ann"))
 				return interrupt(b, db.url, blockSweep).Kill
@@ -125,7 +125,7 @@ func (db database) writeSteadily(ctx context.Context, writes *latencies) error {
 				user := rand.Text()
 				for _, desired := range []storage.Reaction{storage.Like, storage.None} {
 					sent := time.Now()
-					if _, err := db.store.Set(context.WithoutCancel(ctx), keyed("video-"+user[:1], user, desired)); err != nil {
+					if _, err := db.writer.Set(context.WithoutCancel(ctx), keyed("video-"+user[:1], user, desired)); err != nil {
 						return err
 					}
 					writes.Observe(time.Since(sent).Seconds())

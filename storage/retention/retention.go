@@ -20,6 +20,7 @@ import (
 	"go.uber.org/zap"
 
 	"likewise/storage"
+	"likewise/storage/sqldb"
 )
 
 // Config configures a Sweeper.
@@ -54,7 +55,7 @@ const maxTurn = 10 * time.Second
 
 // Sweeper sweeps the slots of one node.
 type Sweeper struct {
-	store  *storage.Store
+	store  *sqldb.DB
 	cfg    Config
 	tables []table
 	// refused is true once missing rights were logged.
@@ -67,7 +68,7 @@ type Sweeper struct {
 }
 
 // New returns a Sweeper.
-func New(store *storage.Store, cfg Config) *Sweeper {
+func New(store *sqldb.DB, cfg Config) *Sweeper {
 	metrics := promauto.With(cfg.Registerer)
 	s := &Sweeper{
 		store: store, cfg: cfg,
@@ -88,7 +89,7 @@ func New(store *storage.Store, cfg Config) *Sweeper {
 		failures:     metrics.NewCounter(prometheus.CounterOpts{Name: "likewise_retention_failures_total", Help: "Passes of the sweeper that had an error."}),
 		batchSeconds: metrics.NewHistogram(prometheus.HistogramOpts{Name: "likewise_retention_batch_seconds", Help: "Duration of one transaction of the sweeper."}),
 	}
-	if store.Dialect() == storage.PostgreSQL { // CockroachDB deletes these records by row-level TTL
+	if store.Dialect() == sqldb.PostgreSQL { // CockroachDB deletes these records by row-level TTL
 		s.tables = append(s.tables, table{name: "idempotency", relation: "idempotency", lifetime: cfg.Idempotency, batch: 1000})
 	}
 	for i, t := range s.tables {
@@ -147,7 +148,7 @@ func (s *Sweeper) sweepSlots(ctx context.Context, t table, slots []storage.Slot)
 // checkConnection logs missing rights once, and returns other errors.
 func (s *Sweeper) checkConnection(ctx context.Context) (mayDelete bool, err error) {
 	err = s.store.CheckSweep(ctx)
-	if refusal, ok := errors.AsType[*storage.ConnectError](err); !ok || refusal.Reason != storage.ReasonNoRights {
+	if refusal, ok := errors.AsType[*sqldb.ConnectError](err); !ok || refusal.Reason != sqldb.ReasonNoRights {
 		s.refused = s.refused && err != nil
 		return err == nil, err
 	}
@@ -166,10 +167,10 @@ func (s *Sweeper) findOverdue(ctx context.Context, t table) (slots []storage.Slo
 	}
 	var oldest []oldestRow
 	var estimates []float64
-	err = s.store.Snapshot(ctx, func(_ context.Context, tx *storage.Tx) error {
-		tx.Queue("retention_oldest_"+t.name, s.cfg.Slots(), t.keep.Seconds()).Query(storage.AppendTo(&oldest, pgx.RowToStructByPos[oldestRow]))
-		if s.store.Dialect() == storage.PostgreSQL {
-			tx.Queue("retention_estimate_rows", t.relation).Query(storage.AppendTo(&estimates, pgx.RowTo[float64]))
+	err = s.store.Snapshot(ctx, func(_ context.Context, tx *sqldb.Tx) error {
+		tx.Queue("retention_oldest_"+t.name, s.cfg.Slots(), t.keep.Seconds()).Query(sqldb.AppendTo(&oldest, pgx.RowToStructByPos[oldestRow]))
+		if s.store.Dialect() == sqldb.PostgreSQL {
+			tx.Queue("retention_estimate_rows", t.relation).Query(sqldb.AppendTo(&estimates, pgx.RowTo[float64]))
 		}
 		return nil
 	})
@@ -192,7 +193,7 @@ func (s *Sweeper) findOverdue(ctx context.Context, t table) (slots []storage.Slo
 
 func (s *Sweeper) deleteBatch(ctx context.Context, t table, slot storage.Slot) (n int64, err error) {
 	defer prometheus.NewTimer(s.batchSeconds).ObserveDuration()
-	err = s.store.Sweep(ctx, func(_ context.Context, tx *storage.Tx) error {
+	err = s.store.Sweep(ctx, func(_ context.Context, tx *sqldb.Tx) error {
 		if t.locksHead { // a write that has read the tombstone must still find it
 			tx.Queue("lock_heads", []storage.Slot{slot})
 		}

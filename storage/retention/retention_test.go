@@ -19,12 +19,15 @@ import (
 	"likewise/deploy/local/process"
 	"likewise/storage"
 	"likewise/storage/projection"
+	"likewise/storage/schema"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 	"likewise/storage/storagetest/jobtest"
 )
 
 func TestMain(m *testing.M) {
-	jobtest.Main(m, func(ctx context.Context, store *storage.Store) { newSweeper(store, atOnce).Run(ctx) })
+	jobtest.Main(m, func(ctx context.Context, store *sqlstore.Store) { newSweeper(store, atOnce).Run(ctx) })
 }
 
 const (
@@ -34,21 +37,22 @@ const (
 	defaultRate = 50_000
 )
 
-func newSweeper(store *storage.Store, lifetime time.Duration) *Sweeper {
-	return New(store, Config{Changes: lifetime, Tombstones: lifetime, Idempotency: lifetime, Rate: defaultRate, Slots: storage.AllSlots, Log: zap.NewNop()})
+func newSweeper(store *sqlstore.Store, lifetime time.Duration) *Sweeper {
+	return New(store.DB, Config{Changes: lifetime, Tombstones: lifetime, Idempotency: lifetime, Rate: defaultRate, Slots: storage.AllSlots, Log: zap.NewNop()})
 }
 
 type database struct {
 	*Sweeper
-	url  string
-	conn *pgx.Conn
+	writer *sqlstore.Store
+	url    string
+	conn   *pgx.Conn
 }
 
 func newDatabase(tb testing.TB, lifetime time.Duration) database {
 	tb.Helper()
 	address := storagetest.URL(tb)
-	store := storagetest.Open(tb, address, func(c *storage.Config) { c.Committer.KeyLifetime, c.Committer.QueueTime = lifetime, time.Minute })
-	return database{newSweeper(store, lifetime), address, storagetest.Conn(tb, address)}
+	store := storagetest.Open(tb, address, func(c *sqlstore.Config) { c.Committer.KeyLifetime, c.Committer.QueueTime = lifetime, time.Minute })
+	return database{newSweeper(store, lifetime), store, address, storagetest.Conn(tb, address)}
 }
 
 func (db database) sweep(tb testing.TB) {
@@ -68,9 +72,9 @@ func keyed(video, user string, desired storage.Reaction) storage.Set {
 }
 
 func (db database) likeAndUndo(ctx context.Context, user string) error {
-	_, err := db.store.Set(ctx, keyed("cat", user, storage.Like))
+	_, err := db.writer.Set(ctx, keyed("cat", user, storage.Like))
 	if err == nil {
-		_, err = db.store.Set(ctx, keyed("cat", user, storage.None))
+		_, err = db.writer.Set(ctx, keyed("cat", user, storage.None))
 	}
 	return err
 }
@@ -89,7 +93,7 @@ func TestOnlyOverdueRowsAreDeleted(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t, time.Hour)
 	require.NoError(t, db.likeAndUndo(t.Context(), "old"))
-	jobtest.Write(t, db.store, "cat", "loyal", storage.Like)
+	jobtest.Write(t, db.writer, "cat", "loyal", storage.Like)
 	jobtest.Exec(t, db.conn, `UPDATE changes SET changed_at = now() - INTERVAL '2 hours'; UPDATE reactions SET updated_at = now() - INTERVAL '2 hours';
 		UPDATE idempotency SET expires_at = now() - INTERVAL '1 hour'`)
 	young := "young"
@@ -117,9 +121,9 @@ func TestOnlyOverdueRowsAreDeleted(t *testing.T) {
 func sweepBacklog(t *testing.T, before string) error {
 	t.Helper()
 	db := newDatabase(t, atOnce)
-	jobtest.Write(t, db.store, "cat", "ann", storage.Like)
+	jobtest.Write(t, db.writer, "cat", "ann", storage.Like)
 	require.NoError(t, projection.SetMode(t.Context(), db.store, projection.Async, func(int) {}))
-	jobtest.Write(t, db.store, "cat", "ann", storage.None)
+	jobtest.Write(t, db.writer, "cat", "ann", storage.None)
 	jobtest.Exec(t, db.conn, before)
 	db.sweep(t)
 	jobtest.Exec(t, db.conn, "UPDATE slots SET counts_async = true")
@@ -140,7 +144,7 @@ func TestEmptiedLogKeepsItsEnd(t *testing.T) {
 	db := newDatabase(t, atOnce)
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
 	db.sweep(t)
-	ends, err := storage.Collect(t.Context(), db.store.Snapshot, pgx.RowTo[int64], "reconcile_read_log_ends", []storage.Slot{jobtest.Set("cat", "ann", storage.None).Slot})
+	ends, err := sqldb.Collect(t.Context(), db.store.Snapshot, pgx.RowTo[int64], "reconcile_read_log_ends", []storage.Slot{jobtest.Set("cat", "ann", storage.None).Slot})
 	require.NoError(t, err)
 	require.Equal(t, []int64{3}, ends)
 }
@@ -188,7 +192,7 @@ func TestVersionsRiseAcrossSweepsAtRandomMoments(t *testing.T) {
 				swept += n
 			}
 			user := rapid.SampledFrom([]storage.UserID{"ann", "bob"}).Draw(rt, "user")
-			result, err := db.store.Set(t.Context(), storage.Set{Video: "cat", User: user, Desired: storage.Reaction(rapid.Int16Range(0, 2).Draw(rt, "reaction"))})
+			result, err := db.writer.Set(t.Context(), storage.Set{Video: "cat", User: user, Desired: storage.Reaction(rapid.Int16Range(0, 2).Draw(rt, "reaction"))})
 			require.NoError(rt, err)
 			if result.Changed {
 				require.Greater(rt, result.Version, highest[user])
@@ -227,19 +231,19 @@ func TestMissingRightsAreLoggedOnceAndTheSweepRoleSuffices(t *testing.T) {
 	t.Parallel()
 	db, name := newDatabase(t, atOnce), "sweeper_"+strings.ToLower(rand.Text())
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
-	require.NoError(t, db.store.MigrateTo(t.Context(), storage.Schema{Homes: storagetest.Regions(), Roles: true}))
+	require.NoError(t, db.writer.MigrateTo(t.Context(), schema.Spec{Homes: storagetest.Regions(), Roles: true}))
 	jobtest.Exec(t, db.conn, "CREATE ROLE "+name+" LOGIN PASSWORD 'secret'")
 	as, err := url.Parse(db.url)
 	require.NoError(t, err)
 	as.User = url.UserPassword(name, "secret")
 	core, logs := observer.New(zap.WarnLevel)
-	db.store, db.cfg.Log = storagetest.Open(t, db.url, func(c *storage.Config) { c.SweepURL = as.String() }), zap.New(core)
+	db.store, db.cfg.Log = storagetest.Open(t, db.url, func(c *sqlstore.Config) { c.SweepURL = as.String() }).DB, zap.New(core)
 
 	db.sweep(t)
 	db.sweep(t)
 	require.Equal(t, 1, logs.FilterMessageSnippet("--sweep-url").Len())
 	require.Positive(t, testutil.ToFloat64(db.lag.WithLabelValues("changes")))
-	jobtest.Exec(t, db.conn, "GRANT "+storage.SweepRole+" TO "+name)
+	jobtest.Exec(t, db.conn, "GRANT "+sqldb.SweepRole+" TO "+name)
 	db.sweep(t)
 	require.Zero(t, db.count(t))
 }
@@ -247,9 +251,9 @@ func TestMissingRightsAreLoggedOnceAndTheSweepRoleSuffices(t *testing.T) {
 // R28
 func TestSweepURLOfAnotherDatabaseIsRefused(t *testing.T) {
 	t.Parallel()
-	store := storagetest.Store(t, func(c *storage.Config) { c.SweepURL = storagetest.URL(t) })
+	store := storagetest.Store(t, func(c *sqlstore.Config) { c.SweepURL = storagetest.URL(t) })
 	identity := store.Identity()
 	_, err := newSweeper(store, atOnce).pass(t.Context())
 	require.Equal(t, identity, store.Identity())
-	require.ErrorIs(t, err, storage.ErrSweepsOtherDatabase)
+	require.ErrorIs(t, err, sqldb.ErrSweepsOtherDatabase)
 }

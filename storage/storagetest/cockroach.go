@@ -12,7 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"likewise/deploy/local/cockroach"
-	"likewise/storage"
+	"likewise/storage/sqldb"
 )
 
 // cockroachDDLTimeout limits creating or dropping a database on CockroachDB. Its schema changes
@@ -74,7 +74,7 @@ func awaitFollowerReads(ctx context.Context, conn *pgx.Conn) error {
 }
 
 // OnCockroachDB reports whether this run's database is CockroachDB.
-func OnCockroachDB() bool { return os.Getenv(databaseVariable) == string(storage.CockroachDB) }
+func OnCockroachDB() bool { return os.Getenv(databaseVariable) == string(sqldb.CockroachDB) }
 
 // reportVariable names a file to which each skipped test adds a line.
 const reportVariable = "LIKEWISE_TEST_REPORT"

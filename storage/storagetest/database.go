@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"likewise/storage"
+	"likewise/storage/sqlstore"
 )
 
 // Regions returns the topology of the test databases: eu, us and ap, each with
@@ -56,25 +57,25 @@ func fresh(t testing.TB, create func(*server, context.Context, string) error) st
 }
 
 // Option changes the configuration of a Store, for example its committer.
-type Option func(*storage.Config)
+type Option func(*sqlstore.Config)
 
 // Store opens a fresh database and runs a Store on it until the test has ended.
-func Store(t testing.TB, options ...Option) *storage.Store {
+func Store(t testing.TB, options ...Option) *sqlstore.Store {
 	t.Helper()
 	return Open(t, URL(t), options...)
 }
 
 // Open runs a Store on a database until the test ends. Several Stores may share the database.
 // The URL may point to a proxy.
-func Open(t testing.TB, url string, options ...Option) *storage.Store {
+func Open(t testing.TB, url string, options ...Option) *sqlstore.Store {
 	t.Helper()
-	cfg := storage.Config{URL: url}
+	cfg := sqlstore.Config{URL: url}
 	for _, o := range options {
 		o(&cfg)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), stepTimeout)
 	defer cancel()
-	store, err := storage.Open(ctx, cfg)
+	store, err := sqlstore.Open(ctx, cfg)
 	if err != nil {
 		t.Fatalf("opening this test's store: %v", err)
 	}
@@ -85,7 +86,7 @@ func Open(t testing.TB, url string, options ...Option) *storage.Store {
 
 // runUntilEnd runs the store's committer. The committer outlives the test's context, so that
 // other cleanups of the test can still write.
-func runUntilEnd(t testing.TB, store *storage.Store) {
+func runUntilEnd(t testing.TB, store *sqlstore.Store) {
 	t.Helper()
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
 	ended := make(chan error, 1)
@@ -124,4 +125,12 @@ func Conn(t testing.TB, url string) *pgx.Conn {
 func cleanupContext(t testing.TB) (context.Context, context.CancelFunc) {
 	t.Helper()
 	return context.WithTimeout(context.WithoutCancel(t.Context()), stepTimeout)
+}
+
+// HomesOf gives each region one contiguous range of slots.
+func HomesOf(regions ...string) (homes storage.SlotRegions) {
+	for slot := range homes {
+		homes[slot] = regions[slot*len(regions)/len(homes)]
+	}
+	return homes
 }

@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/storage"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )
 
@@ -16,7 +18,7 @@ func TestMain(m *testing.M) { storagetest.Main(m) }
 func TestStoreServesOnAFreshDatabase(t *testing.T) {
 	t.Parallel()
 	for range 2 {
-		store := storagetest.Store(t, func(cfg *storage.Config) { cfg.Committer.Workers = 1 })
+		store := storagetest.Store(t, func(cfg *sqlstore.Config) { cfg.Committer.Workers = 1 })
 		set := storage.Set{Slot: 200, Video: "cat", User: "alice", Desired: storage.Like}
 
 		result, err := store.Set(t.Context(), set)
@@ -54,7 +56,7 @@ func TestEmptyDatabaseHasNoSchema(t *testing.T) {
 	t.Parallel()
 	store := storagetest.Open(t, storagetest.EmptyURL(t))
 	_, err := store.Topology(t.Context())
-	require.ErrorIs(t, err, storage.ErrNoSchema)
+	require.ErrorIs(t, err, sqldb.ErrNoSchema)
 	require.NoError(t, store.Migrate(t.Context(), storagetest.Regions()))
 	_, err = store.Topology(t.Context())
 	require.NoError(t, err)

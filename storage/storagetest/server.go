@@ -15,7 +15,8 @@ import (
 	"go.uber.org/goleak"
 
 	"likewise/deploy/local/postgres"
-	"likewise/storage"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
 )
 
 const (
@@ -94,12 +95,12 @@ func running(t testing.TB) *server {
 // launch starts the server that the environment selects.
 func (s *server) launch(ctx context.Context) error {
 	switch name := os.Getenv(databaseVariable); name {
-	case "", string(storage.PostgreSQL):
+	case "", string(sqldb.PostgreSQL):
 		return s.launchPostgres(ctx)
-	case string(storage.CockroachDB):
+	case string(sqldb.CockroachDB):
 		return s.launchCockroach(ctx)
 	default:
-		return fmt.Errorf("%s: want %s or %s, have %q", databaseVariable, storage.PostgreSQL, storage.CockroachDB, name)
+		return fmt.Errorf("%s: want %s or %s, have %q", databaseVariable, sqldb.PostgreSQL, sqldb.CockroachDB, name)
 	}
 }
 
@@ -139,7 +140,7 @@ func (s *server) stop() error {
 // migrate creates the schema and closes its connections, because a database in use cannot be
 // copied.
 func migrate(ctx context.Context, url string) error {
-	store, err := storage.Open(ctx, storage.Config{URL: url})
+	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: url})
 	if err != nil {
 		return err
 	}

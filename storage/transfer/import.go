@@ -19,6 +19,8 @@ import (
 
 	"likewise/storage"
 	"likewise/storage/erasure"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
 )
 
 const (
@@ -36,7 +38,7 @@ var ErrImportedBefore = errors.New("importing it again would bring back reaction
 // Importer imports files. Only Again and Rate are optional.
 type Importer struct {
 	// Store must be running.
-	Store  *storage.Store
+	Store  *sqlstore.Store
 	SlotOf func(storage.VideoID, storage.UserID) storage.Slot
 	// Again accepts a file whose import began more than 24 hours ago and has finished.
 	Again bool
@@ -107,7 +109,7 @@ func (r *run) begin(ctx context.Context, file io.Reader) error {
 	r.identity = r.Store.Identity()
 	var started time.Time
 	var finished bool
-	err := r.Store.Transact(ctx, func(_ context.Context, tx *storage.Tx) error {
+	err := r.Store.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
 		tx.Queue("transfer_begin", r.hash, r.Again).QueryRow(func(row pgx.Row) error { return row.Scan(&started, &r.lastLine, &finished, &r.now) })
 		return nil
 	})
@@ -119,7 +121,7 @@ func (r *run) begin(ctx context.Context, file io.Reader) error {
 
 // saveProgress stores the last line that is done. Line 0 marks the import as finished.
 func (r *run) saveProgress(ctx context.Context, line int) error {
-	return r.Store.Transact(ctx, func(ctx context.Context, tx *storage.Tx) error {
+	return r.Store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
 		if err := tx.Flush(ctx); err != nil || tx.Identity() != r.identity {
 			return cmp.Or(err, errors.New("the database was restarted or restored, and may have lost lines"))
 		}

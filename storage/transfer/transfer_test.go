@@ -14,6 +14,7 @@ import (
 	"likewise/storage"
 	"likewise/storage/erasure"
 	"likewise/storage/lists"
+	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 	"likewise/storage/storagetest/jobtest"
 )
@@ -23,7 +24,7 @@ const header = "user_id,video_id,reaction,created_at\n"
 var largeLines = jobtest.Size(chunkLines+500, 1_000_000)
 
 func TestMain(m *testing.M) {
-	jobtest.Main(m, func(ctx context.Context, store *storage.Store) {
+	jobtest.Main(m, func(ctx context.Context, store *sqlstore.Store) {
 		go func() { _ = store.Run(ctx, ctx) }()
 		_, _, _ = importText(ctx, Importer{Store: store}, largeFile())
 	})
@@ -55,7 +56,7 @@ func importText(ctx context.Context, im Importer, text string) (sum Summary, rej
 type database struct {
 	testing.TB
 	url   string
-	store *storage.Store
+	store *sqlstore.Store
 	conn  *pgx.Conn
 }
 

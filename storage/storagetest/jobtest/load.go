@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"likewise/storage"
+	"likewise/storage/sqlstore"
 )
 
 // Size returns short in "make test", and full in "make soak-jobs".
@@ -35,7 +36,7 @@ func Set(video, user string, desired storage.Reaction) storage.Set {
 }
 
 // Write commits one write.
-func Write(tb testing.TB, store *storage.Store, video, user string, desired storage.Reaction) storage.Result {
+func Write(tb testing.TB, store *sqlstore.Store, video, user string, desired storage.Reaction) storage.Result {
 	tb.Helper()
 	result, err := store.Set(tb.Context(), Set(video, user, desired))
 	require.NoError(tb, err)
@@ -43,7 +44,7 @@ func Write(tb testing.TB, store *storage.Store, video, user string, desired stor
 }
 
 // WriteMany commits n writes concurrently.
-func WriteMany(tb testing.TB, store *storage.Store, n int, set func(i int) storage.Set) {
+func WriteMany(tb testing.TB, store *sqlstore.Store, n int, set func(i int) storage.Set) {
 	tb.Helper()
 	var writes errgroup.Group
 	writes.SetLimit(500) // fits one batch, so no write is refused
@@ -65,7 +66,7 @@ func Random(videos, users int) func() storage.Set {
 
 // Load starts writers, each of which pauses for a random time below pause between its
 // writes. Every write must succeed. stop ends the writers and returns the sorted latencies.
-func Load(tb testing.TB, store *storage.Store, writers int, pause time.Duration, next func() storage.Set) (stop func() []time.Duration) {
+func Load(tb testing.TB, store *sqlstore.Store, writers int, pause time.Duration, next func() storage.Set) (stop func() []time.Duration) {
 	tb.Helper()
 	running, cancel := context.WithCancel(tb.Context())
 	latencies := make([][]time.Duration, writers)
@@ -114,7 +115,7 @@ func Until(tb testing.TB, what string, holds func() bool) {
 }
 
 // Disturbance measures write latency with and without a disturbance: see Pairs.
-func Disturbance(b *testing.B, store *storage.Store, next func() storage.Set, disturb func() (end func())) {
+func Disturbance(b *testing.B, store *sqlstore.Store, next func() storage.Set, disturb func() (end func())) {
 	b.Helper()
 	Pairs(b, func() []time.Duration {
 		stop := Load(b, store, 32, 24*time.Millisecond, next) // about 2,000 writes a second

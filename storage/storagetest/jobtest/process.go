@@ -10,21 +10,21 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/process"
-	"likewise/storage"
+	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )
 
 const databaseVariable = "LIKEWISE_JOB_DATABASE_URL"
 
 // Main is a package's TestMain. In a process that Start created, it runs job instead of the tests.
-func Main(m *testing.M, job func(context.Context, *storage.Store)) {
+func Main(m *testing.M, job func(context.Context, *sqlstore.Store)) {
 	url := os.Getenv(databaseVariable)
 	if url == "" {
 		storagetest.Main(m)
 		return
 	}
 	ctx := context.Background()
-	store, err := storage.Open(ctx, storage.Config{URL: url})
+	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: url})
 	if err != nil {
 		panic(err) //nolint:forbidigo // the parent test has just opened this database
 	}

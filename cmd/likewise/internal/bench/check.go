@@ -10,6 +10,7 @@ import (
 	"likewise/e2e/traffic"
 	"likewise/e2e/verify"
 	"likewise/storage"
+	"likewise/storage/sqlstore"
 )
 
 // checkTimeout bounds the checks.
@@ -66,7 +67,7 @@ func (r *run) checkShown(ctx context.Context, result *Result, at target, videos 
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	r.cfg.say("comparing what %d front doors show of %d videos with a recount", len(at.doors), len(videos))
-	store, err := storage.Open(ctx, storage.Config{URL: r.url})
+	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: r.url})
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,7 @@ package bench
 import (
 	"context"
 
-	"likewise/storage"
+	"likewise/storage/sqlstore"
 )
 
 // handConnections are more than a lone caller needs.
@@ -51,7 +51,7 @@ func (r *run) byHand(ctx context.Context, p *people) (url string, c *crowd, at *
 	if url, err = r.database(ctx, "hand"); err != nil {
 		return "", nil, nil, err
 	}
-	store, err := storage.Open(ctx, storage.Config{URL: url})
+	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: url})
 	if err != nil {
 		return "", nil, nil, err
 	}

@@ -11,6 +11,8 @@ import (
 
 	"likewise/routing"
 	"likewise/storage"
+	"likewise/storage/groupcommit"
+	"likewise/storage/sqlstore"
 )
 
 // errNoChange means that a Set of a new state was answered as one that changed
@@ -39,8 +41,8 @@ func commit(ctx context.Context, r *run) (result Result, err error) {
 
 // openStore opens the run's database as a node does, and commits until stop is
 // called.
-func (r *run) openStore(ctx context.Context) (store *storage.Store, stop func() error, err error) {
-	store, err = storage.Open(ctx, storage.Config{URL: r.url, Committer: storage.CommitterConfig{ColdSlot: lowestSlot}})
+func (r *run) openStore(ctx context.Context) (store *sqlstore.Store, stop func() error, err error) {
+	store, err = sqlstore.Open(ctx, sqlstore.Config{URL: r.url, Committer: groupcommit.Config{ColdSlot: lowestSlot}})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -79,7 +81,7 @@ func videoNames(n int) []storage.VideoID {
 
 // committing are callers of a store.
 type committing struct {
-	store  *storage.Store
+	store  *sqlstore.Store
 	videos []storage.VideoID
 	next   []int // by client: how many sets it has made
 	done   atomic.Int64

@@ -12,6 +12,7 @@ import (
 	"likewise/cmd/likewise/internal/load"
 	"likewise/routing"
 	"likewise/storage"
+	"likewise/storage/sqlstore"
 )
 
 // comparedSize is what the costs of other sizes are compared with, if it is among
@@ -52,7 +53,7 @@ func grow(ctx context.Context, r *run) (Result, error) {
 // growing is one run of it.
 type growing struct {
 	*run
-	store           *storage.Store
+	store           *sqlstore.Store
 	videos          []*sized
 	want            expected
 	users           int

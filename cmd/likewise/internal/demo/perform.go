@@ -240,7 +240,7 @@ func (p *show) checkCounts(ctx context.Context, r *Result) error {
 			r.Details = append(r.Details, row.String())
 		}
 	}
-	repairs, err := reconcile.Reconciler{Store: p.store}.Audits(ctx, "", reconcile.Audit{}, page)
+	repairs, err := reconcile.Reconciler{Store: p.store.DB}.Audits(ctx, "", reconcile.Audit{}, page)
 	if err != nil {
 		return err
 	}

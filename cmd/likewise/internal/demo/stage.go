@@ -18,7 +18,7 @@ import (
 	"likewise/deploy/local/postgres"
 	"likewise/deploy/local/wan"
 	"likewise/e2e/traffic"
-	"likewise/storage"
+	"likewise/storage/sqlstore"
 )
 
 // stage is everything that runs while a demo does.
@@ -32,7 +32,7 @@ type stage struct {
 	standbys    map[string]*postgres.Standby // by region
 	dropped     string                       // a database to drop at the end, if any
 	cluster     *cluster.Cluster
-	store       *storage.Store
+	store       *sqlstore.Store
 	client      *http.Client
 	transport   *http.Transport
 	removeState func() error
@@ -112,7 +112,7 @@ func (s *stage) startTimeout() time.Duration {
 }
 
 func (s *stage) connect(ctx context.Context) (err error) {
-	s.store, err = storage.Open(ctx, storage.Config{URL: s.databaseURL})
+	s.store, err = sqlstore.Open(ctx, sqlstore.Config{URL: s.databaseURL})
 	return err
 }
 

@@ -16,9 +16,12 @@ import (
 
 	"likewise/cmd/likewise/internal/load"
 	"likewise/storage"
+	"likewise/storage/groupcommit"
 	"likewise/storage/labdb"
 	"likewise/storage/naive"
 	"likewise/storage/projection"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
 )
 
 const (
@@ -68,7 +71,7 @@ func (l *lab) measure(ctx context.Context, req measureRequest) (measurement, err
 	if open == nil || req.Clients < 1 || req.Clients > maxClients || req.Share < 0 || req.Share > 100 {
 		return measurement{}, fmt.Errorf("%w: want a known design, 1 to %d clients and a share of 0 to 100", errInvalid, maxClients)
 	}
-	if l.Store.Dialect() != storage.PostgreSQL {
+	if l.Store.Dialect() != sqldb.PostgreSQL {
 		return measurement{}, errors.New("this panel needs PostgreSQL")
 	}
 	l.measuring.Lock()
@@ -122,15 +125,15 @@ func (l *lab) openRows(ctx context.Context, rows int) (design, error) {
 }
 
 func (l *lab) openLikewise(ctx context.Context, mode projection.Mode) (design, error) {
-	store, err := storage.Open(ctx, storage.Config{
+	store, err := sqlstore.Open(ctx, sqlstore.Config{
 		URL: l.DatabaseURL, Schema: labdb.ScratchSchema,
-		Committer: storage.CommitterConfig{QueueTime: time.Second, ColdSlot: func(storage.Slot) storage.Slot { return 0 }},
+		Committer: groupcommit.Config{QueueTime: time.Second, ColdSlot: func(storage.Slot) storage.Slot { return 0 }},
 	})
 	if err != nil {
 		return design{}, err
 	}
 	if err = store.Migrate(ctx, storage.SlotRegions(slices.Repeat([]string{"lab"}, storage.Slots))); err == nil && mode == projection.Async {
-		err = projection.SetMode(ctx, store, mode, func(int) {})
+		err = projection.SetMode(ctx, store.DB, mode, func(int) {})
 	}
 	if err != nil {
 		store.Close()
@@ -139,7 +142,7 @@ func (l *lab) openLikewise(ctx context.Context, mode projection.Mode) (design, e
 	running, stop := context.WithCancel(ctx)
 	var loops sync.WaitGroup
 	loops.Go(func() { _ = store.Run(running, ctx) }) // Set reports every failure
-	loops.Go(func() { projection.New(store, storage.AllSlots, zap.NewNop(), nil).Run(running) })
+	loops.Go(func() { projection.New(store.DB, storage.AllSlots, zap.NewNop(), nil).Run(running) })
 	return design{store.Set, func() {
 		stop()
 		loops.Wait()

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"likewise/deploy/local/cluster"
-	"likewise/storage"
 	"likewise/storage/labdb"
+	"likewise/storage/sqlstore"
 )
 
 // callTimeout bounds one call of the page, and the clean-up at the end.
@@ -30,7 +30,7 @@ type Config struct {
 	// Primary is the region of the primary database. It is empty if the demo cannot disconnect the database.
 	Primary     string
 	DatabaseURL string
-	Store       *storage.Store
+	Store       *sqlstore.Store
 	// Client calls the nodes.
 	Client *http.Client
 	// Token returns a user's bearer token.

@@ -21,7 +21,7 @@ type repairReply struct {
 }
 
 func (l *lab) reconciler() reconcile.Reconciler {
-	return reconcile.Reconciler{Store: l.Store, Actor: "the Lab"}
+	return reconcile.Reconciler{Store: l.Store.DB, Actor: "the Lab"}
 }
 
 // repair runs one action on the video of the Repair panel, then reads the video's state.

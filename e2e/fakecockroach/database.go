@@ -1,0 +1,297 @@
+package fakecockroach
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// metadataDDL creates the tables for a database's CockroachDB-specific state. The state is
+// stored in the database, so that all gateways share it and a copy of the database includes
+// it.
+const metadataDDL = `
+CREATE SCHEMA IF NOT EXISTS emulated;
+CREATE TABLE IF NOT EXISTS emulated.regions (region TEXT PRIMARY KEY, is_primary BOOL NOT NULL);
+CREATE TABLE IF NOT EXISTS emulated.goals (one BOOL PRIMARY KEY DEFAULT true CHECK (one), survive TEXT NOT NULL);
+CREATE TABLE IF NOT EXISTS emulated.localities (table_name TEXT PRIMARY KEY, locality TEXT NOT NULL, region_column TEXT NOT NULL);
+CREATE TABLE IF NOT EXISTS emulated.zones (table_name TEXT, variable TEXT, value TEXT NOT NULL, PRIMARY KEY (table_name, variable));
+CREATE TABLE IF NOT EXISTS emulated.settings (name TEXT PRIMARY KEY, value TEXT NOT NULL);
+GRANT USAGE ON SCHEMA emulated TO PUBLIC;
+GRANT SELECT ON ALL TABLES IN SCHEMA emulated TO PUBLIC;`
+
+// metadataLock is the advisory lock that serialises runs of metadataDDL.
+const metadataLock = 20251130
+
+// admin runs work on a pooled connection to database, as the user of the upstream URL.
+func (s *Server) admin(ctx context.Context, database string, work func(*pgx.Conn) error) error {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	conn, err := s.acquire(ctx, database)
+	if err != nil {
+		return err
+	}
+	err = work(conn)
+	if _, answered := errors.AsType[*pgconn.PgError](err); err != nil && !answered {
+		_ = conn.Close(ctx) // the connection's state is unknown
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.idle[database] = append(s.idle[database], conn)
+	return err
+}
+
+func (s *Server) acquire(ctx context.Context, database string) (*pgx.Conn, error) {
+	s.mu.Lock()
+	if n := len(s.idle[database]); n > 0 {
+		defer s.mu.Unlock()
+		conn := s.idle[database][n-1]
+		s.idle[database] = s.idle[database][:n-1]
+		return conn, nil
+	}
+	s.mu.Unlock()
+	cfg, err := pgx.ParseConfig(s.upstream)
+	if err != nil {
+		return nil, fmt.Errorf("parsing the database's URL: %w", err)
+	}
+	cfg.Database = database
+	return pgx.ConnectConfig(ctx, cfg)
+}
+
+// ensureMetadata creates a database's metadata tables if they are missing.
+func (s *Server) ensureMetadata(ctx context.Context, database string) error {
+	if _, done := s.hasMetadata.Load(database); done {
+		return nil
+	}
+	err := s.admin(ctx, database, func(conn *pgx.Conn) error {
+		return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
+			if _, err := tx.Exec(ctx, "SELECT pg_advisory_xact_lock($1)", int64(metadataLock)); err != nil {
+				return err
+			}
+			_, err := tx.Exec(ctx, metadataDDL, pgx.QueryExecModeSimpleProtocol)
+			return err
+		})
+	})
+	if err == nil {
+		s.hasMetadata.Store(database, true)
+	}
+	return err
+}
+
+// regionConfig holds a database's regions and survival goal.
+type regionConfig struct {
+	primary string
+	regions []string
+	survive string
+}
+
+// databaseRewrites returns the rewrites for CREATE DATABASE and ALTER DATABASE. The gateway
+// executes these statements itself.
+func (s *Server) databaseRewrites(whole func(string, func(*statement, []string) *refusal) rewrite) []rewrite {
+	own := func(tag string, do func(context.Context, []string) *refusal) func(*statement, []string) *refusal {
+		return func(st *statement, found []string) *refusal {
+			st.sql, st.tag = noopSQL, tag
+			st.do = func(ctx context.Context, _ *session) *refusal { return do(ctx, found) }
+			return nil
+		}
+	}
+	return []rewrite{
+		whole(`CREATE DATABASE (IF NOT EXISTS )?`+name+`(?: PRIMARY REGION `+name+`)?(?: REGIONS (.*?))?(?: SURVIVE (REGION|ZONE) FAILURE)?`, own("CREATE DATABASE", s.createDatabase)),
+		whole(`ALTER DATABASE `+name+` SET PRIMARY REGION `+name, own("ALTER DATABASE", s.setPrimary)),
+		whole(`ALTER DATABASE `+name+` ADD REGION IF NOT EXISTS `+name, own("ALTER DATABASE", s.addRegion)),
+		whole(`ALTER DATABASE `+name+` SURVIVE (REGION|ZONE) FAILURE`, own("ALTER DATABASE", s.survive)),
+	}
+}
+
+func (s *Server) createDatabase(ctx context.Context, found []string) *refusal {
+	database, lists := identifier(found[2]), identifiers(found[4])
+	want := regionConfig{regions: lists, survive: strings.ToLower(found[5])}
+	if found[3] != "" {
+		want.primary = identifier(found[3])
+		if !slices.Contains(lists, want.primary) {
+			want.regions = append([]string{want.primary}, lists...)
+		}
+	}
+	if r := s.checkRegions(want); r != nil {
+		return r
+	}
+	err := s.admin(ctx, maintenance, func(conn *pgx.Conn) error {
+		_, err := conn.Exec(ctx, "CREATE DATABASE "+pgx.Identifier{database}.Sanitize())
+		return err
+	})
+	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok && pgErr.Code == "42P04" && found[1] != "" {
+		return nil // the existing database stays unchanged
+	}
+	if err == nil {
+		err = s.ensureMetadata(ctx, database)
+	}
+	if err == nil && want.primary != "" {
+		err = s.admin(ctx, database, func(conn *pgx.Conn) error { return want.store(ctx, conn) })
+	}
+	if err != nil {
+		return failure("create database", err)
+	}
+	return nil
+}
+
+// checkRegions refuses a configuration that is invalid or names a region outside the cluster.
+func (s *Server) checkRegions(want regionConfig) *refusal {
+	switch {
+	case want.primary == "" && (len(want.regions) > 0 || want.survive != ""):
+		return refuse("42602", "PRIMARY REGION must be specified")
+	case want.survive == "region" && len(want.regions) < 3:
+		return refuse("42602", "at least 3 regions are required for surviving a region failure")
+	case firstDuplicate(want.regions) != "":
+		return refuse("42602", "region %q defined multiple times", firstDuplicate(want.regions))
+	}
+	for _, region := range want.regions {
+		if !slices.Contains(s.options.Regions, region) {
+			return refuse("42602", "region %q does not exist; valid regions: %s", region, strings.Join(s.options.Regions, ", "))
+		}
+	}
+	return nil
+}
+
+// store makes a database multi-region: it creates the region enum and saves r.
+func (r regionConfig) store(ctx context.Context, conn *pgx.Conn) error {
+	quoted := make([]string, len(r.regions))
+	for i, region := range r.regions {
+		quoted[i] = literal(region)
+	}
+	r.survive = cmp.Or(r.survive, "zone")
+	batch := &pgx.Batch{}
+	batch.Queue("CREATE TYPE public.crdb_internal_region AS ENUM (" + strings.Join(quoted, ", ") + ")")
+	batch.Queue("INSERT INTO emulated.regions (region, is_primary) SELECT r, r = $2 FROM unnest($1::TEXT[]) AS r", r.regions, r.primary)
+	batch.Queue("INSERT INTO emulated.goals (survive) VALUES ($1)", r.survive)
+	return conn.SendBatch(ctx, batch).Close()
+}
+
+// withRegions reads a database's region configuration and passes it to work.
+func (s *Server) withRegions(ctx context.Context, database, operation string, work func(*pgx.Conn, regionConfig) *refusal) *refusal {
+	var refused *refusal
+	if err := s.ensureMetadata(ctx, database); err != nil {
+		return refuse(noDatabase, "database %q does not exist: %v", database, err)
+	}
+	err := s.admin(ctx, database, func(conn *pgx.Conn) error {
+		var current regionConfig
+		err := conn.QueryRow(ctx, `SELECT coalesce(array_agg(region ORDER BY region), '{}'), coalesce(max(region) FILTER (WHERE is_primary), ''),
+			coalesce((SELECT survive FROM emulated.goals), '') FROM emulated.regions`).Scan(&current.regions, &current.primary, &current.survive)
+		if err != nil {
+			return err
+		}
+		refused = work(conn, current)
+		return nil
+	})
+	if err != nil {
+		return failure(operation, err)
+	}
+	return refused
+}
+
+func (s *Server) setPrimary(ctx context.Context, found []string) *refusal {
+	region := identifier(found[2])
+	return s.withRegions(ctx, identifier(found[1]), "set primary region", func(conn *pgx.Conn, current regionConfig) *refusal {
+		if current.primary == "" {
+			want := regionConfig{primary: region, regions: []string{region}}
+			if r := s.checkRegions(want); r != nil {
+				return r
+			}
+			return asRefusal("set primary region", want.store(ctx, conn))
+		}
+		if !slices.Contains(current.regions, region) {
+			return refuse("42602", "region %q has not been added to the database", region)
+		}
+		_, err := conn.Exec(ctx, "UPDATE emulated.regions SET is_primary = region = $1", region)
+		return asRefusal("set primary region", err)
+	})
+}
+
+func (s *Server) addRegion(ctx context.Context, found []string) *refusal {
+	region := identifier(found[2])
+	return s.withRegions(ctx, identifier(found[1]), "add region", func(conn *pgx.Conn, current regionConfig) *refusal {
+		switch {
+		case current.primary == "":
+			return refuse("42602", "cannot add region %q to database: it has no primary region", region)
+		case slices.Contains(current.regions, region):
+			return nil
+		}
+		if r := s.checkRegions(regionConfig{primary: region, regions: []string{region}}); r != nil {
+			return r
+		}
+		_, err := conn.Exec(ctx, "ALTER TYPE public.crdb_internal_region ADD VALUE IF NOT EXISTS "+literal(region))
+		if err == nil {
+			_, err = conn.Exec(ctx, "INSERT INTO emulated.regions (region, is_primary) VALUES ($1, false)", region)
+		}
+		return asRefusal("add region", err)
+	})
+}
+
+func (s *Server) survive(ctx context.Context, found []string) *refusal {
+	goal := strings.ToLower(found[2])
+	return s.withRegions(ctx, identifier(found[1]), "survive", func(conn *pgx.Conn, current regionConfig) *refusal {
+		if current.primary == "" {
+			return refuse("42602", "database must have associated regions before a survival goal can be set")
+		}
+		current.survive = goal
+		if r := s.checkRegions(current); r != nil {
+			return r
+		}
+		_, err := conn.Exec(ctx, "UPDATE emulated.goals SET survive = $1", goal)
+		return asRefusal("survive", err)
+	})
+}
+
+func asRefusal(operation string, err error) *refusal {
+	if err != nil {
+		return failure(operation, err)
+	}
+	return nil
+}
+
+// show maps a SHOW statement to the query that emulates it.
+type show struct {
+	pattern string
+	sql     string
+}
+
+func (s *Server) shows() []show {
+	return []show{
+		{pattern: `SHOW REGIONS FROM CLUSTER`, sql: s.clusterRegions()},
+		{pattern: `SHOW REGIONS FROM DATABASE`, sql: `SELECT current_database()::TEXT AS database, region, is_primary AS "primary", '{}'::TEXT[] AS zones
+				FROM emulated.regions ORDER BY is_primary DESC, region`},
+		{pattern: `SHOW SURVIVAL GOAL FROM DATABASE`, sql: `SELECT current_database()::TEXT AS database, survive AS survival_goal FROM emulated.goals`},
+		// Schema changes are synchronous here, so no job is ever running.
+		{pattern: `SHOW JOBS`, sql: `SELECT 0::INT8 AS job_id, ''::TEXT AS job_type, ''::TEXT AS description, ''::TEXT AS user_name, ''::TEXT AS status,
+				now() AS created, now() AS started, now() AS finished, now() AS modified, 0::FLOAT4 AS fraction_completed WHERE false`},
+		{pattern: `SHOW TABLES`, sql: `SELECT t.table_schema::TEXT AS schema_name, t.table_name::TEXT AS table_name, 'table'::TEXT AS type,
+				l.locality || CASE WHEN l.region_column <> '' AND l.locality = 'REGIONAL BY ROW' THEN ' AS ' || l.region_column ELSE '' END AS locality
+				FROM information_schema.tables AS t LEFT JOIN emulated.localities AS l ON l.table_name = t.table_name
+				WHERE t.table_schema NOT IN ('pg_catalog', 'information_schema', 'emulated')`},
+	}
+}
+
+// showRewrites returns a rewrite for each SHOW that is used in brackets, as a table.
+func (s *Server) showRewrites(clause func(string, func(*statement, []string) *refusal) rewrite) []rewrite {
+	var rewrites []rewrite
+	for _, sh := range s.shows() {
+		rewrites = append(rewrites, clause(`\[`+sh.pattern+`\]`, func(st *statement, found []string) *refusal {
+			st.sql = strings.Replace(st.sql, found[0], "("+sh.sql+") AS shown", 1)
+			return nil
+		}))
+	}
+	return rewrites
+}
+
+func (s *Server) clusterRegions() string {
+	rows := make([]string, len(s.options.Regions))
+	for i, region := range s.options.Regions {
+		rows[i] = "(" + literal(region) + "::TEXT, '{}'::TEXT[])"
+	}
+	return "SELECT region, zones FROM (VALUES " + strings.Join(rows, ", ") + ") AS r (region, zones)"
+}

@@ -1,0 +1,346 @@
+package fakecockroach
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgproto3"
+)
+
+// protocol is the way a statement arrived: in an Execute or a Query message.
+type protocol interface {
+	// forward runs the statement on PostgreSQL and buffers the replies.
+	forward(*statement) (result, error)
+	// fail replies with an error instead of the statement's result.
+	fail(*refusal, *statement) error
+}
+
+type extended struct {
+	sess *session
+	m    *pgproto3.Execute
+}
+
+func (e extended) forward(st *statement) (result, error) { return e.sess.step(e.m, st) }
+
+func (e extended) fail(r *refusal, st *statement) error { return e.sess.fail(r, st.kind) }
+
+// simple is the simple query protocol. It drops PostgreSQL's ReadyForQuery, because
+// session.query sends that message after perform returns.
+type simple struct{ sess *session }
+
+func (s simple) forward(st *statement) (result, error) {
+	s.sess.up.Send(&pgproto3.Query{String: st.sql})
+	if err := s.sess.up.Flush(); err != nil {
+		return result{}, err
+	}
+	ready := 0
+	r, err := s.sess.relayReplies(st, func(reply pgproto3.BackendMessage) bool {
+		m, ok := reply.(*pgproto3.ReadyForQuery)
+		if ok {
+			ready = len(s.sess.out) - 6 // the size of ReadyForQuery
+			s.sess.tx.failed = m.TxStatus == 'E'
+		}
+		return ok
+	})
+	if err == nil {
+		s.sess.out = s.sess.out[:ready]
+	}
+	return r, err
+}
+
+func (s simple) fail(r *refusal, st *statement) error {
+	mark := len(s.sess.out)
+	broken := &statement{sql: "emulated failure"}
+	if st != nil && st.kind == commit {
+		broken.sql = "ROLLBACK"
+		s.sess.tx.open = false
+	}
+	if _, err := s.forward(broken); err != nil {
+		return err
+	}
+	s.sess.out = r.encode(s.sess.out[:mark])
+	if r.severity == "FATAL" {
+		return errors.Join(s.sess.flush(), errDisconnected)
+	}
+	return nil
+}
+
+// query serves one message of the simple protocol.
+func (sess *session) query(ctx context.Context, m *pgproto3.Query) error {
+	st, refused := sess.gateway.translate(m.String)
+	var err error
+	if refused != nil {
+		sess.gateway.recordRefusal(refused, normalise(m.String))
+		err = simple{sess}.fail(refused, nil)
+	} else {
+		err = sess.perform(ctx, st, simple{sess})
+	}
+	if err != nil {
+		return err
+	}
+	status := byte('I')
+	switch {
+	case sess.tx.open && sess.tx.failed:
+		status = 'E'
+	case sess.tx.open:
+		status = 'T'
+	}
+	sess.setTxStatus(status)
+	sess.send(&pgproto3.ReadyForQuery{TxStatus: status})
+	return sess.flush()
+}
+
+// perform runs one statement. In order, it applies scripts, checks the session's state, runs
+// the gateway's action, forwards the statement and checks the transaction rules.
+func (sess *session) perform(ctx context.Context, st *statement, via protocol) error {
+	if sess.gateway.isDraining() && !sess.tx.open {
+		return via.fail(fatal(draining, "server is shutting down"), st)
+	}
+	script := sess.gateway.matchScript(st.sent)
+	if script != nil && !script.rule.Applied {
+		if over, err := sess.injectBefore(ctx, script, st, via); over || err != nil {
+			return err
+		}
+	}
+	if refused := sess.checkState(st); refused != nil {
+		sess.gateway.recordRefusal(refused, st.sent)
+		return via.fail(refused, st)
+	}
+	if refused, err := sess.awaitAsOf(ctx, st); refused != nil || err != nil {
+		return sess.orFail(refused, err, st, via)
+	}
+	if st.do != nil && !sess.tx.failed {
+		if refused := st.do(ctx, sess); refused != nil {
+			return via.fail(refused, st)
+		}
+	}
+	mark := len(sess.out)
+	r, err := via.forward(st)
+	if err != nil {
+		return err
+	}
+	sess.trackTransaction(st, r)
+	refused := sess.checkWriteRules(ctx, st, r)
+	if refused != nil {
+		sess.gateway.recordRefusal(refused, st.sent)
+	}
+	if refused == nil && !r.failed && st.after != nil {
+		refused = st.after(ctx, sess)
+	}
+	if refused != nil {
+		sess.out = sess.out[:mark]
+		return via.fail(refused, st)
+	}
+	if script != nil && script.rule.Applied {
+		return sess.injectAfter(ctx, script, st, via, mark)
+	}
+	return sess.reconnectIfCreated(ctx, st, r)
+}
+
+func (sess *session) orFail(refused *refusal, err error, st *statement, via protocol) error {
+	if err != nil {
+		return err
+	}
+	return via.fail(refused, st)
+}
+
+// injectBefore injects a script's fault before a statement runs. It reports whether the fault
+// ended the statement.
+func (sess *session) injectBefore(ctx context.Context, sc *Script, st *statement, via protocol) (over bool, err error) {
+	switch act := sc.rule.Do; act.kind {
+	case fail:
+		return true, via.fail(act.refusal, st)
+	case stall:
+		refused, err := sess.block(ctx, sc.healed)
+		if refused != nil {
+			return true, via.fail(refused, st)
+		}
+		return err != nil, err
+	default:
+		return true, sess.disconnect(act)
+	}
+}
+
+// injectAfter injects a script's fault after a statement has run. The statement's reply starts
+// at offset mark of the output buffer.
+func (sess *session) injectAfter(ctx context.Context, sc *Script, st *statement, via protocol, mark int) error {
+	switch act := sc.rule.Do; act.kind {
+	case fail:
+		sess.out = sess.out[:mark]
+		return via.fail(act.refusal, st)
+	case stall:
+		_, err := sess.block(ctx, sc.healed)
+		return err
+	default:
+		return sess.disconnect(act)
+	}
+}
+
+// disconnect ends the connection. Buffered replies are lost, as in a node crash.
+func (sess *session) disconnect(act Act) error {
+	sess.out = nil
+	if act.kind == resetConn {
+		reset(sess.conn)
+	}
+	return errDisconnected
+}
+
+// block waits until release is closed. It returns a refusal after the session's
+// statement_timeout, and an error if the client disconnects.
+func (sess *session) block(ctx context.Context, release <-chan struct{}) (*refusal, error) {
+	gone, stop := sess.watchDisconnect()
+	defer stop()
+	var late <-chan time.Time
+	if sess.timeout > 0 {
+		timer := time.NewTimer(sess.timeout)
+		defer timer.Stop()
+		late = timer.C
+	}
+	select {
+	case <-release:
+		return nil, nil
+	case <-late:
+		return refuse(timedOut, "query execution canceled due to statement timeout"), nil
+	case <-gone:
+		return nil, errDisconnected
+	case <-ctx.Done():
+		return nil, errDisconnected
+	}
+}
+
+// watchDisconnect closes gone when the client disconnects. It consumes no input.
+func (sess *session) watchDisconnect() (gone <-chan struct{}, stop func()) {
+	left, ended := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(ended)
+		for {
+			_, err := sess.in.Peek(sess.in.Buffered() + 1)
+			if err == nil {
+				continue
+			}
+			if timeout, ok := errors.AsType[interface {
+				error
+				Timeout() bool
+			}](err); !ok || !timeout.Timeout() {
+				close(left)
+			}
+			return
+		}
+	}()
+	return left, func() {
+		_ = sess.conn.SetReadDeadline(time.Now())
+		<-ended
+		_ = sess.conn.SetReadDeadline(time.Time{})
+	}
+}
+
+// checkState refuses a statement that is not allowed in the session's current state.
+func (sess *session) checkState(st *statement) *refusal {
+	if sess.tx.failed {
+		return nil // PostgreSQL refuses the statement with CockroachDB's SQLSTATE
+	}
+	if refused := sess.lacksDatabase(st); refused != nil {
+		return refused
+	}
+	switch {
+	case st.kind == begin && sess.tx.open:
+		return refuse(activeTx, "there is already a transaction in progress")
+	case st.kind == begin && sess.tx.ran:
+		return refuse(activeTx, "BEGIN after another statement of the same Sync: there is already a transaction in progress")
+	case st.kind == ddl && sess.tx.open:
+		return refuse(likewiseRule, "a schema change in a transaction: CockroachDB commits the earlier statements")
+	case strings.HasPrefix(st.sent, "SHOW COMMIT TIMESTAMP") && !sess.tx.committed:
+		return refuse(noTx, "no previous transaction")
+	}
+	return nil
+}
+
+// trackTransaction updates the transaction state after a statement.
+func (sess *session) trackTransaction(st *statement, r result) {
+	switch {
+	case r.failed:
+		sess.tx.failed = true
+	case st.kind == begin:
+		sess.tx = transaction{open: true, committed: sess.tx.committed, heads: map[string]bool{}}
+	case st.kind == commit || st.kind == rollback:
+		sess.tx = transaction{committed: sess.tx.committed || r.tag == "COMMIT"}
+	case !sess.tx.open:
+		sess.tx.ran = true
+	}
+}
+
+// checkWriteRules checks two rules after a statement has run. A transaction locks at most one
+// slot, and does not write both GLOBAL and regional tables.
+func (sess *session) checkWriteRules(ctx context.Context, st *statement, r result) *refusal {
+	if r.failed || !sess.tx.open {
+		return nil
+	}
+	if st.locks && slices.Contains(st.reads, "slots") {
+		for _, slot := range r.first {
+			sess.tx.heads[string(slot)] = true
+		}
+		if len(sess.tx.heads) > 1 {
+			return refuse(likewiseRule, "a transaction locks %d slots: the limit on CockroachDB is one", len(sess.tx.heads))
+		}
+	}
+	for _, table := range st.writes {
+		locality, err := sess.gateway.localityOf(ctx, sess.database, table)
+		switch {
+		case err != nil:
+			return failure("read locality", err)
+		case locality == "GLOBAL":
+			sess.tx.global = table
+		case locality != "":
+			sess.tx.regional = table
+		}
+	}
+	if sess.tx.global != "" && sess.tx.regional != "" {
+		return refuse(likewiseRule, "a transaction writes %q, which is GLOBAL, and %q, which is not: it would commit in the future and wait", sess.tx.global, sess.tx.regional)
+	}
+	return nil
+}
+
+// localityOf returns a table's locality, or "" if the locality is unknown.
+func (s *Server) localityOf(ctx context.Context, database, table string) (string, error) {
+	if known, ok := s.localities.Load(database); ok {
+		if tables, ok := known.(map[string]string); ok && tables[table] != "" {
+			return tables[table], nil
+		}
+	}
+	tables := map[string]string{}
+	err := s.admin(ctx, database, func(conn *pgx.Conn) error {
+		rows, _ := conn.Query(ctx, "SELECT table_name, locality FROM emulated.localities") // ForEachRow returns the error
+		var t, locality string
+		_, err := pgx.ForEachRow(rows, []any{&t, &locality}, func() error {
+			tables[t] = locality
+			return nil
+		})
+		return err
+	})
+	s.localities.Store(database, tables)
+	return tables[table], err
+}
+
+// reconnectIfCreated connects the session to its database if st has just created that
+// database.
+func (sess *session) reconnectIfCreated(ctx context.Context, st *statement, r result) error {
+	if !sess.missing || r.failed || !strings.HasPrefix(strings.ToUpper(st.sent), "CREATE DATABASE") {
+		return nil
+	}
+	cfg := sess.cfg.Copy()
+	cfg.Database = sess.database
+	up, err := connect(ctx, cfg)
+	if hasSQLState(err, noDatabase) {
+		return nil // st created a different database
+	}
+	if err != nil {
+		return err
+	}
+	_ = sess.server.Close()
+	sess.server, sess.up, sess.missing = up.Conn, up.Frontend, false
+	return nil
+}

@@ -1,0 +1,61 @@
+package fakecockroach
+
+import (
+	"fmt"
+
+	"github.com/jackc/pgx/v5/pgproto3"
+)
+
+const (
+	notSupported  = "0A000"
+	readOnly      = "25006"
+	noTx          = "25000"
+	activeTx      = "25001"
+	unknownObject = "42704"
+	noDatabase    = "3D000"
+	timedOut      = "57014"
+	draining      = "57P01"
+	uncategorised = "XXUUU"
+	likewiseRule  = "XXLIK" // not a real SQLSTATE: the statement breaks a Likewise rule
+)
+
+// refusal is an error that the gateway sends to a client.
+type refusal struct {
+	severity, code, message string
+	// expected is true if the client made no mistake. Server.Refusals omits such errors.
+	expected bool
+}
+
+func refuse(code, format string, args ...any) *refusal {
+	return &refusal{severity: "ERROR", code: code, message: fmt.Sprintf(format, args...)}
+}
+
+// refuseExpected returns a refusal that a correct client can receive.
+func refuseExpected(code, format string, args ...any) *refusal {
+	r := refuse(code, format, args...)
+	r.expected = true
+	return r
+}
+
+// fatal returns a refusal after which the gateway closes the connection.
+func fatal(code, format string, args ...any) *refusal {
+	r := refuse(code, format, args...)
+	r.severity = "FATAL"
+	return r
+}
+
+// failure returns a refusal for an internal error of the gateway.
+func failure(operation string, err error) *refusal {
+	return refuse(uncategorised, "%s: %v", operation, err)
+}
+
+func (r *refusal) encode(to []byte) []byte {
+	m := pgproto3.ErrorResponse{
+		Severity: r.severity, SeverityUnlocalized: r.severity, Code: r.code, Message: r.message,
+	}
+	out, err := m.Encode(to)
+	if err != nil {
+		return to // a message of this size always fits
+	}
+	return out
+}

@@ -1,0 +1,174 @@
+package fakecockroach
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// rewrite translates one form of CockroachDB's SQL for PostgreSQL.
+type rewrite struct {
+	pattern *regexp.Regexp
+	// whole is true if the pattern matches a whole statement. Later rewrites are then skipped.
+	whole bool
+	// apply changes the statement; found are the pattern's groups.
+	apply func(st *statement, found []string) *refusal
+}
+
+// name matches and captures a plain or quoted identifier.
+const name = `("[^"]+"|[A-Za-z_][A-Za-z0-9_]*)`
+
+// statementRewrites returns all rewrites in the order in which they are tried.
+func (s *Server) statementRewrites() []rewrite {
+	whole := func(pattern string, apply func(*statement, []string) *refusal) rewrite {
+		return rewrite{pattern: regexp.MustCompile(`(?i)^` + pattern + `$`), whole: true, apply: apply}
+	}
+	clause := func(pattern string, apply func(*statement, []string) *refusal) rewrite {
+		return rewrite{pattern: regexp.MustCompile(`(?i)` + pattern), apply: apply}
+	}
+	return slices.Concat(s.databaseRewrites(whole), s.tableRewrites(whole), s.showRewrites(clause), []rewrite{
+		whole(`SELECT version\(\)`, s.version),
+		whole(`BEGIN( TRANSACTION)?( ISOLATION LEVEL SERIALIZABLE| READ ONLY| READ WRITE|,)*`, s.begin),
+		whole(`SHOW COMMIT TIMESTAMP`, commitTimestamp),
+		whole(`SHOW CLUSTER SETTING ([a-z0-9_.]+)`, s.showSetting),
+		whole(`SET CLUSTER SETTING ([a-z0-9_.]+) = (.+)`, s.setSetting),
+		whole(`SET (?:SESSION |LOCAL )?([a-z0-9_]+) (?:=|TO) (.+)`, setVariable),
+		whole(`(SHOW) ([a-z0-9_]+)`, showVariable),
+		whole(`GRANT SYSTEM [A-Z, ]+ TO .+`, systemPrivilege),
+		whole(`CREATE ROLE IF NOT EXISTS `+name+`(.*)`, createRole),
+		clause(`^CREATE TABLE `, s.createTable),
+		clause(`\bcrdb_internal_region\b`, regionColumns),
+		clause(`\b(?:INNER|LEFT) LOOKUP JOIN\b`, lookupJoin),
+		clause(`\bAS OF SYSTEM TIME\b`, s.asOf),
+	})
+}
+
+// version makes SELECT version() return Version.
+func (s *Server) version(st *statement, _ []string) *refusal {
+	st.sql = "SELECT " + literal(Version) + " AS version"
+	return nil
+}
+
+// begin chooses the isolation level according to Options.Serializable.
+func (s *Server) begin(st *statement, _ []string) *refusal {
+	st.sql = "BEGIN ISOLATION LEVEL READ COMMITTED"
+	if s.options.Serializable {
+		st.sql = "BEGIN ISOLATION LEVEL SERIALIZABLE"
+	}
+	if strings.Contains(strings.ToUpper(st.sent), "READ ONLY") {
+		st.sql = "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY" // one snapshot, as on CockroachDB
+	}
+	return nil
+}
+
+// commitTimestamp returns a hybrid logical clock timestamp later than the last commit. Its SQL
+// type is the one that CockroachDB uses.
+func commitTimestamp(st *statement, _ []string) *refusal {
+	st.sql = "SELECT (floor(extract(epoch FROM clock_timestamp()) * 1000000) * 1000 + 1)::NUMERIC(30, 10) AS commit_timestamp"
+	return nil
+}
+
+// clusterSettings returns the emulated cluster settings with their types and defaults.
+func clusterSettings() map[string]struct{ sqlType, value string } {
+	return map[string]struct{ sqlType, value string }{
+		"kv.transaction.write_pipelining.max_batch_size": {sqlType: "INT8", value: "128"},
+		"kv.transaction.write_pipelining_max_batch_size": {sqlType: "INT8", value: "128"},
+	}
+}
+
+func (s *Server) showSetting(st *statement, found []string) *refusal {
+	setting, ok := clusterSettings()[strings.ToLower(found[1])]
+	if !ok {
+		return refuseExpected(unknownObject, "unknown setting: %q", found[1])
+	}
+	st.sql = fmt.Sprintf("SELECT coalesce((SELECT value FROM emulated.settings WHERE name = %s), %s)::%s AS %q",
+		literal(found[1]), literal(setting.value), setting.sqlType, found[1])
+	return nil
+}
+
+// isVariable reports whether both CockroachDB and PostgreSQL have a session variable.
+func isVariable(variable string) bool {
+	shared := strings.Fields(`application_name client_encoding datestyle default_transaction_isolation
+		default_transaction_read_only extra_float_digits idle_in_transaction_session_timeout idle_session_timeout intervalstyle
+		lock_timeout plan_cache_mode role search_path standard_conforming_strings statement_timeout timezone transaction_isolation
+		transaction_read_only server_version server_version_num`)
+	return slices.Contains(shared, strings.ToLower(variable))
+}
+
+// setVariable forwards SET of a known variable. SET database may name only the current database.
+func setVariable(st *statement, found []string) *refusal {
+	if limit := strings.Trim(found[2], "'"); strings.EqualFold(found[1], "statement_timeout") {
+		st.do = func(_ context.Context, sess *session) *refusal {
+			sess.timeout = parseTimeout(limit)
+			return nil
+		}
+	}
+	switch {
+	case strings.EqualFold(found[1], "database"):
+		st.sql, st.tag = noopSQL, "SET"
+		st.do = func(_ context.Context, sess *session) *refusal {
+			if database := identifier(found[2]); database != sess.database {
+				return refuse(notSupported, "SET database to a database other than the connection's, %q, is not emulated", sess.database)
+			}
+			return nil
+		}
+	case !isVariable(found[1]):
+		return refuse(unknownObject, "unrecognized configuration parameter %q", found[1])
+	}
+	return nil
+}
+
+func showVariable(st *statement, found []string) *refusal {
+	if !isVariable(found[2]) {
+		return refuse(unknownObject, "unrecognized configuration parameter %q", found[2])
+	}
+	return nil
+}
+
+// systemPrivilege ignores the statement. In the emulation, every role has all system
+// privileges.
+func systemPrivilege(st *statement, _ []string) *refusal {
+	st.sql, st.tag = noopSQL, "GRANT"
+	return nil
+}
+
+// lookupJoin drops the hint: PostgreSQL has none.
+func lookupJoin(st *statement, _ []string) *refusal {
+	st.sql = regexp.MustCompile(`(?i)\b(INNER|LEFT) LOOKUP JOIN\b`).ReplaceAllString(st.sql, "$1 JOIN")
+	return nil
+}
+
+// asOf removes the AS OF SYSTEM TIME clause and replaces now() with the read's timestamp.
+func (s *Server) asOf(st *statement, _ []string) *refusal {
+	at := asOfPattern.FindStringSubmatch(st.sql)
+	st.asOf = at[1]
+	var then string
+	switch {
+	case strings.EqualFold(at[1], "follower_read_timestamp()"):
+		then = fmt.Sprintf("(now() - INTERVAL '%d microseconds')", s.options.Staleness.Microseconds())
+	case strings.HasPrefix(at[1], "'"):
+		then = "(" + at[1] + "::TIMESTAMPTZ)"
+	default:
+		return refuse(notSupported, "AS OF SYSTEM TIME %s is not emulated", at[1])
+	}
+	st.sql = nowPattern.ReplaceAllString(asOfPattern.ReplaceAllString(st.sql, ""), then)
+	return nil
+}
+
+// regionColumns translates a computed region column to PostgreSQL's syntax. It casts the
+// region literals, because only CockroachDB infers their type.
+func regionColumns(st *statement, _ []string) *refusal {
+	if st.kind != ddl {
+		return nil
+	}
+	computed := regexp.MustCompile(`(?i)(crdb_internal_region NOT NULL) (?:GENERATED ALWAYS )?AS \(\s?(.*?)\s?\) STORED`)
+	quoted := regexp.MustCompile(`'[^']*'`)
+	st.sql = computed.ReplaceAllStringFunc(st.sql, func(column string) string {
+		part := computed.FindStringSubmatch(column)
+		typed := quoted.ReplaceAllStringFunc(part[2], func(region string) string { return region + "::crdb_internal_region" })
+		return part[1] + " GENERATED ALWAYS AS (" + typed + ") STORED"
+	})
+	return nil
+}

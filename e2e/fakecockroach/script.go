@@ -1,0 +1,179 @@
+package fakecockroach
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+	"sync"
+)
+
+// Act is a fault that a script injects into a statement.
+type Act struct {
+	kind    actKind
+	refusal *refusal
+}
+
+type actKind int
+
+const (
+	fail actKind = iota
+	disconnect
+	resetConn
+	stall
+)
+
+// Fail replies with an error. As on CockroachDB, the error aborts the open transaction. A
+// COMMIT rolls back unless Rule.Applied is true.
+func Fail(code string) Act {
+	return Act{kind: fail, refusal: refuse(code, "scripted")}
+}
+
+// FailAndClose replies with an error and closes the connection, like a node that drains or
+// shuts down.
+func FailAndClose(code string) Act {
+	return Act{kind: fail, refusal: fatal(code, "scripted")}
+}
+
+// Close closes the connection normally (FIN), without a reply.
+func Close() Act { return Act{kind: disconnect} }
+
+// Reset resets the connection (RST), without a reply.
+func Reset() Act { return Act{kind: resetConn} }
+
+// Stall blocks the statement until Script.Heal lets it continue. The wait also ends when the
+// client disconnects or the session's statement_timeout expires.
+func Stall() Act { return Act{kind: stall} }
+
+// Rule selects statements and the fault to inject into them.
+type Rule struct {
+	// On is a regular expression. Statements are matched as they were sent, without
+	// comments and with single spaces.
+	On string
+	// Skip is the number of initial matches that run without the fault.
+	Skip int
+	// Times is the number of matches that get the fault after the skipped matches. Default 1.
+	Times int
+	// Do is the fault.
+	Do Act
+	// Applied lets the statement take effect first. The fault then affects only the reply.
+	Applied bool
+}
+
+// Always is the value of Rule.Times that means no limit.
+const Always = int(^uint(0) >> 1)
+
+// Script is an active rule. It is safe for concurrent use.
+type Script struct {
+	rule    Rule
+	pattern *regexp.Regexp
+	fired   chan struct{} // closed when the rule first fires
+	healed  chan struct{}
+
+	mu    sync.Mutex
+	skip  int  // guarded by mu
+	left  int  // guarded by mu
+	hits  int  // guarded by mu
+	ended bool // guarded by mu
+}
+
+// Script activates a rule. If several rules match a statement, the oldest rule fires.
+func (s *Server) Script(r Rule) *Script {
+	r.Times = cmp.Or(r.Times, 1)
+	sc := &Script{
+		rule: r, pattern: regexp.MustCompile(r.On), skip: r.Skip, left: r.Times,
+		fired: make(chan struct{}), healed: make(chan struct{}),
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.scripts = append(s.scripts, sc)
+	return sc
+}
+
+// Hits returns how often the rule has fired.
+func (sc *Script) Hits() int {
+	sc.mu.Lock()
+	defer sc.mu.Unlock()
+	return sc.hits
+}
+
+// Struck returns a channel that is closed when the rule first fires.
+func (sc *Script) Struck() <-chan struct{} { return sc.fired }
+
+// Heal deactivates the rule and releases its stalled statements. Heal is idempotent.
+func (sc *Script) Heal() {
+	sc.mu.Lock()
+	defer sc.mu.Unlock()
+	if !sc.ended {
+		sc.ended = true
+		close(sc.healed)
+	}
+}
+
+// fires counts a matching statement and reports whether it gets the fault.
+func (sc *Script) fires(sent string) bool {
+	sc.mu.Lock()
+	defer sc.mu.Unlock()
+	switch {
+	case sc.ended || sc.left == 0 || !sc.pattern.MatchString(sent):
+		return false
+	case sc.skip > 0:
+		sc.skip--
+		return false
+	}
+	sc.left--
+	if sc.hits++; sc.hits == 1 {
+		close(sc.fired)
+	}
+	return true
+}
+
+// matchScript records a statement for Sent and returns the script that fires on it, or nil.
+func (s *Server) matchScript(sent string) *Script {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.sent = append(s.sent, sent)
+	for _, sc := range s.scripts {
+		if sc.fires(sent) {
+			return sc
+		}
+	}
+	return nil
+}
+
+// Reply makes every matching statement return the given rows of text. Use it for statements
+// that are not emulated, such as EXPLAIN. Call it before a client first sends the statement.
+func (s *Server) Reply(pattern string, columns []string, rows ...[]string) {
+	values := make([]string, len(rows))
+	for i, row := range rows {
+		cells := make([]string, len(row))
+		for j, cell := range row {
+			cells[j] = literal(cell) + "::TEXT"
+		}
+		values[i] = "(" + strings.Join(cells, ", ") + ")"
+	}
+	quoted := make([]string, len(columns))
+	for i, column := range columns {
+		quoted[i] = `"` + column + `"`
+	}
+	sql := "SELECT * FROM (VALUES " + strings.Join(values, ", ") + ") AS r (" + strings.Join(quoted, ", ") + ")"
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.replies = append(s.replies, reply{pattern: regexp.MustCompile(pattern), sql: sql})
+}
+
+// reply holds the query that produces the rows given to Reply.
+type reply struct {
+	pattern *regexp.Regexp
+	sql     string
+}
+
+func (s *Server) canned(sent string) (string, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range s.replies {
+		if r.pattern.MatchString(sent) {
+			return r.sql, true
+		}
+	}
+	return "", false
+}

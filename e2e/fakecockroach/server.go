@@ -1,0 +1,253 @@
+package fakecockroach
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// Version is the version string that the server reports.
+const Version = "CockroachDB CCL v25.4.0 (x86_64-pc-linux-gnu, emulated by likewise tests)"
+
+const (
+	// stepTimeout limits each of the gateway's own operations on PostgreSQL.
+	stepTimeout = 20 * time.Second
+	// maintenance is the PostgreSQL database that always exists.
+	maintenance = "postgres"
+	// defaultTTL is CockroachDB's gc.ttlseconds.
+	defaultTTL = 14400 * time.Second
+)
+
+// Options configure the emulated cluster. The zero value is valid.
+type Options struct {
+	// Regions lists the cluster's regions. Default: eu, us, ap.
+	Regions []string
+	// Staleness is how old follower_read_timestamp() is. Default 4.2 s, which is
+	// CockroachDB's.
+	Staleness time.Duration
+	// Serializable runs write transactions at PostgreSQL's SERIALIZABLE instead of READ COMMITTED.
+	// A transaction that waited for a lock must then restart.
+	Serializable bool
+}
+
+func (o Options) withDefaults() Options {
+	if o.Regions == nil {
+		o.Regions = []string{"eu", "us", "ap"}
+	}
+	o.Staleness = cmp.Or(o.Staleness, 4200*time.Millisecond)
+	return o
+}
+
+// Server is one gateway node of the emulated cluster. Several gateways may share a PostgreSQL
+// server. It is safe for concurrent use.
+type Server struct {
+	upstream string // the URL of PostgreSQL
+	options  Options
+	rewrites []rewrite
+	listener net.Listener
+	running  sync.WaitGroup
+	stop     context.CancelFunc
+
+	hasMetadata sync.Map // databases whose metadata tables exist
+	localities  sync.Map // by database: a map from table to locality
+	ttls        sync.Map // by database and tables: gc.ttlseconds
+
+	mu       sync.Mutex
+	closed   bool                   // guarded by mu
+	draining bool                   // guarded by mu
+	frozen   time.Time              // guarded by mu; the last closed timestamp, or zero if not frozen
+	thawed   chan struct{}          // guarded by mu; closed by Thaw
+	conns    map[net.Conn]struct{}  // guarded by mu
+	idle     map[string][]*pgx.Conn // guarded by mu; admin connections, by database
+	scripts  []*Script              // guarded by mu
+	replies  []reply                // guarded by mu
+	sent     []string               // guarded by mu
+	refusals []string               // guarded by mu
+}
+
+// New starts a gateway on a free loopback port. upstream is the URL of a PostgreSQL superuser.
+// The gateway runs until Close; ctx limits only the start.
+func New(ctx context.Context, upstream string, o Options) (*Server, error) {
+	if _, err := url.Parse(upstream); err != nil {
+		return nil, fmt.Errorf("parsing the database's URL: %w", err)
+	}
+	var config net.ListenConfig
+	listener, err := config.Listen(ctx, "tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, fmt.Errorf("listening for CockroachDB clients: %w", err)
+	}
+	life, stop := context.WithCancel(context.WithoutCancel(ctx))
+	s := &Server{
+		upstream: upstream, options: o.withDefaults(), listener: listener, stop: stop,
+		conns: map[net.Conn]struct{}{}, idle: map[string][]*pgx.Conn{}, thawed: make(chan struct{}),
+	}
+	s.rewrites = s.statementRewrites()
+	s.running.Go(func() { s.accept(life) })
+	return s, nil
+}
+
+// Addr returns the "host:port" that clients connect to.
+func (s *Server) Addr() string { return s.listener.Addr().String() }
+
+// URL returns the address of a database behind this gateway.
+func (s *Server) URL(database string) string {
+	u, err := url.Parse(s.upstream)
+	if err != nil {
+		return "" // New has parsed it
+	}
+	u.Host, u.Path, u.RawQuery = s.Addr(), "/"+database, "sslmode=disable"
+	return u.String()
+}
+
+// Close closes all client and PostgreSQL connections, even during a statement. It returns when
+// the server's goroutines have exited.
+func (s *Server) Close() error {
+	s.mu.Lock()
+	s.closed = true
+	s.stop()
+	err := s.listener.Close()
+	for conn := range s.conns {
+		_ = conn.Close()
+	}
+	s.mu.Unlock()
+	s.running.Wait()
+	s.closeIdle()
+	if errors.Is(err, net.ErrClosed) {
+		return nil
+	}
+	return err
+}
+
+func (s *Server) closeIdle() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	for _, conns := range s.idle {
+		for _, conn := range conns {
+			_ = conn.Close(ctx) // its database may be gone
+		}
+	}
+}
+
+// Drain makes the gateway behave as a node that shuts down: it takes no new
+// connection, and ends each session at its next statement outside a transaction.
+func (s *Server) Drain() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.draining = true
+}
+
+func (s *Server) isDraining() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.draining
+}
+
+// Freeze simulates a partition of the gateway's region. The closed timestamp stops advancing,
+// and reads AS OF SYSTEM TIME at a later timestamp block.
+func (s *Server) Freeze() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.frozen.IsZero() {
+		s.frozen, s.thawed = time.Now().Add(-s.options.Staleness), make(chan struct{})
+	}
+}
+
+// Thaw reverses Freeze and releases the blocked reads.
+func (s *Server) Thaw() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.frozen.IsZero() {
+		s.frozen = time.Time{}
+		close(s.thawed)
+	}
+}
+
+// canServe reports whether this region can serve a read at the given time. If not, the caller
+// can wait on the returned channel.
+func (s *Server) canServe(at time.Time) (bool, <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.frozen.IsZero() || !at.After(s.frozen), s.thawed
+}
+
+// Sent lists the clients' statements in order of arrival, without comments and with single
+// spaces.
+func (s *Server) Sent() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.sent)
+}
+
+// Refusals lists the statements that the gateway refused, except for scripted faults. Each
+// would fail on CockroachDB, is not emulated, or breaks a Likewise rule.
+func (s *Server) Refusals() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.refusals)
+}
+
+func (s *Server) recordRefusal(r *refusal, sent string) {
+	if r.expected {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.refusals = append(s.refusals, strings.Join([]string{r.code, r.message, sent}, ": "))
+}
+
+// ResetAll resets every connection that is open.
+func (s *Server) ResetAll() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for conn := range s.conns {
+		reset(conn)
+	}
+}
+
+func (s *Server) accept(ctx context.Context) {
+	for {
+		conn, err := s.listener.Accept()
+		if err != nil {
+			return // a loopback listener fails only when it is closed
+		}
+		s.running.Go(func() {
+			defer conn.Close()
+			if s.track(conn) {
+				defer s.untrack(conn)
+				s.serve(ctx, conn)
+			}
+		})
+	}
+}
+
+func (s *Server) track(conn net.Conn) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.closed {
+		s.conns[conn] = struct{}{}
+	}
+	return !s.closed
+}
+
+func (s *Server) untrack(conn net.Conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.conns, conn)
+}
+
+// reset closes a connection with a TCP reset (RST).
+func reset(conn net.Conn) {
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0)
+	}
+	_ = conn.Close()
+}

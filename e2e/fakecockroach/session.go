@@ -1,0 +1,286 @@
+package fakecockroach
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
+)
+
+// session pairs a client connection with a PostgreSQL connection. It reads the client's next
+// message only after PostgreSQL has replied.
+type session struct {
+	gateway  *Server
+	conn     net.Conn
+	in       *bufio.Reader // buffers conn for the client field
+	client   *pgproto3.Backend
+	server   net.Conn
+	up       *pgproto3.Frontend
+	cfg      *pgconn.Config
+	database string // as the client named it
+	missing  bool   // PostgreSQL has no such database yet
+	timeout  time.Duration
+
+	prepared map[string]*statement
+	portals  map[string]*statement
+	out      []byte // replies not yet sent to the client
+	skipping bool   // after an error, messages are ignored until Sync
+	tx       transaction
+}
+
+// transaction is a session's transaction state.
+type transaction struct {
+	open      bool // an explicit transaction is open
+	failed    bool
+	ran       bool            // a statement ran in an implicit transaction since the last Sync
+	committed bool            // the session has committed at least once
+	heads     map[string]bool // slots that are locked
+	global    string          // a GLOBAL table that was written
+	regional  string          // a REGIONAL table that was written
+}
+
+func newSession(s *Server, conn net.Conn, client *pgproto3.Backend, up *pgconn.HijackedConn, cfg *pgconn.Config, database string) *session {
+	return &session{
+		gateway: s, conn: conn, client: client, server: up.Conn, up: up.Frontend, cfg: cfg, database: database,
+		prepared: map[string]*statement{}, portals: map[string]*statement{},
+	}
+}
+
+var (
+	errDisconnected = errors.New("the gateway closed the connection")
+	errBadReply     = errors.New("unexpected reply from PostgreSQL")
+)
+
+// finishStartup tells the client that its session is ready.
+func (sess *session) finishStartup(up *pgconn.HijackedConn) error {
+	sess.send(&pgproto3.AuthenticationOk{})
+	for status, value := range up.ParameterStatuses {
+		if status != "server_version" {
+			sess.send(&pgproto3.ParameterStatus{Name: status, Value: value})
+		}
+	}
+	sess.send(&pgproto3.ParameterStatus{Name: "server_version", Value: "13.0.0"})
+	sess.send(&pgproto3.ParameterStatus{Name: "crdb_version", Value: Version})
+	sess.send(&pgproto3.BackendKeyData{ProcessID: up.PID, SecretKey: up.SecretKey})
+	sess.send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
+	return sess.flush()
+}
+
+// send buffers a reply until the next flush.
+func (sess *session) send(m pgproto3.BackendMessage) {
+	if out, err := m.Encode(sess.out); err == nil { // only messages beyond 1 GiB do not fit
+		sess.out = out
+	}
+}
+
+func (sess *session) flush() error {
+	_, err := sess.conn.Write(sess.out)
+	sess.out = sess.out[:0]
+	return err
+}
+
+// run serves the client until either side closes the connection.
+func (sess *session) run(ctx context.Context) {
+	for {
+		msg, err := sess.client.Receive()
+		if err != nil {
+			return
+		}
+		if _, sync := msg.(*pgproto3.Sync); sess.skipping && !sync {
+			continue
+		}
+		if err := sess.handle(ctx, msg); err != nil {
+			if !errors.Is(err, errDisconnected) {
+				_ = sess.flush()
+			}
+			return
+		}
+	}
+}
+
+func (sess *session) handle(ctx context.Context, msg pgproto3.FrontendMessage) error {
+	switch m := msg.(type) {
+	case *pgproto3.Query:
+		return sess.query(ctx, m)
+	case *pgproto3.Parse:
+		return sess.parse(m)
+	case *pgproto3.Bind:
+		sess.portals[m.DestinationPortal] = sess.prepared[m.PreparedStatement]
+		_, err := sess.step(m, nil)
+		return err
+	case *pgproto3.Describe, *pgproto3.Close:
+		_, err := sess.step(m, nil)
+		return err
+	case *pgproto3.Execute:
+		st := sess.portals[m.Portal]
+		if st == nil {
+			return sess.fail(refuse("34000", "portal %q does not exist", m.Portal), ordinary)
+		}
+		return sess.perform(ctx, st, extended{sess, m})
+	case *pgproto3.Flush:
+		return sess.flush()
+	case *pgproto3.Sync:
+		return sess.sync()
+	case *pgproto3.Terminate:
+		return errDisconnected
+	default:
+		return sess.fail(refuse(notSupported, "message %T is not emulated", m), ordinary)
+	}
+}
+
+// parse translates a statement and prepares the translation on PostgreSQL.
+func (sess *session) parse(m *pgproto3.Parse) error {
+	st, refused := sess.gateway.translate(m.Query)
+	if refused != nil {
+		sess.gateway.recordRefusal(refused, normalise(m.Query))
+		return sess.fail(refused, ordinary)
+	}
+	if refused := sess.lacksDatabase(st); refused != nil {
+		return sess.fail(refused, ordinary)
+	}
+	sess.prepared[m.Name] = st
+	_, err := sess.step(&pgproto3.Parse{Name: m.Name, Query: st.sql, ParameterOIDs: m.ParameterOIDs}, nil)
+	return err
+}
+
+// lacksDatabase refuses access to tables while the session's database does not exist.
+func (sess *session) lacksDatabase(st *statement) *refusal {
+	if sess.missing && st.kind != ddl && len(st.reads)+len(st.writes) > 0 {
+		return refuseExpected(noDatabase, "database %q does not exist", sess.database)
+	}
+	return nil
+}
+
+// result summarises PostgreSQL's replies to a message.
+type result struct {
+	failed bool
+	rows   int64
+	tag    string
+	first  [][]byte // the first column of each row
+}
+
+// step sends PostgreSQL one message of the extended protocol, and buffers the replies for the
+// client.
+func (sess *session) step(m pgproto3.FrontendMessage, st *statement) (result, error) {
+	sess.up.Send(m)
+	sess.up.Send(&pgproto3.Flush{})
+	if err := sess.up.Flush(); err != nil {
+		return result{}, err
+	}
+	return sess.relayReplies(st, func(reply pgproto3.BackendMessage) bool {
+		switch reply.(type) {
+		case *pgproto3.ParseComplete, *pgproto3.BindComplete, *pgproto3.CloseComplete, *pgproto3.RowDescription, *pgproto3.NoData,
+			*pgproto3.CommandComplete, *pgproto3.EmptyQueryResponse, *pgproto3.PortalSuspended:
+			return true
+		case *pgproto3.ErrorResponse:
+			sess.skipping = true
+			return true
+		default:
+			return false
+		}
+	})
+}
+
+// relayReplies buffers PostgreSQL's replies for the client until last returns true.
+func (sess *session) relayReplies(st *statement, last func(pgproto3.BackendMessage) bool) (result, error) {
+	var r result
+	for {
+		reply, err := sess.up.Receive()
+		if err != nil {
+			return r, err
+		}
+		switch m := reply.(type) {
+		case *pgproto3.DataRow:
+			r.rows++
+			if len(m.Values) > 0 && st != nil && st.locks {
+				r.first = append(r.first, append([]byte(nil), m.Values[0]...))
+			}
+		case *pgproto3.CommandComplete:
+			r.tag = string(m.CommandTag)
+			if st != nil && st.tag != "" {
+				reply = &pgproto3.CommandComplete{CommandTag: []byte(st.tag)}
+			}
+		case *pgproto3.ErrorResponse:
+			r.failed = true
+			if m.Severity == "FATAL" || m.Severity == "PANIC" {
+				sess.send(reply)
+				return r, fmt.Errorf("%s: %w", m.Code, errBadReply)
+			}
+		case *pgproto3.CopyInResponse, *pgproto3.CopyOutResponse, *pgproto3.CopyBothResponse:
+			return r, errBadReply
+		}
+		sess.send(reply)
+		if last(reply) {
+			return r, nil
+		}
+	}
+}
+
+// sync ends a pipeline of the extended protocol, and its implicit transaction.
+func (sess *session) sync() error {
+	sess.skipping = false
+	sess.up.Send(&pgproto3.Sync{})
+	if err := sess.up.Flush(); err != nil {
+		return err
+	}
+	return sess.relayUntilReady()
+}
+
+// relayUntilReady sends the client PostgreSQL's replies up to ReadyForQuery.
+func (sess *session) relayUntilReady() error {
+	var status byte
+	_, err := sess.relayReplies(nil, func(reply pgproto3.BackendMessage) bool {
+		ready, ok := reply.(*pgproto3.ReadyForQuery)
+		if ok {
+			status = ready.TxStatus
+		}
+		return ok
+	})
+	if err != nil {
+		return err
+	}
+	sess.setTxStatus(status)
+	return sess.flush()
+}
+
+// setTxStatus updates the transaction state from the status in ReadyForQuery.
+func (sess *session) setTxStatus(status byte) {
+	if status == 'I' {
+		sess.tx = transaction{committed: sess.tx.committed || sess.tx.ran && !sess.tx.failed}
+	}
+	sess.tx.ran, sess.tx.failed = false, status == 'E'
+}
+
+// fail replies with an error and also aborts the transaction on PostgreSQL. A failed COMMIT
+// rolls back.
+func (sess *session) fail(r *refusal, of kind) error {
+	committing := of == commit
+	mark := len(sess.out)
+	broken := "emulated failure"
+	if committing {
+		broken = "ROLLBACK"
+	}
+	steps := []pgproto3.FrontendMessage{&pgproto3.Parse{Query: broken}}
+	if committing {
+		steps = append(steps, &pgproto3.Bind{}, &pgproto3.Execute{})
+	}
+	for _, m := range steps {
+		if _, err := sess.step(m, nil); err != nil {
+			return err
+		}
+	}
+	sess.out = r.encode(sess.out[:mark])
+	sess.skipping, sess.tx.failed = true, sess.tx.open && !committing
+	if committing {
+		sess.tx.open = false
+	}
+	if r.severity == "FATAL" {
+		return errors.Join(sess.flush(), errDisconnected)
+	}
+	return nil
+}

@@ -1,0 +1,241 @@
+package fakecockroach
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
+)
+
+// serve handles one client connection until it closes.
+func (s *Server) serve(ctx context.Context, conn net.Conn) {
+	in := bufio.NewReader(conn)
+	client := pgproto3.NewBackend(in, conn)
+	start, err := receiveStartup(client, conn)
+	if err != nil {
+		return
+	}
+	if request, ok := start.(*pgproto3.CancelRequest); ok {
+		s.cancel(ctx, request)
+		return
+	}
+	opening, ok := start.(*pgproto3.StartupMessage)
+	if !ok {
+		return
+	}
+	sess, refused := s.open(ctx, conn, client, opening.Parameters)
+	if refused != nil {
+		s.recordConnectRefusal(refused, "connect")
+		_, _ = conn.Write(refused.encode(nil))
+		return
+	}
+	if sess == nil {
+		return // the client left
+	}
+	sess.in = in
+	defer func() { _ = sess.server.Close() }() // sess.server may change during run
+	sess.run(ctx)
+}
+
+// recordConnectRefusal records a refused connection only if the client sent an unknown
+// setting.
+func (s *Server) recordConnectRefusal(r *refusal, sent string) {
+	if r.code == unknownObject {
+		s.recordRefusal(r, sent)
+	}
+}
+
+// receiveStartup declines encryption and returns the message that opens the session.
+func receiveStartup(client *pgproto3.Backend, conn net.Conn) (pgproto3.FrontendMessage, error) {
+	for {
+		msg, err := client.ReceiveStartupMessage()
+		if err != nil {
+			return nil, err
+		}
+		switch msg.(type) {
+		case *pgproto3.SSLRequest, *pgproto3.GSSEncRequest:
+			if _, err := conn.Write([]byte{'N'}); err != nil {
+				return nil, err
+			}
+		default:
+			return msg, nil
+		}
+	}
+}
+
+// open logs in to PostgreSQL with the client's credentials and settings. It returns nil, nil
+// if the client has disconnected.
+func (s *Server) open(ctx context.Context, conn net.Conn, client *pgproto3.Backend, params map[string]string) (*session, *refusal) {
+	if s.isDraining() {
+		return nil, fatal(draining, "server is not accepting clients, try another node")
+	}
+	settings, refused := settingsOf(params)
+	if refused != nil {
+		return nil, refused
+	}
+	password, err := askPassword(client)
+	if err != nil {
+		return nil, nil
+	}
+	if sc := s.matchScript("CONNECT"); sc != nil && sc.rule.Do.kind == fail {
+		return nil, sc.rule.Do.refusal
+	}
+	cfg, err := pgconn.ParseConfig(s.upstream)
+	if err != nil {
+		return nil, failure("connect", err)
+	}
+	cfg.User, cfg.Password, cfg.Database = params["user"], password, params["database"]
+	maps.Copy(cfg.RuntimeParams, settings)
+	database := cfg.Database
+	missing := false
+	up, err := connect(ctx, cfg)
+	if hasSQLState(err, noDatabase) {
+		// CockroachDB accepts a connection to a missing database, and refuses its statements.
+		missing, cfg.Database = true, maintenance
+		up, err = connect(ctx, cfg)
+	}
+	if err != nil {
+		return nil, asFatal(err)
+	}
+	if !missing {
+		if err := s.ensureMetadata(ctx, database); err != nil {
+			_ = up.Conn.Close()
+			return nil, failure("connect", err)
+		}
+	}
+	sess := newSession(s, conn, client, up, cfg, database)
+	sess.missing = missing
+	sess.timeout = parseTimeout(settings["statement_timeout"])
+	if err := sess.finishStartup(up); err != nil {
+		_ = up.Conn.Close()
+		return nil, nil
+	}
+	return sess, nil
+}
+
+// settingsOf returns the session variables of a startup message. It refuses unknown variables.
+func settingsOf(params map[string]string) (map[string]string, *refusal) {
+	settings := map[string]string{}
+	for variable, value := range params {
+		switch {
+		case variable == "user" || variable == "database" || variable == "options" && value == "":
+		case !isVariable(variable):
+			return nil, fatal(unknownObject, "unrecognized configuration parameter %q", variable)
+		default:
+			settings[variable] = value
+		}
+	}
+	return settings, nil
+}
+
+// askPassword requests the client's password, which PostgreSQL then checks.
+func askPassword(client *pgproto3.Backend) (string, error) {
+	client.Send(&pgproto3.AuthenticationCleartextPassword{})
+	if err := client.Flush(); err != nil {
+		return "", err
+	}
+	if err := client.SetAuthType(pgproto3.AuthTypeCleartextPassword); err != nil {
+		return "", err
+	}
+	msg, err := client.Receive()
+	if err != nil {
+		return "", err
+	}
+	answer, ok := msg.(*pgproto3.PasswordMessage)
+	if !ok {
+		return "", errors.New("no password message")
+	}
+	return answer.Password, nil
+}
+
+// connect opens a PostgreSQL session and hijacks its connection. The connection closes when
+// ctx ends, which interrupts any blocked read.
+func connect(ctx context.Context, cfg *pgconn.Config) (*pgconn.HijackedConn, error) {
+	bounded, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
+	conn, err := pgconn.ConnectConfig(bounded, cfg)
+	if err != nil {
+		return nil, err
+	}
+	if err := conn.SyncConn(bounded); err != nil {
+		_ = conn.Close(bounded)
+		return nil, err
+	}
+	up, err := conn.Hijack()
+	if err != nil {
+		return nil, err
+	}
+	up.Conn = closeWithContext(ctx, up.Conn)
+	return up, nil
+}
+
+// contextConn is a connection that closes when a context ends.
+type contextConn struct {
+	net.Conn
+	stop func() bool // stops watching the context
+}
+
+func closeWithContext(ctx context.Context, conn net.Conn) net.Conn {
+	return contextConn{Conn: conn, stop: context.AfterFunc(ctx, func() { _ = conn.Close() })}
+}
+
+func (c contextConn) Close() error {
+	c.stop()
+	return c.Conn.Close()
+}
+
+func hasSQLState(err error, code string) bool {
+	pgErr, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && pgErr.Code == code
+}
+
+// asFatal converts an error from connecting to PostgreSQL into a fatal refusal.
+func asFatal(err error) *refusal {
+	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return fatal(pgErr.Code, "%s", pgErr.Message)
+	}
+	return fatal("08006", "%v", err)
+}
+
+// parseTimeout parses a timeout setting. A number without a unit means milliseconds.
+func parseTimeout(text string) time.Duration {
+	if d, err := time.ParseDuration(text); err == nil {
+		return d
+	}
+	d, err := time.ParseDuration(strings.TrimSpace(text) + "ms")
+	if err != nil {
+		return 0
+	}
+	return d
+}
+
+// cancel forwards a cancel request and waits until PostgreSQL closes the connection.
+func (s *Server) cancel(ctx context.Context, request *pgproto3.CancelRequest) {
+	cfg, err := pgconn.ParseConfig(s.upstream)
+	if err != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout) // covers the dial, the write and the wait
+	defer cancel()
+	network, address := pgconn.NetworkAddress(cfg.Host, cfg.Port)
+	var dialer net.Dialer
+	conn, err := dialer.DialContext(ctx, network, address)
+	if err != nil {
+		return
+	}
+	conn = closeWithContext(ctx, conn)
+	defer conn.Close()
+	out, err := request.Encode(nil)
+	if err != nil {
+		return
+	}
+	_, _ = conn.Write(out)
+	_, _ = io.Copy(io.Discard, conn)
+}

@@ -1,0 +1,171 @@
+package counts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"likewise/storage"
+	"likewise/storage/pooler"
+	"likewise/storage/primary"
+	"likewise/storage/sqldb"
+)
+
+// CountShards reads the counter shards of a video and their as-of. The cost does not
+// depend on the number of reactions. If no follower is configured, it reads from the
+// primary: see CountShards.Source. If the follower is unusable, it returns a
+// FollowerError, and the caller may retry with Primary.
+func (r *Reader) CountShards(ctx context.Context, source storage.Source, video storage.VideoID) (storage.CountShards, error) {
+	counts, err := r.readCounts(ctx, source, []storage.VideoID{video})
+	if err != nil {
+		return storage.CountShards{}, fmt.Errorf("read counts of %q: %w", video, err)
+	}
+	return counts[0], nil
+}
+
+// CountShardsOf reads the counter shards of many videos, each as CountShards
+// does, in one snapshot and in the order of videos, which must be distinct.
+func (r *Reader) CountShardsOf(ctx context.Context, source storage.Source, videos []storage.VideoID) ([]storage.CountShards, error) {
+	counts, err := r.readCounts(ctx, source, videos)
+	if err != nil {
+		return nil, fmt.Errorf("read counts of %d videos: %w", len(videos), err)
+	}
+	return counts, nil
+}
+
+// readCounts reads counts from one source. On the primary, the as-of is now(). An auto-commit
+// statement takes now() before its snapshot, so the snapshot includes every write
+// acknowledged before the as-of.
+func (r *Reader) readCounts(ctx context.Context, source storage.Source, videos []storage.VideoID) ([]storage.CountShards, error) {
+	if len(videos) == 0 {
+		return nil, nil
+	}
+	if source == storage.Follower && r.follower != nil {
+		return r.follower.read(ctx, videos)
+	}
+	q := &r.primaryCounts
+	ctx, cancel := context.WithTimeout(ctx, q.timeout)
+	defer cancel()
+	counts, err := sqldb.RetryRead(ctx, q.pool, func() ([]storage.CountShards, error) { return q.read(ctx, videos) })
+	if err != nil {
+		return nil, sqldb.Unavailable(err)
+	}
+	r.db.Clock().Observe(counts[0].SnapshotTime().Add(q.clockUncertainty))
+	return counts, nil
+}
+
+// Reader reads counts from the primary or from the region's follower. It is safe for concurrent use.
+type Reader struct {
+	db            *sqldb.DB
+	primaryCounts countQuery
+	follower      *follower // nil without a replica
+}
+
+// NewReader returns a Reader, and adds the follower's health check to the loops of db.
+func NewReader(db *sqldb.DB, registerer prometheus.Registerer) *Reader {
+	r := &Reader{db: db, primaryCounts: countQuery{
+		source: storage.Primary, pool: db.Reads, primary: db.Primary, texts: countSQL{text: withAsOf(db.SQL.Text(readManyCounterShards))},
+		clockUncertainty: db.ClockOffset, timeout: sqldb.ReadTimeout,
+	}}
+	if db.Stale != nil {
+		r.follower = newFollower(db.Log, registerer, countQuery{
+			source: storage.Follower, pool: db.Stale, primary: db.Primary, texts: countSQL{text: withAsOf(db.SQL.Text(followManyCounterShards))},
+			clockUncertainty: db.ClockOffset + time.Microsecond, timeout: followTimeout, // now() was rounded to microseconds
+		}, db.Clock(), db.Heartbeat.MinAsOf)
+		r.follower.checker = r.newFollowerChecker()
+		db.Loops = append(db.Loops, r.follower.watch)
+	}
+	return r
+}
+
+func (r *Reader) newFollowerChecker() followerChecker {
+	f := r.follower
+	if r.db.SQL.Dialect.FollowerReads {
+		return newStaleReadChecker(f.query, r.db.Probes, r.db.SQL, r.db.Clock(), &f.lastVideo)
+	}
+	return &standbyChecker{pool: r.db.Stale, primary: r.db.Primary, text: r.db.SQL.Text(followStandby), clock: r.db.Clock(), minAsOf: f.minAsOf, maxAge: r.db.MaxAge()}
+}
+
+// countSQL holds the statement that reads counter shards.
+type countSQL struct {
+	text string
+	// unprepared is set if the SQL contains a timestamp, and so changes too often to prepare.
+	unprepared bool
+}
+
+func (t countSQL) arguments(args ...any) []any {
+	if t.unprepared {
+		return slices.Concat([]any{pgx.QueryExecModeExec}, args)
+	}
+	return args
+}
+
+// countQuery reads counter shards in one statement.
+type countQuery struct {
+	source  storage.Source
+	pool    *pgxpool.Pool
+	texts   countSQL
+	primary *primary.Tracker
+	// clockUncertainty is subtracted from the statement's timestamp. The database node that
+	// chose the timestamp may be this far ahead of a node that acknowledged a write.
+	clockUncertainty time.Duration
+	timeout          time.Duration
+}
+
+// errNoAsOf means that the follower cannot state an as-of for the current database.
+var errNoAsOf = errors.New("the server is not a standby, or has replayed no heartbeat of the current primary")
+
+// query calls add for each row, and returns the identity of the database that the rows belong to.
+func (q *countQuery) query(ctx context.Context, videos []string, columns []any, add func() error) (identity string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, q.timeout)
+	defer cancel()
+	scan := func(rows pgx.Rows) error {
+		_, err := pgx.ForEachRow(rows, columns, add)
+		return err
+	}
+	if standby := q.source == storage.Follower && q.primary != nil; standby {
+		identity = q.primary.Identity()
+		batch := &pgx.Batch{}
+		batch.Queue(q.texts.text, videos, identity).Query(scan)
+		return identity, pooler.Send(ctx, q.pool, batch)
+	}
+	return q.primary.Query(ctx, q.pool, scan, q.texts.text, q.texts.arguments(videos)...)
+}
+
+func (q *countQuery) read(ctx context.Context, videos []storage.VideoID) ([]storage.CountShards, error) {
+	ids := sqldb.Column(videos, func(v storage.VideoID) string { return string(v) })
+	counts := make([]storage.CountShards, len(videos))
+	var asOf, projected *time.Time
+	var position int64
+	var state storage.VideoState
+	var slot, likes, dislikes, rev *int64 // nil for a video without shards
+	identity, err := q.query(ctx, ids, []any{&asOf, &projected, &position, &state, &slot, &likes, &dislikes, &rev}, func() error {
+		if asOf == nil { // checked in every row, because a standby may be promoted between two rows
+			return errNoAsOf
+		}
+		c := &counts[position-1]
+		if projected != nil {
+			c.ProjectionLag = max(0, asOf.Sub(*projected))
+		}
+		c.Source, c.AsOf, c.Video = q.source, asOf.Add(-q.clockUncertainty-c.ProjectionLag), state
+		if slot != nil {
+			c.Shards = append(c.Shards, storage.CounterShard{Slot: storage.Slot(*slot), Likes: *likes, Dislikes: *dislikes, Rev: *rev})
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	for i := range counts {
+		counts[i].Identity = identity
+	}
+	return counts, nil
+}
+
+const readManyCounterShards sqldb.Statement = "read_many_counter_shards"

@@ -1,0 +1,288 @@
+package counts
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+
+	"likewise/storage"
+	"likewise/storage/sqldb"
+)
+
+// Why a follower's as-of is correct.
+//
+// A count with as-of T includes every write whose consistency token is before T. The token
+// is the primary's time, read after the write's COMMIT has returned.
+//
+// On a hot standby, T is the heartbeat that the count query reads in the same snapshot as
+// the counter shards. A heartbeat stores now() of the statement that wrote it, so T was
+// read before the heartbeat's commit record reached the WAL. Let a write W have the token
+// t < T. Then t was read before T, so W's commit record precedes the heartbeat's in the
+// WAL. A standby replays commit records in WAL order, and its snapshots see every replayed
+// commit. So a snapshot that sees the heartbeat also sees W. (This also holds on a
+// primary, where W ended before the heartbeat did.)
+//
+// The time of the last replayed transaction cannot serve as T, because it is not part of
+// the snapshot. Replay continues while a statement runs, so that time may belong to a
+// transaction that the statement does not see. The clocks of the standby and of the node
+// cannot serve either, however small the lag seems.
+//
+// The argument assumes one clock that never goes back. The primary's clock may be set
+// back, or a new primary's clock may be behind. New writes can then get tokens that are
+// before an existing heartbeat. The stored heartbeat never decreases, so the heartbeat
+// loop notices that it is ahead of the clock. From then on, the node accepts only follower
+// reads with a later heartbeat (minAsOf). A later heartbeat is written only once the clock
+// has caught up, and so after all the affected writes. Counts that were read earlier keep
+// their as-of. While cached, they can wrongly satisfy a token issued while the clock was
+// behind. Operators must slew the clocks of database servers, not step them.
+//
+// On CockroachDB, T is the statement's read timestamp minus the cluster's maximum clock
+// offset. A token is a commit timestamp, and the read includes every write committed up to
+// the read timestamp. Because the offset is subtracted, it also includes every write
+// acknowledged while any node's clock was before T.
+//
+// Follower reads never update the Clock; only commits, primary reads and the heartbeat
+// loop do. Otherwise, with the primary down or replay paused, the last replayed heartbeat
+// would count as the current time, and counts would look fresh forever.
+
+// The statements that run on a follower.
+const (
+	followManyCounterShards sqldb.Statement = "follow_many_counter_shards"
+	followStandby           sqldb.Statement = "follow_standby" // PostgreSQL
+)
+
+const (
+	// followTimeout bounds a follower read. The follower is in this region and normally
+	// responds in 1 to 2 ms, so after this long the caller should try the primary.
+	followTimeout = time.Second
+	// followerCheckTimeout bounds one health check of the follower.
+	followerCheckTimeout = 500 * time.Millisecond
+	// followerCheckInterval is the pause between two health checks.
+	followerCheckInterval = 200 * time.Millisecond
+)
+
+// FollowerState is the health of this region's follower.
+type FollowerState int
+
+// The follower serves reads in the first three states only.
+const (
+	// FollowerUp: the follower's lag is within the default maximum age of counts.
+	FollowerUp FollowerState = iota + 1
+	// FollowerLagging: the follower's lag exceeds the default maximum age of counts.
+	FollowerLagging
+	// FollowerPaused: WAL replay is paused. PostgreSQL only.
+	FollowerPaused
+	// FollowerDown: queries on the follower time out or fail.
+	FollowerDown
+	// FollowerWrongDatabase: the identity in the standby's heartbeat differs from the
+	// primary's. PostgreSQL only.
+	FollowerWrongDatabase
+	// FollowerPromoted: the server is not a standby. PostgreSQL only.
+	FollowerPromoted
+	// FollowerNoHeartbeat: the standby has replayed no heartbeat. PostgreSQL only.
+	FollowerNoHeartbeat
+	// FollowerClockAhead: the standby's heartbeat is ahead of the primary's clock, which was
+	// set back. PostgreSQL only.
+	FollowerClockAhead
+)
+
+func followerStates() []FollowerState {
+	return []FollowerState{
+		FollowerUp, FollowerLagging, FollowerPaused, FollowerDown,
+		FollowerWrongDatabase, FollowerPromoted, FollowerNoHeartbeat, FollowerClockAhead,
+	}
+}
+
+func (s FollowerState) String() string {
+	return [...]string{"unknown", "up", "lagging", "paused", "down", "foreign", "promoted", "silent", "ahead"}[s]
+}
+
+func (s FollowerState) servesReads() bool { return s <= FollowerPaused }
+
+// FollowerError means that the follower cannot serve reads now. The caller can read from
+// the primary instead.
+type FollowerError struct {
+	State FollowerState
+	// Cause is for the log, never for a client. It may be nil.
+	Cause error
+}
+
+func (e *FollowerError) Error() string {
+	text := "the follower is " + e.State.String()
+	if e.Cause != nil {
+		text += ": " + e.Cause.Error()
+	}
+	return text
+}
+
+func (e *FollowerError) Unwrap() error { return e.Cause }
+
+// follower reads counts from this region's replica. It does not wait for the first health
+// check, which watch runs. It is safe for concurrent use.
+type follower struct {
+	checker   followerChecker
+	query     countQuery     // requests replace its SQL with status.texts
+	clock     *storage.Clock // read only
+	minAsOf   *sqldb.MinAsOf // raised by the heartbeat loop
+	lastVideo lastVideo      // the video that health checks read
+	metrics   *followerMetrics
+	log       *zap.Logger
+
+	status atomic.Pointer[followerStatus] // from the last health check, with the last known asOf and texts
+}
+
+// followerChecker checks the follower's health. Calls are never concurrent.
+type followerChecker interface {
+	check(context.Context) followerStatus
+}
+
+// followerStatus is the result of a health check.
+type followerStatus struct {
+	state FollowerState
+	// asOf is the follower's as-of, or zero if unknown.
+	asOf time.Time
+	// cause is why the follower is unhealthy.
+	cause error
+	// texts, if not nil, replaces the statements that requests send.
+	texts *countSQL
+}
+
+// lastVideo holds the most recently requested video, if any.
+type lastVideo struct {
+	video atomic.Pointer[storage.VideoID]
+}
+
+func (a *lastVideo) put(video storage.VideoID) { a.video.Store(&video) }
+
+func (a *lastVideo) get() storage.VideoID {
+	if video := a.video.Load(); video != nil {
+		return *video
+	}
+	return ""
+}
+
+func newFollower(log *zap.Logger, registerer prometheus.Registerer, s countQuery, clock *storage.Clock, bound *sqldb.MinAsOf) *follower {
+	f := &follower{query: s, clock: clock, minAsOf: bound, log: log}
+	f.status.Store(&followerStatus{texts: &s.texts})
+	f.metrics = newFollowerMetrics(registerer, f.lag)
+	return f
+}
+
+// read reads the counts of at least one video, unless the follower is known to be unusable.
+// It rejects a result whose as-of is not after the minimum trusted as-of.
+func (f *follower) read(ctx context.Context, videos []storage.VideoID) ([]storage.CountShards, error) {
+	f.lastVideo.put(videos[0])
+	status := f.status.Load()
+	if !status.state.servesReads() {
+		f.metrics.refused.Inc()
+		return nil, &FollowerError{State: status.state, Cause: status.cause}
+	}
+	q := f.query
+	q.texts = *status.texts
+	got, err := q.read(ctx, videos)
+	return f.checkRead(ctx, got, err)
+}
+
+// checkRead counts a finished read, and rejects it if its as-of cannot be trusted.
+func (f *follower) checkRead(ctx context.Context, got []storage.CountShards, err error) ([]storage.CountShards, error) {
+	if err == nil && !f.minAsOf.Allows(got[0].SnapshotTime()) {
+		err = &FollowerError{State: FollowerClockAhead}
+	}
+	if err != nil {
+		return nil, f.readError(ctx, err)
+	}
+	f.metrics.answered.Inc()
+	return got, nil
+}
+
+// readError counts a failed read and returns the error for the caller.
+func (f *follower) readError(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	f.metrics.failed.Inc()
+	return followerError(err)
+}
+
+func followerError(err error) *FollowerError {
+	if known, ok := errors.AsType[*FollowerError](err); ok {
+		return known
+	}
+	if errors.Is(err, errNoAsOf) {
+		return &FollowerError{State: FollowerNoHeartbeat, Cause: err}
+	}
+	return &FollowerError{State: FollowerDown, Cause: err}
+}
+
+// lag returns how far the follower's as-of is behind the primary's clock. The lag keeps
+// growing while the follower or the primary is down.
+func (f *follower) lag() (lag time.Duration, known bool) {
+	seen, now := f.status.Load().asOf, f.clock.Now()
+	if seen.IsZero() || now.IsZero() {
+		return 0, false
+	}
+	return max(0, now.Sub(seen)), true
+}
+
+// watch checks the follower's health periodically until ctx is done.
+func (f *follower) watch(ctx context.Context) {
+	for ctx.Err() == nil {
+		v := f.checker.check(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		f.publish(v)
+		storage.SleepJitter(ctx, followerCheckInterval*9/10, followerCheckInterval*11/10)
+	}
+}
+
+// publish applies a health check's result to requests and metrics, and logs a state change.
+func (f *follower) publish(v followerStatus) {
+	last := f.status.Load()
+	if v.asOf.IsZero() {
+		v.asOf = last.asOf
+	}
+	v.texts = cmp.Or(v.texts, last.texts)
+	f.status.Store(&v)
+	f.metrics.setState(v.state)
+	if last.state != v.state {
+		f.logState(v)
+	}
+}
+
+func (f *follower) logState(v followerStatus) {
+	fields := []zap.Field{zap.Stringer("state", v.state)}
+	if lag, known := f.lag(); known {
+		fields = append(fields, zap.Duration("lag", lag))
+	}
+	if v.state == FollowerUp {
+		f.log.Info("follower is up", fields...)
+		return
+	}
+	f.log.Warn("follower state changed", append(fields, zap.NamedError("error", v.cause), zap.String("means", v.state.meaning()))...)
+}
+
+// meaning explains the state to an operator.
+func (s FollowerState) meaning() string {
+	switch s {
+	case FollowerLagging:
+		return "the follower's lag exceeds the default maximum age; reads that need fresher counts go to the primary"
+	case FollowerPaused:
+		return "WAL replay is paused: resume it with pg_wal_replay_resume()"
+	case FollowerWrongDatabase:
+		return "the standby has not replayed the primary's last restart or restore: if this lasts, rebuild the standby or correct the replica's URL"
+	case FollowerPromoted:
+		return "the replica's URL leads to a primary: name a standby, or omit the URL"
+	case FollowerNoHeartbeat:
+		return "the standby has replayed no heartbeat: a node must be connected to the primary, as a user that may write the table heartbeat"
+	case FollowerClockAhead:
+		return "the primary's clock is behind its own heartbeat: the clock was set back; counts come from the primary until the clock has caught up"
+	default:
+		return "counts come from the primary"
+	}
+}

@@ -1,0 +1,188 @@
+package counts
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"likewise/storage"
+	"likewise/storage/sqldb"
+)
+
+// followerHistory is how long CockroachDB keeps old versions of counter shards: the
+// table's gc.ttlseconds. A replica rejects older reads even if it still has the data.
+const followerHistory = time.Hour
+
+// historyMargin keeps a read's timestamp from becoming older than followerHistory while
+// the read runs.
+const historyMargin = time.Minute
+
+// staleReadAges returns the timestamp ages to try when a read at the default timestamp,
+// follower_read_timestamp(), fails.
+func staleReadAges() []time.Duration {
+	return []time.Duration{10 * time.Second, 30 * time.Second, time.Minute, 5 * time.Minute, 30 * time.Minute}
+}
+
+// prober reads counts from the follower at a timestamp, like a request, and returns the
+// result's as-of. The zero time selects the database's default timestamp.
+type prober interface {
+	probe(ctx context.Context, at time.Time) (asOf time.Time, err error)
+}
+
+// readableTime is a timestamp at which follower reads succeed.
+type readableTime struct {
+	// at is the value for AS OF SYSTEM TIME. Zero selects the database's default.
+	at time.Time
+	// asOf is the as-of of a read at that timestamp.
+	asOf time.Time
+}
+
+// staleSearch finds the newest timestamp that a partitioned region can read. The region's
+// replicas serve reads up to the last timestamp that was closed before the partition.
+// Reads at later timestamps block until they time out, so the search probes in the
+// background and spares requests that wait. A replica that has served a timestamp keeps
+// serving it and all earlier ones. The search therefore remembers the newest whole second
+// that succeeded, and tries newer ones.
+//
+// It is a state machine that advances with each round of probes.
+type staleSearch struct {
+	best  time.Time // the newest whole second that was readable; zero: none
+	tries int       // counts the probes of newer timestamps
+}
+
+// round probes until it finds a readable timestamp. now is the database's time, or zero if
+// unknown. If all probes fail, round returns the last error.
+func (l *staleSearch) round(ctx context.Context, now time.Time, p prober) (readableTime, error) {
+	asOf, err := p.probe(ctx, time.Time{})
+	if err == nil {
+		l.best, l.tries = asOf.Truncate(time.Second), 0
+		return readableTime{asOf: asOf}, nil
+	}
+	if now.IsZero() {
+		return readableTime{}, err
+	}
+	if l.best.Before(now.Add(historyMargin - followerHistory)) {
+		l.best = time.Time{}
+	}
+	if l.best.IsZero() {
+		return l.search(ctx, now, p, err)
+	}
+	if at := l.newer(now); !at.IsZero() {
+		if _, err := p.probe(ctx, at); err == nil {
+			l.best = at
+			return l.result(), nil
+		}
+	}
+	if _, err := p.probe(ctx, l.best); err != nil {
+		l.best = time.Time{} // the replica that served it is gone: search again in the next round
+		return readableTime{}, err
+	}
+	return l.result(), nil
+}
+
+func (l *staleSearch) result() readableTime { return readableTime{at: l.best, asOf: l.best} }
+
+// newer returns a candidate timestamp after l.best, or zero if there is none. Successive
+// calls rotate through the candidates.
+func (l *staleSearch) newer(now time.Time) time.Time {
+	var candidates []time.Time
+	for _, step := range staleReadAges() {
+		if at := now.Add(-step).Truncate(time.Second); at.After(l.best) {
+			candidates = append(candidates, at)
+		}
+	}
+	if len(candidates) == 0 {
+		return time.Time{}
+	}
+	l.tries++
+	return candidates[l.tries%len(candidates)]
+}
+
+// search probes increasingly old timestamps until a probe succeeds.
+func (l *staleSearch) search(ctx context.Context, now time.Time, p prober, err error) (readableTime, error) {
+	for _, step := range staleReadAges() {
+		at := now.Add(-step).Truncate(time.Second)
+		if _, err = p.probe(ctx, at); err == nil {
+			l.best = at
+			return l.result(), nil
+		}
+	}
+	return readableTime{}, err
+}
+
+// errReplicasBehind means that this region can read only at timestamps older than the default.
+var errReplicasBehind = errors.New("local replicas are behind: this region is partitioned, or its clock is wrong")
+
+const (
+	// probeClientTimeout bounds a probe if the gateway does not even report the timeout.
+	probeClientTimeout = 5 * sqldb.ProbeTimeout
+)
+
+// staleReadChecker finds a timestamp at which CockroachDB serves reads in this region.
+type staleReadChecker struct {
+	search    staleSearch
+	query     countQuery
+	sql       *sqldb.Catalog
+	clock     *storage.Clock // read only
+	lastVideo *lastVideo
+
+	at    time.Time // the timestamp in texts
+	texts *countSQL
+}
+
+// newStaleReadChecker returns a checker that uses the dedicated pool probes, whose
+// statement timeout is probeTimeout.
+func newStaleReadChecker(s countQuery, probes *pgxpool.Pool, sql *sqldb.Catalog, clock *storage.Clock, video *lastVideo) *staleReadChecker {
+	s.pool, s.timeout = probes, probeClientTimeout
+	return &staleReadChecker{query: s, sql: sql, clock: clock, lastVideo: video, texts: &s.texts}
+}
+
+func (l *staleReadChecker) check(ctx context.Context) followerStatus {
+	found, err := l.search.round(ctx, l.clock.Now(), l)
+	if err != nil {
+		return followerStatus{state: FollowerDown, cause: err}
+	}
+	texts, err := l.textsAt(found.at)
+	if err != nil {
+		return followerStatus{state: FollowerDown, cause: err}
+	}
+	l.at, l.texts = found.at, texts
+	v := followerStatus{state: FollowerUp, asOf: found.asOf.Add(-l.query.clockUncertainty), texts: texts}
+	if !found.at.IsZero() {
+		v.state, v.cause = FollowerLagging, errReplicasBehind
+	}
+	return v
+}
+
+// probe reads the counts of the most recently requested video. It uses the same query as
+// requests, which reads one span of each region.
+func (l *staleReadChecker) probe(ctx context.Context, at time.Time) (time.Time, error) {
+	texts, err := l.textsAt(at)
+	if err != nil {
+		return time.Time{}, err
+	}
+	q := l.query
+	q.texts = *texts
+	counts, err := q.read(ctx, []storage.VideoID{l.lastVideo.get()})
+	if err != nil {
+		return time.Time{}, err
+	}
+	return counts[0].SnapshotTime().Add(q.clockUncertainty), nil
+}
+
+// textsAt returns the statements that read at a timestamp. It uses whole seconds to limit
+// the number of distinct statements. The zero time selects the database's default
+// timestamp.
+func (l *staleReadChecker) textsAt(at time.Time) (*countSQL, error) {
+	switch {
+	case at.Equal(l.at):
+		return l.texts, nil
+	case at.IsZero():
+		return &l.query.texts, nil
+	}
+	past := sqldb.Scope{Dialect: l.sql.Dialect, At: sqldb.Literal(at.UTC().Format("2006-01-02 15:04:05-07:00"))}
+	text, err := past.Render(sqldb.Files, "sql/follower/follow_many_counter_shards.cockroach.sql")
+	return &countSQL{text: text, unprepared: true}, err
+}

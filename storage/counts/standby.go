@@ -1,0 +1,97 @@
+package counts
+
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"likewise/storage"
+	"likewise/storage/primary"
+	"likewise/storage/sqldb"
+)
+
+// failuresBeforeDown is how many consecutive checks must fail before a standby counts as
+// down. A single failure may come from a recovery conflict or a load spike.
+const failuresBeforeDown = 2
+
+// standbyChecker checks the health of a hot standby.
+type standbyChecker struct {
+	pool    *pgxpool.Pool
+	primary *primary.Tracker
+	text    string         // followStandby
+	clock   *storage.Clock // read only
+	minAsOf *sqldb.MinAsOf
+	maxAge  time.Duration
+
+	failures int
+	last     followerStatus
+}
+
+// standbyReport is the result of the health query on a standby.
+type standbyReport struct {
+	recovering, paused bool
+	otherIdentity      bool       // the heartbeat has another identity than the primary
+	heartbeat          *time.Time // nil: none was replayed
+}
+
+func (l *standbyChecker) check(ctx context.Context) followerStatus {
+	report, err := l.query(ctx)
+	if err != nil {
+		return l.recordFailure(err)
+	}
+	l.failures = 0
+	l.last = followerStatus{state: report.state(l.clock.Now(), l.minAsOf, l.tolerance())}
+	if report.heartbeat != nil && report.recovering {
+		l.last.asOf = *report.heartbeat
+	}
+	return l.last
+}
+
+func (l *standbyChecker) query(ctx context.Context) (standbyReport, error) {
+	ctx, cancel := context.WithTimeout(ctx, followerCheckTimeout)
+	defer cancel()
+	var r standbyReport
+	err := l.pool.QueryRow(ctx, l.text, l.primary.Identity()).Scan(&r.recovering, &r.paused, &r.heartbeat, &r.otherIdentity)
+	return r, err
+}
+
+// recordFailure records a failed check. The standby keeps its state until
+// failuresBeforeDown checks in a row have failed.
+func (l *standbyChecker) recordFailure(err error) followerStatus {
+	l.failures++
+	if l.failures >= failuresBeforeDown || l.last.state == 0 {
+		l.last = followerStatus{state: FollowerDown, cause: err}
+	}
+	return l.last
+}
+
+// tolerance returns the heartbeat age above which the standby counts as lagging. The limit
+// is halved for a lagging standby, so that the state does not flap.
+func (l *standbyChecker) tolerance() time.Duration {
+	if l.last.state == FollowerLagging {
+		return l.maxAge / 2
+	}
+	return l.maxAge
+}
+
+// state derives the follower's state from the report. now is the primary's time, or zero
+// if unknown.
+func (r standbyReport) state(now time.Time, bound *sqldb.MinAsOf, tolerance time.Duration) FollowerState {
+	switch {
+	case !r.recovering:
+		return FollowerPromoted
+	case r.heartbeat == nil:
+		return FollowerNoHeartbeat
+	case !bound.Allows(*r.heartbeat):
+		return FollowerClockAhead
+	case r.otherIdentity:
+		return FollowerWrongDatabase
+	case r.paused:
+		return FollowerPaused
+	case !now.IsZero() && now.Sub(*r.heartbeat) > tolerance:
+		return FollowerLagging
+	default:
+		return FollowerUp
+	}
+}

@@ -1,5 +1,0 @@
-//go:build unguarded
-
-package storage
-
-func Heartbeat() Guard { return &guardHeartbeat }

@@ -1,0 +1,205 @@
+package groupcommit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+
+	"likewise/storage"
+	"likewise/storage/sqldb"
+	"likewise/storage/txn"
+)
+
+// Config configures group commit. A zero field takes its default.
+type Config struct {
+	// Workers is the number of concurrent transactions. On PostgreSQL the default is 1, and
+	// twice as many run while a full batch waits. On CockroachDB the default is 32.
+	Workers int
+
+	// BatchLimit is the most writes in one transaction. Default 512. CockroachDB's
+	// limit on pipelined writes can lower it.
+	BatchLimit int
+
+	// QueueLimit is the most writes that may wait for each worker. Default 4096.
+	QueueLimit int
+
+	// QueueTime is the longest expected time for the full batches ahead of a new write.
+	// A write that would wait longer is refused at once. Default 100 ms.
+	QueueTime time.Duration
+
+	// RequestTimeout is the longest time that a write may take. Default 5 s.
+	RequestTimeout time.Duration
+
+	// KeyLifetime is how long an idempotency record is kept. Default 24 h.
+	KeyLifetime time.Duration
+
+	// ColdSlot maps a reaction's slot to its counter shard while the video is not hot. Any choice
+	// is correct, but few shards make count reads cheap. It must be fast and safe for concurrent use.
+	// Default: the reaction's own slot. CockroachDB uses the lowest slot of the row's region instead.
+	ColdSlot func(storage.Slot) storage.Slot
+}
+
+// WithDefaults sets all defaults but Workers, which depends on the database.
+func (c Config) WithDefaults() Config {
+	c.BatchLimit = cmp.Or(c.BatchLimit, 512)
+	c.QueueLimit = cmp.Or(c.QueueLimit, 4096)
+	c.QueueTime = cmp.Or(c.QueueTime, 100*time.Millisecond)
+	c.RequestTimeout = cmp.Or(c.RequestTimeout, 5*time.Second)
+	c.KeyLifetime = cmp.Or(c.KeyLifetime, 24*time.Hour)
+	if c.ColdSlot == nil {
+		c.ColdSlot = func(slot storage.Slot) storage.Slot { return slot }
+	}
+	return c
+}
+
+func (c Config) Validate() error {
+	var errs []error
+	if c.Workers < 0 || c.Workers > storage.Slots {
+		errs = append(errs, fmt.Errorf("Committer.Workers: want 0 for the default, or 1 to %d, have %d", storage.Slots, c.Workers))
+	}
+	if c.BatchLimit < 1 {
+		errs = append(errs, fmt.Errorf("Committer.BatchLimit: want at least 1, have %d", c.BatchLimit))
+	}
+	if c.QueueLimit < 1 {
+		errs = append(errs, fmt.Errorf("Committer.QueueLimit: want at least 1, have %d", c.QueueLimit))
+	}
+	if c.QueueTime < 0 || c.RequestTimeout < 0 || c.KeyLifetime < 0 {
+		errs = append(errs, errors.New("Committer: timeouts and lifetimes cannot be negative"))
+	}
+	return errors.Join(errs...)
+}
+
+// Connections returns the most transactions that may be in flight, retries included.
+func (c Config) Connections(oneSlot bool) int { //nolint:revive // oneSlot describes the database
+	if oneSlot {
+		return c.Workers * (1 + retriesPerWorker)
+	}
+	return c.Workers * (2 + retriesPerWorker)
+}
+
+// transactor runs write transactions. Tests replace it with a scripted database.
+type transactor interface {
+	// Run commits a batch. Just before COMMIT, it asks for each index whether that write should still be included.
+	Run(ctx context.Context, sets []storage.Set, include func(int) bool) (*txn.Attempt, *txn.Error)
+	// LookUp reports whether an attempt with an unknown outcome has committed.
+	LookUp(context.Context, *txn.Attempt) (bool, error)
+	// UnlockedSlots returns the slots whose heads no transaction has locked.
+	UnlockedSlots(context.Context, []storage.Slot) ([]storage.Slot, error)
+}
+
+// Committer groups writes into transactions. Each slot has one queue and at most one
+// transaction in flight, so the writes of a slot commit in their order of arrival.
+type Committer struct {
+	cfg     Config
+	oneSlot bool // a transaction may write only one slot
+	tx      transactor
+	metrics *metrics
+	log     *zap.Logger
+	drained chan struct{} // closed when the last accepted write has its reply
+
+	// outage returns an UnavailableError while the primary is down.
+	outage func() error
+	// down returns a channel that is closed when the primary goes down.
+	down func() <-chan struct{}
+
+	mu            sync.Mutex   // guards the fields below
+	start         func(*batch) // nil before run, and after the drain
+	closed        bool
+	slots         [storage.Slots]slotQueue
+	turns         []storage.Slot // the slots with waiting writes, in the order in which they get a transaction
+	running       []*batch       // oldest first
+	waiting       int            // writes in all queues
+	unhealthy     int            // slots whose last transaction failed
+	prunedAt      time.Time
+	expected      int // the next batch waits for this many writes, but only until lingerUntil
+	lingerUntil   time.Time
+	sharedBatches int    // batches in a row during which several writes were in flight or waiting
+	latency       median // of a transaction
+	commitTime    median // of the round trip with COMMIT
+}
+
+// New returns a Committer. cfg must have its defaults, and Workers must be set.
+func New(cfg Config, db *sqldb.DB, runner *txn.Runner, registerer prometheus.Registerer) *Committer {
+	c := newCommitter(cfg, db.SQL.Dialect.OneSlot, runner, newMetrics(registerer), db.Log)
+	c.outage, c.down = db.Heartbeat.Err, db.Heartbeat.Down
+	return c
+}
+
+func newCommitter(cfg Config, oneSlot bool, tx transactor, m *metrics, log *zap.Logger) *Committer {
+	return &Committer{
+		cfg: cfg, oneSlot: oneSlot, tx: tx, metrics: m, log: log, drained: make(chan struct{}),
+		outage: func() error { return nil },
+		down:   func() <-chan struct{} { return nil },
+	}
+}
+
+var errDrainTimeout = errors.New("drain timed out")
+
+// Run accepts writes until ctx ends. It then commits the accepted writes, until finish ends.
+func (c *Committer) Run(ctx, finish context.Context) error {
+	work, abort := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer abort(nil)
+	c.update(func() { c.start = func(b *batch) { go c.commit(work, b) } })
+	<-ctx.Done()
+	c.update(func() { c.closed = true })
+	inTime := context.AfterFunc(finish, func() { abort(errDrainTimeout) })
+	<-c.drained
+	if inTime() {
+		return nil
+	}
+	return fmt.Errorf("commit accepted writes: %w", errDrainTimeout)
+}
+
+// Set queues a write and waits for its reply.
+func (c *Committer) Set(ctx context.Context, set storage.Set) (_ storage.Result, err error) {
+	if set.Slot < 0 || set.Slot >= storage.Slots || !set.Desired.Valid() {
+		return storage.Result{}, fmt.Errorf("invalid slot %d or reaction %d", set.Slot, set.Desired)
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.RequestTimeout)
+	defer cancel()
+	deadline, _ := ctx.Deadline()
+	r := &request{set: set, arrived: time.Now(), deadline: deadline, reply: make(chan txn.Reply, 1)}
+	if c.update(func() { err = c.enqueueLocked(r, time.Now()) }); err != nil {
+		return storage.Result{}, err
+	}
+	return c.await(ctx, r)
+}
+
+// await waits for a write's reply, or until ctx ends. While the primary is down, a write
+// whose COMMIT was not sent fails after a grace period. So an outage does not fill the queues.
+func (c *Committer) await(ctx context.Context, r *request) (storage.Result, error) {
+	var grace <-chan time.Time
+	down := c.down()
+	if c.outage() != nil {
+		grace, down = time.After(sqldb.OutageGracePeriod), nil
+	}
+	for {
+		select {
+		case <-down:
+			grace, down = time.After(sqldb.OutageGracePeriod), nil
+		case v := <-r.reply:
+			return v.Result, v.Err
+		case <-ctx.Done():
+			return r.abandon(timeoutCause(ctx, c.outage()))
+		case <-grace:
+			if err := c.outage(); err != nil && r.state.CompareAndSwap(pending, abandoned) {
+				return storage.Result{}, err
+			}
+		}
+	}
+}
+
+// timeoutCause returns the error for a caller whose context has ended: outageErr if the
+// deadline passed during an outage, otherwise the context's cause.
+func timeoutCause(ctx context.Context, outageErr error) error {
+	if outageErr != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return outageErr
+	}
+	return context.Cause(ctx)
+}

@@ -1,0 +1,449 @@
+package groupcommit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
+	"likewise/storage"
+	"likewise/storage/sqldb"
+	"likewise/storage/txn"
+)
+
+// scripted is a fake database whose transactions call functions of the test. It simulates a
+// database that is slow, blocked or down.
+type scripted struct {
+	attempt func(ctx context.Context, sets []storage.Set) *txn.Error
+	commit  func()       // nil: takes no time
+	applied atomic.Int64 // number of committed writes
+}
+
+func (s *scripted) Run(ctx context.Context, sets []storage.Set, stillWaiting func(int) bool) (*txn.Attempt, *txn.Error) {
+	if f := s.attempt(ctx, sets); f != nil {
+		return nil, f
+	}
+	replies := make([]txn.Reply, len(sets))
+	for i := range sets {
+		if stillWaiting(i) {
+			s.applied.Add(1)
+		} else {
+			replies[i].Err = txn.ErrAbandoned
+		}
+	}
+	if s.commit != nil {
+		s.commit()
+	}
+	return &txn.Attempt{Plan: &txn.Plan{Replies: replies}}, nil
+}
+
+func (s *scripted) UnlockedSlots(_ context.Context, slots []storage.Slot) ([]storage.Slot, error) {
+	return slots, nil
+}
+
+func (s *scripted) LookUp(context.Context, *txn.Attempt) (bool, error) {
+	return false, errors.New("no look-up in this test")
+}
+
+// inBubble runs test with a committer and a scripted database, in a synctest bubble.
+func inBubble(t *testing.T, cfg Config, db *scripted, test func(t *testing.T, c *Committer)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) { withCommitter(t, cfg, false, db, test) })
+}
+
+// inBubbleBySlots is like inBubble, but each batch holds only one slot.
+func inBubbleBySlots(t *testing.T, cfg Config, db *scripted, test func(t *testing.T, c *Committer)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) { withCommitter(t, cfg, true, db, test) })
+}
+
+func withCommitter(t *testing.T, cfg Config, oneSlot bool, db transactor, test func(t *testing.T, c *Committer)) {
+	t.Helper()
+	c := newCommitter(cfg.WithDefaults(), oneSlot, db, newMetrics(prometheus.NewRegistry()), zap.NewNop())
+	ctx, stop := context.WithCancel(t.Context())
+	finish, abort := context.WithCancel(t.Context())
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		_ = c.Run(ctx, finish) // tests that check this error call run directly
+	}()
+	defer func() {
+		stop()
+		time.AfterFunc(5*time.Second, abort)
+		<-ended
+	}()
+	test(t, c)
+}
+
+func within(t *testing.T, c *Committer, slot storage.Slot, limit time.Duration) error {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	defer cancel()
+	_, err := c.Set(ctx, storage.Set{Slot: slot, Video: "cat", User: storage.UserID(fmt.Sprint(slot)), Desired: storage.Like})
+	return err
+}
+
+func sleep(d time.Duration) {
+	time.Sleep(d) //nolint:forbidigo // advances the fake clock of synctest
+}
+
+func TestIdleCommitterAdmitsWriteAfterSlowPeriod(t *testing.T) {
+	t.Parallel()
+	slow := true
+	db := &scripted{attempt: func(context.Context, []storage.Set) *txn.Error {
+		if slow {
+			sleep(1500 * time.Millisecond)
+		}
+		return nil
+	}}
+	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
+		for range 10 {
+			require.NoError(t, within(t, c, 1, 5*time.Second))
+		}
+		slow = false
+		sleep(10 * time.Minute)
+		require.NoError(t, within(t, c, 1, time.Second), "an idle committer attempts the write")
+	})
+}
+
+// On CockroachDB a transaction holds one slot, so writes to other slots do not depend on
+// that transaction.
+func TestBatchHoldsOneSlotOnCockroachDB(t *testing.T) {
+	t.Parallel()
+	var batches [][]storage.Set
+	db := &scripted{attempt: func(_ context.Context, sets []storage.Set) *txn.Error {
+		batches = append(batches, sets)
+		sleep(100 * time.Millisecond)
+		return nil
+	}}
+	inBubbleBySlots(t, Config{Workers: 1, BatchLimit: 8}, db, func(t *testing.T, c *Committer) {
+		var wg sync.WaitGroup
+		for i := range 60 {
+			wg.Go(func() { assert.NoError(t, within(t, c, storage.Slot(i%3), 5*time.Second)) })
+		}
+		wg.Wait()
+	})
+	require.Equal(t, int64(60), db.applied.Load())
+	require.LessOrEqual(t, len(batches), 10, "batches are as full as possible")
+	for _, batch := range batches {
+		require.LessOrEqual(t, len(batch), 8)
+		for _, set := range batch {
+			require.Equal(t, batch[0].Slot, set.Slot)
+		}
+	}
+}
+
+func TestUnsentWriteNeverHasUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	db := &scripted{attempt: func(ctx context.Context, _ []storage.Set) *txn.Error {
+		select { // a database that cannot be reached
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+		}
+		return &txn.Error{Class: sqldb.Outage, Err: errors.New("no route to the database")}
+	}}
+	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
+		var wg sync.WaitGroup
+		var unknowns atomic.Int64
+		for slot := range storage.Slot(40) {
+			wg.Go(func() {
+				err := within(t, c, slot, 5*time.Second)
+				if err == nil {
+					t.Error("the write succeeded without a database")
+				}
+				if errors.Is(err, storage.ErrOutcomeUnknown) {
+					unknowns.Add(1)
+				}
+			})
+		}
+		wg.Wait()
+		require.Zero(t, unknowns.Load())
+		sleep(time.Minute)
+		require.Zero(t, db.applied.Load(), "abandoned writes are not applied")
+	})
+}
+
+// R9: a caller that gives up before COMMIT gets a definite error, and its write is not applied.
+func TestCommitterSkipsWriteAbandonedBeforeCommit(t *testing.T) {
+	t.Parallel()
+	db := &scripted{attempt: func(context.Context, []storage.Set) *txn.Error { sleep(2 * time.Second); return nil }}
+	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			err := within(t, c, 1, time.Second)
+			assert.ErrorIs(t, err, context.DeadlineExceeded) //nolint:testifylint // require is not for goroutines
+			assert.NotErrorIs(t, err, storage.ErrOutcomeUnknown, "the outcome is known")
+		})
+		wg.Wait()
+		sleep(time.Minute)
+		require.Zero(t, db.applied.Load())
+	})
+}
+
+// A write is left out of a COMMIT whose reply would arrive after the write's deadline.
+// Otherwise the caller would get an unknown outcome.
+func TestWriteWithoutTimeForCommitIsNotApplied(t *testing.T) {
+	t.Parallel()
+	var locked atomic.Int64
+	db := &scripted{
+		attempt: func(context.Context, []storage.Set) *txn.Error { sleep(time.Duration(locked.Load())); return nil },
+		commit:  func() { sleep(80 * time.Millisecond) },
+	}
+	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
+		for range 40 {
+			require.NoError(t, within(t, c, 1, time.Second))
+		}
+		locked.Store(int64(950 * time.Millisecond)) // another node holds the slot
+		err := within(t, c, 1, time.Second)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.NotErrorIs(t, err, storage.ErrOutcomeUnknown)
+		sleep(time.Second)
+		require.Equal(t, int64(40), db.applied.Load())
+		locked.Store(int64(850 * time.Millisecond))
+		require.NoError(t, within(t, c, 2, time.Second), "the deadline covers the lock wait and the commit")
+	})
+}
+
+// After a period of slow commits, writes with short deadlines soon succeed again.
+func TestCommitTimeBudgetRecoversAfterSlowPeriod(t *testing.T) {
+	t.Parallel()
+	var takes atomic.Int64
+	takes.Store(int64(3 * time.Second))
+	db := &scripted{
+		attempt: func(context.Context, []storage.Set) *txn.Error { return nil },
+		commit:  func() { sleep(time.Duration(takes.Load())) },
+	}
+	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
+		for range 40 {
+			require.NoError(t, within(t, c, 1, 5*time.Second))
+		}
+		takes.Store(int64(10 * time.Millisecond))
+		require.NoError(t, within(t, c, 1, 300*time.Millisecond))
+		tries := 0
+		for within(t, c, 1, 50*time.Millisecond) != nil {
+			tries++
+		}
+		require.Less(t, tries, 50)
+	})
+}
+
+func TestWriteAbandonedDuringCommitHasUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	db := &scripted{
+		attempt: func(context.Context, []storage.Set) *txn.Error { return nil },
+		commit:  func() { sleep(2 * time.Second) },
+	}
+	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
+		require.ErrorIs(t, within(t, c, 1, time.Second), storage.ErrOutcomeUnknown)
+		sleep(time.Minute)
+		require.EqualValues(t, 1, db.applied.Load())
+	})
+}
+
+// R43: a write fails fast while the database is known to be down. While the database appears
+// to be up, the write waits until its deadline.
+func TestWriteFailsFastWhileDatabaseIsDown(t *testing.T) {
+	t.Parallel()
+	db := &scripted{attempt: func(ctx context.Context, _ []storage.Set) *txn.Error {
+		<-ctx.Done()
+		return &txn.Error{Class: sqldb.Outage, Err: context.Cause(ctx)}
+	}}
+	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
+		require.ErrorIs(t, within(t, c, 1, 5*time.Second), context.DeadlineExceeded, "the database appears to be up")
+		isDown := atomic.Bool{}
+		c.outage = func() error {
+			if isDown.Load() {
+				return &storage.UnavailableError{Cause: errors.New("no route to the database")}
+			}
+			return nil
+		}
+		refusedAfter := func(limit time.Duration) time.Duration {
+			began := time.Now()
+			var unavailable *storage.UnavailableError
+			err := within(t, c, 2, limit)
+			require.ErrorAs(t, err, &unavailable)
+			require.NotErrorIs(t, err, storage.ErrOutcomeUnknown)
+			return time.Since(began)
+		}
+		timer := time.AfterFunc(time.Second, func() { isDown.Store(true) })
+		defer timer.Stop()
+		require.Equal(t, 5*time.Second, refusedAfter(5*time.Second), "the database went down during the wait, without a signal")
+		require.Equal(t, sqldb.OutageGracePeriod, refusedAfter(5*time.Second))
+		isDown.Store(false)
+		down := make(chan struct{})
+		c.down = func() <-chan struct{} { return down }
+		time.AfterFunc(time.Second, func() { isDown.Store(true); close(down) })
+		require.Equal(t, time.Second+sqldb.OutageGracePeriod, refusedAfter(5*time.Second), "the database went down during the wait, with a signal")
+		require.Equal(t, sqldb.OutageGracePeriod/2, refusedAfter(sqldb.OutageGracePeriod/2))
+		for range 100 {
+			refusedAfter(5 * time.Second)
+		}
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.pruneAllLocked(time.Now())
+		require.Empty(t, c.waiting)
+	})
+}
+
+// Only a write that certainly was not applied fails fast when the database is down. A write
+// whose COMMIT is in flight waits for the outcome.
+func TestInFlightCommitIsAwaitedWhileDatabaseIsDown(t *testing.T) {
+	t.Parallel()
+	db := &scripted{
+		attempt: func(context.Context, []storage.Set) *txn.Error { return nil },
+		commit:  func() { sleep(3 * time.Second) },
+	}
+	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
+		c.outage = func() error { return &storage.UnavailableError{} }
+		require.NoError(t, within(t, c, 1, 5*time.Second))
+	})
+}
+
+// R43: while statements hit the statement timeout, a write with less time left than that
+// timeout is rejected before its deadline.
+func TestStatementTimeoutRejectsShortDeadlines(t *testing.T) {
+	t.Parallel()
+	db := &scripted{attempt: func(context.Context, []storage.Set) *txn.Error {
+		sleep(sqldb.StatementTimeout)
+		return &txn.Error{Class: sqldb.Outage, Err: &pgconn.PgError{Code: "57014"}}
+	}}
+	inBubbleBySlots(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
+		for range 3 {
+			began := time.Now()
+			var unavailable *storage.UnavailableError
+			require.ErrorAs(t, within(t, c, 7, 5*time.Second), &unavailable)
+			require.LessOrEqual(t, time.Since(began), sqldb.StatementTimeout+sqldb.BackoffMax)
+		}
+	})
+}
+
+// A statement timeout caused by one slot does not predict the latency of the other slots in the batch.
+func TestStatementTimeoutOfOneSlotDoesNotRejectOthers(t *testing.T) {
+	t.Parallel()
+	const first, blocked, other = 1, 3, 5
+	db := &scripted{attempt: func(_ context.Context, sets []storage.Set) *txn.Error {
+		for _, set := range sets {
+			switch set.Slot {
+			case first:
+				sleep(100 * time.Millisecond) // meanwhile the other two writes queue up as one batch
+			case blocked:
+				sleep(sqldb.StatementTimeout)
+				return &txn.Error{Class: sqldb.Outage, Err: &pgconn.PgError{Code: "57014"}}
+			}
+		}
+		return nil
+	}}
+	inBubble(t, Config{Workers: 1, RequestTimeout: time.Minute}, db, func(t *testing.T, c *Committer) {
+		var all sync.WaitGroup
+		defer all.Wait()
+		all.Go(func() { assert.NoError(t, within(t, c, first, time.Second)) })
+		sleep(50 * time.Millisecond)
+		all.Go(func() { assert.Error(t, within(t, c, blocked, sqldb.StatementTimeout+2*time.Second)) })
+		all.Go(func() { assert.NoError(t, within(t, c, other, sqldb.StatementTimeout+2*time.Second)) })
+	})
+}
+
+// A COMMIT that failed because of a conflict certainly applied nothing. A caller that gives
+// up during the retry gets a definite error.
+func TestWriteAbandonedBetweenAttemptsIsNotApplied(t *testing.T) {
+	t.Parallel()
+	tries := 0
+	db := &scripted{attempt: func(context.Context, []storage.Set) *txn.Error { return nil }}
+	tx := &failingCommitDB{scripted: db, attempt: func() *txn.Error {
+		if tries++; tries == 1 {
+			return &txn.Error{Class: sqldb.Restart, Err: errors.New("serialization failure")}
+		}
+		sleep(2 * time.Second)
+		return nil
+	}}
+	synctest.Test(t, func(t *testing.T) {
+		withCommitter(t, Config{Workers: 1}, false, tx, func(t *testing.T, c *Committer) {
+			err := within(t, c, 1, time.Second)
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			require.NotErrorIs(t, err, storage.ErrOutcomeUnknown)
+		})
+		require.Equal(t, 2, tries)
+		require.Zero(t, db.applied.Load())
+	})
+}
+
+// failingCommitDB is a fake database whose transactions can fail after COMMIT was sent.
+type failingCommitDB struct {
+	*scripted
+	attempt func() *txn.Error
+}
+
+func (d *failingCommitDB) Run(ctx context.Context, sets []storage.Set, stillWaiting func(int) bool) (*txn.Attempt, *txn.Error) {
+	if f := d.attempt(); f != nil {
+		for i := range sets {
+			stillWaiting(i)
+		}
+		return nil, f
+	}
+	return d.scripted.Run(ctx, sets, stillWaiting)
+}
+
+func TestExpiredWritesDoNotFillQueue(t *testing.T) {
+	t.Parallel()
+	db := &scripted{attempt: func(ctx context.Context, sets []storage.Set) *txn.Error {
+		if sets[0].Slot == 7 {
+			<-ctx.Done()
+			return &txn.Error{Class: sqldb.Outage, Err: context.Cause(ctx)}
+		}
+		return nil
+	}}
+	inBubble(t, Config{Workers: 1, QueueLimit: 20}, db, func(t *testing.T, c *Committer) {
+		c.update(func() { c.slots[7].batch = &batch{began: time.Now()} }) // as if its transaction were in flight
+		var wg sync.WaitGroup
+		for range 20 {
+			wg.Go(func() { assert.Error(t, within(t, c, 7, 100*time.Millisecond)) })
+		}
+		wg.Wait()
+		require.NoError(t, within(t, c, 1, time.Second))
+	})
+}
+
+func TestDrainTimeoutFailsPendingWrites(t *testing.T) { // R44
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		db := &scripted{attempt: func(ctx context.Context, _ []storage.Set) *txn.Error {
+			<-ctx.Done()
+			return &txn.Error{Class: sqldb.Outage, Err: context.Cause(ctx)}
+		}}
+		cfg := Config{Workers: 1, BatchLimit: 1, RequestTimeout: time.Minute}.WithDefaults()
+		c := newCommitter(cfg, false, db, newMetrics(nil), zap.NewNop())
+		ctx, stop := context.WithCancel(t.Context())
+		finish, abort := context.WithCancel(t.Context())
+		ended := make(chan error, 1)
+		go func() { ended <- c.Run(ctx, finish) }()
+		var wg sync.WaitGroup
+		for slot := range storage.Slot(5) {
+			wg.Go(func() {
+				var unavailable *storage.UnavailableError
+				assert.ErrorAs(t, within(t, c, slot, time.Minute), &unavailable, "every caller learns that its write was not applied")
+			})
+		}
+		synctest.Wait()
+		stop()
+		synctest.Wait()
+		require.Empty(t, ended)
+		abort()
+		require.ErrorIs(t, <-ended, errDrainTimeout)
+		wg.Wait()
+	})
+}
+
+// The setting that Likewise advises for CockroachDB fits this default.
+func TestDefaultBatchLimit(t *testing.T) {
+	require.Equal(t, 512, Config{}.WithDefaults().BatchLimit)
+}

@@ -1,0 +1,50 @@
+package groupcommit
+
+import (
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"likewise/storage"
+	"likewise/storage/guard"
+	"likewise/storage/txn"
+)
+
+// request is a write whose caller waits for the reply. The atomic state decides a race: either
+// the caller gives up first and the write is left out, or the write joins a COMMIT first.
+type request struct {
+	set               storage.Set
+	arrived, deadline time.Time
+	reply             chan txn.Reply // buffers the only reply
+	state             atomic.Int32
+}
+
+// The states of a request.
+const (
+	pending    int32 = iota
+	committing       // COMMIT may have been sent
+	abandoned        // the caller has given up
+)
+
+// beginCommit marks the request as part of a COMMIT that will be answered by replyBy. It
+// returns false if the caller has given up or will time out before. That caller gets the
+// error "nothing was changed", so its write must stay out of the transaction.
+func (r *request) beginCommit(replyBy time.Time) bool {
+	return replyBy.Before(r.deadline) && r.state.CompareAndSwap(pending, committing) || !guard.AbandonedCallers
+}
+
+// rollback returns the request to pending after a COMMIT that certainly failed.
+func (r *request) rollback() { r.state.CompareAndSwap(committing, pending) }
+
+// abandon ends the caller's wait. If COMMIT may have been sent, the outcome is unknown.
+func (r *request) abandon(cause error) (storage.Result, error) {
+	if r.state.Swap(abandoned) != committing {
+		return storage.Result{}, cause
+	}
+	select {
+	case v := <-r.reply: // the reply arrived at the same moment
+		return v.Result, v.Err
+	default:
+		return storage.Result{}, fmt.Errorf("%w: %w", storage.ErrOutcomeUnknown, cause)
+	}
+}

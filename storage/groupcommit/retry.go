@@ -1,0 +1,226 @@
+package groupcommit
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/cockroachdb/cockroach-go/v2/crdb"
+	"github.com/jackc/pgx/v5/pgconn"
+	"go.uber.org/zap"
+
+	"likewise/storage"
+	"likewise/storage/guard"
+	"likewise/storage/sqldb"
+	"likewise/storage/txn"
+)
+
+const (
+	// restartLimit is how often a whole batch runs again after a conflict. Then each of its slots is retried alone.
+	restartLimit = 2
+	// A database that throttles transactions gets a longer backoff.
+	throttleBase = 250 * time.Millisecond
+	throttleMax  = 2 * time.Second
+	// refusalMargin is the least time that a retry needs: one backoff, and the way of the reply.
+	refusalMargin = sqldb.BackoffMax + 50*time.Millisecond
+	// maxCommitBudget caps the expected time of a COMMIT, so that a few slow commits do not exclude most writes.
+	maxCommitBudget = 250 * time.Millisecond
+	// quarantineTime is how long a slot's failure refuses writes with short deadlines.
+	quarantineTime = 5 * time.Second
+)
+
+// retryState belongs to a slot whose last transaction failed. The slot runs alone until it commits.
+type retryState struct {
+	cause       error
+	failures    int // in a row
+	notBefore   time.Time
+	batchLimit  int
+	suspects    int           // one of this many writes at the front of the queue may make its batch fail
+	minTimeLeft time.Duration // that a write needs for another attempt
+}
+
+func (s *retryState) tooLate(r *request, now time.Time) bool {
+	return now.Sub(s.notBefore) < quarantineTime && r.deadline.Sub(now) <= s.minTimeLeft
+}
+
+// commit runs a batch. Each write then has its reply, or was certainly not applied and is back in its queue.
+func (c *Committer) commit(ctx context.Context, b *batch) {
+	defer c.dispatchAfter(slowAfter).Stop()
+	done, f := c.runBatch(ctx, b)
+	var unlocked []storage.Slot
+	switch {
+	case f == nil:
+		c.metrics.batchSize.Observe(float64(len(b.requests)))
+		c.metrics.commit.Observe(time.Since(b.began).Seconds())
+	case f.Class == sqldb.Unknown && c.resolveOutcome(ctx, b, f):
+		f = nil
+	case sqldb.IsLockTimeout(f.Err) && len(b.slots) > 1:
+		unlocked, _ = c.tx.UnlockedSlots(ctx, slices.Clone(b.slots)) // after an error, every slot is retried alone
+	}
+	c.update(func() {
+		if done != nil {
+			c.committedLocked(b, time.Now())
+			c.answer(b, done)
+		}
+		c.running = slices.DeleteFunc(c.running, func(other *batch) bool { return other == b })
+		for _, slot := range b.slots {
+			c.slots[slot].unlocked = slices.Contains(unlocked, slot)
+			c.releaseLocked(ctx, b, slot, f)
+		}
+	})
+}
+
+// releaseLocked frees a slot of a finished batch, and decides whether the slot must run alone next. f is nil after a commit.
+func (c *Committer) releaseLocked(ctx context.Context, b *batch, slot storage.Slot, f *txn.Error) {
+	q := &c.slots[slot]
+	previous := q.retry
+	if q.batch, q.retry = nil, nil; previous != nil {
+		c.unhealthy--
+		previous.suspects -= len(b.requests)
+	}
+	switch {
+	case f != nil && c.requeueLocked(ctx, b, slot, f) && !q.unlocked:
+		q.retry = c.nextRetry(previous, b, f)
+		if f.Class == sqldb.Broken {
+			q.retry.suspects = min(len(q.waiting), len(b.requests))
+		}
+	case f == nil && previous != nil && previous.suspects > 0: // the bad write is in the other half
+		q.retry = previous
+	default:
+		return
+	}
+	c.unhealthy++
+}
+
+// runBatch runs a batch's transaction, and runs it again after a serialization failure or a deadlock.
+func (c *Committer) runBatch(ctx context.Context, b *batch) (done *txn.Attempt, f *txn.Error) {
+	sets := make([]storage.Set, len(b.requests))
+	for i, r := range b.requests {
+		sets[i] = r.set
+	}
+	f = &txn.Error{Class: sqldb.Outage, Err: errDrainTimeout} // stays if ctx has ended before the first attempt
+	restarts := 0
+	_ = crdb.ExecuteCtx(crdb.WithMaxRetries(ctx, restartLimit), func(ctx context.Context, _ ...any) error {
+		done, f = c.tx.Run(ctx, sets, func(i int) bool {
+			b.commitSentAt = time.Now()
+			return b.requests[i].beginCommit(b.commitSentAt.Add(b.commitBudget))
+		})
+		if f == nil {
+			return nil
+		}
+		if c.metrics.failures.WithLabelValues(f.Class.String()).Inc(); sqldb.NegativeCounter(f.Err) {
+			c.metrics.negative.Inc()
+		}
+		c.log.Warn("transaction failed", zap.Stringer("class", f.Class), zap.Error(f.Err))
+		if f.Class == sqldb.Restart {
+			for _, r := range b.requests {
+				r.rollback()
+			}
+			restarts++
+			storage.Sleep(ctx, sqldb.BackoffAfter(restarts)) // crdb does not wait between attempts
+		}
+		return f
+	})
+	return done, f
+}
+
+// answer sends each write of a committed batch its reply.
+func (c *Committer) answer(b *batch, done *txn.Attempt) {
+	for i, r := range b.requests {
+		v := done.ReplyTo(i)
+		c.metrics.outcomeOf(v).Inc()
+		r.reply <- v
+	}
+}
+
+// refuse fails a write that was certainly not applied.
+func (c *Committer) refuse(r *request, err error) {
+	c.metrics.failed.Inc()
+	r.reply <- txn.Reply{Err: err}
+}
+
+// resolveOutcome looks up whether a transaction with an unknown outcome has committed, and replies to
+// its writes. It returns false, without replies, if the writes were not applied and can run again.
+func (c *Committer) resolveOutcome(ctx context.Context, b *batch, f *txn.Error) bool {
+	if len(f.Attempt.Plan.Changes) == 0 || !guard.LookUp {
+		return false // a batch of no-ops can simply run again
+	}
+	c.update(func() { b.isolated = true })
+	for n := 1; ; n++ {
+		applied, err := c.tx.LookUp(ctx, f.Attempt)
+		switch {
+		case err == nil && applied:
+			c.metrics.lookUps.WithLabelValues("applied").Inc()
+			c.answer(b, f.Attempt)
+			return true
+		case err == nil:
+			c.metrics.lookUps.WithLabelValues("not applied").Inc()
+			return false
+		case ctx.Err() != nil || !time.Now().Before(slices.MaxFunc(b.requests, byDeadline).deadline):
+			c.metrics.lookUps.WithLabelValues("nothing").Inc()
+			c.log.Error("could not find out whether a transaction committed; its clients get \"outcome unknown\"", zap.Stringer("attempt_id", f.Attempt.ID), zap.Error(errors.Join(f.Err, err)))
+			for i, v := range f.Attempt.Plan.Replies {
+				if !errors.Is(v.Err, txn.ErrAbandoned) {
+					f.Attempt.Plan.Replies[i] = txn.Reply{Err: fmt.Errorf("%w: %w", storage.ErrOutcomeUnknown, f.Err)}
+				}
+			}
+			c.answer(b, f.Attempt)
+			return true
+		}
+		c.log.Warn("the check whether a transaction committed failed, and will be retried", zap.Stringer("attempt_id", f.Attempt.ID), zap.Error(err))
+		storage.Sleep(ctx, sqldb.BackoffAfter(n))
+	}
+}
+
+// requeueLocked puts a slot's writes of a failed batch back at the front of the slot's queue, which keeps
+// their order. If a retry is pointless, it refuses the writes instead and returns false.
+func (c *Committer) requeueLocked(ctx context.Context, b *batch, slot storage.Slot, f *txn.Error) bool {
+	var writes []*request
+	for _, r := range b.requests {
+		switch {
+		case r.set.Slot != slot:
+		case ctx.Err() != nil:
+			c.refuse(r, &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: f.Err})
+		case f.Class == sqldb.Broken && len(b.requests) == 1:
+			c.refuse(r, f.Err)
+		default:
+			r.rollback()
+			writes = append(writes, r)
+		}
+	}
+	q := &c.slots[slot]
+	if len(q.waiting) == 0 && len(writes) > 0 {
+		turn := 0
+		if b.isolated { // slots that keep failing must not take every retry
+			turn = len(c.turns)
+		}
+		c.turns = slices.Insert(c.turns, turn, slot)
+	}
+	q.waiting = slices.Insert(q.waiting, 0, writes...)
+	c.waiting += len(writes)
+	return len(writes) > 0
+}
+
+// nextRetry schedules the next attempt for a slot of a failed batch. previous may be nil.
+func (c *Committer) nextRetry(previous *retryState, b *batch, f *txn.Error) *retryState {
+	s := &retryState{cause: f.Err, failures: cmp.Or(previous, &retryState{}).failures + 1, batchLimit: c.cfg.BatchLimit, minTimeLeft: refusalMargin}
+	wait := sqldb.BackoffAfter(s.failures)
+	switch pgErr, _ := errors.AsType[*pgconn.PgError](f.Err); {
+	case f.Class == sqldb.Broken: // one write is the cause: halve the batch until that write fails alone
+		wait, s.batchLimit, s.minTimeLeft = 0, (len(b.requests)+1)/2, 0
+	case sqldb.Throttled(f.Err):
+		most := min(throttleBase<<min(s.failures, 16), throttleMax, time.Until(slices.MinFunc(b.requests, byDeadline).deadline)-refusalMargin)
+		wait = most/2 + rand.N(max(most/2, 1)) //nolint:gosec // jitter
+	case pgErr != nil && pgErr.Code == "57014" && len(b.slots) == 1: // a statement timeout, which the next attempt will probably meet too
+		s.minTimeLeft = max(refusalMargin, time.Since(b.began))
+	}
+	s.notBefore = time.Now().Add(wait)
+	c.dispatchAfter(wait)
+	return s
+}
+
+func byDeadline(a, b *request) int { return a.deadline.Compare(b.deadline) }

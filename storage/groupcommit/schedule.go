@@ -1,0 +1,192 @@
+package groupcommit
+
+import (
+	"slices"
+	"time"
+
+	"likewise/storage"
+)
+
+const (
+	// slowAfter is the age at which a transaction no longer delays the transactions of other slots.
+	// It is longer than a commit across two regions, and shorter than the database's timeouts.
+	slowAfter = 500 * time.Millisecond
+	// retriesPerWorker is the number of connections for each worker's retried and slow transactions.
+	retriesPerWorker = 3
+	// maxLinger is the longest time for which a batch waits for more writes.
+	maxLinger = 5 * time.Millisecond
+)
+
+// slotQueue holds the waiting writes of one slot.
+type slotQueue struct {
+	waiting []*request
+	batch   *batch      // the slot's transaction in flight, or nil
+	retry   *retryState // nil unless the slot's last transaction failed
+	// unlocked means that the last batch timed out on another slot's lock. Such slots share a batch only with each other.
+	unlocked bool
+}
+
+// blocked reports whether the slot is being retried, or waits for a slow transaction.
+func (q *slotQueue) blocked(now time.Time) bool {
+	return q.retry != nil || q.batch != nil && q.batch.detached(now)
+}
+
+// batch is a transaction in flight.
+type batch struct {
+	requests     []*request
+	slots        []storage.Slot
+	began        time.Time
+	concurrent   int           // the number of regular batches at its start, itself included
+	isolated     bool          // the batch retries one slot, or looks up an unknown outcome
+	commitBudget time.Duration // a write with less time left stays out of the COMMIT
+	commitSentAt time.Time
+}
+
+// detached reports whether batches of other slots start without waiting for this batch.
+func (b *batch) detached(now time.Time) bool { return b.isolated || now.Sub(b.began) >= slowAfter }
+
+// inFlight counts the running batches. A batch is either regular or detached.
+type inFlight struct {
+	regular, detached int
+	isolated          int    // among the detached batches
+	newest            *batch // among the regular batches
+}
+
+func (c *Committer) inFlightLocked(now time.Time) (f inFlight) {
+	for _, b := range c.running {
+		if b.isolated {
+			f.isolated++
+		}
+		if b.detached(now) {
+			f.detached++
+		} else {
+			f.regular, f.newest = f.regular+1, b
+		}
+	}
+	return f
+}
+
+// update changes the scheduler's state under its lock, then starts every transaction that may start.
+// No other function starts a transaction.
+func (c *Committer) update(change func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if change(); c.start == nil {
+		return
+	}
+	for b := c.nextBatchLocked(); b != nil; b = c.nextBatchLocked() {
+		c.running = append(c.running, b)
+		c.start(b)
+	}
+	c.metrics.waiting.Set(float64(c.waiting))
+	if c.closed && c.waiting == 0 && len(c.running) == 0 {
+		c.start = nil
+		close(c.drained)
+	}
+}
+
+// dispatchAfter checks again after a time whether a transaction may start.
+func (c *Committer) dispatchAfter(d time.Duration) *time.Timer {
+	return time.AfterFunc(d, func() { c.update(func() {}) })
+}
+
+// capacityLocked reports whether a regular batch may start, and whether a retry may start.
+// Retries never take the last connection, so failing slots cannot stop healthy slots.
+func (c *Committer) capacityLocked(f inFlight, now time.Time) (regular, retry bool) {
+	if len(c.running) >= c.cfg.Connections(c.oneSlot) {
+		return false, false
+	}
+	ready := c.readyLocked(f, now)
+	regular = f.regular < c.cfg.Workers && (ready >= c.expected || !now.Before(c.lingerUntil))
+	fullBatch := !c.oneSlot && ready >= c.cfg.BatchLimit && len(c.running)-f.isolated < 2*c.cfg.Workers
+	return regular || fullBatch, c.unhealthy > 0 && (f.detached < c.cfg.Workers*retriesPerWorker || f.isolated == 0 && f.regular > 0)
+}
+
+// nextBatchLocked takes the next batch out of the queues, or returns nil. Slots take turns, each with
+// all its waiting writes. So a batch locks few heads, and leaves other slots to a concurrent batch.
+func (c *Committer) nextBatchLocked() *batch {
+	now := time.Now()
+	f := c.inFlightLocked(now)
+	regular, retry := c.capacityLocked(f, now)
+	if !regular && !retry {
+		return nil
+	}
+	b := &batch{began: now, concurrent: f.regular + 1, commitBudget: min(c.commitTime.get(), maxCommitBudget)}
+	c.turns = slices.DeleteFunc(c.turns, func(slot storage.Slot) bool {
+		q, first := &c.slots[slot], len(b.requests) == 0
+		switch {
+		case q.batch != nil, len(b.requests) >= c.cfg.BatchLimit, !first && (b.isolated || c.oneSlot || q.unlocked != c.slots[b.slots[0]].unlocked):
+			return false
+		case q.retry == nil && regular, q.retry != nil && retry && first && !now.Before(q.retry.notBefore):
+			c.takeLocked(b, slot)
+			return true
+		default:
+			return false
+		}
+	})
+	if len(b.requests) == 0 {
+		return nil
+	}
+	if last := b.slots[len(b.slots)-1]; len(c.slots[last].waiting) > 0 {
+		// The slot's remaining writes get their turn by their age, so a busy slot neither starves nor overtakes others.
+		newer := slices.IndexFunc(c.turns, func(slot storage.Slot) bool {
+			return c.slots[slot].waiting[0].arrived.After(c.slots[last].waiting[0].arrived)
+		})
+		if newer < 0 {
+			newer = len(c.turns)
+		}
+		c.turns = slices.Insert(c.turns, newer, last)
+	}
+	return b
+}
+
+// takeLocked moves as many of a slot's waiting writes into a batch as fit.
+func (c *Committer) takeLocked(b *batch, slot storage.Slot) {
+	q := &c.slots[slot]
+	if c.pruneLocked(q, b.began) {
+		return
+	}
+	n := min(len(q.waiting), c.cfg.BatchLimit-len(b.requests))
+	if q.retry != nil {
+		b.isolated, n = true, min(n, q.retry.batchLimit)
+	}
+	b.requests, b.slots = append(b.requests, q.waiting[:n]...), append(b.slots, slot)
+	q.waiting, q.batch = slices.Delete(q.waiting, 0, n), b
+	c.waiting -= n
+}
+
+// pruneLocked drops writes whose callers have given up, and reports whether the queue is empty.
+// It refuses writes with too little time for a retry, so that their callers learn the cause.
+func (c *Committer) pruneLocked(q *slotQueue, now time.Time) (empty bool) {
+	before := len(q.waiting)
+	q.waiting = slices.DeleteFunc(q.waiting, func(r *request) bool {
+		gone := !now.Before(r.deadline) || r.state.Load() == abandoned
+		if !gone && q.retry != nil && q.retry.tooLate(r, now) {
+			c.refuse(r, &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: q.retry.cause})
+			return true
+		}
+		return gone
+	})
+	c.waiting -= before - len(q.waiting)
+	return len(q.waiting) == 0
+}
+
+// committedLocked records the times of a committed batch, and decides whether the next batch lingers.
+//
+// A transaction costs the database about ten statements, however few writes it has. So after two batches
+// with concurrent writes, the next batch waits for as many writes as were just in flight or waiting.
+// Clients that each wait for their reply reach that number at once, and a single client never waits.
+func (c *Committer) committedLocked(b *batch, now time.Time) {
+	f := c.inFlightLocked(now)
+	perWorker := (max(b.concurrent, f.regular) + c.cfg.Workers - 1) / c.cfg.Workers
+	c.latency.add(min(now.Sub(b.began), slowAfter) / time.Duration(perWorker))
+	c.commitTime.add(now.Sub(b.commitSentAt))
+	writes := len(b.requests) + c.readyLocked(f, now)
+	if c.sharedBatches++; writes == 1 || b.isolated || c.oneSlot {
+		c.sharedBatches = 0
+	}
+	if c.expected = 0; c.sharedBatches > 1 {
+		c.expected, c.lingerUntil = min(writes, c.cfg.BatchLimit), now.Add(maxLinger)
+		c.dispatchAfter(maxLinger)
+	}
+}

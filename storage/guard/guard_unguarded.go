@@ -1,0 +1,44 @@
+//go:build unguarded
+
+package guard
+
+import (
+	"os"
+	"slices"
+	"strings"
+)
+
+// The guards, as variables that a negative control can disable. A test in this package
+// assigns the variable. For a whole process, LIKEWISE_UNGUARDED lists the names to disable.
+var (
+	HeadLock         = InForce("head-lock")
+	LockAlone        = InForce("lock-alone")
+	ExactHeads       = InForce("exact-heads")
+	Fences           = InForce("fences")
+	ShardOrder       = InForce("shard-order")
+	ForeignTables    = InForce("foreign-tables")
+	LookUp           = InForce("look-up")
+	LookUpUnderLock  = InForce("look-up-under-lock")
+	SessionLimits    = InForce("session-limits")
+	CounterSlot      = InForce("counter-slot")
+	AbandonedCallers = InForce("leavers")
+	Timeline         = InForce("timeline")
+	Identity         = InForce("identity")
+	Warnings         = InForce("warnings")
+	Cancel           = InForce("cancel")
+	QueueTime        = InForce("queue-time")
+	ImportTime       = InForce("import-time")
+	Cleanup          = InForce("cleanup")
+	VideoBarrier     = InForce("video-barrier")
+)
+
+// InForce reports whether the named guard, of any package, is enabled. It exists only in the
+// unguarded build.
+func InForce(name string) bool {
+	return !slices.Contains(strings.Split(os.Getenv("LIKEWISE_UNGUARDED"), ","), name)
+}
+
+// Heartbeat takes the as-of of a standby's count from the heartbeat row in the query's
+// snapshot, not from the last replayed transaction. A change only affects stores opened
+// later.
+var Heartbeat = InForce("heartbeat")

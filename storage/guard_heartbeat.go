@@ -1,6 +1,0 @@
-//go:build !unguarded
-
-package storage
-
-// withAsOf returns the SQL of a count query unchanged: the query reads its as-of in its own snapshot.
-func withAsOf(text string) string { return text }

@@ -1,0 +1,227 @@
+package preflight
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage"
+	"likewise/storage/ddl"
+	"likewise/storage/sqldb"
+)
+
+// Finding is the result of checking one statement or setting on a CockroachDB cluster.
+type Finding struct {
+	Name   string `json:"name"`
+	Region string `json:"region,omitempty"`
+	// SQL is the statement that was sent, with values in place of parameters.
+	SQL string `json:"sql"`
+	// Answer is the plan, or the setting.
+	Answer string `json:"answer"`
+	// Problems lists how Answer differs from the expected answer.
+	Problems []string `json:"problems,omitempty"`
+}
+
+// ErrNotCockroach means that Preflight was run on a database other than CockroachDB.
+var ErrNotCockroach = errors.New("the checklist is for CockroachDB, and this is PostgreSQL")
+
+const (
+	preflightTimeout   = 30 * time.Second // per query, generous enough for a slow cluster
+	staleReadSampleAge = 10 * time.Second // age of the timestamp used to check stale reads
+
+	planWithValues = "SET plan_cache_mode = " + sqldb.CustomPlans // the mode that the pools use
+	showGateway    = "SELECT gateway_region()"
+)
+
+// clusterChecker checks one cluster through one gateway.
+type clusterChecker struct {
+	conn    *pgx.Conn
+	dialect *sqldb.Traits
+	gateway string
+	// column is the computed region column. homes maps each slot to its region.
+	column   string
+	homes    storage.SlotRegions
+	findings []Finding
+}
+
+// Check checks a CockroachDB cluster through the gateway at url. It checks the plan of
+// every statement on the request path, and the settings that Likewise relies on. It also writes
+// a batch and rolls it back, which briefly locks one slot. The schema must be older than the
+// follower read timestamp, about five seconds.
+func Check(ctx context.Context, url string, schemaName ddl.SchemaName) ([]Finding, error) {
+	if err := schemaName.Validate(); err != nil {
+		return nil, fmt.Errorf("schema: %w", err)
+	}
+	cfg, err := sqldb.ParseURL(url)
+	if err != nil {
+		return nil, err
+	}
+	connecting := sqldb.Target{Config: cfg.ConnConfig}
+	cfg.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeSimpleProtocol // EXPLAIN is not prepared everywhere
+	conn, err := pgx.ConnectConfig(ctx, cfg.ConnConfig)
+	if err != nil {
+		return nil, connecting.Explain(ctx, err)
+	}
+	defer sqldb.CloseConn(ctx, conn)
+	c := clusterChecker{conn: conn}
+	if c.dialect, err = sqldb.Detect(ctx, conn); err != nil {
+		return nil, connecting.Explain(ctx, err)
+	}
+	if c.dialect.Name != sqldb.CockroachDB {
+		return nil, ErrNotCockroach
+	}
+	c.dialect = c.dialect.In(schemaName)
+	if err := c.prepare(ctx); err != nil {
+		return nil, err
+	}
+	return c.findings, c.run(ctx)
+}
+
+// prepare sets the plan mode, and reads the gateway's region and the current placement.
+func (c *clusterChecker) prepare(ctx context.Context) error {
+	if err := c.query(ctx, planWithValues, nil); err != nil {
+		return err
+	}
+	if err := c.query(ctx, showGateway, func(row []string) { c.gateway = row[0] }); err != nil {
+		return err
+	}
+	text, err := sqldb.Scope{Dialect: c.dialect}.Render(sqldb.Files, "sql/start/read_placement.cockroach.sql")
+	if err != nil {
+		return err
+	}
+	var number int64
+	var read sqldb.SlotCollector
+	var scanErr error
+	err = c.query(ctx, text, func(row []string) {
+		var slot int64
+		_, err := fmt.Sscan(row[0]+" "+row[1], &number, &slot)
+		if err == nil {
+			err = read.Put(slot, row[2])
+		}
+		scanErr = cmp.Or(scanErr, err)
+	})
+	if err = cmp.Or(err, scanErr); sqldb.IsUndefinedTable(err) || err == nil && read.Complete() != nil {
+		return sqldb.ErrNoSchema
+	}
+	c.homes, c.column = read.Regions, sqldb.PlacementColumn(number)
+	return err
+}
+
+// run runs all checks.
+func (c *clusterChecker) run(ctx context.Context) error {
+	if err := c.checkSettings(ctx); err != nil {
+		return err
+	}
+	staleAt := sqldb.Literal(time.Now().Add(-staleReadSampleAge).UTC().Truncate(time.Second).Format("2006-01-02 15:04:05-07:00"))
+	texts, err := statementVariants{dialect: c.dialect, regions: c.homes.Regions(), column: c.column, staleAt: staleAt}.all()
+	if err != nil {
+		return err
+	}
+	for _, text := range texts {
+		if !explainable(text) {
+			continue
+		}
+		if err := c.explain(ctx, text); err != nil {
+			return err
+		}
+	}
+	return errors.Join(c.checkVideosUnderLock(ctx), c.dryRun(ctx))
+}
+
+// explainable reports whether a statement reads or writes rows.
+func explainable(t Statement) bool {
+	return len(t.FullScans) > 0 || len(t.Indexes) > 0 && t.Indexes[0] != "none"
+}
+
+// explain fetches and checks one plan. It also executes follower reads, because a plan alone
+// does not show which replica answered.
+func (c *clusterChecker) explain(ctx context.Context, text Statement) error {
+	home := text.Region
+	if home == "" {
+		home = c.homes[0]
+	}
+	sql := withValues(text.SQL, slices.Index(c.homes[:], home))
+	how := "EXPLAIN "
+	if text.Kind == KindFollower {
+		how = "EXPLAIN ANALYZE "
+	}
+	plan, err := c.plan(ctx, how+sql)
+	if err != nil {
+		return err
+	}
+	c.findings = append(c.findings, Finding{
+		Name: text.Name, Region: text.Region, SQL: how + sql, Answer: plan,
+		Problems: checkPlan(text, plan, home, c.gateway),
+	})
+	return nil
+}
+
+// plan runs an EXPLAIN and returns its output. If the database rejects the statement, plan
+// returns refusedPrefix and the reason instead.
+func (c *clusterChecker) plan(ctx context.Context, sql string) (string, error) {
+	var lines []string
+	err := c.query(ctx, sql, func(row []string) { lines = append(lines, row[0]) })
+	if refused := sqldb.CauseText(err); refused != "" && ctx.Err() == nil && !c.conn.IsClosed() {
+		return refusedPrefix + refused, nil
+	}
+	return strings.Join(lines, "\n"), err
+}
+
+// refusedPrefix starts the Answer for a statement that the database rejected.
+const refusedPrefix = "refused: "
+
+// checkVideosUnderLock reads video states while it locks a slot's head, as a write does. The
+// local replica must still serve the read.
+func (c *clusterChecker) checkVideosUnderLock(ctx context.Context) error {
+	texts, err := sqldb.Scope{Dialect: c.dialect, Column: c.column, Region: c.homes[0]}.Statements()
+	if err != nil {
+		return err
+	}
+	if err := c.query(ctx, c.dialect.Begin, nil); err != nil {
+		return err
+	}
+	defer func() { _ = c.query(context.WithoutCancel(ctx), sqldb.RollbackSQL, nil) }()
+	if err := c.query(ctx, withValues(sqldb.OneLine(texts[sqldb.LockHeads]), 0), nil); err != nil {
+		return err
+	}
+	sql := "EXPLAIN ANALYZE " + withValues(sqldb.OneLine(texts[sqldb.ReadVideos]), 0)
+	plan, err := c.plan(ctx, sql)
+	if err != nil {
+		return err
+	}
+	c.findings = append(c.findings, Finding{
+		Name: string(sqldb.ReadVideos) + " under a lock", SQL: sql, Answer: plan,
+		Problems: append(refusedPlan(plan), checkRanLocally(plan, c.gateway)...),
+	})
+	return nil
+}
+
+// query runs a statement and passes each row to onRow as text. NULL becomes "".
+func (c *clusterChecker) query(ctx context.Context, sql string, onRow func(row []string), args ...any) error {
+	ctx, cancel := context.WithTimeout(ctx, preflightTimeout)
+	defer cancel()
+	rows, err := c.conn.Query(ctx, sql, args...)
+	if err != nil {
+		return fmt.Errorf("query %q: %w", sqldb.OneLine(sql), err)
+	}
+	defer rows.Close()
+	for rows.Next() {
+		row := make([]string, len(rows.RawValues()))
+		for i, raw := range rows.RawValues() {
+			row[i] = string(raw)
+		}
+		if onRow != nil {
+			onRow(row)
+		}
+	}
+	if err := rows.Err(); err != nil {
+		return fmt.Errorf("query %q: %w", sqldb.OneLine(sql), err)
+	}
+	return nil
+}

@@ -1,0 +1,68 @@
+package preflight
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage"
+	"likewise/storage/sqldb"
+	"likewise/storage/txn"
+)
+
+const (
+	// dryRunLimit is above the time to process 300 rows (about 10 ms), and below the time for a
+	// cross-region quorum (60 ms or more).
+	dryRunLimit = 50 * time.Millisecond
+)
+
+// dryRun times each statement of a large write batch, then rolls the batch back. Only COMMIT
+// may wait for a quorum. The check cannot detect a wait for a quorum within one region, but
+// such a short wait is harmless.
+func (c *clusterChecker) dryRun(ctx context.Context) error {
+	slot := slices.Index(c.homes[:], c.gateway)
+	if slot < 0 {
+		return nil // the gateway's region stores no slot
+	}
+	texts, err := sqldb.Scope{Dialect: c.dialect, Column: c.column, Region: c.gateway}.Statements()
+	if err != nil {
+		return err
+	}
+	if err := c.query(ctx, c.dialect.Begin, nil); err != nil {
+		return err
+	}
+	defer func() { _ = c.query(context.WithoutCancel(ctx), sqldb.RollbackSQL, nil) }()
+	next := int64(1)
+	err = c.query(ctx, texts[sqldb.LockHeads], func(row []string) { _, _ = fmt.Sscan(row[1], &next) }, []int64{int64(slot)})
+	if err != nil {
+		return err
+	}
+	for _, query := range txn.DryRunQueries(texts, storage.Slot(slot), next) {
+		refused, err := c.timeQuery(ctx, query)
+		if refused || err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// timeQuery sends one statement of the dry run and records its duration. refused is true if the
+// database rejects the statement, which ends the dry run.
+func (c *clusterChecker) timeQuery(ctx context.Context, query *pgx.QueuedQuery) (refused bool, err error) {
+	began := time.Now()
+	err = c.query(ctx, query.SQL, nil, query.Arguments...)
+	took := time.Since(began)
+	f := Finding{Name: "rehearsal", Region: c.gateway, SQL: sqldb.OneLine(query.SQL), Answer: took.Round(time.Millisecond).String()}
+	if cause := sqldb.CauseText(err); cause != "" && ctx.Err() == nil && !c.conn.IsClosed() {
+		f.Answer, f.Problems, refused, err = refusedPrefix+cause, []string{cause}, true, nil
+	} else if took > dryRunLimit {
+		f.Problems = []string{fmt.Sprintf("%d rows took %s before COMMIT: it waits for a quorum of its own", txn.DryRunWrites, f.Answer)}
+	}
+	if err == nil {
+		c.findings = append(c.findings, f)
+	}
+	return refused, err
+}

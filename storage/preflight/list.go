@@ -1,0 +1,229 @@
+package preflight
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"likewise/storage"
+	"likewise/storage/oldsnapshot"
+	"likewise/storage/pooler"
+	"likewise/storage/schema"
+	"likewise/storage/sqldb"
+)
+
+// ListStatements lists every statement that Likewise can send to a database with this schema,
+// ordered by kind. Topology plans are represented by examples: serving from a new region,
+// moving rows to it, and changing the survival goal. The list omits the EXPLAIN forms that
+// Preflight sends.
+func ListStatements(dialect sqldb.Dialect, spec schema.Spec, database string) ([]Statement, error) {
+	d := dialect.Traits().In(spec.Name)
+	spec.Roles = true
+	steps, err := spec.Statements(dialect, database)
+	if err != nil {
+		return nil, err
+	}
+	if spec.Name.IsPublic() { // migrate creates it if the operator has dropped it
+		steps = append(steps, schema.CreateSchema(spec.Name))
+	}
+	all := append(operatorStatements(d), stepStatements(KindSchema, "migrate", steps)...)
+	plans, err := examplePlans(spec, dialect, database)
+	if err != nil {
+		return nil, err
+	}
+	all = append(all, plans...)
+	all = append(all, sessionStatements(d)...)
+	all = append(all, fixedStatements(d)...)
+	statements := statementVariants{dialect: d, column: sqldb.PlacementColumn(1), staleAt: sampleTimestamp}
+	if dialect == sqldb.CockroachDB {
+		statements.regions = spec.Homes.Regions()
+	}
+	texts, err := statements.all()
+	if err != nil {
+		return nil, err
+	}
+	all = append(all, texts...)
+	sortByKind(all)
+	return all, nil
+}
+
+// stepStatements converts steps to numbered Statements.
+func stepStatements(kind StatementKind, name string, steps []schema.Step) []Statement {
+	texts := make([]Statement, len(steps))
+	for i, step := range steps {
+		texts[i] = Statement{
+			Kind: kind, Name: fmt.Sprintf("%s %d", name, i+1),
+			Purpose: step.Purpose, Regions: "all", SQL: sqldb.OneLine(step.SQL),
+		}
+		if step.Rewrites != "" {
+			texts[i].FullScans = []string{step.Rewrites}
+		}
+	}
+	return texts
+}
+
+// addedRegion is the region that examples add.
+const addedRegion = "added"
+
+// examplePlans returns the statements of example plans that start from a new database.
+func examplePlans(spec schema.Spec, dialect sqldb.Dialect, database string) ([]Statement, error) {
+	layout := spec.Layout(dialect, database)
+	more := spec.Homes
+	for slot := range storage.Slots / (len(spec.Homes.Regions()) + 1) {
+		more[storage.Slots-1-slot] = addedRegion
+	}
+	serve := examplePlan{name: "serve", from: layout, want: schema.Target{Served: more}}
+	if dialect != sqldb.CockroachDB {
+		return serve.statements()
+	}
+	layout.Cluster = append(slices.Clone(layout.Cluster), addedRegion)
+	serve.from = layout
+	goal := schema.SurviveZone
+	if layout.Survive == schema.SurviveZone {
+		goal = schema.SurviveRegion
+	}
+	moved := layout
+	moved.Regions, moved.Epoch, moved.Served, moved.Placement, moved.Placed = layout.Cluster, 2, more, 2, more
+	moved.Tables = slices.Clone(layout.Tables)
+	for i := range moved.Tables {
+		moved.Tables[i].RegionColumn, moved.Tables[i].Columns = sqldb.PlacementColumn(2), []string{sqldb.PlacementColumn(1), sqldb.PlacementColumn(2)}
+	}
+	examples := []examplePlan{
+		serve,
+		{name: "move", from: layout, want: schema.Target{Served: more, MoveRows: true}},
+		{name: "move, later", from: moved, want: schema.Target{Served: more, MoveRows: true}},
+	}
+	if goal.Check(len(layout.Regions)) == nil {
+		examples = append(examples, examplePlan{name: "survive", from: layout, want: schema.Target{Served: spec.Homes, Survive: goal}})
+	}
+	var all []Statement
+	for _, example := range examples {
+		texts, err := example.statements()
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, texts...)
+	}
+	return all, nil
+}
+
+// examplePlan is the named input of one plan.
+type examplePlan struct {
+	name string
+	from schema.Layout
+	want schema.Target
+}
+
+var errEmptyPlan = errors.New("the example plan has no steps")
+
+func (p examplePlan) statements() ([]Statement, error) {
+	plan, err := p.from.Plan(p.want)
+	if err == nil && len(plan.Steps) == 0 {
+		err = errEmptyPlan
+	}
+	if err != nil {
+		return nil, fmt.Errorf("example %q: %w", p.name, err)
+	}
+	return stepStatements(KindPlan, p.name, plan.Steps), nil
+}
+
+// operatorStatements returns the statements that an operator runs once, with more rights than
+// Likewise needs.
+func operatorStatements(d *sqldb.Traits) []Statement {
+	if d.Name != sqldb.CockroachDB {
+		return nil
+	}
+	return []Statement{{
+		Kind: KindOperator, Name: "pipelining", Regions: "none", SQL: sqldb.PipelineAdvice,
+		Purpose: "Run in the system tenant. Lets a batch wait for one quorum, instead of one for each statement.",
+	}}
+}
+
+// fixedStatements returns the statements that are defined in Go rather than in sql/, such as
+// BEGIN and COMMIT.
+func fixedStatements(d *sqldb.Traits) []Statement {
+	all := []Statement{
+		{Kind: KindStart, Name: "detect", Purpose: "Detects CockroachDB or PostgreSQL.", SQL: sqldb.DetectSQL},
+		{Kind: KindStart, Name: "takes writes", Purpose: "Checks whether the server is the primary.", SQL: sqldb.ReadOnlySQL},
+		{Kind: KindTransaction, Name: "begin", Purpose: "Begins a write transaction, in its first round trip.", SQL: d.Begin},
+		{Kind: KindTransaction, Name: "begin a snapshot", Purpose: "Begins a background job's read transaction.", SQL: d.BeginSnapshot},
+		{Kind: KindTransaction, Name: "commit", Purpose: "Commits a write transaction, in its second round trip.", SQL: sqldb.CommitSQL},
+		{Kind: KindTransaction, Name: "rollback", Purpose: "Rolls back a write transaction.", SQL: sqldb.RollbackSQL},
+		{Kind: KindTransaction, Name: "clock", Purpose: "Reads the write's consistency token after COMMIT, in the same pipeline.", SQL: d.Clock},
+		{Kind: KindRead, Name: "now", Purpose: "Reads the database's clock.", SQL: d.Now},
+		{Kind: KindCheck, Name: "begin a check", Purpose: "Sent by the driver.", SQL: "begin read only"},
+		{Kind: KindCheck, Name: "end a check", Purpose: "Sent by the driver.", SQL: "commit"},
+		{Kind: KindCheck, Name: "roll back a check", Purpose: "Sent by the driver.", SQL: "rollback"},
+		{Kind: KindCheck, Name: "unbounded", Purpose: "Allows a check to run long and to scan tables.", SQL: d.Unbounded},
+	}
+	if d.Name == sqldb.CockroachDB {
+		all = append(all,
+			Statement{Kind: KindStart, Name: "pipelining", Purpose: "Reads how many writes of one statement the cluster pipelines.", SQL: sqldb.ShowClusterSetting + sqldb.PipelineSetting},
+			Statement{Kind: KindStart, Name: "pipelining, old name", Purpose: "Reads the pipelining limit under its name in older releases.", SQL: sqldb.ShowClusterSetting + sqldb.LegacyPipelineSetting},
+			Statement{Kind: KindPreflight, Name: "plans with values", Purpose: "Sets the plan mode that the pools use.", SQL: planWithValues},
+			Statement{Kind: KindPreflight, Name: "gateway", Purpose: "Reads the gateway's region.", SQL: showGateway},
+			Statement{Kind: KindPreflight, Name: "zone of slots", Purpose: "Reads how long old versions of heads are kept.", SQL: showZone + d.Schema.Prefix() + "slots"},
+			Statement{Kind: KindPreflight, Name: "zone of counter_shards", Purpose: "Reads how long old versions of counts stay readable.", SQL: showZone + d.Schema.Prefix() + "counter_shards"},
+		)
+	}
+	all = append(all, postgresStatements(d)...)
+	for i := range all {
+		all[i].SQL, all[i].Regions = sqldb.OneLine(all[i].SQL), "none"
+	}
+	return all
+}
+
+// postgresStatements returns the statements of the packages pooler and oldsnapshot.
+func postgresStatements(d *sqldb.Traits) []Statement {
+	if d.Name != sqldb.PostgreSQL {
+		return nil
+	}
+	const local = "Behind a pooler, the first statement of a transaction."
+	all := []Statement{
+		{Kind: KindStart, Name: "log in", Purpose: "Detects a pooler. Without one, makes the session's commits wait for the disk.", SQL: pooler.LogInSQL},
+		{Kind: KindCheck, Name: "oldest snapshot", Purpose: "Finds the oldest snapshot that keeps dead rows.", SQL: oldsnapshot.SQL},
+	}
+	for _, r := range d.PoolKinds() {
+		all = append(all, Statement{Kind: KindTransaction, Name: "settings of " + string(r), Purpose: local, SQL: pooler.LocalSQL(d.Settings(r))})
+	}
+	return all
+}
+
+// sessionStatements returns the pools' session settings as SET statements. The settings are
+// sent when a connection opens.
+func sessionStatements(d *sqldb.Traits) []Statement {
+	var all []Statement
+	for _, r := range d.PoolKinds() {
+		settings := d.Settings(r)
+		for _, name := range slices.Sorted(maps.Keys(settings)) {
+			all = append(all, Statement{
+				Kind: KindSession, Name: string(r) + " " + name, Purpose: "A setting of connections as " + string(r) + ".",
+				Regions: "none", SQL: "SET " + name + " = " + sqldb.Literal(settings[name]),
+			})
+		}
+	}
+	return all
+}
+
+// sortByKind sorts statements by kind, and keeps their order within a kind.
+func sortByKind(texts []Statement) {
+	order := []StatementKind{
+		KindOperator, KindSchema, KindPlan, KindSession, KindStart, KindTransaction,
+		KindWrite, KindVideo, KindRead, KindHeartbeat, KindFollower, KindBackground, KindCheck, KindPreflight,
+	}
+	slices.SortStableFunc(texts, func(a, b Statement) int {
+		return cmp.Compare(slices.Index(order, a.Kind), slices.Index(order, b.Kind))
+	})
+}
+
+// String returns one line: the SQL, followed by a comment with its purpose.
+func (t Statement) String() string {
+	label := string(t.Kind) + ", " + t.Name
+	if t.Region != "" {
+		label += " in " + t.Region
+	}
+	return t.SQL + "; -- " + label + ": " + strings.TrimSuffix(t.Purpose, ".") + ". Regions: " + t.Regions + "."
+}

@@ -1,0 +1,155 @@
+package preflight
+
+import (
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"strings"
+
+	"likewise/storage/sqldb"
+)
+
+// Statement describes an SQL statement that a process can send to its database.
+type Statement struct {
+	// Kind says when the statement is sent, and Name identifies it. A statement whose SQL differs
+	// by region is listed once for each Region.
+	Kind   StatementKind `json:"kind"`
+	Name   string        `json:"name"`
+	Region string        `json:"region,omitempty"`
+	// Purpose describes the statement in one or more sentences.
+	Purpose string `json:"purpose"`
+	// Regions says which regions the statement touches.
+	Regions string `json:"regions"`
+	// Indexes lists the indexes that the statement uses. FullScans lists the tables that it reads
+	// completely.
+	Indexes   []string `json:"indexes,omitempty"`
+	FullScans []string `json:"whole,omitempty"`
+	// Parameters are the types of $1, $2 and so on.
+	Parameters []string `json:"parameters,omitempty"`
+	// SQL is on one line, without a semicolon.
+	SQL string `json:"sql"`
+}
+
+// StatementKind says when a statement is sent. The kind of a file in sql/ is its folder.
+type StatementKind string
+
+// The kinds, in the order in which ListStatements returns them.
+const (
+	KindOperator    StatementKind = "operator"    // by hand, with rights that Likewise does not ask for
+	KindSchema      StatementKind = "schema"      // by migrate
+	KindPlan        StatementKind = "plan"        // by topology apply
+	KindSession     StatementKind = "session"     // the settings of a connection
+	KindStart       StatementKind = "start"       // at startup and on later refreshes
+	KindTransaction StatementKind = "transaction" // to begin, configure or end a transaction
+	KindWrite       StatementKind = "write"       // in a write transaction
+	KindVideo       StatementKind = "video"       // in a transaction that changes a video's state
+	KindRead        StatementKind = "read"        // strong reads on the primary
+	KindHeartbeat   StatementKind = "pulse"       // periodically by each node, on the primary
+	KindFollower    StatementKind = "follower"    // stale reads in the node's region
+	KindBackground  StatementKind = "background"  // by the packages below storage, through Tx
+	KindCheck       StatementKind = "check"       // by consistency checks that an operator runs
+	KindPreflight   StatementKind = "checklist"   // by Preflight, in addition to its EXPLAINs
+)
+
+// sampleTimestamp is a placeholder for the timestamp of a stale read.
+const sampleTimestamp = "'2026-11-30 10:15:07+00:00'"
+
+// statementVariants holds the values that vary between renderings of an SQL file: the regions,
+// the region column and the timestamp of a stale read.
+type statementVariants struct {
+	dialect *sqldb.Traits
+	regions []string
+	column  string
+	staleAt string
+}
+
+// all returns every variant of every statement in sql/.
+func (v statementVariants) all() ([]Statement, error) {
+	files, err := fs.Glob(sqldb.Files, "sql/*/*.sql")
+	if err != nil {
+		return nil, fmt.Errorf("list statements: %w", err)
+	}
+	var all []Statement
+	for _, file := range files { // fs.Glob sorts
+		name, ours := v.dialect.Owns(strings.TrimSuffix(path.Base(file), ".sql"))
+		if !ours {
+			continue
+		}
+		texts, err := v.ofFile(file, sqldb.Statement(name))
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, texts...)
+	}
+	return all, nil
+}
+
+// ofFile returns the distinct variants of one file: without a region, for each region, and with
+// an explicit stale-read timestamp.
+func (v statementVariants) ofFile(file string, name sqldb.Statement) ([]Statement, error) {
+	raw, err := fs.ReadFile(sqldb.Files, file)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", file, err)
+	}
+	text, err := parseHeader(string(raw))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	text.Kind, text.Name = StatementKind(path.Base(path.Dir(file))), string(name)
+	var texts []Statement
+	for _, s := range v.scopes() {
+		rendered, err := s.Render(sqldb.Files, file)
+		if err != nil {
+			return nil, err
+		}
+		text.SQL, text.Region = sqldb.OneLine(rendered), s.Region
+		text.Parameters = sqldb.Parameters(text.SQL)
+		if !slices.ContainsFunc(texts, func(t Statement) bool { return t.SQL == text.SQL }) {
+			texts = append(texts, text)
+		}
+	}
+	return texts, nil
+}
+
+func (v statementVariants) scopes() []sqldb.Scope {
+	d := v.dialect
+	scopes := []sqldb.Scope{{Dialect: d, At: d.FollowAt}}
+	for _, region := range v.regions {
+		scopes = append(scopes, sqldb.Scope{Dialect: d, At: d.FollowAt, Column: v.column, Region: region})
+	}
+	return append(scopes, sqldb.Scope{Dialect: d, At: v.staleAt})
+}
+
+// parseHeader parses the leading comment of an SQL file: the purpose, then the indexes or fully
+// scanned tables, then the regions.
+func parseHeader(raw string) (Statement, error) {
+	var t Statement
+	var purpose []string
+	for line := range strings.Lines(raw) {
+		words, ok := strings.CutPrefix(strings.TrimSpace(line), "-- ")
+		if !ok {
+			break
+		}
+		if list, is := strings.CutPrefix(words, "Index: "); is {
+			t.Indexes = parseHeaderList(list)
+		} else if list, is := strings.CutPrefix(words, "Reads all of "); is {
+			t.FullScans = parseHeaderList(list)
+		} else if regions, is := strings.CutPrefix(words, "Regions: "); is {
+			t.Regions = strings.TrimSuffix(regions, ".")
+		} else {
+			purpose = append(purpose, words)
+		}
+	}
+	t.Purpose = strings.Join(purpose, " ")
+	if t.Purpose == "" || t.Regions == "" || t.Indexes == nil && t.FullScans == nil {
+		return Statement{}, fmt.Errorf("the header comment must state a purpose, an index and regions, as %q, %q, %q", "-- …", "-- Index: t_pkey.", "-- Regions: the slot's.")
+	}
+	return t, nil
+}
+
+// parseHeaderList parses "a, b: reason." into a and b.
+func parseHeaderList(list string) []string {
+	list, _, _ = strings.Cut(list, ":")
+	return strings.Split(strings.TrimSuffix(list, "."), ", ")
+}

@@ -1,0 +1,177 @@
+package preflight
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/storage"
+	"likewise/storage/schema"
+	"likewise/storage/sqldb"
+)
+
+// regionNames returns n region names. The first is the primary region.
+func regionNames(n int) []string {
+	return []string{"eu", "us", "ap", "sa", "af"}[:n]
+}
+
+// contiguous gives each region a range of slots.
+func contiguous(regions []string) (homes storage.SlotRegions) {
+	for slot := range homes {
+		homes[slot] = regions[slot*len(regions)/storage.Slots]
+	}
+	return homes
+}
+
+func listedStatements(t *testing.T, dialect sqldb.Dialect, regions int) []Statement {
+	t.Helper()
+	texts, err := ListStatements(dialect, schema.Spec{Homes: contiguous(regionNames(regions))}, "likewise")
+	require.NoError(t, err)
+	return texts
+}
+
+// golden compares text with a file in testdata. It first rewrites the file if
+// LIKEWISE_GOLDEN is "write".
+func golden(t *testing.T, file, text string) {
+	t.Helper()
+	path := filepath.Join("testdata", file)
+	if os.Getenv("LIKEWISE_GOLDEN") == "write" {
+		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o750))
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+	}
+	want, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.Equal(t, string(want), text, "%s differs; LIKEWISE_GOLDEN=write regenerates it", path)
+}
+
+// R42, R45: the golden files hold the exact text of every statement that can be sent.
+func TestListStatementsMatchesGoldenFiles(t *testing.T) {
+	t.Parallel()
+	for _, dialect := range []sqldb.Dialect{sqldb.PostgreSQL, sqldb.CockroachDB} {
+		for _, regions := range []int{1, 3, 5} {
+			t.Run(fmt.Sprintf("%s %d", dialect, regions), func(t *testing.T) {
+				t.Parallel()
+				var lines strings.Builder
+				for _, text := range listedStatements(t, dialect, regions) {
+					require.NotEmpty(t, text.Kind, text.Name)
+					require.NotContains(t, text.String(), "\n")
+					lines.WriteString(text.String() + "\n")
+				}
+				golden(t, fmt.Sprintf("sql/%s-%d.sql", dialect, regions), lines.String())
+			})
+		}
+	}
+}
+
+func TestListStatementsHasNoDuplicates(t *testing.T) {
+	t.Parallel()
+	for _, dialect := range []sqldb.Dialect{sqldb.PostgreSQL, sqldb.CockroachDB} {
+		seen := map[string]bool{}
+		for _, text := range listedStatements(t, dialect, 3) {
+			id := fmt.Sprint(text.Kind, text.Name, text.Region, text.SQL)
+			require.False(t, seen[id], id)
+			seen[id] = true
+		}
+	}
+}
+
+// The header of each SQL file states a purpose, indexes and regions. The regions come from a
+// fixed list of phrases.
+func TestSQLFileHeadersAreValid(t *testing.T) {
+	t.Parallel()
+	words := []string{"the slot's", "all, by local replicas", "all", "the counter shard's", "the local replica", "the primary", "none"}
+	for _, dialect := range []sqldb.Dialect{sqldb.PostgreSQL, sqldb.CockroachDB} {
+		texts, err := statementVariants{dialect: dialect.Traits()}.all()
+		require.NoError(t, err)
+		for _, text := range texts {
+			require.Contains(t, words, text.Regions, text.Name)
+			require.True(t, strings.HasSuffix(text.Purpose, "."), text.Name)
+			for _, index := range text.Indexes {
+				table := regexp.MustCompile(`_(pkey|tombstones|pending|(undone_)?by_\w+)$`).ReplaceAllString(index, "")
+				require.True(t, index == "none" || strings.Contains(text.SQL, table), "%s does not read %s", text.Name, index)
+			}
+		}
+	}
+	for _, raw := range []string{
+		"SELECT 1;",
+		"-- Index: none.\n-- Regions: none.\nSELECT 1;",
+		"-- Why.\n-- Regions: none.\nSELECT 1;",
+		"-- Why.\n-- Index: none.\nSELECT 1;",
+	} {
+		_, err := parseHeader(raw)
+		require.Error(t, err, raw)
+	}
+}
+
+// ListStatements must cover every string literal of this package that starts like SQL. A
+// literal may be a whole statement, a format string or a prefix.
+func TestListStatementsCoversSQLLiterals(t *testing.T) {
+	t.Parallel()
+	var sent []string
+	for _, dialect := range []sqldb.Dialect{sqldb.PostgreSQL, sqldb.CockroachDB} {
+		for _, text := range listedStatements(t, dialect, 3) {
+			sent = append(sent, text.SQL)
+		}
+	}
+	found := 0
+	for at, sql := range statementsInSource(t, "sqldb", "txn", "counts", "schema", "sqlstore", "preflight") {
+		found++
+		pattern := literalPattern(sql)
+		require.True(t, slices.ContainsFunc(sent, pattern.MatchString), "%s: no listed statement matches %q", at, sql)
+	}
+	require.Greater(t, found, 10)
+}
+
+// literalPattern matches the statements that can be built from a string literal. A format
+// verb matches any text. A literal that ends in a space is a prefix.
+func literalPattern(sql string) *regexp.Regexp {
+	text := regexp.QuoteMeta(sqldb.OneLine(sql))
+	text = regexp.MustCompile(`%[sdqv]`).ReplaceAllString(text, ".+")
+	if strings.HasSuffix(sql, " ") {
+		text += " .+"
+	}
+	return regexp.MustCompile("^" + text + "$")
+}
+
+// statementsInSource returns the string literals that start like SQL, keyed by source
+// position. It skips tests and unguarded files.
+func statementsInSource(t *testing.T, packages ...string) map[string]string {
+	t.Helper()
+	begins := regexp.MustCompile(`^\s*(?:(?:SELECT|INSERT INTO|UPDATE|DELETE FROM|UPSERT INTO|WITH|BEGIN|SHOW|SET|ALTER|CREATE|DROP|GRANT|REVOKE)\s|(?:COMMIT|ROLLBACK|BEGIN)$)`)
+	var files []string
+	for _, name := range packages {
+		some, err := filepath.Glob(filepath.Join("..", name, "*.go"))
+		require.NoError(t, err)
+		files = append(files, some...)
+	}
+	found := map[string]string{}
+	for _, file := range files {
+		if strings.HasSuffix(file, "_test.go") || strings.HasSuffix(file, "_unguarded.go") {
+			continue
+		}
+		positions := token.NewFileSet()
+		parsed, err := parser.ParseFile(positions, file, nil, 0)
+		require.NoError(t, err)
+		ast.Inspect(parsed, func(n ast.Node) bool {
+			literal, is := n.(*ast.BasicLit)
+			if !is || literal.Kind != token.STRING {
+				return true
+			}
+			if text, err := strconv.Unquote(literal.Value); err == nil && begins.MatchString(text) {
+				found[positions.Position(literal.Pos()).String()] = text
+			}
+			return true
+		})
+	}
+	return found
+}

@@ -1,0 +1,164 @@
+package schema
+
+import (
+	"embed"
+	"fmt"
+	"io/fs"
+	"strings"
+	"text/template"
+
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage"
+	"likewise/storage/ddl"
+	"likewise/storage/sqldb"
+)
+
+//go:embed migrations/*.sql migrations/topology/*.sql
+var migrationFiles embed.FS
+
+// Step is one statement of a migration or plan. It runs outside an explicit transaction and is
+// safe to repeat.
+type Step struct {
+	// Purpose describes the step in one or more sentences.
+	Purpose string `json:"purpose"`
+	// SQL has no parameters, and no semicolon at its end.
+	SQL string `json:"sql"`
+	// Rewrites names the table that the statement rewrites row by row, if any. A rewrite takes
+	// time proportional to the table's size, and up to three times its space.
+	Rewrites string `json:"rewrites,omitempty"`
+
+	writesRows bool // if such a step affects no row, another plan was applied first
+}
+
+// ddlData is the data for the migration templates, which call its methods.
+type ddlData struct {
+	dialect *sqldb.Traits
+	homes   storage.SlotRegions
+	column  string
+	// migrated is true if an earlier migration finished. Settings that an operator may have
+	// changed since then are not applied again.
+	migrated bool
+}
+
+// Schema qualifies the table name that follows it.
+func (b ddlData) Schema() string { return b.dialect.Schema.Prefix() }
+
+// Version is the schema version that the files create.
+func (ddlData) Version() ddl.Version { return ddl.Current() }
+
+// ID is the type of ids, which are compared byte by byte.
+func (b ddlData) ID() string {
+	if b.dialect.Name == sqldb.PostgreSQL {
+		return `TEXT COLLATE "C"`
+	}
+	return "TEXT   " // padded to the width of {{.ID}}, to keep columns aligned
+}
+
+// Homes returns an SQL expression that maps the named slot column to its home region.
+func (b ddlData) Homes(slot string) string {
+	var when strings.Builder
+	for end, last := range b.homes.Ranges() {
+		if last && end.First > 0 {
+			fmt.Fprintf(&when, " ELSE %s", sqldb.Literal(end.Region))
+			continue
+		}
+		fmt.Fprintf(&when, " WHEN %s <= %d THEN %s", slot, end.Last, sqldb.Literal(end.Region))
+		if last { // the only range; a CASE without ELSE could be NULL
+			fmt.Fprintf(&when, " ELSE %s", sqldb.Literal(end.Region))
+		}
+	}
+	return "CASE" + when.String() + " END"
+}
+
+// Region returns the definition of the column that holds a row's region. The region is computed
+// from the slot, which is part of every key, so no lookup has to search other regions.
+func (b ddlData) Region(slot string) string {
+	if b.dialect.Name != sqldb.CockroachDB {
+		return ""
+	}
+	return "\n    " + b.regionColumn(slot) + ","
+}
+
+func (b ddlData) regionColumn(slot string) string {
+	return fmt.Sprintf("%s public.crdb_internal_region NOT NULL AS (\n        %s) STORED", b.column, b.Homes(slot))
+}
+
+// Global is the locality of tables that are read everywhere and seldom written.
+func (b ddlData) Global() string {
+	if b.dialect.Name != sqldb.CockroachDB {
+		return ""
+	}
+	return " LOCALITY GLOBAL"
+}
+
+// ByRow is the locality of tables whose rows are stored in their slot's region.
+func (b ddlData) ByRow() string {
+	if b.dialect.Name != sqldb.CockroachDB {
+		return ""
+	}
+	return " LOCALITY REGIONAL BY ROW AS " + b.column
+}
+
+// Patterns for all migration files and for the placement files. onceMigrations is the suffix of
+// files with initial settings, which an operator may change later.
+const (
+	allMigrations       = "migrations/*.sql"
+	placementMigrations = "migrations/00_*.sql"
+	onceMigrations      = "_once"
+)
+
+// steps renders the migration files that match pattern. The files create the tables and insert
+// their initial rows.
+func (b ddlData) steps(pattern string) ([]Step, error) {
+	files, err := fs.Glob(migrationFiles, pattern)
+	if err != nil {
+		return nil, fmt.Errorf("list migrations: %w", err)
+	}
+	steps := make([]Step, 0, len(files))
+	for _, file := range files { // fs.Glob sorts
+		name, ours := b.dialect.Owns(strings.TrimSuffix(file, ".sql"))
+		if !ours || b.migrated && strings.HasSuffix(name, onceMigrations) {
+			continue
+		}
+		step, err := render(file, b)
+		if err != nil {
+			return nil, err
+		}
+		steps = append(steps, step)
+	}
+	return steps, nil
+}
+
+// render executes a file's template with data and returns the result as a step.
+func render(file string, data any) (Step, error) {
+	raw, err := fs.ReadFile(migrationFiles, file)
+	if err != nil {
+		return Step{}, fmt.Errorf("read %s: %w", file, err)
+	}
+	parsed, err := template.New(file).Option("missingkey=error").Parse(sqldb.StripComments(string(raw)))
+	if err != nil {
+		return Step{}, fmt.Errorf("parse %s: %w", file, err)
+	}
+	var text strings.Builder
+	if err := parsed.Execute(&text, data); err != nil {
+		return Step{}, fmt.Errorf("render %s: %w", file, err)
+	}
+	return Step{Purpose: leadingComment(string(raw)), SQL: text.String()}, nil
+}
+
+// leadingComment returns the comment at the start of an SQL file, on one line.
+func leadingComment(text string) string {
+	var lines []string
+	for line := range strings.Lines(text) {
+		words, ok := strings.CutPrefix(line, "-- ")
+		if !ok {
+			break
+		}
+		lines = append(lines, strings.TrimSpace(words))
+	}
+	return strings.Join(lines, " ")
+}
+
+// identifier quotes a name for SQL.
+func identifier(name string) string { return pgx.Identifier{name}.Sanitize() }

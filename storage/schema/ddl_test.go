@@ -1,0 +1,139 @@
+package schema_test
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/storage/schema"
+	"likewise/storage/sqldb"
+	"likewise/storage/storagetest"
+)
+
+// deployments returns the region lists that have golden files, keyed by number of regions.
+func deployments() map[int][]string {
+	return map[int][]string{
+		1: {"us-east1"},
+		3: {"us-east1", "europe-west1", "asia-northeast1"},
+		5: {"us-east1", "us-west1", "europe-west1", "europe-west4", "asia-northeast1"},
+	}
+}
+
+// requireGolden compares text with a golden file. LIKEWISE_GOLDEN=write regenerates the file.
+func requireGolden(t *testing.T, name, text string) {
+	t.Helper()
+	path := filepath.Join("testdata", "schema", name)
+	if os.Getenv("LIKEWISE_GOLDEN") == "write" {
+		require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+	}
+	want, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.Equal(t, string(want), text, "review the difference, then regenerate %s with LIKEWISE_GOLDEN=write", path)
+}
+
+func TestSchemaMatchesGoldenFiles(t *testing.T) {
+	t.Parallel()
+	for n, regions := range deployments() {
+		spec := schema.Spec{Homes: storagetest.HomesOf(regions...), Roles: true}
+		text, err := spec.Script(sqldb.CockroachDB, "likewise")
+		require.NoError(t, err)
+		requireGolden(t, fmt.Sprintf("cockroach.%d.sql", n), text)
+	}
+	text, err := schema.Spec{Homes: storagetest.HomesOf(deployments()[3]...), Roles: true}.Script(sqldb.PostgreSQL, "likewise")
+	require.NoError(t, err)
+	requireGolden(t, "postgres.3.sql", text)
+}
+
+func TestSchemaStepsAreSingleIdempotentStatements(t *testing.T) {
+	t.Parallel()
+	repeatable := regexp.MustCompile(`(?s)^(CREATE (DATABASE|TABLE|ROLE) IF NOT EXISTS|ALTER DATABASE \S+ (SET PRIMARY REGION|ADD REGION IF NOT EXISTS|SURVIVE)|ALTER TABLE \S+ (ADD COLUMN IF NOT EXISTS|CONFIGURE ZONE|SET \()|` +
+		`CREATE INDEX (CONCURRENTLY )?IF NOT EXISTS|ALTER ROLE \S+ SET|GRANT|SET database|SELECT set_config|DO \$\$ BEGIN (IF NOT EXISTS|INSERT .* DO NOTHING; END)|INSERT .* ON CONFLICT \([a-z, ]+\) DO NOTHING$)`)
+	for _, dialect := range []sqldb.Dialect{sqldb.PostgreSQL, sqldb.CockroachDB} {
+		for _, regions := range deployments() {
+			steps, err := schema.Spec{Homes: storagetest.HomesOf(regions...), Roles: true}.Statements(dialect, "likewise")
+			require.NoError(t, err)
+			for _, step := range steps {
+				require.NotEmpty(t, step.Purpose, step.SQL)
+				require.Regexp(t, repeatable, step.SQL)
+				if !strings.HasPrefix(step.SQL, "DO ") {
+					require.NotContains(t, step.SQL, ";")
+				}
+			}
+		}
+	}
+}
+
+// Plans must move exactly the tables that the schema creates as REGIONAL BY ROW.
+func TestPlansCoverAllRegionalByRowTables(t *testing.T) {
+	t.Parallel()
+	byRow := regexp.MustCompile(`(?s)CREATE TABLE IF NOT EXISTS public\.(\w+).*home_region public\.crdb_internal_region NOT NULL AS \(\s*CASE WHEN (\w+) <= .*LOCALITY REGIONAL BY ROW AS home_region$`)
+	spec := schema.Spec{Homes: storagetest.HomesOf(deployments()[3]...)}
+	steps, err := spec.Statements(sqldb.CockroachDB, "likewise")
+	require.NoError(t, err)
+	placed := map[string]string{}
+	for _, step := range steps {
+		if found := byRow.FindStringSubmatch(step.SQL); found != nil {
+			placed[found[1]] = found[2]
+		}
+	}
+	require.Equal(t, schema.SlotColumns(), placed)
+}
+
+func TestEverySlotHasItsRegionInTheSchema(t *testing.T) {
+	t.Parallel()
+	branch := regexp.MustCompile(`(?:WHEN slot <= (\d+) THEN|ELSE) '([^']+)'`)
+	for _, regions := range deployments() {
+		homes := storagetest.HomesOf(regions...)
+		homes[7] = regions[len(regions)-1] // no longer contiguous
+		steps, err := schema.Spec{Homes: homes}.Statements(sqldb.CockroachDB, "likewise")
+		require.NoError(t, err)
+		for _, step := range steps {
+			if !strings.HasPrefix(step.SQL, "CREATE TABLE IF NOT EXISTS public.slots") {
+				continue
+			}
+			branches := branch.FindAllStringSubmatch(step.SQL, -1)
+			for slot, want := range homes {
+				require.Equal(t, want, regionBy(branches, slot))
+			}
+		}
+	}
+}
+
+// regionBy evaluates the branches of a CASE.
+func regionBy(branches [][]string, slot int) string {
+	for _, b := range branches {
+		var last int
+		if _, err := fmt.Sscan(b[1], &last); err != nil || slot <= last { // ELSE has no upper bound
+			return b[2]
+		}
+	}
+	return ""
+}
+
+func TestInvalidSchemaIsRejected(t *testing.T) {
+	t.Parallel()
+	three := storagetest.HomesOf("a", "b", "c")
+	for name, tt := range map[string]struct {
+		spec    schema.Spec
+		wantErr string
+	}{
+		"a slot without a region": {schema.Spec{}, "every slot needs a region"},
+		"region survival with two regions": {
+			schema.Spec{Homes: storagetest.HomesOf("a", "b"), Survive: schema.SurviveRegion},
+			"with 3 regions or more, and this one has 2",
+		},
+		"unknown survival goal": {schema.Spec{Homes: three, Survive: "planet"}, `want zone or region, have "planet"`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			_, err := tt.spec.Statements(sqldb.CockroachDB, "likewise")
+			require.ErrorContains(t, err, tt.wantErr)
+		})
+	}
+	require.NoError(t, schema.Spec{Homes: three, Survive: schema.SurviveZone}.Validate())
+}

@@ -1,0 +1,6 @@
+// Package schema creates and changes tables, roles and regions.
+//
+// The folder migrations defines every table, column and index, and migrate.go applies these files.
+// A change of regions has three steps: layout.go reads the current state, plan.go lists
+// the statements that reach the target, and apply.go runs them.
+package schema

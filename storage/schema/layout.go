@@ -1,0 +1,242 @@
+package schema
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage"
+	"likewise/storage/ddl"
+	"likewise/storage/sqldb"
+)
+
+// Layout is the part of a database's state that a plan can change.
+type Layout struct {
+	Dialect  sqldb.Dialect
+	Database string
+	Schema   ddl.SchemaName
+
+	// Epoch and Served are the current topology: which region serves each slot.
+	Epoch  int64
+	Served storage.SlotRegions
+
+	// The remaining fields apply only to CockroachDB.
+
+	// Cluster lists the regions in which the cluster has nodes.
+	Cluster []string
+	// Primary is the database's primary region, "" if it was made without regions.
+	Primary string
+	// Regions lists the database's regions.
+	Regions []string
+	Survive Survival
+	// Placement and Placed are the current placement: which region stores each slot's rows.
+	Placement int64
+	Placed    storage.SlotRegions
+	// Pending lists the placements that were started but not activated, in order.
+	Pending []PendingPlacement
+	// Tables lists the REGIONAL BY ROW tables.
+	Tables []Table
+	// RunningChanges describes the database's unfinished schema changes. If there are any, the
+	// other fields may soon be out of date.
+	RunningChanges string
+}
+
+// PendingPlacement is a placement that was started but not activated.
+type PendingPlacement struct {
+	Placement int64
+	Homes     storage.SlotRegions
+}
+
+// Table is a REGIONAL BY ROW table: a row's slot determines its region.
+type Table struct {
+	Name string
+	// RegionColumn is the column that currently determines a row's region.
+	RegionColumn string
+	// Columns lists all region columns of the table. Each started placement adds one, which stays
+	// until a plan drops it.
+	Columns []string
+}
+
+// slotColumns lists the REGIONAL BY ROW tables with their slot columns, in the order in which a
+// plan changes the tables.
+func slotColumns() []struct{ table, slot string } {
+	return []struct{ table, slot string }{
+		{table: "slots", slot: "slot"},
+		{table: "reactions", slot: "slot"},
+		{table: "counter_shards", slot: "counter_slot"},
+		{table: "changes", slot: "slot"},
+		{table: "idempotency", slot: "slot"},
+		{table: "cursors", slot: "slot"},
+		{table: "audits", slot: "counter_slot"},
+	}
+}
+
+// Layout returns the layout of a database that was just created from s.
+func (s Spec) Layout(dialect sqldb.Dialect, database string) Layout {
+	layout := Layout{Dialect: dialect, Database: database, Schema: s.Name, Epoch: 1, Served: s.Homes}
+	if dialect != sqldb.CockroachDB {
+		return layout
+	}
+	layout.Regions = s.Homes.Regions()
+	layout.Cluster, layout.Primary, layout.Survive = slices.Clone(layout.Regions), layout.Regions[0], s.survival()
+	layout.Placement, layout.Placed = 1, s.Homes
+	for _, t := range slotColumns() {
+		layout.Tables = append(layout.Tables, Table{Name: t.table, RegionColumn: sqldb.PlacementColumn(1), Columns: []string{sqldb.PlacementColumn(1)}})
+	}
+	return layout
+}
+
+// observeTimeout is generous: SHOW TABLES asks for statistics.
+const observeTimeout = 20 * time.Second
+
+// Layout reads the database's layout. It returns ErrNoSchema if the database was not migrated,
+// and a ConnectError if it cannot access the database.
+func (m Manager) Layout(ctx context.Context) (Layout, error) {
+	d, err := m.connectSchemaDB(ctx)
+	if err != nil {
+		return Layout{}, err
+	}
+	defer d.close(ctx)
+	ctx, cancel := context.WithTimeoutCause(ctx, observeTimeout, sqldb.ErrNoAnswer)
+	defer cancel()
+	layout, err := d.observe(ctx)
+	switch {
+	case errors.Is(err, sqldb.ErrNoSchema) || sqldb.IsUndefinedTable(err):
+		return Layout{}, sqldb.ErrNoSchema
+	case err != nil:
+		return Layout{}, fmt.Errorf("observe the database: %w", m.AsConnectError(ctx, err))
+	default:
+		return layout, nil
+	}
+}
+
+func (d *schemaDB) observe(ctx context.Context) (Layout, error) {
+	topology, err := scanTopology(d.conn.Query(ctx, d.sql.Text(sqldb.ReadTopology)))
+	if err != nil {
+		return Layout{}, err
+	}
+	layout := Layout{}
+	if d.sql.Dialect.Name == sqldb.CockroachDB {
+		if layout, err = d.observeDatabase(ctx); err != nil {
+			return Layout{}, err
+		}
+		if err := d.observePlacements(ctx, &layout); err != nil {
+			return Layout{}, err
+		}
+		if layout.Tables, err = d.tables(ctx); err != nil {
+			return Layout{}, err
+		}
+		if layout.RunningChanges, err = d.runningChanges(ctx); err != nil {
+			return Layout{}, err
+		}
+	}
+	layout.Dialect, layout.Database, layout.Schema = d.sql.Dialect.Name, d.database(), d.sql.Dialect.Schema
+	layout.Epoch, layout.Served = topology.Epoch, topology.Regions
+	return layout, nil
+}
+
+// observeDatabase reads the regions and the survival goal. It works before any table exists.
+func (d *schemaDB) observeDatabase(ctx context.Context) (Layout, error) {
+	layout := Layout{Dialect: d.sql.Dialect.Name, Database: d.database()}
+	var err error
+	rows, _ := d.conn.Query(ctx, d.sql.Text(readClusterRegions)) // CollectRows returns the error
+	if layout.Cluster, err = pgx.CollectRows(rows, pgx.RowTo[string]); err != nil {
+		return layout, fmt.Errorf("read the cluster's regions: %w", err)
+	}
+	var region string
+	var primary bool
+	rows, _ = d.conn.Query(ctx, d.sql.Text(readDatabaseRegions)) // ForEachRow returns the error
+	if _, err := pgx.ForEachRow(rows, []any{&region, &primary}, func() error {
+		layout.Regions = append(layout.Regions, region)
+		if primary {
+			layout.Primary = region
+		}
+		return nil
+	}); err != nil {
+		return layout, fmt.Errorf("read the database's regions: %w", err)
+	}
+	if layout.Primary == "" {
+		return layout, nil // no regions, hence no goal
+	}
+	if err := d.conn.QueryRow(ctx, d.sql.Text(readSurvivalGoal)).Scan(&layout.Survive); err != nil {
+		return layout, fmt.Errorf("read the survival goal: %w", err)
+	}
+	return layout, nil
+}
+
+func (d *schemaDB) observePlacements(ctx context.Context, layout *Layout) error {
+	current, err := d.placement(ctx)
+	if err != nil {
+		return err
+	}
+	if current.Number == 0 {
+		return sqldb.ErrNoSchema
+	}
+	layout.Placement, layout.Placed = current.Number, current.Homes
+	begun, err := sqldb.ScanPlacements(d.conn.Query(ctx, d.sql.Text(readMoves)))
+	if err != nil {
+		return fmt.Errorf("read moves: %w", err)
+	}
+	for _, move := range begun {
+		layout.Pending = append(layout.Pending, PendingPlacement{Placement: move.Number, Homes: move.Homes})
+	}
+	return nil
+}
+
+// tables reads the region columns of each REGIONAL BY ROW table.
+func (d *schemaDB) tables(ctx context.Context) ([]Table, error) {
+	localities, err := d.valuesByTable(ctx, readLocalities)
+	if err != nil {
+		return nil, fmt.Errorf("read localities: %w", err)
+	}
+	columns, err := d.valuesByTable(ctx, readRegionColumns)
+	if err != nil {
+		return nil, fmt.Errorf("read region columns: %w", err)
+	}
+	var tables []Table
+	for _, t := range slotColumns() {
+		table := Table{Name: t.table, Columns: columns[t.table]}
+		for _, locality := range localities[t.table] {
+			table.RegionColumn = strings.TrimPrefix(locality, "REGIONAL BY ROW AS ")
+		}
+		if !slices.Contains(table.Columns, table.RegionColumn) {
+			return nil, fmt.Errorf("table %s is partitioned by %q, not by a Likewise region column: run \"likewise migrate\", or see SHOW CREATE TABLE %s", t.table, table.RegionColumn, t.table)
+		}
+		tables = append(tables, table)
+	}
+	return tables, nil
+}
+
+// valuesByTable reads rows of (table, text) and groups the texts by table.
+func (d *schemaDB) valuesByTable(ctx context.Context, read sqldb.Statement) (map[string][]string, error) {
+	rows, _ := d.conn.Query(ctx, d.sql.Text(read)) // ForEachRow returns the error
+	found := make(map[string][]string)
+	var table string
+	var text *string
+	_, err := pgx.ForEachRow(rows, []any{&table, &text}, func() error {
+		if text != nil {
+			found[table] = append(found[table], *text)
+		}
+		return nil
+	})
+	return found, err
+}
+
+// placementNumber returns the placement that a region column belongs to, or 0 for any other
+// column.
+func placementNumber(column string) int64 {
+	if column == sqldb.PlacementColumn(1) {
+		return 1
+	}
+	number, err := strconv.ParseInt(strings.TrimPrefix(column, sqldb.PlacementColumn(1)+"_"), 10, 64)
+	if err != nil || sqldb.PlacementColumn(number) != column {
+		return 0
+	}
+	return number
+}

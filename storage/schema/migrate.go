@@ -1,0 +1,313 @@
+package schema
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage"
+	"likewise/storage/ddl"
+	"likewise/storage/sqldb"
+)
+
+// Statements that read a database's layout; see observe.
+const (
+	readMoves           sqldb.Statement = "read_moves"
+	readClusterRegions  sqldb.Statement = "read_cluster_regions"
+	readDatabaseRegions sqldb.Statement = "read_database_regions"
+	readSurvivalGoal    sqldb.Statement = "read_survival_goal"
+	readLocalities      sqldb.Statement = "read_localities"
+	readRegionColumns   sqldb.Statement = "read_region_columns"
+)
+
+// Spec specifies a new database.
+type Spec struct {
+	// Name is the SQL schema that printed statements name. MigrateTo uses Config.Schema instead.
+	Name ddl.SchemaName
+	// Homes maps each slot to the region that serves it. On CockroachDB that region also stores
+	// the slot's rows. Slot 0's region is the database's primary region.
+	Homes storage.SlotRegions
+	// Survive is the survival goal on CockroachDB. It defaults to SurviveRegion if the database
+	// has three or more regions or already has that goal, else to SurviveZone.
+	Survive Survival
+	// Roles also creates the roles likewise_write, likewise_read, likewise_stale and
+	// likewise_sweep. Each role gets only the rights that its connection pool needs.
+	Roles bool
+}
+
+// Validate returns an error if a field is missing or invalid.
+func (s Spec) Validate() error {
+	if slices.Contains(s.Homes[:], "") {
+		return errors.New("every slot needs a region")
+	}
+	if err := s.Name.Validate(); err != nil {
+		return err
+	}
+	return s.survival().Check(len(s.Homes.Regions()))
+}
+
+func (s Spec) survival() Survival { return s.Survive.orDefault(len(s.Homes.Regions())) }
+
+// Statements returns the steps that create the database, in order. The steps skip objects that
+// already exist.
+func (s Spec) Statements(dialect sqldb.Dialect, database string) ([]Step, error) {
+	if err := s.Validate(); err != nil {
+		return nil, fmt.Errorf("schema: %w", err)
+	}
+	var steps []Step
+	if dialect == sqldb.CockroachDB {
+		steps = append(newDatabase(database, s.Homes.Regions(), s.survival()), disableSchemaLock())
+	}
+	if !s.Name.IsPublic() {
+		steps = append(steps, CreateSchema(s.Name))
+	}
+	tables, err := ddlData{dialect: dialect.Traits().In(s.Name), homes: s.Homes, column: sqldb.PlacementColumn(1)}.steps(allMigrations)
+	if err != nil {
+		return nil, err
+	}
+	steps = append(steps, tables...)
+	if s.Roles {
+		steps = append(steps, roleSteps(dialect.Traits().In(s.Name), database)...)
+	}
+	return steps, nil
+}
+
+// scriptHeader warns that a script describes a new database: running the script again reverts
+// an operator's later changes.
+const scriptHeader = `-- For a new database. Running this script again resets the primary region, the survival goal and the table settings.
+-- For an existing database, "likewise migrate --database-url …" adds only the missing objects,
+-- and "likewise topology plan" shows how to change regions, the survival goal and the homes of slots.
+
+`
+
+// operatorAdvice lists cluster-wide settings. Changing them requires rights that the service
+// does not need.
+const operatorAdvice = `-- For the operator of the cluster, once, in the system tenant. Without it a batch of writes is cut to 32 changes.
+-- SET CLUSTER SETTING kv.transaction.write_pipelining.max_batch_size = 2048;
+-- (In older versions: kv.transaction.write_pipelining_max_batch_size.)
+-- Start the nodes with --max-offset=250ms, and give Likewise the same --max-clock-offset: counts are fresher by the difference.
+
+`
+
+// Script returns the result of Statements as an SQL script.
+func (s Spec) Script(dialect sqldb.Dialect, database string) (string, error) {
+	steps, err := s.Statements(dialect, database)
+	if err != nil {
+		return "", err
+	}
+	if dialect == sqldb.CockroachDB {
+		return scriptHeader + operatorAdvice + Script(steps), nil
+	}
+	return Script(steps), nil
+}
+
+// Script formats steps as an SQL script, with each step's purpose as a comment.
+func Script(steps []Step) string {
+	var text strings.Builder
+	for i, step := range steps {
+		if i > 0 {
+			text.WriteString("\n")
+		}
+		fmt.Fprintf(&text, "-- %s\n", step.Purpose)
+		if step.Rewrites != "" {
+			fmt.Fprintf(&text, "-- This rewrites %s.\n", step.Rewrites)
+		}
+		fmt.Fprintf(&text, "%s;\n", step.SQL)
+	}
+	return text.String()
+}
+
+// Migrate calls MigrateTo with a Schema that sets only Homes.
+func (m Manager) Migrate(ctx context.Context, regions storage.SlotRegions) error {
+	return m.MigrateTo(ctx, Spec{Homes: regions})
+}
+
+// MigrateTo brings the schema up to date, and creates the first topology from Homes if none
+// exists. It resumes an interrupted migration, and several nodes may run it at once. Each
+// statement is idempotent, runs in its own transaction, and is retried if it conflicts with
+// concurrent DDL.
+//
+// Existing data, placement and topology do not change. A fully migrated database also keeps its
+// regions, its survival goal and its retention of old row versions. The default survival goal
+// never lowers the goal of an existing database.
+//
+// MigrateTo returns a ConnectError if it cannot access the database, and a RegionsError if the
+// cluster lacks a region. It returns a SurvivalError if Survive is set and differs from the
+// existing database's goal.
+func (m Manager) MigrateTo(ctx context.Context, spec Spec) error {
+	if err := spec.Validate(); err != nil {
+		return fmt.Errorf("migrate: %w", err)
+	}
+	if spec.Survive != "" && m.Dialect() == sqldb.PostgreSQL {
+		return fmt.Errorf("migrate: %w", ErrSinglePrimary)
+	}
+	d, err := m.connectSchemaDB(ctx)
+	if err != nil {
+		return err
+	}
+	defer d.close(ctx)
+	if err := d.migrate(ctx, spec); err != nil {
+		return fmt.Errorf("migrate: %w", m.AsConnectError(ctx, err))
+	}
+	return nil
+}
+
+// migrate leaves the tables of a newer schema alone: this binary's statements
+// could bring back what a later release has removed.
+func (d *schemaDB) migrate(ctx context.Context, spec Spec) error {
+	version, err := scanVersion(d.conn.QueryRow(ctx, d.sql.Text(readVersion)))
+	if err != nil {
+		return err
+	}
+	if version.Number > ddl.Current().Number {
+		err = version.Check()
+	} else {
+		err = d.migrateTables(ctx, spec)
+	}
+	if err != nil || !spec.Roles {
+		return err
+	}
+	return d.runAll(ctx, roleSteps(d.sql.Dialect, d.database()))
+}
+
+// migrateTables creates or upgrades the tables. It changes nothing if another application's
+// table has the name of a Likewise table.
+func (d *schemaDB) migrateTables(ctx context.Context, spec Spec) error {
+	plan := ddlData{dialect: d.sql.Dialect, homes: spec.Homes, column: sqldb.PlacementColumn(1)}
+	existing, err := d.existingTables(ctx, plan)
+	if err != nil {
+		return err
+	}
+	if len(existing) == 0 { // even with IF NOT EXISTS, the statement needs a right on the database
+		if err := d.run(ctx, CreateSchema(d.sql.Dialect.Schema)); err != nil {
+			return err
+		}
+	}
+	if d.sql.Dialect.Name == sqldb.CockroachDB {
+		if plan, err = d.ensurePlacement(ctx, spec, plan); err != nil {
+			return err
+		}
+	}
+	steps, err := plan.steps(allMigrations)
+	if err != nil {
+		return err
+	}
+	return d.runAll(ctx, slices.DeleteFunc(steps, func(step Step) bool { return existing.HasAddedColumn(step.SQL) }))
+}
+
+// ensurePlacement gives a new database its regions and first placement. It returns template
+// data for the current placement, which another node may have written first.
+func (d *schemaDB) ensurePlacement(ctx context.Context, spec Spec, plan ddlData) (ddlData, error) {
+	if err := d.run(ctx, disableSchemaLock()); err != nil {
+		return plan, err
+	}
+	current, err := d.placement(ctx)
+	if err != nil {
+		return plan, err
+	}
+	if current.Number > 0 {
+		plan = plan.withPlacement(current)
+		if plan.migrated, err = d.isMigrated(ctx); err != nil {
+			return plan, err
+		}
+		return plan, d.checkSurvivalGoal(ctx, spec.Survive)
+	}
+	if err := d.initDatabase(ctx, spec, plan); err != nil {
+		return plan, err
+	}
+	current, err = d.placement(ctx)
+	return plan.withPlacement(current), err
+}
+
+// withPlacement returns a copy of b that uses the placement's homes and region column.
+func (b ddlData) withPlacement(current sqldb.StoredPlacement) ddlData {
+	b.homes, b.column = current.Homes, sqldb.PlacementColumn(current.Number)
+	return b
+}
+
+// isMigrated reports whether a migration has finished, that is, written the first epoch.
+func (d *schemaDB) isMigrated(ctx context.Context) (bool, error) {
+	_, err := scanTopology(d.conn.Query(ctx, d.sql.Text(sqldb.ReadTopology)))
+	if errors.Is(err, sqldb.ErrNoSchema) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// checkSurvivalGoal returns a SurvivalError if goal is set and differs from the database's
+// goal.
+func (d *schemaDB) checkSurvivalGoal(ctx context.Context, goal Survival) error {
+	if goal == "" {
+		return nil
+	}
+	layout, err := d.observeDatabase(ctx)
+	if err == nil && layout.Survive != goal {
+		err = &SurvivalError{layout.Survive}
+	}
+	return err
+}
+
+// initDatabase sets the regions, survival goal and first placement. They must exist before the
+// first REGIONAL BY ROW table.
+func (d *schemaDB) initDatabase(ctx context.Context, spec Spec, plan ddlData) error {
+	layout, err := d.observeDatabase(ctx)
+	if err != nil {
+		return err
+	}
+	goal := spec.survival()
+	if spec.Survive == "" && layout.Survive == SurviveRegion {
+		goal = SurviveRegion // the default never lowers the goal
+	}
+	steps, err := layout.regionSteps(spec.Homes.Regions(), goal)
+	if err != nil {
+		return err
+	}
+	first, err := plan.steps(placementMigrations)
+	if err != nil {
+		return err
+	}
+	return d.runAll(ctx, append(steps, first...))
+}
+
+// Topology reads the current topology. It returns ErrNoSchema if none exists, and a
+// ConnectError if it cannot access the database.
+func (m Manager) Topology(ctx context.Context) (storage.Topology, error) {
+	ctx, cancel := context.WithTimeout(ctx, sqldb.ReadTimeout)
+	defer cancel()
+	var t storage.Topology
+	_, err := m.Primary.Query(ctx, m.Reads, func(rows pgx.Rows) (err error) {
+		t, err = scanTopology(rows, nil)
+		return err
+	}, m.SQL.Text(sqldb.ReadTopology))
+	switch {
+	case errors.Is(err, sqldb.ErrNoSchema), sqldb.IsUndefinedTable(err):
+		return storage.Topology{}, sqldb.ErrNoSchema
+	case err != nil:
+		return storage.Topology{}, fmt.Errorf("read topology: %w", m.AsConnectError(ctx, sqldb.Unavailable(err)))
+	default:
+		m.LoadPlacement(ctx)
+		return t, nil
+	}
+}
+
+// scanTopology scans the result of readTopology.
+func scanTopology(rows pgx.Rows, _ error) (t storage.Topology, err error) { // ForEachRow returns the error
+	var read sqldb.SlotCollector
+	var slot int64
+	var region string
+	var written time.Time
+	_, err = pgx.ForEachRow(rows, []any{&t.Epoch, &slot, &region, &written}, func() error { return read.Put(slot, region) })
+	switch {
+	case sqldb.IsUndefinedTable(err) || err == nil && read.Complete() != nil:
+		return storage.Topology{}, sqldb.ErrNoSchema
+	case err != nil:
+		return storage.Topology{}, err
+	}
+	t.Regions, t.Origin = read.Regions, written.UTC().Format(time.RFC3339Nano)
+	return t, nil
+}

@@ -1,0 +1,319 @@
+package schema
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"likewise/storage"
+	"likewise/storage/sqldb"
+)
+
+// Target is the desired state of a database.
+type Target struct {
+	// Served maps each slot to the region that should serve it.
+	Served storage.SlotRegions
+	// MoveRows also moves each slot's rows to its serving region. Otherwise the rows stay in their
+	// old region, which is correct but slower. CockroachDB only.
+	MoveRows bool
+	// Survive is the survival goal; "" keeps the current goal. CockroachDB only.
+	Survive Survival
+}
+
+// Plan takes a database from its Layout to a Target.
+type Plan struct {
+	// Steps run in order, and each is safe to repeat. After an interruption, a new plan lists the
+	// remaining steps.
+	Steps []Step `json:"steps"`
+	// Notes are sentences for an operator.
+	Notes []string `json:"notes"`
+}
+
+// HasDDL reports whether a step alters a table or the database, and so can conflict with other
+// schema changes. All other steps only write rows.
+func (p Plan) HasDDL() bool {
+	return slices.ContainsFunc(p.Steps, func(step Step) bool { return !step.writesRows })
+}
+
+var (
+	// ErrSinglePrimary means that the caller asked to move rows or set a survival goal on
+	// PostgreSQL.
+	ErrSinglePrimary = errors.New("on PostgreSQL the primary stores all rows, and replication determines which failures it survives: only the region that serves a slot can be changed")
+
+	// ErrTopologyChanged means that the topology changed after the plan was made.
+	ErrTopologyChanged = errors.New("the topology changed after this plan was made: another plan was applied, or this one already was: make a new one")
+)
+
+// Plan returns the steps from the layout to the target. It returns a RegionsError if
+// the cluster has no nodes in a target region.
+//
+// This order lets nodes keep serving during every step:
+//
+//  1. Add regions. Nodes only have to retry statements that conflict with a schema
+//     change.
+//  2. Change the survival goal. Commits get slower or faster.
+//  3. Move rows: number the new placement, then give each table a new region column
+//     and a locality based on it. Nodes still use the old column, whose values do not
+//     change. That column no longer partitions the table, so a write may contact
+//     more regions than necessary.
+//  4. Activate the placement and the epoch in one statement. Nodes poll every few
+//     seconds and use the old placement and epoch until then.
+//  5. Drop the old columns in a later plan, when every node should know the new
+//     placement. An outdated node gets an undefined-column error, which guarantees
+//     that nothing was applied. That node then omits regions from its statements
+//     and reloads the placement.
+//
+// If no rows move, step 4 only raises the epoch. It still follows steps 1 and 2,
+// because a region needs replicas of the tables before it serves.
+func (l Layout) Plan(want Target) (Plan, error) {
+	if slices.Contains(want.Served[:], "") {
+		return Plan{}, errors.New("plan: every slot needs a region")
+	}
+	if l.Dialect != sqldb.CockroachDB {
+		return l.planPostgreSQL(want)
+	}
+	p := planner{Layout: l, want: want}
+	if err := errors.Join(p.planRegions(), p.planRowMoves(), p.planEpoch()); err != nil {
+		return Plan{}, fmt.Errorf("plan: %w", err)
+	}
+	p.dropUnusedColumns()
+	p.advise()
+	return p.plan, nil
+}
+
+func (l Layout) planPostgreSQL(want Target) (Plan, error) {
+	if want.MoveRows || want.Survive != "" {
+		return Plan{}, fmt.Errorf("plan: %w", ErrSinglePrimary)
+	}
+	p := planner{Layout: l, want: want}
+	err := p.planEpoch()
+	p.adviseServing()
+	return p.plan, err
+}
+
+// planner makes one plan.
+type planner struct {
+	Layout
+	want Target
+	plan Plan
+	// epochRaised is true if an earlier step raises the epoch.
+	epochRaised bool
+}
+
+func (p *planner) add(steps ...Step) { p.plan.Steps = append(p.plan.Steps, steps...) }
+
+func (p *planner) note(format string, args ...any) {
+	p.plan.Notes = append(p.plan.Notes, fmt.Sprintf(format, args...))
+}
+
+// planRegions adds regions, and then changes the survival goal.
+func (p *planner) planRegions() error {
+	wanted := p.want.Served.Regions()
+	goal := cmp.Or(p.want.Survive, p.Survive)
+	if err := goal.Check(len(p.Regions) + len(without(wanted, p.Regions))); err != nil {
+		return err
+	}
+	steps, err := p.regionSteps(wanted, goal)
+	p.add(steps...)
+	if goal == SurviveZone && p.Survive == SurviveRegion {
+		p.note("After this the loss of a region makes its rows unavailable until it is back: writes to its slots fail, and counts that include them become stale.")
+	}
+	return err
+}
+
+// targetPlacement returns the number of the placement that matches the target: the current, a
+// pending or a new placement. begun is false for a new placement.
+func (p *planner) targetPlacement() (number int64, begun bool) {
+	if !p.want.MoveRows || p.want.Served == p.Placed {
+		return p.Placement, true
+	}
+	highest := p.Placement
+	for _, move := range p.Pending {
+		if move.Homes == p.want.Served {
+			return move.Placement, true
+		}
+		highest = max(highest, move.Placement)
+	}
+	return highest + 1, false
+}
+
+// planRowMoves moves rows to their serving regions, table by table. Placement numbers are never
+// reused, so an existing column with the target's number computes the right regions.
+func (p *planner) planRowMoves() error {
+	if !p.want.MoveRows {
+		return nil
+	}
+	number, begun := p.targetPlacement()
+	text := planData{
+		ddlData:   ddlData{dialect: p.Dialect.Traits().In(p.Schema), homes: p.want.Served, column: sqldb.PlacementColumn(number)},
+		Placement: number, InForce: p.Placement, Before: p.Epoch,
+	}
+	if !begun {
+		if err := p.render("move", text); err != nil {
+			return err
+		}
+	}
+	for i, table := range p.Tables {
+		p.moveTable(table, slotColumns()[i].slot, text.ddlData)
+	}
+	if number == p.Placement {
+		return nil
+	}
+	p.epochRaised = true
+	return p.render("placement", text)
+}
+
+// moveTable adds the steps that partition one table by the region column to.column.
+func (p *planner) moveTable(table Table, slot string, to ddlData) {
+	name := p.Schema.Prefix() + identifier(table.Name)
+	if !slices.Contains(table.Columns, to.column) {
+		p.add(Step{
+			Purpose:  fmt.Sprintf("Computes the new region of each row of %s.", table.Name),
+			SQL:      fmt.Sprintf("ALTER TABLE %s ADD COLUMN IF NOT EXISTS %s", name, to.regionColumn(slot)),
+			Rewrites: table.Name,
+		})
+	}
+	if table.RegionColumn == to.column {
+		return
+	}
+	p.add(Step{
+		Purpose: fmt.Sprintf("Unlocks the schema of %s for the next step, on versions that lock tables.", table.Name),
+		SQL:     fmt.Sprintf("ALTER TABLE %s SET (schema_locked = false)", name),
+	}, Step{
+		Purpose:  fmt.Sprintf("Moves the rows of %s.", table.Name),
+		SQL:      fmt.Sprintf("ALTER TABLE %s SET LOCALITY REGIONAL BY ROW AS %s", name, to.column),
+		Rewrites: table.Name,
+	})
+}
+
+// planEpoch adds the step that changes the serving regions, unless an earlier step changes
+// them.
+func (p *planner) planEpoch() error {
+	if p.epochRaised || p.want.Served == p.Served {
+		return nil
+	}
+	return p.render("epoch", planData{
+		ddlData:   ddlData{dialect: p.Dialect.Traits().In(p.Schema), homes: p.want.Served},
+		Placement: p.Placement, InForce: p.Placement, Before: p.Epoch,
+	})
+}
+
+// dropUnusedColumns drops the region columns of former placements, and with MoveRows also of
+// abandoned placements. It does nothing if the plan has other steps.
+func (p *planner) dropUnusedColumns() {
+	if len(p.plan.Steps) > 0 {
+		return
+	}
+	for _, table := range p.Tables {
+		for _, column := range table.Columns {
+			number := placementNumber(column)
+			if column == table.RegionColumn || number == 0 || number == p.Placement || number > p.Placement && !p.want.MoveRows {
+				continue
+			}
+			p.add(Step{
+				Purpose: fmt.Sprintf("Drops the region column of %s for placement %d.", table.Name, number),
+				SQL:     fmt.Sprintf("ALTER TABLE %s DROP COLUMN IF EXISTS %s", p.Schema.Prefix()+identifier(table.Name), column),
+			})
+		}
+	}
+}
+
+// advise adds notes for the operator about the plan's effects and the remaining work.
+func (p *planner) advise() {
+	if p.RunningChanges != "" && p.plan.HasDDL() {
+		p.note("Running schema changes: %s. They may make some listed steps unnecessary; apply waits for them first.", p.RunningChanges)
+	}
+	p.adviseServing()
+	if tables := p.rewrittenTables(); len(tables) > 0 {
+		p.note("This rewrites %s: every row is read and written again. That takes hours for billions of rows, needs up to three times their space, and competes with requests. Nodes keep serving. See SHOW JOBS for progress.", strings.Join(tables, ", "))
+		p.note("When all nodes have read the new epoch, the same plan drops the old columns.")
+	}
+	if !p.want.MoveRows {
+		p.adviseRemoteRows()
+	}
+	if number := p.unfinishedPlacement(); number > 0 && !p.want.MoveRows {
+		p.note("Placement %d was started but is not active. --move-rows resumes it, or abandons it if you name other regions.", number)
+	}
+	for _, region := range p.Regions {
+		if region != p.Primary && !slices.Contains(p.want.Served[:], region) && !slices.Contains(p.Placed[:], region) {
+			p.note("Region %s neither serves nor is home to a slot. It holds only replicas: ALTER DATABASE %s DROP REGION %s removes it.", region, identifier(p.Database), identifier(region))
+		}
+	}
+}
+
+func (p *planner) adviseServing() {
+	p.plan.Notes = append(p.plan.Notes, AdviseServing(p.Served, p.want.Served)...)
+}
+
+// rewrittenTables lists the tables that the plan rewrites.
+func (p *planner) rewrittenTables() []string {
+	var tables []string
+	for _, step := range p.plan.Steps {
+		if step.Rewrites != "" && !slices.Contains(tables, step.Rewrites) {
+			tables = append(tables, step.Rewrites)
+		}
+	}
+	return tables
+}
+
+// adviseRemoteRows adds a note if some slots are served outside the region that stores their
+// rows.
+func (p *planner) adviseRemoteRows() {
+	remote := 0
+	for slot, region := range p.want.Served {
+		if region != p.Placed[slot] {
+			remote++
+		}
+	}
+	if remote > 0 {
+		p.note("%d slots are served by a region that does not store their rows: each of their writes crosses regions until --move-rows moves the rows.", remote)
+	}
+}
+
+// unfinishedPlacement returns the newest pending placement that has a column in some table, or
+// 0.
+func (p *planner) unfinishedPlacement() (number int64) {
+	for _, table := range p.Tables {
+		for _, column := range table.Columns {
+			if n := placementNumber(column); n > p.Placement {
+				number = max(number, n)
+			}
+		}
+	}
+	return number
+}
+
+// planData is the data for the templates in migrations/topology.
+type planData struct {
+	ddlData
+	// Placement is the placement to start or activate. InForce is the current placement.
+	Placement, InForce int64
+	// Before is the current epoch.
+	Before int64
+}
+
+// Epoch returns the new epoch.
+func (t planData) Epoch() int64 { return t.Before + 1 }
+
+// render adds the step from a file in migrations/topology. The step writes rows, unless another
+// plan was applied first.
+func (p *planner) render(file string, text planData) error {
+	step, err := render("migrations/topology/"+file+".sql", text)
+	step.writesRows = true
+	p.add(step)
+	return err
+}
+
+// AdviseServing returns notes for the operator about regions that start or stop serving slots.
+func AdviseServing(before, after storage.SlotRegions) (notes []string) {
+	old, serving := before.Regions(), after.Regions()
+	if fresh := without(serving, old); len(fresh) > 0 {
+		notes = append(notes, fmt.Sprintf("Run nodes in %s once the new epoch is active. Until they are up, the next region serves their slots.", strings.Join(fresh, ", ")))
+	}
+	if gone := without(old, serving); len(gone) > 0 {
+		notes = append(notes, fmt.Sprintf("Nodes in %s serve no slot once the new epoch is active. They keep running, can restart, and forward writes to the serving regions. Stop them when no client calls them any more.", strings.Join(gone, ", ")))
+	}
+	return notes
+}

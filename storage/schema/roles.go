@@ -1,0 +1,84 @@
+package schema
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage/sqldb"
+)
+
+const readRoles sqldb.Statement = "read_roles"
+
+// Roles lists the Likewise roles that exist on the server.
+func (m Manager) Roles(ctx context.Context) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, sqldb.ReadTimeout)
+	defer cancel()
+	rows, _ := m.Admin.Query(ctx, m.SQL.Text(readRoles)) // CollectRows returns the error
+	roles, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	if err != nil {
+		return nil, fmt.Errorf("read roles: %w", m.AsConnectError(ctx, sqldb.Unavailable(err)))
+	}
+	return roles, nil
+}
+
+// roleSteps returns the steps that create the roles and grant their rights. The steps also set
+// session limits on each role, so that the limits apply to every connection.
+func roleSteps(d *sqldb.Traits, database string) []Step {
+	var steps []Step
+	for _, r := range []struct {
+		name    string
+		pool    sqldb.PoolKind
+		subject string
+	}{
+		{name: sqldb.WriteRole, pool: sqldb.PoolWrite, subject: "A node's writes"},
+		{name: sqldb.ReadRole, pool: sqldb.PoolRead, subject: "A node's strong reads"},
+		{name: sqldb.StaleRole, pool: sqldb.PoolStale, subject: "A node's follower reads"},
+		{name: sqldb.SweepRole, pool: sqldb.PoolAdmin, subject: "A node's deletions"},
+	} {
+		steps = append(steps, createRole(d, r.name, r.subject),
+			Step{Purpose: r.subject + " may connect to the database.", SQL: fmt.Sprintf("GRANT CONNECT ON DATABASE %s TO %s", identifier(database), r.name)},
+			Step{Purpose: r.subject + " may use the schema.", SQL: fmt.Sprintf("GRANT USAGE ON SCHEMA %s TO %s", d.Schema.Identifier(), r.name)})
+		for _, g := range d.Grants(r.name) {
+			tables := d.Schema.Prefix() + strings.Join(g.Tables, ", "+d.Schema.Prefix())
+			steps = append(steps, Step{Purpose: r.subject + ".", SQL: fmt.Sprintf("GRANT %s ON TABLE %s TO %s", g.Rights, tables, r.name)})
+		}
+		steps = append(steps, limitSteps(d, r.name, r.pool, r.subject)...)
+	}
+	if d.Name == sqldb.CockroachDB {
+		steps = append(steps, Step{
+			Purpose: "Lets a node read how many writes of one statement the cluster pipelines. The node sizes its batches to match.",
+			SQL:     "GRANT SYSTEM VIEWCLUSTERSETTING TO " + sqldb.WriteRole,
+		})
+	}
+	return steps
+}
+
+func createRole(d *sqldb.Traits, name, subject string) Step {
+	step := Step{Purpose: subject + " log in as " + name + ". It has no password: give it one, or certificates.", SQL: "CREATE ROLE IF NOT EXISTS " + name + " LOGIN"}
+	if d.Name == sqldb.PostgreSQL {
+		step.SQL = fmt.Sprintf("DO $$ BEGIN IF NOT EXISTS (SELECT 1 FROM pg_catalog.pg_roles WHERE rolname = %s) THEN CREATE ROLE %s LOGIN; END IF; END $$", sqldb.Literal(name), name)
+	}
+	return step
+}
+
+// limitSteps returns the steps that store a pool's timeouts and read-only setting on a role.
+// The timeouts bound how long a node can hold locks and other resources.
+func limitSteps(d *sqldb.Traits, name string, pool sqldb.PoolKind, subject string) []Step {
+	var steps []Step
+	settings := d.Settings(pool)
+	for _, setting := range slices.Sorted(maps.Keys(settings)) {
+		if !strings.HasSuffix(setting, "_timeout") && setting != "default_transaction_read_only" {
+			continue
+		}
+		steps = append(steps, Step{
+			Purpose: subject + ": a limit for every session.",
+			SQL:     fmt.Sprintf("ALTER ROLE %s SET %s = %s", name, setting, sqldb.Literal(settings[setting])),
+		})
+	}
+	return steps
+}

@@ -1,0 +1,105 @@
+package schema
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/cenkalti/backoff/v5"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"likewise/storage/sqldb"
+)
+
+// schemaDB reads and changes a database's schema. It has its own connection, because DDL on
+// large tables can run for a long time. It is not safe for concurrent use.
+type schemaDB struct {
+	conn *pgx.Conn
+	sql  *sqldb.Catalog
+}
+
+// ddlRetryTime is how long run retries a statement that conflicts with concurrent DDL.
+const ddlRetryTime = 30 * time.Second
+
+func migrationSettings(d *sqldb.Traits) map[string]string {
+	settings := map[string]string{"application_name": string(sqldb.PoolAdmin), "statement_timeout": "0"}
+	if d.Name == sqldb.PostgreSQL {
+		settings["lock_timeout"] = "0" // for index builds; execStep limits all other steps
+	}
+	return settings
+}
+
+func (m Manager) connectSchemaDB(ctx context.Context) (*schemaDB, error) {
+	conn, err := m.Connect(ctx, migrationSettings(m.SQL.Dialect))
+	return &schemaDB{conn: conn, sql: m.SQL}, err
+}
+
+// Manager migrates a database and changes its regions. Each change runs on a connection of its own.
+type Manager struct{ *sqldb.DB }
+
+func (d *schemaDB) close(ctx context.Context) { sqldb.CloseConn(ctx, d.conn) }
+
+func (d *schemaDB) database() string { return d.conn.Config().Database }
+
+func (d *schemaDB) runAll(ctx context.Context, steps []Step) error {
+	for _, step := range steps {
+		if err := d.run(ctx, step); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// run executes one step, and retries it while it conflicts with concurrent DDL.
+func (d *schemaDB) run(ctx context.Context, step Step) error {
+	tag, err := backoff.Retry(ctx, func() (pgconn.CommandTag, error) {
+		tag, err := d.execStep(ctx, step.SQL)
+		pgErr, answered := errors.AsType[*pgconn.PgError](err)
+		if err == nil || answered && d.isConcurrentDDL(pgErr.SQLState()) {
+			return tag, err
+		}
+		return tag, backoff.Permanent(err)
+	}, backoff.WithMaxElapsedTime(ddlRetryTime))
+	if err != nil {
+		return fmt.Errorf("%s: %w", firstLine(step.SQL), err)
+	}
+	if step.writesRows && tag.RowsAffected() == 0 {
+		return ErrTopologyChanged
+	}
+	return nil
+}
+
+// isConcurrentDDL reports whether an SQLSTATE means a retryable conflict with another session's
+// DDL. On CockroachDB this includes an unfinished schema change of the same table or database.
+func (d *schemaDB) isConcurrentDDL(state string) bool {
+	if d.sql.Dialect.IsConcurrentDDL(state) {
+		return true
+	}
+	switch state {
+	case "55000", "55006", // object_not_in_prerequisite_state, object_in_use
+		"42701": // duplicate_column: it is being added
+		return d.sql.Dialect.Name == sqldb.CockroachDB
+	default:
+		return false
+	}
+}
+
+func firstLine(text string) string {
+	line, _, _ := strings.Cut(text, "\n")
+	return line
+}
+
+// placement reads the current placement.
+func (d *schemaDB) placement(ctx context.Context) (sqldb.StoredPlacement, error) {
+	all, err := sqldb.ScanPlacements(d.conn.Query(ctx, d.sql.Text(sqldb.ReadPlacement)))
+	if sqldb.IsUndefinedTable(err) || err == nil && len(all) == 0 {
+		return sqldb.StoredPlacement{}, nil
+	}
+	if err != nil {
+		return sqldb.StoredPlacement{}, fmt.Errorf("read placement: %w", err)
+	}
+	return all[0], nil
+}

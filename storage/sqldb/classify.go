@@ -1,0 +1,218 @@
+package sqldb
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"likewise/storage"
+)
+
+// Class is the outcome of a transaction that returned an error.
+type Class int
+
+const (
+	// Restart: the transaction was rolled back because of a conflict. The batch can be retried
+	// immediately.
+	Restart Class = iota
+	// Outage: nothing was applied, and the batch is not the cause. Examples are a lock
+	// timeout, a lost session and a server that is down.
+	Outage
+	// Broken: nothing was applied, and the batch itself may be the cause.
+	Broken
+	// Unknown: the transaction may have been committed.
+	Unknown
+)
+
+func (c Class) String() string {
+	return [...]string{"restart", "outage", "broken", "unknown"}[c]
+}
+
+// Stage is how far an attempt had progressed when it failed.
+type Stage int
+
+const (
+	// BeforeCommit: COMMIT was not sent.
+	BeforeCommit Stage = iota
+	// CommitSent: an earlier statement failed, but COMMIT may have reached the database.
+	CommitSent
+	// AtCommit: COMMIT itself returned the error.
+	AtCommit
+	// Committed: COMMIT succeeded, and a later statement failed.
+	Committed
+)
+
+// Classify derives a transaction's outcome from its error, on both databases. No other
+// code maps SQLSTATEs to outcomes. It never reads message text.
+func Classify(err error, at Stage) Class {
+	pgErr, answered := errors.AsType[*pgconn.PgError](err)
+	switch {
+	case at == Committed:
+		return Unknown // the outcome lookup will find the transaction committed
+	case errors.Is(err, storage.ErrStaleMap):
+		return Broken
+	case !answered:
+		return classifyClientError(err, at)
+	}
+	switch state := pgErr.SQLState(); {
+	case isRestart(state):
+		return Restart
+	case at == AtCommit && !definiteAtCommit(state):
+		return Unknown
+	case at == CommitSent && !fromExecutor(state):
+		return Unknown
+	case isOutage(state):
+		return Outage
+	default:
+		return Broken
+	}
+}
+
+// classifyClientError classifies errors that the server did not send: a failed dial, a
+// broken connection, a deadline.
+func classifyClientError(err error, at Stage) Class {
+	if at == BeforeCommit || pgconn.SafeToRetry(err) {
+		return Outage
+	}
+	return Unknown
+}
+
+// isRestart reports whether a SQLSTATE means that a conflict rolled back the whole
+// transaction, even if COMMIT returned it.
+func isRestart(state string) bool {
+	return state == "40001" || // serialization_failure; CockroachDB's deadlocks, too
+		state == "40P01" // deadlock_detected
+}
+
+// definiteAtCommit reports whether a COMMIT that returned this SQLSTATE certainly failed.
+// Only the violation of a deferred constraint proves that.
+func definiteAtCommit(state string) bool { return ofClass(state, "23") }
+
+// fromExecutor reports whether this SQLSTATE from an earlier statement proves that COMMIT
+// did not run. A pipeline runs in order and stops at the first failure. The exceptions are
+// an ambiguous result, and a connection error, which a proxy may report about its
+// connection to the server.
+func fromExecutor(state string) bool {
+	return len(state) == 5 &&
+		state != "40003" && // statement_completion_unknown: CockroachDB's ambiguous results
+		!ofClass(state, "08") // connection exception
+}
+
+// isOutage reports whether a SQLSTATE has a cause other than the batch. It applies to
+// statements before COMMIT, so the server has rolled back.
+func isOutage(state string) bool {
+	for _, class := range []string{
+		"08", // connection exception
+		"25", // transaction state: a session that timed out, is read-only, or was left behind by another transaction
+		"53", // insufficient resources: connections, memory, disk
+		"57", // operator intervention: timeout, cancel, shutdown, a node that drains
+		"58", // system error; CockroachDB's ranges without a quorum
+	} {
+		if ofClass(state, class) {
+			return state != "53400" // configuration_limit_exceeded: a smaller batch may succeed
+		}
+	}
+	switch state {
+	case "40003", // statement_completion_unknown: without COMMIT, nothing was applied
+		"3F000", "42P01", "42P10", // the schema, a table or its primary key is missing: pg_restore is running
+		"42501",          // insufficient_privilege: pg_restore restores the grants last
+		"55P03",          // lock_not_available: lock_timeout
+		"XXC01", "XXC02", // CockroachDB's licence: missing, or its limit on open transactions
+		"XXUUU", // CockroachDB's uncategorized errors: clock skew, a partitioned node
+		"":      // no state at all
+		return true
+	}
+	return false
+}
+
+// ofClass reports whether a SQLSTATE is of a class, its first two characters.
+func ofClass(state, class string) bool { return strings.HasPrefix(state, class) }
+
+// IsStalePlacement reports whether an error can mean that a statement filtered by the
+// wrong region: the slot's head was not found, or the region column was dropped.
+func IsStalePlacement(err error) bool {
+	pgErr, answered := errors.AsType[*pgconn.PgError](err)
+	return errors.Is(err, storage.ErrStaleMap) || answered && pgErr.SQLState() == "42703" // undefined_column
+}
+
+// EndsSession reports whether an outage may be specific to the session, so that a new
+// session could succeed. Otherwise ROLLBACK is enough, which spares an overloaded database
+// another login.
+func EndsSession(err error) bool {
+	pgErr, answered := errors.AsType[*pgconn.PgError](err)
+	if !answered {
+		return true
+	}
+	switch state := pgErr.SQLState(); state {
+	case "57014": // query_canceled: statement_timeout
+		return false
+	case "":
+		return true
+	default:
+		return ofClass(state, "08") || ofClass(state, "25") || ofClass(state, "57")
+	}
+}
+
+// Throttled reports whether CockroachDB limits open transactions because it has no valid licence.
+func Throttled(err error) bool {
+	pgErr, answered := errors.AsType[*pgconn.PgError](err)
+	return answered && pgErr.SQLState() == "XXC02"
+}
+
+// IsLockTimeout reports whether a wait for a lock timed out.
+func IsLockTimeout(err error) bool {
+	pgErr, answered := errors.AsType[*pgconn.PgError](err)
+	return answered && pgErr.SQLState() == "55P03" // lock_not_available
+}
+
+// IsShutdown reports whether the server ended a session because it is shutting down or, on
+// CockroachDB, draining.
+func IsShutdown(err error) bool {
+	pgErr, answered := errors.AsType[*pgconn.PgError](err)
+	return answered && pgErr.SQLState() == "57P01" // admin_shutdown
+}
+
+// NegativeCounter reports whether the database refused to let a count fall
+// below zero.
+func NegativeCounter(err error) bool {
+	pgErr, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && pgErr.SQLState() == "23514" && pgErr.TableName == "counter_shards"
+}
+
+// unsupported reports whether the server lacks or denies a function of the statement.
+func unsupported(err error) bool {
+	pgErr, answered := errors.AsType[*pgconn.PgError](err)
+	return answered && slices.Contains([]string{
+		"0A000", // feature_not_supported
+		"42501", // insufficient_privilege
+		"42883", // undefined_function
+		"55000", // object_not_in_prerequisite_state
+	}, pgErr.SQLState())
+}
+
+// readOnly reports whether the server refused to write, as a standby does.
+func readOnly(err error) bool {
+	pgErr, answered := errors.AsType[*pgconn.PgError](err)
+	return answered && pgErr.SQLState() == "25006" // read_only_sql_transaction
+}
+
+func IsUndefinedTable(err error) bool {
+	pgErr, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && (pgErr.SQLState() == "42P01" || pgErr.SQLState() == "3F000") // the table is missing, or its schema
+}
+
+// Unavailable wraps a read error in an UnavailableError, unless the statement or the context caused it.
+// It returns nil for nil.
+func Unavailable(err error) error {
+	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	_, refused := errors.AsType[*pgconn.ConnectError](err) // a failed login counts as unavailable, whatever its SQLSTATE
+	if !refused && Classify(err, BeforeCommit) == Broken {
+		return err
+	}
+	return &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: err}
+}

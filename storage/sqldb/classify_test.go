@@ -1,0 +1,294 @@
+package sqldb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
+	"github.com/stretchr/testify/require"
+
+	"likewise/storage"
+)
+
+func TestClassifySQLStates(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		state              string
+		what               string
+		before, in, commit Class // by the phase in which the error occurred
+	}{
+		{"40001", "serialization failure; on CockroachDB a deadlock, too", Restart, Restart, Restart},
+		{"40P01", "deadlock", Restart, Restart, Restart},
+		{"40003", "CockroachDB does not know the result", Outage, Unknown, Unknown},
+
+		{"55P03", "lock_timeout", Outage, Outage, Unknown},
+		{"25001", "BEGIN inside an abandoned transaction", Outage, Outage, Unknown},
+		{"25006", "read-only: a standby, or a full disk", Outage, Outage, Unknown},
+		{"25P02", "an earlier error of the transaction", Outage, Outage, Unknown},
+		{"25P03", "idle_in_transaction_session_timeout", Outage, Outage, Unknown},
+		{"25P04", "transaction_timeout", Outage, Outage, Unknown},
+		{"57014", "statement_timeout, or cancelled by an operator", Outage, Outage, Unknown},
+		{"57P01", "shutdown; on CockroachDB a node that drains", Outage, Outage, Unknown},
+		{"57P02", "crash of another session", Outage, Outage, Unknown},
+		{"57P03", "not yet up", Outage, Outage, Unknown},
+		{"57P05", "idle_session_timeout", Outage, Outage, Unknown},
+		{"53100", "disk full", Outage, Outage, Unknown},
+		{"53200", "out of memory", Outage, Outage, Unknown},
+		{"53300", "too many connections", Outage, Outage, Unknown},
+		{"58000", "system error", Outage, Outage, Unknown},
+		{"58030", "I/O error", Outage, Outage, Unknown},
+		{"58C00", "CockroachDB's range has no quorum", Outage, Outage, Unknown},
+		{"58C01", "CockroachDB's nodes do not reach each other", Outage, Outage, Unknown},
+		{"XXC01", "CockroachDB's licence is missing", Outage, Outage, Unknown},
+		{"XXC02", "CockroachDB's licence limits open transactions", Outage, Outage, Unknown},
+		{"XXUUU", "CockroachDB's uncategorised error", Outage, Outage, Unknown},
+
+		{"08000", "a proxy lost the database behind it", Outage, Unknown, Unknown},
+		{"08003", "the connection does not exist", Outage, Unknown, Unknown},
+		{"08006", "connection failure", Outage, Unknown, Unknown},
+		{"08007", "transaction resolution unknown", Outage, Unknown, Unknown},
+		{"08P01", "protocol violation", Outage, Unknown, Unknown},
+		{"", "no state", Outage, Unknown, Unknown},
+		{"5", "malformed state", Broken, Unknown, Unknown},
+
+		{"23502", "a head that moved, or an unexpired idempotency key", Broken, Broken, Broken},
+		{"23505", "a duplicate offset or row", Broken, Broken, Broken},
+		{"23514", "a count below zero", Broken, Broken, Broken},
+		{"21000", "a row twice in one statement", Broken, Broken, Unknown},
+		{"22P02", "a version that moved, a counter shard that is missing", Broken, Broken, Unknown},
+		{"22023", "a value that is refused", Broken, Broken, Unknown},
+		{"0A000", "not implemented", Broken, Broken, Unknown},
+		{"42501", "a right is missing", Outage, Outage, Unknown},
+		{"42703", "a column is missing", Broken, Broken, Unknown},
+		{"42P01", "a table is missing", Outage, Outage, Unknown},
+		{"42P10", "a primary key is missing", Outage, Outage, Unknown},
+		{"3F000", "the schema is missing", Outage, Outage, Unknown},
+		{"53400", "a configured limit on a transaction", Broken, Broken, Unknown},
+		{"54000", "a limit of the program", Broken, Broken, Unknown},
+		{"XX000", "internal error", Broken, Broken, Unknown},
+		{"XXA00", "CockroachDB committed, and a change of its schema failed", Broken, Broken, Unknown},
+		{"XCUBS", "CockroachDB cannot keep a bound on staleness", Broken, Broken, Unknown},
+	} {
+		t.Run(c.state+" "+c.what, func(t *testing.T) {
+			t.Parallel()
+			err := fmt.Errorf("wrapped: %w", &pgconn.PgError{Code: c.state})
+			require.Equal(t, c.before, Classify(err, BeforeCommit), "before COMMIT was sent")
+			require.Equal(t, c.in, Classify(err, CommitSent), "in response to a statement pipelined before COMMIT")
+			require.Equal(t, c.commit, Classify(err, AtCommit), "in answer to COMMIT")
+			require.Equal(t, Unknown, Classify(err, Committed), "after COMMIT was answered")
+			require.Equal(t, c.state == "42703", IsStalePlacement(err))
+			require.Equal(t, c.state == "57P01", IsShutdown(err))
+		})
+	}
+}
+
+func TestClassifyStaleMap(t *testing.T) {
+	t.Parallel()
+	err := fmt.Errorf("lock and read: %w", storage.ErrStaleMap)
+	require.Equal(t, Broken, Classify(err, BeforeCommit), "a plain retry will not find the heads")
+	require.True(t, IsStalePlacement(err), "a retry that names no region may find the heads")
+	require.False(t, IsStalePlacement(io.EOF))
+	require.False(t, IsStalePlacement(nil))
+	require.False(t, IsShutdown(io.EOF))
+}
+
+// An outage of the database, as opposed to a failure of the session, leaves the session open.
+func TestEndsSessionBySQLState(t *testing.T) {
+	t.Parallel()
+	for state, ends := range map[string]bool{
+		"55P03": false, "57014": false, "XXC01": false, "XXC02": false, "XXUUU": false, "53200": false, "58C00": false,
+		"25006": true, "25P02": true, "25P03": true, "57P01": true, "57P03": true, "08006": true, "": true,
+	} {
+		err := fmt.Errorf("wrapped: %w", &pgconn.PgError{Code: state})
+		require.Equal(t, ends, EndsSession(err), state)
+		require.Equal(t, state == "XXC02", Throttled(err), state)
+	}
+	require.True(t, EndsSession(io.EOF))
+	require.False(t, Throttled(io.EOF))
+}
+
+func TestClassifyClientSideErrors(t *testing.T) {
+	t.Parallel()
+	for _, err := range []error{
+		io.EOF, io.ErrUnexpectedEOF, net.ErrClosed, os.ErrDeadlineExceeded,
+		syscall.ECONNRESET, syscall.EPIPE, syscall.ETIMEDOUT, syscall.EHOSTUNREACH,
+		&net.OpError{Op: "read", Net: "tcp", Err: syscall.ECONNRESET},
+		context.DeadlineExceeded, context.Canceled,
+		errors.New("COMMIT was answered with something else"),
+	} {
+		t.Run(err.Error(), func(t *testing.T) {
+			t.Parallel()
+			require.Equal(t, Outage, Classify(err, BeforeCommit))
+			require.Equal(t, Unknown, Classify(err, CommitSent))
+			require.Equal(t, Unknown, Classify(err, AtCommit))
+			require.Equal(t, Unknown, Classify(err, Committed))
+		})
+	}
+}
+
+// Each case breaks a real connection, so the classified errors come from pgx itself.
+func TestClassifyBrokenConnections(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		// serve acts as the server after the login.
+		serve func(*net.TCPConn, *pgproto3.Backend)
+		// act is the client call that fails.
+		act        func(context.Context, *pgx.Conn) error
+		commitSent Class
+	}{
+		"the server closes the connection": {
+			serve: func(c *net.TCPConn, b *pgproto3.Backend) { _, _ = b.Receive(); _ = c.Close() },
+			act:   query, commitSent: Unknown,
+		},
+		"the server resets the connection": {
+			serve: func(c *net.TCPConn, b *pgproto3.Backend) {
+				_, _ = b.Receive()
+				_ = c.SetLinger(0)
+				_ = c.Close()
+			},
+			act: query, commitSent: Unknown,
+		},
+		"a truncated message": {
+			serve: func(c *net.TCPConn, b *pgproto3.Backend) {
+				_, _ = b.Receive()
+				_, _ = c.Write([]byte{'E', 0, 0})
+				_ = c.Close()
+			},
+			act: query, commitSent: Unknown,
+		},
+		"a malformed message": {
+			serve: func(c *net.TCPConn, b *pgproto3.Backend) {
+				_, _ = b.Receive()
+				_, _ = c.Write([]byte("HTTP/1.1 400 Bad Request\r\n\r\n"))
+				_ = c.Close()
+			},
+			act: query, commitSent: Unknown,
+		},
+		"no answer before the deadline": {
+			serve: func(_ *net.TCPConn, b *pgproto3.Backend) { _, _ = b.Receive(); _, _ = b.Receive() },
+			act: func(ctx context.Context, conn *pgx.Conn) error {
+				ctx, cancel := context.WithTimeout(ctx, 20*time.Millisecond)
+				defer cancel()
+				return query(ctx, conn)
+			},
+			commitSent: Unknown,
+		},
+		"an already canceled context": {
+			serve: waitForEnd,
+			act: func(ctx context.Context, conn *pgx.Conn) error {
+				ctx, cancel := context.WithCancel(ctx)
+				cancel()
+				return query(ctx, conn)
+			},
+			commitSent: Outage,
+		},
+		"the client closed the connection": {
+			serve: waitForEnd,
+			act: func(ctx context.Context, conn *pgx.Conn) error {
+				_ = conn.Close(ctx)
+				return query(ctx, conn)
+			},
+			commitSent: Outage,
+		},
+		"the server ends the session by an error": {
+			serve: func(c *net.TCPConn, b *pgproto3.Backend) {
+				_, _ = b.Receive()
+				b.Send(&pgproto3.ErrorResponse{Severity: "FATAL", Code: "57P01"})
+				_ = b.Flush()
+				_ = c.Close()
+			},
+			act: query, commitSent: Outage,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			conn, err := pgx.Connect(ctx, "postgres://ann@"+scriptedServer(t, c.serve)+"/likewise?sslmode=disable")
+			require.NoError(t, err)
+			defer conn.Close(ctx) //nolint:errcheck // the connection is broken
+			err = c.act(ctx, conn)
+			require.Error(t, err)
+			require.Equal(t, Outage, Classify(err, BeforeCommit), "%v", err)
+			require.Equal(t, c.commitSent, Classify(err, CommitSent), "%v", err)
+		})
+	}
+}
+
+func TestClassifyFailedConnect(t *testing.T) {
+	t.Parallel()
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	require.NoError(t, ln.Close())
+	_, err = pgx.Connect(t.Context(), "postgres://ann@"+ln.Addr().String()+"/likewise?sslmode=disable")
+	var refused *pgconn.ConnectError
+	require.ErrorAs(t, err, &refused)
+	require.Equal(t, Outage, Classify(err, BeforeCommit))
+}
+
+func query(ctx context.Context, conn *pgx.Conn) error {
+	return conn.SendBatch(ctx, oneQuery()).Close()
+}
+
+func oneQuery() *pgx.Batch {
+	batch := &pgx.Batch{}
+	batch.Queue("COMMIT")
+	return batch
+}
+
+func waitForEnd(_ *net.TCPConn, b *pgproto3.Backend) { _, _ = b.Receive() }
+
+// scriptedServer accepts one client, completes the login and calls serve. It returns the
+// server's address.
+func scriptedServer(t *testing.T, serve func(*net.TCPConn, *pgproto3.Backend)) string {
+	t.Helper()
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		conn, err := ln.Accept()
+		if err != nil {
+			return
+		}
+		defer conn.Close()
+		server := pgproto3.NewBackend(conn, conn)
+		if _, err := server.ReceiveStartupMessage(); err != nil {
+			return
+		}
+		server.Send(&pgproto3.AuthenticationOk{})
+		server.Send(&pgproto3.BackendKeyData{ProcessID: 1, SecretKey: []byte{0, 0, 0, 1}})
+		server.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
+		if server.Flush() == nil {
+			serve(conn.(*net.TCPConn), server) //nolint:forcetypeassert // a TCP listener made it
+		}
+	}()
+	t.Cleanup(func() {
+		_ = ln.Close()
+		<-ended
+	})
+	return ln.Addr().String()
+}
+
+func TestLockTimeoutIsRecognized(t *testing.T) {
+	t.Parallel()
+	require.True(t, IsLockTimeout(fmt.Errorf("lock and read: %w", &pgconn.PgError{Code: "55P03"})))
+	require.False(t, IsLockTimeout(&pgconn.PgError{Code: "40P01"}), "a deadlock is not a lock timeout")
+	require.False(t, IsLockTimeout(errors.New("the connection broke")))
+}
+
+func TestUnsupportedExcludesOutages(t *testing.T) {
+	t.Parallel()
+	require.True(t, unsupported(&pgconn.PgError{Code: "0A000"}))
+	require.False(t, unsupported(&pgconn.PgError{Code: "57P01"}))
+	require.False(t, unsupported(nil))
+}

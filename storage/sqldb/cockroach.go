@@ -1,0 +1,128 @@
+package sqldb
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"math/big"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage/guard"
+)
+
+// cockroachDB returns the CockroachDB dialect. Everything specific to CockroachDB belongs
+// in this file or in the *.cockroach.sql files.
+func cockroachDB() *Traits {
+	return &Traits{
+		Name:          CockroachDB,
+		Begin:         "BEGIN ISOLATION LEVEL SERIALIZABLE",
+		BeginSnapshot: "BEGIN READ ONLY AS OF SYSTEM TIME follower_read_timestamp()",
+		Clock:         "SHOW COMMIT TIMESTAMP",
+		scanClock:     scanCommitTimestamp,
+		Now:           "SELECT clock_timestamp()",
+		Unbounded:     "SET LOCAL statement_timeout = 0",
+		lookup:        "LOOKUP ",
+		FollowAt:      "follower_read_timestamp()",
+		OneSlot:       true,
+		gateways:      true,
+		FollowerReads: true,
+		Workers:       32,
+		// COMMIT returns after one consensus round. The locks are released after a second round,
+		// which makes the commit explicit.
+		LockHold:     2,
+		BarrierSlots: 1,
+		// Locking a head on another continent takes an estimated 0.8 s, so 256 heads in three
+		// regions take 113 s in sequence. A barrier must finish within the caller's 5 s.
+		BarrierConns:    64,
+		MayLoseLocks:    true,
+		BatchLimit:      pipelinedWrites,
+		maxAge:          6 * time.Second,
+		Settings:        cockroachSettings,
+		IsConcurrentDDL: cockroachConcurrentDDL,
+	}
+}
+
+// scanCommitTimestamp reads a hybrid logical time: nanoseconds since 1970, a
+// point, and a counter. It is rounded up to the next microsecond.
+func scanCommitTimestamp(row pgx.Row) (time.Time, error) {
+	var text string
+	if err := row.Scan(&text); err != nil {
+		return time.Time{}, err
+	}
+	return parseHLC(text)
+}
+
+func parseHLC(text string) (time.Time, error) {
+	wall, _, _ := strings.Cut(text, ".")
+	nanos, ok := new(big.Int).SetString(wall, 10)
+	if !ok || !nanos.IsInt64() {
+		return time.Time{}, fmt.Errorf("%q is not a hybrid logical time", text)
+	}
+	t := time.Unix(0, nanos.Int64()).UTC()
+	return t.Truncate(time.Microsecond).Add(time.Microsecond), nil
+}
+
+// CustomPlans is the plan_cache_mode that plans with the parameter values. The planner
+// needs them to derive a slot's region.
+const CustomPlans = "force_custom_plan"
+
+func cockroachSettings(r PoolKind) map[string]string {
+	settings := map[string]string{"application_name": string(r)}
+	if r != PoolWrite || guard.SessionLimits {
+		settings = limitsOf(r)
+	}
+	settings["plan_cache_mode"] = CustomPlans
+	return settings
+}
+
+// cockroachConcurrentDDL reports whether concurrent schema changes can cause this SQLSTATE.
+func cockroachConcurrentDDL(state string) bool {
+	switch state {
+	case "40001", "40003", "42P07", "42710", "23505":
+		return true
+	default:
+		return false
+	}
+}
+
+// CockroachDB replicates a statement's key-value pairs while the next statement runs, up
+// to a limit. A statement with more pairs waits for its own quorum.
+const (
+	pipelinedByDefault = 128  // key-value pairs of one statement
+	pipelinedTarget    = 2048 // enough for 512 writes
+	pairsPerWrite      = 4    // the row, and the deleted and inserted secondary index entries
+
+	PipelineSetting       = "kv.transaction.write_pipelining.max_batch_size"
+	LegacyPipelineSetting = "kv.transaction.write_pipelining_max_batch_size"
+	// PipelineAdvice is the statement that an operator should run in the system tenant.
+	PipelineAdvice = "SET CLUSTER SETTING " + PipelineSetting + " = 2048"
+
+	ShowClusterSetting = "SHOW CLUSTER SETTING "
+)
+
+// pipelinedWrites derives the batch limit from the cluster setting, under its current or
+// its legacy name. It assumes the default if the user may not read the setting.
+func pipelinedWrites(ctx context.Context, db queryer) (limit int, advice string) {
+	pairs := int64(pipelinedByDefault)
+	for _, name := range []string{PipelineSetting, LegacyPipelineSetting} {
+		var text string // a string accepts any column type
+		if err := db.QueryRow(ctx, ShowClusterSetting+name, pgx.QueryExecModeSimpleProtocol).Scan(&text); err != nil {
+			continue
+		}
+		if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 {
+			pairs = n
+			break
+		}
+	}
+	switch {
+	case pairs == 0: // no limit
+		return math.MaxInt, ""
+	case pairs < pipelinedTarget:
+		advice = PipelineAdvice
+	}
+	return int(max(pairs/pairsPerWrite, 1)), advice
+}

@@ -1,0 +1,340 @@
+package sqldb
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"likewise/storage/pooler"
+	"likewise/storage/primary"
+)
+
+// ConnectReason says why a process cannot start on a database.
+type ConnectReason int
+
+// Each reason is derived from a SQLSTATE or from an error's type.
+const (
+	// ReasonOther: any other database error; see the error's text.
+	ReasonOther ConnectReason = iota
+	// ReasonUnreachable: no database answers at the address in time.
+	ReasonUnreachable
+	// ReasonStarting: the database is starting or shutting down, and accepts no connections. A
+	// retry may succeed.
+	ReasonStarting
+	// ReasonTLS: TLS negotiation failed, or the certificate is invalid.
+	ReasonTLS
+	// ReasonWrongPassword: authentication failed because of an unknown user, a wrong password,
+	// or a rule for the client's address.
+	ReasonWrongPassword
+	// ReasonNoDatabase: the server holds no database of this name.
+	ReasonNoDatabase
+	// ReasonNoRights: the user lacks a privilege on the database, the schema or a table.
+	ReasonNoRights
+	// ReasonTooManyConnections: the server's or the user's connection limit is reached.
+	ReasonTooManyConnections
+	// ReasonReadOnly: the server is a standby, or read-only.
+	ReasonReadOnly
+	// ReasonWrongDatabase: the URL leads to a different database than the URL for writes.
+	ReasonWrongDatabase
+)
+
+// description explains the reason to an operator. It follows "the database at …".
+func (r ConnectReason) description() string {
+	switch r {
+	case ReasonUnreachable:
+		return "no database answers there"
+	case ReasonStarting:
+		return "the server does not accept connections now"
+	case ReasonTLS:
+		return "TLS negotiation failed"
+	case ReasonWrongPassword:
+		return "the user or the password was refused"
+	case ReasonNoDatabase:
+		return "there is no database of this name"
+	case ReasonNoRights:
+		return "the user lacks a right"
+	case ReasonTooManyConnections:
+		return "too many connections"
+	case ReasonWrongDatabase:
+		return "not the database that receives the writes"
+	case ReasonReadOnly:
+		return "the server is a standby, or read-only"
+	default:
+		return "the server returned an error"
+	}
+}
+
+// ConnectError means that a process cannot start on the configured database. Its text is
+// one line, and contains neither the URL nor the password.
+type ConnectError struct {
+	Reason ConnectReason
+	// Address, User and Database describe the connection attempt. Address is a comma-separated
+	// list of host:port.
+	Address, User, Database string
+	// Missing lists the privileges known to be missing for ReasonNoRights, such as "INSERT on
+	// changes".
+	Missing []string
+	// Cause is the driver's error. It is nil if Missing explains the failure.
+	Cause error
+}
+
+func (e *ConnectError) Error() string {
+	text := fmt.Sprintf("the database %q at %s, as user %q: %s", e.Database, e.Address, e.User, e.Reason.description())
+	if len(e.Missing) > 0 {
+		return text + ": " + strings.Join(e.Missing, ", ")
+	}
+	if detail := CauseText(e.Cause); detail != "" {
+		text += ": " + detail
+	}
+	return text
+}
+
+func (e *ConnectError) Unwrap() error { return e.Cause }
+
+// CauseText returns the part of an error that is safe to show: the server's or the
+// network's message. The driver's own messages reveal the connection settings.
+func CauseText(err error) string {
+	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return OneLine(pgErr.Message) + " (SQLSTATE " + pgErr.Code + ")"
+	}
+	if verification, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return OneLine(verification.Error())
+	}
+	if dns, ok := errors.AsType[*net.DNSError](err); ok {
+		return OneLine(dns.Error())
+	}
+	if op, ok := errors.AsType[*net.OpError](err); ok {
+		return OneLine(op.Error())
+	}
+	return ""
+}
+
+func OneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+// reasonOf classifies an error by its SQLSTATE or type, never by its text.
+func reasonOf(err error) ConnectReason {
+	if errors.Is(err, primary.ErrStandby) || errors.Is(err, primary.ErrReplaced) {
+		return ReasonReadOnly
+	}
+	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return reasonOfState(pgErr.SQLState())
+	}
+	if isTLSError(err) {
+		return ReasonTLS
+	}
+	if isNetworkError(err) {
+		return ReasonUnreachable
+	}
+	return ReasonOther
+}
+
+func reasonOfState(state string) ConnectReason {
+	switch state {
+	case "28P01", "28000": // invalid_password, invalid_authorization_specification
+		return ReasonWrongPassword
+	case "3D000": // invalid_catalog_name
+		return ReasonNoDatabase
+	case "42501": // insufficient_privilege
+		return ReasonNoRights
+	case "53300": // too_many_connections
+		return ReasonTooManyConnections
+	case "25006": // read_only_sql_transaction
+		return ReasonReadOnly
+	case "57P03": // cannot_connect_now
+		return ReasonStarting
+	default:
+		return ReasonOther
+	}
+}
+
+func isTLSError(err error) bool {
+	_, verification := errors.AsType[*tls.CertificateVerificationError](err)
+	_, authority := errors.AsType[x509.UnknownAuthorityError](err)
+	_, hostname := errors.AsType[x509.HostnameError](err)
+	_, alert := errors.AsType[tls.AlertError](err)
+	_, header := errors.AsType[tls.RecordHeaderError](err)
+	return verification || authority || hostname || alert || header
+}
+
+func isNetworkError(err error) bool {
+	_, network := errors.AsType[net.Error](err)
+	_, dial := errors.AsType[*net.OpError](err)
+	return network || dial || pgconn.Timeout(err) ||
+		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+}
+
+// Target is the database that a Store is configured to connect to.
+type Target struct {
+	Config *pgx.ConnConfig
+}
+
+// connectError returns a ConnectError for the target.
+func (t Target) connectError(reason ConnectReason, cause error) *ConnectError {
+	return &ConnectError{
+		Reason: reason, Cause: cause,
+		Address: t.address(), User: t.Config.User, Database: t.Config.Database,
+	}
+}
+
+// address lists the target's hosts without duplicates.
+func (t Target) address() string {
+	addrs := []string{joinHostPort(t.Config.Host, t.Config.Port)}
+	for _, f := range t.Config.Fallbacks {
+		if addr := joinHostPort(f.Host, f.Port); !slices.Contains(addrs, addr) {
+			addrs = append(addrs, addr)
+		}
+	}
+	return strings.Join(addrs, ",")
+}
+
+func joinHostPort(host string, port uint16) string {
+	_, addr := pgconn.NetworkAddress(host, port)
+	return addr
+}
+
+// Explain converts a startup error into a ConnectError. If ctx is done or the server is
+// too old, it returns a plain wrapped error instead.
+func (t Target) Explain(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return fmt.Errorf("connect to the database: %w", context.Cause(ctx))
+	}
+	if errors.Is(err, errTooOld) {
+		return fmt.Errorf("the database at %s: %w", t.address(), err)
+	}
+	reason := reasonOf(err)
+	if _, answered := errors.AsType[*pgconn.PgError](err); !answered && reason == ReasonOther {
+		reason = ReasonUnreachable // the peer does not speak the PostgreSQL protocol
+		if t.requiresTLS() && t.refusesTLS(ctx) {
+			reason = ReasonTLS
+		}
+	}
+	return t.connectError(reason, err)
+}
+
+// requiresTLS reports whether the configuration forbids plaintext connections.
+func (t Target) requiresTLS() bool {
+	return t.Config.TLSConfig != nil && !slices.ContainsFunc(t.Config.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.TLSConfig == nil })
+}
+
+// sslRequest is the code of the SSLRequest message. It follows the message's length, in
+// place of a protocol version.
+const sslRequest = 80877103
+
+// refusesTLS reports whether the server rejects an SSLRequest. It sends its own request,
+// because the driver has no error type for this rejection.
+func (t Target) refusesTLS(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
+	network, addr := pgconn.NetworkAddress(t.Config.Host, t.Config.Port)
+	conn, err := (&net.Dialer{}).DialContext(ctx, network, addr)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	deadline, _ := ctx.Deadline()
+	if conn.SetDeadline(deadline) != nil {
+		return false
+	}
+	message := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, 8), sslRequest)
+	answer := make([]byte, 1)
+	if _, err := conn.Write(message); err != nil {
+		return false
+	}
+	_, err = io.ReadFull(conn, answer)
+	return err == nil && answer[0] == 'N'
+}
+
+// detect connects and returns the dialect. On PostgreSQL it also returns a pooler detector for each URL.
+func (t Target) detect(ctx context.Context, cfg Config) (*Traits, map[string]*pooler.Detector, error) {
+	bounded, cancel := context.WithTimeoutCause(ctx, connectTimeout+pingTimeout, ErrNoAnswer)
+	defer cancel()
+	unprepared := t.Config.Copy()
+	unprepared.DefaultQueryExecMode = pgx.QueryExecModeExec // a named statement would stay in a pooler's server session
+	conn, err := pgx.ConnectConfig(bounded, unprepared)
+	if err != nil {
+		return nil, nil, t.Explain(ctx, err)
+	}
+	defer conn.Close(bounded) //nolint:errcheck // the result is already read
+	d, err := Detect(bounded, conn)
+	var poolers map[string]*pooler.Detector
+	if err == nil && d.Name == PostgreSQL {
+		poolers = pooler.Detectors(cfg.Log, cfg.URL, cfg.ReadURL, cfg.ReplicaURL, cfg.SweepURL)
+		err = poolers[cfg.URL].Probe(bounded, conn.PgConn())
+	}
+	if err != nil {
+		return nil, nil, t.Explain(ctx, err)
+	}
+	return d, poolers, nil
+}
+
+var ErrNoAnswer = errors.New("the database did not answer in time")
+
+// ReadOnlySQL returns "off" if the server accepts writes. It works on both databases.
+const ReadOnlySQL = "SHOW transaction_read_only"
+
+// checkWritable connects and checks that the database accepts writes.
+func (db *DB) checkWritable(ctx context.Context, cfg Config) error {
+	bounded, cancel := context.WithTimeoutCause(ctx, connectTimeout+pingTimeout, ErrNoAnswer)
+	defer cancel()
+	var readOnly string
+	if err := db.Writes.QueryRow(bounded, ReadOnlySQL).Scan(&readOnly); err != nil {
+		return db.Target.Explain(ctx, err)
+	}
+	if readOnly != "off" && !cfg.ReadOnly {
+		return db.Target.connectError(ReasonReadOnly, nil)
+	}
+	return nil
+}
+
+// checkReader checks that strong reads and writes go to the same database.
+func (db *DB) checkReader(ctx context.Context) error {
+	bounded, cancel := context.WithTimeoutCause(ctx, connectTimeout+pingTimeout, ErrNoAnswer)
+	defer cancel()
+	reader := Target{db.Reads.Config().ConnConfig}
+	readID, err := db.databaseID(bounded, db.Reads)
+	if err != nil {
+		return reader.Explain(ctx, err)
+	}
+	writeID, err := db.databaseID(bounded, db.Writes)
+	if err != nil {
+		return db.Target.Explain(ctx, err)
+	}
+	if !readID.Equal(writeID) {
+		return reader.connectError(ReasonWrongDatabase, nil)
+	}
+	return nil
+}
+
+// databaseID returns the creation time of the first topology row, which distinguishes
+// databases. It returns the zero time if there is no topology yet.
+func (db *DB) databaseID(ctx context.Context, pool *pgxpool.Pool) (time.Time, error) {
+	var at time.Time
+	err := pool.QueryRow(ctx, db.SQL.Text(ReadTopology)).Scan(nil, nil, nil, &at)
+	if errors.Is(err, pgx.ErrNoRows) || IsUndefinedTable(err) {
+		return time.Time{}, nil
+	}
+	return at, err
+}
+
+// ErrNoSchema means that Likewise's schema is missing or incomplete.
+var ErrNoSchema = errors.New("the database holds no Likewise schema: run 'likewise migrate --regions …'")
+
+// AsConnectError wraps err in a ConnectError if err has a known ConnectReason.
+func (db *DB) AsConnectError(ctx context.Context, err error) error {
+	if ctx.Err() != nil || reasonOf(err) == ReasonOther {
+		return err
+	}
+	return db.Target.connectError(reasonOf(err), err)
+}

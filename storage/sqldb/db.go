@@ -1,0 +1,302 @@
+package sqldb
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+
+	"likewise/storage"
+	"likewise/storage/ddl"
+	"likewise/storage/oldsnapshot"
+	"likewise/storage/pooler"
+	"likewise/storage/primary"
+)
+
+// Connect opens a connection outside the pools, with the given session settings.
+func (db *DB) Connect(ctx context.Context, settings map[string]string) (*pgx.Conn, error) {
+	cfg := db.Target.Config.Copy()
+	if err := db.pooler.Configure(ctx, cfg, settings); err != nil {
+		return nil, db.Target.Explain(ctx, err)
+	}
+	if db.pooler.Pooled() {
+		installDialer(cfg, poolOptions{pooler: db.pooler}, func(string) {}) // sends no cancel requests
+	}
+	conn, err := pgx.ConnectConfig(ctx, cfg)
+	if err != nil {
+		return nil, db.Target.Explain(ctx, err)
+	}
+	return conn, nil
+}
+
+// Config has the fields of sqlstore.Config that concern connections. It has no defaults.
+type Config struct {
+	URL, ReadURL, ReplicaURL, SweepURL string
+
+	Schema          ddl.SchemaName
+	ReadOnly        bool
+	MaxClockOffset  time.Duration
+	ReadConnections int
+	// WriteConnections returns the size of the write pool, once the kind of database is known.
+	WriteConnections func(*Traits) int
+	Registerer       prometheus.Registerer
+	Log              *zap.Logger
+}
+
+// DB holds one connection pool for each kind of work. It is safe for concurrent use.
+type DB struct {
+	SQL             *Catalog
+	Writes          *pgxpool.Pool
+	Reads           *pgxpool.Pool
+	Admin           *pgxpool.Pool
+	Sweeps          *pgxpool.Pool
+	Stale           *pgxpool.Pool    // follower reads; nil where there is no follower
+	Probes          *pgxpool.Pool    // one connection, whose statements may hang; nil where nothing is probed
+	HeartbeatPool   *pgxpool.Pool    // one connection, reserved for the heartbeat
+	Primary         *primary.Tracker // nil on CockroachDB
+	sweepPrimary    *primary.Tracker // separate, so that a wrong SweepURL cannot replace the primary
+	clock           *storage.Clock
+	Target          Target
+	pooler          *pooler.Detector // for Config.URL; nil on CockroachDB
+	placementLoader *placementLoader // nil unless the database places rows in regions
+	Heartbeat       *Heartbeat
+	Log             *zap.Logger
+	// Loops run concurrently with the committer, until the committer has stopped.
+	Loops []func(context.Context)
+	// ClockOffset is the greatest difference between the clocks of the database's nodes.
+	ClockOffset time.Duration
+}
+
+// adminConnections is the number of connections for operator requests and checks.
+const adminConnections = 4
+
+// maxConcurrentLogins limits the concurrent logins of a Store.
+const maxConcurrentLogins = 4
+
+const connectTimeout = 3 * time.Second
+
+const pingTimeout = time.Second
+
+const ReadTimeout = 4 * time.Second
+
+// snapshotInterval is the time between samples of the oldest snapshot's age. An old snapshot
+// only does harm after minutes.
+const snapshotInterval = 5 * time.Second
+
+// connLifetime lets connections move to new gateways. It also closes connections before a
+// draining database node terminates them.
+const connLifetime = 5 * time.Minute
+
+// Open connects, and checks that the database accepts writes. The caller closes the DB.
+func Open(ctx context.Context, cfg Config) (*DB, error) {
+	db := &DB{clock: &storage.Clock{}, Log: cfg.Log}
+	if err := db.open(ctx, cfg); err != nil {
+		db.Close()
+		return nil, err
+	}
+	return db, nil
+}
+
+func (db *DB) open(ctx context.Context, cfg Config) error {
+	parsed, err := ParseURL(cfg.URL)
+	if err != nil {
+		return err
+	}
+	db.Target = Target{parsed.ConnConfig}
+	d, poolers, err := db.Target.detect(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	db.pooler = poolers[cfg.URL]
+	if db.SQL, err = NewCatalog(d.In(cfg.Schema)); err != nil {
+		return err
+	}
+	logins, followerLogins := make(chan struct{}, maxConcurrentLogins), make(chan struct{}, maxConcurrentLogins)
+	lead := &lastPrimary{}
+	db.Primary, db.sweepPrimary = db.newTracker(), db.newTracker()
+	if db.sweepPrimary != nil {
+		db.sweepPrimary.Log, db.sweepPrimary.OnChange = zap.NewNop(), func() {}
+	}
+	for _, p := range []struct {
+		pool **pgxpool.Pool
+		role PoolKind
+		url  string
+		size int
+	}{
+		{pool: &db.Writes, role: PoolWrite, url: cfg.URL, size: cfg.WriteConnections(d)},
+		{pool: &db.Reads, role: PoolRead, url: cfg.ReadURL, size: cfg.ReadConnections},
+		{pool: &db.Stale, role: PoolStale, url: d.followerURL(cfg), size: cfg.ReadConnections},
+		{pool: &db.Admin, role: PoolAdmin, url: cfg.URL, size: adminConnections + d.BarrierConns},
+		{pool: &db.Sweeps, role: PoolAdmin, url: cfg.SweepURL, size: 1},
+		{pool: &db.HeartbeatPool, role: poolHeartbeat, url: cfg.URL, size: 1},
+		{pool: &db.Probes, role: poolProbe, url: d.probeURL(cfg), size: 1},
+	} {
+		if p.url == "" {
+			continue
+		}
+		o := poolOptions{
+			settings: d.Settings(p.role), size: p.size, shuffleHosts: d.gateways,
+			writes: p.role == PoolWrite || p.role == PoolAdmin, pooler: poolers[p.url],
+		}
+		switch p.role {
+		case poolHeartbeat: // no limit: other logins must not delay the heartbeat
+		case PoolStale, poolProbe: // separate limit: a hanging standby must not delay logins to the primary
+			o.logins = followerLogins
+		default:
+			o.logins = logins
+		}
+		if p.role != PoolStale && db.Primary != nil {
+			o.tracker, o.accept = lead, db.Primary.ValidateConnect
+			if p.pool == &db.Sweeps {
+				o.tracker, o.accept = &lastPrimary{}, db.sweepPrimary.ValidateConnect
+			}
+		}
+		if *p.pool, err = openPool(ctx, p.url, o); err != nil {
+			return err
+		}
+	}
+	if err := db.checkWritable(ctx, cfg); err != nil {
+		return err
+	}
+	if cfg.ReadURL != cfg.URL {
+		if err := db.checkReader(ctx); err != nil {
+			return err
+		}
+	}
+	db.ClockOffset = d.clockUncertainty(cfg.MaxClockOffset)
+	db.Heartbeat = newHeartbeat(db.sendHeartbeat, db.clock, &MinAsOf{}, cfg)
+	db.Loops = append(db.Loops, db.Heartbeat.run)
+	if d.Name == PostgreSQL {
+		db.Loops = append(db.Loops, oldsnapshot.New(db.Reads, snapshotInterval, cfg.Registerer).Run)
+	}
+	if d.OneSlot {
+		db.placementLoader = &placementLoader{sql: db.SQL, log: cfg.Log, read: func(ctx context.Context) (int64, storage.SlotRegions, error) {
+			return scanPlacement(db.Reads.Query(ctx, db.SQL.Text(ReadPlacement)))
+		}}
+		db.Loops = append(db.Loops, db.placementLoader.run)
+	}
+	return nil
+}
+
+// BatchLimit returns the maximum number of writes per transaction on this database.
+func (db *DB) BatchLimit(ctx context.Context, configured int) int {
+	if db.SQL.Dialect.BatchLimit == nil {
+		return configured
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, connectTimeout+pingTimeout, ErrNoAnswer)
+	defer cancel()
+	limit, advice := db.SQL.Dialect.BatchLimit(ctx, db.Admin)
+	if advice != "" {
+		db.Log.Warn("transactions are kept small: the database limits the pipelined writes per statement",
+			zap.Int("sets", min(limit, configured)), zap.String("raise_by", advice))
+	}
+	return min(limit, configured)
+}
+
+// Dialect says which database this is.
+func (db *DB) Dialect() Dialect { return db.SQL.Dialect.Name }
+
+// MaxAge returns the default maximum age of counts on this database.
+func (db *DB) MaxAge() time.Duration { return db.SQL.Dialect.maxAge }
+
+// Clock returns the Store's estimate of the database's time.
+func (db *DB) Clock() *storage.Clock { return db.clock }
+
+// Now returns the time of the database's clock.
+func (db *DB) Now(ctx context.Context) (time.Time, error) {
+	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
+	defer cancel()
+	var now time.Time
+	if err := db.Reads.QueryRow(ctx, db.SQL.Dialect.Now).Scan(&now); err != nil {
+		return time.Time{}, fmt.Errorf("read the database's clock: %w", Unavailable(err))
+	}
+	return now, nil
+}
+
+func ParseURL(url string) (*pgxpool.Config, error) {
+	cfg, err := pgxpool.ParseConfig(url)
+	if err != nil {
+		return nil, fmt.Errorf("open storage: %w", errURL)
+	}
+	cfg.ConnConfig.ConnectTimeout = connectTimeout
+	dialer := keepAliveDialer()
+	cfg.ConnConfig.DialFunc = dialer.DialContext
+	return cfg, nil
+}
+
+// poolOptions holds the settings that differ between connection pools.
+type poolOptions struct {
+	settings map[string]string // of each session
+	pooler   *pooler.Detector  // applies the settings
+	size     int
+	// accept, if not nil, may reject a host of the URL. The driver then tries the next host.
+	accept pgconn.ValidateConnectFunc
+	// tracker, if not nil, names the host to try first.
+	tracker *lastPrimary
+	// logins, if not nil, is a semaphore that limits concurrent logins.
+	logins chan struct{}
+	// shuffleHosts makes each connection try the URL's hosts in random order. The hosts must be equivalent.
+	shuffleHosts bool
+	// writes means that the pool's commits may wait for synchronous standbys.
+	writes bool
+}
+
+// prepare is a pool's BeforeConnect.
+func (o poolOptions) prepare(ctx context.Context, cfg *pgx.ConnConfig) error {
+	rememberHost := func(string) {}
+	switch {
+	case o.tracker != nil:
+		o.tracker.tryFirst(cfg)
+		rememberHost = o.tracker.remember
+	case o.shuffleHosts:
+		shuffleHosts(cfg)
+	}
+	if err := o.pooler.Configure(ctx, cfg, o.settings); err != nil {
+		return err
+	}
+	installDialer(cfg, o, rememberHost)
+	return nil
+}
+
+func openPool(ctx context.Context, url string, o poolOptions) (*pgxpool.Pool, error) {
+	cfg, err := ParseURL(url)
+	if err != nil {
+		return nil, err
+	}
+	cfg.MaxConns = int32(o.size) //nolint:gosec // bounded by Validate
+	cfg.ConnConfig.OnNotice = recordWarning
+	if o.accept != nil { // overrides the URL's target_session_attrs, which may contradict the settings
+		cfg.ConnConfig.ValidateConnect = o.accept
+	}
+	cfg.BeforeConnect = o.prepare
+	cfg.PingTimeout = pingTimeout
+	cfg.MaxConnLifetime, cfg.MaxConnLifetimeJitter = connLifetime, connLifetime/5
+	pool, err := pgxpool.NewWithConfig(ctx, cfg)
+	if err != nil {
+		return nil, fmt.Errorf("open storage: %w", err)
+	}
+	return pool, nil
+}
+
+// resetPools closes the connections to the primary, because they may lead to a former primary.
+func (db *DB) resetPools() {
+	for _, pool := range []*pgxpool.Pool{db.HeartbeatPool, db.Admin, db.Sweeps, db.Reads, db.Writes} {
+		if pool != nil {
+			pool.Reset()
+		}
+	}
+}
+
+// Close closes all connections. It waits until connections in use are released.
+func (db *DB) Close() {
+	for _, pool := range []*pgxpool.Pool{db.HeartbeatPool, db.Probes, db.Admin, db.Sweeps, db.Stale, db.Reads, db.Writes} {
+		if pool != nil {
+			pool.Close()
+		}
+	}
+}

@@ -1,0 +1,241 @@
+package sqldb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage/ddl"
+)
+
+// Dialect is one of the two databases that Likewise runs on.
+type Dialect string
+
+// The dialects.
+const (
+	PostgreSQL  Dialect = "postgres"
+	CockroachDB Dialect = "cockroach"
+)
+
+// ParseDialect reads a dialect's name.
+func ParseDialect(name string) (Dialect, error) {
+	switch d := Dialect(name); d {
+	case PostgreSQL, CockroachDB:
+		return d, nil
+	default:
+		return "", fmt.Errorf("dialect: want %s or %s, have %q", PostgreSQL, CockroachDB, name)
+	}
+}
+
+func (d Dialect) Traits() *Traits {
+	if d == CockroachDB {
+		return cockroachDB()
+	}
+	return postgreSQL()
+}
+
+// In returns the dialect for tables in a schema.
+func (d *Traits) In(schema ddl.SchemaName) *Traits {
+	qualified := *d
+	qualified.Schema = schema
+	return &qualified
+}
+
+// PoolKind is the purpose of a connection pool. Each role has its own session settings and
+// only the privileges that it needs.
+type PoolKind string
+
+const (
+	PoolWrite     PoolKind = "likewise-write"
+	PoolRead      PoolKind = "likewise-read"      // strong reads on the primary
+	PoolStale     PoolKind = "likewise-stale"     // follower reads
+	poolProbe     PoolKind = "likewise-probe"     // finds a timestamp for follower reads; CockroachDB only
+	PoolAdmin     PoolKind = "likewise-admin"     // operator commands and checks
+	poolHeartbeat PoolKind = "likewise-heartbeat" // the heartbeat, which other queries must not delay
+)
+
+// PoolKinds returns the roles for which a Store has connections.
+func (d *Traits) PoolKinds() []PoolKind {
+	all := []PoolKind{PoolWrite, PoolRead, PoolStale, PoolAdmin, poolHeartbeat}
+	if d.FollowerReads {
+		all = append(all, poolProbe)
+	}
+	return all
+}
+
+// Session timeouts. The first two free the slots of a node that stops or disappears
+// between a transaction's two round trips. For a healthy node that gap is a millisecond.
+const (
+	idleInTransactionTimeout = 2 * time.Second
+	lockTimeout              = 3 * time.Second
+	StatementTimeout         = 4 * time.Second
+	staleTimeout             = time.Second // follower reads; after this long the caller should try the primary
+)
+
+// limitsOf returns a role's timeouts and other session settings common to both databases.
+func limitsOf(r PoolKind) map[string]string {
+	limits := map[string]string{
+		"application_name":  string(r),
+		"statement_timeout": milliseconds(r.statementTimeout()),
+	}
+	if r.reads() {
+		limits["default_transaction_read_only"] = "on"
+		return limits
+	}
+	limits["idle_in_transaction_session_timeout"] = milliseconds(idleInTransactionTimeout)
+	limits["lock_timeout"] = milliseconds(min(lockTimeout, r.statementTimeout()))
+	return limits
+}
+
+// reads reports whether a role only reads.
+func (r PoolKind) reads() bool { return r == PoolRead || r == PoolStale || r == poolProbe }
+
+// The statements that end a transaction, on both databases.
+const (
+	CommitSQL   = "COMMIT"
+	RollbackSQL = "ROLLBACK"
+)
+
+// queryer runs a single-row query.
+type queryer interface {
+	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
+}
+
+func (r PoolKind) statementTimeout() time.Duration {
+	switch r {
+	case PoolStale:
+		return staleTimeout
+	case poolProbe:
+		return ProbeTimeout
+	case poolHeartbeat:
+		return heartbeatTimeout
+	default:
+		return StatementTimeout
+	}
+}
+
+// Traits holds the differences between the two databases.
+type Traits struct {
+	Name Dialect
+	// Schema holds the tables. Every statement names it.
+	Schema ddl.SchemaName
+	// Begin opens a write transaction.
+	Begin string
+	// BeginSnapshot opens a read-only transaction with one snapshot.
+	BeginSnapshot string
+	// Clock is the query that follows COMMIT in the same pipeline and returns a time. A count
+	// with a later as-of includes the transaction. scanClock parses the result.
+	Clock     string
+	scanClock func(pgx.Row) (time.Time, error)
+	// Now reads the time of the database.
+	Now string
+	// Unbounded lets one transaction read whole tables. It disables the statement timeout and
+	// allows table scans.
+	Unbounded string
+	// lookup is the hint that forces a lookup join.
+	lookup string
+	// FollowAt is the expression after AS OF SYSTEM TIME in follower reads.
+	FollowAt string
+	// OneSlot limits a write transaction to one slot, so that its rows are in one region.
+	OneSlot bool
+	// gateways means that the hosts of a URL are interchangeable.
+	gateways bool
+	// FollowerReads means that every gateway serves follower reads, so they need no separate URL.
+	FollowerReads bool
+	// Workers is how many transactions of a node are in flight by default.
+	Workers int
+	// LockHold is how long a transaction holds its locks, as a multiple of its latency.
+	LockHold int64
+	// A barrier waits for in-flight writes by locking and releasing the slots' heads.
+	// barrierSlots is how many heads it locks in one transaction, and barrierConns is how many
+	// such transactions run concurrently.
+	BarrierSlots, BarrierConns int
+	// MayLoseLocks means that an open transaction can lose its lock on a row that it has not
+	// written. To be ordered after that transaction, another one must write the row.
+	MayLoseLocks bool
+	// BatchLimit returns how many writes a transaction can hold before its statements stop
+	// being pipelined. advice says how to raise the limit, and is empty if the limit is high
+	// enough. batchLimit is nil if the database has no such limit.
+	BatchLimit func(context.Context, queryer) (limit int, advice string)
+	// maxAge is how old counts may be by default.
+	maxAge time.Duration
+	// Settings are the session settings of a role's connections.
+	Settings func(PoolKind) map[string]string
+	// IsConcurrentDDL reports whether an idempotent DDL statement can fail with this SQLSTATE
+	// because several processes run it concurrently.
+	IsConcurrentDDL func(state string) bool
+}
+
+// followerURL returns the URL for follower reads, or "" if there is no follower.
+func (d *Traits) followerURL(cfg Config) string {
+	if cfg.ReplicaURL == "" && d.FollowerReads {
+		return cfg.ReadURL
+	}
+	return cfg.ReplicaURL
+}
+
+// probeURL returns the URL for probing follower reads, or "" if the dialect needs no probes.
+func (d *Traits) probeURL(cfg Config) string {
+	if !d.FollowerReads {
+		return ""
+	}
+	return d.followerURL(cfg)
+}
+
+// Owns returns a file's name without the dialect suffix, and whether the dialect uses the
+// file. Only CockroachDB uses "follow_many_counter_shards.cockroach"; both use "lock_heads".
+func (d *Traits) Owns(file string) (name string, ours bool) {
+	name, of, specific := strings.Cut(file, ".")
+	return name, !specific || of == string(d.Name)
+}
+
+// DetectSQL works on both databases.
+const DetectSQL = "SELECT version()"
+
+// Detect returns the server's dialect.
+func Detect(ctx context.Context, conn *pgx.Conn) (*Traits, error) {
+	var version string
+	if err := conn.QueryRow(ctx, DetectSQL).Scan(&version); err != nil {
+		return nil, err
+	}
+	if strings.HasPrefix(version, "CockroachDB") {
+		return CockroachDB.Traits(), nil
+	}
+	var major int
+	if _, err := fmt.Sscanf(version, "PostgreSQL %d", &major); err == nil && major < oldestPostgreSQL {
+		return nil, fmt.Errorf("PostgreSQL %d is %w: upgrade to %d or newer", major, errTooOld, oldestPostgreSQL)
+	}
+	return PostgreSQL.Traits(), nil
+}
+
+// oldestPostgreSQL is the first version with plan_cache_mode and tcp_user_timeout.
+const oldestPostgreSQL = 12
+
+var errTooOld = errors.New("too old")
+
+// QueueClock asks for the database's time after COMMIT.
+func (d *Traits) QueueClock(batch *pgx.Batch, at *time.Time) {
+	batch.Queue(d.Clock).QueryRow(func(row pgx.Row) (err error) {
+		*at, err = d.scanClock(row)
+		return err
+	})
+}
+
+// clockUncertainty returns the maximum difference between the clocks of database nodes.
+func (d *Traits) clockUncertainty(offset time.Duration) time.Duration {
+	if d.FollowerReads {
+		return offset
+	}
+	return 0 // one primary, one clock
+}
+
+// ProbeTimeout bounds a probe on the server, so that a blocked probe does not cost a
+// connection. A partitioned region must keep its connections, because new logins may fail.
+const ProbeTimeout = 400 * time.Millisecond
+
+func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }

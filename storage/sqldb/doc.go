@@ -1,0 +1,11 @@
+// Package sqldb talks to PostgreSQL or CockroachDB.
+//
+//	db.go          one connection pool for each kind of work
+//	sql/           every query, in a folder for its kind; statements.go renders them
+//	dialect.go     how the databases differ, with postgres.go and cockroach.go
+//	classify.go    which SQLSTATE means retry, outage or unknown outcome
+//	connect.go     why a connection failed, in words for an operator
+//	heartbeat.go   whether the primary is up
+//	placement.go   in which region CockroachDB stores each slot's rows
+//	tx.go          transactions of background jobs
+package sqldb

@@ -1,0 +1,226 @@
+package sqldb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"go.uber.org/zap"
+
+	"likewise/storage"
+)
+
+// updateHeartbeat updates the heartbeat row, if the database has one, and reads the primary's clock.
+const updateHeartbeat Statement = "beat_heartbeat"
+
+const (
+	// heartbeatInterval is the pause between two heartbeats of a node. The first node to find
+	// the heartbeat row older than two intervals updates the row.
+	heartbeatInterval = 200 * time.Millisecond
+	heartbeatTimeout  = time.Second
+)
+
+// Heartbeat tracks the primary's clock and health, and updates the heartbeat row that
+// standbys replay. Every node runs one, with or without a follower. It has its own
+// connection, so that the node's other work cannot block it.
+type Heartbeat struct {
+	query   func(context.Context) (heartbeatReading, error)
+	clock   *storage.Clock
+	MinAsOf *MinAsOf
+	failing prometheus.Gauge
+	ahead   prometheus.Gauge
+	log     *zap.Logger
+
+	status atomic.Pointer[primaryStatus]
+
+	clockBehind bool // the primary's clock was behind the heartbeat row; only run uses it
+}
+
+// primaryStatus is the primary's health. The heartbeat replaces it as a whole.
+type primaryStatus struct {
+	lastSuccess time.Time
+	err         error         // of the last heartbeat
+	down        chan struct{} // closed when heartbeat.err starts to return an error
+	closed      bool          // whether down is closed
+}
+
+// heartbeatReading is the primary's answer to one heartbeat.
+type heartbeatReading struct {
+	// now is the primary's clock, read after the statement took its snapshot.
+	now time.Time
+	// last is the time in the heartbeat row in that snapshot; zero without a row.
+	last time.Time
+}
+
+func newHeartbeat(ask func(context.Context) (heartbeatReading, error), clock *storage.Clock, floor *MinAsOf, cfg Config) *Heartbeat {
+	f := promauto.With(cfg.Registerer)
+	h := &Heartbeat{
+		query:   ask,
+		clock:   clock,
+		MinAsOf: floor,
+		failing: f.NewGauge(prometheus.GaugeOpts{
+			Name: "likewise_storage_heartbeat_failing",
+			Help: "1 while this node's heartbeats to the primary fail. Standbys then get no heartbeat from this node, and counts grow older.",
+		}),
+		ahead: f.NewGauge(prometheus.GaugeOpts{
+			Name: "likewise_storage_heartbeat_ahead_seconds",
+			Help: "How far the heartbeat is ahead of the primary's clock. Above 0, the clock was set back, and standbys serve no counts until the clock has caught up.",
+		}),
+		log: cfg.Log,
+	}
+	h.markUp() // Open has just reached the primary
+	return h
+}
+
+func (db *DB) sendHeartbeat(ctx context.Context) (heartbeatReading, error) {
+	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout)
+	defer cancel()
+	var b heartbeatReading
+	var last *time.Time
+	_, err := db.Primary.Query(ctx, db.HeartbeatPool, ScanInto(new(int), &b.now, &last), db.SQL.Text(updateHeartbeat))
+	if readOnly(err) {
+		db.HeartbeatPool.Reset() // a pooler now leads to a standby; a new connection tries the other hosts
+	}
+	if err != nil {
+		return heartbeatReading{}, fmt.Errorf("send heartbeat to the primary: %w", err)
+	}
+	if last != nil {
+		b.last = *last
+	}
+	return b, nil
+}
+
+// run sends heartbeats until ctx ends.
+func (h *Heartbeat) run(ctx context.Context) {
+	for ctx.Err() == nil {
+		b, err := h.query(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return
+		case IsUndefinedTable(err): // the schema has not been created yet
+			h.markUp()
+		case err != nil:
+			h.recordFailure(err)
+		default:
+			h.recordSuccess(b)
+		}
+		storage.SleepJitter(ctx, heartbeatInterval*9/10, heartbeatInterval*11/10)
+	}
+}
+
+// markUp records that the primary has answered.
+func (h *Heartbeat) markUp() {
+	next := primaryStatus{lastSuccess: time.Now(), down: make(chan struct{})}
+	if last := h.status.Load(); last != nil && !last.closed {
+		next.down = last.down
+	}
+	h.status.Store(&next)
+}
+
+// outage returns the time since the last successful heartbeat, and the last error. It
+// returns 0 and nil while the primary answers.
+func (h *Heartbeat) outage() (time.Duration, error) {
+	if s := h.status.Load(); s.err != nil {
+		return time.Since(s.lastSuccess), s.err
+	}
+	return 0, nil
+}
+
+func (h *Heartbeat) recordFailure(err error) {
+	last := h.status.Load()
+	next := *last
+	next.err, next.closed = err, time.Since(last.lastSuccess) > heartbeatTimeout
+	h.status.Store(&next)
+	if next.closed && !last.closed {
+		close(next.down)
+	}
+	h.failing.Set(1)
+	if last.err == nil {
+		h.log.Warn("heartbeat to the primary failed", zap.Error(err))
+	}
+}
+
+func (h *Heartbeat) recordSuccess(b heartbeatReading) {
+	if h.status.Load().err != nil {
+		h.log.Info("heartbeat to the primary succeeds again")
+	}
+	h.markUp()
+	h.failing.Set(0)
+	h.clock.Observe(b.now)
+	ahead := b.last.After(b.now)
+	if !ahead {
+		h.ahead.Set(0)
+		h.clockBehind = false
+		return
+	}
+	h.MinAsOf.Raise(b.last)
+	h.ahead.Set(b.last.Sub(b.now).Seconds())
+	if !h.clockBehind {
+		h.clockBehind = true
+		h.log.Warn("primary's clock is behind its own heartbeat: the clock was set back, and followers serve no counts until it has caught up",
+			zap.Duration("behind", b.last.Sub(b.now)))
+	}
+}
+
+// OutageGracePeriod is how long a caller waits while the primary is known to be down.
+const OutageGracePeriod = time.Second
+
+// Outage returns how long the primary has not confirmed that it accepts writes, or 0 while
+// it is up. Run checks the primary several times a second.
+func (db *DB) Outage() time.Duration {
+	downtime, _ := db.Heartbeat.outage() // the heartbeat has logged the cause
+	return downtime
+}
+
+// Err returns an UnavailableError while the primary is down. One timed-out heartbeat is
+// enough: failing fast by mistake for a few hundred milliseconds costs less than making
+// every caller wait another second in a real outage.
+func (h *Heartbeat) Err() error {
+	if downtime, cause := h.outage(); downtime > heartbeatTimeout {
+		return &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: cause}
+	}
+	return nil
+}
+
+// Down returns a channel that is closed when err starts to return an error, or soon after.
+func (h *Heartbeat) Down() <-chan struct{} { return h.status.Load().down }
+
+// ReadContext applies the timeout of a strong read, which is shorter during an outage.
+func (db *DB) ReadContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	if db.Heartbeat.Err() != nil {
+		return context.WithTimeout(ctx, OutageGracePeriod)
+	}
+	return context.WithTimeout(ctx, ReadTimeout)
+}
+
+// ReadError returns the error to report for a failed strong read. A timeout during an outage
+// is reported as that outage.
+func (db *DB) ReadError(err error) error {
+	if outageErr := db.Heartbeat.Err(); outageErr != nil && errors.Is(err, context.DeadlineExceeded) {
+		return outageErr
+	}
+	return Unavailable(err)
+}
+
+// MinAsOf is an exclusive lower bound for the follower as-ofs that can be trusted.
+type MinAsOf struct{ at atomic.Pointer[time.Time] }
+
+// Raise sets the bound to t, unless the bound is already later.
+func (f *MinAsOf) Raise(t time.Time) {
+	for {
+		at := f.at.Load()
+		if at != nil && !t.After(*at) || f.at.CompareAndSwap(at, &t) {
+			return
+		}
+	}
+}
+
+// Allows reports whether t is after the bound.
+func (f *MinAsOf) Allows(t time.Time) bool {
+	at := f.at.Load()
+	return at == nil || t.After(*at)
+}

@@ -1,0 +1,223 @@
+package sqldb
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"likewise/storage/guard"
+)
+
+const (
+	// dialTimeout bounds the TCP handshake with one host, which takes one round trip. A longer
+	// wait means that the host is down or a packet was lost, so dialing again is better.
+	dialTimeout = time.Second
+	// keepAliveIdle is how long a connection is idle before the first TCP keep-alive probe.
+	keepAliveIdle = 3 * time.Second
+	// closeTimeout bounds the cleanup of a connection that has timed out.
+	closeTimeout = 500 * time.Millisecond
+)
+
+// netDialer opens the network connections of one database connection.
+//
+// When a query times out, pgx dials the server again to cancel it, then waits up to 15 s
+// for the old connection to close. The connection keeps its place in the pool meanwhile. A
+// dead link or a frozen server would fill the pool with dead connections, and keep it full
+// for 15 s after recovery. Everything after the first timeout is therefore limited to
+// closeTimeout.
+//
+// A statement that may wait for standbys to confirm a commit is never cancelled.
+// Cancelling the wait makes the unreplicated commit visible, so clients could read data
+// that a failover loses. The server's own timeouts end all other statements.
+//
+// No cancel request goes to a pooler: PgBouncer 1.18 crashes if the client closes that
+// connection before the request has reached the server.
+type netDialer struct {
+	dialer      net.Dialer
+	allowCancel bool              // statements may be cancelled
+	hostnames   map[string]string // by address; written only while connecting
+	logins      chan struct{}     // semaphore that limits concurrent logins; nil: no limit
+	connected   atomic.Bool       // later dials are cancel requests
+}
+
+// errNoCancel keeps a statement from being cancelled.
+var errNoCancel = errors.New("cancel request not sent: the statement may be waiting for standbys")
+
+// errLoginWait means that the wait for the login semaphore timed out.
+var errLoginWait = fmt.Errorf("%w: too many concurrent logins", context.DeadlineExceeded)
+
+// installDialer gives cfg its own netDialer. After a successful login, it calls onConnect
+// with the host's name and port.
+//
+// Concurrent logins are limited. When a database recovers, every pool of every node would
+// otherwise log in at once. Each login costs the server a process and a password check, so
+// on a busy server all logins would time out and start again.
+func installDialer(cfg *pgx.ConnConfig, o poolOptions, onConnect func(hostPort string)) {
+	w := &netDialer{dialer: keepAliveDialer(), allowCancel: !o.writes && !o.pooler.Pooled(), hostnames: make(map[string]string), logins: o.logins}
+	lookUp := cfg.LookupFunc
+	cfg.LookupFunc = func(ctx context.Context, host string) ([]string, error) {
+		addrs, err := lookUp(ctx, host)
+		for _, addr := range addrs {
+			w.hostnames[addr] = host
+		}
+		return addrs, err
+	}
+	cfg.DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := w.dial(ctx, network, addr)
+		if err != nil {
+			return nil, err // avoids a non-nil net.Conn that holds a nil pointer
+		}
+		return conn, nil
+	}
+	cfg.AfterConnect = func(_ context.Context, conn *pgconn.PgConn) error {
+		w.connected.Store(true)
+		releaseLogin(conn.Conn())
+		onConnect(w.nameOf(conn.Conn().RemoteAddr().String()))
+		return nil
+	}
+}
+
+// releaseLogin releases the login semaphore that conn holds. conn may not be the most
+// recently dialed connection: pgx may meanwhile dial a failed host again to send a cancel
+// request.
+func releaseLogin(conn net.Conn) {
+	if secured, ok := conn.(*tls.Conn); ok {
+		conn = secured.NetConn()
+	}
+	if wrapped, ok := conn.(*netConn); ok {
+		wrapped.release()
+	}
+}
+
+// nameOf replaces the IP address in addr with the hostname that resolved to it.
+func (w *netDialer) nameOf(addr string) string {
+	host, port, err := net.SplitHostPort(addr)
+	if name, ok := w.hostnames[host]; ok && err == nil {
+		return net.JoinHostPort(name, port)
+	}
+	return addr
+}
+
+func (w *netDialer) dial(ctx context.Context, network, addr string) (*netConn, error) {
+	if w.connected.Load() || isCancelDial(ctx) {
+		return w.dialToCancel(ctx, network, addr)
+	}
+	release, err := w.acquireLogin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := w.dialer.DialContext(ctx, network, addr)
+	if err != nil {
+		release()
+		return nil, err
+	}
+	return &netConn{Conn: conn, release: release}, nil
+}
+
+// isCancelDial reports whether pgx dials to cancel a connection attempt that timed out.
+// pgx uses a longer deadline for a cancel request than for connecting.
+func isCancelDial(ctx context.Context) bool {
+	end, ok := ctx.Deadline()
+	return ok && time.Until(end) > connectTimeout
+}
+
+func (w *netDialer) dialToCancel(ctx context.Context, network, addr string) (*netConn, error) {
+	if !w.allowCancel && guard.Cancel {
+		return nil, errNoCancel
+	}
+	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
+	defer cancel()
+	conn, err := w.dialer.DialContext(ctx, network, addr)
+	if err != nil {
+		return nil, err
+	}
+	wrapped := &netConn{Conn: conn, release: func() {}}
+	wrapped.expireIn(closeTimeout)
+	return wrapped, nil
+}
+
+// acquireLogin acquires the login semaphore. release is idempotent.
+func (w *netDialer) acquireLogin(ctx context.Context) (release func(), err error) {
+	if w.logins == nil {
+		return func() {}, nil
+	}
+	select {
+	case w.logins <- struct{}{}:
+		return sync.OnceFunc(func() { <-w.logins }), nil
+	case <-ctx.Done():
+		return nil, errLoginWait
+	}
+}
+
+// netConn is a network connection that stays usable for at most closeTimeout after its
+// first timeout.
+type netConn struct {
+	net.Conn
+	release func() // releases the login semaphore
+
+	mu            sync.Mutex
+	finalDeadline time.Time // guarded by mu; if not zero, caps all deadlines
+}
+
+// Close also releases the login semaphore, which a failed login still holds.
+func (c *netConn) Close() error {
+	c.release()
+	return c.Conn.Close()
+}
+
+// expireIn sets the connection's final deadline, unless it is already set.
+func (c *netConn) expireIn(d time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.finalDeadline.IsZero() {
+		c.finalDeadline = time.Now().Add(d)
+		_ = c.Conn.SetDeadline(c.finalDeadline) // fails only on a closed connection
+	}
+}
+
+func (c *netConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.expireOnTimeout(err)
+	return n, err
+}
+
+func (c *netConn) Write(p []byte) (int, error) {
+	n, err := c.Conn.Write(p)
+	c.expireOnTimeout(err)
+	return n, err
+}
+
+func (c *netConn) expireOnTimeout(err error) {
+	if err != nil && errors.Is(err, os.ErrDeadlineExceeded) {
+		c.expireIn(closeTimeout)
+	}
+}
+
+// SetDeadline caps t at the final deadline.
+func (c *netConn) SetDeadline(t time.Time) error { return c.bounded(t, c.Conn.SetDeadline) }
+
+// SetReadDeadline caps t at the final deadline.
+func (c *netConn) SetReadDeadline(t time.Time) error { return c.bounded(t, c.Conn.SetReadDeadline) }
+
+// SetWriteDeadline caps t at the final deadline.
+func (c *netConn) SetWriteDeadline(t time.Time) error {
+	return c.bounded(t, c.Conn.SetWriteDeadline)
+}
+
+func (c *netConn) bounded(t time.Time, set func(time.Time) error) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.finalDeadline.IsZero() && (t.IsZero() || t.After(c.finalDeadline)) {
+		t = c.finalDeadline
+	}
+	return set(t)
+}

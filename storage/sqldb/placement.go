@@ -1,0 +1,274 @@
+package sqldb
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/cenkalti/backoff/v5"
+	"github.com/jackc/pgx/v5"
+	"go.uber.org/zap"
+
+	"likewise/storage"
+)
+
+// Catalog has the text of every statement, in the database's dialect. It is
+// safe for concurrent use.
+type Catalog struct {
+	Dialect *Traits
+	// Anywhere holds the statements without a region filter.
+	Anywhere Statements
+	// current is nil while the rows' regions are unknown.
+	current atomic.Pointer[Placement]
+	// newestStale is the number of the newest placement that was invalidated.
+	newestStale atomic.Int64
+	// stale signals that the placement must be reloaded. Its capacity is one.
+	stale chan struct{}
+}
+
+// Placement maps each slot to the region that stores its rows, as the schema on
+// CockroachDB computes it.
+type Placement struct {
+	number int64
+	homes  storage.SlotRegions
+	texts  map[string]Statements   // by region
+	lowest map[string]storage.Slot // by region
+}
+
+// LowestSlot returns the lowest slot that has the same home region as slot.
+func (p *Placement) LowestSlot(slot storage.Slot) storage.Slot { return p.lowest[p.homes[slot]] }
+
+func NewCatalog(d *Traits) (*Catalog, error) {
+	anywhere, err := Scope{Dialect: d, At: d.FollowAt}.Statements()
+	if err != nil {
+		return nil, err
+	}
+	return &Catalog{Dialect: d, Anywhere: anywhere, stale: make(chan struct{}, 1)}, nil
+}
+
+// Text returns a statement without a region filter.
+func (c *Catalog) Text(name Statement) string { return c.Anywhere[name] }
+
+// ForSlots returns the statements for a write transaction on slots. For a single slot with
+// a known home region, the statements filter by that region, and forSlots also returns the
+// placement used. Otherwise the placement is nil. A transaction must take all its
+// statements from one call.
+func (c *Catalog) ForSlots(slots ...int64) (Statements, *Placement) {
+	p := c.current.Load()
+	if p == nil || len(slots) != 1 {
+		return c.Anywhere, nil
+	}
+	return p.texts[p.homes[slots[0]]], p
+}
+
+// setPlacement installs a placement and reports whether it did. It ignores a placement
+// unless it is newer than the current one and all invalidated ones.
+func (c *Catalog) setPlacement(number int64, homes storage.SlotRegions) (changed bool, err error) {
+	before := c.current.Load()
+	if number <= c.newestStale.Load() || before != nil && number <= before.number {
+		return false, nil
+	}
+	p := &Placement{number: number, homes: homes, texts: map[string]Statements{}, lowest: map[string]storage.Slot{}}
+	for slot, region := range homes {
+		if p.texts[region] != nil {
+			continue
+		}
+		texts, err := Scope{Dialect: c.Dialect, Column: PlacementColumn(number), Region: region, At: c.Dialect.FollowAt}.Statements()
+		if err != nil {
+			return false, err
+		}
+		p.texts[region], p.lowest[region] = texts, storage.Slot(slot)
+	}
+	return c.current.CompareAndSwap(before, p), nil
+}
+
+// Invalidate drops a placement after a statement based on it missed a row. It reports
+// whether a retry can help. A retry cannot help if p is nil, because the statement had no
+// region filter.
+func (c *Catalog) Invalidate(p *Placement) bool {
+	if p == nil {
+		return false
+	}
+	for old := c.newestStale.Load(); old < p.number && !c.newestStale.CompareAndSwap(old, p.number); {
+		old = c.newestStale.Load()
+	}
+	if c.current.CompareAndSwap(p, nil) {
+		c.signalStale()
+	}
+	return true
+}
+
+// signalStale requests a reload of the placement.
+func (c *Catalog) signalStale() {
+	select {
+	case c.stale <- struct{}{}:
+	default: // a reload is already pending
+	}
+}
+
+// ReadPlacement reads the region that stores each slot's rows. Only CockroachDB has it.
+const ReadPlacement Statement = "read_placement"
+
+// PlacementColumn returns the column that computes a row's region under a placement. Each
+// placement has its own column in every table that is partitioned by slot.
+func PlacementColumn(number int64) string {
+	if number == 1 {
+		return "home_region"
+	}
+	return "home_region_" + strconv.FormatInt(number, 10)
+}
+
+const (
+	placementTimeout = 2 * time.Second
+	// These values bound the backoff between reads of a placement that is unreadable or not yet
+	// active. Writes continue meanwhile.
+	placementWait    = 250 * time.Millisecond
+	placementWaitMax = 30 * time.Second
+)
+
+// placementLoader keeps a catalog's placement, the region of each slot's rows, up to date.
+type placementLoader struct {
+	sql  *Catalog
+	read func(context.Context) (number int64, homes storage.SlotRegions, err error)
+	log  *zap.Logger
+
+	failing atomic.Bool // the last read failed, and the failure was logged
+}
+
+// logFirstFailure logs a failed read, unless the previous read also failed.
+func (p *placementLoader) logFirstFailure(err error) {
+	if failed := err != nil; !p.failing.Swap(failed) && failed {
+		p.log.Warn("placement not read; statements name no regions until a retry succeeds", zap.Error(err))
+	}
+}
+
+// load reads the active placement and passes it to the catalog. It reports whether
+// statements now name the regions of their rows.
+func (p *placementLoader) load(ctx context.Context) (placed bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, placementTimeout)
+	defer cancel()
+	number, homes, err := p.read(ctx)
+	if err != nil {
+		return false, fmt.Errorf("read placement: %w", err)
+	}
+	changed, err := p.sql.setPlacement(number, homes)
+	if changed {
+		p.log.Info("statements name the regions of their rows", zap.Int64("placement", number))
+	}
+	return p.sql.current.Load() != nil, err
+}
+
+// run reloads the placement whenever the catalog invalidates it, until ctx ends.
+func (p *placementLoader) run(ctx context.Context) {
+	for {
+		select {
+		case <-p.sql.stale:
+			p.log.Info("statements name no regions until a placement is read")
+			p.reload(ctx)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// reload retries load until the catalog has a placement. It gives up if the table does not exist.
+func (p *placementLoader) reload(ctx context.Context) {
+	// Each wait is between a half of its bound and the bound.
+	policy := &backoff.ExponentialBackOff{InitialInterval: placementWait * 3 / 4, MaxInterval: placementWaitMax * 3 / 4, RandomizationFactor: 1.0 / 3, Multiplier: 2}
+	_, _ = backoff.Retry(ctx, func() (bool, error) { // fails only when ctx ends
+		placed, err := p.load(ctx)
+		if placed || IsUndefinedTable(err) || ctx.Err() != nil {
+			return placed, nil
+		}
+		p.logFirstFailure(err)
+		return false, storage.ErrStaleMap
+	}, backoff.WithBackOff(policy), backoff.WithMaxElapsedTime(0))
+}
+
+// LoadPlacement reads the placement, if the database places rows in regions. It logs a
+// failure and returns no error, because writes then only get a longer query plan.
+func (db *DB) LoadPlacement(ctx context.Context) {
+	if db.placementLoader == nil {
+		return
+	}
+	_, err := db.placementLoader.load(ctx)
+	if IsUndefinedTable(err) {
+		return
+	}
+	if db.placementLoader.logFirstFailure(err); err != nil {
+		db.SQL.signalStale()
+	}
+}
+
+// scanPlacement scans the rows of readPlacement. It returns ErrNoSchema if there are none.
+func scanPlacement(rows pgx.Rows, err error) (int64, storage.SlotRegions, error) {
+	all, err := ScanPlacements(rows, err)
+	if len(all) == 0 {
+		return 0, storage.SlotRegions{}, cmp.Or(err, ErrNoSchema)
+	}
+	return all[0].Number, all[0].Homes, nil
+}
+
+// SlotCollector collects and validates the region of each slot from database rows. The zero
+// value is ready to use.
+type SlotCollector struct {
+	Regions storage.SlotRegions
+	seen    int
+}
+
+// Put adds one row. Each slot must appear only once and must have a region.
+func (r *SlotCollector) Put(slot int64, region string) error {
+	switch {
+	case slot < 0 || slot >= storage.Slots:
+		return fmt.Errorf("slot %d: want 0 to %d", slot, storage.Slots-1)
+	case region == "":
+		return fmt.Errorf("slot %d has no region", slot)
+	case r.Regions[slot] != "":
+		return fmt.Errorf("slot %d has two regions, %q and %q", slot, r.Regions[slot], region)
+	}
+	r.Regions[slot] = region
+	r.seen++
+	return nil
+}
+
+// Complete fails unless every slot has a region.
+func (r *SlotCollector) Complete() error {
+	if r.seen != storage.Slots {
+		return fmt.Errorf("%d of %d slots have a region", r.seen, storage.Slots)
+	}
+	return nil
+}
+
+// StoredPlacement is a placement read from the database. Number 0 means that none exists.
+type StoredPlacement struct {
+	Number int64
+	Homes  storage.SlotRegions
+}
+
+// ScanPlacements scans rows of (placement, slot, region), in order.
+func ScanPlacements(rows pgx.Rows, _ error) ([]StoredPlacement, error) { // ForEachRow returns the error
+	var numbers []int64
+	homes := map[int64]*SlotCollector{}
+	var number, slot int64
+	var region string
+	_, err := pgx.ForEachRow(rows, []any{&number, &slot, &region}, func() error {
+		if homes[number] == nil {
+			numbers, homes[number] = append(numbers, number), &SlotCollector{}
+		}
+		return homes[number].Put(slot, region)
+	})
+	if err != nil {
+		return nil, err
+	}
+	all := make([]StoredPlacement, len(numbers))
+	for i, n := range numbers {
+		if err := homes[n].Complete(); err != nil {
+			return nil, fmt.Errorf("placement %d: %w", n, err)
+		}
+		all[i] = StoredPlacement{Number: n, Homes: homes[n].Regions}
+	}
+	return all, nil
+}

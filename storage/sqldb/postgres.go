@@ -1,0 +1,114 @@
+package sqldb
+
+import (
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage/guard"
+)
+
+// postgreSQL returns the PostgreSQL dialect. Everything specific to PostgreSQL belongs in
+// this file or in the *.postgres.sql files.
+func postgreSQL() *Traits {
+	return &Traits{
+		Name: PostgreSQL,
+		// READ COMMITTED is enough. A transaction first locks its slots' heads, which serializes
+		// the transactions of a slot. Every statement after the lock sees all earlier commits.
+		Begin:         "BEGIN ISOLATION LEVEL READ COMMITTED",
+		BeginSnapshot: "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY",
+		Clock:         "SELECT clock_timestamp()",
+		scanClock:     scanTimestamp,
+		Now:           "SELECT clock_timestamp()",
+		Unbounded: `SELECT set_config(name, value, true) FROM (VALUES
+		('statement_timeout', '0'), ('enable_seqscan', 'on'), ('enable_bitmapscan', 'on'), ('enable_hashjoin', 'on'),
+		('enable_mergejoin', 'on'), ('enable_material', 'on'), ('plan_cache_mode', 'force_custom_plan')) AS settings (name, value)`,
+		Workers:  1,
+		LockHold: 1,
+		// Lock few heads at once: writes to all these slots wait for the busiest slot.
+		BarrierSlots:    16,
+		BarrierConns:    1,
+		maxAge:          2 * time.Second,
+		Settings:        postgresSettings,
+		IsConcurrentDDL: postgresConcurrentDDL,
+	}
+}
+
+// Identity is the SQL expression for the database's identity. A physical restore, a failover
+// and an upgrade change the server's start time. A logical restore changes the table's file.
+// Only the OID differs if a copy made by CREATE DATABASE takes the database's name.
+func (s Scope) Identity() string {
+	if !guard.Identity {
+		return "''"
+	}
+	return "concat_ws(':', extract(epoch FROM pg_postmaster_start_time()), " +
+		"(SELECT d.oid FROM pg_catalog.pg_database AS d WHERE d.datname = current_database()), " +
+		"pg_relation_filenode(to_regclass('" + s.Schema() + "counter_shards')))"
+}
+
+func scanTimestamp(row pgx.Row) (t time.Time, err error) { return t, row.Scan(&t) }
+
+// tcpUserTimeout is how long sent data may stay unacknowledged before the connection is closed.
+const tcpUserTimeout = 3 * time.Second
+
+func postgresSettings(r PoolKind) map[string]string {
+	if r == PoolWrite && !guard.SessionLimits {
+		return map[string]string{"application_name": string(r)}
+	}
+	settings := withKeepAlive(withIndexLookups(limitsOf(r)))
+	if r == PoolAdmin {
+		settings["row_security"] = "off" // a policy that hides rows must fail a recount, not lower it
+	}
+	if r == PoolWrite {
+		settings["lock_timeout"] = milliseconds(HeadTimeout)
+	}
+	return settings
+}
+
+// HeadTimeout is how long a batch waits to lock its slots' heads. Other transactions
+// normally hold a head for one commit only. The timeout exceeds deadlock_timeout (1 s);
+// otherwise a deadlock would be reported as a lock timeout.
+const HeadTimeout = 1500 * time.Millisecond
+
+// withKeepAlive adds settings with which the database detects a dead node or link within 3
+// s. They also work in the middle of a pipeline, where the idle transaction timeout does
+// not apply.
+func withKeepAlive(settings map[string]string) map[string]string {
+	settings["tcp_user_timeout"] = milliseconds(tcpUserTimeout)
+	settings["tcp_keepalives_idle"] = "1"
+	settings["tcp_keepalives_interval"] = "1"
+	settings["tcp_keepalives_count"] = "2"
+	return settings
+}
+
+// withIndexLookups adds settings that force index lookups, even if tables are small or
+// statistics are missing. They disable scans, hash joins, and materializing a whole index.
+// Every statement on the request path looks up by key, so one generic plan serves all
+// values. That plan stays cached until the next ANALYZE, however much the table grows.
+func withIndexLookups(settings map[string]string) map[string]string {
+	settings["enable_seqscan"] = "off"
+	settings["enable_bitmapscan"] = "off"
+	settings["enable_hashjoin"] = "off"
+	settings["enable_mergejoin"] = "off"
+	settings["enable_material"] = "off"
+	settings["jit"] = "off" // while pg_restore has dropped an index, the high cost of a scan would make each statement compile
+	settings["plan_cache_mode"] = "force_generic_plan"
+	return settings
+}
+
+// postgresConcurrentDDL reports whether concurrent schema creation can cause this
+// SQLSTATE. Even idempotent statements can fail, because PostgreSQL checks IF NOT EXISTS
+// before it locks.
+func postgresConcurrentDDL(state string) bool {
+	switch state {
+	case "23505", // unique_violation in the catalog
+		"42P06", // duplicate_schema
+		"42P07", // duplicate_table
+		"42710", // duplicate_object
+		"XX000", // tuple concurrently updated
+		"40001", "40P01":
+		return true
+	default:
+		return false
+	}
+}

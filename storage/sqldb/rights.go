@@ -1,0 +1,144 @@
+package sqldb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+	"go.uber.org/zap"
+)
+
+// CheckRights checks that the Store's database users have every right needed for serving. It
+// returns a ConnectError that lists the missing rights, or ErrNoSchema if the tables do not
+// exist. Read-only callers, such as checks, need fewer rights.
+//
+// A follower that is unreachable or has no tables yet only causes a warning, because a node
+// can serve without it. Missing rights on a reachable follower are an error, because the
+// follower would never become usable.
+func (db *DB) CheckRights(ctx context.Context) error {
+	if err := db.checkRights(ctx, db.Writes, db.Target, WriteRole); err != nil {
+		return err
+	}
+	if err := db.checkRights(ctx, db.Reads, Target{db.Reads.Config().ConnConfig}, ReadRole); err != nil {
+		return err
+	}
+	if db.Stale == nil {
+		return nil
+	}
+	return db.checkFollowerRights(ctx)
+}
+
+// ErrSweepsOtherDatabase means that Config.SweepURL and Config.URL lead to different databases.
+var ErrSweepsOtherDatabase = errors.New("--sweep-url does not lead to the database of --database-url")
+
+// CheckSweep checks the rights of Config.SweepURL, and on PostgreSQL its database. Missing rights are a ConnectError.
+func (db *DB) CheckSweep(ctx context.Context) error {
+	sweeper := Target{db.Sweeps.Config().ConnConfig}
+	if err := db.Sweep(ctx, func(context.Context, *Tx) error { return nil }); err != nil {
+		return fmt.Errorf("--sweep-url: %w", sweeper.Explain(ctx, err))
+	}
+	if db.Primary != nil && db.sweepPrimary.Identity() != db.Identity() {
+		db.Sweeps.Reset() // it may be a former primary
+		return ErrSweepsOtherDatabase
+	}
+	return db.checkRights(ctx, db.Sweeps, sweeper, SweepRole)
+}
+
+// rowQuerier runs a query that returns rows.
+type rowQuerier interface {
+	Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error)
+}
+
+func (db *DB) checkRights(ctx context.Context, pool rowQuerier, of Target, role string) error {
+	bounded, cancel := context.WithTimeout(ctx, ReadTimeout)
+	defer cancel()
+	var tables, rights []string
+	for _, g := range db.SQL.Dialect.Grants(role) {
+		for right := range strings.SplitSeq(g.Rights, ", ") {
+			for _, table := range g.Tables {
+				tables, rights = append(tables, table), append(rights, right)
+			}
+		}
+	}
+	found, _ := pool.Query(bounded, db.SQL.Text(missingRights), tables, rights) // CollectRows returns the error
+	missing, err := pgx.CollectRows(found, pgx.RowTo[string])
+	switch {
+	case IsUndefinedTable(err):
+		return ErrNoSchema
+	case err != nil:
+		return of.Explain(ctx, err)
+	case len(missing) > 0:
+		refused := of.connectError(ReasonNoRights, nil)
+		refused.Missing = missing
+		return refused
+	default:
+		return nil
+	}
+}
+
+func (db *DB) checkFollowerRights(ctx context.Context) error {
+	err := db.checkRights(ctx, db.Stale, Target{db.Stale.Config().ConnConfig}, StaleRole)
+	refused, ok := errors.AsType[*ConnectError](err)
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return fmt.Errorf("check the replica's rights: %w", context.Cause(ctx))
+	case ok && refused.Reason.isUserError():
+		return refused
+	default:
+		db.Log.Warn("replica is unavailable: its user's rights were not checked", zap.Error(err))
+		return nil
+	}
+}
+
+// isUserError reports whether the configured database user causes the failure. Such a
+// failure lasts until an operator fixes it.
+func (r ConnectReason) isUserError() bool { return r == ReasonNoRights || r == ReasonWrongPassword }
+
+// The login roles of a node, one for each kind of connection pool. They have no password: the
+// operator adds passwords or certificates.
+const (
+	WriteRole = "likewise_write" // --database-url
+	ReadRole  = "likewise_read"  // --read-url
+	StaleRole = "likewise_stale" // --replica-url
+	SweepRole = "likewise_sweep" // --sweep-url
+)
+
+// Grant is a list of rights on tables.
+type Grant struct {
+	Rights string
+	Tables []string
+}
+
+// Grants returns the minimum rights of a role. Locking rows requires the UPDATE right. Only the
+// sweeper may delete.
+func (d *Traits) Grants(role string) []Grant {
+	placementTables, heartbeatTables := []string{"placements"}, []string(nil)
+	if d.Name == PostgreSQL {
+		placementTables, heartbeatTables = nil, []string{"heartbeat"}
+	}
+	switch role {
+	case WriteRole:
+		return []Grant{
+			{Rights: "SELECT", Tables: slices.Concat([]string{"topology", "erasure_key"}, placementTables)},
+			{Rights: "SELECT, INSERT", Tables: []string{"changes", "audits"}},
+			{Rights: "SELECT, UPDATE", Tables: []string{"slots", "cursors"}},
+			{Rights: "SELECT, INSERT, UPDATE", Tables: slices.Concat([]string{"nodes", "videos", "reactions", "counter_shards", "idempotency", "erasures", "likewise_imports"}, heartbeatTables)},
+		}
+	case SweepRole:
+		return []Grant{
+			{Rights: "SELECT, DELETE", Tables: []string{"reactions", "idempotency"}},
+			{Rights: "SELECT, UPDATE, DELETE", Tables: []string{"changes"}},
+			{Rights: "SELECT, UPDATE", Tables: []string{"slots"}},
+			{Rights: "SELECT, INSERT, UPDATE", Tables: []string{"cursors"}},
+		}
+	case ReadRole:
+		return []Grant{{Rights: "SELECT", Tables: slices.Concat([]string{"topology"}, placementTables, []string{"videos", "reactions", "counter_shards", "changes", "cursors", "audits"}, heartbeatTables)}}
+	default:
+		return []Grant{{Rights: "SELECT", Tables: slices.Concat([]string{"topology", "videos", "counter_shards", "cursors"}, heartbeatTables)}}
+	}
+}

@@ -1,0 +1,176 @@
+package sqldb
+
+import (
+	"embed"
+	"fmt"
+	"io/fs"
+	"path"
+	"regexp"
+	"strings"
+	"text/template"
+)
+
+//go:embed sql/*/*.sql
+var Files embed.FS
+
+// Statement is the name of a file in sql/ without its extension. Each statement numbers
+// its parameters from $1, without gaps.
+type Statement string
+
+const (
+	LockHeads            Statement = "lock_heads"
+	TouchHeads           Statement = "touch_heads"
+	ReadVideos           Statement = "read_videos"
+	ReadTopology         Statement = "read_topology"
+	checkPrimary         Statement = "check_primary"
+	checkPrimaryFallback Statement = "check_primary_fallback"
+	missingRights        Statement = "missing_rights"
+)
+
+// Statements maps names to SQL, rendered for one dialect and scope.
+type Statements map[Statement]string
+
+// Scope is the data for the SQL templates, which call its methods.
+type Scope struct {
+	Dialect *Traits
+	// Column and region restrict a write transaction on CockroachDB to the region that stores
+	// its rows. If region is empty, the database derives it from the slot.
+	Column, Region string
+	// At is the expression after AS OF SYSTEM TIME.
+	At string
+}
+
+// Schema qualifies the table name that follows it, also inside a string literal.
+func (s Scope) Schema() string { return s.Dialect.Schema.Prefix() }
+
+// SchemaName is the schema's name as the database's catalog has it.
+func (s Scope) SchemaName() string { return s.Dialect.Schema.String() }
+
+// Home restricts a table, by its alias, to the region of a write transaction.
+func (s Scope) Home(alias string) string {
+	if s.Region == "" {
+		return ""
+	}
+	if alias != "" {
+		alias += "."
+	}
+	return alias + s.Column + " = " + Literal(s.Region) + " AND "
+}
+
+// Lookup returns the hint that forces a lookup join, if the dialect has one.
+func (s Scope) Lookup() string { return s.Dialect.lookup }
+
+// ProjectedAsOf is a subquery for the lowest as-of of the projector's cursors. It is NULL
+// if all slots count synchronously.
+func (s Scope) ProjectedAsOf() string {
+	return "(SELECT min(p.as_of) FROM " + s.Schema() + "cursors AS p WHERE p.name = 'counts' AND p.as_of < 'infinity')"
+}
+
+// LogEnd is an expression for the offset after the last change of a slot.
+func (s Scope) LogEnd(slot string) string {
+	return "coalesce((SELECT e.log_offset + 1 FROM " + s.Schema() + "changes AS e WHERE e.slot = " + slot + " ORDER BY e.log_offset DESC LIMIT 1), " + s.LogStart(slot) + ")"
+}
+
+// LogStart is an expression for the first offset of a slot that the sweeper has not deleted.
+func (s Scope) LogStart(slot string) string {
+	return "coalesce((SELECT w.next_offset FROM " + s.Schema() + "cursors AS w WHERE w.name = 'sweep_changes' AND w.slot = " + slot + "), 1)"
+}
+
+// LogNeeded is an expression for the first offset of a slot that a consumer has not read yet.
+// It is the only place that knows the consumers of the log.
+func (s Scope) LogNeeded(slot string) string {
+	return "(SELECT CASE WHEN h.counts_async THEN k.next_offset ELSE h.next_offset END FROM " + s.Schema() + "slots AS h, " + s.Schema() +
+		"cursors AS k WHERE h.slot = " + slot + " AND k.name = 'counts' AND k.slot = " + slot + ")"
+}
+
+// SweptTo is an expression for the time from which a sweeper searches a slot for rows that
+// are older than $2 seconds. It always includes the last overdue minute, because a row
+// commits some seconds after the time that it stores.
+func (s Scope) SweptTo(cursor, slot string) string {
+	return "least(now() - ($2::FLOAT8 + 60) * INTERVAL '1 second', coalesce((SELECT w.as_of FROM " + s.Schema() +
+		"cursors AS w WHERE w.name = 'sweep_" + cursor + "' AND w.slot = " + slot + "), '1970-01-01'))"
+}
+
+// AmongRows begins a condition that the row is one of a subquery's rows. FROM and two closing
+// parentheses follow. On PostgreSQL, a join by the key columns could scan the whole table.
+// The subquery must not have a JOIN: ctid would then mean the outer row, and every row would match.
+func (s Scope) AmongRows(key string) string {
+	if s.Dialect.Name == PostgreSQL {
+		return "ctid = ANY (ARRAY(SELECT ctid"
+	}
+	return "((" + key + ") IN (SELECT " + key
+}
+
+// AsOf returns the AS OF SYSTEM TIME clause of a follower read.
+func (s Scope) AsOf() string { return "AS OF SYSTEM TIME " + s.At }
+
+// Statements renders the texts of the dialect's statements.
+func (s Scope) Statements() (Statements, error) {
+	names, err := fs.Glob(Files, "sql/*/*.sql")
+	if err != nil {
+		return nil, fmt.Errorf("list statements: %w", err)
+	}
+	texts := make(Statements, len(names))
+	for _, file := range names {
+		name, ours := s.Dialect.Owns(strings.TrimSuffix(path.Base(file), ".sql"))
+		if !ours {
+			continue
+		}
+		if texts[Statement(name)], err = s.Render(Files, file); err != nil {
+			return nil, err
+		}
+	}
+	return texts, nil
+}
+
+// Render returns the text of a file without its comment and its semicolon.
+func (s Scope) Render(files fs.FS, name string) (string, error) {
+	text, err := fs.ReadFile(files, name)
+	if err != nil {
+		return "", fmt.Errorf("read %s: %w", name, err)
+	}
+	parsed, err := template.New(name).Option("missingkey=error").Parse(StripComments(string(text)))
+	if err != nil {
+		return "", fmt.Errorf("parse %s: %w", name, err)
+	}
+	var out strings.Builder
+	if err := parsed.Execute(&out, s); err != nil {
+		return "", fmt.Errorf("render %s: %w", name, err)
+	}
+	return out.String(), nil
+}
+
+func StripComments(text string) string {
+	lines := strings.Split(text, "\n")
+	kept := lines[:0]
+	for _, line := range lines {
+		if !strings.HasPrefix(strings.TrimSpace(line), "--") {
+			kept = append(kept, line)
+		}
+	}
+	return strings.TrimSuffix(strings.TrimSpace(strings.Join(kept, "\n")), ";")
+}
+
+// Literal quotes a string for SQL.
+func Literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
+
+// Parameters returns the types of $1, $2 and so on, by their casts.
+func Parameters(sql string) []string {
+	var types []string
+	for _, found := range CastParameter().FindAllStringSubmatch(sql, -1) {
+		var n int
+		if _, err := fmt.Sscan(found[1], &n); err != nil || n < 1 {
+			continue
+		}
+		for len(types) < n {
+			types = append(types, "")
+		}
+		types[n-1] = found[2]
+	}
+	return types
+}
+
+// CastParameter finds $1::INT8[] and the like.
+func CastParameter() *regexp.Regexp {
+	return regexp.MustCompile(`\$([0-9]+)::([A-Z0-9]+(?:\[\])?)`)
+}

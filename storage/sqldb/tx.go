@@ -1,0 +1,133 @@
+package sqldb
+
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"likewise/storage/primary"
+)
+
+// Tx is a transaction of a background job on the primary. It runs the statements in
+// sql/ by their file names, and sends all queued statements in one round trip.
+type Tx struct {
+	Db       *DB
+	conn     *pgxpool.Conn
+	Batch    *pgx.Batch
+	identity string
+}
+
+// Transact calls do, then sends the statements that are still queued together with COMMIT.
+// A callback cannot prevent that COMMIT, so the conditions of these statements must be errors in SQL.
+// Transact does not retry. After an error, the transaction may have committed.
+func (db *DB) Transact(ctx context.Context, do func(context.Context, *Tx) error) error {
+	return db.transact(ctx, db.Admin, db.Primary, db.SQL.Dialect.Begin, do)
+}
+
+// Snapshot is like Transact, but read-only, and all statements see one snapshot. On
+// CockroachDB the snapshot is some seconds old, so that it delays no write.
+func (db *DB) Snapshot(ctx context.Context, do func(context.Context, *Tx) error) error {
+	return db.transact(ctx, db.Admin, db.Primary, db.SQL.Dialect.BeginSnapshot, do)
+}
+
+// Read is like Transact, on the read-only connections that serve clients.
+func (db *DB) Read(ctx context.Context, do func(context.Context, *Tx) error) error {
+	return db.transact(ctx, db.Reads, db.Primary, db.SQL.Dialect.Begin, do)
+}
+
+// Sweep is like Transact, on the connection of Config.SweepURL, whose user may delete rows.
+func (db *DB) Sweep(ctx context.Context, do func(context.Context, *Tx) error) error {
+	return db.transact(ctx, db.Sweeps, db.sweepPrimary, db.SQL.Dialect.Begin, do)
+}
+
+func (db *DB) transact(ctx context.Context, pool *pgxpool.Pool, tracker *primary.Tracker, begin string, do func(context.Context, *Tx) error) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, AttemptTimeout, ErrAttemptTimeout)
+	defer cancel()
+	conn, err := Acquire(ctx, pool)
+	if err != nil {
+		return Unavailable(err)
+	}
+	defer Release(ctx, conn)
+	tx := &Tx{Db: db, conn: conn, Batch: &pgx.Batch{}}
+	tx.Batch.Queue(begin)
+	tracker.Queue(tx.Batch, &tx.identity)
+	if err := do(ctx, tx); err != nil {
+		return err
+	}
+	tx.Batch.Queue(CommitSQL).Exec(ExpectCommit(func() {}))
+	return tx.Flush(ctx)
+}
+
+// Identity returns the database's identity after the first Flush: see DB.Identity.
+func (tx *Tx) Identity() string { return tx.identity }
+
+// Queue adds a statement to the next round trip.
+func (tx *Tx) Queue(name string, args ...any) *pgx.QueuedQuery {
+	text := tx.Db.SQL.Text(Statement(name))
+	if text == "" {
+		panic("storage: no statement sql/*/" + name + ".sql") //nolint:forbidigo // a bug, and the database would accept the empty text
+	}
+	return tx.Batch.Queue(text, args...)
+}
+
+// Flush sends the queued statements and runs their callbacks.
+func (tx *Tx) Flush(ctx context.Context) error {
+	batch := tx.Batch
+	if batch.Len() == 0 {
+		return nil
+	}
+	tx.Batch = &pgx.Batch{}
+	return Unavailable(Send(ctx, tx.conn, batch))
+}
+
+// ForEach returns a callback for a queued statement that scans each row into targets and calls do.
+func ForEach(targets []any, do func()) func(pgx.Rows) error {
+	return func(rows pgx.Rows) error {
+		_, err := pgx.ForEachRow(rows, targets, func() error {
+			do()
+			return nil
+		})
+		return err
+	}
+}
+
+// AppendTo returns a callback for a queued statement that appends its rows to a slice.
+func AppendTo[T any](to *[]T, row pgx.RowToFunc[T]) func(pgx.Rows) error {
+	return func(rows pgx.Rows) (err error) {
+		*to, err = pgx.AppendRows(*to, rows, row)
+		return err
+	}
+}
+
+// Collect runs one statement in a transaction of its own, and returns its rows.
+// run is DB.Transact, DB.Snapshot, DB.Read or DB.Sweep.
+func Collect[T any](ctx context.Context, run func(context.Context, func(context.Context, *Tx) error) error, row pgx.RowToFunc[T], name string, args ...any) ([]T, error) {
+	var all []T
+	err := run(ctx, func(_ context.Context, tx *Tx) error {
+		tx.Queue(name, args...).Query(AppendTo(&all, row))
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return all, nil
+}
+
+// ScanInto returns a callback that scans each row into targets, and stores the number of rows in count.
+func ScanInto(count *int, targets ...any) func(pgx.Rows) error {
+	return func(rows pgx.Rows) error {
+		tag, err := pgx.ForEachRow(rows, targets, func() error { return nil })
+		*count = int(tag.RowsAffected())
+		return err
+	}
+}
+
+// Column returns one field of each row, as an array for unnest.
+func Column[R, F any](rows []R, field func(R) F) []F {
+	values := make([]F, len(rows))
+	for i, r := range rows {
+		values[i] = field(r)
+	}
+	return values
+}

@@ -1,0 +1,122 @@
+package sqlstore_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/e2e/fakecockroach"
+	"likewise/storage"
+	"likewise/storage/sqlstore"
+)
+
+// conditionalWrite stores a like. It returns a write that is conditional on the like's
+// version, and the like's result. The version would show if that write were applied twice.
+func conditionalWrite(t *testing.T, s *sqlstore.Store) (storage.Set, storage.Result) {
+	t.Helper()
+	first, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
+	require.NoError(t, err)
+	write := set("cat", "ann", storage.Dislike)
+	write.ExpectedVersion = &first.Version
+	return write, first
+}
+
+// A transient CockroachDB error or a broken connection during a write transaction only delays
+// the caller. The write is applied once, and its result says so.
+func TestWriteAppliesOnceUnderTransientCockroachErrors(t *testing.T) { // R20, R21
+	t.Parallel()
+	const insertChanges = "^INSERT INTO public.changes"
+	for name, rule := range map[string]fakecockroach.Rule{
+		"restart at the lock":                    {On: "^SELECT slot", Do: fakecockroach.Fail("40001")},
+		"more restarts than immediate retries":   {On: "^SELECT slot", Do: fakecockroach.Fail("40001"), Times: 6},
+		"restart among the writes":               {On: insertChanges, Do: fakecockroach.Fail("40001")},
+		"restart at COMMIT":                      {On: "^COMMIT$", Do: fakecockroach.Fail("40001"), Times: 3},
+		"ambiguous COMMIT that was applied":      {On: "^COMMIT$", Do: fakecockroach.Fail("40003"), Applied: true},
+		"ambiguous COMMIT that was not applied":  {On: "^COMMIT$", Do: fakecockroach.Fail("40003")},
+		"ambiguous result among the writes":      {On: insertChanges, Do: fakecockroach.Fail("40003")},
+		"connection failure among the writes":    {On: insertChanges, Do: fakecockroach.FailAndClose("08006")},
+		"draining at BEGIN":                      {On: "^BEGIN", Do: fakecockroach.FailAndClose("57P01")},
+		"draining among the writes":              {On: insertChanges, Do: fakecockroach.FailAndClose("57P01")},
+		"draining at COMMIT that was applied":    {On: "^COMMIT$", Do: fakecockroach.FailAndClose("57P01"), Applied: true},
+		"canceled at the lock":                   {On: "^SELECT slot", Do: fakecockroach.Fail("57014")},
+		"canceled at COMMIT that was applied":    {On: "^COMMIT$", Do: fakecockroach.Fail("57014"), Applied: true},
+		"canceled at COMMIT, not applied":        {On: "^COMMIT$", Do: fakecockroach.Fail("57014")},
+		"licence throttle at BEGIN":              {On: "^BEGIN", Do: fakecockroach.Fail("XXC02"), Times: 3},
+		"licence throttle at the lock":           {On: "^SELECT slot", Do: fakecockroach.Fail("XXC02"), Times: 2},
+		"uncategorised error":                    {On: "^SELECT slot", Do: fakecockroach.Fail("XXUUU"), Times: 2},
+		"uncategorised error at COMMIT, applied": {On: "^COMMIT$", Do: fakecockroach.Fail("XXUUU"), Applied: true},
+		"lock timeout":                           {On: "^SELECT slot", Do: fakecockroach.Fail("55P03"), Times: 2},
+		"idle transaction ended":                 {On: insertChanges, Do: fakecockroach.FailAndClose("25P03")},
+		"closed at BEGIN":                        {On: "^BEGIN", Do: fakecockroach.Close()},
+		"reset at the lock":                      {On: "^SELECT slot", Do: fakecockroach.Reset()},
+		"closed among the writes":                {On: insertChanges, Do: fakecockroach.Close()},
+		"closed at COMMIT that was applied":      {On: "^COMMIT$", Do: fakecockroach.Close(), Applied: true},
+		"reset at COMMIT that was applied":       {On: "^COMMIT$", Do: fakecockroach.Reset(), Applied: true},
+		"reset at COMMIT that was not applied":   {On: "^COMMIT$", Do: fakecockroach.Reset()},
+		"restart at SHOW COMMIT TIMESTAMP":       {On: "^SHOW COMMIT TIMESTAMP$", Do: fakecockroach.Fail("40001")},
+		"closed at SHOW COMMIT TIMESTAMP":        {On: "^SHOW COMMIT TIMESTAMP$", Do: fakecockroach.Close()},
+		"no connection at first":                 {On: "^CONNECT$", Do: fakecockroach.FailAndClose("57P01"), Times: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			e := onCockroach(t)
+			s := open(t, e.url, oneWorker, longTimeout)
+			write, first := conditionalWrite(t, s)
+			script := e.Script(rule)
+			if rule.On == "^CONNECT$" {
+				e.ResetAll()
+			}
+
+			got, err := s.Set(t.Context(), write)
+			require.NoError(t, err)
+			require.Equal(t, first.Version+1, got.Version)
+			require.Equal(t, storage.Like, got.Previous)
+			require.True(t, got.Changed)
+			require.Positive(t, script.Hits())
+			require.Empty(t, anomalies(t, e.direct))
+		})
+	}
+}
+
+// A persistent error fails the write by its deadline. The returned error says either that
+// nothing was written or that the outcome is unknown.
+func TestWriteReportsPersistentCockroachErrors(t *testing.T) { // R43
+	t.Parallel()
+	t.Run("a throttled cluster is unavailable", func(t *testing.T) {
+		t.Parallel()
+		e := onCockroach(t)
+		s := open(t, e.url, oneWorker, longTimeout)
+		write, _ := conditionalWrite(t, s)
+		e.Script(fakecockroach.Rule{On: "^BEGIN", Do: fakecockroach.Fail("XXC02"), Times: fakecockroach.Always})
+		ctx, cancel := context.WithTimeout(t.Context(), 900*time.Millisecond)
+		defer cancel()
+		_, err := s.Set(ctx, write)
+		var unavailable *storage.UnavailableError
+		require.ErrorAs(t, err, &unavailable)
+	})
+	t.Run("an invalid statement fails the write", func(t *testing.T) {
+		t.Parallel()
+		e := onCockroach(t)
+		s := open(t, e.url, oneWorker, longTimeout)
+		write, _ := conditionalWrite(t, s)
+		e.Script(fakecockroach.Rule{On: "^INSERT INTO public.changes", Do: fakecockroach.Fail("0A000"), Times: fakecockroach.Always})
+		_, err := s.Set(t.Context(), write)
+		require.Error(t, err)
+		require.NotErrorIs(t, err, storage.ErrOutcomeUnknown)
+		require.Empty(t, anomalies(t, e.direct))
+	})
+	t.Run("the outcome stays unknown if its lookup fails", func(t *testing.T) {
+		t.Parallel()
+		e := onCockroach(t)
+		s := open(t, e.url, oneWorker, longTimeout)
+		write, _ := conditionalWrite(t, s)
+		e.Script(fakecockroach.Rule{On: "^COMMIT$", Do: fakecockroach.Fail("40003"), Applied: true})
+		e.Script(fakecockroach.Rule{On: "^BEGIN", Skip: 1, Do: fakecockroach.Fail("XXC02"), Times: fakecockroach.Always})
+		ctx, cancel := context.WithTimeout(t.Context(), 900*time.Millisecond)
+		defer cancel()
+		_, err := s.Set(ctx, write)
+		require.ErrorIs(t, err, storage.ErrOutcomeUnknown)
+	})
+}

@@ -1,0 +1,116 @@
+package sqlstore_test
+
+import (
+	"context"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/e2e/fakecockroach"
+	"likewise/storage"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
+	"likewise/storage/storagetest"
+)
+
+// emulated is a PostgreSQL database behind the CockroachDB emulator. Package fakecockroach lists
+// the limits of the emulation.
+type emulated struct {
+	*fakecockroach.Server
+
+	url    string // connects through the emulator
+	direct string // connects to PostgreSQL directly, for inspection
+}
+
+// onCockroach creates a migrated database behind the emulator. The test fails if the emulator
+// rejects a statement that no rule told it to reject.
+func onCockroach(t *testing.T, options ...func(*fakecockroach.Options)) *emulated {
+	t.Helper()
+	return emulate(t, storagetest.Copy(t, "emulated CockroachDB", migrateEmulated), options...)
+}
+
+// migrateEmulated migrates a database through a temporary emulator.
+func migrateEmulated(ctx context.Context, direct string) error {
+	server, err := fakecockroach.New(ctx, direct, fakecockroach.Options{})
+	if err != nil {
+		return err
+	}
+	defer server.Close() //nolint:errcheck // the migration is already committed
+	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: emulatorURL(server, direct)})
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	return store.Migrate(ctx, storagetest.Regions())
+}
+
+// emulatorURL returns the URL that reaches a PostgreSQL database through the emulator.
+func emulatorURL(server *fakecockroach.Server, direct string) string {
+	u, err := url.Parse(direct)
+	if err != nil {
+		return direct
+	}
+	return server.URL(strings.TrimPrefix(u.Path, "/"))
+}
+
+// unmigrated creates an empty database behind the emulator.
+func unmigrated(t *testing.T, options ...func(*fakecockroach.Options)) *emulated {
+	t.Helper()
+	storagetest.NeedsPostgreSQL(t, "it runs on an emulation in front of PostgreSQL")
+	return emulate(t, storagetest.EmptyURL(t), options...)
+}
+
+func emulate(t *testing.T, direct string, options ...func(*fakecockroach.Options)) *emulated {
+	t.Helper()
+	var o fakecockroach.Options
+	for _, option := range options {
+		option(&o)
+	}
+	server, err := fakecockroach.New(t.Context(), direct, o)
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		require.NoError(t, server.Close())
+		require.Empty(t, server.Refusals())
+	})
+	return &emulated{Server: server, url: emulatorURL(server, direct), direct: direct}
+}
+
+// open runs a store on the database. It uses few workers, because all tests share one machine.
+func (e *emulated) open(t *testing.T, options ...storagetest.Option) *sqlstore.Store {
+	t.Helper()
+	few := func(c *sqlstore.Config) { c.Committer.Workers = 3 }
+	return storagetest.Open(t, e.url, append([]storagetest.Option{few}, options...)...)
+}
+
+// database returns e's URLs in the form that scenarios take.
+func (e *emulated) database() database { return database{e.url, e.direct} }
+
+func TestCockroachDialectServes(t *testing.T) { // R42, R45
+	t.Parallel()
+	e := onCockroach(t)
+	s := e.open(t)
+	require.Equal(t, sqldb.CockroachDB, s.Dialect())
+	topology, err := s.Topology(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, storagetest.Regions(), topology.Regions)
+
+	for _, desired := range []storage.Reaction{storage.Like, storage.Dislike, storage.None, storage.Like} {
+		got, err := s.Set(t.Context(), set("cat", "ann", desired))
+		require.NoError(t, err)
+		require.True(t, got.Changed)
+		require.False(t, got.CommittedAt.IsZero())
+		state, err := s.Get(t.Context(), slotOf("cat", "ann"), "cat", "ann")
+		require.NoError(t, err)
+		require.Equal(t, storage.State{Reaction: desired, Version: got.Version}, state)
+	}
+	requireExact(t, s, "cat", storage.Tally{Likes: 1})
+	require.Empty(t, anomalies(t, e.direct))
+}
+
+// deploy/README.md states this number.
+func TestMaxConnectionsPerNodeOnCockroachDB(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, 215, sqlstore.Connections(storagetest.Open(t, onCockroach(t).url)))
+}

@@ -1,0 +1,422 @@
+package sqlstore_test
+
+import (
+	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/binary"
+	"io"
+	"math/big"
+	"net"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgproto3"
+	"github.com/stretchr/testify/require"
+
+	"likewise/storage"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
+	"likewise/storage/storagetest"
+)
+
+const password = "pa55-w0rd"
+
+// openError requires that opening a Store fails, and returns the ConnectError.
+func openError(t *testing.T, text string) *sqldb.ConnectError {
+	t.Helper()
+	store, err := sqlstore.Open(t.Context(), sqlstore.Config{URL: text})
+	if err == nil {
+		store.Close()
+	}
+	return requireConnectError(t, err)
+}
+
+func requireConnectError(t *testing.T, err error) *sqldb.ConnectError {
+	t.Helper()
+	var refused *sqldb.ConnectError
+	require.ErrorAs(t, err, &refused)
+	require.NotContains(t, err.Error(), "\n")
+	require.NotContains(t, err.Error(), password)
+	require.Contains(t, err.Error(), refused.Address)
+	return refused
+}
+
+// modifyURL replaces a URL's user, database and settings (name-value pairs). An empty user or
+// database leaves that part unchanged.
+func modifyURL(t *testing.T, text, user, database string, settings ...string) string {
+	t.Helper()
+	u, err := url.Parse(text)
+	require.NoError(t, err)
+	if user != "" {
+		u.User = url.UserPassword(user, password)
+	}
+	if database != "" {
+		u.Path = "/" + database
+	}
+	query := u.Query()
+	for i := 0; i < len(settings); i += 2 {
+		query.Set(settings[i], settings[i+1])
+	}
+	u.RawQuery = query.Encode()
+	return u.String()
+}
+
+// createTestRole creates a database user and runs the grants, with $ROLE replaced by the
+// user's name.
+func createTestRole(t *testing.T, text string, grants ...string) (name string) {
+	t.Helper()
+	storagetest.NeedsPostgreSQL(t, "it makes roles with passwords")
+	name = "likewise_role_" + strings.ToLower(rand.Text()[:8])
+	conn := storagetest.Conn(t, text)
+	run := func(ctx context.Context, statement string) {
+		_, err := conn.Exec(ctx, strings.ReplaceAll(statement, "$ROLE", pgx.Identifier{name}.Sanitize()))
+		require.NoError(t, err, statement)
+	}
+	run(t.Context(), "CREATE ROLE $ROLE LOGIN PASSWORD '"+password+"'")
+	for _, grant := range grants {
+		run(t.Context(), grant)
+	}
+	t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), 10*time.Second)
+		defer cancel()
+		conn, err := pgx.Connect(ctx, text)
+		require.NoError(t, err)
+		defer conn.Close(ctx) //nolint:errcheck // the statements have completed
+		for _, statement := range []string{"DROP OWNED BY $ROLE", "DROP ROLE $ROLE"} {
+			_, err := conn.Exec(ctx, strings.ReplaceAll(statement, "$ROLE", pgx.Identifier{name}.Sanitize()))
+			require.NoError(t, err)
+		}
+	})
+	return name
+}
+
+func TestOpenReportsConnectReason(t *testing.T) {
+	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "it tests PostgreSQL's connection errors")
+	migrated := storagetest.URL(t)
+
+	t.Run("unknown user or wrong password", func(t *testing.T) {
+		t.Parallel()
+		refused := openError(t, modifyURL(t, migrated, "no_such_user", ""))
+		require.Equal(t, sqldb.ReasonWrongPassword, refused.Reason)
+		require.Equal(t, "no_such_user", refused.User)
+		user := createTestRole(t, migrated, "ALTER ROLE $ROLE PASSWORD 'another'")
+		require.Equal(t, sqldb.ReasonWrongPassword, openError(t, modifyURL(t, migrated, user, "")).Reason)
+	})
+	t.Run("no such database", func(t *testing.T) {
+		t.Parallel()
+		refused := openError(t, modifyURL(t, migrated, "", "no_such_database"))
+		require.Equal(t, sqldb.ReasonNoDatabase, refused.Reason)
+		require.Equal(t, "no_such_database", refused.Database)
+	})
+	t.Run("no connection left", func(t *testing.T) {
+		t.Parallel()
+		user := createTestRole(t, migrated, "ALTER ROLE $ROLE CONNECTION LIMIT 0")
+		require.Equal(t, sqldb.ReasonTooManyConnections, openError(t, modifyURL(t, migrated, user, "")).Reason)
+	})
+	t.Run("a read-only session, as on a standby", func(t *testing.T) {
+		t.Parallel()
+		user := createTestRole(t, migrated, "ALTER ROLE $ROLE SET default_transaction_read_only = on")
+		require.Equal(t, sqldb.ReasonReadOnly, openError(t, modifyURL(t, migrated, user, "")).Reason)
+	})
+	t.Run("a server without TLS, where TLS is demanded", func(t *testing.T) {
+		t.Parallel()
+		for _, mode := range []string{"require", "verify-full"} {
+			require.Equal(t, sqldb.ReasonTLS, openError(t, modifyURL(t, migrated, "", "", "sslmode", mode)).Reason)
+		}
+	})
+	t.Run("unreachable server", func(t *testing.T) {
+		t.Parallel()
+		addr := freeAddr(t)
+		refused := openError(t, "postgres://ann:"+password+"@"+addr+"/likewise")
+		require.Equal(t, sqldb.ReasonUnreachable, refused.Reason)
+		require.Equal(t, addr, refused.Address)
+		require.Equal(t, sqldb.ReasonUnreachable, openError(t, "postgres://ann@no-such-host.invalid/likewise?sslmode=disable").Reason)
+	})
+	t.Run("a canceled context is not a ConnectError", func(t *testing.T) {
+		t.Parallel()
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		_, err := sqlstore.Open(ctx, sqlstore.Config{URL: migrated})
+		require.ErrorIs(t, err, context.Canceled)
+		var refused *sqldb.ConnectError
+		require.NotErrorAs(t, err, &refused)
+	})
+}
+
+func freeAddr(t *testing.T) string {
+	t.Helper()
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	require.NoError(t, ln.Close())
+	return ln.Addr().String()
+}
+
+// serveTCP calls answer for every connection until the test ends. It returns the listener's
+// address.
+func serveTCP(t *testing.T, answer func(net.Conn)) string {
+	t.Helper()
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		for {
+			conn, err := ln.Accept()
+			if err != nil {
+				return
+			}
+			answer(conn)
+			_ = conn.Close()
+		}
+	}()
+	t.Cleanup(func() {
+		require.NoError(t, ln.Close())
+		<-ended
+	})
+	return ln.Addr().String()
+}
+
+func TestOpenMapsSQLStateToConnectReason(t *testing.T) {
+	t.Parallel()
+	for state, want := range map[string]sqldb.ConnectReason{
+		"28P01": sqldb.ReasonWrongPassword,
+		"28000": sqldb.ReasonWrongPassword,
+		"3D000": sqldb.ReasonNoDatabase,
+		"42501": sqldb.ReasonNoRights,
+		"53300": sqldb.ReasonTooManyConnections,
+		"57P03": sqldb.ReasonStarting,
+		"25006": sqldb.ReasonReadOnly,
+		"XX000": sqldb.ReasonOther,
+	} {
+		addr := serveTCP(t, func(conn net.Conn) {
+			server := pgproto3.NewBackend(conn, conn)
+			if _, err := server.ReceiveStartupMessage(); err != nil {
+				return
+			}
+			server.Send(&pgproto3.ErrorResponse{Severity: "FATAL", Code: state, Message: "the password is wrong,\n and this text is ignored"})
+			_ = server.Flush()
+		})
+		t.Run(state, func(t *testing.T) {
+			t.Parallel()
+			refused := openError(t, "postgres://ann:"+password+"@"+addr+"/likewise?sslmode=disable")
+			require.Equal(t, want, refused.Reason)
+			require.Contains(t, refused.Error(), "(SQLSTATE "+state+")")
+		})
+	}
+}
+
+func TestOpenReportsReasonForNonDatabaseServer(t *testing.T) {
+	t.Parallel()
+	certificate := selfSigned(t)
+	for name, c := range map[string]struct {
+		answer func(net.Conn)
+		mode   string
+		want   sqldb.ConnectReason
+	}{
+		"a web server": {func(conn net.Conn) {
+			_, _ = io.ReadFull(conn, make([]byte, 8))
+			_, _ = io.WriteString(conn, "HTTP/1.1 400 Bad Request\r\n\r\n")
+		}, "disable", sqldb.ReasonUnreachable},
+		"a server that disconnects": {func(net.Conn) {}, "disable", sqldb.ReasonUnreachable},
+		"a self-signed certificate": {func(conn net.Conn) {
+			_, _ = io.ReadFull(conn, make([]byte, 8))
+			_ = binary.Write(conn, binary.BigEndian, uint8('S'))
+			_ = tls.Server(conn, &tls.Config{Certificates: []tls.Certificate{certificate}, MinVersion: tls.VersionTLS12}).Handshake()
+		}, "verify-full", sqldb.ReasonTLS},
+	} {
+		addr := serveTCP(t, c.answer)
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			refused := openError(t, "postgres://ann:"+password+"@"+addr+"/likewise?sslmode="+c.mode)
+			require.Equal(t, c.want, refused.Reason, refused)
+		})
+	}
+}
+
+func selfSigned(t *testing.T) tls.Certificate {
+	t.Helper()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	require.NoError(t, err)
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, NotAfter: time.Now().Add(time.Hour)}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	require.NoError(t, err)
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
+}
+
+func TestMigrateReportsMissingRights(t *testing.T) {
+	t.Parallel()
+	empty := storagetest.EmptyURL(t)
+	user := createTestRole(t, empty)
+	store, err := sqlstore.Open(t.Context(), sqlstore.Config{URL: modifyURL(t, empty, user, "")})
+	require.NoError(t, err)
+	t.Cleanup(store.Close)
+	require.Equal(t, sqldb.ReasonNoRights, requireConnectError(t, store.Migrate(t.Context(), storagetest.Regions())).Reason)
+	require.ErrorIs(t, store.CheckRights(t.Context()), sqldb.ErrNoSchema)
+}
+
+func TestCheckRightsListsMissingRights(t *testing.T) {
+	t.Parallel()
+	migrated := storagetest.URL(t)
+	open := func(grants ...string) *sqlstore.Store {
+		store, err := sqlstore.Open(t.Context(), sqlstore.Config{URL: modifyURL(t, migrated, createTestRole(t, migrated, grants...), "")})
+		require.NoError(t, err)
+		t.Cleanup(store.Close)
+		return store
+	}
+	nothing := open()
+	_, err := nothing.Topology(t.Context())
+	require.Equal(t, sqldb.ReasonNoRights, requireConnectError(t, err).Reason)
+	_, err = nothing.NextIncarnation(t.Context(), "node-1")
+	require.Equal(t, sqldb.ReasonNoRights, requireConnectError(t, err).Reason)
+
+	reader := open("GRANT SELECT ON ALL TABLES IN SCHEMA public TO $ROLE", "GRANT INSERT ON changes TO $ROLE")
+	_, err = reader.Topology(t.Context())
+	require.NoError(t, err)
+	refused := requireConnectError(t, reader.CheckRights(t.Context()))
+	require.Equal(t, sqldb.ReasonNoRights, refused.Reason)
+	require.Contains(t, refused.Missing, "UPDATE on slots")
+	require.NotContains(t, refused.Missing, "INSERT on changes")
+
+	all := open("GRANT SELECT, INSERT, UPDATE ON ALL TABLES IN SCHEMA public TO $ROLE")
+	require.NoError(t, all.CheckRights(t.Context()))
+}
+
+// A node can serve every request with only the rights that CheckRights requires.
+func TestCheckedRightsSufficeForServing(t *testing.T) {
+	t.Parallel()
+	text := storagetest.URL(t)
+	user := createTestRole(t, text,
+		"GRANT SELECT ON topology, erasure_key, nodes, videos, slots, cursors, reactions, counter_shards, changes, audits, idempotency, heartbeat, erasures, likewise_imports TO $ROLE",
+		"GRANT INSERT ON nodes, videos, reactions, counter_shards, changes, audits, idempotency, heartbeat, erasures, likewise_imports TO $ROLE",
+		"GRANT UPDATE ON nodes, videos, slots, cursors, reactions, counter_shards, idempotency, heartbeat, erasures, likewise_imports TO $ROLE")
+	reader := createTestRole(t, text, "GRANT SELECT ON topology, videos, reactions, counter_shards, changes, audits, cursors, heartbeat TO $ROLE")
+	store := storagetest.Open(t, modifyURL(t, text, user, ""), func(c *sqlstore.Config) { c.ReadURL = modifyURL(t, text, reader, "") })
+	require.NoError(t, store.CheckRights(t.Context()))
+	_, err := store.NextIncarnation(t.Context(), "node-1")
+	require.NoError(t, err)
+	for _, desired := range []storage.Reaction{storage.Like, storage.Dislike, storage.None} {
+		write := set("cat", "ann", desired)
+		write.IdempotencyKey = "key-" + desired.String()
+		_, err = store.Set(t.Context(), write)
+		require.NoError(t, err)
+	}
+	_, err = store.SetVideoState(t.Context(), "cat", storage.VideoDisabled)
+	require.NoError(t, err)
+	_, err = store.Get(t.Context(), slotOf("cat", "ann"), "cat", "ann")
+	require.NoError(t, err)
+	_, err = store.CountShards(t.Context(), storage.Primary, "cat")
+	require.NoError(t, err)
+	_, err = store.Topology(t.Context())
+	require.NoError(t, err)
+}
+
+// deploy/README.md states this number, because operators must set max_connections.
+func TestMaxConnectionsPerNodeOnPostgreSQL(t *testing.T) {
+	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "a node opens more connections to CockroachDB")
+	require.Equal(t, 20, sqlstore.Connections(storagetest.Store(t)))
+}
+
+func TestCheckRightsListsMissingReadRights(t *testing.T) {
+	t.Parallel()
+	text := storagetest.URL(t)
+	reader := createTestRole(t, text, "GRANT SELECT ON topology, videos, counter_shards, changes, audits, cursors, heartbeat TO $ROLE")
+	store, err := sqlstore.Open(t.Context(), sqlstore.Config{URL: text, ReadURL: modifyURL(t, text, reader, "")})
+	require.NoError(t, err)
+	t.Cleanup(store.Close)
+	refused := requireConnectError(t, store.CheckRights(t.Context()))
+	require.Equal(t, []string{"SELECT on reactions"}, refused.Missing)
+	require.Equal(t, reader, refused.User)
+}
+
+func TestMalformedURLIsRejectedWithoutLeakingPassword(t *testing.T) {
+	t.Parallel()
+	for _, bad := range []string{
+		"postgres://ann:12/" + password + "@db/likewise", // the host would be ann, its port 12, the rest the database
+		"postgres://ann:pa/" + password + "@db/likewise",
+		"postgres://ann:" + password + "@db:port/likewise",
+		"http://ann:" + password + "@db/likewise",
+		"",
+	} {
+		_, err := sqlstore.Open(t.Context(), sqlstore.Config{URL: bad})
+		require.ErrorContains(t, err, "URL: want postgres://", bad)
+		require.NotContains(t, err.Error(), password)
+	}
+	require.NoError(t, sqlstore.Config{URL: "postgres://ann:12%2Fx%40y@db/likewise?sslmode=disable"}.Validate())
+	require.NoError(t, sqlstore.Config{URL: "host=/run/postgresql user=ann dbname=likewise"}.Validate())
+}
+
+// newMigratedURL migrates an empty database. The other test databases are copies of one
+// template; this one has its own database id.
+func newMigratedURL(t *testing.T) string {
+	t.Helper()
+	empty := storagetest.EmptyURL(t)
+	require.NoError(t, storagetest.Open(t, empty).Migrate(t.Context(), storagetest.Regions()))
+	return empty
+}
+
+func TestReadURLMustReachPrimary(t *testing.T) { // R4
+	t.Parallel()
+	text := storagetest.URL(t)
+	standby := storagetest.Replica(t, text)
+	open := func(read string) *sqldb.ConnectError {
+		store, err := sqlstore.Open(t.Context(), sqlstore.Config{URL: text, ReadURL: read})
+		if err == nil {
+			store.Close()
+		}
+		return requireConnectError(t, err)
+	}
+	require.Equal(t, sqldb.ReasonReadOnly, open(standby).Reason)
+	require.Equal(t, sqldb.ReasonWrongDatabase, open(newMigratedURL(t)).Reason)
+	require.Equal(t, sqldb.ReasonWrongDatabase, open(storagetest.EmptyURL(t)).Reason)
+	unknownUser := open(modifyURL(t, text, "no_such_user", ""))
+	require.Equal(t, sqldb.ReasonWrongPassword, unknownUser.Reason)
+	require.Equal(t, "no_such_user", unknownUser.User)
+}
+
+// If the primary's URL lists several hosts, a standby among them serves no query. The store
+// neither falls back to the standby while the primary is down nor keeps a connection to it.
+func TestStandbyInPrimaryURLIsSkipped(t *testing.T) {
+	t.Parallel()
+	primary := storagetest.URL(t)
+	standby := storagetest.Replica(t, primary)
+	both, err := url.Parse(standby)
+	require.NoError(t, err)
+	primaryURL, err := url.Parse(primary)
+	require.NoError(t, err)
+	both.Host += "," + primaryURL.Host
+	s := open(t, both.String()+"&target_session_attrs=read-write")
+	done, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
+	require.NoError(t, err)
+	state, err := s.Get(t.Context(), slotOf("cat", "ann"), "cat", "ann")
+	require.NoError(t, err)
+	require.Equal(t, storage.State{Reaction: storage.Like, Version: done.Version}, state, "the write is visible without replica lag")
+}
+
+// R57
+func TestCheckURLRequiresSSLModeForRemoteHosts(t *testing.T) {
+	t.Setenv("PGSSLMODE", "")
+	for _, text := range []string{
+		"postgres://db/x", "postgres://10.0.0.1/x", "postgres://localhost,db/x", "postgres://localhost/x?host=db",
+		"postgres://u:a&sslmode=prefer@db/x",
+		"postgres://db/x?sslmode=", "postgres://db/x?application_name=sslmode", "host=db", "postgres://localhost.example.com/x",
+	} {
+		require.ErrorContains(t, sqldb.CheckURL(text), "add sslmode=verify-full", text)
+	}
+	for _, text := range []string{
+		"postgres://localhost/x", "postgres://127.0.0.2/x", "postgres://[::1]/x", "postgres:///x?host=/run/postgresql",
+		"postgres://db/x?sslmode=verify-full", "postgres://db/x?sslmode=disable", "postgres://db/x?sslmode=prefer", "host=db sslmode = 'prefer'",
+	} {
+		require.NoError(t, sqldb.CheckURL(text), text)
+	}
+	t.Setenv("PGSSLMODE", "require")
+	require.NoError(t, sqldb.CheckURL("postgres://db/x"))
+}

@@ -1,0 +1,142 @@
+package sqlstore_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/e2e/check"
+	"likewise/storage"
+	"likewise/storage/sqlstore"
+	"likewise/storage/storagetest"
+)
+
+// asOfChecker holds a ledger of likes and every count that was read while they were written.
+// Videos only gain likes.
+type asOfChecker struct {
+	*check.Ledger
+	mu    sync.Mutex
+	reads []check.CountRead // guarded by mu
+	found []check.Violation // guarded by mu; violations detected at the time of the read
+}
+
+func (w *asOfChecker) record(video storage.VideoID, c storage.CountShards) {
+	r := check.CountRead{Video: video, Where: "the standby", Likes: sum(c).Likes, AsOf: c.AsOf}
+	found := w.AsOf(r)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.reads = append(w.reads, r)
+	w.found = append(w.found, found...)
+}
+
+// done reports whether the given number of counts was read or a violation was found.
+func (w *asOfChecker) done(readings int) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.reads) >= readings || len(w.found) > 0
+}
+
+// violations checks every count again. Call it after all writes have returned.
+func (w *asOfChecker) violations() (found []string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, r := range w.reads {
+		for _, v := range w.AsOf(r) {
+			found = append(found, v.String())
+		}
+	}
+	return found
+}
+
+func ledgerVideo(i int) storage.VideoID { return storage.VideoID(fmt.Sprint("video-", i)) }
+
+// someVideo returns a random video. Half of the calls choose among only four videos.
+func someVideo(rng *rand.Rand) storage.VideoID {
+	if rng.IntN(2) == 0 {
+		return ledgerVideo(rng.IntN(4))
+	}
+	return ledgerVideo(rng.IntN(asOfVideos))
+}
+
+// write likes random videos, each time as a new user, until ctx ends.
+func (w *asOfChecker) write(ctx context.Context, t *testing.T, s *sqlstore.Store, writer int, rng *rand.Rand) {
+	for n := 0; ctx.Err() == nil; n++ {
+		video := someVideo(rng)
+		w.Begin(video)
+		got, err := s.Set(t.Context(), set(video, storage.UserID(fmt.Sprintf("user-%d-%d", writer, n)), storage.Like))
+		if err != nil {
+			t.Errorf("set: %v", err)
+			return
+		}
+		w.AcknowledgeAt(video, got.CommittedAt)
+	}
+}
+
+// readCounts reads the counts of some random videos one by one, and then the counts of all
+// videos in one query.
+func (w *asOfChecker) readCounts(ctx context.Context, s *sqlstore.Store, rng *rand.Rand) {
+	for range asOfSingles {
+		video := someVideo(rng)
+		if one, err := s.CountShards(ctx, storage.Follower, video); err == nil {
+			w.record(video, one)
+		}
+	}
+	all := make([]storage.VideoID, asOfVideos)
+	for i := range all {
+		all[i] = ledgerVideo(i)
+	}
+	many, err := s.CountShardsOf(ctx, storage.Follower, all)
+	if err != nil {
+		return // a recovery conflict, or ctx has ended
+	}
+	for i, c := range many {
+		w.record(all[i], c)
+	}
+}
+
+const (
+	asOfVideos  = 100
+	asOfSingles = 10
+)
+
+// standbyReadsDuringWrites runs writers and readers until the given number of counts was read
+// from a standby, or a count was wrong. The scenario reports each count that lacks a write
+// acknowledged before the count's as-of.
+func standbyReadsDuringWrites(readings int) scenario {
+	return func(t *testing.T) []string {
+		url := storagetest.URL(t)
+		s := openWithReplica(t, url, storagetest.StandbyURL(t, storagetest.Standby(t), url))
+		awaitFollowerCount(t, s, "nothing", time.Time{})
+		w := &asOfChecker{Ledger: check.NewLedger()}
+		ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer stop()
+		var wg sync.WaitGroup
+		for writer := range 8 {
+			wg.Go(func() { w.write(ctx, t, s, writer, rand.New(rand.NewPCG(1, uint64(writer)))) })
+		}
+		for reader := range 2 {
+			wg.Go(func() {
+				defer stop()
+				rng := rand.New(rand.NewPCG(2, uint64(reader)))
+				for ctx.Err() == nil && !w.done(readings) {
+					w.readCounts(ctx, s, rng)
+				}
+			})
+		}
+		wg.Wait()
+		require.True(t, w.done(readings), "%d readings", len(w.reads))
+		return w.violations()
+	}
+}
+
+// R42: a count includes every write that was acknowledged before the count's as-of. The
+// end-to-end test checks a larger number of counts.
+func TestStandbyCountIncludesWritesBeforeAsOf(t *testing.T) {
+	t.Parallel()
+	require.Empty(t, standbyReadsDuringWrites(20_000)(t))
+}

@@ -1,0 +1,150 @@
+package sqlstore_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+	"go.uber.org/zap/zaptest/observer"
+
+	"likewise/e2e/fakecockroach"
+	"likewise/storage"
+	"likewise/storage/counts"
+	"likewise/storage/sqlstore"
+)
+
+// readAt returns the AS OF SYSTEM TIME expressions of the count queries that contain
+// substring, in the order sent. It skips the first n statements.
+func (e *emulated) readAt(n int, substring string) (times []string) {
+	for _, text := range e.Sent()[n:] {
+		if _, at, found := strings.Cut(text, "AS OF SYSTEM TIME "); found && strings.Contains(text, "counter_shards") && strings.Contains(text, substring) {
+			times = append(times, strings.TrimSpace(at))
+		}
+	}
+	return times
+}
+
+const newest = "follower_read_timestamp()"
+
+// R42, R43: on CockroachDB, counts are follower reads. A partitioned region keeps reading as
+// of its last readable second, without making callers wait. It reads fresh counts again after
+// the partition heals. The emulator imitates the behaviour of replicas.
+func TestPartitionedRegionServesStaleReads(t *testing.T) {
+	t.Parallel()
+	const staleness, offset = time.Second, 250 * time.Millisecond
+	e := onCockroach(t, func(o *fakecockroach.Options) { o.Staleness = staleness })
+	core, logs := observer.New(zapcore.InfoLevel)
+	b := followerFixture{url: e.direct, registry: prometheus.NewRegistry(), logs: logs}
+	b.Store = e.open(t, func(c *sqlstore.Config) {
+		c.MaxClockOffset, c.Registerer, c.Log = offset, b.registry, zap.New(core)
+	})
+	result, err := b.Set(t.Context(), set("cat", "ann", storage.Like))
+	require.NoError(t, err)
+	got := awaitFollowerCount(t, b.Store, "cat", result.CommittedAt)
+	require.Equal(t, storage.Follower, got.Source)
+	require.Equal(t, storage.Tally{Likes: 1}, sum(got))
+	require.GreaterOrEqual(t, b.now(t).Sub(got.AsOf), staleness+offset, "the as-of is the read timestamp minus the maximum clock offset")
+	b.awaitState(t, counts.FollowerUp)
+	require.Equal(t, newest, e.readAt(0, "")[0])
+	require.False(t, b.Clock().Now().Before(result.CommittedAt), "the store's clock follows the primary")
+
+	e.Freeze()
+	cut, frozen := b.now(t), len(e.Sent())
+	// When the second probe after the freeze begins, the result of the first probe is in effect.
+	until(t, func() bool {
+		return slices.Index(e.readAt(frozen, ""), newest) < lastIndex(e.readAt(frozen, ""), newest)
+	}, "two probes begin")
+	b.awaitState(t, counts.FollowerLagging)
+	asked, failed := len(e.Sent()), b.metric(t, "likewise_storage_follower_reads_total", "failed")
+	for range 20 {
+		many := awaitFollowerCounts(t, b.Store, "cat", "dog")
+		require.Equal(t, storage.Follower, many[0].Source)
+		require.Equal(t, many[0].AsOf, many[1].AsOf)
+		require.True(t, many[0].AsOf.Before(cut), "the as-of is before the partition")
+		second := many[0].AsOf.Add(offset + time.Microsecond)
+		require.Equal(t, second.Truncate(time.Second), second, "a whole second")
+	}
+	// Requests do not try the newest timestamp, so callers wait for no timeout.
+	require.GreaterOrEqual(t, len(e.readAt(asked, "")), 20)
+	require.InDelta(t, failed, b.metric(t, "likewise_storage_follower_reads_total", "failed"), 0)
+	require.Greater(t, b.metric(t, "likewise_storage_follower_lag_seconds", ""), staleness.Seconds())
+	b.requireStatesLoggedOnce(t)
+
+	e.Thaw()
+	awaitFollowerCount(t, b.Store, "cat", cut)
+	b.awaitState(t, counts.FollowerUp)
+}
+
+// awaitFollowerCounts retries until the follower returns the counts. Under load, one probe may
+// find no readable timestamp; the next probe then finds one.
+func awaitFollowerCounts(t *testing.T, s *sqlstore.Store, videos ...storage.VideoID) (got []storage.CountShards) {
+	t.Helper()
+	until(t, func() bool {
+		var err error
+		got, err = s.CountShardsOf(t.Context(), storage.Follower, videos)
+		return err == nil
+	}, "the follower answers")
+	return got
+}
+
+func lastIndex(all []string, one string) int {
+	for i, element := range slices.Backward(all) {
+		if element == one {
+			return i
+		}
+	}
+	return -1
+}
+
+// R43: a node in a partitioned region may be unable to log in, so it depends on its open
+// connections. The search for a readable timestamp must not close any of them.
+func TestStaleReadSearchKeepsConnections(t *testing.T) {
+	t.Parallel()
+	e := onCockroach(t, func(o *fakecockroach.Options) { o.Staleness = time.Second })
+	b := followerFixture{url: e.direct, registry: prometheus.NewRegistry()}
+	b.Store = e.open(t, func(c *sqlstore.Config) {
+		c.MaxClockOffset, c.Registerer = 250*time.Millisecond, b.registry
+	})
+	result, err := b.Set(t.Context(), set("cat", "ann", storage.Like))
+	require.NoError(t, err)
+	awaitFollowerCount(t, b.Store, "cat", result.CommittedAt)
+
+	e.Freeze()
+	b.awaitState(t, counts.FollowerLagging)
+	e.Script(fakecockroach.Rule{On: "^CONNECT$", Do: fakecockroach.FailAndClose("57P03"), Times: fakecockroach.Always})
+	before := len(e.Sent())
+	for len(e.readAt(before, newest)) < 4 { // each read at the newest timestamp hangs
+		// Right after the freeze, a read may use an unreadable timestamp and fail.
+		_, err := b.CountShards(t.Context(), storage.Follower, "cat")
+		var refused *counts.FollowerError
+		require.True(t, err == nil || errors.As(err, &refused), "%v", err)
+	}
+	_, err = b.CountShards(t.Context(), storage.Follower, "cat")
+	require.NoError(t, err)
+	e.Thaw()
+	b.awaitState(t, counts.FollowerUp)
+}
+
+// A follower read fails if the tables did not exist yet at its timestamp. Reads from the
+// primary succeed.
+func TestFollowerReadFailsBeforeTablesExist(t *testing.T) {
+	t.Parallel()
+	e := onCockroach(t)
+	noTables := e.Script(fakecockroach.Rule{On: "AS OF SYSTEM TIME", Do: fakecockroach.Fail("42P01"), Times: fakecockroach.Always})
+	b := followerFixture{url: e.direct, registry: prometheus.NewRegistry()}
+	b.Store = e.open(t, func(c *sqlstore.Config) { c.Registerer = b.registry })
+	_, err := b.CountShards(t.Context(), storage.Follower, "cat")
+	var refused *counts.FollowerError
+	require.ErrorAs(t, err, &refused)
+	require.Equal(t, counts.FollowerDown, refused.State)
+	_, err = b.CountShards(t.Context(), storage.Primary, "cat")
+	require.NoError(t, err)
+	noTables.Heal()
+	awaitFollowerCount(t, b.Store, "cat", time.Time{})
+}

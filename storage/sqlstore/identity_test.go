@@ -1,0 +1,73 @@
+package sqlstore_test
+
+import (
+	"net/url"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/deploy/local/postgres"
+	"likewise/storage"
+	"likewise/storage/counts"
+	"likewise/storage/storagetest"
+)
+
+// R46
+func TestStandbyOfOldIdentityIsRefused(t *testing.T) {
+	t.Parallel()
+	require.Empty(t, standbyAfterDataLoss(t))
+}
+
+// standbyAfterDataLoss removes a like on the primary while a paused standby still has it.
+func standbyAfterDataLoss(t *testing.T) []string {
+	server, here := dedicatedServer(t)
+	standby, err := server.Standby(t.Context(), postgres.StandbyOptions{})
+	require.NoError(t, err)
+	s := openWithReplica(t, here, standby.URL("likewise"))
+	written, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
+	require.NoError(t, err)
+	require.Equal(t, written.Identity, awaitFollowerCount(t, s, "cat", written.CommittedAt).Identity)
+
+	require.NoError(t, standby.PauseReplay(t.Context()))
+	_, err = storagetest.Conn(t, here).Exec(t.Context(), "TRUNCATE counter_shards")
+	require.NoError(t, err)
+	strong, err := s.CountShards(t.Context(), storage.Primary, "cat")
+	require.NoError(t, err)
+	require.Equal(t, s.Identity(), strong.Identity)
+	var f findings
+	until(t, func() bool { // a timeout says nothing about the identity
+		stale, err := s.CountShards(t.Context(), storage.Follower, "cat")
+		if err == nil {
+			f.add("the standby shows %v, which the primary has lost", sum(stale))
+			return true
+		}
+		var refused *counts.FollowerError
+		require.ErrorAs(t, err, &refused)
+		return refused.State == counts.FollowerWrongDatabase
+	}, "the standby answers, or is refused for its identity")
+
+	require.NoError(t, standby.ResumeReplay(t.Context()))
+	require.Zero(t, sum(awaitFollowerCount(t, s, "cat", strong.AsOf)))
+	return f.found
+}
+
+// R46: some managed servers deny the functions that report the timeline.
+func TestIdentityChangesAtRestartWithoutTimeline(t *testing.T) {
+	t.Parallel()
+	server, here := dedicatedServer(t)
+	_, err := storagetest.Conn(t, here).Exec(t.Context(), `CREATE ROLE app LOGIN PASSWORD 'app';
+		GRANT ALL ON ALL TABLES IN SCHEMA public TO app; REVOKE EXECUTE ON FUNCTION pg_current_wal_lsn FROM PUBLIC`)
+	require.NoError(t, err)
+	limited, err := url.Parse(here)
+	require.NoError(t, err)
+	limited.User = url.UserPassword("app", "app")
+	s := storagetest.Open(t, limited.String())
+	before := s.Identity()
+	require.NotEmpty(t, before)
+
+	require.NoError(t, server.Crash(t.Context()))
+	require.NoError(t, server.Restart(t.Context()))
+	until(t, func() bool { return s.Identity() != before }, "the heartbeat notices the restart")
+	require.NoError(t, setWithin(t, s, "ann", 10*time.Second))
+}

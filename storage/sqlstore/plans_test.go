@@ -1,0 +1,218 @@
+package sqlstore_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"likewise/storage/sqlstore"
+	"likewise/storage/storagetest"
+)
+
+// offPath are the statements that no request waits for.
+func offPath() []string {
+	return []string{"recount", "list_videos", "insert_topology", "missing_rights", "read_topology", "read_known_regions", "read_columns", "find_installation"}
+}
+
+// onReadConnections are the statements of the request path that read outside a
+// transaction. All others run on connections that write.
+func onReadConnections() []string {
+	return []string{"read_own_reactions", "read_many_counter_shards"}
+}
+
+// ofMigrations are the statements that check or change the schema.
+func ofMigrations() []string {
+	return []string{"read_version", "read_columns", "read_index", "drop_index", "limit_step"}
+}
+
+// readRanges lists further statements that read a range of keys.
+func readRanges() []string {
+	return []string{"lists_all", "erasure_scan_changes", "erasure_scan_idempotency", "erasure_delete_idempotency", "erasure_delete_tombstones"}
+}
+
+// lookedUpBy are the columns that every scan of an index must be given.
+func lookedUpBy() map[string][]string {
+	return map[string][]string{
+		"reactions_pkey":           {"slot", "video_id", "user_id"},
+		"counter_shards_pkey":      {"video_id"},
+		"videos_pkey":              {"video_id"},
+		"slots_pkey":               {"slot"},
+		"changes_pkey":             {"slot", "log_offset"},
+		"idempotency_pkey":         {"slot", "user_id", "video_id", "key"},
+		"cursors_pkey":             {"name"},
+		"reactions_tombstones":     {"slot", "updated_at"},
+		"idempotency_by_expiry":    {"slot", "expires_at"},
+		"reactions_by_user":        {"user_id", "updated_at"},
+		"reactions_undone_by_user": {"user_id", "slot"},
+		"nodes_pkey":               {"name"},
+		"heartbeat_pkey":           {"name"},
+	}
+}
+
+// planNode is a node of EXPLAIN's tree.
+type planNode struct {
+	Type      string     `json:"Node Type"`
+	Relation  string     `json:"Relation Name"`
+	Index     string     `json:"Index Name"`
+	Condition string     `json:"Index Cond"`
+	Cost      float64    `json:"Total Cost"`
+	Plans     []planNode `json:"Plans"`
+}
+
+// scans describes the plan nodes that read more than the requested keys.
+func (p planNode) scans() (found []string) {
+	switch {
+	case p.Type == "Seq Scan", p.Type == "Hash Join", p.Type == "Merge Join", p.Type == "Bitmap Heap Scan":
+		found = append(found, fmt.Sprintf("%s on %q", p.Type, p.Relation))
+	case p.Index != "":
+		for _, column := range append([]string{"="}, lookedUpBy()[p.Index]...) {
+			if !strings.Contains(p.Condition, column) {
+				found = append(found, fmt.Sprintf("%s of %s with %q, without %s", p.Type, p.Index, p.Condition, column))
+			}
+		}
+	}
+	for _, sub := range p.Plans {
+		found = append(found, sub.scans()...)
+	}
+	return found
+}
+
+// session connects with the settings of one of the pools.
+func session(t *testing.T, url string, settings map[string]string) *pgx.Conn {
+	t.Helper()
+	conn := storagetest.Conn(t, url)
+	for name, value := range settings {
+		if name == "default_transaction_read_only" {
+			continue // PREPARE and EXPLAIN read
+		}
+		_, err := conn.Exec(t.Context(), "SELECT set_config($1, $2, false)", name, value)
+		require.NoError(t, err)
+	}
+	return conn
+}
+
+// plan returns the plan that a prepared statement gets in a session. Its
+// parameters are NULL: a generic plan does not look at them.
+func plan(t *testing.T, conn *pgx.Conn, name, text string) planNode {
+	t.Helper()
+	described, err := conn.Prepare(t.Context(), "describe_"+name, text)
+	require.NoError(t, err, name)
+	_, err = conn.Exec(t.Context(), "PREPARE plan_"+name+" AS "+text)
+	require.NoError(t, err, name)
+	execute := "EXECUTE plan_" + name
+	if n := len(described.ParamOIDs); n > 0 {
+		execute += "(NULL" + strings.Repeat(", NULL", n-1) + ")"
+	}
+	var explained []byte
+	require.NoError(t, conn.QueryRow(t.Context(), "EXPLAIN (FORMAT JSON) "+execute).Scan(&explained), name)
+	var plans []struct{ Plan planNode }
+	require.NoError(t, json.Unmarshal(explained, &plans), name)
+	return plans[0].Plan
+}
+
+// scansOnRequestPath explains every statement of the request path.
+func scansOnRequestPath(t *testing.T, url string, reads, writes map[string]string) (found []string) {
+	t.Helper()
+	statements, err := sqlstore.Statements()
+	require.NoError(t, err)
+	readConn, writeConn := session(t, url, reads), session(t, url, writes)
+	for _, name := range slices.Sorted(maps.Keys(statements)) {
+		if slices.Contains(offPath(), name) || slices.Contains(ofMigrations(), name) {
+			continue
+		}
+		conn := writeConn
+		if slices.Contains(onReadConnections(), name) {
+			conn = readConn
+		}
+		p := plan(t, conn, name, statements[name])
+		if p.Cost > 1e9 {
+			found = append(found, name+": the plan uses a disabled node type")
+		}
+		for _, scan := range p.scans() {
+			if job, _, _ := strings.Cut(name, "_"); strings.Contains(scan, "without") && !strings.Contains(scan, `with ""`) && (job == "reconcile" || job == "cleanup" || slices.Contains(readRanges(), name)) {
+				continue // these jobs read ranges of keys
+			}
+			found = append(found, name+": "+scan)
+		}
+	}
+	return found
+}
+
+// analyzedURL creates a database with the given number of reactions, runs ANALYZE and returns the URL.
+func analyzedURL(t *testing.T, reactions int) string {
+	t.Helper()
+	url := storagetest.URL(t)
+	conn := storagetest.Conn(t, url)
+	for _, statement := range []string{
+		`INSERT INTO reactions SELECT i %% 256, 'video-' || i %% 1000, 'user-' || i, 1, 1, i %% 256, now() FROM generate_series(1, %d) AS i`,
+		`INSERT INTO counter_shards SELECT 'video-' || i, i %% 256, 1, 0, 1, now() FROM generate_series(1, %d) AS i`,
+		`INSERT INTO changes SELECT i %% 256, i, 'video-' || i %% 1000, 'user-' || i, 0, 1, 1, i %% 256, md5(i::TEXT)::UUID, now() FROM generate_series(1, %d) AS i`,
+		`INSERT INTO idempotency SELECT i %% 256, 'user-' || i, 'video-' || i %% 1000, 'key', '', 0, 1, 1, true, now() + '1 hour' FROM generate_series(1, %d) AS i`,
+		`INSERT INTO videos SELECT 'video-' || i, 2, 1, now() FROM generate_series(1, %d) AS i`,
+		`INSERT INTO nodes SELECT 'node-' || i, 1, now() FROM generate_series(1, least(100, %d)) AS i`,
+	} {
+		_, err := conn.Exec(t.Context(), fmt.Sprintf(statement, reactions))
+		require.NoError(t, err, statement)
+	}
+	_, err := conn.Exec(t.Context(), "ANALYZE")
+	require.NoError(t, err)
+	return url
+}
+
+// R24, R33: no request scans a table, regardless of the planner's statistics. The exception
+// is a table that was analyzed while empty: the planner treats scanning it as free.
+// PostgreSQL analyzes such a table again automatically after fifty new rows.
+func TestRequestsLookUpByKey(t *testing.T) {
+	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's plans; likewise sql --explain checks CockroachDB's")
+	for name, url := range map[string]func(*testing.T) string{
+		"a new database":          func(t *testing.T) string { t.Helper(); return storagetest.URL(t) },
+		"analyzed with few rows":  func(t *testing.T) string { t.Helper(); return analyzedURL(t, 10) },
+		"analyzed with many rows": func(t *testing.T) string { t.Helper(); return analyzedURL(t, 50_000) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			require.Empty(t, scansOnRequestPath(t, url(t), sqlstore.ReadSettings(), sqlstore.WriteSettings()))
+		})
+	}
+}
+
+// The negative control: without the settings, the planner scans.
+func TestPlannerScansWithoutSessionSettings(t *testing.T) {
+	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's plans; likewise sql --explain checks CockroachDB's")
+	url := analyzedURL(t, 10)
+	generic := map[string]string{"plan_cache_mode": "force_generic_plan"}
+	require.NotEmpty(t, scansOnRequestPath(t, url, generic, sqlstore.WriteSettings()), "read connections")
+	require.NotEmpty(t, scansOnRequestPath(t, url, sqlstore.ReadSettings(), generic), "write connections")
+}
+
+// Queries that count all rows may use table scans. With scans disabled, these queries would
+// be very slow.
+func TestLongReadsMayScan(t *testing.T) {
+	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's plans; likewise sql --explain checks CockroachDB's")
+	statements, err := sqlstore.Statements()
+	require.NoError(t, err)
+	conn := session(t, analyzedURL(t, 10_000), sqlstore.ReadSettings())
+	tx, err := conn.Begin(t.Context())
+	require.NoError(t, err)
+	_, err = tx.Exec(t.Context(), sqlstore.UnboundedSQL())
+	require.NoError(t, err)
+	require.Equal(t, []string{`Seq Scan on "reactions"`}, plan(t, conn, "count_all", "SELECT count(updated_at) FROM reactions").scans())
+	for _, name := range []string{"list_videos", "recount"} {
+		require.Less(t, plan(t, conn, name, statements[name]).Cost, 1e9, name)
+	}
+	require.NoError(t, tx.Rollback(t.Context()))
+	for setting, want := range map[string]string{"statement_timeout": "4s", "enable_seqscan": "off", "enable_material": "off"} {
+		var got string
+		require.NoError(t, conn.QueryRow(t.Context(), "SHOW "+setting).Scan(&got))
+		require.Equal(t, want, got, "%s, for one transaction only", setting)
+	}
+}

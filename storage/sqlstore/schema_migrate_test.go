@@ -1,0 +1,79 @@
+package sqlstore_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/e2e/fakecockroach"
+	"likewise/storage/schema"
+	"likewise/storage/storagetest"
+)
+
+// gcTTL returns how many seconds a table keeps old row versions.
+func (e *emulated) gcTTL(t *testing.T, table string) (seconds string) {
+	t.Helper()
+	conn := storagetest.Conn(t, e.direct)
+	require.NoError(t, conn.QueryRow(t.Context(), "SELECT value FROM emulated.zones WHERE table_name = $1 AND variable = 'gc.ttlseconds'", table).Scan(&seconds))
+	return seconds
+}
+
+func TestMigrateKeepsOperatorSettings(t *testing.T) {
+	t.Parallel()
+	e := onCockroach(t)
+	require.Equal(t, "3600", e.gcTTL(t, "counter_shards"))
+	require.Equal(t, "600", e.gcTTL(t, "slots"))
+	_, err := storagetest.Conn(t, e.url).Exec(t.Context(), "ALTER TABLE counter_shards CONFIGURE ZONE USING gc.ttlseconds = 14400")
+	require.NoError(t, err)
+
+	expiry := e.Script(fakecockroach.Rule{On: "ALTER TABLE public.idempotency SET", Times: fakecockroach.Always, Do: fakecockroach.Fail("XXUUU")})
+	require.NoError(t, e.open(t).Migrate(t.Context(), storagetest.Regions()))
+	require.Equal(t, "14400", e.gcTTL(t, "counter_shards"))
+	require.Zero(t, expiry.Hits(), "the expiry settings of idempotency records are also kept")
+}
+
+// A stored placement does not mean that the migration finished. A second run applies the
+// remaining steps.
+func TestResumedMigrateConfiguresZones(t *testing.T) {
+	t.Parallel()
+	e := unmigrated(t)
+	s := e.open(t)
+	e.Script(fakecockroach.Rule{On: "ALTER TABLE public.slots CONFIGURE ZONE", Do: fakecockroach.FailAndClose("57P01")})
+	require.Error(t, s.Migrate(t.Context(), storagetest.Regions()))
+	require.NoError(t, s.Migrate(t.Context(), storagetest.Regions()))
+	require.Equal(t, "600", e.gcTTL(t, "slots"))
+	require.Equal(t, "3600", e.gcTTL(t, "counter_shards"))
+}
+
+// An operator may have created the database with its regions and its survival goal.
+func TestMigrateKeepsHigherSurvivalGoalByDefault(t *testing.T) {
+	t.Parallel()
+	all := []string{`SET PRIMARY REGION "eu"`, `ADD REGION "us"`, `ADD REGION "ap"`}
+	survivesRegion := append(all[:3:3], "SURVIVE REGION FAILURE")
+	for name, tt := range map[string]struct {
+		made    []string
+		regions []string
+		asked   schema.Survival
+		want    schema.Survival
+	}{
+		"region survival, two regions": {survivesRegion, []string{"eu", "us"}, "", schema.SurviveRegion},
+		"explicit lower goal":          {survivesRegion, []string{"eu", "us"}, schema.SurviveZone, schema.SurviveZone},
+		"zone survival, three regions": {all, []string{"eu", "us", "ap"}, "", schema.SurviveRegion},
+		"zone survival, two regions":   {all, []string{"eu", "us"}, "", schema.SurviveZone},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			e := unmigrated(t)
+			conn := storagetest.Conn(t, e.url)
+			for _, change := range tt.made {
+				_, err := conn.Exec(t.Context(), `ALTER DATABASE "`+e.name(t)+`" `+change)
+				require.NoError(t, err)
+			}
+			s := e.open(t)
+			require.NoError(t, s.MigrateTo(t.Context(), schema.Spec{Homes: storagetest.HomesOf(tt.regions...), Survive: tt.asked}))
+			layout, err := s.Layout(t.Context())
+			require.NoError(t, err)
+			require.Equal(t, tt.want, layout.Survive)
+		})
+	}
+}

@@ -1,0 +1,97 @@
+package sqlstore_test
+
+import (
+	"fmt"
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
+	"likewise/storage"
+	"likewise/storage/preflight"
+	"likewise/storage/projection"
+	"likewise/storage/reconcile"
+	"likewise/storage/schema"
+	"likewise/storage/sqldb"
+	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
+)
+
+// R45: ListStatements lists every statement that a running process sends.
+func TestListStatementsCoversSentStatements(t *testing.T) {
+	t.Parallel()
+	e := onCockroach(t)
+	s := e.open(t)
+	ctx := t.Context()
+	spec := schema.Spec{Homes: storagetest.Regions(), Roles: true}
+	require.NoError(t, s.MigrateTo(ctx, spec))
+	_, err := s.Topology(ctx)
+	require.NoError(t, err)
+	_, err = s.NextIncarnation(ctx, "eu-1")
+	require.NoError(t, err)
+	require.NoError(t, s.CheckRights(ctx))
+	for i, desired := range []storage.Reaction{storage.Like, storage.Dislike, storage.Dislike, storage.None, storage.Like} {
+		write := set("cat", "ann", desired)
+		write.IdempotencyKey = fmt.Sprint(i)
+		_, err := s.Set(ctx, write)
+		require.NoError(t, err)
+		_, err = s.Get(ctx, write.Slot, "cat", "ann")
+		require.NoError(t, err)
+	}
+	_, err = s.GetMany(ctx, "ann", []storage.Key{{Slot: slotOf("cat", "ann"), Video: "cat"}})
+	require.NoError(t, err)
+	for _, source := range []storage.Source{storage.Follower, storage.Primary} {
+		_, err = s.CountShards(ctx, source, "cat")
+		require.NoError(t, err)
+		_, err = s.CountShardsOf(ctx, source, []storage.VideoID{"cat", "dog"})
+		require.NoError(t, err)
+	}
+	_, err = s.SetVideoState(ctx, "cat", storage.VideoDisabled)
+	require.NoError(t, err)
+	requireExact(t, s, "cat", storage.Tally{Likes: 1})
+	_, err = s.Videos(ctx, "", 10)
+	require.NoError(t, err)
+	_, err = s.Now(ctx)
+	require.NoError(t, err)
+	_, err = s.Layout(ctx)
+	require.NoError(t, err)
+	require.NoError(t, projection.SetMode(ctx, s.DB, projection.Async, func(int) {}))
+	require.EqualValues(t, 1, jobtest.Write(t, s, "dog", "ann", storage.Like).Counts.Likes)
+	jobtest.Exec(t, storagetest.Conn(t, e.direct), "DELETE FROM counter_shards")
+	_, err = reconcile.Reconciler{Store: s.DB}.Reconcile(ctx, "cat")
+	require.NoError(t, err)
+	jobtest.Run(t, projection.New(s.DB, storage.AllSlots, zap.NewNop(), nil).Run)
+	require.Zero(t, jobtest.Drift(t, storagetest.Conn(t, e.direct)))
+
+	listed := listedSQL(t, spec, e.direct)
+	sent := e.Sent()
+	require.Greater(t, len(sent), 40)
+	for _, sql := range sent {
+		if sql = normalizeSQL(sql); sql != "" && sql != "CONNECT" { // a ping has no SQL text
+			require.True(t, listed[sql], "missing from ListStatements: %s", sql)
+		}
+	}
+}
+
+// listedSQL returns the normalized SQL of every statement that ListStatements lists for the database.
+func listedSQL(t *testing.T, spec schema.Spec, direct string) map[string]bool {
+	t.Helper()
+	at, err := url.Parse(direct)
+	require.NoError(t, err)
+	inventory, err := preflight.ListStatements(sqldb.CockroachDB, spec, strings.TrimPrefix(at.Path, "/"))
+	require.NoError(t, err)
+	listed := make(map[string]bool, len(inventory))
+	for _, text := range inventory {
+		listed[normalizeSQL(text.SQL)] = true
+	}
+	return listed
+}
+
+// normalizeSQL collapses white space, drops the final semicolon and masks timestamps.
+func normalizeSQL(sql string) string {
+	sql = strings.TrimSuffix(strings.Join(strings.Fields(sql), " "), ";")
+	return regexp.MustCompile(`'20[0-9-]+ [0-9:.]+\+00:00'`).ReplaceAllString(sql, "'then'")
+}

@@ -1,0 +1,161 @@
+package sqlstore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+
+	"likewise/storage"
+	"likewise/storage/counts"
+	"likewise/storage/ddl"
+	"likewise/storage/groupcommit"
+	"likewise/storage/schema"
+	"likewise/storage/sqldb"
+	"likewise/storage/txn"
+)
+
+// Config configures a Store. Only URL is required.
+type Config struct {
+	// URL is the address of the primary: postgres://user@host:port/name. On CockroachDB it names
+	// gateways in this process's region.
+	URL string
+
+	// ReadURL serves strong reads. It leads to the same database as URL, optionally as a
+	// read-only user. Default: URL.
+	ReadURL string
+
+	// ReplicaURL serves count reads that may be stale, optionally as a read-only user. On
+	// PostgreSQL it names this region's hot standby; without it, the primary serves counts. On
+	// CockroachDB it names the same gateways as URL, and defaults to ReadURL.
+	ReplicaURL string
+
+	// SweepURL is the same database, as a user who may delete old rows. Default: URL.
+	SweepURL string
+
+	// Schema holds the tables. Default: public.
+	Schema ddl.SchemaName
+
+	// ReadOnly accepts a URL whose user cannot write. The caller must only read.
+	ReadOnly bool
+
+	// MaxClockOffset is the --max-offset of CockroachDB: the largest difference between the
+	// clocks of its nodes. Default 500 ms. Unused on PostgreSQL.
+	MaxClockOffset time.Duration
+
+	// Committer configures group commit.
+	Committer groupcommit.Config
+
+	// ReadConnections bounds the connections for reads. Default 8.
+	ReadConnections int
+
+	// Registerer registers the metrics. nil disables them.
+	Registerer prometheus.Registerer
+
+	// Log receives messages for operators. nil disables logging.
+	Log *zap.Logger
+}
+
+func (c Config) withDefaults() Config {
+	c.ReadConnections = cmp.Or(c.ReadConnections, 8)
+	c.SweepURL = cmp.Or(c.SweepURL, c.URL)
+	c.ReadURL = cmp.Or(c.ReadURL, c.URL)
+	c.MaxClockOffset = cmp.Or(c.MaxClockOffset, 500*time.Millisecond)
+	if c.Log == nil {
+		c.Log = zap.NewNop()
+	}
+	c.Committer = c.Committer.WithDefaults()
+	return c
+}
+
+// Validate returns an error that lists every invalid field.
+func (c Config) Validate() error {
+	c = c.withDefaults()
+	var errs []error
+	for _, u := range []struct{ field, url string }{{field: "URL", url: c.URL}, {field: "ReadURL", url: c.ReadURL}, {field: "ReplicaURL", url: c.ReplicaURL}, {field: "SweepURL", url: c.SweepURL}} {
+		if err := sqldb.CheckURL(u.url); err != nil && (u.url != "" || u.field == "URL") {
+			errs = append(errs, fmt.Errorf("%s: %w", u.field, err))
+		}
+	}
+	if err := c.Schema.Validate(); err != nil {
+		errs = append(errs, fmt.Errorf("schema: %w", err))
+	}
+	if c.MaxClockOffset < 0 {
+		errs = append(errs, fmt.Errorf("MaxClockOffset: want 0 or more, have %s", c.MaxClockOffset))
+	}
+	if c.ReadConnections < 1 {
+		errs = append(errs, fmt.Errorf("ReadConnections: want at least 1, have %d", c.ReadConnections))
+	}
+	return errors.Join(append(errs, c.Committer.Validate())...)
+}
+
+// Store serves reactions and counts. It is safe for concurrent use, and commits writes only while Run runs.
+type Store struct {
+	*sqldb.DB
+	schema.Manager
+	*counts.Reader
+
+	runner      *txn.Runner
+	committer   *groupcommit.Committer
+	workers     int
+	adminLogins chan struct{} // semaphore that limits concurrent logins for a video's state
+}
+
+const (
+	// adminLogins limits how many connections acquireAdmin opens concurrently.
+	adminLogins = 4
+)
+
+// Open connects to the database. It returns a ConnectError unless the database answers and
+// accepts writes. Open starts no worker; see Run. The caller must close the Store.
+func Open(ctx context.Context, cfg Config) (*Store, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, fmt.Errorf("open storage: %w", err)
+	}
+	cfg = cfg.withDefaults()
+	db, err := sqldb.Open(ctx, sqldb.Config{
+		URL: cfg.URL, ReadURL: cfg.ReadURL, ReplicaURL: cfg.ReplicaURL, SweepURL: cfg.SweepURL, Schema: cfg.Schema, ReadOnly: cfg.ReadOnly,
+		MaxClockOffset: cfg.MaxClockOffset, ReadConnections: cfg.ReadConnections, Registerer: cfg.Registerer, Log: cfg.Log,
+		WriteConnections: func(d *sqldb.Traits) int {
+			cfg.Committer.Workers = cmp.Or(cfg.Committer.Workers, d.Workers)
+			return cfg.Committer.Connections(d.OneSlot)
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	cfg.Committer.BatchLimit = db.BatchLimit(ctx, cfg.Committer.BatchLimit)
+	runner := txn.NewRunner(db, cfg.Committer.KeyLifetime, cfg.Committer.ColdSlot, cfg.Registerer)
+	return &Store{
+		DB: db, Manager: schema.Manager{DB: db}, Reader: counts.NewReader(db, cfg.Registerer), runner: runner,
+		committer: groupcommit.New(cfg.Committer, db, runner, cfg.Registerer), workers: cfg.Committer.Workers, adminLogins: make(chan struct{}, adminLogins),
+	}, nil
+}
+
+// Run commits the writes passed to Set until ctx ends. It then rejects new writes, drains
+// the accepted writes, and returns nil. It returns an error if finish ends during the drain.
+func (s *Store) Run(ctx, finish context.Context) error {
+	background, stop := context.WithCancel(context.WithoutCancel(ctx)) // the loops keep running while the committer drains
+	var loops sync.WaitGroup
+	defer loops.Wait()
+	defer stop()
+	for _, loop := range s.Loops {
+		loops.Go(func() { loop(background) })
+	}
+	return s.committer.Run(ctx, finish)
+}
+
+// Set brings one (video, user) to the desired reaction, in a transaction that other writes may share.
+// After ErrOutcomeUnknown, the write may have been applied. After any other error, it was not applied.
+func (s *Store) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
+	result, err := s.committer.Set(ctx, set)
+	if err != nil {
+		return storage.Result{}, fmt.Errorf("set reaction to %q: %w", set.Video, err)
+	}
+	return result, nil
+}

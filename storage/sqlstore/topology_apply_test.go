@@ -1,0 +1,356 @@
+package sqlstore_test
+
+import (
+	"context"
+	"net/url"
+	"path"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"likewise/e2e/fakecockroach"
+	"likewise/storage"
+	"likewise/storage/schema"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
+	"likewise/storage/storagetest"
+)
+
+// progressRecorder records the progress that Apply reports.
+type progressRecorder struct {
+	mu      sync.Mutex
+	steps   []string // guarded by mu
+	waiting []string // guarded by mu
+}
+
+func (p *progressRecorder) Waiting(changes string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.waiting = append(p.waiting, changes)
+}
+
+func (p *progressRecorder) Begin(step schema.Step) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.steps = append(p.steps, step.SQL)
+}
+
+func planFor(t *testing.T, s *sqlstore.Store, want schema.Target) schema.Plan {
+	t.Helper()
+	layout, err := s.Layout(t.Context())
+	require.NoError(t, err)
+	plan, err := layout.Plan(want)
+	require.NoError(t, err)
+	return plan
+}
+
+func TestApplyIncrementsEpochAndRejectsStalePlan(t *testing.T) {
+	t.Parallel()
+	at := storagetest.URL(t)
+	s := storagetest.Open(t, at)
+	before, err := s.Topology(t.Context())
+	require.NoError(t, err)
+	eu := schema.Target{Served: schema.Rebalance(before.Regions, []string{"eu"})}
+	us := schema.Target{Served: schema.Rebalance(before.Regions, []string{"us"})}
+	first, second := planFor(t, s, eu), planFor(t, s, us)
+	require.Len(t, first.Steps, 1)
+
+	require.NoError(t, s.Apply(t.Context(), first, &progressRecorder{}))
+	require.ErrorIs(t, s.Apply(t.Context(), second, &progressRecorder{}), schema.ErrTopologyChanged)
+	require.ErrorIs(t, s.Apply(t.Context(), first, &progressRecorder{}), schema.ErrTopologyChanged, "the plan was already applied")
+	after, err := s.Topology(t.Context())
+	require.NoError(t, err)
+	require.EqualValues(t, 2, after.Epoch)
+	require.Equal(t, eu.Served, after.Regions)
+	require.Equal(t, before.Origin, after.Origin)
+
+	require.NoError(t, s.Apply(t.Context(), planFor(t, s, us), &progressRecorder{}))
+	require.Empty(t, planFor(t, s, us).Steps)
+	require.NoError(t, s.Migrate(t.Context(), storagetest.Regions()), "a migration leaves the topology as it is")
+	after, err = s.Topology(t.Context())
+	require.NoError(t, err)
+	require.EqualValues(t, 3, after.Epoch)
+	require.Equal(t, us.Served, after.Regions)
+}
+
+func TestConcurrentApplyHasOneWinner(t *testing.T) {
+	t.Parallel()
+	at := storagetest.URL(t)
+	s := storagetest.Open(t, at)
+	targets := []schema.Target{{Served: storagetest.HomesOf("eu")}, {Served: storagetest.HomesOf("us")}, {Served: storagetest.HomesOf("ap", "us")}, {Served: storagetest.HomesOf("us", "ap")}}
+	var plans []schema.Plan
+	for _, want := range targets {
+		plans = append(plans, planFor(t, s, want))
+	}
+	var won sync.Map
+	g, ctx := errgroup.WithContext(t.Context())
+	for i, plan := range plans {
+		g.Go(func() error {
+			if err := s.Apply(ctx, plan, &progressRecorder{}); err == nil {
+				won.Store(i, true)
+			}
+			return nil
+		})
+	}
+	require.NoError(t, g.Wait())
+	topology, err := s.Topology(t.Context())
+	require.NoError(t, err)
+	require.EqualValues(t, 2, topology.Epoch)
+	winners := 0
+	for i, want := range targets {
+		if _, ok := won.Load(i); ok {
+			winners++
+			require.Equal(t, want.Served, topology.Regions)
+		}
+	}
+	require.Equal(t, 1, winners)
+}
+
+func TestLayoutFailsWithoutSchema(t *testing.T) {
+	t.Parallel()
+	s := storagetest.Open(t, storagetest.EmptyURL(t))
+	_, err := s.Layout(t.Context())
+	require.ErrorIs(t, err, sqldb.ErrNoSchema)
+}
+
+// fourRegions returns a migrated three-region database in an emulated CockroachDB cluster of
+// four regions. Package fakecockroach describes the limits of the emulator.
+func fourRegions(t *testing.T) *emulated {
+	t.Helper()
+	e := unmigrated(t, func(o *fakecockroach.Options) { o.Regions = []string{"eu", "us", "ap", "sa"} })
+	require.NoError(t, e.open(t).Migrate(t.Context(), storagetest.Regions()))
+	return e
+}
+
+func TestMigrateSetsRegionsAndSurvivalGoal(t *testing.T) { // R42
+	t.Parallel()
+	e := fourRegions(t)
+	layout, err := e.open(t).Layout(t.Context())
+	require.NoError(t, err)
+	want := schema.Spec{Homes: storagetest.Regions()}.Layout(sqldb.CockroachDB, layout.Database)
+	require.ElementsMatch(t, []string{"eu", "us", "ap", "sa"}, layout.Cluster)
+	require.ElementsMatch(t, want.Regions, layout.Regions)
+	layout.Cluster, layout.Regions = want.Cluster, want.Regions
+	require.Equal(t, want, layout, "the observed layout matches Schema.Layout")
+}
+
+func TestMigrateResumesAfterInterruption(t *testing.T) {
+	t.Parallel()
+	for _, at := range []string{"SET PRIMARY REGION", "ADD REGION", "SURVIVE", "CREATE TABLE IF NOT EXISTS public.placements", "INSERT INTO public.placements", "EXISTS public.counter_shards", "INSERT INTO public.slots", "INSERT INTO public.topology"} {
+		t.Run(at, func(t *testing.T) {
+			t.Parallel()
+			e := unmigrated(t)
+			s := e.open(t)
+			script := e.Script(fakecockroach.Rule{On: at, Do: fakecockroach.FailAndClose("57P01")})
+			require.Error(t, s.Migrate(t.Context(), storagetest.Regions()))
+			require.Equal(t, 1, script.Hits())
+			_, err := s.Topology(t.Context())
+			require.ErrorIs(t, err, sqldb.ErrNoSchema, "a node must not serve from an incomplete schema")
+
+			require.NoError(t, s.Migrate(t.Context(), storagetest.Regions()))
+			topology, err := s.Topology(t.Context())
+			require.NoError(t, err)
+			require.Equal(t, storagetest.Regions(), topology.Regions)
+		})
+	}
+}
+
+func TestMigrateWithOtherRegionsKeepsPlacement(t *testing.T) {
+	t.Parallel()
+	e := fourRegions(t)
+	s := e.open(t)
+	require.NoError(t, s.Migrate(t.Context(), storagetest.HomesOf("sa")))
+	layout, err := s.Layout(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, storagetest.Regions(), layout.Placed)
+	require.NotContains(t, layout.Regions, "sa")
+
+	err = s.MigrateTo(t.Context(), schema.Spec{Homes: storagetest.Regions(), Survive: schema.SurviveZone})
+	var other *schema.SurvivalError
+	require.ErrorAs(t, err, &other)
+	require.Equal(t, schema.SurviveRegion, other.Have)
+}
+
+func TestMigrateWithMissingRegionsChangesNothing(t *testing.T) {
+	t.Parallel()
+	e := unmigrated(t, func(o *fakecockroach.Options) { o.Regions = []string{"eu"} })
+	s := e.open(t)
+	err := s.Migrate(t.Context(), storagetest.Regions())
+	var missing *schema.RegionsError
+	require.ErrorAs(t, err, &missing)
+	require.Equal(t, []string{"us", "ap"}, missing.Missing)
+	require.ErrorContains(t, err, "--locality=region=us")
+	for _, sent := range e.Sent() {
+		require.NotContains(t, sent, "ALTER DATABASE")
+		require.NotContains(t, sent, "CREATE TABLE")
+	}
+}
+
+// Nodes can write and read after every step of a row move, whether or not they have reloaded
+// the topology.
+func TestWritesSucceedAtEveryStepOfRowMove(t *testing.T) { // R42
+	t.Parallel()
+	e := fourRegions(t)
+	unaware, aware, admin := e.open(t), e.open(t), e.open(t)
+	for _, s := range []*sqlstore.Store{unaware, aware} {
+		_, err := s.Topology(t.Context())
+		require.NoError(t, err)
+	}
+	reactions := []storage.Reaction{storage.Like, storage.Dislike}
+	wrote := 0
+	write := func() {
+		t.Helper()
+		for i, s := range []*sqlstore.Store{unaware, aware} {
+			for _, user := range []storage.UserID{"ann", "bob", "cid", "dan"} {
+				got, err := s.Set(t.Context(), set("cat", user, reactions[(wrote+i)%2]))
+				require.NoError(t, err)
+				require.True(t, got.Changed, "each write switches the reaction that the other node wrote")
+				state, err := s.Get(t.Context(), slotOf("cat", user), "cat", user)
+				require.NoError(t, err)
+				require.Equal(t, got.Version, state.Version)
+			}
+		}
+	}
+	write()
+	want := schema.Target{Served: schema.Rebalance(storagetest.Regions(), []string{"eu", "us", "ap", "sa"}), MoveRows: true}
+	for round := range 3 { // round 0 moves rows, round 1 drops the old columns, round 2 has no steps
+		plan := planFor(t, admin, want)
+		for _, step := range plan.Steps {
+			require.NoError(t, admin.Apply(t.Context(), schema.Plan{Steps: []schema.Step{step}}, &progressRecorder{}), step.SQL)
+			_, err := aware.Topology(t.Context()) // as a node does when it learns of a new epoch
+			require.NoError(t, err)
+			write()
+		}
+		require.Equal(t, round == 2, len(plan.Steps) == 0)
+	}
+	layout, err := admin.Layout(t.Context())
+	require.NoError(t, err)
+	require.EqualValues(t, 2, layout.Placement)
+	require.Equal(t, want.Served, layout.Placed)
+	require.Equal(t, want.Served, layout.Served)
+	require.Empty(t, anomalies(t, e.direct))
+	sent := strings.Join(e.Sent(), "\n")
+	require.Positive(t, strings.Count(sent, "WHERE home_region = '"), "writes named regions")
+	require.Positive(t, strings.Count(sent, "WHERE home_region_2 = '"), "later writes used the new region column")
+}
+
+// A plan resumes a pending placement only if that placement matches the plan's target.
+// Otherwise the plan uses a new placement number.
+func TestAbandonedPlacementNumberIsNotReused(t *testing.T) {
+	t.Parallel()
+	e := fourRegions(t)
+	s := e.open(t)
+	abandoned := planFor(t, s, schema.Target{Served: storagetest.HomesOf("us", "eu"), MoveRows: true})
+	require.NoError(t, s.Apply(t.Context(), schema.Plan{Steps: abandoned.Steps[:5]}, &progressRecorder{}))
+
+	want := schema.Target{Served: storagetest.HomesOf("ap", "eu"), MoveRows: true}
+	for range 2 {
+		require.NoError(t, s.Apply(t.Context(), planFor(t, s, want), &progressRecorder{}))
+	}
+	layout, err := s.Layout(t.Context())
+	require.NoError(t, err)
+	require.EqualValues(t, 3, layout.Placement)
+	require.Equal(t, want.Served, layout.Placed)
+	for _, table := range layout.Tables {
+		require.Equal(t, schema.Table{Name: table.Name, RegionColumn: "home_region_3", Columns: []string{"home_region_3"}}, table)
+	}
+}
+
+func TestApplyWaitsForRunningSchemaChanges(t *testing.T) {
+	t.Parallel()
+	e := onCockroach(t)
+	s := e.open(t)
+	ours := "ALTER TABLE " + e.name(t) + ".public.reactions SET LOCALITY REGIONAL BY ROW AS home_region_2"
+	e.showJobs([]string{"41", "running", "CREATE INDEX ON shop.public.orders (customer)"}, []string{"42", "paused", ours})
+	plan := planFor(t, s, schema.Target{Served: storagetest.HomesOf("eu"), MoveRows: true})
+	wantNote := ours + " (job 42, paused: RESUME JOB 42, or CANCEL JOB 42)"
+	require.Contains(t, plan.Notes[0], wantNote)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	p := &cancelOnWait{stop: stop}
+	require.ErrorIs(t, s.Apply(ctx, plan, p), context.Canceled)
+	require.Equal(t, wantNote, p.waited)
+	require.Zero(t, p.begun)
+	ctx, p.stop = context.WithCancel(t.Context())
+	require.ErrorIs(t, s.Await(ctx, p), context.Canceled)
+}
+
+func TestApplyIgnoresUnrelatedSchemaChanges(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		job    string
+		want   schema.Target
+		hasDDL bool
+	}{
+		"a plan without DDL":           {"ALTER TABLE %s.public.reactions ADD COLUMN x INT8", schema.Target{Served: storagetest.HomesOf("eu")}, false},
+		"a change in another database": {"CREATE INDEX ON shop.public.orders (customer)", schema.Target{Served: storagetest.HomesOf("eu"), Survive: schema.SurviveZone}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			e := onCockroach(t)
+			e.showJobs([]string{"42", "running", strings.ReplaceAll(tt.job, "%s", e.name(t))})
+			s := e.open(t)
+			plan := planFor(t, s, tt.want)
+			require.Equal(t, tt.hasDDL, plan.HasDDL())
+			require.NotContains(t, strings.Join(plan.Notes, " "), "job 42")
+			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+			defer cancel()
+			p := &progressRecorder{}
+			require.NoError(t, s.Apply(ctx, plan, p))
+			require.Empty(t, p.waiting)
+			require.Len(t, p.steps, len(plan.Steps))
+		})
+	}
+}
+
+// showJobs sets the rows that SHOW JOBS returns: id, status and description.
+func (e *emulated) showJobs(jobs ...[]string) {
+	e.Reply(`\[SHOW JOBS\]`, []string{"job_id", "status", "description"}, jobs...)
+}
+
+// name returns the name of the database.
+func (e *emulated) name(t *testing.T) string {
+	t.Helper()
+	u, err := url.Parse(e.url)
+	require.NoError(t, err)
+	return path.Base(u.Path)
+}
+
+// cancelOnWait receives progress reports and cancels a context at the first call of Waiting.
+type cancelOnWait struct {
+	stop   context.CancelFunc
+	waited string
+	begun  int
+}
+
+func (s *cancelOnWait) Waiting(changes string) {
+	s.waited = changes
+	s.stop()
+}
+
+func (s *cancelOnWait) Begin(schema.Step) { s.begun++ }
+
+func TestSchemaScriptMatchesMigrate(t *testing.T) {
+	t.Parallel()
+	e := unmigrated(t)
+	conn := storagetest.Conn(t, e.url)
+	steps, err := schema.Spec{Homes: storagetest.Regions()}.Statements(sqldb.CockroachDB, e.name(t))
+	require.NoError(t, err)
+	for range 2 {
+		for _, step := range steps {
+			if strings.HasPrefix(step.SQL, "CREATE DATABASE") || strings.HasPrefix(step.SQL, "SET database") {
+				continue // the test database already exists
+			}
+			_, err := conn.Exec(t.Context(), step.SQL)
+			require.NoError(t, err, step.SQL)
+		}
+	}
+	layout, err := e.open(t).Layout(t.Context())
+	require.NoError(t, err)
+	require.EqualValues(t, 1, layout.Placement)
+	require.Equal(t, storagetest.Regions(), layout.Placed)
+}

@@ -1,0 +1,366 @@
+package sqlstore_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"likewise/e2e/fault/pgproxy"
+	"likewise/storage"
+	"likewise/storage/sqlstore"
+	"likewise/storage/storagetest"
+)
+
+func videoStates() []storage.VideoState {
+	return []storage.VideoState{storage.VideoActive, storage.VideoDisabled, storage.VideoDeleted}
+}
+
+// setState sets a video's state and returns the resulting change.
+func setState(t *testing.T, s *sqlstore.Store, video storage.VideoID, state storage.VideoState) storage.VideoChange {
+	t.Helper()
+	change, err := s.SetVideoState(t.Context(), video, state)
+	require.NoError(t, err)
+	return change
+}
+
+// R13: a video can change from any state to any state, and repeating the call changes nothing.
+func TestSetVideoStateForEveryPair(t *testing.T) {
+	t.Parallel()
+	s := storagetest.Store(t)
+	for _, previous := range videoStates() {
+		for _, desired := range videoStates() {
+			t.Run(fmt.Sprintf("%d to %d", previous, desired), func(t *testing.T) {
+				t.Parallel()
+				video := storage.VideoID(fmt.Sprintf("video-%d-%d", previous, desired))
+				first := setState(t, s, video, previous)
+				require.Equal(t, storage.VideoActive, first.Previous, "every video starts active")
+
+				generation := first.Generation
+				if previous != desired {
+					generation++
+				}
+				requireChange(t, storage.VideoChange{Previous: previous, State: desired, Changed: previous != desired, Generation: generation},
+					setState(t, s, video, desired))
+				requireChange(t, storage.VideoChange{Previous: desired, State: desired, Generation: generation},
+					setState(t, s, video, desired), "a repeat changes nothing")
+				requireVideoState(t, s, video, desired)
+			})
+		}
+	}
+}
+
+// requireVideoState requires that all reads and writes treat the video as being in state want.
+func requireVideoState(t *testing.T, s *sqlstore.Store, video storage.VideoID, want storage.VideoState) {
+	t.Helper()
+	single, err := s.CountShards(t.Context(), storage.Primary, video)
+	require.NoError(t, err)
+	require.Equal(t, want, single.Video)
+	many, err := s.CountShardsOf(t.Context(), storage.Primary, []storage.VideoID{video})
+	require.NoError(t, err)
+	require.Equal(t, want, many[0].Video)
+	reactions, err := s.GetMany(t.Context(), "ann", []storage.Key{{Slot: slotOf(video, "ann"), Video: video}})
+	require.NoError(t, err)
+	require.Equal(t, want, reactions[0].Video)
+
+	_, err = s.Get(t.Context(), slotOf(video, "ann"), video, "ann")
+	var deleted *storage.VideoDeletedError
+	if want == storage.VideoDeleted {
+		require.ErrorAs(t, err, &deleted)
+	} else {
+		require.NoError(t, err)
+	}
+	_, err = s.Set(t.Context(), set(video, "bob", storage.Like))
+	if want == storage.VideoActive {
+		require.NoError(t, err)
+		return
+	}
+	var refused *storage.VideoStateError
+	require.ErrorAs(t, err, &refused)
+	require.Equal(t, want, refused.State)
+}
+
+func TestActivatingUnknownVideoWritesNoRow(t *testing.T) {
+	t.Parallel()
+	url := storagetest.URL(t)
+	s := storagetest.Open(t, url)
+	requireChange(t, storage.VideoChange{Previous: storage.VideoActive, State: storage.VideoActive}, setState(t, s, "cat", storage.VideoActive))
+	require.Zero(t, count(t, url, "SELECT count(*) FROM videos"))
+}
+
+// count runs a query that returns one number.
+func count(t *testing.T, url, query string) (n int64) {
+	t.Helper()
+	require.NoError(t, storagetest.Conn(t, url).QueryRow(t.Context(), query).Scan(&n))
+	return n
+}
+
+func TestRestoredVideoKeepsReactionsAndCounts(t *testing.T) {
+	t.Parallel()
+	s := storagetest.Store(t)
+	liked, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
+	require.NoError(t, err)
+	_, err = s.Set(t.Context(), set("cat", "bob", storage.Dislike))
+	require.NoError(t, err)
+	for _, state := range []storage.VideoState{storage.VideoDisabled, storage.VideoDeleted} {
+		setState(t, s, "cat", state)
+		setState(t, s, "cat", storage.VideoActive)
+		reaction, err := s.Get(t.Context(), slotOf("cat", "ann"), "cat", "ann")
+		require.NoError(t, err)
+		require.Equal(t, storage.State{Reaction: storage.Like, Version: liked.Version}, reaction)
+		requireExact(t, s, "cat", storage.Tally{Likes: 1, Dislikes: 1})
+	}
+	again, err := s.Set(t.Context(), set("cat", "ann", storage.None))
+	require.NoError(t, err)
+	require.Equal(t, liked.Version+1, again.Version)
+}
+
+// A retry with an idempotency key returns the original result, even if the video was
+// disabled in between.
+func TestIdempotentReplayAfterVideoIsDisabled(t *testing.T) {
+	t.Parallel()
+	s := storagetest.Store(t)
+	write := set("cat", "ann", storage.Like)
+	write.IdempotencyKey = "once"
+	first, err := s.Set(t.Context(), write)
+	require.NoError(t, err)
+	setState(t, s, "cat", storage.VideoDisabled)
+	again, err := s.Set(t.Context(), write)
+	require.NoError(t, err)
+	requireSameResult(t, first, again)
+}
+
+// Each state change increments the generation exactly once, even with concurrent callers.
+func TestConcurrentSetVideoStateCountsGenerations(t *testing.T) {
+	t.Parallel()
+	url := storagetest.URL(t)
+	var wg sync.WaitGroup
+	var changed atomic.Int64
+	for caller := range 4 {
+		s := storagetest.Open(t, url)
+		wg.Go(func() {
+			rng := rand.New(rand.NewPCG(3, uint64(caller)))
+			for range 10 {
+				change, err := s.SetVideoState(t.Context(), "cat", videoStates()[rng.IntN(3)])
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				assert.Equal(t, change.Previous != change.State, change.Changed)
+				if change.Changed {
+					changed.Add(1)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	require.Equal(t, changed.Load(), count(t, url, "SELECT coalesce(max(generation), 0) FROM videos"))
+}
+
+// startProxy starts a proxy in front of a database. It returns the proxy and its URL.
+func startProxy(t *testing.T, url string) (*pgproxy.Proxy, string) {
+	t.Helper()
+	proxy, err := pgproxy.New(t.Context(), target(t, url))
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, proxy.Close()) })
+	proxied, err := proxy.URL(url)
+	require.NoError(t, err)
+	return proxy, proxied
+}
+
+// disableDuringWrites disables a video while three nodes write to it. A fault delays the
+// transaction of a fourth node, which has already read the video as active. The scenario
+// reports changes that committed after SetVideoState returned.
+func disableDuringWrites(fault pgproxy.Fault) dialectScenario {
+	return func(t *testing.T, db database) []string {
+		proxy, proxied := startProxy(t, db.url)
+		slow := open(t, proxied, oneWorker, longTimeout)
+		nodes := []*sqlstore.Store{open(t, db.url), open(t, db.url), open(t, db.url)}
+		_, err := slow.Set(t.Context(), set("cat", "ann", storage.Like))
+		require.NoError(t, err)
+
+		var wg sync.WaitGroup
+		var disabled atomic.Bool
+		for caller := range 12 {
+			wg.Go(func() {
+				for i := 0; !disabled.Load(); i++ {
+					user := storage.UserID(fmt.Sprintf("user-%d-%d", caller, i))
+					_, _ = nodes[i%len(nodes)].Set(t.Context(), set("cat", user, storage.Like)) // fails once the video is disabled
+				}
+			})
+		}
+		written := "SELECT count(*) FROM changes WHERE video_id = 'cat'"
+		until(t, func() bool { return count(t, db.direct, written) > 1 }, "the nodes are writing")
+		armed := proxy.Arm(fault)
+		wg.Go(func() { _, _ = slow.Set(t.Context(), set("cat", "ann", storage.Dislike)) })
+		awaitFault(t, armed)
+
+		change, err := nodes[0].SetVideoState(t.Context(), "cat", storage.VideoDisabled)
+		before := count(t, db.direct, written)
+		var f findings
+		if err != nil || !change.Changed {
+			f.add("disable: %+v, %v", change, err)
+		}
+		disabled.Store(true)
+		wg.Wait()
+		if after := count(t, db.direct, written); after != before {
+			f.add("%d changes were committed after the video was disabled", after-before)
+		}
+		if before < 2 {
+			f.add("no concurrent write committed")
+		}
+		return append(f.found, anomalies(t, db.direct)...)
+	}
+}
+
+// A transaction that read the video as active must not commit after SetVideoState has
+// disabled the video. The faults delay the transaction between its round trips, delay its
+// COMMIT, or drop all its traffic.
+func TestNoWriteCommitsAfterVideoIsDisabled(t *testing.T) {
+	t.Parallel()
+	for _, fault := range []pgproxy.Fault{
+		pgproxy.HoldFlush().HealAfter(700 * time.Millisecond),
+		pgproxy.HoldCommit().HealAfter(700 * time.Millisecond),
+		pgproxy.HoldFlush().HealAfter(2500 * time.Millisecond), // the database aborts the transaction before the fault heals
+		pgproxy.BlackHoleInTransaction().HealAfter(4 * time.Second),
+	} {
+		t.Run(fault.Name+" "+fault.After.String(), func(t *testing.T) {
+			t.Parallel()
+			require.Empty(t, disableDuringWrites(fault).postgres(t))
+		})
+	}
+}
+
+// A stopped node that holds head locks blocks SetVideoState only until the database aborts
+// the node's transaction.
+func TestSetVideoStateCompletesDespiteStoppedNode(t *testing.T) {
+	t.Parallel()
+	url := storagetest.URL(t)
+	proxy, proxied := startProxy(t, url)
+	stopped := storagetest.Open(t, proxied, oneWorker)
+	armed := proxy.Arm(pgproxy.BlackHoleInTransaction())
+	var wg sync.WaitGroup
+	wg.Go(func() { _, _ = stopped.Set(t.Context(), set("cat", "ann", storage.Like)) })
+	awaitFault(t, armed)
+
+	other := storagetest.Open(t, url)
+	require.True(t, setState(t, other, "cat", storage.VideoDisabled).Changed, "idle_in_transaction_session_timeout is 2 s")
+	armed.Heal()
+	wg.Wait()
+	require.Zero(t, count(t, url, "SELECT count(*) FROM changes"))
+}
+
+func TestSetVideoStateCancelledAfterCommitIsUnsettled(t *testing.T) {
+	t.Parallel()
+	url := storagetest.URL(t)
+	s := storagetest.Open(t, url)
+	release := holdHead(t, url, 200)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	ended := make(chan error, 1)
+	go func() {
+		_, err := s.SetVideoState(ctx, "cat", storage.VideoDisabled)
+		ended <- err
+	}()
+	until(t, func() bool { return count(t, url, "SELECT count(*) FROM videos WHERE state = 2") == 1 }, "the video is disabled")
+	require.Empty(t, ended, "SetVideoState waits for the head lock")
+	cancel()
+	err := <-ended
+	var unsettled *storage.UnsettledError
+	require.ErrorAs(t, err, &unsettled)
+	require.ErrorIs(t, err, context.Canceled)
+	release()
+
+	requireChange(t, storage.VideoChange{Previous: storage.VideoDisabled, State: storage.VideoDisabled, Generation: 1},
+		setState(t, s, "cat", storage.VideoDisabled), "the first call committed the state, and the retry waits for writers")
+}
+
+func TestSetVideoStateWithoutDatabaseIsUnavailable(t *testing.T) {
+	t.Parallel()
+	url := storagetest.URL(t)
+	proxy, proxied := startProxy(t, url)
+	s := storagetest.Open(t, proxied)
+	proxy.Arm(pgproxy.Refuse())
+	proxy.ResetAll()
+	set := func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := s.SetVideoState(ctx, "cat", storage.VideoDisabled)
+		return err
+	}
+	require.Error(t, set(), "the first call uses broken connections, so its outcome may be unknown")
+	var unavailable *storage.UnavailableError
+	require.ErrorAs(t, set(), &unavailable, "nothing was sent")
+	require.Zero(t, count(t, url, "SELECT count(*) FROM videos"))
+}
+
+func TestSetVideoStateFailsOnMissingSlot(t *testing.T) {
+	t.Parallel()
+	url := storagetest.URL(t)
+	s := storagetest.Open(t, url)
+	_, err := storagetest.Conn(t, url).Exec(t.Context(), "DELETE FROM slots WHERE slot = 99")
+	require.NoError(t, err)
+	_, err = s.SetVideoState(t.Context(), "cat", storage.VideoDisabled)
+	require.ErrorIs(t, err, storage.ErrStaleMap, "the call fails without waiting for a deadline")
+}
+
+// The faults drop a COMMIT or its reply, either in the state change or in the wait for writers.
+func TestSetVideoStateRetriesLostCommits(t *testing.T) {
+	t.Parallel()
+	for _, fault := range []pgproxy.Fault{
+		pgproxy.DropCommitBefore(),
+		pgproxy.DropCommitReplyAfter(),
+		pgproxy.DropCommitReplyAfter().On(2),
+		pgproxy.DropCommitBefore().On(9),
+		pgproxy.HoldFlush().HealAfter(300 * time.Millisecond),
+	} {
+		t.Run(fmt.Sprintf("%s, commit %d, %s", fault.Name, max(fault.Nth, 1), fault.After), func(t *testing.T) {
+			t.Parallel()
+			url := storagetest.URL(t)
+			proxy, proxied := startProxy(t, url)
+			s := storagetest.Open(t, proxied)
+			armed := proxy.Arm(fault)
+			change := setState(t, s, "cat", storage.VideoDisabled)
+			awaitFault(t, armed)
+			require.Equal(t, storage.VideoDisabled, change.State)
+			require.EqualValues(t, 1, change.Generation, "retries must not increment the generation again")
+			requireVideoState(t, s, "cat", storage.VideoDisabled)
+		})
+	}
+}
+
+// requireChange compares two changes except for CommittedAt, which must be set in have.
+func requireChange(t *testing.T, want, have storage.VideoChange, message ...any) {
+	t.Helper()
+	require.False(t, have.CommittedAt.IsZero())
+	have.CommittedAt = time.Time{}
+	require.Equal(t, want, have, message...)
+}
+
+// lateCleanup tries to remove a like that was written after a restore. It passes the
+// generation of the deletion before that restore.
+func lateCleanup(t *testing.T) error {
+	t.Helper()
+	s := storagetest.Store(t)
+	for _, state := range []storage.VideoState{storage.VideoDeleted, storage.VideoActive, storage.VideoDeleted} {
+		_, err := s.SetVideoState(t.Context(), "cat", state)
+		require.NoError(t, err)
+		_, _ = s.Set(t.Context(), set("cat", "ann", storage.Like)) // only the active video accepts it
+	}
+	removal := set("cat", "ann", storage.None)
+	removal.DeletedGeneration = 1
+	_, err := s.Set(t.Context(), removal)
+	return err
+}
+
+// R8
+func TestCleanupOfAnEarlierDeletionIsRefused(t *testing.T) {
+	t.Parallel()
+	require.ErrorIs(t, lateCleanup(t), storage.ErrRestored)
+}

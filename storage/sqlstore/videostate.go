@@ -1,0 +1,168 @@
+package sqlstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/cenkalti/backoff/v5"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"golang.org/x/sync/errgroup"
+
+	"likewise/storage"
+	"likewise/storage/guard"
+	"likewise/storage/sqldb"
+)
+
+// SetVideoState changes the state of a video. After it succeeds, no node commits a write
+// that read an earlier state. It commits the state, then locks and releases every slot's
+// head, which waits for all transactions that read the old state.
+//
+// SetVideoState retries until ctx ends. It then returns an UnsettledError, or an
+// UnavailableError if it never reached the database. After a retry, Previous and Changed
+// describe the last attempt.
+func (s *Store) SetVideoState(ctx context.Context, video storage.VideoID, state storage.VideoState) (storage.VideoChange, error) {
+	reached := false
+	change, err := retryIdempotent(ctx, func() (storage.VideoChange, error) {
+		change, err := s.setVideoState(ctx, video, state)
+		reached = reached || !notReached(err)
+		return change, err
+	})
+	if err != nil && !reached {
+		return storage.VideoChange{}, fmt.Errorf("set the state of %q: %w", video, &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: err})
+	}
+	if err == nil && guard.VideoBarrier {
+		err = s.waitForWriters(ctx)
+	}
+	if err != nil {
+		return storage.VideoChange{}, fmt.Errorf("set the state of %q: %w", video, &storage.UnsettledError{Cause: err})
+	}
+	return change, nil
+}
+
+// setVideoState commits the state, in a transaction that writes nothing else.
+func (s *Store) setVideoState(ctx context.Context, video storage.VideoID, state storage.VideoState) (storage.VideoChange, error) {
+	change := storage.VideoChange{Previous: storage.VideoActive, State: state}
+	batch := &pgx.Batch{}
+	batch.Queue(s.SQL.Dialect.Begin)
+	batch.Queue(s.SQL.Text(insertVideo), video, state)
+	batch.Queue(s.SQL.Text(lockVideo), video).Query(sqldb.ScanInto(new(int), &change.Previous, &change.Generation))
+	batch.Queue(s.SQL.Text(updateVideo), video, state)
+	batch.Queue(sqldb.CommitSQL).Exec(sqldb.ExpectCommit(func() {}))
+	s.SQL.Dialect.QueueClock(batch, &change.CommittedAt)
+	if err := s.sendTransaction(ctx, batch); err != nil {
+		return storage.VideoChange{}, err
+	}
+	if change.Changed = change.Previous != state; change.Changed {
+		change.Generation++
+	}
+	return change, nil
+}
+
+// waitForWriters waits for all in-flight writes by locking and releasing every slot's head.
+func (s *Store) waitForWriters(ctx context.Context) error {
+	all := sqldb.Column(storage.AllSlots(), func(slot storage.Slot) int64 { return int64(slot) })
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(s.SQL.Dialect.BarrierConns)
+	for slots := range slices.Chunk(all, s.SQL.Dialect.BarrierSlots) {
+		group.Go(func() error {
+			_, err := retryIdempotent(ctx, func() (struct{}, error) { return struct{}{}, s.lockAndReleaseHeads(ctx, slots) })
+			return err
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return fmt.Errorf("wait for writes in flight: %w", err)
+	}
+	return nil
+}
+
+// lockAndReleaseHeads locks heads as a write does, and releases them. On a database that can
+// lose locks it also updates the heads, so that an earlier lock holder cannot commit
+// afterwards.
+func (s *Store) lockAndReleaseHeads(ctx context.Context, slots []int64) error {
+	texts, by := s.SQL.ForSlots(slots...)
+	locked := 0
+	batch := &pgx.Batch{}
+	batch.Queue(s.SQL.Dialect.Begin)
+	batch.Queue(texts[sqldb.LockHeads], slots).Query(sqldb.ScanInto(&locked, nil, nil, nil))
+	if s.SQL.Dialect.MayLoseLocks {
+		batch.Queue(texts[sqldb.TouchHeads], slots)
+	}
+	batch.Queue(sqldb.CommitSQL).Exec(sqldb.ExpectCommit(func() {}))
+	err := s.sendTransaction(ctx, batch)
+	if err == nil && locked != len(slots) {
+		err = storage.ErrStaleMap
+	}
+	if sqldb.IsStalePlacement(err) && s.SQL.Invalidate(by) {
+		return &stalePlacementError{err}
+	}
+	return err
+}
+
+// stalePlacementError means that rows were not in the regions that the placement named. The
+// retry does not use that placement. The type has no Unwrap on purpose: its cause, a stale
+// map or an undefined column, would be classified as permanent and prevent the retry.
+type stalePlacementError struct{ cause error }
+
+func (e *stalePlacementError) Error() string { return e.cause.Error() }
+
+// sendTransaction runs a whole transaction in one round trip on an admin connection.
+func (s *Store) sendTransaction(ctx context.Context, batch *pgx.Batch) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, sqldb.AttemptTimeout, sqldb.ErrAttemptTimeout)
+	defer cancel()
+	conn, err := s.acquireAdmin(ctx)
+	if err != nil {
+		return &notReachedError{err}
+	}
+	defer sqldb.Release(ctx, conn)
+	s.Primary.Queue(batch, new(string))
+	return sqldb.Send(ctx, conn, batch)
+}
+
+// acquireAdmin acquires an admin connection, for at most adminLogins callers at a time.
+// waitForWriters needs many connections. On a busy server, that many concurrent logins would
+// all time out and then all be retried.
+func (s *Store) acquireAdmin(ctx context.Context) (*pgxpool.Conn, error) {
+	select {
+	case s.adminLogins <- struct{}{}:
+		defer func() { <-s.adminLogins }()
+		return sqldb.Acquire(ctx, s.Admin)
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+}
+
+// notReachedError means that no connection was available, so nothing was sent.
+type notReachedError struct{ cause error }
+
+func (e *notReachedError) Error() string { return e.cause.Error() }
+func (e *notReachedError) Unwrap() error { return e.cause }
+
+func notReached(err error) bool {
+	_, is := errors.AsType[*notReachedError](err)
+	return is
+}
+
+// retryIdempotent retries an idempotent operation with backoff until it succeeds, fails
+// permanently, or ctx ends.
+func retryIdempotent[T any](ctx context.Context, do func() (T, error)) (T, error) {
+	wait := backoff.NewExponentialBackOff()
+	wait.InitialInterval, wait.MaxInterval = sqldb.BackoffBase, sqldb.BackoffMax
+	return backoff.Retry(ctx, func() (T, error) {
+		done, err := do()
+		permanent := !notReached(err) && sqldb.Classify(err, sqldb.CommitSent) == sqldb.Broken
+		if err != nil && ctx.Err() == nil && permanent {
+			return done, backoff.Permanent(err)
+		}
+		return done, err
+	}, backoff.WithBackOff(wait), backoff.WithMaxElapsedTime(time.Duration(0)))
+}
+
+const insertVideo sqldb.Statement = "insert_video"
+
+const lockVideo sqldb.Statement = "lock_video"
+
+const updateVideo sqldb.Statement = "update_video"

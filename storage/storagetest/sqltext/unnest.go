@@ -1,0 +1,24 @@
+// Package sqltext finds the calls of unnest in a statement, for tests.
+package sqltext
+
+import (
+	"regexp"
+	"strings"
+)
+
+// Unnest is a call of unnest: the parameters, their types and their names.
+type Unnest struct {
+	Parameters, Types, Names []string
+}
+
+func Unnested(sql string) (calls []Unnest) {
+	for _, found := range regexp.MustCompile(`unnest\(([^()]*)\)(?: WITH ORDINALITY)? AS [a-z]+ \(([^()]*)\)`).FindAllStringSubmatch(sql, -1) {
+		call := Unnest{Names: strings.Split(found[2], ", ")}
+		for parameter := range strings.SplitSeq(found[1], ", ") {
+			name, kind, _ := strings.Cut(parameter, "::")
+			call.Parameters, call.Types = append(call.Parameters, name), append(call.Types, kind)
+		}
+		calls = append(calls, call)
+	}
+	return calls
+}

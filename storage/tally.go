@@ -1,0 +1,37 @@
+package storage
+
+// Tally is a sum of likes and dislikes, or the difference between two sums.
+type Tally struct {
+	Likes    int64 `json:"likes"`
+	Dislikes int64 `json:"dislikes"`
+}
+
+// Transition returns the effect of one reaction change on the counts. No other code computes
+// this effect. The delta is zero if and only if the reaction is unchanged.
+func Transition(previous, desired Reaction) Tally {
+	return desired.Tally().Minus(previous.Tally())
+}
+
+// Tally returns the amount that one reaction adds to the counts. At most one counter gets it.
+func (r Reaction) Tally() Tally {
+	switch r {
+	case Like:
+		return Tally{Likes: 1}
+	case Dislike:
+		return Tally{Dislikes: 1}
+	default:
+		return Tally{}
+	}
+}
+
+// Plus returns the sum of two deltas.
+func (d Tally) Plus(e Tally) Tally { return Tally{d.Likes + e.Likes, d.Dislikes + e.Dislikes} }
+
+// Times returns the delta of n equal transitions.
+func (d Tally) Times(n int64) Tally { return Tally{n * d.Likes, n * d.Dislikes} }
+
+// Minus returns the difference of two tallies.
+func (d Tally) Minus(e Tally) Tally { return Tally{d.Likes - e.Likes, d.Dislikes - e.Dislikes} }
+
+// Subtracts reports whether d lowers a count. The counter shard of such a delta must already exist.
+func (d Tally) Subtracts() bool { return d.Likes < 0 || d.Dislikes < 0 }

@@ -1,0 +1,8 @@
+// Package txn runs one write transaction, and finds out whether it committed. It retries nothing.
+//
+//	txn.go        locks the slots' heads and reads: the first round trip
+//	fold.go       applies the rules for writes, without I/O: idempotency, video state, version, limits
+//	write.go      writes rows, changes and counter shards with COMMIT: the second round trip
+//	outcome.go    looks up a transaction whose COMMIT got no answer
+//	hotvideos.go  spreads a busy video's count over more counter shards
+package txn

@@ -1,0 +1,37 @@
+package txn
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage"
+	"likewise/storage/sqldb"
+)
+
+// DryRunWrites is a batch size above CockroachDB's default pipelining limit for one statement.
+const DryRunWrites = 300
+
+// DryRunQueries returns the second round trip of a batch of new reactions, without COMMIT.
+func DryRunQueries(texts sqldb.Statements, slot storage.Slot, next int64) []*pgx.QueuedQuery {
+	sets := make([]storage.Set, DryRunWrites)
+	for i := range sets {
+		sets[i] = storage.Set{
+			Slot: slot, Video: storage.VideoID(fmt.Sprintf("likewise-rehearsal-%d", i)), User: "likewise-rehearsal",
+			Desired: storage.Like, IdempotencyKey: "likewise-rehearsal",
+		}
+	}
+	snap := snapshot{
+		heads: map[storage.Slot]int64{slot: next}, videos: map[storage.VideoID]storage.VideoState{},
+		rows: map[key]*row{}, records: map[recordKey]idempotencyRecord{},
+	}
+	att := &Attempt{ID: uuid.New(), Plan: fold(sets, allWaiting, snap, func(_ storage.VideoID, own storage.Slot) storage.Slot { return own })}
+	batch, done := &pgx.Batch{}, func() {}
+	att.queueRows(batch, texts, done)
+	att.queueChanges(batch, texts, done)
+	att.queueShards(batch, texts, done)
+	(&Runner{keyLifetime: time.Hour}).queueRecords(batch, texts, att, done)
+	return batch.QueuedQueries
+}

@@ -1,0 +1,20 @@
+//go:build !unguarded
+
+package txn
+
+import (
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage/sqldb"
+)
+
+// queueFirst queues the first round trip of a transaction. One statement locks the heads,
+// and separate statements then read the rows.
+func (snap snapshot) queueFirst(batch *pgx.Batch, texts sqldb.Statements, keys lookupKeys) {
+	snap.queueHeads(batch, texts[sqldb.LockHeads], keys)
+	snap.queueReads(batch, texts, keys)
+}
+
+// fenced returns the SQL of a write that fails if the rows have changed since the
+// transaction read them.
+func fenced(s sqldb.Statements, name sqldb.Statement) string { return s[name] }

@@ -1,0 +1,88 @@
+//go:build unguarded
+
+package txn
+
+import (
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage"
+	"likewise/storage/guard"
+	"likewise/storage/sqldb"
+)
+
+const (
+	unlockedHeadsSQL = `SELECT slot, next_offset, counts_async FROM slots WHERE slot = ANY ($1::INT8[]) ORDER BY slot`
+
+	// lockAndReadSQL waits for the lock and reads the rows in one statement. At READ COMMITTED
+	// it returns the rows as they were before the wait.
+	lockAndReadSQL = `
+SELECT s.slot, s.next_offset, r.video_id, r.user_id, r.reaction, r.version, r.counter_slot
+  FROM slots AS s
+  LEFT JOIN (unnest($2::INT8[], $3::TEXT[], $4::TEXT[]) AS q (slot, video_id, user_id)
+       INNER JOIN reactions AS r ON r.slot = q.slot AND r.video_id = q.video_id AND r.user_id = q.user_id) ON r.slot = s.slot
+ WHERE s.slot = ANY ($1::INT8[]) ORDER BY s.slot FOR UPDATE OF s`
+
+	unfencedInsertSQL = `
+INSERT INTO reactions (slot, video_id, user_id, reaction, version, counter_slot, updated_at)
+SELECT u.slot, u.video_id, u.user_id, u.reaction, u.version, u.counter_slot, coalesce(u.updated_at, now())
+  FROM unnest($1::INT8[], $2::TEXT[], $3::TEXT[], $4::INT2[], $5::INT8[], $6::INT8[], $7::TIMESTAMPTZ[]) AS u (slot, video_id, user_id, reaction, version, counter_slot, updated_at)
+    ON CONFLICT (slot, video_id, user_id) DO UPDATE
+   SET reaction = excluded.reaction, version = excluded.version, counter_slot = excluded.counter_slot, updated_at = excluded.updated_at`
+
+	unfencedUpdateSQL = `
+UPDATE reactions AS r
+   SET reaction = u.reaction, version = u.version, counter_slot = u.counter_slot, updated_at = coalesce(u.updated_at, now())
+  FROM unnest($1::INT8[], $2::TEXT[], $3::TEXT[], $4::INT2[], $5::INT8[], $6::INT8[], $7::INT8[], $9::TIMESTAMPTZ[]) AS u (slot, video_id, user_id, reaction, version, counter_slot, version_read, updated_at)
+ WHERE r.slot = u.slot AND r.video_id = u.video_id AND r.user_id = u.user_id AND $8::INT8 > 0`
+
+	unfencedHeadsSQL = `
+UPDATE slots AS s SET next_offset = greatest(s.next_offset, u.next_offset)
+  FROM unnest($1::INT8[], $2::INT8[], $3::INT8[]) AS u (slot, offset_read, next_offset)
+ WHERE s.slot = u.slot`
+)
+
+func (snap snapshot) queueFirst(batch *pgx.Batch, texts sqldb.Statements, keys lookupKeys) {
+	switch {
+	case !guard.LockAlone:
+		snap.queueLockAndRead(batch, texts, keys)
+	case !guard.HeadLock:
+		snap.queueHeads(batch, unlockedHeadsSQL, keys)
+		snap.queueReads(batch, texts, keys)
+	default:
+		snap.queueHeads(batch, texts[sqldb.LockHeads], keys)
+		snap.queueReads(batch, texts, keys)
+	}
+}
+
+func (snap snapshot) queueLockAndRead(batch *pgx.Batch, texts sqldb.Statements, keys lookupKeys) {
+	if len(keys.records) > 0 {
+		snap.queueRecordReads(batch, texts, keys)
+	}
+	var slot, offset int64
+	var video, user *string
+	var reaction *storage.Reaction
+	var version, counterSlot *int64
+	batch.Queue(lockAndReadSQL, append([]any{keys.slots}, keyArgs(keys.keys)...)...).Query(sqldb.ForEach([]any{&slot, &offset, &video, &user, &reaction, &version, &counterSlot}, func() {
+		snap.heads[storage.Slot(slot)] = offset
+		if video != nil {
+			snap.rows[key{storage.Slot(slot), storage.VideoID(*video), storage.UserID(*user)}] = &row{
+				State:       storage.State{Reaction: *reaction, Version: *version},
+				counterSlot: storage.Slot(*counterSlot),
+				versionRead: *version,
+			}
+		}
+	}))
+}
+
+// fenced returns the SQL of a write. While guardFences is off, the SQL has no conflict checks.
+func fenced(s sqldb.Statements, name sqldb.Statement) string {
+	if guard.Fences {
+		return s[name]
+	}
+	return map[sqldb.Statement]string{
+		insertReactions: unfencedInsertSQL,
+		updateReactions: unfencedUpdateSQL,
+		insertChanges:   s[insertChanges] + " ON CONFLICT (slot, log_offset) DO NOTHING",
+		advanceHeads:    unfencedHeadsSQL,
+	}[name]
+}

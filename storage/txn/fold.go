@@ -1,0 +1,290 @@
+package txn
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"likewise/storage"
+	"likewise/storage/guard"
+)
+
+type (
+	// key identifies one user's reaction to one video.
+	key struct {
+		slot  storage.Slot
+		video storage.VideoID
+		user  storage.UserID
+	}
+	// recordKey names one idempotency record.
+	recordKey struct {
+		key
+		name string
+	}
+)
+
+func keyOf(s storage.Set) key             { return key{s.Slot, s.Video, s.User} }
+func recordKeyOf(s storage.Set) recordKey { return recordKey{keyOf(s), s.IdempotencyKey} }
+
+// row is a reaction row as read, with the batch's writes so far applied to it.
+type row struct {
+	storage.State
+	counterSlot storage.Slot
+	versionRead int64     // 0: there was no row
+	updatedAt   time.Time // zero: the time of this transaction
+}
+
+// idempotencyRecord is the request hash and the result stored under an idempotency key.
+type idempotencyRecord struct {
+	hash   []byte
+	result storage.Result // previous, reaction, version, changed
+}
+
+// snapshot holds the data that a transaction read while it held the locks of the slot heads.
+type snapshot struct {
+	identity    string                 // of the database
+	heads       map[storage.Slot]int64 // next offset
+	async       map[storage.Slot]bool  // slots that count asynchronously
+	videos      map[storage.VideoID]storage.VideoState
+	generations map[storage.VideoID]int64
+	rows        map[key]*row
+	records     map[recordKey]idempotencyRecord
+}
+
+// Change is one transition: an entry in a slot's change log.
+type Change struct {
+	key
+	offset      int64
+	previous    storage.Reaction
+	next        storage.Reaction
+	version     int64
+	counterSlot storage.Slot
+}
+
+// Reply is the answer to one write of a batch. It is valid once the batch has committed.
+type Reply struct {
+	Result storage.Result
+	Shard  *storage.ShardKey // the counter shard that the write changed
+	own    *storage.ShardKey // the counter shard that counts the reaction, changed or not; nil without a row, and in an asynchronous slot
+	Err    error
+}
+
+// Plan holds everything that a transaction writes, and its replies.
+type Plan struct {
+	heads   map[storage.Slot]int64 // next offset of each changed slot, as read
+	next    map[storage.Slot]int64 // next offset of each changed slot, after the changes
+	rows    map[key]*row
+	Changes []Change
+	deltas  map[storage.ShardKey]storage.Tally
+	records map[recordKey]idempotencyRecord
+	Replies []Reply
+}
+
+func allWaiting(int) bool { return true }
+
+// ErrAbandoned is the reply to a write whose caller has given up, or will time out before
+// the commit. The transaction omitted the write.
+var ErrAbandoned = fmt.Errorf("%w: the write timed out before its commit", context.DeadlineExceeded)
+
+// fold applies a batch to a snapshot in order of arrival, and returns the plan. Its only
+// side effect is to modify snap.rows. counterSlot chooses the counter shard for a key that
+// has no row. fold skips writes for which stillWaiting returns false. It calls
+// stillWaiting once for each write.
+func fold(sets []storage.Set, stillWaiting func(int) bool, snap snapshot, counterSlot func(storage.VideoID, storage.Slot) storage.Slot) *Plan {
+	p := &Plan{
+		heads:   map[storage.Slot]int64{},
+		next:    map[storage.Slot]int64{},
+		rows:    map[key]*row{},
+		deltas:  map[storage.ShardKey]storage.Tally{},
+		records: map[recordKey]idempotencyRecord{},
+		Replies: make([]Reply, len(sets)),
+	}
+	for i, set := range sets {
+		if stillWaiting(i) {
+			p.Replies[i] = p.apply(set, snap, counterSlot)
+			p.Replies[i].findOwnShard(set, snap)
+		} else {
+			p.Replies[i] = Reply{Err: ErrAbandoned}
+		}
+	}
+	return p
+}
+
+func (v *Reply) findOwnShard(set storage.Set, snap snapshot) {
+	if snap.async[set.Slot] {
+		return
+	}
+	if v.own = v.Shard; v.own != nil || v.Err != nil {
+		return
+	}
+	if r := snap.rows[keyOf(set)]; r != nil && r.Version > 0 {
+		v.own = &storage.ShardKey{Video: set.Video, Slot: r.counterSlot}
+	}
+}
+
+// apply adds one write to the plan. It checks in the order of the API contract: idempotency
+// key, video state, expected version. Each check sees the earlier writes of the batch.
+func (p *Plan) apply(set storage.Set, snap snapshot, counterSlot func(storage.VideoID, storage.Slot) storage.Slot) Reply {
+	if set.IdempotencyKey != "" {
+		if found, ok := p.record(set, snap); ok {
+			return replay(set, found)
+		}
+	}
+	switch state, ok := snap.videos[set.Video]; {
+	case set.DeletedGeneration != 0:
+		if guard.Cleanup && (state != storage.VideoDeleted || snap.generations[set.Video] != set.DeletedGeneration) {
+			return Reply{Err: storage.ErrRestored}
+		}
+	case ok && state != storage.VideoActive && !set.Erasure:
+		return Reply{Err: &storage.VideoStateError{State: state}}
+	}
+	r := snap.rows[keyOf(set)]
+	if r == nil {
+		r = &row{}
+		snap.rows[keyOf(set)] = r
+	}
+	if !r.meets(set.ExpectedVersion) {
+		return Reply{Err: &storage.VersionMismatchError{Current: r.State}}
+	}
+	if imported := set.ImportedTime; !imported.IsZero() && r.Version > 0 {
+		if guard.ImportTime && (r.updatedAt.IsZero() || !imported.After(r.updatedAt)) {
+			return Reply{Result: storage.Result{Previous: r.Reaction, Reaction: r.Reaction, Version: r.Version}}
+		}
+		r.updatedAt, p.rows[keyOf(set)] = imported, r // also for an equal reaction, so that the order of a file's lines does not matter
+	}
+	isNew := r.Reaction == storage.None && set.Desired != storage.None
+	used := storage.Usage{Reaction: isNew, Video: isNew && r.Version == 0, Key: set.IdempotencyKey != ""}
+	if limit := exceededLimit(used, set.OverLimit); limit != "" {
+		return Reply{Err: &storage.LimitError{Limit: limit}}
+	}
+	v := p.applyTransition(set, r, snap, counterSlot)
+	if set.IdempotencyKey != "" {
+		p.records[recordKeyOf(set)] = idempotencyRecord{hash: requestHash(set), result: v.Result}
+	}
+	v.Result.Used = used
+	return v
+}
+
+// exceededLimit returns a limit that is marked in both u and exhausted, or "".
+func exceededLimit(u storage.Usage, exhausted storage.Usage) storage.Limit {
+	switch {
+	case u.Video && exhausted.Video:
+		return storage.LimitVideos
+	case u.Key && exhausted.Key:
+		return storage.LimitKeys
+	case u.Reaction && exhausted.Reaction:
+		return storage.LimitReactions
+	default:
+		return ""
+	}
+}
+
+func (p *Plan) record(set storage.Set, snap snapshot) (idempotencyRecord, bool) {
+	if found, ok := p.records[recordKeyOf(set)]; ok {
+		return found, true
+	}
+	found, ok := snap.records[recordKeyOf(set)]
+	return found, ok
+}
+
+func replay(set storage.Set, found idempotencyRecord) Reply {
+	if !bytes.Equal(found.hash, requestHash(set)) {
+		return Reply{Err: &storage.KeyReusedError{Key: set.IdempotencyKey}}
+	}
+	return Reply{Result: found.result}
+}
+
+// meets reports whether the row has the expected version. Version 0 means NONE,
+// with or without a tombstone.
+func (r *row) meets(expected *int64) bool {
+	switch {
+	case expected == nil:
+		return true
+	case *expected == 0:
+		return r.Reaction == storage.None
+	default:
+		return r.Version == *expected
+	}
+}
+
+// applyTransition moves the row to the desired reaction and records the change.
+func (p *Plan) applyTransition(set storage.Set, r *row, snap snapshot, counterSlot func(storage.VideoID, storage.Slot) storage.Slot) Reply {
+	previous := r.Reaction
+	delta := storage.Transition(previous, set.Desired)
+	result := storage.Result{Previous: previous, Reaction: set.Desired, Version: r.Version, Changed: delta != storage.Tally{}}
+	if !result.Changed {
+		return Reply{Result: result}
+	}
+	offset := p.nextOffset(set.Slot, snap)
+	// A key that has a row keeps its counter shard. Otherwise a cache that merges counter shards
+	// read at different times could count one user twice.
+	if r.Version == 0 || !guard.CounterSlot {
+		r.counterSlot = counterSlot(set.Video, set.Slot)
+	}
+	if r.Version == 0 {
+		r.Version = offset // above every version that the key ever had
+	} else {
+		r.Version++
+	}
+	r.Reaction, r.updatedAt = set.Desired, set.ImportedTime
+	result.Version = r.Version
+	shard := storage.ShardKey{Video: set.Video, Slot: r.counterSlot}
+	p.rows[keyOf(set)] = r
+	if !snap.async[set.Slot] {
+		p.deltas[shard] = p.deltas[shard].Plus(delta)
+	}
+	p.Changes = append(p.Changes, Change{
+		key: keyOf(set), offset: offset, previous: previous, next: set.Desired,
+		version: r.Version, counterSlot: r.counterSlot,
+	})
+	return Reply{Result: result, Shard: &shard}
+}
+
+// nextOffset takes the next offset of a slot's log.
+func (p *Plan) nextOffset(slot storage.Slot, snap snapshot) int64 {
+	if _, ok := p.next[slot]; !ok {
+		p.heads[slot], p.next[slot] = snap.heads[slot], snap.heads[slot]
+	}
+	offset := p.next[slot]
+	p.next[slot]++
+	return offset
+}
+
+// shards returns the keys of the counter shards that the plan writes, split by whether the
+// delta subtracts. Both lists are sorted.
+func (p *Plan) shards() (subtract, add []storage.ShardKey) {
+	for shard, delta := range p.deltas {
+		if delta.Subtracts() {
+			subtract = append(subtract, shard)
+		} else {
+			add = append(add, shard)
+		}
+	}
+	slices.SortFunc(subtract, compareShards)
+	slices.SortFunc(add, compareShards)
+	return subtract, add
+}
+
+func compareShards(a, b storage.ShardKey) int {
+	if c := strings.Compare(string(a.Video), string(b.Video)); c != 0 {
+		return c
+	}
+	return int(a.Slot - b.Slot)
+}
+
+// requestHash covers the fields that must be equal when a write repeats an idempotency key.
+func requestHash(s storage.Set) []byte {
+	text := make([]byte, 0, 11)
+	text = binary.BigEndian.AppendUint16(text, uint16(s.Desired)) //nolint:gosec // one of three
+	if s.ExpectedVersion != nil {
+		text = append(text, 1)
+		text = binary.BigEndian.AppendUint64(text, uint64(*s.ExpectedVersion)) //nolint:gosec // same bits
+	}
+	sum := sha256.Sum256(text)
+	return sum[:]
+}

@@ -1,0 +1,192 @@
+package txn
+
+import (
+	"math"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"likewise/storage"
+)
+
+const (
+	// A video becomes hot when, on average, hotThreshold of its writes hold locks at once. It
+	// becomes cold again below coldThreshold. The gap between the two prevents flapping.
+	hotThreshold  = 0.5
+	coldThreshold = 0.1
+
+	// rateWindow is the time over which write rates are averaged.
+	rateWindow = time.Second
+
+	// maxTrackedVideos limits the number of videos with a measured rate. At the limit, cold
+	// videos are evicted. If that frees no room, new videos count as cold.
+	maxTrackedVideos = 16384
+)
+
+// hotDetector measures how much the commits of each video overlap on this node: writes per
+// second times the seconds that a commit holds its locks (Little's law). Its state is
+// neither stored nor shared, because counts are correct with any choice of counter shard. It
+// is safe for concurrent use.
+type hotDetector struct {
+	threshold float64 // hotThreshold, except in tests that need every video cold
+	// lockHoldFactor is the time that a commit holds its locks, as a multiple of its latency.
+	lockHoldFactor int64
+
+	mu           sync.Mutex
+	videos       map[storage.VideoID]*writeRate // guarded by mu
+	slots        [storage.Slots]writeRate       // guarded by mu; their hot flag is unused
+	hold         time.Duration                  // guarded by mu; moving average of the time that a commit holds its locks
+	lastEviction time.Time                      // guarded by mu; time of the last eviction
+}
+
+// writeRate is the exponentially decaying write rate of one video or slot.
+type writeRate struct {
+	perSecond float64
+	at        time.Time
+	hot       bool
+}
+
+func newHotDetector(lockHoldFactor int64) *hotDetector {
+	return &hotDetector{threshold: hotThreshold, lockHoldFactor: lockHoldFactor, videos: map[storage.VideoID]*writeRate{}}
+}
+
+// slot chooses the counter shard of a new reaction. A hot video uses the key's own slot, so
+// that concurrent commits share no row. Other videos use the cold slot.
+func (h *hotDetector) slot(video storage.VideoID, own, cold storage.Slot) storage.Slot {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if w := h.videos[video]; w != nil && w.hot {
+		return own
+	}
+	return cold
+}
+
+// observe records the changes of a transaction that ended at now. latency is the duration of
+// the round trip that locked the counter shards and committed.
+func (h *hotDetector) observe(changes []Change, latency time.Duration, now time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	held := time.Duration(h.lockHoldFactor * int64(latency))
+	if h.hold == 0 {
+		h.hold = held
+	}
+	h.hold += (held - h.hold) / 16
+	for _, c := range changes {
+		h.addWriteLocked(c.video, now)
+		h.slots[c.slot].add(now)
+	}
+	for _, c := range changes {
+		if w := h.videos[c.video]; w != nil {
+			w.updateHot(h.hold, h.threshold)
+		}
+	}
+}
+
+func (h *hotDetector) addWriteLocked(video storage.VideoID, now time.Time) {
+	w := h.videos[video]
+	if w == nil {
+		if len(h.videos) >= maxTrackedVideos && !h.evictLocked(now) {
+			return
+		}
+		w = &writeRate{at: now}
+		h.videos[video] = w
+	}
+	w.add(now)
+}
+
+// add records one write.
+func (w *writeRate) add(now time.Time) {
+	w.decay(now)
+	w.perSecond += 1 / rateWindow.Seconds()
+}
+
+// evictLocked drops cold videos, at most once per rateWindow. It reports whether it made room.
+func (h *hotDetector) evictLocked(now time.Time) bool {
+	if now.Sub(h.lastEviction) < rateWindow {
+		return false
+	}
+	h.lastEviction = now
+	for video, w := range h.videos {
+		if w.decay(now); w.perSecond*h.hold.Seconds() < coldThreshold {
+			delete(h.videos, video)
+		}
+	}
+	return len(h.videos) < maxTrackedVideos
+}
+
+func (w *writeRate) decay(now time.Time) {
+	if passed := now.Sub(w.at); passed > 0 {
+		w.perSecond *= math.Exp(-passed.Seconds() / rateWindow.Seconds())
+		w.at = now
+	}
+}
+
+func (w *writeRate) updateHot(hold time.Duration, threshold float64) {
+	switch overlap := w.perSecond * hold.Seconds(); {
+	case overlap >= threshold:
+		w.hot = true
+	case overlap < coldThreshold:
+		w.hot = false
+	}
+}
+
+// hottest returns the number of hot videos and the highest writes per second of any video.
+// It takes up to a millisecond and only feeds metrics.
+func (h *hotDetector) hottest(now time.Time) (hot int, most float64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, w := range h.videos {
+		if w.decay(now); w.hot && w.perSecond*h.hold.Seconds() >= coldThreshold {
+			hot++
+		}
+		most = max(most, w.perSecond)
+	}
+	return hot, most
+}
+
+// skew returns the write rate of the busiest slot divided by the mean rate of the recently
+// written slots. It returns 0 if no slot was written recently.
+func (h *hotDetector) skew(now time.Time) float64 {
+	const minActiveRate = 0.01 // writes per second; equals a single write 5 s ago
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var most, sum, n float64
+	for i := range h.slots {
+		w := &h.slots[i]
+		if w.decay(now); w.perSecond >= minActiveRate {
+			most, sum, n = max(most, w.perSecond), sum+w.perSecond, n+1
+		}
+	}
+	if n == 0 {
+		return 0
+	}
+	return most / (sum / n)
+}
+
+// KeepCold stops the detection of hot videos, so that tests can make slots share a counter shard. Call it before Run.
+func (a *Runner) KeepCold() { a.detector.threshold = math.Inf(1) }
+
+// registerHotMetrics registers the metrics of hot videos and slots. They have no label for the video, because there are too many videos.
+func registerHotMetrics(registerer prometheus.Registerer, h *hotDetector) {
+	f := promauto.With(registerer)
+	f.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "likewise_storage_hot_videos",
+		Help: "Videos whose commits overlap at this node. Each is counted in up to 256 shards, which makes its count reads slower.",
+	}, func() float64 {
+		hot, _ := h.hottest(time.Now())
+		return float64(hot)
+	})
+	f.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "likewise_storage_hottest_video_changes_per_second",
+		Help: "Changes of this node's busiest video in the last second.",
+	}, func() float64 {
+		_, most := h.hottest(time.Now())
+		return most
+	})
+	f.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "likewise_storage_slot_skew_ratio",
+		Help: "Changes of this node's busiest slot in the last second, divided by the mean of its slots. A value well above 3 under load means that a few users write again and again.",
+	}, func() float64 { return h.skew(time.Now()) })
+}

@@ -1,0 +1,317 @@
+package txn
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"likewise/storage"
+	"likewise/storage/guard"
+	"likewise/storage/pooler"
+	"likewise/storage/sqldb"
+)
+
+// Runner runs single transactions. It does not retry.
+type Runner struct {
+	db          *sqldb.DB
+	keyLifetime time.Duration
+	coldSlot    func(storage.Slot) storage.Slot
+	detector    *hotDetector
+}
+
+// NewRunner returns a Runner. groupcommit.Config explains keyLifetime and coldSlot.
+func NewRunner(db *sqldb.DB, keyLifetime time.Duration, coldSlot func(storage.Slot) storage.Slot, registerer prometheus.Registerer) *Runner {
+	detector := newHotDetector(db.SQL.Dialect.LockHold)
+	registerHotMetrics(registerer, detector)
+	return &Runner{db, keyLifetime, coldSlot, detector}
+}
+
+// counterSlots returns a function that chooses the counter shard of a new reaction. A cold
+// video uses a shard in the region of the reaction's rows, so that the transaction commits
+// in one region. The placement, if known, identifies that region more reliably than the node
+// that serves the slot.
+func (a *Runner) counterSlots(by *sqldb.Placement, async map[storage.Slot]bool) func(storage.VideoID, storage.Slot) storage.Slot {
+	cold := a.coldSlot
+	if by != nil {
+		cold = by.LowestSlot
+	}
+	return func(video storage.VideoID, slot storage.Slot) storage.Slot {
+		if async[slot] { // the projector writes a hot shard only once for many changes
+			return cold(slot)
+		}
+		return a.detector.slot(video, slot, cold(slot))
+	}
+}
+
+// Attempt is one transaction: its plan and the results received so far.
+type Attempt struct {
+	ID          uuid.UUID
+	Plan        *Plan
+	replies     replyColumns
+	committedAt time.Time
+	identity    string                                    // of the database
+	shards      map[storage.ShardKey]storage.CounterShard // as the transaction left them
+}
+
+// ReplyTo returns the reply to the write at index i of a committed batch.
+func (att *Attempt) ReplyTo(i int) Reply {
+	v := att.Plan.Replies[i]
+	v.Result.CommittedAt, v.Result.Identity = att.committedAt, att.identity
+	if v.own != nil {
+		if shard, ok := att.shards[*v.own]; ok {
+			v.Result.Shard = &shard
+		}
+	}
+	return v
+}
+
+// Error describes an attempt that failed or whose outcome is unknown.
+type Error struct {
+	Class   sqldb.Class
+	Err     error
+	Attempt *Attempt // needed to look up an unknown outcome
+}
+
+func (f *Error) Error() string { return f.Err.Error() }
+
+// SQLState returns "40001" exactly if the transaction may run again at once. crdb.ExecuteCtx retries on that code.
+// The cause's own code would also retry a transaction that has committed.
+func (f *Error) SQLState() string {
+	if f.Class == sqldb.Restart {
+		return "40001"
+	}
+	return ""
+}
+
+// Run commits a batch in one transaction of two round trips. ctx belongs to the committer,
+// never to a caller. Between the round trips, run calls stillWaiting once for each write,
+// and omits the write if the result is false.
+func (a *Runner) Run(ctx context.Context, sets []storage.Set, stillWaiting func(int) bool) (*Attempt, *Error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, sqldb.AttemptTimeout, sqldb.ErrAttemptTimeout)
+	defer cancel()
+	conn, err := sqldb.Acquire(ctx, a.db.Writes)
+	if err != nil {
+		return nil, &Error{Class: sqldb.Outage, Err: err} // includes a wrong password
+	}
+	defer sqldb.Release(ctx, conn)
+
+	att, f := a.runOn(ctx, conn, sets, stillWaiting)
+	if f != nil && f.Class == sqldb.Outage && sqldb.EndsSession(f.Err) {
+		_ = conn.Conn().Close(ctx) // the session may stay unusable, for example read-only
+	}
+	if f != nil && sqldb.IsShutdown(f.Err) {
+		a.db.Writes.Reset() // the other connections to this server would each fail too
+	}
+	return att, f
+}
+
+// runOn runs the transaction on a connection.
+func (a *Runner) runOn(ctx context.Context, conn *pgxpool.Conn, sets []storage.Set, stillWaiting func(int) bool) (*Attempt, *Error) {
+	keys := newLookupKeys(sets)
+	texts, by := a.db.SQL.ForSlots(keys.slots...)
+	snap, err := a.lockAndRead(ctx, conn, texts, keys)
+	if err != nil {
+		return nil, a.newFailure(fmt.Errorf("lock and read: %w", err), sqldb.BeforeCommit, by, nil)
+	}
+	att := &Attempt{ID: uuid.New(), identity: snap.identity, Plan: fold(sets, stillWaiting, snap, a.counterSlots(by, snap.async)), shards: map[storage.ShardKey]storage.CounterShard{}}
+	att.replies = att.Plan.replyColumns(sets, snap)
+	began := time.Now()
+	if at, err := a.write(ctx, conn, texts, att); err != nil {
+		return nil, a.newFailure(fmt.Errorf("write and commit: %w", err), at, by, att)
+	}
+	a.db.Clock().Observe(att.committedAt)
+	now := time.Now()
+	a.detector.observe(att.Plan.Changes, now.Sub(began), now)
+	return att, nil
+}
+
+// newFailure classifies the error of a transaction whose statements used the placement by.
+// If that placement was stale, the transaction restarts without naming regions.
+func (a *Runner) newFailure(err error, at sqldb.Stage, by *sqldb.Placement, att *Attempt) *Error {
+	f := &Error{Class: sqldb.Classify(err, at), Err: err, Attempt: att}
+	if f.Class == sqldb.Broken && sqldb.IsStalePlacement(err) && a.db.SQL.Invalidate(by) {
+		f.Class = sqldb.Restart
+	}
+	return f
+}
+
+// lockAndRead is the first round trip. It locks the slot heads and reads the batch's rows.
+func (a *Runner) lockAndRead(ctx context.Context, conn *pgxpool.Conn, texts sqldb.Statements, keys lookupKeys) (snapshot, error) {
+	snap := snapshot{
+		heads:       map[storage.Slot]int64{},
+		async:       map[storage.Slot]bool{},
+		videos:      map[storage.VideoID]storage.VideoState{},
+		generations: map[storage.VideoID]int64{},
+		rows:        map[key]*row{},
+		records:     map[recordKey]idempotencyRecord{},
+	}
+	batch := &pgx.Batch{}
+	batch.Queue(a.db.SQL.Dialect.Begin)
+	snap.queueFirst(batch, texts, keys)
+	a.db.Primary.Queue(batch, &snap.identity)
+	if err := pooler.SendBatch(ctx, conn.Conn(), batch); err != nil {
+		return snapshot{}, err
+	}
+	if guard.ExactHeads && len(snap.heads) != len(keys.slots) {
+		return snapshot{}, storage.ErrStaleMap
+	}
+	return snap, nil
+}
+
+func (snap snapshot) queueHeads(batch *pgx.Batch, text string, keys lookupKeys) {
+	var slot, offset int64
+	var async bool
+	batch.Queue(text, keys.slots).Query(sqldb.ForEach([]any{&slot, &offset, &async}, func() {
+		snap.heads[storage.Slot(slot)] = offset
+		if async {
+			snap.async[storage.Slot(slot)] = true
+		}
+	}))
+}
+
+func (snap snapshot) queueReads(batch *pgx.Batch, texts sqldb.Statements, keys lookupKeys) {
+	if len(keys.records) > 0 {
+		snap.queueRecordReads(batch, texts, keys)
+	}
+	var video storage.VideoID
+	var state storage.VideoState
+	var generation int64
+	batch.Queue(texts[sqldb.ReadVideos], keys.videos).Query(sqldb.ForEach([]any{&video, &state, &generation}, func() {
+		snap.videos[video], snap.generations[video] = state, generation
+	}))
+	batch.Queue(texts[readReactions], keyArgs(keys.keys)...).Query(snap.readRows)
+}
+
+func (snap snapshot) readRows(rows pgx.Rows) error {
+	var k key
+	var r row
+	_, err := pgx.ForEachRow(rows, []any{&k.slot, &k.video, &k.user, &r.Reaction, &r.Version, &r.counterSlot, &r.updatedAt}, func() error {
+		found := r
+		found.versionRead = r.Version
+		snap.rows[k] = &found
+		return nil
+	})
+	return err
+}
+
+func (snap snapshot) queueRecordReads(batch *pgx.Batch, texts sqldb.Statements, keys lookupKeys) {
+	var k recordKey
+	var hash []byte
+	var r storage.Result
+	batch.Queue(texts[readIdempotency], recordArgs(keys.records)...).Query(sqldb.ForEach([]any{&k.slot, &k.user, &k.video, &k.name, &hash, &r.Previous, &r.Reaction, &r.Version, &r.Changed}, func() {
+		snap.records[k] = idempotencyRecord{hash: slices.Clone(hash), result: r}
+	}))
+}
+
+// write is the second round trip. It sends COMMIT together with the writes, so Go code
+// cannot abort the transaction, and every check must raise an error in SQL. The returned
+// stage tells where an error occurred.
+func (a *Runner) write(ctx context.Context, conn *pgxpool.Conn, texts sqldb.Statements, att *Attempt) (sqldb.Stage, error) {
+	batch := &pgx.Batch{}
+	answered := 0
+	done := func() { answered++ }
+	att.queueRows(batch, texts, done)
+	att.queueChanges(batch, texts, done)
+	att.queueShards(batch, texts, done)
+	a.queueRecords(batch, texts, att, done)
+	commit := batch.Len()
+	batch.Queue(sqldb.CommitSQL).Exec(sqldb.ExpectCommit(done))
+	a.db.SQL.Dialect.QueueClock(batch, &att.committedAt)
+	att.queueUnchangedShards(batch, texts)
+	att.replies.queue(batch, texts, a.db.ClockOffset)
+	err := sqldb.Send(ctx, conn, batch)
+	switch {
+	case answered < commit:
+		return sqldb.CommitSent, err
+	case answered == commit:
+		return sqldb.AtCommit, err
+	case !att.committedAt.IsZero() && conn.Conn().PgConn().CustomData()[sqldb.WarningKey] == nil:
+		return sqldb.Committed, nil // a failed read of counts does not fail the write
+	default:
+		return sqldb.Committed, err
+	}
+}
+
+// LookUp reports whether an attempt with an unknown outcome committed. The attempt must have a
+// change. lookUp first locks the head of one changed slot, which guarantees that the attempt
+// has ended. A transaction is atomic, so the change at the planned offset tells the outcome.
+func (a *Runner) LookUp(ctx context.Context, att *Attempt) (bool, error) {
+	att.shards = nil // the values of an interrupted round trip may be incomplete
+	ctx, cancel := context.WithTimeoutCause(ctx, sqldb.AttemptTimeout, sqldb.ErrAttemptTimeout)
+	defer cancel()
+	conn, err := sqldb.Acquire(ctx, a.db.Writes)
+	if err != nil {
+		return false, err
+	}
+	defer sqldb.Release(ctx, conn)
+
+	first := att.Plan.Changes[0]
+	slots, offsets := []int64{int64(first.slot)}, []int64{first.offset}
+	var next int64
+	var writer uuid.UUID
+	var locked, found int
+	batch := &pgx.Batch{}
+	batch.Queue(a.db.SQL.Dialect.Begin)
+	texts, by := a.db.SQL.ForSlots(slots...)
+	if guard.LookUpUnderLock {
+		batch.Queue(texts[sqldb.LockHeads], slots).Query(sqldb.ScanInto(&locked, nil, &next, nil))
+		batch.Queue(texts[sqldb.TouchHeads], slots)
+	}
+	batch.Queue(texts[readAttempts], slots, offsets).Query(sqldb.ScanInto(&found, nil, &writer))
+	a.db.Primary.Queue(batch, &att.identity)
+	batch.Queue(sqldb.CommitSQL).Exec(sqldb.ExpectCommit(func() {}))
+	a.db.SQL.Dialect.QueueClock(batch, &att.committedAt)
+	err = sqldb.Send(ctx, conn, batch)
+	if err == nil && guard.LookUpUnderLock && locked == 0 {
+		err = storage.ErrStaleMap
+	}
+	if sqldb.IsStalePlacement(err) {
+		a.db.SQL.Invalidate(by) // the next look-up names no region
+	}
+	if err != nil {
+		return false, fmt.Errorf("look up: %w", err)
+	}
+	if found == 0 && next > first.offset {
+		return false, fmt.Errorf("look up: the changes at the offsets of attempt %s were deleted", att.ID)
+	}
+	return writer == att.ID, nil
+}
+
+// UnlockedSlots returns the slots whose heads are not locked. It does not wait, and keeps no lock.
+func (a *Runner) UnlockedSlots(ctx context.Context, slots []storage.Slot) ([]storage.Slot, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, sqldb.AttemptTimeout, sqldb.ErrAttemptTimeout)
+	defer cancel()
+	conn, err := sqldb.Acquire(ctx, a.db.Writes)
+	if err != nil {
+		return nil, err
+	}
+	defer sqldb.Release(ctx, conn)
+	texts, _ := a.db.SQL.ForSlots()
+	var free []storage.Slot
+	batch := &pgx.Batch{}
+	batch.Queue(texts[findFreeHeads], slots).Query(sqldb.AppendTo(&free, pgx.RowTo[storage.Slot]))
+	if err := pooler.SendBatch(ctx, conn.Conn(), batch); err != nil {
+		return nil, fmt.Errorf("find unlocked heads: %w", err)
+	}
+	return free, nil
+}
+
+func sortedSlots(heads map[storage.Slot]int64) []int64 {
+	slots := make([]int64, 0, len(heads))
+	for slot := range maps.Keys(heads) {
+		slots = append(slots, int64(slot))
+	}
+	slices.Sort(slots)
+	return slots
+}
+
+const readIdempotency sqldb.Statement = "read_idempotency"
+
+const readReactions sqldb.Statement = "read_reactions"

@@ -1,0 +1,293 @@
+package txn
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"likewise/storage"
+	"likewise/storage/guard"
+	"likewise/storage/sqldb"
+)
+
+// lookupKeys holds the distinct keys that a batch reads in its first round trip.
+type lookupKeys struct {
+	slots   []int64 // sorted
+	videos  []string
+	keys    []key
+	records []recordKey
+}
+
+func newLookupKeys(sets []storage.Set) lookupKeys {
+	var q lookupKeys
+	slots := map[storage.Slot]int64{}
+	videos := map[storage.VideoID]bool{}
+	keys := map[key]bool{}
+	records := map[recordKey]bool{}
+	for _, set := range sets {
+		slots[set.Slot] = 0
+		if !videos[set.Video] {
+			videos[set.Video] = true
+			q.videos = append(q.videos, string(set.Video))
+		}
+		if k := keyOf(set); !keys[k] {
+			keys[k] = true
+			q.keys = append(q.keys, k)
+		}
+		if k := recordKeyOf(set); k.name != "" && !records[k] {
+			records[k] = true
+			q.records = append(q.records, k)
+		}
+	}
+	q.slots = sortedSlots(slots)
+	return q
+}
+
+func (k key) slotID() int64   { return int64(k.slot) }
+func (k key) videoID() string { return string(k.video) }
+func (k key) userID() string  { return string(k.user) }
+
+// keyArgs returns the slot, video and user columns of keys, followed by more.
+func keyArgs(keys []key, more ...any) []any {
+	return append([]any{sqldb.Column(keys, key.slotID), sqldb.Column(keys, key.videoID), sqldb.Column(keys, key.userID)}, more...)
+}
+
+// recordArgs returns the slot, user, video and name columns of keys, followed by more.
+func recordArgs(keys []recordKey, more ...any) []any {
+	names := sqldb.Column(keys, func(k recordKey) string { return k.name })
+	return append([]any{sqldb.Column(keys, recordKey.slotID), sqldb.Column(keys, recordKey.userID), sqldb.Column(keys, recordKey.videoID), names}, more...)
+}
+
+// queueRows writes each changed row once, in its final state. Like the other queue methods,
+// it calls done for each statement that succeeds, so that the caller can tell which one
+// failed.
+func (att *Attempt) queueRows(batch *pgx.Batch, texts sqldb.Statements, done func()) {
+	var fresh, known []key
+	for k, r := range att.Plan.rows {
+		if r.versionRead == 0 {
+			fresh = append(fresh, k)
+		} else {
+			known = append(known, k)
+		}
+	}
+	queue := func(name sqldb.Statement, keys []key, conditions ...any) {
+		rows := sqldb.Column(keys, func(k key) *row { return att.Plan.rows[k] })
+		args := keyArgs(keys,
+			sqldb.Column(rows, func(r *row) int16 { return int16(r.Reaction) }),
+			sqldb.Column(rows, func(r *row) int64 { return r.Version }),
+			sqldb.Column(rows, func(r *row) int64 { return int64(r.counterSlot) }))
+		times := sqldb.Column(rows, func(r *row) pgtype.Timestamptz {
+			return pgtype.Timestamptz{Time: r.updatedAt, Valid: !r.updatedAt.IsZero()}
+		}) // NULL: the time of this transaction
+		batch.Queue(fenced(texts, name), slices.Concat(args, conditions, []any{times})...).Exec(counted(done))
+	}
+	if len(fresh) > 0 {
+		queue(insertReactions, fresh)
+	}
+	if len(known) > 0 {
+		queue(updateReactions, known, sqldb.Column(known, func(k key) int64 { return att.Plan.rows[k].versionRead }), int64(len(known)))
+	}
+}
+
+// queueChanges appends to the logs and moves their heads.
+func (att *Attempt) queueChanges(batch *pgx.Batch, texts sqldb.Statements, done func()) {
+	changes := att.Plan.Changes
+	if len(changes) == 0 {
+		return
+	}
+	offsets := sqldb.Column(changes, func(c Change) int64 { return c.offset })
+	batch.Queue(fenced(texts, insertChanges), sqldb.Column(changes, Change.slotID), offsets, sqldb.Column(changes, Change.videoID), sqldb.Column(changes, Change.userID),
+		sqldb.Column(changes, func(c Change) int16 { return int16(c.previous) }),
+		sqldb.Column(changes, func(c Change) int16 { return int16(c.next) }),
+		sqldb.Column(changes, func(c Change) int64 { return c.version }),
+		sqldb.Column(changes, func(c Change) int64 { return int64(c.counterSlot) }),
+		att.ID).Exec(counted(done))
+	heads := sortedSlots(att.Plan.heads)
+	read := sqldb.Column(heads, func(slot int64) int64 { return att.Plan.heads[storage.Slot(slot)] })
+	moved := sqldb.Column(heads, func(slot int64) int64 { return att.Plan.next[storage.Slot(slot)] })
+	batch.Queue(fenced(texts, advanceHeads), heads, read, moved).Exec(counted(done))
+}
+
+// shardArgs returns the video and slot columns of keys.
+func shardArgs(keys []storage.ShardKey) []any {
+	videos := sqldb.Column(keys, func(k storage.ShardKey) string { return string(k.Video) })
+	return []any{videos, sqldb.Column(keys, func(k storage.ShardKey) int64 { return int64(k.Slot) })}
+}
+
+// deltaArgs returns shardArgs, followed by the columns of the likes and dislikes to add.
+func (p *Plan) deltaArgs(keys []storage.ShardKey) []any {
+	return append(shardArgs(keys),
+		sqldb.Column(keys, func(k storage.ShardKey) int64 { return p.deltas[k].Likes }),
+		sqldb.Column(keys, func(k storage.ShardKey) int64 { return p.deltas[k].Dislikes }))
+}
+
+// queueShards locks the existing counter shards in key order. It then applies the
+// subtracting deltas, whose shards must exist, and finally the other deltas.
+func (att *Attempt) queueShards(batch *pgx.Batch, texts sqldb.Statements, done func()) {
+	subtract, add := att.Plan.shards()
+	if guard.ShardOrder && len(subtract)+len(add) > 1 {
+		batch.Queue(texts[lockCounterShards], shardArgs(slices.Concat(subtract, add))...).Exec(counted(done))
+	}
+	if n := len(subtract); n > 0 {
+		batch.Queue(texts[subtractCounterShards], append(att.Plan.deltaArgs(subtract), int64(n))...).
+			Query(att.collectShards(done, new(int64)))
+	}
+	if len(add) > 0 {
+		batch.Queue(texts[addCounterShards], att.Plan.deltaArgs(add)...).
+			Query(att.collectShards(done))
+	}
+}
+
+// queueUnchangedShards reads the counter shards of no-ops and repeated writes. It belongs
+// after COMMIT: on CockroachDB, reading a shared shard could restart the transaction.
+func (att *Attempt) queueUnchangedShards(batch *pgx.Batch, texts sqldb.Statements) {
+	var unchanged []storage.ShardKey
+	for _, v := range att.Plan.Replies {
+		if v.own == nil || v.Shard != nil {
+			continue
+		}
+		if _, written := att.Plan.deltas[*v.own]; !written {
+			unchanged = append(unchanged, *v.own)
+		}
+	}
+	if len(unchanged) > 0 {
+		batch.Queue(texts[readOwnCounterShards], shardArgs(unchanged)...).Query(att.collectShards(func() {}))
+	}
+}
+
+// MaxReplySearch bounds the changes that one batch reads for the counts in its replies.
+// Without a bound, a lagging projection would slow down writes.
+const MaxReplySearch = 1 << 16
+
+// searchTooLong is the result of read_reply_counts for a key that exceeds its share of maxReplySearch.
+const searchTooLong storage.Reaction = -1
+
+// replyColumns are the writes to asynchronous slots, as columns for read_reply_counts.
+type replyColumns struct {
+	keys       []key
+	from, to   []int64 // the range of the log that may hold uncounted changes of the key
+	withCounts []bool  // true for the first key of each video
+	results    []*storage.Result
+	reactions  []storage.Reaction // after the transaction
+}
+
+func (p *Plan) replyColumns(sets []storage.Set, snap snapshot) (c replyColumns) {
+	seen := map[storage.VideoID]bool{}
+	for i, set := range sets {
+		if !snap.async[set.Slot] || p.Replies[i].Err != nil {
+			continue
+		}
+		r := cmp.Or(snap.rows[keyOf(set)], &row{})
+		var from int64
+		if r.versionRead == 0 { // the row is new
+			from = snap.heads[set.Slot]
+		}
+		c.keys = append(c.keys, keyOf(set))
+		c.from, c.to = append(c.from, from), append(c.to, max(snap.heads[set.Slot], p.next[set.Slot]))
+		c.withCounts, seen[set.Video] = append(c.withCounts, !seen[set.Video]), true
+		c.results, c.reactions = append(c.results, &p.Replies[i].Result), append(c.reactions, r.Reaction)
+	}
+	return c
+}
+
+// queue reads the stored counts after COMMIT, and adds each caller's uncounted changes.
+func (c replyColumns) queue(batch *pgx.Batch, texts sqldb.Statements, clockOffset time.Duration) {
+	n := len(c.results)
+	if n == 0 {
+		return
+	}
+	var asOf time.Time
+	var sum storage.Tally
+	var counted *storage.Reaction
+	i, stored := 0, map[storage.VideoID]storage.Tally{}
+	batch.Queue(texts[readReplyCounts], keyArgs(c.keys, c.from, c.to, c.withCounts, MaxReplySearch/n)...).Query(sqldb.ForEach([]any{&asOf, &sum.Likes, &sum.Dislikes, &counted}, func() {
+		if c.withCounts[i] {
+			stored[c.keys[i].video] = sum
+		}
+		c.results[i].Counts = WithUncounted(stored[c.keys[i].video], counted, c.reactions[i], asOf.Add(-clockOffset))
+		i++
+	}))
+}
+
+// collectShards returns a callback that stores a statement's counter shards in att.shards.
+// extra holds the scan targets for any further columns.
+func (att *Attempt) collectShards(done func(), extra ...any) func(pgx.Rows) error {
+	return func(rows pgx.Rows) error {
+		var video storage.VideoID
+		var shard storage.CounterShard
+		columns := append([]any{&video, &shard.Slot, &shard.Likes, &shard.Dislikes, &shard.Rev}, extra...)
+		_, err := pgx.ForEachRow(rows, columns, func() error {
+			att.shards[storage.ShardKey{Video: video, Slot: shard.Slot}] = shard
+			return nil
+		})
+		if err == nil {
+			done()
+		}
+		return err
+	}
+}
+
+// queueRecords stores the results of the writes that have an idempotency key.
+func (a *Runner) queueRecords(batch *pgx.Batch, texts sqldb.Statements, att *Attempt, done func()) {
+	if len(att.Plan.records) == 0 {
+		return
+	}
+	keys := slices.AppendSeq(make([]recordKey, 0, len(att.Plan.records)), maps.Keys(att.Plan.records))
+	records := sqldb.Column(keys, func(k recordKey) idempotencyRecord { return att.Plan.records[k] })
+	batch.Queue(texts[insertIdempotency], recordArgs(keys,
+		sqldb.Column(records, func(r idempotencyRecord) []byte { return r.hash }),
+		sqldb.Column(records, func(r idempotencyRecord) int16 { return int16(r.result.Previous) }),
+		sqldb.Column(records, func(r idempotencyRecord) int16 { return int16(r.result.Reaction) }),
+		sqldb.Column(records, func(r idempotencyRecord) int64 { return r.result.Version }),
+		sqldb.Column(records, func(r idempotencyRecord) bool { return r.result.Changed }),
+		a.keyLifetime.Seconds())...).Exec(counted(done))
+}
+
+func counted(done func()) func(pgconn.CommandTag) error {
+	return func(pgconn.CommandTag) error {
+		done()
+		return nil
+	}
+}
+
+const advanceHeads sqldb.Statement = "advance_heads"
+
+const insertReactions sqldb.Statement = "insert_reactions"
+
+const updateReactions sqldb.Statement = "update_reactions"
+
+const insertChanges sqldb.Statement = "insert_changes"
+
+const lockCounterShards sqldb.Statement = "lock_counter_shards"
+
+const subtractCounterShards sqldb.Statement = "subtract_counter_shards"
+
+const addCounterShards sqldb.Statement = "add_counter_shards"
+
+const insertIdempotency sqldb.Statement = "insert_idempotency"
+
+const readOwnCounterShards sqldb.Statement = "read_own_counter_shards"
+
+const readReplyCounts sqldb.Statement = "read_reply_counts"
+
+// AddToCounterShards queues the statements that add deltas, in the lock order of a write.
+func AddToCounterShards(tx *sqldb.Tx, deltas map[storage.ShardKey]storage.Tally) {
+	att := &Attempt{Plan: &Plan{deltas: deltas}, shards: map[storage.ShardKey]storage.CounterShard{}}
+	att.queueShards(tx.Batch, tx.Db.SQL.Anywhere, func() {})
+}
+
+// WithUncounted adds a user's uncounted changes to stored counts. Their sum is the transition
+// from the counted reaction to the current one. counted is nil if there is no such change.
+func WithUncounted(stored storage.Tally, counted *storage.Reaction, current storage.Reaction, asOf time.Time) *storage.Counts {
+	before := *cmp.Or(counted, &current)
+	sum := stored.Plus(storage.Transition(before, current))
+	if before == searchTooLong || sum.Subtracts() { // only drift makes a count negative
+		return nil
+	}
+	return &storage.Counts{Tally: sum, AsOf: asOf}
+}

@@ -1,0 +1,181 @@
+package txn
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"likewise/storage"
+	"likewise/storage/sqldb"
+	"likewise/storage/storagetest/sqltext"
+)
+
+// batchesOf returns the queries that a write transaction sends in its two round trips.
+func batchesOf(texts sqldb.Statements, sets []storage.Set, snap snapshot) []*pgx.QueuedQuery {
+	att := &Attempt{ID: uuid.New(), Plan: fold(sets, allWaiting, snap, ownSlot), shards: map[storage.ShardKey]storage.CounterShard{}}
+	a := &Runner{keyLifetime: time.Hour}
+	done := func() {}
+	batch := &pgx.Batch{}
+	snap.queueFirst(batch, texts, newLookupKeys(sets))
+	att.queueRows(batch, texts, done)
+	att.queueChanges(batch, texts, done)
+	att.queueShards(batch, texts, done)
+	a.queueRecords(batch, texts, att, done)
+	return batch.QueuedQueries
+}
+
+// repeatedSets draws writes from few users, videos and keys, so duplicates are frequent.
+func repeatedSets(t *rapid.T) []storage.Set {
+	return rapid.SliceOfN(rapid.Custom(func(t *rapid.T) storage.Set {
+		return storage.Set{
+			Slot:           rapid.SampledFrom([]storage.Slot{1, 2}).Draw(t, "slot"),
+			Video:          storage.VideoID(rapid.SampledFrom([]string{"cat", "dog"}).Draw(t, "video")),
+			User:           storage.UserID(rapid.SampledFrom([]string{"ann", "bob"}).Draw(t, "user")),
+			Desired:        rapid.SampledFrom([]storage.Reaction{storage.None, storage.Like, storage.Dislike}).Draw(t, "desired"),
+			IdempotencyKey: rapid.SampledFrom([]string{"", "k", "l"}).Draw(t, "key"),
+		}
+	}), 1, 20).Draw(t, "sets")
+}
+
+// randomSnapshot returns a snapshot with rows for a random subset of the writes.
+func randomSnapshot(t *rapid.T, sets []storage.Set) snapshot {
+	snap := emptySnapshot(9)
+	for _, set := range sets {
+		if rapid.Bool().Draw(t, "row") {
+			snap.rows[keyOf(set)] = &row{State: storage.State{Reaction: storage.Like, Version: 3}, versionRead: 3, counterSlot: 200}
+		}
+	}
+	return snap
+}
+
+// R20: no statement may contain a row twice. On both databases, such a statement fails or
+// changes the row only once.
+func TestBatchHasNoDuplicateRows(t *testing.T) {
+	t.Parallel()
+	texts, err := sqldb.Scope{Dialect: sqldb.CockroachDB.Traits()}.Statements()
+	require.NoError(t, err)
+	rapid.Check(t, func(t *rapid.T) {
+		sets := repeatedSets(t)
+		for _, query := range batchesOf(texts, sets, randomSnapshot(t, sets)) {
+			require.Empty(t, repeatedRows(query), query.SQL)
+		}
+	})
+}
+
+func TestRepeatedRowsDetectsDuplicate(t *testing.T) {
+	t.Parallel()
+	texts, err := sqldb.Scope{Dialect: sqldb.PostgreSQL.Traits()}.Statements()
+	require.NoError(t, err)
+	require.NotEmpty(t, repeatedRows(&pgx.QueuedQuery{
+		SQL:       texts[addCounterShards],
+		Arguments: []any{[]string{"cat", "dog", "cat"}, []int64{1, 1, 1}, []int64{1, 1, 1}, []int64{0, 0, 0}},
+	}))
+}
+
+// repeatedRows returns the keys that occur more than once in the arguments of an unnest call.
+func repeatedRows(query *pgx.QueuedQuery) (repeated []string) {
+	for _, call := range sqltext.Unnested(query.SQL) {
+		seen := map[string]bool{}
+		for i := range lengthOf(query.Arguments[0]) {
+			var id strings.Builder
+			for column, name := range call.Names {
+				if slices.Contains(keyColumnsOf(call), name) {
+					fmt.Fprintf(&id, "%s=%v ", name, elementOf(query.Arguments[parameterOf(call, column)], i))
+				}
+			}
+			if id.Len() > 0 && seen[id.String()] {
+				repeated = append(repeated, id.String())
+			}
+			seen[id.String()] = true
+		}
+	}
+	return repeated
+}
+
+// keyColumnsOf returns the columns that identify a row of an unnest call. In the change log, slot
+// and offset are the key. If a row has a slot, its counter slot is not part of the key.
+func keyColumnsOf(call sqltext.Unnest) []string {
+	switch {
+	case slices.Contains(call.Names, "log_offset"):
+		return []string{"slot", "log_offset"}
+	case slices.Contains(call.Names, "slot"):
+		return []string{"slot", "video_id", "user_id", "key"}
+	default:
+		return []string{"video_id", "counter_slot"}
+	}
+}
+
+func parameterOf(call sqltext.Unnest, column int) int {
+	var n int
+	_, _ = fmt.Sscanf(call.Parameters[column], "$%d", &n)
+	return n - 1
+}
+
+func lengthOf(list any) int {
+	switch list := list.(type) {
+	case []int64:
+		return len(list)
+	case []string:
+		return len(list)
+	default:
+		return 0
+	}
+}
+
+func elementOf(list any, i int) any {
+	switch list := list.(type) {
+	case []int64:
+		return list[i]
+	case []string:
+		return list[i]
+	default:
+		return nil
+	}
+}
+
+// Each argument must have the type that the statement casts it to, such as INT8[] for slots.
+// A value of another width needs a conversion, which makes CockroachDB read all regions.
+func TestBatchArgumentsMatchParameterTypes(t *testing.T) {
+	t.Parallel()
+	texts, err := sqldb.Scope{Dialect: sqldb.CockroachDB.Traits(), Column: "home_region", Region: "eu"}.Statements()
+	require.NoError(t, err)
+	sets := []storage.Set{
+		{Slot: 1, Video: "cat", User: "ann", Desired: storage.Like, IdempotencyKey: "k"},
+		{Slot: 1, Video: "cat", User: "bob", Desired: storage.Dislike},
+	}
+	snap := emptySnapshot(9)
+	snap.rows[keyOf(sets[1])] = &row{State: storage.State{Reaction: storage.Like, Version: 3}, versionRead: 3, counterSlot: 200}
+	queries := batchesOf(texts, sets, snap)
+	require.Len(t, queries, 12, "all write statements except the outcome lookup")
+	for _, query := range queries {
+		types := sqldb.Parameters(query.SQL)
+		require.Len(t, query.Arguments, len(types), query.SQL)
+		for i, argument := range query.Arguments {
+			require.Equal(t, types[i], typeOf(argument), "$%d of %s", i+1, query.SQL)
+		}
+	}
+}
+
+func typeOf(argument any) string {
+	switch argument.(type) {
+	case uuid.UUID:
+		return "UUID"
+	case [][]byte:
+		return "BYTEA[]"
+	}
+	name := fmt.Sprintf("%T", argument)
+	sql := map[string]string{"int64": "INT8", "int16": "INT2", "string": "TEXT", "bool": "BOOL", "float64": "FLOAT8", "pgtype.Timestamptz": "TIMESTAMPTZ"}
+	element := regexp.MustCompile(`^\[\]`).ReplaceAllString(name, "")
+	if element != name {
+		return sql[element] + "[]"
+	}
+	return sql[element]
+}
