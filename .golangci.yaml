@@ -283,7 +283,7 @@ linters:
         linters: [forbidigo]
         text: os\.Exit
       # storagetest is TestMain's other half: what it starts once outlives every test.
-      - path: ^storage/storagetest/
+      - path: ^(storage/storagetest|e2e/fakecockroach)/
         linters: [forbidigo]
         text: context\.Background|os\.Exit
       # Statements are constants that stand in files; a missing one must end the process at its start.

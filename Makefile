@@ -198,6 +198,7 @@ lint: ## Check the rules of .golangci.yaml and buf.yaml, and the OpenAPI documen
 	$(LINT) run
 	$(LINT) run --build-tags unguarded,environments
 	cd proto/tools && go tool -modfile=../../.tools/go.mod golangci-lint run
+	GOOS=darwin go build ./storage/sqldb # its files for other systems than Linux
 	go -C deploy/tools vet ./... # hundreds of packages of others, which the tests build as well
 
 .PHONY: breaking

@@ -25,8 +25,8 @@ func TestUserDataOverREST(t *testing.T) {
 		token, _ := newSandbox(t).likewise(t, append([]string{"token", "--dev-secret", "--user"}, args...)...)
 		return strings.TrimSpace(token)
 	}
-	call := func(status int, token, method, url string, body ...string) string {
-		req, err := http.NewRequest(method, "http://"+url, strings.NewReader(strings.Join(body, "")))
+	call := func(status int, token, method, address string, body ...string) string {
+		req, err := http.NewRequest(method, "http://"+address, strings.NewReader(strings.Join(body, "")))
 		require.NoError(t, err)
 		req.Header = http.Header{"Authorization": {"Bearer " + token}, "Content-Type": {"application/json"}}
 		resp, err := client.Do(req)
@@ -34,7 +34,7 @@ func TestUserDataOverREST(t *testing.T) {
 		defer resp.Body.Close()
 		reply, err := io.ReadAll(resp.Body)
 		require.NoError(t, err)
-		require.Equal(t, status, resp.StatusCode, "%s %s: %s", method, url, reply)
+		require.Equal(t, status, resp.StatusCode, "%s %s: %s", method, address, reply)
 		return string(reply)
 	}
 	const oddID = "zoë/%2F 1:x"

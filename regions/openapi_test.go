@@ -262,7 +262,7 @@ func situations(t *testing.T, name string, call restCall) []situation {
 	}
 	limited := func(cfg *Config, _ *Deps) { cfg.PrivateCounts, cfg.Limits = true, limits.Config{Calls: 1, Erasures: 1} }
 	list = append(list, situation{limited, func(n *node) {
-		for n.limiter.Read(t.Context(), "user alice", 0) == nil { //nolint:revive // it empties the bucket
+		for n.limiter.Read(t.Context(), "user alice", 0) == nil { // it empties the bucket
 		}
 	}, slices.Repeat([]restCall{call}, 4)})
 	if call.Body != "" {

@@ -70,12 +70,12 @@ type Reader struct {
 // NewReader returns a Reader, and adds the follower's health check to the loops of db.
 func NewReader(db *sqldb.DB, registerer prometheus.Registerer) *Reader {
 	r := &Reader{db: db, primaryCounts: countQuery{
-		source: storage.Primary, pool: db.Reads, primary: db.Primary, texts: countSQL{text: withAsOf(db.SQL.Text(readManyCounterShards))},
+		source: storage.Primary, pool: db.Reads, primary: db.Primary, texts: countSQL{text: withAsOf(db.SQL.Text("read_many_counter_shards"))},
 		clockUncertainty: db.ClockOffset, timeout: sqldb.ReadTimeout,
 	}}
 	if db.Stale != nil {
 		r.follower = newFollower(db.Log, registerer, countQuery{
-			source: storage.Follower, pool: db.Stale, primary: db.Primary, texts: countSQL{text: withAsOf(db.SQL.Text(followManyCounterShards))},
+			source: storage.Follower, pool: db.Stale, primary: db.Primary, texts: countSQL{text: withAsOf(db.SQL.Text("follow_many_counter_shards"))},
 			clockUncertainty: db.ClockOffset + time.Microsecond, timeout: followTimeout, // now() was rounded to microseconds
 		}, db.Clock(), db.Heartbeat.MinAsOf)
 		r.follower.checker = r.newFollowerChecker()
@@ -89,7 +89,7 @@ func (r *Reader) newFollowerChecker() followerChecker {
 	if r.db.SQL.Dialect.FollowerReads {
 		return newStaleReadChecker(f.query, r.db.Probes, r.db.SQL, r.db.Clock(), &f.lastVideo)
 	}
-	return &standbyChecker{pool: r.db.Stale, primary: r.db.Primary, text: r.db.SQL.Text(followStandby), clock: r.db.Clock(), minAsOf: f.minAsOf, maxAge: r.db.MaxAge()}
+	return &standbyChecker{pool: r.db.Stale, primary: r.db.Primary, text: r.db.SQL.Text("follow_standby"), clock: r.db.Clock(), minAsOf: f.minAsOf, maxAge: r.db.MaxAge()}
 }
 
 // countSQL holds the statement that reads counter shards.
@@ -167,5 +167,3 @@ func (q *countQuery) read(ctx context.Context, videos []storage.VideoID) ([]stor
 	}
 	return counts, nil
 }
-
-const readManyCounterShards sqldb.Statement = "read_many_counter_shards"

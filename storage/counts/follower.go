@@ -50,12 +50,6 @@ import (
 // loop do. Otherwise, with the primary down or replay paused, the last replayed heartbeat
 // would count as the current time, and counts would look fresh forever.
 
-// The statements that run on a follower.
-const (
-	followManyCounterShards sqldb.Statement = "follow_many_counter_shards"
-	followStandby           sqldb.Statement = "follow_standby" // PostgreSQL
-)
-
 const (
 	// followTimeout bounds a follower read. The follower is in this region and normally
 	// responds in 1 to 2 ms, so after this long the caller should try the primary.
@@ -90,13 +84,6 @@ const (
 	// set back. PostgreSQL only.
 	FollowerClockAhead
 )
-
-func followerStates() []FollowerState {
-	return []FollowerState{
-		FollowerUp, FollowerLagging, FollowerPaused, FollowerDown,
-		FollowerWrongDatabase, FollowerPromoted, FollowerNoHeartbeat, FollowerClockAhead,
-	}
-}
 
 func (s FollowerState) String() string {
 	return [...]string{"unknown", "up", "lagging", "paused", "down", "foreign", "promoted", "silent", "ahead"}[s]

@@ -38,7 +38,7 @@ func newFollowerMetrics(registerer prometheus.Registerer, lag func() (time.Durat
 		refused:  reads.WithLabelValues("refused"),
 		failed:   reads.WithLabelValues("failed"),
 	}
-	for _, state := range followerStates() {
+	for state := FollowerUp; state <= FollowerClockAhead; state++ {
 		m.states[state] = states.WithLabelValues(state.String())
 	}
 	return m

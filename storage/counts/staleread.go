@@ -115,10 +115,8 @@ func (l *staleSearch) search(ctx context.Context, now time.Time, p prober, err e
 // errReplicasBehind means that this region can read only at timestamps older than the default.
 var errReplicasBehind = errors.New("local replicas are behind: this region is partitioned, or its clock is wrong")
 
-const (
-	// probeClientTimeout bounds a probe if the gateway does not even report the timeout.
-	probeClientTimeout = 5 * sqldb.ProbeTimeout
-)
+// probeClientTimeout bounds a probe if the gateway does not even report the timeout.
+const probeClientTimeout = 5 * sqldb.ProbeTimeout
 
 // staleReadChecker finds a timestamp at which CockroachDB serves reads in this region.
 type staleReadChecker struct {
@@ -133,7 +131,7 @@ type staleReadChecker struct {
 }
 
 // newStaleReadChecker returns a checker that uses the dedicated pool probes, whose
-// statement timeout is probeTimeout.
+// statement timeout is sqldb.ProbeTimeout.
 func newStaleReadChecker(s countQuery, probes *pgxpool.Pool, sql *sqldb.Catalog, clock *storage.Clock, video *lastVideo) *staleReadChecker {
 	s.pool, s.timeout = probes, probeClientTimeout
 	return &staleReadChecker{query: s, sql: sql, clock: clock, lastVideo: video, texts: &s.texts}
@@ -183,6 +181,6 @@ func (l *staleReadChecker) textsAt(at time.Time) (*countSQL, error) {
 		return &l.query.texts, nil
 	}
 	past := sqldb.Scope{Dialect: l.sql.Dialect, At: sqldb.Literal(at.UTC().Format("2006-01-02 15:04:05-07:00"))}
-	text, err := past.Render(sqldb.Files, "sql/follower/follow_many_counter_shards.cockroach.sql")
+	text, err := sqldb.Render(sqldb.Files, "sql/follower/follow_many_counter_shards.cockroach.sql", past)
 	return &countSQL{text: text, unprepared: true}, err
 }

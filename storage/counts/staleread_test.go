@@ -220,7 +220,7 @@ func TestStaleReadSQLUsesTimestampLiteral(t *testing.T) {
 	sql, err := sqldb.NewCatalog(sqldb.CockroachDB.Traits())
 	require.NoError(t, err)
 	var clock storage.Clock
-	l := newStaleReadChecker(countQuery{texts: countSQL{text: withAsOf(sql.Text(followManyCounterShards))}}, nil, sql, &clock, &lastVideo{})
+	l := newStaleReadChecker(countQuery{texts: countSQL{text: withAsOf(sql.Text("follow_many_counter_shards"))}}, nil, sql, &clock, &lastVideo{})
 
 	live, err := l.textsAt(time.Time{})
 	require.NoError(t, err)

@@ -19,7 +19,7 @@ const failuresBeforeDown = 2
 type standbyChecker struct {
 	pool    *pgxpool.Pool
 	primary *primary.Tracker
-	text    string         // followStandby
+	text    string         // the health query
 	clock   *storage.Clock // read only
 	minAsOf *sqldb.MinAsOf
 	maxAge  time.Duration

@@ -87,7 +87,7 @@ func TestFollowerErrors(t *testing.T) {
 	require.ErrorIs(t, err, cause)
 	require.EqualError(t, err, "the follower is down: it hangs")
 	require.EqualError(t, &FollowerError{State: FollowerClockAhead}, "the follower is ahead")
-	for _, state := range followerStates() {
+	for state := FollowerUp; state <= FollowerClockAhead; state++ {
 		require.NotEmpty(t, state.String())
 		require.NotEmpty(t, state.meaning())
 	}

@@ -60,7 +60,7 @@ func (j *Job) anonymizeSlot(ctx context.Context, slot int64, users, salts []stri
 	log, err := j.awaitConsumers(ctx, slot)
 	for more := true; more && err == nil; {
 		more = false
-		checkFull := func(tag pgconn.CommandTag) error {
+		checkFull := func(tag pgconn.CommandTag) error { //nolint:unparam // the signature of a pgx callback
 			more = more || tag.RowsAffected() == deleteChunk
 			return nil
 		}

@@ -34,7 +34,7 @@ type Job struct {
 	log, audit *zap.Logger
 	age        *prometheus.GaugeVec
 	// pauseFactor is the ratio of pauses to work. It keeps the Job from slowing down writes.
-	pauseFactor time.Duration
+	pauseFactor int
 }
 
 // NewJob returns a Job that works while active returns true. It writes receipts to audit. registerer may be nil.
@@ -99,7 +99,7 @@ func (j *Job) saveSteps(ctx context.Context, identity string, before, after []re
 
 // pause sleeps in proportion to the work since began.
 func (j *Job) pause(ctx context.Context, began time.Time) {
-	storage.Sleep(ctx, min(j.pauseFactor*time.Since(began), time.Second))
+	storage.Sleep(ctx, min(time.Duration(j.pauseFactor)*time.Since(began), time.Second))
 }
 
 // removeAll gives each erasure one turn. A failed erasure does not stop the others.

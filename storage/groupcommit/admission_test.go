@@ -259,7 +259,7 @@ func TestAdmissionIgnoresOneSlowTransaction(t *testing.T) {
 			db := newTimedDB(5 * time.Millisecond)
 			db.block[slow] = func() { sleep(3 * time.Second) }
 			attempt := func(ctx context.Context, sets []storage.Set) *txn.Error {
-				if db.attempt(ctx, sets); sets[0].Slot == slow {
+				if _ = db.attempt(ctx, sets); sets[0].Slot == slow {
 					return end
 				}
 				return nil

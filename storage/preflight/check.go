@@ -28,7 +28,7 @@ type Finding struct {
 	Problems []string `json:"problems,omitempty"`
 }
 
-// ErrNotCockroach means that Preflight was run on a database other than CockroachDB.
+// ErrNotCockroach means that Check was run on a database other than CockroachDB.
 var ErrNotCockroach = errors.New("the checklist is for CockroachDB, and this is PostgreSQL")
 
 const (
@@ -43,6 +43,7 @@ const (
 type clusterChecker struct {
 	conn    *pgx.Conn
 	dialect *sqldb.Traits
+	texts   sqldb.Statements
 	gateway string
 	// column is the computed region column. homes maps each slot to its region.
 	column   string
@@ -80,7 +81,8 @@ func Check(ctx context.Context, url string, schemaName ddl.SchemaName) ([]Findin
 	if err := c.prepare(ctx); err != nil {
 		return nil, err
 	}
-	return c.findings, c.run(ctx)
+	err = c.run(ctx)
+	return c.findings, err
 }
 
 // prepare sets the plan mode, and reads the gateway's region and the current placement.
@@ -91,25 +93,19 @@ func (c *clusterChecker) prepare(ctx context.Context) error {
 	if err := c.query(ctx, showGateway, func(row []string) { c.gateway = row[0] }); err != nil {
 		return err
 	}
-	text, err := sqldb.Scope{Dialect: c.dialect}.Render(sqldb.Files, "sql/start/read_placement.cockroach.sql")
-	if err != nil {
+	var err error
+	if c.texts, err = (sqldb.Scope{Dialect: c.dialect}).Statements(); err != nil {
 		return err
 	}
-	var number int64
-	var read sqldb.SlotCollector
-	var scanErr error
-	err = c.query(ctx, text, func(row []string) {
-		var slot int64
-		_, err := fmt.Sscan(row[0]+" "+row[1], &number, &slot)
-		if err == nil {
-			err = read.Put(slot, row[2])
-		}
-		scanErr = cmp.Or(scanErr, err)
-	})
-	if err = cmp.Or(err, scanErr); sqldb.IsUndefinedTable(err) || err == nil && read.Complete() != nil {
+	ctx, cancel := context.WithTimeout(ctx, preflightTimeout)
+	defer cancel()
+	all, err := sqldb.ScanPlacements(c.conn.Query(ctx, c.texts[sqldb.ReadPlacement]))
+	switch {
+	case len(all) > 0:
+		c.homes, c.column = all[0].Homes, sqldb.PlacementColumn(all[0].Number)
+	case err == nil || sqldb.IsUndefinedTable(err):
 		return sqldb.ErrNoSchema
 	}
-	c.homes, c.column = read.Regions, sqldb.PlacementColumn(number)
 	return err
 }
 
@@ -142,10 +138,7 @@ func explainable(t Statement) bool {
 // explain fetches and checks one plan. It also executes follower reads, because a plan alone
 // does not show which replica answered.
 func (c *clusterChecker) explain(ctx context.Context, text Statement) error {
-	home := text.Region
-	if home == "" {
-		home = c.homes[0]
-	}
+	home := cmp.Or(text.Region, c.homes[0])
 	sql := withValues(text.SQL, slices.Index(c.homes[:], home))
 	how := "EXPLAIN "
 	if text.Kind == KindFollower {
@@ -206,10 +199,7 @@ func (c *clusterChecker) checkVideosUnderLock(ctx context.Context) error {
 func (c *clusterChecker) query(ctx context.Context, sql string, onRow func(row []string), args ...any) error {
 	ctx, cancel := context.WithTimeout(ctx, preflightTimeout)
 	defer cancel()
-	rows, err := c.conn.Query(ctx, sql, args...)
-	if err != nil {
-		return fmt.Errorf("query %q: %w", sqldb.OneLine(sql), err)
-	}
+	rows, _ := c.conn.Query(ctx, sql, args...) // Err returns the error
 	defer rows.Close()
 	for rows.Next() {
 		row := make([]string, len(rows.RawValues()))

@@ -13,11 +13,9 @@ import (
 	"likewise/storage/txn"
 )
 
-const (
-	// dryRunLimit is above the time to process 300 rows (about 10 ms), and below the time for a
-	// cross-region quorum (60 ms or more).
-	dryRunLimit = 50 * time.Millisecond
-)
+// dryRunLimit is above the time to process 300 rows (about 10 ms), and below the time for a
+// cross-region quorum (60 ms or more).
+const dryRunLimit = 50 * time.Millisecond
 
 // dryRun times each statement of a large write batch, then rolls the batch back. Only COMMIT
 // may wait for a quorum. The check cannot detect a wait for a quorum within one region, but

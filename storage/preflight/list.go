@@ -18,7 +18,7 @@ import (
 // ListStatements lists every statement that Likewise can send to a database with this schema,
 // ordered by kind. Topology plans are represented by examples: serving from a new region,
 // moving rows to it, and changing the survival goal. The list omits the EXPLAIN forms that
-// Preflight sends.
+// Check sends.
 func ListStatements(dialect sqldb.Dialect, spec schema.Spec, database string) ([]Statement, error) {
 	d := dialect.Traits().In(spec.Name)
 	spec.Roles = true

@@ -30,10 +30,7 @@ func (c *clusterChecker) checkSettings(ctx context.Context) error {
 
 // checkLocalities compares each table's locality with the expected locality.
 func (c *clusterChecker) checkLocalities(ctx context.Context) error {
-	text, err := sqldb.Scope{Dialect: c.dialect}.Render(sqldb.Files, "sql/plan/read_localities.cockroach.sql")
-	if err != nil {
-		return err
-	}
+	text := c.texts["read_localities"]
 	return c.query(ctx, text, func(row []string) {
 		table, have := row[0], row[1]
 		want, known := localityOf(table, c.column)

@@ -47,9 +47,9 @@ const (
 	KindRead        StatementKind = "read"        // strong reads on the primary
 	KindHeartbeat   StatementKind = "pulse"       // periodically by each node, on the primary
 	KindFollower    StatementKind = "follower"    // stale reads in the node's region
-	KindBackground  StatementKind = "background"  // by the packages below storage, through Tx
+	KindBackground  StatementKind = "background"  // by background jobs, through sqldb.Tx
 	KindCheck       StatementKind = "check"       // by consistency checks that an operator runs
-	KindPreflight   StatementKind = "checklist"   // by Preflight, in addition to its EXPLAINs
+	KindPreflight   StatementKind = "checklist"   // by Check, in addition to its EXPLAINs
 )
 
 // sampleTimestamp is a placeholder for the timestamp of a stale read.
@@ -66,17 +66,9 @@ type statementVariants struct {
 
 // all returns every variant of every statement in sql/.
 func (v statementVariants) all() ([]Statement, error) {
-	files, err := fs.Glob(sqldb.Files, "sql/*/*.sql")
-	if err != nil {
-		return nil, fmt.Errorf("list statements: %w", err)
-	}
 	var all []Statement
-	for _, file := range files { // fs.Glob sorts
-		name, ours := v.dialect.Owns(strings.TrimSuffix(path.Base(file), ".sql"))
-		if !ours {
-			continue
-		}
-		texts, err := v.ofFile(file, sqldb.Statement(name))
+	for file, name := range v.dialect.SQLFiles(sqldb.Files, "sql/*/*.sql") {
+		texts, err := v.ofFile(file, name)
 		if err != nil {
 			return nil, err
 		}
@@ -87,7 +79,7 @@ func (v statementVariants) all() ([]Statement, error) {
 
 // ofFile returns the distinct variants of one file: without a region, for each region, and with
 // an explicit stale-read timestamp.
-func (v statementVariants) ofFile(file string, name sqldb.Statement) ([]Statement, error) {
+func (v statementVariants) ofFile(file, name string) ([]Statement, error) {
 	raw, err := fs.ReadFile(sqldb.Files, file)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", file, err)
@@ -96,10 +88,10 @@ func (v statementVariants) ofFile(file string, name sqldb.Statement) ([]Statemen
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
-	text.Kind, text.Name = StatementKind(path.Base(path.Dir(file))), string(name)
+	text.Kind, text.Name = StatementKind(path.Base(path.Dir(file))), name
 	var texts []Statement
 	for _, s := range v.scopes() {
-		rendered, err := s.Render(sqldb.Files, file)
+		rendered, err := sqldb.Render(sqldb.Files, file, s)
 		if err != nil {
 			return nil, err
 		}

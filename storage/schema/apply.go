@@ -14,8 +14,6 @@ import (
 	"likewise/storage/sqldb"
 )
 
-const readSchemaChanges sqldb.Statement = "read_schema_changes"
-
 // Progress receives progress reports from Apply. Calls are never concurrent.
 type Progress interface {
 	// Waiting is called repeatedly while other sessions' schema changes run in this database.
@@ -95,7 +93,7 @@ func (d *schemaDB) runningChanges(ctx context.Context) (string, error) {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, observeTimeout, sqldb.ErrNoAnswer)
 	defer cancel()
-	rows, _ := d.conn.Query(ctx, d.sql.Text(readSchemaChanges)) // CollectRows returns the error
+	rows, _ := d.conn.Query(ctx, d.sql.Text("read_schema_changes")) // CollectRows returns the error
 	jobs, err := pgx.CollectRows(rows, pgx.RowToStructByPos[schemaChange])
 	if err != nil {
 		return "", fmt.Errorf("read jobs: %w", err)

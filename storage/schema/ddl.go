@@ -3,9 +3,7 @@ package schema
 import (
 	"embed"
 	"fmt"
-	"io/fs"
 	"strings"
-	"text/template"
 
 	"github.com/jackc/pgx/v5"
 
@@ -111,14 +109,9 @@ const (
 // steps renders the migration files that match pattern. The files create the tables and insert
 // their initial rows.
 func (b ddlData) steps(pattern string) ([]Step, error) {
-	files, err := fs.Glob(migrationFiles, pattern)
-	if err != nil {
-		return nil, fmt.Errorf("list migrations: %w", err)
-	}
-	steps := make([]Step, 0, len(files))
-	for _, file := range files { // fs.Glob sorts
-		name, ours := b.dialect.Owns(strings.TrimSuffix(file, ".sql"))
-		if !ours || b.migrated && strings.HasSuffix(name, onceMigrations) {
+	var steps []Step
+	for file, name := range b.dialect.SQLFiles(migrationFiles, pattern) {
+		if b.migrated && strings.HasSuffix(name, onceMigrations) {
 			continue
 		}
 		step, err := render(file, b)
@@ -132,19 +125,9 @@ func (b ddlData) steps(pattern string) ([]Step, error) {
 
 // render executes a file's template with data and returns the result as a step.
 func render(file string, data any) (Step, error) {
-	raw, err := fs.ReadFile(migrationFiles, file)
-	if err != nil {
-		return Step{}, fmt.Errorf("read %s: %w", file, err)
-	}
-	parsed, err := template.New(file).Option("missingkey=error").Parse(sqldb.StripComments(string(raw)))
-	if err != nil {
-		return Step{}, fmt.Errorf("parse %s: %w", file, err)
-	}
-	var text strings.Builder
-	if err := parsed.Execute(&text, data); err != nil {
-		return Step{}, fmt.Errorf("render %s: %w", file, err)
-	}
-	return Step{Purpose: leadingComment(string(raw)), SQL: text.String()}, nil
+	raw, _ := migrationFiles.ReadFile(file) // Render returns the error
+	text, err := sqldb.Render(migrationFiles, file, data)
+	return Step{Purpose: leadingComment(string(raw)), SQL: text}, err
 }
 
 // leadingComment returns the comment at the start of an SQL file, on one line.

@@ -39,18 +39,12 @@ type Layout struct {
 	Placement int64
 	Placed    storage.SlotRegions
 	// Pending lists the placements that were started but not activated, in order.
-	Pending []PendingPlacement
+	Pending []sqldb.StoredPlacement
 	// Tables lists the REGIONAL BY ROW tables.
 	Tables []Table
 	// RunningChanges describes the database's unfinished schema changes. If there are any, the
 	// other fields may soon be out of date.
 	RunningChanges string
-}
-
-// PendingPlacement is a placement that was started but not activated.
-type PendingPlacement struct {
-	Placement int64
-	Homes     storage.SlotRegions
 }
 
 // Table is a REGIONAL BY ROW table: a row's slot determines its region.
@@ -145,13 +139,13 @@ func (d *schemaDB) observe(ctx context.Context) (Layout, error) {
 func (d *schemaDB) observeDatabase(ctx context.Context) (Layout, error) {
 	layout := Layout{Dialect: d.sql.Dialect.Name, Database: d.database()}
 	var err error
-	rows, _ := d.conn.Query(ctx, d.sql.Text(readClusterRegions)) // CollectRows returns the error
+	rows, _ := d.conn.Query(ctx, d.sql.Text("read_cluster_regions")) // CollectRows returns the error
 	if layout.Cluster, err = pgx.CollectRows(rows, pgx.RowTo[string]); err != nil {
 		return layout, fmt.Errorf("read the cluster's regions: %w", err)
 	}
 	var region string
 	var primary bool
-	rows, _ = d.conn.Query(ctx, d.sql.Text(readDatabaseRegions)) // ForEachRow returns the error
+	rows, _ = d.conn.Query(ctx, d.sql.Text("read_database_regions")) // ForEachRow returns the error
 	if _, err := pgx.ForEachRow(rows, []any{&region, &primary}, func() error {
 		layout.Regions = append(layout.Regions, region)
 		if primary {
@@ -164,7 +158,7 @@ func (d *schemaDB) observeDatabase(ctx context.Context) (Layout, error) {
 	if layout.Primary == "" {
 		return layout, nil // no regions, hence no goal
 	}
-	if err := d.conn.QueryRow(ctx, d.sql.Text(readSurvivalGoal)).Scan(&layout.Survive); err != nil {
+	if err := d.conn.QueryRow(ctx, d.sql.Text("read_survival_goal")).Scan(&layout.Survive); err != nil {
 		return layout, fmt.Errorf("read the survival goal: %w", err)
 	}
 	return layout, nil
@@ -179,23 +173,19 @@ func (d *schemaDB) observePlacements(ctx context.Context, layout *Layout) error 
 		return sqldb.ErrNoSchema
 	}
 	layout.Placement, layout.Placed = current.Number, current.Homes
-	begun, err := sqldb.ScanPlacements(d.conn.Query(ctx, d.sql.Text(readMoves)))
-	if err != nil {
+	if layout.Pending, err = sqldb.ScanPlacements(d.conn.Query(ctx, d.sql.Text("read_moves"))); err != nil {
 		return fmt.Errorf("read moves: %w", err)
-	}
-	for _, move := range begun {
-		layout.Pending = append(layout.Pending, PendingPlacement{Placement: move.Number, Homes: move.Homes})
 	}
 	return nil
 }
 
 // tables reads the region columns of each REGIONAL BY ROW table.
 func (d *schemaDB) tables(ctx context.Context) ([]Table, error) {
-	localities, err := d.valuesByTable(ctx, readLocalities)
+	localities, err := d.valuesByTable(ctx, "read_localities")
 	if err != nil {
 		return nil, fmt.Errorf("read localities: %w", err)
 	}
-	columns, err := d.valuesByTable(ctx, readRegionColumns)
+	columns, err := d.valuesByTable(ctx, "read_region_columns")
 	if err != nil {
 		return nil, fmt.Errorf("read region columns: %w", err)
 	}

@@ -15,16 +15,6 @@ import (
 	"likewise/storage/sqldb"
 )
 
-// Statements that read a database's layout; see observe.
-const (
-	readMoves           sqldb.Statement = "read_moves"
-	readClusterRegions  sqldb.Statement = "read_cluster_regions"
-	readDatabaseRegions sqldb.Statement = "read_database_regions"
-	readSurvivalGoal    sqldb.Statement = "read_survival_goal"
-	readLocalities      sqldb.Statement = "read_localities"
-	readRegionColumns   sqldb.Statement = "read_region_columns"
-)
-
 // Spec specifies a new database.
 type Spec struct {
 	// Name is the SQL schema that printed statements name. MigrateTo uses Config.Schema instead.
@@ -160,7 +150,7 @@ func (m Manager) MigrateTo(ctx context.Context, spec Spec) error {
 // migrate leaves the tables of a newer schema alone: this binary's statements
 // could bring back what a later release has removed.
 func (d *schemaDB) migrate(ctx context.Context, spec Spec) error {
-	version, err := scanVersion(d.conn.QueryRow(ctx, d.sql.Text(readVersion)))
+	version, err := scanVersion(d.conn.QueryRow(ctx, d.sql.Text("read_version")))
 	if err != nil {
 		return err
 	}

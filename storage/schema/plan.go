@@ -132,9 +132,9 @@ func (p *planner) targetPlacement() (number int64, begun bool) {
 	highest := p.Placement
 	for _, move := range p.Pending {
 		if move.Homes == p.want.Served {
-			return move.Placement, true
+			return move.Number, true
 		}
-		highest = max(highest, move.Placement)
+		highest = max(highest, move.Number)
 	}
 	return highest + 1, false
 }

@@ -241,24 +241,24 @@ func (c *cluster) run(t require.TestingT, step schema.Step) {
 
 func (c *cluster) begin(placement int64, homes storage.SlotRegions) {
 	for _, move := range c.Pending {
-		if move.Placement >= placement {
+		if move.Number >= placement {
 			return
 		}
 	}
-	c.Pending = append(slices.Clone(c.Pending), schema.PendingPlacement{Placement: placement, Homes: homes})
+	c.Pending = append(slices.Clone(c.Pending), sqldb.StoredPlacement{Number: placement, Homes: homes})
 }
 
 func (c *cluster) activatePlacement(placement, current, epoch int64) {
 	if c.Placement != current || c.Epoch != epoch {
 		return
 	}
-	var later []schema.PendingPlacement
+	var later []sqldb.StoredPlacement
 	for _, move := range c.Pending {
-		if move.Placement == placement {
+		if move.Number == placement {
 			c.Placement, c.Placed = placement, move.Homes
 			c.Epoch, c.Served = epoch+1, move.Homes
 		}
-		if move.Placement > placement {
+		if move.Number > placement {
 			later = append(later, move)
 		}
 	}

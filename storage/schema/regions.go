@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"likewise/storage/sqldb"
 )
 
 // Survival is a CockroachDB survival goal: the failure that a database survives without loss.
@@ -93,13 +95,7 @@ func (l Layout) regionSteps(want []string, survive Survival) ([]Step, error) {
 
 // without returns the elements of list that are not in excluded.
 func without(list, excluded []string) []string {
-	var rest []string
-	for _, element := range list {
-		if !slices.Contains(excluded, element) {
-			rest = append(rest, element)
-		}
-	}
-	return rest
+	return slices.DeleteFunc(slices.Clone(list), func(element string) bool { return slices.Contains(excluded, element) })
 }
 
 // newDatabase returns the steps that create a multi-region database. The steps also set the
@@ -107,11 +103,7 @@ func without(list, excluded []string) []string {
 func newDatabase(name string, regions []string, survive Survival) []Step {
 	text := fmt.Sprintf("CREATE DATABASE IF NOT EXISTS %s PRIMARY REGION %s", identifier(name), identifier(regions[0]))
 	if more := regions[1:]; len(more) > 0 {
-		quoted := make([]string, len(more))
-		for i, region := range more {
-			quoted[i] = identifier(region)
-		}
-		text += " REGIONS " + strings.Join(quoted, ", ")
+		text += " REGIONS " + strings.Join(sqldb.Column(more, identifier), ", ")
 	}
 	steps := []Step{
 		{Purpose: "Creates the database. The first region is the primary region, whose zones hold the global tables.", SQL: text + " SURVIVE " + survive.keyword() + " FAILURE"},

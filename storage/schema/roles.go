@@ -12,13 +12,11 @@ import (
 	"likewise/storage/sqldb"
 )
 
-const readRoles sqldb.Statement = "read_roles"
-
 // Roles lists the Likewise roles that exist on the server.
 func (m Manager) Roles(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, sqldb.ReadTimeout)
 	defer cancel()
-	rows, _ := m.Admin.Query(ctx, m.SQL.Text(readRoles)) // CollectRows returns the error
+	rows, _ := m.Admin.Query(ctx, m.SQL.Text("read_roles")) // CollectRows returns the error
 	roles, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	if err != nil {
 		return nil, fmt.Errorf("read roles: %w", m.AsConnectError(ctx, sqldb.Unavailable(err)))

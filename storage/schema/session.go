@@ -2,7 +2,6 @@ package schema
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -57,8 +56,7 @@ func (d *schemaDB) runAll(ctx context.Context, steps []Step) error {
 func (d *schemaDB) run(ctx context.Context, step Step) error {
 	tag, err := backoff.Retry(ctx, func() (pgconn.CommandTag, error) {
 		tag, err := d.execStep(ctx, step.SQL)
-		pgErr, answered := errors.AsType[*pgconn.PgError](err)
-		if err == nil || answered && d.isConcurrentDDL(pgErr.SQLState()) {
+		if err == nil || d.isConcurrentDDL(sqldb.SQLState(err)) {
 			return tag, err
 		}
 		return tag, backoff.Permanent(err)
@@ -72,15 +70,15 @@ func (d *schemaDB) run(ctx context.Context, step Step) error {
 	return nil
 }
 
-// isConcurrentDDL reports whether an SQLSTATE means a retryable conflict with another session's
-// DDL. On CockroachDB this includes an unfinished schema change of the same table or database.
+// isConcurrentDDL reports whether a SQLSTATE means a retryable conflict with another session's DDL.
+// Even idempotent statements can conflict, because PostgreSQL checks IF NOT EXISTS before it locks.
 func (d *schemaDB) isConcurrentDDL(state string) bool {
-	if d.sql.Dialect.IsConcurrentDDL(state) {
-		return true
-	}
 	switch state {
-	case "55000", "55006", // object_not_in_prerequisite_state, object_in_use
-		"42701": // duplicate_column: it is being added
+	case "40001", "23505", "42P07", "42710": // serialization_failure; a duplicate catalog row, table or object
+		return true
+	case "40P01", "42P06", "XX000": // deadlock_detected, duplicate_schema, "tuple concurrently updated"
+		return d.sql.Dialect.Name == sqldb.PostgreSQL
+	case "40003", "55000", "55006", "42701": // an ambiguous result, or an unfinished change of the same object or column
 		return d.sql.Dialect.Name == sqldb.CockroachDB
 	default:
 		return false

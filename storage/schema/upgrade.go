@@ -18,21 +18,12 @@ import (
 	"likewise/storage/sqldb"
 )
 
-const (
-	readVersion      sqldb.Statement = "read_version"
-	readColumns      sqldb.Statement = "read_columns"
-	findInstallation sqldb.Statement = "find_installation"
-	readIndex        sqldb.Statement = "read_index"
-	dropIndex        sqldb.Statement = "drop_index"
-	limitStep        sqldb.Statement = "limit_step"
-)
-
 // CheckVersion returns nil if the schema is complete and this binary may serve it.
 // Otherwise it returns ErrNoSchema, an error of ddl.Version.Check, or a ConnectError.
 func (m Manager) CheckVersion(ctx context.Context) error {
 	bounded, cancel := context.WithTimeout(ctx, sqldb.ReadTimeout)
 	defer cancel()
-	version, err := scanVersion(m.Admin.QueryRow(bounded, m.SQL.Text(readVersion)))
+	version, err := scanVersion(m.Admin.QueryRow(bounded, m.SQL.Text("read_version")))
 	if err != nil {
 		return m.Target.Explain(ctx, err)
 	}
@@ -67,7 +58,7 @@ func (d *schemaDB) refuseSecondInstallation(ctx context.Context, existing ddl.Ta
 		return nil
 	}
 	var other ddl.SchemaName
-	if err := d.conn.QueryRow(ctx, d.sql.Text(findInstallation)).Scan(&other); err != nil || other.IsPublic() {
+	if err := d.conn.QueryRow(ctx, d.sql.Text("find_installation")).Scan(&other); err != nil || other.IsPublic() {
 		return err
 	}
 	return fmt.Errorf("the schema %q already holds Likewise's tables: add --schema %[1]s, or --schema public for a second installation", other)
@@ -78,7 +69,7 @@ func (d *schemaDB) refuseSecondInstallation(ctx context.Context, existing ddl.Ta
 func (d *schemaDB) existingTables(ctx context.Context, plan ddlData) (ddl.Tables, error) {
 	existing := ddl.Tables{}
 	var table, column, sqlType string
-	rows, _ := d.conn.Query(ctx, d.sql.Text(readColumns), d.sql.Dialect.Schema.String()) // ForEachRow returns the error
+	rows, _ := d.conn.Query(ctx, d.sql.Text("read_columns"), d.sql.Dialect.Schema.String()) // ForEachRow returns the error
 	if _, err := pgx.ForEachRow(rows, []any{&table, &column, &sqlType}, func() error {
 		existing.Add(table, column, sqlType)
 		return nil
@@ -113,7 +104,7 @@ func (d *schemaDB) execStep(ctx context.Context, sql string) (pgconn.CommandTag,
 	if index, table := ddl.ConcurrentIndex(sql); index != "" {
 		return pgconn.CommandTag{}, d.buildIndex(ctx, index, table, sql)
 	}
-	return d.conn.Exec(ctx, d.sql.Text(limitStep)+";\n"+sql) // one message is one transaction
+	return d.conn.Exec(ctx, d.sql.Text("limit_step")+";\n"+sql) // one message is one transaction
 }
 
 var errIndexNotValid = errors.New("the index is not valid yet")
@@ -127,7 +118,7 @@ const indexPollInterval = 250 * time.Millisecond
 func (d *schemaDB) buildIndex(ctx context.Context, index, table, create string) error {
 	_, err := backoff.Retry(ctx, func() (struct{}, error) {
 		var foreign, valid, building bool
-		err := d.conn.QueryRow(ctx, d.sql.Text(readIndex), d.sql.Dialect.Schema.Prefix()+index, table).Scan(&foreign, &valid, &building)
+		err := d.conn.QueryRow(ctx, d.sql.Text("read_index"), d.sql.Dialect.Schema.Prefix()+index, table).Scan(&foreign, &valid, &building)
 		switch {
 		case foreign:
 			err = &ddl.ForeignTableError{Table: index, Difference: "it is not an index of " + table}
@@ -136,7 +127,7 @@ func (d *schemaDB) buildIndex(ctx context.Context, index, table, create string) 
 		case errors.Is(err, pgx.ErrNoRows):
 			_, err = d.conn.Exec(ctx, create)
 		case err == nil && !building:
-			_, err = d.conn.Exec(ctx, strings.TrimSuffix(d.sql.Text(dropIndex), "invalid_index")+index)
+			_, err = d.conn.Exec(ctx, strings.TrimSuffix(d.sql.Text("drop_index"), "invalid_index")+index)
 		}
 		if err != nil {
 			return struct{}{}, backoff.Permanent(err)

@@ -128,25 +128,28 @@ func isOutage(state string) bool {
 	return false
 }
 
+// SQLState returns the code of a server's error, or "" for any other error.
+func SQLState(err error) string {
+	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return pgErr.Code
+	}
+	return ""
+}
+
 // ofClass reports whether a SQLSTATE is of a class, its first two characters.
 func ofClass(state, class string) bool { return strings.HasPrefix(state, class) }
 
 // IsStalePlacement reports whether an error can mean that a statement filtered by the
 // wrong region: the slot's head was not found, or the region column was dropped.
 func IsStalePlacement(err error) bool {
-	pgErr, answered := errors.AsType[*pgconn.PgError](err)
-	return errors.Is(err, storage.ErrStaleMap) || answered && pgErr.SQLState() == "42703" // undefined_column
+	return errors.Is(err, storage.ErrStaleMap) || SQLState(err) == "42703" // undefined_column
 }
 
 // EndsSession reports whether an outage may be specific to the session, so that a new
 // session could succeed. Otherwise ROLLBACK is enough, which spares an overloaded database
 // another login.
 func EndsSession(err error) bool {
-	pgErr, answered := errors.AsType[*pgconn.PgError](err)
-	if !answered {
-		return true
-	}
-	switch state := pgErr.SQLState(); state {
+	switch state := SQLState(err); state {
 	case "57014": // query_canceled: statement_timeout
 		return false
 	case "":
@@ -157,23 +160,14 @@ func EndsSession(err error) bool {
 }
 
 // Throttled reports whether CockroachDB limits open transactions because it has no valid licence.
-func Throttled(err error) bool {
-	pgErr, answered := errors.AsType[*pgconn.PgError](err)
-	return answered && pgErr.SQLState() == "XXC02"
-}
+func Throttled(err error) bool { return SQLState(err) == "XXC02" }
 
 // IsLockTimeout reports whether a wait for a lock timed out.
-func IsLockTimeout(err error) bool {
-	pgErr, answered := errors.AsType[*pgconn.PgError](err)
-	return answered && pgErr.SQLState() == "55P03" // lock_not_available
-}
+func IsLockTimeout(err error) bool { return SQLState(err) == "55P03" } // lock_not_available
 
 // IsShutdown reports whether the server ended a session because it is shutting down or, on
 // CockroachDB, draining.
-func IsShutdown(err error) bool {
-	pgErr, answered := errors.AsType[*pgconn.PgError](err)
-	return answered && pgErr.SQLState() == "57P01" // admin_shutdown
-}
+func IsShutdown(err error) bool { return SQLState(err) == "57P01" } // admin_shutdown
 
 // NegativeCounter reports whether the database refused to let a count fall
 // below zero.
@@ -184,25 +178,19 @@ func NegativeCounter(err error) bool {
 
 // unsupported reports whether the server lacks or denies a function of the statement.
 func unsupported(err error) bool {
-	pgErr, answered := errors.AsType[*pgconn.PgError](err)
-	return answered && slices.Contains([]string{
+	return slices.Contains([]string{
 		"0A000", // feature_not_supported
 		"42501", // insufficient_privilege
 		"42883", // undefined_function
 		"55000", // object_not_in_prerequisite_state
-	}, pgErr.SQLState())
+	}, SQLState(err))
 }
 
 // readOnly reports whether the server refused to write, as a standby does.
-func readOnly(err error) bool {
-	pgErr, answered := errors.AsType[*pgconn.PgError](err)
-	return answered && pgErr.SQLState() == "25006" // read_only_sql_transaction
-}
+func readOnly(err error) bool { return SQLState(err) == "25006" } // read_only_sql_transaction
 
-func IsUndefinedTable(err error) bool {
-	pgErr, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && (pgErr.SQLState() == "42P01" || pgErr.SQLState() == "3F000") // the table is missing, or its schema
-}
+// IsUndefinedTable reports whether a table or its schema does not exist.
+func IsUndefinedTable(err error) bool { return SQLState(err) == "42P01" || SQLState(err) == "3F000" }
 
 // Unavailable wraps a read error in an UnavailableError, unless the statement or the context caused it.
 // It returns nil for nil.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"math/big"
 	"strconv"
 	"strings"
 	"time"
@@ -37,12 +36,11 @@ func cockroachDB() *Traits {
 		BarrierSlots: 1,
 		// Locking a head on another continent takes an estimated 0.8 s, so 256 heads in three
 		// regions take 113 s in sequence. A barrier must finish within the caller's 5 s.
-		BarrierConns:    64,
-		MayLoseLocks:    true,
-		BatchLimit:      pipelinedWrites,
-		maxAge:          6 * time.Second,
-		Settings:        cockroachSettings,
-		IsConcurrentDDL: cockroachConcurrentDDL,
+		BarrierConns: 64,
+		MayLoseLocks: true,
+		BatchLimit:   pipelinedWrites,
+		maxAge:       6 * time.Second,
+		Settings:     cockroachSettings,
 	}
 }
 
@@ -58,11 +56,11 @@ func scanCommitTimestamp(row pgx.Row) (time.Time, error) {
 
 func parseHLC(text string) (time.Time, error) {
 	wall, _, _ := strings.Cut(text, ".")
-	nanos, ok := new(big.Int).SetString(wall, 10)
-	if !ok || !nanos.IsInt64() {
+	nanos, err := strconv.ParseInt(wall, 10, 64)
+	if err != nil {
 		return time.Time{}, fmt.Errorf("%q is not a hybrid logical time", text)
 	}
-	t := time.Unix(0, nanos.Int64()).UTC()
+	t := time.Unix(0, nanos).UTC()
 	return t.Truncate(time.Microsecond).Add(time.Microsecond), nil
 }
 
@@ -77,16 +75,6 @@ func cockroachSettings(r PoolKind) map[string]string {
 	}
 	settings["plan_cache_mode"] = CustomPlans
 	return settings
-}
-
-// cockroachConcurrentDDL reports whether concurrent schema changes can cause this SQLSTATE.
-func cockroachConcurrentDDL(state string) bool {
-	switch state {
-	case "40001", "40003", "42P07", "42710", "23505":
-		return true
-	default:
-		return false
-	}
 }
 
 // CockroachDB replicates a statement's key-value pairs while the next statement runs, up

@@ -119,16 +119,6 @@ func TestFollowerURL(t *testing.T) {
 	require.Equal(t, "stale", cockroachDB().followerURL(cfg))
 }
 
-func TestCockroachConcurrentDDLStates(t *testing.T) {
-	t.Parallel()
-	for state, want := range map[string]bool{
-		"40001": true, "40003": true, "42P07": true, "42710": true, "23505": true,
-		"42501": false, "42601": false, "XX000": false,
-	} {
-		require.Equal(t, want, cockroachConcurrentDDL(state), state)
-	}
-}
-
 func TestStatementFilesBelongToDialects(t *testing.T) {
 	t.Parallel()
 	for file, owners := range map[string][]Dialect{
@@ -138,7 +128,7 @@ func TestStatementFilesBelongToDialects(t *testing.T) {
 	} {
 		var owning []Dialect
 		for _, name := range []Dialect{PostgreSQL, CockroachDB} {
-			if bare, ours := name.Traits().Owns(file); ours {
+			for _, bare := range name.Traits().SQLFiles(Files, "sql/*/"+file+".sql") {
 				owning = append(owning, name)
 				require.NotContains(t, bare, ".")
 			}

@@ -170,8 +170,7 @@ func isTLSError(err error) bool {
 
 func isNetworkError(err error) bool {
 	_, network := errors.AsType[net.Error](err)
-	_, dial := errors.AsType[*net.OpError](err)
-	return network || dial || pgconn.Timeout(err) ||
+	return network || pgconn.Timeout(err) ||
 		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 

@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"iter"
+	"path"
 	"strconv"
 	"strings"
 	"time"
@@ -166,9 +169,6 @@ type Traits struct {
 	maxAge time.Duration
 	// Settings are the session settings of a role's connections.
 	Settings func(PoolKind) map[string]string
-	// IsConcurrentDDL reports whether an idempotent DDL statement can fail with this SQLSTATE
-	// because several processes run it concurrently.
-	IsConcurrentDDL func(state string) bool
 }
 
 // followerURL returns the URL for follower reads, or "" if there is no follower.
@@ -187,11 +187,18 @@ func (d *Traits) probeURL(cfg Config) string {
 	return d.followerURL(cfg)
 }
 
-// Owns returns a file's name without the dialect suffix, and whether the dialect uses the
-// file. Only CockroachDB uses "follow_many_counter_shards.cockroach"; both use "lock_heads".
-func (d *Traits) Owns(file string) (name string, ours bool) {
-	name, of, specific := strings.Cut(file, ".")
-	return name, !specific || of == string(d.Name)
+// SQLFiles yields the path and the bare name of each matching file that the dialect uses, in order.
+// Only CockroachDB uses "read_placement.cockroach.sql". Both databases use "lock_heads.sql".
+func (d *Traits) SQLFiles(files fs.FS, pattern string) iter.Seq2[string, string] {
+	return func(yield func(file, name string) bool) {
+		matches, _ := fs.Glob(files, pattern) // fails only for a malformed pattern
+		for _, file := range matches {
+			name, suffix, _ := strings.Cut(path.Base(file), ".")
+			if (suffix == "sql" || suffix == string(d.Name)+".sql") && !yield(file, name) {
+				return
+			}
+		}
+	}
 }
 
 // DetectSQL works on both databases.

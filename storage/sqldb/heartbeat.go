@@ -14,9 +14,6 @@ import (
 	"likewise/storage"
 )
 
-// updateHeartbeat updates the heartbeat row, if the database has one, and reads the primary's clock.
-const updateHeartbeat Statement = "beat_heartbeat"
-
 const (
 	// heartbeatInterval is the pause between two heartbeats of a node. The first node to find
 	// the heartbeat row older than two intervals updates the row.
@@ -81,7 +78,7 @@ func (db *DB) sendHeartbeat(ctx context.Context) (heartbeatReading, error) {
 	defer cancel()
 	var b heartbeatReading
 	var last *time.Time
-	_, err := db.Primary.Query(ctx, db.HeartbeatPool, ScanInto(new(int), &b.now, &last), db.SQL.Text(updateHeartbeat))
+	_, err := db.Primary.Query(ctx, db.HeartbeatPool, ScanInto(new(int), &b.now, &last), db.SQL.Text("beat_heartbeat"))
 	if readOnly(err) {
 		db.HeartbeatPool.Reset() // a pooler now leads to a standby; a new connection tries the other hosts
 	}

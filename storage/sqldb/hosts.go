@@ -55,17 +55,9 @@ func (l *lastPrimary) tryFirst(cfg *pgx.ConnConfig) {
 		return
 	}
 	groups := hosts(cfg)
-	slices.SortStableFunc(groups, func(a, b []*pgconn.FallbackConfig) int {
-		return rank(a[0], *last) - rank(b[0], *last)
-	})
-	setHostOrder(cfg, groups)
-}
-
-func rank(endpoint *pgconn.FallbackConfig, last string) int {
-	if hostPort(endpoint.Host, endpoint.Port) == last {
-		return 0
+	if i := slices.IndexFunc(groups, func(g []*pgconn.FallbackConfig) bool { return hostPort(g[0].Host, g[0].Port) == *last }); i > 0 {
+		setHostOrder(cfg, slices.Concat(groups[i:i+1], groups[:i], groups[i+1:]))
 	}
-	return 1
 }
 
 func hostPort(host string, port uint16) string {
@@ -78,7 +70,7 @@ func (db *DB) newTracker() *primary.Tracker {
 		return nil
 	}
 	t := &primary.Tracker{
-		SQL: db.SQL.Text(checkPrimary), FallbackSQL: db.SQL.Text(checkPrimaryFallback),
+		SQL: db.SQL.Text("check_primary"), FallbackSQL: db.SQL.Text("check_primary_fallback"),
 		Unsupported: unsupported, OnChange: db.resetPools, Log: db.Log,
 	}
 	if !guard.Timeline {

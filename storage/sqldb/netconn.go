@@ -27,6 +27,11 @@ const (
 	closeTimeout = 500 * time.Millisecond
 )
 
+func keepAliveDialer() net.Dialer {
+	keepAlive := net.KeepAliveConfig{Enable: true, Idle: keepAliveIdle, Interval: keepAliveIdle / 3, Count: 3}
+	return net.Dialer{Timeout: dialTimeout, KeepAliveConfig: keepAlive, Control: setUserTimeout}
+}
+
 // netDialer opens the network connections of one database connection.
 //
 // When a query times out, pgx dials the server again to cancel it, then waits up to 15 s

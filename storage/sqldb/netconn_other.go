@@ -2,13 +2,8 @@
 
 package sqldb
 
-import "net"
+import "syscall"
 
-// keepAliveDialer returns a dialer with TCP keep-alive. Without TCP_USER_TIMEOUT, only
-// statement timeouts detect a server that stops acknowledging data.
-func keepAliveDialer() net.Dialer {
-	return net.Dialer{
-		Timeout:         dialTimeout,
-		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: probeIdleAfter, Interval: probeIdleAfter / 3, Count: 3},
-	}
-}
+// setUserTimeout does nothing, because only Linux has TCP_USER_TIMEOUT. Statement timeouts
+// then detect a server that stops acknowledging data.
+func setUserTimeout(string, string, syscall.RawConn) error { return nil }

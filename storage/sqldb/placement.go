@@ -178,10 +178,10 @@ func (p *placementLoader) run(ctx context.Context) {
 func (p *placementLoader) reload(ctx context.Context) {
 	// Each wait is between a half of its bound and the bound.
 	policy := &backoff.ExponentialBackOff{InitialInterval: placementWait * 3 / 4, MaxInterval: placementWaitMax * 3 / 4, RandomizationFactor: 1.0 / 3, Multiplier: 2}
-	_, _ = backoff.Retry(ctx, func() (bool, error) { // fails only when ctx ends
+	_, _ = backoff.Retry(ctx, func() (bool, error) { // an error only says why the retries ended
 		placed, err := p.load(ctx)
 		if placed || IsUndefinedTable(err) || ctx.Err() != nil {
-			return placed, nil
+			return placed, backoff.Permanent(err)
 		}
 		p.logFirstFailure(err)
 		return false, storage.ErrStaleMap

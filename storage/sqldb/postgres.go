@@ -26,11 +26,10 @@ func postgreSQL() *Traits {
 		Workers:  1,
 		LockHold: 1,
 		// Lock few heads at once: writes to all these slots wait for the busiest slot.
-		BarrierSlots:    16,
-		BarrierConns:    1,
-		maxAge:          2 * time.Second,
-		Settings:        postgresSettings,
-		IsConcurrentDDL: postgresConcurrentDDL,
+		BarrierSlots: 16,
+		BarrierConns: 1,
+		maxAge:       2 * time.Second,
+		Settings:     postgresSettings,
 	}
 }
 
@@ -94,21 +93,4 @@ func withIndexLookups(settings map[string]string) map[string]string {
 	settings["jit"] = "off" // while pg_restore has dropped an index, the high cost of a scan would make each statement compile
 	settings["plan_cache_mode"] = "force_generic_plan"
 	return settings
-}
-
-// postgresConcurrentDDL reports whether concurrent schema creation can cause this
-// SQLSTATE. Even idempotent statements can fail, because PostgreSQL checks IF NOT EXISTS
-// before it locks.
-func postgresConcurrentDDL(state string) bool {
-	switch state {
-	case "23505", // unique_violation in the catalog
-		"42P06", // duplicate_schema
-		"42P07", // duplicate_table
-		"42710", // duplicate_object
-		"XX000", // tuple concurrently updated
-		"40001", "40P01":
-		return true
-	default:
-		return false
-	}
 }

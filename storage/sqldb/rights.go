@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 	"go.uber.org/zap"
 )
 
@@ -47,12 +48,7 @@ func (db *DB) CheckSweep(ctx context.Context) error {
 	return db.checkRights(ctx, db.Sweeps, sweeper, SweepRole)
 }
 
-// rowQuerier runs a query that returns rows.
-type rowQuerier interface {
-	Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error)
-}
-
-func (db *DB) checkRights(ctx context.Context, pool rowQuerier, of Target, role string) error {
+func (db *DB) checkRights(ctx context.Context, pool *pgxpool.Pool, of Target, role string) error {
 	bounded, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
 	var tables, rights []string
@@ -63,7 +59,7 @@ func (db *DB) checkRights(ctx context.Context, pool rowQuerier, of Target, role 
 			}
 		}
 	}
-	found, _ := pool.Query(bounded, db.SQL.Text(missingRights), tables, rights) // CollectRows returns the error
+	found, _ := pool.Query(bounded, db.SQL.Text("missing_rights"), tables, rights) // CollectRows returns the error
 	missing, err := pgx.CollectRows(found, pgx.RowTo[string])
 	switch {
 	case IsUndefinedTable(err):

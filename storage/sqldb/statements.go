@@ -4,12 +4,14 @@ import (
 	"embed"
 	"fmt"
 	"io/fs"
-	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"text/template"
 )
 
+// Files holds one SQL template for each statement.
+//
 //go:embed sql/*/*.sql
 var Files embed.FS
 
@@ -17,14 +19,12 @@ var Files embed.FS
 // its parameters from $1, without gaps.
 type Statement string
 
+// The statements that several packages send.
 const (
-	LockHeads            Statement = "lock_heads"
-	TouchHeads           Statement = "touch_heads"
-	ReadVideos           Statement = "read_videos"
-	ReadTopology         Statement = "read_topology"
-	checkPrimary         Statement = "check_primary"
-	checkPrimaryFallback Statement = "check_primary_fallback"
-	missingRights        Statement = "missing_rights"
+	LockHeads    Statement = "lock_heads"
+	TouchHeads   Statement = "touch_heads"
+	ReadVideos   Statement = "read_videos"
+	ReadTopology Statement = "read_topology"
 )
 
 // Statements maps names to SQL, rendered for one dialect and scope.
@@ -33,8 +33,8 @@ type Statements map[Statement]string
 // Scope is the data for the SQL templates, which call its methods.
 type Scope struct {
 	Dialect *Traits
-	// Column and region restrict a write transaction on CockroachDB to the region that stores
-	// its rows. If region is empty, the database derives it from the slot.
+	// Column and Region restrict a write transaction on CockroachDB to the region that stores
+	// its rows. If Region is empty, the database derives it from the slot.
 	Column, Region string
 	// At is the expression after AS OF SYSTEM TIME.
 	At string
@@ -105,49 +105,35 @@ func (s Scope) AmongRows(key string) string {
 func (s Scope) AsOf() string { return "AS OF SYSTEM TIME " + s.At }
 
 // Statements renders the texts of the dialect's statements.
-func (s Scope) Statements() (Statements, error) {
-	names, err := fs.Glob(Files, "sql/*/*.sql")
-	if err != nil {
-		return nil, fmt.Errorf("list statements: %w", err)
-	}
-	texts := make(Statements, len(names))
-	for _, file := range names {
-		name, ours := s.Dialect.Owns(strings.TrimSuffix(path.Base(file), ".sql"))
-		if !ours {
-			continue
-		}
-		if texts[Statement(name)], err = s.Render(Files, file); err != nil {
+func (s Scope) Statements() (texts Statements, err error) {
+	texts = Statements{}
+	for file, name := range s.Dialect.SQLFiles(Files, "sql/*/*.sql") {
+		if texts[Statement(name)], err = Render(Files, file, s); err != nil {
 			return nil, err
 		}
 	}
 	return texts, nil
 }
 
-// Render returns the text of a file without its comment and its semicolon.
-func (s Scope) Render(files fs.FS, name string) (string, error) {
+// Render executes an SQL file as a template. It omits the file's comments and its semicolon.
+func Render(files fs.FS, name string, data any) (string, error) {
 	text, err := fs.ReadFile(files, name)
 	if err != nil {
 		return "", fmt.Errorf("read %s: %w", name, err)
 	}
-	parsed, err := template.New(name).Option("missingkey=error").Parse(StripComments(string(text)))
+	parsed, err := template.New(name).Option("missingkey=error").Parse(stripComments(string(text)))
 	if err != nil {
 		return "", fmt.Errorf("parse %s: %w", name, err)
 	}
 	var out strings.Builder
-	if err := parsed.Execute(&out, s); err != nil {
+	if err := parsed.Execute(&out, data); err != nil {
 		return "", fmt.Errorf("render %s: %w", name, err)
 	}
 	return out.String(), nil
 }
 
-func StripComments(text string) string {
-	lines := strings.Split(text, "\n")
-	kept := lines[:0]
-	for _, line := range lines {
-		if !strings.HasPrefix(strings.TrimSpace(line), "--") {
-			kept = append(kept, line)
-		}
-	}
+func stripComments(text string) string {
+	kept := slices.DeleteFunc(strings.Split(text, "\n"), func(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), "--") })
 	return strings.TrimSuffix(strings.TrimSpace(strings.Join(kept, "\n")), ";")
 }
 

@@ -12,7 +12,7 @@ import (
 // Tx is a transaction of a background job on the primary. It runs the statements in
 // sql/ by their file names, and sends all queued statements in one round trip.
 type Tx struct {
-	Db       *DB
+	DB       *DB
 	conn     *pgxpool.Conn
 	Batch    *pgx.Batch
 	identity string
@@ -49,7 +49,7 @@ func (db *DB) transact(ctx context.Context, pool *pgxpool.Pool, tracker *primary
 		return Unavailable(err)
 	}
 	defer Release(ctx, conn)
-	tx := &Tx{Db: db, conn: conn, Batch: &pgx.Batch{}}
+	tx := &Tx{DB: db, conn: conn, Batch: &pgx.Batch{}}
 	tx.Batch.Queue(begin)
 	tracker.Queue(tx.Batch, &tx.identity)
 	if err := do(ctx, tx); err != nil {
@@ -64,7 +64,7 @@ func (tx *Tx) Identity() string { return tx.identity }
 
 // Queue adds a statement to the next round trip.
 func (tx *Tx) Queue(name string, args ...any) *pgx.QueuedQuery {
-	text := tx.Db.SQL.Text(Statement(name))
+	text := tx.DB.SQL.Text(Statement(name))
 	if text == "" {
 		panic("storage: no statement sql/*/" + name + ".sql") //nolint:forbidigo // a bug, and the database would accept the empty text
 	}

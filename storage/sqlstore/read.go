@@ -31,13 +31,13 @@ func (s *Store) GetMany(ctx context.Context, user storage.UserID, keys []storage
 	scan := func(row pgx.CollectableRow) (r storage.VideoReaction, err error) {
 		return r, row.Scan(&r.Reaction, &r.Version, &r.Video)
 	}
-	return readKeys(ctx, s, scan, readOwnReactions, keys, user)
+	return readKeys(ctx, s, scan, "read_own_reactions", keys, user)
 }
 
 // GetWithCounts reads a user's reactions strongly, in the order of keys. asOf holds the
 // as-of of the counts that the caller has for each key.
 func (s *Store) GetWithCounts(ctx context.Context, user storage.UserID, keys []storage.Key, asOf []time.Time) ([]storage.Own, error) {
-	return readKeys(ctx, s, s.scanOwn, readWithCounts, keys, asOf, user, txn.MaxReplySearch/max(1, len(keys)))
+	return readKeys(ctx, s, s.scanOwn, "read_reactions_with_counts", keys, asOf, user, txn.MaxReplySearch/max(1, len(keys)))
 }
 
 // readKeys runs a strong read whose first two parameters are the slots and videos of keys.
@@ -71,7 +71,7 @@ func (s *Store) scanOwn(row pgx.CollectableRow) (own storage.Own, err error) {
 func (s *Store) Recount(ctx context.Context, video storage.VideoID) (storage.Recount, error) {
 	var r storage.Recount
 	err := s.longRead(ctx, func(tx pgx.Tx) error {
-		return tx.QueryRow(ctx, s.SQL.Text(recount), video).
+		return tx.QueryRow(ctx, s.SQL.Text("recount"), video).
 			Scan(&r.Stored.Likes, &r.Stored.Dislikes, &r.Rows.Likes, &r.Rows.Dislikes)
 	})
 	if err != nil {
@@ -83,7 +83,7 @@ func (s *Store) Recount(ctx context.Context, video storage.VideoID) (storage.Rec
 // Videos lists, in order, up to limit videos after the given one that have a
 // reaction row or a counter shard. The list is empty only at the end.
 func (s *Store) Videos(ctx context.Context, after storage.VideoID, limit int) ([]storage.VideoID, error) {
-	videos, err := sqldb.Collect(ctx, s.Transact, pgx.RowTo[storage.VideoID], string(listVideos), after, limit, storage.AllSlots())
+	videos, err := sqldb.Collect(ctx, s.Transact, pgx.RowTo[storage.VideoID], "list_videos", after, limit, storage.AllSlots())
 	if err != nil {
 		return nil, fmt.Errorf("list videos: %w", err)
 	}
@@ -100,11 +100,3 @@ func (s *Store) longRead(ctx context.Context, read func(pgx.Tx) error) error {
 	})
 	return sqldb.Unavailable(err)
 }
-
-const readOwnReactions sqldb.Statement = "read_own_reactions"
-
-const readWithCounts sqldb.Statement = "read_reactions_with_counts"
-
-const recount sqldb.Statement = "recount"
-
-const listVideos sqldb.Statement = "list_videos"

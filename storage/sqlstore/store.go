@@ -77,7 +77,7 @@ func (c Config) withDefaults() Config {
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	var errs []error
-	for _, u := range []struct{ field, url string }{{field: "URL", url: c.URL}, {field: "ReadURL", url: c.ReadURL}, {field: "ReplicaURL", url: c.ReplicaURL}, {field: "SweepURL", url: c.SweepURL}} {
+	for _, u := range []struct{ field, url string }{{"URL", c.URL}, {"ReadURL", c.ReadURL}, {"ReplicaURL", c.ReplicaURL}, {"SweepURL", c.SweepURL}} {
 		if err := sqldb.CheckURL(u.url); err != nil && (u.url != "" || u.field == "URL") {
 			errs = append(errs, fmt.Errorf("%s: %w", u.field, err))
 		}
@@ -106,10 +106,8 @@ type Store struct {
 	adminLogins chan struct{} // semaphore that limits concurrent logins for a video's state
 }
 
-const (
-	// adminLogins limits how many connections acquireAdmin opens concurrently.
-	adminLogins = 4
-)
+// adminLogins limits how many connections acquireAdmin opens concurrently.
+const adminLogins = 4
 
 // Open connects to the database. It returns a ConnectError unless the database answers and
 // accepts writes. Open starts no worker; see Run. The caller must close the Store.

@@ -10,14 +10,12 @@ import (
 	"likewise/storage/sqldb"
 )
 
-const readKnownRegions sqldb.Statement = "read_known_regions"
-
 // KnownRegions returns the sorted regions of all topology epochs, including regions that no
 // longer serve slots.
 func (s *Store) KnownRegions(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, sqldb.ReadTimeout)
 	defer cancel()
-	rows, _ := s.Reads.Query(ctx, s.SQL.Text(readKnownRegions)) // CollectRows returns the error
+	rows, _ := s.Reads.Query(ctx, s.SQL.Text("read_known_regions")) // CollectRows returns the error
 	known, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	if err != nil {
 		return nil, fmt.Errorf("read known regions: %w", s.AsConnectError(ctx, sqldb.Unavailable(err)))
@@ -25,15 +23,13 @@ func (s *Store) KnownRegions(ctx context.Context) ([]string, error) {
 	return known, nil
 }
 
-const nextIncarnation sqldb.Statement = "next_incarnation"
-
 // NextIncarnation returns a number higher than any returned before for this node name.
 func (s *Store) NextIncarnation(ctx context.Context, node string) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, sqldb.ReadTimeout)
 	defer cancel()
 	var incarnation int64
 	batch := &pgx.Batch{}
-	batch.Queue(s.SQL.Text(nextIncarnation), node).QueryRow(func(row pgx.Row) error { return row.Scan(&incarnation) })
+	batch.Queue(s.SQL.Text("next_incarnation"), node).QueryRow(func(row pgx.Row) error { return row.Scan(&incarnation) })
 	if err := pooler.Send(ctx, s.Writes, batch); err != nil {
 		return 0, fmt.Errorf("allocate an incarnation for %q: %w", node, s.AsConnectError(ctx, sqldb.Unavailable(err)))
 	}

@@ -48,9 +48,9 @@ func (s *Store) setVideoState(ctx context.Context, video storage.VideoID, state 
 	change := storage.VideoChange{Previous: storage.VideoActive, State: state}
 	batch := &pgx.Batch{}
 	batch.Queue(s.SQL.Dialect.Begin)
-	batch.Queue(s.SQL.Text(insertVideo), video, state)
-	batch.Queue(s.SQL.Text(lockVideo), video).Query(sqldb.ScanInto(new(int), &change.Previous, &change.Generation))
-	batch.Queue(s.SQL.Text(updateVideo), video, state)
+	batch.Queue(s.SQL.Text("insert_video"), video, state)
+	batch.Queue(s.SQL.Text("lock_video"), video).Query(sqldb.ScanInto(new(int), &change.Previous, &change.Generation))
+	batch.Queue(s.SQL.Text("update_video"), video, state)
 	batch.Queue(sqldb.CommitSQL).Exec(sqldb.ExpectCommit(func() {}))
 	s.SQL.Dialect.QueueClock(batch, &change.CommittedAt)
 	if err := s.sendTransaction(ctx, batch); err != nil {
@@ -160,9 +160,3 @@ func retryIdempotent[T any](ctx context.Context, do func() (T, error)) (T, error
 		return done, err
 	}, backoff.WithBackOff(wait), backoff.WithMaxElapsedTime(time.Duration(0)))
 }
-
-const insertVideo sqldb.Statement = "insert_video"
-
-const lockVideo sqldb.Statement = "lock_video"
-
-const updateVideo sqldb.Statement = "update_video"

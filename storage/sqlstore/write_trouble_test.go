@@ -62,9 +62,9 @@ func TestFailedTransactionKeepsConnection(t *testing.T) { // R43
 				return users
 			}
 			opened := func(do func()) int {
-				before := len(e.Sent())
+				before := s.Writes.Stat().NewConnsCount()
 				do()
-				return len(e.sentSince(before, "CONNECT"))
+				return int(s.Writes.Stat().NewConnsCount() - before)
 			}
 			refusing := e.Script(fakecockroach.Rule{On: "FROM public.slots", Do: fakecockroach.Fail(state), Times: 24})
 			require.LessOrEqual(t, opened(func() { likeConcurrently(t, s, "dog", users(0, 12)...) }), 12, "at most one connection per concurrent write")

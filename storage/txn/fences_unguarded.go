@@ -80,9 +80,9 @@ func fenced(s sqldb.Statements, name sqldb.Statement) string {
 		return s[name]
 	}
 	return map[sqldb.Statement]string{
-		insertReactions: unfencedInsertSQL,
-		updateReactions: unfencedUpdateSQL,
-		insertChanges:   s[insertChanges] + " ON CONFLICT (slot, log_offset) DO NOTHING",
-		advanceHeads:    unfencedHeadsSQL,
+		"insert_reactions": unfencedInsertSQL,
+		"update_reactions": unfencedUpdateSQL,
+		"insert_changes":   s["insert_changes"] + " ON CONFLICT (slot, log_offset) DO NOTHING",
+		"advance_heads":    unfencedHeadsSQL,
 	}[name]
 }

@@ -2,12 +2,12 @@ package txn
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"likewise/storage"
@@ -271,10 +271,7 @@ func (p *Plan) shards() (subtract, add []storage.ShardKey) {
 }
 
 func compareShards(a, b storage.ShardKey) int {
-	if c := strings.Compare(string(a.Video), string(b.Video)); c != 0 {
-		return c
-	}
-	return int(a.Slot - b.Slot)
+	return cmp.Or(cmp.Compare(a.Video, b.Video), cmp.Compare(a.Slot, b.Slot))
 }
 
 // requestHash covers the fields that must be equal when a write repeats an idempotency key.

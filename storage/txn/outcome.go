@@ -1,9 +1,58 @@
 package txn
 
 import (
+	"context"
+	"fmt"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage"
+	"likewise/storage/guard"
 	"likewise/storage/sqldb"
 )
 
-const findFreeHeads sqldb.Statement = "find_free_heads"
+// LookUp reports whether an attempt with an unknown outcome committed. The attempt must have a
+// change. LookUp first locks the head of one changed slot, which guarantees that the attempt
+// has ended. A transaction is atomic, so the change at the planned offset tells the outcome.
+func (a *Runner) LookUp(ctx context.Context, att *Attempt) (bool, error) {
+	att.shards = nil // the values of an interrupted round trip may be incomplete
+	ctx, cancel := context.WithTimeoutCause(ctx, sqldb.AttemptTimeout, sqldb.ErrAttemptTimeout)
+	defer cancel()
+	conn, err := sqldb.Acquire(ctx, a.db.Writes)
+	if err != nil {
+		return false, err
+	}
+	defer sqldb.Release(ctx, conn)
 
-const readAttempts sqldb.Statement = "read_attempts"
+	first := att.Plan.Changes[0]
+	slots, offsets := []int64{int64(first.slot)}, []int64{first.offset}
+	var next int64
+	var writer uuid.UUID
+	var locked, found int
+	batch := &pgx.Batch{}
+	batch.Queue(a.db.SQL.Dialect.Begin)
+	texts, by := a.db.SQL.ForSlots(slots...)
+	if guard.LookUpUnderLock {
+		batch.Queue(texts[sqldb.LockHeads], slots).Query(sqldb.ScanInto(&locked, nil, &next, nil))
+		batch.Queue(texts[sqldb.TouchHeads], slots)
+	}
+	batch.Queue(texts["read_attempts"], slots, offsets).Query(sqldb.ScanInto(&found, nil, &writer))
+	a.db.Primary.Queue(batch, &att.identity)
+	batch.Queue(sqldb.CommitSQL).Exec(sqldb.ExpectCommit(func() {}))
+	a.db.SQL.Dialect.QueueClock(batch, &att.committedAt)
+	err = sqldb.Send(ctx, conn, batch)
+	if err == nil && guard.LookUpUnderLock && locked == 0 {
+		err = storage.ErrStaleMap
+	}
+	if sqldb.IsStalePlacement(err) {
+		a.db.SQL.Invalidate(by) // the next look-up names no region
+	}
+	if err != nil {
+		return false, fmt.Errorf("look up: %w", err)
+	}
+	if found == 0 && next > first.offset {
+		return false, fmt.Errorf("look up: the changes at the offsets of attempt %s were deleted", att.ID)
+	}
+	return writer == att.ID, nil
+}

@@ -186,7 +186,7 @@ func (snap snapshot) queueReads(batch *pgx.Batch, texts sqldb.Statements, keys l
 	batch.Queue(texts[sqldb.ReadVideos], keys.videos).Query(sqldb.ForEach([]any{&video, &state, &generation}, func() {
 		snap.videos[video], snap.generations[video] = state, generation
 	}))
-	batch.Queue(texts[readReactions], keyArgs(keys.keys)...).Query(snap.readRows)
+	batch.Queue(texts["read_reactions"], keyArgs(keys.keys)...).Query(snap.readRows)
 }
 
 func (snap snapshot) readRows(rows pgx.Rows) error {
@@ -205,7 +205,7 @@ func (snap snapshot) queueRecordReads(batch *pgx.Batch, texts sqldb.Statements, 
 	var k recordKey
 	var hash []byte
 	var r storage.Result
-	batch.Queue(texts[readIdempotency], recordArgs(keys.records)...).Query(sqldb.ForEach([]any{&k.slot, &k.user, &k.video, &k.name, &hash, &r.Previous, &r.Reaction, &r.Version, &r.Changed}, func() {
+	batch.Queue(texts["read_idempotency"], recordArgs(keys.records)...).Query(sqldb.ForEach([]any{&k.slot, &k.user, &k.video, &k.name, &hash, &r.Previous, &r.Reaction, &r.Version, &r.Changed}, func() {
 		snap.records[k] = idempotencyRecord{hash: slices.Clone(hash), result: r}
 	}))
 }
@@ -239,51 +239,6 @@ func (a *Runner) write(ctx context.Context, conn *pgxpool.Conn, texts sqldb.Stat
 	}
 }
 
-// LookUp reports whether an attempt with an unknown outcome committed. The attempt must have a
-// change. lookUp first locks the head of one changed slot, which guarantees that the attempt
-// has ended. A transaction is atomic, so the change at the planned offset tells the outcome.
-func (a *Runner) LookUp(ctx context.Context, att *Attempt) (bool, error) {
-	att.shards = nil // the values of an interrupted round trip may be incomplete
-	ctx, cancel := context.WithTimeoutCause(ctx, sqldb.AttemptTimeout, sqldb.ErrAttemptTimeout)
-	defer cancel()
-	conn, err := sqldb.Acquire(ctx, a.db.Writes)
-	if err != nil {
-		return false, err
-	}
-	defer sqldb.Release(ctx, conn)
-
-	first := att.Plan.Changes[0]
-	slots, offsets := []int64{int64(first.slot)}, []int64{first.offset}
-	var next int64
-	var writer uuid.UUID
-	var locked, found int
-	batch := &pgx.Batch{}
-	batch.Queue(a.db.SQL.Dialect.Begin)
-	texts, by := a.db.SQL.ForSlots(slots...)
-	if guard.LookUpUnderLock {
-		batch.Queue(texts[sqldb.LockHeads], slots).Query(sqldb.ScanInto(&locked, nil, &next, nil))
-		batch.Queue(texts[sqldb.TouchHeads], slots)
-	}
-	batch.Queue(texts[readAttempts], slots, offsets).Query(sqldb.ScanInto(&found, nil, &writer))
-	a.db.Primary.Queue(batch, &att.identity)
-	batch.Queue(sqldb.CommitSQL).Exec(sqldb.ExpectCommit(func() {}))
-	a.db.SQL.Dialect.QueueClock(batch, &att.committedAt)
-	err = sqldb.Send(ctx, conn, batch)
-	if err == nil && guard.LookUpUnderLock && locked == 0 {
-		err = storage.ErrStaleMap
-	}
-	if sqldb.IsStalePlacement(err) {
-		a.db.SQL.Invalidate(by) // the next look-up names no region
-	}
-	if err != nil {
-		return false, fmt.Errorf("look up: %w", err)
-	}
-	if found == 0 && next > first.offset {
-		return false, fmt.Errorf("look up: the changes at the offsets of attempt %s were deleted", att.ID)
-	}
-	return writer == att.ID, nil
-}
-
 // UnlockedSlots returns the slots whose heads are not locked. It does not wait, and keeps no lock.
 func (a *Runner) UnlockedSlots(ctx context.Context, slots []storage.Slot) ([]storage.Slot, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, sqldb.AttemptTimeout, sqldb.ErrAttemptTimeout)
@@ -296,7 +251,7 @@ func (a *Runner) UnlockedSlots(ctx context.Context, slots []storage.Slot) ([]sto
 	texts, _ := a.db.SQL.ForSlots()
 	var free []storage.Slot
 	batch := &pgx.Batch{}
-	batch.Queue(texts[findFreeHeads], slots).Query(sqldb.AppendTo(&free, pgx.RowTo[storage.Slot]))
+	batch.Queue(texts["find_free_heads"], slots).Query(sqldb.AppendTo(&free, pgx.RowTo[storage.Slot]))
 	if err := pooler.SendBatch(ctx, conn.Conn(), batch); err != nil {
 		return nil, fmt.Errorf("find unlocked heads: %w", err)
 	}
@@ -304,14 +259,5 @@ func (a *Runner) UnlockedSlots(ctx context.Context, slots []storage.Slot) ([]sto
 }
 
 func sortedSlots(heads map[storage.Slot]int64) []int64 {
-	slots := make([]int64, 0, len(heads))
-	for slot := range maps.Keys(heads) {
-		slots = append(slots, int64(slot))
-	}
-	slices.Sort(slots)
-	return slots
+	return sqldb.Column(slices.Sorted(maps.Keys(heads)), func(slot storage.Slot) int64 { return int64(slot) })
 }
-
-const readIdempotency sqldb.Statement = "read_idempotency"
-
-const readReactions sqldb.Statement = "read_reactions"

@@ -87,10 +87,10 @@ func (att *Attempt) queueRows(batch *pgx.Batch, texts sqldb.Statements, done fun
 		batch.Queue(fenced(texts, name), slices.Concat(args, conditions, []any{times})...).Exec(counted(done))
 	}
 	if len(fresh) > 0 {
-		queue(insertReactions, fresh)
+		queue("insert_reactions", fresh)
 	}
 	if len(known) > 0 {
-		queue(updateReactions, known, sqldb.Column(known, func(k key) int64 { return att.Plan.rows[k].versionRead }), int64(len(known)))
+		queue("update_reactions", known, sqldb.Column(known, func(k key) int64 { return att.Plan.rows[k].versionRead }), int64(len(known)))
 	}
 }
 
@@ -101,7 +101,7 @@ func (att *Attempt) queueChanges(batch *pgx.Batch, texts sqldb.Statements, done 
 		return
 	}
 	offsets := sqldb.Column(changes, func(c Change) int64 { return c.offset })
-	batch.Queue(fenced(texts, insertChanges), sqldb.Column(changes, Change.slotID), offsets, sqldb.Column(changes, Change.videoID), sqldb.Column(changes, Change.userID),
+	batch.Queue(fenced(texts, "insert_changes"), sqldb.Column(changes, Change.slotID), offsets, sqldb.Column(changes, Change.videoID), sqldb.Column(changes, Change.userID),
 		sqldb.Column(changes, func(c Change) int16 { return int16(c.previous) }),
 		sqldb.Column(changes, func(c Change) int16 { return int16(c.next) }),
 		sqldb.Column(changes, func(c Change) int64 { return c.version }),
@@ -110,7 +110,7 @@ func (att *Attempt) queueChanges(batch *pgx.Batch, texts sqldb.Statements, done 
 	heads := sortedSlots(att.Plan.heads)
 	read := sqldb.Column(heads, func(slot int64) int64 { return att.Plan.heads[storage.Slot(slot)] })
 	moved := sqldb.Column(heads, func(slot int64) int64 { return att.Plan.next[storage.Slot(slot)] })
-	batch.Queue(fenced(texts, advanceHeads), heads, read, moved).Exec(counted(done))
+	batch.Queue(fenced(texts, "advance_heads"), heads, read, moved).Exec(counted(done))
 }
 
 // shardArgs returns the video and slot columns of keys.
@@ -131,14 +131,14 @@ func (p *Plan) deltaArgs(keys []storage.ShardKey) []any {
 func (att *Attempt) queueShards(batch *pgx.Batch, texts sqldb.Statements, done func()) {
 	subtract, add := att.Plan.shards()
 	if guard.ShardOrder && len(subtract)+len(add) > 1 {
-		batch.Queue(texts[lockCounterShards], shardArgs(slices.Concat(subtract, add))...).Exec(counted(done))
+		batch.Queue(texts["lock_counter_shards"], shardArgs(slices.Concat(subtract, add))...).Exec(counted(done))
 	}
 	if n := len(subtract); n > 0 {
-		batch.Queue(texts[subtractCounterShards], append(att.Plan.deltaArgs(subtract), int64(n))...).
+		batch.Queue(texts["subtract_counter_shards"], append(att.Plan.deltaArgs(subtract), int64(n))...).
 			Query(att.collectShards(done, new(int64)))
 	}
 	if len(add) > 0 {
-		batch.Queue(texts[addCounterShards], att.Plan.deltaArgs(add)...).
+		batch.Queue(texts["add_counter_shards"], att.Plan.deltaArgs(add)...).
 			Query(att.collectShards(done))
 	}
 }
@@ -156,7 +156,7 @@ func (att *Attempt) queueUnchangedShards(batch *pgx.Batch, texts sqldb.Statement
 		}
 	}
 	if len(unchanged) > 0 {
-		batch.Queue(texts[readOwnCounterShards], shardArgs(unchanged)...).Query(att.collectShards(func() {}))
+		batch.Queue(texts["read_own_counter_shards"], shardArgs(unchanged)...).Query(att.collectShards(func() {}))
 	}
 }
 
@@ -205,7 +205,7 @@ func (c replyColumns) queue(batch *pgx.Batch, texts sqldb.Statements, clockOffse
 	var sum storage.Tally
 	var counted *storage.Reaction
 	i, stored := 0, map[storage.VideoID]storage.Tally{}
-	batch.Queue(texts[readReplyCounts], keyArgs(c.keys, c.from, c.to, c.withCounts, MaxReplySearch/n)...).Query(sqldb.ForEach([]any{&asOf, &sum.Likes, &sum.Dislikes, &counted}, func() {
+	batch.Queue(texts["read_reply_counts"], keyArgs(c.keys, c.from, c.to, c.withCounts, MaxReplySearch/n)...).Query(sqldb.ForEach([]any{&asOf, &sum.Likes, &sum.Dislikes, &counted}, func() {
 		if c.withCounts[i] {
 			stored[c.keys[i].video] = sum
 		}
@@ -239,7 +239,7 @@ func (a *Runner) queueRecords(batch *pgx.Batch, texts sqldb.Statements, att *Att
 	}
 	keys := slices.AppendSeq(make([]recordKey, 0, len(att.Plan.records)), maps.Keys(att.Plan.records))
 	records := sqldb.Column(keys, func(k recordKey) idempotencyRecord { return att.Plan.records[k] })
-	batch.Queue(texts[insertIdempotency], recordArgs(keys,
+	batch.Queue(texts["insert_idempotency"], recordArgs(keys,
 		sqldb.Column(records, func(r idempotencyRecord) []byte { return r.hash }),
 		sqldb.Column(records, func(r idempotencyRecord) int16 { return int16(r.result.Previous) }),
 		sqldb.Column(records, func(r idempotencyRecord) int16 { return int16(r.result.Reaction) }),
@@ -255,30 +255,10 @@ func counted(done func()) func(pgconn.CommandTag) error {
 	}
 }
 
-const advanceHeads sqldb.Statement = "advance_heads"
-
-const insertReactions sqldb.Statement = "insert_reactions"
-
-const updateReactions sqldb.Statement = "update_reactions"
-
-const insertChanges sqldb.Statement = "insert_changes"
-
-const lockCounterShards sqldb.Statement = "lock_counter_shards"
-
-const subtractCounterShards sqldb.Statement = "subtract_counter_shards"
-
-const addCounterShards sqldb.Statement = "add_counter_shards"
-
-const insertIdempotency sqldb.Statement = "insert_idempotency"
-
-const readOwnCounterShards sqldb.Statement = "read_own_counter_shards"
-
-const readReplyCounts sqldb.Statement = "read_reply_counts"
-
 // AddToCounterShards queues the statements that add deltas, in the lock order of a write.
 func AddToCounterShards(tx *sqldb.Tx, deltas map[storage.ShardKey]storage.Tally) {
 	att := &Attempt{Plan: &Plan{deltas: deltas}, shards: map[storage.ShardKey]storage.CounterShard{}}
-	att.queueShards(tx.Batch, tx.Db.SQL.Anywhere, func() {})
+	att.queueShards(tx.Batch, tx.DB.SQL.Anywhere, func() {})
 }
 
 // WithUncounted adds a user's uncounted changes to stored counts. Their sum is the transition

@@ -75,7 +75,7 @@ func TestRepeatedRowsDetectsDuplicate(t *testing.T) {
 	texts, err := sqldb.Scope{Dialect: sqldb.PostgreSQL.Traits()}.Statements()
 	require.NoError(t, err)
 	require.NotEmpty(t, repeatedRows(&pgx.QueuedQuery{
-		SQL:       texts[addCounterShards],
+		SQL:       texts["add_counter_shards"],
 		Arguments: []any{[]string{"cat", "dog", "cat"}, []int64{1, 1, 1}, []int64{1, 1, 1}, []int64{0, 0, 0}},
 	}))
 }

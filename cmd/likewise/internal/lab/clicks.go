@@ -71,7 +71,7 @@ func (l *lab) setAll(ctx context.Context, video storage.VideoID, clicks []click)
 	calls.SetLimit(64)
 	for i, c := range clicks {
 		calls.Go(func() (err error) {
-			for attempt := range len(nodes) { // a node may still be restarting, and the key makes a retry safe
+			for attempt := range nodes { // a node may still be restarting, and the key makes a retry safe
 				if replies[i], _, err = l.set(ctx, nodes[(i+attempt)%len(nodes)], video, c); err == nil {
 					break
 				}

@@ -57,7 +57,7 @@ func Serve(ctx context.Context, listener net.Listener, cfg Config) error {
 	db, err := labdb.Open(ctx, cfg.DatabaseURL)
 	if err != nil {
 		if ctx.Err() != nil {
-			return nil //nolint:nilerr // the demo was stopped during the start
+			return nil // the demo was stopped during the start
 		}
 		return err
 	}
