@@ -115,7 +115,7 @@ type CountsConfig struct {
 	RefreshAfter time.Duration
 	// MaxAge is the age up to which an answer is given without waiting for a
 	// load, to callers who give no bound. Default 2 s, which suits PostgreSQL; see
-	// storage.Store.MaxAge.
+	// sqlstore.Store.MaxAge.
 	MaxAge time.Duration
 	// MaxStale is the age up to which an answer is given to such callers while
 	// younger ones cannot be had. Default 60 s.
@@ -131,7 +131,7 @@ type CountsConfig struct {
 	// 250 ms.
 	ReplyTimeout time.Duration
 	// MaxClockOffset is by how much the clocks of the database's nodes may differ,
-	// as in storage.Config. A caller who wants counts later than a certain time
+	// as in sqlstore.Config. A caller who wants counts later than a certain time
 	// waits for the writer's side up to 500 ms and twice as long as this. Default
 	// 500 ms.
 	MaxClockOffset time.Duration
@@ -144,7 +144,7 @@ type Deps struct {
 	// Routes answers the current map. If it can also Refresh, as routing.Gossip
 	// can, it is asked to when another node knows a newer topology. Required.
 	Routes routes
-	// ReadOwn is storage.Store.GetWithCounts. Reads of counts with own_reaction need it.
+	// ReadOwn is sqlstore.Store.GetWithCounts. Reads of counts with own_reaction need it.
 	ReadOwn ownReader
 	// Reconciler serves VerifyVideo and ListAudits. Without its Store, these calls are refused.
 	Reconciler reconcile.Reconciler

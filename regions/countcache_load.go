@@ -74,10 +74,11 @@ func (c *countCache) startLocked(ctx context.Context, side storage.Source, begun
 	c.departLocked(context.WithoutCancel(ctx), side)
 }
 
-// reads are those of one side of the database. Loads gather as writes do: a lone one
-// leaves at once, and what comes while the side is read leaves with the next read, for a
-// statement costs many times what a video in it does. A read keeps the next one waiting
-// for readPatience, which is little if the side is far. It is guarded by countCache.mu.
+// reads batches the count cache's loads from one source, the primary or a follower, because a query
+// costs far more than an extra video in it. An idle source is queried at once if its last query had
+// only one video or a full batch is waiting. Otherwise loads collect until readPatience after the last
+// query began, even if the source is idle. At most cfg.Loads queries run concurrently. countCache.mu
+// guards the fields.
 type reads struct {
 	waiting  []takeoff // in order of arrival
 	underWay int

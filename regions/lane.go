@@ -40,7 +40,7 @@ const (
 	// little beside the way to another continent.
 	lanePatience = 10 * time.Millisecond
 	// maxWaiting is how many writes wait in a lane: as many as wait for a worker, see
-	// storage.CommitterConfig.
+	// groupcommit.Config.
 	maxWaiting = 4096
 	// maxSetsBytes bounds the writes of one call, so that they stay below maxPeerMessage
 	// whatever their encoding adds.

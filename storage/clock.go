@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// clockWindow is the length of a sampling window. A sample counts for up to two windows. In
-// that time, two clocks whose rates differ by 100 ppm drift by 6 ms.
+// clockWindow is how long a Clock collects samples of the database's time before it starts a new
+// window. A sample counts for up to two windows. In that time, two clocks whose rates differ by
+// 100 ppm drift by 6 ms.
 const clockWindow = 30 * time.Second
 
 // Clock estimates the time on the database's primary. It advances the highest recently

@@ -10,7 +10,7 @@ type ShardKey struct {
 	Slot  Slot
 }
 
-// CounterShard is one addend of a video's counts.
+// CounterShard is one slot's part of a video's counts. The counts are the sum of the video's shards.
 type CounterShard struct {
 	Slot     Slot
 	Likes    int64
@@ -23,7 +23,7 @@ type CounterShard struct {
 // Source selects where counts are read. The zero value means no source.
 type Source int
 
-// The sources.
+// The sources from which counts can be read.
 const (
 	// Follower is a slightly stale replica in this region: a hot standby, or a follower read.
 	// It needs no cross-region round trip and works while the primary is down.
@@ -48,24 +48,27 @@ type CountShards struct {
 	Shards []CounterShard
 	// AsOf is a time on the database's clock. The shards include every write acknowledged before AsOf.
 	AsOf time.Time
-	// ProjectionLag is how much later AsOf would be with synchronous counting.
+	// ProjectionLag is how far the background job that updates counts is behind the snapshot. It is
+	// 0 if every write updates the counts in its own transaction.
 	ProjectionLag time.Duration
 	// Source is where the shards were read.
 	Source Source
 	// Video is the video's state in the same snapshot.
 	Video VideoState
-	// Identity is the identity of the database that the shards belong to: see Store.Identity.
+	// Identity changes whenever the database may have lost writes, as in a restore. Shards with
+	// different identities must not be merged.
 	Identity string
 }
 
-// SnapshotTime is the as-of of the snapshot that the shards and the video's state were read in.
+// SnapshotTime returns the database time of the snapshot in which the shards and the video's
+// state were read.
 func (c CountShards) SnapshotTime() time.Time { return c.AsOf.Add(c.ProjectionLag) }
 
 // Own is a user's reaction to a video.
 type Own struct {
 	State
-	// Recent means that the caller's counts may lack the reaction. Counts then includes it,
-	// or is nil while the projection is far behind.
+	// Recent means that the caller's counts may lack the reaction. Counts then includes the
+	// reaction, or is nil while the background job that updates counts is far behind.
 	Recent bool
 	Counts *Counts
 }

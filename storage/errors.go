@@ -14,7 +14,7 @@ var ErrOutcomeUnknown = errors.New("outcome unknown")
 // ErrStaleMap means that the database does not hold the requested slots. Nothing was applied.
 var ErrStaleMap = errors.New("stale map: the database does not hold these slots")
 
-// ErrClosing means that the committer is draining. Nothing was applied.
+// ErrClosing means that the store is shutting down and accepts no new writes. Nothing was applied.
 var ErrClosing = errors.New("committer is closing")
 
 // OverloadedError means that admission control rejected the write before any attempt: the
@@ -65,10 +65,11 @@ func (e *KeyReusedError) Error() string { return fmt.Sprintf("idempotency key %q
 // ErrRestored refuses the clean-up of a video whose state has changed since its deletion.
 var ErrRestored = errors.New("the video was restored")
 
-// Limit names a limit of one client, in the API and in metrics. Its flag is --limit- and the name.
+// Limit names a rate limit or quota of one client, in the API and in metrics. The flag
+// --limit-<name> sets it.
 type Limit string
 
-// The limits.
+// The rate limits and quotas that apply to each client.
 const (
 	LimitReactions     Limit = "reactions"
 	LimitVideos        Limit = "videos"
@@ -79,7 +80,7 @@ const (
 	LimitWaitingWrites Limit = "waiting-writes"
 )
 
-// AllLimits lists the limits.
+// AllLimits lists every rate limit and quota that applies to a client.
 func AllLimits() []Limit {
 	return []Limit{LimitReactions, LimitVideos, LimitKeys, LimitErasures, LimitCalls, LimitCacheMisses, LimitWaitingWrites}
 }

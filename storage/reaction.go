@@ -18,7 +18,7 @@ type (
 	Slot int64
 )
 
-// MaxSubject is the maximum length in bytes of a subject, the user id in a token. OpenID
+// MaxSubject is the maximum length in bytes of a subject, the user id in a bearer token. OpenID
 // Connect sets this limit. A UserID is at most three times as long.
 const MaxSubject = 255
 
@@ -84,10 +84,10 @@ func IsIDByte(c byte) bool {
 	}
 }
 
-// Slots is the number of slots. It never changes.
+// Slots is the number of partitions into which (video, user) keys are hashed. It never changes.
 const Slots = 256
 
-// Reaction is the state of one (video, user). The numbers are stored.
+// Reaction is the state of one (video, user). The database stores the numbers, so they must not change.
 type Reaction int16
 
 // The reactions. None is the state of a key that has no row.
@@ -114,7 +114,8 @@ func (r Reaction) String() string {
 	}
 }
 
-// VideoState says whether a video accepts reactions. The numbers are stored.
+// VideoState says whether a video accepts reactions. The database stores the numbers, so they
+// must not change.
 type VideoState int16
 
 // The states of a video. A video without a row is active.

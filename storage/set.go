@@ -60,7 +60,8 @@ type Result struct {
 	// as-of is later includes this write.
 	CommittedAt time.Time
 
-	// Identity is the identity of the database that committed the write: see Store.Identity.
+	// Identity identifies the database that committed the write. It changes whenever the database
+	// may have lost writes, as in a restore.
 	Identity string
 
 	// Shard is the counter shard that counts this reaction, with its values after the
@@ -68,8 +69,8 @@ type Result struct {
 	// the outcome had to be looked up, or if the read after COMMIT failed.
 	Shard *CounterShard
 
-	// Counts replaces Shard in a slot that counts asynchronously. It holds the stored counts
-	// plus the caller's uncounted changes. It may be nil while the projection is far behind.
+	// Counts replaces Shard if a background job updates the slot's counts. It holds the stored
+	// counts plus the caller's uncounted changes. It may be nil while that job is far behind.
 	Counts *Counts
 }
 

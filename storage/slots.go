@@ -51,7 +51,7 @@ func (homes *SlotRegions) Ranges() func(yield func(SlotRange, bool) bool) {
 
 // Topology says which region serves a slot.
 type Topology struct {
-	// Epoch increases with every change. The highest epoch is the current one.
+	// Epoch is the topology's version. It increases with every change, so the highest epoch is current.
 	Epoch   int64
 	Regions SlotRegions
 	// Origin identifies the database. All nodes read the same value, and a copy of the database

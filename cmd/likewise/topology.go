@@ -285,12 +285,12 @@ type progress struct {
 	done, of int
 }
 
-// Waiting implements storage.Progress.
+// Waiting implements schema.Progress.
 func (p *progress) Waiting(changes string) {
 	fmt.Fprintf(p.to, "waiting for other changes of this database: %s\n", oneLine(changes))
 }
 
-// Begin implements storage.Progress.
+// Begin implements schema.Progress.
 func (p *progress) Begin(step schema.Step) {
 	p.done++
 	line, _, _ := strings.Cut(step.SQL, "\n")

@@ -1,8 +1,9 @@
 // Package cleanup removes the reactions of videos that were deleted long ago.
 //
 // Each removal is an ordinary write to NONE, so it has a change in the log and the counts
-// follow. The write names the generation of the deletion. Its transaction compares that
-// generation after it has locked the head, so restoring a video stops the clean-up.
+// Each removal is an ordinary write to NONE, so it enters the change log and lowers the count. The
+// write names the generation of the video's deletion. Its transaction checks that generation under the
+// slot's write lock, so restoring a video stops the clean-up.
 package cleanup
 
 import (
@@ -22,13 +23,13 @@ import (
 )
 
 const (
-	// chunk is the number of removals that wait for a commit at once.
+	// chunk is the number of reactions that the clean-up removes concurrently.
 	chunk = 32
 	// pausePerRemoval limits a node to 1,000 removals a second.
 	pausePerRemoval = time.Millisecond
 )
 
-// Job cleans up the slots of one node.
+// Job removes the reactions of deleted videos from the slots of one node.
 type Job struct {
 	Store *sqlstore.Store
 	// Retention is how long a deleted video keeps its reactions.
@@ -45,7 +46,7 @@ type video struct {
 	Due        bool
 }
 
-// Run cleans up until ctx ends. The Store must be running.
+// Run periodically removes the reactions of deleted videos until ctx ends. The Store must be running.
 func (j Job) Run(ctx context.Context) {
 	for storage.Sleep(ctx, min(max(j.Retention/10, time.Second), 10*time.Minute)) {
 		if err := j.pass(ctx); err != nil && ctx.Err() == nil {
@@ -54,7 +55,8 @@ func (j Job) Run(ctx context.Context) {
 	}
 }
 
-// pass cleans up every video that is due. A video that fails does not stop the pass.
+// pass removes the reactions of every video that was deleted more than Retention ago. An error for one
+// video does not stop the other videos.
 func (j Job) pass(ctx context.Context) (failed error) {
 	var after storage.VideoID
 	for {

@@ -2,5 +2,6 @@
 
 package counts
 
-// withAsOf returns the SQL of a count query unchanged: the query reads its as-of in its own snapshot.
+// withAsOf returns the SQL of a count query unchanged. Only the test build "unguarded" rewrites
+// how the query reads its as-of time.
 func withAsOf(text string) string { return text }

@@ -8,9 +8,9 @@ import (
 	"likewise/storage/guard"
 )
 
-// replayTime is evaluated after the statement takes its snapshot. The sleep simulates an
-// occasional delay on a busy server. Without it, a fast server may not show the anomaly for
-// minutes.
+// replayTime is a deliberately wrong as-of time for a standby's counts: the server evaluates it
+// after the statement takes its snapshot. The sleep simulates a busy server. Without the sleep,
+// a test may not see a wrong count for minutes.
 const replayTime = "(SELECT pg_last_xact_replay_timestamp() FROM pg_sleep(0.01))"
 
 func withAsOf(text string) string {

@@ -17,6 +17,31 @@ import (
 	"likewise/storage/sqldb"
 )
 
+// Reader reads counts from the primary or from the region's follower. It is safe for concurrent use.
+type Reader struct {
+	db            *sqldb.DB
+	primaryCounts countQuery
+	follower      *follower // nil without a replica
+}
+
+// NewReader returns a Reader. If db has a follower, NewReader adds its health check to the
+// background loops in db.Loops.
+func NewReader(db *sqldb.DB, registerer prometheus.Registerer) *Reader {
+	r := &Reader{db: db, primaryCounts: countQuery{
+		source: storage.Primary, pool: db.Reads, primary: db.Primary, texts: countSQL{text: withAsOf(db.SQL.Text("read_many_counter_shards"))},
+		clockUncertainty: db.ClockOffset, timeout: sqldb.ReadTimeout,
+	}}
+	if db.Stale != nil {
+		r.follower = newFollower(db.Log, registerer, countQuery{
+			source: storage.Follower, pool: db.Stale, primary: db.Primary, texts: countSQL{text: withAsOf(db.SQL.Text("follow_many_counter_shards"))},
+			clockUncertainty: db.ClockOffset + time.Microsecond, timeout: followTimeout, // now() was rounded to microseconds
+		}, db.Clock(), db.Heartbeat.MinAsOf)
+		r.follower.checker = r.newFollowerChecker()
+		db.Loops = append(db.Loops, r.follower.watch)
+	}
+	return r
+}
+
 // CountShards reads the counter shards of a video and their as-of. The cost does not
 // depend on the number of reactions. If no follower is configured, it reads from the
 // primary: see CountShards.Source. If the follower is unusable, it returns a
@@ -60,30 +85,6 @@ func (r *Reader) readCounts(ctx context.Context, source storage.Source, videos [
 	return counts, nil
 }
 
-// Reader reads counts from the primary or from the region's follower. It is safe for concurrent use.
-type Reader struct {
-	db            *sqldb.DB
-	primaryCounts countQuery
-	follower      *follower // nil without a replica
-}
-
-// NewReader returns a Reader, and adds the follower's health check to the loops of db.
-func NewReader(db *sqldb.DB, registerer prometheus.Registerer) *Reader {
-	r := &Reader{db: db, primaryCounts: countQuery{
-		source: storage.Primary, pool: db.Reads, primary: db.Primary, texts: countSQL{text: withAsOf(db.SQL.Text("read_many_counter_shards"))},
-		clockUncertainty: db.ClockOffset, timeout: sqldb.ReadTimeout,
-	}}
-	if db.Stale != nil {
-		r.follower = newFollower(db.Log, registerer, countQuery{
-			source: storage.Follower, pool: db.Stale, primary: db.Primary, texts: countSQL{text: withAsOf(db.SQL.Text("follow_many_counter_shards"))},
-			clockUncertainty: db.ClockOffset + time.Microsecond, timeout: followTimeout, // now() was rounded to microseconds
-		}, db.Clock(), db.Heartbeat.MinAsOf)
-		r.follower.checker = r.newFollowerChecker()
-		db.Loops = append(db.Loops, r.follower.watch)
-	}
-	return r
-}
-
 func (r *Reader) newFollowerChecker() followerChecker {
 	f := r.follower
 	if r.db.SQL.Dialect.FollowerReads {
@@ -118,10 +119,11 @@ type countQuery struct {
 	timeout          time.Duration
 }
 
-// errNoAsOf means that the follower cannot state an as-of for the current database.
+// errNoAsOf means that the follower cannot tell how fresh its counts are, so they must not be served.
 var errNoAsOf = errors.New("the server is not a standby, or has replayed no heartbeat of the current primary")
 
-// query calls add for each row, and returns the identity of the database that the rows belong to.
+// query runs the count query and calls add for each row. It returns the database's identity,
+// which changes whenever the database may have lost writes.
 func (q *countQuery) query(ctx context.Context, videos []string, columns []any, add func() error) (identity string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, q.timeout)
 	defer cancel()

@@ -63,24 +63,24 @@ const (
 // FollowerState is the health of this region's follower.
 type FollowerState int
 
-// The follower serves reads in the first three states only.
+// The health states of a follower. It serves reads only while up, lagging or paused.
 const (
-	// FollowerUp: the follower's lag is within the default maximum age of counts.
+	// FollowerUp means that the follower's lag is within the default maximum age of counts.
 	FollowerUp FollowerState = iota + 1
-	// FollowerLagging: the follower's lag exceeds the default maximum age of counts.
+	// FollowerLagging means that the follower's lag exceeds the default maximum age of counts.
 	FollowerLagging
-	// FollowerPaused: WAL replay is paused. PostgreSQL only.
+	// FollowerPaused means that WAL replay is paused. PostgreSQL only.
 	FollowerPaused
-	// FollowerDown: queries on the follower time out or fail.
+	// FollowerDown means that queries on the follower time out or fail.
 	FollowerDown
-	// FollowerWrongDatabase: the identity in the standby's heartbeat differs from the
-	// primary's. PostgreSQL only.
+	// FollowerWrongDatabase means that the standby follows another database, or has not replayed the primary's
+	// last restart or restore. PostgreSQL only.
 	FollowerWrongDatabase
-	// FollowerPromoted: the server is not a standby. PostgreSQL only.
+	// FollowerPromoted means that the server is not a standby. PostgreSQL only.
 	FollowerPromoted
-	// FollowerNoHeartbeat: the standby has replayed no heartbeat. PostgreSQL only.
+	// FollowerNoHeartbeat means that the standby has replayed no heartbeat. PostgreSQL only.
 	FollowerNoHeartbeat
-	// FollowerClockAhead: the standby's heartbeat is ahead of the primary's clock, which was
+	// FollowerClockAhead means that the standby's heartbeat is ahead of the primary's clock, which was
 	// set back. PostgreSQL only.
 	FollowerClockAhead
 )
@@ -135,7 +135,7 @@ type followerStatus struct {
 	asOf time.Time
 	// cause is why the follower is unhealthy.
 	cause error
-	// texts, if not nil, replaces the statements that requests send.
+	// texts, if not nil, replaces the SQL with which requests read counts from the follower.
 	texts *countSQL
 }
 
@@ -160,8 +160,8 @@ func newFollower(log *zap.Logger, registerer prometheus.Registerer, s countQuery
 	return f
 }
 
-// read reads the counts of at least one video, unless the follower is known to be unusable.
-// It rejects a result whose as-of is not after the minimum trusted as-of.
+// read reads the counts of at least one video, unless the follower is known to be unusable. It
+// rejects a result whose as-of time is unreliable because the primary's clock was set back.
 func (f *follower) read(ctx context.Context, videos []storage.VideoID) ([]storage.CountShards, error) {
 	f.lastVideo.put(videos[0])
 	status := f.status.Load()
@@ -175,7 +175,8 @@ func (f *follower) read(ctx context.Context, videos []storage.VideoID) ([]storag
 	return f.checkRead(ctx, got, err)
 }
 
-// checkRead counts a finished read, and rejects it if its as-of cannot be trusted.
+// checkRead records a follower read in the metrics. It rejects the result if its as-of time is
+// unreliable because the primary's clock was set back.
 func (f *follower) checkRead(ctx context.Context, got []storage.CountShards, err error) ([]storage.CountShards, error) {
 	if err == nil && !f.minAsOf.Allows(got[0].SnapshotTime()) {
 		err = &FollowerError{State: FollowerClockAhead}
@@ -187,7 +188,7 @@ func (f *follower) checkRead(ctx context.Context, got []storage.CountShards, err
 	return got, nil
 }
 
-// readError counts a failed read and returns the error for the caller.
+// readError records a failed follower read in the metrics, and returns the error for the caller.
 func (f *follower) readError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)

@@ -115,7 +115,8 @@ func (l *staleSearch) search(ctx context.Context, now time.Time, p prober, err e
 // errReplicasBehind means that this region can read only at timestamps older than the default.
 var errReplicasBehind = errors.New("local replicas are behind: this region is partitioned, or its clock is wrong")
 
-// probeClientTimeout bounds a probe if the gateway does not even report the timeout.
+// probeClientTimeout is the client-side timeout of a trial follower read. It fires if the
+// CockroachDB node does not even report its statement timeout.
 const probeClientTimeout = 5 * sqldb.ProbeTimeout
 
 // staleReadChecker finds a timestamp at which CockroachDB serves reads in this region.

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// These patterns read the migration files, which declare one column a line and
-// spell types as pg_type does. Computed region columns do not match: a move of rows replaces them.
+// These patterns parse the migration files, which declare one column a line and spell types as pg_type
+// does. They skip computed region columns, because moving rows between regions replaces those columns.
 var (
 	createTable = regexp.MustCompile(`^CREATE TABLE IF NOT EXISTS \S+\.(\w+) `)
 	columnLine  = regexp.MustCompile(`(?m)^ +([a-z][a-z0-9_]*) +([A-Z][A-Z0-9]+)\b`)
@@ -33,9 +33,9 @@ func (e *ForeignTableError) Error() string {
 	return fmt.Sprintf("the existing table %q does not belong to Likewise (%s)", e.Table, e.Difference)
 }
 
-// CheckForeign returns a ForeignTableError if the statement creates a table that
-// already exists with other columns. Additional columns are accepted once the table
-// topology exists: a later migration or the operator may have added them.
+// CheckForeign returns a ForeignTableError if the statement creates a table that already exists with
+// other columns, and so belongs to another application. Additional columns are accepted once Likewise's
+// table "topology" exists: a later migration or the operator may have added them.
 func (t Tables) CheckForeign(statement string) error {
 	match := createTable.FindStringSubmatch(statement)
 	if match == nil {

@@ -8,7 +8,8 @@ import (
 // Version is the version of a schema. It is zero if no migration has stored one.
 type Version struct {
 	Number int64
-	// OldestBinary is the lowest Current().Number of a binary that may use the schema.
+	// OldestBinary keeps old releases out: a binary may use the schema only if it was built for this schema
+	// version or a later one.
 	OldestBinary int64
 }
 

@@ -17,16 +17,18 @@ import (
 const (
 	// slotsPerStep is the number of slots after which the Job stores its progress.
 	slotsPerStep = 16
-	// deleteChunk bounds the time for which a deletion locks a head.
+	// deleteChunk limits the rows of one DELETE, because its transaction blocks all writes to the slot.
 	deleteChunk = 512
-	// logChunk is the number of changes that one statement reads.
+	// logChunk is the number of change log entries that one statement searches for erased users.
 	logChunk = 2048
-	// projectionTimeout is how long the Job waits for the projection before it reports an error.
+	// projectionTimeout limits an erasure's wait for the projector, the job that adds logged changes to
+	// the counts.
 	projectionTimeout = time.Minute
 )
 
-// anonymize removes user ids from the next slots. An index of the log by user would slow down
-// every write, so anonymize reads the whole log. All erasures at the highest step share that work.
+// anonymize removes the ids of erased users from the next slotsPerStep slots. It scans each slot's
+// whole change log, because an index by user would slow down every write. The erasures that have
+// advanced furthest share one scan.
 func (j *Job) anonymize(ctx context.Context, pending []record) error {
 	if err := j.store.CheckSweep(ctx); err != nil {
 		return err
@@ -44,7 +46,8 @@ func (j *Job) anonymize(ctx context.Context, pending []record) error {
 		}
 	}
 	for i, r := range pending[:len(users)] {
-		// A write or an import that was in flight during the request may have committed late.
+		// A write or import that was in flight during the erasure request may have committed since. If it left
+		// a reaction, the erasure starts again.
 		late, err := lists.ByUser(ctx, j.store, r.User, lists.Entry{UpdatedAt: r.Cutoff}, 1)
 		if err != nil {
 			return err
@@ -78,7 +81,8 @@ func (j *Job) anonymizeSlot(ctx context.Context, slot int64, users, salts []stri
 	return err
 }
 
-// sweep commits statements in one round trip, so that a stopped node holds no lock. Then it pauses.
+// sweep sends statements and their COMMIT in one round trip, so a node that freezes holds no lock. It
+// then pauses, to leave the database time for clients' writes.
 func (j *Job) sweep(ctx context.Context, queue func(*sqldb.Tx)) error {
 	defer j.pause(ctx, time.Now())
 	return j.store.Sweep(ctx, func(_ context.Context, tx *sqldb.Tx) error {
@@ -87,10 +91,12 @@ func (j *Job) sweep(ctx context.Context, queue func(*sqldb.Tx)) error {
 	})
 }
 
-// logRange is the row of erasure_read_log.
+// logRange holds offsets in a slot's change log: its start, the first change that a consumer still
+// needs, and its end.
 type logRange struct{ Start, Needed, Head int64 }
 
-// awaitConsumers returns the current range of a slot's log, after all consumers have read that range.
+// awaitConsumers returns the current range of a slot's change log. It first waits until the log's
+// consumers, such as asynchronous counting, have read that range.
 func (j *Job) awaitConsumers(ctx context.Context, slot int64) (first logRange, err error) {
 	ctx, cancel := context.WithTimeout(ctx, projectionTimeout)
 	defer cancel()

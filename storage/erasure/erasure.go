@@ -1,8 +1,8 @@
 // Package erasure removes a user's reactions, and then the user's id, from the database.
 //
-// [Request] stores the erasure, and [Job] carries it out in the background. Reactions
-// that the user changes after the request stay. A restore can undo an erasure, so each
-// erasure has a [Receipt] for the log. [Repeat] erases the users of such receipts again.
+// [Request] stores the erasure, and [Job] carries it out in the background. Reactions that the user
+// changes after the request stay. Restoring a backup can undo an erasure, so each erasure is also
+// written to the application log, as a [Receipt]. [Repeat] erases the users of such receipts again.
 package erasure
 
 import (
@@ -23,7 +23,8 @@ import (
 	"likewise/storage/sqlstore"
 )
 
-// The first and the last step of an erasure. Each step between them is the next slot to anonymize.
+// The first and the last value of record.Step, an erasure's progress. A value between them is the next
+// slot from which the user's id must be removed.
 const (
 	removing = -1
 	complete = storage.Slots
@@ -43,7 +44,8 @@ func readRecords(ctx context.Context, store *sqlstore.Store, statement string, a
 	return sqldb.Collect(ctx, store.Transact, pgx.RowToStructByPos[record], statement, args...)
 }
 
-// hashKey is the secret of the table erasure_key.
+// hashKey is the secret with which the ids of erased users are hashed. The table erasure_key stores
+// it.
 type hashKey string
 
 func readKey(ctx context.Context, store *sqlstore.Store) (key hashKey, now time.Time, err error) {
@@ -60,11 +62,11 @@ func (k hashKey) hash(user storage.UserID) string {
 	return hex.EncodeToString(mac.Sum(nil)[:16])
 }
 
-// id identifies the key in receipts. No user has the empty id.
+// id returns a fingerprint of the hash key. It hashes the empty user id, which no real user has.
 func (k hashKey) id() string { return k.hash("")[:8] }
 
-// Request stores the erasure of a user. Repeating it is safe. It calls log before the
-// commit, so that no stored erasure lacks its receipt.
+// Request stores a request to erase a user. Repeating it is safe. It calls log before the commit, so
+// every stored erasure can be repeated from the application log after a restore.
 func Request(ctx context.Context, store *sqlstore.Store, user storage.UserID, log func(Receipt)) (Receipt, error) {
 	key, now, err := readKey(ctx, store)
 	if err != nil {
@@ -78,7 +80,7 @@ func Request(ctx context.Context, store *sqlstore.Store, user storage.UserID, lo
 	return receipt, nil
 }
 
-// Restart runs a user's stored erasure again, with its stored cutoff.
+// Restart runs a user's stored erasure again. Reactions that are newer than the original request stay.
 func Restart(ctx context.Context, store *sqlstore.Store, user storage.UserID) error {
 	key, _, err := readKey(ctx, store)
 	if err != nil {
@@ -87,7 +89,8 @@ func Restart(ctx context.Context, store *sqlstore.Store, user storage.UserID) er
 	return save(ctx, store, Receipt{hash: key.hash(user)}, user)
 }
 
-// save starts an erasure. Without a user, it only records a complete erasure, which imports respect.
+// save stores an erasure for the Job to carry out. If user is empty, save marks the erasure as
+// complete. The row then only keeps imports from bringing the erased reactions back.
 func save(ctx context.Context, store *sqlstore.Store, receipt Receipt, user storage.UserID) error {
 	salt, step := rand.Text(), removing
 	if user == "" {
@@ -99,8 +102,8 @@ func save(ctx context.Context, store *sqlstore.Store, receipt Receipt, user stor
 	})
 }
 
-// Progress returns the number of anonymized slots of the least advanced erasure.
-// The result is -1 while reactions are removed, and storage.Slots at the end.
+// Progress returns how many slots the slowest of the given erasures has cleared of its user's id. The
+// result is -1 while reactions are still being removed, and storage.Slots at the end.
 func Progress(ctx context.Context, store *sqlstore.Store, receipts []Receipt) (int64, error) {
 	var hashes []string
 	for _, receipt := range receipts {
@@ -120,7 +123,7 @@ func Progress(ctx context.Context, store *sqlstore.Store, receipts []Receipt) (i
 // Cutoffs returns the time of the last erasure for each of the users who has one.
 func Cutoffs(ctx context.Context, store *sqlstore.Store, users []storage.UserID) (map[storage.UserID]time.Time, error) {
 	if found, err := readRecords(ctx, store, "erasure_find_any"); len(found) == 0 {
-		return nil, err // saves the hashing in a new database
+		return nil, err // if no user was ever erased, the ids need no hashing
 	}
 	key, _, err := readKey(ctx, store)
 	if err != nil {

@@ -2,5 +2,6 @@
 
 package erasure
 
-// guardConsumers keeps a user's id in a change until the projection has read the change.
+// guardConsumers makes an erasure keep a user's id in a change log entry until asynchronous counting
+// has read the entry.
 const guardConsumers = true

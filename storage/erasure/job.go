@@ -21,13 +21,15 @@ import (
 )
 
 const (
-	// removalChunk is the number of removals that wait for a commit at once.
+	// removalChunk is the number of a user's reactions that an erasure removes concurrently.
 	removalChunk = 64
-	// chunksPerTurn keeps a user with many reactions from delaying other erasures.
+	// chunksPerTurn limits the chunks of reactions that one erasure removes in a row, so a user with many
+	// reactions does not delay other erasures.
 	chunksPerTurn = 128
 )
 
-// Job carries out erasures. It stores its progress, and a second Job only repeats work.
+// Job erases users in the background and stores its progress in the database. A second, concurrent Job
+// is harmless: it only repeats work.
 type Job struct {
 	store      *sqlstore.Store
 	active     func() bool
@@ -37,15 +39,16 @@ type Job struct {
 	pauseFactor int
 }
 
-// NewJob returns a Job that works while active returns true. It writes receipts to audit. registerer may be nil.
+// NewJob returns a Job that erases users while active returns true. The Job logs each erasure to
+// audit, so that an operator can repeat it after a restore. registerer may be nil.
 func NewJob(store *sqlstore.Store, active func() bool, log, audit *zap.Logger, registerer prometheus.Registerer) *Job {
 	return &Job{store: store, active: active, log: log, audit: audit, pauseFactor: 7, age: promauto.With(registerer).NewGaugeVec(prometheus.GaugeOpts{
 		Name: "likewise_erasure_pending_seconds", Help: "Age of the oldest erasure that this node is working on, by phase: remove or anonymize.",
 	}, []string{"phase"})}
 }
 
-// Run works until ctx ends. The Store must be running. Each phase has its own loop,
-// because counts should fall at once while anonymizing a long log takes hours.
+// Run erases users until ctx ends. The Store must be running. Removing reactions and removing user ids
+// run in separate loops: counts should fall at once, but scanning the change log can take hours.
 func (j *Job) Run(ctx context.Context) {
 	var phases sync.WaitGroup
 	phases.Go(func() { j.runPhase(ctx, "remove", removing, removing, j.removeAll) })
@@ -53,7 +56,8 @@ func (j *Job) Run(ctx context.Context) {
 	phases.Wait()
 }
 
-// runPhase calls work with the pending erasures between two steps. work changes their Step, and runPhase stores it.
+// runPhase repeatedly calls work with the erasures whose progress (Step) is between first and last.
+// work updates each Step, and runPhase stores the new values.
 func (j *Job) runPhase(ctx context.Context, phase string, first, last int64, work func(context.Context, []record) error) {
 	warn, age := rate.Sometimes{Interval: time.Minute}, j.age.WithLabelValues(phase)
 	for ctx.Err() == nil {
@@ -74,7 +78,9 @@ func (j *Job) runPhase(ctx context.Context, phase string, first, last int64, wor
 			err = errors.Join(work(ctx, advanced), j.saveSteps(ctx, identity, pending, advanced))
 		}
 		if err != nil && ctx.Err() == nil {
-			warn.Do(func() { j.log.Warn("erasure failed, and will be retried", zap.String("phase", phase), zap.Error(err)) })
+			warn.Do(func() {
+				j.log.Warn("erasure failed: a user's data stays in the database until an automatic retry succeeds", zap.String("phase", phase), zap.Error(err))
+			})
 		}
 		if err != nil || len(pending) == 0 {
 			storage.Sleep(ctx, time.Second)
@@ -82,7 +88,8 @@ func (j *Job) runPhase(ctx context.Context, phase string, first, last int64, wor
 	}
 }
 
-// saveSteps stores progress, unless a restore may have undone the work meanwhile.
+// saveSteps stores the progress of erasures. It stores nothing if the database was restarted or
+// restored since identity was read, because the work may be lost.
 func (j *Job) saveSteps(ctx context.Context, identity string, before, after []record) error {
 	return j.store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
 		if err := tx.Flush(ctx); err != nil || tx.Identity() != identity {
@@ -102,7 +109,8 @@ func (j *Job) pause(ctx context.Context, began time.Time) {
 	storage.Sleep(ctx, min(time.Duration(j.pauseFactor)*time.Since(began), time.Second))
 }
 
-// removeAll gives each erasure one turn. A failed erasure does not stop the others.
+// removeAll removes a limited number of reactions for each pending erasure. A failed erasure does not
+// stop the others.
 func (j *Job) removeAll(ctx context.Context, pending []record) error {
 	key, _, failed := readKey(ctx, j.store)
 	if failed != nil {
@@ -118,7 +126,8 @@ func (j *Job) removeAll(ctx context.Context, pending []record) error {
 	return failed
 }
 
-// remove sets reactions from before the cutoff to NONE. It reports whether it found the end.
+// remove sets a user's reactions from before the erasure request to NONE. It reports whether no such
+// reaction is left.
 func (j *Job) remove(ctx context.Context, r record) (done bool, err error) {
 	last := lists.Entry{UpdatedAt: r.Cutoff}
 	for range chunksPerTurn {

@@ -17,7 +17,8 @@ import (
 	"likewise/storage/sqlstore"
 )
 
-// Receipt identifies an erasure without the user's id.
+// Receipt records a user's erasure in the application log, so that the erasure can be repeated after a
+// restore. It holds a keyed hash instead of the user's id.
 type Receipt struct {
 	keyID, hash string
 	// Cutoff is the time of the request. Earlier reactions are erased.
@@ -28,13 +29,16 @@ const receiptPrefix = "likewise-erasure_"
 
 var receiptPattern = regexp.MustCompile(receiptPrefix + `(?:([0-9a-f]{8})_([0-9a-f]{32})_([0-9T:.-]+Z))?`)
 
-// String returns one word that no log format escapes. Later releases must be able to read it.
+// String encodes the Receipt as one word that no log format escapes. Keep the encoding stable: later
+// releases parse it from old logs.
 func (r Receipt) String() string {
 	return receiptPrefix + r.keyID + "_" + r.hash + "_" + r.Cutoff.UTC().Format(time.RFC3339Nano)
 }
 
-// ReadReceipts returns each user's latest receipt in a log of any format. It also returns the numbers of
-// lines whose receipt is damaged or has another key. Such lines are no error, because clients can put text into a log.
+// ReadReceipts searches an application log of any format for receipts, the records of user erasures.
+// It returns each user's latest receipt. unusable lists the line numbers of receipts that are
+// malformed or were not hashed with this database's key. These lines cause no error: a client could
+// otherwise block the call by getting a fake receipt logged.
 func ReadReceipts(ctx context.Context, store *sqlstore.Store, log io.Reader) (receipts []Receipt, unusable []int, err error) {
 	key, _, err := readKey(ctx, store)
 	if err != nil {
@@ -55,8 +59,9 @@ func ReadReceipts(ctx context.Context, store *sqlstore.Store, log io.Reader) (re
 	return slices.Collect(maps.Values(latest)), unusable, lines.Err()
 }
 
-// Repeat requests the erasures that the database has lost, and returns how many of their users it found.
-// A hash cannot be reversed, so Repeat hashes every stored user id. It calls progress for each id.
+// Repeat requests again the logged erasures that the database has lost, as after a restore. It returns
+// how many of their users it found. A Receipt holds only a hash, so Repeat hashes every stored user id
+// to find the users. It calls progress for each id.
 func Repeat(ctx context.Context, store *sqlstore.Store, receipts []Receipt, progress func()) (found int, err error) {
 	key, _, err := readKey(ctx, store)
 	if err != nil {

@@ -46,7 +46,7 @@ func (c *Committer) estimateLocked(q *slotQueue, now time.Time) (wait time.Durat
 	f, latency, limit := c.inFlightLocked(now), c.latency.get(), c.cfg.QueueLimit*c.cfg.Workers
 	ready, ahead, otherBatches := c.readyLocked(f, now), len(q.waiting), 0
 	switch {
-	case q.blocked(now): // blocked slots share a limit of their own, so that they cannot keep other writes out
+	case q.blocked(now): // slots with a failing or slow transaction share a separate queue limit, so they cannot keep other writes out
 		return 0, c.waiting-ready >= limit || guard.QueueTime && ahead >= c.cfg.BatchLimit
 	case c.oneSlot:
 		otherBatches = max(0, len(c.turns)-c.unhealthy-min(ahead, 1)) / c.cfg.Workers
@@ -61,7 +61,8 @@ func (c *Committer) estimateLocked(q *slotQueue, now time.Time) (wait time.Durat
 	return wait, ready >= limit || guard.QueueTime && tooLong
 }
 
-// readyLocked returns the number of waiting writes whose slots are not blocked.
+// readyLocked counts the queued writes that are not waiting behind a retry or a slow transaction of
+// their slot.
 func (c *Committer) readyLocked(f inFlight, now time.Time) (ready int) {
 	if c.unhealthy == 0 && f.detached == 0 {
 		return c.waiting

@@ -39,9 +39,10 @@ type Config struct {
 	// KeyLifetime is how long an idempotency record is kept. Default 24 h.
 	KeyLifetime time.Duration
 
-	// ColdSlot maps a reaction's slot to its counter shard while the video is not hot. Any choice
-	// is correct, but few shards make count reads cheap. It must be fast and safe for concurrent use.
-	// Default: the reaction's own slot. CockroachDB uses the lowest slot of the row's region instead.
+	// ColdSlot chooses the counter shard (one of the rows that sum to a video's count) for a reaction in the
+	// given slot, while the video gets few writes. Any choice is correct, but few shards make count reads
+	// cheap. ColdSlot must be fast and safe for concurrent use. Default: the reaction's own slot.
+	// CockroachDB uses the lowest slot of the row's region instead.
 	ColdSlot func(storage.Slot) storage.Slot
 }
 
@@ -58,6 +59,7 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
+// Validate returns an error for each field that is out of range. Call WithDefaults first.
 func (c Config) Validate() error {
 	var errs []error
 	if c.Workers < 0 || c.Workers > storage.Slots {
@@ -89,7 +91,7 @@ type transactor interface {
 	Run(ctx context.Context, sets []storage.Set, include func(int) bool) (*txn.Attempt, *txn.Error)
 	// LookUp reports whether an attempt with an unknown outcome has committed.
 	LookUp(context.Context, *txn.Attempt) (bool, error)
-	// UnlockedSlots returns the slots whose heads no transaction has locked.
+	// UnlockedSlots returns the given slots that no transaction has locked for writing.
 	UnlockedSlots(context.Context, []storage.Slot) ([]storage.Slot, error)
 }
 
@@ -109,7 +111,7 @@ type Committer struct {
 	down func() <-chan struct{}
 
 	mu            sync.Mutex   // guards the fields below
-	start         func(*batch) // nil before run, and after the drain
+	start         func(*batch) // starts a batch's transaction; nil before Run, and after the drain
 	closed        bool
 	slots         [storage.Slots]slotQueue
 	turns         []storage.Slot // the slots with waiting writes, in the order in which they get a transaction
@@ -120,8 +122,8 @@ type Committer struct {
 	expected      int // the next batch waits for this many writes, but only until lingerUntil
 	lingerUntil   time.Time
 	sharedBatches int    // batches in a row during which several writes were in flight or waiting
-	latency       median // of a transaction
-	commitTime    median // of the round trip with COMMIT
+	latency       median // duration of recent transactions
+	commitTime    median // duration of recent round trips that carried COMMIT
 }
 
 // New returns a Committer. cfg must have its defaults, and Workers must be set.

@@ -25,22 +25,26 @@ const (
 	// A database that throttles transactions gets a longer backoff.
 	throttleBase = 250 * time.Millisecond
 	throttleMax  = 2 * time.Second
-	// refusalMargin is the least time that a retry needs: one backoff, and the way of the reply.
+	// refusalMargin is the least time before its deadline that a write needs for a retry: one backoff, plus
+	// time for the reply to reach the client.
 	refusalMargin = sqldb.BackoffMax + 50*time.Millisecond
-	// maxCommitBudget caps the expected time of a COMMIT, so that a few slow commits do not exclude most writes.
+	// maxCommitBudget caps the estimated duration of a COMMIT. A write with less time left than the estimate
+	// is dropped, so without a cap a few slow commits would drop most writes.
 	maxCommitBudget = 250 * time.Millisecond
-	// quarantineTime is how long a slot's failure refuses writes with short deadlines.
+	// quarantineTime is how long a slot, after a failed transaction, refuses writes whose deadlines leave no
+	// time for a retry.
 	quarantineTime = 5 * time.Second
 )
 
-// retryState belongs to a slot whose last transaction failed. The slot runs alone until it commits.
+// retryState schedules the retries of a slot whose last transaction failed. Until the slot commits, it
+// shares no transaction, so it cannot make other slots' writes fail.
 type retryState struct {
 	cause       error
 	failures    int // in a row
 	notBefore   time.Time
 	batchLimit  int
 	suspects    int           // one of this many writes at the front of the queue may make its batch fail
-	minTimeLeft time.Duration // that a write needs for another attempt
+	minTimeLeft time.Duration // a write with less time before its deadline is refused, not retried
 }
 
 func (s *retryState) tooLate(r *request, now time.Time) bool {
@@ -88,7 +92,7 @@ func (c *Committer) releaseLocked(ctx context.Context, b *batch, slot storage.Sl
 		if f.Class == sqldb.Broken {
 			q.retry.suspects = min(len(q.waiting), len(b.requests))
 		}
-	case f == nil && previous != nil && previous.suspects > 0: // the bad write is in the other half
+	case f == nil && previous != nil && previous.suspects > 0: // this half of a failed batch committed, so the bad write is still queued
 		q.retry = previous
 	default:
 		return
@@ -115,7 +119,7 @@ func (c *Committer) runBatch(ctx context.Context, b *batch) (done *txn.Attempt, 
 		if c.metrics.failures.WithLabelValues(f.Class.String()).Inc(); sqldb.NegativeCounter(f.Err) {
 			c.metrics.negative.Inc()
 		}
-		c.log.Warn("transaction failed", zap.Stringer("class", f.Class), zap.Error(f.Err))
+		c.log.Warn("a write transaction failed; its writes are retried if that is safe and their deadlines allow", zap.Stringer("class", f.Class), zap.Error(f.Err))
 		if f.Class == sqldb.Restart {
 			for _, r := range b.requests {
 				r.rollback()

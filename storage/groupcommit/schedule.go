@@ -22,7 +22,8 @@ type slotQueue struct {
 	waiting []*request
 	batch   *batch      // the slot's transaction in flight, or nil
 	retry   *retryState // nil unless the slot's last transaction failed
-	// unlocked means that the last batch timed out on another slot's lock. Such slots share a batch only with each other.
+	// unlocked means that this slot was free when its last batch timed out on another slot's lock. Such
+	// slots share a batch only with each other, to avoid that lock.
 	unlocked bool
 }
 
@@ -36,20 +37,22 @@ type batch struct {
 	requests     []*request
 	slots        []storage.Slot
 	began        time.Time
-	concurrent   int           // the number of regular batches at its start, itself included
+	concurrent   int           // batches in flight at this batch's start, itself included; slow and isolated ones do not count
 	isolated     bool          // the batch retries one slot, or looks up an unknown outcome
 	commitBudget time.Duration // a write with less time left stays out of the COMMIT
 	commitSentAt time.Time
 }
 
-// detached reports whether batches of other slots start without waiting for this batch.
+// detached reports whether the batch is slow or recovers from a failure. Batches of other slots do not
+// wait for such a batch.
 func (b *batch) detached(now time.Time) bool { return b.isolated || now.Sub(b.began) >= slowAfter }
 
-// inFlight counts the running batches. A batch is either regular or detached.
+// inFlight counts the running batches. A batch is detached if it is slow or recovers from a failure, and
+// regular otherwise.
 type inFlight struct {
 	regular, detached int
-	isolated          int    // among the detached batches
-	newest            *batch // among the regular batches
+	isolated          int    // detached batches that recover from a failure
+	newest            *batch // the regular batch that started last
 }
 
 func (c *Committer) inFlightLocked(now time.Time) (f inFlight) {
@@ -102,8 +105,9 @@ func (c *Committer) capacityLocked(f inFlight, now time.Time) (regular, retry bo
 	return regular || fullBatch, c.unhealthy > 0 && (f.detached < c.cfg.Workers*retriesPerWorker || f.isolated == 0 && f.regular > 0)
 }
 
-// nextBatchLocked takes the next batch out of the queues, or returns nil. Slots take turns, each with
-// all its waiting writes. So a batch locks few heads, and leaves other slots to a concurrent batch.
+// nextBatchLocked takes the next batch out of the per-slot queues, or returns nil. Slots take turns,
+// each with all its waiting writes. So a batch locks few slots, and leaves the other slots to a
+// concurrent batch.
 func (c *Committer) nextBatchLocked() *batch {
 	now := time.Now()
 	f := c.inFlightLocked(now)
@@ -171,7 +175,8 @@ func (c *Committer) pruneLocked(q *slotQueue, now time.Time) (empty bool) {
 	return len(q.waiting) == 0
 }
 
-// committedLocked records the times of a committed batch, and decides whether the next batch lingers.
+// committedLocked records the latency of a committed batch, and decides whether the next batch waits for
+// more writes.
 //
 // A transaction costs the database about ten statements, however few writes it has. So after two batches
 // with concurrent writes, the next batch waits for as many writes as were just in flight or waiting.

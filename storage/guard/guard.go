@@ -2,24 +2,24 @@
 
 package guard
 
-// The guards of the write path. Each has a negative control: a test, built with the tag
-// unguarded, that disables the guard and expects a checker to fail. In this build the guards
-// are constants and cannot be disabled.
+// The guards are the safety checks of the write path. For each guard, a test with the build tag
+// "unguarded" disables it and expects a failure. In this build the guards are constants and
+// cannot be disabled. A slot's head is the row that every write to the slot locks first.
 const (
-	ExactHeads       = true // the lock must return exactly the heads asked for
+	ExactHeads       = true // locking slots must return exactly one head row for each requested slot
 	ShardOrder       = true // counter shards are locked in key order before they are written
 	ForeignTables    = true // migrate refuses a table of another application
-	LookUp           = true // an unknown outcome is looked up before any retry
-	LookUpUnderLock  = true // the look-up locks the heads first
+	LookUp           = true // after an ambiguous COMMIT, the node checks whether it committed before any retry
+	LookUpUnderLock  = true // the check of an ambiguous COMMIT first locks the slots, to wait for the transaction's end
 	SessionLimits    = true // the database ends the transaction of a node that vanished
 	CounterSlot      = true // an undo subtracts from the counter shard that counted the reaction
 	AbandonedCallers = true // a commit omits a write whose caller was told that nothing was written
 	Timeline         = true // no write goes to a primary that was replaced
 	Identity         = true // counts from before a restore are not merged with counts from after it
-	Warnings         = true // a commit that came with a warning is looked up
+	Warnings         = true // a COMMIT that returned a warning is ambiguous, because standbys may lack it
 	Cancel           = true // a statement that may wait for standbys is not cancelled
 	QueueTime        = true // a write that would queue too long is rejected immediately
 	ImportTime       = true // an import does not overwrite a newer reaction
-	Cleanup          = true // the clean-up of a video reads its state under the head's lock
-	VideoBarrier     = true // SetVideoState returns only after it has locked every head once
+	Cleanup          = true // the clean-up of a deleted video reads the video's state while it holds the slot's lock
+	VideoBarrier     = true // SetVideoState waits for in-flight writes by locking every slot once
 )

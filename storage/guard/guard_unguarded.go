@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// The guards, as variables that a negative control can disable. A test in this package
-// assigns the variable. For a whole process, LIKEWISE_UNGUARDED lists the names to disable.
+// The guards (safety checks) are variables in this build, so that a test can disable one and
+// expect a failure. For a whole process, LIKEWISE_UNGUARDED lists the names to disable.
 var (
 	HeadLock         = InForce("head-lock")
 	LockAlone        = InForce("lock-alone")

@@ -13,13 +13,13 @@ import (
 	"likewise/storage"
 )
 
-// ScratchSchema holds the tables of one measurement.
+// ScratchSchema is the SQL schema for the temporary tables of one benchmark run in the demo.
 const ScratchSchema = "lab_scratch"
 
 // DB is the demo's database. It is safe for concurrent use.
 type DB struct{ pool *pgxpool.Pool }
 
-// Open connects and creates the tables of the wrong counters.
+// Open connects and creates the tables of the demo's deliberately wrong counters.
 func Open(ctx context.Context, url string) (*DB, error) {
 	pool, err := pgxpool.New(ctx, url)
 	if err != nil {
@@ -40,11 +40,11 @@ func Open(ctx context.Context, url string) (*DB, error) {
 // Close closes all connections.
 func (db *DB) Close() { db.pool.Close() }
 
-// Effect describes how one like changed each wrong counter.
+// Effect describes how one like changed each of the demo's deliberately wrong counters.
 type Effect struct {
-	// Blind is the blind counter's value after the like.
+	// Blind is the new value of the counter that adds one for every request.
 	Blind int64 `json:"blind"`
-	// Liked is the user's toggle after the like.
+	// Liked is the user's new state in the counter that toggles the like on every request.
 	Liked bool `json:"liked"`
 	// Read is the value that the read-then-write counter read. It then wrote Read + 1.
 	Read int64 `json:"read"`
@@ -59,8 +59,8 @@ const (
   FROM lab_counts WHERE video_id = $1`
 )
 
-// Like sends simultaneous likes to the wrong counters. All reads of the read-then-write
-// counter come before its first write, so the lost update does not depend on timing.
+// Like sends simultaneous likes to the deliberately wrong counters. The read-then-write counter does
+// all reads before its first write, so it loses updates regardless of timing.
 func (db *DB) Like(ctx context.Context, video storage.VideoID, users []string) ([]Effect, error) {
 	effects := make([]Effect, len(users))
 	var reads, writes pgx.Batch
@@ -78,14 +78,14 @@ func (db *DB) Like(ctx context.Context, video storage.VideoID, users []string) (
 	return effects, db.pool.SendBatch(ctx, &writes).Close()
 }
 
-// Counts holds the likes of a video according to each wrong counter.
+// Counts holds the likes of a video according to each deliberately wrong counter.
 type Counts struct {
 	Blind     int64 `json:"blind"`
 	Toggle    int64 `json:"toggle"`
 	ReadWrite int64 `json:"readwrite"`
 }
 
-// Counts reads the wrong counters.
+// Counts reads a video's likes from the deliberately wrong counters.
 func (db *DB) Counts(ctx context.Context, video storage.VideoID) (c Counts, err error) {
 	err = db.pool.QueryRow(ctx, countsSQL, video).Scan(&c.Blind, &c.Toggle, &c.ReadWrite)
 	return c, err

@@ -29,7 +29,8 @@ type Entry struct {
 	UpdatedAt time.Time
 }
 
-// ByUser lists up to limit reactions of a user, newest first. It uses the UpdatedAt and Video of after.
+// ByUser lists up to limit reactions of a user, newest first. after is the previous page's last entry;
+// only its UpdatedAt and Video matter.
 func ByUser(ctx context.Context, store *sqlstore.Store, user storage.UserID, after Entry, limit int) ([]Entry, error) {
 	if after.UpdatedAt.IsZero() {
 		after.UpdatedAt = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -37,7 +38,8 @@ func ByUser(ctx context.Context, store *sqlstore.Store, user storage.UserID, aft
 	return sqldb.Collect(ctx, store.Read, pgx.RowToStructByPos[Entry], "lists_by_user", user, after.UpdatedAt, after.Video, limit)
 }
 
-// ByVideo lists up to limit reactions to a video, by slot and user. It uses the Slot and User of after.
+// ByVideo lists up to limit reactions to a video, by slot and user. after is the previous page's last
+// entry; only its Slot and User matter.
 func ByVideo(ctx context.Context, store *sqlstore.Store, video storage.VideoID, after Entry, limit int) (page []Entry, err error) {
 	for slots := range slices.Chunk(storage.AllSlots()[after.Slot:], slotsPerStatement) {
 		entries, err := sqldb.Collect(ctx, store.Read, pgx.RowToStructByPos[Entry], "lists_by_video", video, slots, after.User, limit-len(page))
@@ -48,7 +50,8 @@ func ByVideo(ctx context.Context, store *sqlstore.Store, video storage.VideoID, 
 	return page, nil
 }
 
-// All lists the next reactions and tombstones in key order. Only the last page is empty.
+// All returns the next page of all reactions in key order, including tombstones (reactions set to
+// NONE). Only the last page is empty.
 func All(ctx context.Context, store *sqlstore.Store, after Entry) ([]Entry, error) {
 	return sqldb.Collect(ctx, store.Snapshot, pgx.RowToStructByPos[Entry], "lists_all", after.Slot, after.Video, after.User)
 }

@@ -95,8 +95,8 @@ func readThenWrite(ctx context.Context, pool *pgxpool.Pool, events []Event) erro
 	return nil
 }
 
-// OffBy is Σ |counted − recount| over videos, likes and dislikes. A video that is missing from
-// one map counts as zero there.
+// OffBy returns a counter's total error: the sum of |counted − recount| over all videos, for likes and
+// dislikes. A video that is missing from one map counts as zero there.
 func OffBy(counted, recount map[storage.VideoID]storage.Tally) int64 {
 	var sum int64
 	for video, c := range counted {

@@ -1,4 +1,4 @@
-// Package naive holds the obvious designs of a like counter, as baselines for package storage.
+// Package naive holds the obvious designs of a like counter, as baselines for sqlstore.Store.
 // The demo compares correctness, and the benchmarks compare speed.
 //
 // # For the demo
@@ -21,8 +21,8 @@
 //
 // # For benchmarks
 //
-// Three stores can replace storage.Store in a node, with the same durability. BlindStore sends
+// Three stores can replace sqlstore.Store in a node, with the same durability. BlindStore sends
 // one statement and stores no users. RowStore runs one transaction for each write, with one or
-// a few counter rows for each video. MinimalStore sends only the SQL that storage.Store needs
+// a few counter rows for each video. MinimalStore sends only the SQL that sqlstore.Store needs
 // for one write.
 package naive

@@ -39,8 +39,8 @@ func (c Config) withDefaults() Config {
 // ErrFinished means that an event came after Finish.
 var ErrFinished = errors.New("naive counters are finished")
 
-// Feeder feeds the same events to both counters. Its methods may be called
-// concurrently.
+// Feeder sends the same events to two deliberately wrong counters, Blind and ReadThenWrite. It is safe
+// for concurrent use.
 type Feeder struct {
 	pool    *pgxpool.Pool
 	workers int
@@ -100,8 +100,8 @@ func (f *Feeder) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// maxBatch is how many events may share a round trip. The counters share a machine with
-// Likewise, so they must not cost more than Likewise does.
+// maxBatch is how many events may share a round trip. Batching keeps the demo's naive counters from
+// using more of the shared CPU than Likewise does.
 const maxBatch = 64
 
 type applyFunc func(context.Context, *pgxpool.Pool, []Event) error
@@ -197,7 +197,7 @@ func (f *Feeder) Finish() {
 // Fed is how many events were queued so far.
 func (f *Feeder) Fed() int64 { return f.fed.Load() }
 
-// Blind returns the counts of the blind counter.
+// Blind returns the counts of the counter that adds every event, even a duplicate.
 func (f *Feeder) Blind(ctx context.Context) (map[storage.VideoID]storage.Tally, error) {
 	return f.counts(ctx, `SELECT video_id, likes, dislikes FROM naive_blind`)
 }

@@ -11,7 +11,7 @@ import (
 	"likewise/storage"
 )
 
-// MinimalStore writes a reaction in the same two round trips and tables as package storage, but
+// MinimalStore writes a reaction in the same two round trips and tables as sqlstore.Store, but
 // without batches, checks or retries. It shows the lowest possible cost of a single write.
 type MinimalStore struct{ *baseStore }
 
@@ -53,7 +53,7 @@ RETURNING likes, dislikes, rev`
 	clockSQL = `SELECT clock_timestamp()`
 )
 
-// Set locks and reads, then writes and commits.
+// Set stores a reaction in two round trips: the first locks and reads, the second writes and commits.
 func (s *MinimalStore) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
 	conn, err := s.writes.Acquire(ctx)
 	if err != nil {
@@ -85,7 +85,7 @@ func lockAndRead(ctx context.Context, conn *pgx.Conn, set storage.Set) (offset i
 	return offset, state, conn.SendBatch(ctx, batch).Close()
 }
 
-// writeAndCommit updates the counter shard in one statement, where package storage needs two.
+// writeAndCommit updates the counter shard in one statement, where sqlstore.Store needs two.
 // That is safe only because the transaction holds a single slot.
 func writeAndCommit(ctx context.Context, conn *pgx.Conn, set storage.Set, result storage.Result, offset int64) (a counterRow, err error) {
 	delta := storage.Transition(result.Previous, set.Desired)

@@ -110,7 +110,8 @@ func readShards(ctx context.Context, c *baseStore, text string, video storage.Vi
 	return got, nil
 }
 
-// Identity is always empty: the naive designs do not detect a restore.
+// Identity returns "". A real store changes this value after a database restore, which the naive
+// stores do not detect.
 func (*baseStore) Identity() string { return "" }
 
 // CountShardsOf reads the counts of videos, one by one.

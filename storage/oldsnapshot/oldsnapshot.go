@@ -1,5 +1,6 @@
-// Package oldsnapshot exports for how long an open transaction has kept PostgreSQL from
-// removing dead rows. Heads and counter shards change constantly, so their dead rows slow writes.
+// Package oldsnapshot exports a metric: the age of the oldest open snapshot on PostgreSQL.
+// VACUUM cannot remove row versions that an open snapshot may need. Writes update the same few
+// rows constantly, so old versions pile up and slow the writes.
 package oldsnapshot
 
 import (
@@ -12,22 +13,22 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-// SQL reads the oldest backend_xmin of this database's sessions and of standbys' feedback.
-// Every role may read that column; xact_start would need pg_read_all_stats. The statement
-// skips VACUUM, whose snapshot keeps no rows. It includes its own snapshot, which the
-// heartbeat advances on an idle database.
+// SQL finds the oldest open snapshot: the oldest backend_xmin of this database's sessions and of
+// standbys. Every database user may read that column; xact_start would need pg_read_all_stats.
+// The query skips VACUUM, whose snapshot retains no rows. The query's own snapshot counts, but
+// does not look old on an idle database, because heartbeat writes advance it.
 //
 //go:embed oldest_xmin.sql
 var SQL string
 
-// Watcher samples the oldest snapshot.
+// Watcher periodically measures the age of PostgreSQL's oldest open snapshot, and exports it as a metric.
 type Watcher struct {
 	pool     *pgxpool.Pool
 	interval time.Duration
 	age      prometheus.Gauge
 }
 
-// New registers the metric. The pool leads to the primary.
+// New returns a Watcher and registers its snapshot age metric. pool must connect to the primary.
 func New(pool *pgxpool.Pool, interval time.Duration, registerer prometheus.Registerer) *Watcher {
 	return &Watcher{pool: pool, interval: interval, age: promauto.With(registerer).NewGauge(prometheus.GaugeOpts{
 		Name: "likewise_storage_oldest_snapshot_seconds",
@@ -35,7 +36,8 @@ func New(pool *pgxpool.Pool, interval time.Duration, registerer prometheus.Regis
 	})}
 }
 
-// Run samples until ctx ends. A failed sample leaves the metric unchanged.
+// Run updates the snapshot age metric periodically until ctx ends. A failed query leaves the
+// metric unchanged.
 func (w *Watcher) Run(ctx context.Context) {
 	var oldest string
 	var since time.Time
@@ -47,7 +49,7 @@ func (w *Watcher) Run(ctx context.Context) {
 		}
 		xmin, err := w.sample(ctx)
 		if err != nil {
-			continue // the heartbeat reports a primary that is down
+			continue // not logged: the heartbeat loop already logs that the primary is down
 		}
 		now := time.Now()
 		if xmin != oldest {
@@ -57,7 +59,8 @@ func (w *Watcher) Run(ctx context.Context) {
 	}
 }
 
-// sampleTimeout equals the timeout of other reads, which share the pool.
+// sampleTimeout bounds one query for the oldest snapshot. It equals the timeout of the other
+// reads that share the connection pool.
 const sampleTimeout = 4 * time.Second
 
 func (w *Watcher) sample(ctx context.Context) (xmin string, err error) {

@@ -2,5 +2,6 @@
 
 package pooler
 
-// guardLocalSettings: a transaction behind a pooler sets its own timeouts and durability.
+// guardLocalSettings makes each transaction behind a connection pooler set its own timeouts and
+// durability. Only the test build "unguarded" can disable it.
 const guardLocalSettings = true

@@ -22,9 +22,9 @@ import (
 	"go.uber.org/zap"
 )
 
-// LogInSQL reports whether the session has the process id that the log-in returned.
-// A pooler invents that id. Only on a direct connection does the statement also
-// replace synchronous_commit = off for the session.
+// LogInSQL detects a connection pooler. It compares the session's process id with the id
+// returned at login, which a pooler invents. On a direct connection it also overrides
+// synchronous_commit = off for the session, so that commits are durable.
 //
 //go:embed log_in.sql
 var LogInSQL string
@@ -47,7 +47,8 @@ func Detectors(log *zap.Logger, urls ...string) map[string]*Detector {
 	return detectors
 }
 
-// Probe tests an open connection, so that Configure need not open one.
+// Probe checks whether an open connection goes through a pooler, and remembers the result.
+// Configure then needs no extra connection to find out.
 func (d *Detector) Probe(ctx context.Context, conn *pgconn.PgConn) error {
 	pid := strconv.AppendUint(nil, uint64(conn.PID()), 10)
 	result := conn.ExecParams(ctx, LogInSQL, [][]byte{pid}, nil, nil, nil).Read()
@@ -70,8 +71,9 @@ func (d *Detector) markPooled(conn *pgconn.PgConn) {
 	}
 }
 
-// Configure adds settings to the configuration of one new connection. Until a probe has
-// succeeded, it first connects without the settings. A nil Detector assumes no pooler.
+// Configure adds session settings to the configuration of one new connection. Until a probe has
+// succeeded, it first connects without the settings to detect a pooler. A nil Detector assumes
+// no pooler.
 func (d *Detector) Configure(ctx context.Context, cfg *pgx.ConnConfig, settings map[string]string) error {
 	if d == nil {
 		maps.Copy(cfg.RuntimeParams, settings)
@@ -103,8 +105,9 @@ func configurePooled(cfg *pgx.ConnConfig, settings map[string]string) {
 	})
 }
 
-// configureDirect tests every connection again: an operator may put a pooler at the address
-// later. That connection fails, and the next one is configured for the pooler.
+// configureDirect sends session settings as start-up parameters. It checks each new connection
+// for a pooler, which an operator may add later. A connection that finds a pooler fails, and the
+// next connection is configured for the pooler.
 func (d *Detector) configureDirect(cfg *pgx.ConnConfig, settings map[string]string) {
 	maps.Copy(cfg.RuntimeParams, settings)
 	keepOpen := cfg.OnPgError

@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// settingsKey is where a pooled connection stores its LocalSQL.
+	// settingsKey is the CustomData key under which a connection behind a pooler stores the SQL that
+	// applies its settings.
 	settingsKey = "likewise.local-settings"
 	// applicationName is a start-up parameter that poolers track for each client.
 	applicationName = "application_name"
@@ -36,15 +37,16 @@ func LocalSQL(settings map[string]string) string {
 	return fmt.Sprintf(localSettings, values.String())
 }
 
-// pendingSettings returns the connection's LocalSQL, if the connection is pooled and its
-// next statement starts a transaction.
+// pendingSettings returns the SQL that applies the connection's settings to one transaction. It
+// reports true if the connection is behind a pooler and its next statement starts a transaction.
 func pendingSettings(conn *pgx.Conn) (string, bool) {
 	text, pooled := conn.PgConn().CustomData()[settingsKey].(string)
 	return text, pooled && conn.PgConn().TxStatus() == 'I' && guardLocalSettings
 }
 
-// SendBatch runs a batch and its callbacks. If the batch starts a transaction behind a
-// pooler, the settings go first in that transaction, in the same round trip.
+// SendBatch runs a batch and its callbacks. A connection pooler keeps no session settings, such
+// as timeouts. So if the batch starts a transaction behind a pooler, SendBatch first applies the
+// settings, in the same round trip.
 func SendBatch(ctx context.Context, conn *pgx.Conn, batch *pgx.Batch) error {
 	if text, ok := pendingSettings(conn); ok && batch.Len() > 0 {
 		at := 0
@@ -56,7 +58,8 @@ func SendBatch(ctx context.Context, conn *pgx.Conn, batch *pgx.Batch) error {
 	return conn.SendBatch(ctx, batch).Close()
 }
 
-// Send is SendBatch on a connection of pool.
+// Send runs a batch of statements on a connection from pool. Behind a connection pooler such as
+// PgBouncer, it first applies the timeouts and other settings to the batch's transaction.
 func Send(ctx context.Context, pool *pgxpool.Pool, batch *pgx.Batch) error {
 	return pool.AcquireFunc(ctx, func(conn *pgxpool.Conn) error { return SendBatch(ctx, conn.Conn(), batch) })
 }

@@ -22,7 +22,7 @@ type Finding struct {
 	Region string `json:"region,omitempty"`
 	// SQL is the statement that was sent, with values in place of parameters.
 	SQL string `json:"sql"`
-	// Answer is the plan, or the setting.
+	// Answer is the cluster's response: a query plan, a setting, a duration or a refusal.
 	Answer string `json:"answer"`
 	// Problems lists how Answer differs from the expected answer.
 	Problems []string `json:"problems,omitempty"`
@@ -39,7 +39,8 @@ const (
 	showGateway    = "SELECT gateway_region()"
 )
 
-// clusterChecker checks one cluster through one gateway.
+// clusterChecker checks a CockroachDB cluster through one gateway, the database node that it connects
+// to.
 type clusterChecker struct {
 	conn    *pgx.Conn
 	dialect *sqldb.Traits
@@ -85,7 +86,8 @@ func Check(ctx context.Context, url string, schemaName ddl.SchemaName) ([]Findin
 	return c.findings, err
 }
 
-// prepare sets the plan mode, and reads the gateway's region and the current placement.
+// prepare makes the connection plan queries as the service's pools do. It then reads the connected
+// database node's region, and which region stores each slot's rows.
 func (c *clusterChecker) prepare(ctx context.Context) error {
 	if err := c.query(ctx, planWithValues, nil); err != nil {
 		return err
@@ -169,8 +171,9 @@ func (c *clusterChecker) plan(ctx context.Context, sql string) (string, error) {
 // refusedPrefix starts the Answer for a statement that the database rejected.
 const refusedPrefix = "refused: "
 
-// checkVideosUnderLock reads video states while it locks a slot's head, as a write does. The
-// local replica must still serve the read.
+// checkVideosUnderLock checks that a replica in the local region serves the videos table even to a
+// transaction that holds a row lock. Every write reads that table after locking its slot, so a remote
+// read would add a cross-region round trip to every write.
 func (c *clusterChecker) checkVideosUnderLock(ctx context.Context) error {
 	texts, err := sqldb.Scope{Dialect: c.dialect, Column: c.column, Region: c.homes[0]}.Statements()
 	if err != nil {

@@ -13,13 +13,13 @@ import (
 	"likewise/storage/txn"
 )
 
-// dryRunLimit is above the time to process 300 rows (about 10 ms), and below the time for a
-// cross-region quorum (60 ms or more).
+// dryRunLimit is the duration above which a statement of the trial write is reported as waiting for
+// replication. Processing its 300 rows takes about 10 ms; a cross-region quorum takes 60 ms or more.
 const dryRunLimit = 50 * time.Millisecond
 
-// dryRun times each statement of a large write batch, then rolls the batch back. Only COMMIT
-// may wait for a quorum. The check cannot detect a wait for a quorum within one region, but
-// such a short wait is harmless.
+// dryRun times each statement of a large write batch, then rolls the batch back. It reports statements
+// that wait for replication, because only COMMIT should pay that latency. A wait within one region is
+// too short to detect, and harmless.
 func (c *clusterChecker) dryRun(ctx context.Context) error {
 	slot := slices.Index(c.homes[:], c.gateway)
 	if slot < 0 {

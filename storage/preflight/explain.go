@@ -61,7 +61,8 @@ func checkAccessPaths(text Statement, plan string) (problems []string) {
 	return problems
 }
 
-// checkPlanRegions reports where a plan reads rows outside the home region.
+// checkPlanRegions reports where a query plan reads outside home, the region that stores the requested
+// rows.
 func checkPlanRegions(plan, home string) (problems []string) {
 	for line := range strings.Lines(plan) {
 		switch field, value := planField(line); field {
@@ -89,7 +90,8 @@ func planField(line string) (name, value string) {
 // spanStart matches the first part of a key, which is the region in a REGIONAL BY ROW table.
 func spanStart() *regexp.Regexp { return regexp.MustCompile(`/'([^']+)'`) }
 
-// checkRanLocally reports a problem unless the statement ran only in the gateway's region.
+// checkRanLocally reports a problem unless EXPLAIN ANALYZE shows that the statement ran only in gateway,
+// the region of the database node that received it.
 func checkRanLocally(plan, gateway string) []string {
 	for line := range strings.Lines(plan) {
 		if field, regions := planField(line); field == "regions" && regions != gateway {
@@ -118,8 +120,8 @@ func requirePhrase(plan, phrase string) []string {
 // sampleKeys is the number of keys in an explained statement: a typical batch size.
 const sampleKeys = 32
 
-// withValues replaces a statement's parameters with sample values of their types. Every numeric
-// parameter becomes slot.
+// withValues replaces a statement's parameters with sample values, so that EXPLAIN can plan it. Every
+// numeric parameter gets the value of slot.
 func withValues(sql string, slot int) string {
 	return sqldb.CastParameter().ReplaceAllStringFunc(sql, func(found string) string {
 		kind := sqldb.CastParameter().FindStringSubmatch(found)[2]

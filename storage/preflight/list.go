@@ -26,7 +26,7 @@ func ListStatements(dialect sqldb.Dialect, spec schema.Spec, database string) ([
 	if err != nil {
 		return nil, err
 	}
-	if spec.Name.IsPublic() { // migrate creates it if the operator has dropped it
+	if spec.Name.IsPublic() { // migrate creates the schema public if the operator has dropped it
 		steps = append(steps, schema.CreateSchema(spec.Name))
 	}
 	all := append(operatorStatements(d), stepStatements(KindSchema, "migrate", steps)...)
@@ -50,7 +50,7 @@ func ListStatements(dialect sqldb.Dialect, spec schema.Spec, database string) ([
 	return all, nil
 }
 
-// stepStatements converts steps to numbered Statements.
+// stepStatements converts the SQL steps of a migration or region change to numbered Statements.
 func stepStatements(kind StatementKind, name string, steps []schema.Step) []Statement {
 	texts := make([]Statement, len(steps))
 	for i, step := range steps {
@@ -65,10 +65,11 @@ func stepStatements(kind StatementKind, name string, steps []schema.Step) []Stat
 	return texts
 }
 
-// addedRegion is the region that examples add.
+// addedRegion is the placeholder name of the new region in the listed examples of region changes.
 const addedRegion = "added"
 
-// examplePlans returns the statements of example plans that start from a new database.
+// examplePlans returns the SQL that "likewise topology apply" would send for typical region changes of a
+// new database.
 func examplePlans(spec schema.Spec, dialect sqldb.Dialect, database string) ([]Statement, error) {
 	layout := spec.Layout(dialect, database)
 	more := spec.Homes
@@ -110,7 +111,7 @@ func examplePlans(spec schema.Spec, dialect sqldb.Dialect, database string) ([]S
 	return all, nil
 }
 
-// examplePlan is the named input of one plan.
+// examplePlan is a sample region change: a database's state before, and the desired state.
 type examplePlan struct {
 	name string
 	from schema.Layout
@@ -176,7 +177,8 @@ func fixedStatements(d *sqldb.Traits) []Statement {
 	return all
 }
 
-// postgresStatements returns the statements of the packages pooler and oldsnapshot.
+// postgresStatements returns the PostgreSQL-only statements that support connection poolers and find old
+// snapshots.
 func postgresStatements(d *sqldb.Traits) []Statement {
 	if d.Name != sqldb.PostgreSQL {
 		return nil

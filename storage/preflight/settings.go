@@ -10,8 +10,8 @@ import (
 // showZone asks for the zone configuration of a table.
 const showZone = "SHOW ZONE CONFIGURATION FROM TABLE "
 
-// checkSettings checks the table localities, the retention of old row versions, and the number
-// of writes that one statement may pipeline.
+// checkSettings checks how CockroachDB distributes each table over regions, how long it keeps old row
+// versions, and how many writes one statement may pipeline.
 func (c *clusterChecker) checkSettings(ctx context.Context) error {
 	if err := c.checkLocalities(ctx); err != nil {
 		return err
@@ -28,7 +28,8 @@ func (c *clusterChecker) checkSettings(ctx context.Context) error {
 	return nil
 }
 
-// checkLocalities compares each table's locality with the expected locality.
+// checkLocalities checks each table's LOCALITY, the CockroachDB setting that decides which regions store
+// its rows.
 func (c *clusterChecker) checkLocalities(ctx context.Context) error {
 	text := c.texts["read_localities"]
 	return c.query(ctx, text, func(row []string) {
@@ -45,7 +46,8 @@ func (c *clusterChecker) checkLocalities(ctx context.Context) error {
 	})
 }
 
-// localityOf returns the expected locality of a Likewise table.
+// localityOf returns the CockroachDB LOCALITY that a Likewise table should have: readable in every
+// region, or partitioned by the given region column.
 func localityOf(table, column string) (locality string, known bool) {
 	switch table {
 	case "videos", "topology", "placements", "moves", "nodes", "likewise_versions", "erasures", "erasure_key", "likewise_imports":
@@ -68,8 +70,8 @@ func (c *clusterChecker) checkZone(ctx context.Context, table, want string) erro
 	return nil
 }
 
-// checkPipelining reports the warning about the pipelining limit that a node would log at
-// startup.
+// checkPipelining reports a problem if CockroachDB's limit on pipelined writes is unreadable, or so low
+// that a full batch would wait for replication several times. A node logs the same warning at startup.
 func (c *clusterChecker) checkPipelining(ctx context.Context) {
 	_, advice := c.dialect.BatchLimit(ctx, c.conn)
 	f := Finding{Name: "pipelining", SQL: sqldb.ShowClusterSetting + sqldb.PipelineSetting, Answer: advice}

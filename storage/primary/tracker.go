@@ -31,7 +31,7 @@ import (
 	"likewise/storage/pooler"
 )
 
-// The reasons to refuse a server.
+// These errors mean that a server is not the current primary, so it must serve no writes or strong reads.
 var (
 	ErrStandby  = errors.New("the server is a standby")
 	ErrReplaced = errors.New("another server was promoted after this primary: stop this primary, or restart the node if it is a restored copy")
@@ -40,14 +40,15 @@ var (
 // Tracker remembers the newest primary. It is safe for concurrent use. All exported
 // fields are required. A nil Tracker checks nothing, and its identity is empty.
 type Tracker struct {
-	// SQL returns one row: in recovery, identity, system identifier, timeline. Its parameter
-	// is the known identity. For that identity, it need not return the system identifier.
+	// SQL queries a server's status. It returns one row: in recovery, identity (see
+	// Tracker.Identity), system identifier, timeline. Its parameter is the last known identity. If
+	// the identity is unchanged, the row may omit the system identifier.
 	SQL string
 	// FallbackSQL replaces SQL on servers that do not report their timeline.
 	FallbackSQL string
 	// Unsupported reports whether an error of SQL means that FallbackSQL is needed.
 	Unsupported func(error) bool
-	// OnChange is called when the identity has changed. It must not block.
+	// OnChange is called after the database has restarted, failed over or been restored. It must not block.
 	OnChange func()
 	Log      *zap.Logger
 
@@ -67,7 +68,8 @@ type status struct {
 
 func (s *status) columns() []any { return []any{&s.inRecovery, &s.identity, &s.system, &s.timeline} }
 
-// Identity returns the database's identity as of the last check. It does not block.
+// Identity returns the last seen identity of the database: a string that changes at each
+// restart, failover, upgrade and restore. It does not block.
 func (t *Tracker) Identity() string {
 	if t == nil {
 		return ""
@@ -82,7 +84,8 @@ func identityOf(s *status) string {
 	return s.identity
 }
 
-// ValidateConnect checks a new connection. After an error, pgx tries the URL's next host.
+// ValidateConnect rejects a new connection unless its server is the current primary. After an
+// error, pgx tries the URL's next host.
 func (t *Tracker) ValidateConnect(ctx context.Context, conn *pgconn.PgConn) error {
 	before := t.current.Load()
 	s, err := readStatus(ctx, conn, t.sql())
@@ -114,8 +117,9 @@ func (t *Tracker) sql() string {
 	return t.SQL
 }
 
-// Queue appends the check to a batch. Reading the batch's results sets *identity, and fails
-// if the server is refused. The server runs the other statements in either case.
+// Queue appends to a batch the check that the server is the current primary. Reading the batch's
+// results sets *identity, and fails on any other server. The server runs the other statements in
+// either case.
 func (t *Tracker) Queue(batch *pgx.Batch, identity *string) {
 	if t == nil {
 		return
@@ -131,8 +135,8 @@ func (t *Tracker) Queue(batch *pgx.Batch, identity *string) {
 	})
 }
 
-// Query runs a statement and the check in one round trip. After an error, the caller must
-// discard the rows that scan has read.
+// Query runs a statement, and checks in the same round trip that the server is the current
+// primary. After an error, the caller must discard the rows that scan has read.
 func (t *Tracker) Query(ctx context.Context, pool *pgxpool.Pool, scan func(pgx.Rows) error, sql string, args ...any) (identity string, err error) {
 	if t == nil {
 		rows, _ := pool.Query(ctx, sql, args...) // scan returns the error
@@ -141,7 +145,7 @@ func (t *Tracker) Query(ctx context.Context, pool *pgxpool.Pool, scan func(pgx.R
 	}
 	batch := &pgx.Batch{}
 	batch.Queue(sql, args...).Query(scan)
-	t.Queue(batch, &identity) // second, because the statement may wait for a restore to end
+	t.Queue(batch, &identity) // the primary check runs last, to notice a restore for which the statement waited
 	err = pooler.Send(ctx, pool, batch)
 	if errors.Is(err, ErrStandby) || errors.Is(err, ErrReplaced) {
 		pool.Reset() // new connections try the other hosts
@@ -149,8 +153,9 @@ func (t *Tracker) Query(ctx context.Context, pool *pgxpool.Pool, scan func(pgx.R
 	return identity, err
 }
 
-// check refuses a server or adopts its identity. before was current when the statement
-// was sent: a late reply must not replace a newer identity.
+// check returns an error for a standby or a replaced primary, and otherwise records the server's
+// status. before is the status known when the query was sent; it keeps a late reply from
+// replacing a newer status.
 func (t *Tracker) check(s status, before *status) error {
 	if s.inRecovery {
 		return ErrStandby
@@ -168,7 +173,8 @@ func (t *Tracker) check(s status, before *status) error {
 	return nil
 }
 
-// checkTimeline records a timeline, unless the system already had a higher one.
+// checkTimeline records a PostgreSQL cluster's timeline, which each promotion increases. It
+// returns ErrReplaced if the cluster already had a higher timeline.
 func (t *Tracker) checkTimeline(system, timeline int64) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -11,8 +11,9 @@ import (
 	"likewise/storage/txn"
 )
 
-// injectFault breaks a step between its read and its write, as LIKEWISE_UNGUARDED says.
-// It ignores errors: a control without its fault finds no violation, and so fails too.
+// injectFault adds the counting bug that LIKEWISE_UNGUARDED names, to prove that the tests detect it.
+// One bug commits counts separately from the change log position; the other marks stale counts as
+// current. Ignoring errors is safe: if the bug is not injected, the test that expects it fails.
 func injectFault(ctx context.Context, store *sqldb.DB, s step, deltas map[storage.ShardKey]storage.Tally) {
 	if !guard.InForce("cursor-with-counts") {
 		_ = store.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {

@@ -16,19 +16,20 @@ import (
 	"likewise/storage/txn"
 )
 
-// Mode says when a slot's counter shards change.
+// Mode says whether a slot's counts are updated with each write, or later in the background.
 type Mode string
 
-// The modes.
+// The counting modes.
 const (
 	Sync  Mode = "sync"  // in the transaction of the write
 	Async Mode = "async" // later, in a transaction of the projector
 )
 
 const (
-	// maxChangesUnderLock bounds the changes that a switch projects while it blocks the slot's writes.
+	// maxChangesUnderLock limits the pending changes that SetMode adds to the counts while it blocks a
+	// slot's writes.
 	maxChangesUnderLock = 1000
-	// switchTimeout bounds the retries for one slot.
+	// switchTimeout limits how long SetMode retries one slot.
 	switchTimeout = 30 * time.Second
 )
 
@@ -43,9 +44,9 @@ func AsyncSlots(ctx context.Context, store *sqldb.DB) (int, error) {
 	return len(backlogs), err
 }
 
-// SetMode switches all slots to a mode, one after the other, while nodes serve. It calls
-// progress with the number of finished slots. After an error, the slots may have
-// different modes. Counts stay correct then, and another call continues the switch.
+// SetMode switches all slots to synchronous or asynchronous counting, one by one, while nodes serve.
+// It calls progress with the number of finished slots. After an error, the slots may have different
+// modes. Counts stay correct then, and another call continues the switch.
 func SetMode(ctx context.Context, store *sqldb.DB, mode Mode, progress func(slots int)) error {
 	if mode != Sync && mode != Async {
 		return fmt.Errorf("counting mode: want sync or async, have %q", mode)
@@ -66,7 +67,7 @@ func SetMode(ctx context.Context, store *sqldb.DB, mode Mode, progress func(slot
 	return CheckMode(ctx, store, mode) // another switch may have run concurrently
 }
 
-// ErrOtherMode means that some slots do not have the expected mode.
+// ErrOtherMode means that some slots do not have the expected counting mode, Sync or Async.
 var ErrOtherMode = errors.New("this database has another mode")
 
 // CheckMode returns ErrOtherMode unless all slots have the mode.
@@ -78,8 +79,8 @@ func CheckMode(ctx context.Context, store *sqldb.DB, mode Mode) error {
 	return err
 }
 
-// switchSlot tries to switch one slot. If the backlog is long, it shortens the backlog
-// without the head's lock, and the caller must try again.
+// switchSlot tries to change one slot's counting mode. If many changes are still uncounted, it only
+// counts them, without blocking writes. The caller must then try again.
 func switchSlot(ctx context.Context, store *sqldb.DB, slot storage.Slot, mode Mode) error {
 	err := store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error { return switchLocked(ctx, tx, slot, mode) })
 	if !errors.Is(err, errLongBacklog) {
@@ -90,8 +91,8 @@ func switchSlot(ctx context.Context, store *sqldb.DB, slot storage.Slot, mode Mo
 	return cmp.Or(err, catchUp(ctx, store, backlogs, func(int64) {}), errLongBacklog)
 }
 
-// switchLocked changes the mode under the head's lock. So either the write or the
-// projector counts each change, never both.
+// switchLocked changes a slot's counting mode under the lock that every write to the slot takes. So
+// each change is counted by its write or by the background Projector, never by both.
 func switchLocked(ctx context.Context, tx *sqldb.Tx, slot storage.Slot, mode Mode) error {
 	b, slots, isAsync := backlog{Slot: slot}, []storage.Slot{slot}, false
 	tx.Queue("lock_heads", slots).QueryRow(func(row pgx.Row) error { return row.Scan(nil, &b.Head, &isAsync) })

@@ -1,9 +1,9 @@
-// Package projection keeps the counter shards of slots that count asynchronously.
+// Package projection updates counts from the change log, for slots that count asynchronously.
 //
-// A write to such a slot commits only the reaction and its change. A [Projector] reads
-// the changes between the slot's cursor and its committed head. It commits the counter
-// shards and the cursor together, so each change counts once. That transaction fails
-// if the cursor has moved, so several projectors of one slot are harmless.
+// A write to such a slot commits only the reaction and its log entry. A [Projector] reads the log from
+// the slot's cursor (the first uncounted change) to its head (the end of the log). It commits the
+// counter shards and the cursor together, so each change counts once. That transaction fails if the
+// cursor has moved, so several projectors of one slot are harmless.
 //
 // A projector never locks a head. It takes its other locks in the round trip of its
 // COMMIT, so the database releases them without another message from the process.
@@ -26,7 +26,7 @@ import (
 	"likewise/storage/txn"
 )
 
-// maxChanges bounds the changes of one transaction.
+// maxChanges limits the change log entries that one transaction adds to the counts.
 const maxChanges = 8192
 
 var (
@@ -38,19 +38,20 @@ var (
 type backlog struct {
 	Slot   storage.Slot
 	Cursor int64
-	AsOf   time.Time // of the cursor
+	AsOf   time.Time // the slot's counts are complete up to this time
 	Head   int64
-	// HeadAsOf becomes the cursor's as-of when the cursor reaches Head.
+	// HeadAsOf is the time up to which the slot's counts are complete once this backlog is counted.
 	HeadAsOf time.Time
 }
 
-// readBacklogs returns the backlogs of the given slots, if they are asynchronous. It adds
-// every asynchronous slot whose cursor was not written within takeOverAfter.
+// readBacklogs returns the uncounted range of the change log for each given slot that counts
+// asynchronously. It adds every asynchronous slot that no node has processed within takeOverAfter.
 func readBacklogs(ctx context.Context, store *sqldb.DB, slots []storage.Slot) ([]backlog, error) {
 	return sqldb.Collect(ctx, store.Transact, pgx.RowToStructByPos[backlog], "projection_read_backlogs", slots, takeOverAfter.Seconds())
 }
 
-// step is the part of some backlogs that one transaction applies, as columns for SQL.
+// step holds the change log ranges that one transaction adds to the counts, as parallel arrays for
+// SQL.
 type step struct {
 	slots    []storage.Slot
 	from, to []int64
@@ -58,7 +59,8 @@ type step struct {
 	changes  int64
 }
 
-// nextStep takes an equal share of maxChanges from each backlog, and returns the rest.
+// nextStep selects the changes for one transaction: an equal share of maxChanges from each slot's
+// backlog. It also returns the remaining backlogs.
 func nextStep(backlogs []backlog) (s step, rest []backlog) {
 	for _, b := range backlogs {
 		to := min(b.Head, b.Cursor+maxChanges/int64(len(backlogs)))
@@ -73,8 +75,8 @@ func nextStep(backlogs []backlog) (s step, rest []backlog) {
 	return s, rest
 }
 
-// commit applies the step. It reads the changes in the transaction that counts them,
-// because a failover between two transactions could lose these changes.
+// commit adds the change log ranges of s to the counts. It reads and counts in one transaction.
+// Otherwise a failover in between could lose changes that would still be counted.
 func (s step) commit(ctx context.Context, store *sqldb.DB) error {
 	advanced := false
 	err := store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
@@ -97,7 +99,7 @@ func (s step) commit(ctx context.Context, store *sqldb.DB) error {
 	return err
 }
 
-// readDeltas sums the step's changes for each counter shard.
+// readDeltas reads the change log ranges of s, and sums the changes for each counter shard.
 func (s step) readDeltas(ctx context.Context, tx *sqldb.Tx) (map[storage.ShardKey]storage.Tally, error) {
 	deltas := map[storage.ShardKey]storage.Tally{}
 	if s.changes == 0 {
@@ -120,7 +122,8 @@ func (s step) readDeltas(ctx context.Context, tx *sqldb.Tx) (map[storage.ShardKe
 	return deltas, nil
 }
 
-// failedCondition is the SQLSTATE of the cast by which a statement reports a violated condition.
+// failedCondition is the SQLSTATE of an invalid cast. Statements fail a cast on purpose, to abort the
+// transaction when a precondition does not hold.
 const failedCondition = "22P02"
 
 func sqlState(err error) string {
@@ -136,8 +139,8 @@ func damaged(err error) bool {
 	return errors.Is(err, errLogGap) || slices.Contains([]string{failedCondition, "23514", "22003"}, sqlState(err))
 }
 
-// catchUp applies backlogs up to their heads, and reports the changes of each transaction.
-// It splits a step that meets damaged data, so that only the damaged slots stay behind.
+// catchUp adds all changes in backlogs to the counts, and reports how many each transaction added. It
+// splits a transaction that fails on damaged data, so that only the damaged slots stay behind.
 func catchUp(ctx context.Context, store *sqldb.DB, backlogs []backlog, applied func(changes int64)) error {
 	for len(backlogs) > 0 {
 		s, rest := nextStep(backlogs)

@@ -17,16 +17,18 @@ import (
 )
 
 const (
-	// busyInterval is the time between rounds while changes arrive.
+	// busyInterval is the time between polls of the change log while changes arrive.
 	busyInterval = 100 * time.Millisecond
-	// idleInterval is the time between rounds that only renew the as-of.
+	// idleInterval is the time between polls of an idle change log. Such a poll only records that the
+	// counts are still current.
 	idleInterval = 500 * time.Millisecond
-	// takeOverAfter is how long a cursor may stay unwritten before every node projects its slot.
-	// Gossip does not notice a home node that has lost the database, and one old cursor ages all counts.
+	// takeOverAfter is how long a slot may go unprocessed before every node counts its changes. Gossip
+	// does not notice that a slot's owner has lost the database, and one stalled slot makes all counts
+	// stale.
 	takeOverAfter = 1500 * time.Millisecond
 )
 
-// Projector projects the asynchronous slots of one node.
+// Projector adds logged changes to the counts in the background, for one node's asynchronous slots.
 type Projector struct {
 	store *sqldb.DB
 	slots func() []storage.Slot
@@ -63,7 +65,8 @@ func (p *Projector) lagSeconds() float64 {
 	return 0
 }
 
-// Run projects until ctx ends. After an error, it continues from the stored cursors.
+// Run adds logged changes to the counts until ctx ends. After an error, it continues from the log
+// positions stored in the database.
 func (p *Projector) Run(ctx context.Context) {
 	warn := rate.Sometimes{Interval: time.Minute}
 	for ctx.Err() == nil {
@@ -72,7 +75,9 @@ func (p *Projector) Run(ctx context.Context) {
 		switch {
 		case damaged(err), err != nil && !errors.Is(err, errCursorMoved):
 			if ctx.Err() == nil {
-				warn.Do(func() { p.log.Warn("projection failed: asynchronous counts lag until it succeeds", zap.Error(err)) })
+				warn.Do(func() {
+					p.log.Warn("projection failed: new reactions are stored, but missing from the counts until an automatic retry succeeds", zap.Error(err))
+				})
 			}
 		case changes > 0:
 			interval = busyInterval
@@ -81,19 +86,19 @@ func (p *Projector) Run(ctx context.Context) {
 	}
 }
 
-// round catches up with the current heads, and returns how many changes it found.
+// round adds all pending change log entries to the counts, and returns how many it found.
 func (p *Projector) round(ctx context.Context) (changes int64, err error) {
 	slots := p.slots()
 	backlogs, err := readBacklogs(ctx, p.store, slots)
 	if err != nil {
-		p.oldestAsOf.Store(nil) // the nodes that take over report the lag
+		p.oldestAsOf.Store(nil) // the nodes that take over this node's slots report their lag
 		return 0, err
 	}
 	var own, abandoned []backlog
 	var oldest *time.Time
 	for _, b := range backlogs {
 		switch {
-		case b.Cursor == b.Head && b.HeadAsOf.Sub(b.AsOf).Abs() < idleInterval/2: // renewing it in every round would bloat the table
+		case b.Cursor == b.Head && b.HeadAsOf.Sub(b.AsOf).Abs() < idleInterval/2: // rewriting an idle slot's timestamp at every poll would bloat the table
 		case slices.Contains(slots, b.Slot):
 			own = append(own, b)
 		default:
@@ -107,7 +112,8 @@ func (p *Projector) round(ctx context.Context) (changes int64, err error) {
 	p.oldestAsOf.Store(oldest)
 	p.lagChanges.Set(float64(changes))
 	count := func(n int64) { p.applied.Add(float64(n)) }
-	// All nodes compete for abandoned slots, so these slots get transactions of their own.
+	// All nodes compete for slots whose owner has stalled. These slots get separate transactions, so that
+	// a conflict does not roll back this node's own slots.
 	err = errors.Join(catchUp(ctx, p.store, own, count), catchUp(ctx, p.store, abandoned, count))
 	if err == nil && len(backlogs) > 0 && len(own)+len(abandoned) == len(backlogs) {
 		p.oldestAsOf.Store(&backlogs[0].HeadAsOf)

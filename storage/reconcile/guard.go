@@ -2,9 +2,10 @@
 
 package reconcile
 
-// Each guard has a negative control behind the build tag unguarded.
+// These constants enable safety checks of count repairs. With the build tag unguarded, a test can
+// disable each check to prove that it is needed.
 const (
-	guardFollowLog   = true // a count from several snapshots adds the changes between them
-	guardSource      = true // a database that is being restored is no source of a repair
-	guardAuditNumber = true // the audit record refuses a second repair of one measurement
+	guardFollowLog   = true // a recount over several snapshots includes the writes between them
+	guardSource      = true // no count is repaired while the database is being restored
+	guardAuditNumber = true // numbered audit records keep a correction from being applied twice
 )

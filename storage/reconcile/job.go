@@ -18,15 +18,15 @@ import (
 )
 
 const (
-	// rowsPerCheck is the number of rows that cost as much as the check of a small video.
+	// rowsPerCheck converts rows for the rate limit: reading this many rows counts as checking one video.
 	rowsPerCheck = 2500
-	// roundInterval is the pause before each pass through a queue.
+	// roundInterval is the pause before each pass through a queue of videos whose counts are checked.
 	roundInterval = 30 * time.Second
-	// walkPage is the number of videos after which the walk stores its position.
+	// walkPage is the number of videos after which the scan of all videos stores its position.
 	walkPage = 100
 )
 
-// Job reconciles continuously. Its queues share one rate limit, and so take turns:
+// Job continuously finds and repairs wrong counts. Its three queues share one rate limit:
 //
 //   - videos that changed recently in this node's slots;
 //   - the large videos among them, which would delay the small ones;
@@ -68,7 +68,7 @@ func NewJob(r Reconciler, videosPerSecond int, slots func() []storage.Slot, log 
 	}
 }
 
-// Run reconciles until ctx ends.
+// Run finds and repairs wrong counts until ctx ends.
 func (j *Job) Run(ctx context.Context) {
 	var queues sync.WaitGroup
 	repeat := func(pass func(context.Context) error, pause time.Duration) {
@@ -101,7 +101,7 @@ func (j *Job) checkLarge(ctx context.Context) error {
 	return nil
 }
 
-// walk checks the videos from the stored position to the last one.
+// walk checks the counts of all videos in id order, resuming at the position stored in the database.
 func (j *Job) walk(ctx context.Context) error {
 	store := j.reconciler.Store
 	for slices.Contains(j.slots(), 0) {
@@ -117,7 +117,7 @@ func (j *Job) walk(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		last = "" // after an empty page, the next walk starts again
+		last = "" // after an empty page, the next scan starts at the first video
 		for _, last = range videos {
 			j.check(ctx, j.reconciler, last)
 		}
@@ -132,7 +132,8 @@ func (j *Job) walk(ctx context.Context) error {
 	return nil
 }
 
-// check reconciles one video. A video that fails must not stop its queue.
+// check recounts one video and repairs its counts. It only logs an error, so that the next videos are
+// still checked.
 func (j *Job) check(ctx context.Context, r Reconciler, video storage.VideoID) {
 	report, err := r.Reconcile(ctx, video)
 	if errors.Is(err, errLarge) {
@@ -153,7 +154,7 @@ func (j *Job) check(ctx context.Context, r Reconciler, video storage.VideoID) {
 func (j *Job) reportFailure(ctx context.Context, err error) {
 	if err != nil && ctx.Err() == nil {
 		j.failures.Inc()
-		j.log.Warn("reconcile failed", zap.Error(err))
+		j.log.Warn("reconcile failed: stored counts could not be checked or repaired, so a wrong count may stay until a later check", zap.Error(err))
 		storage.Sleep(ctx, j.interval/10)
 	}
 }

@@ -1,9 +1,9 @@
 // Package reconcile compares counter shards with the reaction rows, repairs the
 // difference, and records each repair.
 //
-// [Reconciler.Measure] finds the drift in one snapshot. A write changes rows and counts
-// alike, so the drift stays constant under live writes. A short transaction can therefore
-// add the correction later, without locking a head. [Job] does this continuously.
+// [Reconciler.Measure] finds the difference, called drift, in one snapshot. A write changes rows and
+// counts alike, so the drift stays constant under live writes. A short transaction can therefore add
+// the correction later, without the slot's write lock. [Job] does this continuously.
 package reconcile
 
 import (
@@ -19,13 +19,16 @@ import (
 )
 
 const (
-	// maxSnapshotRows is the size from which a video is counted slot by slot.
+	// maxSnapshotRows is the number of reaction rows from which a video is recounted slot by slot, to keep
+	// each snapshot short.
 	maxSnapshotRows = 20_000
-	// maxSnapshotChanges bounds the new changes that one snapshot adds to such a count.
+	// maxSnapshotChanges limits the change log entries that one snapshot reads to bring a large video's
+	// recount up to date.
 	maxSnapshotChanges = 20_000
 )
 
-// ErrIncomplete means that the database cannot be the source of a repair at present.
+// ErrIncomplete means that the database may lack rows, as during a restore. A recount could be wrong,
+// so no count is repaired.
 var ErrIncomplete = errors.New("the source is incomplete")
 
 var (
@@ -33,7 +36,8 @@ var (
 	errReplaced = fmt.Errorf("%w: the database was restarted or restored meanwhile", ErrIncomplete)
 )
 
-// Reconciler checks and repairs videos. It is safe for concurrent use.
+// Reconciler compares videos' stored counts with their reaction rows, and repairs wrong counts. It is
+// safe for concurrent use.
 type Reconciler struct {
 	Store *sqldb.DB
 	// Actor names the node or the administrator in audit records.
@@ -41,19 +45,19 @@ type Reconciler struct {
 
 	// pace, if set, is called after each snapshot with the number of rows that it read.
 	pace func(ctx context.Context, rows int64) error
-	// skipLarge makes Measure return errLarge instead of counting slot by slot.
+	// skipLarge makes Measure return errLarge for a video with too many reactions for one snapshot.
 	skipLarge bool
 }
 
-// Report compares a video's counts at one moment. Stored includes the changes that the
-// projector has not counted yet.
+// Report compares a video's stored counts with a recount at one moment. Stored includes the logged
+// changes that asynchronous counting has yet to add.
 type Report struct {
 	Video           storage.VideoID
 	Stored, Recount storage.Tally
 	// Drifts lists the wrong counter shards, even if their errors cancel out.
 	Drifts []Drift
 
-	identity string // of the database
+	identity string // changes when the database is restarted or restored
 }
 
 // Drift is a counter shard that differs from its reaction rows.
@@ -61,16 +65,16 @@ type Drift struct {
 	CounterSlot storage.Slot  `json:"counter_slot"`
 	Stored      storage.Tally `json:"stored"`
 	Recount     storage.Tally `json:"recount"`
-	// Cause is a guess from the numbers.
+	// Cause is the likely reason for the wrong count, guessed from the stored and recounted values.
 	Cause string `json:"cause"`
 
-	repairs int64 // the shard's audit records at that moment
+	repairs int64 // how often the shard had been repaired when it was measured
 }
 
-// shardSums has one sum for each counter slot.
+// shardSums holds a video's likes and dislikes for each counter shard, indexed by slot.
 type shardSums [storage.Slots]storage.Tally
 
-// measurement collects the numbers of one video, from one snapshot or several.
+// measurement collects one video's stored counts and recount, from one database snapshot or several.
 type measurement struct {
 	Reconciler
 	video    storage.VideoID
@@ -105,7 +109,8 @@ func (r Reconciler) Measure(ctx context.Context, video storage.VideoID) (Report,
 	return m.report(), nil
 }
 
-// snapshot runs read in a new snapshot of the database that the earlier snapshots saw.
+// snapshot runs read in a new database snapshot. It returns errReplaced if the database was restarted
+// or restored since the previous snapshot, because rows already counted may be lost.
 func (m *measurement) snapshot(ctx context.Context, read func(context.Context, *sqldb.Tx) error) error {
 	m.rowsRead = 0
 	err := m.Store.Snapshot(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
@@ -127,8 +132,9 @@ func (m *measurement) snapshot(ctx context.Context, read func(context.Context, *
 	return err
 }
 
-// countBySlot counts each slot in a snapshot of its own. It then follows the log from
-// these snapshots, until one snapshot reaches the end of every slot's log.
+// countBySlot recounts a large video with one snapshot for each slot. It then adds the changes logged
+// since, until one snapshot reaches the end of every slot's log. The recount is exact as of that
+// snapshot.
 func (m *measurement) countBySlot(ctx context.Context) error {
 	var counted []int64 // for each slot, the first change that the recount lacks
 	for _, slot := range storage.AllSlots() {
@@ -141,7 +147,7 @@ func (m *measurement) countBySlot(ctx context.Context) error {
 			return err
 		}
 	}
-	m.pace = nil // the log may grow faster than the paced rate
+	m.pace = nil // with a rate limit, the recount might never catch up with the change log
 	for done := false; !done; {
 		err := m.snapshot(ctx, func(ctx context.Context, tx *sqldb.Tx) (err error) {
 			if done, err = m.followLog(ctx, tx, counted); err != nil || !done {
@@ -156,7 +162,8 @@ func (m *measurement) countBySlot(ctx context.Context) error {
 	return nil
 }
 
-// followLog adds new changes to the recount, and advances counted. It reports whether no change is left.
+// followLog adds newly logged changes to a video's recount, and advances each slot's log offset in
+// counted. It reports whether no change is left.
 func (m *measurement) followLog(ctx context.Context, tx *sqldb.Tx, counted []int64) (done bool, err error) {
 	var ends []int64
 	tx.Queue("reconcile_read_log_ends", storage.AllSlots()).Query(sqldb.AppendTo(&ends, pgx.RowTo[int64]))
@@ -181,8 +188,9 @@ func (m *measurement) queueRows(tx *sqldb.Tx, slots []storage.Slot, limit int64)
 	}))
 }
 
-// readStored reads the counter shards and the projector's backlog. If they differ from the
-// recount, it also checks the source and reads the newest audit records.
+// readStored reads a video's counter shards and adds the logged changes that are not counted yet. If
+// the sums differ from the recount, it prepares a repair: it reads the newest audit records and checks
+// that no restore is running.
 func (m *measurement) readStored(ctx context.Context, tx *sqldb.Tx) error {
 	var slot, repairs int64
 	var sum storage.Tally
@@ -201,7 +209,8 @@ func (m *measurement) readStored(ctx context.Context, tx *sqldb.Tx) error {
 	return checkSource(ctx, tx)
 }
 
-// checkSource sends the queued statements, and refuses a database that is being restored.
+// checkSource sends the queued statements. It returns ErrIncomplete while the database is being
+// restored, because a recount would miss rows.
 func checkSource(ctx context.Context, tx *sqldb.Tx) error {
 	var problem string
 	tx.Queue("reconcile_check_source").QueryRow(func(row pgx.Row) error { return row.Scan(&problem) })
@@ -217,7 +226,8 @@ type logRange struct {
 	From, To int64
 }
 
-// addChanges adds the video's changes in some ranges to sums. The ranges must have no gap.
+// addChanges adds the video's entries in the given change log ranges to sums. It fails if an entry of
+// a range is missing.
 func (m *measurement) addChanges(ctx context.Context, tx *sqldb.Tx, ranges []logRange, sums *shardSums) error {
 	var slots, from, to []int64
 	var missing, slot, n int64

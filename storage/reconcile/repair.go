@@ -16,13 +16,13 @@ import (
 
 const (
 	repairAttempts = 8
-	// retryPause lets a projector or a concurrent repair finish. All pauses together exceed
-	// the age of a snapshot on CockroachDB.
+	// retryPause separates attempts to repair a count, so that asynchronous counting or another repair can
+	// finish. CockroachDB's snapshots lag; all pauses together exceed that lag, so a retry sees new data.
 	retryPause = 250 * time.Millisecond
 )
 
-// Reconcile measures a video and repairs its drift. The report lists the drift of the last
-// measurement. If the error is nil, this call has repaired that drift.
+// Reconcile recounts a video and repairs its wrong counter shards. The report lists the wrong shards
+// of the last recount. If the error is nil, this call has repaired them.
 func (r Reconciler) Reconcile(ctx context.Context, video storage.VideoID) (Report, error) {
 	for attempt := 1; ; attempt++ {
 		report, err := r.Measure(ctx, video)
@@ -42,8 +42,9 @@ func (r Reconciler) Reconcile(ctx context.Context, video storage.VideoID) (Repor
 	}
 }
 
-// increases keeps only the corrections that raise a count. A decrease may have to wait for
-// the projector, which may itself wait for an increase.
+// increases keeps only the corrections that raise a count. Applying them first avoids a deadlock, as
+// no count may become negative. A decrease may wait for asynchronous counting, which may itself wait
+// for an increase.
 func (r Report) increases() Report {
 	var drifts []Drift
 	for _, d := range r.Drifts {
@@ -76,7 +77,7 @@ func (r Reconciler) repair(ctx context.Context, report Report) error {
 		if tx.Identity() != report.identity {
 			return errReplaced
 		}
-		txn.AddToCounterShards(tx, corrections) // with COMMIT, because writes wait for these locks
+		txn.AddToCounterShards(tx, corrections) // sent with COMMIT, so the counter row locks block writes only briefly
 		tx.Queue("reconcile_raise_revs", report.Video, slots)
 		return nil
 	})
@@ -107,8 +108,8 @@ func (r Reconciler) Audits(ctx context.Context, video storage.VideoID, after Aud
 	return audits, nil
 }
 
-// Videos lists some of the next videos after a given one that have a reaction or a counter
-// shard in the slots. The list is in order, and empty only at the end.
+// Videos returns the next page of ids of videos that have a reaction or a counter shard in the slots.
+// The page is sorted, and empty only at the end.
 func (r Reconciler) Videos(ctx context.Context, slots []storage.Slot, after storage.VideoID, limit int) ([]storage.VideoID, error) {
 	return sqldb.Collect(ctx, r.Store.Snapshot, pgx.RowTo[storage.VideoID], "list_videos", after, limit, slots)
 }

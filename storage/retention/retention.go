@@ -25,9 +25,11 @@ import (
 
 // Config configures a Sweeper.
 type Config struct {
-	// Changes and Tombstones are the ages at which these rows are deleted.
+	// Changes and Tombstones are the ages at which change log entries and tombstones (reactions set to
+	// NONE) are deleted.
 	Changes, Tombstones time.Duration
-	// Idempotency is the lifetime of new records. It only affects metrics, because each record stores its expiry.
+	// Idempotency is the lifetime of new idempotency records. It only affects metrics, because each record
+	// stores its expiry.
 	Idempotency time.Duration
 	// Rate is the most rows to delete in a second.
 	Rate int
@@ -37,28 +39,31 @@ type Config struct {
 	Registerer prometheus.Registerer // may be nil
 }
 
-// table is one kind of row. Its statements are retention_oldest_<name> and retention_delete_<name>.
+// table describes one kind of row that expires. Its SQL statements are retention_oldest_<name> and
+// retention_delete_<name>.
 type table struct {
 	name      string
-	relation  string // whose statistics count the rows
+	relation  string // the table or index whose statistics estimate the number of rows
 	lifetime  time.Duration
 	keep      time.Duration // how long a row stays after the time that it stores
 	batch     int64
 	locksHead bool
 }
 
-// minPause separates batches, so that small batches do not keep a head locked or the disk busy.
+// minPause separates batches of deletions, so that small batches do not constantly block a slot's
+// writes or keep the disk busy.
 const minPause = 5 * time.Millisecond
 
-// maxTurn keeps the backlog of one table from stopping the other tables and the metrics.
+// maxTurn limits the time spent deleting from one table, so that its backlog does not delay the other
+// tables and the metrics.
 const maxTurn = 10 * time.Second
 
-// Sweeper sweeps the slots of one node.
+// Sweeper deletes expired rows from the slots of one node.
 type Sweeper struct {
 	store  *sqldb.DB
 	cfg    Config
 	tables []table
-	// refused is true once missing rights were logged.
+	// refused is true once the Sweeper has logged that its database role may not delete rows.
 	refused bool
 
 	rows, age, lag *prometheus.GaugeVec
@@ -100,14 +105,15 @@ func New(store *sqldb.DB, cfg Config) *Sweeper {
 	return s
 }
 
-// Run sweeps until ctx ends. Without the rights to delete, it only updates the metrics.
+// Run deletes expired rows until ctx ends. If the database role may not delete, Run only updates the
+// metrics.
 func (s *Sweeper) Run(ctx context.Context) {
 	interval := max(time.Second, min(30*time.Second, s.cfg.Changes/10, s.cfg.Tombstones/10))
 	for ctx.Err() == nil {
 		more, err := s.pass(ctx)
 		if err != nil && ctx.Err() == nil {
 			s.failures.Inc()
-			s.cfg.Log.Warn("deleting old rows failed", zap.Error(err))
+			s.cfg.Log.Warn("deleting old rows failed: expired rows use disk space until an automatic retry succeeds", zap.Error(err))
 		}
 		if !more {
 			storage.Sleep(ctx, interval)
@@ -115,7 +121,7 @@ func (s *Sweeper) Run(ctx context.Context) {
 	}
 }
 
-// pass sweeps each table. It reports whether overdue rows are left.
+// pass deletes expired rows from each table. It reports whether expired rows are left.
 func (s *Sweeper) pass(ctx context.Context) (more bool, failed error) {
 	mayDelete, failed := s.checkConnection(ctx)
 	for _, t := range s.tables {
@@ -129,8 +135,8 @@ func (s *Sweeper) pass(ctx context.Context) (more bool, failed error) {
 	return more, failed
 }
 
-// sweepSlots deletes batches from the slots in turn. After maxTurn it finishes the round,
-// and returns the slots whose last batch was full.
+// sweepSlots deletes batches of expired rows from the slots, round-robin. After maxTurn it finishes
+// the round, and returns the slots that may have more expired rows.
 func (s *Sweeper) sweepSlots(ctx context.Context, t table, slots []storage.Slot) (left []storage.Slot, failed error) {
 	for began := time.Now(); len(slots) > 0 && time.Since(began) < maxTurn; {
 		slots = slices.DeleteFunc(slots, func(slot storage.Slot) bool {
@@ -145,7 +151,8 @@ func (s *Sweeper) sweepSlots(ctx context.Context, t table, slots []storage.Slot)
 	return slots, failed
 }
 
-// checkConnection logs missing rights once, and returns other errors.
+// checkConnection reports whether the database role may delete rows. It logs missing privileges once,
+// and returns other errors.
 func (s *Sweeper) checkConnection(ctx context.Context) (mayDelete bool, err error) {
 	err = s.store.CheckSweep(ctx)
 	if refusal, ok := errors.AsType[*sqldb.ConnectError](err); !ok || refusal.Reason != sqldb.ReasonNoRights {
@@ -194,7 +201,7 @@ func (s *Sweeper) findOverdue(ctx context.Context, t table) (slots []storage.Slo
 func (s *Sweeper) deleteBatch(ctx context.Context, t table, slot storage.Slot) (n int64, err error) {
 	defer prometheus.NewTimer(s.batchSeconds).ObserveDuration()
 	err = s.store.Sweep(ctx, func(_ context.Context, tx *sqldb.Tx) error {
-		if t.locksHead { // a write that has read the tombstone must still find it
+		if t.locksHead { // block the slot's writes, so that no row vanishes between a write's read and its update
 			tx.Queue("lock_heads", []storage.Slot{slot})
 		}
 		tx.Queue("retention_delete_"+t.name, slot, t.keep.Seconds(), t.batch).QueryRow(func(row pgx.Row) error { return row.Scan(&n) })

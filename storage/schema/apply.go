@@ -19,7 +19,7 @@ type Progress interface {
 	// Waiting is called repeatedly while other sessions' schema changes run in this database.
 	// changes describes them.
 	Waiting(changes string)
-	// Begin is called before each step.
+	// Begin is called before Apply sends each SQL statement of the plan.
 	Begin(Step)
 }
 

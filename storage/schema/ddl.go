@@ -26,7 +26,7 @@ type Step struct {
 	// time proportional to the table's size, and up to three times its space.
 	Rewrites string `json:"rewrites,omitempty"`
 
-	writesRows bool // if such a step affects no row, another plan was applied first
+	writesRows bool // the statement is a conditional write, not DDL; it affects no row if another plan was applied first
 }
 
 // ddlData is the data for the migration templates, which call its methods.
@@ -53,7 +53,8 @@ func (b ddlData) ID() string {
 	return "TEXT   " // padded to the width of {{.ID}}, to keep columns aligned
 }
 
-// Homes returns an SQL expression that maps the named slot column to its home region.
+// Homes returns an SQL expression that maps the named slot column to the region that stores the slot's
+// rows.
 func (b ddlData) Homes(slot string) string {
 	var when strings.Builder
 	for end, last := range b.homes.Ranges() {
@@ -82,7 +83,8 @@ func (b ddlData) regionColumn(slot string) string {
 	return fmt.Sprintf("%s public.crdb_internal_region NOT NULL AS (\n        %s) STORED", b.column, b.Homes(slot))
 }
 
-// Global is the locality of tables that are read everywhere and seldom written.
+// Global returns the CockroachDB clause that makes a table fast to read in every region, but slow to
+// write. It is empty on PostgreSQL.
 func (b ddlData) Global() string {
 	if b.dialect.Name != sqldb.CockroachDB {
 		return ""
@@ -90,7 +92,8 @@ func (b ddlData) Global() string {
 	return " LOCALITY GLOBAL"
 }
 
-// ByRow is the locality of tables whose rows are stored in their slot's region.
+// ByRow returns the CockroachDB clause that stores each row of a table in its slot's region. It is empty
+// on PostgreSQL.
 func (b ddlData) ByRow() string {
 	if b.dialect.Name != sqldb.CockroachDB {
 		return ""
@@ -98,8 +101,8 @@ func (b ddlData) ByRow() string {
 	return " LOCALITY REGIONAL BY ROW AS " + b.column
 }
 
-// Patterns for all migration files and for the placement files. onceMigrations is the suffix of
-// files with initial settings, which an operator may change later.
+// Patterns for all migration files, and for the files that record which region stores each slot.
+// onceMigrations is the suffix of files with initial settings, which an operator may change later.
 const (
 	allMigrations       = "migrations/*.sql"
 	placementMigrations = "migrations/00_*.sql"

@@ -16,13 +16,14 @@ import (
 	"likewise/storage/sqldb"
 )
 
-// Layout is the part of a database's state that a plan can change.
+// Layout is a database's current region setup: its regions, and which region serves and stores each
+// slot.
 type Layout struct {
 	Dialect  sqldb.Dialect
 	Database string
 	Schema   ddl.SchemaName
 
-	// Epoch and Served are the current topology: which region serves each slot.
+	// Served says which region serves each slot. Epoch is the version number of that assignment.
 	Epoch  int64
 	Served storage.SlotRegions
 
@@ -35,10 +36,10 @@ type Layout struct {
 	// Regions lists the database's regions.
 	Regions []string
 	Survive Survival
-	// Placement and Placed are the current placement: which region stores each slot's rows.
+	// Placed says which region stores each slot's rows. Placement is the version number of that assignment.
 	Placement int64
 	Placed    storage.SlotRegions
-	// Pending lists the placements that were started but not activated, in order.
+	// Pending lists, in order, the moves of rows between regions that were started but not finished.
 	Pending []sqldb.StoredPlacement
 	// Tables lists the REGIONAL BY ROW tables.
 	Tables []Table
@@ -52,8 +53,8 @@ type Table struct {
 	Name string
 	// RegionColumn is the column that currently determines a row's region.
 	RegionColumn string
-	// Columns lists all region columns of the table. Each started placement adds one, which stays
-	// until a plan drops it.
+	// Columns lists the table's computed region columns. Each move of rows between regions adds one, which
+	// stays until a later plan drops it.
 	Columns []string
 }
 
@@ -86,11 +87,12 @@ func (s Spec) Layout(dialect sqldb.Dialect, database string) Layout {
 	return layout
 }
 
-// observeTimeout is generous: SHOW TABLES asks for statistics.
+// observeTimeout limits a read of the database's regions, tables and jobs. It is generous, because SHOW
+// TABLES also fetches statistics.
 const observeTimeout = 20 * time.Second
 
-// Layout reads the database's layout. It returns ErrNoSchema if the database was not migrated,
-// and a ConnectError if it cannot access the database.
+// Layout reads the database's current region setup. It returns sqldb.ErrNoSchema if the database was not
+// migrated, and a sqldb.ConnectError if it cannot access the database.
 func (m Manager) Layout(ctx context.Context) (Layout, error) {
 	d, err := m.connectSchemaDB(ctx)
 	if err != nil {
@@ -156,7 +158,7 @@ func (d *schemaDB) observeDatabase(ctx context.Context) (Layout, error) {
 		return layout, fmt.Errorf("read the database's regions: %w", err)
 	}
 	if layout.Primary == "" {
-		return layout, nil // no regions, hence no goal
+		return layout, nil // a database without regions has no survival goal
 	}
 	if err := d.conn.QueryRow(ctx, d.sql.Text("read_survival_goal")).Scan(&layout.Survive); err != nil {
 		return layout, fmt.Errorf("read the survival goal: %w", err)
@@ -218,8 +220,8 @@ func (d *schemaDB) valuesByTable(ctx context.Context, read sqldb.Statement) (map
 	return found, err
 }
 
-// placementNumber returns the placement that a region column belongs to, or 0 for any other
-// column.
+// placementNumber parses a region column's name, and returns which version of the slot-to-region
+// assignment the column computes. It returns 0 for any other column.
 func placementNumber(column string) int64 {
 	if column == sqldb.PlacementColumn(1) {
 		return 1

@@ -17,7 +17,8 @@ import (
 
 // Spec specifies a new database.
 type Spec struct {
-	// Name is the SQL schema that printed statements name. MigrateTo uses Config.Schema instead.
+	// Name is the SQL schema used by Statements and Script. MigrateTo ignores Name, and uses the schema that
+	// the database was opened with.
 	Name ddl.SchemaName
 	// Homes maps each slot to the region that serves it. On CockroachDB that region also stores
 	// the slot's rows. Slot 0's region is the database's primary region.
@@ -112,7 +113,7 @@ func Script(steps []Step) string {
 	return text.String()
 }
 
-// Migrate calls MigrateTo with a Schema that sets only Homes.
+// Migrate calls MigrateTo with the given region for each slot, and defaults for the rest of the Spec.
 func (m Manager) Migrate(ctx context.Context, regions storage.SlotRegions) error {
 	return m.MigrateTo(ctx, Spec{Homes: regions})
 }
@@ -122,9 +123,9 @@ func (m Manager) Migrate(ctx context.Context, regions storage.SlotRegions) error
 // statement is idempotent, runs in its own transaction, and is retried if it conflicts with
 // concurrent DDL.
 //
-// Existing data, placement and topology do not change. A fully migrated database also keeps its
-// regions, its survival goal and its retention of old row versions. The default survival goal
-// never lowers the goal of an existing database.
+// Existing data does not change, nor do the regions that store and serve each slot. A fully migrated
+// database also keeps its regions, its survival goal and its retention of old row versions. The default
+// survival goal never lowers the goal of an existing database.
 //
 // MigrateTo returns a ConnectError if it cannot access the database, and a RegionsError if the
 // cluster lacks a region. It returns a SurvivalError if Survive is set and differs from the
@@ -147,8 +148,8 @@ func (m Manager) MigrateTo(ctx context.Context, spec Spec) error {
 	return nil
 }
 
-// migrate leaves the tables of a newer schema alone: this binary's statements
-// could bring back what a later release has removed.
+// migrate creates or upgrades the tables and, if requested, the roles. It skips the tables if the schema
+// is newer than this binary, whose statements could recreate objects that a later release has removed.
 func (d *schemaDB) migrate(ctx context.Context, spec Spec) error {
 	version, err := scanVersion(d.conn.QueryRow(ctx, d.sql.Text("read_version")))
 	if err != nil {
@@ -173,7 +174,7 @@ func (d *schemaDB) migrateTables(ctx context.Context, spec Spec) error {
 	if err != nil {
 		return err
 	}
-	if len(existing) == 0 { // even with IF NOT EXISTS, the statement needs a right on the database
+	if len(existing) == 0 { // only for a missing schema: even with IF NOT EXISTS, CREATE SCHEMA needs a right on the database
 		if err := d.run(ctx, CreateSchema(d.sql.Dialect.Schema)); err != nil {
 			return err
 		}
@@ -190,8 +191,9 @@ func (d *schemaDB) migrateTables(ctx context.Context, spec Spec) error {
 	return d.runAll(ctx, slices.DeleteFunc(steps, func(step Step) bool { return existing.HasAddedColumn(step.SQL) }))
 }
 
-// ensurePlacement gives a new database its regions and first placement. It returns template
-// data for the current placement, which another node may have written first.
+// ensurePlacement adds a new database's regions, and records which region stores each slot. It returns
+// template data for the recorded assignment, which differs from spec if another migration wrote its own
+// first.
 func (d *schemaDB) ensurePlacement(ctx context.Context, spec Spec, plan ddlData) (ddlData, error) {
 	if err := d.run(ctx, disableSchemaLock()); err != nil {
 		return plan, err
@@ -214,13 +216,14 @@ func (d *schemaDB) ensurePlacement(ctx context.Context, spec Spec, plan ddlData)
 	return plan.withPlacement(current), err
 }
 
-// withPlacement returns a copy of b that uses the placement's homes and region column.
+// withPlacement returns a copy of b whose DDL stores each slot's rows in the region that current
+// assigns.
 func (b ddlData) withPlacement(current sqldb.StoredPlacement) ddlData {
 	b.homes, b.column = current.Homes, sqldb.PlacementColumn(current.Number)
 	return b
 }
 
-// isMigrated reports whether a migration has finished, that is, written the first epoch.
+// isMigrated reports whether an earlier migration has finished, which a filled topology table shows.
 func (d *schemaDB) isMigrated(ctx context.Context) (bool, error) {
 	_, err := scanTopology(d.conn.Query(ctx, d.sql.Text(sqldb.ReadTopology)))
 	if errors.Is(err, sqldb.ErrNoSchema) {
@@ -242,8 +245,8 @@ func (d *schemaDB) checkSurvivalGoal(ctx context.Context, goal Survival) error {
 	return err
 }
 
-// initDatabase sets the regions, survival goal and first placement. They must exist before the
-// first REGIONAL BY ROW table.
+// initDatabase sets the database's regions and survival goal, and records which region stores each slot.
+// It must run before the first REGIONAL BY ROW table is created.
 func (d *schemaDB) initDatabase(ctx context.Context, spec Spec, plan ddlData) error {
 	layout, err := d.observeDatabase(ctx)
 	if err != nil {
@@ -264,8 +267,8 @@ func (d *schemaDB) initDatabase(ctx context.Context, spec Spec, plan ddlData) er
 	return d.runAll(ctx, append(steps, first...))
 }
 
-// Topology reads the current topology. It returns ErrNoSchema if none exists, and a
-// ConnectError if it cannot access the database.
+// Topology reads which region serves each slot. It returns sqldb.ErrNoSchema if the database was not
+// migrated, and a sqldb.ConnectError if it cannot access the database.
 func (m Manager) Topology(ctx context.Context) (storage.Topology, error) {
 	ctx, cancel := context.WithTimeout(ctx, sqldb.ReadTimeout)
 	defer cancel()
@@ -285,7 +288,8 @@ func (m Manager) Topology(ctx context.Context) (storage.Topology, error) {
 	}
 }
 
-// scanTopology scans the result of readTopology.
+// scanTopology scans the rows of sqldb.ReadTopology: the serving region of each slot. It returns
+// sqldb.ErrNoSchema if the table or a slot is missing.
 func scanTopology(rows pgx.Rows, _ error) (t storage.Topology, err error) { // ForEachRow returns the error
 	var read sqldb.SlotCollector
 	var slot int64

@@ -22,12 +22,12 @@ type Target struct {
 	Survive Survival
 }
 
-// Plan takes a database from its Layout to a Target.
+// Plan lists the SQL statements that take a database from its current region setup to a Target.
 type Plan struct {
 	// Steps run in order, and each is safe to repeat. After an interruption, a new plan lists the
 	// remaining steps.
 	Steps []Step `json:"steps"`
-	// Notes are sentences for an operator.
+	// Notes tell the operator what the statements cause, and what remains to do afterwards.
 	Notes []string `json:"notes"`
 }
 
@@ -49,7 +49,8 @@ var (
 // Plan returns the steps from the layout to the target. It returns a RegionsError if
 // the cluster has no nodes in a target region.
 //
-// This order lets nodes keep serving during every step:
+// A placement is a numbered assignment of slots to the regions that store their rows. The epoch numbers
+// the assignment to the regions that serve them. This order lets nodes keep serving during every step:
 //
 //  1. Add regions. Nodes only have to retry statements that conflict with a schema
 //     change.
@@ -93,12 +94,13 @@ func (l Layout) planPostgreSQL(want Target) (Plan, error) {
 	return p.plan, err
 }
 
-// planner makes one plan.
+// planner collects the SQL statements and operator notes for one change of a database's regions.
 type planner struct {
 	Layout
 	want Target
 	plan Plan
-	// epochRaised is true if an earlier step raises the epoch.
+	// epochRaised is true if the plan already has a statement that switches the slots to their new serving
+	// regions.
 	epochRaised bool
 }
 
@@ -123,8 +125,8 @@ func (p *planner) planRegions() error {
 	return err
 }
 
-// targetPlacement returns the number of the placement that matches the target: the current, a
-// pending or a new placement. begun is false for a new placement.
+// targetPlacement returns the version number for the desired assignment of rows to regions. If the
+// current assignment or an unfinished move matches, its number is reused and begun is true.
 func (p *planner) targetPlacement() (number int64, begun bool) {
 	if !p.want.MoveRows || p.want.Served == p.Placed {
 		return p.Placement, true
@@ -139,8 +141,9 @@ func (p *planner) targetPlacement() (number int64, begun bool) {
 	return highest + 1, false
 }
 
-// planRowMoves moves rows to their serving regions, table by table. Placement numbers are never
-// reused, so an existing column with the target's number computes the right regions.
+// planRowMoves adds the statements that move each slot's rows to the region that will serve the slot.
+// Each move has a unique number in its region column's name, so a resumed move can trust a column that
+// already exists.
 func (p *planner) planRowMoves() error {
 	if !p.want.MoveRows {
 		return nil
@@ -188,8 +191,8 @@ func (p *planner) moveTable(table Table, slot string, to ddlData) {
 	})
 }
 
-// planEpoch adds the step that changes the serving regions, unless an earlier step changes
-// them.
+// planEpoch adds the statement that switches slots to their new serving regions, unless the plan's move
+// of rows already includes that switch.
 func (p *planner) planEpoch() error {
 	if p.epochRaised || p.want.Served == p.Served {
 		return nil
@@ -200,8 +203,9 @@ func (p *planner) planEpoch() error {
 	})
 }
 
-// dropUnusedColumns drops the region columns of former placements, and with MoveRows also of
-// abandoned placements. It does nothing if the plan has other steps.
+// dropUnusedColumns plans to drop the region columns that earlier moves of rows made obsolete, and with
+// MoveRows also the columns of abandoned moves. It does so only in an otherwise empty plan, because
+// nodes use an old column until they learn of the move.
 func (p *planner) dropUnusedColumns() {
 	if len(p.plan.Steps) > 0 {
 		return
@@ -220,7 +224,8 @@ func (p *planner) dropUnusedColumns() {
 	}
 }
 
-// advise adds notes for the operator about the plan's effects and the remaining work.
+// advise adds the notes that an operator reads before applying a region change. They warn of running
+// schema changes, slow table rewrites, cross-region writes, unfinished moves of rows and unused regions.
 func (p *planner) advise() {
 	if p.RunningChanges != "" && p.plan.HasDDL() {
 		p.note("Running schema changes: %s. They may make some listed steps unnecessary; apply waits for them first.", p.RunningChanges)
@@ -258,8 +263,8 @@ func (p *planner) rewrittenTables() []string {
 	return tables
 }
 
-// adviseRemoteRows adds a note if some slots are served outside the region that stores their
-// rows.
+// adviseRemoteRows warns the operator if one region will serve a slot while another region stores the
+// slot's rows. Every write to such a slot crosses regions, and is slower.
 func (p *planner) adviseRemoteRows() {
 	remote := 0
 	for slot, region := range p.want.Served {
@@ -272,8 +277,8 @@ func (p *planner) adviseRemoteRows() {
 	}
 }
 
-// unfinishedPlacement returns the newest pending placement that has a column in some table, or
-// 0.
+// unfinishedPlacement returns the number of the newest move of rows between regions that added a column
+// to some table but did not finish, or 0.
 func (p *planner) unfinishedPlacement() (number int64) {
 	for _, table := range p.Tables {
 		for _, column := range table.Columns {
@@ -288,17 +293,18 @@ func (p *planner) unfinishedPlacement() (number int64) {
 // planData is the data for the templates in migrations/topology.
 type planData struct {
 	ddlData
-	// Placement is the placement to start or activate. InForce is the current placement.
+	// Placement and InForce are the version numbers of the new and the current assignment of rows to
+	// regions.
 	Placement, InForce int64
-	// Before is the current epoch.
+	// Before is the topology's version number (epoch) before the plan runs.
 	Before int64
 }
 
-// Epoch returns the new epoch.
+// Epoch returns the topology's version number after the plan has run.
 func (t planData) Epoch() int64 { return t.Before + 1 }
 
-// render adds the step from a file in migrations/topology. The step writes rows, unless another
-// plan was applied first.
+// render adds the SQL of a template in migrations/topology to the plan. That SQL writes no row if
+// another plan was applied first, and Apply then returns ErrTopologyChanged.
 func (p *planner) render(file string, text planData) error {
 	step, err := render("migrations/topology/"+file+".sql", text)
 	step.writesRows = true
@@ -306,7 +312,8 @@ func (p *planner) render(file string, text planData) error {
 	return err
 }
 
-// AdviseServing returns notes for the operator about regions that start or stop serving slots.
+// AdviseServing tells the operator where to start nodes and where nodes may be stopped, given the region
+// that serves each slot before and after a change.
 func AdviseServing(before, after storage.SlotRegions) (notes []string) {
 	old, serving := before.Regions(), after.Regions()
 	if fresh := without(serving, old); len(fresh) > 0 {

@@ -6,9 +6,9 @@ import (
 	"likewise/storage"
 )
 
-// Rebalance gives each region an equal share of the slots, plus or minus one, and reassigns as
-// few slots as possible. A region keeps its lowest slots, because its lowest slot holds the
-// counts of its cold videos. If regions is empty, nothing changes.
+// Rebalance gives each region an equal share of the slots, plus or minus one, and reassigns as few slots
+// as possible. A region keeps its lowest-numbered slots, because the first of them holds the region's
+// counts of rarely written videos. If regions is empty, nothing changes.
 func Rebalance(served storage.SlotRegions, regions []string) storage.SlotRegions {
 	if len(regions) == 0 {
 		return served

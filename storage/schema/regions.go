@@ -44,7 +44,8 @@ func (s Survival) Check(regions int) error {
 	}
 }
 
-// GoalError means that a database cannot have a survival goal.
+// GoalError means that the requested CockroachDB survival goal is unknown, or needs more regions than
+// the database has.
 type GoalError struct{ reason string }
 
 func (e *GoalError) Error() string { return "survival goal: " + e.reason }
@@ -139,8 +140,9 @@ func setSurvival(database string, goal Survival) Step {
 	}
 }
 
-// disableSchemaLock returns a step that keeps the locality of new tables changeable. The step
-// does nothing on CockroachDB versions that lack the setting.
+// disableSchemaLock returns a statement that stops CockroachDB from creating this connection's tables
+// with schema_locked. That lock would reject the ALTER TABLE that later moves rows to other regions. The
+// statement does nothing on versions that lack the setting.
 func disableSchemaLock() Step {
 	return Step{
 		Purpose: "Keeps the locality of new tables changeable.",

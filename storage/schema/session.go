@@ -26,7 +26,7 @@ const ddlRetryTime = 30 * time.Second
 func migrationSettings(d *sqldb.Traits) map[string]string {
 	settings := map[string]string{"application_name": string(sqldb.PoolAdmin), "statement_timeout": "0"}
 	if d.Name == sqldb.PostgreSQL {
-		settings["lock_timeout"] = "0" // for index builds; execStep limits all other steps
+		settings["lock_timeout"] = "0" // index builds must wait without a limit; execStep sets a timeout for all other statements
 	}
 	return settings
 }
@@ -52,7 +52,8 @@ func (d *schemaDB) runAll(ctx context.Context, steps []Step) error {
 	return nil
 }
 
-// run executes one step, and retries it while it conflicts with concurrent DDL.
+// run executes one SQL statement of a migration or plan, and retries it while it conflicts with
+// concurrent DDL.
 func (d *schemaDB) run(ctx context.Context, step Step) error {
 	tag, err := backoff.Retry(ctx, func() (pgconn.CommandTag, error) {
 		tag, err := d.execStep(ctx, step.SQL)
@@ -90,7 +91,8 @@ func firstLine(text string) string {
 	return line
 }
 
-// placement reads the current placement.
+// placement reads which region stores each slot's rows. It returns the zero value if no migration has
+// recorded that yet.
 func (d *schemaDB) placement(ctx context.Context) (sqldb.StoredPlacement, error) {
 	all, err := sqldb.ScanPlacements(d.conn.Query(ctx, d.sql.Text(sqldb.ReadPlacement)))
 	if sqldb.IsUndefinedTable(err) || err == nil && len(all) == 0 {

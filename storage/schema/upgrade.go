@@ -19,7 +19,7 @@ import (
 )
 
 // CheckVersion returns nil if the schema is complete and this binary may serve it.
-// Otherwise it returns ErrNoSchema, an error of ddl.Version.Check, or a ConnectError.
+// Otherwise it returns sqldb.ErrNoSchema, an error of ddl.Version.Check, or a sqldb.ConnectError.
 func (m Manager) CheckVersion(ctx context.Context) error {
 	bounded, cancel := context.WithTimeout(ctx, sqldb.ReadTimeout)
 	defer cancel()
@@ -28,7 +28,8 @@ func (m Manager) CheckVersion(ctx context.Context) error {
 		return m.Target.Explain(ctx, err)
 	}
 	if version.Number == 0 {
-		// The tables are missing, foreign, or older than the first stored version.
+		// No schema version is stored: the tables are missing, belong to another application, or predate
+		// versioning.
 		_, err := m.Topology(ctx)
 		if refused, ok := errors.AsType[*sqldb.ConnectError](err); ok {
 			return refused
@@ -51,8 +52,9 @@ func scanVersion(row pgx.Row) (ddl.Version, error) {
 	return version, nil
 }
 
-// refuseSecondInstallation returns an error if no schema was named, and another schema than
-// public holds the tables. New tables in public would show 0 likes without a warning.
+// refuseSecondInstallation returns an error if --schema is unset although Likewise's tables are in a
+// schema other than public. Migrating would create empty tables in public, and every video would show 0
+// likes.
 func (d *schemaDB) refuseSecondInstallation(ctx context.Context, existing ddl.Tables) error {
 	if d.sql.Dialect.Schema != "" || existing["counter_shards"] != nil {
 		return nil
@@ -64,8 +66,8 @@ func (d *schemaDB) refuseSecondInstallation(ctx context.Context, existing ddl.Ta
 	return fmt.Errorf("the schema %q already holds Likewise's tables: add --schema %[1]s, or --schema public for a second installation", other)
 }
 
-// existingTables reads the schema's tables, and refuses a foreign one. The result
-// is empty only if the schema does not exist.
+// existingTables reads the schema's tables. It fails if another application's table has a name that
+// Likewise needs. The result is empty only if the schema does not exist.
 func (d *schemaDB) existingTables(ctx context.Context, plan ddlData) (ddl.Tables, error) {
 	existing := ddl.Tables{}
 	var table, column, sqlType string
@@ -91,12 +93,14 @@ func (d *schemaDB) existingTables(ctx context.Context, plan ddlData) (ddl.Tables
 	return existing, nil
 }
 
+// CreateSchema returns the statement that creates the SQL schema for Likewise's tables, if it is
+// missing.
 func CreateSchema(name ddl.SchemaName) Step {
 	return Step{Purpose: "The schema that holds all tables.", SQL: fmt.Sprintf("CREATE SCHEMA IF NOT EXISTS %s", name.Identifier())}
 }
 
-// execStep sends one step. On PostgreSQL it sets the timeouts for the step's
-// transaction only, so that no setting stays in a pooler's session.
+// execStep sends one migration statement. On PostgreSQL it sets timeouts for that statement's
+// transaction only, so that a connection pooler cannot pass them on to other clients.
 func (d *schemaDB) execStep(ctx context.Context, sql string) (pgconn.CommandTag, error) {
 	if d.sql.Dialect.Name != sqldb.PostgreSQL {
 		return d.conn.Exec(ctx, sql)
@@ -109,12 +113,12 @@ func (d *schemaDB) execStep(ctx context.Context, sql string) (pgconn.CommandTag,
 
 var errIndexNotValid = errors.New("the index is not valid yet")
 
-// indexPollInterval is much shorter than an index build and much longer than a catalog read.
+// indexPollInterval is how often a migration checks whether a concurrent index build has finished.
 const indexPollInterval = 250 * time.Millisecond
 
-// buildIndex returns when the index is valid. IF NOT EXISTS alone would accept the
-// invalid index of a failed build. No lock timeout applies: the build waits for
-// all older transactions, and blocks no write meanwhile.
+// buildIndex builds a PostgreSQL index concurrently, and returns when the index is valid. It replaces
+// the invalid index of a failed build, which IF NOT EXISTS alone would accept. No lock timeout applies:
+// the build waits for all older transactions, and blocks no write meanwhile.
 func (d *schemaDB) buildIndex(ctx context.Context, index, table, create string) error {
 	_, err := backoff.Retry(ctx, func() (struct{}, error) {
 		var foreign, valid, building bool

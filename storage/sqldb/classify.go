@@ -14,16 +14,17 @@ import (
 // Class is the outcome of a transaction that returned an error.
 type Class int
 
+// The outcomes of a failed transaction.
 const (
-	// Restart: the transaction was rolled back because of a conflict. The batch can be retried
+	// Restart means that the transaction was rolled back because of a conflict. The batch can be retried
 	// immediately.
 	Restart Class = iota
-	// Outage: nothing was applied, and the batch is not the cause. Examples are a lock
+	// Outage means that nothing was applied, and the batch is not the cause. Examples are a lock
 	// timeout, a lost session and a server that is down.
 	Outage
-	// Broken: nothing was applied, and the batch itself may be the cause.
+	// Broken means that nothing was applied, and the batch itself may be the cause.
 	Broken
-	// Unknown: the transaction may have been committed.
+	// Unknown means that the transaction may have been committed.
 	Unknown
 )
 
@@ -34,14 +35,15 @@ func (c Class) String() string {
 // Stage is how far an attempt had progressed when it failed.
 type Stage int
 
+// The stages at which a transaction can fail.
 const (
-	// BeforeCommit: COMMIT was not sent.
+	// BeforeCommit means that COMMIT was not sent.
 	BeforeCommit Stage = iota
-	// CommitSent: an earlier statement failed, but COMMIT may have reached the database.
+	// CommitSent means that an earlier statement failed, but COMMIT may have reached the database.
 	CommitSent
-	// AtCommit: COMMIT itself returned the error.
+	// AtCommit means that COMMIT itself returned the error.
 	AtCommit
-	// Committed: COMMIT succeeded, and a later statement failed.
+	// Committed means that COMMIT succeeded, and a later statement failed.
 	Committed
 )
 
@@ -139,8 +141,8 @@ func SQLState(err error) string {
 // ofClass reports whether a SQLSTATE is of a class, its first two characters.
 func ofClass(state, class string) bool { return strings.HasPrefix(state, class) }
 
-// IsStalePlacement reports whether an error can mean that a statement filtered by the
-// wrong region: the slot's head was not found, or the region column was dropped.
+// IsStalePlacement reports whether an error can mean that a statement used an outdated
+// slot-to-region map. Either the slot's row was not found, or the region column was dropped.
 func IsStalePlacement(err error) bool {
 	return errors.Is(err, storage.ErrStaleMap) || SQLState(err) == "42703" // undefined_column
 }

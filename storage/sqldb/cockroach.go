@@ -34,8 +34,8 @@ func cockroachDB() *Traits {
 		// which makes the commit explicit.
 		LockHold:     2,
 		BarrierSlots: 1,
-		// Locking a head on another continent takes an estimated 0.8 s, so 256 heads in three
-		// regions take 113 s in sequence. A barrier must finish within the caller's 5 s.
+		// Locking a slot on another continent takes an estimated 0.8 s, so 256 slots in three regions
+		// take 113 s in sequence. SetVideoState must lock every slot within the caller's 5 s.
 		BarrierConns: 64,
 		MayLoseLocks: true,
 		BatchLimit:   pipelinedWrites,
@@ -84,11 +84,15 @@ const (
 	pipelinedTarget    = 2048 // enough for 512 writes
 	pairsPerWrite      = 4    // the row, and the deleted and inserted secondary index entries
 
-	PipelineSetting       = "kv.transaction.write_pipelining.max_batch_size"
+	// PipelineSetting is the cluster setting that limits the pipelined writes of one statement.
+	PipelineSetting = "kv.transaction.write_pipelining.max_batch_size"
+	// LegacyPipelineSetting is the name of PipelineSetting in older CockroachDB versions.
 	LegacyPipelineSetting = "kv.transaction.write_pipelining_max_batch_size"
-	// PipelineAdvice is the statement that an operator should run in the system tenant.
+	// PipelineAdvice raises CockroachDB's limit on pipelined writes, which allows larger batches. An
+	// operator runs it in the system tenant.
 	PipelineAdvice = "SET CLUSTER SETTING " + PipelineSetting + " = 2048"
 
+	// ShowClusterSetting, followed by a name, reads a CockroachDB cluster setting.
 	ShowClusterSetting = "SHOW CLUSTER SETTING "
 )
 

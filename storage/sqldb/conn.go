@@ -38,7 +38,8 @@ func recordWarning(conn *pgconn.PgConn, notice *pgconn.Notice) {
 	}
 }
 
-// Send sends a batch that ends a transaction, and fails if a warning came back.
+// Send sends a batch of statements, and treats a server warning as an error. A COMMIT with a
+// warning may not have reached the standbys, so a failover could lose it.
 func Send(ctx context.Context, conn *pgxpool.Conn, batch *pgx.Batch) error {
 	data := conn.Conn().PgConn().CustomData()
 	delete(data, WarningKey)
@@ -95,16 +96,18 @@ func isRetryableRead(err error) bool {
 	return broke || IsShutdown(err) || Classify(err, BeforeCommit) == Restart
 }
 
-// AttemptTimeout limits one attempt on the client side. The database's own timeouts are
-// shorter, so this one only fires when the network link is dead.
-const AttemptTimeout = 5 * time.Second
-
-// acquireTimeout limits the wait for a new or pooled connection. The pool has a connection
-// for every possible transaction, so a timeout means that the database does not answer. The
-// timeout is short enough for callers to receive the error before their deadline.
-const acquireTimeout = connectTimeout + pingTimeout
+const (
+	// AttemptTimeout limits one attempt on the client side. The database's own timeouts are
+	// shorter, so this one only fires when the network link is dead.
+	AttemptTimeout = 5 * time.Second
+	// acquireTimeout limits the wait for a new or pooled connection. The pool has a connection
+	// for every possible transaction, so a timeout means that the database does not answer. The
+	// timeout is short enough for callers to receive the error before their deadline.
+	acquireTimeout = connectTimeout + pingTimeout
+)
 
 var (
+	// ErrAttemptTimeout means that a transaction took longer than AttemptTimeout.
 	ErrAttemptTimeout = errors.New("transaction attempt timed out")
 	errAcquireTimeout = errors.New("timed out waiting for a database connection")
 )
@@ -143,9 +146,12 @@ func ExpectCommit(done func()) func(pgconn.CommandTag) error {
 	}
 }
 
-const BackoffBase = 4 * time.Millisecond
-
-const BackoffMax = 250 * time.Millisecond
+const (
+	// BackoffBase is the wait from which the exponential backoff between database retries starts.
+	BackoffBase = 4 * time.Millisecond
+	// BackoffMax is the longest wait between two database retries.
+	BackoffMax = 250 * time.Millisecond
+)
 
 // BackoffAfter returns an exponential backoff with full jitter, for a number of failures in a row.
 func BackoffAfter(failures int) time.Duration {

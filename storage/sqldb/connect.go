@@ -21,32 +21,33 @@ import (
 	"likewise/storage/primary"
 )
 
-// ConnectReason says why a process cannot start on a database.
+// ConnectReason says why a process cannot connect to its database, or cannot use it.
 type ConnectReason int
 
-// Each reason is derived from a SQLSTATE or from an error's type.
+// The reasons why connecting to the database can fail. They come from the error's SQLSTATE or Go
+// type, never from its message text.
 const (
-	// ReasonOther: any other database error; see the error's text.
+	// ReasonOther means that no more specific reason fits the database error; see the error's text.
 	ReasonOther ConnectReason = iota
-	// ReasonUnreachable: no database answers at the address in time.
+	// ReasonUnreachable means that no database answers at the address in time.
 	ReasonUnreachable
-	// ReasonStarting: the database is starting or shutting down, and accepts no connections. A
+	// ReasonStarting means that the database is starting or shutting down, and accepts no connections. A
 	// retry may succeed.
 	ReasonStarting
-	// ReasonTLS: TLS negotiation failed, or the certificate is invalid.
+	// ReasonTLS means that TLS negotiation failed, or the certificate is invalid.
 	ReasonTLS
-	// ReasonWrongPassword: authentication failed because of an unknown user, a wrong password,
+	// ReasonWrongPassword means that authentication failed because of an unknown user, a wrong password,
 	// or a rule for the client's address.
 	ReasonWrongPassword
-	// ReasonNoDatabase: the server holds no database of this name.
+	// ReasonNoDatabase means that the server holds no database of this name.
 	ReasonNoDatabase
-	// ReasonNoRights: the user lacks a privilege on the database, the schema or a table.
+	// ReasonNoRights means that the user lacks a privilege on the database, the schema or a table.
 	ReasonNoRights
-	// ReasonTooManyConnections: the server's or the user's connection limit is reached.
+	// ReasonTooManyConnections means that the server's or the user's connection limit is reached.
 	ReasonTooManyConnections
-	// ReasonReadOnly: the server is a standby, or read-only.
+	// ReasonReadOnly means that the server is a standby, or read-only.
 	ReasonReadOnly
-	// ReasonWrongDatabase: the URL leads to a different database than the URL for writes.
+	// ReasonWrongDatabase means that the URL leads to a different database than the URL for writes.
 	ReasonWrongDatabase
 )
 
@@ -121,6 +122,7 @@ func CauseText(err error) string {
 	return ""
 }
 
+// OneLine replaces each run of white space in text, including newlines, with one space.
 func OneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 
 // reasonOf classifies an error by its SQLSTATE or type, never by its text.
@@ -174,7 +176,7 @@ func isNetworkError(err error) bool {
 		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
-// Target is the database that a Store is configured to connect to.
+// Target holds the address and user of a database, so that connection errors can name them.
 type Target struct {
 	Config *pgx.ConnConfig
 }
@@ -278,6 +280,7 @@ func (t Target) detect(ctx context.Context, cfg Config) (*Traits, map[string]*po
 	return d, poolers, nil
 }
 
+// ErrNoAnswer means that the database did not answer a startup query in time.
 var ErrNoAnswer = errors.New("the database did not answer in time")
 
 // ReadOnlySQL returns "off" if the server accepts writes. It works on both databases.

@@ -18,22 +18,6 @@ import (
 	"likewise/storage/primary"
 )
 
-// Connect opens a connection outside the pools, with the given session settings.
-func (db *DB) Connect(ctx context.Context, settings map[string]string) (*pgx.Conn, error) {
-	cfg := db.Target.Config.Copy()
-	if err := db.pooler.Configure(ctx, cfg, settings); err != nil {
-		return nil, db.Target.Explain(ctx, err)
-	}
-	if db.pooler.Pooled() {
-		installDialer(cfg, poolOptions{pooler: db.pooler}, func(string) {}) // sends no cancel requests
-	}
-	conn, err := pgx.ConnectConfig(ctx, cfg)
-	if err != nil {
-		return nil, db.Target.Explain(ctx, err)
-	}
-	return conn, nil
-}
-
 // Config has the fields of sqlstore.Config that concern connections. It has no defaults.
 type Config struct {
 	URL, ReadURL, ReplicaURL, SweepURL string
@@ -56,41 +40,42 @@ type DB struct {
 	Admin           *pgxpool.Pool
 	Sweeps          *pgxpool.Pool
 	Stale           *pgxpool.Pool    // follower reads; nil where there is no follower
-	Probes          *pgxpool.Pool    // one connection, whose statements may hang; nil where nothing is probed
+	Probes          *pgxpool.Pool    // one connection for trial follower reads, which may hang; CockroachDB only
 	HeartbeatPool   *pgxpool.Pool    // one connection, reserved for the heartbeat
 	Primary         *primary.Tracker // nil on CockroachDB
-	sweepPrimary    *primary.Tracker // separate, so that a wrong SweepURL cannot replace the primary
+	sweepPrimary    *primary.Tracker // checks SweepURL's server; separate, so that a wrong SweepURL cannot corrupt Primary's state
 	clock           *storage.Clock
 	Target          Target
 	pooler          *pooler.Detector // for Config.URL; nil on CockroachDB
 	placementLoader *placementLoader // nil unless the database places rows in regions
 	Heartbeat       *Heartbeat
 	Log             *zap.Logger
-	// Loops run concurrently with the committer, until the committer has stopped.
+	// Loops are background tasks, such as the heartbeat. sqlstore.Store.Run runs them until all
+	// accepted writes have finished.
 	Loops []func(context.Context)
 	// ClockOffset is the greatest difference between the clocks of the database's nodes.
 	ClockOffset time.Duration
 }
 
-// adminConnections is the number of connections for operator requests and checks.
-const adminConnections = 4
-
-// maxConcurrentLogins limits the concurrent logins of a Store.
-const maxConcurrentLogins = 4
-
-const connectTimeout = 3 * time.Second
-
-const pingTimeout = time.Second
-
-const ReadTimeout = 4 * time.Second
-
-// snapshotInterval is the time between samples of the oldest snapshot's age. An old snapshot
-// only does harm after minutes.
-const snapshotInterval = 5 * time.Second
-
-// connLifetime lets connections move to new gateways. It also closes connections before a
-// draining database node terminates them.
-const connLifetime = 5 * time.Minute
+const (
+	// adminConnections is the number of connections for operator requests and checks.
+	adminConnections = 4
+	// maxConcurrentLogins limits how many connections a DB opens at once, so that logins do not
+	// overload a recovering server.
+	maxConcurrentLogins = 4
+	// connectTimeout bounds opening one database connection, including the login.
+	connectTimeout = 3 * time.Second
+	// pingTimeout bounds one trivial round trip to the database.
+	pingTimeout = time.Second
+	// ReadTimeout bounds one read from the primary.
+	ReadTimeout = 4 * time.Second
+	// snapshotInterval is how often a node measures the age of PostgreSQL's oldest open snapshot. An
+	// open snapshot slows writes only after minutes.
+	snapshotInterval = 5 * time.Second
+	// connLifetime is the age at which a pool replaces a connection. Connections thus spread to new
+	// CockroachDB nodes, and close before a draining node terminates them.
+	connLifetime = 5 * time.Minute
+)
 
 // Open connects, and checks that the database accepts writes. The caller closes the DB.
 func Open(ctx context.Context, cfg Config) (*DB, error) {
@@ -183,6 +168,22 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 	return nil
 }
 
+// Connect opens a connection outside the pools, with the given session settings.
+func (db *DB) Connect(ctx context.Context, settings map[string]string) (*pgx.Conn, error) {
+	cfg := db.Target.Config.Copy()
+	if err := db.pooler.Configure(ctx, cfg, settings); err != nil {
+		return nil, db.Target.Explain(ctx, err)
+	}
+	if db.pooler.Pooled() {
+		installDialer(cfg, poolOptions{pooler: db.pooler}, func(string) {}) // sends no cancel requests
+	}
+	conn, err := pgx.ConnectConfig(ctx, cfg)
+	if err != nil {
+		return nil, db.Target.Explain(ctx, err)
+	}
+	return conn, nil
+}
+
 // BatchLimit returns the maximum number of writes per transaction on this database.
 func (db *DB) BatchLimit(ctx context.Context, configured int) int {
 	if db.SQL.Dialect.BatchLimit == nil {
@@ -204,7 +205,7 @@ func (db *DB) Dialect() Dialect { return db.SQL.Dialect.Name }
 // MaxAge returns the default maximum age of counts on this database.
 func (db *DB) MaxAge() time.Duration { return db.SQL.Dialect.maxAge }
 
-// Clock returns the Store's estimate of the database's time.
+// Clock returns this process's estimate of the database's time.
 func (db *DB) Clock() *storage.Clock { return db.clock }
 
 // Now returns the time of the database's clock.
@@ -218,6 +219,8 @@ func (db *DB) Now(ctx context.Context) (time.Time, error) {
 	return now, nil
 }
 
+// ParseURL parses a connection string, and sets the connect timeout and TCP keep-alive. Its
+// error omits the string, which may hold a password.
 func ParseURL(url string) (*pgxpool.Config, error) {
 	cfg, err := pgxpool.ParseConfig(url)
 	if err != nil {
@@ -246,7 +249,8 @@ type poolOptions struct {
 	writes bool
 }
 
-// prepare is a pool's BeforeConnect.
+// prepare sets the host order, session settings and dialer of a new connection. It is the pool's
+// BeforeConnect hook.
 func (o poolOptions) prepare(ctx context.Context, cfg *pgx.ConnConfig) error {
 	rememberHost := func(string) {}
 	switch {
@@ -268,7 +272,7 @@ func openPool(ctx context.Context, url string, o poolOptions) (*pgxpool.Pool, er
 	if err != nil {
 		return nil, err
 	}
-	cfg.MaxConns = int32(o.size) //nolint:gosec // bounded by Validate
+	cfg.MaxConns = int32(o.size) //nolint:gosec // bounded by sqlstore.Config.Validate
 	cfg.ConnConfig.OnNotice = recordWarning
 	if o.accept != nil { // overrides the URL's target_session_attrs, which may contradict the settings
 		cfg.ConnConfig.ValidateConnect = o.accept

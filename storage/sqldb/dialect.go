@@ -19,7 +19,7 @@ import (
 // Dialect is one of the two databases that Likewise runs on.
 type Dialect string
 
-// The dialects.
+// The supported databases.
 const (
 	PostgreSQL  Dialect = "postgres"
 	CockroachDB Dialect = "cockroach"
@@ -35,6 +35,7 @@ func ParseDialect(name string) (Dialect, error) {
 	}
 }
 
+// Traits returns the SQL fragments, limits and settings that are specific to the database.
 func (d Dialect) Traits() *Traits {
 	if d == CockroachDB {
 		return cockroachDB()
@@ -42,17 +43,11 @@ func (d Dialect) Traits() *Traits {
 	return postgreSQL()
 }
 
-// In returns the dialect for tables in a schema.
-func (d *Traits) In(schema ddl.SchemaName) *Traits {
-	qualified := *d
-	qualified.Schema = schema
-	return &qualified
-}
-
-// PoolKind is the purpose of a connection pool. Each role has its own session settings and
-// only the privileges that it needs.
+// PoolKind is the purpose of a connection pool. Each kind has its own session settings and only
+// the privileges that it needs.
 type PoolKind string
 
+// The kinds of connection pools. Each value is the application_name of the pool's sessions.
 const (
 	PoolWrite     PoolKind = "likewise-write"
 	PoolRead      PoolKind = "likewise-read"      // strong reads on the primary
@@ -62,16 +57,7 @@ const (
 	poolHeartbeat PoolKind = "likewise-heartbeat" // the heartbeat, which other queries must not delay
 )
 
-// PoolKinds returns the roles for which a Store has connections.
-func (d *Traits) PoolKinds() []PoolKind {
-	all := []PoolKind{PoolWrite, PoolRead, PoolStale, PoolAdmin, poolHeartbeat}
-	if d.FollowerReads {
-		all = append(all, poolProbe)
-	}
-	return all
-}
-
-// Session timeouts. The first two free the slots of a node that stops or disappears
+// Timeouts of database sessions. The idle and lock timeouts free the locks of a node that stops
 // between a transaction's two round trips. For a healthy node that gap is a millisecond.
 const (
 	idleInTransactionTimeout = 2 * time.Second
@@ -80,7 +66,7 @@ const (
 	staleTimeout             = time.Second // follower reads; after this long the caller should try the primary
 )
 
-// limitsOf returns a role's timeouts and other session settings common to both databases.
+// limitsOf returns a pool's timeouts and other session settings common to both databases.
 func limitsOf(r PoolKind) map[string]string {
 	limits := map[string]string{
 		"application_name":  string(r),
@@ -95,19 +81,8 @@ func limitsOf(r PoolKind) map[string]string {
 	return limits
 }
 
-// reads reports whether a role only reads.
+// reads reports whether pools of this kind are read-only.
 func (r PoolKind) reads() bool { return r == PoolRead || r == PoolStale || r == poolProbe }
-
-// The statements that end a transaction, on both databases.
-const (
-	CommitSQL   = "COMMIT"
-	RollbackSQL = "ROLLBACK"
-)
-
-// queryer runs a single-row query.
-type queryer interface {
-	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
-}
 
 func (r PoolKind) statementTimeout() time.Duration {
 	switch r {
@@ -120,6 +95,17 @@ func (r PoolKind) statementTimeout() time.Duration {
 	default:
 		return StatementTimeout
 	}
+}
+
+// The statements that end a transaction, on both databases.
+const (
+	CommitSQL   = "COMMIT"
+	RollbackSQL = "ROLLBACK"
+)
+
+// queryer runs a single-row query.
+type queryer interface {
+	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
 
 // Traits holds the differences between the two databases.
@@ -154,21 +140,37 @@ type Traits struct {
 	Workers int
 	// LockHold is how long a transaction holds its locks, as a multiple of its latency.
 	LockHold int64
-	// A barrier waits for in-flight writes by locking and releasing the slots' heads.
-	// barrierSlots is how many heads it locks in one transaction, and barrierConns is how many
-	// such transactions run concurrently.
+	// BarrierSlots and BarrierConns tune how SetVideoState waits for in-flight writes, by locking
+	// and releasing every slot. One transaction locks BarrierSlots slots, and BarrierConns such
+	// transactions run concurrently.
 	BarrierSlots, BarrierConns int
 	// MayLoseLocks means that an open transaction can lose its lock on a row that it has not
 	// written. To be ordered after that transaction, another one must write the row.
 	MayLoseLocks bool
 	// BatchLimit returns how many writes a transaction can hold before its statements stop
 	// being pipelined. advice says how to raise the limit, and is empty if the limit is high
-	// enough. batchLimit is nil if the database has no such limit.
+	// enough. BatchLimit is nil if the database has no such limit.
 	BatchLimit func(context.Context, queryer) (limit int, advice string)
 	// maxAge is how old counts may be by default.
 	maxAge time.Duration
-	// Settings are the session settings of a role's connections.
+	// Settings returns the session settings for a kind of connection pool.
 	Settings func(PoolKind) map[string]string
+}
+
+// In returns a copy of the traits whose statements use the tables in schema.
+func (d *Traits) In(schema ddl.SchemaName) *Traits {
+	qualified := *d
+	qualified.Schema = schema
+	return &qualified
+}
+
+// PoolKinds returns the kinds of connection pools that a DB can open on this database.
+func (d *Traits) PoolKinds() []PoolKind {
+	all := []PoolKind{PoolWrite, PoolRead, PoolStale, PoolAdmin, poolHeartbeat}
+	if d.FollowerReads {
+		all = append(all, poolProbe)
+	}
+	return all
 }
 
 // followerURL returns the URL for follower reads, or "" if there is no follower.
@@ -201,7 +203,7 @@ func (d *Traits) SQLFiles(files fs.FS, pattern string) iter.Seq2[string, string]
 	}
 }
 
-// DetectSQL works on both databases.
+// DetectSQL reads the server's version text, which tells PostgreSQL from CockroachDB.
 const DetectSQL = "SELECT version()"
 
 // Detect returns the server's dialect.
@@ -241,8 +243,9 @@ func (d *Traits) clockUncertainty(offset time.Duration) time.Duration {
 	return 0 // one primary, one clock
 }
 
-// ProbeTimeout bounds a probe on the server, so that a blocked probe does not cost a
-// connection. A partitioned region must keep its connections, because new logins may fail.
+// ProbeTimeout is the statement timeout of a trial follower read. The server enforces it, so the
+// connection survives a blocked read. A partitioned region must keep its connections, because
+// new logins may fail.
 const ProbeTimeout = 400 * time.Millisecond
 
 func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }

@@ -41,7 +41,7 @@ type Heartbeat struct {
 type primaryStatus struct {
 	lastSuccess time.Time
 	err         error         // of the last heartbeat
-	down        chan struct{} // closed when heartbeat.err starts to return an error
+	down        chan struct{} // closed when Heartbeat.Err starts to return an error
 	closed      bool          // whether down is closed
 }
 
@@ -167,7 +167,7 @@ func (h *Heartbeat) recordSuccess(b heartbeatReading) {
 const OutageGracePeriod = time.Second
 
 // Outage returns how long the primary has not confirmed that it accepts writes, or 0 while
-// it is up. Run checks the primary several times a second.
+// it is up. The heartbeat checks the primary several times a second.
 func (db *DB) Outage() time.Duration {
 	downtime, _ := db.Heartbeat.outage() // the heartbeat has logged the cause
 	return downtime
@@ -183,7 +183,8 @@ func (h *Heartbeat) Err() error {
 	return nil
 }
 
-// Down returns a channel that is closed when err starts to return an error, or soon after.
+// Down returns a channel that is closed when the primary goes down: when Err starts to return an
+// error, or soon after.
 func (h *Heartbeat) Down() <-chan struct{} { return h.status.Load().down }
 
 // ReadContext applies the timeout of a strong read, which is shorter during an outage.
@@ -203,7 +204,8 @@ func (db *DB) ReadError(err error) error {
 	return Unavailable(err)
 }
 
-// MinAsOf is an exclusive lower bound for the follower as-ofs that can be trusted.
+// MinAsOf is the time after which a follower's as-of times can be trusted. The heartbeat loop
+// raises it when the primary's clock was set back.
 type MinAsOf struct{ at atomic.Pointer[time.Time] }
 
 // Raise sets the bound to t, unless the bound is already later.
@@ -216,7 +218,7 @@ func (f *MinAsOf) Raise(t time.Time) {
 	}
 }
 
-// Allows reports whether t is after the bound.
+// Allows reports whether a follower's as-of time t is after the bound, and so can be trusted.
 func (f *MinAsOf) Allows(t time.Time) bool {
 	at := f.at.Load()
 	return at == nil || t.After(*at)

@@ -60,11 +60,15 @@ func (l *lastPrimary) tryFirst(cfg *pgx.ConnConfig) {
 	}
 }
 
+// remember records the host of a successful connection.
+func (l *lastPrimary) remember(host string) { l.host.Store(&host) }
+
 func hostPort(host string, port uint16) string {
 	return net.JoinHostPort(host, strconv.Itoa(int(port)))
 }
 
-// newTracker returns nil on CockroachDB, which has no primary.
+// newTracker returns a Tracker that rejects servers other than PostgreSQL's current primary. It
+// returns nil on CockroachDB, which has no primary.
 func (db *DB) newTracker() *primary.Tracker {
 	if db.SQL.Dialect.gateways {
 		return nil
@@ -82,6 +86,3 @@ func (db *DB) newTracker() *primary.Tracker {
 // Identity returns the database's identity. It changes whenever the database may have
 // lost writes: see package primary. It is empty on CockroachDB.
 func (db *DB) Identity() string { return db.Primary.Identity() }
-
-// remember records the host of a successful connection.
-func (l *lastPrimary) remember(host string) { l.host.Store(&host) }

@@ -54,7 +54,8 @@ type netDialer struct {
 	connected   atomic.Bool       // later dials are cancel requests
 }
 
-// errNoCancel keeps a statement from being cancelled.
+// errNoCancel fails the dial for a cancel request. Cancelling a COMMIT that waits for standbys
+// would expose data that a failover can lose.
 var errNoCancel = errors.New("cancel request not sent: the statement may be waiting for standbys")
 
 // errLoginWait means that the wait for the login semaphore timed out.

@@ -21,11 +21,11 @@ type Catalog struct {
 	Dialect *Traits
 	// Anywhere holds the statements without a region filter.
 	Anywhere Statements
-	// current is nil while the rows' regions are unknown.
+	// current maps each slot to the region that stores its rows. It is nil while the regions are unknown.
 	current atomic.Pointer[Placement]
-	// newestStale is the number of the newest placement that was invalidated.
+	// newestStale is the version of the newest slot-to-region map that was invalidated.
 	newestStale atomic.Int64
-	// stale signals that the placement must be reloaded. Its capacity is one.
+	// stale signals that the slot-to-region map must be reloaded. Its capacity is one.
 	stale chan struct{}
 }
 
@@ -41,6 +41,7 @@ type Placement struct {
 // LowestSlot returns the lowest slot that has the same home region as slot.
 func (p *Placement) LowestSlot(slot storage.Slot) storage.Slot { return p.lowest[p.homes[slot]] }
 
+// NewCatalog renders every SQL statement for a dialect, at first without region filters.
 func NewCatalog(d *Traits) (*Catalog, error) {
 	anywhere, err := Scope{Dialect: d, At: d.FollowAt}.Statements()
 	if err != nil {
@@ -53,8 +54,8 @@ func NewCatalog(d *Traits) (*Catalog, error) {
 func (c *Catalog) Text(name Statement) string { return c.Anywhere[name] }
 
 // ForSlots returns the statements for a write transaction on slots. For a single slot with
-// a known home region, the statements filter by that region, and forSlots also returns the
-// placement used. Otherwise the placement is nil. A transaction must take all its
+// a known home region, the statements filter by that region, and ForSlots also returns the
+// slot-to-region map used. Otherwise the map is nil. A transaction must take all its
 // statements from one call.
 func (c *Catalog) ForSlots(slots ...int64) (Statements, *Placement) {
 	p := c.current.Load()
@@ -64,8 +65,8 @@ func (c *Catalog) ForSlots(slots ...int64) (Statements, *Placement) {
 	return p.texts[p.homes[slots[0]]], p
 }
 
-// setPlacement installs a placement and reports whether it did. It ignores a placement
-// unless it is newer than the current one and all invalidated ones.
+// setPlacement installs a slot-to-region map and reports whether it did. It ignores the map
+// unless its version number exceeds those of the current map and all invalidated maps.
 func (c *Catalog) setPlacement(number int64, homes storage.SlotRegions) (changed bool, err error) {
 	before := c.current.Load()
 	if number <= c.newestStale.Load() || before != nil && number <= before.number {
@@ -85,9 +86,9 @@ func (c *Catalog) setPlacement(number int64, homes storage.SlotRegions) (changed
 	return c.current.CompareAndSwap(before, p), nil
 }
 
-// Invalidate drops a placement after a statement based on it missed a row. It reports
-// whether a retry can help. A retry cannot help if p is nil, because the statement had no
-// region filter.
+// Invalidate drops the slot-to-region map p after a statement based on it missed a row. It
+// reports whether a retry can help. A retry cannot help if p is nil, because the statement had
+// no region filter.
 func (c *Catalog) Invalidate(p *Placement) bool {
 	if p == nil {
 		return false
@@ -101,7 +102,7 @@ func (c *Catalog) Invalidate(p *Placement) bool {
 	return true
 }
 
-// signalStale requests a reload of the placement.
+// signalStale requests a reload of the slot-to-region map.
 func (c *Catalog) signalStale() {
 	select {
 	case c.stale <- struct{}{}:
@@ -112,8 +113,9 @@ func (c *Catalog) signalStale() {
 // ReadPlacement reads the region that stores each slot's rows. Only CockroachDB has it.
 const ReadPlacement Statement = "read_placement"
 
-// PlacementColumn returns the column that computes a row's region under a placement. Each
-// placement has its own column in every table that is partitioned by slot.
+// PlacementColumn returns the column that computes a row's region under one version of the
+// slot-to-region map. Each version has its own column in every table that is partitioned by
+// slot.
 func PlacementColumn(number int64) string {
 	if number == 1 {
 		return "home_region"
@@ -123,8 +125,8 @@ func PlacementColumn(number int64) string {
 
 const (
 	placementTimeout = 2 * time.Second
-	// These values bound the backoff between reads of a placement that is unreadable or not yet
-	// active. Writes continue meanwhile.
+	// placementWait and placementWaitMax bound the backoff between reads of a slot-to-region map
+	// that is unreadable or not yet active. Writes continue meanwhile.
 	placementWait    = 250 * time.Millisecond
 	placementWaitMax = 30 * time.Second
 )
@@ -141,12 +143,12 @@ type placementLoader struct {
 // logFirstFailure logs a failed read, unless the previous read also failed.
 func (p *placementLoader) logFirstFailure(err error) {
 	if failed := err != nil; !p.failing.Swap(failed) && failed {
-		p.log.Warn("placement not read; statements name no regions until a retry succeeds", zap.Error(err))
+		p.log.Warn("cannot read which region stores each slot: writes continue, but may be slower until a retry succeeds", zap.Error(err))
 	}
 }
 
-// load reads the active placement and passes it to the catalog. It reports whether
-// statements now name the regions of their rows.
+// load reads the active slot-to-region map and passes it to the catalog. It reports whether
+// write statements now filter by region, which shortens their query plans.
 func (p *placementLoader) load(ctx context.Context) (placed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, placementTimeout)
 	defer cancel()
@@ -156,17 +158,17 @@ func (p *placementLoader) load(ctx context.Context) (placed bool, err error) {
 	}
 	changed, err := p.sql.setPlacement(number, homes)
 	if changed {
-		p.log.Info("statements name the regions of their rows", zap.Int64("placement", number))
+		p.log.Info("loaded which region stores each slot: writes now query only that region", zap.Int64("placement", number))
 	}
 	return p.sql.current.Load() != nil, err
 }
 
-// run reloads the placement whenever the catalog invalidates it, until ctx ends.
+// run reloads the slot-to-region map whenever the catalog invalidates it, until ctx ends.
 func (p *placementLoader) run(ctx context.Context) {
 	for {
 		select {
 		case <-p.sql.stale:
-			p.log.Info("statements name no regions until a placement is read")
+			p.log.Info("reloading which region stores each slot: writes continue, but may be slower meanwhile")
 			p.reload(ctx)
 		case <-ctx.Done():
 			return
@@ -174,9 +176,10 @@ func (p *placementLoader) run(ctx context.Context) {
 	}
 }
 
-// reload retries load until the catalog has a placement. It gives up if the table does not exist.
+// reload retries until the catalog has a slot-to-region map. It gives up if the table placements
+// does not exist.
 func (p *placementLoader) reload(ctx context.Context) {
-	// Each wait is between a half of its bound and the bound.
+	// The factors 3/4 and 1/3 make each wait a random 50 to 100% of the nominal backoff.
 	policy := &backoff.ExponentialBackOff{InitialInterval: placementWait * 3 / 4, MaxInterval: placementWaitMax * 3 / 4, RandomizationFactor: 1.0 / 3, Multiplier: 2}
 	_, _ = backoff.Retry(ctx, func() (bool, error) { // an error only says why the retries ended
 		placed, err := p.load(ctx)
@@ -188,7 +191,7 @@ func (p *placementLoader) reload(ctx context.Context) {
 	}, backoff.WithBackOff(policy), backoff.WithMaxElapsedTime(0))
 }
 
-// LoadPlacement reads the placement, if the database places rows in regions. It logs a
+// LoadPlacement reads which region stores each slot's rows, on CockroachDB only. It logs a
 // failure and returns no error, because writes then only get a longer query plan.
 func (db *DB) LoadPlacement(ctx context.Context) {
 	if db.placementLoader == nil {
@@ -203,7 +206,8 @@ func (db *DB) LoadPlacement(ctx context.Context) {
 	}
 }
 
-// scanPlacement scans the rows of readPlacement. It returns ErrNoSchema if there are none.
+// scanPlacement scans the slot-to-region map that ReadPlacement returns. It returns ErrNoSchema
+// if there are no rows.
 func scanPlacement(rows pgx.Rows, err error) (int64, storage.SlotRegions, error) {
 	all, err := ScanPlacements(rows, err)
 	if len(all) == 0 {
@@ -242,13 +246,15 @@ func (r *SlotCollector) Complete() error {
 	return nil
 }
 
-// StoredPlacement is a placement read from the database. Number 0 means that none exists.
+// StoredPlacement is one version of the slot-to-region map, as read from the database. Number 0
+// means that none exists.
 type StoredPlacement struct {
 	Number int64
 	Homes  storage.SlotRegions
 }
 
-// ScanPlacements scans rows of (placement, slot, region), in order.
+// ScanPlacements builds one slot-to-region map for each version, in order, from rows of
+// (version, slot, region).
 func ScanPlacements(rows pgx.Rows, _ error) ([]StoredPlacement, error) { // ForEachRow returns the error
 	var numbers []int64
 	homes := map[int64]*SlotCollector{}

@@ -13,8 +13,9 @@ import (
 func postgreSQL() *Traits {
 	return &Traits{
 		Name: PostgreSQL,
-		// READ COMMITTED is enough. A transaction first locks its slots' heads, which serializes
-		// the transactions of a slot. Every statement after the lock sees all earlier commits.
+		// READ COMMITTED is enough. A transaction first locks one row for each of its slots, which
+		// serializes the transactions of a slot. Every statement after the lock sees all earlier
+		// commits.
 		Begin:         "BEGIN ISOLATION LEVEL READ COMMITTED",
 		BeginSnapshot: "BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY",
 		Clock:         "SELECT clock_timestamp()",
@@ -25,7 +26,7 @@ func postgreSQL() *Traits {
 		('enable_mergejoin', 'on'), ('enable_material', 'on'), ('plan_cache_mode', 'force_custom_plan')) AS settings (name, value)`,
 		Workers:  1,
 		LockHold: 1,
-		// Lock few heads at once: writes to all these slots wait for the busiest slot.
+		// SetVideoState locks few slots at once, because writes to all locked slots wait for the busiest slot.
 		BarrierSlots: 16,
 		BarrierConns: 1,
 		maxAge:       2 * time.Second,
@@ -33,9 +34,10 @@ func postgreSQL() *Traits {
 	}
 }
 
-// Identity is the SQL expression for the database's identity. A physical restore, a failover
-// and an upgrade change the server's start time. A logical restore changes the table's file.
-// Only the OID differs if a copy made by CREATE DATABASE takes the database's name.
+// Identity returns an SQL expression whose value changes whenever the database may have lost
+// writes. A physical restore, a failover and an upgrade change the server's start time. A
+// logical restore changes the table's file. Only the OID differs if a copy made by CREATE
+// DATABASE takes the database's name.
 func (s Scope) Identity() string {
 	if !guard.Identity {
 		return "''"
@@ -64,9 +66,9 @@ func postgresSettings(r PoolKind) map[string]string {
 	return settings
 }
 
-// HeadTimeout is how long a batch waits to lock its slots' heads. Other transactions
-// normally hold a head for one commit only. The timeout exceeds deadlock_timeout (1 s);
-// otherwise a deadlock would be reported as a lock timeout.
+// HeadTimeout is how long a batch waits for a slot's head, the row that every write to the slot
+// locks first. Other transactions normally hold a head for one commit only. The timeout exceeds
+// deadlock_timeout (1 s); otherwise a deadlock would be reported as a lock timeout.
 const HeadTimeout = 1500 * time.Millisecond
 
 // withKeepAlive adds settings with which the database detects a dead node or link within 3

@@ -12,7 +12,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// CheckRights checks that the Store's database users have every right needed for serving. It
+// CheckRights checks that the configured database users have every right needed for serving. It
 // returns a ConnectError that lists the missing rights, or ErrNoSchema if the tables do not
 // exist. Read-only callers, such as checks, need fewer rights.
 //
@@ -35,14 +35,15 @@ func (db *DB) CheckRights(ctx context.Context) error {
 // ErrSweepsOtherDatabase means that Config.SweepURL and Config.URL lead to different databases.
 var ErrSweepsOtherDatabase = errors.New("--sweep-url does not lead to the database of --database-url")
 
-// CheckSweep checks the rights of Config.SweepURL, and on PostgreSQL its database. Missing rights are a ConnectError.
+// CheckSweep checks that the user of Config.SweepURL may delete old rows. On PostgreSQL it also
+// checks that the URL leads to the primary. Missing rights are a ConnectError.
 func (db *DB) CheckSweep(ctx context.Context) error {
 	sweeper := Target{db.Sweeps.Config().ConnConfig}
 	if err := db.Sweep(ctx, func(context.Context, *Tx) error { return nil }); err != nil {
 		return fmt.Errorf("--sweep-url: %w", sweeper.Explain(ctx, err))
 	}
 	if db.Primary != nil && db.sweepPrimary.Identity() != db.Identity() {
-		db.Sweeps.Reset() // it may be a former primary
+		db.Sweeps.Reset() // the connection may lead to a former primary
 		return ErrSweepsOtherDatabase
 	}
 	return db.checkRights(ctx, db.Sweeps, sweeper, SweepRole)
@@ -110,8 +111,8 @@ type Grant struct {
 	Tables []string
 }
 
-// Grants returns the minimum rights of a role. Locking rows requires the UPDATE right. Only the
-// sweeper may delete.
+// Grants returns the minimum rights of a database role. Locking rows requires the UPDATE right.
+// Only SweepRole, which removes expired rows, may delete.
 func (d *Traits) Grants(role string) []Grant {
 	placementTables, heartbeatTables := []string{"placements"}, []string(nil)
 	if d.Name == PostgreSQL {

@@ -46,7 +46,8 @@ func (s Scope) Schema() string { return s.Dialect.Schema.Prefix() }
 // SchemaName is the schema's name as the database's catalog has it.
 func (s Scope) SchemaName() string { return s.Dialect.Schema.String() }
 
-// Home restricts a table, by its alias, to the region of a write transaction.
+// Home returns an SQL condition, ending in AND, that restricts the aliased table to the region
+// of a write transaction. It returns "" if the region is unknown.
 func (s Scope) Home(alias string) string {
 	if s.Region == "" {
 		return ""
@@ -60,8 +61,8 @@ func (s Scope) Home(alias string) string {
 // Lookup returns the hint that forces a lookup join, if the dialect has one.
 func (s Scope) Lookup() string { return s.Dialect.lookup }
 
-// ProjectedAsOf is a subquery for the lowest as-of of the projector's cursors. It is NULL
-// if all slots count synchronously.
+// ProjectedAsOf returns a subquery for the time up to which the background counting job has
+// counted all writes. The time is NULL if all slots count synchronously.
 func (s Scope) ProjectedAsOf() string {
 	return "(SELECT min(p.as_of) FROM " + s.Schema() + "cursors AS p WHERE p.name = 'counts' AND p.as_of < 'infinity')"
 }
@@ -71,21 +72,22 @@ func (s Scope) LogEnd(slot string) string {
 	return "coalesce((SELECT e.log_offset + 1 FROM " + s.Schema() + "changes AS e WHERE e.slot = " + slot + " ORDER BY e.log_offset DESC LIMIT 1), " + s.LogStart(slot) + ")"
 }
 
-// LogStart is an expression for the first offset of a slot that the sweeper has not deleted.
+// LogStart returns an SQL expression for the first offset in a slot's change log that has not
+// been deleted.
 func (s Scope) LogStart(slot string) string {
 	return "coalesce((SELECT w.next_offset FROM " + s.Schema() + "cursors AS w WHERE w.name = 'sweep_changes' AND w.slot = " + slot + "), 1)"
 }
 
-// LogNeeded is an expression for the first offset of a slot that a consumer has not read yet.
-// It is the only place that knows the consumers of the log.
+// LogNeeded returns an SQL expression for the first offset in a slot's change log that a
+// consumer has not read yet. No other code lists the log's consumers.
 func (s Scope) LogNeeded(slot string) string {
 	return "(SELECT CASE WHEN h.counts_async THEN k.next_offset ELSE h.next_offset END FROM " + s.Schema() + "slots AS h, " + s.Schema() +
 		"cursors AS k WHERE h.slot = " + slot + " AND k.name = 'counts' AND k.slot = " + slot + ")"
 }
 
-// SweptTo is an expression for the time from which a sweeper searches a slot for rows that
-// are older than $2 seconds. It always includes the last overdue minute, because a row
-// commits some seconds after the time that it stores.
+// SweptTo returns an SQL expression for the time from which the retention job searches a slot
+// for rows older than $2 seconds. The search always covers the last minute of expired rows,
+// because a row commits some seconds after its timestamp.
 func (s Scope) SweptTo(cursor, slot string) string {
 	return "least(now() - ($2::FLOAT8 + 60) * INTERVAL '1 second', coalesce((SELECT w.as_of FROM " + s.Schema() +
 		"cursors AS w WHERE w.name = 'sweep_" + cursor + "' AND w.slot = " + slot + "), '1970-01-01'))"

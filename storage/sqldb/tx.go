@@ -18,9 +18,9 @@ type Tx struct {
 	identity string
 }
 
-// Transact calls do, then sends the statements that are still queued together with COMMIT.
-// A callback cannot prevent that COMMIT, so the conditions of these statements must be errors in SQL.
-// Transact does not retry. After an error, the transaction may have committed.
+// Transact runs do in a transaction, then sends the statements that are still queued together
+// with COMMIT. A callback cannot prevent that COMMIT, so a statement must raise an SQL error to
+// abort. Transact does not retry. After an error, the transaction may have committed.
 func (db *DB) Transact(ctx context.Context, do func(context.Context, *Tx) error) error {
 	return db.transact(ctx, db.Admin, db.Primary, db.SQL.Dialect.Begin, do)
 }
@@ -31,12 +31,13 @@ func (db *DB) Snapshot(ctx context.Context, do func(context.Context, *Tx) error)
 	return db.transact(ctx, db.Admin, db.Primary, db.SQL.Dialect.BeginSnapshot, do)
 }
 
-// Read is like Transact, on the read-only connections that serve clients.
+// Read runs do in a transaction, like Transact, but on the read-only connections that serve clients.
 func (db *DB) Read(ctx context.Context, do func(context.Context, *Tx) error) error {
 	return db.transact(ctx, db.Reads, db.Primary, db.SQL.Dialect.Begin, do)
 }
 
-// Sweep is like Transact, on the connection of Config.SweepURL, whose user may delete rows.
+// Sweep runs do in a transaction, like Transact, but as the user of Config.SweepURL, which may
+// delete rows.
 func (db *DB) Sweep(ctx context.Context, do func(context.Context, *Tx) error) error {
 	return db.transact(ctx, db.Sweeps, db.sweepPrimary, db.SQL.Dialect.Begin, do)
 }
@@ -59,7 +60,8 @@ func (db *DB) transact(ctx context.Context, pool *pgxpool.Pool, tracker *primary
 	return tx.Flush(ctx)
 }
 
-// Identity returns the database's identity after the first Flush: see DB.Identity.
+// Identity returns a string that changes whenever the database may have lost writes. It is empty
+// before the first Flush.
 func (tx *Tx) Identity() string { return tx.identity }
 
 // Queue adds a statement to the next round trip.

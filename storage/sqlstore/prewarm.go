@@ -17,7 +17,7 @@ const prewarmReads = 2
 // distant database this takes a second, long enough for a forwarding node to give up on this
 // node. Prewarm writes nothing. Run must be running.
 func (s *Store) Prewarm(ctx context.Context) error {
-	// No reaction has empty ids.
+	// No real reaction has empty ids, so the warm-up calls touch no user's data.
 	const noUser, noVideo = storage.UserID(""), storage.VideoID("")
 	if err := s.prewarmWriters(ctx); err != nil {
 		return err

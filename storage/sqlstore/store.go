@@ -103,7 +103,7 @@ type Store struct {
 	runner      *txn.Runner
 	committer   *groupcommit.Committer
 	workers     int
-	adminLogins chan struct{} // semaphore that limits concurrent logins for a video's state
+	adminLogins chan struct{} // semaphore that limits the connections that SetVideoState opens at once
 }
 
 // adminLogins limits how many connections acquireAdmin opens concurrently.

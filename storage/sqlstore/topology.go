@@ -23,7 +23,8 @@ func (s *Store) KnownRegions(ctx context.Context) ([]string, error) {
 	return known, nil
 }
 
-// NextIncarnation returns a number higher than any returned before for this node name.
+// NextIncarnation returns a number higher than any returned before for this node name. The
+// number distinguishes a restarted node from its earlier runs.
 func (s *Store) NextIncarnation(ctx context.Context, node string) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, sqldb.ReadTimeout)
 	defer cancel()

@@ -17,9 +17,9 @@ import (
 	"likewise/storage/sqldb"
 )
 
-// SetVideoState changes the state of a video. After it succeeds, no node commits a write
-// that read an earlier state. It commits the state, then locks and releases every slot's
-// head, which waits for all transactions that read the old state.
+// SetVideoState changes the state of a video. After it succeeds, no node commits a write that
+// read an earlier state. It commits the state, then takes and releases every slot's write lock,
+// which waits for all transactions that read the old state.
 //
 // SetVideoState retries until ctx ends. It then returns an UnsettledError, or an
 // UnavailableError if it never reached the database. After a retry, Previous and Changed
@@ -62,7 +62,7 @@ func (s *Store) setVideoState(ctx context.Context, video storage.VideoID, state 
 	return change, nil
 }
 
-// waitForWriters waits for all in-flight writes by locking and releasing every slot's head.
+// waitForWriters waits for all in-flight writes by taking and releasing every slot's write lock.
 func (s *Store) waitForWriters(ctx context.Context) error {
 	all := sqldb.Column(storage.AllSlots(), func(slot storage.Slot) int64 { return int64(slot) })
 	group, ctx := errgroup.WithContext(ctx)
@@ -79,9 +79,9 @@ func (s *Store) waitForWriters(ctx context.Context) error {
 	return nil
 }
 
-// lockAndReleaseHeads locks heads as a write does, and releases them. On a database that can
-// lose locks it also updates the heads, so that an earlier lock holder cannot commit
-// afterwards.
+// lockAndReleaseHeads locks and releases the slots' heads, the rows that every write locks
+// first. On a database that can lose locks it also updates the heads, so that an earlier lock
+// holder cannot commit afterwards.
 func (s *Store) lockAndReleaseHeads(ctx context.Context, slots []int64) error {
 	texts, by := s.SQL.ForSlots(slots...)
 	locked := 0
@@ -102,9 +102,9 @@ func (s *Store) lockAndReleaseHeads(ctx context.Context, slots []int64) error {
 	return err
 }
 
-// stalePlacementError means that rows were not in the regions that the placement named. The
-// retry does not use that placement. The type has no Unwrap on purpose: its cause, a stale
-// map or an undefined column, would be classified as permanent and prevent the retry.
+// stalePlacementError means that a statement looked for rows in the wrong region. The retry does
+// not use the outdated slot-to-region map. The type has no Unwrap on purpose: its cause,
+// ErrStaleMap or an undefined column, would be classified as permanent and prevent the retry.
 type stalePlacementError struct{ cause error }
 
 func (e *stalePlacementError) Error() string { return e.cause.Error() }

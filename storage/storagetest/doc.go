@@ -10,6 +10,6 @@
 // or the PATH. Without a binary the tests fail, and nothing is downloaded. Tests that call
 // [NeedsPostgreSQL] are reported as not run.
 //
-// This package is for tests only. It imports storage, so package storage_test can use it, but
-// package storage cannot.
+// This package is for tests only. It imports sqlstore, so sqlstore and its dependencies can use it
+// only from external test packages, such as sqlstore_test.
 package storagetest

@@ -7,9 +7,9 @@ import (
 	"likewise/e2e/check/stored"
 )
 
-// Audit fails the test unless the database is consistent. The log must have no gap, and
-// replaying it must yield the stored reactions, counter shards and heads. This implies that the
-// stored counts equal a recount.
+// Audit fails the test unless the database is consistent. The change log must have no gap. Replaying
+// it must yield the stored reactions, counter shards and each slot's last log position. This implies
+// that the stored counts equal a recount.
 func Audit(t testing.TB, url string) {
 	t.Helper()
 	if violations := check.Log(Final(t, url)); len(violations) > 0 {

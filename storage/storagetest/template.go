@@ -8,13 +8,13 @@ import (
 	"testing"
 )
 
-// prepared holds the templates of Copy, by name.
+// prepared holds the template databases that Copy clones, by name.
 type prepared struct {
 	mu    sync.Mutex
 	ready map[string]*template // guarded by mu
 }
 
-// template is a database that was prepared once.
+// template is a database that is filled once and then cloned for each test.
 type template struct {
 	once     sync.Once
 	database string

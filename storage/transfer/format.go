@@ -27,7 +27,8 @@ type fields [4]string
 
 func fieldNames() fields { return fields{"user_id", "video_id", "reaction", "created_at"} }
 
-// otherNames are accepted too, because a site's own table often has them.
+// otherNames returns alternative column names that an import accepts, because sites' own tables often
+// use them.
 func otherNames() fields { return fields{"user_id", "item_id", "value", "created_at"} }
 
 // ErrFormat means that a file cannot be read at all.
@@ -119,7 +120,7 @@ func parseJSON(text []byte) (f fields, err error) {
 	return f, nil
 }
 
-// toSet checks the fields. The result lacks its slot.
+// toSet validates an imported line and converts it to a write. The caller must fill in the slot.
 func (f fields) toSet(now time.Time) (set storage.Set, err error) {
 	var ok bool
 	if set.User, ok = storage.EncodeUserID(f[0]); !ok {

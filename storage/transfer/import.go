@@ -28,11 +28,13 @@ const (
 	chunkLines = 16_384
 	// inFlight is the number of writes that wait for a commit at once.
 	inFlight = 1536
-	// repeatWindow is the default lifetime of a tombstone. Afterwards, an undo no longer wins against the file.
+	// repeatWindow is how long a file may safely be imported again. By default, the database remembers an
+	// undone reaction this long. A later import would bring the reaction back.
 	repeatWindow = 24 * time.Hour
 )
 
-// ErrImportedBefore refuses a file that could bring undone reactions back.
+// ErrImportedBefore means that the file was already imported. Another import could bring back
+// reactions that users have undone since.
 var ErrImportedBefore = errors.New("importing it again would bring back reactions that users have undone since")
 
 // Importer imports files. Only Again and Rate are optional.
@@ -51,8 +53,9 @@ type Importer struct {
 
 // Summary counts the lines of a file by their result.
 type Summary struct {
-	// Unchanged lines met an equal or newer reaction. Erased lines are older than their user's erasure.
-	// Skipped lines were done by an interrupted import.
+	// Unchanged counts lines for which an equal or newer reaction was already stored. Erased counts lines
+	// that predate the erasure of their user's data. Skipped counts lines that an earlier, interrupted
+	// import had finished.
 	Changed, Unchanged, Erased, Skipped, Rejected int
 }
 
@@ -61,13 +64,13 @@ type run struct {
 	Importer
 	Summary
 	hash     string
-	identity string // of the database
-	lastLine int    // of an interrupted import
+	identity string // changes when the database is restarted or restored
+	lastLine int    // the last line that an earlier, interrupted import finished
 	now      time.Time
 	limiter  *rate.Limiter
 }
 
-// write is a valid line, and its result.
+// write is a valid line of an imported file, and the result of storing it.
 type write struct {
 	line             int
 	set              storage.Set
@@ -154,7 +157,8 @@ func (r *run) readChunk(next func() (line, error)) (chunk []write, err error) {
 	return chunk, nil
 }
 
-// writeChunk writes in slot order. So a transaction locks few heads, and few live writes wait for it.
+// writeChunk stores imported lines in slot order. So each transaction locks few slots, and blocks few
+// writes of clients.
 func (r *run) writeChunk(ctx context.Context, chunk []write) error {
 	erased, err := r.erasedAmong(ctx, chunk)
 	if err != nil {
@@ -225,7 +229,8 @@ func (r *run) erasedAmong(ctx context.Context, chunk []write) (func(write) bool,
 	return func(w write) bool { return w.set.ImportedTime.Before(cutoffs[w.set.User]) }, err
 }
 
-// commit retries for up to a minute. That is safe after any error, because a line never overwrites a newer reaction.
+// commit stores one imported line, and retries for up to a minute. A retry is safe after any error,
+// because a line never overwrites a newer reaction.
 func (r *run) commit(ctx context.Context, w *write) error {
 	if err := r.limiter.Wait(ctx); err != nil {
 		return err

@@ -1,4 +1,6 @@
-// Package txn runs one write transaction, and finds out whether it committed. It retries nothing.
+// Package txn runs one write transaction, and finds out whether it committed. It retries nothing. A slot
+// is a partition of the reactions. Its head is the row that holds the next offset of its change log.
+// Every writer locks that row first, which orders the slot's writes.
 //
 //	txn.go        locks the slots' heads and reads: the first round trip
 //	fold.go       applies the rules for writes, without I/O: idempotency, video state, version, limits

@@ -11,10 +11,12 @@ import (
 	"likewise/storage/sqldb"
 )
 
-// DryRunWrites is a batch size above CockroachDB's default pipelining limit for one statement.
+// DryRunWrites is the size of the trial batch that checks a cluster. It exceeds CockroachDB's default
+// limit on pipelined writes, so an unraised limit shows as a slow statement.
 const DryRunWrites = 300
 
-// DryRunQueries returns the second round trip of a batch of new reactions, without COMMIT.
+// DryRunQueries returns the statements that write a batch of sample reactions, without COMMIT, so that
+// the caller can time them and roll back.
 func DryRunQueries(texts sqldb.Statements, slot storage.Slot, next int64) []*pgx.QueuedQuery {
 	sets := make([]storage.Set, DryRunWrites)
 	for i := range sets {

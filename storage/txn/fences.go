@@ -8,8 +8,9 @@ import (
 	"likewise/storage/sqldb"
 )
 
-// queueFirst queues the first round trip of a transaction. One statement locks the heads,
-// and separate statements then read the rows.
+// queueFirst queues a write transaction's first round trip: lock the slots, then read the rows. The lock
+// is a separate statement, because at READ COMMITTED a combined statement would return rows from before
+// its wait for the lock.
 func (snap snapshot) queueFirst(batch *pgx.Batch, texts sqldb.Statements, keys lookupKeys) {
 	snap.queueHeads(batch, texts[sqldb.LockHeads], keys)
 	snap.queueReads(batch, texts, keys)

@@ -13,8 +13,8 @@ import (
 const (
 	unlockedHeadsSQL = `SELECT slot, next_offset, counts_async FROM slots WHERE slot = ANY ($1::INT8[]) ORDER BY slot`
 
-	// lockAndReadSQL waits for the lock and reads the rows in one statement. At READ COMMITTED
-	// it returns the rows as they were before the wait.
+	// lockAndReadSQL is deliberately wrong, to prove that tests detect the bug. It locks and reads in one
+	// statement, so at READ COMMITTED it returns rows from before its wait for the lock.
 	lockAndReadSQL = `
 SELECT s.slot, s.next_offset, r.video_id, r.user_id, r.reaction, r.version, r.counter_slot
   FROM slots AS s
@@ -74,7 +74,8 @@ func (snap snapshot) queueLockAndRead(batch *pgx.Batch, texts sqldb.Statements, 
 	}))
 }
 
-// fenced returns the SQL of a write. While guardFences is off, the SQL has no conflict checks.
+// fenced returns the SQL of a write. While guard.Fences is off, the SQL omits its checks for concurrent
+// changes, so that tests can prove the checks necessary.
 func fenced(s sqldb.Statements, name sqldb.Statement) string {
 	if guard.Fences {
 		return s[name]

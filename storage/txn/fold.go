@@ -45,18 +45,18 @@ type idempotencyRecord struct {
 	result storage.Result // previous, reaction, version, changed
 }
 
-// snapshot holds the data that a transaction read while it held the locks of the slot heads.
+// snapshot holds the data that a write transaction read after locking its slots against other writers.
 type snapshot struct {
-	identity    string                 // of the database
-	heads       map[storage.Slot]int64 // next offset
-	async       map[storage.Slot]bool  // slots that count asynchronously
+	identity    string                 // identifies the database; changes when it may have lost writes
+	heads       map[storage.Slot]int64 // next offset in each slot's change log
+	async       map[storage.Slot]bool  // slots whose counts a background job updates after the write
 	videos      map[storage.VideoID]storage.VideoState
 	generations map[storage.VideoID]int64
 	rows        map[key]*row
 	records     map[recordKey]idempotencyRecord
 }
 
-// Change is one transition: an entry in a slot's change log.
+// Change is an entry in a slot's change log: one user's reaction to a video went from previous to next.
 type Change struct {
 	key
 	offset      int64
@@ -70,7 +70,7 @@ type Change struct {
 type Reply struct {
 	Result storage.Result
 	Shard  *storage.ShardKey // the counter shard that the write changed
-	own    *storage.ShardKey // the counter shard that counts the reaction, changed or not; nil without a row, and in an asynchronous slot
+	own    *storage.ShardKey // the counter shard that counts the reaction, changed or not; nil if the reaction has no row or is counted in the background
 	Err    error
 }
 
@@ -91,10 +91,10 @@ func allWaiting(int) bool { return true }
 // the commit. The transaction omitted the write.
 var ErrAbandoned = fmt.Errorf("%w: the write timed out before its commit", context.DeadlineExceeded)
 
-// fold applies a batch to a snapshot in order of arrival, and returns the plan. Its only
-// side effect is to modify snap.rows. counterSlot chooses the counter shard for a key that
-// has no row. fold skips writes for which stillWaiting returns false. It calls
-// stillWaiting once for each write.
+// fold computes, without I/O, the rows to write and the replies for a batch, taking its writes in order
+// of arrival. Its only side effect is to modify snap.rows. counterSlot chooses the counter shard for a
+// reaction that has no row. fold calls stillWaiting once for each write, and skips the write if the
+// result is false.
 func fold(sets []storage.Set, stillWaiting func(int) bool, snap snapshot, counterSlot func(storage.VideoID, storage.Slot) storage.Slot) *Plan {
 	p := &Plan{
 		heads:   map[storage.Slot]int64{},
@@ -155,7 +155,7 @@ func (p *Plan) apply(set storage.Set, snap snapshot, counterSlot func(storage.Vi
 		if guard.ImportTime && (r.updatedAt.IsZero() || !imported.After(r.updatedAt)) {
 			return Reply{Result: storage.Result{Previous: r.Reaction, Reaction: r.Reaction, Version: r.Version}}
 		}
-		r.updatedAt, p.rows[keyOf(set)] = imported, r // also for an equal reaction, so that the order of a file's lines does not matter
+		r.updatedAt, p.rows[keyOf(set)] = imported, r // store the newer time even if the reaction is unchanged, so that the order of imported lines does not matter
 	}
 	isNew := r.Reaction == storage.None && set.Desired != storage.None
 	used := storage.Usage{Reaction: isNew, Video: isNew && r.Version == 0, Key: set.IdempotencyKey != ""}
@@ -170,7 +170,7 @@ func (p *Plan) apply(set storage.Set, snap snapshot, counterSlot func(storage.Vi
 	return v
 }
 
-// exceededLimit returns a limit that is marked in both u and exhausted, or "".
+// exceededLimit returns a limit that a write would use (u) but that is already exhausted, or "".
 func exceededLimit(u storage.Usage, exhausted storage.Usage) storage.Limit {
 	switch {
 	case u.Video && exhausted.Video:
@@ -199,8 +199,8 @@ func replay(set storage.Set, found idempotencyRecord) Reply {
 	return Reply{Result: found.result}
 }
 
-// meets reports whether the row has the expected version. Version 0 means NONE,
-// with or without a tombstone.
+// meets reports whether the row has the version that the client expects, if any. Expecting 0 means "no
+// reaction": never set, or removed.
 func (r *row) meets(expected *int64) bool {
 	switch {
 	case expected == nil:
@@ -221,13 +221,13 @@ func (p *Plan) applyTransition(set storage.Set, r *row, snap snapshot, counterSl
 		return Reply{Result: result}
 	}
 	offset := p.nextOffset(set.Slot, snap)
-	// A key that has a row keeps its counter shard. Otherwise a cache that merges counter shards
-	// read at different times could count one user twice.
+	// An existing reaction stays in the counter shard that first counted it. Otherwise a cache that merges
+	// counter shards read at different times could count one user twice.
 	if r.Version == 0 || !guard.CounterSlot {
 		r.counterSlot = counterSlot(set.Video, set.Slot)
 	}
 	if r.Version == 0 {
-		r.Version = offset // above every version that the key ever had
+		r.Version = offset // the log offset exceeds every version of an earlier, deleted row of this reaction
 	} else {
 		r.Version++
 	}

@@ -52,8 +52,9 @@ func newHotDetector(lockHoldFactor int64) *hotDetector {
 	return &hotDetector{threshold: hotThreshold, lockHoldFactor: lockHoldFactor, videos: map[storage.VideoID]*writeRate{}}
 }
 
-// slot chooses the counter shard of a new reaction. A hot video uses the key's own slot, so
-// that concurrent commits share no row. Other videos use the cold slot.
+// slot chooses which counter shard (row of a video's count) counts a new reaction. A busy video uses
+// own, the reaction's slot, so that concurrent commits share no row. Other videos use the shared shard
+// cold, so that count reads sum few rows.
 func (h *hotDetector) slot(video storage.VideoID, own, cold storage.Slot) storage.Slot {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -102,7 +103,8 @@ func (w *writeRate) add(now time.Time) {
 	w.perSecond += 1 / rateWindow.Seconds()
 }
 
-// evictLocked drops cold videos, at most once per rateWindow. It reports whether it made room.
+// evictLocked stops tracking videos with low write rates, at most once per rateWindow. It reports
+// whether there is room to track another video.
 func (h *hotDetector) evictLocked(now time.Time) bool {
 	if now.Sub(h.lastEviction) < rateWindow {
 		return false

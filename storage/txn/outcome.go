@@ -12,9 +12,10 @@ import (
 	"likewise/storage/sqldb"
 )
 
-// LookUp reports whether an attempt with an unknown outcome committed. The attempt must have a
-// change. LookUp first locks the head of one changed slot, which guarantees that the attempt
-// has ended. A transaction is atomic, so the change at the planned offset tells the outcome.
+// LookUp reports whether a transaction whose COMMIT got no answer has committed. The transaction must
+// have changed a reaction. LookUp first takes one of the transaction's slot locks, which guarantees that
+// the transaction has ended. It then checks whether the slot's change log holds the transaction's first
+// entry.
 func (a *Runner) LookUp(ctx context.Context, att *Attempt) (bool, error) {
 	att.shards = nil // the values of an interrupted round trip may be incomplete
 	ctx, cancel := context.WithTimeoutCause(ctx, sqldb.AttemptTimeout, sqldb.ErrAttemptTimeout)
@@ -46,7 +47,7 @@ func (a *Runner) LookUp(ctx context.Context, att *Attempt) (bool, error) {
 		err = storage.ErrStaleMap
 	}
 	if sqldb.IsStalePlacement(err) {
-		a.db.SQL.Invalidate(by) // the next look-up names no region
+		a.db.SQL.Invalidate(by) // rows have moved between regions, so the next look-up must not filter by region
 	}
 	if err != nil {
 		return false, fmt.Errorf("look up: %w", err)

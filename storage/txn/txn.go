@@ -33,30 +33,29 @@ func NewRunner(db *sqldb.DB, keyLifetime time.Duration, coldSlot func(storage.Sl
 	return &Runner{db, keyLifetime, coldSlot, detector}
 }
 
-// counterSlots returns a function that chooses the counter shard of a new reaction. A cold
-// video uses a shard in the region of the reaction's rows, so that the transaction commits
-// in one region. The placement, if known, identifies that region more reliably than the node
-// that serves the slot.
+// counterSlots returns a function that chooses the counter shard of a new reaction. A rarely written
+// video uses a shard in the region that stores the reaction, so that the transaction commits in one
+// region. by says which region stores each slot; if by is nil, the configured coldSlot chooses.
 func (a *Runner) counterSlots(by *sqldb.Placement, async map[storage.Slot]bool) func(storage.VideoID, storage.Slot) storage.Slot {
 	cold := a.coldSlot
 	if by != nil {
 		cold = by.LowestSlot
 	}
 	return func(video storage.VideoID, slot storage.Slot) storage.Slot {
-		if async[slot] { // the projector writes a hot shard only once for many changes
+		if async[slot] { // a background job counts this slot's changes in bulk, so even a busy video needs no extra shards
 			return cold(slot)
 		}
 		return a.detector.slot(video, slot, cold(slot))
 	}
 }
 
-// Attempt is one transaction: its plan and the results received so far.
+// Attempt is one try at committing a batch: the planned writes, and the database's results so far.
 type Attempt struct {
 	ID          uuid.UUID
 	Plan        *Plan
 	replies     replyColumns
 	committedAt time.Time
-	identity    string                                    // of the database
+	identity    string                                    // identifies the database; changes when it may have lost writes
 	shards      map[storage.ShardKey]storage.CounterShard // as the transaction left them
 }
 
@@ -81,8 +80,9 @@ type Error struct {
 
 func (f *Error) Error() string { return f.Err.Error() }
 
-// SQLState returns "40001" exactly if the transaction may run again at once. crdb.ExecuteCtx retries on that code.
-// The cause's own code would also retry a transaction that has committed.
+// SQLState returns "40001", the code on which crdb.ExecuteCtx retries, exactly if the transaction may
+// run again at once. It hides the underlying error's code, which could cause the retry of a transaction
+// that has committed.
 func (f *Error) SQLState() string {
 	if f.Class == sqldb.Restart {
 		return "40001"
@@ -90,9 +90,9 @@ func (f *Error) SQLState() string {
 	return ""
 }
 
-// Run commits a batch in one transaction of two round trips. ctx belongs to the committer,
-// never to a caller. Between the round trips, run calls stillWaiting once for each write,
-// and omits the write if the result is false.
+// Run commits a batch in one transaction of two round trips. ctx must not be one client's context,
+// because its cancellation would fail the whole batch. Between the round trips, Run calls stillWaiting
+// once for each write, and omits the write if the result is false.
 func (a *Runner) Run(ctx context.Context, sets []storage.Set, stillWaiting func(int) bool) (*Attempt, *Error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, sqldb.AttemptTimeout, sqldb.ErrAttemptTimeout)
 	defer cancel()
@@ -132,8 +132,9 @@ func (a *Runner) runOn(ctx context.Context, conn *pgxpool.Conn, sets []storage.S
 	return att, nil
 }
 
-// newFailure classifies the error of a transaction whose statements used the placement by.
-// If that placement was stale, the transaction restarts without naming regions.
+// newFailure classifies a transaction's error. by is the cached slot-to-region map from which the SQL
+// took its region filters. If rows have moved since, newFailure invalidates the map and marks the
+// transaction for a retry without those filters.
 func (a *Runner) newFailure(err error, at sqldb.Stage, by *sqldb.Placement, att *Attempt) *Error {
 	f := &Error{Class: sqldb.Classify(err, at), Err: err, Attempt: att}
 	if f.Class == sqldb.Broken && sqldb.IsStalePlacement(err) && a.db.SQL.Invalidate(by) {
@@ -142,7 +143,8 @@ func (a *Runner) newFailure(err error, at sqldb.Stage, by *sqldb.Placement, att 
 	return f
 }
 
-// lockAndRead is the first round trip. It locks the slot heads and reads the batch's rows.
+// lockAndRead is a write transaction's first round trip. It locks the batch's slots against other
+// writers, and reads the batch's rows.
 func (a *Runner) lockAndRead(ctx context.Context, conn *pgxpool.Conn, texts sqldb.Statements, keys lookupKeys) (snapshot, error) {
 	snap := snapshot{
 		heads:       map[storage.Slot]int64{},
@@ -239,7 +241,8 @@ func (a *Runner) write(ctx context.Context, conn *pgxpool.Conn, texts sqldb.Stat
 	}
 }
 
-// UnlockedSlots returns the slots whose heads are not locked. It does not wait, and keeps no lock.
+// UnlockedSlots returns the given slots that no transaction has locked for writing. It does not wait,
+// and keeps no lock.
 func (a *Runner) UnlockedSlots(ctx context.Context, slots []storage.Slot) ([]storage.Slot, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, sqldb.AttemptTimeout, sqldb.ErrAttemptTimeout)
 	defer cancel()

@@ -94,7 +94,8 @@ func (att *Attempt) queueRows(batch *pgx.Batch, texts sqldb.Statements, done fun
 	}
 }
 
-// queueChanges appends to the logs and moves their heads.
+// queueChanges queues the statements that append the batch's changes to each slot's change log, and
+// advance each log's next offset.
 func (att *Attempt) queueChanges(batch *pgx.Batch, texts sqldb.Statements, done func()) {
 	changes := att.Plan.Changes
 	if len(changes) == 0 {
@@ -126,8 +127,9 @@ func (p *Plan) deltaArgs(keys []storage.ShardKey) []any {
 		sqldb.Column(keys, func(k storage.ShardKey) int64 { return p.deltas[k].Dislikes }))
 }
 
-// queueShards locks the existing counter shards in key order. It then applies the
-// subtracting deltas, whose shards must exist, and finally the other deltas.
+// queueShards queues the updates of the videos' counts. It locks the existing counter shards in key
+// order, to avoid deadlocks. It then applies the subtracting deltas, whose shards must exist, and
+// finally the other deltas.
 func (att *Attempt) queueShards(batch *pgx.Batch, texts sqldb.Statements, done func()) {
 	subtract, add := att.Plan.shards()
 	if guard.ShardOrder && len(subtract)+len(add) > 1 {
@@ -143,8 +145,9 @@ func (att *Attempt) queueShards(batch *pgx.Batch, texts sqldb.Statements, done f
 	}
 }
 
-// queueUnchangedShards reads the counter shards of no-ops and repeated writes. It belongs
-// after COMMIT: on CockroachDB, reading a shared shard could restart the transaction.
+// queueUnchangedShards reads the counter shards for the replies to writes that changed nothing. Queue it
+// after COMMIT: on CockroachDB, reading a shard that other transactions write could restart the
+// transaction.
 func (att *Attempt) queueUnchangedShards(batch *pgx.Batch, texts sqldb.Statements) {
 	var unchanged []storage.ShardKey
 	for _, v := range att.Plan.Replies {
@@ -160,14 +163,17 @@ func (att *Attempt) queueUnchangedShards(batch *pgx.Batch, texts sqldb.Statement
 	}
 }
 
-// MaxReplySearch bounds the changes that one batch reads for the counts in its replies.
-// Without a bound, a lagging projection would slow down writes.
+// MaxReplySearch limits how many change-log entries one batch reads to include each user's own changes
+// in the counts of its replies. Without a limit, writes would slow down whenever background counting
+// lags.
 const MaxReplySearch = 1 << 16
 
-// searchTooLong is the result of read_reply_counts for a key that exceeds its share of maxReplySearch.
+// searchTooLong is what read_reply_counts returns when its search of the change log for one reaction
+// exceeds its share of MaxReplySearch. The reply then has no counts.
 const searchTooLong storage.Reaction = -1
 
-// replyColumns are the writes to asynchronous slots, as columns for read_reply_counts.
+// replyColumns holds the arguments of read_reply_counts, which reads the counts for the replies to
+// writes that are counted in the background.
 type replyColumns struct {
 	keys       []key
 	from, to   []int64 // the range of the log that may hold uncounted changes of the key
@@ -195,7 +201,8 @@ func (p *Plan) replyColumns(sets []storage.Set, snap snapshot) (c replyColumns) 
 	return c
 }
 
-// queue reads the stored counts after COMMIT, and adds each caller's uncounted changes.
+// queue reads the videos' counts after COMMIT. It adds each user's changes that background counting has
+// not reached, so that a reply includes the user's own write.
 func (c replyColumns) queue(batch *pgx.Batch, texts sqldb.Statements, clockOffset time.Duration) {
 	n := len(c.results)
 	if n == 0 {
@@ -255,18 +262,20 @@ func counted(done func()) func(pgconn.CommandTag) error {
 	}
 }
 
-// AddToCounterShards queues the statements that add deltas, in the lock order of a write.
+// AddToCounterShards queues the statements that add deltas to videos' counts. It locks counter shards in
+// the same order as write transactions, to avoid deadlocks.
 func AddToCounterShards(tx *sqldb.Tx, deltas map[storage.ShardKey]storage.Tally) {
 	att := &Attempt{Plan: &Plan{deltas: deltas}, shards: map[storage.ShardKey]storage.CounterShard{}}
 	att.queueShards(tx.Batch, tx.DB.SQL.Anywhere, func() {})
 }
 
-// WithUncounted adds a user's uncounted changes to stored counts. Their sum is the transition
-// from the counted reaction to the current one. counted is nil if there is no such change.
+// WithUncounted returns a video's stored counts plus one user's changes that background counting has not
+// reached. counted is the user's reaction that the stored counts include, or nil if they are up to date.
+// The result is nil if that reaction is unknown, or a count would be negative.
 func WithUncounted(stored storage.Tally, counted *storage.Reaction, current storage.Reaction, asOf time.Time) *storage.Counts {
 	before := *cmp.Or(counted, &current)
 	sum := stored.Plus(storage.Transition(before, current))
-	if before == searchTooLong || sum.Subtracts() { // only drift makes a count negative
+	if before == searchTooLong || sum.Subtracts() { // a negative sum means that the stored count is wrong
 		return nil
 	}
 	return &storage.Counts{Tally: sum, AsOf: asOf}

@@ -29,7 +29,7 @@ func Size[T any](short, full T) T {
 	return short
 }
 
-// Set returns a write, with the slot of its key.
+// Set builds the request that sets a user's reaction to a video, with the slot filled in.
 func Set(video, user string, desired storage.Reaction) storage.Set {
 	slot := storage.Slot(sha256.Sum256([]byte(video + "\x00" + user))[0])
 	return storage.Set{Slot: slot, Video: storage.VideoID(video), User: storage.UserID(user), Desired: desired}
@@ -114,7 +114,7 @@ func Until(tb testing.TB, what string, holds func() bool) {
 	}
 }
 
-// Disturbance measures write latency with and without a disturbance: see Pairs.
+// Disturbance reports how much background work slows down writes, as ratios of p50 and p99 latency.
 func Disturbance(b *testing.B, store *sqlstore.Store, next func() storage.Set, disturb func() (end func())) {
 	b.Helper()
 	Pairs(b, func() []time.Duration {
@@ -124,8 +124,8 @@ func Disturbance(b *testing.B, store *sqlstore.Store, next func() storage.Set, d
 	}, disturb)
 }
 
-// Pairs measures sorted latencies with and without a disturbance, in seven pairs of
-// alternating order. It reports the median ratios of p50 and p99.
+// Pairs measures sorted latencies with and without the background work that disturb starts, in seven
+// pairs of alternating order. It reports the median ratios of p50 and p99.
 func Pairs(b *testing.B, measure func() []time.Duration, disturb func() (end func())) {
 	b.Helper()
 	var p50, p99 []float64

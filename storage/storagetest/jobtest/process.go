@@ -31,7 +31,7 @@ func Main(m *testing.M, job func(context.Context, *sqlstore.Store)) {
 	job(ctx, store)
 }
 
-// Start runs the package's job in a new process.
+// Start runs the background job that was passed to Main in a new process.
 func Start(tb testing.TB, url string) *process.Process {
 	tb.Helper()
 	self, err := os.Executable()
@@ -89,15 +89,15 @@ func Number(tb testing.TB, conn *pgx.Conn, sql string, args ...any) (n int64) {
 	return n
 }
 
-// Backlog returns how many changes wait for the projector.
+// Backlog returns how many change log entries are not yet added to the counts.
 func Backlog(tb testing.TB, conn *pgx.Conn) int64 {
 	tb.Helper()
 	return Number(tb, conn, `SELECT coalesce(sum(s.next_offset - c.next_offset), 0)::INT8
 		FROM slots AS s JOIN cursors AS c USING (slot) WHERE c.name = 'counts' AND s.counts_async`)
 }
 
-// Drift waits until the projection has caught up. It returns how many counter shards
-// then differ from their reaction rows. Writes must have stopped.
+// Drift waits until all logged changes are counted. It returns how many counter shards then differ
+// from their reaction rows. Writes must have stopped.
 func Drift(tb testing.TB, conn *pgx.Conn) int64 {
 	tb.Helper()
 	Until(tb, "the projection has caught up", func() bool { return Backlog(tb, conn) == 0 })

@@ -6,11 +6,13 @@ import (
 	"strings"
 )
 
-// Unnest is a call of unnest: the parameters, their types and their names.
+// Unnest describes a call of the SQL function unnest: its parameters, their types and the result's
+// column names.
 type Unnest struct {
 	Parameters, Types, Names []string
 }
 
+// Unnested returns every call of the form "unnest($1::type, …) AS alias (column, …)" in sql.
 func Unnested(sql string) (calls []Unnest) {
 	for _, found := range regexp.MustCompile(`unnest\(([^()]*)\)(?: WITH ORDINALITY)? AS [a-z]+ \(([^()]*)\)`).FindAllStringSubmatch(sql, -1) {
 		call := Unnest{Names: strings.Split(found[2], ", ")}

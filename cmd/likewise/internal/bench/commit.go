@@ -19,7 +19,7 @@ import (
 // nothing.
 var errNoChange = errors.New("a new reaction was answered as one that changed nothing")
 
-// commit measures the commit path in this process: storage.Store.Set by many
+// commit measures the commit path in this process: sqlstore.Store.Set by many
 // callers, each of whose sets is the first of its user.
 func commit(ctx context.Context, r *run) (result Result, err error) {
 	store, stop, err := r.openStore(ctx)
