@@ -78,6 +78,11 @@ linters:
           files: ["**/storage/*.go", "**/storage/guard/*.go", "**/storage/ddl/*.go", "**/storage/naive/*.go", "**/storage/labdb/*.go", "!$test"]
           list-mode: lax
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
+        storage-connections:
+          files: ["**/storage/oldsnapshot/*.go", "**/storage/pooler/*.go", "**/storage/primary/*.go", "!$test"]
+          list-mode: lax
+          allow: [likewise/storage/guard, likewise/storage/pooler]
+          deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-sqldb:
           files: ["**/storage/sqldb/*.go", "!$test"]
           list-mode: lax

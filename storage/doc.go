@@ -8,7 +8,7 @@
 //   - After [ErrOutcomeUnknown], a write may have been applied. After any other error, it was not.
 //   - Counts include every write that was acknowledged before their as-of.
 //
-// Each package below imports only packages of lower rows:
+// This package holds only types and does no I/O. No package imports a package of a higher row:
 //
 //	cleanup, erasure, lists, transfer               features that use a Store
 //	sqlstore, preflight                             the Store; checks of a new cluster

@@ -87,7 +87,7 @@ func (r *Reader) readCounts(ctx context.Context, source storage.Source, videos [
 
 func (r *Reader) newFollowerChecker() followerChecker {
 	f := r.follower
-	if r.db.SQL.Dialect.FollowerReads {
+	if r.db.SQL.Traits.FollowerReads {
 		return newStaleReadChecker(f.query, r.db.Probes, r.db.SQL, r.db.Clock(), &f.lastVideo)
 	}
 	return &standbyChecker{pool: r.db.Stale, primary: r.db.Primary, text: r.db.SQL.Text("follow_standby"), clock: r.db.Clock(), minAsOf: f.minAsOf, maxAge: r.db.MaxAge()}

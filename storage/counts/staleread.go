@@ -181,7 +181,7 @@ func (l *staleReadChecker) textsAt(at time.Time) (*countSQL, error) {
 	case at.IsZero():
 		return &l.query.texts, nil
 	}
-	past := sqldb.Scope{Dialect: l.sql.Dialect, At: sqldb.Literal(at.UTC().Format("2006-01-02 15:04:05-07:00"))}
+	past := sqldb.Scope{Dialect: l.sql.Traits, At: sqldb.Literal(at.UTC().Format("2006-01-02 15:04:05-07:00"))}
 	text, err := sqldb.Render(sqldb.Files, "sql/follower/follow_many_counter_shards.cockroach.sql", past)
 	return &countSQL{text: text, unprepared: true}, err
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"likewise/storage/guard"
+
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -109,7 +111,7 @@ func (j *Job) awaitConsumers(ctx context.Context, slot int64) (first logRange, e
 		if err != nil {
 			return first, fmt.Errorf("wait for the projection: %w", err)
 		}
-		if first = cmp.Or(first, current); current.Needed >= first.Head || !guardConsumers {
+		if first = cmp.Or(first, current); current.Needed >= first.Head || !guard.ErasureWaits {
 			return first, nil
 		}
 		storage.Sleep(ctx, 50*time.Millisecond)

@@ -6,12 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"likewise/storage/guard"
+
 	"github.com/stretchr/testify/require"
 )
 
 func TestNegativeErasureOvertakesProjection(t *testing.T) {
-	guardConsumers = false
-	defer func() { guardConsumers = true }()
+	guard.ErasureWaits = false
+	defer func() { guard.ErasureWaits = true }()
 	db, err := anonymizeUnprojected(t, time.Minute)
 	require.NoError(t, err)
 	require.Empty(t, db.tablesWith(person))

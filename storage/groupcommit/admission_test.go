@@ -390,33 +390,3 @@ func TestAdmissionIgnoresLatencyOfSlowSlot(t *testing.T) {
 		all.Wait()
 	})
 }
-
-// A write needs time for the in-flight transaction and for its own. With a shorter deadline
-// it is rejected immediately, even if the next batch has room.
-func TestAdmissionRejectsShortDeadlineImmediately(t *testing.T) {
-	t.Parallel()
-	db := newTimedDB(200 * time.Millisecond)
-	inBubble(t, Config{Workers: 1}, &scripted{attempt: db.attempt}, func(t *testing.T, c *Committer) {
-		primeLatency(t, c)
-		var all sync.WaitGroup
-		require.Zero(t, burst(t, &all, c, 1, 1, "first"))
-		sleep(50 * time.Millisecond)
-		began := time.Now()
-		var overloaded *storage.OverloadedError
-		require.ErrorAs(t, within(t, c, 2, 340*time.Millisecond), &overloaded)
-		require.Zero(t, time.Since(began))
-		require.NoError(t, within(t, c, 2, 360*time.Millisecond))
-		all.Wait()
-	})
-}
-
-func TestLatencyEstimateIsMedian(t *testing.T) {
-	t.Parallel()
-	var latency median
-	var got []time.Duration
-	for _, took := range []time.Duration{9, 9, 9, 9, 9, 5000, 9, 9, 9, 9, 70, 70, 70, 1, 1, 1} {
-		latency.add(took)
-		got = append(got, latency.get())
-	}
-	require.Equal(t, []time.Duration{0, 0, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 70, 70, 70, 1}, got)
-}

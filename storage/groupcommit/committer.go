@@ -128,7 +128,7 @@ type Committer struct {
 
 // New returns a Committer. cfg must have its defaults, and Workers must be set.
 func New(cfg Config, db *sqldb.DB, runner *txn.Runner, registerer prometheus.Registerer) *Committer {
-	c := newCommitter(cfg, db.SQL.Dialect.OneSlot, runner, newMetrics(registerer), db.Log)
+	c := newCommitter(cfg, db.SQL.Traits.OneSlot, runner, newMetrics(registerer), db.Log)
 	c.outage, c.down = db.Heartbeat.Err, db.Heartbeat.Down
 	return c
 }

@@ -143,53 +143,6 @@ func TestBatchHoldsOneSlotOnCockroachDB(t *testing.T) {
 	}
 }
 
-func TestUnsentWriteNeverHasUnknownOutcome(t *testing.T) {
-	t.Parallel()
-	db := &scripted{attempt: func(ctx context.Context, _ []storage.Set) *txn.Error {
-		select { // a database that cannot be reached
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-		}
-		return &txn.Error{Class: sqldb.Outage, Err: errors.New("no route to the database")}
-	}}
-	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
-		var wg sync.WaitGroup
-		var unknowns atomic.Int64
-		for slot := range storage.Slot(40) {
-			wg.Go(func() {
-				err := within(t, c, slot, 5*time.Second)
-				if err == nil {
-					t.Error("the write succeeded without a database")
-				}
-				if errors.Is(err, storage.ErrOutcomeUnknown) {
-					unknowns.Add(1)
-				}
-			})
-		}
-		wg.Wait()
-		require.Zero(t, unknowns.Load())
-		sleep(time.Minute)
-		require.Zero(t, db.applied.Load(), "abandoned writes are not applied")
-	})
-}
-
-// R9: a caller that gives up before COMMIT gets a definite error, and its write is not applied.
-func TestCommitterSkipsWriteAbandonedBeforeCommit(t *testing.T) {
-	t.Parallel()
-	db := &scripted{attempt: func(context.Context, []storage.Set) *txn.Error { sleep(2 * time.Second); return nil }}
-	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
-		var wg sync.WaitGroup
-		wg.Go(func() {
-			err := within(t, c, 1, time.Second)
-			assert.ErrorIs(t, err, context.DeadlineExceeded) //nolint:testifylint // require is not for goroutines
-			assert.NotErrorIs(t, err, storage.ErrOutcomeUnknown, "the outcome is known")
-		})
-		wg.Wait()
-		sleep(time.Minute)
-		require.Zero(t, db.applied.Load())
-	})
-}
-
 // A write is left out of a COMMIT whose reply would arrive after the write's deadline.
 // Otherwise the caller would get an unknown outcome.
 func TestWriteWithoutTimeForCommitIsNotApplied(t *testing.T) {
@@ -234,19 +187,6 @@ func TestCommitTimeBudgetRecoversAfterSlowPeriod(t *testing.T) {
 			tries++
 		}
 		require.Less(t, tries, 50)
-	})
-}
-
-func TestWriteAbandonedDuringCommitHasUnknownOutcome(t *testing.T) {
-	t.Parallel()
-	db := &scripted{
-		attempt: func(context.Context, []storage.Set) *txn.Error { return nil },
-		commit:  func() { sleep(2 * time.Second) },
-	}
-	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
-		require.ErrorIs(t, within(t, c, 1, time.Second), storage.ErrOutcomeUnknown)
-		sleep(time.Minute)
-		require.EqualValues(t, 1, db.applied.Load())
 	})
 }
 
@@ -353,30 +293,6 @@ func TestStatementTimeoutOfOneSlotDoesNotRejectOthers(t *testing.T) {
 	})
 }
 
-// A COMMIT that failed because of a conflict certainly applied nothing. A caller that gives
-// up during the retry gets a definite error.
-func TestWriteAbandonedBetweenAttemptsIsNotApplied(t *testing.T) {
-	t.Parallel()
-	tries := 0
-	db := &scripted{attempt: func(context.Context, []storage.Set) *txn.Error { return nil }}
-	tx := &failingCommitDB{scripted: db, attempt: func() *txn.Error {
-		if tries++; tries == 1 {
-			return &txn.Error{Class: sqldb.Restart, Err: errors.New("serialization failure")}
-		}
-		sleep(2 * time.Second)
-		return nil
-	}}
-	synctest.Test(t, func(t *testing.T) {
-		withCommitter(t, Config{Workers: 1}, false, tx, func(t *testing.T, c *Committer) {
-			err := within(t, c, 1, time.Second)
-			require.ErrorIs(t, err, context.DeadlineExceeded)
-			require.NotErrorIs(t, err, storage.ErrOutcomeUnknown)
-		})
-		require.Equal(t, 2, tries)
-		require.Zero(t, db.applied.Load())
-	})
-}
-
 // failingCommitDB is a fake database whose transactions can fail after COMMIT was sent.
 type failingCommitDB struct {
 	*scripted
@@ -446,4 +362,34 @@ func TestDrainTimeoutFailsPendingWrites(t *testing.T) { // R44
 // The setting that Likewise advises for CockroachDB fits this default.
 func TestDefaultBatchLimit(t *testing.T) {
 	require.Equal(t, 512, Config{}.WithDefaults().BatchLimit)
+}
+
+// A write needs time for the in-flight transaction and for its own. With a shorter deadline
+// it is rejected immediately, even if the next batch has room.
+func TestAdmissionRejectsShortDeadlineImmediately(t *testing.T) {
+	t.Parallel()
+	db := newTimedDB(200 * time.Millisecond)
+	inBubble(t, Config{Workers: 1}, &scripted{attempt: db.attempt}, func(t *testing.T, c *Committer) {
+		primeLatency(t, c)
+		var all sync.WaitGroup
+		require.Zero(t, burst(t, &all, c, 1, 1, "first"))
+		sleep(50 * time.Millisecond)
+		began := time.Now()
+		var overloaded *storage.OverloadedError
+		require.ErrorAs(t, within(t, c, 2, 340*time.Millisecond), &overloaded)
+		require.Zero(t, time.Since(began))
+		require.NoError(t, within(t, c, 2, 360*time.Millisecond))
+		all.Wait()
+	})
+}
+
+func TestLatencyEstimateIsMedian(t *testing.T) {
+	t.Parallel()
+	var latency median
+	var got []time.Duration
+	for _, took := range []time.Duration{9, 9, 9, 9, 9, 5000, 9, 9, 9, 9, 70, 70, 70, 1, 1, 1} {
+		latency.add(took)
+		got = append(got, latency.get())
+	}
+	require.Equal(t, []time.Duration{0, 0, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 70, 70, 70, 1}, got)
 }

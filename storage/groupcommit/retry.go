@@ -116,7 +116,7 @@ func (c *Committer) runBatch(ctx context.Context, b *batch) (done *txn.Attempt, 
 		if f == nil {
 			return nil
 		}
-		if c.metrics.failures.WithLabelValues(f.Class.String()).Inc(); sqldb.NegativeCounter(f.Err) {
+		if c.metrics.failures.WithLabelValues(f.Class.String()).Inc(); sqldb.IsNegativeCounter(f.Err) {
 			c.metrics.negative.Inc()
 		}
 		c.log.Warn("a write transaction failed; its writes are retried if that is safe and their deadlines allow", zap.Stringer("class", f.Class), zap.Error(f.Err))
@@ -216,7 +216,7 @@ func (c *Committer) nextRetry(previous *retryState, b *batch, f *txn.Error) *ret
 	switch pgErr, _ := errors.AsType[*pgconn.PgError](f.Err); {
 	case f.Class == sqldb.Broken: // one write is the cause: halve the batch until that write fails alone
 		wait, s.batchLimit, s.minTimeLeft = 0, (len(b.requests)+1)/2, 0
-	case sqldb.Throttled(f.Err):
+	case sqldb.IsThrottled(f.Err):
 		most := min(throttleBase<<min(s.failures, 16), throttleMax, time.Until(slices.MinFunc(b.requests, byDeadline).deadline)-refusalMargin)
 		wait = most/2 + rand.N(max(most/2, 1)) //nolint:gosec // jitter
 	case pgErr != nil && pgErr.Code == "57014" && len(b.slots) == 1: // a statement timeout, which the next attempt will probably meet too

@@ -2,7 +2,7 @@
 
 package guard
 
-// The guards are the safety checks of the write path. For each guard, a test with the build tag
+// The guards are the safety checks of storage. For each guard, a test with the build tag
 // "unguarded" disables it and expects a failure. In this build the guards are constants and
 // cannot be disabled. A slot's head is the row that every write to the slot locks first.
 const (
@@ -22,4 +22,9 @@ const (
 	ImportTime       = true // an import does not overwrite a newer reaction
 	Cleanup          = true // the clean-up of a deleted video reads the video's state while it holds the slot's lock
 	VideoBarrier     = true // SetVideoState waits for in-flight writes by locking every slot once
+	ErasureWaits     = true // an erased user's id stays in the change log until asynchronous counting has read it
+	LocalSettings    = true // each transaction behind a connection pooler sets its own timeouts and durability
+	RecountLog       = true // a recount over several snapshots includes the writes between them
+	RepairSource     = true // no count is repaired while the database is being restored
+	AuditNumber      = true // numbered audit records keep a correction from being applied twice
 )

@@ -30,6 +30,11 @@ var (
 	ImportTime       = InForce("import-time")
 	Cleanup          = InForce("cleanup")
 	VideoBarrier     = InForce("video-barrier")
+	ErasureWaits     = InForce("erasure-waits")
+	LocalSettings    = InForce("local-settings")
+	RecountLog       = InForce("recount-log")
+	RepairSource     = InForce("repair-source")
+	AuditNumber      = InForce("audit-number")
 )
 
 // InForce reports whether the named guard, of any package, is enabled. It exists only in the

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"likewise/storage/guard"
+
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 )
@@ -41,7 +43,7 @@ func LocalSQL(settings map[string]string) string {
 // reports true if the connection is behind a pooler and its next statement starts a transaction.
 func pendingSettings(conn *pgx.Conn) (string, bool) {
 	text, pooled := conn.PgConn().CustomData()[settingsKey].(string)
-	return text, pooled && conn.PgConn().TxStatus() == 'I' && guardLocalSettings
+	return text, pooled && conn.PgConn().TxStatus() == 'I' && guard.LocalSettings
 }
 
 // SendBatch runs a batch and its callbacks. A connection pooler keeps no session settings, such

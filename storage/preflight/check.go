@@ -78,7 +78,7 @@ func Check(ctx context.Context, url string, schemaName ddl.SchemaName) ([]Findin
 	if c.dialect.Name != sqldb.CockroachDB {
 		return nil, ErrNotCockroach
 	}
-	c.dialect = c.dialect.In(schemaName)
+	c.dialect = c.dialect.WithSchema(schemaName)
 	if err := c.prepare(ctx); err != nil {
 		return nil, err
 	}
@@ -143,7 +143,7 @@ func (c *clusterChecker) explain(ctx context.Context, text Statement) error {
 	home := cmp.Or(text.Region, c.homes[0])
 	sql := withValues(text.SQL, slices.Index(c.homes[:], home))
 	how := "EXPLAIN "
-	if text.Kind == KindFollower {
+	if text.Kind == kindFollower {
 		how = "EXPLAIN ANALYZE "
 	}
 	plan, err := c.plan(ctx, how+sql)

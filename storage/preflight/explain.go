@@ -20,7 +20,7 @@ func checkPlan(text Statement, plan, home, gateway string) []string {
 	if text.Regions == "the slot's" || text.Regions == "the counter shard's" {
 		problems = append(problems, checkPlanRegions(plan, home)...)
 	}
-	if text.Kind == KindFollower {
+	if text.Kind == kindFollower {
 		problems = append(problems, checkRanLocally(plan, gateway)...)
 		problems = append(problems, requirePhrase(plan, "used follower read")...)
 	}
@@ -49,7 +49,7 @@ func checkAccessPaths(text Statement, plan string) (problems []string) {
 		problems = append(problems, requirePhrase(plan, "lookup join")...)
 		problems = append(problems, forbidPhrases(plan, "hash join", "merge join")...)
 	}
-	if strings.Contains(sql, "LOOKUP JOIN") && text.Kind != KindCheck && text.Kind != KindBackground {
+	if strings.Contains(sql, "LOOKUP JOIN") && text.Kind != kindCheck && text.Kind != kindBackground {
 		problems = append(problems, requirePhrase(plan, "equality cols are key")...)
 	}
 	if strings.Contains(sql, "FOR UPDATE") || strings.HasPrefix(sql, "UPDATE ") || strings.HasPrefix(sql, "WITH updated AS ( UPDATE ") {

@@ -20,7 +20,7 @@ import (
 // moving rows to it, and changing the survival goal. The list omits the EXPLAIN forms that
 // Check sends.
 func ListStatements(dialect sqldb.Dialect, spec schema.Spec, database string) ([]Statement, error) {
-	d := dialect.Traits().In(spec.Name)
+	d := dialect.Traits().WithSchema(spec.Name)
 	spec.Roles = true
 	steps, err := spec.Statements(dialect, database)
 	if err != nil {
@@ -29,7 +29,7 @@ func ListStatements(dialect sqldb.Dialect, spec schema.Spec, database string) ([
 	if spec.Name.IsPublic() { // migrate creates the schema public if the operator has dropped it
 		steps = append(steps, schema.CreateSchema(spec.Name))
 	}
-	all := append(operatorStatements(d), stepStatements(KindSchema, "migrate", steps)...)
+	all := append(operatorStatements(d), stepStatements(kindSchema, "migrate", steps)...)
 	plans, err := examplePlans(spec, dialect, database)
 	if err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func (p examplePlan) statements() ([]Statement, error) {
 	if err != nil {
 		return nil, fmt.Errorf("example %q: %w", p.name, err)
 	}
-	return stepStatements(KindPlan, p.name, plan.Steps), nil
+	return stepStatements(kindPlan, p.name, plan.Steps), nil
 }
 
 // operatorStatements returns the statements that an operator runs once, with more rights than
@@ -138,7 +138,7 @@ func operatorStatements(d *sqldb.Traits) []Statement {
 		return nil
 	}
 	return []Statement{{
-		Kind: KindOperator, Name: "pipelining", Regions: "none", SQL: sqldb.PipelineAdvice,
+		Kind: kindOperator, Name: "pipelining", Regions: "none", SQL: sqldb.PipelineAdvice,
 		Purpose: "Run in the system tenant. Lets a batch wait for one quorum, instead of one for each statement.",
 	}}
 }
@@ -147,27 +147,27 @@ func operatorStatements(d *sqldb.Traits) []Statement {
 // BEGIN and COMMIT.
 func fixedStatements(d *sqldb.Traits) []Statement {
 	all := []Statement{
-		{Kind: KindStart, Name: "detect", Purpose: "Detects CockroachDB or PostgreSQL.", SQL: sqldb.DetectSQL},
-		{Kind: KindStart, Name: "takes writes", Purpose: "Checks whether the server is the primary.", SQL: sqldb.ReadOnlySQL},
-		{Kind: KindTransaction, Name: "begin", Purpose: "Begins a write transaction, in its first round trip.", SQL: d.Begin},
-		{Kind: KindTransaction, Name: "begin a snapshot", Purpose: "Begins a background job's read transaction.", SQL: d.BeginSnapshot},
-		{Kind: KindTransaction, Name: "commit", Purpose: "Commits a write transaction, in its second round trip.", SQL: sqldb.CommitSQL},
-		{Kind: KindTransaction, Name: "rollback", Purpose: "Rolls back a write transaction.", SQL: sqldb.RollbackSQL},
-		{Kind: KindTransaction, Name: "clock", Purpose: "Reads the write's consistency token after COMMIT, in the same pipeline.", SQL: d.Clock},
-		{Kind: KindRead, Name: "now", Purpose: "Reads the database's clock.", SQL: d.Now},
-		{Kind: KindCheck, Name: "begin a check", Purpose: "Sent by the driver.", SQL: "begin read only"},
-		{Kind: KindCheck, Name: "end a check", Purpose: "Sent by the driver.", SQL: "commit"},
-		{Kind: KindCheck, Name: "roll back a check", Purpose: "Sent by the driver.", SQL: "rollback"},
-		{Kind: KindCheck, Name: "unbounded", Purpose: "Allows a check to run long and to scan tables.", SQL: d.Unbounded},
+		{Kind: kindStart, Name: "detect", Purpose: "Detects CockroachDB or PostgreSQL.", SQL: sqldb.DetectSQL},
+		{Kind: kindStart, Name: "takes writes", Purpose: "Checks whether the server is the primary.", SQL: sqldb.ReadOnlySQL},
+		{Kind: kindTransaction, Name: "begin", Purpose: "Begins a write transaction, in its first round trip.", SQL: d.Begin},
+		{Kind: kindTransaction, Name: "begin a snapshot", Purpose: "Begins a background job's read transaction.", SQL: d.BeginSnapshot},
+		{Kind: kindTransaction, Name: "commit", Purpose: "Commits a write transaction, in its second round trip.", SQL: sqldb.CommitSQL},
+		{Kind: kindTransaction, Name: "rollback", Purpose: "Rolls back a write transaction.", SQL: sqldb.RollbackSQL},
+		{Kind: kindTransaction, Name: "clock", Purpose: "Reads the write's consistency token after COMMIT, in the same pipeline.", SQL: d.Clock},
+		{Kind: kindRead, Name: "now", Purpose: "Reads the database's clock.", SQL: d.Now},
+		{Kind: kindCheck, Name: "begin a check", Purpose: "Sent by the driver.", SQL: "begin read only"},
+		{Kind: kindCheck, Name: "end a check", Purpose: "Sent by the driver.", SQL: "commit"},
+		{Kind: kindCheck, Name: "roll back a check", Purpose: "Sent by the driver.", SQL: "rollback"},
+		{Kind: kindCheck, Name: "unbounded", Purpose: "Allows a check to run long and to scan tables.", SQL: d.Unbounded},
 	}
 	if d.Name == sqldb.CockroachDB {
 		all = append(all,
-			Statement{Kind: KindStart, Name: "pipelining", Purpose: "Reads how many writes of one statement the cluster pipelines.", SQL: sqldb.ShowClusterSetting + sqldb.PipelineSetting},
-			Statement{Kind: KindStart, Name: "pipelining, old name", Purpose: "Reads the pipelining limit under its name in older releases.", SQL: sqldb.ShowClusterSetting + sqldb.LegacyPipelineSetting},
-			Statement{Kind: KindPreflight, Name: "plans with values", Purpose: "Sets the plan mode that the pools use.", SQL: planWithValues},
-			Statement{Kind: KindPreflight, Name: "gateway", Purpose: "Reads the gateway's region.", SQL: showGateway},
-			Statement{Kind: KindPreflight, Name: "zone of slots", Purpose: "Reads how long old versions of heads are kept.", SQL: showZone + d.Schema.Prefix() + "slots"},
-			Statement{Kind: KindPreflight, Name: "zone of counter_shards", Purpose: "Reads how long old versions of counts stay readable.", SQL: showZone + d.Schema.Prefix() + "counter_shards"},
+			Statement{Kind: kindStart, Name: "pipelining", Purpose: "Reads how many writes of one statement the cluster pipelines.", SQL: sqldb.ShowClusterSetting + sqldb.PipelineSetting},
+			Statement{Kind: kindStart, Name: "pipelining, old name", Purpose: "Reads the pipelining limit under its name in older releases.", SQL: sqldb.ShowClusterSetting + sqldb.LegacyPipelineSetting},
+			Statement{Kind: kindPreflight, Name: "plans with values", Purpose: "Sets the plan mode that the pools use.", SQL: planWithValues},
+			Statement{Kind: kindPreflight, Name: "gateway", Purpose: "Reads the gateway's region.", SQL: showGateway},
+			Statement{Kind: kindPreflight, Name: "zone of slots", Purpose: "Reads how long old versions of heads are kept.", SQL: showZone + d.Schema.Prefix() + "slots"},
+			Statement{Kind: kindPreflight, Name: "zone of counter_shards", Purpose: "Reads how long old versions of counts stay readable.", SQL: showZone + d.Schema.Prefix() + "counter_shards"},
 		)
 	}
 	all = append(all, postgresStatements(d)...)
@@ -185,11 +185,11 @@ func postgresStatements(d *sqldb.Traits) []Statement {
 	}
 	const local = "Behind a pooler, the first statement of a transaction."
 	all := []Statement{
-		{Kind: KindStart, Name: "log in", Purpose: "Detects a pooler. Without one, makes the session's commits wait for the disk.", SQL: pooler.LogInSQL},
-		{Kind: KindCheck, Name: "oldest snapshot", Purpose: "Finds the oldest snapshot that keeps dead rows.", SQL: oldsnapshot.SQL},
+		{Kind: kindStart, Name: "log in", Purpose: "Detects a pooler. Without one, makes the session's commits wait for the disk.", SQL: pooler.LogInSQL},
+		{Kind: kindCheck, Name: "oldest snapshot", Purpose: "Finds the oldest snapshot that keeps dead rows.", SQL: oldsnapshot.SQL},
 	}
 	for _, r := range d.PoolKinds() {
-		all = append(all, Statement{Kind: KindTransaction, Name: "settings of " + string(r), Purpose: local, SQL: pooler.LocalSQL(d.Settings(r))})
+		all = append(all, Statement{Kind: kindTransaction, Name: "settings of " + string(r), Purpose: local, SQL: pooler.LocalSQL(d.Settings(r))})
 	}
 	return all
 }
@@ -202,7 +202,7 @@ func sessionStatements(d *sqldb.Traits) []Statement {
 		settings := d.Settings(r)
 		for _, name := range slices.Sorted(maps.Keys(settings)) {
 			all = append(all, Statement{
-				Kind: KindSession, Name: string(r) + " " + name, Purpose: "A setting of connections as " + string(r) + ".",
+				Kind: kindSession, Name: string(r) + " " + name, Purpose: "A setting of connections as " + string(r) + ".",
 				Regions: "none", SQL: "SET " + name + " = " + sqldb.Literal(settings[name]),
 			})
 		}
@@ -213,8 +213,8 @@ func sessionStatements(d *sqldb.Traits) []Statement {
 // sortByKind sorts statements by kind, and keeps their order within a kind.
 func sortByKind(texts []Statement) {
 	order := []StatementKind{
-		KindOperator, KindSchema, KindPlan, KindSession, KindStart, KindTransaction,
-		KindWrite, KindVideo, KindRead, KindHeartbeat, KindFollower, KindBackground, KindCheck, KindPreflight,
+		kindOperator, kindSchema, kindPlan, kindSession, kindStart, kindTransaction,
+		kindWrite, kindVideo, kindRead, kindHeartbeat, kindFollower, kindBackground, kindCheck, kindPreflight,
 	}
 	slices.SortStableFunc(texts, func(a, b Statement) int {
 		return cmp.Compare(slices.Index(order, a.Kind), slices.Index(order, b.Kind))

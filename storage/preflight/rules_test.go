@@ -70,27 +70,27 @@ func rules() []rule {
 		},
 		{
 			"schema and plan statements are idempotent", unrepeatable,
-			Statement{Kind: KindSchema, SQL: "CREATE TABLE slots (slot INT8)"},
+			Statement{Kind: kindSchema, SQL: "CREATE TABLE slots (slot INT8)"},
 		},
 		{
 			"only schema and plan statements contain DDL", definitions,
-			Statement{Kind: KindWrite, SQL: "ALTER TABLE slots ADD COLUMN x INT8"},
+			Statement{Kind: kindWrite, SQL: "ALTER TABLE slots ADD COLUMN x INT8"},
 		},
 		{
 			"a computed region column is NOT NULL, so that joins can derive the region", nullableRegion,
-			Statement{Kind: KindSchema, SQL: "CREATE TABLE IF NOT EXISTS slots (home_region crdb_internal_region AS (CASE WHEN slot <= 1 THEN 'eu' ELSE 'us' END) STORED)"},
+			Statement{Kind: kindSchema, SQL: "CREATE TABLE IF NOT EXISTS slots (home_region crdb_internal_region AS (CASE WHEN slot <= 1 THEN 'eu' ELSE 'us' END) STORED)"},
 		},
 		{
 			"only the primary key is unique: other unique keys are checked in every region", matches(`\bUNIQUE\b`),
-			Statement{Kind: KindSchema, SQL: "CREATE TABLE IF NOT EXISTS idempotency (key TEXT, UNIQUE (key))"},
+			Statement{Kind: kindSchema, SQL: "CREATE TABLE IF NOT EXISTS idempotency (key TEXT, UNIQUE (key))"},
 		},
 		{
 			"only write transactions name a region, and only the region of their slot", namedRegions,
-			Statement{Kind: KindRead, SQL: "SELECT reaction FROM reactions WHERE home_region = 'eu' AND slot = $1::INT8"},
+			Statement{Kind: kindRead, SQL: "SELECT reaction FROM reactions WHERE home_region = 'eu' AND slot = $1::INT8"},
 		},
 		{
 			"counter shard queries name no region: a shard may be outside the slot's region", regionOfShards,
-			Statement{Kind: KindWrite, Region: "eu", SQL: "SELECT c.likes FROM counter_shards AS c WHERE c.home_region = 'eu'"},
+			Statement{Kind: kindWrite, Region: "eu", SQL: "SELECT c.likes FROM counter_shards AS c WHERE c.home_region = 'eu'"},
 		},
 	}
 }
@@ -176,7 +176,7 @@ func mixedLocalities(t Statement) (found []string) {
 		if isGlobal(table) != isGlobal(tables[0]) {
 			found = append(found, tables[0]+" and "+table)
 		}
-		if t.Kind == KindWrite && isGlobal(table) || t.Kind == KindVideo && !isGlobal(table) {
+		if t.Kind == kindWrite && isGlobal(table) || t.Kind == kindVideo && !isGlobal(table) {
 			found = append(found, table+" in the transaction of a "+string(t.Kind))
 		}
 	}
@@ -228,7 +228,7 @@ func otherConflict(t Statement) (found []string) {
 // unrepeatable finds DDL and inserts that fail when they run twice, and statements that
 // begin or commit a transaction.
 func unrepeatable(t Statement) (found []string) {
-	if t.Kind != KindSchema && t.Kind != KindPlan {
+	if t.Kind != kindSchema && t.Kind != kindPlan {
 		return nil
 	}
 	sql := strings.ReplaceAll(unquoted(t.SQL), " CONCURRENTLY", "")
@@ -249,7 +249,7 @@ func unrepeatable(t Statement) (found []string) {
 }
 
 func definitions(t Statement) []string {
-	if t.Kind == KindSchema || t.Kind == KindPlan || t.Kind == KindOperator {
+	if t.Kind == kindSchema || t.Kind == kindPlan || t.Kind == kindOperator {
 		return nil
 	}
 	return regexp.MustCompile(`\b(?:CREATE|ALTER|DROP|TRUNCATE|GRANT|REVOKE) +[A-Z]+.*`).FindAllString(unquoted(t.SQL), -1)
@@ -270,11 +270,11 @@ func nullableRegion(t Statement) (found []string) {
 // namedRegions finds region columns and region names that a statement must not contain.
 func namedRegions(t Statement) (found []string) {
 	switch t.Kind {
-	case KindSchema, KindPlan, KindOperator, KindSession:
+	case kindSchema, kindPlan, kindOperator, kindSession:
 		return nil
 	}
 	for _, named := range regexp.MustCompile(`home_region[a-z0-9_]* = '([^']*)'|home_region|crdb_region`).FindAllStringSubmatch(t.SQL, -1) {
-		if t.Kind != KindWrite || t.Region == "" || named[1] != t.Region {
+		if t.Kind != kindWrite || t.Region == "" || named[1] != t.Region {
 			found = append(found, named[0])
 		}
 	}
@@ -291,7 +291,7 @@ func regionOfShards(t Statement) []string {
 		return nil
 	}
 	switch t.Kind {
-	case KindSchema, KindPlan, KindOperator:
+	case kindSchema, kindPlan, kindOperator:
 		return nil
 	}
 	return regexp.MustCompile(`home_region`).FindAllString(t.SQL, -1)

@@ -36,20 +36,20 @@ type StatementKind string
 
 // The kinds, in the order in which ListStatements returns them.
 const (
-	KindOperator    StatementKind = "operator"    // by hand, with rights that Likewise does not ask for
-	KindSchema      StatementKind = "schema"      // by migrate
-	KindPlan        StatementKind = "plan"        // by topology apply
-	KindSession     StatementKind = "session"     // the settings of a connection
-	KindStart       StatementKind = "start"       // at startup and on later refreshes
-	KindTransaction StatementKind = "transaction" // to begin, configure or end a transaction
-	KindWrite       StatementKind = "write"       // in a write transaction
-	KindVideo       StatementKind = "video"       // in a transaction that changes a video's state
-	KindRead        StatementKind = "read"        // strong reads on the primary
-	KindHeartbeat   StatementKind = "pulse"       // periodically by each node, on the primary
-	KindFollower    StatementKind = "follower"    // stale reads in the node's region
-	KindBackground  StatementKind = "background"  // by background jobs, through sqldb.Tx
-	KindCheck       StatementKind = "check"       // by consistency checks that an operator runs
-	KindPreflight   StatementKind = "checklist"   // by Check, in addition to its EXPLAINs
+	kindOperator    StatementKind = "operator"    // by hand, with rights that Likewise does not ask for
+	kindSchema      StatementKind = "schema"      // by migrate
+	kindPlan        StatementKind = "plan"        // by topology apply
+	kindSession     StatementKind = "session"     // the settings of a connection
+	kindStart       StatementKind = "start"       // at startup and on later refreshes
+	kindTransaction StatementKind = "transaction" // to begin, configure or end a transaction
+	kindWrite       StatementKind = "write"       // in a write transaction
+	kindVideo       StatementKind = "video"       // in a transaction that changes a video's state
+	kindRead        StatementKind = "read"        // strong reads on the primary
+	kindHeartbeat   StatementKind = "pulse"       // periodically by each node, on the primary
+	kindFollower    StatementKind = "follower"    // stale reads in the node's region
+	kindBackground  StatementKind = "background"  // by background jobs, through sqldb.Tx
+	kindCheck       StatementKind = "check"       // by consistency checks that an operator runs
+	kindPreflight   StatementKind = "checklist"   // by Check, in addition to its EXPLAINs
 )
 
 // sampleTimestamp is a placeholder for the timestamp of a stale read.

@@ -124,7 +124,7 @@ func TestListStatementsCoversSQLLiterals(t *testing.T) {
 		}
 	}
 	found := 0
-	for at, sql := range statementsInSource(t, "sqldb", "txn", "counts", "schema", "sqlstore", "preflight") {
+	for at, sql := range statementsInSource(t, ".", "groupcommit", "sqldb", "txn", "counts", "schema", "sqlstore", "preflight") {
 		found++
 		pattern := literalPattern(sql)
 		require.True(t, slices.ContainsFunc(sent, pattern.MatchString), "%s: no listed statement matches %q", at, sql)
@@ -152,6 +152,7 @@ func statementsInSource(t *testing.T, packages ...string) map[string]string {
 	for _, name := range packages {
 		some, err := filepath.Glob(filepath.Join("..", name, "*.go"))
 		require.NoError(t, err)
+		require.NotEmpty(t, some, name)
 		files = append(files, some...)
 	}
 	found := map[string]string{}

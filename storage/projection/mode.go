@@ -54,7 +54,7 @@ func SetMode(ctx context.Context, store *sqldb.DB, mode Mode, progress func(slot
 	for slot := range storage.Slot(storage.Slots) {
 		_, err := backoff.Retry(ctx, func() (struct{}, error) {
 			err := switchSlot(ctx, store, slot, mode)
-			if damaged(err) || sqlState(err) == "42501" { // insufficient_privilege
+			if damaged(err) || sqldb.SQLState(err) == "42501" { // insufficient_privilege
 				err = backoff.Permanent(err)
 			}
 			return struct{}{}, err

@@ -93,7 +93,7 @@ func (s step) commit(ctx context.Context, store *sqldb.DB) error {
 		txn.AddToCounterShards(tx, deltas)
 		return nil
 	})
-	if state := sqlState(err); state == "40001" || (state == failedCondition && !advanced) {
+	if state := sqldb.SQLState(err); state == "40001" || (state == failedCondition && !advanced) {
 		return errCursorMoved
 	}
 	return err
@@ -126,17 +126,10 @@ func (s step) readDeltas(ctx context.Context, tx *sqldb.Tx) (map[storage.ShardKe
 // transaction when a precondition does not hold.
 const failedCondition = "22P02"
 
-func sqlState(err error) string {
-	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok {
-		return pgErr.SQLState()
-	}
-	return ""
-}
-
 // damaged reports whether stored data caused an error: a change or a counter shard is
 // missing, or a count would become negative (23514) or overflow (22003).
 func damaged(err error) bool {
-	return errors.Is(err, errLogGap) || slices.Contains([]string{failedCondition, "23514", "22003"}, sqlState(err))
+	return errors.Is(err, errLogGap) || slices.Contains([]string{failedCondition, "23514", "22003"}, sqldb.SQLState(err))
 }
 
 // catchUp adds all changes in backlogs to the counts, and reports how many each transaction added. It

@@ -12,6 +12,8 @@ import (
 	"fmt"
 	"math"
 
+	"likewise/storage/guard"
+
 	"github.com/jackc/pgx/v5"
 
 	"likewise/storage"
@@ -167,7 +169,7 @@ func (m *measurement) countBySlot(ctx context.Context) error {
 func (m *measurement) followLog(ctx context.Context, tx *sqldb.Tx, counted []int64) (done bool, err error) {
 	var ends []int64
 	tx.Queue("reconcile_read_log_ends", storage.AllSlots()).Query(sqldb.AppendTo(&ends, pgx.RowTo[int64]))
-	if err := tx.Flush(ctx); err != nil || !guardFollowLog {
+	if err := tx.Flush(ctx); err != nil || !guard.RecountLog {
 		return true, err
 	}
 	ranges, left := make([]logRange, len(ends)), int64(maxSnapshotChanges)
@@ -182,7 +184,7 @@ func (m *measurement) followLog(ctx context.Context, tx *sqldb.Tx, counted []int
 func (m *measurement) queueRows(tx *sqldb.Tx, slots []storage.Slot, limit int64) {
 	var slot, n int64
 	var sum storage.Tally
-	tx.Queue("reconcile_count_rows", m.video, slots, limit).Query(forEach([]any{&slot, &sum.Likes, &sum.Dislikes, &n}, func() {
+	tx.Queue("reconcile_count_rows", m.video, slots, limit).Query(sqldb.ForEach([]any{&slot, &sum.Likes, &sum.Dislikes, &n}, func() {
 		m.recount[slot] = m.recount[slot].Plus(sum)
 		m.rowsRead += n
 	}))
@@ -195,7 +197,7 @@ func (m *measurement) readStored(ctx context.Context, tx *sqldb.Tx) error {
 	var slot, repairs int64
 	var sum storage.Tally
 	var backlogs []logRange
-	tx.Queue("reconcile_read_shards", m.video).Query(forEach([]any{&slot, &sum.Likes, &sum.Dislikes}, func() {
+	tx.Queue("reconcile_read_shards", m.video).Query(sqldb.ForEach([]any{&slot, &sum.Likes, &sum.Dislikes}, func() {
 		m.stored[slot], m.exists[slot] = sum, true
 	}))
 	tx.Queue("reconcile_read_backlogs").Query(sqldb.AppendTo(&backlogs, pgx.RowToStructByPos[logRange]))
@@ -205,7 +207,7 @@ func (m *measurement) readStored(ctx context.Context, tx *sqldb.Tx) error {
 	if err := m.addChanges(ctx, tx, backlogs, &m.stored); err != nil || m.stored == m.recount {
 		return err
 	}
-	tx.Queue("reconcile_read_repairs", m.video).Query(forEach([]any{&slot, &repairs}, func() { m.repairs[slot] = repairs }))
+	tx.Queue("reconcile_read_repairs", m.video).Query(sqldb.ForEach([]any{&slot, &repairs}, func() { m.repairs[slot] = repairs }))
 	return checkSource(ctx, tx)
 }
 
@@ -214,7 +216,7 @@ func (m *measurement) readStored(ctx context.Context, tx *sqldb.Tx) error {
 func checkSource(ctx context.Context, tx *sqldb.Tx) error {
 	var problem string
 	tx.Queue("reconcile_check_source").QueryRow(func(row pgx.Row) error { return row.Scan(&problem) })
-	if err := tx.Flush(ctx); err != nil || problem == "" || !guardSource {
+	if err := tx.Flush(ctx); err != nil || problem == "" || !guard.RepairSource {
 		return err
 	}
 	return fmt.Errorf("%w: %s", ErrIncomplete, problem)
@@ -242,7 +244,7 @@ func (m *measurement) addChanges(ctx context.Context, tx *sqldb.Tx, ranges []log
 	}
 	m.rowsRead += missing
 	var previous, next storage.Reaction
-	tx.Queue("reconcile_sum_changes", m.video, slots, from, to).Query(forEach([]any{&slot, &previous, &next, &n}, func() {
+	tx.Queue("reconcile_sum_changes", m.video, slots, from, to).Query(sqldb.ForEach([]any{&slot, &previous, &next, &n}, func() {
 		if missing -= n; slot >= 0 {
 			sums[slot] = sums[slot].Plus(storage.Transition(previous, next).Times(n))
 		}
@@ -251,17 +253,6 @@ func (m *measurement) addChanges(ctx context.Context, tx *sqldb.Tx, ranges []log
 		return err
 	}
 	return fmt.Errorf("%w: the table changes lacks %d rows", ErrIncomplete, missing)
-}
-
-// forEach returns a callback that scans each row into columns, and then calls do.
-func forEach(columns []any, do func()) func(pgx.Rows) error {
-	return func(rows pgx.Rows) error {
-		_, err := pgx.ForEachRow(rows, columns, func() error {
-			do()
-			return nil
-		})
-		return err
-	}
 }
 
 func (m *measurement) report() Report {

@@ -5,6 +5,8 @@ package reconcile
 import (
 	"testing"
 
+	"likewise/storage/guard"
+
 	"github.com/stretchr/testify/require"
 )
 
@@ -15,16 +17,16 @@ func switchOff(t *testing.T, guard *bool) {
 }
 
 func TestNegativeWithoutAuditRecordTwoRepairsAddUp(t *testing.T) {
-	switchOff(t, &guardAuditNumber)
+	switchOff(t, &guard.AuditNumber)
 	require.Positive(t, repairTwice(t))
 }
 
 func TestNegativeWithoutSourceCheckHalfRestoredRowsAreBelieved(t *testing.T) {
-	switchOff(t, &guardSource)
+	switchOff(t, &guard.RepairSource)
 	require.NoError(t, reconcileAfter(t, duringRestore))
 }
 
 func TestNegativeWithoutFollowingTheLogRebuildIsWrong(t *testing.T) {
-	switchOff(t, &guardFollowLog)
+	switchOff(t, &guard.RecountLog)
 	require.Positive(t, rebuildLarge(t, newDatabase(t)))
 }

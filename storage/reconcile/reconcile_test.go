@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"likewise/storage/guard"
+
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -225,7 +227,7 @@ func rebuildLarge(t *testing.T, db database) int64 {
 	require.NoError(t, db.repair(t.Context(), report))
 	took := time.Since(began)
 	db.pace = nil
-	if guardFollowLog {
+	if guard.RecountLog {
 		report, err = db.Measure(t.Context(), "video-0")
 		require.NoError(t, err)
 		require.Empty(t, report.Drifts)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"likewise/storage/guard"
+
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -65,7 +67,7 @@ func (r Reconciler) repair(ctx context.Context, report Report) error {
 		var slots []storage.Slot
 		for _, d := range report.Drifts {
 			slots = append(slots, d.CounterSlot)
-			if guardAuditNumber {
+			if guard.AuditNumber {
 				tx.Queue("reconcile_insert_audit", report.Video, d.CounterSlot, d.repairs+1,
 					d.Stored.Likes, d.Stored.Dislikes, d.Recount.Likes, d.Recount.Dislikes, d.Cause, r.Actor)
 			}

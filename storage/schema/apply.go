@@ -88,7 +88,7 @@ func (d *schemaDB) await(ctx context.Context, progress Progress) error {
 // runningChanges describes the database's unfinished schema changes, or returns "". PostgreSQL
 // has none, because its schema changes end with their statements.
 func (d *schemaDB) runningChanges(ctx context.Context) (string, error) {
-	if d.sql.Dialect.Name != sqldb.CockroachDB {
+	if d.sql.Traits.Name != sqldb.CockroachDB {
 		return "", nil
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, observeTimeout, sqldb.ErrNoAnswer)

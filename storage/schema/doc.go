@@ -1,6 +1,7 @@
 // Package schema creates and changes tables, roles and regions.
 //
 // The folder migrations defines every table, column and index, and migrate.go applies these files.
+// A new column gets a new file there, after the file of its table.
 // A change of regions has three steps: layout.go reads the current state, plan.go lists
 // the statements that reach the target, and apply.go runs them.
 package schema

@@ -118,7 +118,7 @@ func (d *schemaDB) observe(ctx context.Context) (Layout, error) {
 		return Layout{}, err
 	}
 	layout := Layout{}
-	if d.sql.Dialect.Name == sqldb.CockroachDB {
+	if d.sql.Traits.Name == sqldb.CockroachDB {
 		if layout, err = d.observeDatabase(ctx); err != nil {
 			return Layout{}, err
 		}
@@ -132,14 +132,14 @@ func (d *schemaDB) observe(ctx context.Context) (Layout, error) {
 			return Layout{}, err
 		}
 	}
-	layout.Dialect, layout.Database, layout.Schema = d.sql.Dialect.Name, d.database(), d.sql.Dialect.Schema
+	layout.Dialect, layout.Database, layout.Schema = d.sql.Traits.Name, d.database(), d.sql.Traits.Schema
 	layout.Epoch, layout.Served = topology.Epoch, topology.Regions
 	return layout, nil
 }
 
 // observeDatabase reads the regions and the survival goal. It works before any table exists.
 func (d *schemaDB) observeDatabase(ctx context.Context) (Layout, error) {
-	layout := Layout{Dialect: d.sql.Dialect.Name, Database: d.database()}
+	layout := Layout{Dialect: d.sql.Traits.Name, Database: d.database()}
 	var err error
 	rows, _ := d.conn.Query(ctx, d.sql.Text("read_cluster_regions")) // CollectRows returns the error
 	if layout.Cluster, err = pgx.CollectRows(rows, pgx.RowTo[string]); err != nil {

@@ -57,13 +57,13 @@ func (s Spec) Statements(dialect sqldb.Dialect, database string) ([]Step, error)
 	if !s.Name.IsPublic() {
 		steps = append(steps, CreateSchema(s.Name))
 	}
-	tables, err := ddlData{dialect: dialect.Traits().In(s.Name), homes: s.Homes, column: sqldb.PlacementColumn(1)}.steps(allMigrations)
+	tables, err := ddlData{dialect: dialect.Traits().WithSchema(s.Name), homes: s.Homes, column: sqldb.PlacementColumn(1)}.steps(allMigrations)
 	if err != nil {
 		return nil, err
 	}
 	steps = append(steps, tables...)
 	if s.Roles {
-		steps = append(steps, roleSteps(dialect.Traits().In(s.Name), database)...)
+		steps = append(steps, roleSteps(dialect.Traits().WithSchema(s.Name), database)...)
 	}
 	return steps, nil
 }
@@ -163,23 +163,23 @@ func (d *schemaDB) migrate(ctx context.Context, spec Spec) error {
 	if err != nil || !spec.Roles {
 		return err
 	}
-	return d.runAll(ctx, roleSteps(d.sql.Dialect, d.database()))
+	return d.runAll(ctx, roleSteps(d.sql.Traits, d.database()))
 }
 
 // migrateTables creates or upgrades the tables. It changes nothing if another application's
 // table has the name of a Likewise table.
 func (d *schemaDB) migrateTables(ctx context.Context, spec Spec) error {
-	plan := ddlData{dialect: d.sql.Dialect, homes: spec.Homes, column: sqldb.PlacementColumn(1)}
+	plan := ddlData{dialect: d.sql.Traits, homes: spec.Homes, column: sqldb.PlacementColumn(1)}
 	existing, err := d.existingTables(ctx, plan)
 	if err != nil {
 		return err
 	}
 	if len(existing) == 0 { // only for a missing schema: even with IF NOT EXISTS, CREATE SCHEMA needs a right on the database
-		if err := d.run(ctx, CreateSchema(d.sql.Dialect.Schema)); err != nil {
+		if err := d.run(ctx, CreateSchema(d.sql.Traits.Schema)); err != nil {
 			return err
 		}
 	}
-	if d.sql.Dialect.Name == sqldb.CockroachDB {
+	if d.sql.Traits.Name == sqldb.CockroachDB {
 		if plan, err = d.ensurePlacement(ctx, spec, plan); err != nil {
 			return err
 		}

@@ -150,7 +150,7 @@ func (p *planner) planRowMoves() error {
 	}
 	number, begun := p.targetPlacement()
 	text := planData{
-		ddlData:   ddlData{dialect: p.Dialect.Traits().In(p.Schema), homes: p.want.Served, column: sqldb.PlacementColumn(number)},
+		ddlData:   ddlData{dialect: p.Dialect.Traits().WithSchema(p.Schema), homes: p.want.Served, column: sqldb.PlacementColumn(number)},
 		Placement: number, InForce: p.Placement, Before: p.Epoch,
 	}
 	if !begun {
@@ -198,7 +198,7 @@ func (p *planner) planEpoch() error {
 		return nil
 	}
 	return p.render("epoch", planData{
-		ddlData:   ddlData{dialect: p.Dialect.Traits().In(p.Schema), homes: p.want.Served},
+		ddlData:   ddlData{dialect: p.Dialect.Traits().WithSchema(p.Schema), homes: p.want.Served},
 		Placement: p.Placement, InForce: p.Placement, Before: p.Epoch,
 	})
 }

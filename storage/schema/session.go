@@ -32,7 +32,7 @@ func migrationSettings(d *sqldb.Traits) map[string]string {
 }
 
 func (m Manager) connectSchemaDB(ctx context.Context) (*schemaDB, error) {
-	conn, err := m.Connect(ctx, migrationSettings(m.SQL.Dialect))
+	conn, err := m.Connect(ctx, migrationSettings(m.SQL.Traits))
 	return &schemaDB{conn: conn, sql: m.SQL}, err
 }
 
@@ -78,9 +78,9 @@ func (d *schemaDB) isConcurrentDDL(state string) bool {
 	case "40001", "23505", "42P07", "42710": // serialization_failure; a duplicate catalog row, table or object
 		return true
 	case "40P01", "42P06", "XX000": // deadlock_detected, duplicate_schema, "tuple concurrently updated"
-		return d.sql.Dialect.Name == sqldb.PostgreSQL
+		return d.sql.Traits.Name == sqldb.PostgreSQL
 	case "40003", "55000", "55006", "42701": // an ambiguous result, or an unfinished change of the same object or column
-		return d.sql.Dialect.Name == sqldb.CockroachDB
+		return d.sql.Traits.Name == sqldb.CockroachDB
 	default:
 		return false
 	}

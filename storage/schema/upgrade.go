@@ -56,7 +56,7 @@ func scanVersion(row pgx.Row) (ddl.Version, error) {
 // schema other than public. Migrating would create empty tables in public, and every video would show 0
 // likes.
 func (d *schemaDB) refuseSecondInstallation(ctx context.Context, existing ddl.Tables) error {
-	if d.sql.Dialect.Schema != "" || existing["counter_shards"] != nil {
+	if d.sql.Traits.Schema != "" || existing["counter_shards"] != nil {
 		return nil
 	}
 	var other ddl.SchemaName
@@ -71,7 +71,7 @@ func (d *schemaDB) refuseSecondInstallation(ctx context.Context, existing ddl.Ta
 func (d *schemaDB) existingTables(ctx context.Context, plan ddlData) (ddl.Tables, error) {
 	existing := ddl.Tables{}
 	var table, column, sqlType string
-	rows, _ := d.conn.Query(ctx, d.sql.Text("read_columns"), d.sql.Dialect.Schema.String()) // ForEachRow returns the error
+	rows, _ := d.conn.Query(ctx, d.sql.Text("read_columns"), d.sql.Traits.Schema.String()) // ForEachRow returns the error
 	if _, err := pgx.ForEachRow(rows, []any{&table, &column, &sqlType}, func() error {
 		existing.Add(table, column, sqlType)
 		return nil
@@ -102,7 +102,7 @@ func CreateSchema(name ddl.SchemaName) Step {
 // execStep sends one migration statement. On PostgreSQL it sets timeouts for that statement's
 // transaction only, so that a connection pooler cannot pass them on to other clients.
 func (d *schemaDB) execStep(ctx context.Context, sql string) (pgconn.CommandTag, error) {
-	if d.sql.Dialect.Name != sqldb.PostgreSQL {
+	if d.sql.Traits.Name != sqldb.PostgreSQL {
 		return d.conn.Exec(ctx, sql)
 	}
 	if index, table := ddl.ConcurrentIndex(sql); index != "" {
@@ -122,7 +122,7 @@ const indexPollInterval = 250 * time.Millisecond
 func (d *schemaDB) buildIndex(ctx context.Context, index, table, create string) error {
 	_, err := backoff.Retry(ctx, func() (struct{}, error) {
 		var foreign, valid, building bool
-		err := d.conn.QueryRow(ctx, d.sql.Text("read_index"), d.sql.Dialect.Schema.Prefix()+index, table).Scan(&foreign, &valid, &building)
+		err := d.conn.QueryRow(ctx, d.sql.Text("read_index"), d.sql.Traits.Schema.Prefix()+index, table).Scan(&foreign, &valid, &building)
 		switch {
 		case foreign:
 			err = &ddl.ForeignTableError{Table: index, Difference: "it is not an index of " + table}

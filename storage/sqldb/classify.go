@@ -161,8 +161,8 @@ func EndsSession(err error) bool {
 	}
 }
 
-// Throttled reports whether CockroachDB limits open transactions because it has no valid licence.
-func Throttled(err error) bool { return SQLState(err) == "XXC02" }
+// IsThrottled reports whether CockroachDB limits open transactions because it has no valid licence.
+func IsThrottled(err error) bool { return SQLState(err) == "XXC02" }
 
 // IsLockTimeout reports whether a wait for a lock timed out.
 func IsLockTimeout(err error) bool { return SQLState(err) == "55P03" } // lock_not_available
@@ -171,9 +171,9 @@ func IsLockTimeout(err error) bool { return SQLState(err) == "55P03" } // lock_n
 // CockroachDB, draining.
 func IsShutdown(err error) bool { return SQLState(err) == "57P01" } // admin_shutdown
 
-// NegativeCounter reports whether the database refused to let a count fall
+// IsNegativeCounter reports whether the database refused to let a count fall
 // below zero.
-func NegativeCounter(err error) bool {
+func IsNegativeCounter(err error) bool {
 	pgErr, ok := errors.AsType[*pgconn.PgError](err)
 	return ok && pgErr.SQLState() == "23514" && pgErr.TableName == "counter_shards"
 }

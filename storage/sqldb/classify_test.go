@@ -110,10 +110,10 @@ func TestEndsSessionBySQLState(t *testing.T) {
 	} {
 		err := fmt.Errorf("wrapped: %w", &pgconn.PgError{Code: state})
 		require.Equal(t, ends, EndsSession(err), state)
-		require.Equal(t, state == "XXC02", Throttled(err), state)
+		require.Equal(t, state == "XXC02", IsThrottled(err), state)
 	}
 	require.True(t, EndsSession(io.EOF))
-	require.False(t, Throttled(io.EOF))
+	require.False(t, IsThrottled(io.EOF))
 }
 
 func TestClassifyClientSideErrors(t *testing.T) {

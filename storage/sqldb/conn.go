@@ -28,28 +28,31 @@ type warningError struct{ text string }
 
 func (e *warningError) Error() string { return "the database warned: " + e.text }
 
-// WarningKey is the CustomData key for a connection's last warning.
-const WarningKey = "likewise.warned"
+// warningKey is the CustomData key for a connection's last warning.
+const warningKey = "likewise.warned"
 
 // recordWarning is a connection's OnNotice callback.
 func recordWarning(conn *pgconn.PgConn, notice *pgconn.Notice) {
 	if notice.SeverityUnlocalized == "WARNING" && guard.Warnings {
-		conn.CustomData()[WarningKey] = &warningError{fmt.Sprintf("%s (SQLSTATE %s)", OneLine(notice.Message), notice.Code)}
+		conn.CustomData()[warningKey] = &warningError{fmt.Sprintf("%s (SQLSTATE %s)", OneLine(notice.Message), notice.Code)}
 	}
 }
+
+// Warned reports whether the database answered the last Send with a warning.
+func Warned(conn *pgxpool.Conn) bool { return conn.Conn().PgConn().CustomData()[warningKey] != nil }
 
 // Send sends a batch of statements, and treats a server warning as an error. A COMMIT with a
 // warning may not have reached the standbys, so a failover could lose it.
 func Send(ctx context.Context, conn *pgxpool.Conn, batch *pgx.Batch) error {
 	data := conn.Conn().PgConn().CustomData()
-	delete(data, WarningKey)
+	delete(data, warningKey)
 	if err := pooler.SendBatch(ctx, conn.Conn(), batch); err != nil {
 		if readOnly(err) || errors.Is(err, primary.ErrReplaced) {
 			_ = conn.Conn().Close(ctx) // a new connection tries the other hosts
 		}
 		return err
 	}
-	if warning, ok := data[WarningKey].(*warningError); ok {
+	if warning, ok := data[warningKey].(*warningError); ok {
 		return warning
 	}
 	return nil

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
@@ -98,7 +97,7 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 		return err
 	}
 	db.pooler = poolers[cfg.URL]
-	if db.SQL, err = NewCatalog(d.In(cfg.Schema)); err != nil {
+	if db.SQL, err = NewCatalog(d.WithSchema(cfg.Schema)); err != nil {
 		return err
 	}
 	logins, followerLogins := make(chan struct{}, maxConcurrentLogins), make(chan struct{}, maxConcurrentLogins)
@@ -136,9 +135,9 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 			o.logins = logins
 		}
 		if p.role != PoolStale && db.Primary != nil {
-			o.tracker, o.accept = lead, db.Primary.ValidateConnect
+			o.lastPrimary, o.accept = lead, db.Primary.ValidateConnect
 			if p.pool == &db.Sweeps {
-				o.tracker, o.accept = &lastPrimary{}, db.sweepPrimary.ValidateConnect
+				o.lastPrimary, o.accept = &lastPrimary{}, db.sweepPrimary.ValidateConnect
 			}
 		}
 		if *p.pool, err = openPool(ctx, p.url, o); err != nil {
@@ -186,12 +185,12 @@ func (db *DB) Connect(ctx context.Context, settings map[string]string) (*pgx.Con
 
 // BatchLimit returns the maximum number of writes per transaction on this database.
 func (db *DB) BatchLimit(ctx context.Context, configured int) int {
-	if db.SQL.Dialect.BatchLimit == nil {
+	if db.SQL.Traits.BatchLimit == nil {
 		return configured
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, connectTimeout+pingTimeout, ErrNoAnswer)
 	defer cancel()
-	limit, advice := db.SQL.Dialect.BatchLimit(ctx, db.Admin)
+	limit, advice := db.SQL.Traits.BatchLimit(ctx, db.Admin)
 	if advice != "" {
 		db.Log.Warn("transactions are kept small: the database limits the pipelined writes per statement",
 			zap.Int("sets", min(limit, configured)), zap.String("raise_by", advice))
@@ -200,10 +199,10 @@ func (db *DB) BatchLimit(ctx context.Context, configured int) int {
 }
 
 // Dialect says which database this is.
-func (db *DB) Dialect() Dialect { return db.SQL.Dialect.Name }
+func (db *DB) Dialect() Dialect { return db.SQL.Traits.Name }
 
 // MaxAge returns the default maximum age of counts on this database.
-func (db *DB) MaxAge() time.Duration { return db.SQL.Dialect.maxAge }
+func (db *DB) MaxAge() time.Duration { return db.SQL.Traits.maxAge }
 
 // Clock returns this process's estimate of the database's time.
 func (db *DB) Clock() *storage.Clock { return db.clock }
@@ -213,78 +212,10 @@ func (db *DB) Now(ctx context.Context) (time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
 	var now time.Time
-	if err := db.Reads.QueryRow(ctx, db.SQL.Dialect.Now).Scan(&now); err != nil {
+	if err := db.Reads.QueryRow(ctx, db.SQL.Traits.Now).Scan(&now); err != nil {
 		return time.Time{}, fmt.Errorf("read the database's clock: %w", Unavailable(err))
 	}
 	return now, nil
-}
-
-// ParseURL parses a connection string, and sets the connect timeout and TCP keep-alive. Its
-// error omits the string, which may hold a password.
-func ParseURL(url string) (*pgxpool.Config, error) {
-	cfg, err := pgxpool.ParseConfig(url)
-	if err != nil {
-		return nil, fmt.Errorf("open storage: %w", errURL)
-	}
-	cfg.ConnConfig.ConnectTimeout = connectTimeout
-	dialer := keepAliveDialer()
-	cfg.ConnConfig.DialFunc = dialer.DialContext
-	return cfg, nil
-}
-
-// poolOptions holds the settings that differ between connection pools.
-type poolOptions struct {
-	settings map[string]string // of each session
-	pooler   *pooler.Detector  // applies the settings
-	size     int
-	// accept, if not nil, may reject a host of the URL. The driver then tries the next host.
-	accept pgconn.ValidateConnectFunc
-	// tracker, if not nil, names the host to try first.
-	tracker *lastPrimary
-	// logins, if not nil, is a semaphore that limits concurrent logins.
-	logins chan struct{}
-	// shuffleHosts makes each connection try the URL's hosts in random order. The hosts must be equivalent.
-	shuffleHosts bool
-	// writes means that the pool's commits may wait for synchronous standbys.
-	writes bool
-}
-
-// prepare sets the host order, session settings and dialer of a new connection. It is the pool's
-// BeforeConnect hook.
-func (o poolOptions) prepare(ctx context.Context, cfg *pgx.ConnConfig) error {
-	rememberHost := func(string) {}
-	switch {
-	case o.tracker != nil:
-		o.tracker.tryFirst(cfg)
-		rememberHost = o.tracker.remember
-	case o.shuffleHosts:
-		shuffleHosts(cfg)
-	}
-	if err := o.pooler.Configure(ctx, cfg, o.settings); err != nil {
-		return err
-	}
-	installDialer(cfg, o, rememberHost)
-	return nil
-}
-
-func openPool(ctx context.Context, url string, o poolOptions) (*pgxpool.Pool, error) {
-	cfg, err := ParseURL(url)
-	if err != nil {
-		return nil, err
-	}
-	cfg.MaxConns = int32(o.size) //nolint:gosec // bounded by sqlstore.Config.Validate
-	cfg.ConnConfig.OnNotice = recordWarning
-	if o.accept != nil { // overrides the URL's target_session_attrs, which may contradict the settings
-		cfg.ConnConfig.ValidateConnect = o.accept
-	}
-	cfg.BeforeConnect = o.prepare
-	cfg.PingTimeout = pingTimeout
-	cfg.MaxConnLifetime, cfg.MaxConnLifetimeJitter = connLifetime, connLifetime/5
-	pool, err := pgxpool.NewWithConfig(ctx, cfg)
-	if err != nil {
-		return nil, fmt.Errorf("open storage: %w", err)
-	}
-	return pool, nil
 }
 
 // resetPools closes the connections to the primary, because they may lead to a former primary.

@@ -157,8 +157,8 @@ type Traits struct {
 	Settings func(PoolKind) map[string]string
 }
 
-// In returns a copy of the traits whose statements use the tables in schema.
-func (d *Traits) In(schema ddl.SchemaName) *Traits {
+// WithSchema returns a copy of the traits whose statements use the tables in schema.
+func (d *Traits) WithSchema(schema ddl.SchemaName) *Traits {
 	qualified := *d
 	qualified.Schema = schema
 	return &qualified

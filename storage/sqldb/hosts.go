@@ -70,7 +70,7 @@ func hostPort(host string, port uint16) string {
 // newTracker returns a Tracker that rejects servers other than PostgreSQL's current primary. It
 // returns nil on CockroachDB, which has no primary.
 func (db *DB) newTracker() *primary.Tracker {
-	if db.SQL.Dialect.gateways {
+	if db.SQL.Traits.gateways {
 		return nil
 	}
 	t := &primary.Tracker{

@@ -18,7 +18,7 @@ import (
 // Catalog has the text of every statement, in the database's dialect. It is
 // safe for concurrent use.
 type Catalog struct {
-	Dialect *Traits
+	Traits *Traits
 	// Anywhere holds the statements without a region filter.
 	Anywhere Statements
 	// current maps each slot to the region that stores its rows. It is nil while the regions are unknown.
@@ -47,7 +47,7 @@ func NewCatalog(d *Traits) (*Catalog, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Catalog{Dialect: d, Anywhere: anywhere, stale: make(chan struct{}, 1)}, nil
+	return &Catalog{Traits: d, Anywhere: anywhere, stale: make(chan struct{}, 1)}, nil
 }
 
 // Text returns a statement without a region filter.
@@ -77,7 +77,7 @@ func (c *Catalog) setPlacement(number int64, homes storage.SlotRegions) (changed
 		if p.texts[region] != nil {
 			continue
 		}
-		texts, err := Scope{Dialect: c.Dialect, Column: PlacementColumn(number), Region: region, At: c.Dialect.FollowAt}.Statements()
+		texts, err := Scope{Dialect: c.Traits, Column: PlacementColumn(number), Region: region, At: c.Traits.FollowAt}.Statements()
 		if err != nil {
 			return false, err
 		}

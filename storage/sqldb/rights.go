@@ -53,7 +53,7 @@ func (db *DB) checkRights(ctx context.Context, pool *pgxpool.Pool, of Target, ro
 	bounded, cancel := context.WithTimeout(ctx, ReadTimeout)
 	defer cancel()
 	var tables, rights []string
-	for _, g := range db.SQL.Dialect.Grants(role) {
+	for _, g := range db.SQL.Traits.Grants(role) {
 		for right := range strings.SplitSeq(g.Rights, ", ") {
 			for _, table := range g.Tables {
 				tables, rights = append(tables, table), append(rights, right)

@@ -22,24 +22,24 @@ type Tx struct {
 // with COMMIT. A callback cannot prevent that COMMIT, so a statement must raise an SQL error to
 // abort. Transact does not retry. After an error, the transaction may have committed.
 func (db *DB) Transact(ctx context.Context, do func(context.Context, *Tx) error) error {
-	return db.transact(ctx, db.Admin, db.Primary, db.SQL.Dialect.Begin, do)
+	return db.transact(ctx, db.Admin, db.Primary, db.SQL.Traits.Begin, do)
 }
 
 // Snapshot is like Transact, but read-only, and all statements see one snapshot. On
 // CockroachDB the snapshot is some seconds old, so that it delays no write.
 func (db *DB) Snapshot(ctx context.Context, do func(context.Context, *Tx) error) error {
-	return db.transact(ctx, db.Admin, db.Primary, db.SQL.Dialect.BeginSnapshot, do)
+	return db.transact(ctx, db.Admin, db.Primary, db.SQL.Traits.BeginSnapshot, do)
 }
 
 // Read runs do in a transaction, like Transact, but on the read-only connections that serve clients.
 func (db *DB) Read(ctx context.Context, do func(context.Context, *Tx) error) error {
-	return db.transact(ctx, db.Reads, db.Primary, db.SQL.Dialect.Begin, do)
+	return db.transact(ctx, db.Reads, db.Primary, db.SQL.Traits.Begin, do)
 }
 
 // Sweep runs do in a transaction, like Transact, but as the user of Config.SweepURL, which may
 // delete rows.
 func (db *DB) Sweep(ctx context.Context, do func(context.Context, *Tx) error) error {
-	return db.transact(ctx, db.Sweeps, db.sweepPrimary, db.SQL.Dialect.Begin, do)
+	return db.transact(ctx, db.Sweeps, db.sweepPrimary, db.SQL.Traits.Begin, do)
 }
 
 func (db *DB) transact(ctx context.Context, pool *pgxpool.Pool, tracker *primary.Tracker, begin string, do func(context.Context, *Tx) error) error {

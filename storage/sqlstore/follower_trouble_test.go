@@ -254,20 +254,20 @@ func readWithRecoveryConflict(t *testing.T, b followerFixture) error {
 	standbyConn := storagetest.Conn(t, storagetest.StandbyURL(t, b.standby, b.url))
 	await := func(locks string) {
 		until(t, func() (exists bool) {
-			text := "SELECT EXISTS (SELECT FROM pg_locks WHERE relation = 'videos'::regclass AND " + locks + ")"
+			text := "SELECT EXISTS (SELECT FROM pg_locks WHERE relation = 'counter_shards'::regclass AND " + locks + ")"
 			require.NoError(t, standbyConn.QueryRow(t.Context(), text).Scan(&exists))
 			return exists
 		}, "a lock exists: %s", locks)
 	}
-	lock("videos")
+	lock("counter_shards")
 	await("mode = 'AccessExclusiveLock'")
 	failed := make(chan error, 1)
 	go func() {
 		_, err := b.CountShards(t.Context(), storage.Follower, "cat")
 		failed <- err
 	}()
-	await("NOT granted") // the read already holds its lock on counter_shards
-	lock("counter_shards")
+	await("NOT granted") // the read already holds its lock on videos
+	lock("videos")
 	err = <-failed
 	require.NoError(t, tx.Rollback(t.Context()))
 	return err

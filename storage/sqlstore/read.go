@@ -93,7 +93,7 @@ func (s *Store) Videos(ctx context.Context, after storage.VideoID, limit int) ([
 // longRead runs a read-only transaction that only ctx limits in time.
 func (s *Store) longRead(ctx context.Context, read func(pgx.Tx) error) error {
 	err := pgx.BeginTxFunc(ctx, s.Admin, pgx.TxOptions{AccessMode: pgx.ReadOnly}, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, s.SQL.Dialect.Unbounded); err != nil {
+		if _, err := tx.Exec(ctx, s.SQL.Traits.Unbounded); err != nil {
 			return err
 		}
 		return read(tx)

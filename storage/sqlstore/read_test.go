@@ -269,3 +269,47 @@ func TestHugeCounts(t *testing.T) {
 	_, err = s.Set(t.Context(), set("full", "ann", storage.Dislike))
 	require.NoError(t, err)
 }
+
+// A count includes every write that was acknowledged before the count's as-of.
+func TestPrimaryCountIncludesWritesBeforeAsOf(t *testing.T) { // R5, R33
+	t.Parallel()
+	url := storagetest.URL(t)
+	store := storagetest.Open(t, url)
+	var mu sync.Mutex
+	var acknowledged []time.Time // guarded by mu; commit times, in any order
+	ctx, stop := context.WithTimeout(t.Context(), 2*time.Second)
+	defer stop()
+	var wg sync.WaitGroup
+	for writer := range 8 {
+		wg.Go(func() {
+			for i := 0; ctx.Err() == nil; i++ {
+				got, err := store.Set(t.Context(), set("hot", storage.UserID(fmt.Sprintf("%d-%d", writer, i)), storage.Like))
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				mu.Lock()
+				acknowledged = append(acknowledged, got.CommittedAt)
+				mu.Unlock()
+			}
+		})
+	}
+	for ctx.Err() == nil {
+		counts, err := store.CountShards(t.Context(), storage.Primary, "hot")
+		require.NoError(t, err)
+		likes := int64(0)
+		for _, s := range counts.Shards {
+			likes += s.Likes
+		}
+		before := int64(0)
+		mu.Lock()
+		for _, at := range acknowledged {
+			if at.Before(counts.AsOf) {
+				before++
+			}
+		}
+		mu.Unlock()
+		require.GreaterOrEqual(t, likes, before)
+	}
+	wg.Wait()
+}

@@ -47,12 +47,12 @@ func (s *Store) SetVideoState(ctx context.Context, video storage.VideoID, state 
 func (s *Store) setVideoState(ctx context.Context, video storage.VideoID, state storage.VideoState) (storage.VideoChange, error) {
 	change := storage.VideoChange{Previous: storage.VideoActive, State: state}
 	batch := &pgx.Batch{}
-	batch.Queue(s.SQL.Dialect.Begin)
+	batch.Queue(s.SQL.Traits.Begin)
 	batch.Queue(s.SQL.Text("insert_video"), video, state)
 	batch.Queue(s.SQL.Text("lock_video"), video).Query(sqldb.ScanInto(new(int), &change.Previous, &change.Generation))
 	batch.Queue(s.SQL.Text("update_video"), video, state)
 	batch.Queue(sqldb.CommitSQL).Exec(sqldb.ExpectCommit(func() {}))
-	s.SQL.Dialect.QueueClock(batch, &change.CommittedAt)
+	s.SQL.Traits.QueueClock(batch, &change.CommittedAt)
 	if err := s.sendTransaction(ctx, batch); err != nil {
 		return storage.VideoChange{}, err
 	}
@@ -66,8 +66,8 @@ func (s *Store) setVideoState(ctx context.Context, video storage.VideoID, state 
 func (s *Store) waitForWriters(ctx context.Context) error {
 	all := sqldb.Column(storage.AllSlots(), func(slot storage.Slot) int64 { return int64(slot) })
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(s.SQL.Dialect.BarrierConns)
-	for slots := range slices.Chunk(all, s.SQL.Dialect.BarrierSlots) {
+	group.SetLimit(s.SQL.Traits.BarrierConns)
+	for slots := range slices.Chunk(all, s.SQL.Traits.BarrierSlots) {
 		group.Go(func() error {
 			_, err := retryIdempotent(ctx, func() (struct{}, error) { return struct{}{}, s.lockAndReleaseHeads(ctx, slots) })
 			return err
@@ -86,9 +86,9 @@ func (s *Store) lockAndReleaseHeads(ctx context.Context, slots []int64) error {
 	texts, by := s.SQL.ForSlots(slots...)
 	locked := 0
 	batch := &pgx.Batch{}
-	batch.Queue(s.SQL.Dialect.Begin)
+	batch.Queue(s.SQL.Traits.Begin)
 	batch.Queue(texts[sqldb.LockHeads], slots).Query(sqldb.ScanInto(&locked, nil, nil, nil))
-	if s.SQL.Dialect.MayLoseLocks {
+	if s.SQL.Traits.MayLoseLocks {
 		batch.Queue(texts[sqldb.TouchHeads], slots)
 	}
 	batch.Queue(sqldb.CommitSQL).Exec(sqldb.ExpectCommit(func() {}))

@@ -32,7 +32,7 @@ func TestFold(t *testing.T) {
 	t.Run("a new row's version is the offset of its first change", func(t *testing.T) { // R22
 		t.Parallel()
 		p := fold([]storage.Set{like}, allWaiting, emptySnapshot(41), ownSlot)
-		require.Equal(t, storage.Result{Reaction: storage.Like, Version: 41, Changed: true}, p.Replies[0].Result)
+		require.Equal(t, storage.Result{Reaction: storage.Like, Version: 41, Changed: true, Used: storage.Usage{Reaction: true, Video: true}}, p.Replies[0].Result)
 		require.Equal(t, map[storage.Slot]int64{1: 42}, p.next)
 	})
 
@@ -82,7 +82,7 @@ func TestFold(t *testing.T) {
 		snap := emptySnapshot(9)
 		snap.rows[keyOf(like)] = &row{State: storage.State{Reaction: storage.None, Version: 4}, versionRead: 4}
 		p := fold([]storage.Set{with(func(s *storage.Set) { s.ExpectedVersion = new(int64(0)) })}, allWaiting, snap, ownSlot)
-		require.Equal(t, storage.Result{Reaction: storage.Like, Version: 5, Changed: true}, p.Replies[0].Result)
+		require.Equal(t, storage.Result{Reaction: storage.Like, Version: 5, Changed: true, Used: storage.Usage{Reaction: true}}, p.Replies[0].Result)
 	})
 
 	t.Run("an idempotency key replays the first result and rejects a different request", func(t *testing.T) { // R9
@@ -90,7 +90,9 @@ func TestFold(t *testing.T) {
 		keyed := with(func(s *storage.Set) { s.IdempotencyKey = "k" })
 		other := with(func(s *storage.Set) { s.IdempotencyKey = "k"; s.Desired = storage.None })
 		p := fold([]storage.Set{keyed, with(func(s *storage.Set) { s.Desired = storage.None }), keyed, other}, allWaiting, emptySnapshot(1), ownSlot)
-		require.Equal(t, p.Replies[0].Result, p.Replies[2].Result)
+		first := p.Replies[0].Result
+		first.Used = storage.Usage{} // a repeat counts against no limit
+		require.Equal(t, first, p.Replies[2].Result)
 		require.Nil(t, p.Replies[2].Shard)
 		require.Equal(t, &storage.KeyReusedError{Key: "k"}, p.Replies[3].Err)
 		require.Len(t, p.Changes, 2)

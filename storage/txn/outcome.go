@@ -32,7 +32,7 @@ func (a *Runner) LookUp(ctx context.Context, att *Attempt) (bool, error) {
 	var writer uuid.UUID
 	var locked, found int
 	batch := &pgx.Batch{}
-	batch.Queue(a.db.SQL.Dialect.Begin)
+	batch.Queue(a.db.SQL.Traits.Begin)
 	texts, by := a.db.SQL.ForSlots(slots...)
 	if guard.LookUpUnderLock {
 		batch.Queue(texts[sqldb.LockHeads], slots).Query(sqldb.ScanInto(&locked, nil, &next, nil))
@@ -41,7 +41,7 @@ func (a *Runner) LookUp(ctx context.Context, att *Attempt) (bool, error) {
 	batch.Queue(texts["read_attempts"], slots, offsets).Query(sqldb.ScanInto(&found, nil, &writer))
 	a.db.Primary.Queue(batch, &att.identity)
 	batch.Queue(sqldb.CommitSQL).Exec(sqldb.ExpectCommit(func() {}))
-	a.db.SQL.Dialect.QueueClock(batch, &att.committedAt)
+	a.db.SQL.Traits.QueueClock(batch, &att.committedAt)
 	err = sqldb.Send(ctx, conn, batch)
 	if err == nil && guard.LookUpUnderLock && locked == 0 {
 		err = storage.ErrStaleMap

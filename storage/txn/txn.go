@@ -28,7 +28,7 @@ type Runner struct {
 
 // NewRunner returns a Runner. groupcommit.Config explains keyLifetime and coldSlot.
 func NewRunner(db *sqldb.DB, keyLifetime time.Duration, coldSlot func(storage.Slot) storage.Slot, registerer prometheus.Registerer) *Runner {
-	detector := newHotDetector(db.SQL.Dialect.LockHold)
+	detector := newHotDetector(db.SQL.Traits.LockHold)
 	registerHotMetrics(registerer, detector)
 	return &Runner{db, keyLifetime, coldSlot, detector}
 }
@@ -118,13 +118,13 @@ func (a *Runner) runOn(ctx context.Context, conn *pgxpool.Conn, sets []storage.S
 	texts, by := a.db.SQL.ForSlots(keys.slots...)
 	snap, err := a.lockAndRead(ctx, conn, texts, keys)
 	if err != nil {
-		return nil, a.newFailure(fmt.Errorf("lock and read: %w", err), sqldb.BeforeCommit, by, nil)
+		return nil, a.newError(fmt.Errorf("lock and read: %w", err), sqldb.BeforeCommit, by, nil)
 	}
 	att := &Attempt{ID: uuid.New(), identity: snap.identity, Plan: fold(sets, stillWaiting, snap, a.counterSlots(by, snap.async)), shards: map[storage.ShardKey]storage.CounterShard{}}
 	att.replies = att.Plan.replyColumns(sets, snap)
 	began := time.Now()
 	if at, err := a.write(ctx, conn, texts, att); err != nil {
-		return nil, a.newFailure(fmt.Errorf("write and commit: %w", err), at, by, att)
+		return nil, a.newError(fmt.Errorf("write and commit: %w", err), at, by, att)
 	}
 	a.db.Clock().Observe(att.committedAt)
 	now := time.Now()
@@ -132,10 +132,10 @@ func (a *Runner) runOn(ctx context.Context, conn *pgxpool.Conn, sets []storage.S
 	return att, nil
 }
 
-// newFailure classifies a transaction's error. by is the cached slot-to-region map from which the SQL
+// newError classifies a transaction's error. by is the cached slot-to-region map from which the SQL
 // took its region filters. If rows have moved since, newFailure invalidates the map and marks the
 // transaction for a retry without those filters.
-func (a *Runner) newFailure(err error, at sqldb.Stage, by *sqldb.Placement, att *Attempt) *Error {
+func (a *Runner) newError(err error, at sqldb.Stage, by *sqldb.Placement, att *Attempt) *Error {
 	f := &Error{Class: sqldb.Classify(err, at), Err: err, Attempt: att}
 	if f.Class == sqldb.Broken && sqldb.IsStalePlacement(err) && a.db.SQL.Invalidate(by) {
 		f.Class = sqldb.Restart
@@ -155,7 +155,7 @@ func (a *Runner) lockAndRead(ctx context.Context, conn *pgxpool.Conn, texts sqld
 		records:     map[recordKey]idempotencyRecord{},
 	}
 	batch := &pgx.Batch{}
-	batch.Queue(a.db.SQL.Dialect.Begin)
+	batch.Queue(a.db.SQL.Traits.Begin)
 	snap.queueFirst(batch, texts, keys)
 	a.db.Primary.Queue(batch, &snap.identity)
 	if err := pooler.SendBatch(ctx, conn.Conn(), batch); err != nil {
@@ -225,7 +225,7 @@ func (a *Runner) write(ctx context.Context, conn *pgxpool.Conn, texts sqldb.Stat
 	a.queueRecords(batch, texts, att, done)
 	commit := batch.Len()
 	batch.Queue(sqldb.CommitSQL).Exec(sqldb.ExpectCommit(done))
-	a.db.SQL.Dialect.QueueClock(batch, &att.committedAt)
+	a.db.SQL.Traits.QueueClock(batch, &att.committedAt)
 	att.queueUnchangedShards(batch, texts)
 	att.replies.queue(batch, texts, a.db.ClockOffset)
 	err := sqldb.Send(ctx, conn, batch)
@@ -234,7 +234,7 @@ func (a *Runner) write(ctx context.Context, conn *pgxpool.Conn, texts sqldb.Stat
 		return sqldb.CommitSent, err
 	case answered == commit:
 		return sqldb.AtCommit, err
-	case !att.committedAt.IsZero() && conn.Conn().PgConn().CustomData()[sqldb.WarningKey] == nil:
+	case !att.committedAt.IsZero() && !sqldb.Warned(conn):
 		return sqldb.Committed, nil // a failed read of counts does not fail the write
 	default:
 		return sqldb.Committed, err

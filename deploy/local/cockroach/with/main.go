@@ -1,7 +1,7 @@
 // With runs a command with a CockroachDB cluster beside it: a node in each of
 // three regions, ended with the command.
 //
-//	go run ./deploy/local/cockroach/with go test ./storage
+//	go run ./deploy/local/cockroach/with go test ./storage/sqlstore
 //
 // The command finds the cluster in LIKEWISE_TEST_DATABASE and
 // LIKEWISE_TEST_DATABASE_URL. At the end With says on which database the command
@@ -11,7 +11,7 @@
 // has not run. Under "go run", as above, every status other than 0 becomes 1, and
 // go writes which it was ("exit status 3"); who must tell them apart builds it first:
 //
-//	go build -o with ./deploy/local/cockroach/with && ./with go test ./storage
+//	go build -o with ./deploy/local/cockroach/with && ./with go test ./storage/sqlstore
 package main
 
 import (
@@ -45,7 +45,7 @@ const (
 // run starts the cluster, runs the command, and returns the exit status.
 func run(ctx context.Context, command []string, out, progress io.Writer) int {
 	if len(command) == 0 {
-		fmt.Fprintln(progress, "with: say which command, such as: go test ./storage")
+		fmt.Fprintln(progress, "with: say which command, such as: go test ./storage/sqlstore")
 		return statusUsage
 	}
 	status, err := runBeside(ctx, command, out, progress)

@@ -1,9 +1,10 @@
-package sqlstore_test
+package preflight_test
 
 import (
 	"errors"
 	"fmt"
 	"net"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -101,6 +102,9 @@ func (g *fakeGateway) answer(client *pgproto3.Backend, sql string) {
 		fields := make([]pgproto3.FieldDescription, len(rows[0]))
 		for i := range fields {
 			fields[i] = pgproto3.FieldDescription{Name: []byte("info"), DataTypeOID: 25, DataTypeSize: -1, TypeModifier: -1}
+			if _, err := strconv.Atoi(rows[0][i]); err == nil {
+				fields[i].DataTypeOID = 20 // INT8
+			}
 		}
 		client.Send(&pgproto3.RowDescription{Fields: fields})
 	}
@@ -274,7 +278,7 @@ func TestPreflightRequiresCockroachDBAndSchema(t *testing.T) {
 	g = healthyGateway()
 	g.slots = 12
 	_, err = preflight.Check(t.Context(), g.serve(t), "")
-	require.ErrorIs(t, err, sqldb.ErrNoSchema)
+	require.ErrorContains(t, err, "12 of 256 slots")
 
 	g = healthyGateway()
 	g.match, g.sqlState = "max(placement)", "42P01"

@@ -1,5 +1,0 @@
-//go:build unguarded
-
-package erasure
-
-var guardConsumers = true

@@ -1,0 +1,102 @@
+package groupcommit
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"likewise/storage"
+	"likewise/storage/sqldb"
+	"likewise/storage/txn"
+)
+
+func TestUnsentWriteNeverHasUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	db := &scripted{attempt: func(ctx context.Context, _ []storage.Set) *txn.Error {
+		select { // a database that cannot be reached
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+		}
+		return &txn.Error{Class: sqldb.Outage, Err: errors.New("no route to the database")}
+	}}
+	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
+		var wg sync.WaitGroup
+		var unknowns atomic.Int64
+		for slot := range storage.Slot(40) {
+			wg.Go(func() {
+				err := within(t, c, slot, 5*time.Second)
+				if err == nil {
+					t.Error("the write succeeded without a database")
+				}
+				if errors.Is(err, storage.ErrOutcomeUnknown) {
+					unknowns.Add(1)
+				}
+			})
+		}
+		wg.Wait()
+		require.Zero(t, unknowns.Load())
+		sleep(time.Minute)
+		require.Zero(t, db.applied.Load(), "abandoned writes are not applied")
+	})
+}
+
+// R9: a caller that gives up before COMMIT gets a definite error, and its write is not applied.
+func TestCommitterSkipsWriteAbandonedBeforeCommit(t *testing.T) {
+	t.Parallel()
+	db := &scripted{attempt: func(context.Context, []storage.Set) *txn.Error { sleep(2 * time.Second); return nil }}
+	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			err := within(t, c, 1, time.Second)
+			assert.ErrorIs(t, err, context.DeadlineExceeded) //nolint:testifylint // require is not for goroutines
+			assert.NotErrorIs(t, err, storage.ErrOutcomeUnknown, "the outcome is known")
+		})
+		wg.Wait()
+		sleep(time.Minute)
+		require.Zero(t, db.applied.Load())
+	})
+}
+
+func TestWriteAbandonedDuringCommitHasUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	db := &scripted{
+		attempt: func(context.Context, []storage.Set) *txn.Error { return nil },
+		commit:  func() { sleep(2 * time.Second) },
+	}
+	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
+		require.ErrorIs(t, within(t, c, 1, time.Second), storage.ErrOutcomeUnknown)
+		sleep(time.Minute)
+		require.EqualValues(t, 1, db.applied.Load())
+	})
+}
+
+// A COMMIT that failed because of a conflict certainly applied nothing. A caller that gives
+// up during the retry gets a definite error.
+func TestWriteAbandonedBetweenAttemptsIsNotApplied(t *testing.T) {
+	t.Parallel()
+	tries := 0
+	db := &scripted{attempt: func(context.Context, []storage.Set) *txn.Error { return nil }}
+	tx := &failingCommitDB{scripted: db, attempt: func() *txn.Error {
+		if tries++; tries == 1 {
+			return &txn.Error{Class: sqldb.Restart, Err: errors.New("serialization failure")}
+		}
+		sleep(2 * time.Second)
+		return nil
+	}}
+	synctest.Test(t, func(t *testing.T) {
+		withCommitter(t, Config{Workers: 1}, false, tx, func(t *testing.T, c *Committer) {
+			err := within(t, c, 1, time.Second)
+			require.ErrorIs(t, err, context.DeadlineExceeded)
+			require.NotErrorIs(t, err, storage.ErrOutcomeUnknown)
+		})
+		require.Equal(t, 2, tries)
+		require.Zero(t, db.applied.Load())
+	})
+}

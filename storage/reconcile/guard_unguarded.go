@@ -1,5 +1,0 @@
-//go:build unguarded
-
-package reconcile
-
-var guardFollowLog, guardSource, guardAuditNumber = true, true, true
