@@ -42,7 +42,7 @@ func declared(t *testing.T) map[string]metric {
 			if err != nil {
 				return err
 			}
-			folder := strings.Replace(filepath.Dir(path), procedures, "regions", 1)
+			folder := strings.NewReplacer(procedures, "regions", "sqldb", "groupcommit").Replace(filepath.Dir(path)) // sqldb names the classes of failures
 			if words[folder] == nil {
 				words[folder] = map[string]bool{}
 			}

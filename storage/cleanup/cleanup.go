@@ -1,6 +1,5 @@
 // Package cleanup removes the reactions of videos that were deleted long ago.
 //
-// Each removal is an ordinary write to NONE, so it has a change in the log and the counts
 // Each removal is an ordinary write to NONE, so it enters the change log and lowers the count. The
 // write names the generation of the video's deletion. Its transaction checks that generation under the
 // slot's write lock, so restoring a video stops the clean-up.

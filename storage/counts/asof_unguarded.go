@@ -8,14 +8,15 @@ import (
 	"likewise/storage/guard"
 )
 
-// replayTime is a deliberately wrong as-of time for a standby's counts: the server evaluates it
-// after the statement takes its snapshot. The sleep simulates a busy server. Without the sleep,
-// a test may not see a wrong count for minutes.
-const replayTime = "(SELECT pg_last_xact_replay_timestamp() FROM pg_sleep(0.01))"
-
+// withAsOf gives a standby's count query a wrong as-of if the guard is off: the time of the last replayed
+// commit, which the server reads after the snapshot. A sleep in between simulates a busy server.
+// The query sleeps before it reads a table, because a pinned page would stop the replay.
 func withAsOf(text string) string {
 	if guard.Heartbeat {
 		return text
 	}
-	return strings.ReplaceAll(text, "(SELECT h.beat_at FROM public.heartbeat AS h WHERE h.name = 'primary')", replayTime)
+	return strings.NewReplacer(
+		"(SELECT h.beat_at FROM public.heartbeat AS h WHERE h.name = 'primary')", "pg_last_xact_replay_timestamp()",
+		"unnest($1::TEXT[])", "unnest((SELECT $1::TEXT[] FROM pg_sleep(0.01)))",
+	).Replace(text)
 }

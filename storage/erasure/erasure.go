@@ -102,8 +102,8 @@ func save(ctx context.Context, store *sqlstore.Store, receipt Receipt, user stor
 	})
 }
 
-// Progress returns how many slots the slowest of the given erasures has cleared of its user's id. The
-// result is -1 while reactions are still being removed, and storage.Slots at the end.
+// Progress reports how far the slowest of some erasures is. An erasure first removes a user's reactions:
+// Progress returns -1. It then replaces the user's id in each slot's change log: Progress returns the finished slots.
 func Progress(ctx context.Context, store *sqlstore.Store, receipts []Receipt) (int64, error) {
 	var hashes []string
 	for _, receipt := range receipts {

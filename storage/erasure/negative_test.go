@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"likewise/storage/guard"
-
 	"github.com/stretchr/testify/require"
+
+	"likewise/storage/guard"
 )
 
 func TestNegativeErasureOvertakesProjection(t *testing.T) {

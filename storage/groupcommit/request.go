@@ -27,7 +27,7 @@ const (
 )
 
 // beginCommit marks the request as part of a COMMIT that will be answered by replyBy. It
-// returns false if the caller has given up or will time out before. That caller gets the
+// returns false if the caller has given up or will time out before that time. That caller gets the
 // error "nothing was changed", so its write must stay out of the transaction.
 func (r *request) beginCommit(replyBy time.Time) bool {
 	return replyBy.Before(r.deadline) && r.state.CompareAndSwap(pending, committing) || !guard.AbandonedCallers

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"likewise/storage/guard"
-
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"likewise/storage/guard"
 )
 
 const (

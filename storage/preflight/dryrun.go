@@ -23,7 +23,7 @@ const dryRunLimit = 50 * time.Millisecond
 func (c *clusterChecker) dryRun(ctx context.Context) error {
 	slot := slices.Index(c.homes[:], c.gateway)
 	if slot < 0 {
-		return nil // the gateway's region stores no slot
+		return nil // the region of the connected database node stores no slot
 	}
 	texts, err := sqldb.Scope{Dialect: c.dialect, Column: c.column, Region: c.gateway}.Statements()
 	if err != nil {

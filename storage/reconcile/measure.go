@@ -12,11 +12,10 @@ import (
 	"fmt"
 	"math"
 
-	"likewise/storage/guard"
-
 	"github.com/jackc/pgx/v5"
 
 	"likewise/storage"
+	"likewise/storage/guard"
 	"likewise/storage/sqldb"
 )
 

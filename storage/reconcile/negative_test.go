@@ -5,9 +5,9 @@ package reconcile
 import (
 	"testing"
 
-	"likewise/storage/guard"
-
 	"github.com/stretchr/testify/require"
+
+	"likewise/storage/guard"
 )
 
 func switchOff(t *testing.T, guard *bool) {

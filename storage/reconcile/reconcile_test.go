@@ -10,8 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"likewise/storage/guard"
-
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -19,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"likewise/storage"
+	"likewise/storage/guard"
 	"likewise/storage/projection"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"

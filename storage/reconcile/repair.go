@@ -6,12 +6,11 @@ import (
 	"fmt"
 	"time"
 
-	"likewise/storage/guard"
-
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"likewise/storage"
+	"likewise/storage/guard"
 	"likewise/storage/sqldb"
 	"likewise/storage/txn"
 )

@@ -292,3 +292,10 @@ func TestUnsupportedExcludesOutages(t *testing.T) {
 	require.False(t, unsupported(&pgconn.PgError{Code: "57P01"}))
 	require.False(t, unsupported(nil))
 }
+
+func TestUnavailableKeepsErrorOfStatement(t *testing.T) {
+	t.Parallel()
+	syntax := &pgconn.PgError{Code: "42601"}
+	require.Same(t, syntax, Unavailable(syntax))
+	require.ErrorAs(t, Unavailable(&pgconn.PgError{Code: "57P01"}), new(*storage.UnavailableError))
+}

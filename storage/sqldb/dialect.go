@@ -134,7 +134,7 @@ type Traits struct {
 	OneSlot bool
 	// gateways means that the hosts of a URL are interchangeable.
 	gateways bool
-	// FollowerReads means that every gateway serves follower reads, so they need no separate URL.
+	// FollowerReads means that every database node can serve stale reads, so no replica URL is needed.
 	FollowerReads bool
 	// Workers is how many transactions of a node are in flight by default.
 	Workers int

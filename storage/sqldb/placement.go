@@ -269,12 +269,12 @@ func ScanPlacements(rows pgx.Rows, _ error) ([]StoredPlacement, error) { // ForE
 	if err != nil {
 		return nil, err
 	}
-	all := make([]StoredPlacement, len(numbers))
-	for i, n := range numbers {
+	var all []StoredPlacement
+	for _, n := range numbers {
 		if err := homes[n].Complete(); err != nil {
 			return nil, fmt.Errorf("placement %d: %w", n, err)
 		}
-		all[i] = StoredPlacement{Number: n, Homes: homes[n].Regions}
+		all = append(all, StoredPlacement{Number: n, Homes: homes[n].Regions})
 	}
 	return all, nil
 }

@@ -26,7 +26,8 @@ func postgreSQL() *Traits {
 		('enable_mergejoin', 'on'), ('enable_material', 'on'), ('plan_cache_mode', 'force_custom_plan')) AS settings (name, value)`,
 		Workers:  1,
 		LockHold: 1,
-		// SetVideoState locks few slots at once, because writes to all locked slots wait for the busiest slot.
+		// Disabling a video waits for running writes by locking every slot once. It takes few locks at a
+		// time, because the locks that it holds block writes while it waits for the next lock.
 		BarrierSlots: 16,
 		BarrierConns: 1,
 		maxAge:       2 * time.Second,

@@ -48,7 +48,7 @@ func TestResumedMigrateConfiguresZones(t *testing.T) {
 // An operator may have created the database with its regions and its survival goal.
 func TestMigrateKeepsHigherSurvivalGoalByDefault(t *testing.T) {
 	t.Parallel()
-	all := []string{`SET PRIMARY REGION "eu"`, `ADD REGION "us"`, `ADD REGION "ap"`}
+	all := []string{`SET PRIMARY REGION "eu"`, `ADD REGION IF NOT EXISTS "us"`, `ADD REGION IF NOT EXISTS "ap"`}
 	survivesRegion := append(all[:3:3], "SURVIVE REGION FAILURE")
 	for name, tt := range map[string]struct {
 		made    []string

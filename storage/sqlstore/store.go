@@ -23,7 +23,7 @@ import (
 // Config configures a Store. Only URL is required.
 type Config struct {
 	// URL is the address of the primary: postgres://user@host:port/name. On CockroachDB it names
-	// gateways in this process's region.
+	// database nodes in this process's region.
 	URL string
 
 	// ReadURL serves strong reads. It leads to the same database as URL, optionally as a

@@ -219,7 +219,8 @@ func (r *run) commitAll(ctx context.Context, chunk []write) error {
 	return nil
 }
 
-// erasedAmong returns a predicate: is a line of the chunk older than its user's erasure?
+// erasedAmong looks up the users of some imported reactions. Its result reports whether a
+// reaction was created before its user was erased.
 func (r *run) erasedAmong(ctx context.Context, chunk []write) (func(write) bool, error) {
 	users := make([]storage.UserID, len(chunk))
 	for i, w := range chunk {
