@@ -112,6 +112,10 @@ func standbyReadsDuringWrites(readings int) scenario {
 		url := storagetest.URL(t)
 		s := openWithReplica(t, url, storagetest.StandbyURL(t, storagetest.Standby(t), url))
 		awaitFollowerCount(t, s, "nothing", time.Time{})
+		// An open snapshot keeps the primary from pruning rows. Replay of a pruning would wait for
+		// each running read, and so hide an as-of that is newer than the read's snapshot.
+		_, err := storagetest.Conn(t, url).Exec(t.Context(), "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
+		require.NoError(t, err)
 		w := &asOfChecker{Ledger: check.NewLedger()}
 		ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer stop()
