@@ -38,7 +38,7 @@ type Job struct {
 	Log   *zap.Logger
 }
 
-// video is a row of cleanup_list_videos.
+// video is a deleted video, as the query cleanup_list_videos returns it.
 type video struct {
 	ID         storage.VideoID
 	Generation int64

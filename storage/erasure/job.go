@@ -23,8 +23,8 @@ import (
 const (
 	// removalChunk is the number of a user's reactions that an erasure removes concurrently.
 	removalChunk = 64
-	// chunksPerTurn limits the chunks of reactions that one erasure removes in a row, so a user with many
-	// reactions does not delay other erasures.
+	// chunksPerTurn limits how many batches of removalChunk reactions one erasure removes in a row. So a
+	// user with many reactions does not delay other erasures.
 	chunksPerTurn = 128
 )
 
@@ -104,7 +104,8 @@ func (j *Job) saveSteps(ctx context.Context, identity string, before, after []re
 	})
 }
 
-// pause sleeps in proportion to the work since began.
+// pause sleeps in proportion to the time since began, so that erasures leave the database time for
+// clients' writes.
 func (j *Job) pause(ctx context.Context, began time.Time) {
 	storage.Sleep(ctx, min(time.Duration(j.pauseFactor)*time.Since(began), time.Second))
 }

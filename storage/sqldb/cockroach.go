@@ -64,8 +64,8 @@ func parseHLC(text string) (time.Time, error) {
 	return t.Truncate(time.Microsecond).Add(time.Microsecond), nil
 }
 
-// CustomPlans is the plan_cache_mode that plans with the parameter values. The planner
-// needs them to derive a slot's region.
+// CustomPlans is the plan_cache_mode that plans each query with its parameter values. CockroachDB
+// needs the slot's value to query only the region that stores the slot.
 const CustomPlans = "force_custom_plan"
 
 func cockroachSettings(r PoolKind) map[string]string {

@@ -132,7 +132,7 @@ type Traits struct {
 	FollowAt string
 	// OneSlot limits a write transaction to one slot, so that its rows are in one region.
 	OneSlot bool
-	// gateways means that the hosts of a URL are interchangeable.
+	// gateways means that every host in a database URL accepts reads and writes, as on CockroachDB.
 	gateways bool
 	// FollowerReads means that every database node can serve stale reads, so no replica URL is needed.
 	FollowerReads bool

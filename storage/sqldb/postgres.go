@@ -72,9 +72,9 @@ func postgresSettings(r PoolKind) map[string]string {
 // deadlock_timeout (1 s); otherwise a deadlock would be reported as a lock timeout.
 const HeadTimeout = 1500 * time.Millisecond
 
-// withKeepAlive adds settings with which the database detects a dead node or link within 3
-// s. They also work in the middle of a pipeline, where the idle transaction timeout does
-// not apply.
+// withKeepAlive adds TCP settings with which PostgreSQL detects a dead client within 3 s, and releases
+// the client's locks. Unlike the idle transaction timeout, these settings also work in the middle of a
+// pipeline.
 func withKeepAlive(settings map[string]string) map[string]string {
 	settings["tcp_user_timeout"] = milliseconds(tcpUserTimeout)
 	settings["tcp_keepalives_idle"] = "1"

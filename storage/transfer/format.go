@@ -22,7 +22,7 @@ import (
 	"likewise/storage/lists"
 )
 
-// fields are the texts of one line, in the order of fieldNames.
+// fields holds one reaction of an imported or exported file as text, in the order of fieldNames.
 type fields [4]string
 
 func fieldNames() fields { return fields{"user_id", "video_id", "reaction", "created_at"} }
@@ -34,18 +34,20 @@ func otherNames() fields { return fields{"user_id", "item_id", "value", "created
 // ErrFormat means that a file cannot be read at all.
 var ErrFormat = errors.New("want JSON lines, or CSV with the header user_id,video_id,reaction,created_at")
 
-// line is one record of a file. If problem is not nil, the line is rejected.
+// line is one CSV or JSON record of an imported file. If problem is not nil, the import rejects the
+// record.
 type line struct {
 	number  int
 	fields  fields
 	problem error
 }
 
-// newReader returns a function that reads the next line, or returns io.EOF.
+// newReader returns a function that reads the next record of a CSV or JSON lines file, or returns
+// io.EOF.
 func newReader(file io.Reader) (func() (line, error), error) {
 	const byteOrderMark = "\uFEFF"
 	in := bufio.NewReader(file)
-	start, _ := in.Peek(512) // the next read repeats an error
+	start, _ := in.Peek(512) // the next read reports any error
 	if rest, found := bytes.CutPrefix(start, []byte(byteOrderMark)); found {
 		start = rest
 		_, _ = in.Discard(len(byteOrderMark))
@@ -102,7 +104,8 @@ func jsonReader(in *bufio.Reader) func() (line, error) {
 	}
 }
 
-// parseJSON accepts strings and numbers. A number keeps its exact digits.
+// parseJSON reads one imported reaction from a JSON object. Values may be strings or numbers. A number
+// keeps its exact digits.
 func parseJSON(text []byte) (f fields, err error) {
 	var object map[string]json.RawMessage
 	if json.Unmarshal(text, &object) != nil || !utf8.Valid(text) {

@@ -24,7 +24,8 @@ import (
 )
 
 const (
-	// chunkLines is the number of lines after which the import stores its progress.
+	// chunkLines is the most reactions that an import reads from its file before it stores them and its
+	// progress.
 	chunkLines = 16_384
 	// inFlight is the number of writes that wait for a commit at once.
 	inFlight = 1536
@@ -44,9 +45,10 @@ type Importer struct {
 	SlotOf func(storage.VideoID, storage.UserID) storage.Slot
 	// Again accepts a file whose import began more than 24 hours ago and has finished.
 	Again bool
-	// Rate limits the lines per second. 0 is unlimited.
+	// Rate limits the reactions imported per second. 0 is unlimited.
 	Rate int
-	// Reject receives each rejected line. Progress receives the number of bytes that are done.
+	// Reject is called for each line of the file that cannot be imported. Progress receives the number of
+	// bytes read so far.
 	Reject   func(line int, reason error)
 	Progress func(done, total int64)
 }
@@ -122,7 +124,8 @@ func (r *run) begin(ctx context.Context, file io.Reader) error {
 	return err
 }
 
-// saveProgress stores the last line that is done. Line 0 marks the import as finished.
+// saveProgress stores the number of the file's last imported line, so that an interrupted import can
+// resume. 0 marks the import as finished.
 func (r *run) saveProgress(ctx context.Context, line int) error {
 	return r.Store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
 		if err := tx.Flush(ctx); err != nil || tx.Identity() != r.identity {
@@ -133,7 +136,8 @@ func (r *run) saveProgress(ctx context.Context, line int) error {
 	})
 }
 
-// readChunk returns the next valid lines that are not done yet. It is empty at the end of the file.
+// readChunk returns the file's next valid reactions that are not imported yet. The result is empty at
+// the end of the file.
 func (r *run) readChunk(next func() (line, error)) (chunk []write, err error) {
 	for len(chunk) < min(chunkLines, cmp.Or(r.Rate, chunkLines)) { // a slow import also stores its progress every second
 		l, err := next()
@@ -157,8 +161,8 @@ func (r *run) readChunk(next func() (line, error)) (chunk []write, err error) {
 	return chunk, nil
 }
 
-// writeChunk stores imported lines in slot order. So each transaction locks few slots, and blocks few
-// writes of clients.
+// writeChunk stores imported reactions in slot order. So each transaction locks few slots, and blocks
+// few writes of clients.
 func (r *run) writeChunk(ctx context.Context, chunk []write) error {
 	erased, err := r.erasedAmong(ctx, chunk)
 	if err != nil {
@@ -177,7 +181,7 @@ func (r *run) writeChunk(ctx context.Context, chunk []write) error {
 	}
 	restarted := map[storage.UserID]bool{}
 	for _, w := range chunk {
-		if user := w.set.User; erased(w) && !restarted[user] && err == nil { // the user was erased during this chunk
+		if user := w.set.User; erased(w) && !restarted[user] && err == nil { // the user was erased meanwhile, and the erasure may have missed this reaction
 			restarted[user], err = true, erasure.Restart(ctx, r.Store, user)
 		}
 	}
@@ -230,8 +234,8 @@ func (r *run) erasedAmong(ctx context.Context, chunk []write) (func(write) bool,
 	return func(w write) bool { return w.set.ImportedTime.Before(cutoffs[w.set.User]) }, err
 }
 
-// commit stores one imported line, and retries for up to a minute. A retry is safe after any error,
-// because a line never overwrites a newer reaction.
+// commit stores one imported reaction, and retries for up to a minute. A retry is safe after any
+// error, because an import never overwrites a newer reaction.
 func (r *run) commit(ctx context.Context, w *write) error {
 	if err := r.limiter.Wait(ctx); err != nil {
 		return err

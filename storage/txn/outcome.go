@@ -12,10 +12,10 @@ import (
 	"likewise/storage/sqldb"
 )
 
-// LookUp reports whether a transaction whose COMMIT got no answer has committed. The transaction must
-// have changed a reaction. LookUp first takes one of the transaction's slot locks, which guarantees that
-// the transaction has ended. It then checks whether the slot's change log holds the transaction's first
-// entry.
+// LookUp reports whether a transaction with an unknown outcome has committed. The transaction must
+// have changed a reaction. LookUp first takes one of the transaction's slot locks, which guarantees
+// that the transaction has ended. It then checks whether the slot's change log holds the transaction's
+// first entry.
 func (a *Runner) LookUp(ctx context.Context, att *Attempt) (bool, error) {
 	att.shards = nil // the values of an interrupted round trip may be incomplete
 	ctx, cancel := context.WithTimeoutCause(ctx, sqldb.AttemptTimeout, sqldb.ErrAttemptTimeout)
