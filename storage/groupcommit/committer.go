@@ -103,7 +103,7 @@ type Committer struct {
 	tx      transactor
 	metrics *metrics
 	log     *zap.Logger
-	drained chan struct{} // closed when the last accepted write has its reply
+	drained chan struct{} // closed when the last transaction of a drain has ended
 
 	// outage returns an UnavailableError while the primary is down.
 	outage func() error
@@ -147,7 +147,9 @@ var errDrainTimeout = errors.New("drain timed out")
 func (c *Committer) Run(ctx, finish context.Context) error {
 	work, abort := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer abort(nil)
-	c.update(func() { c.start = func(b *batch) { go c.commit(work, b) } })
+	var batches sync.WaitGroup
+	defer batches.Wait()
+	c.update(func() { c.start = func(b *batch) { batches.Go(func() { c.commit(work, b) }) } })
 	<-ctx.Done()
 	c.update(func() { c.closed = true })
 	inTime := context.AfterFunc(finish, func() { abort(errDrainTimeout) })

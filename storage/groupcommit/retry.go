@@ -68,7 +68,6 @@ func (c *Committer) commit(ctx context.Context, b *batch) {
 	c.update(func() {
 		if done != nil {
 			c.committedLocked(b, time.Now())
-			c.answer(b, done)
 		}
 		c.running = slices.DeleteFunc(c.running, func(other *batch) bool { return other == b })
 		for _, slot := range b.slots {
@@ -76,6 +75,9 @@ func (c *Committer) commit(ctx context.Context, b *batch) {
 			c.releaseLocked(ctx, b, slot, f)
 		}
 	})
+	if done != nil { // the next transaction has started, so it does not wait for the CPU behind these callers
+		c.answer(b, done)
+	}
 }
 
 // releaseLocked frees a slot of a finished batch, and decides whether the slot must run alone next. f is nil after a commit.

@@ -15,6 +15,8 @@ const (
 	retriesPerWorker = 3
 	// maxLinger is the longest time for which a batch waits for more writes.
 	maxLinger = 5 * time.Millisecond
+	// lingerWrites is the size at which a batch stops waiting. Its rows then cost more than its statements.
+	lingerWrites = 16
 )
 
 // slotQueue holds the waiting writes of one slot.
@@ -191,7 +193,7 @@ func (c *Committer) committedLocked(b *batch, now time.Time) {
 		c.sharedBatches = 0
 	}
 	if c.expected = 0; c.sharedBatches > 1 {
-		c.expected, c.lingerUntil = min(writes, c.cfg.BatchLimit), now.Add(maxLinger)
+		c.expected, c.lingerUntil = min(writes, c.cfg.BatchLimit, lingerWrites), now.Add(maxLinger)
 		c.dispatchAfter(maxLinger)
 	}
 }
