@@ -10,10 +10,10 @@ import (
 	"likewise/storage/guard"
 )
 
-func switchOff(t *testing.T, guard *bool) {
+func switchOff(t *testing.T, off *bool) {
 	t.Helper()
-	*guard = false
-	t.Cleanup(func() { *guard = true })
+	*off = false
+	t.Cleanup(func() { *off = true })
 }
 
 func TestNegativeWithoutAuditRecordTwoRepairsAddUp(t *testing.T) {
