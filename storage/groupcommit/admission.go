@@ -24,7 +24,8 @@ func (c *Committer) enqueueLocked(r *request, now time.Time) error {
 		wait, full = c.estimateLocked(q, now)
 	}
 	f := c.inFlightLocked(now)
-	if idle := f.regular == 0 && c.readyLocked(f, now) == 0; full || !idle && r.deadline.Sub(now) < wait+c.latency.get() {
+	idle := f.regular == 0 && c.readyLocked(f, now) == 0
+	if tooLate := r.deadline.Sub(now) < wait+c.latency.get(); full || tooLate && !idle {
 		return &storage.OverloadedError{RetryAfter: max(wait, storage.RetryAfter)}
 	}
 	if len(q.waiting) == 0 {

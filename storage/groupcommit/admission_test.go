@@ -322,7 +322,7 @@ func TestAdmissionLimitsBlockedSlotToOneBatch(t *testing.T) {
 // all of the committer's connections, it queues only one batch.
 func TestAdmissionQueuesOneBatchWhenTransactionsStall(t *testing.T) {
 	t.Parallel()
-	const first, last = 7, 7 + retriesPerWorker + 1 // with the place beside
+	const first, last = 7, 7 + retriesPerWorker + 1 // one more for the concurrent batch
 	db := newTimedDB(5 * time.Millisecond)
 	for slot := storage.Slot(first); slot <= last; slot++ {
 		db.block[slot] = func() { sleep(10 * time.Second) }

@@ -110,20 +110,19 @@ type Committer struct {
 	// down returns a channel that is closed when the primary goes down.
 	down func() <-chan struct{}
 
-	mu            sync.Mutex   // guards the fields below
-	start         func(*batch) // starts a batch's transaction; nil before Run, and after the drain
-	closed        bool
-	slots         [storage.Slots]slotQueue
-	turns         []storage.Slot // the slots with waiting writes, in the order in which they get a transaction
-	running       []*batch       // oldest first
-	waiting       int            // writes in all queues
-	unhealthy     int            // slots whose last transaction failed
-	prunedAt      time.Time
-	expected      int // the next batch waits for this many writes, but only until lingerUntil
-	lingerUntil   time.Time
-	sharedBatches int    // batches in a row during which several writes were in flight or waiting
-	latency       median // duration of recent transactions
-	commitTime    median // duration of recent round trips that carried COMMIT
+	mu          sync.Mutex   // guards the fields below
+	start       func(*batch) // starts a batch's transaction; nil before Run, and after the drain
+	closed      bool
+	slots       [storage.Slots]slotQueue
+	turns       []storage.Slot // the slots with waiting writes, in the order in which they get a transaction
+	running     []*batch       // oldest first
+	waiting     int            // writes in all queues
+	unhealthy   int            // slots whose last transaction failed
+	prunedAt    time.Time
+	expected    int // the next batch waits for this many writes, but only until lingerUntil
+	lingerUntil time.Time
+	latency     median // duration of recent transactions
+	commitTime  median // duration of recent round trips that carried COMMIT
 }
 
 // New returns a Committer. cfg must have its defaults, and Workers must be set.

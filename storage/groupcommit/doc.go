@@ -3,6 +3,7 @@
 // While a transaction runs, the next batch collects. A write passes these files:
 //
 //	committer.go  queues the write, and waits for its reply
+//	request.go    decides whether a write whose caller gives up is still committed
 //	admission.go  refuses the write at once if it would wait too long
 //	schedule.go   forms batches from the slots' queues, and starts them
 //	retry.go      runs a batch, and puts the writes of a failed batch back in their queues

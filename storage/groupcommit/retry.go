@@ -31,8 +31,8 @@ const (
 	// maxCommitBudget caps the estimated duration of a COMMIT. A write with less time left than the estimate
 	// is dropped, so without a cap a few slow commits would drop most writes.
 	maxCommitBudget = 250 * time.Millisecond
-	// quarantineTime is how long a slot, after a failed transaction, refuses writes whose deadlines leave no
-	// time for a retry.
+	// quarantineTime is how long a slot refuses writes whose deadlines leave no time for a retry. It
+	// applies after a transaction of that slot alone has met an outage.
 	quarantineTime = 5 * time.Second
 )
 
@@ -45,10 +45,11 @@ type retryState struct {
 	batchLimit  int
 	suspects    int           // one of this many writes at the front of the queue may make its batch fail
 	minTimeLeft time.Duration // a write with less time before its deadline is refused, not retried
+	refuseUntil time.Time     // a write that arrives from this time on is tried, however short its deadline is
 }
 
 func (s *retryState) tooLate(r *request, now time.Time) bool {
-	return now.Sub(s.notBefore) < quarantineTime && r.deadline.Sub(now) <= s.minTimeLeft
+	return r.arrived.Before(s.refuseUntil) && r.deadline.Sub(now) <= s.minTimeLeft
 }
 
 // commit runs a batch. Each write then has its reply, or was certainly not applied and is back in its queue.
@@ -63,7 +64,7 @@ func (c *Committer) commit(ctx context.Context, b *batch) {
 	case f.Class == sqldb.Unknown && c.resolveOutcome(ctx, b, f):
 		f = nil
 	case sqldb.IsLockTimeout(f.Err) && len(b.slots) > 1:
-		unlocked, _ = c.tx.UnlockedSlots(ctx, slices.Clone(b.slots)) // after an error, every slot is retried alone
+		unlocked = c.unlockedSlots(ctx, b)
 	}
 	c.update(func() {
 		if done != nil {
@@ -78,6 +79,16 @@ func (c *Committer) commit(ctx context.Context, b *batch) {
 	if done != nil { // the next transaction has started, so it does not wait for the CPU behind these callers
 		c.answer(b, done)
 	}
+}
+
+// unlockedSlots returns the slots that were not the cause of a batch's lock timeout. If no slot is
+// locked, the cause was another row, such as a counter shard. Then every slot must be retried alone.
+func (c *Committer) unlockedSlots(ctx context.Context, b *batch) []storage.Slot {
+	unlocked, err := c.tx.UnlockedSlots(ctx, slices.Clone(b.slots))
+	if err != nil || len(unlocked) == len(b.slots) {
+		return nil
+	}
+	return unlocked
 }
 
 // releaseLocked frees a slot of a finished batch, and decides whether the slot must run alone next. f is nil after a commit.
@@ -122,10 +133,12 @@ func (c *Committer) runBatch(ctx context.Context, b *batch) (done *txn.Attempt, 
 			c.metrics.negative.Inc()
 		}
 		c.log.Warn("a write transaction failed; its writes are retried if that is safe and their deadlines allow", zap.Stringer("class", f.Class), zap.Error(f.Err))
-		if f.Class == sqldb.Restart {
+		if f.Class != sqldb.Unknown {
 			for _, r := range b.requests {
 				r.rollback()
 			}
+		}
+		if f.Class == sqldb.Restart {
 			restarts++
 			storage.Sleep(ctx, sqldb.BackoffAfter(restarts)) // crdb does not wait between attempts
 		}
@@ -224,7 +237,10 @@ func (c *Committer) nextRetry(previous *retryState, b *batch, f *txn.Error) *ret
 	case pgErr != nil && pgErr.Code == "57014" && len(b.slots) == 1: // a statement timeout, which the next attempt will probably meet too
 		s.minTimeLeft = max(refusalMargin, time.Since(b.began))
 	}
-	s.notBefore = time.Now().Add(wait)
+	s.notBefore, s.refuseUntil = time.Now().Add(wait), time.Now()
+	if len(b.slots) == 1 && (f.Class == sqldb.Outage || f.Class == sqldb.Unknown) {
+		s.refuseUntil = s.refuseUntil.Add(quarantineTime)
+	}
 	c.dispatchAfter(wait)
 	return s
 }

@@ -135,7 +135,7 @@ func TestUnavailableSlotsDelayOtherSlotsOnce(t *testing.T) {
 		close(stop)
 		wg.Wait()
 		synctest.Wait()
-		require.Empty(t, c.unhealthy, "a success ends suspicion")
+		require.Empty(t, c.unhealthy, "a success makes a slot healthy again")
 	})
 	require.False(t, db.overlapped, "one batch of a slot at a time")
 	require.LessOrEqual(t, db.maxInFlight, 1+retriesPerWorker, "as many attempts as there are connections")
@@ -244,24 +244,29 @@ func TestQuarantineExpiresForShortDeadlines(t *testing.T) {
 // connections stays bounded, and every caller gets a reply in time.
 func TestUnavailableSlotsStayWithinRetryLimit(t *testing.T) {
 	t.Parallel()
-	lost := []storage.Slot{10, 11, 12, 13, 14, 15, 16, 17, 18, 19}
-	db := newPartialOutageDB(lost...)
-	inBubbleBySlots(t, Config{Workers: 1}, &scripted{attempt: db.attempt}, func(t *testing.T, c *Committer) {
-		stop := make(chan struct{})
-		var wg sync.WaitGroup
-		for _, slot := range lost {
-			keepWriting(t, &wg, c, slot, stop)
+	for workers, unavailable := range map[int]storage.Slot{1: 10, 32: 200} {
+		var lost []storage.Slot
+		for i := range unavailable {
+			lost = append(lost, 10+i)
 		}
-		sleep(30 * time.Second) // by now every unavailable slot is marked unhealthy
-		for range 200 {
-			require.NoError(t, within(t, c, 1, 50*time.Millisecond))
-			sleep(50 * time.Millisecond)
-		}
-		close(stop)
-		wg.Wait()
-	})
-	require.False(t, db.overlapped)
-	require.LessOrEqual(t, db.maxInFlight, 1+retriesPerWorker)
+		db := newPartialOutageDB(lost...)
+		inBubbleBySlots(t, Config{Workers: workers}, &scripted{attempt: db.attempt}, func(t *testing.T, c *Committer) {
+			stop := make(chan struct{})
+			var wg sync.WaitGroup
+			for _, slot := range lost {
+				keepWriting(t, &wg, c, slot, stop)
+			}
+			sleep(30 * time.Second) // by now every unavailable slot is marked unhealthy
+			for range 200 {
+				require.NoError(t, within(t, c, 1, 50*time.Millisecond))
+				sleep(50 * time.Millisecond)
+			}
+			close(stop)
+			wg.Wait()
+		})
+		require.False(t, db.overlapped)
+		require.LessOrEqual(t, db.maxInFlight, workers*(1+retriesPerWorker))
+	}
 }
 
 // A slow but successful transaction does not block other slots, and the writes to its key
@@ -296,6 +301,53 @@ func TestSlowTransactionIsIsolatedAndKeepsOrder(t *testing.T) {
 		synctest.Wait()
 		require.Equal(t, want, order)
 		require.Empty(t, c.unhealthy)
-		require.Empty(t, c.running, "places are given back")
+		require.Empty(t, c.running, "no batch is left in flight")
+	})
+}
+
+// failSharedBatch sends one write to each of ten slots, in one batch. It returns their errors by slot.
+func failSharedBatch(t *testing.T, c *Committer, timeout time.Duration) (errs [10]error) {
+	t.Helper()
+	var writes sync.WaitGroup
+	writes.Go(func() { assert.NoError(t, within(t, c, 255, time.Second)) })
+	synctest.Wait()
+	for slot := range storage.Slot(len(errs)) {
+		writes.Go(func() { errs[slot] = within(t, c, slot, timeout) })
+	}
+	writes.Wait()
+	return errs
+}
+
+func TestFailedSharedBatchQuarantinesNoSlot(t *testing.T) {
+	t.Parallel()
+	db := &scripted{attempt: func(_ context.Context, sets []storage.Set) *txn.Error {
+		if sleep(time.Millisecond); len(sets) > 1 {
+			return &txn.Error{Class: sqldb.Outage, Err: errors.New("connection lost")}
+		}
+		return nil
+	}}
+	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
+		for slot, err := range failSharedBatch(t, c, 250*time.Millisecond) {
+			require.ErrorAs(t, err, new(*storage.UnavailableError))
+			sleep(time.Millisecond)
+			require.NoError(t, within(t, c, storage.Slot(slot), 250*time.Millisecond))
+		}
+	})
+}
+
+// Another transaction holds a counter shard of slot 0, so no slot's head is locked.
+func TestLockedCounterShardFailsOnlyItsSlot(t *testing.T) {
+	t.Parallel()
+	db := &scripted{attempt: func(_ context.Context, sets []storage.Set) *txn.Error {
+		if sleep(time.Millisecond); !slices.ContainsFunc(sets, func(set storage.Set) bool { return set.Slot == 0 }) {
+			return nil
+		}
+		sleep(sqldb.HeadTimeout)
+		return &txn.Error{Class: sqldb.Outage, Err: &pgconn.PgError{Code: "55P03"}}
+	}}
+	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
+		for slot, err := range failSharedBatch(t, c, 5*time.Second) {
+			require.Equal(t, slot == 0, err != nil, "slot %d: %v", slot, err)
+		}
 	})
 }

@@ -15,7 +15,8 @@ const (
 	retriesPerWorker = 3
 	// maxLinger is the longest time for which a batch waits for more writes.
 	maxLinger = 5 * time.Millisecond
-	// lingerWrites is the size at which a batch stops waiting. Its rows then cost more than its statements.
+	// lingerWrites is the size at which a batch stops waiting. Its rows then cost more than its
+	// statements, so a larger batch would save little.
 	lingerWrites = 16
 )
 
@@ -49,8 +50,7 @@ type batch struct {
 // wait for such a batch.
 func (b *batch) detached(now time.Time) bool { return b.isolated || now.Sub(b.began) >= slowAfter }
 
-// inFlight counts the running batches. A batch is detached if it is slow or recovers from a failure, and
-// regular otherwise.
+// inFlight counts the running batches. A batch that is not detached is regular.
 type inFlight struct {
 	regular, detached int
 	isolated          int    // detached batches that recover from a failure
@@ -104,7 +104,9 @@ func (c *Committer) capacityLocked(f inFlight, now time.Time) (regular, retry bo
 	ready := c.readyLocked(f, now)
 	regular = f.regular < c.cfg.Workers && (ready >= c.expected || !now.Before(c.lingerUntil))
 	fullBatch := !c.oneSlot && ready >= c.cfg.BatchLimit && len(c.running)-f.isolated < 2*c.cfg.Workers
-	return regular || fullBatch, c.unhealthy > 0 && (f.detached < c.cfg.Workers*retriesPerWorker || f.isolated == 0 && f.regular > 0)
+	belowRetryLimit := f.detached < c.cfg.Workers*retriesPerWorker
+	firstRetry := f.isolated == 0 && f.regular > 0 // slow batches alone must not stop all retries
+	return regular || fullBatch, c.unhealthy > 0 && (belowRetryLimit || firstRetry)
 }
 
 // nextBatchLocked takes the next batch out of the per-slot queues, or returns nil. Slots take turns,
@@ -120,15 +122,16 @@ func (c *Committer) nextBatchLocked() *batch {
 	b := &batch{began: now, concurrent: f.regular + 1, commitBudget: min(c.commitTime.get(), maxCommitBudget)}
 	c.turns = slices.DeleteFunc(c.turns, func(slot storage.Slot) bool {
 		q, first := &c.slots[slot], len(b.requests) == 0
-		switch {
-		case q.batch != nil, len(b.requests) >= c.cfg.BatchLimit, !first && (b.isolated || c.oneSlot || q.unlocked != c.slots[b.slots[0]].unlocked):
-			return false
-		case q.retry == nil && regular, q.retry != nil && retry && first && !now.Before(q.retry.notBefore):
-			c.takeLocked(b, slot)
-			return true
-		default:
+		mayJoin := first || !b.isolated && !c.oneSlot && q.unlocked == c.slots[b.slots[0]].unlocked
+		mayStart := regular
+		if q.retry != nil {
+			mayStart = retry && first && !now.Before(q.retry.notBefore)
+		}
+		if q.batch != nil || len(b.requests) >= c.cfg.BatchLimit || !mayJoin || !mayStart {
 			return false
 		}
+		c.takeLocked(b, slot)
+		return true
 	})
 	if len(b.requests) == 0 {
 		return nil
@@ -180,20 +183,24 @@ func (c *Committer) pruneLocked(q *slotQueue, now time.Time) (empty bool) {
 // committedLocked records the latency of a committed batch, and decides whether the next batch waits for
 // more writes.
 //
-// A transaction costs the database about ten statements, however few writes it has. So after two batches
-// with concurrent writes, the next batch waits for as many writes as were just in flight or waiting.
-// Clients that each wait for their reply reach that number at once, and a single client never waits.
+// A transaction costs the database about ten statements, however few writes it has. So the next batch
+// waits if this batch had several writes, and closely followed other concurrent writes. It waits for as
+// many writes as were just in flight or waiting. Clients that each wait for their reply reach that
+// number at once, and a single client never waits.
 func (c *Committer) committedLocked(b *batch, now time.Time) {
 	f := c.inFlightLocked(now)
 	perWorker := (max(b.concurrent, f.regular) + c.cfg.Workers - 1) / c.cfg.Workers
 	c.latency.add(min(now.Sub(b.began), slowAfter) / time.Duration(perWorker))
 	c.commitTime.add(now.Sub(b.commitSentAt))
 	writes := len(b.requests) + c.readyLocked(f, now)
-	if c.sharedBatches++; writes == 1 || b.isolated || c.oneSlot {
-		c.sharedBatches = 0
+	busy := b.began.Sub(c.lingerUntil) < maxLinger
+	c.expected, c.lingerUntil = 0, time.Time{}
+	if writes == 1 || b.isolated || c.oneSlot {
+		return
 	}
-	if c.expected = 0; c.sharedBatches > 1 {
-		c.expected, c.lingerUntil = min(writes, c.cfg.BatchLimit, lingerWrites), now.Add(maxLinger)
+	c.lingerUntil = now.Add(maxLinger)
+	if busy && len(b.requests) > 1 {
+		c.expected = min(writes, c.cfg.BatchLimit, lingerWrites)
 		c.dispatchAfter(maxLinger)
 	}
 }

@@ -55,6 +55,19 @@ func TestLingerJoinsWritesButDelaysNoSingleClient(t *testing.T) {
 	})
 }
 
+func TestWritesThatOverlapOneByOneDoNotLinger(t *testing.T) {
+	t.Parallel()
+	db := &scripted{attempt: func(context.Context, []storage.Set) *txn.Error { sleep(time.Millisecond); return nil }}
+	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
+		var writes sync.WaitGroup
+		for slot := range storage.Slot(5) {
+			writes.Go(func() { assert.NoError(t, within(t, c, slot, 2*time.Millisecond)) })
+			sleep(900 * time.Microsecond)
+		}
+		writes.Wait()
+	})
+}
+
 // faultyDatabase fails transactions at random, and always fails a write of the video "poison".
 type faultyDatabase struct {
 	scripted
