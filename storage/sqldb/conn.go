@@ -7,11 +7,11 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"likewise/storage"
 	"likewise/storage/guard"
 	"likewise/storage/pooler"
 	"likewise/storage/primary"
@@ -77,16 +77,16 @@ const maxReadAttempts = 3
 // RetryRead runs a read, and retries it if the connection broke or the server shut down. A
 // read changes nothing, so a retry is safe.
 func RetryRead[T any](ctx context.Context, pool *pgxpool.Pool, read func() (T, error)) (T, error) {
-	for n := 1; ; n++ {
+	return backoff.Retry(ctx, func() (T, error) {
 		got, err := read()
-		if err == nil || n == maxReadAttempts || ctx.Err() != nil || !isRetryableRead(err) {
-			return got, err
+		if err != nil && (ctx.Err() != nil || !isRetryableRead(err)) {
+			return got, backoff.Permanent(err)
 		}
 		if IsShutdown(err) {
 			pool.Reset()
 		}
-		storage.Sleep(ctx, BackoffAfter(n))
-	}
+		return got, err
+	}, backoff.WithMaxTries(maxReadAttempts), backoff.WithBackOff(backoff.NewConstantBackOff(BackoffAfter(1))))
 }
 
 // isRetryableRead reports whether a failed read may succeed immediately on another connection.
