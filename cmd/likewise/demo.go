@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/signal"
+	"syscall"
 	"time"
 
 	"golang.org/x/term"
@@ -121,10 +122,11 @@ func (c *demoCmd) Run(ctx context.Context, std streams) error {
 	return nil
 }
 
-// secondInterrupt returns a channel that the second Ctrl-C closes. It stops listening when ctx ends.
+// secondInterrupt returns a channel that the second stop signal closes, so that the demo still cleans up.
+// A closing terminal can send SIGHUP twice. secondInterrupt stops listening when ctx ends.
 func secondInterrupt(ctx context.Context) <-chan struct{} {
 	interrupts, second := make(chan os.Signal, 2), make(chan struct{})
-	signal.Notify(interrupts, os.Interrupt)
+	signal.Notify(interrupts, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	go func() {
 		defer signal.Stop(interrupts)
 		for range 2 {

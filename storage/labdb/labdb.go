@@ -1,4 +1,4 @@
-// Package labdb holds the SQL of the demo's Lab: three wrong counters, damage to a
+// Package labdb holds the SQL of the demo's Lab: three naive counters, damage to a
 // stored count, and a scratch schema for measurements. No node uses this package.
 package labdb
 
@@ -19,7 +19,7 @@ const ScratchSchema = "lab_scratch"
 // DB is the demo's database. It is safe for concurrent use.
 type DB struct{ pool *pgxpool.Pool }
 
-// Open connects and creates the tables of the demo's deliberately wrong counters.
+// Open connects and creates the tables of the demo's naive counters.
 func Open(ctx context.Context, url string) (*DB, error) {
 	pool, err := pgxpool.New(ctx, url)
 	if err != nil {
@@ -40,7 +40,7 @@ func Open(ctx context.Context, url string) (*DB, error) {
 // Close closes all connections.
 func (db *DB) Close() { db.pool.Close() }
 
-// Effect describes how one like changed each of the demo's deliberately wrong counters.
+// Effect describes how one like changed each of the demo's naive counters.
 type Effect struct {
 	// Blind is the new value of the counter that adds one for every request.
 	Blind int64 `json:"blind"`
@@ -59,7 +59,7 @@ const (
   FROM lab_counts WHERE video_id = $1`
 )
 
-// Like sends simultaneous likes to the deliberately wrong counters. The read-then-write counter does
+// Like sends simultaneous likes to the naive counters. The read-then-write counter does
 // all reads before its first write, so it loses updates regardless of timing.
 func (db *DB) Like(ctx context.Context, video storage.VideoID, users []string) ([]Effect, error) {
 	effects := make([]Effect, len(users))
@@ -78,20 +78,20 @@ func (db *DB) Like(ctx context.Context, video storage.VideoID, users []string) (
 	return effects, db.pool.SendBatch(ctx, &writes).Close()
 }
 
-// Counts holds the likes of a video according to each deliberately wrong counter.
+// Counts holds the likes of a video according to each naive counter.
 type Counts struct {
 	Blind     int64 `json:"blind"`
 	Toggle    int64 `json:"toggle"`
 	ReadWrite int64 `json:"readwrite"`
 }
 
-// Counts reads a video's likes from the deliberately wrong counters.
+// Counts reads a video's likes from the naive counters.
 func (db *DB) Counts(ctx context.Context, video storage.VideoID) (c Counts, err error) {
 	err = db.pool.QueryRow(ctx, countsSQL, video).Scan(&c.Blind, &c.Toggle, &c.ReadWrite)
 	return c, err
 }
 
-// AddToCount changes a video's first counter shard without a reaction, as a careless operator might.
+// AddToCount changes a video's first counter shard without changing a reaction, so the count becomes wrong.
 func (db *DB) AddToCount(ctx context.Context, video storage.VideoID, likes int64) error {
 	tag, err := db.pool.Exec(ctx, `UPDATE counter_shards SET likes = likes + $2, rev = rev + 1
  WHERE video_id = $1 AND likes + $2 >= 0 AND counter_slot = (SELECT min(counter_slot) FROM counter_shards WHERE video_id = $1)`, video, likes)

@@ -3,7 +3,7 @@
 //
 // # For the demo
 //
-// Two deliberately wrong counters get the same traffic and use the same database as Likewise.
+// Two naive counters get the same traffic and use the same database as Likewise.
 // Each request gives them one event, "was X, now Y", according to the user's device. Their
 // statements are atomic and their SQL is sound. They drift because they count events:
 //

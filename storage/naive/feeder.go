@@ -39,7 +39,7 @@ func (c Config) withDefaults() Config {
 // ErrFinished means that an event came after Finish.
 var ErrFinished = errors.New("naive counters are finished")
 
-// Feeder sends the same events to two deliberately wrong counters, Blind and ReadThenWrite. It is safe
+// Feeder sends the same events to two naive counters, Blind and ReadThenWrite. It is safe
 // for concurrent use.
 type Feeder struct {
 	pool    *pgxpool.Pool

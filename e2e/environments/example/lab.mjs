@@ -32,7 +32,7 @@ async function matches(read, pattern, timeout = 40_000) {
 async function startDemo() {
   const folder = mkdtempSync(`${tmpdir()}/lab-`);
   chmodSync(folder, 0o755); // PostgreSQL may run as another account
-  const child = spawn(process.argv[3], ['demo', '--port', '0', '--rate', '20'], { cwd: folder, env: { ...process.env, TMPDIR: folder, XDG_RUNTIME_DIR: folder } });
+  const child = spawn(process.argv[3], ['demo', '--port', '0', '--rate', '20', '--duration', '10m'], { cwd: folder, env: { ...process.env, TMPDIR: folder, XDG_RUNTIME_DIR: folder } });
   const demo = { child, folder, exit: once(child, 'close'), output: '' };
   demos.push(demo);
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (data) => (demo.output += data));
@@ -104,7 +104,7 @@ scenario('Three regions: a like and a switch reach every count, and survive a re
   await press(button('Like', user('Hua, Asia')));
   await picture('#three', 'counts', 300);
   await press(page.locator('#others'), 'Space');
-  await delay(3000); // longer than a write plus the maximum age of a count
+  await delay(6000); // longer than a write's deadline plus the maximum age of a count
   const likes = Number((await shows('.total b', sameCounts))[1]);
   for (const [name, expected] of [['Like', likes + 1], ['Dislike', likes]]) {
     await press(button(name, user('Eva, America')));
@@ -156,7 +156,7 @@ async function sendLike(pattern) {
 }
 
 scenario('Region faults: each fault moves the writes, and its end moves them back', async () => {
-  await sendLike(/home is America\. America committed/);
+  await matches(() => sendLike(/committed/).then(() => texts('#regions figcaption')), /home is America\. America committed/); // a slow hop fails over
   await shows('#hops li', /^Ada → eu-1.*\|eu-1 → us-\d, which commits[\d,]{2,} ms\|us-\d → eu-1[\d,]{2,} ms\|eu-1 → Ada.*\|Stored/);
   for (const [start, end, age] of [['Isolate', 'Reconnect', /\|count ([4-9]|\d\d)\.\d s old\|/], ['Pause', 'Resume', /\|no count\|/], ['Kill', 'Restart', /\|no count\|/]]) {
     await press(button(`${start} America`));
@@ -233,11 +233,12 @@ for (const fault of ['Isolate Europe', 'Pause Asia', 'Kill America']) {
   });
 }
 
-it('A second Ctrl-C skips the final check and leaves nothing', async () => {
+it('A second stop signal skips the final check and leaves nothing', async () => {
   demo = await startDemo();
   demo.child.kill('SIGINT');
   await matches(() => demo.output, /traffic stopped/);
-  demo.child.kill('SIGINT');
+  demo.child.kill('SIGHUP');
   await demo.exit;
+  assert.match(demo.output, /the final check was skipped/);
   assert.deepEqual([...readdirSync(demo.folder), ...processesOf(demo)], []);
 });

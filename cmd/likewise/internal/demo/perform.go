@@ -2,6 +2,7 @@ package demo
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strconv"
@@ -67,7 +68,11 @@ func (s *stage) perform(ctx context.Context) (Result, error) {
 	}
 	checking, cancelCheck := context.WithTimeout(begun, checkTimeout)
 	defer cancelCheck()
-	return p.check(checking)
+	result, err := p.check(checking)
+	if err != nil && begun.Err() != nil {
+		return Result{}, errors.New("the final check was skipped, so the counts are not verified")
+	}
+	return result, err
 }
 
 func (s *stage) open(ctx context.Context) (*show, error) {

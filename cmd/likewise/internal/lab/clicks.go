@@ -24,11 +24,11 @@ type clicksReply struct {
 	// Likewise is the count that a node shows. Users is the number of LIKE rows.
 	Likewise int64 `json:"likewise"`
 	Users    int64 `json:"users"`
-	// Effects has the wrong counters' results for the likes of the last group.
+	// Effects has the naive counters' results for the likes of the last group.
 	Effects []labdb.Effect `json:"effects"`
 }
 
-// clicks sends the same clicks to Likewise and to the three wrong counters, then reads all four.
+// clicks sends the same clicks to Likewise and to the three naive counters, then reads all four.
 func (l *lab) clicks(ctx context.Context, req clicksRequest) (reply clicksReply, err error) {
 	all, video := slices.Concat(req.Groups...), storage.VideoID(videoPrefix+req.Video)
 	for _, c := range all {

@@ -1,7 +1,7 @@
 // Package lab serves the Lab, the page of "likewise demo" that shows the running system.
 //
 // The page calls only this server. The server calls the nodes as an ordinary client,
-// and runs the wrong counters in the same database. Each panel has one Go file here
+// and runs the naive counters in the same database. Each panel has one Go file here
 // and one TypeScript file in src, which "make generate" bundles into web/lab.js.
 package lab
 
@@ -76,7 +76,7 @@ func Serve(ctx context.Context, listener net.Listener, cfg Config) error {
 	return errors.Join(err, l.cleanUp(cleaning))
 }
 
-// cleanUp waits for running calls, and keeps their locks, so that no later call causes damage.
+// cleanUp waits for running calls, and keeps their locks, so that no later call starts a fault or changes a count.
 func (l *lab) cleanUp(ctx context.Context) error {
 	for _, panel := range []*sync.Mutex{&l.counting, &l.measuring, &l.repairing, &l.faulting} {
 		panel.Lock()

@@ -21,7 +21,7 @@ import (
 const (
 	// videoPrefix separates the page's videos from the videos of the demo's traffic.
 	videoPrefix = "lab-"
-	// nodeTimeout bounds a call to a node. A write needs it to try two nodes that do not reply.
+	// nodeTimeout bounds a call to a node. In this time, the node can try two other nodes that do not reply.
 	nodeTimeout = 4 * time.Second
 )
 

@@ -108,7 +108,7 @@ async function play({ name, steps: stepsOf, lesson }: Misfortune) {
     await arrivals[i];
     const sent = performance.now();
     await store([step.clicks]);
-    $$('.story li')[i].append(` (${millis(performance.now() - sent)} ms)`);
+    $$('.story li')[i].append(` (${millis(performance.now() - sent)} ms for all four)`);
     designs.forEach((design, k) => {
       notes[k].push(design.describe(history.at(-1)!, history.at(-2)!).join('; ') || 'the like stays');
       text(part(design, 'small'), notes[k].join('; '));

@@ -102,7 +102,7 @@ function draw() {
   if (!followed) return;
   const { committedAt, shownAt } = followed.reaction;
   const parts = [...rows.keys()].map((id) => `${regionName(id)} ${shownAt.has(id) ? `after ${seconds(shownAt.get(id)! - committedAt)}` : 'not yet'}`);
-  const sentence = `${followed.name} is stored. It is certainly in the count of ${parts.join(', ')}. A count may include it earlier, but only the as-of is a promise.`;
+  const sentence = `${followed.name} is stored. Each count is guaranteed to include it once its as-of has passed it: ${parts.join(', ')}. A count may include it earlier.`;
   if (shownAt.size < rows.size) return caption(panel, sentence);
   report(panel, sentence);
   followed = undefined;

@@ -20,10 +20,10 @@ const rate = (perSecond: number) => count(Number(perSecond.toPrecision(2)));
 const clients = (level: number) => `${count(levels[level])} client${level ? 's' : ''}`;
 let run = 0;
 
-/** Returns the first level that no other level beats by 1.8 ×, or -1 while a level is not measured. Smaller gains can be noise. */
+/** Returns the first level that no other level beats by 1.5 ×, or -1 while a level is not measured. Smaller gains can be noise. */
 function limitOf(measured: (Measurement | undefined)[]) {
   const rates = measured.map((result) => result?.perSecond ?? NaN);
-  return rates.findIndex((perSecond) => 1.8 * perSecond >= Math.max(...rates));
+  return rates.findIndex((perSecond) => 1.5 * perSecond >= Math.max(...rates));
 }
 
 function draw() {

@@ -12,7 +12,7 @@ export const misfortunes: Misfortune[] = [
     icon: 'M2 5h22m-5-4 5 4-5 4M2 15h22m-5-4 5 4-5 4',
     steps: (user) => [
       { at: 0, story: 'A user clicks like.', clicks: [like(user)] },
-      { at: 600, story: 'The finger bounces and clicks again.', clicks: [like(user)] },
+      { at: 600, story: 'The user clicks again by accident.', clicks: [like(user)] },
     ],
     lesson: '“+1” twice adds 2, and “flip” twice undoes the like. “Set LIKE” twice has the same result as once.',
   },
@@ -32,7 +32,7 @@ export const misfortunes: Misfortune[] = [
     name: 'Two devices',
     icon: 'M3 2h7v16H3zM15 6h10v8H15zM13 18h14',
     steps: (user) => [{ at: 0, story: 'One user likes the video on a phone and a laptop at the same moment.', clicks: [like(user), like(user)] }],
-    lesson: 'Each device believes that it sends the first like. Read-then-write gains no error only by luck: its second write overwrites its first.',
+    lesson: 'Both devices show no like yet, so both send one. Read-then-write gains no error only by luck: its second write overwrites its first.',
   },
   {
     name: 'Switch in flight',
@@ -41,7 +41,7 @@ export const misfortunes: Misfortune[] = [
       { at: 0, story: 'A user likes the video.', clicks: [like(user)] },
       { at: 600, story: 'The user switches to dislike before the reply arrives.', clicks: [{ ...like(user), reaction: 'DISLIKE' }] },
     ],
-    lesson: 'The app does not know yet that its like was stored, so it subtracts nothing. Likewise reads the old reaction from the user’s row.',
+    lesson: 'The app has no reply to its like yet, so it subtracts nothing. Likewise reads the old reaction from the user’s row.',
   },
   {
     name: 'Two users at once',

@@ -77,7 +77,7 @@ async function toggleFault(region: string, { kind, effect }: (typeof faults)[num
   if (error) return report(panel, `The fault could not be changed: ${error}.`);
   fault = next;
   draw();
-  if (!next) return report(panel, `${regionName(region)} is back. Its slots return when its nodes reply again.`);
+  if (!next) return report(panel, `The fault in ${regionName(region)} has ended. Its slots return when its nodes reply again.`);
   const database = kind !== 'isolated' ? ' The database keeps running.' : !setup.primary ? ''
     : ` ${region === setup.primary ? 'The other regions' : 'They'} cannot reach the primary database, so they store no likes. They serve their old counts for a minute.`;
   report(panel, `${replaced}${regionName(region)} is ${kind}. ${effect}${database} Now send a like.`);
