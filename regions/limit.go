@@ -27,12 +27,12 @@ func (s limitedStore) Set(ctx context.Context, set storage.Set) (storage.Result,
 	return s.limiter.Decide(ctx, set, s.store.Set)
 }
 
-// limitCalls limits reads and erasures. Writes have their own limits, so that an undo always passes.
+// limitCalls limits reads and erasures. Writes have their own limits, whose rates and quotas let an undo pass.
 func (s *Server) limitCalls(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, req connect.AnyRequest) (_ connect.AnyResponse, err error) {
 		if _, erases := req.Any().(*likewisev1.EraseMeRequest); erases {
 			who, _ := callerFrom(ctx)
-			err = s.limiter.Erase(ctx, who.user)
+			err = s.limiter.Erase(ctx, cmp.Or(s.clientOf(who, req.Peer(), req.Header()), string(who.user)))
 		} else if req.Spec().IdempotencyLevel == connect.IdempotencyNoSideEffects {
 			err = s.limitRead(ctx, req.Peer(), req.Header(), req.Any())
 		}

@@ -25,7 +25,7 @@ const (
 	maxClients = 100_000
 	// burstSeconds is the size of a bucket whose limit is per second.
 	burstSeconds = 5
-	// refusalDelay slows down clients that ignore the time to retry. A refused write still costs a transaction.
+	// refusalDelay slows down a client that retries as soon as it is refused. A refused write still costs a transaction.
 	refusalDelay = 100 * time.Millisecond
 )
 
@@ -121,9 +121,9 @@ func (l *Limiter) Read(ctx context.Context, client string, cacheMisses int) erro
 // AllowCacheMiss charges a client for the uncached counts in a write's reply. It refuses no write.
 func (l *Limiter) AllowCacheMiss(client string) bool { return l.cacheMisses.take(client, 1).wait == 0 }
 
-// Erase charges a user for one request to be erased. Each request writes log lines and reads the change log.
-func (l *Limiter) Erase(ctx context.Context, user storage.UserID) error {
-	if wait := l.erasures.take(string(user), 1).wait; wait > 0 {
+// Erase charges a client for one request to be erased. Each request writes log lines and reads the change log.
+func (l *Limiter) Erase(ctx context.Context, client string) error {
+	if wait := l.erasures.take(client, 1).wait; wait > 0 {
 		return l.refuse(ctx, storage.LimitErasures, wait)
 	}
 	return nil
@@ -196,6 +196,6 @@ func (b *buckets) take(client string, tokens int) ticket {
 // settle returns a write's token, unless the write has used it or may have used it.
 func (t ticket) settle(used bool, err error) { //nolint:revive // used is a result, not a mode
 	if t.takenFrom != nil && !used && !errors.Is(err, storage.ErrOutcomeUnknown) {
-		t.takenFrom.take(-1) // Reservation.Cancel returns nothing for a past reservation
+		t.takenFrom.take(-1) // a negative amount puts the token back
 	}
 }

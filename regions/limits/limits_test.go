@@ -23,7 +23,7 @@ import (
 func TestMain(m *testing.M) { storagetest.Main(m) }
 
 // defaults are those of "likewise serve".
-var defaults = Config{Reactions: 10, Videos: 2000, Keys: 5000, Erasures: 10, Calls: 200, CacheMisses: 1000}
+var defaults = Config{Reactions: 10, Videos: 2000, Keys: 5000, Erasures: 10, Calls: 200, CacheMisses: 1000, WaitingWrites: 32}
 
 // R54, R59
 func TestQuotasRefuseOnlyNewVideosAndNewKeys(t *testing.T) {
@@ -145,16 +145,20 @@ func TestManyClientsStayWithinMemoryBoundAndFreeNoAbuser(t *testing.T) {
 
 // R59: the queue holds 4,096 writes, and the database is locked while they arrive. Limit 0 is the negative control.
 func TestUserWith5000OpenWritesLeavesRoomForOthers(t *testing.T) {
-	for _, limit := range []int{32, 0} {
+	for i, limit := range []int{32, 32, 0} {
 		url := storagetest.URL(t)
 		store := storagetest.Open(t, url, func(c *sqlstore.Config) { c.Committer.RequestTimeout = time.Minute })
 		conn, l := storagetest.Conn(t, url), New(Config{WaitingWrites: limit}, nil)
+		send := l.Receive
+		if i == 1 { // the writes are forwarded by other nodes
+			send = l.Decide
+		}
 		jobtest.Exec(t, conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE")
 		var writes sync.WaitGroup
 		var limited, overloaded, othersFailed atomic.Int64
 		for range 5000 {
 			writes.Go(func() {
-				_, err := l.Receive(t.Context(), jobtest.Set("cat", "flooder", storage.Like), store.Set)
+				_, err := send(t.Context(), jobtest.Set("cat", "flooder", storage.Like), store.Set)
 				if _, ok := errors.AsType[*storage.LimitError](err); ok {
 					limited.Add(1)
 				} else if err != nil {
@@ -165,7 +169,7 @@ func TestUserWith5000OpenWritesLeavesRoomForOthers(t *testing.T) {
 		jobtest.Until(t, "the excess is refused", func() bool { return limited.Load() == 5000-32 || overloaded.Load() > 0 })
 		for i := range 8 {
 			writes.Go(func() {
-				if _, err := l.Receive(t.Context(), jobtest.Set(fmt.Sprint(i), "ann", storage.Like), store.Set); err != nil {
+				if _, err := send(t.Context(), jobtest.Set(fmt.Sprint(i), "ann", storage.Like), store.Set); err != nil {
 					othersFailed.Add(1)
 				}
 			})
