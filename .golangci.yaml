@@ -103,6 +103,11 @@ linters:
           list-mode: lax
           allow: [likewise/storage/ddl, likewise/storage/guard, likewise/storage/oldsnapshot, likewise/storage/pooler, likewise/storage/primary, likewise/storage/counts, likewise/storage/groupcommit, likewise/storage/schema, likewise/storage/sqldb, likewise/storage/txn]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
+        storage-features:
+          files: ["**/storage/cleanup/*.go", "**/storage/erasure/*.go", "**/storage/lists/*.go", "**/storage/transfer/*.go", "!$test"]
+          list-mode: lax
+          allow: [likewise/storage/erasure, likewise/storage/guard, likewise/storage/lists, likewise/storage/sqldb, likewise/storage/sqlstore]
+          deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         regions-storage:
           files: ["**/regions/*.go", "!$test"]
           list-mode: lax

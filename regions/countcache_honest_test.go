@@ -149,7 +149,7 @@ func (s *season) pass(t *testing.T, rng *rand.Rand) {
 			own := rand.New(rand.NewPCG(rng.Uint64(), 2))
 			readers.Go(func() { s.read(t, own) })
 		}
-		s.clock.Observe(databaseTime()) // as the pulse does
+		s.clock.Observe(databaseTime()) // as the heartbeat does
 		after(time.Duration(rng.Int64N(int64(120 * time.Millisecond))))
 	}
 	readers.Wait()

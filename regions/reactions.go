@@ -76,8 +76,8 @@ func (s *reactionService) CastVote(ctx context.Context, req *likewisev1.CastVote
 	return voteToProto(resp), nil
 }
 
-// write is what all three are. Counts are loaded beside the write; if that fails
-// the write is none the worse.
+// write implements SetReaction, DeleteReaction and CastVote. It loads the counts concurrently
+// with the write. If that load fails, the write still succeeds, and its reply has no counts.
 func (s *reactionService) write(ctx context.Context, said storage.Set) (*likewisev1.SetReactionResponse, error) {
 	set, err := setOf(ctx, said)
 	if err != nil {

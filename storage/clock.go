@@ -49,7 +49,7 @@ func (c *Clock) Observe(t time.Time) {
 	}
 }
 
-// Now returns the estimate, or the zero time if nothing was observed yet.
+// Now estimates the primary's current time. It returns the zero time before the first call of Observe.
 func (c *Clock) Now() time.Time {
 	now := time.Now()
 	c.mu.Lock()

@@ -1,14 +1,16 @@
 // Package storage is the contract between a store and its callers: ids, reactions, counts and errors.
 //
 // The truth is one row per (video, user). A [Set] is a transition of that row. One transaction
-// changes the row, appends a change to the slot's log, and updates a counter shard.
+// changes the row, appends a change to the slot's log, and updates a counter shard. A slot is one of
+// 256 partitions of the rows. A counter shard is one of the rows that sum to a video's count.
+// With asynchronous counting, a background job updates the counter shard later.
 //
 //   - Writes and reads of one (video, user) are linearizable, through any node.
 //   - A successful write is as durable as the database.
 //   - After [ErrOutcomeUnknown], a write may have been applied. After any other error, it was not.
 //   - Counts include every write that was acknowledged before their as-of.
 //
-// This package holds only types and does no I/O. No package imports a package of a higher row:
+// This package holds only types and does no I/O. A package imports only packages that are listed below it:
 //
 //	cleanup, erasure, lists, transfer               features that use a Store
 //	sqlstore, preflight                             the Store; checks of a new cluster

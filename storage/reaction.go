@@ -44,7 +44,7 @@ func EncodeUserID(subject string) (UserID, bool) {
 	return UserID(id), true
 }
 
-// DecodeUserID returns the subject from which EncodeUserID made an id.
+// DecodeUserID reverses EncodeUserID: it returns the user id as it is written in the user's token.
 // A "!" without two hexadecimal digits stays unchanged.
 func DecodeUserID(id UserID) string {
 	if !strings.Contains(string(id), "!") {

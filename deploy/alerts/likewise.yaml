@@ -138,12 +138,12 @@ groups:
           summary: "the copy of the database in {{ $labels.region }} is {{ $labels.state }}"
           description: Counts there come from the writer's side. The nodes' logs say what they met.
 
-      - alert: LikewisePulseFails
+      - alert: LikewiseHeartbeatFails
         expr: max by (region) (likewise_storage_heartbeat_failing) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "nodes of {{ $labels.region }} do not reach the database's writer"
+          summary: "nodes of {{ $labels.region }} do not reach the primary database"
           description: Their counts grow older, and their writes wait or fail.
 
       - alert: LikewiseClockSetBack

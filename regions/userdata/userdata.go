@@ -21,7 +21,7 @@ import (
 	"likewise/storage/lists"
 )
 
-// The page sizes of a list that names none, and of an export.
+// DefaultPageSize applies to a list request without a page size. ExportPageSize applies to every export.
 const (
 	DefaultPageSize = 100
 	ExportPageSize  = 1000
@@ -34,7 +34,7 @@ type Service struct {
 	Caller func(context.Context) (user storage.UserID, subject string)
 	// Counts returns one outcome for each video.
 	Counts func(context.Context, []storage.VideoID) []*likewisev1.CountsOutcome
-	// Audit must keep every line.
+	// Audit must not sample or filter: its lines are needed to repeat erasures after a restore.
 	Audit *zap.Logger
 }
 

@@ -24,12 +24,12 @@ type Finding struct {
 	SQL string `json:"sql"`
 	// Answer is the cluster's response: a query plan, a setting, a duration or a refusal.
 	Answer string `json:"answer"`
-	// Problems lists how Answer differs from the expected answer.
+	// Problems lists how the cluster's response differs from the expected response.
 	Problems []string `json:"problems,omitempty"`
 }
 
 // ErrNotCockroach means that Check was run on a database other than CockroachDB.
-var ErrNotCockroach = errors.New("the checklist is for CockroachDB, and this is PostgreSQL")
+var ErrNotCockroach = errors.New("the cluster checks are for CockroachDB, and this is PostgreSQL")
 
 const (
 	preflightTimeout   = 30 * time.Second // per query, generous enough for a slow cluster
@@ -168,7 +168,7 @@ func (c *clusterChecker) plan(ctx context.Context, sql string) (string, error) {
 	return strings.Join(lines, "\n"), err
 }
 
-// refusedPrefix starts the Answer for a statement that the database rejected.
+// refusedPrefix marks a result of a cluster check as the database's error message, not a query plan.
 const refusedPrefix = "refused: "
 
 // checkVideosUnderLock checks that a replica in the local region serves the videos table even to a

@@ -196,7 +196,7 @@ func TestPreflightPassesOnHealthyCluster(t *testing.T) {
 	require.NoError(t, err)
 	regions := map[string]bool{}
 	for _, f := range findings {
-		if f.Name == "rehearsal" { // the dry run may be too slow on a busy machine
+		if f.Name == "dry run" { // the dry run may be too slow on a busy machine
 			require.NotContains(t, f.Answer, "refused")
 		} else {
 			require.Empty(t, f.Problems, "%s: %s", f.Name, f.Answer)
@@ -247,7 +247,7 @@ func TestPreflightReportsProblems(t *testing.T) {
 		"a GC TTL that is too short":            {gatewayFault{match: "FROM TABLE public.counter_shards", old: "3600", new: "600"}, "zone of counter_shards", "", "gc.ttlseconds = 3600"},
 		"a small pipeline":                      {gatewayFault{match: "SHOW CLUSTER SETTING", old: "2048", new: "128"}, "pipelining", "", "max_batch_size = 2048"},
 		"an unreadable setting":                 {gatewayFault{match: "SHOW CLUSTER SETTING", sqlState: "42501"}, "pipelining", "", "cannot be read"},
-		"a dry run that fails":                  {gatewayFault{match: "INSERT INTO public.counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)\nSELECT", sqlState: "23514"}, "rehearsal", "eu", "SQLSTATE 23514"},
+		"a dry run that fails":                  {gatewayFault{match: "INSERT INTO public.counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)\nSELECT", sqlState: "23514"}, "dry run", "eu", "SQLSTATE 23514"},
 		"a statement that fails":                {gatewayFault{match: "LEFT LOOKUP JOIN", sqlState: "XX000"}, "read_own_reactions", "", "SQLSTATE XX000"},
 		"tables too new for follower reads":     {gatewayFault{match: "follower_read_timestamp()", sqlState: "42P01"}, "follow_many_counter_shards", "", "SQLSTATE 42P01"},
 	} {

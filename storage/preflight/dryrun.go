@@ -53,7 +53,7 @@ func (c *clusterChecker) timeQuery(ctx context.Context, query *pgx.QueuedQuery) 
 	began := time.Now()
 	err = c.query(ctx, query.SQL, nil, query.Arguments...)
 	took := time.Since(began)
-	f := Finding{Name: "rehearsal", Region: c.gateway, SQL: sqldb.OneLine(query.SQL), Answer: took.Round(time.Millisecond).String()}
+	f := Finding{Name: "dry run", Region: c.gateway, SQL: sqldb.OneLine(query.SQL), Answer: took.Round(time.Millisecond).String()}
 	if cause := sqldb.CauseText(err); cause != "" && ctx.Err() == nil && !c.conn.IsClosed() {
 		f.Answer, f.Problems, refused, err = refusedPrefix+cause, []string{cause}, true, nil
 	} else if took > dryRunLimit {

@@ -45,7 +45,7 @@ const (
 	kindWrite       StatementKind = "write"       // in a write transaction
 	kindVideo       StatementKind = "video"       // in a transaction that changes a video's state
 	kindRead        StatementKind = "read"        // strong reads on the primary
-	kindHeartbeat   StatementKind = "pulse"       // periodically by each node, on the primary
+	kindHeartbeat   StatementKind = "heartbeat"   // periodically by each node, on the primary
 	kindFollower    StatementKind = "follower"    // stale reads in the node's region
 	kindBackground  StatementKind = "background"  // by background jobs, through sqldb.Tx
 	kindCheck       StatementKind = "check"       // by consistency checks that an operator runs

@@ -59,7 +59,7 @@ func (r Report) increases() Report {
 }
 
 // repair corrects all shards of a video in one transaction, so no reader sees a partial
-// count. It fails if another repair of one of these shards came after the measurement.
+// count. It fails if another process has repaired one of these shards since the recount in report.
 func (r Reconciler) repair(ctx context.Context, report Report) error {
 	return r.Store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
 		corrections := map[storage.ShardKey]storage.Tally{}

@@ -93,9 +93,13 @@ func (s Scope) SweptTo(cursor, slot string) string {
 		"cursors AS w WHERE w.name = 'sweep_" + cursor + "' AND w.slot = " + slot + "), '1970-01-01'))"
 }
 
-// AmongRows begins a condition that the row is one of a subquery's rows. FROM and two closing
-// parentheses follow. On PostgreSQL, a join by the key columns could scan the whole table.
-// The subquery must not have a JOIN: ctid would then mean the outer row, and every row would match.
+// AmongRows lets a DELETE remove a limited number of rows. A template uses it like this:
+//
+//	DELETE FROM t WHERE {{.AmongRows "key"}} FROM t WHERE … LIMIT 100))
+//
+// On PostgreSQL it matches rows by ctid, their physical address, because a match by key could scan the
+// whole table. Do not use JOIN in the subquery. A join has no ctid, so PostgreSQL would take the ctid
+// of the outer row, and delete every row.
 func (s Scope) AmongRows(key string) string {
 	if s.Dialect.Name == PostgreSQL {
 		return "ctid = ANY (ARRAY(SELECT ctid"

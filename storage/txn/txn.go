@@ -133,7 +133,7 @@ func (a *Runner) runOn(ctx context.Context, conn *pgxpool.Conn, sets []storage.S
 }
 
 // newError classifies a transaction's error. by is the cached slot-to-region map from which the SQL
-// took its region filters. If rows have moved since, newFailure invalidates the map and marks the
+// took its region filters. If rows have moved since, newError invalidates the map and marks the
 // transaction for a retry without those filters.
 func (a *Runner) newError(err error, at sqldb.Stage, by *sqldb.Placement, att *Attempt) *Error {
 	f := &Error{Class: sqldb.Classify(err, at), Err: err, Attempt: att}
