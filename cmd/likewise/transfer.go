@@ -21,7 +21,7 @@ import (
 
 type importCmd struct {
 	File  string `arg:"" help:"CSV with a header, or JSON lines. - is standard input."`
-	Again bool   `lineonly:"" help:"Accept a file that was imported more than 24 hours ago. Reactions that users have undone since may come back."`
+	Again bool   `lineonly:"" help:"Import a file that was imported completely before. Reactions that users have undone since may come back."`
 	Rate  int    `placeholder:"N" help:"The most lines a second, to leave room for live traffic. Default: no limit."`
 	databaseFlags
 }

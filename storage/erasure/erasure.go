@@ -89,8 +89,8 @@ func Restart(ctx context.Context, store *sqlstore.Store, user storage.UserID) er
 	return save(ctx, store, Receipt{hash: key.hash(user)}, user)
 }
 
-// save stores an erasure for the Job to carry out. If user is empty, save marks the erasure as
-// complete. The row then only keeps imports from bringing the erased reactions back.
+// save stores an erasure for the Job to carry out. If user is empty, a new erasure is stored as
+// complete. Its row then only keeps imports from bringing the erased reactions back.
 func save(ctx context.Context, store *sqlstore.Store, receipt Receipt, user storage.UserID) error {
 	salt, step := rand.Text(), removing
 	if user == "" {
@@ -102,8 +102,8 @@ func save(ctx context.Context, store *sqlstore.Store, receipt Receipt, user stor
 	})
 }
 
-// Progress reports how far the slowest of some erasures is. An erasure first removes a user's reactions:
-// Progress returns -1. It then replaces the user's id in each slot's change log: Progress returns the finished slots.
+// Progress reports on the least advanced of the receipts' erasures. It returns -1 while that erasure
+// removes reactions. Afterwards it returns the number of slots whose change log no longer holds the user's id.
 func Progress(ctx context.Context, store *sqlstore.Store, receipts []Receipt) (int64, error) {
 	var hashes []string
 	for _, receipt := range receipts {

@@ -230,3 +230,11 @@ func BenchmarkErasureDisturbsWrites(b *testing.B) {
 	b.Run("anonymize", measure)
 	require.Less(b, db.number("SELECT step FROM erasures"), complete, "the erasure ended before the measurement")
 }
+
+// Repeat finds no data of a user, and the user requests a new erasure at the same time.
+func TestRepeatWithoutUserKeepsIncompleteErasure(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	require.NoError(t, save(t.Context(), db.store, db.request(person), ""))
+	require.Equal(t, removing, db.number("SELECT step FROM erasures WHERE user_id = '"+person+"' AND salt <> ''"))
+}

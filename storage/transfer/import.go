@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -29,8 +30,8 @@ const (
 	chunkLines = 16_384
 	// inFlight is the number of writes that wait for a commit at once.
 	inFlight = 1536
-	// repeatWindow is how long a file may safely be imported again. By default, the database remembers an
-	// undone reaction this long. A later import would bring the reaction back.
+	// repeatWindow is how long the repeat of a finished import succeeds without doing anything, as a
+	// script's retry needs. A later repeat is probably a mistake, and gets an error.
 	repeatWindow = 24 * time.Hour
 )
 
@@ -43,7 +44,7 @@ type Importer struct {
 	// Store must be running.
 	Store  *sqlstore.Store
 	SlotOf func(storage.VideoID, storage.UserID) storage.Slot
-	// Again accepts a file whose import began more than 24 hours ago and has finished.
+	// Again imports a file whose import has finished before. That can bring back undone reactions.
 	Again bool
 	// Rate limits the reactions imported per second. 0 is unlimited.
 	Rate int
@@ -56,8 +57,8 @@ type Importer struct {
 // Summary counts the lines of a file by their result.
 type Summary struct {
 	// Unchanged counts lines for which an equal or newer reaction was already stored. Erased counts lines
-	// that predate the erasure of their user's data. Skipped counts lines that an earlier, interrupted
-	// import had finished.
+	// that predate the erasure of their user's data. Skipped counts lines that an earlier import of
+	// the file had finished.
 	Changed, Unchanged, Erased, Skipped, Rejected int
 }
 
@@ -67,7 +68,8 @@ type run struct {
 	Summary
 	hash     string
 	identity string // changes when the database is restarted or restored
-	lastLine int    // the last line that an earlier, interrupted import finished
+	lastLine int    // the last line that an earlier import finished
+	unsure   int    // how many of the next reactions an interrupted import may have stored
 	now      time.Time
 	limiter  *rate.Limiter
 }
@@ -118,10 +120,17 @@ func (r *run) begin(ctx context.Context, file io.Reader) error {
 		tx.Queue("transfer_begin", r.hash, r.Again).QueryRow(func(row pgx.Row) error { return row.Scan(&started, &r.lastLine, &finished, &r.now) })
 		return nil
 	})
-	if err == nil && finished && r.now.Sub(started) > repeatWindow {
+	switch {
+	case err != nil:
+		return err
+	case finished && r.now.Sub(started) > repeatWindow:
 		return fmt.Errorf("this file was imported at %s: %w", started.UTC().Format(time.RFC3339), ErrImportedBefore)
+	case finished:
+		r.lastLine = math.MaxInt
+	case started.Before(r.now):
+		r.unsure = chunkLines
 	}
-	return err
+	return nil
 }
 
 // saveProgress stores the number of the file's last imported line, so that an interrupted import can
@@ -165,6 +174,10 @@ func (r *run) readChunk(next func() (line, error)) (chunk []write, err error) {
 // few writes of clients.
 func (r *run) writeChunk(ctx context.Context, chunk []write) error {
 	erased, err := r.erasedAmong(ctx, chunk)
+	if err == nil && r.unsure > 0 {
+		r.unsure -= len(chunk)
+		err = r.restartErasures(ctx, chunk, erased)
+	}
 	if err != nil {
 		return err
 	}
@@ -179,9 +192,14 @@ func (r *run) writeChunk(ctx context.Context, chunk []write) error {
 	if erased, err = r.erasedAmong(ctx, chunk); err != nil {
 		return err
 	}
+	return r.restartErasures(ctx, chunk, erased)
+}
+
+// restartErasures erases users again whose imported reactions may have been stored after their erasure.
+func (r *run) restartErasures(ctx context.Context, stored []write, erased func(write) bool) (err error) {
 	restarted := map[storage.UserID]bool{}
-	for _, w := range chunk {
-		if user := w.set.User; erased(w) && !restarted[user] && err == nil { // the user was erased meanwhile, and the erasure may have missed this reaction
+	for _, w := range stored {
+		if user := w.set.User; erased(w) && !restarted[user] && err == nil {
 			restarted[user], err = true, erasure.Restart(ctx, r.Store, user)
 		}
 	}

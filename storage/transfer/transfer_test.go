@@ -114,9 +114,10 @@ func TestNewestReactionUndoAndErasureWinAgainstFile(t *testing.T) {
 	jobtest.Write(t, db.store, "cat", "undone", storage.None)
 	_, err := erasure.Request(t.Context(), db.store, "erased", func(erasure.Receipt) {})
 	require.NoError(t, err)
-	for range 2 {
-		require.Equal(t, Summary{Unchanged: 1, Erased: 1}, db.load(header+"undone,cat,1,2020-01-01\nerased,cat,1,2020-01-01\n"))
-	}
+	const file = header + "undone,cat,1,2020-01-01\nerased,cat,1,2020-01-01\n"
+	require.Equal(t, Summary{Unchanged: 1, Erased: 1}, db.load(file))
+	jobtest.Exec(t, db.conn, "DELETE FROM reactions") // the sweeper deletes the tombstone
+	require.Equal(t, Summary{Skipped: 2}, db.load(file))
 	for _, line := range []string{"-1,2019-01-01", "1,2020-01-01", "1,2022-01-01\nann,cat,-1,2022-01-01", "-1,2021-01-01", "-1,2022-01-01"} {
 		db.load(header + "ann,cat," + line)
 	}
@@ -138,6 +139,10 @@ func TestErasureAndRestoreDuringChunkAreNoticed(t *testing.T) {
 	jobtest.Exec(t, storagetest.Conn(t, db.url), "UPDATE erasures SET step = 256, user_id = '', salt = ''; TRUNCATE counter_shards") // TRUNCATE changes the identity, as a restore does
 	jobtest.Exec(t, db.conn, "ROLLBACK")
 	require.ErrorContains(t, <-failed, "restored")
+	require.Equal(t, -1, db.number("SELECT step FROM erasures WHERE user_id = 'ann'"))
+
+	jobtest.Exec(t, db.conn, "UPDATE erasures SET step = 256, user_id = '', salt = ''") // as if the import was killed before it restarted the erasure
+	require.Equal(t, Summary{Erased: 1}, db.load(header+"ann,cat,1,2020-01-01"))
 	require.Equal(t, -1, db.number("SELECT step FROM erasures WHERE user_id = 'ann'"))
 }
 
