@@ -7,9 +7,8 @@ import (
 	"time"
 )
 
-// clockWindow is how long a Clock collects samples of the database's time before it starts a new
-// window. A sample counts for up to two windows. In that time, two clocks whose rates differ by
-// 100 ppm drift by 6 ms.
+// clockWindow is how long a Clock collects samples of the database's time before it starts a new window.
+// A sample is used for at most two windows, which limits the error from clock drift: 6 ms at 100 ppm.
 const clockWindow = 30 * time.Second
 
 // Clock estimates the time on the database's primary. It advances the highest recently

@@ -62,7 +62,8 @@ type KeyReusedError struct{ Key string }
 
 func (e *KeyReusedError) Error() string { return fmt.Sprintf("idempotency key %q was reused", e.Key) }
 
-// ErrRestored refuses the clean-up of a video whose state has changed since its deletion.
+// ErrRestored stops the removal of a deleted video's reactions, because the video's state has
+// changed since its deletion.
 var ErrRestored = errors.New("the video was restored")
 
 // Limit names a rate limit or quota of one client, in the API and in metrics. The flag

@@ -20,29 +20,29 @@ type Set struct {
 	// change nothing. Its scope is (Video, User).
 	IdempotencyKey string
 
-	// DeletedGeneration, if not 0, marks the clean-up of a deleted video. The write fails
-	// with ErrRestored unless the video's state still has this generation.
+	// DeletedGeneration, if not 0, marks a write that removes a deleted video's reaction. It is the video's
+	// number of state changes at the deletion. The write fails with ErrRestored if the state has changed since.
 	DeletedGeneration int64
 
-	// Erasure marks a removal for an erased user. It succeeds in every video state.
+	// Erasure marks a write that removes a reaction of an erased user. It succeeds even on a disabled or deleted video.
 	Erasure bool
 
 	// ImportedTime, if not zero, becomes the row's updated_at. The write is a no-op
 	// if the key has a row or a tombstone of that time or later.
 	ImportedTime time.Time
 
-	// OverLimit marks the limits that the user has exhausted. The write fails with a
-	// LimitError only if it would count against one of them.
+	// OverLimit marks the rate limits and quotas that the user has exhausted. The write fails with a
+	// LimitError only if it would count against an exhausted limit.
 	OverLimit Usage
 }
 
-// Usage has one flag for each limit on writes.
+// Usage says which of a user's rate limits and quotas a write counts against.
 type Usage struct {
-	// Reaction is a change from NONE to LIKE or DISLIKE.
+	// Reaction is the limit on new reactions: changes from NONE to LIKE or DISLIKE.
 	Reaction bool
-	// Video is a new reaction whose key has neither a row nor a tombstone.
+	// Video is the limit on new videos: reactions to a video for which the user has neither a row nor a tombstone.
 	Video bool
-	// Key is a new idempotency record.
+	// Key is the limit on new idempotency keys.
 	Key bool
 }
 
@@ -64,13 +64,12 @@ type Result struct {
 	// may have lost writes, as in a restore.
 	Identity string
 
-	// Shard is the counter shard that counts this reaction, with its values after the
-	// transaction, also for a no-op or a repeat. It is nil if the reaction has no row, if
-	// the outcome had to be looked up, or if the read after COMMIT failed.
+	// Shard is the counter shard that counts this reaction, with its values after the transaction, even if the write
+	// changed nothing. It is nil if the reaction has no row, or if an error during or after COMMIT lost the values.
 	Shard *CounterShard
 
-	// Counts replaces Shard if a background job updates the slot's counts. It holds the stored
-	// counts plus the caller's uncounted changes. It may be nil while that job is far behind.
+	// Counts holds the video's counts, and is set only if a background job updates the slot's counts. It
+	// includes this user's changes that the job has not counted yet. It may be nil while the job is far behind.
 	Counts *Counts
 }
 

@@ -15,8 +15,8 @@ type CounterShard struct {
 	Slot     Slot
 	Likes    int64
 	Dislikes int64
-	// Rev increases with every update of the shard, even across a removal. It starts at the
-	// database's time in microseconds.
+	// Rev is the counter shard's revision, which increases with every update. It starts at the
+	// database's time in microseconds, so a deleted and recreated shard still gets a higher revision.
 	Rev int64
 }
 
@@ -67,9 +67,10 @@ func (c CountShards) SnapshotTime() time.Time { return c.AsOf.Add(c.ProjectionLa
 // Own is a user's reaction to a video.
 type Own struct {
 	State
-	// Recent means that the caller's counts may lack the reaction. Counts then includes the
-	// reaction, or is nil while the background job that updates counts is far behind.
+	// Recent means that the reaction may be too new to be included in the video's cached counts.
 	Recent bool
+	// Counts holds the video's counts with this reaction included. It is set only for a recent reaction,
+	// and may be nil while the background job that updates counts is far behind.
 	Counts *Counts
 }
 

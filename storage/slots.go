@@ -54,7 +54,7 @@ type Topology struct {
 	// Epoch is the topology's version. It increases with every change, so the highest epoch is current.
 	Epoch   int64
 	Regions SlotRegions
-	// Origin identifies the database. All nodes read the same value, and a copy of the database
-	// keeps it.
+	// Origin identifies the database that stores the topology. All nodes read the same value, and a
+	// copy of the database has that value too.
 	Origin string
 }

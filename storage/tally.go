@@ -12,7 +12,7 @@ func Transition(previous, desired Reaction) Tally {
 	return desired.Tally().Minus(previous.Tally())
 }
 
-// Tally returns the amount that one reaction adds to the counts. At most one counter gets it.
+// Tally returns what one reaction adds to a video's counts: one like, one dislike, or nothing.
 func (r Reaction) Tally() Tally {
 	switch r {
 	case Like:
@@ -33,5 +33,6 @@ func (d Tally) Times(n int64) Tally { return Tally{n * d.Likes, n * d.Dislikes} 
 // Minus returns the difference of two tallies.
 func (d Tally) Minus(e Tally) Tally { return Tally{d.Likes - e.Likes, d.Dislikes - e.Dislikes} }
 
-// Subtracts reports whether d lowers a count. The counter shard of such a delta must already exist.
+// Subtracts reports whether d lowers likes or dislikes. Such a change needs an existing counter
+// shard, because a new shard would start below zero.
 func (d Tally) Subtracts() bool { return d.Likes < 0 || d.Dislikes < 0 }

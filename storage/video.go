@@ -18,8 +18,8 @@ type VideoChange struct {
 	CommittedAt time.Time
 }
 
-// UnsettledError means that a video's state may or may not have been stored, or that
-// in-flight writes may still use the old state. A retry is safe.
+// UnsettledError means that a video's new state, such as disabled, may or may not have been
+// stored, or that in-flight writes may still use the old state. A retry is safe.
 type UnsettledError struct{ Cause error }
 
 func (e *UnsettledError) Error() string { return fmt.Sprintf("video state is unsettled: %v", e.Cause) }

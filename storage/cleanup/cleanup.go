@@ -1,8 +1,8 @@
 // Package cleanup removes the reactions of videos that were deleted long ago.
 //
 // Each removal is an ordinary write to NONE, so it enters the change log and lowers the count. The
-// write names the generation of the video's deletion. Its transaction checks that generation under the
-// slot's write lock, so restoring a video stops the clean-up.
+// write carries the video's generation, a number that changes when the video is restored. The write
+// fails if that number has changed, so restoring a video stops the clean-up.
 package cleanup
 
 import (
@@ -54,8 +54,8 @@ func (j Job) Run(ctx context.Context) {
 	}
 }
 
-// pass removes the reactions of every video that was deleted more than Retention ago. An error for one
-// video does not stop the other videos.
+// pass removes the reactions of every video that has been deleted for longer than the retention period.
+// An error for one video does not stop the other videos.
 func (j Job) pass(ctx context.Context) (failed error) {
 	var after storage.VideoID
 	for {

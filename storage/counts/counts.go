@@ -96,7 +96,8 @@ func (r *Reader) newFollowerChecker() followerChecker {
 // countSQL holds the statement that reads counter shards.
 type countSQL struct {
 	text string
-	// unprepared is set if the SQL contains a timestamp, and so changes too often to prepare.
+	// unprepared is set if the SQL text contains a timestamp. The text then changes too often to be
+	// worth a prepared statement.
 	unprepared bool
 }
 
@@ -113,8 +114,8 @@ type countQuery struct {
 	pool    *pgxpool.Pool
 	texts   countSQL
 	primary *primary.Tracker
-	// clockUncertainty is subtracted from the statement's timestamp. The database node that
-	// chose the timestamp may be this far ahead of a node that acknowledged a write.
+	// clockUncertainty is subtracted from the query's timestamp to get the as-of. The database node that chose the
+	// timestamp may be this far ahead of another, so the as-of could otherwise claim writes that the query missed.
 	clockUncertainty time.Duration
 	timeout          time.Duration
 }

@@ -46,9 +46,9 @@ import (
 // the read timestamp. Because the offset is subtracted, it also includes every write
 // acknowledged while any node's clock was before T.
 //
-// Follower reads never update the Clock; only commits, primary reads and the heartbeat
-// loop do. Otherwise, with the primary down or replay paused, the last replayed heartbeat
-// would count as the current time, and counts would look fresh forever.
+// Follower reads never update the node's estimate of the primary's time; only commits, primary
+// reads and the heartbeat loop do. Otherwise, with the primary down or replay paused, the last
+// replayed heartbeat would count as the current time, and counts would look fresh forever.
 
 const (
 	// followTimeout bounds a follower read. The follower is in this region and normally
@@ -109,18 +109,18 @@ func (e *FollowerError) Error() string {
 
 func (e *FollowerError) Unwrap() error { return e.Cause }
 
-// follower reads counts from this region's replica. It does not wait for the first health
-// check, which watch runs. It is safe for concurrent use.
+// follower reads counts from this region's replica. Until the first health check has finished, it
+// assumes that the replica is usable. It is safe for concurrent use.
 type follower struct {
 	checker   followerChecker
-	query     countQuery     // requests replace its SQL with status.texts
+	query     countQuery     // requests run it with the SQL that the last health check chose
 	clock     *storage.Clock // read only
-	minAsOf   *sqldb.MinAsOf // raised by the heartbeat loop
+	minAsOf   *sqldb.MinAsOf // rejects as-of times from before the primary's clock was set back
 	lastVideo lastVideo      // the video that health checks read
 	metrics   *followerMetrics
 	log       *zap.Logger
 
-	status atomic.Pointer[followerStatus] // from the last health check, with the last known asOf and texts
+	status atomic.Pointer[followerStatus] // the result of the last health check
 }
 
 // followerChecker checks the follower's health. Calls are never concurrent.

@@ -15,8 +15,8 @@ import (
 // table's gc.ttlseconds. A replica rejects older reads even if it still has the data.
 const followerHistory = time.Hour
 
-// historyMargin keeps a read's timestamp from becoming older than followerHistory while
-// the read runs.
+// historyMargin is how much newer a read's timestamp must be than the oldest row versions that
+// CockroachDB keeps. Otherwise the versions could expire while the read runs.
 const historyMargin = time.Minute
 
 // staleReadAges returns the timestamp ages to try when a read at the default timestamp,
@@ -39,12 +39,11 @@ type readableTime struct {
 	asOf time.Time
 }
 
-// staleSearch finds the newest timestamp that a partitioned region can read. The region's
-// replicas serve reads up to the last timestamp that was closed before the partition.
-// Reads at later timestamps block until they time out, so the search probes in the
-// background and spares requests that wait. A replica that has served a timestamp keeps
-// serving it and all earlier ones. The search therefore remembers the newest whole second
-// that succeeded, and tries newer ones.
+// staleSearch finds the newest timestamp that a partitioned region can read. The region's replicas
+// serve reads up to the last timestamp that was closed before the partition. Reads at later timestamps
+// block until they time out, so the search probes in the background and requests never have to wait
+// for such a timeout. A replica that has served a timestamp keeps serving it and all earlier ones. The
+// search therefore remembers the newest whole second that succeeded, and tries newer ones.
 //
 // It is a state machine that advances with each round of probes.
 type staleSearch struct {
@@ -84,8 +83,8 @@ func (l *staleSearch) round(ctx context.Context, now time.Time, p prober) (reada
 
 func (l *staleSearch) result() readableTime { return readableTime{at: l.best, asOf: l.best} }
 
-// newer returns a candidate timestamp after l.best, or zero if there is none. Successive
-// calls rotate through the candidates.
+// newer returns a timestamp to try that is after the newest one known to be readable, or zero if
+// there is none. Successive calls rotate through the candidates.
 func (l *staleSearch) newer(now time.Time) time.Time {
 	var candidates []time.Time
 	for _, step := range staleReadAges() {
@@ -112,7 +111,7 @@ func (l *staleSearch) search(ctx context.Context, now time.Time, p prober, err e
 	return readableTime{}, err
 }
 
-// errReplicasBehind means that this region can read only at timestamps older than the default.
+// errReplicasBehind means that this region's replicas serve only timestamps older than follower_read_timestamp().
 var errReplicasBehind = errors.New("local replicas are behind: this region is partitioned, or its clock is wrong")
 
 // probeClientTimeout is the client-side timeout of a trial follower read. It fires if the
@@ -127,12 +126,12 @@ type staleReadChecker struct {
 	clock     *storage.Clock // read only
 	lastVideo *lastVideo
 
-	at    time.Time // the timestamp in texts
+	at    time.Time // the AS OF SYSTEM TIME of the current count query; zero: the database's default
 	texts *countSQL
 }
 
-// newStaleReadChecker returns a checker that uses the dedicated pool probes, whose
-// statement timeout is sqldb.ProbeTimeout.
+// newStaleReadChecker returns a health check for CockroachDB's follower reads. Its trial reads
+// may block, so they use their own connection pool, probes, which has a short statement timeout.
 func newStaleReadChecker(s countQuery, probes *pgxpool.Pool, sql *sqldb.Catalog, clock *storage.Clock, video *lastVideo) *staleReadChecker {
 	s.pool, s.timeout = probes, probeClientTimeout
 	return &staleReadChecker{query: s, sql: sql, clock: clock, lastVideo: video, texts: &s.texts}
@@ -155,8 +154,8 @@ func (l *staleReadChecker) check(ctx context.Context) followerStatus {
 	return v
 }
 
-// probe reads the counts of the most recently requested video. It uses the same query as
-// requests, which reads one span of each region.
+// probe reads the counts of the most recently requested video. It uses the same query as client
+// requests, so it reads rows of every region, as they do.
 func (l *staleReadChecker) probe(ctx context.Context, at time.Time) (time.Time, error) {
 	texts, err := l.textsAt(at)
 	if err != nil {

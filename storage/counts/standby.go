@@ -31,7 +31,7 @@ type standbyChecker struct {
 // standbyReport is the result of the health query on a standby.
 type standbyReport struct {
 	recovering, paused bool
-	otherIdentity      bool       // the heartbeat has another identity than the primary
+	otherIdentity      bool       // the heartbeat is from another database, or predates a restart
 	heartbeat          *time.Time // nil: none was replayed
 }
 
@@ -75,8 +75,8 @@ func (l *standbyChecker) tolerance() time.Duration {
 	return l.maxAge
 }
 
-// state derives the follower's state from the report. now is the primary's time, or zero
-// if unknown.
+// state derives the follower's state from the result of a standby's health query. now is the
+// primary's time, or zero if unknown.
 func (r standbyReport) state(now time.Time, bound *sqldb.MinAsOf, tolerance time.Duration) FollowerState {
 	switch {
 	case !r.recovering:

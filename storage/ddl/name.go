@@ -41,5 +41,5 @@ func (n SchemaName) Identifier() string {
 	return `"` + string(n) + `"`
 }
 
-// Prefix qualifies the table name that follows it.
+// Prefix returns the SQL schema's name and a dot, to put before a table name.
 func (n SchemaName) Prefix() string { return n.Identifier() + "." }

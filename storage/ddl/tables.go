@@ -33,9 +33,9 @@ func (e *ForeignTableError) Error() string {
 	return fmt.Sprintf("the existing table %q does not belong to Likewise (%s)", e.Table, e.Difference)
 }
 
-// CheckForeign returns a ForeignTableError if the statement creates a table that already exists with
-// other columns, and so belongs to another application. Additional columns are accepted once Likewise's
-// table "topology" exists: a later migration or the operator may have added them.
+// CheckForeign returns a ForeignTableError if a CREATE TABLE statement names an existing table with other
+// columns: that table belongs to another application. Additional columns are accepted once Likewise is
+// installed (its table "topology" exists), because a later migration or the operator may have added them.
 func (t Tables) CheckForeign(statement string) error {
 	match := createTable.FindStringSubmatch(statement)
 	if match == nil {
@@ -59,8 +59,8 @@ func (t Tables) CheckForeign(statement string) error {
 	return nil
 }
 
-// HasAddedColumn reports whether the statement adds a column that already exists.
-// Such a statement changes nothing, but it would lock its table exclusively.
+// HasAddedColumn reports whether an SQL statement adds a column that already exists. A migration skips
+// such a statement, because it would change nothing and still lock its table exclusively.
 func (t Tables) HasAddedColumn(statement string) bool {
 	match := addColumn.FindStringSubmatch(statement)
 	return match != nil && t[match[1]][match[2]] != ""

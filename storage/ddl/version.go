@@ -17,7 +17,7 @@ type Version struct {
 // every change of the migrations. deploy/README.md says when to raise OldestBinary.
 func Current() Version { return Version{Number: 5, OldestBinary: 2} }
 
-// The errors that Check wraps.
+// These errors mean that the database's schema version does not fit this binary.
 var (
 	ErrSchemaTooOld = errors.New("the schema is too old for this binary")
 	ErrBinaryTooOld = errors.New("this binary is too old for the schema")

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// slotsPerStep is the number of slots after which the Job stores its progress.
+	// slotsPerStep is how many slots are cleared of an erased user's id before the progress is stored.
 	slotsPerStep = 16
 	// deleteChunk limits the rows of one DELETE, because its transaction blocks all writes to the slot.
 	deleteChunk = 512
@@ -27,9 +27,9 @@ const (
 	projectionTimeout = time.Minute
 )
 
-// anonymize removes the ids of erased users from the next slotsPerStep slots. It scans each slot's
-// whole change log, because an index by user would slow down every write. The erasures that have
-// advanced furthest share one scan.
+// anonymize removes the ids of erased users from the next few slots. It scans each slot's whole change
+// log, because an index by user would slow down every write. It handles only the users whose erasure
+// has advanced furthest, all in one scan.
 func (j *Job) anonymize(ctx context.Context, pending []record) error {
 	if err := j.store.CheckSweep(ctx); err != nil {
 		return err
@@ -82,8 +82,8 @@ func (j *Job) anonymizeSlot(ctx context.Context, slot int64, users, salts []stri
 	return err
 }
 
-// sweep sends statements and their COMMIT in one round trip, so a node that freezes holds no lock. It
-// then pauses, to leave the database time for clients' writes.
+// sweep runs the statements that queue adds, and sends COMMIT in the same round trip, so a node that
+// freezes holds no lock. It then pauses, to leave the database time for clients' writes.
 func (j *Job) sweep(ctx context.Context, queue func(*sqldb.Tx)) error {
 	defer j.pause(ctx, time.Now())
 	return j.store.Sweep(ctx, func(_ context.Context, tx *sqldb.Tx) error {

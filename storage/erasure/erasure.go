@@ -23,8 +23,8 @@ import (
 	"likewise/storage/sqlstore"
 )
 
-// The first and the last value of record.Step, an erasure's progress. A value between them is the next
-// slot from which the user's id must be removed.
+// An erasure's progress starts at removing (the user's reactions are being removed) and ends at
+// complete. A value between them is the next slot from which the user's id must be removed.
 const (
 	removing = -1
 	complete = storage.Slots
@@ -62,11 +62,11 @@ func (k hashKey) hash(user storage.UserID) string {
 	return hex.EncodeToString(mac.Sum(nil)[:16])
 }
 
-// id returns a fingerprint of the hash key. It hashes the empty user id, which no real user has.
+// id returns a fingerprint of the secret that hashes user ids: the hash of the empty id, which no user has.
 func (k hashKey) id() string { return k.hash("")[:8] }
 
-// Request stores a request to erase a user. Repeating it is safe. It calls log before the commit, so
-// every stored erasure can be repeated from the application log after a restore.
+// Request stores a request to erase a user. Repeating it is safe. It passes a record of the request to log
+// before the commit, so an operator can repeat every erasure from the application log after a database restore.
 func Request(ctx context.Context, store *sqlstore.Store, user storage.UserID, log func(Receipt)) (Receipt, error) {
 	key, now, err := readKey(ctx, store)
 	if err != nil {
@@ -89,8 +89,8 @@ func Restart(ctx context.Context, store *sqlstore.Store, user storage.UserID) er
 	return save(ctx, store, Receipt{hash: key.hash(user)}, user)
 }
 
-// save stores an erasure for the Job to carry out. If user is empty, a new erasure is stored as
-// complete. Its row then only keeps imports from bringing the erased reactions back.
+// save stores a request to erase a user, for the background job. An empty user means that the database holds no data of
+// that user. A new request is then stored as complete, and only keeps imports from bringing the erased reactions back.
 func save(ctx context.Context, store *sqlstore.Store, receipt Receipt, user storage.UserID) error {
 	salt, step := rand.Text(), removing
 	if user == "" {
@@ -102,8 +102,8 @@ func save(ctx context.Context, store *sqlstore.Store, receipt Receipt, user stor
 	})
 }
 
-// Progress reports on the least advanced of the receipts' erasures. It returns -1 while that erasure
-// removes reactions. Afterwards it returns the number of slots whose change log no longer holds the user's id.
+// Progress reports how far the slowest of the given user erasures is. It returns -1 while that erasure removes
+// reactions. Afterwards it returns the number of slots whose change log no longer holds the user's id.
 func Progress(ctx context.Context, store *sqlstore.Store, receipts []Receipt) (int64, error) {
 	var hashes []string
 	for _, receipt := range receipts {

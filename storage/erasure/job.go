@@ -23,8 +23,8 @@ import (
 const (
 	// removalChunk is the number of a user's reactions that an erasure removes concurrently.
 	removalChunk = 64
-	// chunksPerTurn limits how many batches of removalChunk reactions one erasure removes in a row. So a
-	// user with many reactions does not delay other erasures.
+	// chunksPerTurn limits how many batches of one user's reactions are removed in a row. So erasing a
+	// user with many reactions does not delay the erasure of other users.
 	chunksPerTurn = 128
 )
 
@@ -35,7 +35,7 @@ type Job struct {
 	active     func() bool
 	log, audit *zap.Logger
 	age        *prometheus.GaugeVec
-	// pauseFactor is the ratio of pauses to work. It keeps the Job from slowing down writes.
+	// pauseFactor is how many times longer the job sleeps than it works, so that clients' writes stay fast.
 	pauseFactor int
 }
 
@@ -56,8 +56,8 @@ func (j *Job) Run(ctx context.Context) {
 	phases.Wait()
 }
 
-// runPhase repeatedly calls work with the erasures whose progress (Step) is between first and last.
-// work updates each Step, and runPhase stores the new values.
+// runPhase runs one phase of erasing users until ctx ends. It repeatedly loads the erasures whose
+// progress is between first and last, calls work to advance them, and stores their new progress.
 func (j *Job) runPhase(ctx context.Context, phase string, first, last int64, work func(context.Context, []record) error) {
 	warn, age := rate.Sometimes{Interval: time.Minute}, j.age.WithLabelValues(phase)
 	for ctx.Err() == nil {
@@ -88,8 +88,8 @@ func (j *Job) runPhase(ctx context.Context, phase string, first, last int64, wor
 	}
 }
 
-// saveSteps stores the progress of erasures. It stores nothing if the database was restarted or
-// restored since identity was read, because the work may be lost.
+// saveSteps stores the progress of user erasures. It stores nothing if the database was restarted or
+// restored since the work began: the deletions may be lost, and must then be repeated.
 func (j *Job) saveSteps(ctx context.Context, identity string, before, after []record) error {
 	return j.store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
 		if err := tx.Flush(ctx); err != nil || tx.Identity() != identity {

@@ -21,7 +21,7 @@ import (
 // restore. It holds a keyed hash instead of the user's id.
 type Receipt struct {
 	keyID, hash string
-	// Cutoff is the time of the request. Earlier reactions are erased.
+	// Cutoff is when the user's erasure was requested. Only earlier reactions are erased.
 	Cutoff time.Time
 }
 
@@ -35,10 +35,9 @@ func (r Receipt) String() string {
 	return receiptPrefix + r.keyID + "_" + r.hash + "_" + r.Cutoff.UTC().Format(time.RFC3339Nano)
 }
 
-// ReadReceipts searches an application log of any format for receipts, the records of user erasures.
-// It returns each user's latest receipt. unusable lists the line numbers of receipts that are
-// malformed or were not hashed with this database's key. These lines cause no error: a client could
-// otherwise block the call by getting a fake receipt logged.
+// ReadReceipts searches an application log of any format for receipts, the records of user erasures. It returns each
+// user's latest receipt. unusable lists the line numbers of receipts that are malformed or come from another database.
+// These lines cause no error: a client could otherwise make ReadReceipts fail by getting a fake receipt logged.
 func ReadReceipts(ctx context.Context, store *sqlstore.Store, log io.Reader) (receipts []Receipt, unusable []int, err error) {
 	key, _, err := readKey(ctx, store)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 // pruneInterval limits how often full queues are searched for writes whose callers have given up.
 const pruneInterval = 10 * time.Millisecond
 
-// enqueueLocked queues a write, or refuses it if it would wait too long. An idle committer
-// accepts every write, so that an old latency estimate cannot keep all writes out.
+// enqueueLocked queues a write, or refuses it if it would wait too long. While no other write is running or
+// ready, it accepts even a short deadline, so that an outdated latency estimate cannot keep all writes out.
 func (c *Committer) enqueueLocked(r *request, now time.Time) error {
 	if c.closed {
 		return storage.ErrClosing

@@ -18,19 +18,19 @@ import (
 
 // Config configures group commit. A zero field takes its default.
 type Config struct {
-	// Workers is the number of concurrent transactions. On PostgreSQL the default is 1, and
-	// twice as many run while a full batch waits. On CockroachDB the default is 32.
+	// Workers is the number of concurrent write transactions. On PostgreSQL the default is 1, and twice
+	// as many run while enough writes are queued to fill a batch. On CockroachDB the default is 32.
 	Workers int
 
 	// BatchLimit is the most writes in one transaction. Default 512. CockroachDB's
 	// limit on pipelined writes can lower it.
 	BatchLimit int
 
-	// QueueLimit is the most writes that may wait for each worker. Default 4096.
+	// QueueLimit is the most writes that may be queued, per concurrent transaction. Default 4096.
 	QueueLimit int
 
-	// QueueTime is the longest expected time for the full batches ahead of a new write.
-	// A write that would wait longer is refused at once. Default 100 ms.
+	// QueueTime limits how long a new write is expected to wait behind full batches of earlier
+	// writes. A write that would wait longer is refused at once. Default 100 ms.
 	QueueTime time.Duration
 
 	// RequestTimeout is the longest time that a write may take. Default 5 s.
@@ -46,7 +46,8 @@ type Config struct {
 	ColdSlot func(storage.Slot) storage.Slot
 }
 
-// WithDefaults sets all defaults but Workers, which depends on the database.
+// WithDefaults replaces zero fields with their defaults. It leaves Workers unset, because that
+// default depends on the database.
 func (c Config) WithDefaults() Config {
 	c.BatchLimit = cmp.Or(c.BatchLimit, 512)
 	c.QueueLimit = cmp.Or(c.QueueLimit, 4096)
@@ -77,7 +78,8 @@ func (c Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// Connections returns the most transactions that may be in flight, retries included.
+// Connections returns how many database connections writes need: one for each transaction that
+// may be in flight, retries included.
 func (c Config) Connections(oneSlot bool) int { //nolint:revive // oneSlot describes the database
 	if oneSlot {
 		return c.Workers * (1 + retriesPerWorker)
@@ -103,7 +105,7 @@ type Committer struct {
 	tx      transactor
 	metrics *metrics
 	log     *zap.Logger
-	drained chan struct{} // closed when the last transaction of a drain has ended
+	drained chan struct{} // closed at shutdown, when all accepted writes have finished
 
 	// outage returns an UnavailableError while the primary is down.
 	outage func() error
@@ -119,7 +121,7 @@ type Committer struct {
 	waiting     int            // writes in all queues
 	unhealthy   int            // slots whose last transaction failed
 	prunedAt    time.Time
-	expected    int // the next batch waits for this many writes, but only until lingerUntil
+	expected    int // the next batch waits briefly until this many writes are queued
 	lingerUntil time.Time
 	latency     median // duration of recent transactions
 	commitTime  median // duration of recent round trips that carried COMMIT
@@ -142,7 +144,7 @@ func newCommitter(cfg Config, oneSlot bool, tx transactor, m *metrics, log *zap.
 
 var errDrainTimeout = errors.New("drain timed out")
 
-// Run accepts writes until ctx ends. It then commits the accepted writes, until finish ends.
+// Run accepts writes until ctx ends. It then commits the accepted writes, and gives up when the context finish ends.
 func (c *Committer) Run(ctx, finish context.Context) error {
 	work, abort := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer abort(nil)

@@ -52,7 +52,7 @@ func newMetrics(registerer prometheus.Registerer) *metrics {
 	}
 }
 
-// outcomeOf returns the counter for a write's reply.
+// outcomeOf returns the Prometheus counter for a write's outcome: changed, no-op, replayed, refused or unknown.
 func (m *metrics) outcomeOf(v txn.Reply) prometheus.Counter {
 	switch {
 	case errors.Is(v.Err, storage.ErrOutcomeUnknown):

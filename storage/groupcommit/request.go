@@ -33,10 +33,12 @@ func (r *request) beginCommit(replyBy time.Time) bool {
 	return replyBy.Before(r.deadline) && r.state.CompareAndSwap(pending, committing) || !guard.AbandonedCallers
 }
 
-// rollback returns the request to pending after a COMMIT that certainly failed.
+// rollback records that the write's COMMIT certainly failed, so a caller that gives up now learns
+// that nothing was applied.
 func (r *request) rollback() { r.state.CompareAndSwap(committing, pending) }
 
-// abandon ends the caller's wait. If COMMIT may have been sent, the outcome is unknown.
+// abandon marks a write whose caller stops waiting, and returns the caller's result. If the
+// write's COMMIT may have been sent and no reply has arrived, the result is ErrOutcomeUnknown.
 func (r *request) abandon(cause error) (storage.Result, error) {
 	if r.state.Swap(abandoned) != committing {
 		return storage.Result{}, cause

@@ -22,7 +22,8 @@ import (
 const (
 	// restartLimit is how often a whole batch runs again after a conflict. Then each of its slots is retried alone.
 	restartLimit = 2
-	// A database that throttles transactions gets a longer backoff.
+	// throttleBase and throttleMax bound the longer backoff that applies while CockroachDB limits
+	// open transactions because it has no valid licence.
 	throttleBase = 250 * time.Millisecond
 	throttleMax  = 2 * time.Second
 	// refusalMargin is the least time before its deadline that a write needs for a retry: one backoff, plus
@@ -32,7 +33,7 @@ const (
 	// is dropped, so without a cap a few slow commits would drop most writes.
 	maxCommitBudget = 250 * time.Millisecond
 	// quarantineTime is how long a slot refuses writes whose deadlines leave no time for a retry. It
-	// applies after a transaction of that slot alone has met an outage.
+	// starts when a transaction with only that slot fails because the database or a lock is unavailable.
 	quarantineTime = 5 * time.Second
 )
 
@@ -76,13 +77,13 @@ func (c *Committer) commit(ctx context.Context, b *batch) {
 			c.releaseLocked(ctx, b, slot, f)
 		}
 	})
-	if done != nil { // the next transaction has started, so it does not wait for the CPU behind these callers
+	if done != nil { // reply last, so that the woken callers do not delay the start of the next transaction
 		c.answer(b, done)
 	}
 }
 
-// unlockedSlots returns the slots that were not the cause of a batch's lock timeout. If no slot is
-// locked, the cause was another row, such as a counter shard. Then every slot must be retried alone.
+// unlockedSlots returns the slots that did not cause a batch's lock timeout. If no slot is locked, another row
+// caused it, such as a counter shard. It then returns nil, so that each slot is retried in its own transaction.
 func (c *Committer) unlockedSlots(ctx context.Context, b *batch) []storage.Slot {
 	unlocked, err := c.tx.UnlockedSlots(ctx, slices.Clone(b.slots))
 	if err != nil || len(unlocked) == len(b.slots) {
@@ -91,7 +92,8 @@ func (c *Committer) unlockedSlots(ctx context.Context, b *batch) []storage.Slot 
 	return unlocked
 }
 
-// releaseLocked frees a slot of a finished batch, and decides whether the slot must run alone next. f is nil after a commit.
+// releaseLocked lets a slot of a finished batch start its next transaction, and decides whether
+// that transaction may include other slots. f is the batch's error, or nil after a commit.
 func (c *Committer) releaseLocked(ctx context.Context, b *batch, slot storage.Slot, f *txn.Error) {
 	q := &c.slots[slot]
 	previous := q.retry
@@ -119,7 +121,7 @@ func (c *Committer) runBatch(ctx context.Context, b *batch) (done *txn.Attempt, 
 	for i, r := range b.requests {
 		sets[i] = r.set
 	}
-	f = &txn.Error{Class: sqldb.Outage, Err: errDrainTimeout} // stays if ctx has ended before the first attempt
+	f = &txn.Error{Class: sqldb.Outage, Err: errDrainTimeout} // returned if ctx ends before the first attempt
 	restarts := 0
 	_ = crdb.ExecuteCtx(crdb.WithMaxRetries(ctx, restartLimit), func(ctx context.Context, _ ...any) error {
 		done, f = c.tx.Run(ctx, sets, func(i int) bool {
@@ -214,7 +216,7 @@ func (c *Committer) requeueLocked(ctx context.Context, b *batch, slot storage.Sl
 	q := &c.slots[slot]
 	if len(q.waiting) == 0 && len(writes) > 0 {
 		turn := 0
-		if b.isolated { // slots that keep failing must not take every retry
+		if b.isolated { // queue last, so that a slot that keeps failing cannot starve other slots' retries
 			turn = len(c.turns)
 		}
 		c.turns = slices.Insert(c.turns, turn, slot)

@@ -8,15 +8,16 @@ import (
 )
 
 const (
-	// slowAfter is the age at which a transaction no longer delays the transactions of other slots.
-	// It is longer than a commit across two regions, and shorter than the database's timeouts.
+	// slowAfter is the age from which a running transaction counts as slow, and other slots stop waiting
+	// for it. It is longer than a commit across two regions, and shorter than the database's timeouts.
 	slowAfter = 500 * time.Millisecond
-	// retriesPerWorker is the number of connections for each worker's retried and slow transactions.
+	// retriesPerWorker is how many connections are reserved for retried and slow transactions, per
+	// regular concurrent transaction.
 	retriesPerWorker = 3
 	// maxLinger is the longest time for which a batch waits for more writes.
 	maxLinger = 5 * time.Millisecond
-	// lingerWrites is the size at which a batch stops waiting. Its rows then cost more than its
-	// statements, so a larger batch would save little.
+	// lingerWrites is the size at which a batch stops waiting for more writes. At this size the rows
+	// cost more than the transaction's fixed overhead, so a larger batch would save little.
 	lingerWrites = 16
 )
 
@@ -35,7 +36,7 @@ func (q *slotQueue) blocked(now time.Time) bool {
 	return q.retry != nil || q.batch != nil && q.batch.detached(now)
 }
 
-// batch is a transaction in flight.
+// batch is a group of writes that share one in-flight transaction.
 type batch struct {
 	requests     []*request
 	slots        []storage.Slot
@@ -50,7 +51,8 @@ type batch struct {
 // wait for such a batch.
 func (b *batch) detached(now time.Time) bool { return b.isolated || now.Sub(b.began) >= slowAfter }
 
-// inFlight counts the running batches. A batch that is not detached is regular.
+// inFlight counts the running batches. A batch is detached if it is slow or recovers from a
+// failure, and regular otherwise.
 type inFlight struct {
 	regular, detached int
 	isolated          int    // detached batches that recover from a failure
@@ -90,13 +92,13 @@ func (c *Committer) update(change func()) {
 	}
 }
 
-// dispatchAfter checks again after a time whether a transaction may start.
+// dispatchAfter sets a timer that, after d, starts every transaction that may start by then.
 func (c *Committer) dispatchAfter(d time.Duration) *time.Timer {
 	return time.AfterFunc(d, func() { c.update(func() {}) })
 }
 
-// capacityLocked reports whether a regular batch may start, and whether a retry may start.
-// Retries never take the last connection, so failing slots cannot stop healthy slots.
+// capacityLocked reports whether a batch of healthy slots may start, and whether a retry may
+// start. Retries never take the last connection, so failing slots cannot stop healthy slots.
 func (c *Committer) capacityLocked(f inFlight, now time.Time) (regular, retry bool) {
 	if len(c.running) >= c.cfg.Connections(c.oneSlot) {
 		return false, false
@@ -165,7 +167,8 @@ func (c *Committer) takeLocked(b *batch, slot storage.Slot) {
 }
 
 // pruneLocked drops writes whose callers have given up, and reports whether the queue is empty.
-// It refuses writes with too little time for a retry, so that their callers learn the cause.
+// If the slot's last transaction failed, it refuses writes with too little time for a retry.
+// Their callers then get the database's error instead of a timeout.
 func (c *Committer) pruneLocked(q *slotQueue, now time.Time) (empty bool) {
 	before := len(q.waiting)
 	q.waiting = slices.DeleteFunc(q.waiting, func(r *request) bool {

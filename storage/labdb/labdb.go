@@ -1,5 +1,5 @@
-// Package labdb holds the SQL of the demo's Lab: three naive counters, damage to a
-// stored count, and a scratch schema for measurements. No node uses this package.
+// Package labdb holds the SQL for the demo's experiments: three naive like counters, deliberate damage
+// to a stored count, and a scratch schema for benchmarks. No node uses this package.
 package labdb
 
 import (
@@ -42,11 +42,11 @@ func (db *DB) Close() { db.pool.Close() }
 
 // Effect describes how one like changed each of the demo's naive counters.
 type Effect struct {
-	// Blind is the new value of the counter that adds one for every request.
+	// Blind is the video's new like count in the naive design that adds one for every request.
 	Blind int64 `json:"blind"`
-	// Liked is the user's new state in the counter that toggles the like on every request.
+	// Liked is whether the user now likes the video, in the naive design where every request toggles the like.
 	Liked bool `json:"liked"`
-	// Read is the value that the read-then-write counter read. It then wrote Read + 1.
+	// Read is the like count that was read in the naive design that reads a count and then writes it plus one.
 	Read int64 `json:"read"`
 }
 
@@ -59,8 +59,8 @@ const (
   FROM lab_counts WHERE video_id = $1`
 )
 
-// Like sends simultaneous likes to the naive counters. The read-then-write counter does
-// all reads before its first write, so it loses updates regardless of timing.
+// Like sends one like per user to each of the demo's three naive counters. One of them reads the count and then
+// writes it plus one. Like runs all these reads before the first write, so simultaneous likes are always lost.
 func (db *DB) Like(ctx context.Context, video storage.VideoID, users []string) ([]Effect, error) {
 	effects := make([]Effect, len(users))
 	var reads, writes pgx.Batch
@@ -107,7 +107,7 @@ func (db *DB) DeleteCount(ctx context.Context, video storage.VideoID) error {
 	return err
 }
 
-// ResetScratch replaces ScratchSchema with an empty schema. It needs PostgreSQL.
+// ResetScratch drops and recreates the SQL schema for the demo's benchmark tables. It needs PostgreSQL.
 func (db *DB) ResetScratch(ctx context.Context) error {
 	_, err := db.pool.Exec(ctx, "DROP SCHEMA IF EXISTS "+ScratchSchema+" CASCADE; CREATE SCHEMA "+ScratchSchema)
 	return err

@@ -16,7 +16,7 @@ import (
 	"likewise/storage/sqlstore"
 )
 
-// slotsPerStatement bounds the rows that one statement of ByVideo sorts.
+// slotsPerStatement is how many slots one query for a video's reactions reads. It bounds the rows to sort.
 const slotsPerStatement = 16
 
 // Entry is a row of the table reactions. The zero Entry is the position before the first page.
@@ -30,7 +30,7 @@ type Entry struct {
 }
 
 // ByUser lists up to limit reactions of a user, newest first. after is the previous page's last entry;
-// only its UpdatedAt and Video matter.
+// only its update time and video id matter.
 func ByUser(ctx context.Context, store *sqlstore.Store, user storage.UserID, after Entry, limit int) ([]Entry, error) {
 	if after.UpdatedAt.IsZero() {
 		after.UpdatedAt = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)

@@ -12,7 +12,7 @@ import (
 	"likewise/storage"
 )
 
-// Event is one request, as an application reports it to a counter.
+// Event is one change of a user's reaction, as an application reports it to the demo's naive like counters.
 type Event struct {
 	Video storage.VideoID
 	// From is the previous reaction according to the user's device. To is the new reaction.
@@ -32,8 +32,8 @@ ON CONFLICT (video_id) DO UPDATE
 SET likes = excluded.likes, dislikes = excluded.dislikes`
 )
 
-// applyBlind adds the deltas of events in one round trip. Each UPDATE is atomic, so no update
-// is lost. But a duplicate event is counted again.
+// applyBlind adds each event's likes and dislikes to its video's count, in one round trip. Each UPDATE
+// is atomic, so no update is lost. But a duplicate event is counted again.
 func applyBlind(ctx context.Context, pool *pgxpool.Pool, events []Event) error {
 	batch := &pgx.Batch{}
 	for _, e := range events {
@@ -46,9 +46,8 @@ func applyBlind(ctx context.Context, pool *pgxpool.Pool, events []Event) error {
 	return nil
 }
 
-// applyReadThenWrite reads, adds and writes without a lock, so it overwrites concurrent
-// updates. Events of different videos share a round trip, like requests of concurrent users.
-// Events of one video run one after another.
+// applyReadThenWrite reads a video's count, adds an event and writes the sum without a lock, so it overwrites
+// concurrent updates. Events of different videos share a round trip; events of one video run one after another.
 func applyReadThenWrite(ctx context.Context, pool *pgxpool.Pool, events []Event) error {
 	for len(events) > 0 {
 		var now, later []Event
@@ -69,7 +68,8 @@ func applyReadThenWrite(ctx context.Context, pool *pgxpool.Pool, events []Event)
 	return nil
 }
 
-// readThenWrite handles one event of each of several videos.
+// readThenWrite reads the counts of the events' videos, then writes each count plus its event. The
+// videos must all differ.
 func readThenWrite(ctx context.Context, pool *pgxpool.Pool, events []Event) error {
 	// Lock rows in one order, so that concurrent workers do not deadlock.
 	slices.SortFunc(events, func(a, b Event) int { return strings.Compare(string(a.Video), string(b.Video)) })
@@ -95,8 +95,8 @@ func readThenWrite(ctx context.Context, pool *pgxpool.Pool, events []Event) erro
 	return nil
 }
 
-// OffBy returns a counter's total error: the sum of |counted − recount| over all videos, for likes and
-// dislikes. A video that is missing from one map counts as zero there.
+// OffBy returns how wrong the counts in counted are: the sum of their absolute differences from recount,
+// over all videos, for likes and dislikes. A video that is missing from one map counts as zero there.
 func OffBy(counted, recount map[storage.VideoID]storage.Tally) int64 {
 	var sum int64
 	for video, c := range counted {

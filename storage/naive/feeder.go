@@ -22,11 +22,10 @@ import (
 type Config struct {
 	// URL is the database, postgres://…
 	URL string
-	// Workers is the concurrency of the read-then-write counter. One worker would hide the lost
-	// updates. The blind counter loses no updates and always has one worker. Zero: 4.
+	// Workers is how many goroutines run the naive counter that reads a count and then writes it. With
+	// only one, the demo could not show lost updates. Zero: 4.
 	Workers int
-	// Queue is how many events may wait for each of the two counters before
-	// Feed blocks. Zero: 4096.
+	// Queue is how many events may wait for each naive like counter before adding another blocks. Zero: 4096.
 	Queue int
 }
 
@@ -36,11 +35,11 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// ErrFinished means that an event came after Finish.
+// ErrFinished means that the demo's naive counters have stopped accepting events.
 var ErrFinished = errors.New("naive counters are finished")
 
-// Feeder sends the same events to two naive counters, Blind and ReadThenWrite. It is safe
-// for concurrent use.
+// Feeder sends the same reaction events to the demo's two naive like counters. One adds in SQL; the
+// other reads a count and writes the sum. It is safe for concurrent use.
 type Feeder struct {
 	pool    *pgxpool.Pool
 	workers int
@@ -56,7 +55,7 @@ type Feeder struct {
 //go:embed schema.sql
 var schemaSQL string
 
-// Open connects, and creates or empties the tables of both counters.
+// Open connects, and creates or empties the tables of the demo's two naive like counters.
 func Open(ctx context.Context, cfg Config) (*Feeder, error) {
 	cfg = cfg.withDefaults()
 	pool, err := openPool(ctx, cfg)
@@ -151,9 +150,8 @@ func fillBatch(events <-chan Event, batch []Event) []Event {
 	return batch
 }
 
-// Feed queues an event for both counters. It blocks while a queue is full, so that no event is
-// dropped. Like an application, it skips an event that changes nothing. Fed does not count
-// skipped events.
+// Feed queues a reaction event for the demo's two naive like counters. It blocks while a queue is full,
+// so that no event is dropped. Like an application, it ignores an event that changes no count.
 func (f *Feeder) Feed(ctx context.Context, e Event) error {
 	if storage.Transition(e.From, e.To) == (storage.Tally{}) {
 		return nil
@@ -183,7 +181,7 @@ func (f *Feeder) enqueue(ctx context.Context, queue chan<- Event, e Event) error
 	}
 }
 
-// Finish closes the queues. Run returns when they are empty.
+// Finish stops accepting events. Run returns once it has applied the events that are already queued.
 func (f *Feeder) Finish() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -197,12 +195,12 @@ func (f *Feeder) Finish() {
 // Fed is how many events were queued so far.
 func (f *Feeder) Fed() int64 { return f.fed.Load() }
 
-// Blind returns the counts of the counter that adds every event, even a duplicate.
+// Blind returns each video's counts according to the naive design that adds every event, even a duplicate.
 func (f *Feeder) Blind(ctx context.Context) (map[storage.VideoID]storage.Tally, error) {
 	return f.counts(ctx, `SELECT video_id, likes, dislikes FROM naive_blind`)
 }
 
-// ReadThenWrite returns the counts of the read-then-write counter.
+// ReadThenWrite returns each video's counts according to the naive design that updates them without a lock.
 func (f *Feeder) ReadThenWrite(ctx context.Context) (map[storage.VideoID]storage.Tally, error) {
 	return f.counts(ctx, `SELECT video_id, likes, dislikes FROM naive_read_then_write`)
 }

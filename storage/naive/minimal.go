@@ -85,8 +85,9 @@ func lockAndRead(ctx context.Context, conn *pgx.Conn, set storage.Set) (offset i
 	return offset, state, conn.SendBatch(ctx, batch).Close()
 }
 
-// writeAndCommit updates the counter shard in one statement, where sqlstore.Store needs two.
-// That is safe only because the transaction holds a single slot.
+// writeAndCommit stores a reaction, logs the change, updates the counter shard and commits, in one
+// round trip. It updates the shard in one statement instead of the production store's two. That is safe
+// only because the transaction writes to a single slot.
 func writeAndCommit(ctx context.Context, conn *pgx.Conn, set storage.Set, result storage.Result, offset int64) (a counterRow, err error) {
 	delta := storage.Transition(result.Previous, set.Desired)
 	batch := &pgx.Batch{}

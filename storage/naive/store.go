@@ -91,8 +91,8 @@ func (c *baseStore) CountShards(ctx context.Context, _ storage.Source, video sto
 	return readShards(ctx, c, readStoreCountsSQL, video)
 }
 
-// readShards runs a query that returns the time and a counter shard in each row. The shard's
-// columns are NULL if the video has no counts.
+// readShards runs a query for a video's counts. Each result row must hold the database's time and one
+// counter shard, whose columns are NULL if the video has no counts.
 func readShards(ctx context.Context, c *baseStore, text string, video storage.VideoID) (storage.CountShards, error) {
 	got := storage.CountShards{Source: storage.Primary, Video: storage.VideoActive}
 	rows, _ := c.reads.Query(ctx, text, string(video)) // ForEachRow returns the error
@@ -110,8 +110,8 @@ func readShards(ctx context.Context, c *baseStore, text string, video storage.Vi
 	return got, nil
 }
 
-// Identity returns "". A real store changes this value after a database restore, which the naive
-// stores do not detect.
+// Identity always returns "". The production store returns a value that changes when the database is
+// restored; these benchmark stores do not detect a restore.
 func (*baseStore) Identity() string { return "" }
 
 // CountShardsOf reads the counts of videos, one by one.
@@ -175,7 +175,7 @@ type querier interface {
 	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
 
-// add adds d to a counter row, and creates the row if it is missing.
+// add adds the likes and dislikes in d to one of a video's count rows, and creates the row if it is missing.
 func add(ctx context.Context, q querier, video storage.VideoID, shard int64, d storage.Tally) (a counterRow, err error) {
 	err = a.scan(q.QueryRow(ctx, updateCountSQL, string(video), shard, d.Likes, d.Dislikes))
 	if errors.Is(err, pgx.ErrNoRows) {
@@ -230,8 +230,8 @@ INSERT INTO naive_reactions (video_id, user_id, reaction, version) VALUES ($1, $
     ON CONFLICT (video_id, user_id) DO UPDATE SET reaction = excluded.reaction, version = excluded.version`
 )
 
-// Set reads the reaction, writes it and updates a counter row in one transaction. The counter
-// row comes last, so that its lock is held briefly.
+// Set reads a user's reaction, writes the new one and updates the video's count in one transaction. It
+// updates the count last, so that other writes to the video wait only briefly for that row's lock.
 func (s *RowStore) Set(ctx context.Context, set storage.Set) (result storage.Result, err error) {
 	err = pgx.BeginFunc(ctx, s.writes, func(tx pgx.Tx) error {
 		result, err = s.set(ctx, tx, set)

@@ -14,8 +14,8 @@ SELECT (SELECT coalesce(sum(likes), 0)::INT8 FROM naive_counts), (SELECT coalesc
        count(*) FILTER (WHERE reaction = 1), count(*) FILTER (WHERE reaction = 2)
   FROM naive_reactions`
 
-// Totals returns the sum of the naive stores' counts and a recount of their reaction rows. A
-// BlindStore writes no reaction rows.
+// Totals returns the sum of all counts in the naive benchmark stores, and a recount from their reaction
+// rows. The recount is zero for BlindStore, which stores only counts.
 func Totals(ctx context.Context, url string) (counted, recount storage.Tally, err error) {
 	conn, err := pgx.Connect(ctx, url)
 	if err != nil {

@@ -31,8 +31,8 @@ var LogInSQL string
 
 var errNewPooler = errors.New("the address now leads to a connection pooler: connect again")
 
-// Detector remembers whether one URL leads to a pooler. It is safe for concurrent use.
-// The result "pooled" is final, because pooled connections also work without a pooler.
+// Detector remembers whether one URL leads to a pooler. It is safe for concurrent use. Once it has found
+// a pooler, it always assumes one, because a connection configured for a pooler also works without one.
 type Detector struct {
 	log            *zap.Logger
 	probed, pooled atomic.Bool
@@ -86,7 +86,7 @@ func (d *Detector) Configure(ctx context.Context, cfg *pgx.ConnConfig, settings 
 		if err != nil {
 			return err
 		}
-		_ = conn.Close(ctx) // the probe has its result
+		_ = conn.Close(ctx) // the connection was needed only to detect a pooler
 	}
 	if d.pooled.Load() {
 		configurePooled(cfg, settings)

@@ -46,16 +46,16 @@ type clusterChecker struct {
 	dialect *sqldb.Traits
 	texts   sqldb.Statements
 	gateway string
-	// column is the computed region column. homes maps each slot to its region.
+	// column names the computed column that holds a row's region. homes maps each slot to its region.
 	column   string
 	homes    storage.SlotRegions
 	findings []Finding
 }
 
-// Check checks a CockroachDB cluster through the gateway at url. It checks the plan of
-// every statement on the request path, and the settings that Likewise relies on. It also writes
-// a batch and rolls it back, which briefly locks one slot. The schema must be older than the
-// follower read timestamp, about five seconds.
+// Check checks a CockroachDB cluster through the database node at url. It checks the query plan of
+// every statement on the request path, and the settings that Likewise relies on. It also writes a batch
+// and rolls it back, which briefly locks one slot. The tables must be about five seconds old, because
+// follower reads see the database as it was that long ago.
 func Check(ctx context.Context, url string, schemaName ddl.SchemaName) ([]Finding, error) {
 	if err := schemaName.Validate(); err != nil {
 		return nil, fmt.Errorf("schema: %w", err)
@@ -137,8 +137,8 @@ func explainable(t Statement) bool {
 	return len(t.FullScans) > 0 || len(t.Indexes) > 0 && t.Indexes[0] != "none"
 }
 
-// explain fetches and checks one plan. It also executes follower reads, because a plan alone
-// does not show which replica answered.
+// explain fetches and checks one statement's query plan. If the statement is a follower read, explain
+// also executes it, because a plan alone does not show which replica answered.
 func (c *clusterChecker) explain(ctx context.Context, text Statement) error {
 	home := cmp.Or(text.Region, c.homes[0])
 	sql := withValues(text.SQL, slices.Index(c.homes[:], home))
@@ -157,8 +157,8 @@ func (c *clusterChecker) explain(ctx context.Context, text Statement) error {
 	return nil
 }
 
-// plan runs an EXPLAIN and returns its output. If the database rejects the statement, plan
-// returns refusedPrefix and the reason instead.
+// plan runs an EXPLAIN and returns its output. If the database rejects the statement, plan returns
+// "refused: " and the database's message instead, with a nil error.
 func (c *clusterChecker) plan(ctx context.Context, sql string) (string, error) {
 	var lines []string
 	err := c.query(ctx, sql, func(row []string) { lines = append(lines, row[0]) })

@@ -13,8 +13,8 @@ import (
 	"likewise/storage/txn"
 )
 
-// dryRunLimit is the duration above which a statement of the trial write is reported as waiting for
-// replication. Processing its 300 rows takes about 10 ms; a cross-region quorum takes 60 ms or more.
+// dryRunLimit is how long a statement of a 300-row trial write may take. The rows need about 10 ms, and
+// cross-region replication 60 ms or more. So a slower statement is reported as waiting for replication.
 const dryRunLimit = 50 * time.Millisecond
 
 // dryRun times each statement of a large write batch, then rolls the batch back. It reports statements
@@ -47,8 +47,8 @@ func (c *clusterChecker) dryRun(ctx context.Context) error {
 	return nil
 }
 
-// timeQuery sends one statement of the dry run and records its duration. refused is true if the
-// database rejects the statement, which ends the dry run.
+// timeQuery sends one statement of a trial write and records its duration. refused is true if the
+// database rejects the statement; the caller then sends no further statements.
 func (c *clusterChecker) timeQuery(ctx context.Context, query *pgx.QueuedQuery) (refused bool, err error) {
 	began := time.Now()
 	err = c.query(ctx, query.SQL, nil, query.Arguments...)

@@ -10,8 +10,8 @@ import (
 	"likewise/storage/sqldb"
 )
 
-// checkPlan returns the problems in a statement's plan. home is the region of the statement's
-// keys, and gateway is the region of the node that planned it.
+// checkPlan returns the problems in a statement's query plan. home is the region that stores the
+// statement's rows, and gateway is the region of the database node that planned the statement.
 func checkPlan(text Statement, plan, home, gateway string) []string {
 	if refused := refusedPlan(plan); refused != nil {
 		return refused
@@ -117,7 +117,8 @@ func requirePhrase(plan, phrase string) []string {
 	return []string{"lacks " + strconv.Quote(phrase)}
 }
 
-// sampleKeys is the number of keys in an explained statement: a typical batch size.
+// sampleKeys is the length of the sample arrays that replace a statement's parameters for EXPLAIN: a
+// typical batch size.
 const sampleKeys = 32
 
 // withValues replaces a statement's parameters with sample values, so that EXPLAIN can plan it. Every

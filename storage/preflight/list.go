@@ -194,8 +194,8 @@ func postgresStatements(d *sqldb.Traits) []Statement {
 	return all
 }
 
-// sessionStatements returns the pools' session settings as SET statements. The settings are
-// sent when a connection opens.
+// sessionStatements returns the session settings of each connection pool as SET statements. A node
+// sends these settings when it opens a connection.
 func sessionStatements(d *sqldb.Traits) []Statement {
 	var all []Statement
 	for _, r := range d.PoolKinds() {

@@ -12,8 +12,8 @@ import (
 
 // Statement describes an SQL statement that a process can send to its database.
 type Statement struct {
-	// Kind says when the statement is sent, and Name identifies it. A statement whose SQL differs
-	// by region is listed once for each Region.
+	// Kind says when the statement is sent, and Name identifies it. Region is set if the statement's
+	// SQL differs by region; the statement is then listed once for each region.
 	Kind   StatementKind `json:"kind"`
 	Name   string        `json:"name"`
 	Region string        `json:"region,omitempty"`
@@ -34,7 +34,7 @@ type Statement struct {
 // StatementKind says when a statement is sent. The kind of a file in sql/ is its folder.
 type StatementKind string
 
-// The kinds, in the order in which ListStatements returns them.
+// The occasions on which an SQL statement is sent, in the order in which ListStatements lists them.
 const (
 	kindOperator    StatementKind = "operator"    // by hand, with rights that Likewise does not ask for
 	kindSchema      StatementKind = "schema"      // by migrate
@@ -55,8 +55,8 @@ const (
 // sampleTimestamp is a placeholder for the timestamp of a stale read.
 const sampleTimestamp = "'2026-11-30 10:15:07+00:00'"
 
-// statementVariants holds the values that vary between renderings of an SQL file: the regions,
-// the region column and the timestamp of a stale read.
+// statementVariants holds the values that are filled into the SQL templates: the regions, the name of
+// the column that holds a row's region, and the timestamp of a stale read.
 type statementVariants struct {
 	dialect *sqldb.Traits
 	regions []string
@@ -77,8 +77,8 @@ func (v statementVariants) all() ([]Statement, error) {
 	return all, nil
 }
 
-// ofFile returns the distinct variants of one file: without a region, for each region, and with
-// an explicit stale-read timestamp.
+// ofFile renders one SQL template without a region, for each region, and with a fixed timestamp for
+// stale reads. It returns the distinct statements.
 func (v statementVariants) ofFile(file, name string) ([]Statement, error) {
 	raw, err := fs.ReadFile(sqldb.Files, file)
 	if err != nil {

@@ -44,9 +44,10 @@ type Tracker struct {
 	// Tracker.Identity), system identifier, timeline. Its parameter is the last known identity. If
 	// the identity is unchanged, the row may omit the system identifier.
 	SQL string
-	// FallbackSQL replaces SQL on servers that do not report their timeline.
+	// FallbackSQL queries the status of a server that does not report its timeline, the number that
+	// each promotion increases.
 	FallbackSQL string
-	// Unsupported reports whether an error of SQL means that FallbackSQL is needed.
+	// Unsupported reports whether an error of the status query means that the server cannot report its timeline.
 	Unsupported func(error) bool
 	// OnChange is called after the database has restarted, failed over or been restored. It must not block.
 	OnChange func()
@@ -59,7 +60,7 @@ type Tracker struct {
 	timelines map[int64]int64 // guarded by mu; the highest timeline of each system identifier
 }
 
-// status is the row of Tracker.SQL.
+// status is what a server reports about itself: whether it is a standby, and which database it holds.
 type status struct {
 	inRecovery       bool
 	identity         string
@@ -145,7 +146,7 @@ func (t *Tracker) Query(ctx context.Context, pool *pgxpool.Pool, scan func(pgx.R
 	}
 	batch := &pgx.Batch{}
 	batch.Queue(sql, args...).Query(scan)
-	t.Queue(batch, &identity) // the primary check runs last, to notice a restore for which the statement waited
+	t.Queue(batch, &identity) // last, to notice a restore that ended while the statement was blocked
 	err = pooler.Send(ctx, pool, batch)
 	if errors.Is(err, ErrStandby) || errors.Is(err, ErrReplaced) {
 		pool.Reset() // new connections try the other hosts

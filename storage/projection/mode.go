@@ -79,8 +79,8 @@ func CheckMode(ctx context.Context, store *sqldb.DB, mode Mode) error {
 	return err
 }
 
-// switchSlot tries to change one slot's counting mode. If many changes are still uncounted, it only
-// counts them, without blocking writes. The caller must then try again.
+// switchSlot tries to switch one slot to synchronous or asynchronous counting. If many logged changes are still
+// uncounted, it only counts them, without blocking writes. It then returns an error, so that the caller retries.
 func switchSlot(ctx context.Context, store *sqldb.DB, slot storage.Slot, mode Mode) error {
 	err := store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error { return switchLocked(ctx, tx, slot, mode) })
 	if !errors.Is(err, errLongBacklog) {

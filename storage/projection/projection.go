@@ -40,12 +40,12 @@ type backlog struct {
 	Cursor int64
 	AsOf   time.Time // the slot's counts are complete up to this time
 	Head   int64
-	// HeadAsOf is the time up to which the slot's counts are complete once this backlog is counted.
+	// HeadAsOf is the as-of time that the slot's counts get once all changes up to the head are counted.
 	HeadAsOf time.Time
 }
 
-// readBacklogs returns the uncounted range of the change log for each given slot that counts
-// asynchronously. It adds every asynchronous slot that no node has processed within takeOverAfter.
+// readBacklogs returns the uncounted range of the change log for each given slot that counts asynchronously.
+// It also returns other such slots that no node has processed recently, so that this node can take them over.
 func readBacklogs(ctx context.Context, store *sqldb.DB, slots []storage.Slot) ([]backlog, error) {
 	return sqldb.Collect(ctx, store.Transact, pgx.RowToStructByPos[backlog], "projection_read_backlogs", slots, takeOverAfter.Seconds())
 }
@@ -59,8 +59,8 @@ type step struct {
 	changes  int64
 }
 
-// nextStep selects the changes for one transaction: an equal share of maxChanges from each slot's
-// backlog. It also returns the remaining backlogs.
+// nextStep selects the logged changes that the next transaction adds to the counts. Each slot gets an
+// equal share of the transaction's size limit. rest holds the changes that did not fit.
 func nextStep(backlogs []backlog) (s step, rest []backlog) {
 	for _, b := range backlogs {
 		to := min(b.Head, b.Cursor+maxChanges/int64(len(backlogs)))
@@ -75,8 +75,8 @@ func nextStep(backlogs []backlog) (s step, rest []backlog) {
 	return s, rest
 }
 
-// commit adds the change log ranges of s to the counts. It reads and counts in one transaction.
-// Otherwise a failover in between could lose changes that would still be counted.
+// commit reads the change log ranges in s and adds them to the counts, in one transaction. With two
+// transactions, a failover between them could lose reactions that the second transaction would still count.
 func (s step) commit(ctx context.Context, store *sqldb.DB) error {
 	advanced := false
 	err := store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {

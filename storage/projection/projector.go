@@ -22,9 +22,9 @@ const (
 	// idleInterval is the time between polls of an idle change log. Such a poll only records that the
 	// counts are still current.
 	idleInterval = 500 * time.Millisecond
-	// takeOverAfter is how long a slot may go unprocessed before every node counts its changes. Gossip
-	// does not notice that a slot's owner has lost the database, and one stalled slot makes all counts
-	// stale.
+	// takeOverAfter is how long a slot's counts may go without an update before any node may update
+	// them. The slot's owner may have lost its database connection, which gossip does not detect. One
+	// stalled slot would make all counts stale.
 	takeOverAfter = 1500 * time.Millisecond
 )
 
@@ -39,8 +39,8 @@ type Projector struct {
 	applied    prometheus.Counter
 }
 
-// New returns a Projector. Each round calls slots to get the node's current slots.
-// registerer may be nil.
+// New returns a Projector, the background job that adds logged changes to the counts. Before each poll
+// of the change log, the job calls slots to get the node's current slots. registerer may be nil.
 func New(store *sqldb.DB, slots func() []storage.Slot, log *zap.Logger, registerer prometheus.Registerer) *Projector {
 	metrics := promauto.With(registerer)
 	p := &Projector{

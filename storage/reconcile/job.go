@@ -18,11 +18,12 @@ import (
 )
 
 const (
-	// rowsPerCheck converts rows for the rate limit: reading this many rows counts as checking one video.
+	// rowsPerCheck charges large videos more against the limit on videos recounted per second: every
+	// rowsPerCheck rows that a recount reads count as one more video.
 	rowsPerCheck = 2500
-	// roundInterval is the pause before each pass through a queue of videos whose counts are checked.
+	// roundInterval is the pause between two background passes that look for wrong counts.
 	roundInterval = 30 * time.Second
-	// walkPage is the number of videos after which the scan of all videos stores its position.
+	// walkPage is how many videos the background recount of all videos checks before it stores its position.
 	walkPage = 100
 )
 
@@ -150,7 +151,8 @@ func (j *Job) check(ctx context.Context, r Reconciler, video storage.VideoID) {
 	}
 }
 
-// reportFailure counts and logs an error. It then pauses, because the database may be down.
+// reportFailure logs a failed count check and increments the failure metric. It then pauses, so that
+// the job does not keep querying a database that may be down.
 func (j *Job) reportFailure(ctx context.Context, err error) {
 	if err != nil && ctx.Err() == nil {
 		j.failures.Inc()

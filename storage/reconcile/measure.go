@@ -41,17 +41,17 @@ var (
 // safe for concurrent use.
 type Reconciler struct {
 	Store *sqldb.DB
-	// Actor names the node or the administrator in audit records.
+	// Actor names the node or the administrator that repairs counts. The record of each repair stores this name.
 	Actor string
 
-	// pace, if set, is called after each snapshot with the number of rows that it read.
+	// pace, if set, is a rate limiter. It is called after each database snapshot with the number of rows read.
 	pace func(ctx context.Context, rows int64) error
-	// skipLarge makes Measure return errLarge for a video with too many reactions for one snapshot.
+	// skipLarge makes a recount fail with errLarge if the video has too many reactions to read in one snapshot.
 	skipLarge bool
 }
 
-// Report compares a video's stored counts with a recount at one moment. Stored includes the logged
-// changes that asynchronous counting has yet to add.
+// Report compares a video's stored counts with a recount of its reactions at one moment. The stored
+// counts include the logged changes that asynchronous counting has yet to add.
 type Report struct {
 	Video           storage.VideoID
 	Stored, Recount storage.Tally
@@ -163,8 +163,8 @@ func (m *measurement) countBySlot(ctx context.Context) error {
 	return nil
 }
 
-// followLog adds newly logged changes to a video's recount, and advances each slot's log offset in
-// counted. It reports whether no change is left.
+// followLog adds newly logged changes to a video's recount. counted holds, for each slot, the first log
+// offset that the recount lacks; followLog advances these offsets. It reports whether no change is left.
 func (m *measurement) followLog(ctx context.Context, tx *sqldb.Tx, counted []int64) (done bool, err error) {
 	var ends []int64
 	tx.Queue("reconcile_read_log_ends", storage.AllSlots()).Query(sqldb.AppendTo(&ends, pgx.RowTo[int64]))
@@ -190,8 +190,8 @@ func (m *measurement) queueRows(tx *sqldb.Tx, slots []storage.Slot, limit int64)
 }
 
 // readStored reads a video's counter shards and adds the logged changes that are not counted yet. If
-// the sums differ from the recount, it prepares a repair: it reads the newest audit records and checks
-// that no restore is running.
+// the sums differ from the video's reaction rows, a repair may follow. For that repair, it reads how
+// often each shard was repaired before, and checks that no database restore is running.
 func (m *measurement) readStored(ctx context.Context, tx *sqldb.Tx) error {
 	var slot, repairs int64
 	var sum storage.Tally
@@ -210,8 +210,8 @@ func (m *measurement) readStored(ctx context.Context, tx *sqldb.Tx) error {
 	return checkSource(ctx, tx)
 }
 
-// checkSource sends the queued statements. It returns ErrIncomplete while the database is being
-// restored, because a recount would miss rows.
+// checkSource sends the statements queued in tx. It returns ErrIncomplete while the database is being
+// restored, because a recount would then miss reactions and a repair would store a wrong count.
 func checkSource(ctx context.Context, tx *sqldb.Tx) error {
 	var problem string
 	tx.Queue("reconcile_check_source").QueryRow(func(row pgx.Row) error { return row.Scan(&problem) })

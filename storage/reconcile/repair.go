@@ -22,8 +22,8 @@ const (
 	retryPause = 250 * time.Millisecond
 )
 
-// Reconcile recounts a video and repairs its wrong counter shards. The report lists the wrong shards
-// of the last recount. If the error is nil, this call has repaired them.
+// Reconcile recounts a video and repairs its wrong counter shards. It returns the shards that were
+// wrong in its last recount. If the error is nil, this call has repaired them.
 func (r Reconciler) Reconcile(ctx context.Context, video storage.VideoID) (Report, error) {
 	for attempt := 1; ; attempt++ {
 		report, err := r.Measure(ctx, video)
@@ -43,9 +43,9 @@ func (r Reconciler) Reconcile(ctx context.Context, video storage.VideoID) (Repor
 	}
 }
 
-// increases keeps only the corrections that raise a count. Applying them first avoids a deadlock, as
-// no count may become negative. A decrease may wait for asynchronous counting, which may itself wait
-// for an increase.
+// increases returns a copy of r with only the repairs that raise a count. Applying them first avoids a
+// deadlock. No count may become negative, so a repair that lowers a count may have to wait for the
+// background job that adds logged changes. That job may in turn be stuck on a count that is too low.
 func (r Report) increases() Report {
 	var drifts []Drift
 	for _, d := range r.Drifts {
@@ -84,8 +84,8 @@ func (r Reconciler) repair(ctx context.Context, report Report) error {
 	})
 }
 
-// Audit records the repair of one counter shard. Stored and Recount are the shard's
-// counts before and after the repair, at the moment of the measurement.
+// Audit records the repair of one counter shard. It holds the shard's wrong counts and the correct
+// counts, both as of the recount that found the error.
 type Audit struct {
 	Video storage.VideoID `json:"video"`
 	Drift

@@ -28,8 +28,8 @@ type Config struct {
 	// Changes and Tombstones are the ages at which change log entries and tombstones (reactions set to
 	// NONE) are deleted.
 	Changes, Tombstones time.Duration
-	// Idempotency is the lifetime of new idempotency records. It only affects metrics, because each record
-	// stores its expiry.
+	// Idempotency is the lifetime of new idempotency records. It is only used to report their age in
+	// metrics: a record is deleted at the expiry time that is stored in it.
 	Idempotency time.Duration
 	// Rate is the most rows to delete in a second.
 	Rate int
@@ -135,8 +135,8 @@ func (s *Sweeper) pass(ctx context.Context) (more bool, failed error) {
 	return more, failed
 }
 
-// sweepSlots deletes batches of expired rows from the slots, round-robin. After maxTurn it finishes
-// the round, and returns the slots that may have more expired rows.
+// sweepSlots deletes batches of expired rows from the slots, round-robin. It starts no new round after
+// a time limit, and returns the slots that may have more expired rows.
 func (s *Sweeper) sweepSlots(ctx context.Context, t table, slots []storage.Slot) (left []storage.Slot, failed error) {
 	for began := time.Now(); len(slots) > 0 && time.Since(began) < maxTurn; {
 		slots = slices.DeleteFunc(slots, func(slot storage.Slot) bool {
@@ -166,7 +166,8 @@ func (s *Sweeper) checkConnection(ctx context.Context) (mayDelete bool, err erro
 	return false, nil
 }
 
-// findOverdue returns the node's slots that have overdue rows, and updates the table's gauges.
+// findOverdue returns the node's slots that have expired rows in table t. It also updates the metrics
+// for that table's size and oldest row.
 func (s *Sweeper) findOverdue(ctx context.Context, t table) (slots []storage.Slot, err error) {
 	type oldestRow struct {
 		Slot    storage.Slot

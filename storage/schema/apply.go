@@ -23,10 +23,9 @@ type Progress interface {
 	Begin(Step)
 }
 
-// Await waits until no schema change is running in this database, so that the next plan does
-// not repeat one. The change may come from another session, or from an Apply that lost its
-// connection. Await also waits for a paused change, until an operator resumes or cancels it.
-// Await ignores the cluster's other databases.
+// Await waits until no schema change is running in this database, so that the caller does not plan the same change
+// again. The change may come from another session, or from an earlier call that lost its connection. Await also
+// waits for a paused change, until an operator resumes or cancels it. Await ignores the cluster's other databases.
 func (m Manager) Await(ctx context.Context, progress Progress) error {
 	d, err := m.connectSchemaDB(ctx)
 	if err != nil {
@@ -39,9 +38,9 @@ func (m Manager) Await(ctx context.Context, progress Progress) error {
 	return nil
 }
 
-// Apply runs a plan. If the plan contains DDL, Apply first waits as Await does. Apply stops at
-// the first failed step; completed steps remain, and a new plan continues from there. It
-// returns ErrTopologyChanged if another plan was applied first.
+// Apply runs a plan, the SQL steps that change a database's regions. If the plan contains DDL, Apply
+// first waits for running schema changes. Apply stops at the first failed step; completed steps remain,
+// and a new plan continues from there. It returns ErrTopologyChanged if another plan was applied first.
 //
 // A step takes time proportional to the table size. If ctx ends or the connection is lost, the
 // database continues the step; see Await.
@@ -110,8 +109,8 @@ func (d *schemaDB) runningChanges(ctx context.Context) (string, error) {
 // schemaChange is a job that changes a schema.
 type schemaChange struct{ ID, Status, Description string }
 
-// affects reports whether the job changes the database or one of its tables. A job's
-// description is its statement, in which CockroachDB fully qualifies table names.
+// affects reports whether a CockroachDB schema change job alters the named database or one of its tables.
+// It searches the job's description: an SQL statement in which table names include their database.
 func (c schemaChange) affects(database string) bool {
 	name := "(?:" + regexp.QuoteMeta(database) + "|" + regexp.QuoteMeta(identifier(database)) + ")"
 	ours := regexp.MustCompile(`(?:^|[\s(,])` + name + `\.|\bDATABASE ` + name + `(?:[\s;]|$)`)

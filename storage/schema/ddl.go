@@ -39,10 +39,10 @@ type ddlData struct {
 	migrated bool
 }
 
-// Schema qualifies the table name that follows it.
+// Schema returns the SQL schema's name and a dot, which templates put before a table name.
 func (b ddlData) Schema() string { return b.dialect.Schema.Prefix() }
 
-// Version is the schema version that the files create.
+// Version is the schema version that the migration files create.
 func (ddlData) Version() ddl.Version { return ddl.Current() }
 
 // ID is the type of ids, which are compared byte by byte.
@@ -70,8 +70,8 @@ func (b ddlData) Homes(slot string) string {
 	return "CASE" + when.String() + " END"
 }
 
-// Region returns the definition of the column that holds a row's region. The region is computed
-// from the slot, which is part of every key, so no lookup has to search other regions.
+// Region returns the SQL definition of the column that holds a row's region, or "" on PostgreSQL. The column is
+// computed from the slot. Every key contains the slot, so CockroachDB finds a row without searching other regions.
 func (b ddlData) Region(slot string) string {
 	if b.dialect.Name != sqldb.CockroachDB {
 		return ""

@@ -27,7 +27,7 @@ type Layout struct {
 	Epoch  int64
 	Served storage.SlotRegions
 
-	// The remaining fields apply only to CockroachDB.
+	// The following fields of Layout are set only on CockroachDB.
 
 	// Cluster lists the regions in which the cluster has nodes.
 	Cluster []string
@@ -43,8 +43,8 @@ type Layout struct {
 	Pending []sqldb.StoredPlacement
 	// Tables lists the REGIONAL BY ROW tables.
 	Tables []Table
-	// RunningChanges describes the database's unfinished schema changes. If there are any, the
-	// other fields may soon be out of date.
+	// RunningChanges describes the database's unfinished schema changes. If there are any, the regions
+	// and tables in this Layout may soon be out of date.
 	RunningChanges string
 }
 
@@ -72,7 +72,7 @@ func slotColumns() []struct{ table, slot string } {
 	}
 }
 
-// Layout returns the layout of a database that was just created from s.
+// Layout returns the region setup that a new database has right after it is created from s.
 func (s Spec) Layout(dialect sqldb.Dialect, database string) Layout {
 	layout := Layout{Dialect: dialect, Database: database, Schema: s.Name, Epoch: 1, Served: s.Homes}
 	if dialect != sqldb.CockroachDB {

@@ -17,14 +17,14 @@ import (
 
 // Spec specifies a new database.
 type Spec struct {
-	// Name is the SQL schema used by Statements and Script. MigrateTo ignores Name, and uses the schema that
-	// the database was opened with.
+	// Name is the SQL schema to use when SQL is only generated. A real migration ignores Name, and uses
+	// the schema that the database was opened with.
 	Name ddl.SchemaName
 	// Homes maps each slot to the region that serves it. On CockroachDB that region also stores
 	// the slot's rows. Slot 0's region is the database's primary region.
 	Homes storage.SlotRegions
-	// Survive is the survival goal on CockroachDB. It defaults to SurviveRegion if the database
-	// has three or more regions or already has that goal, else to SurviveZone.
+	// Survive is the failure that a CockroachDB database must survive. The default is the loss of a
+	// region if the database has three or more regions or already has that goal, else the loss of a zone.
 	Survive Survival
 	// Roles also creates the roles likewise_write, likewise_read, likewise_stale and
 	// likewise_sweep. Each role gets only the rights that its connection pool needs.
@@ -85,7 +85,7 @@ const operatorAdvice = `-- For the operator of the cluster, once, in the system 
 
 `
 
-// Script returns the result of Statements as an SQL script.
+// Script returns the SQL script that creates the database that s describes.
 func (s Spec) Script(dialect sqldb.Dialect, database string) (string, error) {
 	steps, err := s.Statements(dialect, database)
 	if err != nil {
@@ -113,7 +113,7 @@ func Script(steps []Step) string {
 	return text.String()
 }
 
-// Migrate calls MigrateTo with the given region for each slot, and defaults for the rest of the Spec.
+// Migrate creates or upgrades the tables with default options. regions gives each slot's region in a new database.
 func (m Manager) Migrate(ctx context.Context, regions storage.SlotRegions) error {
 	return m.MigrateTo(ctx, Spec{Homes: regions})
 }
@@ -192,8 +192,8 @@ func (d *schemaDB) migrateTables(ctx context.Context, spec Spec) error {
 }
 
 // ensurePlacement adds a new database's regions, and records which region stores each slot. It returns
-// template data for the recorded assignment, which differs from spec if another migration wrote its own
-// first.
+// the values for the migration's SQL templates. They follow the recorded regions, not spec, because
+// another migration may have recorded different regions first.
 func (d *schemaDB) ensurePlacement(ctx context.Context, spec Spec, plan ddlData) (ddlData, error) {
 	if err := d.run(ctx, disableSchemaLock()); err != nil {
 		return plan, err
@@ -216,8 +216,7 @@ func (d *schemaDB) ensurePlacement(ctx context.Context, spec Spec, plan ddlData)
 	return plan.withPlacement(current), err
 }
 
-// withPlacement returns a copy of b whose DDL stores each slot's rows in the region that current
-// assigns.
+// withPlacement returns a copy of b that generates tables for the given placement of slots in regions.
 func (b ddlData) withPlacement(current sqldb.StoredPlacement) ddlData {
 	b.homes, b.column = current.Homes, sqldb.PlacementColumn(current.Number)
 	return b

@@ -18,7 +18,7 @@ type Target struct {
 	// MoveRows also moves each slot's rows to its serving region. Otherwise the rows stay in their
 	// old region, which is correct but slower. CockroachDB only.
 	MoveRows bool
-	// Survive is the survival goal; "" keeps the current goal. CockroachDB only.
+	// Survive is the failure that the database must survive: a zone or a region. "" changes nothing. CockroachDB only.
 	Survive Survival
 }
 
@@ -27,7 +27,7 @@ type Plan struct {
 	// Steps run in order, and each is safe to repeat. After an interruption, a new plan lists the
 	// remaining steps.
 	Steps []Step `json:"steps"`
-	// Notes tell the operator what the statements cause, and what remains to do afterwards.
+	// Notes tell the operator the effects of the planned region change, and what remains to do afterwards.
 	Notes []string `json:"notes"`
 }
 
@@ -125,8 +125,8 @@ func (p *planner) planRegions() error {
 	return err
 }
 
-// targetPlacement returns the version number for the desired assignment of rows to regions. If the
-// current assignment or an unfinished move matches, its number is reused and begun is true.
+// targetPlacement returns the version number for the desired placement of rows in regions. If that
+// placement is already active or partly applied, it keeps its number and begun is true.
 func (p *planner) targetPlacement() (number int64, begun bool) {
 	if !p.want.MoveRows || p.want.Served == p.Placed {
 		return p.Placement, true
@@ -141,9 +141,9 @@ func (p *planner) targetPlacement() (number int64, begun bool) {
 	return highest + 1, false
 }
 
-// planRowMoves adds the statements that move each slot's rows to the region that will serve the slot.
-// Each move has a unique number in its region column's name, so a resumed move can trust a column that
-// already exists.
+// planRowMoves adds the statements that move each slot's rows to the region that will serve the slot. A
+// move adds a column that computes each row's new region. The column's name is unique to the move, so a
+// resumed move can safely reuse an existing column of that name.
 func (p *planner) planRowMoves() error {
 	if !p.want.MoveRows {
 		return nil
@@ -168,7 +168,8 @@ func (p *planner) planRowMoves() error {
 	return p.render("placement", text)
 }
 
-// moveTable adds the steps that partition one table by the region column to.column.
+// moveTable plans the SQL that moves one table's rows to their new regions. It adds a column that
+// computes each row's region, and partitions the table by that column.
 func (p *planner) moveTable(table Table, slot string, to ddlData) {
 	name := p.Schema.Prefix() + identifier(table.Name)
 	if !slices.Contains(table.Columns, to.column) {
@@ -203,9 +204,9 @@ func (p *planner) planEpoch() error {
 	})
 }
 
-// dropUnusedColumns plans to drop the region columns that earlier moves of rows made obsolete, and with
-// MoveRows also the columns of abandoned moves. It does so only in an otherwise empty plan, because
-// nodes use an old column until they learn of the move.
+// dropUnusedColumns plans to drop the columns that computed rows' regions for earlier placements. If the
+// operator asked to move rows, it also drops the columns of abandoned moves. It does so only if the plan
+// has no other step, because nodes keep querying an old column until they learn of the new placement.
 func (p *planner) dropUnusedColumns() {
 	if len(p.plan.Steps) > 0 {
 		return

@@ -73,8 +73,8 @@ func (e *SurvivalError) Error() string {
 	return fmt.Sprintf("the database already exists, and survives the loss of a %s", e.Have)
 }
 
-// regionSteps returns the steps that add missing regions and set the survival goal. Regions
-// come first, because SurviveRegion needs three regions.
+// regionSteps returns the SQL steps that add missing regions to a CockroachDB database, and set which
+// failure it survives. Regions come first, because surviving the loss of a region needs three regions.
 func (l Layout) regionSteps(want []string, survive Survival) ([]Step, error) {
 	missing := without(want, l.Regions)
 	if absent := without(missing, l.Cluster); len(absent) > 0 {

@@ -19,10 +19,10 @@ const (
 	// Restart means that the transaction was rolled back because of a conflict. The batch can be retried
 	// immediately.
 	Restart Class = iota
-	// Outage means that nothing was applied, and the batch is not the cause. Examples are a lock
-	// timeout, a lost session and a server that is down.
+	// Outage means that the transaction applied nothing, and its writes did not cause the error.
+	// Examples are a lock timeout, a lost session and a server that is down.
 	Outage
-	// Broken means that nothing was applied, and the batch itself may be the cause.
+	// Broken means that the transaction applied nothing, and one of its own writes may have caused the error.
 	Broken
 	// Unknown means that the transaction may have been committed.
 	Unknown
@@ -32,14 +32,15 @@ func (c Class) String() string {
 	return [...]string{"restart", "outage", "broken", "unknown"}[c]
 }
 
-// Stage is how far an attempt had progressed when it failed.
+// Stage is how far a transaction had progressed when it failed.
 type Stage int
 
 // The stages at which a transaction can fail.
 const (
 	// BeforeCommit means that COMMIT was not sent.
 	BeforeCommit Stage = iota
-	// CommitSent means that an earlier statement failed, but COMMIT may have reached the database.
+	// CommitSent means that a statement before COMMIT failed, but COMMIT was in the same round trip
+	// and may have reached the database.
 	CommitSent
 	// AtCommit means that COMMIT itself returned the error.
 	AtCommit
@@ -53,7 +54,7 @@ func Classify(err error, at Stage) Class {
 	pgErr, answered := errors.AsType[*pgconn.PgError](err)
 	switch {
 	case at == Committed:
-		return Unknown // the outcome lookup will find the transaction committed
+		return Unknown // the caller then checks the change log, and finds the transaction committed
 	case errors.Is(err, storage.ErrStaleMap):
 		return Broken
 	case !answered:
@@ -103,8 +104,8 @@ func fromExecutor(state string) bool {
 		!ofClass(state, "08") // connection exception
 }
 
-// isOutage reports whether a SQLSTATE has a cause other than the batch. It applies to
-// statements before COMMIT, so the server has rolled back.
+// isOutage reports whether a SQLSTATE blames the database or the connection, not the transaction's
+// writes. It is only for statements before COMMIT, whose failure means that nothing was applied.
 func isOutage(state string) bool {
 	for _, class := range []string{
 		"08", // connection exception
@@ -147,9 +148,8 @@ func IsStalePlacement(err error) bool {
 	return errors.Is(err, storage.ErrStaleMap) || SQLState(err) == "42703" // undefined_column
 }
 
-// EndsSession reports whether an outage may be specific to the session, so that a new
-// session could succeed. Otherwise ROLLBACK is enough, which spares an overloaded database
-// another login.
+// EndsSession reports whether a connection should be closed after err, because a new connection may not
+// have the problem. Otherwise ROLLBACK is enough, which spares an overloaded database another login.
 func EndsSession(err error) bool {
 	switch state := SQLState(err); state {
 	case "57014": // query_canceled: statement_timeout

@@ -30,12 +30,12 @@ func cockroachDB() *Traits {
 		gateways:      true,
 		FollowerReads: true,
 		Workers:       32,
-		// COMMIT returns after one consensus round. The locks are released after a second round,
-		// which makes the commit explicit.
+		// CockroachDB holds locks for twice the latency of COMMIT: it answers after one consensus round,
+		// and releases the locks after a second round.
 		LockHold:     2,
 		BarrierSlots: 1,
-		// Locking a slot on another continent takes an estimated 0.8 s, so 256 slots in three regions
-		// take 113 s in sequence. SetVideoState must lock every slot within the caller's 5 s.
+		// Locking a slot on another continent takes an estimated 0.8 s, so 256 slots in three regions take 113 s in
+		// sequence. SetVideoState must lock every slot within a request's 5 s, so it locks many slots concurrently.
 		BarrierConns: 64,
 		MayLoseLocks: true,
 		BatchLimit:   pipelinedWrites,
@@ -96,8 +96,8 @@ const (
 	ShowClusterSetting = "SHOW CLUSTER SETTING "
 )
 
-// pipelinedWrites derives the batch limit from the cluster setting, under its current or
-// its legacy name. It assumes the default if the user may not read the setting.
+// pipelinedWrites returns how many writes fit in a transaction under CockroachDB's limit on pipelined
+// writes. It assumes the default limit if the database user may not read that cluster setting.
 func pipelinedWrites(ctx context.Context, db queryer) (limit int, advice string) {
 	pairs := int64(pipelinedByDefault)
 	for _, name := range []string{PipelineSetting, LegacyPipelineSetting} {

@@ -17,11 +17,10 @@ import (
 	"likewise/storage/primary"
 )
 
-// PostgreSQL answers COMMIT with success and a warning if a timeout or an operator ends
-// its wait for standbys. The transaction is then committed locally, but a failover may
-// lose it. A success with a warning therefore counts as an unknown outcome. The outcome
-// lookup resolves it, because the lookup's own COMMIT waits until the standbys have all
-// earlier commits.
+// PostgreSQL answers COMMIT with success and a warning if a timeout or an operator ends its wait for standbys.
+// The transaction is then committed locally, but a failover may lose it. A success with a warning therefore
+// counts as an unknown outcome. The node then checks in a second transaction whether the first committed. That
+// answer survives a failover, because the second COMMIT waits until the standbys have all earlier commits.
 
 // warningError means that the database sent a warning with its response.
 type warningError struct{ text string }

@@ -47,7 +47,7 @@ const (
 	ReasonTooManyConnections
 	// ReasonReadOnly means that the server is a standby, or read-only.
 	ReasonReadOnly
-	// ReasonWrongDatabase means that the URL leads to a different database than the URL for writes.
+	// ReasonWrongDatabase means that the URL for reads leads to a different database than the URL for writes.
 	ReasonWrongDatabase
 )
 
@@ -87,7 +87,7 @@ type ConnectError struct {
 	// Missing lists the privileges known to be missing for ReasonNoRights, such as "INSERT on
 	// changes".
 	Missing []string
-	// Cause is the driver's error. It is nil if Missing explains the failure.
+	// Cause is the driver's error. It is nil if the node's own check found the problem, such as missing privileges.
 	Cause error
 }
 
@@ -267,7 +267,7 @@ func (t Target) detect(ctx context.Context, cfg Config) (*Traits, map[string]*po
 	if err != nil {
 		return nil, nil, t.Explain(ctx, err)
 	}
-	defer conn.Close(bounded) //nolint:errcheck // the result is already read
+	defer conn.Close(bounded) //nolint:errcheck // a failed close does not affect the detected dialect
 	d, err := Detect(bounded, conn)
 	var poolers map[string]*pooler.Detector
 	if err == nil && d.Name == PostgreSQL {

@@ -42,7 +42,7 @@ type DB struct {
 	Probes          *pgxpool.Pool    // one connection for trial follower reads, which may hang; CockroachDB only
 	HeartbeatPool   *pgxpool.Pool    // one connection, reserved for the heartbeat
 	Primary         *primary.Tracker // nil on CockroachDB
-	sweepPrimary    *primary.Tracker // checks SweepURL's server; separate, so that a wrong SweepURL cannot corrupt Primary's state
+	sweepPrimary    *primary.Tracker // separate, because Config.SweepURL may name a wrong server
 	clock           *storage.Clock
 	Target          Target
 	pooler          *pooler.Detector // for Config.URL; nil on CockroachDB

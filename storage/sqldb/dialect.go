@@ -117,14 +117,14 @@ type Traits struct {
 	Begin string
 	// BeginSnapshot opens a read-only transaction with one snapshot.
 	BeginSnapshot string
-	// Clock is the query that follows COMMIT in the same pipeline and returns a time. A count
-	// with a later as-of includes the transaction. scanClock parses the result.
+	// Clock is the query that reads the database's time right after COMMIT, in the same round trip. A
+	// count with a later as-of includes the transaction. scanClock parses the query's result.
 	Clock     string
 	scanClock func(pgx.Row) (time.Time, error)
 	// Now reads the time of the database.
 	Now string
-	// Unbounded lets one transaction read whole tables. It disables the statement timeout and
-	// allows table scans.
+	// Unbounded is the SQL that lets one transaction read whole tables. It disables the statement
+	// timeout and allows table scans.
 	Unbounded string
 	// lookup is the hint that forces a lookup join.
 	lookup string
@@ -140,12 +140,11 @@ type Traits struct {
 	Workers int
 	// LockHold is how long a transaction holds its locks, as a multiple of its latency.
 	LockHold int64
-	// BarrierSlots and BarrierConns tune how SetVideoState waits for in-flight writes, by locking
-	// and releasing every slot. One transaction locks BarrierSlots slots, and BarrierConns such
-	// transactions run concurrently.
+	// BarrierSlots is how many slots one transaction locks, and BarrierConns how many such transactions run
+	// concurrently. SetVideoState locks and releases every slot this way, to wait for in-flight writes.
 	BarrierSlots, BarrierConns int
-	// MayLoseLocks means that an open transaction can lose its lock on a row that it has not
-	// written. To be ordered after that transaction, another one must write the row.
+	// MayLoseLocks means that an open transaction can lose its lock on a row that it has not written. Locking that
+	// row therefore does not prove that the transaction has ended: a second transaction must also write the row.
 	MayLoseLocks bool
 	// BatchLimit returns how many writes a transaction can hold before its statements stop
 	// being pipelined. advice says how to raise the limit, and is empty if the limit is high
@@ -227,7 +226,7 @@ const oldestPostgreSQL = 12
 
 var errTooOld = errors.New("too old")
 
-// QueueClock asks for the database's time after COMMIT.
+// QueueClock appends to batch a query that stores the database's time in *at. Call it after queueing COMMIT.
 func (d *Traits) QueueClock(batch *pgx.Batch, at *time.Time) {
 	batch.Queue(d.Clock).QueryRow(func(row pgx.Row) (err error) {
 		*at, err = d.scanClock(row)

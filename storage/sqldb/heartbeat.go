@@ -49,7 +49,7 @@ type primaryStatus struct {
 type heartbeatReading struct {
 	// now is the primary's clock, read after the statement took its snapshot.
 	now time.Time
-	// last is the time in the heartbeat row in that snapshot; zero without a row.
+	// last is the time that the heartbeat row held before this heartbeat; zero if there was no row.
 	last time.Time
 }
 
@@ -163,7 +163,7 @@ func (h *Heartbeat) recordSuccess(b heartbeatReading) {
 	}
 }
 
-// OutageGracePeriod is how long a caller waits while the primary is known to be down.
+// OutageGracePeriod is how long a read or write waits before it fails, while the primary is known to be down.
 const OutageGracePeriod = time.Second
 
 // Outage returns how long the primary has not confirmed that it accepts writes, or 0 while
@@ -183,8 +183,7 @@ func (h *Heartbeat) Err() error {
 	return nil
 }
 
-// Down returns a channel that is closed when the primary goes down: when Err starts to return an
-// error, or soon after.
+// Down returns a channel that is closed when heartbeats to the primary have failed for longer than heartbeatTimeout.
 func (h *Heartbeat) Down() <-chan struct{} { return h.status.Load().down }
 
 // ReadContext applies the timeout of a strong read, which is shorter during an outage.
@@ -195,8 +194,8 @@ func (db *DB) ReadContext(ctx context.Context) (context.Context, context.CancelF
 	return context.WithTimeout(ctx, ReadTimeout)
 }
 
-// ReadError returns the error to report for a failed strong read. A timeout during an outage
-// is reported as that outage.
+// ReadError returns the error to report for a failed strong read. If the read timed out while the
+// primary is down, the error says that the database is unavailable.
 func (db *DB) ReadError(err error) error {
 	if outageErr := db.Heartbeat.Err(); outageErr != nil && errors.Is(err, context.DeadlineExceeded) {
 		return outageErr
@@ -208,7 +207,7 @@ func (db *DB) ReadError(err error) error {
 // raises it when the primary's clock was set back.
 type MinAsOf struct{ at atomic.Pointer[time.Time] }
 
-// Raise sets the bound to t, unless the bound is already later.
+// Raise makes follower as-of times up to t untrusted. It never lowers this minimum.
 func (f *MinAsOf) Raise(t time.Time) {
 	for {
 		at := f.at.Load()
@@ -218,7 +217,8 @@ func (f *MinAsOf) Raise(t time.Time) {
 	}
 }
 
-// Allows reports whether a follower's as-of time t is after the bound, and so can be trusted.
+// Allows reports whether a follower's as-of time t can be trusted: t must be later than every
+// heartbeat that was found ahead of the primary's clock.
 func (f *MinAsOf) Allows(t time.Time) bool {
 	at := f.at.Load()
 	return at == nil || t.After(*at)

@@ -34,11 +34,10 @@ func keepAliveDialer() net.Dialer {
 
 // netDialer opens the network connections of one database connection.
 //
-// When a query times out, pgx dials the server again to cancel it, then waits up to 15 s
-// for the old connection to close. The connection keeps its place in the pool meanwhile. A
-// dead link or a frozen server would fill the pool with dead connections, and keep it full
-// for 15 s after recovery. Everything after the first timeout is therefore limited to
-// closeTimeout.
+// When a query times out, pgx dials the server again to cancel it, then waits up to 15 s for the
+// old connection to close. The connection keeps its place in the pool meanwhile. A dead link or a
+// frozen server would fill the pool with dead connections, and keep it full for 15 s after
+// recovery. The cancel request and the close are therefore each limited to closeTimeout.
 //
 // A statement that may wait for standbys to confirm a commit is never cancelled.
 // Cancelling the wait makes the unreplicated commit visible, so clients could read data
@@ -58,7 +57,7 @@ type netDialer struct {
 // would expose data that a failover can lose.
 var errNoCancel = errors.New("cancel request not sent: the statement may be waiting for standbys")
 
-// errLoginWait means that the wait for the login semaphore timed out.
+// errLoginWait means that a new connection timed out while it waited for other logins to finish.
 var errLoginWait = fmt.Errorf("%w: too many concurrent logins", context.DeadlineExceeded)
 
 // installDialer gives cfg its own netDialer. After a successful login, it calls onConnect
@@ -92,9 +91,8 @@ func installDialer(cfg *pgx.ConnConfig, o poolOptions, onConnect func(hostPort s
 	}
 }
 
-// releaseLogin releases the login semaphore that conn holds. conn may not be the most
-// recently dialed connection: pgx may meanwhile dial a failed host again to send a cancel
-// request.
+// releaseLogin frees conn's place in the semaphore that limits concurrent logins. It takes conn as an
+// argument because the last dialed connection may be another one: pgx also dials to send cancel requests.
 func releaseLogin(conn net.Conn) {
 	if secured, ok := conn.(*tls.Conn); ok {
 		conn = secured.NetConn()
@@ -151,7 +149,7 @@ func (w *netDialer) dialToCancel(ctx context.Context, network, addr string) (*ne
 	return wrapped, nil
 }
 
-// acquireLogin acquires the login semaphore. release is idempotent.
+// acquireLogin waits for a place in the semaphore that limits concurrent logins. release is idempotent.
 func (w *netDialer) acquireLogin(ctx context.Context) (release func(), err error) {
 	if w.logins == nil {
 		return func() {}, nil
@@ -174,13 +172,14 @@ type netConn struct {
 	finalDeadline time.Time // guarded by mu; if not zero, caps all deadlines
 }
 
-// Close also releases the login semaphore, which a failed login still holds.
+// Close closes the connection. After a failed login, it also frees the connection's place in the
+// semaphore that limits concurrent logins.
 func (c *netConn) Close() error {
 	c.release()
 	return c.Conn.Close()
 }
 
-// expireIn sets the connection's final deadline, unless it is already set.
+// expireIn makes all reads and writes fail after d, whatever deadline is set later. Only the first call has an effect.
 func (c *netConn) expireIn(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -208,13 +207,14 @@ func (c *netConn) expireOnTimeout(err error) {
 	}
 }
 
-// SetDeadline caps t at the final deadline.
+// SetDeadline sets the read and write deadlines. After a timeout, it cannot extend them beyond
+// closeTimeout from that timeout, so a dead connection leaves the pool quickly.
 func (c *netConn) SetDeadline(t time.Time) error { return c.bounded(t, c.Conn.SetDeadline) }
 
-// SetReadDeadline caps t at the final deadline.
+// SetReadDeadline sets the read deadline, to at most closeTimeout after the connection's first timeout.
 func (c *netConn) SetReadDeadline(t time.Time) error { return c.bounded(t, c.Conn.SetReadDeadline) }
 
-// SetWriteDeadline caps t at the final deadline.
+// SetWriteDeadline sets the write deadline, to at most closeTimeout after the connection's first timeout.
 func (c *netConn) SetWriteDeadline(t time.Time) error {
 	return c.bounded(t, c.Conn.SetWriteDeadline)
 }

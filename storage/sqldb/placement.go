@@ -53,10 +53,9 @@ func NewCatalog(d *Traits) (*Catalog, error) {
 // Text returns a statement without a region filter.
 func (c *Catalog) Text(name Statement) string { return c.Anywhere[name] }
 
-// ForSlots returns the statements for a write transaction on slots. For a single slot with
-// a known home region, the statements filter by that region, and ForSlots also returns the
-// slot-to-region map used. Otherwise the map is nil. A transaction must take all its
-// statements from one call.
+// ForSlots returns the statements for a write transaction on slots. For a single slot with a known home region,
+// the statements filter by that region, and ForSlots also returns the slot-to-region map used. Otherwise the map
+// is nil. A transaction must take all its statements from one call, because the map may change between calls.
 func (c *Catalog) ForSlots(slots ...int64) (Statements, *Placement) {
 	p := c.current.Load()
 	if p == nil || len(slots) != 1 {
@@ -131,7 +130,7 @@ const (
 	placementWaitMax = 30 * time.Second
 )
 
-// placementLoader keeps a catalog's placement, the region of each slot's rows, up to date.
+// placementLoader keeps a node's copy of the placement, the region of each slot's rows, up to date.
 type placementLoader struct {
 	sql  *Catalog
 	read func(context.Context) (number int64, homes storage.SlotRegions, err error)
@@ -147,8 +146,8 @@ func (p *placementLoader) logFirstFailure(err error) {
 	}
 }
 
-// load reads the active slot-to-region map and passes it to the catalog. It reports whether
-// write statements now filter by region, which shortens their query plans.
+// load reads the active slot-to-region map and renders the SQL statements for each region. It
+// reports whether write statements now filter by region, which shortens their query plans.
 func (p *placementLoader) load(ctx context.Context) (placed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, placementTimeout)
 	defer cancel()
@@ -163,7 +162,7 @@ func (p *placementLoader) load(ctx context.Context) (placed bool, err error) {
 	return p.sql.current.Load() != nil, err
 }
 
-// run reloads the slot-to-region map whenever the catalog invalidates it, until ctx ends.
+// run reloads the slot-to-region map whenever a failed statement shows that the map is outdated, until ctx ends.
 func (p *placementLoader) run(ctx context.Context) {
 	for {
 		select {
@@ -176,8 +175,7 @@ func (p *placementLoader) run(ctx context.Context) {
 	}
 }
 
-// reload retries until the catalog has a slot-to-region map. It gives up if the table placements
-// does not exist.
+// reload retries until it has loaded a current slot-to-region map. It gives up if the table placements does not exist.
 func (p *placementLoader) reload(ctx context.Context) {
 	// The factors 3/4 and 1/3 make each wait a random 50 to 100% of the nominal backoff.
 	policy := &backoff.ExponentialBackOff{InitialInterval: placementWait * 3 / 4, MaxInterval: placementWaitMax * 3 / 4, RandomizationFactor: 1.0 / 3, Multiplier: 2}
@@ -223,7 +221,7 @@ type SlotCollector struct {
 	seen    int
 }
 
-// Put adds one row. Each slot must appear only once and must have a region.
+// Put records a slot's region. It fails if the slot is out of range or already recorded, or if region is empty.
 func (r *SlotCollector) Put(slot int64, region string) error {
 	switch {
 	case slot < 0 || slot >= storage.Slots:

@@ -27,7 +27,7 @@ func ParseURL(url string) (*pgxpool.Config, error) {
 // poolOptions holds the settings that differ between connection pools.
 type poolOptions struct {
 	settings map[string]string // of each session
-	pooler   *pooler.Detector  // applies the settings
+	pooler   *pooler.Detector  // applies the session settings, with or without a connection pooler
 	size     int
 	// accept, if not nil, may reject a host of the URL. The driver then tries the next host.
 	accept pgconn.ValidateConnectFunc
@@ -37,7 +37,7 @@ type poolOptions struct {
 	logins chan struct{}
 	// shuffleHosts makes each connection try the URL's hosts in random order. The hosts must be equivalent.
 	shuffleHosts bool
-	// writes means that the pool's commits may wait for synchronous standbys.
+	// writes means that the pool's commits may wait for synchronous standbys, so its statements must not be cancelled.
 	writes bool
 }
 

@@ -83,10 +83,10 @@ func withKeepAlive(settings map[string]string) map[string]string {
 	return settings
 }
 
-// withIndexLookups adds settings that force index lookups, even if tables are small or
-// statistics are missing. They disable scans, hash joins, and materializing a whole index.
-// Every statement on the request path looks up by key, so one generic plan serves all
-// values. That plan stays cached until the next ANALYZE, however much the table grows.
+// withIndexLookups adds settings that force index lookups, even if tables are small or statistics are
+// missing. They disable scans, hash joins, and materializing a whole index. Every statement on the
+// request path looks up by key, so one generic plan serves all values. That plan stays cached until
+// the next ANALYZE, so a scan chosen for a small table would still run after the table has grown.
 func withIndexLookups(settings map[string]string) map[string]string {
 	settings["enable_seqscan"] = "off"
 	settings["enable_bitmapscan"] = "off"

@@ -40,7 +40,7 @@ type Scope struct {
 	At string
 }
 
-// Schema qualifies the table name that follows it, also inside a string literal.
+// Schema returns the schema prefix for a table name. The prefix is also valid inside an SQL string literal.
 func (s Scope) Schema() string { return s.Dialect.Schema.Prefix() }
 
 // SchemaName is the schema's name as the database's catalog has it.
@@ -67,7 +67,7 @@ func (s Scope) ProjectedAsOf() string {
 	return "(SELECT min(p.as_of) FROM " + s.Schema() + "cursors AS p WHERE p.name = 'counts' AND p.as_of < 'infinity')"
 }
 
-// LogEnd is an expression for the offset after the last change of a slot.
+// LogEnd returns an SQL expression for the offset after the last entry in a slot's change log.
 func (s Scope) LogEnd(slot string) string {
 	return "coalesce((SELECT e.log_offset + 1 FROM " + s.Schema() + "changes AS e WHERE e.slot = " + slot + " ORDER BY e.log_offset DESC LIMIT 1), " + s.LogStart(slot) + ")"
 }
@@ -85,9 +85,9 @@ func (s Scope) LogNeeded(slot string) string {
 		"cursors AS k WHERE h.slot = " + slot + " AND k.name = 'counts' AND k.slot = " + slot + ")"
 }
 
-// SweptTo returns an SQL expression for the time from which the retention job searches a slot
-// for rows older than $2 seconds. The search always covers the last minute of expired rows,
-// because a row commits some seconds after its timestamp.
+// SweptTo returns an SQL expression for the time from which the retention job searches a slot for
+// rows older than $2 seconds. The search always includes the rows that expired in the last minute.
+// A row commits some seconds after its timestamp, so an earlier search may have missed it.
 func (s Scope) SweptTo(cursor, slot string) string {
 	return "least(now() - ($2::FLOAT8 + 60) * INTERVAL '1 second', coalesce((SELECT w.as_of FROM " + s.Schema() +
 		"cursors AS w WHERE w.name = 'sweep_" + cursor + "' AND w.slot = " + slot + "), '1970-01-01'))"
@@ -146,7 +146,7 @@ func stripComments(text string) string {
 // Literal quotes a string for SQL.
 func Literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
 
-// Parameters returns the types of $1, $2 and so on, by their casts.
+// Parameters returns the types of a statement's parameters in order, taken from casts such as $1::INT8.
 func Parameters(sql string) []string {
 	var types []string
 	for _, found := range CastParameter().FindAllStringSubmatch(sql, -1) {
@@ -162,7 +162,7 @@ func Parameters(sql string) []string {
 	return types
 }
 
-// CastParameter finds $1::INT8[] and the like.
+// CastParameter returns a pattern that matches an SQL parameter with a cast, such as $1::INT8[].
 func CastParameter() *regexp.Regexp {
 	return regexp.MustCompile(`\$([0-9]+)::([A-Z0-9]+(?:\[\])?)`)
 }

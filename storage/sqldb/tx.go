@@ -18,9 +18,9 @@ type Tx struct {
 	identity string
 }
 
-// Transact runs do in a transaction, then sends the statements that are still queued together
-// with COMMIT. A callback cannot prevent that COMMIT, so a statement must raise an SQL error to
-// abort. Transact does not retry. After an error, the transaction may have committed.
+// Transact runs do in a transaction, then sends the statements that are still queued together with
+// COMMIT. The callbacks of those statements run too late to prevent the COMMIT, so a statement must raise
+// an SQL error to abort. Transact does not retry. After an error, the transaction may have committed.
 func (db *DB) Transact(ctx context.Context, do func(context.Context, *Tx) error) error {
 	return db.transact(ctx, db.Admin, db.Primary, db.SQL.Traits.Begin, do)
 }

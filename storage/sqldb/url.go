@@ -48,8 +48,8 @@ var fileParameters = regexp.MustCompile(`(sslrootcert|sslcert|sslkey)\s*=\s*('[^
 
 var errNoSSLMode = errors.New("without sslmode, the connection to another machine may be plaintext: add sslmode=verify-full, or sslmode=disable on a network that you trust")
 
-// namesPrefer reports whether a connection string sets sslmode=prefer. pgx does not tell
-// that from the default, so pgx gets a copy with an invalid mode in that place.
+// namesPrefer reports whether a connection string sets sslmode=prefer. pgx parses that mode and the
+// default alike. So namesPrefer makes the word "prefer" invalid, and checks whether parsing then fails.
 func namesPrefer(text string) bool {
 	_, err := pgconn.ParseConfig(preferMode.ReplaceAllString(text, "${0}-invalid"))
 	return err != nil

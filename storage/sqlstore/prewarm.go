@@ -14,8 +14,8 @@ import (
 const prewarmReads = 2
 
 // Prewarm opens connections and prepares statements before the first calls need them. With a
-// distant database this takes a second, long enough for a forwarding node to give up on this
-// node. Prewarm writes nothing. Run must be running.
+// distant database this takes a second, so a request forwarded by another node could otherwise
+// time out. Prewarm writes nothing. Call it while Store.Run is running.
 func (s *Store) Prewarm(ctx context.Context) error {
 	// No real reaction has empty ids, so the warm-up calls touch no user's data.
 	const noUser, noVideo = storage.UserID(""), storage.VideoID("")
@@ -42,8 +42,8 @@ func (s *Store) Prewarm(ctx context.Context) error {
 	return group.Wait()
 }
 
-// prewarmWriters opens one connection per worker, and one more for the first burst. It holds
-// them all at once, because the pool would otherwise reuse the first connection.
+// prewarmWriters opens a connection for each write transaction that normally runs concurrently, plus
+// one spare. It holds them all at once, because the pool would otherwise reuse the first connection.
 func (s *Store) prewarmWriters(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	conns := make([]*pgxpool.Conn, s.workers+1)

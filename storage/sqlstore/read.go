@@ -34,8 +34,8 @@ func (s *Store) GetMany(ctx context.Context, user storage.UserID, keys []storage
 	return readKeys(ctx, s, scan, "read_own_reactions", keys, user)
 }
 
-// GetWithCounts reads a user's reactions strongly, in the order of keys. asOf holds the
-// as-of of the counts that the caller has for each key.
+// GetWithCounts reads a user's reactions strongly, in the order of keys. asOf holds, for each key, the
+// as-of of the video's cached counts. If those counts may lack the reaction, it also reads newer counts.
 func (s *Store) GetWithCounts(ctx context.Context, user storage.UserID, keys []storage.Key, asOf []time.Time) ([]storage.Own, error) {
 	return readKeys(ctx, s, s.scanOwn, "read_reactions_with_counts", keys, asOf, user, txn.MaxReplySearch/max(1, len(keys)))
 }

@@ -30,9 +30,9 @@ type Config struct {
 	// read-only user. Default: URL.
 	ReadURL string
 
-	// ReplicaURL serves count reads that may be stale, optionally as a read-only user. On
-	// PostgreSQL it names this region's hot standby; without it, the primary serves counts. On
-	// CockroachDB it names the same gateways as URL, and defaults to ReadURL.
+	// ReplicaURL serves count reads that may be stale, optionally as a read-only user. On PostgreSQL
+	// it names this region's hot standby; without it, the primary serves counts. On CockroachDB it
+	// names the same database nodes as URL, and defaults to ReadURL.
 	ReplicaURL string
 
 	// SweepURL is the same database, as a user who may delete old rows. Default: URL.
@@ -135,8 +135,8 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	}, nil
 }
 
-// Run commits the writes passed to Set until ctx ends. It then rejects new writes, drains
-// the accepted writes, and returns nil. It returns an error if finish ends during the drain.
+// Run commits the writes passed to Set until ctx ends. It then rejects new writes, drains the accepted
+// writes, and returns nil. It returns an error if the context finish ends before those writes are committed.
 func (s *Store) Run(ctx, finish context.Context) error {
 	background, stop := context.WithCancel(context.WithoutCancel(ctx)) // the loops keep running while the committer drains
 	var loops sync.WaitGroup

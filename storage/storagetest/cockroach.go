@@ -43,8 +43,8 @@ func (s *server) launchCockroach(ctx context.Context) error {
 	return nil
 }
 
-// createOnCockroach creates and migrates a database, because CockroachDB has no templates.
-// Follower reads use a past timestamp, so it waits until they see the new tables.
+// createOnCockroach creates and migrates a test database, because CockroachDB cannot copy a template
+// database. Follower reads use a past timestamp, so it waits until they see the new tables.
 func (s *server) createOnCockroach(ctx context.Context, name string) error {
 	if err := s.database.CreateDatabase(ctx, name); err != nil {
 		return err

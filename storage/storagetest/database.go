@@ -56,7 +56,7 @@ func fresh(t testing.TB, create func(*server, context.Context, string) error) st
 	return s.database.URL(name)
 }
 
-// Option changes the configuration of a Store, for example its committer.
+// Option changes the configuration of a test's Store, for example how it batches writes.
 type Option func(*sqlstore.Config)
 
 // Store opens a fresh database and runs a Store on it until the test has ended.
@@ -84,8 +84,8 @@ func Open(t testing.TB, url string, options ...Option) *sqlstore.Store {
 	return store
 }
 
-// runUntilEnd runs the store's committer. The committer outlives the test's context, so that
-// other cleanups of the test can still write.
+// runUntilEnd runs the store's background loop that commits writes. The loop outlives the test's
+// context, so that the test's cleanup functions can still write.
 func runUntilEnd(t testing.TB, store *sqlstore.Store) {
 	t.Helper()
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))

@@ -37,8 +37,8 @@ var (
 	errNotStarted = errors.New("the database server did not start in time")
 )
 
-// shared is the server of this process. Main sets it before the first test and stops it after
-// the last test.
+// shared is the database server that all tests of this process use. Main sets it before the first test
+// and stops it after the last test.
 var shared *server //nolint:gochecknoglobals // TestMain cannot pass a value to tests
 
 // server starts a database server at its first use.
@@ -77,7 +77,8 @@ func run(m *testing.M) int {
 	return code
 }
 
-// running returns the shared server. The first call starts the server and creates its template.
+// running returns the database server that all tests share. The first call starts the server and, on
+// PostgreSQL, creates the migrated database that each test copies.
 func running(t testing.TB) *server {
 	t.Helper()
 	if shared == nil {
@@ -123,7 +124,7 @@ func (s *server) launchPostgres(ctx context.Context) error {
 	return migrate(ctx, up.URL(s.template))
 }
 
-// stop drops the templates. It also stops the server if this process started it.
+// stop drops the template databases. It also stops the database server if this process started it.
 func (s *server) stop() error {
 	if s.database == nil {
 		return nil
@@ -137,8 +138,8 @@ func (s *server) stop() error {
 	return errors.Join(err, s.database.Close(ctx))
 }
 
-// migrate creates the schema and closes its connections, because a database in use cannot be
-// copied.
+// migrate creates the tables in a test database. It then disconnects, because PostgreSQL cannot use a
+// database with open connections as a template.
 func migrate(ctx context.Context, url string) error {
 	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: url})
 	if err != nil {

@@ -21,9 +21,8 @@ type template struct {
 	err      error
 }
 
-// Copy returns the URL of a fresh copy of a template, for tests that share a slow setup.
-// prepare fills the empty template once for each name and process, and must close its
-// connections. Copy needs PostgreSQL.
+// Copy returns the URL of a fresh copy of the template database called name, for tests that share a slow setup. prepare
+// fills the empty template once for each name and process, and must close its connections. Copy needs PostgreSQL.
 func Copy(t testing.TB, name string, prepare func(ctx context.Context, url string) error) string {
 	t.Helper()
 	NeedsPostgreSQL(t, "it copies a database")
@@ -58,7 +57,7 @@ func (s *server) prepare(ctx context.Context, t *template, prepare func(context.
 	return prepare(ctx, s.pg.URL(t.database))
 }
 
-// dropPrepared removes all templates.
+// dropPrepared drops the template databases that tests have filled and cloned.
 func (s *server) dropPrepared(ctx context.Context) error {
 	s.prepared.mu.Lock()
 	defer s.prepared.mu.Unlock()

@@ -22,7 +22,7 @@ import (
 	"likewise/storage/lists"
 )
 
-// fields holds one reaction of an imported or exported file as text, in the order of fieldNames.
+// fields holds one reaction of an imported or exported file as text: user id, video id, reaction and time.
 type fields [4]string
 
 func fieldNames() fields { return fields{"user_id", "video_id", "reaction", "created_at"} }

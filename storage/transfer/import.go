@@ -30,8 +30,8 @@ const (
 	chunkLines = 16_384
 	// inFlight is the number of writes that wait for a commit at once.
 	inFlight = 1536
-	// repeatWindow is how long the repeat of a finished import succeeds without doing anything, as a
-	// script's retry needs. A later repeat is probably a mistake, and gets an error.
+	// repeatWindow is how long importing the same file again succeeds and does nothing, so that a
+	// script can safely retry. A later import of that file is probably a mistake, and fails.
 	repeatWindow = 24 * time.Hour
 )
 
@@ -39,12 +39,12 @@ const (
 // reactions that users have undone since.
 var ErrImportedBefore = errors.New("importing it again would bring back reactions that users have undone since")
 
-// Importer imports files. Only Again and Rate are optional.
+// Importer imports reactions from CSV or JSON lines files. All fields except Again and Rate are required.
 type Importer struct {
 	// Store must be running.
 	Store  *sqlstore.Store
 	SlotOf func(storage.VideoID, storage.UserID) storage.Slot
-	// Again imports a file whose import has finished before. That can bring back undone reactions.
+	// Again allows importing a file a second time. That can bring back reactions that users have removed since.
 	Again bool
 	// Rate limits the reactions imported per second. 0 is unlimited.
 	Rate int
@@ -241,8 +241,8 @@ func (r *run) commitAll(ctx context.Context, chunk []write) error {
 	return nil
 }
 
-// erasedAmong looks up the users of some imported reactions. Its result reports whether a
-// reaction was created before its user was erased.
+// erasedAmong looks up which users in chunk were erased. It returns a predicate: is an imported
+// reaction older than its user's erasure? If so, the import must not keep the reaction.
 func (r *run) erasedAmong(ctx context.Context, chunk []write) (func(write) bool, error) {
 	users := make([]storage.UserID, len(chunk))
 	for i, w := range chunk {

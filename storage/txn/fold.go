@@ -42,7 +42,7 @@ type row struct {
 // idempotencyRecord is the request hash and the result stored under an idempotency key.
 type idempotencyRecord struct {
 	hash   []byte
-	result storage.Result // previous, reaction, version, changed
+	result storage.Result // only Previous, Reaction, Version and Changed are stored
 }
 
 // snapshot holds the data that a write transaction read after locking its slots against other writers.
@@ -74,7 +74,7 @@ type Reply struct {
 	Err    error
 }
 
-// Plan holds everything that a transaction writes, and its replies.
+// Plan holds everything that a transaction will write, and the reply to each write of its batch.
 type Plan struct {
 	heads   map[storage.Slot]int64 // next offset of each changed slot, as read
 	next    map[storage.Slot]int64 // next offset of each changed slot, after the changes
@@ -91,10 +91,9 @@ func allWaiting(int) bool { return true }
 // the commit. The transaction omitted the write.
 var ErrAbandoned = fmt.Errorf("%w: the write timed out before its commit", context.DeadlineExceeded)
 
-// fold computes, without I/O, the rows to write and the replies for a batch, taking its writes in order
-// of arrival. Its only side effect is to modify snap.rows. counterSlot chooses the counter shard for a
-// reaction that has no row. fold calls stillWaiting once for each write, and skips the write if the
-// result is false.
+// fold computes, without I/O, the rows to write and the replies for a batch, taking its writes in order of arrival.
+// Its only side effect is to apply the writes to the rows in snap. counterSlot chooses the counter shard for a
+// reaction that has no row. fold calls stillWaiting once for each write, and skips the write if the result is false.
 func fold(sets []storage.Set, stillWaiting func(int) bool, snap snapshot, counterSlot func(storage.VideoID, storage.Slot) storage.Slot) *Plan {
 	p := &Plan{
 		heads:   map[storage.Slot]int64{},
@@ -245,7 +244,7 @@ func (p *Plan) applyTransition(set storage.Set, r *row, snap snapshot, counterSl
 	return Reply{Result: result, Shard: &shard}
 }
 
-// nextOffset takes the next offset of a slot's log.
+// nextOffset reserves and returns the next offset in a slot's change log.
 func (p *Plan) nextOffset(slot storage.Slot, snap snapshot) int64 {
 	if _, ok := p.next[slot]; !ok {
 		p.heads[slot], p.next[slot] = snap.heads[slot], snap.heads[slot]
@@ -255,8 +254,8 @@ func (p *Plan) nextOffset(slot storage.Slot, snap snapshot) int64 {
 	return offset
 }
 
-// shards returns the keys of the counter shards that the plan writes, split by whether the
-// delta subtracts. Both lists are sorted.
+// shards returns the keys of the counter shards that the transaction writes: the shards in which
+// a count falls, and the other shards. Both lists are sorted.
 func (p *Plan) shards() (subtract, add []storage.ShardKey) {
 	for shard, delta := range p.deltas {
 		if delta.Subtracts() {

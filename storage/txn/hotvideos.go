@@ -20,8 +20,8 @@ const (
 	// rateWindow is the time over which write rates are averaged.
 	rateWindow = time.Second
 
-	// maxTrackedVideos limits the number of videos with a measured rate. At the limit, cold
-	// videos are evicted. If that frees no room, new videos count as cold.
+	// maxTrackedVideos limits the number of videos with a measured rate. At the limit, rarely written
+	// videos are evicted. If that frees no room, a new video is treated as rarely written.
 	maxTrackedVideos = 16384
 )
 
@@ -36,7 +36,7 @@ type hotDetector struct {
 
 	mu           sync.Mutex
 	videos       map[storage.VideoID]*writeRate // guarded by mu
-	slots        [storage.Slots]writeRate       // guarded by mu; their hot flag is unused
+	slots        [storage.Slots]writeRate       // guarded by mu; each slot's write rate, for metrics only
 	hold         time.Duration                  // guarded by mu; moving average of the time that a commit holds its locks
 	lastEviction time.Time                      // guarded by mu; time of the last eviction
 }
@@ -52,9 +52,9 @@ func newHotDetector(lockHoldFactor int64) *hotDetector {
 	return &hotDetector{threshold: hotThreshold, lockHoldFactor: lockHoldFactor, videos: map[storage.VideoID]*writeRate{}}
 }
 
-// slot chooses which counter shard (row of a video's count) counts a new reaction. A busy video uses
-// own, the reaction's slot, so that concurrent commits share no row. Other videos use the shared shard
-// cold, so that count reads sum few rows.
+// slot chooses which counter shard (row of a video's count) counts a new reaction. A busy video
+// uses own, the reaction's slot, so that concurrent commits share no row. Other videos use cold,
+// a shard that many slots share, so that count reads sum few rows.
 func (h *hotDetector) slot(video storage.VideoID, own, cold storage.Slot) storage.Slot {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -64,8 +64,8 @@ func (h *hotDetector) slot(video storage.VideoID, own, cold storage.Slot) storag
 	return cold
 }
 
-// observe records the changes of a transaction that ended at now. latency is the duration of
-// the round trip that locked the counter shards and committed.
+// observe adds a transaction that committed at now to the write rates of its videos and slots.
+// latency is the duration of the round trip that locked the counter shards and committed.
 func (h *hotDetector) observe(changes []Change, latency time.Duration, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -167,10 +167,12 @@ func (h *hotDetector) skew(now time.Time) float64 {
 	return most / (sum / n)
 }
 
-// KeepCold stops the detection of hot videos, so that tests can make slots share a counter shard. Call it before Run.
+// KeepCold makes every video count as rarely written, so that in tests several slots share a
+// counter shard. Call it before Run.
 func (a *Runner) KeepCold() { a.detector.threshold = math.Inf(1) }
 
-// registerHotMetrics registers the metrics of hot videos and slots. They have no label for the video, because there are too many videos.
+// registerHotMetrics registers the metrics of heavily written videos and slots. They have no
+// label for the video, because there are too many videos.
 func registerHotMetrics(registerer prometheus.Registerer, h *hotDetector) {
 	f := promauto.With(registerer)
 	f.NewGaugeFunc(prometheus.GaugeOpts{

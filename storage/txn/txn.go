@@ -26,16 +26,17 @@ type Runner struct {
 	detector    *hotDetector
 }
 
-// NewRunner returns a Runner. groupcommit.Config explains keyLifetime and coldSlot.
+// NewRunner returns a Runner. keyLifetime is how long idempotency keys are stored. coldSlot
+// chooses the counter shard for a reaction to a rarely written video.
 func NewRunner(db *sqldb.DB, keyLifetime time.Duration, coldSlot func(storage.Slot) storage.Slot, registerer prometheus.Registerer) *Runner {
 	detector := newHotDetector(db.SQL.Traits.LockHold)
 	registerHotMetrics(registerer, detector)
 	return &Runner{db, keyLifetime, coldSlot, detector}
 }
 
-// counterSlots returns a function that chooses the counter shard of a new reaction. A rarely written
-// video uses a shard in the region that stores the reaction, so that the transaction commits in one
-// region. by says which region stores each slot; if by is nil, the configured coldSlot chooses.
+// counterSlots returns a function that chooses the counter shard of a new reaction. A rarely written video
+// uses a shard in the region that stores the reaction, so that the transaction commits in one region. The
+// argument by maps slots to regions; if it is nil, the function given to NewRunner chooses that shard.
 func (a *Runner) counterSlots(by *sqldb.Placement, async map[storage.Slot]bool) func(storage.VideoID, storage.Slot) storage.Slot {
 	cold := a.coldSlot
 	if by != nil {
@@ -56,7 +57,7 @@ type Attempt struct {
 	replies     replyColumns
 	committedAt time.Time
 	identity    string                                    // identifies the database; changes when it may have lost writes
-	shards      map[storage.ShardKey]storage.CounterShard // as the transaction left them
+	shards      map[storage.ShardKey]storage.CounterShard // the counter shards' values after the transaction
 }
 
 // ReplyTo returns the reply to the write at index i of a committed batch.
@@ -212,9 +213,8 @@ func (snap snapshot) queueRecordReads(batch *pgx.Batch, texts sqldb.Statements, 
 	}))
 }
 
-// write is the second round trip. It sends COMMIT together with the writes, so Go code
-// cannot abort the transaction, and every check must raise an error in SQL. The returned
-// stage tells where an error occurred.
+// write is a write transaction's second round trip. It sends COMMIT together with the writes, so Go code cannot abort
+// the transaction, and every check must raise an error in SQL. The returned stage tells where an error occurred.
 func (a *Runner) write(ctx context.Context, conn *pgxpool.Conn, texts sqldb.Statements, att *Attempt) (sqldb.Stage, error) {
 	batch := &pgx.Batch{}
 	answered := 0

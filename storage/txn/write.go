@@ -63,9 +63,8 @@ func recordArgs(keys []recordKey, more ...any) []any {
 	return append([]any{sqldb.Column(keys, recordKey.slotID), sqldb.Column(keys, recordKey.userID), sqldb.Column(keys, recordKey.videoID), names}, more...)
 }
 
-// queueRows writes each changed row once, in its final state. Like the other queue methods,
-// it calls done for each statement that succeeds, so that the caller can tell which one
-// failed.
+// queueRows queues the statements that write each changed reaction row once, in its final state. done is
+// called for each statement that succeeds, so that the caller can tell whether an error came before COMMIT.
 func (att *Attempt) queueRows(batch *pgx.Batch, texts sqldb.Statements, done func()) {
 	var fresh, known []key
 	for k, r := range att.Plan.rows {
@@ -120,16 +119,17 @@ func shardArgs(keys []storage.ShardKey) []any {
 	return []any{videos, sqldb.Column(keys, func(k storage.ShardKey) int64 { return int64(k.Slot) })}
 }
 
-// deltaArgs returns shardArgs, followed by the columns of the likes and dislikes to add.
+// deltaArgs returns four SQL array arguments for the given counter shards: videos, slots, likes
+// to add and dislikes to add.
 func (p *Plan) deltaArgs(keys []storage.ShardKey) []any {
 	return append(shardArgs(keys),
 		sqldb.Column(keys, func(k storage.ShardKey) int64 { return p.deltas[k].Likes }),
 		sqldb.Column(keys, func(k storage.ShardKey) int64 { return p.deltas[k].Dislikes }))
 }
 
-// queueShards queues the updates of the videos' counts. It locks the existing counter shards in key
-// order, to avoid deadlocks. It then applies the subtracting deltas, whose shards must exist, and
-// finally the other deltas.
+// queueShards queues the updates of the videos' counts. It locks the existing counter shards in
+// key order, to avoid deadlocks. It then updates the shards in which a count falls, which must
+// exist, and finally creates or updates the other shards.
 func (att *Attempt) queueShards(batch *pgx.Batch, texts sqldb.Statements, done func()) {
 	subtract, add := att.Plan.shards()
 	if guard.ShardOrder && len(subtract)+len(add) > 1 {
@@ -168,12 +168,12 @@ func (att *Attempt) queueUnchangedShards(batch *pgx.Batch, texts sqldb.Statement
 // lags.
 const MaxReplySearch = 1 << 16
 
-// searchTooLong is what read_reply_counts returns when its search of the change log for one reaction
-// exceeds its share of MaxReplySearch. The reply then has no counts.
+// searchTooLong is what the SQL returns in place of a reaction if finding a user's uncounted
+// changes would read too much of the change log. The reply to that user then has no counts.
 const searchTooLong storage.Reaction = -1
 
-// replyColumns holds the arguments of read_reply_counts, which reads the counts for the replies to
-// writes that are counted in the background.
+// replyColumns holds the arguments of the query that reads counts for the replies to a batch. It
+// covers only the writes that a background job counts later.
 type replyColumns struct {
 	keys       []key
 	from, to   []int64 // the range of the log that may hold uncounted changes of the key

@@ -31,7 +31,7 @@ func Main(m *testing.M, job func(context.Context, *sqlstore.Store)) {
 	job(ctx, store)
 }
 
-// Start runs the background job that was passed to Main in a new process.
+// Start runs the background job under test in a child process, so that the test can stop or kill the job.
 func Start(tb testing.TB, url string) *process.Process {
 	tb.Helper()
 	self, err := os.Executable()
@@ -42,9 +42,9 @@ func Start(tb testing.TB, url string) *process.Process {
 	return child
 }
 
-// StopInTransaction starts the package's job, and sends it SIGSTOP in the middle of a
-// transaction. lock is a statement that locks rows which this transaction needs. The lock
-// is released after the signal. No other job may wait for these rows.
+// StopInTransaction starts the background job under test in a child process, and sends it SIGSTOP in
+// the middle of a transaction. To catch that moment, it runs the SQL in lock, waits until the job
+// blocks on the locked rows, and unlocks them after the signal. No other job may wait for these rows.
 func StopInTransaction(tb testing.TB, url, lock string) *process.Process {
 	tb.Helper()
 	return signalInTransaction(tb, url, lock, syscall.SIGSTOP)

@@ -253,7 +253,7 @@ CREATE INDEX CONCURRENTLY IF NOT EXISTS reactions_by_user ON public.reactions (u
 -- An erasure finds a user's tombstones. The condition is spelled unlike that of reactions_tombstones, so that each statement has only one choice.
 CREATE INDEX CONCURRENTLY IF NOT EXISTS reactions_undone_by_user ON public.reactions (user_id, slot) WHERE reaction < 1 AND user_id <> '';
 
--- One row for each erased user. step is -1 while reactions are removed, then the next slot to anonymize. At step 256 the erasure is complete, and user_id and salt are empty.
+-- One row for each erased user. step is -1 while reactions are removed, then the next slot whose change log still holds the id. salt is the random input of the pseudonyms that replace the id. At step 256 the erasure is complete, and user_id and salt are empty.
 CREATE TABLE IF NOT EXISTS public.erasures (
     user_hash    TEXT        NOT NULL,
     user_id      TEXT        NOT NULL,
