@@ -146,16 +146,25 @@ func (f fields) toSet(now time.Time) (set storage.Set, err error) {
 
 // parseTime reads RFC 3339, and the forms that PostgreSQL and MySQL print. Without a zone, the time is in UTC.
 func parseTime(text string, now time.Time) (time.Time, error) {
-	for _, layout := range []string{"2006-01-02T15:04:05Z07", time.RFC3339, "2006-01-02T15:04:05", time.DateOnly} {
-		switch t, err := time.Parse(layout, strings.Replace(text, " ", "T", 1)); {
-		case err != nil:
-		case t.Unix() < 0 || t.After(now):
-			return t, fmt.Errorf("created_at: want a time between 1970 and now, have %.40q", text)
-		default:
-			return t.Truncate(time.Microsecond), nil // as stored, so that a second import finds the same time
-		}
+	var layout string // chosen first, because a failed parse costs several successful ones
+	switch zone := strings.LastIndexAny(text, "Z+-"); {
+	case len(text) <= len(time.DateOnly):
+		layout = time.DateOnly
+	case zone < len(time.DateOnly):
+		layout = "2006-01-02T15:04:05"
+	case strings.Contains(text[zone:], ":"):
+		layout = time.RFC3339
+	default:
+		layout = "2006-01-02T15:04:05Z07"
 	}
-	return time.Time{}, fmt.Errorf("created_at: want a time such as 2024-05-01T12:00:00Z, have %.40q", text)
+	t, err := time.Parse(layout, strings.Replace(text, " ", "T", 1))
+	if err != nil {
+		return t, fmt.Errorf("created_at: want a time such as 2024-05-01T12:00:00Z, have %.40q", text)
+	}
+	if t.Unix() < 0 || t.After(now) {
+		return t, fmt.Errorf("created_at: want a time between 1970 and now, have %.40q", text)
+	}
+	return t.Truncate(time.Microsecond), nil // as stored, so that a second import finds the same time
 }
 
 // Export writes the reactions of all pages in the format "csv" or "jsonl". It calls progress for each reaction.

@@ -98,10 +98,11 @@ func fold(sets []storage.Set, stillWaiting func(int) bool, snap snapshot, counte
 	p := &Plan{
 		heads:   map[storage.Slot]int64{},
 		next:    map[storage.Slot]int64{},
-		rows:    map[key]*row{},
-		deltas:  map[storage.ShardKey]storage.Tally{},
+		rows:    make(map[key]*row, len(sets)),
+		deltas:  make(map[storage.ShardKey]storage.Tally, len(sets)),
 		records: map[recordKey]idempotencyRecord{},
 		Replies: make([]Reply, len(sets)),
+		Changes: make([]Change, 0, len(sets)),
 	}
 	for i, set := range sets {
 		if stillWaiting(i) {

@@ -121,7 +121,8 @@ func (a *Runner) runOn(ctx context.Context, conn *pgxpool.Conn, sets []storage.S
 	if err != nil {
 		return nil, a.newError(fmt.Errorf("lock and read: %w", err), sqldb.BeforeCommit, by, nil)
 	}
-	att := &Attempt{ID: uuid.New(), identity: snap.identity, Plan: fold(sets, stillWaiting, snap, a.counterSlots(by, snap.async)), shards: map[storage.ShardKey]storage.CounterShard{}}
+	att := &Attempt{ID: uuid.New(), identity: snap.identity, Plan: fold(sets, stillWaiting, snap, a.counterSlots(by, snap.async))}
+	att.shards = make(map[storage.ShardKey]storage.CounterShard, len(att.Plan.deltas))
 	att.replies = att.Plan.replyColumns(sets, snap)
 	began := time.Now()
 	if at, err := a.write(ctx, conn, texts, att); err != nil {

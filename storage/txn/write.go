@@ -24,10 +24,10 @@ type lookupKeys struct {
 }
 
 func newLookupKeys(sets []storage.Set) lookupKeys {
-	var q lookupKeys
+	q := lookupKeys{keys: make([]key, 0, len(sets))}
 	slots := map[storage.Slot]int64{}
-	videos := map[storage.VideoID]bool{}
-	keys := map[key]bool{}
+	videos := make(map[storage.VideoID]bool, len(sets))
+	keys := make(map[key]bool, len(sets))
 	records := map[recordKey]bool{}
 	for _, set := range sets {
 		slots[set.Slot] = 0
