@@ -42,7 +42,7 @@ type Usage struct {
 	Reaction bool
 	// Video is the limit on new videos: reactions to a video for which the user has neither a row nor a tombstone.
 	Video bool
-	// Key is the limit on new idempotency keys.
+	// Key is the quota on how many new idempotency keys a user may store per day.
 	Key bool
 }
 

@@ -45,14 +45,14 @@ type readableTime struct {
 // for such a timeout. A replica that has served a timestamp keeps serving it and all earlier ones. The
 // search therefore remembers the newest whole second that succeeded, and tries newer ones.
 //
-// It is a state machine that advances with each round of probes.
+// It is a state machine that advances with each round of trial reads.
 type staleSearch struct {
 	best  time.Time // the newest whole second that was readable; zero: none
-	tries int       // counts the probes of newer timestamps
+	tries int       // counts the trial reads at newer timestamps
 }
 
-// round probes until it finds a readable timestamp. now is the database's time, or zero if
-// unknown. If all probes fail, round returns the last error.
+// round tries follower reads until one timestamp is readable. now is the database's time, or zero if
+// unknown. If all reads fail, round returns the last error.
 func (l *staleSearch) round(ctx context.Context, now time.Time, p prober) (readableTime, error) {
 	asOf, err := p.probe(ctx, time.Time{})
 	if err == nil {
@@ -99,7 +99,7 @@ func (l *staleSearch) newer(now time.Time) time.Time {
 	return candidates[l.tries%len(candidates)]
 }
 
-// search probes increasingly old timestamps until a probe succeeds.
+// search finds a timestamp at which the local replicas can serve counts. It tries reads at increasingly old timestamps.
 func (l *staleSearch) search(ctx context.Context, now time.Time, p prober, err error) (readableTime, error) {
 	for _, step := range staleReadAges() {
 		at := now.Add(-step).Truncate(time.Second)

@@ -217,8 +217,8 @@ func (f *MinAsOf) Raise(t time.Time) {
 	}
 }
 
-// Allows reports whether a follower's as-of time t can be trusted: t must be later than every
-// heartbeat that was found ahead of the primary's clock.
+// Allows reports whether a follower's as-of time t can be trusted. After the primary's clock was set back,
+// a follower can report a time from before that change, which would claim writes that it does not have.
 func (f *MinAsOf) Allows(t time.Time) bool {
 	at := f.at.Load()
 	return at == nil || t.After(*at)

@@ -87,7 +87,7 @@ func (db *DB) checkFollowerRights(ctx context.Context) error {
 	case ok && refused.Reason.isUserError():
 		return refused
 	default:
-		db.Log.Warn("replica is unavailable: its user's rights were not checked", zap.Error(err))
+		db.Log.Warn("could not reach the follower, so the node starts without checking that its database role may read counts", zap.Error(err))
 		return nil
 	}
 }
