@@ -146,22 +146,23 @@ func (protoCodec) Unmarshal(data []byte, message any) error {
 }
 
 func readProto(data []byte, msg proto.Message) *fault {
-	name := msg.ProtoReflect().Descriptor().Name()
+	reflected := msg.ProtoReflect()
+	name := reflected.Descriptor().Name()
 	if len(data) > maxBody {
 		return &fault{Say: errTooLarge.Error()}
 	}
 	if err := proto.Unmarshal(data, msg); err != nil {
 		return &fault{Say: fmt.Sprintf("the message is no %s in protobuf's wire format: encode it by this service's .proto", name)}
 	}
-	number := unknownIn(msg.ProtoReflect())
-	field := msg.ProtoReflect().Descriptor().Fields().ByNumber(number)
-	if field != nil && len(msg.ProtoReflect().GetUnknown()) > 0 { // otherwise the number is of a message in it
+	number := unknownIn(reflected)
+	if number == 0 {
+		return nil
+	}
+	field := reflected.Descriptor().Fields().ByNumber(number)
+	if field != nil && len(reflected.GetUnknown()) > 0 { // otherwise the number is of a message in it
 		return &fault{Say: fmt.Sprintf("the %s has its field %s (number %d) in another type: encode it by this service's .proto", name, field.Name(), number)}
 	}
-	if number != 0 {
-		return &fault{Say: fmt.Sprintf("the %s has a field number %d, which this server does not know: leave it out", name, number)}
-	}
-	return nil
+	return &fault{Say: fmt.Sprintf("the %s has a field number %d, which this server does not know: leave it out", name, number)}
 }
 
 // unknownIn returns the number of a field that is in msg and not in its type, or

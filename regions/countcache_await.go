@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -22,14 +23,13 @@ const (
 
 var errSlowFollower = fmt.Errorf("%w: the copy in this region took too much of the caller's time", context.DeadlineExceeded)
 
-// shareOf returns a context that ends when so much of ctx's time, a part of one,
-// has passed.
-func shareOf(ctx context.Context, part float64, cause error) (context.Context, context.CancelFunc) {
+// shareOf returns a fraction of the time until ctx's deadline. Without a deadline, the result is unlimited.
+func shareOf(ctx context.Context, fraction float64) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {
-		return context.WithCancel(ctx)
+		return math.MaxInt64
 	}
-	return context.WithTimeoutCause(ctx, time.Duration(part*float64(time.Until(deadline))), cause)
+	return time.Duration(fraction * float64(time.Until(deadline)))
 }
 
 // question is what one caller wants to know of one video.
@@ -54,11 +54,8 @@ func (c *countCache) await(ctx context.Context, w want, questions []*question) {
 	if len(questions) == 0 {
 		return
 	}
-	most, cancel := shareOf(ctx, 0.8, errPatience)
-	defer cancel()
-	brief, cancel := context.WithTimeoutCause(most, patience, errPatience)
-	defer cancel()
 	p := c.look()
+	patienceEnd := p.at.Add(min(shareOf(ctx, 0.8), patience))
 	c.probe(ctx, p, w, questions[0].entry)
 	for _, q := range questions {
 		q.err, q.how, q.ready = errTooOld, miss, w.arrived
@@ -66,7 +63,7 @@ func (c *countCache) await(ctx context.Context, w want, questions []*question) {
 	}
 	open := questions
 	for range maxRounds {
-		if open = c.round(ctx, brief, w, open); len(open) == 0 {
+		if open = c.round(ctx, patienceEnd, w, open); len(open) == 0 {
 			break
 		}
 	}
@@ -77,25 +74,25 @@ func (c *countCache) await(ctx context.Context, w want, questions []*question) {
 
 // round takes the next leg of each question that has one, and returns those that
 // are still open.
-func (c *countCache) round(ctx, brief context.Context, w want, questions []*question) (open []*question) {
+func (c *countCache) round(ctx context.Context, patienceEnd time.Time, w want, questions []*question) (open []*question) {
 	questions = c.setOut(w, questions)
-	if err := rest(ctx, brief, questions); err != nil {
+	if err := rest(ctx, patienceEnd, questions); err != nil {
 		for _, q := range questions {
 			q.err = err
 		}
 		return nil
 	}
-	half, cancel := shareOf(ctx, 0.5, errSlowFollower) // the rest is for the Writer
-	defer cancel()
+	followerEnd := time.Now().Add(shareOf(ctx, 0.5)) // the primary gets the other half
 	for i, f := range c.board(ctx, questions) {
-		q, patient := questions[i], ctx
+		q := questions[i]
 		switch {
 		case q.easy:
-			patient = brief
+			q.err = waitUntil(ctx, f, patienceEnd, errPatience)
 		case f.side == storage.Follower:
-			patient = half
+			q.err = waitUntil(ctx, f, followerEnd, errSlowFollower)
+		default:
+			q.err = waitFor(ctx, f)
 		}
-		q.err = waitFor(patient, f)
 		if errors.Is(q.err, errSlowFollower) {
 			q.done[storage.Follower] = true
 			open = append(open, q)
@@ -124,7 +121,7 @@ func (c *countCache) setOut(w want, questions []*question) (open []*question) {
 
 // rest waits until the sides that are asked next are worth it, if they lag as
 // they did.
-func rest(ctx, brief context.Context, questions []*question) error {
+func rest(ctx context.Context, patienceEnd time.Time, questions []*question) error {
 	var longest time.Duration
 	for _, q := range questions {
 		longest = max(longest, q.next.wait)
@@ -132,7 +129,8 @@ func rest(ctx, brief context.Context, questions []*question) error {
 	if longest == 0 {
 		return nil
 	}
-	until := brief
+	until, cancel := context.WithDeadlineCause(ctx, patienceEnd, errPatience)
+	defer cancel()
 	if slices.ContainsFunc(questions, func(q *question) bool { return !q.easy }) {
 		until = ctx
 	}
@@ -176,15 +174,23 @@ func (c *countCache) board(ctx context.Context, questions []*question) []*flight
 	return flights
 }
 
+// waitFor waits until a load or ctx ends.
 func waitFor(ctx context.Context, f *flight) error {
+	return waitUntil(ctx, f, time.Now().Add(math.MaxInt64), nil)
+}
+
+// waitUntil waits until a load or ctx ends. At the deadline it returns timeoutErr.
+func waitUntil(ctx context.Context, f *flight, deadline time.Time, timeoutErr error) error {
 	select {
-	case <-f.done: // first: both may be
+	case <-f.done: // a finished load takes precedence over a timeout
 		return nil
 	default:
 	}
 	select {
 	case <-f.done:
 		return nil
+	case <-time.After(time.Until(deadline)):
+		return cmp.Or(context.Cause(ctx), timeoutErr)
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
@@ -266,7 +272,7 @@ func (c *countCache) awaitProjection(ctx context.Context, w want, open []*questi
 	if len(open) == 0 {
 		return
 	}
-	ctx, cancel := shareOf(ctx, 0.8, errProjectionLags)
+	ctx, cancel := context.WithTimeoutCause(ctx, shareOf(ctx, 0.8), errProjectionLags)
 	defer cancel()
 	needed := w.after
 	if oldest := c.clock.Now().Add(-time.Since(w.arrived)).Add(-w.maxAge); w.demanded && oldest.After(needed) {

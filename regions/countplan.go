@@ -150,6 +150,9 @@ func (p prospect) plan(got snapshot, w want, i inquiry) []leg {
 
 // first is whom a caller asks first who has nothing yet.
 func (p prospect) first(changedAt time.Time, w want) storage.Source {
+	if p.promising(snapshot{changedAt: changedAt}, w) { // the usual case needs no plan
+		return storage.Follower
+	}
 	return p.plan(snapshot{changedAt: changedAt}, w, inquiry{})[0].side
 }
 

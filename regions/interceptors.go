@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 
+	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/storage"
 )
@@ -50,10 +51,27 @@ type failFast struct{}
 
 // Validate implements protovalidate.Validator.
 func (failFast) Validate(message proto.Message, options ...protovalidate.ValidationOption) error {
+	if knownValid(message) {
+		return nil
+	}
 	if guardSmallErrors {
 		options = append(options, protovalidate.WithFailFast())
 	}
 	return protovalidate.Validate(message, options...)
+}
+
+// knownValid accepts the two most frequent requests without the validator's interpreter, which costs
+// more than a read from the cache. The validator decides all other requests, and words every error.
+func knownValid(message proto.Message) bool {
+	switch req := message.(type) {
+	case *likewisev1.GetCountsRequest:
+		return storage.VideoID(req.GetVideoId()).Valid() && req.GetMaxStaleness() == nil && req.GetConsistencyToken() == ""
+	case *likewisev1.SetReactionRequest:
+		_, err := reactionFromProto(req.GetReaction())
+		return err == nil && storage.VideoID(req.GetVideoId()).Valid() && validKey(req.GetIdempotencyKey()) && req.GetExpectedVersion() >= 0
+	default:
+		return false
+	}
 }
 
 // peerChain is what every call of another node goes through. The listener has
