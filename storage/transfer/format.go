@@ -154,6 +154,8 @@ func parseTime(text string, now time.Time) (time.Time, error) {
 		layout = "2006-01-02T15:04:05"
 	case strings.Contains(text[zone:], ":"):
 		layout = time.RFC3339
+	case len(text[zone:]) == len("+0200"):
+		layout = "2006-01-02T15:04:05Z0700"
 	default:
 		layout = "2006-01-02T15:04:05Z07"
 	}

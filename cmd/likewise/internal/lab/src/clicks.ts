@@ -108,7 +108,7 @@ async function play({ name, steps: stepsOf, lesson }: Misfortune) {
     await arrivals[i];
     const sent = performance.now();
     await store([step.clicks]);
-    $$('.story li')[i].append(` (${millis(performance.now() - sent)} ms for all four)`);
+    $$('.story li')[i].append(` (${millis(performance.now() - sent)} ms in real time)`);
     designs.forEach((design, k) => {
       notes[k].push(design.describe(history.at(-1)!, history.at(-2)!).join('; ') || 'the like stays');
       text(part(design, 'small'), notes[k].join('; '));
@@ -121,7 +121,7 @@ async function play({ name, steps: stepsOf, lesson }: Misfortune) {
 async function playMany() {
   const start = history.at(-1)!;
   caption(panel, '1,000 users …');
-  $('.story').replaceChildren(h('li.now', '1,000 users like the video. One in eight meets a misfortune.'));
+  $('.story').replaceChildren(h('li.now', '1,000 users like the video. One in eight meets a misfortune, and some of these switch to dislike.'));
   designs.forEach((design) => text(part(design, 'small'), ''));
   $('#lanes').classList.add('busy');
   try {

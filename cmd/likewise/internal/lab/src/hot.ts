@@ -56,7 +56,7 @@ async function measure(wanted: number[]) {
       if (mine !== run) return;
       clientsInput.valueAsNumber = level;
       draw();
-      caption(panel, `Measuring “${name}” with ${clients(level)} … ${wanted.length > 1 ? 'All bars take about a minute. Move a slider to stop.' : ''}`);
+      caption(panel, `Measuring “${name}” with ${clients(level)} … ${wanted.length > 1 ? 'All bars take a minute or two. Move a slider to stop.' : ''}`);
       const { reply, error } = await call('measure', { design: id, clients: levels[level], share });
       if (mine !== run) return;
       if (!reply) return report(panel, `The measurement failed: ${error}.`);

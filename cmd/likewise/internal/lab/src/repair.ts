@@ -64,7 +64,7 @@ export function startRepair() {
   }
   $('#rebuild').onclick = () => damage('delete', 'A DELETE removed the stored count. The reactions are still there, so the next check rebuilds it.');
   $('#check').onclick = () => enqueue(check);
-  caption(panel, 'Each dot is one user’s row. The stored count is only their sum. Change it with + or −.');
+  caption(panel, 'Each dot is one user’s row. The stored count must equal the number of likes among them. Change it with + or −.');
   const read = () => enqueue(() => act('read'));
   read();
   repeat([panel], 1000, read);
