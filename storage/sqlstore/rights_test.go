@@ -41,7 +41,7 @@ func TestCheckRightsCoversFollowerUser(t *testing.T) {
 		t.Cleanup(fault.Heal)
 		proxy.ResetAll()
 		require.NoError(t, store.CheckRights(t.Context()))
-		require.Equal(t, 1, logs.FilterMessageSnippet("replica is unavailable").Len())
+		require.Equal(t, 1, logs.FilterMessageSnippet("could not reach the follower").Len())
 	})
 
 	_, err := storagetest.Conn(t, text).Exec(t.Context(), "GRANT SELECT ON topology, heartbeat TO "+user)
