@@ -162,6 +162,12 @@ func (c *openConn) begin(r *http.Request) bool {
 	return c.use != dismissed
 }
 
+func (c *openConn) isUnused() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.use == unused
+}
+
 func (c *openConn) closeUnused() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
+
+	"likewise/storage"
 )
 
 // How a node goes without a failed call.
@@ -121,6 +124,15 @@ func (s *Server) drainBack(ctx context.Context) error {
 	s.leaving.Store(true)
 	if s.back == nil {
 		return nil
+	}
+	_ = s.peerListener.Close() // it may have failed before
+	<-s.peerServed
+	// A node sends its first call as soon as its side of the TLS handshake ends. Closing that connection
+	// would leave the call's outcome unknown, so new connections get time to start HTTP/2.
+	starting, cancel := context.WithTimeout(ctx, s.cfg.DrainTimeout/partingShare)
+	defer cancel()
+	for starting.Err() == nil && slices.ContainsFunc(s.backConns.all(), (*openConn).isUnused) {
+		storage.Sleep(starting, 5*time.Millisecond)
 	}
 	s.backConns.closeUnused()
 	return shutdown(ctx, s.back, "calls of other nodes")

@@ -161,6 +161,27 @@ func TestASpareConnectionDoesNotHoldUpTheDrain(t *testing.T) {
 	require.NoError(t, s.stop(), "net/http itself waits for it for 5 s")
 }
 
+// R44
+func TestDrainAnswersPeerThatIsStillConnecting(t *testing.T) {
+	t.Parallel()
+	s := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Peers, cfg.DrainTimeout = newTestCA(t).peersConfig(t), time.Minute })
+	conn, err := net.Dial("tcp", s.PeerAddr())
+	require.NoError(t, err)
+	defer conn.Close()
+	eventually(t, func() bool { return len(s.backConns.all()) == 1 }, 10*time.Second, time.Millisecond)
+	stopped := make(chan error, 1)
+	go func() { stopped <- s.stop() }()
+	eventually(t, func() bool { return refuses(s.PeerAddr()) }, 10*time.Second, 10*time.Millisecond)
+
+	transport := s.peers.transport.Clone()
+	transport.DialContext = func(context.Context, string, string) (net.Conn, error) { return conn, nil }
+	probe, err := dialer(&http.Client{Transport: transport})(s.PeerAddr()).Probe(t.Context(), &peerv1.ProbeRequest{})
+	require.NoError(t, err)
+	require.True(t, probe.GetLeaving())
+	transport.CloseIdleConnections()
+	require.NoError(t, <-stopped)
+}
+
 func TestRunEndsWhenAListenerDoes(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

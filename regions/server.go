@@ -41,6 +41,7 @@ type Server struct {
 	front         *http.Server
 	frontConns    openConns
 	frontServed   chan struct{} // closed when no connection of a user is accepted any more
+	peerServed    chan struct{} // closed when no connection of another node is accepted any more
 	peerListener  net.Listener  // nil: this node runs alone
 	back          *http.Server  // nil: this node runs alone
 	backConns     openConns
@@ -67,7 +68,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 		deps.Silence = func() time.Duration { return 0 }
 	}
 	s := &Server{cfg: cfg.withDefaults(), deps: deps, log: deps.Log, metrics: newMetrics()}
-	s.left, s.frontServed = make(chan struct{}), make(chan struct{})
+	s.left, s.frontServed, s.peerServed = make(chan struct{}), make(chan struct{}), make(chan struct{})
 	if err := errors.Join(s.assemble(), s.listen()); err != nil {
 		s.Close()
 		return nil, fmt.Errorf("open the front door: %w", err)
@@ -164,14 +165,15 @@ func (s *Server) Run(ctx context.Context) error {
 		return err
 	}
 	g, stopping := errgroup.WithContext(ctx)
-	g.Go(func() error {
-		defer close(s.frontServed)
-		err := serve(s.front, s.frontListener)
+	accept := func(server *http.Server, l net.Listener, served chan<- struct{}) error {
+		defer close(served)
+		err := serve(server, l)
 		if stopping.Err() != nil && errors.Is(err, net.ErrClosed) {
-			return nil // by drain
+			return nil // the drain has closed the listener
 		}
 		return err
-	})
+	}
+	g.Go(func() error { return accept(s.front, s.frontListener, s.frontServed) })
 	if s.cfg.OpsListener != nil {
 		g.Go(func() error { return serve(s.ops, s.cfg.OpsListener) })
 	}
@@ -181,7 +183,7 @@ func (s *Server) Run(ctx context.Context) error {
 		return nil
 	})
 	if s.peers != nil {
-		g.Go(func() error { return serve(s.back, s.peerListener) })
+		g.Go(func() error { return accept(s.back, s.peerListener, s.peerServed) })
 		g.Go(func() error { return s.router.health.run(stopping, s.peers, s.deps.Routes) })
 	}
 	g.Go(func() error {
