@@ -41,6 +41,7 @@ func (s *Server) statementRewrites() []rewrite {
 		clause(`^CREATE TABLE `, s.createTable),
 		clause(`\bcrdb_internal_region\b`, regionColumns),
 		clause(`\b(?:INNER|LEFT) LOOKUP JOIN\b`, lookupJoin),
+		clause(`\bgen_random_uuid\(\)`, randomUUID),
 		clause(`\bAS OF SYSTEM TIME\b`, s.asOf),
 	})
 }
@@ -131,6 +132,12 @@ func showVariable(st *statement, found []string) *refusal {
 // privileges.
 func systemPrivilege(st *statement, _ []string) *refusal {
 	st.sql, st.tag = noopSQL, "GRANT"
+	return nil
+}
+
+// randomUUID replaces gen_random_uuid(), which PostgreSQL 12 lacks.
+func randomUUID(st *statement, found []string) *refusal {
+	st.sql = strings.ReplaceAll(st.sql, found[0], "md5(random()::TEXT)::UUID")
 	return nil
 }
 
