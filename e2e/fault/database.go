@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -158,7 +159,11 @@ func fullDisk(ctx context.Context, l lab) error {
 			if !primary.Runs() {
 				return "the database could not write its log, and ended", nil
 			}
-			return l.refusal(ctx, sqlDiskFull)
+			proof, err := l.refusal(ctx, sqlDiskFull)
+			if err != nil && strings.Contains(err.Error(), "could not write init file") { // this error has no SQLSTATE of its own
+				return "the database has no room for the file that a new session writes", nil
+			}
+			return proof, err
 		},
 		Heal: func(ctx context.Context) error {
 			err := primary.FreeDisk()
