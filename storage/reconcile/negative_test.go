@@ -28,5 +28,5 @@ func TestNegativeWithoutSourceCheckHalfRestoredRowsAreBelieved(t *testing.T) {
 
 func TestNegativeWithoutFollowingTheLogRebuildIsWrong(t *testing.T) {
 	switchOff(t, &guard.RecountLog)
-	require.Positive(t, rebuildLarge(t, newDatabase(t)))
+	require.Positive(t, rebuildBetweenLikes(t))
 }

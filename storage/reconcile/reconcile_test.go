@@ -17,7 +17,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"likewise/storage"
-	"likewise/storage/guard"
 	"likewise/storage/projection"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
@@ -201,6 +200,25 @@ func TestRepairUnblocksTheProjection(t *testing.T) {
 	require.Zero(t, jobtest.Drift(t, db.conn))
 }
 
+// rebuildBetweenLikes rebuilds a large video that gets one new like after each snapshot of the
+// recount, and returns the drift. Some of the likes go to slots that are already counted.
+func rebuildBetweenLikes(t *testing.T) int64 {
+	t.Helper()
+	db, likes := newDatabase(t), 0
+	db.addRows(t, 1, maxSnapshotRows)
+	db.pace = func(ctx context.Context, _ int64) error {
+		likes++
+		_, err := db.store.Set(ctx, jobtest.Set("video-0", fmt.Sprint("new-", likes), storage.Like))
+		return err
+	}
+	_, err := db.Reconcile(t.Context(), "video-0")
+	require.NoError(t, err)
+	return jobtest.Drift(t, db.conn)
+}
+
+// R50
+func TestRebuildCountsLikesInSlotsAlreadyRead(t *testing.T) { require.Zero(t, rebuildBetweenLikes(t)) }
+
 // rebuildLarge rebuilds a large video from zero under writes, and returns the drift.
 func rebuildLarge(t *testing.T, db database) int64 {
 	t.Helper()
@@ -226,11 +244,9 @@ func rebuildLarge(t *testing.T, db database) int64 {
 	require.NoError(t, db.repair(t.Context(), report))
 	took := time.Since(began)
 	db.pace = nil
-	if guard.RecountLog {
-		report, err = db.Measure(t.Context(), "video-0")
-		require.NoError(t, err)
-		require.Empty(t, report.Drifts)
-	}
+	report, err = db.Measure(t.Context(), "video-0")
+	require.NoError(t, err)
+	require.Empty(t, report.Drifts)
 	t.Logf("rebuilt %d reactions in %s during %d writes; no snapshot took more than %s", rows, took, len(stop()), longest)
 	stopReader()
 	return jobtest.Drift(t, db.conn)
