@@ -79,7 +79,8 @@ func (d *disk) fill() error {
 		if err != nil {
 			return err
 		}
-		err = syscall.Fallocate(int(ballast.Fd()), 0, info.Size(), room)
+		// Take half of the room. A request for all of it is undone completely if the database takes one page meanwhile.
+		err = syscall.Fallocate(int(ballast.Fd()), 0, info.Size(), room/2)
 		if err != nil && !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EINTR) {
 			return os.NewSyscallError("fallocate", err)
 		}
