@@ -87,7 +87,8 @@ func explainImport(err error) error {
 func (c *importCmd) runStore(ctx context.Context) (store *sqlstore.Store, stop func(), err error) {
 	var topology routing.Topology
 	store, err = c.openWith(ctx, sqlstore.Config{Committer: groupcommit.Config{
-		QueueTime: time.Second, ColdSlot: func(slot storage.Slot) storage.Slot { return lowestSlot(topology, slot) },
+		BatchLimit: transfer.BatchLines, QueueTime: time.Second,
+		ColdSlot: func(slot storage.Slot) storage.Slot { return lowestSlot(topology, slot) },
 	}})
 	if err != nil {
 		return nil, nil, err

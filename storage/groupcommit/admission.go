@@ -1,6 +1,7 @@
 package groupcommit
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -14,6 +15,9 @@ const pruneInterval = 10 * time.Millisecond
 // enqueueLocked queues a write, or refuses it if it would wait too long. While no other write is running or
 // ready, it accepts even a short deadline, so that an outdated latency estimate cannot keep all writes out.
 func (c *Committer) enqueueLocked(r *request, now time.Time) error {
+	if r.set.Slot < 0 || r.set.Slot >= storage.Slots || !r.set.Desired.Valid() {
+		return fmt.Errorf("invalid slot %d or reaction %d", r.set.Slot, r.set.Desired)
+	}
 	if c.closed {
 		return storage.ErrClosing
 	}

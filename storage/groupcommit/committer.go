@@ -162,18 +162,31 @@ func (c *Committer) Run(ctx, finish context.Context) error {
 }
 
 // Set queues a write and waits for its reply.
-func (c *Committer) Set(ctx context.Context, set storage.Set) (_ storage.Result, err error) {
-	if set.Slot < 0 || set.Slot >= storage.Slots || !set.Desired.Valid() {
-		return storage.Result{}, fmt.Errorf("invalid slot %d or reaction %d", set.Slot, set.Desired)
-	}
+func (c *Committer) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
+	reply := c.SetAll(ctx, set)[0]
+	return reply.Result, reply.Err
+}
+
+// SetAll queues writes in one step, and returns their replies in the same order. Each write succeeds or
+// fails on its own.
+func (c *Committer) SetAll(ctx context.Context, sets ...storage.Set) []txn.Reply {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.RequestTimeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
-	r := &request{set: set, arrived: time.Now(), deadline: deadline, reply: make(chan txn.Reply, 1)}
-	if c.update(func() { err = c.enqueueLocked(r, time.Now()) }); err != nil {
-		return storage.Result{}, err
+	requests, replies := make([]request, len(sets)), make([]txn.Reply, len(sets))
+	c.update(func() {
+		now := time.Now()
+		for i, set := range sets {
+			requests[i] = request{set: set, arrived: now, deadline: deadline, reply: make(chan txn.Reply, 1)}
+			replies[i].Err = c.enqueueLocked(&requests[i], now)
+		}
+	})
+	for i := range replies {
+		if replies[i].Err == nil {
+			replies[i].Result, replies[i].Err = c.await(ctx, &requests[i])
+		}
 	}
-	return c.await(ctx, r)
+	return replies
 }
 
 // await waits for a write's reply, or until ctx ends. While the primary is down, a write

@@ -157,3 +157,8 @@ func (s *Store) Set(ctx context.Context, set storage.Set) (storage.Result, error
 	}
 	return result, nil
 }
+
+// SetAll is Set for many writes, with one reply for each write. It costs less than a goroutine per write.
+func (s *Store) SetAll(ctx context.Context, sets ...storage.Set) []txn.Reply {
+	return s.committer.SetAll(ctx, sets...)
+}

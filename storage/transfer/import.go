@@ -10,7 +10,8 @@ import (
 	"io"
 	"math"
 	"slices"
-	"sync/atomic"
+	"sort"
+	"strings"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
@@ -27,9 +28,14 @@ import (
 const (
 	// chunkLines is the most reactions that an import reads from its file before it stores them and its
 	// progress.
-	chunkLines = 16_384
-	// inFlight is the number of writes that wait for a commit at once.
-	inFlight = 1536
+	chunkLines = 65_536
+	// groupSlots is the number of slots whose reactions an import writes together. More slots let a transaction
+	// add more likes to each counter shard that it locks. Fewer slots block fewer writes of clients.
+	groupSlots = 32
+	// groupsAtOnce is the number of slot groups that have a batch queued or in flight.
+	groupsAtOnce = 4
+	// BatchLines is the most reactions that an import submits at once. The Store's batch limit should equal it.
+	BatchLines = 1024
 	// repeatWindow is how long importing the same file again succeeds and does nothing, so that a
 	// script can safely retry. A later import of that file is probably a mistake, and fails.
 	repeatWindow = 24 * time.Hour
@@ -71,7 +77,7 @@ type run struct {
 	lastLine int    // the last line that an earlier import finished
 	unsure   int    // how many of the next reactions an interrupted import may have stored
 	now      time.Time
-	limiter  *rate.Limiter
+	limiter  *rate.Limiter // its burst is the size of a batch
 }
 
 // write is a valid line of an imported file, and the result of storing it.
@@ -87,24 +93,30 @@ func (im Importer) Import(ctx context.Context, file *io.SectionReader) (Summary,
 	if err != nil {
 		return Summary{}, err
 	}
-	r := &run{Importer: im, limiter: rate.NewLimiter(cmp.Or(rate.Limit(im.Rate), rate.Inf), 1+im.Rate/100)}
-	err = r.begin(ctx, io.NewSectionReader(file, 0, file.Size()))
-	for err == nil {
-		var chunk []write
-		if chunk, err = r.readChunk(next); err != nil {
-			break
-		}
-		if len(chunk) == 0 {
-			return r.Summary, r.saveProgress(ctx, 0)
-		}
-		last := chunk[len(chunk)-1].line
-		if err = r.writeChunk(ctx, chunk); err == nil {
+	r := &run{Importer: im, limiter: rate.NewLimiter(rate.Inf, BatchLines)}
+	if im.Rate > 0 {
+		r.limiter = rate.NewLimiter(rate.Limit(im.Rate), min(1+im.Rate/100, BatchLines))
+	}
+	if err := r.begin(ctx, io.NewSectionReader(file, 0, file.Size())); err != nil {
+		return Summary{}, err
+	}
+	var chunk []write
+	readAhead := func() (err error) {
+		chunk, err = r.readChunk(next)
+		return err
+	}
+	for err = readAhead(); err == nil && len(chunk) > 0; {
+		last := slices.MaxFunc(chunk, func(a, b write) int { return a.line - b.line }).line
+		position, _ := file.Seek(0, io.SeekCurrent) // cannot fail
+		if err = r.writeChunk(ctx, chunk, readAhead); err == nil {
 			err = r.saveProgress(ctx, last)
-			position, _ := file.Seek(0, io.SeekCurrent) // cannot fail
 			r.Progress(position, file.Size())
 		}
 	}
-	return r.Summary, err
+	if err != nil {
+		return r.Summary, err
+	}
+	return r.Summary, r.saveProgress(ctx, 0)
 }
 
 func (r *run) begin(ctx context.Context, file io.Reader) error {
@@ -145,8 +157,8 @@ func (r *run) saveProgress(ctx context.Context, line int) error {
 	})
 }
 
-// readChunk returns the file's next valid reactions that are not imported yet. The result is empty at
-// the end of the file.
+// readChunk returns the file's next valid reactions that are not imported yet, in the order in which to
+// store them. The result is empty at the end of the file.
 func (r *run) readChunk(next func() (line, error)) (chunk []write, err error) {
 	for len(chunk) < min(chunkLines, cmp.Or(r.Rate, chunkLines)) { // a slow import also stores its progress every second
 		l, err := next()
@@ -167,12 +179,12 @@ func (r *run) readChunk(next func() (line, error)) (chunk []write, err error) {
 			chunk = append(chunk, write{line: l.number, set: set})
 		}
 	}
+	slices.SortFunc(chunk, func(a, b write) int { return cmp.Or(compareWrites(&a.set, &b.set), a.line-b.line) })
 	return chunk, nil
 }
 
-// writeChunk stores imported reactions in slot order. So each transaction locks few slots, and blocks
-// few writes of clients.
-func (r *run) writeChunk(ctx context.Context, chunk []write) error {
+// writeChunk stores imported reactions, and calls meanwhile while the database works.
+func (r *run) writeChunk(ctx context.Context, chunk []write, meanwhile func() error) error {
 	erased, err := r.erasedAmong(ctx, chunk)
 	if err == nil && r.unsure > 0 {
 		r.unsure -= len(chunk)
@@ -183,10 +195,9 @@ func (r *run) writeChunk(ctx context.Context, chunk []write) error {
 	}
 	kept := slices.DeleteFunc(chunk, erased)
 	r.Erased += len(chunk) - len(kept)
-	slices.SortFunc(kept, func(a, b write) int { return cmp.Or(compareWrites(a, b), a.line-b.line) })
-	chunk = slices.CompactFunc(kept, func(a, b write) bool { return compareWrites(a, b) == 0 }) // at equal times, the first line wins
+	chunk = slices.CompactFunc(kept, func(a, b write) bool { return compareWrites(&a.set, &b.set) == 0 }) // at equal times, the first line wins
 	r.Unchanged += len(kept) - len(chunk)
-	if err := r.commitAll(ctx, chunk); err != nil {
+	if err := r.commitAll(ctx, chunk, meanwhile); err != nil {
 		return err
 	}
 	if erased, err = r.erasedAmong(ctx, chunk); err != nil {
@@ -206,25 +217,36 @@ func (r *run) restartErasures(ctx context.Context, stored []write, erased func(w
 	return err
 }
 
-func compareWrites(a, b write) int {
-	if a.set.Slot != b.set.Slot {
-		return cmp.Compare(a.set.Slot, b.set.Slot)
+// compareWrites orders writes by their group of slots, and then by video. So the likes of one video
+// share a transaction, which updates the video's counter shard once.
+func compareWrites(a, b *storage.Set) int {
+	if order := cmp.Compare(a.Slot/groupSlots, b.Slot/groupSlots); order != 0 {
+		return order
 	}
-	return cmp.Or(cmp.Compare(a.set.Video, b.set.Video), cmp.Compare(a.set.User, b.set.User), a.set.ImportedTime.Compare(b.set.ImportedTime))
+	if order := strings.Compare(string(a.Video), string(b.Video)); order != 0 {
+		return order
+	}
+	return cmp.Or(strings.Compare(string(a.User), string(b.User)), a.ImportedTime.Compare(b.ImportedTime))
 }
 
-func (r *run) commitAll(ctx context.Context, chunk []write) error {
-	writers, writing := errgroup.WithContext(ctx)
-	var taken atomic.Int64
-	for range min(inFlight, len(chunk)) {
-		writers.Go(func() (err error) {
-			for i := taken.Add(1); err == nil && i <= int64(len(chunk)); i = taken.Add(1) {
-				err = r.commit(writing, &chunk[i-1])
+func (r *run) commitAll(ctx context.Context, chunk []write, meanwhile func() error) error {
+	groups, writing := errgroup.WithContext(ctx)
+	groups.SetLimit(groupsAtOnce)
+	groups.Go(meanwhile)
+	for rest := chunk; len(rest) > 0; {
+		n := sort.Search(len(rest), func(i int) bool { return rest[i].set.Slot/groupSlots > rest[0].set.Slot/groupSlots })
+		group := rest[:n]
+		rest = rest[n:]
+		groups.Go(func() error {
+			for batch := range slices.Chunk(group, r.limiter.Burst()) {
+				if err := r.commit(writing, batch); err != nil {
+					return err
+				}
 			}
-			return err
+			return nil
 		})
 	}
-	if err := writers.Wait(); err != nil {
+	if err := groups.Wait(); err != nil {
 		return err
 	}
 	for _, w := range chunk {
@@ -252,18 +274,22 @@ func (r *run) erasedAmong(ctx context.Context, chunk []write) (func(write) bool,
 	return func(w write) bool { return w.set.ImportedTime.Before(cutoffs[w.set.User]) }, err
 }
 
-// commit stores one imported reaction, and retries for up to a minute. A retry is safe after any
-// error, because an import never overwrites a newer reaction.
-func (r *run) commit(ctx context.Context, w *write) error {
-	if err := r.limiter.Wait(ctx); err != nil {
+// commit stores imported reactions, and retries the failed ones for up to a minute. A retry is safe
+// after any error, because an import never overwrites a newer reaction.
+func (r *run) commit(ctx context.Context, batch []write) error {
+	if err := r.limiter.WaitN(ctx, len(batch)); err != nil {
 		return err
 	}
-	_, err := backoff.Retry(ctx, func() (struct{}, error) {
-		result, err := r.Store.Set(ctx, w.set)
-		if _, w.refused = errors.AsType[*storage.VideoStateError](err); w.refused {
-			err = nil
+	_, err := backoff.Retry(ctx, func() (_ struct{}, err error) {
+		failed := 0 // the failed writes move to the front of the batch
+		for i, reply := range r.Store.SetAll(ctx, sqldb.Column(batch, func(w write) storage.Set { return w.set })...) {
+			batch[i].changed = reply.Result.Changed
+			if _, batch[i].refused = errors.AsType[*storage.VideoStateError](reply.Err); reply.Err != nil && !batch[i].refused {
+				batch[failed], batch[i] = batch[i], batch[failed]
+				failed, err = failed+1, reply.Err
+			}
 		}
-		w.changed = result.Changed
+		batch = batch[:failed]
 		return struct{}{}, err
 	}, backoff.WithMaxElapsedTime(time.Minute))
 	return err

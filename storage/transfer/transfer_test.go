@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -21,12 +22,17 @@ import (
 
 const header = "user_id,video_id,reaction,created_at\n"
 
-var largeLines = jobtest.Size(chunkLines+500, 1_000_000)
+// A rate limit also limits the lines of a chunk, so a short file can have two chunks.
+var (
+	largeRate  = jobtest.Size(10_000, 0)
+	largeChunk = cmp.Or(largeRate, chunkLines)
+	largeLines = jobtest.Size(largeChunk+500, 1_000_000)
+)
 
 func TestMain(m *testing.M) {
 	jobtest.Main(m, func(ctx context.Context, store *sqlstore.Store) {
 		go func() { _ = store.Run(ctx, ctx) }()
-		_, _, _ = importText(ctx, Importer{Store: store}, largeFile())
+		_, _, _ = importText(ctx, Importer{Store: store, Rate: largeRate}, largeFile())
 	})
 }
 
@@ -35,7 +41,7 @@ func largeFile() string {
 	file := []byte(header)
 	for i := range largeLines {
 		video := fmt.Sprint("old-", i%1000)
-		if i == max(chunkLines, largeLines/2) {
+		if i == max(largeChunk, largeLines/2) {
 			video = "marker"
 		}
 		file = fmt.Appendf(file, "user-%d,%s,1,2020-01-01\n", i, video)
@@ -90,7 +96,7 @@ func TestKilledImportContinuesAndSecondImportChangesNothing(t *testing.T) {
 
 	jobtest.Exec(t, db.conn, "UPDATE likewise_imports SET started_at = now() - INTERVAL '25 hours'")
 	sum := db.load(largeFile())
-	require.GreaterOrEqual(t, sum.Skipped, chunkLines)
+	require.GreaterOrEqual(t, sum.Skipped, largeChunk)
 	require.Less(t, sum.Skipped, largeLines)
 	stop()
 	require.Equal(t, largeLines, db.number("SELECT sum(likes) FROM counter_shards WHERE video_id NOT LIKE 'video-%'"))

@@ -129,8 +129,10 @@ func (a *Runner) runOn(ctx context.Context, conn *pgxpool.Conn, sets []storage.S
 		return nil, a.newError(fmt.Errorf("write and commit: %w", err), at, by, att)
 	}
 	a.db.Clock().Observe(att.committedAt)
-	now := time.Now()
-	a.detector.observe(att.Plan.Changes, now.Sub(began), now)
+	// On PostgreSQL an import runs only two transactions at once, so extra counter shards would only add work.
+	if now := time.Now(); sets[0].ImportedTime.IsZero() || a.db.SQL.Traits.OneSlot {
+		a.detector.observe(att.Plan.Changes, now.Sub(began), now)
+	}
 	return att, nil
 }
 
