@@ -20,11 +20,12 @@ import (
 // limitedStore applies the limit of the node that commits a write.
 type limitedStore struct {
 	store
-	limiter *limits.Limiter
+	limiter   *limits.Limiter
+	homeShare func() float64 // the fraction of all slots whose home is this node
 }
 
 func (s limitedStore) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
-	return s.limiter.Decide(ctx, set, s.store.Set)
+	return s.limiter.Decide(ctx, set, s.homeShare(), s.store.Set)
 }
 
 // limitCalls limits reads and erasures. Writes have their own limits, whose rates and quotas let an undo pass.

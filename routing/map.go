@@ -19,7 +19,8 @@ type Map struct {
 	ranked   []Region // regions that are home to a slot
 	others   []Region // regions of ready nodes that are home to none
 
-	routes [Slots]atomic.Pointer[[]Node] // filled on first use, then fixed
+	routes    [Slots]atomic.Pointer[[]Node]  // filled on first use, then fixed
+	homeSlots atomic.Pointer[map[string]int] // the number of slots by home node; filled on first use
 }
 
 // NewMap returns the map of nodes under t. Names must be unique. It keeps no
@@ -80,6 +81,20 @@ func (m *Map) HomeNode(s Slot) (Node, bool) {
 		return Node{}, false
 	}
 	return route[0], true
+}
+
+// HomeShare returns the fraction of all slots whose home is the named node.
+func (m *Map) HomeShare(name string) float64 {
+	if m.homeSlots.Load() == nil {
+		counts := map[string]int{}
+		for slot := range Slots {
+			if home, ok := m.HomeNode(Slot(slot)); ok {
+				counts[home.Name]++
+			}
+		}
+		m.homeSlots.Store(&counts)
+	}
+	return float64((*m.homeSlots.Load())[name]) / Slots
 }
 
 // Route returns the ready nodes in the order in which to try them for the slot:

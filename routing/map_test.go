@@ -148,3 +148,14 @@ func BenchmarkRoute(b *testing.B) {
 		s++
 	}
 }
+
+// R54
+func TestHomeSharesOfReadyNodesSumToOne(t *testing.T) {
+	m, sum := NewMap(threeRegions(t, 1), setState(sixNodes(), "c", Leaving)), 0.0
+	for _, name := range []string{"a-1", "a-2", "b-1", "b-2"} {
+		require.InDelta(t, 0.25, m.HomeShare(name), 0.1)
+		sum += m.HomeShare(name)
+	}
+	require.InDelta(t, 1, sum, 0)
+	require.Zero(t, m.HomeShare("c-1"))
+}

@@ -2,5 +2,5 @@
 
 package limits
 
-// guardHomeLimit makes the committing node count the new reactions of each video and user.
+// guardHomeLimit makes the committing node count the new reactions of each user.
 const guardHomeLimit = true

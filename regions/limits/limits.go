@@ -9,10 +9,8 @@ import (
 	"context"
 	"errors"
 	"hash/maphash"
-	"sync"
 	"time"
 
-	"github.com/maypok86/otter/v2"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"golang.org/x/time/rate"
@@ -26,7 +24,7 @@ const (
 	// burstSeconds is the size of a bucket whose limit is per second.
 	burstSeconds = 5
 	// refusalDelay slows down a client that retries as soon as it is refused. A refused write still costs a transaction.
-	refusalDelay = 100 * time.Millisecond
+	refusalDelay = 250 * time.Millisecond
 )
 
 // Config sets the limits of each client. 0 turns a limit off.
@@ -41,7 +39,7 @@ type Config struct {
 
 // Limiter applies the limits. It is safe for concurrent use.
 type Limiter struct {
-	reactions, reactionsPerVideo, videos, keys, erasures, calls, cacheMisses *buckets
+	reactions, reactionsPerVideo, reactionsPerNode, videos, keys, erasures, calls, cacheMisses *buckets
 
 	// A write waits in a queue of the receiving node, and then in a queue of the committing node.
 	receiving, committing *waitingWrites
@@ -54,7 +52,8 @@ func New(cfg Config, registerer prometheus.Registerer) *Limiter {
 	perSecond := func(n int) *buckets { return newBuckets(n*burstSeconds, burstSeconds*time.Second) }
 	perDay := func(n int) *buckets { return newBuckets(n, 24*time.Hour) }
 	l := &Limiter{
-		reactions: perSecond(cfg.Reactions), reactionsPerVideo: perSecond(cfg.Reactions), calls: perSecond(cfg.Calls), cacheMisses: perSecond(cfg.CacheMisses),
+		reactions: perSecond(cfg.Reactions), reactionsPerVideo: perSecond(cfg.Reactions), reactionsPerNode: perSecond(cfg.Reactions),
+		calls: perSecond(cfg.Calls), cacheMisses: perSecond(cfg.CacheMisses),
 		videos: perDay(cfg.Videos), keys: perDay(cfg.Keys), erasures: perDay(cfg.Erasures),
 		receiving: newWaitingWrites(cfg.WaitingWrites), committing: newWaitingWrites(cfg.WaitingWrites),
 		refusals: promauto.With(registerer).NewCounterVec(prometheus.CounterOpts{
@@ -91,18 +90,30 @@ func (l *Limiter) Receive(ctx context.Context, set storage.Set, commit SetFunc) 
 	return result, err
 }
 
-// Decide limits the new reactions of one user to one video, at the node that commits the write.
-// All nodes forward these writes to one home node, so calling several nodes gains nothing.
-func (l *Limiter) Decide(ctx context.Context, set storage.Set, commit SetFunc) (storage.Result, error) {
-	if set.Desired == storage.None || set.OverLimit.Reaction || !guardHomeLimit {
+// Decide limits a user's new reactions at the node that commits the write, so that calling several nodes
+// gains nothing. All writes of a user to one video reach one node, which allows them the whole rate. Writes
+// to different videos spread over all nodes, so each node allows them only a share of the rate.
+// share is the fraction of all slots whose home is this node.
+func (l *Limiter) Decide(ctx context.Context, set storage.Set, share float64, commit SetFunc) (storage.Result, error) {
+	if set.Desired == storage.None || set.OverLimit.Reaction || l.reactions == nil || !guardHomeLimit {
 		return l.committing.admit(ctx, set, commit)
 	}
-	reaction := l.reactionsPerVideo.take(string(set.Video)+" "+string(set.User), 1)
-	set.OverLimit.Reaction = reaction.wait > 0
+	perVideo, perNode := l.reactionsPerVideo.take(string(set.Video)+" "+string(set.User), 1), ticket{}
+	user, video := l.reactionsPerNode.of(string(set.User)), maphash.Comparable(l.reactionsPerNode.seed, set.Video)
+	if user.lastVideo.Load() != video {
+		user.setRate(l.reactionsPerNode.refill * rate.Limit(max(share, 1.0/storage.Slots))) // a node without slots commits for unreachable nodes
+		perNode = user.ticket(1)
+	}
+	wait := max(perVideo.wait, perNode.wait)
+	set.OverLimit.Reaction = wait > 0
 	result, err := l.committing.admit(ctx, set, commit)
-	reaction.settle(result.Used.Reaction, err)
+	perVideo.settle(result.Used.Reaction, err)
+	perNode.settle(result.Used.Reaction, err)
+	if result.Used.Reaction {
+		user.lastVideo.Store(video)
+	}
 	if over, ok := errors.AsType[*storage.LimitError](err); ok {
-		over.RetryAfter = max(over.RetryAfter, reaction.wait)
+		over.RetryAfter = max(over.RetryAfter, wait)
 	}
 	return result, err
 }
@@ -139,63 +150,4 @@ func (l *Limiter) refuse(ctx context.Context, limit storage.Limit, retryAfter ti
 		storage.Sleep(ctx, delay)
 	}
 	return &storage.LimitError{Limit: limit, RetryAfter: retryAfter}
-}
-
-// buckets holds the token buckets of one limit. A nil *buckets allows everything.
-type buckets struct {
-	size   int
-	refill rate.Limit
-	// The keys are hashes, so that long ids take no more memory. The random seed prevents chosen collisions.
-	seed     maphash.Seed
-	byClient *otter.Cache[uint64, *bucket]
-}
-
-// newBuckets returns buckets that hold size tokens, and fill from empty in one period.
-func newBuckets(size int, period time.Duration) *buckets {
-	if size == 0 {
-		return nil
-	}
-	return &buckets{size, rate.Limit(float64(size) / period.Seconds()), maphash.MakeSeed(), otter.Must(&otter.Options[uint64, *bucket]{MaximumSize: maxClients})}
-}
-
-// bucket reads the clock under a lock. With times out of order, a rate.Limiter would refill an interval twice.
-type bucket struct {
-	mu     sync.Mutex
-	tokens *rate.Limiter
-}
-
-func (b *bucket) take(n int) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.tokens.AllowN(time.Now(), n)
-}
-
-// ticket is the result of taking tokens. If wait is not 0, the bucket had too few, and none were taken.
-type ticket struct {
-	takenFrom *bucket
-	wait      time.Duration
-}
-
-func (b *buckets) take(client string, tokens int) ticket {
-	if b == nil || tokens == 0 {
-		return ticket{}
-	}
-	hash := maphash.String(b.seed, client)
-	own, ok := b.byClient.GetIfPresent(hash)
-	if !ok {
-		own, _ = b.byClient.SetIfAbsent(hash, &bucket{tokens: rate.NewLimiter(b.refill, b.size)})
-	}
-	tokens = min(tokens, b.size) // a full bucket allows any call
-	if own.take(tokens) {
-		return ticket{takenFrom: own}
-	}
-	missing := max(0, float64(tokens)-own.tokens.Tokens())
-	return ticket{wait: time.Millisecond + time.Duration(missing/float64(b.refill)*float64(time.Second))}
-}
-
-// settle returns a write's token, unless the write has used it or may have used it.
-func (t ticket) settle(used bool, err error) { //nolint:revive // used is a result, not a mode
-	if t.takenFrom != nil && !used && !errors.Is(err, storage.ErrOutcomeUnknown) {
-		t.takenFrom.take(-1) // a negative amount puts the token back
-	}
 }

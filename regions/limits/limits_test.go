@@ -75,7 +75,7 @@ func TestHeaviestNormalDayMeetsNoLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New(defaults, nil)
 		commit := func(ctx context.Context, set storage.Set) (storage.Result, error) {
-			return l.Decide(ctx, set, func(_ context.Context, set storage.Set) (storage.Result, error) {
+			return l.Decide(ctx, set, 1.0/6, func(_ context.Context, set storage.Set) (storage.Result, error) {
 				sets <- set
 				return (<-results)()
 			})
@@ -115,10 +115,41 @@ func unmarkedOf200(t *testing.T, limit func(*Limiter, context.Context, storage.S
 	return n
 }
 
+// decideAlone is Decide on a node that is home to every slot.
+func decideAlone(l *Limiter, ctx context.Context, set storage.Set, commit SetFunc) (storage.Result, error) { //nolint:revive // the signature of a method expression
+	return l.Decide(ctx, set, 1, commit)
+}
+
+// acceptedInMinute likes videos 100 times a second, on a node that is home to a fifth of the slots. It
+// repeats each refused like. It counts the accepted likes.
+func acceptedInMinute(t *testing.T, videos int) (accepted int) {
+	synctest.Test(t, func(t *testing.T) {
+		l := New(defaults, nil)
+		for range 6000 {
+			_, _ = l.Decide(t.Context(), jobtest.Set(strconv.Itoa(accepted%videos), "ann", storage.Like), 0.2, func(_ context.Context, set storage.Set) (storage.Result, error) {
+				if set.OverLimit.Reaction {
+					return storage.Result{}, &storage.LimitError{Limit: storage.LimitReactions}
+				}
+				accepted++
+				return storage.Result{Used: storage.Usage{Reaction: true}}, nil
+			})
+			<-time.After(10 * time.Millisecond)
+		}
+	})
+	return accepted
+}
+
+// R54
+func TestHomeNodeAllowsWholeRateForOneVideoAndItsShareForMany(t *testing.T) {
+	require.InDelta(t, 50+600, acceptedInMinute(t, 1), 2)
+	require.InDelta(t, 50+120, acceptedInMinute(t, 2), 2)
+	require.InDelta(t, 50+120, acceptedInMinute(t, 1000), 2)
+}
+
 // R54: otherwise a client could escape the limit by disconnecting.
 func TestUnknownOutcomeCountsAgainstLimit(t *testing.T) {
 	require.Equal(t, 50, unmarkedOf200(t, (*Limiter).Receive))
-	require.Equal(t, 50, unmarkedOf200(t, (*Limiter).Decide))
+	require.Equal(t, 50, unmarkedOf200(t, decideAlone))
 }
 
 // R59: "make soak-jobs" has 10 million clients.
@@ -127,7 +158,7 @@ func TestManyClientsStayWithinMemoryBoundAndFreeNoAbuser(t *testing.T) {
 	abuserPassed := 0
 	for i := range jobtest.Size(maxClients*3/2, 10_000_000) {
 		client := strconv.Itoa(i)
-		for _, limit := range []*buckets{l.reactions, l.reactionsPerVideo, l.videos, l.keys, l.erasures, l.calls, l.cacheMisses} {
+		for _, limit := range []*buckets{l.reactions, l.reactionsPerVideo, l.reactionsPerNode, l.videos, l.keys, l.erasures, l.calls, l.cacheMisses} {
 			limit.take(client, 1)
 		}
 		if i > maxClients && i%100 == 0 && l.erasures.take("abuser", 1).wait == 0 {
@@ -151,7 +182,9 @@ func TestUserWith5000OpenWritesLeavesRoomForOthers(t *testing.T) {
 		conn, l := storagetest.Conn(t, url), New(Config{WaitingWrites: limit}, nil)
 		send := l.Receive
 		if i == 1 { // the writes are forwarded by other nodes
-			send = l.Decide
+			send = func(ctx context.Context, set storage.Set, commit SetFunc) (storage.Result, error) {
+				return decideAlone(l, ctx, set, commit)
+			}
 		}
 		jobtest.Exec(t, conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE")
 		var writes sync.WaitGroup

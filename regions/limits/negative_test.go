@@ -11,5 +11,6 @@ import (
 func TestNegativeHomeNodePassesEveryForwardedLike(t *testing.T) {
 	guardHomeLimit = false
 	defer func() { guardHomeLimit = true }()
-	require.Equal(t, 200, unmarkedOf200(t, (*Limiter).Decide))
+	require.Equal(t, 200, unmarkedOf200(t, decideAlone))
+	require.Equal(t, 6000, acceptedInMinute(t, 1000))
 }

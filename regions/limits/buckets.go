@@ -1,0 +1,89 @@
+package limits
+
+import (
+	"errors"
+	"hash/maphash"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/maypok86/otter/v2"
+	"golang.org/x/time/rate"
+
+	"likewise/storage"
+)
+
+// buckets holds the token buckets of one limit. A nil *buckets allows everything.
+type buckets struct {
+	size   int
+	refill rate.Limit
+	// The keys are hashes, so that long ids take no more memory. The random seed prevents chosen collisions.
+	seed     maphash.Seed
+	byClient *otter.Cache[uint64, *bucket]
+}
+
+// newBuckets returns buckets that hold size tokens, and fill from empty in one period.
+func newBuckets(size int, period time.Duration) *buckets {
+	if size == 0 {
+		return nil
+	}
+	return &buckets{size, rate.Limit(float64(size) / period.Seconds()), maphash.MakeSeed(), otter.Must(&otter.Options[uint64, *bucket]{MaximumSize: maxClients})}
+}
+
+// bucket reads the clock under a lock. With times out of order, a rate.Limiter would refill an interval twice.
+type bucket struct {
+	mu     sync.Mutex
+	tokens *rate.Limiter
+
+	lastVideo atomic.Uint64 // hash of the video of the user's last new reaction; only Limiter.Decide uses it
+}
+
+func (b *bucket) setRate(refill rate.Limit) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.tokens.SetLimit(refill)
+}
+
+func (b *bucket) take(n int) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.tokens.AllowN(time.Now(), n)
+}
+
+// ticket is the result of taking tokens. If wait is not 0, the bucket had too few, and none were taken.
+type ticket struct {
+	takenFrom *bucket
+	wait      time.Duration
+}
+
+func (b *buckets) take(client string, tokens int) ticket {
+	if b == nil || tokens == 0 {
+		return ticket{}
+	}
+	return b.of(client).ticket(min(tokens, b.size)) // a full bucket allows any call
+}
+
+// of returns a client's bucket. A new bucket is full.
+func (b *buckets) of(client string) *bucket {
+	hash := maphash.String(b.seed, client)
+	own, ok := b.byClient.GetIfPresent(hash)
+	if !ok {
+		own, _ = b.byClient.SetIfAbsent(hash, &bucket{tokens: rate.NewLimiter(b.refill, b.size)})
+	}
+	return own
+}
+
+func (b *bucket) ticket(tokens int) ticket {
+	if b.take(tokens) {
+		return ticket{takenFrom: b}
+	}
+	missing := max(0, float64(tokens)-b.tokens.Tokens())
+	return ticket{wait: time.Millisecond + time.Duration(missing/float64(b.tokens.Limit())*float64(time.Second))}
+}
+
+// settle returns a write's token, unless the write has used it or may have used it.
+func (t ticket) settle(used bool, err error) { //nolint:revive // used is a result, not a mode
+	if t.takenFrom != nil && !used && !errors.Is(err, storage.ErrOutcomeUnknown) {
+		t.takenFrom.take(-1) // a negative amount puts the token back
+	}
+}
