@@ -221,7 +221,7 @@ func (c *migrateCmd) migrateTo(ctx context.Context, store *sqlstore.Store, spec 
 }
 
 func migrateTo(ctx context.Context, store *sqlstore.Store, spec schema.Spec) (routing.Topology, error) {
-	if err := store.MigrateTo(ctx, spec); err != nil {
+	if err := store.Migrate(ctx, spec); err != nil {
 		return routing.Topology{}, err
 	}
 	return readTopology(ctx, store)

@@ -11,7 +11,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"go.uber.org/zap"
-	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
 
 	"likewise/storage"
@@ -137,18 +136,14 @@ func (j *Job) remove(ctx context.Context, r record) (done bool, err error) {
 		if err != nil || len(entries) == 0 {
 			return err == nil, err
 		}
-		var removals errgroup.Group
-		for _, e := range entries {
-			removals.Go(func() error {
-				_, err := j.store.Set(ctx, storage.Set{Slot: e.Slot, Video: e.Video, User: e.User, Desired: storage.None, ExpectedVersion: &e.Version, Erasure: true})
-				if _, changed := errors.AsType[*storage.VersionMismatchError](err); changed {
-					return nil // the user has reacted again since the request
-				}
-				return err
-			})
-		}
-		if err := removals.Wait(); err != nil {
-			return false, err
+		removals := sqldb.Column(entries, func(e lists.Entry) storage.Set {
+			return storage.Set{Slot: e.Slot, Video: e.Video, User: e.User, Desired: storage.None, ExpectedVersion: &e.Version, Erasure: true}
+		})
+		for _, reply := range j.store.SetAll(ctx, removals...) {
+			// A version mismatch means that the user has reacted again since the request. That reaction stays.
+			if _, changed := errors.AsType[*storage.VersionMismatchError](reply.Err); reply.Err != nil && !changed {
+				return false, reply.Err
+			}
 		}
 		last = entries[len(entries)-1]
 		j.pause(ctx, began)

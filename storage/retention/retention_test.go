@@ -231,7 +231,7 @@ func TestMissingRightsAreLoggedOnceAndTheSweepRoleSuffices(t *testing.T) {
 	t.Parallel()
 	db, name := newDatabase(t, atOnce), "sweeper_"+strings.ToLower(rand.Text())
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
-	require.NoError(t, db.writer.MigrateTo(t.Context(), schema.Spec{Homes: storagetest.Regions(), Roles: true}))
+	require.NoError(t, db.writer.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions(), Roles: true}))
 	jobtest.Exec(t, db.conn, "CREATE ROLE "+name+" LOGIN PASSWORD 'secret'")
 	as, err := url.Parse(db.url)
 	require.NoError(t, err)

@@ -113,12 +113,7 @@ func Script(steps []Step) string {
 	return text.String()
 }
 
-// Migrate creates or upgrades the tables with default options. regions gives each slot's region in a new database.
-func (m Manager) Migrate(ctx context.Context, regions storage.SlotRegions) error {
-	return m.MigrateTo(ctx, Spec{Homes: regions})
-}
-
-// MigrateTo brings the schema up to date, and creates the first topology from Homes if none
+// Migrate brings the schema up to date, and creates the first topology from Homes if none
 // exists. It resumes an interrupted migration, and several nodes may run it at once. Each
 // statement is idempotent, runs in its own transaction, and is retried if it conflicts with
 // concurrent DDL.
@@ -127,10 +122,10 @@ func (m Manager) Migrate(ctx context.Context, regions storage.SlotRegions) error
 // database also keeps its regions, its survival goal and its retention of old row versions. The default
 // survival goal never lowers the goal of an existing database.
 //
-// MigrateTo returns a ConnectError if it cannot access the database, and a RegionsError if the
+// Migrate returns a ConnectError if it cannot access the database, and a RegionsError if the
 // cluster lacks a region. It returns a SurvivalError if Survive is set and differs from the
 // existing database's goal.
-func (m Manager) MigrateTo(ctx context.Context, spec Spec) error {
+func (m Manager) Migrate(ctx context.Context, spec Spec) error {
 	if err := spec.Validate(); err != nil {
 		return fmt.Errorf("migrate: %w", err)
 	}

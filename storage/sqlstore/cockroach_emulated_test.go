@@ -10,6 +10,7 @@ import (
 
 	"likewise/e2e/fakecockroach"
 	"likewise/storage"
+	"likewise/storage/schema"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
@@ -43,7 +44,7 @@ func migrateEmulated(ctx context.Context, direct string) error {
 		return err
 	}
 	defer store.Close()
-	return store.Migrate(ctx, storagetest.Regions())
+	return store.Migrate(ctx, schema.Spec{Homes: storagetest.Regions()})
 }
 
 // emulatorURL returns the URL that reaches a PostgreSQL database through the emulator.

@@ -14,6 +14,7 @@ import (
 
 	"likewise/storage"
 	"likewise/storage/groupcommit"
+	"likewise/storage/schema"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )
@@ -352,10 +353,10 @@ func TestMigrateFromSeveralNodesConcurrently(t *testing.T) { // R30
 			for i := range regions {
 				regions[i] = fmt.Sprintf("region-%d", node)
 			}
-			if err := store.Migrate(t.Context(), regions); err != nil {
+			if err := store.Migrate(t.Context(), schema.Spec{Homes: regions}); err != nil {
 				t.Error(err)
 			}
-			if err := store.Migrate(t.Context(), regions); err != nil {
+			if err := store.Migrate(t.Context(), schema.Spec{Homes: regions}); err != nil {
 				t.Error(err)
 			}
 			topology, err := store.Topology(t.Context())

@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/storage"
+	"likewise/storage/schema"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
@@ -280,7 +281,7 @@ func TestMalformedURLIsRejectedWithoutLeakingPassword(t *testing.T) {
 func newMigratedURL(t *testing.T) string {
 	t.Helper()
 	empty := storagetest.EmptyURL(t)
-	require.NoError(t, storagetest.Open(t, empty).Migrate(t.Context(), storagetest.Regions()))
+	require.NoError(t, storagetest.Open(t, empty).Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 	return empty
 }
 

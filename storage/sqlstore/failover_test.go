@@ -11,6 +11,7 @@ import (
 
 	"likewise/deploy/local/postgres"
 	"likewise/storage"
+	"likewise/storage/schema"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )
@@ -30,7 +31,7 @@ func dedicatedServer(t *testing.T) (*postgres.Server, string) {
 	s, err := sqlstore.Open(t.Context(), sqlstore.Config{URL: primaryURL})
 	require.NoError(t, err)
 	defer s.Close()
-	require.NoError(t, s.Migrate(t.Context(), storagetest.Regions()))
+	require.NoError(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 	return server, primaryURL
 }
 

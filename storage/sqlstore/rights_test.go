@@ -10,6 +10,7 @@ import (
 
 	"likewise/e2e/fault/pgproxy"
 	"likewise/storage"
+	"likewise/storage/schema"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
@@ -56,7 +57,7 @@ func TestMigrateReportsMissingRights(t *testing.T) {
 	store, err := sqlstore.Open(t.Context(), sqlstore.Config{URL: modifyURL(t, empty, user, "")})
 	require.NoError(t, err)
 	t.Cleanup(store.Close)
-	require.Equal(t, sqldb.ReasonNoRights, requireConnectError(t, store.Migrate(t.Context(), storagetest.Regions())).Reason)
+	require.Equal(t, sqldb.ReasonNoRights, requireConnectError(t, store.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()})).Reason)
 	require.ErrorIs(t, store.CheckRights(t.Context()), sqldb.ErrNoSchema)
 }
 

@@ -27,7 +27,7 @@ func TestMigrateKeepsOperatorSettings(t *testing.T) {
 	require.NoError(t, err)
 
 	expiry := e.Script(fakecockroach.Rule{On: "ALTER TABLE public.idempotency SET", Times: fakecockroach.Always, Do: fakecockroach.Fail("XXUUU")})
-	require.NoError(t, e.open(t).Migrate(t.Context(), storagetest.Regions()))
+	require.NoError(t, e.open(t).Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 	require.Equal(t, "14400", e.gcTTL(t, "counter_shards"))
 	require.Zero(t, expiry.Hits(), "the expiry settings of idempotency records are also kept")
 }
@@ -39,8 +39,8 @@ func TestResumedMigrateConfiguresZones(t *testing.T) {
 	e := unmigrated(t)
 	s := e.open(t)
 	e.Script(fakecockroach.Rule{On: "ALTER TABLE public.slots CONFIGURE ZONE", Do: fakecockroach.FailAndClose("57P01")})
-	require.Error(t, s.Migrate(t.Context(), storagetest.Regions()))
-	require.NoError(t, s.Migrate(t.Context(), storagetest.Regions()))
+	require.Error(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
+	require.NoError(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 	require.Equal(t, "600", e.gcTTL(t, "slots"))
 	require.Equal(t, "3600", e.gcTTL(t, "counter_shards"))
 }
@@ -70,7 +70,7 @@ func TestMigrateKeepsHigherSurvivalGoalByDefault(t *testing.T) {
 				require.NoError(t, err)
 			}
 			s := e.open(t)
-			require.NoError(t, s.MigrateTo(t.Context(), schema.Spec{Homes: storagetest.HomesOf(tt.regions...), Survive: tt.asked}))
+			require.NoError(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.HomesOf(tt.regions...), Survive: tt.asked}))
 			layout, err := s.Layout(t.Context())
 			require.NoError(t, err)
 			require.Equal(t, tt.want, layout.Survive)

@@ -25,7 +25,7 @@ func TestRolesHaveLeastPrivilege(t *testing.T) {
 	spec := schema.Spec{Homes: storagetest.Regions(), Roles: true}
 	owner := storagetest.Open(t, at)
 	for range 2 { // the migration is idempotent
-		require.NoError(t, owner.MigrateTo(t.Context(), spec))
+		require.NoError(t, owner.Migrate(t.Context(), spec))
 	}
 	const password = "of-the-roles"
 	roles := []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.StaleRole, sqldb.SweepRole}

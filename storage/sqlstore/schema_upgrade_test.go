@@ -32,7 +32,7 @@ func foreignTable(table, create string) scenario {
 		execSQL(t, url, create)
 		const relations = "SELECT count(*) FROM pg_class"
 		before := count(t, url, relations)
-		err := storagetest.Open(t, url).Migrate(t.Context(), storagetest.Regions())
+		err := storagetest.Open(t, url).Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()})
 		isTable := count(t, url, "SELECT count(*) FROM pg_tables WHERE tablename = '"+table+"'") > 0
 		if count(t, url, relations) != before || isTable && count(t, url, "SELECT count(*) FROM "+table) > 0 {
 			found = append(found, "migrate changed the database")
@@ -65,7 +65,7 @@ func TestMigrateOnCurrentSchemaDoesNotWaitForBackup(t *testing.T) {
 	t.Parallel()
 	url := storagetest.URL(t)
 	execSQL(t, url, "BEGIN; LOCK heartbeat, slots, reactions IN ACCESS SHARE MODE")
-	require.NoError(t, storagetest.Open(t, url).Migrate(t.Context(), storagetest.Regions()))
+	require.NoError(t, storagetest.Open(t, url).Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 }
 
 // R47
@@ -75,7 +75,7 @@ func TestMigrateBehindTableLockTimesOutAndStoresNoVersion(t *testing.T) {
 	execSQL(t, url, "DROP TABLE likewise_versions; ALTER TABLE heartbeat DROP COLUMN identity")
 	execSQL(t, url, "BEGIN; LOCK heartbeat IN ACCESS SHARE MODE")
 	s := storagetest.Open(t, url)
-	require.Equal(t, "55P03", stateOf(s.Migrate(t.Context(), storagetest.Regions())))
+	require.Equal(t, "55P03", stateOf(s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()})))
 	require.ErrorIs(t, s.CheckVersion(t.Context()), ddl.ErrSchemaTooOld)
 }
 
@@ -120,13 +120,13 @@ func TestOwnSchemaInCockroachDialectServesAndMovesRows(t *testing.T) {
 	t.Parallel()
 	e := unmigrated(t)
 	s := storagetest.Open(t, e.url, func(c *sqlstore.Config) { c.Schema = "likes" })
-	require.NoError(t, s.Migrate(t.Context(), storagetest.Regions()))
+	require.NoError(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 	layout, err := s.Layout(t.Context())
 	require.NoError(t, err)
 	plan, err := layout.Plan(schema.Target{Served: storagetest.HomesOf("eu", "us"), MoveRows: true})
 	require.NoError(t, err)
 	require.NoError(t, s.Apply(t.Context(), plan, &progressRecorder{}))
-	require.NoError(t, s.Migrate(t.Context(), storagetest.Regions()))
+	require.NoError(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 	_, err = s.Set(t.Context(), set("cat", "ann", storage.Like))
 	require.NoError(t, err)
 	require.EqualValues(t, 1, count(t, e.direct, "SELECT count(home_region_2) FROM likes.reactions"))

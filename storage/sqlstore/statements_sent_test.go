@@ -27,7 +27,7 @@ func TestListStatementsCoversSentStatements(t *testing.T) {
 	s := e.open(t)
 	ctx := t.Context()
 	spec := schema.Spec{Homes: storagetest.Regions(), Roles: true}
-	require.NoError(t, s.MigrateTo(ctx, spec))
+	require.NoError(t, s.Migrate(ctx, spec))
 	_, err := s.Topology(ctx)
 	require.NoError(t, err)
 	_, err = s.NextIncarnation(ctx, "eu-1")

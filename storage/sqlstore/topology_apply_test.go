@@ -70,7 +70,7 @@ func TestApplyIncrementsEpochAndRejectsStalePlan(t *testing.T) {
 
 	require.NoError(t, s.Apply(t.Context(), planFor(t, s, us), &progressRecorder{}))
 	require.Empty(t, planFor(t, s, us).Steps)
-	require.NoError(t, s.Migrate(t.Context(), storagetest.Regions()), "a migration leaves the topology as it is")
+	require.NoError(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}), "a migration leaves the topology as it is")
 	after, err = s.Topology(t.Context())
 	require.NoError(t, err)
 	require.EqualValues(t, 3, after.Epoch)
@@ -122,7 +122,7 @@ func TestLayoutFailsWithoutSchema(t *testing.T) {
 func fourRegions(t *testing.T) *emulated {
 	t.Helper()
 	e := unmigrated(t, func(o *fakecockroach.Options) { o.Regions = []string{"eu", "us", "ap", "sa"} })
-	require.NoError(t, e.open(t).Migrate(t.Context(), storagetest.Regions()))
+	require.NoError(t, e.open(t).Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 	return e
 }
 
@@ -146,12 +146,12 @@ func TestMigrateResumesAfterInterruption(t *testing.T) {
 			e := unmigrated(t)
 			s := e.open(t)
 			script := e.Script(fakecockroach.Rule{On: at, Do: fakecockroach.FailAndClose("57P01")})
-			require.Error(t, s.Migrate(t.Context(), storagetest.Regions()))
+			require.Error(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 			require.Equal(t, 1, script.Hits())
 			_, err := s.Topology(t.Context())
 			require.ErrorIs(t, err, sqldb.ErrNoSchema, "a node must not serve from an incomplete schema")
 
-			require.NoError(t, s.Migrate(t.Context(), storagetest.Regions()))
+			require.NoError(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 			topology, err := s.Topology(t.Context())
 			require.NoError(t, err)
 			require.Equal(t, storagetest.Regions(), topology.Regions)
@@ -163,13 +163,13 @@ func TestMigrateWithOtherRegionsKeepsPlacement(t *testing.T) {
 	t.Parallel()
 	e := fourRegions(t)
 	s := e.open(t)
-	require.NoError(t, s.Migrate(t.Context(), storagetest.HomesOf("sa")))
+	require.NoError(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.HomesOf("sa")}))
 	layout, err := s.Layout(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, storagetest.Regions(), layout.Placed)
 	require.NotContains(t, layout.Regions, "sa")
 
-	err = s.MigrateTo(t.Context(), schema.Spec{Homes: storagetest.Regions(), Survive: schema.SurviveZone})
+	err = s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions(), Survive: schema.SurviveZone})
 	var other *schema.SurvivalError
 	require.ErrorAs(t, err, &other)
 	require.Equal(t, schema.SurviveRegion, other.Have)
@@ -179,7 +179,7 @@ func TestMigrateWithMissingRegionsChangesNothing(t *testing.T) {
 	t.Parallel()
 	e := unmigrated(t, func(o *fakecockroach.Options) { o.Regions = []string{"eu"} })
 	s := e.open(t)
-	err := s.Migrate(t.Context(), storagetest.Regions())
+	err := s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()})
 	var missing *schema.RegionsError
 	require.ErrorAs(t, err, &missing)
 	require.Equal(t, []string{"us", "ap"}, missing.Missing)

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/storage"
+	"likewise/storage/schema"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
@@ -57,7 +58,7 @@ func TestEmptyDatabaseHasNoSchema(t *testing.T) {
 	store := storagetest.Open(t, storagetest.EmptyURL(t))
 	_, err := store.Topology(t.Context())
 	require.ErrorIs(t, err, sqldb.ErrNoSchema)
-	require.NoError(t, store.Migrate(t.Context(), storagetest.Regions()))
+	require.NoError(t, store.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 	_, err = store.Topology(t.Context())
 	require.NoError(t, err)
 }

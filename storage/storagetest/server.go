@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"likewise/deploy/local/postgres"
+	"likewise/storage/schema"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 )
@@ -146,7 +147,7 @@ func migrate(ctx context.Context, url string) error {
 		return err
 	}
 	defer store.Close()
-	return store.Migrate(ctx, Regions())
+	return store.Migrate(ctx, schema.Spec{Homes: Regions()})
 }
 
 // copyTemplate creates a database with the schema.

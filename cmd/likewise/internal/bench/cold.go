@@ -3,6 +3,7 @@ package bench
 import (
 	"context"
 
+	"likewise/storage/schema"
 	"likewise/storage/sqlstore"
 )
 
@@ -56,7 +57,7 @@ func (r *run) byHand(ctx context.Context, p *people) (url string, c *crowd, at *
 		return "", nil, nil, err
 	}
 	defer store.Close()
-	if err := store.Migrate(ctx, homes(r.cfg.Regions[0])); err != nil {
+	if err := store.Migrate(ctx, schema.Spec{Homes: homes(r.cfg.Regions[0])}); err != nil {
 		return "", nil, nil, err
 	}
 	if at, err = r.helper(ctx, ByHand, url, handConnections); err != nil {

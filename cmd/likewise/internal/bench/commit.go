@@ -12,6 +12,7 @@ import (
 	"likewise/routing"
 	"likewise/storage"
 	"likewise/storage/groupcommit"
+	"likewise/storage/schema"
 	"likewise/storage/sqlstore"
 )
 
@@ -46,7 +47,7 @@ func (r *run) openStore(ctx context.Context) (store *sqlstore.Store, stop func()
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := store.Migrate(ctx, homes(r.cfg.Regions[0])); err != nil {
+	if err := store.Migrate(ctx, schema.Spec{Homes: homes(r.cfg.Regions[0])}); err != nil {
 		store.Close()
 		return nil, nil, err
 	}

@@ -20,6 +20,7 @@ import (
 	"likewise/storage/labdb"
 	"likewise/storage/naive"
 	"likewise/storage/projection"
+	"likewise/storage/schema"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 )
@@ -132,7 +133,7 @@ func (l *lab) openLikewise(ctx context.Context, mode projection.Mode) (design, e
 	if err != nil {
 		return design{}, err
 	}
-	if err = store.Migrate(ctx, storage.SlotRegions(slices.Repeat([]string{"lab"}, storage.Slots))); err == nil && mode == projection.Async {
+	if err = store.Migrate(ctx, schema.Spec{Homes: storage.SlotRegions(slices.Repeat([]string{"lab"}, storage.Slots))}); err == nil && mode == projection.Async {
 		err = projection.SetMode(ctx, store.DB, mode, func(int) {})
 	}
 	if err != nil {
