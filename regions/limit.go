@@ -20,12 +20,19 @@ import (
 // limitedStore applies the limit of the node that commits a write.
 type limitedStore struct {
 	store
-	limiter   *limits.Limiter
-	homeShare func() float64 // the fraction of all slots whose home is this node
+	limiter *limits.Limiter
+	share   func() float64
 }
 
 func (s limitedStore) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
-	return s.limiter.Decide(ctx, set, s.homeShare(), s.store.Set)
+	return s.limiter.Decide(ctx, set, s.share(), s.store.Set)
+}
+
+// writeShare returns the fraction of all writes that this node commits. It returns at least an equal
+// share, because a node with few slots also commits writes whose home node is unreachable.
+func (s *Server) writeShare() float64 {
+	routes := s.deps.Routes.Map()
+	return max(routes.HomeShare(s.cfg.Node), 1/float64(max(1, len(routes.Nodes()))))
 }
 
 // limitCalls limits reads and erasures. Writes have their own limits, whose rates and quotas let an undo pass.

@@ -85,8 +85,7 @@ func (s *Server) assemble() error {
 	s.counts, countsErr = newCountCache(s.deps.Store, s.deps.Clock, s.cfg.Counts, s.metrics)
 	s.limiter = limits.New(s.cfg.Limits, s.deps.Registerer)
 	if s.cfg.Peers != nil {
-		homeShare := func() float64 { return s.deps.Routes.Map().HomeShare(s.cfg.Node) }
-		s.deps.Store = limitedStore{s.deps.Store, s.limiter, homeShare} // a single node already sees all writes of a user
+		s.deps.Store = limitedStore{s.deps.Store, s.limiter, s.writeShare} // a single node already sees all writes of a user
 		s.peers, peersErr = newPeerClient(s.cfg.Peers, avoided, s.metrics)
 		s.back, backErr = s.backServer()
 	}

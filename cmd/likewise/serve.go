@@ -70,7 +70,7 @@ type serveCmd struct {
 	CommitBatch         int           `default:"512" placeholder:"N" group:"limits" help:"Most reactions of one transaction. 0 takes the default, ${default}."`
 	CommitQueue         int           `default:"4096" placeholder:"N" group:"limits" help:"Most reactions that wait for each worker; more are refused at once as RESOURCE_EXHAUSTED. 0 takes the default, ${default}."`
 	IdempotencyLifetime time.Duration `default:"24h" group:"limits" help:"How long the result of a write with an idempotency key is kept. 0 takes the default, ${default}."`
-	LimitReactions      int           `default:"10" placeholder:"N" group:"limits" help:"New likes and dislikes of one user a second, with a burst of five seconds. Undo, switch and no-op always pass. 0 turns it off. Default ${default}."`
+	LimitReactions      int           `default:"10" placeholder:"N" group:"limits" help:"New likes and dislikes of one user a second, with a burst of five seconds. The nodes of a cluster divide this rate. Undo, switch and no-op always pass. 0 turns it off. Default ${default}."`
 	LimitVideos         int           `default:"2000" placeholder:"N" group:"limits" help:"Videos a day to which one user reacts for the first time. 0 turns it off. Default ${default}."`
 	LimitKeys           int           `default:"5000" placeholder:"N" group:"limits" help:"New idempotency keys of one user a day. 0 turns it off. Default ${default}."`
 	LimitErasures       int           `default:"10" placeholder:"N" group:"limits" help:"Requests of one user a day to be erased. 0 turns it off. Default ${default}."`

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"hash/maphash"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/maypok86/otter/v2"
@@ -34,19 +33,14 @@ func newBuckets(size int, period time.Duration) *buckets {
 type bucket struct {
 	mu     sync.Mutex
 	tokens *rate.Limiter
-
-	lastVideo atomic.Uint64 // hash of the video of the user's last new reaction; only Limiter.Decide uses it
 }
 
-func (b *bucket) setRate(refill rate.Limit) {
+func (b *bucket) take(n int, refill rate.Limit) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.tokens.SetLimit(refill)
-}
-
-func (b *bucket) take(n int) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	if b.tokens.Limit() != refill {
+		b.tokens.SetLimit(refill)
+	}
 	return b.tokens.AllowN(time.Now(), n)
 }
 
@@ -56,34 +50,29 @@ type ticket struct {
 	wait      time.Duration
 }
 
-func (b *buckets) take(client string, tokens int) ticket {
+func (b *buckets) take(client string, tokens int) ticket { return b.takeAtShare(client, tokens, 1) }
+
+// takeAtShare takes tokens from a bucket that refills at a fraction of the limit's rate. share must be above 0.
+func (b *buckets) takeAtShare(client string, tokens int, share float64) ticket {
 	if b == nil || tokens == 0 {
 		return ticket{}
 	}
-	return b.of(client).ticket(min(tokens, b.size)) // a full bucket allows any call
-}
-
-// of returns a client's bucket. A new bucket is full.
-func (b *buckets) of(client string) *bucket {
-	hash := maphash.String(b.seed, client)
+	hash, refill := maphash.String(b.seed, client), b.refill*rate.Limit(share)
 	own, ok := b.byClient.GetIfPresent(hash)
 	if !ok {
-		own, _ = b.byClient.SetIfAbsent(hash, &bucket{tokens: rate.NewLimiter(b.refill, b.size)})
+		own, _ = b.byClient.SetIfAbsent(hash, &bucket{tokens: rate.NewLimiter(refill, b.size)})
 	}
-	return own
-}
-
-func (b *bucket) ticket(tokens int) ticket {
-	if b.take(tokens) {
-		return ticket{takenFrom: b}
+	tokens = min(tokens, b.size) // a full bucket allows any call
+	if own.take(tokens, refill) {
+		return ticket{takenFrom: own}
 	}
-	missing := max(0, float64(tokens)-b.tokens.Tokens())
-	return ticket{wait: time.Millisecond + time.Duration(missing/float64(b.tokens.Limit())*float64(time.Second))}
+	missing := max(0, float64(tokens)-own.tokens.Tokens())
+	return ticket{wait: time.Millisecond + time.Duration(missing/float64(refill)*float64(time.Second))}
 }
 
 // settle returns a write's token, unless the write has used it or may have used it.
 func (t ticket) settle(used bool, err error) { //nolint:revive // used is a result, not a mode
 	if t.takenFrom != nil && !used && !errors.Is(err, storage.ErrOutcomeUnknown) {
-		t.takenFrom.take(-1) // a negative amount puts the token back
+		t.takenFrom.take(-1, t.takenFrom.tokens.Limit()) // a negative amount puts the token back
 	}
 }

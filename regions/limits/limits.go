@@ -8,12 +8,10 @@ package limits
 import (
 	"context"
 	"errors"
-	"hash/maphash"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
-	"golang.org/x/time/rate"
 
 	"likewise/storage"
 )
@@ -39,7 +37,7 @@ type Config struct {
 
 // Limiter applies the limits. It is safe for concurrent use.
 type Limiter struct {
-	reactions, reactionsPerVideo, reactionsPerNode, videos, keys, erasures, calls, cacheMisses *buckets
+	reactions, committedReactions, videos, keys, erasures, calls, cacheMisses *buckets
 
 	// A write waits in a queue of the receiving node, and then in a queue of the committing node.
 	receiving, committing *waitingWrites
@@ -52,7 +50,7 @@ func New(cfg Config, registerer prometheus.Registerer) *Limiter {
 	perSecond := func(n int) *buckets { return newBuckets(n*burstSeconds, burstSeconds*time.Second) }
 	perDay := func(n int) *buckets { return newBuckets(n, 24*time.Hour) }
 	l := &Limiter{
-		reactions: perSecond(cfg.Reactions), reactionsPerVideo: perSecond(cfg.Reactions), reactionsPerNode: perSecond(cfg.Reactions),
+		reactions: perSecond(cfg.Reactions), committedReactions: perSecond(cfg.Reactions),
 		calls: perSecond(cfg.Calls), cacheMisses: perSecond(cfg.CacheMisses),
 		videos: perDay(cfg.Videos), keys: perDay(cfg.Keys), erasures: perDay(cfg.Erasures),
 		receiving: newWaitingWrites(cfg.WaitingWrites), committing: newWaitingWrites(cfg.WaitingWrites),
@@ -91,29 +89,18 @@ func (l *Limiter) Receive(ctx context.Context, set storage.Set, commit SetFunc) 
 }
 
 // Decide limits a user's new reactions at the node that commits the write, so that calling several nodes
-// gains nothing. All writes of a user to one video reach one node, which allows them the whole rate. Writes
-// to different videos spread over all nodes, so each node allows them only a share of the rate.
-// share is the fraction of all slots whose home is this node.
+// does not multiply the rate. The hash spreads a user's videos over all nodes. So each node allows the
+// whole burst, but only its share of the rate: the fraction of all writes that it commits.
 func (l *Limiter) Decide(ctx context.Context, set storage.Set, share float64, commit SetFunc) (storage.Result, error) {
-	if set.Desired == storage.None || set.OverLimit.Reaction || l.reactions == nil || !guardHomeLimit {
+	if set.Desired == storage.None || set.OverLimit.Reaction || !guardHomeLimit {
 		return l.committing.admit(ctx, set, commit)
 	}
-	perVideo, perNode := l.reactionsPerVideo.take(string(set.Video)+" "+string(set.User), 1), ticket{}
-	user, video := l.reactionsPerNode.of(string(set.User)), maphash.Comparable(l.reactionsPerNode.seed, set.Video)
-	if user.lastVideo.Load() != video {
-		user.setRate(l.reactionsPerNode.refill * rate.Limit(max(share, 1.0/storage.Slots))) // a node without slots commits for unreachable nodes
-		perNode = user.ticket(1)
-	}
-	wait := max(perVideo.wait, perNode.wait)
-	set.OverLimit.Reaction = wait > 0
+	reaction := l.committedReactions.takeAtShare(string(set.User), 1, share)
+	set.OverLimit.Reaction = reaction.wait > 0
 	result, err := l.committing.admit(ctx, set, commit)
-	perVideo.settle(result.Used.Reaction, err)
-	perNode.settle(result.Used.Reaction, err)
-	if result.Used.Reaction {
-		user.lastVideo.Store(video)
-	}
+	reaction.settle(result.Used.Reaction, err)
 	if over, ok := errors.AsType[*storage.LimitError](err); ok {
-		over.RetryAfter = max(over.RetryAfter, wait)
+		over.RetryAfter = max(over.RetryAfter, reaction.wait)
 	}
 	return result, err
 }

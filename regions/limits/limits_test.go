@@ -120,13 +120,13 @@ func decideAlone(l *Limiter, ctx context.Context, set storage.Set, commit SetFun
 	return l.Decide(ctx, set, 1, commit)
 }
 
-// acceptedInMinute likes videos 100 times a second, on a node that is home to a fifth of the slots. It
-// repeats each refused like. It counts the accepted likes.
-func acceptedInMinute(t *testing.T, videos int) (accepted int) {
+// acceptedInMinute likes 100 videos a second, on a node that commits a fifth of all writes. It counts
+// the accepted likes.
+func acceptedInMinute(t *testing.T) (accepted int) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New(defaults, nil)
 		for range 6000 {
-			_, _ = l.Decide(t.Context(), jobtest.Set(strconv.Itoa(accepted%videos), "ann", storage.Like), 0.2, func(_ context.Context, set storage.Set) (storage.Result, error) {
+			_, _ = l.Decide(t.Context(), jobtest.Set(strconv.Itoa(accepted), "ann", storage.Like), 0.2, func(_ context.Context, set storage.Set) (storage.Result, error) {
 				if set.OverLimit.Reaction {
 					return storage.Result{}, &storage.LimitError{Limit: storage.LimitReactions}
 				}
@@ -140,10 +140,8 @@ func acceptedInMinute(t *testing.T, videos int) (accepted int) {
 }
 
 // R54
-func TestHomeNodeAllowsWholeRateForOneVideoAndItsShareForMany(t *testing.T) {
-	require.InDelta(t, 50+600, acceptedInMinute(t, 1), 2)
-	require.InDelta(t, 50+120, acceptedInMinute(t, 2), 2)
-	require.InDelta(t, 50+120, acceptedInMinute(t, 1000), 2)
+func TestHomeNodeAllowsWholeBurstAndItsShareOfRate(t *testing.T) {
+	require.InDelta(t, 50+60*10/5, acceptedInMinute(t), 2)
 }
 
 // R54: otherwise a client could escape the limit by disconnecting.
@@ -158,7 +156,7 @@ func TestManyClientsStayWithinMemoryBoundAndFreeNoAbuser(t *testing.T) {
 	abuserPassed := 0
 	for i := range jobtest.Size(maxClients*3/2, 10_000_000) {
 		client := strconv.Itoa(i)
-		for _, limit := range []*buckets{l.reactions, l.reactionsPerVideo, l.reactionsPerNode, l.videos, l.keys, l.erasures, l.calls, l.cacheMisses} {
+		for _, limit := range []*buckets{l.reactions, l.committedReactions, l.videos, l.keys, l.erasures, l.calls, l.cacheMisses} {
 			limit.take(client, 1)
 		}
 		if i > maxClients && i%100 == 0 && l.erasures.take("abuser", 1).wait == 0 {

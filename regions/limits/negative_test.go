@@ -12,5 +12,5 @@ func TestNegativeHomeNodePassesEveryForwardedLike(t *testing.T) {
 	guardHomeLimit = false
 	defer func() { guardHomeLimit = true }()
 	require.Equal(t, 200, unmarkedOf200(t, decideAlone))
-	require.Equal(t, 6000, acceptedInMinute(t, 1000))
+	require.Equal(t, 6000, acceptedInMinute(t))
 }

@@ -168,7 +168,7 @@ func (c *Committer) Set(ctx context.Context, set storage.Set) (storage.Result, e
 }
 
 // SetAll queues writes in one step, and returns their replies in the same order. Each write succeeds or
-// fails on its own.
+// fails on its own. While the primary is down, SetAll can take the whole request timeout.
 func (c *Committer) SetAll(ctx context.Context, sets ...storage.Set) []txn.Reply {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.RequestTimeout)
 	defer cancel()

@@ -32,7 +32,8 @@ const (
 	// groupSlots is the number of slots whose reactions an import writes together. More slots let a transaction
 	// add more likes to each counter shard that it locks. Fewer slots block fewer writes of clients.
 	groupSlots = 32
-	// groupsAtOnce is the number of slot groups that have a batch queued or in flight.
+	// groupsAtOnce is the number of slot groups that have a batch queued or in flight. It is one
+	// less while the import reads the next chunk.
 	groupsAtOnce = 4
 	// BatchLines is the most reactions that an import submits at once. The Store's batch limit should equal it.
 	BatchLines = 1024
@@ -72,12 +73,12 @@ type Summary struct {
 type run struct {
 	Importer
 	Summary
-	hash     string
-	identity string // changes when the database is restarted or restored
-	lastLine int    // the last line that an earlier import finished
-	unsure   int    // how many of the next reactions an interrupted import may have stored
-	now      time.Time
-	limiter  *rate.Limiter // its burst is the size of a batch
+	hash        string
+	identity    string // changes when the database is restarted or restored
+	lastLine    int    // the last line that an earlier import finished
+	maybeStored int    // how many of the next reactions an interrupted import may have stored
+	now         time.Time
+	limiter     *rate.Limiter // its burst is the size of a batch
 }
 
 // write is a valid line of an imported file, and the result of storing it.
@@ -95,7 +96,7 @@ func (im Importer) Import(ctx context.Context, file *io.SectionReader) (Summary,
 	}
 	r := &run{Importer: im, limiter: rate.NewLimiter(rate.Inf, BatchLines)}
 	if im.Rate > 0 {
-		r.limiter = rate.NewLimiter(rate.Limit(im.Rate), min(1+im.Rate/100, BatchLines))
+		r.limiter = rate.NewLimiter(rate.Limit(im.Rate), min(1+im.Rate/10, BatchLines))
 	}
 	if err := r.begin(ctx, io.NewSectionReader(file, 0, file.Size())); err != nil {
 		return Summary{}, err
@@ -140,7 +141,7 @@ func (r *run) begin(ctx context.Context, file io.Reader) error {
 	case finished:
 		r.lastLine = math.MaxInt
 	case started.Before(r.now):
-		r.unsure = chunkLines
+		r.maybeStored = chunkLines
 	}
 	return nil
 }
@@ -183,11 +184,11 @@ func (r *run) readChunk(next func() (line, error)) (chunk []write, err error) {
 	return chunk, nil
 }
 
-// writeChunk stores imported reactions, and calls meanwhile while the database works.
-func (r *run) writeChunk(ctx context.Context, chunk []write, meanwhile func() error) error {
+// writeChunk stores imported reactions, and runs readAhead concurrently with their commits.
+func (r *run) writeChunk(ctx context.Context, chunk []write, readAhead func() error) error {
 	erased, err := r.erasedAmong(ctx, chunk)
-	if err == nil && r.unsure > 0 {
-		r.unsure -= len(chunk)
+	if err == nil && r.maybeStored > 0 {
+		r.maybeStored -= len(chunk)
 		err = r.restartErasures(ctx, chunk, erased)
 	}
 	if err != nil {
@@ -197,7 +198,7 @@ func (r *run) writeChunk(ctx context.Context, chunk []write, meanwhile func() er
 	r.Erased += len(chunk) - len(kept)
 	chunk = slices.CompactFunc(kept, func(a, b write) bool { return compareWrites(&a.set, &b.set) == 0 }) // at equal times, the first line wins
 	r.Unchanged += len(kept) - len(chunk)
-	if err := r.commitAll(ctx, chunk, meanwhile); err != nil {
+	if err := r.commitAll(ctx, chunk, readAhead); err != nil {
 		return err
 	}
 	if erased, err = r.erasedAmong(ctx, chunk); err != nil {
@@ -229,10 +230,10 @@ func compareWrites(a, b *storage.Set) int {
 	return cmp.Or(strings.Compare(string(a.User), string(b.User)), a.ImportedTime.Compare(b.ImportedTime))
 }
 
-func (r *run) commitAll(ctx context.Context, chunk []write, meanwhile func() error) error {
+func (r *run) commitAll(ctx context.Context, chunk []write, readAhead func() error) error {
 	groups, writing := errgroup.WithContext(ctx)
 	groups.SetLimit(groupsAtOnce)
-	groups.Go(meanwhile)
+	groups.Go(readAhead)
 	for rest := chunk; len(rest) > 0; {
 		n := sort.Search(len(rest), func(i int) bool { return rest[i].set.Slot/groupSlots > rest[0].set.Slot/groupSlots })
 		group := rest[:n]

@@ -129,7 +129,7 @@ func (a *Runner) runOn(ctx context.Context, conn *pgxpool.Conn, sets []storage.S
 		return nil, a.newError(fmt.Errorf("write and commit: %w", err), at, by, att)
 	}
 	a.db.Clock().Observe(att.committedAt)
-	// On PostgreSQL an import runs only two transactions at once, so extra counter shards would only add work.
+	// On PostgreSQL an import marks no video as hot. It runs only two transactions at once, so more counter shards would only add work.
 	if now := time.Now(); sets[0].ImportedTime.IsZero() || a.db.SQL.Traits.OneSlot {
 		a.detector.observe(att.Plan.Changes, now.Sub(began), now)
 	}

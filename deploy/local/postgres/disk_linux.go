@@ -79,7 +79,7 @@ func (d *disk) fill() error {
 		if err != nil {
 			return err
 		}
-		// Take half of the room. A request for all of it is undone completely if the database takes one page meanwhile.
+		// A failed fallocate releases all its pages. Request only half of the free space, because the database also takes pages.
 		err = syscall.Fallocate(int(ballast.Fd()), 0, info.Size(), room/2)
 		if err != nil && !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EINTR) {
 			return os.NewSyscallError("fallocate", err)
