@@ -37,6 +37,14 @@ func TestCommitFaultsInEveryQueryMode(t *testing.T) {
 	}
 }
 
+func TestFaultOfWritesIgnoresOtherSessions(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	armed := b.proxy.Arm(DropCommitBefore().OfWrites())
+	require.NoError(t, b.write(t, b.dial(t), 1))
+	requireOpen(t, armed.TookHold())
+}
+
 // requireCommitHit writes row 3 and checks what the armed fault promises.
 func requireCommitHit(t *testing.T, b *bundle, conn *pgx.Conn, armed *Armed) {
 	t.Helper()

@@ -75,6 +75,8 @@ type Fault struct {
 	When Moment
 	// Nth picks the n-th such moment after arming; 0 means the first.
 	Nth int
+	// Application, if not empty, counts only the moments of sessions with this application_name.
+	Application string
 	// Commit is how much of the flush reaches the server.
 	Commit Delivery
 	// Client is what the client of that flush sees.
@@ -90,6 +92,13 @@ type Fault struct {
 // On returns the fault for the n-th moment instead of the first.
 func (f Fault) On(n int) Fault {
 	f.Nth = n
+	return f
+}
+
+// OfWrites returns the fault for a node's write transactions only. Otherwise the transaction of a
+// background job could trigger the fault.
+func (f Fault) OfWrites() Fault {
+	f.Application = "likewise-write"
 	return f
 }
 

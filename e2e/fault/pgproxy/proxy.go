@@ -203,7 +203,11 @@ func (p *Proxy) serve(ctx context.Context, client net.Conn) {
 		_, _ = io.Copy(io.Discard, server)
 		return
 	}
-	newSession(p, client, server).run(ctx)
+	s := newSession(p, client, server)
+	if startup, ok := start.(*pgproto3.StartupMessage); ok {
+		s.application = startup.Parameters["application_name"]
+	}
+	s.run(ctx)
 }
 
 // greet declines encryption and returns the message that opens the session.
@@ -248,13 +252,13 @@ func (p *Proxy) dial(ctx context.Context, start pgproto3.FrontendMessage) (net.C
 
 // strike returns the fault whose moment this is, or nil. It is in force from
 // here on.
-func (p *Proxy) strike(moment Moment) *Armed {
+func (p *Proxy) strike(moment Moment, application string) *Armed {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.waiting = slices.DeleteFunc(p.waiting, (*Armed).isHealed)
 	var struck *Armed
 	for _, a := range p.waiting {
-		if a.fault.When != moment {
+		if a.fault.When != moment || a.fault.Application != "" && a.fault.Application != application {
 			continue
 		}
 		a.left--

@@ -17,6 +17,7 @@ type session struct {
 	proxy          *Proxy
 	client, server net.Conn
 	sql            *statements // the upstream goroutine's
+	application    string      // the client's application_name
 
 	backend atomic.Uint32 // the process that serves this session
 	// silent means that nothing passes between client and server any more.
@@ -88,7 +89,7 @@ func (s *session) forward(ctx context.Context, flush []frame, serverGone <-chan 
 		return err
 	}
 	for _, at := range commits {
-		if a := s.proxy.strike(CommitSent); a != nil {
+		if a := s.proxy.strike(CommitSent, s.application); a != nil {
 			return s.breakCommit(ctx, a, flush, at, serverGone)
 		}
 	}
@@ -228,7 +229,7 @@ func (s *session) observe(f frame) *Armed {
 	case msgReadyForQuery:
 		var m pgproto3.ReadyForQuery
 		if m.Decode(f.body()) == nil && m.TxStatus == 'T' {
-			return s.proxy.strike(BetweenRoundTrips)
+			return s.proxy.strike(BetweenRoundTrips, s.application)
 		}
 	}
 	return nil
@@ -242,7 +243,7 @@ func (s *session) observeCommand(f frame) *Armed {
 	switch string(m.CommandTag) {
 	case "COMMIT":
 		s.settleAwaited(Committed)
-		return s.proxy.strike(CommitAnswered)
+		return s.proxy.strike(CommitAnswered, s.application)
 	case "ROLLBACK": // what a failed transaction's COMMIT says
 		s.settleAwaited(NotCommitted)
 	}
