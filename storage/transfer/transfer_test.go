@@ -90,7 +90,8 @@ func (db database) export(format string) string {
 func TestKilledImportContinuesAndSecondImportChangesNothing(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	stop := jobtest.Load(t, db.store, 4, 50*time.Millisecond, jobtest.Random(20, 1000))
+	node := storagetest.Open(t, db.url) // a node shares the database with an import, but not its queue
+	stop := jobtest.Load(t, node, 4, 50*time.Millisecond, jobtest.Random(20, 1000))
 	jobtest.KillInTransaction(t, db.url, "INSERT INTO counter_shards SELECT 'marker', g, 0, 0, 1, now() FROM generate_series(0, 255) AS g")
 	require.Zero(t, jobtest.Drift(t, db.conn), "during the import")
 
