@@ -94,7 +94,7 @@ func (h *hungUp) hangUpAt(t *testing.T, video string, slot int, fault pgproxy.Fa
 	release, leader := h.busy(t, slot)
 	all := h.writers(t, video, slot)
 	hangUp := h.queue(t, all)
-	armed := h.link.Arm(fault.OfWrites().On(2)) // the first is the leader's
+	armed := h.link.Arm(fault.On(2)) // the first is the leader's
 	t.Cleanup(armed.Heal)
 	release()
 	leader()

@@ -210,7 +210,7 @@ func (b *broken) cutBetween(t *testing.T, video string) (*people, check.Op) {
 	key := b.keysAt(victim, video, 1)[0]
 	require.True(t, succeeded(p.do(t.Context(), b.node, set(key, storage.Like))))
 
-	dark := b.arm(t, pgproxy.BlackHoleInTransaction().OfWrites())
+	dark := b.arm(t, pgproxy.BlackHoleInTransaction())
 	var stuck sync.WaitGroup
 	stuck.Go(func() { p.do(t.Context(), b.node, set(key, storage.Dislike)) })
 	select {

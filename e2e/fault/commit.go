@@ -98,7 +98,7 @@ func (b *breaker) run(ctx context.Context) error {
 // strike breaks one COMMIT and waits for what becomes of it.
 func (b *breaker) strike(ctx context.Context, proxy *pgproxy.Proxy, random *rand.Rand) {
 	fault := b.faults[random.IntN(len(b.faults))]
-	armed := proxy.Arm(fault.On(1 + random.IntN(2*breakOneIn)))
+	armed := proxy.Arm(fault.OfAnySession().On(1 + random.IntN(2*breakOneIn)))
 	b.mu.Lock()
 	b.armed = append(b.armed, armed)
 	b.mu.Unlock()

@@ -56,7 +56,7 @@ func late(t *testing.T, a *arena) (int, []finding) {
 // hit has callers fight while a fault hits one of their commits.
 func hit(t *testing.T, a *arena, f pgproxy.Fault) (int, []finding) {
 	t.Helper()
-	armed := a.link.Arm(f.OfWrites().On(1 + rand.IntN(fights)))
+	armed := a.link.Arm(f.On(1 + rand.IntN(fights)))
 	defer armed.Heal()
 	ops, seen := fight(promises)(t, a)
 	select {
@@ -78,7 +78,7 @@ func repeatBlindly(t *testing.T, a *arena) (int, []finding) {
 		return who.set(t.Context(), away, key, storage.Like).Outcome == check.OK
 	})
 	before := a.unanswered(t, away)
-	stalled := a.link.Arm(pgproxy.StallCommitReply().OfWrites())
+	stalled := a.link.Arm(pgproxy.StallCommitReply())
 	defer stalled.Heal()
 	who.set(t.Context(), away, key, storage.Dislike)
 	select {

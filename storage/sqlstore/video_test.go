@@ -325,7 +325,7 @@ func TestSetVideoStateRetriesLostCommits(t *testing.T) {
 			url := storagetest.URL(t)
 			proxy, proxied := startProxy(t, url)
 			s := storagetest.Open(t, proxied)
-			armed := proxy.Arm(fault)
+			armed := proxy.Arm(fault.OfAnySession())
 			change := setState(t, s, "cat", storage.VideoDisabled)
 			awaitFault(t, armed)
 			require.Equal(t, storage.VideoDisabled, change.State)

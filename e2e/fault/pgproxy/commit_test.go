@@ -37,12 +37,16 @@ func TestCommitFaultsInEveryQueryMode(t *testing.T) {
 	}
 }
 
-func TestFaultOfWritesIgnoresOtherSessions(t *testing.T) {
+func TestBackgroundJobTriggersOnlyFaultOfAnySession(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	armed := b.proxy.Arm(DropCommitBefore().OfWrites())
-	require.NoError(t, b.write(t, b.dial(t), 1))
-	requireOpen(t, armed.TookHold())
+	job := open(t, b.url(t), func(cfg *pgx.ConnConfig) { cfg.RuntimeParams["application_name"] = "likewise-admin" })
+	t.Cleanup(b.proxy.ResetAll)
+	ofWrites := b.proxy.Arm(DropCommitBefore())
+	require.NoError(t, b.write(t, job, 1))
+	b.proxy.Arm(DropCommitBefore().OfAnySession())
+	require.Error(t, b.write(t, job, 2))
+	requireOpen(t, ofWrites.TookHold())
 }
 
 // requireCommitHit writes row 3 and checks what the armed fault promises.

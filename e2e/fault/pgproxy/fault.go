@@ -1,6 +1,9 @@
 package pgproxy
 
-import "time"
+import (
+	"strings"
+	"time"
+)
 
 // Moment is the event at which a fault takes hold.
 type Moment int
@@ -75,8 +78,9 @@ type Fault struct {
 	When Moment
 	// Nth picks the n-th such moment after arming; 0 means the first.
 	Nth int
-	// Application, if not empty, counts only the moments of sessions with this application_name.
-	Application string
+	// AnySession lets all sessions of a node trigger the fault. By default only the node's write
+	// sessions do, because a background job can commit at any time.
+	AnySession bool
 	// Commit is how much of the flush reaches the server.
 	Commit Delivery
 	// Client is what the client of that flush sees.
@@ -95,11 +99,16 @@ func (f Fault) On(n int) Fault {
 	return f
 }
 
-// OfWrites returns the fault for a node's write transactions only. Otherwise the transaction of a
-// background job could trigger the fault.
-func (f Fault) OfWrites() Fault {
-	f.Application = "likewise-write"
+// OfAnySession returns the fault with AnySession set.
+func (f Fault) OfAnySession() Fault {
+	f.AnySession = true
 	return f
+}
+
+// appliesTo reports whether a session with this application_name can trigger the fault.
+func (f Fault) appliesTo(application string) bool {
+	pool, isNode := strings.CutPrefix(application, "likewise-")
+	return f.AnySession || !isNode || pool == "write"
 }
 
 // HealAfter returns the fault with a late delivery, or the end of the darkness,

@@ -258,7 +258,7 @@ func (p *Proxy) strike(moment Moment, application string) *Armed {
 	p.waiting = slices.DeleteFunc(p.waiting, (*Armed).isHealed)
 	var struck *Armed
 	for _, a := range p.waiting {
-		if a.fault.When != moment || a.fault.Application != "" && a.fault.Application != application {
+		if a.fault.When != moment || !a.fault.appliesTo(application) {
 			continue
 		}
 		a.left--
