@@ -227,5 +227,5 @@ func (t Statement) String() string {
 	if t.Region != "" {
 		label += " in " + t.Region
 	}
-	return t.SQL + "; -- " + label + ": " + strings.TrimSuffix(t.Purpose, ".") + ". Regions: " + t.Regions + "."
+	return t.SQL + "; -- " + label + ": " + strings.TrimSuffix(t.Purpose, ".") + ". Regions accessed: " + t.Regions + "."
 }

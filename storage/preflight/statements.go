@@ -127,7 +127,7 @@ func parseHeader(raw string) (Statement, error) {
 			t.Indexes = parseHeaderList(list)
 		} else if list, is := strings.CutPrefix(words, "Reads all of "); is {
 			t.FullScans = parseHeaderList(list)
-		} else if regions, is := strings.CutPrefix(words, "Regions: "); is {
+		} else if regions, is := strings.CutPrefix(words, "Regions accessed: "); is {
 			t.Regions = strings.TrimSuffix(regions, ".")
 		} else {
 			purpose = append(purpose, words)
@@ -135,7 +135,7 @@ func parseHeader(raw string) (Statement, error) {
 	}
 	t.Purpose = strings.Join(purpose, " ")
 	if t.Purpose == "" || t.Regions == "" || t.Indexes == nil && t.FullScans == nil {
-		return Statement{}, fmt.Errorf("the header comment must state a purpose, an index and regions, as %q, %q, %q", "-- …", "-- Index: t_pkey.", "-- Regions: the slot's.")
+		return Statement{}, fmt.Errorf("the header comment must state a purpose, an index and regions, as %q, %q, %q", "-- …", "-- Index: t_pkey.", "-- Regions accessed: the slot's.")
 	}
 	return t, nil
 }

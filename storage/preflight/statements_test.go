@@ -104,8 +104,8 @@ func TestSQLFileHeadersAreValid(t *testing.T) {
 	}
 	for _, raw := range []string{
 		"SELECT 1;",
-		"-- Index: none.\n-- Regions: none.\nSELECT 1;",
-		"-- Why.\n-- Regions: none.\nSELECT 1;",
+		"-- Index: none.\n-- Regions accessed: none.\nSELECT 1;",
+		"-- Why.\n-- Regions accessed: none.\nSELECT 1;",
 		"-- Why.\n-- Index: none.\nSELECT 1;",
 	} {
 		_, err := parseHeader(raw)

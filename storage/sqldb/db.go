@@ -192,7 +192,7 @@ func (db *DB) BatchLimit(ctx context.Context, configured int) int {
 	defer cancel()
 	limit, advice := db.SQL.Traits.BatchLimit(ctx, db.Admin)
 	if advice != "" {
-		db.Log.Warn("transactions are kept small: the database limits the pipelined writes per statement",
+		db.Log.Warn("the node limits its batch size, because CockroachDB replicates larger statements slowly: run the SQL in raise_by, and restart the node",
 			zap.Int("sets", min(limit, configured)), zap.String("raise_by", advice))
 	}
 	return min(limit, configured)

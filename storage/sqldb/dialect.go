@@ -138,7 +138,8 @@ type Traits struct {
 	FollowerReads bool
 	// Workers is how many transactions of a node are in flight by default.
 	Workers int
-	// LockHold is how long a transaction holds its locks, as a multiple of its latency.
+	// LockHold estimates how long counter shards stay locked: LockHold times the duration of the round
+	// trip that locks them and commits. It exceeds 1 if the database releases locks after it has replied.
 	LockHold int64
 	// BarrierSlots is how many slots one transaction locks, and BarrierConns how many such transactions run
 	// concurrently. SetVideoState locks and releases every slot this way, to wait for in-flight writes.

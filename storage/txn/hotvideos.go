@@ -31,7 +31,7 @@ const (
 // is safe for concurrent use.
 type hotDetector struct {
 	threshold float64 // hotThreshold, except in tests that need every video cold
-	// lockHoldFactor is the time that a commit holds its locks, as a multiple of its latency.
+	// lockHoldFactor times the duration of a commit's round trip estimates how long the commit holds its locks.
 	lockHoldFactor int64
 
 	mu           sync.Mutex

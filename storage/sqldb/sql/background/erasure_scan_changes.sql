@@ -1,4 +1,4 @@
 -- The users of the next 10,000 changes after a position.
 -- Index: changes_pkey.
--- Regions: all.
+-- Regions accessed: all.
 SELECT slot, user_id, log_offset FROM {{.Schema}}changes WHERE (slot, log_offset) > ($1::INT8, $2::INT8) ORDER BY slot, log_offset LIMIT 10000;

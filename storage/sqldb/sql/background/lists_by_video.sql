@@ -1,6 +1,6 @@
 -- Up to $4 reactions to a video in each of the slots $2. In the first of these slots, the list starts after the user $3.
 -- Index: reactions_pkey.
--- Regions: all.
+-- Regions accessed: all.
 SELECT r.slot, r.video_id, r.user_id, r.reaction, r.version, r.updated_at
   FROM unnest($2::INT8[]) WITH ORDINALITY AS q (slot, place),
        LATERAL (SELECT slot, video_id, user_id, reaction, version, updated_at FROM {{.Schema}}reactions

@@ -1,6 +1,6 @@
 -- A video's likes, dislikes and rows in some slots, for each counter shard. It stops after $3 rows.
 -- Index: reactions_pkey.
--- Regions: the slot's.
+-- Regions accessed: the slot's.
 SELECT counter_slot, count(*) FILTER (WHERE reaction = 1), count(*) FILTER (WHERE reaction = 2), count(*)
   FROM (SELECT counter_slot, reaction FROM {{.Schema}}reactions WHERE slot = ANY ($2::INT8[]) AND video_id = $1::TEXT LIMIT $3::INT8) AS r
  GROUP BY counter_slot;

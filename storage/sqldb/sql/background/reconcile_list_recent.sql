@@ -1,6 +1,6 @@
 -- Up to $2 videos that changed within ten minutes, from the last 1,024 changes of each slot in $1. Videos whose counter shards are no longer updated come first, then the hottest videos.
 -- Index: changes_pkey, counter_shards_pkey.
--- Regions: all.
+-- Regions accessed: all.
 WITH recent AS (
   SELECT c.video_id, count(*) AS heat, min(c.changed_at) AS first_at, max(c.changed_at) AS last_at
     FROM unnest($1::INT8[]) AS q (slot),

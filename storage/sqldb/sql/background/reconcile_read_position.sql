@@ -1,4 +1,4 @@
 -- The last video that the background recount has checked. This position is stored once, in the cursor of slot 0.
 -- Index: cursors_pkey.
--- Regions: the slot's.
+-- Regions accessed: the slot's.
 SELECT last_key FROM {{.Schema}}cursors WHERE name = 'reconcile' AND slot = 0;

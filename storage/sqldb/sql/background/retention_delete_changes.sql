@@ -1,6 +1,6 @@
 -- Deletes up to $3 changes that are older than $2 seconds from the start of a slot's log, and moves the cursor. The log keeps no gap.
 -- Index: changes_pkey, cursors_pkey, slots_pkey.
--- Regions: the slot's.
+-- Regions accessed: the slot's.
 WITH due AS (
   SELECT min(log_offset) AS first_offset,
          coalesce(min(log_offset) FILTER (WHERE changed_at > now() - $2::FLOAT8 * INTERVAL '1 second'), max(log_offset) + 1) AS next_offset

@@ -1,6 +1,6 @@
 -- Deletes up to $3 idempotency records that expired more than $2 seconds ago, and moves the cursor. The outer condition keeps a record that a concurrent write has renewed.
 -- Index: idempotency_by_expiry, cursors_pkey.
--- Regions: the slot's.
+-- Regions accessed: the slot's.
 WITH deleted AS (
   DELETE FROM {{.Schema}}idempotency WHERE expires_at <= now() AND ctid = ANY (ARRAY(SELECT ctid FROM {{.Schema}}idempotency
      WHERE slot = $1::INT8 AND key <> '' AND expires_at >= {{.SweptTo "idempotency" "$1::INT8"}} AND expires_at <= now() - $2::FLOAT8 * INTERVAL '1 second'

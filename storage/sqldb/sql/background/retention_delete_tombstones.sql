@@ -1,7 +1,7 @@
 -- Deletes up to $3 tombstones that are older than $2 seconds, and moves the cursor. The slot's head must be locked.
 -- A tombstone stays until its undo is projected, because a write's reply assumes that a key without a row has no uncounted change. An undo commits less than 10 s after its updated_at.
 -- Index: reactions_tombstones, reactions_pkey, cursors_pkey, slots_pkey.
--- Regions: the slot's.
+-- Regions accessed: the slot's.
 WITH deleted AS (
   DELETE FROM {{.Schema}}reactions WHERE reaction <= 0 AND EXISTS (SELECT 1 FROM {{.Schema}}slots WHERE slot = $1::INT8)
      AND {{.AmongRows "slot, video_id, user_id"}} FROM {{.Schema}}reactions

@@ -1,4 +1,4 @@
 -- Stores the progress of an unfinished import.
 -- Index: likewise_imports_pkey.
--- Regions: the primary.
+-- Regions accessed: the primary.
 UPDATE {{.Schema}}likewise_imports SET last_line = $2::INT8, finished = $3::BOOL WHERE file_hash = $1::TEXT AND NOT finished;

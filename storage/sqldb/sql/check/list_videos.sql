@@ -2,7 +2,7 @@
 -- It reads a bounded number of rows from each slot of reactions and from counter_shards. It stops at the first video where one of these reads reached its bound.
 -- "+ 0" keeps the scan of counter_shards in key order.
 -- Index: reactions_pkey, counter_shards_pkey.
--- Regions: all.
+-- Regions accessed: all.
 WITH found AS (
   SELECT q.slot AS source, r.video_id, 32 AS bound FROM unnest($3::INT8[]) AS q (slot),
          LATERAL (SELECT video_id FROM {{.Schema}}reactions WHERE slot = q.slot AND video_id > $1::TEXT ORDER BY video_id LIMIT 32) AS r

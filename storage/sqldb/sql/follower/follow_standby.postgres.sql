@@ -1,6 +1,6 @@
 -- Reads a standby's recovery state, pause state and heartbeat. The last column is true if the heartbeat's identity differs from $1.
 -- Index: heartbeat_pkey.
--- Regions: the local replica.
+-- Regions accessed: the local replica.
 SELECT pg_is_in_recovery(), CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() ELSE false END,
        (SELECT h.beat_at FROM {{.Schema}}heartbeat AS h WHERE h.name = 'primary'),
        EXISTS (SELECT 1 FROM {{.Schema}}heartbeat AS i WHERE i.name = 'primary' AND i.identity <> $1::TEXT);

@@ -1,4 +1,4 @@
 -- The database's survival goal: zone or region.
 -- Index: none.
--- Regions: none.
+-- Regions accessed: none.
 SELECT survival_goal FROM [SHOW SURVIVAL GOAL FROM DATABASE];

@@ -1,6 +1,6 @@
 -- The counter shards of many videos in one snapshot, on the primary. An auto-commit statement takes now() before its snapshot, so the snapshot includes every write acknowledged before now(). Each join also filters by $1, so that no plan can read other videos.
 -- Index: counter_shards_pkey, videos_pkey, cursors_pkey.
--- Regions: all.
+-- Regions accessed: all.
 SELECT now() AS as_of, {{.ProjectedAsOf}}, q.place, coalesce(v.state, 1)::INT2, c.counter_slot, c.likes, c.dislikes, c.rev
   FROM unnest($1::TEXT[]) WITH ORDINALITY AS q (video_id, place)
   LEFT JOIN {{.Schema}}videos AS v ON v.video_id = q.video_id AND v.video_id = ANY ($1::TEXT[])

@@ -1,7 +1,7 @@
 -- A user's reactions to many videos, on the primary. If counts as of $3 may lack a reaction, the row also has the stored counts and their as-of. A write commits less than 10 s after its updated_at.
 -- The last column is as in read_reply_counts: the reaction that the stored counts include, NULL for the current one, or -1 if the backlog exceeds $5.
 -- Index: reactions_pkey, cursors_pkey, counter_shards_pkey, changes_pkey.
--- Regions: all.
+-- Regions accessed: all.
 SELECT coalesce(r.reaction, 0)::INT2, coalesce(r.version, 0)::INT8, CASE WHEN own.recent THEN least(now(), {{.ProjectedAsOf}}) END, stored.likes, stored.dislikes,
        CASE WHEN own.recent THEN (
          SELECT CASE WHEN (SELECT true FROM {{.Schema}}changes AS e WHERE e.slot = k.slot AND e.log_offset = k.next_offset + $5::INT8) THEN -1 ELSE (

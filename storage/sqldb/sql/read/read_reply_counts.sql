@@ -1,7 +1,7 @@
 -- Sent after COMMIT, for the writes to asynchronous slots. One row for each key: the counts' as-of, the video's stored counts if $6 asks for them, and the reaction that the stored counts include.
 -- The last column is NULL if the key has no change between the cursor and the committed head. It is -1 if the search would read more than $7 changes.
 -- Index: cursors_pkey, counter_shards_pkey, changes_pkey.
--- Regions: all.
+-- Regions accessed: all.
 SELECT least(now(), {{.ProjectedAsOf}}), stored.likes, stored.dislikes,
        CASE WHEN q.next_offset - greatest(k.next_offset, q.first_offset) > $7::INT8 THEN -1 ELSE (
          SELECT c.previous FROM {{.Schema}}changes AS c

@@ -1,5 +1,5 @@
 -- The nodes' login roles that exist in the database.
 -- Index: none.
--- Regions: none.
+-- Regions accessed: none.
 SELECT rolname::TEXT FROM pg_catalog.pg_roles
  WHERE rolname IN ('likewise_write', 'likewise_read', 'likewise_stale', 'likewise_sweep') ORDER BY rolname;

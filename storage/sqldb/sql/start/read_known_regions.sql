@@ -1,4 +1,4 @@
 -- The regions of all epochs, current and past.
 -- Reads all of topology.
--- Regions: the local replica.
+-- Regions accessed: the local replica.
 SELECT DISTINCT region FROM {{.Schema}}topology ORDER BY region;

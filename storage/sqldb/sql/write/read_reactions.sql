@@ -1,6 +1,6 @@
 -- The batch's reaction rows. They need no lock, because every transaction that writes them holds their slot's head.
 -- Index: reactions_pkey.
--- Regions: the slot's.
+-- Regions accessed: the slot's.
 SELECT r.slot, r.video_id, r.user_id, r.reaction, r.version, r.counter_slot, r.updated_at
   FROM unnest($1::INT8[], $2::TEXT[], $3::TEXT[]) AS q (slot, video_id, user_id)
  INNER {{.Lookup}}JOIN {{.Schema}}reactions AS r ON {{.Home "r"}}r.slot = q.slot AND r.video_id = q.video_id AND r.user_id = q.user_id;

@@ -1,6 +1,6 @@
 -- Adds the deltas that have a negative part. Their counter shards must exist: fewer rows than $5 is an error (22P02), and nothing commits.
 -- Index: counter_shards_pkey.
--- Regions: the counter shard's.
+-- Regions accessed: the counter shard's.
 WITH updated AS (
   UPDATE {{.Schema}}counter_shards AS c
      SET likes = c.likes + u.likes, dislikes = c.dislikes + u.dislikes, rev = c.rev + 1, updated_at = now()
