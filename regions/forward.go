@@ -75,7 +75,8 @@ func (r *router) set(ctx context.Context, set storage.Set) (storage.Result, erro
 		result, err := r.setAt(ctx, node, way.topology(), set)
 		switch judge(err) {
 		case served:
-			if isNew := result.Changed && result.Previous == storage.None; doubt != nil { // the earlier attempt may have used the limits
+			if doubt != nil { // the earlier attempt may have used the limits
+				isNew := result.Changed && result.Previous == storage.None
 				result.Used = storage.Usage{Reaction: isNew, Video: isNew, Key: true}
 			}
 			return result, nil

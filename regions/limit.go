@@ -17,7 +17,7 @@ import (
 
 // This file connects the package limits to the tokens, the count cache and the store of a node.
 
-// limitedStore applies the limit of the node that commits a write.
+// limitedStore limits each user's writes at the node that commits them.
 type limitedStore struct {
 	store
 	limiter *limits.Limiter
@@ -32,10 +32,11 @@ func (s limitedStore) Set(ctx context.Context, set storage.Set) (storage.Result,
 // share, because a node with few slots also commits writes whose home node is unreachable.
 func (s *Server) writeShare() float64 {
 	routes := s.deps.Routes.Map()
-	return max(routes.HomeShare(s.cfg.Node), 1/float64(max(1, len(routes.Nodes()))))
+	ready := routes.Route(0) // every slot's route lists all ready nodes
+	return max(routes.HomeShare(s.cfg.Node), 1/float64(max(1, len(ready))))
 }
 
-// limitCalls limits reads and erasures. Writes have their own limits, whose rates and quotas let an undo pass.
+// limitCalls limits reads and erasures. Writes have their own limits: see limits.Limiter.Receive.
 func (s *Server) limitCalls(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, req connect.AnyRequest) (_ connect.AnyResponse, err error) {
 		if _, erases := req.Any().(*likewisev1.EraseMeRequest); erases {

@@ -71,6 +71,7 @@ func (b *buckets) takeAtShare(client string, tokens int, share float64) ticket {
 }
 
 // settle returns a write's token, unless the write has used it or may have used it.
+// The bucket has refilled meanwhile, so a slow write enlarges the next burst by at most one token.
 func (t ticket) settle(used bool, err error) { //nolint:revive // used is a result, not a mode
 	if t.takenFrom != nil && !used && !errors.Is(err, storage.ErrOutcomeUnknown) {
 		t.takenFrom.take(-1, t.takenFrom.tokens.Limit()) // a negative amount puts the token back

@@ -2,7 +2,8 @@
 //
 // Each limit is a token bucket per client, in this node's memory. Only the transaction
 // knows whether a write is a new reaction or an undo. So a write takes its tokens in
-// advance, is marked if a bucket is empty, and returns the tokens that it did not need.
+// advance, and returns the tokens that it did not need. If a bucket is empty, the Limiter
+// marks the write. The transaction refuses a marked write only if the write needs that token.
 package limits
 
 import (
@@ -19,7 +20,7 @@ import (
 const (
 	// maxClients bounds the buckets of one limit. The cache evicts rarely seen clients first.
 	maxClients = 100_000
-	// burstSeconds is the size of a bucket whose limit is per second.
+	// burstSeconds is how many seconds of its rate a bucket holds, for limits per second.
 	burstSeconds = 5
 	// refusalDelay slows down a client that retries as soon as it is refused. A refused write still costs a transaction.
 	refusalDelay = 250 * time.Millisecond
@@ -89,14 +90,14 @@ func (l *Limiter) Receive(ctx context.Context, set storage.Set, commit SetFunc) 
 }
 
 // Decide limits a user's new reactions at the node that commits the write, so that calling several nodes
-// does not multiply the rate. The hash spreads a user's videos over all nodes. So each node allows the
+// does not multiply the rate. A user's videos have different home nodes. So each node allows the
 // whole burst, but only its share of the rate: the fraction of all writes that it commits.
 func (l *Limiter) Decide(ctx context.Context, set storage.Set, share float64, commit SetFunc) (storage.Result, error) {
-	if set.Desired == storage.None || set.OverLimit.Reaction || !guardHomeLimit {
+	if set.Desired == storage.None || !guardHomeLimit {
 		return l.committing.admit(ctx, set, commit)
 	}
-	reaction := l.committedReactions.takeAtShare(string(set.User), 1, share)
-	set.OverLimit.Reaction = reaction.wait > 0
+	reaction := l.committedReactions.takeAtShare(string(set.User), 1, share) // also for a marked write, to learn the time to wait
+	set.OverLimit.Reaction = set.OverLimit.Reaction || reaction.wait > 0
 	result, err := l.committing.admit(ctx, set, commit)
 	reaction.settle(result.Used.Reaction, err)
 	if over, ok := errors.AsType[*storage.LimitError](err); ok {
