@@ -62,8 +62,8 @@ func (h *hungUp) testUnsent(t *testing.T) {
 // testQueued: whoever hangs up before a transaction has begun with the write
 // has written nothing.
 func (h *hungUp) testQueued(t *testing.T) {
-	release, leader := h.busy(t, 1)
 	all := h.writers(t, "queued", 1)
+	release, leader := h.busy(t, 1)
 	hangUp := h.queue(t, all)
 	hangUp()
 	release()
@@ -91,8 +91,8 @@ func (h *hungUp) testCommitted(t *testing.T) {
 // transaction, is hit by a fault. Before they do, each is checked.
 func (h *hungUp) hangUpAt(t *testing.T, video string, slot int, fault pgproxy.Fault, checks ...func(writer)) []writer {
 	t.Helper()
-	release, leader := h.busy(t, slot)
 	all := h.writers(t, video, slot)
+	release, leader := h.busy(t, slot)
 	hangUp := h.queue(t, all)
 	armed := h.link.Arm(fault.On(2)) // the first is the leader's
 	t.Cleanup(armed.Heal)

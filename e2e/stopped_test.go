@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"syscall"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"likewise/deploy/local/cluster"
 	"likewise/e2e/check"
 	"likewise/e2e/fault/pgproxy"
+	"likewise/routing"
 	"likewise/storage"
 	"likewise/storage/storagetest"
 )
@@ -110,7 +112,7 @@ func (b *broken) writesInQueue(t *testing.T, video string) *people {
 	t.Helper()
 	const share = 6
 	p := newPeople(t, b.deployment)
-	keys := b.keysAt(victim, video, 3*share)
+	keys := sameSlot(b.keysAt(victim, video, 1)[0], 3*share) // writes of other slots would leave the queue after 500 ms
 	elsewhere := b.others(victim)
 	require.Equal(t, len(keys), count(p.crowd(t.Context(), b.Nodes(), sets(keys, storage.Like)), succeeded))
 
@@ -148,6 +150,17 @@ func (b *broken) writesInQueue(t *testing.T, video string) *people {
 	require.Equal(t, count(ops, repeated), count(ops, func(op check.Op) bool { return repeated(op) && succeeded(op) }),
 		"a write under a key is repeated inside until it is acknowledged")
 	return p
+}
+
+// sameSlot returns n keys with the video and the slot of key.
+func sameSlot(key check.Key, n int) (keys []check.Key) {
+	video := string(key.Video)
+	for i := 0; len(keys) < n; i++ {
+		if user := fmt.Sprintf("user-%d", i); routing.SlotOf(video, user) == routing.SlotOf(video, string(key.User)) {
+			keys = append(keys, keyOf(video, user))
+		}
+	}
+	return keys
 }
 
 func sets(keys []check.Key, desired storage.Reaction) []check.Op {

@@ -65,9 +65,18 @@ func TestStreamEndsWhenItsTokenExpires(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1", privateCounts)
 	requireProblem(t, n.rest(t, restCall{Method: http.MethodGet, Path: watchCat, Header: map[string]string{"Authorization": ""}}), http.StatusUnauthorized, "unauthenticated")
-	stream := n.openStream(t, hs256Token(t, fmt.Sprintf(`{"sub":"ann","exp":%d}`, inSeconds(3*time.Second))), []string{"cat"})
-	require.True(t, stream.Receive())
-	requireOnlyCode(t, connect.CodeUnauthenticated, endOf(stream))
+	// On a stalled machine, a short-lived token can expire before the stream's first message.
+	for _, lifetime := range []time.Duration{3 * time.Second, 20 * time.Second} {
+		expires := inSeconds(lifetime)
+		stream := n.openStream(t, hs256Token(t, fmt.Sprintf(`{"sub":"ann","exp":%d}`, expires)), []string{"cat"})
+		received := stream.Receive()
+		requireOnlyCode(t, connect.CodeUnauthenticated, endOf(stream))
+		require.GreaterOrEqual(t, time.Now().Unix(), expires, "the stream ended before its token expired")
+		if received {
+			return
+		}
+	}
+	t.Fatal("no stream delivered a message")
 }
 
 // R12

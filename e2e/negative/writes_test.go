@@ -77,6 +77,7 @@ func repeatBlindly(t *testing.T, a *arena) (int, []finding) {
 	eventually(t, "the home node serves", func() bool {
 		return who.set(t.Context(), away, key, storage.Like).Outcome == check.OK
 	})
+	a.awaitHealth(t) // after a slow first hop, the other node avoids the home node
 	before := a.unanswered(t, away)
 	stalled := a.link.Arm(pgproxy.StallCommitReply())
 	defer stalled.Heal()

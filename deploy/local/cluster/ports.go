@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"net"
 	"strconv"
+	"sync"
+	"sync/atomic"
 )
 
 // Ports are drawn from below the ranges from which Linux and macOS take the
@@ -19,6 +21,13 @@ const (
 )
 
 var errNoPort = errors.New("no free port on 127.0.0.1 between 20000 and 32000")
+
+// All clusters of a process draw from one shuffled list of ports. So one cluster does not take the
+// ports of another cluster's node while that node restarts.
+var (
+	portOrder = sync.OnceValue(func() []int { return rand.Perm(highestPort - lowestPort) })
+	draws     atomic.Int32
+)
 
 // ports draws addresses on loopback, none of them twice.
 type ports map[int]bool
@@ -36,7 +45,7 @@ func (p ports) claim(ctx context.Context, port int) (string, error) {
 // draw returns an address at which nobody listens, by TCP or by UDP.
 func (p ports) draw(ctx context.Context) (string, error) {
 	for range portTries {
-		port := lowestPort + rand.IntN(highestPort-lowestPort) //nolint:gosec // no secret
+		port := lowestPort + portOrder()[int(draws.Add(1))%(highestPort-lowestPort)]
 		addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
 		if p[port] || !isFree(ctx, addr) {
 			continue

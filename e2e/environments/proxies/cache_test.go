@@ -36,6 +36,9 @@ func TestNginxCacheServesPopularPageAndShowsLikeWithinFiveSeconds(t *testing.T) 
 		likedAt atomic.Pointer[time.Time]
 		delays  [200]time.Duration // from the like until each client has read it
 	)
+	// Fill the cache first. If 200 TLS handshakes delay the first fill, nginx lets all waiting clients through.
+	_, err := p.rest(t, 1).do(t.Context(), read)
+	require.NoError(t, err)
 	clients, ctx := errgroup.WithContext(t.Context())
 	began := time.Now()
 	for i := range delays {

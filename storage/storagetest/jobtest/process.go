@@ -63,6 +63,9 @@ func signalInTransaction(tb testing.TB, url, lock string, signal syscall.Signal)
 	child := Start(tb, url)
 	UntilBlocking(tb, conn)
 	require.NoError(tb, child.Signal(signal))
+	if signal == syscall.SIGSTOP { // the child's other threads keep running for a moment
+		require.NoError(tb, process.AwaitStop(tb.Context(), child.Pid()))
+	}
 	Exec(tb, conn, "ROLLBACK")
 	return child
 }
