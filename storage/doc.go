@@ -10,7 +10,10 @@
 //   - After [ErrOutcomeUnknown], a write may have been applied. After any other error, it was not.
 //   - Counts include every write that was acknowledged before their as-of.
 //
-// This package holds only types and does no I/O. A package imports only packages that are listed below it:
+// This package holds only types and does no I/O. reaction.go has ids and reactions, set.go a write,
+// tally.go the numbers that are counted, shards.go their sum, and video.go a video's state.
+//
+// A package imports only packages that are listed below it:
 //
 //	cleanup, erasure, lists, transfer               features that use a Store
 //	sqlstore, preflight                             the Store; checks of a new cluster

@@ -113,14 +113,3 @@ func (r Reaction) String() string {
 		return fmt.Sprintf("Reaction(%d)", int16(r))
 	}
 }
-
-// VideoState says whether a video accepts reactions. The database stores the numbers, so they
-// must not change.
-type VideoState int16
-
-// The states of a video. A video without a row is active.
-const (
-	VideoActive   VideoState = 1
-	VideoDisabled VideoState = 2
-	VideoDeleted  VideoState = 3
-)

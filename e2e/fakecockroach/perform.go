@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -146,96 +145,6 @@ func (sess *session) orFail(refused *refusal, err error, st *statement, via prot
 		return err
 	}
 	return via.fail(refused, st)
-}
-
-// injectBefore injects a script's fault before a statement runs. It reports whether the fault
-// ended the statement.
-func (sess *session) injectBefore(ctx context.Context, sc *Script, st *statement, via protocol) (over bool, err error) {
-	switch act := sc.rule.Do; act.kind {
-	case fail:
-		return true, via.fail(act.refusal, st)
-	case stall:
-		refused, err := sess.block(ctx, sc.healed)
-		if refused != nil {
-			return true, via.fail(refused, st)
-		}
-		return err != nil, err
-	default:
-		return true, sess.disconnect(act)
-	}
-}
-
-// injectAfter injects a script's fault after a statement has run. The statement's reply starts
-// at offset mark of the output buffer.
-func (sess *session) injectAfter(ctx context.Context, sc *Script, st *statement, via protocol, mark int) error {
-	switch act := sc.rule.Do; act.kind {
-	case fail:
-		sess.out = sess.out[:mark]
-		return via.fail(act.refusal, st)
-	case stall:
-		_, err := sess.block(ctx, sc.healed)
-		return err
-	default:
-		return sess.disconnect(act)
-	}
-}
-
-// disconnect ends the connection. Buffered replies are lost, as in a node crash.
-func (sess *session) disconnect(act Act) error {
-	sess.out = nil
-	if act.kind == resetConn {
-		reset(sess.conn)
-	}
-	return errDisconnected
-}
-
-// block waits until release is closed. It returns a refusal after the session's
-// statement_timeout, and an error if the client disconnects.
-func (sess *session) block(ctx context.Context, release <-chan struct{}) (*refusal, error) {
-	gone, stop := sess.watchDisconnect()
-	defer stop()
-	var late <-chan time.Time
-	if sess.timeout > 0 {
-		timer := time.NewTimer(sess.timeout)
-		defer timer.Stop()
-		late = timer.C
-	}
-	select {
-	case <-release:
-		return nil, nil
-	case <-late:
-		return refuse(timedOut, "query execution canceled due to statement timeout"), nil
-	case <-gone:
-		return nil, errDisconnected
-	case <-ctx.Done():
-		return nil, errDisconnected
-	}
-}
-
-// watchDisconnect closes gone when the client disconnects. It consumes no input.
-func (sess *session) watchDisconnect() (gone <-chan struct{}, stop func()) {
-	left, ended := make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(ended)
-		for {
-			_, err := sess.in.Peek(sess.in.Buffered() + 1)
-			if err == nil {
-				continue
-			}
-			if timeout, ok := errors.AsType[interface {
-				error
-				Timeout() bool
-			}](err); !ok || !timeout.Timeout() {
-				close(left)
-			}
-			return
-		}
-	}()
-	return left, func() {
-		_ = sess.conn.SetReadDeadline(time.Now())
-		<-ended
-		_ = sess.conn.SetReadDeadline(time.Time{})
-	}
 }
 
 // checkState refuses a statement that is not allowed in the session's current state.
