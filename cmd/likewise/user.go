@@ -26,7 +26,7 @@ func (*userCmd) Help() string {
 Examples, while a demo runs:
   likewise user export alice
   likewise user erase alice
-  likewise user erase --repeat node.log`
+  likewise user erase --repeat nodes.log`
 }
 
 // check implements checker.
