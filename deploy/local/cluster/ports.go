@@ -24,6 +24,8 @@ var errNoPort = errors.New("no free port on 127.0.0.1 between 20000 and 32000")
 
 // All clusters of a process draw from one shuffled list of ports. So one cluster does not take the
 // ports of another cluster's node while that node restarts.
+//
+//nolint:gochecknoglobals,gosec // ports are shared by the whole process, and are no secret
 var (
 	portOrder = sync.OnceValue(func() []int { return rand.Perm(highestPort - lowestPort) })
 	draws     atomic.Int32
