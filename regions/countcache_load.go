@@ -76,18 +76,26 @@ func (c *countCache) startLocked(ctx context.Context, side storage.Source, begun
 
 // reads batches the count cache's loads from one source, the primary or a follower, because a query
 // costs far more than an extra video in it. An idle source is queried at once if its last query had
-// only one video or a full batch is waiting. Otherwise loads collect until readPatience after the last
+// only one video or a full batch is waiting. Otherwise loads collect until delay after the last
 // query began, even if the source is idle. At most cfg.Loads queries run concurrently. countCache.mu
 // guards the fields.
 type reads struct {
 	waiting  []takeoff // in order of arrival
 	underWay int
-	began    time.Time // the last one
-	shared   bool      // the last read had several videos
-	timed    bool      // departLocked will be called when its patience is over
+	began    time.Time     // when the last query began
+	took     time.Duration // the duration of the query that ended last
+	shared   bool          // the last query had several videos
+	timed    bool          // a timer will call departLocked
 }
 
-const readPatience = 5 * time.Millisecond
+const (
+	minBatchDelay = 5 * time.Millisecond
+	maxBatchDelay = 20 * time.Millisecond
+)
+
+// delay is the time between the starts of two count queries under load. It follows the duration
+// of a query, so an overloaded node or database gets fewer and larger queries.
+func (r *reads) delay() time.Duration { return min(max(r.took, minBatchDelay), maxBatchDelay) }
 
 // departLocked reads what waits, if it is time for that. The end of each read calls it,
 // too. ctx has no end.
@@ -101,12 +109,12 @@ func (c *countCache) departLocked(ctx context.Context, side storage.Source) {
 		return
 	}
 	// After a read of several videos, the next read waits even if the side is idle, so that it gets more videos.
-	if r.underWay == 0 && (!r.shared || len(r.waiting) >= maxBatch) || time.Since(r.began) >= readPatience {
+	if r.underWay == 0 && (!r.shared || len(r.waiting) >= maxBatch) || time.Since(r.began) >= r.delay() {
 		c.readLocked(ctx, side)
 	}
 	if len(r.waiting) > 0 && !r.timed {
 		r.timed = true
-		time.AfterFunc(readPatience-time.Since(r.began), func() {
+		time.AfterFunc(r.delay()-time.Since(r.began), func() {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			r.timed = false
@@ -164,6 +172,7 @@ func (c *countCache) timeout(side storage.Source) time.Duration {
 func (c *countCache) run(ctx context.Context, side storage.Source, begun []takeoff) {
 	limited, cancel := context.WithTimeoutCause(ctx, c.timeout(side), errLoadTimeout)
 	defer cancel()
+	began := time.Now()
 	loaded, lag, err := c.read(limited, side, begun)
 	c.metrics.countLoads.WithLabelValues(side.String(), loadOutcome(err)).Inc()
 
@@ -171,6 +180,7 @@ func (c *countCache) run(ctx context.Context, side storage.Source, begun []takeo
 	defer c.mu.Unlock()
 	defer c.departLocked(ctx, side)
 	c.reads[side].underWay--
+	c.reads[side].took = time.Since(began)
 	for i, t := range begun {
 		next := time.Now().Add(jitter(c.cfg.RefreshAfter))
 		switch {

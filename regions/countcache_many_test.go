@@ -264,7 +264,7 @@ func TestLoadsShareReads(t *testing.T) {
 func TestAFarSideIsReadByManyAtOnce(t *testing.T) {
 	t.Parallel()
 	inCache(t, func(t *testing.T, c cacheBundle) {
-		_, most := c.reading(t, readPatience+time.Millisecond, 150*time.Millisecond)
+		_, most := c.reading(t, minBatchDelay+time.Millisecond, 150*time.Millisecond)
 		require.EqualValues(t, c.cfg.Loads, most)
 	})
 }
@@ -282,13 +282,33 @@ func TestALoadLeavesSoon(t *testing.T) {
 
 		c.rest()
 		c.store.beforeCount = func(context.Context) error { time.Sleep(far); return nil } //nolint:forbidigo // in a bubble
-		after(readPatience)
+		after(minBatchDelay)
 		c.warm(t.Context(), "first")
 		began = time.Now()
 		_, err = c.get(t.Context(), "second", c.defaultBound())
 		require.NoError(t, err)
-		require.Equal(t, readPatience+far, time.Since(began), "it does not wait for the answer to the first")
+		require.Equal(t, minBatchDelay+far, time.Since(began), "it does not wait for the answer to the first")
 	})
+}
+
+func TestBatchDelayFollowsTheQueryDuration(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	for took, wait := range map[time.Duration]time.Duration{ms: ms, 12 * ms: 12 * ms, 150 * ms: 20 * ms} {
+		inCache(t, func(t *testing.T, c cacheBundle) {
+			c.store.beforeCount = func(context.Context) error { time.Sleep(took); return nil } //nolint:forbidigo // in a bubble
+			latency := func(video storage.VideoID) time.Duration {
+				began := time.Now()
+				_, err := c.get(t.Context(), video, c.defaultBound())
+				require.NoError(t, err)
+				return time.Since(began)
+			}
+			require.Equal(t, took, latency("first"))
+			require.Equal(t, took, latency("second"), "a lone load does not wait, however slow the last query was")
+			c.warm(t.Context(), "in-flight")
+			require.Equal(t, wait+took, latency("concurrent"))
+		})
+	}
 }
 
 // Loads that wait behind a database that hangs are refused in their turn, unread.
