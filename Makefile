@@ -151,7 +151,7 @@ soak-jobs: ## Test the background jobs at full size, and measure whether they di
 
 .PHONY: test-unit
 test-unit: ## Run the tests that need nothing beside Go, in a minute
-	go test ./routing ./regions ./proto/... ./e2e/check ./e2e/traffic ./e2e/verify ./deploy/local/{wan,certs,process,cockroach} ./cmd/likewise/internal/{demo,load}
+	go test ./routing ./regions ./regions/deadline ./proto/... ./e2e/check ./e2e/traffic ./e2e/verify ./deploy/local/{wan,certs,process,cockroach} ./cmd/likewise/internal/{demo,load}
 	go test ./storage ./storage/{counts,groupcommit,preflight,schema,sqldb,txn}
 
 .PHONY: cover-dialect

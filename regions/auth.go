@@ -81,24 +81,18 @@ func (a *authenticator) caller(ctx context.Context, header http.Header) (caller,
 	if err != nil {
 		return caller{}, err
 	}
-	known, ok := a.verified.GetIfPresent(hashToken(token))
+	hash := hashToken(token)
+	known, ok := a.verified.GetIfPresent(hash)
 	if !ok || !vouchedFor(known, a.keys) {
-		return a.meet(ctx, token)
+		if known, err = a.verify(ctx, token); err != nil {
+			return caller{}, err
+		}
+		a.verified.Set(hash, known)
+		return known.who, nil
 	}
 	if !time.Now().Before(known.expires.Add(a.cfg.Leeway)) {
 		return caller{}, errExpired
 	}
-	return known.who, nil
-}
-
-// meet verifies a token and remembers it. One that it refuses was either never
-// remembered, or is of keys that are no more, and is refused again.
-func (a *authenticator) meet(ctx context.Context, token string) (caller, error) {
-	known, err := a.verify(ctx, token)
-	if err != nil {
-		return caller{}, err
-	}
-	a.verified.Set(hashToken(token), known)
 	return known.who, nil
 }
 

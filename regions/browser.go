@@ -60,16 +60,13 @@ func (s *Server) watch(ctx context.Context, req *likewisev1.WatchCountsRequest, 
 // eventsHandler serves WatchCounts as Server-Sent Events.
 func (s *Server) eventsHandler() http.Handler {
 	const procedure = likewisev1connect.ReactionServiceWatchCountsProcedure
-	serve := func(ctx context.Context, conn connect.StreamingHandlerConn) error {
+	serve := s.frontChain().WrapStreamingHandler(func(ctx context.Context, conn connect.StreamingHandlerConn) error {
 		req := &likewisev1.WatchCountsRequest{}
 		if err := conn.Receive(req); err != nil {
 			return err
 		}
 		return s.watch(ctx, req, conn)
-	}
-	for _, interceptor := range slices.Backward(s.frontChain()) {
-		serve = interceptor.WrapStreamingHandler(serve)
-	}
+	})
 	return s.onlyMethod(http.MethodGet, procedure, func(c *call, r *http.Request) {
 		if !s.cfg.PrivateCounts {
 			c.Header().Set("Access-Control-Allow-Origin", "*")
@@ -100,7 +97,7 @@ func (s *Server) visitorsHandler() http.Handler {
 			c.refuseWith(refusalOf(toConnect(permissionDenied("this origin is not in --cors-origins")))) // this POST has no preflight
 			return
 		}
-		_ = observe(s.log, s.metrics)(r.Context(), visitorsPath, func(context.Context) error {
+		_ = s.observe(r.Context(), visitorsPath, func() error {
 			var token string
 			id, err := issuer.NewID(s.cfg.TrustedProxies.Client(r.RemoteAddr, r.Header, 24, 48))
 			if err == nil {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"runtime/debug"
+	"slices"
 	"time"
 
 	"buf.build/go/protovalidate"
@@ -17,6 +18,7 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/deadline"
 	"likewise/storage"
 )
 
@@ -33,17 +35,40 @@ const (
 const minCompress = 1024
 
 // frontChain is what every call of a user goes through, from the outside in.
-func (s *Server) frontChain() []connect.Interceptor {
-	return []connect.Interceptor{
-		recoverPanics(s.log, s.metrics),
-		byKind{limitTime(s.cfg.Deadline, s.cfg.MaxDeadline).WrapUnary, limitWrites},
-		observe(s.log, s.metrics),
+func (s *Server) frontChain() chain {
+	return chain{
+		s.supervise(limitWrites),
 		byKind{func(next connect.UnaryFunc) connect.UnaryFunc { return next }, s.endOnDrain},
 		refuseUnread(),
 		authenticate(s.auth, s.cfg.accessTable()),
 		validate.NewInterceptor(validate.WithValidator(failFast{})),
 		connect.UnaryInterceptorFunc(s.limitCalls),
 	}
+}
+
+// chain joins a handler's interceptors; the first is the outermost. connect.WithInterceptors would
+// search the call's context twice after each interceptor, for a mistake that only clients can make.
+type chain []connect.Interceptor
+
+// WrapUnary wraps a unary call.
+func (c chain) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
+	for _, interceptor := range slices.Backward(c) {
+		next = interceptor.WrapUnary(next)
+	}
+	return next
+}
+
+// WrapStreamingHandler wraps a stream.
+func (c chain) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
+	for _, interceptor := range slices.Backward(c) {
+		next = interceptor.WrapStreamingHandler(next)
+	}
+	return next
+}
+
+// WrapStreamingClient returns next: a chain is only for handlers.
+func (chain) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
+	return next
 }
 
 // failFast validates a message up to its first violation, so that the error stays small.
@@ -77,66 +102,51 @@ func knownValid(message proto.Message) bool {
 // peerChain is what every call of another node goes through. The listener has
 // authenticated the node, and the node the user.
 func (s *Server) peerChain() connect.Option {
-	return connect.WithInterceptors(
-		recoverPanics(s.log, s.metrics),
-		limitTime(s.cfg.Deadline, s.cfg.MaxDeadline),
-		observe(s.log, s.metrics),
-	)
+	return connect.WithInterceptors(s.supervise(s.limitStream))
 }
 
-// around is an interceptor of calls, whether they answer once or stream. It runs
-// the call, at most once, and its error is the call's.
-type around func(ctx context.Context, procedure string, call func(context.Context) error) error
-
-// WrapUnary wraps a call that answers once.
-func (a around) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
-	return func(ctx context.Context, req connect.AnyRequest) (resp connect.AnyResponse, _ error) {
-		err := a(ctx, req.Spec().Procedure, func(ctx context.Context) (err error) {
-			resp, err = next(ctx, req)
-			return err
-		})
-		if err != nil {
-			return nil, err
-		}
-		return resp, nil
-	}
-}
-
-// WrapStreamingHandler wraps a call that streams.
-func (a around) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
-	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
-		return a(ctx, conn.Spec().Procedure, func(ctx context.Context) error { return next(ctx, conn) })
-	}
-}
-
-// WrapStreamingClient wraps nothing: these interceptors are for handlers.
-func (around) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
-	return next
-}
-
-// recoverPanics turns a panic into an error of its caller alone. net/http's own
-// signal to drop a connection passes.
-func recoverPanics(log *zap.Logger, m *metrics) around {
-	return func(ctx context.Context, procedure string, call func(context.Context) error) (err error) {
-		defer func() {
-			switch reason := recover(); reason {
-			case nil:
-			case http.ErrAbortHandler:
-				panic(reason) //nolint:forbidigo // it is not ours: net/http waits for it
-			default:
-				m.panics.Inc()
-				log.Error("call panicked",
-					zap.String("procedure", procedure),
-					zap.Any("reason", reason),
-					zap.ByteString("stack", debug.Stack()))
-				err = toConnect(errPanicked)
+// supervise returns the outermost interceptor. It recovers from a panic, limits the time of
+// the call, and counts the call. limitStream limits the time of a stream.
+func (s *Server) supervise(limitStream streamInterceptor) byKind {
+	return byKind{
+		func(next connect.UnaryFunc) connect.UnaryFunc {
+			return func(ctx context.Context, req connect.AnyRequest) (resp connect.AnyResponse, err error) {
+				procedure := req.Spec().Procedure
+				defer s.recoverPanic(procedure, &err)
+				ctx, cancel := s.limitTime(ctx)
+				defer cancel()
+				err = s.observe(ctx, procedure, func() (err error) {
+					resp, err = next(ctx, req)
+					return err
+				})
+				return resp, err
 			}
-		}()
-		return call(ctx)
+		},
+		func(ctx context.Context, conn connect.StreamingHandlerConn, next connect.StreamingHandlerFunc) (err error) {
+			procedure := conn.Spec().Procedure
+			defer s.recoverPanic(procedure, &err)
+			return limitStream(ctx, conn, func(ctx context.Context, conn connect.StreamingHandlerConn) error {
+				return s.observe(ctx, procedure, func() error { return next(ctx, conn) })
+			})
+		},
 	}
 }
 
-// caught turns a panic into an error, in goroutines which recoverPanics does not
+// recoverPanic turns a handler's panic into an error for that call's client. Defer it.
+// It passes on http.ErrAbortHandler, which tells net/http to drop the connection.
+func (s *Server) recoverPanic(procedure string, err *error) {
+	switch reason := recover(); reason {
+	case nil:
+	case http.ErrAbortHandler:
+		panic(reason) //nolint:forbidigo // net/http recovers from this panic
+	default:
+		s.metrics.panics.Inc()
+		s.log.Error("call panicked", zap.String("procedure", procedure), zap.Any("reason", reason), zap.ByteString("stack", debug.Stack()))
+		*err = toConnect(errPanicked)
+	}
+}
+
+// caught turns a panic into an error, in goroutines which recoverPanic does not
 // watch: one query that goes wrong must not end the process. Defer it.
 func caught(err *error) {
 	if reason := recover(); reason != nil {
@@ -146,30 +156,28 @@ func caught(err *error) {
 
 // observe counts a call, also one that panics, and logs the whole chain of its error
 // once. The client gets only a code, a fixed sentence and typed details.
-func observe(log *zap.Logger, m *metrics) around {
-	return func(ctx context.Context, procedure string, call func(context.Context) error) error {
-		reach(ctx)
-		began, label := time.Now(), connect.CodeInternal.String()
-		defer func() {
-			if procedure != likewisev1connect.ReactionServiceWatchCountsProcedure { // the length of a stream is no latency
-				m.latency.WithLabelValues(procedure).Observe(time.Since(began).Seconds())
-			}
-			m.calls.WithLabelValues(procedure, label).Inc()
-		}()
-		err := call(ctx)
-		if err == nil {
-			label = codeOK
-			return nil
+func (s *Server) observe(ctx context.Context, procedure string, call func() error) error {
+	reach(ctx)
+	began, label := time.Now(), connect.CodeInternal.String()
+	defer func() {
+		if procedure != likewisev1connect.ReactionServiceWatchCountsProcedure { // the length of a stream is no latency
+			s.metrics.latency.WithLabelValues(procedure).Observe(time.Since(began).Seconds())
 		}
-		reply := tell(ctx, err)
-		code := reportedCode(ctx, reply, err)
-		label = code.String()
-		if _, limited := errors.AsType[*storage.LimitError](err); limited && code == connect.CodeResourceExhausted {
-			label = "limit_exceeded" // one client must not raise the alert for overload
-		}
-		log.Log(levelOf(code), "call failed", zap.String("procedure", procedure), zap.Stringer("code", code), zap.Error(err))
-		return reply
+		s.metrics.calls.WithLabelValues(procedure, label).Inc()
+	}()
+	err := call()
+	if err == nil {
+		label = codeOK
+		return nil
 	}
+	reply := tell(ctx, err)
+	code := reportedCode(ctx, reply, err)
+	label = code.String()
+	if _, limited := errors.AsType[*storage.LimitError](err); limited && code == connect.CodeResourceExhausted {
+		label = "limit_exceeded" // one client must not raise the alert for overload
+	}
+	s.log.Log(levelOf(code), "call failed", zap.String("procedure", procedure), zap.Stringer("code", code), zap.Error(err))
+	return reply
 }
 
 // refuseUnread refuses a message that its codec could not read.
@@ -214,8 +222,10 @@ var errBadFrames = &invalidError{Field: "the body", Say: "must be exactly one fr
 // A connect.UnaryInterceptorFunc alone would let every stream pass.
 type byKind struct {
 	connect.UnaryInterceptorFunc
-	stream func(context.Context, connect.StreamingHandlerConn, connect.StreamingHandlerFunc) error
+	stream streamInterceptor
 }
+
+type streamInterceptor func(ctx context.Context, conn connect.StreamingHandlerConn, next connect.StreamingHandlerFunc) error
 
 // WrapStreamingHandler wraps a stream.
 func (k byKind) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
@@ -279,21 +289,24 @@ func withShortDeadline(ctx context.Context) context.Context {
 	return context.WithValue(ctx, shortDeadlineKey{}, true)
 }
 
-// limitTime gives a call a deadline: usual, or the caller's, if it brings one, but
-// at most longest.
-func limitTime(usual, longest time.Duration) around {
-	return func(ctx context.Context, _ string, call func(context.Context) error) error {
-		limit := usual
-		if deadline, ok := ctx.Deadline(); ok {
-			timeout := time.Until(deadline)
-			if limit = timeToServe(timeout, longest); timeout < shortDeadline {
-				ctx = withShortDeadline(ctx)
-			}
+// limitTime gives a call a deadline. Its timeout is Config.Deadline, or else the client's own
+// timeout up to Config.MaxDeadline.
+func (s *Server) limitTime(ctx context.Context) (context.Context, context.CancelFunc) {
+	limit := s.cfg.Deadline
+	if end, ok := ctx.Deadline(); ok {
+		timeout := time.Until(end)
+		if limit = timeToServe(timeout, s.cfg.MaxDeadline); timeout < shortDeadline {
+			ctx = withShortDeadline(ctx)
 		}
-		ctx, cancel := context.WithTimeoutCause(ctx, limit, errCallTimeout)
-		defer cancel()
-		return call(ctx)
 	}
+	return deadline.WithTimeoutCause(ctx, limit, errCallTimeout)
+}
+
+// limitStream gives another node's stream the deadline of a unary call.
+func (s *Server) limitStream(ctx context.Context, conn connect.StreamingHandlerConn, next connect.StreamingHandlerFunc) error {
+	ctx, cancel := s.limitTime(ctx)
+	defer cancel()
+	return next(ctx, conn)
 }
 
 // timeToServe is how long a call may take whose caller waits for patience. It ends

@@ -101,7 +101,7 @@ func (s *Server) opsHandler() (*front, error) {
 // apiHandler serves the given services, health checks and the OpenAPI document.
 func (s *Server) apiHandler(services []protoreflect.ServiceDescriptor) (*front, error) {
 	// The body is bounded by rpcEdge, whose words are better.
-	calls := connect.WithHandlerOptions(connect.WithCompressMinBytes(minCompress), withCodecs(), withGzip(), connect.WithInterceptors(s.frontChain()...))
+	calls := connect.WithHandlerOptions(connect.WithCompressMinBytes(minCompress), withCodecs(), withGzip(), connect.WithInterceptors(s.frontChain()))
 	handlers := make(map[string]http.Handler)
 	mount := func(path string, handler http.Handler) { handlers[path] = handler }
 	mount(likewisev1connect.NewReactionServiceHandler(s.service(), calls))

@@ -50,7 +50,8 @@ func TestEveryProcedureHasAnAccess(t *testing.T) {
 func door(t *testing.T, table map[string]access) *httptest.Server {
 	t.Helper()
 	auth := newTestAuth(t, AuthConfig{Secret: testSecret})
-	chain := connect.WithInterceptors(observe(zap.NewNop(), newMetrics()), authenticate(auth, table))
+	s := &Server{cfg: Config{}.withDefaults(), log: zap.NewNop(), metrics: newMetrics()}
+	chain := connect.WithInterceptors(s.supervise(s.limitStream), authenticate(auth, table))
 	mux := http.NewServeMux()
 	mux.Handle(likewisev1connect.NewReactionServiceHandler(likewisev1connect.UnimplementedReactionServiceHandler{}, chain))
 	mux.Handle(likewisev1connect.NewAdminServiceHandler(likewisev1connect.UnimplementedAdminServiceHandler{}, chain))
