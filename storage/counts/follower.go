@@ -269,7 +269,7 @@ func (s FollowerState) meaning() string {
 	case FollowerNoHeartbeat:
 		return "the standby has replayed no heartbeat: a node must be connected to the primary, as a user that may write the table heartbeat"
 	case FollowerClockAhead:
-		return "the primary's clock is behind its own heartbeat: the clock was set back; counts come from the primary until the clock has caught up"
+		return "the primary's clock was set back; counts come from the primary until that clock passes the time of the last heartbeat"
 	default:
 		return "counts come from the primary"
 	}

@@ -78,7 +78,7 @@ func (j *Job) runPhase(ctx context.Context, phase string, first, last int64, wor
 		}
 		if err != nil && ctx.Err() == nil {
 			warn.Do(func() {
-				j.log.Warn("erasure failed: a user's data stays in the database until an automatic retry succeeds", zap.String("phase", phase), zap.Error(err))
+				j.log.Warn("erasure failed: if a user has asked to be erased, the data stays until an automatic retry succeeds", zap.String("phase", phase), zap.Error(err))
 			})
 		}
 		if err != nil || len(pending) == 0 {

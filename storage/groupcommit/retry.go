@@ -26,8 +26,8 @@ const (
 	// open transactions because it has no valid licence.
 	throttleBase = 250 * time.Millisecond
 	throttleMax  = 2 * time.Second
-	// refusalMargin is the least time before its deadline that a write needs for a retry: one backoff, plus
-	// time for the reply to reach the client.
+	// refusalMargin is the time that a retry needs: one backoff, plus the reply's way to the client.
+	// A write with less time left is refused instead of retried.
 	refusalMargin = sqldb.BackoffMax + 50*time.Millisecond
 	// maxCommitBudget caps the estimated duration of a COMMIT. A write with less time left than the estimate
 	// is dropped, so without a cap a few slow commits would drop most writes.
@@ -192,7 +192,7 @@ func (c *Committer) resolveOutcome(ctx context.Context, b *batch, f *txn.Error) 
 			c.answer(b, f.Attempt)
 			return true
 		}
-		c.log.Warn("the check whether a transaction committed failed, and will be retried", zap.Stringer("attempt_id", f.Attempt.ID), zap.Error(err))
+		c.log.Warn("could not look up the outcome of a transaction; the node will try again", zap.Stringer("attempt_id", f.Attempt.ID), zap.Error(err))
 		storage.Sleep(ctx, sqldb.BackoffAfter(n))
 	}
 }

@@ -12,8 +12,8 @@ import (
 
 // Statement describes an SQL statement that a process can send to its database.
 type Statement struct {
-	// Kind says when the statement is sent, and Name identifies it. Region is set if the statement's
-	// SQL differs by region; the statement is then listed once for each region.
+	// Kind is the statement's category, such as write or heartbeat. Name identifies the statement.
+	// If the SQL differs by region, there is one Statement for each region, and Region is set.
 	Kind   StatementKind `json:"kind"`
 	Name   string        `json:"name"`
 	Region string        `json:"region,omitempty"`

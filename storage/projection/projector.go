@@ -76,7 +76,7 @@ func (p *Projector) Run(ctx context.Context) {
 		case damaged(err), err != nil && !errors.Is(err, errCursorMoved):
 			if ctx.Err() == nil {
 				warn.Do(func() {
-					p.log.Warn("projection failed: new reactions are stored, but missing from the counts until an automatic retry succeeds", zap.Error(err))
+					p.log.Warn("projection failed: with asynchronous counting, new reactions are missing from the counts until an automatic retry succeeds", zap.Error(err))
 				})
 			}
 		case changes > 0:

@@ -22,8 +22,8 @@ const (
 	retryPause = 250 * time.Millisecond
 )
 
-// Reconcile recounts a video and repairs its wrong counter shards. It returns the shards that were
-// wrong in its last recount. If the error is nil, this call has repaired them.
+// Reconcile recounts a video and repairs its wrong counter shards. It may recount several times, and
+// returns the wrong shards of the last recount. If the error is nil, Reconcile has repaired these shards.
 func (r Reconciler) Reconcile(ctx context.Context, video storage.VideoID) (Report, error) {
 	for attempt := 1; ; attempt++ {
 		report, err := r.Measure(ctx, video)

@@ -158,7 +158,7 @@ func (h *Heartbeat) recordSuccess(b heartbeatReading) {
 	h.ahead.Set(b.last.Sub(b.now).Seconds())
 	if !h.clockBehind {
 		h.clockBehind = true
-		h.log.Warn("primary's clock is behind its own heartbeat: the clock was set back, and followers serve no counts until it has caught up",
+		h.log.Warn("the primary's clock was set back; followers serve no counts until that clock passes the time of the last heartbeat",
 			zap.Duration("behind", b.last.Sub(b.now)))
 	}
 }

@@ -31,8 +31,8 @@ type Config struct {
 	ReadURL string
 
 	// ReplicaURL serves count reads that may be stale, optionally as a read-only user. On PostgreSQL
-	// it names this region's hot standby; without it, the primary serves counts. On CockroachDB it
-	// names the same database nodes as URL, and defaults to ReadURL.
+	// it names this region's hot standby. If ReplicaURL is empty, the primary serves counts.
+	// CockroachDB needs no separate server, so there ReplicaURL defaults to ReadURL.
 	ReplicaURL string
 
 	// SweepURL is the same database, as a user who may delete old rows. Default: URL.

@@ -79,9 +79,9 @@ func (s *Store) waitForWriters(ctx context.Context) error {
 	return nil
 }
 
-// lockAndReleaseHeads locks and releases the slots' heads, the rows that every write locks
-// first. On a database that can lose locks it also updates the heads, so that an earlier lock
-// holder cannot commit afterwards.
+// lockAndReleaseHeads waits for the slots' writes in flight, by locking the head rows that every
+// write locks first. CockroachDB can lose a lock, so there the function also updates the heads.
+// Then a write that has lost its lock cannot commit afterwards.
 func (s *Store) lockAndReleaseHeads(ctx context.Context, slots []int64) error {
 	texts, by := s.SQL.ForSlots(slots...)
 	locked := 0
