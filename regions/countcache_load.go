@@ -76,16 +76,16 @@ func (c *countCache) startLocked(ctx context.Context, side storage.Source, begun
 
 // reads batches the count cache's loads from one source, the primary or a follower, because a query
 // costs far more than an extra video in it. An idle source is queried at once if its last query had
-// only one video or a full batch is waiting. Otherwise loads collect until delay after the last
-// query began, even if the source is idle. At most cfg.Loads queries run concurrently. countCache.mu
-// guards the fields.
+// only one video or a full batch is waiting. Otherwise loads collect until delay() has passed since
+// the last query began, even if the source is idle. At most cfg.Loads queries run concurrently.
+// countCache.mu guards the fields.
 type reads struct {
 	waiting  []takeoff // in order of arrival
 	underWay int
 	began    time.Time     // when the last query began
 	took     time.Duration // the duration of the query that ended last
 	shared   bool          // the last query had several videos
-	timed    bool          // a timer will call departLocked
+	timer    *time.Timer   // calls departLocked when the next query is due
 }
 
 const (
@@ -94,8 +94,13 @@ const (
 )
 
 // delay is the time between the starts of two count queries under load. It follows the duration
-// of a query, so an overloaded node or database gets fewer and larger queries.
-func (r *reads) delay() time.Duration { return min(max(r.took, minBatchDelay), maxBatchDelay) }
+// of the last query, so a slow or distant database gets fewer and larger queries.
+func (r *reads) delay() time.Duration {
+	if len(r.waiting) >= maxBatch { // a full batch cannot grow
+		return minBatchDelay
+	}
+	return min(max(r.took, minBatchDelay), maxBatchDelay)
+}
 
 // departLocked reads what waits, if it is time for that. The end of each read calls it,
 // too. ctx has no end.
@@ -112,15 +117,20 @@ func (c *countCache) departLocked(ctx context.Context, side storage.Source) {
 	if r.underWay == 0 && (!r.shared || len(r.waiting) >= maxBatch) || time.Since(r.began) >= r.delay() {
 		c.readLocked(ctx, side)
 	}
-	if len(r.waiting) > 0 && !r.timed {
-		r.timed = true
-		time.AfterFunc(r.delay()-time.Since(r.began), func() {
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			r.timed = false
-			c.departLocked(ctx, side)
-		})
+	if len(r.waiting) == 0 {
+		return
 	}
+	wait := r.delay() - time.Since(r.began)
+	if r.timer != nil {
+		r.timer.Reset(wait)
+		return
+	}
+	r.timer = time.AfterFunc(wait, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		r.timer = nil
+		c.departLocked(ctx, side)
+	})
 }
 
 // readLocked begins a read of the first that wait.

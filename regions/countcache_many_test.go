@@ -269,7 +269,7 @@ func TestAFarSideIsReadByManyAtOnce(t *testing.T) {
 	})
 }
 
-// A load waits for others to gather only while the side is read, and then briefly.
+// A load waits at most the batch delay, even while a slow query is in flight.
 func TestALoadLeavesSoon(t *testing.T) {
 	t.Parallel()
 	inCache(t, func(t *testing.T, c cacheBundle) {
@@ -291,22 +291,40 @@ func TestALoadLeavesSoon(t *testing.T) {
 	})
 }
 
-func TestBatchDelayFollowsTheQueryDuration(t *testing.T) {
+// latencyOf returns how long a read of uncached videos takes if its query takes the given time.
+func (c cacheBundle) latencyOf(t *testing.T, query time.Duration, videos ...storage.VideoID) time.Duration {
+	t.Helper()
+	c.store.beforeCount = func(context.Context) error { time.Sleep(query); return nil } //nolint:forbidigo // in a bubble
+	began := time.Now()
+	for _, got := range c.getMany(t.Context(), videos, c.defaultBound()) {
+		require.NoError(t, got.err)
+	}
+	return time.Since(began)
+}
+
+func TestBatchDelayFollowsTheLastQueryDuration(t *testing.T) {
 	t.Parallel()
-	const ms = time.Millisecond
-	for took, wait := range map[time.Duration]time.Duration{ms: ms, 12 * ms: 12 * ms, 150 * ms: 20 * ms} {
-		inCache(t, func(t *testing.T, c cacheBundle) {
-			c.store.beforeCount = func(context.Context) error { time.Sleep(took); return nil } //nolint:forbidigo // in a bubble
-			latency := func(video storage.VideoID) time.Duration {
-				began := time.Now()
-				_, err := c.get(t.Context(), video, c.defaultBound())
-				require.NoError(t, err)
-				return time.Since(began)
-			}
-			require.Equal(t, took, latency("first"))
-			require.Equal(t, took, latency("second"), "a lone load does not wait, however slow the last query was")
-			c.warm(t.Context(), "in-flight")
-			require.Equal(t, wait+took, latency("concurrent"))
+	const ms, slow = time.Millisecond, 150 * time.Millisecond
+	for name, tc := range map[string]struct {
+		lastQuery, delay time.Duration
+		videos           int
+	}{
+		"fast query":             {ms, 5 * ms, 1},
+		"medium query":           {12 * ms, 12 * ms, 1},
+		"slow query":             {slow, 20 * ms, 1},
+		"slow query, full batch": {slow, 5 * ms, maxBatch - 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inCache(t, func(t *testing.T, c cacheBundle) {
+				c.latencyOf(t, tc.lastQuery, "first")
+				require.Equal(t, tc.lastQuery, c.latencyOf(t, tc.lastQuery, "lone"), "a lone load does not wait")
+				c.store.beforeCount = func(context.Context) error { time.Sleep(slow); return nil } //nolint:forbidigo // in a bubble
+				c.warm(t.Context(), "in-flight")
+				c.warm(t.Context(), "starts-the-timer")
+				synctest.Wait()
+				require.Equal(t, tc.delay+slow, c.latencyOf(t, slow, videoIDs(tc.videos)...))
+			})
 		})
 	}
 }

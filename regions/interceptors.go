@@ -46,8 +46,8 @@ func (s *Server) frontChain() chain {
 	}
 }
 
-// chain joins a handler's interceptors; the first is the outermost. connect.WithInterceptors would
-// search the call's context twice after each interceptor, for a mistake that only clients can make.
+// chain joins a handler's interceptors; the first is the outermost. connect.WithInterceptors adds
+// a check with two context lookups per interceptor. Only a connect.Client needs that check, so chain omits it.
 type chain []connect.Interceptor
 
 // WrapUnary wraps a unary call.
@@ -102,12 +102,12 @@ func knownValid(message proto.Message) bool {
 // peerChain is what every call of another node goes through. The listener has
 // authenticated the node, and the node the user.
 func (s *Server) peerChain() connect.Option {
-	return connect.WithInterceptors(s.supervise(s.limitStream))
+	return connect.WithInterceptors(s.supervise(s.limitPeerStream))
 }
 
 // supervise returns the outermost interceptor. It recovers from a panic, limits the time of
-// the call, and counts the call. limitStream limits the time of a stream.
-func (s *Server) supervise(limitStream streamInterceptor) byKind {
+// the call, and counts the call. streamTimeout sets the deadlines of a stream.
+func (s *Server) supervise(streamTimeout streamInterceptor) byKind {
 	return byKind{
 		func(next connect.UnaryFunc) connect.UnaryFunc {
 			return func(ctx context.Context, req connect.AnyRequest) (resp connect.AnyResponse, err error) {
@@ -125,7 +125,7 @@ func (s *Server) supervise(limitStream streamInterceptor) byKind {
 		func(ctx context.Context, conn connect.StreamingHandlerConn, next connect.StreamingHandlerFunc) (err error) {
 			procedure := conn.Spec().Procedure
 			defer s.recoverPanic(procedure, &err)
-			return limitStream(ctx, conn, func(ctx context.Context, conn connect.StreamingHandlerConn) error {
+			return streamTimeout(ctx, conn, func(ctx context.Context, conn connect.StreamingHandlerConn) error {
 				return s.observe(ctx, procedure, func() error { return next(ctx, conn) })
 			})
 		},
@@ -146,8 +146,7 @@ func (s *Server) recoverPanic(procedure string, err *error) {
 	}
 }
 
-// caught turns a panic into an error, in goroutines which recoverPanic does not
-// watch: one query that goes wrong must not end the process. Defer it.
+// caught turns a panic in a background goroutine into an error, so the process keeps running. Defer it.
 func caught(err *error) {
 	if reason := recover(); reason != nil {
 		*err = fmt.Errorf("%w: %v\n%s", errPanicked, reason, debug.Stack())
@@ -289,8 +288,8 @@ func withShortDeadline(ctx context.Context) context.Context {
 	return context.WithValue(ctx, shortDeadlineKey{}, true)
 }
 
-// limitTime gives a call a deadline. Its timeout is Config.Deadline, or else the client's own
-// timeout up to Config.MaxDeadline.
+// limitTime gives a call a deadline. If the client sent a timeout, the deadline is a little earlier
+// than the client's, and at most Config.MaxDeadline away. Otherwise it is Config.Deadline away.
 func (s *Server) limitTime(ctx context.Context) (context.Context, context.CancelFunc) {
 	limit := s.cfg.Deadline
 	if end, ok := ctx.Deadline(); ok {
@@ -302,8 +301,8 @@ func (s *Server) limitTime(ctx context.Context) (context.Context, context.Cancel
 	return deadline.WithTimeoutCause(ctx, limit, errCallTimeout)
 }
 
-// limitStream gives another node's stream the deadline of a unary call.
-func (s *Server) limitStream(ctx context.Context, conn connect.StreamingHandlerConn, next connect.StreamingHandlerFunc) error {
+// limitPeerStream gives another node's stream the deadline of a unary call.
+func (s *Server) limitPeerStream(ctx context.Context, conn connect.StreamingHandlerConn, next connect.StreamingHandlerFunc) error {
 	ctx, cancel := s.limitTime(ctx)
 	defer cancel()
 	return next(ctx, conn)

@@ -51,7 +51,7 @@ func door(t *testing.T, table map[string]access) *httptest.Server {
 	t.Helper()
 	auth := newTestAuth(t, AuthConfig{Secret: testSecret})
 	s := &Server{cfg: Config{}.withDefaults(), log: zap.NewNop(), metrics: newMetrics()}
-	chain := connect.WithInterceptors(s.supervise(s.limitStream), authenticate(auth, table))
+	chain := connect.WithInterceptors(s.supervise(s.limitPeerStream), authenticate(auth, table))
 	mux := http.NewServeMux()
 	mux.Handle(likewisev1connect.NewReactionServiceHandler(likewisev1connect.UnimplementedReactionServiceHandler{}, chain))
 	mux.Handle(likewisev1connect.NewAdminServiceHandler(likewisev1connect.UnimplementedAdminServiceHandler{}, chain))

@@ -11,14 +11,16 @@ import (
 )
 
 // WithTimeoutCause is context.WithTimeoutCause with a timer that starts at the first call of Done.
-// There is one difference. If both the timeout and the parent end before the first call of Done or
-// Err, the context reports the parent's error, even if the timeout came first.
+// Without a timer, the context notices its timeout only in Err or in the cancel function. If the
+// parent ends before then, the context reports the parent's error, even if the timeout came first.
 func WithTimeoutCause(parent context.Context, timeout time.Duration, cause error) (context.Context, context.CancelFunc) {
 	c := &lazyContext{parent: parent, deadline: time.Now().Add(timeout), cause: cause}
 	return c, c.cancel
 }
 
 // lazyContext forwards to its parent until start creates a standard context with the deadline.
+//
+//nolint:containedctx // this type is a context
 type lazyContext struct {
 	parent   context.Context
 	deadline time.Time

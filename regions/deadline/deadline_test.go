@@ -121,8 +121,8 @@ func TestCancelWakesAConcurrentWaiter(t *testing.T) {
 
 // watchedParent counts the calls of Done. A standard context calls Done to register with its parent.
 type watchedParent struct {
-	context.Context
-	calls int
+	context.Context //nolint:containedctx // this type is a context
+	calls           int
 }
 
 func (p *watchedParent) Done() <-chan struct{} {
