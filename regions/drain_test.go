@@ -164,11 +164,16 @@ func TestASpareConnectionDoesNotHoldUpTheDrain(t *testing.T) {
 // R44
 func TestDrainAnswersPeerThatIsStillConnecting(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Peers, cfg.DrainTimeout = newTestCA(t).peersConfig(t), time.Minute })
+	s := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Peers, cfg.DrainTimeout = newTestCA(t).peersConfig(t), 10*time.Minute })
 	conn, err := net.Dial("tcp", s.PeerAddr())
 	require.NoError(t, err)
 	defer conn.Close()
-	eventually(t, func() bool { return len(s.backConns.all()) == 1 }, 10*time.Second, time.Millisecond)
+	// The node sends no GOAWAY while a connection is unused. After a GOAWAY,
+	// net/http would repeat the call on a new connection, which the node refuses.
+	unused, err := net.Dial("tcp", s.PeerAddr())
+	require.NoError(t, err)
+	defer unused.Close()
+	eventually(t, func() bool { return len(s.backConns.all()) == 2 }, 10*time.Second, time.Millisecond)
 	stopped := make(chan error, 1)
 	go func() { stopped <- s.stop() }()
 	eventually(t, func() bool { return refuses(s.PeerAddr()) }, 10*time.Second, 10*time.Millisecond)
@@ -179,6 +184,7 @@ func TestDrainAnswersPeerThatIsStillConnecting(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, probe.GetLeaving())
 	transport.CloseIdleConnections()
+	require.NoError(t, unused.Close())
 	require.NoError(t, <-stopped)
 }
 
