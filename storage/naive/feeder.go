@@ -200,7 +200,8 @@ func (f *Feeder) Blind(ctx context.Context) (map[storage.VideoID]storage.Tally, 
 	return f.counts(ctx, `SELECT video_id, likes, dislikes FROM naive_blind`)
 }
 
-// ReadThenWrite returns each video's counts according to the naive design that updates them without a lock.
+// ReadThenWrite returns the counts stored by a deliberately wrong counter. That counter reads a count
+// and writes the new count without a lock, so it loses concurrent updates.
 func (f *Feeder) ReadThenWrite(ctx context.Context) (map[storage.VideoID]storage.Tally, error) {
 	return f.counts(ctx, `SELECT video_id, likes, dislikes FROM naive_read_then_write`)
 }

@@ -137,7 +137,7 @@ func (t *Tracker) Queue(batch *pgx.Batch, identity *string) {
 }
 
 // Query runs a statement, and checks in the same round trip that the server is the current
-// primary. After an error, the caller must discard the rows that scan has read.
+// primary. After an error, the caller must discard the rows that the scan callback received.
 func (t *Tracker) Query(ctx context.Context, pool *pgxpool.Pool, scan func(pgx.Rows) error, sql string, args ...any) (identity string, err error) {
 	if t == nil {
 		rows, _ := pool.Query(ctx, sql, args...) // scan returns the error

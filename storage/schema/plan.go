@@ -99,8 +99,8 @@ type planner struct {
 	Layout
 	want Target
 	plan Plan
-	// epochRaised is true if the plan already has a statement that switches the slots to their new serving
-	// regions.
+	// epochRaised is true if the plan already has a statement that increments the topology's version (epoch).
+	// That statement switches the slots to their new serving regions.
 	epochRaised bool
 }
 

@@ -150,7 +150,7 @@ func migrate(ctx context.Context, url string) error {
 	return store.Migrate(ctx, schema.Spec{Homes: Regions()})
 }
 
-// copyTemplate creates a database with the schema.
+// copyTemplate creates a test database with Likewise's tables. On PostgreSQL it copies a template database.
 func (s *server) copyTemplate(ctx context.Context, name string) error {
 	if s.pg == nil {
 		return s.createOnCockroach(ctx, name)

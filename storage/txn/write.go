@@ -201,8 +201,8 @@ func (p *Plan) replyColumns(sets []storage.Set, snap snapshot) (c replyColumns) 
 	return c
 }
 
-// queue reads the videos' counts after COMMIT. It adds each user's changes that background counting has
-// not reached, so that a reply includes the user's own write.
+// queue appends to the pgx batch a query for the videos' counts, which runs after COMMIT. Counting may
+// lag behind writes. So the query adds the user's uncounted changes, and a reply includes the user's own write.
 func (c replyColumns) queue(batch *pgx.Batch, texts sqldb.Statements, clockOffset time.Duration) {
 	n := len(c.results)
 	if n == 0 {
