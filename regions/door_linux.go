@@ -21,6 +21,16 @@ func deafen(l net.Listener) {
 	_ = control(l, overhear)
 }
 
+// hasBacklog reports whether a TCP listener has established connections that Accept has not returned yet.
+func hasBacklog(l net.Listener) (waiting bool) {
+	_ = control(l, func(fd int) error { // a closed listener has no backlog
+		info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+		waiting = err == nil && info.Unacked > 0 // for a listener, Linux stores the accept queue's length there
+		return nil
+	})
+	return waiting
+}
+
 // overhear drops the segments that begin connections.
 func overhear(fd int) error {
 	const (

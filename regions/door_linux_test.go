@@ -1,7 +1,9 @@
 package regions
 
 import (
+	"io"
 	"net"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -79,4 +81,39 @@ func dialled(addr string) error {
 		_ = conn.Close()
 	}
 	return err
+}
+
+// stalledListener stands for an overloaded node: Accept blocks until resume is closed.
+type stalledListener struct {
+	*net.TCPListener
+	resume chan struct{}
+}
+
+func (l stalledListener) Accept() (net.Conn, error) {
+	<-l.resume
+	return l.TCPListener.Accept()
+}
+
+// R44
+func TestDrainAnswersCallInAcceptQueue(t *testing.T) {
+	t.Parallel()
+	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	require.NoError(t, err)
+	resume := make(chan struct{})
+	n := startNode(t, "n1", func(cfg *Config, _ *Deps) {
+		cfg.Listener, cfg.DrainTimeout = stalledListener{l, resume}, 10*time.Minute
+	})
+	accept := sync.OnceFunc(func() { close(resume) })
+	defer accept()
+	conn, err := net.Dial("tcp", n.FrontAddr())
+	require.NoError(t, err)
+	defer conn.Close()
+	_, err = io.WriteString(conn, "GET /likewise.js HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
+	require.NoError(t, err)
+
+	time.AfterFunc(4*lettingIn, accept) // long after the drain's fixed wait for new connections
+	require.NoError(t, n.stop())
+	reply, err := io.ReadAll(conn)
+	require.NoError(t, err)
+	require.Contains(t, string(reply), "HTTP/1.1 200 OK")
 }

@@ -84,6 +84,8 @@ func (s *Server) closeDoor(ctx context.Context) {
 	case <-time.After(min(lettingIn, s.cfg.DrainTimeout/20)):
 	case <-ctx.Done():
 	}
+	// Close resets the connections in the accept queue, and their clients may have sent a call.
+	s.waitWhile(ctx, func() bool { return hasBacklog(s.frontListener) })
 	_ = s.frontListener.Close() // it may have failed before
 	<-s.frontServed
 }
@@ -129,13 +131,18 @@ func (s *Server) drainBack(ctx context.Context) error {
 	<-s.peerServed
 	// A node sends its first call as soon as its side of the TLS handshake ends. Closing that connection
 	// would leave the call's outcome unknown, so new connections get time to start HTTP/2.
-	starting, cancel := context.WithTimeout(ctx, s.cfg.DrainTimeout/partingShare)
-	defer cancel()
-	for starting.Err() == nil && slices.ContainsFunc(s.backConns.all(), (*openConn).isUnused) {
-		storage.Sleep(starting, 5*time.Millisecond)
-	}
+	s.waitWhile(ctx, func() bool { return slices.ContainsFunc(s.backConns.all(), (*openConn).isUnused) })
 	s.backConns.closeUnused()
 	return shutdown(ctx, s.back, "calls of other nodes")
+}
+
+// waitWhile polls until pending returns false, for at most a tenth of DrainTimeout.
+func (s *Server) waitWhile(ctx context.Context, pending func() bool) {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.DrainTimeout/10)
+	defer cancel()
+	for ctx.Err() == nil && pending() {
+		storage.Sleep(ctx, 5*time.Millisecond)
+	}
 }
 
 // announce tells the others, who will notice anyway: that it failed is logged
