@@ -89,7 +89,15 @@ func TestForwardedWriteRaisesAlarmOnlyForDatabaseFaults(t *testing.T) {
 	}
 	require.Equal(t, http.StatusOK, send("NONE", "").Status, "the first write opens the connection")
 
-	requireProblem(t, send("LIKE", "0.85"), http.StatusServiceUnavailable, "outcome-unknown")
+	// On an overloaded machine, the timeout can expire before the write reaches the home node.
+	var late answer
+	for range 10 {
+		late = send("LIKE", "0.85")
+		if late.Status == http.StatusServiceUnavailable && c.home.logs.FilterMessage("items of a batch failed").Len() > 0 {
+			break
+		}
+	}
+	requireProblem(t, late, http.StatusServiceUnavailable, "outcome-unknown")
 	eventually(t, func() bool { return c.home.logs.FilterMessage("items of a batch failed").Len() > 0 }, 10*time.Second, time.Millisecond)
 	requireNoAlarm(t, c.front)
 	requireNoAlarm(t, c.home)

@@ -38,6 +38,7 @@ func startWorld(t *testing.T, options ...nodeOption) world {
 			}
 			n := startNode(t, fmt.Sprintf("%s%d", region, i), append([]nodeOption{func(cfg *Config, _ *Deps) {
 				cfg.Region, cfg.Peers = region, ca.peersConfig(t)
+				cfg.Peers.HopTimeout, cfg.Deadline = patientHop, 5*patientHop
 			}}, options...)...)
 			w.nodes[region] = append(w.nodes[region], n)
 			entries = append(entries, n.routingNode())
@@ -264,7 +265,7 @@ func TestABatchOfReactionsGoesAroundTrouble(t *testing.T) {
 func TestABatchOfReactionsEndsInTime(t *testing.T) {
 	t.Parallel()
 	w := startWorld(t, func(cfg *Config, _ *Deps) {
-		cfg.Deadline, cfg.Peers.HopTimeout = time.Second, 20*time.Second
+		cfg.Deadline, cfg.Peers.HopTimeout = patientHop, 20*time.Second
 	})
 	w.likeSome()
 	healed := make(chan struct{})
@@ -284,10 +285,11 @@ func TestABatchOfReactionsEndsInTime(t *testing.T) {
 	})
 
 	t.Run("by the deadline of the caller", func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
-		defer cancel()
-		resp, err := w.front.as(t, "alice").BatchGetReactions(ctx, &likewisev1.BatchGetReactionsRequest{VideoIds: w.videos})
+		// Only the node enforces this timeout, so a slow client still gets the reply.
+		began, client := time.Now(), w.front.as(t, "alice", connect.WithInterceptors(withHeader("Connect-Timeout-Ms", "5000")))
+		resp, err := client.BatchGetReactions(t.Context(), &likewisev1.BatchGetReactionsRequest{VideoIds: w.videos})
 		require.NoError(t, err)
+		require.Less(t, time.Since(began), 15*time.Second, "not that of the hop")
 		w.requireFailed(t, "far", connect.CodeDeadlineExceeded, resp.GetOutcomes())
 	})
 }

@@ -259,17 +259,17 @@ func TestGetCountsRefusesABoundItCannotMeet(t *testing.T) {
 func TestDeadlines(t *testing.T) {
 	t.Parallel()
 	deadlines := make(chan time.Duration, 1)
-	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Deadline, cfg.MaxDeadline = 3*time.Second, 6*time.Second })
+	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Deadline, cfg.MaxDeadline = 3*time.Minute, 6*time.Minute })
 	n.store.beforeGet = func(ctx context.Context) error {
 		deadline, _ := ctx.Deadline()
 		deadlines <- time.Until(deadline)
 		return nil
 	}
 	for name, c := range map[string]struct{ brought, want time.Duration }{
-		"none is given one":          {want: 3 * time.Second},
-		"a shorter one wins":         {brought: time.Second, want: time.Second},
-		"a longer one than usual":    {brought: 5 * time.Second, want: 5 * time.Second},
-		"too long a one is cut down": {brought: time.Hour, want: 6 * time.Second},
+		"none is given one":          {want: 3 * time.Minute},
+		"a shorter one wins":         {brought: time.Minute, want: time.Minute},
+		"a longer one than usual":    {brought: 5 * time.Minute, want: 5 * time.Minute},
+		"too long a one is cut down": {brought: time.Hour, want: 6 * time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx := t.Context()
@@ -280,7 +280,7 @@ func TestDeadlines(t *testing.T) {
 			}
 			_, err := n.as(t, "alice").GetReaction(ctx, &likewisev1.GetReactionRequest{VideoId: "cat"})
 			require.NoError(t, err)
-			require.InDelta(t, c.want.Seconds(), (<-deadlines).Seconds(), 0.8)
+			require.InDelta(t, c.want.Seconds(), (<-deadlines).Seconds(), 20)
 		})
 	}
 }

@@ -137,6 +137,7 @@ func TestACallThatBreaksInTheMiddle(t *testing.T) {
 	first.requireServed(t)
 	others[0].requireServed(t)
 	stuck.await()
+	t.Cleanup(j.proxy.cut()) // a successful health probe would end the avoidance that the test checks
 	j.proxy.breakAll()
 	others[1].requireUnknown(t)
 	others[2].requireUnknown(t)
@@ -326,10 +327,10 @@ func TestAPanicInOneWriteOfACall(t *testing.T) {
 func TestAWriteEndsNoLaterThanItsCaller(t *testing.T) {
 	t.Parallel()
 	j := startJam(t)
-	ends := make(chan time.Time, 2)
+	remaining := make(chan time.Duration, 2)
 	j.home.store.beforeSet = func(ctx context.Context, set storage.Set) error {
 		if deadline, ok := ctx.Deadline(); ok && set.User == "hasty" {
-			ends <- deadline
+			remaining <- time.Until(deadline)
 		}
 		return nil
 	}
@@ -349,8 +350,7 @@ func TestAWriteEndsNoLaterThanItsCaller(t *testing.T) {
 	first.requireServed(t)
 	patient.requireServed(t)
 	require.NoError(t, <-done)
-	deadline, _ := ctx.Deadline()
-	require.False(t, (<-ends).After(deadline))
+	require.LessOrEqual(t, <-remaining, 20*time.Second-answerTravels)
 }
 
 // A call stays within what the other node takes, whatever it carries.

@@ -48,6 +48,7 @@ func startNode(t *testing.T, name string, options ...nodeOption) *node {
 	}
 	n.routes.put(t, 1, routing.Node{Name: name, Region: "here", State: routing.Ready})
 	cfg := Config{Node: name, Region: "here", Listen: "127.0.0.1:0", Auth: AuthConfig{Secret: testSecret}, DrainTimeout: time.Second}
+	cfg.Counts.ReplyTimeout = time.Minute // a write's reply has counts even on an overloaded machine
 	deps := Deps{Store: n.store, UserData: n.store, Routes: n.routes, Clock: n.store.clock, Log: zap.New(core), Registerer: n.registry, Gatherer: n.registry}
 	for _, option := range options {
 		option(&cfg, &deps)
