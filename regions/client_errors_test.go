@@ -91,9 +91,10 @@ func TestForwardedWriteRaisesAlarmOnlyForDatabaseFaults(t *testing.T) {
 
 	// On an overloaded machine, the timeout can expire before the write reaches the home node.
 	var late answer
+	before := c.home.store.sets.Load()
 	for range 10 {
 		late = send("LIKE", "0.85")
-		if late.Status == http.StatusServiceUnavailable && c.home.logs.FilterMessage("items of a batch failed").Len() > 0 {
+		if c.home.store.sets.Load() > before {
 			break
 		}
 	}

@@ -9,10 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// deafen makes a TCP listener overhear whoever begins to connect from now on,
-// while those who have begun are let in. Who is overheard tries again after a
-// second, and finds the listener closed. It does nothing where the kernel cannot
-// do it, as for multipath TCP.
+// deafen makes a TCP listener drop new SYN segments, while handshakes in progress complete.
+// A client retransmits its SYN after a second or more, and is refused once the listener is closed.
+// deafen does nothing where the kernel cannot filter segments, as for multipath TCP.
 //
 // A listener that is closed breaks the connections that it has not accepted. To
 // their callers they are made: some have sent a call on them, and never learn
@@ -25,7 +24,7 @@ func deafen(l net.Listener) {
 func hasBacklog(l net.Listener) (waiting bool) {
 	_ = control(l, func(fd int) error { // a closed listener has no backlog
 		info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
-		waiting = err == nil && info.Unacked > 0 // for a listener, Linux stores the accept queue's length there
+		waiting = err == nil && info.Unacked > 0 // for a listener, Unacked is the length of the accept queue
 		return nil
 	})
 	return waiting

@@ -97,11 +97,11 @@ func (l stalledListener) Accept() (net.Conn, error) {
 // R44
 func TestDrainAnswersCallInAcceptQueue(t *testing.T) {
 	t.Parallel()
-	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	l, err := Listen(t.Context(), "127.0.0.1:0")
 	require.NoError(t, err)
 	resume := make(chan struct{})
 	n := startNode(t, "n1", func(cfg *Config, _ *Deps) {
-		cfg.Listener, cfg.DrainTimeout = stalledListener{l, resume}, 10*time.Minute
+		cfg.Listener, cfg.DrainTimeout = stalledListener{l.(*net.TCPListener), resume}, time.Minute
 	})
 	accept := sync.OnceFunc(func() { close(resume) })
 	defer accept()
@@ -111,7 +111,7 @@ func TestDrainAnswersCallInAcceptQueue(t *testing.T) {
 	_, err = io.WriteString(conn, "GET /likewise.js HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
 	require.NoError(t, err)
 
-	time.AfterFunc(4*lettingIn, accept) // long after the drain's fixed wait for new connections
+	time.AfterFunc(4*lettingIn, accept) // after closeDoor's fixed wait has ended
 	require.NoError(t, n.stop())
 	reply, err := io.ReadAll(conn)
 	require.NoError(t, err)

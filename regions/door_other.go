@@ -10,7 +10,7 @@ import (
 // deafen does nothing: only Linux can refuse who comes and let in who is there.
 func deafen(net.Listener) {}
 
-// hasBacklog returns false, because only Linux reports the length of a listener's accept queue.
+// hasBacklog returns false: it is implemented only for Linux.
 func hasBacklog(net.Listener) bool { return false }
 
 // shut, hold and hear do nothing: callers of a node that starts wait until it

@@ -84,7 +84,8 @@ func (s *Server) closeDoor(ctx context.Context) {
 	case <-time.After(min(lettingIn, s.cfg.DrainTimeout/20)):
 	case <-ctx.Done():
 	}
-	// Close resets the connections in the accept queue, and their clients may have sent a call.
+	// Close resets the connections in the accept queue. A client may already have sent a call on
+	// such a connection, so wait until the queue is empty.
 	s.waitWhile(ctx, func() bool { return hasBacklog(s.frontListener) })
 	_ = s.frontListener.Close() // it may have failed before
 	<-s.frontServed

@@ -164,7 +164,7 @@ func TestASpareConnectionDoesNotHoldUpTheDrain(t *testing.T) {
 // R44
 func TestDrainAnswersPeerThatIsStillConnecting(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Peers, cfg.DrainTimeout = newTestCA(t).peersConfig(t), 10*time.Minute })
+	s := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Peers, cfg.DrainTimeout = newTestCA(t).peersConfig(t), time.Minute })
 	conn, err := net.Dial("tcp", s.PeerAddr())
 	require.NoError(t, err)
 	defer conn.Close()

@@ -289,7 +289,7 @@ func TestABatchOfReactionsEndsInTime(t *testing.T) {
 		began, client := time.Now(), w.front.as(t, "alice", connect.WithInterceptors(withHeader("Connect-Timeout-Ms", "5000")))
 		resp, err := client.BatchGetReactions(t.Context(), &likewisev1.BatchGetReactionsRequest{VideoIds: w.videos})
 		require.NoError(t, err)
-		require.Less(t, time.Since(began), 15*time.Second, "not that of the hop")
+		require.Less(t, time.Since(began), 8*time.Second, "the caller's timeout is 5 s")
 		w.requireFailed(t, "far", connect.CodeDeadlineExceeded, resp.GetOutcomes())
 	})
 }
