@@ -134,19 +134,23 @@ func TestStallEndsOnHealTimeoutOrDisconnect(t *testing.T) {
 		conn := connect(t, url, "statement_timeout=100")
 		s.Script(fakecockroach.Rule{On: "^SELECT 12$", Do: fakecockroach.Stall(), Times: 2})
 		refused(t, conn, "57014", "SELECT 12")
-		exec(t, conn, "SET statement_timeout = 50")
-		refused(t, conn, "57014", "SELECT 12")
-		exec(t, conn, "SELECT 12")
+		other := connect(t, url)
+		exec(t, other, "SET statement_timeout = 50")
+		refused(t, other, "57014", "SELECT 12")
+		require.Eventually(t, func() bool { // PostgreSQL enforces the timeout too, and may be slow
+			_, err := other.Exec(t.Context(), "SELECT 12")
+			return err == nil
+		}, 10*time.Second, time.Millisecond)
 	})
 	t.Run("client disconnect", func(t *testing.T) {
 		t.Parallel()
 		conn := connect(t, url)
 		script := s.Script(fakecockroach.Rule{On: "^SELECT 13$", Do: fakecockroach.Stall()})
-		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
+		go func() { <-script.Struck(); cancel() }()
 		_, err := conn.Exec(ctx, "SELECT 13")
-		require.ErrorIs(t, err, context.DeadlineExceeded)
-		<-script.Struck()
+		require.ErrorIs(t, err, context.Canceled)
 	})
 }
 
@@ -168,14 +172,14 @@ func TestDrainClosesSessionsAndRefusesConnections(t *testing.T) {
 func TestFreezeBlocksReadsAfterClosedTimestamp(t *testing.T) {
 	t.Parallel()
 	s, url := gateway(t, func(o *fakecockroach.Options) { o.Staleness = 50 * time.Millisecond })
-	conn := connect(t, url, "statement_timeout=300")
+	conn, impatient := connect(t, url), connect(t, url, "statement_timeout=300")
 	newest := "SELECT 1 FROM (SELECT 1) AS one AS OF SYSTEM TIME follower_read_timestamp()"
 	exec(t, conn, newest)
 	s.Freeze()
 	s.Freeze() // Freeze is idempotent
 	old := time.Now().Add(-time.Second).UTC().Format("2006-01-02 15:04:05.999999-07:00")
 	require.Eventually(t, func() bool {
-		_, err := conn.Exec(t.Context(), newest)
+		_, err := impatient.Exec(t.Context(), newest)
 		var pgErr *pgconn.PgError
 		return errors.As(err, &pgErr) && pgErr.Code == "57014"
 	}, 5*time.Second, time.Millisecond)

@@ -130,7 +130,13 @@ func TestIsolatedRegion(t *testing.T) {
 	defer cancel()
 	_, err := tryDial(ctx, "isolated-a", "isolated-c", wan.Front)
 	require.Error(t, err)
-	require.Positive(t, isolated.Held())
+	awaitHeld(t, isolated)
+}
+
+// awaitHeld waits until the router has applied the fault to a packet.
+func awaitHeld(t *testing.T, fault *wan.Broken) {
+	t.Helper()
+	require.Eventually(t, func() bool { return fault.Held() > 0 }, patience, time.Millisecond)
 }
 
 func TestLoss(t *testing.T) {
@@ -185,14 +191,14 @@ func TestOverlap(t *testing.T) {
 		return time.Since(start)
 	}
 	way := wan.Way{From: "overlap-a", To: "overlap-b"}
+	cut := network.Break(wan.Weather{Cut: true}, way) // first, or the delays could count the handshake's last ACK
 	slow := network.Break(wan.Weather{Delay: less}, way)
 	slower := network.Break(wan.Weather{Delay: more}, wan.Way{From: "overlap-near", Service: wan.Peer})
-	cut := network.Break(wan.Weather{Cut: true}, way)
 	for _, b := range []*wan.Broken{slow, slower, cut} {
 		defer b.Heal()
 	}
 	require.ErrorIs(t, talk(conn, silence), os.ErrDeadlineExceeded)
-	require.Positive(t, cut.Held())
+	awaitHeld(t, cut)
 	require.Zero(t, slow.Held()+slower.Held(), "there was nothing to delay")
 
 	cut.Heal()
@@ -221,7 +227,7 @@ func TestStandIn(t *testing.T) {
 	defer cancel()
 	_, err := tryDial(ctx, "alias-a", "alias-proxy", wan.Database)
 	require.Error(t, err, "what is cut from a host is cut from who stands for it")
-	require.Positive(t, cut.Held())
+	awaitHeld(t, cut)
 	require.NoError(t, talk(dial(t, "alias-b", "alias-proxy", wan.Database), patience))
 	cut.Heal()
 	require.NoError(t, talk(dial(t, "alias-a", "alias-proxy", wan.Database), patience))

@@ -2,6 +2,7 @@ package sqlstore_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -90,11 +91,14 @@ func TestWriteReportsPersistentCockroachErrors(t *testing.T) { // R43
 		s := open(t, e.url, oneWorker, longTimeout)
 		write, _ := conditionalWrite(t, s)
 		e.Script(fakecockroach.Rule{On: "^BEGIN", Do: fakecockroach.Fail("XXC02"), Times: fakecockroach.Always})
-		ctx, cancel := context.WithTimeout(t.Context(), 900*time.Millisecond)
-		defer cancel()
-		_, err := s.Set(ctx, write)
-		var unavailable *storage.UnavailableError
-		require.ErrorAs(t, err, &unavailable)
+		until(t, func() bool { // the store refuses the write only in the last 300 ms, which a stalled process can miss
+			ctx, cancel := context.WithTimeout(t.Context(), 900*time.Millisecond)
+			defer cancel()
+			_, err := s.Set(ctx, write)
+			_, unavailable := errors.AsType[*storage.UnavailableError](err)
+			require.True(t, unavailable || errors.Is(err, context.DeadlineExceeded), "%v", err)
+			return unavailable
+		}, "the write is refused as unavailable")
 	})
 	t.Run("an invalid statement fails the write", func(t *testing.T) {
 		t.Parallel()

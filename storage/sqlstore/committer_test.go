@@ -188,6 +188,7 @@ func abandonedCallers(t *testing.T, db database) []string {
 	store := storagetest.Open(t, db.url, oneWorker)
 	release := holdHead(t, db.direct, slotOf("cat", "ann"))
 	bob := userInOtherSlot("cat", "ann")
+	releaseBob := holdHead(t, db.direct, slotOf("cat", bob)) // bob's write leaves the queue once ann's transaction is slow
 	var f findings
 	var wg sync.WaitGroup
 	abandon := func(user storage.UserID) {
@@ -205,6 +206,7 @@ func abandonedCallers(t *testing.T, db database) []string {
 	abandon(bob)
 	wg.Wait()
 	release()
+	releaseBob()
 	_, err := store.Set(t.Context(), set("dog", "ann", storage.Like)) // the only worker handles this write after the abandoned ones
 	require.NoError(t, err)
 	for _, user := range []storage.UserID{"ann", bob} {
@@ -235,9 +237,9 @@ func TestFullQueueRejectsImmediately(t *testing.T) { // R54
 	wg.Go(func() { _, _ = store.Set(t.Context(), set("cat", "ann", storage.Like)) })
 	until(t, func() bool { return waitsForLock(t, url) }, "a transaction waits for the lock")
 	refused := make(chan error, 20)
-	for i := range 20 {
+	for _, user := range usersOf("cat", slotOf("cat", "ann"), 20) { // a write to another slot could leave the queue
 		wg.Go(func() {
-			_, err := store.Set(t.Context(), set("cat", storage.UserID(fmt.Sprintf("user-%d", i)), storage.Like))
+			_, err := store.Set(t.Context(), set("cat", user, storage.Like))
 			refused <- err
 		})
 	}

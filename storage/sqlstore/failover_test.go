@@ -14,6 +14,7 @@ import (
 	"likewise/storage/schema"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
 )
 
 // dedicatedServer starts a PostgreSQL server for one test. It also returns the URL of a
@@ -57,6 +58,7 @@ func unreplicated(t *testing.T) []string {
 	s := storagetest.Open(t, primaryURL, oneWorker, func(c *sqlstore.Config) { c.Committer.RequestTimeout = time.Minute })
 	require.NoError(t, setWithin(t, s, "ann", 10*time.Second))
 	require.NoError(t, server.Set(t.Context(), "synchronous_standby_names", "ANY 1 (missing)"))
+	jobtest.Exec(t, storagetest.Conn(t, primaryURL), "CHECKPOINT") // commits wait only after the checkpointer has read the setting
 	var f findings
 	ended := make(chan error, 1)
 	go func() { ended <- setWithin(t, s, "bob", time.Minute) }()
@@ -87,6 +89,7 @@ func unreplicatedRead(t *testing.T) []string {
 	s := storagetest.Open(t, primaryURL, oneWorker, func(c *sqlstore.Config) { c.Committer.RequestTimeout = time.Minute })
 	require.NoError(t, setWithin(t, s, "ann", 10*time.Second))
 	require.NoError(t, server.Set(t.Context(), "synchronous_standby_names", "ANY 1 (missing)"))
+	jobtest.Exec(t, storagetest.Conn(t, primaryURL), "CHECKPOINT") // commits wait only after the checkpointer has read the setting
 	ended := make(chan error, 1)
 	go func() { ended <- setWithin(t, s, "bob", time.Minute) }()
 	var f findings

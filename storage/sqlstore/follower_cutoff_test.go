@@ -125,8 +125,7 @@ func TestStaleReadSearchKeepsConnections(t *testing.T) {
 		var refused *counts.FollowerError
 		require.True(t, err == nil || errors.As(err, &refused), "%v", err)
 	}
-	_, err = b.CountShards(t.Context(), storage.Follower, "cat")
-	require.NoError(t, err)
+	awaitFollowerCounts(t, b.Store, "cat")
 	e.Thaw()
 	b.awaitState(t, counts.FollowerUp)
 }

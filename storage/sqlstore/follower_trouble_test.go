@@ -2,6 +2,7 @@ package sqlstore_test
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -187,14 +188,16 @@ func TestStandbyUnderFaults(t *testing.T) {
 	})
 
 	t.Run("a read reports a recovery conflict", func(t *testing.T) {
-		err := readWithRecoveryConflict(t, b)
+		var err error
+		until(t, func() bool { // the read may time out before the conflict arises
+			err = readWithRecoveryConflict(t, b)
+			b.awaitFresh(t)
+			canceled, ok := errors.AsType[*pgconn.PgError](err)
+			return ok && canceled.SQLState() == "40001"
+		}, "replay cancels a read")
 		var refused *counts.FollowerError
 		require.ErrorAs(t, err, &refused)
 		require.Equal(t, counts.FollowerDown, refused.State)
-		var canceled *pgconn.PgError
-		require.ErrorAs(t, err, &canceled)
-		require.Equal(t, "40001", canceled.SQLState())
-		b.awaitFresh(t)
 	})
 
 	t.Run("the standby serves ageing counts while the primary is down", func(t *testing.T) {

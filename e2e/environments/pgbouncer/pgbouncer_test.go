@@ -226,6 +226,7 @@ func TestPoolerIsDetectedForEachURLAndAfterStart(t *testing.T) {
 		s.node.Args = []string{"--read-url", s.pooled.String(), "--replica-url", s.pooled.String() + "&connect_timeout=3"}
 		node := nodetest.Start(t, s.node)
 		node.Set(t, "LIKE")
+		nodetest.Until(t, "both URLs are probed", func() bool { return strings.Count(node.Log(t), detected) >= 2 })
 		require.Equal(t, 2, strings.Count(node.Log(t), detected))
 
 		address.Store(&s.pooled.Host)

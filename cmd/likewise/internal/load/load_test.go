@@ -245,14 +245,15 @@ func TestProgressIsToldEverySecondAndWindowsAddUp(t *testing.T) {
 func TestRunKeepsItsRateByARealClock(t *testing.T) {
 	t.Parallel()
 	var calls atomic.Int64
+	began := time.Now()
 	result, err := Run(t.Context(), Config{
 		Clients: 4, Rate: 500, WarmUp: 10 * time.Millisecond, Duration: 200 * time.Millisecond,
 		Do: func(context.Context, int) error { calls.Add(1); return nil },
 	})
 	require.NoError(t, err)
-	require.Positive(t, result.Done)
+	require.Positive(t, calls.Load())
 	require.GreaterOrEqual(t, calls.Load(), result.Done)
-	require.LessOrEqual(t, result.Done, int64(110), "a tenth more than come due")
+	require.LessOrEqual(t, calls.Load(), 1+int64(500*time.Since(began).Seconds()), "no call is made before it is due")
 }
 
 func TestAConfigurationThatCannotRunIsNamed(t *testing.T) {
