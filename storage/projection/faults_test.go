@@ -14,6 +14,26 @@ import (
 	"likewise/storage/storagetest/jobtest"
 )
 
+// likeDuringRound commits a like after a projector has read the heads of all slots, and before it
+// updates the counts. It returns the violations of the counts' as-of.
+func likeDuringRound(t *testing.T) []check.Violation {
+	t.Helper()
+	db, ledger := newDatabase(t), check.NewLedger()
+	backlogs, err := readBacklogs(t.Context(), db.store.DB, storage.AllSlots())
+	require.NoError(t, err)
+	ledger.Begin("cat")
+	ledger.AcknowledgeAt("cat", jobtest.Write(t, db.store, "cat", "ann", storage.Like).CommittedAt)
+	require.NoError(t, catchUp(t.Context(), db.store.DB, backlogs, func(int64) {}))
+	counts := db.counts(t, "cat")
+	return ledger.AsOf(check.CountRead{Video: "cat", Likes: counts.Likes, AsOf: counts.AsOf})
+}
+
+// R32
+func TestAsOfExcludesLikeCommittedDuringRound(t *testing.T) {
+	t.Parallel()
+	require.Empty(t, likeDuringRound(t))
+}
+
 // likeAndRead likes a video and reads its counts for a while. It returns the first violation of an as-of.
 func (db database) likeAndRead(t *testing.T, duration time.Duration) []check.Violation {
 	t.Helper()

@@ -4,12 +4,10 @@ package projection
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"likewise/e2e/check"
-	"likewise/storage/storagetest/jobtest"
 )
 
 func TestNegativeCursorInItsOwnTransactionCountsTwice(t *testing.T) {
@@ -19,10 +17,7 @@ func TestNegativeCursorInItsOwnTransactionCountsTwice(t *testing.T) {
 
 func TestNegativeAsOfTakenAfterTheChangesIsTooNew(t *testing.T) {
 	t.Setenv("LIKEWISE_UNGUARDED", "as-of-with-head")
-	db := newDatabase(t)
-	jobtest.Load(t, db.store, 64, 0, jobtest.Random(1, 100_000)) // an idle slot's older as-of would hide the fault
-	jobtest.Run(t, newProjector(db.store).Run)
-	found := db.likeAndRead(t, time.Minute)
+	found := likeDuringRound(t)
 	require.NotEmpty(t, found)
 	require.Equal(t, check.Missing, found[0].Rule)
 }
