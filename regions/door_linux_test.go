@@ -99,9 +99,11 @@ func TestDrainAnswersCallInAcceptQueue(t *testing.T) {
 	t.Parallel()
 	l, err := Listen(t.Context(), "127.0.0.1:0")
 	require.NoError(t, err)
+	tcp, ok := l.(*net.TCPListener)
+	require.True(t, ok)
 	resume := make(chan struct{})
 	n := startNode(t, "n1", func(cfg *Config, _ *Deps) {
-		cfg.Listener, cfg.DrainTimeout = stalledListener{l.(*net.TCPListener), resume}, time.Minute
+		cfg.Listener, cfg.DrainTimeout = stalledListener{tcp, resume}, time.Minute
 	})
 	accept := sync.OnceFunc(func() { close(resume) })
 	defer accept()
