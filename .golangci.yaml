@@ -135,11 +135,11 @@ linters:
             - { pkg: database/sql, desc: SQL is known in storage only }
         # No test helper reaches the binary.
         binary:
-          files: ["$all", "!$test", "!**/e2e/check/**", "!**/e2e/environments/**", "!**/e2e/fakecockroach/**", "!**/e2e/fault/**", "!**/e2e/run/**", "!**/e2e/suite/**", "!**/e2e/world/**", "!**/storage/storagetest/**"]
+          files: ["$all", "!$test", "!**/e2e/check/**", "!**/e2e/environments/**", "!**/e2e/harness/fakecockroach/**", "!**/e2e/fault/**", "!**/e2e/run/**", "!**/e2e/suite/**", "!**/e2e/world/**", "!**/storage/storagetest/**"]
           list-mode: lax
           allow:
-            - likewise/e2e/traffic # the demo's clients
-            - likewise/e2e/verify
+            - likewise/deploy/local/workload # the demo's clients
+            - likewise/regions/verify
           deny:
             - { pkg: testing, desc: no test helper in the binary }
             - { pkg: github.com/anishathalye/porcupine, desc: no test helper in the binary }
@@ -293,7 +293,7 @@ linters:
         linters: [forbidigo]
         text: os\.Exit
       # storagetest is TestMain's other half: what it starts once outlives every test.
-      - path: ^(storage/storagetest|e2e/fakecockroach)/
+      - path: ^(storage/storagetest|e2e/harness/fakecockroach)/
         linters: [forbidigo]
         text: context\.Background|os\.Exit
       # Statements are constants that stand in files; a missing one must end the process at its start.

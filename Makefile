@@ -151,19 +151,19 @@ soak-jobs: ## Test the background jobs at full size, and measure whether they di
 
 .PHONY: test-unit
 test-unit: ## Run the tests that need nothing beside Go, in a minute
-	go test ./routing ./regions ./regions/deadline ./proto/... ./e2e/check ./e2e/traffic ./e2e/verify ./deploy/local/{wan,certs,process,cockroach} ./cmd/likewise/internal/{demo,load}
+	go test ./routing ./regions ./regions/deadline ./proto/... ./e2e/check ./deploy/local/workload ./regions/verify ./deploy/local/{wan,certs,process,cockroach} ./cmd/likewise/internal/{demo,load}
 	go test ./storage ./storage/{counts,groupcommit,preflight,schema,sqldb,txn}
 
 .PHONY: cover-dialect
 cover-dialect: ## Fail unless tests on the emulated CockroachDB run the whole of its dialect and of classify
 	@profile=$$(mktemp); trap 'rm -f "$$profile"' EXIT; \
 	go test -count=1 -coverprofile="$$profile" -coverpkg=./storage/sqldb,./storage/counts -run '^($(EMULATED))$$' ./storage/sqlstore ./storage/sqldb; \
-	awk -f e2e/fakecockroach/coverage.awk "$$profile"
+	awk -f e2e/harness/fakecockroach/coverage.awk "$$profile"
 
 .PHONY: check-deploy
 check-deploy: export LIKEWISE_BINARY := $(CURDIR)/bin/likewise
 check-deploy: build ## Fail if what is in deploy/ names a flag, a metric or a resource that is not there
-	go -C deploy/tools test -count=1 ./...
+	go -C deploy/check test -count=1 ./...
 
 .PHONY: bench
 bench: ## Measure what a call costs the server in each protocol (BENCHMARKS.md)
@@ -199,7 +199,7 @@ lint: ## Check the rules of .golangci.yaml and buf.yaml, and the OpenAPI documen
 	$(LINT) run --build-tags unguarded,environments
 	cd proto/tools && go tool -modfile=../../.tools/go.mod golangci-lint run
 	GOOS=darwin go build ./storage/sqldb # its files for other systems than Linux
-	go -C deploy/tools vet ./... # hundreds of packages of others, which the tests build as well
+	go -C deploy/check vet ./... # hundreds of packages of others, which the tests build as well
 
 .PHONY: breaking
 breaking: ## Fail if proto/ breaks callers of main (AGAINST=…)

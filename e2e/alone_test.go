@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"likewise/deploy/local/cluster"
-	"likewise/e2e/traffic"
+	"likewise/deploy/local/workload"
 )
 
 // Two nodes that know nothing of each other each believe that every slot is
@@ -18,9 +18,9 @@ func TestTwoNodesThatOwnEverything(t *testing.T) {
 	}
 	one, other := deploy(t, alone), deploy(t, alone)
 
-	running, stop := one.runTraffic(t, traffic.Config{
+	running, stop := one.runTraffic(t, workload.Config{
 		Seed: 1, ClientsPerRegion: 16, Videos: 5, UsersPerClient: 3, HotShare: 0.5,
-		Regions: []traffic.Region{
+		Regions: []workload.Region{
 			{Name: "one", Addrs: []string{one.Nodes()[0].Addr()}},
 			{Name: "other", Addrs: []string{other.Nodes()[0].Addr()}},
 		},

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/cluster"
-	"likewise/e2e/traffic"
+	"likewise/deploy/local/workload"
 )
 
 // R32
@@ -20,7 +20,7 @@ func TestCountingModeSwitchesUnderTraffic(t *testing.T) {
 	}
 	require.Contains(t, run("migrate", "--regions", "eu,us,ap", "--counting", "sync"), "this database has another mode")
 	require.Contains(t, run("topology", "counting"), "256 slots async")
-	running, stop := d.runTraffic(t, traffic.Config{Seed: 1, ClientsPerRegion: 4, Videos: 5})
+	running, stop := d.runTraffic(t, workload.Config{Seed: 1, ClientsPerRegion: 4, Videos: 5})
 	for _, mode := range []string{"sync", "async"} {
 		acknowledged(t, running, 100, "before the switch to "+mode)
 		require.Contains(t, run("topology", "counting", mode), "256 slots "+mode)

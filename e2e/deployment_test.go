@@ -15,9 +15,9 @@ import (
 
 	"likewise/deploy/local/cluster"
 	"likewise/deploy/local/wan"
+	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
 	"likewise/e2e/check/stored"
-	"likewise/e2e/traffic"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/routing"
 	"likewise/storage"
@@ -78,7 +78,7 @@ func deploy(t testing.TB, options ...func(*cluster.Config)) *deployment {
 	require.NoError(t, err)
 	d.http = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: callers, DisableCompression: true}}
 	for _, n := range c.Nodes() {
-		d.clients[n.Name()] = traffic.Dial(d.http, n.Addr())
+		d.clients[n.Name()] = workload.Dial(d.http, n.Addr())
 	}
 	d.awaitHealth(t)
 	return d
@@ -129,13 +129,13 @@ func (d *deployment) others(name string) []*cluster.Node {
 }
 
 // frontDoors returns the front doors by region, for traffic.
-func (d *deployment) frontDoors() []traffic.Region {
-	var regions []traffic.Region
+func (d *deployment) frontDoors() []workload.Region {
+	var regions []workload.Region
 	for _, n := range d.Nodes() {
 		if last := len(regions) - 1; last >= 0 && regions[last].Name == n.Region() {
 			regions[last].Addrs = append(regions[last].Addrs, n.Addr())
 		} else {
-			regions = append(regions, traffic.Region{Name: n.Region(), Addrs: []string{n.Addr()}})
+			regions = append(regions, workload.Region{Name: n.Region(), Addrs: []string{n.Addr()}})
 		}
 	}
 	return regions

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/cluster"
-	"likewise/e2e/fault/pgproxy"
+	"likewise/e2e/harness/pgproxy"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/routing"
 	"likewise/storage/storagetest"

@@ -7,12 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
 	"likewise/e2e/check/history"
 	"likewise/e2e/check/stored"
 	"likewise/e2e/suite"
-	"likewise/e2e/traffic"
-	"likewise/e2e/verify"
+	"likewise/regions/verify"
 	"likewise/storage"
 )
 
@@ -70,19 +70,19 @@ func (d *deployment) requireCounts(t *testing.T, video string, likes, dislikes i
 
 // runTraffic runs clients until the returned function is called, which gives
 // their history.
-func (d *deployment) runTraffic(t *testing.T, cfg traffic.Config) (running *traffic.Traffic, stop func() []traffic.Op) {
+func (d *deployment) runTraffic(t *testing.T, cfg workload.Config) (running *workload.Traffic, stop func() []workload.Op) {
 	t.Helper()
 	cfg.Token = token
 	if cfg.Regions == nil {
 		cfg.Regions = d.frontDoors()
 	}
-	running, err := traffic.New(cfg)
+	running, err := workload.New(cfg)
 	require.NoError(t, err)
 	t.Cleanup(running.Close)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- running.Run(ctx) }()
-	stop = sync.OnceValue(func() []traffic.Op {
+	stop = sync.OnceValue(func() []workload.Op {
 		cancel()
 		if err := <-ended; err != nil {
 			t.Errorf("running traffic: %v", err)
@@ -94,7 +94,7 @@ func (d *deployment) runTraffic(t *testing.T, cfg traffic.Config) (running *traf
 }
 
 // acknowledged waits until n more Sets were acknowledged.
-func acknowledged(t *testing.T, running *traffic.Traffic, n int64, while string) {
+func acknowledged(t *testing.T, running *workload.Traffic, n int64, while string) {
 	t.Helper()
 	before := running.Figures().Acknowledged
 	eventually(t, "Sets are acknowledged "+while, func() bool { return running.Figures().Acknowledged >= before+n })
@@ -102,18 +102,18 @@ func acknowledged(t *testing.T, running *traffic.Traffic, n int64, while string)
 
 // requireNothingLost judges the history of traffic, in the clients' own terms
 // and in those of requireRight.
-func (d *deployment) requireNothingLost(t *testing.T, running *traffic.Traffic, ops []traffic.Op) {
+func (d *deployment) requireNothingLost(t *testing.T, running *workload.Traffic, ops []workload.Op) {
 	t.Helper()
-	if traffic.Summarize(ops).Unknown > 0 {
+	if workload.Summarize(ops).Unknown > 0 {
 		d.settle(t)
 	}
-	final, err := running.FinalStates(t.Context(), traffic.Keys(ops))
+	final, err := running.FinalStates(t.Context(), workload.Keys(ops))
 	require.NoError(t, err)
-	require.Empty(t, traffic.Lost(ops, final))
+	require.Empty(t, workload.Lost(ops, final))
 	d.requireRight(t, historyOf(ops))
-	summary := traffic.Summarize(ops)
+	summary := workload.Summarize(ops)
 	t.Logf("%d acknowledged, %d failed, %d unknown, %d keys", summary.Acknowledged, summary.Failed, summary.Unknown, len(final))
 }
 
 // historyOf puts what traffic was told into the checkers' terms.
-func historyOf(ops []traffic.Op) []check.Op { return history.Ops(ops) }
+func historyOf(ops []workload.Op) []check.Op { return history.Ops(ops) }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/e2e/traffic"
+	"likewise/deploy/local/workload"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/storage"
 )
@@ -159,7 +159,7 @@ func (d *deployment) testBatches(t *testing.T) {
 		id := fmt.Sprintf("batch-%d", i)
 		ids = append(ids, id)
 		if liked[id] = i%3 == 0; liked[id] {
-			_, err := d.clients["eu-1"].SetReaction(traffic.WithToken(t.Context(), bearer), &likewisev1.SetReactionRequest{VideoId: id, Reaction: like})
+			_, err := d.clients["eu-1"].SetReaction(workload.WithToken(t.Context(), bearer), &likewisev1.SetReactionRequest{VideoId: id, Reaction: like})
 			require.NoError(t, err)
 		}
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/cluster"
+	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
 	"likewise/e2e/check/history"
-	"likewise/e2e/traffic"
 	"likewise/storage"
 )
 
@@ -68,7 +68,7 @@ func (p *people) do(ctx context.Context, n *cluster.Node, op check.Op) check.Op 
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	op, err = history.Ask(traffic.WithToken(ctx, bearer), p.d.clients[n.Name()], p.began, op)
+	op, err = history.Ask(workload.WithToken(ctx, bearer), p.d.clients[n.Name()], p.began, op)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()

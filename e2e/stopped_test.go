@@ -13,7 +13,7 @@ import (
 
 	"likewise/deploy/local/cluster"
 	"likewise/e2e/check"
-	"likewise/e2e/fault/pgproxy"
+	"likewise/e2e/harness/pgproxy"
 	"likewise/routing"
 	"likewise/storage"
 	"likewise/storage/storagetest"

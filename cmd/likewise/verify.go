@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"likewise/cmd/likewise/internal/demo"
-	"likewise/e2e/verify"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions"
+	"likewise/regions/verify"
 	"likewise/storage"
 )
 

@@ -14,8 +14,8 @@ import (
 	"connectrpc.com/connect"
 
 	"likewise/deploy/local/cluster"
+	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
-	"likewise/e2e/traffic"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/routing"
@@ -85,7 +85,7 @@ func (c *caller) userInEachSlotOf(ctx context.Context, home *cluster.Node) ([]st
 
 // door is a node's front door, for the clients of its region.
 func (l lab) door(n *cluster.Node) likewisev1connect.ReactionServiceClient {
-	return traffic.Dial(l.World.Clients(n.Region()), n.Addr())
+	return workload.Dial(l.World.Clients(n.Region()), n.Addr())
 }
 
 // like asks a node once, and has it judged. A repeat under the same name has one
@@ -95,7 +95,7 @@ func (c *caller) like(ctx context.Context, n *cluster.Node, user string) error {
 	if err != nil {
 		return err
 	}
-	return c.Ask(traffic.WithToken(ctx, token), c.door(n), check.Op{
+	return c.Ask(workload.WithToken(ctx, token), c.door(n), check.Op{
 		Kind: check.Set, Key: check.Key{Video: storage.VideoID(c.video), User: storage.UserID(user)},
 		Desired: storage.Like, IdempotencyKey: user,
 	})
@@ -153,7 +153,7 @@ func (c *caller) refusesIn(ctx context.Context, limit time.Duration, n *cluster.
 // time it might: because of its database, or because others wait for that already.
 func refusedForNow(err error) bool {
 	later := connect.CodeOf(err) == connect.CodeUnavailable || connect.CodeOf(err) == connect.CodeResourceExhausted
-	return connect.IsWireError(err) && later && traffic.OutcomeOf(err) == traffic.Failed
+	return connect.IsWireError(err) && later && workload.OutcomeOf(err) == workload.Failed
 }
 
 // counts asks a node for the counts of the video.

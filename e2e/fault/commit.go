@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"likewise/e2e/fault/pgproxy"
+	"likewise/e2e/harness/pgproxy"
 	"likewise/e2e/suite"
 	"likewise/e2e/world"
 )

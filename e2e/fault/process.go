@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"likewise/deploy/local/cluster"
+	"likewise/deploy/local/workload"
+	"likewise/e2e/harness/netsim"
 	"likewise/e2e/suite"
-	"likewise/e2e/traffic"
-	"likewise/e2e/wan"
 )
 
 // servedWithin is the promise: how soon somebody else writes the slots of a home
@@ -274,7 +274,7 @@ func pauseBetween(ctx context.Context, l lab) error {
 	inject := hang.Inject
 	hang.Name += " between two round trips"
 	hang.Inject = func(ctx context.Context) error {
-		slow := l.World.Network().Break(wan.Weather{Delay: late}, wan.Way{From: "primary", To: victim.Name(), Service: wan.Database})
+		slow := l.World.Network().Break(netsim.Weather{Delay: late}, netsim.Way{From: "primary", To: victim.Name(), Service: netsim.Database})
 		defer slow.Heal()
 		for try := range 50 {
 			err := l.within(ctx, 2*time.Second, "a transaction of "+victim.Name()+" waited for its second round trip", sessions.idleInTransaction)
@@ -351,7 +351,7 @@ const soon = 10 * time.Second
 
 // everywhere lets clients know the front doors of all regions, those of their own
 // first.
-func everywhere(cfg *traffic.Config) {
+func everywhere(cfg *workload.Config) {
 	regions := slices.Clone(cfg.Regions)
 	for i, own := range cfg.Regions {
 		addrs, ops, doors := slices.Clone(own.Addrs), slices.Clone(own.OpsAddrs), slices.Clone(own.Doors)

@@ -8,8 +8,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"likewise/e2e/harness/netsim"
 	"likewise/e2e/suite"
-	"likewise/e2e/wan"
 	"likewise/e2e/world"
 )
 
@@ -83,13 +83,13 @@ func promote(ctx context.Context, l lab) error {
 
 // promoteBehind has clients told of writes that no standby has, and promotes one.
 func promoteBehind(ctx context.Context, l lab) error {
-	var ways []wan.Way
+	var ways []netsim.Way
 	for _, region := range l.World.Regions() {
 		if l.World.Standby(region) != nil {
-			ways = append(ways, wan.Both(wan.Way{From: "primary", To: standbyOf(region), Service: wan.Database})...)
+			ways = append(ways, netsim.Both(netsim.Way{From: "primary", To: standbyOf(region), Service: netsim.Database})...)
 		}
 	}
-	behind, err := l.Fault(ctx, l.broken("all standbys fall behind", wan.Weather{Cut: true}, ways))
+	behind, err := l.Fault(ctx, l.broken("all standbys fall behind", netsim.Weather{Cut: true}, ways))
 	if err != nil {
 		return err
 	}

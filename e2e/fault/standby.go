@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"likewise/e2e/harness/netsim"
 	"likewise/e2e/suite"
-	"likewise/e2e/wan"
 )
 
 // standbys are the scenarios in which a region's copy of the database fails it.
@@ -131,6 +131,6 @@ func hangStandby(ctx context.Context, l lab) error {
 
 func cutStandby(ctx context.Context, l lab) error {
 	region := l.far()
-	way := wan.Way{From: "primary", To: standbyOf(region), Service: wan.Database}
-	return l.whileStandbyFails(ctx, region, l.broken("the standby of "+region+" cut from the primary", wan.Weather{Cut: true}, wan.Both(way)))
+	way := netsim.Way{From: "primary", To: standbyOf(region), Service: netsim.Database}
+	return l.whileStandbyFails(ctx, region, l.broken("the standby of "+region+" cut from the primary", netsim.Weather{Cut: true}, netsim.Both(way)))
 }

@@ -12,8 +12,8 @@ import (
 
 	"likewise/deploy/local/cluster"
 	"likewise/deploy/local/process"
+	"likewise/e2e/harness/netsim"
 	"likewise/e2e/suite"
-	"likewise/e2e/wan"
 )
 
 // twinEndsWithin is longer than a node looks whether it fits to the others.
@@ -91,16 +91,16 @@ func (d *double) start(context.Context) error {
 }
 
 // listens says what is served at the address that follows a flag of serve.
-func listens(flag string) (service wan.Service, ok bool) {
+func listens(flag string) (service netsim.Service, ok bool) {
 	switch flag {
 	case "--listen":
-		return wan.Front, true
+		return netsim.Front, true
 	case "--ops-listen":
-		return wan.Ops, true
+		return netsim.Ops, true
 	case "--peer-listen", "--peer-advertise":
-		return wan.Peer, true
+		return netsim.Peer, true
 	case "--gossip-listen", "--gossip-advertise":
-		return wan.Gossip, true
+		return netsim.Gossip, true
 	default:
 		return 0, false
 	}

@@ -17,8 +17,8 @@ import (
 	"likewise/deploy/local/cluster"
 	"likewise/deploy/local/postgres"
 	"likewise/deploy/local/wan"
-	"likewise/e2e/fault/pgproxy"
-	"likewise/e2e/traffic"
+	"likewise/deploy/local/workload"
+	"likewise/e2e/harness/pgproxy"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/storage/storagetest"
 )
@@ -110,7 +110,7 @@ func (a *arena) start(t *testing.T, cfg cluster.Config) {
 	t.Cleanup(func() { a.close(t, c) })
 	for _, n := range c.Nodes() {
 		a.nodes = append(a.nodes, n)
-		a.doors = append(a.doors, traffic.Dial(a.http, n.Addr()))
+		a.doors = append(a.doors, workload.Dial(a.http, n.Addr()))
 	}
 }
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
-	"likewise/e2e/traffic"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/storage"
 )
@@ -65,7 +65,7 @@ func (p *audience) like(ctx context.Context, door int, video storage.VideoID, us
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	p.ledger.Begin(video)
-	_, err := p.doors[door].SetReaction(traffic.WithToken(ctx, token(user)),
+	_, err := p.doors[door].SetReaction(workload.WithToken(ctx, token(user)),
 		&likewisev1.SetReactionRequest{VideoId: string(video), Reaction: likewisev1.Reaction_LIKE})
 	if err == nil { // otherwise it was not acknowledged, and is promised nothing
 		p.ledger.Acknowledge(video)

@@ -15,9 +15,9 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/stretchr/testify/require"
 
+	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
 	"likewise/e2e/check/history"
-	"likewise/e2e/traffic"
 	"likewise/storage"
 	"likewise/storage/storagetest"
 )
@@ -66,7 +66,7 @@ func (p person) do(ctx context.Context, door int, op check.Op) check.Op {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	op.Client = p.id
-	op, err := history.Ask(traffic.WithToken(ctx, token(op.Key.User)), p.doors[door], p.began, op)
+	op, err := history.Ask(workload.WithToken(ctx, token(op.Key.User)), p.doors[door], p.began, op)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/e2e/check"
-	"likewise/e2e/fault/pgproxy"
+	"likewise/e2e/harness/pgproxy"
 	"likewise/routing"
 	"likewise/storage"
 )

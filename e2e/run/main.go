@@ -24,8 +24,8 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"likewise/e2e/harness/netsim"
 	"likewise/e2e/suite"
-	"likewise/e2e/wan"
 )
 
 func main() {
@@ -45,7 +45,7 @@ func start(args []string) int {
 	if err != nil || !command.breaks {
 		return command.finish(context.Background(), err) //nolint:forbidigo // here is no caller
 	}
-	return wan.Enclose(func() int {
+	return netsim.Enclose(func() int {
 		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) //nolint:forbidigo // here is no caller
 		defer stop()
 		context.AfterFunc(ctx, stop) // the second signal ends the process at once

@@ -7,11 +7,11 @@ import (
 
 	"go.uber.org/goleak"
 
-	"likewise/e2e/wan"
+	"likewise/e2e/harness/netsim"
 )
 
 func TestMain(m *testing.M) {
-	os.Exit(wan.Enclose(func() int {
+	os.Exit(netsim.Enclose(func() int {
 		code := m.Run()
 		if err := goleak.Find(); err != nil {
 			fmt.Fprintln(os.Stderr, err)

@@ -15,8 +15,8 @@ import (
 	"likewise/deploy/local/cluster"
 	"likewise/deploy/local/postgres"
 	"likewise/deploy/local/wan"
+	"likewise/deploy/local/workload"
 	"likewise/e2e/program"
-	"likewise/e2e/traffic"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/storage"
 	"likewise/storage/storagetest"
@@ -102,7 +102,7 @@ func (d *deployment) node(region string) *cluster.Node {
 }
 
 func (d *deployment) door(region string) likewisev1connect.ReactionServiceClient {
-	return traffic.Dial(d.http, d.node(region).Addr())
+	return workload.Dial(d.http, d.node(region).Addr())
 }
 
 // metric adds up the samples of a region's node that begin with prefix and

@@ -11,8 +11,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
-	"likewise/e2e/traffic"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/storage"
@@ -82,7 +82,7 @@ func (p *people) like(ctx context.Context, door likewisev1connect.ReactionServic
 		return err
 	}
 	p.ledger.Begin(id)
-	reply, err := door.SetReaction(traffic.WithToken(ctx, bearer), &likewisev1.SetReactionRequest{
+	reply, err := door.SetReaction(workload.WithToken(ctx, bearer), &likewisev1.SetReactionRequest{
 		VideoId: string(id), Reaction: likewisev1.Reaction_LIKE,
 	})
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
-	"likewise/e2e/traffic"
 )
 
 // fakeWorld is two regions with a client each, who asks a hundred times a second.
@@ -33,8 +33,8 @@ func (f *fakeWorld) close(context.Context) error {
 	return nil
 }
 
-func (f *fakeWorld) admit(s *Stage, _ func(*traffic.Config)) error {
-	s.clients, s.regions = &fakeClients{world: f, history: traffic.NewHistory()}, []string{"eu", "us"}
+func (f *fakeWorld) admit(s *Stage, _ func(*workload.Config)) error {
+	s.clients, s.regions = &fakeClients{world: f, history: workload.NewHistory()}, []string{"eu", "us"}
 	return nil
 }
 
@@ -46,7 +46,7 @@ func (f *fakeWorld) judge(_ context.Context, s *Stage) (Verdict, error) {
 
 type fakeClients struct {
 	world   *fakeWorld
-	history *traffic.History
+	history *workload.History
 }
 
 // asks is how often a fake client asks.
@@ -67,19 +67,19 @@ func (c *fakeClients) Run(ctx context.Context) error {
 	}
 }
 
-func (c *fakeClients) op(id int, region string) traffic.Op {
-	op := traffic.Op{Kind: traffic.Set, Client: id, Region: region, Start: c.history.Now() - asks/2, End: c.history.Now()}
+func (c *fakeClients) op(id int, region string) workload.Op {
+	op := workload.Op{Kind: workload.Set, Client: id, Region: region, Start: c.history.Now() - asks/2, End: c.history.Now()}
 	if c.world.down.Load() || region == "us" && c.world.usDown.Load() {
-		op.Outcome = traffic.Failed
+		op.Outcome = workload.Failed
 	}
 	return op
 }
 
-func (c *fakeClients) History() *traffic.History { return c.history }
-func (c *fakeClients) Close()                    {}
+func (c *fakeClients) History() *workload.History { return c.history }
+func (c *fakeClients) Close()                     {}
 
-func (c *fakeClients) Figures() traffic.Figures {
-	return traffic.Figures{Acknowledged: int64(traffic.Summarize(c.history.Ops()).Acknowledged)}
+func (c *fakeClients) Figures() workload.Figures {
+	return workload.Figures{Acknowledged: int64(workload.Summarize(c.history.Ops()).Acknowledged)}
 }
 
 // outage is a fault by which nobody is served.

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 
+	"likewise/deploy/local/workload"
 	"likewise/e2e/check/history"
 	"likewise/e2e/check/stored"
-	"likewise/e2e/traffic"
 	"likewise/e2e/world"
 	"likewise/proto/likewise/v1/likewisev1connect"
 )
@@ -43,7 +43,7 @@ func (h *hall) ready(ctx context.Context) error { return h.world.AwaitHealthy(ct
 func (h *hall) close(ctx context.Context) error { return h.world.Close(ctx) }
 func (h *hall) dir() string                     { return h.folder }
 
-func (h *hall) admit(s *Stage, change func(*traffic.Config)) error {
+func (h *hall) admit(s *Stage, change func(*workload.Config)) error {
 	cfg := usualTraffic(s)
 	cfg.Token, cfg.Client = h.world.Token, h.world.Clients
 	for _, region := range h.world.Regions() {
@@ -58,7 +58,7 @@ func (h *hall) admit(s *Stage, change func(*traffic.Config)) error {
 			return err
 		}
 	}
-	clients, err := traffic.New(cfg)
+	clients, err := workload.New(cfg)
 	if err != nil {
 		return err
 	}
@@ -68,8 +68,8 @@ func (h *hall) admit(s *Stage, change func(*traffic.Config)) error {
 }
 
 // regionOf are the front doors of a region, under their nodes' names.
-func (h *hall) regionOf(name string) traffic.Region {
-	region := traffic.Region{Name: name}
+func (h *hall) regionOf(name string) workload.Region {
+	region := workload.Region{Name: name}
 	for _, n := range h.world.Nodes() {
 		if n.Region() == name {
 			region.Addrs, region.Doors = append(region.Addrs, n.Addr()), append(region.Doors, n.Name())
@@ -101,7 +101,7 @@ func (h *hall) judge(ctx context.Context, s *Stage) (Verdict, error) {
 func (h *hall) bench() *Judge {
 	doors := map[string]likewisev1connect.ReactionServiceClient{}
 	for _, n := range h.world.Nodes() {
-		doors[n.Name()] = traffic.Dial(h.world.Clients(n.Region()), n.Addr())
+		doors[n.Name()] = workload.Dial(h.world.Clients(n.Region()), n.Addr())
 	}
 	return &Judge{Store: h.world.Store(), Doors: doors, Token: h.world.Token}
 }

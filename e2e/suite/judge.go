@@ -11,12 +11,12 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
 	"likewise/e2e/check/history"
-	"likewise/e2e/traffic"
-	"likewise/e2e/verify"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/verify"
 	"likewise/storage"
 	"likewise/storage/sqlstore"
 )
@@ -31,7 +31,7 @@ type Judge struct {
 	// Doors are the front doors of all nodes, by node.
 	Doors map[string]likewisev1connect.ReactionServiceClient
 	// Token mints the token of a user.
-	Token traffic.TokenFunc
+	Token workload.TokenFunc
 }
 
 // Evidence is what clients were told.
@@ -210,7 +210,7 @@ func (j *Judge) readOwn(ctx context.Context, doors []likewisev1connect.ReactionS
 		door := doors[turn%len(doors)]
 		turn++
 		called := time.Since(began)
-		reply, err := door.BatchGetReactions(traffic.WithToken(ctx, token), &likewisev1.BatchGetReactionsRequest{VideoIds: b.videos})
+		reply, err := door.BatchGetReactions(workload.WithToken(ctx, token), &likewisev1.BatchGetReactionsRequest{VideoIds: b.videos})
 		if err != nil {
 			return err
 		}

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
+	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
-	"likewise/e2e/traffic"
 )
 
 // keep writes what is known of a run that failed into a folder: the row, the
@@ -49,12 +49,12 @@ func into(dir, name string, write func(io.Writer)) error {
 }
 
 // writeOps writes a line for each operation, in the order of the calls.
-func writeOps(w io.Writer, ops []traffic.Op) {
-	slices.SortStableFunc(ops, func(a, b traffic.Op) int { return cmp.Compare(a.Start, b.Start) })
+func writeOps(w io.Writer, ops []workload.Op) {
+	slices.SortStableFunc(ops, func(a, b workload.Op) int { return cmp.Compare(a.Start, b.Start) })
 	for i := range ops {
 		op := &ops[i]
 		fmt.Fprintf(w, "%s %s client %d at %s: %s of %s to %s", span(op.Start, op.End), op.Outcome, op.Client, op.Door, op.Kind, op.Key.User, op.Key.Video)
-		if op.Kind == traffic.Set {
+		if op.Kind == workload.Set {
 			fmt.Fprintf(w, ", wants %s", op.Desired)
 		}
 		if op.Expected != nil {
@@ -64,7 +64,7 @@ func writeOps(w io.Writer, ops []traffic.Op) {
 			fmt.Fprintf(w, " under key %s", op.IdempotencyKey)
 		}
 		fmt.Fprintf(w, ", %d attempts", op.Attempts)
-		if op.Outcome == traffic.OK || op.Refused == traffic.VersionMismatch {
+		if op.Outcome == workload.OK || op.Refused == workload.VersionMismatch {
 			fmt.Fprintf(w, " → %s, was %s, changed %t", op.State, op.Previous, op.Changed)
 		}
 		if op.Err != nil {
@@ -75,7 +75,7 @@ func writeOps(w io.Writer, ops []traffic.Op) {
 }
 
 // writeLooks writes a line for each answer to somebody who asked for counts.
-func writeLooks(w io.Writer, looks []traffic.Look, began time.Time) {
+func writeLooks(w io.Writer, looks []workload.Look, began time.Time) {
 	for i := range looks {
 		l := &looks[i]
 		fmt.Fprintf(w, "%s %s client %d at %s: %s", span(l.Start, l.End), l.Outcome, l.Client, l.Door, l.Video)

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"likewise/e2e/traffic"
+	"likewise/deploy/local/workload"
 	"likewise/e2e/world"
 )
 
@@ -183,12 +183,12 @@ func runName(scenario string) string {
 
 // usualTraffic is what clients do in most scenarios: enough to see every promise
 // broken, and little enough to leave processors to a machine of two.
-func usualTraffic(s *Stage) traffic.Config {
-	return traffic.Config{
+func usualTraffic(s *Stage) workload.Config {
+	return workload.Config{
 		Seed: s.Seed, Run: "-" + s.Run, Prefix: prefix(s.Run),
 		ClientsPerRegion: 8, Rate: 400, Videos: 30, UsersPerClient: 8,
 		AttemptTimeout: 3 * time.Second, MaxAttempts: 4,
-		More: traffic.More{
+		More: workload.More{
 			Hammered: 6, HammerShare: 0.1, Conditions: 0.15, Repeats: 0.03,
 			LedgerShare: 0.05, Looks: true, LookShare: 0.1, Batches: 0.2, Tokens: 0.2, Ages: 0.2,
 		},

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"likewise/e2e/traffic"
+	"likewise/deploy/local/workload"
 	"likewise/e2e/world"
 )
 
@@ -20,7 +20,7 @@ type Scenario struct {
 	// Spoils says that its world is of no use afterwards, and must be closed.
 	Spoils bool
 	// Traffic changes what clients do. Nil: as they do in most.
-	Traffic func(*traffic.Config)
+	Traffic func(*workload.Config)
 	// Run injects faults by Stage.Fault, and returns when it has seen enough of
 	// them. It need not heal them. Its error fails the scenario.
 	Run func(ctx context.Context, s *Stage) error

@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"likewise/e2e/traffic"
+	"likewise/deploy/local/workload"
 )
 
 // Limits say when a soak has seen enough: whichever comes first. Zero is none.
@@ -72,7 +72,7 @@ func soakable(scenarios []Scenario) []Scenario {
 // round runs one scenario with the traffic of a soak.
 func (r *Runner) round(ctx context.Context, s Scenario, n int) Row {
 	change := s.Traffic
-	s.Traffic = func(cfg *traffic.Config) {
+	s.Traffic = func(cfg *workload.Config) {
 		if change != nil {
 			change(cfg)
 		}
@@ -85,7 +85,7 @@ func (r *Runner) round(ctx context.Context, s Scenario, n int) Row {
 // soakTraffic is traffic without a bound on its rate. Clients wait for the way to
 // the database most of the time, so there are many; and a good part of what they
 // do is to look at counts of many videos at once.
-func soakTraffic(cfg *traffic.Config) {
+func soakTraffic(cfg *workload.Config) {
 	cfg.Rate = 0
 	cfg.ClientsPerRegion = max(cfg.ClientsPerRegion, 32)
 	cfg.Videos = max(cfg.Videos, 150)

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
 	"likewise/e2e/check/history"
-	"likewise/e2e/traffic"
 	"likewise/e2e/world"
 	"likewise/proto/likewise/v1/likewisev1connect"
 )
@@ -21,7 +21,7 @@ import (
 type Stage struct {
 	World *world.World
 	// Traffic are the clients, with what they were told so far.
-	Traffic *traffic.Traffic
+	Traffic *workload.Traffic
 	// Rand decides what the scenario leaves to chance. The same seed gives the
 	// same choices as long as the scenario asks in the same order.
 	Rand *rand.Rand

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
-	"likewise/e2e/traffic"
 )
 
 // measured are the figures of one run of a scenario.
@@ -43,15 +43,15 @@ func silenceOf(what string, s check.Silence) string {
 
 // count counts the operations that ended after from by how they ended. Before, the
 // clients warmed up.
-func (m *measured) count(ops []traffic.Op, from time.Duration) {
+func (m *measured) count(ops []workload.Op, from time.Duration) {
 	for i := range ops {
 		switch op := &ops[i]; {
 		case op.End < from:
-		case op.Outcome == traffic.Unknown:
+		case op.Outcome == workload.Unknown:
 			if m.unknown++; m.unknown == 1 {
 				m.firstUnknown = described(op)
 			}
-		case op.Outcome == traffic.Failed && op.Refused == traffic.NotRefused:
+		case op.Outcome == workload.Failed && op.Refused == workload.NotRefused:
 			if m.failed++; m.failed == 1 {
 				m.firstFailed = described(op)
 			}
@@ -62,7 +62,7 @@ func (m *measured) count(ops []traffic.Op, from time.Duration) {
 }
 
 // described says what became of an operation, and after how long.
-func described(op *traffic.Op) string {
+func described(op *workload.Op) string {
 	return fmt.Sprintf("a %s of %q by %q that began at %s, %d attempts in %s, the last at %s: %v",
 		op.Kind, op.Key.Video, op.Key.User, op.Start.Round(time.Millisecond), op.Attempts,
 		(op.End - op.Start).Round(time.Millisecond), op.Door, op.Err)
@@ -110,9 +110,9 @@ func (m *measured) broken(s Scenario) []string {
 
 // look counts the reads of counts that ended after from and were answered by nobody,
 // though they asked for nothing special.
-func (m *measured) look(looks []traffic.Look, from time.Duration) {
+func (m *measured) look(looks []workload.Look, from time.Duration) {
 	for i := range looks {
-		if l := &looks[i]; l.End >= from && l.Plain() && !l.Again && l.Outcome != traffic.OK {
+		if l := &looks[i]; l.End >= from && l.Plain() && !l.Again && l.Outcome != workload.OK {
 			m.unshown++
 		}
 	}

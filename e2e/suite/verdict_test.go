@@ -7,25 +7,25 @@ import (
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
 
+	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
-	"likewise/e2e/traffic"
 )
 
 func TestCountsHaveToBeShown(t *testing.T) {
 	t.Parallel()
-	unanswered := traffic.Look{End: 2 * time.Second, Outcome: traffic.Failed}
+	unanswered := workload.Look{End: 2 * time.Second, Outcome: workload.Failed}
 	var m measured
-	for name, l := range map[string]traffic.Look{
-		"while clients warmed up":   {Outcome: traffic.Failed},
-		"by another front door":     {End: unanswered.End, Outcome: traffic.Failed, Again: true},
-		"as young as was asked for": {End: unanswered.End, Outcome: traffic.Failed, MaxAge: time.Second},
-		"of a video taken away":     {End: unanswered.End, Outcome: traffic.Failed, Err: connect.NewError(connect.CodeNotFound, nil)},
-		"at once":                   {End: unanswered.End, Outcome: traffic.OK},
+	for name, l := range map[string]workload.Look{
+		"while clients warmed up":   {Outcome: workload.Failed},
+		"by another front door":     {End: unanswered.End, Outcome: workload.Failed, Again: true},
+		"as young as was asked for": {End: unanswered.End, Outcome: workload.Failed, MaxAge: time.Second},
+		"of a video taken away":     {End: unanswered.End, Outcome: workload.Failed, Err: connect.NewError(connect.CodeNotFound, nil)},
+		"at once":                   {End: unanswered.End, Outcome: workload.OK},
 	} {
-		m.look([]traffic.Look{l}, time.Second)
+		m.look([]workload.Look{l}, time.Second)
 		require.Zero(t, m.unshown, name)
 	}
-	m.look([]traffic.Look{unanswered}, time.Second)
+	m.look([]workload.Look{unanswered}, time.Second)
 	require.Len(t, m.broken(Scenario{Wants: Wants{NoFailures: true}}), 1)
 	require.Empty(t, m.broken(Scenario{}))
 

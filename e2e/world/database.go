@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"likewise/deploy/local/postgres"
-	"likewise/e2e/fault/pgproxy"
-	"likewise/e2e/wan"
+	"likewise/e2e/harness/netsim"
+	"likewise/e2e/harness/pgproxy"
 	"likewise/storage/sqlstore"
 )
 
@@ -54,7 +54,7 @@ func (w *World) primaryOptions() postgres.Options {
 	o.URL = "" // it must be one that can be broken
 	o.Durability = postgres.CrashSafe
 	o.Host = w.network.Addr(primaryHost).String()
-	o.Port = int(wan.Database.Port())
+	o.Port = int(netsim.Database.Port())
 	o.Within = w.network.Within(primaryHost)
 	o.Networks = []netip.Prefix{everybody()}
 	o.LogFile = filepath.Join(w.dir, primaryHost+".log")
@@ -87,7 +87,7 @@ func (w *World) startStandbys(ctx context.Context) error {
 			standby, err := w.primary.Standby(starting, postgres.StandbyOptions{
 				Name:    region,
 				Host:    w.network.Addr(host).String(),
-				Port:    int(wan.Database.Port()),
+				Port:    int(netsim.Database.Port()),
 				Within:  w.network.Within(host),
 				LogFile: filepath.Join(w.dir, host+".log"),
 			})
@@ -118,7 +118,7 @@ func (w *World) openProxies(ctx context.Context) error {
 		for i := range w.config.NodesPerRegion {
 			node := nodeName(region, i)
 			host := proxyHost(node)
-			at := netip.AddrPortFrom(w.network.Addr(host), wan.Database.Port())
+			at := netip.AddrPortFrom(w.network.Addr(host), netsim.Database.Port())
 			proxy, err := pgproxy.NewAt(ctx, target, pgproxy.Options{Listen: at.String(), Dialer: w.network.Dialer(host)})
 			if err != nil {
 				return fmt.Errorf("the proxy of node %s: %w", node, err)

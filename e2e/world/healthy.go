@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"likewise/deploy/local/cluster"
-	"likewise/e2e/traffic"
+	"likewise/deploy/local/workload"
 	likewisev1 "likewise/proto/likewise/v1"
 )
 
@@ -164,8 +164,8 @@ func (w *World) writes(ctx context.Context, n *cluster.Node) error {
 	if w.probes.writes.Add(1)%2 == 0 {
 		reaction = likewisev1.Reaction_DISLIKE
 	}
-	door := traffic.Dial(w.Clients(n.Region()), n.Addr())
-	_, err = door.SetReaction(traffic.WithToken(ctx, token), &likewisev1.SetReactionRequest{VideoId: probeVideo, Reaction: reaction})
+	door := workload.Dial(w.Clients(n.Region()), n.Addr())
+	_, err = door.SetReaction(workload.WithToken(ctx, token), &likewisev1.SetReactionRequest{VideoId: probeVideo, Reaction: reaction})
 	if err != nil {
 		return fmt.Errorf("writing through it: %w", err)
 	}
@@ -178,7 +178,7 @@ func (w *World) countsByStandby(ctx context.Context, n *cluster.Node) error {
 	if w.standbys[n.Region()] == nil || w.promoted() {
 		return nil
 	}
-	door := traffic.Dial(w.Clients(n.Region()), n.Addr())
+	door := workload.Dial(w.Clients(n.Region()), n.Addr())
 	reply, err := door.GetCounts(ctx, &likewisev1.GetCountsRequest{VideoId: probeVideo})
 	if err != nil {
 		return fmt.Errorf("asking it for counts: %w", err)

@@ -9,14 +9,14 @@ import (
 
 	"go.uber.org/goleak"
 
+	"likewise/e2e/harness/netsim"
 	"likewise/e2e/program"
-	"likewise/e2e/wan"
 )
 
 // binary is the path of likewise.
 var binary = func() (string, error) { return "", nil }
 
-func TestMain(m *testing.M) { os.Exit(wan.Enclose(func() int { return run(m) })) }
+func TestMain(m *testing.M) { os.Exit(netsim.Enclose(func() int { return run(m) })) }
 
 func run(m *testing.M) int {
 	dir, err := os.MkdirTemp("", "likewise-world-test-")

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"likewise/e2e/wan"
+	"likewise/e2e/harness/netsim"
 )
 
 const primaryHost = "primary"
@@ -17,18 +17,18 @@ func proxyHost(node string) string         { return node + "-database" }
 
 // hosts are all that there are, with the primary before the proxies that count
 // as it.
-func (c Config) hosts() []wan.HostConfig {
-	hosts := []wan.HostConfig{{Name: primaryHost, Region: c.Regions[0]}}
+func (c Config) hosts() []netsim.HostConfig {
+	hosts := []netsim.HostConfig{{Name: primaryHost, Region: c.Regions[0]}}
 	for i, region := range c.Regions {
-		hosts = append(hosts, wan.HostConfig{Name: clientsHost(region), Region: region, Kind: wan.InHarness})
+		hosts = append(hosts, netsim.HostConfig{Name: clientsHost(region), Region: region, Kind: netsim.InHarness})
 		if c.Standbys && i > 0 {
-			hosts = append(hosts, wan.HostConfig{Name: standbyHost(region), Region: region})
+			hosts = append(hosts, netsim.HostConfig{Name: standbyHost(region), Region: region})
 		}
 		for j := range c.NodesPerRegion {
 			node := nodeName(region, j)
-			hosts = append(hosts, wan.HostConfig{Name: node, Region: region})
+			hosts = append(hosts, netsim.HostConfig{Name: node, Region: region})
 			if c.ProxiedDatabase {
-				hosts = append(hosts, wan.HostConfig{Name: proxyHost(node), Kind: wan.InHarness, Of: primaryHost})
+				hosts = append(hosts, netsim.HostConfig{Name: proxyHost(node), Kind: netsim.InHarness, Of: primaryHost})
 			}
 		}
 	}
@@ -37,7 +37,7 @@ func (c Config) hosts() []wan.HostConfig {
 
 // openNetwork opens the network and runs it until Close.
 func (w *World) openNetwork(ctx context.Context) error {
-	network, err := wan.Open(ctx, wan.Config{Hosts: w.config.hosts(), RTT: wan.Uniform(w.config.RTT), Seed: w.config.Seed})
+	network, err := netsim.Open(ctx, netsim.Config{Hosts: w.config.hosts(), RTT: netsim.Uniform(w.config.RTT), Seed: w.config.Seed})
 	if err != nil {
 		return fmt.Errorf("opening the network: %w", err)
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"likewise/deploy/local/cluster"
-	"likewise/e2e/wan"
+	"likewise/e2e/harness/netsim"
 	"likewise/regions"
 )
 
@@ -78,7 +78,7 @@ func (w *World) hostOf(node string) cluster.Host {
 	return cluster.Host{
 		Addr:   w.network.Addr(node),
 		Within: w.network.Within(node),
-		Dial:   w.dialer(wan.Harness).DialContext,
+		Dial:   w.dialer(netsim.Harness).DialContext,
 	}
 }
 
@@ -115,7 +115,7 @@ func (w *World) openClients() {
 	for _, region := range w.config.Regions {
 		w.clients[region] = w.newClient(clientsHost(region))
 	}
-	w.probes.client = w.newClient(wan.Harness)
+	w.probes.client = w.newClient(netsim.Harness)
 }
 
 func (w *World) newClient(host string) *http.Client {

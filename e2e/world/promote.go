@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"likewise/deploy/local/postgres"
-	"likewise/e2e/fault/pgproxy"
+	"likewise/e2e/harness/pgproxy"
 )
 
 // Primary returns the server that takes writes: the one that was started first

@@ -13,8 +13,8 @@ import (
 
 	"likewise/deploy/local/cluster"
 	"likewise/deploy/local/postgres"
-	"likewise/e2e/fault/pgproxy"
-	"likewise/e2e/wan"
+	"likewise/e2e/harness/netsim"
+	"likewise/e2e/harness/pgproxy"
 	"likewise/storage/sqlstore"
 )
 
@@ -23,7 +23,7 @@ type World struct {
 	config   Config
 	dir      string
 	builds   map[string]string // of the nodes that do not run Config.Binary
-	network  *wan.Network
+	network  *netsim.Network
 	primary  *postgres.Server // the one that was started
 	standbys map[string]*postgres.Standby
 	proxies  map[string]*pgproxy.Proxy
@@ -40,7 +40,7 @@ type World struct {
 }
 
 // Start builds a world and returns once it is healthy: see AwaitHealthy. It works
-// inside of wan.Enclose, for one world at a time. On an error nothing is left,
+// inside of netsim.Enclose, for one world at a time. On an error nothing is left,
 // save logs in Config.Dir. Cancelling ctx stops the start, and changes nothing
 // afterwards.
 func Start(ctx context.Context, config Config) (*World, error) {
@@ -127,7 +127,7 @@ func (w *World) Close(ctx context.Context) error {
 func (w *World) Dir() string { return w.dir }
 
 // Network returns the network, to break it.
-func (w *World) Network() *wan.Network { return w.network }
+func (w *World) Network() *netsim.Network { return w.network }
 
 // Regions returns the names of the regions. The first has the primary.
 func (w *World) Regions() []string { return slices.Clone(w.config.Regions) }

@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/cluster"
-	"likewise/e2e/traffic"
-	"likewise/e2e/wan"
+	"likewise/deploy/local/workload"
+	"likewise/e2e/harness/netsim"
 	"likewise/e2e/world"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/routing"
@@ -64,8 +64,8 @@ func like(ctx context.Context, w *world.World, n *cluster.Node, video, user stri
 	if err != nil {
 		return err
 	}
-	door := traffic.Dial(w.Clients(n.Region()), n.Addr())
-	_, err = door.SetReaction(traffic.WithToken(ctx, token), &likewisev1.SetReactionRequest{VideoId: video, Reaction: likewisev1.Reaction_LIKE})
+	door := workload.Dial(w.Clients(n.Region()), n.Addr())
+	_, err = door.SetReaction(workload.WithToken(ctx, token), &likewisev1.SetReactionRequest{VideoId: video, Reaction: likewisev1.Reaction_LIKE})
 	return err
 }
 
@@ -164,14 +164,14 @@ func TestAWorld(t *testing.T) {
 
 	t.Run("is one in which everybody goes by the network", func(t *testing.T) {
 		traffic := w.Network().Traffic()
-		for _, way := range []wan.Way{
-			{From: "eu-clients", To: "eu-1", Service: wan.Front},
-			{From: "us-1", To: "ap-1", Service: wan.Gossip},
-			{From: "eu-1", To: "us-1", Service: wan.Peer},
-			{From: "us-1", To: "us-1-database", Service: wan.Database},
-			{From: "us-1-database", To: "primary", Service: wan.Database},
-			{From: "primary", To: "us-standby", Service: wan.Database},
-			{From: "ap-1", To: "ap-standby", Service: wan.Database},
+		for _, way := range []netsim.Way{
+			{From: "eu-clients", To: "eu-1", Service: netsim.Front},
+			{From: "us-1", To: "ap-1", Service: netsim.Gossip},
+			{From: "eu-1", To: "us-1", Service: netsim.Peer},
+			{From: "us-1", To: "us-1-database", Service: netsim.Database},
+			{From: "us-1-database", To: "primary", Service: netsim.Database},
+			{From: "primary", To: "us-standby", Service: netsim.Database},
+			{From: "ap-1", To: "ap-standby", Service: netsim.Database},
 		} {
 			require.Positive(t, traffic[way].Packets, way)
 		}
@@ -217,7 +217,7 @@ func TestAWorld(t *testing.T) {
 		healthy(t, w)
 	})
 	t.Run("has standbys that follow again after a cut", func(t *testing.T) {
-		cut := w.Network().Break(wan.Weather{Cut: true}, wan.Both(wan.Way{From: "primary", To: "us-standby"})...)
+		cut := w.Network().Break(netsim.Weather{Cut: true}, netsim.Both(netsim.Way{From: "primary", To: "us-standby"})...)
 		defer cut.Heal()
 		require.Eventually(t, func() bool { // longer than they wait for each other
 			follow, err := w.StandbysFollow(t.Context())

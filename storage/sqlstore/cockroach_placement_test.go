@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/e2e/fakecockroach"
+	"likewise/e2e/harness/fakecockroach"
 	"likewise/storage"
 	"likewise/storage/storagetest"
 )

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"likewise/e2e/fakecockroach"
-	"likewise/e2e/fault/pgproxy"
+	"likewise/e2e/harness/fakecockroach"
+	"likewise/e2e/harness/pgproxy"
 	"likewise/storage"
 	"likewise/storage/sqlstore"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/e2e/fault/pgproxy"
+	"likewise/e2e/harness/pgproxy"
 	"likewise/storage"
 	"likewise/storage/storagetest"
 	"likewise/storage/storagetest/jobtest"

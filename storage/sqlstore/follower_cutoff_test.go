@@ -13,7 +13,7 @@ import (
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
 
-	"likewise/e2e/fakecockroach"
+	"likewise/e2e/harness/fakecockroach"
 	"likewise/storage"
 	"likewise/storage/counts"
 	"likewise/storage/sqlstore"

@@ -16,7 +16,7 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"likewise/deploy/local/postgres"
-	"likewise/e2e/fault/pgproxy"
+	"likewise/e2e/harness/pgproxy"
 	"likewise/storage"
 	"likewise/storage/counts"
 	"likewise/storage/sqlstore"

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
-	"likewise/e2e/fakecockroach"
+	"likewise/e2e/harness/fakecockroach"
 	"likewise/storage"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"

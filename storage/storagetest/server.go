@@ -66,9 +66,10 @@ type database interface {
 
 // Main runs a package's tests, stops the server that they used, fails if they
 // left a goroutine behind, and exits.
-func Main(m *testing.M) { os.Exit(run(m)) }
+func Main(m *testing.M) { os.Exit(Run(m)) }
 
-func run(m *testing.M) int {
+// Run is like [Main], but returns the exit status.
+func Run(m *testing.M) int {
 	shared = &server{template: "likewise_test_" + random()}
 	code := m.Run()
 	if err := errors.Join(shared.stop(), goleak.Find()); err != nil {

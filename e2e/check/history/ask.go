@@ -4,15 +4,15 @@ import (
 	"context"
 	"time"
 
+	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
-	"likewise/e2e/traffic"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/storage"
 )
 
 // Ask carries out a Set or a Get at a front door, once, as whoever ctx has the
-// token of; see [traffic.WithToken]. It returns the operation with what was told,
+// token of; see [workload.WithToken]. It returns the operation with what was told,
 // and when, since a history began. The error is the call's; what it means is the
 // operation's outcome.
 func Ask(ctx context.Context, door likewisev1connect.ReactionServiceClient, began time.Time, op check.Op) (check.Op, error) {
@@ -48,16 +48,16 @@ func told(result check.Result, err error) (check.Outcome, check.Result) {
 	if err == nil {
 		return check.OK, result
 	}
-	if is, ok := traffic.Detail[*likewisev1.VersionMismatch](err); ok {
+	if is, ok := workload.Detail[*likewisev1.VersionMismatch](err); ok {
 		return check.Refused, check.Result{Reaction: Reaction(is.GetReaction()), Version: is.GetVersion()}
 	}
-	if _, ok := traffic.Detail[*likewisev1.IdempotencyKeyReused](err); ok {
+	if _, ok := workload.Detail[*likewisev1.IdempotencyKeyReused](err); ok {
 		return check.KeyReused, check.Result{}
 	}
-	if _, ok := traffic.Detail[*likewisev1.VideoNotActive](err); ok {
+	if _, ok := workload.Detail[*likewisev1.VideoNotActive](err); ok {
 		return check.VideoShut, check.Result{}
 	}
-	return outcome(traffic.OutcomeOf(err)), check.Result{}
+	return outcome(workload.OutcomeOf(err)), check.Result{}
 }
 
 // wire returns a reaction as the API has it.

@@ -9,9 +9,9 @@ import (
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
 
+	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
 	"likewise/e2e/check/history"
-	"likewise/e2e/traffic"
 	"likewise/storage"
 )
 
@@ -19,8 +19,8 @@ func TestAnOperationHoldsWhatWasTold(t *testing.T) {
 	t.Parallel()
 	s := newService(truth)
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	door := traffic.Dial(client, s.serve(t)[0].Addrs[0])
-	ctx, cancel := context.WithTimeout(traffic.WithToken(t.Context(), "alice"), time.Minute)
+	door := workload.Dial(client, s.serve(t)[0].Addrs[0])
+	ctx, cancel := context.WithTimeout(workload.WithToken(t.Context(), "alice"), time.Minute)
 	defer cancel()
 	key := check.Key{Video: "v", User: "alice"}
 	one, none := int64(1), int64(0)

@@ -5,14 +5,14 @@ package history
 import (
 	"time"
 
+	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
-	"likewise/e2e/traffic"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/storage"
 )
 
 // Ops returns Sets and Gets as package check has them.
-func Ops(ops []traffic.Op) []check.Op {
+func Ops(ops []workload.Op) []check.Op {
 	out := make([]check.Op, len(ops))
 	for i := range ops {
 		out[i] = opOf(&ops[i])
@@ -20,7 +20,7 @@ func Ops(ops []traffic.Op) []check.Op {
 	return out
 }
 
-func opOf(op *traffic.Op) check.Op {
+func opOf(op *workload.Op) check.Op {
 	c := check.Op{
 		Kind: kindOf(op.Kind), Key: keyOf(op.Key), Client: op.Client, Call: op.Start, Return: op.End,
 		Desired: Reaction(op.Desired), Expected: op.Expected, IdempotencyKey: op.IdempotencyKey, Outcome: outcomeOf(op),
@@ -28,7 +28,7 @@ func opOf(op *traffic.Op) check.Op {
 	switch c.Outcome {
 	case check.OK:
 		c.Result = check.Result{Reaction: Reaction(op.State.Reaction), Version: op.State.Version, Changed: op.Changed}
-		if op.Kind == traffic.Set {
+		if op.Kind == workload.Set {
 			c.Result.Previous = Reaction(op.Previous)
 		}
 	case check.Refused:
@@ -37,35 +37,35 @@ func opOf(op *traffic.Op) check.Op {
 	return c
 }
 
-func kindOf(k traffic.Kind) check.Kind {
-	if k == traffic.Get {
+func kindOf(k workload.Kind) check.Kind {
+	if k == workload.Get {
 		return check.Get
 	}
 	return check.Set
 }
 
-func keyOf(k traffic.Key) check.Key {
+func keyOf(k workload.Key) check.Key {
 	return check.Key{Video: storage.VideoID(k.Video), User: storage.UserID(k.User)}
 }
 
-func outcomeOf(op *traffic.Op) check.Outcome {
+func outcomeOf(op *workload.Op) check.Outcome {
 	switch op.Refused {
-	case traffic.VersionMismatch:
+	case workload.VersionMismatch:
 		return check.Refused
-	case traffic.KeyReused:
+	case workload.KeyReused:
 		return check.KeyReused
-	case traffic.VideoShut:
+	case workload.VideoShut:
 		return check.VideoShut
 	default:
 		return outcome(op.Outcome)
 	}
 }
 
-func outcome(o traffic.Outcome) check.Outcome {
+func outcome(o workload.Outcome) check.Outcome {
 	switch o {
-	case traffic.OK:
+	case workload.OK:
 		return check.OK
-	case traffic.Failed:
+	case workload.Failed:
 		return check.Failed
 	default:
 		return check.Unknown
@@ -85,11 +85,11 @@ func Reaction(r likewisev1.Reaction) storage.Reaction {
 }
 
 // Answers returns the looks that were answered. began is when their history
-// began; see [traffic.History.Began].
-func Answers(looks []traffic.Look, began time.Time) []check.Answer {
+// began; see [workload.History.Began].
+func Answers(looks []workload.Look, began time.Time) []check.Answer {
 	out := make([]check.Answer, 0, len(looks))
 	for i := range looks {
-		if look := &looks[i]; look.Outcome == traffic.OK {
+		if look := &looks[i]; look.Outcome == workload.OK {
 			out = append(out, check.Answer{
 				Video: storage.VideoID(look.Video), Door: look.Door, Client: look.Client, Called: look.Start, Returned: look.End,
 				Shown: storage.Tally(look.Shown), AsOf: look.AsOf.Sub(began),
@@ -100,7 +100,7 @@ func Answers(looks []traffic.Look, began time.Time) []check.Answer {
 	return out
 }
 
-func receiptOf(r *traffic.Receipt) *check.Receipt {
+func receiptOf(r *workload.Receipt) *check.Receipt {
 	if r == nil {
 		return nil
 	}
@@ -108,7 +108,7 @@ func receiptOf(r *traffic.Receipt) *check.Receipt {
 }
 
 // States returns what became of videos.
-func States(changes []traffic.Change) []check.StateChange {
+func States(changes []workload.Change) []check.StateChange {
 	out := make([]check.StateChange, len(changes))
 	for i, c := range changes {
 		out[i] = check.StateChange{
@@ -121,20 +121,20 @@ func States(changes []traffic.Change) []check.StateChange {
 
 // Beats returns when operations were served: Sets and Gets, and looks that were
 // asked for by themselves. A batch is one for each of its videos.
-func Beats(ops []traffic.Op, looks []traffic.Look) []check.Beat {
+func Beats(ops []workload.Op, looks []workload.Look) []check.Beat {
 	beats := make([]check.Beat, 0, len(ops)+len(looks))
 	for i := range ops {
 		op := &ops[i]
 		beats = append(beats, check.Beat{
 			Client: op.Client, Region: op.Region, Kind: kindOf(op.Kind), Key: keyOf(op.Key), Called: op.Start, Returned: op.End,
-			Served: op.Outcome == traffic.OK || op.Refused != traffic.NotRefused,
+			Served: op.Outcome == workload.OK || op.Refused != workload.NotRefused,
 		})
 	}
 	for i := range looks {
-		if look := &looks[i]; !look.Beside && (look.Outcome == traffic.OK || look.Plain()) {
+		if look := &looks[i]; !look.Beside && (look.Outcome == workload.OK || look.Plain()) {
 			beats = append(beats, check.Beat{
 				Client: look.Client, Region: look.Region, Kind: check.Look, Key: check.Key{Video: storage.VideoID(look.Video)},
-				Called: look.Start, Returned: look.End, Served: look.Outcome == traffic.OK,
+				Called: look.Start, Returned: look.End, Served: look.Outcome == workload.OK,
 			})
 		}
 	}

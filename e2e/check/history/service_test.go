@@ -15,7 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"likewise/e2e/traffic"
+	"likewise/deploy/local/workload"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 )
@@ -43,12 +43,12 @@ type service struct {
 	lie lie
 
 	mu      sync.Mutex
-	rows    map[traffic.Key]traffic.State // guarded by mu
-	kept    map[string]answered           // guarded by mu
-	shut    map[string]bool               // guarded by mu
-	cached  map[string]*likewisev1.Counts // guarded by mu
-	tallies map[string]traffic.Tally      // guarded by mu
-	changes int                           // guarded by mu
+	rows    map[workload.Key]workload.State // guarded by mu
+	kept    map[string]answered             // guarded by mu
+	shut    map[string]bool                 // guarded by mu
+	cached  map[string]*likewisev1.Counts   // guarded by mu
+	tallies map[string]workload.Tally       // guarded by mu
+	changes int                             // guarded by mu
 }
 
 type answered struct {
@@ -58,20 +58,20 @@ type answered struct {
 
 func newService(l lie) *service {
 	return &service{
-		lie: l, rows: map[traffic.Key]traffic.State{}, kept: map[string]answered{}, shut: map[string]bool{},
-		cached: map[string]*likewisev1.Counts{}, tallies: map[string]traffic.Tally{},
+		lie: l, rows: map[workload.Key]workload.State{}, kept: map[string]answered{}, shut: map[string]bool{},
+		cached: map[string]*likewisev1.Counts{}, tallies: map[string]workload.Tally{},
 	}
 }
 
 // serve returns two regions of two nodes, all of the same service.
-func (s *service) serve(t *testing.T) []traffic.Region {
+func (s *service) serve(t *testing.T) []workload.Region {
 	t.Helper()
 	mux := http.NewServeMux()
 	mux.Handle(likewisev1connect.NewReactionServiceHandler(s))
 	mux.Handle(likewisev1connect.NewAdminServiceHandler(s))
-	var regions []traffic.Region
+	var regions []workload.Region
 	for _, name := range []string{"eu", "us"} {
-		region := traffic.Region{Name: name}
+		region := workload.Region{Name: name}
 		for range 2 {
 			server := httptest.NewServer(mux)
 			t.Cleanup(server.Close)
@@ -95,7 +95,7 @@ func (s *service) SetReaction(ctx context.Context, req *likewisev1.SetReactionRe
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	info, _ := connect.CallInfoForHandlerContext(ctx)
-	key := traffic.Key{Video: req.GetVideoId(), User: strings.TrimPrefix(info.RequestHeader().Get("Authorization"), "Bearer ")}
+	key := workload.Key{Video: req.GetVideoId(), User: strings.TrimPrefix(info.RequestHeader().Get("Authorization"), "Bearer ")}
 	name := fmt.Sprint(key, req.GetIdempotencyKey())
 	request := fmt.Sprint(req.GetReaction(), req.ExpectedVersion != nil, req.GetExpectedVersion())
 	reply, err := s.decide(key, req, name, request)
@@ -110,7 +110,7 @@ func (s *service) SetReaction(ctx context.Context, req *likewisev1.SetReactionRe
 	return reply, nil
 }
 
-func (s *service) decide(key traffic.Key, req *likewisev1.SetReactionRequest, name, request string) (*likewisev1.SetReactionResponse, error) {
+func (s *service) decide(key workload.Key, req *likewisev1.SetReactionRequest, name, request string) (*likewisev1.SetReactionResponse, error) {
 	if kept, ok := s.kept[name]; ok && req.GetIdempotencyKey() != "" && s.lie != forgetsKeys {
 		if kept.request != request && s.lie != confusesKeys {
 			return nil, refuse(connect.CodeAlreadyExists, &likewisev1.IdempotencyKeyReused{})
@@ -129,24 +129,24 @@ func (s *service) decide(key traffic.Key, req *likewisev1.SetReactionRequest, na
 	return reply, nil
 }
 
-func meets(was traffic.State, expected int64) bool {
+func meets(was workload.State, expected int64) bool {
 	if expected == 0 {
 		return was.Reaction == likewisev1.Reaction_NONE
 	}
 	return was.Version == expected
 }
 
-func (s *service) state(key traffic.Key) traffic.State {
+func (s *service) state(key workload.Key) workload.State {
 	if row, ok := s.rows[key]; ok {
 		return row
 	}
-	return traffic.None()
+	return workload.None()
 }
 
-func (s *service) apply(key traffic.Key, was traffic.State, want likewisev1.Reaction) *likewisev1.SetReactionResponse {
+func (s *service) apply(key workload.Key, was workload.State, want likewisev1.Reaction) *likewisev1.SetReactionResponse {
 	now := was
 	if was.Reaction != want {
-		now = traffic.State{Reaction: want, Version: was.Version + 1}
+		now = workload.State{Reaction: want, Version: was.Version + 1}
 		if s.changes++; s.lie != losesLikes || s.changes%10 > 0 {
 			s.rows[key] = now
 			s.tally(key.Video, was.Reaction, -1)
@@ -162,7 +162,7 @@ func (s *service) GetReaction(ctx context.Context, req *likewisev1.GetReactionRe
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	info, _ := connect.CallInfoForHandlerContext(ctx)
-	row := s.state(traffic.Key{Video: req.GetVideoId(), User: strings.TrimPrefix(info.RequestHeader().Get("Authorization"), "Bearer ")})
+	row := s.state(workload.Key{Video: req.GetVideoId(), User: strings.TrimPrefix(info.RequestHeader().Get("Authorization"), "Bearer ")})
 	return &likewisev1.GetReactionResponse{Reaction: row.Reaction, Version: row.Version}, nil
 }
 

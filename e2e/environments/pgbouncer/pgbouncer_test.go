@@ -22,7 +22,7 @@ import (
 	"likewise/deploy/local/postgres"
 	"likewise/deploy/local/process"
 	"likewise/e2e/environments/internal/nodetest"
-	"likewise/e2e/fault/pgproxy"
+	"likewise/e2e/harness/pgproxy"
 )
 
 // Each of these locks stops a node's first write at one step, so that the test can freeze the node there.

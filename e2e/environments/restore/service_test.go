@@ -21,8 +21,8 @@ import (
 
 	"likewise/deploy/local/cluster"
 	"likewise/deploy/local/postgres"
+	"likewise/deploy/local/workload"
 	"likewise/e2e/program"
-	"likewise/e2e/traffic"
 	likewisev1 "likewise/proto/likewise/v1"
 )
 
@@ -54,7 +54,7 @@ type service struct {
 	url         string // of the database
 	nodes       []*cluster.Node
 	client      *http.Client
-	traffic     *traffic.Traffic
+	traffic     *workload.Traffic
 	stopTraffic func()
 	users       int // how many users liked the video
 }
@@ -89,12 +89,12 @@ func startService(t *testing.T, url string, standby *postgres.Standby) *service 
 }
 
 func (s *service) startTraffic() {
-	cfg := traffic.Config{Token: token, ClientsPerRegion: 8, Rate: 200, Videos: 10}
+	cfg := workload.Config{Token: token, ClientsPerRegion: 8, Rate: 200, Videos: 10}
 	for _, n := range s.nodes {
-		cfg.Regions = append(cfg.Regions, traffic.Region{Name: n.Region(), Addrs: []string{n.Addr()}})
+		cfg.Regions = append(cfg.Regions, workload.Region{Name: n.Region(), Addrs: []string{n.Addr()}})
 	}
 	var err error
-	s.traffic, err = traffic.New(cfg)
+	s.traffic, err = workload.New(cfg)
 	require.NoError(s.t, err)
 	ctx, cancel := context.WithCancel(s.t.Context())
 	ended := make(chan error, 1)
@@ -133,7 +133,7 @@ func (s *service) like(n *cluster.Node) error {
 	if err != nil {
 		return err
 	}
-	_, err = traffic.Dial(s.client, n.Addr()).SetReaction(traffic.WithToken(s.t.Context(), bearer),
+	_, err = workload.Dial(s.client, n.Addr()).SetReaction(workload.WithToken(s.t.Context(), bearer),
 		&likewisev1.SetReactionRequest{VideoId: video, Reaction: likewisev1.Reaction_LIKE})
 	return err
 }
@@ -154,7 +154,7 @@ const countLikes = "SELECT count(*) FROM reactions WHERE video_id = $1 AND react
 func (s *service) storedLikes() int64 { return query[int64](s.t, s.url, countLikes, video) }
 
 func (s *service) counts(n *cluster.Node, maxStaleness *durationpb.Duration) (*likewisev1.Counts, error) {
-	reply, err := traffic.Dial(s.client, n.Addr()).GetCounts(s.t.Context(), &likewisev1.GetCountsRequest{VideoId: video, MaxStaleness: maxStaleness})
+	reply, err := workload.Dial(s.client, n.Addr()).GetCounts(s.t.Context(), &likewisev1.GetCountsRequest{VideoId: video, MaxStaleness: maxStaleness})
 	return reply.GetCounts(), err
 }
 

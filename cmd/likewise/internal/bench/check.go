@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"likewise/cmd/likewise/internal/bench/bulk"
-	"likewise/e2e/traffic"
-	"likewise/e2e/verify"
+	"likewise/deploy/local/workload"
+	"likewise/regions/verify"
 	"likewise/storage"
 	"likewise/storage/sqlstore"
 )
@@ -76,7 +76,7 @@ func (r *run) checkShown(ctx context.Context, result *Result, at target, videos 
 	defer transport.CloseIdleConnections()
 	verifier := verify.Verifier{Store: store, Nodes: verify.Nodes{}, WritesStopped: true}
 	for _, door := range at.doors {
-		verifier.Nodes[door] = traffic.Dial(&http.Client{Transport: transport}, door)
+		verifier.Nodes[door] = workload.Dial(&http.Client{Transport: transport}, door)
 	}
 	report, err := verifier.Videos(ctx, videos)
 	for _, row := range report.Wrong() {

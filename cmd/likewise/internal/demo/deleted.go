@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"likewise/e2e/traffic"
+	"likewise/deploy/local/workload"
 	"likewise/storage"
 )
 
@@ -36,11 +36,11 @@ func deletedOf(ctx context.Context, from states, videos map[storage.VideoID]bool
 }
 
 // readable leaves out the operations on videos that were deleted.
-func readable(ctx context.Context, from states, ops []traffic.Op) ([]traffic.Op, error) {
+func readable(ctx context.Context, from states, ops []workload.Op) ([]workload.Op, error) {
 	videos := make(map[storage.VideoID]bool)
-	for _, key := range traffic.Keys(ops) {
+	for _, key := range workload.Keys(ops) {
 		videos[storage.VideoID(key.Video)] = true
 	}
 	gone, err := deletedOf(ctx, from, videos)
-	return slices.DeleteFunc(slices.Clone(ops), func(op traffic.Op) bool { return gone[storage.VideoID(op.Key.Video)] }), err
+	return slices.DeleteFunc(slices.Clone(ops), func(op workload.Op) bool { return gone[storage.VideoID(op.Key.Video)] }), err
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/e2e/traffic"
+	"likewise/deploy/local/workload"
 	"likewise/storage"
 )
 
@@ -31,11 +31,11 @@ func TestADeletedVideoIsLeftOutOfTheChecks(t *testing.T) {
 	t.Parallel()
 
 	videos := make(map[storage.VideoID]bool)
-	var ops []traffic.Op
+	var ops []workload.Op
 	for i := range 2*statesAtOnce + 1 {
 		video := fmt.Sprintf("video-%04d", i)
 		videos[storage.VideoID(video)] = true
-		ops = append(ops, traffic.Op{Key: traffic.Key{Video: video, User: "alice"}})
+		ops = append(ops, workload.Op{Key: workload.Key{Video: video, User: "alice"}})
 	}
 	gone, err := deletedOf(t.Context(), withDeleted("video-0150"), videos)
 	require.NoError(t, err)

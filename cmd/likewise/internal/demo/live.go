@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"likewise/e2e/traffic"
-	"likewise/e2e/verify"
+	"likewise/deploy/local/workload"
+	"likewise/regions/verify"
 	"likewise/storage"
 )
 
@@ -38,7 +38,7 @@ func (p *show) live(ctx context.Context) error {
 
 // line is what the line of figures says.
 type line struct {
-	total, recent traffic.Figures
+	total, recent workload.Figures
 	forwarded     int64
 	hot           storage.Recount
 }
@@ -47,7 +47,7 @@ func (p *show) refresh(ctx context.Context, l *line) {
 	if n, err := p.forwarded(ctx); err == nil {
 		l.forwarded = n
 	}
-	if hot, err := p.store.Recount(ctx, traffic.HotVideo); err == nil {
+	if hot, err := p.store.Recount(ctx, workload.HotVideo); err == nil {
 		l.hot = hot
 	}
 }
@@ -56,5 +56,5 @@ func (l line) String() string {
 	rows, drift := l.hot.Rows, verify.Row{Stored: l.hot.Stored, Recount: l.hot.Rows}.Drift()
 	return fmt.Sprintf("%s acknowledged (%d/s)  p50 %.0f ms  p99 %.0f ms  %s forwarded  video %q: %s likes, %s dislikes, drift %d",
 		grouped(l.total.Acknowledged), l.recent.Acknowledged, milliseconds(l.recent.SetP50), milliseconds(l.recent.SetP99),
-		grouped(l.forwarded), traffic.HotVideo, grouped(rows.Likes), grouped(rows.Dislikes), drift)
+		grouped(l.forwarded), workload.HotVideo, grouped(rows.Likes), grouped(rows.Dislikes), drift)
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"likewise/e2e/traffic"
+	"likewise/deploy/local/workload"
 )
 
 // exampleUser is the user of the page and of the printed examples.
@@ -21,6 +21,6 @@ func Page(node string, mint func(user string, ttl time.Duration) (string, error)
 	if err != nil {
 		return nil, err
 	}
-	values := strings.NewReplacer("{{node}}", html.EscapeString(node), "{{user}}", exampleUser, "{{token}}", token, "{{hot}}", traffic.HotVideo)
+	values := strings.NewReplacer("{{node}}", html.EscapeString(node), "{{user}}", exampleUser, "{{token}}", token, "{{hot}}", workload.HotVideo)
 	return []byte(values.Replace(pageHTML)), nil
 }

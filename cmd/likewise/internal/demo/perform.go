@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"likewise/cmd/likewise/internal/lab"
-	"likewise/e2e/traffic"
-	"likewise/e2e/verify"
+	"likewise/deploy/local/workload"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/verify"
 	"likewise/storage"
 	"likewise/storage/naive"
 	"likewise/storage/reconcile"
@@ -36,7 +36,7 @@ const (
 // show is one run of traffic on a stage.
 type show struct {
 	*stage
-	traffic  *traffic.Traffic
+	traffic  *workload.Traffic
 	prober   *prober
 	naive    *naive.Feeder
 	before   map[storage.VideoID]storage.Tally
@@ -88,7 +88,7 @@ func (s *stage) open(ctx context.Context) (*show, error) {
 		return nil, err
 	}
 	run := strconv.FormatInt(time.Now().UnixMilli(), 36)
-	t, err := traffic.New(traffic.Config{
+	t, err := workload.New(workload.Config{
 		Seed:             s.cfg.Seed,
 		Run:              run,
 		Regions:          s.regions(),
@@ -109,7 +109,7 @@ func (s *stage) token(user string) (string, error) { return s.cfg.Mint(user, tok
 func (s *stage) newProber(run string) *prober {
 	var doors []door
 	for _, n := range s.cluster.Nodes() {
-		doors = append(doors, door{n.Region(), traffic.Dial(s.client, n.Addr())})
+		doors = append(doors, door{n.Region(), workload.Dial(s.client, n.Addr())})
 	}
 	pause := probePause
 	if s.cfg.Rate > 0 {
@@ -121,7 +121,7 @@ func (s *stage) newProber(run string) *prober {
 // observer tells the naive counters what clients are about to ask for.
 type observer struct{ feeder *naive.Feeder }
 
-func (o observer) Attempt(ctx context.Context, a traffic.Attempt) error {
+func (o observer) Attempt(ctx context.Context, a workload.Attempt) error {
 	return o.feeder.Feed(ctx, naive.Event{Video: storage.VideoID(a.Video), From: reaction(a.From), To: reaction(a.To)})
 }
 
@@ -179,7 +179,7 @@ func (p *show) run(ctx, begun context.Context) error {
 // check waits for quiet and compares.
 func (p *show) check(ctx context.Context) (Result, error) {
 	ops := p.traffic.History().Ops()
-	summary, figures := traffic.Summarize(ops), p.traffic.Figures()
+	summary, figures := workload.Summarize(ops), p.traffic.Figures()
 	p.cfg.say("traffic stopped; waiting for quiet, then checking")
 	wait := quiet
 	if summary.Unknown > 0 {
@@ -204,18 +204,18 @@ func (p *show) check(ctx context.Context) (Result, error) {
 	return r, p.checkCounts(ctx, &r)
 }
 
-func (p *show) checkKeys(ctx context.Context, ops []traffic.Op, r *Result) error {
+func (p *show) checkKeys(ctx context.Context, ops []workload.Op, r *Result) error {
 	ops, err := readable(ctx, p.store, ops)
 	if err != nil {
 		return err
 	}
-	keys := traffic.Keys(ops)
+	keys := workload.Keys(ops)
 	p.cfg.say("reading %s reactions back, one by one", grouped(len(keys)))
 	final, err := p.traffic.FinalStates(ctx, keys)
 	if err != nil {
 		return err
 	}
-	lost := traffic.Lost(ops, final)
+	lost := workload.Lost(ops, final)
 	r.Lost = len(lost)
 	for _, violation := range lost[:min(len(lost), maxDetails)] {
 		r.Details = append(r.Details, violation.String())
@@ -231,7 +231,7 @@ func (p *show) checkCounts(ctx context.Context, r *Result) error {
 	p.cfg.say("comparing what every node shows of %s videos with a recount", grouped(len(after)))
 	verifier := verify.Verifier{Store: p.store, Nodes: verify.Nodes{}, WritesStopped: true}
 	for _, n := range p.cluster.Nodes() {
-		verifier.Nodes[n.Name()] = traffic.Dial(p.client, n.Addr())
+		verifier.Nodes[n.Name()] = workload.Dial(p.client, n.Addr())
 	}
 	report, err := verifier.Videos(ctx, slices.Sorted(maps.Keys(after)))
 	if err != nil {
@@ -258,7 +258,7 @@ func (p *show) checkCounts(ctx context.Context, r *Result) error {
 // counters know nothing of what was there before, nor of other videos.
 func (p *show) ofThisRun(after map[storage.VideoID]storage.Tally) map[storage.VideoID]storage.Tally {
 	touched := make(map[storage.VideoID]storage.Tally)
-	for _, key := range traffic.Keys(p.traffic.History().Ops()) {
+	for _, key := range workload.Keys(p.traffic.History().Ops()) {
 		video := storage.VideoID(key.Video)
 		touched[video] = storage.Tally{
 			Likes:    after[video].Likes - p.before[video].Likes,

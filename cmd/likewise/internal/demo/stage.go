@@ -17,7 +17,7 @@ import (
 	"likewise/deploy/local/cockroach"
 	"likewise/deploy/local/postgres"
 	"likewise/deploy/local/wan"
-	"likewise/e2e/traffic"
+	"likewise/deploy/local/workload"
 	"likewise/storage/sqlstore"
 )
 
@@ -163,8 +163,8 @@ func (s *stage) strike(ctx context.Context) error {
 }
 
 // regions are the front doors, region by region.
-func (s *stage) regions() []traffic.Region {
-	regions := make([]traffic.Region, len(s.cfg.Regions))
+func (s *stage) regions() []workload.Region {
+	regions := make([]workload.Region, len(s.cfg.Regions))
 	for i, name := range s.cfg.Regions {
 		regions[i].Name = name
 		for _, n := range s.cluster.Nodes() {

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"likewise/e2e/traffic"
+	"likewise/deploy/local/workload"
 	likewisev1 "likewise/proto/likewise/v1"
 )
 
@@ -27,14 +27,14 @@ func (s *stage) warmUp(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(warmUpAtOnce)
 	for _, n := range s.cluster.Nodes() {
-		door := traffic.Dial(s.client, n.Addr())
+		door := workload.Dial(s.client, n.Addr())
 		for i := range warmUpUsers {
 			token, err := s.cfg.Mint(fmt.Sprintf("%s-%d", n.Name(), i), tokenLife)
 			if err != nil {
 				return err
 			}
 			g.Go(func() error {
-				call := traffic.WithToken(ctx, token)
+				call := workload.WithToken(ctx, token)
 				if _, err := door.SetReaction(call, &likewisev1.SetReactionRequest{
 					VideoId: warmUpVideo, Reaction: likewisev1.Reaction_LIKE,
 				}); err != nil {

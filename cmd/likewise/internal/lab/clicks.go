@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"likewise/e2e/traffic"
+	"likewise/deploy/local/workload"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/storage"
 	"likewise/storage/labdb"
@@ -88,7 +88,7 @@ func (l *lab) setAll(ctx context.Context, video storage.VideoID, clicks []click)
 	})
 	var shown *likewisev1.GetCountsResponse
 	for _, node := range nodes {
-		shown, err = traffic.Dial(l.Client, node.Addr()).GetCounts(ctx, &likewisev1.GetCountsRequest{VideoId: string(video), ConsistencyToken: last.GetConsistencyToken()})
+		shown, err = workload.Dial(l.Client, node.Addr()).GetCounts(ctx, &likewisev1.GetCountsRequest{VideoId: string(video), ConsistencyToken: last.GetConsistencyToken()})
 		if err == nil {
 			break
 		}

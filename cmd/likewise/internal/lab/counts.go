@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"likewise/e2e/traffic"
+	"likewise/deploy/local/workload"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/storage"
 )
@@ -89,6 +89,6 @@ func (l *lab) counts(ctx context.Context, req struct{ Region string }) (*counts,
 	}
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
-	reply, err := traffic.Dial(l.Client, nodes[0].Addr()).GetCounts(ctx, &likewisev1.GetCountsRequest{VideoId: countsVideo})
+	reply, err := workload.Dial(l.Client, nodes[0].Addr()).GetCounts(ctx, &likewisev1.GetCountsRequest{VideoId: countsVideo})
 	return countsOf(reply.GetCounts()), err
 }

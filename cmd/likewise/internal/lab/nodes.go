@@ -12,7 +12,7 @@ import (
 	"connectrpc.com/connect"
 
 	"likewise/deploy/local/cluster"
-	"likewise/e2e/traffic"
+	"likewise/deploy/local/workload"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/routing"
 	"likewise/storage"
@@ -54,7 +54,7 @@ func (l *lab) set(ctx context.Context, node *cluster.Node, video storage.VideoID
 	defer cancel()
 	ctx, call := connect.NewClientContext(ctx)
 	call.RequestHeader().Set("Authorization", "Bearer "+token)
-	reply, err := traffic.Dial(l.Client, node.Addr()).SetReaction(ctx, &likewisev1.SetReactionRequest{
+	reply, err := workload.Dial(l.Client, node.Addr()).SetReaction(ctx, &likewisev1.SetReactionRequest{
 		VideoId: string(video), Reaction: likewisev1.Reaction(likewisev1.Reaction_value[c.Reaction]), IdempotencyKey: c.Key,
 	})
 	if refusal, ok := errors.AsType[*connect.Error](err); ok {

@@ -1,0 +1,102 @@
+package fakecockroach
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"likewise/e2e/harness/pgproxy"
+)
+
+// normalise removes comments and the final semicolon, and collapses whitespace.
+func normalise(sql string) string {
+	var out strings.Builder
+	for sql != "" {
+		n := pgproxy.TokenLen(sql)
+		token := sql[:n]
+		sql = sql[n:]
+		if strings.HasPrefix(token, "--") || strings.HasPrefix(token, "/*") || strings.TrimSpace(token) == "" {
+			token = " "
+		}
+		if token == " " && (out.Len() == 0 || strings.HasSuffix(out.String(), " ")) {
+			continue
+		}
+		out.WriteString(token)
+	}
+	return strings.TrimRight(out.String(), "; ")
+}
+
+// literal quotes a string for SQL.
+func literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
+
+// identifier unquotes a quoted name and lowercases an unquoted name.
+func identifier(text string) string {
+	if strings.HasPrefix(text, `"`) {
+		return strings.ReplaceAll(strings.Trim(text, `"`), `""`, `"`)
+	}
+	return strings.ToLower(text)
+}
+
+// unqualified returns a table's name without its schema.
+func unqualified(text string) string { return identifier(text[strings.LastIndex(text, ".")+1:]) }
+
+// identifiers parses a comma-separated list of names.
+func identifiers(list string) []string {
+	var names []string
+	for name := range strings.SplitSeq(list, ",") {
+		if name = strings.TrimSpace(name); name != "" {
+			names = append(names, identifier(name))
+		}
+	}
+	return names
+}
+
+var wordPattern = regexp.MustCompile(`'(?:[^']|'')*'|"[^"]*"(?:\.\w+)?|[A-Za-z_][A-Za-z0-9_.]*|\$?[0-9]+|\S`)
+
+// words splits a normalised statement into tokens, and uppercases the unquoted tokens.
+func words(text string) []string {
+	found := wordPattern.FindAllString(text, -1)
+	for i, w := range found {
+		if w[0] != '\'' && w[0] != '"' {
+			found[i] = strings.ToUpper(w)
+		}
+	}
+	return found
+}
+
+// tablesWritten lists the tables that a statement changes, with one entry per clause.
+func tablesWritten(ws []string) []string {
+	var tables []string
+	next := func(i int) string { return ws[min(i, len(ws)-1)] }
+	for i, w := range ws {
+		switch {
+		case w == "INSERT" && next(i+1) == "INTO", w == "DELETE" && next(i+1) == "FROM":
+			tables = append(tables, unqualified(next(i+2)))
+		case w == "UPDATE" && !slices.Contains([]string{"FOR", "DO", "ON", "KEY", ","}, ws[max(i-1, 0)]) &&
+			!slices.Contains([]string{"ON", "OF", ",", "UPDATE"}, next(i+1)):
+			tables = append(tables, unqualified(next(i+1)))
+		}
+	}
+	return tables
+}
+
+// tablesRead lists the names after FROM and JOIN.
+func tablesRead(ws []string) []string {
+	var tables []string
+	for i, w := range ws[:max(len(ws)-1, 0)] {
+		if (w == "FROM" || w == "JOIN") && ws[i+1] != "(" {
+			tables = append(tables, unqualified(ws[i+1]))
+		}
+	}
+	return tables
+}
+
+// locks reports whether a statement locks the rows that it reads.
+func locks(ws []string) bool {
+	for i, w := range ws[:max(len(ws)-1, 0)] {
+		if w == "FOR" && slices.Contains([]string{"UPDATE", "SHARE", "NO", "KEY"}, ws[i+1]) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,25 @@
+// Package wait lets a test wait for an event that offers no channel, such as a row, a lock or a metric.
+package wait
+
+import (
+	"testing"
+	"time"
+)
+
+// Timeout is the only limit of real time that a test should need. It ends a test that hangs.
+// It is far longer than any correct step takes on a busy machine.
+const Timeout = time.Minute
+
+const pollInterval = 10 * time.Millisecond
+
+// Until calls condition until it returns true, and fails the test after [Timeout].
+// The event completes the sentence "waiting until …". Until calls condition in the
+// test's goroutine, so condition may use require.
+func Until(t testing.TB, event string, condition func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(Timeout); !condition(); <-time.After(pollInterval) {
+		if time.Now().After(deadline) {
+			t.Fatalf("timed out after %s waiting until %s", Timeout, event)
+		}
+	}
+}
