@@ -94,12 +94,12 @@ func (h *hungUp) hangUpAt(t *testing.T, video string, slot int, fault pgproxy.Fa
 	all := h.writers(t, video, slot)
 	release, leader := h.busy(t, slot)
 	hangUp := h.queue(t, all)
-	armed := h.link.Arm(fault.On(2)) // the first is the leader's
+	armed := h.link.Arm(fault.OnNth(2)) // the first is the leader's
 	t.Cleanup(armed.Heal)
 	release()
 	leader()
 	select {
-	case <-armed.TookHold():
+	case <-armed.Triggered():
 	case <-time.After(patience):
 		require.FailNow(t, "no commit was hit: the test proves nothing")
 	}

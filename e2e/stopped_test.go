@@ -75,7 +75,7 @@ func (b *broken) stop(t *testing.T) (goOn func()) {
 
 // arm puts a fault on the victim's way to the database. It is healed at the end
 // of the test in any case.
-func (b *broken) arm(t *testing.T, f pgproxy.Fault) *pgproxy.Armed {
+func (b *broken) arm(t *testing.T, f pgproxy.Fault) *pgproxy.ArmedFault {
 	t.Helper()
 	armed := b.link.Arm(f)
 	t.Cleanup(armed.Heal)
@@ -227,7 +227,7 @@ func (b *broken) cutBetween(t *testing.T, video string) (*people, check.Op) {
 	var stuck sync.WaitGroup
 	stuck.Go(func() { p.do(t.Context(), b.node, set(key, storage.Dislike)) })
 	select {
-	case <-dark.TookHold():
+	case <-dark.Triggered():
 	case <-time.After(patience):
 		require.FailNow(t, "no transaction was cut: the test proves nothing")
 	}

@@ -74,7 +74,7 @@ type breaker struct {
 	outcomes [pgproxy.NotCommitted + 1]atomic.Int64
 
 	mu    sync.Mutex
-	armed []*pgproxy.Armed // guarded by mu
+	armed []*pgproxy.ArmedFault // guarded by mu
 }
 
 // run breaks COMMITs of every node for a while, one at a time of each.
@@ -98,7 +98,7 @@ func (b *breaker) run(ctx context.Context) error {
 // strike breaks one COMMIT and waits for what becomes of it.
 func (b *breaker) strike(ctx context.Context, proxy *pgproxy.Proxy, random *rand.Rand) {
 	fault := b.faults[random.IntN(len(b.faults))]
-	armed := proxy.Arm(fault.OfAnySession().On(1 + random.IntN(2*breakOneIn)))
+	armed := proxy.Arm(fault.InAnySession().OnNth(1 + random.IntN(2*breakOneIn)))
 	b.mu.Lock()
 	b.armed = append(b.armed, armed)
 	b.mu.Unlock()

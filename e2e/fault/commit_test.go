@@ -36,7 +36,7 @@ const (
 func TestCommitFaultsUnderTraffic(t *testing.T) {
 	t.Parallel()
 	for _, f := range pgproxy.Faults() {
-		if f.When == pgproxy.Now {
+		if f.When == pgproxy.Immediately {
 			continue
 		}
 		for nth := range 2 {
@@ -50,10 +50,10 @@ func TestCommitFaultsUnderTraffic(t *testing.T) {
 
 				t.Cleanup(proxy.ResetAll) // pgx waits 15 s for the end of a connection that it gave up
 
-				armed := proxy.Arm(f.On(nth + 1).HealAfter(duration(f)))
+				armed := proxy.Arm(f.OnNth(nth + 1).HealAfter(duration(f)))
 				r := &recorder{began: time.Now()}
 				r.traffic(t.Context(), stores, uint64(nth))
-				requireClosed(t, armed.TookHold())
+				requireClosed(t, armed.Triggered())
 				armed.Heal()
 				_, err = stores[1].Get(t.Context(), slot, key().Video, key().User)
 				require.NoError(t, err)
@@ -70,7 +70,7 @@ func TestCommitFaultsUnderTraffic(t *testing.T) {
 }
 
 func duration(f pgproxy.Fault) time.Duration {
-	if f.Link == pgproxy.Dark {
+	if f.Link == pgproxy.BlackHoled {
 		return darkFor
 	}
 	return holdFor

@@ -18,19 +18,19 @@ import (
 const rejoinedWithin = 10 * time.Second
 
 // broken is a fault of the network.
-func (l lab) broken(name string, weather netsim.Weather, ways []netsim.Way, cutOff ...string) suite.Fault {
-	var broken *netsim.Broken
+func (l lab) broken(name string, weather netsim.Impairment, ways []netsim.Link, cutOff ...string) suite.Fault {
+	var broken *netsim.ActiveFault
 	return suite.Fault{
 		Name: name,
 		Inject: func(context.Context) error {
-			broken = l.World.Network().Break(weather, ways...)
+			broken = l.World.Network().Impair(weather, ways...)
 			return nil
 		},
 		Proof: func(context.Context) (string, error) {
-			if broken.Held() == 0 {
+			if broken.Affected() == 0 {
 				return "", errors.New("not one packet was hit")
 			}
-			return fmt.Sprintf("%d packets were hit", broken.Held()), nil
+			return fmt.Sprintf("%d packets were hit", broken.Affected()), nil
 		},
 		Heal: func(context.Context) error {
 			broken.Heal()
@@ -41,13 +41,13 @@ func (l lab) broken(name string, weather netsim.Weather, ways []netsim.Way, cutO
 }
 
 // borders are all ways between a region and the others, of one service.
-func borders(region string, service netsim.Service) []netsim.Way {
-	return netsim.Both(netsim.Way{From: region, To: netsim.Except(region), Service: service})
+func borders(region string, service netsim.Service) []netsim.Link {
+	return netsim.Bidirectional(netsim.Link{From: region, To: netsim.Except(region), Service: service})
 }
 
 // networks are the scenarios in which links break.
 func networks() []suite.Scenario {
-	cut := netsim.Weather{Cut: true}
+	cut := netsim.Impairment{Cut: true}
 	return append(isolations(), []suite.Scenario{
 		passing("gossip of a region cut", "a region whose gossip alone is cut serves as before, though the others take it for dead",
 			8*time.Second, suite.Wants{NoFailures: true, NoUnknown: true, GapWithin: 5 * time.Second, HealWithin: 15 * time.Second},
@@ -79,7 +79,7 @@ func networks() []suite.Scenario {
 			// again waits twice as long each time.
 			16*time.Second, suite.Wants{GapWithin: 14 * time.Second, HealWithin: 15 * time.Second},
 			func(l lab) (suite.Fault, []*cluster.Node) {
-				return l.broken("loss of 20 % between regions", netsim.Weather{Loss: 0.2}, between(l)), nil
+				return l.broken("loss of 20 % between regions", netsim.Impairment{Loss: 0.2}, between(l)), nil
 			}),
 		passing("delay", "with a region 300 ms further away, and packets that overtake each other, all go on, slower",
 			// A conditional write of a slot there takes two hops of a second, in each of a
@@ -87,19 +87,19 @@ func networks() []suite.Scenario {
 			12*time.Second, suite.Wants{GapWithin: 14 * time.Second, HealWithin: 15 * time.Second},
 			func(l lab) (suite.Fault, []*cluster.Node) {
 				region := l.far()
-				return l.broken("delay of "+region, netsim.Weather{Delay: 150 * time.Millisecond, Jitter: 100 * time.Millisecond}, borders(region, netsim.Any)), nil
+				return l.broken("delay of "+region, netsim.Impairment{Delay: 150 * time.Millisecond, Jitter: 100 * time.Millisecond}, borders(region, netsim.Any)), nil
 			}),
 		passing("duplicates", "packets that arrive twice, and out of order, change nothing",
 			6*time.Second, suite.Wants{NoFailures: true, NoUnknown: true, GapWithin: 4 * time.Second},
 			func(l lab) (suite.Fault, []*cluster.Node) {
-				return l.broken("every third packet twice", netsim.Weather{Duplicate: 0.3, Jitter: 2 * time.Millisecond}, []netsim.Way{{}}), nil
+				return l.broken("every third packet twice", netsim.Impairment{Duplicate: 0.3, Jitter: 2 * time.Millisecond}, []netsim.Link{{}}), nil
 			}),
 		passing("front door cut", "clients whose way to one front door is cut go by the other one",
 			12*time.Second, suite.Wants{NoFailures: true, GapWithin: 8 * time.Second},
 			func(l lab) (suite.Fault, []*cluster.Node) {
 				n := l.anyNode()
-				way := netsim.Way{From: clientsOf(n.Region()), To: n.Name(), Service: netsim.Front}
-				return l.broken("front door of "+n.Name(), cut, netsim.Both(way)), nil
+				way := netsim.Link{From: clientsOf(n.Region()), To: n.Name(), Service: netsim.API}
+				return l.broken("front door of "+n.Name(), cut, netsim.Bidirectional(way)), nil
 			}),
 		{
 			Name:    "flapping link",
@@ -132,19 +132,19 @@ func clientsOf(region string) string { return region + "-clients" }
 
 // nodesTo are the ways between the nodes of a region and a host, for the database.
 // Its standby is left out, which may go on following.
-func nodesTo(l lab, region, host string) []netsim.Way {
-	var ways []netsim.Way
+func nodesTo(l lab, region, host string) []netsim.Link {
+	var ways []netsim.Link
 	for _, n := range l.nodesOf(region) {
-		ways = append(ways, netsim.Both(netsim.Way{From: n.Name(), To: host, Service: netsim.Database})...)
+		ways = append(ways, netsim.Bidirectional(netsim.Link{From: n.Name(), To: host, Service: netsim.Database})...)
 	}
 	return ways
 }
 
 // between are all ways between regions.
-func between(l lab) []netsim.Way {
-	var ways []netsim.Way
+func between(l lab) []netsim.Link {
+	var ways []netsim.Link
 	for _, region := range l.World.Regions() {
-		ways = append(ways, netsim.Way{From: region, To: netsim.Except(region)})
+		ways = append(ways, netsim.Link{From: region, To: netsim.Except(region)})
 	}
 	return ways
 }
@@ -153,7 +153,7 @@ func between(l lab) []netsim.Way {
 // another.
 type isolation struct {
 	name, promise string
-	ways          func(region string) []netsim.Way
+	ways          func(region string) []netsim.Link
 	lasts         time.Duration
 	// hears means that what others say still reaches the region, for a while.
 	hears bool
@@ -161,7 +161,7 @@ type isolation struct {
 
 // isolations are the scenarios in which a whole region is cut off.
 func isolations() []suite.Scenario {
-	all := func(region string) []netsim.Way { return borders(region, netsim.Any) }
+	all := func(region string) []netsim.Link { return borders(region, netsim.Any) }
 	var scenarios []suite.Scenario
 	for _, i := range []isolation{
 		{
@@ -177,13 +177,13 @@ func isolations() []suite.Scenario {
 		{
 			name:    "one way out",
 			promise: "a region that hears and is not heard is as good as cut off, and harms nobody",
-			ways:    func(region string) []netsim.Way { return []netsim.Way{{From: region, To: netsim.Except(region)}} },
+			ways:    func(region string) []netsim.Link { return []netsim.Link{{From: region, To: netsim.Except(region)}} },
 			lasts:   9 * time.Second, hears: true,
 		},
 		{
 			name:    "one way in",
 			promise: "a region that is heard and hears nothing is as good as cut off, and harms nobody",
-			ways:    func(region string) []netsim.Way { return []netsim.Way{{From: netsim.Except(region), To: region}} },
+			ways:    func(region string) []netsim.Link { return []netsim.Link{{From: netsim.Except(region), To: region}} },
 			lasts:   9 * time.Second,
 		},
 	} {
@@ -224,7 +224,7 @@ func (i isolation) run(ctx context.Context, l lab) error {
 	if err != nil {
 		return err
 	}
-	fault := l.broken(i.name+": "+region, netsim.Weather{Cut: true}, i.ways(region), region)
+	fault := l.broken(i.name+": "+region, netsim.Impairment{Cut: true}, i.ways(region), region)
 	if fault.Hits, err = l.homes(ctx, inside...); err != nil {
 		return err
 	}
@@ -250,7 +250,7 @@ func isolateWriter(ctx context.Context, l lab) error {
 		return err
 	}
 	others := slices.DeleteFunc(slices.Clone(l.World.Regions()), func(r string) bool { return r == primaryRegion })
-	fault := l.broken("isolation of "+primaryRegion, netsim.Weather{Cut: true}, borders(primaryRegion, netsim.Any), others...)
+	fault := l.broken("isolation of "+primaryRegion, netsim.Impairment{Cut: true}, borders(primaryRegion, netsim.Any), others...)
 	users := []string{c.user(), c.user(), c.user(), c.user(), c.user(), c.user()}
 	err := l.during(ctx, fault, lasts, c.refusing(outside, lasts), c.aging(outside, lasts), func(ctx context.Context) error {
 		return c.mustLike(ctx, servedElsewhereWithin, inside, users)
@@ -331,7 +331,7 @@ func split(ctx context.Context, l lab) error {
 			return err
 		}
 	}
-	fault := l.broken("us and ap", netsim.Weather{Cut: true}, netsim.Both(netsim.Way{From: "us", To: "ap"}))
+	fault := l.broken("us and ap", netsim.Impairment{Cut: true}, netsim.Bidirectional(netsim.Link{From: "us", To: "ap"}))
 	fault.Hits = func(b check.Beat) bool { return hitIn[b.Region] != nil && hitIn[b.Region](b) }
 	return l.during(ctx, fault, lasts)
 }
@@ -340,7 +340,7 @@ func split(ctx context.Context, l lab) error {
 func flapping(ctx context.Context, l lab) error {
 	region := l.far()
 	for range 5 {
-		fault := l.broken("a second without "+region, netsim.Weather{Cut: true}, borders(region, netsim.Any), region)
+		fault := l.broken("a second without "+region, netsim.Impairment{Cut: true}, borders(region, netsim.Any), region)
 		if err := errors.Join(l.during(ctx, fault, time.Second), l.Let(ctx, time.Second)); err != nil {
 			return err
 		}

@@ -274,7 +274,7 @@ func pauseBetween(ctx context.Context, l lab) error {
 	inject := hang.Inject
 	hang.Name += " between two round trips"
 	hang.Inject = func(ctx context.Context) error {
-		slow := l.World.Network().Break(netsim.Weather{Delay: late}, netsim.Way{From: "primary", To: victim.Name(), Service: netsim.Database})
+		slow := l.World.Network().Impair(netsim.Impairment{Delay: late}, netsim.Link{From: "primary", To: victim.Name(), Service: netsim.Database})
 		defer slow.Heal()
 		for try := range 50 {
 			err := l.within(ctx, 2*time.Second, "a transaction of "+victim.Name()+" waited for its second round trip", sessions.idleInTransaction)

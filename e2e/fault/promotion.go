@@ -83,13 +83,13 @@ func promote(ctx context.Context, l lab) error {
 
 // promoteBehind has clients told of writes that no standby has, and promotes one.
 func promoteBehind(ctx context.Context, l lab) error {
-	var ways []netsim.Way
+	var ways []netsim.Link
 	for _, region := range l.World.Regions() {
 		if l.World.Standby(region) != nil {
-			ways = append(ways, netsim.Both(netsim.Way{From: "primary", To: standbyOf(region), Service: netsim.Database})...)
+			ways = append(ways, netsim.Bidirectional(netsim.Link{From: "primary", To: standbyOf(region), Service: netsim.Database})...)
 		}
 	}
-	behind, err := l.Fault(ctx, l.broken("all standbys fall behind", netsim.Weather{Cut: true}, ways))
+	behind, err := l.Fault(ctx, l.broken("all standbys fall behind", netsim.Impairment{Cut: true}, ways))
 	if err != nil {
 		return err
 	}

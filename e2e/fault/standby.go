@@ -131,6 +131,6 @@ func hangStandby(ctx context.Context, l lab) error {
 
 func cutStandby(ctx context.Context, l lab) error {
 	region := l.far()
-	way := netsim.Way{From: "primary", To: standbyOf(region), Service: netsim.Database}
-	return l.whileStandbyFails(ctx, region, l.broken("the standby of "+region+" cut from the primary", netsim.Weather{Cut: true}, netsim.Both(way)))
+	way := netsim.Link{From: "primary", To: standbyOf(region), Service: netsim.Database}
+	return l.whileStandbyFails(ctx, region, l.broken("the standby of "+region+" cut from the primary", netsim.Impairment{Cut: true}, netsim.Bidirectional(way)))
 }

@@ -94,7 +94,7 @@ func (d *double) start(context.Context) error {
 func listens(flag string) (service netsim.Service, ok bool) {
 	switch flag {
 	case "--listen":
-		return netsim.Front, true
+		return netsim.API, true
 	case "--ops-listen":
 		return netsim.Ops, true
 	case "--peer-listen", "--peer-advertise":

@@ -56,11 +56,11 @@ func late(t *testing.T, a *arena) (int, []finding) {
 // hit has callers fight while a fault hits one of their commits.
 func hit(t *testing.T, a *arena, f pgproxy.Fault) (int, []finding) {
 	t.Helper()
-	armed := a.link.Arm(f.On(1 + rand.IntN(fights)))
+	armed := a.link.Arm(f.OnNth(1 + rand.IntN(fights)))
 	defer armed.Heal()
 	ops, seen := fight(promises)(t, a)
 	select {
-	case <-armed.TookHold():
+	case <-armed.Triggered():
 	default:
 		require.FailNow(t, "the fault did not take hold: it proves nothing")
 	}

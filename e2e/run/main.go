@@ -45,7 +45,7 @@ func start(args []string) int {
 	if err != nil || !command.breaks {
 		return command.finish(context.Background(), err) //nolint:forbidigo // here is no caller
 	}
-	return netsim.Enclose(func() int {
+	return netsim.RunInNamespace(func() int {
 		ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) //nolint:forbidigo // here is no caller
 		defer stop()
 		context.AfterFunc(ctx, stop) // the second signal ends the process at once

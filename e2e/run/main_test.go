@@ -11,7 +11,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	os.Exit(netsim.Enclose(func() int {
+	os.Exit(netsim.RunInNamespace(func() int {
 		code := m.Run()
 		if err := goleak.Find(); err != nil {
 			fmt.Fprintln(os.Stderr, err)

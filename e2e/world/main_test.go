@@ -16,7 +16,7 @@ import (
 // binary is the path of likewise.
 var binary = func() (string, error) { return "", nil }
 
-func TestMain(m *testing.M) { os.Exit(netsim.Enclose(func() int { return run(m) })) }
+func TestMain(m *testing.M) { os.Exit(netsim.RunInNamespace(func() int { return run(m) })) }
 
 func run(m *testing.M) int {
 	dir, err := os.MkdirTemp("", "likewise-world-test-")

@@ -20,7 +20,7 @@ func proxyHost(node string) string         { return node + "-database" }
 func (c Config) hosts() []netsim.HostConfig {
 	hosts := []netsim.HostConfig{{Name: primaryHost, Region: c.Regions[0]}}
 	for i, region := range c.Regions {
-		hosts = append(hosts, netsim.HostConfig{Name: clientsHost(region), Region: region, Kind: netsim.InHarness})
+		hosts = append(hosts, netsim.HostConfig{Name: clientsHost(region), Region: region, InHarness: true})
 		if c.Standbys && i > 0 {
 			hosts = append(hosts, netsim.HostConfig{Name: standbyHost(region), Region: region})
 		}
@@ -28,7 +28,7 @@ func (c Config) hosts() []netsim.HostConfig {
 			node := nodeName(region, j)
 			hosts = append(hosts, netsim.HostConfig{Name: node, Region: region})
 			if c.ProxiedDatabase {
-				hosts = append(hosts, netsim.HostConfig{Name: proxyHost(node), Kind: netsim.InHarness, Of: primaryHost})
+				hosts = append(hosts, netsim.HostConfig{Name: proxyHost(node), InHarness: true, ProxyFor: primaryHost})
 			}
 		}
 	}
@@ -37,7 +37,7 @@ func (c Config) hosts() []netsim.HostConfig {
 
 // openNetwork opens the network and runs it until Close.
 func (w *World) openNetwork(ctx context.Context) error {
-	network, err := netsim.Open(ctx, netsim.Config{Hosts: w.config.hosts(), RTT: netsim.Uniform(w.config.RTT), Seed: w.config.Seed})
+	network, err := netsim.Open(ctx, netsim.Config{Hosts: w.config.hosts(), RTT: w.config.RTT, Seed: w.config.Seed})
 	if err != nil {
 		return fmt.Errorf("opening the network: %w", err)
 	}

@@ -40,7 +40,7 @@ type World struct {
 }
 
 // Start builds a world and returns once it is healthy: see AwaitHealthy. It works
-// inside of netsim.Enclose, for one world at a time. On an error nothing is left,
+// inside of netsim.RunInNamespace, for one world at a time. On an error nothing is left,
 // save logs in Config.Dir. Cancelling ctx stops the start, and changes nothing
 // afterwards.
 func Start(ctx context.Context, config Config) (*World, error) {

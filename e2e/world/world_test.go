@@ -163,9 +163,9 @@ func TestAWorld(t *testing.T) {
 	eu := w.Node("eu-1")
 
 	t.Run("is one in which everybody goes by the network", func(t *testing.T) {
-		traffic := w.Network().Traffic()
-		for _, way := range []netsim.Way{
-			{From: "eu-clients", To: "eu-1", Service: netsim.Front},
+		traffic := w.Network().Stats()
+		for _, way := range []netsim.Link{
+			{From: "eu-clients", To: "eu-1", Service: netsim.API},
 			{From: "us-1", To: "ap-1", Service: netsim.Gossip},
 			{From: "eu-1", To: "us-1", Service: netsim.Peer},
 			{From: "us-1", To: "us-1-database", Service: netsim.Database},
@@ -217,13 +217,13 @@ func TestAWorld(t *testing.T) {
 		healthy(t, w)
 	})
 	t.Run("has standbys that follow again after a cut", func(t *testing.T) {
-		cut := w.Network().Break(netsim.Weather{Cut: true}, netsim.Both(netsim.Way{From: "primary", To: "us-standby"})...)
+		cut := w.Network().Impair(netsim.Impairment{Cut: true}, netsim.Bidirectional(netsim.Link{From: "primary", To: "us-standby"})...)
 		defer cut.Heal()
 		require.Eventually(t, func() bool { // longer than they wait for each other
 			follow, err := w.StandbysFollow(t.Context())
 			return err == nil && !follow
 		}, patience, 50*time.Millisecond)
-		require.Positive(t, cut.Held())
+		require.Positive(t, cut.Affected())
 		cut.Heal()
 		healthy(t, w)
 	})

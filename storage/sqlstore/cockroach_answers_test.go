@@ -65,7 +65,7 @@ func TestWriteAppliesOnceUnderTransientCockroachErrors(t *testing.T) { // R20, R
 			e := onCockroach(t)
 			s := open(t, e.url, oneWorker, longTimeout)
 			write, first := conditionalWrite(t, s)
-			script := e.Script(rule)
+			script := e.Inject(rule)
 			if rule.On == "^CONNECT$" {
 				e.ResetAll()
 			}
@@ -90,7 +90,7 @@ func TestWriteReportsPersistentCockroachErrors(t *testing.T) { // R43
 		e := onCockroach(t)
 		s := open(t, e.url, oneWorker, longTimeout)
 		write, _ := conditionalWrite(t, s)
-		e.Script(fakecockroach.Rule{On: "^BEGIN", Do: fakecockroach.Fail("XXC02"), Times: fakecockroach.Always})
+		e.Inject(fakecockroach.Rule{On: "^BEGIN", Do: fakecockroach.Fail("XXC02"), Times: fakecockroach.Always})
 		until(t, func() bool { // the store refuses the write only in the last 300 ms, which a stalled process can miss
 			ctx, cancel := context.WithTimeout(t.Context(), 900*time.Millisecond)
 			defer cancel()
@@ -105,7 +105,7 @@ func TestWriteReportsPersistentCockroachErrors(t *testing.T) { // R43
 		e := onCockroach(t)
 		s := open(t, e.url, oneWorker, longTimeout)
 		write, _ := conditionalWrite(t, s)
-		e.Script(fakecockroach.Rule{On: "^INSERT INTO public.changes", Do: fakecockroach.Fail("0A000"), Times: fakecockroach.Always})
+		e.Inject(fakecockroach.Rule{On: "^INSERT INTO public.changes", Do: fakecockroach.Fail("0A000"), Times: fakecockroach.Always})
 		_, err := s.Set(t.Context(), write)
 		require.Error(t, err)
 		require.NotErrorIs(t, err, storage.ErrOutcomeUnknown)
@@ -116,8 +116,8 @@ func TestWriteReportsPersistentCockroachErrors(t *testing.T) { // R43
 		e := onCockroach(t)
 		s := open(t, e.url, oneWorker, longTimeout)
 		write, _ := conditionalWrite(t, s)
-		e.Script(fakecockroach.Rule{On: "^COMMIT$", Do: fakecockroach.Fail("40003"), Applied: true})
-		e.Script(fakecockroach.Rule{On: "^BEGIN", Skip: 1, Do: fakecockroach.Fail("XXC02"), Times: fakecockroach.Always})
+		e.Inject(fakecockroach.Rule{On: "^COMMIT$", Do: fakecockroach.Fail("40003"), Applied: true})
+		e.Inject(fakecockroach.Rule{On: "^BEGIN", Skip: 1, Do: fakecockroach.Fail("XXC02"), Times: fakecockroach.Always})
 		ctx, cancel := context.WithTimeout(t.Context(), 900*time.Millisecond)
 		defer cancel()
 		_, err := s.Set(ctx, write)

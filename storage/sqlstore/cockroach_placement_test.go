@@ -18,7 +18,7 @@ func TestWritesSucceedWithoutPlacement(t *testing.T) { // R42, R43
 	t.Parallel()
 	for name, inject := range map[string]func(*testing.T, *emulated) (heal func()){
 		"unreadable placement": func(_ *testing.T, e *emulated) func() {
-			return e.Script(fakecockroach.Rule{On: "FROM public.placements", Do: fakecockroach.Fail("XXUUU"), Times: fakecockroach.Always}).Heal
+			return e.Inject(fakecockroach.Rule{On: "FROM public.placements", Do: fakecockroach.Fail("XXUUU"), Times: fakecockroach.Always}).Heal
 		},
 		"incomplete placement": func(t *testing.T, e *emulated) func() {
 			t.Helper()

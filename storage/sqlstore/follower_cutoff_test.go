@@ -117,7 +117,7 @@ func TestStaleReadSearchKeepsConnections(t *testing.T) {
 
 	e.Freeze()
 	b.awaitState(t, counts.FollowerLagging)
-	e.Script(fakecockroach.Rule{On: "^CONNECT$", Do: fakecockroach.FailAndClose("57P03"), Times: fakecockroach.Always})
+	e.Inject(fakecockroach.Rule{On: "^CONNECT$", Do: fakecockroach.FailAndClose("57P03"), Times: fakecockroach.Always})
 	before := len(e.Sent())
 	for len(e.readAt(before, newest)) < 4 { // each read at the newest timestamp hangs
 		// Right after the freeze, a read may use an unreadable timestamp and fail.
@@ -135,7 +135,7 @@ func TestStaleReadSearchKeepsConnections(t *testing.T) {
 func TestFollowerReadFailsBeforeTablesExist(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
-	noTables := e.Script(fakecockroach.Rule{On: "AS OF SYSTEM TIME", Do: fakecockroach.Fail("42P01"), Times: fakecockroach.Always})
+	noTables := e.Inject(fakecockroach.Rule{On: "AS OF SYSTEM TIME", Do: fakecockroach.Fail("42P01"), Times: fakecockroach.Always})
 	b := followerFixture{url: e.direct, registry: prometheus.NewRegistry()}
 	b.Store = e.open(t, func(c *sqlstore.Config) { c.Registerer = b.registry })
 	_, err := b.CountShards(t.Context(), storage.Follower, "cat")

@@ -239,10 +239,10 @@ func target(t *testing.T, url string) string {
 	return addr
 }
 
-func awaitFault(t *testing.T, armed *pgproxy.Armed) {
+func awaitFault(t *testing.T, armed *pgproxy.ArmedFault) {
 	t.Helper()
 	select {
-	case <-armed.TookHold():
+	case <-armed.Triggered():
 	case <-time.After(10 * time.Second):
 		t.Fatalf("the fault %q was not triggered", armed.Fault().Name)
 	}

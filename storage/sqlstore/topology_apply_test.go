@@ -145,7 +145,7 @@ func TestMigrateResumesAfterInterruption(t *testing.T) {
 			t.Parallel()
 			e := unmigrated(t)
 			s := e.open(t)
-			script := e.Script(fakecockroach.Rule{On: at, Do: fakecockroach.FailAndClose("57P01")})
+			script := e.Inject(fakecockroach.Rule{On: at, Do: fakecockroach.FailAndClose("57P01")})
 			require.Error(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 			require.Equal(t, 1, script.Hits())
 			_, err := s.Topology(t.Context())

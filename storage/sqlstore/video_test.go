@@ -316,8 +316,8 @@ func TestSetVideoStateRetriesLostCommits(t *testing.T) {
 	for _, fault := range []pgproxy.Fault{
 		pgproxy.DropCommitBefore(),
 		pgproxy.DropCommitReplyAfter(),
-		pgproxy.DropCommitReplyAfter().On(2),
-		pgproxy.DropCommitBefore().On(9),
+		pgproxy.DropCommitReplyAfter().OnNth(2),
+		pgproxy.DropCommitBefore().OnNth(9),
 		pgproxy.HoldFlush().HealAfter(300 * time.Millisecond),
 	} {
 		t.Run(fmt.Sprintf("%s, commit %d, %s", fault.Name, max(fault.Nth, 1), fault.After), func(t *testing.T) {
@@ -325,7 +325,7 @@ func TestSetVideoStateRetriesLostCommits(t *testing.T) {
 			url := storagetest.URL(t)
 			proxy, proxied := startProxy(t, url)
 			s := storagetest.Open(t, proxied)
-			armed := proxy.Arm(fault.OfAnySession())
+			armed := proxy.Arm(fault.InAnySession())
 			change := setState(t, s, "cat", storage.VideoDisabled)
 			awaitFault(t, armed)
 			require.Equal(t, storage.VideoDisabled, change.State)

@@ -162,7 +162,7 @@ func TestOutcomeLookupSurvivesPlacementChange(t *testing.T) { // R21
 	s := e.open(t)
 	_, err := s.Topology(t.Context())
 	require.NoError(t, err)
-	lost := e.Script(fakecockroach.Rule{On: "^COMMIT$", Do: fakecockroach.Stall(), Applied: true})
+	lost := e.Inject(fakecockroach.Rule{On: "^COMMIT$", Do: fakecockroach.Stall(), Applied: true})
 	done := make(chan storage.Result, 1)
 	go func() {
 		got, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
@@ -171,7 +171,7 @@ func TestOutcomeLookupSurvivesPlacementChange(t *testing.T) { // R21
 		}
 		close(done)
 	}()
-	<-lost.Struck()
+	<-lost.Triggered()
 	_, err = storagetest.Conn(t, e.direct).Exec(t.Context(), "ALTER TABLE slots RENAME COLUMN home_region TO home_region_2")
 	require.NoError(t, err)
 	before := len(e.Sent())

@@ -24,7 +24,7 @@ func TestUnavailableRegionDoesNotFailOtherRegions(t *testing.T) {
 	_, err := s.Topology(t.Context())
 	require.NoError(t, err)
 	likeConcurrently(t, s, "dog", usersOf("dog", 0, 1)...)
-	lost := e.Script(fakecockroach.Rule{On: "FROM public.slots WHERE home_region = 'ap'", Do: fakecockroach.Stall(), Times: fakecockroach.Always})
+	lost := e.Inject(fakecockroach.Rule{On: "FROM public.slots WHERE home_region = 'ap'", Do: fakecockroach.Stall(), Times: fakecockroach.Always})
 	within := func(limit time.Duration, user storage.UserID) error {
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		defer cancel()
@@ -35,7 +35,7 @@ func TestUnavailableRegionDoesNotFailOtherRegions(t *testing.T) {
 	for _, slot := range []storage.Slot{200, 201} {
 		wg.Go(func() { assert.Error(t, within(2*time.Second, usersOf("dog", slot, 1)[0])) })
 	}
-	<-lost.Struck()
+	<-lost.Triggered()
 	for slot := range storage.Slot(20) { // each of the two unavailable slots may delay these writes once
 		require.NoError(t, within(5*time.Second, usersOf("dog", slot, 2)[1]))
 	}
@@ -66,7 +66,7 @@ func TestFailedTransactionKeepsConnection(t *testing.T) { // R43
 				do()
 				return int(s.Writes.Stat().NewConnsCount() - before)
 			}
-			refusing := e.Script(fakecockroach.Rule{On: "FROM public.slots", Do: fakecockroach.Fail(state), Times: 24})
+			refusing := e.Inject(fakecockroach.Rule{On: "FROM public.slots", Do: fakecockroach.Fail(state), Times: 24})
 			require.LessOrEqual(t, opened(func() { likeConcurrently(t, s, "dog", users(0, 12)...) }), 12, "at most one connection per concurrent write")
 			require.Equal(t, 24, refusing.Hits())
 			require.Empty(t, anomalies(t, e.direct))
@@ -82,7 +82,7 @@ func TestSetVideoStateRetriesOnlyFailedHeads(t *testing.T) {
 	s := e.open(t)
 	_, err := s.Topology(t.Context())
 	require.NoError(t, err)
-	e.Script(fakecockroach.Rule{On: "^" + touchHead, Do: fakecockroach.Fail("40001"), Skip: 100, Times: 5})
+	e.Inject(fakecockroach.Rule{On: "^" + touchHead, Do: fakecockroach.Fail("40001"), Skip: 100, Times: 5})
 	before := len(e.Sent())
 	_, err = s.SetVideoState(t.Context(), "cat", storage.VideoDisabled)
 	require.NoError(t, err)

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Act is a fault that a script injects into a statement.
-type Act struct {
+// Fault is a fault that a script injects into a statement.
+type Fault struct {
 	kind    actKind
 	refusal *refusal
 }
@@ -27,25 +27,25 @@ const (
 
 // Fail replies with an error. As on CockroachDB, the error aborts the open transaction. A
 // COMMIT rolls back unless Rule.Applied is true.
-func Fail(code string) Act {
-	return Act{kind: fail, refusal: refuse(code, "scripted")}
+func Fail(code string) Fault {
+	return Fault{kind: fail, refusal: refuse(code, "scripted")}
 }
 
 // FailAndClose replies with an error and closes the connection, like a node that drains or
 // shuts down.
-func FailAndClose(code string) Act {
-	return Act{kind: fail, refusal: fatal(code, "scripted")}
+func FailAndClose(code string) Fault {
+	return Fault{kind: fail, refusal: fatal(code, "scripted")}
 }
 
 // Close closes the connection normally (FIN), without a reply.
-func Close() Act { return Act{kind: disconnect} }
+func Close() Fault { return Fault{kind: disconnect} }
 
 // Reset resets the connection (RST), without a reply.
-func Reset() Act { return Act{kind: resetConn} }
+func Reset() Fault { return Fault{kind: resetConn} }
 
-// Stall blocks the statement until Script.Heal lets it continue. The wait also ends when the
+// Stall blocks the statement until ActiveRule.Heal lets it continue. The wait also ends when the
 // client disconnects or the session's statement_timeout expires.
-func Stall() Act { return Act{kind: stall} }
+func Stall() Fault { return Fault{kind: stall} }
 
 // Rule selects statements and the fault to inject into them.
 type Rule struct {
@@ -57,7 +57,7 @@ type Rule struct {
 	// Times is the number of matches that get the fault after the skipped matches. Default 1.
 	Times int
 	// Do is the fault.
-	Do Act
+	Do Fault
 	// Applied lets the statement take effect first. The fault then affects only the reply.
 	Applied bool
 }
@@ -65,8 +65,8 @@ type Rule struct {
 // Always is the value of Rule.Times that means no limit.
 const Always = int(^uint(0) >> 1)
 
-// Script is an active rule. It is safe for concurrent use.
-type Script struct {
+// ActiveRule is an active rule. It is safe for concurrent use.
+type ActiveRule struct {
 	rule    Rule
 	pattern *regexp.Regexp
 	fired   chan struct{} // closed when the rule first fires
@@ -79,10 +79,10 @@ type Script struct {
 	ended bool // guarded by mu
 }
 
-// Script activates a rule. If several rules match a statement, the oldest rule fires.
-func (s *Server) Script(r Rule) *Script {
+// ActiveRule activates a rule. If several rules match a statement, the oldest rule fires.
+func (s *Server) Inject(r Rule) *ActiveRule {
 	r.Times = cmp.Or(r.Times, 1)
-	sc := &Script{
+	sc := &ActiveRule{
 		rule: r, pattern: regexp.MustCompile(r.On), skip: r.Skip, left: r.Times,
 		fired: make(chan struct{}), healed: make(chan struct{}),
 	}
@@ -93,17 +93,17 @@ func (s *Server) Script(r Rule) *Script {
 }
 
 // Hits returns how often the rule has fired.
-func (sc *Script) Hits() int {
+func (sc *ActiveRule) Hits() int {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
 	return sc.hits
 }
 
-// Struck returns a channel that is closed when the rule first fires.
-func (sc *Script) Struck() <-chan struct{} { return sc.fired }
+// Triggered returns a channel that is closed when the rule first fires.
+func (sc *ActiveRule) Triggered() <-chan struct{} { return sc.fired }
 
 // Heal deactivates the rule and releases its stalled statements. Heal is idempotent.
-func (sc *Script) Heal() {
+func (sc *ActiveRule) Heal() {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
 	if !sc.ended {
@@ -113,7 +113,7 @@ func (sc *Script) Heal() {
 }
 
 // fires counts a matching statement and reports whether it gets the fault.
-func (sc *Script) fires(sent string) bool {
+func (sc *ActiveRule) fires(sent string) bool {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
 	switch {
@@ -131,7 +131,7 @@ func (sc *Script) fires(sent string) bool {
 }
 
 // matchScript records a statement for Sent and returns the script that fires on it, or nil.
-func (s *Server) matchScript(sent string) *Script {
+func (s *Server) matchScript(sent string) *ActiveRule {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.sent = append(s.sent, sent)
@@ -183,7 +183,7 @@ func (s *Server) canned(sent string) (string, bool) {
 
 // injectBefore injects a script's fault before a statement runs. It reports whether the fault
 // ended the statement.
-func (sess *session) injectBefore(ctx context.Context, sc *Script, st *statement, via protocol) (over bool, err error) {
+func (sess *session) injectBefore(ctx context.Context, sc *ActiveRule, st *statement, via protocol) (over bool, err error) {
 	switch act := sc.rule.Do; act.kind {
 	case fail:
 		return true, via.fail(act.refusal, st)
@@ -200,7 +200,7 @@ func (sess *session) injectBefore(ctx context.Context, sc *Script, st *statement
 
 // injectAfter injects a script's fault after a statement has run. The statement's reply starts
 // at offset mark of the output buffer.
-func (sess *session) injectAfter(ctx context.Context, sc *Script, st *statement, via protocol, mark int) error {
+func (sess *session) injectAfter(ctx context.Context, sc *ActiveRule, st *statement, via protocol, mark int) error {
 	switch act := sc.rule.Do; act.kind {
 	case fail:
 		sess.out = sess.out[:mark]
@@ -214,7 +214,7 @@ func (sess *session) injectAfter(ctx context.Context, sc *Script, st *statement,
 }
 
 // disconnect ends the connection. Buffered replies are lost, as in a node crash.
-func (sess *session) disconnect(act Act) error {
+func (sess *session) disconnect(act Fault) error {
 	sess.out = nil
 	if act.kind == resetConn {
 		reset(sess.conn)

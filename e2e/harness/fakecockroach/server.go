@@ -68,7 +68,7 @@ type Server struct {
 	thawed   chan struct{}          // guarded by mu; closed by Thaw
 	conns    map[net.Conn]struct{}  // guarded by mu
 	idle     map[string][]*pgx.Conn // guarded by mu; admin connections, by database
-	scripts  []*Script              // guarded by mu
+	scripts  []*ActiveRule          // guarded by mu
 	replies  []reply                // guarded by mu
 	sent     []string               // guarded by mu
 	refusals []string               // guarded by mu

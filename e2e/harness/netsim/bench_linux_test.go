@@ -20,8 +20,8 @@ func BenchmarkDatagrams(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			from := socket(b, "bench-a", netsim.Other)
 			target := net.UDPAddrFromAddrPort(at(to, netsim.Gossip))
-			way := netsim.Way{From: "bench-a", To: to, Service: netsim.Gossip}
-			routed := func() int64 { return network.Traffic()[way].Packets }
+			way := netsim.Link{From: "bench-a", To: to, Service: netsim.Gossip}
+			routed := func() int64 { return network.Stats()[way].Packets }
 			before, word, sent := routed(), make([]byte, 64), int64(0)
 			used := processorTime(b)
 			for b.Loop() {
@@ -48,9 +48,9 @@ func BenchmarkCalls(b *testing.B) {
 			for range callers {
 				conns <- dial(b, "bench-a", to, netsim.Peer)
 			}
-			ways := netsim.Both(netsim.Way{From: "bench-a", To: to, Service: netsim.Peer})
+			ways := netsim.Bidirectional(netsim.Link{From: "bench-a", To: to, Service: netsim.Peer})
 			routed := func() int64 {
-				traffic := network.Traffic()
+				traffic := network.Stats()
 				return traffic[ways[0]].Packets + traffic[ways[1]].Packets
 			}
 			before, used := routed(), processorTime(b)

@@ -12,18 +12,6 @@ import (
 // region.
 const Harness = "harness"
 
-// Kind is where a host is.
-type Kind uint8
-
-const (
-	// Own is a host with a network namespace of its own.
-	Own Kind = iota
-	// InHarness is an address of the program that opened the network. What
-	// goes from one of these to another does not leave the program's kernel:
-	// it has no distance, and no fault hits it.
-	InHarness
-)
-
 // HostConfig is one host. Its address follows from its place in the list.
 type HostConfig struct {
 	// Name is unique among the names of hosts and regions.
@@ -31,12 +19,13 @@ type HostConfig struct {
 	// Region is where the host lies. Empty is nowhere: no distance from
 	// anything, and hit only by faults that name the host.
 	Region string
-	Kind   Kind
-	// Of is the name of another host, as which this one counts: faults that
+	// InHarness makes the host an address of this process, without a namespace of its own.
+	InHarness bool
+	// ProxyFor is the name of another host, as which this one counts: faults that
 	// hit traffic of that host hit this one's too, and it lies where that host
 	// lies. So a proxy in the harness can stand in for a server. Only for
 	// InHarness; Region is then left empty or is the same.
-	Of string
+	ProxyFor string
 }
 
 // Config is what Open makes.
@@ -46,15 +35,10 @@ type Config struct {
 	// RTT is the round trip between two different regions; within one there
 	// is none. It is asked with a and b in either order, and each direction
 	// takes half of what it says for that order. Nil is none.
-	RTT func(a, b string) time.Duration
+	RTT time.Duration
 	// Seed decides which packets are lost or doubled, and by how much jitter
 	// delays them.
 	Seed uint64
-}
-
-// Uniform is one round trip between any two regions.
-func Uniform(rtt time.Duration) func(a, b string) time.Duration {
-	return func(string, string) time.Duration { return rtt }
 }
 
 // host is a host with its address and with the host as which it counts, often
@@ -81,7 +65,7 @@ func address(region, number int) netip.Addr {
 // plan gives each host its address; the first is that of the harness.
 func plan(configs []HostConfig) ([]*host, error) {
 	p := planner{names: make(map[string]*host), regions: make(map[string]int), taken: make(map[string]int)}
-	p.add(HostConfig{Name: Harness, Kind: InHarness})
+	p.add(HostConfig{Name: Harness, InHarness: true})
 	for _, c := range configs {
 		p.add(c)
 	}
@@ -108,7 +92,7 @@ func (p *planner) refuse(format string, args ...any) {
 func (p *planner) add(c HostConfig) {
 	h := &host{HostConfig: c}
 	h.as = h
-	if c.Of != "" {
+	if c.ProxyFor != "" {
 		p.stand(h)
 	}
 	switch {
@@ -124,14 +108,14 @@ func (p *planner) add(c HostConfig) {
 
 // stand makes h count as another host.
 func (p *planner) stand(h *host) {
-	as := p.names[h.Of]
+	as := p.names[h.ProxyFor]
 	switch {
 	case as == nil:
-		p.refuse("Hosts: %q is of %q, which is not listed before it", h.Name, h.Of)
-	case h.Kind != InHarness:
-		p.refuse("Hosts: %q is of %q, so its kind must be InHarness", h.Name, h.Of)
+		p.refuse("Hosts: %q is of %q, which is not listed before it", h.Name, h.ProxyFor)
+	case !h.InHarness:
+		p.refuse("Hosts: %q is of %q, so its kind must be InHarness", h.Name, h.ProxyFor)
 	case h.Region != "" && h.Region != as.as.Region:
-		p.refuse("Hosts: %q is of %q, which lies in %q, not in %q", h.Name, h.Of, as.as.Region, h.Region)
+		p.refuse("Hosts: %q is of %q, which lies in %q, not in %q", h.Name, h.ProxyFor, as.as.Region, h.Region)
 	default:
 		h.as = as.as
 	}

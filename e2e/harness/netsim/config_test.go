@@ -12,8 +12,8 @@ func TestPlan(t *testing.T) {
 		{Name: "eu-1", Region: "eu"},
 		{Name: "us-1", Region: "us"},
 		{Name: "eu-2", Region: "eu"},
-		{Name: "eu-clients", Region: "eu", Kind: InHarness},
-		{Name: "proxy", Kind: InHarness, Of: "us-1"},
+		{Name: "eu-clients", Region: "eu", InHarness: true},
+		{Name: "proxy", InHarness: true, ProxyFor: "us-1"},
 		{Name: "nowhere"},
 	})
 	require.NoError(t, err)
@@ -39,10 +39,10 @@ func TestPlanRefuses(t *testing.T) {
 		"a name twice":                    {[]HostConfig{{Name: "a"}, {Name: "a"}}, `"a" is there twice`},
 		"the harness' name":               {[]HostConfig{{Name: Harness}}, "twice"},
 		"a host named like a region":      {[]HostConfig{{Name: "eu", Region: "eu"}}, "both a host and a region"},
-		"who stands for nobody":           {[]HostConfig{{Name: "a", Kind: InHarness, Of: "b"}}, "not listed before it"},
-		"who stands for itself":           {[]HostConfig{{Name: "a", Kind: InHarness, Of: "a"}}, "not listed before it"},
-		"who stands elsewhere":            {[]HostConfig{{Name: "a"}, {Name: "b", Of: "a"}}, "must be InHarness"},
-		"who stands for one far away":     {[]HostConfig{{Name: "a", Region: "eu"}, {Name: "b", Region: "us", Kind: InHarness, Of: "a"}}, "not in"},
+		"who stands for nobody":           {[]HostConfig{{Name: "a", InHarness: true, ProxyFor: "b"}}, "not listed before it"},
+		"who stands for itself":           {[]HostConfig{{Name: "a", InHarness: true, ProxyFor: "a"}}, "not listed before it"},
+		"who stands elsewhere":            {[]HostConfig{{Name: "a"}, {Name: "b", ProxyFor: "a"}}, "must be InHarness"},
+		"who stands for one far away":     {[]HostConfig{{Name: "a", Region: "eu"}, {Name: "b", Region: "us", InHarness: true, ProxyFor: "a"}}, "not in"},
 		"more hosts than addresses do it": {make([]HostConfig, maxHosts+1), "at most"},
 	}
 	for name, test := range tests {
@@ -59,7 +59,7 @@ func TestWay(t *testing.T) {
 	hosts, err := plan([]HostConfig{
 		{Name: "eu-1", Region: "eu"},
 		{Name: "us-1", Region: "us"},
-		{Name: "proxy", Kind: InHarness, Of: "us-1"},
+		{Name: "proxy", InHarness: true, ProxyFor: "us-1"},
 	})
 	require.NoError(t, err)
 	named := make(map[string]*host)
@@ -90,11 +90,11 @@ func TestWay(t *testing.T) {
 		require.Equal(t, want, named["proxy"].is(name), name)
 	}
 
-	way := Way{From: "eu", To: "us", Service: Peer}
+	way := Link{From: "eu", To: "us", Service: Peer}
 	require.True(t, way.takes(named["eu-1"], named["us-1"], Peer))
 	require.False(t, way.takes(named["us-1"], named["eu-1"], Peer))
 	require.False(t, way.takes(named["eu-1"], named["us-1"], Gossip))
-	require.Equal(t, []Way{way, {From: "us", To: "eu", Service: Peer}}, Both(way))
+	require.Equal(t, []Link{way, {From: "us", To: "eu", Service: Peer}}, Bidirectional(way))
 	require.Equal(t, "eu > us peer", way.String())
-	require.Equal(t, "any > all but us any", Way{To: Except("us")}.String())
+	require.Equal(t, "any > all but us any", Link{To: Except("us")}.String())
 }

@@ -29,7 +29,7 @@ func openHere(addrs []netip.Prefix) (device, error) {
 	}
 	for _, link := range links {
 		if flags := link.Attrs().Flags; flags&net.FlagUp != 0 && flags&net.FlagLoopback == 0 {
-			return nil, fmt.Errorf("%s is up: open a network inside of Enclose, one at a time", link.Attrs().Name)
+			return nil, fmt.Errorf("%s is up: open a network inside of RunInNamespace, one at a time", link.Attrs().Name)
 		}
 	}
 	return openDevice(addrs)

@@ -14,14 +14,14 @@
 // more of its addresses, that of the host named Harness, lies in no region: it
 // is no distance from anything, and no fault hits it that does not name it.
 //
-// A program calls Enclose in its main, and inside of it:
+// A program calls RunInNamespace in its main, and inside of it:
 //
 //	network, err := wan.Open(ctx, wan.Config{Hosts: …, RTT: wan.Uniform(40 * time.Millisecond)})
 //	go network.Run(ctx)
 //	…
-//	cut := network.Break(wan.Weather{Cut: true}, wan.Way{From: "eu", To: "us", Service: wan.Peer})
+//	cut := network.Impair(wan.Impairment{Cut: true}, wan.Link{From: "eu", To: "us", Service: wan.Peer})
 //	defer cut.Heal()
 //
 // It needs Linux, and there the right to make network namespaces and TUN
-// devices. Enclose says what to change where that is missing.
+// devices. RunInNamespace says what to change where that is missing.
 package netsim

@@ -17,7 +17,7 @@ import (
 // that enclosed it.
 const enclosedBy = "LIKEWISE_WAN_ENCLOSED_BY"
 
-// Enclose runs this program again, with the same arguments, in a network
+// RunInNamespace runs this program again, with the same arguments, in a network
 // namespace, a mount namespace and an IPC namespace of its own, and returns its
 // exit status. In that second run it calls inside and returns what that returns.
 // What the second run mounts, and the System V memory that it shares, is seen by
@@ -25,7 +25,7 @@ const enclosedBy = "LIKEWISE_WAN_ENCLOSED_BY"
 //
 // Where the user is not root it makes a user namespace as well, in which he
 // keeps his id and may administer the network and mounts. Where the system
-// does not allow that, Enclose writes what to change to standard error and
+// does not allow that, RunInNamespace writes what to change to standard error and
 // returns 1.
 //
 // The second run gets the signals that would end the first, once each, even
@@ -33,7 +33,7 @@ const enclosedBy = "LIKEWISE_WAN_ENCLOSED_BY"
 //
 // Call it at the start of main or TestMain: all that comes before happens
 // twice.
-func Enclose(inside func() int) int {
+func RunInNamespace(inside func() int) int {
 	status, err := enclose(inside)
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "enclosing the network: %v\n", err)

@@ -22,14 +22,14 @@ func TestMain(m *testing.M) {
 	if role := roles()[os.Getenv(roleVariable)]; role != nil {
 		os.Exit(role())
 	}
-	os.Exit(netsim.Enclose(func() int { return runTests(m) }))
+	os.Exit(netsim.RunInNamespace(func() int { return runTests(m) }))
 }
 
 func runTests(m *testing.M) int {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	var err error
-	if network, err = netsim.Open(ctx, netsim.Config{Hosts: hosts(), RTT: netsim.Uniform(rtt), Seed: 1}); err != nil {
+	if network, err = netsim.Open(ctx, netsim.Config{Hosts: hosts(), RTT: rtt, Seed: 1}); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
@@ -61,8 +61,8 @@ func hosts() []netsim.HostConfig {
 			netsim.HostConfig{Name: s + "-a", Region: s + "-near"},
 			netsim.HostConfig{Name: s + "-b", Region: s + "-near"},
 			netsim.HostConfig{Name: s + "-c", Region: s + "-far"},
-			netsim.HostConfig{Name: s + "-client", Region: s + "-near", Kind: netsim.InHarness},
-			netsim.HostConfig{Name: s + "-proxy", Kind: netsim.InHarness, Of: s + "-c"},
+			netsim.HostConfig{Name: s + "-client", Region: s + "-near", InHarness: true},
+			netsim.HostConfig{Name: s + "-proxy", InHarness: true, ProxyFor: s + "-c"},
 		)
 	}
 	return out

@@ -18,10 +18,10 @@ type Network struct {
 	places *places
 
 	mu     sync.Mutex
-	faults []*Broken // on the network now; guarded by mu
+	faults []*ActiveFault // on the network now; guarded by mu
 }
 
-// Open makes the hosts. It works in a program that Enclose has started, for
+// Open makes the hosts. It works in a program that RunInNamespace has started, for
 // one network at a time. Nothing passes before Run.
 func Open(ctx context.Context, cfg Config) (*Network, error) {
 	hosts, err := plan(cfg.Hosts)
@@ -51,7 +51,7 @@ func newNetwork(cfg Config, hosts []*host) *Network {
 func (n *Network) build(ctx context.Context, hosts []*host, seed uint64) error {
 	var here []*host
 	for _, h := range hosts {
-		if h.Kind == InHarness {
+		if h.InHarness {
 			here = append(here, h)
 		}
 	}
@@ -61,7 +61,7 @@ func (n *Network) build(ctx context.Context, hosts []*host, seed uint64) error {
 	}
 	n.router.connect(Harness, d, seed, here...)
 	for _, h := range hosts {
-		if h.Kind == InHarness {
+		if h.InHarness {
 			continue
 		}
 		if err := ctx.Err(); err != nil {
@@ -117,7 +117,7 @@ func (n *Network) Within(host string) func(func() error) error {
 	switch {
 	case !ok:
 		return func(func() error) error { return n.unknown(host) }
-	case h.Kind == InHarness:
+	case h.InHarness:
 		return func(fn func() error) error { return fn() }
 	default:
 		return func(fn func() error) error { return n.places.within(host, fn) }
@@ -136,18 +136,18 @@ func (n *Network) Dialer(client string) *net.Dialer {
 	switch {
 	case !ok:
 		return refusingDialer(n.unknown(client))
-	case h.Kind != InHarness:
+	case !h.InHarness:
 		return refusingDialer(fmt.Errorf("host %q has a namespace of its own: dial within it", client))
 	default:
 		return boundDialer(h.addr)
 	}
 }
 
-// Break puts weather on the given ways, until it is healed. Several faults may
+// Impair puts weather on the given ways, until it is healed. Several faults may
 // be on one way: the worst of each kind holds. Names that are no host's and no
-// region's select nothing, so Held stays 0.
-func (n *Network) Break(weather Weather, ways ...Way) *Broken {
-	b := &Broken{weather: weather, ways: slices.Clone(ways), network: n}
+// region's select nothing, so Affected stays 0.
+func (n *Network) Impair(weather Impairment, ways ...Link) *ActiveFault {
+	b := &ActiveFault{weather: weather, ways: slices.Clone(ways), network: n}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.faults = append(n.faults, b)
@@ -155,7 +155,7 @@ func (n *Network) Break(weather Weather, ways ...Way) *Broken {
 	return b
 }
 
-func (n *Network) heal(b *Broken) {
+func (n *Network) heal(b *ActiveFault) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if i := slices.Index(n.faults, b); i >= 0 {
@@ -164,25 +164,25 @@ func (n *Network) heal(b *Broken) {
 	}
 }
 
-// Figures are what was sent one way so far.
-type Figures struct {
+// Stats are what was sent one way so far.
+type Stats struct {
 	Packets, Bytes int64
 	// Taken is how many of the packets were dropped.
 	Taken int64
 }
 
-// Traffic returns what was sent between each two hosts for each service, for
+// Stats returns what was sent between each two hosts for each service, for
 // those ways on which anything was.
-func (n *Network) Traffic() map[Way]Figures {
-	out := make(map[Way]Figures)
+func (n *Network) Stats() map[Link]Stats {
+	out := make(map[Link]Stats)
 	hosts := n.router.hosts
 	for i, from := range hosts {
 		for j, to := range hosts {
 			for s := Any + 1; s < services; s++ {
 				c := &n.router.counters[n.router.link(i, j)*services+int(s)]
 				if packets := c.packets.Load(); packets > 0 {
-					way := Way{From: from.Name, To: to.Name, Service: s}
-					out[way] = Figures{Packets: packets, Bytes: c.bytes.Load(), Taken: c.taken.Load()}
+					way := Link{From: from.Name, To: to.Name, Service: s}
+					out[way] = Stats{Packets: packets, Bytes: c.bytes.Load(), Taken: c.taken.Load()}
 				}
 			}
 		}

@@ -29,8 +29,8 @@ func TestDistance(t *testing.T) {
 	// On a busy machine some calls take long.
 	fastest := func(t *testing.T, from, to string) time.Duration {
 		t.Helper()
-		listenTCP(t, to, netsim.Front)
-		conn := dial(t, from, to, netsim.Front)
+		listenTCP(t, to, netsim.API)
+		conn := dial(t, from, to, netsim.API)
 		best := patience
 		for range 20 {
 			start := time.Now()
@@ -85,16 +85,16 @@ func TestCut(t *testing.T) {
 	require.NoError(t, talk(peer, patience))
 
 	here, there := socket(t, "cut-a", netsim.Peer), socket(t, "cut-b", netsim.Peer)
-	cut := network.Break(netsim.Weather{Cut: true}, netsim.Way{From: "cut-b", To: "cut-a", Service: netsim.Peer})
+	cut := network.Impair(netsim.Impairment{Cut: true}, netsim.Link{From: "cut-b", To: "cut-a", Service: netsim.Peer})
 
 	defer cut.Heal()
 
 	send(t, here, there, 1)
 	receive(t, there).await(t, exactly(1)) // the other direction is open
-	require.Zero(t, cut.Held())
+	require.Zero(t, cut.Affected())
 
 	send(t, there, here, 1)
-	require.Eventually(t, func() bool { return cut.Held() == 1 }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return cut.Affected() == 1 }, patience, time.Millisecond)
 	require.NoError(t, here.SetReadDeadline(time.Now().Add(silence)))
 	_, err := here.Read(make([]byte, 4))
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
@@ -115,54 +115,54 @@ func TestCut(t *testing.T) {
 
 func TestIsolatedRegion(t *testing.T) {
 	t.Parallel()
-	listenTCP(t, "isolated-b", netsim.Front)
-	listenTCP(t, "isolated-c", netsim.Front)
-	isolated := network.Break(netsim.Weather{Cut: true}, netsim.Both(netsim.Way{From: "isolated-near", To: netsim.Except("isolated-near")})...)
+	listenTCP(t, "isolated-b", netsim.API)
+	listenTCP(t, "isolated-c", netsim.API)
+	isolated := network.Impair(netsim.Impairment{Cut: true}, netsim.Bidirectional(netsim.Link{From: "isolated-near", To: netsim.Except("isolated-near")})...)
 	defer isolated.Heal()
 
-	within := dial(t, "isolated-a", "isolated-b", netsim.Front)
+	within := dial(t, "isolated-a", "isolated-b", netsim.API)
 	require.NoError(t, talk(within, patience))
-	fromHarness := dial(t, netsim.Harness, "isolated-b", netsim.Front)
+	fromHarness := dial(t, netsim.Harness, "isolated-b", netsim.API)
 	require.NoError(t, talk(fromHarness, patience), "the harness lies nowhere")
-	require.Zero(t, isolated.Held())
+	require.Zero(t, isolated.Affected())
 
 	ctx, cancel := context.WithTimeout(t.Context(), silence)
 	defer cancel()
-	_, err := tryDial(ctx, "isolated-a", "isolated-c", netsim.Front)
+	_, err := tryDial(ctx, "isolated-a", "isolated-c", netsim.API)
 	require.Error(t, err)
 	awaitHeld(t, isolated)
 }
 
 // awaitHeld waits until the router has applied the fault to a packet.
-func awaitHeld(t *testing.T, fault *netsim.Broken) {
+func awaitHeld(t *testing.T, fault *netsim.ActiveFault) {
 	t.Helper()
-	require.Eventually(t, func() bool { return fault.Held() > 0 }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return fault.Affected() > 0 }, patience, time.Millisecond)
 }
 
 func TestLoss(t *testing.T) {
 	t.Parallel()
 	from, to := socket(t, "loss-a", netsim.Gossip), socket(t, "loss-b", netsim.Gossip)
 	got := receive(t, to)
-	lossy := network.Break(netsim.Weather{Loss: 0.2}, netsim.Way{From: "loss-a", Service: netsim.Gossip})
+	lossy := network.Impair(netsim.Impairment{Loss: 0.2}, netsim.Link{From: "loss-a", Service: netsim.Gossip})
 	const n = 10 * burst
-	sendAll(t, from, to, got, n, func(sent int64) int64 { return sent - lossy.Held() })
-	require.InDelta(t, 0.2*n, lossy.Held(), 0.1*n)
+	sendAll(t, from, to, got, n, func(sent int64) int64 { return sent - lossy.Affected() })
+	require.InDelta(t, 0.2*n, lossy.Affected(), 0.1*n)
 
 	lossy.Heal()
-	held := lossy.Held()
+	held := lossy.Affected()
 	sendAll(t, from, to, got, n, func(sent int64) int64 { return n - held + sent })
-	require.Equal(t, held, lossy.Held())
+	require.Equal(t, held, lossy.Affected())
 }
 
 func TestDuplicate(t *testing.T) {
 	t.Parallel()
 	from, to := socket(t, "duplicate-a", netsim.Gossip), socket(t, "duplicate-b", netsim.Gossip)
 	got := receive(t, to)
-	twice := network.Break(netsim.Weather{Duplicate: 0.2}, netsim.Way{To: "duplicate-b"})
+	twice := network.Impair(netsim.Impairment{Duplicate: 0.2}, netsim.Link{To: "duplicate-b"})
 	defer twice.Heal()
 	const n = 10 * burst
-	sendAll(t, from, to, got, n, func(sent int64) int64 { return sent + twice.Held() })
-	require.InDelta(t, 0.2*n, twice.Held(), 0.1*n)
+	sendAll(t, from, to, got, n, func(sent int64) int64 { return sent + twice.Affected() })
+	require.InDelta(t, 0.2*n, twice.Affected(), 0.1*n)
 	require.Len(t, slices.Compact(got.all()), n, "a copy comes right after its packet")
 }
 
@@ -170,14 +170,14 @@ func TestJitter(t *testing.T) {
 	t.Parallel()
 	from, to := socket(t, "jitter-a", netsim.Gossip), socket(t, "jitter-b", netsim.Gossip)
 	got := receive(t, to)
-	jittery := network.Break(netsim.Weather{Jitter: 50 * time.Millisecond}, netsim.Way{From: "jitter-near"})
+	jittery := network.Impair(netsim.Impairment{Jitter: 50 * time.Millisecond}, netsim.Link{From: "jitter-near"})
 	defer jittery.Heal()
 	sendAll(t, from, to, got, burst, func(sent int64) int64 { return sent })
 	numbers := got.all()
 	require.False(t, slices.IsSorted(numbers), "packets overtake each other")
 	slices.Sort(numbers)
 	require.Len(t, slices.Compact(numbers), burst)
-	require.EqualValues(t, burst, jittery.Held())
+	require.EqualValues(t, burst, jittery.Affected())
 }
 
 func TestOverlap(t *testing.T) {
@@ -190,16 +190,16 @@ func TestOverlap(t *testing.T) {
 		require.NoError(t, talk(conn, patience))
 		return time.Since(start)
 	}
-	way := netsim.Way{From: "overlap-a", To: "overlap-b"}
-	cut := network.Break(netsim.Weather{Cut: true}, way) // first, or the delays could count the handshake's last ACK
-	slow := network.Break(netsim.Weather{Delay: less}, way)
-	slower := network.Break(netsim.Weather{Delay: more}, netsim.Way{From: "overlap-near", Service: netsim.Peer})
-	for _, b := range []*netsim.Broken{slow, slower, cut} {
+	way := netsim.Link{From: "overlap-a", To: "overlap-b"}
+	cut := network.Impair(netsim.Impairment{Cut: true}, way) // first, or the delays could count the handshake's last ACK
+	slow := network.Impair(netsim.Impairment{Delay: less}, way)
+	slower := network.Impair(netsim.Impairment{Delay: more}, netsim.Link{From: "overlap-near", Service: netsim.Peer})
+	for _, b := range []*netsim.ActiveFault{slow, slower, cut} {
 		defer b.Heal()
 	}
 	require.ErrorIs(t, talk(conn, silence), os.ErrDeadlineExceeded)
 	awaitHeld(t, cut)
-	require.Zero(t, slow.Held()+slower.Held(), "there was nothing to delay")
+	require.Zero(t, slow.Affected()+slower.Affected(), "there was nothing to delay")
 
 	cut.Heal()
 	// What was said during the cut arrives as well, and its echo first.
@@ -207,21 +207,21 @@ func TestOverlap(t *testing.T) {
 	_, err := conn.Read(make([]byte, 5))
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, spoken(), 2*more, "one way each, for the way back is also from the region")
-	require.Positive(t, slow.Held())
-	require.Positive(t, slower.Held())
+	require.Positive(t, slow.Affected())
+	require.Positive(t, slower.Affected())
 
 	slower.Heal()
 	require.GreaterOrEqual(t, spoken(), less)
-	held := slower.Held()
+	held := slower.Affected()
 	slow.Heal()
 	require.NoError(t, talk(conn, patience))
-	require.Equal(t, held, slower.Held(), "a healed fault holds nothing")
+	require.Equal(t, held, slower.Affected(), "a healed fault holds nothing")
 }
 
 func TestStandIn(t *testing.T) {
 	t.Parallel()
 	listenTCP(t, "alias-proxy", netsim.Database)
-	cut := network.Break(netsim.Weather{Cut: true}, netsim.Way{From: "alias-a", To: "alias-c", Service: netsim.Database})
+	cut := network.Impair(netsim.Impairment{Cut: true}, netsim.Link{From: "alias-a", To: "alias-c", Service: netsim.Database})
 	defer cut.Heal()
 	ctx, cancel := context.WithTimeout(t.Context(), silence)
 	defer cancel()
@@ -238,15 +238,15 @@ func TestTraffic(t *testing.T) {
 	from, to := socket(t, "traffic-a", netsim.Other), socket(t, "traffic-b", netsim.Gossip)
 	send(t, from, to, 1)
 	receive(t, to).await(t, exactly(1))
-	cut := network.Break(netsim.Weather{Cut: true}, netsim.Way{From: "traffic-a"})
+	cut := network.Impair(netsim.Impairment{Cut: true}, netsim.Link{From: "traffic-a"})
 	defer cut.Heal()
 	send(t, from, to, 2)
 	const headers = 28
-	want := netsim.Figures{Packets: 2, Bytes: 2 * (headers + 4), Taken: 1}
+	want := netsim.Stats{Packets: 2, Bytes: 2 * (headers + 4), Taken: 1}
 	require.Eventually(t, func() bool {
-		return network.Traffic()[netsim.Way{From: "traffic-a", To: "traffic-b", Service: netsim.Gossip}] == want
+		return network.Stats()[netsim.Link{From: "traffic-a", To: "traffic-b", Service: netsim.Gossip}] == want
 	}, patience, time.Millisecond)
-	require.EqualValues(t, 1, cut.Held())
+	require.EqualValues(t, 1, cut.Affected())
 }
 
 func TestWithin(t *testing.T) {
@@ -315,7 +315,7 @@ func TestWithin(t *testing.T) {
 func TestOneNetworkAtATime(t *testing.T) {
 	t.Parallel()
 	_, err := netsim.Open(t.Context(), netsim.Config{})
-	require.ErrorContains(t, err, "inside of Enclose")
+	require.ErrorContains(t, err, "inside of RunInNamespace")
 }
 
 func TestBulk(t *testing.T) {
@@ -337,6 +337,6 @@ func TestBulk(t *testing.T) {
 		n += m
 	}
 	require.NoError(t, <-written)
-	f := network.Traffic()[netsim.Way{From: "bulk-a", To: "bulk-c", Service: netsim.Database}]
+	f := network.Stats()[netsim.Link{From: "bulk-a", To: "bulk-c", Service: netsim.Database}]
 	require.Less(t, f.Packets, int64(size/1500), "many segments go as one packet")
 }

@@ -13,8 +13,8 @@ import (
 
 var errNotLinux = errors.New("regions that fail need Linux and its network namespaces, this is " + runtime.GOOS)
 
-// Enclose says that it needs Linux, and returns 1.
-func Enclose(func() int) int {
+// RunInNamespace says that it needs Linux, and returns 1.
+func RunInNamespace(func() int) int {
 	fmt.Fprintln(os.Stderr, errNotLinux)
 	return 1
 }

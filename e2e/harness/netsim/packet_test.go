@@ -35,7 +35,7 @@ func TestParse(t *testing.T) {
 		want   Service
 		fails  bool
 	}{
-		"asked of a server":               {packet: datagram(from(free), to(frontPort), protocolTCP, 0), want: Front},
+		"asked of a server":               {packet: datagram(from(free), to(frontPort), protocolTCP, 0), want: API},
 		"answered by a server":            {packet: datagram(from(databasePort), to(free), protocolTCP, 0), want: Database},
 		"UDP":                             {packet: datagram(from(gossipPort), to(gossipPort), protocolUDP, 0), want: Gossip},
 		"a node's call of another":        {packet: datagram(from(free), to(peerPort), protocolTCP, 0), want: Peer},

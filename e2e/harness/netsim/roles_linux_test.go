@@ -35,13 +35,13 @@ const (
 
 func roles() map[string]func() int {
 	return map[string]func() int{
-		roleEcho:    func() int { return netsim.Enclose(told(echoOnce)) },
-		roleSignal:  func() int { return netsim.Enclose(told(awaitSignal)) },
-		roleForever: func() int { return netsim.Enclose(told(forever)) },
+		roleEcho:    func() int { return netsim.RunInNamespace(told(echoOnce)) },
+		roleSignal:  func() int { return netsim.RunInNamespace(told(awaitSignal)) },
+		roleForever: func() int { return netsim.RunInNamespace(told(forever)) },
 		roleNobody:  told(func() (int, error) { return echoAsNobody(0o666) }),
 		roleBarred:  told(func() (int, error) { return echoAsNobody(0o600) }),
 		roleSleeper: told(sleep),
-		roleMemory:  func() int { return netsim.Enclose(told(showMemory)) },
+		roleMemory:  func() int { return netsim.RunInNamespace(told(showMemory)) },
 	}
 }
 
@@ -68,8 +68,8 @@ func echoOnce() (int, error) {
 	defer cancel()
 	n, err := netsim.Open(ctx, netsim.Config{Hosts: []netsim.HostConfig{
 		{Name: "a", Region: "near"},
-		{Name: "client", Region: "far", Kind: netsim.InHarness},
-	}, RTT: netsim.Uniform(rtt)})
+		{Name: "client", Region: "far", InHarness: true},
+	}, RTT: rtt})
 	if err != nil {
 		return 0, err
 	}
@@ -83,7 +83,7 @@ func echoOnce() (int, error) {
 }
 
 func sayOnce(ctx context.Context, n *netsim.Network, word string) (string, error) {
-	address := net.JoinHostPort(n.Addr("a").String(), strconv.Itoa(int(netsim.Front.Port())))
+	address := net.JoinHostPort(n.Addr("a").String(), strconv.Itoa(int(netsim.API.Port())))
 	var ln net.Listener
 	if err := n.Within("a")(func() (err error) {
 		ln, err = net.Listen("tcp4", address)

@@ -80,10 +80,10 @@ func newRouter(cfg Config, hosts []*host) *router {
 }
 
 func distance(cfg Config, from, to string) time.Duration {
-	if cfg.RTT == nil || from == to || from == "" || to == "" {
+	if from == to || from == "" || to == "" {
 		return 0
 	}
-	return cfg.RTT(from, to) / 2
+	return cfg.RTT / 2
 }
 
 // connect gives hosts a port at a device. All calls come before run.
@@ -98,7 +98,7 @@ func (r *router) connect(name string, d device, seed uint64, hosts ...*host) {
 func (r *router) link(from, to int) int { return from*len(r.hosts) + to }
 
 // forecast looks at the weather for every link.
-func (r *router) forecast(faults []*Broken) {
+func (r *router) forecast(faults []*ActiveFault) {
 	next := make(chart, len(r.counters))
 	for i, from := range r.hosts {
 		for j, to := range r.hosts {
@@ -110,7 +110,7 @@ func (r *router) forecast(faults []*Broken) {
 	r.chart.Store(&next)
 }
 
-func look(faults []*Broken, from, to *host, service Service) *forecast {
+func look(faults []*ActiveFault, from, to *host, service Service) *forecast {
 	var f *forecast
 	for _, b := range faults {
 		if !b.takes(from, to, service) {
@@ -119,7 +119,7 @@ func look(faults []*Broken, from, to *host, service Service) *forecast {
 		if f == nil {
 			f = &forecast{}
 		}
-		f.Weather = f.worst(b.weather)
+		f.Impairment = f.worst(b.weather)
 		f.faults = append(f.faults, b)
 	}
 	return f

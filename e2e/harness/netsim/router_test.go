@@ -81,7 +81,7 @@ func start(t *testing.T, seed uint64) fixture {
 	t.Helper()
 	cfg := Config{Hosts: []HostConfig{
 		{Name: "eu-1", Region: "eu"}, {Name: "eu-2", Region: "eu"}, {Name: "us-1", Region: "us"},
-	}, RTT: Uniform(testRTT), Seed: seed}
+	}, RTT: testRTT, Seed: seed}
 	hosts, err := plan(cfg.Hosts)
 	require.NoError(t, err)
 	f := fixture{Network: newNetwork(cfg, hosts), wires: make(map[string]*wire), err: make(chan error, 1)}
@@ -118,7 +118,7 @@ func TestPacketsTakeTheirTime(t *testing.T) {
 		require.Len(t, f.wires["eu-2"].all(), 1, "within a region they arrive at once")
 		require.Empty(t, f.wires["us-1"].all())
 
-		extra := f.Break(Weather{Delay: time.Second}, Way{To: "us"})
+		extra := f.Impair(Impairment{Delay: time.Second}, Link{To: "us"})
 		f.say("eu-1", "us-1")
 		extra.Heal()
 		time.Sleep(testRTT / 4) //nolint:forbidigo // in a bubble: moves its clock
@@ -141,7 +141,7 @@ func TestSeedDecides(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := start(t, seed)
 			begin := time.Now()
-			f.Break(Weather{Loss: 0.3, Duplicate: 0.3, Jitter: time.Second}, Way{})
+			f.Impair(Impairment{Loss: 0.3, Duplicate: 0.3, Jitter: time.Second}, Link{})
 			for range 100 {
 				f.say("eu-1", "us-1")
 			}
@@ -162,22 +162,22 @@ func TestWorstOfEachHolds(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := start(t, 1)
-		all := f.Break(Weather{Loss: 1}, Way{From: "eu-1"})
-		half := f.Break(Weather{Loss: 0.5, Delay: time.Second}, Way{From: "eu"})
-		none := f.Break(Weather{}, Way{})
+		all := f.Impair(Impairment{Loss: 1}, Link{From: "eu-1"})
+		half := f.Impair(Impairment{Loss: 0.5, Delay: time.Second}, Link{From: "eu"})
+		none := f.Impair(Impairment{}, Link{})
 		const n = 1000
 		for range n {
 			f.say("eu-1", "eu-2")
 		}
 		require.Empty(t, f.wires["eu-2"].all())
-		require.EqualValues(t, n, all.Held())
-		require.InDelta(t, n/2, half.Held(), n/10, "it would have dropped half of them")
-		require.Zero(t, none.Held())
+		require.EqualValues(t, n, all.Affected())
+		require.InDelta(t, n/2, half.Affected(), n/10, "it would have dropped half of them")
+		require.Zero(t, none.Affected())
 
 		all.Heal()
-		held := half.Held()
+		held := half.Affected()
 		f.say("eu-1", "eu-2")
-		require.Equal(t, held+1, half.Held(), "dropped or delayed, it is held once")
+		require.Equal(t, held+1, half.Affected(), "dropped or delayed, it is held once")
 		f.end(t)
 	})
 }
@@ -186,19 +186,19 @@ func TestCutOfOneService(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := start(t, 1)
-		cut := f.Break(Weather{Cut: true}, Both(Way{From: "eu-1", Service: Gossip})...)
+		cut := f.Impair(Impairment{Cut: true}, Bidirectional(Link{From: "eu-1", Service: Gossip})...)
 		f.say("eu-1", "eu-2")
-		require.Zero(t, cut.Held())
-		cut = f.Break(Weather{Cut: true}, Both(Way{From: "eu-1", Service: Peer})...)
+		require.Zero(t, cut.Affected())
+		cut = f.Impair(Impairment{Cut: true}, Bidirectional(Link{From: "eu-1", Service: Peer})...)
 		f.say("eu-1", "eu-2")
 		f.say("eu-2", "eu-1")
 		f.say("us-1", "eu-2")
-		require.EqualValues(t, 2, cut.Held())
-		require.Equal(t, map[Way]Figures{
+		require.EqualValues(t, 2, cut.Affected())
+		require.Equal(t, map[Link]Stats{
 			{From: "eu-1", To: "eu-2", Service: Peer}: {Packets: 2, Bytes: 62, Taken: 1},
 			{From: "eu-2", To: "eu-1", Service: Peer}: {Packets: 1, Bytes: 31, Taken: 1},
 			{From: "us-1", To: "eu-2", Service: Peer}: {Packets: 1, Bytes: 31},
-		}, f.Traffic())
+		}, f.Stats())
 		f.end(t)
 	})
 }
@@ -212,7 +212,7 @@ func TestForeignPacketsAreIgnored(t *testing.T) {
 		f.wires["eu-1"].packets <- datagram(netip.AddrPortFrom(f.Addr("eu-1"), 1), netip.AddrPortFrom(address(9, 9), 1), protocolUDP, 0)
 		f.wires["eu-1"].packets <- []byte("noise")
 		synctest.Wait()
-		require.Empty(t, f.Traffic())
+		require.Empty(t, f.Stats())
 		f.end(t)
 	})
 }

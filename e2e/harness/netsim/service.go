@@ -9,10 +9,10 @@ type Service uint8
 // The services, each at its one port, since each host has an address of its
 // own.
 const (
-	// Any stands for all services in a Way.
+	// Any stands for all services in a Link.
 	Any Service = iota
-	// Front is what clients call.
-	Front
+	// API is what clients call.
+	API
 	// Peer is what nodes call of each other.
 	Peer
 	// Gossip is how nodes learn of each other, by UDP and TCP.
@@ -38,7 +38,7 @@ const (
 // Port returns the port at which every host serves s, 0 for Any and Other.
 func (s Service) Port() uint16 {
 	switch s {
-	case Front:
+	case API:
 		return frontPort
 	case Peer:
 		return peerPort
@@ -58,7 +58,7 @@ func (s Service) String() string {
 	switch s {
 	case Any:
 		return "any"
-	case Front:
+	case API:
 		return "front"
 	case Peer:
 		return "peer"
@@ -78,7 +78,7 @@ func (s Service) String() string {
 func serviceAt(port uint16) Service {
 	switch port {
 	case frontPort:
-		return Front
+		return API
 	case peerPort:
 		return Peer
 	case gossipPort:

@@ -2,23 +2,23 @@ package netsim
 
 import "strings"
 
-// Way selects packets by where they come from, where they go, and what the
+// Link selects packets by where they come from, where they go, and what the
 // connection is for. From and To are the name of a host or of a region, or one
 // of these in Except, or empty for any host that lies in a region.
 //
 // From and To are of the packet, Service is of the connection: the answers of
 // a node of "us" at its peer port, to a node of "eu", go the way from "us" to
 // "eu" with the service Peer.
-type Way struct {
+type Link struct {
 	From, To string
 	Service  Service
 }
 
 // Both returns the given ways and their reverses.
-func Both(ways ...Way) []Way {
-	both := make([]Way, 0, 2*len(ways))
+func Bidirectional(ways ...Link) []Link {
+	both := make([]Link, 0, 2*len(ways))
 	for _, w := range ways {
-		both = append(both, w, Way{From: w.To, To: w.From, Service: w.Service})
+		both = append(both, w, Link{From: w.To, To: w.From, Service: w.Service})
 	}
 	return both
 }
@@ -27,11 +27,11 @@ const exceptMark = "!"
 
 // Except stands for all hosts that lie in a region, but not the one of that
 // name or those of the region of that name. A region is cut off by
-// Both(Way{From: region, To: Except(region)}).
+// Bidirectional(Link{From: region, To: Except(region)}).
 func Except(name string) string { return exceptMark + name }
 
 // String says the way as in "eu > us peer".
-func (w Way) String() string {
+func (w Link) String() string {
 	return placeName(w.From) + " > " + placeName(w.To) + " " + w.Service.String()
 }
 
@@ -47,7 +47,7 @@ func placeName(name string) string {
 
 // takes says whether a packet of the service from one host to another goes
 // this way.
-func (w Way) takes(from, to *host, service Service) bool {
+func (w Link) takes(from, to *host, service Service) bool {
 	return (w.Service == Any || w.Service == service) && from.is(w.From) && to.is(w.To)
 }
 

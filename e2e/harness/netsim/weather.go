@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Weather is what a fault does to packets. The zero value does nothing.
-type Weather struct {
+// Impairment is what a fault does to packets. The zero value does nothing.
+type Impairment struct {
 	// Cut drops every packet. The sender is not told.
 	Cut bool
 	// Loss is the share of packets that are dropped, from 0 to 1.
@@ -22,10 +22,10 @@ type Weather struct {
 	Jitter time.Duration
 }
 
-func (w Weather) slows() bool { return w.Delay > 0 || w.Jitter > 0 }
+func (w Impairment) slows() bool { return w.Delay > 0 || w.Jitter > 0 }
 
-func (w Weather) worst(other Weather) Weather {
-	return Weather{
+func (w Impairment) worst(other Impairment) Impairment {
+	return Impairment{
 		Cut:       w.Cut || other.Cut,
 		Loss:      max(w.Loss, other.Loss),
 		Duplicate: max(w.Duplicate, other.Duplicate),
@@ -34,32 +34,32 @@ func (w Weather) worst(other Weather) Weather {
 	}
 }
 
-// Broken is one fault that is or was on the network. Its methods are safe for
+// ActiveFault is one fault that is or was on the network. Its methods are safe for
 // concurrent use.
-type Broken struct {
-	weather Weather
-	ways    []Way
+type ActiveFault struct {
+	weather Impairment
+	ways    []Link
 	network *Network
 	held    atomic.Int64
 }
 
 // Heal ends the fault: packets that are sent from now on pass. Those that it
 // delayed arrive when they were to. Healing again does nothing.
-func (b *Broken) Heal() { b.network.heal(b) }
+func (b *ActiveFault) Heal() { b.network.heal(b) }
 
-// Held returns how many packets the fault has dropped, doubled or delayed so
+// Affected returns how many packets the fault has dropped, doubled or delayed so
 // far. It is the proof that a fault took hold.
-func (b *Broken) Held() int64 { return b.held.Load() }
+func (b *ActiveFault) Affected() int64 { return b.held.Load() }
 
-func (b *Broken) takes(from, to *host, service Service) bool {
-	return slices.ContainsFunc(b.ways, func(w Way) bool { return w.takes(from, to, service) })
+func (b *ActiveFault) takes(from, to *host, service Service) bool {
+	return slices.ContainsFunc(b.ways, func(w Link) bool { return w.takes(from, to, service) })
 }
 
 // forecast is what packets between two hosts for one service meet: the worst
 // of what each fault does.
 type forecast struct {
-	Weather
-	faults []*Broken
+	Impairment
+	faults []*ActiveFault
 }
 
 // fate is what becomes of one packet.
@@ -79,10 +79,10 @@ func (f *forecast) meet(random *rand.Rand) fate {
 		doubled = random.Float64()
 	}
 	if f.Cut || f.Loss > lost {
-		f.note(func(w Weather) bool { return w.Cut || w.Loss > lost })
+		f.note(func(w Impairment) bool { return w.Cut || w.Loss > lost })
 		return fate{}
 	}
-	f.note(func(w Weather) bool { return w.Duplicate > doubled || w.slows() })
+	f.note(func(w Impairment) bool { return w.Duplicate > doubled || w.slows() })
 	out := fate{copies: 1}
 	if f.Duplicate > doubled {
 		out.copies = 2
@@ -96,7 +96,7 @@ func (f *forecast) meet(random *rand.Rand) fate {
 	return out
 }
 
-func (f *forecast) note(had func(Weather) bool) {
+func (f *forecast) note(had func(Impairment) bool) {
 	for _, b := range f.faults {
 		if had(b.weather) {
 			b.held.Add(1)

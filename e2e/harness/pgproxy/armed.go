@@ -33,8 +33,8 @@ func (o Outcome) String() string {
 	}
 }
 
-// Armed is a fault in wait, in force, or over. It is safe for concurrent use.
-type Armed struct {
+// ArmedFault is a fault in wait, in force, or over. It is safe for concurrent use.
+type ArmedFault struct {
 	fault Fault
 
 	left int // guarded by Proxy.mu: how many moments until it takes hold
@@ -44,8 +44,8 @@ type Armed struct {
 	outcome                 Outcome // written before done is closed
 }
 
-func newArmed(f Fault) *Armed {
-	return &Armed{
+func newArmed(f Fault) *ArmedFault {
+	return &ArmedFault{
 		fault:    f,
 		left:     max(f.Nth, 1),
 		tookHold: make(chan struct{}),
@@ -55,24 +55,24 @@ func newArmed(f Fault) *Armed {
 }
 
 // Fault returns what was armed.
-func (a *Armed) Fault() Fault { return a.fault }
+func (a *ArmedFault) Fault() Fault { return a.fault }
 
-// TookHold is closed when the fault has happened: the client is cut or
+// Triggered is closed when the fault has happened: the client is cut or
 // silenced, the link is dark, slow or has refused a connection.
-func (a *Armed) TookHold() <-chan struct{} { return a.tookHold }
+func (a *ArmedFault) Triggered() <-chan struct{} { return a.tookHold }
 
 // Heal ends the fault: what it holds back is delivered, the link is clear. A
 // fault that has not taken hold never will. It may be called again.
-func (a *Armed) Heal() { a.healOnce.Do(func() { close(a.healed) }) }
+func (a *ArmedFault) Heal() { a.healOnce.Do(func() { close(a.healed) }) }
 
 // Done is closed when the fate of the COMMIT that was hit is settled. Only
 // faults at [CommitSent] and [CommitAnswered] come to that, and only after they
 // took hold.
-func (a *Armed) Done() <-chan struct{} { return a.done }
+func (a *ArmedFault) Done() <-chan struct{} { return a.done }
 
 // Outcome returns what became of the COMMIT, once Done is closed; Unknown
 // before.
-func (a *Armed) Outcome() Outcome {
+func (a *ArmedFault) Outcome() Outcome {
 	select {
 	case <-a.done:
 		return a.outcome
@@ -81,23 +81,23 @@ func (a *Armed) Outcome() Outcome {
 	}
 }
 
-func (a *Armed) hold() {
+func (a *ArmedFault) hold() {
 	a.holdOnce.Do(func() {
 		close(a.tookHold)
-		if a.fault.Link == Dark && a.fault.After > 0 {
+		if a.fault.Link == BlackHoled && a.fault.After > 0 {
 			time.AfterFunc(a.fault.After, a.Heal)
 		}
 	})
 }
 
-func (a *Armed) settle(o Outcome) {
+func (a *ArmedFault) settle(o Outcome) {
 	a.end.Do(func() {
 		a.outcome = o
 		close(a.done)
 	})
 }
 
-func (a *Armed) isHealed() bool {
+func (a *ArmedFault) isHealed() bool {
 	select {
 	case <-a.healed:
 		return true
@@ -107,7 +107,7 @@ func (a *Armed) isHealed() bool {
 }
 
 // awaitHeal returns when the fault ends: by Heal, or by itself after its time.
-func (a *Armed) awaitHeal(ctx context.Context) error {
+func (a *ArmedFault) awaitHeal(ctx context.Context) error {
 	if a.fault.After > 0 {
 		err := pause(ctx, a.fault.After, a.healed)
 		a.Heal()

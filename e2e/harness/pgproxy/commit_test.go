@@ -27,9 +27,9 @@ func TestCommitFaultsInEveryQueryMode(t *testing.T) {
 				b := setup(t)
 				conn := b.dial(t, mode(m))
 				require.NoError(t, b.write(t, conn, 1), "nothing is armed")
-				armed := b.proxy.Arm(f.On(2))
+				armed := b.proxy.Arm(f.OnNth(2))
 				require.NoError(t, b.write(t, conn, 2), "not yet the moment")
-				requireOpen(t, armed.TookHold())
+				requireOpen(t, armed.Triggered())
 
 				requireCommitHit(t, b, conn, armed)
 			})
@@ -44,13 +44,13 @@ func TestBackgroundJobTriggersOnlyFaultOfAnySession(t *testing.T) {
 	t.Cleanup(b.proxy.ResetAll)
 	ofWrites := b.proxy.Arm(DropCommitBefore())
 	require.NoError(t, b.write(t, job, 1))
-	b.proxy.Arm(DropCommitBefore().OfAnySession())
+	b.proxy.Arm(DropCommitBefore().InAnySession())
 	require.Error(t, b.write(t, job, 2))
-	requireOpen(t, ofWrites.TookHold())
+	requireOpen(t, ofWrites.Triggered())
 }
 
 // requireCommitHit writes row 3 and checks what the armed fault promises.
-func requireCommitHit(t *testing.T, b *bundle, conn *pgx.Conn, armed *Armed) {
+func requireCommitHit(t *testing.T, b *bundle, conn *pgx.Conn, armed *ArmedFault) {
 	t.Helper()
 	timeout := patience
 	if armed.Fault().Client == Silent {
@@ -61,7 +61,7 @@ func requireCommitHit(t *testing.T, b *bundle, conn *pgx.Conn, armed *Armed) {
 	batch.Queue("INSERT INTO "+b.table+" VALUES ($1)", 3)
 	batch.Queue("COMMIT")
 	require.Error(t, send(t, conn, batch, timeout))
-	await(t, "took hold", armed.TookHold())
+	await(t, "took hold", armed.Triggered())
 
 	late := armed.Fault().When == CommitSent && armed.Fault().Commit != CommitLost
 	if late {

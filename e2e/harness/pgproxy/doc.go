@@ -7,7 +7,7 @@
 // and "the commit is applied later" apart, which no TCP proxy can.
 //
 // A [Fault] is data; [Faults] lists all of them. [Proxy.Arm] puts one in wait
-// for its moment, and the [Armed] it returns says when it took hold, ends it,
+// for its moment, and the [ArmedFault] it returns says when it took hold, ends it,
 // and says what became of the COMMIT.
 //
 // # What passes

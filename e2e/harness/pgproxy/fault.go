@@ -10,8 +10,8 @@ type Moment int
 
 // The moments.
 const (
-	// Now is when the fault is armed.
-	Now Moment = iota
+	// Immediately is when the fault is armed.
+	Immediately Moment = iota
 	// CommitSent is when the client sends a flush with a COMMIT, before any of
 	// that flush reaches the server.
 	CommitSent
@@ -60,9 +60,9 @@ type Link int
 const (
 	// Clear: it works.
 	Clear Link = iota
-	// Dark: nothing passes in either direction, not even the end of a
+	// BlackHoled: nothing passes in either direction, not even the end of a
 	// connection. All stay open, and what was sent is delivered afterwards.
-	Dark
+	BlackHoled
 	// Slow: each flush takes the fault's After longer, in each direction.
 	Slow
 	// Refusing: new connections are reset; those that are open go on.
@@ -88,19 +88,19 @@ type Fault struct {
 	// Link is what becomes of every connection.
 	Link Link
 	// After is how long after it took hold a late delivery happens and a dark
-	// link heals by itself; 0 leaves that to [Armed.Heal]. For a slow link it is
+	// link heals by itself; 0 leaves that to [ArmedFault.Heal]. For a slow link it is
 	// what each flush takes longer.
 	After time.Duration
 }
 
 // On returns the fault for the n-th moment instead of the first.
-func (f Fault) On(n int) Fault {
+func (f Fault) OnNth(n int) Fault {
 	f.Nth = n
 	return f
 }
 
-// OfAnySession returns the fault with AnySession set.
-func (f Fault) OfAnySession() Fault {
+// InAnySession returns the fault with AnySession set.
+func (f Fault) InAnySession() Fault {
 	f.AnySession = true
 	return f
 }
@@ -159,11 +159,11 @@ func HoldFlush() Fault {
 // BlackHoleInTransaction makes the link dark at a moment when a transaction is
 // open and the server waits for the client.
 func BlackHoleInTransaction() Fault {
-	return Fault{Name: "black hole between round trips", When: BetweenRoundTrips, Link: Dark}
+	return Fault{Name: "black hole between round trips", When: BetweenRoundTrips, Link: BlackHoled}
 }
 
 // BlackHole makes the link dark at once.
-func BlackHole() Fault { return Fault{Name: "black hole", Link: Dark} }
+func BlackHole() Fault { return Fault{Name: "black hole", Link: BlackHoled} }
 
 // Delay makes each flush take d longer, in each direction.
 func Delay(d time.Duration) Fault { return Fault{Name: "delay", Link: Slow, After: d} }

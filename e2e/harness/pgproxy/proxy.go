@@ -35,8 +35,8 @@ type Proxy struct {
 	mu      sync.Mutex
 	closed  bool                  // guarded by mu
 	conns   map[net.Conn]struct{} // guarded by mu; both sides of every session
-	waiting []*Armed              // guarded by mu; faults whose moment is to come
-	links   []*Armed              // guarded by mu; faults of the link in force
+	waiting []*ArmedFault         // guarded by mu; faults whose moment is to come
+	links   []*ArmedFault         // guarded by mu; faults of the link in force
 	cutOff  map[uint32]struct{}   // guarded by mu; backends whose client a fault has cut
 }
 
@@ -113,14 +113,14 @@ func (p *Proxy) URL(databaseURL string) (string, error) {
 
 // Arm puts a fault in wait for its moment. Of several faults that wait for the
 // same moment, the first armed takes it.
-func (p *Proxy) Arm(f Fault) *Armed {
+func (p *Proxy) Arm(f Fault) *ArmedFault {
 	a := newArmed(f)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
-	case f.When != Now:
+	case f.When != Immediately:
 		p.waiting = append(p.waiting, a)
-	case f.Link == Dark:
+	case f.Link == BlackHoled:
 		p.links = append(p.links, a)
 		a.hold()
 	default:
@@ -252,11 +252,11 @@ func (p *Proxy) dial(ctx context.Context, start pgproto3.FrontendMessage) (net.C
 
 // strike returns the fault whose moment this is, or nil. It is in force from
 // here on.
-func (p *Proxy) strike(moment Moment, application string) *Armed {
+func (p *Proxy) strike(moment Moment, application string) *ArmedFault {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.waiting = slices.DeleteFunc(p.waiting, (*Armed).isHealed)
-	var struck *Armed
+	p.waiting = slices.DeleteFunc(p.waiting, (*ArmedFault).isHealed)
+	var struck *ArmedFault
 	for _, a := range p.waiting {
 		if a.fault.When != moment || !a.fault.appliesTo(application) {
 			continue
@@ -269,7 +269,7 @@ func (p *Proxy) strike(moment Moment, application string) *Armed {
 	if struck == nil {
 		return nil
 	}
-	p.waiting = slices.DeleteFunc(p.waiting, func(a *Armed) bool { return a == struck })
+	p.waiting = slices.DeleteFunc(p.waiting, func(a *ArmedFault) bool { return a == struck })
 	if struck.fault.Link != Clear {
 		p.links = append(p.links, struck)
 	}
@@ -280,7 +280,7 @@ func (p *Proxy) strike(moment Moment, application string) *Armed {
 func (p *Proxy) pass(ctx context.Context) error {
 	for _, a := range p.inForce() {
 		switch a.fault.Link {
-		case Dark:
+		case BlackHoled:
 			select {
 			case <-a.healed:
 			case <-ctx.Done():
@@ -322,10 +322,10 @@ func (p *Proxy) refuses() bool {
 }
 
 // inForce returns the faults of the link that are not over.
-func (p *Proxy) inForce() []*Armed {
+func (p *Proxy) inForce() []*ArmedFault {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.links = slices.DeleteFunc(p.links, (*Armed).isHealed)
+	p.links = slices.DeleteFunc(p.links, (*ArmedFault).isHealed)
 	return slices.Clone(p.links)
 }
 

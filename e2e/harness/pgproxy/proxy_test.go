@@ -172,7 +172,7 @@ func TestBlackHoleBetweenRoundTrips(t *testing.T) {
 	first.Queue("BEGIN")
 	first.Queue("INSERT INTO "+b.table+" VALUES ($1)", 1)
 	require.NoError(t, send(t, conn, first, patience), "the first answer still comes")
-	await(t, "took hold", armed.TookHold())
+	await(t, "took hold", armed.Triggered())
 	second := &pgx.Batch{}
 	second.Queue("COMMIT")
 	require.ErrorIs(t, send(t, conn, second, 50*time.Millisecond), context.DeadlineExceeded)
@@ -205,7 +205,7 @@ func TestBlackHoleDeliversAfterwards(t *testing.T) {
 	b := setup(t)
 	conn := b.dial(t)
 	armed := b.proxy.Arm(BlackHole())
-	await(t, "took hold", armed.TookHold())
+	await(t, "took hold", armed.Triggered())
 	written := make(chan error, 1)
 	go func() { written <- b.write(t, conn, 1) }()
 	b.idle(t, 50*time.Millisecond)
@@ -233,7 +233,7 @@ func TestDelayIsAddedInBothDirections(t *testing.T) {
 	start := time.Now()
 	require.NoError(t, b.write(t, conn, 1))
 	require.GreaterOrEqual(t, time.Since(start), 100*time.Millisecond)
-	await(t, "took hold", armed.TookHold())
+	await(t, "took hold", armed.Triggered())
 	armed.Heal()
 	require.NoError(t, b.write(t, conn, 2))
 }
@@ -243,9 +243,9 @@ func TestRefuseHitsNewConnectionsOnly(t *testing.T) {
 	b := setup(t)
 	conn := b.dial(t)
 	armed := b.proxy.Arm(Refuse())
-	requireOpen(t, armed.TookHold())
+	requireOpen(t, armed.Triggered())
 	require.Error(t, b.connectWithin(t, patience))
-	await(t, "took hold", armed.TookHold())
+	await(t, "took hold", armed.Triggered())
 	require.NoError(t, b.write(t, conn, 1))
 	armed.Heal()
 	require.NoError(t, b.connectWithin(t, patience))
@@ -268,7 +268,7 @@ func TestHealDisarms(t *testing.T) {
 	armed.Heal()
 	armed.Heal()
 	require.NoError(t, b.write(t, b.dial(t), 1))
-	requireOpen(t, armed.TookHold())
+	requireOpen(t, armed.Triggered())
 	require.Equal(t, Unknown, armed.Outcome())
 }
 
@@ -277,10 +277,10 @@ func TestFirstArmedStrikesFirst(t *testing.T) {
 	b := setup(t)
 	first, second := b.proxy.Arm(DropCommitBefore()), b.proxy.Arm(DropCommitBefore())
 	require.Error(t, b.write(t, b.dial(t), 1))
-	await(t, "first took hold", first.TookHold())
-	requireOpen(t, second.TookHold())
+	await(t, "first took hold", first.Triggered())
+	requireOpen(t, second.Triggered())
 	require.Error(t, b.write(t, b.dial(t), 1))
-	await(t, "second took hold", second.TookHold())
+	await(t, "second took hold", second.Triggered())
 }
 
 func TestCloseDropsWhatIsHeld(t *testing.T) {

@@ -104,7 +104,7 @@ func (s *session) send(frames []frame) error {
 }
 
 // breakCommit applies a fault to the COMMIT that starts at flush[at].
-func (s *session) breakCommit(ctx context.Context, a *Armed, flush []frame, at int, serverGone <-chan struct{}) error {
+func (s *session) breakCommit(ctx context.Context, a *ArmedFault, flush []frame, at int, serverGone <-chan struct{}) error {
 	if a.fault.Commit == FlushLate {
 		at = 0
 	}
@@ -129,7 +129,7 @@ func (s *session) breakCommit(ctx context.Context, a *Armed, flush []frame, at i
 
 // commitLate gives the server the rest of a flush when the fault ends, and
 // returns what it made of the COMMIT in it.
-func (s *session) commitLate(ctx context.Context, a *Armed, rest []frame, serverGone <-chan struct{}) Outcome {
+func (s *session) commitLate(ctx context.Context, a *ArmedFault, rest []frame, serverGone <-chan struct{}) Outcome {
 	if a.awaitHeal(ctx) != nil {
 		return NotCommitted
 	}
@@ -149,7 +149,7 @@ func (s *session) commitLate(ctx context.Context, a *Armed, rest []frame, server
 }
 
 // cut does to the client what the fault says.
-func (s *session) cut(a *Armed) {
+func (s *session) cut(a *ArmedFault) {
 	s.proxy.cutOffBackend(s.backend.Load())
 	s.silent.Store(true)
 	if a.fault.Client == Broken {
@@ -207,7 +207,7 @@ func (s *session) deliver(ctx context.Context, out []byte) error {
 }
 
 // dropReply keeps the server's answer to the COMMIT from the client.
-func (s *session) dropReply(a *Armed) {
+func (s *session) dropReply(a *ArmedFault) {
 	s.cut(a)
 	a.settle(Committed)
 	a.hold()
@@ -215,7 +215,7 @@ func (s *session) dropReply(a *Armed) {
 
 // observe looks at one answer of the server, and returns the fault that waits
 // for it.
-func (s *session) observe(f frame) *Armed {
+func (s *session) observe(f frame) *ArmedFault {
 	switch f.kind() {
 	case msgBackendKeyData:
 		var m pgproto3.BackendKeyData
@@ -235,7 +235,7 @@ func (s *session) observe(f frame) *Armed {
 	return nil
 }
 
-func (s *session) observeCommand(f frame) *Armed {
+func (s *session) observeCommand(f frame) *ArmedFault {
 	var m pgproto3.CommandComplete
 	if m.Decode(f.body()) != nil {
 		return nil
