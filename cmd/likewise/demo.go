@@ -28,7 +28,6 @@ type demoCmd struct {
 	Data            string `placeholder:"DIR" type:"path" group:"database" help:"Keep PostgreSQL's data here, for the next demo. Default: a temporary folder."`
 	PostgresURL     string `placeholder:"URL" group:"database" help:"Use this running PostgreSQL, with a database of the demo's own that is dropped at the end. Default: start one, and a standby in each region but the first."`
 	PostgresBin     string `placeholder:"DIR" type:"path" group:"database" help:"Folder of PostgreSQL's server programs, initdb and postgres. Default: look for it."`
-	InstallPackages bool   `group:"database" help:"If there is no PostgreSQL, install it with the package manager through sudo. Root needs no flag."`
 	CockroachBin    string `placeholder:"FILE" type:"path" group:"database" help:"CockroachDB's program, for --db cockroach. It is never downloaded. Default: the file that COCKROACH_BINARY names, or cockroach on the PATH."`
 	CockroachNodes  int    `default:"1" placeholder:"N" group:"database" help:"Nodes of CockroachDB itself in each region, for --db cockroach. Default ${default}."`
 	CockroachGlobal bool   `group:"database" help:"For --db cockroach: run \"cockroach demo --global --nodes 9\", one process that delays what is between its nodes, in three regions of its own instead of --regions."`
@@ -158,9 +157,9 @@ func (c *demoCmd) config(std streams) (demo.Config, error) {
 		Regions:        c.regions(),
 		NodesPerRegion: c.Nodes,
 		Counting:       c.Counting,
-		FrontPort:      c.Port,
+		APIPort:        c.Port,
 		RTT:            c.RTT,
-		Postgres:       postgres.Options{URL: c.PostgresURL, BinDir: c.PostgresBin, DataDir: c.Data, InstallPackages: c.InstallPackages},
+		Postgres:       postgres.Options{URL: c.PostgresURL, BinDir: c.PostgresBin, DataDir: c.Data},
 		Cockroach:      c.cockroach(),
 		Duration:       c.Duration,
 		Rate:           rate,

@@ -37,7 +37,7 @@ func (c *demoCmd) checkKind() []error {
 	}
 	if c.onCockroach() {
 		kind, foreign = "cockroach", []setFlag{
-			{"postgres-url", c.PostgresURL != ""}, {"postgres-bin", c.PostgresBin != ""}, {"data", c.Data != ""}, {"install-packages", c.InstallPackages},
+			{"postgres-url", c.PostgresURL != ""}, {"postgres-bin", c.PostgresBin != ""}, {"data", c.Data != ""},
 		}
 	}
 	var errs []error

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"likewise/deploy/local/postgres"
 	"likewise/routing"
 	"likewise/storage"
 	"likewise/storage/ddl"
@@ -155,7 +154,7 @@ func databaseName(address string) string {
 	if address == "" {
 		return "likewise"
 	}
-	at, _ := postgres.ParseAddress(address) // checked before; else it is as good as unnamed
+	at, _ := sqldb.ParseAddress(address) // checked before; else it is as good as unnamed
 	return cmp.Or(at.Database, "likewise")
 }
 

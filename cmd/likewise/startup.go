@@ -7,7 +7,6 @@ import (
 	"strings"
 	"syscall"
 
-	"likewise/deploy/local/postgres"
 	"likewise/regions"
 	"likewise/routing"
 	"likewise/storage/ddl"
@@ -51,7 +50,7 @@ func (c *serveCmd) databaseFlag(err error) string {
 
 // isOf reports whether an error is about the database of a connection string.
 func isOf(err *sqldb.ConnectError, text string) bool {
-	at, parseErr := postgres.ParseAddress(text)
+	at, parseErr := sqldb.ParseAddress(text)
 	return text != "" && parseErr == nil && strings.Contains(err.Address, at.Host) &&
 		at.User == err.User && at.Database == err.Database
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/certs"
-	"likewise/deploy/local/postgres"
+	"likewise/storage/sqldb"
 	"likewise/storage/storagetest"
 )
 
@@ -56,7 +56,7 @@ func (b *bench) database(t *testing.T, regions string) (address string) {
 // nameOf is the name of the database at an address.
 func nameOf(t *testing.T, address string) string {
 	t.Helper()
-	at, err := postgres.ParseAddress(address)
+	at, err := sqldb.ParseAddress(address)
 	require.NoError(t, err)
 	return at.Database
 }

@@ -13,6 +13,23 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
+// Address is the host, user and database that a connection string selects.
+type Address struct {
+	Host     string // the first host, if the string lists several
+	User     string
+	Database string // empty if neither the string nor PGDATABASE names a database
+}
+
+// ParseAddress parses a URL or a key=value connection string as pgx does, so variables
+// such as PGDATABASE supply missing parts. The error holds no part of the string.
+func ParseAddress(text string) (Address, error) {
+	cfg, err := pgconn.ParseConfig(text)
+	if err != nil {
+		return Address{}, errURL
+	}
+	return Address{Host: cfg.Host, User: cfg.User, Database: cfg.Database}, nil
+}
+
 // CheckURL refuses a connection string that is malformed, or that could reach another
 // machine in plaintext without saying so. The error holds no part of the string.
 func CheckURL(text string) error {

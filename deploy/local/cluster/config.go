@@ -41,10 +41,10 @@ type Config struct {
 	// does that. Nil: on 127.0.0.1, all of them.
 	HostOf func(node string) Host
 
-	// FrontPort is where the first node's front door listens on 127.0.0.1; those
+	// APIPort is where the first node's front door listens on 127.0.0.1; those
 	// of the others follow. Where a port is taken another one is drawn. 0: all are
 	// drawn. A node's port for operators is 100 higher.
-	FrontPort int
+	APIPort int
 
 	// RTT is the round trip between regions. Default: none anywhere.
 	RTT wan.RTT
@@ -137,11 +137,11 @@ func (c Config) Validate() error {
 		}
 		seen[region] = true
 	}
-	if c.FrontPort < 0 || c.FrontPort > maxPort {
-		errs = append(errs, fmt.Errorf("FrontPort: %d is no port", c.FrontPort))
+	if c.APIPort < 0 || c.APIPort > maxPort {
+		errs = append(errs, fmt.Errorf("APIPort: %d is no port", c.APIPort))
 	}
-	if c.HostOf != nil && (c.FrontPort != 0 || c.RTT != nil) {
-		errs = append(errs, errors.New("HostOf says where nodes are: leave out FrontPort and RTT"))
+	if c.HostOf != nil && (c.APIPort != 0 || c.RTT != nil) {
+		errs = append(errs, errors.New("HostOf says where nodes are: leave out APIPort and RTT"))
 	}
 	if c.NodesPerRegion < 0 || c.StartTimeout < 0 || c.StopTimeout < 0 {
 		errs = append(errs, errors.New("NodesPerRegion, StartTimeout and StopTimeout cannot be negative"))

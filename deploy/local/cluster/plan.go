@@ -52,7 +52,7 @@ func (c *Cluster) newNode(name, region string) *Node {
 
 // The ports of a node that has a host of its own: the usual ones.
 const (
-	hostFrontPort  = 8080
+	hostAPIPort    = 8080
 	hostOpsPort    = 8180
 	hostPeerPort   = 7947
 	hostGossipPort = 7946
@@ -62,7 +62,7 @@ const (
 func (n *Node) settle(host Host) {
 	n.within = host.Within
 	n.health = newHealthClient(host.Dial)
-	n.front = netip.AddrPortFrom(host.Addr, hostFrontPort).String()
+	n.front = netip.AddrPortFrom(host.Addr, hostAPIPort).String()
 	n.ops = netip.AddrPortFrom(host.Addr, hostOpsPort).String()
 	n.peer = netip.AddrPortFrom(host.Addr, hostPeerPort).String()
 	n.gossip = netip.AddrPortFrom(host.Addr, hostGossipPort).String()
@@ -73,7 +73,7 @@ func (c *Cluster) drawAddrs(ctx context.Context, n *Node, drawn ports, i int) (e
 	if n.front, err = c.offsetAddr(ctx, drawn, i); err != nil {
 		return err
 	}
-	if n.ops, err = c.offsetAddr(ctx, drawn, i+hostOpsPort-hostFrontPort); err != nil {
+	if n.ops, err = c.offsetAddr(ctx, drawn, i+hostOpsPort-hostAPIPort); err != nil {
 		return err
 	}
 	if n.peer, err = drawn.draw(ctx); err != nil {
@@ -83,12 +83,12 @@ func (c *Cluster) drawAddrs(ctx context.Context, n *Node, drawn ports, i int) (e
 	return err
 }
 
-// offsetAddr returns the address i ports above FrontPort, or another free address.
+// offsetAddr returns the address i ports above APIPort, or another free address.
 func (c *Cluster) offsetAddr(ctx context.Context, drawn ports, i int) (string, error) {
-	if c.config.FrontPort == 0 {
+	if c.config.APIPort == 0 {
 		return drawn.draw(ctx)
 	}
-	return drawn.claim(ctx, c.config.FrontPort+i)
+	return drawn.claim(ctx, c.config.APIPort+i)
 }
 
 // introduce gives every node its arguments, and its place on the network.

@@ -21,7 +21,7 @@ func (s *stage) listenForLab(ctx context.Context) (err error) {
 	if !s.cfg.Interactive {
 		return nil
 	}
-	for _, port := range []int{max(s.cfg.FrontPort-1, 0), 0} {
+	for _, port := range []int{max(s.cfg.APIPort-1, 0), 0} {
 		if s.labListener, err = new(net.ListenConfig).Listen(ctx, "tcp", fmt.Sprint("127.0.0.1:", port)); err == nil {
 			s.cfg.firstLine = sync.OnceFunc(func() {
 				fmt.Fprintf(s.cfg.Progress, "The Lab: http://%s (ready in a few seconds)\n", s.labListener.Addr())

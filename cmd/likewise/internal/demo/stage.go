@@ -82,7 +82,7 @@ func (s *stage) startNodes(ctx context.Context) (err error) {
 		DatabaseURLOf:  func(node string) string { return s.urlOf(regionOf(node)) },
 		ReplicaURLOf:   s.replicaURL,
 		Counting:       s.cfg.Counting,
-		FrontPort:      s.cfg.FrontPort,
+		APIPort:        s.cfg.APIPort,
 		Args:           []string{"--read-connections", "3", "--demo-page", "--tombstone-lifetime", "8760h"}, // the final check compares the versions of undone reactions
 		RTT:            wan.Uniform(s.cfg.RTT),
 		StartTimeout:   s.startTimeout(),
