@@ -23,7 +23,7 @@ type migrateCmd struct {
 	Regions     []string `required:"" placeholder:"R" help:"The regions, by name. On a new database each becomes the home of an equal, contiguous range of the 256 slots, and on CockroachDB the first one leads; where there is a topology already, it stays."`
 	Survive     string   `placeholder:"GOAL" help:"On CockroachDB, whose loss the database is to outlive: a zone, or a region, which takes three and makes each commit wait for a second one. Default: region with three regions or more, or where the database has that goal already; else zone."`
 	Counting    string   `placeholder:"MODE" help:"For a new database: sync changes counts in each write's transaction, async lets counts follow the change log. Default sync."`
-	Roles       bool     `help:"Also make the roles likewise_write, likewise_read, likewise_stale and likewise_sweep, with the least rights that a node's --database-url, --read-url, --replica-url and --sweep-url need."`
+	Roles       bool     `help:"Also make the roles likewise_write, likewise_read, likewise_counts_reader and likewise_sweep, with the least rights that a node's --database-url, --read-url, --replica-url and --sweep-url need."`
 	Print       bool     `help:"Print the statements, and send them to no server."`
 	Dialect     string   `placeholder:"NAME" help:"postgres or cockroach: what to print for. Without --print it is an error if the server is another."`
 	JSON        bool     `name:"json" help:"Print the topology as JSON: epoch and regions. With --roles also roles_made. With --print, a list of statements with their purposes."`

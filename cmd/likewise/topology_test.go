@@ -122,7 +122,7 @@ func TestMigrateSaysWhichRolesItMade(t *testing.T) {
 	status, stdout, stderr := invoke(t, migrate...)
 	require.Equal(t, statusOK, status, stderr)
 	require.Equal(t, `schema is up to date; topology epoch 1: eu, us
-roles made: likewise_read, likewise_stale, likewise_sweep, likewise_write. They have no password yet: give each one by ALTER ROLE likewise_read PASSWORD '…', or a certificate
+roles made: likewise_counts_reader, likewise_read, likewise_sweep, likewise_write. They have no password yet: give each one by ALTER ROLE likewise_counts_reader PASSWORD '…', or a certificate
 `, stdout)
 
 	status, stdout, _ = invoke(t, migrate...)

@@ -23,7 +23,7 @@ groups:
           summary: "no node of {{ $labels.region }} answers"
           description: Callers near it cross regions, if their balancer lets them. If they were taken away for good, silence this for a day.
 
-      - alert: LikewiseUnseen
+      - alert: LikewiseNoTargets
         expr: absent(up{job="likewise", region!=""})
         for: 1m
         labels: {severity: critical}

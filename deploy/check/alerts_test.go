@@ -116,13 +116,13 @@ func TestALostRegionIsNoticed(t *testing.T) {
 			t.Parallel()
 			h := slices.Concat(well, c.others)
 			require.Equal(t, c.down, firing(t, "LikewiseRegionDown", h))
-			require.Empty(t, firing(t, "LikewiseUnseen", h))
+			require.Empty(t, firing(t, "LikewiseNoTargets", h))
 		})
 	}
 }
 
 func TestItIsNoticedWhenNobodyIsAsked(t *testing.T) {
 	t.Parallel()
-	require.Len(t, firing(t, "LikewiseUnseen", nil), 1)
-	require.Len(t, firing(t, "LikewiseUnseen", history{node("", "1", 1, 120)}), 1, "nodes without a region are in no alert's words")
+	require.Len(t, firing(t, "LikewiseNoTargets", nil), 1)
+	require.Len(t, firing(t, "LikewiseNoTargets", history{node("", "1", 1, 120)}), 1, "nodes without a region are in no alert's words")
 }

@@ -189,7 +189,7 @@ services:
       LIKEWISE_PEER_ADVERTISE: likewise-eu-1:7947
       LIKEWISE_DATABASE_URL: postgres://likewise_write@roach-eu-1:26257,roach-eu-2:26257,roach-eu-3:26257/likewise?sslmode=disable
       LIKEWISE_READ_URL: postgres://likewise_read@roach-eu-1:26257,roach-eu-2:26257,roach-eu-3:26257/likewise?sslmode=disable
-      LIKEWISE_REPLICA_URL: postgres://likewise_stale@roach-eu-1:26257,roach-eu-2:26257,roach-eu-3:26257/likewise?sslmode=disable
+      LIKEWISE_REPLICA_URL: postgres://likewise_counts_reader@roach-eu-1:26257,roach-eu-2:26257,roach-eu-3:26257/likewise?sslmode=disable
       LIKEWISE_SWEEP_URL: postgres://likewise_sweep@roach-eu-1:26257,roach-eu-2:26257,roach-eu-3:26257/likewise?sslmode=disable
 
   likewise-eu-2:
@@ -201,7 +201,7 @@ services:
       LIKEWISE_PEER_ADVERTISE: likewise-eu-2:7947
       LIKEWISE_DATABASE_URL: postgres://likewise_write@roach-eu-2:26257,roach-eu-3:26257,roach-eu-1:26257/likewise?sslmode=disable
       LIKEWISE_READ_URL: postgres://likewise_read@roach-eu-2:26257,roach-eu-3:26257,roach-eu-1:26257/likewise?sslmode=disable
-      LIKEWISE_REPLICA_URL: postgres://likewise_stale@roach-eu-2:26257,roach-eu-3:26257,roach-eu-1:26257/likewise?sslmode=disable
+      LIKEWISE_REPLICA_URL: postgres://likewise_counts_reader@roach-eu-2:26257,roach-eu-3:26257,roach-eu-1:26257/likewise?sslmode=disable
       LIKEWISE_SWEEP_URL: postgres://likewise_sweep@roach-eu-2:26257,roach-eu-3:26257,roach-eu-1:26257/likewise?sslmode=disable
 
   likewise-us-1:
@@ -213,7 +213,7 @@ services:
       LIKEWISE_PEER_ADVERTISE: likewise-us-1:7947
       LIKEWISE_DATABASE_URL: postgres://likewise_write@roach-us-1:26257,roach-us-2:26257,roach-us-3:26257/likewise?sslmode=disable
       LIKEWISE_READ_URL: postgres://likewise_read@roach-us-1:26257,roach-us-2:26257,roach-us-3:26257/likewise?sslmode=disable
-      LIKEWISE_REPLICA_URL: postgres://likewise_stale@roach-us-1:26257,roach-us-2:26257,roach-us-3:26257/likewise?sslmode=disable
+      LIKEWISE_REPLICA_URL: postgres://likewise_counts_reader@roach-us-1:26257,roach-us-2:26257,roach-us-3:26257/likewise?sslmode=disable
       LIKEWISE_SWEEP_URL: postgres://likewise_sweep@roach-us-1:26257,roach-us-2:26257,roach-us-3:26257/likewise?sslmode=disable
 
   likewise-us-2:
@@ -225,7 +225,7 @@ services:
       LIKEWISE_PEER_ADVERTISE: likewise-us-2:7947
       LIKEWISE_DATABASE_URL: postgres://likewise_write@roach-us-2:26257,roach-us-3:26257,roach-us-1:26257/likewise?sslmode=disable
       LIKEWISE_READ_URL: postgres://likewise_read@roach-us-2:26257,roach-us-3:26257,roach-us-1:26257/likewise?sslmode=disable
-      LIKEWISE_REPLICA_URL: postgres://likewise_stale@roach-us-2:26257,roach-us-3:26257,roach-us-1:26257/likewise?sslmode=disable
+      LIKEWISE_REPLICA_URL: postgres://likewise_counts_reader@roach-us-2:26257,roach-us-3:26257,roach-us-1:26257/likewise?sslmode=disable
       LIKEWISE_SWEEP_URL: postgres://likewise_sweep@roach-us-2:26257,roach-us-3:26257,roach-us-1:26257/likewise?sslmode=disable
 
   likewise-ap-1:
@@ -237,7 +237,7 @@ services:
       LIKEWISE_PEER_ADVERTISE: likewise-ap-1:7947
       LIKEWISE_DATABASE_URL: postgres://likewise_write@roach-ap-1:26257,roach-ap-2:26257,roach-ap-3:26257/likewise?sslmode=disable
       LIKEWISE_READ_URL: postgres://likewise_read@roach-ap-1:26257,roach-ap-2:26257,roach-ap-3:26257/likewise?sslmode=disable
-      LIKEWISE_REPLICA_URL: postgres://likewise_stale@roach-ap-1:26257,roach-ap-2:26257,roach-ap-3:26257/likewise?sslmode=disable
+      LIKEWISE_REPLICA_URL: postgres://likewise_counts_reader@roach-ap-1:26257,roach-ap-2:26257,roach-ap-3:26257/likewise?sslmode=disable
       LIKEWISE_SWEEP_URL: postgres://likewise_sweep@roach-ap-1:26257,roach-ap-2:26257,roach-ap-3:26257/likewise?sslmode=disable
 
   likewise-ap-2:
@@ -249,7 +249,7 @@ services:
       LIKEWISE_PEER_ADVERTISE: likewise-ap-2:7947
       LIKEWISE_DATABASE_URL: postgres://likewise_write@roach-ap-2:26257,roach-ap-3:26257,roach-ap-1:26257/likewise?sslmode=disable
       LIKEWISE_READ_URL: postgres://likewise_read@roach-ap-2:26257,roach-ap-3:26257,roach-ap-1:26257/likewise?sslmode=disable
-      LIKEWISE_REPLICA_URL: postgres://likewise_stale@roach-ap-2:26257,roach-ap-3:26257,roach-ap-1:26257/likewise?sslmode=disable
+      LIKEWISE_REPLICA_URL: postgres://likewise_counts_reader@roach-ap-2:26257,roach-ap-3:26257,roach-ap-1:26257/likewise?sslmode=disable
       LIKEWISE_SWEEP_URL: postgres://likewise_sweep@roach-ap-2:26257,roach-ap-3:26257,roach-ap-1:26257/likewise?sslmode=disable
 
   # 8080: any region; 8081: eu, 8082: us, 8083: ap.

@@ -26,7 +26,7 @@ type Spec struct {
 	// Survive is the failure that a CockroachDB database must survive. The default is the loss of a
 	// region if the database has three or more regions or already has that goal, else the loss of a zone.
 	Survive Survival
-	// Roles also creates the roles likewise_write, likewise_read, likewise_stale and
+	// Roles also creates the roles likewise_write, likewise_read, likewise_counts_reader and
 	// likewise_sweep. Each role gets only the rights that its connection pool needs.
 	Roles bool
 }

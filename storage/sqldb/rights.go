@@ -99,10 +99,10 @@ func (r ConnectReason) isUserError() bool { return r == ReasonNoRights || r == R
 // The login roles of a node, one for each kind of connection pool. They have no password: the
 // operator adds passwords or certificates.
 const (
-	WriteRole = "likewise_write" // --database-url
-	ReadRole  = "likewise_read"  // --read-url
-	StaleRole = "likewise_stale" // --replica-url
-	SweepRole = "likewise_sweep" // --sweep-url
+	WriteRole = "likewise_write"         // --database-url
+	ReadRole  = "likewise_read"          // --read-url
+	StaleRole = "likewise_counts_reader" // --replica-url
+	SweepRole = "likewise_sweep"         // --sweep-url
 )
 
 // Grant is a list of rights on tables.

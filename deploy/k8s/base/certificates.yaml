@@ -69,10 +69,10 @@ spec:
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
-  name: likewise-stale
+  name: likewise-counts-reader
 spec:
-  secretName: likewise-stale
-  commonName: likewise_stale
+  secretName: likewise-counts-reader
+  commonName: likewise_counts_reader
   issuerRef: {name: likewise-ca, kind: ClusterIssuer}
   usages: [digital signature, client auth]
   privateKey: {algorithm: RSA, size: 2048, rotationPolicy: Always}

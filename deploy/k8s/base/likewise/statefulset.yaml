@@ -79,7 +79,7 @@ spec:
             - {name: peer, mountPath: /certs/peer, readOnly: true}
             - {name: write, mountPath: /certs/write, readOnly: true}
             - {name: read, mountPath: /certs/read, readOnly: true}
-            - {name: stale, mountPath: /certs/stale, readOnly: true}
+            - {name: counts-reader, mountPath: /certs/counts-reader, readOnly: true}
             - {name: sweep, mountPath: /certs/sweep, readOnly: true}
       volumes:
         - name: peer
@@ -88,7 +88,7 @@ spec:
           secret: {secretName: likewise-write, defaultMode: 0440}
         - name: read
           secret: {secretName: likewise-read, defaultMode: 0440}
-        - name: stale
-          secret: {secretName: likewise-stale, defaultMode: 0440}
+        - name: counts-reader
+          secret: {secretName: likewise-counts-reader, defaultMode: 0440}
         - name: sweep
           secret: {secretName: likewise-sweep, defaultMode: 0440}

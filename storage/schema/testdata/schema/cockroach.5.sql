@@ -350,23 +350,23 @@ ALTER ROLE likewise_read SET default_transaction_read_only = 'on';
 -- A node's strong reads: a limit for every session.
 ALTER ROLE likewise_read SET statement_timeout = '4000';
 
--- A node's follower reads log in as likewise_stale. It has no password: give it one, or certificates.
-CREATE ROLE IF NOT EXISTS likewise_stale LOGIN;
+-- A node's follower reads log in as likewise_counts_reader. It has no password: give it one, or certificates.
+CREATE ROLE IF NOT EXISTS likewise_counts_reader LOGIN;
 
 -- A node's follower reads may connect to the database.
-GRANT CONNECT ON DATABASE "likewise" TO likewise_stale;
+GRANT CONNECT ON DATABASE "likewise" TO likewise_counts_reader;
 
 -- A node's follower reads may use the schema.
-GRANT USAGE ON SCHEMA public TO likewise_stale;
+GRANT USAGE ON SCHEMA public TO likewise_counts_reader;
 
 -- A node's follower reads.
-GRANT SELECT ON TABLE public.topology, public.videos, public.counter_shards, public.cursors TO likewise_stale;
+GRANT SELECT ON TABLE public.topology, public.videos, public.counter_shards, public.cursors TO likewise_counts_reader;
 
 -- A node's follower reads: a limit for every session.
-ALTER ROLE likewise_stale SET default_transaction_read_only = 'on';
+ALTER ROLE likewise_counts_reader SET default_transaction_read_only = 'on';
 
 -- A node's follower reads: a limit for every session.
-ALTER ROLE likewise_stale SET statement_timeout = '1000';
+ALTER ROLE likewise_counts_reader SET statement_timeout = '1000';
 
 -- A node's deletions log in as likewise_sweep. It has no password: give it one, or certificates.
 CREATE ROLE IF NOT EXISTS likewise_sweep LOGIN;

@@ -2,4 +2,4 @@
 -- Index: none.
 -- Regions accessed: none.
 SELECT rolname::TEXT FROM pg_catalog.pg_roles
- WHERE rolname IN ('likewise_write', 'likewise_read', 'likewise_stale', 'likewise_sweep') ORDER BY rolname;
+ WHERE rolname IN ('likewise_write', 'likewise_read', 'likewise_counts_reader', 'likewise_sweep') ORDER BY rolname;
