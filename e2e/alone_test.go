@@ -19,7 +19,7 @@ func TestTwoNodesThatOwnEverything(t *testing.T) {
 	one, other := deploy(t, alone), deploy(t, alone)
 
 	running, stop := one.runTraffic(t, workload.Config{
-		Seed: 1, ClientsPerRegion: 16, Videos: 5, UsersPerClient: 3, HotShare: 0.5,
+		Seed: 1, ClientsPerRegion: 16, Videos: 5, UsersPerClient: 3,
 		Regions: []workload.Region{
 			{Name: "one", Addrs: []string{one.Nodes()[0].Addr()}},
 			{Name: "other", Addrs: []string{other.Nodes()[0].Addr()}},
@@ -28,5 +28,5 @@ func TestTwoNodesThatOwnEverything(t *testing.T) {
 	acknowledged(t, running, 1000, "by both")
 	ops := stop()
 	one.requireNothingLost(t, running, ops)
-	other.requireRight(t, historyOf(ops))
+	other.requireRight(t, ops)
 }

@@ -16,7 +16,6 @@ import (
 	"likewise/deploy/local/cluster"
 	"likewise/deploy/local/wan"
 	"likewise/deploy/local/workload"
-	"likewise/e2e/check"
 	"likewise/e2e/check/stored"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/routing"
@@ -143,7 +142,7 @@ func (d *deployment) frontDoors() []workload.Region {
 
 // homeOf returns the name of the node to which a healthy cluster sends the
 // writes of a key.
-func (d *deployment) homeOf(key check.Key) string {
+func (d *deployment) homeOf(key workload.Key) string {
 	var regions []routing.Region
 	for _, name := range regionNames {
 		regions = append(regions, routing.Region(name))
@@ -161,8 +160,8 @@ func (d *deployment) homeOf(key check.Key) string {
 }
 
 // keysAt returns n keys of a video whose home is one node.
-func (d *deployment) keysAt(home, video string, n int) []check.Key {
-	var keys []check.Key
+func (d *deployment) keysAt(home, video string, n int) []workload.Key {
+	var keys []workload.Key
 	for i := 0; len(keys) < n; i++ {
 		key := keyOf(video, fmt.Sprintf("user-%d", i))
 		if d.homeOf(key) == home {
@@ -172,8 +171,8 @@ func (d *deployment) keysAt(home, video string, n int) []check.Key {
 	return keys
 }
 
-func keyOf(video, user string) check.Key {
-	return check.Key{Video: storage.VideoID(video), User: storage.UserID(user)}
+func keyOf(video, user string) workload.Key {
+	return workload.Key{Video: storage.VideoID(video), User: storage.UserID(user)}
 }
 
 // awaitHealth waits until every node knows all nodes as ready, and avoids none.

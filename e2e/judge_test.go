@@ -9,7 +9,6 @@ import (
 
 	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
-	"likewise/e2e/check/history"
 	"likewise/e2e/check/stored"
 	"likewise/e2e/suite"
 	"likewise/regions/verify"
@@ -20,7 +19,7 @@ import (
 // told, and what is read back now, is linearizable with versions that only
 // rose; every node shows what is stored, and that is what a recount gives; and
 // the log leads to the rows, counter shards and heads that are there.
-func (d *deployment) requireRight(t *testing.T, ops []check.Op) {
+func (d *deployment) requireRight(t *testing.T, ops []workload.Op) {
 	t.Helper()
 	if found := d.judge(t, ops); len(found) > 0 {
 		require.Fail(t, "promises were broken", check.Report(found))
@@ -30,14 +29,14 @@ func (d *deployment) requireRight(t *testing.T, ops []check.Op) {
 // judge returns the promises that were broken. It is called when every
 // operation has ended; one of unknown outcome may still take effect, and is
 // waited for.
-func (d *deployment) judge(t *testing.T, ops []check.Op) []check.Violation {
+func (d *deployment) judge(t *testing.T, ops []workload.Op) []check.Violation {
 	t.Helper()
 	if count(ops, unknown) > 0 {
 		d.settle(t)
 	}
 	verdict, err := d.bench().Judge(t.Context(), suite.Evidence{Ops: ops})
 	require.NoError(t, err)
-	final, err := stored.Final(t.Context(), d.url)
+	final, err := stored.Snapshot(t.Context(), d.url)
 	require.NoError(t, err)
 	return append(verdict.Violations, check.Log(final)...)
 }
@@ -70,7 +69,7 @@ func (d *deployment) requireCounts(t *testing.T, video string, likes, dislikes i
 
 // runTraffic runs clients until the returned function is called, which gives
 // their history.
-func (d *deployment) runTraffic(t *testing.T, cfg workload.Config) (running *workload.Traffic, stop func() []workload.Op) {
+func (d *deployment) runTraffic(t *testing.T, cfg workload.Config) (running *workload.Workload, stop func() []workload.Op) {
 	t.Helper()
 	cfg.Token = token
 	if cfg.Regions == nil {
@@ -78,7 +77,6 @@ func (d *deployment) runTraffic(t *testing.T, cfg workload.Config) (running *wor
 	}
 	running, err := workload.New(cfg)
 	require.NoError(t, err)
-	t.Cleanup(running.Close)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- running.Run(ctx) }()
@@ -94,26 +92,23 @@ func (d *deployment) runTraffic(t *testing.T, cfg workload.Config) (running *wor
 }
 
 // acknowledged waits until n more Sets were acknowledged.
-func acknowledged(t *testing.T, running *workload.Traffic, n int64, while string) {
+func acknowledged(t *testing.T, running *workload.Workload, n int64, while string) {
 	t.Helper()
-	before := running.Figures().Acknowledged
-	eventually(t, "Sets are acknowledged "+while, func() bool { return running.Figures().Acknowledged >= before+n })
+	before := running.Stats().Acknowledged
+	eventually(t, "Sets are acknowledged "+while, func() bool { return running.Stats().Acknowledged >= before+n })
 }
 
 // requireNothingLost judges the history of traffic, in the clients' own terms
 // and in those of requireRight.
-func (d *deployment) requireNothingLost(t *testing.T, running *workload.Traffic, ops []workload.Op) {
+func (d *deployment) requireNothingLost(t *testing.T, running *workload.Workload, ops []workload.Op) {
 	t.Helper()
 	if workload.Summarize(ops).Unknown > 0 {
 		d.settle(t)
 	}
-	final, err := running.FinalStates(t.Context(), workload.Keys(ops))
+	final, err := running.History().ReadBack(t.Context(), d.clients, token, workload.Keys(ops))
 	require.NoError(t, err)
 	require.Empty(t, workload.Lost(ops, final))
-	d.requireRight(t, historyOf(ops))
+	d.requireRight(t, ops)
 	summary := workload.Summarize(ops)
 	t.Logf("%d acknowledged, %d failed, %d unknown, %d keys", summary.Acknowledged, summary.Failed, summary.Unknown, len(final))
 }
-
-// historyOf puts what traffic was told into the checkers' terms.
-func historyOf(ops []workload.Op) []check.Op { return history.Ops(ops) }

@@ -14,8 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/cluster"
-	"likewise/deploy/local/workload"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/verify"
 	"likewise/storage/storagetest/jobtest"
 )
 
@@ -32,7 +32,7 @@ type hammer struct {
 func (h *hammer) set(t testing.TB, node int, video string, reaction likewisev1.Reaction) bool {
 	bearer, _ := token(h.user) // the call fails without it
 	client := h.clients[h.Nodes()[node%len(h.Nodes())].Name()]
-	reply, err := client.SetReaction(workload.WithToken(t.Context(), bearer), &likewisev1.SetReactionRequest{VideoId: video, Reaction: reaction})
+	reply, err := client.SetReaction(verify.WithToken(t.Context(), bearer), &likewisev1.SetReactionRequest{VideoId: video, Reaction: reaction})
 	if err != nil {
 		h.refusals.Add(1)
 		assert.ErrorContains(t, err, "resource_exhausted: limit 'reactions'")

@@ -18,8 +18,8 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"likewise/deploy/local/cluster"
-	"likewise/deploy/local/workload"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/verify"
 	"likewise/storage"
 	"likewise/storage/projection"
 	"likewise/storage/storagetest"
@@ -67,10 +67,10 @@ func TestCountsWithOwnReactionIncludeAWriteThatTheCacheLacks(t *testing.T) {
 	requireShown(likewisev1.Reaction_DISLIKE, storage.Tally{Likes: 1, Dislikes: 1})
 
 	request := &likewisev1.GetCountsRequest{VideoId: "cat", OwnReaction: true}
-	one, err := client.GetCounts(workload.WithToken(t.Context(), ann), request)
+	one, err := client.GetCounts(verify.WithToken(t.Context(), ann), request)
 	require.NoError(t, err)
 	require.EqualValues(t, 1, one.GetCounts().GetDislikes())
-	_, err = client.GetCounts(workload.WithToken(t.Context(), "bad"), request)
+	_, err = client.GetCounts(verify.WithToken(t.Context(), "bad"), request)
 	require.Equal(t, connect.CodeUnauthenticated, connect.CodeOf(err))
 }
 
@@ -84,7 +84,7 @@ func watchedNode(b *testing.B) *deployment {
 		for i, began := 0, time.Now(); storage.Sleep(ctx, time.Until(began.Add(time.Duration(i/10)*10*time.Millisecond))); i++ {
 			calls.Go(func() {
 				user, _ := token(fmt.Sprint(i))
-				_, _ = d.clients["eu-1"].SetReaction(workload.WithToken(ctx, user), &likewisev1.SetReactionRequest{VideoId: fmt.Sprint("video-", i%100), Reaction: likewisev1.Reaction_LIKE})
+				_, _ = d.clients["eu-1"].SetReaction(verify.WithToken(ctx, user), &likewisev1.SetReactionRequest{VideoId: fmt.Sprint("video-", i%100), Reaction: likewisev1.Reaction_LIKE})
 			})
 		}
 	})

@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/deploy/local/workload"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/verify"
 	"likewise/storage"
 )
 
@@ -159,7 +159,7 @@ func (d *deployment) testBatches(t *testing.T) {
 		id := fmt.Sprintf("batch-%d", i)
 		ids = append(ids, id)
 		if liked[id] = i%3 == 0; liked[id] {
-			_, err := d.clients["eu-1"].SetReaction(workload.WithToken(t.Context(), bearer), &likewisev1.SetReactionRequest{VideoId: id, Reaction: like})
+			_, err := d.clients["eu-1"].SetReaction(verify.WithToken(t.Context(), bearer), &likewisev1.SetReactionRequest{VideoId: id, Reaction: like})
 			require.NoError(t, err)
 		}
 	}

@@ -13,8 +13,7 @@ import (
 
 	"likewise/deploy/local/cluster"
 	"likewise/deploy/local/workload"
-	"likewise/e2e/check"
-	"likewise/e2e/check/history"
+	"likewise/regions/verify"
 	"likewise/storage"
 )
 
@@ -27,9 +26,9 @@ type people struct {
 	began time.Time
 
 	mu         sync.Mutex
-	ops        []check.Op // guarded by mu
-	troubles   []error    // guarded by mu
-	unexpected []error    // guarded by mu
+	ops        []workload.Op // guarded by mu
+	troubles   []error       // guarded by mu
+	unexpected []error       // guarded by mu
 }
 
 // newPeople returns people whose troubles are shown if the test fails.
@@ -49,26 +48,27 @@ func newPeople(t *testing.T, d *deployment) *people {
 // maxTroubles is how many failed calls a failed test shows.
 const maxTroubles = 20
 
-func set(key check.Key, desired storage.Reaction) check.Op {
-	return check.Op{Kind: check.Set, Key: key, Desired: desired}
+func set(key workload.Key, desired storage.Reaction) workload.Op {
+	return workload.Op{Kind: workload.Set, Key: key, Desired: desired}
 }
 
-func keyed(op check.Op, idempotencyKey string) check.Op {
+func keyed(op workload.Op, idempotencyKey string) workload.Op {
 	op.IdempotencyKey = idempotencyKey
 	return op
 }
 
-func get(key check.Key) check.Op { return check.Op{Kind: check.Get, Key: key} }
+func get(key workload.Key) workload.Op { return workload.Op{Kind: workload.Get, Key: key} }
 
 // do carries out one operation at a front door, once, and records it.
-func (p *people) do(ctx context.Context, n *cluster.Node, op check.Op) check.Op {
+func (p *people) do(ctx context.Context, n *cluster.Node, op workload.Op) workload.Op {
 	bearer, err := token(string(op.Key.User))
 	if err != nil {
 		panic(err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	op, err = history.Ask(workload.WithToken(ctx, bearer), p.d.clients[n.Name()], p.began, op)
+	op = workload.Send(verify.WithToken(ctx, bearer), p.d.clients[n.Name()], p.began, op)
+	err = op.Err
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -100,8 +100,8 @@ func expected(err error) bool {
 
 // crowd carries out all operations at once, each at the next front door, and
 // returns them in the same order.
-func (p *people) crowd(ctx context.Context, doors []*cluster.Node, ops []check.Op) []check.Op {
-	done := make([]check.Op, len(ops))
+func (p *people) crowd(ctx context.Context, doors []*cluster.Node, ops []workload.Op) []workload.Op {
+	done := make([]workload.Op, len(ops))
 	start := make(chan struct{})
 	var all sync.WaitGroup
 	for i, op := range ops {
@@ -118,17 +118,17 @@ func (p *people) crowd(ctx context.Context, doors []*cluster.Node, ops []check.O
 
 // history returns what was recorded, and fails the test if anybody was answered
 // what nobody should be.
-func (p *people) history(t *testing.T) []check.Op {
+func (p *people) history(t *testing.T) []workload.Op {
 	t.Helper()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	require.NoError(t, errors.Join(p.unexpected...))
-	return append([]check.Op(nil), p.ops...)
+	return append([]workload.Op(nil), p.ops...)
 }
 
 // byAll is one operation, asked for by every caller of a crowd.
-func byAll(op check.Op) []check.Op {
-	ops := make([]check.Op, callers)
+func byAll(op workload.Op) []workload.Op {
+	ops := make([]workload.Op, callers)
 	for i := range ops {
 		ops[i] = op
 	}
@@ -136,7 +136,7 @@ func byAll(op check.Op) []check.Op {
 }
 
 // count counts the operations for which something is true.
-func count(ops []check.Op, is func(check.Op) bool) int {
+func count(ops []workload.Op, is func(workload.Op) bool) int {
 	n := 0
 	for _, op := range ops {
 		if is(op) {
@@ -146,7 +146,7 @@ func count(ops []check.Op, is func(check.Op) bool) int {
 	return n
 }
 
-func succeeded(op check.Op) bool { return op.Outcome == check.OK }
-func changed(op check.Op) bool   { return op.Outcome == check.OK && op.Result.Changed }
-func unknown(op check.Op) bool   { return op.Outcome == check.Unknown }
-func refused(op check.Op) bool   { return op.Outcome == check.Refused }
+func succeeded(op workload.Op) bool { return op.Outcome == workload.OK }
+func changed(op workload.Op) bool   { return op.Outcome == workload.OK && op.Result.Changed }
+func unknown(op workload.Op) bool   { return op.Outcome == workload.Unknown }
+func refused(op workload.Op) bool   { return op.Outcome == workload.VersionMismatch }

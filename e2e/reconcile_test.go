@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/cluster"
-	"likewise/deploy/local/workload"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/verify"
 	"likewise/storage/reconcile"
 	"likewise/storage/storagetest"
 )
@@ -21,7 +21,7 @@ func TestAdminVerifiesVideoAndListsAudits(t *testing.T) {
 	d := deploy(t, func(cfg *cluster.Config) {
 		cfg.Regions, cfg.NodesPerRegion, cfg.Args = []string{"eu"}, 1, []string{"--deleted-retention", "1ms"}
 	})
-	admin, ctx := likewisev1connect.NewAdminServiceClient(d.http, "http://"+d.Nodes()[0].OpsAddr()), workload.WithToken(t.Context(), adminToken(t))
+	admin, ctx := likewisev1connect.NewAdminServiceClient(d.http, "http://"+d.Nodes()[0].OpsAddr()), verify.WithToken(t.Context(), adminToken(t))
 	verify := func() *likewisev1.VerifyVideoResponse {
 		reply, err := admin.VerifyVideo(ctx, &likewisev1.VerifyVideoRequest{VideoId: "cat"})
 		require.NoError(t, err)

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"likewise/deploy/local/cluster"
-	"likewise/e2e/check"
+	"likewise/deploy/local/workload"
 	"likewise/storage"
 )
 
@@ -98,9 +98,9 @@ func (d *deployment) twoRequestsOfOneKey(t *testing.T, p *people, video string) 
 		ops[i].Desired = storage.Dislike
 	}
 	done := p.crowd(t.Context(), d.Nodes(), ops)
-	winners := slices.DeleteFunc(slices.Clone(done), func(op check.Op) bool { return !succeeded(op) })
+	winners := slices.DeleteFunc(slices.Clone(done), func(op workload.Op) bool { return !succeeded(op) })
 	require.Len(t, winners, callers/2)
-	require.Equal(t, callers/2, count(done, func(op check.Op) bool { return op.Outcome == check.KeyReused }))
+	require.Equal(t, callers/2, count(done, func(op workload.Op) bool { return op.Outcome == workload.KeyReused }))
 	for _, op := range winners {
 		require.Equal(t, winners[0].Result, op.Result)
 	}
@@ -118,7 +118,7 @@ func (d *deployment) likeAndDislike(t *testing.T, p *people, video string) {
 }
 
 func (d *deployment) parallelUsers(t *testing.T, p *people, video string) {
-	ops := make([]check.Op, callers)
+	ops := make([]workload.Op, callers)
 	for i := range ops {
 		ops[i] = set(keyOf(video, fmt.Sprintf("user-%d", i)), storage.Like)
 	}
@@ -191,7 +191,7 @@ func (d *deployment) toggling(t *testing.T, p *people, video string) {
 // make one user of several.
 func (d *deployment) similarIDs(t *testing.T, p *people, video string) {
 	users := []string{"a", "A", "aa", "a.", "a|", "a+", "a@", "a=", "a,", "a~"}
-	ops := make([]check.Op, callers)
+	ops := make([]workload.Op, callers)
 	for i := range ops {
 		ops[i] = set(keyOf(video, users[i%len(users)]), storage.Like)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/cluster"
-	"likewise/e2e/check"
+	"likewise/deploy/local/workload"
 	"likewise/e2e/harness/pgproxy"
 	"likewise/routing"
 	"likewise/storage"
@@ -146,14 +146,14 @@ func (b *broken) writesInQueue(t *testing.T, video string) *people {
 	ops := p.history(t)
 	require.Greater(t, b.hung(t), hungBefore, "no forwarded write was queued in the stopped node: the test proves nothing")
 	require.Positive(t, count(later, succeeded), "no later write went elsewhere: the test proves nothing")
-	repeated := func(op check.Op) bool { return op.IdempotencyKey != "" }
-	require.Equal(t, count(ops, repeated), count(ops, func(op check.Op) bool { return repeated(op) && succeeded(op) }),
+	repeated := func(op workload.Op) bool { return op.IdempotencyKey != "" }
+	require.Equal(t, count(ops, repeated), count(ops, func(op workload.Op) bool { return repeated(op) && succeeded(op) }),
 		"a write under a key is repeated inside until it is acknowledged")
 	return p
 }
 
 // sameSlot returns n keys with the video and the slot of key.
-func sameSlot(key check.Key, n int) (keys []check.Key) {
+func sameSlot(key workload.Key, n int) (keys []workload.Key) {
 	video := string(key.Video)
 	for i := 0; len(keys) < n; i++ {
 		if user := fmt.Sprintf("user-%d", i); routing.SlotOf(video, user) == routing.SlotOf(video, string(key.User)) {
@@ -163,8 +163,8 @@ func sameSlot(key check.Key, n int) (keys []check.Key) {
 	return keys
 }
 
-func sets(keys []check.Key, desired storage.Reaction) []check.Op {
-	ops := make([]check.Op, len(keys))
+func sets(keys []workload.Key, desired storage.Reaction) []workload.Op {
+	ops := make([]workload.Op, len(keys))
 	for i, key := range keys {
 		ops[i] = set(key, desired)
 	}
@@ -192,7 +192,7 @@ func (b *broken) hung(t *testing.T) float64 {
 
 // stopsBetween stops the victim when the database waits for the second round
 // trip of its transaction, and returns a write to the same slot elsewhere.
-func (b *broken) stopsBetween(t *testing.T, video string) (*people, check.Op) {
+func (b *broken) stopsBetween(t *testing.T, video string) (*people, workload.Op) {
 	t.Helper()
 	p := newPeople(t, b.deployment)
 	key := b.keysAt(victim, video, 1)[0]
@@ -217,7 +217,7 @@ func (b *broken) stopsBetween(t *testing.T, video string) (*people, check.Op) {
 
 // cutBetween cuts the victim from the database when that waits for the second
 // round trip of its transaction, and returns a write to the same slot elsewhere.
-func (b *broken) cutBetween(t *testing.T, video string) (*people, check.Op) {
+func (b *broken) cutBetween(t *testing.T, video string) (*people, workload.Op) {
 	t.Helper()
 	p := newPeople(t, b.deployment)
 	key := b.keysAt(victim, video, 1)[0]
@@ -243,7 +243,7 @@ const slotFreeWithin = 3 * time.Second
 
 // writeElsewhere sets one key through a node of another region, which knows the
 // victim as its home, and gives up when the slot should be free.
-func (b *broken) writeElsewhere(t *testing.T, p *people, key check.Key) check.Op {
+func (b *broken) writeElsewhere(t *testing.T, p *people, key workload.Key) workload.Op {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), slotFreeWithin)
 	defer cancel()
@@ -252,7 +252,7 @@ func (b *broken) writeElsewhere(t *testing.T, p *people, key check.Key) check.Op
 
 // requireFreed demands that the write went through although the slot was held,
 // and that what held it was not applied before.
-func (b *broken) requireFreed(t *testing.T, op check.Op) {
+func (b *broken) requireFreed(t *testing.T, op workload.Op) {
 	t.Helper()
 	require.True(t, succeeded(op), "the slot was not free within %s: %s", slotFreeWithin, op)
 	require.Equal(t, storage.Like, op.Result.Previous, "the stuck transaction was committed: the test proves nothing")

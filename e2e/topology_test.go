@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"likewise/deploy/local/cluster"
-	"likewise/e2e/check"
+	"likewise/deploy/local/workload"
 	"likewise/storage"
 )
 
@@ -52,7 +52,7 @@ func (d *deployment) testTopology(t *testing.T) {
 
 // write sets each key again and again from two front doors, until the returned
 // function is called.
-func (p *people) write(ctx context.Context, keys []check.Key) (stop func()) {
+func (p *people) write(ctx context.Context, keys []workload.Key) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var writers sync.WaitGroup
 	doors := p.d.Nodes()
@@ -107,7 +107,7 @@ func (d *deployment) requireEpoch(t *testing.T, epoch float64) {
 
 // requireServedBy writes through every front door, and demands that nodes of one
 // region commit all of it.
-func (d *deployment) requireServedBy(t *testing.T, p *people, keys []check.Key, region string) {
+func (d *deployment) requireServedBy(t *testing.T, p *people, keys []workload.Key, region string) {
 	t.Helper()
 	before := d.committed(t)
 	made := 0

@@ -19,9 +19,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"likewise/cmd/likewise/internal/demo"
-	"likewise/deploy/local/workload"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions"
+	"likewise/regions/verify"
 )
 
 // callTimeout bounds one call of a client command.
@@ -144,7 +144,7 @@ func call[Client, Req, Resp any](ctx context.Context, server serverFlags, token 
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	client := to(&http.Client{Transport: transport}, base)
-	reply, err := method(client, workload.WithToken(ctx, token), req)
+	reply, err := method(client, verify.WithToken(ctx, token), req)
 	if err != nil {
 		return none, explain(base, err)
 	}

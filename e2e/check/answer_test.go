@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"likewise/deploy/local/workload"
 	"likewise/storage"
 )
 
@@ -17,9 +18,9 @@ import (
 // from a beginning of it. Its numbers come from a source that may be rapid's.
 type site struct {
 	draw    func(least, most int) time.Duration
-	ops     []Op
+	ops     []workload.Op
 	commits []commit
-	answers []Answer
+	answers []workload.CountRead
 }
 
 // commit is a Set that took effect.
@@ -44,7 +45,7 @@ func newSite(draw func(least, most int) time.Duration, ops, answers int, l lie) 
 	for range ops {
 		s.send(ops)
 	}
-	slices.SortFunc(s.ops, func(a, b Op) int { return cmp.Compare(a.Call, b.Call) })
+	slices.SortFunc(s.ops, func(a, b workload.Op) int { return cmp.Compare(a.Call, b.Call) })
 	s.commit()
 	for range answers {
 		s.answer(ops, l)
@@ -57,14 +58,14 @@ func (s *site) pick(n int) int { return int(s.draw(0, n-1)) }
 // send calls a Set, which may overlap with others of its user.
 func (s *site) send(ops int) {
 	call := s.draw(0, 20*ops)
-	op := Op{
-		Key: Key{
+	op := workload.Op{
+		Key: workload.Key{
 			Video: []storage.VideoID{"cat", "dog"}[s.pick(2)],
 			User:  []storage.UserID{"alice", "bob", "carol", "dave", "eve", "frank"}[s.pick(6)],
 		},
 		Desired: storage.Reaction(s.pick(3)), Call: call, Return: call + s.draw(2, 40),
 	}
-	op.Outcome = []Outcome{OK, OK, OK, OK, OK, OK, Unknown, Failed}[s.pick(8)]
+	op.Outcome = []workload.Outcome{workload.OK, workload.OK, workload.OK, workload.OK, workload.OK, workload.OK, workload.Unknown, workload.Failed}[s.pick(8)]
 	s.ops = append(s.ops, op)
 }
 
@@ -73,24 +74,24 @@ func (s *site) send(ops int) {
 func (s *site) commit() {
 	for i, op := range s.ops {
 		at := (op.Call + op.Return) / 2
-		if op.Outcome == Unknown {
+		if op.Outcome == workload.Unknown {
 			at += s.draw(0, 200)
 		}
-		if op.Outcome == OK || op.Outcome == Unknown && s.pick(2) == 0 {
+		if op.Outcome == workload.OK || op.Outcome == workload.Unknown && s.pick(2) == 0 {
 			s.commits = append(s.commits, commit{at, i})
 		}
 	}
 	slices.SortFunc(s.commits, func(a, b commit) int { return cmp.Compare(a.at, b.at) })
-	states := map[Key]Result{}
+	states := map[workload.Key]workload.Result{}
 	for i, c := range s.commits {
 		op := &s.ops[c.op]
 		was := states[op.Key]
-		now := Result{Previous: was.Reaction, Reaction: op.Desired, Version: was.Version, Changed: was.Reaction != op.Desired}
+		now := workload.Result{Previous: was.Reaction, Reaction: op.Desired, Version: was.Version, Changed: was.Reaction != op.Desired}
 		if now.Changed {
 			now.Version = int64(i + 1)
 		}
 		states[op.Key] = now
-		if op.Outcome == OK {
+		if op.Outcome == workload.OK {
 			op.Result = now
 		}
 	}
@@ -98,7 +99,7 @@ func (s *site) commit() {
 
 // shown is what a video's counts were at some moment, without one commit.
 func (s *site) shown(video storage.VideoID, at time.Duration, without int) storage.Tally {
-	states := map[Key]storage.Reaction{}
+	states := map[workload.Key]storage.Reaction{}
 	for i, c := range s.commits {
 		if c.at <= at && i != without && s.ops[c.op].Key.Video == video {
 			states[s.ops[c.op].Key] = s.ops[c.op].Desired
@@ -114,50 +115,50 @@ func (s *site) shown(video storage.VideoID, at time.Duration, without int) stora
 // answer asks for counts, or is told them beside a Set. What is shown may be
 // newer than its as-of.
 func (s *site) answer(ops int, l lie) {
-	a := Answer{Video: []storage.VideoID{"cat", "dog"}[s.pick(2)], Door: "eu-1", Called: s.draw(0, 22*ops)}
-	snapshot := a.Called - s.draw(0, 100)
+	a := workload.CountRead{Video: []storage.VideoID{"cat", "dog"}[s.pick(2)], Node: "eu-1", Call: s.draw(0, 22*ops)}
+	snapshot := a.Call - s.draw(0, 100)
 	switch acknowledged := s.acknowledged(a); s.pick(4) {
 	case 0:
-		if a.MaxAge = s.draw(1, 50); !l.ages {
-			snapshot = max(snapshot, a.Called-a.MaxAge)
+		if a.MaxStaleness = s.draw(1, 50); !l.ages {
+			snapshot = max(snapshot, a.Call-a.MaxStaleness)
 		}
 	case 1:
 		if len(acknowledged) > 0 {
-			a.Token = acknowledged[s.pick(len(acknowledged))]
+			a.TokenOf = acknowledged[s.pick(len(acknowledged))]
 			if !l.tokens {
-				snapshot = max(snapshot, a.Token.Returned+1)
+				snapshot = max(snapshot, a.TokenOf.Return+1)
 			}
 		}
 	case 2:
 		if len(acknowledged) > 0 {
-			a.Own = acknowledged[s.pick(len(acknowledged))]
-			a.Video, a.Called = a.Own.Key.Video, a.Own.Called
-			snapshot = (a.Own.Called+a.Own.Returned)/2 - s.draw(0, 100)
+			a.Includes = acknowledged[s.pick(len(acknowledged))]
+			a.Video, a.Call = a.Includes.Key.Video, a.Includes.Call
+			snapshot = (a.Includes.Call+a.Includes.Return)/2 - s.draw(0, 100)
 		}
 	}
 	s.tell(a, snapshot, l)
 }
 
 // tell answers from a snapshot, or from what has become of it since.
-func (s *site) tell(a Answer, snapshot time.Duration, l lie) {
-	a.Returned = max(a.Called, snapshot) + s.draw(1, 40)
+func (s *site) tell(a workload.CountRead, snapshot time.Duration, l lie) {
+	a.Return = max(a.Call, snapshot) + s.draw(1, 40)
 	a.AsOf = snapshot
-	at := snapshot + s.draw(0, int(a.Returned-snapshot))
-	if a.Own != nil {
-		a.Returned = a.Own.Returned
-		at = (a.Own.Called + a.Own.Returned) / 2
+	at := snapshot + s.draw(0, int(a.Return-snapshot))
+	if a.Includes != nil {
+		a.Return = a.Includes.Return
+		at = (a.Includes.Call + a.Includes.Return) / 2
 	}
 	without := -1
 	switch {
 	case l.asOf > 0:
-		a.AsOf = min(a.AsOf+l.asOf, a.Returned)
+		a.AsOf = min(a.AsOf+l.asOf, a.Return)
 		at = snapshot
 	case l.future:
-		a.AsOf = a.Returned + 1
+		a.AsOf = a.Return + 1
 	case l.forgets:
 		without = s.pick(len(s.commits))
-	case l.own && a.Own != nil:
-		at = a.Own.Called - 1
+	case l.own && a.Includes != nil:
+		at = a.Includes.Call - 1
 		a.AsOf = min(a.AsOf, at)
 	}
 	a.Shown = s.shown(a.Video, at, without)
@@ -168,11 +169,11 @@ func (s *site) tell(a Answer, snapshot time.Duration, l lie) {
 }
 
 // acknowledged are the Sets that had been by the time somebody asks.
-func (s *site) acknowledged(a Answer) []*Receipt {
-	var receipts []*Receipt
+func (s *site) acknowledged(a workload.CountRead) []*workload.AckedWrite {
+	var receipts []*workload.AckedWrite
 	for _, op := range s.ops {
-		if op.Outcome == OK && op.Return < a.Called {
-			receipts = append(receipts, &Receipt{op.Key, op.Result.Reaction, op.Call, op.Return})
+		if op.Outcome == workload.OK && op.Return < a.Call {
+			receipts = append(receipts, &workload.AckedWrite{Key: op.Key, Reaction: op.Result.Reaction, Call: op.Call, Return: op.Return})
 		}
 	}
 	return receipts
@@ -183,8 +184,8 @@ func TestAnswersThatAreRightByConstructionPass(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		draw := func(least, most int) time.Duration { return time.Duration(rapid.IntRange(least, most).Draw(t, "n")) }
 		s := newSite(draw, rapid.IntRange(1, 12).Draw(t, "ops"), 8, lie{})
-		require.Empty(t, Report(Answers(s.ops, s.answers)))
-		require.Empty(t, Report(Young(s.answers, 0)))
+		require.Empty(t, Report(CountReads(s.ops, s.answers)))
+		require.Empty(t, Report(MaxStaleness(s.answers, 0)))
 	})
 }
 
@@ -195,13 +196,13 @@ func TestEachLieIsFound(t *testing.T) {
 		lie
 		want Rule
 	}{
-		"an as-of that is later than the snapshot": {lie{asOf: 15}, Missing},
-		"a count that lacks a commit":              {lie{forgets: true}, Missing},
-		"an as-of after the answer":                {lie{future: true}, FromTheFuture},
+		"an as-of that is later than the snapshot": {lie{asOf: 15}, MissingWrite},
+		"a count that lacks a commit":              {lie{forgets: true}, MissingWrite},
+		"an as-of after the answer":                {lie{future: true}, FutureAsOf},
 		"a token that is not looked at":            {lie{tokens: true}, TokenIgnored},
-		"an age that is not looked at":             {lie{ages: true}, TooOld},
+		"an age that is not looked at":             {lie{ages: true}, TooStale},
 		"counts without one's own Set":             {lie{own: true}, TokenIgnored},
-		"a count of what nobody sent":              {lie{ghosts: true}, Invented},
+		"a count of what nobody sent":              {lie{ghosts: true}, PhantomWrite},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -209,7 +210,7 @@ func TestEachLieIsFound(t *testing.T) {
 			draw := func(least, most int) time.Duration { return time.Duration(least + rng.IntN(most-least+1)) }
 			s := newSite(draw, 100, 400, test.lie)
 			var rules []Rule
-			for _, v := range append(Answers(s.ops, s.answers), Young(s.answers, 0)...) {
+			for _, v := range append(CountReads(s.ops, s.answers), MaxStaleness(s.answers, 0)...) {
 				rules = append(rules, v.Rule)
 			}
 			require.Contains(t, rules, test.want)
@@ -218,63 +219,63 @@ func TestEachLieIsFound(t *testing.T) {
 }
 
 // acked is an acknowledged Set that changed something.
-func acked(user storage.UserID, r storage.Reaction, version int64, call, ret time.Duration) Op {
-	return Op{
-		Key: Key{"cat", user}, Desired: r, Call: call, Return: ret,
-		Result: Result{Reaction: r, Version: version, Changed: true},
+func acked(user storage.UserID, r storage.Reaction, version int64, call, ret time.Duration) workload.Op {
+	return workload.Op{
+		Key: workload.Key{Video: "cat", User: user}, Desired: r, Call: call, Return: ret,
+		Result: workload.Result{Reaction: r, Version: version, Changed: true},
 	}
 }
 
-func shows(likes, dislikes int64, asOf, called, returned time.Duration) Answer {
-	return Answer{
-		Video: "cat", Door: "us-1", Shown: storage.Tally{Likes: likes, Dislikes: dislikes}, AsOf: asOf,
-		Called: called, Returned: returned,
+func shows(likes, dislikes int64, asOf, called, returned time.Duration) workload.CountRead {
+	return workload.CountRead{
+		Video: "cat", Node: "us-1", Shown: storage.Tally{Likes: likes, Dislikes: dislikes}, AsOf: asOf,
+		Call: called, Return: returned,
 	}
 }
 
 func TestAnswersAreHeldAgainstWhatIsKnown(t *testing.T) {
 	t.Parallel()
 	lost := acked("carol", like, 0, 65, 70)
-	lost.Outcome = Unknown
-	ops := []Op{
+	lost.Outcome = workload.Unknown
+	ops := []workload.Op{
 		acked("alice", like, 1, 10, 20), acked("alice", none, 2, 50, 60),
 		acked("bob", dislike, 7, 10, 30), acked("bob", like, 8, 20, 40), // at once
 		lost,
 	}
-	token := func(a Answer, of Op) Answer {
-		a.Token = &Receipt{of.Key, of.Desired, of.Call, of.Return}
+	token := func(a workload.CountRead, of workload.Op) workload.CountRead {
+		a.TokenOf = &workload.AckedWrite{Key: of.Key, Reaction: of.Desired, Call: of.Call, Return: of.Return}
 		return a
 	}
-	own := func(a Answer, of Op) Answer {
-		a.Own = &Receipt{of.Key, of.Desired, of.Call, of.Return}
+	own := func(a workload.CountRead, of workload.Op) workload.CountRead {
+		a.Includes = &workload.AckedWrite{Key: of.Key, Reaction: of.Desired, Call: of.Call, Return: of.Return}
 		return a
 	}
 	for name, test := range map[string]struct {
-		answer Answer
+		answer workload.CountRead
 		want   Rule // empty: right
 	}{
 		"before anything":                             {shows(0, 0, 5, 5, 8), ""},
 		"newer than it says":                          {shows(1, 1, 5, 5, 22), ""},
 		"a like by then":                              {shows(1, 0, 21, 21, 25), ""},
-		"without a like by then":                      {shows(0, 0, 21, 21, 25), Missing},
+		"without a like by then":                      {shows(0, 0, 21, 21, 25), MissingWrite},
 		"acknowledged at the as-of, not before":       {shows(0, 0, 20, 21, 25), ""},
 		"two at once, by the higher version":          {shows(2, 0, 41, 41, 45), ""},
-		"two at once, by the lower version":           {shows(1, 1, 41, 41, 45), Missing},
+		"two at once, by the lower version":           {shows(1, 1, 41, 41, 45), MissingWrite},
 		"while it is undone, either":                  {shows(1, 0, 41, 45, 55), ""},
-		"undone, and still in":                        {shows(2, 0, 61, 61, 61), Missing},
+		"undone, and still in":                        {shows(2, 0, 61, 61, 61), MissingWrite},
 		"an unknown that happened":                    {shows(2, 0, 90, 90, 95), ""},
 		"an unknown that did not happen":              {shows(1, 0, 90, 90, 95), ""},
-		"more than there can be":                      {shows(3, 0, 90, 90, 95), Missing},
-		"more than were sent":                         {shows(4, 0, 90, 90, 95), Invented},
-		"a dislike that nobody gave":                  {shows(1, 2, 90, 90, 95), Invented},
-		"fewer than none":                             {shows(-1, 0, 5, 5, 8), Negative},
-		"as of a time to come":                        {shows(0, 0, 9, 5, 8), FromTheFuture},
+		"more than there can be":                      {shows(3, 0, 90, 90, 95), MissingWrite},
+		"more than were sent":                         {shows(4, 0, 90, 90, 95), PhantomWrite},
+		"a dislike that nobody gave":                  {shows(1, 2, 90, 90, 95), PhantomWrite},
+		"fewer than none":                             {shows(-1, 0, 5, 5, 8), NegativeCount},
+		"as of a time to come":                        {shows(0, 0, 9, 5, 8), FutureAsOf},
 		"with the token of a like":                    {token(shows(1, 0, 15, 25, 26), ops[0]), ""},
 		"with the token of a like that is not in":     {token(shows(0, 0, 15, 25, 26), ops[0]), TokenIgnored},
 		"as of before its token":                      {token(shows(1, 0, 9, 25, 26), ops[0]), TokenIgnored},
 		"its own like, which nobody waits for":        {own(shows(1, 0, 15, 10, 20), ops[0]), ""},
 		"without its own like":                        {own(shows(0, 0, 15, 10, 20), ops[0]), TokenIgnored},
-		"of another video, of which nothing is known": {Answer{Video: "dog", Shown: storage.Tally{Likes: 1}}, Invented},
+		"of another video, of which nothing is known": {workload.CountRead{Video: "dog", Shown: storage.Tally{Likes: 1}}, PhantomWrite},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -283,7 +284,7 @@ func TestAnswersAreHeldAgainstWhatIsKnown(t *testing.T) {
 				want = []Rule{test.want}
 			}
 			var got []Rule
-			for _, v := range Answers(ops, []Answer{test.answer}) {
+			for _, v := range CountReads(ops, []workload.CountRead{test.answer}) {
 				got = append(got, v.Rule)
 			}
 			require.Equal(t, want, got)
@@ -293,22 +294,22 @@ func TestAnswersAreHeldAgainstWhatIsKnown(t *testing.T) {
 
 func TestTheWorstOfManyWrongAnswersIsReported(t *testing.T) {
 	t.Parallel()
-	ops := []Op{acked("alice", like, 1, 10, 20), acked("bob", like, 1, 10, 20)}
-	found := Answers(ops, []Answer{shows(1, 0, 30, 30, 31), shows(0, 0, 40, 40, 41), shows(1, 0, 50, 50, 51)})
-	require.Equal(t, `missing write: cat: us-1 showed client 0 0 likes, 0 dislikes as of 40ns, at 41ns; `+
+	ops := []workload.Op{acked("alice", like, 1, 10, 20), acked("bob", like, 1, 10, 20)}
+	found := CountReads(ops, []workload.CountRead{shows(1, 0, 30, 30, 31), shows(0, 0, 40, 40, 41), shows(1, 0, 50, 50, 51)})
+	require.Equal(t, `missing write: cat: us-1 returned 0 likes, 0 dislikes as of 40ns to client 0 at 41ns; `+
 		`at least 2 likes were there by then and stayed; and 2 more like it`, Report(found))
 }
 
 func TestAnAsOfThatFallsIsFound(t *testing.T) {
 	t.Parallel()
-	require.Empty(t, Falls([]Answer{shows(0, 0, 10, 10, 20), shows(0, 0, 10, 30, 40), shows(0, 0, 30, 50, 60)}))
-	require.Empty(t, Falls([]Answer{shows(0, 0, 10, 10, 20), shows(0, 0, 9, 20, 40)}), "at once")
+	require.Empty(t, MonotonicAsOf([]workload.CountRead{shows(0, 0, 10, 10, 20), shows(0, 0, 10, 30, 40), shows(0, 0, 30, 50, 60)}))
+	require.Empty(t, MonotonicAsOf([]workload.CountRead{shows(0, 0, 10, 10, 20), shows(0, 0, 9, 20, 40)}), "at once")
 	other := shows(0, 0, 9, 30, 40)
-	other.Door = "us-2"
-	require.Empty(t, Falls([]Answer{shows(0, 0, 10, 10, 20), other}), "another node")
-	found := Falls([]Answer{shows(0, 0, 10, 10, 20), shows(0, 0, 9, 21, 40)})
+	other.Node = "us-2"
+	require.Empty(t, MonotonicAsOf([]workload.CountRead{shows(0, 0, 10, 10, 20), other}), "another node")
+	found := MonotonicAsOf([]workload.CountRead{shows(0, 0, 10, 10, 20), shows(0, 0, 9, 21, 40)})
 	require.Len(t, found, 1)
-	require.Equal(t, AsOfFell, found[0].Rule)
+	require.Equal(t, AsOfDecreased, found[0].Rule)
 }
 
 // A Set whose reply came last need not have been the last: the counts beside it may
@@ -317,33 +318,33 @@ func TestASetThatWasUndoneBeforeItsReplyNeedNotBeShown(t *testing.T) {
 	t.Parallel()
 	first := acked("erin", dislike, 1, 10, 40)
 	answer := shows(0, 0, 5, 10, 40)
-	answer.Own = &Receipt{first.Key, first.Desired, first.Call, first.Return}
-	require.Empty(t, Answers([]Op{first, acked("erin", none, 2, 12, 30), acked("erin", dislike, 3, 14, 35)}, []Answer{answer}))
-	require.NotEmpty(t, Answers([]Op{first}, []Answer{answer}))
+	answer.Includes = &workload.AckedWrite{Key: first.Key, Reaction: first.Desired, Call: first.Call, Return: first.Return}
+	require.Empty(t, CountReads([]workload.Op{first, acked("erin", none, 2, 12, 30), acked("erin", dislike, 3, 14, 35)}, []workload.CountRead{answer}))
+	require.NotEmpty(t, CountReads([]workload.Op{first}, []workload.CountRead{answer}))
 }
 
 func TestNobodyCountsAsALikeAndADislike(t *testing.T) {
 	t.Parallel()
 	likes, turns := acked("u", like, 1, 1, 2), acked("u", dislike, 2, 10, 20)
 	unknown := likes
-	unknown.Outcome, unknown.Result = Unknown, Result{}
+	unknown.Outcome, unknown.Result = workload.Unknown, workload.Result{}
 	for name, test := range map[string]struct {
-		ops    []Op
-		answer Answer
+		ops    []workload.Op
+		answer workload.CountRead
 		found  bool
 	}{
-		"while it turns":            {[]Op{likes, turns}, shows(1, 1, 11, 12, 18), true},
-		"long after an unknown":     {[]Op{unknown, turns}, shows(1, 1, 5000, 5001, 5002), true},
-		"one of them":               {[]Op{likes, turns}, shows(0, 1, 11, 12, 18), false},
-		"of two people":             {[]Op{likes, acked("v", dislike, 1, 10, 20)}, shows(1, 1, 11, 12, 18), false},
-		"counted elsewhere by then": {[]Op{likes, acked("u", none, 2, 3, 4), acked("u", dislike, 3, 10, 20)}, shows(1, 1, 2, 12, 18), false},
+		"while it turns":            {[]workload.Op{likes, turns}, shows(1, 1, 11, 12, 18), true},
+		"long after an unknown":     {[]workload.Op{unknown, turns}, shows(1, 1, 5000, 5001, 5002), true},
+		"one of them":               {[]workload.Op{likes, turns}, shows(0, 1, 11, 12, 18), false},
+		"of two people":             {[]workload.Op{likes, acked("v", dislike, 1, 10, 20)}, shows(1, 1, 11, 12, 18), false},
+		"counted elsewhere by then": {[]workload.Op{likes, acked("u", none, 2, 3, 4), acked("u", dislike, 3, 10, 20)}, shows(1, 1, 2, 12, 18), false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			found := Answers(test.ops, []Answer{test.answer})
+			found := CountReads(test.ops, []workload.CountRead{test.answer})
 			require.Equal(t, test.found, len(found) > 0, Report(found))
 			if test.found {
-				require.Equal(t, Twice, found[len(found)-1].Rule)
+				require.Equal(t, CountedTwice, found[len(found)-1].Rule)
 			}
 		})
 	}

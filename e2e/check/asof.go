@@ -9,10 +9,10 @@ import (
 	"likewise/storage"
 )
 
-// Ledger is what those were told who like videos, each of them one video once and
+// LikeTracker is what those were told who like videos, each of them one video once and
 // for good: so counts only rise. Its times are those of the database, or of this
 // machine if that has the same clock. It is safe for concurrent use.
-type Ledger struct {
+type LikeTracker struct {
 	mu     sync.Mutex
 	videos map[storage.VideoID]*page // guarded by mu
 }
@@ -23,10 +23,10 @@ type page struct {
 	acknowledged []time.Time // by when each was, in order
 }
 
-// NewLedger returns an empty one.
-func NewLedger() *Ledger { return &Ledger{videos: make(map[storage.VideoID]*page)} }
+// NewLikeTracker returns an empty one.
+func NewLikeTracker() *LikeTracker { return &LikeTracker{videos: make(map[storage.VideoID]*page)} }
 
-func (l *Ledger) pageLocked(video storage.VideoID) *page {
+func (l *LikeTracker) pageLocked(video storage.VideoID) *page {
 	p, ok := l.videos[video]
 	if !ok {
 		p = &page{}
@@ -36,18 +36,18 @@ func (l *Ledger) pageLocked(video storage.VideoID) *page {
 }
 
 // Begin says that a like is about to be sent.
-func (l *Ledger) Begin(video storage.VideoID) {
+func (l *LikeTracker) Begin(video storage.VideoID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.pageLocked(video).begun++
 }
 
 // Acknowledge says that one was answered with success, just now.
-func (l *Ledger) Acknowledge(video storage.VideoID) { l.AcknowledgeAt(video, time.Now()) }
+func (l *LikeTracker) Acknowledge(video storage.VideoID) { l.AcknowledgeAt(video, time.Now()) }
 
 // AcknowledgeAt says that one was answered with success, and that it was
 // committed by a time of the database's clock.
-func (l *Ledger) AcknowledgeAt(video storage.VideoID, at time.Time) {
+func (l *LikeTracker) AcknowledgeAt(video storage.VideoID, at time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p := l.pageLocked(video)
@@ -55,38 +55,38 @@ func (l *Ledger) AcknowledgeAt(video storage.VideoID, at time.Time) {
 	p.acknowledged = slices.Insert(p.acknowledged, i, at)
 }
 
-// CountRead is an answer to a caller who asked for the counts of a video.
-type CountRead struct {
+// LikeCount is an answer to a caller who asked for the counts of a video.
+type LikeCount struct {
 	Video storage.VideoID
-	// Where it was asked, and who answered.
-	Where string
-	Likes int64
-	AsOf  time.Time
+	// Origin names the region or source of the count, for reports.
+	Origin string
+	Likes  int64
+	AsOf   time.Time
 }
 
-// AsOf checks an answer: every like acknowledged before its as-of is in, and none
+// Check checks an answer: every like acknowledged before its as-of is in, and none
 // is that nobody sent. Asked as soon as the answer has come it finds most, and
 // asked again when all replies are in, the rest. It returns the worst that it
 // finds, if anything.
-func (l *Ledger) AsOf(r CountRead) []Violation {
+func (l *LikeTracker) Check(r LikeCount) []Violation {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p := l.pageLocked(r.Video)
 	before, _ := slices.BinarySearchFunc(p.acknowledged, r.AsOf, time.Time.Compare)
 	switch {
 	case r.Likes < 0:
-		return r.broke(Negative, "%d likes", r.Likes)
+		return r.broke(NegativeCount, "%d likes", r.Likes)
 	case r.Likes < int64(before):
-		return r.broke(Missing, "%d likes as of %s; %d had been acknowledged before, the last %s before", r.Likes,
+		return r.broke(MissingWrite, "%d likes as of %s; %d had been acknowledged before, the last %s before", r.Likes,
 			r.AsOf.UTC().Format(time.RFC3339Nano), before, r.AsOf.Sub(p.acknowledged[before-1]))
 	case r.Likes > int64(p.begun):
-		return r.broke(Invented, "%d likes; %d were sent", r.Likes, p.begun)
+		return r.broke(PhantomWrite, "%d likes; %d were sent", r.Likes, p.begun)
 	default:
 		return nil
 	}
 }
 
-func (r CountRead) broke(rule Rule, format string, args ...any) []Violation {
-	what := fmt.Sprintf("shown in %s: %s", r.Where, fmt.Sprintf(format, args...))
-	return []Violation{{Rule: rule, Where: string(r.Video), What: what}}
+func (r LikeCount) broke(rule Rule, format string, args ...any) []Violation {
+	what := fmt.Sprintf("shown in %s: %s", r.Origin, fmt.Sprintf(format, args...))
+	return []Violation{{Rule: rule, Subject: string(r.Video), Detail: what}}
 }

@@ -16,16 +16,15 @@
 //
 // Others judge what clients were told while writers ran:
 //
-//   - [Answers]: a count holds every write acknowledged before its as-of, the write
+//   - [CountReads]: a count holds every write acknowledged before its as-of, the write
 //     whose token was sent along, and none that nobody sent; and no as-of is a time
-//     to come. [Ledger.AsOf] does so for likes alone, at once;
-//   - [Young]: it is no older than its caller allowed;
-//   - [Falls]: the as-ofs of one node do not go back;
-//   - [States]: videos take reactions when they should, and only then;
-//   - [Frozen]: counts of a video that takes none do not change.
+//     to come. [LikeTracker.Check] does so for likes alone, at once;
+//   - [MaxStaleness]: it is no older than its caller allowed;
+//   - [MonotonicAsOf]: the as-ofs of one node do not go back;
+//   - [VideoStates]: videos take reactions when they should, and only then;
+//   - [DisabledVideoCounts]: counts of a video that takes none do not change.
 //
-// [Notice], [Heal] and [LongestSilence] say how long a fault was felt. Package
-// history makes what they all need of what package traffic remembers.
+// [FailoverTime], [RecoveryTime] and [MaxUnavailability] say how long a fault was felt.
 //
 // The search of Linearizable is porcupine's, one for each key. What makes it fast
 // on keys that many fight over: versions say which operation made which state, Sets

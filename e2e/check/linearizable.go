@@ -13,17 +13,18 @@ import (
 	"github.com/anishathalye/porcupine"
 	"golang.org/x/sync/errgroup"
 
+	"likewise/deploy/local/workload"
 	"likewise/storage"
 )
 
 // Options says what Linearizable takes for granted. The zero value is strict.
 type Options struct {
-	// Sweeps means that tombstones may have been removed while the history ran.
+	// TombstonesSwept means that tombstones may have been removed while the history ran.
 	// Otherwise an undone reaction keeps its version.
-	Sweeps bool
-	// States are the changes of the videos' states: no Set has its effect while
+	TombstonesSwept bool
+	// StateChanges are the changes of the videos' states: no Set has its effect while
 	// its video surely takes none.
-	States []StateChange
+	StateChanges []workload.StateChange
 	// Timeout bounds the search for one key; a key that takes longer is
 	// Undecided. Default 10 s.
 	Timeout time.Duration
@@ -37,16 +38,16 @@ const reported = 12
 // and its return; one of unknown outcome at any moment after its call, or
 // never; several Sets under one idempotency key take effect once, and only the
 // first request under it does. Every key begins without a row.
-func Linearizable(ops []Op, o Options) []Violation {
+func Linearizable(ops []workload.Op, o Options) []Violation {
 	o.Timeout = cmp.Or(o.Timeout, 10*time.Second)
 	keys, parts := byKey(ops)
-	shut := shutSpans(o.States)
+	shut := shutSpans(o.StateChanges)
 	found := make([][]Violation, len(keys))
 	var deciding errgroup.Group
 	deciding.SetLimit(runtime.GOMAXPROCS(0))
 	for i, key := range keys {
 		deciding.Go(func() error {
-			m := model{sweeps: o.Sweeps, shut: shut[key.Video], timeout: o.Timeout}
+			m := model{sweeps: o.TombstonesSwept, shut: shut[key.Video], timeout: o.Timeout}
 			found[i] = m.check(key, parts[key])
 			return nil
 		})
@@ -67,14 +68,14 @@ type model struct {
 	certain  int // operations that are sure to have taken effect
 }
 
-func (m model) check(key Key, ops []Op) []Violation {
+func (m model) check(key workload.Key, ops []workload.Op) []Violation {
 	switch m.search(ops) {
 	case porcupine.Ok:
 		return nil
 	case porcupine.Unknown:
 		return []Violation{{
-			Rule: Undecided, Where: key.String(),
-			What: fmt.Sprintf("no decision on %d operations within %s", len(ops), m.timeout),
+			Rule: Undecided, Subject: key.String(),
+			Detail: fmt.Sprintf("no decision on %d operations within %s", len(ops), m.timeout),
 		}}
 	default:
 		return []Violation{m.explain(key, ops)}
@@ -83,7 +84,7 @@ func (m model) check(key Key, ops []Op) []Violation {
 
 // event is what the search puts into an order: an operation, or a moment.
 type event struct {
-	Op
+	workload.Op
 	// moment is when the key's video surely takes no reactions from then on, or
 	// may take some again.
 	moment moment
@@ -104,7 +105,7 @@ const (
 )
 
 // search looks for an order that explains the operations.
-func (m model) search(ops []Op) porcupine.CheckResult {
+func (m model) search(ops []workload.Op) porcupine.CheckResult {
 	ops = collapsed(ops)
 	m.repeated = repeatedKeys(ops)
 	ops = m.reduced(ops)
@@ -122,17 +123,17 @@ func (m model) search(ops []Op) porcupine.CheckResult {
 }
 
 // events leaves out what says nothing.
-func (m model) events(ops []Op) []event {
+func (m model) events(ops []workload.Op) []event {
 	events := make([]event, 0, len(ops)+2*len(m.shut))
 	ranks := map[storage.Reaction]int{}
 	for _, op := range ops {
 		switch {
-		case op.Outcome == Failed,
-			op.Outcome == Unknown && op.Kind == Get,
-			op.Outcome == VideoShut && !m.repeated[op.IdempotencyKey]:
+		case op.Outcome == workload.Failed,
+			op.Outcome == workload.Unknown && op.Kind == workload.Get,
+			op.Outcome == workload.VideoDisabled && !m.repeated[op.IdempotencyKey]:
 			continue
 		}
-		e := event{Op: op, may: op.Outcome == Unknown && !m.repeated[op.IdempotencyKey]}
+		e := event{Op: op, may: op.Outcome == workload.Unknown && !m.repeated[op.IdempotencyKey]}
 		if e.may && op.Expected == nil {
 			e.rank = ranks[op.Desired]
 			ranks[op.Desired]++
@@ -146,9 +147,9 @@ func (m model) events(ops []Op) []event {
 func (m model) moments() []event {
 	var events []event
 	for _, s := range m.shut {
-		events = append(events, event{Op: Op{Call: s.from, Return: s.from}, moment: shuts})
+		events = append(events, event{Op: workload.Op{Call: s.from, Return: s.from}, moment: shuts})
 		if s.to != forever {
-			events = append(events, event{Op: Op{Call: s.to, Return: s.to}, moment: opens})
+			events = append(events, event{Op: workload.Op{Call: s.to, Return: s.to}, moment: opens})
 		}
 	}
 	return events
@@ -156,8 +157,8 @@ func (m model) moments() []event {
 
 // lastMoment is the latest time at which an operation may take effect. For one
 // of unknown outcome that is the end of time, which stands for "never" too.
-func lastMoment(op Op) int64 {
-	if op.Outcome == Unknown {
+func lastMoment(op workload.Op) int64 {
+	if op.Outcome == workload.Unknown {
 		return math.MaxInt64
 	}
 	return int64(op.Return)
@@ -185,9 +186,9 @@ func boxed(registers []register) []any {
 }
 
 // explain names the first operation whose answer no order explains.
-func (m model) explain(key Key, ops []Op) Violation {
-	told := slices.DeleteFunc(slices.Clone(ops), func(op Op) bool { return op.Outcome == Failed || op.Outcome == Unknown })
-	slices.SortStableFunc(told, func(a, b Op) int { return cmp.Compare(a.Return, b.Return) })
+func (m model) explain(key workload.Key, ops []workload.Op) Violation {
+	told := slices.DeleteFunc(slices.Clone(ops), func(op workload.Op) bool { return op.Outcome == workload.Failed || op.Outcome == workload.Unknown })
+	slices.SortStableFunc(told, func(a, b workload.Op) int { return cmp.Compare(a.Return, b.Return) })
 	// If a history can be explained, so can every beginning of it.
 	n := sort.Search(len(told)-1, func(i int) bool {
 		return m.search(until(ops, told[i].Return)) == porcupine.Illegal
@@ -195,8 +196,8 @@ func (m model) explain(key Key, ops []Op) Violation {
 	culprit := told[n]
 	seen := calledBy(ops, culprit.Return)
 	return Violation{
-		Rule: NotLinearizable, Where: key.String(),
-		What: fmt.Sprintf("no order of the first %d operations explains what client %d was told at %s; the last ones are",
+		Rule: NotLinearizable, Subject: key.String(),
+		Detail: fmt.Sprintf("no order of the first %d operations explains what client %d was told at %s; the last ones are",
 			len(seen), culprit.Client, culprit.Return),
 		Ops: seen[max(0, len(seen)-reported):],
 	}
@@ -204,15 +205,15 @@ func (m model) explain(key Key, ops []Op) Violation {
 
 // until returns the history as it was at a moment: what had not returned by
 // then was of unknown outcome, or is known to have no effect.
-func until(ops []Op, moment time.Duration) []Op {
+func until(ops []workload.Op, moment time.Duration) []workload.Op {
 	seen := slices.Clone(calledBy(ops, moment))
 	for i, op := range seen {
 		switch {
-		case op.Outcome == Unknown || op.Return <= moment:
-		case op.knows():
-			seen[i].Outcome = Unknown
+		case op.Outcome == workload.Unknown || op.Return <= moment:
+		case op.HasResult():
+			seen[i].Outcome = workload.Unknown
 		default:
-			seen[i].Outcome = Failed
+			seen[i].Outcome = workload.Failed
 		}
 	}
 	return seen
@@ -220,7 +221,7 @@ func until(ops []Op, moment time.Duration) []Op {
 
 // calledBy returns the operations, which are in the order of their calls, that
 // were called at a moment or before.
-func calledBy(ops []Op, moment time.Duration) []Op {
+func calledBy(ops []workload.Op, moment time.Duration) []workload.Op {
 	n := sort.Search(len(ops), func(i int) bool { return ops[i].Call > moment })
 	return ops[:n]
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/deploy/local/workload"
 	"likewise/storage"
 )
 
@@ -16,55 +17,62 @@ const (
 	dislike = storage.Dislike
 )
 
+// opBuilder is an operation that has no key and no times yet.
+type opBuilder workload.Op
+
 // at places an operation in time. The hand-made histories call every operation
 // by a client of its own.
-func at(call, ret time.Duration, op Op) Op {
-	op.Key = Key{Video: "cat", User: "alice"}
+func at(call, ret time.Duration, b opBuilder) workload.Op {
+	op := workload.Op(b)
+	op.Key = workload.Key{Video: "cat", User: "alice"}
 	op.Call, op.Return, op.Client = call, ret, int(call)
 	return op
 }
 
-func set(desired storage.Reaction) Op { return Op{Kind: Set, Desired: desired, Outcome: Unknown} }
+func set(desired storage.Reaction) opBuilder {
+	return opBuilder{Kind: workload.Set, Desired: desired, Outcome: workload.Unknown}
+}
 
-func get(r storage.Reaction, version int64) Op {
-	return Op{Kind: Get, Result: Result{Reaction: r, Version: version}}
+func get(r storage.Reaction, version int64) opBuilder {
+	return opBuilder{Kind: workload.Get, Result: workload.Result{Reaction: r, Version: version}}
 }
 
 // changed tells a Set that it was carried out, and unchanged that it was not
 // necessary.
-func (o Op) changed(previous storage.Reaction, version int64) Op {
-	o.Outcome, o.Result = OK, Result{previous, o.Desired, version, true}
+func (o opBuilder) changed(previous storage.Reaction, version int64) opBuilder {
+	o.Outcome, o.Result = workload.OK, workload.Result{Previous: previous, Reaction: o.Desired, Version: version, Changed: true}
 	return o
 }
 
-func (o Op) unchanged(version int64) Op {
-	o.Outcome, o.Result = OK, Result{o.Desired, o.Desired, version, false}
+func (o opBuilder) unchanged(version int64) opBuilder {
+	o.Outcome, o.Result = workload.OK, workload.Result{Previous: o.Desired, Reaction: o.Desired, Version: version, Changed: false}
 	return o
 }
 
-func (o Op) refused(current storage.Reaction, version int64) Op {
-	o.Outcome, o.Result = Refused, Result{Reaction: current, Version: version}
+func (o opBuilder) refused(current storage.Reaction, version int64) opBuilder {
+	o.Outcome, o.Result = workload.VersionMismatch, workload.Result{Reaction: current, Version: version}
 	return o
 }
 
-func (o Op) failed() Op {
-	o.Outcome = Failed
+func (o opBuilder) failed() opBuilder {
+	o.Outcome = workload.Failed
 	return o
 }
 
-func (o Op) expecting(version int64) Op {
+func (o opBuilder) expecting(version int64) opBuilder {
 	o.Expected = &version
 	return o
 }
 
-func (o Op) under(key string) Op {
+func (o opBuilder) under(key string) opBuilder {
 	o.IdempotencyKey = key
 	return o
 }
 
 // story lines up operations one after the other.
-func story(ops ...Op) []Op {
-	for i, op := range ops {
+func story(builders ...opBuilder) []workload.Op {
+	ops := make([]workload.Op, len(builders))
+	for i, op := range builders {
 		ops[i] = at(time.Duration(10*i), time.Duration(10*i+5), op)
 	}
 	return ops
@@ -74,7 +82,7 @@ func TestGoodHistoriesPass(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		options Options
-		ops     []Op
+		ops     []workload.Op
 	}{
 		"nothing": {},
 		"a life": {ops: story(
@@ -82,7 +90,7 @@ func TestGoodHistoriesPass(t *testing.T) {
 			set(dislike).changed(like, 8), get(dislike, 8), set(none).changed(dislike, 9), get(none, 9),
 			set(none).unchanged(9), set(like).changed(none, 10),
 		)},
-		"concurrent writers in either order": {ops: []Op{
+		"concurrent writers in either order": {ops: []workload.Op{
 			at(0, 100, set(like).changed(dislike, 4)),
 			at(0, 100, set(dislike).changed(none, 3)),
 			at(10, 20, get(none, 0)),
@@ -135,19 +143,19 @@ func TestGoodHistoriesPass(t *testing.T) {
 			set(like).expecting(3).under("k").refused(none, 0), set(dislike).changed(none, 3),
 			set(like).expecting(3).under("k").changed(dislike, 4),
 		)},
-		"two at once under a key": {ops: []Op{
+		"two at once under a key": {ops: []workload.Op{
 			at(0, 100, set(like).under("other").changed(none, 1)),
 			at(0, 100, set(like).under("other").changed(none, 1)),
 			at(110, 120, get(like, 1)),
 		}},
-		"swept tombstone": {Options{Sweeps: true}, story(
+		"swept tombstone": {Options{TombstonesSwept: true}, story(
 			set(like).changed(none, 3), set(none).changed(like, 4), get(none, 4), get(none, 0),
 			set(like).changed(none, 9), get(like, 9),
 		)},
-		"swept unseen": {Options{Sweeps: true}, story(
+		"swept unseen": {Options{TombstonesSwept: true}, story(
 			set(like).changed(none, 3), set(none).changed(like, 4), set(like).changed(none, 9),
 		)},
-		"swept, with unknowns": {Options{Sweeps: true}, story(
+		"swept, with unknowns": {Options{TombstonesSwept: true}, story(
 			set(like), set(none), get(none, 0), set(dislike), get(dislike, 30), set(like).changed(dislike, 31),
 		)},
 	} {
@@ -163,7 +171,7 @@ func TestBadHistoriesAreFound(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		options Options
-		ops     []Op
+		ops     []workload.Op
 	}{
 		"lost update": {ops: story(set(like).changed(none, 3), get(none, 0))},
 		"lost update under an unknown": {ops: story(
@@ -198,7 +206,7 @@ func TestBadHistoriesAreFound(t *testing.T) {
 			set(like).under("k").changed(none, 3), set(none).changed(like, 4),
 			set(like).under("k").changed(none, 3), get(like, 5),
 		)},
-		"two at once under one key both count": {ops: []Op{
+		"two at once under one key both count": {ops: []workload.Op{
 			at(0, 100, set(like).under("k").changed(none, 1)),
 			at(0, 100, set(like).under("k").unchanged(1)),
 		}},
@@ -211,17 +219,17 @@ func TestBadHistoriesAreFound(t *testing.T) {
 		"unconditional refused":          {ops: story(set(like).refused(none, 0))},
 		"condition NONE on a reaction":   {ops: story(set(like).changed(none, 3), set(dislike).expecting(0).changed(like, 4))},
 		"tombstone lost without a sweep": {ops: story(set(like).changed(none, 3), set(none).changed(like, 4), get(none, 0))},
-		"new row below an old version": {Options{Sweeps: true}, story(
+		"new row below an old version": {Options{TombstonesSwept: true}, story(
 			set(like).changed(none, 3), set(none).changed(like, 4), get(none, 0), set(like).changed(none, 4),
 		)},
-		"reaction swept": {Options{Sweeps: true}, story(set(like).changed(none, 3), get(none, 0))},
+		"reaction swept": {Options{TombstonesSwept: true}, story(set(like).changed(none, 3), get(none, 0))},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			violations := Linearizable(test.ops, test.options)
 			require.Len(t, violations, 1, "one key, one violation")
 			require.Equal(t, NotLinearizable, violations[0].Rule, Report(violations))
-			require.Equal(t, "(cat, alice)", violations[0].Where)
+			require.Equal(t, "(cat, alice)", violations[0].Subject)
 			require.NotEmpty(t, violations[0].Ops)
 		})
 	}
@@ -244,16 +252,16 @@ func TestKeysAreIndependent(t *testing.T) {
 	ops[3].Key.Video = "dog"
 	violations := Linearizable(ops, Options{})
 	require.Len(t, violations, 1)
-	require.Equal(t, "(cat, bob)", violations[0].Where)
+	require.Equal(t, "(cat, bob)", violations[0].Subject)
 }
 
 func TestUndecidedIsNoSuccess(t *testing.T) {
 	t.Parallel()
-	var ops []Op
+	var ops []workload.Op
 	for i := range 40 { // keys with too much of a past to be taken together
 		key := strconv.Itoa(i)
 		ops = append(ops, at(0, 0, set(storage.Reaction(i%3)).under(key)), at(1, 1000, set(like).expecting(int64(i)).under(key)))
-		ops[len(ops)-1].Outcome = Unknown
+		ops[len(ops)-1].Outcome = workload.Unknown
 	}
 	ops = append(ops, at(1, 1000, get(like, 100_000)), at(2000, 2001, get(dislike, 1)))
 	violations := Linearizable(ops, Options{Timeout: time.Millisecond})

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"likewise/deploy/local/workload"
 	"likewise/storage"
 )
 
@@ -36,7 +37,7 @@ type life struct {
 }
 
 // livesOf finds out what is known of each video.
-func livesOf(ops []Op) map[storage.VideoID]*lives {
+func livesOf(ops []workload.Op) map[storage.VideoID]*lives {
 	all := map[storage.VideoID]*lives{}
 	keys, parts := byKey(ops)
 	for _, key := range keys {
@@ -45,7 +46,7 @@ func livesOf(ops []Op) map[storage.VideoID]*lives {
 			l = &lives{sent: map[storage.Reaction][]time.Duration{}, byUser: map[storage.UserID][]life{}}
 			all[key.Video] = l
 		}
-		l.add(key.User, slices.DeleteFunc(collapsed(parts[key]), func(op Op) bool { return !mayChange(op) }))
+		l.add(key.User, slices.DeleteFunc(collapsed(parts[key]), func(op workload.Op) bool { return !mayChange(op) }))
 	}
 	for _, l := range all {
 		for _, times := range l.sent {
@@ -57,14 +58,14 @@ func livesOf(ops []Op) map[storage.VideoID]*lives {
 }
 
 // mayChange reports whether the operation may have changed its reaction.
-func mayChange(op Op) bool {
-	return op.Kind == Set && (op.Outcome == Unknown || op.Outcome == OK && op.Result.Changed)
+func mayChange(op workload.Op) bool {
+	return op.Kind == workload.Set && (op.Outcome == workload.Unknown || op.Outcome == workload.OK && op.Result.Changed)
 }
 
 // add takes what may have changed one user's reaction, in the order of the calls.
-func (l *lives) add(user storage.UserID, changes []Op) {
+func (l *lives) add(user storage.UserID, changes []workload.Op) {
 	var could [3]bool
-	var newest Op
+	var newest workload.Op
 	returned := everBefore // by when all that was called has been answered
 	for i, op := range changes {
 		if !could[op.Desired] {
@@ -75,7 +76,7 @@ func (l *lives) add(user storage.UserID, changes []Op) {
 				l.people = append(l.people, op.Call)
 			}
 		}
-		if op.Outcome == Unknown {
+		if op.Outcome == workload.Unknown {
 			returned = forever
 			continue
 		}
@@ -106,7 +107,7 @@ func (l *lives) begun(r storage.Reaction) []time.Duration {
 // covered returns, for each answer, how many users are known to have a reaction
 // from before its as-of until it came, and how many to have none such although
 // they had asked for it. The answers come in the order of their as-ofs.
-func (l *lives) covered(r storage.Reaction, answers []Answer) (have, haveNot []int) {
+func (l *lives) covered(r storage.Reaction, answers []workload.CountRead) (have, haveNot []int) {
 	var with, without []span
 	if l != nil {
 		for _, known := range l.sure {
@@ -122,7 +123,7 @@ func (l *lives) covered(r storage.Reaction, answers []Answer) (have, haveNot []i
 
 // coverage counts, for each answer, the spans that begin before its as-of and
 // do not end before it came.
-func coverage(spans []span, answers []Answer) []int {
+func coverage(spans []span, answers []workload.CountRead) []int {
 	slices.SortFunc(spans, func(a, b span) int { return cmp.Compare(a.from, b.from) })
 	ends := newTimeline(spans)
 	counts := make([]int, len(answers))
@@ -132,20 +133,20 @@ func coverage(spans []span, answers []Answer) []int {
 			ends.add(spans[next].to)
 			next++
 		}
-		counts[i] = next - ends.countBefore(a.Returned)
+		counts[i] = next - ends.countBefore(a.Return)
 	}
 	return counts
 }
 
 // only reports whether what a Set led to is known to hold until an answer came,
 // and is not among what coverage counts.
-func (l *lives) only(set Receipt, r storage.Reaction, a Answer) bool {
+func (l *lives) only(set workload.AckedWrite, r storage.Reaction, a workload.CountRead) bool {
 	if l == nil || set.Reaction != r || set.Key.Video != a.Video {
 		return false
 	}
 	for _, known := range l.byUser[set.Key.User] {
-		if known.from == set.Returned {
-			return known.told == set.Returned && known.reaction == r && known.to >= a.Returned && known.from >= a.AsOf
+		if known.from == set.Return {
+			return known.told == set.Return && known.reaction == r && known.to >= a.Return && known.from >= a.AsOf
 		}
 	}
 	return false

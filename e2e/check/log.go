@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"likewise/deploy/local/workload"
 	"likewise/storage"
 )
 
@@ -13,7 +14,7 @@ import (
 type Change struct {
 	Slot           storage.Slot
 	Offset         int64
-	Key            Key
+	Key            workload.Key
 	Previous, Next storage.Reaction
 	Version        int64
 	CounterSlot    storage.Slot
@@ -22,7 +23,7 @@ type Change struct {
 // Row is one reaction row or tombstone.
 type Row struct {
 	Slot        storage.Slot
-	Key         Key
+	Key         workload.Key
 	Reaction    storage.Reaction
 	Version     int64
 	CounterSlot storage.Slot
@@ -34,9 +35,9 @@ type ShardKey struct {
 	Slot  storage.Slot
 }
 
-// Final is what a database holds, in one snapshot. The log reaches back to its
+// Snapshot is what a database holds, in one snapshot. The log reaches back to its
 // beginning.
-type Final struct {
+type Snapshot struct {
 	Changes []Change
 	Rows    []Row
 	Shards  map[ShardKey]storage.Tally
@@ -50,14 +51,14 @@ type Final struct {
 // each change follows from those before it, and that all of them together lead
 // to exactly the rows and counter shards that are there. A tombstone may have
 // been swept, a counter shard of nothing may be absent.
-func Log(f Final) []Violation { return append(Gaps(f, nil), Replay(f)...) }
+func Log(f Snapshot) []Violation { return append(Gaps(f, nil), Replay(f)...) }
 
 // Gaps checks that every slot's offsets go to its head without a gap. They begin
 // where next says, a slot that it does not name at 1.
-func Gaps(f Final, next map[storage.Slot]int64) []Violation {
+func Gaps(f Snapshot, next map[storage.Slot]int64) []Violation {
 	var violations []Violation
 	report := func(slot storage.Slot, format string, args ...any) {
-		violations = append(violations, Violation{Rule: Gap, Where: slotName(slot), What: fmt.Sprintf(format, args...)})
+		violations = append(violations, Violation{Rule: LogGap, Subject: slotName(slot), Detail: fmt.Sprintf(format, args...)})
 	}
 	wanted := map[storage.Slot]int64{}
 	maps.Copy(wanted, next)
@@ -87,24 +88,24 @@ func inOrder(changes []Change) []Change {
 
 // Replay checks what [Log] does, but for gaps: the changes may be a part of the
 // log, all those of some videos, whose rows and shards are f's.
-func Replay(f Final) []Violation {
+func Replay(f Snapshot) []Violation {
 	r := replayLog(inOrder(f.Changes))
 	violations := append(r.violations, r.compareRows(f.Rows)...)
 	for _, k := range f.Repaired {
-		violations = append(violations, Violation{Rule: Drift, Where: string(k.Video), What: fmt.Sprintf("reconcile repaired shard %d", k.Slot)})
+		violations = append(violations, Violation{Rule: Drift, Subject: string(k.Video), Detail: fmt.Sprintf("reconcile repaired shard %d", k.Slot)})
 	}
 	return append(violations, r.compareShards(f.Shards)...)
 }
 
 // replayed is what a log leads to.
 type replayed struct {
-	rows       map[Key]Row
+	rows       map[workload.Key]Row
 	shards     map[ShardKey]storage.Tally
 	violations []Violation
 }
 
 func replayLog(changes []Change) *replayed {
-	r := &replayed{rows: map[Key]Row{}, shards: map[ShardKey]storage.Tally{}}
+	r := &replayed{rows: map[workload.Key]Row{}, shards: map[ShardKey]storage.Tally{}}
 	for _, c := range changes {
 		r.follow(c)
 		r.rows[c.Key] = Row{c.Slot, c.Key, c.Next, c.Version, c.CounterSlot}
@@ -118,8 +119,8 @@ func replayLog(changes []Change) *replayed {
 func (r *replayed) follow(c Change) {
 	report := func(format string, args ...any) {
 		r.violations = append(r.violations, Violation{
-			Rule: BadChange, Where: c.Key.String(),
-			What: fmt.Sprintf("%s, offset %d: %s", slotName(c.Slot), c.Offset, fmt.Sprintf(format, args...)),
+			Rule: BadChange, Subject: c.Key.String(),
+			Detail: fmt.Sprintf("%s, offset %d: %s", slotName(c.Slot), c.Offset, fmt.Sprintf(format, args...)),
 		})
 	}
 	before, known := r.rows[c.Key]
@@ -166,10 +167,10 @@ func plus(t storage.Tally, r storage.Reaction, n int64) storage.Tally {
 
 func (r *replayed) compareRows(rows []Row) []Violation {
 	var violations []Violation
-	report := func(key Key, format string, args ...any) {
-		violations = append(violations, Violation{Rule: RowsDiffer, Where: key.String(), What: fmt.Sprintf(format, args...)})
+	report := func(key workload.Key, format string, args ...any) {
+		violations = append(violations, Violation{Rule: RowsDiffer, Subject: key.String(), Detail: fmt.Sprintf(format, args...)})
 	}
-	seen := map[Key]bool{}
+	seen := map[workload.Key]bool{}
 	for _, row := range rows {
 		want, known := r.rows[row.Key]
 		switch {
@@ -183,7 +184,7 @@ func (r *replayed) compareRows(rows []Row) []Violation {
 		}
 		seen[row.Key] = true
 	}
-	for _, key := range slices.SortedFunc(maps.Keys(r.rows), compareKeys) {
+	for _, key := range slices.SortedFunc(maps.Keys(r.rows), workload.Key.Compare) {
 		if want := r.rows[key]; !seen[key] && want.Reaction != storage.None {
 			report(key, "there is no row, the log leads to %s", want)
 		}
@@ -210,7 +211,7 @@ func (r *replayed) compareShards(shards map[ShardKey]storage.Tally) []Violation 
 	var violations []Violation
 	report := func(rule Rule, k ShardKey, what string) {
 		where := fmt.Sprintf("%s, shard %d", k.Video, k.Slot)
-		violations = append(violations, Violation{Rule: rule, Where: where, What: what})
+		violations = append(violations, Violation{Rule: rule, Subject: where, Detail: what})
 	}
 	for _, k := range keys {
 		got, want := shards[k], r.shards[k]
@@ -218,7 +219,7 @@ func (r *replayed) compareShards(shards map[ShardKey]storage.Tally) []Violation 
 			report(ShardsDiffer, k, fmt.Sprintf("it holds %s, the log leads to %s", tally(got), tally(want)))
 		}
 		if got.Likes < 0 || got.Dislikes < 0 {
-			report(Negative, k, tally(got))
+			report(NegativeCount, k, tally(got))
 		}
 	}
 	return violations

@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 	"slices"
 
+	"likewise/deploy/local/workload"
 	"likewise/storage"
 )
 
@@ -23,7 +24,7 @@ type request struct {
 	expected    int64
 }
 
-func requestOf(op Op) request {
+func requestOf(op workload.Op) request {
 	r := request{desired: op.Desired}
 	if op.Expected != nil {
 		r.conditional, r.expected = true, *op.Expected
@@ -137,7 +138,7 @@ func (r register) meets(expected *int64) (yes, no []register) {
 }
 
 // become returns what the register may be after a Set that is carried out.
-func (m model) become(r register, op Op) []register {
+func (m model) become(r register, op workload.Op) []register {
 	if r.reaction == op.Desired {
 		return []register{r}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"likewise/deploy/local/workload"
 	"likewise/storage"
 )
 
@@ -25,13 +26,13 @@ type simulation struct {
 
 type kept struct {
 	request
-	result Result
+	result workload.Result
 }
 
 // simulated draws a history that is right by construction, and when the video was
 // disabled meanwhile.
-func simulated(t *rapid.T, o *Options, most int) []Op {
-	ops := make([]Op, rapid.IntRange(1, most).Draw(t, "ops"))
+func simulated(t *rapid.T, o *Options, most int) []workload.Op {
+	ops := make([]workload.Op, rapid.IntRange(1, most).Draw(t, "ops"))
 	for i := range ops {
 		ops[i] = drawOp(t)
 		call := time.Duration(10 * i)
@@ -44,7 +45,7 @@ func simulated(t *rapid.T, o *Options, most int) []Op {
 	s := simulation{kept: map[string]kept{}}
 	for i := range ops {
 		s.offset += int64(rapid.IntRange(1, 3).Draw(t, "others"))
-		if o.Sweeps && s.reaction == storage.None && rapid.Bool().Draw(t, "sweep") {
+		if o.TombstonesSwept && s.reaction == storage.None && rapid.Bool().Draw(t, "sweep") {
 			s.version = 0
 		}
 		s.shut = disabled(i)
@@ -61,24 +62,24 @@ func drawStates(t *rapid.T, o *Options, ops int) (disabled func(op int) bool) {
 	if from >= ops {
 		return func(int) bool { return false }
 	}
-	change := func(before int, takes bool) StateChange {
+	change := func(before int, takes bool) workload.StateChange {
 		at := time.Duration(10*before - 5)
-		return StateChange{
-			Video: "cat", Takes: takes, Outcome: OK,
-			Called:   at - time.Duration(rapid.IntRange(0, 15).Draw(t, "called before")),
-			Returned: at + time.Duration(rapid.IntRange(0, 15).Draw(t, "answered after")),
+		return workload.StateChange{
+			Video: "cat", Active: takes, Outcome: workload.OK,
+			Call:   at - time.Duration(rapid.IntRange(0, 15).Draw(t, "called before")),
+			Return: at + time.Duration(rapid.IntRange(0, 15).Draw(t, "answered after")),
 		}
 	}
-	o.States = []StateChange{change(from, false)}
+	o.StateChanges = []workload.StateChange{change(from, false)}
 	if to < ops {
-		o.States = append(o.States, change(to, true))
+		o.StateChanges = append(o.StateChanges, change(to, true))
 	}
 	return func(op int) bool { return op >= from && op < to }
 }
 
-func drawOp(t *rapid.T) Op {
-	op := Op{Key: Key{"cat", "alice"}, Kind: rapid.SampledFrom([]Kind{Set, Set, Set, Get}).Draw(t, "kind")}
-	if op.Kind == Get {
+func drawOp(t *rapid.T) workload.Op {
+	op := workload.Op{Key: workload.Key{Video: "cat", User: "alice"}, Kind: rapid.SampledFrom([]workload.Kind{workload.Set, workload.Set, workload.Set, workload.Get}).Draw(t, "kind")}
+	if op.Kind == workload.Get {
 		return op
 	}
 	op.Desired = storage.Reaction(rapid.IntRange(0, 2).Draw(t, "desired"))
@@ -96,36 +97,36 @@ func drawOp(t *rapid.T) Op {
 }
 
 // take lets an operation have its effect, and its client hear of it or not.
-func (s *simulation) take(t *rapid.T, op *Op) {
+func (s *simulation) take(t *rapid.T, op *workload.Op) {
 	heard := rapid.IntRange(0, 4).Draw(t, "fate")
 	if heard == 0 { // it never arrived, and its client may know that
-		op.Outcome = rapid.SampledFrom([]Outcome{Failed, Unknown}).Draw(t, "knows")
+		op.Outcome = rapid.SampledFrom([]workload.Outcome{workload.Failed, workload.Unknown}).Draw(t, "knows")
 		return
 	}
 	op.Outcome, op.Result = s.answer(*op)
 	if heard == 1 {
-		op.Outcome, op.Return, op.Result = Unknown, op.Call, Result{}
+		op.Outcome, op.Return, op.Result = workload.Unknown, op.Call, workload.Result{}
 	}
 }
 
-func (s *simulation) answer(op Op) (Outcome, Result) {
-	state := Result{Reaction: s.reaction, Version: s.version}
-	if op.Kind == Get {
-		return OK, state
+func (s *simulation) answer(op workload.Op) (workload.Outcome, workload.Result) {
+	state := workload.Result{Reaction: s.reaction, Version: s.version}
+	if op.Kind == workload.Get {
+		return workload.OK, state
 	}
 	if kept, ok := s.kept[op.IdempotencyKey]; ok {
 		if kept.request != requestOf(op) {
-			return KeyReused, Result{}
+			return workload.KeyReused, workload.Result{}
 		}
-		return OK, kept.result
+		return workload.OK, kept.result
 	}
 	if s.shut {
-		return VideoShut, Result{}
+		return workload.VideoDisabled, workload.Result{}
 	}
 	if op.Expected != nil && !s.meets(*op.Expected) {
-		return Refused, state
+		return workload.VersionMismatch, state
 	}
-	result := Result{Previous: s.reaction, Reaction: op.Desired, Changed: s.reaction != op.Desired}
+	result := workload.Result{Previous: s.reaction, Reaction: op.Desired, Changed: s.reaction != op.Desired}
 	if result.Changed {
 		s.version++
 		if s.version == 1 {
@@ -137,7 +138,7 @@ func (s *simulation) answer(op Op) (Outcome, Result) {
 	if op.IdempotencyKey != "" {
 		s.kept[op.IdempotencyKey] = kept{requestOf(op), result}
 	}
-	return OK, result
+	return workload.OK, result
 }
 
 func (s *simulation) meets(expected int64) bool {
@@ -149,7 +150,7 @@ func (s *simulation) meets(expected int64) bool {
 
 func TestWhatIsRightByConstructionPasses(t *testing.T) {
 	t.Parallel()
-	for name, o := range map[string]Options{"with a sweeper": {Sweeps: true}, "without": {}} {
+	for name, o := range map[string]Options{"with a sweeper": {TombstonesSwept: true}, "without": {}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			rapid.Check(t, func(t *rapid.T) {
@@ -157,7 +158,7 @@ func TestWhatIsRightByConstructionPasses(t *testing.T) {
 				ops := simulated(t, &o, 14)
 				require.Empty(t, Report(Linearizable(ops, o)))
 				require.Empty(t, Report(Versions(ops)))
-				require.Empty(t, Report(States(ops, o.States)))
+				require.Empty(t, Report(VideoStates(ops, o.StateChanges)))
 			})
 		})
 	}
@@ -169,13 +170,13 @@ func TestWrongLastAnswerIsFound(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		ops := simulated(t, &Options{}, 14)
-		highest := slices.MaxFunc(ops, func(a, b Op) int { return int(a.Result.Version - b.Result.Version) }).Result
+		highest := slices.MaxFunc(ops, func(a, b workload.Op) int { return int(a.Result.Version - b.Result.Version) }).Result
 		if highest.Version == 0 {
 			return // nothing was acknowledged
 		}
 		stale := get(highest.Reaction, highest.Version-1)
 		stale.Key, stale.Call, stale.Return, stale.Client = ops[0].Key, math.MaxInt32, math.MaxInt32+1, 99
-		ops = append(ops, stale)
+		ops = append(ops, workload.Op(stale))
 		require.NotEmpty(t, Linearizable(ops, Options{}))
 	})
 }

@@ -8,23 +8,11 @@ import (
 	"slices"
 	"time"
 
+	"likewise/deploy/local/workload"
 	"likewise/storage"
 )
 
-// StateChange is what an administrator asked for of a video.
-type StateChange struct {
-	Video storage.VideoID
-	// Takes is whether the video takes reactions from then on.
-	Takes bool
-	// Called and Returned are times of the clock of the operations. Returned
-	// means nothing if the outcome is Unknown.
-	Called, Returned time.Duration
-	// Outcome is OK, Failed or Unknown. One that is unknown may come into force
-	// at any later time: nothing else is certain of its video from then on.
-	Outcome Outcome
-}
-
-// States checks what became of Sets while their video surely took reactions, or
+// VideoStates checks what became of Sets while their video surely took reactions, or
 // surely took none: since a change to that was answered, and until another one
 // is called. None is carried out of those that came and were answered while it
 // took none, but for a repeat under the idempotency key of an earlier one; and
@@ -32,43 +20,43 @@ type StateChange struct {
 //
 // What an answer cannot show, that a Set of before takes effect while a video
 // takes none, is found by [Linearizable] with these changes among its Options,
-// and by [Frozen].
-func States(ops []Op, changes []StateChange) []Violation {
+// and by [DisabledVideoCounts].
+func VideoStates(ops []workload.Op, changes []workload.StateChange) []Violation {
 	shut, open := shutSpans(changes), openSpans(changes)
 	first := firstCalls(ops)
 	var violations []Violation
 	for _, op := range ops {
-		if op.Kind != Set {
+		if op.Kind != workload.Set {
 			continue
 		}
 		report := func(rule Rule, format string, s span) {
 			violations = append(violations, Violation{
-				Rule: rule, Where: op.Key.String(), What: fmt.Sprintf(format, s.from, s), Ops: []Op{op},
+				Rule: rule, Subject: op.Key.String(), Detail: fmt.Sprintf(format, s.from, s), Ops: []workload.Op{op},
 			})
 		}
-		if s, ok := holding(shut[op.Key.Video], op); ok && op.Outcome == OK && first[nameOf(op)] >= s.from {
-			report(TakenWhileShut, "the video was known to take none since %s, %s", s)
+		if s, ok := holding(shut[op.Key.Video], op); ok && op.Outcome == workload.OK && first[nameOf(op)] >= s.from {
+			report(AcceptedWhileDisabled, "the video was known to take none since %s, %s", s)
 		}
-		if s, ok := holding(open[op.Key.Video], op); ok && op.Outcome == VideoShut {
-			report(RefusedWhileOpen, "the video was known to take some since %s, %s", s)
+		if s, ok := holding(open[op.Key.Video], op); ok && op.Outcome == workload.VideoDisabled {
+			report(RejectedWhileActive, "the video was known to take some since %s, %s", s)
 		}
 	}
 	return violations
 }
 
-// Frozen checks that all answers agree which are as of later than the moment
+// DisabledVideoCounts checks that all answers agree which are as of later than the moment
 // from which a video surely took no reactions, and which came while it did not.
-func Frozen(answers []Answer, changes []StateChange) []Violation {
+func DisabledVideoCounts(answers []workload.CountRead, changes []workload.StateChange) []Violation {
 	type window struct {
 		video storage.VideoID
 		at    int
 	}
 	shut := shutSpans(changes)
-	first := map[window]Answer{}
+	first := map[window]workload.CountRead{}
 	var found worst
-	for _, a := range answers {
+	for _, a := range successful(answers) {
 		for i, s := range shut[a.Video] {
-			if a.AsOf <= s.from || a.Returned > s.to {
+			if a.AsOf <= s.from || a.Return > s.to {
 				continue
 			}
 			w := window{a.Video, i}
@@ -76,8 +64,8 @@ func Frozen(answers []Answer, changes []StateChange) []Violation {
 			if !ok {
 				first[w] = a
 			} else if known.Shown != a.Shown {
-				found.add(NotFrozen, a, 0, "%s; %s had shown %s; it was known to take no reactions since %s, %s",
-					a, known.Door, tally(known.Shown), s.from, s)
+				found.add(ChangedWhileDisabled, a, 0, "%s; %s had shown %s; it was known to take no reactions since %s, %s",
+					a, known.Node, tally(known.Shown), s.from, s)
 			}
 		}
 	}
@@ -101,7 +89,7 @@ func (s span) String() string {
 }
 
 // holding returns the span in which an operation was called and answered, if any.
-func holding(spans []span, op Op) (span, bool) {
+func holding(spans []span, op workload.Op) (span, bool) {
 	for _, s := range spans {
 		if op.Call >= s.from && op.Return <= s.to {
 			return s, true
@@ -113,13 +101,13 @@ func holding(spans []span, op Op) (span, bool) {
 // nameOf names the request of a Set: one under an idempotency key is the same
 // each time that it is sent.
 type requestName struct {
-	Key
+	workload.Key
 	idempotencyKey string
 	call           time.Duration // of one without a key
 	client         int
 }
 
-func nameOf(op Op) requestName {
+func nameOf(op workload.Op) requestName {
 	if op.IdempotencyKey == "" {
 		return requestName{Key: op.Key, call: op.Call, client: op.Client}
 	}
@@ -128,10 +116,10 @@ func nameOf(op Op) requestName {
 
 // firstCalls returns when each request was first sent that may have been carried
 // out.
-func firstCalls(ops []Op) map[requestName]time.Duration {
+func firstCalls(ops []workload.Op) map[requestName]time.Duration {
 	first := map[requestName]time.Duration{}
 	for _, op := range ops {
-		if op.Kind != Set || op.Outcome != OK && op.Outcome != Unknown {
+		if op.Kind != workload.Set || op.Outcome != workload.OK && op.Outcome != workload.Unknown {
 			continue
 		}
 		if at, known := first[nameOf(op)]; !known || op.Call < at {
@@ -142,24 +130,28 @@ func firstCalls(ops []Op) map[requestName]time.Duration {
 }
 
 // shutSpans returns when each video surely takes no reactions.
-func shutSpans(changes []StateChange) map[storage.VideoID][]span { return spansOf(changes, false) }
+func shutSpans(changes []workload.StateChange) map[storage.VideoID][]span {
+	return spansOf(changes, false)
+}
 
 // openSpans returns when each video surely takes reactions. One that nobody ever
 // said anything of does, and is not among them.
-func openSpans(changes []StateChange) map[storage.VideoID][]span { return spansOf(changes, true) }
+func openSpans(changes []workload.StateChange) map[storage.VideoID][]span {
+	return spansOf(changes, true)
+}
 
-func spansOf(changes []StateChange, takes bool) map[storage.VideoID][]span { //nolint:revive // a state, and no flag
-	byVideo := map[storage.VideoID][]StateChange{}
+func spansOf(changes []workload.StateChange, takes bool) map[storage.VideoID][]span { //nolint:revive // a state, and no flag
+	byVideo := map[storage.VideoID][]workload.StateChange{}
 	for _, c := range changes {
-		if c.Outcome == OK || c.Outcome == Unknown {
+		if c.Outcome == workload.OK || c.Outcome == workload.Unknown {
 			byVideo[c.Video] = append(byVideo[c.Video], c)
 		}
 	}
 	spans := make(map[storage.VideoID][]span, len(byVideo))
 	for video, of := range byVideo {
-		slices.SortFunc(of, func(a, b StateChange) int { return cmp.Compare(a.Called, b.Called) })
+		slices.SortFunc(of, func(a, b workload.StateChange) int { return cmp.Compare(a.Call, b.Call) })
 		if takes { // as it does from the beginning
-			of = slices.Insert(of, 0, StateChange{Takes: true, Called: everBefore, Returned: everBefore})
+			of = slices.Insert(of, 0, workload.StateChange{Active: true, Call: everBefore, Return: everBefore})
 		}
 		spans[video] = certain(of, takes)
 	}
@@ -169,16 +161,16 @@ func spansOf(changes []StateChange, takes bool) map[storage.VideoID][]span { //n
 // certain returns the stretches, in order and apart, in which a video is surely
 // in a state: from when a change to it was answered up to when one to the other is
 // called, if none to the other can have come into force in between.
-func certain(changes []StateChange, takes bool) []span { //nolint:revive // a state, and no flag
+func certain(changes []workload.StateChange, takes bool) []span { //nolint:revive // a state, and no flag
 	ends := map[time.Duration]time.Duration{} // where a span begins that ends then
 	for _, c := range changes {
-		if c.Takes != takes || c.Outcome != OK {
+		if c.Active != takes || c.Outcome != workload.OK {
 			continue
 		}
-		s := span{c.Returned, forever}
+		s := span{c.Return, forever}
 		for _, other := range changes {
-			if other.Takes != takes && (other.Outcome == Unknown || other.Returned >= c.Called) {
-				s.to = min(s.to, other.Called)
+			if other.Active != takes && (other.Outcome == workload.Unknown || other.Return >= c.Call) {
+				s.to = min(s.to, other.Call)
 			}
 		}
 		if begun, known := ends[s.to]; s.from < s.to && (!known || s.from < begun) {

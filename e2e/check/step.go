@@ -1,6 +1,9 @@
 package check
 
-import "likewise/storage"
+import (
+	"likewise/deploy/local/workload"
+	"likewise/storage"
+)
 
 // step returns what the register may be after an event.
 func (m model) step(r register, e *event) []register {
@@ -47,7 +50,7 @@ func (m model) maybe(r register, e *event) []register {
 func (m model) isLate(v version) bool { return v.base == 0 && v.n > m.told.last && !m.sweeps }
 
 // answer returns what the register may be after op, given what op was told.
-func (m model) answer(r register, op Op) []register {
+func (m model) answer(r register, op workload.Op) []register {
 	after := m.apply(r, op)
 	if m.sweeps && r.hasRow() && r.reaction == storage.None {
 		r.version = version{} // the sweeper was here
@@ -61,8 +64,8 @@ func (m model) answer(r register, op Op) []register {
 	return after
 }
 
-func (m model) apply(r register, op Op) []register {
-	if op.Kind == Get {
+func (m model) apply(r register, op workload.Op) []register {
+	if op.Kind == workload.Get {
 		return see(r, op.Result.Reaction, op.Result.Version)
 	}
 	if kept, ok := r.recall(op.IdempotencyKey); ok {
@@ -73,17 +76,17 @@ func (m model) apply(r register, op Op) []register {
 	}
 	yes, no := r.meets(op.Expected)
 	switch op.Outcome {
-	case OK:
+	case workload.OK:
 		return m.acknowledge(yes, op)
-	case Refused:
+	case workload.VersionMismatch:
 		var out []register
 		for _, s := range no {
 			out = append(out, see(s, op.Result.Reaction, op.Result.Version)...)
 		}
 		return out
-	case KeyReused: // it was not
+	case workload.KeyReused: // it was not
 		return nil
-	case VideoShut: // whether it may be is for States to say
+	case workload.VideoDisabled: // whether it may be is for VideoStates to say
 		return []register{r}
 	default:
 		for _, s := range yes {
@@ -94,14 +97,14 @@ func (m model) apply(r register, op Op) []register {
 }
 
 // replay answers a Set whose idempotency key has kept a result.
-func replay(r register, kept memo, op Op) []register {
+func replay(r register, kept memo, op workload.Op) []register {
 	same := kept.request == requestOf(op)
 	switch {
-	case op.Outcome == Unknown, op.Outcome == KeyReused && !same:
+	case op.Outcome == workload.Unknown, op.Outcome == workload.KeyReused && !same:
 		return []register{r}
-	case op.Outcome != OK, !same:
+	case op.Outcome != workload.OK, !same:
 		return nil
-	case op.Result != Result{kept.previous, kept.desired, op.Result.Version, kept.changed}:
+	case op.Result != workload.Result{Previous: kept.previous, Reaction: kept.desired, Version: op.Result.Version, Changed: kept.changed}:
 		return nil
 	default:
 		return r.pin(kept.version, op.Result.Version)
@@ -109,15 +112,15 @@ func replay(r register, kept memo, op Op) []register {
 }
 
 // refuse answers a Set of a video that takes none.
-func refuse(r register, op Op) []register {
-	if op.Outcome == Unknown || op.Outcome == VideoShut {
+func refuse(r register, op workload.Op) []register {
+	if op.Outcome == workload.Unknown || op.Outcome == workload.VideoDisabled {
 		return []register{r}
 	}
 	return nil
 }
 
 // acknowledge carries out a Set that was told its result.
-func (m model) acknowledge(registers []register, op Op) []register {
+func (m model) acknowledge(registers []register, op workload.Op) []register {
 	var out []register
 	for _, r := range registers {
 		told := op.Result
@@ -134,7 +137,7 @@ func (m model) acknowledge(registers []register, op Op) []register {
 }
 
 // carryOut is acknowledge without a result to compare.
-func (m model) carryOut(r register, op Op) []register {
+func (m model) carryOut(r register, op workload.Op) []register {
 	next := m.become(r, op)
 	for i := range next {
 		next[i] = m.keep(next[i], r.reaction, op)
@@ -143,7 +146,7 @@ func (m model) carryOut(r register, op Op) []register {
 }
 
 // keep stores the result under the Set's idempotency key, if that is seen again.
-func (m model) keep(r register, previous storage.Reaction, op Op) register {
+func (m model) keep(r register, previous storage.Reaction, op workload.Op) register {
 	if !m.repeated[op.IdempotencyKey] {
 		return r
 	}

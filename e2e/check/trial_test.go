@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	"likewise/deploy/local/workload"
 	"likewise/storage"
 )
 
@@ -15,7 +16,7 @@ import (
 // is written as simply as can be, and shares nothing with the search but the
 // history.
 type trial struct {
-	ops     []Op
+	ops     []workload.Op
 	sweeps  bool
 	highest int64 // that can matter
 }
@@ -27,10 +28,10 @@ type world struct {
 	left  []int
 }
 
-func explained(ops []Op, o Options) bool {
-	tr := trial{sweeps: o.Sweeps}
+func explained(ops []workload.Op, o Options) bool {
+	tr := trial{sweeps: o.TombstonesSwept}
 	for _, op := range ops {
-		if op.Outcome != Failed && (op.Kind != Get || op.Outcome == OK) {
+		if op.Outcome != workload.Failed && (op.Kind != workload.Get || op.Outcome == workload.OK) {
 			tr.ops = append(tr.ops, op)
 			tr.highest = max(tr.highest, op.Result.Version+1)
 		}
@@ -39,8 +40,8 @@ func explained(ops []Op, o Options) bool {
 	for i := range tr.ops {
 		w.left = append(w.left, i)
 	}
-	for _, s := range shutSpans(o.States)["cat"] {
-		tr.ops = append(tr.ops, Op{Client: shutting, Call: s.from, Return: s.from}, Op{Client: opening, Call: s.to, Return: s.to})
+	for _, s := range shutSpans(o.StateChanges)["cat"] {
+		tr.ops = append(tr.ops, workload.Op{Client: shutting, Call: s.from, Return: s.from}, workload.Op{Client: opening, Call: s.to, Return: s.to})
 		w.left = append(w.left, len(tr.ops)-2, len(tr.ops)-1)
 	}
 	return tr.try(w)
@@ -72,12 +73,12 @@ func (tr *trial) try(w world) bool {
 // was called.
 func (tr *trial) mayBeNext(w world, i int) bool {
 	return !slices.ContainsFunc(w.left, func(j int) bool {
-		return tr.ops[j].Outcome != Unknown && tr.ops[j].Return < tr.ops[i].Call
+		return tr.ops[j].Outcome != workload.Unknown && tr.ops[j].Return < tr.ops[i].Call
 	})
 }
 
 // after returns all that may be after an operation was told what it was.
-func (tr *trial) after(w world, op Op) []world {
+func (tr *trial) after(w world, op workload.Op) []world {
 	starts := []world{w}
 	if tr.sweeps && w.reaction == storage.None && w.version > 0 {
 		swept := w
@@ -85,7 +86,7 @@ func (tr *trial) after(w world, op Op) []world {
 		starts = append(starts, swept)
 	}
 	var all []world
-	if op.Outcome == Unknown {
+	if op.Outcome == workload.Unknown {
 		all = append(all, starts...) // it never happens
 	}
 	for _, start := range starts {
@@ -100,9 +101,9 @@ func (tr *trial) after(w world, op Op) []world {
 			outcome, result := next.answer(op)
 			next.floor = max(next.floor, next.version)
 			switch {
-			case op.Outcome == VideoShut && mayBeShut(start, op):
+			case op.Outcome == workload.VideoDisabled && mayBeShut(start, op):
 				all = append(all, start)
-			case op.Outcome == Unknown || op.Outcome == outcome && op.Result == toldOf(op, result):
+			case op.Outcome == workload.Unknown || op.Outcome == outcome && op.Result == toldOf(op, result):
 				all = append(all, next)
 			}
 		}
@@ -111,26 +112,26 @@ func (tr *trial) after(w world, op Op) []world {
 }
 
 // toldOf is what of a result its client is told.
-func toldOf(op Op, result Result) Result {
+func toldOf(op workload.Op, result workload.Result) workload.Result {
 	switch {
-	case op.Outcome == KeyReused || op.Outcome == VideoShut:
-		return Result{}
-	case op.Kind == Get || op.Outcome == Refused:
-		return Result{Reaction: result.Reaction, Version: result.Version}
+	case op.Outcome == workload.KeyReused || op.Outcome == workload.VideoDisabled:
+		return workload.Result{}
+	case op.Kind == workload.Get || op.Outcome == workload.VersionMismatch:
+		return workload.Result{Reaction: result.Reaction, Version: result.Version}
 	default:
 		return result
 	}
 }
 
 // mayBeShut reports whether a Set may be refused for its video's sake, which is
-// for States to say, unless its key has kept a result.
-func mayBeShut(w world, op Op) bool {
+// for VideoStates to say, unless its key has kept a result.
+func mayBeShut(w world, op workload.Op) bool {
 	_, known := w.kept[op.IdempotencyKey]
 	return !known
 }
 
 // tampered changes one thing that a client was told, or none.
-func tampered(t *rapid.T, ops []Op) []Op {
+func tampered(t *rapid.T, ops []workload.Op) []workload.Op {
 	op := &ops[rapid.IntRange(0, len(ops)-1).Draw(t, "culprit")]
 	switch rapid.IntRange(0, 7).Draw(t, "lie") {
 	case 0:
@@ -142,14 +143,14 @@ func tampered(t *rapid.T, ops []Op) []Op {
 	case 3:
 		op.Result.Changed = !op.Result.Changed
 	case 4:
-		op.Outcome = rapid.SampledFrom([]Outcome{OK, Refused, Failed, Unknown, KeyReused, VideoShut}).Draw(t, "outcome")
+		op.Outcome = rapid.SampledFrom([]workload.Outcome{workload.OK, workload.VersionMismatch, workload.Failed, workload.Unknown, workload.KeyReused, workload.VideoDisabled}).Draw(t, "outcome")
 	case 5:
 		op.Desired = storage.Reaction(rapid.IntRange(0, 2).Draw(t, "desired"))
 	case 6:
 		op.IdempotencyKey = rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "key")
 	}
-	if op.Kind == Get && op.Outcome != OK {
-		op.Outcome = Failed
+	if op.Kind == workload.Get && op.Outcome != workload.OK {
+		op.Outcome = workload.Failed
 	}
 	op.Result = toldOf(*op, op.Result)
 	return ops
@@ -159,12 +160,12 @@ func tampered(t *rapid.T, ops []Op) []Op {
 func TestTheSearchDecidesAsATrialOfAllOrdersDoes(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		o := Options{Sweeps: rapid.Bool().Draw(t, "sweeps")}
+		o := Options{TombstonesSwept: rapid.Bool().Draw(t, "sweeps")}
 		ops := tampered(t, simulated(t, &o, 5))
 		right, found := explained(ops, o), Linearizable(ops, o)
 		if right {
 			require.Empty(t, Report(found))
-		} else if !o.Sweeps { // with a sweeper, the search does not know every version that there was
+		} else if !o.TombstonesSwept { // with a sweeper, the search does not know every version that there was
 			require.NotEmpty(t, found)
 		}
 	})

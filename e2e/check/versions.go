@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"likewise/deploy/local/workload"
 	"likewise/storage"
 )
 
@@ -12,12 +13,12 @@ import (
 // changes, that one idempotency key had one effect, and that who called later
 // saw no earlier version. NONE at version 0,
 // which a swept tombstone reads as, may follow any version.
-func Versions(ops []Op) []Violation {
+func Versions(ops []workload.Op) []Violation {
 	var violations []Violation
 	keys, parts := byKey(ops)
 	for _, key := range keys {
 		repeated := repeatedKeys(parts[key])
-		told := slices.DeleteFunc(parts[key], func(op Op) bool { return !op.knows() })
+		told := slices.DeleteFunc(parts[key], func(op workload.Op) bool { return !op.HasResult() })
 		violations = append(violations, reused(key, told)...)
 		violations = append(violations, repeats(key, told)...)
 		violations = append(violations, fell(key, told, repeated)...)
@@ -26,12 +27,12 @@ func Versions(ops []Op) []Violation {
 }
 
 // reused finds versions that stand for more than one state or change.
-func reused(key Key, told []Op) []Violation {
+func reused(key workload.Key, told []workload.Op) []Violation {
 	var violations []Violation
-	report := func(what string, ops ...Op) {
-		violations = append(violations, Violation{Rule: VersionReused, Where: key.String(), What: what, Ops: ops})
+	report := func(what string, ops ...workload.Op) {
+		violations = append(violations, Violation{Rule: VersionReused, Subject: key.String(), Detail: what, Ops: ops})
 	}
-	states, changes := map[int64]Op{0: {}}, map[int64]Op{}
+	states, changes := map[int64]workload.Op{0: {}}, map[int64]workload.Op{}
 	for _, op := range told {
 		v := op.Result.Version
 		first, known := states[v]
@@ -54,24 +55,24 @@ func reused(key Key, told []Op) []Violation {
 	return violations
 }
 
-func sameRequest(a, b Op) bool {
+func sameRequest(a, b workload.Op) bool {
 	return a.IdempotencyKey != "" && a.IdempotencyKey == b.IdempotencyKey
 }
 
 // repeats finds Sets under one idempotency key that were told of different
 // effects.
-func repeats(key Key, told []Op) []Violation {
+func repeats(key workload.Key, told []workload.Op) []Violation {
 	var violations []Violation
-	answers := map[string]Op{}
+	answers := map[string]workload.Op{}
 	for _, op := range told {
-		if op.Kind == Get || op.IdempotencyKey == "" || op.Outcome != OK {
+		if op.Kind == workload.Get || op.IdempotencyKey == "" || op.Outcome != workload.OK {
 			continue
 		}
 		first, known := answers[op.IdempotencyKey]
 		if known && first.Result != op.Result {
 			violations = append(violations, Violation{
-				Rule: DoubleEffect, Where: key.String(),
-				What: fmt.Sprintf("two answers under key %q", op.IdempotencyKey), Ops: []Op{first, op},
+				Rule: DoubleEffect, Subject: key.String(),
+				Detail: fmt.Sprintf("two answers under key %q", op.IdempotencyKey), Ops: []workload.Op{first, op},
 			})
 		}
 		answers[op.IdempotencyKey] = op
@@ -82,11 +83,11 @@ func repeats(key Key, told []Op) []Violation {
 // fell finds operations that were told an older version than one that was told
 // before they were called. Sets under repeated idempotency keys are exempt:
 // they may be told the result of an earlier one.
-func fell(key Key, told []Op, repeated map[string]bool) []Violation {
+func fell(key workload.Key, told []workload.Op, repeated map[string]bool) []Violation {
 	returned := slices.Clone(told)
-	slices.SortStableFunc(returned, func(a, b Op) int { return cmp.Compare(a.Return, b.Return) })
+	slices.SortStableFunc(returned, func(a, b workload.Op) int { return cmp.Compare(a.Return, b.Return) })
 	var violations []Violation
-	var highest Op
+	var highest workload.Op
 	for _, op := range told { // in the order of calls
 		for len(returned) > 0 && returned[0].Return < op.Call {
 			if returned[0].Result.Version > highest.Result.Version {
@@ -99,15 +100,15 @@ func fell(key Key, told []Op, repeated map[string]bool) []Violation {
 		}
 		if v, seen := op.Result.Version, highest.Result.Version; isOlder(op, v, seen) {
 			violations = append(violations, Violation{
-				Rule: VersionFell, Where: key.String(),
-				What: fmt.Sprintf("version %d after version %d", v, seen), Ops: []Op{highest, op},
+				Rule: VersionDecreased, Subject: key.String(),
+				Detail: fmt.Sprintf("version %d after version %d", v, seen), Ops: []workload.Op{highest, op},
 			})
 		}
 	}
 	return violations
 }
 
-func isOlder(op Op, v, seen int64) bool {
+func isOlder(op workload.Op, v, seen int64) bool {
 	if v == 0 && op.Result.Reaction == storage.None {
 		return false
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"likewise/storage"
+	"likewise/deploy/local/workload"
 )
 
 // Rule is a promise that was broken.
@@ -22,35 +22,35 @@ const (
 	VersionReused Rule = "version reused"
 	// DoubleEffect: one idempotency key was answered with two results.
 	DoubleEffect Rule = "double effect"
-	// VersionFell: a later operation saw an earlier version.
-	VersionFell Rule = "version fell"
+	// VersionDecreased: a later operation saw an earlier version.
+	VersionDecreased Rule = "version decreased"
 	// Drift: shown, stored and recounted numbers differ.
 	Drift Rule = "drift"
-	// Negative: a count is below zero.
-	Negative Rule = "negative count"
-	// Missing: a count lacks a write that was acknowledged before its as-of.
-	Missing Rule = "missing write"
-	// Invented: a count holds more than was ever sent.
-	Invented Rule = "invented write"
-	// Twice: somebody is counted as a like and as a dislike.
-	Twice Rule = "counted twice"
+	// NegativeCount: a count is below zero.
+	NegativeCount Rule = "negative count"
+	// MissingWrite: a count lacks a write that was acknowledged before its as-of.
+	MissingWrite Rule = "missing write"
+	// PhantomWrite: a count holds more than was ever sent.
+	PhantomWrite Rule = "phantom write"
+	// CountedTwice: somebody is counted as a like and as a dislike.
+	CountedTwice Rule = "counted twice"
 	// TokenIgnored: an answer lacks the write whose token was sent along, or is not
 	// as of later than that write.
 	TokenIgnored Rule = "token ignored"
-	// TooOld: an answer was older than its caller allowed.
-	TooOld Rule = "older than allowed"
-	// FromTheFuture: an answer claims to hold what was not yet there.
-	FromTheFuture Rule = "as of a time to come"
-	// AsOfFell: a node gave an earlier as-of after a later one.
-	AsOfFell Rule = "as-of fell"
-	// TakenWhileShut: a Set was carried out while its video took no reactions.
-	TakenWhileShut Rule = "taken by a video that takes none"
-	// RefusedWhileOpen: a Set was refused as if its video took no reactions.
-	RefusedWhileOpen Rule = "refused for a video that takes some"
-	// NotFrozen: the counts of a video changed while it took no reactions.
-	NotFrozen Rule = "counts changed of a video that takes no reactions"
-	// Gap: a slot's log lacks an offset, or has one twice.
-	Gap Rule = "gap in the log"
+	// TooStale: an answer was older than its caller allowed.
+	TooStale Rule = "too stale"
+	// FutureAsOf: an answer claims to hold what was not yet there.
+	FutureAsOf Rule = "as-of in the future"
+	// AsOfDecreased: a node gave an earlier as-of after a later one.
+	AsOfDecreased Rule = "as-of decreased"
+	// AcceptedWhileDisabled: a Set was carried out while its video took no reactions.
+	AcceptedWhileDisabled Rule = "write accepted while the video was disabled"
+	// RejectedWhileActive: a Set was refused as if its video took no reactions.
+	RejectedWhileActive Rule = "write rejected while the video was active"
+	// ChangedWhileDisabled: the counts of a video changed while it took no reactions.
+	ChangedWhileDisabled Rule = "counts changed while the video was disabled"
+	// LogGap: a slot's log lacks an offset, or has one twice.
+	LogGap Rule = "gap in the log"
 	// BadChange: a change does not follow from the changes before it.
 	BadChange Rule = "change out of order"
 	// RowsDiffer: the log does not lead to the reaction rows.
@@ -59,30 +59,21 @@ const (
 	ShardsDiffer Rule = "shards differ from the log"
 )
 
-// Key names one reaction.
-type Key struct {
-	Video storage.VideoID
-	User  storage.UserID
-}
-
-// String returns the key as it stands in reports.
-func (k Key) String() string { return fmt.Sprintf("(%s, %s)", k.Video, k.User) }
-
 // Violation is one broken promise.
 type Violation struct {
 	Rule Rule
-	// Where is the key, the video or the slot.
-	Where string
-	// What says what was found, and what it should have been.
-	What string
+	// Subject is the key, the video or the slot.
+	Subject string
+	// Detail says what was found, and what it should have been.
+	Detail string
 	// Ops are the operations that show it, in the order of their calls.
-	Ops []Op
+	Ops []workload.Op
 }
 
 // String returns the violation in one line, and a line for each operation.
 func (v Violation) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s: %s: %s", v.Rule, v.Where, v.What)
+	fmt.Fprintf(&b, "%s: %s: %s", v.Rule, v.Subject, v.Detail)
 	for _, op := range v.Ops {
 		fmt.Fprintf(&b, "\n    %s", op)
 	}
@@ -98,25 +89,18 @@ func Report(violations []Violation) string {
 	return strings.Join(lines, "\n")
 }
 
-func compareKeys(a, b Key) int {
-	if c := strings.Compare(string(a.Video), string(b.Video)); c != 0 {
-		return c
-	}
-	return strings.Compare(string(a.User), string(b.User))
-}
-
 // byKey splits a history, each part in the order of the calls. The keys come
 // sorted, so that reports do not change from run to run.
-func byKey(ops []Op) ([]Key, map[Key][]Op) {
-	parts := map[Key][]Op{}
+func byKey(ops []workload.Op) ([]workload.Key, map[workload.Key][]workload.Op) {
+	parts := map[workload.Key][]workload.Op{}
 	for _, op := range ops {
 		parts[op.Key] = append(parts[op.Key], op)
 	}
-	keys := make([]Key, 0, len(parts))
+	keys := make([]workload.Key, 0, len(parts))
 	for key, part := range parts {
 		keys = append(keys, key)
-		slices.SortStableFunc(part, func(a, b Op) int { return int(a.Call - b.Call) })
+		slices.SortStableFunc(part, func(a, b workload.Op) int { return int(a.Call - b.Call) })
 	}
-	slices.SortFunc(keys, compareKeys)
+	slices.SortFunc(keys, workload.Key.Compare)
 	return keys, parts
 }

@@ -6,13 +6,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/deploy/local/workload"
 	"likewise/storage"
 )
 
 // crowd is a hundred callers who like and undo at once. Calls come in the worst
 // order, in which the last to be called saw the first version.
-func crowd() []Op {
-	var ops []Op
+func crowd() []workload.Op {
+	var ops []workload.Op
 	for i := range time.Duration(50) {
 		version := int64(i + 1)
 		was, is := storage.None, storage.Like
@@ -38,7 +39,7 @@ func TestACrowdIsDecidedSoon(t *testing.T) {
 	wrong := append(crowd(), at(2000, 2001, get(like, 21)))
 	requireIllegal(t, wrong)
 
-	var watched []Op
+	var watched []workload.Op
 	for i := range time.Duration(40) {
 		watched = append(watched, at(i, 1000, set(like).unchanged(3)))
 	}
@@ -46,7 +47,7 @@ func TestACrowdIsDecidedSoon(t *testing.T) {
 	requireIllegal(t, watched)
 }
 
-func requireIllegal(t *testing.T, ops []Op) {
+func requireIllegal(t *testing.T, ops []workload.Op) {
 	t.Helper()
 	found := Linearizable(ops, Options{Timeout: time.Minute})
 	require.Len(t, found, 1)
@@ -55,11 +56,11 @@ func requireIllegal(t *testing.T, ops []Op) {
 
 func TestASweeperMayComeBeforeAConditionIsChecked(t *testing.T) {
 	t.Parallel()
-	ops := []Op{
+	ops := []workload.Op{
 		at(0, 1, set(like).changed(none, 1)),
 		at(2, 3, set(none).changed(like, 2)),
 		at(4, 5, set(none).expecting(2).refused(none, 0)),
 	}
-	require.Empty(t, Report(Linearizable(ops, Options{Sweeps: true})))
+	require.Empty(t, Report(Linearizable(ops, Options{TombstonesSwept: true})))
 	require.NotEmpty(t, Linearizable(ops, Options{}))
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"likewise/deploy/local/workload"
 )
 
 // worst collects what is wrong about answers, and keeps of each node's answers
@@ -25,11 +27,11 @@ type finding struct {
 
 // add reports that a rule was broken, by so much. The format begins with the
 // answer.
-func (w *worst) add(rule Rule, a Answer, by int64, format string, args ...any) {
+func (w *worst) add(rule Rule, a workload.CountRead, by int64, format string, args ...any) {
 	if w.found == nil {
 		w.found = map[worstKey]*finding{}
 	}
-	key := worstKey{rule, string(a.Video), a.Door}
+	key := worstKey{rule, string(a.Video), a.Node}
 	f, known := w.found[key]
 	switch {
 	case !known:
@@ -55,7 +57,7 @@ func (w *worst) violations() []Violation {
 		if f.more > 0 {
 			what += fmt.Sprintf("; and %d more like it", f.more)
 		}
-		violations = append(violations, Violation{Rule: key.rule, Where: key.video, What: what})
+		violations = append(violations, Violation{Rule: key.rule, Subject: key.video, Detail: what})
 	}
 	return violations
 }

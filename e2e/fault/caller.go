@@ -15,9 +15,9 @@ import (
 
 	"likewise/deploy/local/cluster"
 	"likewise/deploy/local/workload"
-	"likewise/e2e/check"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/verify"
 	"likewise/routing"
 	"likewise/storage"
 )
@@ -95,8 +95,8 @@ func (c *caller) like(ctx context.Context, n *cluster.Node, user string) error {
 	if err != nil {
 		return err
 	}
-	return c.Ask(workload.WithToken(ctx, token), c.door(n), check.Op{
-		Kind: check.Set, Key: check.Key{Video: storage.VideoID(c.video), User: storage.UserID(user)},
+	return c.Ask(verify.WithToken(ctx, token), c.door(n), workload.Op{
+		Kind: workload.Set, Key: workload.Key{Video: storage.VideoID(c.video), User: storage.UserID(user)},
 		Desired: storage.Like, IdempotencyKey: user,
 	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
 	"likewise/e2e/harness/pgproxy"
 	"likewise/storage"
@@ -57,7 +58,7 @@ func TestCommitFaultsUnderTraffic(t *testing.T) {
 				armed.Heal()
 				_, err = stores[1].Get(t.Context(), slot, key().Video, key().User)
 				require.NoError(t, err)
-				r.do(t.Context(), stores[1], check.Op{Kind: check.Get, Key: key(), Client: clients})
+				r.do(t.Context(), stores[1], workload.Op{Kind: workload.Get, Key: key(), Client: clients})
 
 				require.NoError(t, errors.Join(r.unexpected...))
 				require.Empty(t, check.Report(check.Linearizable(r.ops, check.Options{})))
@@ -100,8 +101,8 @@ type recorder struct {
 	began time.Time
 
 	mu         sync.Mutex
-	ops        []check.Op // guarded by mu
-	unexpected []error    // guarded by mu
+	ops        []workload.Op // guarded by mu
+	unexpected []error       // guarded by mu
 }
 
 // traffic lets clients set and read one reaction, each through any store.
@@ -118,14 +119,14 @@ func (r *recorder) traffic(ctx context.Context, stores []*sqlstore.Store, seed u
 	running.Wait()
 }
 
-func key() check.Key { return check.Key{Video: "cat", User: "alice"} }
+func key() workload.Key { return workload.Key{Video: "cat", User: "alice"} }
 
-func draw(rng *rand.Rand, client int) check.Op {
-	op := check.Op{Kind: check.Set, Key: key(), Client: client}
+func draw(rng *rand.Rand, client int) workload.Op {
+	op := workload.Op{Kind: workload.Set, Key: key(), Client: client}
 	op.Desired = storage.Reaction(rng.IntN(3))
 	switch rng.IntN(6) {
 	case 0:
-		op.Kind = check.Get
+		op.Kind = workload.Get
 	case 1: // few keys, so that they are repeated; each with one reaction
 		op.IdempotencyKey = fmt.Sprintf("%s-%d", op.Desired, rng.IntN(2))
 	case 2:
@@ -136,26 +137,26 @@ func draw(rng *rand.Rand, client int) check.Op {
 }
 
 // do carries out an operation and records how it ended.
-func (r *recorder) do(ctx context.Context, store *sqlstore.Store, op check.Op) {
+func (r *recorder) do(ctx context.Context, store *sqlstore.Store, op workload.Op) {
 	op.Call = time.Since(r.began)
 	var err error
-	if op.Kind == check.Get {
+	if op.Kind == workload.Get {
 		var state storage.State
 		state, err = store.Get(ctx, slot, op.Key.Video, op.Key.User)
-		op.Result = check.Result{Reaction: state.Reaction, Version: state.Version}
+		op.Result = workload.Result{Reaction: state.Reaction, Version: state.Version}
 	} else {
 		var result storage.Result
 		result, err = store.Set(ctx, storage.Set{
 			Slot: slot, Video: op.Key.Video, User: op.Key.User,
 			Desired: op.Desired, ExpectedVersion: op.Expected, IdempotencyKey: op.IdempotencyKey,
 		})
-		op.Result = check.Result{Previous: result.Previous, Reaction: result.Reaction, Version: result.Version, Changed: result.Changed}
+		op.Result = workload.Result{Previous: result.Previous, Reaction: result.Reaction, Version: result.Version, Changed: result.Changed}
 	}
 	op.Return = time.Since(r.began)
 	r.end(op, err)
 }
 
-func (r *recorder) end(op check.Op, err error) {
+func (r *recorder) end(op workload.Op, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var mismatch *storage.VersionMismatchError
@@ -163,15 +164,15 @@ func (r *recorder) end(op check.Op, err error) {
 	var unavailable *storage.UnavailableError
 	switch {
 	case err == nil:
-		op.Outcome = check.OK
+		op.Outcome = workload.OK
 	case errors.As(err, &mismatch):
-		op.Outcome = check.Refused
-		op.Result = check.Result{Reaction: mismatch.Current.Reaction, Version: mismatch.Current.Version}
+		op.Outcome = workload.VersionMismatch
+		op.Result = workload.Result{Reaction: mismatch.Current.Reaction, Version: mismatch.Current.Version}
 	case errors.Is(err, storage.ErrOutcomeUnknown):
-		op.Outcome = check.Unknown
-	case op.Kind == check.Get, errors.As(err, &overloaded), errors.As(err, &unavailable),
+		op.Outcome = workload.Unknown
+	case op.Kind == workload.Get, errors.As(err, &overloaded), errors.As(err, &unavailable),
 		errors.Is(err, context.DeadlineExceeded): // nothing was tried
-		op.Outcome = check.Failed
+		op.Outcome = workload.Failed
 	default:
 		r.unexpected = append(r.unexpected, err)
 	}
@@ -179,10 +180,10 @@ func (r *recorder) end(op check.Op, err error) {
 }
 
 func (r *recorder) summary() string {
-	counts := map[check.Outcome]int{}
+	counts := map[workload.Outcome]int{}
 	for _, op := range r.ops {
 		counts[op.Outcome]++
 	}
 	return fmt.Sprintf("%d acknowledged, %d refused, %d failed, %d unknown",
-		counts[check.OK], counts[check.Refused], counts[check.Failed], counts[check.Unknown])
+		counts[workload.OK], counts[workload.VersionMismatch], counts[workload.Failed], counts[workload.Unknown])
 }

@@ -111,12 +111,12 @@ func regionsOf(names storage.SlotRegions) [routing.Slots]routing.Region {
 
 // homes returns what tells whether an operation is on a key whose home node is one of
 // some: those that a fault of these nodes hits.
-func (l lab) homes(ctx context.Context, some ...*cluster.Node) (func(check.Beat) bool, error) {
+func (l lab) homes(ctx context.Context, some ...*cluster.Node) (func(check.OpSample) bool, error) {
 	m, err := l.healthy(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return func(b check.Beat) bool {
+	return func(b check.OpSample) bool {
 		home, ok := m.HomeNode(routing.SlotOf(string(b.Key.Video), string(b.Key.User)))
 		return ok && slices.ContainsFunc(some, func(n *cluster.Node) bool { return n.Name() == home.Name })
 	}, nil

@@ -324,7 +324,7 @@ func (c *caller) rejoined(ctx context.Context, likes int64) error {
 // key whose home is the other.
 func split(ctx context.Context, l lab) error {
 	const lasts = 8 * time.Second
-	hitIn := map[string]func(check.Beat) bool{}
+	hitIn := map[string]func(check.OpSample) bool{}
 	for one, other := range map[string]string{"us": "ap", "ap": "us"} {
 		var err error
 		if hitIn[one], err = l.homes(ctx, l.nodesOf(other)...); err != nil {
@@ -332,7 +332,7 @@ func split(ctx context.Context, l lab) error {
 		}
 	}
 	fault := l.broken("us and ap", netsim.Impairment{Cut: true}, netsim.Bidirectional(netsim.Link{From: "us", To: "ap"}))
-	fault.Hits = func(b check.Beat) bool { return hitIn[b.Region] != nil && hitIn[b.Region](b) }
+	fault.Hits = func(b check.OpSample) bool { return hitIn[b.Region] != nil && hitIn[b.Region](b) }
 	return l.during(ctx, fault, lasts)
 }
 

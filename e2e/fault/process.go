@@ -354,13 +354,13 @@ const soon = 10 * time.Second
 func everywhere(cfg *workload.Config) {
 	regions := slices.Clone(cfg.Regions)
 	for i, own := range cfg.Regions {
-		addrs, ops, doors := slices.Clone(own.Addrs), slices.Clone(own.OpsAddrs), slices.Clone(own.Doors)
+		addrs, ops, doors := slices.Clone(own.Addrs), slices.Clone(own.OpsAddrs), slices.Clone(own.NodeNames)
 		for _, other := range cfg.Regions {
 			if other.Name != own.Name {
-				addrs, ops, doors = append(addrs, other.Addrs...), append(ops, other.OpsAddrs...), append(doors, other.Doors...)
+				addrs, ops, doors = append(addrs, other.Addrs...), append(ops, other.OpsAddrs...), append(doors, other.NodeNames...)
 			}
 		}
-		regions[i].Addrs, regions[i].OpsAddrs, regions[i].Doors = addrs, ops, doors
+		regions[i].Addrs, regions[i].OpsAddrs, regions[i].NodeNames = addrs, ops, doors
 	}
 	cfg.Regions = regions
 }

@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/verify"
 	"likewise/storage"
 )
 
@@ -30,7 +30,7 @@ const (
 // audience likes videos, and looks at what is shown of them.
 type audience struct {
 	*arena
-	ledger *check.Ledger
+	ledger *check.LikeTracker
 	ops    atomic.Int64
 
 	mu   sync.Mutex
@@ -39,7 +39,7 @@ type audience struct {
 
 func (a *arena) audience() *audience {
 	a.acts++
-	return &audience{arena: a, ledger: check.NewLedger()}
+	return &audience{arena: a, ledger: check.NewLikeTracker()}
 }
 
 // cheer has fans like videos, each of them once and for good, until all have or
@@ -65,7 +65,7 @@ func (p *audience) like(ctx context.Context, door int, video storage.VideoID, us
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	p.ledger.Begin(video)
-	_, err := p.doors[door].SetReaction(workload.WithToken(ctx, token(user)),
+	_, err := p.doors[door].SetReaction(verify.WithToken(ctx, token(user)),
 		&likewisev1.SetReactionRequest{VideoId: string(video), Reaction: likewisev1.Reaction_LIKE})
 	if err == nil { // otherwise it was not acknowledged, and is promised nothing
 		p.ledger.Acknowledge(video)
@@ -88,8 +88,8 @@ func (p *audience) look(ctx context.Context, door, videos int) {
 		p.ops.Add(1)
 		for _, item := range reply.GetOutcomes() {
 			if counts := item.GetCounts(); counts != nil {
-				p.judge(check.CountRead{
-					Video: storage.VideoID(item.GetVideoId()), Where: p.nodes[door].Name() + " by " + counts.GetSource().String(),
+				p.judge(check.LikeCount{
+					Video: storage.VideoID(item.GetVideoId()), Origin: p.nodes[door].Name() + " by " + counts.GetSource().String(),
 					Likes: counts.GetLikes(), AsOf: counts.GetAsOf().AsTime(),
 				})
 			}
@@ -97,8 +97,8 @@ func (p *audience) look(ctx context.Context, door, videos int) {
 	}
 }
 
-func (p *audience) judge(r check.CountRead) {
-	found := p.ledger.AsOf(r)
+func (p *audience) judge(r check.LikeCount) {
+	found := p.ledger.Check(r)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.seen = append(p.seen, found...)

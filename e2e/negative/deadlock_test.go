@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/e2e/check"
+	"likewise/deploy/local/workload"
 	"likewise/routing"
 	"likewise/storage"
 	"likewise/storage/storagetest"
@@ -40,7 +40,7 @@ func crosswise(t *testing.T, a *arena) (int, []finding) {
 	video := func(name string) string { return fmt.Sprintf("%s-%d", name, p.acts) }
 	one, other := p.queue(0), p.queue(1)
 	for i, name := range []string{"a", "m", "z", "one", "other"} {
-		require.Equal(t, check.OK, one.who.set(t.Context(), 0, p.keyIn(video(name), routing.Slot(i)), storage.Like).Outcome)
+		require.Equal(t, workload.OK, one.who.set(t.Context(), 0, p.keyIn(video(name), routing.Slot(i)), storage.Like).Outcome)
 	}
 	m := p.hold(t, video("m"))
 	p.gather(t, one, video("one"), 5,
@@ -55,12 +55,12 @@ func crosswise(t *testing.T, a *arena) (int, []finding) {
 
 // wish is a reaction that somebody wants.
 type wish struct {
-	key     check.Key
+	key     workload.Key
 	desired storage.Reaction
 }
 
 // keyIn is a reaction to a video in a slot.
-func (p *people) keyIn(video string, slot routing.Slot) check.Key {
+func (p *people) keyIn(video string, slot routing.Slot) workload.Key {
 	for user := 0; ; user++ {
 		key := p.key(video, user)
 		if routing.SlotOf(string(key.Video), string(key.User)) == slot {

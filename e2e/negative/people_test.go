@@ -17,7 +17,7 @@ import (
 
 	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
-	"likewise/e2e/check/history"
+	"likewise/regions/verify"
 	"likewise/storage"
 	"likewise/storage/storagetest"
 )
@@ -31,8 +31,8 @@ type people struct {
 	began time.Time
 
 	mu      sync.Mutex
-	ops     []check.Op // guarded by mu
-	strange []error    // guarded by mu; answers that nobody should get
+	ops     []workload.Op // guarded by mu
+	strange []error       // guarded by mu; answers that nobody should get
 }
 
 // person is one of the people.
@@ -48,25 +48,26 @@ func (a *arena) people() *people {
 }
 
 // key is a reaction that nobody has touched in an act before.
-func (p *people) key(video string, user int) check.Key {
-	return check.Key{Video: storage.VideoID(video), User: storage.UserID(fmt.Sprintf("user-%d-%d", p.acts, user))}
+func (p *people) key(video string, user int) workload.Key {
+	return workload.Key{Video: storage.VideoID(video), User: storage.UserID(fmt.Sprintf("user-%d-%d", p.acts, user))}
 }
 
-func (p person) set(ctx context.Context, door int, key check.Key, desired storage.Reaction) check.Op {
-	return p.do(ctx, door, check.Op{Kind: check.Set, Key: key, Desired: desired})
+func (p person) set(ctx context.Context, door int, key workload.Key, desired storage.Reaction) workload.Op {
+	return p.do(ctx, door, workload.Op{Kind: workload.Set, Key: key, Desired: desired})
 }
 
 // get reads a reaction strongly.
-func (p person) get(ctx context.Context, door int, key check.Key) check.Op {
-	return p.do(ctx, door, check.Op{Kind: check.Get, Key: key})
+func (p person) get(ctx context.Context, door int, key workload.Key) workload.Op {
+	return p.do(ctx, door, workload.Op{Kind: workload.Get, Key: key})
 }
 
 // do carries out one operation, once, and records how it ended.
-func (p person) do(ctx context.Context, door int, op check.Op) check.Op {
+func (p person) do(ctx context.Context, door int, op workload.Op) workload.Op {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	op.Client = p.id
-	op, err := history.Ask(workload.WithToken(ctx, token(op.Key.User)), p.doors[door], p.began, op)
+	op = workload.Send(verify.WithToken(ctx, token(op.Key.User)), p.doors[door], p.began, op)
+	err := op.Err
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -109,14 +110,14 @@ func promises(t *testing.T, p *people) []finding {
 const nobody = -1
 
 // readBack reads all that was touched. It comes after everything else.
-func (p *people) readBack(t *testing.T) []check.Op {
+func (p *people) readBack(t *testing.T) []workload.Op {
 	t.Helper()
-	seen := map[check.Key]bool{}
+	seen := map[workload.Key]bool{}
 	later := person{&people{arena: p.arena, began: p.began}, nobody}
 	for _, op := range p.ops {
 		if !seen[op.Key] {
 			seen[op.Key] = true
-			require.Equal(t, check.OK, later.get(t.Context(), len(p.doors)-1, op.Key).Outcome)
+			require.Equal(t, workload.OK, later.get(t.Context(), len(p.doors)-1, op.Key).Outcome)
 		}
 	}
 	return later.ops

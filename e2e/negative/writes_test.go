@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/e2e/check"
+	"likewise/deploy/local/workload"
 	"likewise/e2e/harness/pgproxy"
 	"likewise/routing"
 	"likewise/storage"
@@ -75,7 +75,7 @@ func repeatBlindly(t *testing.T, a *arena) (int, []finding) {
 	who := person{a.people(), 0}
 	key := who.keyAt(routing.Region(a.nodes[home].Region()))
 	eventually(t, "the home node serves", func() bool {
-		return who.set(t.Context(), away, key, storage.Like).Outcome == check.OK
+		return who.set(t.Context(), away, key, storage.Like).Outcome == workload.OK
 	})
 	a.awaitHealth(t) // after a slow first hop, the other node avoids the home node
 	before := a.unanswered(t, away)
@@ -95,7 +95,7 @@ func repeatBlindly(t *testing.T, a *arena) (int, []finding) {
 }
 
 // keyAt is a reaction whose home is a region.
-func (p *people) keyAt(home routing.Region) check.Key {
+func (p *people) keyAt(home routing.Region) workload.Key {
 	var regions []routing.Region
 	for _, n := range p.nodes {
 		regions = append(regions, routing.Region(n.Region()))

@@ -31,7 +31,7 @@ func TestNegativeHeartbeat(t *testing.T) {
 		d.catchUpSlowly(t)
 		if found := p.found(); len(found) > 0 {
 			t.Logf("try %d: %d of %d answers, the first of them: %s", try+1, len(found), p.checks.Load(), found[0])
-			require.Equal(t, check.Missing, found[0].Rule)
+			require.Equal(t, check.MissingWrite, found[0].Rule)
 			return
 		}
 	}

@@ -11,10 +11,10 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/verify"
 	"likewise/storage"
 )
 
@@ -27,7 +27,7 @@ const (
 // people like videos in every region, and look at the counts of them.
 type people struct {
 	*deployment
-	ledger *check.Ledger
+	ledger *check.LikeTracker
 	run    sync.WaitGroup
 	stop   context.CancelFunc
 
@@ -45,7 +45,7 @@ type people struct {
 func (d *deployment) populate(t *testing.T, pauseOfWriters, pauseOfReaders time.Duration) *people {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
-	p := &people{deployment: d, ledger: check.NewLedger(), stop: stop}
+	p := &people{deployment: d, ledger: check.NewLikeTracker(), stop: stop}
 	t.Cleanup(p.leave)
 	for _, n := range d.Nodes() {
 		door := d.door(n.Region())
@@ -82,7 +82,7 @@ func (p *people) like(ctx context.Context, door likewisev1connect.ReactionServic
 		return err
 	}
 	p.ledger.Begin(id)
-	reply, err := door.SetReaction(workload.WithToken(ctx, bearer), &likewisev1.SetReactionRequest{
+	reply, err := door.SetReaction(verify.WithToken(ctx, bearer), &likewisev1.SetReactionRequest{
 		VideoId: string(id), Reaction: likewisev1.Reaction_LIKE,
 	})
 	if err != nil {
@@ -144,8 +144,8 @@ func (p *people) judge(ctx context.Context, door likewisev1connect.ReactionServi
 		if counts == nil {
 			continue
 		}
-		found := p.ledger.AsOf(check.CountRead{
-			Video: storage.VideoID(item.GetVideoId()), Where: region + " by " + counts.GetSource().String(),
+		found := p.ledger.Check(check.LikeCount{
+			Video: storage.VideoID(item.GetVideoId()), Origin: region + " by " + counts.GetSource().String(),
 			Likes: counts.GetLikes(), AsOf: counts.GetAsOf().AsTime(),
 		})
 		p.note(func() { p.violations = append(p.violations, found...) })

@@ -68,7 +68,7 @@ func (c *fakeClients) Run(ctx context.Context) error {
 }
 
 func (c *fakeClients) op(id int, region string) workload.Op {
-	op := workload.Op{Kind: workload.Set, Client: id, Region: region, Start: c.history.Now() - asks/2, End: c.history.Now()}
+	op := workload.Op{Kind: workload.Set, Client: id, Region: region, Call: c.history.Now() - asks/2, Return: c.history.Now()}
 	if c.world.down.Load() || region == "us" && c.world.usDown.Load() {
 		op.Outcome = workload.Failed
 	}
@@ -76,10 +76,9 @@ func (c *fakeClients) op(id int, region string) workload.Op {
 }
 
 func (c *fakeClients) History() *workload.History { return c.history }
-func (c *fakeClients) Close()                     {}
 
-func (c *fakeClients) Figures() workload.Figures {
-	return workload.Figures{Acknowledged: int64(workload.Summarize(c.history.Ops()).Acknowledged)}
+func (c *fakeClients) Stats() workload.Stats {
+	return workload.Stats{Acknowledged: int64(workload.Summarize(c.history.Ops()).Acknowledged)}
 }
 
 // outage is a fault by which nobody is served.
@@ -148,7 +147,7 @@ func runOne(t *testing.T, r *Runner, s Scenario) Row {
 
 // anomaly is a broken promise.
 func anomaly() check.Violation {
-	return check.Violation{Rule: check.Drift, Where: "cat", What: "3 likes; the rows say 2"}
+	return check.Violation{Rule: check.Drift, Subject: "cat", Detail: "3 likes; the rows say 2"}
 }
 
 var errBoom = errors.New("boom")

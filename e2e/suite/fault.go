@@ -27,7 +27,7 @@ type Fault struct {
 	Proof func(context.Context) (string, error)
 	// Hits says whether the fault hits a Set or Get: by those that it hits is seen
 	// how long it took until it was noticed. Nil: it hits all.
-	Hits func(check.Beat) bool
+	Hits func(check.OpSample) bool
 	// CutOff names the regions that are promised no writes while it lasts.
 	CutOff []string
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"likewise/deploy/local/workload"
-	"likewise/e2e/check/history"
 	"likewise/e2e/check/stored"
 	"likewise/e2e/world"
 	"likewise/proto/likewise/v1/likewisev1connect"
@@ -45,7 +44,7 @@ func (h *hall) dir() string                     { return h.folder }
 
 func (h *hall) admit(s *Stage, change func(*workload.Config)) error {
 	cfg := usualTraffic(s)
-	cfg.Token, cfg.Client = h.world.Token, h.world.Clients
+	cfg.Token, cfg.HTTPClient = h.world.Token, h.world.Clients
 	for _, region := range h.world.Regions() {
 		cfg.Regions = append(cfg.Regions, h.regionOf(region))
 	}
@@ -53,8 +52,8 @@ func (h *hall) admit(s *Stage, change func(*workload.Config)) error {
 		change(&cfg)
 	}
 	var err error
-	if cfg.More.ShutShare > 0 {
-		if cfg.More.AdminToken, err = h.world.AdminToken(); err != nil {
+	if cfg.Mix.ToggledShare > 0 {
+		if cfg.Mix.AdminToken, err = h.world.AdminToken(); err != nil {
 			return err
 		}
 	}
@@ -72,7 +71,7 @@ func (h *hall) regionOf(name string) workload.Region {
 	region := workload.Region{Name: name}
 	for _, n := range h.world.Nodes() {
 		if n.Region() == name {
-			region.Addrs, region.Doors = append(region.Addrs, n.Addr()), append(region.Doors, n.Name())
+			region.Addrs, region.NodeNames = append(region.Addrs, n.Addr()), append(region.NodeNames, n.Name())
 			region.OpsAddrs = append(region.OpsAddrs, n.OpsAddr())
 		}
 	}
@@ -88,9 +87,9 @@ func (h *hall) judge(ctx context.Context, s *Stage) (Verdict, error) {
 		return Verdict{}, err
 	}
 	told := s.clients.History()
-	ops := append(history.Ops(told.Ops()), s.recorded()...)
+	ops := append(told.Ops(), s.recorded()...)
 	v, err := h.bench().Judge(ctx, s.withoutLostHistory(Evidence{
-		Ops: ops, Answers: history.Answers(told.Looks(0), told.Began()), States: history.States(told.Changes()),
+		Ops: ops, Answers: told.CountReads(), States: told.StateChanges(),
 		Videos: part.Videos, Reborn: h.reborn(), Sweeps: true,
 	}))
 	v.Add(part.Violations...)

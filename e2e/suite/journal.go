@@ -44,7 +44,7 @@ func NewJournal(url string) *Journal {
 // changes no video of an earlier run, follows the log's rules, and leads to exactly
 // the run's rows and counter shards.
 func (j *Journal) Check(ctx context.Context, run string) (Part, error) {
-	read, err := stored.Part(ctx, j.url, j.next, prefix(run))
+	read, err := stored.SnapshotSince(ctx, j.url, j.next, prefix(run))
 	if err != nil {
 		return Part{}, err
 	}
@@ -56,7 +56,7 @@ func (j *Journal) Check(ctx context.Context, run string) (Part, error) {
 // prefix is how the names of a run's videos begin.
 func prefix(run string) string { return run + "-" }
 
-func (j *Journal) judge(read check.Final, run string) Part {
+func (j *Journal) judge(read check.Snapshot, run string) Part {
 	part := Part{Changes: int64(len(read.Changes)), Violations: check.Gaps(read, j.next)}
 	own := read
 	own.Changes = nil
@@ -68,8 +68,8 @@ func (j *Journal) judge(read check.Final, run string) Part {
 			own.Changes = append(own.Changes, c)
 		case j.isOver(video):
 			part.Violations = append(part.Violations, check.Violation{
-				Rule: check.BadChange, Where: c.Key.String(),
-				What: fmt.Sprintf("slot %d, offset %d: it took effect when all was quiet and judged", c.Slot, c.Offset),
+				Rule: check.BadChange, Subject: c.Key.String(),
+				Detail: fmt.Sprintf("slot %d, offset %d: it took effect when all was quiet and judged", c.Slot, c.Offset),
 			})
 		}
 	}

@@ -13,7 +13,6 @@ import (
 
 	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
-	"likewise/e2e/check/history"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/verify"
@@ -37,10 +36,10 @@ type Judge struct {
 // Evidence is what clients were told.
 type Evidence struct {
 	// Ops are all Sets and Gets of the videos of which Answers are.
-	Ops     []check.Op
-	Answers []check.Answer
+	Ops     []workload.Op
+	Answers []workload.CountRead
 	// States are the changes of the videos' states.
-	States []check.StateChange
+	States []workload.StateChange
 	// Videos are others whose counts have to be right in the end.
 	Videos []string
 	// Reborn names the nodes that were started again meanwhile, which remember
@@ -83,9 +82,9 @@ func (j *Judge) Judge(ctx context.Context, e Evidence) (Verdict, error) {
 	}
 	ops := slices.Concat(e.Ops, read)
 	v := Verdict{Checked: int64(len(ops)), Answers: int64(len(e.Answers))}
-	v.Add(check.Linearizable(ops, check.Options{States: e.States, Sweeps: e.Sweeps})...)
+	v.Add(check.Linearizable(ops, check.Options{StateChanges: e.States, TombstonesSwept: e.Sweeps})...)
 	v.Add(check.Versions(ops)...)
-	v.Add(check.States(ops, e.States)...)
+	v.Add(check.VideoStates(ops, e.States)...)
 	v.Add(e.answers()...)
 	report, err := j.Counts(ctx, e.videos())
 	if err != nil {
@@ -93,7 +92,7 @@ func (j *Judge) Judge(ctx context.Context, e Evidence) (Verdict, error) {
 	}
 	for _, row := range report.Rows {
 		if row.Drift() != 0 || row.Deleted { // every scenario restores the videos that it deletes
-			v.Add(check.Violation{Rule: check.Drift, Where: string(row.Video), What: row.String()})
+			v.Add(check.Violation{Rule: check.Drift, Subject: string(row.Video), Detail: row.String()})
 			v.Drift += row.Drift()
 		}
 	}
@@ -111,11 +110,11 @@ func (j *Judge) Counts(ctx context.Context, videos []string) (verify.Report, err
 
 // answers judges what was said of counts while clients ran.
 func (e Evidence) answers() []check.Violation {
-	found := check.Answers(e.Ops, e.Answers)
-	found = append(found, check.Young(e.Answers, slack)...)
-	found = append(found, check.Frozen(e.Answers, e.States)...)
-	remembered := slices.DeleteFunc(slices.Clone(e.Answers), func(a check.Answer) bool { return slices.Contains(e.Reborn, a.Door) })
-	return append(found, check.Falls(remembered)...)
+	found := check.CountReads(e.Ops, e.Answers)
+	found = append(found, check.MaxStaleness(e.Answers, slack)...)
+	found = append(found, check.DisabledVideoCounts(e.Answers, e.States)...)
+	remembered := slices.DeleteFunc(slices.Clone(e.Answers), func(a workload.CountRead) bool { return slices.Contains(e.Reborn, a.Node) })
+	return append(found, check.MonotonicAsOf(remembered)...)
 }
 
 func (e Evidence) videos() []string {
@@ -144,7 +143,7 @@ const (
 
 // ReadBack reads every key of a history strongly, through the nodes in turn. What
 // it returns comes after everything in the history.
-func (j *Judge) ReadBack(ctx context.Context, ops []check.Op) ([]check.Op, error) {
+func (j *Judge) ReadBack(ctx context.Context, ops []workload.Op) ([]workload.Op, error) {
 	var latest time.Duration
 	for _, op := range ops {
 		latest = max(latest, op.Call, op.Return)
@@ -152,7 +151,7 @@ func (j *Judge) ReadBack(ctx context.Context, ops []check.Op) ([]check.Op, error
 	began := time.Now().Add(-latest - time.Second)
 	doors := j.inTurn()
 	var mu sync.Mutex
-	var read []check.Op
+	var read []workload.Op
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(readers)
 	for i, batch := range batches(ops) {
@@ -173,7 +172,7 @@ type batch struct {
 	videos []string
 }
 
-func batches(ops []check.Op) []batch {
+func batches(ops []workload.Op) []batch {
 	videos := map[storage.UserID]map[string]bool{}
 	for _, op := range ops {
 		if videos[op.Key.User] == nil {
@@ -200,17 +199,17 @@ func (j *Judge) inTurn() []likewisev1connect.ReactionServiceClient {
 
 // readOwn asks one node after the other until a batch is answered: a node may
 // still learn that another one is back.
-func (j *Judge) readOwn(ctx context.Context, doors []likewisev1connect.ReactionServiceClient, turn int, b batch, began time.Time) ([]check.Op, error) {
+func (j *Judge) readOwn(ctx context.Context, doors []likewisev1connect.ReactionServiceClient, turn int, b batch, began time.Time) ([]workload.Op, error) {
 	token, err := j.Token(string(b.user))
 	if err != nil {
 		return nil, fmt.Errorf("minting a token for %q: %w", b.user, err)
 	}
-	var ops []check.Op
+	var ops []workload.Op
 	err = persist(ctx, func(ctx context.Context) error {
 		door := doors[turn%len(doors)]
 		turn++
 		called := time.Since(began)
-		reply, err := door.BatchGetReactions(workload.WithToken(ctx, token), &likewisev1.BatchGetReactionsRequest{VideoIds: b.videos})
+		reply, err := door.BatchGetReactions(verify.WithToken(ctx, token), &likewisev1.BatchGetReactionsRequest{VideoIds: b.videos})
 		if err != nil {
 			return err
 		}
@@ -224,17 +223,17 @@ func (j *Judge) readOwn(ctx context.Context, doors []likewisev1connect.ReactionS
 }
 
 // readings are the answers of a batch, as operations.
-func readings(user storage.UserID, reply *likewisev1.BatchGetReactionsResponse, called, returned time.Duration) ([]check.Op, error) {
-	var ops []check.Op
+func readings(user storage.UserID, reply *likewisev1.BatchGetReactionsResponse, called, returned time.Duration) ([]workload.Op, error) {
+	var ops []workload.Op
 	for _, o := range reply.GetOutcomes() {
 		state := o.GetState()
 		if state == nil {
 			return nil, fmt.Errorf("%s: %s", o.GetVideoId(), o.GetError().GetMessage())
 		}
-		ops = append(ops, check.Op{
-			Kind: check.Get, Client: nobody, Call: called, Return: returned,
-			Key:    check.Key{Video: storage.VideoID(o.GetVideoId()), User: user},
-			Result: check.Result{Reaction: history.Reaction(state.GetReaction()), Version: state.GetVersion()},
+		ops = append(ops, workload.Op{
+			Kind: workload.Get, Client: nobody, Call: called, Return: returned,
+			Key:    workload.Key{Video: storage.VideoID(o.GetVideoId()), User: user},
+			Result: workload.Result{Reaction: map[likewisev1.Reaction]storage.Reaction{likewisev1.Reaction_LIKE: storage.Like, likewisev1.Reaction_DISLIKE: storage.Dislike}[state.GetReaction()], Version: state.GetVersion()},
 		})
 	}
 	return ops, nil

@@ -29,7 +29,7 @@ func keep(row Row, s *Stage) error {
 		h := s.clients.History()
 		errs = append(errs,
 			into(row.Kept, "history.txt", func(w io.Writer) { writeOps(w, h.Ops()) }),
-			into(row.Kept, "counts.txt", func(w io.Writer) { writeLooks(w, h.Looks(0), h.Began()) }),
+			into(row.Kept, "counts.txt", func(w io.Writer) { writeLooks(w, h.CountReads()) }),
 		)
 	}
 	return errors.Join(errs...)
@@ -50,10 +50,10 @@ func into(dir, name string, write func(io.Writer)) error {
 
 // writeOps writes a line for each operation, in the order of the calls.
 func writeOps(w io.Writer, ops []workload.Op) {
-	slices.SortStableFunc(ops, func(a, b workload.Op) int { return cmp.Compare(a.Start, b.Start) })
+	slices.SortStableFunc(ops, func(a, b workload.Op) int { return cmp.Compare(a.Call, b.Call) })
 	for i := range ops {
 		op := &ops[i]
-		fmt.Fprintf(w, "%s %s client %d at %s: %s of %s to %s", span(op.Start, op.End), op.Outcome, op.Client, op.Door, op.Kind, op.Key.User, op.Key.Video)
+		fmt.Fprintf(w, "%s %s client %d at %s: %s of %s to %s", span(op.Call, op.Return), op.Outcome, op.Client, op.Node, op.Kind, op.Key.User, op.Key.Video)
 		if op.Kind == workload.Set {
 			fmt.Fprintf(w, ", wants %s", op.Desired)
 		}
@@ -64,8 +64,8 @@ func writeOps(w io.Writer, ops []workload.Op) {
 			fmt.Fprintf(w, " under key %s", op.IdempotencyKey)
 		}
 		fmt.Fprintf(w, ", %d attempts", op.Attempts)
-		if op.Outcome == workload.OK || op.Refused == workload.VersionMismatch {
-			fmt.Fprintf(w, " → %s, was %s, changed %t", op.State, op.Previous, op.Changed)
+		if op.HasResult() {
+			fmt.Fprintf(w, " → %+v", op.Result)
 		}
 		if op.Err != nil {
 			fmt.Fprintf(w, " → %s", sentence(op.Err))
@@ -75,15 +75,15 @@ func writeOps(w io.Writer, ops []workload.Op) {
 }
 
 // writeLooks writes a line for each answer to somebody who asked for counts.
-func writeLooks(w io.Writer, looks []workload.Look, began time.Time) {
+func writeLooks(w io.Writer, looks []workload.CountRead) {
 	for i := range looks {
 		l := &looks[i]
-		fmt.Fprintf(w, "%s %s client %d at %s: %s", span(l.Start, l.End), l.Outcome, l.Client, l.Door, l.Video)
+		fmt.Fprintf(w, "%s %s client %d at %s: %s", span(l.Call, l.Return), l.Outcome, l.Client, l.Node, l.Video)
 		if l.Err != nil {
 			fmt.Fprintf(w, " → %s\n", sentence(l.Err))
 			continue
 		}
-		fmt.Fprintf(w, " → %d likes, %d dislikes as of %s, from %s\n", l.Shown.Likes, l.Shown.Dislikes, l.AsOf.Sub(began), l.Source)
+		fmt.Fprintf(w, " → %d likes, %d dislikes as of %s, from %s\n", l.Shown.Likes, l.Shown.Dislikes, l.AsOf, l.Source)
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"likewise/e2e/check"
-	"likewise/e2e/check/history"
 )
 
 const (
@@ -71,7 +70,6 @@ func (p play) on(ctx context.Context, v venue, s *Stage, row *Row) error {
 	if err := v.admit(s, p.scenario.Traffic); err != nil {
 		return fmt.Errorf("preparing clients: %w", err)
 	}
-	defer s.clients.Close()
 	err := p.during(ctx, s, row)
 	p.report("judging")
 	judged := within(ctx, judgeTimeout, "judging took too long", func(ctx context.Context) error {
@@ -98,8 +96,8 @@ func (p play) during(ctx context.Context, s *Stage, row *Row) error {
 
 	told := s.clients.History()
 	ops := told.Ops()
-	looks := told.Looks(0)
-	m := measure(history.Beats(ops, looks), s.incidents(), s.regions, from, s.healedAt(), to)
+	looks := told.CountReads()
+	m := measure(check.Samples(ops, looks), s.incidents(), s.regions, from, s.healedAt(), to)
 	m.count(ops, from)
 	m.look(looks, from)
 	row.measured(m, s.proofs())
@@ -154,11 +152,11 @@ func (s *Stage) awaitWell(ctx context.Context, since, limit time.Duration) bool 
 	defer cancel()
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
-	var beats []check.Beat
+	var beats []check.OpSample
 	for seen := 0; ; {
 		ops := s.clients.History().OpsSince(seen)
 		seen += len(ops)
-		beats = append(beats, history.Beats(ops, nil)...)
+		beats = append(beats, check.Samples(ops, nil)...)
 		beats, since = afterFailure(beats, since)
 		if _, ok := well(beats, since, s.regions); ok {
 			return true
@@ -173,13 +171,13 @@ func (s *Stage) awaitWell(ctx context.Context, since, limit time.Duration) bool 
 
 // afterFailure returns the beats since a moment, or since the last of them that
 // was not served: what came before is of no use any more.
-func afterFailure(beats []check.Beat, since time.Duration) ([]check.Beat, time.Duration) {
+func afterFailure(beats []check.OpSample, since time.Duration) ([]check.OpSample, time.Duration) {
 	for _, b := range beats {
 		if !b.Served {
-			since = max(since, b.Returned)
+			since = max(since, b.Return)
 		}
 	}
-	return only(beats, func(b check.Beat) bool { return b.Returned > since }), since
+	return only(beats, func(b check.OpSample) bool { return b.Return > since }), since
 }
 
 // within calls do with a deadline, the passing of which is told in a sentence.

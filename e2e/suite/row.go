@@ -54,7 +54,7 @@ func (r Row) Right() bool { return len(r.Problems) == 0 }
 func (r *Row) measured(m measured, proofs []string) {
 	r.OK, r.Failed, r.Unknown = m.ok, m.failed, m.unknown
 	r.Notice, r.Heal = m.notice, m.heal
-	r.Gap, r.CountsGap = m.connected.Length(), m.counts.Length()
+	r.Gap, r.CountsGap = m.connected.Duration(), m.counts.Duration()
 	r.Proofs, r.unsound = proofs, m.neverHealed
 }
 
@@ -74,5 +74,5 @@ func (r *Row) judged(v Verdict, control bool) {
 
 // isLoss reports whether a broken promise is that of what was acknowledged.
 func isLoss(v check.Violation) bool {
-	return v.Rule == check.NotLinearizable || v.Rule == check.VersionFell
+	return v.Rule == check.NotLinearizable || v.Rule == check.VersionDecreased
 }

@@ -185,12 +185,12 @@ func runName(scenario string) string {
 // broken, and little enough to leave processors to a machine of two.
 func usualTraffic(s *Stage) workload.Config {
 	return workload.Config{
-		Seed: s.Seed, Run: "-" + s.Run, Prefix: prefix(s.Run),
+		Seed: s.Seed, RunID: "-" + s.Run, VideoPrefix: prefix(s.Run),
 		ClientsPerRegion: 8, Rate: 400, Videos: 30, UsersPerClient: 8,
 		AttemptTimeout: 3 * time.Second, MaxAttempts: 4,
-		More: workload.More{
-			Hammered: 6, HammerShare: 0.1, Conditions: 0.15, Repeats: 0.03,
-			LedgerShare: 0.05, Looks: true, LookShare: 0.1, Batches: 0.2, Tokens: 0.2, Ages: 0.2,
+		Mix: workload.Mix{
+			ContendedKeys: 6, ContendedShare: 0.1, ConditionalShare: 0.15, ReplayShare: 0.03,
+			LikeOnlyShare: 0.05, RecordCountReads: true, CountReadShare: 0.1, BatchShare: 0.2, TokenShare: 0.2, MaxStalenessShare: 0.2,
 		},
 	}
 }

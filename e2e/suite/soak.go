@@ -89,6 +89,6 @@ func soakTraffic(cfg *workload.Config) {
 	cfg.Rate = 0
 	cfg.ClientsPerRegion = max(cfg.ClientsPerRegion, 32)
 	cfg.Videos = max(cfg.Videos, 150)
-	cfg.More.LookShare, cfg.More.Batches = 0.4, 0.7
-	cfg.More.ShutShare = 0.02
+	cfg.Mix.CountReadShare, cfg.Mix.BatchShare = 0.4, 0.7
+	cfg.Mix.ToggledShare = 0.02
 }

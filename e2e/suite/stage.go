@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"likewise/deploy/local/workload"
-	"likewise/e2e/check"
-	"likewise/e2e/check/history"
 	"likewise/e2e/world"
 	"likewise/proto/likewise/v1/likewisev1connect"
 )
@@ -21,7 +19,7 @@ import (
 type Stage struct {
 	World *world.World
 	// Traffic are the clients, with what they were told so far.
-	Traffic *workload.Traffic
+	Traffic *workload.Workload
 	// Rand decides what the scenario leaves to chance. The same seed gives the
 	// same choices as long as the scenario asks in the same order.
 	Rand *rand.Rand
@@ -37,7 +35,7 @@ type Stage struct {
 
 	mu       sync.Mutex
 	injected []*Injected   // guarded by mu
-	others   []check.Op    // guarded by mu
+	others   []workload.Op // guarded by mu
 	restored time.Duration // when Restored was called, or 0; guarded by mu
 }
 
@@ -57,21 +55,22 @@ func (s *Stage) withoutLostHistory(e Evidence) Evidence {
 	if s.restored == 0 {
 		return e
 	}
-	usedBefore := map[check.Key]bool{}
+	usedBefore := map[workload.Key]bool{}
 	for _, op := range e.Ops {
 		if op.Call < s.restored {
 			usedBefore[op.Key] = true
 		}
 	}
 	e.Videos, e.Answers = e.videos(), nil
-	e.Ops = slices.DeleteFunc(e.Ops, func(op check.Op) bool { return usedBefore[op.Key] })
+	e.Ops = slices.DeleteFunc(e.Ops, func(op workload.Op) bool { return usedBefore[op.Key] })
 	return e
 }
 
 // Ask has somebody beside the clients carry out a Set or a Get, once, and has it
-// judged with theirs; see [history.Ask].
-func (s *Stage) Ask(ctx context.Context, door likewisev1connect.ReactionServiceClient, op check.Op) error {
-	op, err := history.Ask(ctx, door, s.clients.History().Began(), op)
+// judged with theirs; see [workload.Send].
+func (s *Stage) Ask(ctx context.Context, door likewisev1connect.ReactionServiceClient, op workload.Op) error {
+	op = workload.Send(ctx, door, s.clients.History().Began(), op)
+	err := op.Err
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	op.Client = nobody - 1 - len(s.others) // a person of his own
@@ -79,7 +78,7 @@ func (s *Stage) Ask(ctx context.Context, door likewisev1connect.ReactionServiceC
 	return err
 }
 
-func (s *Stage) recorded() []check.Op {
+func (s *Stage) recorded() []workload.Op {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.others
@@ -153,9 +152,9 @@ func (s *Stage) Until(ctx context.Context, what string, is func(context.Context)
 // Acknowledged waits until n more Sets were acknowledged, as a measure of
 // progress that a slow machine does not upset.
 func (s *Stage) Acknowledged(ctx context.Context, n int64) error {
-	before := s.clients.Figures().Acknowledged
+	before := s.clients.Stats().Acknowledged
 	return s.Until(ctx, fmt.Sprintf("%d more Sets were acknowledged", n), func(context.Context) (bool, error) {
-		return s.clients.Figures().Acknowledged >= before+n, nil
+		return s.clients.Stats().Acknowledged >= before+n, nil
 	})
 }
 

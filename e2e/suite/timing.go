@@ -11,20 +11,20 @@ import (
 type incident struct {
 	name             string
 	called, returned time.Duration // of Inject
-	hits             func(check.Beat) bool
+	hits             func(check.OpSample) bool
 	cutOff           []string
 }
 
 // concerns reports whether by an operation is seen if the fault was noticed.
-func (i incident) concerns(b check.Beat) bool {
-	return b.Called >= i.returned && !slices.Contains(i.cutOff, b.Region) && b.Kind != check.Look && (i.hits == nil || i.hits(b))
+func (i incident) concerns(b check.OpSample) bool {
+	return b.Call >= i.returned && !slices.Contains(i.cutOff, b.Region) && !b.IsCountRead && (i.hits == nil || i.hits(b))
 }
 
 // notice is how long it took until those whom a fault hits were served again, in
 // every region in which somebody was hit. It is false if that never came, and
 // zero if nobody was.
-func (i incident) notice(beats []check.Beat) (time.Duration, bool) {
-	hit := map[string][]check.Beat{}
+func (i incident) notice(beats []check.OpSample) (time.Duration, bool) {
+	hit := map[string][]check.OpSample{}
 	for _, b := range beats {
 		if i.concerns(b) {
 			hit[b.Region] = append(hit[b.Region], b)
@@ -32,7 +32,7 @@ func (i incident) notice(beats []check.Beat) (time.Duration, bool) {
 	}
 	var longest time.Duration
 	for _, of := range hit {
-		took, ok := check.Notice(of, i.called)
+		took, ok := check.FailoverTime(of, i.called)
 		if !ok {
 			return 0, false
 		}
@@ -46,17 +46,17 @@ const calm = time.Second
 
 // well returns how long after healed everything was well again, and whether it
 // was.
-func well(beats []check.Beat, healed time.Duration, regions []string) (time.Duration, bool) {
-	return check.Heal(own(beats), healed, calm, regions...)
+func well(beats []check.OpSample, healed time.Duration, regions []string) (time.Duration, bool) {
+	return check.RecoveryTime(own(beats), healed, calm, regions...)
 }
 
 // own leaves out the reads of counts, which are served while much is broken.
-func own(beats []check.Beat) []check.Beat {
-	return only(beats, func(b check.Beat) bool { return b.Kind != check.Look })
+func own(beats []check.OpSample) []check.OpSample {
+	return only(beats, func(b check.OpSample) bool { return !b.IsCountRead })
 }
 
-func only(beats []check.Beat, is func(check.Beat) bool) []check.Beat {
-	var some []check.Beat
+func only(beats []check.OpSample, is func(check.OpSample) bool) []check.OpSample {
+	var some []check.OpSample
 	for _, b := range beats {
 		if is(b) {
 			some = append(some, b)
@@ -68,12 +68,12 @@ func only(beats []check.Beat, is func(check.Beat) bool) []check.Beat {
 // gaps returns the longest silence of clients in regions that every fault leaves
 // connected, and the longest of all as far as counts go. What a client
 // asks for in another region than its own does not count: it does so too seldom.
-func gaps(beats []check.Beat, incidents []incident, regions []string, from, to time.Duration) (connected, counts check.Silence) {
-	isCut := func(b check.Beat) bool {
+func gaps(beats []check.OpSample, incidents []incident, regions []string, from, to time.Duration) (connected, counts check.Unavailability) {
+	isCut := func(b check.OpSample) bool {
 		return slices.ContainsFunc(incidents, func(i incident) bool { return slices.Contains(i.cutOff, b.Region) })
 	}
-	atHome := func(b check.Beat) bool { return b.Region == regions[b.Client%len(regions)] }
-	going := only(beats, func(b check.Beat) bool { return atHome(b) && !isCut(b) && b.Kind != check.Look })
-	shown := only(beats, func(b check.Beat) bool { return atHome(b) && b.Kind == check.Look })
-	return check.LongestSilence(going, from, to), check.LongestSilence(shown, from, to)
+	atHome := func(b check.OpSample) bool { return b.Region == regions[b.Client%len(regions)] }
+	going := only(beats, func(b check.OpSample) bool { return atHome(b) && !isCut(b) && !b.IsCountRead })
+	shown := only(beats, func(b check.OpSample) bool { return atHome(b) && b.IsCountRead })
+	return check.MaxUnavailability(going, from, to), check.MaxUnavailability(shown, from, to)
 }

@@ -26,6 +26,5 @@ type clients interface {
 	Run(ctx context.Context) error
 	// History is what happened so far. Its clock is that of a stage.
 	History() *workload.History
-	Figures() workload.Figures
-	Close()
+	Stats() workload.Stats
 }

@@ -14,7 +14,7 @@ type measured struct {
 	notice, heal        time.Duration
 	neverNoticed        string // the name of a fault
 	neverHealed         bool
-	connected, counts   check.Silence
+	connected, counts   check.Unavailability
 	unshown             int64 // reads of counts that asked for nothing special, and failed
 	firstFailed         string
 	firstUnknown        string
@@ -22,7 +22,7 @@ type measured struct {
 
 // measure looks at everything that clients went through. The scenario began at
 // from, everything was healed at healed, and the clients stopped at to.
-func measure(beats []check.Beat, incidents []incident, regions []string, from, healed, to time.Duration) measured {
+func measure(beats []check.OpSample, incidents []incident, regions []string, from, healed, to time.Duration) measured {
 	var m measured
 	for _, i := range incidents {
 		took, ok := i.notice(beats)
@@ -37,7 +37,7 @@ func measure(beats []check.Beat, incidents []incident, regions []string, from, h
 	return m
 }
 
-func silenceOf(what string, s check.Silence) string {
+func silenceOf(what string, s check.Unavailability) string {
 	return fmt.Sprintf("the silence of client %d in %s, who asks for %s,", s.Client, s.Region, what)
 }
 
@@ -46,12 +46,12 @@ func silenceOf(what string, s check.Silence) string {
 func (m *measured) count(ops []workload.Op, from time.Duration) {
 	for i := range ops {
 		switch op := &ops[i]; {
-		case op.End < from:
+		case op.Return < from:
 		case op.Outcome == workload.Unknown:
 			if m.unknown++; m.unknown == 1 {
 				m.firstUnknown = described(op)
 			}
-		case op.Outcome == workload.Failed && op.Refused == workload.NotRefused:
+		case op.Outcome == workload.Failed:
 			if m.failed++; m.failed == 1 {
 				m.firstFailed = described(op)
 			}
@@ -64,8 +64,8 @@ func (m *measured) count(ops []workload.Op, from time.Duration) {
 // described says what became of an operation, and after how long.
 func described(op *workload.Op) string {
 	return fmt.Sprintf("a %s of %q by %q that began at %s, %d attempts in %s, the last at %s: %v",
-		op.Kind, op.Key.Video, op.Key.User, op.Start.Round(time.Millisecond), op.Attempts,
-		(op.End - op.Start).Round(time.Millisecond), op.Door, op.Err)
+		op.Kind, op.Key.Video, op.Key.User, op.Call.Round(time.Millisecond), op.Attempts,
+		(op.Return - op.Call).Round(time.Millisecond), op.Node, op.Err)
 }
 
 // never returns what did not come at all, which no limit excuses.
@@ -103,16 +103,16 @@ func (m *measured) broken(s Scenario) []string {
 	}
 	passed("to be served again", m.notice, s.Wants.NoticeWithin)
 	passed("to heal", m.heal, s.healWithin())
-	passed(silenceOf("Sets and Gets", m.connected), m.connected.Length(), s.Wants.GapWithin)
-	passed(silenceOf("counts", m.counts), m.counts.Length(), s.countsWithin())
+	passed(silenceOf("Sets and Gets", m.connected), m.connected.Duration(), s.Wants.GapWithin)
+	passed(silenceOf("counts", m.counts), m.counts.Duration(), s.countsWithin())
 	return problems
 }
 
 // look counts the reads of counts that ended after from and were answered by nobody,
 // though they asked for nothing special.
-func (m *measured) look(looks []workload.Look, from time.Duration) {
+func (m *measured) look(looks []workload.CountRead, from time.Duration) {
 	for i := range looks {
-		if l := &looks[i]; l.End >= from && l.Plain() && !l.Again && l.Outcome != workload.OK {
+		if l := &looks[i]; l.Return >= from && l.MustSucceed() && !l.Retried && l.Outcome != workload.OK {
 			m.unshown++
 		}
 	}

@@ -13,23 +13,23 @@ import (
 
 func TestCountsHaveToBeShown(t *testing.T) {
 	t.Parallel()
-	unanswered := workload.Look{End: 2 * time.Second, Outcome: workload.Failed}
+	unanswered := workload.CountRead{Return: 2 * time.Second, Outcome: workload.Failed}
 	var m measured
-	for name, l := range map[string]workload.Look{
+	for name, l := range map[string]workload.CountRead{
 		"while clients warmed up":   {Outcome: workload.Failed},
-		"by another front door":     {End: unanswered.End, Outcome: workload.Failed, Again: true},
-		"as young as was asked for": {End: unanswered.End, Outcome: workload.Failed, MaxAge: time.Second},
-		"of a video taken away":     {End: unanswered.End, Outcome: workload.Failed, Err: connect.NewError(connect.CodeNotFound, nil)},
-		"at once":                   {End: unanswered.End, Outcome: workload.OK},
+		"by another front door":     {Return: unanswered.Return, Outcome: workload.Failed, Retried: true},
+		"as young as was asked for": {Return: unanswered.Return, Outcome: workload.Failed, MaxStaleness: time.Second},
+		"of a video taken away":     {Return: unanswered.Return, Outcome: workload.Failed, Err: connect.NewError(connect.CodeNotFound, nil)},
+		"at once":                   {Return: unanswered.Return, Outcome: workload.OK},
 	} {
-		m.look([]workload.Look{l}, time.Second)
+		m.look([]workload.CountRead{l}, time.Second)
 		require.Zero(t, m.unshown, name)
 	}
-	m.look([]workload.Look{unanswered}, time.Second)
+	m.look([]workload.CountRead{unanswered}, time.Second)
 	require.Len(t, m.broken(Scenario{Wants: Wants{NoFailures: true}}), 1)
 	require.Empty(t, m.broken(Scenario{}))
 
-	silent := measured{counts: check.Silence{To: usualCounts + 1}}
+	silent := measured{counts: check.Unavailability{To: usualCounts + 1}}
 	require.Len(t, silent.broken(Scenario{}), 1)
 	require.Empty(t, silent.broken(Scenario{Wants: Wants{CountsWithin: -1}}))
 }

@@ -15,6 +15,7 @@ import (
 	"likewise/deploy/local/cluster"
 	"likewise/deploy/local/workload"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/verify"
 )
 
 // probes are what the harness asks of nodes by itself.
@@ -165,7 +166,7 @@ func (w *World) writes(ctx context.Context, n *cluster.Node) error {
 		reaction = likewisev1.Reaction_DISLIKE
 	}
 	door := workload.Dial(w.Clients(n.Region()), n.Addr())
-	_, err = door.SetReaction(workload.WithToken(ctx, token), &likewisev1.SetReactionRequest{VideoId: probeVideo, Reaction: reaction})
+	_, err = door.SetReaction(verify.WithToken(ctx, token), &likewisev1.SetReactionRequest{VideoId: probeVideo, Reaction: reaction})
 	if err != nil {
 		return fmt.Errorf("writing through it: %w", err)
 	}

@@ -20,6 +20,7 @@ import (
 	"likewise/e2e/harness/netsim"
 	"likewise/e2e/world"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/verify"
 	"likewise/routing"
 	"likewise/storage"
 )
@@ -65,7 +66,7 @@ func like(ctx context.Context, w *world.World, n *cluster.Node, video, user stri
 		return err
 	}
 	door := workload.Dial(w.Clients(n.Region()), n.Addr())
-	_, err = door.SetReaction(workload.WithToken(ctx, token), &likewisev1.SetReactionRequest{VideoId: video, Reaction: likewisev1.Reaction_LIKE})
+	_, err = door.SetReaction(verify.WithToken(ctx, token), &likewisev1.SetReactionRequest{VideoId: video, Reaction: likewisev1.Reaction_LIKE})
 	return err
 }
 

@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"likewise/deploy/local/workload"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/storage"
@@ -209,7 +208,7 @@ func (v Verifier) read(ctx context.Context, node string, request *likewisev1.Bat
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 	for {
-		reply, err := v.Nodes[node].BatchGetCounts(workload.WithToken(ctx, v.Token), request)
+		reply, err := v.Nodes[node].BatchGetCounts(WithToken(ctx, v.Token), request)
 		for _, outcome := range reply.GetOutcomes() {
 			if v.WritesStopped && !isDeleted(outcome.GetError()) && outcome.GetCounts().GetAsOf().AsTime().Before(began) {
 				err = fmt.Errorf("no counts as of %s: %v", began, outcome)

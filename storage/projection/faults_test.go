@@ -18,14 +18,14 @@ import (
 // updates the counts. It returns the violations of the counts' as-of.
 func likeDuringRound(t *testing.T) []check.Violation {
 	t.Helper()
-	db, ledger := newDatabase(t), check.NewLedger()
+	db, ledger := newDatabase(t), check.NewLikeTracker()
 	backlogs, err := readBacklogs(t.Context(), db.store.DB, storage.AllSlots())
 	require.NoError(t, err)
 	ledger.Begin("cat")
 	ledger.AcknowledgeAt("cat", jobtest.Write(t, db.store, "cat", "ann", storage.Like).CommittedAt)
 	require.NoError(t, catchUp(t.Context(), db.store.DB, backlogs, func(int64) {}))
 	counts := db.counts(t, "cat")
-	return ledger.AsOf(check.CountRead{Video: "cat", Likes: counts.Likes, AsOf: counts.AsOf})
+	return ledger.Check(check.LikeCount{Video: "cat", Likes: counts.Likes, AsOf: counts.AsOf})
 }
 
 // R32
@@ -37,12 +37,12 @@ func TestAsOfExcludesLikeCommittedDuringRound(t *testing.T) {
 // likeAndRead likes a video and reads its counts for a while. It returns the first violation of an as-of.
 func (db database) likeAndRead(t *testing.T, duration time.Duration) []check.Violation {
 	t.Helper()
-	video, ledger := storage.VideoID(fmt.Sprint("rising-", time.Now().UnixNano())), check.NewLedger()
+	video, ledger := storage.VideoID(fmt.Sprint("rising-", time.Now().UnixNano())), check.NewLikeTracker()
 	for i, end := 0, time.Now().Add(duration); time.Now().Before(end); i++ {
 		ledger.Begin(video)
 		ledger.AcknowledgeAt(video, jobtest.Write(t, db.store, string(video), fmt.Sprint(i), storage.Like).CommittedAt)
 		counts := db.counts(t, video)
-		if found := ledger.AsOf(check.CountRead{Video: video, Likes: counts.Likes, AsOf: counts.AsOf}); found != nil {
+		if found := ledger.Check(check.LikeCount{Video: video, Likes: counts.Likes, AsOf: counts.AsOf}); found != nil {
 			return found
 		}
 	}

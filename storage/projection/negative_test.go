@@ -19,5 +19,5 @@ func TestNegativeAsOfTakenAfterTheChangesIsTooNew(t *testing.T) {
 	t.Setenv("LIKEWISE_UNGUARDED", "as-of-with-head")
 	found := likeDuringRound(t)
 	require.NotEmpty(t, found)
-	require.Equal(t, check.Missing, found[0].Rule)
+	require.Equal(t, check.MissingWrite, found[0].Rule)
 }

@@ -19,15 +19,15 @@ import (
 // asOfChecker holds a ledger of likes and every count that was read while they were written.
 // Videos only gain likes.
 type asOfChecker struct {
-	*check.Ledger
+	*check.LikeTracker
 	mu    sync.Mutex
-	reads []check.CountRead // guarded by mu
+	reads []check.LikeCount // guarded by mu
 	found []check.Violation // guarded by mu; violations detected at the time of the read
 }
 
 func (w *asOfChecker) record(video storage.VideoID, c storage.CountShards) {
-	r := check.CountRead{Video: video, Where: "the standby", Likes: sum(c).Likes, AsOf: c.AsOf}
-	found := w.AsOf(r)
+	r := check.LikeCount{Video: video, Origin: "the standby", Likes: sum(c).Likes, AsOf: c.AsOf}
+	found := w.Check(r)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.reads = append(w.reads, r)
@@ -46,7 +46,7 @@ func (w *asOfChecker) violations() (found []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, r := range w.reads {
-		for _, v := range w.AsOf(r) {
+		for _, v := range w.Check(r) {
 			found = append(found, v.String())
 		}
 	}
@@ -116,7 +116,7 @@ func standbyReadsDuringWrites(readings int) scenario {
 		// each running read, and so hide an as-of that is newer than the read's snapshot.
 		_, err := storagetest.Conn(t, url).Exec(t.Context(), "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
 		require.NoError(t, err)
-		w := &asOfChecker{Ledger: check.NewLedger()}
+		w := &asOfChecker{LikeTracker: check.NewLikeTracker()}
 		ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer stop()
 		var wg sync.WaitGroup

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -75,6 +76,17 @@ func awaitFollowerReads(ctx context.Context, conn *pgx.Conn) error {
 
 // OnCockroachDB reports whether this run's database is CockroachDB.
 func OnCockroachDB() bool { return os.Getenv(databaseVariable) == string(sqldb.CockroachDB) }
+
+// GatewayURL returns the URL of a test database at a region's own CockroachDB gateways.
+// For any other URL, such as a proxy's or a PostgreSQL server's, it returns url.
+func GatewayURL(url, region string) string {
+	address, _, _ := strings.Cut(url, "?")
+	name := address[strings.LastIndexByte(address, '/')+1:]
+	if up, ok := shared.database.(*cockroach.Server); ok && up.URL(name) == url {
+		return up.URLOf(region, name)
+	}
+	return url
+}
 
 // reportVariable names a file to which each skipped test adds a line.
 const reportVariable = "LIKEWISE_TEST_REPORT"

@@ -18,11 +18,11 @@ func Audit(t testing.TB, url string) {
 }
 
 // Final reads the database's contents in one snapshot.
-func Final(t testing.TB, url string) check.Final {
+func Final(t testing.TB, url string) check.Snapshot {
 	t.Helper()
 	ctx, cancel := cleanupContext(t)
 	defer cancel()
-	final, err := stored.Final(ctx, url)
+	final, err := stored.Snapshot(ctx, url)
 	if err != nil {
 		t.Fatalf("reading this test's database: %v", err)
 	}

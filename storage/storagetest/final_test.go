@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
 	"likewise/storage"
 	"likewise/storage/storagetest"
@@ -24,7 +25,7 @@ func TestFinalReturnsChangesHeadsAndRows(t *testing.T) {
 	require.Len(t, final.Changes, 4)
 	require.Len(t, final.Heads, storage.Slots)
 	require.EqualValues(t, 5, final.Heads[200])
-	require.Equal(t, check.Key{Video: "cat", User: "alice"}, final.Rows[0].Key)
+	require.Equal(t, workload.Key{Video: "cat", User: "alice"}, final.Rows[0].Key)
 }
 
 func TestAuditDetectsCorruption(t *testing.T) {
@@ -33,10 +34,10 @@ func TestAuditDetectsCorruption(t *testing.T) {
 		sql  string
 		want check.Rule
 	}{
-		"a lost change":   {"DELETE FROM changes WHERE log_offset = 1", check.Gap},
+		"a lost change":   {"DELETE FROM changes WHERE log_offset = 1", check.LogGap},
 		"a lost row":      {"DELETE FROM reactions", check.RowsDiffer},
 		"a wrong count":   {"UPDATE counter_shards SET likes = likes + 1", check.ShardsDiffer},
-		"a head set back": {"UPDATE slots SET next_offset = 1", check.Gap},
+		"a head set back": {"UPDATE slots SET next_offset = 1", check.LogGap},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -25,6 +25,8 @@ const (
 	startTimeout = 2 * time.Minute
 	// stepTimeout limits each operation on a database.
 	stepTimeout = 30 * time.Second
+	// maxConnections is enough for the nodes of three test clusters at once.
+	maxConnections = 500
 )
 
 // Environment variables that select the tests' database.
@@ -114,7 +116,7 @@ func (s *server) launchPostgres(ctx context.Context) error {
 	if url := os.Getenv(urlVariable); url != "" {
 		options = postgres.Options{URL: url}
 	}
-	options.Durability = postgres.Volatile
+	options.Durability, options.MaxConnections = postgres.Volatile, maxConnections
 	up, err := postgres.Start(ctx, options)
 	if err != nil {
 		return err

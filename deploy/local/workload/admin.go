@@ -3,58 +3,52 @@ package workload
 import (
 	"context"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/verify"
+	"likewise/storage"
 )
 
-// adminTimeout bounds one change of a video's state, which waits for every write
-// in flight.
-const adminTimeout = 15 * time.Second
+const (
+	toggleInterval = time.Second
+	// toggleTimeout limits one SetVideoState call. The call waits for all in-flight writes of the video.
+	toggleTimeout = 15 * time.Second
+)
 
-// admin disables and enables one video after the other. What becomes of one whose
-// state is unknown is left open: the next one takes its place.
-type admin struct {
-	*Traffic
-	serial atomic.Int64 // of the video
+// toggledVideo returns the video that the admin client currently disables and enables.
+func (w *Workload) toggledVideo() storage.VideoID {
+	return storage.VideoID(fmt.Sprintf("%stoggled-%d", w.cfg.VideoPrefix, w.toggled.Load()))
 }
 
-func (t *Traffic) shutVideo() string {
-	return fmt.Sprintf("%sshut-%d", t.cfg.Prefix, t.admin.serial.Load())
-}
-
-// run goes on until ctx ends. A call that has begun is finished.
-func (a *admin) run(ctx context.Context) {
-	for turn := uint64(0); ctx.Err() == nil; turn++ {
-		state := likewisev1.VideoState_DISABLED
-		if turn%2 == 1 {
-			state = likewisev1.VideoState_ACTIVE
+// toggleVideos is the admin client. It alternately disables and enables a video until ctx ends.
+func (w *Workload) toggleVideos(ctx context.Context) {
+	change := StateChange{Video: w.toggledVideo()}
+	for turn := 0; ctx.Err() == nil; turn++ {
+		switch w.setVideoState(context.WithoutCancel(ctx), w.regions[turn%len(w.regions)], change) {
+		case OK:
+			change.Active = !change.Active
+		case Unknown:
+			// The change may take effect at any later time, so the checkers cannot know this video's state again.
+			w.toggled.Add(1)
+			change = StateChange{Video: w.toggledVideo()}
 		}
-		outcome := Failed
-		for outcome == Failed && ctx.Err() == nil {
-			outcome = a.set(context.WithoutCancel(ctx), turn, state)
-			pause(ctx, a.cfg.More.ShutPause)
-		}
-		if outcome == Unknown {
-			a.serial.Add(1)
-			turn |= 1 // the next one is active
-		}
+		storage.Sleep(ctx, toggleInterval)
 	}
 }
 
-// set brings the video to a state, in one region after the other.
-func (a *admin) set(ctx context.Context, turn uint64, state likewisev1.VideoState) Outcome {
-	d := a.regions[turn%uint64(len(a.regions))]
-	c := Change{Video: a.shutVideo(), State: state, Start: a.history.Now()}
-	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
+// setVideoState sends a state change to the region's next node, and records the change.
+func (w *Workload) setVideoState(ctx context.Context, r *region, change StateChange) Outcome {
+	req := &likewisev1.SetVideoStateRequest{VideoId: string(change.Video), State: likewisev1.VideoState_DISABLED}
+	if change.Active {
+		req.State = likewisev1.VideoState_ACTIVE
+	}
+	ctx, cancel := context.WithTimeout(ctx, toggleTimeout)
 	defer cancel()
-	ctx, sent := watched(WithToken(ctx, a.cfg.More.AdminToken))
-	_, c.Err = d.admins[d.next()%uint64(len(d.admins))].SetVideoState(ctx, &likewisev1.SetVideoStateRequest{VideoId: c.Video, State: state})
-	c.End = a.history.Now()
-	if c.Outcome = judge(c.Err).outcome; c.Outcome == Unknown && !sent.Load() {
-		c.Outcome = Failed
-	}
-	a.history.AddChange(c)
-	return c.Outcome
+	ctx, outcomeOf := traceWrite(verify.WithToken(ctx, w.cfg.Mix.AdminToken))
+	change.Call = w.history.Now()
+	_, err := r.admins[int(r.turn.Add(1))%len(r.admins)].SetVideoState(ctx, req)
+	change.Return, change.Outcome = w.history.Now(), outcomeOf(err)
+	w.history.addStateChange(change)
+	return change.Outcome
 }

@@ -1,73 +1,55 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
 
+	"connectrpc.com/connect"
 	"golang.org/x/sync/errgroup"
 
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/verify"
+	"likewise/storage"
 )
 
-// client follows one plan from one region.
+// defaultBackoff is the pause between two attempts, unless the node asks for a different pause.
+const defaultBackoff = 20 * time.Millisecond
+
+// client executes the steps of its generator, one after the other.
 type client struct {
-	*Traffic
-	id   int
-	home int // index of its region
-	plan *plan
+	*Workload
+	id        int
+	generator *generator
 }
 
-func (t *Traffic) newClient(id int) *client {
-	return &client{Traffic: t, id: id, home: id % len(t.regions), plan: newPlan(t.cfg, id)}
+func (w *Workload) newClient(id int) *client {
+	return &client{Workload: w, id: id, generator: newGenerator(w.cfg, id, w.toggledVideo)}
 }
 
-// run follows the plan until ctx ends. A step that has begun is finished: it is
-// detached from ctx and bounded by its own deadlines.
+// run executes steps until ctx ends. The end of ctx does not interrupt a step.
 func (c *client) run(ctx context.Context) error {
-	for c.limit.Wait(ctx) == nil && ctx.Err() == nil {
-		if err := c.step(context.WithoutCancel(ctx), c.plan.next()); err != nil {
+	for c.limiter.Wait(ctx) == nil && ctx.Err() == nil {
+		if err := c.execute(context.WithoutCancel(ctx), c.generator.next()); err != nil {
 			return fmt.Errorf("client %d: %w", c.id, err)
 		}
 	}
 	return nil
 }
 
-// step does one step. Its error is the observer's: what servers answer is
-// recorded and never ends a client.
-func (c *client) step(ctx context.Context, s step) error {
-	if s.onShut {
-		s.key.Video = c.shutVideo()
-		s.look.videos = []string{s.key.Video}
+// execute sends a step's requests concurrently, and passes the results of its Sets to the generator.
+func (c *client) execute(ctx context.Context, s step) error {
+	if s.countRead != nil {
+		return c.readCounts(ctx, s.countRead)
 	}
-	switch s.shape {
-	case shapeCounts:
-		c.look(ctx, s, look{videos: []string{s.key.Video}})
-		return nil
-	case shapeLook:
-		c.look(ctx, s, s.look)
-		return nil
-	case shapeGet:
-		c.readOwn(ctx, s)
-		return nil
-	case shapeDuplicate:
-		return c.together(ctx, s, repeat(c.order(s), s.copies))
-	case shapeRace:
-		return c.together(ctx, s, []order{c.order(s), c.rivalOrder(s)})
-	default:
-		return c.together(ctx, s, []order{c.order(s)})
-	}
-}
-
-// together sends orders on one key at the same time and learns from the reply
-// with the highest version.
-func (c *client) together(ctx context.Context, s step, orders []order) error {
-	done := make([]told, len(orders))
-	g, ctx := errgroup.WithContext(ctx)
-	for i, o := range orders {
-		g.Go(func() (err error) {
-			if done[i], err = c.set(ctx, o); err == nil {
-				c.record(done[i].op) // at once, for who looks on
+	ops, writes := make([]Op, len(s.requests)), make([]*AckedWrite, len(s.requests))
+	var g errgroup.Group
+	for i, req := range s.requests {
+		g.Go(func() error {
+			op, reply, err := c.sendWithRetries(ctx, req)
+			if err == nil {
+				ops[i], writes[i] = op, c.record(op, reply)
 			}
 			return err
 		})
@@ -75,89 +57,72 @@ func (c *client) together(ctx context.Context, s step, orders []order) error {
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	newest := State{Version: -1}
-	for _, t := range done {
-		c.learn(t)
-		if (t.op.Outcome == OK || t.op.Refused == VersionMismatch) && t.op.State.Version > newest.Version {
-			newest = t.op.State
-		}
-	}
-	if newest.Version >= 0 {
-		c.plan.learn(s, newest)
-	}
-	c.plan.remember(s)
+	c.generator.observe(s, ops, writes)
 	return nil
 }
 
-func (c *client) record(op Op) {
-	c.history.Add(op)
-	c.meter.set(op)
-}
-
-// learn keeps what was told beside the outcome of an order.
-func (c *client) learn(t told) {
-	if t.op.Outcome != OK || !c.cfg.More.Looks && c.cfg.More.Tokens == 0 {
-		return
+// sendWithRetries sends a request to the nodes of its region in turn, until an attempt needs no retry.
+// It returns the finished operation, and the reply if the operation is an acknowledged Set.
+func (c *client) sendWithRetries(ctx context.Context, req request) (op Op, reply *likewisev1.SetReactionResponse, err error) {
+	token, err := c.token(req.Key.User)
+	if err != nil {
+		return op, nil, err
 	}
-	receipt := &Receipt{Key: t.op.Key, Reaction: t.op.State.Reaction, Token: t.token, Start: t.op.Start, End: t.op.End}
-	c.plan.keep(receipt)
-	if counts := t.counts; counts != nil && c.cfg.More.Looks {
-		l := Look{
-			Client: c.id, Region: t.op.Region, Door: t.op.Door, Video: t.op.Key.Video, Start: t.op.Start, End: t.op.End,
-			Beside: true,
+	r, op := c.regions[req.region], req.Op
+	op.Client, op.Region, op.Call = c.id, r.name, c.history.Now()
+	timeout, unknown := cmp.Or(req.firstTimeout, c.cfg.AttemptTimeout), false
+	for first := int(r.turn.Add(1)); op.Attempts < c.cfg.MaxAttempts; timeout = c.cfg.AttemptTimeout {
+		if op.Kind == Set && c.cfg.BeforeSet != nil {
+			if err := c.cfg.BeforeSet(ctx, op.Key.Video, req.believed, op.Desired); err != nil {
+				return op, nil, err
+			}
 		}
-		if t.included {
-			l.Own = receipt
-		}
-		l.show(counts)
-		c.history.AddLooks(l)
-	}
-}
-
-// readOwn reads until it is answered, like set: a read has no effect, so any
-// attempt may be repeated.
-func (c *client) readOwn(ctx context.Context, s step) {
-	d := c.regions[c.home]
-	op, first := Op{Kind: Get, Key: s.key, Client: c.id, Region: d.region, Start: c.history.Now(), Outcome: Failed}, d.next()
-	for op.Attempts < c.cfg.MaxAttempts {
-		door := d.at(first + uint64(op.Attempts)) //nolint:gosec // not negative
-		op.Attempts++
-		v := c.readOnce(ctx, d, door, &op)
-		if !v.again {
+		n := r.nodes[(first+op.Attempts)%len(r.nodes)]
+		op.Node, op.Attempts = n.name, op.Attempts+1
+		attemptCtx, cancel := context.WithTimeout(ctx, timeout)
+		reply = attempt(verify.WithToken(attemptCtx, token), n, &op)
+		cancel()
+		unknown = unknown || op.Outcome == Unknown
+		// Without an idempotency key, a retry after an unknown outcome could apply the Set twice.
+		if !retryable(op.Err) || unknown && op.IdempotencyKey == "" {
 			break
 		}
-		pause(ctx, v.pause)
+		storage.Sleep(ctx, backoff(op, len(r.nodes)))
 	}
-	op.End = c.history.Now()
+	if unknown && op.Outcome != OK {
+		op.Outcome, op.Result = Unknown, Result{} // an earlier attempt may still take effect, even though the last attempt did not
+	}
+	op.Return = c.history.Now()
+	return op, reply, nil
+}
+
+// backoff returns the pause after an operation's failed attempt in a region with the given number of nodes.
+func backoff(op Op, nodes int) time.Duration {
+	delay := detail[*likewisev1.RetryAfter](op.Err).GetDelay()
+	if !delay.IsValid() {
+		return defaultBackoff
+	}
+	// An untried node may accept the Set at once. After an overload error the client waits in full, so that the overload does not spread.
+	if op.Kind == Set && op.Attempts < nodes && connect.CodeOf(op.Err) != connect.CodeResourceExhausted {
+		return min(delay.AsDuration(), defaultBackoff)
+	}
+	return delay.AsDuration()
+}
+
+// record adds an operation to the history and the statistics. It returns nil unless the operation is an acknowledged Set.
+func (c *client) record(op Op, reply *likewisev1.SetReactionResponse) *AckedWrite {
 	c.history.Add(op)
-}
-
-// readOnce asks one front door and fills in what the reply says.
-func (c *client) readOnce(ctx context.Context, d *doors, door door, op *Op) verdict {
-	op.Door = door.name
-	ctx, cancel := context.WithTimeout(ctx, c.cfg.AttemptTimeout)
-	defer cancel()
-	ctx, err := d.tokens.attach(ctx, op.Key.User)
-	if err == nil {
-		var reply *likewisev1.GetReactionResponse
-		reply, err = door.client.GetReaction(ctx, &likewisev1.GetReactionRequest{VideoId: op.Key.Video})
-		op.State = State{Reaction: reply.GetReaction(), Version: reply.GetVersion()}
+	if op.Kind != Set || op.Outcome != OK {
+		return nil
 	}
-	op.Err = err
-	if err != nil {
-		op.State = State{}
-	} else {
-		op.Outcome = OK
+	c.meter.record(setLatency, op.Return-op.Call)
+	write := &AckedWrite{Key: op.Key, Reaction: op.Result.Reaction, Call: op.Call, Return: op.Return, Token: reply.GetConsistencyToken()}
+	if c.cfg.Mix.RecordCountReads && reply.GetCounts() != nil {
+		read := CountRead{Client: c.id, Region: op.Region, Node: op.Node, Call: op.Call, Return: op.Return, InSetReply: true}
+		if reply.GetCountsIncludeChange() {
+			read.Includes = write
+		}
+		c.history.addCountReads(c.withCounts(read, op.Key.Video, reply.GetCounts()))
 	}
-	return judge(err)
-}
-
-// pause waits for d or until ctx ends.
-func pause(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	}
+	return write
 }

@@ -1,23 +1,10 @@
-// Package workload is a client of Likewise that behaves like many impatient
-// people at once, and remembers what it was told.
+// Package workload simulates users of the public API and records their operations.
 //
-// A [Traffic] runs a bounded number of clients per region from one seed. They
-// like, switch, undo and repeat; they send the same request several times at
-// once, give up on a reply and ask again under the same idempotency key, and
-// let one user act from two regions at the same moment. Videos are drawn from a
-// Zipf distribution, and one of them is hot.
+// A [Workload] runs a fixed number of clients in each region. The clients like, dislike and undo.
+// They also send duplicates, retry after a timeout, and write one reaction from two regions at once.
+// Video popularity follows a Zipf distribution, and one video is hot. A [Mix] adds contended keys,
+// conditional writes, replayed idempotency keys, more kinds of count reads, and disabled videos.
 //
-// With [More] they also fight over single reactions from all regions, expect
-// versions, send old idempotency keys again, look at counts with ages and tokens,
-// one by one and in batches, and go on while an administrator disables and enables
-// videos.
-//
-// Everything that was asked and answered becomes an [Op] of a [History]. Pure
-// functions judge it afterwards: [Lost] compares a history with the final
-// strong reads of its keys, [Drift] compares shown counts with recounts; and those
-// of package check judge the rest. An operation is OK, failed or unknown. What the
-// service refused on its merits has failed, and [Op].Refused says why.
-//
-// The package knows the public API and nothing else: no database, no cluster,
-// no testing package.
+// The clients record every operation in a [History]. Tests pass the history to the checkers in
+// e2e/check. The demo must not import e2e, so it uses the simpler check [Lost].
 package workload

@@ -13,19 +13,21 @@ import (
 	"likewise/storage"
 )
 
-// Final reads all that a database holds, in one snapshot.
-func Final(ctx context.Context, url string) (check.Final, error) { return Part(ctx, url, nil, "") }
+// Snapshot reads all that a database holds, in one snapshot.
+func Snapshot(ctx context.Context, url string) (check.Snapshot, error) {
+	return SnapshotSince(ctx, url, nil, "")
+}
 
-// Part reads in one snapshot the changes from some offsets on, slot by slot and in
+// SnapshotSince reads in one snapshot the changes from some offsets on, slot by slot and in
 // order, all heads, and what is there of the videos whose names begin with a prefix.
-func Part(ctx context.Context, url string, from map[storage.Slot]int64, prefix string) (check.Final, error) {
-	var part check.Final
+func SnapshotSince(ctx context.Context, url string, from map[storage.Slot]int64, prefix string) (check.Snapshot, error) {
+	var part check.Snapshot
 	err := snapshot(ctx, url, func(tx pgx.Tx) (err error) {
 		part, err = readPart(ctx, tx, from, prefix)
 		return err
 	})
 	if err != nil {
-		return check.Final{}, fmt.Errorf("reading what the database holds: %w", err)
+		return check.Snapshot{}, fmt.Errorf("reading what the database holds: %w", err)
 	}
 	return part, nil
 }
@@ -54,8 +56,8 @@ func snapshot(ctx context.Context, url string, read func(pgx.Tx) error) error {
 	return pgx.BeginTxFunc(ctx, conn, pgx.TxOptions{IsoLevel: pgx.RepeatableRead, AccessMode: pgx.ReadOnly}, read)
 }
 
-func readPart(ctx context.Context, tx pgx.Tx, from map[storage.Slot]int64, prefix string) (check.Final, error) {
-	part := check.Final{Shards: map[check.ShardKey]storage.Tally{}, Heads: map[storage.Slot]int64{}}
+func readPart(ctx context.Context, tx pgx.Tx, from map[storage.Slot]int64, prefix string) (check.Snapshot, error) {
+	part := check.Snapshot{Shards: map[check.ShardKey]storage.Tally{}, Heads: map[storage.Slot]int64{}}
 	var slot storage.Slot
 	var next int64
 	err := each(ctx, tx, `SELECT slot, next_offset FROM slots`, nil, []any{&slot, &next}, func() { part.Heads[slot] = next })

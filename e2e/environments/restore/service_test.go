@@ -24,6 +24,7 @@ import (
 	"likewise/deploy/local/workload"
 	"likewise/e2e/program"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/verify"
 )
 
 const (
@@ -54,7 +55,7 @@ type service struct {
 	url         string // of the database
 	nodes       []*cluster.Node
 	client      *http.Client
-	traffic     *workload.Traffic
+	traffic     *workload.Workload
 	stopTraffic func()
 	users       int // how many users liked the video
 }
@@ -102,7 +103,6 @@ func (s *service) startTraffic() {
 	s.stopTraffic = sync.OnceFunc(func() {
 		cancel()
 		require.NoError(s.t, <-ended)
-		s.traffic.Close()
 	})
 	s.t.Cleanup(s.stopTraffic)
 }
@@ -114,8 +114,8 @@ func token(user string) (string, error) {
 
 // awaitTraffic waits until the nodes have acknowledged 50 more background writes.
 func (s *service) awaitTraffic() {
-	want := s.traffic.Figures().Acknowledged + 50
-	require.Eventually(s.t, func() bool { return s.traffic.Figures().Acknowledged >= want }, timeout, pollInterval, "the nodes accept no writes")
+	want := s.traffic.Stats().Acknowledged + 50
+	require.Eventually(s.t, func() bool { return s.traffic.Stats().Acknowledged >= want }, timeout, pollInterval, "the nodes accept no writes")
 }
 
 // awaitNodes repeats a check until it passes for every node.
@@ -133,7 +133,7 @@ func (s *service) like(n *cluster.Node) error {
 	if err != nil {
 		return err
 	}
-	_, err = workload.Dial(s.client, n.Addr()).SetReaction(workload.WithToken(s.t.Context(), bearer),
+	_, err = workload.Dial(s.client, n.Addr()).SetReaction(verify.WithToken(s.t.Context(), bearer),
 		&likewisev1.SetReactionRequest{VideoId: video, Reaction: likewisev1.Reaction_LIKE})
 	return err
 }

@@ -39,8 +39,8 @@ func deletedOf(ctx context.Context, from states, videos map[storage.VideoID]bool
 func readable(ctx context.Context, from states, ops []workload.Op) ([]workload.Op, error) {
 	videos := make(map[storage.VideoID]bool)
 	for _, key := range workload.Keys(ops) {
-		videos[storage.VideoID(key.Video)] = true
+		videos[key.Video] = true
 	}
 	gone, err := deletedOf(ctx, from, videos)
-	return slices.DeleteFunc(slices.Clone(ops), func(op workload.Op) bool { return gone[storage.VideoID(op.Key.Video)] }), err
+	return slices.DeleteFunc(slices.Clone(ops), func(op workload.Op) bool { return gone[op.Key.Video] }), err
 }

@@ -33,8 +33,8 @@ func TestADeletedVideoIsLeftOutOfTheChecks(t *testing.T) {
 	videos := make(map[storage.VideoID]bool)
 	var ops []workload.Op
 	for i := range 2*statesAtOnce + 1 {
-		video := fmt.Sprintf("video-%04d", i)
-		videos[storage.VideoID(video)] = true
+		video := storage.VideoID(fmt.Sprintf("video-%04d", i))
+		videos[video] = true
 		ops = append(ops, workload.Op{Key: workload.Key{Video: video, User: "alice"}})
 	}
 	gone, err := deletedOf(t.Context(), withDeleted("video-0150"), videos)
@@ -46,6 +46,6 @@ func TestADeletedVideoIsLeftOutOfTheChecks(t *testing.T) {
 	require.Len(t, kept, len(ops)-1)
 	require.Len(t, ops, 2*statesAtOnce+1, "the history stays as it is")
 	for _, op := range kept {
-		require.NotEqual(t, "video-0150", op.Key.Video)
+		require.NotEqual(t, storage.VideoID("video-0150"), op.Key.Video)
 	}
 }

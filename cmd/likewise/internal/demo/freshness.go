@@ -9,8 +9,8 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 	"golang.org/x/sync/errgroup"
 
-	"likewise/deploy/local/workload"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/verify"
 )
 
 const (
@@ -126,7 +126,7 @@ func (p *prober) probeFrom(ctx context.Context, region string, near []door) erro
 // ok if it failed and ctx has ended.
 func (p *prober) set(ctx context.Context, token string, d door, req *likewisev1.SetReactionRequest) (acknowledged time.Time, ok bool) {
 	for ctx.Err() == nil {
-		call, cancel := context.WithTimeout(workload.WithToken(context.WithoutCancel(ctx), token), probePatience)
+		call, cancel := context.WithTimeout(verify.WithToken(context.WithoutCancel(ctx), token), probePatience)
 		_, err := d.client.SetReaction(call, req)
 		cancel()
 		if err == nil {

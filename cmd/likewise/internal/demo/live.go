@@ -30,7 +30,7 @@ func (p *show) live(ctx context.Context) error {
 			return nil
 		case <-ticker.C:
 		}
-		l.total, l.recent = p.traffic.Figures(), p.traffic.Recent()
+		l.total, l.recent = p.traffic.Stats(), p.traffic.RecentStats()
 		p.refresh(ctx, &l)
 		fmt.Fprint(p.cfg.Out, clearLine, l)
 	}
@@ -38,7 +38,7 @@ func (p *show) live(ctx context.Context) error {
 
 // line is what the line of figures says.
 type line struct {
-	total, recent workload.Figures
+	total, recent workload.Stats
 	forwarded     int64
 	hot           storage.Recount
 }

@@ -12,7 +12,6 @@ import (
 
 	"likewise/cmd/likewise/internal/lab"
 	"likewise/deploy/local/workload"
-	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/verify"
 	"likewise/storage"
 	"likewise/storage/naive"
@@ -36,7 +35,7 @@ const (
 // show is one run of traffic on a stage.
 type show struct {
 	*stage
-	traffic  *workload.Traffic
+	traffic  *workload.Workload
 	prober   *prober
 	naive    *naive.Feeder
 	before   map[storage.VideoID]storage.Tally
@@ -62,7 +61,6 @@ func (s *stage) perform(ctx context.Context) (Result, error) {
 		return Result{}, err
 	}
 	defer p.naive.Close()
-	defer p.traffic.Close()
 	if err := p.run(ctx, begun); err != nil {
 		return Result{}, err
 	}
@@ -89,11 +87,13 @@ func (s *stage) open(ctx context.Context) (*show, error) {
 	}
 	run := strconv.FormatInt(time.Now().UnixMilli(), 36)
 	t, err := workload.New(workload.Config{
-		Seed:             s.cfg.Seed,
-		Run:              run,
-		Regions:          s.regions(),
-		Token:            s.token,
-		Observer:         observer{feeder},
+		Seed:    s.cfg.Seed,
+		RunID:   run,
+		Regions: s.regions(),
+		Token:   s.token,
+		BeforeSet: func(ctx context.Context, video storage.VideoID, from, to storage.Reaction) error {
+			return feeder.Feed(ctx, naive.Event{Video: video, From: from, To: to})
+		},
 		ClientsPerRegion: s.cfg.Clients,
 		Rate:             s.cfg.Rate,
 	})
@@ -116,24 +116,6 @@ func (s *stage) newProber(run string) *prober {
 		pause = probePauseAtRest
 	}
 	return newProber(doors, pause, run, s.token)
-}
-
-// observer tells the naive counters what clients are about to ask for.
-type observer struct{ feeder *naive.Feeder }
-
-func (o observer) Attempt(ctx context.Context, a workload.Attempt) error {
-	return o.feeder.Feed(ctx, naive.Event{Video: storage.VideoID(a.Video), From: reaction(a.From), To: reaction(a.To)})
-}
-
-func reaction(r likewisev1.Reaction) storage.Reaction {
-	switch r {
-	case likewisev1.Reaction_LIKE:
-		return storage.Like
-	case likewisev1.Reaction_DISLIKE:
-		return storage.Dislike
-	default:
-		return storage.None
-	}
 }
 
 // run runs traffic until ctx or the duration ends, and returns when every
@@ -179,7 +161,7 @@ func (p *show) run(ctx, begun context.Context) error {
 // check waits for quiet and compares.
 func (p *show) check(ctx context.Context) (Result, error) {
 	ops := p.traffic.History().Ops()
-	summary, figures := workload.Summarize(ops), p.traffic.Figures()
+	summary, figures := workload.Summarize(ops), p.traffic.Stats()
 	p.cfg.say("traffic stopped; waiting for quiet, then checking")
 	wait := quiet
 	if summary.Unknown > 0 {
@@ -210,17 +192,23 @@ func (p *show) checkKeys(ctx context.Context, ops []workload.Op, r *Result) erro
 		return err
 	}
 	keys := workload.Keys(ops)
-	p.cfg.say("reading %s reactions back, one by one", grouped(len(keys)))
-	final, err := p.traffic.FinalStates(ctx, keys)
+	p.cfg.say("reading %s reactions back", grouped(len(keys)))
+	final, err := p.traffic.History().ReadBack(ctx, p.nodeClients(), p.token, keys)
 	if err != nil {
 		return err
 	}
 	lost := workload.Lost(ops, final)
 	r.Lost = len(lost)
-	for _, violation := range lost[:min(len(lost), maxDetails)] {
-		r.Details = append(r.Details, violation.String())
-	}
+	r.Details = append(r.Details, lost[:min(len(lost), maxDetails)]...)
 	return nil
+}
+
+func (p *show) nodeClients() verify.Nodes {
+	clients := verify.Nodes{}
+	for _, n := range p.cluster.Nodes() {
+		clients[n.Name()] = workload.Dial(p.client, n.Addr())
+	}
+	return clients
 }
 
 func (p *show) checkCounts(ctx context.Context, r *Result) error {
@@ -229,10 +217,7 @@ func (p *show) checkCounts(ctx context.Context, r *Result) error {
 		return err
 	}
 	p.cfg.say("comparing what every node shows of %s videos with a recount", grouped(len(after)))
-	verifier := verify.Verifier{Store: p.store, Nodes: verify.Nodes{}, WritesStopped: true}
-	for _, n := range p.cluster.Nodes() {
-		verifier.Nodes[n.Name()] = workload.Dial(p.client, n.Addr())
-	}
+	verifier := verify.Verifier{Store: p.store, Nodes: p.nodeClients(), WritesStopped: true}
 	report, err := verifier.Videos(ctx, slices.Sorted(maps.Keys(after)))
 	if err != nil {
 		return err
@@ -259,7 +244,7 @@ func (p *show) checkCounts(ctx context.Context, r *Result) error {
 func (p *show) ofThisRun(after map[storage.VideoID]storage.Tally) map[storage.VideoID]storage.Tally {
 	touched := make(map[storage.VideoID]storage.Tally)
 	for _, key := range workload.Keys(p.traffic.History().Ops()) {
-		video := storage.VideoID(key.Video)
+		video := key.Video
 		touched[video] = storage.Tally{
 			Likes:    after[video].Likes - p.before[video].Likes,
 			Dislikes: after[video].Dislikes - p.before[video].Dislikes,

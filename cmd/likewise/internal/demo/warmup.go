@@ -9,6 +9,7 @@ import (
 
 	"likewise/deploy/local/workload"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/verify"
 )
 
 const (
@@ -34,7 +35,7 @@ func (s *stage) warmUp(ctx context.Context) error {
 				return err
 			}
 			g.Go(func() error {
-				call := workload.WithToken(ctx, token)
+				call := verify.WithToken(ctx, token)
 				if _, err := door.SetReaction(call, &likewisev1.SetReactionRequest{
 					VideoId: warmUpVideo, Reaction: likewisev1.Reaction_LIKE,
 				}); err != nil {

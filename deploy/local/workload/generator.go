@@ -1,0 +1,232 @@
+package workload
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"likewise/storage"
+)
+
+const (
+	// hotShare is the probability that a newly chosen key belongs to the hot video.
+	hotShare = 0.3
+	// zipfSkew gives the 10 most popular of 200 videos more than half of the keys that are not on the hot video.
+	zipfSkew = 1.1
+
+	// Maximum sizes of the samples that a generator keeps of its client's past.
+	maxUsedKeys    = 64
+	maxReplayable  = 16
+	maxAckedWrites = 8
+)
+
+// step is a client's next action: either concurrent requests for one key, or one count read.
+type step struct {
+	requests  []request
+	countRead *countRequest
+	ordinary  bool // later ordinary steps may choose this step's key again
+}
+
+// request is a Set or Get that a client is about to send.
+type request struct {
+	Op
+	region       int              // index into Config.Regions
+	believed     storage.Reaction // the key's reaction as the client last saw it
+	firstTimeout time.Duration    // if not zero, replaces Config.AttemptTimeout for the first attempt
+}
+
+// countRequest is a count read that a client is about to send.
+type countRequest struct {
+	user         storage.UserID
+	videos       []storage.VideoID
+	region       int // index into Config.Regions
+	maxStaleness time.Duration
+	tokenOf      *AckedWrite
+}
+
+// generator chooses one client's steps at random. The steps depend only on the seed, the client's number,
+// the toggled video and the results passed to observe. A generator is not safe for concurrent use.
+type generator struct {
+	cfg          Config
+	client       int
+	home         int // index of the client's region in Config.Regions
+	rng          *rand.Rand
+	zipf         *rand.Zipf
+	toggledVideo func() storage.VideoID
+
+	lastResult      map[Key]Result // the newest result of a Set, for each key
+	usedKeys        []Key          // a sample of the keys of ordinary steps
+	replayable      []request      // a sample of the Sets that carried an idempotency key
+	ackedWrites     []*AckedWrite  // a sample of the writes that returned a consistency token
+	idempotencyKeys int            // number of idempotency keys generated
+	likeOnlyWrites  int            // number of likes generated for like-only videos
+}
+
+func newGenerator(cfg Config, client int, toggledVideo func() storage.VideoID) *generator {
+	rng := rand.New(rand.NewPCG(cfg.Seed, uint64(client))) //nolint:gosec // the workload must be repeatable
+	return &generator{
+		cfg: cfg, client: client, home: client % len(cfg.Regions), toggledVideo: toggledVideo, lastResult: map[Key]Result{},
+		rng: rng, zipf: rand.NewZipf(rng, zipfSkew, 1, uint64(cfg.Videos-1)), //nolint:gosec // Videos is positive
+	}
+}
+
+// next returns the client's next step.
+func (g *generator) next() step {
+	mix, roll := g.cfg.Mix, g.rng.Float64()
+	within := func(share float64) bool {
+		roll -= share
+		return roll < 0 && roll >= -share
+	}
+	switch {
+	case within(mix.ContendedShare) && mix.ContendedKeys > 0:
+		return g.contendedStep()
+	case within(mix.ReplayShare) && len(g.replayable) > 0:
+		return g.replayStep()
+	case within(mix.LikeOnlyShare):
+		return g.likeOnlyStep()
+	case within(mix.CountReadShare):
+		return g.countReadStep(g.anyVideo())
+	case within(mix.ToggledShare):
+		return g.toggledStep()
+	default:
+		return g.ordinaryStep()
+	}
+}
+
+// ordinaryStep returns a step of the kinds that every workload contains.
+func (g *generator) ordinaryStep() step {
+	key := g.ordinaryKey()
+	set := g.set(key, g.nextReaction(g.lastResult[key].Reaction))
+	if g.chance(0.7) { // the other Sets simulate old apps, which send no idempotency key
+		set.IdempotencyKey = g.newIdempotencyKey()
+	}
+	var requests []request
+	switch percent := g.rng.IntN(100); {
+	case percent < 10:
+		return g.plainCountRead(key)
+	case percent < 13:
+		return g.get(key)
+	case percent < 21: // duplicates
+		requests = slices.Repeat([]request{set}, 2+g.rng.IntN(2))
+	case percent < 25: // one user writes from two regions at once
+		remote := g.set(key, g.nextReaction(storage.None))
+		set.IdempotencyKey, remote.region = "", g.otherRegion()
+		requests = []request{set, remote}
+	case percent < 27: // the first attempt times out early, and the client retries
+		set.IdempotencyKey, set.firstTimeout = g.newIdempotencyKey(), time.Duration(1+g.rng.IntN(20))*time.Millisecond
+		requests = []request{set}
+	default:
+		if g.chance(g.cfg.Mix.ConditionalShare) {
+			set.Expected = new(g.expectedVersion(key))
+		}
+		requests = []request{set}
+	}
+	g.keepForReplay(set)
+	return step{requests: requests, ordinary: true}
+}
+
+// ordinaryKey returns a used key half of the time, so that users also switch, undo and repeat their reactions.
+func (g *generator) ordinaryKey() Key {
+	switch {
+	case len(g.usedKeys) > 0 && g.chance(0.5):
+		return pick(g.rng, g.usedKeys...)
+	case g.chance(hotShare):
+		return Key{g.hotVideo(), g.anyUser()}
+	default:
+		return Key{g.video("video-%04d", int(g.zipf.Uint64())), g.anyUser()} //nolint:gosec // less than Config.Videos
+	}
+}
+
+// nextReaction returns the reaction that a user chooses after the current reaction.
+func (g *generator) nextReaction(current storage.Reaction) storage.Reaction {
+	if current == storage.None {
+		return pick(g.rng, storage.Like, storage.Like, storage.Like, storage.Dislike)
+	}
+	return pick(g.rng, storage.None, storage.None, opposite(current), opposite(current), current)
+}
+
+// expectedVersion usually returns the version that the client saw last, and sometimes an older version or 0.
+func (g *generator) expectedVersion(key Key) int64 {
+	switch version, percent := g.lastResult[key].Version, g.rng.IntN(100); {
+	case percent < 10:
+		return 0
+	case percent < 30:
+		return max(0, version-1)
+	default:
+		return version
+	}
+}
+
+// observe updates the generator with the finished operations of a step. writes may contain nil.
+func (g *generator) observe(s step, ops []Op, writes []*AckedWrite) {
+	var newest *Op
+	for i, op := range ops {
+		if op.Kind == Set && op.HasResult() && (newest == nil || op.Result.Version > newest.Result.Version) {
+			newest = &ops[i]
+		}
+		if writes[i] != nil && writes[i].Token != "" {
+			g.ackedWrites = addToSample(g.rng, g.ackedWrites, writes[i], maxAckedWrites)
+		}
+	}
+	if newest == nil {
+		return
+	}
+	if _, used := g.lastResult[newest.Key]; !used && s.ordinary {
+		g.usedKeys = addToSample(g.rng, g.usedKeys, newest.Key, maxUsedKeys)
+	}
+	g.lastResult[newest.Key] = newest.Result
+}
+
+func (g *generator) set(key Key, desired storage.Reaction) request {
+	return request{Op: Op{Kind: Set, Key: key, Desired: desired}, region: g.home, believed: g.lastResult[key].Reaction}
+}
+
+func (g *generator) get(key Key) step {
+	return step{requests: []request{{Op: Op{Kind: Get, Key: key}, region: g.home}}}
+}
+
+func (g *generator) plainCountRead(key Key) step {
+	return step{countRead: &countRequest{user: key.User, videos: []storage.VideoID{key.Video}, region: g.home}}
+}
+
+func (g *generator) hotVideo() storage.VideoID { return storage.VideoID(g.cfg.VideoPrefix + HotVideo) }
+
+func (g *generator) video(format string, n int) storage.VideoID {
+	return storage.VideoID(g.cfg.VideoPrefix + fmt.Sprintf(format, n))
+}
+
+func (g *generator) anyUser() storage.UserID {
+	return storage.UserID(fmt.Sprintf("user%s-%d-%d", g.cfg.RunID, g.client, g.rng.IntN(g.cfg.UsersPerClient)))
+}
+
+func (g *generator) newIdempotencyKey() string {
+	g.idempotencyKeys++
+	return fmt.Sprintf("%d-%d", g.client, g.idempotencyKeys)
+}
+
+// otherRegion returns the index of a random region that is not the client's own, if such a region exists.
+func (g *generator) otherRegion() int {
+	regions := len(g.cfg.Regions)
+	return (g.home + 1 + g.rng.IntN(max(1, regions-1))) % regions
+}
+
+func (g *generator) chance(probability float64) bool { return g.rng.Float64() < probability }
+
+func pick[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(choices))] }
+
+// addToSample appends item to sample. If sample already has limit items, item replaces a random one.
+func addToSample[T any](rng *rand.Rand, sample []T, item T, limit int) []T {
+	if len(sample) < limit {
+		return append(sample, item)
+	}
+	sample[rng.IntN(limit)] = item
+	return sample
+}
+
+func opposite(r storage.Reaction) storage.Reaction {
+	if r == storage.Like {
+		return storage.Dislike
+	}
+	return storage.Like
+}

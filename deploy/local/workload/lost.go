@@ -1,0 +1,64 @@
+package workload
+
+import (
+	"fmt"
+	"slices"
+
+	"likewise/storage"
+)
+
+// Lost returns one message for each key whose final state contradicts the results in ops.
+// final must come from [History.ReadBack], called when no operation can take effect any more.
+//
+// A key's final state must be the acknowledged state with the highest version. A higher version
+// is allowed only if Sets with an unknown outcome can have produced the final state.
+func Lost(ops, final []Op) []string {
+	opsOf, finalOf := map[Key][]Op{}, map[Key]Result{}
+	for _, op := range ops {
+		opsOf[op.Key] = append(opsOf[op.Key], op)
+	}
+	for _, get := range final {
+		finalOf[get.Key] = get.Result
+	}
+	var lost []string
+	for _, key := range Keys(ops) {
+		problem := "the final read is missing"
+		if result, ok := finalOf[key]; ok {
+			problem = contradiction(opsOf[key], result)
+		}
+		if problem != "" {
+			lost = append(lost, fmt.Sprintf("video %s, user %s: %s", key.Video, key.User, problem))
+		}
+	}
+	return lost
+}
+
+// contradiction describes why one key's operations cannot lead to the final result. It returns "" if they can.
+func contradiction(ops []Op, final Result) string {
+	var newest Result
+	var unknown []storage.Reaction // the desired reactions of the Sets with an unknown outcome
+	reactionAt := map[int64]storage.Reaction{}
+	for _, op := range ops {
+		switch version := op.Result.Version; {
+		case op.Outcome == Unknown && op.Kind == Set:
+			unknown = append(unknown, op.Desired)
+		case op.Outcome == OK:
+			if earlier, ok := reactionAt[version]; ok && earlier != op.Result.Reaction {
+				return fmt.Sprintf("version %d was acknowledged with two different reactions", version)
+			}
+			reactionAt[version] = op.Result.Reaction
+			if version >= newest.Version {
+				newest = op.Result
+			}
+		}
+	}
+	// Each unknown Set raises the version by at most 1. The exception is a key's first version, which is an offset in the change log.
+	switch ahead := final.Version - newest.Version; {
+	case ahead == 0 && final.Reaction == newest.Reaction:
+		return ""
+	case ahead > 0 && slices.Contains(unknown, final.Reaction) && (newest.Version == 0 || ahead <= int64(len(unknown))):
+		return ""
+	default:
+		return fmt.Sprintf("the final state is %s, but the newest acknowledged state is %s", final.state(), newest.state())
+	}
+}

@@ -1,0 +1,137 @@
+package workload
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"likewise/storage"
+)
+
+const (
+	likeOnlyVideos = 8
+	// maxBatch is the API's limit on the number of videos in one batch request.
+	maxBatch = 100
+)
+
+// contendedStep returns a step on one of the keys that all clients share.
+func (g *generator) contendedStep() step {
+	n := g.rng.IntN(g.cfg.Mix.ContendedKeys)
+	key := Key{g.video("contended-%d", n), storage.UserID(fmt.Sprintf("user%s-contended-%d", g.cfg.RunID, n))}
+	set, copies := g.set(key, g.anyReaction()), 1
+	switch percent := g.rng.IntN(100); {
+	case percent < 25:
+		return g.get(key)
+	case percent < 35:
+		set.IdempotencyKey, copies = g.newIdempotencyKey(), 2
+	case percent < 50:
+		set.IdempotencyKey = g.newIdempotencyKey()
+	case percent < 65:
+		set.Expected = new(g.lastResult[key].Version)
+	}
+	g.keepForReplay(set)
+	return step{requests: slices.Repeat([]request{set}, copies)}
+}
+
+func (g *generator) keepForReplay(set request) {
+	if set.IdempotencyKey != "" {
+		g.replayable = addToSample(g.rng, g.replayable, set, maxReplayable)
+	}
+}
+
+// replayStep sends an earlier Set again with the same idempotency key, half of the time to another region.
+// One replay in four changes an argument of the Set, so the service must reject that replay.
+func (g *generator) replayStep() step {
+	set := pick(g.rng, g.replayable...)
+	set.region, set.believed, set.firstTimeout = pick(g.rng, g.home, g.otherRegion()), g.lastResult[set.Key].Reaction, 0
+	switch roll := g.rng.IntN(8); {
+	case roll == 0:
+		set.Desired = opposite(set.Desired)
+	case roll == 1 && set.Expected == nil:
+		set.Expected = new(int64(1))
+	case roll == 1:
+		set.Expected = new(*set.Expected + 1)
+	}
+	return step{requests: []request{set}}
+}
+
+// likeOnlyStep likes a like-only video or reads its counts. Each key of such a video gets exactly one Set.
+// The video's count therefore only rises, which gives the checkers tight bounds for every count read.
+func (g *generator) likeOnlyStep() step {
+	if g.chance(0.5) {
+		return g.countReadStep(g.likeOnlyVideo(g.rng.IntN(likeOnlyVideos)))
+	}
+	user := storage.UserID(fmt.Sprintf("fan%s-%d-%d", g.cfg.RunID, g.client, g.likeOnlyWrites/likeOnlyVideos))
+	set := g.set(Key{g.likeOnlyVideo(g.likeOnlyWrites % likeOnlyVideos), user}, storage.Like)
+	g.likeOnlyWrites++
+	if g.chance(0.5) {
+		set.IdempotencyKey = g.newIdempotencyKey()
+	}
+	return step{requests: []request{set}}
+}
+
+// toggledStep returns a step on the video that the admin client disables and enables.
+func (g *generator) toggledStep() step {
+	key := Key{g.toggledVideo(), g.anyUser()}
+	set := g.set(key, g.anyReaction())
+	switch percent := g.rng.IntN(100); {
+	case percent < 30:
+		return g.plainCountRead(key)
+	case percent < 45:
+		return g.get(key)
+	case percent < 70:
+		set.IdempotencyKey = g.newIdempotencyKey()
+	}
+	g.keepForReplay(set)
+	return step{requests: []request{set}}
+}
+
+// countReadStep returns a count read of a video. A read with a consistency token reads the video of the token's write instead.
+func (g *generator) countReadStep(video storage.VideoID) step {
+	req := &countRequest{user: g.anyUser(), region: g.home}
+	switch {
+	case g.chance(g.cfg.Mix.MaxStalenessShare):
+		req.maxStaleness = pick(g.rng, 100*time.Millisecond, 500*time.Millisecond, time.Second, 3*time.Second)
+	case len(g.ackedWrites) > 0 && g.chance(g.cfg.Mix.TokenShare):
+		req.tokenOf, req.region = pick(g.rng, g.ackedWrites...), pick(g.rng, g.home, g.otherRegion(), g.otherRegion())
+		video = req.tokenOf.Key.Video
+	}
+	req.videos = []storage.VideoID{video}
+	if g.chance(g.cfg.Mix.BatchShare) {
+		req.videos = g.batchOf(video)
+	}
+	return step{countRead: req}
+}
+
+// batchOf returns up to maxBatch distinct videos, beginning with first. Most have consecutive numbers, like the videos on a web page.
+func (g *generator) batchOf(first storage.VideoID) []storage.VideoID {
+	videos, start := []storage.VideoID{first}, g.rng.IntN(g.cfg.Videos)
+	for i := range g.rng.IntN(maxBatch) {
+		video := g.video("video-%04d", (start+i)%g.cfg.Videos)
+		if i%4 == 0 {
+			video = g.anyVideo()
+		}
+		if !slices.Contains(videos, video) {
+			videos = append(videos, video)
+		}
+	}
+	return videos
+}
+
+// anyVideo returns a like-only video, a video that the client has written to, or the hot video.
+func (g *generator) anyVideo() storage.VideoID {
+	switch roll := g.rng.IntN(4); {
+	case roll == 0 && g.cfg.Mix.LikeOnlyShare > 0:
+		return g.likeOnlyVideo(g.rng.IntN(likeOnlyVideos))
+	case roll < 3 && len(g.usedKeys) > 0:
+		return pick(g.rng, g.usedKeys...).Video
+	default:
+		return g.hotVideo()
+	}
+}
+
+func (g *generator) likeOnlyVideo(n int) storage.VideoID { return g.video("like-only-%d", n) }
+
+func (g *generator) anyReaction() storage.Reaction {
+	return pick(g.rng, storage.None, storage.Like, storage.Dislike)
+}

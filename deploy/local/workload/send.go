@@ -1,0 +1,141 @@
+package workload
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http/httptrace"
+	"sync/atomic"
+	"time"
+
+	"connectrpc.com/connect"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/storage"
+)
+
+// Dial returns a client for the node at addr, a host:port. The client asks for uncompressed
+// replies, because compression costs more than it saves on loopback.
+func Dial(client connect.HTTPClient, addr string) likewisev1connect.ReactionServiceClient {
+	return likewisev1connect.NewReactionServiceClient(client, "http://"+addr, connect.WithAcceptCompression("gzip", nil, nil))
+}
+
+// Send sends a Set or Get once, and returns op with its times, outcome, result and error.
+// The times are relative to began. ctx must carry the user's token; see verify.WithToken.
+func Send(ctx context.Context, node likewisev1connect.ReactionServiceClient, began time.Time, op Op) Op {
+	op.Call, op.Attempts = time.Since(began), 1
+	attempt(ctx, node, &op)
+	op.Return = time.Since(began)
+	return op
+}
+
+// attempt sends op once and sets its Outcome, Result and Err. It returns the reply to a successful Set, or nil.
+func attempt(ctx context.Context, node likewisev1connect.ReactionServiceClient, op *Op) *likewisev1.SetReactionResponse {
+	if op.Kind == Get {
+		reply, err := node.GetReaction(ctx, &likewisev1.GetReactionRequest{VideoId: string(op.Key.Video)})
+		op.Outcome, op.Result, op.Err = OK, resultOf(reply), err
+		if err != nil {
+			op.Outcome = Failed // a read has no effect, so its outcome is never unknown
+		}
+		return nil
+	}
+	ctx, outcomeOf := traceWrite(ctx)
+	reply, err := node.SetReaction(ctx, &likewisev1.SetReactionRequest{
+		VideoId: string(op.Key.Video), Reaction: reactionToProto(op.Desired), IdempotencyKey: op.IdempotencyKey, ExpectedVersion: op.Expected,
+	})
+	op.Outcome, op.Result, op.Err = outcomeOf(err), resultOf(reply), err
+	op.Result.Previous, op.Result.Changed = reactionFromProto(reply.GetPreviousReaction()), reply.GetChanged()
+	if current := detail[*likewisev1.VersionMismatch](err); current != nil {
+		op.Result = resultOf(current)
+	}
+	return reply
+}
+
+// traceWrite returns a context for one write, and a function like OutcomeOf for the write's error.
+// That function returns Failed in place of Unknown if the write never got a connection.
+func traceWrite(ctx context.Context) (context.Context, func(error) Outcome) {
+	var connected atomic.Bool
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
+	return httptrace.WithClientTrace(ctx, trace), func(err error) Outcome {
+		if outcome := OutcomeOf(err); outcome != Unknown || connected.Load() {
+			return outcome
+		}
+		return Failed
+	}
+}
+
+// OutcomeOf classifies the error of one write. The outcome is Unknown unless the error proves that the write had no effect.
+func OutcomeOf(err error) Outcome {
+	switch code := connect.CodeOf(err); {
+	case err == nil:
+		return OK
+	case !connect.IsWireError(err):
+		if netErr, ok := errors.AsType[*net.OpError](err); ok && netErr.Op == "dial" {
+			return Failed
+		}
+		return Unknown
+	case detail[*likewisev1.VersionMismatch](err) != nil:
+		return VersionMismatch
+	case detail[*likewisev1.IdempotencyKeyReused](err) != nil:
+		return KeyReused
+	case detail[*likewisev1.VideoNotActive](err) != nil:
+		return VideoDisabled
+	case !retryable(err), code == connect.CodeResourceExhausted, detail[*likewisev1.NothingChanged](err) != nil:
+		return Failed
+	case code == connect.CodeUnavailable && detail[*likewisev1.RetryAfter](err) != nil && detail[*likewisev1.OutcomeUnknown](err) == nil:
+		return Failed
+	default:
+		return Unknown
+	}
+}
+
+// retryable reports whether a request failed with an error that a second attempt may avoid.
+func retryable(err error) bool {
+	switch connect.CodeOf(err) {
+	case connect.CodeInvalidArgument, connect.CodeUnauthenticated, connect.CodePermissionDenied,
+		connect.CodeFailedPrecondition, connect.CodeAlreadyExists, connect.CodeNotFound,
+		connect.CodeOutOfRange, connect.CodeUnimplemented:
+		return !connect.IsWireError(err) || detail[*likewisev1.NothingChanged](err) != nil
+	default:
+		return err != nil
+	}
+}
+
+// detail returns the first error detail of type T that the server sent with err, or nil.
+func detail[T any](err error) (none T) {
+	if connectErr, ok := errors.AsType[*connect.Error](err); ok {
+		for _, d := range connectErr.Details() {
+			message, _ := d.Value() // nil for a type that this client does not know
+			if typed, ok := message.(T); ok {
+				return typed
+			}
+		}
+	}
+	return none
+}
+
+// reactionMessage is any API message that holds a reaction and its version.
+type reactionMessage interface {
+	GetReaction() likewisev1.Reaction
+	GetVersion() int64
+}
+
+func resultOf(m reactionMessage) Result {
+	return Result{Reaction: reactionFromProto(m.GetReaction()), Version: m.GetVersion()}
+}
+
+func reactionFromProto(r likewisev1.Reaction) storage.Reaction {
+	switch r {
+	case likewisev1.Reaction_LIKE:
+		return storage.Like
+	case likewisev1.Reaction_DISLIKE:
+		return storage.Dislike
+	default:
+		return storage.None
+	}
+}
+
+func reactionToProto(r storage.Reaction) likewisev1.Reaction {
+	return likewisev1.Reaction(likewisev1.Reaction_value[r.String()])
+}

@@ -1,0 +1,206 @@
+// Package testcluster starts likewise nodes as real processes for a test, and verifies what they did.
+//
+// A test starts a [Cluster], sends operations through a [Recorder] or a workload, and passes
+// the recorded history to [Cluster.Verify]. The package's TestMain must call [Main].
+package testcluster
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
+	"github.com/stretchr/testify/require"
+
+	"likewise/deploy/local/cluster"
+	"likewise/deploy/local/workload"
+	"likewise/e2e/harness/wait"
+	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions"
+	"likewise/routing"
+	"likewise/storage"
+	"likewise/storage/storagetest"
+)
+
+// Secret signs the tokens that a cluster accepts by default.
+const Secret = "a secret of the end-to-end tests and of nothing else" //nolint:gosec // it protects nothing
+
+// Token returns a user's bearer token, signed with [Secret].
+func Token(user string, scopes ...string) (string, error) { return mintToken(Secret, user, scopes...) }
+
+func mintToken(secret, user string, scopes ...string) (string, error) {
+	return regions.MintToken([]byte(secret), regions.Claims{Subject: user, Scopes: scopes}, 24*time.Hour)
+}
+
+// Cluster is a running set of nodes on one database.
+type Cluster struct {
+	*cluster.Cluster
+	// Config is the configuration that the nodes were started with, defaults included.
+	Config cluster.Config
+	// HTTP is a client for the nodes' listeners.
+	HTTP *http.Client
+}
+
+// Start starts a cluster, waits until it is healthy, and stops it when the test ends.
+// If the test fails, Start logs the end of each node's log.
+//
+// The zero cfg starts two nodes in each of the regions eu, us and ap, on a fresh database.
+// The nodes do not reconcile, and wait for a peer for up to [wait.Timeout].
+// Flags in cfg.Args override these defaults.
+func Start(t testing.TB, cfg cluster.Config) *Cluster {
+	t.Helper()
+	c := &Cluster{
+		Config: withDefaults(t, cfg),
+		HTTP:   &http.Client{Timeout: wait.Timeout, Transport: &http.Transport{MaxIdleConnsPerHost: 128, DisableCompression: true}},
+	}
+	var err error
+	c.Cluster, err = cluster.Start(t.Context(), c.Config)
+	require.NoError(t, err)
+	t.Cleanup(func() { c.stop(t) })
+	c.AwaitHealthy(t)
+	return c
+}
+
+func withDefaults(t testing.TB, cfg cluster.Config) cluster.Config {
+	t.Helper()
+	if cfg.Binary == "" {
+		cfg.Binary = Binary(t)
+	}
+	if cfg.Regions == nil {
+		cfg.Regions = []string{"eu", "us", "ap"}
+	}
+	if cfg.DatabaseURL == "" {
+		cfg.DatabaseURL = storagetest.EmptyURL(t)
+	}
+	if cfg.DatabaseURLOf == nil && storagetest.OnCockroachDB() {
+		cfg.DatabaseURLOf = func(node string) string {
+			region, _, _ := strings.Cut(node, "-")
+			return storagetest.GatewayURL(cfg.DatabaseURL, region)
+		}
+	}
+	if cfg.JWTSecret == "" {
+		cfg.JWTSecret = Secret
+	}
+	if cfg.StartTimeout == 0 {
+		cfg.StartTimeout = 5 * time.Minute // a migration on CockroachDB runs many jobs in sequence
+	}
+	cfg.Env = append([]string{
+		"LIKEWISE_RECONCILE_RATE=0", // reconcile would repair the drift that a test looks for
+		"LIKEWISE_GOSSIP_REJOIN=500ms",
+		"LIKEWISE_PEER_TIMEOUT=" + wait.Timeout.String(), // a node on a busy machine must not count as failed
+	}, cfg.Env...)
+	return cfg
+}
+
+func (c *Cluster) stop(t testing.TB) {
+	t.Helper()
+	c.HTTP.CloseIdleConnections()
+	for _, n := range c.Nodes() {
+		if t.Failed() {
+			t.Logf("the log of %s ends with\n%s", n.Name(), n.LogTail())
+		}
+		n.Kill() // a drain takes seconds, and has its own tests
+	}
+	require.NoError(t, c.Close(context.WithoutCancel(t.Context())))
+}
+
+// Node returns the node with a name such as "eu-1", or nil.
+func (c *Cluster) Node(name string) *cluster.Node {
+	if i := slices.IndexFunc(c.Nodes(), func(n *cluster.Node) bool { return n.Name() == name }); i >= 0 {
+		return c.Nodes()[i]
+	}
+	return nil
+}
+
+// Client returns a Connect client for a node's API listener.
+func (c *Cluster) Client(n *cluster.Node) likewisev1connect.ReactionServiceClient {
+	return workload.Dial(c.HTTP, n.Addr())
+}
+
+// AwaitHealthy waits until every node lists all nodes as ready, and skips no peer.
+func (c *Cluster) AwaitHealthy(t testing.TB) {
+	t.Helper()
+	if len(c.Nodes()) == 1 {
+		return // a single node does not gossip
+	}
+	for _, n := range c.Nodes() {
+		wait.Until(t, n.Name()+" lists all nodes as ready and skips no peer", func() bool {
+			return c.Metric(t, n, "likewise_routing_nodes", "state=ready") == float64(len(c.Nodes())) &&
+				c.Metric(t, n, "likewise_regions_peers_avoided") == 0
+		})
+	}
+}
+
+// Metric returns the sum of a node's counter or gauge samples that have all the given labels.
+// A label has the form "state=ready". The sum is 0 if no sample matches.
+func (c *Cluster) Metric(t testing.TB, n *cluster.Node, name string, labels ...string) (sum float64) {
+	t.Helper()
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.OpsAddr()+"/metrics", http.NoBody)
+	require.NoError(t, err)
+	resp, err := c.HTTP.Do(req)
+	require.NoError(t, err)
+	defer resp.Body.Close()
+	parser := expfmt.NewTextParser(model.UTF8Validation)
+	families, err := parser.TextToMetricFamilies(resp.Body)
+	require.NoError(t, err)
+	for _, sample := range families[name].GetMetric() {
+		matched := 0
+		for _, label := range sample.GetLabel() {
+			if slices.Contains(labels, label.GetName()+"="+label.GetValue()) {
+				matched++
+			}
+		}
+		if matched == len(labels) {
+			sum += sample.GetCounter().GetValue() + sample.GetGauge().GetValue()
+		}
+	}
+	return sum
+}
+
+// HomeNode returns the name of the node that commits a key's writes while all nodes are ready.
+// It assumes the topology that the cluster started with.
+func (c *Cluster) HomeNode(t testing.TB, key workload.Key) string {
+	t.Helper()
+	var names []routing.Region
+	for _, region := range c.Config.Regions {
+		names = append(names, routing.Region(region))
+	}
+	topology, err := routing.NewTopology(1, routing.Contiguous(names))
+	require.NoError(t, err)
+	var nodes []routing.Node
+	for _, n := range c.Nodes() {
+		nodes = append(nodes, routing.Node{Name: n.Name(), Region: routing.Region(n.Region()), State: routing.Ready})
+	}
+	home, _ := routing.NewMap(topology, nodes).HomeNode(routing.SlotOf(string(key.Video), string(key.User)))
+	return home.Name
+}
+
+// KeysAt returns n keys of a video whose home node is the named node.
+func (c *Cluster) KeysAt(t testing.TB, node string, video storage.VideoID, n int) (keys []workload.Key) {
+	t.Helper()
+	for i := 0; len(keys) < n; i++ {
+		key := workload.Key{Video: video, User: storage.UserID(fmt.Sprint("user-", i))}
+		if c.HomeNode(t, key) == node {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// Command runs the cluster's binary with an empty environment, and returns its standard output.
+// The command must succeed.
+func (c *Cluster) Command(t testing.TB, args ...string) string {
+	t.Helper()
+	var stderr strings.Builder
+	cmd := exec.CommandContext(t.Context(), c.Config.Binary, args...)
+	cmd.Env, cmd.Stderr = []string{}, &stderr
+	stdout, err := cmd.Output()
+	require.NoError(t, err, "%s%s", stdout, &stderr)
+	return strings.TrimSpace(string(stdout))
+}
