@@ -1,5 +1,5 @@
-// Package verify checks that shown counts, stored counts and a recount of the reactions
-// are equal. The command verify, the demo, the benchmarks and the fault suite all use it.
+// Package verify compares three values for each video: the counts that the nodes return, the counts
+// stored in the database, and a recount of the reaction rows. All three must be equal.
 package verify
 
 import (
@@ -18,36 +18,36 @@ import (
 )
 
 const (
-	// batch is the most videos of one BatchGetCounts.
-	batch = 100
-	// attempts is how often a video is compared while it differs under traffic.
-	attempts   = 10
-	retryPause = 50 * time.Millisecond
-	// nodeTimeout bounds the reads of one batch from one node.
+	// maxBatch is the API's limit on the number of videos in one BatchGetCounts call.
+	maxBatch = 100
+	// maxAttempts limits the comparisons of a video whose counts differ while clients write.
+	maxAttempts  = 10
+	retryBackoff = 50 * time.Millisecond
+	// nodeTimeout limits the time to read one batch from one node, including retries.
 	nodeTimeout = 30 * time.Second
 )
 
-// Shown holds the counts that one node shows.
+// Shown holds the counts that one node returned.
 type Shown struct {
 	Node string `json:"node"`
 	storage.Tally
 }
 
-// Row is the last comparison of one video. Stored and Recount are of one snapshot.
+// Row is the last comparison of one video. Stored and Recount come from the same database snapshot.
 type Row struct {
 	Video   storage.VideoID `json:"video"`
 	Stored  storage.Tally   `json:"stored"`
 	Recount storage.Tally   `json:"recount"`
 	Shown   []Shown         `json:"shown"`
-	// Deleted means that nodes show no counts, because the video is deleted.
+	// Deleted means that the video is deleted, so the nodes return no counts for it.
 	Deleted bool `json:"deleted,omitempty"`
-	// Changing means that the reactions changed during every attempt. Shown then proves nothing.
+	// Changing means that the reactions changed during every attempt. Drift then ignores Shown.
 	Changing bool `json:"changing,omitempty"`
 	// Unavailable is the error of a node that had no current counts.
 	Unavailable string `json:"unavailable,omitempty"`
 }
 
-// Drift sums the distances of the stored and the shown counts from the recount.
+// Drift returns the total difference between the recount and each other count: the stored count and every node's count.
 func (r Row) Drift() int64 {
 	drift := distance(r.Stored, r.Recount)
 	for _, shown := range r.Shown {
@@ -58,10 +58,10 @@ func (r Row) Drift() int64 {
 	return drift
 }
 
-// distance is capped, so that a sum of distances cannot overflow.
+// distance returns the absolute difference in likes plus dislikes. It caps the result, so that a sum of distances cannot overflow.
 func distance(a, b storage.Tally) int64 {
-	const most = 1 << 40
-	return min(most, max(a.Likes-b.Likes, b.Likes-a.Likes)) + min(most, max(a.Dislikes-b.Dislikes, b.Dislikes-a.Dislikes))
+	const limit = 1 << 40
+	return min(limit, max(a.Likes-b.Likes, b.Likes-a.Likes)) + min(limit, max(a.Dislikes-b.Dislikes, b.Dislikes-a.Dislikes))
 }
 
 func (r Row) String() string {
@@ -71,16 +71,16 @@ func (r Row) String() string {
 // Report is the result of a verification.
 type Report struct {
 	Checked int
-	// Rows holds the videos that were asked for by name. For All, it omits the videos that are right.
+	// Rows has one row for each video. [Verifier.All] omits the rows of videos that it verified as correct.
 	Rows []Row
 }
 
-// Wrong returns the rows with drift. It is never nil.
+// Wrong returns the rows with drift. The result is never nil.
 func (r Report) Wrong() []Row {
 	return slices.DeleteFunc(append([]Row{}, r.Rows...), func(row Row) bool { return row.Drift() == 0 })
 }
 
-// Changing returns how many videos changed too fast to compare their shown counts.
+// Changing returns the number of videos that changed too often for a comparison with the nodes' counts.
 func (r Report) Changing() int {
 	return len(slices.DeleteFunc(slices.Clone(r.Rows), func(row Row) bool { return !row.Changing }))
 }
@@ -94,22 +94,22 @@ type store interface {
 // Nodes maps the names of nodes to their clients.
 type Nodes = map[string]likewisev1connect.ReactionServiceClient
 
-// Verifier compares the counts of some nodes and their database.
+// Verifier compares the counts that Nodes return with the counts and reactions in Store.
 type Verifier struct {
 	Store store
 	Nodes Nodes
-	// Token is a bearer token, if counts are private.
+	// Token is the bearer token for count reads. It is needed only if the nodes require authentication for counts.
 	Token string
-	// WritesStopped means that writes have stopped. The Verifier then reads counts as any client
-	// does, through caches and followers, until their as-of is current. It compares only once.
-	// Otherwise it reads past the caches, and compares again while a video changes.
+	// WritesStopped states that no client writes during the verification. The Verifier then reads through
+	// caches and followers like any client, waits for a current as-of, and compares once.
+	// Otherwise the Verifier bypasses the caches, and repeats the comparison while a video changes.
 	WritesStopped bool
 }
 
 // All verifies every video, and calls progress with the number of videos checked so far.
 func (v Verifier) All(ctx context.Context, progress func(int)) (all Report, err error) {
 	for after := storage.VideoID(""); ; {
-		videos, err := v.Store.Videos(ctx, after, 5*batch)
+		videos, err := v.Store.Videos(ctx, after, 5*maxBatch)
 		if err != nil || len(videos) == 0 {
 			return all, err
 		}
@@ -126,27 +126,28 @@ func (v Verifier) All(ctx context.Context, progress func(int)) (all Report, err 
 
 // Videos verifies the given videos.
 func (v Verifier) Videos(ctx context.Context, videos []storage.VideoID) (Report, error) {
-	report, open := Report{Checked: len(videos), Rows: make([]Row, len(videos))}, make([]*Row, len(videos))
+	report, pending := Report{Checked: len(videos), Rows: make([]Row, len(videos))}, make([]*Row, len(videos))
 	for i, video := range videos {
-		report.Rows[i].Video, open[i] = video, &report.Rows[i]
+		report.Rows[i].Video, pending[i] = video, &report.Rows[i]
 	}
 	began, err := v.Store.Now(ctx)
 	for attempt := 1; err == nil; attempt++ {
-		for rows := range slices.Chunk(open, batch) {
+		for rows := range slices.Chunk(pending, maxBatch) {
 			if err := v.compare(ctx, rows, began); err != nil {
 				return report, err
 			}
 		}
-		open = slices.DeleteFunc(open, func(r *Row) bool { return r.Stored != r.Recount || (r.Drift() == 0 && !r.Changing) })
-		if v.WritesStopped || len(open) == 0 || attempt == attempts {
+		pending = slices.DeleteFunc(pending, func(r *Row) bool { return r.Stored != r.Recount || (r.Drift() == 0 && !r.Changing) })
+		if v.WritesStopped || len(pending) == 0 || attempt == maxAttempts {
 			break
 		}
-		storage.Sleep(ctx, retryPause)
+		storage.Sleep(ctx, retryBackoff)
 	}
 	return report, err
 }
 
-// compare fills the rows. If a video differs under traffic, a second recount shows whether it has changed meanwhile.
+// compare fills each row with its video's recount, stored counts and counts at the nodes.
+// If the counts differ while clients write, compare recounts again to detect a concurrent change.
 func (v Verifier) compare(ctx context.Context, rows []*Row, began time.Time) error {
 	request := &likewisev1.BatchGetCountsRequest{}
 	for _, row := range rows {
@@ -165,16 +166,17 @@ func (v Verifier) compare(ctx context.Context, rows []*Row, began time.Time) err
 	}
 	for _, row := range rows {
 		if !v.WritesStopped && row.Drift() != 0 {
-			again, err := v.Store.Recount(ctx, row.Video)
+			second, err := v.Store.Recount(ctx, row.Video)
 			if err != nil {
 				return err
 			}
-			row.Changing = again.Rows != row.Recount
+			row.Changing = second.Rows != row.Recount
 		}
 	}
 	return nil
 }
 
+// addShown reads the counts from all nodes concurrently, and adds the counts to the rows.
 func (v Verifier) addShown(ctx context.Context, rows []*Row, request *likewisev1.BatchGetCountsRequest, began time.Time) error {
 	nodes := slices.Sorted(maps.Keys(v.Nodes))
 	replies := make([]*likewisev1.BatchGetCountsResponse, len(nodes))
@@ -203,7 +205,7 @@ func (v Verifier) addShown(ctx context.Context, rows []*Row, request *likewisev1
 	return nil
 }
 
-// read calls one node. With WritesStopped, it repeats the call until no as-of is before began.
+// read requests counts from one node. With WritesStopped, read retries until every video's as-of has reached began.
 func (v Verifier) read(ctx context.Context, node string, request *likewisev1.BatchGetCountsRequest, began time.Time) (*likewisev1.BatchGetCountsResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
@@ -217,7 +219,7 @@ func (v Verifier) read(ctx context.Context, node string, request *likewisev1.Bat
 		if err == nil {
 			return reply, nil
 		}
-		if !v.WritesStopped || !storage.Sleep(ctx, retryPause) {
+		if !v.WritesStopped || !storage.Sleep(ctx, retryBackoff) {
 			return nil, fmt.Errorf("asking %s for counts: %w", node, err)
 		}
 	}

@@ -2,17 +2,16 @@ package verify
 
 import (
 	"context"
-	"fmt"
-	"net/http"
-	"net/http/httptest"
-	"strings"
-	"sync"
+	"errors"
+	"maps"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
-	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
@@ -21,153 +20,112 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// site is a database and a node in one.
-type site struct {
-	likewisev1connect.UnimplementedReactionServiceHandler
-
-	mu       sync.Mutex
-	recounts map[storage.VideoID]storage.Recount // guarded by mu
-	shown    map[storage.VideoID]storage.Tally   // guarded by mu
-	// writes, if not 0, is how many looks at a video a like comes between.
-	writes  int             // guarded by mu
-	deleted storage.VideoID // guarded by mu
+// fakeVideo holds a video's number of likes in the reaction rows, in the stored counts, and at the node.
+type fakeVideo struct {
+	rows, stored, shown int64
+	// newLikes is the number of count reads that are each preceded by a new like.
+	newLikes int
+	// staleReads is the number of count reads that return 0 likes with an old as-of.
+	staleReads int
+	errorCode  string // if not empty, the node returns this error in place of the counts
 }
 
-func (s *site) Recount(_ context.Context, video storage.VideoID) (storage.Recount, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.recounts[video], nil
+// fakeCluster acts as both the database and the only node.
+type fakeCluster struct {
+	likewisev1connect.ReactionServiceClient
+	videos map[storage.VideoID]*fakeVideo
+	err    error // the error of every call to the node
 }
 
-func (s *site) Videos(_ context.Context, after storage.VideoID, limit int) ([]storage.VideoID, error) {
-	var page []storage.VideoID
-	for _, video := range []storage.VideoID{"a", "b", "c"} {
-		if video > after && len(page) < min(limit, 2) {
-			page = append(page, video)
-		}
-	}
-	return page, nil
+func (*fakeCluster) Now(context.Context) (time.Time, error) { return time.Now(), nil }
+
+func (c *fakeCluster) Recount(_ context.Context, id storage.VideoID) (storage.Recount, error) {
+	return storage.Recount{Rows: storage.Tally{Likes: c.videos[id].rows}, Stored: storage.Tally{Likes: c.videos[id].stored}}, nil
 }
 
-func (*site) Now(context.Context) (time.Time, error) { return time.Now(), nil }
+// Videos returns pages of at most two videos.
+func (c *fakeCluster) Videos(_ context.Context, after storage.VideoID, _ int) ([]storage.VideoID, error) {
+	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(c.videos)), func(id storage.VideoID) bool { return id <= after })
+	return ids[:min(2, len(ids))], nil
+}
 
-func (s *site) BatchGetCounts(_ context.Context, req *likewisev1.BatchGetCountsRequest) (*likewisev1.BatchGetCountsResponse, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var outcomes []string
-	for _, id := range req.GetVideoIds() {
-		video := storage.VideoID(id)
-		if s.writes > 0 {
-			s.writes--
-			r := s.recounts[video]
-			r.Rows.Likes++
-			r.Stored.Likes++
-			s.recounts[video], s.shown[video] = r, r.Rows
-		}
-		outcome := fmt.Sprintf(`{"counts":{"likes":%d,"dislikes":%d}}`, s.shown[video].Likes, s.shown[video].Dislikes)
-		if video == s.deleted {
-			outcome = `{"error":{"code":"not_found"}}`
-		}
-		outcomes = append(outcomes, outcome)
-	}
+func (c *fakeCluster) BatchGetCounts(_ context.Context, req *likewisev1.BatchGetCountsRequest) (*likewisev1.BatchGetCountsResponse, error) {
 	reply := &likewisev1.BatchGetCountsResponse{}
-	return reply, protojson.Unmarshal([]byte(`{"outcomes":[`+strings.Join(outcomes, ",")+`]}`), reply)
+	for _, id := range req.GetVideoIds() {
+		reply.Outcomes = append(reply.Outcomes, c.videos[storage.VideoID(id)].read())
+	}
+	return reply, c.err
 }
 
-func setup(t *testing.T) (*site, Verifier) {
-	t.Helper()
-	same := storage.Tally{Likes: 3, Dislikes: 1}
-	s := &site{
-		recounts: make(map[storage.VideoID]storage.Recount),
-		shown:    make(map[storage.VideoID]storage.Tally),
+func (v *fakeVideo) read() *likewisev1.CountsOutcome {
+	if v.errorCode != "" {
+		return &likewisev1.CountsOutcome{Outcome: &likewisev1.CountsOutcome_Error{Error: &likewisev1.ItemError{Code: v.errorCode, Message: v.errorCode}}}
 	}
-	for _, video := range []storage.VideoID{"a", "b", "c"} {
-		s.recounts[video], s.shown[video] = storage.Recount{Stored: same, Rows: same}, same
+	if v.newLikes > 0 {
+		v.newLikes, v.rows, v.stored, v.shown = v.newLikes-1, v.rows+1, v.stored+1, v.shown+1
 	}
-	mux := http.NewServeMux()
-	mux.Handle(likewisev1connect.NewReactionServiceHandler(s))
-	server := httptest.NewServer(mux)
-	t.Cleanup(server.Close)
-	return s, Verifier{Store: s, Nodes: Nodes{"eu-1": likewisev1connect.NewReactionServiceClient(server.Client(), server.URL)}}
+	counts := &likewisev1.Counts{Likes: v.shown, AsOf: timestamppb.Now()}
+	if v.staleReads > 0 {
+		v.staleReads--
+		counts = &likewisev1.Counts{AsOf: timestamppb.New(time.Now().Add(-time.Hour))}
+	}
+	return &likewisev1.CountsOutcome{Outcome: &likewisev1.CountsOutcome_Counts{Counts: counts}}
 }
+
+func (c *fakeCluster) verifier() Verifier { return Verifier{Store: c, Nodes: Nodes{"eu-1": c}} }
 
 func TestVerifier(t *testing.T) { // R51
 	t.Parallel()
+	type result struct {
+		drift       int64
+		changing    int
+		deleted     bool
+		unavailable string
+	}
+	for name, test := range map[string]struct {
+		video         fakeVideo
+		writesStopped bool
+		want          result
+	}{
+		"accepts equal counts":                         {video: fakeVideo{rows: 3, stored: 3, shown: 3}},
+		"detects a wrong count at a node":              {video: fakeVideo{rows: 3, stored: 3, shown: 4}, want: result{drift: 1}},
+		"detects a wrong stored count":                 {video: fakeVideo{rows: 2, stored: 3, shown: 3}, want: result{drift: 2}},
+		"compares again until a video stops changing":  {video: fakeVideo{newLikes: maxAttempts - 1}},
+		"reports a changing video without drift":       {video: fakeVideo{newLikes: maxAttempts}, want: result{changing: 1}},
+		"accepts a deleted video":                      {video: fakeVideo{rows: 3, stored: 3, errorCode: "not_found"}, want: result{deleted: true}},
+		"checks the stored count of a deleted video":   {video: fakeVideo{rows: 2, stored: 3, errorCode: "not_found"}, want: result{drift: 1, deleted: true}},
+		"reports a node that has no current counts":    {video: fakeVideo{errorCode: "unavailable"}, want: result{unavailable: "eu-1: unavailable"}},
+		"waits for a current as-of after writes ended": {video: fakeVideo{rows: 3, stored: 3, shown: 3, staleReads: 3}, writesStopped: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				v := (&fakeCluster{videos: map[storage.VideoID]*fakeVideo{"cat": &test.video}}).verifier()
+				v.WritesStopped = test.writesStopped
+				report, err := v.Videos(t.Context(), []storage.VideoID{"cat"})
+				require.NoError(t, err)
+				row := report.Rows[0]
+				require.Equal(t, test.want, result{row.Drift(), report.Changing(), row.Deleted, row.Unavailable})
+			})
+		})
+	}
+}
 
-	t.Run("finds nothing where all are equal, over all pages", func(t *testing.T) {
-		t.Parallel()
-		_, a := setup(t)
-		var progress []int
-		report, err := a.All(t.Context(), func(n int) { progress = append(progress, n) })
-		require.NoError(t, err)
-		require.Equal(t, Report{Checked: 3}, report)
-		require.Equal(t, []int{2, 3}, progress)
-	})
+func TestVerifierAllReadsEveryPageAndOmitsCorrectVideos(t *testing.T) { // R51
+	t.Parallel()
+	cluster := &fakeCluster{videos: map[storage.VideoID]*fakeVideo{"a": {}, "b": {}, "c": {shown: 1}}}
+	var progress []int
+	report, err := cluster.verifier().All(t.Context(), func(checked int) { progress = append(progress, checked) })
+	require.NoError(t, err)
+	require.Equal(t, []int{2, 3}, progress)
+	require.Equal(t, 3, report.Checked)
+	require.Len(t, report.Rows, 1)
+	require.EqualValues(t, "c", report.Wrong()[0].Video)
+}
 
-	t.Run("finds a node that shows something else", func(t *testing.T) {
-		t.Parallel()
-		s, a := setup(t)
-		s.shown["b"] = storage.Tally{Likes: 4, Dislikes: 1}
-		report, err := a.All(t.Context(), func(int) {})
-		require.NoError(t, err)
-		require.Len(t, report.Wrong(), 1)
-		require.EqualValues(t, "b", report.Wrong()[0].Video)
-		require.EqualValues(t, 1, report.Wrong()[0].Drift())
-	})
-
-	t.Run("finds a stored count that is not the recount, even if it is shown", func(t *testing.T) {
-		t.Parallel()
-		s, a := setup(t)
-		s.recounts["c"] = storage.Recount{Stored: storage.Tally{Likes: 3, Dislikes: 1}, Rows: storage.Tally{Likes: 2, Dislikes: 1}}
-		report, err := a.Videos(t.Context(), []storage.VideoID{"a", "c"})
-		require.NoError(t, err)
-		require.Len(t, report.Wrong(), 1)
-		require.Len(t, report.Rows, 2, "videos asked for by name are listed, right or not")
-	})
-
-	t.Run("looks again while a video changes", func(t *testing.T) {
-		t.Parallel()
-		s, a := setup(t)
-		s.writes = attempts - 1
-		report, err := a.Videos(t.Context(), []storage.VideoID{"a"})
-		require.NoError(t, err)
-		require.Empty(t, report.Wrong())
-		require.Zero(t, report.Changing())
-	})
-
-	t.Run("does not call a video wrong that changes all the time", func(t *testing.T) {
-		t.Parallel()
-		s, a := setup(t)
-		s.writes = 1000
-		report, err := a.Videos(t.Context(), []storage.VideoID{"a"})
-		require.NoError(t, err)
-		require.Empty(t, report.Wrong())
-		require.Equal(t, 1, report.Changing())
-	})
-
-	t.Run("compares what is stored of a deleted video, of which nothing is shown", func(t *testing.T) {
-		t.Parallel()
-		s, a := setup(t)
-		s.deleted = "b"
-		report, err := a.Videos(t.Context(), []storage.VideoID{"b"})
-		require.NoError(t, err)
-		require.Empty(t, report.Wrong())
-		require.True(t, report.Rows[0].Deleted)
-		require.Empty(t, report.Rows[0].Shown)
-
-		s.recounts["b"] = storage.Recount{Stored: storage.Tally{Likes: 3}, Rows: storage.Tally{Likes: 2}}
-		report, err = a.All(t.Context(), func(int) {})
-		require.NoError(t, err)
-		require.Len(t, report.Wrong(), 1)
-	})
-
-	t.Run("names the node that does not answer", func(t *testing.T) {
-		t.Parallel()
-		s, _ := setup(t)
-		transport := &http.Transport{}
-		t.Cleanup(transport.CloseIdleConnections)
-		a := Verifier{Store: s, Nodes: Nodes{"us-2": likewisev1connect.NewReactionServiceClient(&http.Client{Transport: transport}, "http://127.0.0.1:1")}}
-		_, err := a.Videos(t.Context(), []storage.VideoID{"a"})
-		require.ErrorContains(t, err, "us-2")
-	})
+func TestVerifierErrorNamesUnreachableNode(t *testing.T) {
+	t.Parallel()
+	cluster := &fakeCluster{videos: map[storage.VideoID]*fakeVideo{"cat": {}}, err: errors.New("connection refused")}
+	_, err := cluster.verifier().Videos(t.Context(), []storage.VideoID{"cat"})
+	require.ErrorContains(t, err, "eu-1")
 }

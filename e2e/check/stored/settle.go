@@ -7,55 +7,47 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"likewise/storage"
 )
 
 const (
-	// quietFor is longer than a node pauses between two attempts, and than nodes and
-	// clients have the kernel try to deliver what was sent into a cut.
-	quietFor = 2500 * time.Millisecond
-	// settleTimeout bounds the wait for it. A transaction that nobody goes on with
-	// is ended by the database after 2 s.
-	settleTimeout = 30 * time.Second
-	quietEvery    = 100 * time.Millisecond
+	// idlePeriod is longer than a node's backoff between two attempts. It is also longer
+	// than the kernel retransmits a request that was sent into a network partition.
+	idlePeriod = 2500 * time.Millisecond
+	// settleTimeout limits Settle. The database aborts an abandoned transaction much sooner, after 2 s.
+	settleTimeout = time.Minute
+	pollInterval  = 100 * time.Millisecond
 )
 
-// Settle waits until no transaction of a node is open in a PostgreSQL database,
-// and none changes anything, for so long that what may still take effect afterwards,
-// never will. It also waits until the projection has caught up.
+// activityQuery returns whether a write transaction is open or the projection lags, and the sum of all slots' log offsets.
+const activityQuery = `SELECT (SELECT count(*) FROM pg_stat_activity
+	WHERE datname = current_database() AND application_name = 'likewise-write' AND state <> 'idle') > 0
+	OR EXISTS (SELECT FROM slots AS s JOIN cursors AS c USING (slot) WHERE c.name = 'counts' AND s.counts_async AND c.next_offset <> s.next_offset),
+	(SELECT sum(next_offset)::INT8 FROM slots)`
+
+var errNotIdle = errors.New("the database did not become idle: nodes still write, or the projection lags")
+
+// Settle waits until a PostgreSQL database has had no write and no projection lag for 2.5 s.
+// After that, a write with an unknown outcome can no longer take effect.
 func Settle(ctx context.Context, url string) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, settleTimeout, errNotQuiet)
+	ctx, cancel := context.WithTimeoutCause(ctx, settleTimeout, errNotIdle)
 	defer cancel()
 	conn, err := pgx.Connect(ctx, url)
 	if err != nil {
-		return fmt.Errorf("waiting for quiet: %w", err)
+		return fmt.Errorf("waiting for the database to become idle: %w", err)
 	}
-	defer conn.Close(context.WithoutCancel(ctx)) //nolint:errcheck // nothing is written
-	tick := time.NewTicker(quietEvery)
-	defer tick.Stop()
-	var last int64
-	since := time.Now()
-	for time.Since(since) < quietFor {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+	defer conn.Close(context.WithoutCancel(ctx)) //nolint:errcheck // the connection only reads
+	var lastOffsets int64
+	for idleSince := time.Now(); time.Since(idleSince) < idlePeriod; {
+		if !storage.Sleep(ctx, pollInterval) {
 			return errors.Join(context.Cause(ctx), err)
 		}
 		var busy bool
-		var changes int64
-		busy, changes, err = activity(ctx, conn)
-		if err != nil || busy || changes != last {
-			last, since = changes, time.Now()
+		var offsets int64
+		if err = conn.QueryRow(ctx, activityQuery).Scan(&busy, &offsets); err != nil || busy || offsets != lastOffsets {
+			lastOffsets, idleSince = offsets, time.Now()
 		}
 	}
 	return nil
-}
-
-var errNotQuiet = errors.New("the database does not come to rest: transactions of nodes are open, or the projection lags")
-
-func activity(ctx context.Context, conn *pgx.Conn) (busy bool, changes int64, err error) {
-	err = conn.QueryRow(ctx, `SELECT (SELECT count(*) FROM pg_stat_activity
-		WHERE datname = current_database() AND application_name = 'likewise-write' AND state <> 'idle') > 0
-		OR EXISTS (SELECT FROM slots AS s JOIN cursors AS c USING (slot) WHERE c.name = 'counts' AND s.counts_async AND c.next_offset <> s.next_offset),
-		(SELECT sum(next_offset)::INT8 FROM slots)`).Scan(&busy, &changes)
-	return busy, changes, err
 }
