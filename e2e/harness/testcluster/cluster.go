@@ -29,7 +29,7 @@ import (
 )
 
 // Secret signs the tokens that a cluster accepts by default.
-const Secret = "a secret of the end-to-end tests and of nothing else" //nolint:gosec // it protects nothing
+const Secret = "a secret of the end-to-end tests and of nothing else"
 
 // Token returns a user's bearer token, signed with [Secret].
 func Token(user string, scopes ...string) (string, error) { return mintToken(Secret, user, scopes...) }

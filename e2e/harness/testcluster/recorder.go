@@ -41,7 +41,7 @@ func (c *Cluster) NewRecorder(t testing.TB) *Recorder {
 // An error that neither load, a race nor a fault can explain fails the test.
 func (r *Recorder) Do(ctx context.Context, n *cluster.Node, op workload.Op) workload.Op {
 	token, err := mintToken(r.cluster.Config.JWTSecret, string(op.Key.User))
-	assert.NoError(r.t, err)
+	assert.NoError(r.t, err) //nolint:testifylint // Do may run outside the test's goroutine
 	op.Node, op.Region = n.Name(), n.Region()
 	op = workload.Send(verify.WithToken(ctx, token), r.cluster.Client(n), r.Began(), op)
 	r.Add(op)
