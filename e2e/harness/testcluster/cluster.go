@@ -8,7 +8,9 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -161,6 +163,14 @@ func (c *Cluster) Metric(t testing.TB, n *cluster.Node, name string, labels ...s
 		}
 	}
 	return sum
+}
+
+// Log returns a node's whole log.
+func (c *Cluster) Log(t testing.TB, n *cluster.Node) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(c.Dir(), n.Name()+".log"))
+	require.NoError(t, err)
+	return string(text)
 }
 
 // HomeNode returns the name of the node that commits a key's writes while all nodes are ready.

@@ -1,0 +1,216 @@
+//go:build faults
+
+package faults
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"connectrpc.com/connect"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"likewise/deploy/local/cluster"
+	"likewise/e2e/harness/pgproxy"
+	"likewise/e2e/harness/testcluster"
+	"likewise/e2e/harness/wait"
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/verify"
+	"likewise/routing"
+	"likewise/storage"
+)
+
+// Clients of every protocol disconnect at each step of a write. The write takes effect once or not at all.
+// A retry with the same idempotency key then returns the result of the write's only effect.
+func TestClientDisconnect(t *testing.T) {
+	t.Parallel()
+	f := start(t, cluster.Config{Args: []string{longDeadline}})
+
+	t.Run("before the request", func(t *testing.T) {
+		w := f.newWriters(t, "unsent", 1)
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		w.send(ctx)()
+		w.requireStored(0)
+	})
+	t.Run("while the write is queued", func(t *testing.T) {
+		w := f.newWriters(t, "queued", 2)
+		unblock, disconnect := w.enqueue()
+		disconnect()
+		unblock()
+		f.blockSlot(t, f.target, w.slot)() // this write commits only after the node has processed the slot's queue
+		w.requireStored(0)
+		w.requireRetryAppliesOnce()
+	})
+	for i, tt := range []struct {
+		name   string
+		fault  pgproxy.Fault
+		stored int
+	}{
+		{"before the commit arrives", pgproxy.HoldCommit(), 0},
+		{"before the reply to the commit", pgproxy.StallCommitReply(), 1},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			w := f.newWriters(t, storage.VideoID(fmt.Sprint("commit-", i)), routing.Slot(3+i))
+			unblock, disconnect := w.enqueue()
+			armed := f.arm(t, tt.fault.OnNth(2)) // the first commit belongs to the write that blocks the slot
+			unblock()
+			await(t, "the fault hits the commit", armed.Triggered())
+			w.requireStored(tt.stored)
+			disconnect()
+			armed.Heal()
+			await(t, "the database has ended the transaction", armed.Done())
+			f.proxy.ResetAll() // otherwise the node waits 5 s for the stalled reply
+			w.requireRetryAppliesOnce()
+		})
+	}
+}
+
+// writers are one client for each protocol. Each client likes the same video as another user.
+// All the likes belong to one slot, and carry an idempotency key.
+type writers struct {
+	*fixture
+	t     *testing.T
+	video storage.VideoID
+	slot  routing.Slot
+	likes map[string]func(context.Context) (*likewisev1.SetReactionResponse, error) // by protocol
+}
+
+func (f *fixture) newWriters(t *testing.T, video storage.VideoID, slot routing.Slot) *writers {
+	t.Helper()
+	w := &writers{fixture: f, t: t, video: video, slot: slot, likes: map[string]func(context.Context) (*likewisev1.SetReactionResponse, error){}}
+	clients := protocolClients(t, f.target.Addr())
+	keys := keysInSlot(video, slot, len(clients))
+	for protocol, set := range clients {
+		token, err := testcluster.Token(string(keys[len(w.likes)].User))
+		require.NoError(t, err)
+		w.likes[protocol] = func(ctx context.Context) (*likewisev1.SetReactionResponse, error) {
+			return set(ctx, token, &likewisev1.SetReactionRequest{VideoId: string(video), Reaction: likewisev1.Reaction_LIKE, IdempotencyKey: "once"})
+		}
+	}
+	return w
+}
+
+// send sends all likes concurrently. requireCanceled waits until each client has returned a cancellation error.
+func (w *writers) send(ctx context.Context) (requireCanceled func()) {
+	results := map[string]func() error{}
+	for protocol, like := range w.likes {
+		results[protocol] = async(w.t, func() error {
+			_, err := like(ctx)
+			return err
+		})
+	}
+	return func() {
+		for protocol, result := range results {
+			require.ErrorContains(w.t, result(), context.Canceled.Error(), protocol)
+		}
+	}
+}
+
+// enqueue sends all likes, and waits until the node has queued them behind a blocked write.
+// disconnect cancels the calls, and waits until the node has noticed each cancellation.
+func (w *writers) enqueue() (unblock, disconnect func()) {
+	canceledCalls := func() int { return int(w.Metric(w.t, w.target, "likewise_regions_calls_total", "code=canceled")) }
+	want := canceledCalls() + len(w.likes)
+	unblock = w.blockSlot(w.t, w.target, w.slot)
+	ctx, cancel := context.WithCancel(w.t.Context())
+	requireCanceled := w.send(ctx)
+	w.awaitQueuedWrites(w.t, w.target, len(w.likes))
+	return unblock, func() {
+		cancel()
+		requireCanceled()
+		wait.Until(w.t, "the node has canceled all calls", func() bool { return canceledCalls() == want })
+	}
+}
+
+// requireStored checks how many reactions, change log entries and idempotency records the database has for each client.
+func (w *writers) requireStored(perClient int) {
+	for _, table := range []string{"reactions", "changes", "idempotency"} {
+		var rows, users int
+		require.NoError(w.t, w.db.QueryRow(w.t.Context(),
+			"SELECT count(*), count(DISTINCT user_id) FROM "+table+" WHERE video_id = $1", w.video).Scan(&rows, &users))
+		require.Equal(w.t, perClient*len(w.likes), rows, table)
+		require.Equal(w.t, rows, users, table)
+	}
+}
+
+func (w *writers) requireRetryAppliesOnce() {
+	for protocol, like := range w.likes {
+		resp, err := like(w.t.Context())
+		require.NoError(w.t, err, protocol)
+		require.True(w.t, resp.GetChanged(), protocol)
+		require.Equal(w.t, likewisev1.Reaction_NONE, resp.GetPreviousReaction(), protocol)
+		require.Equal(w.t, likewisev1.Reaction_LIKE, resp.GetReaction(), protocol)
+	}
+	w.requireStored(1)
+	w.RequireCounts(w.t, w.video, int64(len(w.likes)), 0)
+}
+
+// setFunc calls SetReaction in one protocol.
+type setFunc func(ctx context.Context, token string, req *likewisev1.SetReactionRequest) (*likewisev1.SetReactionResponse, error)
+
+func protocolClients(t *testing.T, addr string) map[string]setFunc {
+	t.Helper()
+	var onlyHTTP2 http.Protocols
+	onlyHTTP2.SetUnencryptedHTTP2(true)
+	http1, http2 := &http.Client{Transport: &http.Transport{}}, &http.Client{Transport: &http.Transport{Protocols: &onlyHTTP2}}
+	t.Cleanup(http1.CloseIdleConnections)
+	t.Cleanup(http2.CloseIdleConnections)
+	connectSet := func(client *http.Client, options ...connect.ClientOption) setFunc {
+		service := likewisev1connect.NewReactionServiceClient(client, "http://"+addr, options...)
+		return func(ctx context.Context, token string, req *likewisev1.SetReactionRequest) (*likewisev1.SetReactionResponse, error) {
+			return service.SetReaction(verify.WithToken(ctx, token), req)
+		}
+	}
+	return map[string]setFunc{
+		"Connect JSON":        connectSet(http1, connect.WithProtoJSON()),
+		"Connect binary":      connectSet(http1),
+		"Connect over HTTP/2": connectSet(http2),
+		"gRPC-Web":            connectSet(http1, connect.WithGRPCWeb()),
+		"gRPC by connect-go":  connectSet(http2, connect.WithGRPC()),
+		"gRPC by grpc-go":     grpcSet(t, addr),
+		"REST":                restSet(http1, addr),
+	}
+}
+
+func grpcSet(t *testing.T, addr string) setFunc {
+	t.Helper()
+	conn, err := grpc.NewClient(addr, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy())
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, conn.Close()) })
+	return func(ctx context.Context, token string, req *likewisev1.SetReactionRequest) (*likewisev1.SetReactionResponse, error) {
+		resp := &likewisev1.SetReactionResponse{}
+		ctx = metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+token)
+		return resp, conn.Invoke(ctx, likewisev1connect.ReactionServiceSetReactionProcedure, req, resp)
+	}
+}
+
+func restSet(client *http.Client, addr string) setFunc {
+	return func(ctx context.Context, token string, req *likewisev1.SetReactionRequest) (*likewisev1.SetReactionResponse, error) {
+		body := fmt.Sprintf(`{"reaction": %q, "idempotencyKey": %q}`, req.GetReaction(), req.GetIdempotencyKey())
+		put, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://"+addr+"/v1/videos/"+req.GetVideoId()+"/reaction", strings.NewReader(body))
+		if err != nil {
+			return nil, err
+		}
+		put.Header = http.Header{"Authorization": {"Bearer " + token}, "Content-Type": {"application/json"}}
+		httpResp, err := client.Do(put)
+		if err != nil {
+			return nil, err
+		}
+		defer httpResp.Body.Close()
+		text, err := io.ReadAll(httpResp.Body)
+		if err != nil {
+			return nil, err
+		}
+		resp := &likewisev1.SetReactionResponse{}
+		return resp, protojson.Unmarshal(text, resp) // fails on the body of an error response
+	}
+}

@@ -1,0 +1,250 @@
+//go:build faults && unguarded
+
+package faults
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"connectrpc.com/connect"
+	"github.com/stretchr/testify/require"
+
+	"likewise/deploy/local/cluster"
+	"likewise/deploy/local/workload"
+	"likewise/e2e/check"
+	"likewise/e2e/harness/pgproxy"
+	"likewise/e2e/harness/testcluster"
+	"likewise/e2e/harness/wait"
+	"likewise/regions/verify"
+	"likewise/routing"
+	"likewise/storage"
+	"likewise/storage/storagetest"
+)
+
+// The controls detect these violations themselves. The package check detects all other violations.
+const (
+	internalError check.Rule = "internal error"
+	deadlock      check.Rule = "deadlock"
+	slotBlocked   check.Rule = "slot stays locked"
+)
+
+// result is the result of one run of a negative control.
+type result struct {
+	ops        int
+	violations []check.Violation
+}
+
+// withoutGuards configures nodes that run without the named guards.
+func withoutGuards(t *testing.T, guards ...string) cluster.Config {
+	t.Helper()
+	return cluster.Config{Binary: testcluster.UnguardedBinary(t), Env: []string{"LIKEWISE_UNGUARDED=" + strings.Join(guards, ",")}}
+}
+
+func (r result) requireViolation(t *testing.T, rule check.Rule) {
+	t.Helper()
+	i := slices.IndexFunc(r.violations, func(v check.Violation) bool { return v.Rule == rule })
+	require.NotEqual(t, -1, i, "the guard is off, but no checker reported %q in %d operations\n%s", rule, r.ops, check.Report(r.violations))
+	t.Logf("detected after %d operations: %s", r.ops, r.violations[i])
+}
+
+// Each schedule forces an order of events in which one guard of the write path is needed.
+func TestNegativeWriteGuards(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		name     string
+		guard    string
+		alsoOff  string // a guard that would hide the bug, and is therefore off in both runs
+		schedule func(*testing.T, cluster.Config) result
+		want     check.Rule
+	}{
+		{"concurrent likes", "head-lock", "fences", concurrentLikes, check.NotLinearizable},
+		{"concurrent likes with fences", "head-lock", "", concurrentLikesSucceed, internalError},
+		{"concurrent likes", "lock-alone", "fences", concurrentLikes, check.NotLinearizable},
+		{"concurrent likes", "fences", "head-lock", concurrentLikes, check.NotLinearizable},
+		{"opposite lock order", "shard-order", "session-limits", oppositeLockOrder, deadlock},
+		{"lost commit reply", "look-up", "", lostCommitReply, check.NotLinearizable},
+		{"late commit", "look-up", "", lateCommit, check.NotLinearizable},
+		{"late commit", "look-up-under-lock", "", lateCommit, check.NotLinearizable},
+		{"forwarded write commits without a reply", "repeat-key", "", forwardCommitsWithoutReply, check.NotLinearizable},
+		{"forwarded write commits late", "repeat-key", "leavers", forwardCommitsLate, check.NotLinearizable},
+		{"node pauses in a transaction", "session-limits", "", pausedLockHolder, slotBlocked},
+	} {
+		t.Run(tt.guard+"/"+tt.name+"/off", func(t *testing.T) {
+			t.Parallel()
+			tt.schedule(t, withoutGuards(t, tt.guard, tt.alsoOff)).requireViolation(t, tt.want)
+		})
+		t.Run(tt.guard+"/"+tt.name+"/on", func(t *testing.T) {
+			t.Parallel()
+			require.Empty(t, check.Report(tt.schedule(t, withoutGuards(t, tt.alsoOff)).violations))
+		})
+	}
+}
+
+// runCheckers runs the checkers of [testcluster.Cluster.Verify].
+func (f *fixture) runCheckers(t *testing.T, h *workload.History) result {
+	t.Helper()
+	return result{len(h.Ops()), append(f.Check(t, h).Violations, check.Log(storagetest.Final(t, f.Config.DatabaseURL))...)}
+}
+
+var likeByAnn = testcluster.Set(workload.Key{Video: "cat", User: "ann"}, storage.Like)
+
+// concurrentLikes checks the history of two concurrent likes. Only one like may report a change.
+func concurrentLikes(t *testing.T, cfg cluster.Config) result {
+	f, h := sendConcurrentLikes(t, cfg)
+	return f.runCheckers(t, h)
+}
+
+// concurrentLikesSucceed reports a like that fails. Without the slot's lock, a fence keeps the counts correct, but fails one like.
+func concurrentLikesSucceed(t *testing.T, cfg cluster.Config) result {
+	_, h := sendConcurrentLikes(t, cfg)
+	found := result{ops: len(h.Ops())}
+	for _, op := range h.Ops() {
+		if connect.CodeOf(op.Err) == connect.CodeInternal {
+			found.violations = append(found.violations, check.Violation{Rule: internalError, Subject: op.Key.String(), Detail: op.Err.Error()})
+		}
+	}
+	return found
+}
+
+// sendConcurrentLikes sends the same like to two nodes. A table lock keeps each transaction from writing until both have begun.
+func sendConcurrentLikes(t *testing.T, cfg cluster.Config) (*fixture, *workload.History) {
+	t.Helper()
+	cfg.Args = []string{longDeadline}
+	f := start(t, cfg)
+	nodes, h := []*cluster.Node{f.target, f.startRival(t).Nodes()[0]}, workload.NewHistory()
+	token, err := testcluster.Token(string(likeByAnn.Key.User))
+	require.NoError(t, err)
+	unlock := f.lock(t, "LOCK TABLE changes IN SHARE MODE")
+	var replies []func() workload.Op
+	for _, n := range nodes {
+		replies = append(replies, async(t, func() workload.Op { // a Recorder would fail the test on an INTERNAL error
+			return workload.Send(verify.WithToken(t.Context(), token), f.Client(n), h.Began(), likeByAnn)
+		}))
+	}
+	f.awaitWriteSessions(t, len(nodes), waitsForLock)
+	unlock()
+	for _, reply := range replies {
+		h.Add(reply())
+	}
+	return f, h
+}
+
+// oppositeLockOrder makes two nodes write the counter shards of the videos a, m and z. A transaction first
+// subtracts and then adds. The test locks m until both transactions wait:
+//
+//	target: subtracts from a, adds to m and z    holds a, waits for m, then needs z
+//	rival:  subtracts from z, adds to a          holds z, waits for a
+//
+// With the guard, the rival locks a before z, so no deadlock forms. The lock timeout must be off, or it could end the wait first.
+func oppositeLockOrder(t *testing.T, cfg cluster.Config) result {
+	const targetSlot, rivalSlot = 1, 2
+	cfg.Args = []string{longDeadline}
+	f := start(t, cfg)
+	rival, r := f.startRival(t), f.NewRecorder(t)
+	set := func(video storage.VideoID, slot routing.Slot, desired storage.Reaction) workload.Op {
+		return testcluster.Set(keysInSlot(video, slot, 1)[0], desired)
+	}
+	for _, like := range []workload.Op{set("a", targetSlot, storage.Like), set("m", rivalSlot, storage.Like), set("z", rivalSlot, storage.Like)} {
+		requireOK(t, r.Do(t.Context(), f.target, like)) // creates the video's counter shard
+	}
+	unlock := f.lock(t, "SELECT FROM counter_shards WHERE video_id = 'm' FOR UPDATE")
+	runBatch := func(n *cluster.Node, writes ...workload.Op) func() []workload.Op {
+		blocked := f.writeSessions(t, waitsForLock)
+		unblock := f.blockSlot(t, n, slotOf(writes[0].Key))
+		replies := async(t, func() []workload.Op { return r.DoAll(t.Context(), []*cluster.Node{n}, writes) })
+		f.awaitQueuedWrites(t, n, len(writes))
+		unblock()
+		f.awaitWriteSessions(t, blocked+1, waitsForLock)
+		return replies
+	}
+	first := runBatch(f.target, set("a", targetSlot, storage.None), set("m", targetSlot, storage.Like), set("z", targetSlot, storage.Like))
+	second := runBatch(rival.Nodes()[0], set("z", rivalSlot, storage.None), set("a", rivalSlot, storage.Like))
+	unlock()
+	requireOK(t, append(first(), second()...)...) // a node retries the transaction that PostgreSQL aborted
+
+	found := f.runCheckers(t, r.History)
+	if strings.Contains(f.Log(t, f.target)+rival.Log(t, rival.Nodes()[0]), "deadlock detected") {
+		found.violations = append(found.violations, check.Violation{Rule: deadlock, Subject: "counter_shards", Detail: "PostgreSQL aborted a transaction"})
+	}
+	return found
+}
+
+// lostCommitReply breaks the connection after a like has committed. If the node ran the like again, its reply would report no change.
+func lostCommitReply(t *testing.T, cfg cluster.Config) result {
+	f := start(t, cfg)
+	armed, r := f.arm(t, pgproxy.DropCommitReplyAfter()), f.NewRecorder(t)
+	r.Do(t.Context(), f.target, likeByAnn)
+	await(t, "the fault hits the commit", armed.Triggered())
+	return f.runCheckers(t, r.History)
+}
+
+// lateCommit breaks the connection and holds back a like's COMMIT. The COMMIT arrives once the node waits for the slot's lock again.
+// A node that has not looked up the outcome under that lock runs the like a second time.
+func lateCommit(t *testing.T, cfg cluster.Config) result {
+	f := start(t, cfg)
+	armed, r := f.arm(t, pgproxy.HoldCommit()), f.NewRecorder(t)
+	reply := async(t, func() workload.Op { return r.Do(t.Context(), f.target, likeByAnn) })
+	f.awaitWriteSessions(t, 1, waitsForLock)
+	armed.Heal()
+	reply()
+	return f.runCheckers(t, r.History)
+}
+
+// startForwarding starts a node in eu and a node in us. It returns a liked key whose writes the node in us forwards to the target.
+func startForwarding(t *testing.T, cfg cluster.Config) (*fixture, *testcluster.Recorder, workload.Key) {
+	t.Helper()
+	cfg.Regions, cfg.Args = []string{"eu", "us"}, []string{longDeadline, shortPeerTimeout}
+	f := start(t, cfg)
+	r, key := f.NewRecorder(t), f.KeysAt(t, f.target.Name(), "cat", 1)[0]
+	requireOK(t, r.Do(t.Context(), f.Node("us-1"), withIdempotencyKey(testcluster.Set(key, storage.Like), "like")))
+	f.AwaitHealthy(t)
+	return f, r, key
+}
+
+// forwardCommitsWithoutReply forwards a dislike without an idempotency key. The target commits the dislike, but does not reply.
+// If the forwarding node ran the dislike again, its reply would report no change.
+func forwardCommitsWithoutReply(t *testing.T, cfg cluster.Config) result {
+	f, r, key := startForwarding(t, cfg)
+	unanswered, armed := f.unansweredForwards(t), f.arm(t, pgproxy.StallCommitReply())
+	r.Do(t.Context(), f.Node("us-1"), testcluster.Set(key, storage.Dislike))
+	await(t, "the target commits", armed.Done())
+	require.Equal(t, pgproxy.Committed, armed.Outcome())
+	require.Greater(t, f.unansweredForwards(t), unanswered, "the target replied, so the test proves nothing")
+	f.proxy.ResetAll() // otherwise the target waits 5 s for the stalled reply
+	return f.runCheckers(t, r.History)
+}
+
+// forwardCommitsLate forwards a dislike without an idempotency key. The target commits the dislike only after a newer undo.
+// If the forwarding node ran the dislike again and acknowledged it, the dislike would take effect twice.
+func forwardCommitsLate(t *testing.T, cfg cluster.Config) result {
+	f, r, key := startForwarding(t, cfg)
+	armed := f.arm(t, pgproxy.BlackHole())
+	dislike := testcluster.Set(key, storage.Dislike)
+	replies := async(t, func() []workload.Op { return r.DoAll(t.Context(), f.Nodes()[1:], []workload.Op{dislike, dislike}) })
+	f.awaitQueuedWrites(t, f.target, 1) // one dislike is queued, so the other dislike's transaction has begun
+	resume := f.pause(t)                // a running target would reply that it wrote nothing
+	replies()
+	requireOK(t, r.Do(t.Context(), f.Node("us-1"), withIdempotencyKey(testcluster.Set(key, storage.None), "undo")))
+	armed.Heal()
+	resume()
+	wait.Until(t, "the target commits the old dislike", func() bool {
+		var stored storage.Reaction
+		require.NoError(t, f.db.QueryRow(t.Context(), "SELECT reaction FROM reactions").Scan(&stored))
+		return stored == storage.Dislike
+	})
+	return f.runCheckers(t, r.History)
+}
+
+// pausedLockHolder pauses the target while its transaction holds a slot's lock. Unless the
+// database ends that transaction, another node's write to the slot fails at its deadline of 5 s.
+func pausedLockHolder(t *testing.T, cfg cluster.Config) result {
+	cfg.Regions, cfg.Args = []string{"eu", "us"}, []string{shortPeerTimeout}
+	f := start(t, cfg)
+	r := f.NewRecorder(t)
+	if undo := f.writeBehindStalledTransaction(t, r, "cat", f.pauseInTransaction); undo.Outcome != workload.OK {
+		return result{len(r.Ops()), []check.Violation{{Rule: slotBlocked, Subject: undo.Key.String(), Detail: fmt.Sprint(undo.Err)}}}
+	}
+	return result{ops: len(r.Ops())}
+}

@@ -1,0 +1,128 @@
+//go:build faults
+
+package faults
+
+import (
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/deploy/local/cluster"
+	"likewise/deploy/local/process"
+	"likewise/deploy/local/workload"
+	"likewise/e2e/harness/pgproxy"
+	"likewise/e2e/harness/testcluster"
+	"likewise/storage"
+)
+
+// maxSlotBlocked is how long a node that is paused or cut off may block writes to a slot.
+const maxSlotBlocked = 3 * time.Second
+
+// A node stops in the middle of a write. The node must lose no write, apply no write twice, and not block other nodes for long.
+func TestNodePause(t *testing.T) {
+	parallelIfShort(t)
+	f := start(t, cluster.Config{Regions: []string{"eu", "us"}, NodesPerRegion: 2, Args: []string{longDeadline, shortPeerTimeout}})
+	t.Run("with queued writes", f.testPauseWithQueuedWrites)
+	for name, stall := range map[string]stallFunc{"in-transaction": f.pauseInTransaction, "cut-off-in-transaction": f.cutOffInTransaction} {
+		t.Run(name, func(t *testing.T) {
+			r := f.NewRecorder(t)
+			op := f.writeBehindStalledTransaction(t, r, storage.VideoID(name), stall)
+			requireOK(t, op)
+			require.Equal(t, storage.Like, op.Result.Previous, "the stalled transaction committed, so the test proves nothing")
+			checkRecoveryTime(t, op.Return-op.Call, maxSlotBlocked)
+			f.Verify(t, r.History)
+		})
+	}
+}
+
+// testPauseWithQueuedWrites pauses the target while writes wait in its queue. The same users then
+// write through other nodes. When the target resumes, its old writes must not overwrite the newer writes.
+func (f *fixture) testPauseWithQueuedWrites(t *testing.T) {
+	const group = 6
+	r, others := f.NewRecorder(t), f.Nodes()[1:]
+	first := f.KeysAt(t, f.target.Name(), "queued", 1)[0]
+	keys := keysInSlot(first.Video, slotOf(first), 3*group) // only writes to the same slot stay queued behind a slow transaction
+	setAll := func(nodes []*cluster.Node, keys []workload.Key, desired storage.Reaction, idempotencyKey string) func() []workload.Op {
+		var ops []workload.Op
+		for _, key := range keys {
+			ops = append(ops, withIdempotencyKey(testcluster.Set(key, desired), idempotencyKey))
+		}
+		return async(t, func() []workload.Op { return r.DoAll(t.Context(), nodes, ops) })
+	}
+	requireOK(t, setAll(f.Nodes(), keys, storage.Like, "like")()...)
+	f.AwaitHealthy(t)
+	unanswered := f.unansweredForwards(t)
+
+	reconnect := f.cutOffInTransaction(t, r, testcluster.Set(first, storage.Dislike))
+	direct := setAll(f.Nodes()[:1], keys[:group], storage.Dislike, "")
+	forwarded := setAll(others, keys[group:2*group], storage.Dislike, "")
+	retried := setAll(others, keys[2*group:], storage.Dislike, "dislike")
+	f.awaitQueuedWrites(t, f.target, len(keys))
+	resume := f.pause(t)
+	forwarded()
+	requireOK(t, retried()...) // a node retries a write with an idempotency key at the next node
+
+	requireOK(t, setAll(others, keys, storage.None, "undo")()...)
+	requireOK(t, setAll(others, keys, storage.Like, "like-again")()...)
+	resume()
+	reconnect()
+	direct()
+	require.Greater(t, f.unansweredForwards(t), unanswered, "no forwarded write waited in the paused node, so the test proves nothing")
+	f.Verify(t, r.History)
+}
+
+// pause stops the target's process until resume is called or the test ends.
+func (f *fixture) pause(t *testing.T) (resume func()) {
+	t.Helper()
+	resume = func() { require.NoError(t, f.target.Signal(syscall.SIGCONT)) }
+	t.Cleanup(resume)
+	require.NoError(t, f.target.Signal(syscall.SIGSTOP))
+	require.NoError(t, process.AwaitStop(t.Context(), f.target.Pid()))
+	return resume
+}
+
+// A stallFunc sends a write to the target, and stalls the write's transaction between its two round trips.
+// The transaction then holds the slot's lock. heal ends the fault and waits for the reply to the write.
+type stallFunc func(t *testing.T, r *testcluster.Recorder, write workload.Op) (heal func())
+
+// pauseInTransaction is a [stallFunc] that pauses the target's process.
+func (f *fixture) pauseInTransaction(t *testing.T, r *testcluster.Recorder, write workload.Op) (heal func()) {
+	t.Helper()
+	unlock := f.lockSlot(t, slotOf(write.Key))
+	reply := async(t, func() workload.Op { return r.Do(t.Context(), f.target, write) })
+	f.awaitWriteSessions(t, 1, waitsForLock)
+	resume := f.pause(t)
+	unlock()
+	f.awaitWriteSessions(t, 1, waitsForNode)
+	return func() {
+		resume()
+		reply()
+	}
+}
+
+// cutOffInTransaction is a [stallFunc] that drops all traffic between the target and the database.
+func (f *fixture) cutOffInTransaction(t *testing.T, r *testcluster.Recorder, write workload.Op) (heal func()) {
+	t.Helper()
+	armed := f.arm(t, pgproxy.BlackHoleInTransaction())
+	reply := async(t, func() workload.Op { return r.Do(t.Context(), f.target, write) })
+	await(t, "the proxy cuts off a transaction", armed.Triggered())
+	return func() {
+		armed.Heal()
+		reply()
+	}
+}
+
+// writeBehindStalledTransaction likes a video, and stalls the target's transaction that changes the
+// like to a dislike. It then sends an undo through another region, and returns that operation.
+func (f *fixture) writeBehindStalledTransaction(t *testing.T, r *testcluster.Recorder, video storage.VideoID, stall stallFunc) workload.Op {
+	t.Helper()
+	f.AwaitHealthy(t)
+	key := f.KeysAt(t, f.target.Name(), video, 1)[0]
+	requireOK(t, r.Do(t.Context(), f.target, testcluster.Set(key, storage.Like)))
+	heal := stall(t, r, testcluster.Set(key, storage.Dislike))
+	undo := r.Do(t.Context(), f.Node("us-1"), withIdempotencyKey(testcluster.Set(key, storage.None), "undo"))
+	heal()
+	return undo
+}

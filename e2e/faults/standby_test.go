@@ -1,0 +1,181 @@
+//go:build faults
+
+package faults
+
+import (
+	"crypto/rand"
+	mathrand "math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"likewise/deploy/local/cluster"
+	"likewise/deploy/local/postgres"
+	"likewise/deploy/local/wan"
+	"likewise/e2e/harness/testcluster"
+	"likewise/e2e/harness/wait"
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/storage"
+	"likewise/storage/storagetest"
+)
+
+// batchSize is the most videos that one BatchGetCounts request may name.
+const batchSize = 100
+
+// standbyTest has a node in each of three regions. The region eu reads the primary. The regions us and ap each read their own standby.
+type standbyTest struct {
+	*countLoad
+	eu, us, ap *cluster.Node
+}
+
+// R42: a region reads counts from its own standby, and each count has a correct as-of.
+// Clients write and read in all regions, while the standby in us pauses its replay and catches up again.
+func TestStandbyCountsHaveCorrectAsOfWhileReplayLags(t *testing.T) {
+	parallelIfShort(t)
+	url := storagetest.URL(t)
+	standbys := map[string]*postgres.Standby{"us": storagetest.Standby(t), "ap": storagetest.Standby(t)}
+	c := testcluster.Start(t, cluster.Config{
+		NodesPerRegion: 1, RTT: wan.Uniform(40 * time.Millisecond), DatabaseURL: url,
+		ReplicaURLOf: func(region string) string {
+			if standbys[region] == nil {
+				return ""
+			}
+			return storagetest.StandbyURL(t, standbys[region], url)
+		},
+		// The high maximum age lets nodes serve a paused standby's counts. The short refresh makes nodes read the standby often.
+		Args: []string{"--counts-max-age=60s", "--counts-refresh=200ms"},
+	})
+	s := standbyTest{newCountLoad(t, c, 2*batchSize), c.Node("eu-1"), c.Node("us-1"), c.Node("ap-1")}
+	stopWriters := s.repeat(c.Nodes(), 4, 200*time.Millisecond, s.like)
+	stopReaders := s.repeat(c.Nodes(), 1, 60*time.Millisecond, s.readRandomly)
+
+	t.Run("each region reads its own server", s.testSources)
+	require.NoError(t, standbys["us"].PauseReplay(t.Context()))
+	t.Run("the as-of stands still while replay is paused", s.testPausedAsOf)
+	t.Run("a read that needs fresher counts goes to the primary", s.testFreshReads)
+	t.Run("counts are current within 2 s after replay resumes", func(t *testing.T) {
+		require.NoError(t, standbys["us"].ResumeReplay(t.Context()))
+		resumed := time.Now()
+		s.awaitStandbyCounts(t, s.us)
+		checkRecoveryTime(t, time.Since(resumed), 2*time.Second)
+	})
+	t.Run("each count includes all likes before its as-of", func(t *testing.T) {
+		want := shortOr[int64](20_000, 100_000)
+		wait.Until(t, "the clients have checked enough counts", func() bool {
+			return s.counts.Load() >= want && s.standbyCounts.Load() >= want/4 && s.likes.Load() >= want/100
+		})
+		stopWriters()
+		stopReaders()
+		t.Logf("%d likes; checked %d counts, %d of them from a standby", s.likes.Load(), s.counts.Load(), s.standbyCounts.Load())
+		require.Nil(t, s.violation.Load())
+	})
+	t.Run("all regions converge on a recount", s.testConvergence)
+}
+
+// readRandomly reads one half of the videos. Only reads of the second half may demand fresh counts.
+// So the node's cache never replaces the standby's old counts of the first half.
+func (s standbyTest) readRandomly(n *cluster.Node) {
+	req := &likewisev1.BatchGetCountsRequest{VideoIds: s.videos[batchSize:]}
+	switch choice := mathrand.IntN(16); {
+	case choice == 0:
+		req.MaxStaleness = durationpb.New(2 * time.Second)
+	case choice == 1:
+		req.MaxStaleness = durationpb.New(100 * time.Millisecond)
+	case choice == 2:
+		req.ConsistencyToken = *s.lastToken.Load()
+	case choice >= 8:
+		req.VideoIds = s.videos[:batchSize]
+	}
+	s.read(n, req)
+}
+
+// getCounts repeats a request until it succeeds. On a busy machine, a node's read of the database may time out.
+func (s standbyTest) getCounts(t *testing.T, n *cluster.Node, req *likewisev1.GetCountsRequest) (counts *likewisev1.Counts) {
+	t.Helper()
+	wait.Until(t, n.Name()+" returns counts", func() bool {
+		resp, err := s.cluster.Client(n).GetCounts(t.Context(), req)
+		counts = resp.GetCounts()
+		return err == nil
+	})
+	return counts
+}
+
+// served returns how many counts a node has served from a source, "follower" or "writer".
+func (s standbyTest) served(t *testing.T, n *cluster.Node, source string) float64 {
+	t.Helper()
+	return s.cluster.Metric(t, n, "likewise_regions_counts_total", "source="+source)
+}
+
+func (s standbyTest) testSources(t *testing.T) {
+	for _, n := range []*cluster.Node{s.us, s.ap} {
+		s.awaitStandbyCounts(t, n)
+		require.Positive(t, s.served(t, n, "follower"))
+		require.Positive(t, s.cluster.Metric(t, n, "likewise_storage_follower_reads_total", "outcome=answered"))
+	}
+	require.Equal(t, likewisev1.CountSource_WRITER, s.getCounts(t, s.eu, &likewisev1.GetCountsRequest{VideoId: s.videos[0]}).GetSource())
+	require.Zero(t, s.served(t, s.eu, "follower"))
+}
+
+func (s standbyTest) testPausedAsOf(t *testing.T) {
+	paused, pause := time.Now(), shortOr(3*time.Second, 20*time.Second)
+	var asOf time.Time
+	for video, fallbacks := rand.Text(), 0; time.Since(paused) < pause; storage.Sleep(t.Context(), 500*time.Millisecond) {
+		counts := s.getCounts(t, s.us, &likewisev1.GetCountsRequest{VideoId: video})
+		if counts.GetSource() == likewisev1.CountSource_WRITER {
+			// The standby was too slow, so the node read the primary. The node now caches that count, so use another video.
+			video, fallbacks = rand.Text(), fallbacks+1
+			require.Less(t, fallbacks, 5, "the node does not read its standby")
+			continue
+		}
+		if asOf.IsZero() {
+			asOf = counts.GetAsOf().AsTime()
+		}
+		require.Equal(t, asOf, counts.GetAsOf().AsTime())
+	}
+	require.WithinRange(t, asOf, paused.Add(-wait.Timeout), paused)
+	wait.Until(t, "the node reports the pause and the lag", func() bool {
+		return s.cluster.Metric(t, s.us, "likewise_storage_follower_lag_seconds") >= pause.Seconds() &&
+			s.cluster.Metric(t, s.us, "likewise_storage_follower_state", "state=paused") == 1
+	})
+	s.awaitStandbyCounts(t, s.ap) // the other standby is unaffected
+}
+
+func (s standbyTest) testFreshReads(t *testing.T) {
+	const clockError = 50 * time.Millisecond // a node only estimates the database's clock
+	before, asked := s.served(t, s.us, "writer"), time.Now()
+	fresh := s.getCounts(t, s.us, &likewisev1.GetCountsRequest{VideoId: "fresh", MaxStaleness: durationpb.New(time.Second)})
+	require.Equal(t, likewisev1.CountSource_WRITER, fresh.GetSource())
+	require.Less(t, asked.Sub(fresh.GetAsOf().AsTime()), time.Second+clockError)
+
+	single := newCountLoad(t, s.cluster, 1)
+	single.like(s.eu)
+	own := s.getCounts(t, s.us, &likewisev1.GetCountsRequest{VideoId: single.videos[0], ConsistencyToken: *single.lastToken.Load()})
+	require.EqualValues(t, 1, own.GetLikes())
+	require.Equal(t, likewisev1.CountSource_WRITER, own.GetSource())
+	require.Greater(t, s.served(t, s.us, "writer"), before)
+}
+
+// testConvergence reads without a maximum staleness, so the standbys and the caches must catch up by themselves.
+func (s standbyTest) testConvergence(t *testing.T) {
+	store := storagetest.Open(t, s.cluster.Config.DatabaseURL)
+	for videos := range slices.Chunk(s.videos, batchSize) {
+		recounts := map[string]int64{}
+		for _, video := range videos {
+			recount, err := store.Recount(t.Context(), storage.VideoID(video))
+			require.NoError(t, err)
+			recounts[video] = recount.Rows.Likes
+		}
+		differs := func(o *likewisev1.CountsOutcome) bool {
+			return o.GetCounts() == nil || o.GetCounts().GetLikes() != recounts[o.GetVideoId()]
+		}
+		for _, n := range s.cluster.Nodes() {
+			wait.Until(t, n.Name()+" shows the recounts", func() bool {
+				resp, _ := s.cluster.Client(n).BatchGetCounts(t.Context(), &likewisev1.BatchGetCountsRequest{VideoIds: videos})
+				return len(resp.GetOutcomes()) == len(videos) && !slices.ContainsFunc(resp.GetOutcomes(), differs)
+			})
+		}
+	}
+}
