@@ -1,4 +1,4 @@
-// Tests <like-button> in Chromium with real nodes. TestButtonInChromium starts it.
+// Tests <like-button> in Chromium with real nodes. The Go test TestButtonInChromium runs this file.
 // Every scenario also fails on an unexpected message in the console.
 import assert from 'node:assert/strict';
 import { after, describe } from 'node:test';
@@ -12,7 +12,7 @@ async function openReady(visit, options) {
 
 const refresh = (page) => page.locator('like-button').evaluate((button) => button.client.refresh());
 
-// For a video without other users.
+// Asserts that the button never showed counts that differ from the user's reaction. The video must have no other users.
 async function assertCountedOnce(page) {
   for (const state of await page.evaluate(() => states)) assert.match(state, /^(–\/– none|0\/0 none|1\/0 like|0\/1 dislike) /);
 }
@@ -100,7 +100,7 @@ describe('like-button', { concurrency: 3 }, () => {
 
   scenario('two tabs show the same reaction, and count the user once', async (visit) => {
     const tabs = [await openReady(visit), await openReady(visit)];
-    visit.latency = () => (visit.requests.at(-1).startsWith('PUT') ? 3000 : 0); // the stream overtakes the reply
+    visit.latency = () => (visit.requests.at(-1).startsWith('PUT') ? 3000 : 0); // the live counts arrive before the reply to the write
     await click(tabs[0], 'like');
     for (const tab of tabs) await shows(tab, '1/0 like ready');
     await click(tabs[1], 'dislike');

@@ -40,7 +40,7 @@ for (const origin of [listed, unlisted]) {
   });
 }
 
-// Runs in the page. It records each state of the first button as "likes/dislikes reaction state".
+// recordStates runs in the page. It records each state of the first button as "likes/dislikes reaction state".
 function recordStates() {
   window.states = [];
   new MutationObserver(() => {
@@ -55,7 +55,7 @@ function recordStates() {
 export const shows = (page, state) => until(() => page.evaluate(() => states.at(-1)), state);
 export const click = (page, part) => page.locator(`[part=${part}]`).first().click();
 
-// One user with one browser profile, one video, and a proxy in front of a node.
+// A Visit is the state of one scenario: one user, one browser profile, one video, and a proxy in front of a node.
 class Visit {
   id = randomUUID();
   node = node;
@@ -65,7 +65,7 @@ class Visit {
   requests = [];
   streams = new Set();
   errors = [];
-  // Chromium itself logs each failed request. A scenario names the failures that it causes.
+  // Chromium logs each failed request to the console. A scenario sets this pattern to allow the failures that it causes.
   expectedErrors = /^$/;
 
   async start(options) {
@@ -88,7 +88,7 @@ class Visit {
       await delay(oneWay);
       if (method === 'PUT' && this.lostReplies-- > 0) response.destroy();
       if (response.destroyed) return upstream.destroy();
-      // Chromium repeats a request by itself if a reused connection closes.
+      // Close each connection. If a reused connection closed, Chromium would repeat the request and hide the lost reply.
       pipeline(reply, response.writeHead(reply.statusCode, { ...reply.headers, connection: 'close' }), () => upstream.destroy());
     });
     request.pipe(upstream.on('error', () => response.destroy()));

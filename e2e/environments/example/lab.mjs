@@ -1,4 +1,4 @@
-// Tests the Lab of a real demo. Every control is reached with Tab and used with a key.
+// Tests the Lab of a real demo. The tests use only the keyboard, so each control must be reachable with Tab.
 // Usage: node lab.mjs CHROMIUM LIKEWISE
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -45,7 +45,7 @@ function processesOf({ folder }) {
     try {
       return ['environ', 'cmdline'].some((file) => readFileSync(`/proc/${pid}/${file}`).includes(folder));
     } catch {
-      return false; // not a process, or an ended one
+      return false; // the entry is not a process, or the process has exited
     }
   });
 }
@@ -98,7 +98,7 @@ const user = (name) => page.getByRole('group', { name });
 const sameCounts = /^(\d+)\|\1\|\1$/;
 
 scenario('Three regions: a like and a switch reach every count, and survive a reload', async () => {
-  await picture('#three', 'counts', 4000); // lets the strips fill
+  await picture('#three', 'counts', 4000); // waits until the charts have data
   await press(button('Like', user('Ada, Europe')));
   await shows('#three figcaption', /Ada's like .*Europe after.*America after.*Asia after/);
   await press(button('Like', user('Hua, Asia')));
@@ -116,7 +116,7 @@ scenario('Three regions: a like and a switch reach every count, and survive a re
   assert.equal(await button('Dislike', user('Eva, America')).getAttribute('aria-pressed'), 'true');
 });
 
-scenario('Break it: each misfortune makes a naive counter wrong, and never Likewise', async () => {
+scenario('Break it: each race or retry makes a naive counter wrong, and never Likewise', async () => {
   for (const [name, users, errors] of [
     ['Double click', 1, [1, -1, 1, 0]],
     ['Lost reply', 1, [1, -1, 1, 0]],
@@ -156,7 +156,7 @@ async function sendLike(pattern) {
 }
 
 scenario('Region faults: each fault moves the writes, and its end moves them back', async () => {
-  await matches(() => sendLike(/committed/).then(() => texts('#regions figcaption')), /home is America\. America committed/); // a slow hop fails over
+  await matches(() => sendLike(/committed/).then(() => texts('#regions figcaption')), /home is America\. America committed/); // repeats, because a slow forwarded write fails over to another region
   await shows('#hops li', /^Ada → eu-1.*\|eu-1 → us-\d, which commits[\d,]{2,} ms\|us-\d → eu-1[\d,]{2,} ms\|eu-1 → Ada.*\|Stored/);
   for (const [start, end, age] of [['Isolate', 'Reconnect', /\|count ([4-9]|\d\d)\.\d s old\|/], ['Pause', 'Resume', /\|no count\|/], ['Kill', 'Restart', /\|no count\|/]]) {
     await press(button(`${start} America`));
@@ -198,7 +198,7 @@ scenario('Pause motion stops the page until the next click', async () => {
   await shows('#three figcaption', /Ben's like/);
 });
 
-// The scenarios above cover 1,440 px in light.
+// The scenarios above already cover a width of 1,440 px with the light colour scheme.
 for (const [width, colorScheme] of [[375, 'light'], [375, 'dark'], [1440, 'dark']]) {
   scenario(`Every panel works and fits at ${width} px in ${colorScheme}`, async () => {
     for (const [panel, control, key, result] of [

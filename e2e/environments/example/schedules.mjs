@@ -11,7 +11,7 @@ const reactions = ['none', 'like', 'dislike'];
 
 let now, timers, randomState;
 Math.random = () => (randomState = (Math.imul(randomState, 1664525) + 1013904223) >>> 0) / 2 ** 32;
-Error.stackTraceLimit = 0; // each frame would contain the whole data: URL
+Error.stackTraceLimit = 0; // each stack frame would contain the whole data: URL
 const between = (low, high) => low + Math.floor(Math.random() * (high - low + 1));
 const pick = (list) => list[between(0, list.length - 1)];
 const sleep = (delay) => new Promise((resolve) => setTimeout(resolve, delay));
@@ -38,7 +38,7 @@ async function advance(duration) {
   now = end;
 }
 
-// Other users react in tens, so the last digit of a count is the user's share.
+// Server is the scripted server. Other users react in groups of ten, so a count's last digit shows whether the tested user is counted.
 class Server {
   history = [{ at: -Infinity, reaction: pick(reactions), others: pick([0, 50]) }];
   commits = new Map();
@@ -106,8 +106,8 @@ class Server {
   };
 }
 
-// After an own read and without losses, the user's share is exactly the shown reaction.
-// Otherwise the client may show the server's counts unchanged, and these count the user at most once.
+// The shown counts must include the user at most once. If the client has read the user's reaction and no message
+// was lost (exact), the counts must include exactly the shown reaction.
 function checkShare({ reaction, counts, exact }) {
   const share = [counts.likes % 10, counts.dislikes % 10];
   if (exact) assert.deepEqual(share, [+(reaction === 'like'), +(reaction === 'dislike')], 'the user is not counted exactly once');
@@ -137,7 +137,7 @@ async function runSchedule(seed) {
   }
   server.lossRate = 0;
   await advance(20_000);
-  video.retry(); // has an effect only in the error state
+  video.retry(); // does nothing unless the video is in the error state
   await advance(100_000);
 
   assert.equal(server.current.reaction, lastClick, 'the last click was lost');

@@ -1,10 +1,9 @@
 //go:build environments
 
-package restore
+package environments
 
 import (
 	"context"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,13 +11,11 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/postgres"
+	"likewise/e2e/harness/wait"
 )
-
-const databaseName = "likewise"
 
 // primary is a server whose data folder a test can copy and replace.
 type primary struct {
@@ -30,17 +27,13 @@ type primary struct {
 
 func startPrimary(t *testing.T) *primary {
 	t.Helper()
-	dir, err := os.MkdirTemp("", "likewise-restore-") //nolint:usetesting // the server's account cannot enter t.TempDir
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
-	require.NoError(t, os.Chmod(dir, 0o755))
-	p := &primary{t: t, dir: dir}
+	p := &primary{t: t, dir: publicTempDir(t)}
 	p.start(postgres.Options{BinDir: postgres.FromEnvironment().BinDir, DataDir: p.path("data")})
 	require.NoError(t, p.CreateDatabase(t.Context(), databaseName))
 	if os.Geteuid() == 0 {
 		var stat syscall.Stat_t
 		require.NoError(t, syscall.Stat(p.path("data"), &stat))
-		require.NoError(t, os.Chown(dir, int(stat.Uid), int(stat.Gid)))
+		require.NoError(t, os.Chown(p.dir, int(stat.Uid), int(stat.Gid)))
 		p.owner = &syscall.Credential{Uid: stat.Uid, Gid: stat.Gid}
 	}
 	return p
@@ -58,7 +51,7 @@ func (p *primary) start(o postgres.Options) {
 
 func (p *primary) stop() {
 	require.NoError(p.t, p.Signal(syscall.SIGINT))
-	require.Eventually(p.t, func() bool { return !p.Runs() }, timeout, pollInterval)
+	wait.Until(p.t, "the server has stopped", func() bool { return !p.Runs() })
 }
 
 func (p *primary) startStandby() *postgres.Standby {
@@ -101,14 +94,14 @@ func (p *primary) promote() {
 }
 
 func (p *primary) timeline() int {
-	return query[int](p.t, p.URL(databaseName), "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)::INT")
+	return queryValue[int](p.t, p.URL(databaseName), "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)::INT")
 }
 
 // upgrade runs pg_upgrade and starts the new server at the old address.
 func (p *primary) upgrade(newBin string) {
-	oldBin := query[string](p.t, p.URL(databaseName), "SELECT setting FROM pg_config WHERE name = 'BINDIR'")
+	oldBin := queryValue[string](p.t, p.URL(databaseName), "SELECT setting FROM pg_config WHERE name = 'BINDIR'")
 	checksums := "--no-data-checksums"
-	if query[string](p.t, p.URL(databaseName), "SHOW data_checksums") == "on" {
+	if queryValue[string](p.t, p.URL(databaseName), "SHOW data_checksums") == "on" {
 		checksums = "--data-checksums"
 	}
 	address := parseURL(p.t, p.URL(databaseName))
@@ -120,21 +113,4 @@ func (p *primary) upgrade(newBin string) {
 	port, err := strconv.Atoi(address.Port())
 	require.NoError(p.t, err)
 	p.start(postgres.Options{BinDir: newBin, DataDir: p.path("upgraded"), Port: port})
-}
-
-// query returns the single value of a statement.
-func query[T any](t *testing.T, address, sql string, args ...any) (value T) {
-	t.Helper()
-	conn, err := pgx.Connect(t.Context(), address)
-	require.NoError(t, err)
-	defer func() { require.NoError(t, conn.Close(t.Context())) }()
-	require.NoError(t, conn.QueryRow(t.Context(), sql, args...).Scan(&value))
-	return value
-}
-
-func parseURL(t *testing.T, address string) *url.URL {
-	t.Helper()
-	u, err := url.Parse(address)
-	require.NoError(t, err)
-	return u
 }

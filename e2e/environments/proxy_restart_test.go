@@ -1,12 +1,10 @@
 //go:build environments
 
-package proxies
+package environments
 
 import (
-	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,19 +13,20 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/cluster"
-	"likewise/e2e/environments/internal/nodetest"
+	"likewise/e2e/harness/testcluster"
+	"likewise/e2e/harness/wait"
 )
 
 const (
-	minCalls = 10_000 // for each proxy and protocol
-	users    = 32     // for each proxy and protocol
+	minCalls  = 10_000 // for each proxy and protocol
+	loadUsers = 32     // concurrent users for each proxy and protocol
 )
 
 // R44
-func TestRollingRestartBehindProxyFailsNoCall(t *testing.T) {
+func TestProxyRollingRestartFailsNoCall(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
-		start      func(*testing.T, ...string) *proxy
+		start      func(*testing.T, ...string) *reverseProxy
 		drainDelay string
 	}{
 		{"nginx", startNginx, "0s"},
@@ -35,37 +34,19 @@ func TestRollingRestartBehindProxyFailsNoCall(t *testing.T) {
 		{"Compose", startComposeHAProxy, "2s"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			cfg := nodeConfig(t)
-			cfg.Args = append(cfg.Args, "--drain-delay", tt.drainDelay)
-			nodes, addrs := startThreeNodes(t, cfg)
-			restartUnderLoad(t, nodes, tt.start(t, addrs...))
-			report := nodetest.Run(t, cfg.Binary, "verify", "--all", "--database-url", cfg.DatabaseURL, "--addr", strings.Join(addrs, ","))
-			require.Contains(t, report, "10 videos checked, 0 differ")
-			t.Log(report)
+			c := testcluster.Start(t, cluster.Config{
+				Regions: []string{"eu"}, NodesPerRegion: 3, StopTimeout: wait.Timeout,
+				Args: []string{"--drain-delay", tt.drainDelay, "--peer-timeout", "10s"}, Env: []string{longDeadline},
+			})
+			nodes := c.Nodes()
+			restartUnderLoad(t, nodes, tt.start(t, nodes[0].Addr(), nodes[1].Addr(), nodes[2].Addr()))
+			require.Contains(t, verifyAll(t, c), "10 videos checked, 0 differ")
 		})
 	}
-}
-
-func startThreeNodes(t *testing.T, cfg cluster.Config) (nodes []*cluster.Node, addrs []string) {
-	t.Helper()
-	cfg.Regions, cfg.NodesPerRegion = []string{"eu"}, 3
-	c, err := cluster.Start(t.Context(), cfg)
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, c.Close(context.WithoutCancel(t.Context()))) })
-	for _, n := range c.Nodes() {
-		addrs = append(addrs, n.Addr())
-		t.Cleanup(func() {
-			n.Kill()
-			if t.Failed() {
-				t.Log(n.LogTail())
-			}
-		})
-	}
-	return c.Nodes(), addrs
 }
 
 // restartUnderLoad restarts the nodes in turn, until each node has restarted and each protocol has carried minCalls.
-func restartUnderLoad(t *testing.T, nodes []*cluster.Node, p *proxy) {
+func restartUnderLoad(t *testing.T, nodes []*cluster.Node, p *reverseProxy) {
 	t.Helper()
 	var loads []*load
 	for _, protocol := range allProtocols {
@@ -89,19 +70,19 @@ type load struct {
 	running       sync.WaitGroup
 }
 
-func startLoad(t *testing.T, p *proxy, protocol string) *load {
+func startLoad(t *testing.T, p *reverseProxy, protocol string) *load {
 	t.Helper()
 	l := &load{protocol: protocol}
 	var shared caller
-	for user := range users {
+	for user := range loadUsers {
 		if protocol == "HTTP/1.1" || user%4 == 0 { // four users share an HTTP/2 connection
 			shared = p.caller(t, protocol)
 		}
-		call, token := shared, mint(t, fmt.Sprint("user-", slices.Index(allProtocols, protocol), "-", user))
+		call, bearer := shared, token(t, fmt.Sprint("user-", slices.Index(allProtocols, protocol), "-", user))
 		l.running.Go(func() {
 			for n := user; !l.stopped.Load(); n++ {
-				// The video changes in the middle of a cycle, so that reactions remain for verify.
-				err := call(t.Context(), token, fmt.Sprint("video-", n/7%10), n)
+				// A cycle of five calls ends with an undo. The video changes every seven calls, so some reactions stay for verify to count.
+				err := call(t.Context(), bearer, fmt.Sprint("video-", n/7%10), n)
 				if l.calls.Add(1) > minCalls {
 					<-time.After(100 * time.Millisecond) // leaves the CPU to slower protocols
 				}

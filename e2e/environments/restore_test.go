@@ -1,23 +1,21 @@
 //go:build environments
 
-package restore
+package environments
 
 import (
 	"fmt"
-	"os"
+	"strings"
 	"testing"
-	"time"
 
 	"connectrpc.com/connect"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"likewise/deploy/local/cluster"
+	"likewise/e2e/harness/wait"
 )
 
-// R46
-func TestNodesContinueAfterPgRestore(t *testing.T) {
+// R46: in all tests of this file, the nodes keep running and must continue with correct counts.
+func TestRestoreWithPgRestore(t *testing.T) {
 	t.Parallel()
 	for name, flags := range map[string][]string{"plain": nil, "single transaction": {"--single-transaction"}} {
 		t.Run(name, func(t *testing.T) {
@@ -27,7 +25,7 @@ func TestNodesContinueAfterPgRestore(t *testing.T) {
 			s.likeUpTo(3)
 			archive, err := p.Dump(t.Context(), databaseName)
 			require.NoError(t, err)
-			s.command("topology", "apply", "--serve", "us=0-63", "--yes")
+			s.Command(t, "topology", "apply", "--serve", "us=0-63", "--yes", "--database-url", s.url)
 			s.awaitEpoch(2)
 			s.likeUpTo(7)
 
@@ -40,7 +38,7 @@ func TestNodesContinueAfterPgRestore(t *testing.T) {
 }
 
 // R46: the standby keeps the lost likes, and the node must not show them.
-func TestNodesContinueOnARestoredDataFolder(t *testing.T) {
+func TestRestoreOfDataFolder(t *testing.T) {
 	t.Parallel()
 	p := startPrimary(t)
 	standby := p.startStandby()
@@ -54,23 +52,23 @@ func TestNodesContinueOnARestoredDataFolder(t *testing.T) {
 	p.restoreFolder()
 
 	s.requireRecovery(3)
-	require.Equal(t, 7, query[int](t, standby.URL(databaseName), countLikes, video))
+	require.Equal(t, 7, queryValue[int](t, standby.URL(databaseName), countLikes, video))
 }
 
 // R46
-func TestNodesContinueAfterPointInTimeRecovery(t *testing.T) {
+func TestRestoreToPointInTime(t *testing.T) {
 	t.Parallel()
 	p := startPrimary(t)
 	p.copyFolder()
 	s := startService(t, p.URL(databaseName), p.startStandby())
 	s.likeUpTo(3)
-	target := query[string](t, s.url, "SELECT now()::TEXT")
+	target := queryValue[string](t, s.url, "SELECT now()::TEXT")
 	s.likeUpTo(7)
 	s.awaitStandby(7)
 
 	// The replaced folder's WAL serves as the archive.
 	settings := fmt.Sprintf("restore_command = 'cp ../lost/pg_wal/%%f %%p'\nrecovery_target_time = '%s'\nrecovery_target_action = promote\n", target)
-	require.NoError(t, os.WriteFile(p.path("backup/postgresql.auto.conf"), []byte(settings), 0o600))
+	writeFile(t, p.path("backup"), "postgresql.auto.conf", settings)
 	p.run("touch", "backup/recovery.signal")
 	p.restoreFolder()
 
@@ -78,8 +76,8 @@ func TestNodesContinueAfterPointInTimeRecovery(t *testing.T) {
 	require.Equal(t, 2, p.timeline())
 }
 
-// R46: the promoted standby lacks four likes. The standby in us has them.
-func TestNodesContinueAfterAsynchronousFailover(t *testing.T) {
+// R46: the promoted standby lacks four likes. The standby in the region us has these likes.
+func TestFailoverToStandbyThatLacksWrites(t *testing.T) {
 	t.Parallel()
 	p := startPrimary(t)
 	successor := p.startStandby()
@@ -87,7 +85,9 @@ func TestNodesContinueAfterAsynchronousFailover(t *testing.T) {
 	both.Host += "," + parseURL(t, successor.URL(databaseName)).Host
 	s := startService(t, both.String(), p.startStandby())
 	s.likeUpTo(3)
-	require.Eventually(t, func() bool { return query[int](t, successor.URL(databaseName), countLikes, video) == 3 }, timeout, pollInterval)
+	wait.Until(t, "the successor has three likes", func() bool {
+		return queryValue[int](t, successor.URL(databaseName), countLikes, video) == 3
+	})
 	require.NoError(t, successor.Crash(t.Context()))
 	s.likeUpTo(7)
 	s.awaitStandby(7)
@@ -101,35 +101,33 @@ func TestNodesContinueAfterAsynchronousFailover(t *testing.T) {
 }
 
 // R46: the upgraded server has a lower timeline and another system identifier.
-func TestNodesContinueAfterPgUpgrade(t *testing.T) {
+func TestUpgradeWithPgUpgrade(t *testing.T) {
 	t.Parallel()
-	newBin := os.Getenv("LIKEWISE_POSTGRES_18_BIN")
-	require.NotEmpty(t, newBin, "set LIKEWISE_POSTGRES_18_BIN to the folder of PostgreSQL 18's programs")
 	p := startPrimary(t)
 	p.promote()
 	s := startService(t, p.URL(databaseName), nil)
 	s.likeUpTo(7)
 
-	p.upgrade(newBin)
+	p.upgrade(postgresBin(t, "18"))
 
 	require.Contains(t, p.Describe(), "PostgreSQL 18")
 	require.Equal(t, 1, p.timeline())
 	s.requireRecovery(7)
 }
 
-// R46: such a copy looks like a replaced primary. It also lacks a node's last
-// incarnation, and the next incarnation must still be higher.
-func TestCopyFromBeforeAPromotionIsRefusedUntilNodesRestart(t *testing.T) {
+// R46: a backup from before a promotion has an older timeline, so running nodes take it for a replaced primary.
+// The backup also lacks a node's last incarnation number. The node's next number must still be higher.
+func TestRestoreFromBeforePromotionIsRefusedUntilNodesRestart(t *testing.T) {
 	t.Parallel()
 	p := startPrimary(t)
 	s := startService(t, p.URL(databaseName), nil)
 	s.likeUpTo(3)
 	p.copyFolder()
 	p.promote()
-	restart := func(n *cluster.Node) int64 {
+	restart := func(n node) int64 {
 		n.Kill()
 		require.NoError(t, n.Restart(t.Context()))
-		return query[int64](t, s.url, "SELECT incarnation FROM nodes WHERE name = $1", n.Name())
+		return queryValue[int64](t, s.url, "SELECT incarnation FROM nodes WHERE name = $1", n.Name())
 	}
 	lostIncarnation := restart(s.nodes[0])
 	s.likeUpTo(7)
@@ -137,18 +135,19 @@ func TestCopyFromBeforeAPromotionIsRefusedUntilNodesRestart(t *testing.T) {
 	p.restoreFolder()
 
 	const countChanges = "SELECT count(*) FROM changes"
-	changes := query[int](t, s.url, countChanges)
-	s.awaitNodes(func(c *assert.CollectT, n *cluster.Node) { require.Contains(c, n.LogTail(), "promoted") })
+	changes := queryValue[int](t, s.url, countChanges)
 	for _, n := range s.nodes {
+		wait.Until(t, n.Name()+" detects the older timeline", func() bool { return strings.Contains(n.log(t), "promoted") })
 		require.Equal(t, connect.CodeUnavailable, connect.CodeOf(s.like(n)))
-		_, err := s.counts(n, durationpb.New(0))
+		_, err := n.counts(t.Context(), durationpb.New(0))
 		require.Equal(t, connect.CodeUnavailable, connect.CodeOf(err))
 	}
-	require.Equal(t, changes, query[int](t, s.url, countChanges))
+	require.Equal(t, changes, queryValue[int](t, s.url, countChanges))
 
-	require.Eventually(t, func() bool {
-		return query[bool](t, s.url, "SELECT extract(epoch FROM now())::INT8 > $1", lostIncarnation)
-	}, time.Minute, 100*time.Millisecond, "incarnations count whole seconds")
+	// An incarnation number is at least the current Unix time in seconds.
+	wait.Until(t, "the clock passes the lost incarnation number", func() bool {
+		return queryValue[bool](t, s.url, "SELECT extract(epoch FROM now())::INT8 > $1", lostIncarnation)
+	})
 	require.Greater(t, restart(s.nodes[0]), lostIncarnation)
 	restart(s.nodes[1])
 	s.requireRecovery(3)

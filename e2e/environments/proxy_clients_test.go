@@ -1,6 +1,6 @@
 //go:build environments
 
-package proxies
+package environments
 
 import (
 	"context"
@@ -12,7 +12,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
@@ -20,6 +19,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 
+	"likewise/e2e/harness/wait"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 )
@@ -34,7 +34,7 @@ const callKinds = 5
 
 var allProtocols = []string{"HTTP/1.1", "HTTP/2", "gRPC"}
 
-func (p *proxy) caller(t *testing.T, protocol string) caller {
+func (p *reverseProxy) caller(t *testing.T, protocol string) caller {
 	t.Helper()
 	switch protocol {
 	case "HTTP/1.1":
@@ -52,7 +52,7 @@ type restClient struct {
 	major  int // the HTTP version
 }
 
-func (p *proxy) rest(t *testing.T, major int) restClient {
+func (p *reverseProxy) rest(t *testing.T, major int) restClient {
 	t.Helper()
 	transport := &http.Transport{TLSClientConfig: p.tls.Clone(), Protocols: new(http.Protocols), DisableCompression: true}
 	transport.Protocols.SetHTTP1(major == 1)
@@ -63,7 +63,7 @@ func (p *proxy) rest(t *testing.T, major int) restClient {
 		scheme = "http://"
 		transport.Protocols.SetUnencryptedHTTP2(major == 2)
 	}
-	return restClient{&http.Client{Transport: transport, Timeout: time.Minute}, scheme + p.addr, major}
+	return restClient{&http.Client{Transport: transport, Timeout: wait.Timeout}, scheme + p.addr, major}
 }
 
 type request struct{ method, path, body, token, key string }
@@ -126,7 +126,7 @@ func (a *attemptCounter) GetRequestMetadata(context.Context, ...string) (map[str
 	return map[string]string{}, nil
 }
 
-func (p *proxy) grpc(t *testing.T) caller {
+func (p *reverseProxy) grpc(t *testing.T) caller {
 	t.Helper()
 	security := insecure.NewCredentials()
 	if p.tls != nil {
@@ -146,7 +146,7 @@ func (p *proxy) grpc(t *testing.T) caller {
 			{"GetCounts", &likewisev1.GetCountsRequest{VideoId: video}, &likewisev1.GetCountsResponse{}},
 			{"DeleteReaction", &likewisev1.DeleteReactionRequest{VideoId: video}, &likewisev1.DeleteReactionResponse{}},
 		}[n%callKinds]
-		ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+token), time.Minute)
+		ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+token), wait.Timeout)
 		defer cancel()
 		var attempts attemptCounter
 		err := conn.Invoke(ctx, "/"+likewisev1connect.ReactionServiceName+"/"+call.method, call.req, call.resp, grpc.PerRPCCredentials(&attempts))

@@ -1,0 +1,74 @@
+//go:build environments
+
+package environments
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/deploy/local/cluster"
+	"likewise/e2e/harness/testcluster"
+	"likewise/storage/storagetest"
+)
+
+// R55, R58: the commands come from deploy/README.md. The node and the commands have only the rights of their roles.
+func TestGuideImportsErasesRestoresAndUpgrades(t *testing.T) {
+	t.Parallel()
+	section := regexp.MustCompile(`(?s)## Import and export.*## Schema versions`).FindString(readFile(t, "../../deploy/README.md"))
+	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1)
+	require.Len(t, blocks, 6)
+	importTable, topVideos, erase, backUp, restore, upgrade := blocks[0][1], blocks[1][1], blocks[2][1], blocks[3][1], blocks[4][1], blocks[5][1]
+
+	dir, admin, binary := t.TempDir(), startPostgres(t, "").URL(databaseName), testcluster.Binary(t)
+	require.NoError(t, os.Symlink(binary, filepath.Join(dir, "likewise")))
+	conn := storagetest.Conn(t, admin)
+	execSQL(t, conn, `CREATE TABLE likes AS SELECT i / 100 AS user_id, i % 100 AS item_id, 1 AS value, now() - i * INTERVAL '1 second' AS created_at
+		FROM generate_series(0, 99999) AS i`)
+	run(t, binary, "migrate", "--regions", "eu", "--roles", "--schema", "own", "--database-url", admin)
+	as := func(role string) string {
+		execSQL(t, conn, "ALTER ROLE "+role+" PASSWORD '"+role+"'")
+		return withUser(t, admin, role)
+	}
+	writer := as("likewise_write")
+	n := startNode(t, cluster.Config{
+		DatabaseURL: admin, DatabaseURLOf: func(string) string { return writer }, Env: []string{"LIKEWISE_SCHEMA=own"},
+		Args: []string{"--sweep-url", as("likewise_sweep"), "--read-url", as("likewise_read")},
+	})
+	runScript := func(script string) string {
+		writeFile(t, dir, "nodes.log", n.log(t))
+		cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
+		cmd.Dir, cmd.WaitDelay, cmd.Env = dir, time.Second, []string{
+			"PATH=" + dir + ":" + queryValue[string](t, admin, "SELECT setting FROM pg_config WHERE name = 'BINDIR'"),
+			"SITE_URL=" + admin, "ADMIN_URL=" + admin, "LIKEWISE_DATABASE_URL=" + writer, "LIKEWISE_SCHEMA=own", "LIKEWISE_ADDR=" + n.Addr(),
+		}
+		out, err := cmd.CombinedOutput()
+		require.NoError(t, err, "%s%s", script, out)
+		return string(out)
+	}
+	requireErased := func() {
+		require.Equal(t, 99_900, queryValue[int](t, admin, "SELECT sum(likes) FROM own.counter_shards"))
+		require.Zero(t, queryValue[int](t, admin, "SELECT count(*) FROM own.changes WHERE user_id = '42'"))
+	}
+
+	require.Contains(t, runScript(importTable), "100000 changed")
+	require.Regexp(t, `\| +1000\n`, runScript(topVideos))
+	runScript(backUp)
+	runScript(erase)
+	requireErased()
+	require.Contains(t, runScript(restore), "1 erased user in the log, 1 to erase again")
+	requireErased()
+	require.Contains(t, runScript("likewise export --format jsonl | likewise import -"), "0 changed, 99900 unchanged")
+
+	execSQL(t, conn, "DROP INDEX own.reactions_by_user; UPDATE own.likewise_versions SET version = version - 1") // the schema of the previous release
+	runScript(upgrade)
+	require.True(t, queryValue[bool](t, admin, "SELECT to_regclass('own.reactions_by_user') IS NOT NULL"))
+	require.NoError(t, n.Restart(t.Context()))
+	require.NoError(t, n.set(t.Context(), like))
+	require.Contains(t, runScript("likewise user erase --repeat nodes.log"), "0 to erase again", "the upgrade must keep the key that hashes user ids")
+}

@@ -1,0 +1,254 @@
+//go:build environments
+
+package environments
+
+import (
+	"context"
+	"net"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"likewise/deploy/local/cluster"
+	"likewise/deploy/local/postgres"
+	"likewise/deploy/local/process"
+	"likewise/e2e/harness/pgproxy"
+	"likewise/e2e/harness/testcluster"
+	"likewise/e2e/harness/wait"
+	"likewise/storage/storagetest"
+)
+
+// Each of these locks stops a node's first write at one step, so that a test can freeze the node there.
+const (
+	afterFirstRoundTrip = "SELECT FROM slots FOR UPDATE"
+	afterDescribe       = "LOCK TABLE changes" // pgx describes the statements of the second round trip before it sends them
+)
+
+const (
+	// openWrite matches the session of a write transaction that holds locks and waits for its node.
+	openWrite = "application_name = 'likewise-write' AND state = 'idle in transaction' AND backend_xid IS NOT NULL"
+	// poolerDetected is the message that a node logs once for each URL that leads to a pooler.
+	poolerDetected = "connection pooler detected"
+)
+
+// R47: PostgreSQL ends the frozen node's transaction, so another node can write the same slot.
+func TestPgBouncerFrozenNodeLosesItsLocks(t *testing.T) {
+	inEachPoolMode(t, func(t *testing.T, mode poolMode) {
+		b := startPgBouncer(t, mode, storagetest.EmptyURL(t))
+		cfg := cluster.Config{DatabaseURL: b.url.String(), Env: []string{longDeadline}}
+		other := startNode(t, cfg)
+		for _, lock := range []string{afterFirstRoundTrip, afterDescribe} {
+			b.freezeNodeInWrite(t, cfg, lock)
+			began := time.Now()
+			require.NoError(t, other.set(t.Context(), dislike), lock)
+			t.Logf("the frozen node blocked the write for %s", time.Since(began))
+		}
+		verifyAll(t, other.cluster)
+	})
+}
+
+// R47: without the guard, commits are asynchronous and a frozen node blocks other nodes.
+// The test needs no tag "unguarded", because only the nodes run without the guard.
+func TestNegativePgBouncerWithoutLocalSettings(t *testing.T) {
+	t.Parallel()
+	b := startPgBouncer(t, poolMode{"transaction", nodeParameters}, storagetest.EmptyURL(t))
+	cfg := cluster.Config{Binary: testcluster.UnguardedBinary(t), Env: []string{"LIKEWISE_UNGUARDED=local-settings"}}
+	b.commitEveryKind(t, cfg)
+	require.Subset(t, b.writtenWith(t, "off"), auditTargets[1:]) // migrate runs without cfg.Env, so it keeps the guard
+
+	cfg.DatabaseURL = b.url.String()
+	other := startNode(t, cfg)
+	other.setVideoState(t, video, "active")
+	b.freezeNodeInWrite(t, cfg, afterFirstRoundTrip)
+	require.Error(t, other.set(t.Context(), dislike))
+	b.awaitSession(t, openWrite+" AND state_change < now() - INTERVAL '3 seconds'") // the guard ends such a session after 2 s
+}
+
+// freezeNodeInWrite starts a node, and stops the node's process while its transaction holds a slot's lock.
+func (b *pgbouncer) freezeNodeInWrite(t *testing.T, cfg cluster.Config, lock string) {
+	t.Helper()
+	n := startNode(t, cfg)
+	locker := storagetest.Conn(t, b.directURL)
+	execSQL(t, locker, "BEGIN; "+lock)
+	var call sync.WaitGroup
+	t.Cleanup(call.Wait)
+	call.Go(func() { _ = n.set(t.Context(), like) }) // the frozen node never replies
+	b.awaitSession(t, "application_name = 'likewise-write' AND wait_event_type = 'Lock'")
+	require.NoError(t, n.Signal(syscall.SIGSTOP))
+	require.NoError(t, process.AwaitStop(t.Context(), n.Pid()))
+	execSQL(t, locker, "ROLLBACK")
+	b.awaitSession(t, openWrite)
+}
+
+// auditSQL records synchronous_commit for all DDL, and for every write to a table that is created later.
+const auditSQL = `
+CREATE SCHEMA audit;
+CREATE TABLE audit.writes (target TEXT, setting TEXT DEFAULT current_setting('synchronous_commit'), pid INT DEFAULT pg_backend_pid());
+CREATE FUNCTION audit.on_write() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN INSERT INTO audit.writes VALUES (TG_TABLE_NAME); RETURN NULL; END $$;
+CREATE FUNCTION audit.on_ddl() RETURNS event_trigger LANGUAGE plpgsql AS $$
+DECLARE created TEXT;
+BEGIN
+	INSERT INTO audit.writes VALUES (TG_TAG);
+	FOR created IN SELECT object_identity FROM pg_event_trigger_ddl_commands() WHERE command_tag = 'CREATE TABLE' LOOP
+		EXECUTE format('CREATE TRIGGER audit AFTER INSERT OR UPDATE ON %s EXECUTE FUNCTION audit.on_write()', created);
+	END LOOP;
+END $$;
+CREATE EVENT TRIGGER audit ON ddl_command_end EXECUTE FUNCTION audit.on_ddl()`
+
+// auditTargets has one value of audit.writes.target for each kind of transaction:
+// migration, node start, heartbeat, video state, write, and look-up of a commit.
+var auditTargets = []string{"CREATE TABLE", "nodes", "heartbeat", "videos", "reactions", "slots"}
+
+// commitEveryKind installs auditSQL, and runs nodes that commit each kind of transaction. It stops the nodes again.
+func (b *pgbouncer) commitEveryKind(t *testing.T, cfg cluster.Config) {
+	t.Helper()
+	execSQL(t, b.direct, auditSQL)
+	var proxy *pgproxy.Proxy
+	proxy, cfg.DatabaseURL = b.startFaultProxy(t, nil)
+	n := startNode(t, cfg)
+	require.NoError(t, n.set(t.Context(), like))
+	proxy.Arm(pgproxy.DropCommitReplyAfter())
+	require.NoError(t, n.set(t.Context(), dislike))
+	require.Positive(t, n.cluster.Metric(t, n.Node, "likewise_storage_lookups_total", "found=applied"))
+	n.setVideoState(t, video, "disabled")
+	verifyAll(t, n.cluster)
+	require.NoError(t, n.Terminate(t.Context()))
+	require.Equal(t, 1, strings.Count(n.log(t), poolerDetected))
+
+	cfg.Regions, cfg.NodesPerRegion = []string{"eu"}, 2 // only a node with peers writes to the table "nodes"
+	for _, peer := range testcluster.Start(t, cfg).Nodes() {
+		require.NoError(t, peer.Terminate(t.Context()))
+	}
+}
+
+// writtenWith returns the audit targets that were written with a value of synchronous_commit.
+func (b *pgbouncer) writtenWith(t *testing.T, synchronousCommit string) []string {
+	t.Helper()
+	return column[string](t, b.direct, "SELECT DISTINCT target FROM audit.writes WHERE setting = '"+synchronousCommit+"'")
+}
+
+// R47
+func TestPgBouncerCommitsAreSynchronousAndSessionsStayUnchanged(t *testing.T) {
+	inEachPoolMode(t, func(t *testing.T, mode poolMode) {
+		b := startPgBouncer(t, mode, storagetest.EmptyURL(t))
+		// PgBouncer itself sets application_name. The audit triggers load the settings of plpgsql.
+		const sessionState = `SELECT name || '=' || setting FROM pg_settings WHERE name !~ '^(application_name|plpgsql)'
+			UNION ALL SELECT statement FROM pg_prepared_statements ORDER BY 1`
+		before := column[string](t, b.direct, sessionState)
+		require.Contains(t, before, "synchronous_commit=off")
+		b.commitEveryKind(t, cluster.Config{})
+		// CREATE INDEX CONCURRENTLY runs outside a transaction, so it cannot use SET LOCAL. The migration's last commit flushes the index.
+		require.Subset(t, []string{"CREATE INDEX"}, b.writtenWith(t, "off"))
+		require.Subset(t, b.writtenWith(t, "on"), auditTargets)
+
+		nodeSessions, reused := column[int](t, b.direct, "SELECT DISTINCT pid FROM audit.writes"), false
+		for range column[int](t, b.direct, "SELECT pid"+otherSessions) {
+			application := storagetest.Conn(t, b.url.String())
+			execSQL(t, application, "BEGIN") // keeps this server session, so the next client gets another session
+			require.Equal(t, before, column[string](t, application, sessionState))
+			reused = reused || slices.Contains(nodeSessions, column[int](t, application, "SELECT pg_backend_pid()")[0])
+		}
+		require.True(t, reused, "no client got a session that a node had used")
+	})
+}
+
+// R47
+func TestPgBouncerSwitchoverServesNoStrongReadFromStandbyOrOldPrimary(t *testing.T) {
+	inEachPoolMode(t, func(t *testing.T, mode poolMode) {
+		server := startPostgres(t, "")
+		b := startPgBouncer(t, mode, server.URL(databaseName))
+		n := startNode(t, cluster.Config{DatabaseURL: b.url.String()})
+		requireReadsRefused := func(reason string) {
+			for range 2 {
+				_, err := n.get(t.Context())
+				require.Equal(t, connect.CodeUnavailable, connect.CodeOf(err), err)
+				_, err = n.counts(t.Context(), durationpb.New(0))
+				require.Equal(t, connect.CodeUnavailable, connect.CodeOf(err), err)
+			}
+			require.Contains(t, n.log(t), reason)
+		}
+		require.NoError(t, n.set(t.Context(), like))
+		standby, err := server.Standby(t.Context(), postgres.StandbyOptions{})
+		require.NoError(t, err)
+		b.switchTo(t, standby.URL(databaseName))
+		requireReadsRefused("the server is a standby")
+
+		_, err = standby.Promote(t.Context())
+		require.NoError(t, err)
+		wait.Until(t, "the node uses the new primary", func() bool {
+			setErr := n.set(t.Context(), dislike)
+			reaction, getErr := n.get(t.Context())
+			return setErr == nil && getErr == nil && reaction == dislike
+		})
+		verifyAll(t, n.cluster)
+
+		b.switchTo(t, server.URL(databaseName))
+		requireReadsRefused("another server was promoted")
+		require.Error(t, n.set(t.Context(), dislike))
+	})
+}
+
+// R47
+func TestPgBouncerGetsNoCancelRequestForAbandonedRead(t *testing.T) {
+	inEachPoolMode(t, func(t *testing.T, mode poolMode) {
+		b := startPgBouncer(t, mode, storagetest.EmptyURL(t))
+		n := startNode(t, cluster.Config{DatabaseURL: b.url.String()})
+		execSQL(t, storagetest.Conn(t, b.directURL), "BEGIN; LOCK TABLE reactions")
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		readErr := make(chan error, 1)
+		go func() {
+			_, err := n.get(ctx)
+			readErr <- err
+		}()
+		b.awaitSession(t, "application_name = 'likewise-read' AND wait_event_type = 'Lock'")
+		cancel()
+		require.Error(t, <-readErr)
+		abandoned := regexp.MustCompile("cancel request|unclean server|server was not ready")
+		wait.Until(t, "the node abandons the read", func() bool { return abandoned.MatchString(b.output(t)) })
+		require.NotContains(t, b.output(t), "cancel request")
+	})
+}
+
+// switchableDialer dials the address that was stored last.
+type switchableDialer struct{ atomic.Pointer[string] }
+
+func (d *switchableDialer) DialContext(ctx context.Context, network, _ string) (net.Conn, error) {
+	return (&net.Dialer{}).DialContext(ctx, network, *d.Load())
+}
+
+// R47: two of the node's URLs lead to PgBouncer from the start. The third URL does so only later.
+func TestPgBouncerIsDetectedForEachURLAndAfterStart(t *testing.T) {
+	inEachPoolMode(t, func(t *testing.T, mode poolMode) {
+		b := startPgBouncer(t, mode, storagetest.EmptyURL(t))
+		execSQL(t, b.direct, auditSQL)
+		var dialer switchableDialer
+		dialer.Store(&parseURL(t, b.directURL).Host)
+		proxy, proxyURL := b.startFaultProxy(t, &dialer)
+		n := startNode(t, cluster.Config{
+			DatabaseURL: proxyURL,
+			Args:        []string{"--read-url", b.url.String(), "--replica-url", b.url.String() + "&connect_timeout=3"},
+		})
+		detections := func() int { return strings.Count(n.log(t), poolerDetected) }
+		require.NoError(t, n.set(t.Context(), like))
+		wait.Until(t, "the node detects PgBouncer at two URLs", func() bool { return detections() >= 2 })
+		require.Equal(t, 2, detections())
+
+		dialer.Store(&b.url.Host)
+		proxy.ResetAll()
+		require.NoError(t, n.set(t.Context(), dislike))
+		verifyAll(t, n.cluster)
+		require.Equal(t, 3, detections())
+		require.Empty(t, b.writtenWith(t, "off"))
+	})
+}

@@ -1,0 +1,120 @@
+//go:build environments
+
+package environments
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"likewise/deploy/local/cluster"
+	"likewise/deploy/local/postgres"
+	"likewise/deploy/local/workload"
+	"likewise/e2e/harness/testcluster"
+	"likewise/e2e/harness/wait"
+	likewisev1 "likewise/proto/likewise/v1"
+)
+
+const countLikes = "SELECT count(*) FROM reactions WHERE video_id = $1 AND reaction = 1"
+
+// service is one node in each of the regions eu and us, with a background workload.
+// The workload never touches [video], so a test knows that video's exact count.
+type service struct {
+	*testcluster.Cluster
+	t            *testing.T
+	url          string // of the database
+	nodes        []node
+	workload     *workload.Workload
+	stopWorkload func()
+	users        int // how many users have liked the video
+}
+
+// startService starts the nodes and the workload. The node in us reads counts from the standby, unless standby is nil.
+func startService(t *testing.T, url string, standby *postgres.Standby) *service {
+	t.Helper()
+	c := testcluster.Start(t, cluster.Config{
+		Regions: []string{"eu", "us"}, NodesPerRegion: 1, DatabaseURL: url,
+		Args: []string{"--peer-timeout", "1s"}, Env: []string{withReconcile},
+		ReplicaURLOf: func(region string) string {
+			if region != "us" || standby == nil {
+				return ""
+			}
+			return standby.URL(databaseName)
+		},
+	})
+	s := &service{Cluster: c, t: t, url: url}
+	for _, n := range c.Nodes() {
+		s.nodes = append(s.nodes, node{Node: n, cluster: c, client: c.Client(n)})
+	}
+	s.workload, s.stopWorkload = c.RunWorkload(t, workload.Config{ClientsPerRegion: 8, Rate: 200, Videos: 10})
+	return s
+}
+
+// like sends the like of the newest user to a node.
+func (s *service) like(n node) error {
+	n.token = token(s.t, fmt.Sprint("fan-", s.users))
+	return n.set(s.t.Context(), like)
+}
+
+// likeUpTo waits for 50 writes of the workload. It then adds likes through the nodes in turn, until every node shows total.
+func (s *service) likeUpTo(total int64) {
+	want := s.workload.Stats().Acknowledged + 50
+	wait.Until(s.t, "the nodes acknowledge writes", func() bool { return s.workload.Stats().Acknowledged >= want })
+	for range total - s.storedLikes() {
+		s.users++
+		n := s.nodes[s.users%len(s.nodes)]
+		wait.Until(s.t, n.Name()+" acknowledges a like", func() bool { return s.like(n) == nil })
+	}
+	s.awaitLikes(total)
+}
+
+func (s *service) storedLikes() int64 { return queryValue[int64](s.t, s.url, countLikes, video) }
+
+// awaitLikes waits until every node shows the likes, by default and with maxStaleness=0s.
+// The database must store the same number of likes.
+func (s *service) awaitLikes(want int64) {
+	for _, n := range s.nodes {
+		wait.Until(s.t, fmt.Sprint(n.Name(), " shows ", want, " likes"), func() bool {
+			cached, cachedErr := n.counts(s.t.Context(), nil)
+			fresh, freshErr := n.counts(s.t.Context(), durationpb.New(0))
+			return cachedErr == nil && freshErr == nil && cached.GetLikes() == want && fresh.GetLikes() == want
+		})
+	}
+	require.Equal(s.t, want, s.storedLikes())
+}
+
+// awaitStandby waits until the node in us shows the likes from its standby.
+func (s *service) awaitStandby(want int64) {
+	wait.Until(s.t, fmt.Sprint("the standby serves ", want, " likes"), func() bool {
+		counts, err := s.nodes[1].counts(s.t.Context(), nil)
+		return err == nil && counts.GetSource() == likewisev1.CountSource_FOLLOWER && counts.GetLikes() == want
+	})
+}
+
+// awaitEpoch waits until both nodes are ready and agree on the topology epoch.
+func (s *service) awaitEpoch(epoch float64) {
+	for _, n := range s.Nodes() {
+		wait.Until(s.t, fmt.Sprint(n.Name(), " uses the topology epoch ", epoch), func() bool {
+			return s.Metric(s.t, n, "likewise_routing_topology_epoch") == epoch &&
+				s.Metric(s.t, n, "likewise_routing_topology_epoch_heard") == epoch &&
+				s.Metric(s.t, n, "likewise_routing_topology_conflicts") == 0 &&
+				s.Metric(s.t, n, "likewise_routing_nodes", "state=ready") == 2
+		})
+	}
+}
+
+// requireRecovery checks that the nodes show the likes, accept writes, and never
+// answered INTERNAL. It ends with "likewise verify --all".
+func (s *service) requireRecovery(likes int64) {
+	s.awaitLikes(likes)
+	s.likeUpTo(likes + 2)
+	s.awaitEpoch(1)
+	s.stopWorkload()
+	for _, n := range s.Nodes() {
+		require.Positive(s.t, s.Metric(s.t, n, "likewise_regions_calls_total", "code=ok"))
+		require.Zero(s.t, s.Metric(s.t, n, "likewise_regions_calls_total", "code=internal"))
+	}
+	verifyAll(s.t, s.Cluster)
+}

@@ -1,0 +1,111 @@
+//go:build environments
+
+package environments
+
+import (
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/deploy/local/cluster"
+	"likewise/deploy/local/process"
+	"likewise/e2e/harness/testcluster"
+	"likewise/storage/storagetest"
+)
+
+// These paths are relative to the folder "example", in which [run] starts programs.
+const (
+	siteDir = "../../../deploy/example"
+	webDir  = "../../../deploy/web"
+)
+
+// R3, R14, R15, R61: example/browser.mjs has the scenarios.
+func TestButtonInChromium(t *testing.T) {
+	site, listedOrigin, unlistedOrigin := freeAddress(t), freeAddress(t), freeAddress(t)
+	databaseURL := storagetest.EmptyURL(t)
+	start := func(args ...string) node {
+		// Reconcile would repair the count that this test inserts.
+		args = append(args, "--cors-origins", "http://"+site+",http://"+listedOrigin, "--reconcile-rate", "0")
+		return startNode(t, cluster.Config{DatabaseURL: databaseURL, Args: args})
+	}
+	public := start("--visitors", "--trusted-proxies", "none")
+	private := start("--private-counts", "--limit-keys", "1")
+	stale := start("--counts-refresh", "5m", "--counts-max-age", "10m", "--counts-max-stale", "10m")
+	execSQL(t, storagetest.Conn(t, databaseURL), `
+		INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)
+		VALUES ('huge', 0, 9007199254740993, 0, 1, now())`)
+	for _, state := range []string{"disabled", "deleted"} {
+		public.setVideoState(t, state+"-video", state)
+	}
+	startExampleSite(t, site, public.Addr())
+	t.Log(run(t, "node", "--test-reporter=spec", "browser.mjs", lookPath(t, "chromium"),
+		site, listedOrigin, unlistedOrigin, public.Addr(), private.Addr(), stale.Addr()))
+}
+
+func startExampleSite(t *testing.T, addr, nodeAddr string) {
+	t.Helper()
+	_, port, _ := strings.Cut(addr, ":")
+	site := startDaemon(t, process.Spec{
+		Path: lookPath(t, "node"), Args: []string{"server.mjs"}, Dir: filepath.Join("example", siteDir),
+		Env: []string{"PATH=" + os.Getenv("PATH"), "PORT=" + port, "LIKEWISE_URL=http://" + nodeAddr, "LIKEWISE_JWT_SECRET=" + testcluster.Secret},
+	})
+	site.await(t, "the site listens", func() bool {
+		conn, err := net.Dial("tcp", addr)
+		return err == nil && conn.Close() == nil
+	})
+}
+
+// R60: example/lab.mjs has the scenarios. If LIKEWISE_PICTURES names a folder, the test saves screenshots there.
+func TestLabInChromium(t *testing.T) {
+	t.Log(run(t, "node", "--test-reporter=spec", "lab.mjs", lookPath(t, "chromium"), testcluster.Binary(t)))
+}
+
+// R61
+func TestWebClientKeepsLastClickAndCountsUserOnce(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, "1000 schedules passed", run(t, "node", "schedules.mjs"))
+}
+
+// R61: the scripted server breaks a guarantee that the client relies on. The schedules must detect that.
+func TestNegativeSchedulesDetectBrokenServer(t *testing.T) {
+	t.Parallel()
+	require.Contains(t, run(t, "node", "schedules.mjs", "ignore-keys"), "the last click was lost")
+	require.Contains(t, run(t, "node", "schedules.mjs", "false-as-of"), "the user is not counted exactly once")
+}
+
+// R61
+func TestWebSourcesAndTarballPassTypeCheck(t *testing.T) {
+	t.Parallel()
+	tsc, err := filepath.Abs("example/node_modules/.bin/tsc")
+	require.NoError(t, err)
+	run(t, tsc, "--project", webDir)
+	run(t, tsc, "--project", "../../../cmd/likewise/internal/lab")
+
+	app := t.TempDir()
+	require.NoError(t, os.CopyFS(app, os.DirFS("example/testdata/app")))
+	tarball := run(t, "npm", "pack", webDir, "--silent", "--ignore-scripts=false", "--pack-destination", app)
+	run(t, "npm", "install", "--offline", "--no-audit", "--prefix", app, filepath.Join(app, tarball))
+	run(t, tsc, "--project", app)
+	require.Equal(t, "none", run(t, "node", filepath.Join(app, "app.mjs")))
+}
+
+// R2, R61: each example mints a token. A like with that token must belong to the same user as with "likewise token".
+func TestTokensFromNodePythonAndGoNameTheUser(t *testing.T) {
+	t.Parallel()
+	const user = `Zoë "?>~" 7`
+	n := startNode(t, cluster.Config{})
+	reference := run(t, testcluster.Binary(t), "token", "--user", user)
+	script := `import("` + siteDir + `/mint.mjs").then((m) => console.log(m.mintToken(process.argv[1], process.env.LIKEWISE_JWT_SECRET)))`
+	for language, minted := range map[string]string{
+		"node":   run(t, "node", "--eval", script, user),
+		"python": run(t, "python3", siteDir+"/mint.py", user),
+		"go":     run(t, "go", "run", siteDir+"/mint.go", user),
+	} {
+		n.cluster.Command(t, "set", language, "LIKE", "--addr", n.Addr(), "--token", minted)
+		require.Contains(t, n.cluster.Command(t, "get", language, "--addr", n.Addr(), "--token", reference), "LIKE", language)
+	}
+}
