@@ -55,6 +55,7 @@ type server struct {
 
 	prepared prepared      // templates of Copy
 	replica  sharedStandby // used by SharedStandby
+	atExit   exitCleanups  // used by AtExit
 }
 
 // database is a PostgreSQL or CockroachDB server.
@@ -74,7 +75,7 @@ func Main(m *testing.M) { os.Exit(Run(m)) }
 func Run(m *testing.M) int {
 	shared = &server{template: "likewise_test_" + random()}
 	code := m.Run()
-	if err := errors.Join(shared.stop(), goleak.Find()); err != nil {
+	if err := errors.Join(shared.runExitCleanups(), shared.stop(), goleak.Find()); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -57,6 +58,39 @@ type Cluster struct {
 // Flags in cfg.Args override these defaults.
 func Start(t testing.TB, cfg cluster.Config) *Cluster {
 	t.Helper()
+	c := start(t, cfg)
+	t.Cleanup(func() {
+		c.logIfFailed(t)
+		require.NoError(t, c.stop(context.WithoutCancel(t.Context())))
+	})
+	c.AwaitHealthy(t)
+	return c
+}
+
+// shared is the cluster that Shared starts.
+var shared struct { //nolint:gochecknoglobals // all tests of a process share it
+	once    sync.Once
+	cluster *Cluster // nil if the start failed
+}
+
+// Shared is like [Start], but all tests of the process get the same cluster, which runs until the last test has ended.
+// Only the first call uses cfg. Each test must use its own videos, and must leave the nodes running.
+func Shared(t testing.TB, cfg cluster.Config) *Cluster {
+	t.Helper()
+	shared.once.Do(func() {
+		cfg.DatabaseURL = storagetest.LastingURL(t)
+		c := start(t, cfg)
+		storagetest.AtExit(c.stop)
+		c.AwaitHealthy(t)
+		shared.cluster = c
+	})
+	require.NotNil(t, shared.cluster, "the shared cluster failed to start in another test")
+	t.Cleanup(func() { shared.cluster.logIfFailed(t) })
+	return shared.cluster
+}
+
+func start(t testing.TB, cfg cluster.Config) *Cluster {
+	t.Helper()
 	c := &Cluster{
 		Config: withDefaults(t, cfg),
 		HTTP:   &http.Client{Timeout: wait.Timeout, Transport: &http.Transport{MaxIdleConnsPerHost: 128, DisableCompression: true}},
@@ -64,8 +98,6 @@ func Start(t testing.TB, cfg cluster.Config) *Cluster {
 	var err error
 	c.Cluster, err = cluster.Start(t.Context(), c.Config)
 	require.NoError(t, err)
-	t.Cleanup(func() { c.stop(t) })
-	c.AwaitHealthy(t)
 	return c
 }
 
@@ -100,16 +132,21 @@ func withDefaults(t testing.TB, cfg cluster.Config) cluster.Config {
 	return cfg
 }
 
-func (c *Cluster) stop(t testing.TB) {
+func (c *Cluster) logIfFailed(t testing.TB) {
 	t.Helper()
-	c.HTTP.CloseIdleConnections()
-	for _, n := range c.Nodes() {
-		if t.Failed() {
+	if t.Failed() {
+		for _, n := range c.Nodes() {
 			t.Logf("the log of %s ends with\n%s", n.Name(), n.LogTail())
 		}
+	}
+}
+
+func (c *Cluster) stop(ctx context.Context) error {
+	c.HTTP.CloseIdleConnections()
+	for _, n := range c.Nodes() {
 		n.Kill() // a drain takes seconds, and has its own tests
 	}
-	require.NoError(t, c.Close(context.WithoutCancel(t.Context())))
+	return c.Close(ctx)
 }
 
 // Node returns the node with a name such as "eu-1", or nil.
