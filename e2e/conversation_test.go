@@ -1,307 +1,141 @@
 package e2e
 
 import (
-	"context"
-	"fmt"
-	"net/http"
-	"strconv"
-	"strings"
 	"testing"
-	"time"
 
-	"buf.build/gen/go/bufbuild/protovalidate/protocolbuffers/go/buf/validate"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 
 	"likewise/deploy/local/cluster"
+	"likewise/e2e/harness/testcluster"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/storage"
 )
 
-// The same conversation in every protocol, and in all of them by turns over
-// nodes of different regions, leads through the same states: R2, R3, R6 to R12.
-func (d *deployment) testConversations(t *testing.T) {
-	all := speakers(t)
-	talks := map[string]func(turn int) (speaker, *cluster.Node){
-		"all by turns, over all regions": func(turn int) (speaker, *cluster.Node) {
-			return all[turn%len(all)], d.Nodes()[turn%len(d.Nodes())]
-		},
-	}
-	for i, s := range all {
-		talks[s.name] = func(int) (speaker, *cluster.Node) { return s, d.Nodes()[i%len(d.Nodes())] }
-	}
-	steps := conversationSteps()
-	expected := ""
-	for _, s := range steps {
-		expected += s.says + " → " + s.told + "\n"
-	}
-	for name, turn := range talks {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			talk := newConversation(t, name)
-			transcript := ""
-			for i, s := range steps {
-				talk.by, talk.at = turn(i)
-				transcript += s.says + " → " + talk.say(t.Context(), s) + "\n"
-			}
-			require.Equal(t, expected, transcript)
-			require.Greater(t, talk.counted, 5, "changes are answered with counts that include them")
-			d.requireCounts(t, talk.video, 0, 0)
-		})
-	}
+// R2, R3, R6 to R12: a fixed sequence of calls gets the same replies in every protocol.
+func TestConversationInEveryProtocol(t *testing.T) {
+	t.Parallel()
+	c := sharedCluster(t)
+	forEachClient(t, allClients(t), func(t *testing.T, cl client) {
+		runConversation(t, c, []client{cl}, c.Nodes()[:1])
+	})
 }
 
-type (
-	// conversation is what a user and an administrator say about two videos that
-	// are theirs alone.
-	conversation struct {
-		by           speaker
-		at           *cluster.Node
-		bearer       map[who]string
-		video, other string
-
-		first   map[string]int64 // the version that a video's reaction had first
-		now     int64            // the version that the first video's reaction has
-		token   string           // of the latest write
-		counted int              // writes whose reply had counts with the change
-	}
-
-	// who speaks.
-	who int
-
-	// step is one thing to say, and what the answer must be.
-	step struct {
-		says    string
-		by      who
-		request func(*conversation) proto.Message
-		header  func(*conversation) http.Header // nil: none
-		told    string
-		// soon marks what a node may learn after a while only.
-		soon bool
-	}
-)
-
-const (
-	user who = iota
-	admin
-	stranger // who has no token
-)
-
-func newConversation(t *testing.T, name string) *conversation {
-	t.Helper()
-	me := identifier(name)
-	return &conversation{
-		bearer: map[who]string{user: userToken(t, "talker-"+me), admin: adminToken(t)},
-		video:  "talk-" + me, other: "talk-other-" + me,
-		first: map[string]int64{},
-	}
+// R12, R40: the replies stay the same if each call uses another protocol and another node.
+func TestConversationAcrossProtocolsAndRegions(t *testing.T) {
+	t.Parallel()
+	c := sharedCluster(t)
+	runConversation(t, c, allClients(t), c.Nodes())
 }
 
-// sooner bounds one step: a cache of counts hears of a video's end, for example.
-const sooner = 10 * time.Second
-
-// say says one thing and returns what was told, in words that hold for every
-// conversation.
-func (c *conversation) say(ctx context.Context, s step) string {
-	ctx, cancel := context.WithTimeout(ctx, sooner)
-	defer cancel()
-	said := call{request: s.request(c), bearer: c.bearer[s.by]}
-	if s.header != nil {
-		said.header = s.header(c)
-	}
-	for {
-		r := c.by.say(ctx, c.at, said)
-		told := c.words(ctx, said, r)
-		if r.status != 0 && r.status != statusOf(r) {
-			told += fmt.Sprintf(" (with status %d)", r.status)
-		}
-		if told == s.told || !s.soon || !pauseFor(ctx, 50*time.Millisecond) {
-			return told
-		}
-	}
+// runConversation sends all calls of the conversation, rotating through the clients and through the nodes.
+// Each part starts from the state that the part before it left.
+func runConversation(t *testing.T, testCluster *testcluster.Cluster, clients []client, nodes []*cluster.Node) {
+	c := newConversation(t, clients, nodes)
+	c.setSwitchAndUndo()
+	c.writeConditionally()
+	c.repeatWithIdempotencyKey()
+	c.readBatches()
+	c.disableVideo()
+	c.deleteAndRestoreVideo()
+	require.Positive(t, c.repliesWithCounts, "no write response had counts that included the write")
+	testCluster.RequireCounts(t, storage.VideoID(c.video), 0, 0)
 }
 
-// pauseFor waits, and reports whether there is time left.
-func pauseFor(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
+func (c *conversation) setSwitchAndUndo() {
+	c.expect(c.get(), "NONE v0")
+	c.expect(c.counts(), "0:0")
+	c.expect(c.remove(), "NONE -> NONE v0, unchanged, 0:0")
+	c.expect(c.set(like), "NONE -> LIKE v1, changed, 1:0")
+	c.expect(c.get(), "LIKE v1")
+	c.expect(c.set(like), "LIKE -> LIKE v1, unchanged, 1:0")
+	c.expect(c.vote("like"), "LIKE -> LIKE v1, unchanged, 1:0")
+	c.expect(c.set(dislike), "LIKE -> DISLIKE v2, changed, 0:1")
+	c.expect(c.counts(), "0:1")
+	c.expect(c.set(none), "DISLIKE -> NONE v3, changed, 0:0")
+	c.expect(c.get(), "NONE v3")
+	c.expect(c.remove(), "NONE -> NONE v3, unchanged, 0:0")
+	c.expect(c.vote("like"), "NONE -> LIKE v4, changed, 1:0")
+	c.expect(c.remove(), "LIKE -> NONE v5, changed, 0:0")
+	c.expect(c.vote("dislike"), "NONE -> DISLIKE v6, changed, 0:1")
+	c.expect(c.set(likewisev1.Reaction_REACTION_UNSPECIFIED), "invalid_argument") // a missing reaction is not an undo
+	c.expect(newRequest("", c.set(like).message), "unauthenticated")
+	c.expect(c.vote("none"), "DISLIKE -> NONE v7, changed, 0:0")
 }
 
-// write is what the answers to all writes of reactions have in common.
-type write interface {
-	GetReaction() likewisev1.Reaction
-	GetVersion() int64
-	GetPreviousReaction() likewisev1.Reaction
-	GetChanged() bool
-	GetConsistencyToken() string
-	GetCounts() *likewisev1.Counts
-	GetCountsIncludeChange() bool
+func (c *conversation) writeConditionally() {
+	c.expect(c.ifVersion(0, c.set(like)), "NONE -> LIKE v8, changed, 1:0") // version 0 matches "no reaction"
+	c.expect(c.ifVersion(0, c.set(dislike)), "failed_precondition, current LIKE v8")
+	c.expect(c.ifVersion(7, c.set(dislike)), "failed_precondition, current LIKE v8")
+	c.expect(c.ifVersion(8, c.set(dislike)), "LIKE -> DISLIKE v9, changed, 0:1")
+	c.expect(c.ifVersion(8, c.remove()), "failed_precondition, current DISLIKE v9")
+	c.expect(c.ifVersion(9, c.remove()), "DISLIKE -> NONE v10, changed, 0:0")
+	c.expect(c.ifVersion(9, c.vote("like")), "failed_precondition, current NONE v10")
+	c.expect(c.ifVersion(10, c.vote("like")), "NONE -> LIKE v11, changed, 1:0")
+
+	c.expect(c.ifMatch(11, c.set(dislike)), "LIKE -> DISLIKE v12, changed, 0:1")
+	c.expect(c.ifMatch(11, c.set(like)), "failed_precondition, current DISLIKE v12")
+	c.expect(c.set(like).withHeader("If-None-Match", "*"), "failed_precondition, current DISLIKE v12")
+	c.expect(c.ifMatch(11, c.remove()), "failed_precondition, current DISLIKE v12")
+	c.expect(c.ifMatch(12, c.remove()), "DISLIKE -> NONE v13, changed, 0:0")
+	c.expect(c.vote("dislike").withHeader("If-None-Match", "*"), "NONE -> DISLIKE v14, changed, 0:1")
 }
 
-// words puts an answer into words.
-func (c *conversation) words(ctx context.Context, said call, r reply) string {
-	switch m := r.message.(type) {
-	case nil:
-		return c.refusal(r)
-	case write:
-		return c.written(ctx, said, r, m)
-	case *likewisev1.GetReactionResponse:
-		return fmt.Sprintf("%s at %s%s", m.GetReaction(), c.version(c.video, m.GetVersion()), wrongTag(r, m.GetVersion()))
-	case *likewisev1.GetCountsResponse:
-		return tally(m.GetCounts())
-	case *likewisev1.BatchGetReactionsResponse:
-		return c.reactions(m)
-	case *likewisev1.BatchGetCountsResponse:
-		return c.counts(m)
-	case *likewisev1.SetVideoStateResponse:
-		return fmt.Sprintf("%s, was %s, %s, generation %d", m.GetState(), m.GetPreviousState(), changedOrNot(m), m.GetGeneration())
-	default:
-		return fmt.Sprintf("an answer of type %T", m)
-	}
+func (c *conversation) repeatWithIdempotencyKey() {
+	const stored, reused = "DISLIKE -> LIKE v15, changed, ", "already_exists, key reused"
+	c.expect(withKey("first", c.set(like)), stored+"1:0")
+	c.expect(withKey("first", c.set(like)), stored+"1:0")
+	c.expect(c.set(like).withHeader("Idempotency-Key", "first"), stored+"1:0")
+	c.expect(withKey("first", c.vote("like")), stored+"1:0")
+
+	c.expect(withKey("first", c.set(dislike)), reused)
+	c.expect(withKey("first", c.remove()), reused)
+	c.expect(c.vote("dislike").withHeader("Idempotency-Key", "first"), reused)
+	c.expect(withKey("first", c.ifVersion(15, c.set(like))), reused)
+
+	// After an undo, a repeat returns the stored result with the current counts, and writes nothing.
+	c.expect(c.set(none), "LIKE -> NONE v16, changed, 0:0")
+	c.expect(withKey("first", c.set(like)), stored+"0:0")
+	c.expect(c.get(), "NONE v16")
+
+	// An idempotency key applies to one video only.
+	other := newRequest(c.userToken, &likewisev1.SetReactionRequest{VideoId: c.otherVideo, Reaction: dislike})
+	c.expect(withKey("first", other), "NONE -> DISLIKE v1, changed, 0:1")
+
+	// A refused write does not use up its idempotency key.
+	c.expect(withKey("second", c.ifVersion(13, c.set(like))), "failed_precondition, current NONE v16")
+	c.expect(withKey("second", c.set(like)), "NONE -> LIKE v17, changed, 1:0")
 }
 
-func (c *conversation) written(ctx context.Context, said call, r reply, m write) string {
-	video := videoOf(said.request)
-	c.token = m.GetConsistencyToken()
-	told := fmt.Sprintf("%s, was %s, at %s, %s%s; ", m.GetReaction(), m.GetPreviousReaction(),
-		c.version(video, m.GetVersion()), changedOrNot(m), wrongTag(r, m.GetVersion()))
-	if video == c.video {
-		c.now = m.GetVersion()
-	}
-	if m.GetCountsIncludeChange() {
-		c.counted++
-		return told + tally(m.GetCounts())
-	}
-	counts := call{request: &likewisev1.GetCountsRequest{VideoId: video, ConsistencyToken: c.token}}
-	return told + c.words(ctx, counts, c.by.say(ctx, c.at, counts))
+func (c *conversation) readBatches() {
+	c.expect(c.batchGet(), "LIKE v17 | DISLIKE v1 | NONE v0 | LIKE v17")
+	c.expect(c.batchCounts(), "1:0 | 0:1 | 0:0 | 1:0")
 }
 
-func videoOf(request proto.Message) string {
-	switch r := request.(type) {
-	case interface{ GetVideoId() string }:
-		return r.GetVideoId()
-	case interface{ GetContentId() string }:
-		return r.GetContentId()
-	default:
-		return ""
-	}
+func (c *conversation) disableVideo() {
+	const disabled = "failed_precondition, video DISABLED"
+	disable := c.setState(likewisev1.VideoState_DISABLED)
+	c.expect(newRequest(c.userToken, disable.message), "permission_denied")
+	c.expect(disable, "ACTIVE -> DISABLED, changed, generation 1")
+	c.expect(disable, "DISABLED -> DISABLED, unchanged, generation 1")
+	c.expect(c.set(dislike), disabled)
+	c.expect(c.remove(), disabled)
+	c.expect(c.vote("none"), disabled)
+	c.expect(withKey("second", c.set(like)), "NONE -> LIKE v17, changed, 1:0") // the stored result
+	c.expect(c.get(), "LIKE v17")
+	c.expect(c.counts(), "1:0")
 }
 
-// version says how far a version is from the first that a video's reaction had:
-// that one is any number.
-func (c *conversation) version(video string, version int64) string {
-	if version == 0 {
-		return "0"
-	}
-	first, ok := c.first[video]
-	if !ok {
-		first = version
-		c.first[video] = first
-	}
-	return fmt.Sprintf("first%+d", version-first)
-}
+func (c *conversation) deleteAndRestoreVideo() {
+	const deleted = "not_found, video DELETED"
+	c.expect(c.setState(likewisev1.VideoState_DELETED), "DISABLED -> DELETED, changed, generation 2")
+	c.expect(c.set(dislike), "failed_precondition, video DELETED")
+	c.expect(c.get(), deleted)
+	c.expect(c.batchGet(), deleted+" | DISLIKE v1 | NONE v0 | "+deleted)
+	c.await(c.counts(), deleted)
+	c.await(c.batchCounts(), deleted+" | 0:1 | 0:0 | "+deleted)
 
-func tally(counts *likewisev1.Counts) string {
-	if !counts.GetAsOf().IsValid() || counts.GetAsOf().AsTime().Year() < 2000 {
-		return "counts without an age"
-	}
-	return fmt.Sprintf("%d:%d", counts.GetLikes(), counts.GetDislikes())
-}
-
-func changedOrNot(m interface{ GetChanged() bool }) string {
-	if m.GetChanged() {
-		return "changed"
-	}
-	return "unchanged"
-}
-
-// wrongTag says if the entity tag of an answer is not the version.
-func wrongTag(r reply, version int64) string {
-	if tag := r.header.Get("ETag"); tag != strconv.Quote(strconv.FormatInt(version, 10)) {
-		return fmt.Sprintf(" (with the tag %q for version %d)", tag, version)
-	}
-	return ""
-}
-
-func (c *conversation) reactions(m *likewisev1.BatchGetReactionsResponse) string {
-	var told []string
-	for _, o := range m.GetOutcomes() {
-		if o.GetError() != nil {
-			told = append(told, c.name(o.GetVideoId())+" "+c.itemError(o.GetError()))
-			continue
-		}
-		told = append(told, fmt.Sprintf("%s %s at %s", c.name(o.GetVideoId()), o.GetState().GetReaction(), c.version(o.GetVideoId(), o.GetState().GetVersion())))
-	}
-	return strings.Join(told, ", ")
-}
-
-func (c *conversation) counts(m *likewisev1.BatchGetCountsResponse) string {
-	var told []string
-	for _, o := range m.GetOutcomes() {
-		if o.GetError() != nil {
-			told = append(told, c.name(o.GetVideoId())+" "+c.itemError(o.GetError()))
-			continue
-		}
-		told = append(told, c.name(o.GetVideoId())+" "+tally(o.GetCounts()))
-	}
-	return strings.Join(told, ", ")
-}
-
-func (c *conversation) name(video string) string {
-	switch video {
-	case c.video:
-		return "video"
-	case c.other:
-		return "other"
-	default:
-		return "nobody's"
-	}
-}
-
-func (c *conversation) itemError(e *likewisev1.ItemError) string {
-	r := reply{code: e.GetCode(), text: e.GetMessage()}
-	for _, d := range e.GetDetails() {
-		message, err := d.UnmarshalNew()
-		if err != nil {
-			return err.Error()
-		}
-		r.details = append(r.details, message)
-	}
-	return c.refusal(r)
-}
-
-// refusal puts an error into words: its code, and what its details say.
-func (c *conversation) refusal(r reply) string {
-	told := []string{r.code}
-	for _, d := range r.details {
-		switch d := d.(type) {
-		case *likewisev1.VersionMismatch:
-			told = append(told, fmt.Sprintf("it is %s at %s", d.GetReaction(), c.version(c.video, d.GetVersion())))
-			if r.status != 0 {
-				told[len(told)-1] += wrongTag(r, d.GetVersion())
-			}
-		case *likewisev1.VideoNotActive:
-			told = append(told, "the video is "+d.GetState().String())
-		case *likewisev1.IdempotencyKeyReused:
-			told = append(told, "the key was used")
-		case *validate.Violations:
-			told = append(told, violationsOf(r)...)
-		default:
-			told = append(told, "and "+string(d.ProtoReflect().Descriptor().Name()))
-		}
-	}
-	switch r.code {
-	case "failed_precondition", "already_exists", "not_found", "invalid_argument":
-	default: // the sentence is what helps
-		told = append(told, r.text)
-	}
-	for _, part := range []string{"likewise:admin", "Authorization: Bearer"} {
-		if strings.Contains(r.text, part) {
-			told = []string{r.code, part}
-		}
-	}
-	return strings.Join(told, ": ")
+	c.expect(c.setState(likewisev1.VideoState_ACTIVE), "DELETED -> ACTIVE, changed, generation 3")
+	c.expect(c.get(), "LIKE v17")
+	c.expect(c.set(none), "LIKE -> NONE v18, changed, 0:0")
+	c.await(c.counts(), "0:0")
 }

@@ -1,7 +1,6 @@
-// Package e2e runs the real binary as real processes on a real database, three
-// regions of two nodes with a distance between them, and checks what callers
-// are promised while nodes are restarted, killed and paused and links break.
+// Package e2e tests the likewise binary end to end: nodes run as real processes on a real database.
 //
-// All of it is in tests; README.md says what each of them shows. What they are
-// made of is in the folders beside: traffic, faults and checkers.
+// The tests of this package inject no faults, and most of them share one cluster of three regions.
+// They cover every protocol, concurrent writes from several regions, and the operator's commands.
+// README.md describes the other folders, and shows how to add a test.
 package e2e

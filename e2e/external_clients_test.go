@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -13,120 +14,100 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/types/known/anypb"
 
 	"likewise/deploy/local/cluster"
 )
 
-// externalClients returns the clients that are programs of their own. `buf curl`
-// learns the service by reflection, so it calls the operators' listener.
-func externalClients(t testing.TB) []speaker {
-	t.Helper()
+// R12: curl and buf curl get the same replies as the Go clients.
+func TestExternalClientsCompleteConversation(t *testing.T) {
+	t.Parallel()
 	_, err := exec.LookPath("curl")
 	require.NoError(t, err, "install curl")
-	buf, err := exec.LookPath(os.Getenv("LIKEWISE_BUF"))
+	_, err = exec.LookPath(os.Getenv("LIKEWISE_BUF"))
 	require.NoError(t, err, "set LIKEWISE_BUF to the path of buf, or run make test-environments")
-	return []speaker{curl(), {name: "buf curl", curl: true, say: func(ctx context.Context, n *cluster.Node, c call) reply {
-		return runBufCurl(ctx, buf, n, c)
-	}}}
+	c := sharedCluster(t)
+	forEachClient(t, []client{{"curl", runCurl}, {"buf curl", runBufCurl}}, func(t *testing.T, cl client) {
+		runConversation(t, c, []client{cl}, c.Nodes()[:1])
+	})
 }
 
-func TestDemoPrintedExamplesWork(t *testing.T) {
-	t.Parallel()
-	demo := newSandbox(t).startDemo(t, "--rate", "0", "--regions", "eu", "--nodes", "1")
-	out, err := exec.CommandContext(t.Context(), "sh", "-ec", demo.printed(t, `(TOKEN=.*\n(?:curl .*\n)+)`)).Output()
-	require.NoError(t, err)
-	require.Regexp(t, `"changed": *true.*\n+.*"reaction": *"LIKE".*\n+.*"likes": *"1"`, string(out))
-	demo.stop(t)
-}
-
-// curl runs that program, as people do who try a service, on the same paths.
-func curl() speaker {
-	return speaker{name: "curl", rest: true, curl: true, say: func(ctx context.Context, n *cluster.Node, c call) reply {
-		req, err := restRequest(ctx, n, c)
-		if err != nil {
-			return failed(err)
-		}
-		args := []string{"--silent", "--show-error", "--include", "--request", req.Method, req.URL.String()}
-		if req.ContentLength > 0 {
-			args = append(args, "--data-binary", "@-")
-		}
-		for key, values := range req.Header {
-			for _, value := range values {
-				args = append(args, "--header", key+": "+value)
-			}
-		}
-		cmd := exec.CommandContext(ctx, "curl", args...)
-		cmd.Stdin = req.Body
-		out, err := cmd.Output()
-		if err != nil {
-			return failed(err)
-		}
-		resp, err := http.ReadResponse(bufio.NewReader(bytes.NewReader(out)), req)
-		if err != nil {
-			return failed(err)
-		}
-		return restReply(resp, answerOf(methodOf(c.request)))
-	}}
-}
-
-func runBufCurl(ctx context.Context, program string, n *cluster.Node, c call) reply {
-	body, err := protojson.Marshal(c.request)
+// runCurl sends a request to its REST path.
+func runCurl(ctx context.Context, n *cluster.Node, req request) (response, error) {
+	httpReq, err := encodeREST(ctx, n, req)
 	if err != nil {
-		return failed(err)
+		return response{}, err
 	}
-	md := methodOf(c.request)
-	args := []string{"curl", "--protocol", "grpc", "--verbose", "--data", string(body)}
-	for key, values := range c.header {
-		for _, value := range values {
-			args = append(args, "--header", csv(key+": "+value))
-		}
+	args := []string{"--silent", "--include", "--request", httpReq.Method, httpReq.URL.String()}
+	if httpReq.ContentLength > 0 {
+		args = append(args, "--data-binary", "@-")
 	}
-	if c.bearer != "" {
-		args = append(args, "--header", "Authorization: Bearer "+c.bearer)
+	for name := range httpReq.Header {
+		args = append(args, "--header", name+": "+httpReq.Header.Get(name))
 	}
-	cmd := exec.CommandContext(ctx, program, append(args, "http://"+n.OpsAddr()+procedureOf(md))...)
-	cmd.WaitDelay = time.Second
-	var told bytes.Buffer
-	cmd.Stderr = &told
-	out, err := cmd.Output()
-	r := reply{message: answerOf(md), header: curlHeader(told.String())}
-	if err == nil {
-		err = protojson.Unmarshal(out, r.message)
+	cmd := exec.CommandContext(ctx, "curl", args...)
+	cmd.Stdin = httpReq.Body
+	stdout, err := cmd.Output()
+	if err != nil {
+		return response{}, err
 	}
-	if err == nil {
-		return r
+	httpResp, err := http.ReadResponse(bufio.NewReader(bytes.NewReader(stdout)), httpReq)
+	if err != nil {
+		return response{}, err
 	}
-	return curlFailure(r, fmt.Errorf("%w: %s%s", err, told.String(), out), told.String())
+	return decodeREST(httpResp, req.newOutput())
 }
 
-// csv quotes a value for a flag that takes several.
-func csv(value string) string { return `"` + strings.ReplaceAll(value, `"`, `""`) + `"` }
+// runBufCurl sends a request by gRPC. buf gets the schema by server reflection, which only the ops listener serves.
+func runBufCurl(ctx context.Context, n *cluster.Node, req request) (response, error) {
+	args := []string{"curl", "--protocol", "grpc", "--verbose", "--data", protojson.Format(req.message)}
+	for name := range req.header {
+		// buf parses the flag's value as CSV.
+		args = append(args, "--header", `"`+name+": "+strings.ReplaceAll(req.header.Get(name), `"`, `""`)+`"`)
+	}
+	var stderr strings.Builder
+	cmd := exec.CommandContext(ctx, os.Getenv("LIKEWISE_BUF"), append(args, "http://"+n.OpsAddr()+req.procedure())...)
+	cmd.Stderr = &stderr
+	stdout, err := cmd.Output()
+	if err != nil {
+		return response{}, parseBufError(stderr.String())
+	}
+	resp := response{req.newOutput(), parseBufHeader(stderr.String())}
+	return resp, protojson.Unmarshal(stdout, resp.message)
+}
 
-// curlHeader reads headers and trailers out of what --verbose prints, in lines
-// such as `buf: < (#2) Etag: "7"`.
-func curlHeader(verbose string) http.Header {
+// parseBufHeader collects the response headers from the verbose output, whose lines look like `buf: < (#2) Etag: "7"`.
+func parseBufHeader(stderr string) http.Header {
 	header := http.Header{}
-	for line := range strings.Lines(verbose) {
-		rest, ok := strings.CutPrefix(line, "buf: < ")
-		if _, field, found := strings.Cut(rest, ") "); ok && found {
-			key, value, _ := strings.Cut(strings.TrimSpace(field), ": ")
-			header.Set(key, value)
+	for line := range strings.Lines(stderr) {
+		if _, field, ok := strings.Cut(line, ") "); ok && strings.HasPrefix(line, "buf: < ") {
+			name, value, _ := strings.Cut(strings.TrimSpace(field), ": ")
+			header.Set(name, value)
 		}
 	}
 	return header
 }
 
-// curlFailure reads the error that stands, in Connect's JSON, in the midst of
-// what was printed.
-func curlFailure(r reply, err error, printed string) reply {
-	var body connectError
-	start := strings.Index(printed, "\n{\n")
-	if start < 0 || json.NewDecoder(strings.NewReader(printed[start:])).Decode(&body) != nil {
-		return failed(err)
+// parseBufError returns the node's error, which buf prints as Connect JSON between the lines of the verbose output.
+func parseBufError(stderr string) error {
+	var printed struct {
+		Code, Message string
+		Details       []struct{ Type, Value string }
 	}
-	return body.reply(r.header)
+	start := strings.Index(stderr, "\n{\n")
+	if start < 0 || json.NewDecoder(strings.NewReader(stderr[start:])).Decode(&printed) != nil {
+		return fmt.Errorf("buf curl failed: %s", stderr)
+	}
+	var details []*anypb.Any
+	for _, d := range printed.Details {
+		value, err := base64.RawStdEncoding.DecodeString(d.Value)
+		if err != nil {
+			return err
+		}
+		details = append(details, &anypb.Any{TypeUrl: "type.googleapis.com/" + d.Type, Value: value})
+	}
+	return newError(printed.Code, printed.Message, details...)
 }

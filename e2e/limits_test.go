@@ -2,8 +2,7 @@ package e2e
 
 import (
 	"context"
-	"crypto/rand"
-	mathrand "math/rand/v2"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,100 +13,120 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/cluster"
+	"likewise/e2e/harness/testcluster"
+	"likewise/e2e/harness/wait"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/verify"
 	"likewise/storage/storagetest/jobtest"
 )
 
-func withDefaultLimits(cfg *cluster.Config) { cfg.DefaultLimits, cfg.RTT = true, nil }
+// The default limit on one user's new reactions.
+const reactionBurst, reactionsPerSecond = 50, 10
 
-// hammer writes as one user, and counts the user's new reactions and refusals.
-type hammer struct {
-	*deployment
-	user                string
-	reactions, refusals atomic.Int64
-}
-
-// set reports whether the write passed. Only the limit on new reactions may refuse it.
-func (h *hammer) set(t testing.TB, node int, video string, reaction likewisev1.Reaction) bool {
-	bearer, _ := token(h.user) // the call fails without it
-	client := h.clients[h.Nodes()[node%len(h.Nodes())].Name()]
-	reply, err := client.SetReaction(verify.WithToken(t.Context(), bearer), &likewisev1.SetReactionRequest{VideoId: video, Reaction: reaction})
-	if err != nil {
-		h.refusals.Add(1)
-		assert.ErrorContains(t, err, "resource_exhausted: limit 'reactions'")
-	} else if reply.GetChanged() && reply.GetPreviousReaction() == likewisev1.Reaction_NONE {
-		h.reactions.Add(1)
-	}
-	return err == nil
-}
-
-// start likes and undoes on one connection to each node, without a pause.
-func (h *hammer) start(t testing.TB, video func() string) (stop func()) {
-	return jobtest.Run(t, func(ctx context.Context) {
-		var connections sync.WaitGroup
-		for node := range h.Nodes() {
-			connections.Go(func() {
-				for ctx.Err() == nil {
-					if id := video(); h.set(t, node, id, likewisev1.Reaction_LIKE) {
-						assert.True(t, h.set(t, node, id, likewisev1.Reaction_NONE), "an undo was refused")
-					}
-				}
-			})
-		}
-		connections.Wait()
-	})
-}
-
-func oneVideo() string { return "cat" }
-
-// R54
-func TestLimitsThroughSixNodes(t *testing.T) {
+// R54: a user cannot exceed the rate limit by much, even through all nodes at once.
+// The limit never refuses an undo, a switch, a no-op or another user's write.
+func TestRateLimitAcrossNodes(t *testing.T) {
 	t.Parallel()
-	d := deploy(t, withDefaultLimits, unhurried)
-	for factor, video := range map[float64]func() string{1.5: oneVideo, 6: rand.Text} {
-		h, began := &hammer{deployment: d, user: rand.Text()}, time.Now()
-		require.True(t, h.set(t, 0, "liked", likewisev1.Reaction_LIKE))
-		stop := h.start(t, video)
-		for i := 0; h.refusals.Load() < jobtest.Size[int64](60, 1000); i++ {
-			require.Less(t, time.Since(began), 2*time.Minute, "the limit refuses nothing")
-			require.True(t, h.set(t, i/2, "liked", likewisev1.Reaction_LIKE+likewisev1.Reaction(i/2%2)), "a switch or a no-op was refused")
-			require.True(t, (&hammer{deployment: d, user: rand.Text()}).set(t, i, "cat", likewisev1.Reaction_LIKE), "another user was refused")
-		}
-		stop()
-		ratio := float64(h.reactions.Load()) / (50 + 10*time.Since(began).Seconds())
-		t.Logf("%.2f × the limit, %d refusals", ratio, h.refusals.Load())
-		require.LessOrEqual(t, ratio, factor)
-		require.GreaterOrEqual(t, h.reactions.Load(), int64(50), "the burst must pass")
+	c := ownCluster(t, cluster.Config{NodesPerRegion: jobtest.Size(1, 2), DefaultLimits: true})
+	for _, tc := range []struct {
+		name     string
+		video    func() string
+		maxRatio float64 // of the accepted rate to the limit
+	}{
+		{"one video", sameVideo, 1.5},                      // one home node decides all writes
+		{"many videos", newVideo, float64(len(c.Nodes()))}, // each node applies the limit separately
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			user, began, i := newLimitedUser(t, c), time.Now(), 0
+			require.True(t, user.set(0, "liked", like))
+			stop := user.flood(jobtest.Size(12, 6), tc.video) // a node delays each refusal, so more callers end the test sooner
+			wait.Until(t, "the limit has refused many likes", func() bool {
+				require.True(t, user.set(i/2, "liked", like+likewisev1.Reaction(i/2%2)), "the limit refused a switch or a no-op")
+				require.True(t, newLimitedUser(t, c).set(i, "cat", like), "the limit refused another user")
+				i++
+				return i >= 4 && user.refused.Load() >= jobtest.Size[int64](60, 1000)
+			})
+			stop()
+			ratio := float64(user.accepted.Load()) / (reactionBurst + reactionsPerSecond*time.Since(began).Seconds())
+			t.Logf("%.2f × the limit, %d refusals", ratio, user.refused.Load())
+			require.LessOrEqual(t, ratio, tc.maxRatio)
+			require.GreaterOrEqual(t, user.accepted.Load(), int64(reactionBurst), "the limit must allow the whole burst")
+		})
 	}
 }
 
-// R54: 16 other users write, while one user stays over the limit.
-func BenchmarkHammerDisturbsWrites(b *testing.B) {
-	d := deploy(b, withDefaultLimits)
+// R54: BenchmarkFloodDisturbsWrites compares the write latency of 16 callers with and without a user that exceeds the rate limit.
+func BenchmarkFloodDisturbsWrites(b *testing.B) {
+	c := ownCluster(b, cluster.Config{DefaultLimits: true})
 	measure := func() []time.Duration {
 		latencies, end := make([][]time.Duration, 16), time.Now().Add(2*time.Second)
-		var users sync.WaitGroup
+		var callers sync.WaitGroup
 		for i := range latencies {
-			users.Go(func() {
+			callers.Go(func() {
 				for began := time.Now(); began.Before(end); began = time.Now() {
-					assert.True(b, (&hammer{deployment: d, user: rand.Text()}).set(b, i, "cat", likewisev1.Reaction_LIKE))
+					assert.True(b, newLimitedUser(b, c).set(i, "cat", like))
 					latencies[i] = append(latencies[i], time.Since(began))
-					<-time.After(mathrand.N(200 * time.Millisecond))
+					<-time.After(rand.N(200 * time.Millisecond))
 				}
 			})
 		}
-		users.Wait()
+		callers.Wait()
 		return slices.Sorted(slices.Values(slices.Concat(latencies...)))
 	}
-	for name, video := range map[string]func() string{"one video": oneVideo, "many videos": rand.Text} {
+	for name, video := range map[string]func() string{"one video": sameVideo, "many videos": newVideo} {
 		b.Run(name, func(b *testing.B) {
 			jobtest.Pairs(b, measure, func() func() {
-				h := &hammer{deployment: d, user: rand.Text()}
-				stop := h.start(b, video)
-				eventually(b, "the burst is used up", func() bool { return h.refusals.Load() > 12 })
+				user := newLimitedUser(b, c)
+				stop := user.flood(len(c.Nodes()), video)
+				wait.Until(b, "the user has used up the burst", func() bool { return user.refused.Load() > 12 })
 				return stop
 			})
 		})
 	}
+}
+
+func sameVideo() string { return "cat" }
+func newVideo() string  { return uniqueID("video") }
+
+// limitedUser writes as one user, and counts the new reactions that the rate limit accepts and refuses.
+type limitedUser struct {
+	t                 testing.TB
+	cluster           *testcluster.Cluster
+	token             string
+	accepted, refused atomic.Int64
+}
+
+func newLimitedUser(t testing.TB, c *testcluster.Cluster) *limitedUser {
+	return &limitedUser{t: t, cluster: c, token: token(t, uniqueID("user"))}
+}
+
+// set writes through the i-th node, and reports whether the write succeeded.
+// Any error other than the limit on new reactions fails the test.
+func (u *limitedUser) set(i int, video string, reaction likewisev1.Reaction) bool {
+	api := u.cluster.Client(u.cluster.Nodes()[i%len(u.cluster.Nodes())])
+	reply, err := api.SetReaction(verify.WithToken(u.t.Context(), u.token), &likewisev1.SetReactionRequest{VideoId: video, Reaction: reaction})
+	if err != nil {
+		u.refused.Add(1)
+		assert.ErrorContains(u.t, err, "resource_exhausted: limit 'reactions'")
+	} else if reply.GetChanged() && reply.GetPreviousReaction() == none {
+		u.accepted.Add(1)
+	}
+	return err == nil
+}
+
+// flood starts n callers, spread over all nodes, that like and undo without a pause until stop is called.
+func (u *limitedUser) flood(n int, nextVideo func() string) (stop func()) {
+	return jobtest.Run(u.t, func(ctx context.Context) {
+		var callers sync.WaitGroup
+		for i := range n {
+			callers.Go(func() {
+				for ctx.Err() == nil {
+					if video := nextVideo(); u.set(i, video, like) {
+						assert.True(u.t, u.set(i, video, none), "the limit refused an undo")
+					}
+				}
+			})
+		}
+		callers.Wait()
+	})
 }

@@ -1,173 +1,81 @@
 package e2e
 
 import (
-	"context"
-	"crypto/rand"
-	"errors"
 	"fmt"
-	"os"
-	"strings"
-	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
 
-	"likewise/deploy/local/cockroach"
-	"likewise/deploy/local/postgres"
-	"likewise/e2e/program"
+	"likewise/deploy/local/cluster"
+	"likewise/deploy/local/wan"
+	"likewise/deploy/local/workload"
+	"likewise/e2e/harness/testcluster"
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/storage"
 	"likewise/storage/storagetest"
 )
 
-// shared is what the tests of this process have in common.
-var shared *workshop
+func TestMain(m *testing.M) { testcluster.Main(m) }
 
-func TestMain(m *testing.M) { os.Exit(run(m)) }
+const (
+	like    = likewisev1.Reaction_LIKE
+	dislike = likewisev1.Reaction_DISLIKE
+	none    = likewisev1.Reaction_NONE
+)
 
-func run(m *testing.M) int {
-	dir, err := os.MkdirTemp("", "likewise-e2e-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	shared = newWorkshop(dir)
-	code := m.Run()
-	if err := errors.Join(shared.close(), goleak.Find()); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	return code
-}
+// longDeadline raises the default deadline of a call to the maximum, so that no call times out on a busy machine.
+const longDeadline = "LIKEWISE_DEADLINE=30s"
 
-// workshop makes the binaries and the database server at their first use.
-type workshop struct {
-	dir       string
-	shipped   func() (string, error)
-	unguarded func() (string, error) // with the guards that a negative control switches off
-	server    func() (database, error)
-	up        database // set by server
-}
-
-// database is the server that the tests run on.
-type database interface {
-	URL(database string) string
-	Describe() string
-	CreateDatabase(ctx context.Context, name string) error
-	DropDatabase(ctx context.Context, name string) error
-	Close(ctx context.Context) error
-}
-
-func newWorkshop(dir string) *workshop {
-	w := &workshop{dir: dir}
-	w.shipped = sync.OnceValues(func() (string, error) { return program.Shipped(context.Background(), dir) })
-	w.unguarded = sync.OnceValues(func() (string, error) { return program.Unguarded(context.Background(), dir) })
-	w.server = sync.OnceValues(w.startServer)
-	return w
-}
-
-// maxConnections is enough for the nodes of three clusters at once.
-const maxConnections = 500
-
-// startTimeout is enough for a cluster of CockroachDB on a busy machine.
-const startTimeout = 3 * time.Minute
-
-func (w *workshop) startServer() (database, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
-	defer cancel()
-	if storagetest.OnCockroachDB() {
-		up, err := startCockroach(ctx)
-		return w.keep(up, err)
-	}
-	up, err := startPostgres(ctx)
-	return w.keep(up, err)
-}
-
-// keep remembers what close has to end.
-func (w *workshop) keep(up database, err error) (database, error) {
-	if err != nil {
-		return nil, err
-	}
-	w.up = up
-	return up, nil
-}
-
-func startPostgres(ctx context.Context) (*postgres.Server, error) {
-	options := postgres.FromEnvironment()
-	if url := os.Getenv("LIKEWISE_TEST_DATABASE_URL"); url != "" {
-		options = postgres.Options{URL: url}
-	}
-	options.Durability, options.MaxConnections = postgres.Volatile, maxConnections
-	return postgres.Start(ctx, options)
-}
-
-func startCockroach(ctx context.Context) (*cockroach.Server, error) {
-	options := cockroach.FromEnvironment()
-	options.Regions, options.NodesPerRegion = regionNames, 1
-	if url := os.Getenv("LIKEWISE_TEST_DATABASE_URL"); url != "" {
-		options = cockroach.Options{URL: url}
-	}
-	return cockroach.Start(ctx, options)
-}
-
-func (w *workshop) close() error {
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-	defer cancel()
-	var err error
-	if w.up != nil {
-		err = w.up.Close(ctx)
-	}
-	return errors.Join(err, os.RemoveAll(w.dir))
-}
-
-// binary returns the path of the binary as it is shipped.
-func binary(t testing.TB) string {
+// sharedCluster returns the cluster that most tests share: two nodes in each of the regions eu, us and ap.
+// A test must take its videos and users from uniqueID. It must not stop a node or change a table by SQL.
+func sharedCluster(t *testing.T) *testcluster.Cluster {
 	t.Helper()
-	path, err := shared.shipped()
+	return testcluster.Shared(t, cluster.Config{RTT: wan.Uniform(4 * time.Millisecond), Env: []string{longDeadline}})
+}
+
+// ownCluster starts a cluster for this test alone.
+func ownCluster(t testing.TB, cfg cluster.Config) *testcluster.Cluster {
+	t.Helper()
+	cfg.Env = append(cfg.Env, longDeadline)
+	return testcluster.Start(t, cfg)
+}
+
+// singleNode starts a cluster of one node for this test alone. args are additional flags of "likewise serve".
+func singleNode(t testing.TB, args ...string) *testcluster.Cluster {
+	t.Helper()
+	return ownCluster(t, cluster.Config{Regions: []string{"eu"}, NodesPerRegion: 1, Args: args})
+}
+
+var lastID atomic.Int64
+
+// uniqueID returns an id for a video or a user, such as "video-17", that no other test uses.
+func uniqueID(prefix string) string { return fmt.Sprint(prefix, "-", lastID.Add(1)) }
+
+func keyOf(video, user string) workload.Key {
+	return workload.Key{Video: storage.VideoID(video), User: storage.UserID(user)}
+}
+
+// token returns a user's bearer token.
+func token(t testing.TB, user string, scopes ...string) string {
+	t.Helper()
+	signed, err := testcluster.Token(user, scopes...)
 	require.NoError(t, err)
-	return path
+	return signed
 }
 
-// server returns the PostgreSQL server of all tests, for those that look into it.
-func server(t testing.TB) *postgres.Server {
-	t.Helper()
-	storagetest.NeedsPostgreSQL(t, "it uses PostgreSQL's server itself")
-	up, ok := anyServer(t).(*postgres.Server)
-	require.True(t, ok)
-	return up
-}
+func adminToken(t testing.TB) string { return token(t, "operator", "likewise:admin") }
 
-// anyServer returns the database server of all tests.
-func anyServer(t testing.TB) database {
+// userRows counts a user's rows in the tables reactions, changes and idempotency.
+type userRows struct{ Reactions, Changes, IdempotencyKeys int }
+
+func rowsOf(t *testing.T, c *testcluster.Cluster, user string) (rows userRows) {
 	t.Helper()
-	up, err := shared.server()
+	err := storagetest.Conn(t, c.Config.DatabaseURL).QueryRow(t.Context(), `SELECT
+		(SELECT count(*) FROM reactions WHERE user_id = $1),
+		(SELECT count(*) FROM changes WHERE user_id = $1),
+		(SELECT count(*) FROM idempotency WHERE user_id = $1)`, user).Scan(&rows.Reactions, &rows.Changes, &rows.IdempotencyKeys)
 	require.NoError(t, err)
-	return up
-}
-
-// freshDatabase returns the address of an empty database, which is dropped when
-// the test has ended.
-func freshDatabase(t testing.TB) string {
-	t.Helper()
-	up := anyServer(t)
-	name := "likewise_e2e_" + strings.ToLower(rand.Text()[:12])
-	require.NoError(t, up.CreateDatabase(t.Context(), name))
-	t.Cleanup(func() { require.NoError(t, up.DropDatabase(context.WithoutCancel(t.Context()), name)) })
-	return up.URL(name)
-}
-
-// gateways returns the address at which a node reaches a database: on CockroachDB
-// at the gateways of its own region, and otherwise at the one there is.
-func gateways(t testing.TB, url string) func(node string) string {
-	t.Helper()
-	up, ok := anyServer(t).(*cockroach.Server)
-	if !ok {
-		return func(string) string { return url }
-	}
-	name, _, _ := strings.Cut(url, "?")
-	name = name[strings.LastIndexByte(name, '/')+1:]
-	return func(node string) string {
-		region, _, _ := strings.Cut(node, "-")
-		return up.URLOf(region, name)
-	}
+	return rows
 }

@@ -6,7 +6,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
 
-	"likewise/deploy/local/cluster"
+	"likewise/e2e/harness/wait"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/verify"
@@ -18,37 +18,40 @@ import (
 func TestAdminVerifiesVideoAndListsAudits(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "snapshots on CockroachDB are some seconds old")
-	d := deploy(t, func(cfg *cluster.Config) {
-		cfg.Regions, cfg.NodesPerRegion, cfg.Args = []string{"eu"}, 1, []string{"--deleted-retention", "1ms"}
-	})
-	admin, ctx := likewisev1connect.NewAdminServiceClient(d.http, "http://"+d.Nodes()[0].OpsAddr()), verify.WithToken(t.Context(), adminToken(t))
-	verify := func() *likewisev1.VerifyVideoResponse {
+	c := singleNode(t, "--deleted-retention", "1ms")
+	admin := likewisev1connect.NewAdminServiceClient(c.HTTP, "http://"+c.Nodes()[0].OpsAddr())
+	ctx := verify.WithToken(t.Context(), adminToken(t))
+	verifyVideo := func() *likewisev1.VerifyVideoResponse {
 		reply, err := admin.VerifyVideo(ctx, &likewisev1.VerifyVideoRequest{VideoId: "cat"})
 		require.NoError(t, err)
 		return reply
 	}
-	_, err := d.pool.Exec(ctx, "INSERT INTO reactions SELECT u, 'cat', 'user-' || u, 1, 1, u, now() FROM generate_series(1, 3) AS u")
-	require.NoError(t, err)
-	require.Len(t, verify().GetDrifts(), 3)
-	_, err = reconcile.Reconciler{Store: d.store.DB}.Reconcile(ctx, "cat")
-	require.NoError(t, err)
-	require.Empty(t, verify().GetDrifts())
-	eventually(t, "the node shows the repair", func() bool { return verify().GetShown().GetLikes() == 3 })
 
-	request := &likewisev1.ListAuditsRequest{PageSize: 2}
+	// Three likes that no counter shard includes are drift in three counter shards.
+	_, err := storagetest.Conn(t, c.Config.DatabaseURL).Exec(ctx,
+		"INSERT INTO reactions SELECT u, 'cat', 'user-' || u, 1, 1, u, now() FROM generate_series(1, 3) AS u")
+	require.NoError(t, err)
+	require.Len(t, verifyVideo().GetDrifts(), 3)
+	_, err = reconcile.Reconciler{Store: storagetest.Open(t, c.Config.DatabaseURL).DB}.Reconcile(ctx, "cat")
+	require.NoError(t, err)
+	require.Empty(t, verifyVideo().GetDrifts())
+	wait.Until(t, "the node shows the repaired counts", func() bool { return verifyVideo().GetShown().GetLikes() == 3 })
+
+	// Each repaired counter shard has one audit record.
+	list := &likewisev1.ListAuditsRequest{PageSize: 2}
 	for _, size := range []int{2, 1} {
-		page, err := admin.ListAudits(ctx, request)
+		page, err := admin.ListAudits(ctx, list)
 		require.NoError(t, err)
 		require.Len(t, page.GetAudits(), size)
-		request.PageToken = page.GetNextPageToken()
+		list.PageToken = page.GetNextPageToken()
 	}
-	require.Empty(t, request.GetPageToken())
+	require.Empty(t, list.GetPageToken())
 	_, err = admin.ListAudits(ctx, &likewisev1.ListAuditsRequest{PageToken: "1.1.00"})
 	require.Equal(t, connect.CodeInvalidArgument, connect.CodeOf(err))
-	_, err = admin.ListAudits(t.Context(), request)
+	_, err = admin.ListAudits(t.Context(), list)
 	require.Equal(t, connect.CodeUnauthenticated, connect.CodeOf(err))
 
 	_, err = admin.SetVideoState(ctx, &likewisev1.SetVideoStateRequest{VideoId: "cat", State: likewisev1.VideoState_DELETED})
 	require.NoError(t, err)
-	eventually(t, "the node has cleaned up the video", func() bool { return verify().GetRecount().GetLikes() == 0 })
+	wait.Until(t, "the node has removed the deleted video's reactions", func() bool { return verifyVideo().GetRecount().GetLikes() == 0 })
 }

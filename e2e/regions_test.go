@@ -4,199 +4,207 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"golang.org/x/sync/errgroup"
 
 	"likewise/deploy/local/cluster"
 	"likewise/deploy/local/workload"
+	"likewise/e2e/harness/testcluster"
 	"likewise/storage"
 )
 
-// Three healthy regions keep every promise, whoever asks where, and however
-// many at once.
-func TestThreeRegions(t *testing.T) {
+// R4, R40: each node writes, and each node reads as soon as the write is acknowledged.
+func TestReadSeesAcknowledgedWriteFromEveryRegion(t *testing.T) {
 	t.Parallel()
-	d := deploy(t, unhurried)
-
-	t.Run("show a like of one region strongly in each other", d.testRegionPairs)
-	t.Run("refuse strangers between nodes", d.testStrangers)
-	t.Run("count right in a crowd", d.testCrowds)
-	t.Run("go by a topology that nobody tells them of", d.testTopology)
-}
-
-func (d *deployment) testRegionPairs(t *testing.T) {
-	p := newPeople(t, d)
-	g, ctx := errgroup.WithContext(t.Context())
-	for _, writer := range d.Nodes() {
-		for _, reader := range d.others(writer.Name()) {
-			g.Go(func() error {
-				key := keyOf("pairs", writer.Name()+"-"+reader.Name())
+	c, video := sharedCluster(t), uniqueID("video")
+	rec := c.NewRecorder(t)
+	var pairs sync.WaitGroup
+	for _, writer := range c.Nodes() {
+		for _, reader := range c.Nodes() {
+			key := keyOf(video, uniqueID("user"))
+			pairs.Go(func() {
 				for _, reaction := range []storage.Reaction{storage.Like, storage.Dislike, storage.None} {
-					told := p.do(ctx, writer, set(key, reaction))
-					seen := p.do(ctx, reader, get(key))
-					if !succeeded(told) || seen.Result.Version != told.Result.Version || seen.Result.Reaction != reaction {
-						return fmt.Errorf("%s was told %s; %s was told %s", writer.Name(), told, reader.Name(), seen)
-					}
+					write := rec.Do(t.Context(), writer, testcluster.Set(key, reaction))
+					read := rec.Do(t.Context(), reader, testcluster.Get(key))
+					assert.NoError(t, write.Err)
+					assert.Equal(t, workload.Result{Reaction: reaction, Version: write.Result.Version}, read.Result,
+						"written at %s, read at %s", writer.Name(), reader.Name())
 				}
-				return nil
 			})
 		}
 	}
-	require.NoError(t, g.Wait())
-	d.requireRight(t, p.history(t))
+	pairs.Wait()
+	c.Verify(t, rec.History)
 }
 
-// What goes wrong in like counters elsewhere, with a hundred callers over all
-// nodes and regions.
-func (d *deployment) testCrowds(t *testing.T) {
-	type crowd func(t *testing.T, p *people, video string)
-	for name, act := range map[string]crowd{
-		"that sends one like a hundred times":                 d.sameLike,
-		"that repeats one request under its idempotency key":  d.sameKey,
-		"that uses one idempotency key for two requests":      d.twoRequestsOfOneKey,
-		"of one user who likes and dislikes from two regions": d.likeAndDislike,
-		"of users who meet at one video, one of whom hammers": d.parallelUsers,
-		"that undoes one like a hundred times, and again":     d.repeatedNone,
-		"of users who switch and undo, each from two devices": d.switching,
-		"that decides by the same version":                    d.sameVersion,
-		"of one user who undoes and likes again and again":    d.toggling,
-		"of users whose names differ by one character":        d.similarIDs,
+// raceCallers is the number of concurrent callers in a race.
+const raceCallers = 100
+
+// R6, R20, R41: 100 callers write at once through all nodes. After each race, the history must be
+// linearizable and all counts must equal a recount.
+func TestConcurrentWritesFromAllRegions(t *testing.T) {
+	t.Parallel()
+	c := sharedCluster(t)
+	for name, run := range map[string]func(*testing.T, race){
+		"duplicate likes change the reaction once":           duplicateLikes,
+		"duplicate undos change the reaction once":           duplicateUndos,
+		"repeats of an idempotency key get the same result":  repeatedIdempotencyKey,
+		"only one of two requests gets an idempotency key":   contestedIdempotencyKey,
+		"only one write matches an expected version":         sameExpectedVersion,
+		"like and dislike from two regions count once":       likeAgainstDislike,
+		"likes and undos of one user spare other users":      likesAndUndosAmongOtherUsers,
+		"users switch and undo from two devices":             twoDevicesPerUser,
+		"user ids that differ by one character are distinct": similarUserIDs,
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := newPeople(t, d)
-			act(t, p, fmt.Sprintf("crowd-%08x", rand.Uint32()))
-			d.requireRight(t, p.history(t))
+			t.Parallel()
+			r := race{c, c.NewRecorder(t), uniqueID("video")}
+			run(t, r)
+			c.Verify(t, r.recorder.History)
 		})
 	}
 }
 
-func (d *deployment) sameLike(t *testing.T, p *people, video string) {
-	done := p.crowd(t.Context(), d.Nodes(), byAll(set(keyOf(video, "alice"), storage.Like)))
-	require.Equal(t, callers, count(done, succeeded))
-	require.Equal(t, 1, count(done, changed))
+// race sends concurrent writes to one video.
+type race struct {
+	cluster  *testcluster.Cluster
+	recorder *testcluster.Recorder
+	video    string
+}
+
+func (r race) set(user string, desired storage.Reaction) workload.Op {
+	return testcluster.Set(keyOf(r.video, user), desired)
+}
+
+// sendAll sends raceCallers operations at once through all nodes. It repeats ops to reach that number.
+func (r race) sendAll(t *testing.T, ops ...workload.Op) []workload.Op {
+	return r.recorder.DoAll(t.Context(), r.cluster.Nodes(), slices.Repeat(ops, raceCallers/len(ops)))
+}
+
+func (r race) sendOne(t *testing.T, op workload.Op) workload.Op {
+	op = r.recorder.Do(t.Context(), r.cluster.Node("us-1"), op)
+	require.NoError(t, op.Err)
+	return op
+}
+
+func (r race) requireCounts(t *testing.T, likes, dislikes int64) {
+	t.Helper()
+	r.cluster.RequireCounts(t, storage.VideoID(r.video), likes, dislikes)
+}
+
+func duplicateLikes(t *testing.T, r race) {
+	done := r.sendAll(t, r.set("alice", storage.Like))
+	requireChanges(t, done, 1)
 	for _, op := range done {
 		require.Equal(t, done[0].Result.Version, op.Result.Version)
 	}
-	d.requireCounts(t, video, 1, 0)
+	r.requireCounts(t, 1, 0)
 }
 
-func (d *deployment) sameKey(t *testing.T, p *people, video string) {
-	done := p.crowd(t.Context(), d.Nodes(), byAll(keyed(set(keyOf(video, "alice"), storage.Like), "once")))
-	require.Equal(t, callers, count(done, succeeded))
-	for _, op := range done {
-		require.Equal(t, done[0].Result, op.Result)
-		require.True(t, op.Result.Changed, "the repeat is told what the first was told")
-	}
-	d.requireCounts(t, video, 1, 0)
+func duplicateUndos(t *testing.T, r race) {
+	r.sendOne(t, r.set("alice", storage.Like))
+	requireChanges(t, r.sendAll(t, r.set("alice", storage.None)), 1)
+	requireChanges(t, r.sendAll(t, r.set("alice", storage.None)), 0)
+	r.requireCounts(t, 0, 0)
 }
 
-func (d *deployment) twoRequestsOfOneKey(t *testing.T, p *people, video string) {
-	ops := byAll(keyed(set(keyOf(video, "alice"), storage.Like), "twice"))
-	for i := 1; i < callers; i += 2 {
-		ops[i].Desired = storage.Dislike
-	}
-	done := p.crowd(t.Context(), d.Nodes(), ops)
-	winners := slices.DeleteFunc(slices.Clone(done), func(op workload.Op) bool { return !succeeded(op) })
-	require.Len(t, winners, callers/2)
-	require.Equal(t, callers/2, count(done, func(op workload.Op) bool { return op.Outcome == workload.KeyReused }))
-	for _, op := range winners {
-		require.Equal(t, winners[0].Result, op.Result)
+func repeatedIdempotencyKey(t *testing.T, r race) {
+	op := r.set("alice", storage.Like)
+	op.IdempotencyKey = "key"
+	done := r.sendAll(t, op)
+	requireSameResult(t, done)
+	require.True(t, done[0].Result.Changed)
+	r.requireCounts(t, 1, 0)
+}
+
+func contestedIdempotencyKey(t *testing.T, r race) {
+	first, second := r.set("alice", storage.Like), r.set("alice", storage.Dislike)
+	first.IdempotencyKey, second.IdempotencyKey = "key", "key"
+	done := r.sendAll(t, first, second)
+	require.Len(t, withOutcome(done, workload.OK), raceCallers/2)
+	require.Len(t, withOutcome(done, workload.KeyReused), raceCallers/2)
+	requireSameResult(t, withOutcome(done, workload.OK))
+}
+
+func sameExpectedVersion(t *testing.T, r race) {
+	op := r.set("alice", storage.Dislike)
+	op.Expected = new(r.sendOne(t, r.set("alice", storage.Like)).Result.Version)
+	done := r.sendAll(t, op)
+	require.Len(t, withOutcome(done, workload.OK), 1)
+	require.Len(t, withOutcome(done, workload.VersionMismatch), raceCallers-1)
+	r.requireCounts(t, 0, 1)
+}
+
+func likeAgainstDislike(t *testing.T, r race) {
+	ops := slices.Repeat([]workload.Op{r.set("alice", storage.Like), r.set("alice", storage.Dislike)}, raceCallers/2)
+	requireSucceeded(t, r.recorder.DoAll(t.Context(), []*cluster.Node{r.cluster.Node("eu-1"), r.cluster.Node("us-2")}, ops))
+	if r.sendOne(t, testcluster.Get(ops[0].Key)).Result.Reaction == storage.Like {
+		r.requireCounts(t, 1, 0)
+	} else {
+		r.requireCounts(t, 0, 1)
 	}
 }
 
-func (d *deployment) likeAndDislike(t *testing.T, p *people, video string) {
-	ops := byAll(set(keyOf(video, "alice"), storage.Like))
-	for i := 1; i < callers; i += 2 {
-		ops[i].Desired = storage.Dislike
+func likesAndUndosAmongOtherUsers(t *testing.T, r race) {
+	var likes []workload.Op
+	for i := range raceCallers {
+		likes = append(likes, r.set(fmt.Sprint("user-", i), storage.Like))
 	}
-	done := p.crowd(t.Context(), []*cluster.Node{d.node("eu-1"), d.node("us-2")}, ops)
-	require.Equal(t, callers, count(done, succeeded))
-	counts := d.counts(t, []string{video})[0].Recount
-	require.EqualValues(t, 1, counts.Likes+counts.Dislikes)
+	requireChanges(t, r.sendAll(t, likes...), raceCallers)
+	r.requireCounts(t, raceCallers, 0)
+
+	requireSucceeded(t, r.sendAll(t, r.set("user-0", storage.None), r.set("user-0", storage.Like)))
+	r.sendOne(t, r.set("user-0", storage.None))
+	r.requireCounts(t, raceCallers-1, 0)
 }
 
-func (d *deployment) parallelUsers(t *testing.T, p *people, video string) {
-	ops := make([]workload.Op, callers)
-	for i := range ops {
-		ops[i] = set(keyOf(video, fmt.Sprintf("user-%d", i)), storage.Like)
+func twoDevicesPerUser(t *testing.T, r race) {
+	rng := rand.New(rand.NewPCG(1, 1))
+	for range 6 {
+		var ops []workload.Op
+		for device := range raceCallers {
+			ops = append(ops, r.set(fmt.Sprint("user-", device/2), storage.Reaction(rng.IntN(3))))
+		}
+		rng.Shuffle(len(ops), func(i, j int) { ops[i], ops[j] = ops[j], ops[i] }) // gives each device a random node
+		requireSucceeded(t, r.sendAll(t, ops...))
 	}
-	require.Equal(t, callers, count(p.crowd(t.Context(), d.Nodes(), ops), changed))
-	d.requireCounts(t, video, callers, 0)
-
-	hammer := byAll(set(keyOf(video, "user-0"), storage.None))
-	for i := 1; i < callers; i += 2 {
-		hammer[i].Desired = storage.Like
-	}
-	require.Equal(t, callers, count(p.crowd(t.Context(), d.Nodes(), hammer), succeeded))
-	last := p.do(t.Context(), d.node("ap-1"), set(keyOf(video, "user-0"), storage.Dislike))
-	require.True(t, last.Result.Changed)
-	d.requireCounts(t, video, callers-1, 1)
 }
 
-func (d *deployment) repeatedNone(t *testing.T, p *people, video string) {
-	key := keyOf(video, "alice")
-	require.True(t, changed(p.do(t.Context(), d.node("us-1"), set(key, storage.Like))))
-	undone := p.crowd(t.Context(), d.Nodes(), byAll(set(key, storage.None)))
-	require.Equal(t, callers, count(undone, succeeded))
-	require.Equal(t, 1, count(undone, changed))
-	again := p.crowd(t.Context(), d.Nodes(), byAll(set(key, storage.None)))
-	require.Equal(t, callers, count(again, succeeded))
-	require.Zero(t, count(again, changed))
-	d.requireCounts(t, video, 0, 0)
-}
-
-func (d *deployment) switching(t *testing.T, p *people, video string) {
-	const rounds = 6
-	var g errgroup.Group
-	for i := range callers {
-		rng := rand.New(rand.NewPCG(1, uint64(i)))
-		g.Go(func() error {
-			for range rounds {
-				op := set(keyOf(video, fmt.Sprintf("user-%d", i/2)), storage.Reaction(rng.IntN(3)))
-				op.Client = i
-				if done := p.do(t.Context(), d.Nodes()[rng.IntN(len(d.Nodes()))], op); !succeeded(done) {
-					return fmt.Errorf("%s", done)
-				}
-			}
-			return nil
-		})
+// similarUserIDs fails if the service ignores the case or a punctuation mark of a user id.
+func similarUserIDs(t *testing.T, r race) {
+	var likes []workload.Op
+	for _, user := range []string{"a", "A", "aa", "a.", "a|", "a+", "a@", "a=", "a,", "a~"} {
+		likes = append(likes, r.set(user, storage.Like))
 	}
-	require.NoError(t, g.Wait())
+	requireChanges(t, r.sendAll(t, likes...), len(likes))
+	r.requireCounts(t, int64(len(likes)), 0)
 }
 
-func (d *deployment) sameVersion(t *testing.T, p *people, video string) {
-	key := keyOf(video, "alice")
-	first := p.do(t.Context(), d.node("eu-2"), set(key, storage.Like))
-	op := set(key, storage.Dislike)
-	op.Expected = &first.Result.Version
-	done := p.crowd(t.Context(), d.Nodes(), byAll(op))
-	require.Equal(t, 1, count(done, succeeded))
-	require.Equal(t, callers-1, count(done, refused))
-	d.requireCounts(t, video, 0, 1)
+func withOutcome(ops []workload.Op, outcome workload.Outcome) []workload.Op {
+	return slices.DeleteFunc(slices.Clone(ops), func(op workload.Op) bool { return op.Outcome != outcome })
 }
 
-func (d *deployment) toggling(t *testing.T, p *people, video string) {
-	ops := byAll(set(keyOf(video, "alice"), storage.Like))
-	for i := 1; i < callers; i += 2 {
-		ops[i].Desired = storage.None
+func requireSucceeded(t *testing.T, ops []workload.Op) {
+	t.Helper()
+	for _, op := range ops {
+		require.NoError(t, op.Err, "%s at %s", op, op.Node)
 	}
-	require.Equal(t, callers, count(p.crowd(t.Context(), d.Nodes(), ops), succeeded))
-	p.do(t.Context(), d.node("ap-2"), set(keyOf(video, "alice"), storage.None))
-	d.requireCounts(t, video, 0, 0)
 }
 
-// similarIDs: a separator that is lost, or a comparison that folds case, would
-// make one user of several.
-func (d *deployment) similarIDs(t *testing.T, p *people, video string) {
-	users := []string{"a", "A", "aa", "a.", "a|", "a+", "a@", "a=", "a,", "a~"}
-	ops := make([]workload.Op, callers)
-	for i := range ops {
-		ops[i] = set(keyOf(video, users[i%len(users)]), storage.Like)
+// requireChanges requires that all writes succeeded, and that exactly n of them changed a reaction.
+func requireChanges(t *testing.T, ops []workload.Op, n int) {
+	t.Helper()
+	requireSucceeded(t, ops)
+	require.Len(t, slices.DeleteFunc(slices.Clone(ops), func(op workload.Op) bool { return !op.Result.Changed }), n)
+}
+
+func requireSameResult(t *testing.T, ops []workload.Op) {
+	t.Helper()
+	requireSucceeded(t, ops)
+	for _, op := range ops {
+		require.Equal(t, ops[0].Result, op.Result)
 	}
-	done := p.crowd(t.Context(), d.Nodes(), ops)
-	require.Equal(t, callers, count(done, succeeded))
-	require.Equal(t, len(users), count(done, changed))
-	d.requireCounts(t, video, int64(len(users)), 0)
 }

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -9,55 +8,41 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/deploy/local/cluster"
+	"likewise/e2e/harness/wait"
 )
 
-// R55, R56
+// R55, R56. An erasure rewrites the change log, which tests on the shared cluster verify, so this test has its own node.
 func TestUserDataOverREST(t *testing.T) {
 	t.Parallel()
-	nodes, err := cluster.Start(t.Context(), cluster.Config{
-		Binary: binary(t), DatabaseURL: freshDatabase(t), Regions: []string{"eu"}, NodesPerRegion: 1, StartTimeout: startTimeout,
-	})
-	require.NoError(t, err)
-	defer func() { require.NoError(t, nodes.Close(t.Context())) }()
-	node, client := nodes.Nodes()[0], httpClient(t, false)
-	mint := func(args ...string) string {
-		token, _ := newSandbox(t).likewise(t, append([]string{"token", "--dev-secret", "--user"}, args...)...)
-		return strings.TrimSpace(token)
-	}
-	call := func(status int, token, method, address string, body ...string) string {
-		req, err := http.NewRequest(method, "http://"+address, strings.NewReader(strings.Join(body, "")))
-		require.NoError(t, err)
-		req.Header = http.Header{"Authorization": {"Bearer " + token}, "Content-Type": {"application/json"}}
-		resp, err := client.Do(req)
-		require.NoError(t, err)
-		defer resp.Body.Close()
-		reply, err := io.ReadAll(resp.Body)
-		require.NoError(t, err)
-		require.Equal(t, status, resp.StatusCode, "%s %s: %s", method, address, reply)
-		return string(reply)
-	}
-	const oddID = "zoë/%2F 1:x"
-	ann, zoe, admin := mint("annabel"), mint(oddID), mint("ops", "--scope", "likewise:admin")
+	node := singleNode(t).Nodes()[0]
 	api, ops := node.Addr()+"/v1/", node.OpsAddr()+"/v1/"
-	for _, token := range []string{ann, zoe} {
-		call(200, token, "PUT", api+"videos/cat/reaction", `{"reaction":"LIKE"}`)
+	const zoeID = "zoë/%2F 1:x" // needs escaping in a path
+	ann, zoe, admin := token(t, "annabel"), token(t, zoeID), adminToken(t)
+	get := func(token, address string) string {
+		body, _ := requireHTTP(t, http.StatusOK, token, "GET "+address)
+		return body
 	}
-	require.Regexp(t, `"annabel".*"likes": ?"2"`, call(200, ann, "GET", api+"me/reactions?pageSize=1&withCounts=true"))
-	require.Contains(t, call(200, zoe, "GET", api+"me/data"), oddID)
-	require.Contains(t, call(200, admin, "GET", ops+"videos/cat/reactions"), oddID)
-	for _, query := range []string{"pageSize=-1", "pageSize=101", "pageSize=x", "pageSize=9999999999", "pageToken=x"} {
-		call(400, ann, "GET", api+"me/reactions?"+query)
-	}
-	call(401, "", "DELETE", api+"me")
-	for method, path := range map[string]string{"GET": "videos/cat/reactions", "DELETE": "users/annabel"} {
-		call(403, zoe, method, ops+path)
-		call(404, admin, method, api+path)
+	for _, user := range []string{ann, zoe} {
+		requireHTTP(t, http.StatusOK, user, "PUT "+api+"videos/cat/reaction", `{"reaction":"LIKE"}`)
 	}
 
-	call(200, ann, "DELETE", api+"me")
-	call(200, admin, "DELETE", ops+"users/"+url.PathEscape(oddID))
-	eventually(t, "both users are erased", func() bool { return !strings.Contains(call(200, admin, "GET", ops+"videos/cat/reactions"), "LIKE") })
-	require.Contains(t, node.LogTail(), "likewise-erasure_")
-	require.NotRegexp(t, "annabel|zo[ë!]", node.LogTail())
+	require.Regexp(t, `"annabel".*"likes": ?"2"`, get(ann, api+"me/reactions?pageSize=1&withCounts=true"))
+	require.Contains(t, get(zoe, api+"me/data"), zoeID)
+	require.Contains(t, get(admin, ops+"videos/cat/reactions"), zoeID)
+	for _, query := range []string{"pageSize=-1", "pageSize=101", "pageSize=x", "pageSize=9999999999", "pageToken=x"} {
+		requireHTTP(t, http.StatusBadRequest, ann, "GET "+api+"me/reactions?"+query)
+	}
+
+	// The administrator's calls need the admin scope, and only the ops listener serves them.
+	for method, path := range map[string]string{"GET ": "videos/cat/reactions", "DELETE ": "users/annabel"} {
+		requireHTTP(t, http.StatusForbidden, zoe, method+ops+path)
+		requireHTTP(t, http.StatusNotFound, admin, method+api+path)
+	}
+
+	requireHTTP(t, http.StatusUnauthorized, "", "DELETE "+api+"me")
+	requireHTTP(t, http.StatusOK, ann, "DELETE "+api+"me")
+	requireHTTP(t, http.StatusOK, admin, "DELETE "+ops+"users/"+url.PathEscape(zoeID))
+	wait.Until(t, "both users are erased", func() bool { return !strings.Contains(get(admin, ops+"videos/cat/reactions"), "LIKE") })
+	require.Contains(t, node.LogTail(), "likewise-erasure_", "the log must record the erasure")
+	require.NotRegexp(t, "annabel|zo[ë!]", node.LogTail(), "the log must not name an erased user")
 }

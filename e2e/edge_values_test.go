@@ -1,0 +1,113 @@
+package e2e
+
+import (
+	"fmt"
+	"math"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"connectrpc.com/connect"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/storage"
+	"likewise/storage/storagetest"
+)
+
+// idCharacters lists all characters that a video id may contain.
+const idCharacters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~:@+=,|"
+
+// R13: the plain and the percent-encoded form of an id name the same video, and the database stores the id unchanged.
+func TestVideoIDsSurviveRESTPaths(t *testing.T) {
+	t.Parallel()
+	c, user := sharedCluster(t), uniqueID("user")
+	node, userToken, grpc := c.Nodes()[0], token(t, user), grpcClient(t)
+	ids := append(strings.Split("aA0-._~:@+=,|", ""), "..", "...", "a:b", "41", idCharacters, strings.Repeat("x", 128))
+	for _, id := range ids {
+		var encoded strings.Builder
+		for _, char := range []byte(id) {
+			fmt.Fprintf(&encoded, "%%%02x", char)
+		}
+		for _, segment := range []string{id, encoded.String()} {
+			requireHTTP(t, http.StatusOK, userToken, "PUT "+node.Addr()+"/v1/videos/"+segment+"/reaction", `{"reaction":"LIKE"}`)
+		}
+		got := mustSend[*likewisev1.GetReactionResponse](t, grpc, node, newRequest(userToken, &likewisev1.GetReactionRequest{VideoId: id}))
+		require.Equal(t, like, got.GetReaction(), id)
+	}
+	require.Equal(t, userRows{Reactions: len(ids), Changes: len(ids)}, rowsOf(t, c, user))
+}
+
+// R11: a batch of the maximum size, with repeated ids, gets one outcome for each id, in the request's order.
+func TestBatchOf100IDsInEveryProtocol(t *testing.T) {
+	t.Parallel()
+	c, clients := sharedCluster(t), allClients(t)
+	node, userToken := c.Nodes()[0], token(t, uniqueID("user"))
+	var ids []string
+	var consistencyToken string
+	for i := range 50 {
+		ids = append(ids, uniqueID("video"))
+		if i%5 == 0 {
+			consistencyToken = mustSend[*likewisev1.SetReactionResponse](t, clients[0], node, likeRequest(userToken, ids[i])).GetConsistencyToken()
+		}
+	}
+	ids = slices.Repeat(ids, 2)
+	forEachClient(t, clients, func(t *testing.T, cl client) {
+		reactions := mustSend[*likewisev1.BatchGetReactionsResponse](t, cl, node,
+			newRequest(userToken, &likewisev1.BatchGetReactionsRequest{VideoIds: ids})).GetOutcomes()
+		counts := mustSend[*likewisev1.BatchGetCountsResponse](t, cl, node,
+			newRequest("", &likewisev1.BatchGetCountsRequest{VideoIds: ids, ConsistencyToken: consistencyToken})).GetOutcomes()
+		require.Len(t, reactions, len(ids))
+		require.Len(t, counts, len(ids))
+		for i, id := range ids {
+			wantReaction, wantCounts := none, "0:0"
+			if i%5 == 0 {
+				wantReaction, wantCounts = like, "1:0"
+			}
+			require.Equal(t, id, reactions[i].GetVideoId())
+			require.Equal(t, wantReaction, reactions[i].GetState().GetReaction(), id)
+			require.Equal(t, id, counts[i].GetVideoId())
+			require.Equal(t, wantCounts, formatCounts(counts[i].GetCounts()), id)
+		}
+	})
+}
+
+// The test inserts counter shards that match no reactions, so it cannot use the shared cluster.
+func TestCountsNearInt64Limit(t *testing.T) {
+	t.Parallel()
+	c := singleNode(t)
+	node, conn := c.Nodes()[0], storagetest.Conn(t, c.Config.DatabaseURL)
+	insertShards := func(video string, shards int, likes, dislikes int64) {
+		_, err := conn.Exec(t.Context(), `INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)
+			SELECT $1, slot, $3, $4, 1, now() FROM generate_series(0, $2::INT8 - 1) AS slot`, video, shards, likes, dislikes)
+		require.NoError(t, err)
+	}
+	const notAFloat64 = 1<<53 + 1 // the smallest integer that a JavaScript number cannot hold
+	insertShards("one-shard", 1, notAFloat64, math.MaxInt64)
+	insertShards("two-shards", 2, math.MaxInt64, notAFloat64)
+	insertShards("full", storage.Slots, math.MaxInt64, 0)
+
+	t.Run("counts keep every digit and sums saturate", func(t *testing.T) {
+		req := newRequest("", &likewisev1.BatchGetCountsRequest{VideoIds: []string{"one-shard", "two-shards"}, MaxStaleness: durationpb.New(0)})
+		for _, cl := range allClients(t) {
+			outcomes := mustSend[*likewisev1.BatchGetCountsResponse](t, cl, node, req).GetOutcomes()
+			require.Equal(t, "9007199254740993:9223372036854775807", formatCounts(outcomes[0].GetCounts()), cl.name)
+			require.Equal(t, "9223372036854775807:18014398509481986", formatCounts(outcomes[1].GetCounts()), cl.name)
+		}
+		body, _ := requireHTTP(t, http.StatusOK, "", "GET "+node.Addr()+"/v1/videos/one-shard/reaction-counts?maxStaleness=0s")
+		require.Regexp(t, `"likes": *"9007199254740993"`, body, "JSON must hold a count as a string")
+	})
+
+	t.Run("a like that overflows its counter shard is refused", func(t *testing.T) {
+		cl, userToken := grpcClient(t), token(t, "alice")
+		_, err := cl.send(t.Context(), node, likeRequest(userToken, "full"))
+		require.Equal(t, connect.CodeInternal, connect.CodeOf(err))
+		require.NotNil(t, errorDetail[*likewisev1.NothingChanged](err), "error: %v", err)
+		require.Zero(t, rowsOf(t, c, "alice"))
+
+		_, err = cl.send(t.Context(), node, newRequest(userToken, &likewisev1.SetReactionRequest{VideoId: "full", Reaction: dislike}))
+		require.NoError(t, err, "the count of dislikes is not full")
+	})
+}

@@ -1,0 +1,53 @@
+package e2e
+
+import (
+	"net/http"
+	"testing"
+
+	"connectrpc.com/connect"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/storage"
+	"likewise/storage/projection"
+	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
+)
+
+// R15
+func TestCountsWithOwnReactionIncludeAWriteThatTheCacheLacks(t *testing.T) {
+	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "on CockroachDB, locked cursors block reads")
+	c := singleNode(t, "--counts-refresh", "50m", "--counts-max-age", "60m", "--counts-max-stale", "60m")
+	node, ann := c.Nodes()[0], token(t, "ann")
+	requireShown := func(ownReaction likewisev1.Reaction, counts string) {
+		t.Helper()
+		body, header := requireHTTP(t, http.StatusOK, ann, "GET "+node.Addr()+"/v1/reaction-counts:batchGet?videoIds=dog&videoIds=cat&ownReaction=true")
+		require.Equal(t, "private, no-store", header.Get("Cache-Control"))
+		var reply likewisev1.BatchGetCountsResponse
+		require.NoError(t, protojson.Unmarshal([]byte(body), &reply))
+		cat := reply.GetOutcomes()[1]
+		require.Equal(t, ownReaction, cat.GetOwnReaction().GetReaction())
+		require.Equal(t, counts, formatCounts(cat.GetCounts()))
+	}
+
+	// The test writes through its own store, so the writes do not update the node's cache.
+	store := storagetest.Open(t, c.Config.DatabaseURL)
+	requireShown(none, "0:0")
+	jobtest.Write(t, store, "cat", "bob", storage.Like)
+	requireShown(none, "0:0") // from the cache
+	jobtest.Write(t, store, "cat", "ann", storage.Like)
+	requireShown(like, "2:0")
+
+	// With asynchronous counting, the counts include Ann's write even before the projection has counted it.
+	require.NoError(t, projection.SetMode(t.Context(), store.DB, projection.Async, func(int) {}))
+	jobtest.Exec(t, storagetest.Conn(t, c.Config.DatabaseURL), "BEGIN; LOCK cursors IN EXCLUSIVE MODE") // pauses the projection
+	jobtest.Write(t, store, "cat", "ann", storage.Dislike)
+	requireShown(dislike, "1:1")
+
+	cl, getCounts := grpcClient(t), &likewisev1.GetCountsRequest{VideoId: "cat", OwnReaction: true}
+	require.Equal(t, "1:1", formatCounts(mustSend[*likewisev1.GetCountsResponse](t, cl, node, newRequest(ann, getCounts)).GetCounts()))
+	_, err := cl.send(t.Context(), node, newRequest("garbage", getCounts))
+	require.Equal(t, connect.CodeUnauthenticated, connect.CodeOf(err))
+}

@@ -1,0 +1,116 @@
+package e2e
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"likewise/deploy/local/cluster"
+	"likewise/e2e/harness/testcluster"
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/verify"
+	"likewise/storage"
+	"likewise/storage/storagetest/jobtest"
+)
+
+// BenchmarkTenThousandWatchers logs a node's CPU and memory use, first without and then with 10,000 streams of live counts.
+func BenchmarkTenThousandWatchers(b *testing.B) {
+	c, transport := startNodeUnderLikes(b), &http.Transport{}
+	node := c.Nodes()[0]
+	cpuSeconds := func() float64 { return c.Metric(b, node, "process_cpu_seconds_total") }
+	changes := func() float64 { return c.Metric(b, node, "likewise_storage_writes_total", "outcome=changed") }
+	var events atomic.Int64
+	for _, watchers := range []int{0, 10_000} {
+		for i := range watchers {
+			go readEvents(watch(b.Context(), b, transport, node, fmt.Sprint("videoIds=video-", i%100)), func(string) { events.Add(1) })
+		}
+		events.Store(0)
+		began, cpuBefore, changesBefore := time.Now(), cpuSeconds(), changes()
+		<-time.After(15 * time.Second)
+		seconds := time.Since(began).Seconds()
+		b.Logf("%.0f watchers: %.0f changes/s, %.0f events/s, %.2f cores, %.0f MB",
+			c.Metric(b, node, "likewise_regions_watch_streams"), (changes()-changesBefore)/seconds, float64(events.Load())/seconds,
+			(cpuSeconds()-cpuBefore)/seconds, c.Metric(b, node, "process_resident_memory_bytes")/1e6)
+	}
+}
+
+// BenchmarkWatchersWithStalledReader compares the age of the counts that 100 readers receive, with and without a stalled reader.
+func BenchmarkWatchersWithStalledReader(b *testing.B) {
+	node, queries := startNodeUnderLikes(b).Nodes()[0], make([]string, 100)
+	var mu sync.Mutex
+	var ages []time.Duration
+	for i := range queries {
+		queries[i] = fmt.Sprint("videoIds=video-", i)
+		go readEvents(watch(b.Context(), b, &http.Transport{}, node, queries[i]), func(data string) {
+			var event likewisev1.WatchCountsResponse
+			if protojson.Unmarshal([]byte(data), &event) == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				ages = append(ages, time.Since(event.GetOutcomes()[0].GetCounts().GetAsOf().AsTime()))
+			}
+		})
+	}
+	takeAges := func() (sorted []time.Duration) {
+		mu.Lock()
+		defer mu.Unlock()
+		sorted, ages = slices.Sorted(slices.Values(ages)), nil
+		return sorted
+	}
+	smallWindow := &http.Transport{Protocols: new(http.Protocols), HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 1024}}
+	smallWindow.Protocols.SetUnencryptedHTTP2(true)
+	defer smallWindow.CloseIdleConnections()
+	jobtest.Pairs(b, func() []time.Duration {
+		takeAges()
+		<-time.After(2 * time.Second)
+		return takeAges()
+	}, func() func() {
+		ctx, cancel := context.WithCancel(b.Context())
+		watch(ctx, b, smallWindow, node, strings.Join(queries, "&")) // stalls, because the benchmark never reads this stream
+		return cancel
+	})
+}
+
+// startNodeUnderLikes starts a node, and sends it 1,000 likes a second, spread over video-0 to video-99.
+func startNodeUnderLikes(b *testing.B) *testcluster.Cluster {
+	c := singleNode(b)
+	api := c.Client(c.Nodes()[0])
+	jobtest.Run(b, func(ctx context.Context) {
+		var calls sync.WaitGroup
+		defer calls.Wait()
+		for i, began := 0, time.Now(); storage.Sleep(ctx, time.Until(began.Add(time.Duration(i/10)*10*time.Millisecond))); i++ {
+			calls.Go(func() {
+				ctx := verify.WithToken(ctx, token(b, uniqueID("user")))
+				_, _ = api.SetReaction(ctx, &likewisev1.SetReactionRequest{VideoId: fmt.Sprint("video-", i%100), Reaction: like})
+			})
+		}
+	})
+	return c
+}
+
+// watch opens a stream of Server-Sent Events, which stays open until ctx ends.
+func watch(ctx context.Context, b *testing.B, transport *http.Transport, n *cluster.Node, query string) *bufio.Scanner {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Addr()+"/v1/reaction-counts:watch?"+query, http.NoBody)
+	require.NoError(b, err)
+	resp, err := transport.RoundTrip(req)
+	require.NoError(b, err)
+	require.Equal(b, http.StatusOK, resp.StatusCode)
+	return bufio.NewScanner(resp.Body)
+}
+
+func readEvents(lines *bufio.Scanner, onEvent func(data string)) {
+	for lines.Scan() {
+		if data, ok := strings.CutPrefix(lines.Text(), "data: "); ok {
+			onEvent(data)
+		}
+	}
+}
