@@ -1,134 +1,79 @@
 package netsim
 
 import (
-	"errors"
 	"fmt"
+	"math"
 	"net/netip"
-	"strings"
+	"slices"
 	"time"
 )
 
-// Harness is the host that every network has: the program itself, in no
-// region.
+// Harness is the name of the host that represents the test process. Every network has this host.
+// It is in no region, so its packets have no latency, and only a [Link] that names it selects them.
 const Harness = "harness"
 
-// HostConfig is one host. Its address follows from its place in the list.
-type HostConfig struct {
-	// Name is unique among the names of hosts and regions.
-	Name string
-	// Region is where the host lies. Empty is nowhere: no distance from
-	// anything, and hit only by faults that name the host.
-	Region string
-	// InHarness makes the host an address of this process, without a namespace of its own.
-	InHarness bool
-	// ProxyFor is the name of another host, as which this one counts: faults that
-	// hit traffic of that host hit this one's too, and it lies where that host
-	// lies. So a proxy in the harness can stand in for a server. Only for
-	// InHarness; Region is then left empty or is the same.
-	ProxyFor string
-}
-
-// Config is what Open makes.
+// Config describes a network.
 type Config struct {
-	// Hosts are all of them but the one named Harness.
+	// Hosts lists all hosts except [Harness].
 	Hosts []HostConfig
-	// RTT is the round trip between two different regions; within one there
-	// is none. It is asked with a and b in either order, and each direction
-	// takes half of what it says for that order. Nil is none.
+	// RTT is the round-trip time between any two regions. Packets within a region have no latency.
 	RTT time.Duration
-	// Seed decides which packets are lost or doubled, and by how much jitter
-	// delays them.
+	// Seed seeds the random choices of packet loss, duplication and jitter.
 	Seed uint64
 }
 
-// host is a host with its address and with the host as which it counts, often
-// itself.
+// HostConfig describes one host.
+type HostConfig struct {
+	// Name must differ from the names of all other hosts and of all regions.
+	Name   string
+	Region string
+	// InHarness makes the host an address of the test process, without a namespace of its own.
+	// Packets between two such hosts bypass the router, so latency and faults do not affect them.
+	InHarness bool
+	// ProxyFor names an earlier host in the list, for which this host is a proxy. The proxy takes
+	// the region of the named host. Faults on the named host's links also affect the proxy.
+	ProxyFor string
+}
+
 type host struct {
 	HostConfig
 	addr netip.Addr
-	as   *host
 	port *port
 }
 
-// The network is 10.77.0.0/16: the third byte is the region's, from 1 in the
-// order in which regions appear, 0 for hosts in none.
-const (
-	prefixBits = 16
-	maxRegions = 255
-	maxHosts   = 250 // in a region
-)
+// prefixBits is the prefix length of the network, 10.77.0.0/16.
+const prefixBits = 16
 
-func address(region, number int) netip.Addr {
-	return netip.AddrFrom4([4]byte{10, 77, byte(region), byte(number)}) //nolint:gosec // plan bounds both
-}
-
-// plan gives each host its address; the first is that of the harness.
-func plan(configs []HostConfig) ([]*host, error) {
-	p := planner{names: make(map[string]*host), regions: make(map[string]int), taken: make(map[string]int)}
-	p.add(HostConfig{Name: Harness, InHarness: true})
-	for _, c := range configs {
-		p.add(c)
-	}
-	for _, h := range p.hosts {
-		if p.names[h.as.Region] != nil {
-			p.refuse("Hosts: %q is both a host and a region", h.as.Region)
+// assignAddresses returns the host [Harness] and the configured hosts. A host's address is
+// 10.77.R.N, where R numbers the regions and N numbers the hosts in a region.
+func assignAddresses(configs []HostConfig) ([]*host, error) {
+	var (
+		hosts   []*host
+		regions []string
+		byName  = map[string]*host{}
+		count   = map[string]int{} // hosts per region
+	)
+	for _, c := range slices.Concat([]HostConfig{{Name: Harness, InHarness: true}}, configs) {
+		if c.ProxyFor != "" {
+			target := byName[c.ProxyFor]
+			if target == nil {
+				return nil, fmt.Errorf("host %q is a proxy for %q, which must be listed before it", c.Name, c.ProxyFor)
+			}
+			c.Region = target.Region
 		}
+		if !slices.Contains(regions, c.Region) {
+			regions = append(regions, c.Region)
+		}
+		count[c.Region]++
+		region, number := slices.Index(regions, c.Region), count[c.Region]
+		switch {
+		case byName[c.Name] != nil || count[c.Name] > 0 || byName[c.Region] != nil:
+			return nil, fmt.Errorf("host %q in region %q: names of hosts and regions must be unique", c.Name, c.Region)
+		case max(region, number) >= math.MaxUint8:
+			return nil, fmt.Errorf("no address is left for host %q", c.Name)
+		}
+		h := &host{HostConfig: c, addr: netip.AddrFrom4([4]byte{10, 77, byte(region), byte(number)})} //nolint:gosec // both numbers fit into a byte
+		hosts, byName[c.Name] = append(hosts, h), h
 	}
-	return p.hosts, errors.Join(p.errs...)
-}
-
-type planner struct {
-	hosts   []*host
-	names   map[string]*host
-	regions map[string]int // region → its number
-	taken   map[string]int // region → hosts in it
-	errs    []error
-}
-
-func (p *planner) refuse(format string, args ...any) {
-	p.errs = append(p.errs, fmt.Errorf(format, args...))
-}
-
-func (p *planner) add(c HostConfig) {
-	h := &host{HostConfig: c}
-	h.as = h
-	if c.ProxyFor != "" {
-		p.stand(h)
-	}
-	switch {
-	case c.Name == "" || strings.HasPrefix(c.Name, exceptMark) || strings.HasPrefix(c.Region, exceptMark):
-		p.refuse("Hosts: want names, and none that begins with %q, have %q in region %q", exceptMark, c.Name, c.Region)
-	case p.names[c.Name] != nil:
-		p.refuse("Hosts: %q is there twice", c.Name)
-	}
-	p.names[c.Name] = h
-	p.hosts = append(p.hosts, h)
-	h.addr = p.next(h.as.Region)
-}
-
-// stand makes h count as another host.
-func (p *planner) stand(h *host) {
-	as := p.names[h.ProxyFor]
-	switch {
-	case as == nil:
-		p.refuse("Hosts: %q is of %q, which is not listed before it", h.Name, h.ProxyFor)
-	case !h.InHarness:
-		p.refuse("Hosts: %q is of %q, so its kind must be InHarness", h.Name, h.ProxyFor)
-	case h.Region != "" && h.Region != as.as.Region:
-		p.refuse("Hosts: %q is of %q, which lies in %q, not in %q", h.Name, h.ProxyFor, as.as.Region, h.Region)
-	default:
-		h.as = as.as
-	}
-}
-
-func (p *planner) next(region string) netip.Addr {
-	if _, ok := p.regions[region]; !ok && region != "" {
-		p.regions[region] = len(p.regions) + 1
-	}
-	p.taken[region]++
-	if len(p.regions) > maxRegions || p.taken[region] > maxHosts {
-		p.refuse("Hosts: want at most %d regions and %d hosts in each", maxRegions, maxHosts)
-		return netip.Addr{}
-	}
-	return address(p.regions[region], p.taken[region])
+	return hosts, nil
 }

@@ -1,39 +1,26 @@
 package netsim
 
 import (
-	"context"
 	"errors"
-	"fmt"
-	"net"
-	"net/netip"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// giveUpAfter is for how long what was not delivered is sent again.
-const giveUpAfter = 2 * time.Second
+// retransmitTimeout limits how long a dialed connection retransmits unacknowledged data. Without
+// the limit, a request sent during a cut could arrive long after the cut has healed.
+const retransmitTimeout = 2 * time.Second
 
-// boundDialer dials from addr. The kernel chooses the port when it knows the
-// destination, so that connections to many share the ports there are. What is sent
-// into a cut is given up soon: nothing of it arrives long after the cut has healed.
-func boundDialer(addr netip.Addr) *net.Dialer {
-	return &net.Dialer{
-		LocalAddr: net.TCPAddrFromAddrPort(netip.AddrPortFrom(addr, 0)),
-		ControlContext: func(_ context.Context, _, _ string, c syscall.RawConn) error {
-			var failed error
-			if err := c.Control(func(fd uintptr) {
-				failed = errors.Join(
-					unix.SetsockoptInt(int(fd), unix.SOL_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1),
-					unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(giveUpAfter.Milliseconds())))
-			}); err != nil {
-				return err
-			}
-			if failed != nil {
-				return fmt.Errorf("binding to %s alone: %w", addr, failed)
-			}
-			return nil
-		},
-	}
+// setDialOptions is the Control function of the dialers that [Network.Dialer] returns.
+func setDialOptions(_, _ string, conn syscall.RawConn) error {
+	var optionErr error
+	err := conn.Control(func(fd uintptr) {
+		optionErr = errors.Join(
+			// The kernel picks the source port at connect, so connections to different servers can share a port.
+			unix.SetsockoptInt(int(fd), unix.SOL_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1),
+			unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(retransmitTimeout.Milliseconds())),
+		)
+	})
+	return errors.Join(err, optionErr)
 }

@@ -4,188 +4,123 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
-	"slices"
-	"sync"
+	"syscall"
 )
 
-// Network is the hosts and the router between them. Its methods are safe for
-// concurrent use.
+// Network is a set of hosts and the router that connects them. It is safe for concurrent use.
 type Network struct {
-	hosts  map[string]*host
-	router *router
-	places *places
-
-	mu     sync.Mutex
-	faults []*ActiveFault // on the network now; guarded by mu
+	hosts      map[string]*host
+	router     *router
+	namespaces namespaces
 }
 
-// Open makes the hosts. It works in a program that RunInNamespace has started, for
-// one network at a time. Nothing passes before Run.
+// Open creates the hosts' namespaces and devices. The process must run inside [RunInNamespace],
+// and can have only one open network at a time. No packet is delivered before [Network.Run].
 func Open(ctx context.Context, cfg Config) (*Network, error) {
-	hosts, err := plan(cfg.Hosts)
+	hosts, err := assignAddresses(cfg.Hosts)
 	if err != nil {
 		return nil, err
 	}
-	if len(hosts) > maxNumbered {
-		return nil, fmt.Errorf("Hosts: want at most %d, have %d", maxNumbered-1, len(hosts)-1)
-	}
 	n := newNetwork(cfg, hosts)
-	if err := n.build(ctx, hosts, cfg.Seed); err != nil {
+	if err := n.openDevices(ctx, hosts); err != nil {
 		return nil, errors.Join(err, n.Close())
 	}
 	return n, nil
 }
 
-// newNetwork connects nothing.
 func newNetwork(cfg Config, hosts []*host) *Network {
-	n := &Network{hosts: make(map[string]*host), router: newRouter(cfg, hosts), places: &places{}}
+	n := &Network{hosts: map[string]*host{}, router: newRouter(cfg), namespaces: namespaces{}}
 	for _, h := range hosts {
 		n.hosts[h.Name] = h
 	}
-	n.router.forecast(nil)
 	return n
 }
 
-func (n *Network) build(ctx context.Context, hosts []*host, seed uint64) error {
-	var here []*host
+// openDevices opens one device for all hosts in the harness, and one device for each other host.
+func (n *Network) openDevices(ctx context.Context, hosts []*host) error {
+	var inHarness, inNamespace []*host
 	for _, h := range hosts {
 		if h.InHarness {
-			here = append(here, h)
+			inHarness = append(inHarness, h)
+		} else {
+			inNamespace = append(inNamespace, h)
 		}
 	}
-	d, err := openHere(addresses(here))
+	d, err := openHarnessDevice(inHarness)
 	if err != nil {
 		return fmt.Errorf("opening the device of the harness: %w", err)
 	}
-	n.router.connect(Harness, d, seed, here...)
-	for _, h := range hosts {
-		if h.InHarness {
-			continue
-		}
-		if err := ctx.Err(); err != nil {
+	n.router.connect(d, inHarness...)
+	for _, h := range inNamespace {
+		if ctx.Err() != nil {
 			return fmt.Errorf("opening the network: %w", context.Cause(ctx))
 		}
-		d, err := n.places.open(h.Name, addresses([]*host{h}))
+		d, err := n.namespaces.create(h)
 		if err != nil {
-			return fmt.Errorf("opening host %q: %w", h.Name, err)
+			return fmt.Errorf("creating host %q: %w", h.Name, err)
 		}
-		n.router.connect(h.Name, d, seed, h)
+		n.router.connect(d, h)
 	}
 	return nil
 }
 
-func addresses(hosts []*host) []netip.Prefix {
-	prefixes := make([]netip.Prefix, 0, len(hosts))
-	for _, h := range hosts {
-		prefixes = append(prefixes, netip.PrefixFrom(h.addr, prefixBits))
-	}
-	return prefixes
-}
-
-// Run carries packets until ctx ends, which is a clean stop: nil. It fails
-// when any part of it fails, and then nothing passes any more.
+// Run routes packets until ctx ends, and then returns nil. If a device fails, Run stops routing
+// and returns the error.
 func (n *Network) Run(ctx context.Context) error { return n.router.run(ctx) }
 
-// Close removes the devices. Call it after Run has returned, and nothing else
-// after it. A namespace goes when the last process in it has ended.
+// Close removes the devices. Call it after Run has returned. The kernel removes a host's namespace
+// when the last process in the namespace exits.
 func (n *Network) Close() error {
 	var errs []error
 	for _, p := range n.router.ports {
 		errs = append(errs, p.device.Close())
 	}
-	return errors.Join(append(errs, n.places.close())...)
+	return errors.Join(append(errs, n.namespaces.close())...)
 }
 
-// Addr returns the address of a host, and the zero Addr for a name that is no
-// host's.
+// Addr returns the address of a host, or the zero address if the host does not exist.
 func (n *Network) Addr(host string) netip.Addr {
-	if h, ok := n.hosts[host]; ok {
+	if h := n.hosts[host]; h != nil {
 		return h.addr
 	}
 	return netip.Addr{}
 }
 
-// Within returns a function that runs another one in the namespace of a host,
-// on the caller's goroutine, locked to its thread, and then brings the thread
-// back. Sockets and processes that the other one opens there stay there;
-// goroutines that it starts are not there. For hosts in the harness it just
-// runs it.
-func (n *Network) Within(host string) func(func() error) error {
-	h, ok := n.hosts[host]
-	switch {
-	case !ok:
-		return func(func() error) error { return n.unknown(host) }
-	case h.InHarness:
-		return func(fn func() error) error { return fn() }
-	default:
-		return func(fn func() error) error { return n.places.within(host, fn) }
-	}
-}
-
-func (n *Network) unknown(host string) error {
-	return fmt.Errorf("the network has no host %q", host)
-}
-
-// Dialer dials TCP from the address of a host in the harness. For other hosts,
-// and names that are no host's, dialing fails: a process on the host can dial,
-// or whoever opens the socket Within it.
-func (n *Network) Dialer(client string) *net.Dialer {
-	h, ok := n.hosts[client]
-	switch {
-	case !ok:
-		return refusingDialer(n.unknown(client))
-	case !h.InHarness:
-		return refusingDialer(fmt.Errorf("host %q has a namespace of its own: dial within it", client))
-	default:
-		return boundDialer(h.addr)
-	}
-}
-
-// Impair puts weather on the given ways, until it is healed. Several faults may
-// be on one way: the worst of each kind holds. Names that are no host's and no
-// region's select nothing, so Affected stays 0.
-func (n *Network) Impair(weather Impairment, ways ...Link) *ActiveFault {
-	b := &ActiveFault{weather: weather, ways: slices.Clone(ways), network: n}
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.faults = append(n.faults, b)
-	n.router.forecast(n.faults)
-	return b
-}
-
-func (n *Network) heal(b *ActiveFault) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if i := slices.Index(n.faults, b); i >= 0 {
-		n.faults = slices.Delete(n.faults, i, i+1)
-		n.router.forecast(n.faults)
-	}
-}
-
-// Stats are what was sent one way so far.
-type Stats struct {
-	Packets, Bytes int64
-	// Taken is how many of the packets were dropped.
-	Taken int64
-}
-
-// Stats returns what was sent between each two hosts for each service, for
-// those ways on which anything was.
-func (n *Network) Stats() map[Link]Stats {
-	out := make(map[Link]Stats)
-	hosts := n.router.hosts
-	for i, from := range hosts {
-		for j, to := range hosts {
-			for s := Any + 1; s < services; s++ {
-				c := &n.router.counters[n.router.link(i, j)*services+int(s)]
-				if packets := c.packets.Load(); packets > 0 {
-					way := Link{From: from.Name, To: to.Name, Service: s}
-					out[way] = Stats{Packets: packets, Bytes: c.bytes.Load(), Taken: c.taken.Load()}
-				}
-			}
+// Within returns a function that calls fn in the network namespace of a host. Sockets and processes
+// that fn creates stay in that namespace. Goroutines that fn starts run outside the namespace.
+func (n *Network) Within(host string) func(fn func() error) error {
+	return func(fn func() error) error {
+		if h := n.hosts[host]; h != nil && h.InHarness {
+			return fn()
 		}
+		return n.namespaces.run(host, fn)
 	}
-	return out
+}
+
+// Dialer returns a TCP dialer whose source address is the address of a host. Every dial fails unless
+// the host is in the harness. To dial from another host, use [Network.Within].
+func (n *Network) Dialer(host string) *net.Dialer {
+	h := n.hosts[host]
+	if h == nil || !h.InHarness {
+		return &net.Dialer{Control: func(string, string, syscall.RawConn) error {
+			return fmt.Errorf("the harness has no host %q to dial from", host)
+		}}
+	}
+	return &net.Dialer{LocalAddr: &net.TCPAddr{IP: h.addr.AsSlice()}, Control: setDialOptions}
+}
+
+// Stats describes the traffic on one link.
+type Stats struct {
+	// Packets counts the packets sent, including the packets that a fault dropped.
+	Packets int64
+}
+
+// Stats returns the traffic so far, by source host, destination host and service.
+func (n *Network) Stats() map[Link]Stats {
+	n.router.mu.Lock()
+	defer n.router.mu.Unlock()
+	return maps.Clone(n.router.stats)
 }

@@ -5,26 +5,25 @@ package netsim
 import (
 	"errors"
 	"fmt"
-	"net"
-	"net/netip"
 	"os"
 	"runtime"
+	"syscall"
 )
 
-var errNotLinux = errors.New("regions that fail need Linux and its network namespaces, this is " + runtime.GOOS)
+var errNotLinux = errors.New("the simulated network needs Linux network namespaces, but this system is " + runtime.GOOS)
 
-// RunInNamespace says that it needs Linux, and returns 1.
+// RunInNamespace prints that it needs Linux, and returns 1.
 func RunInNamespace(func() int) int {
 	fmt.Fprintln(os.Stderr, errNotLinux)
 	return 1
 }
 
-type places struct{}
+type namespaces struct{}
 
-func (*places) open(string, []netip.Prefix) (device, error) { return nil, errNotLinux }
-func (*places) within(string, func() error) error           { return errNotLinux }
-func (*places) close() error                                { return nil }
+func (namespaces) create(*host) (device, error)   { return nil, errNotLinux }
+func (namespaces) run(string, func() error) error { return errNotLinux }
+func (namespaces) close() error                   { return nil }
 
-func openHere([]netip.Prefix) (device, error) { return nil, errNotLinux }
+func openHarnessDevice([]*host) (device, error) { return nil, errNotLinux }
 
-func boundDialer(netip.Addr) *net.Dialer { return refusingDialer(errNotLinux) }
+func setDialOptions(string, string, syscall.RawConn) error { return errNotLinux }

@@ -2,115 +2,77 @@ package netsim
 
 import (
 	"bytes"
-	"container/heap"
 	"context"
+	"slices"
+	"sort"
 	"sync"
 	"time"
 )
 
-// queue holds packets until they are due. Those due at one time leave in the
-// order in which they came.
-type queue struct {
+// delayQueue holds packets until they are due. Packets with the same due time keep their order.
+type delayQueue struct {
+	newHead chan struct{} // wakes run when the earliest due time changes
+
 	mu      sync.Mutex
-	flights flights // guarded by mu
-	count   uint64  // of all there were; guarded by mu
-	sooner  chan struct{}
+	packets []*delayedPacket // guarded by mu; sorted by due time
 }
 
-// flight is a packet on its way.
-type flight struct {
-	due    time.Time
-	number uint64
-	to     *port
-	packet []byte
+type delayedPacket struct {
+	due  time.Time
+	to   *port
+	data []byte
 }
 
-func newQueue() *queue { return &queue{sooner: make(chan struct{}, 1)} }
+func newDelayQueue() *delayQueue { return &delayQueue{newHead: make(chan struct{}, 1)} }
 
-// put copies packet.
-func (q *queue) put(due time.Time, to *port, packet []byte) {
-	f := &flight{due: due, to: to, packet: bytes.Clone(packet)}
+// add queues a copy of packet.
+func (q *delayQueue) add(due time.Time, to *port, packet []byte) {
+	p := &delayedPacket{due: due, to: to, data: bytes.Clone(packet)}
 	q.mu.Lock()
-	q.count++
-	f.number = q.count
-	heap.Push(&q.flights, f)
-	first := q.flights.all[0] == f
-	q.mu.Unlock()
-	if !first {
-		return // run will wake up for an earlier one
-	}
-	select {
-	case q.sooner <- struct{}{}:
-	default:
+	defer q.mu.Unlock()
+	i := sort.Search(len(q.packets), func(i int) bool { return q.packets[i].due.After(due) })
+	q.packets = slices.Insert(q.packets, i, p)
+	if i == 0 {
+		select {
+		case q.newHead <- struct{}{}:
+		default:
+		}
 	}
 }
 
-// run delivers until ctx ends or a port fails. What is not due then is
-// dropped.
-func (q *queue) run(ctx context.Context) error {
+// run sends each packet when it is due, until ctx ends or a port fails.
+func (q *delayQueue) run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	var landed []*flight
 	for {
-		var wait time.Duration
-		landed, wait = q.take(landed[:0], time.Now())
-		for _, f := range landed {
-			if err := f.to.send(f.packet); err != nil {
+		p, wait := q.pop()
+		if p != nil {
+			if err := p.to.send(p.data); err != nil {
 				return err
 			}
-		}
-		if len(landed) > 0 {
-			continue // it took time
+			continue
 		}
 		timer.Reset(wait)
 		select {
 		case <-timer.C:
-		case <-q.sooner:
+		case <-q.newHead:
 		case <-ctx.Done():
 			return nil
 		}
 	}
 }
 
-// idle is how long to wait for nothing; put wakes run.
-const idle = time.Hour
-
-// take appends what is due at now, and says how long it is to the next.
-func (q *queue) take(landed []*flight, now time.Time) ([]*flight, time.Duration) {
+// pop removes and returns the first packet if that packet is due. Otherwise pop returns how long to wait.
+func (q *delayQueue) pop() (*delayedPacket, time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for q.flights.Len() > 0 {
-		if wait := q.flights.all[0].due.Sub(now); wait > 0 {
-			return landed, wait
-		}
-		landed = append(landed, heap.Pop(&q.flights).(*flight)) //nolint:forcetypeassert // Push takes nothing else
+	if len(q.packets) == 0 {
+		return nil, time.Hour // add ends the wait early
 	}
-	return landed, idle
-}
-
-// flights are the heap that container/heap keeps: the first is due next.
-type flights struct{ all []*flight }
-
-func (f *flights) Len() int { return len(f.all) }
-
-func (f *flights) Less(i, j int) bool {
-	a, b := f.all[i], f.all[j]
-	if a.due.Equal(b.due) {
-		return a.number < b.number
+	p := q.packets[0]
+	if wait := time.Until(p.due); wait > 0 {
+		return nil, wait
 	}
-	return a.due.Before(b.due)
-}
-
-func (f *flights) Swap(i, j int) { f.all[i], f.all[j] = f.all[j], f.all[i] }
-
-func (f *flights) Push(x any) {
-	f.all = append(f.all, x.(*flight)) //nolint:forcetypeassert // put gives nothing else
-}
-
-func (f *flights) Pop() any {
-	last := len(f.all) - 1
-	x := f.all[last]
-	f.all[last] = nil
-	f.all = f.all[:last]
-	return x
+	q.packets[0], q.packets = nil, q.packets[1:]
+	return p, 0
 }

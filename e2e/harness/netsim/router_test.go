@@ -1,11 +1,12 @@
+//go:build faults
+
 package netsim
 
 import (
 	"context"
-	"errors"
-	"net/netip"
+	"encoding/binary"
 	"os"
-	"sync"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,240 +14,176 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// wire is a device without a kernel behind it.
-type wire struct {
-	packets  chan []byte
-	broken   error // of Write; nil is none
-	deadline chan struct{}
+const rtt = 40 * time.Millisecond
 
-	mu      sync.Mutex
-	arrived []arrival // guarded by mu
+func testConfig() Config {
+	return Config{RTT: rtt, Seed: 1, Hosts: []HostConfig{
+		{Name: "eu-1", Region: "eu"},
+		{Name: "eu-2", Region: "eu"},
+		{Name: "us-1", Region: "us"},
+		{Name: "us-client", Region: "us", InHarness: true},
+		{Name: "us-proxy", ProxyFor: "us-1", InHarness: true},
+	}}
 }
 
-type arrival struct {
-	at     time.Time
-	packet string
+// fakeDevice replaces a TUN device with channels, so that the router can run in fake time.
+type fakeDevice struct {
+	outgoing chan []byte
+	arrivals chan time.Time
 }
 
-func newWire() *wire {
-	return &wire{packets: make(chan []byte, 1), deadline: make(chan struct{})}
-}
-
-func (w *wire) Read(buf []byte) (int, error) {
-	select {
-	case p, ok := <-w.packets:
-		if !ok {
-			return 0, errGone
-		}
-		return copy(buf, p), nil
-	case <-w.deadline:
-		return 0, os.ErrDeadlineExceeded
+func (d fakeDevice) Read(buf []byte) (int, error) {
+	if packet, ok := <-d.outgoing; ok {
+		return copy(buf, packet), nil
 	}
+	return 0, os.ErrDeadlineExceeded
 }
 
-func (w *wire) Write(packet []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.arrived = append(w.arrived, arrival{at: time.Now(), packet: string(packet)})
-	return len(packet), w.broken
+func (d fakeDevice) Write(packet []byte) (int, error) {
+	d.arrivals <- time.Now()
+	return len(packet), nil
 }
 
-func (w *wire) all() []arrival {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.arrived
-}
-
-func (w *wire) SetReadDeadline(time.Time) error {
-	close(w.deadline)
+func (d fakeDevice) SetReadDeadline(time.Time) error {
+	close(d.outgoing)
 	return nil
 }
 
-func (*wire) Close() error { return nil }
+func (fakeDevice) Close() error { return nil }
 
-var errGone = errors.New("the device is gone")
-
-const testRTT = 40 * time.Millisecond
-
-// fixture is a network of eu-1, eu-2 and us-1 on wires.
-type fixture struct {
+// fakeNetwork is a running network on fake devices.
+type fakeNetwork struct {
 	*Network
-	wires map[string]*wire
-	err   chan error
-	stop  context.CancelFunc
+	devices map[string]fakeDevice
 }
 
-// start runs the network, in a bubble.
-func start(t *testing.T, seed uint64) fixture {
-	t.Helper()
-	cfg := Config{Hosts: []HostConfig{
-		{Name: "eu-1", Region: "eu"}, {Name: "eu-2", Region: "eu"}, {Name: "us-1", Region: "us"},
-	}, RTT: testRTT, Seed: seed}
-	hosts, err := plan(cfg.Hosts)
-	require.NoError(t, err)
-	f := fixture{Network: newNetwork(cfg, hosts), wires: make(map[string]*wire), err: make(chan error, 1)}
-	for _, h := range hosts {
-		f.wires[h.Name] = newWire()
-		f.router.connect(h.Name, f.wires[h.Name], seed, h)
-	}
+// withFakeNetwork calls test in a synctest bubble with a running network.
+func withFakeNetwork(t *testing.T, test func(*testing.T, fakeNetwork)) {
+	synctest.Test(t, func(t *testing.T) {
+		hosts, err := assignAddresses(testConfig().Hosts)
+		require.NoError(t, err)
+		n := fakeNetwork{newNetwork(testConfig(), hosts), map[string]fakeDevice{}}
+		for _, h := range hosts {
+			n.devices[h.Name] = fakeDevice{outgoing: make(chan []byte), arrivals: make(chan time.Time, 2000)}
+			n.router.connect(n.devices[h.Name], h)
+		}
+		run(t, n.Network)
+		test(t, n)
+	})
+}
+
+// run routes packets until the test ends.
+func run(t *testing.T, n *Network) {
 	ctx, cancel := context.WithCancel(t.Context())
-	f.stop = cancel
-	go func() { f.err <- f.Run(ctx) }()
-	return f
-}
-
-// say sends a packet to a host's peer port.
-func (f fixture) say(from, to string) {
-	packet := datagram(netip.AddrPortFrom(f.Addr(from), 40000), netip.AddrPortFrom(f.Addr(to), peerPort), protocolUDP, 0)
-	f.wires[from].packets <- packet
-	synctest.Wait()
-}
-
-func (f fixture) end(t *testing.T) {
-	t.Helper()
-	f.stop()
-	require.NoError(t, <-f.err)
-}
-
-func TestPacketsTakeTheirTime(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := start(t, 1)
-		begin := time.Now()
-		f.say("eu-1", "us-1")
-		f.say("eu-1", "eu-2")
-		require.Len(t, f.wires["eu-2"].all(), 1, "within a region they arrive at once")
-		require.Empty(t, f.wires["us-1"].all())
-
-		extra := f.Impair(Impairment{Delay: time.Second}, Link{To: "us"})
-		f.say("eu-1", "us-1")
-		extra.Heal()
-		time.Sleep(testRTT / 4) //nolint:forbidigo // in a bubble: moves its clock
-		f.say("eu-1", "us-1")
-
-		time.Sleep(time.Hour) //nolint:forbidigo // in a bubble: moves its clock
-		var took []time.Duration
-		for _, a := range f.wires["us-1"].all() {
-			took = append(took, a.at.Sub(begin))
-		}
-		require.Equal(t, []time.Duration{testRTT / 2, testRTT/4 + testRTT/2, time.Second + testRTT/2}, took)
-		f.end(t)
+	done := make(chan error, 1)
+	go func() { done <- n.Run(ctx) }()
+	t.Cleanup(func() {
+		cancel()
+		require.NoError(t, <-done)
+		require.NoError(t, n.Close())
 	})
 }
 
-func TestSeedDecides(t *testing.T) {
-	t.Parallel()
-	run := func(t *testing.T, seed uint64) (out []time.Duration) {
-		t.Helper()
-		synctest.Test(t, func(t *testing.T) {
-			f := start(t, seed)
-			begin := time.Now()
-			f.Impair(Impairment{Loss: 0.3, Duplicate: 0.3, Jitter: time.Second}, Link{})
-			for range 100 {
-				f.say("eu-1", "us-1")
-			}
-			time.Sleep(time.Minute) //nolint:forbidigo // in a bubble: moves its clock
-			for _, a := range f.wires["us-1"].all() {
-				out = append(out, a.at.Sub(begin))
-			}
-			f.end(t)
-		})
-		return out
+// send sends count UDP packets to the peer port of a host. It returns the travel time of each packet that arrives.
+func (n fakeNetwork) send(from, to string, count int) []time.Duration {
+	packet := make([]byte, virtioHeaderSize+minIPHeaderSize+8)
+	ip := packet[virtioHeaderSize:]
+	ip[0], ip[9] = 0x45, protocolUDP
+	copy(ip[12:], n.Addr(from).AsSlice())
+	copy(ip[16:], n.Addr(to).AsSlice())
+	binary.BigEndian.PutUint16(ip[minIPHeaderSize+2:], Peer.Port())
+
+	start := time.Now()
+	for range count {
+		n.devices[from].outgoing <- packet
 	}
-	first, again, other := run(t, 7), run(t, 7), run(t, 8)
-	require.Equal(t, first, again)
-	require.NotEqual(t, first, other)
-}
-
-func TestWorstOfEachHolds(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := start(t, 1)
-		all := f.Impair(Impairment{Loss: 1}, Link{From: "eu-1"})
-		half := f.Impair(Impairment{Loss: 0.5, Delay: time.Second}, Link{From: "eu"})
-		none := f.Impair(Impairment{}, Link{})
-		const n = 1000
-		for range n {
-			f.say("eu-1", "eu-2")
+	var times []time.Duration
+	for {
+		select {
+		case arrival := <-n.devices[to].arrivals:
+			times = append(times, arrival.Sub(start))
+		case <-time.After(time.Hour):
+			return times
 		}
-		require.Empty(t, f.wires["eu-2"].all())
-		require.EqualValues(t, n, all.Affected())
-		require.InDelta(t, n/2, half.Affected(), n/10, "it would have dropped half of them")
-		require.Zero(t, none.Affected())
+	}
+}
 
-		all.Heal()
-		held := half.Affected()
-		f.say("eu-1", "eu-2")
-		require.Equal(t, held+1, half.Affected(), "dropped or delayed, it is held once")
-		f.end(t)
+func TestLatencyAppliesOnlyBetweenRegions(t *testing.T) {
+	withFakeNetwork(t, func(t *testing.T, n fakeNetwork) {
+		for to, want := range map[string]time.Duration{"eu-2": 0, Harness: 0, "us-1": rtt / 2, "us-proxy": rtt / 2} {
+			require.Equal(t, []time.Duration{want}, n.send("eu-1", to, 1), to)
+		}
 	})
 }
 
-func TestCutOfOneService(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := start(t, 1)
-		cut := f.Impair(Impairment{Cut: true}, Bidirectional(Link{From: "eu-1", Service: Gossip})...)
-		f.say("eu-1", "eu-2")
-		require.Zero(t, cut.Affected())
-		cut = f.Impair(Impairment{Cut: true}, Bidirectional(Link{From: "eu-1", Service: Peer})...)
-		f.say("eu-1", "eu-2")
-		f.say("eu-2", "eu-1")
-		f.say("us-1", "eu-2")
-		require.EqualValues(t, 2, cut.Affected())
-		require.Equal(t, map[Link]Stats{
-			{From: "eu-1", To: "eu-2", Service: Peer}: {Packets: 2, Bytes: 62, Taken: 1},
-			{From: "eu-2", To: "eu-1", Service: Peer}: {Packets: 1, Bytes: 31, Taken: 1},
-			{From: "us-1", To: "eu-2", Service: Peer}: {Packets: 1, Bytes: 31},
-		}, f.Stats())
-		f.end(t)
+func TestCutDropsOnlyMatchingPackets(t *testing.T) {
+	for name, test := range map[string]struct {
+		link    Link
+		dropped []string // destinations that eu-1 cannot reach
+	}{
+		"all regions":          {Link{}, []string{"eu-2", "us-1", "us-client", "us-proxy"}},
+		"a host and its proxy": {Link{To: "us-1"}, []string{"us-1", "us-proxy"}},
+		"a region":             {Link{From: "eu", To: "us"}, []string{"us-1", "us-client", "us-proxy"}},
+		"all other regions":    {Link{To: Except("us")}, []string{"eu-2"}},
+		"the harness":          {Link{To: Harness}, []string{Harness}},
+		"the packet's service": {Link{To: "eu", Service: Peer}, []string{"eu-2"}},
+		"another service":      {Link{Service: Gossip}, nil},
+		"the other direction":  {Link{From: "us", To: "eu"}, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFakeNetwork(t, func(t *testing.T, n fakeNetwork) {
+				cut := n.Impair(Impairment{Cut: true}, test.link)
+				var dropped []string
+				for _, to := range []string{Harness, "eu-2", "us-1", "us-client", "us-proxy"} {
+					if len(n.send("eu-1", to, 1)) == 0 {
+						dropped = append(dropped, to)
+					}
+				}
+				require.Equal(t, test.dropped, dropped)
+				require.EqualValues(t, len(dropped), cut.Affected())
+			})
+		})
+	}
+}
+
+func TestLossDropsItsShareOfPackets(t *testing.T) {
+	withFakeNetwork(t, func(t *testing.T, n fakeNetwork) {
+		loss := n.Impair(Impairment{Loss: 0.2}, Link{})
+		arrived := n.send("eu-1", "eu-2", 1000)
+		require.InDelta(t, 200, loss.Affected(), 50)
+		require.Len(t, arrived, 1000-int(loss.Affected()))
 	})
 }
 
-// A host cannot speak as another, and who is not there is not answered for.
-func TestForeignPacketsAreIgnored(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f := start(t, 1)
-		f.wires["eu-1"].packets <- datagram(netip.AddrPortFrom(f.Addr("us-1"), 1), netip.AddrPortFrom(f.Addr("eu-2"), 1), protocolUDP, 0)
-		f.wires["eu-1"].packets <- datagram(netip.AddrPortFrom(f.Addr("eu-1"), 1), netip.AddrPortFrom(address(9, 9), 1), protocolUDP, 0)
-		f.wires["eu-1"].packets <- []byte("noise")
-		synctest.Wait()
-		require.Empty(t, f.Stats())
-		f.end(t)
+func TestDuplicateRepeatsItsShareOfPackets(t *testing.T) {
+	withFakeNetwork(t, func(t *testing.T, n fakeNetwork) {
+		duplicate := n.Impair(Impairment{Duplicate: 0.2}, Link{})
+		arrived := n.send("eu-1", "eu-2", 1000)
+		require.InDelta(t, 200, duplicate.Affected(), 50)
+		require.Len(t, arrived, 1000+int(duplicate.Affected()))
 	})
 }
 
-func TestRunReportsAFailedDevice(t *testing.T) {
-	t.Parallel()
+func TestDelayOfOverlappingFaultsIsTheLongest(t *testing.T) {
+	withFakeNetwork(t, func(t *testing.T, n fakeNetwork) {
+		long := n.Impair(Impairment{Delay: time.Minute}, Link{From: "eu"})
+		n.Impair(Impairment{Delay: time.Second}, Link{To: "us"})
+		require.Equal(t, []time.Duration{rtt/2 + time.Minute}, n.send("eu-1", "us-1", 1))
+		long.Heal()
+		require.Equal(t, []time.Duration{rtt/2 + time.Second}, n.send("eu-1", "us-1", 1))
+		require.EqualValues(t, 1, long.Affected())
+	})
+}
 
-	t.Run("that gives nothing more", func(t *testing.T) {
-		t.Parallel()
-		synctest.Test(t, func(t *testing.T) {
-			f := start(t, 1)
-			close(f.wires["eu-1"].packets)
-			require.ErrorIs(t, <-f.err, errGone)
-			f.stop()
+func TestJitterIsRandomAndRepeatable(t *testing.T) {
+	var runs [2][]time.Duration
+	for i := range runs {
+		withFakeNetwork(t, func(_ *testing.T, n fakeNetwork) {
+			n.Impair(Impairment{Jitter: time.Second}, Link{})
+			runs[i] = n.send("eu-1", "eu-2", 100)
 		})
-	})
-	t.Run("that takes nothing more", func(t *testing.T) {
-		t.Parallel()
-		synctest.Test(t, func(t *testing.T) {
-			f := start(t, 1)
-			f.wires["eu-2"].broken = errGone
-			f.say("eu-1", "eu-2")
-			require.ErrorIs(t, <-f.err, errGone)
-			f.stop()
-		})
-	})
-	t.Run("that takes nothing more later", func(t *testing.T) {
-		t.Parallel()
-		synctest.Test(t, func(t *testing.T) {
-			f := start(t, 1)
-			f.wires["us-1"].broken = errGone
-			f.say("eu-1", "us-1")
-			require.ErrorIs(t, <-f.err, errGone)
-			f.stop()
-		})
-	})
+	}
+	require.Equal(t, runs[0], runs[1], "the same seed gives the same delays")
+	require.Len(t, slices.Compact(runs[0]), 100, "each packet has its own delay")
+	require.Less(t, slices.Max(runs[0]), time.Second)
 }
