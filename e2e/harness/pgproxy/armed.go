@@ -2,121 +2,168 @@ package pgproxy
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 )
 
-// Outcome is what became of the COMMIT that a fault hit.
+// Outcome is the result of the COMMIT that triggered a fault.
 type Outcome int
 
-// The outcomes.
 const (
-	// Unknown: the fault hit no COMMIT, is not over, or the server ended
-	// without an answer.
+	// Unknown means that the COMMIT has no result yet, or that the server disconnected without a reply.
 	Unknown Outcome = iota
-	// Committed: the server said so.
+	// Committed means that the server acknowledged the COMMIT.
 	Committed
-	// NotCommitted: the COMMIT never reached the server, or the server refused
-	// it.
+	// NotCommitted means that the COMMIT never reached the server, or that the server rolled back.
 	NotCommitted
 )
 
-// String names the outcome.
 func (o Outcome) String() string {
-	switch o {
-	case Committed:
-		return "committed"
-	case NotCommitted:
-		return "not committed"
-	default:
-		return "unknown"
-	}
+	return [...]string{Unknown: "unknown", Committed: "committed", NotCommitted: "not committed"}[o]
 }
 
-// ArmedFault is a fault in wait, in force, or over. It is safe for concurrent use.
+// ArmedFault controls and observes a fault after [Proxy.Arm]. It is safe for concurrent use.
 type ArmedFault struct {
-	fault Fault
+	fault     Fault
+	remaining int // guarded by Proxy.mu; matching events until the fault triggers
 
-	left int // guarded by Proxy.mu: how many moments until it takes hold
-
-	tookHold, healed, done  chan struct{}
-	holdOnce, healOnce, end sync.Once
+	triggered, healed, done chan struct{}
+	triggerOnce, healOnce   sync.Once
 	outcome                 Outcome // written before done is closed
 }
 
-func newArmed(f Fault) *ArmedFault {
-	return &ArmedFault{
-		fault:    f,
-		left:     max(f.Nth, 1),
-		tookHold: make(chan struct{}),
-		healed:   make(chan struct{}),
-		done:     make(chan struct{}),
+// Arm makes a fault wait for its trigger. If several faults wait for the same event, the oldest
+// fault triggers.
+func (p *Proxy) Arm(f Fault) *ArmedFault {
+	a := &ArmedFault{
+		fault: f, remaining: max(f.nth, 1),
+		triggered: make(chan struct{}), healed: make(chan struct{}), done: make(chan struct{}),
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if f.When != Immediately {
+		p.waiting = append(p.waiting, a)
+		return a
+	}
+	p.linkFaults = append(p.linkFaults, a)
+	if f.Link == BlackHoled {
+		a.markTriggered()
+	}
+	return a
 }
 
-// Fault returns what was armed.
+// Fault returns the fault that was armed.
 func (a *ArmedFault) Fault() Fault { return a.fault }
 
-// Triggered is closed when the fault has happened: the client is cut or
-// silenced, the link is dark, slow or has refused a connection.
-func (a *ArmedFault) Triggered() <-chan struct{} { return a.tookHold }
+// Triggered returns a channel that is closed when the fault has taken effect. [Delay] takes effect
+// at the first delayed message, and [Refuse] at the first refused connection.
+func (a *ArmedFault) Triggered() <-chan struct{} { return a.triggered }
 
-// Heal ends the fault: what it holds back is delivered, the link is clear. A
-// fault that has not taken hold never will. It may be called again.
+// Heal ends the fault, and the proxy delivers the data that the fault has held. A fault that has
+// not triggered yet is disarmed. Heal is idempotent.
 func (a *ArmedFault) Heal() { a.healOnce.Do(func() { close(a.healed) }) }
 
-// Done is closed when the fate of the COMMIT that was hit is settled. Only
-// faults at [CommitSent] and [CommitAnswered] come to that, and only after they
-// took hold.
+// Done returns a channel that is closed when [ArmedFault.Outcome] is final. The channel stays open
+// unless a COMMIT triggers the fault.
 func (a *ArmedFault) Done() <-chan struct{} { return a.done }
 
-// Outcome returns what became of the COMMIT, once Done is closed; Unknown
-// before.
+// Outcome returns the result of the COMMIT that triggered the fault, or Unknown until Done is closed.
 func (a *ArmedFault) Outcome() Outcome {
-	select {
-	case <-a.done:
-		return a.outcome
-	default:
+	if !isClosed(a.done) {
 		return Unknown
 	}
+	return a.outcome
 }
 
-func (a *ArmedFault) hold() {
-	a.holdOnce.Do(func() {
-		close(a.tookHold)
-		if a.fault.Link == BlackHoled && a.fault.After > 0 {
-			time.AfterFunc(a.fault.After, a.Heal)
+func (a *ArmedFault) markTriggered() {
+	a.triggerOnce.Do(func() {
+		close(a.triggered)
+		if a.fault.healAfter > 0 {
+			time.AfterFunc(a.fault.healAfter, a.Heal)
 		}
 	})
 }
 
-func (a *ArmedFault) settle(o Outcome) {
-	a.end.Do(func() {
-		a.outcome = o
-		close(a.done)
-	})
+func (a *ArmedFault) setOutcome(o Outcome) {
+	a.outcome = o
+	close(a.done)
 }
 
-func (a *ArmedFault) isHealed() bool {
+func (a *ArmedFault) isHealed() bool { return isClosed(a.healed) }
+
+// awaitHeal blocks until the fault heals or timeout fires. It returns an error if ctx ends first.
+func (a *ArmedFault) awaitHeal(ctx context.Context, timeout <-chan time.Time) error {
 	select {
 	case <-a.healed:
+	case <-timeout:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	return nil
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
 		return true
 	default:
 		return false
 	}
 }
 
-// awaitHeal returns when the fault ends: by Heal, or by itself after its time.
-func (a *ArmedFault) awaitHeal(ctx context.Context) error {
-	if a.fault.After > 0 {
-		err := pause(ctx, a.fault.After, a.healed)
-		a.Heal()
-		return err
+// trigger counts an event for all faults that wait for it. It returns the fault that the event
+// activates, or nil.
+func (p *Proxy) trigger(event Trigger, application string) *ArmedFault {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var activated *ArmedFault
+	for _, a := range p.waiting {
+		if a.isHealed() || a.fault.When != event || !a.fault.appliesTo(application) {
+			continue
+		}
+		a.remaining--
+		if a.remaining <= 0 && activated == nil {
+			activated = a
+		}
 	}
-	select {
-	case <-a.healed:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
+	p.waiting = slices.DeleteFunc(p.waiting, func(a *ArmedFault) bool { return a == activated || a.isHealed() })
+	if activated != nil && activated.fault.Link != healthy {
+		p.linkFaults = append(p.linkFaults, activated)
 	}
+	return activated
+}
+
+// activeLinkFaults returns the faults that currently affect all connections.
+func (p *Proxy) activeLinkFaults() []*ArmedFault {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.linkFaults = slices.DeleteFunc(p.linkFaults, (*ArmedFault).isHealed)
+	return slices.Clone(p.linkFaults)
+}
+
+// awaitLink waits out the active black holes and delays. It returns an error if ctx ends.
+func (p *Proxy) awaitLink(ctx context.Context) error {
+	for _, a := range p.activeLinkFaults() {
+		switch a.fault.Link {
+		case BlackHoled:
+			_ = a.awaitHeal(ctx, nil) // ctx is checked below
+		case delayed:
+			a.markTriggered()
+			_ = a.awaitHeal(ctx, time.After(a.fault.delay))
+		}
+	}
+	return ctx.Err()
+}
+
+// refuseConnection reports whether a fault refuses new connections, and marks that fault as triggered.
+func (p *Proxy) refuseConnection() bool {
+	var refused bool
+	for _, a := range p.activeLinkFaults() {
+		if a.fault.Link == refusing {
+			a.markTriggered()
+			refused = true
+		}
+	}
+	return refused
 }

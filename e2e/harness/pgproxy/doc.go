@@ -1,20 +1,13 @@
-// Package pgproxy stands between a PostgreSQL client and its server and breaks
-// their connection at one exact place.
+// Package pgproxy is a PostgreSQL proxy that injects faults at exact points of a transaction.
 //
-// It reads the wire protocol, so it knows which bytes are the COMMIT of a
-// pipelined transaction and which are the server's answer to it. That is what
-// tells "the commit was lost", "the commit was applied and its answer was lost"
-// and "the commit is applied later" apart, which no TCP proxy can.
+// The proxy parses the wire protocol, so it can find the COMMIT in a pipeline and the server's
+// reply to that COMMIT. A test can therefore lose a COMMIT, lose only the reply, or deliver the
+// COMMIT late. A TCP proxy cannot separate these three cases.
 //
-// A [Fault] is data; [Faults] lists all of them. [Proxy.Arm] puts one in wait
-// for its moment, and the [ArmedFault] it returns says when it took hold, ends it,
-// and says what became of the COMMIT.
+// Pass a [Fault] to [Proxy.Arm]. The returned [ArmedFault] reports when the fault has triggered
+// and whether the transaction has committed.
 //
-// # What passes
-//
-// Bytes pass unchanged. From client to server they pass in flushes: all
-// messages up to the next Sync, Flush or simple Query, as pgx writes them. TLS
-// and GSS encryption are declined, as a server without them would. Cancel
-// requests are passed on. Statements in a simple Query are told apart by a
-// scanner that knows quotes and comments, but not dollar quotes.
+// The proxy forwards a client's messages unchanged, in flushes. A flush consists of all messages
+// up to the next Sync, Flush or simple Query. The proxy declines TLS and GSS encryption. Its SQL
+// scanner supports quotes and comments, but not dollar quotes.
 package pgproxy

@@ -5,174 +5,134 @@ import (
 	"time"
 )
 
-// Moment is the event at which a fault takes hold.
-type Moment int
+// Trigger is the event that activates an armed fault.
+type Trigger int
 
-// The moments.
 const (
-	// Immediately is when the fault is armed.
-	Immediately Moment = iota
-	// CommitSent is when the client sends a flush with a COMMIT, before any of
-	// that flush reaches the server.
-	CommitSent
-	// CommitAnswered is when the server's success to a COMMIT has come, before
-	// the client sees it.
-	CommitAnswered
-	// BetweenRoundTrips is when the server waits for the client inside an open
-	// transaction. The answer that says so still reaches the client.
-	BetweenRoundTrips
+	// Immediately activates a fault as soon as it is armed.
+	Immediately Trigger = iota
+	// commitSent occurs when a client sends a flush with a COMMIT, before the proxy forwards the flush.
+	commitSent
+	// commitAcknowledged occurs when the server acknowledges a COMMIT, before the proxy forwards the reply.
+	commitAcknowledged
+	// idleInTransaction occurs when the server sends ReadyForQuery inside an open transaction.
+	// The client still receives that message.
+	idleInTransaction
 )
 
-// Delivery says how much of the flush with the COMMIT reaches the server.
-type Delivery int
+// LinkState is the effect of a fault on all connections of the proxy.
+type LinkState int
 
-// The deliveries. They matter at CommitSent only.
 const (
-	// CommitLost: everything before the COMMIT, then the connection ends.
-	CommitLost Delivery = iota
-	// CommitLate: everything before the COMMIT at once; the COMMIT and what
-	// follows when the fault ends. The server waits inside a pipeline meanwhile,
-	// where idle_in_transaction_session_timeout does not run.
-	CommitLate
-	// FlushLate: nothing at once, all of it when the fault ends. The server
-	// waits between two round trips meanwhile, where
-	// idle_in_transaction_session_timeout runs.
-	FlushLate
-)
-
-// Client says what the client sees when its COMMIT is hit.
-type Client int
-
-// What a client may see.
-const (
-	// Broken: its connection ends at once.
-	Broken Client = iota
-	// Silent: its connection stays open, and nothing comes any more. What it
-	// still sends goes nowhere.
-	Silent
-)
-
-// Link says what becomes of the whole way between clients and server, every
-// connection of it, until the fault ends.
-type Link int
-
-// The states of the link.
-const (
-	// Clear: it works.
-	Clear Link = iota
-	// BlackHoled: nothing passes in either direction, not even the end of a
-	// connection. All stay open, and what was sent is delivered afterwards.
+	healthy LinkState = iota
+	// BlackHoled stops all traffic, including the closing of connections. The proxy delivers the
+	// pending data when the fault heals.
 	BlackHoled
-	// Slow: each flush takes the fault's After longer, in each direction.
-	Slow
-	// Refusing: new connections are reset; those that are open go on.
-	Refusing
+	delayed
+	refusing
 )
 
-// Fault is one way to break a connection. The zero Fault is not one; take one
-// from a function of this package.
+// commitDelivery selects how the proxy forwards a flush whose COMMIT has triggered a fault.
+type commitDelivery int
+
+const (
+	// dropCommit forwards the messages before the COMMIT, and closes the server connection.
+	dropCommit commitDelivery = iota
+	// delayCommit forwards the messages before the COMMIT at once, and the rest when the fault heals.
+	delayCommit
+	// delayFlush forwards the whole flush when the fault heals.
+	delayFlush
+)
+
+// Fault describes one way to break a connection. Create it with a function such as [DropCommitBefore].
 type Fault struct {
-	// Name says what happens.
 	Name string
-	// When it takes hold.
-	When Moment
-	// Nth picks the n-th such moment after arming; 0 means the first.
-	Nth int
-	// AnySession lets all sessions of a node trigger the fault. By default only the node's write
-	// sessions do, because a background job can commit at any time.
-	AnySession bool
-	// Commit is how much of the flush reaches the server.
-	Commit Delivery
-	// Client is what the client of that flush sees.
-	Client Client
-	// Link is what becomes of every connection.
-	Link Link
-	// After is how long after it took hold a late delivery happens and a dark
-	// link heals by itself; 0 leaves that to [ArmedFault.Heal]. For a slow link it is
-	// what each flush takes longer.
-	After time.Duration
+	When Trigger
+	Link LinkState
+
+	nth         int  // the occurrence of When that activates the fault; 0 means the first
+	anySession  bool // see InAnySession
+	delivery    commitDelivery
+	stallClient bool          // the client's connection stays open, but carries no more data
+	healAfter   time.Duration // 0 means that only Heal ends the fault
+	delay       time.Duration // added to each flush and each reply if Link is delayed
 }
 
-// On returns the fault for the n-th moment instead of the first.
+// OnNth returns a copy of the fault that triggers on the n-th matching event instead of the first.
 func (f Fault) OnNth(n int) Fault {
-	f.Nth = n
+	f.nth = n
 	return f
 }
 
-// InAnySession returns the fault with AnySession set.
+// InAnySession returns a copy of the fault that all sessions of a Likewise node can trigger. By
+// default only the node's write sessions can, because a background job may commit at any time.
 func (f Fault) InAnySession() Fault {
-	f.AnySession = true
+	f.anySession = true
+	return f
+}
+
+// HealAfter returns a copy of the fault that heals by itself, d after it has triggered.
+func (f Fault) HealAfter(d time.Duration) Fault {
+	f.healAfter = d
 	return f
 }
 
 // appliesTo reports whether a session with this application_name can trigger the fault.
 func (f Fault) appliesTo(application string) bool {
 	pool, isNode := strings.CutPrefix(application, "likewise-")
-	return f.AnySession || !isNode || pool == "write"
+	return f.anySession || !isNode || pool == "write"
 }
 
-// HealAfter returns the fault with a late delivery, or the end of the darkness,
-// after d. It is not for [Delay].
-func (f Fault) HealAfter(d time.Duration) Fault {
-	f.After = d
-	return f
-}
-
-// DropCommitBefore cuts both connections before the COMMIT reaches the server:
-// not applied.
+// DropCommitBefore closes the connection before the COMMIT reaches the server. The transaction rolls back.
 func DropCommitBefore() Fault {
-	return Fault{Name: "drop commit before it is applied", When: CommitSent, Commit: CommitLost}
+	return Fault{Name: "drop COMMIT", When: commitSent, delivery: dropCommit}
 }
 
-// DropCommitReplyAfter cuts both connections when the server has said that it
-// committed, before the client hears it: applied.
+// DropCommitReplyAfter closes the connection after the server has committed, before the client
+// receives the reply.
 func DropCommitReplyAfter() Fault {
-	return Fault{Name: "drop commit reply after it is applied", When: CommitAnswered}
+	return Fault{Name: "drop COMMIT reply", When: commitAcknowledged}
 }
 
-// StallCommitReply never delivers the server's answer to the COMMIT and leaves
-// the client's connection open: applied, and the client waits for its timeout.
+// StallCommitReply discards the reply to a successful COMMIT and leaves the connection open.
+// The client waits until its own timeout.
 func StallCommitReply() Fault {
-	return Fault{Name: "stall commit reply after it is applied", When: CommitAnswered, Client: Silent}
+	return Fault{Name: "stall COMMIT reply", When: commitAcknowledged, stallClient: true}
 }
 
-// HoldCommit cuts the client, gives the server all but the COMMIT, and the
-// COMMIT when the fault ends: applied late, however late. The transaction's
-// locks are held meanwhile.
+// HoldCommit disconnects the client and delays its COMMIT until the fault heals. The transaction
+// keeps its locks and commits late. If earlier statements share the COMMIT's flush, the server waits
+// inside a pipeline, where idle_in_transaction_session_timeout does not apply.
 func HoldCommit() Fault {
-	return Fault{Name: "hold commit, client cut", When: CommitSent, Commit: CommitLate}
+	return Fault{Name: "hold COMMIT and disconnect client", When: commitSent, delivery: delayCommit}
 }
 
-// StallCommit is HoldCommit with a client that hears nothing instead of being
-// cut: a link that goes dark in the middle of a flush.
+// StallCommit is like [HoldCommit], but the client's connection stays open and receives no reply.
 func StallCommit() Fault {
-	return Fault{Name: "hold commit, client silent", When: CommitSent, Commit: CommitLate, Client: Silent}
+	return Fault{Name: "hold COMMIT and stall client", When: commitSent, delivery: delayCommit, stallClient: true}
 }
 
-// HoldFlush cuts the client and gives the server the whole last flush, COMMIT
-// included, when the fault ends. It is applied late unless the server has given
-// up on the idle transaction before.
+// HoldFlush disconnects the client and delays the whole flush with the COMMIT until the fault heals.
+// The transaction commits late, unless idle_in_transaction_session_timeout has aborted it.
 func HoldFlush() Fault {
-	return Fault{Name: "hold flush, client cut", When: CommitSent, Commit: FlushLate}
+	return Fault{Name: "hold flush and disconnect client", When: commitSent, delivery: delayFlush}
 }
 
-// BlackHoleInTransaction makes the link dark at a moment when a transaction is
-// open and the server waits for the client.
-func BlackHoleInTransaction() Fault {
-	return Fault{Name: "black hole between round trips", When: BetweenRoundTrips, Link: BlackHoled}
-}
-
-// BlackHole makes the link dark at once.
+// BlackHole stops all traffic until the fault heals. Connections stay open and lose no data.
 func BlackHole() Fault { return Fault{Name: "black hole", Link: BlackHoled} }
 
-// Delay makes each flush take d longer, in each direction.
-func Delay(d time.Duration) Fault { return Fault{Name: "delay", Link: Slow, After: d} }
+// BlackHoleInTransaction starts a [BlackHole] when a session becomes idle inside a transaction.
+func BlackHoleInTransaction() Fault {
+	return Fault{Name: "black hole in transaction", When: idleInTransaction, Link: BlackHoled}
+}
 
-// Refuse resets new connections.
-func Refuse() Fault { return Fault{Name: "refuse connections", Link: Refusing} }
+// Delay delays each flush and each reply by d.
+func Delay(d time.Duration) Fault { return Fault{Name: "delay", Link: delayed, delay: d} }
 
-// Faults returns every fault there is, for tests that must hold under each.
-// Delays are 20 ms.
+// Refuse resets new connections. Open connections keep working.
+func Refuse() Fault { return Fault{Name: "refuse connections", Link: refusing} }
+
+// Faults returns one fault of each kind.
 func Faults() []Fault {
 	return []Fault{
 		DropCommitBefore(),

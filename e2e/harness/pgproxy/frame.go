@@ -3,60 +3,58 @@ package pgproxy
 import (
 	"bufio"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 )
 
-// headerSize is a message's type byte and its length, which counts itself.
-const headerSize = 5
+const (
+	// headerSize is the size of a message's type byte and length field. The length excludes the type byte.
+	headerSize = 5
+	// maxFrameSize is PostgreSQL's limit for the size of a message.
+	maxFrameSize = 1 << 30
+)
 
-// maxFrameSize is the limit that PostgreSQL sets to a message (1 GiB).
-const maxFrameSize = 1 << 30
-
-var errFrameSize = errors.New("impossible message length")
-
-// The types of the messages that the proxy looks into.
+// Type bytes of client messages.
 const (
 	msgParse    = 'P'
 	msgBind     = 'B'
-	msgDescribe = 'D' // from the client
-	msgExecute  = 'E' // from the client
-	msgClose    = 'C' // from the client
+	msgDescribe = 'D'
+	msgExecute  = 'E'
+	msgClose    = 'C'
 	msgQuery    = 'Q'
+)
 
-	msgCommandComplete = 'C' // from the server
-	msgBackendKeyData  = 'K' // from the server
-	msgErrorResponse   = 'E' // from the server
+// Type bytes of server messages.
+const (
+	msgCommandComplete = 'C'
+	msgBackendKeyData  = 'K'
+	msgErrorResponse   = 'E'
 	msgReadyForQuery   = 'Z'
 )
 
-// frame is one message as it stands on the wire, header included.
+// frame is one encoded protocol message, including its header.
 type frame []byte
 
 func (f frame) kind() byte   { return f[0] }
 func (f frame) body() []byte { return f[headerSize:] }
 
-// readFrame reads one message. The frame belongs to the caller.
+// readFrame reads one message into a new buffer.
 func readFrame(r *bufio.Reader) (frame, error) {
 	header, err := r.Peek(headerSize)
 	if err != nil {
-		return nil, fmt.Errorf("reading a message: %w", err)
+		return nil, err
 	}
 	length := binary.BigEndian.Uint32(header[1:])
 	if length < headerSize-1 || length > maxFrameSize {
-		return nil, fmt.Errorf("message %q of %d bytes: %w", header[0], length, errFrameSize)
+		return nil, fmt.Errorf("message %q has the invalid length %d", header[0], length)
 	}
 	f := make(frame, length+1)
-	if _, err := io.ReadFull(r, f); err != nil {
-		return nil, fmt.Errorf("reading a message: %w", err)
-	}
-	return f, nil
+	_, err = io.ReadFull(r, f)
+	return f, err
 }
 
-// readFlush reads messages up to the next one that makes the server answer, or
-// that stands outside the extended query protocol. With an error it returns
-// what had come before it.
+// readFlush reads client messages through the next message that ends a pipeline, such as Sync or
+// Query. On an error, readFlush also returns the complete messages that it has read.
 func readFlush(r *bufio.Reader) ([]frame, error) {
 	var flush []frame
 	for {
@@ -71,17 +69,4 @@ func readFlush(r *bufio.Reader) ([]frame, error) {
 			return flush, nil
 		}
 	}
-}
-
-// join returns the bytes of all frames.
-func join(frames []frame) []byte {
-	var size int
-	for _, f := range frames {
-		size += len(f)
-	}
-	out := make([]byte, 0, size)
-	for _, f := range frames {
-		out = append(out, f...)
-	}
-	return out
 }

@@ -8,66 +8,53 @@ import (
 	"io"
 	"net"
 	"net/url"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// dialTimeout bounds the connection to the server.
-const dialTimeout = 5 * time.Second
+// serverTimeout limits connecting to the server, and waiting for the server to handle a cancel request.
+const serverTimeout = time.Minute
 
-var (
-	errClosed = errors.New("proxy is closed")
-	errNoHost = errors.New("database URL has no host: give one, the proxy needs TCP")
-)
-
-// Proxy passes connections to one PostgreSQL server until it is closed. It is
-// safe for concurrent use.
+// Proxy forwards connections to one PostgreSQL server. It is safe for concurrent use.
 type Proxy struct {
 	target   string
 	dialer   Dialer
 	listener net.Listener
-	stop     context.CancelCauseFunc
+	stop     context.CancelFunc
 	running  sync.WaitGroup
+	// detachedBackends holds the process IDs of backends whose client a fault has disconnected or stalled.
+	detachedBackends sync.Map
 
-	mu      sync.Mutex
-	closed  bool                  // guarded by mu
-	conns   map[net.Conn]struct{} // guarded by mu; both sides of every session
-	waiting []*ArmedFault         // guarded by mu; faults whose moment is to come
-	links   []*ArmedFault         // guarded by mu; faults of the link in force
-	cutOff  map[uint32]struct{}   // guarded by mu; backends whose client a fault has cut
+	mu         sync.Mutex
+	closed     bool                  // guarded by mu
+	conns      map[net.Conn]struct{} // guarded by mu; client and server connections
+	waiting    []*ArmedFault         // guarded by mu; faults that wait for their trigger
+	linkFaults []*ArmedFault         // guarded by mu; faults that affect all connections
 }
 
-// Dialer connects to the server, as a *net.Dialer does.
+// Dialer opens connections to the server. [net.Dialer] implements it.
 type Dialer interface {
 	DialContext(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
-// Options say where a proxy stands. The zero value is one on the loopback
-// interface.
+// Options configure a proxy. The zero value is valid.
 type Options struct {
-	// Listen is the host:port at which clients find the proxy. Port 0 takes a
-	// free one. Empty: 127.0.0.1:0.
+	// Listen is the "host:port" on which the proxy accepts clients. The default is a free loopback port.
 	Listen string
-	// Dialer makes the connections to the server, such as from an address of the
-	// proxy's own. Nil: an ordinary one.
+	// Dialer opens the connections to the server. The default is a zero [net.Dialer].
 	Dialer Dialer
 }
 
-// New listens on a free port of the loopback interface and passes what comes
-// to target ("host:port"). The proxy lives until Close; ctx bounds the start
-// only.
+// New starts a proxy on a free loopback port for the server at target ("host:port"). The proxy
+// runs until Close; ctx limits only the start.
 func New(ctx context.Context, target string) (*Proxy, error) {
 	return NewAt(ctx, target, Options{})
 }
 
-// NewAt is New for a proxy that stands elsewhere.
+// NewAt is like [New], with a custom listen address or dialer.
 func NewAt(ctx context.Context, target string, o Options) (*Proxy, error) {
-	if _, _, err := net.SplitHostPort(target); err != nil {
-		return nil, fmt.Errorf("target %q must be host:port: %w", target, err)
-	}
 	var config net.ListenConfig
 	listener, err := config.Listen(ctx, "tcp", cmp.Or(o.Listen, "127.0.0.1:0"))
 	if err != nil {
@@ -76,23 +63,20 @@ func NewAt(ctx context.Context, target string, o Options) (*Proxy, error) {
 	if o.Dialer == nil {
 		o.Dialer = &net.Dialer{}
 	}
-	life, stop := context.WithCancelCause(context.WithoutCancel(ctx))
-	p := &Proxy{
-		target: target, dialer: o.Dialer, listener: listener, stop: stop,
-		conns: map[net.Conn]struct{}{}, cutOff: map[uint32]struct{}{},
-	}
-	p.running.Go(func() { p.accept(life) })
+	ctx, stop := context.WithCancel(context.WithoutCancel(ctx))
+	p := &Proxy{target: target, dialer: o.Dialer, listener: listener, stop: stop, conns: map[net.Conn]struct{}{}}
+	p.running.Go(func() { p.accept(ctx) })
 	return p, nil
 }
 
-// Target returns the "host:port" of a database URL, for New.
+// Target returns the "host:port" of a database URL, which is the argument that [New] needs.
 func Target(databaseURL string) (string, error) {
 	u, err := url.Parse(databaseURL)
 	if err != nil {
-		return "", fmt.Errorf("parsing the database's URL: %w", err)
+		return "", fmt.Errorf("parsing the database URL: %w", err)
 	}
 	if u.Hostname() == "" {
-		return "", errNoHost
+		return "", errors.New("the database URL has no host, but the proxy supports only TCP")
 	}
 	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "5432")), nil
 }
@@ -100,37 +84,17 @@ func Target(databaseURL string) (string, error) {
 // Addr returns the "host:port" that clients connect to.
 func (p *Proxy) Addr() string { return p.listener.Addr().String() }
 
-// URL returns a database URL with the proxy in the place of its host. It must
-// be one that [Target] takes.
+// URL returns databaseURL with its host replaced by the proxy's address.
 func (p *Proxy) URL(databaseURL string) (string, error) {
 	u, err := url.Parse(databaseURL)
 	if err != nil {
-		return "", fmt.Errorf("parsing the database's URL: %w", err)
+		return "", fmt.Errorf("parsing the database URL: %w", err)
 	}
 	u.Host = p.Addr()
 	return u.String(), nil
 }
 
-// Arm puts a fault in wait for its moment. Of several faults that wait for the
-// same moment, the first armed takes it.
-func (p *Proxy) Arm(f Fault) *ArmedFault {
-	a := newArmed(f)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	switch {
-	case f.When != Immediately:
-		p.waiting = append(p.waiting, a)
-	case f.Link == BlackHoled:
-		p.links = append(p.links, a)
-		a.hold()
-	default:
-		p.links = append(p.links, a)
-	}
-	return a
-}
-
-// ResetAll resets every connection that is open, on both sides, before it
-// returns.
+// ResetAll closes all client and server connections with a TCP reset.
 func (p *Proxy) ResetAll() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -139,12 +103,11 @@ func (p *Proxy) ResetAll() {
 	}
 }
 
-// Close ends all connections and returns when nothing of the proxy is left.
-// What a fault holds back is never delivered.
+// Close closes all connections and waits for the proxy's goroutines. It discards data that a fault holds.
 func (p *Proxy) Close() error {
 	p.mu.Lock()
 	p.closed = true
-	p.stop(errClosed)
+	p.stop()
 	err := p.listener.Close()
 	for conn := range p.conns {
 		_ = conn.Close()
@@ -161,9 +124,9 @@ func (p *Proxy) accept(ctx context.Context) {
 	for {
 		conn, err := p.listener.Accept()
 		if err != nil {
-			return // closed: a loopback listener has no other end
+			return // Close has closed the listener
 		}
-		if p.refuses() {
+		if p.refuseConnection() {
 			reset(conn)
 			continue
 		}
@@ -171,59 +134,59 @@ func (p *Proxy) accept(ctx context.Context) {
 	}
 }
 
-// serve carries one connection from its start to its end.
+// serve handles one client connection until it closes.
 func (p *Proxy) serve(ctx context.Context, client net.Conn) {
 	if !p.track(client) {
 		return
 	}
 	defer p.untrack(client)
-	if p.pass(ctx) != nil {
+	if p.awaitLink(ctx) != nil {
 		return
 	}
-	start, err := greet(client)
-	if err != nil {
+	first, err := receiveStartup(client)
+	if err != nil || p.cancelsDetachedBackend(first) {
 		return
 	}
-	request, cancel := start.(*pgproto3.CancelRequest)
-	if cancel && p.isCutOff(request.ProcessID) {
-		return // the link that carried the client's session is the one that broke
-	}
-	server, err := p.dial(ctx, start)
-	if err != nil {
-		return
-	}
-	if !p.track(server) {
+	server, err := p.dial(ctx, first)
+	if err != nil || !p.track(server) {
 		return
 	}
 	defer p.untrack(server)
-	if cancel {
-		// The server hangs up when it has sent the signal; the client waits for
-		// that.
-		_ = server.SetReadDeadline(time.Now().Add(dialTimeout))
+	switch m := first.(type) {
+	case *pgproto3.StartupMessage:
+		newSession(p, client, server, m.Parameters["application_name"]).run(ctx)
+	case *pgproto3.CancelRequest:
+		// The server confirms a cancel request by closing the connection.
+		_ = server.SetReadDeadline(time.Now().Add(serverTimeout))
 		_, _ = io.Copy(io.Discard, server)
-		return
 	}
-	s := newSession(p, client, server)
-	if startup, ok := start.(*pgproto3.StartupMessage); ok {
-		s.application = startup.Parameters["application_name"]
-	}
-	s.run(ctx)
 }
 
-// greet declines encryption and returns the message that opens the session.
-func greet(client net.Conn) (pgproto3.FrontendMessage, error) {
-	// The client sends nothing beyond this message before it is answered, so
-	// the decoder's buffer holds nothing back.
+// cancelsDetachedBackend reports whether msg is a cancel request for a session that a fault has
+// broken. pgx sends such a request after a connection error. The proxy drops the request, because
+// cancelling could abort the transaction whose COMMIT the fault holds.
+func (p *Proxy) cancelsDetachedBackend(msg pgproto3.FrontendMessage) bool {
+	request, ok := msg.(*pgproto3.CancelRequest)
+	if !ok {
+		return false
+	}
+	_, detached := p.detachedBackends.Load(request.ProcessID)
+	return detached
+}
+
+// receiveStartup declines encryption and returns the client's startup message or cancel request.
+func receiveStartup(client net.Conn) (pgproto3.FrontendMessage, error) {
+	// Discarding the decoder's buffer loses no data: the client waits for a reply before it sends more.
 	decoder := pgproto3.NewBackend(client, client)
 	for {
 		msg, err := decoder.ReceiveStartupMessage()
 		if err != nil {
-			return nil, fmt.Errorf("reading the startup message: %w", err)
+			return nil, err
 		}
 		switch msg.(type) {
 		case *pgproto3.SSLRequest, *pgproto3.GSSEncRequest:
 			if _, err := client.Write([]byte{'N'}); err != nil {
-				return nil, fmt.Errorf("declining encryption: %w", err)
+				return nil, err
 			}
 		default:
 			return msg, nil
@@ -231,106 +194,26 @@ func greet(client net.Conn) (pgproto3.FrontendMessage, error) {
 	}
 }
 
-// dial connects to the server and sends it the startup message.
-func (p *Proxy) dial(ctx context.Context, start pgproto3.FrontendMessage) (net.Conn, error) {
-	opening, err := start.Encode(nil)
+// dial connects to the server and forwards the client's first message.
+func (p *Proxy) dial(ctx context.Context, first pgproto3.FrontendMessage) (net.Conn, error) {
+	encoded, err := first.Encode(nil)
 	if err != nil {
-		return nil, fmt.Errorf("encoding the startup message: %w", err)
+		return nil, err
 	}
-	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
 	defer cancel()
-	server, err := p.dialer.DialContext(dialing, "tcp", p.target)
+	server, err := p.dialer.DialContext(ctx, "tcp", p.target)
 	if err != nil {
-		return nil, fmt.Errorf("connecting to the server: %w", err)
+		return nil, err
 	}
-	if _, err := server.Write(opening); err != nil {
-		_ = server.Close()
-		return nil, fmt.Errorf("sending the startup message: %w", err)
+	if _, err := server.Write(encoded); err != nil {
+		return nil, errors.Join(err, server.Close())
 	}
 	return server, nil
 }
 
-// strike returns the fault whose moment this is, or nil. It is in force from
-// here on.
-func (p *Proxy) strike(moment Moment, application string) *ArmedFault {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.waiting = slices.DeleteFunc(p.waiting, (*ArmedFault).isHealed)
-	var struck *ArmedFault
-	for _, a := range p.waiting {
-		if a.fault.When != moment || !a.fault.appliesTo(application) {
-			continue
-		}
-		a.left--
-		if a.left <= 0 && struck == nil {
-			struck = a
-		}
-	}
-	if struck == nil {
-		return nil
-	}
-	p.waiting = slices.DeleteFunc(p.waiting, func(a *ArmedFault) bool { return a == struck })
-	if struck.fault.Link != Clear {
-		p.links = append(p.links, struck)
-	}
-	return struck
-}
-
-// pass returns when the link lets something through.
-func (p *Proxy) pass(ctx context.Context) error {
-	for _, a := range p.inForce() {
-		switch a.fault.Link {
-		case BlackHoled:
-			select {
-			case <-a.healed:
-			case <-ctx.Done():
-				return context.Cause(ctx)
-			}
-		case Slow:
-			a.hold()
-			if err := pause(ctx, a.fault.After, a.healed); err != nil {
-				return err
-			}
-		}
-	}
-	return context.Cause(ctx)
-}
-
-// pause returns after d, or when cut is closed, or with an error when ctx ends.
-func pause(ctx context.Context, d time.Duration, cut <-chan struct{}) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-cut:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
-func (p *Proxy) refuses() bool {
-	var refused bool
-	for _, a := range p.inForce() {
-		if a.fault.Link == Refusing {
-			a.hold()
-			refused = true
-		}
-	}
-	return refused
-}
-
-// inForce returns the faults of the link that are not over.
-func (p *Proxy) inForce() []*ArmedFault {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.links = slices.DeleteFunc(p.links, (*ArmedFault).isHealed)
-	return slices.Clone(p.links)
-}
-
-// track makes Close and ResetAll reach conn. If the proxy is closed it closes
-// conn and reports false.
+// track registers conn for Close and ResetAll. If the proxy is already closed, track closes conn
+// and returns false.
 func (p *Proxy) track(conn net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -342,6 +225,7 @@ func (p *Proxy) track(conn net.Conn) bool {
 	return true
 }
 
+// untrack closes and unregisters conn.
 func (p *Proxy) untrack(conn net.Conn) {
 	_ = conn.Close()
 	p.mu.Lock()
@@ -349,22 +233,7 @@ func (p *Proxy) untrack(conn net.Conn) {
 	delete(p.conns, conn)
 }
 
-// cutOffBackend keeps cancel requests from a backend: a client that has lost its link
-// must not undo what the fault holds back.
-func (p *Proxy) cutOffBackend(pid uint32) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.cutOff[pid] = struct{}{}
-}
-
-func (p *Proxy) isCutOff(pid uint32) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	_, cut := p.cutOff[pid]
-	return cut
-}
-
-// reset ends a connection in a way that its peer sees as an error.
+// reset closes a connection with a TCP reset (RST).
 func reset(conn net.Conn) {
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0)

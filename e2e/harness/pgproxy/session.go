@@ -3,256 +3,214 @@ package pgproxy
 import (
 	"bufio"
 	"context"
-	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// session is one client's connection and the server's side of it. One
-// goroutine carries each direction.
+// session pairs a client connection with a server connection. One goroutine forwards each direction.
 type session struct {
 	proxy          *Proxy
 	client, server net.Conn
-	sql            *statements // the upstream goroutine's
-	application    string      // the client's application_name
+	application    string        // the client's application_name
+	finder         *commitFinder // used only by forwardRequests
 
-	backend atomic.Uint32 // the process that serves this session
-	// silent means that nothing passes between client and server any more.
-	silent atomic.Bool
-	// awaiting means that the server's next answer settles a COMMIT.
-	awaiting atomic.Bool
-	answer   chan Outcome // what the server answered; holds one
+	backendPID atomic.Uint32
+	// detached is true after a fault has stopped all forwarding between the client and the server.
+	detached atomic.Bool
+	// commitPending is true while the session waits for the result of a held COMMIT.
+	commitPending atomic.Bool
+	// commitResult receives the result of a held COMMIT. It is closed when the server's replies end.
+	commitResult chan Outcome
 }
 
-func newSession(p *Proxy, client, server net.Conn) *session {
+func newSession(p *Proxy, client, server net.Conn, application string) *session {
 	return &session{
-		proxy:  p,
-		client: client,
-		server: server,
-		sql:    newStatements(),
-		answer: make(chan Outcome, 1),
+		proxy: p, client: client, server: server, application: application,
+		finder: newCommitFinder(), commitResult: make(chan Outcome, 1),
 	}
 }
 
-// run returns when both connections are closed and both directions have ended.
+// run forwards messages until either side disconnects, and then closes both connections.
 func (s *session) run(ctx context.Context) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	serverGone := make(chan struct{})
-	var both sync.WaitGroup
-	both.Go(func() {
-		s.upstream(ctx, serverGone)
-		s.hangUp(ctx)
+	var directions sync.WaitGroup
+	directions.Go(func() {
+		s.forwardRequests(ctx)
+		s.close(ctx)
 	})
-	both.Go(func() {
-		s.downstream(ctx)
-		close(serverGone)
-		s.hangUp(ctx)
+	directions.Go(func() {
+		s.forwardReplies(ctx)
+		close(s.commitResult)
+		s.close(ctx)
 	})
-	both.Wait()
+	directions.Wait()
 }
 
-// hangUp closes both connections. A dark link delays even that.
-func (s *session) hangUp(ctx context.Context) {
-	_ = s.proxy.pass(ctx)
+// close closes both connections. A black hole delays the closing, as a real network would.
+func (s *session) close(ctx context.Context) {
+	_ = s.proxy.awaitLink(ctx)
 	_ = s.client.Close()
 	_ = s.server.Close()
 }
 
-// upstream carries flushes from the client to the server until one of them is
-// gone.
-func (s *session) upstream(ctx context.Context, serverGone <-chan struct{}) {
+// forwardRequests forwards the client's flushes to the server until a connection fails.
+func (s *session) forwardRequests(ctx context.Context) {
 	r := bufio.NewReader(s.client)
 	for {
-		flush, gone := readFlush(r)
-		if err := s.proxy.pass(ctx); err != nil {
+		flush, readErr := readFlush(r)
+		if s.proxy.awaitLink(ctx) != nil {
 			return
 		}
-		if !s.silent.Load() {
-			if err := s.forward(ctx, flush, serverGone); err != nil {
-				return
-			}
+		if !s.detached.Load() && s.forwardFlush(ctx, flush) != nil {
+			return
 		}
-		if gone != nil {
+		if readErr != nil {
 			return
 		}
 	}
 }
 
-// forward gives the server a flush, unless a fault waits for a COMMIT in it.
-func (s *session) forward(ctx context.Context, flush []frame, serverGone <-chan struct{}) error {
-	commits, err := s.sql.commits(flush)
+// forwardFlush sends a flush to the server, unless a COMMIT in the flush triggers a fault.
+func (s *session) forwardFlush(ctx context.Context, flush []frame) error {
+	commits, err := s.finder.find(flush)
 	if err != nil {
 		return err
 	}
-	for _, at := range commits {
-		if a := s.proxy.strike(CommitSent, s.application); a != nil {
-			return s.breakCommit(ctx, a, flush, at, serverGone)
+	for _, start := range commits {
+		if a := s.proxy.trigger(commitSent, s.application); a != nil {
+			return s.interruptCommit(ctx, a, flush, start)
 		}
 	}
-	return s.send(flush)
+	return s.sendToServer(flush)
 }
 
-func (s *session) send(frames []frame) error {
-	if _, err := s.server.Write(join(frames)); err != nil {
-		return fmt.Errorf("writing to the server: %w", err)
-	}
-	return nil
+func (s *session) sendToServer(frames []frame) error {
+	_, err := s.server.Write(slices.Concat(frames...))
+	return err
 }
 
-// breakCommit applies a fault to the COMMIT that starts at flush[at].
-func (s *session) breakCommit(ctx context.Context, a *ArmedFault, flush []frame, at int, serverGone <-chan struct{}) error {
-	if a.fault.Commit == FlushLate {
-		at = 0
+// interruptCommit drops or holds the COMMIT whose first message is flush[start].
+func (s *session) interruptCommit(ctx context.Context, a *ArmedFault, flush []frame, start int) error {
+	if a.fault.delivery == delayFlush {
+		start = 0
 	}
-	s.awaiting.Store(true)
-	if err := s.send(flush[:at]); err != nil {
-		a.settle(NotCommitted)
-		a.hold()
+	s.commitPending.Store(true)
+	err := s.sendToServer(flush[:start])
+	s.detachClient(a)
+	if err != nil || a.fault.delivery == dropCommit {
+		_ = s.server.Close()
+		a.setOutcome(NotCommitted)
+		a.markTriggered()
 		return err
 	}
-	if a.fault.Commit == CommitLost {
-		_ = s.server.Close()
-		s.cut(a)
-		a.settle(NotCommitted)
-		a.hold()
-		return nil
-	}
-	s.cut(a)
-	a.hold()
-	a.settle(s.commitLate(ctx, a, flush[at:], serverGone))
+	a.markTriggered()
+	a.setOutcome(s.commitAfterHeal(ctx, a, flush[start:]))
 	return nil
 }
 
-// commitLate gives the server the rest of a flush when the fault ends, and
-// returns what it made of the COMMIT in it.
-func (s *session) commitLate(ctx context.Context, a *ArmedFault, rest []frame, serverGone <-chan struct{}) Outcome {
-	if a.awaitHeal(ctx) != nil {
+// commitAfterHeal sends the held messages when the fault heals, and returns the result of their COMMIT.
+func (s *session) commitAfterHeal(ctx context.Context, a *ArmedFault, held []frame) Outcome {
+	if a.awaitHeal(ctx, nil) != nil {
 		return NotCommitted
 	}
-	// A server that has given up meanwhile has said so: its answer counts.
-	_ = s.send(rest)
-	select {
-	case <-serverGone:
-	case o := <-s.answer:
-		return o
-	}
-	select {
-	case o := <-s.answer:
-		return o
-	default:
-		return Unknown
-	}
+	// The write can fail if the server has ended the session. The server's last error is then the result.
+	_ = s.sendToServer(held)
+	return <-s.commitResult // Unknown if the server disconnected without a reply
 }
 
-// cut does to the client what the fault says.
-func (s *session) cut(a *ArmedFault) {
-	s.proxy.cutOffBackend(s.backend.Load())
-	s.silent.Store(true)
-	if a.fault.Client == Broken {
+// detachClient stops forwarding. It also closes the client's connection, unless the fault stalls the client.
+func (s *session) detachClient(a *ArmedFault) {
+	s.proxy.detachedBackends.Store(s.backendPID.Load(), true)
+	s.detached.Store(true)
+	if !a.fault.stallClient {
 		_ = s.client.Close()
 	}
 }
 
-// downstream carries messages from the server to the client until one of them
-// is gone. It writes when the server pauses.
-func (s *session) downstream(ctx context.Context) {
+// forwardReplies forwards the server's messages to the client until a connection fails. It
+// collects messages while more input is buffered, and sends them in one write.
+func (s *session) forwardReplies(ctx context.Context) {
 	r := bufio.NewReader(s.server)
-	var out []byte
+	var replies []byte
 	for {
 		f, err := readFrame(r)
 		if err != nil {
-			_ = s.deliver(ctx, out)
+			_ = s.sendToClient(ctx, replies)
 			return
 		}
-		struck := s.observe(f)
-		if struck != nil && struck.fault.When == CommitAnswered {
-			_ = s.deliver(ctx, out) // the answers before the COMMIT's
-			s.dropReply(struck)
+		a := s.inspectReply(f)
+		if a != nil && a.fault.When == commitAcknowledged {
+			_ = s.sendToClient(ctx, replies) // the client still gets the replies to earlier statements
+			s.detachClient(a)
+			a.setOutcome(Committed)
+			a.markTriggered()
 			continue
 		}
-		out = append(out, f...)
+		replies = append(replies, f...)
 		switch {
-		case struck != nil: // the link is dark behind this answer
-			_, err = s.client.Write(out)
-			struck.hold()
+		case a != nil: // a black hole starts after this reply, so the write must not wait for the link
+			_, err = s.client.Write(replies)
+			a.markTriggered()
 		case r.Buffered() == 0:
-			err = s.deliver(ctx, out)
+			err = s.sendToClient(ctx, replies)
 		default:
 			continue
 		}
 		if err != nil {
 			return
 		}
-		out = out[:0]
+		replies = replies[:0]
 	}
 }
 
-// deliver gives the client what the server said, when the link lets it pass.
-// A client that a fault has cut hears nothing, and that is no error.
-func (s *session) deliver(ctx context.Context, out []byte) error {
-	if err := s.proxy.pass(ctx); err != nil {
+// sendToClient waits for the link and writes replies to the client. It discards the replies to a
+// detached client without an error, so that the server connection stays open.
+func (s *session) sendToClient(ctx context.Context, replies []byte) error {
+	if err := s.proxy.awaitLink(ctx); err != nil {
 		return err
 	}
-	if len(out) == 0 || s.silent.Load() {
+	if len(replies) == 0 || s.detached.Load() {
 		return nil
 	}
-	if _, err := s.client.Write(out); err != nil && !s.silent.Load() {
-		return fmt.Errorf("writing to the client: %w", err)
+	if _, err := s.client.Write(replies); err != nil && !s.detached.Load() {
+		return err
 	}
 	return nil
 }
 
-// dropReply keeps the server's answer to the COMMIT from the client.
-func (s *session) dropReply(a *ArmedFault) {
-	s.cut(a)
-	a.settle(Committed)
-	a.hold()
-}
-
-// observe looks at one answer of the server, and returns the fault that waits
-// for it.
-func (s *session) observe(f frame) *ArmedFault {
+// inspectReply updates the session from a server message. It returns the fault that the message
+// triggers, or nil.
+func (s *session) inspectReply(f frame) *ArmedFault {
 	switch f.kind() {
 	case msgBackendKeyData:
 		var m pgproto3.BackendKeyData
 		if m.Decode(f.body()) == nil {
-			s.backend.Store(m.ProcessID)
+			s.backendPID.Store(m.ProcessID)
 		}
 	case msgCommandComplete:
-		return s.observeCommand(f)
+		switch string(f.body()) {
+		case "COMMIT\x00":
+			s.reportCommit(Committed)
+			return s.proxy.trigger(commitAcknowledged, s.application)
+		case "ROLLBACK\x00": // the reply to COMMIT in an aborted transaction
+			s.reportCommit(NotCommitted)
+		}
 	case msgErrorResponse:
-		s.settleAwaited(NotCommitted)
+		s.reportCommit(NotCommitted)
 	case msgReadyForQuery:
-		var m pgproto3.ReadyForQuery
-		if m.Decode(f.body()) == nil && m.TxStatus == 'T' {
-			return s.proxy.strike(BetweenRoundTrips, s.application)
+		if string(f.body()) == "T" { // a transaction is open
+			return s.proxy.trigger(idleInTransaction, s.application)
 		}
 	}
 	return nil
 }
 
-func (s *session) observeCommand(f frame) *ArmedFault {
-	var m pgproto3.CommandComplete
-	if m.Decode(f.body()) != nil {
-		return nil
-	}
-	switch string(m.CommandTag) {
-	case "COMMIT":
-		s.settleAwaited(Committed)
-		return s.proxy.strike(CommitAnswered, s.application)
-	case "ROLLBACK": // what a failed transaction's COMMIT says
-		s.settleAwaited(NotCommitted)
-	}
-	return nil
-}
-
-// settleAwaited passes on the first answer that settles a held COMMIT.
-func (s *session) settleAwaited(o Outcome) {
-	if s.awaiting.CompareAndSwap(true, false) {
-		s.answer <- o
+// reportCommit passes on the result of a held COMMIT. It does nothing if no COMMIT is pending.
+func (s *session) reportCommit(o Outcome) {
+	if s.commitPending.CompareAndSwap(true, false) {
+		s.commitResult <- o
 	}
 }
