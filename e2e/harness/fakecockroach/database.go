@@ -28,16 +28,16 @@ GRANT SELECT ON ALL TABLES IN SCHEMA emulated TO PUBLIC;`
 // metadataLock is the advisory lock that serialises runs of metadataDDL.
 const metadataLock = 20251130
 
-// admin runs work on a pooled connection to database, as the user of the upstream URL.
-func (s *Server) admin(ctx context.Context, database string, work func(*pgx.Conn) error) error {
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+// withAdminConn runs work on a pooled connection to database, as the user of the upstream URL.
+func (s *Server) withAdminConn(ctx context.Context, database string, work func(*pgx.Conn) error) error {
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
 	conn, err := s.acquire(ctx, database)
 	if err != nil {
 		return err
 	}
 	err = work(conn)
-	if _, answered := errors.AsType[*pgconn.PgError](err); err != nil && !answered {
+	if _, fromServer := errors.AsType[*pgconn.PgError](err); err != nil && !fromServer {
 		_ = conn.Close(ctx) // the connection's state is unknown
 		return err
 	}
@@ -69,7 +69,7 @@ func (s *Server) ensureMetadata(ctx context.Context, database string) error {
 	if _, done := s.hasMetadata.Load(database); done {
 		return nil
 	}
-	err := s.admin(ctx, database, func(conn *pgx.Conn) error {
+	err := s.withAdminConn(ctx, database, func(conn *pgx.Conn) error {
 		return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
 			if _, err := tx.Exec(ctx, "SELECT pg_advisory_xact_lock($1)", int64(metadataLock)); err != nil {
 				return err
@@ -93,46 +93,45 @@ type regionConfig struct {
 
 // databaseRewrites returns the rewrites for CREATE DATABASE and ALTER DATABASE. The gateway
 // executes these statements itself.
-func (s *Server) databaseRewrites(whole func(string, func(*statement, []string) *refusal) rewrite) []rewrite {
-	own := func(tag string, do func(context.Context, []string) *refusal) func(*statement, []string) *refusal {
-		return func(st *statement, found []string) *refusal {
-			st.sql, st.tag = noopSQL, tag
-			st.do = func(ctx context.Context, _ *session) *refusal { return do(ctx, found) }
+func (s *Server) databaseRewrites() []rewrite {
+	run := func(tag string, do func(context.Context, []string) *refusal) rewriteFunc {
+		return func(st *statement, match []string) *refusal {
+			st.runInGateway(tag, func(ctx context.Context, _ *session) *refusal { return do(ctx, match) })
 			return nil
 		}
 	}
 	return []rewrite{
-		whole(`CREATE DATABASE (IF NOT EXISTS )?`+name+`(?: PRIMARY REGION `+name+`)?(?: REGIONS (.*?))?(?: SURVIVE (REGION|ZONE) FAILURE)?`, own("CREATE DATABASE", s.createDatabase)),
-		whole(`ALTER DATABASE `+name+` SET PRIMARY REGION `+name, own("ALTER DATABASE", s.setPrimary)),
-		whole(`ALTER DATABASE `+name+` ADD REGION IF NOT EXISTS `+name, own("ALTER DATABASE", s.addRegion)),
-		whole(`ALTER DATABASE `+name+` SURVIVE (REGION|ZONE) FAILURE`, own("ALTER DATABASE", s.survive)),
+		whole(`CREATE DATABASE (IF NOT EXISTS )?`+namePattern+`(?: PRIMARY REGION `+namePattern+`)?(?: REGIONS (.*?))?(?: SURVIVE (REGION|ZONE) FAILURE)?`, run("CREATE DATABASE", s.createDatabase)),
+		whole(`ALTER DATABASE `+namePattern+` SET PRIMARY REGION `+namePattern, run("ALTER DATABASE", s.setPrimary)),
+		whole(`ALTER DATABASE `+namePattern+` ADD REGION IF NOT EXISTS `+namePattern, run("ALTER DATABASE", s.addRegion)),
+		whole(`ALTER DATABASE `+namePattern+` SURVIVE (REGION|ZONE) FAILURE`, run("ALTER DATABASE", s.survive)),
 	}
 }
 
-func (s *Server) createDatabase(ctx context.Context, found []string) *refusal {
-	database, lists := identifier(found[2]), identifiers(found[4])
-	want := regionConfig{regions: lists, survive: strings.ToLower(found[5])}
-	if found[3] != "" {
-		want.primary = identifier(found[3])
-		if !slices.Contains(lists, want.primary) {
-			want.regions = append([]string{want.primary}, lists...)
+func (s *Server) createDatabase(ctx context.Context, match []string) *refusal {
+	database, listed := identifier(match[2]), identifiers(match[4])
+	want := regionConfig{regions: listed, survive: strings.ToLower(match[5])}
+	if match[3] != "" {
+		want.primary = identifier(match[3])
+		if !slices.Contains(listed, want.primary) {
+			want.regions = append([]string{want.primary}, listed...)
 		}
 	}
 	if r := s.checkRegions(want); r != nil {
 		return r
 	}
-	err := s.admin(ctx, maintenance, func(conn *pgx.Conn) error {
+	err := s.withAdminConn(ctx, maintenanceDatabase, func(conn *pgx.Conn) error {
 		_, err := conn.Exec(ctx, "CREATE DATABASE "+pgx.Identifier{database}.Sanitize())
 		return err
 	})
-	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok && pgErr.Code == "42P04" && found[1] != "" {
+	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok && pgErr.Code == "42P04" && match[1] != "" {
 		return nil // the existing database stays unchanged
 	}
 	if err == nil {
 		err = s.ensureMetadata(ctx, database)
 	}
 	if err == nil && want.primary != "" {
-		err = s.admin(ctx, database, func(conn *pgx.Conn) error { return want.store(ctx, conn) })
+		err = s.withAdminConn(ctx, database, func(conn *pgx.Conn) error { return want.store(ctx, conn) })
 	}
 	if err != nil {
 		return failure("create database", err)
@@ -178,7 +177,7 @@ func (s *Server) withRegions(ctx context.Context, database, operation string, wo
 	if err := s.ensureMetadata(ctx, database); err != nil {
 		return refuse(noDatabase, "database %q does not exist: %v", database, err)
 	}
-	err := s.admin(ctx, database, func(conn *pgx.Conn) error {
+	err := s.withAdminConn(ctx, database, func(conn *pgx.Conn) error {
 		var current regionConfig
 		err := conn.QueryRow(ctx, `SELECT coalesce(array_agg(region ORDER BY region), '{}'), coalesce(max(region) FILTER (WHERE is_primary), ''),
 			coalesce((SELECT survive FROM emulated.goals), '') FROM emulated.regions`).Scan(&current.regions, &current.primary, &current.survive)
@@ -194,9 +193,9 @@ func (s *Server) withRegions(ctx context.Context, database, operation string, wo
 	return refused
 }
 
-func (s *Server) setPrimary(ctx context.Context, found []string) *refusal {
-	region := identifier(found[2])
-	return s.withRegions(ctx, identifier(found[1]), "set primary region", func(conn *pgx.Conn, current regionConfig) *refusal {
+func (s *Server) setPrimary(ctx context.Context, match []string) *refusal {
+	region := identifier(match[2])
+	return s.withRegions(ctx, identifier(match[1]), "set primary region", func(conn *pgx.Conn, current regionConfig) *refusal {
 		if current.primary == "" {
 			want := regionConfig{primary: region, regions: []string{region}}
 			if r := s.checkRegions(want); r != nil {
@@ -212,9 +211,9 @@ func (s *Server) setPrimary(ctx context.Context, found []string) *refusal {
 	})
 }
 
-func (s *Server) addRegion(ctx context.Context, found []string) *refusal {
-	region := identifier(found[2])
-	return s.withRegions(ctx, identifier(found[1]), "add region", func(conn *pgx.Conn, current regionConfig) *refusal {
+func (s *Server) addRegion(ctx context.Context, match []string) *refusal {
+	region := identifier(match[2])
+	return s.withRegions(ctx, identifier(match[1]), "add region", func(conn *pgx.Conn, current regionConfig) *refusal {
 		switch {
 		case current.primary == "":
 			return refuse("42602", "cannot add region %q to database: it has no primary region", region)
@@ -232,9 +231,9 @@ func (s *Server) addRegion(ctx context.Context, found []string) *refusal {
 	})
 }
 
-func (s *Server) survive(ctx context.Context, found []string) *refusal {
-	goal := strings.ToLower(found[2])
-	return s.withRegions(ctx, identifier(found[1]), "survive", func(conn *pgx.Conn, current regionConfig) *refusal {
+func (s *Server) survive(ctx context.Context, match []string) *refusal {
+	goal := strings.ToLower(match[2])
+	return s.withRegions(ctx, identifier(match[1]), "survive", func(conn *pgx.Conn, current regionConfig) *refusal {
 		if current.primary == "" {
 			return refuse("42602", "database must have associated regions before a survival goal can be set")
 		}
@@ -254,14 +253,14 @@ func asRefusal(operation string, err error) *refusal {
 	return nil
 }
 
-// show maps a SHOW statement to the query that emulates it.
-type show struct {
+// showQuery maps a SHOW statement to the query that emulates it.
+type showQuery struct {
 	pattern string
 	sql     string
 }
 
-func (s *Server) shows() []show {
-	return []show{
+func (s *Server) showQueries() []showQuery {
+	return []showQuery{
 		{pattern: `SHOW REGIONS FROM CLUSTER`, sql: s.clusterRegions()},
 		{pattern: `SHOW REGIONS FROM DATABASE`, sql: `SELECT current_database()::TEXT AS database, region, is_primary AS "primary", '{}'::TEXT[] AS zones
 				FROM emulated.regions ORDER BY is_primary DESC, region`},
@@ -277,11 +276,11 @@ func (s *Server) shows() []show {
 }
 
 // showRewrites returns a rewrite for each SHOW that is used in brackets, as a table.
-func (s *Server) showRewrites(clause func(string, func(*statement, []string) *refusal) rewrite) []rewrite {
+func (s *Server) showRewrites() []rewrite {
 	var rewrites []rewrite
-	for _, sh := range s.shows() {
-		rewrites = append(rewrites, clause(`\[`+sh.pattern+`\]`, func(st *statement, found []string) *refusal {
-			st.sql = strings.Replace(st.sql, found[0], "("+sh.sql+") AS shown", 1)
+	for _, sh := range s.showQueries() {
+		rewrites = append(rewrites, clause(`\[`+sh.pattern+`\]`, func(st *statement, match []string) *refusal {
+			st.sql = strings.Replace(st.sql, match[0], "("+sh.sql+") AS shown", 1)
 			return nil
 		}))
 	}

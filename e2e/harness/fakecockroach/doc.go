@@ -5,7 +5,7 @@
 // refuses statements that CockroachDB rejects and PostgreSQL accepts, and lists them in
 // [Server.Refusals]. It then translates the statement for PostgreSQL, with one rewrite for
 // each form that Likewise uses. Any other statement reaches PostgreSQL unchanged, and may fail
-// with PostgreSQL's error. A [Rule] (faults.go) injects a fault before or after a statement takes effect:
+// with PostgreSQL's error. A [Rule] injects a fault before or after a statement takes effect:
 // an error, or a closed, reset or stalled connection.
 //
 // A row's region is a real computed column of an enum type. As on CockroachDB, a query that

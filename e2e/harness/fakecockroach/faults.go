@@ -4,22 +4,24 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
+	"os"
 	"regexp"
 	"strings"
 	"sync"
 	"time"
 )
 
-// Fault is a fault that a script injects into a statement.
+// Fault is an error or a connection failure that a [Rule] injects into a statement.
 type Fault struct {
-	kind    actKind
+	kind    faultKind
 	refusal *refusal
 }
 
-type actKind int
+type faultKind int
 
 const (
-	fail actKind = iota
+	fail faultKind = iota
 	disconnect
 	resetConn
 	stall
@@ -28,13 +30,13 @@ const (
 // Fail replies with an error. As on CockroachDB, the error aborts the open transaction. A
 // COMMIT rolls back unless Rule.Applied is true.
 func Fail(code string) Fault {
-	return Fault{kind: fail, refusal: refuse(code, "scripted")}
+	return Fault{kind: fail, refusal: refuse(code, "injected fault")}
 }
 
 // FailAndClose replies with an error and closes the connection, like a node that drains or
 // shuts down.
 func FailAndClose(code string) Fault {
-	return Fault{kind: fail, refusal: fatal(code, "scripted")}
+	return Fault{kind: fail, refusal: fatal(code, "injected fault")}
 }
 
 // Close closes the connection normally (FIN), without a reply.
@@ -49,95 +51,95 @@ func Stall() Fault { return Fault{kind: stall} }
 
 // Rule selects statements and the fault to inject into them.
 type Rule struct {
-	// On is a regular expression. Statements are matched as they were sent, without
-	// comments and with single spaces.
+	// On is a regular expression. It is matched against each statement, with comments removed and
+	// whitespace collapsed. Each new connection counts as the statement "CONNECT".
 	On string
 	// Skip is the number of initial matches that run without the fault.
 	Skip int
 	// Times is the number of matches that get the fault after the skipped matches. Default 1.
 	Times int
-	// Do is the fault.
+	// Do is the fault to inject.
 	Do Fault
 	// Applied lets the statement take effect first. The fault then affects only the reply.
 	Applied bool
 }
 
 // Always is the value of Rule.Times that means no limit.
-const Always = int(^uint(0) >> 1)
+const Always = math.MaxInt
 
-// ActiveRule is an active rule. It is safe for concurrent use.
+// ActiveRule controls and observes a rule after [Server.Inject]. It is safe for concurrent use.
 type ActiveRule struct {
-	rule    Rule
-	pattern *regexp.Regexp
-	fired   chan struct{} // closed when the rule first fires
-	healed  chan struct{}
+	rule      Rule
+	pattern   *regexp.Regexp
+	triggered chan struct{} // closed when the rule first fires
+	healed    chan struct{}
 
-	mu    sync.Mutex
-	skip  int  // guarded by mu
-	left  int  // guarded by mu
-	hits  int  // guarded by mu
-	ended bool // guarded by mu
+	mu        sync.Mutex
+	skip      int  // guarded by mu
+	remaining int  // guarded by mu
+	hits      int  // guarded by mu
+	ended     bool // guarded by mu
 }
 
-// ActiveRule activates a rule. If several rules match a statement, the oldest rule fires.
+// Inject activates a rule. If several rules match a statement, the oldest rule fires.
 func (s *Server) Inject(r Rule) *ActiveRule {
 	r.Times = cmp.Or(r.Times, 1)
-	sc := &ActiveRule{
-		rule: r, pattern: regexp.MustCompile(r.On), skip: r.Skip, left: r.Times,
-		fired: make(chan struct{}), healed: make(chan struct{}),
+	active := &ActiveRule{
+		rule: r, pattern: regexp.MustCompile(r.On), skip: r.Skip, remaining: r.Times,
+		triggered: make(chan struct{}), healed: make(chan struct{}),
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.scripts = append(s.scripts, sc)
-	return sc
+	s.rules = append(s.rules, active)
+	return active
 }
 
 // Hits returns how often the rule has fired.
-func (sc *ActiveRule) Hits() int {
-	sc.mu.Lock()
-	defer sc.mu.Unlock()
-	return sc.hits
+func (active *ActiveRule) Hits() int {
+	active.mu.Lock()
+	defer active.mu.Unlock()
+	return active.hits
 }
 
 // Triggered returns a channel that is closed when the rule first fires.
-func (sc *ActiveRule) Triggered() <-chan struct{} { return sc.fired }
+func (active *ActiveRule) Triggered() <-chan struct{} { return active.triggered }
 
 // Heal deactivates the rule and releases its stalled statements. Heal is idempotent.
-func (sc *ActiveRule) Heal() {
-	sc.mu.Lock()
-	defer sc.mu.Unlock()
-	if !sc.ended {
-		sc.ended = true
-		close(sc.healed)
+func (active *ActiveRule) Heal() {
+	active.mu.Lock()
+	defer active.mu.Unlock()
+	if !active.ended {
+		active.ended = true
+		close(active.healed)
 	}
 }
 
 // fires counts a matching statement and reports whether it gets the fault.
-func (sc *ActiveRule) fires(sent string) bool {
-	sc.mu.Lock()
-	defer sc.mu.Unlock()
+func (active *ActiveRule) fires(sent string) bool {
+	active.mu.Lock()
+	defer active.mu.Unlock()
 	switch {
-	case sc.ended || sc.left == 0 || !sc.pattern.MatchString(sent):
+	case active.ended || active.remaining == 0 || !active.pattern.MatchString(sent):
 		return false
-	case sc.skip > 0:
-		sc.skip--
+	case active.skip > 0:
+		active.skip--
 		return false
 	}
-	sc.left--
-	if sc.hits++; sc.hits == 1 {
-		close(sc.fired)
+	active.remaining--
+	if active.hits++; active.hits == 1 {
+		close(active.triggered)
 	}
 	return true
 }
 
-// matchScript records a statement for Sent and returns the script that fires on it, or nil.
-func (s *Server) matchScript(sent string) *ActiveRule {
+// matchRule records a statement for Sent and returns the rule that fires on the statement, or nil.
+func (s *Server) matchRule(sent string) *ActiveRule {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.sent = append(s.sent, sent)
-	for _, sc := range s.scripts {
-		if sc.fires(sent) {
-			return sc
+	for _, active := range s.rules {
+		if active.fires(sent) {
+			return active
 		}
 	}
 	return nil
@@ -170,7 +172,8 @@ type reply struct {
 	sql     string
 }
 
-func (s *Server) canned(sent string) (string, bool) {
+// stubbedSQL returns the query that replaces a statement registered with Reply.
+func (s *Server) stubbedSQL(sent string) (string, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, r := range s.replies {
@@ -181,42 +184,42 @@ func (s *Server) canned(sent string) (string, bool) {
 	return "", false
 }
 
-// injectBefore injects a script's fault before a statement runs. It reports whether the fault
+// injectBefore injects a rule's fault before a statement runs. It reports whether the fault
 // ended the statement.
-func (sess *session) injectBefore(ctx context.Context, sc *ActiveRule, st *statement, via protocol) (over bool, err error) {
-	switch act := sc.rule.Do; act.kind {
+func (sess *session) injectBefore(ctx context.Context, active *ActiveRule, st *statement, proto protocol) (ended bool, err error) {
+	switch fault := active.rule.Do; fault.kind {
 	case fail:
-		return true, via.fail(act.refusal, st)
+		return true, proto.fail(fault.refusal, st)
 	case stall:
-		refused, err := sess.block(ctx, sc.healed)
+		refused, err := sess.block(ctx, active.healed)
 		if refused != nil {
-			return true, via.fail(refused, st)
+			return true, proto.fail(refused, st)
 		}
 		return err != nil, err
 	default:
-		return true, sess.disconnect(act)
+		return true, sess.disconnect(fault)
 	}
 }
 
-// injectAfter injects a script's fault after a statement has run. The statement's reply starts
+// injectAfter injects a rule's fault after a statement has run. The statement's reply starts
 // at offset mark of the output buffer.
-func (sess *session) injectAfter(ctx context.Context, sc *ActiveRule, st *statement, via protocol, mark int) error {
-	switch act := sc.rule.Do; act.kind {
+func (sess *session) injectAfter(ctx context.Context, active *ActiveRule, st *statement, proto protocol, mark int) error {
+	switch fault := active.rule.Do; fault.kind {
 	case fail:
 		sess.out = sess.out[:mark]
-		return via.fail(act.refusal, st)
+		return proto.fail(fault.refusal, st)
 	case stall:
-		_, err := sess.block(ctx, sc.healed)
+		_, err := sess.block(ctx, active.healed)
 		return err
 	default:
-		return sess.disconnect(act)
+		return sess.disconnect(fault)
 	}
 }
 
 // disconnect ends the connection. Buffered replies are lost, as in a node crash.
-func (sess *session) disconnect(act Fault) error {
+func (sess *session) disconnect(fault Fault) error {
 	sess.out = nil
-	if act.kind == resetConn {
+	if fault.kind == resetConn {
 		reset(sess.conn)
 	}
 	return errDisconnected
@@ -227,17 +230,17 @@ func (sess *session) disconnect(act Fault) error {
 func (sess *session) block(ctx context.Context, release <-chan struct{}) (*refusal, error) {
 	gone, stop := sess.watchDisconnect()
 	defer stop()
-	var late <-chan time.Time
+	var timeout <-chan time.Time
 	if sess.timeout > 0 {
 		timer := time.NewTimer(sess.timeout)
 		defer timer.Stop()
-		late = timer.C
+		timeout = timer.C
 	}
 	select {
 	case <-release:
 		return nil, nil
-	case <-late:
-		return refuse(timedOut, "query execution canceled due to statement timeout"), nil
+	case <-timeout:
+		return refuse(queryCanceled, "query execution canceled due to statement timeout"), nil
 	case <-gone:
 		return nil, errDisconnected
 	case <-ctx.Done():
@@ -247,7 +250,7 @@ func (sess *session) block(ctx context.Context, release <-chan struct{}) (*refus
 
 // watchDisconnect closes gone when the client disconnects. It consumes no input.
 func (sess *session) watchDisconnect() (gone <-chan struct{}, stop func()) {
-	left, ended := make(chan struct{}), make(chan struct{})
+	disconnected, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
 		for {
@@ -255,16 +258,13 @@ func (sess *session) watchDisconnect() (gone <-chan struct{}, stop func()) {
 			if err == nil {
 				continue
 			}
-			if timeout, ok := errors.AsType[interface {
-				error
-				Timeout() bool
-			}](err); !ok || !timeout.Timeout() {
-				close(left)
+			if !errors.Is(err, os.ErrDeadlineExceeded) {
+				close(disconnected)
 			}
 			return
 		}
 	}()
-	return left, func() {
+	return disconnected, func() {
 		_ = sess.conn.SetReadDeadline(time.Now())
 		<-ended
 		_ = sess.conn.SetReadDeadline(time.Time{})

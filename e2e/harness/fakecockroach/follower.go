@@ -60,7 +60,7 @@ func (s *Server) ttlOf(ctx context.Context, database string, tables []string) (t
 		}
 	}
 	ttl := defaultTTL
-	err := s.admin(ctx, database, func(conn *pgx.Conn) error {
+	err := s.withAdminConn(ctx, database, func(conn *pgx.Conn) error {
 		rows, _ := conn.Query(ctx, "SELECT value FROM emulated.zones WHERE variable = 'gc.ttlseconds' AND table_name = ANY ($1)", tables) // ForEachRow returns the error
 		var value string
 		_, err := pgx.ForEachRow(rows, []any{&value}, func() error {

@@ -1,4 +1,6 @@
-package fakecockroach_test
+//go:build environments
+
+package fakecockroach
 
 import (
 	"context"
@@ -8,7 +10,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -16,103 +17,84 @@ import (
 	"go.uber.org/goleak"
 
 	"likewise/deploy/local/postgres"
-	"likewise/e2e/harness/fakecockroach"
 )
 
+// upstream is the PostgreSQL server behind the gateways of all tests.
 var upstream *postgres.Server
 
-func TestMain(m *testing.M) { os.Exit(run(m)) }
-
-func run(m *testing.M) int {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-	defer cancel()
+func TestMain(m *testing.M) {
 	options := postgres.FromEnvironment()
 	options.Durability = postgres.Volatile
 	var err error
-	if upstream, err = postgres.Start(ctx, options); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
+	if upstream, err = postgres.Start(context.Background(), options); err == nil {
+		m.Run()
+		err = errors.Join(upstream.Close(context.Background()), goleak.Find())
 	}
-	code := m.Run()
-	if err := errors.Join(upstream.Close(context.WithoutCancel(ctx)), goleak.Find()); err != nil {
+	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
-		return 1
+		os.Exit(1)
 	}
-	return code
 }
 
-// gateway starts a gateway and creates a database with three regions.
-func gateway(t *testing.T, options ...func(*fakecockroach.Options)) (*fakecockroach.Server, string) {
+// startGateway starts a gateway and returns the URL of a new database with three regions. The
+// database has the regional table slots, with 256 rows, and the GLOBAL table videos.
+func startGateway(t *testing.T, o Options) (*Server, string) {
 	t.Helper()
-	s := gatewayWithoutDatabase(t, options...)
-	database := "crdb_" + strings.ToLower(rand.Text()[:10])
-	conn := connect(t, s.URL(database))
-	exec(t, conn, `CREATE DATABASE IF NOT EXISTS `+database+` PRIMARY REGION "eu" REGIONS "us", "ap" SURVIVE REGION FAILURE`)
-	t.Cleanup(func() { require.NoError(t, upstream.DropDatabase(context.WithoutCancel(t.Context()), database)) })
+	s, err := New(t.Context(), upstream.URL("postgres"), o)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, s.Close()) })
+	database := "crdb_" + strings.ToLower(rand.Text())
+	exec(t, dial(t, s.URL(database)),
+		`CREATE DATABASE IF NOT EXISTS `+database+` PRIMARY REGION "eu" REGIONS "us", "ap" SURVIVE REGION FAILURE`,
+		`CREATE TABLE videos (video_id TEXT PRIMARY KEY) LOCALITY GLOBAL`,
+		`CREATE TABLE slots (
+			slot INT8 PRIMARY KEY,
+			home_region crdb_internal_region NOT NULL AS (CASE WHEN slot < 100 THEN 'eu' ELSE 'us' END) STORED,
+			next_offset INT8 NOT NULL DEFAULT 1
+		) LOCALITY REGIONAL BY ROW AS home_region`,
+		`INSERT INTO slots (slot) SELECT generate_series(0, 255)`)
 	return s, s.URL(database)
 }
 
-func gatewayWithoutDatabase(t *testing.T, options ...func(*fakecockroach.Options)) *fakecockroach.Server {
+func dial(t *testing.T, url string) *pgx.Conn {
 	t.Helper()
-	var o fakecockroach.Options
-	for _, option := range options {
-		option(&o)
-	}
-	s, err := fakecockroach.New(t.Context(), upstream.URL("postgres"), o)
+	conn, err := pgx.Connect(t.Context(), url)
 	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, s.Close()) })
-	return s
-}
-
-func connect(t *testing.T, url string, settings ...string) *pgx.Conn {
-	t.Helper()
-	cfg, err := pgx.ParseConfig(url)
-	require.NoError(t, err)
-	for _, setting := range settings {
-		name, value, _ := strings.Cut(setting, "=")
-		cfg.RuntimeParams[name] = value
-	}
-	conn, err := pgx.ConnectConfig(t.Context(), cfg)
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = conn.Close(context.WithoutCancel(t.Context())) })
+	t.Cleanup(func() { _ = conn.Close(context.Background()) })
 	return conn
 }
 
-func exec(t *testing.T, conn *pgx.Conn, sql string, args ...any) {
+func exec(t *testing.T, conn *pgx.Conn, statements ...string) {
 	t.Helper()
-	_, err := conn.Exec(t.Context(), sql, args...)
-	require.NoError(t, err, sql)
+	for _, sql := range statements {
+		require.NoError(t, tryExec(t, conn, sql), sql)
+	}
 }
 
-// refused asserts that a statement fails with the given SQLSTATE.
-func refused(t *testing.T, conn *pgx.Conn, code, sql string) {
-	t.Helper()
+// tryExec runs a statement in the simple protocol.
+func tryExec(t *testing.T, conn *pgx.Conn, sql string) error {
 	_, err := conn.Exec(t.Context(), sql)
-	requireState(t, code, err)
+	return err
 }
 
-func requireState(t *testing.T, code string, err error) {
+// pipeline runs statements in one pipeline of the extended protocol.
+func pipeline(t *testing.T, conn *pgx.Conn, statements ...string) error {
+	batch := &pgx.Batch{}
+	for _, sql := range statements {
+		batch.Queue(sql)
+	}
+	return conn.SendBatch(t.Context(), batch).Close()
+}
+
+func requireSQLState(t *testing.T, code string, err error) {
 	t.Helper()
 	var pgErr *pgconn.PgError
 	require.ErrorAs(t, err, &pgErr)
 	require.Equal(t, code, pgErr.Code, pgErr.Message)
 }
 
-func value[T any](t *testing.T, conn *pgx.Conn, sql string, args ...any) T {
+func queryValue[T any](t *testing.T, conn *pgx.Conn, sql string) (value T) {
 	t.Helper()
-	rows, _ := conn.Query(t.Context(), sql, args...) // CollectExactlyOneRow returns the error
-	v, err := pgx.CollectExactlyOneRow(rows, pgx.RowTo[T])
-	require.NoError(t, err, sql)
-	return v
+	require.NoError(t, conn.QueryRow(t.Context(), sql).Scan(&value), sql)
+	return value
 }
-
-// slotsTable creates a table with the locality of Likewise's regional tables.
-const slotsTable = `CREATE TABLE IF NOT EXISTS slots (
-	slot INT8 NOT NULL,
-	home_region crdb_internal_region NOT NULL AS (
-		CASE WHEN slot <= 85 THEN 'eu' WHEN slot <= 170 THEN 'us' ELSE 'ap' END) STORED,
-	next_offset INT8 NOT NULL DEFAULT 1,
-	CONSTRAINT slots_pkey PRIMARY KEY (slot)
-) LOCALITY REGIONAL BY ROW AS home_region;`
-
-const videosTable = `CREATE TABLE IF NOT EXISTS videos (video_id TEXT NOT NULL, state INT2 NOT NULL, CONSTRAINT videos_pkey PRIMARY KEY (video_id)) LOCALITY GLOBAL`

@@ -7,16 +7,16 @@ import (
 )
 
 const (
-	notSupported  = "0A000"
-	readOnly      = "25006"
-	noTx          = "25000"
-	activeTx      = "25001"
-	unknownObject = "42704"
-	noDatabase    = "3D000"
-	timedOut      = "57014"
-	draining      = "57P01"
-	uncategorised = "XXUUU"
-	likewiseRule  = "XXLIK" // not a real SQLSTATE: the statement breaks a Likewise rule
+	notSupported      = "0A000"
+	readOnly          = "25006"
+	noTransaction     = "25000"
+	activeTransaction = "25001"
+	unknownObject     = "42704"
+	noDatabase        = "3D000"
+	queryCanceled     = "57014"
+	draining          = "57P01"
+	uncategorised     = "XXUUU"
+	likewiseRule      = "XXLIK" // not a real SQLSTATE: the statement breaks a Likewise rule
 )
 
 // refusal is an error that the gateway sends to a client.
@@ -55,7 +55,7 @@ func (r *refusal) encode(to []byte) []byte {
 	}
 	out, err := m.Encode(to)
 	if err != nil {
-		return to // a message of this size always fits
+		return to // unreachable: Encode fails only for messages over 1 GiB
 	}
 	return out
 }

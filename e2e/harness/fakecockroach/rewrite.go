@@ -13,22 +13,28 @@ type rewrite struct {
 	pattern *regexp.Regexp
 	// whole is true if the pattern matches a whole statement. Later rewrites are then skipped.
 	whole bool
-	// apply changes the statement; found are the pattern's groups.
-	apply func(st *statement, found []string) *refusal
+	apply rewriteFunc
 }
 
-// name matches and captures a plain or quoted identifier.
-const name = `("[^"]+"|[A-Za-z_][A-Za-z0-9_]*)`
+// rewriteFunc changes or refuses a statement. match holds the capture groups of the rewrite's pattern.
+type rewriteFunc func(st *statement, match []string) *refusal
+
+// whole returns a rewrite for statements that match pattern from start to end.
+func whole(pattern string, apply rewriteFunc) rewrite {
+	return rewrite{pattern: regexp.MustCompile(`(?i)^` + pattern + `$`), whole: true, apply: apply}
+}
+
+// clause returns a rewrite for statements that contain pattern.
+func clause(pattern string, apply rewriteFunc) rewrite {
+	return rewrite{pattern: regexp.MustCompile(`(?i)` + pattern), apply: apply}
+}
+
+// namePattern matches and captures a plain or quoted identifier.
+const namePattern = `("[^"]+"|[A-Za-z_][A-Za-z0-9_]*)`
 
 // statementRewrites returns all rewrites in the order in which they are tried.
 func (s *Server) statementRewrites() []rewrite {
-	whole := func(pattern string, apply func(*statement, []string) *refusal) rewrite {
-		return rewrite{pattern: regexp.MustCompile(`(?i)^` + pattern + `$`), whole: true, apply: apply}
-	}
-	clause := func(pattern string, apply func(*statement, []string) *refusal) rewrite {
-		return rewrite{pattern: regexp.MustCompile(`(?i)` + pattern), apply: apply}
-	}
-	return slices.Concat(s.databaseRewrites(whole), s.tableRewrites(whole), s.showRewrites(clause), []rewrite{
+	return slices.Concat(s.databaseRewrites(), s.tableRewrites(), s.showRewrites(), []rewrite{
 		whole(`SELECT version\(\)`, s.version),
 		whole(`BEGIN( TRANSACTION)?( ISOLATION LEVEL SERIALIZABLE| READ ONLY| READ WRITE|,)*`, s.begin),
 		whole(`SHOW COMMIT TIMESTAMP`, commitTimestamp),
@@ -37,7 +43,7 @@ func (s *Server) statementRewrites() []rewrite {
 		whole(`SET (?:SESSION |LOCAL )?([a-z0-9_]+) (?:=|TO) (.+)`, setVariable),
 		whole(`(SHOW) ([a-z0-9_]+)`, showVariable),
 		whole(`GRANT SYSTEM [A-Z, ]+ TO .+`, systemPrivilege),
-		whole(`CREATE ROLE IF NOT EXISTS `+name+`(.*)`, createRole),
+		whole(`CREATE ROLE IF NOT EXISTS `+namePattern+`(.*)`, createRole),
 		clause(`^CREATE TABLE `, s.createTable),
 		clause(`\bcrdb_internal_region\b`, regionColumns),
 		clause(`\b(?:INNER|LEFT) LOOKUP JOIN\b`, lookupJoin),
@@ -79,13 +85,13 @@ func clusterSettings() map[string]struct{ sqlType, value string } {
 	}
 }
 
-func (s *Server) showSetting(st *statement, found []string) *refusal {
-	setting, ok := clusterSettings()[strings.ToLower(found[1])]
+func (s *Server) showSetting(st *statement, match []string) *refusal {
+	setting, ok := clusterSettings()[strings.ToLower(match[1])]
 	if !ok {
-		return refuseExpected(unknownObject, "unknown setting: %q", found[1])
+		return refuseExpected(unknownObject, "unknown setting: %q", match[1])
 	}
 	st.sql = fmt.Sprintf("SELECT coalesce((SELECT value FROM emulated.settings WHERE name = %s), %s)::%s AS %q",
-		literal(found[1]), literal(setting.value), setting.sqlType, found[1])
+		literal(match[1]), literal(setting.value), setting.sqlType, match[1])
 	return nil
 }
 
@@ -99,31 +105,31 @@ func isVariable(variable string) bool {
 }
 
 // setVariable forwards SET of a known variable. SET database may name only the current database.
-func setVariable(st *statement, found []string) *refusal {
-	if limit := strings.Trim(found[2], "'"); strings.EqualFold(found[1], "statement_timeout") {
+func setVariable(st *statement, match []string) *refusal {
+	if limit := strings.Trim(match[2], "'"); strings.EqualFold(match[1], "statement_timeout") {
 		st.do = func(_ context.Context, sess *session) *refusal {
 			sess.timeout = parseTimeout(limit)
 			return nil
 		}
 	}
 	switch {
-	case strings.EqualFold(found[1], "database"):
+	case strings.EqualFold(match[1], "database"):
 		st.sql, st.tag = noopSQL, "SET"
 		st.do = func(_ context.Context, sess *session) *refusal {
-			if database := identifier(found[2]); database != sess.database {
+			if database := identifier(match[2]); database != sess.database {
 				return refuse(notSupported, "SET database to a database other than the connection's, %q, is not emulated", sess.database)
 			}
 			return nil
 		}
-	case !isVariable(found[1]):
-		return refuse(unknownObject, "unrecognized configuration parameter %q", found[1])
+	case !isVariable(match[1]):
+		return refuse(unknownObject, "unrecognized configuration parameter %q", match[1])
 	}
 	return nil
 }
 
-func showVariable(st *statement, found []string) *refusal {
-	if !isVariable(found[2]) {
-		return refuse(unknownObject, "unrecognized configuration parameter %q", found[2])
+func showVariable(st *statement, match []string) *refusal {
+	if !isVariable(match[2]) {
+		return refuse(unknownObject, "unrecognized configuration parameter %q", match[2])
 	}
 	return nil
 }
@@ -136,12 +142,12 @@ func systemPrivilege(st *statement, _ []string) *refusal {
 }
 
 // randomUUID replaces gen_random_uuid(), which PostgreSQL 12 lacks.
-func randomUUID(st *statement, found []string) *refusal {
-	st.sql = strings.ReplaceAll(st.sql, found[0], "md5(random()::TEXT)::UUID")
+func randomUUID(st *statement, match []string) *refusal {
+	st.sql = strings.ReplaceAll(st.sql, match[0], "md5(random()::TEXT)::UUID")
 	return nil
 }
 
-// lookupJoin drops the hint: PostgreSQL has none.
+// lookupJoin removes the LOOKUP hint, because PostgreSQL has no join hints.
 func lookupJoin(st *statement, _ []string) *refusal {
 	st.sql = regexp.MustCompile(`(?i)\b(INNER|LEFT) LOOKUP JOIN\b`).ReplaceAllString(st.sql, "$1 JOIN")
 	return nil
@@ -151,16 +157,16 @@ func lookupJoin(st *statement, _ []string) *refusal {
 func (s *Server) asOf(st *statement, _ []string) *refusal {
 	at := asOfPattern.FindStringSubmatch(st.sql)
 	st.asOf = at[1]
-	var then string
+	var readTime string
 	switch {
 	case strings.EqualFold(at[1], "follower_read_timestamp()"):
-		then = fmt.Sprintf("(now() - INTERVAL '%d microseconds')", s.options.Staleness.Microseconds())
+		readTime = fmt.Sprintf("(now() - INTERVAL '%d microseconds')", s.options.Staleness.Microseconds())
 	case strings.HasPrefix(at[1], "'"):
-		then = "(" + at[1] + "::TIMESTAMPTZ)"
+		readTime = "(" + at[1] + "::TIMESTAMPTZ)"
 	default:
 		return refuse(notSupported, "AS OF SYSTEM TIME %s is not emulated", at[1])
 	}
-	st.sql = nowPattern.ReplaceAllString(asOfPattern.ReplaceAllString(st.sql, ""), then)
+	st.sql = nowPattern.ReplaceAllString(asOfPattern.ReplaceAllString(st.sql, ""), readTime)
 	return nil
 }
 

@@ -19,11 +19,11 @@ import (
 const Version = "CockroachDB CCL v25.4.0 (x86_64-pc-linux-gnu, emulated by likewise tests)"
 
 const (
-	// stepTimeout limits each of the gateway's own operations on PostgreSQL.
-	stepTimeout = 20 * time.Second
-	// maintenance is the PostgreSQL database that always exists.
-	maintenance = "postgres"
-	// defaultTTL is CockroachDB's gc.ttlseconds.
+	// operationTimeout limits each of the gateway's own operations on PostgreSQL.
+	operationTimeout = 20 * time.Second
+	// maintenanceDatabase is the PostgreSQL database that always exists.
+	maintenanceDatabase = "postgres"
+	// defaultTTL is CockroachDB's default for gc.ttlseconds, the time for which old row versions stay readable.
 	defaultTTL = 14400 * time.Second
 )
 
@@ -31,8 +31,7 @@ const (
 type Options struct {
 	// Regions lists the cluster's regions. Default: eu, us, ap.
 	Regions []string
-	// Staleness is how old follower_read_timestamp() is. Default 4.2 s, which is
-	// CockroachDB's.
+	// Staleness is the age of follower_read_timestamp(). The default is 4.2 s, as on CockroachDB.
 	Staleness time.Duration
 	// Serializable runs write transactions at PostgreSQL's SERIALIZABLE instead of READ COMMITTED.
 	// A transaction that waited for a lock must then restart.
@@ -68,7 +67,7 @@ type Server struct {
 	thawed   chan struct{}          // guarded by mu; closed by Thaw
 	conns    map[net.Conn]struct{}  // guarded by mu
 	idle     map[string][]*pgx.Conn // guarded by mu; admin connections, by database
-	scripts  []*ActiveRule          // guarded by mu
+	rules    []*ActiveRule          // guarded by mu
 	replies  []reply                // guarded by mu
 	sent     []string               // guarded by mu
 	refusals []string               // guarded by mu
@@ -102,7 +101,7 @@ func (s *Server) Addr() string { return s.listener.Addr().String() }
 func (s *Server) URL(database string) string {
 	u, err := url.Parse(s.upstream)
 	if err != nil {
-		return "" // New has parsed it
+		return "" // unreachable: New has validated the URL
 	}
 	u.Host, u.Path, u.RawQuery = s.Addr(), "/"+database, "sslmode=disable"
 	return u.String()
@@ -132,13 +131,13 @@ func (s *Server) closeIdle() {
 	defer cancel()
 	for _, conns := range s.idle {
 		for _, conn := range conns {
-			_ = conn.Close(ctx) // its database may be gone
+			_ = conn.Close(ctx) // the test may have dropped the database
 		}
 	}
 }
 
-// Drain makes the gateway behave as a node that shuts down: it takes no new
-// connection, and ends each session at its next statement outside a transaction.
+// Drain emulates a node that shuts down. The gateway refuses new
+// connections, and ends each session at its next statement outside a transaction.
 func (s *Server) Drain() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -187,8 +186,8 @@ func (s *Server) Sent() []string {
 	return slices.Clone(s.sent)
 }
 
-// Refusals lists the statements that the gateway refused, except for scripted faults. Each
-// would fail on CockroachDB, is not emulated, or breaks a Likewise rule.
+// Refusals lists the statements that the gateway refused, except for injected faults. Each
+// statement would fail on CockroachDB, is not emulated, or breaks a Likewise rule.
 func (s *Server) Refusals() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -204,7 +203,7 @@ func (s *Server) recordRefusal(r *refusal, sent string) {
 	s.refusals = append(s.refusals, strings.Join([]string{r.code, r.message, sent}, ": "))
 }
 
-// ResetAll resets every connection that is open.
+// ResetAll closes all client connections with a TCP reset.
 func (s *Server) ResetAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -15,38 +15,38 @@ import (
 // session pairs a client connection with a PostgreSQL connection. It reads the client's next
 // message only after PostgreSQL has replied.
 type session struct {
-	gateway  *Server
-	conn     net.Conn
-	in       *bufio.Reader // buffers conn for the client field
-	client   *pgproto3.Backend
-	server   net.Conn
-	up       *pgproto3.Frontend
-	cfg      *pgconn.Config
-	database string // as the client named it
-	missing  bool   // PostgreSQL has no such database yet
-	timeout  time.Duration
+	gateway         *Server
+	conn            net.Conn
+	in              *bufio.Reader // lets watchDisconnect peek at conn
+	client          *pgproto3.Backend
+	backendConn     net.Conn
+	backend         *pgproto3.Frontend
+	cfg             *pgconn.Config
+	database        string // the database that the client requested
+	databaseMissing bool   // the requested database does not exist yet
+	timeout         time.Duration
 
-	prepared map[string]*statement
-	portals  map[string]*statement
-	out      []byte // replies not yet sent to the client
-	skipping bool   // after an error, messages are ignored until Sync
-	tx       transaction
+	prepared      map[string]*statement
+	portals       map[string]*statement
+	out           []byte // replies not yet sent to the client
+	skipUntilSync bool   // after an error, messages are ignored until Sync
+	tx            transaction
 }
 
 // transaction is a session's transaction state.
 type transaction struct {
-	open      bool // an explicit transaction is open
-	failed    bool
-	ran       bool            // a statement ran in an implicit transaction since the last Sync
-	committed bool            // the session has committed at least once
-	heads     map[string]bool // slots that are locked
-	global    string          // a GLOBAL table that was written
-	regional  string          // a REGIONAL table that was written
+	open        bool // an explicit transaction is open
+	failed      bool
+	ran         bool            // a statement ran in an implicit transaction since the last Sync
+	committed   bool            // the session has committed at least once
+	lockedSlots map[string]bool // slots that the transaction has locked
+	global      string          // a GLOBAL table that the transaction has written
+	regional    string          // a REGIONAL table that the transaction has written
 }
 
-func newSession(s *Server, conn net.Conn, client *pgproto3.Backend, up *pgconn.HijackedConn, cfg *pgconn.Config, database string) *session {
+func newSession(s *Server, conn net.Conn, client *pgproto3.Backend, backend *pgconn.HijackedConn, cfg *pgconn.Config, database string) *session {
 	return &session{
-		gateway: s, conn: conn, client: client, server: up.Conn, up: up.Frontend, cfg: cfg, database: database,
+		gateway: s, conn: conn, client: client, backendConn: backend.Conn, backend: backend.Frontend, cfg: cfg, database: database,
 		prepared: map[string]*statement{}, portals: map[string]*statement{},
 	}
 }
@@ -56,24 +56,24 @@ var (
 	errBadReply     = errors.New("unexpected reply from PostgreSQL")
 )
 
-// finishStartup tells the client that its session is ready.
-func (sess *session) finishStartup(up *pgconn.HijackedConn) error {
+// finishStartup sends the messages that complete the login, up to ReadyForQuery.
+func (sess *session) finishStartup(backend *pgconn.HijackedConn) error {
 	sess.send(&pgproto3.AuthenticationOk{})
-	for status, value := range up.ParameterStatuses {
+	for status, value := range backend.ParameterStatuses {
 		if status != "server_version" {
 			sess.send(&pgproto3.ParameterStatus{Name: status, Value: value})
 		}
 	}
 	sess.send(&pgproto3.ParameterStatus{Name: "server_version", Value: "13.0.0"})
 	sess.send(&pgproto3.ParameterStatus{Name: "crdb_version", Value: Version})
-	sess.send(&pgproto3.BackendKeyData{ProcessID: up.PID, SecretKey: up.SecretKey})
+	sess.send(&pgproto3.BackendKeyData{ProcessID: backend.PID, SecretKey: backend.SecretKey})
 	sess.send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
 	return sess.flush()
 }
 
 // send buffers a reply until the next flush.
 func (sess *session) send(m pgproto3.BackendMessage) {
-	if out, err := m.Encode(sess.out); err == nil { // only messages beyond 1 GiB do not fit
+	if out, err := m.Encode(sess.out); err == nil { // Encode fails only for messages over 1 GiB
 		sess.out = out
 	}
 }
@@ -91,7 +91,7 @@ func (sess *session) run(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		if _, sync := msg.(*pgproto3.Sync); sess.skipping && !sync {
+		if _, sync := msg.(*pgproto3.Sync); sess.skipUntilSync && !sync {
 			continue
 		}
 		if err := sess.handle(ctx, msg); err != nil {
@@ -111,17 +111,17 @@ func (sess *session) handle(ctx context.Context, msg pgproto3.FrontendMessage) e
 		return sess.parse(m)
 	case *pgproto3.Bind:
 		sess.portals[m.DestinationPortal] = sess.prepared[m.PreparedStatement]
-		_, err := sess.step(m, nil)
+		_, err := sess.forwardMessage(m, nil)
 		return err
 	case *pgproto3.Describe, *pgproto3.Close:
-		_, err := sess.step(m, nil)
+		_, err := sess.forwardMessage(m, nil)
 		return err
 	case *pgproto3.Execute:
 		st := sess.portals[m.Portal]
 		if st == nil {
 			return sess.fail(refuse("34000", "portal %q does not exist", m.Portal), ordinary)
 		}
-		return sess.perform(ctx, st, extended{sess, m})
+		return sess.execute(ctx, st, extended{sess, m})
 	case *pgproto3.Flush:
 		return sess.flush()
 	case *pgproto3.Sync:
@@ -140,17 +140,17 @@ func (sess *session) parse(m *pgproto3.Parse) error {
 		sess.gateway.recordRefusal(refused, normalise(m.Query))
 		return sess.fail(refused, ordinary)
 	}
-	if refused := sess.lacksDatabase(st); refused != nil {
+	if refused := sess.checkDatabaseExists(st); refused != nil {
 		return sess.fail(refused, ordinary)
 	}
 	sess.prepared[m.Name] = st
-	_, err := sess.step(&pgproto3.Parse{Name: m.Name, Query: st.sql, ParameterOIDs: m.ParameterOIDs}, nil)
+	_, err := sess.forwardMessage(&pgproto3.Parse{Name: m.Name, Query: st.sql, ParameterOIDs: m.ParameterOIDs}, nil)
 	return err
 }
 
-// lacksDatabase refuses access to tables while the session's database does not exist.
-func (sess *session) lacksDatabase(st *statement) *refusal {
-	if sess.missing && st.kind != ddl && len(st.reads)+len(st.writes) > 0 {
+// checkDatabaseExists refuses access to tables while the session's database does not exist.
+func (sess *session) checkDatabaseExists(st *statement) *refusal {
+	if sess.databaseMissing && st.kind != ddl && len(st.reads)+len(st.writes) > 0 {
 		return refuseExpected(noDatabase, "database %q does not exist", sess.database)
 	}
 	return nil
@@ -158,18 +158,17 @@ func (sess *session) lacksDatabase(st *statement) *refusal {
 
 // result summarises PostgreSQL's replies to a message.
 type result struct {
-	failed bool
-	rows   int64
-	tag    string
-	first  [][]byte // the first column of each row
+	failed     bool
+	tag        string
+	lockedKeys [][]byte // the first column of each row, if the statement locks rows
 }
 
-// step sends PostgreSQL one message of the extended protocol, and buffers the replies for the
+// forwardMessage sends PostgreSQL one message of the extended protocol, and buffers the replies for the
 // client.
-func (sess *session) step(m pgproto3.FrontendMessage, st *statement) (result, error) {
-	sess.up.Send(m)
-	sess.up.Send(&pgproto3.Flush{})
-	if err := sess.up.Flush(); err != nil {
+func (sess *session) forwardMessage(m pgproto3.FrontendMessage, st *statement) (result, error) {
+	sess.backend.Send(m)
+	sess.backend.Send(&pgproto3.Flush{})
+	if err := sess.backend.Flush(); err != nil {
 		return result{}, err
 	}
 	return sess.relayReplies(st, func(reply pgproto3.BackendMessage) bool {
@@ -178,7 +177,7 @@ func (sess *session) step(m pgproto3.FrontendMessage, st *statement) (result, er
 			*pgproto3.CommandComplete, *pgproto3.EmptyQueryResponse, *pgproto3.PortalSuspended:
 			return true
 		case *pgproto3.ErrorResponse:
-			sess.skipping = true
+			sess.skipUntilSync = true
 			return true
 		default:
 			return false
@@ -190,15 +189,14 @@ func (sess *session) step(m pgproto3.FrontendMessage, st *statement) (result, er
 func (sess *session) relayReplies(st *statement, last func(pgproto3.BackendMessage) bool) (result, error) {
 	var r result
 	for {
-		reply, err := sess.up.Receive()
+		reply, err := sess.backend.Receive()
 		if err != nil {
 			return r, err
 		}
 		switch m := reply.(type) {
 		case *pgproto3.DataRow:
-			r.rows++
 			if len(m.Values) > 0 && st != nil && st.locks {
-				r.first = append(r.first, append([]byte(nil), m.Values[0]...))
+				r.lockedKeys = append(r.lockedKeys, append([]byte(nil), m.Values[0]...))
 			}
 		case *pgproto3.CommandComplete:
 			r.tag = string(m.CommandTag)
@@ -223,9 +221,9 @@ func (sess *session) relayReplies(st *statement, last func(pgproto3.BackendMessa
 
 // sync ends a pipeline of the extended protocol, and its implicit transaction.
 func (sess *session) sync() error {
-	sess.skipping = false
-	sess.up.Send(&pgproto3.Sync{})
-	if err := sess.up.Flush(); err != nil {
+	sess.skipUntilSync = false
+	sess.backend.Send(&pgproto3.Sync{})
+	if err := sess.backend.Flush(); err != nil {
 		return err
 	}
 	return sess.relayUntilReady()
@@ -256,26 +254,29 @@ func (sess *session) setTxStatus(status byte) {
 	sess.tx.ran, sess.tx.failed = false, status == 'E'
 }
 
+// invalidSQL causes a syntax error on PostgreSQL, which aborts the open transaction.
+const invalidSQL = "emulated failure"
+
 // fail replies with an error and also aborts the transaction on PostgreSQL. A failed COMMIT
 // rolls back.
 func (sess *session) fail(r *refusal, of kind) error {
 	committing := of == commit
 	mark := len(sess.out)
-	broken := "emulated failure"
+	abort := invalidSQL
 	if committing {
-		broken = "ROLLBACK"
+		abort = "ROLLBACK"
 	}
-	steps := []pgproto3.FrontendMessage{&pgproto3.Parse{Query: broken}}
+	steps := []pgproto3.FrontendMessage{&pgproto3.Parse{Query: abort}}
 	if committing {
 		steps = append(steps, &pgproto3.Bind{}, &pgproto3.Execute{})
 	}
 	for _, m := range steps {
-		if _, err := sess.step(m, nil); err != nil {
+		if _, err := sess.forwardMessage(m, nil); err != nil {
 			return err
 		}
 	}
 	sess.out = r.encode(sess.out[:mark])
-	sess.skipping, sess.tx.failed = true, sess.tx.open && !committing
+	sess.skipUntilSync, sess.tx.failed = true, sess.tx.open && !committing
 	if committing {
 		sess.tx.open = false
 	}

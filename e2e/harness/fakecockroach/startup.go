@@ -26,21 +26,21 @@ func (s *Server) serve(ctx context.Context, conn net.Conn) {
 		s.cancel(ctx, request)
 		return
 	}
-	opening, ok := start.(*pgproto3.StartupMessage)
+	startup, ok := start.(*pgproto3.StartupMessage)
 	if !ok {
 		return
 	}
-	sess, refused := s.open(ctx, conn, client, opening.Parameters)
+	sess, refused := s.open(ctx, conn, client, startup.Parameters)
 	if refused != nil {
 		s.recordConnectRefusal(refused, "connect")
 		_, _ = conn.Write(refused.encode(nil))
 		return
 	}
 	if sess == nil {
-		return // the client left
+		return // the client has disconnected
 	}
 	sess.in = in
-	defer func() { _ = sess.server.Close() }() // sess.server may change during run
+	defer func() { _ = sess.backendConn.Close() }() // reconnectIfCreated may replace the connection
 	sess.run(ctx)
 }
 
@@ -84,8 +84,8 @@ func (s *Server) open(ctx context.Context, conn net.Conn, client *pgproto3.Backe
 	if err != nil {
 		return nil, nil
 	}
-	if sc := s.matchScript("CONNECT"); sc != nil && sc.rule.Do.kind == fail {
-		return nil, sc.rule.Do.refusal
+	if active := s.matchRule("CONNECT"); active != nil && active.rule.Do.kind == fail {
+		return nil, active.rule.Do.refusal
 	}
 	cfg, err := pgconn.ParseConfig(s.upstream)
 	if err != nil {
@@ -94,27 +94,27 @@ func (s *Server) open(ctx context.Context, conn net.Conn, client *pgproto3.Backe
 	cfg.User, cfg.Password, cfg.Database = params["user"], password, params["database"]
 	maps.Copy(cfg.RuntimeParams, settings)
 	database := cfg.Database
-	missing := false
-	up, err := connect(ctx, cfg)
+	databaseMissing := false
+	backend, err := connect(ctx, cfg)
 	if hasSQLState(err, noDatabase) {
 		// CockroachDB accepts a connection to a missing database, and refuses its statements.
-		missing, cfg.Database = true, maintenance
-		up, err = connect(ctx, cfg)
+		databaseMissing, cfg.Database = true, maintenanceDatabase
+		backend, err = connect(ctx, cfg)
 	}
 	if err != nil {
 		return nil, asFatal(err)
 	}
-	if !missing {
+	if !databaseMissing {
 		if err := s.ensureMetadata(ctx, database); err != nil {
-			_ = up.Conn.Close()
+			_ = backend.Conn.Close()
 			return nil, failure("connect", err)
 		}
 	}
-	sess := newSession(s, conn, client, up, cfg, database)
-	sess.missing = missing
+	sess := newSession(s, conn, client, backend, cfg, database)
+	sess.databaseMissing = databaseMissing
 	sess.timeout = parseTimeout(settings["statement_timeout"])
-	if err := sess.finishStartup(up); err != nil {
-		_ = up.Conn.Close()
+	if err := sess.finishStartup(backend); err != nil {
+		_ = backend.Conn.Close()
 		return nil, nil
 	}
 	return sess, nil
@@ -158,7 +158,7 @@ func askPassword(client *pgproto3.Backend) (string, error) {
 // connect opens a PostgreSQL session and hijacks its connection. The connection closes when
 // ctx ends, which interrupts any blocked read.
 func connect(ctx context.Context, cfg *pgconn.Config) (*pgconn.HijackedConn, error) {
-	bounded, cancel := context.WithTimeout(ctx, stepTimeout)
+	bounded, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
 	conn, err := pgconn.ConnectConfig(bounded, cfg)
 	if err != nil {
@@ -168,12 +168,12 @@ func connect(ctx context.Context, cfg *pgconn.Config) (*pgconn.HijackedConn, err
 		_ = conn.Close(bounded)
 		return nil, err
 	}
-	up, err := conn.Hijack()
+	backend, err := conn.Hijack()
 	if err != nil {
 		return nil, err
 	}
-	up.Conn = closeWithContext(ctx, up.Conn)
-	return up, nil
+	backend.Conn = closeWithContext(ctx, backend.Conn)
+	return backend, nil
 }
 
 // contextConn is a connection that closes when a context ends.
@@ -222,7 +222,7 @@ func (s *Server) cancel(ctx context.Context, request *pgproto3.CancelRequest) {
 	if err != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, stepTimeout) // covers the dial, the write and the wait
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout) // covers the dial, the write and the wait
 	defer cancel()
 	network, address := pgconn.NetworkAddress(cfg.Host, cfg.Port)
 	var dialer net.Dialer

@@ -20,16 +20,16 @@ const (
 
 // statement is a client's statement after analysis and translation.
 type statement struct {
-	sent string // normalised
+	sent string // the client's SQL, without comments and with single spaces
 	sql  string // the translation for PostgreSQL
 	kind kind
 
-	writes []string // tables
-	reads  []string // tables
+	writes []string // the tables that the statement changes
+	reads  []string // the tables that the statement reads
 	locks  bool     // the statement locks the rows that it reads
 	asOf   string   // the argument of AS OF SYSTEM TIME
 
-	// do runs before sql. after runs as soon as sql has succeeded.
+	// The gateway runs do before it forwards the statement, and after once the statement has succeeded.
 	do, after action
 	// tag replaces PostgreSQL's command tag.
 	tag string
@@ -46,22 +46,22 @@ const noopSQL = "DO 'BEGIN END'"
 func (s *Server) translate(sql string) (*statement, *refusal) {
 	st := &statement{sent: normalise(sql)}
 	st.sql = st.sent
-	ws := words(st.sent)
-	st.kind = kindOf(ws)
-	st.writes, st.reads, st.locks = tablesWritten(ws), tablesRead(ws), locks(ws)
-	if canned, ok := s.canned(st.sent); ok {
-		st.sql = canned
+	tokens := tokenize(st.sent)
+	st.kind = kindOf(tokens)
+	st.writes, st.reads, st.locks = tablesWritten(tokens), tablesRead(tokens), locks(tokens)
+	if stubbed, ok := s.stubbedSQL(st.sent); ok {
+		st.sql = stubbed
 		return st, nil
 	}
-	if r := refuseText(st, ws); r != nil {
+	if r := checkText(st, tokens); r != nil {
 		return nil, r
 	}
 	for _, rw := range s.rewrites {
-		found := rw.pattern.FindStringSubmatch(st.sql)
-		if found == nil {
+		match := rw.pattern.FindStringSubmatch(st.sql)
+		if match == nil {
 			continue
 		}
-		if r := rw.apply(st, found); r != nil {
+		if r := rw.apply(st, match); r != nil {
 			return nil, r
 		}
 		if rw.whole {
@@ -71,11 +71,11 @@ func (s *Server) translate(sql string) (*statement, *refusal) {
 	return st, nil
 }
 
-func kindOf(ws []string) kind {
-	if len(ws) == 0 {
+func kindOf(tokens []string) kind {
+	if len(tokens) == 0 {
 		return ordinary
 	}
-	switch ws[0] {
+	switch tokens[0] {
 	case "BEGIN", "START":
 		return begin
 	case "COMMIT", "END":
@@ -85,7 +85,7 @@ func kindOf(ws []string) kind {
 	case "CREATE", "ALTER", "DROP", "GRANT", "REVOKE", "TRUNCATE", "COMMENT":
 		return ddl
 	case "SET":
-		if len(ws) > 1 && ws[1] == "CLUSTER" {
+		if len(tokens) > 1 && tokens[1] == "CLUSTER" {
 			return ddl
 		}
 	}
@@ -97,29 +97,29 @@ var (
 	nowPattern  = regexp.MustCompile(`(?i)\bnow\(\)`)
 )
 
-// refuseText runs the checks that need only the statement's text.
-func refuseText(st *statement, ws []string) *refusal {
-	upper := " " + strings.Join(ws, " ") + " "
-	for _, foreign := range []struct{ has, code, why string }{
-		{has: " COLLATE ", code: notSupported, why: "collations: CockroachDB compares bytes by itself"},
-		{has: " PG_ADVISORY", code: notSupported, why: "advisory locks: on CockroachDB they lock nothing"},
-		{has: " PG_TRY_ADVISORY", code: notSupported, why: "advisory locks: on CockroachDB they lock nothing"},
-		{has: " PG_NOTIFY", code: notSupported, why: "notifications"},
+// checkText runs the checks that need only the statement's text.
+func checkText(st *statement, tokens []string) *refusal {
+	upper := " " + strings.Join(tokens, " ") + " "
+	for _, feature := range []struct{ token, code, reason string }{
+		{token: " COLLATE ", code: notSupported, reason: "COLLATE is not needed: CockroachDB compares strings bytewise"},
+		{token: " PG_ADVISORY", code: notSupported, reason: "advisory locks have no effect on CockroachDB"},
+		{token: " PG_TRY_ADVISORY", code: notSupported, reason: "advisory locks have no effect on CockroachDB"},
+		{token: " PG_NOTIFY", code: notSupported, reason: "CockroachDB does not support notifications"},
 	} {
-		if strings.Contains(upper, foreign.has) {
-			return refuse(foreign.code, "%s", foreign.why)
+		if strings.Contains(upper, feature.token) {
+			return refuse(feature.code, "%s", feature.reason)
 		}
 	}
-	if len(ws) > 0 && slices.Contains([]string{"LISTEN", "NOTIFY", "LOCK", "DO", "COPY", "VACUUM", "CLUSTER", "EXPLAIN"}, ws[0]) {
-		return refuse(notSupported, "%s is not emulated", ws[0])
+	if len(tokens) > 0 && slices.Contains([]string{"LISTEN", "NOTIFY", "LOCK", "DO", "COPY", "VACUUM", "CLUSTER", "EXPLAIN"}, tokens[0]) {
+		return refuse(notSupported, "%s is not emulated", tokens[0])
 	}
-	if slices.Contains(ws, ";") {
+	if slices.Contains(tokens, ";") {
 		return refuse(notSupported, "several statements in one message are not emulated")
 	}
-	if twice := firstDuplicate(st.writes); twice != "" {
-		return refuse(notSupported, "multiple modification subqueries of the same table %q are not supported", twice)
+	if duplicate := firstDuplicate(st.writes); duplicate != "" {
+		return refuse(notSupported, "multiple modification subqueries of the same table %q are not supported", duplicate)
 	}
-	return refuseAsOf(st)
+	return checkAsOf(st)
 }
 
 func firstDuplicate(names []string) string {
@@ -131,18 +131,18 @@ func firstDuplicate(names []string) string {
 	return ""
 }
 
-// refuseAsOf refuses invalid or unsupported uses of AS OF SYSTEM TIME.
-func refuseAsOf(st *statement) *refusal {
+// checkAsOf refuses invalid or unsupported uses of AS OF SYSTEM TIME.
+func checkAsOf(st *statement) *refusal {
 	if sql := strings.ToUpper(st.sent); !strings.Contains(sql, "AS OF SYSTEM TIME") || strings.HasPrefix(sql, "BEGIN READ ONLY AS OF") { // the emulation gives this transaction a current snapshot
 		return nil
 	}
-	found := asOfPattern.FindAllStringSubmatchIndex(st.sent, -1)
+	match := asOfPattern.FindAllStringSubmatchIndex(st.sent, -1)
 	switch {
-	case len(found) != 1 || st.kind != ordinary:
+	case len(match) != 1 || st.kind != ordinary:
 		return refuse(notSupported, "AS OF SYSTEM TIME is emulated only once per standalone statement, with a constant or a function of constants")
-	case strings.Contains(st.sent[found[0][2]:found[0][3]], "$"):
+	case strings.Contains(st.sent[match[0][2]:match[0][3]], "$"):
 		return refuse("42601", "AS OF SYSTEM TIME: only constant expressions, with_min_timestamp, with_max_staleness, or follower_read_timestamp are allowed")
-	case strings.Count(st.sent[:found[0][0]], "(") != strings.Count(st.sent[:found[0][0]], ")"):
+	case strings.Count(st.sent[:match[0][0]], "(") != strings.Count(st.sent[:match[0][0]], ")"):
 		return refuse("42601", "AS OF SYSTEM TIME must be provided on a top-level statement")
 	case len(st.writes) > 0:
 		return refuse(readOnly, "cannot execute %s in a read-only transaction", strings.Fields(st.sent)[0])

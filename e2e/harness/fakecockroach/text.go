@@ -51,28 +51,28 @@ func identifiers(list string) []string {
 	return names
 }
 
-var wordPattern = regexp.MustCompile(`'(?:[^']|'')*'|"[^"]*"(?:\.\w+)?|[A-Za-z_][A-Za-z0-9_.]*|\$?[0-9]+|\S`)
+var tokenPattern = regexp.MustCompile(`'(?:[^']|'')*'|"[^"]*"(?:\.\w+)?|[A-Za-z_][A-Za-z0-9_.]*|\$?[0-9]+|\S`)
 
-// words splits a normalised statement into tokens, and uppercases the unquoted tokens.
-func words(text string) []string {
-	found := wordPattern.FindAllString(text, -1)
-	for i, w := range found {
+// tokenize splits a normalised statement into tokens, and uppercases the unquoted tokens.
+func tokenize(text string) []string {
+	match := tokenPattern.FindAllString(text, -1)
+	for i, w := range match {
 		if w[0] != '\'' && w[0] != '"' {
-			found[i] = strings.ToUpper(w)
+			match[i] = strings.ToUpper(w)
 		}
 	}
-	return found
+	return match
 }
 
 // tablesWritten lists the tables that a statement changes, with one entry per clause.
-func tablesWritten(ws []string) []string {
+func tablesWritten(tokens []string) []string {
 	var tables []string
-	next := func(i int) string { return ws[min(i, len(ws)-1)] }
-	for i, w := range ws {
+	next := func(i int) string { return tokens[min(i, len(tokens)-1)] }
+	for i, w := range tokens {
 		switch {
 		case w == "INSERT" && next(i+1) == "INTO", w == "DELETE" && next(i+1) == "FROM":
 			tables = append(tables, unqualified(next(i+2)))
-		case w == "UPDATE" && !slices.Contains([]string{"FOR", "DO", "ON", "KEY", ","}, ws[max(i-1, 0)]) &&
+		case w == "UPDATE" && !slices.Contains([]string{"FOR", "DO", "ON", "KEY", ","}, tokens[max(i-1, 0)]) &&
 			!slices.Contains([]string{"ON", "OF", ",", "UPDATE"}, next(i+1)):
 			tables = append(tables, unqualified(next(i+1)))
 		}
@@ -81,20 +81,20 @@ func tablesWritten(ws []string) []string {
 }
 
 // tablesRead lists the names after FROM and JOIN.
-func tablesRead(ws []string) []string {
+func tablesRead(tokens []string) []string {
 	var tables []string
-	for i, w := range ws[:max(len(ws)-1, 0)] {
-		if (w == "FROM" || w == "JOIN") && ws[i+1] != "(" {
-			tables = append(tables, unqualified(ws[i+1]))
+	for i, w := range tokens[:max(len(tokens)-1, 0)] {
+		if (w == "FROM" || w == "JOIN") && tokens[i+1] != "(" {
+			tables = append(tables, unqualified(tokens[i+1]))
 		}
 	}
 	return tables
 }
 
 // locks reports whether a statement locks the rows that it reads.
-func locks(ws []string) bool {
-	for i, w := range ws[:max(len(ws)-1, 0)] {
-		if w == "FOR" && slices.Contains([]string{"UPDATE", "SHARE", "NO", "KEY"}, ws[i+1]) {
+func locks(tokens []string) bool {
+	for i, w := range tokens[:max(len(tokens)-1, 0)] {
+		if w == "FOR" && slices.Contains([]string{"UPDATE", "SHARE", "NO", "KEY"}, tokens[i+1]) {
 			return true
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// protocol is the way a statement arrived: in an Execute or a Query message.
+// protocol runs a statement in the wire protocol that the client used: extended or simple.
 type protocol interface {
 	// forward runs the statement on PostgreSQL and buffers the replies.
 	forward(*statement) (result, error)
@@ -23,17 +23,17 @@ type extended struct {
 	m    *pgproto3.Execute
 }
 
-func (e extended) forward(st *statement) (result, error) { return e.sess.step(e.m, st) }
+func (e extended) forward(st *statement) (result, error) { return e.sess.forwardMessage(e.m, st) }
 
 func (e extended) fail(r *refusal, st *statement) error { return e.sess.fail(r, st.kind) }
 
 // simple is the simple query protocol. It drops PostgreSQL's ReadyForQuery, because
-// session.query sends that message after perform returns.
+// session.query sends that message after execute returns.
 type simple struct{ sess *session }
 
 func (s simple) forward(st *statement) (result, error) {
-	s.sess.up.Send(&pgproto3.Query{String: st.sql})
-	if err := s.sess.up.Flush(); err != nil {
+	s.sess.backend.Send(&pgproto3.Query{String: st.sql})
+	if err := s.sess.backend.Flush(); err != nil {
 		return result{}, err
 	}
 	ready := 0
@@ -53,12 +53,12 @@ func (s simple) forward(st *statement) (result, error) {
 
 func (s simple) fail(r *refusal, st *statement) error {
 	mark := len(s.sess.out)
-	broken := &statement{sql: "emulated failure"}
+	abort := &statement{sql: invalidSQL}
 	if st != nil && st.kind == commit {
-		broken.sql = "ROLLBACK"
+		abort.sql = "ROLLBACK"
 		s.sess.tx.open = false
 	}
-	if _, err := s.forward(broken); err != nil {
+	if _, err := s.forward(abort); err != nil {
 		return err
 	}
 	s.sess.out = r.encode(s.sess.out[:mark])
@@ -76,7 +76,7 @@ func (sess *session) query(ctx context.Context, m *pgproto3.Query) error {
 		sess.gateway.recordRefusal(refused, normalise(m.String))
 		err = simple{sess}.fail(refused, nil)
 	} else {
-		err = sess.perform(ctx, st, simple{sess})
+		err = sess.execute(ctx, st, simple{sess})
 	}
 	if err != nil {
 		return err
@@ -93,32 +93,32 @@ func (sess *session) query(ctx context.Context, m *pgproto3.Query) error {
 	return sess.flush()
 }
 
-// perform runs one statement. In order, it applies scripts, checks the session's state, runs
+// execute runs one statement. In order, it applies fault rules, checks the session's state, runs
 // the gateway's action, forwards the statement and checks the transaction rules.
-func (sess *session) perform(ctx context.Context, st *statement, via protocol) error {
+func (sess *session) execute(ctx context.Context, st *statement, proto protocol) error {
 	if sess.gateway.isDraining() && !sess.tx.open {
-		return via.fail(fatal(draining, "server is shutting down"), st)
+		return proto.fail(fatal(draining, "server is shutting down"), st)
 	}
-	script := sess.gateway.matchScript(st.sent)
-	if script != nil && !script.rule.Applied {
-		if over, err := sess.injectBefore(ctx, script, st, via); over || err != nil {
+	active := sess.gateway.matchRule(st.sent)
+	if active != nil && !active.rule.Applied {
+		if ended, err := sess.injectBefore(ctx, active, st, proto); ended || err != nil {
 			return err
 		}
 	}
 	if refused := sess.checkState(st); refused != nil {
 		sess.gateway.recordRefusal(refused, st.sent)
-		return via.fail(refused, st)
+		return proto.fail(refused, st)
 	}
 	if refused, err := sess.awaitAsOf(ctx, st); refused != nil || err != nil {
-		return sess.orFail(refused, err, st, via)
+		return sess.failOrReturn(refused, err, st, proto)
 	}
 	if st.do != nil && !sess.tx.failed {
 		if refused := st.do(ctx, sess); refused != nil {
-			return via.fail(refused, st)
+			return proto.fail(refused, st)
 		}
 	}
 	mark := len(sess.out)
-	r, err := via.forward(st)
+	r, err := proto.forward(st)
 	if err != nil {
 		return err
 	}
@@ -132,19 +132,19 @@ func (sess *session) perform(ctx context.Context, st *statement, via protocol) e
 	}
 	if refused != nil {
 		sess.out = sess.out[:mark]
-		return via.fail(refused, st)
+		return proto.fail(refused, st)
 	}
-	if script != nil && script.rule.Applied {
-		return sess.injectAfter(ctx, script, st, via, mark)
+	if active != nil && active.rule.Applied {
+		return sess.injectAfter(ctx, active, st, proto, mark)
 	}
 	return sess.reconnectIfCreated(ctx, st, r)
 }
 
-func (sess *session) orFail(refused *refusal, err error, st *statement, via protocol) error {
+func (sess *session) failOrReturn(refused *refusal, err error, st *statement, proto protocol) error {
 	if err != nil {
 		return err
 	}
-	return via.fail(refused, st)
+	return proto.fail(refused, st)
 }
 
 // checkState refuses a statement that is not allowed in the session's current state.
@@ -152,18 +152,18 @@ func (sess *session) checkState(st *statement) *refusal {
 	if sess.tx.failed {
 		return nil // PostgreSQL refuses the statement with CockroachDB's SQLSTATE
 	}
-	if refused := sess.lacksDatabase(st); refused != nil {
+	if refused := sess.checkDatabaseExists(st); refused != nil {
 		return refused
 	}
 	switch {
 	case st.kind == begin && sess.tx.open:
-		return refuse(activeTx, "there is already a transaction in progress")
+		return refuse(activeTransaction, "there is already a transaction in progress")
 	case st.kind == begin && sess.tx.ran:
-		return refuse(activeTx, "BEGIN after another statement of the same Sync: there is already a transaction in progress")
+		return refuse(activeTransaction, "BEGIN after another statement of the same Sync: there is already a transaction in progress")
 	case st.kind == ddl && sess.tx.open:
 		return refuse(likewiseRule, "a schema change in a transaction: CockroachDB commits the earlier statements")
 	case strings.HasPrefix(st.sent, "SHOW COMMIT TIMESTAMP") && !sess.tx.committed:
-		return refuse(noTx, "no previous transaction")
+		return refuse(noTransaction, "no previous transaction")
 	}
 	return nil
 }
@@ -174,7 +174,7 @@ func (sess *session) trackTransaction(st *statement, r result) {
 	case r.failed:
 		sess.tx.failed = true
 	case st.kind == begin:
-		sess.tx = transaction{open: true, committed: sess.tx.committed, heads: map[string]bool{}}
+		sess.tx = transaction{open: true, committed: sess.tx.committed, lockedSlots: map[string]bool{}}
 	case st.kind == commit || st.kind == rollback:
 		sess.tx = transaction{committed: sess.tx.committed || r.tag == "COMMIT"}
 	case !sess.tx.open:
@@ -189,11 +189,11 @@ func (sess *session) checkWriteRules(ctx context.Context, st *statement, r resul
 		return nil
 	}
 	if st.locks && slices.Contains(st.reads, "slots") {
-		for _, slot := range r.first {
-			sess.tx.heads[string(slot)] = true
+		for _, slot := range r.lockedKeys {
+			sess.tx.lockedSlots[string(slot)] = true
 		}
-		if len(sess.tx.heads) > 1 {
-			return refuse(likewiseRule, "a transaction locks %d slots: the limit on CockroachDB is one", len(sess.tx.heads))
+		if len(sess.tx.lockedSlots) > 1 {
+			return refuse(likewiseRule, "a transaction locks %d slots: the limit on CockroachDB is one", len(sess.tx.lockedSlots))
 		}
 	}
 	for _, table := range st.writes {
@@ -208,7 +208,7 @@ func (sess *session) checkWriteRules(ctx context.Context, st *statement, r resul
 		}
 	}
 	if sess.tx.global != "" && sess.tx.regional != "" {
-		return refuse(likewiseRule, "a transaction writes %q, which is GLOBAL, and %q, which is not: it would commit in the future and wait", sess.tx.global, sess.tx.regional)
+		return refuse(likewiseRule, "a transaction writes %q, which is GLOBAL, and %q, which is regional: CockroachDB would delay the commit", sess.tx.global, sess.tx.regional)
 	}
 	return nil
 }
@@ -221,7 +221,7 @@ func (s *Server) localityOf(ctx context.Context, database, table string) (string
 		}
 	}
 	tables := map[string]string{}
-	err := s.admin(ctx, database, func(conn *pgx.Conn) error {
+	err := s.withAdminConn(ctx, database, func(conn *pgx.Conn) error {
 		rows, _ := conn.Query(ctx, "SELECT table_name, locality FROM emulated.localities") // ForEachRow returns the error
 		var t, locality string
 		_, err := pgx.ForEachRow(rows, []any{&t, &locality}, func() error {
@@ -237,19 +237,19 @@ func (s *Server) localityOf(ctx context.Context, database, table string) (string
 // reconnectIfCreated connects the session to its database if st has just created that
 // database.
 func (sess *session) reconnectIfCreated(ctx context.Context, st *statement, r result) error {
-	if !sess.missing || r.failed || !strings.HasPrefix(strings.ToUpper(st.sent), "CREATE DATABASE") {
+	if !sess.databaseMissing || r.failed || !strings.HasPrefix(strings.ToUpper(st.sent), "CREATE DATABASE") {
 		return nil
 	}
 	cfg := sess.cfg.Copy()
 	cfg.Database = sess.database
-	up, err := connect(ctx, cfg)
+	backend, err := connect(ctx, cfg)
 	if hasSQLState(err, noDatabase) {
 		return nil // st created a different database
 	}
 	if err != nil {
 		return err
 	}
-	_ = sess.server.Close()
-	sess.server, sess.up, sess.missing = up.Conn, up.Frontend, false
+	_ = sess.backendConn.Close()
+	sess.backendConn, sess.backend, sess.databaseMissing = backend.Conn, backend.Frontend, false
 	return nil
 }

@@ -1,0 +1,68 @@
+//go:build environments
+
+package fakecockroach
+
+import (
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+)
+
+// The store's tests assert that the gateway refused nothing. This test shows that such an assertion can fail.
+func TestGatewayRefusesAndRecordsInvalidStatements(t *testing.T) {
+	t.Parallel()
+	s, url := startGateway(t, Options{})
+	const (
+		asOf   = "SELECT slot FROM slots AS OF SYSTEM TIME "
+		update = "UPDATE slots SET next_offset = 2 WHERE slot = 1 RETURNING 1"
+		lock   = "SELECT slot FROM slots WHERE slot < 2 FOR UPDATE"
+	)
+	for name, test := range map[string]struct {
+		code       string
+		statements []string
+	}{
+		"placeholder as a timestamp":        {"42601", []string{asOf + "$1"}},
+		"bounded staleness":                 {"0A000", []string{asOf + "with_max_staleness('5s')"}},
+		"AS OF SYSTEM TIME in a subquery":   {"42601", []string{"SELECT 1 FROM (" + asOf + "follower_read_timestamp()) AS x"}},
+		"lock in a follower read":           {"25006", []string{asOf + "follower_read_timestamp() FOR UPDATE"}},
+		"write in a follower read":          {"25006", []string{"WITH x AS (" + update + ") " + asOf + "follower_read_timestamp()"}},
+		"two writes to a table in one WITH": {"0A000", []string{"WITH a AS (" + update + "), b AS (" + update + ") SELECT 1"}},
+		"schema change in a transaction":    {"XXLIK", []string{"BEGIN", "CREATE TABLE more (a INT8)"}},
+		"BEGIN in a transaction":            {"25001", []string{"BEGIN", "BEGIN"}},
+		"BEGIN in an implicit transaction":  {"25001", []string{"SELECT 1", "BEGIN"}},
+		"locks on two slots":                {"XXLIK", []string{"BEGIN", lock}},
+		"GLOBAL and regional writes":        {"XXLIK", []string{"BEGIN", "INSERT INTO videos VALUES ('cat')", update}},
+		"advisory lock":                     {"0A000", []string{"SELECT pg_advisory_lock(1)"}},
+		"collation":                         {"0A000", []string{`SELECT 'a' COLLATE "C"`}},
+		"PostgreSQL-only variable":          {"42704", []string{"SET enable_seqscan = off"}},
+		"DO block":                          {"0A000", []string{"DO 'BEGIN END'"}},
+		"unknown storage parameter":         {"22023", []string{"ALTER TABLE slots SET (fillfactor = 50)"}},
+		"commit timestamp without a commit": {"25000", []string{"SHOW COMMIT TIMESTAMP"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			conn, before := dial(t, url), len(s.Refusals())
+			requireSQLState(t, test.code, pipeline(t, conn, test.statements...))
+			require.Len(t, s.Refusals(), before+1)
+			exec(t, conn, "ROLLBACK", "SELECT 1")
+		})
+	}
+	t.Run("PostgreSQL-only variable at login", func(t *testing.T) {
+		_, err := pgx.Connect(t.Context(), url+"&tcp_user_timeout=3000")
+		requireSQLState(t, "42704", err)
+	})
+}
+
+func TestLocalityRequiresMultiRegionDatabase(t *testing.T) {
+	t.Parallel()
+	s, url := startGateway(t, Options{})
+	database := dial(t, url).Config().Database + "_plain"
+	conn := dial(t, s.URL(database))
+	requireSQLState(t, "3D000", tryExec(t, conn, "SELECT slot FROM slots"))
+	exec(t, conn, "CREATE DATABASE "+database)
+	const createTable = "CREATE TABLE videos (video_id TEXT) LOCALITY GLOBAL"
+	requireSQLState(t, "42P16", tryExec(t, conn, createTable))
+	exec(t, conn, "ALTER DATABASE "+database+` SET PRIMARY REGION "eu"`, createTable)
+	requireSQLState(t, "42602", tryExec(t, conn, "ALTER DATABASE "+database+" SURVIVE REGION FAILURE"))
+	requireSQLState(t, "42602", tryExec(t, conn, "ALTER DATABASE "+database+` ADD REGION IF NOT EXISTS "mars"`))
+}
