@@ -100,13 +100,13 @@ var (
 // checkText runs the checks that need only the statement's text.
 func checkText(st *statement, tokens []string) *refusal {
 	upper := " " + strings.Join(tokens, " ") + " "
-	for _, feature := range []struct{ token, code, reason string }{
-		{token: " COLLATE ", code: notSupported, reason: "COLLATE is not needed: CockroachDB compares strings bytewise"},
-		{token: " PG_ADVISORY", code: notSupported, reason: "advisory locks have no effect on CockroachDB"},
-		{token: " PG_TRY_ADVISORY", code: notSupported, reason: "advisory locks have no effect on CockroachDB"},
-		{token: " PG_NOTIFY", code: notSupported, reason: "CockroachDB does not support notifications"},
+	for _, feature := range []struct{ keyword, code, reason string }{
+		{keyword: " COLLATE ", code: notSupported, reason: "COLLATE is not needed: CockroachDB compares strings bytewise"},
+		{keyword: " PG_ADVISORY", code: notSupported, reason: "advisory locks have no effect on CockroachDB"},
+		{keyword: " PG_TRY_ADVISORY", code: notSupported, reason: "advisory locks have no effect on CockroachDB"},
+		{keyword: " PG_NOTIFY", code: notSupported, reason: "CockroachDB does not support notifications"},
 	} {
-		if strings.Contains(upper, feature.token) {
+		if strings.Contains(upper, feature.keyword) {
 			return refuse(feature.code, "%s", feature.reason)
 		}
 	}

@@ -84,8 +84,10 @@ func run(t *testing.T, n *Network) {
 	})
 }
 
-// send sends count UDP packets to the peer port of a host. It returns the travel time of each packet that arrives.
-func (n fakeNetwork) send(from, to string, count int) []time.Duration {
+// send sends count UDP packets from eu-1 to the peer port of a host. It returns the travel time
+// of each packet that arrives.
+func (n fakeNetwork) send(to string, count int) []time.Duration {
+	const from = "eu-1"
 	packet := make([]byte, virtioHeaderSize+minIPHeaderSize+8)
 	ip := packet[virtioHeaderSize:]
 	ip[0], ip[9] = 0x45, protocolUDP
@@ -111,7 +113,7 @@ func (n fakeNetwork) send(from, to string, count int) []time.Duration {
 func TestLatencyAppliesOnlyBetweenRegions(t *testing.T) {
 	withFakeNetwork(t, func(t *testing.T, n fakeNetwork) {
 		for to, want := range map[string]time.Duration{"eu-2": 0, Harness: 0, "us-1": rtt / 2, "us-proxy": rtt / 2} {
-			require.Equal(t, []time.Duration{want}, n.send("eu-1", to, 1), to)
+			require.Equal(t, []time.Duration{want}, n.send(to, 1), to)
 		}
 	})
 }
@@ -135,7 +137,7 @@ func TestCutDropsOnlyMatchingPackets(t *testing.T) {
 				cut := n.Impair(Impairment{Cut: true}, test.link)
 				var dropped []string
 				for _, to := range []string{Harness, "eu-2", "us-1", "us-client", "us-proxy"} {
-					if len(n.send("eu-1", to, 1)) == 0 {
+					if len(n.send(to, 1)) == 0 {
 						dropped = append(dropped, to)
 					}
 				}
@@ -149,7 +151,7 @@ func TestCutDropsOnlyMatchingPackets(t *testing.T) {
 func TestLossDropsItsShareOfPackets(t *testing.T) {
 	withFakeNetwork(t, func(t *testing.T, n fakeNetwork) {
 		loss := n.Impair(Impairment{Loss: 0.2}, Link{})
-		arrived := n.send("eu-1", "eu-2", 1000)
+		arrived := n.send("eu-2", 1000)
 		require.InDelta(t, 200, loss.Affected(), 50)
 		require.Len(t, arrived, 1000-int(loss.Affected()))
 	})
@@ -158,7 +160,7 @@ func TestLossDropsItsShareOfPackets(t *testing.T) {
 func TestDuplicateRepeatsItsShareOfPackets(t *testing.T) {
 	withFakeNetwork(t, func(t *testing.T, n fakeNetwork) {
 		duplicate := n.Impair(Impairment{Duplicate: 0.2}, Link{})
-		arrived := n.send("eu-1", "eu-2", 1000)
+		arrived := n.send("eu-2", 1000)
 		require.InDelta(t, 200, duplicate.Affected(), 50)
 		require.Len(t, arrived, 1000+int(duplicate.Affected()))
 	})
@@ -168,9 +170,9 @@ func TestDelayOfOverlappingFaultsIsTheLongest(t *testing.T) {
 	withFakeNetwork(t, func(t *testing.T, n fakeNetwork) {
 		long := n.Impair(Impairment{Delay: time.Minute}, Link{From: "eu"})
 		n.Impair(Impairment{Delay: time.Second}, Link{To: "us"})
-		require.Equal(t, []time.Duration{rtt/2 + time.Minute}, n.send("eu-1", "us-1", 1))
+		require.Equal(t, []time.Duration{rtt/2 + time.Minute}, n.send("us-1", 1))
 		long.Heal()
-		require.Equal(t, []time.Duration{rtt/2 + time.Second}, n.send("eu-1", "us-1", 1))
+		require.Equal(t, []time.Duration{rtt/2 + time.Second}, n.send("us-1", 1))
 		require.EqualValues(t, 1, long.Affected())
 	})
 }
@@ -180,7 +182,7 @@ func TestJitterIsRandomAndRepeatable(t *testing.T) {
 	for i := range runs {
 		withFakeNetwork(t, func(_ *testing.T, n fakeNetwork) {
 			n.Impair(Impairment{Jitter: time.Second}, Link{})
-			runs[i] = n.send("eu-1", "eu-2", 100)
+			runs[i] = n.send("eu-2", 100)
 		})
 	}
 	require.Equal(t, runs[0], runs[1], "the same seed gives the same delays")

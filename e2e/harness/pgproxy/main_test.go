@@ -65,7 +65,7 @@ func connect(t *testing.T, url string) *pgx.Conn {
 	conn, err := pgx.Connect(t.Context(), url)
 	require.NoError(t, err)
 	t.Cleanup(func() {
-		_ = conn.Close(context.Background()) // a fault may have broken the connection
+		_ = conn.Close(context.WithoutCancel(t.Context())) // a fault may have broken the connection
 		<-conn.PgConn().CleanupDone()
 	})
 	return conn
