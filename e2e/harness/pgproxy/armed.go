@@ -37,7 +37,7 @@ type ArmedFault struct {
 // fault triggers.
 func (p *Proxy) Arm(f Fault) *ArmedFault {
 	a := &ArmedFault{
-		fault: f, remaining: max(f.nth, 1),
+		fault: f, remaining: max(f.Nth, 1),
 		triggered: make(chan struct{}), healed: make(chan struct{}), done: make(chan struct{}),
 	}
 	p.mu.Lock()
@@ -79,8 +79,8 @@ func (a *ArmedFault) Outcome() Outcome {
 func (a *ArmedFault) markTriggered() {
 	a.triggerOnce.Do(func() {
 		close(a.triggered)
-		if a.fault.healAfter > 0 {
-			time.AfterFunc(a.fault.healAfter, a.Heal)
+		if a.fault.After > 0 {
+			time.AfterFunc(a.fault.After, a.Heal)
 		}
 	})
 }

@@ -49,18 +49,20 @@ type Fault struct {
 	Name string
 	When Trigger
 	Link LinkState
+	// Nth is the occurrence of When that triggers the fault. Zero means the first.
+	Nth int
+	// After is the time from the trigger until the fault heals by itself. Zero means that only Heal ends the fault.
+	After time.Duration
 
-	nth         int  // the occurrence of When that activates the fault; 0 means the first
 	anySession  bool // see InAnySession
 	delivery    commitDelivery
 	stallClient bool          // the client's connection stays open, but carries no more data
-	healAfter   time.Duration // 0 means that only Heal ends the fault
 	delay       time.Duration // added to each flush and each reply if Link is delayed
 }
 
 // OnNth returns a copy of the fault that triggers on the n-th matching event instead of the first.
 func (f Fault) OnNth(n int) Fault {
-	f.nth = n
+	f.Nth = n
 	return f
 }
 
@@ -73,7 +75,7 @@ func (f Fault) InAnySession() Fault {
 
 // HealAfter returns a copy of the fault that heals by itself, d after it has triggered.
 func (f Fault) HealAfter(d time.Duration) Fault {
-	f.healAfter = d
+	f.After = d
 	return f
 }
 
