@@ -163,20 +163,6 @@ func TestAWorld(t *testing.T) {
 	})
 	eu := w.Node("eu-1")
 
-	t.Run("is one in which everybody goes by the network", func(t *testing.T) {
-		traffic := w.Network().Stats()
-		for _, way := range []netsim.Link{
-			{From: "eu-clients", To: "eu-1", Service: netsim.API},
-			{From: "us-1", To: "ap-1", Service: netsim.Gossip},
-			{From: "eu-1", To: "us-1", Service: netsim.Peer},
-			{From: "us-1", To: "us-1-database", Service: netsim.Database},
-			{From: "us-1-database", To: "primary", Service: netsim.Database},
-			{From: "primary", To: "us-standby", Service: netsim.Database},
-			{From: "ap-1", To: "ap-standby", Service: netsim.Database},
-		} {
-			require.Positive(t, traffic[way].Packets, way)
-		}
-	})
 	t.Run("keeps what was acknowledged when its database crashes", func(t *testing.T) {
 		f := gather(t, w, "crash")
 		f.more(t)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net"
 	"net/netip"
 	"syscall"
@@ -110,17 +109,4 @@ func (n *Network) Dialer(host string) *net.Dialer {
 		}}
 	}
 	return &net.Dialer{LocalAddr: &net.TCPAddr{IP: h.addr.AsSlice()}, Control: setDialOptions}
-}
-
-// Stats describes the traffic on one link.
-type Stats struct {
-	// Packets counts the packets sent, including the packets that a fault dropped.
-	Packets int64
-}
-
-// Stats returns the traffic so far, by source host, destination host and service.
-func (n *Network) Stats() map[Link]Stats {
-	n.router.mu.Lock()
-	defer n.router.mu.Unlock()
-	return maps.Clone(n.router.stats)
 }

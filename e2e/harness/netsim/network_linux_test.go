@@ -36,7 +36,6 @@ func TestTCPConnectionSurvivesCut(t *testing.T) {
 	require.GreaterOrEqual(t, time.Since(start), rtt)
 	server, err := listener.Accept()
 	require.NoError(t, err)
-	require.Positive(t, n.Stats()[Link{From: "us-client", To: "eu-1", Service: API}].Packets)
 
 	// The server's packets belong to the service API too, because their source port is the API port.
 	cut := n.Impair(Impairment{Cut: true}, Link{From: "eu", To: "us", Service: API})

@@ -44,14 +44,10 @@ type router struct {
 
 	mu     sync.Mutex
 	faults []*ActiveFault // guarded by mu
-	stats  map[Link]Stats // guarded by mu
 }
 
 func newRouter(cfg Config) *router {
-	return &router{
-		rtt: cfg.RTT, seed: cfg.Seed, delayed: newDelayQueue(),
-		hosts: map[netip.Addr]*host{}, stats: map[Link]Stats{},
-	}
+	return &router{rtt: cfg.RTT, seed: cfg.Seed, hosts: map[netip.Addr]*host{}, delayed: newDelayQueue()}
 }
 
 // connect adds a port for a device and the hosts that share the device. Call it before run.
@@ -102,7 +98,7 @@ func (r *router) route(source *port, packet []byte) error {
 	if from == nil || to == nil || from.port != source {
 		return nil // for example, IPv6 neighbour discovery
 	}
-	for _, delay := range r.countAndImpair(from, to, h.service) {
+	for _, delay := range r.impair(from, to, h.service) {
 		if delay += r.latency(from, to); delay > 0 {
 			r.delayed.add(time.Now().Add(delay), to.port, packet)
 		} else if err := to.port.send(packet); err != nil {
@@ -112,13 +108,10 @@ func (r *router) route(source *port, packet []byte) error {
 	return nil
 }
 
-// countAndImpair records a packet in the statistics and applies the matching faults. It returns
-// the extra delay of each copy to deliver.
-func (r *router) countAndImpair(from, to *host, service Service) []time.Duration {
+// impair applies the matching faults to a packet. It returns the extra delay of each copy to deliver.
+func (r *router) impair(from, to *host, service Service) []time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	link := Link{From: from.Name, To: to.Name, Service: service}
-	r.stats[link] = Stats{Packets: r.stats[link].Packets + 1}
 	var matching []*ActiveFault
 	for _, f := range r.faults {
 		if f.matches(from, to, service) {
