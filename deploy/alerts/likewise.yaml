@@ -1,6 +1,6 @@
-# Alerts for Prometheus. Each says what is wrong for whom, and where to look. The
-# thresholds suit the defaults of likewise serve. Nodes must be scraped as the job
-# "likewise", with a label region: see compose/prometheus.yaml and k8s/monitoring.
+# Alert rules for Prometheus. The thresholds suit the defaults of "likewise serve".
+# Prometheus must scrape the nodes with job="likewise" and a region label: see
+# compose/prometheus.yaml and k8s/monitoring.
 groups:
   - name: likewise
     rules:
@@ -9,27 +9,27 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} in {{ $labels.region }} does not answer"
-          description: The others serve its slots meanwhile. Look at its last log lines.
+          summary: "Prometheus cannot scrape {{ $labels.instance }} in {{ $labels.region }}"
+          description: Other nodes serve this node's slots. Read its last log lines, and restart it.
 
-      # Where nodes are discovered, those that are gone are asked no more, and have no
-      # "up": nodes seen within a day count as 0.
+      # A node that leaves service discovery has no "up" series any more.
+      # The query counts such a node as down for a day.
       - alert: LikewiseRegionDown
         expr: |
           sum by (region) (up{job="likewise"} or 0 * max_over_time(up{job="likewise"}[1d])) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "no node of {{ $labels.region }} answers"
-          description: Callers near it cross regions, if their balancer lets them. If they were taken away for good, silence this for a day.
+          summary: "Prometheus cannot scrape any node in {{ $labels.region }}"
+          description: Check the region's network, and send its clients to another region. If you removed the region, silence this alert for a day.
 
       - alert: LikewiseNoTargets
         expr: absent(up{job="likewise", region!=""})
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: Prometheus knows no node at all
-          description: None runs, or none is found under job="likewise" with a region. No other alert can fire.
+          summary: Prometheus has no Likewise node to scrape
+          description: No target has job="likewise" and a region label. Check that nodes run, then check the scrape configuration.
 
       - alert: LikewiseCallsFail
         expr: |
@@ -39,7 +39,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "more than 1 % of the calls to {{ $labels.region }} fail"
-          description: See likewise_storage_attempt_failures_total for the database and likewise_regions_forwarded_total for the ways between nodes.
+          description: See likewise_storage_attempt_failures_total for database failures, and likewise_regions_forwarded_total for failures between nodes.
 
       # Any client can cause this alert, so it is never critical.
       - alert: LikewiseCallsCanceled
@@ -58,7 +58,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.region }} refuses calls because its queues are full"
-          description: Commits are slower than what arrives. See likewise_storage_commit_seconds and likewise_storage_batch_writes.
+          description: Writes arrive faster than the database commits them. See likewise_storage_commit_seconds and likewise_storage_batch_writes.
 
       - alert: LikewiseLimitsRefuse
         expr: sum by (limit) (rate(likewise_limits_refusals_total[5m])) > 1
@@ -73,44 +73,44 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.region }} cannot commit, or waits for locks in vain"
-          description: Writes of the slots concerned are answered UNAVAILABLE. Look at the database.
+          summary: "transactions in {{ $labels.region }} cannot commit, or time out on locks"
+          description: The affected writes fail with UNAVAILABLE. Check that the database runs, and look for sessions that hold locks.
 
       - alert: LikewiseOutcomesUnknown
         expr: sum by (region) (increase(likewise_storage_writes_total{outcome="unknown"}[10m])) > 0
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.region }} has told callers that an outcome is unknown"
-          description: The database vanished in mid-commit and could not be asked in time. Callers repeat under their idempotency keys.
+          summary: "writes in {{ $labels.region }} ended with an unknown outcome"
+          description: A node lost the database during a commit, and could not look up the result in time. Clients must retry with the same idempotency key.
 
       - alert: LikewiseNegativeCountRefused
         expr: sum by (region) (increase(likewise_storage_refused_negatives_total[1h])) > 0
         labels: {severity: critical}
         annotations:
-          summary: a count would have fallen below zero
-          description: A stored count had drifted from the rows. Run likewise verify --all.
+          summary: a write would have made a count negative
+          description: A stored count differs from the reactions. Run "likewise verify --all" to find the video.
 
       - alert: LikewiseCountSaturated
         expr: sum by (region) (increase(likewise_regions_counts_saturated_total[1h])) > 0
         labels: {severity: critical}
         annotations:
-          summary: counter shards add up to more than a count can be
-          description: One of them is broken. Run likewise verify --all.
+          summary: the sum of a video's counter shards overflows
+          description: A counter shard is corrupt. Run "likewise verify --all" to find the video.
 
       - alert: LikewisePanics
         expr: sum by (region) (increase(likewise_regions_panics_total[1h])) > 0
         labels: {severity: critical}
         annotations:
-          summary: "a call to {{ $labels.region }} has panicked"
-          description: It is a bug. The log has the stack.
+          summary: "a call in {{ $labels.region }} panicked"
+          description: This is a bug in Likewise. Report the bug with the stack trace from the node's log.
 
       - alert: LikewiseCountsAreOld
         expr: histogram_quantile(0.99, sum by (region, le) (rate(likewise_regions_counts_age_seconds_bucket[5m]))) > 10
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "1 % of the counts answered in {{ $labels.region }} are older than 10 s"
-          description: They say so in as_of. See likewise_regions_count_loads_total for loads that fail.
+          summary: "more than 1 % of the counts served in {{ $labels.region }} are older than 10 s"
+          description: The field as_of shows clients the age. Check replica lag, and look for errors in likewise_regions_count_loads_total.
 
       - alert: LikewiseCountLoadsFail
         expr: |
@@ -119,32 +119,32 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "more than 10 % of the loads of counts fail in {{ $labels.region }}"
-          description: Cached counts are answered meanwhile, and get older.
+          summary: "more than 10 % of the count queries in {{ $labels.region }} fail"
+          description: Nodes serve cached counts, which grow older. Check the standby and the primary.
 
       - alert: LikewiseCopyLags
         expr: max by (region) (likewise_storage_follower_lag_seconds) > 30
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "the copy of the database in {{ $labels.region }} is {{ $value | humanizeDuration }} behind"
-          description: Counts there come from the writer's side, or say that they are old. See likewise_storage_follower_state.
+          summary: "replica lag in {{ $labels.region }} is {{ $value | humanizeDuration }}"
+          description: Nodes read counts from the primary, or serve old counts. See likewise_storage_follower_state.
 
       - alert: LikewiseCopyIsOfNoUse
         expr: max by (region, state) (likewise_storage_follower_state{state=~"down|foreign|promoted|silent|ahead"}) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "the copy of the database in {{ $labels.region }} is {{ $labels.state }}"
-          description: Counts there come from the writer's side. The nodes' logs say what they met.
+          summary: "nodes cannot use the standby in {{ $labels.region }} (state {{ $labels.state }})"
+          description: Nodes read counts from the primary. The nodes' logs give the reason. Check --replica-url, and start or rebuild the standby.
 
       - alert: LikewiseHeartbeatFails
         expr: max by (region) (likewise_storage_heartbeat_failing) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "nodes of {{ $labels.region }} do not reach the primary database"
-          description: Their counts grow older, and their writes wait or fail.
+          summary: "nodes in {{ $labels.region }} cannot reach the primary database"
+          description: Writes wait or fail, and counts grow older. Check the network and the primary.
 
       - alert: LikewiseClockSetBack
         expr: max(likewise_storage_heartbeat_ahead_seconds) > 1
@@ -152,39 +152,39 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "the primary's clock was set back by {{ $value | humanizeDuration }}"
-          description: Standbys are of no use until it has caught up.
+          description: Nodes cannot use standbys until the clock catches up. Check the primary's time synchronization.
 
       - alert: LikewiseNodeNameTwice
         expr: max by (region) (likewise_routing_name_conflicts) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: two processes run under one name
-          description: Stop one, or give it a --name of its own.
+          summary: two processes use the same node name
+          description: Stop one process, or give it another --name.
 
       - alert: LikewiseTopologiesDiffer
         expr: max by (region) (likewise_routing_topology_conflicts) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: nodes of one map use two databases
-          description: Compare their --database-url.
+          summary: nodes of one cluster use different databases
+          description: Compare the nodes' --database-url and --schema, and stop the misconfigured nodes.
 
       - alert: LikewiseTopologyBehind
         expr: (likewise_routing_topology_epoch_heard - likewise_routing_topology_epoch) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has heard of a topology that it cannot read"
-          description: It sends writes to old homes, which costs time. See likewise_routing_topology_read_failures_total.
+          summary: "{{ $labels.instance }} cannot read the newest topology from the database"
+          description: The node routes writes by the old topology, which is correct but slower. See likewise_routing_topology_read_failures_total.
 
       - alert: LikewiseCutOff
         expr: likewise_routing_seeds_missing > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} misses {{ $value }} of the nodes that it should find"
-          description: They are down, the network is cut, or they have another --gossip-key.
+          summary: "{{ $labels.instance }} cannot find {{ $value }} of its seed nodes by gossip"
+          description: Check that the missing nodes run, are reachable, and have the same --gossip-key.
 
       - alert: LikewiseProjectionLags
         expr: max(likewise_projection_lag_seconds) > 10
@@ -214,8 +214,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: old rows are not deleted, and the database grows
-          description: Search the logs for "old rows". Otherwise check the projection, or raise --sweep-rate.
+          summary: expired rows are not being deleted, so the database grows
+          description: Search the logs for "old rows". Without such a line, check the projection, or raise --sweep-rate.
 
       - alert: LikewiseErasureLags
         expr: max(likewise_erasure_pending_seconds) > 86400

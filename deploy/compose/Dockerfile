@@ -1,5 +1,5 @@
-# The likewise binary, and nothing else that a node needs. Build it from the top of
-# the repository: docker build -f deploy/compose/Dockerfile -t likewise .
+# An image that contains only the likewise binary. Build it from the root of the
+# repository: docker build -f deploy/compose/Dockerfile -t likewise .
 FROM golang:1.26-alpine AS build
 WORKDIR /src
 COPY go.mod go.sum ./

@@ -1,10 +1,10 @@
 # Likewise on CockroachDB, three regions on one machine: nine CockroachDB nodes, six
-# Likewise nodes, a load balancer, Prometheus and Grafana. It is for looking around;
-# the ways in are on 127.0.0.1 alone, and CockroachDB runs without TLS and password.
+# Likewise nodes, a load balancer, Prometheus and Grafana. Use it only to try Likewise:
+# CockroachDB runs without TLS and passwords. All ports are published on 127.0.0.1.
 #
 #   ./prepare && docker compose up --build --detach
 #
-# See ../README.md, also for what has not been run.
+# ../README.md describes this setup, and which parts of it are untested.
 name: likewise
 
 x-cockroach: &cockroach
@@ -38,7 +38,7 @@ x-environment: &environment
   LIKEWISE_PEER_CA: /secrets/ca.pem
   LIKEWISE_PEER_CERT: /secrets/node.pem
   LIKEWISE_PEER_KEY: /secrets/node.key
-  LIKEWISE_MAX_CLOCK_OFFSET: 250ms # as --max-offset of the CockroachDB nodes
+  LIKEWISE_MAX_CLOCK_OFFSET: 250ms # must equal --max-offset of the CockroachDB nodes
   LIKEWISE_DEV_SECRET: "true" # for development only: any client can mint tokens
   LIKEWISE_DEV_SECRET_PUBLIC: "true" # nodes listen on 0.0.0.0 in their containers; ports are published on loopback only
 
@@ -55,7 +55,7 @@ services:
       - --cache=128MiB
       - --max-sql-memory=128MiB
     volumes: ["roach-eu-1:/cockroach/cockroach-data"]
-    ports: ["127.0.0.1:8090:8080"] # its console
+    ports: ["127.0.0.1:8090:8080"] # CockroachDB's web console
     networks: [database, front] # a port of an internal network cannot be published
 
   roach-eu-2:
@@ -154,7 +154,8 @@ services:
       - --cache=128MiB
       - --max-sql-memory=128MiB
     volumes: ["roach-ap-3:/cockroach/cockroach-data"]
-  # Makes the nine a cluster, sets what an operator sets, and makes the database.
+
+  # Initializes the CockroachDB cluster, applies its settings, and creates the database.
   init:
     <<: *cockroach
     restart: "no"
@@ -162,7 +163,7 @@ services:
     volumes: [../k8s/prepare/cockroach-init.sh:/init.sh:ro]
     depends_on: [roach-eu-1, roach-us-1, roach-ap-1]
 
-  # Builds the image for all, and prepares the database.
+  # Builds the image that all Likewise nodes use, and creates the schema and the roles.
   migrate:
     <<: *likewise
     build:
@@ -252,7 +253,7 @@ services:
       LIKEWISE_REPLICA_URL: postgres://likewise_counts_reader@roach-ap-2:26257,roach-ap-3:26257,roach-ap-1:26257/likewise?sslmode=disable
       LIKEWISE_SWEEP_URL: postgres://likewise_sweep@roach-ap-2:26257,roach-ap-3:26257,roach-ap-1:26257/likewise?sslmode=disable
 
-  # 8080: any region; 8081: eu, 8082: us, 8083: ap.
+  # Port 8080 balances over all regions. Port 8081 prefers eu, 8082 us, and 8083 ap.
   balancer:
     image: haproxy:${HAPROXY_TAG:-3.2-alpine}
     networks: [front]
@@ -280,7 +281,7 @@ services:
     networks: [front]
     ports: ["127.0.0.1:3000:3000"]
     environment:
-      GF_AUTH_ANONYMOUS_ENABLED: "true" # it shows figures, and listens on this machine alone
+      GF_AUTH_ANONYMOUS_ENABLED: "true" # anonymous users can only view, and the port is on loopback
       GF_AUTH_ANONYMOUS_ORG_ROLE: Viewer
       GF_ANALYTICS_REPORTING_ENABLED: "false"
       GF_ANALYTICS_CHECK_FOR_UPDATES: "false"

@@ -1,8 +1,8 @@
-# cert-manager makes these by ../issuer, with a CA that is the same in all regions.
-# Processes read them once, when they start: restart the two StatefulSets within the
-# month between a renewal and the end of the old one.
+# cert-manager issues these certificates through ../issuer. All regions share one CA.
+# Processes read certificates only at startup. After a renewal, restart both StatefulSets
+# within 30 days, before the old certificates expire.
 
-# Calls between Likewise nodes, in both directions.
+# Likewise nodes use this certificate as client and as server when they call each other.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
@@ -17,7 +17,8 @@ spec:
   duration: 2160h
   renewBefore: 720h
 ---
-# A CockroachDB node, to clients and to other nodes. The user "node" is its own.
+# CockroachDB nodes present this certificate to clients and to each other.
+# CockroachDB requires the common name "node".
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
@@ -39,7 +40,8 @@ spec:
   duration: 2160h
   renewBefore: 720h
 ---
-# The users of a Likewise node, one for each of its pools: see likewise migrate --roles.
+# Client certificates for the database roles, one for each connection pool of a Likewise node.
+# "likewise migrate --roles" creates the roles.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:

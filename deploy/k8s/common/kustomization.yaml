@@ -1,4 +1,4 @@
-# What holds for everything in every region: a label, and which images run.
+# Settings that all regions share: a label, and the images to run.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 labels:

@@ -1,6 +1,5 @@
-# The CA that all regions have in common. cert-manager looks for the secret in a
-# namespace of its own ("cert-manager", unless it was told another one), so that
-# nothing in a region's namespace can read the CA's key.
+# The CA that all regions share. cert-manager reads the secret from its own namespace,
+# "cert-manager" by default. Pods in a region's namespace therefore cannot read the CA's key.
 apiVersion: cert-manager.io/v1
 kind: ClusterIssuer
 metadata:

@@ -1,5 +1,5 @@
-# Once in each Kubernetes cluster, before the regions in it: who signs their
-# certificates. It belongs to no namespace.
+# The issuer that signs the regions' certificates. It has no namespace. Apply it once to
+# each Kubernetes cluster, before you apply a region.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources: [issuer.yaml]

@@ -1,5 +1,5 @@
-# The alerts and the dashboard want the labels job="likewise", and region, which is
-# what follows "likewise-" in the name of the namespace.
+# The alerts and the dashboard need the labels job="likewise" and region.
+# The region label comes from the namespace: likewise-eu gives region="eu".
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
@@ -25,7 +25,7 @@ spec:
       path: /_status/vars
       tlsConfig:
         ca: {secret: {name: cockroachdb-node, key: ca.crt}}
-        serverName: cockroachdb-public # a name in the nodes' certificate: they are called by address
+        serverName: cockroachdb-public # Prometheus connects by IP address, which the certificate does not list
       relabelings:
         - {sourceLabels: [__meta_kubernetes_pod_label_app_kubernetes_io_name], targetLabel: job}
         - {sourceLabels: [__meta_kubernetes_namespace], regex: likewise-(.+), targetLabel: region}

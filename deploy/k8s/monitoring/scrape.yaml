@@ -1,7 +1,7 @@
-# For a Prometheus without the operator: a file of its scrape_config_files. Its service
-# account must be allowed to list and watch pods in these namespaces. The alerts and
-# the dashboard want the labels job="likewise", and region, which is what follows
-# "likewise-" in the name of the namespace.
+# Scrape configuration for Prometheus without the operator. Add this file to scrape_config_files.
+# Prometheus' service account needs the right to list and watch pods in the namespaces below.
+# The alerts and the dashboard need the labels job="likewise" and region.
+# The region label comes from the namespace: likewise-eu gives region="eu".
 scrape_configs:
   - job_name: likewise
     kubernetes_sd_configs:
@@ -18,7 +18,7 @@ scrape_configs:
     metrics_path: /_status/vars
     tls_config:
       ca_file: /etc/prometheus/likewise-ca.pem # tls.crt of the secret likewise-ca
-      server_name: cockroachdb-public # a name in the nodes' certificate: they are called by address
+      server_name: cockroachdb-public # Prometheus connects by IP address, which the certificate does not list
     kubernetes_sd_configs:
       - {role: pod, namespaces: {names: [likewise-eu, likewise-us, likewise-ap]}}
     relabel_configs:

@@ -1,5 +1,5 @@
-# The user root, who makes the cluster and the database. Delete the secret as well
-# once all is prepared: no node needs it.
+# The client certificate of the database user root. Only the two jobs use it.
+# Delete the certificate and its secret when the jobs have finished.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:

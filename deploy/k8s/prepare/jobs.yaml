@@ -4,7 +4,7 @@ metadata:
   name: cockroachdb-init
 spec:
   backoffLimit: 20
-  ttlSecondsAfterFinished: 86400 # a day, to read its log
+  ttlSecondsAfterFinished: 86400 # keeps the job's log for a day
   template:
     metadata:
       labels: {app.kubernetes.io/name: cockroachdb-init}
@@ -45,14 +45,14 @@ spec:
               - {key: tls.crt, path: client.root.crt}
               - {key: tls.key, path: client.root.key}
 ---
-# Fails and is tried again until the database is there.
+# Kubernetes retries this job until cockroachdb-init has created the database.
 apiVersion: batch/v1
 kind: Job
 metadata:
   name: likewise-migrate
 spec:
   backoffLimit: 20
-  ttlSecondsAfterFinished: 86400 # a day, to read its log
+  ttlSecondsAfterFinished: 86400 # keeps the job's log for a day
   template:
     metadata:
       labels: {app.kubernetes.io/name: likewise-migrate}

@@ -1,7 +1,7 @@
-# Makes the CockroachDB nodes of all regions a cluster, and prepares the database
-# for Likewise. It is a target of its own, beside the region eu: the template of a
-# Job cannot be changed, so one that is there must be deleted before the next
-# apply. Both jobs wait for what they need, and do no harm when run again.
+# Two jobs that initialize the CockroachDB cluster and create Likewise's schema. They run
+# in the namespace of the region eu, and it is safe to run them again.
+# They are not part of that region's overlay, because a Job's template is immutable.
+# Delete the jobs before you apply a new version.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: likewise-eu

@@ -6,4 +6,4 @@ labels:
     includeSelectors: true
 configMapGenerator:
   - name: cockroachdb
-    literals: [REGION=none] # each region's overlay says which
+    literals: [REGION=none] # each region's overlay sets the value

@@ -1,4 +1,4 @@
-# The gateways of this region, for Likewise's nodes.
+# Likewise nodes connect to their region's CockroachDB nodes through this Service.
 apiVersion: v1
 kind: Service
 metadata:
@@ -8,7 +8,8 @@ spec:
     - {name: sql, port: 26257, targetPort: sql}
     - {name: http, port: 8080, targetPort: http}
 ---
-# Where the nodes of all regions find each other, by name, before they are ready.
+# This headless Service gives each CockroachDB pod a DNS name, even before the pod is ready.
+# The nodes of all regions use these names to join the cluster.
 apiVersion: v1
 kind: Service
 metadata:

@@ -46,12 +46,12 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
             - name: REGION
               valueFrom: {configMapKeyRef: {name: cockroachdb, key: REGION}}
-            # A mounted secret's files are its group's, whom this pod has to itself.
+            # CockroachDB rejects a key that the group can read. Only this pod's processes are in the group.
             - {name: COCKROACH_SKIP_KEY_PERMISSION_CHECK, value: "true"}
           ports:
             - {name: sql, containerPort: 26257}
             - {name: http, containerPort: 8080}
-          # Ready means part of a cluster, and not draining.
+          # A node is ready if it has joined the cluster and is not draining.
           readinessProbe:
             httpGet: {path: "/health?ready=1", port: http, scheme: HTTPS}
             periodSeconds: 5

@@ -1,5 +1,5 @@
-# Where callers of this region go in. Every node takes every call. It is plain HTTP:
-# an Ingress or a Gateway in front ends the callers' TLS.
+# The API for this region's clients. Every node serves every call. The Service uses plain
+# HTTP, so terminate TLS in an Ingress or a Gateway.
 apiVersion: v1
 kind: Service
 metadata:
@@ -8,7 +8,8 @@ spec:
   ports:
     - {name: http, port: 80, targetPort: http, appProtocol: kubernetes.io/h2c}
 ---
-# Where nodes find each other, by name, before they are ready.
+# This headless Service gives each pod a DNS name, even before the pod is ready.
+# Nodes use these names to join gossip and to call each other.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,4 +1,5 @@
-# A StatefulSet for its names: slots follow a node's name over restarts.
+# A StatefulSet gives each pod a stable name. Slots are assigned by node name, so a
+# restarted node gets the same slots again.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -11,7 +12,7 @@ spec:
   template:
     spec:
       automountServiceAccountToken: false
-      enableServiceLinks: false # a service "likewise" would set LIKEWISE_ variables
+      enableServiceLinks: false # otherwise the Service "likewise" would add LIKEWISE_ variables
       terminationGracePeriodSeconds: 30 # above --drain-delay (4s) plus --drain-timeout (10s)
       securityContext:
         runAsNonRoot: true
@@ -49,7 +50,7 @@ spec:
               valueFrom: {secretKeyRef: {name: likewise-gossip, key: key}}
           ports:
             - {name: http, containerPort: 8080}
-            - {name: ops, containerPort: 8180} # in no Service: metrics and profiles need no token
+            - {name: ops, containerPort: 8180} # no Service exposes this port: metrics and profiles need no token
             - {name: gossip, containerPort: 7946}
             - {name: gossip-udp, containerPort: 7946, protocol: UDP}
             - {name: peers, containerPort: 7947}
@@ -62,7 +63,7 @@ spec:
             httpGet: {path: /healthz, port: http}
             periodSeconds: 2
             failureThreshold: 60
-          # That it listens is enough: a database that is away is no reason to restart.
+          # This probe checks only the port, because restarting a node does not fix a database outage.
           livenessProbe:
             tcpSocket: {port: http}
             periodSeconds: 10

@@ -1,4 +1,4 @@
-# The region ap: its own namespace, in a cluster of its own or in one of all regions.
+# The region ap. It has its own namespace, so regions can share a Kubernetes cluster.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: likewise-ap
