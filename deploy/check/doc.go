@@ -1,6 +1,9 @@
-// Package check holds the checks of the files in deploy, which nothing else reads
-// before an operator does. They are tests: go -C deploy/check test ./...
+// Package check tests the files in deploy that operators use: the Kubernetes
+// manifests, the Compose project, the alerts and the dashboard. It also lints the
+// GitHub workflows.
 //
-// The module is apart from the service's, as it needs kustomize, the API types of
-// Kubernetes, the loader of Compose files and the parser of PromQL.
+// The tests start no container. They need kubectl, kubectl-convert, docker-compose,
+// promtool, actionlint and openssl. The script with-programs installs missing ones:
+//
+//	e2e/environments/with-programs go test -tags environments ./deploy/check
 package check

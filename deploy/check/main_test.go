@@ -1,98 +1,95 @@
+//go:build environments
+
 package check
 
 import (
-	"fmt"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
+	"gopkg.in/yaml.v3"
+
+	"likewise/e2e/harness/testcluster"
 )
 
-// What the tests of this process share, each made when it is first asked for.
-var (
-	// binary is the program whose flags are asked: that of LIKEWISE_BINARY, an
-	// absolute path, or else one that is built.
-	binary func() (string, error)
-	// material is what deploy/compose/prepare makes.
-	material func() (prepared, error)
-)
+func TestMain(m *testing.M) { testcluster.Main(m) }
 
-func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "likewise-deploy-")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	binary = sync.OnceValues(func() (string, error) { return findBinary(dir) })
-	material = sync.OnceValues(func() (prepared, error) { return prepare(filepath.Join(dir, "compose")) })
-	goleak.VerifyTestMain(m, goleak.Cleanup(func(status int) {
-		os.RemoveAll(dir)
-		os.Exit(status)
-	}))
-}
-
-func findBinary(dir string) (string, error) {
-	if path := os.Getenv("LIKEWISE_BINARY"); path != "" {
-		return exec.LookPath(path)
-	}
-	path := filepath.Join(dir, "likewise")
-	out, err := exec.Command("go", "build", "-C", "../..", "-buildvcs=false", "-o", path, "./cmd/likewise").CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("building likewise: %w\n%s", err, out)
-	}
-	return path, nil
-}
-
-// program is a call of likewise as a deployment makes it.
-type program struct {
-	name    string
-	command string
-	env     map[string]string
-}
-
-// requireParsed wants the binary to take every variable as a flag of its command,
-// with a value that will do, and to go on to the database, which is nowhere.
-func requireParsed(t *testing.T, p program) {
+// run runs a program that must succeed, and returns its standard output.
+func run(t *testing.T, stdin []byte, program string, args ...string) []byte {
 	t.Helper()
-	path, err := binary()
+	_, err := exec.LookPath(program)
+	require.NoError(t, err, "run this test through e2e/environments/with-programs")
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), program, args...)
+	cmd.Stdin, cmd.Stderr = bytes.NewReader(stdin), &stderr
+	stdout, err := cmd.Output()
+	require.NoError(t, err, "%s:\n%s%s", cmd, stdout, &stderr)
+	return stdout
+}
+
+func readFile(t *testing.T, path string) []byte {
+	t.Helper()
+	text, err := os.ReadFile(path)
 	require.NoError(t, err)
-	made, err := material()
+	return text
+}
+
+func toJSON(t *testing.T, value any) []byte {
+	t.Helper()
+	text, err := json.Marshal(value)
 	require.NoError(t, err)
-	args := []string{p.command}
-	for name, value := range p.env {
-		flag, ours := strings.CutPrefix(name, "LIKEWISE_")
-		if !ours {
+	return text
+}
+
+// decode decodes each document of a YAML stream or a JSON file into a T. It goes through
+// encoding/json, which ignores the case of field names, so T needs no tags for camelCase.
+func decode[T any](t *testing.T, text []byte) []T {
+	t.Helper()
+	var values []T
+	for decoder := yaml.NewDecoder(bytes.NewReader(text)); ; {
+		var document any
+		err := decoder.Decode(&document)
+		if errors.Is(err, io.EOF) {
+			return values
+		}
+		require.NoError(t, err)
+		var value T
+		require.NoError(t, json.Unmarshal(toJSON(t, document), &value))
+		values = append(values, value)
+	}
+}
+
+// requireValidFlags checks that the binary accepts each LIKEWISE_ variable of a container.
+// It passes the variables as flags, because the binary rejects only unknown flags.
+// It replaces database addresses with a closed port, and certificates with those in secretsDir.
+// A command with valid flags then fails when it connects to the database.
+func requireValidFlags(t *testing.T, command string, env map[string]string, secretsDir string) {
+	t.Helper()
+	const closedPort = "127.0.0.1:1"
+	files := map[string]string{"PEER_CA": "ca.pem", "PEER_CERT": "node.pem", "PEER_KEY": "node.key"}
+	args := []string{command}
+	for variable, value := range env {
+		name, ok := strings.CutPrefix(variable, "LIKEWISE_")
+		if !ok {
 			continue
 		}
-		args = append(args, "--"+strings.ToLower(strings.ReplaceAll(flag, "_", "-"))+"="+made.elsewhere(flag, value))
+		if file, ok := files[name]; ok {
+			value = filepath.Join(secretsDir, file)
+		} else if user, _, ok := strings.Cut(value, "@"); ok {
+			value = user + "@" + closedPort + "/likewise?sslmode=disable"
+		}
+		args = append(args, "--"+strings.ToLower(strings.ReplaceAll(name, "_", "-"))+"="+value)
 	}
-	cmd := exec.Command(path, args...)
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + t.TempDir()}
-	out, err := cmd.CombinedOutput()
-	require.Error(t, err)
-	// 2 is wrong usage; 3 is what could not be reached.
-	require.Equal(t, 3, cmd.ProcessState.ExitCode(), "%s: %s", p.name, out)
-	require.Contains(t, string(out), "127.0.0.1:1", "%s gets as far as the database", p.name)
-}
-
-// elsewhere puts what is not on this machine to where it can be looked for.
-func (p prepared) elsewhere(flag, value string) string {
-	switch flag {
-	case "DATABASE_URL", "READ_URL", "REPLICA_URL", "SWEEP_URL":
-		user, _, _ := strings.Cut(value, "@")
-		return user + "@127.0.0.1:1/likewise?sslmode=disable&connect_timeout=1"
-	case "PEER_CA":
-		return p.ca
-	case "PEER_CERT":
-		return p.cert
-	case "PEER_KEY":
-		return p.key
-	default:
-		return value
-	}
+	cmd := exec.CommandContext(t.Context(), testcluster.Binary(t), args...)
+	cmd.Env = []string{"HOME=" + t.TempDir()}
+	output, err := cmd.CombinedOutput()
+	require.EqualError(t, err, "exit status 3", "status 2 means wrong usage, 3 an unreachable database:\n%s", output)
+	require.Contains(t, string(output), closedPort)
 }

@@ -1,182 +1,154 @@
+//go:build environments
+
 package check
 
 import (
 	"maps"
-	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	appsv1 "k8s.io/api/apps/v1"
-	batchv1 "k8s.io/api/batch/v1"
-	corev1 "k8s.io/api/core/v1"
-	policyv1 "k8s.io/api/policy/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/kustomize/api/krusty"
-	"sigs.k8s.io/kustomize/kyaml/filesys"
-	"sigs.k8s.io/yaml"
 )
 
-// manifests are what a target gives, read strictly: a field that Kubernetes does
-// not know is an error.
-type manifests struct {
-	region       string // whose namespace they are in; empty for none
-	namespaces   []corev1.Namespace
-	configs      []corev1.ConfigMap
-	services     []corev1.Service
-	sets         []appsv1.StatefulSet
-	jobs         []batchv1.Job
-	budgets      []policyv1.PodDisruptionBudget
-	certificates []certificate
-	issuers      []certificate
-	monitors     []podMonitor
-}
-
-// kinds are what may be in a target, each with how it is read into m.
-func kinds(m *manifests) map[string]func(*testing.T, []byte) {
-	return map[string]func(*testing.T, []byte){
-		"Namespace":           into(&m.namespaces),
-		"ConfigMap":           into(&m.configs),
-		"Service":             into(&m.services),
-		"StatefulSet":         into(&m.sets),
-		"Job":                 into(&m.jobs),
-		"PodDisruptionBudget": into(&m.budgets),
-		"Certificate":         into(&m.certificates),
-		"ClusterIssuer":       into(&m.issuers),
-		"PodMonitor":          into(&m.monitors),
+// resource holds the fields that the tests read, for all kinds of Kubernetes resources.
+type resource struct {
+	Kind     string
+	Metadata metadata
+	Data     map[string]string // ConfigMap
+	Spec     struct {
+		Template            *pod                          // StatefulSet, Job
+		Selector            map[string]any                // Service, PodDisruptionBudget, PodMonitor
+		Ports               []struct{ TargetPort string } // Service
+		PodMetricsEndpoints []struct{ Port string }       // PodMonitor
+		SecretName          string                        // Certificate
 	}
 }
 
-func into[T any](list *[]T) func(*testing.T, []byte) {
-	return func(t *testing.T, text []byte) {
-		t.Helper()
-		var object T
-		require.NoError(t, yaml.UnmarshalStrict(text, &object), string(text))
-		*list = append(*list, object)
-	}
+type metadata struct {
+	Name   string
+	Labels map[string]any
 }
 
-// certificate is as much of cert-manager's types as is used: any other field of
-// theirs is an error here.
-type certificate struct {
-	metav1.TypeMeta   `json:",inline"`
-	metav1.ObjectMeta `json:"metadata"`
-
-	Spec struct {
-		CA         map[string]string `json:"ca"`
-		SecretName string            `json:"secretName"`
-		CommonName string            `json:"commonName"`
-		IssuerRef  struct {
-			Name string `json:"name"`
-			Kind string `json:"kind"`
-		} `json:"issuerRef"`
-		DNSNames    []string `json:"dnsNames"`
-		IPAddresses []string `json:"ipAddresses"`
-		Usages      []string `json:"usages"`
-		PrivateKey  struct {
-			Algorithm      string `json:"algorithm"`
-			Size           int    `json:"size"`
-			RotationPolicy string `json:"rotationPolicy"`
-		} `json:"privateKey"`
-		Duration    metav1.Duration `json:"duration"`
-		RenewBefore metav1.Duration `json:"renewBefore"`
-	} `json:"spec"`
-}
-
-// build makes what a folder of ../k8s gives.
-func build(t *testing.T, folder string) manifests {
-	t.Helper()
-	built, err := krusty.MakeKustomizer(krusty.MakeDefaultOptions()).Run(filesys.MakeFsOnDisk(), "../k8s/"+folder)
-	require.NoError(t, err)
-	var m manifests
-	readers := kinds(&m)
-	for _, resource := range built.Resources() {
-		id := resource.CurId()
-		require.Contains(t, readers, id.Kind, "nobody checks this kind")
-		text, err := resource.AsYAML()
-		require.NoError(t, err)
-		readers[id.Kind](t, text)
-		if region, ok := strings.CutPrefix(resource.GetNamespace(), "likewise-"); ok {
-			m.region = region
+type pod struct {
+	Metadata metadata
+	Spec     struct {
+		AutomountServiceAccountToken, EnableServiceLinks *bool
+		SecurityContext                                  struct {
+			RunAsNonRoot   bool
+			SeccompProfile struct{ Type string }
+		}
+		Containers []container
+		Volumes    []struct {
+			Secret    struct{ SecretName string }
+			ConfigMap reference
 		}
 	}
-	return m
 }
 
-func regions(t *testing.T) []string {
+type container struct {
+	Image   string
+	Args    []string
+	Ports   []reference
+	EnvFrom []struct{ ConfigMapRef reference }
+	Env     []struct {
+		Name, Value string
+		ValueFrom   struct {
+			FieldRef                      struct{ FieldPath string }
+			SecretKeyRef, ConfigMapKeyRef reference
+		}
+	}
+	Resources       struct{ Limits struct{ Memory string } }
+	SecurityContext struct {
+		AllowPrivilegeEscalation *bool
+		Capabilities             struct{ Drop []string }
+	}
+}
+
+type reference struct{ Name, Key string }
+
+// manifests are the resources of one kustomization.
+type manifests []resource
+
+// kustomize renders a folder of ../k8s as a YAML stream.
+func kustomize(t *testing.T, folder string) []byte {
 	t.Helper()
-	entries, err := os.ReadDir("../k8s/regions")
+	return run(t, nil, "kubectl", "kustomize", filepath.Join("../k8s", folder))
+}
+
+// regionFolders returns the folder of each region, relative to ../k8s.
+func regionFolders(t *testing.T) []string {
+	t.Helper()
+	folders, err := filepath.Glob("../k8s/regions/*")
 	require.NoError(t, err)
-	var names []string
-	for _, entry := range entries {
-		names = append(names, entry.Name())
+	require.NotEmpty(t, folders)
+	for i := range folders {
+		folders[i] = strings.TrimPrefix(folders[i], "../k8s/")
 	}
-	require.Equal(t, []string{"ap", "eu", "us"}, names)
-	return names
+	return folders
 }
 
-// eachRegion runs a test on what each overlay gives.
-func eachRegion(t *testing.T, test func(*testing.T, manifests)) {
-	t.Helper()
-	t.Parallel()
-	for _, region := range regions(t) {
-		t.Run(region, func(t *testing.T) {
-			t.Parallel()
-			m := build(t, "regions/"+region)
-			require.Equal(t, region, m.region)
-			test(t, m)
-		})
-	}
-}
-
-// eachTarget is eachRegion, and what is done once.
-func eachTarget(t *testing.T, test func(*testing.T, manifests)) {
-	t.Helper()
-	eachRegion(t, test)
-	t.Run("prepare", func(t *testing.T) {
-		t.Parallel()
-		test(t, build(t, "prepare"))
-	})
-}
-
-// pods are all templates, by the name of what they belong to.
-func (m manifests) pods() map[string]corev1.PodTemplateSpec {
-	pods := map[string]corev1.PodTemplateSpec{}
-	for _, set := range m.sets {
-		pods[set.Name] = set.Spec.Template
-	}
-	for _, job := range m.jobs {
-		pods[job.Name] = job.Spec.Template
+// pods returns the pod templates by the name of their StatefulSet or Job.
+func (m manifests) pods() map[string]*pod {
+	pods := map[string]*pod{}
+	for _, r := range m {
+		if r.Spec.Template != nil {
+			pods[r.Metadata.Name] = r.Spec.Template
+		}
 	}
 	return pods
 }
 
-// environment is what a container sees, as far as it can be known here.
-func (m manifests) environment(t *testing.T, c corev1.Container) map[string]string {
+// configMap returns the data of a ConfigMap, which must exist.
+func (m manifests) configMap(t *testing.T, name string) map[string]string {
 	t.Helper()
-	env := map[string]string{}
-	for _, from := range c.EnvFrom {
-		for _, config := range m.configs {
-			if config.Name == from.ConfigMapRef.Name {
-				maps.Copy(env, config.Data)
-			}
+	for _, r := range m {
+		if r.Kind == "ConfigMap" && r.Metadata.Name == name {
+			return r.Data
 		}
 	}
-	for _, v := range c.Env {
-		value := v.Value
-		if from := v.ValueFrom; from != nil {
-			switch {
-			case from.FieldRef != nil:
-				value = map[string]string{"metadata.name": "likewise-0", "metadata.namespace": "likewise-" + m.region, "status.podIP": "10.1.2.3"}[from.FieldRef.FieldPath]
-			case from.SecretKeyRef != nil:
-				value = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY="
-			}
+	require.FailNow(t, "missing ConfigMap", name)
+	return nil
+}
+
+// secrets returns the names of the secrets that pods may use: the secret of each
+// Certificate, and the gossip key that the operator creates. The CA's key is not among them.
+func (m manifests) secrets() []string {
+	names := []string{"likewise-gossip"}
+	for _, r := range m {
+		if r.Kind == "Certificate" {
+			names = append(names, r.Spec.SecretName)
 		}
-		for name, known := range env {
-			value = strings.ReplaceAll(value, "$("+name+")", known)
+	}
+	return names
+}
+
+// environment resolves a container's variables as the kubelet does.
+// It uses sample values for pod fields and secrets.
+func (m manifests) environment(t *testing.T, c container) map[string]string {
+	t.Helper()
+	fields := map[string]string{"metadata.name": "likewise-0", "metadata.namespace": "likewise-eu", "status.podIP": "10.1.2.3"}
+	env := map[string]string{}
+	for _, from := range c.EnvFrom {
+		maps.Copy(env, m.configMap(t, from.ConfigMapRef.Name))
+	}
+	for _, variable := range c.Env {
+		value := variable.Value
+		switch from := variable.ValueFrom; {
+		case from.FieldRef.FieldPath != "":
+			value = fields[from.FieldRef.FieldPath]
+		case from.ConfigMapKeyRef.Name != "":
+			value = m.configMap(t, from.ConfigMapKeyRef.Name)[from.ConfigMapKeyRef.Key]
+		case from.SecretKeyRef.Name != "":
+			require.Contains(t, m.secrets(), from.SecretKeyRef.Name)
+			value = "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=" // 32 bytes, as a gossip key has
 		}
-		require.NotContains(t, value, "$(", "%s refers to what comes later or nowhere", v.Name)
-		env[v.Name] = value
+		for name, earlier := range env {
+			value = strings.ReplaceAll(value, "$("+name+")", earlier)
+		}
+		require.NotEmpty(t, value, variable.Name)
+		require.NotContains(t, value, "$(", "%s refers to a variable that is not defined before it", variable.Name)
+		env[variable.Name] = value
 	}
 	return env
 }
