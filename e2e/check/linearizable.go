@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"hash/maphash"
-	"math"
 	"runtime"
 	"slices"
 	"sort"
@@ -17,211 +16,200 @@ import (
 	"likewise/storage"
 )
 
-// Options says what Linearizable takes for granted. The zero value is strict.
+// Options configures [Linearizable].
 type Options struct {
-	// TombstonesSwept means that tombstones may have been removed while the history ran.
-	// Otherwise an undone reaction keeps its version.
+	// TombstonesSwept means that the sweeper may have deleted tombstones during the history.
+	// A key whose tombstone is deleted returns to version 0.
 	TombstonesSwept bool
-	// StateChanges are the changes of the videos' states: no Set has its effect while
-	// its video surely takes none.
+	// StateChanges are the calls that disabled or enabled videos. No Set may take
+	// effect while its video is certainly disabled.
 	StateChanges []workload.StateChange
-	// Timeout bounds the search for one key; a key that takes longer is
-	// Undecided. Default 10 s.
+	// Timeout limits the search for one key. A search that times out is reported
+	// as [Undecided]. The default is 10 s.
 	Timeout time.Duration
 }
 
-// reported is how many operations a violation shows at most.
-const reported = 12
+// maxReportedOps limits the number of operations that one violation lists.
+const maxReportedOps = 12
 
-// Linearizable checks that the operations of each key can be put into one order
-// that explains every answer: each takes effect at one moment between its call
-// and its return; one of unknown outcome at any moment after its call, or
-// never; several Sets under one idempotency key take effect once, and only the
-// first request under it does. Every key begins without a row.
+// Linearizable checks that each key's operations have a linearization: a sequential
+// order that produces every recorded result. Each key starts without a row.
+//
+//   - An operation takes effect at one instant between its call and its return.
+//   - An operation with an unknown outcome takes effect at any instant after its call, or never.
+//   - Sets with the same idempotency key take effect at most once.
+//
+// The porcupine library searches for the linearization. prune.go explains how the search stays fast.
 func Linearizable(ops []workload.Op, o Options) []Violation {
-	o.Timeout = cmp.Or(o.Timeout, 10*time.Second)
-	keys, parts := byKey(ops)
-	shut := shutSpans(o.StateChanges)
-	found := make([][]Violation, len(keys))
-	var deciding errgroup.Group
-	deciding.SetLimit(runtime.GOMAXPROCS(0))
+	keys, partitions := partitionByKey(ops)
+	disabled := disabledIntervals(o.StateChanges)
+	violations := make([][]Violation, len(keys))
+	var group errgroup.Group
+	group.SetLimit(runtime.GOMAXPROCS(0))
 	for i, key := range keys {
-		deciding.Go(func() error {
-			m := model{sweeps: o.TombstonesSwept, shut: shut[key.Video], timeout: o.Timeout}
-			found[i] = m.check(key, parts[key])
+		group.Go(func() error {
+			c := keyChecker{key: key, tombstonesSwept: o.TombstonesSwept, disabled: disabled[key.Video], timeout: cmp.Or(o.Timeout, 10*time.Second)}
+			violations[i] = c.check(partitions[key])
 			return nil
 		})
 	}
-	_ = deciding.Wait() // none returns an error
-	return slices.Concat(found...)
+	_ = group.Wait() // the goroutines return no errors
+	return slices.Concat(violations...)
 }
 
-// model is the specification of one key's register, and what is known of one
-// history of it.
-type model struct {
-	sweeps  bool
-	shut    []span // when the key's video surely takes no reactions
-	timeout time.Duration
-
-	repeated map[string]bool // idempotency keys whose result matters later
-	told     witnesses
-	certain  int // operations that are sure to have taken effect
+// keyChecker checks the linearizability of one key. Its methods take the key's operations in call order.
+type keyChecker struct {
+	key             workload.Key
+	tombstonesSwept bool
+	disabled        []interval // when the key's video is certainly disabled
+	timeout         time.Duration
 }
 
-func (m model) check(key workload.Key, ops []workload.Op) []Violation {
-	switch m.search(ops) {
+func (c keyChecker) check(ops []workload.Op) []Violation {
+	switch c.search(ops) {
 	case porcupine.Ok:
 		return nil
 	case porcupine.Unknown:
-		return []Violation{{
-			Rule: Undecided, Subject: key.String(),
-			Detail: fmt.Sprintf("no decision on %d operations within %s", len(ops), m.timeout),
-		}}
+		detail := fmt.Sprintf("the search over %d operations timed out after %s", len(ops), c.timeout)
+		return []Violation{{Rule: Undecided, Subject: c.key.String(), Detail: detail}}
 	default:
-		return []Violation{m.explain(key, ops)}
+		return []Violation{c.firstViolation(ops)}
 	}
 }
 
-// event is what the search puts into an order: an operation, or a moment.
-type event struct {
-	workload.Op
-	// moment is when the key's video surely takes no reactions from then on, or
-	// may take some again.
-	moment moment
-	// may means that it is of unknown outcome, and alone under its idempotency
-	// key, so that it matters only where it changes something. Those that ask for
-	// the same, whatever the state, are interchangeable; rank counts them in the
-	// order of their calls.
-	may  bool
-	rank int
+func (c keyChecker) search(ops []workload.Op) porcupine.CheckResult {
+	spec, history := c.prepareSearch(ops)
+	return porcupine.CheckOperationsTimeout(spec.ToModel(), history, c.timeout)
 }
 
-type moment uint8
-
-const (
-	noMoment moment = iota
-	shuts
-	opens
-)
-
-// search looks for an order that explains the operations.
-func (m model) search(ops []workload.Op) porcupine.CheckResult {
-	ops = collapsed(ops)
-	m.repeated = repeatedKeys(ops)
-	ops = m.reduced(ops)
-	m.told = m.witnesses(ops)
-	events := append(m.events(ops), m.moments()...)
+// prepareSearch simplifies the history, and converts the history and the model to porcupine's types.
+func (c keyChecker) prepareSearch(ops []workload.Op) (porcupine.NondeterministicModel, []porcupine.Operation) {
+	ops = mergeRetries(ops)
+	m := model{tombstonesSwept: c.tombstonesSwept, repeatedKeys: repeatedIdempotencyKeys(ops)}
+	ops = m.dropRedundantReads(ops)
+	m.observed = m.observeVersions(ops)
+	events := append(m.operationEvents(ops), videoEvents(c.disabled)...)
 	history := make([]porcupine.Operation, len(events))
 	for i := range events {
 		e := &events[i]
-		if !e.may {
-			m.certain++
+		if e.kind != optionalSet {
+			m.requiredEvents++
 		}
-		history[i] = porcupine.Operation{ClientId: e.Client, Input: e, Call: int64(e.Call), Return: lastMoment(e.Op)}
+		deadline := e.Return
+		if e.Outcome == workload.Unknown {
+			deadline = maxTime // an operation that is linearized last is never observed, as if it had no effect
+		}
+		history[i] = porcupine.Operation{ClientId: e.Client, Input: e, Call: int64(e.Call), Return: int64(deadline)}
 	}
-	return porcupine.CheckOperationsTimeout(m.porcupine(), history, m.timeout)
+	return m.toPorcupine(), history
 }
 
-// events leaves out what says nothing.
-func (m model) events(ops []workload.Op) []event {
-	events := make([]event, 0, len(ops)+2*len(m.shut))
+// event is one element of a linearization: a client's operation, or a change of the video's state.
+type event struct {
+	workload.Op
+	kind eventKind
+	// rank numbers, in call order, the unconditional optional Sets that request the same reaction.
+	rank int
+}
+
+type eventKind uint8
+
+const (
+	operation eventKind = iota
+	// optionalSet is a Set with an unknown outcome that shares its idempotency key with no other Set.
+	// Other operations can observe an optional Set only if it changes the reaction.
+	optionalSet
+	disableVideo
+	enableVideo
+)
+
+// operationEvents converts operations to events. It omits operations that neither change nor reveal the register.
+func (m model) operationEvents(ops []workload.Op) []event {
+	events := make([]event, 0, len(ops))
 	ranks := map[storage.Reaction]int{}
 	for _, op := range ops {
-		switch {
+		e := event{Op: op}
+		switch repeated := m.repeatedKeys[op.IdempotencyKey]; {
 		case op.Outcome == workload.Failed,
 			op.Outcome == workload.Unknown && op.Kind == workload.Get,
-			op.Outcome == workload.VideoDisabled && !m.repeated[op.IdempotencyKey]:
+			op.Outcome == workload.VideoDisabled && !repeated:
 			continue
-		}
-		e := event{Op: op, may: op.Outcome == workload.Unknown && !m.repeated[op.IdempotencyKey]}
-		if e.may && op.Expected == nil {
-			e.rank = ranks[op.Desired]
-			ranks[op.Desired]++
+		case op.Outcome == workload.Unknown && !repeated:
+			e.kind = optionalSet
+			if op.Expected == nil {
+				e.rank = ranks[op.Desired]
+				ranks[op.Desired]++
+			}
 		}
 		events = append(events, e)
 	}
 	return events
 }
 
-// moments are those at which the key's video is shut and opened.
-func (m model) moments() []event {
+// videoEvents returns an event for the start and for the end of each interval in which a video is disabled.
+func videoEvents(disabled []interval) []event {
 	var events []event
-	for _, s := range m.shut {
-		events = append(events, event{Op: workload.Op{Call: s.from, Return: s.from}, moment: shuts})
-		if s.to != forever {
-			events = append(events, event{Op: workload.Op{Call: s.to, Return: s.to}, moment: opens})
+	for _, d := range disabled {
+		events = append(events, event{Op: workload.Op{Call: d.from, Return: d.from}, kind: disableVideo})
+		if d.to != maxTime {
+			events = append(events, event{Op: workload.Op{Call: d.to, Return: d.to}, kind: enableVideo})
 		}
 	}
 	return events
 }
 
-// lastMoment is the latest time at which an operation may take effect. For one
-// of unknown outcome that is the end of time, which stands for "never" too.
-func lastMoment(op workload.Op) int64 {
-	if op.Outcome == workload.Unknown {
-		return math.MaxInt64
-	}
-	return int64(op.Return)
-}
-
-func (m model) porcupine() porcupine.Model {
+//nolint:forcetypeassert // porcupine passes back only the registers and events that it was given
+func (m model) toPorcupine() porcupine.NondeterministicModel {
 	seed := maphash.MakeSeed()
-	spec := porcupine.NondeterministicModel{
+	return porcupine.NondeterministicModel{
 		Init: func() []any { return []any{register{}} },
 		Step: func(state, input, _ any) []any {
-			return boxed(m.step(state.(register), input.(*event))) //nolint:forcetypeassert // what search and Init put in
+			registers := m.step(state.(register), input.(*event))
+			states := make([]any, len(registers))
+			for i, r := range registers {
+				states[i] = r
+			}
+			return states
 		},
-		Equal: func(a, b any) bool { return a.(register).equal(b.(register)) }, //nolint:forcetypeassert // as above
-		Hash:  func(a any) uint64 { return a.(register).hash(seed) },           //nolint:forcetypeassert // as above
+		Equal: func(a, b any) bool { return a.(register).equal(b.(register)) },
+		Hash:  func(a any) uint64 { return a.(register).hash(seed) },
 	}
-	return spec.ToModel()
 }
 
-func boxed(registers []register) []any {
-	out := make([]any, len(registers))
-	for i, r := range registers {
-		out[i] = r
-	}
-	return out
-}
-
-// explain names the first operation whose answer no order explains.
-func (m model) explain(key workload.Key, ops []workload.Op) Violation {
-	told := slices.DeleteFunc(slices.Clone(ops), func(op workload.Op) bool { return op.Outcome == workload.Failed || op.Outcome == workload.Unknown })
-	slices.SortStableFunc(told, func(a, b workload.Op) int { return cmp.Compare(a.Return, b.Return) })
-	// If a history can be explained, so can every beginning of it.
-	n := sort.Search(len(told)-1, func(i int) bool {
-		return m.search(until(ops, told[i].Return)) == porcupine.Illegal
-	})
-	culprit := told[n]
-	seen := calledBy(ops, culprit.Return)
+// firstViolation reports the shortest prefix of ops that is not linearizable.
+// Every prefix of a linearizable history is linearizable, so a binary search finds that prefix.
+func (c keyChecker) firstViolation(ops []workload.Op) Violation {
+	served := slices.DeleteFunc(slices.Clone(ops), func(op workload.Op) bool { return !op.Outcome.Served() })
+	slices.SortStableFunc(served, func(a, b workload.Op) int { return cmp.Compare(a.Return, b.Return) })
+	firstWrong := served[sort.Search(len(served)-1, func(i int) bool {
+		return c.search(prefixAt(ops, served[i].Return)) == porcupine.Illegal
+	})]
+	called := calledBy(ops, firstWrong.Return)
 	return Violation{
-		Rule: NotLinearizable, Subject: key.String(),
-		Detail: fmt.Sprintf("no order of the first %d operations explains what client %d was told at %s; the last ones are",
-			len(seen), culprit.Client, culprit.Return),
-		Ops: seen[max(0, len(seen)-reported):],
+		Rule: NotLinearizable, Subject: c.key.String(),
+		Detail: fmt.Sprintf("no order of the first %d operations produces the result that client %d received at %s; the latest operations are",
+			len(called), firstWrong.Client, firstWrong.Return),
+		Ops: called[max(0, len(called)-maxReportedOps):],
 	}
 }
 
-// until returns the history as it was at a moment: what had not returned by
-// then was of unknown outcome, or is known to have no effect.
-func until(ops []workload.Op, moment time.Duration) []workload.Op {
-	seen := slices.Clone(calledBy(ops, moment))
-	for i, op := range seen {
+// prefixAt returns the history up to time t. An operation that is still in flight at t
+// becomes Unknown if it later returned a result, and Failed if it later returned without effect.
+func prefixAt(ops []workload.Op, t time.Duration) []workload.Op {
+	prefix := slices.Clone(calledBy(ops, t))
+	for i, op := range prefix {
 		switch {
-		case op.Outcome == workload.Unknown || op.Return <= moment:
+		case op.Outcome == workload.Unknown || op.Return <= t:
 		case op.HasResult():
-			seen[i].Outcome = workload.Unknown
+			prefix[i].Outcome = workload.Unknown
 		default:
-			seen[i].Outcome = workload.Failed
+			prefix[i].Outcome = workload.Failed
 		}
 	}
-	return seen
+	return prefix
 }
 
-// calledBy returns the operations, which are in the order of their calls, that
-// were called at a moment or before.
-func calledBy(ops []workload.Op, moment time.Duration) []workload.Op {
-	n := sort.Search(len(ops), func(i int) bool { return ops[i].Call > moment })
-	return ops[:n]
+// calledBy returns the operations that were called at or before t. ops must be in call order.
+func calledBy(ops []workload.Op, t time.Duration) []workload.Op {
+	return ops[:sort.Search(len(ops), func(i int) bool { return ops[i].Call > t })]
 }

@@ -29,15 +29,20 @@ type Row struct {
 	CounterSlot storage.Slot
 }
 
-// ShardKey names one counter shard.
+// String formats the row for a violation's detail.
+func (r Row) String() string {
+	return fmt.Sprintf("%s at version %d in slot %d, counted in shard %d", r.Reaction, r.Version, r.Slot, r.CounterSlot)
+}
+
+// ShardKey identifies one counter shard.
 type ShardKey struct {
 	Video storage.VideoID
 	Slot  storage.Slot
 }
 
-// Snapshot is what a database holds, in one snapshot. The log reaches back to its
-// beginning.
+// Snapshot is the content of a database at one point in time.
 type Snapshot struct {
+	// Changes is the change log. [Log] needs every change since the database was created.
 	Changes []Change
 	Rows    []Row
 	Shards  map[ShardKey]storage.Tally
@@ -47,116 +52,79 @@ type Snapshot struct {
 	Heads map[storage.Slot]int64
 }
 
-// Log checks that every slot's offsets go from 1 to its head without a gap, that
-// each change follows from those before it, and that all of them together lead
-// to exactly the rows and counter shards that are there. A tombstone may have
-// been swept, a counter shard of nothing may be absent.
-func Log(f Snapshot) []Violation { return append(Gaps(f, nil), Replay(f)...) }
+// Log checks a complete change log with both [Gaps] and [Replay].
+func Log(s Snapshot) []Violation { return append(Gaps(s, nil), Replay(s)...) }
 
-// Gaps checks that every slot's offsets go to its head without a gap. They begin
-// where next says, a slot that it does not name at 1.
-func Gaps(f Snapshot, next map[storage.Slot]int64) []Violation {
+// Gaps checks that each slot's offsets are consecutive and end just before the slot's head.
+// firstOffsets holds each slot's first expected offset. A slot without an entry starts at offset 1.
+func Gaps(s Snapshot, firstOffsets map[storage.Slot]int64) []Violation {
 	var violations []Violation
 	report := func(slot storage.Slot, format string, args ...any) {
-		violations = append(violations, Violation{Rule: LogGap, Subject: slotName(slot), Detail: fmt.Sprintf(format, args...)})
+		violations = append(violations, Violation{Rule: LogGap, Subject: fmt.Sprintf("slot %d", slot), Detail: fmt.Sprintf(format, args...)})
 	}
-	wanted := map[storage.Slot]int64{}
-	maps.Copy(wanted, next)
-	for slot := range f.Heads {
-		wanted[slot] = max(next[slot], 1)
+	nextOffsets := map[storage.Slot]int64{}
+	maps.Copy(nextOffsets, firstOffsets)
+	for slot := range s.Heads {
+		nextOffsets[slot] = max(firstOffsets[slot], 1)
 	}
-	for _, c := range inOrder(f.Changes) {
-		if want := max(wanted[c.Slot], 1); c.Offset != want {
-			report(c.Slot, "offset %d where %d should be", c.Offset, want)
+	for _, c := range sortedByOffset(s.Changes) {
+		if want := max(nextOffsets[c.Slot], 1); c.Offset != want {
+			report(c.Slot, "found offset %d, want %d", c.Offset, want)
 		}
-		wanted[c.Slot] = c.Offset + 1
+		nextOffsets[c.Slot] = c.Offset + 1
 	}
-	for _, slot := range slices.Sorted(maps.Keys(wanted)) {
-		if f.Heads[slot] != wanted[slot] {
-			report(slot, "the head says %d is next, the log %d", f.Heads[slot], wanted[slot])
+	for _, slot := range slices.Sorted(maps.Keys(nextOffsets)) {
+		if s.Heads[slot] != nextOffsets[slot] {
+			report(slot, "the head is %d, but the log's next offset is %d", s.Heads[slot], nextOffsets[slot])
 		}
 	}
 	return violations
 }
 
-// inOrder returns the changes slot by slot, as they were made.
-func inOrder(changes []Change) []Change {
+// sortedByOffset returns a copy of changes, sorted by slot and then by offset.
+func sortedByOffset(changes []Change) []Change {
 	return slices.SortedFunc(slices.Values(changes), func(a, b Change) int {
 		return cmp.Or(cmp.Compare(a.Slot, b.Slot), cmp.Compare(a.Offset, b.Offset))
 	})
 }
 
-// Replay checks what [Log] does, but for gaps: the changes may be a part of the
-// log, all those of some videos, whose rows and shards are f's.
-func Replay(f Snapshot) []Violation {
-	r := replayLog(inOrder(f.Changes))
-	violations := append(r.violations, r.compareRows(f.Rows)...)
-	for _, k := range f.Repaired {
-		violations = append(violations, Violation{Rule: Drift, Subject: string(k.Video), Detail: fmt.Sprintf("reconcile repaired shard %d", k.Slot)})
+// Replay applies the change log to an empty state. It checks that each change is a valid
+// transition, and that the result equals the stored rows and counter shards.
+// Tombstones and empty counter shards may be absent from the database.
+// Replay ignores gaps, so s may hold the changes, rows and shards of only some videos.
+func Replay(s Snapshot) []Violation {
+	r := replayer{rows: map[workload.Key]Row{}, shards: map[ShardKey]storage.Tally{}}
+	for _, c := range sortedByOffset(s.Changes) {
+		r.checkTransition(c)
+		r.apply(c)
 	}
-	return append(violations, r.compareShards(f.Shards)...)
+	r.compareRows(s.Rows)
+	for _, shard := range s.Repaired {
+		r.report(Drift, string(shard.Video), "reconcile repaired shard %d", shard.Slot)
+	}
+	r.compareShards(s.Shards)
+	return r.violations
 }
 
-// replayed is what a log leads to.
-type replayed struct {
+// replayer holds the rows and counter shards that result from the changes applied so far.
+type replayer struct {
 	rows       map[workload.Key]Row
 	shards     map[ShardKey]storage.Tally
 	violations []Violation
 }
 
-func replayLog(changes []Change) *replayed {
-	r := &replayed{rows: map[workload.Key]Row{}, shards: map[ShardKey]storage.Tally{}}
-	for _, c := range changes {
-		r.follow(c)
-		r.rows[c.Key] = Row{c.Slot, c.Key, c.Next, c.Version, c.CounterSlot}
-		shard := ShardKey{c.Key.Video, c.CounterSlot}
-		r.shards[shard] = move(r.shards[shard], c.Previous, c.Next)
-	}
-	return r
+func (r *replayer) report(rule Rule, subject, format string, args ...any) {
+	r.violations = append(r.violations, Violation{Rule: rule, Subject: subject, Detail: fmt.Sprintf(format, args...)})
 }
 
-// follow checks that a change may come where it does.
-func (r *replayed) follow(c Change) {
-	report := func(format string, args ...any) {
-		r.violations = append(r.violations, Violation{
-			Rule: BadChange, Subject: c.Key.String(),
-			Detail: fmt.Sprintf("%s, offset %d: %s", slotName(c.Slot), c.Offset, fmt.Sprintf(format, args...)),
-		})
-	}
-	before, known := r.rows[c.Key]
-	if known && before.Slot != c.Slot {
-		report("the key lies in %s as well", slotName(before.Slot))
-	}
-	if c.Previous != before.Reaction {
-		report("it changes %s, which was %s", c.Previous, before.Reaction)
-	}
-	if c.Previous == c.Next {
-		report("it changes nothing: %s", c.Next)
-	}
-	if !mayFollow(c, before) {
-		report("its version is %d after %d", c.Version, before.Version)
-	}
-	if c.Previous != storage.None && c.CounterSlot != before.CounterSlot {
-		report("it is counted in shard %d, and was in %d", c.CounterSlot, before.CounterSlot)
-	}
+func (r *replayer) apply(c Change) {
+	r.rows[c.Key] = Row{c.Slot, c.Key, c.Next, c.Version, c.CounterSlot}
+	shard := ShardKey{c.Key.Video, c.CounterSlot}
+	r.shards[shard] = addReactions(addReactions(r.shards[shard], c.Previous, -1), c.Next, 1)
 }
 
-// mayFollow reports whether the change's version follows: one more than before,
-// or, for a new row, the offset. Version 0 before is that of no row.
-func mayFollow(c Change, before Row) bool {
-	if before.Version > 0 && c.Version == before.Version+1 {
-		return true
-	}
-	return before.Reaction == storage.None && c.Version == c.Offset && c.Version > before.Version
-}
-
-// move applies a transition to a tally.
-func move(t storage.Tally, previous, next storage.Reaction) storage.Tally {
-	return plus(plus(t, previous, -1), next, 1)
-}
-
-func plus(t storage.Tally, r storage.Reaction, n int64) storage.Tally {
-	switch r {
+func addReactions(t storage.Tally, reaction storage.Reaction, n int64) storage.Tally {
+	switch reaction {
 	case storage.Like:
 		t.Likes += n
 	case storage.Dislike:
@@ -165,68 +133,75 @@ func plus(t storage.Tally, r storage.Reaction, n int64) storage.Tally {
 	return t
 }
 
-func (r *replayed) compareRows(rows []Row) []Violation {
-	var violations []Violation
-	report := func(key workload.Key, format string, args ...any) {
-		violations = append(violations, Violation{Rule: RowsDiffer, Subject: key.String(), Detail: fmt.Sprintf(format, args...)})
+// checkTransition checks a change against the row that the key's earlier changes produced.
+func (r *replayer) checkTransition(c Change) {
+	report := func(format string, args ...any) {
+		r.report(BadChange, c.Key.String(), "slot %d, offset %d: %s", c.Slot, c.Offset, fmt.Sprintf(format, args...))
 	}
+	row, exists := r.rows[c.Key]
+	if exists && row.Slot != c.Slot {
+		report("the key also has changes in slot %d", row.Slot)
+	}
+	if c.Previous != row.Reaction {
+		report("the change starts from %s, but the reaction was %s", c.Previous, row.Reaction)
+	}
+	if c.Previous == c.Next {
+		report("the change goes from %s to the same reaction", c.Next)
+	}
+	if !hasValidVersion(c, row) {
+		report("version %d follows version %d", c.Version, row.Version)
+	}
+	if c.Previous != storage.None && c.CounterSlot != row.CounterSlot {
+		report("the change updates shard %d, but the reaction was counted in shard %d", c.CounterSlot, row.CounterSlot)
+	}
+}
+
+// hasValidVersion reports whether a change has the right version, given the key's row before the change.
+// An update increments the row's version. An insert uses the change's offset as the version.
+func hasValidVersion(c Change, before Row) bool {
+	isUpdate := before.Version > 0 && c.Version == before.Version+1
+	isInsert := before.Reaction == storage.None && c.Version == c.Offset && c.Version > before.Version
+	return isUpdate || isInsert
+}
+
+func (r *replayer) compareRows(stored []Row) {
 	seen := map[workload.Key]bool{}
-	for _, row := range rows {
-		want, known := r.rows[row.Key]
+	for _, row := range stored {
+		want, inLog := r.rows[row.Key]
+		if row.Reaction == storage.None {
+			want.CounterSlot = row.CounterSlot // a tombstone is not counted, so its counter shard does not matter
+		}
 		switch {
 		case seen[row.Key]:
-			report(row.Key, "there are two rows; one is %s", row)
-		case !known:
-			report(row.Key, "the log knows nothing of %s", row)
-		case row.Reaction == storage.None && sameState(row, want):
+			r.report(RowsDiffer, row.Key.String(), "the key has a second row: %s", row)
+		case !inLog:
+			r.report(RowsDiffer, row.Key.String(), "the row is %s, but the log has no change for the key", row)
 		case row != want:
-			report(row.Key, "the row is %s, the log leads to %s", row, want)
+			r.report(RowsDiffer, row.Key.String(), "the row is %s, but the log yields %s", row, r.rows[row.Key])
 		}
 		seen[row.Key] = true
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(r.rows), workload.Key.Compare) {
 		if want := r.rows[key]; !seen[key] && want.Reaction != storage.None {
-			report(key, "there is no row, the log leads to %s", want)
+			r.report(RowsDiffer, key.String(), "the key has no row, but the log yields %s", want)
 		}
 	}
-	return violations
 }
 
-// sameState compares what matters of a tombstone: it is counted nowhere.
-func sameState(a, b Row) bool {
-	return a.Slot == b.Slot && a.Reaction == b.Reaction && a.Version == b.Version
-}
-
-// String returns the row as it stands in reports.
-func (r Row) String() string {
-	return fmt.Sprintf("%s at version %d in %s, counted in shard %d", r.Reaction, r.Version, slotName(r.Slot), r.CounterSlot)
-}
-
-func (r *replayed) compareShards(shards map[ShardKey]storage.Tally) []Violation {
+func (r *replayer) compareShards(stored map[ShardKey]storage.Tally) {
 	all := maps.Clone(r.shards)
-	maps.Copy(all, shards)
+	maps.Copy(all, stored)
 	keys := slices.SortedFunc(maps.Keys(all), func(a, b ShardKey) int {
 		return cmp.Or(cmp.Compare(a.Video, b.Video), cmp.Compare(a.Slot, b.Slot))
 	})
-	var violations []Violation
-	report := func(rule Rule, k ShardKey, what string) {
-		where := fmt.Sprintf("%s, shard %d", k.Video, k.Slot)
-		violations = append(violations, Violation{Rule: rule, Subject: where, Detail: what})
-	}
-	for _, k := range keys {
-		got, want := shards[k], r.shards[k]
+	for _, key := range keys {
+		subject := fmt.Sprintf("%s, shard %d", key.Video, key.Slot)
+		got, want := stored[key], r.shards[key]
 		if got != want {
-			report(ShardsDiffer, k, fmt.Sprintf("it holds %s, the log leads to %s", tally(got), tally(want)))
+			r.report(ShardsDiffer, subject, "the shard holds %s, but the log yields %s", formatTally(got), formatTally(want))
 		}
 		if got.Likes < 0 || got.Dislikes < 0 {
-			report(NegativeCount, k, tally(got))
+			r.report(NegativeCount, subject, "the shard holds %s", formatTally(got))
 		}
 	}
-	return violations
-}
-
-func slotName(s storage.Slot) string { return fmt.Sprintf("slot %d", s) }
-
-func tally(t storage.Tally) string {
-	return fmt.Sprintf("%d likes, %d dislikes", t.Likes, t.Dislikes)
 }

@@ -8,18 +8,17 @@ import (
 	"likewise/deploy/local/workload"
 )
 
-// OpSample is what one operation came to for its client, which is all that the
-// figures of a recovery need to know.
+// OpSample holds the timing and the success of one operation. Recovery times are computed from samples.
 type OpSample struct {
 	Client int
-	Region string // of the front door that it asked
+	Region string // the region that the client sent the operation to
 	// IsCountRead is false for a Set or Get.
 	IsCountRead bool
 	Key         workload.Key // a count read sets only Key.Video
-	// Call and Return are times of one monotonic clock.
+	// Call and Return are the times since the history began.
 	Call, Return time.Duration
-	// Served means that it was answered, be it with a refusal. One that failed,
-	// or whose outcome is unknown, was not.
+	// Served is true if the service acknowledged or rejected the operation.
+	// It is false if the operation failed or has an unknown outcome.
 	Served bool
 }
 
@@ -42,143 +41,133 @@ func Samples(ops []workload.Op, reads []workload.CountRead) []OpSample {
 	return samples
 }
 
-// FailoverTime returns how long after a fault was injected the first operation was
-// served that was called since, and whether any was. Its beats are those that
-// the fault concerns, such as the writes of slots whose node was killed.
-func FailoverTime(beats []OpSample, injected time.Duration) (time.Duration, bool) {
-	first, found := time.Duration(0), false
-	for _, b := range beats {
-		if b.Served && b.Call >= injected && (!found || b.Return < first) {
-			first, found = b.Return, true
+// FailoverTime returns the time from a fault's injection until the service first served
+// an operation that was called after the injection. It returns false if the service served no such operation.
+// Pass only the samples that the fault affects, such as the writes to a killed node's slots.
+func FailoverTime(samples []OpSample, injected time.Duration) (time.Duration, bool) {
+	firstReturn, found := time.Duration(0), false
+	for _, s := range samples {
+		if s.Served && s.Call >= injected && (!found || s.Return < firstReturn) {
+			firstReturn, found = s.Return, true
 		}
 	}
-	return max(0, first-injected), found
+	return max(0, firstReturn-injected), found
 }
 
-// RecoveryTime returns how long after the last fault was healed everything was well:
-// up to the first moment by which clients of each region had been served, and
-// after which nothing failed for as long as calm. Who fails in between makes all
-// regions prove themselves anew. It reports false if there is no such moment, or
-// if the beats end before calm has passed.
+// RecoveryTime returns the time from the end of a fault until the cluster recovered.
+// The cluster has recovered when every region has served a new operation, and no operation
+// fails during the following stablePeriod. After a failure, every region must serve a new operation again.
+// A failure counts even if its operation was called before the fault ended.
 //
-// An operation that was called before the fault was healed and fails after it
-// counts as a failure: its client does not care when it began.
-func RecoveryTime(beats []OpSample, healed, calm time.Duration, regions ...string) (time.Duration, bool) {
-	beats = byReturn(beats)
-	since := healed
-	for {
-		well, all := allServed(beats, since, regions)
-		if !all {
+// RecoveryTime returns false if the cluster never recovers, or if the samples end within stablePeriod.
+func RecoveryTime(samples []OpSample, faultEnd, stablePeriod time.Duration, regions ...string) (time.Duration, bool) {
+	samples = sortedByReturn(samples)
+	for since := faultEnd; ; {
+		recovered, ok := allRegionsServed(samples, since, regions)
+		if !ok {
 			return 0, false
 		}
-		failed, fails := failure(beats, well, well+calm)
-		if !fails {
-			return well - healed, len(beats) > 0 && beats[len(beats)-1].Return >= well+calm
+		failedAt, failed := lastFailure(samples, recovered, recovered+stablePeriod)
+		if !failed {
+			return recovered - faultEnd, len(samples) > 0 && samples[len(samples)-1].Return >= recovered+stablePeriod
 		}
-		since = failed
+		since = failedAt
 	}
 }
 
-// allServed returns the first moment by which each region was served with
-// something that was called since, and whether there is one.
-func allServed(beats []OpSample, since time.Duration, regions []string) (time.Duration, bool) {
-	missing := make(map[string]bool, len(regions))
+// allRegionsServed returns the earliest time by which every region had served an operation
+// that was called at or after since. samples must be sorted by return time.
+func allRegionsServed(samples []OpSample, since time.Duration, regions []string) (time.Duration, bool) {
+	pending := make(map[string]bool, len(regions))
 	for _, region := range regions {
-		missing[region] = true
+		pending[region] = true
 	}
-	moment := since
-	for _, b := range beats {
-		if len(missing) == 0 {
+	at := since
+	for _, s := range samples {
+		if len(pending) == 0 {
 			break
 		}
-		if b.Served && b.Call >= since && missing[b.Region] {
-			delete(missing, b.Region)
-			moment = b.Return
+		if s.Served && s.Call >= since && pending[s.Region] {
+			delete(pending, s.Region)
+			at = s.Return
 		}
 	}
-	return moment, len(missing) == 0
+	return at, len(pending) == 0
 }
 
-// failure returns the last moment after from, and not after to, at which an
-// operation came to its end unserved, and whether there is one.
-func failure(beats []OpSample, from, to time.Duration) (time.Duration, bool) {
-	for _, b := range slices.Backward(beats) {
-		if !b.Served && b.Return > from && b.Return <= to {
-			return b.Return, true
+// lastFailure returns the latest time in (from, to] at which an operation failed. samples must be sorted by return time.
+func lastFailure(samples []OpSample, from, to time.Duration) (time.Duration, bool) {
+	for _, s := range slices.Backward(samples) {
+		if !s.Served && s.Return > from && s.Return <= to {
+			return s.Return, true
 		}
 	}
 	return 0, false
 }
 
-// Unavailability is a time for which one client wanted something and got nothing.
+// Unavailability is an interval in which one client tried operations, and the service served none of them.
 type Unavailability struct {
 	Client   int
 	Region   string
 	From, To time.Duration
 }
 
-// Duration is how long it was.
-func (s Unavailability) Duration() time.Duration { return s.To - s.From }
+// Duration returns the length of the interval.
+func (u Unavailability) Duration() time.Duration { return u.To - u.From }
 
-// MaxUnavailability returns the longest silence of one client between two moments: from when
-// it called, or was served before, up to when it was served. A client that has
-// nothing to ask for is not silent. One that is never served again is silent up
-// to the end. Its beats are those of the clients, and of the kinds of
-// operations, that should go on.
-func MaxUnavailability(beats []OpSample, from, to time.Duration) Unavailability {
+// MaxUnavailability returns the longest wait of any client between the times from and to.
+// A wait begins with a call, and ends when the service next serves an operation of that client.
+// A client that is never served again waits until to. Idle time before a call does not count.
+// Pass only the samples of operations that must stay available during the fault.
+func MaxUnavailability(samples []OpSample, from, to time.Duration) Unavailability {
+	// A client that calls two regions has a separate wait in each region.
+	type clientInRegion struct {
+		client int
+		region string
+	}
+	byClient := map[clientInRegion][]OpSample{}
+	for _, s := range sortedByReturn(samples) {
+		key := clientInRegion{s.Client, s.Region}
+		byClient[key] = append(byClient[key], s)
+	}
 	var longest Unavailability
-	for _, own := range byPerson(beats) {
-		if s := silenceOf(own, from, to); s.Duration() > longest.Duration() {
-			longest = s
+	for _, samples := range byClient {
+		if wait := longestWait(samples, from, to); wait.Duration() > longest.Duration() {
+			longest = wait
 		}
 	}
 	return longest
 }
 
-// silenceOf is MaxUnavailability for one client, whose beats come in the order of their returns.
-func silenceOf(beats []OpSample, from, to time.Duration) Unavailability {
+// longestWait computes [MaxUnavailability] for one client. samples must be sorted by return time.
+func longestWait(samples []OpSample, from, to time.Duration) Unavailability {
 	var longest Unavailability
-	last, since, waiting := from, time.Duration(0), false
-	end := func(b OpSample, at time.Duration) {
-		if s := (Unavailability{b.Client, b.Region, since, min(at, to)}); s.Duration() > longest.Duration() {
-			longest = s
+	lastServed, waitStart, waiting := from, time.Duration(0), false
+	endWait := func(at time.Duration) {
+		if wait := (Unavailability{samples[0].Client, samples[0].Region, waitStart, min(at, to)}); wait.Duration() > longest.Duration() {
+			longest = wait
 		}
 	}
-	for _, b := range beats {
-		if b.Return < from {
+	for _, s := range samples {
+		if s.Return < from {
 			continue
 		}
-		if start := max(b.Call, last); !waiting || start < since {
-			since, waiting = start, true
+		if start := max(s.Call, lastServed); !waiting || start < waitStart {
+			waitStart, waiting = start, true
 		}
-		if b.Served {
-			end(b, b.Return)
-			last, waiting = b.Return, false
+		if s.Served {
+			endWait(s.Return)
+			lastServed, waiting = s.Return, false
 		}
 	}
 	if waiting {
-		end(beats[len(beats)-1], to)
+		endWait(to)
 	}
 	return longest
 }
 
-func byReturn(beats []OpSample) []OpSample {
-	sorted := slices.Clone(beats)
+func sortedByReturn(samples []OpSample) []OpSample {
+	sorted := slices.Clone(samples)
 	slices.SortStableFunc(sorted, func(a, b OpSample) int { return cmp.Compare(a.Return, b.Return) })
 	return sorted
-}
-
-// person is a client in one region: the same one may ask in another, too.
-type person struct {
-	client int
-	region string
-}
-
-func byPerson(beats []OpSample) map[person][]OpSample {
-	parts := map[person][]OpSample{}
-	for _, b := range byReturn(beats) {
-		who := person{b.Client, b.Region}
-		parts[who] = append(parts[who], b)
-	}
-	return parts
 }

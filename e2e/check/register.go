@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"hash/maphash"
 	"slices"
 
@@ -8,16 +9,17 @@ import (
 	"likewise/storage"
 )
 
-// version is a version that may not be known yet. With base 0 it is n. Another
-// base stands for the version of a row that an operation of unknown outcome
-// made: the version is that unknown number plus n. The first operation that
-// sees it resolves the base.
+// version is a row's version in the model. The database derives a new row's version from a
+// log offset, which the model cannot predict. So the model gives each new row a variable,
+// and binds the variable when an operation returns the row's version.
 type version struct {
-	base int
-	n    int64
+	variable int   // identifies the unknown first version of the row; 0 if the version is known
+	n        int64 // the version if it is known, and otherwise the number to add to the variable
 }
 
-// request is what must be equal for a repeat under an idempotency key.
+func (v version) isKnown() bool { return v.variable == 0 }
+
+// request holds the arguments of a Set. A retry with the same idempotency key must repeat these arguments.
 type request struct {
 	desired     storage.Reaction
 	conditional bool
@@ -32,8 +34,8 @@ func requestOf(op workload.Op) request {
 	return r
 }
 
-// memo is the kept result of an idempotency key.
-type memo struct {
+// idempotencyRecord is the request and the result that the service stores under an idempotency key.
+type idempotencyRecord struct {
 	key string
 	request
 	previous storage.Reaction
@@ -41,161 +43,130 @@ type memo struct {
 	changed  bool
 }
 
-// register is the state of one (video, user) in the model. A register is never
-// changed: its methods return new ones, several where more than one thing may
-// have happened, none where nothing can.
+// register is the model's state of one (video, user). A register is immutable.
+// A method that returns []register returns every possible next state, and nil if the step is impossible.
 type register struct {
-	reaction storage.Reaction
-	version  version // zero: there is neither row nor tombstone
-	floor    int64   // the highest version that the key is known to have had
-	bases    int     // how many unknown versions there were
-	memory   []memo  // sorted by key
-	// witnessed is how many operations that bear witness saw this version.
-	witnessed int
-	shut      bool   // its video takes no reactions
-	done      int    // how many events there were, but for those that may not have been
-	used      [3]int // how many of these took effect, by what they ask for without a condition
+	reaction      storage.Reaction
+	version       version             // zero if the key has neither a row nor a tombstone
+	maxVersion    int64               // the highest known version that the key has had
+	variables     int                 // the number of version variables created so far
+	records       []idempotencyRecord // sorted by key
+	videoDisabled bool
+
+	// The remaining fields only serve to prune the search.
+	observers      int    // linearized operations that returned the current version
+	requiredEvents int    // linearized events, not counting optional Sets
+	optionalSets   [3]int // unconditional optional Sets that took effect, by requested reaction
 }
 
 func (r register) hasRow() bool { return r.version != version{} }
 
 func (r register) equal(s register) bool {
-	return r.reaction == s.reaction && r.version == s.version && r.floor == s.floor && r.bases == s.bases &&
-		r.witnessed == s.witnessed && r.shut == s.shut && r.done == s.done && r.used == s.used &&
-		slices.Equal(r.memory, s.memory)
+	return r.reaction == s.reaction && r.version == s.version && r.maxVersion == s.maxVersion && r.variables == s.variables &&
+		r.observers == s.observers && r.videoDisabled == s.videoDisabled && r.requiredEvents == s.requiredEvents &&
+		r.optionalSets == s.optionalSets && slices.Equal(r.records, s.records)
 }
 
 func (r register) hash(seed maphash.Seed) uint64 {
 	type summary struct {
-		reaction storage.Reaction
-		version  version
-		floor    int64
-		kept     int
-		seen     int
-		shut     bool
+		reaction           storage.Reaction
+		version            version
+		maxVersion         int64
+		records, observers int
+		videoDisabled      bool
 	}
-	return maphash.Comparable(seed, summary{r.reaction, r.version, r.floor, len(r.memory), r.witnessed, r.shut})
+	return maphash.Comparable(seed, summary{r.reaction, r.version, r.maxVersion, len(r.records), r.observers, r.videoDisabled})
 }
 
-// see returns the register if it may have been seen as in this state.
-func see(r register, reaction storage.Reaction, v int64) []register {
-	if r.reaction != reaction {
+// observe matches the register with the reaction and the version that an operation returned.
+func (r register) observe(result workload.Result) []register {
+	switch {
+	case r.reaction != result.Reaction, r.hasRow() != (result.Version > 0):
 		return nil
-	}
-	if r.hasRow() != (v > 0) {
-		return nil
-	}
-	if v == 0 {
+	case result.Version == 0:
 		return []register{r}
+	default:
+		return r.unify(r.version, result.Version)
 	}
-	return r.pin(r.version, v)
 }
 
-// pin returns the register with the given version known to be v.
-func (r register) pin(given version, v int64) []register {
-	if given.base == 0 {
-		if given.n != v {
+// unify requires that v equals actual. If v contains a variable, unify binds the variable.
+func (r register) unify(v version, actual int64) []register {
+	if v.isKnown() {
+		if v.n != actual {
 			return nil
 		}
 		return []register{r}
 	}
-	made := v - given.n
-	if made < 1 || given.base == r.version.base && made <= r.floor {
-		return nil // a new row starts above every version the key ever had
+	first := actual - v.n
+	if first < 1 || v.variable == r.version.variable && first <= r.maxVersion {
+		return nil // a new row's version must exceed every earlier version of the key
 	}
-	return []register{r.resolve(given.base, made)}
+	return []register{r.bind(v.variable, first)}
 }
 
-// resolve replaces a base by the version that it stands for.
-func (r register) resolve(base int, made int64) register {
-	if r.version.base == base {
-		r.version = version{n: r.version.n + made}
-		r.floor = max(r.floor, r.version.n)
+// bind replaces a version variable with its value, in the row and in all idempotency records.
+func (r register) bind(variable int, value int64) register {
+	if r.version.variable == variable {
+		r.version = version{n: r.version.n + value}
+		r.maxVersion = max(r.maxVersion, r.version.n)
 	}
-	r.memory = slices.Clone(r.memory)
-	for i, kept := range r.memory {
-		if kept.version.base == base {
-			r.memory[i].version = version{n: kept.version.n + made}
+	r.records = slices.Clone(r.records)
+	for i, record := range r.records {
+		if record.version.variable == variable {
+			r.records[i].version = version{n: record.version.n + value}
 		}
 	}
 	return r
 }
 
-// meets splits the register into those whose version is as expected, and those
-// whose version is not.
-func (r register) meets(expected *int64) (yes, no []register) {
+// checkCondition returns the states in which a Set's expected version matches, and the states
+// in which it does not. Both are possible while the version is unknown.
+// An expected version of 0 matches if the user has no reaction.
+func (r register) checkCondition(expected *int64) (match, mismatch []register) {
 	switch {
 	case expected == nil, *expected == 0 && r.reaction == storage.None:
 		return []register{r}, nil
 	case *expected == 0, !r.hasRow():
 		return nil, []register{r}
 	}
-	yes = r.pin(r.version, *expected)
-	if len(yes) == 0 || r.version.base != 0 {
-		no = []register{r}
+	match = r.unify(r.version, *expected)
+	if len(match) == 0 || !r.version.isKnown() {
+		mismatch = []register{r}
 	}
-	return yes, no
+	return match, mismatch
 }
 
-// become returns what the register may be after a Set that is carried out.
-func (m model) become(r register, op workload.Op) []register {
-	if r.reaction == op.Desired {
-		return []register{r}
-	}
-	if !m.mayLeave(r) {
-		return nil
-	}
-	var next []register
-	if bumped := r.bump(op.Desired); r.hasRow() && m.mayMake(bumped.version, op) {
-		next = append(next, bumped)
-	}
-	if !r.hasRow() {
-		next = append(next, r.renew(op.Desired))
-	}
-	return next
-}
-
-// bump changes a row that is there.
-func (r register) bump(desired storage.Reaction) register {
-	r.reaction, r.witnessed = desired, 0
+// updateRow changes the reaction of an existing row, and increments the version.
+func (r register) updateRow(desired storage.Reaction) register {
+	r.reaction, r.observers = desired, 0
 	r.version.n++
-	if r.version.base == 0 {
-		r.floor = r.version.n
+	if r.version.isKnown() {
+		r.maxVersion = r.version.n
 	}
 	return r
 }
 
-// renew makes a row whose version nobody knows yet.
-func (r register) renew(desired storage.Reaction) register {
-	r.reaction, r.witnessed = desired, 0
-	r.bases++
-	r.version = version{base: r.bases}
+// insertRow creates a row whose version is a new variable.
+func (r register) insertRow(desired storage.Reaction) register {
+	r.reaction, r.observers = desired, 0
+	r.variables++
+	r.version = version{variable: r.variables}
 	return r
 }
 
-// recall finds the kept result of an idempotency key.
-func (r register) recall(key string) (memo, bool) {
-	i, ok := slices.BinarySearchFunc(r.memory, key, compareMemo)
+func (r register) findRecord(key string) (idempotencyRecord, bool) {
+	i, ok := slices.BinarySearchFunc(r.records, key, compareRecordKey)
 	if !ok {
-		return memo{}, false
+		return idempotencyRecord{}, false
 	}
-	return r.memory[i], true
+	return r.records[i], true
 }
 
-// remember keeps the result of an idempotency key.
-func (r register) remember(kept memo) register {
-	i, _ := slices.BinarySearchFunc(r.memory, kept.key, compareMemo)
-	r.memory = slices.Insert(slices.Clone(r.memory), i, kept)
+func (r register) withRecord(record idempotencyRecord) register {
+	i, _ := slices.BinarySearchFunc(r.records, record.key, compareRecordKey)
+	r.records = slices.Insert(slices.Clone(r.records), i, record)
 	return r
 }
 
-func compareMemo(m memo, key string) int {
-	switch {
-	case m.key < key:
-		return -1
-	case m.key > key:
-		return 1
-	default:
-		return 0
-	}
-}
+func compareRecordKey(record idempotencyRecord, key string) int { return cmp.Compare(record.key, key) }

@@ -9,108 +9,110 @@ import (
 	"likewise/storage"
 )
 
-// Versions checks, per key, that no version was given to two states or to two
-// changes, that one idempotency key had one effect, and that who called later
-// saw no earlier version. NONE at version 0,
-// which a swept tombstone reads as, may follow any version.
+// Versions checks three rules for each key:
+//
+//   - Each version belongs to one reaction and to one change.
+//   - All acknowledged Sets with the same idempotency key return the same result.
+//   - An operation returns no lower version than an operation that returned before its call.
+//
+// NONE at version 0 may follow any version, because a key returns to that state when the sweeper deletes its tombstone.
 func Versions(ops []workload.Op) []Violation {
 	var violations []Violation
-	keys, parts := byKey(ops)
+	keys, partitions := partitionByKey(ops)
 	for _, key := range keys {
-		repeated := repeatedKeys(parts[key])
-		told := slices.DeleteFunc(parts[key], func(op workload.Op) bool { return !op.HasResult() })
-		violations = append(violations, reused(key, told)...)
-		violations = append(violations, repeats(key, told)...)
-		violations = append(violations, fell(key, told, repeated)...)
+		repeatedKeys := repeatedIdempotencyKeys(partitions[key])
+		withResult := slices.DeleteFunc(partitions[key], func(op workload.Op) bool { return !op.HasResult() })
+		violations = append(violations, findReusedVersions(key, withResult)...)
+		violations = append(violations, findDoubleEffects(key, withResult)...)
+		violations = append(violations, findDecreasingVersions(key, withResult, repeatedKeys)...)
 	}
 	return violations
 }
 
-// reused finds versions that stand for more than one state or change.
-func reused(key workload.Key, told []workload.Op) []Violation {
+// findReusedVersions finds versions that belong to two different reactions or to two changes.
+func findReusedVersions(key workload.Key, ops []workload.Op) []Violation {
 	var violations []Violation
-	report := func(what string, ops ...workload.Op) {
-		violations = append(violations, Violation{Rule: VersionReused, Subject: key.String(), Detail: what, Ops: ops})
+	report := func(detail string, ops ...workload.Op) {
+		violations = append(violations, Violation{Rule: VersionReused, Subject: key.String(), Detail: detail, Ops: ops})
 	}
-	states, changes := map[int64]workload.Op{0: {}}, map[int64]workload.Op{}
-	for _, op := range told {
+	observers, writers := map[int64]workload.Op{0: {}}, map[int64]workload.Op{}
+	for _, op := range ops {
 		v := op.Result.Version
-		first, known := states[v]
-		switch {
-		case !known:
-			states[v] = op
+		switch first, ok := observers[v]; {
+		case !ok:
+			observers[v] = op
 		case first.Result.Reaction != op.Result.Reaction && v == 0:
-			report(fmt.Sprintf("version 0 is %s, and should be %s", op.Result.Reaction, storage.None), op)
+			report(fmt.Sprintf("version 0 is %s, want %s", op.Result.Reaction, storage.None), op)
 		case first.Result.Reaction != op.Result.Reaction:
-			report(fmt.Sprintf("version %d is %s and %s", v, first.Result.Reaction, op.Result.Reaction), first, op)
+			report(fmt.Sprintf("version %d is both %s and %s", v, first.Result.Reaction, op.Result.Reaction), first, op)
 		}
 		if !op.Result.Changed {
 			continue
 		}
-		if first, known := changes[v]; known && !sameRequest(first, op) {
+		if first, ok := writers[v]; ok && !shareIdempotencyKey(first, op) {
 			report(fmt.Sprintf("two changes have version %d", v), first, op)
 		}
-		changes[v] = op
+		writers[v] = op
 	}
 	return violations
 }
 
-func sameRequest(a, b workload.Op) bool {
+func shareIdempotencyKey(a, b workload.Op) bool {
 	return a.IdempotencyKey != "" && a.IdempotencyKey == b.IdempotencyKey
 }
 
-// repeats finds Sets under one idempotency key that were told of different
-// effects.
-func repeats(key workload.Key, told []workload.Op) []Violation {
+// findDoubleEffects finds acknowledged Sets that have the same idempotency key but different results.
+func findDoubleEffects(key workload.Key, ops []workload.Op) []Violation {
 	var violations []Violation
-	answers := map[string]workload.Op{}
-	for _, op := range told {
+	latest := map[string]workload.Op{} // by idempotency key
+	for _, op := range ops {
 		if op.Kind == workload.Get || op.IdempotencyKey == "" || op.Outcome != workload.OK {
 			continue
 		}
-		first, known := answers[op.IdempotencyKey]
-		if known && first.Result != op.Result {
+		if earlier, ok := latest[op.IdempotencyKey]; ok && earlier.Result != op.Result {
 			violations = append(violations, Violation{
 				Rule: DoubleEffect, Subject: key.String(),
-				Detail: fmt.Sprintf("two answers under key %q", op.IdempotencyKey), Ops: []workload.Op{first, op},
+				Detail: fmt.Sprintf("idempotency key %q has two different results", op.IdempotencyKey), Ops: []workload.Op{earlier, op},
 			})
 		}
-		answers[op.IdempotencyKey] = op
+		latest[op.IdempotencyKey] = op
 	}
 	return violations
 }
 
-// fell finds operations that were told an older version than one that was told
-// before they were called. Sets under repeated idempotency keys are exempt:
-// they may be told the result of an earlier one.
-func fell(key workload.Key, told []workload.Op, repeated map[string]bool) []Violation {
-	returned := slices.Clone(told)
-	slices.SortStableFunc(returned, func(a, b workload.Op) int { return cmp.Compare(a.Return, b.Return) })
+// findDecreasingVersions finds operations that returned a lower version than an operation that had already returned.
+// It skips Sets with a repeated idempotency key, because a retry returns the version of the original Set.
+// ops must be in call order.
+func findDecreasingVersions(key workload.Key, ops []workload.Op, repeatedKeys map[string]bool) []Violation {
+	byReturn := slices.Clone(ops)
+	slices.SortStableFunc(byReturn, func(a, b workload.Op) int { return cmp.Compare(a.Return, b.Return) })
 	var violations []Violation
-	var highest workload.Op
-	for _, op := range told { // in the order of calls
-		for len(returned) > 0 && returned[0].Return < op.Call {
-			if returned[0].Result.Version > highest.Result.Version {
-				highest = returned[0]
+	var highest workload.Op // has the highest version among the operations that have returned
+	for _, op := range ops {
+		for len(byReturn) > 0 && byReturn[0].Return < op.Call {
+			if byReturn[0].Result.Version > highest.Result.Version {
+				highest = byReturn[0]
 			}
-			returned = returned[1:]
+			byReturn = byReturn[1:]
 		}
-		if repeated[op.IdempotencyKey] {
-			continue
-		}
-		if v, seen := op.Result.Version, highest.Result.Version; isOlder(op, v, seen) {
+		if !repeatedKeys[op.IdempotencyKey] && !mayFollowVersion(op.Result, highest.Result.Version) {
 			violations = append(violations, Violation{
 				Rule: VersionDecreased, Subject: key.String(),
-				Detail: fmt.Sprintf("version %d after version %d", v, seen), Ops: []workload.Op{highest, op},
+				Detail: fmt.Sprintf("version %d follows version %d", op.Result.Version, highest.Result.Version), Ops: []workload.Op{highest, op},
 			})
 		}
 	}
 	return violations
 }
 
-func isOlder(op workload.Op, v, seen int64) bool {
-	if v == 0 && op.Result.Reaction == storage.None {
-		return false
+// mayFollowVersion reports whether an operation may return result after another operation returned the version earlier.
+func mayFollowVersion(result workload.Result, earlier int64) bool {
+	switch {
+	case result.Version == 0 && result.Reaction == storage.None: // the sweeper may have deleted the tombstone
+		return true
+	case result.Changed && earlier > 0:
+		return result.Version > earlier
+	default:
+		return result.Version >= earlier
 	}
-	return v < seen || op.Result.Changed && v == seen && seen > 0
 }

@@ -8,20 +8,20 @@ import (
 	"likewise/deploy/local/workload"
 )
 
-func TestBadVersionsAreFound(t *testing.T) {
+func TestVersionsRejectsAnomalies(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		ops  []workload.Op
 		want []Rule
 	}{
-		"two states":           {story(get(like, 3), get(dislike, 3)), []Rule{VersionReused}},
-		"two changes":          {story(set(like).changed(none, 3), set(like).changed(none, 3)), []Rule{VersionReused, VersionDecreased}},
-		"reaction at zero":     {story(get(like, 0)), []Rule{VersionReused}},
-		"fell":                 {story(get(like, 3), get(dislike, 2)), []Rule{VersionDecreased}},
-		"row forgotten":        {story(get(like, 3), set(dislike).changed(none, 1)), []Rule{VersionDecreased}},
-		"refused with the old": {story(get(like, 3), set(none).expecting(1).refused(dislike, 2)), []Rule{VersionDecreased}},
-		"double effect": {
-			story(set(like).under("k").changed(none, 3), set(like).under("k").changed(none, 5)),
+		"one version has two reactions":            {sequential(get(like, 3), get(dislike, 3)), []Rule{VersionReused}},
+		"two changes have the same version":        {sequential(set(like).changed(none, 3), set(like).changed(none, 3)), []Rule{VersionReused, VersionDecreased}},
+		"version 0 has a reaction":                 {sequential(get(like, 0)), []Rule{VersionReused}},
+		"Get returns a lower version":              {sequential(get(like, 3), get(dislike, 2)), []Rule{VersionDecreased}},
+		"Set inserts a row with a lower version":   {sequential(get(like, 3), set(dislike).changed(none, 1)), []Rule{VersionDecreased}},
+		"version mismatch returns a lower version": {sequential(get(like, 3), set(none).expecting(1).mismatched(dislike, 2)), []Rule{VersionDecreased}},
+		"retry returns a different result": {
+			sequential(set(like).withKey("k").changed(none, 3), set(like).withKey("k").changed(none, 5)),
 			[]Rule{DoubleEffect},
 		},
 	} {
@@ -37,11 +37,11 @@ func TestBadVersionsAreFound(t *testing.T) {
 	}
 }
 
-func TestOverlappingOperationsMaySeeEitherVersion(t *testing.T) {
+func TestVersionsAllowsOverlappingReadsInEitherOrder(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, Versions([]workload.Op{
 		at(0, 100, get(like, 3)),
 		at(10, 20, get(dislike, 4)),
-		at(20, 30, get(like, 3)), // called in the very moment of the other's return
+		at(20, 30, get(like, 3)), // called exactly when the previous Get returns, so the two still overlap
 	}))
 }

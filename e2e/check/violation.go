@@ -1,76 +1,77 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"likewise/deploy/local/workload"
+	"likewise/storage"
 )
 
-// Rule is a promise that was broken.
+// Rule identifies the kind of a violation.
 type Rule string
 
-// The rules.
 const (
-	// NotLinearizable: no order of a key's operations explains what they saw.
-	NotLinearizable Rule = "linearizable"
-	// Undecided: the search for such an order took too long. It proves nothing,
-	// so it must not pass for success.
+	// NotLinearizable means that no sequential order of a key's operations produces their results.
+	NotLinearizable Rule = "not linearizable"
+	// Undecided means that the linearizability search timed out. The history may be
+	// invalid, so a timeout counts as a violation.
 	Undecided Rule = "undecided"
-	// VersionReused: one version was given to two states, or to two changes.
+	// VersionReused means that two different states or two changes of a key have the same version.
 	VersionReused Rule = "version reused"
-	// DoubleEffect: one idempotency key was answered with two results.
+	// DoubleEffect means that two Sets with the same idempotency key returned different results.
 	DoubleEffect Rule = "double effect"
-	// VersionDecreased: a later operation saw an earlier version.
+	// VersionDecreased means that an operation returned a lower version than an earlier operation.
 	VersionDecreased Rule = "version decreased"
-	// Drift: shown, stored and recounted numbers differ.
+	// Drift means that a served or stored count differs from a recount of the reaction rows.
 	Drift Rule = "drift"
-	// NegativeCount: a count is below zero.
+	// NegativeCount means that a count is below zero.
 	NegativeCount Rule = "negative count"
-	// MissingWrite: a count lacks a write that was acknowledged before its as-of.
+	// MissingWrite means that a count lacks a write that was acknowledged before the count's as-of.
 	MissingWrite Rule = "missing write"
-	// PhantomWrite: a count holds more than was ever sent.
+	// PhantomWrite means that a count includes more reactions than clients had sent.
 	PhantomWrite Rule = "phantom write"
-	// CountedTwice: somebody is counted as a like and as a dislike.
+	// CountedTwice means that one user is counted both as a like and as a dislike.
 	CountedTwice Rule = "counted twice"
-	// TokenIgnored: an answer lacks the write whose token was sent along, or is not
-	// as of later than that write.
+	// TokenIgnored means that a read sent a write's consistency token, but its counts predate that write.
 	TokenIgnored Rule = "token ignored"
-	// TooStale: an answer was older than its caller allowed.
+	// TooStale means that counts were older than the request's maximum staleness.
 	TooStale Rule = "too stale"
-	// FutureAsOf: an answer claims to hold what was not yet there.
+	// FutureAsOf means that a count's as-of is later than the time at which the client received the count.
 	FutureAsOf Rule = "as-of in the future"
-	// AsOfDecreased: a node gave an earlier as-of after a later one.
+	// AsOfDecreased means that a node returned an earlier as-of than it had returned before.
 	AsOfDecreased Rule = "as-of decreased"
-	// AcceptedWhileDisabled: a Set was carried out while its video took no reactions.
+	// AcceptedWhileDisabled means that the service applied a Set while the Set's video was disabled.
 	AcceptedWhileDisabled Rule = "write accepted while the video was disabled"
-	// RejectedWhileActive: a Set was refused as if its video took no reactions.
+	// RejectedWhileActive means that the service rejected a Set as "video disabled" while the video was active.
 	RejectedWhileActive Rule = "write rejected while the video was active"
-	// ChangedWhileDisabled: the counts of a video changed while it took no reactions.
+	// ChangedWhileDisabled means that a video's counts changed while the video was disabled.
 	ChangedWhileDisabled Rule = "counts changed while the video was disabled"
-	// LogGap: a slot's log lacks an offset, or has one twice.
+	// LogGap means that a slot's change log skips or repeats an offset.
 	LogGap Rule = "gap in the log"
-	// BadChange: a change does not follow from the changes before it.
+	// BadChange means that an entry of the change log contradicts the previous entry for the same key.
 	BadChange Rule = "change out of order"
-	// RowsDiffer: the log does not lead to the reaction rows.
+	// RowsDiffer means that replaying the change log does not yield the stored reaction rows.
 	RowsDiffer Rule = "rows differ from the log"
-	// ShardsDiffer: the log does not lead to the counter shards.
+	// ShardsDiffer means that replaying the change log does not yield the stored counter shards.
 	ShardsDiffer Rule = "shards differ from the log"
 )
 
-// Violation is one broken promise.
+// Violation is evidence that an invariant does not hold.
 type Violation struct {
 	Rule Rule
-	// Subject is the key, the video or the slot.
+	// Subject names the affected key, video or slot.
 	Subject string
-	// Detail says what was found, and what it should have been.
+	// Detail describes the observed and the expected value.
 	Detail string
-	// Ops are the operations that show it, in the order of their calls.
+	// Ops are the operations involved, in call order.
 	Ops []workload.Op
 }
 
-// String returns the violation in one line, and a line for each operation.
+// String formats the violation as one line, followed by one line for each operation.
 func (v Violation) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %s: %s", v.Rule, v.Subject, v.Detail)
@@ -80,7 +81,7 @@ func (v Violation) String() string {
 	return b.String()
 }
 
-// Report joins violations into one text, empty if there are none.
+// Report formats violations as one text. The text is empty if there are no violations.
 func Report(violations []Violation) string {
 	lines := make([]string, 0, len(violations))
 	for _, v := range violations {
@@ -89,18 +90,53 @@ func Report(violations []Violation) string {
 	return strings.Join(lines, "\n")
 }
 
-// byKey splits a history, each part in the order of the calls. The keys come
-// sorted, so that reports do not change from run to run.
-func byKey(ops []workload.Op) ([]workload.Key, map[workload.Key][]workload.Op) {
-	parts := map[workload.Key][]workload.Op{}
-	for _, op := range ops {
-		parts[op.Key] = append(parts[op.Key], op)
+// violationSet collects the violations of count reads. One bug usually makes thousands
+// of reads wrong, so the set keeps only the largest error for each rule, video and node.
+type violationSet map[violationKey]largestError
+
+type violationKey struct {
+	rule  Rule
+	video storage.VideoID
+	node  string
+}
+
+type largestError struct {
+	detail string
+	size   int64
+	reads  int // number of reads with the same violationKey
+}
+
+// add records that a read violates a rule. size is the error, in reactions or nanoseconds.
+// If format is not empty, it adds an explanation to the description of the read.
+func (s violationSet) add(rule Rule, read workload.CountRead, size int64, format string, args ...any) {
+	key := violationKey{rule, read.Video, read.Node}
+	largest := s[key]
+	if largest.reads == 0 || size > largest.size {
+		largest.detail, largest.size = read.String(), size
+		if format != "" {
+			largest.detail += "; " + fmt.Sprintf(format, args...)
+		}
 	}
-	keys := make([]workload.Key, 0, len(parts))
-	for key, part := range parts {
-		keys = append(keys, key)
-		slices.SortStableFunc(part, func(a, b workload.Op) int { return int(a.Call - b.Call) })
+	largest.reads++
+	s[key] = largest
+}
+
+// sorted returns the violations, sorted by video, rule and node.
+func (s violationSet) sorted() []Violation {
+	keys := slices.SortedFunc(maps.Keys(s), func(a, b violationKey) int {
+		return cmp.Or(cmp.Compare(a.video, b.video), cmp.Compare(a.rule, b.rule), cmp.Compare(a.node, b.node))
+	})
+	var violations []Violation
+	for _, key := range keys {
+		largest := s[key]
+		if largest.reads > 1 {
+			largest.detail += fmt.Sprintf(" (largest error of %d reads)", largest.reads)
+		}
+		violations = append(violations, Violation{Rule: key.rule, Subject: string(key.video), Detail: largest.detail})
 	}
-	slices.SortFunc(keys, workload.Key.Compare)
-	return keys, parts
+	return violations
+}
+
+func formatTally(t storage.Tally) string {
+	return fmt.Sprintf("%d likes, %d dislikes", t.Likes, t.Dislikes)
 }

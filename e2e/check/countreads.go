@@ -1,0 +1,142 @@
+package check
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"likewise/deploy/local/workload"
+	"likewise/storage"
+)
+
+// CountReads checks count reads against ops, which must contain every Set of the reads' videos.
+// For each successful read:
+//
+//   - The counts reflect every Set that was acknowledged before the as-of.
+//   - The counts reflect the Set whose consistency token the read sent. The as-of is later than that Set's call.
+//   - The counts reflect no Set that was called after the read returned.
+//   - No user is counted both as a like and as a dislike.
+//   - The as-of is not later than the read's return.
+//
+// The counts may or may not reflect a concurrent Set, or a Set with an unknown outcome.
+func CountReads(ops []workload.Op, reads []workload.CountRead) []Violation {
+	violations := violationSet{}
+	readsByVideo := map[storage.VideoID][]workload.CountRead{}
+	for _, read := range successfulReads(reads) {
+		readsByVideo[read.Video] = append(readsByVideo[read.Video], read)
+		if read.AsOf > read.Return {
+			violations.add(FutureAsOf, read, int64(read.AsOf-read.Return), "")
+		}
+		if write := read.TokenOf; write != nil && read.AsOf <= write.Call {
+			violations.add(TokenIgnored, read, int64(write.Call-read.AsOf), "the request had the token of a Set that was called at %s", write.Call)
+		}
+	}
+	intervals := reactionIntervalsByVideo(ops)
+	for video, reads := range readsByVideo {
+		slices.SortStableFunc(reads, func(a, b workload.CountRead) int { return cmp.Compare(a.AsOf, b.AsOf) })
+		known := cmp.Or(intervals[video], &reactionIntervals{})
+		checkBounds(known, storage.Like, reads, violations)
+		checkBounds(known, storage.Dislike, reads, violations)
+		checkCountedTwice(known, reads, violations)
+	}
+	return violations.sorted()
+}
+
+// checkBounds checks that each read's count of one reaction lies between the lowest and
+// the highest count that the Sets allow. reads must be sorted by as-of.
+func checkBounds(known *reactionIntervals, reaction storage.Reaction, reads []workload.CountRead, violations violationSet) {
+	present, removed := known.countUsers(reaction, reads)
+	for i, read := range reads {
+		count, noun := read.Shown.Likes, "likes"
+		if reaction == storage.Dislike {
+			count, noun = read.Shown.Dislikes, "dislikes"
+		}
+		sent := countBefore(known.firstCalls[reaction], read.Return)
+		lowest, highest := present[i], sent-removed[i]
+		rule, note := MissingWrite, ""
+		// A read must also include its own write, even if that write was acknowledged after the as-of.
+		if write := cmp.Or(read.Includes, read.TokenOf); write != nil && known.raisesLowerBound(*write, reaction, read) {
+			if count == lowest {
+				rule = TokenIgnored
+			}
+			lowest++
+			note = ", including the client's own write"
+		}
+		switch {
+		case count < 0:
+			violations.add(NegativeCount, read, -count, "")
+		case count < lowest:
+			violations.add(rule, read, lowest-count, "want at least %d %s%s", lowest, noun, note)
+		case count > sent:
+			violations.add(PhantomWrite, read, count-sent, "clients had sent only %d %s", sent, noun)
+		case count > highest:
+			violations.add(MissingWrite, read, count-highest, "want at most %d %s, because users had removed the others", highest, noun)
+		}
+	}
+}
+
+// checkCountedTwice finds reads whose likes and dislikes add up to more users than had reacted.
+func checkCountedTwice(known *reactionIntervals, reads []workload.CountRead, violations violationSet) {
+	for _, read := range reads {
+		if read.Shown.Likes > countBefore(known.firstCalls[storage.Like], read.Return) ||
+			read.Shown.Dislikes > countBefore(known.firstCalls[storage.Dislike], read.Return) {
+			continue // checkBounds reports this read as a PhantomWrite
+		}
+		total, highest := read.Shown.Likes+read.Shown.Dislikes, countBefore(known.countableSince, read.Return)
+		if total > highest {
+			violations.add(CountedTwice, read, total-highest, "only %d users had reacted", highest)
+		}
+	}
+}
+
+// countBefore returns how many of the sorted times are earlier than t.
+func countBefore(times []time.Duration, t time.Duration) int64 {
+	n, _ := slices.BinarySearch(times, t)
+	return int64(n)
+}
+
+// MaxStaleness checks that each read's as-of is no older than the request's maximum staleness,
+// measured at the read's call. Nodes only estimate the database's clock, so slack is added to the maximum.
+func MaxStaleness(reads []workload.CountRead, slack time.Duration) []Violation {
+	violations := violationSet{}
+	for _, read := range successfulReads(reads) {
+		if age := read.Call - read.AsOf; read.MaxStaleness > 0 && age > read.MaxStaleness+slack {
+			violations.add(TooStale, read, int64(age-read.MaxStaleness), "the counts were %s old, but the request allowed only %s", age, read.MaxStaleness)
+		}
+	}
+	return violations.sorted()
+}
+
+// MonotonicAsOf checks that the as-of never decreases between successive reads of one video from one node.
+// A node guarantees this only while the video stays in its cache. So give a restarted node
+// a new name in reads, and read no more videos than the cache holds.
+func MonotonicAsOf(reads []workload.CountRead) []Violation {
+	type cacheEntry struct {
+		node  string
+		video storage.VideoID
+	}
+	partitions := map[cacheEntry][]workload.CountRead{}
+	for _, read := range successfulReads(reads) {
+		entry := cacheEntry{read.Node, read.Video}
+		partitions[entry] = append(partitions[entry], read)
+	}
+	violations := violationSet{}
+	for _, byCall := range partitions {
+		slices.SortStableFunc(byCall, func(a, b workload.CountRead) int { return cmp.Compare(a.Call, b.Call) })
+		byReturn := slices.Clone(byCall)
+		slices.SortStableFunc(byReturn, func(a, b workload.CountRead) int { return cmp.Compare(a.Return, b.Return) })
+		latest := workload.CountRead{AsOf: minTime} // has the latest as-of among the reads that have returned
+		for _, read := range byCall {
+			for len(byReturn) > 0 && byReturn[0].Return < read.Call {
+				if byReturn[0].AsOf > latest.AsOf {
+					latest = byReturn[0]
+				}
+				byReturn = byReturn[1:]
+			}
+			if read.AsOf < latest.AsOf {
+				violations.add(AsOfDecreased, read, int64(latest.AsOf-read.AsOf), "the node had already returned counts as of %s to client %d", latest.AsOf, latest.Client)
+			}
+		}
+	}
+	return violations.sorted()
+}

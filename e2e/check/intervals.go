@@ -1,0 +1,174 @@
+package check
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"likewise/deploy/local/workload"
+	"likewise/storage"
+)
+
+// reactionIntervals summarizes the Sets of one video. [CountReads] derives from this
+// summary the lowest and the highest count that a read may return.
+type reactionIntervals struct {
+	// firstCalls holds, for each reaction, the time at which each user first requested that reaction. The times are sorted.
+	firstCalls [3][]time.Duration
+	// countableSince holds the sorted times of each user's first like or dislike.
+	// A user who has requested a like, a dislike and a removal appears twice. After a removal,
+	// the next reaction may go to another counter shard, and a read can briefly see both shards' entries.
+	countableSince []time.Duration
+	// byUser holds each user's stable intervals in time order.
+	byUser map[storage.UserID][]stableInterval
+}
+
+// stableInterval is an interval in which a user's reaction is certain. It begins when all
+// earlier Sets of the user have been acknowledged, and ends when the user calls the next Set.
+type stableInterval struct {
+	interval
+	reaction storage.Reaction
+	// acknowledged is the return time of the Set that wrote the reaction.
+	// It is earlier than the interval's start if a concurrent Set returned later.
+	acknowledged time.Duration
+	// requested marks the reactions that the user had requested before the interval.
+	requested [3]bool
+}
+
+func reactionIntervalsByVideo(ops []workload.Op) map[storage.VideoID]*reactionIntervals {
+	byVideo := map[storage.VideoID]*reactionIntervals{}
+	keys, partitions := partitionByKey(ops)
+	for _, key := range keys {
+		if byVideo[key.Video] == nil {
+			byVideo[key.Video] = &reactionIntervals{byUser: map[storage.UserID][]stableInterval{}}
+		}
+		changes := slices.DeleteFunc(mergeRetries(partitions[key]), func(op workload.Op) bool { return !mayHaveChanged(op) })
+		byVideo[key.Video].addUser(key.User, changes)
+	}
+	for _, known := range byVideo {
+		for _, times := range known.firstCalls {
+			slices.Sort(times)
+		}
+		slices.Sort(known.countableSince)
+	}
+	return byVideo
+}
+
+// mayHaveChanged reports whether op is a Set that changed the reaction, or whose outcome is unknown.
+func mayHaveChanged(op workload.Op) bool {
+	return op.Kind == workload.Set && (op.Outcome == workload.Unknown || op.Outcome == workload.OK && op.Result.Changed)
+}
+
+// addUser records the Sets that may have changed one user's reaction. changes must be in call order.
+func (ri *reactionIntervals) addUser(user storage.UserID, changes []workload.Op) {
+	var requested [3]bool
+	var newest workload.Op // the Set with the highest version so far
+	allReturned := minTime // the time by which all Sets so far have returned
+	for i, op := range changes {
+		if !requested[op.Desired] {
+			requested[op.Desired] = true
+			ri.firstCalls[op.Desired] = append(ri.firstCalls[op.Desired], op.Call)
+			isFirstReaction := op.Desired != storage.None && (!requested[storage.Like] || !requested[storage.Dislike])
+			if isFirstReaction || requested == [3]bool{true, true, true} {
+				ri.countableSince = append(ri.countableSince, op.Call)
+			}
+		}
+		if op.Outcome == workload.Unknown {
+			allReturned = maxTime // the Set may take effect at any later time, so no later interval is stable
+			continue
+		}
+		allReturned = max(allReturned, op.Return)
+		if op.Result.Version > newest.Result.Version {
+			newest = op
+		}
+		nextCall := maxTime
+		if i+1 < len(changes) {
+			nextCall = changes[i+1].Call
+		}
+		if allReturned < nextCall {
+			stable := stableInterval{interval{allReturned, nextCall}, newest.Result.Reaction, newest.Return, requested}
+			ri.byUser[user] = append(ri.byUser[user], stable)
+		}
+	}
+}
+
+// countUsers counts, for each read, the users whose reaction is stable from the read's as-of to its return.
+// present counts the users who have the given reaction. removed counts the users who
+// requested the given reaction earlier, but no longer have it. reads must be sorted by as-of.
+func (ri *reactionIntervals) countUsers(reaction storage.Reaction, reads []workload.CountRead) (present, removed []int64) {
+	var with, without []interval
+	for _, intervals := range ri.byUser {
+		for _, stable := range intervals {
+			if stable.reaction == reaction {
+				with = append(with, stable.interval)
+			} else if stable.requested[reaction] {
+				without = append(without, stable.interval)
+			}
+		}
+	}
+	return countCovering(with, reads), countCovering(without, reads)
+}
+
+// countCovering counts, for each read, the intervals that begin before the read's as-of and
+// last until the read's return. It sweeps over the reads, which must be sorted by as-of.
+func countCovering(intervals []interval, reads []workload.CountRead) []int64 {
+	slices.SortFunc(intervals, func(a, b interval) int { return cmp.Compare(a.from, b.from) })
+	ends := newFenwickTree(intervals)
+	counts := make([]int64, len(reads))
+	begun := 0
+	for i, read := range reads {
+		for begun < len(intervals) && intervals[begun].from < read.AsOf {
+			ends.add(intervals[begun].to)
+			begun++
+		}
+		counts[i] = int64(begun - ends.countBefore(read.Return))
+	}
+	return counts
+}
+
+// raisesLowerBound reports whether a read that includes write must count one more reaction than countUsers found.
+// That holds if the write's reaction stays until the read returns, but became stable too late for the read's as-of.
+func (ri *reactionIntervals) raisesLowerBound(write workload.AckedWrite, reaction storage.Reaction, read workload.CountRead) bool {
+	if write.Reaction != reaction || write.Key.Video != read.Video {
+		return false
+	}
+	for _, stable := range ri.byUser[write.Key.User] {
+		if stable.from == write.Return {
+			return stable.acknowledged == write.Return && stable.reaction == reaction && stable.to >= read.Return && stable.from >= read.AsOf
+		}
+	}
+	return false
+}
+
+// fenwickTree is a multiset of interval ends. Adding an end and counting ends both take logarithmic time.
+type fenwickTree struct {
+	times []time.Duration // all ends that may be added, sorted and distinct
+	sums  []int           // partial sums, indexed from 1
+}
+
+// newFenwickTree returns an empty tree that can hold the ends of the given intervals.
+func newFenwickTree(intervals []interval) *fenwickTree {
+	times := make([]time.Duration, len(intervals))
+	for i := range intervals {
+		times[i] = intervals[i].to
+	}
+	slices.Sort(times)
+	times = slices.Compact(times)
+	return &fenwickTree{times: times, sums: make([]int, len(times)+1)}
+}
+
+func (f *fenwickTree) add(end time.Duration) {
+	i, _ := slices.BinarySearch(f.times, end)
+	for i++; i < len(f.sums); i += i & -i {
+		f.sums[i]++
+	}
+}
+
+// countBefore returns how many of the added ends are earlier than t.
+func (f *fenwickTree) countBefore(t time.Duration) int {
+	i, _ := slices.BinarySearch(f.times, t)
+	n := 0
+	for ; i > 0; i -= i & -i {
+		n += f.sums[i]
+	}
+	return n
+}

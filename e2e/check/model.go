@@ -1,0 +1,152 @@
+package check
+
+import (
+	"likewise/deploy/local/workload"
+	"likewise/storage"
+)
+
+// model is the sequential specification of one key's register. The model is nondeterministic:
+// each method returns all states that are consistent with an operation's recorded outcome.
+// An empty result means that the operation cannot be linearized at this point.
+type model struct {
+	tombstonesSwept bool
+
+	// The remaining fields describe the whole history. The model uses them to prune the search.
+	repeatedKeys   map[string]bool // idempotency keys that more than one Set uses
+	observed       observedVersions
+	requiredEvents int // number of events, not counting optional Sets
+}
+
+// step returns the possible states after an event.
+func (m model) step(r register, e *event) []register {
+	var states []register
+	switch e.kind {
+	case optionalSet:
+		return m.stepOptionalSet(r, e)
+	case disableVideo, enableVideo:
+		r.videoDisabled = e.kind == disableVideo
+		states = []register{r}
+	case operation:
+		states = m.stepOperation(r, e.Op)
+	}
+	for i := range states {
+		states[i].requiredEvents++
+	}
+	return states
+}
+
+// stepOperation returns the possible states after op. If the sweeper runs, it may delete a tombstone just before op.
+func (m model) stepOperation(r register, op workload.Op) []register {
+	states := m.apply(r, op)
+	if m.tombstonesSwept && r.hasRow() && r.reaction == storage.None {
+		r.version = version{}
+		states = append(states, m.apply(r, op)...)
+	}
+	if m.observesVersion(op) {
+		for i := range states {
+			states[i].observers++
+		}
+	}
+	return states
+}
+
+// apply evaluates op in the service's order: the idempotency key, then the video's state, then the expected version.
+func (m model) apply(r register, op workload.Op) []register {
+	if op.Kind == workload.Get {
+		return r.observe(op.Result)
+	}
+	if record, ok := r.findRecord(op.IdempotencyKey); ok {
+		return applyRetry(r, record, op)
+	}
+	if r.videoDisabled {
+		if op.Outcome == workload.Unknown || op.Outcome == workload.VideoDisabled {
+			return []register{r}
+		}
+		return nil
+	}
+	match, mismatch := r.checkCondition(op.Expected)
+	switch op.Outcome {
+	case workload.OK:
+		return m.applyAcknowledged(match, op)
+	case workload.VersionMismatch:
+		var states []register
+		for _, state := range mismatch {
+			states = append(states, state.observe(op.Result)...)
+		}
+		return states
+	case workload.KeyReused: // impossible, because the idempotency key has no record
+		return nil
+	case workload.VideoDisabled: // VideoStates checks whether the rejection was correct
+		return []register{r}
+	default:
+		return append(mismatch, m.applyUnknown(match, op)...)
+	}
+}
+
+// applyRetry handles a Set whose idempotency key already has a record. The Set changes nothing.
+// It must return the recorded result, or KeyReused if its arguments differ from the record's.
+func applyRetry(r register, record idempotencyRecord, op workload.Op) []register {
+	sameRequest := record.request == requestOf(op)
+	switch {
+	case op.Outcome == workload.Unknown, op.Outcome == workload.KeyReused && !sameRequest:
+		return []register{r}
+	case op.Outcome != workload.OK, !sameRequest:
+		return nil
+	case op.Result.Previous != record.previous, op.Result.Reaction != record.desired, op.Result.Changed != record.changed:
+		return nil
+	default:
+		return r.unify(record.version, op.Result.Version)
+	}
+}
+
+// applyAcknowledged applies a Set to each state, and keeps the states that agree with the Set's result.
+func (m model) applyAcknowledged(before []register, op workload.Op) []register {
+	var after []register
+	for _, r := range before {
+		if op.Result.Previous != r.reaction || op.Result.Reaction != op.Desired || op.Result.Changed != (r.reaction != op.Desired) {
+			continue
+		}
+		if written, ok := m.write(r, op); ok {
+			for _, state := range written.observe(op.Result) {
+				after = append(after, m.recordResult(state, r.reaction, op))
+			}
+		}
+	}
+	return after
+}
+
+// applyUnknown applies a Set with an unknown outcome to each state.
+func (m model) applyUnknown(before []register, op workload.Op) []register {
+	var after []register
+	for _, r := range before {
+		if written, ok := m.write(r, op); ok {
+			after = append(after, m.recordResult(written, r.reaction, op))
+		}
+	}
+	return after
+}
+
+// write stores the Set's reaction. It returns false if a pruning rule excludes the write at this point.
+func (m model) write(r register, op workload.Op) (register, bool) {
+	switch {
+	case r.reaction == op.Desired:
+		return r, true
+	case !m.allObserversLinearized(r):
+		return r, false
+	case !r.hasRow():
+		return r.insertRow(op.Desired), true
+	default:
+		r = r.updateRow(op.Desired)
+		return r, m.mayCreateVersion(r.version, op)
+	}
+}
+
+// recordResult stores a Set's result under its idempotency key, if another Set uses that key too.
+func (m model) recordResult(r register, previous storage.Reaction, op workload.Op) register {
+	if !m.repeatedKeys[op.IdempotencyKey] {
+		return r
+	}
+	return r.withRecord(idempotencyRecord{
+		key: op.IdempotencyKey, request: requestOf(op), previous: previous, version: r.version, changed: previous != op.Desired,
+	})
+}

@@ -1,0 +1,179 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"likewise/deploy/local/workload"
+	"likewise/storage"
+)
+
+// VideoStates checks the Sets that ran entirely while their video's state was certain.
+// A state is certain from the return of the call that set it, until a call that sets the opposite state begins.
+//
+//   - A disabled video accepts no Set, except a retry of a Set from before the video was disabled.
+//   - An active video rejects no Set as "video disabled".
+//
+// VideoStates cannot detect that an earlier Set takes effect after its video was disabled.
+// [Linearizable] with Options.StateChanges and [DisabledVideoCounts] detect that case.
+func VideoStates(ops []workload.Op, changes []workload.StateChange) []Violation {
+	disabled, active := disabledIntervals(changes), activeIntervals(changes)
+	firstCalls := firstCallByRequest(ops)
+	var violations []Violation
+	for _, op := range ops {
+		if op.Kind != workload.Set {
+			continue
+		}
+		report := func(rule Rule, detail string) {
+			violations = append(violations, Violation{Rule: rule, Subject: op.Key.String(), Detail: detail, Ops: []workload.Op{op}})
+		}
+		if during, ok := enclosingInterval(disabled[op.Key.Video], op); ok && op.Outcome == workload.OK && firstCalls[requestIDOf(op)] >= during.from {
+			report(AcceptedWhileDisabled, "the video was disabled "+during.String())
+		}
+		if during, ok := enclosingInterval(active[op.Key.Video], op); ok && op.Outcome == workload.VideoDisabled {
+			report(RejectedWhileActive, "the video was active "+during.String())
+		}
+	}
+	return violations
+}
+
+// DisabledVideoCounts checks that a video's counts do not change while the video is disabled.
+// It compares the reads whose as-of and return both lie in one interval in which the video is certainly disabled.
+func DisabledVideoCounts(reads []workload.CountRead, changes []workload.StateChange) []Violation {
+	type videoInterval struct {
+		video storage.VideoID
+		interval
+	}
+	disabled := disabledIntervals(changes)
+	firstReads := map[videoInterval]workload.CountRead{}
+	violations := violationSet{}
+	for _, read := range successfulReads(reads) {
+		for _, during := range disabled[read.Video] {
+			if read.AsOf <= during.from || read.Return > during.to {
+				continue
+			}
+			key := videoInterval{read.Video, during}
+			if first, ok := firstReads[key]; !ok {
+				firstReads[key] = read
+			} else if first.Shown != read.Shown {
+				violations.add(ChangedWhileDisabled, read, 0, "%s had returned %s, and the video was disabled %s", first.Node, formatTally(first.Shown), during)
+			}
+		}
+	}
+	return violations.sorted()
+}
+
+// enclosingInterval returns the interval that contains both the call and the return of op.
+func enclosingInterval(intervals []interval, op workload.Op) (interval, bool) {
+	for _, i := range intervals {
+		if op.Call >= i.from && op.Return <= i.to {
+			return i, true
+		}
+	}
+	return interval{}, false
+}
+
+// requestID identifies a logical Set. Retries with the same idempotency key have the same requestID.
+type requestID struct {
+	workload.Key
+	idempotencyKey string
+	// call and client identify a Set that has no idempotency key.
+	call   time.Duration
+	client int
+}
+
+func requestIDOf(op workload.Op) requestID {
+	if op.IdempotencyKey == "" {
+		return requestID{Key: op.Key, call: op.Call, client: op.Client}
+	}
+	return requestID{Key: op.Key, idempotencyKey: op.IdempotencyKey}
+}
+
+// firstCallByRequest returns, for each logical Set, the earliest call that may have taken effect.
+func firstCallByRequest(ops []workload.Op) map[requestID]time.Duration {
+	firstCalls := map[requestID]time.Duration{}
+	for _, op := range ops {
+		if op.Kind != workload.Set || !mayHaveApplied(op) {
+			continue
+		}
+		if first, ok := firstCalls[requestIDOf(op)]; !ok || op.Call < first {
+			firstCalls[requestIDOf(op)] = op.Call
+		}
+	}
+	return firstCalls
+}
+
+// disabledIntervals returns, for each video, the intervals in which the video is certainly disabled.
+func disabledIntervals(changes []workload.StateChange) map[storage.VideoID][]interval {
+	intervals := map[storage.VideoID][]interval{}
+	for video, changes := range changesByVideo(changes) {
+		intervals[video] = certainIntervals(changes, func(c workload.StateChange) bool { return !c.Active })
+	}
+	return intervals
+}
+
+// activeIntervals returns, for each video with a state change, the intervals in which the video is certainly active.
+// Every video starts active.
+func activeIntervals(changes []workload.StateChange) map[storage.VideoID][]interval {
+	intervals := map[storage.VideoID][]interval{}
+	for video, changes := range changesByVideo(changes) {
+		changes = slices.Insert(changes, 0, workload.StateChange{Active: true, Call: minTime, Return: minTime, Outcome: workload.OK})
+		intervals[video] = certainIntervals(changes, func(c workload.StateChange) bool { return c.Active })
+	}
+	return intervals
+}
+
+// changesByVideo groups the state changes that may have taken effect by video, in call order.
+func changesByVideo(changes []workload.StateChange) map[storage.VideoID][]workload.StateChange {
+	byVideo := map[storage.VideoID][]workload.StateChange{}
+	for _, c := range changes {
+		if c.Outcome == workload.OK || c.Outcome == workload.Unknown {
+			byVideo[c.Video] = append(byVideo[c.Video], c)
+		}
+	}
+	for _, changes := range byVideo {
+		slices.SortFunc(changes, func(a, b workload.StateChange) int { return cmp.Compare(a.Call, b.Call) })
+	}
+	return byVideo
+}
+
+// certainIntervals returns the sorted, disjoint intervals in which one video is certainly in a state.
+// entersState reports whether a change sets that state. An interval begins when such a change is acknowledged.
+// It ends at the call of the first opposite change that may take effect afterwards.
+func certainIntervals(changes []workload.StateChange, entersState func(workload.StateChange) bool) []interval {
+	starts := map[time.Duration]time.Duration{} // the earliest start of an interval, by the interval's end
+	for _, c := range changes {
+		if !entersState(c) || c.Outcome != workload.OK {
+			continue
+		}
+		end := maxTime
+		for _, other := range changes {
+			if !entersState(other) && (other.Outcome == workload.Unknown || other.Return >= c.Call) {
+				end = min(end, other.Call)
+			}
+		}
+		if start, ok := starts[end]; c.Return < end && (!ok || c.Return < start) {
+			starts[end] = c.Return
+		}
+	}
+	var intervals []interval
+	for _, end := range slices.Sorted(maps.Keys(starts)) {
+		intervals = append(intervals, interval{starts[end], end})
+	}
+	return intervals
+}
+
+// String formats the interval for a violation's detail, such as "from 1s to 2s".
+func (i interval) String() string {
+	from, to := i.from.String(), i.to.String()
+	if i.from == minTime {
+		from = "the start"
+	}
+	if i.to == maxTime {
+		to = "the end"
+	}
+	return fmt.Sprintf("from %s to %s", from, to)
+}
