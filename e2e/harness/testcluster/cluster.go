@@ -58,6 +58,12 @@ type Cluster struct {
 // Flags in cfg.Args override these defaults.
 func Start(t testing.TB, cfg cluster.Config) *Cluster {
 	t.Helper()
+	return StartWithProductDefaults(t, withTestSettings(cfg))
+}
+
+// StartWithProductDefaults is like [Start], but the nodes keep the product's timeouts and background jobs.
+func StartWithProductDefaults(t testing.TB, cfg cluster.Config) *Cluster {
+	t.Helper()
 	c := start(t, cfg)
 	t.Cleanup(func() {
 		c.logIfFailed(t)
@@ -79,7 +85,7 @@ func Shared(t testing.TB, cfg cluster.Config) *Cluster {
 	t.Helper()
 	shared.once.Do(func() {
 		cfg.DatabaseURL = storagetest.LastingURL(t)
-		c := start(t, cfg)
+		c := start(t, withTestSettings(cfg))
 		storagetest.AtExit(c.stop)
 		c.AwaitHealthy(t)
 		shared.cluster = c
@@ -91,13 +97,14 @@ func Shared(t testing.TB, cfg cluster.Config) *Cluster {
 
 func start(t testing.TB, cfg cluster.Config) *Cluster {
 	t.Helper()
-	c := &Cluster{
-		Config: withDefaults(t, cfg),
-		HTTP:   &http.Client{Timeout: wait.Timeout, Transport: &http.Transport{MaxIdleConnsPerHost: 128, DisableCompression: true}},
-	}
+	transport := &http.Transport{MaxIdleConnsPerHost: 128, DisableCompression: true}
+	c := &Cluster{Config: withDefaults(t, cfg), HTTP: &http.Client{Timeout: wait.Timeout, Transport: transport}}
 	var err error
 	c.Cluster, err = cluster.Start(t.Context(), c.Config)
 	require.NoError(t, err)
+	if cfg.HostOf != nil {
+		transport.DialContext = cfg.HostOf(c.Nodes()[0].Name()).Dial
+	}
 	return c
 }
 
@@ -124,6 +131,11 @@ func withDefaults(t testing.TB, cfg cluster.Config) cluster.Config {
 	if cfg.StartTimeout == 0 {
 		cfg.StartTimeout = 5 * time.Minute // a migration on CockroachDB runs many jobs in sequence
 	}
+	return cfg
+}
+
+// withTestSettings makes the nodes independent of timing and of background repairs.
+func withTestSettings(cfg cluster.Config) cluster.Config {
 	cfg.Env = append([]string{
 		"LIKEWISE_RECONCILE_RATE=0", // reconcile would repair the drift that a test looks for
 		"LIKEWISE_GOSSIP_REJOIN=500ms",

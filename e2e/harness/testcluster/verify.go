@@ -34,6 +34,7 @@ type checkInput struct {
 	videos          []storage.VideoID
 	restarted       []string
 	tombstonesSwept bool
+	settled         bool
 	restoredAt      time.Duration
 }
 
@@ -58,6 +59,9 @@ func WithRestartedNodes(names ...string) CheckOption {
 // WithTombstonesSwept allows an undone reaction to return to version 0, as it does when the retention job deletes its tombstone.
 func WithTombstonesSwept() CheckOption { return func(in *checkInput) { in.tombstonesSwept = true } }
 
+// WithDatabaseSettled states that the test has already called [stored.Settle], so that Check need not wait again.
+func WithDatabaseSettled() CheckOption { return func(in *checkInput) { in.settled = true } }
+
 // WithRestoreAt states that a restore discarded acknowledged writes at a time on the history's clock. Zero means no restore.
 // Check then ignores all count reads, and all keys used before the restore. It still checks the final counts of all videos.
 func WithRestoreAt(at time.Duration) CheckOption { return func(in *checkInput) { in.restoredAt = at } }
@@ -78,7 +82,7 @@ func (c *Cluster) Verify(t testing.TB, h *workload.History, options ...CheckOpti
 func (c *Cluster) Check(t testing.TB, h *workload.History, options ...CheckOption) Result {
 	t.Helper()
 	in := newCheckInput(h, options)
-	if slices.ContainsFunc(in.ops, func(op workload.Op) bool { return op.Outcome == workload.Unknown }) {
+	if !in.settled && slices.ContainsFunc(in.ops, func(op workload.Op) bool { return op.Outcome == workload.Unknown }) {
 		require.NoError(t, stored.Settle(t.Context(), c.Config.DatabaseURL))
 	}
 	token := func(user string) (string, error) { return mintToken(c.Config.JWTSecret, user) }
