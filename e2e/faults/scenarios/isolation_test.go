@@ -1,0 +1,134 @@
+//go:build faults
+
+package scenarios
+
+import (
+	"sync"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"likewise/deploy/local/cluster"
+	"likewise/e2e/harness/netsim"
+	"likewise/e2e/harness/runner"
+)
+
+const (
+	// rejoinLimit is the time after a partition in which all nodes must see each other and show the same counts.
+	rejoinLimit = 10 * time.Second
+	// staleCountsPeriod is the time for which an isolated node must serve counts.
+	// A node serves counts that are up to a minute old; the remaining 10 s are a margin.
+	staleCountsPeriod = 50 * time.Second
+)
+
+var isolationScenarios = []runner.Scenario{
+	isolation{duration: 10 * time.Second, inbound: true, outbound: true}.scenario("region_isolated",
+		"An isolated region refuses writes and serves counts with their true age, other regions take over its slots, and it rejoins within 10 s."),
+	isolation{duration: 90 * time.Second, inbound: true, outbound: true}.scenario("region_isolated_90s",
+		"A region that is isolated for longer than gossip remembers dead nodes rejoins within 10 s, without an operator."),
+	isolation{duration: 9 * time.Second, outbound: true}.scenario("region_outbound_cut",
+		"A region that can receive but not send packets refuses writes, and other regions take over its slots."),
+	isolation{duration: 9 * time.Second, inbound: true}.scenario("region_inbound_cut",
+		"A region that can send but not receive packets refuses writes, and other regions take over its slots."),
+	{
+		Name:      "primary_region_isolated",
+		Invariant: "When the primary's region is isolated, it keeps serving, and the other regions refuse writes and serve counts with their true age.",
+		Limits:    runner.Limits{MaxUnavailability: 8 * time.Second, RecoveryTime: 20 * time.Second},
+		Run:       runPrimaryRegionIsolated,
+	},
+}
+
+// isolation cuts a standby's region off from the other regions, in one direction or both.
+type isolation struct {
+	duration          time.Duration
+	inbound, outbound bool // the directions that are cut
+}
+
+func (i isolation) scenario(name, invariant string) runner.Scenario {
+	return runner.Scenario{
+		Name: name, Invariant: invariant, Run: i.run,
+		Limits: runner.Limits{
+			FailoverTime: cutFailover, MaxUnavailability: 8 * time.Second, RecoveryTime: 20 * time.Second,
+			MaxCountsUnavailability: max(0, i.duration-staleCountsPeriod) + 8*time.Second,
+		},
+	}
+}
+
+func (i isolation) run(s *runner.ScenarioContext) {
+	region := s.RandomStandbyRegion()
+	isolated := s.NodesIn(region)
+	p := newProbeWithOneLike(s)
+	users := p.newUsersAt(runner.Pick(s, isolated), 6)
+	checks := []func(){
+		func() { p.assertRefusesWritesFor(i.duration, isolated) },
+		func() { p.awaitWrites(cutFailover, s.NodesOutside(region), users) },
+	}
+	var links []netsim.Link
+	if i.outbound {
+		links = append(links, netsim.Link{From: region, To: netsim.Except(region)})
+	}
+	if i.inbound {
+		links = append(links, netsim.Link{From: netsim.Except(region), To: region})
+		checks = append(checks, func() { p.assertServesStaleCountsFor(i.duration, isolated) })
+	}
+	fault := cutRegion(s, "the links", region, links)
+	fault.UnavailableRegions = []string{region}
+	s.During(fault, i.duration, checks...)
+	p.awaitRejoin(1 + len(users))
+}
+
+func runPrimaryRegionIsolated(s *runner.ScenarioContext) {
+	const duration = 10 * time.Second
+	others := s.NodesOutside(runner.PrimaryRegion)
+	p := newProbeWithOneLike(s)
+	users := p.newUsers(6)
+	fault := cutLinks(s, "the links of "+runner.PrimaryRegion, borderLinks(runner.PrimaryRegion, netsim.Any))
+	fault.UnavailableRegions = runner.StandbyRegions()
+	s.During(fault, duration,
+		func() { p.assertRefusesWritesFor(duration, others) },
+		func() { p.assertServesStaleCountsFor(duration, others) },
+		func() { p.awaitWrites(cutFailover, s.NodesIn(runner.PrimaryRegion), users) },
+	)
+	p.awaitRejoin(1 + len(users))
+}
+
+// assertRefusesWritesFor checks that each node refuses one write after the other.
+// It stops early enough for the last write to end within the duration.
+func (p *probe) assertRefusesWritesFor(duration time.Duration, nodes []*cluster.Node) {
+	end := time.Now().Add(duration - 2*refusalTimeout)
+	runner.ForEach(nodes, func(n *cluster.Node) {
+		for ok := true; ok; {
+			ok = p.assertRefusesWrites(n) && time.Now().Before(end)
+		}
+	})
+}
+
+// assertServesStaleCountsFor checks that nodes which receive no packets keep serving counts.
+// The counts must include the probe's first like, and their as-of must not be later than the cut.
+func (p *probe) assertServesStaleCountsFor(duration time.Duration, nodes []*cluster.Node) {
+	const inFlight = 500 * time.Millisecond // packets that were sent before the cut still arrive
+	t, cut := p.s.T, time.Now()
+	for time.Since(cut) < min(duration, staleCountsPeriod) {
+		for _, n := range nodes {
+			counts, err := p.counts(t.Context(), p.s.Timeout(readTimeout), n)
+			ok := assert.NoError(t, err, "reading counts at %s", n.Name()) &&
+				assert.LessOrEqual(t, counts.GetAsOf().AsTime().Sub(cut), inFlight, "the as-of at %s is later than the cut", n.Name()) &&
+				assert.Positive(t, counts.GetLikes(), "%s lost a like", n.Name())
+			if !ok {
+				return
+			}
+		}
+		p.s.Sleep(500 * time.Millisecond)
+	}
+}
+
+// awaitRejoin checks that all nodes see each other, and show fresh counts with all likes, within rejoinLimit.
+func (p *probe) awaitRejoin(likes int) {
+	var reads sync.WaitGroup
+	defer reads.Wait()
+	reads.Go(func() {
+		p.awaitLikes(rejoinLimit, p.s.Nodes(), likes)
+		p.awaitFreshCounts(rejoinLimit, p.s.Nodes())
+	})
+	awaitFullMembership(p.s, rejoinLimit)
+}

@@ -1,0 +1,99 @@
+package runner
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/deploy/local/workload"
+)
+
+// faultTimeout bounds the injection or the healing of one fault.
+const faultTimeout = 2 * time.Minute
+
+// Fault breaks a part of the cluster. The runner calls its functions in the test's goroutine.
+type Fault struct {
+	// Name describes the injection, such as "kill us-1".
+	Name string
+	// Inject returns once the fault is active. It may be nil.
+	Inject func(context.Context) error
+	// Proof is called right before Heal. It is required.
+	Proof Proof
+	// Heal removes the fault, but does not wait for the cluster to recover. It is nil for a permanent fault.
+	Heal func(context.Context) error
+	// Affects selects the operations by which the failover time is measured, from the region that
+	// received the operation and its key. Nil selects all operations.
+	Affects func(region string, key workload.Key) bool
+	// UnavailableRegions lists the regions that need not serve Sets and Gets in this scenario.
+	UnavailableRegions []string
+}
+
+// Proof returns evidence that a fault took effect, such as a process state or a packet count.
+// It returns an error if the fault had no effect.
+type Proof func(context.Context) (evidence string, err error)
+
+// ActiveFault is a fault that has been injected.
+type ActiveFault struct {
+	s                      *ScenarioContext
+	fault                  Fault
+	injectStart, injectEnd time.Duration
+	healed                 bool
+	healedAt               time.Duration
+}
+
+// Inject injects a fault. The fault lasts until [ActiveFault.Heal] is called or Scenario.Run returns.
+func (s *ScenarioContext) Inject(fault Fault) *ActiveFault {
+	s.T.Helper()
+	require.NotNil(s.T, fault.Proof, "the fault %q needs a Proof", fault.Name)
+	ctx, cancel := context.WithTimeout(s.T.Context(), faultTimeout)
+	defer cancel()
+	f := &ActiveFault{s: s, fault: fault, injectStart: s.history.Now()}
+	s.T.Logf("%5.1fs inject: %s", f.injectStart.Seconds(), fault.Name)
+	if fault.Inject != nil {
+		require.NoError(s.T, fault.Inject(ctx), "injecting %q", fault.Name)
+	}
+	f.injectEnd = s.history.Now()
+	s.faults = append(s.faults, f)
+	return f
+}
+
+// During injects a fault, and runs the checks concurrently, as [ForEach] does.
+// It heals the fault when the duration has passed and all checks have returned.
+func (s *ScenarioContext) During(fault Fault, duration time.Duration, checks ...func()) {
+	s.T.Helper()
+	active := s.Inject(fault)
+	ForEach(append(checks, func() { s.Sleep(duration) }), func(check func()) { check() })
+	active.Heal()
+}
+
+// Heal checks the fault's proof, and removes the fault. Later calls do nothing.
+func (f *ActiveFault) Heal() {
+	t := f.s.T
+	t.Helper()
+	if f.healed {
+		return
+	}
+	f.healed = true
+	ctx, cancel := context.WithTimeout(t.Context(), faultTimeout)
+	defer cancel()
+	evidence, err := f.fault.Proof(ctx)
+	if err != nil {
+		t.Errorf("the fault %q did not take effect: %v", f.fault.Name, err)
+	}
+	t.Logf("%5.1fs heal:   %s (%s)", f.s.history.Now().Seconds(), f.fault.Name, evidence)
+	if f.fault.Heal != nil {
+		require.NoError(t, f.fault.Heal(ctx), "healing %q", f.fault.Name)
+	}
+	f.healedAt = f.s.history.Now()
+}
+
+// healAll heals the active faults in reverse order, and returns the time at which the last fault was healed.
+func (s *ScenarioContext) healAll() (healedAt time.Duration) {
+	for _, f := range slices.Backward(s.faults) {
+		f.Heal()
+		healedAt = max(healedAt, f.healedAt)
+	}
+	return healedAt
+}

@@ -1,0 +1,187 @@
+package runner
+
+import (
+	"fmt"
+	"hash/fnv"
+	"math"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/deploy/local/workload"
+	"likewise/e2e/harness/testcluster"
+	"likewise/regions"
+)
+
+// Scenario injects faults into a cluster under load.
+type Scenario struct {
+	// Name is the name of the subtest. It must be unique, and consist of letters, digits and underscores.
+	Name string
+	// Invariant states in one sentence the behaviour that the scenario proves.
+	Invariant string
+	// Cluster is nil for the default cluster. Consecutive scenarios with the same pointer share a cluster.
+	// A scenario that leaves its cluster damaged must have its own ClusterConfig.
+	Cluster *ClusterConfig
+	Limits  Limits
+	// ConfigureWorkload, if not nil, changes the default workload.
+	ConfigureWorkload func(*workload.Config)
+	// Run injects the faults. The runner heals the faults that Run leaves active.
+	Run func(*ScenarioContext)
+	// ExpectLostWrites makes the scenario a negative control: the checkers must detect a lost write.
+	ExpectLostWrites bool
+}
+
+// Limits bounds the effect of a scenario's faults on the workload. A zero field sets no limit, unless it has a default.
+//
+// An operation is served if a node acknowledges it, or rejects it for a reason such as a version mismatch.
+// An operation includes its client's retries.
+type Limits struct {
+	// NoFailures forbids failed Sets and Gets. It also forbids failed count reads that set neither a maximum staleness nor a token.
+	NoFailures bool
+	// NoUnknown forbids unknown outcomes, and MaxUnknown bounds their number.
+	NoUnknown  bool
+	MaxUnknown int
+
+	// FailoverTime bounds the time from a fault's injection until every available region has served
+	// a new Set or Get that the fault affects.
+	FailoverTime time.Duration
+	// RecoveryTime bounds the time from healing the last fault until every region serves Sets and Gets,
+	// and none fails for a second. The default is 30 s.
+	RecoveryTime time.Duration
+	// MaxUnavailability bounds the time for which any client of an available region has no Set or Get served.
+	MaxUnavailability time.Duration
+	// MaxCountsUnavailability is the same bound for count reads that set neither a maximum staleness nor a token.
+	// It includes the clients of unavailable regions. The default of 8 s allows two attempts that time out, and a third.
+	MaxCountsUnavailability time.Duration
+}
+
+// Unlimited disables a time limit that has a default.
+const Unlimited = time.Duration(math.MaxInt64)
+
+// Options applies to all scenarios of a [Runner].
+type Options struct {
+	// Seed determines the random choices of the scenarios, the workload and the network.
+	Seed uint64
+	// Counting is the counting mode, "sync" or "async". The default is "sync".
+	Counting string
+	// LogTimeLimits logs an exceeded time limit instead of failing the test.
+	LogTimeLimits bool
+	// RetryRestarts retries the restart of a node. On a saturated machine, a starting node can
+	// time out while it connects to the database, and exit.
+	RetryRestarts bool
+}
+
+// Runner runs scenarios one after the other. It starts a cluster when a scenario needs one.
+type Runner struct {
+	options   Options
+	cluster   *Cluster // nil if no cluster is running
+	scenarios int
+	total     checkTotals
+}
+
+// New returns a runner. When the test ends, the runner stops its cluster and logs a summary.
+func New(t testing.TB, options Options) *Runner {
+	t.Logf("LIKEWISE_SEED=%d", options.Seed)
+	r := &Runner{options: options}
+	t.Cleanup(func() {
+		r.stopCluster(t)
+		t.Logf("%d scenarios, seed %d: %s", r.scenarios, options.Seed, r.total)
+	})
+	return r
+}
+
+// Run runs a scenario in the test t, and logs a result line.
+// If the test fails, Run stops the cluster, and keeps its logs and the history in a folder.
+func (r *Runner) Run(t testing.TB, scenario Scenario) {
+	t.Log(scenario.Invariant)
+	r.scenarios++
+	t.Cleanup(func() {
+		if t.Failed() && r.cluster != nil {
+			r.cluster.lifetime.failed = true
+			r.stopCluster(t)
+		}
+	})
+	r.useCluster(t, scenario.Cluster)
+	s := r.newContext(t, scenario.Name)
+	require.NotContains(t, s.changeLog.verified, s.Prefix, "two scenarios have the same name")
+	stopWorkload := s.startWorkload(scenario)
+	require.True(t, s.awaitSteadyState(0, 30*time.Second), "the workload fails before any fault is injected")
+
+	start := s.history.Now()
+	scenario.Run(s)
+	healedAt := s.healAll()
+	s.awaitSteadyState(healedAt, scenario.Limits.withDefaults().RecoveryTime+2*steadyPeriod)
+	end := s.history.Now()
+	stopWorkload()
+
+	measured := measure(s.history.Ops(), s.history.CountReads(), s.faults, timeline{start, healedAt, end})
+	s.checkLimits(measured, scenario.Limits)
+	checked := s.verify()
+	t.Logf("result: %s; %s", measured, totalsOf(checked))
+	s.checkViolations(checked.Violations, scenario.ExpectLostWrites)
+	if scenario.ExpectLostWrites {
+		checked.Violations, checked.Drift = nil, 0 // the summary counts only unexpected violations
+	}
+	r.total = r.total.plus(totalsOf(checked))
+}
+
+// useCluster makes r.cluster a healthy cluster with the given configuration.
+func (r *Runner) useCluster(t testing.TB, config *ClusterConfig) {
+	if r.cluster != nil && r.cluster.config != config {
+		r.stopCluster(t)
+	}
+	if r.cluster == nil {
+		r.cluster = &Cluster{config: config, lifetime: &lifetime{TB: t}}
+		r.cluster.start(r.options)
+	}
+	r.cluster.awaitServing(t)
+}
+
+func (r *Runner) stopCluster(t testing.TB) {
+	if c := r.cluster; c != nil {
+		r.cluster = nil
+		c.lifetime.end(t)
+	}
+}
+
+// newContext derives the scenario's seed from its name, so that the seed does not depend on which other scenarios run.
+func (r *Runner) newContext(t testing.TB, name string) *ScenarioContext {
+	hash := fnv.New64a()
+	fmt.Fprint(hash, name)
+	return &ScenarioContext{
+		Cluster: r.cluster, T: t, Prefix: name + "-", options: r.options,
+		Rand: rand.New(rand.NewPCG(r.options.Seed, hash.Sum64())), //nolint:gosec // the choices must be repeatable
+	}
+}
+
+func (s *ScenarioContext) startWorkload(scenario Scenario) (stop func()) {
+	// The load is light enough for a machine with two cores.
+	cfg := workload.Config{
+		Seed: s.Rand.Uint64(), RunID: "-" + scenario.Name, VideoPrefix: s.Prefix,
+		Regions: s.workloadRegions(), HTTPClient: s.regionClient,
+		ClientsPerRegion: 8, Rate: 400, Videos: 30, UsersPerClient: 8,
+		AttemptTimeout: 3 * time.Second, MaxAttempts: 4,
+		Mix: workload.Mix{
+			ContendedKeys: 6, ContendedShare: 0.1, ConditionalShare: 0.15, ReplayShare: 0.03, LikeOnlyShare: 0.05,
+			RecordCountReads: true, CountReadShare: 0.1, BatchShare: 0.2, TokenShare: 0.2, MaxStalenessShare: 0.2,
+		},
+	}
+	if scenario.ConfigureWorkload != nil {
+		scenario.ConfigureWorkload(&cfg)
+	}
+	if cfg.Mix.ToggledShare > 0 {
+		var err error
+		cfg.Mix.AdminToken, err = testcluster.Token("operator", regions.ScopeAdmin)
+		require.NoError(s.T, err)
+	}
+	s.initialPids = map[string]int{}
+	for _, n := range s.Nodes() {
+		s.initialPids[n.Name()] = n.Pid()
+	}
+	s.T.Cleanup(s.saveHistoryOnFailure) // runs after the cleanup that stops the workload
+	s.workload, stop = s.RunWorkload(s.T, cfg)
+	s.history = s.workload.History()
+	return stop
+}
