@@ -11,28 +11,15 @@ import (
 	"syscall"
 )
 
-// account is whom the server runs as. The zero value is the caller.
+// account is the operating system account that runs PostgreSQL's programs and owns their files.
+// The zero value is the caller's own account, which is used unless the caller is root.
 type account struct {
 	name       string
-	credential *syscall.Credential // nil: the caller, who is not root
+	credential *syscall.Credential
 }
 
-// clusterAccount chooses whom the server of an existing cluster runs as: the
-// caller or, for root, the cluster's owner.
-func clusterAccount(owner uint32) (account, error) {
-	if os.Geteuid() != 0 || owner == 0 {
-		return serverAccount()
-	}
-	u, err := user.LookupId(strconv.FormatUint(uint64(owner), 10))
-	if err != nil {
-		return account{}, fmt.Errorf("looking up the owner of the data folder: %w", err)
-	}
-	return newAccount(u)
-}
-
-// serverAccount chooses whom the server of a new cluster runs as: the caller or,
-// for root, "postgres" or "nobody".
-func serverAccount() (account, error) {
+// defaultAccount returns the account for a new data folder.
+func defaultAccount() (account, error) {
 	if os.Geteuid() != 0 {
 		return account{}, nil
 	}
@@ -44,67 +31,75 @@ func serverAccount() (account, error) {
 	return account{}, errors.New(`PostgreSQL refuses to run as root, and there is no account "postgres" or "nobody": add one, or run as another user`)
 }
 
+// accountOf returns the account for an existing data folder. Root uses the folder's owner.
+func accountOf(folder fs.FileInfo) (account, error) {
+	uid, _ := ownerOf(folder)
+	if os.Geteuid() != 0 || uid == 0 {
+		return defaultAccount()
+	}
+	u, err := user.LookupId(strconv.FormatUint(uint64(uid), 10))
+	if err != nil {
+		return account{}, fmt.Errorf("looking up the owner of the data folder: %w", err)
+	}
+	return newAccount(u)
+}
+
 func newAccount(u *user.User) (account, error) {
 	uid, uidErr := strconv.ParseUint(u.Uid, 10, 32)
 	gid, gidErr := strconv.ParseUint(u.Gid, 10, 32)
 	if err := errors.Join(uidErr, gidErr); err != nil {
-		return account{}, fmt.Errorf("reading the ids of account %q: %w", u.Username, err)
+		return account{}, fmt.Errorf("reading the IDs of account %q: %w", u.Username, err)
 	}
-	return account{
-		name:       u.Username,
-		credential: &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)},
-	}, nil
+	return account{name: u.Username, credential: &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}}, nil
 }
 
-// own gives a file or folder to the account.
-func (a account) own(path string) error {
+// own makes the account the owner of path. The function chown is [os.Chown] or [os.Root.Chown].
+func (a account) own(chown func(path string, uid, gid int) error, path string) error {
 	if a.credential == nil {
 		return nil
 	}
-	if err := os.Chown(path, int(a.credential.Uid), int(a.credential.Gid)); err != nil {
-		return fmt.Errorf("giving %s to %q: %w", path, a.name, err)
-	}
-	return nil
+	return chown(path, int(a.credential.Uid), int(a.credential.Gid))
 }
 
-// canReach checks that the account may pass through every folder above path.
-func (a account) canReach(path string) error {
-	if a.credential == nil {
+// mkdir creates a folder that only the account can use.
+func (a account) mkdir(path string) error {
+	if err := os.Mkdir(path, 0o700); err != nil {
+		return err
+	}
+	return a.own(os.Chown, path)
+}
+
+// writeFile creates a file that only the account can read.
+func (a account) writeFile(path, content string) error {
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		return err
+	}
+	return a.own(os.Chown, path)
+}
+
+// checkAccess checks that the account can enter every folder above path.
+func (a account) checkAccess(path string) error {
+	if a.credential == nil || path == filepath.Dir(path) {
 		return nil
 	}
-	for dir := filepath.Dir(path); ; dir = filepath.Dir(dir) {
-		info, err := os.Stat(dir)
-		if err != nil {
-			return fmt.Errorf("looking at %s: %w", dir, err)
-		}
-		if !a.canEnter(info) {
-			return fmt.Errorf("the server runs as %q, whom the folder %s lets not through: choose another place, or chmod o+x %s", a.name, dir, dir)
-		}
-		if dir == filepath.Dir(dir) {
-			return nil
-		}
+	dir := filepath.Dir(path)
+	info, err := os.Stat(dir)
+	if err != nil {
+		return err
 	}
+	searchBit := fs.FileMode(0o001)
+	if uid, gid := ownerOf(info); uid == a.credential.Uid {
+		searchBit = 0o100
+	} else if gid == a.credential.Gid {
+		searchBit = 0o010
+	}
+	if info.Mode()&searchBit == 0 {
+		return fmt.Errorf("the server runs as %q, which cannot enter %s: choose another folder, or run chmod o+x %s", a.name, dir, dir)
+	}
+	return a.checkAccess(dir)
 }
 
-func (a account) canEnter(info fs.FileInfo) bool {
-	stat, ok := info.Sys().(*syscall.Stat_t)
-	if !ok {
-		return false
-	}
-	mode := info.Mode().Perm()
-	switch {
-	case stat.Uid == a.credential.Uid:
-		return mode&0o100 != 0
-	case stat.Gid == a.credential.Gid:
-		return mode&0o010 != 0
-	default:
-		return mode&0o001 != 0
-	}
-}
-
-func ownerOf(info fs.FileInfo) uint32 {
-	if stat, ok := info.Sys().(*syscall.Stat_t); ok {
-		return stat.Uid
-	}
-	return 0
+func ownerOf(info fs.FileInfo) (uid, gid uint32) {
+	stat := info.Sys().(*syscall.Stat_t) //nolint:forcetypeassert // Sys has this type on every Unix
+	return stat.Uid, stat.Gid
 }

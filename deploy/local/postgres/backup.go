@@ -1,185 +1,142 @@
 package postgres
 
 import (
+	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"likewise/deploy/local/process"
 )
 
-// backUp copies the running server's data into the empty folder of c, so that a
-// standby can start from it. It does pg_basebackup's work, which embedded
-// distributions leave out: both lie on one machine, and the copy gets the log
-// that makes it whole by streaming.
-func (s *Server) backUp(ctx context.Context, c *cluster) error {
-	// One session: the backup ends with it, in whatever way.
-	return withConn(ctx, s.local.String(), func(conn *pgx.Conn) error {
-		begin, end := backupStatements(s.programs.major)
-		if _, err := conn.Exec(ctx, begin); err != nil {
-			return fmt.Errorf("beginning the copy: %w", err)
+const controlFile = "global/pg_control"
+
+// baseBackup copies the running server's data to target, for a new standby. It replaces pg_basebackup,
+// which the downloaded programs lack. It copies no WAL, because the standby streams the WAL that it needs.
+func (s *Server) baseBackup(ctx context.Context, target dataDir) error {
+	if err := target.create(); err != nil {
+		return err
+	}
+	// The arguments request an immediate checkpoint, and do not wait for WAL archiving.
+	start, stop := "SELECT pg_backup_start('likewise', true)", "SELECT labelfile FROM pg_backup_stop(false)"
+	if s.programs.major < 15 {
+		start, stop = "SELECT pg_start_backup('likewise', true, false)", "SELECT labelfile FROM pg_stop_backup(false, false)"
+	}
+	// Both statements must run in one session. If the session ends early, PostgreSQL aborts the backup.
+	return withConn(ctx, s.localURL.String(), func(conn *pgx.Conn) error {
+		if _, err := conn.Exec(ctx, start); err != nil {
+			return wrap(err, "starting the base backup")
 		}
-		if err := copyCluster(ctx, s.cluster.dir, c); err != nil {
-			return err
+		if err := copyDataDir(ctx, s.data, target); err != nil {
+			return wrap(err, "copying the data folder")
 		}
 		var label string
-		if err := conn.QueryRow(ctx, end).Scan(&label); err != nil {
-			return fmt.Errorf("ending the copy: %w", err)
+		if err := conn.QueryRow(ctx, stop).Scan(&label); err != nil {
+			return wrap(err, "finishing the base backup")
 		}
-		return c.write("backup_label", []byte(label))
+		return target.appendFile("backup_label", label)
 	})
 }
 
-// backupStatements returns what begins and ends a copy. The checkpoint that it
-// begins with is made at once, and nothing waits for an archive.
-func backupStatements(major int) (begin, end string) {
-	if major < 15 {
-		return "SELECT pg_start_backup('likewise', true, false)", "SELECT labelfile FROM pg_stop_backup(false, false)"
-	}
-	return "SELECT pg_backup_start('likewise', true)", "SELECT labelfile FROM pg_backup_stop(false)"
-}
-
-// controlFile is copied last, as the server's own tool does: nothing in the copy
-// is newer than it says.
-const controlFile = "global/pg_control"
-
-// copyCluster copies the data folder dir into that of c, for c's owner. Files
-// may change and vanish meanwhile: the log that the standby replays mends that.
-// Nothing is followed out of either folder, as they belong to another account
-// than root.
-func copyCluster(ctx context.Context, dir string, c *cluster) error {
-	from, err := os.OpenRoot(dir)
-	if err != nil {
-		return fmt.Errorf("opening the data folder: %w", err)
-	}
-	defer from.Close()
-	to, err := os.OpenRoot(c.dir)
-	if err != nil {
-		return fmt.Errorf("opening the standby's folder: %w", err)
-	}
-	defer to.Close()
-	copying := copying{from: from, to: to, owner: c.owner}
-	if err := fs.WalkDir(from.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
-		return copying.visit(ctx, name, entry, err)
-	}); err != nil {
-		return fmt.Errorf("copying the data folder: %w", err)
-	}
-	return copying.control(ctx)
-}
-
-type copying struct {
+// copier copies files between two data folders. It uses [os.Root], so that the folders'
+// owner cannot make root follow a symbolic link out of either folder.
+type copier struct {
 	from, to *os.Root
 	owner    account
 }
 
-func (c copying) visit(ctx context.Context, name string, entry fs.DirEntry, err error) error {
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil
-	case err != nil:
+// copyDataDir copies the files that a standby needs. Files may change or disappear
+// during the copy, because WAL replay repairs the differences.
+func copyDataDir(ctx context.Context, source, target dataDir) (err error) {
+	c := copier{owner: target.owner}
+	if c.from, err = os.OpenRoot(source.path); err != nil {
 		return err
-	case ctx.Err() != nil:
-		return context.Cause(ctx)
-	case name == ".":
-		return nil
-	case entry.IsDir():
-		return c.folder(name)
-	case !entry.Type().IsRegular() || isLeftOut(name):
-		return nil
-	default:
-		return c.file(name)
 	}
+	defer c.from.Close()
+	if c.to, err = os.OpenRoot(target.path); err != nil {
+		return err
+	}
+	defer c.to.Close()
+	err = fs.WalkDir(c.from.FS(), ".", func(name string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+		case ctx.Err() != nil:
+			err = context.Cause(ctx)
+		case entry.IsDir() && name != ".":
+			err = c.copyDir(name)
+		case entry.Type().IsRegular():
+			err = c.copyFile(name)
+		}
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return c.copyControlFile(ctx) // last, as pg_basebackup does
 }
 
-func (c copying) folder(name string) error {
+// copyDir creates a folder in the copy. It returns [fs.SkipDir] if a standby does not need the folder's content.
+func (c copier) copyDir(name string) error {
 	if strings.HasPrefix(path.Base(name), "pgsql_tmp") {
 		return fs.SkipDir
 	}
-	if err := c.to.Mkdir(name, 0o700); err != nil {
+	if err := errors.Join(c.to.Mkdir(name, 0o700), c.owner.own(c.to.Chown, name)); err != nil {
 		return err
 	}
-	if err := c.give(name); err != nil || !isEmptied(name) {
-		return err
-	}
-	return fs.SkipDir
-}
-
-// isEmptied says of which folders a standby makes the contents for itself: the
-// log, and what belongs to the running server.
-func isEmptied(name string) bool {
 	switch name {
 	case "pg_wal", "pg_replslot", "pg_dynshmem", "pg_notify", "pg_serial", "pg_snapshots", "pg_stat_tmp", "pg_subtrans":
-		return true
+		return fs.SkipDir
 	default:
-		return false
-	}
-}
-
-// isLeftOut says which files belong to the running server, or to this package.
-func isLeftOut(name string) bool {
-	switch name {
-	case "postmaster.pid", "postmaster.opts", passwordFile, logFile, controlFile:
-		return true
-	default:
-		return strings.HasPrefix(path.Base(name), "pg_internal.init")
-	}
-}
-
-func (c copying) file(name string) error {
-	in, err := c.from.Open(name)
-	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
+}
+
+// copyFile copies a file, unless the file belongs to the running server or to this package.
+func (c copier) copyFile(name string) error {
+	switch name {
+	case "postmaster.pid", "postmaster.opts", passwordFile, logFile, controlFile:
+		return nil
+	}
+	if strings.HasPrefix(path.Base(name), "pg_internal.init") {
+		return nil
+	}
+	in, err := c.from.Open(name)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
+	return c.write(name, in)
+}
+
+// copyControlFile copies pg_control. The server overwrites that file in place,
+// so a read is trusted only if it equals the previous read.
+func (c copier) copyControlFile(ctx context.Context) error {
+	var content []byte
+	err := process.Poll(ctx, func() (stable bool, err error) {
+		previous := content
+		content, err = c.from.ReadFile(controlFile)
+		return bytes.Equal(content, previous), err
+	})
+	if err != nil {
+		return err
+	}
+	return c.write(controlFile, bytes.NewReader(content))
+}
+
+func (c copier) write(name string, content io.Reader) error {
 	out, err := c.to.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(out, in)
-	return errors.Join(err, out.Close(), c.give(name))
-}
-
-// control copies the control file, which the server writes in place: read until
-// it is the same twice.
-func (c copying) control(ctx context.Context) error {
-	var last []byte
-	for {
-		now, err := c.from.ReadFile(controlFile)
-		if err != nil {
-			return fmt.Errorf("reading %s: %w", controlFile, err)
-		}
-		if string(now) == string(last) {
-			break
-		}
-		last = now
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-time.After(time.Millisecond):
-		}
-	}
-	if err := c.to.WriteFile(controlFile, last, 0o600); err != nil {
-		return fmt.Errorf("writing %s: %w", controlFile, err)
-	}
-	return c.give(controlFile)
-}
-
-func (c copying) give(name string) error {
-	if c.owner.credential == nil {
-		return nil
-	}
-	if err := c.to.Chown(name, int(c.owner.credential.Uid), int(c.owner.credential.Gid)); err != nil {
-		return fmt.Errorf("giving %s to %q: %w", filepath.Base(name), c.owner.name, err)
-	}
-	return nil
+	_, err = io.Copy(out, content)
+	return errors.Join(err, out.Close(), c.owner.own(c.to.Chown, name))
 }

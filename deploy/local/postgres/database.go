@@ -1,9 +1,12 @@
 package postgres
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -11,84 +14,141 @@ import (
 )
 
 const (
-	// connectTimeout bounds one attempt: a server that starts may accept a
-	// connection and not answer it.
+	// connectTimeout limits one connection attempt, because a starting server may accept a connection and not answer.
 	connectTimeout = 5 * time.Second
-	// ddlTimeout bounds making or removing a database.
-	ddlTimeout = 30 * time.Second
+	// statementTimeout limits each statement of this package.
+	statementTimeout = time.Minute
 )
 
-// CreateDatabase makes a database with nothing in it. One that exists already
-// is left as it is. Several callers may make the same one at once.
+// SQLSTATE codes.
+const (
+	uniqueViolation   = "23505"
+	syntaxError       = "42601"
+	duplicateDatabase = "42P04"
+)
+
+// CreateDatabase creates an empty database, unless the database exists.
+// Several callers may create the same database concurrently.
 func (s *Server) CreateDatabase(ctx context.Context, name string) error {
-	// template0: nobody is ever connected to it, which would make this fail.
+	// CREATE DATABASE fails while a session uses the template. No session can connect to template0.
 	err := s.exec(ctx, "CREATE DATABASE "+pgx.Identifier{name}.Sanitize()+" TEMPLATE template0")
-	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok {
-		switch pgErr.SQLState() {
-		case "42P04", // duplicate_database
-			"23505": // unique_violation: another caller's is being made
-			return nil
-		}
+	if hasCode(err, duplicateDatabase) || hasCode(err, uniqueViolation) {
+		return nil
 	}
-	if err == nil && s.child.Load() != nil && s.programs.major < 15 {
+	if err == nil && !s.isExternal() && s.programs.major < 15 {
 		err = s.Exec(ctx, name, "REVOKE CREATE ON SCHEMA public FROM PUBLIC") // the default since version 15
 	}
-	if err != nil {
-		return fmt.Errorf("creating database %q: %w", name, err)
-	}
-	return nil
+	return wrap(err, "creating database %q", name)
 }
 
-// DropDatabase removes a database and disconnects who uses it. One that does
-// not exist is no error.
+// DropDatabase disconnects a database's clients and drops the database, if it exists.
 func (s *Server) DropDatabase(ctx context.Context, name string) error {
 	drop := "DROP DATABASE IF EXISTS " + pgx.Identifier{name}.Sanitize()
 	err := s.exec(ctx, drop+" WITH (FORCE)")
-	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok && pgErr.SQLState() == "42601" { // syntax_error: version 12 has no FORCE
+	if hasCode(err, syntaxError) { // version 12 has no FORCE
 		err = errors.Join(
-			s.exec(ctx, "UPDATE pg_database SET datallowconn = false WHERE datname = "+literal(name)),
-			s.exec(ctx, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = "+literal(name)),
+			s.exec(ctx, "UPDATE pg_database SET datallowconn = false WHERE datname = "+quoteLiteral(name)),
+			s.exec(ctx, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = "+quoteLiteral(name)),
 			s.exec(ctx, drop))
 	}
-	if err != nil {
-		return fmt.Errorf("dropping database %q: %w", name, err)
-	}
-	return nil
+	return wrap(err, "dropping database %q", name)
 }
 
-// exec runs one statement on the database that the server's own URL names.
+// Exec runs one statement in a database, as the user of the server's URL.
+func (s *Server) Exec(ctx context.Context, database, sql string) error {
+	return wrap(execAt(ctx, s.LocalURL(database), sql), "running a statement in database %q", database)
+}
+
+// Dump returns a pg_dump archive of a database.
+func (s *Server) Dump(ctx context.Context, database string) ([]byte, error) {
+	return s.runClient(ctx, "pg_dump", database, nil, "--format=custom")
+}
+
+// Restore runs "pg_restore --clean" with the given extra flags on an archive from [Server.Dump].
+func (s *Server) Restore(ctx context.Context, database string, archive []byte, flags ...string) error {
+	_, err := s.runClient(ctx, "pg_restore", database, archive, append([]string{"--clean"}, flags...)...)
+	return err
+}
+
+// runClient runs a client program from the folder of the server programs, and returns its output.
+func (s *Server) runClient(ctx context.Context, program, database string, input []byte, args ...string) ([]byte, error) {
+	if s.isExternal() {
+		return nil, errExternal
+	}
+	address := *s.localURL
+	address.User = url.User(superuser) // without the password, because other users can read a command line
+	cmd := s.programs.command(ctx, s.data.owner, program, append(args, "--dbname="+withDatabase(address, database))...)
+	// A restore in one transaction deadlocks with running nodes. With this long deadlock_timeout,
+	// the nodes' statements are aborted first, and the restore continues.
+	cmd.Env = append(cmd.Env, "PGPASSWORD="+s.data.password, "PGOPTIONS=-c deadlock_timeout=30s")
+	var stderr bytes.Buffer
+	cmd.Stdin, cmd.Stderr = bytes.NewReader(input), &stderr
+	output, err := cmd.Output()
+	if err != nil {
+		return nil, fmt.Errorf("running %s: %w\n%s", program, err, &stderr)
+	}
+	return output, nil
+}
+
+// exec runs one statement in the server's default database.
 func (s *Server) exec(ctx context.Context, sql string) error {
-	ctx, cancel := context.WithTimeout(ctx, ddlTimeout)
+	return execAt(ctx, s.localURL.String(), sql)
+}
+
+func execAt(ctx context.Context, address, sql string) error {
+	ctx, cancel := context.WithTimeout(ctx, statementTimeout)
 	defer cancel()
-	return withConn(ctx, s.local.String(), func(conn *pgx.Conn) error {
+	return withConn(ctx, address, func(conn *pgx.Conn) error {
 		_, err := conn.Exec(ctx, sql)
 		return err
 	})
 }
 
-func readVersion(ctx context.Context, url string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+// queryValue runs a query for one value in a new session.
+func queryValue[T any](ctx context.Context, address, sql string) (value T, err error) {
+	ctx, cancel := context.WithTimeout(ctx, statementTimeout)
 	defer cancel()
-	var full string
-	err := withConn(ctx, url, func(conn *pgx.Conn) error {
-		return conn.QueryRow(ctx, "SELECT version()").Scan(&full)
-	})
-	return shortVersion(full), err
+	err = withConn(ctx, address, func(conn *pgx.Conn) error { return conn.QueryRow(ctx, sql).Scan(&value) })
+	return value, err
 }
 
-func withConn(ctx context.Context, url string, do func(*pgx.Conn) error) error {
-	conn, err := pgx.Connect(ctx, url)
+// readVersion returns a server's product name and version, such as "PostgreSQL 15.18" or "CockroachDB CCL v25.2.1".
+func readVersion(ctx context.Context, address string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+	defer cancel()
+	full, err := queryValue[string](ctx, address, "SELECT version()")
+	words, keep := strings.Fields(full), 2
+	if strings.HasPrefix(full, "CockroachDB") {
+		keep = 3
+	}
+	return strings.Join(words[:min(keep, len(words))], " "), err
+}
+
+func withConn(ctx context.Context, address string, use func(*pgx.Conn) error) error {
+	conn, err := pgx.Connect(ctx, address)
 	if err != nil {
 		return err
 	}
-	defer hangUp(ctx, conn)
-	return do(conn)
+	defer func() {
+		// Send the Terminate message even if ctx has ended, so that the server ends the session at once.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+		defer cancel()
+		_ = conn.Close(ctx)
+	}()
+	return use(conn)
 }
 
-// hangUp says goodbye even if ctx has ended: the server would otherwise have
-// to find out by itself.
-func hangUp(ctx context.Context, conn *pgx.Conn) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
-	defer cancel()
-	_ = conn.Close(ctx)
+func hasCode(err error, sqlState string) bool {
+	pgErr, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && pgErr.Code == sqlState
+}
+
+func quoteLiteral(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
+
+// wrap prefixes err with a formatted message. It returns nil if err is nil.
+func wrap(err error, format string, args ...any) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", fmt.Sprintf(format, args...), err)
 }

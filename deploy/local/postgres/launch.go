@@ -2,88 +2,112 @@ package postgres
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
+	"net"
+	"net/netip"
+	"net/url"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
-	"syscall"
-	"time"
+	"strings"
 
+	"likewise/deploy/local/loopback"
 	"likewise/deploy/local/process"
 )
 
-// launch starts the server for the first time: at its port, or at a free one, and
-// at another one if that was lost.
+// keptWALMegabytes is how much WAL a server keeps for a disconnected standby. A replication slot
+// would keep unlimited WAL in a data folder that outlives its standbys.
+const keptWALMegabytes = 512
+
+// launch chooses the server's addresses, and starts the server for the first time.
 func (s *Server) launch(ctx context.Context) (err error) {
-	s.life.Lock()
-	defer s.life.Unlock()
-	if err := s.prepare(); err != nil {
-		return err
-	}
-	for try := 1; ; try++ {
-		if s.port = s.options.Port; s.port == 0 {
-			if s.port, err = freePort(ctx); err != nil {
-				return err
-			}
-		}
-		s.url, s.local = s.addresses()
-		s.version, err = s.run(ctx)
-		if err == nil || try == portTries || s.options.Port != 0 || !errors.Is(err, errExited) || portIsFree(ctx, s.port) {
+	if s.options.Port == 0 {
+		if s.options.Port, err = loopback.FreePort(ctx, s.options.Host); err != nil {
 			return err
 		}
 	}
+	user, port := url.UserPassword(superuser, s.data.password), strconv.Itoa(s.options.Port)
+	s.url = &url.URL{Scheme: "postgres", User: user, Host: net.JoinHostPort(s.options.Host, port), Path: "/postgres", RawQuery: "sslmode=disable"}
+	s.localURL = s.url
+	if s.options.Within != nil {
+		query := url.Values{"host": {s.socketDir()}, "port": {port}, "sslmode": {"disable"}}
+		s.localURL = &url.URL{Scheme: "postgres", User: user, Path: "/postgres", RawQuery: query.Encode()}
+		if err := s.data.owner.mkdir(s.socketDir()); err != nil {
+			return err
+		}
+	}
+	if err := s.data.owner.writeFile(s.hbaFile(), s.hbaRules()); err != nil {
+		return err
+	}
+	s.version, err = s.run(ctx)
+	return err
 }
 
-// errExited means that the server ended before it answered.
-var errExited = errors.New("the server ended at once")
+func (s *Server) socketDir() string { return filepath.Join(s.temp.path, "socket") }
+func (s *Server) hbaFile() string   { return filepath.Join(s.temp.path, "pg_hba.conf") }
 
-// run starts the server's process, and returns its version once it answers. The
-// caller holds life.
+// hbaRules returns a pg_hba.conf that admits clients and standbys with a password.
+// They may connect from this machine or from Options.Networks.
+func (s *Server) hbaRules() string {
+	var rules strings.Builder
+	for _, database := range []string{"all", "replication"} {
+		fmt.Fprintf(&rules, "local %s all scram-sha-256\n", database)
+		for _, network := range append([]netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}, s.options.Networks...) {
+			fmt.Fprintf(&rules, "host %s all %s scram-sha-256\n", database, network.Masked())
+		}
+	}
+	return rules.String()
+}
+
+// run starts the postmaster, waits until it answers, and returns its version.
 func (s *Server) run(ctx context.Context) (version string, err error) {
 	log, err := s.openLog()
 	if err != nil {
-		return "", err
+		return "", fmt.Errorf("opening the server's log: %w", err)
 	}
 	defer log.Close()
 	child, err := process.Start(process.Spec{
-		Path:   s.programs.postgres(),
-		Args:   s.arguments(),
-		Env:    environment(),
-		Output: log,
-		User:   s.cluster.owner.credential,
-		Within: s.options.Within,
-		// Immediate shutdown: the server takes its own children with it.
-		OrphanSignal: syscall.SIGQUIT,
+		Path:         s.programs.path("postgres"),
+		Args:         s.arguments(),
+		Env:          environment(),
+		Output:       log,
+		User:         s.data.owner.credential,
+		Within:       s.options.Within,
+		OrphanSignal: immediateShutdown, // unlike SIGKILL, this signal also ends the postmaster's children
 	})
 	if err != nil {
 		return "", err
 	}
 	s.child.Store(child)
-	if version, err = s.awaitAnswer(ctx, child); err != nil {
-		_ = child.Stop(context.WithoutCancel(ctx), syscall.SIGQUIT, s.options.StopTimeout)
-		return "", fmt.Errorf("starting PostgreSQL in %s: %w\n%s", s.cluster.dir, err, process.Tail(log.Name()))
+	ctx, cancel := context.WithTimeoutCause(ctx, s.options.StartTimeout, errStartTimeout)
+	defer cancel()
+	err = child.AwaitReady(ctx, func() (err error) {
+		version, err = readVersion(ctx, s.localURL.String())
+		return err
+	})
+	if err != nil {
+		_ = child.Stop(context.WithoutCancel(ctx), immediateShutdown, stopTimeout)
+		return "", fmt.Errorf("starting PostgreSQL in %s: %w\n%s", s.data.path, err, process.Tail(log.Name()))
 	}
 	return version, nil
 }
 
 func (s *Server) openLog() (*os.File, error) {
 	if s.options.LogFile == "" {
-		return s.cluster.open(logFile, os.O_APPEND)
+		return s.data.openAppend(logFile)
 	}
-	log, err := os.OpenFile(s.options.LogFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return nil, fmt.Errorf("opening the server's log: %w", err)
-	}
-	return log, nil
+	return os.OpenFile(s.options.LogFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 }
 
+// arguments returns the postmaster's arguments. isPostmasterIn relies on -D coming first.
 func (s *Server) arguments() []string {
 	settings := map[string]string{
 		"listen_addresses":        s.options.Host,
-		"port":                    strconv.Itoa(s.port),
+		"port":                    strconv.Itoa(s.options.Port),
 		"unix_socket_directories": "",
+		"hba_file":                s.hbaFile(),
 		"max_connections":         strconv.Itoa(s.options.MaxConnections),
 		"logging_collector":       "off",
 		"log_destination":         "stderr",
@@ -91,57 +115,29 @@ func (s *Server) arguments() []string {
 		"log_timezone":            "UTC",
 	}
 	if s.programs.major >= 13 {
-		settings["wal_keep_size"] = strconv.Itoa(keptLog)
+		settings["wal_keep_size"] = strconv.Itoa(keptWALMegabytes)
 	} else {
-		settings["wal_keep_segments"] = strconv.Itoa(keptLog / 16) // a segment has 16 MB
+		settings["wal_keep_segments"] = strconv.Itoa(keptWALMegabytes / 16) // a segment has 16 MB
 	}
 	if s.options.DataDir == "" {
-		// A server that is killed for good leaves files, which go with the folder.
+		// A killed server leaks its dynamic shared memory. With mmap, that memory is removed with the data folder.
 		settings["dynamic_shared_memory_type"] = "mmap"
 	}
 	if s.options.Within != nil {
 		settings["unix_socket_directories"] = s.socketDir()
 	}
-	if len(s.options.Networks) > 0 {
-		settings["hba_file"] = s.rulesFile()
-	}
 	maps.Copy(settings, s.options.Durability.settings())
 	maps.Copy(settings, s.options.Settings)
-	args := []string{"-D", s.cluster.dir}
+	args := []string{"-D", s.data.path}
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		args = append(args, "-c", name+"="+settings[name])
 	}
 	return args
 }
 
-func (d Durability) settings() map[string]string {
-	switch d {
-	case Volatile:
-		return map[string]string{"fsync": "off", "synchronous_commit": "off", "full_page_writes": "off"}
-	case CrashSafe:
-		// Pages are written in full after a checkpoint, as ever: a kill may tear one.
-		return map[string]string{"fsync": "off", "synchronous_commit": "on"}
-	default:
-		return nil
-	}
-}
-
-// awaitAnswer asks until the server answers to its password, which no other
-// server on that port would.
-func (s *Server) awaitAnswer(ctx context.Context, child *process.Process) (version string, err error) {
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	var last error
-	for {
-		select {
-		case <-child.Done():
-			return "", fmt.Errorf("%w: %w", errExited, child.Err())
-		case <-ctx.Done():
-			return "", errors.Join(context.Cause(ctx), last)
-		case <-tick.C:
-		}
-		if version, last = readVersion(ctx, s.local.String()); last == nil {
-			return version, nil
-		}
-	}
+// environment returns the environment for PostgreSQL's programs. It omits the caller's
+// PG variables, which would change the programs' behavior, and selects English messages.
+func environment() []string {
+	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "PG") })
+	return append(env, "LC_ALL=C")
 }

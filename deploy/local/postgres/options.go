@@ -3,94 +3,85 @@ package postgres
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"net/netip"
 	"os"
 	"time"
+
+	"likewise/deploy/local/loopback"
 )
 
-// Durability says whether a commit waits for the disk.
+// Durability selects which crashes an acknowledged commit survives.
 type Durability int
 
 const (
-	// Durable is PostgreSQL's default: an acknowledged commit survives a crash
-	// of the machine.
+	// Durable is PostgreSQL's default: an acknowledged commit survives a crash of the machine.
 	Durable Durability = iota
-	// Volatile never waits for the disk. A crash of the machine may damage the
-	// cluster; a crash of the server does not, but loses what was committed in its
-	// last moments. For tests.
+	// Volatile is the fastest mode, for tests. A crash of the server loses the latest commits,
+	// and a crash of the machine may corrupt the data.
 	Volatile
-	// CrashSafe is Volatile where a crash of the server, or its kill, loses nothing
-	// that was acknowledged: a commit waits until the system has it, not for the
-	// disk. For tests of crashes.
+	// CrashSafe is for tests that crash the server. A commit waits for the operating system but
+	// not for the disk, so it survives a crash of the server but not of the machine.
 	CrashSafe
 )
 
-// Options say where the server comes from and how it runs. The zero value is
-// a durable server on temporary data.
+func (d Durability) settings() map[string]string {
+	switch d {
+	case Volatile:
+		return map[string]string{"fsync": "off", "synchronous_commit": "off", "full_page_writes": "off"}
+	case CrashSafe:
+		// full_page_writes stays on, because a kill can interrupt the write of a page.
+		return map[string]string{"fsync": "off", "synchronous_commit": "on"}
+	default:
+		return nil
+	}
+}
+
+// Options configure a server. The zero value starts a durable server in a temporary folder.
 type Options struct {
-	// URL is a running server to use as it is; nothing is started then. It
-	// must be a postgres:// URL of a user who may create databases.
+	// URL selects a running server, so Start starts none. It must be a postgres:// URL
+	// of a user with the right to create databases.
 	URL string
-	// BinDir is the folder of initdb and postgres. Empty: look for it.
+	// BinDir is the folder of initdb and postgres. By default, Start searches for these programs.
 	BinDir string
-	// DataDir keeps the data between runs; a cluster that an earlier run left
-	// there is used again. Empty: a temporary folder, removed by Close.
+	// DataDir keeps the data between runs. The default is a temporary folder, which Close removes.
 	DataDir string
 	// Durability is Durable by default.
 	Durability Durability
-	// InstallPackages lets a user who is not root install the server with the
-	// package manager, through sudo. Root needs no leave.
-	InstallPackages bool
-	// MaxConnections is 300 by default: six nodes, a demo and a person.
+	// MaxConnections is 300 by default, which is enough for six nodes and the demo.
 	MaxConnections int
-	// Settings are further server settings, such as "deadlock_timeout". They hold
-	// for as long as the server lives: Server.Set cannot change them.
+	// Settings are more server settings, such as "deadlock_timeout". [Server.Set] cannot override them.
 	Settings map[string]string
-	// Host is the IP address at which the server listens. Default 127.0.0.1.
+	// Host is the IP address that the server listens on. The default is [loopback.Host].
 	Host string
-	// Port is the port at which it listens. Default: a free one.
+	// Port is the port that the server listens on. The default is a free port.
 	Port int
-	// Networks hold the hosts, beside its own, that may connect to the server.
-	// Default: none.
+	// Networks lists the client networks that may connect, in addition to loopback.
 	Networks []netip.Prefix
-	// Within, if not nil, starts the server's processes in surroundings of their
-	// own, such as a network namespace; see process.Spec. What this package does
-	// with the server it then does by LocalURL, past whatever lies between.
+	// Within starts the server in a network namespace; see process.Spec. This package
+	// then connects through a Unix socket, so that network faults do not affect its own statements.
 	Within func(func() error) error
-	// DiskSize, if not 0, puts the data on a file system of that many bytes, in
-	// memory, so that it can be full (Server.FillDisk). It takes Linux and the
-	// right to mount. Not together with DataDir.
+	// DiskSize puts the data on a tmpfs of that many bytes, which [Server.FillDisk] can fill.
+	// It needs Linux and the right to mount, and excludes DataDir.
 	DiskSize int64
-	// LogFile takes the server's log, behind what it holds already. Empty: a file
-	// in the data folder.
+	// LogFile is the file that the server appends its log to. The default is a file in the data folder.
 	LogFile string
-	// StartTimeout bounds the time from the server's start to its first
-	// answer. Default 60 s, as a cluster that crashed has to recover first.
-	// Finding and installing the programs is not part of it.
+	// StartTimeout limits the time until a started server answers, including crash recovery.
+	// It does not cover the download or initdb. The default is a minute.
 	StartTimeout time.Duration
-	// StopTimeout bounds a clean shutdown in Close; the server is killed
-	// after it. Default 10 s.
-	StopTimeout time.Duration
-	// Progress, if not nil, is told in one line what takes long.
+	// Progress, if set, receives one line before each slow step.
 	Progress func(string)
 }
 
-// FromEnvironment gives the options that a developer's environment asks for:
-// LIKEWISE_POSTGRES_URL and LIKEWISE_POSTGRES_BIN. It is for tests, which have
-// no flags of their own.
+// FromEnvironment returns the options that LIKEWISE_POSTGRES_URL and LIKEWISE_POSTGRES_BIN select.
+// Tests use these variables instead of flags.
 func FromEnvironment() Options {
-	return Options{
-		URL:    os.Getenv("LIKEWISE_POSTGRES_URL"),
-		BinDir: os.Getenv("LIKEWISE_POSTGRES_BIN"),
-	}
+	return Options{URL: os.Getenv("LIKEWISE_POSTGRES_URL"), BinDir: os.Getenv("LIKEWISE_POSTGRES_BIN")}
 }
 
 func (o Options) withDefaults() Options {
 	o.MaxConnections = cmp.Or(o.MaxConnections, 300)
-	o.Host = cmp.Or(o.Host, loopback)
-	o.StartTimeout = cmp.Or(o.StartTimeout, 60*time.Second)
-	o.StopTimeout = cmp.Or(o.StopTimeout, 10*time.Second)
+	o.Host = cmp.Or(o.Host, loopback.Host())
+	o.StartTimeout = cmp.Or(o.StartTimeout, time.Minute)
 	if o.Progress == nil {
 		o.Progress = func(string) {}
 	}
@@ -99,36 +90,10 @@ func (o Options) withDefaults() Options {
 
 func (o Options) validate() error {
 	if o.URL != "" && (o.DataDir != "" || o.BinDir != "") {
-		return errors.New("a server is started or given: leave out the URL, or the data and program folders")
+		return errors.New("the URL of a running server excludes a data folder and a program folder: leave out the URL, or the folders")
 	}
 	if o.DiskSize != 0 && (o.DataDir != "" || o.URL != "") {
-		return errors.New("a disk of a size of its own is for temporary data: leave out DiskSize, or the data folder and the URL")
-	}
-	if o.MaxConnections < 0 || o.StartTimeout < 0 || o.StopTimeout < 0 || o.DiskSize < 0 {
-		return errors.New("MaxConnections, StartTimeout, StopTimeout and DiskSize cannot be negative")
-	}
-	return o.place().validate()
-}
-
-const (
-	loopback = "127.0.0.1"
-	maxPort  = 65535
-)
-
-// place is where a server listens.
-type place struct {
-	host string // an IP address; empty: the loopback's
-	port int    // 0: a free one
-}
-
-func (o Options) place() place { return place{o.Host, o.Port} }
-
-func (p place) validate() error {
-	if _, err := netip.ParseAddr(p.host); err != nil && p.host != "" {
-		return fmt.Errorf("Host: want an IP address, have %q", p.host)
-	}
-	if p.port < 0 || p.port > maxPort {
-		return fmt.Errorf("Port: %d is no port", p.port)
+		return errors.New("DiskSize excludes DataDir and URL")
 	}
 	return nil
 }

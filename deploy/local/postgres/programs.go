@@ -2,119 +2,148 @@ package postgres
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
-	"strconv"
-	"strings"
+	"syscall"
 	"time"
 )
 
-// oldestMajor is the oldest PostgreSQL that Likewise supports.
+// oldestMajor is the oldest major version of PostgreSQL that Likewise supports.
 const oldestMajor = 12
 
-// programs is a folder with the server's programs, of one version.
+// programs is a folder that holds initdb and postgres.
 type programs struct {
 	dir   string
 	major int
 }
 
-func (p programs) initdb() string   { return filepath.Join(p.dir, "initdb") }
-func (p programs) postgres() string { return filepath.Join(p.dir, "postgres") }
+func (p programs) path(name string) string { return filepath.Join(p.dir, name) }
 
-// usualFolders is where packages put the server's programs: Debian, Red Hat,
-// Alpine, Homebrew on both kinds of Mac, Postgres.app, and a build from source.
-func usualFolders() []string {
-	return []string{
-		"/usr/lib/postgresql/*/bin",
-		"/usr/pgsql-*/bin",
-		"/usr/libexec/postgresql*",
-		"/opt/homebrew/opt/postgresql*/bin",
-		"/usr/local/opt/postgresql*/bin",
-		"/Applications/Postgres.app/Contents/Versions/*/bin",
-		"/usr/local/pgsql/bin",
-	}
+// command returns a command that runs one of the programs as the given account.
+func (p programs) command(ctx context.Context, as account, name string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, p.path(name), args...)
+	cmd.Dir, cmd.Env = "/", environment()
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: as.credential}
+	return cmd
 }
 
-// errNoPrograms means that no folder that was looked at holds a server that
-// can be used.
-var errNoPrograms = errors.New("no PostgreSQL server programs found")
-
-// findPrograms looks for a server in the folders that match the patterns, and
-// then on the PATH. The newest wins. If major is not 0, only that version
-// will do.
-func findPrograms(ctx context.Context, patterns []string, major int) (programs, error) {
-	var found []programs
-	for _, dir := range candidates(patterns) {
-		p, err := inspect(ctx, dir)
-		if err != nil || (major != 0 && p.major != major) {
-			continue
+// obtainPrograms finds or downloads server programs that can run the given data folder.
+func obtainPrograms(ctx context.Context, o Options, data dataDir) (programs, error) {
+	if o.BinDir != "" {
+		p, err := inspect(ctx, data.owner, o.BinDir)
+		if err == nil && data.major != 0 && p.major != data.major {
+			err = fmt.Errorf("the data folder was made by PostgreSQL %d, but the programs are version %d: name another folder", data.major, p.major)
 		}
-		found = append(found, p)
+		return p, err
 	}
-	if len(found) == 0 {
-		return programs{}, errNoPrograms
+	if p, ok := findPrograms(ctx, data.owner, searchPath(), data.major); ok {
+		return p, nil
 	}
-	// Stable: of two folders with one version, the one named first.
-	slices.SortStableFunc(found, func(a, b programs) int { return b.major - a.major })
-	return found[0], nil
+	if ctx.Err() != nil {
+		return programs{}, context.Cause(ctx)
+	}
+	if data.major != 0 {
+		return programs{}, fmt.Errorf("the data folder was made by PostgreSQL %d: install that version, or name another folder", data.major)
+	}
+	dir, err := download(ctx, mavenCentral, cacheDir(), o.Progress)
+	if err != nil {
+		return programs{}, fmt.Errorf("PostgreSQL's server programs are missing, and their download failed (%w). %s", err, installAdvice())
+	}
+	return inspect(ctx, data.owner, dir)
 }
 
-func candidates(patterns []string) []string {
-	var dirs []string
-	for _, pattern := range patterns {
-		// Glob fails on a malformed pattern only, and these are constants.
-		matches, _ := filepath.Glob(pattern)
+// searchPath returns the folders that may hold the server programs.
+// The script deploy/local/install-postgres searches the same folders.
+func searchPath() (dirs []string) {
+	for _, pattern := range []string{
+		"/usr/lib/postgresql/*/bin",                          // Debian
+		"/usr/pgsql-*/bin",                                   // Red Hat
+		"/usr/libexec/postgresql*",                           // Alpine
+		"/opt/homebrew/opt/postgresql*/bin",                  // Homebrew on Apple silicon
+		"/usr/local/opt/postgresql*/bin",                     // Homebrew on Intel
+		"/home/linuxbrew/.linuxbrew/opt/postgresql*/bin",     // Homebrew on Linux
+		"/Applications/Postgres.app/Contents/Versions/*/bin", // Postgres.app
+		"/usr/local/pgsql/bin",                               // a build from source
+		filepath.Join(cacheDir(), "postgresql/bin"),          // install-postgres with micromamba
+		filepath.Join(cacheDir(), downloadPrefix+"*/bin"),    // an earlier download
+	} {
+		matches, _ := filepath.Glob(pattern) // a malformed pattern matches nothing
 		dirs = append(dirs, matches...)
 	}
-	if onPath, err := exec.LookPath("initdb"); err == nil {
-		// A link on the PATH may stand alone; its target has the others beside it.
-		if target, err := filepath.EvalSymlinks(onPath); err == nil {
-			onPath = target
+	if initdb, err := exec.LookPath("initdb"); err == nil {
+		// If initdb is a symbolic link, the other programs are beside the link's target.
+		if target, err := filepath.EvalSymlinks(initdb); err == nil {
+			dirs = append(dirs, filepath.Dir(target))
 		}
-		dirs = append(dirs, filepath.Dir(onPath))
 	}
 	return dirs
 }
 
-// inspect reads the version of the server in dir.
-func inspect(ctx context.Context, dir string) (programs, error) {
-	p := programs{dir: dir}
-	if _, err := os.Stat(p.initdb()); err != nil {
+// cacheDir returns the folder for downloaded programs. Root does not use its home folder,
+// because the server's account cannot enter that folder.
+func cacheDir() string {
+	home, err := os.UserHomeDir()
+	switch xdg := os.Getenv("XDG_CACHE_HOME"); {
+	case os.Geteuid() != 0 && xdg != "":
+		return filepath.Join(xdg, "likewise")
+	case os.Geteuid() != 0 && err == nil:
+		return filepath.Join(home, ".cache", "likewise")
+	default:
+		return "/var/cache/likewise"
+	}
+}
+
+// findPrograms returns the newest programs in dirs. If major is not 0, it accepts only that version.
+func findPrograms(ctx context.Context, as account, dirs []string, major int) (newest programs, ok bool) {
+	for _, dir := range dirs {
+		if p, err := inspect(ctx, as, dir); err == nil && p.major > newest.major && (major == 0 || p.major == major) {
+			newest, ok = p, true
+		}
+	}
+	return newest, ok
+}
+
+// inspect checks that the account can run the programs in dir, and reads their version.
+func inspect(ctx context.Context, as account, dir string) (p programs, err error) {
+	if p.dir, err = filepath.Abs(dir); err == nil {
+		_, err = os.Stat(p.path("initdb"))
+	}
+	if err != nil {
 		return programs{}, fmt.Errorf("looking for initdb: %w", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, p.postgres(), "--version").Output()
-	if err != nil {
-		return programs{}, fmt.Errorf("asking %s for its version: %w", p.postgres(), err)
+	out, err := p.command(ctx, as, "postgres", "--version").Output()
+	if err == nil {
+		_, err = fmt.Sscanf(string(out), "postgres (PostgreSQL) %d", &p.major)
 	}
-	if p.major, err = parseMajor(string(out)); err != nil {
-		return programs{}, err
+	if err != nil {
+		return programs{}, fmt.Errorf("reading the version of %s: %w", p.path("postgres"), err)
 	}
 	if p.major < oldestMajor {
-		return programs{}, fmt.Errorf("%s is PostgreSQL %d: version %d or newer is needed", dir, p.major, oldestMajor)
+		return programs{}, fmt.Errorf("%s holds PostgreSQL %d, but Likewise needs version %d or newer", dir, p.major, oldestMajor)
 	}
 	return p, nil
 }
 
-// parseMajor reads the major version from text like
-// "postgres (PostgreSQL) 15.18 (Debian 15.18-0+deb12u1)" or "17beta1".
-func parseMajor(text string) (int, error) {
-	fields := strings.Fields(strings.TrimPrefix(text, "postgres (PostgreSQL)"))
-	if len(fields) == 0 {
-		return 0, fmt.Errorf("no PostgreSQL version in %q", text)
+// installAdvice returns a sentence with the command that installs PostgreSQL on this machine.
+func installAdvice() string {
+	sudo := "sudo "
+	if os.Geteuid() == 0 {
+		sudo = ""
 	}
-	digits := fields[0]
-	if end := strings.IndexFunc(digits, func(r rune) bool { return r < '0' || r > '9' }); end >= 0 {
-		digits = digits[:end]
+	for _, manager := range []struct{ name, command string }{
+		{"apt-get", sudo + "apt-get update && " + sudo + "apt-get install postgresql"},
+		{"dnf", sudo + "dnf install postgresql-server"},
+		{"apk", sudo + "apk add postgresql"},
+		{"pacman", sudo + "pacman -S postgresql"},
+		{"brew", "brew install postgresql@17"},
+	} {
+		if _, err := exec.LookPath(manager.name); err == nil {
+			return "Install them with: " + manager.command
+		}
 	}
-	major, err := strconv.Atoi(digits)
-	if err != nil {
-		return 0, fmt.Errorf("no PostgreSQL version in %q", text)
-	}
-	return major, nil
+	return "Install PostgreSQL, name the folder of its programs, or give the URL of a running server"
 }

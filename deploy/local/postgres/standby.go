@@ -6,240 +6,203 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"strings"
-	"time"
+	"sync"
 
-	"github.com/jackc/pgx/v5"
+	"likewise/deploy/local/process"
 )
 
-// StandbyOptions say how a standby runs. The zero value will do.
+// StandbyOptions configure a standby. The zero value is valid.
 type StandbyOptions struct {
-	// Name is what pg_stat_replication calls the standby, such as its region's
-	// name. Empty: "standby".
+	// Name is the standby's application_name in pg_stat_replication. The default is "standby".
 	Name string
-	// Settings are further server settings of the standby. Those of its server
-	// hold too, as a standby may not have less room than its primary.
+	// Settings override the server settings that the standby inherits from its primary.
 	Settings map[string]string
-	// Host, Port, Within and LogFile are as in Options, for the standby. What those
-	// of its server say is nothing to it.
+	// Host, Port, Within and LogFile are as in [Options]. The standby does not inherit them from its primary.
 	Host    string
 	Port    int
 	Within  func(func() error) error
 	LogFile string
 }
 
-// Standby is a hot standby: a read-only copy that follows its server. Its
-// methods are safe for concurrent use.
+// Standby is a hot standby: a read-only replica that streams its primary's WAL.
+// Its methods are safe for concurrent use.
 //
-// While it cannot reach its server it goes on answering, with what it has
-// replayed, and asks again and again. It holds no replication slot that stays:
-// one that is away for more log than the server keeps (keptLog) does not catch up
-// any more.
+// While the primary is unreachable, the standby keeps answering reads and keeps reconnecting.
+// It has no permanent replication slot, so it cannot catch up after it has missed over 512 MB of WAL.
 type Standby struct {
 	name   string
-	major  int
-	server *Server // the copy, as a server of its own
+	server *Server
 }
 
-// keptLog is how much log a server keeps for a standby that is away. It bounds
-// what a folder that outlives its standbys holds, which a replication slot would
-// not.
-const keptLog = 512 // MB
-
-// Standby starts a hot standby of a server that was started here, and returns
-// once it answers: with all that had been committed before the call. It lies in
-// a temporary folder, listens on a port of its own, and is closed by Close, or
-// by the server's at the latest. Several may be started at once.
+// Standby starts a hot standby of s in a temporary folder, and returns when the standby answers.
+// The standby then has all data that was committed before the call. Closing s also closes the standby.
 func (s *Server) Standby(ctx context.Context, o StandbyOptions) (*Standby, error) {
-	if s.child.Load() == nil {
-		return nil, fmt.Errorf("starting a standby: %w", ErrNotOurs)
-	}
-	if err := (place{o.Host, o.Port}).validate(); err != nil {
-		return nil, fmt.Errorf("starting a standby: %w", err)
-	}
-	if s.isClosed() {
-		return nil, fmt.Errorf("starting a standby: %w", errClosed)
-	}
-	o.Name = cmp.Or(o.Name, "standby")
-	scratch, err := newScratch(ctx)
-	if err != nil {
-		return nil, err
-	}
-	standby := &Standby{
-		name:   o.Name,
-		major:  s.programs.major,
-		server: &Server{options: s.standbyOptions(o), programs: s.programs, scratch: scratch},
-	}
-	err = standby.start(ctx, s)
+	standby := &Standby{name: cmp.Or(o.Name, "standby"), server: &Server{options: s.standbyOptions(o), programs: s.programs}}
+	err := standby.start(ctx, s)
 	if err == nil {
-		err = s.adopt(standby)
+		err = s.addStandby(standby)
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("starting standby %q: %w", o.Name, err), standby.Close(context.WithoutCancel(ctx)))
+		return nil, errors.Join(wrap(err, "starting standby %q", standby.name), standby.Close(context.WithoutCancel(ctx)))
 	}
 	return standby, nil
 }
 
-// standbyOptions are those of the server, but for where it is, and for what a
-// copy that anybody can make anew does without: the disk's word, and memory. What
-// survives a crash of the server survives one of the standby.
+// standbyOptions derives a standby's options from the options of its primary s.
 func (s *Server) standbyOptions(o StandbyOptions) Options {
 	options := s.options
 	options.DataDir, options.DiskSize = "", 0
-	options.Host, options.Port = cmp.Or(o.Host, loopback), o.Port
-	options.Within, options.LogFile = o.Within, o.LogFile
+	options.Host, options.Port, options.Within, options.LogFile = o.Host, o.Port, o.Within, o.LogFile
 	if options.Durability == Durable {
-		options.Durability = Volatile
+		options.Durability = Volatile // a standby's data is temporary
 	}
-	settings := map[string]string{
+	options.Settings = map[string]string{
 		"hot_standby":                 "on",
 		"shared_buffers":              "64MB",
 		"wal_retrieve_retry_interval": "100ms",
-		// Counts that stay fresh for everybody are worth one slow statement.
+		// Cancel a slow query that blocks replay, so that counts stay fresh for all other clients.
 		"max_standby_streaming_delay": "500ms",
 	}
 	if s.programs.major >= 13 {
-		settings["wal_receiver_create_temp_slot"] = "on" // keeps the log only while the standby is connected
+		options.Settings["wal_receiver_create_temp_slot"] = "on" // retains WAL only while the standby is connected
 	}
-	maps.Copy(settings, s.options.Settings)
-	maps.Copy(settings, o.Settings)
-	options.Settings = settings
-	return options
+	maps.Copy(options.Settings, s.options.Settings)
+	maps.Copy(options.Settings, o.Settings)
+	return options.withDefaults()
 }
 
-func (t *Standby) start(ctx context.Context, primary *Server) error {
+// addStandby registers a standby, so that Close stops it.
+func (s *Server) addStandby(standby *Standby) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return errClosed
+	}
+	s.standbys = append(s.standbys, standby)
+	return nil
+}
+
+// closeStandbys marks the server as closed, and closes its standbys concurrently.
+func (s *Server) closeStandbys(ctx context.Context) error {
+	s.mu.Lock()
+	standbys := s.standbys
+	s.closed, s.standbys = true, nil
+	s.mu.Unlock()
+	errs := make([]error, len(standbys))
+	var wg sync.WaitGroup
+	for i, standby := range standbys {
+		wg.Go(func() { errs[i] = standby.Close(ctx) })
+	}
+	wg.Wait()
+	return errors.Join(errs...)
+}
+
+func (sb *Standby) start(ctx context.Context, primary *Server) (err error) {
+	if primary.isExternal() {
+		return errExternal
+	}
+	if sb.server.temp, err = newTempDir(ctx); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeoutCause(ctx, primary.options.StartTimeout, errStartTimeout)
 	defer cancel()
-	c := *primary.cluster
-	c.dir = filepath.Join(t.server.scratch.dir, "data")
-	if err := c.makeFolder(); err != nil {
+	data := primary.data
+	data.path = filepath.Join(sb.server.temp.path, "data")
+	if err := primary.baseBackup(ctx, data); err != nil {
 		return err
 	}
-	if err := primary.backUp(ctx, &c); err != nil {
-		return err
-	}
-	if err := c.follow(primary, t.name); err != nil {
-		return err
-	}
-	t.server.cluster = &c
-	return t.server.launch(ctx)
-}
-
-// follow makes a standby of the copy. The way to the primary is in a file, as a
-// command line shows its password to everybody.
-func (c *cluster) follow(primary *Server, name string) error {
-	conninfo := fmt.Sprintf("host=%s port=%s user=%s password=%s application_name=%s sslmode=disable connect_timeout=5",
-		primary.url.Hostname(), primary.url.Port(), superuser, quoted(c.password), quoted(name))
-	f, err := c.open("postgresql.auto.conf", os.O_APPEND)
+	// primary_conninfo contains the password, so it goes into a file and not on the command line.
+	conninfo := fmt.Sprintf("host=%s port=%d user=%s password=%s application_name=%s sslmode=disable connect_timeout=5",
+		primary.options.Host, primary.options.Port, superuser, quoteValue(data.password), quoteValue(sb.name))
+	err = errors.Join(
+		data.appendFile("postgresql.auto.conf", "primary_conninfo = "+quoteValue(conninfo)+"\n"),
+		data.appendFile("standby.signal", ""))
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(f, "primary_conninfo = %s\n", quotedSetting(conninfo))
-	if err := errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("writing the way to the primary: %w", err)
-	}
-	return c.write("standby.signal", nil)
+	sb.server.data = data
+	return sb.server.launch(ctx)
 }
 
-// quoted puts text between single quotes, as a connection string has it.
-func quoted(text string) string {
+// quoteValue quotes a value for a connection string or a configuration file.
+func quoteValue(text string) string {
 	return "'" + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(text) + "'"
 }
 
-// quotedSetting does so as a file of settings has it.
-func quotedSetting(text string) string {
-	return "'" + strings.NewReplacer(`\`, `\\`, `'`, `''`, "\n", `\n`).Replace(text) + "'"
-}
-
 // Name returns the standby's name.
-func (t *Standby) Name() string { return t.name }
+func (sb *Standby) Name() string { return sb.name }
 
-// URL returns the address of one of the standby's databases.
-func (t *Standby) URL(database string) string { return t.server.URL(database) }
+// URL returns the URL of one of the standby's databases.
+func (sb *Standby) URL(database string) string { return sb.server.URL(database) }
 
-// LocalURL is URL for whoever runs on this machine; see Server.LocalURL.
-func (t *Standby) LocalURL(database string) string { return t.server.LocalURL(database) }
+// LocalURL returns a URL that bypasses the standby's network namespace; see [Server.LocalURL].
+func (sb *Standby) LocalURL(database string) string { return sb.server.LocalURL(database) }
 
-// Pid returns the process id of the standby's main process.
-func (t *Standby) Pid() int { return t.server.Pid() }
+// Pid returns the process ID of the standby's postmaster.
+func (sb *Standby) Pid() int { return sb.server.Pid() }
 
-// Signal sends a signal to the standby's main process. It is for fault tests.
-// SIGSTOP lets it accept no further connection; PauseReplay makes it lag.
-func (t *Standby) Signal(sig os.Signal) error { return t.server.Signal(sig) }
+// Runs reports whether the standby's postmaster is running.
+func (sb *Standby) Runs() bool { return sb.server.Runs() }
 
-// PauseReplay returns once the standby shows nothing new any more. It goes on
-// answering, and receiving.
-func (t *Standby) PauseReplay(ctx context.Context) error {
-	err := t.do(ctx, func(ctx context.Context, conn *pgx.Conn) error {
-		if _, err := conn.Exec(ctx, "SELECT pg_wal_replay_pause()"); err != nil {
-			return err
-		}
-		return t.awaitPause(ctx, conn)
-	})
-	if err != nil {
-		return fmt.Errorf("pausing replay on standby %q: %w", t.name, err)
-	}
-	return nil
-}
-
-// awaitPause waits until the pause that was asked for holds.
-func (t *Standby) awaitPause(ctx context.Context, conn *pgx.Conn) error {
-	held := "SELECT pg_get_wal_replay_pause_state() = 'paused'"
-	if t.major < 14 { // it cannot tell a pause from the wish for one
-		held = "SELECT pg_is_wal_replay_paused()"
-	}
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		var paused bool
-		if err := conn.QueryRow(ctx, held).Scan(&paused); err != nil || paused {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-tick.C:
-		}
-	}
-}
-
-// ResumeReplay ends a pause. Without one it does nothing.
-func (t *Standby) ResumeReplay(ctx context.Context) error {
-	err := t.do(ctx, func(ctx context.Context, conn *pgx.Conn) error {
-		_, err := conn.Exec(ctx, "SELECT pg_wal_replay_resume()")
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("resuming replay on standby %q: %w", t.name, err)
-	}
-	return nil
-}
-
-func (t *Standby) do(ctx context.Context, do func(context.Context, *pgx.Conn) error) error {
-	ctx, cancel := context.WithTimeout(ctx, ddlTimeout)
+// PauseReplay pauses WAL replay, and waits until replay has stopped.
+// The standby keeps answering reads and receiving WAL.
+func (sb *Standby) PauseReplay(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, statementTimeout)
 	defer cancel()
-	return withConn(ctx, t.LocalURL("postgres"), func(conn *pgx.Conn) error { return do(ctx, conn) })
-}
-
-// Crash kills the standby; see Server.Crash. Its server goes on.
-func (t *Standby) Crash(ctx context.Context) error { return t.named(t.server.Crash(ctx)) }
-
-// Restart starts the standby again where it was; see Server.Restart. It follows
-// its server from where it was, if that still has the log.
-func (t *Standby) Restart(ctx context.Context) error { return t.named(t.server.Restart(ctx)) }
-
-// Runs reports whether the standby's main process is there.
-func (t *Standby) Runs() bool { return t.server.Runs() }
-
-func (t *Standby) named(err error) error {
-	if err != nil {
-		return fmt.Errorf("standby %q: %w", t.name, err)
+	isPaused := "SELECT pg_get_wal_replay_pause_state() = 'paused'"
+	if sb.server.programs.major < 14 { // older versions report only that a pause was requested
+		isPaused = "SELECT pg_is_wal_replay_paused()"
 	}
-	return nil
+	err := sb.server.exec(ctx, "SELECT pg_wal_replay_pause()")
+	if err == nil {
+		err = process.Poll(ctx, func() (bool, error) { return queryValue[bool](ctx, sb.LocalURL("postgres"), isPaused) })
+	}
+	return wrap(err, "pausing replay on standby %q", sb.name)
 }
 
-// Close stops the standby and removes its folder. The server goes on. Closing
-// again does nothing.
-func (t *Standby) Close(ctx context.Context) error { return t.named(t.server.Close(ctx)) }
+// ResumeReplay resumes WAL replay. It does nothing if replay is not paused.
+func (sb *Standby) ResumeReplay(ctx context.Context) error {
+	return wrap(sb.server.exec(ctx, "SELECT pg_wal_replay_resume()"), "resuming replay on standby %q", sb.name)
+}
+
+// Received returns the WAL position, in bytes, up to which the standby has received its primary's WAL.
+func (sb *Standby) Received(ctx context.Context) (int64, error) {
+	// pg_last_wal_receive_lsn is NULL if the standby has streamed nothing since its start.
+	position, err := queryValue[int64](ctx, sb.LocalURL("postgres"),
+		"SELECT pg_wal_lsn_diff(GREATEST(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()), '0/0')::INT8")
+	return position, wrap(err, "reading the WAL position of standby %q", sb.name)
+}
+
+// Promote replays all received WAL, makes the standby a primary at the same address, and returns that primary.
+// Closing the standby or the old primary still stops the new primary.
+// The caller must first stop all writes to the old primary.
+func (sb *Standby) Promote(ctx context.Context) (*Server, error) {
+	if err := sb.ResumeReplay(ctx); err != nil { // a promotion would wait forever for a paused replay
+		return nil, err
+	}
+	promoted, err := queryValue[bool](ctx, sb.LocalURL("postgres"), "SELECT pg_promote()")
+	if err == nil && !promoted {
+		err = errors.New("the promotion timed out")
+	}
+	if err != nil {
+		return nil, wrap(err, "promoting standby %q", sb.name)
+	}
+	return sb.server, nil
+}
+
+// Crash kills all processes of the standby; see [Server.Crash].
+func (sb *Standby) Crash(ctx context.Context) error {
+	return wrap(sb.server.Crash(ctx), "standby %q", sb.name)
+}
+
+// Restart restarts the standby, which then resumes streaming; see [Server.Restart].
+func (sb *Standby) Restart(ctx context.Context) error {
+	return wrap(sb.server.Restart(ctx), "standby %q", sb.name)
+}
+
+// Close stops the standby and removes its data. A second call does nothing.
+func (sb *Standby) Close(ctx context.Context) error {
+	return wrap(sb.server.Close(ctx), "standby %q", sb.name)
+}

@@ -1,11 +1,10 @@
 package process
 
-import "syscall"
+import (
+	"cmp"
+	"syscall"
+)
 
 func attributes(spec Spec) *syscall.SysProcAttr {
-	orphan := spec.OrphanSignal
-	if orphan == 0 {
-		orphan = syscall.SIGKILL
-	}
-	return &syscall.SysProcAttr{Setpgid: true, Credential: spec.User, Pdeathsig: orphan}
+	return &syscall.SysProcAttr{Setpgid: true, Credential: spec.User, Pdeathsig: cmp.Or(spec.OrphanSignal, syscall.SIGKILL)}
 }

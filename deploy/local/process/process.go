@@ -1,9 +1,8 @@
 // Package process runs a child process that cannot outlive its parent.
 //
-// A child gets a process group of its own, so a Ctrl-C in the terminal reaches
-// the parent alone, which then orders the shutdown. On Linux the kernel also
-// signals the child when its parent dies, however that happens. Elsewhere a
-// child of a parent that was killed must be ended by hand.
+// Each child has its own process group. So Ctrl-C in a terminal reaches only the parent,
+// which then stops its children in the right order. On Linux, the kernel also signals a child
+// when its parent dies. On other systems, the children of a killed parent keep running.
 package process
 
 import (
@@ -18,43 +17,37 @@ import (
 	"time"
 )
 
-// Spec says what to run.
+// Spec describes a child process.
 type Spec struct {
-	// Path is the executable; it is not looked up in PATH.
+	// Path is the executable. Start does not search the PATH.
 	Path string
-	// Args come after the executable's name.
+	// Args are the arguments after the executable's name.
 	Args []string
-	// Env is the whole environment of the child.
+	// Env is the child's whole environment.
 	Env []string
-	// Dir is the working directory; empty means "/".
+	// Dir is the working directory. The default is "/".
 	Dir string
-	// Input is standard input. The parent may close it as soon as Start has
-	// returned. Nil is empty.
+	// Input is the child's standard input. The parent may close the file after Start.
 	Input *os.File
-	// Output gets standard output and standard error. The parent may close it
-	// as soon as Start has returned. Nil discards.
+	// Output receives the child's standard output and error. The parent may close the file after Start.
 	Output *os.File
-	// User, if not nil, is the account to run as. Only root can choose one.
+	// User is the account that the child runs as. Only root can set it.
 	User *syscall.Credential
-	// OrphanSignal is what the child gets when its parent dies; 0 means
-	// SIGKILL. Linux only.
+	// OrphanSignal is the signal that Linux sends to the child when the parent dies. The default is SIGKILL.
 	OrphanSignal syscall.Signal
-	// Within, if not nil, runs a function on its own thread in surroundings which
-	// the child is to inherit, such as a network namespace, and returns what the
-	// function returned. It is not over before the child has ended. An error
-	// without a call of the function fails Start.
+	// Within starts the child in a network namespace. It must move the current thread into the
+	// namespace, call its argument, and return the result. The argument returns when the child has exited.
 	Within func(func() error) error
 }
 
 // Process is a started child. Its methods are safe for concurrent use.
 type Process struct {
-	pid  int
 	os   *os.Process
 	done chan struct{}
 	err  error // written before done is closed
 }
 
-// Start starts the child and reaps it when it ends.
+// Start starts the child, and reaps the child when it exits.
 func Start(spec Spec) (*Process, error) {
 	cmd := &exec.Cmd{
 		Path:        spec.Path,
@@ -78,106 +71,147 @@ func Start(spec Spec) (*Process, error) {
 	return p, nil
 }
 
-// run starts cmd and waits for it on one locked thread: the kernel ties the
-// orphan signal to the thread that forked, not to the process, and Go could
-// otherwise end that thread early.
+// run starts cmd and waits for it on one locked thread. Linux sends the orphan signal when the
+// thread that forked the child ends, and Go may end an unlocked thread at any time.
 func (p *Process) run(cmd *exec.Cmd, within func(func() error) error, started chan<- error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 
 	if within == nil {
-		within = func(do func() error) error { return do() }
+		within = func(start func() error) error { return start() }
 	}
-	running := false
 	err := within(func() error {
 		if err := cmd.Start(); err != nil {
 			return err
 		}
-		running = true
-		p.pid, p.os = cmd.Process.Pid, cmd.Process
+		p.os = cmd.Process
 		started <- nil
 		p.err = cmd.Wait()
 		close(p.done)
 		return nil
 	})
-	if !running {
-		started <- cmp.Or(err, errNotCalled)
+	if p.os == nil {
+		started <- cmp.Or(err, errors.New("Spec.Within did not call its argument"))
 	}
 }
 
-// errNotCalled means that Spec.Within does not do what it is there for.
-var errNotCalled = errors.New("what was to start it was not called")
+// Run runs the child until it exits, and kills the child if ctx ends first. The child's
+// output goes to logFile. If the child fails, the error includes the end of that file.
+func Run(ctx context.Context, spec Spec, logFile string) (err error) {
+	if spec.Output, err = os.Create(logFile); err != nil {
+		return err
+	}
+	defer spec.Output.Close()
+	p, err := Start(spec)
+	if err != nil {
+		return err
+	}
+	select {
+	case <-p.done:
+		err = p.err
+	case <-ctx.Done():
+		p.Kill()
+		err = context.Cause(ctx)
+	}
+	if err != nil {
+		return fmt.Errorf("%w\n%s", err, Tail(logFile))
+	}
+	return nil
+}
 
-// Pid returns the child's process id.
-func (p *Process) Pid() int { return p.pid }
+// Pid returns the child's process ID.
+func (p *Process) Pid() int { return p.os.Pid }
 
-// Done is closed once the child has ended and was reaped.
+// Done returns a channel that is closed when the child has exited and was reaped.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
-// Err says how the child ended: nil for exit status 0. It is nil while the
-// child runs.
-func (p *Process) Err() error {
+// Running reports whether the child has not exited yet.
+func (p *Process) Running() bool {
 	select {
 	case <-p.done:
-		return p.err
+		return false
 	default:
+		return true
+	}
+}
+
+// Err returns the child's exit error. It returns nil while the child runs, and after exit status 0.
+func (p *Process) Err() error {
+	if p.Running() {
 		return nil
 	}
+	return p.err
 }
 
-// Signal sends sig to the child. A child that has already ended gives
-// os.ErrProcessDone.
-func (p *Process) Signal(sig os.Signal) error {
-	return p.os.Signal(sig)
-}
+// ErrExited means that a child exited before it was ready.
+var ErrExited = errors.New("the process exited during startup")
 
-// Kill ends the child and everything left in its process group at once, and
-// waits until it was reaped. It is safe to call on a child that has ended.
-func (p *Process) Kill() {
-	select {
-	case <-p.done:
-		return
-	default:
+// AwaitReady calls check until check succeeds, the child exits, or ctx ends.
+func (p *Process) AwaitReady(ctx context.Context, check func() error) error {
+	var last error
+	err := Poll(ctx, func() (bool, error) {
+		last = check()
+		if !p.Running() {
+			return false, fmt.Errorf("%w: %w", ErrExited, cmp.Or(p.err, errors.New("exit status 0")))
+		}
+		return last == nil, nil
+	})
+	if err != nil && ctx.Err() != nil {
+		return errors.Join(err, last)
 	}
-	// The group's id is the child's pid, which cannot be taken by another
-	// process before the child is reaped.
-	_ = syscall.Kill(-p.pid, syscall.SIGKILL)
-	<-p.done
+	return err
 }
 
-// ErrGraceOver is the cause of a stop that had to kill.
-var ErrGraceOver = errors.New("did not stop in time and was killed")
+// Signal sends sig to the child. It returns [os.ErrProcessDone] if the child has exited.
+func (p *Process) Signal(sig os.Signal) error { return p.os.Signal(sig) }
 
-// Stop asks the child to end with sig, and kills it when it has not ended
-// after grace or when ctx ends. It returns after the child was reaped: nil if
-// it ended by itself with status 0 or by that very signal.
-func (p *Process) Stop(ctx context.Context, sig syscall.Signal, grace time.Duration) error {
+// Kill kills the child and its process group, and waits until the child was reaped.
+// It does nothing if the child has exited.
+func (p *Process) Kill() {
+	if p.Running() {
+		_ = syscall.Kill(-p.Pid(), syscall.SIGKILL) // the group's ID is the child's process ID
+		<-p.done
+	}
+}
+
+// ErrKilled means that Stop had to kill the child.
+var ErrKilled = errors.New("the process did not stop in time and was killed")
+
+// Stop sends sig to the child and waits for its exit. It kills the child after timeout, or when ctx ends.
+// Stop returns nil if the child exits with status 0 or dies of sig.
+func (p *Process) Stop(ctx context.Context, sig syscall.Signal, timeout time.Duration) error {
 	if err := p.Signal(sig); errors.Is(err, os.ErrProcessDone) {
 		<-p.done
 		return p.err
 	}
-	// A stopped (SIGSTOP) child would not see sig before it is continued.
-	_ = p.Signal(syscall.SIGCONT)
+	_ = p.Signal(syscall.SIGCONT) // a child that SIGSTOP has paused cannot handle sig
 
-	timer := time.NewTimer(grace)
-	defer timer.Stop()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 	select {
 	case <-p.done:
-		return p.exitBy(sig)
-	case <-timer.C:
 	case <-ctx.Done():
+		p.Kill()
+		return ErrKilled
 	}
-	p.Kill()
-	return fmt.Errorf("process %d: %w", p.pid, ErrGraceOver)
-}
-
-func (p *Process) exitBy(sig syscall.Signal) error {
-	exit, ok := errors.AsType[*exec.ExitError](p.err)
-	if !ok {
-		return p.err
-	}
-	if status, ok := exit.Sys().(syscall.WaitStatus); ok && status.Signaled() && status.Signal() == sig {
-		return nil
+	if exit, ok := errors.AsType[*exec.ExitError](p.err); ok {
+		if status, ok := exit.Sys().(syscall.WaitStatus); ok && status.Signaled() && status.Signal() == sig {
+			return nil
+		}
 	}
 	return p.err
+}
+
+// Poll calls condition every few milliseconds, until it returns true or an error, or until ctx ends.
+func Poll(ctx context.Context, condition func() (bool, error)) error {
+	for interval := time.Millisecond; ; interval = min(2*interval, 16*time.Millisecond) {
+		if done, err := condition(); done || err != nil {
+			return err
+		}
+		select {
+		case <-time.After(interval):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
 }

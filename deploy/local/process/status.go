@@ -6,52 +6,46 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
+	"slices"
 	"strconv"
 	"syscall"
-	"time"
 )
 
-// Status is what the kernel says of a process, whoever started it.
+// Status is the state of any process on this machine, as /proc reports it.
 type Status struct {
 	Pid, Parent int
-	// State is as ps shows it: R, S, D, T (stopped), Z (ended, but not yet reaped).
+	// State is the letter that ps shows, such as R (running), T (stopped) or Z (zombie).
 	State byte
 }
 
-// Stopped reports whether a signal has stopped it.
+// Stopped reports whether a signal has paused the process.
 func (s Status) Stopped() bool { return s.State == 'T' }
 
-// Ended reports whether it has ended, and only its parent has not asked how.
+// Ended reports whether the process is a zombie: it has exited, but its parent has not reaped it.
 func (s Status) Ended() bool { return s.State == 'Z' }
 
-// ErrNotFound means that there is no process of a number.
-var ErrNotFound = errors.New("there is no such process")
+// ErrNotFound means that no process has the given ID.
+var ErrNotFound = errors.New("no such process")
 
-// StatusOf asks the kernel, by /proc: where there is none, as on other systems than
-// Linux, no process is found.
+// StatusOf reads a process's status from /proc. On a system without /proc, it always returns [ErrNotFound].
 func StatusOf(pid int) (Status, error) {
-	text, err := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "stat"))
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ESRCH) {
 		err = ErrNotFound
 	}
+	status := Status{Pid: pid}
+	if err == nil {
+		// The format is "pid (name) state parent …". The name may itself contain parentheses.
+		afterName := text[bytes.LastIndexByte(text, ')')+1:]
+		_, err = fmt.Sscanf(string(afterName), " %c %d", &status.State, &status.Parent)
+	}
 	if err != nil {
-		return Status{}, fmt.Errorf("process %d: %w", pid, err)
+		return Status{}, fmt.Errorf("reading the status of process %d: %w", pid, err)
 	}
-	// pid (name) state parent …; the name may hold anything, parentheses too.
-	fields := bytes.Fields(text[bytes.LastIndexByte(text, ')')+1:])
-	const least = 2
-	if len(fields) < least {
-		return Status{}, fmt.Errorf("process %d: its status has %d fields", pid, len(fields))
-	}
-	parent, err := strconv.Atoi(string(fields[1]))
-	if err != nil {
-		return Status{}, fmt.Errorf("process %d: its parent: %w", pid, err)
-	}
-	return Status{Pid: pid, Parent: parent, State: fields[0][0]}, nil
+	return status, nil
 }
 
-// All returns the numbers of all processes that StatusOf can find.
+// All returns the IDs of all processes in /proc.
 func All() ([]int, error) {
 	entries, err := os.ReadDir("/proc")
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -66,39 +60,31 @@ func All() ([]int, error) {
 	return pids, nil
 }
 
-// ChildrenOf returns the processes that a process has started and that have not
-// ended. While that process is stopped, it starts nobody any more and reaps nobody,
-// so that no number of a child is given to somebody else.
-func ChildrenOf(pid int) ([]int, error) {
-	all, err := All()
-	if err != nil {
-		return nil, err
-	}
-	var children []int
-	for _, candidate := range all {
-		if status, err := StatusOf(candidate); err == nil && status.Parent == pid && !status.Ended() {
-			children = append(children, candidate)
-		}
-	}
-	return children, nil
+// ChildrenOf returns the IDs of a process's children, without zombies. Pause the parent first to
+// keep the list valid: a paused parent starts no child and reaps none, so no ID is reused.
+func ChildrenOf(parent int) ([]int, error) {
+	pids, err := All()
+	return slices.DeleteFunc(pids, func(pid int) bool {
+		status, err := StatusOf(pid)
+		return err != nil || status.Parent != parent || status.Ended()
+	}), err
 }
 
-// AwaitStop waits until a process that was sent SIGSTOP has stopped. One that has
-// ended gives ErrNotFound.
+// AwaitStop waits until SIGSTOP has paused a process. It returns [ErrNotFound] if the process has exited.
 func AwaitStop(ctx context.Context, pid int) error {
-	return poll(ctx, func() (bool, error) {
+	return Poll(ctx, func() (bool, error) {
 		status, err := StatusOf(pid)
-		if err == nil && status.Ended() {
+		if status.Ended() {
 			err = fmt.Errorf("process %d: %w", pid, ErrNotFound)
 		}
 		return status.Stopped(), err
 	})
 }
 
-// AwaitEnd waits until processes have ended, each of them.
+// AwaitEnd waits until all the given processes have exited.
 func AwaitEnd(ctx context.Context, pids ...int) error {
 	for _, pid := range pids {
-		err := poll(ctx, func() (bool, error) {
+		err := Poll(ctx, func() (bool, error) {
 			status, err := StatusOf(pid)
 			return status.Ended(), err
 		})
@@ -107,19 +93,4 @@ func AwaitEnd(ctx context.Context, pids ...int) error {
 		}
 	}
 	return nil
-}
-
-func poll(ctx context.Context, holds func() (bool, error)) error {
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for {
-		if held, err := holds(); held || err != nil {
-			return err
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
 }

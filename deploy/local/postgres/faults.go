@@ -1,0 +1,142 @@
+package postgres
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"runtime"
+	"syscall"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"likewise/deploy/local/process"
+)
+
+// Crash kills all processes of the server, and waits for their exit. It does nothing
+// if the server has exited. [Server.Restart] then runs crash recovery.
+func (s *Server) Crash(ctx context.Context) error {
+	s.lifecycle.Lock()
+	defer s.lifecycle.Unlock()
+	if s.isExternal() {
+		return errExternal
+	}
+	postmaster := s.child.Load()
+	defer postmaster.Kill()
+	if !postmaster.Running() || runtime.GOOS != "linux" { // killChildren needs /proc
+		return nil
+	}
+	return wrap(killChildren(ctx, postmaster), "crashing PostgreSQL")
+}
+
+// killChildren pauses the postmaster, so that it starts no more children, and kills each child.
+// Killing the process group would miss the children, because each child has its own session.
+func killChildren(ctx context.Context, postmaster *process.Process) error {
+	err := postmaster.Signal(syscall.SIGSTOP)
+	if err == nil {
+		err = process.AwaitStop(ctx, postmaster.Pid())
+	}
+	if errors.Is(err, os.ErrProcessDone) || errors.Is(err, process.ErrNotFound) {
+		return nil // the postmaster has just exited
+	} else if err != nil {
+		return err
+	}
+	children, err := process.ChildrenOf(postmaster.Pid())
+	if err != nil {
+		return err
+	}
+	for _, child := range children {
+		_ = syscall.Kill(child, syscall.SIGKILL) // the child may have exited
+	}
+	return process.AwaitEnd(ctx, children...)
+}
+
+// A postmaster refuses to start while children of a killed postmaster still run. Restart retries until they have exited.
+const (
+	restartAttempts = 20
+	restartBackoff  = 100 * time.Millisecond
+)
+
+// Restart shuts the server down if it runs, and starts it with the same address and data.
+// It returns when the server answers.
+func (s *Server) Restart(ctx context.Context) error {
+	s.lifecycle.Lock()
+	defer s.lifecycle.Unlock()
+	if s.isExternal() {
+		return errExternal
+	}
+	if s.isClosed() {
+		return errClosed
+	}
+	// Other errors of stop are exit statuses, for example of a server that a test has just killed.
+	if err := s.stop(ctx, fastShutdown); errors.Is(err, process.ErrKilled) {
+		return err
+	}
+	for attempt := 1; ; attempt++ {
+		if _, err := s.run(ctx); attempt == restartAttempts || !errors.Is(err, process.ErrExited) {
+			return err
+		}
+		select {
+		case <-time.After(restartBackoff):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// Set changes a setting with ALTER SYSTEM, and returns when new sessions use the value.
+// Open sessions use the value from their next statement on. The change survives a restart.
+func (s *Server) Set(ctx context.Context, name, value string) error {
+	return wrap(s.alterSystem(ctx, "SET "+pgx.Identifier{name}.Sanitize()+" = "+quoteLiteral(value)), "setting %s", name)
+}
+
+// Reset undoes [Server.Set].
+func (s *Server) Reset(ctx context.Context, name string) error {
+	return wrap(s.alterSystem(ctx, "RESET "+pgx.Identifier{name}.Sanitize()), "resetting %s", name)
+}
+
+func (s *Server) alterSystem(ctx context.Context, clause string) error {
+	if s.isExternal() {
+		return errExternal
+	}
+	ctx, cancel := context.WithTimeout(ctx, statementTimeout)
+	defer cancel()
+	// A new session reports the time at which the postmaster last read the configuration.
+	const loadTime = "SELECT pg_conf_load_time()"
+	before, err := queryValue[time.Time](ctx, s.localURL.String(), loadTime)
+	if err != nil {
+		return err
+	}
+	for _, sql := range []string{"ALTER SYSTEM " + clause, "SELECT pg_reload_conf()"} {
+		if err := s.exec(ctx, sql); err != nil {
+			return err
+		}
+	}
+	return process.Poll(ctx, func() (bool, error) {
+		loaded, err := queryValue[time.Time](ctx, s.localURL.String(), loadTime)
+		return loaded.After(before), err
+	})
+}
+
+// fillerFile is the file with which FillDisk occupies the free space.
+const fillerFile = "filler"
+
+var errNoDisk = errors.New("the server has no disk of its own: set Options.DiskSize")
+
+// FillDisk occupies all free space on the tmpfs of Options.DiskSize.
+// The server frees space when it removes old WAL, so call FillDisk repeatedly to keep the disk full.
+func (s *Server) FillDisk() error {
+	if s.disk == "" {
+		return errNoDisk
+	}
+	return wrap(fillDisk(filepath.Join(s.disk, fillerFile)), "filling the disk")
+}
+
+// FreeDisk undoes [Server.FillDisk]. A server that failed to write its WAL has exited, and needs [Server.Restart].
+func (s *Server) FreeDisk() error {
+	if s.disk == "" {
+		return errNoDisk
+	}
+	return wrap(os.RemoveAll(filepath.Join(s.disk, fillerFile)), "freeing the disk")
+}
