@@ -15,202 +15,128 @@ import (
 	"likewise/deploy/local/wan"
 )
 
-// planTries is how many sets of ports are tried: between drawing a port and
-// listening on it, another program may take it.
-const planTries = 3
+var errStartTimeout = errors.New("the start timed out")
 
-// Cluster is running nodes. Its methods are safe for concurrent use.
+// Cluster is a set of running nodes. Its methods are safe for concurrent use.
 type Cluster struct {
-	config    Config
-	dir       string
-	ownDir    bool // dir is removed by Close
-	network   *wan.Network
-	proxies   map[string]string // region → URL
-	gossipKey string
-	nodes     []*Node
-	stopWAN   func() error
+	config      Config
+	dir         string
+	nodes       []*Node
+	network     *wan.Network
+	proxyURLs   map[string]string // by region; empty with Config.HostOf
+	stopNetwork func() error
 }
 
-// Start starts the nodes and returns once all of them serve. On an error
-// nothing is left, save logs in Config.Dir. Cancelling ctx stops the start, and
-// changes nothing afterwards.
+// Start starts the nodes, and returns when all nodes are healthy. After an error, only the logs
+// in Config.Dir remain. Cancelling ctx aborts the start, and has no effect afterwards.
 func Start(ctx context.Context, config Config) (*Cluster, error) {
-	if err := config.Validate(); err != nil {
+	if err := config.validate(); err != nil {
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
-	c := &Cluster{config: config.withDefaults(), proxies: make(map[string]string)}
+	c := &Cluster{config: config.withDefaults(), proxyURLs: make(map[string]string)}
 	if err := c.start(ctx); err != nil {
+		for _, n := range c.nodes {
+			if n.running() {
+				n.Kill()
+			}
+		}
 		return nil, errors.Join(err, c.Close(context.WithoutCancel(ctx)))
 	}
 	return c, nil
 }
 
 func (c *Cluster) start(ctx context.Context) error {
-	if err := c.makeDir(); err != nil {
-		return err
+	if err := c.preparePaths(); err != nil {
+		return fmt.Errorf("preparing the cluster's folder: %w", err)
 	}
 	if err := c.startNetwork(ctx); err != nil {
 		return err
 	}
 	c.config.Progress("migrating the database")
 	if err := c.migrate(ctx); err != nil {
+		return fmt.Errorf("migrating the database: %w", err)
+	}
+	if err := c.createNodes(ctx); err != nil {
 		return err
 	}
-	for try := 1; ; try++ {
-		var err error
-		if c.nodes, err = c.plan(ctx); err != nil {
-			return err
-		}
-		c.config.Progress(fmt.Sprintf("starting %d nodes in %s", len(c.nodes), strings.Join(c.config.Regions, ", ")))
-		err = c.startNodes(ctx)
-		if err == nil || try == planTries || c.config.HostOf != nil || !c.lostPort(ctx) {
-			return err
-		}
+	c.config.Progress(fmt.Sprintf("starting %d nodes in %s", len(c.nodes), strings.Join(c.config.Regions, ", ")))
+	g, ctx := errgroup.WithContext(ctx)
+	for _, n := range c.nodes {
+		g.Go(func() error { return n.Restart(ctx) })
 	}
+	return g.Wait()
 }
 
-func (c *Cluster) makeDir() error {
-	c.dir = c.config.Dir
-	if c.dir == "" {
-		dir, err := os.MkdirTemp("", "likewise-cluster-")
-		if err != nil {
-			return fmt.Errorf("making a temporary folder: %w", err)
-		}
-		c.dir, c.ownDir = dir, true
-	}
-	if err := os.MkdirAll(c.dir, 0o700); err != nil {
-		return fmt.Errorf("making the cluster's folder: %w", err)
-	}
-	dir, err := filepath.Abs(c.dir) // nodes run elsewhere
-	if err != nil {
-		return fmt.Errorf("finding the cluster's folder: %w", err)
-	}
-	c.dir = dir
+// preparePaths creates the cluster's folder. It makes all paths absolute, because the nodes run in another working directory.
+func (c *Cluster) preparePaths() (err error) {
 	if c.config.Binary, err = filepath.Abs(c.config.Binary); err != nil {
-		return fmt.Errorf("finding the binary: %w", err)
-	}
-	return nil
-}
-
-func (c *Cluster) startNetwork(ctx context.Context) error {
-	c.network = wan.New(c.config.RTT)
-	if c.config.HostOf == nil {
-		for _, region := range c.config.Regions {
-			url, err := c.network.Listen(ctx, region)
-			if err != nil {
-				return err
-			}
-			c.proxies[region] = url
-		}
-	}
-	// The network goes on after Start's ctx has ended, until Close.
-	running, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	done := make(chan error, 1)
-	go func() { done <- c.network.Run(running) }()
-	c.stopWAN = sync.OnceValue(func() error {
-		cancel()
-		return <-done
-	})
-	return nil
-}
-
-// migrate prepares the database with the binary's own command, as an operator
-// would.
-func (c *Cluster) migrate(ctx context.Context) error {
-	path := filepath.Join(c.dir, "migrate.log")
-	log, err := os.Create(path)
-	if err != nil {
-		return fmt.Errorf("making the log of migrate: %w", err)
-	}
-	defer log.Close()
-	child, err := process.Start(process.Spec{
-		Path:   c.config.Binary,
-		Args:   []string{"migrate", "--regions", strings.Join(c.config.Regions, ",")},
-		Env:    append(c.environment(c.config.DatabaseURL), "LIKEWISE_COUNTING="+c.config.Counting),
-		Output: log,
-	})
-	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, c.config.StartTimeout, errNotMigrated)
-	defer cancel()
-	select {
-	case <-child.Done():
-		err = child.Err()
-	case <-ctx.Done():
-		child.Kill()
-		err = context.Cause(ctx)
+	dir := c.config.Dir
+	if dir == "" {
+		if dir, err = os.MkdirTemp("", "likewise-cluster-"); err != nil {
+			return err
+		}
 	}
-	if err != nil {
-		return fmt.Errorf("migrating the database: %w\n%s", err, process.Tail(path))
+	if c.dir, err = filepath.Abs(dir); err != nil {
+		return err
+	}
+	return os.MkdirAll(c.dir, 0o700)
+}
+
+func (c *Cluster) startNetwork(ctx context.Context) (err error) {
+	c.network = wan.New(c.config.RTT)
+	if c.config.HostOf != nil {
+		return nil
+	}
+	for _, region := range c.config.Regions {
+		if c.proxyURLs[region], err = c.network.Listen(ctx, region); err != nil {
+			return err
+		}
+	}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // the network runs until Close
+	var g errgroup.Group
+	g.Go(func() error { return c.network.Run(ctx) })
+	c.stopNetwork = func() error {
+		cancel()
+		return g.Wait()
 	}
 	return nil
 }
 
-var errNotMigrated = errors.New("took too long")
-
-// startNodes starts all nodes at once. If one fails, all are ended.
-func (c *Cluster) startNodes(ctx context.Context) error {
-	g, starting := errgroup.WithContext(ctx)
-	for _, n := range c.nodes {
-		g.Go(func() error {
-			n.mu.Lock()
-			defer n.mu.Unlock()
-			return n.start(starting)
-		})
-	}
-	err := g.Wait()
-	if err != nil {
-		c.killAll()
-	}
-	return err
+// migrate runs "likewise migrate", as an operator would.
+func (c *Cluster) migrate(ctx context.Context) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, c.config.StartTimeout, errStartTimeout)
+	defer cancel()
+	return process.Run(ctx, process.Spec{
+		Path: c.config.Binary,
+		Args: []string{"migrate", "--regions", strings.Join(c.config.Regions, ",")},
+		Env:  append(c.environment(c.config.DatabaseURL), "LIKEWISE_COUNTING="+c.config.Counting),
+	}, filepath.Join(c.dir, "migrate.log"))
 }
 
-func (c *Cluster) killAll() {
-	for _, n := range c.nodes {
-		if child := n.child.Load(); child != nil {
-			child.Kill()
-		}
-	}
-}
-
-func (c *Cluster) lostPort(ctx context.Context) bool {
-	for _, n := range c.nodes {
-		if n.lostPort(ctx) {
-			return true
-		}
-	}
-	return false
-}
-
-// Nodes returns the nodes, region by region in the order of Config.Regions.
+// Nodes returns the nodes, grouped by region in the order of Config.Regions.
 func (c *Cluster) Nodes() []*Node { return c.nodes }
 
-// Network returns what lies between the regions, to cut it and to see what
-// passed. Nodes that have hosts of their own (Config.HostOf) do not use it.
+// Network returns the simulated network between the regions. With Config.HostOf, the nodes do not use it.
 func (c *Cluster) Network() *wan.Network { return c.network }
 
 // Dir returns the folder of the nodes' logs and certificates.
 func (c *Cluster) Dir() string { return c.dir }
 
-// Close drains all nodes at once, kills those that take longer than
-// Config.StopTimeout or than ctx, and removes what was temporary. The error
-// names each node that did not end in order; one that had ended before is not
-// among them. Closing again does nothing.
+// Close terminates all nodes concurrently, and removes the temporary folder. The error names each
+// node that failed to drain; see [Node.Terminate]. A second call does nothing.
 func (c *Cluster) Close(ctx context.Context) error {
 	errs := make([]error, len(c.nodes))
-	var g errgroup.Group
+	var wg sync.WaitGroup
 	for i, n := range c.nodes {
-		g.Go(func() error {
-			errs[i] = n.Terminate(ctx)
-			return nil
-		})
+		wg.Go(func() { errs[i] = n.Terminate(ctx) })
 	}
-	_ = g.Wait()
-	if c.stopWAN != nil {
-		errs = append(errs, c.stopWAN())
+	wg.Wait()
+	if c.stopNetwork != nil {
+		errs = append(errs, c.stopNetwork())
 	}
-	if c.ownDir {
+	if c.config.Dir == "" {
 		errs = append(errs, os.RemoveAll(c.dir))
 	}
 	return errors.Join(errs...)

@@ -7,144 +7,108 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"likewise/deploy/local/wan"
 )
 
-// Config says what to run.
+// Config describes a cluster. Binary, Regions and DatabaseURL are required.
 type Config struct {
-	// Binary is the path of likewise. Required.
+	// Binary is the path of the likewise binary.
 	Binary string
-	// Regions are the names of the regions, each once. Required.
+	// Regions are the names of the regions.
 	Regions []string
 	// NodesPerRegion is 2 by default.
 	NodesPerRegion int
-	// DatabaseURL is the database of all nodes. Start migrates it. Required.
+	// DatabaseURL is the database of all nodes. Start migrates the database.
 	DatabaseURL string
-	// DatabaseURLOf, if not nil, gives the address at which one node, by name,
-	// reaches that database: through a proxy, for example.
+	// Counting is the counting mode, "sync" or "async". By default the database keeps its mode.
+	Counting string
+
+	// DatabaseURLOf replaces DatabaseURL for a node, for example with the URL of a proxy.
 	DatabaseURLOf func(node string) string
-	// ReplicaURLOf, if not nil, gives the address of a region's own copy of the
-	// database, from which its nodes read counts. Empty: it has none.
+	// ReplicaURLOf returns the URL of the replica from which a region's nodes read counts, or "" for no replica.
 	ReplicaURLOf func(region string) string
-
-	// BinaryOf, if not nil, gives the absolute path of the likewise that one node
-	// runs, where that is another one than Binary. Empty: it is not.
+	// BinaryOf returns the absolute path of a node's binary, or "" to use Binary.
 	BinaryOf func(node string) string
-	// ArgsOf and EnvOf, if not nil, give one node further arguments of "likewise
-	// serve" and environment variables, behind those of Args and Env.
+	// ArgsOf and EnvOf return a node's extra arguments and environment variables. They override Args and Env.
 	ArgsOf, EnvOf func(node string) []string
-
-	// HostOf, if not nil, says where one node runs: on a host of its own, at the
-	// usual ports. Nothing is put between the regions then; whoever made the hosts
-	// does that. Nil: on 127.0.0.1, all of them.
+	// HostOf places each node on a separate host, where the node uses the default ports.
+	// It excludes APIPort and RTT, because the caller then provides the network.
 	HostOf func(node string) Host
 
-	// APIPort is where the first node's front door listens on 127.0.0.1; those
-	// of the others follow. Where a port is taken another one is drawn. 0: all are
-	// drawn. A node's port for operators is 100 higher.
+	// APIPort is the first node's API port on 127.0.0.1. The other nodes use the following ports, and each
+	// operator port is 100 higher. A port that is in use is replaced by a free one.
+	// By default the nodes use free ports on this process's own loopback address; see package loopback.
 	APIPort int
-
-	// RTT is the round trip between regions. Default: none anywhere.
+	// RTT returns the round-trip time between two regions. By default there is no delay.
 	RTT wan.RTT
 
-	// JWTSecret signs the users' tokens. Empty: the nodes run with
-	// --dev-secret, so that "likewise token" mints them.
+	// JWTSecret is the key that signs the users' tokens. By default the nodes run with --dev-secret.
 	JWTSecret string
-	// DefaultLimits keeps the default limits of each client. Otherwise the nodes count
-	// against very high limits, because simulated users are much faster than people.
+	// DefaultLimits keeps the default rate limits of each client. Otherwise the limits are
+	// very high, because simulated users are much faster than real users.
 	DefaultLimits bool
-	// Args are further arguments of every "likewise serve".
+	// Args are extra arguments of "likewise serve" for every node.
 	Args []string
-	// Env are further environment variables of every node, as NAME=value. A
-	// LIKEWISE_ variable of the caller's own environment reaches no node.
+	// Env are extra environment variables for every node, as NAME=value.
+	// The nodes do not inherit the caller's LIKEWISE_ variables.
 	Env []string
 
-	// Dir keeps logs and certificates. Empty: a temporary folder, removed by
-	// Close.
+	// Dir is the folder for logs and certificates. The default is a temporary folder, which Close removes.
 	Dir string
-
-	// StartTimeout bounds the start of the nodes, all together or one alone.
-	// Default 30 s.
+	// StartTimeout limits the migration, and the start of each node. The default is a minute.
 	StartTimeout time.Duration
-	// StopTimeout bounds how long a node may drain before it is killed.
-	// Default 15 s, above the node's own limit.
+	// StopTimeout is how long a node may drain before it is killed.
+	// The default is 15 s, which exceeds a node's own drain timeout.
 	StopTimeout time.Duration
-
-	// Progress, if not nil, is told in one line what happens.
+	// Progress, if set, receives one line before each step of Start.
 	Progress func(string)
-
-	// Counting is the counting mode, sync or async. Empty keeps the mode of the database.
-	Counting string
 }
 
-// Host is where a node runs.
+// Host is the network location of one node.
 type Host struct {
-	// Addr is its address, at which others reach it.
+	// Addr is the IP address that the node listens on.
 	Addr netip.Addr
-	// Within starts the node's process there; see process.Spec.
+	// Within starts the node's process in the host's network namespace; see process.Spec.
 	Within func(func() error) error
-	// Dial connects to the node to ask whether it serves. Nil: an ordinary dialer's.
+	// Dial connects to the node for health checks. The default is an ordinary dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
 func (c Config) withDefaults() Config {
 	c.NodesPerRegion = cmp.Or(c.NodesPerRegion, 2)
-	if c.BinaryOf == nil {
-		c.BinaryOf = func(string) string { return "" }
-	}
-	if c.ArgsOf == nil {
-		c.ArgsOf = func(string) []string { return nil }
-	}
-	if c.EnvOf == nil {
-		c.EnvOf = func(string) []string { return nil }
-	}
-	if c.DatabaseURLOf == nil {
-		url := c.DatabaseURL
-		c.DatabaseURLOf = func(string) string { return url }
-	}
-	if c.ReplicaURLOf == nil {
-		c.ReplicaURLOf = func(string) string { return "" }
-	}
+	c.StartTimeout = cmp.Or(c.StartTimeout, time.Minute)
+	c.StopTimeout = cmp.Or(c.StopTimeout, 15*time.Second)
 	if c.RTT == nil {
 		c.RTT = wan.Uniform(0)
 	}
-	c.StartTimeout = cmp.Or(c.StartTimeout, 30*time.Second)
-	c.StopTimeout = cmp.Or(c.StopTimeout, 15*time.Second)
 	if c.Progress == nil {
 		c.Progress = func(string) {}
 	}
 	return c
 }
 
-// Validate reports everything that is wrong with c.
-func (c Config) Validate() error {
-	var errs []error
-	if c.Binary == "" {
-		errs = append(errs, errors.New("Binary is missing"))
+func (c Config) validate() error {
+	switch distinct := slices.Compact(slices.Sorted(slices.Values(c.Regions))); {
+	case c.Binary == "" || c.DatabaseURL == "" || len(c.Regions) == 0:
+		return errors.New("Binary, DatabaseURL and Regions are required")
+	case len(distinct) < len(c.Regions) || distinct[0] == "":
+		return fmt.Errorf("Regions: %q has an empty or repeated name", c.Regions)
+	case c.HostOf != nil && (c.APIPort != 0 || c.RTT != nil):
+		return errors.New("HostOf excludes APIPort and RTT")
+	case c.NodesPerRegion < 0:
+		return errors.New("NodesPerRegion is negative")
+	default:
+		return nil
 	}
-	if c.DatabaseURL == "" {
-		errs = append(errs, errors.New("DatabaseURL is missing"))
+}
+
+// callOptional returns f(name), or the zero value if f is nil.
+func callOptional[T any](f func(string) T, name string) (result T) {
+	if f != nil {
+		result = f(name)
 	}
-	if len(c.Regions) == 0 {
-		errs = append(errs, errors.New("Regions is empty"))
-	}
-	seen := make(map[string]bool)
-	for _, region := range c.Regions {
-		if region == "" || seen[region] {
-			errs = append(errs, fmt.Errorf("Regions: %q is empty or named twice", region))
-		}
-		seen[region] = true
-	}
-	if c.APIPort < 0 || c.APIPort > maxPort {
-		errs = append(errs, fmt.Errorf("APIPort: %d is no port", c.APIPort))
-	}
-	if c.HostOf != nil && (c.APIPort != 0 || c.RTT != nil) {
-		errs = append(errs, errors.New("HostOf says where nodes are: leave out APIPort and RTT"))
-	}
-	if c.NodesPerRegion < 0 || c.StartTimeout < 0 || c.StopTimeout < 0 {
-		errs = append(errs, errors.New("NodesPerRegion, StartTimeout and StopTimeout cannot be negative"))
-	}
-	return errors.Join(errs...)
+	return result
 }

@@ -1,16 +1,10 @@
-// Package cluster runs regions of nodes on this machine, as child processes of
-// the likewise binary.
+// Package cluster runs several regions of likewise nodes on this machine, as child processes.
 //
-// Start prepares the database, gives every node its ports, certificate and
-// log, puts a wan.Network between the regions, and returns once all nodes
-// serve. Calls between nodes of different regions take the network's round
-// trip; gossip and the way to the database are not delayed.
+// [Start] migrates the database, gives each node its addresses, certificate and log file, and returns
+// when all nodes are healthy. By default the nodes listen on loopback, and a [wan.Network] delays
+// the calls between regions. Gossip and database connections are not delayed.
+// With Config.HostOf, each node runs in a network namespace of the caller instead.
 //
-// Nodes may also get hosts of their own, each with an address and surroundings
-// to run in, such as network namespaces; then whoever made the hosts says what
-// lies between them.
-//
-// A node can be killed, paused, drained and started again at the same
-// addresses. Close drains all of them; no process outlives the caller, and no
-// file does that the caller did not ask for.
+// A caller can kill, pause, drain and restart a node. A restarted node keeps its addresses.
+// On Linux, no node outlives the calling process.
 package cluster

@@ -2,9 +2,7 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"sync"
@@ -12,174 +10,125 @@ import (
 	"syscall"
 	"time"
 
-	"likewise/deploy/local/certs"
 	"likewise/deploy/local/process"
 )
 
-// Node is one node, whether it runs or not. Its methods are safe for
-// concurrent use; its addresses stay the same over restarts.
+// Node is one node of a cluster. It keeps its name, addresses and log file across restarts.
+// Its methods are safe for concurrent use.
 type Node struct {
-	name, region        string
-	front, peer, gossip string
-	ops                 string
-	logFile             string
-	binary              string
-	files               certs.Files // zero if it has no peers
-	args, env           []string
-	within              func(func() error) error // see process.Spec
-	startIn, stopIn     time.Duration
-	health              *http.Client
+	name, region              string
+	apiAddr, opsAddr          string
+	peerAddr, gossipAddr      string
+	spec                      process.Spec
+	logFile                   string
+	startTimeout, stopTimeout time.Duration
+	healthClient              *http.Client
 
-	mu    sync.Mutex                      // held while the node is started or terminated
-	child atomic.Pointer[process.Process] // the last run; not nil once Start has returned
+	mu    sync.Mutex                      // held while the node starts or terminates
+	child atomic.Pointer[process.Process] // the process that was started last
 }
 
 // Name returns the node's name, such as "eu-1".
 func (n *Node) Name() string { return n.name }
 
-// Region returns the region that the node is in.
+// Region returns the name of the node's region.
 func (n *Node) Region() string { return n.region }
 
-// Addr returns the host:port of the node's front door.
-func (n *Node) Addr() string { return n.front }
+// Addr returns the host:port of the node's API listener.
+func (n *Node) Addr() string { return n.apiAddr }
 
 // OpsAddr returns the host:port for metrics, profiles, reflection and AdminService.
-func (n *Node) OpsAddr() string { return n.ops }
+func (n *Node) OpsAddr() string { return n.opsAddr }
 
-// PeerAddr returns the host:port at which other nodes call it.
-func (n *Node) PeerAddr() string { return n.peer }
+// PeerAddr returns the host:port for calls from other nodes.
+func (n *Node) PeerAddr() string { return n.peerAddr }
 
-// LogTail returns the end of the node's log, which holds all of its runs.
+// LogTail returns the end of the node's log.
 func (n *Node) LogTail() string { return process.Tail(n.logFile) }
 
-// Pid returns the process id of the node's last run.
+// Pid returns the ID of the node's latest process.
 func (n *Node) Pid() int { return n.child.Load().Pid() }
 
-// Done is closed when the run of the node that goes on now has ended.
+// Done returns a channel that is closed when the node's latest process has exited.
 func (n *Node) Done() <-chan struct{} { return n.child.Load().Done() }
 
-// Err says how that run ended: nil for exit status 0. It is nil while it goes on.
+// Err returns the exit error of the node's latest process. It returns nil while the process runs, and after exit status 0.
 func (n *Node) Err() error { return n.child.Load().Err() }
 
-// Signal sends a signal, such as SIGSTOP and SIGCONT to pause and go on. A
-// node that does not run gives os.ErrProcessDone.
+// Signal sends a signal to the node, such as SIGSTOP. It returns [os.ErrProcessDone] if the node has exited.
 func (n *Node) Signal(sig os.Signal) error { return n.child.Load().Signal(sig) }
 
-// Kill ends the node at once, as a crash would, and waits for its end.
+// Kill crashes the node with SIGKILL, and waits for its exit.
 func (n *Node) Kill() { n.child.Load().Kill() }
 
-// Terminate has the node drain and end. One that takes longer than
-// Config.StopTimeout, or than ctx, is killed, and the error says so. A node
-// that has ended already is no error, however it did.
+// Terminate makes the node drain and exit. After Config.StopTimeout, or when ctx ends,
+// it kills the node and returns an error. It does nothing if the node has exited.
 func (n *Node) Terminate(ctx context.Context) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.terminate(ctx)
 }
 
-// Restart terminates the node if it runs, starts it again under its name and
-// addresses, and returns once it serves.
+// Restart terminates the node if it runs, starts a new process, and returns when the node is healthy.
 func (n *Node) Restart(ctx context.Context) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if err := n.terminate(ctx); err != nil {
 		return err
 	}
-	return n.start(ctx)
-}
-
-func (n *Node) terminate(ctx context.Context) error {
-	child := n.child.Load()
-	if child == nil || ended(child) {
-		return nil
-	}
-	if err := child.Stop(ctx, syscall.SIGTERM, n.stopIn); err != nil {
-		return fmt.Errorf("stopping node %s: %w\n%s", n.name, err, n.LogTail())
-	}
-	return nil
-}
-
-// start runs the node and waits until it serves. A node that does not is
-// killed. The caller holds mu.
-func (n *Node) start(ctx context.Context) error {
-	log, err := os.OpenFile(n.logFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return fmt.Errorf("opening the log of node %s: %w", n.name, err)
-	}
-	defer log.Close()
-	child, err := process.Start(process.Spec{Path: n.binary, Args: n.args, Env: n.env, Output: log, Within: n.within})
-	if err != nil {
-		return fmt.Errorf("node %s: %w", n.name, err)
-	}
-	n.child.Store(child)
-	ctx, cancel := context.WithTimeoutCause(ctx, n.startIn, errNotServing)
-	defer cancel()
-	if err := n.awaitServing(ctx, child); err != nil {
-		child.Kill()
+	if err := n.start(ctx); err != nil {
 		return fmt.Errorf("starting node %s: %w\n%s", n.name, err, n.LogTail())
 	}
 	return nil
 }
 
-var (
-	errNotServing = errors.New("did not serve in time")
-	errEnded      = errors.New("ended before it served")
-)
-
-func (n *Node) awaitServing(ctx context.Context, child *process.Process) error {
-	tick := time.NewTicker(25 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		select {
-		case <-child.Done():
-			return fmt.Errorf("%w: %w", errEnded, child.Err())
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-tick.C:
-		}
-		// A stranger may have taken the port: then the node has ended.
-		if n.serves(ctx) && !ended(child) {
-			return nil
-		}
-	}
+func (n *Node) running() bool {
+	child := n.child.Load()
+	return child != nil && child.Running()
 }
 
-func ended(child *process.Process) bool {
-	select {
-	case <-child.Done():
-		return true
-	default:
-		return false
+func (n *Node) terminate(ctx context.Context) error {
+	if !n.running() {
+		return nil
 	}
+	if err := n.child.Load().Stop(ctx, syscall.SIGTERM, n.stopTimeout); err != nil {
+		return fmt.Errorf("stopping node %s: %w\n%s", n.name, err, n.LogTail())
+	}
+	return nil
 }
 
-// serves asks the node's front door.
-func (n *Node) serves(ctx context.Context) bool {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.front+"/healthz", nil)
+// start starts the node's process, and kills the process unless it becomes healthy in time.
+func (n *Node) start(ctx context.Context) (err error) {
+	spec := n.spec
+	if spec.Output, err = os.OpenFile(n.logFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600); err != nil {
+		return err
+	}
+	defer spec.Output.Close()
+	child, err := process.Start(spec)
 	if err != nil {
-		return false
+		return err
 	}
-	resp, err := n.health.Do(req)
+	n.child.Store(child)
+	ctx, cancel := context.WithTimeoutCause(ctx, n.startTimeout, errStartTimeout)
+	defer cancel()
+	if err = child.AwaitReady(ctx, func() error { return n.checkHealth(ctx) }); err != nil {
+		child.Kill()
+	}
+	return err
+}
+
+func (n *Node) checkHealth(ctx context.Context) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.apiAddr+"/healthz", nil)
 	if err != nil {
-		return false
+		return err
 	}
-	return resp.Body.Close() == nil && resp.StatusCode == http.StatusOK
-}
-
-// lostPort reports whether somebody else listens where the node should.
-func (n *Node) lostPort(ctx context.Context) bool {
-	for _, addr := range []string{n.front, n.ops, n.peer, n.gossip} {
-		if !isFree(ctx, addr) {
-			return true
-		}
+	resp, err := n.healthClient.Do(req)
+	if err != nil {
+		return err
 	}
-	return false
-}
-
-// newHealthClient returns a client that keeps nothing open between two asks.
-func newHealthClient(dial func(context.Context, string, string) (net.Conn, error)) *http.Client {
-	return &http.Client{
-		Timeout:   time.Second,
-		Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true},
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("/healthz answered %s", resp.Status)
 	}
+	return nil
 }

@@ -1,32 +1,26 @@
-// Package wan puts distance between regions that run on one machine.
+// Package wan simulates the latency between regions that run on one machine.
 //
-// Each region has one HTTP CONNECT proxy. What a node of that region sends
-// through it to a node of another region arrives half a round trip later, and
-// so does the answer; within a region nothing is delayed. The delay holds back
-// each piece of data by itself, so it costs no throughput. Any client that can
-// use a forward proxy can be put behind one, with TLS and HTTP/2 end to end.
+// Each region has an HTTP CONNECT proxy. The proxy delays data to and from another region by half
+// the round-trip time. It reads ahead while earlier data waits, so the delay does not reduce throughput.
+// TLS and HTTP/2 pass through unchanged. A caller can also cut the link between two regions.
 //
-// Only what goes through the proxies is delayed: gossip and the way to the
-// database are not.
+// Traffic that bypasses the proxies, such as gossip, is neither delayed nor cut.
 package wan
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 )
 
-// RTT gives the round trip between two regions. It is asked once per
-// direction, with from and to in either order.
+// RTT returns the round-trip time between two regions.
 type RTT func(from, to string) time.Duration
 
-// Uniform is one round trip between any two regions, and none within one.
+// Uniform returns an RTT that is rtt between different regions, and 0 within a region.
 func Uniform(rtt time.Duration) RTT {
 	return func(from, to string) time.Duration {
 		if from == to {
@@ -36,65 +30,49 @@ func Uniform(rtt time.Duration) RTT {
 	}
 }
 
-// Network is the regions, the nodes in them and the links between them. Its
-// methods are safe for concurrent use.
+// Network is a set of regions and the links between them. Its methods are safe for concurrent use.
 type Network struct {
 	rtt RTT
 
-	mu      sync.Mutex
-	nodes   map[string]string   // address → region; guarded by mu
-	links   map[Direction]*link // guarded by mu
-	proxies []*proxy            // guarded by mu
+	mu       sync.Mutex
+	regionOf map[string]string   // by a target's host:port; guarded by mu
+	links    map[[2]string]*link // by source and destination region; guarded by mu
+	proxies  []*proxy            // guarded by mu
 }
 
-// New returns a network without nodes.
+// New returns a network without targets.
 func New(rtt RTT) *Network {
-	return &Network{
-		rtt:   rtt,
-		nodes: make(map[string]string),
-		links: make(map[Direction]*link),
-	}
+	return &Network{rtt: rtt, regionOf: make(map[string]string), links: make(map[[2]string]*link)}
 }
 
-// Place says that the node at a host:port lies in region. The proxies reach
-// placed nodes only.
+// Place registers a target's host:port in a region. The proxies connect only to registered targets.
 func (n *Network) Place(addr, region string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.nodes[addr] = region
+	n.regionOf[addr] = region
 }
 
-func (n *Network) regionOf(addr string) (string, bool) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	region, ok := n.nodes[addr]
-	return region, ok
-}
-
-// Listen opens the proxy of a region on a free loopback port and returns its
-// URL. It answers once Run runs. All of a network's Listen calls come before
-// its Run.
+// Listen opens a region's CONNECT proxy on a free loopback port, and returns the proxy's URL.
+// Call Listen before [Network.Run].
 func (n *Network) Listen(ctx context.Context, region string) (proxyURL string, err error) {
 	addr, err := n.Forward(ctx, region, "")
 	return "http://" + addr, err
 }
 
 // Forward is like Listen, for clients that cannot use a proxy. It returns a host:port
-// whose connections lead from the region to a placed target.
+// that forwards connections from the region to one registered target.
 func (n *Network) Forward(ctx context.Context, region, target string) (addr string, err error) {
-	var lc net.ListenConfig
-	ln, err := lc.Listen(ctx, "tcp4", "127.0.0.1:0")
+	listener, err := new(net.ListenConfig).Listen(ctx, "tcp4", "127.0.0.1:0")
 	if err != nil {
 		return "", fmt.Errorf("opening the proxy of region %q: %w", region, err)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.proxies = append(n.proxies, &proxy{network: n, region: region, target: target, ln: ln})
-	return ln.Addr().String(), nil
+	n.proxies = append(n.proxies, &proxy{network: n, region: region, target: target, listener: listener})
+	return listener.Addr().String(), nil
 }
 
-// Run serves the proxies until ctx ends, and returns after every connection
-// was closed. A cancelled ctx is a clean stop: nil.
+// Run serves the proxies until ctx ends. It then closes all connections and returns nil.
 func (n *Network) Run(ctx context.Context) error {
 	n.mu.Lock()
 	proxies := n.proxies
@@ -106,145 +84,76 @@ func (n *Network) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// Cut lets nothing pass between two regions, in either direction. Nothing is
-// told: what is sent is held, new connections hang, as behind a dead router.
+// Cut blocks all traffic between two regions. Clients get no error: their data is held back, and new connections hang.
 func (n *Network) Cut(a, b string) {
 	n.link(a, b).cut()
 	n.link(b, a).cut()
 }
 
-// Heal ends a cut. What was held arrives now, in order.
+// Heal undoes Cut. The data that was held back then arrives in order.
 func (n *Network) Heal(a, b string) {
 	n.link(a, b).heal()
 	n.link(b, a).heal()
 }
 
-// Reset breaks every open connection between two regions.
-func (n *Network) Reset(a, b string) {
-	n.link(a, b).reset()
-	n.link(b, a).reset()
-}
-
-// Direction is one of the two ways between two regions.
-type Direction struct{ From, To string }
-
-// Traffic is what passed in one direction so far.
-type Traffic struct {
-	// Connections were opened by From, refused ones not counted.
-	Connections int64
-	// Open is how many of them are open now.
-	Open int64
-	// Bytes arrived at To, whoever opened the connection.
-	Bytes int64
-}
-
-// Traffic returns what passed in each direction that was used.
-func (n *Network) Traffic() map[Direction]Traffic {
+func (n *Network) lookUp(target string) (region string, ok bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	out := make(map[Direction]Traffic, len(n.links))
-	for d, l := range n.links {
-		out[d] = Traffic{Connections: l.connections.Load(), Open: l.openNow(), Bytes: l.bytes.Load()}
-	}
-	return out
+	region, ok = n.regionOf[target]
+	return region, ok
 }
 
 func (n *Network) link(from, to string) *link {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	d := Direction{From: from, To: to}
-	l, ok := n.links[d]
-	if !ok {
-		l = newLink(n.rtt(from, to) / 2)
-		n.links[d] = l
+	key := [2]string{from, to}
+	if n.links[key] == nil {
+		n.links[key] = &link{delay: n.rtt(from, to) / 2}
 	}
-	return l
+	return n.links[key]
 }
 
-// link is one direction between two regions.
+// link is one direction of the path between two regions.
 type link struct {
-	delay       time.Duration
-	connections atomic.Int64
-	bytes       atomic.Int64
+	delay time.Duration
 
-	mu      sync.Mutex
-	passing chan struct{}        // closed while not cut; guarded by mu
-	open    map[*tunnel]struct{} // opened in this direction; guarded by mu
-}
-
-func newLink(delay time.Duration) *link {
-	l := &link{delay: delay, passing: make(chan struct{}), open: make(map[*tunnel]struct{})}
-	close(l.passing)
-	return l
+	mu     sync.Mutex
+	healed chan struct{} // nil unless the link is cut; closed by heal; guarded by mu
 }
 
 func (l *link) cut() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	select {
-	case <-l.passing:
-		l.passing = make(chan struct{})
-	default: // cut already
+	if l.healed == nil {
+		l.healed = make(chan struct{})
 	}
 }
 
 func (l *link) heal() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	select {
-	case <-l.passing:
-	default:
-		close(l.passing)
+	if l.healed != nil {
+		close(l.healed)
+		l.healed = nil
 	}
 }
 
-func (l *link) reset() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for t := range l.open {
-		t.abort(errReset)
-	}
-}
-
-var errReset = errors.New("link was reset")
-
-func (l *link) add(t *tunnel) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.open[t] = struct{}{}
-}
-
-func (l *link) remove(t *tunnel) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	delete(l.open, t)
-}
-
-func (l *link) openNow() int64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return int64(len(l.open))
-}
-
-// pass waits until something that was sent at a time has arrived: until the
-// delay is over and the link is not cut.
-func (l *link) pass(ctx context.Context, sent time.Time) error {
-	if wait := time.Until(sent.Add(l.delay)); wait > 0 {
-		timer := time.NewTimer(wait)
-		defer timer.Stop()
+// awaitArrival waits until the link's delay has passed since sent, and until the link is not cut.
+func (l *link) awaitArrival(ctx context.Context, sent time.Time) error {
+	if remaining := time.Until(sent.Add(l.delay)); remaining > 0 {
 		select {
-		case <-timer.C:
+		case <-time.After(remaining):
 		case <-ctx.Done():
-			return context.Cause(ctx)
 		}
 	}
 	l.mu.Lock()
-	passing := l.passing
+	healed := l.healed
 	l.mu.Unlock()
-	select {
-	case <-passing:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
+	if healed != nil {
+		select {
+		case <-healed:
+		case <-ctx.Done():
+		}
 	}
+	return ctx.Err()
 }

@@ -1,143 +1,142 @@
 package wan
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
 	"io"
 	"net"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
 )
 
 const (
-	// pieceBytes is the most that travels as one piece.
-	pieceBytes = 32 << 10
-	// piecesInFlight bounds the memory of one direction of one connection at
-	// 16 MiB: 300 MB/s at a round trip of 100 ms. Beyond it the sender waits,
-	// as for a full TCP window.
-	piecesInFlight = 512
+	maxChunkBytes = 32 << 10
+	// maxChunksInFlight limits each direction of a connection to 16 MiB of delayed data.
+	// At the limit the sender blocks, as it does on a full TCP window.
+	maxChunksInFlight = 512
 )
 
-// piece is data on its way. One without data is the end of the stream.
-type piece struct {
+// chunk is data that waits for its delay to pass. A chunk with nil data marks the end of the stream.
+type chunk struct {
 	data []byte
 	sent time.Time
 }
 
-// tunnel is one connection from a client in one region to a node in another.
+// tunnel is one proxied connection from a client to a target.
 type tunnel struct {
-	out, back *link
-	client    *net.TCPConn
-	replies   io.Writer               // takes the response to CONNECT
-	abort     context.CancelCauseFunc // closes both ends
-	connected atomic.Bool
+	client            *net.TCPConn
+	clientReader      *bufio.Reader
+	target            string
+	response          io.Writer // receives the response to CONNECT
+	outbound, inbound *link
+	abort             context.CancelFunc // resets the connections to the client and the target
+	connected         atomic.Bool
 }
 
-var errClientLeft = errors.New("the client left before it was connected")
-
-// run connects and copies both ways until both directions have ended, or one
-// has broken, or ctx ends.
-func (t *tunnel) run(ctx context.Context, in io.Reader, target string) {
-	outbound := make(chan piece, piecesInFlight)
-	var halves sync.WaitGroup
-	// From the start, to see a client leave that waits behind a cut.
-	halves.Go(func() { t.abortOn(t.readClient(ctx, in, outbound)) })
-	halves.Go(func() { t.abortOn(t.reach(ctx, target, outbound)) })
-	halves.Wait()
+// run connects to the target and copies data in both directions. It returns when both
+// directions have ended, when one direction fails, or when ctx ends.
+func (t *tunnel) run(ctx context.Context) {
+	toTarget := make(chan chunk, maxChunksInFlight)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	// Read from the client before connecting, to notice a client that gives up while the link is cut.
+	wg.Go(func() {
+		if err := enqueue(ctx, t.clientReader, toTarget); err != nil || !t.connected.Load() {
+			t.abort()
+		}
+	})
+	t.abortOnError(t.relay(ctx, toTarget))
 }
 
-// abortOn breaks both ends if a direction is broken.
-func (t *tunnel) abortOn(err error) {
+func (t *tunnel) abortOnError(err error) {
 	if err != nil {
-		t.abort(err)
+		t.abort()
 	}
 }
 
-// reach connects to the far end and serves it to the end.
-func (t *tunnel) reach(ctx context.Context, target string, outbound <-chan piece) error {
-	node, err := t.connect(ctx, target)
+// relay connects to the target, delivers the client's data, and returns the target's data to the client.
+func (t *tunnel) relay(ctx context.Context, toTarget <-chan chunk) error {
+	target, err := t.connect(ctx)
 	if err != nil {
 		return err
 	}
-	defer node.Close()
-	stop := context.AfterFunc(ctx, func() { hangUp(node) })
-	defer stop()
+	defer target.Close()
+	defer context.AfterFunc(ctx, func() { reset(target) })()
 
-	inbound := make(chan piece, piecesInFlight)
-	var directions sync.WaitGroup
-	directions.Go(func() { t.abortOn(deliver(ctx, t.out, outbound, node)) })
-	directions.Go(func() { t.abortOn(send(ctx, node, inbound)) })
-	directions.Go(func() { t.abortOn(deliver(ctx, t.back, inbound, t.client)) })
-	directions.Wait()
+	toClient := make(chan chunk, maxChunksInFlight)
+	var wg sync.WaitGroup
+	wg.Go(func() { t.abortOnError(deliver(ctx, t.outbound, toTarget, target)) })
+	wg.Go(func() { t.abortOnError(enqueue(ctx, target, toClient)) })
+	wg.Go(func() { t.abortOnError(deliver(ctx, t.inbound, toClient, t.client)) })
+	wg.Wait()
 	return nil
 }
 
-func (t *tunnel) readClient(ctx context.Context, in io.Reader, outbound chan<- piece) error {
-	err := send(ctx, in, outbound)
-	if err == nil && !t.connected.Load() {
-		return errClientLeft
+// connect dials the target and responds to the client. It takes one round trip, as a TCP handshake does.
+func (t *tunnel) connect(ctx context.Context) (*net.TCPConn, error) {
+	if err := t.outbound.awaitArrival(ctx, time.Now()); err != nil {
+		return nil, err
 	}
-	return err
+	conn, dialErr := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, "tcp", t.target)
+	if err := t.inbound.awaitArrival(ctx, time.Now()); err != nil {
+		if conn != nil {
+			_ = conn.Close()
+		}
+		return nil, err
+	}
+	if dialErr != nil {
+		respond(t.response, http.StatusBadGateway)
+		return nil, errors.Join(dialErr, t.client.Close()) // a reset could discard the response, so close cleanly first
+	}
+	t.connected.Store(true)
+	respond(t.response, http.StatusOK)
+	return conn.(*net.TCPConn), nil //nolint:forcetypeassert // the network is "tcp"
 }
 
-// send reads src to its end and puts it on the way.
-func send(ctx context.Context, src io.Reader, way chan<- piece) error {
-	buf := make([]byte, pieceBytes)
+// enqueue reads src to its end, and queues each chunk with the time at which it was read.
+func enqueue(ctx context.Context, src io.Reader, queue chan<- chunk) error {
+	buf := make([]byte, maxChunkBytes)
 	for {
-		n, err := src.Read(buf)
-		now := time.Now()
-		if n > 0 {
-			if err := put(ctx, way, piece{data: bytes.Clone(buf[:n]), sent: now}); err != nil {
-				return err
-			}
-		}
-		if errors.Is(err, io.EOF) {
-			return put(ctx, way, piece{sent: now})
-		}
-		if err != nil {
+		n, err := src.Read(buf) // a TCP connection returns data or an error, never both
+		next := chunk{sent: time.Now()}
+		if err == nil {
+			next.data = bytes.Clone(buf[:n])
+		} else if !errors.Is(err, io.EOF) {
 			return err
 		}
-	}
-}
-
-func put(ctx context.Context, way chan<- piece, p piece) error {
-	select {
-	case way <- p:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
-// deliver writes what comes over a link to dst, each piece when it is due. The
-// end of the stream is passed on as such: the other direction stays open.
-func deliver(ctx context.Context, l *link, way <-chan piece, dst *net.TCPConn) error {
-	for {
-		var p piece
 		select {
-		case p = <-way:
+		case queue <- next:
 		case <-ctx.Done():
-			return context.Cause(ctx)
+			return ctx.Err()
 		}
-		if err := l.pass(ctx, p.sent); err != nil {
+		if next.data == nil {
+			return nil
+		}
+	}
+}
+
+// deliver writes each queued chunk to dst when the chunk has crossed the link.
+// At the end of the stream it half-closes dst, so that the other direction stays open.
+func deliver(ctx context.Context, l *link, queue <-chan chunk, dst *net.TCPConn) error {
+	for {
+		var next chunk
+		select {
+		case next = <-queue:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		if err := l.awaitArrival(ctx, next.sent); err != nil {
 			return err
 		}
-		if p.data == nil {
+		if next.data == nil {
 			return dst.CloseWrite()
 		}
-		n, err := dst.Write(p.data)
-		l.bytes.Add(int64(n))
-		if err != nil {
+		if _, err := dst.Write(next.data); err != nil {
 			return err
 		}
 	}
-}
-
-// hangUp closes a connection so that its other end notices a failure and does
-// not take it for the end of the stream.
-func hangUp(conn *net.TCPConn) {
-	_ = conn.SetLinger(0)
-	_ = conn.Close()
 }

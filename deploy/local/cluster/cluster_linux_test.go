@@ -1,0 +1,84 @@
+//go:build environments
+
+package cluster_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/deploy/local/cluster"
+	"likewise/deploy/local/process"
+	"likewise/e2e/harness/testcluster"
+	"likewise/e2e/harness/wait"
+	"likewise/storage/storagetest"
+)
+
+// parentVariable makes the test binary act as the parent of TestNodeExitsWithParent, instead of running tests.
+const parentVariable = "CLUSTER_TEST_PARENT"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(parentVariable) == "" {
+		testcluster.Main(m)
+	}
+	c, err := cluster.Start(context.Background(), cluster.Config{
+		Binary: os.Args[1], DatabaseURL: os.Args[2], Dir: os.Args[3], Regions: []string{"eu"}, NodesPerRegion: 1,
+	})
+	if err != nil {
+		panic(err)
+	}
+	fmt.Fprintln(os.Stdout, c.Nodes()[0].Pid())
+	_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
+}
+
+func TestNodeExitsWithParent(t *testing.T) {
+	t.Parallel()
+	parent := exec.CommandContext(t.Context(), os.Args[0], testcluster.Binary(t), storagetest.EmptyURL(t), t.TempDir())
+	parent.Env, parent.Stderr = append(os.Environ(), parentVariable+"=1"), os.Stderr
+	output, err := parent.Output()
+	require.ErrorContains(t, err, "killed")
+	var pid int
+	_, err = fmt.Sscan(string(output), &pid)
+	require.NoError(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), wait.Timeout)
+	defer cancel()
+	require.NoError(t, process.AwaitEnd(ctx, pid))
+}
+
+func TestClusterRestartsAndClosesNodes(t *testing.T) {
+	t.Parallel()
+	c, err := cluster.Start(t.Context(), cluster.Config{
+		Binary: testcluster.Binary(t), DatabaseURL: storagetest.EmptyURL(t), Regions: []string{"eu", "us"}, NodesPerRegion: 1,
+		StopTimeout: wait.Timeout,
+	})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, c.Close(context.WithoutCancel(t.Context()))) })
+	eu, us := c.Nodes()[0], c.Nodes()[1]
+
+	pid := eu.Pid()
+	eu.Kill()
+	require.ErrorContains(t, eu.Err(), "killed")
+	require.NoError(t, eu.Restart(t.Context()))
+	require.NotEqual(t, pid, eu.Pid())
+
+	require.NoError(t, us.Signal(syscall.SIGSTOP)) // Close must also drain a paused node
+	require.NoError(t, c.Close(t.Context()))
+	for _, n := range c.Nodes() {
+		require.ErrorIs(t, n.Signal(syscall.SIGCONT), os.ErrProcessDone)
+	}
+	require.NoDirExists(t, c.Dir())
+}
+
+func TestStartErrorIncludesNodeLog(t *testing.T) {
+	t.Parallel()
+	_, err := cluster.Start(t.Context(), cluster.Config{
+		Binary: testcluster.Binary(t), DatabaseURL: storagetest.EmptyURL(t), Regions: []string{"eu"}, Args: []string{"--no-such-flag"},
+	})
+	require.ErrorIs(t, err, process.ErrExited)
+	require.ErrorContains(t, err, "--no-such-flag")
+}
