@@ -1,6 +1,5 @@
-// Package certs makes throw-away certificates for the mutually authenticated
-// listener between nodes. They are for demos and tests: the authority's key is
-// forgotten as soon as the certificates are made, so nothing can be renewed.
+// Package certs issues temporary certificates for mutual TLS between nodes, in demos and tests.
+// The authority's key exists only in memory, so a certificate cannot be renewed.
 package certs
 
 import (
@@ -17,15 +16,14 @@ import (
 	"time"
 )
 
-// PeerName is the name in every node's certificate. Peers verify it and not
-// the address, so a node may come back at another one.
+// PeerName is the DNS name in every node's certificate. Peers verify this name
+// instead of the address, so a node keeps its certificate when its address changes.
 const PeerName = "peer.likewise.internal"
 
-// validity is longer than any demo and short enough not to be mistaken for
-// something to keep.
+// validity is long enough for any demo, and too short for production.
 const validity = 30 * 24 * time.Hour
 
-// Files are the paths that a node is started with.
+// Files are the paths for a node's --peer-ca, --peer-cert and --peer-key.
 type Files struct {
 	CA, Cert, Key string
 }
@@ -37,11 +35,11 @@ type Authority struct {
 	pem  []byte
 }
 
-// NewAuthority makes an authority that exists in memory only.
+// NewAuthority creates a certificate authority with a new key.
 func NewAuthority() (*Authority, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("making the authority's key: %w", err)
+		return nil, fmt.Errorf("generating the authority's key: %w", err)
 	}
 	template, err := newTemplate("Likewise local authority")
 	if err != nil {
@@ -53,11 +51,11 @@ func NewAuthority() (*Authority, error) {
 	template.KeyUsage = x509.KeyUsageCertSign
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
-		return nil, fmt.Errorf("signing the authority: %w", err)
+		return nil, fmt.Errorf("signing the authority's certificate: %w", err)
 	}
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
-		return nil, fmt.Errorf("reading the authority back: %w", err)
+		return nil, fmt.Errorf("parsing the authority's certificate: %w", err)
 	}
 	return &Authority{cert: cert, key: key, pem: encode("CERTIFICATE", der)}, nil
 }
@@ -65,12 +63,11 @@ func NewAuthority() (*Authority, error) {
 // CA returns the authority's own certificate as PEM.
 func (a *Authority) CA() []byte { return a.pem }
 
-// Issue makes a certificate for one node, as PEM. It is good for both ends of
-// a connection between peers.
+// Issue returns a node's certificate and key as PEM. The certificate is valid for both a TLS client and a TLS server.
 func (a *Authority) Issue(node string) (cert, key []byte, err error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, nil, fmt.Errorf("making a key for node %q: %w", node, err)
+		return nil, nil, fmt.Errorf("generating a key for node %q: %w", node, err)
 	}
 	template, err := newTemplate(node)
 	if err != nil {
@@ -81,7 +78,7 @@ func (a *Authority) Issue(node string) (cert, key []byte, err error) {
 	template.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, private.Public(), a.key)
 	if err != nil {
-		return nil, nil, fmt.Errorf("signing node %q: %w", node, err)
+		return nil, nil, fmt.Errorf("signing the certificate of node %q: %w", node, err)
 	}
 	pkcs8, err := x509.MarshalPKCS8PrivateKey(private)
 	if err != nil {
@@ -90,8 +87,8 @@ func (a *Authority) Issue(node string) (cert, key []byte, err error) {
 	return encode("CERTIFICATE", der), encode("PRIVATE KEY", pkcs8), nil
 }
 
-// Write issues a certificate for a node and writes what the node needs into
-// dir, readable by the caller alone: ca.pem, NODE.pem and NODE-key.pem.
+// Write issues a node's certificate, and writes ca.pem, NODE.pem and NODE-key.pem into dir.
+// Only the caller's account can read the files.
 func (a *Authority) Write(dir, node string) (Files, error) {
 	cert, key, err := a.Issue(node)
 	if err != nil {
@@ -103,7 +100,7 @@ func (a *Authority) Write(dir, node string) (Files, error) {
 		Key:  filepath.Join(dir, node+"-key.pem"),
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return Files{}, fmt.Errorf("making the folder of certificates: %w", err)
+		return Files{}, fmt.Errorf("creating the certificate folder: %w", err)
 	}
 	for path, content := range map[string][]byte{files.CA: a.pem, files.Cert: cert, files.Key: key} {
 		if err := os.WriteFile(path, content, 0o600); err != nil {
@@ -116,13 +113,13 @@ func (a *Authority) Write(dir, node string) (Files, error) {
 func newTemplate(name string) (*x509.Certificate, error) {
 	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 127))
 	if err != nil {
-		return nil, fmt.Errorf("drawing a serial number: %w", err)
+		return nil, fmt.Errorf("generating a serial number: %w", err)
 	}
 	now := time.Now()
 	return &x509.Certificate{
 		SerialNumber: serial,
 		Subject:      pkix.Name{CommonName: name},
-		// An hour of room: clocks of containers on one machine may differ.
+		// The certificate is backdated by an hour, to allow for clock skew.
 		NotBefore: now.Add(-time.Hour),
 		NotAfter:  now.Add(validity),
 	}, nil

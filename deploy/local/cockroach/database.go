@@ -10,36 +10,32 @@ import (
 )
 
 const (
-	// connectTimeout bounds one attempt: a node that is not in a cluster yet
-	// accepts a connection and does not answer it.
+	// connectTimeout limits one connection attempt. A node that has not joined a cluster
+	// accepts a connection and does not answer.
 	connectTimeout = 5 * time.Second
-	// ddlTimeout bounds making or removing a database: a schema change that waits
-	// for the leases of all nodes.
+	// ddlTimeout limits one statement. A schema change waits for the leases of all nodes.
 	ddlTimeout = 2 * time.Minute
-	// systemDatabase is there in every cluster.
-	systemDatabase = "defaultdb"
+	// defaultDatabase exists in every cluster.
+	defaultDatabase = "defaultdb"
 )
 
-// CreateDatabase makes a database with nothing in it, and without regions: a
-// migration gives it those. One that exists already is left as it is.
+// CreateDatabase creates an empty database, unless the database exists. The migration adds the regions.
 func (s *Server) CreateDatabase(ctx context.Context, name string) error {
-	if err := s.Exec(ctx, systemDatabase, "CREATE DATABASE IF NOT EXISTS "+pgx.Identifier{name}.Sanitize()); err != nil {
+	if err := s.Exec(ctx, defaultDatabase, "CREATE DATABASE IF NOT EXISTS "+pgx.Identifier{name}.Sanitize()); err != nil {
 		return fmt.Errorf("creating database %q: %w", name, err)
 	}
 	return nil
 }
 
-// DropDatabase removes a database with all that is in it. One that does not
-// exist is no error.
+// DropDatabase drops a database and its content, if the database exists.
 func (s *Server) DropDatabase(ctx context.Context, name string) error {
-	if err := s.Exec(ctx, systemDatabase, "DROP DATABASE IF EXISTS "+pgx.Identifier{name}.Sanitize()+" CASCADE"); err != nil {
+	if err := s.Exec(ctx, defaultDatabase, "DROP DATABASE IF EXISTS "+pgx.Identifier{name}.Sanitize()+" CASCADE"); err != nil {
 		return fmt.Errorf("dropping database %q: %w", name, err)
 	}
 	return nil
 }
 
-// Exec runs one statement in one of the cluster's databases, outside a
-// transaction.
+// Exec runs one statement in a database, outside a transaction.
 func (s *Server) Exec(ctx context.Context, database, sql string) error {
 	ctx, cancel := context.WithTimeout(ctx, ddlTimeout)
 	defer cancel()
@@ -49,29 +45,30 @@ func (s *Server) Exec(ctx context.Context, database, sql string) error {
 	})
 }
 
-// readVersion returns the first two words of a node's version, such as
-// "CockroachDB v25.4.1".
+// readVersion returns a node's product name and version, such as "CockroachDB v25.4.1".
 func (s *Server) readVersion(ctx context.Context, at gateway) (string, error) {
-	full, err := s.ask(ctx, at, "SELECT version()")
+	full, err := s.queryValue(ctx, at, "SELECT version()")
 	if err != nil {
 		return "", err
 	}
 	words := strings.Fields(full)
 	if len(words) < 3 || words[0] != "CockroachDB" {
-		return "", fmt.Errorf("this is no CockroachDB: it says that it is %q", full)
+		return "", fmt.Errorf("the server is not CockroachDB: its version is %q", full)
 	}
 	return words[0] + " " + words[2], nil // "CockroachDB CCL v25.4.1 (…)"
 }
 
-func (s *Server) readGatewayRegion(ctx context.Context, at gateway) (string, error) {
-	return s.ask(ctx, at, "SELECT gateway_region()")
+// readGatewayRegion returns a node's region, or "" if the node has no region or does not answer.
+func (s *Server) readGatewayRegion(ctx context.Context, at gateway) string {
+	region, _ := s.queryValue(ctx, at, "SELECT gateway_region()")
+	return region
 }
 
-// ask returns the one value that a statement gives.
-func (s *Server) ask(ctx context.Context, at gateway, sql string) (value string, err error) {
+// queryValue runs a query for one value on one node.
+func (s *Server) queryValue(ctx context.Context, at gateway, sql string) (value string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	err = withConn(ctx, s.address([]gateway{at}, systemDatabase), func(conn *pgx.Conn) error {
+	err = withConn(ctx, s.urlAt(defaultDatabase, at), func(conn *pgx.Conn) error {
 		return conn.QueryRow(ctx, sql).Scan(&value)
 	})
 	return value, err
@@ -80,7 +77,7 @@ func (s *Server) ask(ctx context.Context, at gateway, sql string) (value string,
 func (s *Server) readRegions(ctx context.Context) (regions []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	err = withConn(ctx, s.URL(systemDatabase), func(conn *pgx.Conn) error {
+	err = withConn(ctx, s.URL(defaultDatabase), func(conn *pgx.Conn) error {
 		rows, _ := conn.Query(ctx, "SELECT region FROM [SHOW REGIONS FROM CLUSTER]") // CollectRows returns the error
 		regions, err = pgx.CollectRows(rows, pgx.RowTo[string])
 		return err
@@ -88,23 +85,23 @@ func (s *Server) readRegions(ctx context.Context) (regions []string, err error) 
 	return regions, err
 }
 
-func withConn(ctx context.Context, url string, do func(*pgx.Conn) error) error {
-	cfg, err := pgx.ParseConfig(url)
+func withConn(ctx context.Context, address string, use func(*pgx.Conn) error) error {
+	cfg, err := pgx.ParseConfig(address)
 	if err != nil {
-		return fmt.Errorf("reading the database's address: %w", err)
+		return fmt.Errorf("parsing the database URL: %w", err)
 	}
-	// One round trip, nothing prepared on a connection that is closed at once.
+	// The connection runs only one statement, so preparing the statement would waste a round trip.
 	cfg.DefaultQueryExecMode = pgx.QueryExecModeSimpleProtocol
 	conn, err := pgx.ConnectConfig(ctx, cfg)
 	if err != nil {
 		return err
 	}
-	defer hangUp(ctx, conn)
-	return do(conn)
+	defer closeConn(ctx, conn)
+	return use(conn)
 }
 
-// hangUp says goodbye even if ctx has ended.
-func hangUp(ctx context.Context, conn *pgx.Conn) {
+// closeConn sends the Terminate message even if ctx has ended.
+func closeConn(ctx context.Context, conn *pgx.Conn) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
 	_ = conn.Close(ctx)

@@ -1,25 +1,18 @@
-// Package cockroach finds the CockroachDB program and runs a cluster of it, for
-// a demo or a test.
+// Package cockroach starts a CockroachDB cluster for a demo or a test.
 //
-// Nothing is downloaded: Find takes the program that it is given, or
-// "cockroach" from the PATH, and otherwise returns a *MissingError that says
-// what to do. (The testserver of cockroach-go is not used: it downloads where it
-// finds nothing, its servers outlive a test that is killed, and it has no
-// regions of several nodes.)
+// The package downloads nothing. It runs Options.Binary, or "cockroach" from the PATH, and otherwise returns
+// a [*MissingError]. It does not use the testserver of cockroach-go, because that library downloads
+// binaries, leaves servers behind when a test is killed, and has no regions with several nodes.
 //
-// Start runs one of
+// [Start] has three modes:
 //
-//   - a process for each node, with --locality=region=…, in memory: the regions
-//     are the caller's, and nothing delays what is between them;
-//   - Options.Global: "cockroach demo --global --nodes 9", one process that
-//     delays what is between its three regions as if they lay in America and
-//     Europe. Their names are the program's, see GlobalRegions;
-//   - nothing, if Options.URL names a cluster that somebody else runs.
+//   - By default it starts one in-memory process for each node, in the caller's regions, without delays.
+//   - With Options.Global it runs "cockroach demo --global", which simulates the latency between [GlobalRegions].
+//   - With Options.URL it starts nothing, and connects to a running cluster.
 //
-// All listen on 127.0.0.1 alone, without TLS and without a password, so this is
-// for a machine of one's own. No process outlives the caller's on Linux.
+// A started cluster listens only on loopback, without TLS or a password, so do not use it on a shared machine.
+// On Linux, no node outlives the calling process.
 //
-// The tests of this package run against a fake program, which answers what this
-// package asks and no more. They show which arguments it is called with, and
-// what becomes of its answers and its end; not that CockroachDB does as hoped.
+// The package's tests run a fake binary. They check the arguments and the error handling,
+// but prove nothing about the real CockroachDB.
 package cockroach

@@ -1,3 +1,5 @@
+//go:build environments
+
 package cockroach
 
 import (
@@ -6,200 +8,112 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
+
+	"likewise/deploy/local/loopback"
 )
 
-// The fake program is no CockroachDB. It answers the few questions that this
-// package asks, in the form in which CockroachDB's documentation has them, notes
-// its arguments, and can be told to fail.
-const fakeDir = "FAKE_COCKROACH_DIR"
+// TestMain acts as a fake cockroach binary if the test binary is called through a link named "cockroach".
+func TestMain(m *testing.M) {
+	if filepath.Base(os.Args[0]) == "cockroach" {
+		fakeBinary{dir: filepath.Dir(os.Args[0])}.main(os.Args[1:])
+		return
+	}
+	goleak.VerifyTestMain(m)
+}
 
-// fakeProgram is an executable "cockroach" in a folder of its own.
-type fakeProgram struct{ dir, path string }
+// fakeBinary answers the launcher's commands and queries as CockroachDB's documentation describes.
+// Its processes and the test share their state through files in dir.
+type fakeBinary struct{ dir string }
 
-func newFake(t *testing.T) fakeProgram {
+func newFakeBinary(t *testing.T) fakeBinary {
 	t.Helper()
-	dir := t.TempDir()
 	self, err := os.Executable()
 	require.NoError(t, err)
-	f := fakeProgram{dir: dir, path: filepath.Join(dir, "cockroach")}
-	script := fmt.Sprintf("#!/bin/sh\n%s='%s' exec '%s' \"$@\"\n", fakeDir, dir, self)
-	// A child of another test must not inherit the open file: nobody may run one that
-	// somebody writes to ("text file busy").
-	syscall.ForkLock.RLock()
-	defer syscall.ForkLock.RUnlock()
-	require.NoError(t, os.WriteFile(f.path, []byte(script), 0o755))
+	f := fakeBinary{dir: t.TempDir()}
+	require.NoError(t, os.Symlink(self, f.path()))
 	return f
 }
 
-// tell makes the fake behave in another way.
-func (f fakeProgram) tell(t *testing.T, what string) {
-	t.Helper()
-	require.NoError(t, os.WriteFile(filepath.Join(f.dir, what), nil, 0o600))
+func (f fakeBinary) path() string { return filepath.Join(f.dir, "cockroach") }
+
+// record appends a line to one of the shared files.
+func (f fakeBinary) record(file, line string) {
+	out, err := os.OpenFile(filepath.Join(f.dir, file), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	exitOnError(err)
+	defer out.Close()
+	fmt.Fprintln(out, line)
 }
 
-// calls returns the arguments of each call of one subcommand.
-func (f fakeProgram) calls(t *testing.T, subcommand string) []string {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join(f.dir, "calls"))
-	require.NoError(t, err)
-	var calls []string
-	for line := range strings.Lines(string(text)) {
-		if line = strings.TrimSpace(line); line == subcommand || strings.HasPrefix(line, subcommand+" ") {
-			calls = append(calls, line)
-		}
-	}
-	return calls
-}
-
-// statements returns what was executed and has no rows.
-func (f fakeProgram) statements(t *testing.T) string {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join(f.dir, "statements"))
-	require.NoError(t, err)
+// recorded returns the content of one of the shared files, or "" if the file does not exist.
+func (f fakeBinary) recorded(file string) string {
+	text, _ := os.ReadFile(filepath.Join(f.dir, file))
 	return string(text)
 }
 
-// fake is the program, in a process of its own.
-func fake(dir string, args []string) int {
-	p := fakeProcess{dir: dir, args: args}
-	p.note("calls", strings.Join(args, " "))
-	switch args[0] {
-	case "version":
-		return p.version()
-	case "init":
-		return p.init()
-	case "start":
-		return p.start()
-	case "demo":
-		return p.demo()
-	default:
-		fmt.Fprintf(os.Stderr, "ERROR: unknown command %q\n", args[0])
-		return 1
-	}
-}
-
-type fakeProcess struct {
-	dir  string
-	args []string
-}
-
-func (p fakeProcess) told(what string) bool {
-	_, err := os.Stat(filepath.Join(p.dir, what))
-	return err == nil
-}
-
-func (p fakeProcess) note(file, line string) {
-	f, err := os.OpenFile(filepath.Join(p.dir, file), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		panic(err)
-	}
-	defer f.Close()
-	fmt.Fprintln(f, line)
-}
-
-func (p fakeProcess) flag(name string) string {
-	for _, arg := range p.args {
-		if value, ok := strings.CutPrefix(arg, "--"+name+"="); ok {
-			return value
-		}
-	}
-	return ""
-}
-
-func (p fakeProcess) version() int {
-	if p.told("version-fails") {
-		fmt.Fprintln(os.Stderr, "cannot execute: required file not found")
-		return 127
-	}
-	if p.told("version-is-odd") {
-		fmt.Fprintln(os.Stdout, "a program of the same name")
-		return 0
-	}
-	fmt.Fprintln(os.Stdout, "Build Tag:        v0.0.0-fake\nBuild Time:       never\nDistribution:     none")
-	return 0
-}
-
-// init refuses once, as a node does that does not listen yet.
-func (p fakeProcess) init() int {
-	if p.told("init-never") || !p.told("init-refused") {
-		p.note("init-refused", "")
-		fmt.Fprintln(os.Stderr, "ERROR: cannot dial server.\nIs the server running?")
-		return 1
-	}
-	p.note("founded", "")
-	fmt.Fprintln(os.Stdout, "Cluster successfully initialized")
-	return 0
-}
-
-func (p fakeProcess) start() int {
-	if p.told("start-fails") {
-		fmt.Fprintln(os.Stderr, "ERROR: store type=mem,size=640MiB: no memory for this fake")
-		return 1
-	}
-	region, _, _ := strings.Cut(strings.TrimPrefix(p.flag("locality"), "region="), ",")
-	p.note("regions", region)
-	return p.serve(p.flag("listen-addr"), region)
-}
-
-// demo serves at consecutive ports, and ends with its standard input.
-func (p fakeProcess) demo() int {
-	p.note("founded", "")
-	port, _ := strconv.Atoi(p.flag("sql-port"))
-	for i, region := range GlobalRegions() {
-		p.note("regions", region)
-		for node := range 3 {
-			ln, err := net.Listen("tcp4", fmt.Sprintf("127.0.0.1:%d", port+3*i+node))
-			if err != nil {
-				fmt.Fprintln(os.Stderr, "ERROR:", err)
-				return 1
-			}
-			go p.accept(ln, region) // it listens before it says where
-		}
-	}
-	url := fmt.Sprintf("postgresql://root@127.0.0.1:%d/defaultdb?sslmode=disable", port)
-	if err := os.WriteFile(p.flag("listening-url-file"), []byte(url+"\n"), 0o600); err != nil {
-		panic(err)
-	}
-	_, _ = io.Copy(io.Discard, os.Stdin)
-	p.note("calls", "demo-ended")
-	return 0
-}
-
-func (p fakeProcess) serve(addr, region string) int {
-	ln, err := net.Listen("tcp4", addr)
+func exitOnError(err error) {
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "ERROR:", err)
-		return 1
+		os.Exit(1)
 	}
-	return p.accept(ln, region)
 }
 
-func (p fakeProcess) accept(ln net.Listener, region string) int {
-	for {
-		conn, err := ln.Accept()
-		if err != nil {
-			return 1
+// main runs one command. It records the arguments in a file that has the command's name.
+func (f fakeBinary) main(args []string) {
+	command, flags := args[0], make(map[string]string)
+	for _, arg := range args[1:] {
+		name, value, _ := strings.Cut(arg, "=")
+		flags[name] = value
+	}
+	firstCall := f.recorded(command) == ""
+	f.record(command, strings.Join(args, " "))
+	if f.recorded("fail") == command+"\n" || (command == "init" && firstCall) {
+		exitOnError(fmt.Errorf("fake failure of %s", command))
+	}
+	switch command {
+	case "version":
+		fmt.Fprintln(os.Stdout, "Build Tag:        v0.0.0-fake\nBuild Time:       never")
+	case "init":
+		f.record("initialized", "true")
+	case "start":
+		region, _, _ := strings.Cut(strings.TrimPrefix(flags["--locality"], "region="), ",")
+		f.listen(flags["--listen-addr"], region)
+		select {} // serve until the launcher kills this process
+	case "demo":
+		f.record("initialized", "true")
+		port, _ := strconv.Atoi(flags["--sql-port"])
+		for i := range globalNodes {
+			f.listen(fmt.Sprintf("%s:%d", loopback.Host(), port+i), GlobalRegions()[i/3])
 		}
-		go p.talk(conn, region)
+		exitOnError(os.WriteFile(flags["--listening-url-file"], fmt.Appendf(nil, "postgresql://root@%s:%d/defaultdb?sslmode=disable\n", loopback.Host(), port), 0o600))
+		_, _ = io.Copy(io.Discard, os.Stdin)
 	}
 }
 
-// talk answers simple queries. Before the cluster is founded, it hangs up.
-func (p fakeProcess) talk(conn net.Conn, region string) {
+func (f fakeBinary) listen(addr, region string) {
+	listener, err := net.Listen("tcp4", addr)
+	exitOnError(err)
+	f.record("regions", region)
+	go func() {
+		for {
+			conn, err := listener.Accept()
+			exitOnError(err)
+			go f.serve(conn, region)
+		}
+	}()
+}
+
+// serve answers simple queries. It closes the connection if the cluster is not initialized.
+func (f fakeBinary) serve(conn net.Conn, region string) {
 	defer conn.Close()
-	if !p.told("founded") {
-		return
-	}
 	backend := pgproto3.NewBackend(conn, conn)
-	if _, err := backend.ReceiveStartupMessage(); err != nil {
+	if _, err := backend.ReceiveStartupMessage(); err != nil || f.recorded("initialized") == "" {
 		return
 	}
 	backend.Send(&pgproto3.AuthenticationOk{})
@@ -207,41 +121,30 @@ func (p fakeProcess) talk(conn net.Conn, region string) {
 	backend.Send(&pgproto3.ParameterStatus{Name: "client_encoding", Value: "UTF8"})
 	for {
 		backend.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
-		if backend.Flush() != nil {
-			return
-		}
-		message, err := backend.Receive()
+		_ = backend.Flush() // Receive fails too if the connection is broken
+		message, _ := backend.Receive()
 		query, ok := message.(*pgproto3.Query)
-		if err != nil || !ok {
+		if !ok {
 			return
 		}
-		p.answer(backend, query.String, region)
+		backend.Send(&pgproto3.RowDescription{Fields: []pgproto3.FieldDescription{{Name: []byte("value"), DataTypeOID: 25}}})
+		for _, value := range f.rows(query.String, region) {
+			backend.Send(&pgproto3.DataRow{Values: [][]byte{[]byte(value)}})
+		}
+		backend.Send(&pgproto3.CommandComplete{CommandTag: []byte("SELECT")})
 	}
 }
 
-func (p fakeProcess) answer(backend *pgproto3.Backend, sql, region string) {
-	switch {
-	case sql == "SELECT version()" && p.told("is-postgres"):
-		rows(backend, "PostgreSQL 15.18 on x86_64")
-	case sql == "SELECT version()":
-		rows(backend, "CockroachDB CCL v0.0.0-fake (x86_64-none, built never)")
-	case sql == "SELECT gateway_region()":
-		rows(backend, region)
-	case strings.Contains(sql, "SHOW REGIONS FROM CLUSTER"):
-		text, _ := os.ReadFile(filepath.Join(p.dir, "regions"))
-		known := strings.Fields(string(text))
-		slices.Sort(known)
-		rows(backend, slices.Compact(known)...)
+func (f fakeBinary) rows(sql, region string) []string {
+	switch sql {
+	case "SELECT version()":
+		return []string{f.recorded("version-prefix") + "CockroachDB CCL v0.0.0-fake (x86_64-none)"}
+	case "SELECT gateway_region()":
+		return []string{region}
+	case "SELECT region FROM [SHOW REGIONS FROM CLUSTER]":
+		return strings.Fields(f.recorded("regions"))
 	default:
-		p.note("statements", sql)
-		backend.Send(&pgproto3.CommandComplete{CommandTag: []byte("OK")})
+		f.record("statements", sql)
+		return nil
 	}
-}
-
-func rows(backend *pgproto3.Backend, values ...string) {
-	backend.Send(&pgproto3.RowDescription{Fields: []pgproto3.FieldDescription{{Name: []byte("value"), DataTypeOID: 25, DataTypeSize: -1, TypeModifier: -1}}})
-	for _, value := range values {
-		backend.Send(&pgproto3.DataRow{Values: [][]byte{[]byte(value)}})
-	}
-	backend.Send(&pgproto3.CommandComplete{CommandTag: []byte("SELECT")})
 }

@@ -2,84 +2,72 @@ package cockroach
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"net/url"
 	"os/exec"
-	"strconv"
+	"slices"
 	"strings"
 	"time"
 
+	"likewise/deploy/local/loopback"
 	"likewise/deploy/local/process"
 )
 
-// startNodes runs a process for each node, founds the cluster, and waits until
-// it answers everywhere.
-func (s *Server) startNodes(ctx context.Context, binary Binary) error {
+// startNodes starts one process for each node, initializes the cluster, and waits until every node answers.
+func (s *Server) startNodes(ctx context.Context) (err error) {
 	s.url = &url.URL{Scheme: "postgres", User: url.User("root"), RawQuery: "sslmode=disable"}
-	regions, n := s.options.Regions, len(s.options.Regions)*s.options.NodesPerRegion
-	addrs, err := freeAddrs(ctx, 2*n)
-	if err != nil {
-		return err
-	}
-	sql, http := addrs[:n], addrs[n:]
-	s.options.Progress(fmt.Sprintf("starting %s, %d nodes in %s", s.version, n, strings.Join(regions, ", ")))
-	for i, addr := range sql {
-		region := regions[i/s.options.NodesPerRegion]
-		name := fmt.Sprintf("%s-%d", region, i%s.options.NodesPerRegion+1)
-		s.gateways = append(s.gateways, gateway{region: region, addr: addr})
-		if err := s.run(binary.Path, name, nil, s.nodeArgs(region, name, addr, http[i], sql)...); err != nil {
+	regions, perRegion := s.options.Regions, s.options.NodesPerRegion
+	nodes := len(regions) * perRegion
+	addrs := make([]string, 2*nodes)
+	for i := range addrs {
+		if addrs[i], err = loopback.FreeAddr(ctx, loopback.Host()); err != nil {
 			return err
 		}
 	}
-	if err := s.found(ctx, binary, sql[0]); err != nil {
+	sqlAddrs, httpAddrs := addrs[:nodes], addrs[nodes:]
+	s.options.Progress(fmt.Sprintf("starting %s, %d nodes in %s", s.version, nodes, strings.Join(regions, ", ")))
+	for i := range nodes {
+		region := regions[i/perRegion]
+		name := fmt.Sprintf("%s-%d", region, i%perRegion+1)
+		s.gateways = append(s.gateways, gateway{region: region, addr: sqlAddrs[i]})
+		err := s.startChild(name, nil,
+			"start", "--insecure", "--logtostderr", "--external-io-dir=disabled",
+			"--store=type=mem,size=640MiB", // the smallest store that CockroachDB accepts
+			"--cache=64MiB", "--max-sql-memory=128MiB",
+			"--locality=region="+region+",zone="+name,
+			"--listen-addr="+sqlAddrs[i], "--http-addr="+httpAddrs[i],
+			"--join="+strings.Join(sqlAddrs[:min(3, nodes)], ","))
+		if err != nil {
+			return err
+		}
+	}
+	if err := s.retry(ctx, "initializing the cluster", func() error { return s.initCluster(ctx) }); err != nil {
 		return err
 	}
 	return s.awaitRegions(ctx)
 }
 
-// nodeArgs are those of a node in memory. The first nodes of the cluster are
-// whom it joins, so that all find each other whatever comes up first.
-func (s *Server) nodeArgs(region, name, sql, http string, all []string) []string {
-	return []string{
-		"start", "--insecure", "--logtostderr",
-		"--store=type=mem,size=" + s.options.StoreSize,
-		"--cache=64MiB", "--max-sql-memory=128MiB",
-		"--locality=region=" + region + ",zone=" + name,
-		"--listen-addr=" + sql, "--http-addr=" + http,
-		"--join=" + strings.Join(all[:min(3, len(all))], ","),
-		"--external-io-dir=disabled",
+// initCluster runs "cockroach init" once. The command fails if the first node does not listen yet.
+func (s *Server) initCluster(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, s.binary, "init", "--insecure", "--host="+s.gateways[0].addr)
+	cmd.Env, cmd.Dir, cmd.WaitDelay = s.environment(), s.dir, time.Second
+	output, err := cmd.CombinedOutput()
+	if err == nil {
+		return nil
 	}
+	// An earlier attempt may have initialized the cluster and then timed out.
+	if _, queryErr := s.readVersion(ctx, s.gateways[0]); queryErr == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %s", err, strings.TrimSpace(string(output)))
 }
 
-// initTimeout bounds one try to found the cluster.
-const initTimeout = 20 * time.Second
-
-// found makes the nodes a cluster. A node may not listen yet, so it is tried
-// again.
-func (s *Server) found(ctx context.Context, binary Binary, addr string) error {
-	return s.retry(ctx, "founding the cluster", func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, initTimeout)
-		defer cancel()
-		cmd := exec.CommandContext(ctx, binary.Path, "init", "--insecure", "--host="+addr)
-		cmd.Env, cmd.Dir, cmd.WaitDelay = s.environment(), s.dir, time.Second
-		out, err := cmd.CombinedOutput()
-		if err == nil {
-			return nil
-		}
-		// An earlier try may have founded it and lost the answer.
-		if _, asked := s.readVersion(ctx, s.gateways[0]); asked == nil {
-			return nil
-		}
-		return fmt.Errorf("%w: %s", err, strings.TrimSpace(string(out)))
-	})
-}
-
-// awaitRegions waits until every node answers and the cluster knows all regions.
+// awaitRegions waits until every gateway answers and all regions have joined the cluster.
 func (s *Server) awaitRegions(ctx context.Context) error {
 	for _, g := range s.gateways {
-		err := s.retry(ctx, "waiting for the node at "+g.addr, func(ctx context.Context) error {
+		err := s.retry(ctx, "waiting for the node at "+g.addr, func() error {
 			_, err := s.readVersion(ctx, g)
 			return err
 		})
@@ -87,88 +75,40 @@ func (s *Server) awaitRegions(ctx context.Context) error {
 			return err
 		}
 	}
-	return s.retry(ctx, "waiting for the regions", func(ctx context.Context) error {
-		known, err := s.readRegions(ctx)
+	return s.retry(ctx, "waiting for the regions", func() error {
+		joined, err := s.readRegions(ctx)
 		if err != nil {
 			return err
 		}
-		if missing := missingFrom(known, s.options.Regions); len(missing) > 0 {
-			return fmt.Errorf("the cluster does not know %s yet", strings.Join(missing, ", "))
+		for _, region := range s.options.Regions {
+			if !slices.Contains(joined, region) {
+				return fmt.Errorf("region %s has not joined the cluster", region)
+			}
 		}
 		return nil
 	})
 }
 
-func missingFrom(have, want []string) (missing []string) {
-	known := make(map[string]bool)
-	for _, region := range have {
-		known[region] = true
-	}
-	for _, region := range want {
-		if !known[region] {
-			missing = append(missing, region)
-		}
-	}
-	return missing
-}
-
-// errExited means that a process of the cluster ended while it started.
-var errExited = errors.New("the program ended at once")
-
-// retry does something until it works, ctx ends, or a process has ended.
-func (s *Server) retry(ctx context.Context, what string, do func(context.Context) error) error {
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
+// retry calls attempt until it succeeds, a cockroach process exits, or ctx ends. The error begins with step.
+func (s *Server) retry(ctx context.Context, step string, attempt func() error) error {
 	var last error
 	for {
-		err := do(ctx)
+		err := attempt()
 		if err == nil {
 			return nil
 		}
-		if ctx.Err() == nil || last == nil { // else it says no more than that the time was over
+		if ctx.Err() == nil || last == nil { // an earlier error explains more than a cancellation does
 			last = err
 		}
-		if dead := s.ended(); dead != nil {
-			return fmt.Errorf("%s: %w (%s): %w\n%s", what, errExited, dead.name, dead.Err(), process.Tail(dead.log))
+		for _, c := range s.children {
+			if !c.Running() {
+				return fmt.Errorf("%s: %s: %w: %w\n%s", step, c.name, process.ErrExited, c.Err(), process.Tail(c.logFile))
+			}
 		}
 		select {
-		case <-tick.C:
+		case <-time.After(100 * time.Millisecond):
 		case <-ctx.Done():
-			return fmt.Errorf("%s: %w; last: %w", what, context.Cause(ctx), last)
+			return fmt.Errorf("%s: %w; last error: %w", step, context.Cause(ctx), last)
 		}
 	}
-}
-
-// ended returns a process that does not run any more, or nil.
-func (s *Server) ended() *running {
-	for _, r := range s.running {
-		select {
-		case <-r.Done():
-			return r
-		default:
-		}
-	}
-	return nil
-}
-
-// freeAddrs returns n addresses on loopback at which nobody listens. Another
-// program may take one before it is used: the node on it then ends at once.
-func freeAddrs(ctx context.Context, n int) ([]string, error) {
-	var lc net.ListenConfig
-	addrs := make([]string, 0, n)
-	for range n {
-		ln, err := lc.Listen(ctx, "tcp4", "127.0.0.1:0")
-		if err != nil {
-			return nil, fmt.Errorf("drawing a free port: %w", err)
-		}
-		defer ln.Close() // all stay open until the last is drawn, so that none is drawn twice
-		addrs = append(addrs, ln.Addr().String())
-	}
-	return addrs, nil
-}
-
-func portOf(addr string) int {
-	_, port, _ := net.SplitHostPort(addr)
-	n, _ := strconv.Atoi(port)
-	return n
 }

@@ -10,37 +10,45 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-
-	"golang.org/x/sync/errgroup"
+	"time"
 
 	"likewise/deploy/local/process"
 )
 
-// Server is a cluster to work with. Its methods are safe for concurrent use.
+const (
+	// startTimeout is enough for nine nodes on two cores.
+	startTimeout = 3 * time.Minute
+	// stopTimeout is how long "cockroach demo" may take to exit before it is killed.
+	stopTimeout = 5 * time.Second
+)
+
+// Server is a CockroachDB cluster. Its methods are safe for concurrent use.
 type Server struct {
 	options  Options
 	version  string
-	url      *url.URL   // of no gateway: user and parameters
-	gateways []gateway  // region by region
-	running  []*running // none if the cluster was given
-	dir      string     // of logs; removed by Close
-	release  func()     // ends what keeps the program's standard input open
+	url      *url.URL // supplies the user and the parameters of every gateway's URL
+	gateways []gateway
+
+	// The remaining fields are zero for an external cluster, which Options.URL selects.
+	binary    string
+	dir       string // holds the logs
+	children  []child
+	demoStdin *os.File // the write end of the standard input of "cockroach demo"
 }
 
-// gateway is a node that takes SQL.
+// gateway is a node that accepts SQL connections.
 type gateway struct{ region, addr string }
 
-// running is a process of the program.
-type running struct {
+// child is a running cockroach process.
+type child struct {
 	*process.Process
-	name, log string
+	name, logFile string
 }
 
-// Start finds the program, runs a cluster, and returns once every node answers
-// and knows all regions. The caller closes it. A cancelled ctx stops the start,
-// and changes nothing afterwards.
+// Start starts a cluster, or connects to the cluster at o.URL. It returns when every node answers and all regions
+// have joined. The caller must close the server. Cancelling ctx aborts the start, and has no effect afterwards.
 func Start(ctx context.Context, o Options) (*Server, error) {
-	if err := o.Validate(); err != nil {
+	if err := o.validate(); err != nil {
 		return nil, fmt.Errorf("CockroachDB: %w", err)
 	}
 	s := &Server{options: o.withDefaults()}
@@ -50,32 +58,29 @@ func Start(ctx context.Context, o Options) (*Server, error) {
 	return s, nil
 }
 
-var errStartTimeout = errors.New("the start took too long")
-
 func (s *Server) start(ctx context.Context) error {
 	if s.options.URL != "" {
-		return s.adopt(ctx)
+		return s.connectExternal(ctx)
 	}
-	binary, err := Find(ctx, s.options.Binary)
+	binary, version, err := findBinary(ctx, s.options.Binary)
 	if err != nil {
 		return err
 	}
-	s.version = "CockroachDB " + binary.Version
+	s.binary, s.version = binary, "CockroachDB "+version
 	if s.dir, err = os.MkdirTemp("", "likewise-cockroach-"); err != nil {
-		return fmt.Errorf("making a temporary folder: %w", err)
+		return fmt.Errorf("creating a temporary folder: %w", err)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, s.options.StartTimeout, errStartTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, errors.New("the start timed out"))
 	defer cancel()
 	if s.options.Global {
-		return s.startGlobal(ctx, binary)
+		return s.startGlobal(ctx)
 	}
-	return s.startNodes(ctx, binary)
+	return s.startNodes(ctx)
 }
 
-// adopt connects to a cluster that somebody else runs.
-func (s *Server) adopt(ctx context.Context) error {
+func (s *Server) connectExternal(ctx context.Context) error {
 	u, err := url.Parse(s.options.URL)
-	if err != nil || u.Scheme != "postgres" && u.Scheme != "postgresql" {
+	if err != nil || (u.Scheme != "postgres" && u.Scheme != "postgresql") {
 		return errors.New("the database URL is not of the form postgres://user:password@host:port/database")
 	}
 	s.url = u
@@ -86,38 +91,28 @@ func (s *Server) adopt(ctx context.Context) error {
 		return fmt.Errorf("using the database at %s: %w", u.Host, err)
 	}
 	for i, g := range s.gateways {
-		s.gateways[i].region, _ = s.readGatewayRegion(ctx, g) // one that says none is nobody's own
+		s.gateways[i].region = s.readGatewayRegion(ctx, g)
 	}
 	return nil
 }
 
-// run starts the program with output into a log of its own. The program must
-// not outlive the caller, and has nothing on disk to put in order: SIGKILL.
-func (s *Server) run(path, name string, input *os.File, args ...string) error {
-	r := &running{name: name, log: filepath.Join(s.dir, name+".log")}
-	log, err := os.OpenFile(r.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+// startChild starts the binary with the given arguments, and sends its output to the file NAME.log.
+func (s *Server) startChild(name string, stdin *os.File, args ...string) error {
+	log, err := os.Create(filepath.Join(s.dir, name+".log"))
 	if err != nil {
-		return fmt.Errorf("making the log of %s: %w", name, err)
+		return fmt.Errorf("creating the log of %s: %w", name, err)
 	}
 	defer log.Close()
-	r.Process, err = process.Start(process.Spec{
-		Path:         path,
-		Args:         args,
-		Env:          s.environment(),
-		Dir:          s.dir,
-		Input:        input,
-		Output:       log,
-		OrphanSignal: syscall.SIGKILL,
-	})
+	p, err := process.Start(process.Spec{Path: s.binary, Args: args, Env: s.environment(), Dir: s.dir, Input: stdin, Output: log})
 	if err != nil {
 		return err
 	}
-	s.running = append(s.running, r)
+	s.children = append(s.children, child{Process: p, name: name, logFile: log.Name()})
 	return nil
 }
 
-// environment has nothing of the caller's COCKROACH_ variables, which change
-// flags, and lets no node report to the vendor.
+// environment returns the environment of a cockroach process. It turns telemetry off, and omits the caller's
+// COCKROACH_ variables, which act as flags, and LIKEWISE_ variables, which may hold secrets.
 func (s *Server) environment() []string {
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool {
 		return strings.HasPrefix(v, "COCKROACH_") || strings.HasPrefix(v, "LIKEWISE_")
@@ -125,77 +120,56 @@ func (s *Server) environment() []string {
 	return append(env, "HOME="+s.dir, "COCKROACH_SKIP_ENABLING_DIAGNOSTIC_REPORTING=true")
 }
 
-// URL returns the address of one of the cluster's databases, at any gateway that
-// answers.
-func (s *Server) URL(database string) string { return s.address(s.gateways, database) }
+// URL returns a database's URL, which lists all gateways.
+func (s *Server) URL(database string) string { return s.urlAt(database, s.gateways...) }
 
-// URLOf returns the address of a database at a region's own gateways or, where
-// none is known to be in that region, at any.
+// URLOf returns a database's URL, which lists only the gateways in a region.
+// If the region has no known gateway, URLOf equals [Server.URL].
 func (s *Server) URLOf(region, database string) string {
-	own := slices.DeleteFunc(slices.Clone(s.gateways), func(g gateway) bool { return g.region != region })
-	if len(own) == 0 {
-		own = s.gateways
+	local := slices.DeleteFunc(slices.Clone(s.gateways), func(g gateway) bool { return g.region != region })
+	if len(local) == 0 {
+		return s.URL(database)
 	}
-	return s.address(own, database)
+	return s.urlAt(database, local...)
 }
 
-func (s *Server) address(at []gateway, database string) string {
-	u := *s.url
-	hosts := make([]string, len(at))
-	for i, g := range at {
+func (s *Server) urlAt(database string, gateways ...gateway) string {
+	hosts := make([]string, len(gateways))
+	for i, g := range gateways {
 		hosts[i] = g.addr
 	}
+	u := *s.url
 	u.Host, u.Path = strings.Join(hosts, ","), "/"+database
 	return u.String()
 }
 
-// Regions returns the names of the regions that were started; none of a cluster
-// that was given.
+// Regions returns the regions that Start has started nodes in.
 func (s *Server) Regions() []string { return slices.Clone(s.options.Regions) }
 
-// Describe names the cluster in a few words, such as "CockroachDB v25.4.1, 9
-// nodes in eu, us, ap, started here". It holds no secret.
+// Describe returns a short description without secrets, such as "CockroachDB v25.4.1, 9 nodes in eu, us, ap, started here".
 func (s *Server) Describe() string {
+	regions := strings.Join(s.options.Regions, ", ")
 	switch {
 	case s.options.URL != "":
 		return s.version + " at " + s.url.Host
 	case s.options.Global:
-		return fmt.Sprintf("%s, %d nodes in %s, simulated here with the delays between them", s.version, globalNodes, strings.Join(s.options.Regions, ", "))
+		return fmt.Sprintf("%s, %d nodes in %s, simulated here with the delays between them", s.version, globalNodes, regions)
 	default:
-		return fmt.Sprintf("%s, %d nodes in %s, started here", s.version, len(s.running), strings.Join(s.options.Regions, ", "))
+		return fmt.Sprintf("%s, %d nodes in %s, started here", s.version, len(s.children), regions)
 	}
 }
 
-// Pids returns the process ids of the program; none of a cluster that was given.
-func (s *Server) Pids() []int {
-	pids := make([]int, len(s.running))
-	for i, r := range s.running {
-		pids[i] = r.Pid()
-	}
-	return pids
-}
-
-// Close ends the processes that were started and removes their logs. What they
-// held was in memory. A cluster that was given goes on. Closing again does
-// nothing.
+// Close stops the nodes, which discards their data, and removes their logs.
+// It leaves an external cluster running. A second call does nothing.
 func (s *Server) Close(ctx context.Context) error {
-	if s.release != nil {
-		s.release()
+	for _, c := range s.children {
+		if s.options.Global {
+			_ = c.Stop(ctx, syscall.SIGTERM, stopTimeout)
+		}
+		c.Kill() // nodes that all drain at once would wait for each other's ranges
 	}
-	var g errgroup.Group
-	for _, r := range s.running {
-		g.Go(func() error {
-			// Nodes that all leave at once would wait for each other's ranges.
-			if s.options.Global {
-				_ = r.Stop(ctx, syscall.SIGTERM, s.options.StopTimeout) // killed if it takes longer
-			}
-			r.Kill()
-			return nil
-		})
+	if s.demoStdin != nil {
+		_ = s.demoStdin.Close()
 	}
-	err := g.Wait()
-	if s.dir != "" {
-		err = errors.Join(err, os.RemoveAll(s.dir))
-	}
-	return err
+	return os.RemoveAll(s.dir)
 }
