@@ -22,7 +22,8 @@ const (
 	loadUsers = 32     // concurrent users for each proxy and protocol
 )
 
-// R44
+// R44: the nodes and proxies use the documented timeouts. With these, nginx closes an idle connection
+// only 0.6 s before a draining node does. A starved nginx misses that margin, so this test does not run in parallel.
 func TestProxyRollingRestartFailsNoCall(t *testing.T) {
 	for _, tt := range []struct {
 		name       string

@@ -71,7 +71,9 @@ func (l *countLoad) like(n *cluster.Node) {
 	user := l.users.Add(1)
 	video := l.videos[int(user)%len(l.videos)]
 	token, err := testcluster.Token(fmt.Sprint("user-", user))
-	assert.NoError(l.t, err)
+	if !assert.NoError(l.t, err) {
+		return
+	}
 	l.tracker.Begin(storage.VideoID(video))
 	resp, err := l.cluster.Client(n).SetReaction(verify.WithToken(l.t.Context(), token),
 		&likewisev1.SetReactionRequest{VideoId: video, Reaction: likewisev1.Reaction_LIKE})

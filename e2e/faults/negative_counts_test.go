@@ -39,11 +39,12 @@ func TestNegativeCountGuards(t *testing.T) {
 			t.Run("off", func(t *testing.T) {
 				round := tt.start(t, withoutGuards(t, tt.guard))
 				wait.Until(t, "a checker detects the missing guard", func() bool { return off.add(round()) })
-				off.requireViolation(t, check.MissingWrite)
+				requireViolation(t, off, check.MissingWrite)
 			})
 			t.Run("on", func(t *testing.T) {
 				for round := tt.start(t, withoutGuards(t)); on.ops <= off.ops; {
-					require.False(t, on.add(round()), check.Report(on.violations))
+					on.add(round())
+					require.Empty(t, check.Report(on.violations))
 				}
 			})
 		})

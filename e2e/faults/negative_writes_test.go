@@ -42,7 +42,7 @@ func withoutGuards(t *testing.T, guards ...string) cluster.Config {
 	return cluster.Config{Binary: testcluster.UnguardedBinary(t), Env: []string{"LIKEWISE_UNGUARDED=" + strings.Join(guards, ",")}}
 }
 
-func (r result) requireViolation(t *testing.T, rule check.Rule) {
+func requireViolation(t *testing.T, r result, rule check.Rule) {
 	t.Helper()
 	i := slices.IndexFunc(r.violations, func(v check.Violation) bool { return v.Rule == rule })
 	require.NotEqual(t, -1, i, "the guard is off, but no checker reported %q in %d operations\n%s", rule, r.ops, check.Report(r.violations))
@@ -73,7 +73,7 @@ func TestNegativeWriteGuards(t *testing.T) {
 	} {
 		t.Run(tt.guard+"/"+tt.name+"/off", func(t *testing.T) {
 			t.Parallel()
-			tt.schedule(t, withoutGuards(t, tt.guard, tt.alsoOff)).requireViolation(t, tt.want)
+			requireViolation(t, tt.schedule(t, withoutGuards(t, tt.guard, tt.alsoOff)), tt.want)
 		})
 		t.Run(tt.guard+"/"+tt.name+"/on", func(t *testing.T) {
 			t.Parallel()

@@ -24,8 +24,8 @@ const maxSlotBlocked = 3 * time.Second
 func TestNodePause(t *testing.T) {
 	parallelIfShort(t)
 	f := start(t, cluster.Config{Regions: []string{"eu", "us"}, NodesPerRegion: 2, Args: []string{longDeadline, shortPeerTimeout}})
-	t.Run("with queued writes", f.testPauseWithQueuedWrites)
-	for name, stall := range map[string]stallFunc{"in-transaction": f.pauseInTransaction, "cut-off-in-transaction": f.cutOffInTransaction} {
+	t.Run("paused with queued writes", f.testPauseWithQueuedWrites)
+	for name, stall := range map[string]stallFunc{"paused-in-transaction": f.pauseInTransaction, "cut-off-in-transaction": f.cutOffInTransaction} {
 		t.Run(name, func(t *testing.T) {
 			r := f.NewRecorder(t)
 			op := f.writeBehindStalledTransaction(t, r, storage.VideoID(name), stall)
