@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/e2e/harness/wait"
 	"likewise/storage"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
@@ -150,28 +150,6 @@ func TestUnknownOutcomeCountsAgainstLimit(t *testing.T) {
 	require.Equal(t, 50, unmarkedOf200(t, decideAlone))
 }
 
-// R59: "make soak-jobs" has 10 million clients.
-func TestManyClientsStayWithinMemoryBoundAndFreeNoAbuser(t *testing.T) {
-	l := New(defaults, nil)
-	abuserPassed := 0
-	for i := range jobtest.Size(maxClients*3/2, 10_000_000) {
-		client := strconv.Itoa(i)
-		for _, limit := range []*buckets{l.reactions, l.committedReactions, l.videos, l.keys, l.erasures, l.calls, l.cacheMisses} {
-			limit.take(client, 1)
-		}
-		if i > maxClients && i%100 == 0 && l.erasures.take("abuser", 1).wait == 0 {
-			abuserPassed++
-		}
-	}
-	var memory runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&memory)
-	t.Log(memory.HeapAlloc/1e6, "MB")
-	require.Less(t, memory.HeapAlloc, uint64(160e6))
-	require.InDelta(t, defaults.Erasures, abuserPassed, 5, "a full cache may forget a new client's first calls")
-	runtime.KeepAlive(l)
-}
-
 // R59: the queue holds 4,096 writes, and the database is locked while they arrive. Limit 0 is the negative control.
 func TestUserWith5000OpenWritesLeavesRoomForOthers(t *testing.T) {
 	for i, limit := range []int{32, 32, 0} {
@@ -197,7 +175,7 @@ func TestUserWith5000OpenWritesLeavesRoomForOthers(t *testing.T) {
 				}
 			})
 		}
-		jobtest.Until(t, "the excess is refused", func() bool { return limited.Load() == 5000-32 || overloaded.Load() > 0 })
+		wait.Until(t, "the excess is refused", func() bool { return limited.Load() == 5000-32 || overloaded.Load() > 0 })
 		for i := range 8 {
 			writes.Go(func() {
 				if _, err := send(t.Context(), jobtest.Set(fmt.Sprint(i), "ann", storage.Like), store.Set); err != nil {

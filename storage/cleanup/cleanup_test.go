@@ -50,10 +50,10 @@ func TestCountsEqualRowsThroughTheLifeOfAVideo(t *testing.T) {
 			_, err := store.SetVideoState(t.Context(), "cat", storage.VideoDeleted)
 			require.NoError(t, err)
 			jobtest.Exec(t, blocker, "BEGIN; SELECT FROM slots WHERE slot = 2 FOR UPDATE")
-			wait := jobtest.Run(t, func(context.Context) { assert.NoError(t, job.pass(t.Context())) })
+			awaitPass := jobtest.Run(t, func(context.Context) { assert.NoError(t, job.pass(t.Context())) })
 			jobtest.UntilBlocking(t, blocker)
 			jobtest.Exec(t, blocker, "UPDATE videos SET state = 1, generation = generation + 1; COMMIT")
-			wait()
+			awaitPass()
 			jobtest.Write(t, store, "cat", "ann", storage.Like)
 			step(storage.VideoActive, perSlot+1)
 			step(storage.VideoDeleted, 0)
@@ -64,10 +64,7 @@ func TestCountsEqualRowsThroughTheLifeOfAVideo(t *testing.T) {
 
 func likeInSlots(t *testing.T, store *sqlstore.Store, perSlot int, slots ...storage.Slot) {
 	t.Helper()
-	for _, slot := range slots {
-		for i := range perSlot {
-			_, err := store.Set(t.Context(), storage.Set{Slot: slot, Video: "cat", User: storage.UserID(fmt.Sprint(slot, "-", i)), Desired: storage.Like})
-			require.NoError(t, err)
-		}
-	}
+	jobtest.WriteMany(t, store, perSlot*len(slots), func(i int) storage.Set {
+		return storage.Set{Slot: slots[i%len(slots)], Video: "cat", User: storage.UserID(fmt.Sprint(i)), Desired: storage.Like}
+	})
 }

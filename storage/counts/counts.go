@@ -30,12 +30,12 @@ type Reader struct {
 func NewReader(db *sqldb.DB, registerer prometheus.Registerer) *Reader {
 	r := &Reader{db: db, primaryCounts: countQuery{
 		source: storage.Primary, pool: db.Reads, primary: db.Primary, texts: countSQL{text: db.SQL.Text("read_many_counter_shards")},
-		clockUncertainty: db.ClockOffset, timeout: sqldb.ReadTimeout,
+		clockUncertainty: db.ClockOffset, timeout: db.Timeouts.Read,
 	}}
 	if db.Stale != nil {
 		r.follower = newFollower(db.Log, registerer, countQuery{
 			source: storage.Follower, pool: db.Stale, primary: db.Primary, texts: countSQL{text: withAsOf(db.SQL.Text("follow_many_counter_shards"))},
-			clockUncertainty: db.ClockOffset + time.Microsecond, timeout: followTimeout, // now() was rounded to microseconds
+			clockUncertainty: db.ClockOffset + time.Microsecond, timeout: db.Timeouts.FollowerRead, // now() was rounded to microseconds
 		}, db.Clock(), db.Heartbeat.MinAsOf)
 		r.follower.checker = r.newFollowerChecker()
 		db.Loops = append(db.Loops, r.follower.watch)
@@ -89,9 +89,12 @@ func (r *Reader) readCounts(ctx context.Context, source storage.Source, videos [
 func (r *Reader) newFollowerChecker() followerChecker {
 	f := r.follower
 	if r.db.SQL.Traits.FollowerReads {
-		return newStaleReadChecker(f.query, r.db.Probes, r.db.SQL, r.db.Clock(), &f.lastVideo)
+		return newStaleReadChecker(f.query, r.db, &f.lastVideo)
 	}
-	return &standbyChecker{pool: r.db.Stale, primary: r.db.Primary, text: r.db.SQL.Text("follow_standby"), clock: r.db.Clock(), minAsOf: f.minAsOf, maxAge: r.db.MaxAge()}
+	return &standbyChecker{
+		pool: r.db.Stale, primary: r.db.Primary, text: r.db.SQL.Text("follow_standby"), clock: r.db.Clock(),
+		minAsOf: f.minAsOf, maxAge: r.db.MaxAge(), timeout: r.db.Timeouts.StandbyCheck,
+	}
 }
 
 // countSQL holds the statement that reads counter shards.

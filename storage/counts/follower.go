@@ -50,15 +50,8 @@ import (
 // reads and the heartbeat loop do. Otherwise, with the primary down or replay paused, the last
 // replayed heartbeat would count as the current time, and counts would look fresh forever.
 
-const (
-	// followTimeout bounds a follower read. The follower is in this region and normally
-	// responds in 1 to 2 ms, so after this long the caller should try the primary.
-	followTimeout = time.Second
-	// followerCheckTimeout bounds one health check of the follower.
-	followerCheckTimeout = 500 * time.Millisecond
-	// followerCheckInterval is the pause between two health checks.
-	followerCheckInterval = 200 * time.Millisecond
-)
+// followerCheckInterval is the pause between two health checks.
+const followerCheckInterval = 200 * time.Millisecond
 
 // FollowerState is the health of this region's follower.
 type FollowerState int

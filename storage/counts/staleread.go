@@ -5,8 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgxpool"
-
 	"likewise/storage"
 	"likewise/storage/sqldb"
 )
@@ -114,10 +112,6 @@ func (l *staleSearch) search(ctx context.Context, now time.Time, p prober, err e
 // errReplicasBehind means that this region's replicas serve only timestamps older than follower_read_timestamp().
 var errReplicasBehind = errors.New("local replicas are behind: this region is partitioned, or its clock is wrong")
 
-// probeClientTimeout is the client-side timeout of a trial follower read. It fires if the
-// CockroachDB node does not even report its statement timeout.
-const probeClientTimeout = 5 * sqldb.ProbeTimeout
-
 // staleReadChecker finds a timestamp at which CockroachDB serves reads in this region.
 type staleReadChecker struct {
 	search    staleSearch
@@ -131,10 +125,10 @@ type staleReadChecker struct {
 }
 
 // newStaleReadChecker returns a health check for CockroachDB's follower reads. Its trial reads
-// may block, so they use their own connection pool, probes, which has a short statement timeout.
-func newStaleReadChecker(s countQuery, probes *pgxpool.Pool, sql *sqldb.Catalog, clock *storage.Clock, video *lastVideo) *staleReadChecker {
-	s.pool, s.timeout = probes, probeClientTimeout
-	return &staleReadChecker{query: s, sql: sql, clock: clock, lastVideo: video, texts: &s.texts}
+// may block, so they use their own connection pool, which has a short statement timeout.
+func newStaleReadChecker(s countQuery, db *sqldb.DB, video *lastVideo) *staleReadChecker {
+	s.pool, s.timeout = db.Probes, 5*db.Timeouts.Probe // expires if the server does not even report its statement timeout
+	return &staleReadChecker{query: s, sql: db.SQL, clock: db.Clock(), lastVideo: video, texts: &s.texts}
 }
 
 func (l *staleReadChecker) check(ctx context.Context) followerStatus {

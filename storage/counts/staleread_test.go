@@ -12,9 +12,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/storage"
 	"likewise/storage/sqldb"
 )
+
+// probeTimeout is how long a read at an unreadable timestamp blocks.
+const probeTimeout = 500 * time.Millisecond
 
 // fakeReplicas serves reads at or before its closed timestamp. Other reads time out.
 type fakeReplicas struct {
@@ -43,7 +45,7 @@ func (r *fakeReplicas) probe(ctx context.Context, at time.Time) (time.Time, erro
 		closed = r.stopped
 	}
 	if asOf.After(closed) || slices.ContainsFunc(r.lost, at.Equal) || time.Since(asOf) >= followerHistory {
-		time.Sleep(followerCheckTimeout) //nolint:forbidigo // advances the fake clock of synctest
+		time.Sleep(probeTimeout) //nolint:forbidigo // advances the fake clock of synctest
 		return time.Time{}, errFakeProbeTimeout
 	}
 	return asOf, nil
@@ -91,7 +93,7 @@ func TestStaleReadSearch(t *testing.T) {
 		began := time.Now()
 		found, _ := searchRound(t, l, r)
 		require.Equal(t, readableTime{answered, answered}, found)
-		require.LessOrEqual(t, time.Since(began), followerCheckTimeout, "one timeout, for follower_read_timestamp()")
+		require.LessOrEqual(t, time.Since(began), probeTimeout, "one timeout, for follower_read_timestamp()")
 	})
 
 	bubble("keeps the timestamp during a partition until its history expires", func(t *testing.T, l *staleSearch, r *fakeReplicas) {
@@ -184,7 +186,7 @@ func TestStaleReadSearch(t *testing.T) {
 			began := time.Now()
 			r.probed = nil
 			found, err := l.round(t.Context(), began, r)
-			require.LessOrEqual(t, time.Since(began), 6*followerCheckTimeout)
+			require.LessOrEqual(t, time.Since(began), 6*probeTimeout)
 			if err != nil {
 				require.False(t, r.stopped.IsZero())
 				continue
@@ -219,8 +221,7 @@ func TestStaleReadSQLUsesTimestampLiteral(t *testing.T) {
 	t.Parallel()
 	sql, err := sqldb.NewCatalog(sqldb.CockroachDB.Traits())
 	require.NoError(t, err)
-	var clock storage.Clock
-	l := newStaleReadChecker(countQuery{texts: countSQL{text: withAsOf(sql.Text("follow_many_counter_shards"))}}, nil, sql, &clock, &lastVideo{})
+	l := newStaleReadChecker(countQuery{texts: countSQL{text: withAsOf(sql.Text("follow_many_counter_shards"))}}, &sqldb.DB{SQL: sql}, &lastVideo{})
 
 	live, err := l.textsAt(time.Time{})
 	require.NoError(t, err)

@@ -23,6 +23,7 @@ type standbyChecker struct {
 	clock   *storage.Clock // read only
 	minAsOf *sqldb.MinAsOf
 	maxAge  time.Duration
+	timeout time.Duration // of one check
 
 	failures int
 	last     followerStatus
@@ -49,7 +50,7 @@ func (l *standbyChecker) check(ctx context.Context) followerStatus {
 }
 
 func (l *standbyChecker) query(ctx context.Context) (standbyReport, error) {
-	ctx, cancel := context.WithTimeout(ctx, followerCheckTimeout)
+	ctx, cancel := context.WithTimeout(ctx, l.timeout)
 	defer cancel()
 	var r standbyReport
 	err := l.pool.QueryRow(ctx, l.text, l.primary.Identity()).Scan(&r.recovering, &r.paused, &r.heartbeat, &r.otherIdentity)

@@ -4,17 +4,17 @@ package erasure
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/e2e/harness/wait"
 	"likewise/storage/guard"
 )
 
 func TestNegativeErasureOvertakesProjection(t *testing.T) {
 	guard.ErasureWaits = false
 	defer func() { guard.ErasureWaits = true }()
-	db, err := anonymizeUnprojected(t, time.Minute)
+	db, err := anonymizeUnprojected(t, wait.Timeout)
 	require.NoError(t, err)
 	require.Empty(t, db.tablesWith(person))
 }

@@ -21,6 +21,12 @@ import (
 	"likewise/storage/txn"
 )
 
+// The scripted database imitates these timeouts of a real database.
+const (
+	statementTimeout = 4 * time.Second
+	headLockTimeout  = 1500 * time.Millisecond
+)
+
 // scripted is a fake database whose transactions call functions of the test. It simulates a
 // database that is slow, blocked or down.
 type scripted struct {
@@ -254,7 +260,7 @@ func TestInFlightCommitIsAwaitedWhileDatabaseIsDown(t *testing.T) {
 func TestStatementTimeoutRejectsShortDeadlines(t *testing.T) {
 	t.Parallel()
 	db := &scripted{attempt: func(context.Context, []storage.Set) *txn.Error {
-		sleep(sqldb.StatementTimeout)
+		sleep(statementTimeout)
 		return &txn.Error{Class: sqldb.Outage, Err: &pgconn.PgError{Code: "57014"}}
 	}}
 	inBubbleBySlots(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
@@ -262,7 +268,7 @@ func TestStatementTimeoutRejectsShortDeadlines(t *testing.T) {
 			began := time.Now()
 			var unavailable *storage.UnavailableError
 			require.ErrorAs(t, within(t, c, 7, 5*time.Second), &unavailable)
-			require.LessOrEqual(t, time.Since(began), sqldb.StatementTimeout+sqldb.BackoffMax)
+			require.LessOrEqual(t, time.Since(began), statementTimeout+sqldb.BackoffMax)
 		}
 	})
 }
@@ -277,7 +283,7 @@ func TestStatementTimeoutOfOneSlotDoesNotRejectOthers(t *testing.T) {
 			case first:
 				sleep(100 * time.Millisecond) // meanwhile the other two writes queue up as one batch
 			case blocked:
-				sleep(sqldb.StatementTimeout)
+				sleep(statementTimeout)
 				return &txn.Error{Class: sqldb.Outage, Err: &pgconn.PgError{Code: "57014"}}
 			}
 		}
@@ -288,8 +294,8 @@ func TestStatementTimeoutOfOneSlotDoesNotRejectOthers(t *testing.T) {
 		defer all.Wait()
 		all.Go(func() { assert.NoError(t, within(t, c, first, time.Second)) })
 		sleep(50 * time.Millisecond)
-		all.Go(func() { assert.Error(t, within(t, c, blocked, sqldb.StatementTimeout+2*time.Second)) })
-		all.Go(func() { assert.NoError(t, within(t, c, other, sqldb.StatementTimeout+2*time.Second)) })
+		all.Go(func() { assert.Error(t, within(t, c, blocked, statementTimeout+2*time.Second)) })
+		all.Go(func() { assert.NoError(t, within(t, c, other, statementTimeout+2*time.Second)) })
 	})
 }
 

@@ -46,7 +46,7 @@ func (r *partialOutageDB) attempt(ctx context.Context, sets []storage.Set) *txn.
 		return nil
 	}
 	select {
-	case <-time.After(sqldb.StatementTimeout):
+	case <-time.After(statementTimeout):
 		return &txn.Error{Class: sqldb.Outage, Err: errors.New("the statement timed out")}
 	case <-ctx.Done():
 		return &txn.Error{Class: sqldb.Outage, Err: context.Cause(ctx)}
@@ -155,7 +155,7 @@ func newLockedHeadsDB() lockedHeadsDB {
 	}
 	h.scripted = &scripted{attempt: func(_ context.Context, sets []storage.Set) *txn.Error {
 		if slices.ContainsFunc(sets, func(set storage.Set) bool { return h.held[set.Slot] }) {
-			sleep(sqldb.HeadTimeout)
+			sleep(headLockTimeout)
 			return &txn.Error{Class: sqldb.Outage, Err: &pgconn.PgError{Code: "55P03"}}
 		}
 		sleep(time.Millisecond)
@@ -199,7 +199,7 @@ func writeWithLockedHeads(t *testing.T, set func(slot storage.Slot, once func())
 func TestLockedSlotsDelayTheirBatchOnce(t *testing.T) {
 	t.Parallel()
 	writeWithLockedHeads(t, func(_ storage.Slot, once func()) { once() }, func(slot storage.Slot, took time.Duration) {
-		assert.Equal(t, time.Millisecond+sqldb.HeadTimeout+time.Millisecond, took, "slot %d", slot)
+		assert.Equal(t, time.Millisecond+headLockTimeout+time.Millisecond, took, "slot %d", slot)
 	})
 }
 
@@ -213,7 +213,7 @@ func TestUnlockedSlotsDoNotWaitForRetryLimit(t *testing.T) {
 			sleep(20 * time.Millisecond)
 		}
 	}, func(slot storage.Slot, took time.Duration) {
-		assert.LessOrEqual(t, took, slowAfter+sqldb.HeadTimeout+10*time.Millisecond, "slot %d", slot)
+		assert.LessOrEqual(t, took, slowAfter+headLockTimeout+10*time.Millisecond, "slot %d", slot)
 	})
 }
 
@@ -227,7 +227,7 @@ func TestQuarantineExpiresForShortDeadlines(t *testing.T) {
 		if recovered {
 			return nil
 		}
-		sleep(sqldb.StatementTimeout)
+		sleep(statementTimeout)
 		return &txn.Error{Class: sqldb.Outage, Err: &pgconn.PgError{Code: "57014"}}
 	}}
 	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {
@@ -342,7 +342,7 @@ func TestLockedCounterShardFailsOnlyItsSlot(t *testing.T) {
 		if sleep(time.Millisecond); !slices.ContainsFunc(sets, func(set storage.Set) bool { return set.Slot == 0 }) {
 			return nil
 		}
-		sleep(sqldb.HeadTimeout)
+		sleep(headLockTimeout)
 		return &txn.Error{Class: sqldb.Outage, Err: &pgconn.PgError{Code: "55P03"}}
 	}}
 	inBubble(t, Config{Workers: 1}, db, func(t *testing.T, c *Committer) {

@@ -72,6 +72,7 @@ func TestWritesThatOverlapOneByOneDoNotLinger(t *testing.T) {
 type faultyDatabase struct {
 	scripted
 	mu                sync.Mutex
+	rng               *rand.Rand
 	order             map[storage.Slot][]storage.UserID // of the applied writes
 	outcomes          map[*txn.Attempt]bool
 	active, maxActive int
@@ -81,8 +82,9 @@ func (d *faultyDatabase) Run(_ context.Context, sets []storage.Set, include func
 	d.mu.Lock()
 	d.active++
 	d.maxActive = max(d.maxActive, d.active)
+	latency := time.Duration(d.rng.Int64N(int64(100 * time.Millisecond)))
 	d.mu.Unlock()
-	sleep(rand.N(100 * time.Millisecond))
+	sleep(latency)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.active--
@@ -92,7 +94,7 @@ func (d *faultyDatabase) Run(_ context.Context, sets []storage.Set, include func
 			return nil, &txn.Error{Class: sqldb.Broken, Err: errors.New("poison")}
 		}
 	}
-	dice := rand.N(16)
+	dice := d.rng.IntN(16)
 	if dice < 3 {
 		return nil, &txn.Error{Class: []sqldb.Class{sqldb.Restart, sqldb.Outage, sqldb.Unknown}[dice], Err: &pgconn.PgError{Code: "55P03"}, Attempt: att}
 	}
@@ -116,12 +118,13 @@ func TestRandomFailuresApplyEachWriteOnceAndInOrder(t *testing.T) {
 	t.Parallel()
 	for workers, oneSlot := range map[int]bool{1: false, 32: true} {
 		synctest.Test(t, func(t *testing.T) {
-			db, want := &faultyDatabase{order: map[storage.Slot][]storage.UserID{}, outcomes: map[*txn.Attempt]bool{}}, map[storage.Slot][]storage.UserID{}
+			db := &faultyDatabase{rng: rand.New(rand.NewPCG(1, 1)), order: map[storage.Slot][]storage.UserID{}, outcomes: map[*txn.Attempt]bool{}}
+			slots, want := rand.New(rand.NewPCG(1, 2)), map[storage.Slot][]storage.UserID{}
 			cfg := Config{Workers: workers, QueueTime: time.Hour, RequestTimeout: time.Hour}
 			withCommitter(t, cfg, oneSlot, db, func(t *testing.T, c *Committer) {
 				var writes sync.WaitGroup
 				for i := range 3000 {
-					set := storage.Set{Slot: rand.N[storage.Slot](64), User: storage.UserID(fmt.Sprint(i)), Video: "poison"}
+					set := storage.Set{Slot: storage.Slot(slots.IntN(64)), User: storage.UserID(fmt.Sprint(i)), Video: "poison"}
 					if i%200 != 0 {
 						set.Video, want[set.Slot] = "cat", append(want[set.Slot], set.User)
 					}

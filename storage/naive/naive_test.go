@@ -4,42 +4,26 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
-	"likewise/deploy/local/postgres"
+	"likewise/e2e/harness/wait"
 	"likewise/storage"
+	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
 )
 
-// newURL returns the URL of an empty database.
-func newURL(t *testing.T, server *postgres.Server, name string) string {
-	t.Helper()
-	require.NoError(t, server.CreateDatabase(t.Context(), name))
-	return server.URL(name)
-}
-
-func startServer(t *testing.T) *postgres.Server {
-	t.Helper()
-	o := postgres.FromEnvironment()
-	o.Durability = postgres.Volatile
-	server, err := postgres.Start(t.Context(), o)
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, server.Close(context.WithoutCancel(t.Context()))) })
-	return server
-}
+func TestMain(m *testing.M) { storagetest.Main(m) }
 
 // run opens a Feeder, calls feed and waits until all events are applied.
 func run(t *testing.T, cfg Config, feed func(context.Context, *Feeder) error) *Feeder {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	t.Cleanup(cancel)
-	f, err := Open(ctx, cfg)
+	f, err := Open(t.Context(), cfg)
 	require.NoError(t, err)
 	t.Cleanup(f.Close)
 
-	g, ctx := errgroup.WithContext(ctx)
+	g, ctx := errgroup.WithContext(t.Context())
 	g.Go(func() error { return f.Run(ctx) })
 	require.NoError(t, feed(ctx, f))
 	f.Finish()
@@ -59,10 +43,8 @@ func offBy(t *testing.T, f *Feeder, truth map[storage.VideoID]storage.Tally) (bl
 
 func TestNaiveCounters(t *testing.T) {
 	t.Parallel()
-	server := startServer(t)
-
 	t.Run("both counters are exact without concurrency and duplicates", func(t *testing.T) {
-		f := run(t, Config{URL: newURL(t, server, "serial"), Workers: 1}, func(ctx context.Context, f *Feeder) error {
+		f := run(t, Config{URL: storagetest.EmptyURL(t), Workers: 1, Queue: 1}, func(ctx context.Context, f *Feeder) error { // a full queue blocks Feed
 			for _, e := range []Event{
 				{"cat", storage.None, storage.Like},
 				{"cat", storage.None, storage.Like},
@@ -84,7 +66,7 @@ func TestNaiveCounters(t *testing.T) {
 	})
 
 	t.Run("a request that is sent twice is counted twice", func(t *testing.T) {
-		f := run(t, Config{URL: newURL(t, server, "twice"), Workers: 1}, func(ctx context.Context, f *Feeder) error {
+		f := run(t, Config{URL: storagetest.EmptyURL(t), Workers: 1}, func(ctx context.Context, f *Feeder) error {
 			like := Event{"cat", storage.None, storage.Like}
 			if err := f.Feed(ctx, like); err != nil {
 				return err
@@ -97,23 +79,26 @@ func TestNaiveCounters(t *testing.T) {
 	})
 
 	t.Run("reading and then writing loses updates under concurrency, adding blindly does not", func(t *testing.T) {
-		const events = 4000
-		// With a short queue, Feed must block instead of dropping events.
-		f := run(t, Config{URL: newURL(t, server, "concurrent"), Queue: 16}, func(ctx context.Context, f *Feeder) error {
-			for range events {
-				if err := f.Feed(ctx, Event{"hot", storage.None, storage.Like}); err != nil {
-					return err
-				}
+		url := storagetest.EmptyURL(t)
+		blocker, observer := storagetest.Conn(t, url), storagetest.Conn(t, url)
+		f := run(t, Config{URL: url, Workers: 2}, func(ctx context.Context, f *Feeder) error {
+			jobtest.Exec(t, blocker, "BEGIN; LOCK naive_read_then_write IN SHARE MODE")
+			for workers := range int64(2) {
+				require.NoError(t, f.Feed(ctx, Event{"hot", storage.None, storage.Like}))
+				wait.Until(t, "a worker has read the count and waits to write it", func() bool {
+					return jobtest.Number(t, observer, "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'") > workers
+				})
 			}
+			jobtest.Exec(t, blocker, "ROLLBACK")
 			return nil
 		})
-		blind, readThenWrite := offBy(t, f, map[storage.VideoID]storage.Tally{"hot": {Likes: events}})
+		blind, readThenWrite := offBy(t, f, map[storage.VideoID]storage.Tally{"hot": {Likes: 2}})
 		require.Zero(t, blind)
-		require.Positive(t, readThenWrite)
+		require.EqualValues(t, 1, readThenWrite)
 	})
 
 	t.Run("Open resets the counts", func(t *testing.T) {
-		url := newURL(t, server, "again")
+		url := storagetest.EmptyURL(t)
 		run(t, Config{URL: url}, func(ctx context.Context, f *Feeder) error {
 			return f.Feed(ctx, Event{"cat", storage.None, storage.Like})
 		})
@@ -123,10 +108,10 @@ func TestNaiveCounters(t *testing.T) {
 	})
 
 	t.Run("Feed fails after Finish and after Run ended early", func(t *testing.T) {
-		f := run(t, Config{URL: newURL(t, server, "finished")}, func(context.Context, *Feeder) error { return nil })
+		f := run(t, Config{URL: storagetest.EmptyURL(t)}, func(context.Context, *Feeder) error { return nil })
 		require.ErrorIs(t, f.Feed(t.Context(), Event{"cat", storage.None, storage.Like}), ErrFinished)
 
-		f, err := Open(t.Context(), Config{URL: newURL(t, server, "stopped"), Queue: 1})
+		f, err := Open(t.Context(), Config{URL: storagetest.EmptyURL(t), Queue: 1})
 		require.NoError(t, err)
 		t.Cleanup(f.Close)
 		ctx, cancel := context.WithCancel(t.Context())

@@ -60,11 +60,12 @@ func Check(ctx context.Context, url string, schemaName ddl.SchemaName) ([]Findin
 	if err := schemaName.Validate(); err != nil {
 		return nil, fmt.Errorf("schema: %w", err)
 	}
-	cfg, err := sqldb.ParseURL(url)
+	timeouts := sqldb.DefaultTimeouts()
+	cfg, err := sqldb.ParseURL(url, timeouts)
 	if err != nil {
 		return nil, err
 	}
-	connecting := sqldb.Target{Config: cfg.ConnConfig}
+	connecting := sqldb.Target{Config: cfg.ConnConfig, Timeouts: timeouts}
 	cfg.ConnConfig.DefaultQueryExecMode = pgx.QueryExecModeSimpleProtocol // EXPLAIN is not prepared everywhere
 	conn, err := pgx.ConnectConfig(ctx, cfg.ConnConfig)
 	if err != nil {

@@ -189,7 +189,7 @@ func postgresStatements(d *sqldb.Traits) []Statement {
 		{Kind: kindCheck, Name: "oldest snapshot", Purpose: "Finds the oldest snapshot that keeps dead rows.", SQL: oldsnapshot.SQL},
 	}
 	for _, r := range d.PoolKinds() {
-		all = append(all, Statement{Kind: kindTransaction, Name: "settings of " + string(r), Purpose: local, SQL: pooler.LocalSQL(d.Settings(r))})
+		all = append(all, Statement{Kind: kindTransaction, Name: "settings of " + string(r), Purpose: local, SQL: pooler.LocalSQL(d.Settings(r, sqldb.DefaultTimeouts()))})
 	}
 	return all
 }
@@ -199,7 +199,7 @@ func postgresStatements(d *sqldb.Traits) []Statement {
 func sessionStatements(d *sqldb.Traits) []Statement {
 	var all []Statement
 	for _, r := range d.PoolKinds() {
-		settings := d.Settings(r)
+		settings := d.Settings(r, sqldb.DefaultTimeouts())
 		for _, name := range slices.Sorted(maps.Keys(settings)) {
 			all = append(all, Statement{
 				Kind: kindSession, Name: string(r) + " " + name, Purpose: "A setting of connections as " + string(r) + ".",

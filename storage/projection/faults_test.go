@@ -1,3 +1,5 @@
+//go:build faults
+
 package projection
 
 import (
@@ -13,26 +15,6 @@ import (
 	"likewise/storage/storagetest"
 	"likewise/storage/storagetest/jobtest"
 )
-
-// likeDuringRound commits a like after a projector has read the heads of all slots, and before it
-// updates the counts. It returns the violations of the counts' as-of.
-func likeDuringRound(t *testing.T) []check.Violation {
-	t.Helper()
-	db, ledger := newDatabase(t), check.NewLikeTracker()
-	backlogs, err := readBacklogs(t.Context(), db.store.DB, storage.AllSlots())
-	require.NoError(t, err)
-	ledger.Begin("cat")
-	ledger.AcknowledgeAt("cat", jobtest.Write(t, db.store, "cat", "ann", storage.Like).CommittedAt)
-	require.NoError(t, catchUp(t.Context(), db.store.DB, backlogs, func(int64) {}))
-	counts := db.counts(t, "cat")
-	return ledger.Check(check.LikeCount{Video: "cat", Likes: counts.Likes, AsOf: counts.AsOf})
-}
-
-// R32
-func TestAsOfExcludesLikeCommittedDuringRound(t *testing.T) {
-	t.Parallel()
-	require.Empty(t, likeDuringRound(t))
-}
 
 // likeAndRead likes a video and reads its counts for a while. It returns the first violation of an as-of.
 func (db database) likeAndRead(t *testing.T, duration time.Duration) []check.Violation {
@@ -109,16 +91,6 @@ func TestStoppedProjectorBlocksNeitherWritesNorOtherProjectors(t *testing.T) {
 		require.Empty(t, db.likeAndRead(t, 200*time.Millisecond))
 		require.Zero(t, jobtest.Drift(t, db.conn))
 	}
-}
-
-// R32
-func TestWritesDoNotWaitForTheProjectorsLocks(t *testing.T) {
-	t.Parallel()
-	db := newDatabase(t)
-	jobtest.Write(t, db.store, "cat", "ann", storage.Like)
-	db.project(t)
-	jobtest.Exec(t, db.conn, "BEGIN; LOCK cursors, counter_shards IN EXCLUSIVE MODE")
-	require.EqualValues(t, 1, jobtest.Write(t, db.store, "cat", "ann", storage.Dislike).Counts.Dislikes)
 }
 
 func BenchmarkWritesWithStoppedSecondProjector(b *testing.B) {

@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
+	"likewise/e2e/check"
+	"likewise/e2e/harness/wait"
 	"likewise/storage"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
@@ -89,7 +91,7 @@ func TestPausedProjectionServesCountsWithTrueAsOf(t *testing.T) {
 	require.EqualValues(t, 1, projected.Likes)
 	require.Greater(t, projected.AsOf, written.CommittedAt)
 	jobtest.Run(t, newProjector(db.store).Run)
-	jobtest.Until(t, "an idle round renews the as-of", func() bool { return db.counts(t, "cat").AsOf.After(projected.AsOf) })
+	wait.Until(t, "an idle round renews the as-of", func() bool { return db.counts(t, "cat").AsOf.After(projected.AsOf) })
 }
 
 // R3, R32
@@ -166,6 +168,7 @@ func TestAbandonedSlotsAreTakenOver(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	jobtest.Write(t, db.store, "cat", "ann", storage.Like)
+	jobtest.Exec(t, db.conn, "UPDATE cursors SET as_of = as_of - $1::INTERVAL WHERE name = 'counts'", takeOverAfter)
 	jobtest.Run(t, New(db.store.DB, func() []storage.Slot { return nil }, zap.NewNop(), nil).Run)
 	require.Zero(t, jobtest.Drift(t, db.conn))
 }
@@ -189,4 +192,34 @@ func TestDamagedSlotHoldsBackAsOfButNoOtherSlot(t *testing.T) {
 		require.Positive(t, testutil.ToFloat64(p.lagChanges))
 		require.Positive(t, p.lagSeconds())
 	}
+}
+
+// likeDuringRound commits a like after a projector has read the heads of all slots, and before it
+// updates the counts. It returns the violations of the counts' as-of.
+func likeDuringRound(t *testing.T) []check.Violation {
+	t.Helper()
+	db, ledger := newDatabase(t), check.NewLikeTracker()
+	backlogs, err := readBacklogs(t.Context(), db.store.DB, storage.AllSlots())
+	require.NoError(t, err)
+	ledger.Begin("cat")
+	ledger.AcknowledgeAt("cat", jobtest.Write(t, db.store, "cat", "ann", storage.Like).CommittedAt)
+	require.NoError(t, catchUp(t.Context(), db.store.DB, backlogs, func(int64) {}))
+	counts := db.counts(t, "cat")
+	return ledger.Check(check.LikeCount{Video: "cat", Likes: counts.Likes, AsOf: counts.AsOf})
+}
+
+// R32
+func TestAsOfExcludesLikeCommittedDuringRound(t *testing.T) {
+	t.Parallel()
+	require.Empty(t, likeDuringRound(t))
+}
+
+// R32
+func TestWritesDoNotWaitForTheProjectorsLocks(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	jobtest.Write(t, db.store, "cat", "ann", storage.Like)
+	db.project(t)
+	jobtest.Exec(t, db.conn, "BEGIN; LOCK cursors, counter_shards IN EXCLUSIVE MODE")
+	require.EqualValues(t, 1, jobtest.Write(t, db.store, "cat", "ann", storage.Dislike).Counts.Dislikes)
 }

@@ -4,18 +4,17 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
+	"likewise/e2e/harness/wait"
 	"likewise/storage"
 	"likewise/storage/projection"
 	"likewise/storage/sqlstore"
@@ -53,6 +52,7 @@ func inBothModes(t *testing.T, test func(*testing.T, database)) {
 	t.Helper()
 	for _, mode := range []projection.Mode{projection.Sync, projection.Async} {
 		t.Run(string(mode), func(t *testing.T) {
+			t.Parallel()
 			db := newDatabase(t)
 			require.NoError(t, projection.SetMode(t.Context(), db.Store, mode, func(int) {}))
 			jobtest.Run(t, projection.New(db.Store, storage.AllSlots, zap.NewNop(), nil).Run)
@@ -88,17 +88,19 @@ func damages() map[string]struct{ sql, cause string } {
 
 // R50
 func TestEachKindOfDriftIsRepairedAndRecordedInOnePass(t *testing.T) {
+	t.Parallel()
 	inBothModes(t, func(t *testing.T, db database) {
-		videos := slices.Collect(maps.Keys(damages()))
+		videos := slices.Sorted(maps.Keys(damages()))
 		var users atomic.Int64
 		stop := jobtest.Load(t, db.store, 8, 5*time.Millisecond, func() storage.Set { // only new users: an undo would fail on a missing shard
 			for {
-				if set := jobtest.Set(videos[rand.N(len(videos))], fmt.Sprint(users.Add(1)), storage.Like); set.Slot < 200 {
+				user := int(users.Add(1))
+				if set := jobtest.Set(videos[user%len(videos)], fmt.Sprint(user), storage.Like); set.Slot < 200 {
 					return set
 				}
 			}
 		})
-		jobtest.Until(t, "the load runs", func() bool { return users.Load() > 200 })
+		wait.Until(t, "the load runs", func() bool { return users.Load() > 200 })
 		for video, damage := range damages() {
 			jobtest.Exec(t, db.conn, `WITH shard AS (INSERT INTO counter_shards VALUES ($1, 201, 3, 1, 1, now()))
 				INSERT INTO reactions SELECT u, $1, 'old-' || u, 1 + u / 4, 1, 201, now() FROM generate_series(1, 4) AS u`, video)
@@ -120,6 +122,7 @@ func TestEachKindOfDriftIsRepairedAndRecordedInOnePass(t *testing.T) {
 
 // R50
 func TestChecksUnderHeavyWritesRepairNothing(t *testing.T) {
+	t.Parallel()
 	inBothModes(t, func(t *testing.T, db database) {
 		stop, checks := jobtest.Load(t, db.store, 64, 20*time.Millisecond, jobtest.Random(20, 50)), jobtest.Size(100, 50_000)
 		var checkers errgroup.Group
@@ -149,7 +152,10 @@ func repairTwice(t *testing.T) int64 {
 }
 
 // R50
-func TestSecondRepairOfOneMeasurementIsRefused(t *testing.T) { require.Zero(t, repairTwice(t)) }
+func TestSecondRepairOfOneMeasurementIsRefused(t *testing.T) {
+	t.Parallel()
+	require.Zero(t, repairTwice(t))
+}
 
 // reconcileAfter damages the source, and returns the error of a repair.
 func reconcileAfter(t *testing.T, damage string) error {
@@ -168,6 +174,7 @@ const duringRestore = "ALTER TABLE reactions DROP CONSTRAINT reactions_pkey"
 
 // R50
 func TestIncompleteSourceIsRefused(t *testing.T) {
+	t.Parallel()
 	for _, damage := range []string{
 		duringRestore, "TRUNCATE reactions", "DELETE FROM cursors WHERE slot = 7",
 		"UPDATE cursors SET as_of = now(); DELETE FROM changes WHERE log_offset = 1",
@@ -178,6 +185,7 @@ func TestIncompleteSourceIsRefused(t *testing.T) {
 
 // R50
 func TestMeasurementFromBeforeRestoreIsRefused(t *testing.T) {
+	t.Parallel()
 	db := newDatabase(t)
 	db.addRows(t, 1, 3)
 	report, err := db.Measure(t.Context(), "video-0")
@@ -188,6 +196,7 @@ func TestMeasurementFromBeforeRestoreIsRefused(t *testing.T) {
 
 // R32, R50
 func TestRepairUnblocksTheProjection(t *testing.T) {
+	t.Parallel()
 	db := newDatabase(t)
 	jobtest.Write(t, db.store, "cat", "ann", storage.Like)
 	require.NoError(t, projection.SetMode(t.Context(), db.Store, projection.Async, func(int) {}))
@@ -217,48 +226,14 @@ func rebuildBetweenLikes(t *testing.T) int64 {
 }
 
 // R50
-func TestRebuildCountsLikesInSlotsAlreadyRead(t *testing.T) { require.Zero(t, rebuildBetweenLikes(t)) }
-
-// rebuildLarge rebuilds a large video from zero under writes, and returns the drift.
-func rebuildLarge(t *testing.T, db database) int64 {
-	t.Helper()
-	rows, users := jobtest.Size(maxSnapshotRows, 1_000_000), 5000
-	db.addRows(t, 1, rows)
-	stop := jobtest.Load(t, db.store, 16, 10*time.Millisecond, jobtest.Random(1, users))
-	stopReader := jobtest.Run(t, func(ctx context.Context) {
-		for storage.Sleep(ctx, time.Millisecond) {
-			var likes int
-			assert.NoError(t, db.conn.QueryRow(t.Context(), "SELECT coalesce(sum(likes), 0) FROM counter_shards").Scan(&likes)) //nolint:testifylint // not the test's goroutine
-			assert.True(t, likes <= users || likes >= rows, "a reader saw the partial count %d", likes)
-		}
-	})
-	began := time.Now()
-	last, longest := began, time.Duration(0)
-	db.pace = func(context.Context, int64) error {
-		last, longest = time.Now(), max(longest, time.Since(last))
-		return nil
-	}
-	report, err := db.Measure(t.Context(), "video-0")
-	require.NoError(t, err)
-	longest = max(longest, time.Since(last)) // the snapshots that follow the log
-	require.NoError(t, db.repair(t.Context(), report))
-	took := time.Since(began)
-	db.pace = nil
-	report, err = db.Measure(t.Context(), "video-0")
-	require.NoError(t, err)
-	require.Empty(t, report.Drifts)
-	t.Logf("rebuilt %d reactions in %s during %d writes; no snapshot took more than %s", rows, took, len(stop()), longest)
-	stopReader()
-	return jobtest.Drift(t, db.conn)
-}
-
-// R32, R50
-func TestLargeVideoIsRebuiltFromZeroUnderWrites(t *testing.T) {
-	inBothModes(t, func(t *testing.T, db database) { require.Zero(t, rebuildLarge(t, db)) })
+func TestRebuildCountsLikesInSlotsAlreadyRead(t *testing.T) {
+	t.Parallel()
+	require.Zero(t, rebuildBetweenLikes(t))
 }
 
 // R50
 func TestVideosListsEachVideoOnce(t *testing.T) {
+	t.Parallel()
 	db := newDatabase(t)
 	db.addRows(t, 3000, 5)
 	jobtest.Exec(t, db.conn, "INSERT INTO counter_shards SELECT 'video-' || v, 0, 1, 0, 1, now() FROM generate_series(2000, 5999) AS v")

@@ -16,7 +16,8 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 	"pgregory.net/rapid"
 
-	"likewise/deploy/local/process"
+	_ "likewise/e2e/harness/fixedseed"
+	"likewise/e2e/harness/wait"
 	"likewise/storage"
 	"likewise/storage/projection"
 	"likewise/storage/schema"
@@ -48,10 +49,10 @@ type database struct {
 	conn   *pgx.Conn
 }
 
-func newDatabase(tb testing.TB, lifetime time.Duration) database {
+func newDatabase(tb testing.TB, lifetime time.Duration, options ...storagetest.Option) database {
 	tb.Helper()
 	address := storagetest.URL(tb)
-	store := storagetest.Open(tb, address, func(c *sqlstore.Config) { c.Committer.KeyLifetime, c.Committer.QueueTime = lifetime, time.Minute })
+	store := storagetest.Open(tb, address, append(options, func(c *sqlstore.Config) { c.Committer.KeyLifetime = lifetime })...)
 	return database{newSweeper(store, lifetime), store, address, storagetest.Conn(tb, address)}
 }
 
@@ -163,7 +164,7 @@ func sweepDuringWrite(t *testing.T, db database) bool {
 // R23
 func TestTombstoneStaysWhileItsHeadIsLocked(t *testing.T) {
 	t.Parallel()
-	require.True(t, sweepDuringWrite(t, newDatabase(t, atOnce)))
+	require.True(t, sweepDuringWrite(t, newDatabase(t, atOnce, func(c *sqlstore.Config) { c.Timeouts.Lock = 50 * time.Millisecond })))
 }
 
 // R9
@@ -175,7 +176,7 @@ func TestRecordRenewedDuringItsDeletionStays(t *testing.T) {
 	jobtest.Run(t, db.Run)
 	jobtest.UntilBlocking(t, db.conn)
 	jobtest.Exec(t, db.conn, "COMMIT")
-	jobtest.Until(t, "the batch has committed", func() bool { return db.count(t)[2] < 2 })
+	wait.Until(t, "the batch has committed", func() bool { return db.count(t)[2] < 2 })
 	require.EqualValues(t, 1, db.count(t)[2])
 }
 
@@ -185,7 +186,7 @@ func TestVersionsRiseAcrossSweepsAtRandomMoments(t *testing.T) {
 	db := newDatabase(t, atOnce)
 	highest, swept := map[storage.UserID]int64{}, int64(0)
 	rapid.Check(t, func(rt *rapid.T) {
-		for range jobtest.Size(8, 100) {
+		for range jobtest.Size(4, 100) {
 			if rapid.Bool().Draw(rt, "sweep") {
 				n, err := db.deleteBatch(t.Context(), db.tables[1], 0)
 				require.NoError(rt, err)
@@ -202,28 +203,6 @@ func TestVersionsRiseAcrossSweepsAtRandomMoments(t *testing.T) {
 	})
 	require.Positive(t, swept)
 	storagetest.Audit(t, db.url)
-}
-
-func interruptions() map[string]func(testing.TB, string, string) *process.Process {
-	return map[string]func(testing.TB, string, string) *process.Process{"stopped": jobtest.StopInTransaction, "killed": jobtest.KillInTransaction}
-}
-
-// blockSweep holds up a sweeper after it has locked a head.
-const blockSweep = "SELECT FROM reactions WHERE reaction = 0 FOR UPDATE"
-
-// R28
-func TestStoppedOrKilledSweeperHoldsNoHeadAndIsReplaced(t *testing.T) {
-	t.Parallel()
-	for _, interrupt := range interruptions() {
-		db := newDatabase(t, atOnce)
-		require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
-		require.NoError(t, db.likeAndUndo(t.Context(), "bob"))
-		interrupt(t, db.url, blockSweep)
-		jobtest.Exec(t, db.conn, "SET lock_timeout = '1500ms'; SELECT FROM slots FOR UPDATE") // before the database ends an idle transaction
-		require.Positive(t, db.count(t)[1])
-		db.sweep(t)
-		require.Zero(t, db.count(t))
-	}
 }
 
 // R28

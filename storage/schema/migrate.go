@@ -264,7 +264,7 @@ func (d *schemaDB) initDatabase(ctx context.Context, spec Spec, plan ddlData) er
 // Topology reads which region serves each slot. It returns sqldb.ErrNoSchema if the database was not
 // migrated, and a sqldb.ConnectError if it cannot access the database.
 func (m Manager) Topology(ctx context.Context) (storage.Topology, error) {
-	ctx, cancel := context.WithTimeout(ctx, sqldb.ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, m.Timeouts.Read)
 	defer cancel()
 	var t storage.Topology
 	_, err := m.Primary.Query(ctx, m.Reads, func(rows pgx.Rows) (err error) {

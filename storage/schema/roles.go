@@ -14,7 +14,7 @@ import (
 
 // Roles lists the Likewise roles that exist on the server.
 func (m Manager) Roles(ctx context.Context) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, sqldb.ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, m.Timeouts.Read)
 	defer cancel()
 	rows, _ := m.Admin.Query(ctx, m.SQL.Text("read_roles")) // CollectRows returns the error
 	roles, err := pgx.CollectRows(rows, pgx.RowTo[string])
@@ -68,7 +68,7 @@ func createRole(d *sqldb.Traits, name, subject string) Step {
 // The timeouts bound how long a node can hold locks and other resources.
 func limitSteps(d *sqldb.Traits, name string, pool sqldb.PoolKind, subject string) []Step {
 	var steps []Step
-	settings := d.Settings(pool)
+	settings := d.Settings(pool, sqldb.DefaultTimeouts())
 	for _, setting := range slices.Sorted(maps.Keys(settings)) {
 		if !strings.HasSuffix(setting, "_timeout") && setting != "default_transaction_read_only" {
 			continue

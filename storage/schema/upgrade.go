@@ -21,7 +21,7 @@ import (
 // CheckVersion returns nil if the schema is complete and this binary may serve it.
 // Otherwise it returns sqldb.ErrNoSchema, an error of ddl.Version.Check, or a sqldb.ConnectError.
 func (m Manager) CheckVersion(ctx context.Context) error {
-	bounded, cancel := context.WithTimeout(ctx, sqldb.ReadTimeout)
+	bounded, cancel := context.WithTimeout(ctx, m.Timeouts.Read)
 	defer cancel()
 	version, err := scanVersion(m.Admin.QueryRow(bounded, m.SQL.Text("read_version")))
 	if err != nil {

@@ -102,7 +102,7 @@ func TestClassifyStaleMap(t *testing.T) {
 }
 
 // An outage of the database, as opposed to a failure of the session, leaves the session open.
-func TestEndsSessionBySQLState(t *testing.T) {
+func TestClassifyErrorsThatEndSession(t *testing.T) {
 	t.Parallel()
 	for state, ends := range map[string]bool{
 		"55P03": false, "57014": false, "XXC01": false, "XXC02": false, "XXUUU": false, "53200": false, "58C00": false,
@@ -174,10 +174,9 @@ func TestClassifyBrokenConnections(t *testing.T) {
 			act: query, commitSent: Unknown,
 		},
 		"no answer before the deadline": {
-			serve: func(_ *net.TCPConn, b *pgproto3.Backend) { _, _ = b.Receive(); _, _ = b.Receive() },
+			serve: func(c *net.TCPConn, _ *pgproto3.Backend) { _, _ = io.Copy(io.Discard, c) },
 			act: func(ctx context.Context, conn *pgx.Conn) error {
-				ctx, cancel := context.WithTimeout(ctx, 20*time.Millisecond)
-				defer cancel()
+				_ = conn.PgConn().Conn().SetReadDeadline(time.Now()) // pgx sets a past deadline when a context ends
 				return query(ctx, conn)
 			},
 			commitSent: Unknown,
@@ -211,8 +210,7 @@ func TestClassifyBrokenConnections(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
-			defer cancel()
+			ctx := t.Context()
 			conn, err := pgx.Connect(ctx, "postgres://ann@"+scriptedServer(t, c.serve)+"/likewise?sslmode=disable")
 			require.NoError(t, err)
 			defer conn.Close(ctx) //nolint:errcheck // the connection is broken
@@ -226,10 +224,7 @@ func TestClassifyBrokenConnections(t *testing.T) {
 
 func TestClassifyFailedConnect(t *testing.T) {
 	t.Parallel()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	require.NoError(t, ln.Close())
-	_, err = pgx.Connect(t.Context(), "postgres://ann@"+ln.Addr().String()+"/likewise?sslmode=disable")
+	_, err := pgx.Connect(t.Context(), "postgres://ann@127.0.0.1:1/likewise?sslmode=disable")
 	var refused *pgconn.ConnectError
 	require.ErrorAs(t, err, &refused)
 	require.Equal(t, Outage, Classify(err, BeforeCommit))
@@ -257,6 +252,7 @@ func scriptedServer(t *testing.T, serve func(*net.TCPConn, *pgproto3.Backend)) s
 	go func() {
 		defer close(ended)
 		conn, err := ln.Accept()
+		_ = ln.Close() // pgx would wait 15 s for the answer to a cancel request
 		if err != nil {
 			return
 		}
@@ -279,21 +275,21 @@ func scriptedServer(t *testing.T, serve func(*net.TCPConn, *pgproto3.Backend)) s
 	return ln.Addr().String()
 }
 
-func TestLockTimeoutIsRecognized(t *testing.T) {
+func TestClassifyLockTimeout(t *testing.T) {
 	t.Parallel()
 	require.True(t, IsLockTimeout(fmt.Errorf("lock and read: %w", &pgconn.PgError{Code: "55P03"})))
 	require.False(t, IsLockTimeout(&pgconn.PgError{Code: "40P01"}), "a deadlock is not a lock timeout")
 	require.False(t, IsLockTimeout(errors.New("the connection broke")))
 }
 
-func TestUnsupportedExcludesOutages(t *testing.T) {
+func TestClassifyUnsupportedFunctions(t *testing.T) {
 	t.Parallel()
 	require.True(t, unsupported(&pgconn.PgError{Code: "0A000"}))
 	require.False(t, unsupported(&pgconn.PgError{Code: "57P01"}))
 	require.False(t, unsupported(nil))
 }
 
-func TestUnavailableKeepsErrorOfStatement(t *testing.T) {
+func TestClassifyReadErrors(t *testing.T) {
 	t.Parallel()
 	syntax := &pgconn.PgError{Code: "42601"}
 	require.Same(t, syntax, Unavailable(syntax))

@@ -68,10 +68,10 @@ func parseHLC(text string) (time.Time, error) {
 // needs the slot's value to query only the region that stores the slot.
 const CustomPlans = "force_custom_plan"
 
-func cockroachSettings(r PoolKind) map[string]string {
+func cockroachSettings(r PoolKind, t Timeouts) map[string]string {
 	settings := map[string]string{"application_name": string(r)}
 	if r != PoolWrite || guard.SessionLimits {
-		settings = limitsOf(r)
+		settings = limitsOf(r, t)
 	}
 	settings["plan_cache_mode"] = CustomPlans
 	return settings

@@ -36,7 +36,7 @@ func (a fakeRow) Scan(into ...any) error {
 	return a.err
 }
 
-func TestBatchLimitFollowsCockroachPipelineSetting(t *testing.T) {
+func TestCockroachBatchLimitFollowsPipelineSetting(t *testing.T) {
 	t.Parallel()
 	const older = "kv.transaction.write_pipelining_max_batch_size"
 	for name, c := range map[string]struct {
@@ -63,7 +63,7 @@ func TestBatchLimitFollowsCockroachPipelineSetting(t *testing.T) {
 	require.Equal(t, 512, pipelinedTarget/pairsPerWrite, "the advised setting fits the default batch limit")
 }
 
-func TestHybridLogicalTimesAreRoundedUp(t *testing.T) {
+func TestCockroachTimestampsAreRoundedUp(t *testing.T) {
 	t.Parallel()
 	at := func(micros int64) time.Time { return time.UnixMicro(micros).UTC() }
 	for text, want := range map[string]time.Time{
@@ -94,7 +94,7 @@ func TestSessionSettings(t *testing.T) { // R57
 		t.Run(string(d.Name), func(t *testing.T) {
 			t.Parallel()
 			for _, r := range d.PoolKinds() {
-				settings := d.Settings(r)
+				settings := d.Settings(r, DefaultTimeouts())
 				require.Equal(t, string(r), settings["application_name"])
 				require.NotEmpty(t, settings["statement_timeout"], r)
 				reads := r == PoolRead || r == PoolStale || r == poolProbe
@@ -102,11 +102,11 @@ func TestSessionSettings(t *testing.T) { // R57
 				require.Equal(t, !reads, settings["idle_in_transaction_session_timeout"] != "", r)
 				require.Equal(t, !reads, settings["lock_timeout"] != "", r)
 			}
-			require.Equal(t, "1000", d.Settings(PoolStale)["statement_timeout"])
+			require.Equal(t, "1000", d.Settings(PoolStale, DefaultTimeouts())["statement_timeout"])
 			require.Equal(t, d.FollowerReads, slices.Contains(d.PoolKinds(), poolProbe))
 		})
 	}
-	require.Equal(t, "force_custom_plan", cockroachDB().Settings(PoolWrite)["plan_cache_mode"], "a plan must know its slot to know its region")
+	require.Equal(t, "force_custom_plan", cockroachDB().Settings(PoolWrite, DefaultTimeouts())["plan_cache_mode"], "a plan must know its slot to know its region")
 }
 
 func TestFollowerURL(t *testing.T) {

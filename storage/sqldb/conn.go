@@ -98,25 +98,16 @@ func isRetryableRead(err error) bool {
 	return broke || IsShutdown(err) || Classify(err, BeforeCommit) == Restart
 }
 
-const (
-	// AttemptTimeout limits one attempt on the client side. The database's own timeouts are
-	// shorter, so this one only fires when the network link is dead.
-	AttemptTimeout = 5 * time.Second
-	// acquireTimeout limits the wait for a new or pooled connection. The pool has a connection
-	// for every possible transaction, so a timeout means that the database does not answer. The
-	// timeout is short enough for callers to receive the error before their deadline.
-	acquireTimeout = connectTimeout + pingTimeout
-)
-
 var (
-	// ErrAttemptTimeout means that a transaction took longer than AttemptTimeout.
+	// ErrAttemptTimeout means that a transaction took longer than Timeouts.Attempt.
 	ErrAttemptTimeout = errors.New("transaction attempt timed out")
 	errAcquireTimeout = errors.New("timed out waiting for a database connection")
 )
 
-// Acquire takes a connection from the pool, or opens a new one.
-func Acquire(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, acquireTimeout, errAcquireTimeout)
+// Acquire takes a connection from the pool, or opens a new one. The pool has a connection for
+// every possible transaction, so a timeout means that the database does not answer.
+func (db *DB) Acquire(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, db.Timeouts.connectAndPing(), errAcquireTimeout)
 	defer cancel()
 	conn, err := pool.Acquire(ctx)
 	if err != nil {
@@ -126,12 +117,12 @@ func Acquire(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
 }
 
 // Release rolls back any open transaction and returns the connection to the pool.
-func Release(ctx context.Context, conn *pgxpool.Conn) {
+func (db *DB) Release(ctx context.Context, conn *pgxpool.Conn) {
 	defer conn.Release() // destroys a connection that is broken or still in a transaction
 	if conn.Conn().IsClosed() || conn.Conn().PgConn().TxStatus() == 'I' {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pingTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), db.Timeouts.Ping)
 	defer cancel()
 	_, _ = conn.Exec(ctx, RollbackSQL) // on failure, Release closes the connection, which also rolls back
 }

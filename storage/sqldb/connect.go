@@ -178,7 +178,13 @@ func isNetworkError(err error) bool {
 
 // Target holds the address and user of a database, so that connection errors can name them.
 type Target struct {
-	Config *pgx.ConnConfig
+	Config   *pgx.ConnConfig
+	Timeouts Timeouts
+}
+
+// targetOf returns the database that a pool connects to.
+func (db *DB) targetOf(pool *pgxpool.Pool) Target {
+	return Target{pool.Config().ConnConfig, db.Timeouts}
 }
 
 // connectError returns a ConnectError for the target.
@@ -236,7 +242,7 @@ const sslRequest = 80877103
 // refusesTLS reports whether the server rejects an SSLRequest. It sends its own request,
 // because the driver has no error type for this rejection.
 func (t Target) refusesTLS(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	ctx, cancel := context.WithTimeout(ctx, t.Timeouts.Ping)
 	defer cancel()
 	network, addr := pgconn.NetworkAddress(t.Config.Host, t.Config.Port)
 	conn, err := (&net.Dialer{}).DialContext(ctx, network, addr)
@@ -259,7 +265,7 @@ func (t Target) refusesTLS(ctx context.Context) bool {
 
 // detect connects and returns the dialect. On PostgreSQL it also returns a pooler detector for each URL.
 func (t Target) detect(ctx context.Context, cfg Config) (*Traits, map[string]*pooler.Detector, error) {
-	bounded, cancel := context.WithTimeoutCause(ctx, connectTimeout+pingTimeout, ErrNoAnswer)
+	bounded, cancel := context.WithTimeoutCause(ctx, t.Timeouts.connectAndPing(), ErrNoAnswer)
 	defer cancel()
 	unprepared := t.Config.Copy()
 	unprepared.DefaultQueryExecMode = pgx.QueryExecModeExec // a named statement would stay in a pooler's server session
@@ -288,7 +294,7 @@ const ReadOnlySQL = "SHOW transaction_read_only"
 
 // checkWritable connects and checks that the database accepts writes.
 func (db *DB) checkWritable(ctx context.Context, cfg Config) error {
-	bounded, cancel := context.WithTimeoutCause(ctx, connectTimeout+pingTimeout, ErrNoAnswer)
+	bounded, cancel := context.WithTimeoutCause(ctx, db.Timeouts.connectAndPing(), ErrNoAnswer)
 	defer cancel()
 	var readOnly string
 	if err := db.Writes.QueryRow(bounded, ReadOnlySQL).Scan(&readOnly); err != nil {
@@ -302,9 +308,9 @@ func (db *DB) checkWritable(ctx context.Context, cfg Config) error {
 
 // checkReader checks that strong reads and writes go to the same database.
 func (db *DB) checkReader(ctx context.Context) error {
-	bounded, cancel := context.WithTimeoutCause(ctx, connectTimeout+pingTimeout, ErrNoAnswer)
+	bounded, cancel := context.WithTimeoutCause(ctx, db.Timeouts.connectAndPing(), ErrNoAnswer)
 	defer cancel()
-	reader := Target{db.Reads.Config().ConnConfig}
+	reader := db.targetOf(db.Reads)
 	readID, err := db.databaseID(bounded, db.Reads)
 	if err != nil {
 		return reader.Explain(ctx, err)

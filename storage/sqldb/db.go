@@ -25,6 +25,7 @@ type Config struct {
 	ReadOnly        bool
 	MaxClockOffset  time.Duration
 	ReadConnections int
+	Timeouts        Timeouts
 	// WriteConnections returns the size of the write pool, once the kind of database is known.
 	WriteConnections func(*Traits) int
 	Registerer       prometheus.Registerer
@@ -49,6 +50,7 @@ type DB struct {
 	placementLoader *placementLoader // nil unless the database places rows in regions
 	Heartbeat       *Heartbeat
 	Log             *zap.Logger
+	Timeouts        Timeouts
 	// Loops are background tasks, such as the heartbeat. sqlstore.Store.Run runs them until all
 	// accepted writes have finished.
 	Loops []func(context.Context)
@@ -62,12 +64,6 @@ const (
 	// maxConcurrentLogins limits how many connections a DB opens at once, so that logins do not
 	// overload a recovering server.
 	maxConcurrentLogins = 4
-	// connectTimeout bounds opening one database connection, including the login.
-	connectTimeout = 3 * time.Second
-	// pingTimeout bounds one trivial round trip to the database.
-	pingTimeout = time.Second
-	// ReadTimeout bounds one read from the primary.
-	ReadTimeout = 4 * time.Second
 	// snapshotInterval is how often a node measures the age of PostgreSQL's oldest open snapshot. An
 	// open snapshot slows writes only after minutes.
 	snapshotInterval = 5 * time.Second
@@ -78,7 +74,7 @@ const (
 
 // Open connects, and checks that the database accepts writes. The caller closes the DB.
 func Open(ctx context.Context, cfg Config) (*DB, error) {
-	db := &DB{clock: &storage.Clock{}, Log: cfg.Log}
+	db := &DB{clock: &storage.Clock{}, Log: cfg.Log, Timeouts: cfg.Timeouts}
 	if err := db.open(ctx, cfg); err != nil {
 		db.Close()
 		return nil, err
@@ -87,11 +83,11 @@ func Open(ctx context.Context, cfg Config) (*DB, error) {
 }
 
 func (db *DB) open(ctx context.Context, cfg Config) error {
-	parsed, err := ParseURL(cfg.URL)
+	parsed, err := ParseURL(cfg.URL, cfg.Timeouts)
 	if err != nil {
 		return err
 	}
-	db.Target = Target{parsed.ConnConfig}
+	db.Target = Target{parsed.ConnConfig, cfg.Timeouts}
 	d, poolers, err := db.Target.detect(ctx, cfg)
 	if err != nil {
 		return err
@@ -124,7 +120,7 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 			continue
 		}
 		o := poolOptions{
-			settings: d.Settings(p.role), size: p.size, shuffleHosts: d.gateways,
+			settings: d.Settings(p.role, cfg.Timeouts), timeouts: cfg.Timeouts, size: p.size, shuffleHosts: d.gateways,
 			writes: p.role == PoolWrite || p.role == PoolAdmin, pooler: poolers[p.url],
 		}
 		switch p.role {
@@ -159,7 +155,7 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 		db.Loops = append(db.Loops, oldsnapshot.New(db.Reads, snapshotInterval, cfg.Registerer).Run)
 	}
 	if d.OneSlot {
-		db.placementLoader = &placementLoader{sql: db.SQL, log: cfg.Log, read: func(ctx context.Context) (int64, storage.SlotRegions, error) {
+		db.placementLoader = &placementLoader{sql: db.SQL, log: cfg.Log, timeout: cfg.Timeouts.Placement, read: func(ctx context.Context) (int64, storage.SlotRegions, error) {
 			return scanPlacement(db.Reads.Query(ctx, db.SQL.Text(ReadPlacement)))
 		}}
 		db.Loops = append(db.Loops, db.placementLoader.run)
@@ -174,7 +170,7 @@ func (db *DB) Connect(ctx context.Context, settings map[string]string) (*pgx.Con
 		return nil, db.Target.Explain(ctx, err)
 	}
 	if db.pooler.Pooled() {
-		installDialer(cfg, poolOptions{pooler: db.pooler}, func(string) {}) // sends no cancel requests
+		installDialer(cfg, poolOptions{pooler: db.pooler, timeouts: db.Timeouts}, func(string) {}) // sends no cancel requests
 	}
 	conn, err := pgx.ConnectConfig(ctx, cfg)
 	if err != nil {
@@ -188,7 +184,7 @@ func (db *DB) BatchLimit(ctx context.Context, configured int) int {
 	if db.SQL.Traits.BatchLimit == nil {
 		return configured
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, connectTimeout+pingTimeout, ErrNoAnswer)
+	ctx, cancel := context.WithTimeoutCause(ctx, db.Timeouts.connectAndPing(), ErrNoAnswer)
 	defer cancel()
 	limit, advice := db.SQL.Traits.BatchLimit(ctx, db.Admin)
 	if advice != "" {
@@ -209,7 +205,7 @@ func (db *DB) Clock() *storage.Clock { return db.clock }
 
 // Now returns the time of the database's clock.
 func (db *DB) Now(ctx context.Context) (time.Time, error) {
-	ctx, cancel := context.WithTimeout(ctx, ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, db.Timeouts.Read)
 	defer cancel()
 	var now time.Time
 	if err := db.Reads.QueryRow(ctx, db.SQL.Traits.Now).Scan(&now); err != nil {

@@ -57,45 +57,23 @@ const (
 	poolHeartbeat PoolKind = "likewise-heartbeat" // the heartbeat, which other queries must not delay
 )
 
-// Timeouts of database sessions. The idle and lock timeouts free the locks of a node that stops
-// between a transaction's two round trips. For a healthy node that gap is a millisecond.
-const (
-	idleInTransactionTimeout = 2 * time.Second
-	lockTimeout              = 3 * time.Second
-	StatementTimeout         = 4 * time.Second
-	staleTimeout             = time.Second // follower reads; after this long the caller should try the primary
-)
-
 // limitsOf returns a pool's timeouts and other session settings common to both databases.
-func limitsOf(r PoolKind) map[string]string {
+func limitsOf(r PoolKind, t Timeouts) map[string]string {
 	limits := map[string]string{
 		"application_name":  string(r),
-		"statement_timeout": milliseconds(r.statementTimeout()),
+		"statement_timeout": milliseconds(t.statement(r)),
 	}
 	if r.reads() {
 		limits["default_transaction_read_only"] = "on"
 		return limits
 	}
-	limits["idle_in_transaction_session_timeout"] = milliseconds(idleInTransactionTimeout)
-	limits["lock_timeout"] = milliseconds(min(lockTimeout, r.statementTimeout()))
+	limits["idle_in_transaction_session_timeout"] = milliseconds(t.IdleInTransaction)
+	limits["lock_timeout"] = milliseconds(min(t.Lock, t.statement(r)))
 	return limits
 }
 
 // reads reports whether pools of this kind are read-only.
 func (r PoolKind) reads() bool { return r == PoolRead || r == PoolStale || r == poolProbe }
-
-func (r PoolKind) statementTimeout() time.Duration {
-	switch r {
-	case PoolStale:
-		return staleTimeout
-	case poolProbe:
-		return ProbeTimeout
-	case poolHeartbeat:
-		return heartbeatTimeout
-	default:
-		return StatementTimeout
-	}
-}
 
 // The statements that end a transaction, on both databases.
 const (
@@ -154,7 +132,7 @@ type Traits struct {
 	// maxAge is how old counts may be by default.
 	maxAge time.Duration
 	// Settings returns the session settings for a kind of connection pool.
-	Settings func(PoolKind) map[string]string
+	Settings func(PoolKind, Timeouts) map[string]string
 }
 
 // WithSchema returns a copy of the traits whose statements use the tables in schema.
@@ -242,10 +220,5 @@ func (d *Traits) clockUncertainty(offset time.Duration) time.Duration {
 	}
 	return 0 // one primary, one clock
 }
-
-// ProbeTimeout is the statement timeout of a trial follower read. The server enforces it, so the
-// connection survives a blocked read. A partitioned region must keep its connections, because
-// new logins may fail.
-const ProbeTimeout = 400 * time.Millisecond
 
 func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }

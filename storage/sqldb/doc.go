@@ -1,6 +1,7 @@
 // Package sqldb talks to PostgreSQL or CockroachDB.
 //
 //	db.go          opens one connection pool for each kind of work; pool.go configures a pool
+//	timeouts.go    how long each wait for the database may take
 //	sql/           every query, in a folder for its kind; statements.go renders them
 //	dialect.go     how the databases differ, with postgres.go and cockroach.go
 //	classify.go    which SQLSTATE means retry, outage or unknown outcome

@@ -14,18 +14,16 @@ import (
 	"likewise/storage"
 )
 
-const (
-	// heartbeatInterval is the pause between two heartbeats of a node. The first node to find
-	// the heartbeat row older than two intervals updates the row.
-	heartbeatInterval = 200 * time.Millisecond
-	heartbeatTimeout  = time.Second
-)
+// heartbeatInterval is the pause between two heartbeats of a node. The first node to find
+// the heartbeat row older than two intervals updates the row.
+const heartbeatInterval = 200 * time.Millisecond
 
 // Heartbeat tracks the primary's clock and health, and updates the heartbeat row that
 // standbys replay. Every node runs one, with or without a follower. It has its own
 // connection, so that the node's other work cannot block it.
 type Heartbeat struct {
 	query   func(context.Context) (heartbeatReading, error)
+	timeout time.Duration
 	clock   *storage.Clock
 	MinAsOf *MinAsOf
 	failing prometheus.Gauge
@@ -57,6 +55,7 @@ func newHeartbeat(ask func(context.Context) (heartbeatReading, error), clock *st
 	f := promauto.With(cfg.Registerer)
 	h := &Heartbeat{
 		query:   ask,
+		timeout: cfg.Timeouts.Heartbeat,
 		clock:   clock,
 		MinAsOf: floor,
 		failing: f.NewGauge(prometheus.GaugeOpts{
@@ -74,7 +73,7 @@ func newHeartbeat(ask func(context.Context) (heartbeatReading, error), clock *st
 }
 
 func (db *DB) sendHeartbeat(ctx context.Context) (heartbeatReading, error) {
-	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout)
+	ctx, cancel := context.WithTimeout(ctx, db.Timeouts.Heartbeat)
 	defer cancel()
 	var b heartbeatReading
 	var last *time.Time
@@ -130,7 +129,7 @@ func (h *Heartbeat) outage() (time.Duration, error) {
 func (h *Heartbeat) recordFailure(err error) {
 	last := h.status.Load()
 	next := *last
-	next.err, next.closed = err, time.Since(last.lastSuccess) > heartbeatTimeout
+	next.err, next.closed = err, time.Since(last.lastSuccess) > h.timeout
 	h.status.Store(&next)
 	if next.closed && !last.closed {
 		close(next.down)
@@ -177,13 +176,13 @@ func (db *DB) Outage() time.Duration {
 // enough: failing fast by mistake for a few hundred milliseconds costs less than making
 // every caller wait another second in a real outage.
 func (h *Heartbeat) Err() error {
-	if downtime, cause := h.outage(); downtime > heartbeatTimeout {
+	if downtime, cause := h.outage(); downtime > h.timeout {
 		return &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: cause}
 	}
 	return nil
 }
 
-// Down returns a channel that is closed when heartbeats to the primary have failed for longer than heartbeatTimeout.
+// Down returns a channel that is closed when heartbeats to the primary have failed for longer than Timeouts.Heartbeat.
 func (h *Heartbeat) Down() <-chan struct{} { return h.status.Load().down }
 
 // ReadContext applies the timeout of a strong read, which is shorter during an outage.
@@ -191,7 +190,7 @@ func (db *DB) ReadContext(ctx context.Context) (context.Context, context.CancelF
 	if db.Heartbeat.Err() != nil {
 		return context.WithTimeout(ctx, OutageGracePeriod)
 	}
-	return context.WithTimeout(ctx, ReadTimeout)
+	return context.WithTimeout(ctx, db.Timeouts.Read)
 }
 
 // ReadError returns the error to report for a failed strong read. If the read timed out while the

@@ -73,7 +73,7 @@ func startHeartbeat(t *testing.T) heartbeatFixture {
 	t.Helper()
 	core, logs := observer.New(zapcore.InfoLevel)
 	db := &fakePrimary{}
-	p := newHeartbeat(nil, &storage.Clock{}, &MinAsOf{}, Config{Log: zap.New(core), Registerer: prometheus.NewRegistry()})
+	p := newHeartbeat(nil, &storage.Clock{}, &MinAsOf{}, Config{Timeouts: DefaultTimeouts(), Log: zap.New(core), Registerer: prometheus.NewRegistry()})
 	p.query = db.query
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan struct{})

@@ -18,18 +18,17 @@ import (
 )
 
 const (
-	// dialTimeout bounds the TCP handshake with one host, which takes one round trip. A longer
-	// wait means that the host is down or a packet was lost, so dialing again is better.
-	dialTimeout = time.Second
 	// keepAliveIdle is how long a connection is idle before the first TCP keep-alive probe.
 	keepAliveIdle = 3 * time.Second
 	// closeTimeout bounds the cleanup of a connection that has timed out.
 	closeTimeout = 500 * time.Millisecond
 )
 
-func keepAliveDialer() net.Dialer {
+// keepAliveDialer returns a dialer whose TCP handshake must end within timeout. A longer wait means
+// that the host is down or a packet was lost, so dialing again is better.
+func keepAliveDialer(timeout time.Duration) net.Dialer {
 	keepAlive := net.KeepAliveConfig{Enable: true, Idle: keepAliveIdle, Interval: keepAliveIdle / 3, Count: 3}
-	return net.Dialer{Timeout: dialTimeout, KeepAliveConfig: keepAlive, Control: setUserTimeout}
+	return net.Dialer{Timeout: timeout, KeepAliveConfig: keepAlive, Control: setUserTimeout}
 }
 
 // netDialer opens the network connections of one database connection.
@@ -46,11 +45,12 @@ func keepAliveDialer() net.Dialer {
 // No cancel request goes to a pooler: PgBouncer 1.18 crashes if the client closes that
 // connection before the request has reached the server.
 type netDialer struct {
-	dialer      net.Dialer
-	allowCancel bool              // statements may be cancelled
-	hostnames   map[string]string // by address; written only while connecting
-	logins      chan struct{}     // semaphore that limits concurrent logins; nil: no limit
-	connected   atomic.Bool       // later dials are cancel requests
+	dialer         net.Dialer
+	connectTimeout time.Duration
+	allowCancel    bool              // statements may be cancelled
+	hostnames      map[string]string // by address; written only while connecting
+	logins         chan struct{}     // semaphore that limits concurrent logins; nil: no limit
+	connected      atomic.Bool       // later dials are cancel requests
 }
 
 // errNoCancel fails the dial for a cancel request. Cancelling a COMMIT that waits for standbys
@@ -67,7 +67,10 @@ var errLoginWait = fmt.Errorf("%w: too many concurrent logins", context.Deadline
 // otherwise log in at once. Each login costs the server a process and a password check, so
 // on a busy server all logins would time out and start again.
 func installDialer(cfg *pgx.ConnConfig, o poolOptions, onConnect func(hostPort string)) {
-	w := &netDialer{dialer: keepAliveDialer(), allowCancel: !o.writes && !o.pooler.Pooled(), hostnames: make(map[string]string), logins: o.logins}
+	w := &netDialer{
+		dialer: keepAliveDialer(o.timeouts.Ping), connectTimeout: o.timeouts.Connect,
+		allowCancel: !o.writes && !o.pooler.Pooled(), hostnames: make(map[string]string), logins: o.logins,
+	}
 	lookUp := cfg.LookupFunc
 	cfg.LookupFunc = func(ctx context.Context, host string) ([]string, error) {
 		addrs, err := lookUp(ctx, host)
@@ -112,7 +115,7 @@ func (w *netDialer) nameOf(addr string) string {
 }
 
 func (w *netDialer) dial(ctx context.Context, network, addr string) (*netConn, error) {
-	if w.connected.Load() || isCancelDial(ctx) {
+	if w.connected.Load() || w.isCancelDial(ctx) {
 		return w.dialToCancel(ctx, network, addr)
 	}
 	release, err := w.acquireLogin(ctx)
@@ -129,9 +132,9 @@ func (w *netDialer) dial(ctx context.Context, network, addr string) (*netConn, e
 
 // isCancelDial reports whether pgx dials to cancel a connection attempt that timed out.
 // pgx uses a longer deadline for a cancel request than for connecting.
-func isCancelDial(ctx context.Context) bool {
+func (w *netDialer) isCancelDial(ctx context.Context) bool {
 	end, ok := ctx.Deadline()
-	return ok && time.Until(end) > connectTimeout
+	return ok && time.Until(end) > w.connectTimeout
 }
 
 func (w *netDialer) dialToCancel(ctx context.Context, network, addr string) (*netConn, error) {

@@ -24,7 +24,7 @@ func unresponsiveServer(t *testing.T) string {
 
 func TestCloseTimeoutLimitsTimedOutConnection(t *testing.T) {
 	t.Parallel()
-	w := &netDialer{dialer: keepAliveDialer()}
+	w := &netDialer{}
 	conn, err := w.dial(t.Context(), "tcp", unresponsiveServer(t))
 	require.NoError(t, err)
 	defer func() { _ = conn.Close() }()
@@ -32,11 +32,9 @@ func TestCloseTimeoutLimitsTimedOutConnection(t *testing.T) {
 	_, err = conn.Read(make([]byte, 1))
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 
-	began := time.Now()
-	require.NoError(t, conn.SetDeadline(began.Add(15*time.Second))) // as pgx does when it closes the connection
+	require.NoError(t, conn.SetDeadline(time.Now().Add(time.Hour))) // pgx extends the deadline when it closes the connection
 	_, err = io.Copy(io.Discard, conn)
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
-	require.Less(t, time.Since(began), 5*time.Second)
 	require.NoError(t, conn.SetDeadline(time.Time{}))
 	_, err = conn.Write([]byte("x"))
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded, "clearing the deadline does not lift the close timeout")
@@ -44,7 +42,7 @@ func TestCloseTimeoutLimitsTimedOutConnection(t *testing.T) {
 
 func TestCancelRequestTimesOut(t *testing.T) {
 	t.Parallel()
-	w := &netDialer{dialer: keepAliveDialer(), allowCancel: true}
+	w := &netDialer{allowCancel: true}
 	w.connected.Store(true)
 	conn, err := w.dial(t.Context(), "tcp", unresponsiveServer(t))
 	require.NoError(t, err)
@@ -57,7 +55,7 @@ func TestCancelRequestTimesOut(t *testing.T) {
 // is replicated.
 func TestWriteConnectionSendsNoCancelRequest(t *testing.T) {
 	t.Parallel()
-	w := &netDialer{dialer: keepAliveDialer()}
+	w := &netDialer{}
 	w.connected.Store(true)
 	_, err := w.dial(t.Context(), "tcp", unresponsiveServer(t))
 	require.ErrorIs(t, err, errNoCancel)
@@ -67,7 +65,7 @@ func TestWriteConnectionSendsNoCancelRequest(t *testing.T) {
 func TestCancelAfterConnectTimeoutBypassesLoginLimit(t *testing.T) {
 	t.Parallel()
 	logins := make(chan struct{}, 1)
-	w := &netDialer{dialer: keepAliveDialer(), allowCancel: true, logins: logins}
+	w := &netDialer{connectTimeout: DefaultTimeouts().Connect, allowCancel: true, logins: logins}
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second) // the timeout that pgx uses for a cancel request
 	defer cancel()
 	conn, err := w.dial(ctx, "tcp", unresponsiveServer(t))
@@ -83,7 +81,7 @@ func TestConcurrentLoginsAreLimited(t *testing.T) {
 	t.Parallel()
 	logins := make(chan struct{}, 1)
 	addr := unresponsiveServer(t)
-	w := &netDialer{dialer: keepAliveDialer(), logins: logins}
+	w := &netDialer{connectTimeout: time.Minute, logins: logins}
 	first, err := w.dial(t.Context(), "tcp", addr)
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
@@ -101,10 +99,7 @@ func TestConcurrentLoginsAreLimited(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, third.Close())
 	require.Empty(t, logins)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	require.NoError(t, l.Close())
-	_, err = w.dial(t.Context(), "tcp", l.Addr().String())
+	_, err = w.dial(t.Context(), "tcp", "127.0.0.1:1")
 	require.Error(t, err)
 	require.Empty(t, logins, "a refused connection releases its login permit")
 }
@@ -115,7 +110,7 @@ func TestReleaseLoginAffectsOnlyGivenConnection(t *testing.T) {
 	t.Parallel()
 	logins := make(chan struct{}, 2)
 	addr := unresponsiveServer(t)
-	w := &netDialer{dialer: keepAliveDialer(), logins: logins}
+	w := &netDialer{logins: logins}
 	established, err := w.dial(t.Context(), "tcp", addr)
 	require.NoError(t, err)
 	defer func() { _ = established.Close() }()

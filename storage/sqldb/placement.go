@@ -123,7 +123,6 @@ func PlacementColumn(number int64) string {
 }
 
 const (
-	placementTimeout = 2 * time.Second
 	// placementWait and placementWaitMax bound the backoff between reads of a slot-to-region map
 	// that is unreadable or not yet active. Writes continue meanwhile.
 	placementWait    = 250 * time.Millisecond
@@ -132,9 +131,10 @@ const (
 
 // placementLoader keeps a node's copy of the placement, the region of each slot's rows, up to date.
 type placementLoader struct {
-	sql  *Catalog
-	read func(context.Context) (number int64, homes storage.SlotRegions, err error)
-	log  *zap.Logger
+	sql     *Catalog
+	read    func(context.Context) (number int64, homes storage.SlotRegions, err error)
+	log     *zap.Logger
+	timeout time.Duration // of one read
 
 	failing atomic.Bool // the last read failed, and the failure was logged
 }
@@ -149,7 +149,7 @@ func (p *placementLoader) logFirstFailure(err error) {
 // load reads the active slot-to-region map and renders the SQL statements for each region. It
 // reports whether write statements now filter by region, which shortens their query plans.
 func (p *placementLoader) load(ctx context.Context) (placed bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, placementTimeout)
+	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
 	number, homes, err := p.read(ctx)
 	if err != nil {

@@ -17,13 +17,6 @@ import (
 	"likewise/storage"
 )
 
-func TestPlacementColumns(t *testing.T) {
-	t.Parallel()
-	require.Equal(t, "home_region", PlacementColumn(1))
-	require.Equal(t, "home_region_2", PlacementColumn(2))
-	require.Equal(t, "home_region_10", PlacementColumn(10))
-}
-
 // scriptedPlacement is a fake database that returns the placement number or error set by the test.
 type scriptedPlacement struct {
 	mu     sync.Mutex
@@ -55,7 +48,7 @@ func (s *scriptedPlacement) read(context.Context) (int64, storage.SlotRegions, e
 func withPlacementLoader(t *testing.T, db *scriptedPlacement, test func(t *testing.T, p *placementLoader)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		p := &placementLoader{sql: newTestCatalog(t, cockroachDB()), read: db.read, log: zap.NewNop()}
+		p := &placementLoader{sql: newTestCatalog(t, cockroachDB()), read: db.read, timeout: time.Second, log: zap.NewNop()}
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan struct{})
 		go func() {

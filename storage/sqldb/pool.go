@@ -13,13 +13,13 @@ import (
 
 // ParseURL parses a connection string, and sets the connect timeout and TCP keep-alive. Its
 // error omits the string, which may hold a password.
-func ParseURL(url string) (*pgxpool.Config, error) {
+func ParseURL(url string, timeouts Timeouts) (*pgxpool.Config, error) {
 	cfg, err := pgxpool.ParseConfig(url)
 	if err != nil {
 		return nil, fmt.Errorf("open storage: %w", errURL)
 	}
-	cfg.ConnConfig.ConnectTimeout = connectTimeout
-	dialer := keepAliveDialer()
+	cfg.ConnConfig.ConnectTimeout = timeouts.Connect
+	dialer := keepAliveDialer(timeouts.Ping)
 	cfg.ConnConfig.DialFunc = dialer.DialContext
 	return cfg, nil
 }
@@ -28,6 +28,7 @@ func ParseURL(url string) (*pgxpool.Config, error) {
 type poolOptions struct {
 	settings map[string]string // of each session
 	pooler   *pooler.Detector  // applies the session settings, with or without a connection pooler
+	timeouts Timeouts
 	size     int
 	// accept, if not nil, may reject a host of the URL. The driver then tries the next host.
 	accept pgconn.ValidateConnectFunc
@@ -60,7 +61,7 @@ func (o poolOptions) prepare(ctx context.Context, cfg *pgx.ConnConfig) error {
 }
 
 func openPool(ctx context.Context, url string, o poolOptions) (*pgxpool.Pool, error) {
-	cfg, err := ParseURL(url)
+	cfg, err := ParseURL(url, o.timeouts)
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +71,7 @@ func openPool(ctx context.Context, url string, o poolOptions) (*pgxpool.Pool, er
 		cfg.ConnConfig.ValidateConnect = o.accept
 	}
 	cfg.BeforeConnect = o.prepare
-	cfg.PingTimeout = pingTimeout
+	cfg.PingTimeout = o.timeouts.Ping
 	cfg.MaxConnLifetime, cfg.MaxConnLifetimeJitter = connLifetime, connLifetime/5
 	pool, err := pgxpool.NewWithConfig(ctx, cfg)
 	if err != nil {

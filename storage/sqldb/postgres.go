@@ -53,24 +53,19 @@ func scanTimestamp(row pgx.Row) (t time.Time, err error) { return t, row.Scan(&t
 // tcpUserTimeout is how long sent data may stay unacknowledged before the connection is closed.
 const tcpUserTimeout = 3 * time.Second
 
-func postgresSettings(r PoolKind) map[string]string {
+func postgresSettings(r PoolKind, t Timeouts) map[string]string {
 	if r == PoolWrite && !guard.SessionLimits {
 		return map[string]string{"application_name": string(r)}
 	}
-	settings := withKeepAlive(withIndexLookups(limitsOf(r)))
+	settings := withKeepAlive(withIndexLookups(limitsOf(r, t)))
 	if r == PoolAdmin {
 		settings["row_security"] = "off" // a policy that hides rows must fail a recount, not lower it
 	}
 	if r == PoolWrite {
-		settings["lock_timeout"] = milliseconds(HeadTimeout)
+		settings["lock_timeout"] = milliseconds(t.HeadLock)
 	}
 	return settings
 }
-
-// HeadTimeout is how long a batch waits for a slot's head, the row that every write to the slot
-// locks first. Other transactions normally hold a head for one commit only. The timeout exceeds
-// deadlock_timeout (1 s); otherwise a deadlock would be reported as a lock timeout.
-const HeadTimeout = 1500 * time.Millisecond
 
 // withKeepAlive adds TCP settings with which PostgreSQL detects a dead client within 3 s, and releases
 // the client's locks. Unlike the idle transaction timeout, these settings also work in the middle of a

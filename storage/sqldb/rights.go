@@ -23,7 +23,7 @@ func (db *DB) CheckRights(ctx context.Context) error {
 	if err := db.checkRights(ctx, db.Writes, db.Target, WriteRole); err != nil {
 		return err
 	}
-	if err := db.checkRights(ctx, db.Reads, Target{db.Reads.Config().ConnConfig}, ReadRole); err != nil {
+	if err := db.checkRights(ctx, db.Reads, db.targetOf(db.Reads), ReadRole); err != nil {
 		return err
 	}
 	if db.Stale == nil {
@@ -38,7 +38,7 @@ var ErrSweepsOtherDatabase = errors.New("--sweep-url does not lead to the databa
 // CheckSweep checks that the user of Config.SweepURL may delete old rows. On PostgreSQL it also
 // checks that the URL leads to the primary. Missing rights are a ConnectError.
 func (db *DB) CheckSweep(ctx context.Context) error {
-	sweeper := Target{db.Sweeps.Config().ConnConfig}
+	sweeper := db.targetOf(db.Sweeps)
 	if err := db.Sweep(ctx, func(context.Context, *Tx) error { return nil }); err != nil {
 		return fmt.Errorf("--sweep-url: %w", sweeper.Explain(ctx, err))
 	}
@@ -50,7 +50,7 @@ func (db *DB) CheckSweep(ctx context.Context) error {
 }
 
 func (db *DB) checkRights(ctx context.Context, pool *pgxpool.Pool, of Target, role string) error {
-	bounded, cancel := context.WithTimeout(ctx, ReadTimeout)
+	bounded, cancel := context.WithTimeout(ctx, db.Timeouts.Read)
 	defer cancel()
 	var tables, rights []string
 	for _, g := range db.SQL.Traits.Grants(role) {
@@ -77,7 +77,7 @@ func (db *DB) checkRights(ctx context.Context, pool *pgxpool.Pool, of Target, ro
 }
 
 func (db *DB) checkFollowerRights(ctx context.Context) error {
-	err := db.checkRights(ctx, db.Stale, Target{db.Stale.Config().ConnConfig}, StaleRole)
+	err := db.checkRights(ctx, db.Stale, db.targetOf(db.Stale), StaleRole)
 	refused, ok := errors.AsType[*ConnectError](err)
 	switch {
 	case err == nil:

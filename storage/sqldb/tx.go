@@ -43,13 +43,13 @@ func (db *DB) Sweep(ctx context.Context, do func(context.Context, *Tx) error) er
 }
 
 func (db *DB) transact(ctx context.Context, pool *pgxpool.Pool, tracker *primary.Tracker, begin string, do func(context.Context, *Tx) error) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, AttemptTimeout, ErrAttemptTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, db.Timeouts.Attempt, ErrAttemptTimeout)
 	defer cancel()
-	conn, err := Acquire(ctx, pool)
+	conn, err := db.Acquire(ctx, pool)
 	if err != nil {
 		return Unavailable(err)
 	}
-	defer Release(ctx, conn)
+	defer db.Release(ctx, conn)
 	tx := &Tx{DB: db, conn: conn, Batch: &pgx.Batch{}}
 	tx.Batch.Queue(begin)
 	tracker.Queue(tx.Batch, &tx.identity)

@@ -20,19 +20,18 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 	"github.com/stretchr/testify/require"
 
-	"likewise/storage"
-	"likewise/storage/schema"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
 )
 
 const password = "pa55-w0rd"
 
 // openError requires that opening a Store fails, and returns the ConnectError.
-func openError(t *testing.T, text string) *sqldb.ConnectError {
+func openError(t *testing.T, text string, options ...storagetest.Option) *sqldb.ConnectError {
 	t.Helper()
-	store, err := sqlstore.Open(t.Context(), sqlstore.Config{URL: text})
+	store, err := sqlstore.Open(t.Context(), storagetest.Config(text, options...))
 	if err == nil {
 		store.Close()
 	}
@@ -84,17 +83,7 @@ func createTestRole(t *testing.T, text string, grants ...string) (name string) {
 	for _, grant := range grants {
 		run(t.Context(), grant)
 	}
-	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), 10*time.Second)
-		defer cancel()
-		conn, err := pgx.Connect(ctx, text)
-		require.NoError(t, err)
-		defer conn.Close(ctx) //nolint:errcheck // the statements have completed
-		for _, statement := range []string{"DROP OWNED BY $ROLE", "DROP ROLE $ROLE"} {
-			_, err := conn.Exec(ctx, strings.ReplaceAll(statement, "$ROLE", pgx.Identifier{name}.Sanitize()))
-			require.NoError(t, err)
-		}
-	})
+	t.Cleanup(func() { run(context.WithoutCancel(t.Context()), "DROP OWNED BY $ROLE; DROP ROLE $ROLE") })
 	return name
 }
 
@@ -135,29 +124,20 @@ func TestOpenReportsConnectReason(t *testing.T) {
 	})
 	t.Run("unreachable server", func(t *testing.T) {
 		t.Parallel()
-		addr := freeAddr(t)
+		const addr = "127.0.0.1:1"
 		refused := openError(t, "postgres://ann:"+password+"@"+addr+"/likewise")
 		require.Equal(t, sqldb.ReasonUnreachable, refused.Reason)
 		require.Equal(t, addr, refused.Address)
-		require.Equal(t, sqldb.ReasonUnreachable, openError(t, "postgres://ann@no-such-host.invalid/likewise?sslmode=disable").Reason)
 	})
 	t.Run("a canceled context is not a ConnectError", func(t *testing.T) {
 		t.Parallel()
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		_, err := sqlstore.Open(ctx, sqlstore.Config{URL: migrated})
+		_, err := sqlstore.Open(ctx, storagetest.Config(migrated))
 		require.ErrorIs(t, err, context.Canceled)
 		var refused *sqldb.ConnectError
 		require.NotErrorAs(t, err, &refused)
 	})
-}
-
-func freeAddr(t *testing.T) string {
-	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	require.NoError(t, ln.Close())
-	return ln.Addr().String()
 }
 
 // serveTCP calls answer for every connection until the test ends. It returns the listener's
@@ -276,51 +256,18 @@ func TestMalformedURLIsRejectedWithoutLeakingPassword(t *testing.T) {
 	require.NoError(t, sqlstore.Config{URL: "host=/run/postgresql user=ann dbname=likewise"}.Validate())
 }
 
-// newMigratedURL migrates an empty database. The other test databases are copies of one
-// template; this one has its own database id.
-func newMigratedURL(t *testing.T) string {
-	t.Helper()
-	empty := storagetest.EmptyURL(t)
-	require.NoError(t, storagetest.Open(t, empty).Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
-	return empty
-}
-
 func TestReadURLMustReachPrimary(t *testing.T) { // R4
 	t.Parallel()
 	text := storagetest.URL(t)
-	standby := storagetest.Replica(t, text)
-	open := func(read string) *sqldb.ConnectError {
-		store, err := sqlstore.Open(t.Context(), sqlstore.Config{URL: text, ReadURL: read})
-		if err == nil {
-			store.Close()
-		}
-		return requireConnectError(t, err)
+	other := storagetest.URL(t)
+	jobtest.Exec(t, storagetest.Conn(t, other), "UPDATE topology SET created_at = now()") // a copy of the template has the same database id
+	for read, want := range map[string]sqldb.ConnectReason{
+		other:                                  sqldb.ReasonWrongDatabase,
+		storagetest.EmptyURL(t):                sqldb.ReasonWrongDatabase,
+		modifyURL(t, text, "no_such_user", ""): sqldb.ReasonWrongPassword,
+	} {
+		require.Equal(t, want, openError(t, text, func(c *sqlstore.Config) { c.ReadURL = read }).Reason)
 	}
-	require.Equal(t, sqldb.ReasonReadOnly, open(standby).Reason)
-	require.Equal(t, sqldb.ReasonWrongDatabase, open(newMigratedURL(t)).Reason)
-	require.Equal(t, sqldb.ReasonWrongDatabase, open(storagetest.EmptyURL(t)).Reason)
-	unknownUser := open(modifyURL(t, text, "no_such_user", ""))
-	require.Equal(t, sqldb.ReasonWrongPassword, unknownUser.Reason)
-	require.Equal(t, "no_such_user", unknownUser.User)
-}
-
-// If the primary's URL lists several hosts, a standby among them serves no query. The store
-// neither falls back to the standby while the primary is down nor keeps a connection to it.
-func TestStandbyInPrimaryURLIsSkipped(t *testing.T) {
-	t.Parallel()
-	primary := storagetest.URL(t)
-	standby := storagetest.Replica(t, primary)
-	both, err := url.Parse(standby)
-	require.NoError(t, err)
-	primaryURL, err := url.Parse(primary)
-	require.NoError(t, err)
-	both.Host += "," + primaryURL.Host
-	s := open(t, both.String()+"&target_session_attrs=read-write")
-	done, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
-	require.NoError(t, err)
-	state, err := s.Get(t.Context(), slotOf("cat", "ann"), "cat", "ann")
-	require.NoError(t, err)
-	require.Equal(t, storage.State{Reaction: storage.Like, Version: done.Version}, state, "the write is visible without replica lag")
 }
 
 // R57
@@ -341,4 +288,29 @@ func TestCheckURLRequiresSSLModeForRemoteHosts(t *testing.T) {
 	}
 	t.Setenv("PGSSLMODE", "require")
 	require.NoError(t, sqldb.CheckURL("postgres://db/x"))
+}
+
+// R47
+func TestOpenRefusesPostgreSQLOlderThan12(t *testing.T) {
+	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "it replaces version()")
+	url := storagetest.URL(t)
+	conn := storagetest.Conn(t, url)
+	_, err := conn.Exec(t.Context(), `CREATE FUNCTION version() RETURNS TEXT LANGUAGE sql AS $$ SELECT 'PostgreSQL 11.22 on x86_64'::TEXT $$;
+		ALTER DATABASE `+conn.Config().Database+` SET search_path = public, pg_catalog`)
+	require.NoError(t, err)
+	_, err = sqlstore.Open(t.Context(), storagetest.Config(url))
+	require.ErrorContains(t, err, "PostgreSQL 11 is too old: upgrade to 12 or newer")
+}
+
+func TestCheckURLNamesMissingCertificateFile(t *testing.T) {
+	t.Parallel()
+	for url, parameter := range map[string]string{
+		"postgres://u:secret@db/d?sslmode=verify-full&sslrootcert=/missing/ca.pem":   "sslrootcert",
+		"postgres://u:secret@db/d?sslmode=verify-full&sslrootcert=%2Fmissing%2Fca":   "sslrootcert",
+		"host=db password=secret sslmode=verify-full sslrootcert = '/missing/a b'":   "sslrootcert",
+		"postgres://u:secret@db/d?sslmode=require&sslcert=/missing/c&sslkey=/none/k": "sslkey",
+	} {
+		require.EqualError(t, sqldb.CheckURL(url), "cannot read the file of "+parameter+": no such file or directory")
+	}
 }

@@ -1,17 +1,10 @@
 package sqlstore
 
 import (
-	"context"
-
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"likewise/storage/sqldb"
 )
-
-// WriteSetting returns the value of a setting in a session of the write pool.
-func WriteSetting(ctx context.Context, s *Store, name string) (value string, err error) {
-	return value, s.Writes.QueryRow(ctx, "SELECT current_setting($1)", name).Scan(&value)
-}
 
 // Connections returns the maximum number of connections that a Store opens.
 func Connections(s *Store) int {
@@ -40,8 +33,5 @@ func Statements() (map[string]string, error) {
 	return named, err
 }
 
-func WriteSettings() map[string]string { return sqldb.PostgreSQL.Traits().Settings(sqldb.PoolWrite) }
-func ReadSettings() map[string]string  { return sqldb.PostgreSQL.Traits().Settings(sqldb.PoolRead) }
-
-// UnboundedSQL returns the SQL that begins a transaction in which table scans are allowed.
-func UnboundedSQL() string { return sqldb.PostgreSQL.Traits().Unbounded }
+// WithDefaults replaces the zero fields of a Config with their defaults.
+func WithDefaults(c Config) Config { return c.withDefaults() }

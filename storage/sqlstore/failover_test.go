@@ -1,20 +1,26 @@
+//go:build faults
+
 package sqlstore_test
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"net/url"
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/postgres"
+	"likewise/e2e/harness/wait"
 	"likewise/storage"
+	"likewise/storage/primary"
 	"likewise/storage/schema"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 	"likewise/storage/storagetest/jobtest"
+	"likewise/storage/txn"
 )
 
 // dedicatedServer starts a PostgreSQL server for one test. It also returns the URL of a
@@ -29,20 +35,11 @@ func dedicatedServer(t *testing.T) (*postgres.Server, string) {
 	t.Cleanup(func() { require.NoError(t, server.Close(context.WithoutCancel(t.Context()))) })
 	require.NoError(t, server.CreateDatabase(t.Context(), "likewise"))
 	primaryURL := server.URL("likewise")
-	s, err := sqlstore.Open(t.Context(), sqlstore.Config{URL: primaryURL})
+	s, err := sqlstore.Open(t.Context(), storagetest.Config(primaryURL))
 	require.NoError(t, err)
 	defer s.Close()
 	require.NoError(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 	return server, primaryURL
-}
-
-// setWithin writes the user's like of "cat" with a timeout.
-func setWithin(t *testing.T, s *sqlstore.Store, user storage.UserID, limit time.Duration) error {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
-	defer cancel()
-	_, err := s.Set(ctx, set("cat", user, storage.Like))
-	return err
 }
 
 // With synchronous replication, a write is acknowledged only after a standby has it.
@@ -51,27 +48,39 @@ func TestUnreplicatedCommitIsNotAcknowledged(t *testing.T) {
 	require.Empty(t, unreplicated(t))
 }
 
-// unreplicated makes a commit wait for a missing standby, and then cancels the wait.
-// PostgreSQL reports such a commit as a success, with a warning.
-func unreplicated(t *testing.T) []string {
+// commitWithoutStandby starts bob's write on a server that waits for a missing synchronous standby.
+// finish lets commits succeed again, and requires that the write then succeeds.
+func commitWithoutStandby(t *testing.T, options ...storagetest.Option) (s *sqlstore.Store, conn *pgx.Conn, reply <-chan txn.Reply, finish func()) {
+	t.Helper()
 	server, primaryURL := dedicatedServer(t)
-	s := storagetest.Open(t, primaryURL, oneWorker, func(c *sqlstore.Config) { c.Committer.RequestTimeout = time.Minute })
-	require.NoError(t, setWithin(t, s, "ann", 10*time.Second))
+	s, conn = storagetest.Open(t, primaryURL, options...), storagetest.Conn(t, primaryURL)
 	require.NoError(t, server.Set(t.Context(), "synchronous_standby_names", "ANY 1 (missing)"))
-	jobtest.Exec(t, storagetest.Conn(t, primaryURL), "CHECKPOINT") // commits wait only after the checkpointer has read the setting
-	var f findings
-	ended := make(chan error, 1)
-	go func() { ended <- setWithin(t, s, "bob", time.Minute) }()
-	until(t, func() bool { return count(t, primaryURL, cancelReplicationWaits) > 0 }, "a commit waits for a standby")
-	select {
-	case err := <-ended:
-		f.add("bob was told: %v", err)
-		ended <- err
-	case <-time.After(2 * time.Second): // long enough for a wrong acknowledgement to arrive
+	jobtest.Exec(t, conn, "CHECKPOINT") // commits wait only after the checkpointer has read the setting
+	reply = setAsync(t.Context(), s, set("cat", "bob", storage.Like))
+	wait.Until(t, "the commit waits for a standby", func() bool { return jobtest.Number(t, conn, "SELECT count(*)"+replicationWaits) > 0 })
+	return s, conn, reply, func() {
+		require.NoError(t, server.Reset(t.Context(), "synchronous_standby_names"))
+		require.NoError(t, (<-reply).Err)
+		storagetest.Audit(t, primaryURL)
 	}
-	require.NoError(t, server.Reset(t.Context(), "synchronous_standby_names"))
-	require.NoError(t, <-ended, "the outcome lookup waits until commits succeed again")
-	return append(f.found, anomalies(t, primaryURL)...)
+}
+
+const replicationWaits = " FROM pg_stat_activity WHERE application_name = 'likewise-write' AND wait_event = 'SyncRep'"
+
+// unreplicated cancels a commit's wait for a missing standby. PostgreSQL reports such a commit as a
+// success, with a warning.
+func unreplicated(t *testing.T) []string {
+	_, conn, reply, finish := commitWithoutStandby(t)
+	defer finish()
+	jobtest.Exec(t, conn, "SELECT pg_cancel_backend(pid)"+replicationWaits)
+	wait.Until(t, "the commit is visible", func() bool { return jobtest.Number(t, conn, "SELECT count(*) FROM reactions") > 0 })
+	wait.Until(t, "the write ends, or its outcome lookup waits for a standby", func() bool {
+		return len(reply) > 0 || jobtest.Number(t, conn, "SELECT count(*)"+replicationWaits) > 0
+	})
+	if len(reply) > 0 {
+		return []string{"the write was acknowledged, and no standby has it"}
+	}
+	return nil
 }
 
 // A write stays invisible until a standby has it, however long that takes. Otherwise a client
@@ -81,35 +90,25 @@ func TestUnreplicatedCommitIsNotVisible(t *testing.T) {
 	require.Empty(t, unreplicatedRead(t))
 }
 
-// unreplicatedRead makes a commit wait for a missing standby until the node closes the
-// connection. Meanwhile it checks that reads do not see the write.
-func unreplicatedRead(t *testing.T) []string {
-	const readFor = 7 * time.Second // longer than an attempt and its cleanup
-	server, primaryURL := dedicatedServer(t)
-	s := storagetest.Open(t, primaryURL, oneWorker, func(c *sqlstore.Config) { c.Committer.RequestTimeout = time.Minute })
-	require.NoError(t, setWithin(t, s, "ann", 10*time.Second))
-	require.NoError(t, server.Set(t.Context(), "synchronous_standby_names", "ANY 1 (missing)"))
-	jobtest.Exec(t, storagetest.Conn(t, primaryURL), "CHECKPOINT") // commits wait only after the checkpointer has read the setting
-	ended := make(chan error, 1)
-	go func() { ended <- setWithin(t, s, "bob", time.Minute) }()
-	var f findings
-	for began := time.Now(); time.Since(began) < readFor && len(f.found) == 0; {
+// unreplicatedRead makes a commit wait for a missing standby until the node has closed the connection.
+// Each outcome lookup then waits for the commit's lock and times out too. Reads must not see the write.
+func unreplicatedRead(t *testing.T) (found []string) {
+	s, conn, _, finish := commitWithoutStandby(t, func(c *sqlstore.Config) { c.Timeouts.Attempt = time.Second })
+	defer finish()
+	wait.Until(t, "the write is visible, or a second outcome lookup waits", func() bool {
+		lookups := lockWaits(t, conn)
 		state, err := s.Get(t.Context(), slotOf("cat", "bob"), "cat", "bob")
-		if err != nil {
-			f.add("reading failed: %v", err)
-		} else if state.Version != 0 {
-			f.add("bob's like was seen after %s, and no standby has it", time.Since(began))
+		require.NoError(t, err)
+		if state.Version != 0 {
+			found = []string{"the write is visible, and no standby has it"}
 		}
-	}
-	require.NoError(t, server.Reset(t.Context(), "synchronous_standby_names"))
-	require.NoError(t, <-ended, "the write commits, in the first attempt or in a retry")
-	return append(f.found, anomalies(t, primaryURL)...)
+		return found != nil || lookups > 1
+	})
+	return found
 }
 
-const cancelReplicationWaits = "SELECT count(*) FILTER (WHERE pg_cancel_backend(pid)) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'likewise-write' AND wait_event = 'SyncRep'"
-
-// R43: if the URL lists several hosts, the store finds a promoted standby within seconds. The
-// store does not write to the old primary if that server comes back.
+// R43: if the URL lists several hosts, the store finds a promoted standby. The store
+// does not write to the old primary if that server comes back.
 func TestFailoverFindsPromotedStandby(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, stalePrimaryReturns(t))
@@ -121,29 +120,34 @@ func stalePrimaryReturns(t *testing.T) []string {
 	standby, err := server.Standby(t.Context(), postgres.StandbyOptions{})
 	require.NoError(t, err)
 	s := storagetest.Open(t, twoHosts(t, primaryURL, standby.URL("likewise")), oneWorker)
-	require.NoError(t, setWithin(t, s, "ann", 20*time.Second))
-	require.Eventually(t, func() bool { // replication is asynchronous
-		return count(t, standby.URL("likewise"), "SELECT count(*) FROM reactions") == 1
-	}, 20*time.Second, 20*time.Millisecond)
+	requireSetAll(t, s, set("cat", "ann", storage.Like))
+	replica := storagetest.Conn(t, standby.URL("likewise"))
+	wait.Until(t, "the standby has the write", func() bool { return jobtest.Number(t, replica, "SELECT count(*) FROM reactions") == 1 })
 
 	require.NoError(t, server.Crash(t.Context()))
 	promoted, err := standby.Promote(t.Context())
 	require.NoError(t, err)
 	began := time.Now()
-	require.NoError(t, setWithin(t, s, "bob", 20*time.Second))
+	requireSetAll(t, s, set("cat", "bob", storage.Like))
 	t.Logf("the new primary was written after %s", time.Since(began))
 	require.EqualValues(t, 2, count(t, promoted.URL("likewise"), "SELECT count(*) FROM reactions"))
 
 	require.NoError(t, promoted.Crash(t.Context()))
 	require.NoError(t, server.Restart(t.Context()))
-	var f findings
-	if err := setWithin(t, s, "cid", 5*time.Second); err == nil {
-		f.add("written to a primary that was replaced")
+	wait.Until(t, "the store accepts or rejects the old primary", func() bool {
+		err = s.Writes.Ping(t.Context())
+		return err == nil || errors.Is(err, primary.ErrReplaced)
+	})
+	ctx := t.Context()
+	if err != nil { // the store retries a write until ctx ends
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, 500*time.Millisecond)
+		defer cancel()
 	}
-	if n := count(t, primaryURL, "SELECT count(*) FROM reactions"); n != 1 {
-		f.add("%s", fmt.Sprintf("%d reactions where there was one", n))
+	if _, err := s.Set(ctx, set("cat", "cid", storage.Like)); err == nil || count(t, primaryURL, "SELECT count(*) FROM reactions") != 1 {
+		return []string{"the store wrote to a primary that was replaced"}
 	}
-	return f.found
+	return nil
 }
 
 // twoHosts returns the first URL with the host of the second URL added.

@@ -1,66 +1,86 @@
+//go:build environments || faults
+
 package sqlstore_test
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap/zaptest/observer"
 
+	"likewise/e2e/harness/wait"
 	"likewise/storage"
+	"likewise/storage/counts"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )
-
-// openWithReplica opens a store that reads counts from a standby of its database.
-func openWithReplica(t *testing.T, url, replica string, options ...storagetest.Option) *sqlstore.Store {
-	t.Helper()
-	return storagetest.Open(t, url, append(options, func(c *sqlstore.Config) { c.ReplicaURL = replica })...)
-}
 
 // awaitFollowerCount polls the follower until it returns a count with an as-of after from.
 func awaitFollowerCount(t *testing.T, s *sqlstore.Store, video storage.VideoID, from time.Time) storage.CountShards {
 	t.Helper()
 	var got storage.CountShards
-	until(t, func() bool {
+	wait.Until(t, fmt.Sprintf("the follower answers as of a time after %s", from), func() bool {
 		var err error
 		got, err = s.CountShards(t.Context(), storage.Follower, video)
 		return err == nil && got.AsOf.After(from)
-	}, "the follower answers as of a time after %s", from)
+	})
 	return got
 }
 
-// R42: counts are read from the standby, and report their source and as-of.
-func TestCountsComeFromTheStandby(t *testing.T) {
-	t.Parallel()
-	url := storagetest.URL(t)
-	s := openWithReplica(t, url, storagetest.Replica(t, url))
-	began, err := s.Now(t.Context())
-	require.NoError(t, err)
+// followerFixture is a store that reads counts from a follower, with its metrics and its log.
+type followerFixture struct {
+	*sqlstore.Store
+	url      string // connects to the primary directly
+	registry *prometheus.Registry
+	logs     *observer.ObservedLogs
+}
 
-	result, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
-	require.NoError(t, err)
-	got := awaitFollowerCount(t, s, "cat", result.CommittedAt)
-	require.Equal(t, storage.Follower, got.Source)
-	require.Equal(t, storage.Tally{Likes: 1}, sum(got))
-	require.Equal(t, storage.VideoActive, got.Video)
-	require.True(t, got.AsOf.After(began))
+// now reads the primary's clock, bypassing the proxy.
+func (b followerFixture) now(t *testing.T) (now time.Time) {
+	t.Helper()
+	require.NoError(t, storagetest.Conn(t, b.url).QueryRow(t.Context(), "SELECT clock_timestamp()").Scan(&now))
+	return now
+}
 
-	setState(t, s, "cat", storage.VideoDeleted)
-	var many []storage.CountShards
-	until(t, func() bool {
-		var err error
-		many, err = s.CountShardsOf(t.Context(), storage.Follower, []storage.VideoID{"nowhere", "cat"})
-		return err == nil && many[1].Video == storage.VideoDeleted
-	}, "the follower sees the video's state")
-	require.Equal(t, many[0].AsOf, many[1].AsOf, "both counts come from one snapshot")
-	require.Equal(t, storage.Follower, many[0].Source)
-	require.Empty(t, many[0].Shards)
-	require.Equal(t, storage.Tally{Likes: 1}, sum(many[1]))
+// awaitState waits until the follower's state metric reports the state.
+func (b followerFixture) awaitState(t *testing.T, state counts.FollowerState) {
+	t.Helper()
+	wait.Until(t, fmt.Sprintf("the follower becomes %s", state), func() bool { return b.metric(t, "likewise_storage_follower_state", state.String()) == 1 })
+}
 
-	none, err := s.CountShardsOf(t.Context(), storage.Follower, nil)
+// metric returns the value of a gauge or counter. A non-empty label selects the series by its
+// first label value.
+func (b followerFixture) metric(t *testing.T, name, label string) float64 {
+	t.Helper()
+	families, err := b.registry.Gather()
 	require.NoError(t, err)
-	require.Empty(t, none)
-	strong, err := s.CountShards(t.Context(), storage.Primary, "cat")
-	require.NoError(t, err)
-	require.Equal(t, storage.Primary, strong.Source)
+	for _, family := range families {
+		if family.GetName() != name {
+			continue
+		}
+		for _, m := range family.GetMetric() {
+			if label == "" || m.GetLabel()[0].GetValue() == label {
+				return m.GetGauge().GetValue() + m.GetCounter().GetValue() // the getter of the other type returns 0
+			}
+		}
+	}
+	t.Fatalf("no metric %s of %q", name, label)
+	return 0
+}
+
+// requireStatesLoggedOnce requires that the log names no state twice in a row.
+func (b followerFixture) requireStatesLoggedOnce(t *testing.T) {
+	t.Helper()
+	var states []any
+	for _, entry := range b.logs.All() {
+		if state, ok := entry.ContextMap()["state"]; ok {
+			states = append(states, state)
+		}
+	}
+	require.NotEmpty(t, states)
+	require.Equal(t, slices.Compact(slices.Clone(states)), states)
 }

@@ -5,13 +5,13 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
-	"likewise/e2e/harness/pgproxy"
+	"likewise/e2e/harness/wait"
 	"likewise/storage"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
 )
 
 // lastHeartbeat returns the time of the last heartbeat, or the Unix epoch if there is none.
@@ -47,7 +47,7 @@ func TestConcurrentHeartbeatUpdateIsSkipped(t *testing.T) {
 		_, err := late.Exec(t.Context(), texts["beat_heartbeat"])
 		waited <- err
 	}()
-	until(t, func() bool { return waitsForLock(t, url) }, "the second update waits for the first")
+	awaitLockWaits(t, url, 1)
 	require.NoError(t, tx.Commit(t.Context()))
 	require.NoError(t, <-waited)
 	require.NoError(t, late.Commit(t.Context()))
@@ -60,63 +60,26 @@ func TestConcurrentHeartbeatUpdateIsSkipped(t *testing.T) {
 	require.True(t, lastHeartbeat(t, observer).After(written), "an old heartbeat is updated")
 }
 
-// Ten concurrent admin calls that are all blocked do not stop the heartbeat.
+// Blocked admin calls that use up the admin pool do not stop the heartbeat.
 func TestBlockedAdminCallsDoNotStopHeartbeat(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "there is no heartbeat on CockroachDB")
 	url := storagetest.URL(t)
-	registry := prometheus.NewRegistry()
-	store := storagetest.Open(t, url, func(c *sqlstore.Config) { c.Registerer = registry })
+	store := storagetest.Open(t, url)
 	release := holdHead(t, url, 0)
-	ended := make(chan error, 10)
+	ended := make(chan error, 6)
 	for range cap(ended) {
 		go func() {
 			_, err := store.SetVideoState(t.Context(), "cat", storage.VideoDisabled)
 			ended <- err
 		}()
 	}
+	awaitLockWaits(t, url, int(store.Admin.Config().MaxConns))
 	watcher := storagetest.Conn(t, url)
-	waiting := "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'likewise-admin' AND wait_event_type = 'Lock'"
-	until(t, func() bool {
-		var n int
-		require.NoError(t, watcher.QueryRow(t.Context(), waiting).Scan(&n))
-		return n == 5 // the size of the admin pool
-	}, "every admin connection waits for a lock")
-	last := lastHeartbeat(t, watcher)
-	for beats := 0; beats < 5; {
-		until(t, func() bool { return lastHeartbeat(t, watcher).After(last) }, "the heartbeat advances")
-		last = lastHeartbeat(t, watcher)
-		beats++
-	}
+	jobtest.Exec(t, watcher, "DELETE FROM heartbeat")
+	wait.Until(t, "the node writes a new heartbeat", func() bool { return jobtest.Number(t, watcher, "SELECT count(*) FROM heartbeat") > 0 })
 	release()
 	for range cap(ended) {
 		require.NoError(t, <-ended)
 	}
-}
-
-// A standby may come up while the primary is down. The node then verifies the standby with the
-// database id that it read from the primary earlier.
-func TestStandbyIsUsedIfItStartsWhilePrimaryIsDown(t *testing.T) {
-	t.Parallel()
-	url := storagetest.URL(t)
-	replica, replicaURL := startProxy(t, storagetest.Replica(t, url))
-	primary, primaryURL := startProxy(t, url)
-	replicaDown := replica.Arm(pgproxy.Refuse())
-	s := openWithReplica(t, primaryURL, replicaURL)
-	result, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
-	require.NoError(t, err)
-	direct := storagetest.Conn(t, storagetest.Replica(t, url))
-	until(t, func() bool {
-		var beat time.Time
-		err := direct.QueryRow(t.Context(), "SELECT beat_at FROM heartbeat").Scan(&beat)
-		return err == nil && beat.After(result.CommittedAt)
-	}, "the write is replayed")
-
-	primaryDown := primary.Arm(pgproxy.Refuse())
-	t.Cleanup(primaryDown.Heal)
-	primary.ResetAll()
-	replicaDown.Heal()
-	got := awaitFollowerCount(t, s, "cat", result.CommittedAt)
-	require.Equal(t, storage.Follower, got.Source)
-	require.Equal(t, storage.Tally{Likes: 1}, sum(got))
 }

@@ -1,13 +1,15 @@
+//go:build faults
+
 package sqlstore_test
 
 import (
 	"net/url"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/postgres"
+	"likewise/e2e/harness/wait"
 	"likewise/storage"
 	"likewise/storage/counts"
 	"likewise/storage/storagetest"
@@ -36,7 +38,7 @@ func standbyAfterDataLoss(t *testing.T) []string {
 	require.NoError(t, err)
 	require.Equal(t, s.Identity(), strong.Identity)
 	var f findings
-	until(t, func() bool { // a timeout says nothing about the identity
+	wait.Until(t, "the standby answers, or is refused for its identity", func() bool { // a timeout says nothing about the identity
 		stale, err := s.CountShards(t.Context(), storage.Follower, "cat")
 		if err == nil {
 			f.add("the standby shows %v, which the primary has lost", sum(stale))
@@ -45,11 +47,11 @@ func standbyAfterDataLoss(t *testing.T) []string {
 		var refused *counts.FollowerError
 		require.ErrorAs(t, err, &refused)
 		return refused.State == counts.FollowerWrongDatabase
-	}, "the standby answers, or is refused for its identity")
+	})
 
 	require.NoError(t, standby.ResumeReplay(t.Context()))
 	require.Zero(t, sum(awaitFollowerCount(t, s, "cat", strong.AsOf)))
-	return f.found
+	return f
 }
 
 // R46: some managed servers deny the functions that report the timeline.
@@ -68,6 +70,6 @@ func TestIdentityChangesAtRestartWithoutTimeline(t *testing.T) {
 
 	require.NoError(t, server.Crash(t.Context()))
 	require.NoError(t, server.Restart(t.Context()))
-	until(t, func() bool { return s.Identity() != before }, "the heartbeat notices the restart")
-	require.NoError(t, setWithin(t, s, "ann", 10*time.Second))
+	wait.Until(t, "the heartbeat notices the restart", func() bool { return s.Identity() != before })
+	requireSetAll(t, s, set("cat", "ann", storage.Like))
 }

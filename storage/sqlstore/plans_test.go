@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
+	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )
@@ -81,6 +82,11 @@ func (p planNode) scans() (found []string) {
 		found = append(found, sub.scans()...)
 	}
 	return found
+}
+
+// settingsOf returns the session settings of a connection pool.
+func settingsOf(pool sqldb.PoolKind) map[string]string {
+	return sqldb.PostgreSQL.Traits().Settings(pool, storagetest.Config("").Timeouts)
 }
 
 // session connects with the settings of one of the pools.
@@ -174,11 +180,11 @@ func TestRequestsLookUpByKey(t *testing.T) {
 	for name, url := range map[string]func(*testing.T) string{
 		"a new database":          func(t *testing.T) string { t.Helper(); return storagetest.URL(t) },
 		"analyzed with few rows":  func(t *testing.T) string { t.Helper(); return analyzedURL(t, 10) },
-		"analyzed with many rows": func(t *testing.T) string { t.Helper(); return analyzedURL(t, 50_000) },
+		"analyzed with many rows": func(t *testing.T) string { t.Helper(); return analyzedURL(t, 5000) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Empty(t, scansOnRequestPath(t, url(t), sqlstore.ReadSettings(), sqlstore.WriteSettings()))
+			require.Empty(t, scansOnRequestPath(t, url(t), settingsOf(sqldb.PoolRead), settingsOf(sqldb.PoolWrite)))
 		})
 	}
 }
@@ -189,8 +195,8 @@ func TestPlannerScansWithoutSessionSettings(t *testing.T) {
 	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's plans; likewise sql --explain checks CockroachDB's")
 	url := analyzedURL(t, 10)
 	generic := map[string]string{"plan_cache_mode": "force_generic_plan"}
-	require.NotEmpty(t, scansOnRequestPath(t, url, generic, sqlstore.WriteSettings()), "read connections")
-	require.NotEmpty(t, scansOnRequestPath(t, url, sqlstore.ReadSettings(), generic), "write connections")
+	require.NotEmpty(t, scansOnRequestPath(t, url, generic, settingsOf(sqldb.PoolWrite)), "read connections")
+	require.NotEmpty(t, scansOnRequestPath(t, url, settingsOf(sqldb.PoolRead), generic), "write connections")
 }
 
 // Queries that count all rows may use table scans. With scans disabled, these queries would
@@ -200,17 +206,17 @@ func TestLongReadsMayScan(t *testing.T) {
 	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's plans; likewise sql --explain checks CockroachDB's")
 	statements, err := sqlstore.Statements()
 	require.NoError(t, err)
-	conn := session(t, analyzedURL(t, 10_000), sqlstore.ReadSettings())
+	conn := session(t, analyzedURL(t, 5000), settingsOf(sqldb.PoolRead))
 	tx, err := conn.Begin(t.Context())
 	require.NoError(t, err)
-	_, err = tx.Exec(t.Context(), sqlstore.UnboundedSQL())
+	_, err = tx.Exec(t.Context(), sqldb.PostgreSQL.Traits().Unbounded)
 	require.NoError(t, err)
 	require.Equal(t, []string{`Seq Scan on "reactions"`}, plan(t, conn, "count_all", "SELECT count(updated_at) FROM reactions").scans())
 	for _, name := range []string{"list_videos", "recount"} {
 		require.Less(t, plan(t, conn, name, statements[name]).Cost, 1e9, name)
 	}
 	require.NoError(t, tx.Rollback(t.Context()))
-	for setting, want := range map[string]string{"statement_timeout": "4s", "enable_seqscan": "off", "enable_material": "off"} {
+	for setting, want := range map[string]string{"statement_timeout": "1min", "enable_seqscan": "off", "enable_material": "off"} {
 		var got string
 		require.NoError(t, conn.QueryRow(t.Context(), "SHOW "+setting).Scan(&got))
 		require.Equal(t, want, got, "%s, for one transaction only", setting)

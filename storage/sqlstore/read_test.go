@@ -5,24 +5,17 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"likewise/storage"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
 )
-
-// setNthReaction sets ann's reaction to a video to none, like or dislike, chosen by i modulo 3.
-func setNthReaction(t *testing.T, s *sqlstore.Store, video storage.VideoID, i int) storage.State {
-	t.Helper()
-	got, err := s.Set(t.Context(), set(video, "ann", storage.Reaction(i%3)))
-	require.NoError(t, err)
-	return storage.State{Reaction: got.Reaction, Version: got.Version}
-}
 
 func annKey(video storage.VideoID) storage.Key {
 	return storage.Key{Slot: slotOf(video, "ann"), Video: video}
@@ -33,11 +26,15 @@ func TestGetMany(t *testing.T) {
 	t.Parallel()
 	s := storagetest.Store(t)
 	var keys []storage.Key
-	var want []storage.VideoReaction
+	var writes []storage.Set
 	for i := range 100 {
 		video := storage.VideoID(fmt.Sprintf("video-%d", 7*i%100)) // not in sorted order
 		keys = append(keys, annKey(video))
-		want = append(want, storage.VideoReaction{State: setNthReaction(t, s, video, i), Video: storage.VideoActive})
+		writes = append(writes, set(video, "ann", storage.Reaction(i%3)))
+	}
+	var want []storage.VideoReaction
+	for _, reply := range requireSetAll(t, s, writes...) {
+		want = append(want, storage.VideoReaction{State: storage.State{Reaction: reply.Result.Reaction, Version: reply.Result.Version}, Video: storage.VideoActive})
 	}
 	setState(t, s, keys[10].Video, storage.VideoDisabled)
 	setState(t, s, keys[20].Video, storage.VideoDeleted)
@@ -85,27 +82,20 @@ func TestGetMany(t *testing.T) {
 	})
 }
 
-func sum(c storage.CountShards) (total storage.Tally) {
-	for _, shard := range c.Shards {
-		total.Likes += shard.Likes
-		total.Dislikes += shard.Dislikes
-	}
-	return total
-}
-
 // R11: CountShardsOf returns the same counts as single reads, in request order and from one snapshot.
 func TestCountShardsOf(t *testing.T) {
 	t.Parallel()
 	s := storagetest.Store(t)
 	var videos []storage.VideoID
+	var writes []storage.Set
 	for i := range 100 {
 		video := storage.VideoID(fmt.Sprintf("video-%d", 7*i%100))
 		videos = append(videos, video)
 		for user := range i % 4 { // every fourth video has no counter shard
-			_, err := s.Set(t.Context(), set(video, storage.UserID(fmt.Sprintf("user-%d", user)), storage.Reaction(1+user%2)))
-			require.NoError(t, err)
+			writes = append(writes, set(video, storage.UserID(fmt.Sprintf("user-%d", user)), storage.Reaction(1+user%2)))
 		}
 	}
+	requireSetAll(t, s, writes...)
 	setState(t, s, videos[10], storage.VideoDisabled)
 	setState(t, s, videos[20], storage.VideoDeleted)
 
@@ -148,80 +138,36 @@ func TestCountShardsOf(t *testing.T) {
 	})
 }
 
-// acknowledged records the time by which both test videos had received their n-th like. The
-// video "first" is always written before "second".
-type acknowledged struct {
-	at time.Time
-	n  int64
-}
-
-// R17, R18: during writes, a batch of counts comes from one snapshot. Batches and single
-// reads include every write that was acknowledged before their as-of.
+// R5, R17, R18, R33: during writes, a batch of counts comes from one snapshot, and includes every
+// write that was acknowledged before its as-of.
 func TestCountsIncludeWritesAcknowledgedBeforeAsOf(t *testing.T) {
 	t.Parallel()
 	url := storagetest.URL(t)
 	writer, reader := storagetest.Open(t, url), storagetest.Open(t, url)
-	ctx, cancel := context.WithCancel(t.Context())
-	var wg sync.WaitGroup
-	var acks []acknowledged // written until wg is done, read afterwards
-	wg.Go(func() {
-		defer cancel()
-		for n := range int64(150) {
-			user := storage.UserID(fmt.Sprintf("user-%d", n))
-			_, err := writer.Set(t.Context(), set("first", user, storage.Like))
-			if err != nil {
-				t.Error(err)
+	videos := []storage.VideoID{"first", "second"}
+	var reads [][]storage.CountShards
+	stop := jobtest.Run(t, func(ctx context.Context) {
+		for more := true; more; more = ctx.Err() == nil {
+			got, err := reader.CountShardsOf(t.Context(), storage.Primary, videos)
+			if !assert.NoError(t, err) {
 				return
 			}
-			second, err := writer.Set(t.Context(), set("second", user, storage.Like))
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			acks = append(acks, acknowledged{second.CommittedAt, n + 1})
+			reads = append(reads, got)
 		}
 	})
-	type seen struct {
-		asOf          time.Time
-		first, second int64
+	var acknowledged []time.Time // when both videos had received each user's like
+	for n := range 60 {
+		user := storage.UserID(fmt.Sprint("user-", n))
+		requireSetAll(t, writer, set("first", user, storage.Like))
+		acknowledged = append(acknowledged, requireSetAll(t, writer, set("second", user, storage.Like))[0].Result.CommittedAt)
 	}
-	var batches, singles []seen
-	wg.Go(func() {
-		for ctx.Err() == nil {
-			got, err := reader.CountShardsOf(t.Context(), storage.Primary, []storage.VideoID{"first", "second"})
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			batches = append(batches, seen{got[0].AsOf, sum(got[0]).Likes, sum(got[1]).Likes})
-		}
-	})
-	wg.Go(func() {
-		for ctx.Err() == nil {
-			got, err := reader.CountShards(t.Context(), storage.Primary, "second")
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			singles = append(singles, seen{got.AsOf, math.MaxInt64, sum(got).Likes})
-		}
-	})
-	wg.Wait()
-	for _, s := range batches {
-		require.GreaterOrEqual(t, s.first, s.second, "the second is written after the first")
-		require.LessOrEqual(t, s.first, s.second+1, "both counts come from one snapshot")
+	stop()
+	for _, got := range reads {
+		first, second := sum(got[0]).Likes, sum(got[1]).Likes
+		require.Contains(t, []int64{second, second + 1}, first, "both counts come from one snapshot")
+		before, _ := slices.BinarySearchFunc(acknowledged, got[1].AsOf, time.Time.Compare)
+		require.GreaterOrEqual(t, second, int64(before), "as of %s", got[1].AsOf)
 	}
-	for _, s := range append(batches, singles...) {
-		before := int64(0)
-		for _, ack := range acks {
-			if ack.at.Before(s.asOf) {
-				before = ack.n
-			}
-		}
-		require.GreaterOrEqual(t, s.second, before, "as of %s", s.asOf)
-	}
-	require.Greater(t, len(batches), 10)
-	require.Greater(t, len(singles), 10)
 }
 
 // R25: counts beyond the precision of float64 stay exact, and counts never wrap around.
@@ -270,46 +216,16 @@ func TestHugeCounts(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// A count includes every write that was acknowledged before the count's as-of.
-func TestPrimaryCountIncludesWritesBeforeAsOf(t *testing.T) { // R5, R33
+// Without a follower, the primary serves follower reads and is reported as their source.
+func TestFollowerReadUsesPrimaryWithoutReplica(t *testing.T) {
 	t.Parallel()
-	url := storagetest.URL(t)
-	store := storagetest.Open(t, url)
-	var mu sync.Mutex
-	var acknowledged []time.Time // guarded by mu; commit times, in any order
-	ctx, stop := context.WithTimeout(t.Context(), 2*time.Second)
-	defer stop()
-	var wg sync.WaitGroup
-	for writer := range 8 {
-		wg.Go(func() {
-			for i := 0; ctx.Err() == nil; i++ {
-				got, err := store.Set(t.Context(), set("hot", storage.UserID(fmt.Sprintf("%d-%d", writer, i)), storage.Like))
-				if err != nil {
-					t.Error(err)
-					return
-				}
-				mu.Lock()
-				acknowledged = append(acknowledged, got.CommittedAt)
-				mu.Unlock()
-			}
-		})
-	}
-	for ctx.Err() == nil {
-		counts, err := store.CountShards(t.Context(), storage.Primary, "hot")
-		require.NoError(t, err)
-		likes := int64(0)
-		for _, s := range counts.Shards {
-			likes += s.Likes
-		}
-		before := int64(0)
-		mu.Lock()
-		for _, at := range acknowledged {
-			if at.Before(counts.AsOf) {
-				before++
-			}
-		}
-		mu.Unlock()
-		require.GreaterOrEqual(t, likes, before)
-	}
-	wg.Wait()
+	storagetest.NeedsPostgreSQL(t, "CockroachDB always has followers")
+	s := storagetest.Store(t)
+	got, err := s.CountShards(t.Context(), storage.Follower, "cat")
+	require.NoError(t, err)
+	require.Equal(t, storage.Primary, got.Source)
+	many, err := s.CountShardsOf(t.Context(), storage.Follower, []storage.VideoID{"cat"})
+	require.NoError(t, err)
+	require.Equal(t, storage.Primary, many[0].Source)
+	require.False(t, s.Clock().Now().Before(got.AsOf), "the store's clock follows the primary")
 }

@@ -1,14 +1,11 @@
 package sqlstore_test
 
 import (
+	"context"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/zap"
-	"go.uber.org/zap/zapcore"
-	"go.uber.org/zap/zaptest/observer"
 
-	"likewise/e2e/harness/pgproxy"
 	"likewise/storage"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
@@ -16,47 +13,11 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// CheckRights also checks the follower's database user, and the error names that user.
-func TestCheckRightsCoversFollowerUser(t *testing.T) {
-	t.Parallel()
-	text := storagetest.URL(t)
-	user := createTestRole(t, text, "GRANT SELECT ON videos, counter_shards, cursors TO $ROLE")
-	proxy, proxied := startProxy(t, storagetest.Replica(t, text))
-	core, logs := observer.New(zapcore.WarnLevel)
-	store := storagetest.Open(t, text, func(c *sqlstore.Config) {
-		c.ReplicaURL, c.Log = modifyURL(t, proxied, user, ""), zap.New(core)
-	})
-
-	var refused *sqldb.ConnectError
-	until(t, func() bool { // wait until the standby has replayed the user and its grants
-		refused = requireConnectError(t, store.CheckRights(t.Context()))
-		return len(refused.Missing) == 2
-	}, "the error lists the missing rights")
-	require.Equal(t, sqldb.ReasonNoRights, refused.Reason)
-	require.Equal(t, user, refused.User)
-	require.Contains(t, proxied, refused.Address)
-	require.Equal(t, []string{"SELECT on heartbeat", "SELECT on topology"}, refused.Missing)
-
-	t.Run("an unreachable follower does not prevent startup", func(t *testing.T) {
-		fault := proxy.Arm(pgproxy.Refuse())
-		t.Cleanup(fault.Heal)
-		proxy.ResetAll()
-		require.NoError(t, store.CheckRights(t.Context()))
-		require.Equal(t, 1, logs.FilterMessageSnippet("could not reach the follower").Len())
-	})
-
-	_, err := storagetest.Conn(t, text).Exec(t.Context(), "GRANT SELECT ON topology, heartbeat TO "+user)
-	require.NoError(t, err)
-	until(t, func() bool { return store.CheckRights(t.Context()) == nil }, "the rights are replayed")
-}
-
 func TestMigrateReportsMissingRights(t *testing.T) {
 	t.Parallel()
 	empty := storagetest.EmptyURL(t)
 	user := createTestRole(t, empty)
-	store, err := sqlstore.Open(t.Context(), sqlstore.Config{URL: modifyURL(t, empty, user, "")})
-	require.NoError(t, err)
-	t.Cleanup(store.Close)
+	store := storagetest.Open(t, modifyURL(t, empty, user, ""))
 	require.Equal(t, sqldb.ReasonNoRights, requireConnectError(t, store.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()})).Reason)
 	require.ErrorIs(t, store.CheckRights(t.Context()), sqldb.ErrNoSchema)
 }
@@ -65,10 +26,7 @@ func TestCheckRightsListsMissingRights(t *testing.T) {
 	t.Parallel()
 	migrated := storagetest.URL(t)
 	open := func(grants ...string) *sqlstore.Store {
-		store, err := sqlstore.Open(t.Context(), sqlstore.Config{URL: modifyURL(t, migrated, createTestRole(t, migrated, grants...), "")})
-		require.NoError(t, err)
-		t.Cleanup(store.Close)
-		return store
+		return storagetest.Open(t, modifyURL(t, migrated, createTestRole(t, migrated, grants...), ""))
 	}
 	nothing := open()
 	_, err := nothing.Topology(t.Context())
@@ -88,43 +46,81 @@ func TestCheckRightsListsMissingRights(t *testing.T) {
 	require.NoError(t, all.CheckRights(t.Context()))
 }
 
-// A node can serve every request with only the rights that CheckRights requires.
-func TestCheckedRightsSufficeForServing(t *testing.T) {
-	t.Parallel()
-	text := storagetest.URL(t)
-	user := createTestRole(t, text,
-		"GRANT SELECT ON topology, erasure_key, nodes, videos, slots, cursors, reactions, counter_shards, changes, audits, idempotency, heartbeat, erasures, likewise_imports TO $ROLE",
-		"GRANT INSERT ON nodes, videos, reactions, counter_shards, changes, audits, idempotency, heartbeat, erasures, likewise_imports TO $ROLE",
-		"GRANT UPDATE ON nodes, videos, slots, cursors, reactions, counter_shards, idempotency, heartbeat, erasures, likewise_imports TO $ROLE")
-	reader := createTestRole(t, text, "GRANT SELECT ON topology, videos, reactions, counter_shards, changes, audits, cursors, heartbeat TO $ROLE")
-	store := storagetest.Open(t, modifyURL(t, text, user, ""), func(c *sqlstore.Config) { c.ReadURL = modifyURL(t, text, reader, "") })
-	require.NoError(t, store.CheckRights(t.Context()))
-	_, err := store.NextIncarnation(t.Context(), "node-1")
-	require.NoError(t, err)
-	for _, desired := range []storage.Reaction{storage.Like, storage.Dislike, storage.None} {
-		write := set("cat", "ann", desired)
-		write.IdempotencyKey = "key-" + desired.String()
-		_, err = store.Set(t.Context(), write)
-		require.NoError(t, err)
-	}
-	_, err = store.SetVideoState(t.Context(), "cat", storage.VideoDisabled)
-	require.NoError(t, err)
-	_, err = store.Get(t.Context(), slotOf("cat", "ann"), "cat", "ann")
-	require.NoError(t, err)
-	_, err = store.CountShards(t.Context(), storage.Primary, "cat")
-	require.NoError(t, err)
-	_, err = store.Topology(t.Context())
-	require.NoError(t, err)
-}
-
 func TestCheckRightsListsMissingReadRights(t *testing.T) {
 	t.Parallel()
 	text := storagetest.URL(t)
 	reader := createTestRole(t, text, "GRANT SELECT ON topology, videos, counter_shards, changes, audits, cursors, heartbeat TO $ROLE")
-	store, err := sqlstore.Open(t.Context(), sqlstore.Config{URL: text, ReadURL: modifyURL(t, text, reader, "")})
-	require.NoError(t, err)
-	t.Cleanup(store.Close)
+	store := storagetest.Open(t, text, func(c *sqlstore.Config) { c.ReadURL = modifyURL(t, text, reader, "") })
 	refused := requireConnectError(t, store.CheckRights(t.Context()))
 	require.Equal(t, []string{"SELECT on reactions"}, refused.Missing)
 	require.Equal(t, reader, refused.User)
+}
+
+// R57. All databases of a server share the roles, so this test does not run in parallel with others.
+func TestRolesHaveLeastPrivilege(t *testing.T) {
+	storagetest.NeedsPostgreSQL(t, "it gives roles passwords and looks into PostgreSQL's catalog")
+	at := storagetest.URL(t)
+	admin := storagetest.Conn(t, at)
+	spec := schema.Spec{Homes: storagetest.Regions(), Roles: true}
+	owner := storagetest.Open(t, at)
+	for range 2 { // the migration is idempotent
+		require.NoError(t, owner.Migrate(t.Context(), spec))
+	}
+	roles := []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.StaleRole, sqldb.SweepRole}
+	t.Cleanup(func() {
+		ctx := context.WithoutCancel(t.Context())
+		for _, role := range roles {
+			_, err := admin.Exec(ctx, "DROP OWNED BY "+role)
+			require.NoError(t, err)
+			_, err = admin.Exec(ctx, "DROP ROLE "+role)
+			require.NoError(t, err)
+		}
+	})
+	as := map[string]string{}
+	for _, role := range roles {
+		_, err := admin.Exec(t.Context(), "ALTER ROLE "+role+" PASSWORD '"+password+"'")
+		require.NoError(t, err)
+		as[role] = modifyURL(t, at, role, "")
+	}
+
+	store := storagetest.Open(t, as[sqldb.WriteRole], func(c *sqlstore.Config) {
+		c.ReadURL, c.ReplicaURL = as[sqldb.ReadRole], as[sqldb.StaleRole]
+	})
+	require.NoError(t, store.CheckRights(t.Context()))
+	_, err := store.Topology(t.Context())
+	require.NoError(t, err)
+	_, err = store.NextIncarnation(t.Context(), "eu-1")
+	require.NoError(t, err)
+	for _, desired := range []storage.Reaction{storage.Like, storage.Dislike, storage.None} {
+		write := set("cat", "ann", desired)
+		write.IdempotencyKey = desired.String()
+		requireSetAll(t, store, write)
+	}
+	_, err = store.Get(t.Context(), slotOf("cat", "ann"), "cat", "ann")
+	require.NoError(t, err)
+	_, err = store.SetVideoState(t.Context(), "cat", storage.VideoDisabled)
+	require.NoError(t, err)
+	_, err = store.CountShards(t.Context(), storage.Primary, "cat")
+	require.NoError(t, err)
+	_, err = store.CountShards(t.Context(), storage.Follower, "cat")
+	require.NotEqual(t, "42501", sqldb.SQLState(err), "a follower read may fail on a primary, but not for a missing right")
+	_, err = store.Recount(t.Context(), "cat")
+	require.NoError(t, err)
+
+	for role, forbidden := range map[string][]string{
+		sqldb.WriteRole: {"DELETE FROM changes", "UPDATE changes SET version = 1", "INSERT INTO topology (epoch, slot, region) VALUES (9, 1, 'x')", "DROP TABLE slots", "CREATE TABLE mine (a INT8)"},
+		sqldb.ReadRole:  {"SELECT next_offset FROM slots", "SELECT key FROM idempotency", "UPDATE videos SET state = 1"},
+		sqldb.StaleRole: {"SELECT user_id FROM reactions", "SELECT slot FROM changes", "UPDATE counter_shards SET likes = 1"},
+	} {
+		conn := storagetest.Conn(t, as[role])
+		_, err := conn.Exec(t.Context(), "SET default_transaction_read_only = off")
+		require.NoError(t, err)
+		for _, sql := range forbidden {
+			_, err := conn.Exec(t.Context(), sql)
+			require.Equal(t, "42501", sqldb.SQLState(err), "%s: %s", role, sql)
+		}
+	}
+	var limit string
+	require.NoError(t, storagetest.Conn(t, as[sqldb.WriteRole]).QueryRow(t.Context(), "SHOW idle_in_transaction_session_timeout").Scan(&limit))
+	require.Equal(t, "2s", limit)
 }

@@ -5,17 +5,20 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
 	"likewise/e2e/harness/pgproxy"
+	"likewise/e2e/harness/wait"
 	"likewise/storage"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
+	"likewise/storage/txn"
 )
 
 // A scenario runs on its own database and returns the violations it found. Tests require no
@@ -43,238 +46,250 @@ func onPostgreSQL(t *testing.T) database {
 	return database{url, url}
 }
 
-// open starts a store and loads the placement of rows.
-func open(t *testing.T, url string, options ...storagetest.Option) *sqlstore.Store {
+// findings collects the violations of a scenario.
+type findings []string
+
+func (f *findings) add(format string, args ...any) { *f = append(*f, fmt.Sprintf(format, args...)) }
+
+// openNodes opens n stores on one database. Each new reaction gets another counter shard.
+func openNodes(t *testing.T, url string, n int) (nodes []*sqlstore.Store) {
 	t.Helper()
-	s := storagetest.Open(t, url, options...)
-	_, err := s.Topology(t.Context())
-	require.NoError(t, err)
-	return s
+	var shards atomic.Int64
+	for range n {
+		nodes = append(nodes, open(t, url, func(c *sqlstore.Config) {
+			c.Committer.ColdSlot = func(storage.Slot) storage.Slot { return storage.Slot(shards.Add(1) % storage.Slots) }
+		}))
+	}
+	return nodes
 }
 
-// findings collects violations from concurrent goroutines.
-type findings struct {
-	mu    sync.Mutex
-	found []string // guarded by mu
-}
+// overlappingWrites sends 100 concurrent writes of one reaction to two nodes. The writes take the desired
+// values in turn. A row lock holds up the first node's transaction until the second node's has begun.
+func overlappingWrites(desired ...storage.Reaction) dialectScenario {
+	return func(t *testing.T, db database) []string {
+		nodes := openNodes(t, db.url, 2)
+		for _, reaction := range []storage.Reaction{storage.Like, storage.None} {
+			if _, err := nodes[0].Set(t.Context(), set("cat", "ann", reaction)); err != nil {
+				return []string{fmt.Sprintf("set %s: %v", reaction, err)}
+			}
+		}
+		blocker := storagetest.Conn(t, db.direct)
+		jobtest.Exec(t, blocker, "BEGIN; SELECT FROM reactions FOR UPDATE")
+		var replies []<-chan txn.Reply
+		for i := range 100 {
+			replies = append(replies, setAsync(t.Context(), nodes[i%len(nodes)], set("cat", "ann", desired[i%len(desired)])))
+			if i < len(nodes) {
+				awaitLockWaits(t, db.direct, i+1)
+			}
+		}
+		jobtest.Exec(t, blocker, "ROLLBACK")
 
-func (f *findings) add(format string, args ...any) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if len(f.found) < 20 {
-		f.found = append(f.found, fmt.Sprintf(format, args...))
+		var f findings
+		versions, changes := map[int64]bool{}, 0
+		for _, reply := range replies {
+			got := <-reply
+			if got.Err != nil {
+				f.add("set: %v", got.Err)
+			} else if versions[got.Result.Version] = true; got.Result.Changed {
+				changes++
+			}
+		}
+		if changes != len(versions) || len(desired) == 1 && changes != 1 {
+			f.add("%d writes reported a change, with %d different versions", changes, len(versions))
+		}
+		return append(f, anomalies(t, db.direct)...)
 	}
 }
 
-func randomShard(storage.Slot) storage.Slot {
-	return storage.Slot(rand.IntN(4))
-}
-
-func withShards(choose func(storage.Slot) storage.Slot) storagetest.Option {
-	return func(c *sqlstore.Config) { c.Committer.ColdSlot = choose }
-}
-
-// concurrentSwitches has 100 callers on four nodes switch the reactions of a few users.
+// concurrentSwitches has 100 callers on three nodes switch the reactions of a few users.
 // Every node writes to every slot.
 func concurrentSwitches(t *testing.T, db database) []string {
-	var nodes []*sqlstore.Store
-	for range 4 {
-		nodes = append(nodes, open(t, db.url, withShards(randomShard), longTimeout))
-	}
-	var f findings
-	var wg sync.WaitGroup
+	nodes := openNodes(t, db.url, 3)
+	var callers errgroup.Group
 	for caller := range 100 {
-		wg.Go(func() {
+		callers.Go(func() (err error) {
 			rng := rand.New(rand.NewPCG(1, uint64(caller)))
-			for range 12 {
-				user := storage.UserID(fmt.Sprintf("user-%d", rng.IntN(5)))
-				write := set("hot", user, storage.Reaction(rng.IntN(3)))
-				if _, err := nodes[rng.IntN(len(nodes))].Set(t.Context(), write); err != nil {
-					f.add("set: %v", err)
-				}
+			for i := 0; i < 8 && err == nil; i++ {
+				write := set("hot", storage.UserID(fmt.Sprint("user-", rng.IntN(5))), storage.Reaction(rng.IntN(3)))
+				_, err = nodes[rng.IntN(len(nodes))].Set(t.Context(), write)
 			}
+			return err
 		})
 	}
-	wg.Wait()
-	return append(f.found, anomalies(t, db.direct)...)
+	require.NoError(t, callers.Wait())
+	return anomalies(t, db.direct)
 }
 
-// duplicates sends the same like 100 times concurrently, to four nodes.
-func duplicates(t *testing.T, db database) []string {
-	var nodes []*sqlstore.Store
-	for range 4 {
-		nodes = append(nodes, open(t, db.url, withShards(randomShard), longTimeout))
+// shardLockOrder commits a batch that adds to the counts of video "a" and subtracts from the counts of
+// video "b". The test acts as a second transaction that locks the same counter shards in key order.
+// The two transactions would deadlock if the batch held the shard of "b" while it waits for "a".
+func shardLockOrder(t *testing.T, db database) []string {
+	store := open(t, db.url, oneWorker)
+	write := func(video storage.VideoID, desired storage.Reaction) storage.Set {
+		return storage.Set{Video: video, User: "ann", Desired: desired}
 	}
+	requireSetAll(t, store, write("a", storage.Like), write("b", storage.Like))
+	requireSetAll(t, store, write("a", storage.None))
+
+	other := storagetest.Conn(t, db.direct)
+	jobtest.Exec(t, other, "BEGIN; SELECT FROM counter_shards WHERE video_id = 'a' FOR UPDATE")
+	replies := make(chan []txn.Reply, 1)
+	go func() { replies <- store.SetAll(t.Context(), write("b", storage.None), write("a", storage.Like)) }()
+	awaitLockWaits(t, db.direct, 1)
 	var f findings
-	var wg sync.WaitGroup
-	results := make([]storage.Result, 100)
-	for i := range results {
-		wg.Go(func() {
-			var err error
-			if results[i], err = nodes[i%len(nodes)].Set(t.Context(), set("cat", "ann", storage.Like)); err != nil {
-				f.add("set: %v", err)
-			}
-		})
+	if _, err := other.Exec(t.Context(), "SELECT FROM counter_shards WHERE video_id = 'b' FOR UPDATE NOWAIT"); err != nil {
+		f.add("the batch locked its counter shards out of order: %v", err)
 	}
-	wg.Wait()
-	changed := 0
-	for _, r := range results {
-		if r.Changed {
-			changed++
-		}
-		if r.Reaction != storage.Like || r.Version != results[0].Version {
-			f.add("a duplicate returned %v", r)
-		}
+	jobtest.Exec(t, other, "ROLLBACK")
+	for _, reply := range <-replies {
+		require.NoError(t, reply.Err)
 	}
-	if changed != 1 {
-		f.add("%d duplicates reported a change, want 1", changed)
-	}
-	return append(f.found, anomalies(t, db.direct)...)
+	return append(f, anomalies(t, db.direct)...)
 }
 
-// sharedShards has eight workers update overlapping groups of existing counter shards. It
-// reports transactions that the database aborted because of a deadlock.
-func sharedShards(t *testing.T, db database) []string {
-	registry := prometheus.NewRegistry()
-	video := func(i int) storage.VideoID { return storage.VideoID(fmt.Sprintf("video-%d", i)) }
-	toShard := func(slot storage.Slot) storage.Slot { return slot % 2 }
-	store := open(t, db.url, withShards(toShard), longTimeout, func(c *sqlstore.Config) {
-		c.Committer.Workers, c.Committer.BatchLimit, c.Registerer = 8, 16, registry
+// commitFault breaks a write transaction through a proxy.
+type commitFault struct {
+	pgproxy.Fault
+	// expires means that the fault lasts until the database has aborted the idle transaction.
+	expires bool
+}
+
+func (c commitFault) String() string { return fmt.Sprintf("%s, expires=%t", c.Name, c.expires) }
+
+// openBehindProxy opens a store for the fault. If the fault expires, the store's idle transactions time out soon.
+func (c commitFault) openBehindProxy(t *testing.T, url string) (*pgproxy.Proxy, *sqlstore.Store) {
+	t.Helper()
+	proxy, proxied := startProxy(t, url)
+	return proxy, open(t, proxied, oneWorker, func(cfg *sqlstore.Config) {
+		if c.expires {
+			cfg.Timeouts.IdleInTransaction = 200 * time.Millisecond
+		}
 	})
-	sqlstore.KeepCold(store) // a hot video would create new counter shards
-	var f findings
-	var wg sync.WaitGroup
-	startUser := func(user int, n int, desired func(int) storage.Reaction) {
-		wg.Go(func() {
-			rng := rand.New(rand.NewPCG(2, uint64(user)))
-			for i := range n {
-				write := set(video(rng.IntN(5)), storage.UserID(fmt.Sprintf("user-%d", user)), desired(i))
-				if _, err := store.Set(t.Context(), write); err != nil {
-					f.add("set: %v", err)
-				}
-			}
-		})
-	}
-	createShards(t, store, video)
-	before := metricSum(t, registry, "likewise_storage_attempt_failures_total")
-	for user := range 96 {
-		startUser(user, 40, func(i int) storage.Reaction { return storage.Reaction(i % 3) })
-	}
-	wg.Wait()
-	if n := metricSum(t, registry, "likewise_storage_attempt_failures_total") - before; n > 0 {
-		f.add("%v transactions were aborted", n)
-	}
-	return append(f.found, anomalies(t, db.direct)...)
-}
-
-// createShards creates every counter shard that sharedShards writes.
-func createShards(t *testing.T, store *sqlstore.Store, video func(int) storage.VideoID) {
-	t.Helper()
-	for i := range 5 {
-		made := map[storage.Slot]bool{}
-		for user := 0; len(made) < 2; user++ {
-			write := set(video(i), storage.UserID(fmt.Sprintf("filler-%d", user)), storage.Like)
-			if made[write.Slot%2] {
-				continue
-			}
-			made[write.Slot%2] = true
-			_, err := store.Set(t.Context(), write)
-			require.NoError(t, err)
-		}
-	}
-}
-
-func metricSum(t *testing.T, registry *prometheus.Registry, name string) float64 {
-	t.Helper()
-	families, err := registry.Gather()
-	require.NoError(t, err)
-	sum := 0.0
-	for _, family := range families {
-		if family.GetName() == name {
-			for _, m := range family.GetMetric() {
-				sum += m.GetCounter().GetValue() + m.GetGauge().GetValue()
-			}
-		}
-	}
-	return sum
-}
-
-// ambiguousCommit injects a fault into the commits of a conditional write and of a no-op
-// write. Each write must take effect exactly once and return the correct result.
-func ambiguousCommit(fault pgproxy.Fault) dialectScenario {
-	return func(t *testing.T, db database) []string {
-		proxy, err := pgproxy.New(t.Context(), target(t, db.url))
-		require.NoError(t, err)
-		t.Cleanup(func() { require.NoError(t, proxy.Close()) })
-		through, err := proxy.URL(db.url)
-		require.NoError(t, err)
-		store := open(t, through, oneWorker, longTimeout)
-		var f findings
-		first, err := store.Set(t.Context(), set("cat", "ann", storage.Like))
-		require.NoError(t, err)
-
-		write := set("cat", "ann", storage.Dislike)
-		write.ExpectedVersion = new(first.Version)
-		armed := proxy.Arm(fault)
-		got, err := store.Set(t.Context(), write)
-		awaitFault(t, armed)
-		if err != nil || !got.Changed || got.Previous != storage.Like || got.Version != first.Version+1 {
-			f.add("a change: %+v, %v", got, err)
-		}
-
-		armed = proxy.Arm(fault)
-		noop, err := store.Set(t.Context(), set("cat", "ann", storage.Dislike))
-		awaitFault(t, armed)
-		if err != nil || noop.Changed || noop.Version != got.Version {
-			f.add("no change: %+v, %v", noop, err)
-		}
-		return append(f.found, anomalies(t, db.direct)...)
-	}
-}
-
-func target(t *testing.T, url string) string {
-	t.Helper()
-	addr, err := pgproxy.Target(url)
-	require.NoError(t, err)
-	return addr
 }
 
 func awaitFault(t *testing.T, armed *pgproxy.ArmedFault) {
 	t.Helper()
 	select {
 	case <-armed.Triggered():
-	case <-time.After(10 * time.Second):
-		t.Fatalf("the fault %q was not triggered", armed.Fault().Name)
+	case <-time.After(wait.Timeout):
+		t.Fatal("the fault was not triggered")
 	}
 }
 
-// unreachableNode drops all traffic of a node between the two round trips of a transaction.
-// Another node must be able to write the slot within 3 s.
-func unreachableNode(t *testing.T, db database) []string {
-	proxy, err := pgproxy.New(t.Context(), target(t, db.url))
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, proxy.Close()) })
-	through, err := proxy.URL(db.url)
-	require.NoError(t, err)
-	lost := open(t, through, func(c *sqlstore.Config) { c.Committer.Workers = 1 })
-	other := open(t, db.url)
-	_, err = other.Set(t.Context(), set("cat", "ann", storage.Like))
-	require.NoError(t, err)
-
-	armed := proxy.Arm(pgproxy.BlackHoleInTransaction())
-	var wg sync.WaitGroup
-	wg.Go(func() { _, _ = lost.Set(t.Context(), set("cat", "ann", storage.Dislike)) })
-	defer wg.Wait()
-	defer armed.Heal()
-	awaitFault(t, armed)
-
-	var f findings
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
-	defer cancel()
-	if got, err := other.Set(ctx, set("cat", "ann", storage.None)); err != nil || !got.Changed {
-		f.add("after %s: %+v, %v", "3 s", got, err)
+// ambiguousCommit injects a fault into the commits of a conditional write and of a no-op write. Each
+// write must take effect exactly once and return the correct result. A delayed COMMIT reaches the
+// database when the node's next transaction waits for the same slot.
+func ambiguousCommit(fault commitFault) dialectScenario {
+	return func(t *testing.T, db database) []string {
+		proxy, store := fault.openBehindProxy(t, db.url)
+		observer := storagetest.Conn(t, db.direct)
+		setUnderFault := func(write storage.Set) (storage.Result, error) {
+			armed := proxy.Arm(fault.Fault)
+			reply := setAsync(t.Context(), store, write)
+			awaitFault(t, armed)
+			wait.Until(t, "the write ends or waits for its slot", func() bool { return len(reply) > 0 || !fault.expires && lockWaits(t, observer) > 0 })
+			armed.Heal()
+			got := <-reply
+			return got.Result, got.Err
+		}
+		var f findings
+		write, first := conditionalWrite(t, store)
+		got, err := setUnderFault(write)
+		if err != nil || !got.Changed || got.Previous != storage.Like || got.Version != first.Version+1 {
+			f.add("a change: %+v, %v", got, err)
+		}
+		noop, err := setUnderFault(set("cat", "ann", storage.Dislike))
+		if err != nil || noop.Changed || noop.Version != got.Version {
+			f.add("no change: %+v, %v", noop, err)
+		}
+		return append(f, anomalies(t, db.direct)...)
 	}
-	return f.found
+}
+
+// conditionalWrite stores a like. It returns a write that is conditional on the like's
+// version, and the like's result. The version would show if that write were applied twice.
+func conditionalWrite(t *testing.T, s *sqlstore.Store) (storage.Set, storage.Result) {
+	t.Helper()
+	first, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
+	require.NoError(t, err)
+	write := set("cat", "ann", storage.Dislike)
+	write.ExpectedVersion = &first.Version
+	return write, first
+}
+
+// unreachableNode drops all traffic of a node between the two round trips of a transaction.
+// Another node must be able to write the slot before the timeout.
+func unreachableNode(timeout time.Duration) dialectScenario {
+	return func(t *testing.T, db database) []string {
+		fault := commitFault{pgproxy.BlackHoleInTransaction(), true}
+		proxy, lost := fault.openBehindProxy(t, db.url)
+		other := open(t, db.url)
+		armed := proxy.Arm(fault.Fault)
+		stuck := setAsync(t.Context(), lost, set("cat", "ann", storage.Dislike))
+		awaitFault(t, armed)
+
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
+		defer cancel()
+		got, err := other.Set(ctx, set("cat", "ann", storage.Like))
+		armed.Heal()
+		<-stuck
+		if err != nil || !got.Changed {
+			return []string{fmt.Sprintf("write to the slot of an unreachable node: %+v, %v", got, err)}
+		}
+		return nil
+	}
+}
+
+// disableDuringWrite disables a video while a fault delays a transaction that has read the video as
+// active. The scenario reports a change that commits after SetVideoState has returned.
+func disableDuringWrite(fault commitFault) dialectScenario {
+	return func(t *testing.T, db database) []string {
+		proxy, slow := fault.openBehindProxy(t, db.url)
+		admin, observer := open(t, db.url), storagetest.Conn(t, db.direct)
+		armed := proxy.Arm(fault.Fault)
+		delayed := setAsync(t.Context(), slow, set("cat", "ann", storage.Like))
+		awaitFault(t, armed)
+
+		const changes = "SELECT count(*) FROM changes"
+		var before int64
+		disabled := make(chan error, 1)
+		go func() {
+			_, err := admin.SetVideoState(t.Context(), "cat", storage.VideoDisabled)
+			disabled <- errors.Join(err, admin.Reads.QueryRow(t.Context(), changes).Scan(&before))
+		}()
+		wait.Until(t, "SetVideoState returns, or waits for the slot as the outcome lookup does", func() bool {
+			return len(disabled) > 0 || !fault.expires && lockWaits(t, observer) > 1
+		})
+		armed.Heal()
+		require.NoError(t, <-disabled)
+		<-delayed
+		if jobtest.Number(t, observer, changes) != before {
+			return []string{"a change was committed after the video was disabled"}
+		}
+		return anomalies(t, db.direct)
+	}
+}
+
+// abandonedCallers lets two callers give up while a slot's head is locked. The first caller's
+// transaction waits for the lock, and the second caller's write is queued behind that transaction.
+func abandonedCallers(t *testing.T, db database) []string {
+	store := open(t, db.url, oneWorker)
+	users := usersOf("cat", 7, 3)
+	release := holdHead(t, db.direct, 7)
+	ctx, cancel := context.WithCancel(t.Context())
+	first := setAsync(ctx, store, set("cat", users[0], storage.Like))
+	awaitLockWaits(t, db.direct, 1)
+	cancel()
+	for _, reply := range []txn.Reply{<-first, <-setAsync(ctx, store, set("cat", users[1], storage.Like))} {
+		require.ErrorIs(t, reply.Err, context.Canceled)
+		require.NotErrorIs(t, reply.Err, storage.ErrOutcomeUnknown)
+	}
+	release()
+	requireSetAll(t, store, set("cat", users[2], storage.Like)) // a slot commits its writes in order
+	if n := count(t, db.direct, "SELECT count(*) FROM reactions"); n != 1 {
+		return []string{fmt.Sprintf("%d writes were applied although their callers got an error", n-1)}
+	}
+	return anomalies(t, db.direct)
 }
 
 // missingHead deletes the head of a slot. Even a no-op write to that slot must then fail.

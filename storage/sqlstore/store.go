@@ -48,6 +48,9 @@ type Config struct {
 	// clocks of its nodes. Default 500 ms. Unused on PostgreSQL.
 	MaxClockOffset time.Duration
 
+	// Timeouts bounds the waits for the database. Set all of its fields or none. Default: sqldb.DefaultTimeouts.
+	Timeouts sqldb.Timeouts
+
 	// Committer configures group commit.
 	Committer groupcommit.Config
 
@@ -66,6 +69,7 @@ func (c Config) withDefaults() Config {
 	c.SweepURL = cmp.Or(c.SweepURL, c.URL)
 	c.ReadURL = cmp.Or(c.ReadURL, c.URL)
 	c.MaxClockOffset = cmp.Or(c.MaxClockOffset, 500*time.Millisecond)
+	c.Timeouts = cmp.Or(c.Timeouts, sqldb.DefaultTimeouts())
 	if c.Log == nil {
 		c.Log = zap.NewNop()
 	}
@@ -118,7 +122,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	cfg = cfg.withDefaults()
 	db, err := sqldb.Open(ctx, sqldb.Config{
 		URL: cfg.URL, ReadURL: cfg.ReadURL, ReplicaURL: cfg.ReplicaURL, SweepURL: cfg.SweepURL, Schema: cfg.Schema, ReadOnly: cfg.ReadOnly,
-		MaxClockOffset: cfg.MaxClockOffset, ReadConnections: cfg.ReadConnections, Registerer: cfg.Registerer, Log: cfg.Log,
+		MaxClockOffset: cfg.MaxClockOffset, ReadConnections: cfg.ReadConnections, Timeouts: cfg.Timeouts, Registerer: cfg.Registerer, Log: cfg.Log,
 		WriteConnections: func(d *sqldb.Traits) int {
 			cfg.Committer.Workers = cmp.Or(cfg.Committer.Workers, d.Workers)
 			return cfg.Committer.Connections(d.OneSlot)

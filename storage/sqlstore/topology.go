@@ -13,7 +13,7 @@ import (
 // KnownRegions returns the sorted regions of all topology epochs, including regions that no
 // longer serve slots.
 func (s *Store) KnownRegions(ctx context.Context) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, sqldb.ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.Timeouts.Read)
 	defer cancel()
 	rows, _ := s.Reads.Query(ctx, s.SQL.Text("read_known_regions")) // CollectRows returns the error
 	known, err := pgx.CollectRows(rows, pgx.RowTo[string])
@@ -26,7 +26,7 @@ func (s *Store) KnownRegions(ctx context.Context) ([]string, error) {
 // NextIncarnation returns a number higher than any returned before for this node name. The
 // number distinguishes a restarted node from its earlier runs.
 func (s *Store) NextIncarnation(ctx context.Context, node string) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, sqldb.ReadTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.Timeouts.Read)
 	defer cancel()
 	var incarnation int64
 	batch := &pgx.Batch{}

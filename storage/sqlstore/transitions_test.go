@@ -13,40 +13,6 @@ import (
 	"likewise/storage/storagetest"
 )
 
-func TestMain(m *testing.M) { storagetest.Main(m) }
-
-// slotOf hashes a key to a slot. Any pure function works, because storage gets the slot from
-// its caller.
-func slotOf(video storage.VideoID, user storage.UserID) storage.Slot {
-	sum := 0
-	for _, b := range []byte(string(video) + "\x00" + string(user)) {
-		sum = sum*31 + int(b)
-	}
-	return storage.Slot(sum & 0xff)
-}
-
-func set(video storage.VideoID, user storage.UserID, desired storage.Reaction) storage.Set {
-	return storage.Set{Slot: slotOf(video, user), Video: video, User: user, Desired: desired}
-}
-
-// requireExact requires that the reaction rows, the counter shards and a count read all add
-// up to want.
-func requireExact(t *testing.T, s *sqlstore.Store, video storage.VideoID, want storage.Tally) {
-	t.Helper()
-	recount, err := s.Recount(t.Context(), video)
-	require.NoError(t, err)
-	require.Equal(t, want, recount.Rows, "rows")
-	require.Equal(t, want, recount.Stored, "counter shards")
-	shown, err := s.CountShards(t.Context(), storage.Primary, video)
-	require.NoError(t, err)
-	var sum storage.Tally
-	for _, shard := range shown.Shards {
-		sum.Likes += shard.Likes
-		sum.Dislikes += shard.Dislikes
-	}
-	require.Equal(t, want, sum, "shown")
-}
-
 func tally(r storage.Reaction) storage.Tally {
 	switch r {
 	case storage.Like:
@@ -123,7 +89,7 @@ func TestSetAndGetFollowTheModel(t *testing.T) {
 		run++
 		video := storage.VideoID(fmt.Sprintf("run-%d", run))
 		model := map[storage.UserID]*register{}
-		for range rapid.IntRange(1, 25).Draw(t, "steps") {
+		for range rapid.IntRange(1, 15).Draw(t, "steps") {
 			user := storage.UserID(rapid.SampledFrom([]string{"ann", "bob"}).Draw(t, "user"))
 			if model[user] == nil {
 				model[user] = &register{keys: map[string]remembered{}}

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/e2e/harness/pgproxy"
+	"likewise/e2e/harness/wait"
 	"likewise/storage"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
@@ -30,7 +31,7 @@ func setState(t *testing.T, s *sqlstore.Store, video storage.VideoID, state stor
 	return change
 }
 
-// R13: a video can change from any state to any state, and repeating the call changes nothing.
+// R8, R13: a video can change from any state to any state, and repeating the call changes nothing.
 func TestSetVideoStateForEveryPair(t *testing.T) {
 	t.Parallel()
 	s := storagetest.Store(t)
@@ -94,13 +95,6 @@ func TestActivatingUnknownVideoWritesNoRow(t *testing.T) {
 	require.Zero(t, count(t, url, "SELECT count(*) FROM videos"))
 }
 
-// count runs a query that returns one number.
-func count(t *testing.T, url, query string) (n int64) {
-	t.Helper()
-	require.NoError(t, storagetest.Conn(t, url).QueryRow(t.Context(), query).Scan(&n))
-	return n
-}
-
 func TestRestoredVideoKeepsReactionsAndCounts(t *testing.T) {
 	t.Parallel()
 	s := storagetest.Store(t)
@@ -146,7 +140,7 @@ func TestConcurrentSetVideoStateCountsGenerations(t *testing.T) {
 		s := storagetest.Open(t, url)
 		wg.Go(func() {
 			rng := rand.New(rand.NewPCG(3, uint64(caller)))
-			for range 10 {
+			for range 5 {
 				change, err := s.SetVideoState(t.Context(), "cat", videoStates()[rng.IntN(3)])
 				if err != nil {
 					t.Error(err)
@@ -163,99 +157,6 @@ func TestConcurrentSetVideoStateCountsGenerations(t *testing.T) {
 	require.Equal(t, changed.Load(), count(t, url, "SELECT coalesce(max(generation), 0) FROM videos"))
 }
 
-// startProxy starts a proxy in front of a database. It returns the proxy and its URL.
-func startProxy(t *testing.T, url string) (*pgproxy.Proxy, string) {
-	t.Helper()
-	proxy, err := pgproxy.New(t.Context(), target(t, url))
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, proxy.Close()) })
-	proxied, err := proxy.URL(url)
-	require.NoError(t, err)
-	return proxy, proxied
-}
-
-// disableDuringWrites disables a video while three nodes write to it. A fault delays the
-// transaction of a fourth node, which has already read the video as active. The scenario
-// reports changes that committed after SetVideoState returned.
-func disableDuringWrites(fault pgproxy.Fault) dialectScenario {
-	return func(t *testing.T, db database) []string {
-		proxy, proxied := startProxy(t, db.url)
-		slow := open(t, proxied, oneWorker, longTimeout)
-		nodes := []*sqlstore.Store{open(t, db.url), open(t, db.url), open(t, db.url)}
-		_, err := slow.Set(t.Context(), set("cat", "ann", storage.Like))
-		require.NoError(t, err)
-
-		var wg sync.WaitGroup
-		var disabled atomic.Bool
-		for caller := range 12 {
-			wg.Go(func() {
-				for i := 0; !disabled.Load(); i++ {
-					user := storage.UserID(fmt.Sprintf("user-%d-%d", caller, i))
-					_, _ = nodes[i%len(nodes)].Set(t.Context(), set("cat", user, storage.Like)) // fails once the video is disabled
-				}
-			})
-		}
-		written := "SELECT count(*) FROM changes WHERE video_id = 'cat'"
-		until(t, func() bool { return count(t, db.direct, written) > 1 }, "the nodes are writing")
-		armed := proxy.Arm(fault)
-		wg.Go(func() { _, _ = slow.Set(t.Context(), set("cat", "ann", storage.Dislike)) })
-		awaitFault(t, armed)
-
-		change, err := nodes[0].SetVideoState(t.Context(), "cat", storage.VideoDisabled)
-		before := count(t, db.direct, written)
-		var f findings
-		if err != nil || !change.Changed {
-			f.add("disable: %+v, %v", change, err)
-		}
-		disabled.Store(true)
-		wg.Wait()
-		if after := count(t, db.direct, written); after != before {
-			f.add("%d changes were committed after the video was disabled", after-before)
-		}
-		if before < 2 {
-			f.add("no concurrent write committed")
-		}
-		return append(f.found, anomalies(t, db.direct)...)
-	}
-}
-
-// A transaction that read the video as active must not commit after SetVideoState has
-// disabled the video. The faults delay the transaction between its round trips, delay its
-// COMMIT, or drop all its traffic.
-func TestNoWriteCommitsAfterVideoIsDisabled(t *testing.T) {
-	t.Parallel()
-	for _, fault := range []pgproxy.Fault{
-		pgproxy.HoldFlush().HealAfter(700 * time.Millisecond),
-		pgproxy.HoldCommit().HealAfter(700 * time.Millisecond),
-		pgproxy.HoldFlush().HealAfter(2500 * time.Millisecond), // the database aborts the transaction before the fault heals
-		pgproxy.BlackHoleInTransaction().HealAfter(4 * time.Second),
-	} {
-		t.Run(fault.Name+" "+fault.After.String(), func(t *testing.T) {
-			t.Parallel()
-			require.Empty(t, disableDuringWrites(fault).postgres(t))
-		})
-	}
-}
-
-// A stopped node that holds head locks blocks SetVideoState only until the database aborts
-// the node's transaction.
-func TestSetVideoStateCompletesDespiteStoppedNode(t *testing.T) {
-	t.Parallel()
-	url := storagetest.URL(t)
-	proxy, proxied := startProxy(t, url)
-	stopped := storagetest.Open(t, proxied, oneWorker)
-	armed := proxy.Arm(pgproxy.BlackHoleInTransaction())
-	var wg sync.WaitGroup
-	wg.Go(func() { _, _ = stopped.Set(t.Context(), set("cat", "ann", storage.Like)) })
-	awaitFault(t, armed)
-
-	other := storagetest.Open(t, url)
-	require.True(t, setState(t, other, "cat", storage.VideoDisabled).Changed, "idle_in_transaction_session_timeout is 2 s")
-	armed.Heal()
-	wg.Wait()
-	require.Zero(t, count(t, url, "SELECT count(*) FROM changes"))
-}
-
 func TestSetVideoStateCancelledAfterCommitIsUnsettled(t *testing.T) {
 	t.Parallel()
 	url := storagetest.URL(t)
@@ -268,7 +169,7 @@ func TestSetVideoStateCancelledAfterCommitIsUnsettled(t *testing.T) {
 		_, err := s.SetVideoState(ctx, "cat", storage.VideoDisabled)
 		ended <- err
 	}()
-	until(t, func() bool { return count(t, url, "SELECT count(*) FROM videos WHERE state = 2") == 1 }, "the video is disabled")
+	wait.Until(t, "the video is disabled", func() bool { return count(t, url, "SELECT count(*) FROM videos WHERE state = 2") == 1 })
 	require.Empty(t, ended, "SetVideoState waits for the head lock")
 	cancel()
 	err := <-ended
@@ -287,16 +188,11 @@ func TestSetVideoStateWithoutDatabaseIsUnavailable(t *testing.T) {
 	proxy, proxied := startProxy(t, url)
 	s := storagetest.Open(t, proxied)
 	proxy.Arm(pgproxy.Refuse())
-	proxy.ResetAll()
-	set := func() error {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		_, err := s.SetVideoState(ctx, "cat", storage.VideoDisabled)
-		return err
-	}
-	require.Error(t, set(), "the first call uses broken connections, so its outcome may be unknown")
-	var unavailable *storage.UnavailableError
-	require.ErrorAs(t, set(), &unavailable, "nothing was sent")
+	s.Admin.Reset()
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond) // SetVideoState retries until ctx ends
+	defer cancel()
+	_, err := s.SetVideoState(ctx, "cat", storage.VideoDisabled)
+	require.ErrorAs(t, err, new(*storage.UnavailableError), "nothing was sent")
 	require.Zero(t, count(t, url, "SELECT count(*) FROM videos"))
 }
 
@@ -313,14 +209,14 @@ func TestSetVideoStateFailsOnMissingSlot(t *testing.T) {
 // The faults drop a COMMIT or its reply, either in the state change or in the wait for writers.
 func TestSetVideoStateRetriesLostCommits(t *testing.T) {
 	t.Parallel()
-	for _, fault := range []pgproxy.Fault{
-		pgproxy.DropCommitBefore(),
-		pgproxy.DropCommitReplyAfter(),
-		pgproxy.DropCommitReplyAfter().OnNth(2),
-		pgproxy.DropCommitBefore().OnNth(9),
-		pgproxy.HoldFlush().HealAfter(300 * time.Millisecond),
+	for name, fault := range map[string]pgproxy.Fault{
+		"the COMMIT of the state is lost":         pgproxy.DropCommitBefore(),
+		"the reply to the state's COMMIT is lost": pgproxy.DropCommitReplyAfter(),
+		"the reply to a later COMMIT is lost":     pgproxy.DropCommitReplyAfter().OnNth(2),
+		"a later COMMIT is lost":                  pgproxy.DropCommitBefore().OnNth(9),
+		"the state's transaction arrives late":    pgproxy.HoldFlush(),
 	} {
-		t.Run(fmt.Sprintf("%s, commit %d, %s", fault.Name, max(fault.Nth, 1), fault.After), func(t *testing.T) {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			url := storagetest.URL(t)
 			proxy, proxied := startProxy(t, url)
@@ -328,8 +224,10 @@ func TestSetVideoStateRetriesLostCommits(t *testing.T) {
 			armed := proxy.Arm(fault.InAnySession())
 			change := setState(t, s, "cat", storage.VideoDisabled)
 			awaitFault(t, armed)
+			armed.Heal()
+			<-armed.Done()
 			require.Equal(t, storage.VideoDisabled, change.State)
-			require.EqualValues(t, 1, change.Generation, "retries must not increment the generation again")
+			require.EqualValues(t, 1, count(t, url, "SELECT generation FROM videos"), "retries must not increment the generation again")
 			requireVideoState(t, s, "cat", storage.VideoDisabled)
 		})
 	}

@@ -111,13 +111,13 @@ func (e *stalePlacementError) Error() string { return e.cause.Error() }
 
 // sendTransaction runs a whole transaction in one round trip on an admin connection.
 func (s *Store) sendTransaction(ctx context.Context, batch *pgx.Batch) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, sqldb.AttemptTimeout, sqldb.ErrAttemptTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, s.Timeouts.Attempt, sqldb.ErrAttemptTimeout)
 	defer cancel()
 	conn, err := s.acquireAdmin(ctx)
 	if err != nil {
 		return &notReachedError{err}
 	}
-	defer sqldb.Release(ctx, conn)
+	defer s.Release(ctx, conn)
 	s.Primary.Queue(batch, new(string))
 	return sqldb.Send(ctx, conn, batch)
 }
@@ -129,7 +129,7 @@ func (s *Store) acquireAdmin(ctx context.Context) (*pgxpool.Conn, error) {
 	select {
 	case s.adminLogins <- struct{}{}:
 		defer func() { <-s.adminLogins }()
-		return sqldb.Acquire(ctx, s.Admin)
+		return s.Acquire(ctx, s.Admin)
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}

@@ -7,7 +7,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"likewise/e2e/harness/wait"
 	"likewise/storage"
+	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 )
 
@@ -65,17 +67,34 @@ func Store(t testing.TB, options ...Option) *sqlstore.Store {
 	return Open(t, URL(t), options...)
 }
 
-// Open runs a Store on a database until the test ends. Several Stores may share the database.
-// The URL may point to a proxy.
-func Open(t testing.TB, url string, options ...Option) *sqlstore.Store {
-	t.Helper()
-	cfg := sqlstore.Config{URL: url}
+// Config returns the configuration of a test's Store. Every timeout is so long that a busy machine
+// does not reach it. A test shortens only the timeout under test, with an option.
+func Config(url string, options ...Option) sqlstore.Config {
+	const long = wait.Timeout
+	cfg := sqlstore.Config{URL: url, Timeouts: sqldb.Timeouts{
+		Connect: long, Ping: long, Read: long, Attempt: long, Heartbeat: long, Placement: long,
+		Statement: long, IdleInTransaction: long, Lock: long, HeadLock: long,
+		FollowerRead: long, StandbyCheck: long, Probe: long,
+	}}
+	cfg.Committer.RequestTimeout, cfg.Committer.QueueTime = long, long
 	for _, o := range options {
 		o(&cfg)
 	}
+	return cfg
+}
+
+// DefaultTimeouts is an [Option] that restores the timeouts of a real node.
+func DefaultTimeouts(cfg *sqlstore.Config) {
+	cfg.Timeouts, cfg.Committer.RequestTimeout, cfg.Committer.QueueTime = sqldb.Timeouts{}, 0, 0
+}
+
+// Open runs a Store with [Config] on a database until the test ends. Several Stores may share the
+// database. The URL may point to a proxy.
+func Open(t testing.TB, url string, options ...Option) *sqlstore.Store {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), stepTimeout)
 	defer cancel()
-	store, err := sqlstore.Open(ctx, cfg)
+	store, err := sqlstore.Open(ctx, Config(url, options...))
 	if err != nil {
 		t.Fatalf("opening this test's store: %v", err)
 	}

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"likewise/deploy/local/postgres"
+	"likewise/e2e/harness/wait"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
@@ -24,7 +25,7 @@ const (
 	// startTimeout is long enough to create a cluster on a busy machine.
 	startTimeout = 2 * time.Minute
 	// stepTimeout limits each operation on a database.
-	stepTimeout = 30 * time.Second
+	stepTimeout = wait.Timeout
 	// maxConnections is enough for the nodes of three test clusters at once.
 	maxConnections = 500
 )
@@ -146,7 +147,7 @@ func (s *server) stop() error {
 // migrate creates the tables in a test database. It then disconnects, because PostgreSQL cannot use a
 // database with open connections as a template.
 func migrate(ctx context.Context, url string) error {
-	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: url})
+	store, err := sqlstore.Open(ctx, Config(url))
 	if err != nil {
 		return err
 	}

@@ -6,12 +6,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
-	"github.com/cenkalti/backoff/v5"
 	"github.com/jackc/pgx/v5"
 
 	"likewise/deploy/local/postgres"
+	"likewise/e2e/harness/wait"
 )
 
 // Standby starts a hot standby of the shared server and closes it when the test ends. Only this
@@ -68,16 +67,10 @@ func SharedStandby(t testing.TB) *postgres.Standby {
 func Replica(t testing.TB, at string) string {
 	t.Helper()
 	replica := StandbyURL(t, SharedStandby(t), at)
-	_, err := backoff.Retry(t.Context(), func() (struct{}, error) {
+	wait.Until(t, "the database exists on the standby", func() bool {
 		conn, err := pgx.Connect(t.Context(), replica)
-		if err == nil {
-			err = conn.Close(t.Context())
-		}
-		return struct{}{}, err
-	}, backoff.WithBackOff(backoff.NewConstantBackOff(10*time.Millisecond)), backoff.WithMaxElapsedTime(stepTimeout))
-	if err != nil {
-		t.Fatalf("waiting for this test's database on the standby: %v", err)
-	}
+		return err == nil && conn.Close(t.Context()) == nil
+	})
 	return replica
 }
 

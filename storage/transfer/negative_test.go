@@ -16,6 +16,6 @@ func TestNegativeImportOverwritesUndoWithoutTimeCheck(t *testing.T) {
 	db := newDatabase(t)
 	jobtest.Write(t, db.store, "old-0", "user-0", storage.Like)
 	jobtest.Write(t, db.store, "old-0", "user-0", storage.None)
-	<-jobtest.Start(t, db.url).Done()
+	db.load(header + "user-0,old-0,1,2020-01-01")
 	require.Equal(t, 1, db.number("SELECT reaction FROM reactions WHERE user_id = 'user-0'"))
 }

@@ -7,7 +7,6 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
@@ -84,33 +83,6 @@ func (db database) export(format string) string {
 	var out strings.Builder
 	require.NoError(db, Export(&out, format, func(after lists.Entry) ([]lists.Entry, error) { return lists.All(db.Context(), db.store, after) }, func() {}))
 	return out.String()
-}
-
-// R58
-func TestKilledImportContinuesAndSecondImportChangesNothing(t *testing.T) {
-	t.Parallel()
-	db := newDatabase(t)
-	node := storagetest.Open(t, db.url) // a node shares the database with an import, but not its queue
-	stop := jobtest.Load(t, node, 4, 50*time.Millisecond, jobtest.Random(20, 1000))
-	jobtest.KillInTransaction(t, db.url, "INSERT INTO counter_shards SELECT 'marker', g, 0, 0, 1, now() FROM generate_series(0, 255) AS g")
-	require.Zero(t, jobtest.Drift(t, db.conn), "during the import")
-
-	jobtest.Exec(t, db.conn, "UPDATE likewise_imports SET started_at = now() - INTERVAL '25 hours'")
-	sum := db.load(largeFile())
-	require.GreaterOrEqual(t, sum.Skipped, largeChunk)
-	require.Less(t, sum.Skipped, largeLines)
-	stop()
-	require.Equal(t, largeLines, db.number("SELECT sum(likes) FROM counter_shards WHERE video_id NOT LIKE 'video-%'"))
-	require.Zero(t, jobtest.Drift(t, db.conn))
-
-	const state = "SELECT sum(hashtext(r::TEXT)) + (SELECT count(*) FROM changes) FROM reactions AS r"
-	before := db.number(state)
-	_, _, err := importText(t.Context(), Importer{Store: db.store}, largeFile())
-	require.ErrorIs(t, err, ErrImportedBefore)
-	sum, _, err = importText(t.Context(), Importer{Store: db.store, Again: true}, largeFile())
-	require.NoError(t, err)
-	require.Equal(t, Summary{Unchanged: largeLines}, sum)
-	require.Equal(t, before, db.number(state))
 }
 
 // R55, R58

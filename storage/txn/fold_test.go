@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	_ "likewise/e2e/harness/fixedseed"
 	"likewise/storage"
 )
 

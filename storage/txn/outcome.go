@@ -18,13 +18,13 @@ import (
 // first entry.
 func (a *Runner) LookUp(ctx context.Context, att *Attempt) (bool, error) {
 	att.shards = nil // the values of an interrupted round trip may be incomplete
-	ctx, cancel := context.WithTimeoutCause(ctx, sqldb.AttemptTimeout, sqldb.ErrAttemptTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, a.db.Timeouts.Attempt, sqldb.ErrAttemptTimeout)
 	defer cancel()
-	conn, err := sqldb.Acquire(ctx, a.db.Writes)
+	conn, err := a.db.Acquire(ctx, a.db.Writes)
 	if err != nil {
 		return false, err
 	}
-	defer sqldb.Release(ctx, conn)
+	defer a.db.Release(ctx, conn)
 
 	first := att.Plan.Changes[0]
 	slots, offsets := []int64{int64(first.slot)}, []int64{first.offset}

@@ -95,13 +95,13 @@ func (f *Error) SQLState() string {
 // because its cancellation would fail the whole batch. Between the round trips, Run calls stillWaiting
 // once for each write, and omits the write if the result is false.
 func (a *Runner) Run(ctx context.Context, sets []storage.Set, stillWaiting func(int) bool) (*Attempt, *Error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, sqldb.AttemptTimeout, sqldb.ErrAttemptTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, a.db.Timeouts.Attempt, sqldb.ErrAttemptTimeout)
 	defer cancel()
-	conn, err := sqldb.Acquire(ctx, a.db.Writes)
+	conn, err := a.db.Acquire(ctx, a.db.Writes)
 	if err != nil {
 		return nil, &Error{Class: sqldb.Outage, Err: err} // includes a wrong password
 	}
-	defer sqldb.Release(ctx, conn)
+	defer a.db.Release(ctx, conn)
 
 	att, f := a.runOn(ctx, conn, sets, stillWaiting)
 	if f != nil && f.Class == sqldb.Outage && sqldb.EndsSession(f.Err) {
@@ -247,13 +247,13 @@ func (a *Runner) write(ctx context.Context, conn *pgxpool.Conn, texts sqldb.Stat
 // UnlockedSlots returns the given slots that no transaction has locked for writing. It does not wait,
 // and keeps no lock.
 func (a *Runner) UnlockedSlots(ctx context.Context, slots []storage.Slot) ([]storage.Slot, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, sqldb.AttemptTimeout, sqldb.ErrAttemptTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, a.db.Timeouts.Attempt, sqldb.ErrAttemptTimeout)
 	defer cancel()
-	conn, err := sqldb.Acquire(ctx, a.db.Writes)
+	conn, err := a.db.Acquire(ctx, a.db.Writes)
 	if err != nil {
 		return nil, err
 	}
-	defer sqldb.Release(ctx, conn)
+	defer a.db.Release(ctx, conn)
 	texts, _ := a.db.SQL.ForSlots()
 	var free []storage.Slot
 	batch := &pgx.Batch{}

@@ -17,9 +17,15 @@ const pollInterval = 10 * time.Millisecond
 // test's goroutine, so condition may use require.
 func Until(t testing.TB, event string, condition func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(Timeout); !condition(); <-time.After(pollInterval) {
+	Within(t, Timeout, event, condition)
+}
+
+// Within is [Until] with a timeout longer than [Timeout], for soak tests whose steps take minutes.
+func Within(t testing.TB, timeout time.Duration, event string, condition func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(timeout); !condition(); <-time.After(pollInterval) {
 		if time.Now().After(deadline) {
-			t.Fatalf("timed out after %s waiting until %s", Timeout, event)
+			t.Fatalf("timed out after %s waiting until %s", timeout, event)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,11 +18,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"likewise/e2e/harness/wait"
 	"likewise/storage"
 	"likewise/storage/sqlstore"
 )
 
-// Size returns short in "make test", and full in "make soak-jobs".
+// Size returns full if LIKEWISE_FULL_SIZE is set, and short otherwise.
 func Size[T any](short, full T) T {
 	if os.Getenv("LIKEWISE_FULL_SIZE") != "" {
 		return full
@@ -57,10 +59,13 @@ func WriteMany(tb testing.TB, store *sqlstore.Store, n int, set func(i int) stor
 	require.NoError(tb, writes.Wait())
 }
 
-// Random returns a source of random writes to video-0, video-1 and so on.
+// Random returns a source of pseudo-random writes to video-0, video-1 and so on. The source has a
+// fixed seed, and is safe for concurrent use.
 func Random(videos, users int) func() storage.Set {
+	var calls atomic.Uint64
 	return func() storage.Set {
-		return Set(fmt.Sprint("video-", rand.N(videos)), fmt.Sprint("user-", rand.N(users)), rand.N(storage.Dislike+1)) //nolint:gosec // no secret
+		rng := rand.New(rand.NewPCG(1, calls.Add(1)))                                                                           //nolint:gosec // no secret
+		return Set(fmt.Sprint("video-", rng.IntN(videos)), fmt.Sprint("user-", rng.IntN(users)), storage.Reaction(rng.IntN(3))) //nolint:gosec // below 3
 	}
 }
 
@@ -106,13 +111,8 @@ func Run(tb testing.TB, job func(context.Context)) (stop func()) {
 	return stop
 }
 
-// Until waits until a condition holds.
-func Until(tb testing.TB, what string, holds func() bool) {
-	tb.Helper()
-	for deadline := time.Now().Add(Size(time.Minute, 5*time.Minute)); !holds(); <-time.After(20 * time.Millisecond) {
-		require.True(tb, time.Now().Before(deadline), "timed out waiting until %s", what)
-	}
-}
+// Timeout returns how long a test waits for a job to finish its work.
+func Timeout() time.Duration { return Size(wait.Timeout, 5*time.Minute) }
 
 // Disturbance reports how much background work slows down writes, as ratios of p50 and p99 latency.
 func Disturbance(b *testing.B, store *sqlstore.Store, next func() storage.Set, disturb func() (end func())) {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/process"
+	"likewise/e2e/harness/wait"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )
@@ -73,7 +74,7 @@ func signalInTransaction(tb testing.TB, url, lock string, signal syscall.Signal)
 // UntilBlocking waits until another session waits for a lock that conn holds.
 func UntilBlocking(tb testing.TB, conn *pgx.Conn) {
 	tb.Helper()
-	Until(tb, "the job waits for the lock", func() bool {
+	wait.Until(tb, "the job waits for the lock", func() bool {
 		return Number(tb, conn, "SELECT count(*) FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid))") > 0
 	})
 }
@@ -103,7 +104,7 @@ func Backlog(tb testing.TB, conn *pgx.Conn) int64 {
 // from their reaction rows. Writes must have stopped.
 func Drift(tb testing.TB, conn *pgx.Conn) int64 {
 	tb.Helper()
-	Until(tb, "the projection has caught up", func() bool { return Backlog(tb, conn) == 0 })
+	wait.Within(tb, Timeout(), "the projection has caught up", func() bool { return Backlog(tb, conn) == 0 })
 	return Number(tb, conn, `SELECT count(*) FROM (SELECT 1 FROM (
 			SELECT video_id, counter_slot, likes, dislikes FROM counter_shards
 			UNION ALL SELECT video_id, counter_slot, -(reaction = 1)::INT4, -(reaction = 2)::INT4 FROM reactions) AS parts

@@ -1,3 +1,5 @@
+//go:build environments
+
 package sqlstore_test
 
 import (
@@ -17,7 +19,7 @@ import (
 )
 
 // emulated is a PostgreSQL database behind the CockroachDB emulator. Package fakecockroach lists
-// the limits of the emulation.
+// the limits of the emulation. The names of all tests on the emulator begin with TestCockroach.
 type emulated struct {
 	*fakecockroach.Server
 
@@ -39,7 +41,7 @@ func migrateEmulated(ctx context.Context, direct string) error {
 		return err
 	}
 	defer server.Close() //nolint:errcheck // the migration is already committed
-	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: emulatorURL(server, direct)})
+	store, err := sqlstore.Open(ctx, storagetest.Config(emulatorURL(server, direct)))
 	if err != nil {
 		return err
 	}
@@ -107,11 +109,11 @@ func TestCockroachDialectServes(t *testing.T) { // R42, R45
 		require.Equal(t, storage.State{Reaction: desired, Version: got.Version}, state)
 	}
 	requireExact(t, s, "cat", storage.Tally{Likes: 1})
-	require.Empty(t, anomalies(t, e.direct))
+	storagetest.Audit(t, e.direct)
 }
 
 // deploy/README.md states this number.
-func TestMaxConnectionsPerNodeOnCockroachDB(t *testing.T) {
+func TestCockroachMaxConnectionsPerNode(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, 215, sqlstore.Connections(storagetest.Open(t, onCockroach(t).url)))
 }

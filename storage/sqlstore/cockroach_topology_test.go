@@ -1,3 +1,5 @@
+//go:build environments
+
 package sqlstore_test
 
 import (
@@ -5,12 +7,9 @@ import (
 	"net/url"
 	"path"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
-	"golang.org/x/sync/errgroup"
 
 	"likewise/e2e/harness/fakecockroach"
 	"likewise/storage"
@@ -19,103 +18,6 @@ import (
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )
-
-// progressRecorder records the progress that Apply reports.
-type progressRecorder struct {
-	mu      sync.Mutex
-	steps   []string // guarded by mu
-	waiting []string // guarded by mu
-}
-
-func (p *progressRecorder) Waiting(changes string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.waiting = append(p.waiting, changes)
-}
-
-func (p *progressRecorder) Begin(step schema.Step) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.steps = append(p.steps, step.SQL)
-}
-
-func planFor(t *testing.T, s *sqlstore.Store, want schema.Target) schema.Plan {
-	t.Helper()
-	layout, err := s.Layout(t.Context())
-	require.NoError(t, err)
-	plan, err := layout.Plan(want)
-	require.NoError(t, err)
-	return plan
-}
-
-func TestApplyIncrementsEpochAndRejectsStalePlan(t *testing.T) {
-	t.Parallel()
-	at := storagetest.URL(t)
-	s := storagetest.Open(t, at)
-	before, err := s.Topology(t.Context())
-	require.NoError(t, err)
-	eu := schema.Target{Served: schema.Rebalance(before.Regions, []string{"eu"})}
-	us := schema.Target{Served: schema.Rebalance(before.Regions, []string{"us"})}
-	first, second := planFor(t, s, eu), planFor(t, s, us)
-	require.Len(t, first.Steps, 1)
-
-	require.NoError(t, s.Apply(t.Context(), first, &progressRecorder{}))
-	require.ErrorIs(t, s.Apply(t.Context(), second, &progressRecorder{}), schema.ErrTopologyChanged)
-	require.ErrorIs(t, s.Apply(t.Context(), first, &progressRecorder{}), schema.ErrTopologyChanged, "the plan was already applied")
-	after, err := s.Topology(t.Context())
-	require.NoError(t, err)
-	require.EqualValues(t, 2, after.Epoch)
-	require.Equal(t, eu.Served, after.Regions)
-	require.Equal(t, before.Origin, after.Origin)
-
-	require.NoError(t, s.Apply(t.Context(), planFor(t, s, us), &progressRecorder{}))
-	require.Empty(t, planFor(t, s, us).Steps)
-	require.NoError(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}), "a migration leaves the topology as it is")
-	after, err = s.Topology(t.Context())
-	require.NoError(t, err)
-	require.EqualValues(t, 3, after.Epoch)
-	require.Equal(t, us.Served, after.Regions)
-}
-
-func TestConcurrentApplyHasOneWinner(t *testing.T) {
-	t.Parallel()
-	at := storagetest.URL(t)
-	s := storagetest.Open(t, at)
-	targets := []schema.Target{{Served: storagetest.HomesOf("eu")}, {Served: storagetest.HomesOf("us")}, {Served: storagetest.HomesOf("ap", "us")}, {Served: storagetest.HomesOf("us", "ap")}}
-	var plans []schema.Plan
-	for _, want := range targets {
-		plans = append(plans, planFor(t, s, want))
-	}
-	var won sync.Map
-	g, ctx := errgroup.WithContext(t.Context())
-	for i, plan := range plans {
-		g.Go(func() error {
-			if err := s.Apply(ctx, plan, &progressRecorder{}); err == nil {
-				won.Store(i, true)
-			}
-			return nil
-		})
-	}
-	require.NoError(t, g.Wait())
-	topology, err := s.Topology(t.Context())
-	require.NoError(t, err)
-	require.EqualValues(t, 2, topology.Epoch)
-	winners := 0
-	for i, want := range targets {
-		if _, ok := won.Load(i); ok {
-			winners++
-			require.Equal(t, want.Served, topology.Regions)
-		}
-	}
-	require.Equal(t, 1, winners)
-}
-
-func TestLayoutFailsWithoutSchema(t *testing.T) {
-	t.Parallel()
-	s := storagetest.Open(t, storagetest.EmptyURL(t))
-	_, err := s.Layout(t.Context())
-	require.ErrorIs(t, err, sqldb.ErrNoSchema)
-}
 
 // fourRegions returns a migrated three-region database in an emulated CockroachDB cluster of
 // four regions. Package fakecockroach describes the limits of the emulator.
@@ -126,7 +28,7 @@ func fourRegions(t *testing.T) *emulated {
 	return e
 }
 
-func TestMigrateSetsRegionsAndSurvivalGoal(t *testing.T) { // R42
+func TestCockroachMigrateSetsRegionsAndSurvivalGoal(t *testing.T) { // R42
 	t.Parallel()
 	e := fourRegions(t)
 	layout, err := e.open(t).Layout(t.Context())
@@ -138,7 +40,7 @@ func TestMigrateSetsRegionsAndSurvivalGoal(t *testing.T) { // R42
 	require.Equal(t, want, layout, "the observed layout matches Schema.Layout")
 }
 
-func TestMigrateResumesAfterInterruption(t *testing.T) {
+func TestCockroachMigrateResumesAfterInterruption(t *testing.T) {
 	t.Parallel()
 	for _, at := range []string{"SET PRIMARY REGION", "ADD REGION", "SURVIVE", "CREATE TABLE IF NOT EXISTS public.placements", "INSERT INTO public.placements", "EXISTS public.counter_shards", "INSERT INTO public.slots", "INSERT INTO public.topology"} {
 		t.Run(at, func(t *testing.T) {
@@ -159,7 +61,7 @@ func TestMigrateResumesAfterInterruption(t *testing.T) {
 	}
 }
 
-func TestMigrateWithOtherRegionsKeepsPlacement(t *testing.T) {
+func TestCockroachMigrateWithOtherRegionsKeepsPlacement(t *testing.T) {
 	t.Parallel()
 	e := fourRegions(t)
 	s := e.open(t)
@@ -175,7 +77,7 @@ func TestMigrateWithOtherRegionsKeepsPlacement(t *testing.T) {
 	require.Equal(t, schema.SurviveRegion, other.Have)
 }
 
-func TestMigrateWithMissingRegionsChangesNothing(t *testing.T) {
+func TestCockroachMigrateWithMissingRegionsChangesNothing(t *testing.T) {
 	t.Parallel()
 	e := unmigrated(t, func(o *fakecockroach.Options) { o.Regions = []string{"eu"} })
 	s := e.open(t)
@@ -192,7 +94,7 @@ func TestMigrateWithMissingRegionsChangesNothing(t *testing.T) {
 
 // Nodes can write and read after every step of a row move, whether or not they have reloaded
 // the topology.
-func TestWritesSucceedAtEveryStepOfRowMove(t *testing.T) { // R42
+func TestCockroachWritesSucceedAtEveryStepOfRowMove(t *testing.T) { // R42
 	t.Parallel()
 	e := fourRegions(t)
 	unaware, aware, admin := e.open(t), e.open(t), e.open(t)
@@ -232,7 +134,7 @@ func TestWritesSucceedAtEveryStepOfRowMove(t *testing.T) { // R42
 	require.EqualValues(t, 2, layout.Placement)
 	require.Equal(t, want.Served, layout.Placed)
 	require.Equal(t, want.Served, layout.Served)
-	require.Empty(t, anomalies(t, e.direct))
+	storagetest.Audit(t, e.direct)
 	sent := strings.Join(e.Sent(), "\n")
 	require.Positive(t, strings.Count(sent, "WHERE home_region = '"), "writes named regions")
 	require.Positive(t, strings.Count(sent, "WHERE home_region_2 = '"), "later writes used the new region column")
@@ -240,7 +142,7 @@ func TestWritesSucceedAtEveryStepOfRowMove(t *testing.T) { // R42
 
 // A plan resumes a pending placement only if that placement matches the plan's target.
 // Otherwise the plan uses a new placement number.
-func TestAbandonedPlacementNumberIsNotReused(t *testing.T) {
+func TestCockroachAbandonedPlacementNumberIsNotReused(t *testing.T) {
 	t.Parallel()
 	e := fourRegions(t)
 	s := e.open(t)
@@ -260,7 +162,7 @@ func TestAbandonedPlacementNumberIsNotReused(t *testing.T) {
 	}
 }
 
-func TestApplyWaitsForRunningSchemaChanges(t *testing.T) {
+func TestCockroachApplyWaitsForRunningSchemaChanges(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
 	s := e.open(t)
@@ -279,7 +181,7 @@ func TestApplyWaitsForRunningSchemaChanges(t *testing.T) {
 	require.ErrorIs(t, s.Await(ctx, p), context.Canceled)
 }
 
-func TestApplyIgnoresUnrelatedSchemaChanges(t *testing.T) {
+func TestCockroachApplyIgnoresUnrelatedSchemaChanges(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		job    string
@@ -297,10 +199,8 @@ func TestApplyIgnoresUnrelatedSchemaChanges(t *testing.T) {
 			plan := planFor(t, s, tt.want)
 			require.Equal(t, tt.hasDDL, plan.HasDDL())
 			require.NotContains(t, strings.Join(plan.Notes, " "), "job 42")
-			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-			defer cancel()
 			p := &progressRecorder{}
-			require.NoError(t, s.Apply(ctx, plan, p))
+			require.NoError(t, s.Apply(t.Context(), plan, p))
 			require.Empty(t, p.waiting)
 			require.Len(t, p.steps, len(plan.Steps))
 		})
@@ -334,7 +234,7 @@ func (s *cancelOnWait) Waiting(changes string) {
 
 func (s *cancelOnWait) Begin(schema.Step) { s.begun++ }
 
-func TestSchemaScriptMatchesMigrate(t *testing.T) {
+func TestCockroachSchemaScriptMatchesMigrate(t *testing.T) {
 	t.Parallel()
 	e := unmigrated(t)
 	conn := storagetest.Conn(t, e.url)

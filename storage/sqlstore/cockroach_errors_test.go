@@ -1,3 +1,5 @@
+//go:build environments
+
 package sqlstore_test
 
 import (
@@ -9,24 +11,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/e2e/harness/fakecockroach"
+	"likewise/e2e/harness/wait"
 	"likewise/storage"
-	"likewise/storage/sqlstore"
+	"likewise/storage/storagetest"
 )
-
-// conditionalWrite stores a like. It returns a write that is conditional on the like's
-// version, and the like's result. The version would show if that write were applied twice.
-func conditionalWrite(t *testing.T, s *sqlstore.Store) (storage.Set, storage.Result) {
-	t.Helper()
-	first, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
-	require.NoError(t, err)
-	write := set("cat", "ann", storage.Dislike)
-	write.ExpectedVersion = &first.Version
-	return write, first
-}
 
 // A transient CockroachDB error or a broken connection during a write transaction only delays
 // the caller. The write is applied once, and its result says so.
-func TestWriteAppliesOnceUnderTransientCockroachErrors(t *testing.T) { // R20, R21
+func TestCockroachWriteAppliesOnceUnderTransientErrors(t *testing.T) { // R20, R21
 	t.Parallel()
 	const insertChanges = "^INSERT INTO public.changes"
 	for name, rule := range map[string]fakecockroach.Rule{
@@ -63,7 +55,7 @@ func TestWriteAppliesOnceUnderTransientCockroachErrors(t *testing.T) { // R20, R
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			e := onCockroach(t)
-			s := open(t, e.url, oneWorker, longTimeout)
+			s := open(t, e.url, oneWorker)
 			write, first := conditionalWrite(t, s)
 			script := e.Inject(rule)
 			if rule.On == "^CONNECT$" {
@@ -76,51 +68,53 @@ func TestWriteAppliesOnceUnderTransientCockroachErrors(t *testing.T) { // R20, R
 			require.Equal(t, storage.Like, got.Previous)
 			require.True(t, got.Changed)
 			require.Positive(t, script.Hits())
-			require.Empty(t, anomalies(t, e.direct))
+			storagetest.Audit(t, e.direct)
 		})
 	}
 }
 
 // A persistent error fails the write by its deadline. The returned error says either that
 // nothing was written or that the outcome is unknown.
-func TestWriteReportsPersistentCockroachErrors(t *testing.T) { // R43
+func TestCockroachWriteReportsPersistentErrors(t *testing.T) { // R43
 	t.Parallel()
 	t.Run("a throttled cluster is unavailable", func(t *testing.T) {
 		t.Parallel()
 		e := onCockroach(t)
-		s := open(t, e.url, oneWorker, longTimeout)
+		s := open(t, e.url, oneWorker)
 		write, _ := conditionalWrite(t, s)
 		e.Inject(fakecockroach.Rule{On: "^BEGIN", Do: fakecockroach.Fail("XXC02"), Times: fakecockroach.Always})
-		until(t, func() bool { // the store refuses the write only in the last 300 ms, which a stalled process can miss
+		wait.Until(t, "the write is refused as unavailable", func() bool { // the store refuses the write only in the last 300 ms, which a stalled process can miss
 			ctx, cancel := context.WithTimeout(t.Context(), 900*time.Millisecond)
 			defer cancel()
 			_, err := s.Set(ctx, write)
 			_, unavailable := errors.AsType[*storage.UnavailableError](err)
 			require.True(t, unavailable || errors.Is(err, context.DeadlineExceeded), "%v", err)
 			return unavailable
-		}, "the write is refused as unavailable")
+		})
 	})
 	t.Run("an invalid statement fails the write", func(t *testing.T) {
 		t.Parallel()
 		e := onCockroach(t)
-		s := open(t, e.url, oneWorker, longTimeout)
+		s := open(t, e.url, oneWorker)
 		write, _ := conditionalWrite(t, s)
 		e.Inject(fakecockroach.Rule{On: "^INSERT INTO public.changes", Do: fakecockroach.Fail("0A000"), Times: fakecockroach.Always})
 		_, err := s.Set(t.Context(), write)
 		require.Error(t, err)
 		require.NotErrorIs(t, err, storage.ErrOutcomeUnknown)
-		require.Empty(t, anomalies(t, e.direct))
+		storagetest.Audit(t, e.direct)
 	})
 	t.Run("the outcome stays unknown if its lookup fails", func(t *testing.T) {
 		t.Parallel()
 		e := onCockroach(t)
-		s := open(t, e.url, oneWorker, longTimeout)
+		s := open(t, e.url, oneWorker)
 		write, _ := conditionalWrite(t, s)
 		e.Inject(fakecockroach.Rule{On: "^COMMIT$", Do: fakecockroach.Fail("40003"), Applied: true})
-		e.Inject(fakecockroach.Rule{On: "^BEGIN", Skip: 1, Do: fakecockroach.Fail("XXC02"), Times: fakecockroach.Always})
-		ctx, cancel := context.WithTimeout(t.Context(), 900*time.Millisecond)
-		defer cancel()
-		_, err := s.Set(ctx, write)
-		require.ErrorIs(t, err, storage.ErrOutcomeUnknown)
+		lookup := e.Inject(fakecockroach.Rule{On: "^BEGIN", Skip: 1, Do: fakecockroach.Fail("XXC02"), Times: fakecockroach.Always})
+		defer lookup.Heal()
+		ctx, cancel := context.WithCancel(t.Context())
+		reply := setAsync(ctx, s, write)
+		<-lookup.Triggered()
+		cancel()
+		require.ErrorIs(t, (<-reply).Err, storage.ErrOutcomeUnknown)
 	})
 }

@@ -1,3 +1,5 @@
+//go:build faults
+
 package sqlstore_test
 
 import (
@@ -11,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/e2e/check"
+	"likewise/e2e/harness/wait"
 	"likewise/storage"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
@@ -117,7 +120,7 @@ func standbyReadsDuringWrites(readings int) scenario {
 		_, err := storagetest.Conn(t, url).Exec(t.Context(), "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
 		require.NoError(t, err)
 		w := &asOfChecker{LikeTracker: check.NewLikeTracker()}
-		ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
+		ctx, stop := context.WithTimeout(t.Context(), wait.Timeout)
 		defer stop()
 		var wg sync.WaitGroup
 		for writer := range 8 {

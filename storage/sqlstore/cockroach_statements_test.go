@@ -1,3 +1,5 @@
+//go:build environments
+
 package sqlstore_test
 
 import (
@@ -21,7 +23,7 @@ import (
 )
 
 // R45: ListStatements lists every statement that a running process sends.
-func TestListStatementsCoversSentStatements(t *testing.T) {
+func TestCockroachListStatementsCoversSentStatements(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
 	s := e.open(t)

@@ -1,33 +1,16 @@
-package storagetest_test
+package sqlstore_test
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/deploy/local/workload"
 	"likewise/e2e/check"
 	"likewise/storage"
 	"likewise/storage/storagetest"
 )
 
-func TestFinalReturnsChangesHeadsAndRows(t *testing.T) {
-	t.Parallel()
-	at := storagetest.URL(t)
-	store := storagetest.Open(t, at)
-	for _, reaction := range []storage.Reaction{storage.Like, storage.Dislike, storage.None, storage.Like} {
-		_, err := store.Set(t.Context(), storage.Set{Slot: 200, Video: "cat", User: "alice", Desired: reaction})
-		require.NoError(t, err)
-	}
-	storagetest.Audit(t, at)
-
-	final := storagetest.Final(t, at)
-	require.Len(t, final.Changes, 4)
-	require.Len(t, final.Heads, storage.Slots)
-	require.EqualValues(t, 5, final.Heads[200])
-	require.Equal(t, workload.Key{Video: "cat", User: "alice"}, final.Rows[0].Key)
-}
-
+// Most tests of this package end with an audit, so the audit must notice a damaged database.
 func TestAuditDetectsCorruption(t *testing.T) {
 	t.Parallel()
 	for name, damage := range map[string]struct {

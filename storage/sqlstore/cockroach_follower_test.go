@@ -1,8 +1,8 @@
+//go:build environments
+
 package sqlstore_test
 
 import (
-	"errors"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,8 +14,10 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"likewise/e2e/harness/fakecockroach"
+	"likewise/e2e/harness/wait"
 	"likewise/storage"
 	"likewise/storage/counts"
+	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 )
 
@@ -35,7 +37,7 @@ const newest = "follower_read_timestamp()"
 // R42, R43: on CockroachDB, counts are follower reads. A partitioned region keeps reading as
 // of its last readable second, without making callers wait. It reads fresh counts again after
 // the partition heals. The emulator imitates the behaviour of replicas.
-func TestPartitionedRegionServesStaleReads(t *testing.T) {
+func TestCockroachPartitionedRegionServesStaleReads(t *testing.T) {
 	t.Parallel()
 	const staleness, offset = time.Second, 250 * time.Millisecond
 	e := onCockroach(t, func(o *fakecockroach.Options) { o.Staleness = staleness })
@@ -43,6 +45,7 @@ func TestPartitionedRegionServesStaleReads(t *testing.T) {
 	b := followerFixture{url: e.direct, registry: prometheus.NewRegistry(), logs: logs}
 	b.Store = e.open(t, func(c *sqlstore.Config) {
 		c.MaxClockOffset, c.Registerer, c.Log = offset, b.registry, zap.New(core)
+		c.Timeouts.Probe = sqldb.DefaultTimeouts().Probe
 	})
 	result, err := b.Set(t.Context(), set("cat", "ann", storage.Like))
 	require.NoError(t, err)
@@ -54,12 +57,12 @@ func TestPartitionedRegionServesStaleReads(t *testing.T) {
 	require.Equal(t, newest, e.readAt(0, "")[0])
 	require.False(t, b.Clock().Now().Before(result.CommittedAt), "the store's clock follows the primary")
 
+	// A node in a partitioned region may be unable to log in, so its probes must not close connections.
+	e.Inject(fakecockroach.Rule{On: "^CONNECT$", Do: fakecockroach.FailAndClose("57P03"), Times: fakecockroach.Always})
 	e.Freeze()
 	cut, frozen := b.now(t), len(e.Sent())
 	// When the second probe after the freeze begins, the result of the first probe is in effect.
-	until(t, func() bool {
-		return slices.Index(e.readAt(frozen, ""), newest) < lastIndex(e.readAt(frozen, ""), newest)
-	}, "two probes begin")
+	wait.Until(t, "two probes begin", func() bool { return len(e.readAt(frozen, newest)) > 1 })
 	b.awaitState(t, counts.FollowerLagging)
 	asked, failed := len(e.Sent()), b.metric(t, "likewise_storage_follower_reads_total", "failed")
 	for range 20 {
@@ -85,54 +88,17 @@ func TestPartitionedRegionServesStaleReads(t *testing.T) {
 // find no readable timestamp; the next probe then finds one.
 func awaitFollowerCounts(t *testing.T, s *sqlstore.Store, videos ...storage.VideoID) (got []storage.CountShards) {
 	t.Helper()
-	until(t, func() bool {
+	wait.Until(t, "the follower answers", func() bool {
 		var err error
 		got, err = s.CountShardsOf(t.Context(), storage.Follower, videos)
 		return err == nil
-	}, "the follower answers")
-	return got
-}
-
-func lastIndex(all []string, one string) int {
-	for i, element := range slices.Backward(all) {
-		if element == one {
-			return i
-		}
-	}
-	return -1
-}
-
-// R43: a node in a partitioned region may be unable to log in, so it depends on its open
-// connections. The search for a readable timestamp must not close any of them.
-func TestStaleReadSearchKeepsConnections(t *testing.T) {
-	t.Parallel()
-	e := onCockroach(t, func(o *fakecockroach.Options) { o.Staleness = time.Second })
-	b := followerFixture{url: e.direct, registry: prometheus.NewRegistry()}
-	b.Store = e.open(t, func(c *sqlstore.Config) {
-		c.MaxClockOffset, c.Registerer = 250*time.Millisecond, b.registry
 	})
-	result, err := b.Set(t.Context(), set("cat", "ann", storage.Like))
-	require.NoError(t, err)
-	awaitFollowerCount(t, b.Store, "cat", result.CommittedAt)
-
-	e.Freeze()
-	b.awaitState(t, counts.FollowerLagging)
-	e.Inject(fakecockroach.Rule{On: "^CONNECT$", Do: fakecockroach.FailAndClose("57P03"), Times: fakecockroach.Always})
-	before := len(e.Sent())
-	for len(e.readAt(before, newest)) < 4 { // each read at the newest timestamp hangs
-		// Right after the freeze, a read may use an unreadable timestamp and fail.
-		_, err := b.CountShards(t.Context(), storage.Follower, "cat")
-		var refused *counts.FollowerError
-		require.True(t, err == nil || errors.As(err, &refused), "%v", err)
-	}
-	awaitFollowerCounts(t, b.Store, "cat")
-	e.Thaw()
-	b.awaitState(t, counts.FollowerUp)
+	return got
 }
 
 // A follower read fails if the tables did not exist yet at its timestamp. Reads from the
 // primary succeed.
-func TestFollowerReadFailsBeforeTablesExist(t *testing.T) {
+func TestCockroachFollowerReadFailsBeforeTablesExist(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
 	noTables := e.Inject(fakecockroach.Rule{On: "AS OF SYSTEM TIME", Do: fakecockroach.Fail("42P01"), Times: fakecockroach.Always})

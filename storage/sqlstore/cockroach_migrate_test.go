@@ -1,3 +1,5 @@
+//go:build environments
+
 package sqlstore_test
 
 import (
@@ -6,7 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/e2e/harness/fakecockroach"
+	"likewise/storage"
 	"likewise/storage/schema"
+	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )
 
@@ -18,7 +22,7 @@ func (e *emulated) gcTTL(t *testing.T, table string) (seconds string) {
 	return seconds
 }
 
-func TestMigrateKeepsOperatorSettings(t *testing.T) {
+func TestCockroachMigrateKeepsOperatorSettings(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
 	require.Equal(t, "3600", e.gcTTL(t, "counter_shards"))
@@ -34,7 +38,7 @@ func TestMigrateKeepsOperatorSettings(t *testing.T) {
 
 // A stored placement does not mean that the migration finished. A second run applies the
 // remaining steps.
-func TestResumedMigrateConfiguresZones(t *testing.T) {
+func TestCockroachResumedMigrateConfiguresZones(t *testing.T) {
 	t.Parallel()
 	e := unmigrated(t)
 	s := e.open(t)
@@ -46,7 +50,7 @@ func TestResumedMigrateConfiguresZones(t *testing.T) {
 }
 
 // An operator may have created the database with its regions and its survival goal.
-func TestMigrateKeepsHigherSurvivalGoalByDefault(t *testing.T) {
+func TestCockroachMigrateKeepsHigherSurvivalGoalByDefault(t *testing.T) {
 	t.Parallel()
 	all := []string{`SET PRIMARY REGION "eu"`, `ADD REGION IF NOT EXISTS "us"`, `ADD REGION IF NOT EXISTS "ap"`}
 	survivesRegion := append(all[:3:3], "SURVIVE REGION FAILURE")
@@ -76,4 +80,21 @@ func TestMigrateKeepsHigherSurvivalGoalByDefault(t *testing.T) {
 			require.Equal(t, tt.want, layout.Survive)
 		})
 	}
+}
+
+// R47
+func TestCockroachOwnSchemaServesAndMovesRows(t *testing.T) {
+	t.Parallel()
+	e := unmigrated(t)
+	s := storagetest.Open(t, e.url, func(c *sqlstore.Config) { c.Schema = "likes" })
+	require.NoError(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
+	layout, err := s.Layout(t.Context())
+	require.NoError(t, err)
+	plan, err := layout.Plan(schema.Target{Served: storagetest.HomesOf("eu", "us"), MoveRows: true})
+	require.NoError(t, err)
+	require.NoError(t, s.Apply(t.Context(), plan, &progressRecorder{}))
+	require.NoError(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
+	_, err = s.Set(t.Context(), set("cat", "ann", storage.Like))
+	require.NoError(t, err)
+	require.EqualValues(t, 1, count(t, e.direct, "SELECT count(home_region_2) FROM likes.reactions"))
 }

@@ -1,0 +1,35 @@
+//go:build faults
+
+package limits
+
+import (
+	"runtime"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/storage/storagetest/jobtest"
+)
+
+// R59: "make soak-jobs" has 10 million clients.
+func TestManyClientsStayWithinMemoryBoundAndFreeNoAbuser(t *testing.T) {
+	l := New(defaults, nil)
+	abuserPassed := 0
+	for i := range jobtest.Size(maxClients*3/2, 10_000_000) {
+		client := strconv.Itoa(i)
+		for _, limit := range []*buckets{l.reactions, l.committedReactions, l.videos, l.keys, l.erasures, l.calls, l.cacheMisses} {
+			limit.take(client, 1)
+		}
+		if i > maxClients && i%100 == 0 && l.erasures.take("abuser", 1).wait == 0 {
+			abuserPassed++
+		}
+	}
+	var memory runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&memory)
+	t.Log(memory.HeapAlloc/1e6, "MB")
+	require.Less(t, memory.HeapAlloc, uint64(160e6))
+	require.InDelta(t, defaults.Erasures, abuserPassed, 5, "a full cache may forget a new client's first calls")
+	runtime.KeepAlive(l)
+}

@@ -1,0 +1,38 @@
+//go:build faults
+
+package retention
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/deploy/local/process"
+	"likewise/e2e/harness/wait"
+	"likewise/storage/storagetest/jobtest"
+)
+
+func interruptions() map[string]func(testing.TB, string, string) *process.Process {
+	return map[string]func(testing.TB, string, string) *process.Process{"stopped": jobtest.StopInTransaction, "killed": jobtest.KillInTransaction}
+}
+
+// blockSweep holds up a sweeper after it has locked a head.
+const blockSweep = "SELECT FROM reactions WHERE reaction = 0 FOR UPDATE"
+
+// R28
+func TestStoppedOrKilledSweeperHoldsNoHeadAndIsReplaced(t *testing.T) {
+	t.Parallel()
+	for _, interrupt := range interruptions() {
+		db := newDatabase(t, atOnce)
+		require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
+		require.NoError(t, db.likeAndUndo(t.Context(), "bob"))
+		interrupt(t, db.url, blockSweep)
+		wait.Until(t, "the database has run the sweeper's last round trip", func() bool {
+			return jobtest.Number(t, db.conn, "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'likewise-admin' AND state = 'active'") == 0
+		})
+		jobtest.Exec(t, db.conn, "SELECT FROM slots FOR UPDATE NOWAIT")
+		require.Positive(t, db.count(t)[1])
+		db.sweep(t)
+		require.Zero(t, db.count(t))
+	}
+}

@@ -1,0 +1,81 @@
+package sqldb
+
+import (
+	"time"
+)
+
+// Timeouts bounds the waits for the database. Every field must be positive. A node always uses
+// [DefaultTimeouts]; tests choose other values.
+type Timeouts struct {
+	// Connect bounds opening one connection, including the login.
+	Connect time.Duration
+	// Ping bounds one trivial round trip, such as the TCP handshake with one host.
+	Ping time.Duration
+	// Read bounds one read from the primary.
+	Read time.Duration
+	// Attempt bounds one transaction on the client side. The server's own timeouts are shorter,
+	// so Attempt expires only if the network link is dead.
+	Attempt time.Duration
+	// Heartbeat bounds one heartbeat. The primary counts as down if heartbeats fail for longer.
+	Heartbeat time.Duration
+	// Placement bounds a read of the region that stores each slot. CockroachDB only.
+	Placement time.Duration
+
+	// Statement is the statement_timeout of sessions on the primary.
+	Statement time.Duration
+	// IdleInTransaction is the idle_in_transaction_session_timeout. It frees the locks of a node that
+	// stops between a transaction's two round trips. For a healthy node that gap is a millisecond.
+	IdleInTransaction time.Duration
+	// Lock is the lock_timeout of sessions that may write.
+	Lock time.Duration
+	// HeadLock replaces Lock for write batches on PostgreSQL. A batch waits for its slots' heads,
+	// which other transactions normally hold for one commit only. The default exceeds
+	// deadlock_timeout (1 s); otherwise a deadlock would be reported as a lock timeout.
+	HeadLock time.Duration
+
+	// FollowerRead bounds a follower read. The follower is in this region and normally responds in
+	// 1 to 2 ms, so after this long the caller should try the primary.
+	FollowerRead time.Duration
+	// StandbyCheck bounds one health check of a PostgreSQL standby.
+	StandbyCheck time.Duration
+	// Probe is the statement_timeout of a trial follower read on CockroachDB. The server enforces it,
+	// so the connection survives a blocked read. A partitioned region must keep its connections,
+	// because new logins may fail.
+	Probe time.Duration
+}
+
+// DefaultTimeouts returns the timeouts of a node.
+func DefaultTimeouts() Timeouts {
+	return Timeouts{
+		Connect:           3 * time.Second,
+		Ping:              time.Second,
+		Read:              4 * time.Second,
+		Attempt:           5 * time.Second,
+		Heartbeat:         time.Second,
+		Placement:         2 * time.Second,
+		Statement:         4 * time.Second,
+		IdleInTransaction: 2 * time.Second,
+		Lock:              3 * time.Second,
+		HeadLock:          1500 * time.Millisecond,
+		FollowerRead:      time.Second,
+		StandbyCheck:      500 * time.Millisecond,
+		Probe:             400 * time.Millisecond,
+	}
+}
+
+// connectAndPing bounds a login and one trivial query.
+func (t Timeouts) connectAndPing() time.Duration { return t.Connect + t.Ping }
+
+// statement returns the statement_timeout for a kind of connection pool.
+func (t Timeouts) statement(r PoolKind) time.Duration {
+	switch r {
+	case PoolStale:
+		return t.FollowerRead
+	case poolProbe:
+		return t.Probe
+	case poolHeartbeat:
+		return t.Heartbeat
+	default:
+		return t.Statement
+	}
+}

@@ -1,0 +1,101 @@
+package sqlstore_test
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"likewise/storage/ddl"
+	"likewise/storage/schema"
+	"likewise/storage/sqldb"
+	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
+)
+
+// execSQL runs statements on a new connection, which stays open until the test ends.
+func execSQL(t *testing.T, url, sql string) {
+	t.Helper()
+	storagetest.NeedsPostgreSQL(t, "it depends on PostgreSQL's catalog and locks")
+	_, err := storagetest.Conn(t, url).Exec(t.Context(), sql)
+	require.NoError(t, err)
+}
+
+const foreignSlots = "CREATE TABLE slots (slot INT8 PRIMARY KEY, room TEXT)"
+
+// foreignTable migrates a database in which another application has created a table.
+func foreignTable(table, create string) scenario {
+	return func(t *testing.T) (found []string) {
+		t.Helper()
+		url := storagetest.EmptyURL(t)
+		execSQL(t, url, create)
+		conn := storagetest.Conn(t, url)
+		const relations = "SELECT count(*) FROM pg_class"
+		before := jobtest.Number(t, conn, relations)
+		err := storagetest.Open(t, url).Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()})
+		isTable := jobtest.Number(t, conn, "SELECT count(*) FROM pg_tables WHERE tablename = '"+table+"'") > 0
+		if jobtest.Number(t, conn, relations) != before || isTable && jobtest.Number(t, conn, "SELECT count(*) FROM "+table) > 0 {
+			found = append(found, "migrate changed the database")
+		}
+		if foreign, ok := errors.AsType[*ddl.ForeignTableError](err); !ok || foreign.Table != table {
+			found = append(found, fmt.Sprintf("migrate returned %v", err))
+		}
+		return found
+	}
+}
+
+// R47
+func TestMigrateWithForeignTableChangesNothing(t *testing.T) {
+	t.Parallel()
+	for table, create := range map[string]string{
+		"slots":       foreignSlots,
+		"videos":      "CREATE TABLE videos (video_id UUID, state INT2, generation INT8, updated_at TIMESTAMPTZ)",
+		"heartbeat":   "CREATE TABLE heartbeat (name TEXT PRIMARY KEY, beat_at TIMESTAMPTZ, host TEXT NOT NULL)",
+		"nodes":       "CREATE VIEW nodes AS SELECT ''::TEXT AS name, 1::INT8 AS incarnation, now() AS started_at WHERE false",
+		"topology":    "CREATE TABLE topology ()",
+		"videos_pkey": "CREATE TABLE videos (id INT8 PRIMARY KEY); ALTER TABLE videos RENAME TO films",
+		"reactions":   "CREATE TYPE reactions AS ENUM ('like')",
+	} {
+		t.Run(table, func(t *testing.T) {
+			t.Parallel()
+			require.Empty(t, foreignTable(table, create)(t))
+		})
+	}
+}
+
+// R47
+func TestMigrateOnCurrentSchemaDoesNotWaitForBackup(t *testing.T) {
+	t.Parallel()
+	url := storagetest.URL(t)
+	execSQL(t, url, "BEGIN; LOCK heartbeat, slots, reactions IN ACCESS SHARE MODE")
+	require.NoError(t, storagetest.Open(t, url).Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
+}
+
+func TestMigrateFromSeveralNodesConcurrently(t *testing.T) { // R30
+	t.Parallel()
+	url := storagetest.EmptyURL(t)
+	var nodes errgroup.Group
+	for node := range 4 {
+		store := storagetest.Open(t, url)
+		spec := schema.Spec{Homes: storagetest.HomesOf(fmt.Sprint("region-", node))}
+		nodes.Go(func() error { return errors.Join(store.Migrate(t.Context(), spec), store.Migrate(t.Context(), spec)) })
+	}
+	require.NoError(t, nodes.Wait())
+	topology, err := storagetest.Open(t, url).Topology(t.Context())
+	require.NoError(t, err)
+	require.EqualValues(t, 1, topology.Epoch)
+	require.Equal(t, storagetest.HomesOf(topology.Regions[0]), topology.Regions, "the whole topology comes from one node")
+}
+
+func TestEmptyDatabaseReportsMissingSchema(t *testing.T) {
+	t.Parallel()
+	s := storagetest.Open(t, storagetest.EmptyURL(t))
+	_, err := s.Topology(t.Context())
+	require.ErrorIs(t, err, sqldb.ErrNoSchema)
+	_, err = s.Layout(t.Context())
+	require.ErrorIs(t, err, sqldb.ErrNoSchema)
+	_, err = s.KnownRegions(t.Context())
+	require.Error(t, err)
+}

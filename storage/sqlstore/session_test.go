@@ -1,0 +1,75 @@
+package sqlstore_test
+
+import (
+	"testing"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/stretchr/testify/require"
+
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
+	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
+)
+
+// show returns the value of a setting in a session of the pool.
+func show(t *testing.T, pool *pgxpool.Pool, setting string) (value string) {
+	t.Helper()
+	require.NoError(t, pool.QueryRow(t.Context(), "SHOW "+setting).Scan(&value))
+	return value
+}
+
+// R43: a node without configured timeouts lets the database end its stalled transactions within seconds.
+func TestDefaultTimeoutsReachSessions(t *testing.T) {
+	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "write sessions on CockroachDB have another lock timeout")
+	url := storagetest.URL(t)
+	s := storagetest.Open(t, url, func(c *sqlstore.Config) {
+		long := c.Timeouts
+		c.Timeouts = sqldb.DefaultTimeouts()
+		c.Timeouts.Connect, c.Timeouts.Ping = long.Connect, long.Ping
+	})
+	require.Equal(t, "2s", show(t, s.Writes, "idle_in_transaction_session_timeout"))
+	require.Equal(t, "4s", show(t, s.Writes, "statement_timeout"))
+	require.Equal(t, "1500ms", show(t, s.Writes, "lock_timeout"))
+	require.Equal(t, "3000", show(t, s.Writes, "tcp_user_timeout"))
+	require.Equal(t, "3s", show(t, s.Admin, "lock_timeout"))
+	require.Equal(t, "4s", show(t, s.Reads, "statement_timeout"))
+	require.Equal(t, sqldb.DefaultTimeouts(), sqlstore.WithDefaults(sqlstore.Config{}).Timeouts)
+}
+
+// An operator may configure a database to acknowledge commits before they are on disk. Write
+// sessions override that setting, but keep a stricter one.
+func TestWriteSessionsForceSynchronousCommit(t *testing.T) {
+	t.Parallel()
+	for configured, want := range map[string]string{"off": "on", "remote_apply": "remote_apply"} {
+		t.Run(configured, func(t *testing.T) {
+			t.Parallel()
+			url := storagetest.URL(t)
+			conn := storagetest.Conn(t, url)
+			jobtest.Exec(t, conn, "ALTER DATABASE "+conn.Config().Database+" SET synchronous_commit = "+configured)
+			require.Equal(t, want, show(t, open(t, url).Writes, "synchronous_commit"))
+		})
+	}
+}
+
+// R44: a starting node opens its connections before the first request, and writes no rows.
+func TestPrewarmOpensConnectionsWithoutWriting(t *testing.T) {
+	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "it counts sessions in pg_stat_activity")
+	url := storagetest.URL(t)
+	s := storagetest.Open(t, url, func(c *sqlstore.Config) { c.Committer.Workers = 3 })
+	conn, prewarmed := storagetest.Conn(t, url), make(chan error, 1)
+	jobtest.Exec(t, conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE") // the lock makes the transactions slow, as a distant database does
+	go func() { prewarmed <- s.Prewarm(t.Context()) }()
+	awaitLockWaits(t, url, 3)
+	jobtest.Exec(t, conn, "ROLLBACK")
+	require.NoError(t, <-prewarmed)
+	const loggedIn = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = "
+	require.GreaterOrEqual(t, jobtest.Number(t, conn, loggedIn+"'likewise-write'"), int64(3), "one for each worker")
+	require.Positive(t, jobtest.Number(t, conn, loggedIn+"'likewise-read'"))
+	for _, table := range []string{"reactions", "changes", "counter_shards", "idempotency"} {
+		require.Zero(t, jobtest.Number(t, conn, "SELECT count(*) FROM "+table), table)
+	}
+	storagetest.Audit(t, url)
+}

@@ -1,0 +1,21 @@
+//go:build unguarded && faults
+
+package sqlstore_test
+
+import (
+	"math"
+	"testing"
+
+	"likewise/storage/guard"
+)
+
+func TestNegativeControlsOfStandbys(t *testing.T) {
+	runNegativeControls(t, map[string]negativeControl{
+		"warnings are ignored: an acknowledged write is on no standby":      {[]*bool{&guard.Warnings}, unreplicated},
+		"replication waits are cancelled: an unreplicated write is visible": {[]*bool{&guard.Cancel}, unreplicatedRead},
+		"no timeline check: a stale primary receives writes":                {[]*bool{&guard.Timeline}, stalePrimaryReturns},
+		"no identity: a standby shows likes that the primary has lost":      {[]*bool{&guard.Identity}, standbyAfterDataLoss},
+		// The unguarded query pauses between its snapshot and its as-of, while replay continues.
+		"no heartbeat: the as-of covers writes that the count lacks": {[]*bool{&guard.Heartbeat}, standbyReadsDuringWrites(math.MaxInt)},
+	})
+}

@@ -1,0 +1,187 @@
+//go:build faults
+
+package sqlstore_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+	"go.uber.org/zap/zaptest/observer"
+
+	"likewise/e2e/harness/pgproxy"
+	"likewise/e2e/harness/wait"
+	"likewise/storage"
+	"likewise/storage/counts"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
+	"likewise/storage/storagetest"
+)
+
+// openWithReplica opens a store that reads counts from a standby of its database.
+func openWithReplica(t *testing.T, url, replica string, options ...storagetest.Option) *sqlstore.Store {
+	t.Helper()
+	return storagetest.Open(t, url, append(options, func(c *sqlstore.Config) { c.ReplicaURL = replica })...)
+}
+
+// R42: counts are read from the standby, and report their source and as-of.
+func TestCountsComeFromTheStandby(t *testing.T) {
+	t.Parallel()
+	url := storagetest.URL(t)
+	s := openWithReplica(t, url, storagetest.Replica(t, url))
+	began, err := s.Now(t.Context())
+	require.NoError(t, err)
+
+	result, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
+	require.NoError(t, err)
+	got := awaitFollowerCount(t, s, "cat", result.CommittedAt)
+	require.Equal(t, storage.Follower, got.Source)
+	require.Equal(t, storage.Tally{Likes: 1}, sum(got))
+	require.Equal(t, storage.VideoActive, got.Video)
+	require.True(t, got.AsOf.After(began))
+
+	setState(t, s, "cat", storage.VideoDeleted)
+	var many []storage.CountShards
+	wait.Until(t, "the follower sees the video's state", func() bool {
+		var err error
+		many, err = s.CountShardsOf(t.Context(), storage.Follower, []storage.VideoID{"nowhere", "cat"})
+		return err == nil && many[1].Video == storage.VideoDeleted
+	})
+	require.Equal(t, many[0].AsOf, many[1].AsOf, "both counts come from one snapshot")
+	require.Equal(t, storage.Follower, many[0].Source)
+	require.Empty(t, many[0].Shards)
+	require.Equal(t, storage.Tally{Likes: 1}, sum(many[1]))
+
+	none, err := s.CountShardsOf(t.Context(), storage.Follower, nil)
+	require.NoError(t, err)
+	require.Empty(t, none)
+	strong, err := s.CountShards(t.Context(), storage.Primary, "cat")
+	require.NoError(t, err)
+	require.Equal(t, storage.Primary, strong.Source)
+}
+
+// The store reads no counts from a replica of a different database.
+func TestReplicaOfWrongDatabaseIsRejected(t *testing.T) {
+	t.Parallel()
+	other := storagetest.URL(t)
+	storagetest.Open(t, other) // writes heartbeats
+	standby := storagetest.SharedStandby(t)
+	b := newStandbyFixture(t, standby)
+	b.awaitFresh(t)
+	awaitFollowerError(t, openWithReplica(t, b.url, storagetest.StandbyURL(t, standby, other)), counts.FollowerWrongDatabase)
+
+	t.Run("the primary is rejected as a replica too", func(t *testing.T) {
+		awaitFollowerError(t, openWithReplica(t, b.url, b.url), counts.FollowerPromoted)
+	})
+}
+
+// awaitFollowerError waits until follower reads fail with the wanted state. Earlier reads must
+// fail too, but may report another state if the follower is slow.
+func awaitFollowerError(t *testing.T, s *sqlstore.Store, want counts.FollowerState) {
+	t.Helper()
+	wait.Until(t, fmt.Sprintf("the follower is %s", want), func() bool {
+		_, err := s.CountShards(t.Context(), storage.Follower, "cat")
+		var refused *counts.FollowerError
+		require.ErrorAs(t, err, &refused)
+		return refused.State == want
+	})
+}
+
+// A node starts while its standby is down, and uses the standby once it is up.
+func TestNodeStartsWhileStandbyIsDown(t *testing.T) {
+	t.Parallel()
+	standby := storagetest.SharedStandby(t)
+	at := storagetest.URL(t)
+	replicaURL := storagetest.StandbyURL(t, standby, at)
+	proxy, proxied := startProxy(t, replicaURL)
+	outage := proxy.Arm(pgproxy.Refuse())
+
+	s := openWithReplica(t, at, proxied)
+	_, err := s.CountShards(t.Context(), storage.Follower, "cat")
+	var refused *counts.FollowerError
+	require.ErrorAs(t, err, &refused)
+	require.Equal(t, counts.FollowerDown, refused.State)
+	_, err = s.Set(t.Context(), set("cat", "ann", storage.Like))
+	require.NoError(t, err)
+	outage.Heal()
+	require.Equal(t, storage.Follower, awaitFollowerCount(t, s, "cat", time.Time{}).Source)
+}
+
+// A standby may come up while the primary is down. The node then verifies the standby with the
+// database id that it read from the primary earlier.
+func TestStandbyIsUsedIfItStartsWhilePrimaryIsDown(t *testing.T) {
+	t.Parallel()
+	url := storagetest.URL(t)
+	replica, replicaURL := startProxy(t, storagetest.Replica(t, url))
+	primary, primaryURL := startProxy(t, url)
+	replicaDown := replica.Arm(pgproxy.Refuse())
+	s := openWithReplica(t, primaryURL, replicaURL)
+	result, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
+	require.NoError(t, err)
+	direct := storagetest.Conn(t, storagetest.Replica(t, url))
+	wait.Until(t, "the write is replayed", func() bool {
+		var beat time.Time
+		err := direct.QueryRow(t.Context(), "SELECT beat_at FROM heartbeat").Scan(&beat)
+		return err == nil && beat.After(result.CommittedAt)
+	})
+
+	primaryDown := primary.Arm(pgproxy.Refuse())
+	t.Cleanup(primaryDown.Heal)
+	primary.ResetAll()
+	replicaDown.Heal()
+	got := awaitFollowerCount(t, s, "cat", result.CommittedAt)
+	require.Equal(t, storage.Follower, got.Source)
+	require.Equal(t, storage.Tally{Likes: 1}, sum(got))
+}
+
+// If the primary's URL lists several hosts, a standby among them serves no query. A standby
+// cannot be the URL for strong reads either.
+func TestStandbyInPrimaryURLIsSkipped(t *testing.T) { // R4
+	t.Parallel()
+	primary := storagetest.URL(t)
+	standby := storagetest.Replica(t, primary)
+	s := open(t, twoHosts(t, standby, primary)+"&target_session_attrs=read-write")
+	done, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
+	require.NoError(t, err)
+	state, err := s.Get(t.Context(), slotOf("cat", "ann"), "cat", "ann")
+	require.NoError(t, err)
+	require.Equal(t, storage.State{Reaction: storage.Like, Version: done.Version}, state, "the write is visible without replica lag")
+	require.Equal(t, sqldb.ReasonReadOnly, openError(t, primary, func(c *sqlstore.Config) { c.ReadURL = standby }).Reason)
+}
+
+// CheckRights also checks the follower's database user, and the error names that user.
+func TestCheckRightsCoversFollowerUser(t *testing.T) {
+	t.Parallel()
+	text := storagetest.URL(t)
+	user := createTestRole(t, text, "GRANT SELECT ON videos, counter_shards, cursors TO $ROLE")
+	proxy, proxied := startProxy(t, storagetest.Replica(t, text))
+	core, logs := observer.New(zapcore.WarnLevel)
+	store := storagetest.Open(t, text, func(c *sqlstore.Config) {
+		c.ReplicaURL, c.Log = modifyURL(t, proxied, user, ""), zap.New(core)
+	})
+
+	var refused *sqldb.ConnectError
+	wait.Until(t, "the error lists the missing rights", func() bool { // wait until the standby has replayed the user and its grants
+		refused = requireConnectError(t, store.CheckRights(t.Context()))
+		return len(refused.Missing) == 2
+	})
+	require.Equal(t, sqldb.ReasonNoRights, refused.Reason)
+	require.Equal(t, user, refused.User)
+	require.Contains(t, proxied, refused.Address)
+	require.Equal(t, []string{"SELECT on heartbeat", "SELECT on topology"}, refused.Missing)
+
+	t.Run("an unreachable follower does not prevent startup", func(t *testing.T) {
+		fault := proxy.Arm(pgproxy.Refuse())
+		t.Cleanup(fault.Heal)
+		proxy.ResetAll()
+		require.NoError(t, store.CheckRights(t.Context()))
+		require.Equal(t, 1, logs.FilterMessageSnippet("could not reach the follower").Len())
+	})
+
+	_, err := storagetest.Conn(t, text).Exec(t.Context(), "GRANT SELECT ON topology, heartbeat TO "+user)
+	require.NoError(t, err)
+	wait.Until(t, "the rights are replayed", func() bool { return store.CheckRights(t.Context()) == nil })
+}
