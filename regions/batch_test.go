@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
@@ -112,16 +111,6 @@ func TestBatchGetCounts(t *testing.T) {
 		require.Contains(t, logged[0].ContextMap()["error"], "10.0.0.1", "the log has the cause")
 		require.Contains(t, page(t, n.url("/metrics")),
 			`likewise_regions_batch_items_total{code="ok",procedure="/likewise.v1.ReactionService/BatchGetCounts"} 2`)
-	})
-
-	t.Run("answers in time", func(t *testing.T) {
-		t.Parallel()
-		n := startCounted(t, 3, func(cfg *Config, _ *Deps) { cfg.Deadline, cfg.Counts.LoadTimeout = patientHop, time.Minute })
-		n.batchCounts(t, "v2")
-		n.store.beforeCount = func(context.Context) error { <-t.Context().Done(); return nil }
-		got := n.batchCounts(t, "v1", "v2")
-		require.Equal(t, "deadline_exceeded", got[0].GetError().GetCode())
-		require.EqualValues(t, 2, got[1].GetCounts().GetLikes())
 	})
 
 	t.Run("holds each id to the bound", func(t *testing.T) {

@@ -45,20 +45,6 @@ type wires struct {
 
 func newWires() *wires { return &wires{side: make(map[string]int)} }
 
-func (w *wires) cut(side int, addrs ...string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, addr := range addrs {
-		w.side[addr] = side
-	}
-}
-
-func (w *wires) heal() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	clear(w.side)
-}
-
 func (w *wires) connected(a, b string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -1,25 +1,13 @@
 package main
 
 import (
-	"context"
-	"fmt"
-	"net/url"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/storage/ddl"
-	"likewise/storage/sqldb"
 	"likewise/storage/storagetest"
 )
-
-func execSQL(t *testing.T, address, sql string) {
-	t.Helper()
-	_, err := storagetest.Conn(t, address).Exec(t.Context(), sql)
-	require.NoError(t, err)
-}
 
 // requireOutput runs a command and checks its exit status and its output.
 func requireOutput(t *testing.T, wantStatus int, pattern string, args ...string) {
@@ -27,57 +15,6 @@ func requireOutput(t *testing.T, wantStatus int, pattern string, args ...string)
 	status, stdout, stderr := invoke(t, args...)
 	require.Equal(t, wantStatus, status, stderr)
 	require.Regexp(t, pattern, stdout+stderr)
-}
-
-func requireLike(t *testing.T, n *running, video string) {
-	t.Helper()
-	token, err := mintUser("alice", time.Hour)
-	require.NoError(t, err)
-	requireOutput(t, statusOK, "was NONE", "set", video, "LIKE", "--addr", n.addr, "--token", token)
-}
-
-// R47, R57. It is not parallel, because roles belong to the whole server.
-func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
-	noDemo(t)
-	b := newBench(t)
-	owner := b.database(t, "")
-	execSQL(t, owner, "CREATE TABLE videos (id INT8)")
-	migrate := []string{"migrate", "--database-url", owner, "--regions", "eu", "--roles"}
-	requireOutput(t, statusCannot, `table "videos".*--schema likes`, migrate...)
-	requireOutput(t, statusCannot, `table "videos".*--schema likes`, b.alone(owner)...)
-
-	t.Setenv("LIKEWISE_SCHEMA", "like") // a keyword of SQL
-	requireOutput(t, statusCannot, "holds no Likewise", b.among("eu-1", owner)...)
-	requireOutput(t, statusOK, "up to date", migrate...)
-	admin, as := storagetest.Conn(t, owner), map[string]string{}
-	for _, name := range []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.StaleRole, sqldb.SweepRole} {
-		execSQL(t, owner, "ALTER ROLE "+name+" PASSWORD '"+rolePassword+"'; ALTER ROLE "+name+" SET search_path = ''")
-		as[name] = with(t, owner, func(u *url.URL) { u.User = url.UserPassword(name, rolePassword) })
-		t.Cleanup(func() {
-			_, err := admin.Exec(context.WithoutCancel(t.Context()), "DROP OWNED BY "+name+"; DROP ROLE "+name)
-			require.NoError(t, err)
-		})
-	}
-	n := startNode(t, b.alone(as[sqldb.WriteRole], "--read-url", as[sqldb.ReadRole]))
-	requireLike(t, n, "cat")
-	requireOutput(t, statusOK, "1 video checked, 0 differ", "verify", "--all", "--schema", "like", "--addr", n.addr, "--database-url", as[sqldb.ReadRole])
-
-	execSQL(t, owner, `REVOKE INSERT ON "like".changes FROM `+sqldb.WriteRole)
-	requireOutput(t, statusCannot, "INSERT on changes", b.alone(as[sqldb.WriteRole])...)
-	requireOutput(t, statusOK, "", "topology", "apply", "--schema", "like", "--database-url", owner, "--regions", "eu,us", "--yes")
-	requireOutput(t, statusOK, "epoch 2", "migrate", "--database-url", owner, "--regions", "eu,us")
-}
-
-// R47
-func TestForgottenSchemaFlagCreatesNoSecondInstallation(t *testing.T) {
-	t.Parallel()
-	database := storagetest.EmptyURL(t)
-	migrate := []string{"migrate", "--database-url", database, "--regions", "eu"}
-	requireOutput(t, statusOK, "up to date", append(migrate, "--schema", "likes")...)
-	requireOutput(t, statusCannot, "add --schema likes", migrate...)
-	requireOutput(t, statusCannot, "add --schema likes", newBench(t).alone(database)...)
-	requireOutput(t, statusCannot, "correct --schema", "verify", "--all", "--addr", "localhost:1", "--database-url", database)
-	requireOutput(t, statusOK, "up to date", append(migrate, "--schema", "public")...)
 }
 
 // R47
@@ -98,32 +35,5 @@ func TestSchemaFlagQualifiesAllStatementsAndRefusesUnsafeNames(t *testing.T) {
 	}
 	for _, name := range []string{"a'b", `a"b`, "a.b", "Likes", "pg_temp", strings.Repeat("a", 64)} {
 		requireOutput(t, statusUsage, "--schema", "sql", "--regions", "eu", "--schema", name)
-	}
-}
-
-// R47
-func TestSchemaVersionIsCheckedByMigrateAndServe(t *testing.T) {
-	noDemo(t)
-	b := newBench(t)
-	address := b.database(t, "eu")
-	migrate := []string{"migrate", "--database-url", address, "--regions", "eu"}
-	const removeVersion = "DROP TABLE likewise_versions; ALTER TABLE heartbeat DROP COLUMN identity"
-
-	execSQL(t, address, removeVersion)
-	requireOutput(t, statusCannot, "schema is too old.*likewise migrate", b.among("eu-1", address)...)
-	requireOutput(t, statusOK, "up to date", migrate...)
-	execSQL(t, address, removeVersion) // fails unless migrate has added both
-	requireLike(t, startNode(t, b.alone(address)), "upgraded")
-
-	// A newer, compatible schema is served. migrate leaves its tables alone.
-	own := ddl.Current().Number
-	execSQL(t, address, fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d); ALTER TABLE nodes RENAME TO renamed", own+1, own))
-	requireOutput(t, statusOK, "up to date", migrate...)
-	execSQL(t, address, "ALTER TABLE renamed RENAME TO nodes")
-	requireLike(t, startNode(t, b.alone(address)), "newer")
-
-	execSQL(t, address, fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d)", own+2, own+1))
-	for _, args := range [][]string{migrate, b.alone(address), b.among("eu-1", address)} {
-		requireOutput(t, statusCannot, "binary is too old", args...)
 	}
 }

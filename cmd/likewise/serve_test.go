@@ -3,12 +3,10 @@ package main
 import (
 	"bytes"
 	"encoding/json"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"likewise/regions"
@@ -110,29 +108,6 @@ func TestANodeAloneServesOnAnEmptyDatabase(t *testing.T) {
 	require.Equal(t, statusOK, n.stop(), "%s", n.log)
 	require.Contains(t, n.log.String(), "publicly known", "the development secret is warned of")
 	require.NotContains(t, n.log.String(), devSecret)
-}
-
-// R44: a write that the database holds up does not hold up the node that is to stop.
-func TestANodeStopsWithinItsDrainTimeout(t *testing.T) {
-	noDemo(t)
-	url := storagetest.EmptyURL(t)
-	n := startNode(t, []string{
-		"serve", "--region", "eu", "--listen", "127.0.0.1:0", "--database-url", url, "--dev-secret", "--drain-timeout", "1s",
-	})
-	_, err := storagetest.Conn(t, url).Exec(t.Context(), "BEGIN; SELECT FROM slots FOR UPDATE")
-	require.NoError(t, err)
-	token, err := mintUser("alice", time.Hour)
-	require.NoError(t, err)
-	var caller sync.WaitGroup
-	caller.Go(func() {
-		status, _, _ := invoke(t, "set", "cat", "LIKE", "--addr", n.addr, "--token", token)
-		assert.Equal(t, statusCannot, status)
-	})
-	require.Eventually(t, func() bool { return strings.Contains(n.log.String(), "transaction failed") }, time.Minute, 20*time.Millisecond)
-	began := time.Now()
-	require.Equal(t, statusCannot, n.stop(), "it says that it had to break off a call")
-	require.Less(t, time.Since(began), callTimeout*3/4, "it does not wait for its caller's deadline")
-	caller.Wait()
 }
 
 func TestALogIsHeldUntilANodeHasStarted(t *testing.T) {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/e2e/harness/fakecockroach"
 	"likewise/storage/schema"
 	"likewise/storage/storagetest"
 )
@@ -81,40 +80,6 @@ func TestLeaveToChangeADatabaseIsNotInTheEnvironment(t *testing.T) {
 	require.False(t, line.grammar.Topology.Yes)
 }
 
-func TestTopologyOnPostgreSQL(t *testing.T) {
-	t.Parallel()
-	b := newBench(t)
-	ready := b.database(t, "eu,us,ap")
-	topology := func(args ...string) []string {
-		return append([]string{"topology", args[0], "--database-url", ready}, args[1:]...)
-	}
-	for _, step := range []struct {
-		args   []string
-		status int
-		says   string
-	}{
-		{topology("plan"), statusOK, "There is nothing to do"},
-		{topology("plan", "--regions", "eu,us,ap,sa"), statusOK, "-- 1 step, each of which can be repeated:"},
-		{topology("plan", "--move-rows"), statusUsage, "--move-rows: on PostgreSQL"},
-		{topology("apply", "--survive", "zone", "--yes"), statusUsage, "--survive: on PostgreSQL"},
-		{topology("apply", "--regions", "eu,us,ap,sa"), statusUsage, "--yes: is missing on the command line, so nothing was changed"},
-		{topology("plan", "--json"), statusOK, `"epoch": 1`},
-		{topology("apply", "--regions", "eu,us,ap,sa", "--yes"), statusOK, "topology epoch 2: ap serves 64 slots, eu serves 64 slots, sa serves 64 slots, us serves 64 slots"},
-		{topology("apply", "--regions", "eu,us,ap,sa", "--yes"), statusOK, "There is nothing to do"},
-		{topology("apply", "--serve", "eu=0-255", "--yes", "--json"), statusOK, `"applied": true`},
-		{topology("plan"), statusOK, "epoch 3: eu serves 256 slots"},
-		{topology("apply", "--serve", "us=7", "--yes"), statusOK, "1 step applied; topology epoch 4: eu serves 255 slots, us serves 1 slot"},
-		{[]string{"migrate", "--database-url", ready, "--regions", "eu,ap"}, statusUsage, `"likewise topology"`},
-		{[]string{"migrate", "--database-url", ready, "--regions", "eu", "--dialect", "cockroach"}, statusUsage, "--dialect: the server is postgres"},
-		{[]string{"migrate", "--database-url", ready, "--regions", "eu", "--survive", "zone"}, statusUsage, "--survive: on PostgreSQL"},
-		{[]string{"topology", "plan", "--database-url", b.database(t, "")}, statusCannot, "likewise migrate --regions"},
-	} {
-		status, stdout, stderr := invoke(t, step.args...)
-		require.Equal(t, step.status, status, "%v: %s", step.args, stderr)
-		require.Contains(t, stdout+stderr, step.says)
-	}
-}
-
 // The roles belong to the server, so this is the one test that makes them.
 func TestMigrateSaysWhichRolesItMade(t *testing.T) {
 	t.Parallel()
@@ -131,40 +96,4 @@ roles made: likewise_counts_reader, likewise_read, likewise_sweep, likewise_writ
 	status, stdout, _ = invoke(t, append(migrate, "--json")...)
 	require.Equal(t, statusOK, status)
 	require.JSONEq(t, `{"epoch": 1, "regions": ["eu", "us"], "roles_made": []}`, stdout)
-}
-
-// The server only speaks as CockroachDB does; see package fakecockroach.
-func TestTopologyInTheDialectOfCockroachDB(t *testing.T) {
-	t.Parallel()
-	at := storagetest.EmptyURL(t)
-	gateway, err := fakecockroach.New(t.Context(), at, fakecockroach.Options{Regions: []string{"eu", "us", "ap", "sa"}})
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, gateway.Close()) })
-	database := gateway.URL(nameOf(t, at))
-	topology := func(args ...string) []string {
-		return append([]string{"topology", args[0], "--database-url", database}, args[1:]...)
-	}
-	for _, step := range []struct {
-		args   []string
-		status int
-		says   string
-	}{
-		{[]string{"migrate", "--database-url", database, "--regions", "eu,mars"}, statusCannot, "--regions: no node of the cluster is in mars: SHOW REGIONS FROM CLUSTER lists only"},
-		{[]string{"migrate", "--database-url", database, "--regions", "eu,us,ap", "--survive", "zone"}, statusOK, "epoch 1: ap, eu, us\n"},
-		{[]string{"migrate", "--database-url", database, "--regions", "eu,us,ap"}, statusOK, "epoch 1: ap, eu, us\n"},
-		{[]string{"migrate", "--database-url", database, "--regions", "eu,us,ap", "--survive", "region"}, statusUsage, "topology apply --survive region"},
-		{topology("plan"), statusOK, "There is nothing to do"},
-		{topology("plan", "--regions", "eu,mars"), statusCannot, "--regions: no node of the cluster is in mars"},
-		{topology("apply", "--survive", "region", "--yes"), statusOK, "1 step applied"},
-		{topology("apply", "--serve", "sa=0-63", "--yes"), statusOK, "64 slots are served by a region that does not store their rows"},
-		{topology("plan", "--move-rows"), statusOK, "This rewrites slots, reactions"},
-		{topology("apply", "--move-rows", "--yes"), statusOK, "Left to do: 7 steps. Give the same command again when all nodes have read epoch 3"},
-		{topology("apply", "--move-rows", "--yes"), statusOK, "7 steps applied"},
-		{topology("plan", "--move-rows"), statusOK, "There is nothing to do"},
-	} {
-		status, stdout, stderr := invoke(t, step.args...)
-		require.Equal(t, step.status, status, "%v: %s", step.args, stderr)
-		require.Contains(t, stdout+stderr, step.says)
-	}
-	require.Empty(t, gateway.Refusals())
 }

@@ -3,6 +3,7 @@ package plan
 import (
 	"testing"
 
+	_ "likewise/e2e/harness/fixedseed"
 	"likewise/storage/storagetest"
 )
 

@@ -1,0 +1,132 @@
+//go:build faults
+
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+	"github.com/stretchr/testify/require"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions"
+)
+
+// R2
+func TestIssuerAndAudienceApplyToEveryKeySource(t *testing.T) {
+	t.Parallel()
+	login := newIssuer(t, newBench(t))
+	strict := startWithOwnSecret(t, "--jwks-file", login.file, "--jwt-issuer", "ours", "--jwt-audience", "likewise")
+	lax := startWithOwnSecret(t, "--jwks-file", login.file, "--jwt-issuer", "any", "--jwt-audience", "any")
+	overEachProtocol(t, func(t *testing.T, c *apiClient) {
+		for _, sign := range []func(*testing.T, jwt.MapClaims) string{login.token, signWithOwnSecret} {
+			admin := func(issuer, audience string) *apiClient {
+				return c.as(sign(t, jwt.MapClaims{"sub": "ops", "iss": issuer, "aud": audience, "scope": regions.ScopeAdmin}))
+			}
+			require.NoError(t, admin("ours", "likewise").activate(strict))
+			require.ErrorContains(t, admin("theirs", "likewise").activate(strict), "unauthenticated: the token is of another issuer")
+			require.ErrorContains(t, admin("ours", "shop").activate(strict), "unauthenticated: the token is for another service")
+			require.NoError(t, admin("theirs", "shop").like(lax))
+		}
+	})
+}
+
+// R2
+func TestAdministrationNeedsSubjectAndLogsIt(t *testing.T) {
+	noDemo(t)
+	t.Setenv("LIKEWISE_JWT_SECRET", ownSecret)
+	n := startWithOwnSecret(t)
+	status, _, stderr := invoke(t, "token", "--scope", regions.ScopeAdmin)
+	require.Equal(t, statusUsage, status)
+	require.Contains(t, stderr, "--user: is missing")
+	overEachProtocol(t, func(t *testing.T, c *apiClient) {
+		unnamed := signWithOwnSecret(t, jwt.MapClaims{"scope": regions.ScopeAdmin})
+		require.ErrorContains(t, c.as(unnamed).activate(n), "permission_denied: this call needs a token with the claim 'sub'")
+		require.NoError(t, c.as(runToken(t, "--user", "ops/"+c.name, "--scope", regions.ScopeAdmin)).activate(n))
+		require.Regexp(t, `"logger":"audit".*"node":"eu-1".*"subject":"ops/`+c.name+`"`, n.log.String())
+	})
+}
+
+// R2
+func TestUserClaimNamesTheUser(t *testing.T) {
+	t.Parallel()
+	n := startWithOwnSecret(t, "--jwt-user-claim", "oid")
+	overEachProtocol(t, func(t *testing.T, c *apiClient) {
+		require.NoError(t, c.as(signWithOwnSecret(t, jwt.MapClaims{"sub": "bob", "oid": "a/b"})).like(n))
+		for user, want := range map[string]likewisev1.Reaction{"a/b": likewisev1.Reaction_LIKE, "bob": likewisev1.Reaction_NONE} {
+			require.Equal(t, want, c.as(runToken(t, "--user", user, "--jwt-user-claim", "oid", "--jwt-secret", ownSecret)).reaction(n))
+		}
+		for _, claims := range []jwt.MapClaims{{"sub": "bob"}, {"sub": "bob", "oid": 7}, {"oid": strings.Repeat("a", 256)}} {
+			require.ErrorContains(t, c.as(signWithOwnSecret(t, claims)).like(n), "unauthenticated: the token names no user: its claim 'oid'")
+		}
+	})
+}
+
+// R2
+func TestDevSecretRefusesProxiedCalls(t *testing.T) {
+	t.Parallel()
+	b := newBench(t)
+	byFlag, byValue := startNode(t, b.alone(b.database(t, ""))), startWithOwnSecret(t, "--jwt-secret", devSecret)
+	own := startWithOwnSecret(t)
+	require.Contains(t, byValue.log.String(), "the development secret is publicly known")
+	token := runToken(t, "--dev-secret", "--user", "alice", "--scope", regions.ScopeAdmin)
+	overEachProtocol(t, func(t *testing.T, c *apiClient) {
+		for name, value := range map[string]string{"Forwarded": "for=192.0.2.1", "X-Forwarded-For": "192.0.2.1", "Via": ""} {
+			for _, n := range []*running{byFlag, byValue} {
+				require.NoError(t, c.as(token).like(n))
+				c.header.Set(name, value)
+				require.ErrorContains(t, c.like(n), "permission_denied: this node uses the development secret", name)
+				require.ErrorContains(t, c.activate(n), "permission_denied: this node uses the development secret", name)
+			}
+			c.as(signWithOwnSecret(t, jwt.MapClaims{"sub": "alice"})).header.Set(name, value)
+			require.NoError(t, c.like(own))
+		}
+	})
+}
+
+// R2
+func TestLongTokenIsAcceptedUpToHeaderLimit(t *testing.T) {
+	t.Parallel()
+	n := startWithOwnSecret(t)
+	overEachProtocol(t, func(t *testing.T, c *apiClient) {
+		const tooLong = http.StatusRequestHeaderFieldsTooLarge
+		// A group adds 52 bytes to the token.
+		for count, want := range map[int]int{300: http.StatusOK, 615: http.StatusOK, 630: tooLong, 1200: tooLong} {
+			groups := make([]string, count)
+			for i := range groups {
+				groups[i] = fmt.Sprintf("%08x-7c1d-4e5f-9a2b-3c4d5e6f7a8b", i)
+			}
+			c.status = 0
+			err := c.as(signWithOwnSecret(t, jwt.MapClaims{"sub": "alice", "groups": groups})).like(n)
+			require.Equal(t, want, c.status, "%d groups: %v", count, err)
+			require.Equal(t, want == http.StatusOK, err == nil, "%d groups: %v", count, err)
+		}
+	})
+}
+
+// startWithOwnSecret runs a node alone, with ownSecret and more flags.
+func startWithOwnSecret(t *testing.T, more ...string) *running {
+	t.Helper()
+	b := newBench(t)
+	return startNode(t, append(b.alone(b.database(t, ""), "--dev-secret=false", "--jwt-secret", ownSecret), more...))
+}
+
+func signWithOwnSecret(t *testing.T, claims jwt.MapClaims) string {
+	t.Helper()
+	claims["exp"] = time.Now().Add(time.Hour).Unix()
+	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(ownSecret))
+	require.NoError(t, err)
+	return token
+}
+
+// runToken returns the output of "likewise token".
+func runToken(t *testing.T, args ...string) string {
+	t.Helper()
+	status, stdout, stderr := invoke(t, append([]string{"token"}, args...)...)
+	require.Equal(t, statusOK, status, stderr)
+	return strings.TrimSpace(stdout)
+}
