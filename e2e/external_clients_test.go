@@ -63,7 +63,7 @@ func runCurl(ctx context.Context, n *cluster.Node, req request) (response, error
 
 // runBufCurl sends a request by gRPC. buf gets the schema by server reflection, which only the ops listener serves.
 func runBufCurl(ctx context.Context, n *cluster.Node, req request) (response, error) {
-	args := []string{"curl", "--protocol", "grpc", "--verbose", "--data", protojson.Format(req.message)}
+	args := []string{"curl", "--protocol", "grpc", "--http2-prior-knowledge", "--verbose", "--data", protojson.Format(req.message)}
 	for name := range req.header {
 		// buf parses the flag's value as CSV.
 		args = append(args, "--header", `"`+name+": "+strings.ReplaceAll(req.header.Get(name), `"`, `""`)+`"`)

@@ -29,7 +29,6 @@ func TestReadSeesAcknowledgedWriteFromEveryRegion(t *testing.T) {
 				for _, reaction := range []storage.Reaction{storage.Like, storage.Dislike, storage.None} {
 					write := rec.Do(t.Context(), writer, testcluster.Set(key, reaction))
 					read := rec.Do(t.Context(), reader, testcluster.Get(key))
-					assert.NoError(t, write.Err)
 					assert.Equal(t, workload.Result{Reaction: reaction, Version: write.Result.Version}, read.Result,
 						"written at %s, read at %s", writer.Name(), reader.Name())
 				}
@@ -37,6 +36,7 @@ func TestReadSeesAcknowledgedWriteFromEveryRegion(t *testing.T) {
 		}
 	}
 	pairs.Wait()
+	requireSucceeded(t, rec.Ops())
 	c.Verify(t, rec.History)
 }
 

@@ -32,7 +32,8 @@ func BenchmarkTenThousandWatchers(b *testing.B) {
 	var events atomic.Int64
 	for _, watchers := range []int{0, 10_000} {
 		for i := range watchers {
-			go readEvents(watch(b.Context(), b, transport, node, fmt.Sprint("videoIds=video-", i%100)), func(string) { events.Add(1) })
+			stream := watch(b.Context(), b, transport, node, fmt.Sprint("videoIds=video-", i%100))
+			go readEvents(stream, func(string) { events.Add(1) })
 		}
 		events.Store(0)
 		began, cpuBefore, changesBefore := time.Now(), cpuSeconds(), changes()
@@ -51,7 +52,8 @@ func BenchmarkWatchersWithStalledReader(b *testing.B) {
 	var ages []time.Duration
 	for i := range queries {
 		queries[i] = fmt.Sprint("videoIds=video-", i)
-		go readEvents(watch(b.Context(), b, &http.Transport{}, node, queries[i]), func(data string) {
+		stream := watch(b.Context(), b, &http.Transport{}, node, queries[i])
+		go readEvents(stream, func(data string) {
 			var event likewisev1.WatchCountsResponse
 			if protojson.Unmarshal([]byte(data), &event) == nil {
 				mu.Lock()
