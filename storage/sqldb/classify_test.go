@@ -174,7 +174,7 @@ func TestClassifyBrokenConnections(t *testing.T) {
 			act: query, commitSent: Unknown,
 		},
 		"no answer before the deadline": {
-			serve: func(c *net.TCPConn, _ *pgproto3.Backend) { _, _ = io.Copy(io.Discard, c) },
+			serve: waitForEnd,
 			act: func(ctx context.Context, conn *pgx.Conn) error {
 				_ = conn.PgConn().Conn().SetReadDeadline(time.Now()) // pgx sets a past deadline when a context ends
 				return query(ctx, conn)
@@ -240,7 +240,15 @@ func oneQuery() *pgx.Batch {
 	return batch
 }
 
-func waitForEnd(_ *net.TCPConn, b *pgproto3.Backend) { _, _ = b.Receive() }
+// waitForEnd ignores the client's messages until the client ends the session.
+func waitForEnd(_ *net.TCPConn, b *pgproto3.Backend) {
+	for {
+		message, err := b.Receive()
+		if _, terminate := message.(*pgproto3.Terminate); terminate || err != nil {
+			return
+		}
+	}
+}
 
 // scriptedServer accepts one client, completes the login and calls serve. It returns the
 // server's address.

@@ -294,23 +294,23 @@ func TestCheckURLRequiresSSLModeForRemoteHosts(t *testing.T) {
 func TestOpenRefusesPostgreSQLOlderThan12(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "it replaces version()")
-	url := storagetest.URL(t)
-	conn := storagetest.Conn(t, url)
+	text := storagetest.URL(t)
+	conn := storagetest.Conn(t, text)
 	_, err := conn.Exec(t.Context(), `CREATE FUNCTION version() RETURNS TEXT LANGUAGE sql AS $$ SELECT 'PostgreSQL 11.22 on x86_64'::TEXT $$;
 		ALTER DATABASE `+conn.Config().Database+` SET search_path = public, pg_catalog`)
 	require.NoError(t, err)
-	_, err = sqlstore.Open(t.Context(), storagetest.Config(url))
+	_, err = sqlstore.Open(t.Context(), storagetest.Config(text))
 	require.ErrorContains(t, err, "PostgreSQL 11 is too old: upgrade to 12 or newer")
 }
 
 func TestCheckURLNamesMissingCertificateFile(t *testing.T) {
 	t.Parallel()
-	for url, parameter := range map[string]string{
+	for text, parameter := range map[string]string{
 		"postgres://u:secret@db/d?sslmode=verify-full&sslrootcert=/missing/ca.pem":   "sslrootcert",
 		"postgres://u:secret@db/d?sslmode=verify-full&sslrootcert=%2Fmissing%2Fca":   "sslrootcert",
 		"host=db password=secret sslmode=verify-full sslrootcert = '/missing/a b'":   "sslrootcert",
 		"postgres://u:secret@db/d?sslmode=require&sslcert=/missing/c&sslkey=/none/k": "sslkey",
 	} {
-		require.EqualError(t, sqldb.CheckURL(url), "cannot read the file of "+parameter+": no such file or directory")
+		require.EqualError(t, sqldb.CheckURL(text), "cannot read the file of "+parameter+": no such file or directory")
 	}
 }

@@ -149,7 +149,7 @@ func TestCountsIncludeWritesAcknowledgedBeforeAsOf(t *testing.T) {
 	stop := jobtest.Run(t, func(ctx context.Context) {
 		for more := true; more; more = ctx.Err() == nil {
 			got, err := reader.CountShardsOf(t.Context(), storage.Primary, videos)
-			if !assert.NoError(t, err) {
+			if !assert.NoError(t, err) { //nolint:testifylint // not the test's goroutine
 				return
 			}
 			reads = append(reads, got)

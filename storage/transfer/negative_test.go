@@ -8,11 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/storage"
+	"likewise/storage/guard"
 	"likewise/storage/storagetest/jobtest"
 )
 
 func TestNegativeImportOverwritesUndoWithoutTimeCheck(t *testing.T) {
-	t.Setenv("LIKEWISE_UNGUARDED", "import-time")
+	guard.ImportTime = false
+	t.Cleanup(func() { guard.ImportTime = true })
 	db := newDatabase(t)
 	jobtest.Write(t, db.store, "old-0", "user-0", storage.Like)
 	jobtest.Write(t, db.store, "old-0", "user-0", storage.None)
