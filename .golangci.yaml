@@ -115,11 +115,11 @@ linters:
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         # Each library has one home.
         connect:
-          files: ["$all", "!**/cmd/**", "!**/e2e/**", "!**/proto/**", "!**/regions/**"]
+          files: ["$all", "!**/cmd/**", "!**/deploy/local/workload/**", "!**/e2e/**", "!**/proto/**", "!**/regions/**"]
           deny:
-            - { pkg: connectrpc.com, desc: Connect is known in regions only }
+            - { pkg: connectrpc.com, desc: only regions and the clients of the API import Connect }
         flags:
-          files: ["$all", "!**/cmd/**", "!**/e2e/run/**"]
+          files: ["$all", "!**/cmd/**", "!**/e2e/harness/fixedseed/**"]
           deny:
             - { pkg: flag, desc: flags and environment are read in cmd only }
             - { pkg: github.com/alecthomas/kong, desc: flags and environment are read in cmd only }
@@ -133,13 +133,9 @@ linters:
             - { pkg: github.com/jackc/pgx, desc: SQL is known in storage only }
             - { pkg: github.com/cockroachdb/cockroach-go, desc: SQL is known in storage only }
             - { pkg: database/sql, desc: SQL is known in storage only }
-        # No test helper reaches the binary.
+        # The binary imports nothing from e2e, and no other test helper.
         binary:
-          files: ["$all", "!$test", "!**/e2e/check/**", "!**/e2e/environments/**", "!**/e2e/harness/fakecockroach/**", "!**/e2e/fault/**", "!**/e2e/run/**", "!**/e2e/suite/**", "!**/e2e/world/**", "!**/storage/storagetest/**"]
-          list-mode: lax
-          allow:
-            - likewise/deploy/local/workload # the demo's clients
-            - likewise/regions/verify
+          files: ["$all", "!$test", "!**/e2e/**", "!**/storage/storagetest/**"]
           deny:
             - { pkg: testing, desc: no test helper in the binary }
             - { pkg: github.com/anishathalye/porcupine, desc: no test helper in the binary }
@@ -164,7 +160,7 @@ linters:
 
     errcheck:
       exclude-functions:
-        # A failed write to a terminal has nobody to be told.
+        # A failed write to a terminal cannot be reported.
         - fmt.Fprint
         - fmt.Fprintf
         - fmt.Fprintln
@@ -176,7 +172,7 @@ linters:
         - (net.Conn).Close
         - (net.Listener).Close
         - (*net.conn).Close
-        # Clearing up is best effort: whoever needs the thing gone checks.
+        # Cleaning up is best effort.
         - os.Remove
         - os.RemoveAll
         # It reports only that the transaction has ended already.
@@ -186,7 +182,9 @@ linters:
       analyze-types: true
       forbid:
         - pattern: ^time\.Sleep$
-          msg: "wait for a context, a channel or a condition; in tests use testing/synctest or retry until"
+          msg: "wait for a context, a channel or a condition; in tests use testing/synctest or wait.Until"
+        - pattern: ^(require|assert)\.(Eventually|Never)
+          msg: "use wait.Until, and order events instead of waiting for a time"
         - pattern: ^fmt\.Print(f|ln)?$
           msg: write to the io.Writer or *zap.Logger that was passed in
         - pattern: ^print(ln)?$
@@ -288,12 +286,16 @@ linters:
     generated: strict
     warn-unused: false # the two runs, with and without the tag unguarded, see different files
     rules:
+      # The tests of these folders still poll with testify.
+      - path: ^(cmd|regions|routing)/
+        linters: [forbidigo]
+        text: Eventually|Never
       # main owns the exit code.
       - path: ^cmd/likewise/main\.go$
         linters: [forbidigo]
         text: os\.Exit
-      # storagetest is TestMain's other half: what it starts once outlives every test.
-      - path: ^(storage/storagetest|e2e/harness/fakecockroach)/
+      # These packages implement TestMain, and start servers that outlive a test.
+      - path: ^(storage/storagetest|e2e/harness)/
         linters: [forbidigo]
         text: context\.Background|os\.Exit
       # Statements are constants that stand in files; a missing one must end the process at its start.
