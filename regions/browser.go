@@ -16,8 +16,8 @@ import (
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/gateway"
+	"likewise/regions/internal/watch"
 	"likewise/regions/visitor"
-	"likewise/regions/watch"
 	"likewise/storage"
 )
 

@@ -11,6 +11,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
+	"likewise/regions/internal/guard"
 	"likewise/storage"
 )
 
@@ -68,7 +69,7 @@ func (s *Server) drain(ctx context.Context) error {
 
 // drainFront sends users elsewhere, and finishes their calls.
 func (s *Server) drainFront(ctx context.Context) error {
-	if guardParting {
+	if guard.Parting {
 		s.closeDoor(ctx)
 		s.parting.Store(true)
 		s.part(ctx)

@@ -19,8 +19,8 @@ import (
 
 	peerv1 "likewise/proto/likewise/peer/v1"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/internal/watch"
 	"likewise/regions/visitor"
-	"likewise/regions/watch"
 	"likewise/storage"
 )
 

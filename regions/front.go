@@ -16,6 +16,7 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/gateway"
+	"likewise/regions/internal/guard"
 )
 
 // front finds the handler of a path. It is no http.ServeMux, because that one
@@ -34,7 +35,7 @@ type front struct {
 
 func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer f.breakOff(r)
-	if guardSmallErrors {
+	if guard.SmallErrors {
 		gateway.LimitEcho(r)
 	}
 	f.handlerOf(rawPath(r.URL)).ServeHTTP(w, r)
@@ -77,7 +78,7 @@ func (f *front) handlerOf(path string) http.Handler {
 // /%6detrics cannot bypass a proxy's rule for /metrics. EscapedPath alone is not
 // enough: it encodes the decoded path again if the path contains a character such as "|".
 func rawPath(u *url.URL) string {
-	if !guardRawPath {
+	if !guard.RawPath {
 		return u.Path
 	}
 	if u.RawPath != "" {

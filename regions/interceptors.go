@@ -18,7 +18,8 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
-	"likewise/regions/deadline"
+	"likewise/regions/internal/deadline"
+	"likewise/regions/internal/guard"
 	"likewise/storage"
 )
 
@@ -79,7 +80,7 @@ func (failFast) Validate(message proto.Message, options ...protovalidate.Validat
 	if knownValid(message) {
 		return nil
 	}
-	if guardSmallErrors {
+	if guard.SmallErrors {
 		options = append(options, protovalidate.WithFailFast())
 	}
 	return protovalidate.Validate(message, options...)

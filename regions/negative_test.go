@@ -4,6 +4,8 @@ package regions
 
 import (
 	"testing"
+
+	"likewise/regions/internal/guard"
 )
 
 // Each of these tests asks, with its guard off, that the promise is broken, or
@@ -13,25 +15,25 @@ func TestNegativeControls(t *testing.T) {
 		off  []*bool
 		test func(*testing.T)
 	}{
-		"shards without revs, and pushes that a load discards": {[]*bool{&guardRev, &guardPushes}, TestAPushWhileALoadRunsIsKept},
-		"errors that grow with the request":                    {[]*bool{&guardSmallErrors}, TestErrorSizeIsIndependentOfRequestSize},
-		"loads and pushes in any order":                        {[]*bool{&guardRev}, TestLoadsAndPushesMergeInAnyOrder},
-		"what came while a load ran":                           {[]*bool{&guardPushes}, TestALoadTakesBackNothingThatCameWhileItRan},
-		"what an older load says":                              {[]*bool{&guardNewest}, TestAnOlderLoadTakesNothingBack},
-		"what an older load puts back":                         {[]*bool{&guardRemovals}, TestAnOlderLoadPutsNothingBack},
-		"a refusal after a lost answer":                        {[]*bool{&guardDoubt}, TestARefusalAfterALostAnswerIsUnknown},
-		"a lost answer without a key":                          {[]*bool{&guardRepeatKey}, TestALostAnswerWithoutAKeyIsUnknown},
-		"a repeat after a broken connection":                   {[]*bool{&guardRepeatKey}, TestBrokenConnectionsRepeatNothing},
-		"connections closed by surprise":                       {[]*bool{&guardParting}, TestANodeLeavesWithoutAFailedCall},
-		"operators' endpoints on the users' listener":          {[]*bool{&guardOpsOnly}, TestOpsEndpointsAreOnlyOnOpsListener},
-		"routing by the decoded path":                          {[]*bool{&guardRawPath}, TestPercentEncodedFixedSegmentIsNotFound},
-		"an algorithm that is not pinned":                      {[]*bool{&guardAlgorithms}, TestOnlyPinnedAlgorithmsCount},
-		"a key for another algorithm":                          {[]*bool{&guardKeyAlgorithm}, TestAKeyIsForOneAlgorithm},
-		"a token for another service":                          {[]*bool{&guardAudience}, TestOnlyTokensForUsCount},
-		"a token that outlives its key":                        {[]*bool{&guardWithdrawal}, TestAWithdrawnKeyCountsNoMore},
-		"an administrator without a subject":                   {[]*bool{&guardAdminSubject}, TestAdminTokenWithoutSubjectIsRefused},
-		"a stream without a token":                             {[]*bool{&guardStreamAuth}, TestStreamWithoutTokenIsRefused},
-		"the development secret behind a proxy":                {[]*bool{&guardProxied}, TestProxiedCallIsRefusedIfConfigured},
+		"shards without revs, and pushes that a load discards": {[]*bool{&guard.Rev, &guard.Pushes}, TestAPushWhileALoadRunsIsKept},
+		"errors that grow with the request":                    {[]*bool{&guard.SmallErrors}, TestErrorSizeIsIndependentOfRequestSize},
+		"loads and pushes in any order":                        {[]*bool{&guard.Rev}, TestLoadsAndPushesMergeInAnyOrder},
+		"what came while a load ran":                           {[]*bool{&guard.Pushes}, TestALoadTakesBackNothingThatCameWhileItRan},
+		"what an older load says":                              {[]*bool{&guard.Newest}, TestAnOlderLoadTakesNothingBack},
+		"what an older load puts back":                         {[]*bool{&guard.Removals}, TestAnOlderLoadPutsNothingBack},
+		"a refusal after a lost answer":                        {[]*bool{&guard.Doubt}, TestARefusalAfterALostAnswerIsUnknown},
+		"a lost answer without a key":                          {[]*bool{&guard.RepeatKey}, TestALostAnswerWithoutAKeyIsUnknown},
+		"a repeat after a broken connection":                   {[]*bool{&guard.RepeatKey}, TestBrokenConnectionsRepeatNothing},
+		"connections closed by surprise":                       {[]*bool{&guard.Parting}, TestANodeLeavesWithoutAFailedCall},
+		"operators' endpoints on the users' listener":          {[]*bool{&guard.OpsOnly}, TestOpsEndpointsAreOnlyOnOpsListener},
+		"routing by the decoded path":                          {[]*bool{&guard.RawPath}, TestPercentEncodedFixedSegmentIsNotFound},
+		"an algorithm that is not pinned":                      {[]*bool{&guard.Algorithms}, TestOnlyPinnedAlgorithmsCount},
+		"a key for another algorithm":                          {[]*bool{&guard.KeyAlgorithm}, TestAKeyIsForOneAlgorithm},
+		"a token for another service":                          {[]*bool{&guard.Audience}, TestOnlyTokensForUsCount},
+		"a token that outlives its key":                        {[]*bool{&guard.Withdrawal}, TestAWithdrawnKeyCountsNoMore},
+		"an administrator without a subject":                   {[]*bool{&guard.AdminSubject}, TestAdminTokenWithoutSubjectIsRefused},
+		"a stream without a token":                             {[]*bool{&guard.StreamAuth}, TestStreamWithoutTokenIsRefused},
+		"the development secret behind a proxy":                {[]*bool{&guard.Proxied}, TestProxiedCallIsRefusedIfConfigured},
 	}
 	for name, c := range controls {
 		t.Run(name, func(t *testing.T) {

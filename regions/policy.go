@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/internal/guard"
 	"likewise/storage"
 )
 
@@ -95,7 +96,7 @@ func (a access) allow(who caller, say sentences) error {
 		if !who.has(ScopeAdmin) {
 			return errNeedsAdmin
 		}
-		if who.subject == "" && guardAdminSubject {
+		if who.subject == "" && guard.AdminSubject {
 			return errNeedsSubject
 		}
 		return nil
@@ -122,7 +123,7 @@ func authenticate(auth *authenticator, table map[string]access) byKind {
 			}
 		},
 		func(ctx context.Context, conn connect.StreamingHandlerConn, next connect.StreamingHandlerFunc) error {
-			if !guardStreamAuth {
+			if !guard.StreamAuth {
 				return next(ctx, conn)
 			}
 			return auth.stream(ctx, table[conn.Spec().Procedure], conn, next)

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/internal/watch"
 	"likewise/regions/limits"
-	"likewise/regions/watch"
 )
 
 // Server is the front door of one node, and, if the node has peers, the door

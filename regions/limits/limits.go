@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
+	"likewise/regions/internal/guard"
 	"likewise/storage"
 )
 
@@ -93,7 +94,7 @@ func (l *Limiter) Receive(ctx context.Context, set storage.Set, commit SetFunc) 
 // does not multiply the rate. A user's videos have different home nodes. So each node allows the
 // whole burst, but only its share of the rate: the fraction of all writes that it commits.
 func (l *Limiter) Decide(ctx context.Context, set storage.Set, share float64, commit SetFunc) (storage.Result, error) {
-	if set.Desired == storage.None || !guardHomeLimit {
+	if set.Desired == storage.None || !guard.HomeLimit {
 		return l.committing.admit(ctx, set, commit)
 	}
 	reaction := l.committedReactions.takeAtShare(string(set.User), 1, share) // also for a marked write, to learn the time to wait

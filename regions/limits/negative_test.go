@@ -6,11 +6,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"likewise/regions/internal/guard"
 )
 
 func TestNegativeHomeNodePassesEveryForwardedLike(t *testing.T) {
-	guardHomeLimit = false
-	defer func() { guardHomeLimit = true }()
+	guard.HomeLimit = false
+	defer func() { guard.HomeLimit = true }()
 	require.Equal(t, 200, unmarkedOf200(t, decideAlone))
 	require.Equal(t, 6000, acceptedInMinute(t))
 }

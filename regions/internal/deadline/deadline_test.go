@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"likewise/regions/deadline"
+	"likewise/regions/internal/deadline"
 )
 
 var (

@@ -1,0 +1,31 @@
+//go:build unguarded
+
+package guard
+
+import "likewise/storage/guard"
+
+// The guards (safety checks) are variables in this build, so that a test can disable one and
+// expect a failure. For a whole process, LIKEWISE_UNGUARDED lists the names to disable.
+var (
+	RepeatKey = guard.InForce("repeat-key")
+	Doubt     = guard.InForce("doubt")
+	HomeLimit = guard.InForce("home-limit")
+
+	Rev      = guard.InForce("rev")
+	Pushes   = guard.InForce("pushes")
+	Removals = guard.InForce("removals")
+	Newest   = guard.InForce("newest")
+
+	SmallErrors = guard.InForce("small-errors")
+	Parting     = guard.InForce("parting")
+	OpsOnly     = guard.InForce("ops-only")
+	RawPath     = guard.InForce("raw-path")
+
+	Algorithms   = guard.InForce("algorithms")
+	KeyAlgorithm = guard.InForce("key-algorithm")
+	Audience     = guard.InForce("audience")
+	Withdrawal   = guard.InForce("withdrawal")
+	AdminSubject = guard.InForce("admin-subject")
+	StreamAuth   = guard.InForce("stream-auth")
+	Proxied      = guard.InForce("proxied")
+)

@@ -1,5 +1,0 @@
-//go:build unguarded
-
-package limits
-
-var guardHomeLimit = true
