@@ -10,7 +10,6 @@ require (
 	connectrpc.com/grpchealth v1.5.0 // the standard health service
 	connectrpc.com/grpcreflect v1.3.1 // reflection, so that grpcurl needs no .proto
 	connectrpc.com/validate v0.9.0 // checks requests by the rules in the .proto files
-	connectrpc.com/vanguard v0.4.0 // REST: paths and JSON to the RPCs that the protos annotate
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0 // percentiles of the traffic in bounded memory
 	github.com/MicahParks/jwkset v0.11.4 // reads JSON Web Key Sets
 	github.com/alecthomas/kong v1.17.0 // the command line: a struct is its documentation
@@ -26,6 +25,7 @@ require (
 	github.com/jackc/pgx/v5 v5.12.0 // PostgreSQL and CockroachDB, with pipelined batches
 	github.com/maypok86/otter/v2 v2.4.0 // a bounded cache without a lock
 	github.com/prometheus/client_golang v1.25.0 // metrics
+	github.com/prometheus/common v0.72.0 // tests: parses the metrics of a running node
 	github.com/rs/cors v1.11.1 // answers browsers from other origins
 	github.com/schollz/progressbar/v3 v3.19.1 // progress bars of long commands
 	github.com/stretchr/testify v1.12.1 // tests: require
@@ -38,7 +38,7 @@ require (
 	golang.org/x/term v0.48.0 // the demo's live line, only where there is a terminal
 	golang.org/x/time v0.16.0 // bounds the rate of traffic and of repeated log lines
 	google.golang.org/genproto/googleapis/api v0.0.0-20261110000943-09e21b237f2c // the HTTP annotations in our .proto files, as Go
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20261104224025-d1e00e9f33ab // the form in which vanguard writes errors
+	google.golang.org/genproto/googleapis/rpc v0.0.0-20261104224025-d1e00e9f33ab // tests: reads the details of gRPC's errors
 	google.golang.org/grpc v1.85.0 // tests: a gRPC client that is not ours
 	google.golang.org/protobuf v1.36.12 // the wire format, and the generated code
 	gopkg.in/yaml.v3 v3.0.1 // reads the file of flags, and knows the line of each
@@ -72,7 +72,6 @@ require (
 	github.com/mitchellh/colorstring v0.0.0-20190213212951-d06e56a500db // indirect
 	github.com/munnerz/goautoneg v0.0.0-20191010083416-a7dc8b61c822 // indirect
 	github.com/prometheus/client_model v0.6.3 // indirect
-	github.com/prometheus/common v0.72.0 // indirect
 	github.com/prometheus/procfs v0.22.0 // indirect
 	github.com/rivo/uniseg v0.4.7 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
