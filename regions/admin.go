@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/auth"
 	"likewise/regions/userdata"
 	"likewise/storage"
 	"likewise/storage/reconcile"
@@ -49,10 +50,10 @@ func (s *adminService) SetVideoState(ctx context.Context, req *likewisev1.SetVid
 	video := storage.VideoID(req.GetVideoId())
 	asked := time.Now()
 	change, err := s.store.SetVideoState(ctx, video, state)
-	who, _ := callerFrom(ctx)
+	who, _ := auth.CallerFrom(ctx)
 	log := s.log.Named(AuditLogger).With(
 		zap.String("video_id", string(video)),
-		zap.String("subject", who.subject),
+		zap.String("subject", who.Subject),
 		zap.Stringer("state", req.GetState()))
 	if err != nil {
 		log.Info("video state is unsettled")
@@ -63,7 +64,7 @@ func (s *adminService) SetVideoState(ctx context.Context, req *likewisev1.SetVid
 	return videoChangeToProto(change), nil
 }
 
-var errNoReconciler = permissionDenied("this server cannot verify counts")
+var errNoReconciler = &auth.PermissionDeniedError{Message: "this server cannot verify counts"}
 
 // VerifyVideo compares a video's stored counts with a recount.
 func (s *adminService) VerifyVideo(ctx context.Context, req *likewisev1.VerifyVideoRequest) (*likewisev1.VerifyVideoResponse, error) {

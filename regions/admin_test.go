@@ -13,18 +13,19 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/auth"
 	"likewise/storage"
 )
 
 // admin is a client whose token carries the scope, and names no user's id.
 func (n *node) admin(t *testing.T) likewisev1connect.AdminServiceClient {
 	t.Helper()
-	return n.adminAs(t, Claims{Subject: "ops", Scopes: []string{ScopeAdmin}})
+	return n.adminAs(t, auth.Claims{Subject: "ops", Scopes: []string{auth.ScopeAdmin}})
 }
 
-func (n *node) adminAs(t *testing.T, claims Claims) likewisev1connect.AdminServiceClient {
+func (n *node) adminAs(t *testing.T, claims auth.Claims) likewisev1connect.AdminServiceClient {
 	t.Helper()
-	token, err := MintToken(testSecret, claims, time.Hour)
+	token, err := auth.IssueToken(testSecret, claims, time.Hour)
 	require.NoError(t, err)
 	transport := &http.Transport{}
 	t.Cleanup(transport.CloseIdleConnections)
@@ -115,22 +116,6 @@ func TestAStateThatIsNotSettled(t *testing.T) {
 	logged := n.logs.FilterMessage("video state is unsettled").All()
 	require.Len(t, logged, 1, "it may have been set")
 	require.Equal(t, map[string]any{"video_id": "cat", "subject": "ops", "state": "DISABLED"}, logged[0].ContextMap())
-}
-
-func TestWhoMaySetAState(t *testing.T) {
-	t.Parallel()
-	n := startNode(t, "n1")
-	for name, claims := range map[string]Claims{
-		"a user":    {Subject: "alice"},
-		"a service": {Subject: "alice", Scopes: []string{ScopeService}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			_, err := n.adminAs(t, claims).SetVideoState(t.Context(), toState(likewisev1.VideoState_DELETED))
-			require.Contains(t, requireCode(t, connect.CodePermissionDenied, err).Message(), ScopeAdmin)
-		})
-	}
-	t.Cleanup(func() { require.Zero(t, n.store.states.Load()) })
 }
 
 func TestInvalidStates(t *testing.T) {

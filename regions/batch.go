@@ -11,6 +11,7 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/auth"
 	"likewise/storage"
 )
 
@@ -19,7 +20,7 @@ const maxBatch = 100
 
 // BatchGetReactions reads the caller's reactions to many videos.
 func (s *reactionService) BatchGetReactions(ctx context.Context, req *likewisev1.BatchGetReactionsRequest) (*likewisev1.BatchGetReactionsResponse, error) {
-	user, err := userFrom(ctx)
+	user, err := auth.UserFrom(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -5,12 +5,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/auth"
 	"likewise/routing"
 )
 
@@ -26,29 +26,6 @@ func BenchmarkCountsFromCache(b *testing.B) {
 		for pb.Next() {
 			if _, err := c.get(b.Context(), "v", c.defaultBound()); err != nil {
 				b.Error(err)
-			}
-		}
-	})
-}
-
-func BenchmarkWhoCalls(b *testing.B) {
-	auth := newTestAuth(b, AuthConfig{Secret: testSecret})
-	token, err := MintToken(testSecret, Claims{Subject: "alice"}, time.Hour)
-	require.NoError(b, err)
-	header := http.Header{"Authorization": {"Bearer " + token}}
-	b.Run("remembered", func(b *testing.B) {
-		b.ReportAllocs()
-		for b.Loop() {
-			if _, err := auth.caller(b.Context(), header); err != nil {
-				b.Fatal(err)
-			}
-		}
-	})
-	b.Run("verified", func(b *testing.B) {
-		b.ReportAllocs()
-		for b.Loop() {
-			if _, err := auth.verify(b.Context(), token); err != nil {
-				b.Fatal(err)
 			}
 		}
 	})
@@ -71,11 +48,11 @@ func BenchmarkGetCounts(b *testing.B) {
 	top, err := routing.NewTopology(1, routing.Contiguous([]routing.Region{"here"}))
 	require.NoError(b, err)
 	table.m.Store(routing.SingleNode(top, routing.Node{Name: "n1", Region: "here"}))
-	s, err := New(Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: AuthConfig{Secret: testSecret}}, Deps{Store: store, Routes: table, Clock: store.clock})
+	s, err := New(Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{Secret: testSecret}}, Deps{Store: store, Routes: table, Clock: store.clock})
 	require.NoError(b, err)
 	b.Cleanup(s.counts.close)
 	b.Cleanup(s.Close)
-	empty, err := New(Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: AuthConfig{Secret: testSecret}}, Deps{Store: store, Routes: table, Clock: store.clock, Service: emptyService{}})
+	empty, err := New(Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{Secret: testSecret}}, Deps{Store: store, Routes: table, Clock: store.clock, Service: emptyService{}})
 	require.NoError(b, err)
 	b.Cleanup(empty.counts.close)
 	b.Cleanup(empty.Close)

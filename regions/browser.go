@@ -15,13 +15,13 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/auth"
 	"likewise/regions/gateway"
 	"likewise/regions/internal/watch"
-	"likewise/regions/visitor"
 	"likewise/storage"
 )
 
-// This file connects the packages watch and visitor to the count cache, the interceptors and the errors of a node.
+// This file connects the packages watch and auth to the count cache, the interceptors and the errors of a node.
 
 func (s *Server) newHub() *watch.Hub {
 	hub := watch.New(watch.Config{
@@ -51,7 +51,7 @@ func (s *Server) watch(ctx context.Context, req *likewisev1.WatchCountsRequest, 
 	if err := s.limitRead(ctx, conn.Peer(), conn.RequestHeader(), req); err != nil {
 		return err
 	}
-	who, _ := callerFrom(ctx)
+	who, _ := auth.CallerFrom(ctx)
 	client := s.clientOf(who, conn.Peer(), conn.RequestHeader())
 	videos, _ := distinct(req.GetVideoIds())
 	return s.hub.Watch(ctx, client, videos, func(message *likewisev1.WatchCountsResponse) error { return conn.Send(message) })
@@ -87,22 +87,17 @@ const visitorsPath = "/v1/visitors"
 
 // visitorsHandler returns the token of a new visitor.
 func (s *Server) visitorsHandler() http.Handler {
-	issuer, auth := visitor.NewIssuer(), s.cfg.Auth
 	return s.onlyMethod(http.MethodPost, visitorsPath, func(c *call, r *http.Request) {
 		if !s.cfg.Visitors {
 			c.refuseWith(&refusal{Kind: notFound().Kind, Err: public(connect.CodeUnimplemented, "visitors are off: start the node with --visitors")})
 			return
 		}
 		if !slices.Contains(s.cfg.HTTP.CORSOrigins, r.Header.Get("Origin")) && http.NewCrossOriginProtection().Check(r) != nil {
-			c.refuseWith(refusalOf(toConnect(permissionDenied("this origin is not in --cors-origins")))) // this POST has no preflight
+			c.refuseWith(refusalOf(toConnect(&auth.PermissionDeniedError{Message: "this origin is not in --cors-origins"}))) // this POST has no preflight
 			return
 		}
 		_ = s.observe(r.Context(), visitorsPath, func() error {
-			var token string
-			id, err := issuer.NewID(s.cfg.TrustedProxies.Client(r.RemoteAddr, r.Header, 24, 48))
-			if err == nil {
-				token, err = MintToken(auth.Secret, Claims{Subject: id, UserClaim: auth.UserClaim, Issuer: auth.Issuer, Audience: auth.Audience}, visitor.Lifetime)
-			}
+			token, err := s.auth.IssueVisitorToken(s.cfg.TrustedProxies.Client(r.RemoteAddr, r.Header, 24, 48))
 			if err != nil {
 				writeProblem(c, refusalOf(toConnect(err)))
 				return err

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/auth"
 	"likewise/storage"
 )
 
@@ -28,8 +29,10 @@ func TestStreamEndsWhenItsTokenExpires(t *testing.T) {
 	requireProblem(t, n.rest(t, restCall{Method: http.MethodGet, Path: watchCat, Header: map[string]string{"Authorization": ""}}), http.StatusUnauthorized, "unauthenticated")
 	// On a stalled machine, a short-lived token can expire before the stream's first message.
 	for _, lifetime := range []time.Duration{3 * time.Second, 20 * time.Second} {
-		expires := inSeconds(lifetime)
-		stream := n.openStream(t, hs256Token(t, fmt.Sprintf(`{"sub":"ann","exp":%d}`, expires)), []string{"cat"})
+		expires := time.Now().Add(lifetime).Unix()
+		token, err := auth.IssueToken(testSecret, auth.Claims{Subject: "ann"}, lifetime)
+		require.NoError(t, err)
+		stream := n.openStream(t, token, []string{"cat"})
 		received := stream.Receive()
 		requireOnlyCode(t, connect.CodeUnauthenticated, endOf(stream))
 		require.GreaterOrEqual(t, time.Now().Unix(), expires, "the stream ended before its token expired")

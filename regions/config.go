@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/auth"
 	"likewise/regions/gateway"
 	"likewise/regions/limits"
 	"likewise/regions/userdata"
@@ -52,8 +53,8 @@ type Config struct {
 	// listener for others and calls none.
 	Peers *PeersConfig
 
-	// Auth says whose tokens are believed.
-	Auth AuthConfig
+	// Auth selects the tokens that the node accepts.
+	Auth auth.Config
 	// PrivateCounts makes counts need a token, as the other calls do.
 	PrivateCounts bool
 
@@ -185,7 +186,6 @@ type (
 
 func (c Config) withDefaults() Config {
 	c.Listen = cmp.Or(c.Listen, "127.0.0.1:8080")
-	c.Auth = c.Auth.withDefaults()
 	c.Deadline = cmp.Or(c.Deadline, 5*time.Second)
 	c.MaxDeadline = cmp.Or(c.MaxDeadline, 30*time.Second)
 	c.IdleTimeout = cmp.Or(c.IdleTimeout, 11*time.Minute)
@@ -222,7 +222,7 @@ func (c Config) Validate() error {
 		errs = append(errs, fmt.Errorf("Region: %w", err))
 	}
 	errs = append(errs,
-		c.Auth.validate(),
+		c.Auth.Validate(),
 		positive("Deadline", c.Deadline),
 		positive("IdleTimeout", c.IdleTimeout),
 		positive("DrainTimeout", c.DrainTimeout),

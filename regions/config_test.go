@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"likewise/regions/auth"
 )
 
 func containsLine(text, line string) bool { return slices.Contains(strings.Split(text, "\n"), line) }
@@ -15,7 +17,7 @@ func containsLine(text, line string) bool { return slices.Contains(strings.Split
 func TestConfigNamesWhatToChange(t *testing.T) {
 	t.Parallel()
 	peers := newTestCA(t).peersConfig(t)
-	good := Config{Node: "n1", Region: "here", Auth: AuthConfig{Secret: testSecret}, Peers: peers}
+	good := Config{Node: "n1", Region: "here", Auth: auth.Config{Secret: testSecret}, Peers: peers}
 	require.NoError(t, good.Validate())
 	for field, spoil := range map[string]func(*Config){
 		"Node":                func(c *Config) { c.Node = "" },
@@ -50,7 +52,7 @@ func TestConfigNamesWhatToChange(t *testing.T) {
 func TestNewSaysWhatItCannotOpen(t *testing.T) {
 	t.Parallel()
 	taken := startNode(t, "n1")
-	cfg := Config{Node: "n2", Region: "here", Listen: taken.FrontAddr(), Auth: AuthConfig{Secret: testSecret}}
+	cfg := Config{Node: "n2", Region: "here", Listen: taken.FrontAddr(), Auth: auth.Config{Secret: testSecret}}
 	_, err := New(cfg, Deps{Store: taken.store, Routes: taken.routes, Clock: taken.store.clock})
 	require.ErrorContains(t, err, "Listen ")
 	_, err = New(cfg, Deps{})

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"likewise/regions/auth"
 )
 
 // R44: who calls a node that starts is refused, which says that nobody saw the
@@ -19,7 +21,7 @@ func TestANodeThatStartsRefusesWhoCalls(t *testing.T) {
 	other, err := listenConfig().Listen(t.Context(), "tcp", front.Addr().String())
 	require.ErrorIs(t, err, syscall.EADDRINUSE, "the address is taken all the same: %v", other)
 	n, err := New(Config{
-		Node: "n1", Region: "here", Listener: front, Auth: AuthConfig{Secret: testSecret}, Peers: peersAt(t, peers),
+		Node: "n1", Region: "here", Listener: front, Auth: auth.Config{Secret: testSecret}, Peers: peersAt(t, peers),
 	}, Deps{Store: newFakeStore(), Routes: startNode(t, "n2").routes, Clock: newFakeStore().clock})
 	require.NoError(t, err)
 	defer n.Close()

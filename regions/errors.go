@@ -19,8 +19,8 @@ import (
 
 	peerv1 "likewise/proto/likewise/peer/v1"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/auth"
 	"likewise/regions/internal/watch"
-	"likewise/regions/visitor"
 	"likewise/storage"
 )
 
@@ -28,9 +28,6 @@ type (
 	// invalidError refuses a request that no rule of the proto could refuse. Both
 	// fields are fixed texts.
 	invalidError struct{ Field, Say string }
-
-	// unauthenticatedError refuses a caller, and says what to do about it.
-	unauthenticatedError struct{ Say string }
 
 	// staleCountsError means that counts as young as asked for cannot be had.
 	staleCountsError struct{ Cause error }
@@ -46,12 +43,11 @@ type (
 	notSentError struct{ Cause error }
 )
 
-func (e *invalidError) Error() string         { return e.Field + " " + e.Say }
-func (e *unauthenticatedError) Error() string { return e.Say }
-func (e *staleCountsError) Error() string     { return fmt.Sprintf("counts are too old: %v", e.Cause) }
-func (e *staleCountsError) Unwrap() error     { return e.Cause }
-func (e *notSentError) Error() string         { return fmt.Sprintf("not sent: %v", e.Cause) }
-func (e *notSentError) Unwrap() error         { return e.Cause }
+func (e *invalidError) Error() string     { return e.Field + " " + e.Say }
+func (e *staleCountsError) Error() string { return fmt.Sprintf("counts are too old: %v", e.Cause) }
+func (e *staleCountsError) Unwrap() error { return e.Cause }
+func (e *notSentError) Error() string     { return fmt.Sprintf("not sent: %v", e.Cause) }
+func (e *notSentError) Unwrap() error     { return e.Cause }
 
 func (e *nothingAppliedError) Error() string { return e.Cause.Error() }
 func (e *nothingAppliedError) Unwrap() error { return e.Cause }
@@ -59,8 +55,6 @@ func (e *nothingAppliedError) Unwrap() error { return e.Cause }
 func (e *staleMapError) Error() string {
 	return fmt.Sprintf("stale map: the topology's epoch is %d", e.Epoch)
 }
-
-func unauthenticated(say string) error { return &unauthenticatedError{Say: say} }
 
 var (
 	// errLeaving means that a node is about to leave and has not begun the call.
@@ -202,7 +196,7 @@ func troubleToConnect(err error) *connect.Error {
 	if _, ok := errors.AsType[*staleCountsError](err); ok {
 		return retryable(connect.CodeUnavailable, "counts this young cannot be had now; come back later, or allow older ones", retrySoon)
 	}
-	for _, limit := range []error{watch.ErrNodeFull, watch.ErrClientFull, visitor.ErrTooMany} {
+	for _, limit := range []error{watch.ErrNodeFull, watch.ErrClientFull, auth.ErrTooManyVisitors} {
 		if errors.Is(err, limit) {
 			return retryable(connect.CodeResourceExhausted, limit.Error(), time.Minute)
 		}
@@ -232,13 +226,13 @@ func callToConnect(err error) *connect.Error {
 	if invalid, ok := errors.AsType[*invalidError](err); ok {
 		return public(connect.CodeInvalidArgument, invalid.Error())
 	}
-	if who, ok := errors.AsType[*unauthenticatedError](err); ok {
-		refusal := public(connect.CodeUnauthenticated, who.Say)
+	if who, ok := errors.AsType[*auth.UnauthenticatedError](err); ok {
+		refusal := public(connect.CodeUnauthenticated, who.Message)
 		refusal.Meta().Set("WWW-Authenticate", "Bearer")
 		return refusal
 	}
-	if who, ok := errors.AsType[*permissionDeniedError](err); ok {
-		return public(connect.CodePermissionDenied, who.Say)
+	if who, ok := errors.AsType[*auth.PermissionDeniedError](err); ok {
+		return public(connect.CodePermissionDenied, who.Message)
 	}
 	switch {
 	case errors.Is(err, context.Canceled):

@@ -19,6 +19,7 @@ import (
 
 	peerv1 "likewise/proto/likewise/peer/v1"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/auth"
 	"likewise/storage"
 )
 
@@ -103,8 +104,8 @@ func TestErrorsOnTheWire(t *testing.T) {
 		"leaving":           {err: errLeaving, code: connect.CodeUnavailable, detail: &peerv1.Leaving{}},
 		"stale map":         {err: &staleMapError{Epoch: 3}, code: connect.CodeFailedPrecondition, detail: &peerv1.StaleMap{TopologyEpoch: 3}},
 		"invalid":           {err: errBadToken, code: connect.CodeInvalidArgument},
-		"unauthenticated":   {err: errExpired, code: connect.CodeUnauthenticated},
-		"permission denied": {err: errNeedsAdmin, code: connect.CodePermissionDenied},
+		"unauthenticated":   {err: &auth.UnauthenticatedError{Message: "the token is expired"}, code: connect.CodeUnauthenticated},
+		"permission denied": {err: &auth.PermissionDeniedError{Message: "this call needs a scope"}, code: connect.CodePermissionDenied},
 		"caller gone":       {err: fmt.Errorf("read: %w", context.Canceled), code: connect.CodeCanceled},
 		"deadline":          {err: fmt.Errorf("read: %w", errCallTimeout), code: connect.CodeDeadlineExceeded},
 		"anything else":     {err: errDriver, code: connect.CodeInternal},
@@ -170,8 +171,8 @@ func TestHeadersOfErrors(t *testing.T) {
 	t.Parallel()
 	mismatch := toConnect(&storage.VersionMismatchError{Current: storage.State{Reaction: storage.Like, Version: 7}})
 	require.Equal(t, `"7"`, mismatch.Meta().Get("ETag"))
-	require.Equal(t, "Bearer", toConnect(errExpired).Meta().Get("WWW-Authenticate"))
-	require.Empty(t, toConnect(errNeedsAdmin).Meta(), "another token would not help by itself")
+	require.Equal(t, "Bearer", toConnect(&auth.UnauthenticatedError{Message: "the token is expired"}).Meta().Get("WWW-Authenticate"))
+	require.Empty(t, toConnect(&auth.PermissionDeniedError{Message: "this call needs a scope"}).Meta(), "another token would not help by itself")
 }
 
 // What a later version refuses a write for, it surely refuses.

@@ -11,13 +11,15 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	"likewise/regions/auth"
 )
 
 // R59
 func TestHostileRequestsGetSmallErrors(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
-	token, err := MintToken(testSecret, Claims{Subject: "alice", Scopes: []string{ScopeAdmin}}, time.Hour)
+	token, err := auth.IssueToken(testSecret, auth.Claims{Subject: "alice", Scopes: []string{auth.ScopeAdmin}}, time.Hour)
 	require.NoError(t, err)
 	routes := allRoutes(t)
 	rapid.Check(t, func(t *rapid.T) {

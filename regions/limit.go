@@ -9,9 +9,9 @@ import (
 	"connectrpc.com/connect"
 
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/auth"
 	"likewise/regions/limits"
 	"likewise/regions/userdata"
-	"likewise/regions/visitor"
 	"likewise/storage"
 )
 
@@ -40,8 +40,8 @@ func (s *Server) writeShare() float64 {
 func (s *Server) limitCalls(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, req connect.AnyRequest) (_ connect.AnyResponse, err error) {
 		if _, erases := req.Any().(*likewisev1.EraseMeRequest); erases {
-			who, _ := callerFrom(ctx)
-			err = s.limiter.Erase(ctx, cmp.Or(s.clientOf(who, req.Peer(), req.Header()), string(who.user)))
+			who, _ := auth.CallerFrom(ctx)
+			err = s.limiter.Erase(ctx, cmp.Or(s.clientOf(who, req.Peer(), req.Header()), string(who.User)))
 		} else if req.Spec().IdempotencyLevel == connect.IdempotencyNoSideEffects {
 			err = s.limitRead(ctx, req.Peer(), req.Header(), req.Any())
 		}
@@ -54,12 +54,12 @@ func (s *Server) limitCalls(next connect.UnaryFunc) connect.UnaryFunc {
 
 // limitRead charges a read to its client. Services and administrators have no limit.
 func (s *Server) limitRead(ctx context.Context, peer connect.Peer, header http.Header, request any) error {
-	who, verified := callerFrom(ctx)
+	who, verified := auth.CallerFrom(ctx)
 	if !verified && s.cfg.TrustedProxies != nil && header.Get("Authorization") != "" {
-		who, _ = s.auth.caller(ctx, header) // a public read with an invalid token counts against its address
+		who, _ = s.auth.Identify(ctx, header) // a public read with an invalid token counts against its address
 	}
-	client := cmp.Or(s.clientOf(who, peer, header), string(who.user))
-	if client == "" || who.has(ScopeService) || who.has(ScopeAdmin) {
+	client := cmp.Or(s.clientOf(who, peer, header), string(who.User))
+	if client == "" || who.HasScope(auth.ScopeService) || who.HasScope(auth.ScopeAdmin) {
 		return nil
 	}
 	return s.limiter.Read(ctx, client, s.cacheMisses(request))
@@ -69,9 +69,9 @@ func userClient(user storage.UserID) string { return "user " + string(user) }
 
 // clientOf returns the caller's user, or else its address, or "" if both are unknown.
 // A visitor counts as its address, because one address can collect many visitors' tokens.
-func (s *Server) clientOf(who caller, peer connect.Peer, header http.Header) string {
-	if who.user != "" && !visitor.IsID(who.subject) {
-		return userClient(who.user)
+func (s *Server) clientOf(who auth.Caller, peer connect.Peer, header http.Header) string {
+	if who.User != "" && !who.IsVisitor() {
+		return userClient(who.User)
 	}
 	return s.cfg.TrustedProxies.Client(peer.Addr, header, 32, 64)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/regions/auth"
 	"likewise/regions/gateway"
 	"likewise/regions/limits"
 )
@@ -46,7 +47,7 @@ func TestReadsAreLimitedByAddressOrUser(t *testing.T) {
 		require.Equal(t, limit == "calls", passed("a0", "2001:db8::1", "") < 50, "a cached id")
 		require.Less(t, passed("c#", "2001:db8::1", "Bearer forged"), 50)
 		require.InDelta(t, 20, passed("d#", "2001:db8::1", "Bearer "+mint(t, "ann")), 15, "a user has a separate bucket")
-		require.Equal(t, 50, passed("e#", "2001:db8::1", "Bearer "+mintClaims(t, Claims{Scopes: []string{ScopeService}})))
+		require.Equal(t, 50, passed("e#", "2001:db8::1", "Bearer "+mintClaims(t, auth.Claims{Scopes: []string{auth.ScopeService}})))
 		require.Contains(t, page(t, n.url("/metrics")), `code="limit_exceeded"`)
 		require.Regexp(t, `refusals_total{limit="`+limit+`"} [1-9]`, page(t, n.url("/metrics")))
 	}

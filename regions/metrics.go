@@ -19,7 +19,6 @@ type metrics struct {
 	countsAge  *prometheus.HistogramVec
 	saturated  prometheus.Counter
 	batchItems *prometheus.CounterVec
-	keyLoads   *prometheus.CounterVec
 }
 
 // latencyBuckets reach from a count out of the cache to a write across an ocean.
@@ -71,10 +70,6 @@ func newMetrics() *metrics {
 			Name: "likewise_regions_batch_items_total",
 			Help: "Items of batches answered, by code. A high share of unavailable: callers see holes in their batches.",
 		}, []string{"procedure", "code"}),
-		keyLoads: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "likewise_regions_key_loads_total",
-			Help: "Loads of the keys that sign tokens, from a file or a URL, by outcome. High error: new keys of the issuer are not known here, and withdrawn ones still count.",
-		}, []string{"source", "outcome"}),
 	}
 }
 
@@ -95,7 +90,7 @@ func (m *metrics) register(reg prometheus.Registerer, table routes, health *peer
 	var errs []error
 	for _, c := range []prometheus.Collector{
 		m.latency, m.calls, m.panics, m.hops, m.counts, m.countLoads, m.refreshes, m.countsAge, m.saturated,
-		m.batchItems, m.keyLoads, epoch, avoided,
+		m.batchItems, epoch, avoided,
 	} {
 		errs = append(errs, reg.Register(c))
 	}

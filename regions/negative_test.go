@@ -27,11 +27,6 @@ func TestNegativeControls(t *testing.T) {
 		"connections closed by surprise":                       {[]*bool{&guard.Parting}, TestANodeLeavesWithoutAFailedCall},
 		"operators' endpoints on the users' listener":          {[]*bool{&guard.OpsOnly}, TestOpsEndpointsAreOnlyOnOpsListener},
 		"routing by the decoded path":                          {[]*bool{&guard.RawPath}, TestPercentEncodedFixedSegmentIsNotFound},
-		"an algorithm that is not pinned":                      {[]*bool{&guard.Algorithms}, TestOnlyPinnedAlgorithmsCount},
-		"a key for another algorithm":                          {[]*bool{&guard.KeyAlgorithm}, TestAKeyIsForOneAlgorithm},
-		"a token for another service":                          {[]*bool{&guard.Audience}, TestOnlyTokensForUsCount},
-		"a token that outlives its key":                        {[]*bool{&guard.Withdrawal}, TestAWithdrawnKeyCountsNoMore},
-		"an administrator without a subject":                   {[]*bool{&guard.AdminSubject}, TestAdminTokenWithoutSubjectIsRefused},
 		"a stream without a token":                             {[]*bool{&guard.StreamAuth}, TestStreamWithoutTokenIsRefused},
 		"the development secret behind a proxy":                {[]*bool{&guard.Proxied}, TestProxiedCallIsRefusedIfConfigured},
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/proto/openapi"
+	"likewise/regions/auth"
 	"likewise/regions/limits"
 	"likewise/storage"
 )
@@ -237,7 +238,7 @@ func situations(t *testing.T, name string, call restCall) []situation {
 	admin := slices.Contains([]string{"SetVideoState", "ListReactions", "EraseUser"}, name)
 	if admin {
 		call = with(call, func(c *restCall) {
-			c.Header["Authorization"] = "Bearer " + mintClaims(t, Claims{Subject: "operator", Scopes: []string{ScopeAdmin}})
+			c.Header["Authorization"] = "Bearer " + mintClaims(t, auth.Claims{Subject: "operator", Scopes: []string{auth.ScopeAdmin}})
 		})
 	}
 	private := func(cfg *Config, _ *Deps) { cfg.PrivateCounts = true }
@@ -270,7 +271,7 @@ func situations(t *testing.T, name string, call restCall) []situation {
 		list = append(list, situation{cacheForOneSecond, nothing, []restCall{with(call, func(c *restCall) { c.Header["If-None-Match"] = "*" })}})
 	}
 	if strings.Contains(name, "GetCounts") || admin {
-		nobody := "Bearer " + mintClaims(t, Claims{Scopes: []string{"other"}})
+		nobody := "Bearer " + mintClaims(t, auth.Claims{Scopes: []string{"other"}})
 		list = append(list, situation{private, nothing, []restCall{with(call, func(c *restCall) { c.Header["Authorization"] = nobody })}})
 	}
 	return list

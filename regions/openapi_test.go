@@ -10,14 +10,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/proto/openapi"
+	"likewise/regions/auth"
 	"likewise/storage"
 )
 
 func last(ref string) string { return ref[strings.LastIndexByte(ref, '/')+1:] }
 
-func mintClaims(t *testing.T, claims Claims) string {
+func mintClaims(t *testing.T, claims auth.Claims) string {
 	t.Helper()
-	token, err := MintToken(testSecret, claims, time.Hour)
+	token, err := auth.IssueToken(testSecret, claims, time.Hour)
 	require.NoError(t, err)
 	return token
 }

@@ -12,6 +12,7 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/auth"
 )
 
 func (n *node) opsAddr() string { return n.cfg.OpsListener.Addr().String() }
@@ -43,7 +44,7 @@ func protocolClients[Req, Resp any](t *testing.T, addr, procedure string) map[st
 
 func opsBearer(t *testing.T) string {
 	t.Helper()
-	return "Bearer " + mintClaims(t, Claims{Subject: "ops", Scopes: []string{ScopeAdmin}})
+	return "Bearer " + mintClaims(t, auth.Claims{Subject: "ops", Scopes: []string{auth.ScopeAdmin}})
 }
 
 // rpcServed is true after a success and false after UNIMPLEMENTED. Other errors fail the test.

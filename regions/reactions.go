@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/auth"
 	"likewise/regions/gateway"
 	"likewise/regions/limits"
 	"likewise/regions/userdata"
@@ -103,7 +104,7 @@ func (s *reactionService) write(ctx context.Context, said storage.Set) (*likewis
 
 // GetReaction reads the caller's reaction from the writer's database.
 func (s *reactionService) GetReaction(ctx context.Context, req *likewisev1.GetReactionRequest) (*likewisev1.GetReactionResponse, error) {
-	user, err := userFrom(ctx)
+	user, err := auth.UserFrom(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -152,13 +153,13 @@ func noOwnReader(context.Context, storage.UserID, []storage.Key, []time.Time) ([
 // getWithOwn reads counts from the cache, then the caller's reactions from the primary.
 // The primary also returns the counts of each video whose cached counts may lack the reaction.
 func (s *reactionService) getWithOwn(ctx context.Context, videos []storage.VideoID, b bound) []countsWithOwn {
-	who, _ := callerFrom(ctx)
+	who, _ := auth.CallerFrom(ctx)
 	cached := s.counts.getMany(ctx, videos, b)
 	places, asOf := make([]storage.Key, len(videos)), make([]time.Time, len(videos))
 	for i, video := range videos {
-		places[i], asOf[i] = storage.Key{Slot: slotOf(video, who.user), Video: video}, cached[i].got.asOf()
+		places[i], asOf[i] = storage.Key{Slot: slotOf(video, who.User), Video: video}, cached[i].got.asOf()
 	}
-	own, err := s.readOwn(ctx, who.user, places, asOf)
+	own, err := s.readOwn(ctx, who.User, places, asOf)
 	results := make([]countsWithOwn, len(videos))
 	for i := range results {
 		if results[i].err = cmp.Or(cached[i].err, err); results[i].err != nil {
@@ -187,7 +188,7 @@ func (s *reactionService) allowCaching(ctx context.Context, b bound, counts ...*
 
 // setOf completes what a request says by what its headers and its token say.
 func setOf(ctx context.Context, said storage.Set) (storage.Set, error) {
-	user, err := userFrom(ctx)
+	user, err := auth.UserFrom(ctx)
 	if err != nil {
 		return storage.Set{}, err
 	}

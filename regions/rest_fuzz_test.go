@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/regions/auth"
 	"likewise/routing"
 	"likewise/storage"
 )
@@ -30,11 +31,11 @@ func newFuzzEdge(tb testing.TB) *fuzzEdge {
 	top, err := routing.NewTopology(1, routing.Contiguous([]routing.Region{"here"}))
 	require.NoError(tb, err)
 	table.m.Store(routing.SingleNode(top, routing.Node{Name: "n1", Region: "here"}))
-	s, err := New(Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: AuthConfig{Secret: testSecret}}, Deps{Store: store, UserData: store, Routes: table, Clock: store.clock})
+	s, err := New(Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{Secret: testSecret}}, Deps{Store: store, UserData: store, Routes: table, Clock: store.clock})
 	require.NoError(tb, err)
 	tb.Cleanup(s.counts.close)
 	tb.Cleanup(s.Close)
-	token, err := MintToken(testSecret, Claims{Subject: "alice"}, 1e12)
+	token, err := auth.IssueToken(testSecret, auth.Claims{Subject: "alice"}, 1e12)
 	require.NoError(tb, err)
 	e := &fuzzEdge{handler: s.front.Handler, token: "Bearer " + token}
 	store.beforeSet = func(_ context.Context, set storage.Set) error {

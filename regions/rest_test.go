@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/regions/auth"
 	"likewise/storage"
 )
 
@@ -297,7 +298,7 @@ func TestRESTRefusesWhatItDoesNotKnow(t *testing.T) {
 		"a bomb":                {restCall{Method: "PUT", Path: path, Body: zipped(strings.Repeat(" ", 10<<20)), Header: map[string]string{"Content-Encoding": "gzip"}}, 413, "too-large", "larger than 16384 bytes"},
 		"a wrong method":        {restCall{Method: "POST", Path: path, Body: `{"reaction":"LIKE"}`}, 405, "method-not-allowed", "this path takes DELETE, GET, PUT, HEAD, OPTIONS"},
 		"no token":              {restCall{Method: "PUT", Path: path, Body: `{"reaction":"LIKE"}`, Header: map[string]string{"Authorization": ""}}, 401, "unauthenticated", "token"},
-		"no scope":              {restCall{Method: "PUT", Path: "/v1/videos/cat/state", Body: `{"state":"DISABLED"}`}, 403, "permission-denied", ScopeAdmin},
+		"no scope":              {restCall{Method: "PUT", Path: "/v1/videos/cat/state", Body: `{"state":"DISABLED"}`}, 403, "permission-denied", auth.ScopeAdmin},
 		"no time":               {restCall{Method: "PUT", Path: path, Body: `{"reaction":"LIKE"}`, Header: map[string]string{"X-Server-Timeout": "0"}}, 504, "deadline-exceeded", "deadline"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/auth"
 	"likewise/regions/internal/watch"
 	"likewise/regions/limits"
 )
@@ -25,7 +26,7 @@ type Server struct {
 	deps    Deps
 	log     *zap.Logger
 	metrics *metrics
-	auth    *authenticator
+	auth    *auth.Authenticator
 	counts  *countCache
 	router  *router
 	limiter *limits.Limiter
@@ -81,7 +82,7 @@ func (s *Server) assemble() error {
 	s.health = grpchealth.NewStaticChecker(likewisev1connect.ReactionServiceName)
 	avoided := newPeerHealth()
 	var authErr, countsErr, peersErr, backErr, frontErr, opsErr error
-	s.auth, authErr = newAuthenticator(s.cfg.Auth, s.log, s.metrics)
+	s.auth, authErr = auth.New(s.cfg.Auth, s.log, s.deps.Registerer)
 	s.counts, countsErr = newCountCache(s.deps.Store, s.deps.Clock, s.cfg.Counts, s.metrics)
 	s.limiter = limits.New(s.cfg.Limits, s.deps.Registerer)
 	if s.cfg.Peers != nil {
@@ -147,6 +148,10 @@ func (s *Server) Close() {
 	}
 }
 
+// LoadKeys loads the key sets that verify tokens. A failure is an *auth.KeysError. Run loads them too;
+// call LoadKeys first to get that error before the node announces that it is ready.
+func (s *Server) LoadKeys(ctx context.Context) error { return s.auth.LoadKeys(ctx) }
+
 // begin has the keys of tokens before the first caller comes, who would be refused.
 func (s *Server) begin(ctx context.Context) error {
 	if err := s.LoadKeys(ctx); err != nil {
@@ -177,7 +182,10 @@ func (s *Server) Run(ctx context.Context) error {
 	if s.cfg.OpsListener != nil {
 		g.Go(func() error { return serve(s.ops, s.cfg.OpsListener) })
 	}
-	g.Go(func() error { return s.auth.keys.run(stopping) })
+	g.Go(func() error {
+		s.auth.Run(stopping)
+		return nil
+	})
 	g.Go(func() error {
 		s.hub.Run(stopping)
 		return nil

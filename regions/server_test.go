@@ -15,6 +15,7 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/auth"
 	"likewise/routing"
 	"likewise/storage"
 )
@@ -47,7 +48,7 @@ func startNode(t *testing.T, name string, options ...nodeOption) *node {
 		logs:     logs,
 	}
 	n.routes.put(t, 1, routing.Node{Name: name, Region: "here", State: routing.Ready})
-	cfg := Config{Node: name, Region: "here", Listen: "127.0.0.1:0", Auth: AuthConfig{Secret: testSecret}, DrainTimeout: time.Second}
+	cfg := Config{Node: name, Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{Secret: testSecret}, DrainTimeout: time.Second}
 	cfg.Counts.ReplyTimeout = time.Minute // a write's reply has counts even on an overloaded machine
 	deps := Deps{Store: n.store, UserData: n.store, Routes: n.routes, Clock: n.store.clock, Log: zap.New(core), Registerer: n.registry, Gatherer: n.registry}
 	for _, option := range options {
@@ -92,7 +93,7 @@ func (n *node) as(t *testing.T, user storage.UserID, options ...connect.ClientOp
 
 func mint(t *testing.T, user storage.UserID) string {
 	t.Helper()
-	token, err := MintToken(testSecret, Claims{Subject: string(user)}, time.Hour)
+	token, err := auth.IssueToken(testSecret, auth.Claims{Subject: string(user)}, time.Hour)
 	require.NoError(t, err)
 	return token
 }

@@ -20,7 +20,7 @@ import (
 
 	"likewise/cmd/likewise/internal/demo"
 	likewisev1 "likewise/proto/likewise/v1"
-	"likewise/regions"
+	"likewise/regions/auth"
 	"likewise/regions/verify"
 )
 
@@ -108,7 +108,7 @@ func (u userFlags) token(server serverFlags) (string, error) {
 	case u.As == "":
 		return "", usage(wrongf("as", "is missing: say who speaks, such as --as alice"))
 	default:
-		return mint("as", regions.Claims{Subject: u.As}, time.Hour)
+		return mint("as", auth.Claims{Subject: u.As}, time.Hour)
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/regions"
+	"likewise/regions/auth"
 	"likewise/storage/storagetest"
 )
 
@@ -66,7 +66,7 @@ func TestANodeAloneServesOnAnEmptyDatabase(t *testing.T) {
 
 	token, err := mintUser("alice", time.Hour)
 	require.NoError(t, err)
-	admin, err := mint("token", regions.Claims{Subject: "operator", Scopes: []string{regions.ScopeAdmin}}, time.Hour)
+	admin, err := mint("token", auth.Claims{Subject: "operator", Scopes: []string{auth.ScopeAdmin}}, time.Hour)
 	require.NoError(t, err)
 	for _, step := range []struct {
 		args   []string

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"strings"
 
-	"likewise/regions"
+	"likewise/regions/auth"
 	"likewise/regions/gateway"
 )
 
-func (c *serveCmd) authConfig() regions.AuthConfig {
-	cfg := regions.AuthConfig{
+func (c *serveCmd) authConfig() auth.Config {
+	cfg := auth.Config{
 		Secret:        []byte(c.JWTSecret),
 		RefuseProxied: c.usesDevSecret(),
 		JWKSFile:      c.JWKSFile,
@@ -71,7 +71,7 @@ func (c *serveCmd) checkKeySet() error {
 	if c.JWKSURL == "" {
 		return nil
 	}
-	if err := regions.CheckKeysURL(c.JWKSURL); err != nil {
+	if err := auth.CheckKeysURL(c.JWKSURL); err != nil {
 		return wrongf("jwks-url", "%w", err)
 	}
 	return nil

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	likewisev1 "likewise/proto/likewise/v1"
-	"likewise/regions"
+	"likewise/regions/auth"
 )
 
 // R2
@@ -25,10 +25,10 @@ func TestIssuerAndAudienceApplyToEveryKeySource(t *testing.T) {
 	overEachProtocol(t, func(t *testing.T, c *apiClient) {
 		for _, sign := range []func(*testing.T, jwt.MapClaims) string{login.token, signWithOwnSecret} {
 			admin := func(issuer, audience string) *apiClient {
-				return c.as(sign(t, jwt.MapClaims{"sub": "ops", "iss": issuer, "aud": audience, "scope": regions.ScopeAdmin}))
+				return c.as(sign(t, jwt.MapClaims{"sub": "ops", "iss": issuer, "aud": audience, "scope": auth.ScopeAdmin}))
 			}
 			require.NoError(t, admin("ours", "likewise").activate(strict))
-			require.ErrorContains(t, admin("theirs", "likewise").activate(strict), "unauthenticated: the token is of another issuer")
+			require.ErrorContains(t, admin("theirs", "likewise").activate(strict), "unauthenticated: the token is from another issuer")
 			require.ErrorContains(t, admin("ours", "shop").activate(strict), "unauthenticated: the token is for another service")
 			require.NoError(t, admin("theirs", "shop").like(lax))
 		}
@@ -40,13 +40,13 @@ func TestAdministrationNeedsSubjectAndLogsIt(t *testing.T) {
 	noDemo(t)
 	t.Setenv("LIKEWISE_JWT_SECRET", ownSecret)
 	n := startWithOwnSecret(t)
-	status, _, stderr := invoke(t, "token", "--scope", regions.ScopeAdmin)
+	status, _, stderr := invoke(t, "token", "--scope", auth.ScopeAdmin)
 	require.Equal(t, statusUsage, status)
 	require.Contains(t, stderr, "--user: is missing")
 	overEachProtocol(t, func(t *testing.T, c *apiClient) {
-		unnamed := signWithOwnSecret(t, jwt.MapClaims{"scope": regions.ScopeAdmin})
+		unnamed := signWithOwnSecret(t, jwt.MapClaims{"scope": auth.ScopeAdmin})
 		require.ErrorContains(t, c.as(unnamed).activate(n), "permission_denied: this call needs a token with the claim 'sub'")
-		require.NoError(t, c.as(runToken(t, "--user", "ops/"+c.name, "--scope", regions.ScopeAdmin)).activate(n))
+		require.NoError(t, c.as(runToken(t, "--user", "ops/"+c.name, "--scope", auth.ScopeAdmin)).activate(n))
 		require.Regexp(t, `"logger":"audit".*"node":"eu-1".*"subject":"ops/`+c.name+`"`, n.log.String())
 	})
 }
@@ -73,7 +73,7 @@ func TestDevSecretRefusesProxiedCalls(t *testing.T) {
 	byFlag, byValue := startNode(t, b.alone(b.database(t, ""))), startWithOwnSecret(t, "--jwt-secret", devSecret)
 	own := startWithOwnSecret(t)
 	require.Contains(t, byValue.log.String(), "the development secret is publicly known")
-	token := runToken(t, "--dev-secret", "--user", "alice", "--scope", regions.ScopeAdmin)
+	token := runToken(t, "--dev-secret", "--user", "alice", "--scope", auth.ScopeAdmin)
 	overEachProtocol(t, func(t *testing.T, c *apiClient) {
 		for name, value := range map[string]string{"Forwarded": "for=192.0.2.1", "X-Forwarded-For": "192.0.2.1", "Via": ""} {
 			for _, n := range []*running{byFlag, byValue} {

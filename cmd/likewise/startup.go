@@ -7,7 +7,7 @@ import (
 	"strings"
 	"syscall"
 
-	"likewise/regions"
+	"likewise/regions/auth"
 	"likewise/routing"
 	"likewise/storage/ddl"
 	"likewise/storage/sqldb"
@@ -27,7 +27,7 @@ func (c *serveCmd) explain(err error) error {
 	if other, ok := errors.AsType[*routing.OtherTopologyError](err); ok {
 		return disagreef([]string{"database-url", "join"}, "%w: give both the same database, or do not join that node", other)
 	}
-	if keys, ok := errors.AsType[*regions.KeysError](err); ok {
+	if keys, ok := errors.AsType[*auth.KeysError](err); ok {
 		return wrongf(keysFlag(keys.Field), "no keys from %s (%w): see to it that they can be had there, or name another place", keys.From, keys.Cause)
 	}
 	return explainDatabase(c.databaseFlag(err), err)

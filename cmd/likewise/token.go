@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"likewise/cmd/likewise/internal/demo"
-	"likewise/regions"
+	"likewise/regions/auth"
 )
 
 // devSecret signs the tokens of demos and of nodes that run with --dev-secret.
@@ -18,8 +18,8 @@ const devSecret = "likewise-development-secret-known-to-everybody"
 
 // mint signs a token with the development secret. flag is where the user came
 // from.
-func mint(flag string, claims regions.Claims, ttl time.Duration) (string, error) {
-	token, err := regions.MintToken([]byte(devSecret), claims, ttl)
+func mint(flag string, claims auth.Claims, ttl time.Duration) (string, error) {
+	token, err := auth.IssueToken([]byte(devSecret), claims, ttl)
 	if err != nil {
 		return "", usage(wrongf(flag, "%w", err))
 	}
@@ -28,7 +28,7 @@ func mint(flag string, claims regions.Claims, ttl time.Duration) (string, error)
 
 // mintUser signs a token that names a user and ends after ttl.
 func mintUser(user string, ttl time.Duration) (string, error) {
-	return mint("user", regions.Claims{Subject: user}, ttl)
+	return mint("user", auth.Claims{Subject: user}, ttl)
 }
 
 type tokenCmd struct {
@@ -66,8 +66,8 @@ func (c *tokenCmd) check() error {
 	if c.User == "" && len(c.Scope) == 0 {
 		errs = append(errs, disagreef([]string{"user", "scope"}, "is missing: say who the token speaks for, or what its bearer may do by --scope"))
 	}
-	if c.User == "" && slices.Contains(c.Scope, regions.ScopeAdmin) {
-		errs = append(errs, wrongf("user", "is missing: a token with the scope %s must name the administrator", regions.ScopeAdmin))
+	if c.User == "" && slices.Contains(c.Scope, auth.ScopeAdmin) {
+		errs = append(errs, wrongf("user", "is missing: a token with the scope %s must name the administrator", auth.ScopeAdmin))
 	}
 	if len(errs) == 0 {
 		errs = append(errs, c.checkClaims())
@@ -78,12 +78,12 @@ func (c *tokenCmd) check() error {
 func (c *tokenCmd) checkClaims() error {
 	var errs []error
 	if c.User != "" {
-		_, err := regions.MintToken([]byte(devSecret), regions.Claims{Subject: c.User}, c.TTL)
+		_, err := auth.IssueToken([]byte(devSecret), auth.Claims{Subject: c.User}, c.TTL)
 		errs = append(errs, refused("user", err))
 	}
 	for _, scope := range c.Scope {
-		if scope != regions.ScopeAdmin && scope != regions.ScopeService {
-			errs = append(errs, wrongf("scope", "no node knows %q: want %s or %s", scope, regions.ScopeAdmin, regions.ScopeService))
+		if scope != auth.ScopeAdmin && scope != auth.ScopeService {
+			errs = append(errs, wrongf("scope", "no node knows %q: want %s or %s", scope, auth.ScopeAdmin, auth.ScopeService))
 		}
 	}
 	return gather(errs...)
@@ -100,8 +100,8 @@ func (c *tokenCmd) Run(_ context.Context, std streams) error {
 	if c.JWTSecret == "" && !c.DevSecret && !demoRuns() {
 		return &statusError{statusNo, errNoSecret}
 	}
-	claims := regions.Claims{Subject: c.User, UserClaim: c.UserClaim, Scopes: c.Scope, Issuer: c.Issuer, Audience: c.Audience}
-	token, err := regions.MintToken([]byte(cmp.Or(c.JWTSecret, devSecret)), claims, c.TTL)
+	claims := auth.Claims{Subject: c.User, UserClaim: c.UserClaim, Scopes: c.Scope, Issuer: c.Issuer, Audience: c.Audience}
+	token, err := auth.IssueToken([]byte(cmp.Or(c.JWTSecret, devSecret)), claims, c.TTL)
 	if err != nil {
 		return usage(err)
 	}

@@ -10,7 +10,7 @@ import (
 
 	"likewise/cmd/likewise/internal/demo"
 	"likewise/proto/likewise/v1/likewisev1connect"
-	"likewise/regions"
+	"likewise/regions/auth"
 	"likewise/regions/verify"
 	"likewise/storage"
 )
@@ -110,7 +110,7 @@ func (c *verifyCmd) tokenOrMinted() string {
 	if c.Token != "" || !demoRuns() {
 		return c.Token
 	}
-	token, err := mint("token", regions.Claims{Scopes: []string{regions.ScopeService}}, time.Hour)
+	token, err := mint("token", auth.Claims{Scopes: []string{auth.ScopeService}}, time.Hour)
 	if err != nil {
 		return ""
 	}

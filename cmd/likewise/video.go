@@ -9,7 +9,7 @@ import (
 	"likewise/cmd/likewise/internal/demo"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
-	"likewise/regions"
+	"likewise/regions/auth"
 )
 
 type videoCmd struct {
@@ -58,9 +58,9 @@ func (c *videoCmd) token() (string, error) {
 	case c.Token != "":
 		return c.Token, nil
 	case c.Addr != "":
-		return "", usage(wrongf("token", "is missing: --addr needs one with the scope %s; \"likewise token --user U --scope %s\" prints one, with LIKEWISE_JWT_SECRET or --dev-secret", regions.ScopeAdmin, regions.ScopeAdmin))
+		return "", usage(wrongf("token", "is missing: --addr needs one with the scope %s; \"likewise token --user U --scope %s\" prints one, with LIKEWISE_JWT_SECRET or --dev-secret", auth.ScopeAdmin, auth.ScopeAdmin))
 	default:
-		return mint("token", regions.Claims{Subject: "operator", Scopes: []string{regions.ScopeAdmin}}, time.Hour)
+		return mint("token", auth.Claims{Subject: "operator", Scopes: []string{auth.ScopeAdmin}}, time.Hour)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 
 	"likewise/deploy/local/workload"
 	"likewise/e2e/harness/testcluster"
-	"likewise/regions"
+	"likewise/regions/auth"
 )
 
 // Scenario injects faults into a cluster under load.
@@ -173,7 +173,7 @@ func (s *ScenarioContext) startWorkload(scenario Scenario) (stop func()) {
 	}
 	if cfg.Mix.ToggledShare > 0 {
 		var err error
-		cfg.Mix.AdminToken, err = testcluster.Token("operator", regions.ScopeAdmin)
+		cfg.Mix.AdminToken, err = testcluster.Token("operator", auth.ScopeAdmin)
 		require.NoError(s.T, err)
 	}
 	s.initialPids = map[string]int{}

@@ -25,7 +25,7 @@ import (
 	"likewise/deploy/local/workload"
 	"likewise/e2e/harness/wait"
 	"likewise/proto/likewise/v1/likewisev1connect"
-	"likewise/regions"
+	"likewise/regions/auth"
 	"likewise/routing"
 	"likewise/storage"
 	"likewise/storage/storagetest"
@@ -38,7 +38,7 @@ const Secret = "a secret of the end-to-end tests and of nothing else"
 func Token(user string, scopes ...string) (string, error) { return mintToken(Secret, user, scopes...) }
 
 func mintToken(secret, user string, scopes ...string) (string, error) {
-	return regions.MintToken([]byte(secret), regions.Claims{Subject: user, Scopes: scopes}, 24*time.Hour)
+	return auth.IssueToken([]byte(secret), auth.Claims{Subject: user, Scopes: scopes}, 24*time.Hour)
 }
 
 // Cluster is a running set of nodes on one database.

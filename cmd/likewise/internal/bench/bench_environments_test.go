@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/postgres"
-	"likewise/regions"
+	"likewise/regions/auth"
 	"likewise/storage"
 	"likewise/storage/storagetest"
 )
@@ -107,7 +107,7 @@ func requireRatios(t *testing.T, result Result) {
 }
 
 func mint(user string, ttl time.Duration) (string, error) {
-	return regions.MintToken([]byte(devSecret), regions.Claims{Subject: user}, ttl)
+	return auth.IssueToken([]byte(devSecret), auth.Claims{Subject: user}, ttl)
 }
 
 // devSecret is what "likewise serve --dev-secret" goes by, and "bench-node".

@@ -12,6 +12,7 @@ import (
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions"
+	"likewise/regions/auth"
 	"likewise/routing"
 	"likewise/storage"
 	"likewise/storage/naive"
@@ -58,7 +59,7 @@ func Serve(ctx context.Context, cfg ServeConfig, out io.Writer) error {
 		return err
 	}
 	server, err := regions.New(regions.Config{
-		Node: string(cfg.Design), Region: helperRegion, Listen: "127.0.0.1:0", Auth: regions.AuthConfig{Secret: cfg.Secret},
+		Node: string(cfg.Design), Region: helperRegion, Listen: "127.0.0.1:0", Auth: auth.Config{Secret: cfg.Secret},
 	}, deps)
 	if err != nil {
 		return err

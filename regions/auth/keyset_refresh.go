@@ -1,4 +1,4 @@
-package regions
+package auth
 
 import (
 	"bytes"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 )
@@ -23,21 +24,6 @@ const (
 	fileCooldown = time.Second
 )
 
-// KeysError means that the keys of tokens could not be had when the server
-// started.
-type KeysError struct {
-	Field string // of Config: Auth.JWKSFile or Auth.JWKSURL
-	From  string // the file, or the URL without what may be secret in it
-	Cause error
-}
-
-func (e *KeysError) Error() string {
-	return fmt.Sprintf("%s: no keys from %s: %v; see to it that they can be had there, or name another place", e.Field, e.From, e.Cause)
-}
-
-// Unwrap returns the cause.
-func (e *KeysError) Unwrap() error { return e.Cause }
-
 // keyring holds the public keys of the issuers, of all sources together. It is
 // safe for concurrent use; a nil one holds none.
 type keyring struct {
@@ -48,7 +34,8 @@ type keyring struct {
 }
 
 // newKeyring returns nil if no key set is configured.
-func newKeyring(cfg AuthConfig, log *zap.Logger, m *metrics) *keyring {
+func newKeyring(cfg Config, log *zap.Logger, reg prometheus.Registerer) *keyring {
+	loads := newLoadCounter(reg)
 	if !cfg.hasKeySet() {
 		return nil
 	}
@@ -59,7 +46,7 @@ func newKeyring(cfg AuthConfig, log *zap.Logger, m *metrics) *keyring {
 	r.current.Store(&keySet{})
 	add := func(s *keySource) {
 		s.log = log.With(zap.String("keys_from", s.from))
-		s.changed, s.loads = r.rebuild, m.keyLoads
+		s.changed, s.loads = r.rebuild, loads
 		s.wake = make(chan struct{}, 1)
 		r.sources = append(r.sources, s)
 	}
@@ -330,7 +317,15 @@ func jittered(d time.Duration) time.Duration {
 	return d + time.Duration((rand.Float64()-0.5)*0.2*float64(d)) //nolint:gosec // nothing depends on it
 }
 
-// LoadKeys loads the keys of tokens for the first time: a KeysError says which
-// cannot be had. Run does so as well, if nobody has; who calls this before it
-// learns of the error before the node says that it serves.
-func (s *Server) LoadKeys(ctx context.Context) error { return s.auth.keys.load(ctx) }
+func newLoadCounter(reg prometheus.Registerer) *prometheus.CounterVec {
+	return promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
+		Name: "likewise_regions_key_loads_total",
+		Help: "Loads of the key sets that verify tokens, by source (file or url) and outcome (ok or error). While loads fail, the node rejects new keys and still accepts revoked keys.",
+	}, []string{"source", "outcome"})
+}
+
+// LoadKeys loads each key set that has not been loaded yet. The error holds a *KeysError for each failure.
+func (a *Authenticator) LoadKeys(ctx context.Context) error { return a.keys.load(ctx) }
+
+// Run reloads the key sets until ctx ends.
+func (a *Authenticator) Run(ctx context.Context) { _ = a.keys.run(ctx) }

@@ -1,4 +1,4 @@
-package regions
+package auth
 
 import (
 	"crypto"
@@ -9,6 +9,7 @@ import (
 	"crypto/rsa"
 	"encoding/base64"
 	"encoding/json"
+	"encoding/pem"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -135,22 +136,20 @@ func (i *issuer) answerText(text string) {
 
 func (i *issuer) answerBy(handler http.HandlerFunc) { i.answer.Store(&handler) }
 
-func newTestAuth(tb testing.TB, cfg AuthConfig) *authenticator {
+func newTestAuth(tb testing.TB, cfg Config) *Authenticator {
 	tb.Helper()
 	return newLoggedAuth(tb, cfg, zap.NewNop())
 }
 
-func newLoggedAuth(tb testing.TB, cfg AuthConfig, log *zap.Logger) *authenticator {
+func newLoggedAuth(tb testing.TB, cfg Config, log *zap.Logger) *Authenticator {
 	tb.Helper()
-	cfg = cfg.withDefaults()
-	require.NoError(tb, cfg.validate())
-	auth, err := newAuthenticator(cfg, log, newMetrics())
+	auth, err := New(cfg, log, nil)
 	require.NoError(tb, err)
 	return auth
 }
 
 // startAuth runs an authenticator, with its keys loaded, until the test ends.
-func startAuth(t *testing.T, cfg AuthConfig, log *zap.Logger) *authenticator {
+func startAuth(t *testing.T, cfg Config, log *zap.Logger) *Authenticator {
 	t.Helper()
 	auth := newLoggedAuth(t, cfg, log)
 	require.NoError(t, auth.keys.load(t.Context()))
@@ -163,14 +162,25 @@ func startAuth(t *testing.T, cfg AuthConfig, log *zap.Logger) *authenticator {
 func bearerOf(token string) http.Header { return http.Header{"Authorization": {"Bearer " + token}} }
 
 // accepts asks whether a token is believed.
-func (a *authenticator) accepts(t *testing.T, token string) bool {
+func (a *Authenticator) accepts(t *testing.T, token string) bool {
 	t.Helper()
-	_, err := a.caller(t.Context(), bearerOf(token))
+	_, err := a.Identify(t.Context(), bearerOf(token))
 	return err == nil
 }
 
-func requireRefused(t *testing.T, want error, auth *authenticator, token string) {
+func requireRefused(t *testing.T, want error, auth *Authenticator, token string) {
 	t.Helper()
-	_, err := auth.caller(t.Context(), bearerOf(token))
+	_, err := auth.Identify(t.Context(), bearerOf(token))
 	require.Equal(t, want, err)
+}
+
+var testSecret = []byte("a secret of at least 32 bytes, for tests")
+
+func mint(tb testing.TB, user string) string {
+	tb.Helper()
+	return must(IssueToken(testSecret, Claims{Subject: user}, time.Hour))
+}
+
+func pemOf(kind string, der []byte) []byte {
+	return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
 }

@@ -1,4 +1,4 @@
-package regions
+package auth
 
 import (
 	"context"
@@ -14,6 +14,9 @@ import (
 
 // maxKeySet bounds what is read of a key set, in bytes.
 const maxKeySet = 256 << 10
+
+// maxHeaderBytes limits the headers of a response with a key set.
+const maxHeaderBytes = 32 << 10
 
 func readKeyFile(path string) func(context.Context) ([]byte, error) {
 	return func(context.Context) ([]byte, error) {
@@ -43,7 +46,7 @@ func fetchKeys(address string, timeout time.Duration) func(context.Context) ([]b
 	client := &http.Client{
 		Transport: &http.Transport{
 			DisableKeepAlives:      true,
-			MaxResponseHeaderBytes: maxHeader,
+			MaxResponseHeaderBytes: maxHeaderBytes,
 			TLSClientConfig:        &tls.Config{MinVersion: tls.VersionTLS12},
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },

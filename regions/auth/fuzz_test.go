@@ -1,4 +1,4 @@
-package regions
+package auth
 
 import (
 	"bytes"
@@ -20,11 +20,11 @@ import (
 
 // fuzzedDoor believes the secret and three keys, of one issuer and for one
 // audience. It runs nothing: its keys are all there.
-func fuzzedDoor(tb testing.TB) *authenticator {
+func fuzzedDoor(tb testing.TB) *Authenticator {
 	tb.Helper()
 	keys := testSigners()
-	cfg := AuthConfig{Secret: testSecret, JWKSFile: "not read", Issuer: "us", Audience: []string{"likes"}}.withDefaults()
-	auth, err := newAuthenticator(cfg, zap.NewNop(), newMetrics())
+	cfg := Config{Secret: testSecret, JWKSFile: "not read", Issuer: "us", Audience: []string{"likes"}}.withDefaults()
+	auth, err := New(cfg, zap.NewNop(), nil)
 	require.NoError(tb, err)
 	require.NoError(tb, auth.keys.sources[0].take(keySetOf(tb, keys.rsa.jwk(tb, "rsa"), keys.ec.jwk(tb, "ec"), keys.ed.jwk(tb, "ed"))))
 	return auth
@@ -91,7 +91,7 @@ func FuzzToken(f *testing.F) {
 	f.Fuzz(func(t *testing.T, header, payload string, hand uint8, at uint16, to byte) {
 		h := all[int(hand)%len(all)]
 		token := h.sign(t, header, payload)
-		who, err := auth.caller(t.Context(), bearerOf(token))
+		who, err := auth.Identify(t.Context(), bearerOf(token))
 		if err == nil {
 			requireOurs(t, h, header, payload, who)
 		}
@@ -100,19 +100,19 @@ func FuzzToken(f *testing.F) {
 }
 
 // requireChanged changes one byte of a token, which nobody then has signed.
-func requireChanged(t *testing.T, auth *authenticator, token string, at int, to byte, h hand) {
+func requireChanged(t *testing.T, auth *Authenticator, token string, at int, to byte, h hand) {
 	t.Helper()
 	changed := token[:at] + string([]byte{to}) + token[at+1:]
 	if changed == token || strings.Trim(changed, " ") != changed {
 		return
 	}
-	_, err := auth.caller(t.Context(), bearerOf(changed))
+	_, err := auth.Identify(t.Context(), bearerOf(changed))
 	require.Error(t, err, "%s, signed by %s, was changed at %d", changed, h.method.Alg(), at)
 }
 
 // requireOurs reads an accepted token once more, and leaves nothing to the code
 // that accepted it.
-func requireOurs(t *testing.T, h hand, header, payload string, who caller) {
+func requireOurs(t *testing.T, h hand, header, payload string, who Caller) {
 	t.Helper()
 	require.True(t, h.ours, "a stranger's signature")
 	head, body := mapOf(t, header), mapOf(t, payload)
@@ -137,10 +137,10 @@ func requireOurs(t *testing.T, h hand, header, payload string, who caller) {
 		}
 	}
 	subject, _ := body["sub"].(string)
-	require.Equal(t, subject, who.subject)
-	require.True(t, who.user == "" || storage.DecodeUserID(who.user) == subject)
+	require.Equal(t, subject, who.Subject)
+	require.True(t, who.User == "" || storage.DecodeUserID(who.User) == subject)
 	text := fmt.Sprint(body["scope"], body["scp"])
-	require.True(t, !who.has(ScopeAdmin) || strings.Contains(text, ScopeAdmin))
+	require.True(t, !who.HasScope(ScopeAdmin) || strings.Contains(text, ScopeAdmin))
 }
 
 // mapOf reads an object, and finds names that occur twice by counting: written

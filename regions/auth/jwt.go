@@ -1,4 +1,4 @@
-package regions
+package auth
 
 import (
 	"encoding/base64"
@@ -10,16 +10,15 @@ import (
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
-	"github.com/golang-jwt/jwt/v5"
 
 	"likewise/storage"
 )
 
-// signedToken is a token (RFC 7519 in the compact form of RFC 7515), taken apart.
-// Only its header was read.
+// signedToken holds the three parts of a JWT (RFC 7519). The payload stays unparsed
+// until the signature is verified.
 type signedToken struct {
 	header    tokenHeader
-	input     string // what is signed
+	input     string // the text that the signature covers: the encoded header and payload
 	payload   []byte
 	signature []byte
 }
@@ -30,23 +29,23 @@ type tokenHeader struct {
 	hasKeyID  bool
 }
 
-// claims of a token, as far as they matter here.
+// claims holds the claims of a token that this package uses.
 type claims struct {
-	user                         string // the claim that AuthConfig.UserClaim names
+	user                         string // the claim that Config.UserClaim names
 	subject, issuer              string
 	audience, scopes             []string
-	expires, notBefore, issuedAt time.Time // the last two are zero if they are not there
+	expires, notBefore, issuedAt time.Time // notBefore and issuedAt are zero if the token lacks them
 }
 
-// caller returns the caller that the claims name. A token without a user is valid:
+// caller returns the Caller that the claims name. A token without a user is valid:
 // it may belong to a program.
-func (c claims) caller() caller {
+func (c claims) caller() Caller {
 	user, _ := storage.EncodeUserID(c.user)
-	return caller{subject: c.subject, user: user, scopes: c.scopes}
+	return Caller{Subject: c.subject, User: user, Scopes: c.scopes}
 }
 
-// splitToken accepts one spelling of a token and no other: no padding, no line
-// breaks, no bits that do not count.
+// splitToken decodes a token's parts and parses its header. It accepts only canonical base64url:
+// no padding, line breaks or nonzero trailing bits. So a token has exactly one valid encoding.
 func splitToken(token string) (signedToken, error) {
 	parts := strings.Split(token, ".")
 	if len(parts) != 3 {
@@ -55,7 +54,7 @@ func splitToken(token string) (signedToken, error) {
 	var raw [3][]byte
 	for i, part := range parts {
 		decoded, err := base64.RawURLEncoding.Strict().DecodeString(part)
-		if err != nil || strings.ContainsAny(part, "\r\n") { // which the decoder skips
+		if err != nil || strings.ContainsAny(part, "\r\n") { // even the strict decoder skips line breaks
 			return signedToken{}, errMalformed
 		}
 		raw[i] = decoded
@@ -68,45 +67,38 @@ func splitToken(token string) (signedToken, error) {
 	return signedToken{header: header, input: input, payload: raw[1], signature: raw[2]}, nil
 }
 
-// parseHeader reads the fields that matter. Keys, and addresses of keys, that a
-// token brings along are not among them.
+// parseHeader parses a token's header. It ignores embedded keys and key URLs ("jwk", "jku", "x5u"),
+// because an attacker can set them.
 func parseHeader(raw []byte) (tokenHeader, error) {
-	fields, err := uniqueFields(raw)
+	fields, err := parseObject(raw)
 	if err != nil {
 		return tokenHeader{}, err
 	}
 	if _, ok := fields["crit"]; ok {
 		return tokenHeader{}, errCritical
 	}
-	var header tokenHeader
-	var ok bool
-	if header.algorithm, ok = asString(fields["alg"]); !ok {
+	algorithm, algOK := asString(fields["alg"])
+	keyID, kidOK := optional(fields, "kid", asString)
+	if !algOK || !kidOK {
 		return tokenHeader{}, errMalformed
 	}
-	if keyID, there := fields["kid"]; there {
-		if header.keyID, header.hasKeyID = asString(keyID); !header.hasKeyID {
-			return tokenHeader{}, errMalformed
-		}
-	}
-	if kind, there := fields["typ"]; there && !isAccessToken(kind) {
+	if typ, ok := fields["typ"]; ok && !isAccessTokenType(typ) {
 		return tokenHeader{}, errType
 	}
-	return header, nil
+	_, hasKeyID := fields["kid"]
+	return tokenHeader{algorithm: algorithm, keyID: keyID, hasKeyID: hasKeyID}, nil
 }
 
-// isAccessToken keeps out what the same issuer signs for other ends, such as
-// logout tokens (RFC 8725, section 3.11).
-func isAccessToken(kind jsontext.Value) bool {
-	name, ok := asString(kind)
-	if !ok {
-		return false
-	}
+// isAccessTokenType reports whether the header field "typ" allows use as an access token. The issuer
+// may sign other types with the same key, such as logout tokens (RFC 8725, section 3.11).
+func isAccessTokenType(typ jsontext.Value) bool {
+	name, ok := asString(typ)
 	name = strings.TrimPrefix(strings.ToLower(name), "application/")
-	return name == "jwt" || name == "at+jwt"
+	return ok && (name == "jwt" || name == "at+jwt")
 }
 
 func parseClaims(raw []byte, userClaim string) (claims, error) {
-	fields, err := uniqueFields(raw)
+	fields, err := parseObject(raw)
 	if err != nil {
 		return claims{}, err
 	}
@@ -140,32 +132,31 @@ func parseClaims(raw []byte, userClaim string) (claims, error) {
 	return c, nil
 }
 
-// uniqueFields reads one JSON object and refuses a name that occurs twice, which
-// parsers elsewhere may read otherwise. Names are compared byte by byte: "SUB" is
-// not "sub", and counts for nothing.
-func uniqueFields(raw []byte) (map[string]jsontext.Value, error) {
+// parseObject parses one JSON object. It rejects duplicate names, because another parser might choose
+// the other value. Names are case-sensitive: "SUB" is not the claim "sub".
+func parseObject(raw []byte) (map[string]jsontext.Value, error) {
 	var fields map[string]jsontext.Value
-	// Half a character, as an escape, may stand in what does not matter here.
+	// AllowInvalidUTF8 tolerates an escaped lone surrogate ("\ud800") in an unused claim, such as a truncated name.
 	err := json.Unmarshal(raw, &fields, jsontext.AllowInvalidUTF8(true))
 	switch {
 	case !utf8.Valid(raw):
 		return nil, errMalformed
 	case errors.Is(err, jsontext.ErrDuplicateName):
-		return nil, errTwice
-	case err != nil, fields == nil: // null
+		return nil, errDuplicate
+	case err != nil, fields == nil: // the JSON value null leaves fields nil
 		return nil, errMalformed
 	default:
 		return fields, nil
 	}
 }
 
-// optional reads a field that may be missing, and then is zero.
-func optional[T any](fields map[string]jsontext.Value, name string, read func(jsontext.Value) (T, bool)) (T, bool) {
+// optional parses a field that may be absent. An absent field is valid and gives the zero value.
+func optional[T any](fields map[string]jsontext.Value, name string, parse func(jsontext.Value) (T, bool)) (T, bool) {
 	raw, ok := fields[name]
 	if !ok {
 		return *new(T), true
 	}
-	return read(raw)
+	return parse(raw)
 }
 
 func asString(raw jsontext.Value) (string, bool) {
@@ -173,6 +164,7 @@ func asString(raw jsontext.Value) (string, bool) {
 	return string(s), err == nil
 }
 
+// asStrings parses a string or an array of strings.
 func asStrings(raw jsontext.Value) ([]string, bool) {
 	if one, ok := asString(raw); ok {
 		return []string{one}, true
@@ -191,8 +183,7 @@ func asStrings(raw jsontext.Value) ([]string, bool) {
 	return all, true
 }
 
-// asScopes splits a string at its spaces, and takes the strings of an array as
-// they are.
+// asScopes parses a string of scopes separated by spaces, or an array with one scope in each element.
 func asScopes(raw jsontext.Value) ([]string, bool) {
 	if list, ok := asString(raw); ok {
 		return strings.Split(list, " "), true
@@ -200,34 +191,14 @@ func asScopes(raw jsontext.Value) ([]string, bool) {
 	return asStrings(raw)
 }
 
-// lastSecond is the last one of the year 9999.
-const lastSecond = 253_402_300_799
+// maxUnixTime is the last second of the year 9999.
+const maxUnixTime = 253_402_300_799
 
-// asTime reads a NumericDate: seconds since 1970, perhaps with a fraction.
+// asTime parses a NumericDate: seconds since 1970, with an optional fraction.
 func asTime(raw jsontext.Value) (time.Time, bool) {
 	seconds, err := strconv.ParseFloat(string(raw), 64)
-	if err != nil || seconds < 0 || seconds > lastSecond {
+	if err != nil || seconds < 0 || seconds > maxUnixTime {
 		return time.Time{}, false
 	}
 	return time.UnixMicro(int64(seconds * 1e6)), true
-}
-
-// signingMethods are the algorithms that can be chosen. "none" is not one.
-func signingMethods() map[string]jwt.SigningMethod {
-	methods := make(map[string]jwt.SigningMethod)
-	for _, method := range []jwt.SigningMethod{
-		jwt.SigningMethodHS256,
-		jwt.SigningMethodRS256, jwt.SigningMethodRS384, jwt.SigningMethodRS512,
-		jwt.SigningMethodPS256, jwt.SigningMethodPS384, jwt.SigningMethodPS512,
-		jwt.SigningMethodES256, jwt.SigningMethodES384, jwt.SigningMethodES512,
-		jwt.SigningMethodEdDSA,
-	} {
-		methods[method.Alg()] = method
-	}
-	return methods
-}
-
-func isHMAC(method jwt.SigningMethod) bool {
-	_, ok := method.(*jwt.SigningMethodHMAC)
-	return ok
 }

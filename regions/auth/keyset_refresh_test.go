@@ -1,4 +1,4 @@
-package regions
+package auth
 
 import (
 	"context"
@@ -33,7 +33,7 @@ func TestAWithdrawnKeyCountsNoMore(t *testing.T) {
 	t.Parallel()
 	keys := testSigners()
 	from := newIssuer(t, keys.rsa.jwk(t, "old"))
-	auth := startAuth(t, AuthConfig{Secret: testSecret, JWKSURL: from.URL, JWKSRefresh: never, JWKSCooldown: soon}, zap.NewNop())
+	auth := startAuth(t, Config{Secret: testSecret, JWKSURL: from.URL, JWKSRefresh: never, JWKSCooldown: soon}, zap.NewNop())
 	oldToken, newToken, secretToken := keys.rsa.issue(t, "old"), keys.ec.issue(t, "new"), mint(t, "alice")
 	require.True(t, auth.accepts(t, oldToken))
 	require.True(t, auth.accepts(t, oldToken))
@@ -53,7 +53,7 @@ func TestKeysAreRefreshed(t *testing.T) {
 	t.Parallel()
 	keys := testSigners()
 	from := newIssuer(t, keys.rsa.jwk(t, "old"))
-	auth := startAuth(t, AuthConfig{JWKSURL: from.URL, JWKSRefresh: 10 * soon, JWKSCooldown: soon}, zap.NewNop())
+	auth := startAuth(t, Config{JWKSURL: from.URL, JWKSRefresh: 10 * soon, JWKSCooldown: soon}, zap.NewNop())
 	token := keys.rsa.issue(t, "old")
 	require.True(t, auth.accepts(t, token))
 	from.publish(t) // an empty set withdraws all keys
@@ -67,7 +67,7 @@ func TestTheSameKeysStayTheSame(t *testing.T) {
 	t.Parallel()
 	keys := testSigners()
 	from := newIssuer(t, keys.ed.jwk(t, "k"))
-	auth := startAuth(t, AuthConfig{JWKSURL: from.URL, JWKSRefresh: soon, JWKSCooldown: soon}, zap.NewNop())
+	auth := startAuth(t, Config{JWKSURL: from.URL, JWKSRefresh: soon, JWKSCooldown: soon}, zap.NewNop())
 	before := auth.keys.now()
 	eventually(t, func() bool { return from.asked.Load() > 5 }, time.Minute, soon)
 	require.Same(t, before, auth.keys.now())
@@ -87,14 +87,14 @@ func TestAnswersThatAreNoKeys(t *testing.T) {
 		"not found":       {http.NotFound, "status 404"},
 		"no content":      {func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }, "status 204"},
 		"a redirect":      {http.RedirectHandler(elsewhere.URL, http.StatusFound).ServeHTTP, "redirects (status 302)"},
-		"a page":          {func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("<html>")) }, errNoKeySet.Error()},
-		"half a set":      {func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(keySetOf(t, keys.ec.jwk(t, "x"))[:40]) }, errNoKeySet.Error()},
-		"another object":  {func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(`{"error":"keys"}`)) }, errNoKeySet.Error()},
+		"a page":          {func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("<html>")) }, errNotKeySet.Error()},
+		"half a set":      {func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(keySetOf(t, keys.ec.jwk(t, "x"))[:40]) }, errNotKeySet.Error()},
+		"another object":  {func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(`{"error":"keys"}`)) }, errNotKeySet.Error()},
 		"without end":     {endless, "larger than 262144 bytes"},
 		"too slow":        {func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, "it took longer than 200ms"},
 		"a slow body":     {slowBody, "it took longer than 200ms"},
 		"a broken answer": {func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, "EOF"},
-		"a long header":   {func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("X", strings.Repeat("x", maxHeader)) }, "headers exceeded"},
+		"a long header":   {func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("X", strings.Repeat("x", maxHeaderBytes)) }, "headers exceeded"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -104,7 +104,7 @@ func TestAnswersThatAreNoKeys(t *testing.T) {
 			}
 			bad := newIssuer(t)
 			bad.answerBy(c.answer)
-			err := newTestAuth(t, AuthConfig{JWKSURL: bad.URL, JWKSTimeout: timeout}).keys.load(t.Context())
+			err := newTestAuth(t, Config{JWKSURL: bad.URL, JWKSTimeout: timeout}).keys.load(t.Context())
 			var keysErr *KeysError
 			require.ErrorAs(t, err, &keysErr)
 			require.Equal(t, "Auth.JWKSURL", keysErr.Field)
@@ -112,7 +112,7 @@ func TestAnswersThatAreNoKeys(t *testing.T) {
 
 			good := newIssuer(t, keys.ec.jwk(t, "k"))
 			core, logs := observer.New(zap.InfoLevel)
-			auth := newLoggedAuth(t, AuthConfig{JWKSURL: good.URL}, zap.New(core))
+			auth := newLoggedAuth(t, Config{JWKSURL: good.URL}, zap.New(core))
 			require.NoError(t, auth.keys.load(t.Context()))
 			good.answerBy(c.answer)
 			source := auth.keys.sources[0]
@@ -149,7 +149,7 @@ func TestAnIssuerThatIsNotThere(t *testing.T) {
 	gone.Close()
 	address := strings.Replace(gone.URL, "http://", "http://me:sesame@", 1) + "/jwks.json?key=sesame"
 	core, logs := observer.New(zap.DebugLevel)
-	auth := newLoggedAuth(t, AuthConfig{JWKSURL: address}, zap.New(core))
+	auth := newLoggedAuth(t, Config{JWKSURL: address}, zap.New(core))
 	err := auth.keys.load(t.Context())
 	require.ErrorContains(t, err, "Auth.JWKSURL: no keys from "+gone.URL+"/jwks.json: ")
 	require.ErrorContains(t, err, "connection refused")
@@ -168,7 +168,7 @@ func TestAStormOfUnknownKeys(t *testing.T) {
 	from := newIssuer(t, keys.ed.jwk(t, "k"))
 	const cooldown = 100 * time.Millisecond
 	began := time.Now()
-	auth := startAuth(t, AuthConfig{JWKSURL: from.URL, JWKSRefresh: never, JWKSCooldown: cooldown}, zap.NewNop())
+	auth := startAuth(t, Config{JWKSURL: from.URL, JWKSRefresh: never, JWKSCooldown: cooldown}, zap.NewNop())
 	good := keys.ed.issue(t, "k")
 	const enough = 100
 	var refused atomic.Int64
@@ -176,7 +176,7 @@ func TestAStormOfUnknownKeys(t *testing.T) {
 	for worker := range 8 {
 		storm.Go(func() {
 			for i := 0; time.Since(began) < 5*cooldown || refused.Load() <= enough; i++ {
-				if _, err := auth.caller(t.Context(), bearerOf(keys.ed.issue(t, fmt.Sprintf("%d-%d", worker, i)))); errors.Is(err, errUnknownKey) {
+				if _, err := auth.Identify(t.Context(), bearerOf(keys.ed.issue(t, fmt.Sprintf("%d-%d", worker, i)))); errors.Is(err, errUnknownKey) {
 					refused.Add(1)
 				}
 			}
@@ -205,7 +205,7 @@ func newClockedSource(t *testing.T) *clockedSource {
 	c := &clockedSource{}
 	c.keySource = &keySource{
 		kind: "url", every: 5 * time.Minute, cooldown: 10 * time.Second, changed: func() {},
-		log: zap.NewNop(), loads: newMetrics().keyLoads, wake: make(chan struct{}, 1),
+		log: zap.NewNop(), loads: newLoadCounter(nil), wake: make(chan struct{}, 1),
 		read: func(context.Context) ([]byte, error) {
 			failing := c.note()
 			<-time.After(time.Second)
@@ -275,12 +275,12 @@ func TestACallerWaitsNoLongerThanItsDeadline(t *testing.T) {
 	t.Parallel()
 	keys := testSigners()
 	from := newIssuer(t, keys.ed.jwk(t, "k"))
-	auth := startAuth(t, AuthConfig{JWKSURL: from.URL, JWKSRefresh: never, JWKSCooldown: soon, JWKSTimeout: time.Hour}, zap.NewNop())
+	auth := startAuth(t, Config{JWKSURL: from.URL, JWKSRefresh: never, JWKSCooldown: soon, JWKSTimeout: time.Hour}, zap.NewNop())
 	from.answerBy(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	eventually(t, func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 		defer cancel()
-		_, err := auth.caller(ctx, bearerOf(keys.ed.issue(t, "x")))
+		_, err := auth.Identify(ctx, bearerOf(keys.ed.issue(t, "x")))
 		return errors.Is(err, context.DeadlineExceeded)
 	}, time.Minute, soon, "once the cool-down is over")
 	require.True(t, auth.accepts(t, keys.ed.issue(t, "k")), "and nobody else waits")
@@ -289,7 +289,7 @@ func TestACallerWaitsNoLongerThanItsDeadline(t *testing.T) {
 func TestAFileOfKeysIsReadAgain(t *testing.T) {
 	t.Parallel()
 	keys, path := testSigners(), filepath.Join(t.TempDir(), "keys.json")
-	cfg := AuthConfig{JWKSFile: path, JWKSRefresh: 10 * soon, JWKSCooldown: soon}
+	cfg := Config{JWKSFile: path, JWKSRefresh: 10 * soon, JWKSCooldown: soon}
 	err := newTestAuth(t, cfg).keys.load(t.Context())
 	require.ErrorContains(t, err, "Auth.JWKSFile: no keys from "+path)
 	require.ErrorIs(t, err, os.ErrNotExist)
@@ -320,7 +320,7 @@ func TestTwoSources(t *testing.T) {
 	keys, path := testSigners(), filepath.Join(t.TempDir(), "keys.json")
 	require.NoError(t, os.WriteFile(path, keySetOf(t, keys.rsa.jwk(t, "k")), 0o600))
 	from := newIssuer(t, keys.ec.jwk(t, "k"))
-	auth := startAuth(t, AuthConfig{JWKSFile: path, JWKSURL: from.URL, JWKSRefresh: 10 * soon, JWKSCooldown: soon}, zap.NewNop())
+	auth := startAuth(t, Config{JWKSFile: path, JWKSURL: from.URL, JWKSRefresh: 10 * soon, JWKSCooldown: soon}, zap.NewNop())
 	require.True(t, auth.accepts(t, keys.rsa.issue(t, "k")))
 	require.True(t, auth.accepts(t, keys.ec.issue(t, "k")))
 	from.answerBy(http.NotFound)
@@ -328,34 +328,4 @@ func TestTwoSources(t *testing.T) {
 	eventually(t, func() bool { return !auth.accepts(t, keys.rsa.issue(t, "k")) }, time.Minute, soon)
 	require.True(t, auth.accepts(t, keys.ec.issue(t, "k")))
 	require.True(t, auth.accepts(t, keys.ed.issue(t, "k")))
-}
-
-func TestAServerThatHasNoKeysDoesNotServe(t *testing.T) {
-	t.Parallel()
-	bad, other := newIssuer(t), startNode(t, "n1")
-	s, err := New(
-		Config{Node: "n2", Region: "here", Listen: "127.0.0.1:0", Auth: AuthConfig{JWKSURL: bad.URL}},
-		Deps{Store: other.store, Routes: other.routes, Clock: other.store.clock},
-	)
-	require.NoError(t, err)
-	var keysErr *KeysError
-	require.ErrorAs(t, s.LoadKeys(t.Context()), &keysErr)
-	require.ErrorIs(t, keysErr, errNoKeys)
-	require.ErrorAs(t, s.Run(t.Context()), &keysErr, "it ends by itself")
-}
-
-func TestTokensOfAnIssuerAtTheFrontDoor(t *testing.T) {
-	t.Parallel()
-	keys := testSigners()
-	from := newIssuer(t, keys.rsa.jwk(t, "k"))
-	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Auth = AuthConfig{JWKSURL: from.URL, Audience: []string{"likes"}} })
-	token := keys.rsa.sign(t, `{"alg":"RS256","kid":"k"}`, aliceClaims(`"aud":"likes"`))
-	reply, err := clientOf(t, n.FrontAddr(), token).SetReaction(t.Context(), like("cat"))
-	require.NoError(t, err)
-	require.True(t, reply.GetChanged())
-	_, err = clientOf(t, n.FrontAddr(), mint(t, "alice")).SetReaction(t.Context(), like("cat"))
-	require.ErrorContains(t, err, "the token must be signed by RS256 or ES256 or EdDSA")
-	for _, secret := range []string{token, mint(t, "alice"), string(testSecret)} {
-		require.NotContains(t, fmt.Sprint(n.logs.All()), secret)
-	}
 }

@@ -1,4 +1,4 @@
-package regions
+package auth
 
 import (
 	"crypto/ecdsa"
@@ -11,31 +11,33 @@ import (
 
 	"github.com/MicahParks/jwkset"
 	"github.com/golang-jwt/jwt/v5"
+
+	"likewise/regions/internal/guard"
 )
 
 const (
-	// maxKeys bounds the keys of one set: a token that does not say which one
-	// signed it is tried with each.
+	// maxKeys limits the keys of one key set, because a token without a key id is checked against every key.
 	maxKeys = 50
-	// minRSA is the size of the smallest RSA key that RFC 7518 allows, in bits.
-	minRSA = 2048
+	// minRSABits is the smallest size of an RSA key that RFC 7518 allows.
+	minRSABits = 2048
 )
 
-// publicKey is a key of an issuer.
+var errNotKeySet = errors.New("want a JSON Web Key Set: an object with an array 'keys'")
+
+// publicKey is one of the issuer's keys.
 type publicKey struct {
 	id        string
-	algorithm string // the only one it is for; empty: any of its kind
+	algorithm string // the only algorithm that the issuer allows for this key; empty if unrestricted
 	key       any    // *rsa.PublicKey, *ecdsa.PublicKey or ed25519.PublicKey
 }
 
-// canVerify reports whether the key is of the kind and the size that a method
-// wants.
-func (k publicKey) canVerify(method jwt.SigningMethod) bool {
+// supports reports whether the key has the type and size that method requires.
+func (k publicKey) supports(method jwt.SigningMethod) bool {
 	switch key := k.key.(type) {
 	case *rsa.PublicKey:
 		switch method.(type) {
 		case *jwt.SigningMethodRSA, *jwt.SigningMethodRSAPSS:
-			return key.Size()*8 >= minRSA
+			return key.Size()*8 >= minRSABits
 		}
 	case *ecdsa.PublicKey:
 		curve, ok := method.(*jwt.SigningMethodECDSA)
@@ -47,37 +49,38 @@ func (k publicKey) canVerify(method jwt.SigningMethod) bool {
 	return false
 }
 
-// keySet is what issuers publish at one moment. It never changes: other keys are
-// another set.
+// allows reports whether the key supports method, and the issuer has not restricted the key to another algorithm.
+func (k publicKey) allows(method jwt.SigningMethod) bool {
+	return k.supports(method) && (k.algorithm == "" || k.algorithm == method.Alg() || !guard.KeyAlgorithm)
+}
+
+// keySet is an immutable list of public keys.
 type keySet struct{ keys []publicKey }
 
-// verify returns errUnknownKey if the token may be signed by a key that is not in
-// the set, and errBadSignature if it is not signed by the one that it names.
+// verify checks a token's signature. It returns errBadSignature if the token names a key of the set
+// and the signature is wrong. It returns errUnknownKey if a key outside the set may have signed the token.
 func (s *keySet) verify(method jwt.SigningMethod, token signedToken) error {
-	verdict := errUnknownKey
+	err := errUnknownKey
 	for _, key := range s.keys {
-		if token.header.hasKeyID && key.id != token.header.keyID || !key.fits(method) {
+		if token.header.hasKeyID && key.id != token.header.keyID || !key.allows(method) {
 			continue
 		}
 		if method.Verify(token.input, token.signature, key.key) == nil {
 			return nil
 		}
 		if token.header.hasKeyID {
-			verdict = errBadSignature
+			err = errBadSignature
 		}
 	}
-	return verdict
+	return err
 }
 
-var errNoKeySet = errors.New("want a JSON Web Key Set: an object with an array 'keys'")
-
-// parseKeySet returns the keys of a JSON Web Key Set that can verify tokens. It
-// leaves out, as RFC 7517 asks, what it does not know, and what is for other
-// ends: secrets are never among them.
+// parseKeySet returns the keys of a JSON Web Key Set that can verify tokens. It skips invalid
+// keys and unknown key types, as RFC 7517 recommends. It also skips encryption keys and symmetric keys.
 func parseKeySet(document []byte) ([]publicKey, error) {
 	var set struct{ Keys *[]json.RawMessage }
 	if err := json.Unmarshal(document, &set); err != nil || set.Keys == nil {
-		return nil, errNoKeySet
+		return nil, errNotKeySet
 	}
 	if len(*set.Keys) > maxKeys {
 		return nil, fmt.Errorf("want at most %d keys, have %d", maxKeys, len(*set.Keys))
@@ -93,25 +96,20 @@ func parseKeySet(document []byte) ([]publicKey, error) {
 
 func parseKey(raw json.RawMessage) (publicKey, bool) {
 	var fields jwkset.JWKMarshal
-	if json.Unmarshal(raw, &fields) != nil || !forSignatures(fields) {
+	if json.Unmarshal(raw, &fields) != nil || !isSignatureKey(fields) {
 		return publicKey{}, false
 	}
-	// Certificates prove nothing here, and the library might fetch them.
+	// Remove the certificate fields. This package does not use them, and jwkset might fetch the URL in x5u.
 	fields.X5U, fields.X5C, fields.X5T, fields.X5TS256 = "", nil, "", ""
 	jwk, err := jwkset.NewJWKFromMarshal(fields, jwkset.JWKMarshalOptions{}, jwkset.JWKValidateOptions{})
 	if err != nil {
 		return publicKey{}, false
 	}
 	key := publicKey{id: fields.KID, algorithm: fields.ALG.String(), key: jwk.Key()}
-	for _, method := range signingMethods() {
-		if key.canVerify(method) {
-			return key, true
-		}
-	}
-	return publicKey{}, false
+	return key, slices.ContainsFunc(supportedAlgorithms(), func(name string) bool { return key.supports(jwt.GetSigningMethod(name)) })
 }
 
-func forSignatures(fields jwkset.JWKMarshal) bool {
+func isSignatureKey(fields jwkset.JWKMarshal) bool {
 	return (fields.USE == "" || fields.USE == jwkset.UseSig) &&
 		(len(fields.KEYOPS) == 0 || slices.Contains(fields.KEYOPS, jwkset.KeyOpsVerify))
 }

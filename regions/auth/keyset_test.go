@@ -1,4 +1,4 @@
-package regions
+package auth
 
 import (
 	"crypto/rsa"
@@ -15,11 +15,11 @@ import (
 
 // issued starts an authenticator that believes the secret and an issuer's three
 // keys, named after their kinds.
-func issued(t *testing.T) *authenticator {
+func issued(t *testing.T) *Authenticator {
 	t.Helper()
 	keys := testSigners()
 	from := newIssuer(t, keys.rsa.jwk(t, "rsa"), keys.ec.jwk(t, "ec"), keys.ed.jwk(t, "ed"))
-	return startAuth(t, AuthConfig{Secret: testSecret, JWKSURL: from.URL}, zap.NewNop())
+	return startAuth(t, Config{Secret: testSecret, JWKSURL: from.URL}, zap.NewNop())
 }
 
 func TestWhichKeysCount(t *testing.T) {
@@ -47,14 +47,14 @@ func TestWhichKeysCount(t *testing.T) {
 		"the name of a file":        {keys.rsa.issue(t, "../../../../etc/passwd"), errUnknownKey},
 		"the name of a page":        {keys.rsa.issue(t, "https://127.0.0.1:1/rsa"), errUnknownKey},
 		"the name of another kind":  {keys.ec.issue(t, "rsa"), errUnknownKey},
-		"an algorithm of that key":  {keys.rsa.by(jwt.SigningMethodRS512).issue(t, "rsa"), auth.say.algorithm},
-		"another padding":           {keys.rsa.by(jwt.SigningMethodPS256).issue(t, "rsa"), auth.say.algorithm},
-		"unsigned":                  {signer{jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType}.issue(t, "rsa"), auth.say.algorithm},
+		"an algorithm of that key":  {keys.rsa.by(jwt.SigningMethodRS512).issue(t, "rsa"), auth.errs.algorithm},
+		"another padding":           {keys.rsa.by(jwt.SigningMethodPS256).issue(t, "rsa"), auth.errs.algorithm},
+		"unsigned":                  {signer{jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType}.issue(t, "rsa"), auth.errs.algorithm},
 		"a strange secret":          {keys.otherSecret.issue(t, "rsa"), errBadSignature},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, err := auth.caller(t.Context(), bearerOf(c.token))
+			_, err := auth.Identify(t.Context(), bearerOf(c.token))
 			require.Equal(t, c.want, err)
 		})
 	}
@@ -65,8 +65,8 @@ func TestAPublicKeyIsNoSecret(t *testing.T) {
 	t.Parallel()
 	keys := testSigners()
 	from := newIssuer(t, keys.rsa.jwk(t, "rsa"))
-	both := startAuth(t, AuthConfig{Secret: testSecret, JWKSURL: from.URL}, zap.NewNop())
-	alone := startAuth(t, AuthConfig{JWKSURL: from.URL}, zap.NewNop())
+	both := startAuth(t, Config{Secret: testSecret, JWKSURL: from.URL}, zap.NewNop())
+	alone := startAuth(t, Config{JWKSURL: from.URL}, zap.NewNop())
 	public := keys.rsa.rsaPublic(t)
 	pkix := must(x509.MarshalPKIXPublicKey(public))
 	for name, secret := range map[string][]byte{
@@ -83,13 +83,13 @@ func TestAPublicKeyIsNoSecret(t *testing.T) {
 			forged := signer{jwt.SigningMethodHS256, secret}
 			for _, token := range []string{forged.issue(t, "rsa"), forged.sign(t, header256, aliceClaims())} {
 				requireRefused(t, errBadSignature, both, token)
-				requireRefused(t, alone.say.algorithm, alone, token)
+				requireRefused(t, alone.errs.algorithm, alone, token)
 			}
 			// The header says RSA, the signature is an HMAC.
 			requireRefused(t, errBadSignature, both, forged.sign(t, `{"alg":"RS256","kid":"rsa"}`, aliceClaims()))
 		})
 	}
-	requireRefused(t, alone.say.algorithm, alone, mint(t, "alice"))
+	requireRefused(t, alone.errs.algorithm, alone, mint(t, "alice"))
 }
 
 // Negative control: a key that its issuer keeps for one algorithm verifies others.
@@ -97,7 +97,7 @@ func TestAKeyIsForOneAlgorithm(t *testing.T) {
 	t.Parallel()
 	keys := testSigners()
 	from := newIssuer(t, keys.rsa.jwk(t, "rsa"))
-	auth := startAuth(t, AuthConfig{JWKSURL: from.URL, Algorithms: []string{"RS256", "PS256"}}, zap.NewNop())
+	auth := startAuth(t, Config{JWKSURL: from.URL, Algorithms: []string{"RS256", "PS256"}}, zap.NewNop())
 	require.True(t, auth.accepts(t, keys.rsa.issue(t, "rsa")))
 	for _, token := range []string{
 		keys.rsa.by(jwt.SigningMethodPS256).issue(t, "rsa"),
@@ -165,7 +165,7 @@ func TestKeySetsThatAreNone(t *testing.T) {
 	t.Parallel()
 	for _, document := range []string{``, `null`, `[]`, `{}`, `{"keys":null}`, `{"keys":{}}`, `{"keys":[}`, `<html>`, "\x00"} {
 		_, err := parseKeySet([]byte(document))
-		require.ErrorIs(t, err, errNoKeySet, document)
+		require.ErrorIs(t, err, errNotKeySet, document)
 	}
 	many := make([]jwkset.JWKMarshal, maxKeys+1)
 	_, err := parseKeySet(keySetOf(t, many...))

@@ -1,4 +1,4 @@
-package regions
+package auth
 
 import (
 	"fmt"
@@ -7,11 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/stretchr/testify/require"
 
-	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/storage"
 )
 
@@ -22,7 +20,7 @@ func inSeconds(d time.Duration) int64 { return time.Now().Add(d).Unix() }
 // R2
 func TestWhichHeadersAreRead(t *testing.T) {
 	t.Parallel()
-	auth := newTestAuth(t, AuthConfig{Secret: testSecret})
+	auth := newTestAuth(t, Config{Secret: testSecret})
 	good := mint(t, "alice")
 	for name, c := range map[string]struct {
 		header []string
@@ -47,14 +45,14 @@ func TestWhichHeadersAreRead(t *testing.T) {
 		"rubbish":                {header: []string{"Bearer rubbish"}, want: errMalformed},
 		"only dots":              {header: []string{"Bearer .."}, want: errMalformed},
 		"four parts":             {header: []string{"Bearer " + good + ".e30"}, want: errMalformed},
-		"long":                   {header: []string{"Bearer " + hs256Token(t, aliceClaims(`"pad":"`+strings.Repeat("a", maxHeader/2)+`"`))}},
+		"long":                   {header: []string{"Bearer " + hs256Token(t, aliceClaims(`"pad":"`+strings.Repeat("a", maxHeaderBytes/2)+`"`))}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			who, err := auth.caller(t.Context(), http.Header{"Authorization": c.header})
+			who, err := auth.Identify(t.Context(), http.Header{"Authorization": c.header})
 			require.Equal(t, c.want, err)
 			if c.want == nil {
-				require.Equal(t, storage.UserID("alice"), who.user)
+				require.Equal(t, storage.UserID("alice"), who.User)
 			}
 		})
 	}
@@ -68,7 +66,7 @@ func hs256Token(t *testing.T, payload string) string {
 // A token that is signed is not yet one that counts.
 func TestWhichClaimsCount(t *testing.T) {
 	t.Parallel()
-	auth := newTestAuth(t, AuthConfig{Secret: testSecret, Leeway: 5 * time.Minute})
+	auth := newTestAuth(t, Config{Secret: testSecret, Leeway: 5 * time.Minute})
 	hour := inSeconds(time.Hour)
 	for name, c := range map[string]struct {
 		payload string
@@ -81,8 +79,8 @@ func TestWhichClaimsCount(t *testing.T) {
 		"a clock a little ahead":      {payload: fmt.Sprintf(`{"sub":"alice","exp":%d,"iat":%d,"nbf":%[2]d}`, hour, inSeconds(time.Minute))},
 		"expired":                     {payload: fmt.Sprintf(`{"sub":"alice","exp":%d}`, inSeconds(-10*time.Minute)), want: errExpired},
 		"expired in 1970":             {payload: `{"sub":"alice","exp":-0}`, want: errExpired},
-		"not valid yet":               {payload: fmt.Sprintf(`{"sub":"alice","exp":%d,"nbf":%d}`, hour, inSeconds(10*time.Minute)), want: errNotYet},
-		"issued in the future":        {payload: fmt.Sprintf(`{"sub":"alice","exp":%d,"iat":%d}`, hour, inSeconds(10*time.Minute)), want: errNotYet},
+		"not valid yet":               {payload: fmt.Sprintf(`{"sub":"alice","exp":%d,"nbf":%d}`, hour, inSeconds(10*time.Minute)), want: errNotYetValid},
+		"issued in the future":        {payload: fmt.Sprintf(`{"sub":"alice","exp":%d,"iat":%d}`, hour, inSeconds(10*time.Minute)), want: errNotYetValid},
 		"without expiry":              {payload: `{"sub":"alice"}`, want: errNoExpiry},
 		"an expiry in capitals":       {payload: fmt.Sprintf(`{"sub":"alice","EXP":%d}`, hour), want: errNoExpiry},
 		"an expiry that is null":      {payload: `{"sub":"alice","exp":null}`, want: errBadTime},
@@ -95,8 +93,8 @@ func TestWhichClaimsCount(t *testing.T) {
 		"issued at no time":           {payload: fmt.Sprintf(`{"sub":"alice","exp":%d,"iat":[]}`, hour), want: errBadTime},
 		"a user that is a number":     {payload: fmt.Sprintf(`{"sub":7,"exp":%d}`, hour), want: errBadClaims},
 		"a user that is null":         {payload: fmt.Sprintf(`{"sub":null,"exp":%d}`, hour), want: errBadClaims},
-		"a user twice":                {payload: aliceClaims(`"sub":"bob"`), want: errTwice},
-		"a user twice, once escaped":  {payload: aliceClaims(`"s\u0075b":"bob"`), want: errTwice},
+		"a user twice":                {payload: aliceClaims(`"sub":"bob"`), want: errDuplicate},
+		"a user twice, once escaped":  {payload: aliceClaims(`"s\u0075b":"bob"`), want: errDuplicate},
 		"another case is no claim":    {payload: aliceClaims(`"SUB":"bob","Exp":1`)},
 		"an audience for anybody":     {payload: aliceClaims(`"aud":["a","b"]`)},
 		"an audience of numbers":      {payload: aliceClaims(`"aud":[1]`), want: errBadClaims},
@@ -115,10 +113,10 @@ func TestWhichClaimsCount(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			who, err := auth.caller(t.Context(), bearerOf(hs256Token(t, c.payload)))
+			who, err := auth.Identify(t.Context(), bearerOf(hs256Token(t, c.payload)))
 			require.Equal(t, c.want, err)
 			if c.want == nil {
-				require.Equal(t, storage.UserID("alice"), who.user)
+				require.Equal(t, storage.UserID("alice"), who.User)
 			}
 		})
 	}
@@ -126,38 +124,38 @@ func TestWhichClaimsCount(t *testing.T) {
 
 func TestWhomATokenNames(t *testing.T) {
 	t.Parallel()
-	auth := newTestAuth(t, AuthConfig{Secret: testSecret})
+	auth := newTestAuth(t, Config{Secret: testSecret})
 	for name, c := range map[string]struct {
 		claims string
-		want   caller
+		want   Caller
 	}{
-		"a user":                   {`"sub":"a|b"`, caller{subject: "a|b", user: "a|b"}},
-		"nobody":                   {`"x":1`, caller{}},
-		"a slash":                  {`"sub":"a/b"`, caller{subject: "a/b", user: "a!2Fb"}},
-		"256 characters":           {`"sub":"` + strings.Repeat("a", 256) + `"`, caller{subject: strings.Repeat("a", 256)}},
-		"a zero byte":              {`"sub":"a\u0000"`, caller{subject: "a\x00", user: "a!00"}},
-		"scopes in a string":       {`"scope":"likewise:admin x"`, caller{scopes: []string{ScopeAdmin, "x"}}},
-		"no scopes in a string":    {`"scope":""`, caller{scopes: []string{""}}},
-		"scopes in an array":       {`"scp":["x","likewise:service"]`, caller{scopes: []string{"x", ScopeService}}},
-		"scopes in both":           {`"scope":"x","scp":"y"`, caller{scopes: []string{"x", "y"}}},
-		"one scope with a space":   {`"scp":["x likewise:admin"]`, caller{scopes: []string{"x likewise:admin"}}},
-		"a scope in other letters": {`"scope":"LIKEWISE:ADMIN"`, caller{scopes: []string{"LIKEWISE:ADMIN"}}},
-		"scopes behind a tab":      {`"scope":"x\tlikewise:admin"`, caller{scopes: []string{"x\tlikewise:admin"}}},
+		"a user":                   {`"sub":"a|b"`, Caller{Subject: "a|b", User: "a|b"}},
+		"nobody":                   {`"x":1`, Caller{}},
+		"a slash":                  {`"sub":"a/b"`, Caller{Subject: "a/b", User: "a!2Fb"}},
+		"256 characters":           {`"sub":"` + strings.Repeat("a", 256) + `"`, Caller{Subject: strings.Repeat("a", 256)}},
+		"a zero byte":              {`"sub":"a\u0000"`, Caller{Subject: "a\x00", User: "a!00"}},
+		"scopes in a string":       {`"scope":"likewise:admin x"`, Caller{Scopes: []string{ScopeAdmin, "x"}}},
+		"no scopes in a string":    {`"scope":""`, Caller{Scopes: []string{""}}},
+		"scopes in an array":       {`"scp":["x","likewise:service"]`, Caller{Scopes: []string{"x", ScopeService}}},
+		"scopes in both":           {`"scope":"x","scp":"y"`, Caller{Scopes: []string{"x", "y"}}},
+		"one scope with a space":   {`"scp":["x likewise:admin"]`, Caller{Scopes: []string{"x likewise:admin"}}},
+		"a scope in other letters": {`"scope":"LIKEWISE:ADMIN"`, Caller{Scopes: []string{"LIKEWISE:ADMIN"}}},
+		"scopes behind a tab":      {`"scope":"x\tlikewise:admin"`, Caller{Scopes: []string{"x\tlikewise:admin"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			token := hs256Token(t, fmt.Sprintf(`{"exp":%d,%s}`, inSeconds(time.Hour), c.claims))
-			who, err := auth.caller(t.Context(), bearerOf(token))
+			who, err := auth.Identify(t.Context(), bearerOf(token))
 			require.NoError(t, err)
 			require.Equal(t, c.want, who)
-			require.Equal(t, strings.HasPrefix(name, "scopes in a string"), who.has(ScopeAdmin))
+			require.Equal(t, strings.HasPrefix(name, "scopes in a string"), who.HasScope(ScopeAdmin))
 		})
 	}
 }
 
 func TestWhichHeadersOfTokensCount(t *testing.T) {
 	t.Parallel()
-	auth := newTestAuth(t, AuthConfig{Secret: testSecret})
+	auth := newTestAuth(t, Config{Secret: testSecret})
 	for name, c := range map[string]struct {
 		header string
 		want   error
@@ -172,21 +170,21 @@ func TestWhichHeadersOfTokensCount(t *testing.T) {
 		"an extension of no content":    {header: `{"alg":"HS256","crit":[]}`, want: errCritical},
 		"an extension that is null":     {header: `{"alg":"HS256","crit":null}`, want: errCritical},
 		"a payload that is not encoded": {header: `{"alg":"HS256","b64":false,"crit":["b64"]}`, want: errCritical},
-		"two algorithms":                {header: `{"alg":"none","alg":"HS256"}`, want: errTwice},
+		"two algorithms":                {header: `{"alg":"none","alg":"HS256"}`, want: errDuplicate},
 		"no algorithm named":            {header: `{"typ":"JWT"}`, want: errMalformed},
 		"an algorithm in capitals only": {header: `{"ALG":"HS256"}`, want: errMalformed},
 		"an algorithm that is null":     {header: `{"alg":null}`, want: errMalformed},
 		"algorithms in a list":          {header: `{"alg":["HS256"]}`, want: errMalformed},
 		"a key's name that is a number": {header: `{"alg":"HS256","kid":1}`, want: errMalformed},
-		"an algorithm with a space":     {header: `{"alg":"HS256 "}`, want: auth.say.algorithm},
-		"an algorithm in lower case":    {header: `{"alg":"hs256"}`, want: auth.say.algorithm},
-		"an empty algorithm":            {header: `{"alg":""}`, want: auth.say.algorithm},
-		"none":                          {header: `{"alg":"none"}`, want: auth.say.algorithm},
-		"none in other letters":         {header: `{"alg":"nOnE"}`, want: auth.say.algorithm},
+		"an algorithm with a space":     {header: `{"alg":"HS256 "}`, want: auth.errs.algorithm},
+		"an algorithm in lower case":    {header: `{"alg":"hs256"}`, want: auth.errs.algorithm},
+		"an empty algorithm":            {header: `{"alg":""}`, want: auth.errs.algorithm},
+		"none":                          {header: `{"alg":"none"}`, want: auth.errs.algorithm},
+		"none in other letters":         {header: `{"alg":"nOnE"}`, want: auth.errs.algorithm},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, err := auth.caller(t.Context(), bearerOf(testSigners().secret.sign(t, c.header, aliceClaims())))
+			_, err := auth.Identify(t.Context(), bearerOf(testSigners().secret.sign(t, c.header, aliceClaims())))
 			require.Equal(t, c.want, err)
 		})
 	}
@@ -194,7 +192,7 @@ func TestWhichHeadersOfTokensCount(t *testing.T) {
 
 func TestWhoseSignaturesCount(t *testing.T) {
 	t.Parallel()
-	auth := newTestAuth(t, AuthConfig{Secret: testSecret})
+	auth := newTestAuth(t, Config{Secret: testSecret})
 	keys, good := testSigners(), strings.Split(mint(t, "alice"), ".")
 	none := signer{jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType}
 	for name, c := range map[string]struct {
@@ -206,9 +204,9 @@ func TestWhoseSignaturesCount(t *testing.T) {
 		"a payload that was changed": {forge(t), errBadSignature},
 		"no signature":               {good[0] + "." + good[1] + ".", errBadSignature},
 		"half a signature":           {strings.Join(good, ".")[:len(strings.Join(good, "."))-11], errBadSignature}, // 32 characters: 24 whole bytes
-		"unsigned":                   {none.sign(t, `{"alg":"none"}`, aliceClaims()), auth.say.algorithm},
+		"unsigned":                   {none.sign(t, `{"alg":"none"}`, aliceClaims()), auth.errs.algorithm},
 		"unsigned, by another name":  {none.sign(t, header256, aliceClaims()), errBadSignature},
-		"keys that are not asked":    {keys.rsa.issue(t, "r"), auth.say.algorithm},
+		"keys that are not asked":    {keys.rsa.issue(t, "r"), auth.errs.algorithm},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -220,7 +218,7 @@ func TestWhoseSignaturesCount(t *testing.T) {
 // A signature has one spelling, so nobody can make two tokens out of one.
 func TestATokenHasOneSpelling(t *testing.T) {
 	t.Parallel()
-	auth := newTestAuth(t, AuthConfig{Secret: testSecret})
+	auth := newTestAuth(t, Config{Secret: testSecret})
 	token := mint(t, "alice")
 	require.True(t, auth.accepts(t, token))
 	for _, last := range "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_=" {
@@ -233,12 +231,12 @@ func TestATokenHasOneSpelling(t *testing.T) {
 // Negative control: algorithms that nobody has pinned, signed with our own secret.
 func TestOnlyPinnedAlgorithmsCount(t *testing.T) {
 	t.Parallel()
-	auth := newTestAuth(t, AuthConfig{Secret: testSecret})
+	auth := newTestAuth(t, Config{Secret: testSecret})
 	for _, method := range []jwt.SigningMethod{jwt.SigningMethodHS384, jwt.SigningMethodHS512} {
-		_, err := auth.caller(t.Context(), bearerOf(testSigners().secret.by(method).issue(t, "k")))
+		_, err := auth.Identify(t.Context(), bearerOf(testSigners().secret.by(method).issue(t, "k")))
 		requireGuard(t, err != nil, "an algorithm that is not pinned is refused")
 		if guarded {
-			require.Equal(t, auth.say.algorithm, err)
+			require.Equal(t, auth.errs.algorithm, err)
 			require.ErrorContains(t, err, "HS256")
 		}
 	}
@@ -247,7 +245,7 @@ func TestOnlyPinnedAlgorithmsCount(t *testing.T) {
 // Negative control: an audience that nobody asks for.
 func TestOnlyTokensForUsCount(t *testing.T) {
 	t.Parallel()
-	auth := newTestAuth(t, AuthConfig{Secret: testSecret, Audience: []string{"likes", "likes.example"}})
+	auth := newTestAuth(t, Config{Secret: testSecret, Audience: []string{"likes", "likes.example"}})
 	for claim, good := range map[string]bool{
 		`"aud":"likes"`:               true,
 		`"aud":["x","likes.example"]`: true,
@@ -258,14 +256,14 @@ func TestOnlyTokensForUsCount(t *testing.T) {
 		`"AUD":"likes"`:               false,
 		`"x":"likes"`:                 false,
 	} {
-		_, err := auth.caller(t.Context(), bearerOf(hs256Token(t, aliceClaims(claim))))
+		_, err := auth.Identify(t.Context(), bearerOf(hs256Token(t, aliceClaims(claim))))
 		if good {
 			require.NoError(t, err, claim)
 			continue
 		}
 		requireGuard(t, err != nil, "a token for another service is refused: "+claim)
 		if guarded {
-			require.Equal(t, auth.say.audience, err)
+			require.Equal(t, auth.errs.audience, err)
 			require.ErrorContains(t, err, `"likes" or "likes.example"`)
 		}
 	}
@@ -273,12 +271,12 @@ func TestOnlyTokensForUsCount(t *testing.T) {
 
 func TestOnlyTokensOfTheIssuerCount(t *testing.T) {
 	t.Parallel()
-	auth := newTestAuth(t, AuthConfig{Secret: testSecret, Issuer: "https://issuer.example"})
+	auth := newTestAuth(t, Config{Secret: testSecret, Issuer: "https://issuer.example"})
 	require.True(t, auth.accepts(t, hs256Token(t, aliceClaims(`"iss":"https://issuer.example"`))))
 	for _, claim := range []string{`"iss":"https://issuer.example/"`, `"iss":"HTTPS://issuer.example"`, `"iss":""`, `"x":1`} {
-		requireRefused(t, auth.say.issuer, auth, hs256Token(t, aliceClaims(claim)))
+		requireRefused(t, auth.errs.issuer, auth, hs256Token(t, aliceClaims(claim)))
 	}
-	require.ErrorContains(t, auth.say.issuer, "https://issuer.example")
+	require.ErrorContains(t, auth.errs.issuer, "https://issuer.example")
 }
 
 // forge puts alice's claims over bob's signature.
@@ -290,26 +288,26 @@ func forge(t *testing.T) string {
 
 func TestARememberedTokenStillExpires(t *testing.T) {
 	t.Parallel()
-	auth := newTestAuth(t, AuthConfig{Secret: testSecret})
+	auth := newTestAuth(t, Config{Secret: testSecret})
 	token := mint(t, "alice")
 	require.True(t, auth.accepts(t, token))
-	_, ok := auth.verified.GetIfPresent(hashToken(token))
+	_, ok := auth.cache.GetIfPresent(hashToken(token))
 	require.True(t, ok)
-	auth.verified.Set(hashToken(token), verifiedToken{who: caller{user: "alice"}, expires: time.Now().Add(-31 * time.Second)})
+	auth.cache.Set(hashToken(token), verifiedToken{caller: Caller{User: "alice"}, expires: time.Now().Add(-31 * time.Second)})
 	requireRefused(t, errExpired, auth, token)
 }
 
 // What is remembered is bounded by its size, not by the number of tokens.
 func TestTheMemoryForTokensIsBounded(t *testing.T) {
 	t.Parallel()
-	auth := newTestAuth(t, AuthConfig{Secret: testSecret})
-	large := verifiedToken{who: caller{scopes: []string{strings.Repeat("a", maxHeader)}}}
-	for i := range 2 * maxVerified / maxHeader {
-		auth.verified.Set(hashToken(fmt.Sprintf("token-%d", i)), large)
+	auth := newTestAuth(t, Config{Secret: testSecret})
+	large := verifiedToken{caller: Caller{Scopes: []string{strings.Repeat("a", maxHeaderBytes)}}}
+	for i := range 2 * maxCacheBytes / maxHeaderBytes {
+		auth.cache.Set(hashToken(fmt.Sprintf("token-%d", i)), large)
 	}
-	auth.verified.CleanUp()
-	require.LessOrEqual(t, auth.verified.EstimatedSize(), maxVerified/maxHeader)
-	require.NotZero(t, auth.verified.EstimatedSize())
+	auth.cache.CleanUp()
+	require.LessOrEqual(t, auth.cache.EstimatedSize(), maxCacheBytes/maxHeaderBytes)
+	require.NotZero(t, auth.cache.EstimatedSize())
 }
 
 func TestMintTokenRefusesWhatNoNodeAccepts(t *testing.T) {
@@ -330,57 +328,20 @@ func TestMintTokenRefusesWhatNoNodeAccepts(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, err := MintToken(c.secret, c.claims, c.ttl)
-			require.ErrorContains(t, err, "mint a token: ")
+			_, err := IssueToken(c.secret, c.claims, c.ttl)
+			require.ErrorContains(t, err, "issue a token: ")
 		})
 	}
 }
 
 func TestMintedTokensCount(t *testing.T) {
 	t.Parallel()
-	auth := newTestAuth(t, AuthConfig{Secret: testSecret, Issuer: "us", Audience: []string{"likes"}})
-	token, err := MintToken(testSecret, Claims{
+	auth := newTestAuth(t, Config{Secret: testSecret, Issuer: "us", Audience: []string{"likes"}})
+	token, err := IssueToken(testSecret, Claims{
 		Subject: "alice", Scopes: []string{ScopeService, ScopeAdmin}, Issuer: "us", Audience: []string{"likes", "more"},
 	}, time.Millisecond)
 	require.NoError(t, err)
-	who, err := auth.caller(t.Context(), bearerOf(token))
+	who, err := auth.Identify(t.Context(), bearerOf(token))
 	require.NoError(t, err)
-	require.Equal(t, caller{subject: "alice", user: "alice", scopes: []string{ScopeService, ScopeAdmin}}, who)
-}
-
-// R2: a user id anywhere else than in the token never counts.
-func TestTheUserIsTheTokens(t *testing.T) {
-	t.Parallel()
-	n := startNode(t, "n1")
-	code, _ := curl(t, n.url("/likewise.v1.ReactionService/SetReaction"),
-		`{"videoId":"cat","reaction":"LIKE"}`,
-		map[string]string{"Authorization": "Bearer " + mint(t, "alice"), "User-Id": "bob", "X-User-Id": "bob"})
-	require.Equal(t, http.StatusOK, code)
-	code, _ = curl(t, n.url("/likewise.v1.ReactionService/SetReaction"),
-		`{"videoId":"cat","reaction":"LIKE","userId":"bob"}`,
-		map[string]string{"Authorization": "Bearer " + mint(t, "alice")})
-	require.Equal(t, http.StatusBadRequest, code, "no such field")
-	require.Equal(t, storage.Like, n.store.db.state("cat", "alice").Reaction)
-	require.Equal(t, storage.None, n.store.db.state("cat", "bob").Reaction)
-}
-
-func TestWhatNeedsAToken(t *testing.T) {
-	t.Parallel()
-	public := startNode(t, "n1")
-	private := startNode(t, "n2", func(cfg *Config, _ *Deps) { cfg.PrivateCounts = true })
-	const nobody = "rubbish"
-
-	_, err := clientOf(t, public.FrontAddr(), nobody).SetReaction(t.Context(), like("cat"))
-	require.Equal(t, errMalformed.Error(), requireCode(t, connect.CodeUnauthenticated, err).Message())
-	_, err = clientOf(t, public.FrontAddr(), nobody).GetReaction(t.Context(), &likewisev1.GetReactionRequest{VideoId: "cat"})
-	requireOnlyCode(t, connect.CodeUnauthenticated, err)
-	require.Zero(t, public.store.sets.Load()+public.store.gets.Load())
-
-	counts := &likewisev1.GetCountsRequest{VideoId: "cat"}
-	_, err = clientOf(t, public.FrontAddr(), nobody).GetCounts(t.Context(), counts)
-	require.NoError(t, err)
-	_, err = clientOf(t, private.FrontAddr(), nobody).GetCounts(t.Context(), counts)
-	requireOnlyCode(t, connect.CodeUnauthenticated, err)
-	_, err = private.as(t, "alice").GetCounts(t.Context(), counts)
-	require.NoError(t, err)
+	require.Equal(t, Caller{Subject: "alice", User: "alice", Scopes: []string{ScopeService, ScopeAdmin}}, who)
 }

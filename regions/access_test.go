@@ -1,0 +1,208 @@
+package regions
+
+import (
+	"context"
+	"crypto/ed25519"
+	"encoding/base64"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/golang-jwt/jwt/v5"
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/auth"
+	"likewise/storage"
+)
+
+// proceduresOf lists the procedures of all services in the files.
+func proceduresOf(files ...protoreflect.FileDescriptor) []string {
+	var procedures []string
+	for _, file := range files {
+		for i := range file.Services().Len() {
+			service := file.Services().Get(i)
+			for j := range service.Methods().Len() {
+				procedures = append(procedures, fmt.Sprintf("/%s/%s", service.FullName(), service.Methods().Get(j).Name()))
+			}
+		}
+	}
+	return procedures
+}
+
+// accessCase is a valid request, and the access level that it must require.
+type accessCase struct {
+	procedure, body string
+	access          auth.Access
+}
+
+// accessCases has a request for each procedure. counts is the access level of count reads.
+func accessCases(counts auth.Access) []accessCase {
+	const video, videos = `{"videoId":"cat"}`, `{"videoIds":["cat"]}`
+	return []accessCase{
+		{likewisev1connect.ReactionServiceSetReactionProcedure, `{"videoId":"cat","reaction":"LIKE"}`, auth.AccessUser},
+		{likewisev1connect.ReactionServiceDeleteReactionProcedure, video, auth.AccessUser},
+		{likewisev1connect.ReactionServiceCastVoteProcedure, `{"content_id":"cat","action":"like"}`, auth.AccessUser},
+		{likewisev1connect.ReactionServiceGetReactionProcedure, video, auth.AccessUser},
+		{likewisev1connect.ReactionServiceBatchGetReactionsProcedure, videos, auth.AccessUser},
+		{likewisev1connect.ReactionServiceListMyReactionsProcedure, `{}`, auth.AccessUser},
+		{likewisev1connect.ReactionServiceExportMyDataProcedure, `{}`, auth.AccessUser},
+		{likewisev1connect.ReactionServiceEraseMeProcedure, `{}`, auth.AccessUser},
+		{likewisev1connect.ReactionServiceGetCountsProcedure, video, counts},
+		{likewisev1connect.ReactionServiceGetCountsProcedure, `{"videoId":"cat","ownReaction":true}`, auth.AccessUser},
+		{likewisev1connect.ReactionServiceBatchGetCountsProcedure, videos, counts},
+		{likewisev1connect.ReactionServiceBatchGetCountsProcedure, `{"videoIds":["cat"],"ownReaction":true}`, auth.AccessUser},
+		{likewisev1connect.ReactionServiceWatchCountsProcedure, "", counts},
+		{likewisev1connect.AdminServiceSetVideoStateProcedure, `{"videoId":"cat","state":"ACTIVE"}`, auth.AccessAdmin},
+		{likewisev1connect.AdminServiceListReactionsProcedure, video, auth.AccessAdmin},
+		{likewisev1connect.AdminServiceEraseUserProcedure, `{"userId":"bob"}`, auth.AccessAdmin},
+		// The test node has no reconciler, and rejects a valid request for these two with 403. So the bodies are invalid.
+		{likewisev1connect.AdminServiceVerifyVideoProcedure, `{}`, auth.AccessAdmin},
+		{likewisev1connect.AdminServiceListAuditsProcedure, `{"pageSize":-1}`, auth.AccessAdmin},
+	}
+}
+
+// rejectionOf sends the request of c. It returns the status 401 or 403, or 0 for any other response.
+func rejectionOf(t *testing.T, n *node, c accessCase, token string) int {
+	t.Helper()
+	if c.procedure == likewisev1connect.ReactionServiceWatchCountsProcedure {
+		stream := n.openStream(t, token, []string{"cat"})
+		defer stream.Close()
+		stream.Receive()
+		return map[connect.Code]int{connect.CodeUnauthenticated: 401, connect.CodePermissionDenied: 403}[connect.CodeOf(stream.Err())]
+	}
+	header := map[string]string{}
+	if token != "" {
+		header["Authorization"] = "Bearer " + token
+	}
+	if status, _ := curl(t, n.url(c.procedure), c.body, header); status == 401 || status == 403 {
+		return status
+	}
+	return 0
+}
+
+// R2
+func TestAccessToEachProcedure(t *testing.T) {
+	t.Parallel()
+	tokens := map[string]string{
+		"anonymous":     "",
+		"invalid token": "invalid",
+		"unknown scope": mintClaims(t, auth.Claims{Scopes: []string{"other"}}),
+		"user":          mint(t, "alice"),
+		"service":       mintClaims(t, auth.Claims{Scopes: []string{auth.ScopeService}}),
+		"admin":         mintClaims(t, auth.Claims{Subject: "ops", Scopes: []string{auth.ScopeAdmin}}),
+	}
+	rejected := map[auth.Access]map[string]int{
+		auth.AccessUserOrService: {"anonymous": 401, "invalid token": 401, "unknown scope": 403},
+		auth.AccessUser:          {"anonymous": 401, "invalid token": 401, "unknown scope": 401, "service": 401},
+		auth.AccessAdmin:         {"anonymous": 401, "invalid token": 401, "unknown scope": 403, "service": 403, "user": 403},
+	}
+	for name, counts := range map[string]auth.Access{"public counts": auth.AccessPublic, "private counts": auth.AccessUserOrService} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			configure := func(cfg *Config, _ *Deps) { cfg.PrivateCounts = counts != auth.AccessPublic }
+			accepting, rejecting := startNode(t, "accepting", configure), startNode(t, "rejecting", configure)
+			tested := map[string]bool{}
+			for _, c := range accessCases(counts) {
+				tested[c.procedure] = true
+				for caller, token := range tokens {
+					n, want := accepting, rejected[c.access][caller]
+					if c.procedure == likewisev1connect.ReactionServiceWatchCountsProcedure && token != "" {
+						want = rejected[auth.AccessUserOrService][caller] // even a public stream checks a token that it receives
+					}
+					if want != 0 {
+						n = rejecting
+					}
+					require.Equal(t, want, rejectionOf(t, n, c, token), "%s sends %s to %s", caller, c.body, c.procedure)
+				}
+			}
+			store := rejecting.store
+			require.Zero(t, store.sets.Load()+store.gets.Load()+store.counts.Load()+store.states.Load(), "a rejected call reached the store")
+			all := proceduresOf(likewisev1.File_likewise_v1_reaction_proto, likewisev1.File_likewise_v1_admin_proto)
+			require.ElementsMatch(t, all, slices.Collect(maps.Keys(tested)), "accessCases must cover every procedure")
+		})
+	}
+}
+
+func TestAccessToUnlistedProcedureIsDenied(t *testing.T) {
+	t.Parallel()
+	authenticator, err := auth.New(auth.Config{Secret: testSecret}, zap.NewNop(), nil)
+	require.NoError(t, err)
+	call := authenticate(authenticator, nil).WrapUnary(func(context.Context, connect.AnyRequest) (connect.AnyResponse, error) { return nil, nil })
+	for _, ownReaction := range []bool{false, true} {
+		req := connect.NewRequest(&likewisev1.GetCountsRequest{OwnReaction: ownReaction})
+		req.Header().Set("Authorization", "Bearer "+mint(t, "alice"))
+		_, err := call(t.Context(), req)
+		require.ErrorAs(t, err, new(*auth.PermissionDeniedError))
+	}
+}
+
+// R2
+func TestAccessUsesOnlyTheUserOfTheToken(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "n1")
+	header := map[string]string{"Authorization": "Bearer " + mint(t, "alice"), "User-Id": "bob", "X-User-Id": "bob"}
+	status, _ := curl(t, n.url(likewisev1connect.ReactionServiceSetReactionProcedure), `{"videoId":"cat","reaction":"LIKE"}`, header)
+	require.Equal(t, http.StatusOK, status)
+	status, _ = curl(t, n.url(likewisev1connect.ReactionServiceSetReactionProcedure), `{"videoId":"cat","reaction":"LIKE","userId":"bob"}`, header)
+	require.Equal(t, http.StatusBadRequest, status, "the request has no field userId")
+	require.Equal(t, storage.Like, n.store.db.state("cat", "alice").Reaction)
+	require.Equal(t, storage.None, n.store.db.state("cat", "bob").Reaction)
+}
+
+// R2
+func TestProxiedCallIsRefusedIfConfigured(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Auth.RefuseProxied = true })
+	_, _ = n.as(t, "alice", connect.WithInterceptors(withHeader("Via", "1.1 proxy"))).SetReaction(t.Context(), like("cat"))
+	requireGuard(t, n.store.sets.Load() == 0, "a call through a proxy writes nothing")
+}
+
+// serveKeySet serves a JSON Web Key Set until the test ends, and returns its URL.
+func serveKeySet(t *testing.T, document string) string {
+	t.Helper()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(document)) }))
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+func TestServerDoesNotStartWithoutKeys(t *testing.T) {
+	t.Parallel()
+	other := startNode(t, "n1")
+	s, err := New(
+		Config{Node: "n2", Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{JWKSURL: serveKeySet(t, `{"keys":[]}`)}},
+		Deps{Store: other.store, Routes: other.routes, Clock: other.store.clock},
+	)
+	require.NoError(t, err)
+	require.ErrorAs(t, s.LoadKeys(t.Context()), new(*auth.KeysError))
+	require.ErrorAs(t, s.Run(t.Context()), new(*auth.KeysError))
+}
+
+// The first request races with the start of Run. Run must load the keys before it serves that request.
+func TestServerAcceptsTokenOfKeySetAtOnce(t *testing.T) {
+	t.Parallel()
+	public, private, err := ed25519.GenerateKey(nil)
+	require.NoError(t, err)
+	url := serveKeySet(t, fmt.Sprintf(`{"keys":[{"kty":"OKP","crv":"Ed25519","x":%q}]}`, base64.RawURLEncoding.EncodeToString(public)))
+	claims := jwt.MapClaims{"sub": "alice", "aud": "likes", "exp": time.Now().Add(time.Hour).Unix()}
+	token, err := jwt.NewWithClaims(jwt.SigningMethodEdDSA, claims).SignedString(private)
+	require.NoError(t, err)
+
+	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Auth = auth.Config{JWKSURL: url, Audience: []string{"likes"}} })
+	_, err = clientOf(t, n.FrontAddr(), token).SetReaction(t.Context(), like("cat"))
+	require.NoError(t, err)
+	secretToken := mint(t, "alice")
+	_, err = clientOf(t, n.FrontAddr(), secretToken).SetReaction(t.Context(), like("cat"))
+	require.ErrorContains(t, err, "the token must be signed by RS256 or ES256 or EdDSA")
+	for _, secret := range []string{token, secretToken} {
+		require.NotContains(t, fmt.Sprint(n.logs.All()), secret)
+	}
+}

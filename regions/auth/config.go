@@ -1,0 +1,168 @@
+package auth
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+)
+
+// minSecretBytes is the shortest key that gives HMAC-SHA256 its full strength.
+const minSecretBytes = 32
+
+// hs256 is the only algorithm for the shared secret.
+const hs256 = "HS256"
+
+// supportedAlgorithms lists the values that Config.Algorithms may contain. It must never contain "none".
+func supportedAlgorithms() []string {
+	return []string{"ES256", "ES384", "ES512", "EdDSA", hs256, "PS256", "PS384", "PS512", "RS256", "RS384", "RS512"}
+}
+
+// Config selects the tokens that a node accepts. It needs at least one of Secret, JWKSFile and
+// JWKSURL, and may combine them. A duration of zero selects the default.
+type Config struct {
+	// Secret is the shared key for HS256. It must have at least 32 bytes.
+	Secret []byte
+	// RefuseProxied rejects every call with a Forwarded, X-Forwarded-For or Via header. Set it if
+	// Secret is publicly known: a proxy can expose a node that listens on loopback.
+	RefuseProxied bool
+
+	// JWKSFile is the path of a JSON Web Key Set with the issuer's public keys. The node rereads the
+	// file every 5 s. If the file is unreadable or invalid, the node keeps the previous keys.
+	JWKSFile string
+	// JWKSURL is the URL of a JSON Web Key Set: https://, or http:// on a loopback host. The node
+	// follows no redirect and uses no proxy. If a fetch fails, the node keeps the previous keys.
+	JWKSURL string
+	// JWKSRefresh is the time between two fetches of JWKSURL, ± 10 %. A revoked key stays
+	// valid until the next fetch. Default 5 min.
+	JWKSRefresh time.Duration
+	// JWKSCooldown is the minimum time between two fetches of JWKSURL. It limits the extra fetches
+	// after a failure and for tokens with an unknown key. Default 10 s, or JWKSRefresh if that is shorter.
+	JWKSCooldown time.Duration
+	// JWKSTimeout limits one fetch of JWKSURL, and a request's wait for new keys. Default 5 s.
+	JWKSTimeout time.Duration
+
+	// Issuer is the required value of the claim "iss", for the secret and for all keys.
+	// If it is empty, any issuer is accepted.
+	Issuer string
+	// Audience lists the names of this service. A token's claim "aud" must contain one of the names.
+	// If the list is empty, tokens that were issued for other services are accepted too.
+	Audience []string
+	// UserClaim is the top-level claim that holds the user's id. Default "sub".
+	UserClaim string
+	// Algorithms lists the accepted signature algorithms. Secret supports HS256. A key set supports
+	// RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384, ES512 and EdDSA.
+	// The default is HS256 for Secret, and RS256, ES256 and EdDSA for a key set.
+	Algorithms []string
+	// Leeway is the tolerated difference between the issuer's clock and this node's clock. Default 30 s.
+	Leeway time.Duration
+}
+
+func (c Config) hasKeySet() bool { return c.JWKSFile != "" || c.JWKSURL != "" }
+
+func (c Config) withDefaults() Config {
+	c.JWKSRefresh = cmp.Or(c.JWKSRefresh, 5*time.Minute)
+	c.JWKSCooldown = cmp.Or(c.JWKSCooldown, min(10*time.Second, c.JWKSRefresh))
+	c.JWKSTimeout = cmp.Or(c.JWKSTimeout, 5*time.Second)
+	c.UserClaim = cmp.Or(c.UserClaim, "sub")
+	c.Leeway = cmp.Or(c.Leeway, 30*time.Second)
+	if len(c.Algorithms) == 0 {
+		c.Algorithms = c.defaultAlgorithms()
+	}
+	return c
+}
+
+func (c Config) defaultAlgorithms() []string {
+	var algorithms []string
+	if len(c.Secret) > 0 {
+		algorithms = append(algorithms, hs256)
+	}
+	if c.hasKeySet() {
+		algorithms = append(algorithms, "RS256", "ES256", "EdDSA")
+	}
+	return algorithms
+}
+
+// Validate reports every invalid field. Each line of the error begins with the field's name in
+// regions.Config, such as "Auth.Secret: ".
+func (c Config) Validate() error {
+	c = c.withDefaults()
+	var errs []error
+	if len(c.Secret) == 0 && !c.hasKeySet() {
+		errs = append(errs, errors.New("Auth.Secret: give this, or Auth.JWKSFile, or Auth.JWKSURL: a node needs one of them to verify tokens"))
+	}
+	if n := len(c.Secret); n > 0 && n < minSecretBytes {
+		errs = append(errs, fmt.Errorf("Auth.Secret: want at least %d bytes, have %d", minSecretBytes, n))
+	}
+	if err := CheckKeysURL(c.JWKSURL); c.JWKSURL != "" && err != nil {
+		errs = append(errs, fmt.Errorf("Auth.JWKSURL: %w", err))
+	}
+	if c.JWKSRefresh < c.JWKSCooldown {
+		errs = append(errs, fmt.Errorf("Auth.JWKSRefresh: want at least Auth.JWKSCooldown (%s), have %s", c.JWKSCooldown, c.JWKSRefresh))
+	}
+	if slices.Contains(c.Audience, "") {
+		errs = append(errs, errors.New("Auth.Audience: want names, have an empty one"))
+	}
+	if c.Leeway < 0 {
+		errs = append(errs, fmt.Errorf("Auth.Leeway: want 0 or more, have %s", c.Leeway))
+	}
+	return errors.Join(append(errs,
+		c.validateAlgorithms(),
+		positive("Auth.JWKSRefresh", c.JWKSRefresh),
+		positive("Auth.JWKSCooldown", c.JWKSCooldown),
+		positive("Auth.JWKSTimeout", c.JWKSTimeout),
+	)...)
+}
+
+func positive(field string, d time.Duration) error {
+	if d > 0 {
+		return nil
+	}
+	return fmt.Errorf("%s: want more than 0, have %s", field, d)
+}
+
+// validateAlgorithms requires a key for each algorithm, and an algorithm for each kind of key.
+// Without this check, HS256 could verify tokens with an empty secret.
+func (c Config) validateAlgorithms() error {
+	var errs []error
+	for _, name := range c.Algorithms {
+		switch {
+		case !slices.Contains(supportedAlgorithms(), name):
+			errs = append(errs, fmt.Errorf("Auth.Algorithms: want some of %s, have %q", strings.Join(supportedAlgorithms(), ", "), name))
+		case name == hs256 && len(c.Secret) == 0:
+			errs = append(errs, errors.New("Auth.Algorithms: HS256 needs Auth.Secret"))
+		case name != hs256 && !c.hasKeySet():
+			errs = append(errs, fmt.Errorf("Auth.Algorithms: %s needs Auth.JWKSFile or Auth.JWKSURL", name))
+		}
+	}
+	if len(c.Secret) > 0 && !slices.Contains(c.Algorithms, hs256) {
+		errs = append(errs, errors.New("Auth.Algorithms: add HS256, or remove Auth.Secret: no other algorithm uses the secret"))
+	}
+	if c.hasKeySet() && !slices.ContainsFunc(c.Algorithms, func(name string) bool { return name != hs256 }) {
+		errs = append(errs, errors.New("Auth.Algorithms: add RS256 or another public-key algorithm, or remove Auth.JWKSFile and Auth.JWKSURL"))
+	}
+	return errors.Join(errs...)
+}
+
+// CheckKeysURL returns an error if rawURL is not a safe value for Config.JWKSURL.
+// The error does not quote the URL, which may contain a password.
+func CheckKeysURL(rawURL string) error {
+	u, err := url.Parse(rawURL)
+	switch {
+	case err != nil || u.Host == "":
+		return errors.New("want a URL such as https://login.example.com/jwks.json")
+	case u.Scheme == "https", u.Scheme == "http" && isLoopback(u.Hostname()):
+		return nil
+	default:
+		return errors.New("want https://, or http:// on this machine only: an attacker who replaces the keys in transit can forge tokens")
+	}
+}
+
+func isLoopback(host string) bool {
+	addr, err := netip.ParseAddr(host)
+	return host == "localhost" || err == nil && addr.IsLoopback()
+}

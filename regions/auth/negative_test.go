@@ -1,0 +1,29 @@
+//go:build unguarded
+
+package auth
+
+import (
+	"testing"
+
+	"likewise/regions/internal/guard"
+)
+
+// TestNegativeControls switches each guard off and runs the guard's test, which must see the promise broken.
+func TestNegativeControls(t *testing.T) {
+	for name, c := range map[string]struct {
+		guard *bool
+		test  func(*testing.T)
+	}{
+		"algorithms":    {&guard.Algorithms, TestOnlyPinnedAlgorithmsCount},
+		"key-algorithm": {&guard.KeyAlgorithm, TestAKeyIsForOneAlgorithm},
+		"audience":      {&guard.Audience, TestOnlyTokensForUsCount},
+		"withdrawal":    {&guard.Withdrawal, TestAWithdrawnKeyCountsNoMore},
+		"admin-subject": {&guard.AdminSubject, TestAuthorizeRejectsAdminWithoutSubject},
+	} {
+		t.Run(name, func(t *testing.T) {
+			*c.guard, guarded = false, false
+			t.Cleanup(func() { *c.guard, guarded = true, true })
+			t.Run("off", c.test) // a parallel subtest ends before its parent's cleanup
+		})
+	}
+}

@@ -1,0 +1,50 @@
+package auth
+
+import (
+	"crypto/rand"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/maypok86/otter/v2"
+	"golang.org/x/time/rate"
+)
+
+const (
+	visitorPrefix   = "visitor:"
+	visitorLifetime = 365 * 24 * time.Hour // of a visitor's token
+
+	// A network gets visitorBurst tokens at once, and then one token per visitorInterval.
+	visitorBurst    = 20
+	visitorInterval = time.Minute
+	// maxNetworks limits the number of rate limiters in memory.
+	maxNetworks = 100_000
+)
+
+// ErrTooManyVisitors rejects a network that has reached its limit of new visitors.
+// Its text is safe to send to the client.
+var ErrTooManyVisitors = errors.New("this network has had too many new visitors; try again later")
+
+// visitorLimiter holds a rate limiter for each client network.
+type visitorLimiter = otter.Cache[string, *rate.Limiter]
+
+func newVisitorLimiter() *visitorLimiter {
+	return otter.Must(&otter.Options[string, *rate.Limiter]{MaximumSize: maxNetworks})
+}
+
+// IssueVisitorToken returns a token with a random user id, for a browser without an account.
+// The token is valid for a year. It is signed with Config.Secret, which must be set.
+//
+// A visitor's id identifies no person: clearing the browser's storage gives a new id. To slow that
+// abuse, each network gets 20 tokens at once and then one per minute. Beyond that, the error is ErrTooManyVisitors.
+func (a *Authenticator) IssueVisitorToken(network string) (string, error) {
+	limiter, _ := a.visitors.SetIfAbsent(network, rate.NewLimiter(rate.Every(visitorInterval), visitorBurst))
+	if !limiter.Allow() {
+		return "", ErrTooManyVisitors
+	}
+	claims := Claims{Subject: visitorPrefix + rand.Text(), UserClaim: a.cfg.UserClaim, Issuer: a.cfg.Issuer, Audience: a.cfg.Audience}
+	return IssueToken(a.cfg.Secret, claims, visitorLifetime)
+}
+
+// IsVisitor reports whether the caller's subject is a visitor's id: see IssueVisitorToken.
+func (c Caller) IsVisitor() bool { return strings.HasPrefix(c.Subject, visitorPrefix) }
