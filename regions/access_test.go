@@ -125,7 +125,7 @@ func TestAccessToEachProcedure(t *testing.T) {
 				}
 			}
 			store := rejecting.store
-			require.Zero(t, store.sets.Load()+store.gets.Load()+store.counts.Load()+store.states.Load(), "a rejected call reached the store")
+			require.Zero(t, store.Sets.Load()+store.Gets.Load()+store.Counts.Load()+store.States.Load(), "a rejected call reached the store")
 			all := proceduresOf(likewisev1.File_likewise_v1_reaction_proto, likewisev1.File_likewise_v1_admin_proto)
 			require.ElementsMatch(t, all, slices.Collect(maps.Keys(tested)), "accessCases must cover every procedure")
 		})
@@ -154,8 +154,8 @@ func TestAccessUsesOnlyTheUserOfTheToken(t *testing.T) {
 	require.Equal(t, http.StatusOK, status)
 	status, _ = curl(t, n.url(likewisev1connect.ReactionServiceSetReactionProcedure), `{"videoId":"cat","reaction":"LIKE","userId":"bob"}`, header)
 	require.Equal(t, http.StatusBadRequest, status, "the request has no field userId")
-	require.Equal(t, storage.Like, n.store.db.state("cat", "alice").Reaction)
-	require.Equal(t, storage.None, n.store.db.state("cat", "bob").Reaction)
+	require.Equal(t, storage.Like, n.store.DB.State("cat", "alice").Reaction)
+	require.Equal(t, storage.None, n.store.DB.State("cat", "bob").Reaction)
 }
 
 // R2
@@ -163,7 +163,7 @@ func TestProxiedCallIsRefusedIfConfigured(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Auth.RefuseProxied = true })
 	_, _ = n.as(t, "alice", connect.WithInterceptors(withHeader("Via", "1.1 proxy"))).SetReaction(t.Context(), like("cat"))
-	requireGuard(t, n.store.sets.Load() == 0, "a call through a proxy writes nothing")
+	requireGuard(t, n.store.Sets.Load() == 0, "a call through a proxy writes nothing")
 }
 
 // serveKeySet serves a JSON Web Key Set until the test ends, and returns its URL.
@@ -179,7 +179,7 @@ func TestServerDoesNotStartWithoutKeys(t *testing.T) {
 	other := startNode(t, "n1")
 	s, err := New(
 		Config{Node: "n2", Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{JWKSURL: serveKeySet(t, `{"keys":[]}`)}},
-		Deps{Store: other.store, Routes: other.routes, Clock: other.store.clock},
+		Deps{Store: other.store, Routes: other.routes, Clock: other.store.Clock},
 	)
 	require.NoError(t, err)
 	require.ErrorAs(t, s.LoadKeys(t.Context()), new(*auth.KeysError))

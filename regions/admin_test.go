@@ -27,8 +27,7 @@ func (n *node) adminAs(t *testing.T, claims auth.Claims) likewisev1connect.Admin
 	t.Helper()
 	token, err := auth.IssueToken(testSecret, claims, time.Hour)
 	require.NoError(t, err)
-	transport := &http.Transport{}
-	t.Cleanup(transport.CloseIdleConnections)
+	transport := newTransport(t)
 	return likewisev1connect.NewAdminServiceClient(&http.Client{Transport: transport}, "http://"+n.opsAddr(),
 		connect.WithInterceptors(withHeader("Authorization", "Bearer "+token)))
 }
@@ -97,7 +96,7 @@ func TestAStateThatIsNotSettled(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Deadline = time.Second })
 	var warm atomic.Bool
-	n.store.beforeState = func(ctx context.Context) error {
+	n.store.BeforeState = func(ctx context.Context) error {
 		if warm.CompareAndSwap(false, true) {
 			return nil
 		}
@@ -133,5 +132,5 @@ func TestInvalidStates(t *testing.T) {
 			requireOnlyCode(t, connect.CodeInvalidArgument, err)
 		})
 	}
-	t.Cleanup(func() { require.Zero(t, n.store.states.Load()) })
+	t.Cleanup(func() { require.Zero(t, n.store.States.Load()) })
 }

@@ -31,7 +31,7 @@ func startCounted(t *testing.T, videos int, options ...nodeOption) *node {
 	t.Helper()
 	n := startNode(t, "n1", options...)
 	for i, id := range batchOf(videos) {
-		n.store.db.put(storage.VideoID(id), storage.CounterShard{Likes: int64(i), Rev: 1})
+		n.store.DB.PutShards(storage.VideoID(id), storage.CounterShard{Likes: int64(i), Rev: 1})
 	}
 	return n
 }
@@ -60,7 +60,7 @@ func TestBatchGetCounts(t *testing.T) {
 			require.EqualValues(t, 99-i, o.GetCounts().GetLikes())
 			require.NotNil(t, o.GetCounts().GetAsOf())
 		}
-		require.EqualValues(t, 1, n.store.counts.Load())
+		require.EqualValues(t, 1, n.store.Counts.Load())
 	})
 
 	t.Run("answers one id as GetCounts does", func(t *testing.T) {
@@ -80,13 +80,13 @@ func TestBatchGetCounts(t *testing.T) {
 		for i, o := range n.batchCounts(t, ids...) {
 			require.Equal(t, ids[i], fmt.Sprint("v", o.GetCounts().GetLikes()))
 		}
-		require.Equal(t, []int{2}, n.store.batches.of(&n.store.batches.counts), "one that occurs twice is read once")
+		require.Equal(t, []int{2}, n.store.CountBatches(), "one that occurs twice is read once")
 	})
 
 	t.Run("answers the other ids where a video is deleted", func(t *testing.T) {
 		t.Parallel()
 		n := startCounted(t, 3)
-		n.store.db.setVideo("v1", storage.VideoDeleted)
+		n.store.DB.SetVideoState("v1", storage.VideoDeleted)
 		_, single := n.as(t, "alice").GetCounts(t.Context(), &likewisev1.GetCountsRequest{VideoId: "v1"})
 		requireOnlyCode(t, connect.CodeNotFound, single)
 		got := n.batchCounts(t, "v0", "v1", "v2")
@@ -99,7 +99,7 @@ func TestBatchGetCounts(t *testing.T) {
 		t.Parallel()
 		n := startCounted(t, 3)
 		n.batchCounts(t, "v2")
-		n.store.down.Store(true)
+		n.store.Down.Store(true)
 		_, single := n.as(t, "alice").GetCounts(t.Context(), &likewisev1.GetCountsRequest{VideoId: "v0"})
 		requireOnlyCode(t, connect.CodeUnavailable, single)
 		got := n.batchCounts(t, "v1", "v2")
@@ -129,7 +129,7 @@ func TestBatchGetCounts(t *testing.T) {
 		}
 		require.EqualValues(t, 2, resp.GetOutcomes()[1].GetCounts().GetLikes())
 
-		n.store.down.Store(true)
+		n.store.Down.Store(true)
 		resp, err = n.as(t, "bob").BatchGetCounts(t.Context(), &likewisev1.BatchGetCountsRequest{
 			VideoIds: []string{"v0", "v1"}, MaxStaleness: durationpb.New(0),
 		})
@@ -173,8 +173,8 @@ func TestInvalidBatches(t *testing.T) {
 		}
 	}
 	t.Cleanup(func() {
-		require.Zero(t, n.store.counts.Load())
-		require.Zero(t, n.store.gets.Load())
+		require.Zero(t, n.store.Counts.Load())
+		require.Zero(t, n.store.Gets.Load())
 	})
 }
 
@@ -195,8 +195,8 @@ func TestLargeCountsInJSON(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
 	const most = 1<<63 - 1
-	n.store.db.put("exact", storage.CounterShard{Slot: 1, Likes: 1 << 53, Rev: 1}, storage.CounterShard{Slot: 2, Likes: 1, Dislikes: most, Rev: 1})
-	n.store.db.put("beyond", storage.CounterShard{Slot: 1, Likes: most, Rev: 1}, storage.CounterShard{Slot: 2, Likes: most, Rev: 1})
+	n.store.DB.PutShards("exact", storage.CounterShard{Slot: 1, Likes: 1 << 53, Rev: 1}, storage.CounterShard{Slot: 2, Likes: 1, Dislikes: most, Rev: 1})
+	n.store.DB.PutShards("beyond", storage.CounterShard{Slot: 1, Likes: most, Rev: 1}, storage.CounterShard{Slot: 2, Likes: most, Rev: 1})
 
 	_, body := curl(t, n.url(likewisev1connect.ReactionServiceGetCountsProcedure), `{"videoId":"exact"}`, nil)
 	require.Subset(t, body["counts"], map[string]any{"likes": "9007199254740993", "dislikes": "9223372036854775807"})

@@ -11,12 +11,13 @@ import (
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/auth"
+	"likewise/regions/internal/testkit"
 	"likewise/routing"
 )
 
 func BenchmarkCountsFromCache(b *testing.B) {
-	store := newFakeStore()
-	c, err := newCountCache(store, store.clock, CountsConfig{}.withDefaults(), newMetrics())
+	store := testkit.NewStore()
+	c, err := newCountCache(store, store.Clock, CountsConfig{}.withDefaults(), newMetrics())
 	require.NoError(b, err)
 	b.Cleanup(c.close)
 	_, err = c.get(b.Context(), "v", c.defaultBound())
@@ -44,15 +45,15 @@ func (emptyService) GetCounts(_ context.Context, _ *likewisev1.GetCountsRequest)
 // BenchmarkGetCounts compares GetCounts with an empty handler, both behind the
 // same chain, HTTP/1.1 and Connect.
 func BenchmarkGetCounts(b *testing.B) {
-	store, table := newFakeStore(), &fakeRoutes{}
+	store, table := testkit.NewStore(), &testkit.Routes{}
 	top, err := routing.NewTopology(1, routing.Contiguous([]routing.Region{"here"}))
 	require.NoError(b, err)
-	table.m.Store(routing.SingleNode(top, routing.Node{Name: "n1", Region: "here"}))
-	s, err := New(Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{Secret: testSecret}}, Deps{Store: store, Routes: table, Clock: store.clock})
+	table.Set(routing.SingleNode(top, routing.Node{Name: "n1", Region: "here"}))
+	s, err := New(Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{Secret: testSecret}}, Deps{Store: store, Routes: table, Clock: store.Clock})
 	require.NoError(b, err)
 	b.Cleanup(s.counts.close)
 	b.Cleanup(s.Close)
-	empty, err := New(Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{Secret: testSecret}}, Deps{Store: store, Routes: table, Clock: store.clock, Service: emptyService{}})
+	empty, err := New(Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{Secret: testSecret}}, Deps{Store: store, Routes: table, Clock: store.Clock, Service: emptyService{}})
 	require.NoError(b, err)
 	b.Cleanup(empty.counts.close)
 	b.Cleanup(empty.Close)

@@ -7,7 +7,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"regexp"
 	"testing"
@@ -53,18 +52,18 @@ func TestStreamsOutliveTheDeadlineAndEndCleanlyAtDrain(t *testing.T) {
 	}
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, n.url(watchCat), http.NoBody)
 	require.NoError(t, err)
-	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
+	resp, err := (&http.Transport{DialContext: dialerOf(t), DisableKeepAlives: true}).RoundTrip(req)
 	require.NoError(t, err)
 	defer resp.Body.Close()
 	require.Equal(t, "no", resp.Header.Get("X-Accel-Buffering"))
 
-	halfSent, err := new(net.Dialer).DialContext(t.Context(), "tcp", n.FrontAddr())
+	halfSent, err := dialerOf(t)(t.Context(), "tcp", n.FrontAddr())
 	require.NoError(t, err)
 	defer halfSent.Close()
 	fmt.Fprintf(halfSent, "POST %s HTTP/1.1\r\nHost: x\r\nContent-Type: application/connect+json\r\nContent-Length: 99\r\n\r\n", likewisev1connect.ReactionServiceWatchCountsProcedure)
 
 	for likes := range int64(2) {
-		n.store.db.set(storage.Set{Video: "cat", User: storage.UserID(fmt.Sprint(likes)), Desired: storage.Like})
+		n.store.DB.Set(storage.Set{Video: "cat", User: storage.UserID(fmt.Sprint(likes)), Desired: storage.Like})
 		for _, stream := range streams {
 			for seen := likes; seen <= likes; seen = stream.Msg().GetOutcomes()[0].GetCounts().GetLikes() {
 				require.True(t, stream.Receive(), stream.Err())

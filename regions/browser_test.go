@@ -22,7 +22,7 @@ type countStream = connect.ServerStreamForClient[likewisev1.WatchCountsResponse]
 // openStream watches videos over HTTP/2, with a flow-control window of 1 KiB.
 func (n *node) openStream(t *testing.T, token string, videos []string, options ...connect.ClientOption) *countStream {
 	t.Helper()
-	transport := &http.Transport{Protocols: new(http.Protocols), HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 1024}}
+	transport := &http.Transport{DialContext: dialerOf(t), Protocols: new(http.Protocols), HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 1024}}
 	transport.Protocols.SetUnencryptedHTTP2(true)
 	t.Cleanup(transport.CloseIdleConnections)
 	ctx, info := connect.NewClientContext(t.Context())

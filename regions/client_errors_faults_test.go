@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/internal/testkit"
 )
 
 // R59
@@ -29,8 +30,8 @@ func TestOnlyLongDeadlinesRaiseAlarms(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := startNode(t, "n1")
-			n.store.beforeSet = hang
-			n.store.beforeCount = func(context.Context) error {
+			n.store.BeforeSet = testkit.Hang
+			n.store.BeforeCount = func(context.Context) error {
 				<-t.Context().Done()
 				return nil
 			}

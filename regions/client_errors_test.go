@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/internal/testkit"
 	"likewise/storage"
 )
 
@@ -28,11 +29,11 @@ func jsonRequests(procedure, message string, rest rawRequest) []rawRequest {
 // R59
 func TestForwardedWriteRaisesAlarmOnlyForDatabaseFaults(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
-	c.home.store.beforeSet = func(ctx context.Context, set storage.Set) error {
+	c := startCluster(t, oneRegion)
+	c.home.store.BeforeSet = func(ctx context.Context, set storage.Set) error {
 		switch set.Desired {
 		case storage.Like:
-			return hang(ctx, set)
+			return testkit.Hang(ctx, set)
 		case storage.Dislike:
 			return storage.ErrOutcomeUnknown // a lost COMMIT
 		default:
@@ -49,10 +50,10 @@ func TestForwardedWriteRaisesAlarmOnlyForDatabaseFaults(t *testing.T) {
 
 	// On an overloaded machine, the timeout can expire before the write reaches the home node.
 	var late answer
-	before := c.home.store.sets.Load()
+	before := c.home.store.Sets.Load()
 	for range 10 {
 		late = send("LIKE", "0.85")
-		if c.home.store.sets.Load() > before {
+		if c.home.store.Sets.Load() > before {
 			break
 		}
 	}
@@ -87,13 +88,13 @@ func TestSlowBodyRaisesNoAlarm(t *testing.T) {
 func TestConsistencyTokenFromTheFutureGetsStrongRead(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
-	n.store.standby = &fakeStandby{lag: time.Second}
+	n.store.Follower = &testkit.Follower{Lag: time.Second}
 	token := formatToken(time.Now().AddDate(100, 0, 0))
 	for i, r := range jsonRequests(likewisev1connect.ReactionServiceGetCountsProcedure, `{"videoId":"cat","consistencyToken":"`+token+`"}`,
 		rawRequest{method: http.MethodGet, target: "/v1/videos/cat/reaction-counts?consistencyToken=" + token}) {
-		n.store.db.set(storage.Set{Video: "cat", User: storage.UserID(fmt.Sprint("user", i)), Desired: storage.Like})
+		n.store.DB.Set(storage.Set{Video: "cat", User: storage.UserID(fmt.Sprint("user", i)), Desired: storage.Like})
 		require.Regexp(t, fmt.Sprintf(`"likes": ?"%d".*"WRITER"`, i+1), r.serve(n.front.Handler).Body.String())
-		require.EqualValues(t, i+1, n.store.asked[storage.Primary].Load())
+		require.EqualValues(t, i+1, n.store.CountsFrom[storage.Primary].Load())
 	}
 	requireNoAlarm(t, n)
 }

@@ -11,6 +11,7 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/internal/testkit"
 	"likewise/storage"
 )
 
@@ -103,10 +104,14 @@ func TestConditions(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
 	seen := make(chan storage.Set, 1)
-	n.store.beforeSet = func(_ context.Context, set storage.Set) error { seen <- set; return nil }
+	n.store.BeforeSet = func(_ context.Context, set storage.Set) error { seen <- set; return nil }
 	for call, do := range writeCalls() {
 		for name, c := range conditions() {
 			t.Run(call+", "+name, func(t *testing.T) { // one after another: they share what was seen
+				n.store.DB = testkit.NewDatabase()
+				if c.version != nil {
+					n.store.DB.PutState("cat", "alice", storage.State{Version: *c.version})
+				}
 				var options []connect.ClientOption
 				for header, values := range c.header {
 					for _, value := range values {
@@ -168,7 +173,7 @@ func TestTheETagIsTheVersion(t *testing.T) {
 				return err
 			}))
 
-			n.store.beforeSet = func(context.Context, storage.Set) error {
+			n.store.BeforeSet = func(context.Context, storage.Set) error {
 				return &storage.VersionMismatchError{Current: storage.State{Reaction: storage.Dislike, Version: 3}}
 			}
 			_, err := alice.SetReaction(t.Context(), like("cat"))

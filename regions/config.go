@@ -103,6 +103,9 @@ type PeersConfig struct {
 	// TLS holds from end to end. nil: none. The environment is not consulted.
 	Proxy *url.URL
 
+	// Dial opens connections to other nodes, or to Proxy. nil: TCP.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+
 	// HopTimeout bounds one call to another node. Default 1 s.
 	HopTimeout time.Duration
 }

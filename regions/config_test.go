@@ -10,13 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/regions/auth"
+	"likewise/regions/internal/testkit"
 )
 
 func containsLine(text, line string) bool { return slices.Contains(strings.Split(text, "\n"), line) }
 
 func TestConfigNamesWhatToChange(t *testing.T) {
 	t.Parallel()
-	peers := newTestCA(t).peersConfig(t)
+	peers := peersConfig(t, testkit.NewCA(t))
 	good := Config{Node: "n1", Region: "here", Auth: auth.Config{Secret: testSecret}, Peers: peers}
 	require.NoError(t, good.Validate())
 	for field, spoil := range map[string]func(*Config){
@@ -53,7 +54,7 @@ func TestNewSaysWhatItCannotOpen(t *testing.T) {
 	t.Parallel()
 	taken := startNode(t, "n1")
 	cfg := Config{Node: "n2", Region: "here", Listen: taken.FrontAddr(), Auth: auth.Config{Secret: testSecret}}
-	_, err := New(cfg, Deps{Store: taken.store, Routes: taken.routes, Clock: taken.store.clock})
+	_, err := New(cfg, Deps{Store: taken.store, Routes: taken.routes, Clock: taken.store.Clock})
 	require.ErrorContains(t, err, "Listen ")
 	_, err = New(cfg, Deps{})
 	require.ErrorContains(t, err, "Store, Routes and Clock")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/regions/internal/testkit"
 	"likewise/storage"
 )
 
@@ -21,7 +22,7 @@ func TestAClockThatSeemsAheadHoldsUpNobody(t *testing.T) {
 			t.Helper()
 			inFollowedCache(t, 200*time.Millisecond, func(t *testing.T, c cacheBundle) {
 				after(time.Second)
-				c.clock.Observe(databaseTime().Add(ahead))
+				c.clock.Observe(testkit.DatabaseTime().Add(ahead))
 				test(t, c)
 			})
 		}
@@ -43,15 +44,15 @@ func TestAClockThatSeemsAheadHoldsUpNobody(t *testing.T) {
 					got, err := ask(t, c, video, c.defaultBound())
 					require.NoError(t, err)
 					require.Equal(t, storage.Primary, got.side)
-					require.Equal(t, databaseTime(), got.snapshotTime, "what the writer says")
+					require.Equal(t, testkit.DatabaseTime(), got.snapshotTime, "what the writer says")
 				}
-				require.EqualValues(t, 4, c.store.asked[storage.Primary].Load())
+				require.EqualValues(t, 4, c.store.CountsFrom[storage.Primary].Load())
 				for range 10 { // and from the cache
 					after(100 * time.Millisecond)
 					_, err := ask(t, c, "v0", c.defaultBound())
 					require.NoError(t, err)
 				}
-				require.LessOrEqual(t, c.store.asked[storage.Primary].Load(), int64(8), "it is loaded anew behind them")
+				require.LessOrEqual(t, c.store.CountsFrom[storage.Primary].Load(), int64(8), "it is loaded anew behind them")
 			})
 		})
 
@@ -75,7 +76,7 @@ func TestAClockThatSeemsAheadHoldsUpNobody(t *testing.T) {
 					_, err := ask(t, c, video, within(time.Second))
 					var stale *staleCountsError
 					require.ErrorAs(t, err, &stale)
-					require.EqualValues(t, i+1, c.store.asked[storage.Primary].Load())
+					require.EqualValues(t, i+1, c.store.CountsFrom[storage.Primary].Load())
 				}
 			})
 		})
@@ -97,9 +98,9 @@ func TestAClockThatSeemsAheadHoldsUpNobody(t *testing.T) {
 			t.Parallel()
 			inAheadCache(t, func(t *testing.T, c cacheBundle) {
 				for i, video := range videoIDs(4) {
-					_, err := ask(t, c, video, c.since(databaseTime().Add(ahead)))
+					_, err := ask(t, c, video, c.since(testkit.DatabaseTime().Add(ahead)))
 					require.NoError(t, err)
-					require.EqualValues(t, i+1, c.store.asked[storage.Primary].Load())
+					require.EqualValues(t, i+1, c.store.CountsFrom[storage.Primary].Load())
 				}
 			})
 		})
@@ -113,7 +114,7 @@ func TestWhatWasCachedBeforeAClockWasSetBackGivesWay(t *testing.T) {
 			t.Parallel()
 			inCache(t, func(t *testing.T, c cacheBundle) {
 				c.like("a")
-				before := c.store.db.countShards("v")
+				before := c.store.DB.CountShards("v")
 				before.AsOf = before.AsOf.Add(back)
 				c.clock.Observe(before.AsOf)
 				e := c.entry("v")
@@ -125,7 +126,7 @@ func TestWhatWasCachedBeforeAClockWasSetBackGivesWay(t *testing.T) {
 					began := time.Now()
 					got := c.mustGet(t, c.defaultBound())
 					require.EqualValues(t, 2+i, got.likes)
-					require.Equal(t, databaseTime(), got.snapshotTime)
+					require.Equal(t, testkit.DatabaseTime(), got.snapshotTime)
 					require.Zero(t, time.Since(began))
 				}
 			})
@@ -140,7 +141,7 @@ func TestAnAsOfOfTheWriterThatGoesBackALittleIsNotBelieved(t *testing.T) {
 		c.like("a")
 		first := c.mustGet(t, c.defaultBound())
 		c.rest()
-		c.store.writerLag = 5 * time.Second
+		c.store.PrimaryLag = 5 * time.Second
 		after(3500 * time.Millisecond)
 		for range 3 {
 			got := c.mustGet(t, c.defaultBound())
@@ -161,7 +162,7 @@ func TestTheWriterIsWaitedForAsLongAsItsClocksMayDiffer(t *testing.T) {
 			t.Parallel()
 			inFollowedCache(t, time.Minute, func(t *testing.T, cache cacheBundle) {
 				after(2 * time.Minute)
-				cache.store.writerLag = c.lag
+				cache.store.PrimaryLag = c.lag
 				cache.meet(t)
 				after(time.Microsecond)
 				began := time.Now()
@@ -177,7 +178,7 @@ func TestTheWriterIsWaitedForAsLongAsItsClocksMayDiffer(t *testing.T) {
 // the database's clock says by then.
 func TestAVideoThatIsTakenAwayWhileTheClockWasSetBackIsNotShown(t *testing.T) {
 	t.Parallel()
-	now := databaseTime()
+	now := testkit.DatabaseTime()
 	e := &countEntry{video: "cat"}
 	f, _ := e.begin(storage.Primary, time.Now())
 	e.finish(f, storage.CountShards{AsOf: now, Source: storage.Primary, Video: storage.VideoActive}, time.Now())

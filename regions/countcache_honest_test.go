@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/regions/internal/testkit"
 	"likewise/storage"
 )
 
@@ -116,10 +117,10 @@ func TestAnswersAreHonestInAnyWeather(t *testing.T) {
 			inFollowedCache(t, 200*time.Millisecond, func(t *testing.T, c cacheBundle) {
 				s := &season{cacheBundle: c}
 				c.rest()
-				c.store.standby.beat = 100 * time.Millisecond
+				c.store.Follower.Heartbeat = 100 * time.Millisecond
 				c.rest()
-				c.store.writerLag = time.Duration(seed%3) * 300 * time.Millisecond
-				c.store.standby.fails, c.store.beforeCount = s.follower.check, s.writer.check
+				c.store.PrimaryLag = time.Duration(seed%3) * 300 * time.Millisecond
+				c.store.Follower.BeforeCount, c.store.BeforeCount = s.follower.check, s.writer.check
 				s.pass(t, rand.New(rand.NewPCG(seed, 1)))
 				for kind := range s.answers {
 					require.NotZero(t, s.answers[kind].Load(), "kind %d", kind)
@@ -142,14 +143,14 @@ func (s *season) pass(t *testing.T, rng *rand.Rand) {
 			s.writer.change(rng)
 		case 2:
 			lags := []time.Duration{0, 0, 500 * time.Millisecond, 3 * time.Second, 90 * time.Second}
-			s.store.standby.more.Store(int64(lags[rng.IntN(len(lags))]))
+			s.store.Follower.ExtraLag.Store(int64(lags[rng.IntN(len(lags))]))
 		case 3, 4, 5:
 			s.write(rng)
 		default:
 			own := rand.New(rand.NewPCG(rng.Uint64(), 2))
 			readers.Go(func() { s.read(t, own) })
 		}
-		s.clock.Observe(databaseTime()) // as the heartbeat does
+		s.clock.Observe(testkit.DatabaseTime()) // as the heartbeat does
 		after(time.Duration(rng.Int64N(int64(120 * time.Millisecond))))
 	}
 	readers.Wait()

@@ -7,13 +7,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/regions/internal/testkit"
 	"likewise/storage"
 )
 
 // restore replaces the counter shard of the video "v", and gives the database a new identity.
 func (c cacheBundle) restore(identity string, likes int64) {
-	c.store.db.put("v", storage.CounterShard{Likes: likes, Rev: likes})
-	c.store.identity.Store(identity)
+	c.store.DB.PutShards("v", storage.CounterShard{Likes: likes, Rev: likes})
+	c.store.SetIdentity(identity)
 }
 
 // R46
@@ -32,8 +33,8 @@ func TestNewIdentityRepeatsRunningLoad(t *testing.T) {
 	t.Parallel()
 	inCache(t, func(t *testing.T, c cacheBundle) {
 		c.restore("old", 7)
-		c.store.standby = &fakeStandby{fails: func(context.Context) error { return errDatabaseDown }}
-		c.store.afterCount = func(context.Context) error {
+		c.store.Follower = &testkit.Follower{BeforeCount: func(context.Context) error { return testkit.ErrDatabaseDown }}
+		c.store.AfterCount = func(context.Context) error {
 			c.restore("new", 3)
 			return nil
 		}
@@ -52,7 +53,7 @@ func TestCounterShardOfOtherIdentityIsIgnored(t *testing.T) {
 			included bool
 		}{{"old", 3, false}, {"new", 8, true}} {
 			result, err := resultFromPeer(resultToPeer(storage.Result{
-				Identity: want.identity, CommittedAt: databaseTime().Add(-time.Second), Shard: &storage.CounterShard{Likes: 8, Rev: 8},
+				Identity: want.identity, CommittedAt: testkit.DatabaseTime().Add(-time.Second), Shard: &storage.CounterShard{Likes: 8, Rev: 8},
 			}))
 			require.NoError(t, err)
 			_, ok := c.countsForReply(t.Context(), "v", result)

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"likewise/regions/internal/testkit"
 	"likewise/storage"
 )
 
@@ -27,16 +28,16 @@ func videoIDs(n int) []storage.VideoID {
 // likeAll gives video i as many likes as i.
 func (c cacheBundle) likeAll(videos []storage.VideoID) {
 	for i, video := range videos {
-		c.store.db.put(video, storage.CounterShard{Likes: int64(i), Rev: 1})
+		c.store.DB.PutShards(video, storage.CounterShard{Likes: int64(i), Rev: 1})
 	}
 }
 
-func (c cacheBundle) countBatches() []int { return c.store.batches.of(&c.store.batches.counts) }
+func (c cacheBundle) countBatches() []int { return c.store.CountBatches() }
 
 // slowly makes each load take 100 ms after its snapshot.
 func (c cacheBundle) slowly() {
 	c.rest()
-	c.store.afterCount = func(context.Context) error { time.Sleep(100 * time.Millisecond); return nil } //nolint:forbidigo // in a bubble
+	c.store.AfterCount = func(context.Context) error { time.Sleep(100 * time.Millisecond); return nil } //nolint:forbidigo // in a bubble
 }
 
 func requireLikes(t *testing.T, want int64, o outcome[snapshot]) {
@@ -65,7 +66,7 @@ func TestABatchReadsTheDatabaseOnceForAllThatIsMissing(t *testing.T) {
 				requireLikes(t, int64(i), got)
 			}
 		}
-		require.EqualValues(t, 2, c.store.counts.Load())
+		require.EqualValues(t, 2, c.store.Counts.Load())
 		require.Equal(t, []int{99}, c.countBatches())
 
 		after(331 * time.Millisecond)
@@ -90,7 +91,7 @@ func TestABatchAndASingleCallShareLoads(t *testing.T) {
 				requireLikes(t, int64(i), got)
 			}
 			require.Equal(t, []int{2}, c.countBatches())
-			require.EqualValues(t, 2, c.store.counts.Load())
+			require.EqualValues(t, 2, c.store.Counts.Load())
 		})
 	})
 
@@ -116,7 +117,7 @@ func TestABatchAndASingleCallShareLoads(t *testing.T) {
 			synctest.Wait()
 			leave()
 			calls.Wait()
-			require.EqualValues(t, 1, c.store.counts.Load())
+			require.EqualValues(t, 1, c.store.Counts.Load())
 		})
 	})
 }
@@ -140,7 +141,7 @@ func TestABatchThatJoinedTooOldLoadsLoadsOnceMore(t *testing.T) {
 func TestBatchWithFutureTokenReadsOnce(t *testing.T) {
 	t.Parallel()
 	inCache(t, func(t *testing.T, c cacheBundle) {
-		for _, got := range c.getMany(t.Context(), videoIDs(5), bound{maxAge: time.Hour, after: databaseTime().Add(time.Hour)}) {
+		for _, got := range c.getMany(t.Context(), videoIDs(5), bound{maxAge: time.Hour, after: testkit.DatabaseTime().Add(time.Hour)}) {
 			require.NoError(t, got.err)
 		}
 		require.Equal(t, []int{5}, c.countBatches())
@@ -154,7 +155,7 @@ func TestALoadThatFailsFailsItsOwnIDs(t *testing.T) {
 		c.likeAll(videos)
 		c.getMany(t.Context(), videos[:2], c.defaultBound())
 		c.rest()
-		c.store.beforeCount = func(context.Context) error { return errDatabaseDown }
+		c.store.BeforeCount = func(context.Context) error { return testkit.ErrDatabaseDown }
 		after(3 * time.Second) // the first two are older than the default, and better than nothing
 		got := c.getMany(t.Context(), videos, c.defaultBound())
 		requireLikes(t, 0, got[0])
@@ -162,11 +163,11 @@ func TestALoadThatFailsFailsItsOwnIDs(t *testing.T) {
 		for _, failed := range got[2:] {
 			var stale *staleCountsError
 			require.ErrorAs(t, failed.err, &stale)
-			require.ErrorIs(t, failed.err, errDatabaseDown)
+			require.ErrorIs(t, failed.err, testkit.ErrDatabaseDown)
 		}
 
 		c.rest()
-		c.store.beforeCount = nil
+		c.store.BeforeCount = nil
 		requireLikes(t, 3, c.getMany(t.Context(), videos, c.defaultBound())[3])
 	})
 }
@@ -175,11 +176,11 @@ func TestALoadThatPanicsFailsItsCallersAlone(t *testing.T) {
 	t.Parallel()
 	inCache(t, func(t *testing.T, c cacheBundle) {
 		c.rest()
-		c.store.beforeCount = func(context.Context) error { panic("a row that cannot be") }
+		c.store.BeforeCount = func(context.Context) error { panic("a row that cannot be") }
 		_, err := c.get(t.Context(), "v", c.defaultBound())
 		require.ErrorIs(t, err, errPanicked)
 		c.rest()
-		c.store.beforeCount = nil
+		c.store.BeforeCount = nil
 		c.mustGet(t, c.defaultBound())
 	})
 }
@@ -191,7 +192,7 @@ func TestABatchEndsInTimeWithWhatIsThere(t *testing.T) {
 		c.likeAll(videos)
 		c.getMany(t.Context(), videos[:1], c.defaultBound()) // known
 		c.rest()
-		c.store.beforeCount = func(ctx context.Context) error { <-ctx.Done(); return context.Cause(ctx) }
+		c.store.BeforeCount = func(ctx context.Context) error { <-ctx.Done(); return context.Cause(ctx) }
 		after(3 * time.Second)
 		began := time.Now()
 		ctx, cancel := context.WithTimeoutCause(t.Context(), 200*time.Millisecond, errBatchTimeout)
@@ -213,7 +214,7 @@ func TestABatchThatHasAnOlderAnswerWaitsBriefly(t *testing.T) {
 		c.likeAll(videos)
 		c.getMany(t.Context(), videos, c.defaultBound())
 		c.rest()
-		c.store.beforeCount = func(ctx context.Context) error { <-ctx.Done(); return context.Cause(ctx) }
+		c.store.BeforeCount = func(ctx context.Context) error { <-ctx.Done(); return context.Cause(ctx) }
 		after(3 * time.Second)
 		began := time.Now()
 		for i, got := range c.getMany(t.Context(), videos, c.defaultBound()) {
@@ -229,7 +230,7 @@ func TestABatchThatHasAnOlderAnswerWaitsBriefly(t *testing.T) {
 func (c cacheBundle) reading(t *testing.T, moment, takes time.Duration) (reads, most int64) {
 	t.Helper()
 	var running, peak atomic.Int64
-	c.store.beforeCount = func(context.Context) error {
+	c.store.BeforeCount = func(context.Context) error {
 		peak.Store(max(peak.Load(), running.Add(1)))
 		after(takes)
 		running.Add(-1)
@@ -246,7 +247,7 @@ func (c cacheBundle) reading(t *testing.T, moment, takes time.Duration) (reads, 
 		after(moment)
 	}
 	calls.Wait()
-	return c.store.counts.Load(), peak.Load()
+	return c.store.Counts.Load(), peak.Load()
 }
 
 // Loads that come while the database is read share the next read of it.
@@ -281,7 +282,7 @@ func TestALoadLeavesSoon(t *testing.T) {
 		require.Zero(t, time.Since(began), "nothing is read: it leaves at once")
 
 		c.rest()
-		c.store.beforeCount = func(context.Context) error { time.Sleep(far); return nil } //nolint:forbidigo // in a bubble
+		c.store.BeforeCount = func(context.Context) error { time.Sleep(far); return nil } //nolint:forbidigo // in a bubble
 		after(minBatchDelay)
 		c.warm(t.Context(), "first")
 		began = time.Now()
@@ -294,7 +295,7 @@ func TestALoadLeavesSoon(t *testing.T) {
 // latencyOf returns how long a read of uncached videos takes if its query takes the given time.
 func (c cacheBundle) latencyOf(t *testing.T, query time.Duration, videos ...storage.VideoID) time.Duration {
 	t.Helper()
-	c.store.beforeCount = func(context.Context) error { time.Sleep(query); return nil } //nolint:forbidigo // in a bubble
+	c.store.BeforeCount = func(context.Context) error { time.Sleep(query); return nil } //nolint:forbidigo // in a bubble
 	began := time.Now()
 	for _, got := range c.getMany(t.Context(), videos, c.defaultBound()) {
 		require.NoError(t, got.err)
@@ -319,7 +320,7 @@ func TestBatchDelayFollowsTheLastQueryDuration(t *testing.T) {
 			inCache(t, func(t *testing.T, c cacheBundle) {
 				c.latencyOf(t, tc.lastQuery, "first")
 				require.Equal(t, tc.lastQuery, c.latencyOf(t, tc.lastQuery, "lone"), "a lone load does not wait")
-				c.store.beforeCount = func(context.Context) error { time.Sleep(slow); return nil } //nolint:forbidigo // in a bubble
+				c.store.BeforeCount = func(context.Context) error { time.Sleep(slow); return nil } //nolint:forbidigo // in a bubble
 				c.warm(t.Context(), "in-flight")
 				c.warm(t.Context(), "starts-the-timer")
 				synctest.Wait()
@@ -334,12 +335,12 @@ func TestLoadsThatWaitedTooLongAreNotRead(t *testing.T) {
 	t.Parallel()
 	inCache(t, func(t *testing.T, c cacheBundle) {
 		c.rest()
-		c.store.beforeCount = hanging
+		c.store.BeforeCount = hanging
 		for _, video := range videoIDs(3 * c.cfg.Loads * maxBatch) {
 			c.warm(t.Context(), video)
 		}
 		after(4 * c.cfg.LoadTimeout)
-		require.EqualValues(t, c.cfg.Loads+1, c.store.counts.Load(), "as many as run at once, and one that left as its time ended")
+		require.EqualValues(t, c.cfg.Loads+1, c.store.Counts.Load(), "as many as run at once, and one that left as its time ended")
 		require.Empty(t, c.loading)
 	})
 }
@@ -375,7 +376,7 @@ func TestAVideoThatIsDeletedWhileItIsCached(t *testing.T) {
 		t.Parallel()
 		inCache(t, func(t *testing.T, c cacheBundle) {
 			c.warmUp(t)
-			c.store.db.setVideo("v", storage.VideoDeleted)
+			c.store.DB.SetVideoState("v", storage.VideoDeleted)
 			c.mustGet(t, c.defaultBound())
 			after(3 * time.Second)
 			_, err := c.get(t.Context(), "v", c.defaultBound())
@@ -393,13 +394,13 @@ func TestAVideoThatIsDeletedWhileItIsCached(t *testing.T) {
 		inCache(t, func(t *testing.T, c cacheBundle) {
 			c.warmUp(t)
 			after(time.Millisecond)
-			change := c.store.db.setVideo("v", storage.VideoDeleted)
+			change := c.store.DB.SetVideoState("v", storage.VideoDeleted)
 			c.renew(t.Context(), "v", change.CommittedAt, time.Now())
 			_, err := c.get(t.Context(), "v", c.defaultBound())
 			requireDeleted(t, err)
 
 			after(time.Millisecond)
-			change = c.store.db.setVideo("v", storage.VideoActive)
+			change = c.store.DB.SetVideoState("v", storage.VideoActive)
 			c.renew(t.Context(), "v", change.CommittedAt, time.Now())
 			require.EqualValues(t, 2, c.mustGet(t, c.defaultBound()).likes)
 		})
@@ -411,7 +412,7 @@ func TestAVideoThatIsDeletedWhileItIsCached(t *testing.T) {
 			c.slowly()
 			c.warm(t.Context(), "v")
 			after(50 * time.Millisecond) // its snapshot is taken
-			change := c.store.db.setVideo("v", storage.VideoDeleted)
+			change := c.store.DB.SetVideoState("v", storage.VideoDeleted)
 			c.renew(t.Context(), "v", change.CommittedAt, time.Now())
 			_, err := c.get(t.Context(), "v", c.defaultBound())
 			requireDeleted(t, err)
@@ -424,8 +425,8 @@ func TestAVideoThatIsDeletedWhileItIsCached(t *testing.T) {
 			c.warmUp(t)
 			after(time.Millisecond)
 			c.rest()
-			c.store.beforeCount = func(context.Context) error { return errDatabaseDown }
-			c.renew(t.Context(), "v", databaseTime(), time.Now())
+			c.store.BeforeCount = func(context.Context) error { return testkit.ErrDatabaseDown }
+			c.renew(t.Context(), "v", testkit.DatabaseTime(), time.Now())
 			_, err := c.get(t.Context(), "v", c.defaultBound())
 			var stale *staleCountsError
 			require.ErrorAs(t, err, &stale)
@@ -436,7 +437,7 @@ func TestAVideoThatIsDeletedWhileItIsCached(t *testing.T) {
 		t.Parallel()
 		inCache(t, func(t *testing.T, c cacheBundle) {
 			result := c.like("a")
-			c.store.db.setVideo("v", storage.VideoDeleted)
+			c.store.DB.SetVideoState("v", storage.VideoDeleted)
 			_, ok := c.countsForReply(t.Context(), "v", result)
 			require.False(t, ok)
 			_, ok = c.countsForReply(t.Context(), "v", result)
@@ -448,7 +449,7 @@ func TestAVideoThatIsDeletedWhileItIsCached(t *testing.T) {
 func TestASaturatedCountIsNoticed(t *testing.T) {
 	t.Parallel()
 	inCache(t, func(t *testing.T, c cacheBundle) {
-		c.store.db.put("v", storage.CounterShard{Slot: 1, Likes: 1<<63 - 1, Rev: 1}, storage.CounterShard{Slot: 2, Likes: 1, Dislikes: 1, Rev: 1})
+		c.store.DB.PutShards("v", storage.CounterShard{Slot: 1, Likes: 1<<63 - 1, Rev: 1}, storage.CounterShard{Slot: 2, Likes: 1, Dislikes: 1, Rev: 1})
 		got := c.mustGet(t, c.defaultBound())
 		require.EqualValues(t, 1<<63-1, got.likes)
 		require.EqualValues(t, 1, got.dislikes)

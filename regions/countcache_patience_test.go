@@ -22,7 +22,7 @@ func TestAShortDeadlineIsSharedOut(t *testing.T) {
 			c.warmUp(t)
 			after(5 * time.Second)
 			c.rest()
-			c.store.beforeCount = hanging
+			c.store.BeforeCount = hanging
 			ctx, cancel := context.WithTimeout(t.Context(), deadline)
 			defer cancel()
 			_, err := c.get(ctx, "v", c.defaultBound())
@@ -36,7 +36,7 @@ func TestAShortDeadlineIsSharedOut(t *testing.T) {
 		t.Parallel()
 		inFollowedCache(t, 0, func(t *testing.T, c cacheBundle) {
 			c.rest()
-			c.store.standby.fails = hanging
+			c.store.Follower.BeforeCount = hanging
 			ctx, cancel := context.WithTimeout(t.Context(), deadline)
 			defer cancel()
 			got, err := c.get(ctx, "v", c.defaultBound())

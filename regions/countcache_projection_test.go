@@ -13,7 +13,7 @@ import (
 func TestBoundedReadWaitsForProjection(t *testing.T) {
 	t.Parallel()
 	inCache(t, func(t *testing.T, c cacheBundle) {
-		c.store.projectionLag = 700 * time.Millisecond
+		c.store.ProjectionLag = 700 * time.Millisecond
 		for _, boundOf := range []func(written time.Time) bound{
 			func(time.Time) bound { return bound{demanded: true} },
 			func(written time.Time) bound { return bound{maxAge: time.Hour, after: written} },
@@ -33,13 +33,13 @@ func TestBoundedReadWaitsForProjection(t *testing.T) {
 func TestPausedProjectionRefusesBoundsAndServesTrueAsOf(t *testing.T) {
 	t.Parallel()
 	inCache(t, func(t *testing.T, c cacheBundle) {
-		c.store.projectionLag = time.Hour
+		c.store.ProjectionLag = time.Hour
 		written, began := c.like("a"), time.Now()
 		for range 10 {
 			shown := countsToProto(c.mustGet(t, c.defaultBound()))
 			require.WithinDuration(t, written.CommittedAt.Add(-time.Hour), shown.GetAsOf().AsTime(), time.Second)
 		}
-		require.EqualValues(t, 1, c.store.counts.Load(), "the cache still serves")
+		require.EqualValues(t, 1, c.store.Counts.Load(), "the cache still serves")
 		for _, b := range []bound{{demanded: true, maxAge: time.Minute}, {maxAge: time.Second, after: written.CommittedAt}} {
 			_, err := c.get(t.Context(), "v", b)
 			require.ErrorIs(t, err, errProjectionLags)

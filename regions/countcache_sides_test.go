@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"likewise/regions/internal/testkit"
 	"likewise/storage"
 )
 
@@ -20,8 +21,8 @@ import (
 func inFollowedCache(t *testing.T, lag time.Duration, test func(t *testing.T, c cacheBundle)) {
 	t.Helper()
 	inCache(t, func(t *testing.T, c cacheBundle) {
-		c.store.standby = &fakeStandby{lag: lag}
-		c.clock.Observe(databaseTime())
+		c.store.Follower = &testkit.Follower{Lag: lag}
+		c.clock.Observe(testkit.DatabaseTime())
 		test(t, c)
 	})
 }
@@ -32,15 +33,15 @@ func (c cacheBundle) meet(t *testing.T) {
 	for _, side := range []storage.Source{storage.Follower, storage.Primary} {
 		c.load(t.Context(), side, &countEntry{video: "any"})
 		synctest.Wait()
-		c.store.asked[side].Store(0)
+		c.store.CountsFrom[side].Store(0)
 	}
 }
 
 func (c cacheBundle) requireAsked(t *testing.T, follower, writer int) {
 	t.Helper()
 	synctest.Wait()
-	require.EqualValues(t, follower, c.store.asked[storage.Follower].Load(), "loads from the follower")
-	require.EqualValues(t, writer, c.store.asked[storage.Primary].Load(), "loads from the writer")
+	require.EqualValues(t, follower, c.store.CountsFrom[storage.Follower].Load(), "loads from the follower")
+	require.EqualValues(t, writer, c.store.CountsFrom[storage.Primary].Load(), "loads from the writer")
 }
 
 func (c cacheBundle) requireStale(t *testing.T, b bound) {
@@ -57,7 +58,7 @@ func (c cacheBundle) assertSide(t *testing.T, want storage.Source, b bound) {
 	_ = assert.NoError(t, err) && assert.Equal(t, want, got.side)
 }
 
-func down(context.Context) error { return errDatabaseDown }
+func down(context.Context) error { return testkit.ErrDatabaseDown }
 
 func hanging(ctx context.Context) error { <-ctx.Done(); return context.Cause(ctx) }
 
@@ -153,7 +154,7 @@ func TestABoundIsMetByWhoeverIsFirst(t *testing.T) {
 			after(10 * time.Second)
 			c.meet(t)
 			c.rest()
-			c.store.standby.lag = 5 * time.Second
+			c.store.Follower.Lag = 5 * time.Second
 			require.Equal(t, storage.Primary, c.mustGet(t, within(time.Second)).side)
 			c.requireAsked(t, 1, 1)
 		})
@@ -164,7 +165,7 @@ func TestABoundIsMetByWhoeverIsFirst(t *testing.T) {
 		inFollowedCache(t, 5*time.Second, func(t *testing.T, c cacheBundle) {
 			const offset = 800 * time.Millisecond // also one above the usual wait
 			c.rest()
-			c.store.writerLag = offset
+			c.store.PrimaryLag = offset
 			for i := range 2 { // with and without knowing it before
 				after(10 * time.Second)
 				written := c.like(storage.UserID(fmt.Sprint("u", time.Now().UnixMilli())))
@@ -184,7 +185,7 @@ func TestABoundIsMetByWhoeverIsFirst(t *testing.T) {
 			after(time.Second)
 			c.meet(t)
 			c.rest()
-			c.store.beforeCount = down
+			c.store.BeforeCount = down
 			c.requireStale(t, c.since(written.CommittedAt))
 			c.requireStale(t, within(time.Second))
 			require.InDelta(t, 1, testutil.ToFloat64(c.metrics.counts.WithLabelValues(unmet, "none", "age")), 0)
@@ -211,7 +212,7 @@ func TestCallersWithAStrictBoundShareTheWriter(t *testing.T) {
 			})
 		}
 		calls.Wait()
-		require.LessOrEqual(t, c.store.asked[storage.Primary].Load(), int64(5), "over 300 ms, with loads of 100 ms")
+		require.LessOrEqual(t, c.store.CountsFrom[storage.Primary].Load(), int64(5), "over 300 ms, with loads of 100 ms")
 	})
 }
 
@@ -225,7 +226,7 @@ func TestTheLoadsOfTheTwoSidesDoNotMeet(t *testing.T) {
 			c.meet(t)
 			release := make(chan struct{})
 			c.rest()
-			c.store.standby.fails = func(context.Context) error { <-release; return nil }
+			c.store.Follower.BeforeCount = func(context.Context) error { <-release; return nil }
 			c.like("a")
 			c.warm(t.Context(), "v")
 			synctest.Wait()
@@ -249,9 +250,9 @@ func TestTheLoadsOfTheTwoSidesDoNotMeet(t *testing.T) {
 			c.meet(t)
 			release := make(chan struct{})
 			c.rest()
-			c.store.standby.fails = func(context.Context) error { <-release; return nil }
+			c.store.Follower.BeforeCount = func(context.Context) error { <-release; return nil }
 			c.rest()
-			c.store.beforeCount = down
+			c.store.BeforeCount = down
 			var calls sync.WaitGroup
 			calls.Go(func() { c.assertSide(t, storage.Follower, c.defaultBound()) })
 			synctest.Wait()
@@ -266,7 +267,7 @@ func TestTheLoadsOfTheTwoSidesDoNotMeet(t *testing.T) {
 		inFollowedCache(t, time.Second, func(t *testing.T, c cacheBundle) {
 			release := make(chan struct{})
 			c.rest()
-			c.store.standby.fails = func(context.Context) error { <-release; return nil }
+			c.store.Follower.BeforeCount = func(context.Context) error { <-release; return nil }
 			e := c.entry("v")
 			c.load(t.Context(), storage.Follower, e)
 			c.load(t.Context(), storage.Primary, e)
@@ -327,7 +328,7 @@ func TestAgesAreOfTheDatabase(t *testing.T) {
 	t.Run("and nobody believes a follower while the database's time is unknown", func(t *testing.T) {
 		t.Parallel()
 		inCache(t, func(t *testing.T, c cacheBundle) {
-			c.store.standby = &fakeStandby{lag: time.Hour}
+			c.store.Follower = &testkit.Follower{Lag: time.Hour}
 			require.Equal(t, storage.Primary, c.mustGet(t, c.defaultBound()).side)
 		})
 	})
@@ -367,7 +368,7 @@ func TestAChangeOfStateIsSeenAtOnceWhereTheFollowerLags(t *testing.T) {
 					c.mustGet(t, c.defaultBound())
 				}
 				after(time.Millisecond)
-				change := c.store.db.setVideo("v", storage.VideoDeleted)
+				change := c.store.DB.SetVideoState("v", storage.VideoDeleted)
 				after(time.Millisecond)
 				c.renew(t.Context(), "v", change.CommittedAt, time.Now())
 				for range 10 {

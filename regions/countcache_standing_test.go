@@ -24,7 +24,7 @@ func TestALaggingFollowerBeatsAWriterThatFails(t *testing.T) {
 			after(30 * time.Second)
 			c.meet(t)
 			c.rest()
-			c.store.beforeCount = down
+			c.store.BeforeCount = down
 			for range 5 {
 				got := c.mustGet(t, c.defaultBound())
 				require.Equal(t, storage.Follower, got.side)
@@ -42,7 +42,7 @@ func TestALaggingFollowerBeatsAWriterThatFails(t *testing.T) {
 			after(5 * time.Minute)
 			c.meet(t)
 			c.rest()
-			c.store.beforeCount = down
+			c.store.BeforeCount = down
 			c.requireStale(t, c.defaultBound())
 		})
 	})
@@ -53,7 +53,7 @@ func TestALaggingFollowerBeatsAWriterThatFails(t *testing.T) {
 			after(30 * time.Second)
 			c.meet(t)
 			c.rest()
-			c.store.beforeCount = hanging
+			c.store.BeforeCount = hanging
 			began := time.Now()
 			c.mustGet(t, c.defaultBound())
 			require.Equal(t, c.cfg.LoadTimeout, time.Since(began), "the first finds out")
@@ -76,16 +76,16 @@ func TestAFollowerThatFailsIsPassedOver(t *testing.T) {
 		t.Parallel()
 		inFollowedCache(t, 0, func(t *testing.T, c cacheBundle) {
 			c.rest()
-			c.store.standby.fails = down
+			c.store.Follower.BeforeCount = down
 			for i := range 1000 {
 				got, err := c.get(t.Context(), storage.VideoID(fmt.Sprint("v", i)), c.defaultBound())
 				require.NoError(t, err)
 				require.Equal(t, storage.Primary, got.side)
 				after(time.Millisecond)
 			}
-			require.LessOrEqual(t, c.store.asked[storage.Follower].Load(), int64(5), "in a second")
-			require.GreaterOrEqual(t, c.store.asked[storage.Follower].Load(), int64(3))
-			require.EqualValues(t, 1000, c.store.asked[storage.Primary].Load())
+			require.LessOrEqual(t, c.store.CountsFrom[storage.Follower].Load(), int64(5), "in a second")
+			require.GreaterOrEqual(t, c.store.CountsFrom[storage.Follower].Load(), int64(3))
+			require.EqualValues(t, 1000, c.store.CountsFrom[storage.Primary].Load())
 		})
 	})
 
@@ -93,7 +93,7 @@ func TestAFollowerThatFailsIsPassedOver(t *testing.T) {
 		t.Parallel()
 		inFollowedCache(t, 0, func(t *testing.T, c cacheBundle) {
 			c.rest()
-			c.store.standby.fails = hanging
+			c.store.Follower.BeforeCount = hanging
 			began := time.Now()
 			require.Equal(t, storage.Primary, c.mustGet(t, c.defaultBound()).side)
 			require.Equal(t, c.cfg.LoadTimeout/2, time.Since(began))
@@ -113,10 +113,10 @@ func TestAFollowerThatFailsIsPassedOver(t *testing.T) {
 		inFollowedCache(t, 100*time.Millisecond, func(t *testing.T, c cacheBundle) {
 			after(time.Second)
 			c.rest()
-			c.store.standby.fails = down
+			c.store.Follower.BeforeCount = down
 			c.mustGet(t, c.defaultBound())
 			c.rest()
-			c.store.standby.fails = nil
+			c.store.Follower.BeforeCount = nil
 			for range 4 { // by those who look on, within a second
 				after(250 * time.Millisecond)
 				c.mustGet(t, c.defaultBound())
@@ -133,7 +133,7 @@ func TestAFollowerThatFailsIsPassedOver(t *testing.T) {
 			c.meet(t)
 			require.Equal(t, storage.Primary, c.mustGet(t, c.defaultBound()).side)
 			c.rest()
-			c.store.standby.lag = 100 * time.Millisecond
+			c.store.Follower.Lag = 100 * time.Millisecond
 			for range 5 {
 				after(250 * time.Millisecond)
 				c.mustGet(t, c.defaultBound())
@@ -146,7 +146,7 @@ func TestAFollowerThatFailsIsPassedOver(t *testing.T) {
 		t.Parallel()
 		inFollowedCache(t, 0, func(t *testing.T, c cacheBundle) {
 			c.rest()
-			c.store.standby.fails = func(context.Context) error { panic("a row that cannot be") }
+			c.store.Follower.BeforeCount = func(context.Context) error { panic("a row that cannot be") }
 			require.Equal(t, storage.Primary, c.mustGet(t, c.defaultBound()).side)
 			require.False(t, c.standings[storage.Follower].read().failed)
 		})
@@ -159,7 +159,7 @@ func TestWhoJoinsAFollowerThatTurnsOutToLagGoesOn(t *testing.T) {
 		after(20 * time.Second)
 		release := make(chan struct{})
 		c.rest()
-		c.store.standby.fails = func(context.Context) error { <-release; return nil }
+		c.store.Follower.BeforeCount = func(context.Context) error { <-release; return nil }
 		c.warm(t.Context(), "v")
 		after(time.Millisecond)
 		var calls sync.WaitGroup

@@ -2,7 +2,6 @@ package regions
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"sync"
@@ -13,23 +12,22 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"likewise/regions/internal/testkit"
 	"likewise/storage"
 )
-
-var errDatabaseDown = errors.New("connect to 10.0.0.1:5432: connection refused")
 
 // cacheBundle is a cache over a fake database, in a bubble whose time the test
 // moves.
 type cacheBundle struct {
 	*countCache
-	store *fakeStore
+	store *testkit.Store
 }
 
 func inCache(t *testing.T, test func(t *testing.T, c cacheBundle)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		store := newFakeStore()
-		cache, err := newCountCache(store, store.clock, CountsConfig{}.withDefaults(), newMetrics())
+		store := testkit.NewStore()
+		cache, err := newCountCache(store, store.Clock, CountsConfig{}.withDefaults(), newMetrics())
 		require.NoError(t, err)
 		test(t, cacheBundle{countCache: cache, store: store})
 		cache.close()
@@ -39,7 +37,7 @@ func inCache(t *testing.T, test func(t *testing.T, c cacheBundle)) {
 func (c cacheBundle) like(users ...storage.UserID) storage.Result {
 	var result storage.Result
 	for _, user := range users {
-		result = c.store.db.set(storage.Set{Slot: slotOf("v", user), Video: "v", User: user, Desired: storage.Like})
+		result = c.store.DB.Set(storage.Set{Slot: slotOf("v", user), Video: "v", User: user, Desired: storage.Like})
 	}
 	return result
 }
@@ -77,7 +75,7 @@ func TestManyCallersShareOneLoad(t *testing.T) {
 		c.like("a")
 		release := make(chan struct{})
 		c.rest()
-		c.store.beforeCount = func(context.Context) error { <-release; return nil }
+		c.store.BeforeCount = func(context.Context) error { <-release; return nil }
 
 		first, leave := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
@@ -97,7 +95,7 @@ func TestManyCallersShareOneLoad(t *testing.T) {
 		synctest.Wait()
 		close(release)
 		wg.Wait()
-		require.EqualValues(t, 1, c.store.counts.Load())
+		require.EqualValues(t, 1, c.store.Counts.Load())
 	})
 }
 
@@ -108,13 +106,13 @@ func TestAnAnswerThatIsDueIsGivenAndLoadedAnew(t *testing.T) {
 		after(269 * time.Millisecond)
 		require.EqualValues(t, 1, c.mustGet(t, c.defaultBound()).likes)
 		synctest.Wait()
-		require.EqualValues(t, 1, c.store.counts.Load(), "not due yet, whatever the jitter")
+		require.EqualValues(t, 1, c.store.Counts.Load(), "not due yet, whatever the jitter")
 
 		after(62 * time.Millisecond)
 		require.EqualValues(t, 1, c.mustGet(t, c.defaultBound()).likes, "at once")
 		synctest.Wait()
 		require.EqualValues(t, 2, c.mustGet(t, c.defaultBound()).likes, "loaded behind it")
-		require.EqualValues(t, 2, c.store.counts.Load())
+		require.EqualValues(t, 2, c.store.Counts.Load())
 	})
 }
 
@@ -135,15 +133,15 @@ func TestAnOldAnswerBeatsNoneUpToALimit(t *testing.T) {
 		inCache(t, func(t *testing.T, c cacheBundle) {
 			loaded := c.warmUp(t)
 			c.rest()
-			c.store.beforeCount = func(context.Context) error { return errDatabaseDown }
+			c.store.BeforeCount = func(context.Context) error { return testkit.ErrDatabaseDown }
 			after(59 * time.Second)
 			got := c.mustGet(t, c.defaultBound())
 			require.EqualValues(t, 1, got.likes)
 			require.Equal(t, loaded.snapshotTime, got.snapshotTime)
 
-			loads := c.store.counts.Load()
+			loads := c.store.Counts.Load()
 			c.mustGet(t, c.defaultBound())
-			require.Equal(t, loads, c.store.counts.Load(), "not every caller tries a database that is down")
+			require.Equal(t, loads, c.store.Counts.Load(), "not every caller tries a database that is down")
 
 			after(2 * time.Second)
 			_, err := c.get(t.Context(), "v", c.defaultBound())
@@ -157,7 +155,7 @@ func TestAnOldAnswerBeatsNoneUpToALimit(t *testing.T) {
 		inCache(t, func(t *testing.T, c cacheBundle) {
 			c.warmUp(t)
 			c.rest()
-			c.store.beforeCount = func(ctx context.Context) error { <-ctx.Done(); return context.Cause(ctx) }
+			c.store.BeforeCount = func(ctx context.Context) error { <-ctx.Done(); return context.Cause(ctx) }
 			after(3 * time.Second)
 			began := time.Now()
 			require.EqualValues(t, 1, c.mustGet(t, c.defaultBound()).likes)
@@ -170,7 +168,7 @@ func TestAnOldAnswerBeatsNoneUpToALimit(t *testing.T) {
 		inCache(t, func(t *testing.T, c cacheBundle) {
 			c.warmUp(t)
 			c.rest()
-			c.store.beforeCount = func(context.Context) error { return errDatabaseDown }
+			c.store.BeforeCount = func(context.Context) error { return testkit.ErrDatabaseDown }
 			after(3 * time.Second)
 			_, err := c.get(t.Context(), "v", bound{maxAge: 2 * time.Second, demanded: true})
 			var stale *staleCountsError
@@ -184,11 +182,11 @@ func TestErrorsAreNotKept(t *testing.T) {
 	inCache(t, func(t *testing.T, c cacheBundle) {
 		c.like("a")
 		c.rest()
-		c.store.beforeCount = func(context.Context) error { return errDatabaseDown }
+		c.store.BeforeCount = func(context.Context) error { return testkit.ErrDatabaseDown }
 		_, err := c.get(t.Context(), "v", c.defaultBound())
 		require.Error(t, err)
 		c.rest()
-		c.store.beforeCount = nil
+		c.store.BeforeCount = nil
 		require.EqualValues(t, 1, c.mustGet(t, c.defaultBound()).likes)
 	})
 }
@@ -204,13 +202,13 @@ func TestALoadUnderWayMayBeTooOldForWhoJoinsIt(t *testing.T) {
 			inCache(t, func(t *testing.T, c cacheBundle) {
 				c.like("a")
 				c.rest()
-				c.store.afterCount = func(context.Context) error { time.Sleep(100 * time.Millisecond); return nil } //nolint:forbidigo // in a bubble
+				c.store.AfterCount = func(context.Context) error { time.Sleep(100 * time.Millisecond); return nil } //nolint:forbidigo // in a bubble
 				c.warm(t.Context(), "v")
 				after(50 * time.Millisecond) // its snapshot is taken
 				result := c.like("b")
 				got := c.mustGet(t, b(result.CommittedAt))
 				require.EqualValues(t, 2, got.likes)
-				require.EqualValues(t, 2, c.store.counts.Load())
+				require.EqualValues(t, 2, c.store.Counts.Load())
 			})
 		})
 	}
@@ -225,7 +223,7 @@ func TestBounds(t *testing.T) {
 			c.warmUp(t)
 			after(200 * time.Millisecond)
 			require.EqualValues(t, 1, c.mustGet(t, bound{maxAge: time.Second, demanded: true}).likes)
-			require.EqualValues(t, 1, c.store.counts.Load())
+			require.EqualValues(t, 1, c.store.Counts.Load())
 		})
 	})
 
@@ -241,7 +239,7 @@ func TestBounds(t *testing.T) {
 	t.Run("a token from the future gets a strong read at once", func(t *testing.T) {
 		t.Parallel()
 		inCache(t, func(t *testing.T, c cacheBundle) {
-			for i, token := range []time.Time{databaseTime().Add(100 * time.Millisecond), databaseTime().Add(time.Hour), time.UnixMicro(math.MaxInt64)} {
+			for i, token := range []time.Time{testkit.DatabaseTime().Add(100 * time.Millisecond), testkit.DatabaseTime().Add(time.Hour), time.UnixMicro(math.MaxInt64)} {
 				after(time.Microsecond)
 				c.like(storage.UserID(fmt.Sprint("user", i)))
 				began := time.Now()
@@ -254,7 +252,7 @@ func TestBounds(t *testing.T) {
 	t.Run("a clock of this node that runs ahead makes no load too old", func(t *testing.T) {
 		t.Parallel()
 		inCache(t, func(t *testing.T, c cacheBundle) {
-			c.clock.Observe(databaseTime().Add(15 * time.Millisecond))
+			c.clock.Observe(testkit.DatabaseTime().Add(15 * time.Millisecond))
 			c.mustGet(t, bound{demanded: true})
 		})
 	})
@@ -293,7 +291,7 @@ func TestTheReplyToAWriteIncludesIt(t *testing.T) {
 		inCache(t, func(t *testing.T, c cacheBundle) {
 			c.like("a", "b")
 			c.rest()
-			c.store.afterCount = func(context.Context) error { time.Sleep(20 * time.Millisecond); return nil } //nolint:forbidigo // in a bubble
+			c.store.AfterCount = func(context.Context) error { time.Sleep(20 * time.Millisecond); return nil } //nolint:forbidigo // in a bubble
 			c.warm(t.Context(), "v")
 			after(10 * time.Millisecond)
 			result := c.like("c")
@@ -320,7 +318,7 @@ func TestTheReplyToAWriteIncludesIt(t *testing.T) {
 		t.Parallel()
 		inCache(t, func(t *testing.T, c cacheBundle) {
 			c.rest()
-			c.store.beforeCount = func(ctx context.Context) error { <-ctx.Done(); return context.Cause(ctx) }
+			c.store.BeforeCount = func(ctx context.Context) error { <-ctx.Done(); return context.Cause(ctx) }
 			began := time.Now()
 			_, ok := c.countsForReply(t.Context(), "v", c.like("a"))
 			require.False(t, ok)
@@ -332,8 +330,8 @@ func TestTheReplyToAWriteIncludesIt(t *testing.T) {
 func TestTheCacheIsBounded(t *testing.T) {
 	t.Parallel()
 	cfg := CountsConfig{Videos: 50}.withDefaults()
-	store := newFakeStore()
-	c, err := newCountCache(store, store.clock, cfg, newMetrics())
+	store := testkit.NewStore()
+	c, err := newCountCache(store, store.Clock, cfg, newMetrics())
 	require.NoError(t, err)
 	t.Cleanup(c.close)
 	for i := range 1000 {
@@ -351,19 +349,19 @@ func TestAnEvictedEntryStillHasOneLoad(t *testing.T) {
 	inCache(t, func(t *testing.T, c cacheBundle) {
 		c.like("a")
 		c.rest()
-		c.store.afterCount = func(context.Context) error { time.Sleep(time.Millisecond); return nil } //nolint:forbidigo // in a bubble
+		c.store.AfterCount = func(context.Context) error { time.Sleep(time.Millisecond); return nil } //nolint:forbidigo // in a bubble
 		c.warm(t.Context(), "v")
 		c.entries.Invalidate("v")
 		c.learn("v", c.like("b"))
 		require.EqualValues(t, 2, c.mustGet(t, c.defaultBound()).likes)
-		require.EqualValues(t, 1, c.store.counts.Load())
+		require.EqualValues(t, 1, c.store.Counts.Load())
 	})
 }
 
 func TestAClosedCacheLoadsNothing(t *testing.T) {
 	t.Parallel()
-	store := newFakeStore()
-	c, err := newCountCache(store, store.clock, CountsConfig{}.withDefaults(), newMetrics())
+	store := testkit.NewStore()
+	c, err := newCountCache(store, store.Clock, CountsConfig{}.withDefaults(), newMetrics())
 	require.NoError(t, err)
 	c.close()
 	_, err = c.get(t.Context(), "v", c.defaultBound())

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/internal/testkit"
 )
 
 // followed gives a node a standby, and the database's time. By default its counts
@@ -16,8 +17,8 @@ import (
 func followed(lag time.Duration) nodeOption {
 	return func(cfg *Config, deps *Deps) {
 		cfg.Counts.MaxAge, cfg.Counts.MaxStale = time.Hour, time.Hour
-		deps.Store.(*fakeStore).standby = &fakeStandby{lag: lag} //nolint:forcetypeassert // as startNode makes it
-		deps.Clock.Observe(databaseTime())
+		deps.Store.(*testkit.Store).Follower = &testkit.Follower{Lag: lag} //nolint:forcetypeassert // as startNode makes it
+		deps.Clock.Observe(testkit.DatabaseTime())
 	}
 }
 
@@ -67,7 +68,7 @@ func TestRepliesSayWhoAnswered(t *testing.T) {
 		require.Contains(t, metrics, line)
 	}
 
-	n.store.down.Store(true)
+	n.store.Down.Store(true)
 	_, err = alice.GetCounts(t.Context(), &likewisev1.GetCountsRequest{VideoId: "cow", MaxStaleness: durationpb.New(0)})
 	require.NotNil(t, detailOf[*likewisev1.RetryAfter](t, requireCode(t, connect.CodeUnavailable, err)))
 }

@@ -19,7 +19,7 @@ import (
 // node is dead.
 func TestTimeIsKeptForTheAnswer(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
+	c := startCluster(t, oneRegion)
 	var left [2]time.Duration
 	record := func(at *time.Duration) func(context.Context, storage.Set) error {
 		return func(ctx context.Context, _ storage.Set) error {
@@ -28,7 +28,7 @@ func TestTimeIsKeptForTheAnswer(t *testing.T) {
 			return context.DeadlineExceeded
 		}
 	}
-	c.home.store.beforeSet = record(&left[0])
+	c.home.store.BeforeSet = record(&left[0])
 	for range 2 {
 		_, err := c.set(t, like("cat"))
 		require.NoError(t, err, "it says that it did nothing, and another serves")
@@ -38,7 +38,7 @@ func TestTimeIsKeptForTheAnswer(t *testing.T) {
 	require.Zero(t, c.front.router.health.count(), "it answers")
 
 	n := startNode(t, "n1")
-	n.store.beforeSet = record(&left[1])
+	n.store.BeforeSet = record(&left[1])
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
 	_, err := n.as(t, "alice").SetReaction(ctx, like("cat"))

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/regions/auth"
+	"likewise/regions/internal/testkit"
 )
 
 // R44: who calls a node that starts is refused, which says that nobody saw the
@@ -22,7 +23,7 @@ func TestANodeThatStartsRefusesWhoCalls(t *testing.T) {
 	require.ErrorIs(t, err, syscall.EADDRINUSE, "the address is taken all the same: %v", other)
 	n, err := New(Config{
 		Node: "n1", Region: "here", Listener: front, Auth: auth.Config{Secret: testSecret}, Peers: peersAt(t, peers),
-	}, Deps{Store: newFakeStore(), Routes: startNode(t, "n2").routes, Clock: newFakeStore().clock})
+	}, Deps{Store: testkit.NewStore(), Routes: startNode(t, "n2").routes, Clock: testkit.NewStore().Clock})
 	require.NoError(t, err)
 	defer n.Close()
 	require.ErrorIs(t, dialled(n.FrontAddr()), syscall.ECONNREFUSED)
@@ -72,7 +73,7 @@ func held(t *testing.T) (l net.Listener) {
 
 func peersAt(t *testing.T, l net.Listener) *PeersConfig {
 	t.Helper()
-	cfg := newTestCA(t).peersConfig(t)
+	cfg := peersConfig(t, testkit.NewCA(t))
 	cfg.Listener = l
 	return cfg
 }

@@ -13,6 +13,7 @@ import (
 	peerv1 "likewise/proto/likewise/peer/v1"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/internal/testkit"
 	"likewise/storage"
 )
 
@@ -27,18 +28,18 @@ type slowNode struct {
 
 func startSlowNode(t *testing.T, options ...nodeOption) slowNode {
 	t.Helper()
-	ca := newTestCA(t)
+	ca := testkit.NewCA(t)
 	s := slowNode{
 		announced: make(chan struct{}), finish: make(chan struct{}),
 		user: make(chan error, 1), peer: make(chan error, 1),
 	}
 	options = append([]nodeOption{func(cfg *Config, deps *Deps) {
-		cfg.Peers, cfg.DrainTimeout = ca.peersConfig(t), 10*time.Second
+		cfg.Peers, cfg.DrainTimeout = peersConfig(t, ca), 10*time.Second
 		deps.AnnounceLeaving = func(context.Context) error { close(s.announced); return nil }
 	}}, options...)
 	s.node = startNode(t, "n1", options...)
 	began := make(chan struct{}, 3)
-	s.store.beforeSet = func(context.Context, storage.Set) error {
+	s.store.BeforeSet = func(context.Context, storage.Set) error {
 		began <- struct{}{}
 		<-s.finish
 		return nil
@@ -71,7 +72,7 @@ func refuses(addr string) bool {
 
 func TestWhileDraining(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Peers = newTestCA(t).peersConfig(t) })
+	s := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Peers = peersConfig(t, testkit.NewCA(t)) })
 	s.FailHealthChecks()
 	s.parting.Store(true)
 	s.leaving.Store(true)
@@ -104,7 +105,9 @@ func TestDrainIsBounded(t *testing.T) {
 // R44
 func TestDrainAnswersPeerThatIsStillConnecting(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Peers, cfg.DrainTimeout = newTestCA(t).peersConfig(t), time.Minute })
+	s := startNode(t, "n1", func(cfg *Config, _ *Deps) {
+		cfg.Peers, cfg.DrainTimeout = peersConfig(t, testkit.NewCA(t)), time.Minute
+	})
 	conn, err := net.Dial("tcp", s.PeerAddr())
 	require.NoError(t, err)
 	defer conn.Close()
@@ -144,7 +147,7 @@ func TestCallersWhoLeaveAreNoTrouble(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
 	began := make(chan struct{})
-	n.store.beforeGet = func(ctx context.Context) error { close(began); <-ctx.Done(); return context.Cause(ctx) }
+	n.store.BeforeGet = func(ctx context.Context) error { close(began); <-ctx.Done(); return context.Cause(ctx) }
 	ctx, leave := context.WithCancel(t.Context())
 	go func() {
 		<-began

@@ -25,9 +25,7 @@ func TestSlowBodies(t *testing.T) {
 	require.Contains(t, got, "504")
 	require.Contains(t, got, "the body did not arrive in time")
 
-	transport := &http.Transport{Protocols: new(http.Protocols)}
-	transport.Protocols.SetUnencryptedHTTP2(true)
-	defer transport.CloseIdleConnections()
+	transport := newH2CTransport(t)
 	slow, end := io.Pipe()
 	t.Cleanup(func() { _ = end.Close() })
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, n.url("/v1/videos/cat/reaction"), slow)
@@ -42,7 +40,7 @@ func TestSlowBodies(t *testing.T) {
 func TestCallersWhoDoNotRead(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Deadline, cfg.MaxDeadline = 50*time.Millisecond, 100*time.Millisecond })
-	conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", n.FrontAddr())
+	conn, err := dialerOf(t)(t.Context(), "tcp", n.FrontAddr())
 	require.NoError(t, err)
 	defer conn.Close()
 	buffer, ok := conn.(*net.TCPConn)

@@ -26,13 +26,14 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/internal/testkit"
 	"likewise/storage"
 )
 
 // exchange sends bytes and returns all that comes back.
 func exchange(t *testing.T, n *node, request string) string {
 	t.Helper()
-	conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", n.FrontAddr())
+	conn, err := dialerOf(t)(t.Context(), "tcp", n.FrontAddr())
 	require.NoError(t, err)
 	defer conn.Close()
 	require.NoError(t, conn.SetDeadline(time.Now().Add(20*time.Second)))
@@ -54,7 +55,7 @@ func TestRefusalsBeforeTheInterceptors(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
 	token := "Bearer " + mint(t, "alice")
-	t.Cleanup(func() { require.Zero(t, n.store.sets.Load()) })
+	t.Cleanup(func() { require.Zero(t, n.store.Sets.Load()) })
 	large := `{"videoId":"` + strings.Repeat("a", maxBody) + `"}`
 	for name, c := range map[string]struct {
 		method, path, body string
@@ -171,7 +172,7 @@ func TestRefusalsOverGRPC(t *testing.T) {
 	require.Equal(t, codes.InvalidArgument, said.Code())
 	require.Contains(t, said.Message(), "field number 9")
 
-	require.Zero(t, n.store.sets.Load())
+	require.Zero(t, n.store.Sets.Load())
 }
 
 // The limits count what is in a message, not in its envelope.
@@ -194,7 +195,7 @@ func TestEnvelopes(t *testing.T) {
 			require.NoError(t, err)
 			req.Header.Set("Content-Type", "application/grpc-web+json")
 			req.Header.Set("Authorization", "Bearer "+mint(t, "alice"))
-			resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Do(req)
+			resp, err := (&http.Client{Transport: &http.Transport{DialContext: dialerOf(t), DisableKeepAlives: true}}).Do(req)
 			require.NoError(t, err)
 			defer resp.Body.Close()
 			body, err := io.ReadAll(resp.Body)
@@ -202,7 +203,7 @@ func TestEnvelopes(t *testing.T) {
 			said := resp.Header.Get("Grpc-Status") + resp.Header.Get("Grpc-Message") + string(body)
 			require.NotContains(t, strings.ToLower(said), "grpc-status: 0")
 			require.Contains(t, said, c.says)
-			require.Zero(t, n.store.sets.Load())
+			require.Zero(t, n.store.Sets.Load())
 		})
 	}
 }
@@ -326,11 +327,11 @@ func TestOriginsAreChecked(t *testing.T) {
 
 func TestTLS(t *testing.T) {
 	t.Parallel()
-	authority := newTestCA(t)
-	cert, key := authority.issue(t, "front.example")
+	authority := testkit.NewCA(t)
+	cert, key := authority.Issue(t, "front.example")
 	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.HTTP.TLSCert, cfg.HTTP.TLSKey = cert, key })
 	pool := x509.NewCertPool()
-	require.True(t, pool.AppendCertsFromPEM(authority.pem))
+	require.True(t, pool.AppendCertsFromPEM(authority.PEM))
 	for _, proto := range []string{"HTTP/1.1", "HTTP/2.0"} {
 		t.Run(proto, func(t *testing.T) {
 			t.Parallel()
@@ -381,12 +382,12 @@ func TestAHalfClosedCallerHearsOfItsWrite(t *testing.T) {
 			t.Parallel()
 			n := startNode(t, "n1")
 			begun := make(chan struct{})
-			n.store.beforeSet = func(ctx context.Context, _ storage.Set) error {
+			n.store.BeforeSet = func(ctx context.Context, _ storage.Set) error {
 				close(begun)
 				<-ctx.Done()
 				return c.fails
 			}
-			conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", n.FrontAddr())
+			conn, err := dialerOf(t)(t.Context(), "tcp", n.FrontAddr())
 			require.NoError(t, err)
 			defer conn.Close()
 			const body = `{"videoId":"cat","reaction":"LIKE"}`

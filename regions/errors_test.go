@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"testing"
 	"time"
@@ -185,7 +184,7 @@ func TestAStateThatOnlyAnotherNodeKnows(t *testing.T) {
 func TestAFailureIsLoggedOnceAndWhole(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
-	n.store.beforeSet = func(context.Context, storage.Set) error { return &storage.UnavailableError{Cause: errDriver} }
+	n.store.BeforeSet = func(context.Context, storage.Set) error { return &storage.UnavailableError{Cause: errDriver} }
 	_, err := n.as(t, "alice").SetReaction(t.Context(), like("cat"))
 	requireOnlyCode(t, connect.CodeUnavailable, err)
 	logged := n.logs.FilterMessage("call failed").All()
@@ -198,10 +197,10 @@ func TestAFailureIsLoggedOnceAndWhole(t *testing.T) {
 func TestARefusalForLoadIsCheap(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
-	n.store.beforeSet = func(context.Context, storage.Set) error {
+	n.store.BeforeSet = func(context.Context, storage.Set) error {
 		return &storage.OverloadedError{RetryAfter: 1500 * time.Millisecond}
 	}
-	conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", n.FrontAddr())
+	conn, err := dialerOf(t)(t.Context(), "tcp", n.FrontAddr())
 	require.NoError(t, err)
 	defer conn.Close()
 	require.NoError(t, conn.SetDeadline(time.Now().Add(20*time.Second)))

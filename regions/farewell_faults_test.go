@@ -24,7 +24,7 @@ func TestACallThatCrossesTheFarewellIsAnswered(t *testing.T) {
 	t.Parallel()
 	s := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.DrainTimeout = 20 * time.Second })
 	var sets atomic.Int64
-	s.store.beforeSet = func(context.Context, storage.Set) error { sets.Add(1); return nil }
+	s.store.BeforeSet = func(context.Context, storage.Set) error { sets.Add(1); return nil }
 	conn, err := net.Dial("tcp", s.FrontAddr())
 	require.NoError(t, err)
 	defer conn.Close()

@@ -12,6 +12,7 @@ import (
 
 	peerv1 "likewise/proto/likewise/peer/v1"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/internal/testkit"
 	"likewise/routing"
 	"likewise/storage"
 )
@@ -27,34 +28,12 @@ type world struct {
 
 func startWorld(t *testing.T, options ...nodeOption) world {
 	t.Helper()
-	ca := newTestCA(t)
-	regions := []routing.Region{"here", "near", "far"}
-	w := world{nodes: make(map[routing.Region][]*node), home: make(map[string]routing.Region)}
-	var entries []routing.Node
-	for _, region := range regions {
-		for i := range 2 {
-			if region == "here" && i > 0 {
-				continue
-			}
-			n := startNode(t, fmt.Sprintf("%s%d", region, i), append([]nodeOption{func(cfg *Config, _ *Deps) {
-				cfg.Region, cfg.Peers = region, ca.peersConfig(t)
-				cfg.Peers.HopTimeout, cfg.Deadline = patientHop, 5*patientHop
-			}}, options...)...)
-			w.nodes[region] = append(w.nodes[region], n)
-			entries = append(entries, n.routingNode())
-		}
+	c := startCluster(t, []routing.Region{"here", "near", "near", "far", "far"}, options...)
+	w := world{front: c.front, nodes: make(map[routing.Region][]*node), home: make(map[string]routing.Region)}
+	for _, n := range c.nodes {
+		w.nodes[n.cfg.Region] = append(w.nodes[n.cfg.Region], n)
 	}
-	w.front = w.nodes["here"][0]
-	m := routing.NewMap(worldTopology(t, 1), entries)
-	for _, n := range w.all() {
-		n.store.db = w.front.store.db
-		n.routes.m.Store(m)
-	}
-	t.Cleanup(func() { // before they stop: a server gives an idle connection a second to go
-		for _, n := range w.all() {
-			n.peers.close()
-		}
-	})
+	m := c.front.routes.Map()
 	for i := range 30 {
 		video := fmt.Sprint("video", i)
 		w.videos = append(w.videos, video)
@@ -82,7 +61,7 @@ func (w world) all() []*node {
 func (w world) likeSome() {
 	for i, video := range w.videos {
 		if i%3 == 0 {
-			w.front.store.db.set(storage.Set{Video: storage.VideoID(video), User: "alice", Desired: storage.Like})
+			w.front.store.DB.Set(storage.Set{Video: storage.VideoID(video), User: "alice", Desired: storage.Like})
 		}
 	}
 }
@@ -103,7 +82,7 @@ func (w world) requireAll(t *testing.T, outcomes []*likewisev1.ReactionOutcome) 
 	t.Helper()
 	for _, o := range outcomes {
 		require.Nil(t, o.GetError(), "%s, at home %s", o.GetVideoId(), w.home[o.GetVideoId()])
-		state := w.front.store.db.state(storage.VideoID(o.GetVideoId()), "alice")
+		state := w.front.store.DB.State(storage.VideoID(o.GetVideoId()), "alice")
 		require.Equal(t, reactionToProto(state.Reaction), o.GetState().GetReaction())
 		require.Equal(t, state.Version, o.GetState().GetVersion())
 	}
@@ -128,7 +107,7 @@ func (w world) requireFailed(t *testing.T, region routing.Region, code connect.C
 func (w world) gets(region routing.Region) int64 {
 	var gets int64
 	for _, n := range w.nodes[region] {
-		gets += n.store.gets.Load()
+		gets += n.store.Gets.Load()
 	}
 	return gets
 }
@@ -141,7 +120,7 @@ func (w world) requireGets(t *testing.T, here, near, far int64) {
 // fail makes every node of a region do something before it reads.
 func (w world) fail(region routing.Region, before func(context.Context) error) {
 	for _, n := range w.nodes[region] {
-		n.store.beforeGet = before
+		n.store.BeforeGet = before
 	}
 }
 
@@ -156,7 +135,7 @@ func TestABatchOfReactionsAsksEachRegionOnce(t *testing.T) {
 	twice := append(append([]string{}, w.videos...), w.videos[3], w.videos[3], w.videos[0])
 	w.requireAll(t, w.batch(t, twice...))
 	w.requireGets(t, 2, 2, 2)
-	require.Equal(t, w.front.store.batches.of(&w.front.store.batches.gets)[0], w.front.store.batches.of(&w.front.store.batches.gets)[1],
+	require.Equal(t, w.front.store.GetBatches()[0], w.front.store.GetBatches()[1],
 		"one that occurs twice is read once")
 
 	one := w.videos[0]
@@ -198,7 +177,7 @@ func TestABatchOfReactionsGoesAroundTrouble(t *testing.T) {
 		w.likeSome()
 		require.NoError(t, w.nodes["near"][0].stop())
 		w.requireAll(t, w.batch(t, w.videos...))
-		require.EqualValues(t, 1, w.nodes["near"][1].store.gets.Load())
+		require.EqualValues(t, 1, w.nodes["near"][1].store.Gets.Load())
 		require.EqualValues(t, 1, w.gets("far"))
 	})
 
@@ -241,10 +220,10 @@ func TestABatchOfReactionsGoesAroundTrouble(t *testing.T) {
 		w := startWorld(t)
 		newer := routing.NewMap(worldTopology(t, 2), w.front.routes.Map().Nodes())
 		for _, n := range w.nodes["near"] {
-			n.routes.m.Store(newer)
+			n.routes.Set(newer)
 		}
 		routes := &refreshingRoutes{newer: newer}
-		routes.m.Store(w.front.routes.Map())
+		routes.Set(w.front.routes.Map())
 		w.front.router.routes = routes
 		w.requireAll(t, w.batch(t, w.videos...))
 		w.requireGets(t, 1, 1, 1)
@@ -254,7 +233,7 @@ func TestABatchOfReactionsGoesAroundTrouble(t *testing.T) {
 		t.Parallel()
 		w := startWorld(t)
 		for _, n := range w.nodes["near"] {
-			n.routes.m.Store(routing.NewMap(worldTopology(t, 2), nil))
+			n.routes.Set(routing.NewMap(worldTopology(t, 2), nil))
 		}
 		w.requireAll(t, w.batch(t, w.videos...))
 		require.Zero(t, w.gets("near"))
@@ -303,7 +282,7 @@ func TestABatchOfReactionsWhoseOwnRegionFails(t *testing.T) {
 func TestABatchOfReactionsSurvivesAPanic(t *testing.T) {
 	t.Parallel()
 	w := startWorld(t)
-	w.front.store.beforeGet = func(context.Context) error { panic("a row that cannot be") }
+	w.front.store.BeforeGet = func(context.Context) error { panic("a row that cannot be") }
 	w.requireFailed(t, "here", connect.CodeInternal, w.batch(t, w.videos...))
 	r := *w.front.router
 	r.peers = nil // so that this node reads for the others, too
@@ -338,7 +317,7 @@ func TestABatchOfReactionsToDeletedVideos(t *testing.T) {
 	w.likeSome()
 	for _, region := range []routing.Region{"here", "near"} {
 		video := w.anyIn(t, region)
-		w.front.store.db.setVideo(storage.VideoID(video), storage.VideoDeleted)
+		w.front.store.DB.SetVideoState(storage.VideoID(video), storage.VideoDeleted)
 		_, single := w.front.as(t, "alice").GetReaction(t.Context(), &likewisev1.GetReactionRequest{VideoId: video})
 		detailOf[*likewisev1.VideoNotActive](t, requireCode(t, connect.CodeNotFound, single))
 		for _, o := range w.batch(t, w.videos...) {
@@ -366,8 +345,8 @@ func requireSameError(t *testing.T, single error, item *likewisev1.ItemError) {
 
 func TestWhatANodeSendsInABatchIsCheckedAgain(t *testing.T) {
 	t.Parallel()
-	ca := newTestCA(t)
-	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Peers = ca.peersConfig(t) })
+	ca := testkit.NewCA(t)
+	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Peers = peersConfig(t, ca) })
 	t.Cleanup(n.peers.close) // before it stops: a server gives an idle connection a second to go
 	client := n.peers.to(n.routingNode())
 	for name, req := range map[string]*peerv1.BatchGetRequest{
@@ -383,7 +362,7 @@ func TestWhatANodeSendsInABatchIsCheckedAgain(t *testing.T) {
 			requireOnlyCode(t, connect.CodeInvalidArgument, err)
 		})
 	}
-	require.Zero(t, n.store.gets.Load())
+	require.Zero(t, n.store.Gets.Load())
 }
 
 func TestANodeThatAnswersAnotherBatchIsNotBelieved(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 func TestThroughAProxy(t *testing.T) {
 	t.Parallel()
 	proxy := startProxy(t)
-	c := startCluster(t, func(cfg *Config, _ *Deps) { cfg.Peers.Proxy = proxy.url })
+	c := startCluster(t, oneRegion, func(cfg *Config, _ *Deps) { cfg.Peers.Proxy = proxy.url })
 	_, err := c.set(t, like("cat"))
 	require.NoError(t, err)
 	require.EqualValues(t, 1, proxy.connects.Load())

@@ -13,53 +13,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/internal/testkit"
 	"likewise/routing"
 	"likewise/storage"
 )
-
-// cluster is nodes with mutual TLS between them and one database behind them.
-// Users call the front node; the route of home's slot leads to home first, then
-// to second, then to front.
-type cluster struct {
-	front, home, second *node
-	user                storage.UserID
-}
-
-// patientHop is more than a first call takes on a machine that has much to do.
-const patientHop = 4 * time.Second
-
-func startCluster(t *testing.T, options ...nodeOption) cluster {
-	t.Helper()
-	ca := newTestCA(t)
-	nodes := make(map[string]*node)
-	var entries []routing.Node
-	for _, name := range []string{"a", "b", "c"} {
-		options := append([]nodeOption{func(cfg *Config, _ *Deps) {
-			cfg.Peers = ca.peersConfig(t)
-			cfg.Peers.HopTimeout, cfg.Deadline, cfg.DrainTimeout = patientHop, 5*patientHop, 10*time.Second
-		}}, options...)
-		nodes[name] = startNode(t, name, options...)
-		entries = append(entries, nodes[name].routingNode())
-	}
-	m := routing.NewMap(topology(t, 1), entries)
-	c := cluster{}
-	for i := 0; c.user == ""; i++ { // a user whose route ends at "a"
-		user := storage.UserID(fmt.Sprint("user", i))
-		if route := m.Route(routing.Slot(slotOf("cat", user))); route[2].Name == "a" {
-			c = cluster{user: user, home: nodes[route[0].Name], second: nodes[route[1].Name], front: nodes["a"]}
-		}
-	}
-	for _, n := range nodes {
-		n.store.db = c.home.store.db
-		n.routes.m.Store(m)
-	}
-	t.Cleanup(func() { // before they stop: a server gives an idle connection a second to go
-		for _, n := range nodes {
-			n.peers.close()
-		}
-	})
-	return c
-}
 
 func (c cluster) set(t *testing.T, req *likewisev1.SetReactionRequest) (*likewisev1.SetReactionResponse, error) {
 	t.Helper()
@@ -69,7 +26,7 @@ func (c cluster) set(t *testing.T, req *likewisev1.SetReactionRequest) (*likewis
 func (c cluster) requireSets(t *testing.T, home, second, front int64) {
 	t.Helper()
 	require.Equal(t, []int64{home, second, front},
-		[]int64{c.home.store.sets.Load(), c.second.store.sets.Load(), c.front.store.sets.Load()}, "sets at home, second, front")
+		[]int64{c.home.store.Sets.Load(), c.second.store.Sets.Load(), c.front.store.Sets.Load()}, "sets at home, second, front")
 }
 
 // move gives the home node another address in everyone's map.
@@ -77,13 +34,13 @@ func (c cluster) move(t *testing.T, addr string) {
 	t.Helper()
 	entries := []routing.Node{c.home.routingNode(), c.second.routingNode(), c.front.routingNode()}
 	entries[0].PeerAddr = addr
-	c.front.routes.put(t, 1, entries...)
+	c.front.routes.Put(t, 1, entries...)
 }
 
 // R40: any front door takes the call, and the home node commits it.
 func TestAForwardedWrite(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
+	c := startCluster(t, oneRegion)
 	for _, n := range []*node{c.front, c.home} { // both have the video in their cache
 		_, err := n.as(t, c.user).GetCounts(t.Context(), &likewisev1.GetCountsRequest{VideoId: "cat"})
 		require.NoError(t, err)
@@ -113,7 +70,7 @@ func TestAForwardedWrite(t *testing.T) {
 
 func TestARefusedConnectionCostsOneTry(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
+	c := startCluster(t, oneRegion)
 	c.move(t, closedPort(t))
 	_, err := c.set(t, like("cat"))
 	require.NoError(t, err)
@@ -131,7 +88,7 @@ func closedPort(t *testing.T) string {
 
 func TestWithNoOtherNodeThisOneCommits(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
+	c := startCluster(t, oneRegion)
 	require.NoError(t, c.home.stop())
 	require.NoError(t, c.second.stop())
 	_, err := c.set(t, like("cat"))
@@ -141,7 +98,7 @@ func TestWithNoOtherNodeThisOneCommits(t *testing.T) {
 
 func TestALeavingNodeIsPassedBy(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
+	c := startCluster(t, oneRegion)
 	c.home.leaving.Store(true)
 	_, err := c.set(t, like("cat"))
 	require.NoError(t, err)
@@ -154,14 +111,14 @@ func TestANodeWhoseStoreWillNotIsPassedBy(t *testing.T) {
 	for _, refusal := range []error{storage.ErrClosing, storage.ErrStaleMap} {
 		t.Run(refusal.Error(), func(t *testing.T) {
 			t.Parallel()
-			c := startCluster(t)
+			c := startCluster(t, oneRegion)
 			will := func(context.Context, storage.Set) error { return refusal }
-			c.home.store.beforeSet = will
+			c.home.store.BeforeSet = will
 			_, err := c.set(t, like("cat"))
 			require.NoError(t, err)
 			c.requireSets(t, 1, 1, 0)
 
-			c.second.store.beforeSet, c.front.store.beforeSet = will, will
+			c.second.store.BeforeSet, c.front.store.BeforeSet = will, will
 			_, err = c.set(t, like("cat"))
 			detailOf[*likewisev1.RetryAfter](t, requireCode(t, connect.CodeUnavailable, err))
 		})
@@ -170,12 +127,12 @@ func TestANodeWhoseStoreWillNotIsPassedBy(t *testing.T) {
 
 // refreshingRoutes read the topology when they are told of a newer one.
 type refreshingRoutes struct {
-	fakeRoutes
+	testkit.Routes
 	newer *routing.Map
 }
 
 func (r *refreshingRoutes) Refresh(context.Context, int64) (*routing.Map, error) {
-	r.m.Store(r.newer)
+	r.Set(r.newer)
 	return r.newer, nil
 }
 
@@ -184,11 +141,11 @@ func TestAStaleMap(t *testing.T) {
 
 	t.Run("is read anew, and the call goes on by it", func(t *testing.T) {
 		t.Parallel()
-		c := startCluster(t)
-		newer := routing.NewMap(topology(t, 2), c.front.routes.Map().Nodes())
-		c.home.routes.m.Store(newer)
+		c := startCluster(t, oneRegion)
+		newer := routing.NewMap(testkit.Topology(t, 2), c.front.routes.Map().Nodes())
+		c.home.routes.Set(newer)
 		routes := &refreshingRoutes{newer: newer}
-		routes.m.Store(c.front.routes.Map())
+		routes.Set(c.front.routes.Map())
 		c.front.router.routes = routes
 		_, err := c.set(t, like("cat"))
 		require.NoError(t, err)
@@ -197,8 +154,8 @@ func TestAStaleMap(t *testing.T) {
 
 	t.Run("that cannot be read anew leads to another node", func(t *testing.T) {
 		t.Parallel()
-		c := startCluster(t)
-		c.home.routes.m.Store(routing.NewMap(topology(t, 2), nil))
+		c := startCluster(t, oneRegion)
+		c.home.routes.Set(routing.NewMap(testkit.Topology(t, 2), nil))
 		_, err := c.set(t, like("cat"))
 		require.NoError(t, err)
 		c.requireSets(t, 0, 1, 0)
@@ -206,8 +163,8 @@ func TestAStaleMap(t *testing.T) {
 
 	t.Run("of the node that is asked is no reason to refuse", func(t *testing.T) {
 		t.Parallel()
-		c := startCluster(t)
-		c.front.routes.m.Store(routing.NewMap(topology(t, 2), c.front.routes.Map().Nodes()))
+		c := startCluster(t, oneRegion)
+		c.front.routes.Set(routing.NewMap(testkit.Topology(t, 2), c.front.routes.Map().Nodes()))
 		_, err := c.set(t, like("cat"))
 		require.NoError(t, err)
 		c.requireSets(t, 1, 0, 0)
@@ -223,8 +180,8 @@ func TestRefusalsPassThrough(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := startCluster(t)
-			c.home.store.beforeSet = func(context.Context, storage.Set) error { return refusal }
+			c := startCluster(t, oneRegion)
+			c.home.store.BeforeSet = func(context.Context, storage.Set) error { return refusal }
 			_, err := c.set(t, withKey(like("cat"), "k1"))
 			want := toConnect(&nothingAppliedError{refusal})
 			got := requireCode(t, want.Code(), err)
@@ -244,8 +201,8 @@ func TestANodeWithoutItsDatabaseIsPassedByOnce(t *testing.T) {
 
 	t.Run("the next one serves", func(t *testing.T) {
 		t.Parallel()
-		c := startCluster(t)
-		c.home.store.beforeSet = away
+		c := startCluster(t, oneRegion)
+		c.home.store.BeforeSet = away
 		_, err := c.set(t, like("cat"))
 		require.NoError(t, err)
 		c.requireSets(t, 1, 1, 0)
@@ -253,23 +210,23 @@ func TestANodeWithoutItsDatabaseIsPassedByOnce(t *testing.T) {
 
 	t.Run("a database that is away for all is not asked by all", func(t *testing.T) {
 		t.Parallel()
-		c := startCluster(t, func(cfg *Config, deps *Deps) {
+		c := startCluster(t, oneRegion, func(cfg *Config, deps *Deps) {
 			if cfg.Node == "a" { // the front
 				deps.Silence = func() time.Duration { return time.Minute }
 			}
 		})
-		c.home.store.beforeSet, c.second.store.beforeSet = away, away
+		c.home.store.BeforeSet, c.second.store.BeforeSet = away, away
 		_, err := c.set(t, like("cat"))
 		got := requireCode(t, connect.CodeUnavailable, err)
 		require.Equal(t, time.Second, detailOf[*likewisev1.RetryAfter](t, got).GetDelay().AsDuration())
 		c.requireSets(t, 1, 1, 0)
-		require.Zero(t, c.front.store.sets.Load(), "its own is silent")
+		require.Zero(t, c.front.store.Sets.Load(), "its own is silent")
 	})
 
 	t.Run("but by a node whose own answers", func(t *testing.T) {
 		t.Parallel()
-		c := startCluster(t)
-		c.home.store.beforeSet, c.second.store.beforeSet = away, away
+		c := startCluster(t, oneRegion)
+		c.home.store.BeforeSet, c.second.store.BeforeSet = away, away
 		_, err := c.set(t, like("cat"))
 		require.NoError(t, err)
 		c.requireSets(t, 1, 1, 1)
@@ -311,7 +268,7 @@ func TestANodeWithASilentDatabaseSendsCallsElsewhere(t *testing.T) {
 	for _, name := range []string{"a", "b", "c"} {
 		silent[name] = &atomic.Bool{}
 	}
-	c := startCluster(t, func(cfg *Config, deps *Deps) {
+	c := startCluster(t, oneRegion, func(cfg *Config, deps *Deps) {
 		mine := silent[cfg.Node]
 		deps.Silence = func() time.Duration {
 			if mine.Load() {
@@ -326,10 +283,10 @@ func TestANodeWithASilentDatabaseSendsCallsElsewhere(t *testing.T) {
 	c.requireSets(t, 0, 1, 0)
 	_, err = c.home.as(t, c.user).SetReaction(t.Context(), like("dog"))
 	require.NoError(t, err)
-	require.Zero(t, c.home.store.sets.Load(), "it passes on what it is home to")
+	require.Zero(t, c.home.store.Sets.Load(), "it passes on what it is home to")
 	_, err = c.home.as(t, c.user).GetReaction(t.Context(), &likewisev1.GetReactionRequest{VideoId: "cat"})
 	require.NoError(t, err)
-	require.Zero(t, c.home.store.gets.Load())
+	require.Zero(t, c.home.store.Gets.Load())
 	require.Zero(t, c.front.router.health.count(), "it answers")
 
 	for _, all := range silent {
@@ -341,8 +298,8 @@ func TestANodeWithASilentDatabaseSendsCallsElsewhere(t *testing.T) {
 
 func TestANodeThatHadNoTimeIsPassedBy(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
-	c.home.store.beforeSet = func(context.Context, storage.Set) error { return context.DeadlineExceeded }
+	c := startCluster(t, oneRegion)
+	c.home.store.BeforeSet = func(context.Context, storage.Set) error { return context.DeadlineExceeded }
 	_, err := c.set(t, like("cat"))
 	require.NoError(t, err, "it says that it changed nothing")
 	c.requireSets(t, 1, 1, 0)
@@ -353,26 +310,26 @@ func TestGetReactionAcrossRegions(t *testing.T) {
 
 	t.Run("goes through the serving region", func(t *testing.T) {
 		t.Parallel()
-		c := startCluster(t, away)
+		c := startCluster(t, oneRegion, away)
 		_, err := c.front.as(t, c.user).GetReaction(t.Context(), &likewisev1.GetReactionRequest{VideoId: "cat"})
 		require.NoError(t, err)
-		require.EqualValues(t, 1, c.home.store.gets.Load())
+		require.EqualValues(t, 1, c.home.store.Gets.Load())
 	})
 
 	t.Run("is repeated at will", func(t *testing.T) {
 		t.Parallel()
-		c := startCluster(t, away)
-		c.home.store.beforeGet = func(context.Context) error { panic(http.ErrAbortHandler) }
+		c := startCluster(t, oneRegion, away)
+		c.home.store.BeforeGet = func(context.Context) error { panic(http.ErrAbortHandler) }
 		_, err := c.front.as(t, c.user).GetReaction(t.Context(), &likewisev1.GetReactionRequest{VideoId: "cat"})
 		require.NoError(t, err)
-		require.EqualValues(t, 1, c.second.store.gets.Load())
+		require.EqualValues(t, 1, c.second.store.Gets.Load())
 	})
 
 	t.Run("ends with its deadline", func(t *testing.T) {
 		t.Parallel()
-		c := startCluster(t, away, func(cfg *Config, _ *Deps) { cfg.Deadline = 100 * time.Millisecond })
+		c := startCluster(t, oneRegion, away, func(cfg *Config, _ *Deps) { cfg.Deadline = 100 * time.Millisecond })
 		hang := func(ctx context.Context) error { <-ctx.Done(); return context.Cause(ctx) }
-		c.home.store.beforeGet, c.second.store.beforeGet, c.front.store.beforeGet = hang, hang, hang
+		c.home.store.BeforeGet, c.second.store.BeforeGet, c.front.store.BeforeGet = hang, hang, hang
 		_, err := c.front.as(t, c.user).GetReaction(t.Context(), &likewisev1.GetReactionRequest{VideoId: "cat"})
 		requireOnlyCode(t, connect.CodeDeadlineExceeded, err)
 	})

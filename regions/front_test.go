@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -20,6 +21,7 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/internal/testkit"
 	"likewise/storage"
 )
 
@@ -32,7 +34,7 @@ func curl(t *testing.T, url, body string, header map[string]string) (int, map[st
 	for name, value := range header {
 		req.Header.Set(name, value)
 	}
-	transport := &http.Transport{DisableKeepAlives: true}
+	transport := &http.Transport{DialContext: dialerOf(t), DisableKeepAlives: true}
 	resp, err := (&http.Client{Transport: transport}).Do(req)
 	require.NoError(t, err)
 	defer resp.Body.Close()
@@ -48,7 +50,9 @@ func (n *node) url(procedure string) string { return "http://" + n.addrOf(proced
 // dialGRPC is a grpc-go client; it needs no generated stub.
 func dialGRPC(t *testing.T, addr string) *grpc.ClientConn {
 	t.Helper()
-	conn, err := grpc.NewClient(addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	dialer := dialerOf(t)
+	conn, err := grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) { return dialer(ctx, "tcp", addr) }))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
 	return conn
@@ -128,9 +132,7 @@ func TestHealthReflectionAndMetrics(t *testing.T) {
 
 func reflect(t *testing.T, addr string) *grpcreflect.ClientStream {
 	t.Helper()
-	transport := &http.Transport{Protocols: new(http.Protocols)}
-	transport.Protocols.SetUnencryptedHTTP2(true)
-	t.Cleanup(transport.CloseIdleConnections)
+	transport := newH2CTransport(t)
 	return grpcreflect.NewClient(&http.Client{Transport: transport}, "http://"+addr, connect.WithGRPC()).NewStream(t.Context())
 }
 
@@ -150,7 +152,7 @@ func fetchPage(t *testing.T, url string) (int, string) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 	require.NoError(t, err)
-	resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Do(req)
+	resp, err := (&http.Client{Transport: &http.Transport{DialContext: dialerOf(t), DisableKeepAlives: true}}).Do(req)
 	require.NoError(t, err)
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
@@ -189,7 +191,7 @@ func TestInvalidRequestsAreRefusedAndWriteNothing(t *testing.T) {
 			require.Equal(t, "invalid_argument", answer["code"])
 		})
 	}
-	t.Cleanup(func() { require.Zero(t, n.store.sets.Load()) })
+	t.Cleanup(func() { require.Zero(t, n.store.Sets.Load()) })
 
 	t.Run("violations are details", func(t *testing.T) {
 		t.Parallel()
@@ -235,7 +237,7 @@ func TestSetReactionAnswersStateAndCounts(t *testing.T) {
 func TestAFailedLoadDoesNotFailTheWrite(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
-	n.store.beforeCount = func(context.Context) error { return errDatabaseDown }
+	n.store.BeforeCount = func(context.Context) error { return testkit.ErrDatabaseDown }
 	resp, err := n.as(t, "alice").SetReaction(t.Context(), like("cat"))
 	require.NoError(t, err)
 	require.True(t, resp.GetChanged())
@@ -246,7 +248,7 @@ func TestAFailedLoadDoesNotFailTheWrite(t *testing.T) {
 func TestGetCountsRefusesABoundItCannotMeet(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
-	n.store.beforeCount = func(context.Context) error { return errDatabaseDown }
+	n.store.BeforeCount = func(context.Context) error { return testkit.ErrDatabaseDown }
 	_, err := n.as(t, "alice").GetCounts(t.Context(), &likewisev1.GetCountsRequest{VideoId: "cat", MaxStaleness: durationpb.New(time.Second)})
 	refusal := requireCode(t, connect.CodeUnavailable, err)
 	require.NotContains(t, refusal.Message(), "10.0.0.1")
@@ -260,7 +262,7 @@ func TestDeadlines(t *testing.T) {
 	t.Parallel()
 	deadlines := make(chan time.Duration, 1)
 	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Deadline, cfg.MaxDeadline = 3*time.Minute, 6*time.Minute })
-	n.store.beforeGet = func(ctx context.Context) error {
+	n.store.BeforeGet = func(ctx context.Context) error {
 		deadline, _ := ctx.Deadline()
 		deadlines <- time.Until(deadline)
 		return nil
@@ -288,7 +290,7 @@ func TestDeadlines(t *testing.T) {
 func TestAPanicFailsItsCallAlone(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
-	n.store.beforeSet = func(context.Context, storage.Set) error { panic("secret text") }
+	n.store.BeforeSet = func(context.Context, storage.Set) error { panic("secret text") }
 	_, err := n.as(t, "alice").SetReaction(t.Context(), like("cat"))
 	refusal := requireCode(t, connect.CodeInternal, err)
 	require.NotContains(t, refusal.Message(), "secret text")

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/proto/likewise/peer/v1/peerv1connect"
+	"likewise/regions/internal/testkit"
 	"likewise/routing"
 	"likewise/storage"
 )
@@ -26,7 +27,7 @@ type jam struct {
 func startJam(t *testing.T) jam {
 	t.Helper()
 	proxy := startProxy(t)
-	j := jam{cluster: startCluster(t, func(cfg *Config, _ *Deps) {
+	j := jam{cluster: startCluster(t, oneRegion, func(cfg *Config, _ *Deps) {
 		cfg.Peers.Proxy, cfg.Peers.HopTimeout = proxy.url, time.Minute
 	}), proxy: proxy}
 	j.heal = proxy.cut()
@@ -43,7 +44,7 @@ type hopping struct {
 
 func (j jam) send(t *testing.T, user storage.UserID) hopping {
 	t.Helper()
-	return j.sendBy(t, topology(t, 1), storage.Set{Video: "cat", User: user, Desired: storage.Like, Slot: slotOf("cat", user)})
+	return j.sendBy(t, testkit.Topology(t, 1), storage.Set{Video: "cat", User: user, Desired: storage.Like, Slot: slotOf("cat", user)})
 }
 
 func (j jam) sendBy(t *testing.T, by routing.Topology, set storage.Set) hopping {

@@ -14,6 +14,7 @@ import (
 
 	peerv1 "likewise/proto/likewise/peer/v1"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/internal/testkit"
 	"likewise/routing"
 	"likewise/storage"
 )
@@ -38,10 +39,10 @@ func TestWritesThatGatherShareACall(t *testing.T) {
 			refusals[user] = &storage.OverloadedError{RetryAfter: time.Duration(i) * time.Second}
 		default:
 			versions[user] = int64(1000 + i)
-			j.home.store.db.states[fakeKey{"cat", user}] = storage.State{Version: versions[user]}
+			j.home.store.DB.PutState("cat", user, storage.State{Version: versions[user]})
 		}
 	}
-	j.home.store.beforeSet = func(_ context.Context, set storage.Set) error { return refusals[set.User] }
+	j.home.store.BeforeSet = func(_ context.Context, set storage.Set) error { return refusals[set.User] }
 	first, others := j.gather(t, users...)
 	j.heal()
 	first.requireServed(t)
@@ -69,8 +70,8 @@ func TestWritesThatGatherShareACall(t *testing.T) {
 func TestManyWritesToOneNode(t *testing.T) {
 	t.Parallel()
 	const users, changes = 40, 25
-	j := jam{cluster: startCluster(t)}
-	by := topology(t, 1)
+	j := jam{cluster: startCluster(t, oneRegion)}
+	by := testkit.Topology(t, 1)
 	failures := make(chan error, users)
 	for u := range users {
 		user := storage.UserID(fmt.Sprint("user", u))
@@ -99,7 +100,7 @@ func TestAStuckWriteHoldsUpNoOther(t *testing.T) {
 	t.Parallel()
 	j := startJam(t)
 	stuck := newStall("stuck")
-	j.home.store.beforeSet = stuck.before
+	j.home.store.BeforeSet = stuck.before
 	first, others := j.gather(t, "before", "stuck", "beside")
 	j.heal()
 	first.requireServed(t)
@@ -115,10 +116,10 @@ func TestAStuckWriteHoldsUpNoOther(t *testing.T) {
 // Also while none of a call is answered, the next one leaves.
 func TestACallWithoutAnswersHoldsUpNoOther(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
+	c := startCluster(t, oneRegion)
 	j := jam{cluster: c}
 	stuck := newStall("stuck")
-	c.home.store.beforeSet = stuck.before
+	c.home.store.BeforeSet = stuck.before
 	h := j.send(t, "stuck")
 	stuck.await()
 	j.send(t, "after").requireServed(t)
@@ -131,7 +132,7 @@ func TestACallThatBreaksInTheMiddle(t *testing.T) {
 	t.Parallel()
 	j := startJam(t)
 	stuck := newStall("stuck1", "stuck2")
-	j.home.store.beforeSet = stuck.before
+	j.home.store.BeforeSet = stuck.before
 	first, others := j.gather(t, "well", "stuck1", "stuck2")
 	j.heal()
 	first.requireServed(t)
@@ -171,8 +172,8 @@ func TestACallThatIsRefusedAsAWhole(t *testing.T) {
 	t.Parallel()
 	for name, refuse := range map[string]func(*node){
 		"by a node that leaves":               func(n *node) { n.leaving.Store(true) },
-		"by a node with a newer topology":     func(n *node) { n.routes.put(t, 2) },
-		"by a node whose database is another": func(n *node) { n.routes.m.Store(routing.NewMap(topology(t, 1).From("another database"), nil)) },
+		"by a node with a newer topology":     func(n *node) { n.routes.Put(t, 2) },
+		"by a node whose database is another": func(n *node) { n.routes.Set(routing.NewMap(testkit.Topology(t, 1).From("another database"), nil)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -184,7 +185,7 @@ func TestACallThatIsRefusedAsAWhole(t *testing.T) {
 				r := <-h.done
 				require.Equal(t, elsewhere, judge(r.err), "%v", r.err)
 			}
-			require.Zero(t, j.home.store.sets.Load())
+			require.Zero(t, j.home.store.Sets.Load())
 			require.Zero(t, j.front.router.health.count(), "it answers")
 		})
 	}
@@ -194,15 +195,15 @@ func TestACallThatIsRefusedAsAWhole(t *testing.T) {
 func TestWritesByTwoTopologiesShareNoCall(t *testing.T) {
 	t.Parallel()
 	j := startJam(t)
-	j.home.routes.put(t, 2)
+	j.home.routes.Put(t, 2)
 	set := func(user storage.UserID) storage.Set {
 		return storage.Set{Video: "cat", User: user, Slot: slotOf("cat", user), Desired: storage.Like}
 	}
-	first := j.sendBy(t, topology(t, 2), set("first"))
+	first := j.sendBy(t, testkit.Topology(t, 2), set("first"))
 	j.await(t, 0, 1)
-	stale := j.sendBy(t, topology(t, 1), set("stale"))
+	stale := j.sendBy(t, testkit.Topology(t, 1), set("stale"))
 	j.await(t, 1, 1)
-	fresh := j.sendBy(t, topology(t, 2), set("fresh"))
+	fresh := j.sendBy(t, testkit.Topology(t, 2), set("fresh"))
 	j.await(t, 2, 1)
 	j.heal()
 	first.requireServed(t)
@@ -224,8 +225,8 @@ func TestACallerWhoLeavesTheLane(t *testing.T) {
 		first.requireServed(t)
 		others[0].requireServed(t)
 		others[2].requireServed(t)
-		require.EqualValues(t, 3, j.home.store.sets.Load())
-		require.Zero(t, j.home.store.db.state("cat", "leaves").Version)
+		require.EqualValues(t, 3, j.home.store.Sets.Load())
+		require.Zero(t, j.home.store.DB.State("cat", "leaves").Version)
 	})
 
 	t.Run("before there is a connection", func(t *testing.T) {
@@ -236,14 +237,14 @@ func TestACallerWhoLeavesTheLane(t *testing.T) {
 		first.requireNotSent(t)
 		j.heal()
 		others[0].requireServed(t)
-		require.EqualValues(t, 1, j.home.store.sets.Load())
+		require.EqualValues(t, 1, j.home.store.Sets.Load())
 	})
 
 	t.Run("when it was sent", func(t *testing.T) {
 		t.Parallel()
 		j := startJam(t)
 		stuck := newStall("stays", "leaves")
-		j.home.store.beforeSet = stuck.before
+		j.home.store.BeforeSet = stuck.before
 		first, others := j.gather(t, "stays", "leaves")
 		j.heal()
 		first.requireServed(t)
@@ -259,7 +260,7 @@ func TestACallerWhoLeavesTheLane(t *testing.T) {
 		t.Parallel()
 		j := startJam(t)
 		stuck := newStall("one", "two")
-		j.home.store.beforeSet = stuck.before
+		j.home.store.BeforeSet = stuck.before
 		first, others := j.gather(t, "one", "two")
 		j.heal()
 		first.requireServed(t)
@@ -308,7 +309,7 @@ func TestAFullLaneRefuses(t *testing.T) {
 func TestAPanicInOneWriteOfACall(t *testing.T) {
 	t.Parallel()
 	j := startJam(t)
-	j.home.store.beforeSet = func(_ context.Context, set storage.Set) error {
+	j.home.store.BeforeSet = func(_ context.Context, set storage.Set) error {
 		if set.User == "odd" {
 			panic("a row that cannot be")
 		}
@@ -328,7 +329,7 @@ func TestAWriteEndsNoLaterThanItsCaller(t *testing.T) {
 	t.Parallel()
 	j := startJam(t)
 	remaining := make(chan time.Duration, 2)
-	j.home.store.beforeSet = func(ctx context.Context, set storage.Set) error {
+	j.home.store.BeforeSet = func(ctx context.Context, set storage.Set) error {
 		if deadline, ok := ctx.Deadline(); ok && set.User == "hasty" {
 			remaining <- time.Until(deadline)
 		}
@@ -338,7 +339,7 @@ func TestAWriteEndsNoLaterThanItsCaller(t *testing.T) {
 	j.await(t, 0, 1)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	done, by := make(chan error, 1), topology(t, 1)
+	done, by := make(chan error, 1), testkit.Topology(t, 1)
 	go func() {
 		_, err := j.front.peers.set(ctx, j.home.routingNode(), by, storage.Set{Video: "cat", User: "hasty", Desired: storage.Like})
 		done <- err
@@ -428,7 +429,7 @@ func TestALaneThatIsForgottenEndsWhatItBegan(t *testing.T) {
 	t.Parallel()
 	j := startJam(t)
 	first, others := j.gather(t, "waits")
-	j.front.peers.forget(routing.NewMap(topology(t, 1), nil))
+	j.front.peers.forget(routing.NewMap(testkit.Topology(t, 1), nil))
 	require.Empty(t, j.front.peers.lanes.byAddr)
 	j.heal()
 	first.requireServed(t)

@@ -27,11 +27,11 @@ func TestUndoBeyondCacheMissLimitPassesWithoutCounts(t *testing.T) {
 // R54: the forwarding node allows 10 reactions a second, and the home node about a third of that.
 func TestRefusalStatesRetryTimeOfHomeNodesShare(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, func(cfg *Config, _ *Deps) { cfg.Limits.Reactions = 10 })
+	c := startCluster(t, oneRegion, func(cfg *Config, _ *Deps) { cfg.Limits.Reactions = 10 })
 	share := c.home.writeShare()
 	require.InDelta(t, 0.4, share, 0.07)
 	synctest.Test(t, func(t *testing.T) {
-		c.home.store.beforeSet = func(_ context.Context, set storage.Set) error {
+		c.home.store.BeforeSet = func(_ context.Context, set storage.Set) error {
 			if set.OverLimit.Reaction {
 				return &storage.LimitError{Limit: storage.LimitReactions}
 			}

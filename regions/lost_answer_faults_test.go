@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/internal/testkit"
 )
 
 func TestALostAnswerWithoutAKeyIsUnknown(t *testing.T) {
@@ -17,7 +18,7 @@ func TestALostAnswerWithoutAKeyIsUnknown(t *testing.T) {
 	for name, lose := range losses() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := startCluster(t)
+			c := startCluster(t, oneRegion)
 			lose(c)
 			_, err := c.set(t, like("cat"))
 			if !guarded {
@@ -37,7 +38,7 @@ func TestALostAnswerUnderAKeyIsAskedForElsewhere(t *testing.T) {
 	for name, lose := range losses() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := startCluster(t)
+			c := startCluster(t, oneRegion)
 			lose(c)
 			resp, err := c.set(t, withKey(like("cat"), "k1"))
 			require.NoError(t, err)
@@ -51,7 +52,7 @@ func TestALostAnswerUnderAKeyIsAskedForElsewhere(t *testing.T) {
 func TestANodeThatHangsIsAvoidedUntilItAnswers(t *testing.T) {
 	t.Parallel()
 	proxy := startProxy(t)
-	c := startCluster(t, func(cfg *Config, _ *Deps) { cfg.Peers.Proxy = proxy.url })
+	c := startCluster(t, oneRegion, func(cfg *Config, _ *Deps) { cfg.Peers.Proxy = proxy.url })
 	_, err := c.set(t, withKey(like("cat"), "k1"))
 	require.NoError(t, err)
 	c.requireSets(t, 1, 0, 0)
@@ -67,19 +68,19 @@ func TestANodeThatHangsIsAvoidedUntilItAnswers(t *testing.T) {
 
 	heal()
 	eventually(t, func() bool { return c.front.router.health.count() == 0 }, 20*time.Second, 20*time.Millisecond)
-	elsewhere := c.second.store.sets.Load()
+	elsewhere := c.second.store.Sets.Load()
 	_, err = c.set(t, like("cat"))
 	require.NoError(t, err)
-	require.Equal(t, elsewhere, c.second.store.sets.Load(), "the home is asked again")
+	require.Equal(t, elsewhere, c.second.store.Sets.Load(), "the home is asked again")
 }
 
 // The three ways to lose an answer.
 func losses() map[string]func(c cluster) {
 	return map[string]func(c cluster){
-		"the node hangs before it has applied it": func(c cluster) { c.home.store.beforeSet = hang },
-		"the node hangs after it has applied it":  func(c cluster) { c.home.store.afterSet = hang },
+		"the node hangs before it has applied it": func(c cluster) { c.home.store.BeforeSet = testkit.Hang },
+		"the node hangs after it has applied it":  func(c cluster) { c.home.store.AfterSet = testkit.Hang },
 		"the connection breaks": func(c cluster) {
-			c.home.store.afterSet = c.home.hangUp
+			c.home.store.AfterSet = c.home.hangUp
 		},
 	}
 }

@@ -34,9 +34,9 @@ func TestARefusalAfterALostAnswerIsUnknown(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := startCluster(t)
-			c.home.store.afterSet = c.home.hangUp
-			c.second.store.beforeSet = func(context.Context, storage.Set) error { return refusal }
+			c := startCluster(t, oneRegion)
+			c.home.store.AfterSet = c.home.hangUp
+			c.second.store.BeforeSet = func(context.Context, storage.Set) error { return refusal }
 			_, err := c.set(t, withKey(like("cat"), "k1"))
 			got, want := connect.CodeOf(err), toConnect(storage.ErrOutcomeUnknown)
 			requireGuard(t, got == want.Code() && err.Error() == want.Error(), "unknown, and no refusal")
@@ -47,11 +47,11 @@ func TestARefusalAfterALostAnswerIsUnknown(t *testing.T) {
 
 func TestAllAnswersLostUnderAKeyIsUnknown(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
+	c := startCluster(t, oneRegion)
 	for _, n := range []*node{c.home, c.second} {
-		n.store.afterSet = n.hangUp
+		n.store.AfterSet = n.hangUp
 	}
-	c.front.store.beforeSet = func(context.Context, storage.Set) error { return storage.ErrClosing }
+	c.front.store.BeforeSet = func(context.Context, storage.Set) error { return storage.ErrClosing }
 	_, err := c.set(t, withKey(like("cat"), "k1"))
 	detailOf[*likewisev1.OutcomeUnknown](t, requireCode(t, connect.CodeUnavailable, err))
 	c.requireSets(t, 1, 1, 1)
@@ -62,7 +62,7 @@ func TestAllAnswersLostUnderAKeyIsUnknown(t *testing.T) {
 func TestBrokenConnectionsRepeatNothing(t *testing.T) {
 	t.Parallel()
 	proxy := startProxy(t)
-	c := startCluster(t, func(cfg *Config, _ *Deps) { cfg.Peers.Proxy = proxy.url })
+	c := startCluster(t, oneRegion, func(cfg *Config, _ *Deps) { cfg.Peers.Proxy = proxy.url })
 	_, err := c.set(t, like("warm-up"))
 	require.NoError(t, err)
 
@@ -79,7 +79,7 @@ func TestBrokenConnectionsRepeatNothing(t *testing.T) {
 		return storage.ErrOutcomeUnknown
 	}
 	for _, n := range []*node{c.home, c.second, c.front} {
-		n.store.beforeSet = wait
+		n.store.BeforeSet = wait
 	}
 	c.front.router.peers.hopTimeout = time.Minute
 	client := c.front.as(t, c.user)

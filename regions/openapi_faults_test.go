@@ -18,6 +18,7 @@ import (
 
 	"likewise/proto/openapi"
 	"likewise/regions/auth"
+	"likewise/regions/internal/testkit"
 	"likewise/regions/limits"
 	"likewise/storage"
 )
@@ -250,7 +251,7 @@ func situations(t *testing.T, name string, call restCall) []situation {
 			with(call, func(c *restCall) { c.Header["Authorization"] = "" }),
 			with(call, func(c *restCall) { c.Header["X-Server-Timeout"] = "0" }),
 		}},
-		{private, func(n *node) { n.fail(errDatabaseDown) }, []restCall{call}},
+		{private, func(n *node) { n.fail(testkit.ErrDatabaseDown) }, []restCall{call}},
 		{private, func(n *node) { n.fail(storage.ErrClosing) }, []restCall{call}},
 	}
 	limited := func(cfg *Config, _ *Deps) { cfg.PrivateCounts, cfg.Limits = true, limits.Config{Calls: 1, Erasures: 1} }

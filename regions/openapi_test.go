@@ -25,10 +25,10 @@ func mintClaims(t *testing.T, claims auth.Claims) string {
 
 // fail lets everything fail that a node asks of its store.
 func (n *node) fail(err error) {
-	n.store.beforeSet = func(context.Context, storage.Set) error { return err }
-	n.store.beforeGet = func(context.Context) error { return err }
-	n.store.beforeCount = func(context.Context) error { return err }
-	n.store.beforeState = func(context.Context) error { return err }
+	n.store.BeforeSet = func(context.Context, storage.Set) error { return err }
+	n.store.BeforeGet = func(context.Context) error { return err }
+	n.store.BeforeCount = func(context.Context) error { return err }
+	n.store.BeforeState = func(context.Context) error { return err }
 }
 
 func TestTheOpenAPIDocumentIsServed(t *testing.T) {

@@ -31,9 +31,7 @@ func (n *node) addrOf(target string) string {
 // calls carry an administrator's token.
 func protocolClients[Req, Resp any](t *testing.T, addr, procedure string) map[string]*connect.Client[Req, Resp] {
 	t.Helper()
-	transport := &http.Transport{Protocols: new(http.Protocols)}
-	transport.Protocols.SetUnencryptedHTTP2(true)
-	t.Cleanup(transport.CloseIdleConnections)
+	transport := newH2CTransport(t)
 	clients := make(map[string]*connect.Client[Req, Resp])
 	for name, protocol := range map[string]connect.ClientOption{"Connect": connect.WithProtoJSON(), "gRPC": connect.WithGRPC(), "gRPC-Web": connect.WithGRPCWeb()} {
 		clients[name] = connect.NewClient[Req, Resp](&http.Client{Transport: transport}, "http://"+addr+procedure,

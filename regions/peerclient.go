@@ -73,6 +73,9 @@ func newPeerClient(cfg *PeersConfig, health *peerHealth, m *metrics) (*peerClien
 		HTTP2:           &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
 		IdleConnTimeout: peerIdleTimeout,
 	}
+	if cfg.Dial != nil {
+		transport.DialContext = cfg.Dial
+	}
 	if cfg.Proxy != nil {
 		transport.Proxy = http.ProxyURL(cfg.Proxy)
 	}

@@ -14,6 +14,7 @@ import (
 	peerv1 "likewise/proto/likewise/peer/v1"
 	"likewise/proto/likewise/peer/v1/peerv1connect"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/internal/testkit"
 	"likewise/routing"
 	"likewise/storage"
 )
@@ -49,12 +50,12 @@ func setMany(ctx context.Context, client peerv1connect.PeerServiceClient, req *p
 // R57: only nodes get in where calls carry the user they act for.
 func TestWhoMayCallAsANode(t *testing.T) {
 	t.Parallel()
-	ca := newTestCA(t)
-	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Peers = ca.peersConfig(t) })
-	trust, err := ca.peersConfig(t).authority()
+	ca := testkit.NewCA(t)
+	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Peers = peersConfig(t, ca) })
+	trust, err := peersConfig(t, ca).authority()
 	require.NoError(t, err)
-	withCert := func(ca testCA, name string) *tls.Config {
-		cert, key := ca.issue(t, name)
+	withCert := func(ca testkit.CA, name string) *tls.Config {
+		cert, key := ca.Issue(t, name)
 		pair, err := tls.X509KeyPair(cert, key)
 		require.NoError(t, err)
 		return &tls.Config{
@@ -75,7 +76,7 @@ func TestWhoMayCallAsANode(t *testing.T) {
 		"a node":                           {scheme: "https://", config: withCert(ca, PeerName), let: true},
 		"nobody, in plaintext":             {scheme: "http://"},
 		"nobody, without a certificate":    {scheme: "https://", config: &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: trust, ServerName: PeerName}},
-		"a node of another CA":             {scheme: "https://", config: withCert(newTestCA(t), PeerName)},
+		"a node of another CA":             {scheme: "https://", config: withCert(testkit.NewCA(t), PeerName)},
 		"another service of the same CA":   {scheme: "https://", config: withCert(ca, "billing.example.internal")},
 		"a node that speaks an old TLS":    {scheme: "https://", config: oldTLS},
 		"a node that expects another name": {scheme: "https://", config: func() *tls.Config { c := withCert(ca, PeerName); c.ServerName = "else.internal"; return c }()},
@@ -110,7 +111,7 @@ func TestWhoMayCallAsANode(t *testing.T) {
 		t.Parallel()
 		require.Equal(t, http.StatusNotFound, status(t, n.url(peerv1connect.PeerServiceProbeProcedure)))
 	})
-	t.Cleanup(func() { require.Zero(t, n.store.sets.Load()) })
+	t.Cleanup(func() { require.Zero(t, n.store.Sets.Load()) })
 }
 
 func TestASingleNodeListensForNobody(t *testing.T) {
@@ -121,23 +122,23 @@ func TestASingleNodeListensForNobody(t *testing.T) {
 // Nodes that gossip across two databases may take each other for homes.
 func TestANodeWithAnotherDatabaseIsRefused(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
+	c := startCluster(t, oneRegion)
 	for _, n := range []*node{c.home, c.second} {
 		m := n.routes.Map()
-		n.routes.m.Store(routing.NewMap(m.Topology().From("another database"), m.Nodes()))
+		n.routes.Set(routing.NewMap(m.Topology().From("another database"), m.Nodes()))
 	}
 	_, err := c.set(t, like("cat"))
 	require.NoError(t, err)
 	c.requireSets(t, 0, 0, 1)
 	_, err = c.front.as(t, c.user).GetReaction(t.Context(), &likewisev1.GetReactionRequest{VideoId: "cat"})
 	require.NoError(t, err)
-	require.Zero(t, c.home.store.gets.Load()+c.second.store.gets.Load())
+	require.Zero(t, c.home.store.Gets.Load()+c.second.store.Gets.Load())
 }
 
 func TestWhatANodeSendsIsCheckedAgain(t *testing.T) {
 	t.Parallel()
-	ca := newTestCA(t)
-	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Peers = ca.peersConfig(t) })
+	ca := testkit.NewCA(t)
+	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Peers = peersConfig(t, ca) })
 	t.Cleanup(n.peers.close) // before it stops: a server gives an idle connection a second to go
 	client := n.peers.to(n.routingNode())
 	spoils := map[string]func(*peerv1.SetItem){
@@ -152,21 +153,21 @@ func TestWhatANodeSendsIsCheckedAgain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			req := peerSets("alice", "bob", "carol")
 			spoil(req.GetSets()[1])
-			sets := n.store.sets.Load()
+			sets := n.store.Sets.Load()
 			answers, err := setMany(t.Context(), client, req)
 			require.NoError(t, err)
 			require.Equal(t, connect.CodeInvalidArgument.String(), answers[1].GetError().GetCode())
 			require.NotNil(t, answers[0].GetResult(), "the others are none the worse")
 			require.NotNil(t, answers[2].GetResult())
-			require.Equal(t, sets+2, n.store.sets.Load())
+			require.Equal(t, sets+2, n.store.Sets.Load())
 		})
 	}
 	for name, users := range map[string][]string{"none": nil, "too many": slices.Repeat([]string{"alice"}, maxSets+1)} {
 		t.Run(name, func(t *testing.T) {
-			sets := n.store.sets.Load()
+			sets := n.store.Sets.Load()
 			_, err := setMany(t.Context(), client, peerSets(users...))
 			detailOf[*likewisev1.NothingChanged](t, requireCode(t, connect.CodeInvalidArgument, err))
-			require.Equal(t, sets, n.store.sets.Load())
+			require.Equal(t, sets, n.store.Sets.Load())
 		})
 	}
 }
@@ -180,7 +181,7 @@ func TestConversionsBetweenNodes(t *testing.T) {
 	require.Equal(t, set, got)
 
 	result := storage.Result{
-		Previous: storage.Like, Reaction: storage.Dislike, Version: 7, Changed: true, CommittedAt: databaseTime(),
+		Previous: storage.Like, Reaction: storage.Dislike, Version: 7, Changed: true, CommittedAt: testkit.DatabaseTime(),
 		Shard: &storage.CounterShard{Slot: 200, Likes: 1, Dislikes: 2, Rev: 3},
 	}
 	back, err := resultFromPeer(resultToPeer(result))

@@ -31,7 +31,7 @@ func cacheForOneSecond(cfg *Config, _ *Deps) {
 func TestPublicCountsAreCacheable(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1", cacheForOneSecond)
-	n.store.db.setVideo("gone", storage.VideoDeleted)
+	n.store.DB.SetVideoState("gone", storage.VideoDeleted)
 	for i, path := range []string{
 		catCounts,
 		batchCounts + "?videoIds=cat&videoIds=gone",
@@ -70,7 +70,7 @@ func TestOtherResponsesAreNotCacheable(t *testing.T) {
 		require.Empty(t, got.Header.Get("Access-Control-Allow-Origin"), call.Path)
 	}
 	n := startNode(t, "n1", cacheForOneSecond)
-	n.store.db.setVideo("gone", storage.VideoDeleted)
+	n.store.DB.SetVideoState("gone", storage.VideoDeleted)
 	for _, path := range []string{
 		catReaction, catCounts + "?maxStaleness=60s", catCounts + "?consistencyToken=" + formatToken(time.Now()),
 		batchCounts + "?videoIds=cat&maxStaleness=60s", batchCounts, "/v1/videos/gone/reaction-counts",
@@ -80,7 +80,7 @@ func TestOtherResponsesAreNotCacheable(t *testing.T) {
 	}
 	requireNoStore(n, restCall{Method: http.MethodPut, Path: catReaction, Body: `{"reaction":"LIKE"}`})
 	requireNoStore(n, restCall{Method: http.MethodPost, Path: batchCounts, Body: `{"videoIds":["cat"]}`})
-	n.store.down.Store(true)
+	n.store.Down.Store(true)
 	requireNoStore(n, restCall{Method: http.MethodGet, Path: batchCounts + "?videoIds=cat&videoIds=uncached"})
 
 	private := startNode(t, "private", cacheForOneSecond, func(cfg *Config, _ *Deps) { cfg.PrivateCounts = true })
@@ -105,7 +105,7 @@ func TestBatchGetCountsByQueryKeepsIDsAndOrder(t *testing.T) {
 func TestETagOfCompressingProxyNamesTheVersion(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
-	n.store.beforeSet = func(_ context.Context, set storage.Set) error { // the fake store ignores conditions
+	n.store.BeforeSet = func(_ context.Context, set storage.Set) error { // the fake store ignores conditions
 		if set.ExpectedVersion != nil && *set.ExpectedVersion != 1 {
 			return &storage.VersionMismatchError{}
 		}
@@ -135,10 +135,10 @@ func TestGRPCOverHTTP1IsRefusedBeforeTheWrite(t *testing.T) {
 		require.Equal(t, http.StatusHTTPVersionNotSupported, got.Status)
 		require.Regexp(t, "grpc_pass.*Connect or gRPC-Web", got.Raw)
 	}
-	require.Zero(t, n.store.sets.Load())
+	require.Zero(t, n.store.Sets.Load())
 	requireNoAlarm(t, n)
 	send("application/grpc-web")
-	require.EqualValues(t, 1, n.store.sets.Load())
+	require.EqualValues(t, 1, n.store.Sets.Load())
 }
 
 // R12: a browser sends such a request to any origin without a preflight.
@@ -147,7 +147,7 @@ func TestRESTBodyWithoutContentTypeIsRefused(t *testing.T) {
 	n := startNode(t, "n1")
 	got := n.rest(t, restCall{Method: http.MethodPost, Path: "/v1/votes", Body: `{"content_id":"cat","action":"like"}`, Header: map[string]string{"Content-Type": ""}})
 	requireProblem(t, got, http.StatusUnsupportedMediaType, "unsupported-media-type")
-	require.Zero(t, n.store.sets.Load())
+	require.Zero(t, n.store.Sets.Load())
 }
 
 func TestRefusedOriginIsLoggedOnce(t *testing.T) {
@@ -171,7 +171,7 @@ func TestRepeatedWriteAtAnotherNodeIncludesOwnReaction(t *testing.T) {
 	t.Parallel()
 	for _, key := range []string{"", "retry"} {
 		first, second := startNode(t, "n1"), startNode(t, "n2")
-		second.store.db = first.store.db
+		second.store.DB = first.store.DB
 		_, err := second.as(t, "alice").GetCounts(t.Context(), &likewisev1.GetCountsRequest{VideoId: "cat"}) // caches 0 likes
 		require.NoError(t, err)
 		for _, n := range []*node{first, second} {

@@ -99,7 +99,7 @@ func TestInvalidVotesAndDeletionsWriteNothing(t *testing.T) {
 			require.Equal(t, "invalid_argument", answer["code"])
 		})
 	}
-	t.Cleanup(func() { require.Zero(t, n.store.sets.Load()) })
+	t.Cleanup(func() { require.Zero(t, n.store.Sets.Load()) })
 }
 
 func TestWhoIsUnknownIsToldHowToSayIt(t *testing.T) {
@@ -117,7 +117,7 @@ func TestADeletedVideo(t *testing.T) {
 	alice := n.as(t, "alice")
 	kept, err := alice.SetReaction(t.Context(), withKey(like("cat"), "k1"))
 	require.NoError(t, err)
-	change := n.store.db.setVideo("cat", storage.VideoDeleted)
+	change := n.store.DB.SetVideoState("cat", storage.VideoDeleted)
 	n.Server.counts.renew(t.Context(), "cat", change.CommittedAt, time.Now())
 
 	requireDeleted := func(t *testing.T, code connect.Code, err error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/regions/auth"
+	"likewise/regions/internal/testkit"
 	"likewise/routing"
 	"likewise/storage"
 )
@@ -27,18 +28,18 @@ type fuzzEdge struct {
 
 func newFuzzEdge(tb testing.TB) *fuzzEdge {
 	tb.Helper()
-	store, table := newFakeStore(), &fakeRoutes{}
+	store, table := testkit.NewStore(), &testkit.Routes{}
 	top, err := routing.NewTopology(1, routing.Contiguous([]routing.Region{"here"}))
 	require.NoError(tb, err)
-	table.m.Store(routing.SingleNode(top, routing.Node{Name: "n1", Region: "here"}))
-	s, err := New(Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{Secret: testSecret}}, Deps{Store: store, UserData: store, Routes: table, Clock: store.clock})
+	table.Set(routing.SingleNode(top, routing.Node{Name: "n1", Region: "here"}))
+	s, err := New(Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{Secret: testSecret}}, Deps{Store: store, UserData: store, Routes: table, Clock: store.Clock})
 	require.NoError(tb, err)
 	tb.Cleanup(s.counts.close)
 	tb.Cleanup(s.Close)
 	token, err := auth.IssueToken(testSecret, auth.Claims{Subject: "alice"}, 1e12)
 	require.NoError(tb, err)
 	e := &fuzzEdge{handler: s.front.Handler, token: "Bearer " + token}
-	store.beforeSet = func(_ context.Context, set storage.Set) error {
+	store.BeforeSet = func(_ context.Context, set storage.Set) error {
 		e.set = &set
 		return &storage.VideoStateError{State: storage.VideoDisabled} // and nothing piles up
 	}

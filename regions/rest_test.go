@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/regions/auth"
+	"likewise/regions/internal/testkit"
 	"likewise/storage"
 )
 
@@ -59,7 +60,7 @@ func (n *node) rest(t *testing.T, call restCall) answer {
 			req.Header.Del(name)
 		}
 	}
-	transport := &http.Transport{DisableKeepAlives: true}
+	transport := &http.Transport{DialContext: dialerOf(t), DisableKeepAlives: true}
 	client := &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	resp, err := client.Do(req)
 	require.NoError(t, err)
@@ -124,7 +125,7 @@ func TestREST(t *testing.T) {
 	got = n.rest(t, restCall{Method: http.MethodDelete, Path: path + "?expectedVersion=2"})
 	require.Equal(t, http.StatusOK, got.Status, got.Raw)
 	require.Equal(t, "NONE", got.Body["reaction"])
-	require.Equal(t, storage.State{Version: 3}, n.store.db.state("cat", "alice"))
+	require.Equal(t, storage.State{Version: 3}, n.store.DB.State("cat", "alice"))
 
 	got = n.rest(t, restCall{Method: http.MethodOptions, Path: path})
 	require.Equal(t, http.StatusNoContent, got.Status)
@@ -212,7 +213,7 @@ func TestRESTPaths(t *testing.T) {
 			t.Parallel()
 			n := startNode(t, "n1")
 			var seen storage.VideoID
-			n.store.beforeSet = func(_ context.Context, set storage.Set) error { seen = set.Video; return nil }
+			n.store.BeforeSet = func(_ context.Context, set storage.Set) error { seen = set.Video; return nil }
 			got := n.rest(t, restCall{Method: http.MethodPut, Path: path, Body: `{"reaction":"LIKE"}`})
 			if want.video != "" {
 				require.Equal(t, http.StatusOK, got.Status, got.Raw)
@@ -221,7 +222,7 @@ func TestRESTPaths(t *testing.T) {
 			}
 			slug := map[int]string{400: "invalid-request", 404: "not-found"}[want.status]
 			requireProblem(t, got, want.status, slug)
-			require.Zero(t, n.store.sets.Load())
+			require.Zero(t, n.store.Sets.Load())
 			if want.status == 400 {
 				require.Contains(t, got.Raw, `"violations":[{"field":"videoId","message":"`)
 			}
@@ -241,7 +242,7 @@ func TestRESTRefusesWhatItDoesNotKnow(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
 	const path, counts, votes = "/v1/videos/cat/reaction", "/v1/videos/cat/reaction-counts", "/v1/votes"
-	t.Cleanup(func() { require.Zero(t, n.store.sets.Load()) })
+	t.Cleanup(func() { require.Zero(t, n.store.Sets.Load()) })
 	for name, c := range map[string]struct {
 		call   restCall
 		status int
@@ -341,7 +342,7 @@ func TestRESTTakesWhatIsClear(t *testing.T) {
 			call.Method, call.Path = http.MethodPut, "/v1/videos/cat/reaction"
 			got := n.rest(t, call)
 			require.Equal(t, http.StatusOK, got.Status, got.Raw)
-			require.Equal(t, storage.State{Reaction: storage.Like, Version: 1}, n.store.db.state("cat", "alice"))
+			require.Equal(t, storage.State{Reaction: storage.Like, Version: 1}, n.store.DB.State("cat", "alice"))
 		})
 	}
 }
@@ -369,12 +370,12 @@ func TestRESTProblems(t *testing.T) {
 		"leaving":          {storage.ErrClosing, 503, "unavailable", nil, map[string]string{"Retry-After": "1"}},
 		"unknown":          {storage.ErrOutcomeUnknown, 503, "outcome-unknown", map[string]any{"code": "unavailable"}, nil},
 		"no time":          {context.DeadlineExceeded, 504, "deadline-exceeded", nil, nil},
-		"a bug":            {errDatabaseDown, 500, "internal", map[string]any{"code": "internal"}, nil},
+		"a bug":            {testkit.ErrDatabaseDown, 500, "internal", map[string]any{"code": "internal"}, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := startNode(t, "n1")
-			n.store.beforeSet = func(context.Context, storage.Set) error { return c.err }
+			n.store.BeforeSet = func(context.Context, storage.Set) error { return c.err }
 			got := n.rest(t, put)
 			requireProblem(t, got, c.status, c.slug)
 			for member, want := range c.members {

@@ -16,6 +16,7 @@ import (
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/auth"
+	"likewise/regions/internal/testkit"
 	"likewise/routing"
 	"likewise/storage"
 )
@@ -25,8 +26,8 @@ var testSecret = []byte("a secret of at least 32 bytes, for tests")
 // node is a running Server with everything that a test may want to touch.
 type node struct {
 	*Server
-	store    *fakeStore
-	routes   *fakeRoutes
+	store    *testkit.Store
+	routes   *testkit.Routes
 	registry *prometheus.Registry
 	logs     *observer.ObservedLogs
 	ended    <-chan struct{} // closed when Run has
@@ -36,27 +37,30 @@ type node struct {
 
 type nodeOption func(*Config, *Deps)
 
-// startNode runs a server until the test ends. Its map holds itself alone.
+// startNode runs a Server until the test ends. The routing map contains only this node. The node
+// uses the in-memory network inside inFakeTime, and real sockets elsewhere.
 func startNode(t *testing.T, name string, options ...nodeOption) *node {
 	t.Helper()
 	core, logs := observer.New(zap.DebugLevel)
 	n := &node{
 		name:     name,
-		store:    newFakeStore(),
-		routes:   &fakeRoutes{},
+		store:    testkit.NewStore(),
+		routes:   &testkit.Routes{},
 		registry: prometheus.NewPedanticRegistry(),
 		logs:     logs,
 	}
-	n.routes.put(t, 1, routing.Node{Name: name, Region: "here", State: routing.Ready})
+	n.routes.Put(t, 1, routing.Node{Name: name, Region: "here", State: routing.Ready})
 	cfg := Config{Node: name, Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{Secret: testSecret}, DrainTimeout: time.Second}
 	cfg.Counts.ReplyTimeout = time.Minute // a write's reply has counts even on an overloaded machine
-	deps := Deps{Store: n.store, UserData: n.store, Routes: n.routes, Clock: n.store.clock, Log: zap.New(core), Registerer: n.registry, Gatherer: n.registry}
+	deps := Deps{Store: n.store, UserData: n.store, Routes: n.routes, Clock: n.store.Clock, Log: zap.New(core), Registerer: n.registry, Gatherer: n.registry}
 	for _, option := range options {
 		option(&cfg, &deps)
 	}
+	cfg.OpsListener = listen(t, name)
+	if network := networkOf(t); network != nil {
+		useNetwork(&cfg, network)
+	}
 	var err error
-	cfg.OpsListener, err = Listen(t.Context(), "127.0.0.1:0")
-	require.NoError(t, err)
 	n.Server, err = New(cfg, deps)
 	require.NoError(t, err)
 	n.run(t)
@@ -100,8 +104,7 @@ func mint(t *testing.T, user storage.UserID) string {
 
 func clientOf(t *testing.T, addr, token string, options ...connect.ClientOption) likewisev1connect.ReactionServiceClient {
 	t.Helper()
-	transport := &http.Transport{}
-	t.Cleanup(transport.CloseIdleConnections)
+	transport := newTransport(t)
 	return likewisev1connect.NewReactionServiceClient(&http.Client{Transport: transport}, "http://"+addr,
 		append(options, connect.WithInterceptors(withHeader("Authorization", "Bearer "+token)))...)
 }

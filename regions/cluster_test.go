@@ -1,0 +1,77 @@
+package regions
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"likewise/regions/internal/testkit"
+	"likewise/routing"
+	"likewise/storage"
+)
+
+// cluster is a group of nodes that share one database and call each other over mutual TLS.
+type cluster struct {
+	nodes []*node
+	front *node // the first node, which the test's clients call
+
+	// The reaction of user to the video "cat" is routed to home first, and to second next.
+	// Neither node is front. The three fields are set only if the cluster has at least three nodes.
+	user         storage.UserID
+	home, second *node
+}
+
+// oneRegion is a cluster of three nodes in one region.
+var oneRegion = []routing.Region{"here", "here", "here"}
+
+// patientHop is a hop timeout that a TLS handshake meets even on an overloaded machine.
+const patientHop = 4 * time.Second
+
+// startCluster starts one node for each entry of regions. The nodes are named "a", "b", and so on.
+// Entries of the same region must be adjacent.
+func startCluster(t *testing.T, regions []routing.Region, options ...nodeOption) cluster {
+	t.Helper()
+	var (
+		c       cluster
+		entries []routing.Node
+	)
+	ca, db := testkit.NewCA(t), testkit.NewDatabase()
+	for i, region := range regions {
+		n := startNode(t, fmt.Sprintf("%c", 'a'+i), append([]nodeOption{func(cfg *Config, _ *Deps) {
+			cfg.Region, cfg.Peers = region, peersConfig(t, ca)
+			cfg.Peers.HopTimeout, cfg.Deadline, cfg.DrainTimeout = patientHop, 5*patientHop, 10*time.Second
+		}}, options...)...)
+		n.store.DB = db
+		c.nodes, entries = append(c.nodes, n), append(entries, n.routingNode())
+	}
+	m := routing.NewMap(testkit.Topology(t, 1, slices.Compact(slices.Clone(regions))...), entries)
+	for _, n := range c.nodes {
+		n.routes.Set(m)
+	}
+	t.Cleanup(func() { // a draining node would wait a second for each idle connection of another node
+		for _, n := range c.nodes {
+			n.peers.close()
+		}
+	})
+	c.front = c.nodes[0]
+	for i := 0; c.user == "" && len(c.nodes) >= 3; i++ {
+		user := storage.UserID(fmt.Sprint("user", i))
+		route := m.Route(routing.Slot(slotOf("cat", user)))
+		if home, second := c.node(route[0].Name), c.node(route[1].Name); home != c.front && second != c.front {
+			c.user, c.home, c.second = user, home, second
+		}
+	}
+	return c
+}
+
+func (c cluster) node(name string) *node {
+	return c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n.name == name })]
+}
+
+// peersConfig configures a node with a certificate of the CA.
+func peersConfig(t *testing.T, ca testkit.CA) *PeersConfig {
+	t.Helper()
+	cert, key := ca.Issue(t, PeerName)
+	return &PeersConfig{Listen: "127.0.0.1:0", CA: ca.PEM, Cert: cert, Key: key}
+}

@@ -1,0 +1,36 @@
+package testkit
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/routing"
+)
+
+// Routes holds a routing map that a test can replace while a node runs.
+type Routes struct{ current atomic.Pointer[routing.Map] }
+
+// Map returns the current map.
+func (r *Routes) Map() *routing.Map { return r.current.Load() }
+
+// Set replaces the map.
+func (r *Routes) Set(m *routing.Map) { r.current.Store(m) }
+
+// Put replaces the map by a map of the nodes, in which the region "here" has all slots.
+func (r *Routes) Put(tb testing.TB, epoch int64, nodes ...routing.Node) {
+	tb.Helper()
+	r.Set(routing.NewMap(Topology(tb, epoch), nodes))
+}
+
+// Topology divides the slots evenly among the regions. The default is the one region "here".
+func Topology(tb testing.TB, epoch int64, regions ...routing.Region) routing.Topology {
+	tb.Helper()
+	if len(regions) == 0 {
+		regions = []routing.Region{"here"}
+	}
+	topology, err := routing.NewTopology(epoch, routing.Contiguous(regions))
+	require.NoError(tb, err)
+	return topology
+}

@@ -1,0 +1,227 @@
+package testkit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"likewise/storage"
+	"likewise/storage/erasure"
+	"likewise/storage/lists"
+)
+
+// ErrDatabaseDown is a driver's error. It contains an address, which no client may see.
+var ErrDatabaseDown = errors.New("connect to 10.0.0.1:5432: connection refused")
+
+// Store is one node's access to a Database. Its methods stand in for those of sqlstore.Store.
+// Change a field that is not atomic only while no call runs.
+type Store struct {
+	DB    *Database
+	Clock *storage.Clock // observes the time of each count read from the primary
+
+	// A hook may block to delay a call. If a hook returns an error, the call fails with that error.
+	BeforeSet   func(context.Context, storage.Set) error
+	AfterSet    func(context.Context, storage.Set) error // runs after a successful commit
+	BeforeGet   func(context.Context) error
+	BeforeCount func(context.Context) error // runs before the primary takes its snapshot
+	AfterCount  func(context.Context) error // runs after the primary has taken its snapshot
+	BeforeState func(context.Context) error // runs before SetVideoState changes the state
+
+	Follower      *Follower     // nil: the primary also serves reads from the follower
+	PrimaryLag    time.Duration // is subtracted from the as-of of the primary's counts
+	ProjectionLag time.Duration // is reported with the primary's counts, and also subtracted from their as-of
+	Down          atomic.Bool   // fails count reads from the primary with ErrDatabaseDown
+
+	// The numbers of calls. A batch is one call.
+	Sets, Gets, Counts, States atomic.Int64
+	CountsFrom                 [storage.Primary + 1]atomic.Int64 // Counts, by requested source
+
+	mu           sync.Mutex
+	identity     string // guarded by mu
+	countBatches []int  // guarded by mu
+	getBatches   []int  // guarded by mu
+}
+
+// Follower is a replica that lags behind the Database.
+type Follower struct {
+	Lag         time.Duration
+	ExtraLag    atomic.Int64                // nanoseconds that are added to Lag
+	Heartbeat   time.Duration               // the as-of is rounded down to a multiple of this interval
+	BeforeCount func(context.Context) error // a hook that runs before each read
+}
+
+// NewStore returns a store with an empty database.
+func NewStore() *Store { return &Store{DB: NewDatabase(), Clock: &storage.Clock{}} }
+
+// Hang is a hook for writes. It blocks until ctx ends, and then reports an unknown outcome.
+func Hang(ctx context.Context, _ storage.Set) error {
+	<-ctx.Done()
+	return fmt.Errorf("%w: %w", storage.ErrOutcomeUnknown, context.Cause(ctx))
+}
+
+func runHook(ctx context.Context, hook func(context.Context) error) error {
+	if hook == nil {
+		return nil
+	}
+	return hook(ctx)
+}
+
+// Identity returns the value of the last SetIdentity.
+func (s *Store) Identity() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.identity
+}
+
+// SetIdentity changes the database's identity, as a restore does.
+func (s *Store) SetIdentity(identity string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.identity = identity
+}
+
+// CountBatches returns the number of videos in each call of CountShardsOf.
+func (s *Store) CountBatches() []int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.countBatches)
+}
+
+// GetBatches returns the number of keys in each call of GetMany.
+func (s *Store) GetBatches() []int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.getBatches)
+}
+
+func (s *Store) recordBatch(sizes *[]int, size int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	*sizes = append(*sizes, size)
+}
+
+// Set commits a write, even if ctx has ended.
+func (s *Store) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
+	s.Sets.Add(1)
+	if s.BeforeSet != nil {
+		if err := s.BeforeSet(ctx, set); err != nil {
+			return storage.Result{}, err
+		}
+	}
+	result, err := s.DB.Write(set)
+	if err == nil && s.AfterSet != nil {
+		if err := s.AfterSet(ctx, set); err != nil {
+			return storage.Result{}, err
+		}
+	}
+	return result, err
+}
+
+// Get returns a user's reaction to a video.
+func (s *Store) Get(ctx context.Context, _ storage.Slot, video storage.VideoID, user storage.UserID) (storage.State, error) {
+	s.Gets.Add(1)
+	if err := runHook(ctx, s.BeforeGet); err != nil {
+		return storage.State{}, err
+	}
+	if s.DB.VideoState(video) == storage.VideoDeleted {
+		return storage.State{}, &storage.VideoDeletedError{}
+	}
+	return s.DB.State(video, user), nil
+}
+
+// GetMany returns a user's reactions, in the order of keys.
+func (s *Store) GetMany(ctx context.Context, user storage.UserID, keys []storage.Key) ([]storage.VideoReaction, error) {
+	s.Gets.Add(1)
+	s.recordBatch(&s.getBatches, len(keys))
+	if err := runHook(ctx, s.BeforeGet); err != nil {
+		return nil, err
+	}
+	reactions := make([]storage.VideoReaction, len(keys))
+	for i, key := range keys {
+		reactions[i] = storage.VideoReaction{State: s.DB.State(key.Video, user), Video: s.DB.VideoState(key.Video)}
+	}
+	return reactions, nil
+}
+
+// ByUser returns one like of the video "cat", or fails as Get does.
+func (s *Store) ByUser(ctx context.Context, user storage.UserID, _ lists.Entry, _ int) ([]lists.Entry, error) {
+	_, err := s.Get(ctx, 0, "cat", user)
+	return []lists.Entry{{Video: "cat", User: user, Reaction: storage.Like}}, err
+}
+
+// ByVideo returns one like by the user "alice", or fails as Get does.
+func (s *Store) ByVideo(ctx context.Context, _ storage.VideoID, after lists.Entry, limit int) ([]lists.Entry, error) {
+	return s.ByUser(ctx, "alice", after, limit)
+}
+
+// Erase returns an empty receipt and erases nothing, or fails as Get does.
+func (s *Store) Erase(ctx context.Context, user storage.UserID, _ func(erasure.Receipt)) (erasure.Receipt, error) {
+	_, err := s.Get(ctx, 0, "cat", user)
+	return erasure.Receipt{}, err
+}
+
+// CountShards returns a video's counter shards.
+func (s *Store) CountShards(ctx context.Context, source storage.Source, video storage.VideoID) (storage.CountShards, error) {
+	loaded, err := s.readCounts(ctx, source, []storage.VideoID{video})
+	if err != nil {
+		return storage.CountShards{}, err
+	}
+	return loaded[0], nil
+}
+
+// CountShardsOf returns the counter shards of each video.
+func (s *Store) CountShardsOf(ctx context.Context, source storage.Source, videos []storage.VideoID) ([]storage.CountShards, error) {
+	s.recordBatch(&s.countBatches, len(videos))
+	return s.readCounts(ctx, source, videos)
+}
+
+func (s *Store) readCounts(ctx context.Context, source storage.Source, videos []storage.VideoID) ([]storage.CountShards, error) {
+	s.Counts.Add(1)
+	s.CountsFrom[source].Add(1)
+	if source == storage.Follower && s.Follower != nil {
+		return s.readFollower(ctx, videos)
+	}
+	if s.Down.Load() {
+		return nil, ErrDatabaseDown
+	}
+	if err := runHook(ctx, s.BeforeCount); err != nil {
+		return nil, err
+	}
+	loaded := make([]storage.CountShards, len(videos))
+	for i, video := range videos {
+		loaded[i] = s.DB.CountShards(video)
+		s.Clock.Observe(loaded[i].AsOf)
+		loaded[i].AsOf = loaded[i].AsOf.Add(-s.PrimaryLag - s.ProjectionLag)
+		loaded[i].Identity, loaded[i].ProjectionLag = s.Identity(), s.ProjectionLag
+	}
+	if err := runHook(ctx, s.AfterCount); err != nil {
+		return nil, err
+	}
+	return loaded, nil
+}
+
+func (s *Store) readFollower(ctx context.Context, videos []storage.VideoID) ([]storage.CountShards, error) {
+	if err := runHook(ctx, s.Follower.BeforeCount); err != nil {
+		return nil, err
+	}
+	replayed := DatabaseTime().Add(-s.Follower.Lag - time.Duration(s.Follower.ExtraLag.Load()))
+	loaded := make([]storage.CountShards, len(videos))
+	for i, video := range videos {
+		loaded[i] = s.DB.replay(video, replayed)
+		loaded[i].AsOf = replayed.Truncate(s.Follower.Heartbeat)
+	}
+	return loaded, nil
+}
+
+// SetVideoState changes a video's state.
+func (s *Store) SetVideoState(ctx context.Context, video storage.VideoID, state storage.VideoState) (storage.VideoChange, error) {
+	s.States.Add(1)
+	if err := runHook(ctx, s.BeforeState); err != nil {
+		return storage.VideoChange{}, err
+	}
+	return s.DB.SetVideoState(video, state), nil
+}
