@@ -14,6 +14,7 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/auth"
+	"likewise/regions/internal/countcache"
 	"likewise/regions/userdata"
 	"likewise/storage"
 	"likewise/storage/reconcile"
@@ -33,7 +34,7 @@ type adminService struct {
 	userdata.Service
 	store      videoStates
 	reconciler reconcile.Reconciler
-	counts     *countCache
+	counts     *countcache.Cache
 	log        *zap.Logger
 }
 
@@ -48,7 +49,6 @@ func (s *adminService) SetVideoState(ctx context.Context, req *likewisev1.SetVid
 		return nil, err
 	}
 	video := storage.VideoID(req.GetVideoId())
-	asked := time.Now()
 	change, err := s.store.SetVideoState(ctx, video, state)
 	who, _ := auth.CallerFrom(ctx)
 	log := s.log.Named(AuditLogger).With(
@@ -59,7 +59,7 @@ func (s *adminService) SetVideoState(ctx context.Context, req *likewisev1.SetVid
 		log.Info("video state is unsettled")
 		return nil, err
 	}
-	s.counts.renew(ctx, video, change.CommittedAt, asked)
+	s.counts.Invalidate(video, change.CommittedAt)
 	log.Info("video state was set", zap.Bool("changed", change.Changed), zap.Int64("generation", change.Generation))
 	return videoChangeToProto(change), nil
 }
@@ -82,7 +82,7 @@ func (s *adminService) VerifyVideo(ctx context.Context, req *likewisev1.VerifyVi
 	for _, drift := range report.Drifts {
 		resp.Drifts = append(resp.Drifts, driftToProto(drift))
 	}
-	if shown, err := s.counts.get(ctx, report.Video, s.counts.defaultBound()); err == nil {
+	if shown, err := s.counts.Get(ctx, report.Video, countcache.Freshness{}); err == nil {
 		resp.Shown = countsToProto(shown)
 	}
 	return resp, nil

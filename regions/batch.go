@@ -12,11 +12,18 @@ import (
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/auth"
+	"likewise/regions/internal/countcache"
 	"likewise/storage"
 )
 
 // maxBatch is how many ids a batch may hold; the rules in the proto say the same.
 const maxBatch = 100
+
+// outcome holds the value or the error of one item of a batch.
+type outcome[T any] struct {
+	got T
+	err error
+}
 
 // BatchGetReactions reads the caller's reactions to many videos.
 func (s *reactionService) BatchGetReactions(ctx context.Context, req *likewisev1.BatchGetReactionsRequest) (*likewisev1.BatchGetReactionsResponse, error) {
@@ -34,7 +41,7 @@ func (s *reactionService) BatchGetReactions(ctx context.Context, req *likewisev1
 // BatchGetCounts answers the counts of many videos from this node's cache, and
 // the rest by one read of the follower of its region, or of the writer's side.
 func (s *reactionService) BatchGetCounts(ctx context.Context, req *likewisev1.BatchGetCountsRequest) (*likewisev1.BatchGetCountsResponse, error) {
-	b, err := boundOf(req, s.counts.defaultBound())
+	b, err := freshnessOf(req)
 	if err != nil {
 		return nil, err
 	}
@@ -47,8 +54,12 @@ func (s *reactionService) BatchGetCounts(ctx context.Context, req *likewisev1.Ba
 		return &likewisev1.BatchGetCountsResponse{Outcomes: outcomes}, err
 	}
 	outcomes, err := batch(ctx, ends, req.GetVideoIds(),
-		func(ctx context.Context, videos []storage.VideoID) []outcome[snapshot] {
-			return s.counts.getMany(ctx, videos, b)
+		func(ctx context.Context, videos []storage.VideoID) []outcome[countcache.Counts] {
+			outcomes := make([]outcome[countcache.Counts], len(videos))
+			for i, result := range s.counts.GetMany(ctx, videos, b) {
+				outcomes[i] = outcome[countcache.Counts]{result.Counts, result.Err}
+			}
+			return outcomes
 		}, countsOutcomeToProto)
 	if counts, complete := countsOf(outcomes); complete && err == nil {
 		s.allowCaching(ctx, b, counts...)
@@ -58,7 +69,7 @@ func (s *reactionService) BatchGetCounts(ctx context.Context, req *likewisev1.Ba
 
 func ownOutcomeToProto(id string, read *likewisev1.GetCountsResponse, failed *likewisev1.ItemError) *likewisev1.CountsOutcome {
 	if failed != nil {
-		return countsOutcomeToProto(id, snapshot{}, failed)
+		return countsOutcomeToProto(id, countcache.Counts{}, failed)
 	}
 	return &likewisev1.CountsOutcome{VideoId: id, Outcome: &likewisev1.CountsOutcome_Counts{Counts: read.GetCounts()}, OwnReaction: read.GetOwnReaction()}
 }

@@ -15,6 +15,7 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/internal/countcache"
 	"likewise/storage"
 )
 
@@ -184,7 +185,7 @@ func TestABatchThatIsLateOnArrival(t *testing.T) {
 	late, cancel := context.WithTimeoutCause(t.Context(), 0, errCallTimeout)
 	defer cancel()
 	ends := (&reactionService{metrics: newMetrics()}).items("a batch")
-	_, err := batch(late, ends, []string{"cat"}, func(context.Context, []storage.VideoID) []outcome[snapshot] {
+	_, err := batch(late, ends, []string{"cat"}, func(context.Context, []storage.VideoID) []outcome[countcache.Counts] {
 		panic("read")
 	}, countsOutcomeToProto)
 	require.ErrorIs(t, err, errCallTimeout)

@@ -15,23 +15,6 @@ import (
 	"likewise/routing"
 )
 
-func BenchmarkCountsFromCache(b *testing.B) {
-	store := testkit.NewStore()
-	c, err := newCountCache(store, store.Clock, CountsConfig{}.withDefaults(), newMetrics())
-	require.NoError(b, err)
-	b.Cleanup(c.close)
-	_, err = c.get(b.Context(), "v", c.defaultBound())
-	require.NoError(b, err)
-	b.ReportAllocs()
-	b.RunParallel(func(pb *testing.PB) {
-		for pb.Next() {
-			if _, err := c.get(b.Context(), "v", c.defaultBound()); err != nil {
-				b.Error(err)
-			}
-		}
-	})
-}
-
 // emptyService answers nothing, over the same stack: what a count read out of
 // the cache is measured against.
 type emptyService struct {
@@ -51,11 +34,11 @@ func BenchmarkGetCounts(b *testing.B) {
 	table.Set(routing.SingleNode(top, routing.Node{Name: "n1", Region: "here"}))
 	s, err := New(Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{Secret: testSecret}}, Deps{Store: store, Routes: table, Clock: store.Clock})
 	require.NoError(b, err)
-	b.Cleanup(s.counts.close)
+	b.Cleanup(s.counts.Close)
 	b.Cleanup(s.Close)
 	empty, err := New(Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{Secret: testSecret}}, Deps{Store: store, Routes: table, Clock: store.Clock, Service: emptyService{}})
 	require.NoError(b, err)
-	b.Cleanup(empty.counts.close)
+	b.Cleanup(empty.counts.Close)
 	b.Cleanup(empty.Close)
 	for name, handler := range map[string]http.Handler{"cache": s.front.Handler, "empty": empty.front.Handler} {
 		b.Run(name, func(b *testing.B) {

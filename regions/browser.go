@@ -17,6 +17,7 @@ import (
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/auth"
 	"likewise/regions/gateway"
+	"likewise/regions/internal/countcache"
 	"likewise/regions/internal/watch"
 	"likewise/storage"
 )
@@ -36,12 +37,12 @@ func (s *Server) loadCounts(ctx context.Context, videos []storage.VideoID) []*li
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Deadline)
 	defer cancel()
 	outcomes := make([]*likewisev1.CountsOutcome, len(videos))
-	for i, read := range s.counts.getMany(ctx, videos, s.counts.defaultBound()) {
+	for i, read := range s.counts.GetMany(ctx, videos, countcache.Freshness{}) {
 		var failed *likewisev1.ItemError
-		if read.err != nil {
-			failed = itemErrorToProto(toConnect(read.err))
+		if read.Err != nil {
+			failed = itemErrorToProto(toConnect(read.Err))
 		}
-		outcomes[i] = countsOutcomeToProto(string(videos[i]), read.got, failed)
+		outcomes[i] = countsOutcomeToProto(string(videos[i]), read.Counts, failed)
 	}
 	return outcomes
 }

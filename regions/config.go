@@ -17,6 +17,7 @@ import (
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/auth"
 	"likewise/regions/gateway"
+	"likewise/regions/internal/countcache"
 	"likewise/regions/limits"
 	"likewise/regions/userdata"
 	"likewise/routing"
@@ -110,36 +111,8 @@ type PeersConfig struct {
 	HopTimeout time.Duration
 }
 
-// CountsConfig configures the cache of counts.
-type CountsConfig struct {
-	// Videos is how many videos are kept. Default 100,000.
-	Videos int
-	// RefreshAfter is the age at which an answer is still given, and loaded anew
-	// behind it; ± 10 %. Default 300 ms.
-	RefreshAfter time.Duration
-	// MaxAge is the age up to which an answer is given without waiting for a
-	// load, to callers who give no bound. Default 2 s, which suits PostgreSQL; see
-	// sqlstore.Store.MaxAge.
-	MaxAge time.Duration
-	// MaxStale is the age up to which an answer is given to such callers while
-	// younger ones cannot be had. Default 60 s.
-	MaxStale time.Duration
-	// LoadTimeout bounds one load from the writer's side; one from the follower has
-	// half the time. Default 2 s.
-	LoadTimeout time.Duration
-	// Loads is how many reads of each side of the database run at once, each for one
-	// load or many. Others wait within their time, and leave connections to strong
-	// reads. Default 6.
-	Loads int
-	// ReplyTimeout bounds how long the reply to a write waits for counts. Default
-	// 250 ms.
-	ReplyTimeout time.Duration
-	// MaxClockOffset is by how much the clocks of the database's nodes may differ,
-	// as in sqlstore.Config. A caller who wants counts later than a certain time
-	// waits for the writer's side up to 500 ms and twice as long as this. Default
-	// 500 ms.
-	MaxClockOffset time.Duration
-}
+// CountsConfig configures the count cache. It names the type for callers outside regions.
+type CountsConfig = countcache.Config
 
 // Deps are what a Server works with. It closes none of them.
 type Deps struct {
@@ -177,7 +150,7 @@ type Deps struct {
 type (
 	store interface {
 		reactions
-		counter
+		countcache.Store
 		videoStates
 	}
 	routes interface{ Map() *routing.Map }
@@ -193,24 +166,11 @@ func (c Config) withDefaults() Config {
 	c.MaxDeadline = cmp.Or(c.MaxDeadline, 30*time.Second)
 	c.IdleTimeout = cmp.Or(c.IdleTimeout, 11*time.Minute)
 	c.DrainTimeout = cmp.Or(c.DrainTimeout, 10*time.Second)
-	c.Counts = c.Counts.withDefaults()
 	if c.Peers != nil {
 		peers := *c.Peers
 		peers.HopTimeout = cmp.Or(peers.HopTimeout, time.Second)
 		c.Peers = &peers
 	}
-	return c
-}
-
-func (c CountsConfig) withDefaults() CountsConfig {
-	c.Videos = cmp.Or(c.Videos, 100_000)
-	c.RefreshAfter = cmp.Or(c.RefreshAfter, 300*time.Millisecond)
-	c.MaxAge = cmp.Or(c.MaxAge, 2*time.Second)
-	c.MaxStale = cmp.Or(c.MaxStale, 60*time.Second)
-	c.LoadTimeout = cmp.Or(c.LoadTimeout, 2*time.Second)
-	c.Loads = cmp.Or(c.Loads, 6)
-	c.ReplyTimeout = cmp.Or(c.ReplyTimeout, 250*time.Millisecond)
-	c.MaxClockOffset = cmp.Or(c.MaxClockOffset, 500*time.Millisecond)
 	return c
 }
 
@@ -230,33 +190,13 @@ func (c Config) Validate() error {
 		positive("IdleTimeout", c.IdleTimeout),
 		positive("DrainTimeout", c.DrainTimeout),
 		c.HTTP.validate(),
-		c.Counts.validate(),
+		c.Counts.Validate(),
 		c.Peers.validate(),
 	)
 	if c.MaxDeadline < c.Deadline {
 		errs = append(errs, fmt.Errorf("MaxDeadline: want at least Deadline (%s), have %s", c.Deadline, c.MaxDeadline))
 	}
 	return errors.Join(errs...)
-}
-
-func (c CountsConfig) validate() error {
-	var errs []error
-	if c.Videos < 1 {
-		errs = append(errs, fmt.Errorf("Counts.Videos: want at least 1, have %d", c.Videos))
-	}
-	if c.Loads < 1 {
-		errs = append(errs, fmt.Errorf("Counts.Loads: want at least 1, have %d", c.Loads))
-	}
-	if c.MaxStale < c.MaxAge {
-		errs = append(errs, fmt.Errorf("Counts.MaxStale: want at least Counts.MaxAge (%s), have %s", c.MaxAge, c.MaxStale))
-	}
-	return errors.Join(append(errs,
-		positive("Counts.RefreshAfter", c.RefreshAfter),
-		positive("Counts.MaxAge", c.MaxAge),
-		positive("Counts.LoadTimeout", c.LoadTimeout),
-		positive("Counts.ReplyTimeout", c.ReplyTimeout),
-		positive("Counts.MaxClockOffset", c.MaxClockOffset),
-	)...)
 }
 
 func positive(field string, d time.Duration) error {

@@ -11,6 +11,7 @@ import (
 
 	peerv1 "likewise/proto/likewise/peer/v1"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/internal/countcache"
 	"likewise/routing"
 	"likewise/storage"
 )
@@ -100,8 +101,8 @@ func voteToProto(r *likewisev1.SetReactionResponse) *likewisev1.CastVoteResponse
 	}
 }
 
-func countsToProto(s snapshot) *likewisev1.Counts {
-	return &likewisev1.Counts{Likes: s.likes, Dislikes: s.dislikes, AsOf: timestamppb.New(s.asOf()), Source: sourceToProto(s.side)}
+func countsToProto(c countcache.Counts) *likewisev1.Counts {
+	return &likewisev1.Counts{Likes: c.Likes, Dislikes: c.Dislikes, AsOf: timestamppb.New(c.AsOf), Source: sourceToProto(c.Source)}
 }
 
 func videoStateToProto(s storage.VideoState) likewisev1.VideoState {
@@ -358,7 +359,7 @@ func reactionOutcomeToProto(id string, state storage.State, failed *likewisev1.I
 	}}
 }
 
-func countsOutcomeToProto(id string, counts snapshot, failed *likewisev1.ItemError) *likewisev1.CountsOutcome {
+func countsOutcomeToProto(id string, counts countcache.Counts, failed *likewisev1.ItemError) *likewisev1.CountsOutcome {
 	if failed != nil {
 		return &likewisev1.CountsOutcome{VideoId: id, Outcome: &likewisev1.CountsOutcome_Error{Error: failed}}
 	}

@@ -17,6 +17,7 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/storage"
 )
 
 // persistent calls a node again and again until its connection is refused.
@@ -65,7 +66,7 @@ func connectCaller(t *testing.T, n *node, name string, transport *http.Transport
 
 func pauseFor(ctx context.Context, d time.Duration) {
 	if d > 0 {
-		_ = pause(ctx, d)
+		storage.Sleep(ctx, d)
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	peerv1 "likewise/proto/likewise/peer/v1"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/auth"
+	"likewise/regions/internal/countcache"
 	"likewise/regions/internal/watch"
 	"likewise/storage"
 )
@@ -28,9 +29,6 @@ type (
 	// invalidError refuses a request that no rule of the proto could refuse. Both
 	// fields are fixed texts.
 	invalidError struct{ Field, Say string }
-
-	// staleCountsError means that counts as young as asked for cannot be had.
-	staleCountsError struct{ Cause error }
 
 	// staleMapError means that a node goes by a newer topology than its caller.
 	// Nothing was done.
@@ -43,11 +41,9 @@ type (
 	notSentError struct{ Cause error }
 )
 
-func (e *invalidError) Error() string     { return e.Field + " " + e.Say }
-func (e *staleCountsError) Error() string { return fmt.Sprintf("counts are too old: %v", e.Cause) }
-func (e *staleCountsError) Unwrap() error { return e.Cause }
-func (e *notSentError) Error() string     { return fmt.Sprintf("not sent: %v", e.Cause) }
-func (e *notSentError) Unwrap() error     { return e.Cause }
+func (e *invalidError) Error() string { return e.Field + " " + e.Say }
+func (e *notSentError) Error() string { return fmt.Sprintf("not sent: %v", e.Cause) }
+func (e *notSentError) Unwrap() error { return e.Cause }
 
 func (e *nothingAppliedError) Error() string { return e.Cause.Error() }
 func (e *nothingAppliedError) Unwrap() error { return e.Cause }
@@ -193,7 +189,7 @@ func troubleToConnect(err error) *connect.Error {
 	if unavailable, ok := errors.AsType[*storage.UnavailableError](err); ok {
 		return retryable(connect.CodeUnavailable, "the database cannot be reached, nothing was changed; come back later", unavailable.RetryAfter)
 	}
-	if _, ok := errors.AsType[*staleCountsError](err); ok {
+	if _, ok := errors.AsType[*countcache.StaleError](err); ok {
 		return retryable(connect.CodeUnavailable, "counts this young cannot be had now; come back later, or allow older ones", retrySoon)
 	}
 	for _, limit := range []error{watch.ErrNodeFull, watch.ErrClientFull, auth.ErrTooManyVisitors} {

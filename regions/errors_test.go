@@ -19,6 +19,7 @@ import (
 	peerv1 "likewise/proto/likewise/peer/v1"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/auth"
+	"likewise/regions/internal/countcache"
 	"likewise/storage"
 )
 
@@ -94,7 +95,7 @@ func TestErrorsOnTheWire(t *testing.T) {
 		},
 		"closing":         {err: storage.ErrClosing, code: connect.CodeUnavailable, detail: retry(retrySoon), header: "1"},
 		"database moved":  {err: storage.ErrStaleMap, code: connect.CodeUnavailable, detail: retry(retrySoon), header: "1"},
-		"counts too old":  {err: &staleCountsError{Cause: errDriver}, code: connect.CodeUnavailable, detail: retry(retrySoon), header: "1"},
+		"counts too old":  {err: &countcache.StaleError{Cause: errDriver}, code: connect.CodeUnavailable, detail: retry(retrySoon), header: "1"},
 		"outcome unknown": {err: fmt.Errorf("%w: %w", storage.ErrOutcomeUnknown, errDriver), code: connect.CodeUnavailable, detail: &likewisev1.OutcomeUnknown{}},
 		"unknown at the deadline": {
 			err:  fmt.Errorf("%w: %w", storage.ErrOutcomeUnknown, context.DeadlineExceeded),

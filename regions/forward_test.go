@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/internal/countcache"
 	"likewise/regions/internal/testkit"
 	"likewise/routing"
 	"likewise/storage"
@@ -53,9 +54,10 @@ func TestAForwardedWrite(t *testing.T) {
 	require.True(t, resp.GetCountsIncludeChange())
 	c.requireSets(t, 1, 0, 0)
 	for _, n := range []*node{c.front, c.home} {
-		e, ok := n.Server.counts.lookup("cat")
-		require.True(t, ok)
-		require.EqualValues(t, 1, e.read().likes, "the shard is in the cache of home node and front door")
+		require.Zero(t, n.Server.counts.Misses(countcache.Freshness{}, "cat"))
+		cached, err := n.Server.counts.Get(t.Context(), "cat", countcache.Freshness{})
+		require.NoError(t, err)
+		require.EqualValues(t, 1, cached.Likes, "the shard is in the cache of home node and front door")
 	}
 
 	got, err := c.second.as(t, c.user).GetReaction(t.Context(), &likewisev1.GetReactionRequest{VideoId: "cat"})

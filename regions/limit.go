@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"time"
 
 	"connectrpc.com/connect"
 
@@ -80,11 +79,11 @@ func (s *Server) clientOf(who auth.Caller, peer connect.Peer, header http.Header
 func (s *Server) cacheMisses(request any) int {
 	switch req := request.(type) {
 	case *likewisev1.GetCountsRequest:
-		return s.counts.uncached(req, req.GetVideoId())
+		return s.uncached(req, req.GetVideoId())
 	case *likewisev1.BatchGetCountsRequest:
-		return s.counts.uncached(req, req.GetVideoIds()...)
+		return s.uncached(req, req.GetVideoIds()...)
 	case *likewisev1.WatchCountsRequest:
-		return s.counts.uncached(&likewisev1.GetCountsRequest{}, req.GetVideoIds()...)
+		return s.uncached(&likewisev1.GetCountsRequest{}, req.GetVideoIds()...)
 	case *likewisev1.BatchGetReactionsRequest:
 		return len(req.GetVideoIds())
 	case *likewisev1.ListMyReactionsRequest:
@@ -97,19 +96,10 @@ func (s *Server) cacheMisses(request any) int {
 }
 
 // uncached counts the ids whose cached counts do not meet the request. It adds no entry to the cache.
-func (c *countCache) uncached(req youngRequest, ids ...string) (misses int) {
-	b, err := boundOf(req, c.defaultBound())
+func (s *Server) uncached(req youngRequest, ids ...string) int {
+	freshness, err := freshnessOf(req)
 	if err != nil || req.GetOwnReaction() {
 		return len(ids)
 	}
-	sources, w := c.look(), want{b, time.Now()}
-	for _, id := range ids {
-		if e, ok := c.lookup(storage.VideoID(id)); ok {
-			if cached := e.read(); sources.meets(cached, w) || sources.usable(cached, w) && sources.hopeless(cached, w) {
-				continue
-			}
-		}
-		misses++
-	}
-	return misses
+	return s.counts.Misses(freshness, ids...)
 }

@@ -13,11 +13,6 @@ type metrics struct {
 	calls      *prometheus.CounterVec
 	panics     prometheus.Counter
 	hops       *prometheus.CounterVec
-	counts     *prometheus.CounterVec
-	countLoads *prometheus.CounterVec
-	refreshes  prometheus.Counter
-	countsAge  *prometheus.HistogramVec
-	saturated  prometheus.Counter
 	batchItems *prometheus.CounterVec
 }
 
@@ -45,27 +40,6 @@ func newMetrics() *metrics {
 			Name: "likewise_regions_forwarded_total",
 			Help: "Calls sent to another node, by outcome: served, refused, elsewhere (surely not served there) or unknown. High unknown: a node hangs.",
 		}, []string{"call", "outcome"}),
-		counts: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "likewise_regions_counts_total",
-			Help: "Counts answered: hit, miss (a load), waited (for a side that lags, then a load), stale (younger ones cannot be had) or error (refused); by the side they are of, and by the caller's bound: default, age or token. High miss: the cache is too small. High writer: the follower lags or fails, or callers want younger counts than it has.",
-		}, []string{"answer", "source", "bound"}),
-		countLoads: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "likewise_regions_count_loads_total",
-			Help: "Reads of counts from the database, each of one video or many, by the side that was asked and by outcome. High error: counts are getting old.",
-		}, []string{"source", "outcome"}),
-		refreshes: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "likewise_regions_count_refreshes_total",
-			Help: "Loads that began behind the back of a caller. High is normal: many videos are watched.",
-		}),
-		countsAge: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name:    "likewise_regions_counts_age_seconds",
-			Help:    "Age of the counts answered, by the database's clock and by the side they are of. High: loads are slow or fail, or the follower lags.",
-			Buckets: []float64{.01, .05, .1, .2, .3, .5, .7, 1, 1.5, 2, 3, 4, 5, 6, 8, 10, 30, 60},
-		}, []string{"source"}),
-		saturated: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "likewise_regions_counts_saturated_total",
-			Help: "Counts answered as 2^63-1 because the shards add up to more. Any: a counter shard is broken; verify the video.",
-		}),
 		batchItems: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "likewise_regions_batch_items_total",
 			Help: "Items of batches answered, by code. A high share of unavailable: callers see holes in their batches.",
@@ -89,7 +63,7 @@ func (m *metrics) register(reg prometheus.Registerer, table routes, health *peer
 
 	var errs []error
 	for _, c := range []prometheus.Collector{
-		m.latency, m.calls, m.panics, m.hops, m.counts, m.countLoads, m.refreshes, m.countsAge, m.saturated,
+		m.latency, m.calls, m.panics, m.hops,
 		m.batchItems, epoch, avoided,
 	} {
 		errs = append(errs, reg.Register(c))

@@ -15,20 +15,15 @@ func TestNegativeControls(t *testing.T) {
 		off  []*bool
 		test func(*testing.T)
 	}{
-		"shards without revs, and pushes that a load discards": {[]*bool{&guard.Rev, &guard.Pushes}, TestAPushWhileALoadRunsIsKept},
-		"errors that grow with the request":                    {[]*bool{&guard.SmallErrors}, TestErrorSizeIsIndependentOfRequestSize},
-		"loads and pushes in any order":                        {[]*bool{&guard.Rev}, TestLoadsAndPushesMergeInAnyOrder},
-		"what came while a load ran":                           {[]*bool{&guard.Pushes}, TestALoadTakesBackNothingThatCameWhileItRan},
-		"what an older load says":                              {[]*bool{&guard.Newest}, TestAnOlderLoadTakesNothingBack},
-		"what an older load puts back":                         {[]*bool{&guard.Removals}, TestAnOlderLoadPutsNothingBack},
-		"a refusal after a lost answer":                        {[]*bool{&guard.Doubt}, TestARefusalAfterALostAnswerIsUnknown},
-		"a lost answer without a key":                          {[]*bool{&guard.RepeatKey}, TestALostAnswerWithoutAKeyIsUnknown},
-		"a repeat after a broken connection":                   {[]*bool{&guard.RepeatKey}, TestBrokenConnectionsRepeatNothing},
-		"connections closed by surprise":                       {[]*bool{&guard.Parting}, TestANodeLeavesWithoutAFailedCall},
-		"operators' endpoints on the users' listener":          {[]*bool{&guard.OpsOnly}, TestOpsEndpointsAreOnlyOnOpsListener},
-		"routing by the decoded path":                          {[]*bool{&guard.RawPath}, TestPercentEncodedFixedSegmentIsNotFound},
-		"a stream without a token":                             {[]*bool{&guard.StreamAuth}, TestStreamWithoutTokenIsRefused},
-		"the development secret behind a proxy":                {[]*bool{&guard.Proxied}, TestProxiedCallIsRefusedIfConfigured},
+		"errors that grow with the request":           {[]*bool{&guard.SmallErrors}, TestErrorSizeIsIndependentOfRequestSize},
+		"a refusal after a lost answer":               {[]*bool{&guard.Doubt}, TestARefusalAfterALostAnswerIsUnknown},
+		"a lost answer without a key":                 {[]*bool{&guard.RepeatKey}, TestALostAnswerWithoutAKeyIsUnknown},
+		"a repeat after a broken connection":          {[]*bool{&guard.RepeatKey}, TestBrokenConnectionsRepeatNothing},
+		"connections closed by surprise":              {[]*bool{&guard.Parting}, TestANodeLeavesWithoutAFailedCall},
+		"operators' endpoints on the users' listener": {[]*bool{&guard.OpsOnly}, TestOpsEndpointsAreOnlyOnOpsListener},
+		"routing by the decoded path":                 {[]*bool{&guard.RawPath}, TestPercentEncodedFixedSegmentIsNotFound},
+		"a stream without a token":                    {[]*bool{&guard.StreamAuth}, TestStreamWithoutTokenIsRefused},
+		"the development secret behind a proxy":       {[]*bool{&guard.Proxied}, TestProxiedCallIsRefusedIfConfigured},
 	}
 	for name, c := range controls {
 		t.Run(name, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	peerv1 "likewise/proto/likewise/peer/v1"
+	"likewise/regions/internal/countcache"
 )
 
 // peerService is likewise.peer.v1.PeerService. What arrives here is served here.
@@ -17,7 +18,7 @@ type peerService struct {
 	node    string
 	routes  routes
 	store   reactions
-	counts  *countCache
+	counts  *countcache.Cache
 	leaving *atomic.Bool
 	silent  func() bool // see router
 

@@ -88,7 +88,7 @@ func (s *peerService) set(ctx context.Context, arrived time.Time, item *peerv1.S
 	if err != nil {
 		return storage.Result{}, s.passOn(err)
 	}
-	s.counts.learn(set.Video, result)
+	s.counts.ApplyWrite(set.Video, result)
 	return result, nil
 }
 

@@ -12,6 +12,7 @@ import (
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/auth"
 	"likewise/regions/gateway"
+	"likewise/regions/internal/countcache"
 	"likewise/regions/limits"
 	"likewise/regions/userdata"
 	"likewise/storage"
@@ -22,7 +23,7 @@ type reactionService struct {
 	userdata.Service
 	router  *router
 	limiter *limits.Limiter
-	counts  *countCache
+	counts  *countcache.Cache
 	readOwn ownReader
 	watch   func(context.Context, *likewisev1.WatchCountsRequest, connect.StreamingHandlerConn) error
 	log     *zap.Logger
@@ -84,9 +85,9 @@ func (s *reactionService) write(ctx context.Context, said storage.Set) (*likewis
 	if err != nil {
 		return nil, err
 	}
-	withCounts := s.counts.uncached((*likewisev1.GetCountsRequest)(nil), string(set.Video)) == 0 || s.limiter.AllowCacheMiss(userClient(set.User))
+	withCounts := s.counts.Misses(countcache.Freshness{}, string(set.Video)) == 0 || s.limiter.AllowCacheMiss(userClient(set.User))
 	if withCounts {
-		s.counts.warm(ctx, set.Video)
+		s.counts.Prefetch(set.Video)
 	}
 	result, err := s.limiter.Receive(ctx, set, s.router.set)
 	if err != nil {
@@ -95,8 +96,8 @@ func (s *reactionService) write(ctx context.Context, said storage.Set) (*likewis
 	answerETag(ctx, result.Version)
 	resp := resultToProto(result)
 	if !withCounts {
-		s.counts.learn(set.Video, result)
-	} else if counts, ok := s.counts.countsForReply(ctx, set.Video, result); ok {
+		s.counts.ApplyWrite(set.Video, result)
+	} else if counts, ok := s.counts.AfterWrite(ctx, set.Video, result); ok {
 		resp.Counts, resp.CountsIncludeChange = countsToProto(counts), true
 	}
 	return resp, nil
@@ -119,7 +120,7 @@ func (s *reactionService) GetReaction(ctx context.Context, req *likewisev1.GetRe
 // GetCounts answers from this node's cache, the follower of its region, or the
 // writer's side.
 func (s *reactionService) GetCounts(ctx context.Context, req *likewisev1.GetCountsRequest) (*likewisev1.GetCountsResponse, error) {
-	b, err := boundOf(req, s.counts.defaultBound())
+	b, err := freshnessOf(req)
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +128,7 @@ func (s *reactionService) GetCounts(ctx context.Context, req *likewisev1.GetCoun
 		read := s.getWithOwn(ctx, []storage.VideoID{storage.VideoID(req.GetVideoId())}, b)[0]
 		return read.got, read.err
 	}
-	counts, err := s.counts.get(ctx, storage.VideoID(req.GetVideoId()), b)
+	counts, err := s.counts.Get(ctx, storage.VideoID(req.GetVideoId()), b)
 	if err != nil {
 		return nil, err
 	}
@@ -152,24 +153,24 @@ func noOwnReader(context.Context, storage.UserID, []storage.Key, []time.Time) ([
 
 // getWithOwn reads counts from the cache, then the caller's reactions from the primary.
 // The primary also returns the counts of each video whose cached counts may lack the reaction.
-func (s *reactionService) getWithOwn(ctx context.Context, videos []storage.VideoID, b bound) []countsWithOwn {
+func (s *reactionService) getWithOwn(ctx context.Context, videos []storage.VideoID, b countcache.Freshness) []countsWithOwn {
 	who, _ := auth.CallerFrom(ctx)
-	cached := s.counts.getMany(ctx, videos, b)
+	cached := s.counts.GetMany(ctx, videos, b)
 	places, asOf := make([]storage.Key, len(videos)), make([]time.Time, len(videos))
 	for i, video := range videos {
-		places[i], asOf[i] = storage.Key{Slot: slotOf(video, who.User), Video: video}, cached[i].got.asOf()
+		places[i], asOf[i] = storage.Key{Slot: slotOf(video, who.User), Video: video}, cached[i].Counts.AsOf
 	}
 	own, err := s.readOwn(ctx, who.User, places, asOf)
 	results := make([]countsWithOwn, len(videos))
 	for i := range results {
-		if results[i].err = cmp.Or(cached[i].err, err); results[i].err != nil {
+		if results[i].err = cmp.Or(cached[i].Err, err); results[i].err != nil {
 			continue
 		}
-		counts := cached[i].got
+		counts := cached[i].Counts
 		if fresh := own[i].Counts; fresh != nil {
-			counts = snapshot{tally: tally{likes: fresh.Likes, dislikes: fresh.Dislikes}, snapshotTime: fresh.AsOf, side: storage.Primary}
+			counts = countcache.Counts{Likes: fresh.Likes, Dislikes: fresh.Dislikes, AsOf: fresh.AsOf, Source: storage.Primary}
 		} else if own[i].Recent {
-			results[i].err = &staleCountsError{Cause: errProjectionLags}
+			results[i].err = &countcache.StaleError{Cause: countcache.ErrProjectionLag}
 			continue
 		}
 		results[i].got = &likewisev1.GetCountsResponse{
@@ -180,8 +181,8 @@ func (s *reactionService) getWithOwn(ctx context.Context, videos []storage.Video
 }
 
 // allowCaching lets HTTP caches store counts that a GET requested without a maximum age or a token.
-func (s *reactionService) allowCaching(ctx context.Context, b bound, counts ...*likewisev1.Counts) {
-	if c, ok := ctx.Value(callKey{}).(*call); ok && c.isGet && s.httpMaxAge > 0 && b == s.counts.defaultBound() {
+func (s *reactionService) allowCaching(ctx context.Context, b countcache.Freshness, counts ...*likewisev1.Counts) {
+	if c, ok := ctx.Value(callKey{}).(*call); ok && c.isGet && s.httpMaxAge > 0 && b == (countcache.Freshness{}) {
 		gateway.AllowCaching(c.Header(), s.httpMaxAge, counts...)
 	}
 }
@@ -204,17 +205,13 @@ type youngRequest interface {
 	GetOwnReaction() bool
 }
 
-// boundOf says how old counts may be for a caller.
-func boundOf(req youngRequest, b bound) (bound, error) {
+// freshnessOf says how old counts may be for a caller.
+func freshnessOf(req youngRequest) (b countcache.Freshness, err error) {
 	if staleness := req.GetMaxStaleness(); staleness != nil {
-		b.maxAge, b.demanded = staleness.AsDuration(), true
+		b.MaxStaleness, b.Strict = staleness.AsDuration(), true
 	}
 	if token := req.GetConsistencyToken(); token != "" {
-		after, err := parseToken(token)
-		if err != nil {
-			return bound{}, err
-		}
-		b.after = after
+		b.After, err = parseToken(token)
 	}
-	return b, nil
+	return b, err
 }

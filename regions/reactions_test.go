@@ -3,7 +3,6 @@ package regions
 import (
 	"net/http"
 	"testing"
-	"time"
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
@@ -118,7 +117,7 @@ func TestADeletedVideo(t *testing.T) {
 	kept, err := alice.SetReaction(t.Context(), withKey(like("cat"), "k1"))
 	require.NoError(t, err)
 	change := n.store.DB.SetVideoState("cat", storage.VideoDeleted)
-	n.Server.counts.renew(t.Context(), "cat", change.CommittedAt, time.Now())
+	n.Server.counts.Invalidate("cat", change.CommittedAt)
 
 	requireDeleted := func(t *testing.T, code connect.Code, err error) {
 		t.Helper()

@@ -34,7 +34,7 @@ func newFuzzEdge(tb testing.TB) *fuzzEdge {
 	table.Set(routing.SingleNode(top, routing.Node{Name: "n1", Region: "here"}))
 	s, err := New(Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{Secret: testSecret}}, Deps{Store: store, UserData: store, Routes: table, Clock: store.Clock})
 	require.NoError(tb, err)
-	tb.Cleanup(s.counts.close)
+	tb.Cleanup(s.counts.Close)
 	tb.Cleanup(s.Close)
 	token, err := auth.IssueToken(testSecret, auth.Claims{Subject: "alice"}, 1e12)
 	require.NoError(tb, err)

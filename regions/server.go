@@ -15,6 +15,7 @@ import (
 
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/auth"
+	"likewise/regions/internal/countcache"
 	"likewise/regions/internal/watch"
 	"likewise/regions/limits"
 )
@@ -27,7 +28,7 @@ type Server struct {
 	log     *zap.Logger
 	metrics *metrics
 	auth    *auth.Authenticator
-	counts  *countCache
+	counts  *countcache.Cache
 	router  *router
 	limiter *limits.Limiter
 	hub     *watch.Hub
@@ -83,7 +84,7 @@ func (s *Server) assemble() error {
 	avoided := newPeerHealth()
 	var authErr, countsErr, peersErr, backErr, frontErr, opsErr error
 	s.auth, authErr = auth.New(s.cfg.Auth, s.log, s.deps.Registerer)
-	s.counts, countsErr = newCountCache(s.deps.Store, s.deps.Clock, s.cfg.Counts, s.metrics)
+	s.counts, countsErr = countcache.New(s.cfg.Counts, s.deps.Store, s.deps.Clock, s.deps.Registerer)
 	s.limiter = limits.New(s.cfg.Limits, s.deps.Registerer)
 	if s.cfg.Peers != nil {
 		s.deps.Store = limitedStore{s.deps.Store, s.limiter, s.writeShare} // a single node already sees all writes of a user
@@ -199,7 +200,7 @@ func (s *Server) Run(ctx context.Context) error {
 		return s.drain(context.WithoutCancel(ctx))
 	})
 	err := g.Wait()
-	s.counts.close()
+	s.counts.Close()
 	if s.peers != nil {
 		s.peers.close()
 	}

@@ -303,7 +303,6 @@ func (n *node) serverConfig() regions.Config {
 		DrainTimeout:  f.DrainTimeout * 4 / 5, // the rest is for what calls left to be committed
 		Counts: regions.CountsConfig{
 			Videos: f.CountsVideos, RefreshAfter: f.CountsRefresh, MaxAge: f.CountsMaxAge, MaxStale: f.CountsMaxStale,
-			MaxClockOffset: f.MaxClockOffset,
 		},
 		Limits: limits.Config{
 			Reactions: f.LimitReactions, Videos: f.LimitVideos, Keys: f.LimitKeys, Erasures: f.LimitErasures,

@@ -12,9 +12,9 @@ import (
 	"likewise/regions/internal/testkit"
 )
 
-// followed gives a node a standby, and the database's time. By default its counts
-// are good for an hour, so that no test is too slow.
-func followed(lag time.Duration) nodeOption {
+// withFollower gives a node a follower with a replica lag. The default maximum age of counts is an
+// hour, so that the follower is fresh enough even on a slow machine.
+func withFollower(lag time.Duration) nodeOption {
 	return func(cfg *Config, deps *Deps) {
 		cfg.Counts.MaxAge, cfg.Counts.MaxStale = time.Hour, time.Hour
 		deps.Store.(*testkit.Store).Follower = &testkit.Follower{Lag: lag} //nolint:forcetypeassert // as startNode makes it
@@ -22,10 +22,10 @@ func followed(lag time.Duration) nodeOption {
 	}
 }
 
-// R42: a caller sees who answered, and decides by a bound who does.
-func TestRepliesSayWhoAnswered(t *testing.T) {
+// R42: a reply names the source of its counts, and the request's freshness selects the source.
+func TestCountSourceFollowsRequestedFreshness(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "n1", followed(time.Minute)) // more than is waited for
+	n := startNode(t, "n1", withFollower(time.Minute))
 	alice := n.as(t, "alice")
 	ask := func(req *likewisev1.GetCountsRequest) *likewisev1.Counts {
 		req.VideoId = "cat"
@@ -43,13 +43,13 @@ func TestRepliesSayWhoAnswered(t *testing.T) {
 
 	committed, err := parseToken(written.GetConsistencyToken())
 	require.NoError(t, err)
-	sure := ask(&likewisev1.GetCountsRequest{ConsistencyToken: written.GetConsistencyToken()})
-	require.Equal(t, likewisev1.CountSource_WRITER, sure.GetSource())
-	require.True(t, sure.GetAsOf().AsTime().After(committed))
-	require.EqualValues(t, 1, sure.GetLikes())
+	withToken := ask(&likewisev1.GetCountsRequest{ConsistencyToken: written.GetConsistencyToken()})
+	require.Equal(t, likewisev1.CountSource_WRITER, withToken.GetSource())
+	require.True(t, withToken.GetAsOf().AsTime().After(committed))
+	require.EqualValues(t, 1, withToken.GetLikes())
 
-	young := ask(&likewisev1.GetCountsRequest{MaxStaleness: durationpb.New(0)})
-	require.Equal(t, likewisev1.CountSource_WRITER, young.GetSource())
+	strict := ask(&likewisev1.GetCountsRequest{MaxStaleness: durationpb.New(0)})
+	require.Equal(t, likewisev1.CountSource_WRITER, strict.GetSource())
 	batch, err := alice.BatchGetCounts(t.Context(), &likewisev1.BatchGetCountsRequest{
 		VideoIds: []string{"dog", "bird"}, ConsistencyToken: written.GetConsistencyToken(),
 	})

@@ -1,0 +1,219 @@
+package countcache
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/maypok86/otter/v2"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"likewise/storage"
+)
+
+// Store reads counter shards from the database.
+type Store interface {
+	// CountShards reads all counter shards of one video in one snapshot.
+	CountShards(context.Context, storage.Source, storage.VideoID) (storage.CountShards, error)
+	// CountShardsOf reads the counter shards of distinct videos in one snapshot, in their order.
+	CountShardsOf(context.Context, storage.Source, []storage.VideoID) ([]storage.CountShards, error)
+	// Identity changes whenever the database may have lost writes, as in a restore.
+	Identity() string
+}
+
+// Counts are the counts of one video.
+type Counts struct {
+	// Likes and Dislikes stay at math.MaxInt64 if the sum of the counter shards overflows.
+	Likes, Dislikes int64
+	// AsOf is a time on the database's clock. The counts include every write acknowledged before AsOf.
+	AsOf time.Time
+	// Source is where the counts were read.
+	Source storage.Source
+}
+
+// Result holds the counts of one video, or the error that [Cache.Get] would return for the video.
+type Result struct {
+	Counts Counts
+	Err    error
+}
+
+// StaleError means that no source returned counts that are fresh enough. A retry may succeed.
+type StaleError struct {
+	// Cause is for the log, never for a client.
+	Cause error
+}
+
+func (e *StaleError) Error() string { return fmt.Sprintf("counts are too old: %v", e.Cause) }
+func (e *StaleError) Unwrap() error { return e.Cause }
+
+// Cache holds the counter shards of the most requested videos. It is safe for concurrent use.
+type Cache struct {
+	cfg               Config
+	store             Store
+	clock             *storage.Clock
+	metrics           metrics
+	created           time.Time
+	entries           *otter.Cache[storage.VideoID, *entry]
+	follower, primary *source
+
+	mu      sync.Mutex
+	pinned  map[storage.VideoID]*entry // guarded by mu; entries with a load, which must survive an eviction
+	closed  bool                       // guarded by mu
+	queries sync.WaitGroup             // grows only while mu is held and closed is false
+}
+
+// New returns an empty Cache. clock must be the clock that store updates. registerer may be nil.
+func New(cfg Config, store Store, clock *storage.Clock, registerer prometheus.Registerer) (*Cache, error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	cfg = cfg.withDefaults()
+	entries, err := otter.New(&otter.Options[storage.VideoID, *entry]{MaximumSize: cfg.Videos})
+	if err != nil {
+		return nil, fmt.Errorf("create the count cache: %w", err)
+	}
+	return &Cache{
+		cfg:      cfg,
+		store:    store,
+		clock:    clock,
+		metrics:  newMetrics(registerer),
+		created:  time.Now(),
+		entries:  entries,
+		follower: &source{id: storage.Follower, timeout: cfg.LoadTimeout / 2},
+		primary:  &source{id: storage.Primary, timeout: cfg.LoadTimeout},
+		pinned:   make(map[storage.VideoID]*entry),
+	}, nil
+}
+
+// Close makes queued and future loads fail with storage.ErrClosing. It waits for the in-flight
+// queries, which takes at most Config.LoadTimeout.
+func (c *Cache) Close() {
+	c.mu.Lock()
+	c.closed = true
+	c.dispatchLocked(c.follower)
+	c.dispatchLocked(c.primary)
+	c.mu.Unlock()
+	c.queries.Wait()
+}
+
+// Get returns counts of a video that meet f. The error is a *storage.VideoDeletedError or a
+// *StaleError, or it wraps the cause of ctx.
+func (c *Cache) Get(ctx context.Context, video storage.VideoID, f Freshness) (Counts, error) {
+	req := c.newRequest(f)
+	r := c.readCache(req, video)
+	if r.needsRefresh(req) {
+		c.refresh(r.entry)
+	}
+	if r.needsLoad() || r.needsProjection(req) {
+		reads := []read{r} // allocated in this branch, so that a cache hit allocates nothing
+		c.fetch(ctx, req, reads)
+		c.awaitProjection(ctx, req, reads)
+		r = reads[0]
+	}
+	return c.reply(req, &r)
+}
+
+// GetMany is Get for distinct videos. It returns one Result for each video, in order. The videos
+// that are not cached share one query on each source.
+func (c *Cache) GetMany(ctx context.Context, videos []storage.VideoID, f Freshness) []Result {
+	req := c.newRequest(f)
+	reads := make([]read, len(videos))
+	var due []*entry
+	for i, video := range videos {
+		if reads[i] = c.readCache(req, video); reads[i].needsRefresh(req) {
+			due = append(due, reads[i].entry)
+		}
+	}
+	c.refresh(due...)
+	c.fetch(ctx, req, reads)
+	c.awaitProjection(ctx, req, reads)
+	results := make([]Result, len(videos))
+	for i := range reads {
+		results[i].Counts, results[i].Err = c.reply(req, &reads[i])
+	}
+	return results
+}
+
+// Misses returns for how many of the videos a call with f would wait for a load. It starts no load,
+// and adds no video to the cache.
+func (c *Cache) Misses(f Freshness, videos ...string) (misses int) {
+	req := c.newRequest(f)
+	for _, video := range videos {
+		if e, ok := c.lookup(storage.VideoID(video)); !ok || c.answerFromCache(req, e.view()) == "" {
+			misses++
+		}
+	}
+	return misses
+}
+
+// Prefetch starts a background load of a video, unless the cached counts meet the zero Freshness.
+func (c *Cache) Prefetch(video storage.VideoID) {
+	if e := c.entry(video); !c.newRequest(Freshness{}).isMetBy(e.view()) {
+		c.loadInBackground(e)
+	}
+}
+
+// read is the state of one video in one call.
+type read struct {
+	entry  *entry
+	answer answer // empty until the cache has answered
+	view   view   // the counts to return
+	err    error  // the last error; it is returned only if answer is answerError
+}
+
+func (c *Cache) readCache(req request, video storage.VideoID) read {
+	e := c.entry(video)
+	cached := e.view()
+	return read{entry: e, answer: c.answerFromCache(req, cached), view: cached}
+}
+
+func (r *read) needsLoad() bool { return r.answer == "" }
+
+func (r *read) needsRefresh(req request) bool {
+	return !r.needsLoad() && !req.arrived.Before(r.view.refreshAt)
+}
+
+// reply records an answered read in the metrics, and returns the read's counts or error.
+func (c *Cache) reply(req request, r *read) (Counts, error) {
+	if r.answer == answerError {
+		c.metrics.reads.WithLabelValues(string(r.answer), "none", req.label()).Inc()
+		return Counts{}, r.err
+	}
+	from := r.view.Source.String()
+	c.metrics.reads.WithLabelValues(string(r.answer), from, req.label()).Inc()
+	c.metrics.age.WithLabelValues(from).Observe(max(0, c.clock.Now().Sub(r.view.AsOf)).Seconds())
+	if r.view.saturated {
+		c.metrics.saturated.Inc()
+	}
+	if r.view.deleted() {
+		return Counts{}, &storage.VideoDeletedError{}
+	}
+	return r.view.Counts, nil
+}
+
+// lookup returns the video's entry, if the entry is cached or has a load.
+func (c *Cache) lookup(video storage.VideoID) (*entry, bool) {
+	if e, ok := c.entries.GetIfPresent(video); ok {
+		return e, true
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e, ok := c.pinned[video]
+	return e, ok
+}
+
+// entry returns the video's entry for the database's current identity. It creates a missing entry,
+// and replaces an entry of another identity.
+func (c *Cache) entry(video storage.VideoID) *entry {
+	if e, ok := c.lookup(video); ok && e.identity == c.store.Identity() {
+		return e
+	}
+	e, _ := c.entries.Compute(video, func(e *entry, found bool) (*entry, otter.ComputeOp) {
+		if identity := c.store.Identity(); !found || e.identity != identity {
+			e = &entry{video: video, identity: identity}
+		}
+		return e, otter.WriteOp
+	})
+	return e
+}

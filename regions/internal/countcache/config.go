@@ -1,0 +1,66 @@
+package countcache
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// Config configures a Cache. A field that is zero takes its default.
+type Config struct {
+	// Videos is the maximum number of cached videos. Default 100,000.
+	Videos int
+	// RefreshAfter is the time after a load, ± 10 %, from which a cache hit reloads the video in
+	// the background. Default 300 ms.
+	RefreshAfter time.Duration
+	// MaxAge is the maximum staleness of a call that is not strict. Default 2 s, which suits
+	// PostgreSQL; see sqlstore.Store.MaxAge.
+	MaxAge time.Duration
+	// MaxStale replaces MaxAge while no source has counts within MaxAge. Default 60 s.
+	MaxStale time.Duration
+	// LoadTimeout limits one query on the primary. A query on the follower gets half of this
+	// time. Default 2 s.
+	LoadTimeout time.Duration
+	// Loads is the maximum number of concurrent queries on each source. The limit leaves
+	// database connections free for other reads. Default 6.
+	Loads int
+	// ReplyTimeout limits how long the reply to a write waits for counts. Default 250 ms.
+	ReplyTimeout time.Duration
+}
+
+func (c Config) withDefaults() Config {
+	c.Videos = cmp.Or(c.Videos, 100_000)
+	c.RefreshAfter = cmp.Or(c.RefreshAfter, 300*time.Millisecond)
+	c.MaxAge = cmp.Or(c.MaxAge, 2*time.Second)
+	c.MaxStale = cmp.Or(c.MaxStale, 60*time.Second)
+	c.LoadTimeout = cmp.Or(c.LoadTimeout, 2*time.Second)
+	c.Loads = cmp.Or(c.Loads, 6)
+	c.ReplyTimeout = cmp.Or(c.ReplyTimeout, 250*time.Millisecond)
+	return c
+}
+
+// Validate returns an error that names each invalid field, as in "Counts.Videos".
+func (c Config) Validate() error {
+	c = c.withDefaults()
+	var maxStaleErr error
+	if c.MaxStale < c.MaxAge {
+		maxStaleErr = fmt.Errorf("Counts.MaxStale: want at least Counts.MaxAge (%s), have %s", c.MaxAge, c.MaxStale)
+	}
+	return errors.Join(
+		positive("Videos", c.Videos),
+		positive("RefreshAfter", c.RefreshAfter),
+		positive("MaxAge", c.MaxAge),
+		maxStaleErr,
+		positive("LoadTimeout", c.LoadTimeout),
+		positive("Loads", c.Loads),
+		positive("ReplyTimeout", c.ReplyTimeout),
+	)
+}
+
+func positive[T int | time.Duration](field string, value T) error {
+	if value > 0 {
+		return nil
+	}
+	return fmt.Errorf("Counts.%s: want more than 0, have %v", field, value)
+}

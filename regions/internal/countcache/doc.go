@@ -1,0 +1,41 @@
+// Package countcache returns the counts of videos, as fresh as the caller asks.
+//
+// The database has two sources. The follower is a replica in this region, and lags. The primary has
+// every acknowledged write, but may be in another region. A load reads one video's counter shards
+// from one source. Concurrent calls share loads, and loads share queries.
+//
+// # When a read goes to the primary
+//
+// Each call has a [Freshness]: a maximum staleness, and optionally a consistency token. A call that
+// is not strict also accepts stale counts, up to Config.MaxStale old, if no source has fresh counts.
+//
+//  1. If the cached counts meet the Freshness, the call returns them.
+//  2. Otherwise the call loads from the follower, if the follower's last query succeeded and showed
+//     a lag that is small enough for the Freshness. A call never waits for the follower to catch up.
+//  3. The call loads from the primary if it skipped the follower. It also does so if the follower
+//     failed, used half of the call's time, or returned counts that do not meet the Freshness.
+//     A primary load that started after the call arrived meets every Freshness.
+//  4. If the primary fails too, the call returns stale counts from the cache or from the follower.
+//     If the call does not accept the stale counts, it returns a [StaleError].
+//
+// A call that has acceptable stale counts waits at most 500 ms for loads. Such a call skips step 3
+// while the primary is down. A source is down if its last query failed.
+//
+// The cache also loads from the primary in these cases:
+//
+//   - A background refresh or [Cache.Prefetch] skips the follower by the rule of step 2.
+//   - [Cache.Invalidate] reports that this node has changed a video's state.
+//   - [Cache.AfterWrite] gets a write without a usable counter shard.
+//   - With asynchronous counting, a call that is strict or has a token waits for the projection.
+//   - The primary is down, and a background probe checks whether it is back.
+//
+// # Time
+//
+// Counts.AsOf is a time on the database's clock. Staleness is measured on this process's monotonic
+// clock: cached counts include every write that was acknowledged before their freshAt time. For a
+// primary load, freshAt is the start of the query. For a follower load, freshAt is that start minus
+// the replica lag. The node's wall clock is never used.
+//
+// Start with freshness.go and fetch.go, which choose the source. loader.go batches loads into
+// queries. entry.go merges loads with the counter shards that writes push.
+package countcache

@@ -1,0 +1,242 @@
+package countcache
+
+import (
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"likewise/regions/internal/guard"
+	"likewise/storage"
+)
+
+// maxClockSkew is more than the clocks of one database's servers can differ. If the database's time
+// goes back by more than maxClockSkew, its clock was set back.
+const maxClockSkew = 2 * time.Second
+
+// entry holds the counter shards of one video. It merges loads from both sources with the shards
+// that writes push, in whatever order they arrive:
+//
+//   - For each shard, the value with the highest rev wins.
+//   - Only the load with the newest snapshot sets the as-of and the video's state, and removes shards.
+//   - A push does not raise the as-of, because a push says nothing about other writes.
+type entry struct {
+	video storage.VideoID
+	// identity is the identity of the database that the shards come from. A restore lowers revs, so
+	// shards from before the restore would win every merge. Therefore each identity gets a new entry.
+	identity string
+
+	mu      sync.Mutex
+	shards  []cachedShard   // guarded by mu; one for each slot
+	current view            // guarded by mu
+	loads   bySource[*load] // guarded by mu; the unfinished load from each source, or nil
+}
+
+// view is a copy of an entry's counts and times.
+type view struct {
+	Counts
+	saturated bool // the sum of the shards overflowed
+	state     storage.VideoState
+	// snapshotTime is the database's time of the newest snapshot. It is later than AsOf only with
+	// asynchronous counting.
+	snapshotTime time.Time
+
+	// The following times are on this process's monotonic clock.
+	freshAt       time.Time // the newest snapshot contains every write acknowledged before freshAt
+	invalidatedAt time.Time // when this node last changed the video's state
+	refreshAt     time.Time // a cache hit from this time on starts a background load
+}
+
+func (v view) loaded() bool                 { return v.Source != 0 }
+func (v view) deleted() bool                { return v.state == storage.VideoDeleted }
+func (v view) projectionLag() time.Duration { return v.snapshotTime.Sub(v.AsOf) }
+
+// valid reports whether the view has counts, and whether they are newer than the last invalidation.
+func (v view) valid() bool { return v.loaded() && !v.freshAt.Before(v.invalidatedAt) }
+
+type cachedShard struct {
+	storage.CounterShard
+	// seenAt is the latest database time at which the shard is known to have existed: the commit time
+	// of a push, or the snapshot time of a load.
+	seenAt time.Time
+	// arrivedDuring holds the loads that were unfinished when this rev arrived. The snapshots of
+	// these loads may be older than the shard.
+	arrivedDuring bySource[*load]
+}
+
+func (e *entry) view() view {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.current
+}
+
+func (e *entry) isLoading() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.loads != bySource[*load]{}
+}
+
+// invalidate makes the counts invalid until a snapshot from now or later has been merged.
+func (e *entry) invalidate() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.current.freshAt, e.current.invalidatedAt = time.Time{}, time.Now()
+}
+
+// push merges the shard that a write returned, and returns the resulting counts. It ignores the
+// shard if the entry has neither counts nor an unfinished load.
+func (e *entry) push(shard storage.CounterShard, committedAt time.Time) view {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.current.loaded() || e.loads != (bySource[*load]{}) {
+		e.mergeShardLocked(shard, committedAt)
+		e.sumLocked()
+	}
+	return e.current
+}
+
+// startLoad returns the entry's unfinished load from a source, or else a new load. The caller must
+// end a new load with finish or fail.
+func (e *entry) startLoad(from storage.Source) (l *load, isNew bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if isNew = e.loads[from] == nil; isNew {
+		e.loads[from] = &load{entry: e, source: from, started: time.Now(), done: make(chan struct{})}
+	}
+	return e.loads[from], isNew
+}
+
+// fail ends a load with an error. The entry keeps its counts, and does not cache the error.
+func (e *entry) fail(l *load, err error, refreshAt time.Time) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	l.err = err
+	e.endLoadLocked(l, refreshAt)
+}
+
+// finish merges the result of a load, and ends the load.
+func (e *entry) finish(l *load, result storage.CountShards, freshAt, refreshAt time.Time) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	l.fromPrimary = result.Source == storage.Primary
+	// A primary read that started after the cached snapshot arrived is newer, whatever its time says.
+	isNewest := result.SnapshotTime().After(e.current.snapshotTime) || l.fromPrimary && !l.overlapped
+	if isNewest || !guard.Newest {
+		e.mergeNewestLocked(l, result)
+		e.advanceLocked(result, freshAt)
+	} else {
+		e.mergeOlderLocked(result)
+	}
+	e.sumLocked()
+	e.endLoadLocked(l, refreshAt)
+}
+
+func (e *entry) endLoadLocked(l *load, refreshAt time.Time) {
+	e.current.refreshAt = refreshAt
+	e.loads[l.source] = nil
+	close(l.done)
+}
+
+// advanceLocked takes the times and the video's state from the newest snapshot. The as-of goes back
+// only if the database's clock was set back.
+func (e *entry) advanceLocked(result storage.CountShards, freshAt time.Time) {
+	v := &e.current
+	if v.snapshotTime.Sub(result.SnapshotTime()) > maxClockSkew {
+		v.snapshotTime, v.AsOf = time.Time{}, time.Time{}
+	}
+	v.snapshotTime = later(v.snapshotTime, result.SnapshotTime())
+	v.AsOf = later(v.AsOf, result.AsOf)
+	v.freshAt = later(v.freshAt, freshAt)
+	v.Source, v.state = result.Source, result.Video
+	for _, l := range e.loads {
+		if l != nil {
+			l.overlapped = true
+		}
+	}
+}
+
+// mergeNewestLocked merges the shards of the newest snapshot. It removes each cached shard that the
+// snapshot lacks, unless that shard may be newer than the snapshot.
+func (e *entry) mergeNewestLocked(l *load, result storage.CountShards) {
+	snapshotTime := result.SnapshotTime()
+	found := make(map[storage.Slot]bool, len(result.Shards))
+	for _, shard := range result.Shards {
+		found[shard.Slot] = true
+		if cached := e.mergeShardLocked(shard, snapshotTime); cached.Rev == shard.Rev {
+			cached.CounterShard = shard // an operator may have corrected the shard by SQL, without a new rev
+		}
+	}
+	e.shards = slices.DeleteFunc(e.shards, func(s cachedShard) bool {
+		mayBeNewer := s.arrivedDuring[l.source] == l || !snapshotTime.After(s.seenAt) || writtenSince(s.CounterShard, snapshotTime)
+		keep := found[s.Slot] || mayBeNewer && guard.Pushes
+		return !keep
+	})
+}
+
+// mergeOlderLocked merges the shards of a snapshot that is not the newest. It skips a shard that was
+// written before the newest snapshot and is not cached, because that shard has been deleted since.
+func (e *entry) mergeOlderLocked(result storage.CountShards) {
+	for _, shard := range result.Shards {
+		if e.findLocked(shard.Slot) != nil || writtenSince(shard, e.current.snapshotTime) || !guard.Removals {
+			e.mergeShardLocked(shard, result.SnapshotTime())
+		}
+	}
+}
+
+// writtenSince reports whether a shard was written at or after a database time. A shard's rev starts
+// at the database's time in microseconds.
+func writtenSince(shard storage.CounterShard, t time.Time) bool { return shard.Rev >= t.UnixMicro() }
+
+// mergeShardLocked stores a shard, unless the cached rev is at least as high. It returns the cached shard.
+func (e *entry) mergeShardLocked(shard storage.CounterShard, seenAt time.Time) *cachedShard {
+	cached := e.findLocked(shard.Slot)
+	if cached == nil {
+		e.shards = append(e.shards, cachedShard{CounterShard: shard, seenAt: seenAt, arrivedDuring: e.loads})
+		return &e.shards[len(e.shards)-1]
+	}
+	if shard.Rev > cached.Rev || !guard.Rev {
+		cached.CounterShard, cached.arrivedDuring = shard, e.loads
+	}
+	cached.seenAt = later(cached.seenAt, seenAt)
+	return cached
+}
+
+// findLocked returns the cached shard of a slot, or nil.
+func (e *entry) findLocked(slot storage.Slot) *cachedShard {
+	for i := range e.shards {
+		if e.shards[i].Slot == slot {
+			return &e.shards[i]
+		}
+	}
+	return nil
+}
+
+// sumLocked computes the counts from the shards. A sum that overflows stays at math.MaxInt64.
+func (e *entry) sumLocked() {
+	v := &e.current
+	v.Likes, v.Dislikes, v.saturated = 0, 0, false
+	add := func(sum, n int64) int64 {
+		if n > 0 && sum > math.MaxInt64-n {
+			v.saturated = true
+			return math.MaxInt64
+		}
+		return sum + n
+	}
+	for i := range e.shards {
+		v.Likes, v.Dislikes = add(v.Likes, e.shards[i].Likes), add(v.Dislikes, e.shards[i].Dislikes)
+	}
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
+func earlier(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
+}

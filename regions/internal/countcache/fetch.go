@@ -1,0 +1,152 @@
+package countcache
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+const (
+	// maxStaleWait is how long a call that has acceptable stale counts waits for fresh counts.
+	maxStaleWait = 500 * time.Millisecond
+	// maxAttempts limits a call's loads of one video from one source. The first load may have started
+	// before the call. An invalidation or a new database identity may make the second load useless.
+	maxAttempts = 3
+)
+
+var (
+	errWaitTimeout = fmt.Errorf("%w: the call stopped waiting for a slow count query", context.DeadlineExceeded)
+	errTooOld      = errors.New("neither the follower nor the primary returned counts that are fresh enough")
+)
+
+// fetcher loads the cache misses of one call.
+type fetcher struct {
+	cache *Cache
+	req   request
+	// staleDeadline ends the wait for a video that has acceptable stale counts.
+	staleDeadline time.Time
+	// followerDeadline ends the wait for the follower, so that time is left for the primary. It is
+	// zero if the primary comes first.
+	followerDeadline time.Time
+}
+
+// fetch answers every read that the cache could not answer. It tries one source after the other.
+func (c *Cache) fetch(ctx context.Context, req request, reads []read) {
+	misses := selectReads(reads, (*read).needsLoad)
+	if len(misses) == 0 {
+		return
+	}
+	first, second := c.chooseSources(req)
+	c.probe(first, misses[0].entry)
+	f := fetcher{cache: c, req: req, staleDeadline: time.Now().Add(timeShare(ctx, 0.8, maxStaleWait))}
+	if first == c.follower {
+		f.followerDeadline = time.Now().Add(timeShare(ctx, 0.5, c.cfg.LoadTimeout))
+	}
+	for _, s := range []*source{first, second} {
+		if s != nil && ctx.Err() == nil {
+			f.loadFrom(ctx, s, misses)
+			misses = selectReads(reads, (*read).needsLoad)
+		}
+	}
+	for _, r := range misses {
+		f.fallBack(ctx, r)
+	}
+}
+
+// loadFrom loads the videos from one source, and answers each read that gets fresh counts.
+func (f *fetcher) loadFrom(ctx context.Context, s *source, reads []*read) {
+	for range maxAttempts {
+		if s.down.Load() { // only a read without acceptable stale counts tries a source that is down
+			reads = slices.DeleteFunc(reads, func(r *read) bool { return f.req.acceptsStale(r.entry.view()) })
+		}
+		if len(reads) == 0 {
+			return
+		}
+		var retries []*read
+		for i, l := range f.cache.load(s, entriesOf(reads)...) {
+			if f.await(ctx, s, l, reads[i]) {
+				retries = append(retries, reads[i])
+			}
+		}
+		reads = retries
+	}
+}
+
+// await waits for a load, and answers the read if the counts are now fresh enough. It reports
+// whether the read should load from the same source again.
+func (f *fetcher) await(ctx context.Context, s *source, l *load, r *read) (retry bool) {
+	waitErr := l.wait(ctx, f.deadline(s, r))
+	if r.entry.identity != f.cache.store.Identity() {
+		r.entry, r.err = f.cache.entry(r.entry.video), cmp.Or(waitErr, errIdentityChanged)
+		return waitErr == nil
+	}
+	v := r.entry.view()
+	strong := waitErr == nil && l.isStrongSince(f.req.arrived)
+	if f.req.isMetBy(v) || strong && v.valid() {
+		r.answer, r.view = answerMiss, v
+		return false
+	}
+	if waitErr != nil {
+		r.err = waitErr
+		return false
+	}
+	r.err = cmp.Or(l.err, r.err)
+	// The primary gets another attempt, unless it has failed a query that started after the call arrived.
+	return s == f.cache.primary && (l.err == nil || l.started.Before(f.req.arrived))
+}
+
+// deadline returns when a read stops waiting for a source. The zero time means no deadline.
+func (f *fetcher) deadline(s *source, r *read) time.Time {
+	switch {
+	case f.req.acceptsStale(r.entry.view()):
+		return f.staleDeadline
+	case s == f.cache.follower:
+		return f.followerDeadline
+	default:
+		return time.Time{}
+	}
+}
+
+// fallBack answers a read that got no fresh counts: with stale counts, or else with an error.
+func (f *fetcher) fallBack(ctx context.Context, r *read) {
+	if v := r.entry.view(); f.req.acceptsStale(v) {
+		r.answer, r.view = answerStale, v
+		return
+	}
+	r.answer = answerError
+	ctxErr := context.Cause(ctx)
+	if err := cmp.Or(r.err, ctxErr, errTooOld); errors.Is(err, ctxErr) {
+		r.err = fmt.Errorf("wait for counts of %q: %w", r.entry.video, err)
+	} else {
+		r.err = fmt.Errorf("counts of %q: %w", r.entry.video, &StaleError{Cause: err})
+	}
+}
+
+// timeShare returns a fraction of the time until ctx's deadline, but at most limit.
+func timeShare(ctx context.Context, fraction float64, limit time.Duration) time.Duration {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return limit
+	}
+	return min(limit, time.Duration(fraction*float64(time.Until(deadline))))
+}
+
+func selectReads(reads []read, matches func(*read) bool) (selected []*read) {
+	for i := range reads {
+		if matches(&reads[i]) {
+			selected = append(selected, &reads[i])
+		}
+	}
+	return selected
+}
+
+func entriesOf(reads []*read) []*entry {
+	entries := make([]*entry, len(reads))
+	for i, r := range reads {
+		entries[i] = r.entry
+	}
+	return entries
+}

@@ -1,0 +1,106 @@
+package countcache
+
+import (
+	"time"
+
+	"likewise/storage"
+)
+
+// Freshness says which writes the counts must include. The zero value asks for a maximum staleness
+// of Config.MaxAge, and accepts Config.MaxStale if no source has fresher counts.
+type Freshness struct {
+	// Strict makes the call use MaxStaleness, and fail rather than return staler counts.
+	Strict bool
+	// MaxStaleness applies only if Strict is set. The counts include every write that was
+	// acknowledged more than MaxStaleness before the call. On CockroachDB, Counts.AsOf may be
+	// older than that by the database's maximum clock offset.
+	MaxStaleness time.Duration
+	// After is the commit time from a write's consistency token. If After is not zero, the counts
+	// include that write.
+	After time.Time
+}
+
+// label returns the value of the metric label "bound".
+func (f Freshness) label() string {
+	switch {
+	case !f.After.IsZero():
+		return "token"
+	case f.Strict:
+		return "age"
+	default:
+		return "default"
+	}
+}
+
+// request is the Freshness of one call, measured from the call's arrival.
+type request struct {
+	Freshness
+	arrived time.Time
+	cfg     *Config
+}
+
+func (c *Cache) newRequest(f Freshness) request {
+	return request{Freshness: f, arrived: time.Now(), cfg: &c.cfg}
+}
+
+// isMetBy reports whether the counts are fresh enough for the request.
+func (r request) isMetBy(v view) bool {
+	if r.Strict {
+		return r.isWithin(v, r.MaxStaleness)
+	}
+	// The projection's lag makes counts staler. A long lag is ignored, because a reload could not
+	// meet MaxAge either, and so every call would query the database.
+	if lag := v.projectionLag(); lag < r.cfg.MaxAge*3/4 {
+		return r.isWithin(v, r.cfg.MaxAge-lag)
+	}
+	return r.isWithin(v, r.cfg.MaxAge)
+}
+
+// acceptsStale reports whether the request prefers the counts to an error.
+func (r request) acceptsStale(v view) bool { return !r.Strict && r.isWithin(v, r.cfg.MaxStale) }
+
+// isWithin reports whether the counts are at most maxStaleness old and include the token's write.
+func (r request) isWithin(v view, maxStaleness time.Duration) bool {
+	includesToken := r.After.IsZero() || v.snapshotTime.After(r.After)
+	return v.valid() && r.arrived.Sub(v.freshAt) <= maxStaleness && includesToken
+}
+
+// chooseSources returns the sources that a cache miss loads from, in order. second may be nil.
+func (c *Cache) chooseSources(req request) (first, second *source) {
+	switch {
+	case c.followerMeets(req):
+		return c.follower, c.primary
+	case c.follower.down.Load() || !req.acceptsStale(c.predictFollower()):
+		return c.primary, nil
+	case c.primary.down.Load(): // stale counts from the follower are the best available
+		return c.follower, c.primary
+	default:
+		return c.primary, c.follower
+	}
+}
+
+// followerMeets reports whether a follower load is expected to meet the request.
+func (c *Cache) followerMeets(req request) bool {
+	return !c.follower.down.Load() && req.isMetBy(c.predictFollower())
+}
+
+// predictFollower returns the times that a follower load would have now, if the replica lag is
+// the same as in the follower's last query.
+func (c *Cache) predictFollower() view {
+	lag := time.Duration(c.follower.lag.Load())
+	asOf := c.clock.Now().Add(-lag)
+	return view{Counts: Counts{AsOf: asOf, Source: storage.Follower}, snapshotTime: asOf, freshAt: time.Now().Add(-lag)}
+}
+
+// answerFromCache returns answerHit or answerStale if the request takes the cached counts without
+// a load. Otherwise it returns "".
+func (c *Cache) answerFromCache(req request, cached view) answer {
+	switch {
+	case req.isMetBy(cached):
+		return answerHit
+	case req.acceptsStale(cached) && c.primary.down.Load() && !c.followerMeets(req):
+		return answerStale
+	default:
+		return ""
+	}
+}

@@ -1,0 +1,218 @@
+package countcache
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"slices"
+	"time"
+
+	"likewise/storage"
+)
+
+const (
+	// maxBatch is the maximum number of videos in one query.
+	maxBatch = 100
+	// minBatchDelay and maxBatchDelay limit the time for which a busy source collects loads.
+	minBatchDelay = 5 * time.Millisecond
+	maxBatchDelay = 20 * time.Millisecond
+)
+
+var (
+	errLoadTimeout     = fmt.Errorf("%w: loading counts took too long", context.DeadlineExceeded)
+	errIdentityChanged = errors.New("the identity of the database changed during the load")
+	errPanicked        = errors.New("the count query panicked")
+)
+
+// load reads the counter shards of one video from one source. A video has at most one load for each
+// source, and all calls that need the video share that load.
+type load struct {
+	entry  *entry
+	source storage.Source
+	done   chan struct{}
+	// overlapped means that another load has given the entry a newer snapshot since this load was
+	// created. entry.mu guards it.
+	overlapped bool
+
+	// A call may read the following fields after done is closed.
+	started     time.Time // the start of the query; until then, the time at which the load was queued
+	fromPrimary bool      // the primary returned the shards, possibly in place of a missing follower
+	err         error
+}
+
+// wait returns nil when the load has ended, even if the load has failed. It returns an error if ctx
+// ends or the deadline passes first. A zero deadline means none.
+func (l *load) wait(ctx context.Context, deadline time.Time) error {
+	select {
+	case <-l.done: // a finished load takes precedence over a timeout
+		return nil
+	default:
+	}
+	var timeout <-chan time.Time
+	if !deadline.IsZero() {
+		timeout = time.After(time.Until(deadline))
+	}
+	select {
+	case <-l.done:
+		return nil
+	case <-timeout:
+	case <-ctx.Done():
+	}
+	return cmp.Or(context.Cause(ctx), errWaitTimeout)
+}
+
+// isStrongSince reports whether the load was a primary read that started at or after t. Such a load
+// includes every write that was acknowledged before t, whatever the database's clock says.
+func (l *load) isStrongSince(t time.Time) bool { return l.fromPrimary && !l.started.Before(t) }
+
+// load returns a load from the source for each of the distinct entries. It returns an entry's
+// unfinished load if there is one, and queues a new load otherwise.
+func (c *Cache) load(s *source, entries ...*entry) []*load {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	queued := len(s.queue)
+	loads := make([]*load, len(entries))
+	for i, e := range entries {
+		l, isNew := e.startLoad(s.id)
+		if isNew {
+			c.pinned[e.video] = e
+			s.queue = append(s.queue, l)
+		}
+		loads[i] = l
+	}
+	if len(s.queue) > queued {
+		c.dispatchLocked(s)
+	}
+	return loads
+}
+
+// dispatchLocked starts a query for the queued loads, or sets a timer to do so later. It batches
+// loads because a query costs far more than one more video in a query.
+func (c *Cache) dispatchLocked(s *source) {
+	if c.closed {
+		c.failQueuedLocked(s, len(s.queue), storage.ErrClosing)
+	}
+	c.failQueuedLocked(s, s.expired(), errLoadTimeout)
+	if len(s.queue) == 0 || s.inFlight == c.cfg.Loads {
+		return // the end of a query dispatches again
+	}
+	if s.untilNextQuery() <= 0 {
+		c.startQueryLocked(s)
+	}
+	switch {
+	case len(s.queue) == 0:
+	case s.timer != nil:
+		s.timer.Reset(s.untilNextQuery())
+	default:
+		s.timer = time.AfterFunc(s.untilNextQuery(), func() {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.dispatchLocked(s)
+		})
+	}
+}
+
+// untilNextQuery returns how long the queued loads must still wait. An idle source is queried at once
+// if its last query had a single video, or if a full batch is queued. Otherwise the delay between two
+// queries follows the last query's duration, so a slow or distant database gets fewer and larger queries.
+func (s *source) untilNextQuery() time.Duration {
+	full := len(s.queue) >= maxBatch
+	switch {
+	case s.inFlight == 0 && (s.lastSize <= 1 || full):
+		return 0
+	case full:
+		return minBatchDelay - time.Since(s.lastStart)
+	default:
+		return min(max(s.lastDuration, minBatchDelay), maxBatchDelay) - time.Since(s.lastStart)
+	}
+}
+
+// expired returns how many loads at the front of the queue have waited longer than the timeout.
+func (s *source) expired() (n int) {
+	for n < len(s.queue) && time.Since(s.queue[n].started) > s.timeout {
+		n++
+	}
+	return n
+}
+
+// failQueuedLocked removes the first n loads from the queue, and ends them with err.
+func (c *Cache) failQueuedLocked(s *source, n int, err error) {
+	for _, l := range s.queue[:n] {
+		l.entry.fail(l, err, time.Time{})
+		c.unpinLocked(l.entry)
+	}
+	s.queue = slices.Delete(s.queue, 0, n)
+}
+
+// unpinLocked lets the cache forget an evicted entry once the entry has no load.
+func (c *Cache) unpinLocked(e *entry) {
+	if c.pinned[e.video] == e && !e.isLoading() {
+		delete(c.pinned, e.video)
+	}
+}
+
+// startQueryLocked takes a batch from the front of the queue, and queries it in a new goroutine.
+func (c *Cache) startQueryLocked(s *source) {
+	n, started := min(len(s.queue), maxBatch), time.Now()
+	batch := slices.Clone(s.queue[:n])
+	s.queue = slices.Delete(s.queue, 0, n)
+	s.inFlight++
+	s.lastStart, s.lastSize = started, n
+	for _, l := range batch {
+		l.started = started
+	}
+	c.queries.Go(func() { c.runQuery(s, batch, started) })
+}
+
+// runQuery queries a batch, updates the source's health, and ends the batch's loads.
+func (c *Cache) runQuery(s *source, batch []*load, started time.Time) {
+	results, err := c.query(s, batch)
+	var freshAt time.Time
+	if err == nil {
+		freshAt = c.recordSuccess(s, results[0], started) // all results come from one snapshot
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err != nil {
+		c.recordFailureLocked(s, err)
+	}
+	for i, l := range batch {
+		switch e := l.entry; {
+		case err != nil:
+			e.fail(l, err, c.nextRefresh())
+		case results[i].Identity != e.identity:
+			e.fail(l, errIdentityChanged, c.nextRefresh())
+		default:
+			e.finish(l, results[i], freshAt, c.nextRefresh())
+			c.entries.SetIfAbsent(e.video, e) // the entry may have been evicted during the load
+		}
+		c.unpinLocked(l.entry)
+	}
+	s.inFlight--
+	s.lastDuration = time.Since(started)
+	c.dispatchLocked(s)
+}
+
+// query reads the counter shards of a batch. Many calls share the query, so the query takes neither
+// the deadline nor the values of a caller's context.
+func (c *Cache) query(s *source, batch []*load) (results []storage.CountShards, err error) {
+	defer func() {
+		if reason := recover(); reason != nil {
+			err = fmt.Errorf("%w: %v\n%s", errPanicked, reason, debug.Stack())
+		}
+	}()
+	ctx, cancel := context.WithTimeoutCause(context.Background(), s.timeout, errLoadTimeout) //nolint:forbidigo // no caller owns the query
+	defer cancel()
+	if len(batch) == 1 {
+		result, err := c.store.CountShards(ctx, s.id, batch[0].entry.video)
+		return []storage.CountShards{result}, err
+	}
+	videos := make([]storage.VideoID, len(batch))
+	for i, l := range batch {
+		videos[i] = l.entry.video
+	}
+	return c.store.CountShardsOf(ctx, s.id, videos)
+}

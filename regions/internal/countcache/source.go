@@ -1,0 +1,106 @@
+package countcache
+
+import (
+	"errors"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"likewise/storage"
+)
+
+// bySource is an array that is indexed by storage.Source.
+type bySource[T any] [storage.Primary + 1]T
+
+// source holds the health and the load queue of the follower or of the primary. If the database
+// has no follower, the Store runs the follower's queries on the primary, and the lag is 0.
+type source struct {
+	id      storage.Source
+	timeout time.Duration // limits a query, and a load's time in the queue
+
+	down atomic.Bool  // the last query failed
+	lag  atomic.Int64 // the replica lag that the last successful query showed, as a time.Duration
+
+	// Cache.mu guards the following fields.
+	nextProbe    time.Time
+	queue        []*load // loads that wait for a query, in order of arrival
+	inFlight     int     // number of running queries
+	lastStart    time.Time
+	lastDuration time.Duration
+	lastSize     int         // number of videos in the last query
+	timer        *time.Timer // calls dispatchLocked when the batch delay is over
+}
+
+// recordSuccess marks the source as up, and measures its lag. It returns the result's freshAt, which
+// is zero for a follower's result while the primary's time is unknown.
+func (c *Cache) recordSuccess(s *source, result storage.CountShards, started time.Time) (freshAt time.Time) {
+	var lag time.Duration
+	if result.Source == storage.Primary {
+		freshAt = started
+	} else if now := c.clock.Now(); !now.IsZero() {
+		lag = max(0, now.Add(-time.Since(started)).Sub(result.SnapshotTime()))
+		freshAt = started.Add(-lag)
+	}
+	s.lag.Store(int64(lag))
+	s.down.Store(false)
+	c.metrics.queries.WithLabelValues(s.id.String(), "ok").Inc()
+	return freshAt
+}
+
+// recordFailureLocked marks the source as down. A panic is a bug in this process, and does not mark
+// the source as down.
+func (c *Cache) recordFailureLocked(s *source, err error) {
+	c.metrics.queries.WithLabelValues(s.id.String(), "error").Inc()
+	if !errors.Is(err, errPanicked) {
+		s.down.Store(true)
+		s.nextProbe = c.nextRefresh()
+	}
+}
+
+// refresh reloads entries whose cached counts a call has returned, and whose refresh is due.
+func (c *Cache) refresh(due ...*entry) {
+	if len(due) > 0 {
+		c.metrics.refreshes.Add(float64(len(due)))
+		c.loadInBackground(due...)
+	}
+}
+
+// loadInBackground starts loads from the first source of a call with the zero Freshness, unless
+// that source is down.
+func (c *Cache) loadInBackground(entries ...*entry) {
+	first, _ := c.chooseSources(c.newRequest(Freshness{}))
+	if !first.down.Load() {
+		c.load(first, entries...)
+	}
+	c.probe(first, entries[0])
+}
+
+// probe loads an entry in the background from each source that calls avoid: a source that is down,
+// and a follower that is not the first choice. Otherwise the cache would never see such a source
+// recover. Each source gets at most one probe per Config.RefreshAfter.
+func (c *Cache) probe(first *source, e *entry) {
+	for _, s := range []*source{c.follower, c.primary} {
+		avoided := s.down.Load() || s == c.follower && s != first
+		if avoided && c.reserveProbe(s) {
+			c.load(s, e)
+		}
+	}
+}
+
+// reserveProbe reports whether a probe of the source is due. If so, it schedules the next probe.
+func (c *Cache) reserveProbe(s *source) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if time.Now().Before(s.nextProbe) {
+		return false
+	}
+	s.nextProbe = c.nextRefresh()
+	return true
+}
+
+// nextRefresh returns the time Config.RefreshAfter from now, ± 10 %. The jitter spreads the
+// refreshes of videos that were loaded together.
+func (c *Cache) nextRefresh() time.Time {
+	d := c.cfg.RefreshAfter
+	return time.Now().Add(d*9/10 + rand.N(d/5+1)) //nolint:gosec // jitter
+}
