@@ -12,7 +12,7 @@ import (
 	"net/url"
 	"strings"
 
-	"likewise/regions/gateway/web"
+	"likewise/regions/web"
 )
 
 var (

@@ -1,4 +1,4 @@
-// Package web serves the browser client. "make generate" bundles it from deploy/web.
+// Package web serves likewise.js, the browser client. "make generate" bundles the script from deploy/web.
 package web
 
 import (
@@ -15,7 +15,7 @@ import (
 //go:embed likewise.js
 var script string
 
-// Script serves the client to pages of every origin. Its URL has no version, so caches keep it for only five minutes.
+// Script serves likewise.js to pages of every origin. The URL has no version, so caches keep the script for only five minutes.
 func Script() http.Handler {
 	etag := fmt.Sprintf(`W/"%.8x"`, sha256.Sum256([]byte(script)))
 	var compressed strings.Builder
