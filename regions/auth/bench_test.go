@@ -6,31 +6,35 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// BenchmarkVerify is the first call with a token, by kind of key. The next ones
-// cost what BenchmarkWhoCalls/remembered says.
-func BenchmarkVerify(b *testing.B) {
-	keys, from := testSigners(), fuzzedDoor(b)
-	from.cfg.Issuer, from.cfg.Audience = "", nil
-	for name, token := range map[string]string{
-		"HS256": keys.secret.issue(b, ""),
-		"RS256": keys.rsa.issue(b, "rsa"),
-		"ES256": keys.ec.issue(b, "ec"),
-		"EdDSA": keys.ed.issue(b, "ed"),
-	} {
+// BenchmarkIdentify measures the first request with a token for each algorithm, a request with
+// a cached token, and a request with a wrong signature.
+func BenchmarkIdentify(b *testing.B) {
+	keys := testSigners()
+	a := newAuthenticatorWithKeys(b, Config{Secret: testSecret}, keys.rsa.jwk(b, "RS256"), keys.ec.jwk(b, "ES256"), keys.ed.jwk(b, "EdDSA"))
+	run := func(name string, want error, call func() error) {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
+			var err error
 			for b.Loop() {
-				_, err := from.verify(b.Context(), token)
-				require.NoError(b, err)
+				err = call()
 			}
+			require.Equal(b, want, err)
 		})
 	}
-	b.Run("refused", func(b *testing.B) {
-		token := keys.otherSecret.issue(b, "")
-		b.ReportAllocs()
-		for b.Loop() {
-			_, err := from.verify(b.Context(), token)
-			require.Equal(b, errBadSignature, err)
+	for _, s := range []signer{keys.secret, keys.rsa, keys.ec, keys.ed} {
+		token := s.issue(b, s.method.Alg())
+		run(s.method.Alg(), nil, func() error {
+			_, err := a.verify(b.Context(), token)
+			return err
+		})
+	}
+	identify := func(s signer) func() error {
+		ctx, header := b.Context(), bearer(s.issue(b, ""))
+		return func() error {
+			_, err := a.Identify(ctx, header)
+			return err
 		}
-	})
+	}
+	run("cached", nil, identify(keys.secret))
+	run("rejected", errBadSignature, identify(keys.otherSecret))
 }

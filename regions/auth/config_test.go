@@ -5,57 +5,60 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
 )
 
-func TestAuthConfigNamesWhatToChange(t *testing.T) {
+func TestConfigValidate(t *testing.T) {
 	t.Parallel()
-	const address = "https://issuer.example/jwks.json"
+	const keysURL = "https://issuer.example/jwks.json"
 	for name, c := range map[string]struct {
-		cfg Config
-		say string // empty: nothing to change
+		cfg  Config
+		want string // a part of the error; empty if cfg is valid
 	}{
-		"a secret":                      {cfg: Config{Secret: testSecret}},
-		"a file":                        {cfg: Config{JWKSFile: "keys.json"}},
-		"a URL":                         {cfg: Config{JWKSURL: address}},
-		"a URL on this host":            {cfg: Config{JWKSURL: "http://127.0.0.1:1/"}},
-		"a URL on this host, by name":   {cfg: Config{JWKSURL: "http://localhost/"}},
-		"a URL on this host, version 6": {cfg: Config{JWKSURL: "http://[::1]:1/"}},
-		"all of them":                   {cfg: Config{Secret: testSecret, JWKSFile: "keys.json", JWKSURL: address, Algorithms: []string{"HS256", "PS512", "ES384"}}},
-		"a short refresh":               {cfg: Config{JWKSURL: address, JWKSRefresh: time.Second}},
-		"nothing":                       {Config{}, "Auth.Secret: give this, or Auth.JWKSFile, or Auth.JWKSURL"},
-		"a short secret":                {Config{Secret: testSecret[:31]}, "Auth.Secret: want at least 32 bytes, have 31"},
-		"no URL":                        {Config{JWKSURL: "issuer.example/jwks.json"}, "Auth.JWKSURL: want a URL such as"},
-		"a URL that is cut off":         {Config{JWKSURL: "https://me:sesame@%zz"}, "Auth.JWKSURL: want a URL such as"},
-		"a URL that anybody can change": {Config{JWKSURL: "http://me:sesame@issuer.example/"}, "Auth.JWKSURL: want https://"},
-		"a URL of a local-looking host": {Config{JWKSURL: "http://localhost.example/"}, "Auth.JWKSURL: want https://"},
-		"a URL of a file":               {Config{JWKSURL: "file://localhost/keys.json"}, "Auth.JWKSURL: want https://"},
-		"none":                          {Config{Secret: testSecret, Algorithms: []string{"HS256", "none"}}, `Auth.Algorithms: want some of ES256, ES384, ES512, EdDSA, HS256, PS256, PS384, PS512, RS256, RS384, RS512, have "none"`},
-		"HS512":                         {Config{Secret: testSecret, Algorithms: []string{"HS256", "HS512"}}, `have "HS512"`},
-		"HS256 without a secret":        {Config{JWKSURL: address, Algorithms: []string{"HS256", "RS256"}}, "Auth.Algorithms: HS256 needs Auth.Secret"},
-		"RS256 without keys":            {Config{Secret: testSecret, Algorithms: []string{"HS256", "RS256"}}, "Auth.Algorithms: RS256 needs Auth.JWKSFile or Auth.JWKSURL"},
-		"a secret for nothing":          {Config{Secret: testSecret, JWKSURL: address, Algorithms: []string{"RS256"}}, "Auth.Algorithms: add HS256"},
-		"keys for nothing":              {Config{Secret: testSecret, JWKSURL: address, Algorithms: []string{"HS256"}}, "Auth.Algorithms: add RS256"},
-		"an empty audience":             {Config{Secret: testSecret, Audience: []string{"a", ""}}, "Auth.Audience: "},
-		"a refresh below the cool-down": {Config{JWKSURL: address, JWKSRefresh: time.Second, JWKSCooldown: time.Minute}, "Auth.JWKSRefresh: want at least Auth.JWKSCooldown (1m0s), have 1s"},
-		"a refresh before now":          {Config{JWKSURL: address, JWKSRefresh: -1}, "Auth.JWKSRefresh: want more than 0"},
-		"a cool-down before now":        {Config{JWKSURL: address, JWKSCooldown: -1}, "Auth.JWKSCooldown: want more than 0"},
-		"a timeout before now":          {Config{JWKSURL: address, JWKSTimeout: -1}, "Auth.JWKSTimeout: want more than 0"},
-		"a leeway before now":           {Config{Secret: testSecret, Leeway: -1}, "Auth.Leeway: want 0 or more"},
+		"secret":                    {cfg: Config{Secret: testSecret}},
+		"file":                      {cfg: Config{JWKSFile: "keys.json"}},
+		"https URL":                 {cfg: Config{JWKSURL: keysURL}},
+		"http on 127.0.0.1":         {cfg: Config{JWKSURL: "http://127.0.0.1:1/"}},
+		"http on localhost":         {cfg: Config{JWKSURL: "http://localhost/"}},
+		"http on ::1":               {cfg: Config{JWKSURL: "http://[::1]:1/"}},
+		"secret, file and URL":      {cfg: Config{Secret: testSecret, JWKSFile: "keys.json", JWKSURL: keysURL, Algorithms: []string{"HS256", "PS512", "ES384"}}},
+		"short refresh":             {cfg: Config{JWKSURL: keysURL, JWKSRefresh: time.Second}},
+		"no secret or key set":      {Config{}, "Auth.Secret: give this, or Auth.JWKSFile, or Auth.JWKSURL"},
+		"short secret":              {Config{Secret: testSecret[:31]}, "Auth.Secret: want at least 32 bytes, have 31"},
+		"URL without scheme":        {Config{JWKSURL: "issuer.example/jwks.json"}, "Auth.JWKSURL: want a URL such as"},
+		"unparsable URL":            {Config{JWKSURL: "https://me:sesame@%zz"}, "Auth.JWKSURL: want a URL such as"},
+		"http on a remote host":     {Config{JWKSURL: "http://me:sesame@issuer.example/"}, "Auth.JWKSURL: want https://"},
+		"http on localhost.example": {Config{JWKSURL: "http://localhost.example/"}, "Auth.JWKSURL: want https://"},
+		"file URL":                  {Config{JWKSURL: "file://localhost/keys.json"}, "Auth.JWKSURL: want https://"},
+		"algorithm none":            {Config{Secret: testSecret, Algorithms: []string{"HS256", "none"}}, `Auth.Algorithms: want some of ES256, ES384, ES512, EdDSA, HS256, PS256, PS384, PS512, RS256, RS384, RS512, have "none"`},
+		"algorithm HS512":           {Config{Secret: testSecret, Algorithms: []string{"HS256", "HS512"}}, `have "HS512"`},
+		"HS256 without a secret":    {Config{JWKSURL: keysURL, Algorithms: []string{"HS256", "RS256"}}, "Auth.Algorithms: HS256 needs Auth.Secret"},
+		"RS256 without keys":        {Config{Secret: testSecret, Algorithms: []string{"HS256", "RS256"}}, "Auth.Algorithms: RS256 needs Auth.JWKSFile or Auth.JWKSURL"},
+		"secret without HS256":      {Config{Secret: testSecret, JWKSURL: keysURL, Algorithms: []string{"RS256"}}, "Auth.Algorithms: add HS256"},
+		"key set with only HS256":   {Config{Secret: testSecret, JWKSURL: keysURL, Algorithms: []string{"HS256"}}, "Auth.Algorithms: add RS256"},
+		"empty audience":            {Config{Secret: testSecret, Audience: []string{"a", ""}}, "Auth.Audience: "},
+		"refresh below cooldown":    {Config{JWKSURL: keysURL, JWKSRefresh: time.Second, JWKSCooldown: time.Minute}, "Auth.JWKSRefresh: want at least Auth.JWKSCooldown (1m0s), have 1s"},
+		"negative refresh":          {Config{JWKSURL: keysURL, JWKSRefresh: -1}, "Auth.JWKSRefresh: want more than 0"},
+		"negative cooldown":         {Config{JWKSURL: keysURL, JWKSCooldown: -1}, "Auth.JWKSCooldown: want more than 0"},
+		"negative timeout":          {Config{JWKSURL: keysURL, JWKSTimeout: -1}, "Auth.JWKSTimeout: want more than 0"},
+		"negative leeway":           {Config{Secret: testSecret, Leeway: -1}, "Auth.Leeway: want 0 or more"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			err := c.cfg.Validate()
-			if c.say == "" {
+			if c.want == "" {
 				require.NoError(t, err)
 				return
 			}
-			require.ErrorContains(t, err, c.say)
-			require.NotContains(t, err.Error(), "sesame")
+			require.ErrorContains(t, err, c.want)
+			require.NotContains(t, err.Error(), "sesame", "the error reveals the password of the URL")
+			_, err = New(c.cfg, zap.NewNop(), nil)
+			require.ErrorContains(t, err, c.want)
 		})
 	}
 }
 
-func TestTheUsualAlgorithms(t *testing.T) {
+func TestConfigDefaultAlgorithms(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, []string{"HS256"}, Config{Secret: testSecret}.withDefaults().Algorithms)
 	require.Equal(t, []string{"RS256", "ES256", "EdDSA"}, Config{JWKSFile: "k"}.withDefaults().Algorithms)

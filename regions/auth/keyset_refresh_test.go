@@ -29,23 +29,23 @@ const (
 )
 
 // Negative control: a token that was verified with a key which is withdrawn.
-func TestAWithdrawnKeyCountsNoMore(t *testing.T) {
+func TestKeyRefreshRevokesCachedToken(t *testing.T) {
 	t.Parallel()
 	keys := testSigners()
 	from := newIssuer(t, keys.rsa.jwk(t, "old"))
-	auth := startAuth(t, Config{Secret: testSecret, JWKSURL: from.URL, JWKSRefresh: never, JWKSCooldown: soon}, zap.NewNop())
-	oldToken, newToken, secretToken := keys.rsa.issue(t, "old"), keys.ec.issue(t, "new"), mint(t, "alice")
-	require.True(t, auth.accepts(t, oldToken))
-	require.True(t, auth.accepts(t, oldToken))
-	require.True(t, auth.accepts(t, secretToken))
+	a := startAuthenticator(t, Config{Secret: testSecret, JWKSURL: from.URL, JWKSRefresh: never, JWKSCooldown: soon}, zap.NewNop())
+	oldToken, newToken, secretToken := keys.rsa.issue(t, "old"), keys.ec.issue(t, "new"), userToken(t, "alice")
+	require.True(t, a.accepts(t, oldToken))
+	require.True(t, a.accepts(t, oldToken))
+	require.True(t, a.accepts(t, secretToken))
 	require.EqualValues(t, 1, from.asked.Load())
 
 	from.publish(t, keys.ec.jwk(t, "new"))
-	eventually(t, func() bool { return auth.accepts(t, newToken) }, time.Minute, soon, "an unknown key makes a fetch")
-	requireGuard(t, !auth.accepts(t, oldToken), "a token that was verified outlives its key")
-	require.True(t, auth.accepts(t, secretToken))
+	eventually(t, func() bool { return a.accepts(t, newToken) }, time.Minute, soon, "an unknown key makes a fetch")
+	requireGuard(t, !a.accepts(t, oldToken), "a token that was verified outlives its key")
+	require.True(t, a.accepts(t, secretToken))
 	if guarded {
-		requireRefused(t, errUnknownKey, auth, oldToken)
+		requireRejected(t, errUnknownKey, a, oldToken)
 	}
 }
 
@@ -53,13 +53,13 @@ func TestKeysAreRefreshed(t *testing.T) {
 	t.Parallel()
 	keys := testSigners()
 	from := newIssuer(t, keys.rsa.jwk(t, "old"))
-	auth := startAuth(t, Config{JWKSURL: from.URL, JWKSRefresh: 10 * soon, JWKSCooldown: soon}, zap.NewNop())
+	a := startAuthenticator(t, Config{JWKSURL: from.URL, JWKSRefresh: 10 * soon, JWKSCooldown: soon}, zap.NewNop())
 	token := keys.rsa.issue(t, "old")
-	require.True(t, auth.accepts(t, token))
+	require.True(t, a.accepts(t, token))
 	from.publish(t) // an empty set withdraws all keys
-	eventually(t, func() bool { return !auth.accepts(t, token) }, time.Minute, soon)
+	eventually(t, func() bool { return !a.accepts(t, token) }, time.Minute, soon)
 	from.publish(t, keys.rsa.jwk(t, "old"))
-	eventually(t, func() bool { return auth.accepts(t, token) }, time.Minute, soon)
+	eventually(t, func() bool { return a.accepts(t, token) }, time.Minute, soon)
 }
 
 // The same keys, fetched anew, are no reason to verify tokens again.
@@ -67,10 +67,10 @@ func TestTheSameKeysStayTheSame(t *testing.T) {
 	t.Parallel()
 	keys := testSigners()
 	from := newIssuer(t, keys.ed.jwk(t, "k"))
-	auth := startAuth(t, Config{JWKSURL: from.URL, JWKSRefresh: soon, JWKSCooldown: soon}, zap.NewNop())
-	before := auth.keys.now()
+	a := startAuthenticator(t, Config{JWKSURL: from.URL, JWKSRefresh: soon, JWKSCooldown: soon}, zap.NewNop())
+	before := a.keys.now()
 	eventually(t, func() bool { return from.asked.Load() > 5 }, time.Minute, soon)
-	require.Same(t, before, auth.keys.now())
+	require.Same(t, before, a.keys.now())
 }
 
 // Whatever comes instead of keys: at the start it is an error that names what to
@@ -88,7 +88,7 @@ func TestAnswersThatAreNoKeys(t *testing.T) {
 		"no content":      {func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }, "status 204"},
 		"a redirect":      {http.RedirectHandler(elsewhere.URL, http.StatusFound).ServeHTTP, "redirects (status 302)"},
 		"a page":          {func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("<html>")) }, errNotKeySet.Error()},
-		"half a set":      {func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(keySetOf(t, keys.ec.jwk(t, "x"))[:40]) }, errNotKeySet.Error()},
+		"half a set":      {func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(keySetJSON(t, keys.ec.jwk(t, "x"))[:40]) }, errNotKeySet.Error()},
 		"another object":  {func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(`{"error":"keys"}`)) }, errNotKeySet.Error()},
 		"without end":     {endless, "larger than 262144 bytes"},
 		"too slow":        {func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }, "it took longer than 200ms"},
@@ -104,7 +104,7 @@ func TestAnswersThatAreNoKeys(t *testing.T) {
 			}
 			bad := newIssuer(t)
 			bad.answerBy(c.answer)
-			err := newTestAuth(t, Config{JWKSURL: bad.URL, JWKSTimeout: timeout}).keys.load(t.Context())
+			err := newAuthenticator(t, Config{JWKSURL: bad.URL, JWKSTimeout: timeout}).keys.load(t.Context())
 			var keysErr *KeysError
 			require.ErrorAs(t, err, &keysErr)
 			require.Equal(t, "Auth.JWKSURL", keysErr.Field)
@@ -112,16 +112,16 @@ func TestAnswersThatAreNoKeys(t *testing.T) {
 
 			good := newIssuer(t, keys.ec.jwk(t, "k"))
 			core, logs := observer.New(zap.InfoLevel)
-			auth := newLoggedAuth(t, Config{JWKSURL: good.URL}, zap.New(core))
-			require.NoError(t, auth.keys.load(t.Context()))
+			a := newLoggingAuthenticator(t, Config{JWKSURL: good.URL}, zap.New(core))
+			require.NoError(t, a.keys.load(t.Context()))
 			good.answerBy(c.answer)
-			source := auth.keys.sources[0]
+			source := a.keys.sources[0]
 			source.read = fetchKeys(good.URL, timeout)
 			for range 3 {
 				require.ErrorContains(t, source.load(t.Context()), c.say)
 			}
-			require.True(t, auth.accepts(t, keys.ec.issue(t, "k")), "the old keys go on")
-			requireRefused(t, errUnknownKey, auth, keys.otherEC.issue(t, "new"))
+			require.True(t, a.accepts(t, keys.ec.issue(t, "k")), "the old keys go on")
+			requireRejected(t, errUnknownKey, a, keys.otherEC.issue(t, "new"))
 			require.Len(t, logs.FilterMessage("the issuer's keys cannot be loaded; the old ones go on").All(), 1, "once")
 		})
 	}
@@ -149,13 +149,13 @@ func TestAnIssuerThatIsNotThere(t *testing.T) {
 	gone.Close()
 	address := strings.Replace(gone.URL, "http://", "http://me:sesame@", 1) + "/jwks.json?key=sesame"
 	core, logs := observer.New(zap.DebugLevel)
-	auth := newLoggedAuth(t, Config{JWKSURL: address}, zap.New(core))
-	err := auth.keys.load(t.Context())
+	a := newLoggingAuthenticator(t, Config{JWKSURL: address}, zap.New(core))
+	err := a.keys.load(t.Context())
 	require.ErrorContains(t, err, "Auth.JWKSURL: no keys from "+gone.URL+"/jwks.json: ")
 	require.ErrorContains(t, err, "connection refused")
 	require.NotContains(t, err.Error(), "sesame")
-	auth.keys.sources[0].document = []byte{} // as if there had been keys
-	require.Error(t, auth.keys.sources[0].load(t.Context()))
+	a.keys.sources[0].document = []byte{} // as if there had been keys
+	require.Error(t, a.keys.sources[0].load(t.Context()))
 	require.NotEmpty(t, logs.All())
 	require.NotContains(t, fmt.Sprint(logs.All()), "sesame")
 }
@@ -168,7 +168,7 @@ func TestAStormOfUnknownKeys(t *testing.T) {
 	from := newIssuer(t, keys.ed.jwk(t, "k"))
 	const cooldown = 100 * time.Millisecond
 	began := time.Now()
-	auth := startAuth(t, Config{JWKSURL: from.URL, JWKSRefresh: never, JWKSCooldown: cooldown}, zap.NewNop())
+	a := startAuthenticator(t, Config{JWKSURL: from.URL, JWKSRefresh: never, JWKSCooldown: cooldown}, zap.NewNop())
 	good := keys.ed.issue(t, "k")
 	const enough = 100
 	var refused atomic.Int64
@@ -176,14 +176,14 @@ func TestAStormOfUnknownKeys(t *testing.T) {
 	for worker := range 8 {
 		storm.Go(func() {
 			for i := 0; time.Since(began) < 5*cooldown || refused.Load() <= enough; i++ {
-				if _, err := auth.Identify(t.Context(), bearerOf(keys.ed.issue(t, fmt.Sprintf("%d-%d", worker, i)))); errors.Is(err, errUnknownKey) {
+				if _, err := a.Identify(t.Context(), bearer(keys.ed.issue(t, fmt.Sprintf("%d-%d", worker, i)))); errors.Is(err, errUnknownKey) {
 					refused.Add(1)
 				}
 			}
 		})
 	}
 	for time.Since(began) < 5*cooldown {
-		require.True(t, auth.accepts(t, good))
+		require.True(t, a.accepts(t, good))
 	}
 	storm.Wait()
 	require.Greater(t, refused.Load(), int64(enough))
@@ -201,7 +201,7 @@ type clockedSource struct {
 
 func newClockedSource(t *testing.T) *clockedSource {
 	t.Helper()
-	document := keySetOf(t, testSigners().ed.jwk(t, "k"))
+	document := keySetJSON(t, testSigners().ed.jwk(t, "k"))
 	c := &clockedSource{}
 	c.keySource = &keySource{
 		kind: "url", every: 5 * time.Minute, cooldown: 10 * time.Second, changed: func() {},
@@ -275,57 +275,57 @@ func TestACallerWaitsNoLongerThanItsDeadline(t *testing.T) {
 	t.Parallel()
 	keys := testSigners()
 	from := newIssuer(t, keys.ed.jwk(t, "k"))
-	auth := startAuth(t, Config{JWKSURL: from.URL, JWKSRefresh: never, JWKSCooldown: soon, JWKSTimeout: time.Hour}, zap.NewNop())
+	a := startAuthenticator(t, Config{JWKSURL: from.URL, JWKSRefresh: never, JWKSCooldown: soon, JWKSTimeout: time.Hour}, zap.NewNop())
 	from.answerBy(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
 	eventually(t, func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 		defer cancel()
-		_, err := auth.Identify(ctx, bearerOf(keys.ed.issue(t, "x")))
+		_, err := a.Identify(ctx, bearer(keys.ed.issue(t, "x")))
 		return errors.Is(err, context.DeadlineExceeded)
 	}, time.Minute, soon, "once the cool-down is over")
-	require.True(t, auth.accepts(t, keys.ed.issue(t, "k")), "and nobody else waits")
+	require.True(t, a.accepts(t, keys.ed.issue(t, "k")), "and nobody else waits")
 }
 
 func TestAFileOfKeysIsReadAgain(t *testing.T) {
 	t.Parallel()
 	keys, path := testSigners(), filepath.Join(t.TempDir(), "keys.json")
 	cfg := Config{JWKSFile: path, JWKSRefresh: 10 * soon, JWKSCooldown: soon}
-	err := newTestAuth(t, cfg).keys.load(t.Context())
+	err := newAuthenticator(t, cfg).keys.load(t.Context())
 	require.ErrorContains(t, err, "Auth.JWKSFile: no keys from "+path)
 	require.ErrorIs(t, err, os.ErrNotExist)
 	require.NoError(t, os.WriteFile(path, []byte(`{"keys":[]}`), 0o600))
-	require.ErrorIs(t, newTestAuth(t, cfg).keys.load(t.Context()), errNoKeys)
+	require.ErrorIs(t, newAuthenticator(t, cfg).keys.load(t.Context()), errNoKeys)
 
 	replace := func(content []byte) {
 		require.NoError(t, os.WriteFile(path+".new", content, 0o600))
 		require.NoError(t, os.Rename(path+".new", path))
 	}
-	replace(keySetOf(t, keys.rsa.jwk(t, "old")))
-	auth := startAuth(t, cfg, zap.NewNop())
-	require.True(t, auth.accepts(t, keys.rsa.issue(t, "old")))
+	replace(keySetJSON(t, keys.rsa.jwk(t, "old")))
+	a := startAuthenticator(t, cfg, zap.NewNop())
+	require.True(t, a.accepts(t, keys.rsa.issue(t, "old")))
 
 	replace([]byte("half a f"))
-	failures := auth.keys.sources[0].loads.WithLabelValues("file", "error")
+	failures := a.keys.sources[0].loads.WithLabelValues("file", "error")
 	eventually(t, func() bool { return testutil.ToFloat64(failures) > 2 }, time.Minute, soon)
-	require.True(t, auth.accepts(t, keys.rsa.issue(t, "old")), "a file that is no key set changes nothing")
+	require.True(t, a.accepts(t, keys.rsa.issue(t, "old")), "a file that is no key set changes nothing")
 
-	replace(keySetOf(t, keys.ec.jwk(t, "new")))
-	eventually(t, func() bool { return auth.accepts(t, keys.ec.issue(t, "new")) }, time.Minute, soon)
-	require.False(t, auth.accepts(t, keys.rsa.issue(t, "old")))
+	replace(keySetJSON(t, keys.ec.jwk(t, "new")))
+	eventually(t, func() bool { return a.accepts(t, keys.ec.issue(t, "new")) }, time.Minute, soon)
+	require.False(t, a.accepts(t, keys.rsa.issue(t, "old")))
 }
 
 // A file and a URL count together, each with its own failures.
 func TestTwoSources(t *testing.T) {
 	t.Parallel()
 	keys, path := testSigners(), filepath.Join(t.TempDir(), "keys.json")
-	require.NoError(t, os.WriteFile(path, keySetOf(t, keys.rsa.jwk(t, "k")), 0o600))
+	require.NoError(t, os.WriteFile(path, keySetJSON(t, keys.rsa.jwk(t, "k")), 0o600))
 	from := newIssuer(t, keys.ec.jwk(t, "k"))
-	auth := startAuth(t, Config{JWKSFile: path, JWKSURL: from.URL, JWKSRefresh: 10 * soon, JWKSCooldown: soon}, zap.NewNop())
-	require.True(t, auth.accepts(t, keys.rsa.issue(t, "k")))
-	require.True(t, auth.accepts(t, keys.ec.issue(t, "k")))
+	a := startAuthenticator(t, Config{JWKSFile: path, JWKSURL: from.URL, JWKSRefresh: 10 * soon, JWKSCooldown: soon}, zap.NewNop())
+	require.True(t, a.accepts(t, keys.rsa.issue(t, "k")))
+	require.True(t, a.accepts(t, keys.ec.issue(t, "k")))
 	from.answerBy(http.NotFound)
-	require.NoError(t, os.WriteFile(path, keySetOf(t, keys.ed.jwk(t, "k")), 0o600))
-	eventually(t, func() bool { return !auth.accepts(t, keys.rsa.issue(t, "k")) }, time.Minute, soon)
-	require.True(t, auth.accepts(t, keys.ec.issue(t, "k")))
-	require.True(t, auth.accepts(t, keys.ed.issue(t, "k")))
+	require.NoError(t, os.WriteFile(path, keySetJSON(t, keys.ed.jwk(t, "k")), 0o600))
+	eventually(t, func() bool { return !a.accepts(t, keys.rsa.issue(t, "k")) }, time.Minute, soon)
+	require.True(t, a.accepts(t, keys.ec.issue(t, "k")))
+	require.True(t, a.accepts(t, keys.ed.issue(t, "k")))
 }

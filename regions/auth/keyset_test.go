@@ -10,164 +10,153 @@ import (
 	"github.com/MicahParks/jwkset"
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/stretchr/testify/require"
-	"go.uber.org/zap"
 )
 
-// issued starts an authenticator that believes the secret and an issuer's three
-// keys, named after their kinds.
-func issued(t *testing.T) *Authenticator {
-	t.Helper()
-	keys := testSigners()
-	from := newIssuer(t, keys.rsa.jwk(t, "rsa"), keys.ec.jwk(t, "ec"), keys.ed.jwk(t, "ed"))
-	return startAuth(t, Config{Secret: testSecret, JWKSURL: from.URL}, zap.NewNop())
-}
-
-func TestWhichKeysCount(t *testing.T) {
+func TestKeySetVerifiesSignature(t *testing.T) {
 	t.Parallel()
-	auth, keys := issued(t), testSigners()
-	stranger := fmt.Sprintf(`{"alg":"RS256","kid":"rsa","jwk":%s,"jku":"http://127.0.0.1:1/","x5u":"http://127.0.0.1:1/"}`,
+	keys := testSigners()
+	a := newAuthenticatorWithKeys(t, Config{Secret: testSecret}, keys.rsa.jwk(t, "rsa"), keys.ec.jwk(t, "ec"), keys.ed.jwk(t, "ed"))
+	embeddedKey := fmt.Sprintf(`{"alg":"RS256","kid":"rsa","jwk":%s,"jku":"http://127.0.0.1:1/","x5u":"http://127.0.0.1:1/"}`,
 		must(json.Marshal(keys.otherRSA.jwk(t, "rsa"))))
 	for name, c := range map[string]struct {
 		token string
-		want  error // nil: it is alice
+		want  error // nil: the token is accepted
 	}{
 		"RSA":                       {token: keys.rsa.issue(t, "rsa")},
-		"an elliptic curve":         {token: keys.ec.issue(t, "ec")},
-		"Edwards' curve":            {token: keys.ed.issue(t, "ed")},
-		"the secret":                {token: mint(t, "alice")},
-		"the secret with a name":    {token: keys.secret.issue(t, "rsa")},
-		"RSA without a name":        {token: keys.rsa.sign(t, `{"alg":"RS256"}`, aliceClaims())},
-		"a curve without a name":    {token: keys.ec.sign(t, `{"alg":"ES256"}`, aliceClaims())},
-		"another key of that name":  {keys.otherRSA.issue(t, "rsa"), errBadSignature},
-		"a key that it brings":      {keys.otherRSA.sign(t, stranger, aliceClaims()), errBadSignature},
-		"another key, no name":      {keys.otherEC.sign(t, `{"alg":"ES256"}`, aliceClaims()), errUnknownKey},
-		"another key, another name": {keys.otherEC.issue(t, "x"), errUnknownKey},
-		"another name":              {keys.rsa.issue(t, "RSA"), errUnknownKey},
-		"an empty name":             {keys.rsa.issue(t, ""), errUnknownKey},
-		"the name of a file":        {keys.rsa.issue(t, "../../../../etc/passwd"), errUnknownKey},
-		"the name of a page":        {keys.rsa.issue(t, "https://127.0.0.1:1/rsa"), errUnknownKey},
-		"the name of another kind":  {keys.ec.issue(t, "rsa"), errUnknownKey},
-		"an algorithm of that key":  {keys.rsa.by(jwt.SigningMethodRS512).issue(t, "rsa"), auth.errs.algorithm},
-		"another padding":           {keys.rsa.by(jwt.SigningMethodPS256).issue(t, "rsa"), auth.errs.algorithm},
-		"unsigned":                  {signer{jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType}.issue(t, "rsa"), auth.errs.algorithm},
-		"a strange secret":          {keys.otherSecret.issue(t, "rsa"), errBadSignature},
+		"ECDSA":                     {token: keys.ec.issue(t, "ec")},
+		"Ed25519":                   {token: keys.ed.issue(t, "ed")},
+		"secret":                    {token: userToken(t, "alice")},
+		"secret with a kid":         {token: keys.secret.issue(t, "rsa")},
+		"RSA without a kid":         {token: keys.rsa.sign(t, `{"alg":"RS256"}`, aliceClaims())},
+		"ECDSA without a kid":       {token: keys.ec.sign(t, `{"alg":"ES256"}`, aliceClaims())},
+		"foreign key, known kid":    {keys.otherRSA.issue(t, "rsa"), errBadSignature},
+		"key embedded in the token": {keys.otherRSA.sign(t, embeddedKey, aliceClaims()), errBadSignature},
+		"foreign key, no kid":       {keys.otherEC.sign(t, `{"alg":"ES256"}`, aliceClaims()), errUnknownKey},
+		"foreign key, unknown kid":  {keys.otherEC.issue(t, "x"), errUnknownKey},
+		"kid in upper case":         {keys.rsa.issue(t, "RSA"), errUnknownKey},
+		"empty kid":                 {keys.rsa.issue(t, ""), errUnknownKey},
+		"kid is a path":             {keys.rsa.issue(t, "../../../../etc/passwd"), errUnknownKey},
+		"kid is a URL":              {keys.rsa.issue(t, "https://127.0.0.1:1/rsa"), errUnknownKey},
+		"kid of another key type":   {keys.ec.issue(t, "rsa"), errUnknownKey},
+		"RS512 is not configured":   {keys.rsa.withMethod(jwt.SigningMethodRS512).issue(t, "rsa"), a.errs.algorithm},
+		"PS256 is not configured":   {keys.rsa.withMethod(jwt.SigningMethodPS256).issue(t, "rsa"), a.errs.algorithm},
+		"unsigned":                  {signer{jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType}.issue(t, "rsa"), a.errs.algorithm},
+		"wrong secret":              {keys.otherSecret.issue(t, "rsa"), errBadSignature},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, err := auth.Identify(t.Context(), bearerOf(c.token))
+			_, err := a.Identify(t.Context(), bearer(c.token))
 			require.Equal(t, c.want, err)
 		})
 	}
 }
 
-// A public key is known to everybody, so it is no secret, in no spelling.
-func TestAPublicKeyIsNoSecret(t *testing.T) {
+// An attacker knows the public key. In any encoding, that key must not work as the key of an HS256 token.
+func TestKeySetPublicKeyIsNoHMACKey(t *testing.T) {
 	t.Parallel()
 	keys := testSigners()
-	from := newIssuer(t, keys.rsa.jwk(t, "rsa"))
-	both := startAuth(t, Config{Secret: testSecret, JWKSURL: from.URL}, zap.NewNop())
-	alone := startAuth(t, Config{JWKSURL: from.URL}, zap.NewNop())
+	withSecret := newAuthenticatorWithKeys(t, Config{Secret: testSecret}, keys.rsa.jwk(t, "rsa"))
+	keysOnly := newAuthenticatorWithKeys(t, Config{}, keys.rsa.jwk(t, "rsa"))
 	public := keys.rsa.rsaPublic(t)
 	pkix := must(x509.MarshalPKIXPublicKey(public))
 	for name, secret := range map[string][]byte{
-		"PKIX":             pkix,
-		"PEM":              pemOf("PUBLIC KEY", pkix),
-		"PKCS 1":           x509.MarshalPKCS1PublicKey(public),
-		"PEM of PKCS 1":    pemOf("RSA PUBLIC KEY", x509.MarshalPKCS1PublicKey(public)),
-		"the modulus":      public.N.Bytes(),
-		"the JSON web key": must(json.Marshal(keys.rsa.jwk(t, "rsa"))),
-		"nothing":          {},
+		"PKIX":          pkix,
+		"PEM":           encodePEM("PUBLIC KEY", pkix),
+		"PKCS 1":        x509.MarshalPKCS1PublicKey(public),
+		"PEM of PKCS 1": encodePEM("RSA PUBLIC KEY", x509.MarshalPKCS1PublicKey(public)),
+		"modulus":       public.N.Bytes(),
+		"JWK":           must(json.Marshal(keys.rsa.jwk(t, "rsa"))),
+		"empty key":     {},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			forged := signer{jwt.SigningMethodHS256, secret}
-			for _, token := range []string{forged.issue(t, "rsa"), forged.sign(t, header256, aliceClaims())} {
-				requireRefused(t, errBadSignature, both, token)
-				requireRefused(t, alone.errs.algorithm, alone, token)
+			for _, token := range []string{forged.issue(t, "rsa"), forged.sign(t, hs256Header, aliceClaims())} {
+				requireRejected(t, errBadSignature, withSecret, token)
+				requireRejected(t, keysOnly.errs.algorithm, keysOnly, token)
 			}
-			// The header says RSA, the signature is an HMAC.
-			requireRefused(t, errBadSignature, both, forged.sign(t, `{"alg":"RS256","kid":"rsa"}`, aliceClaims()))
+			// The header names RS256, but the signature is an HMAC.
+			requireRejected(t, errBadSignature, withSecret, forged.sign(t, `{"alg":"RS256","kid":"rsa"}`, aliceClaims()))
 		})
 	}
-	requireRefused(t, alone.errs.algorithm, alone, mint(t, "alice"))
+	requireRejected(t, keysOnly.errs.algorithm, keysOnly, userToken(t, "alice"))
 }
 
-// Negative control: a key that its issuer keeps for one algorithm verifies others.
-func TestAKeyIsForOneAlgorithm(t *testing.T) {
+// The node accepts RS256 and PS256, but the issuer published the key for RS256 only.
+func TestKeySetRestrictsKeyToItsAlgorithm(t *testing.T) {
 	t.Parallel()
 	keys := testSigners()
-	from := newIssuer(t, keys.rsa.jwk(t, "rsa"))
-	auth := startAuth(t, Config{JWKSURL: from.URL, Algorithms: []string{"RS256", "PS256"}}, zap.NewNop())
-	require.True(t, auth.accepts(t, keys.rsa.issue(t, "rsa")))
+	a := newAuthenticatorWithKeys(t, Config{Algorithms: []string{"RS256", "PS256"}}, keys.rsa.jwk(t, "rsa"))
+	require.True(t, a.accepts(t, keys.rsa.issue(t, "rsa")))
 	for _, token := range []string{
-		keys.rsa.by(jwt.SigningMethodPS256).issue(t, "rsa"),
-		keys.rsa.by(jwt.SigningMethodPS256).sign(t, `{"alg":"PS256"}`, aliceClaims()),
+		keys.rsa.withMethod(jwt.SigningMethodPS256).issue(t, "rsa"),
+		keys.rsa.withMethod(jwt.SigningMethodPS256).sign(t, `{"alg":"PS256"}`, aliceClaims()),
 	} {
-		requireGuard(t, !auth.accepts(t, token), "a key serves the algorithm that its issuer says, and no other")
+		requireGuard(t, !a.accepts(t, token), "a key verifies only its published algorithm")
 	}
 }
 
-func TestWhichKeysOfASetAreTaken(t *testing.T) {
+func TestParseKeySetSkipsUnusableKeys(t *testing.T) {
 	t.Parallel()
 	keys := testSigners()
-	change := func(s signer, how func(*jwkset.JWKMarshal)) jwkset.JWKMarshal {
+	change := func(s signer, edit func(*jwkset.JWKMarshal)) jwkset.JWKMarshal {
 		key := s.jwk(t, "k")
-		how(&key)
+		edit(&key)
 		return key
 	}
 	secret := jwkset.JWKMarshal{KTY: jwkset.KtyOct, KID: "k", ALG: jwkset.AlgHS256, K: "AAAA"}
 	for name, c := range map[string]struct {
 		key  jwkset.JWKMarshal
-		want int
+		want int // number of usable keys
 	}{
-		"RSA":                     {keys.rsa.jwk(t, "k"), 1},
-		"no use, no algorithm":    {change(keys.rsa, func(k *jwkset.JWKMarshal) { k.USE, k.ALG = "", "" }), 1},
-		"no name":                 {change(keys.rsa, func(k *jwkset.JWKMarshal) { k.KID = "" }), 1},
-		"certificates elsewhere":  {change(keys.ec, func(k *jwkset.JWKMarshal) { k.X5U, k.X5C = "http://127.0.0.1:1/", []string{"?"} }), 1},
-		"to verify":               {change(keys.ec, func(k *jwkset.JWKMarshal) { k.USE, k.KEYOPS = "", []jwkset.KEYOPS{jwkset.KeyOpsVerify} }), 1},
-		"to encrypt":              {change(keys.rsa, func(k *jwkset.JWKMarshal) { k.USE = jwkset.UseEnc }), 0},
-		"to wrap":                 {change(keys.rsa, func(k *jwkset.JWKMarshal) { k.KEYOPS = []jwkset.KEYOPS{jwkset.KeyOpsWrapKey} }), 0},
-		"too weak":                {keys.weakRSA.jwk(t, "k"), 0},
-		"an even exponent of one": {change(keys.rsa, func(k *jwkset.JWKMarshal) { k.E = "AQ" }), 0},
-		"no modulus":              {change(keys.rsa, func(k *jwkset.JWKMarshal) { k.N = "" }), 0},
-		"beside the curve":        {change(keys.ec, func(k *jwkset.JWKMarshal) { k.X = k.Y }), 0},
-		"half an Edwards point":   {change(keys.ed, func(k *jwkset.JWKMarshal) { k.X = k.X[:20] }), 0},
-		"a secret":                {secret, 0},
-		"an unknown kind":         {jwkset.JWKMarshal{KTY: "PQ", KID: "k"}, 0},
+		"RSA":                    {keys.rsa.jwk(t, "k"), 1},
+		"no use, no algorithm":   {change(keys.rsa, func(k *jwkset.JWKMarshal) { k.USE, k.ALG = "", "" }), 1},
+		"no kid":                 {change(keys.rsa, func(k *jwkset.JWKMarshal) { k.KID = "" }), 1},
+		"certificate fields":     {change(keys.ec, func(k *jwkset.JWKMarshal) { k.X5U, k.X5C = "http://127.0.0.1:1/", []string{"?"} }), 1},
+		"key_ops verify":         {change(keys.ec, func(k *jwkset.JWKMarshal) { k.USE, k.KEYOPS = "", []jwkset.KEYOPS{jwkset.KeyOpsVerify} }), 1},
+		"use enc":                {change(keys.rsa, func(k *jwkset.JWKMarshal) { k.USE = jwkset.UseEnc }), 0},
+		"key_ops wrapKey":        {change(keys.rsa, func(k *jwkset.JWKMarshal) { k.KEYOPS = []jwkset.KEYOPS{jwkset.KeyOpsWrapKey} }), 0},
+		"RSA with 1024 bits":     {keys.weakRSA.jwk(t, "k"), 0},
+		"RSA exponent 1":         {change(keys.rsa, func(k *jwkset.JWKMarshal) { k.E = "AQ" }), 0},
+		"no modulus":             {change(keys.rsa, func(k *jwkset.JWKMarshal) { k.N = "" }), 0},
+		"point not on the curve": {change(keys.ec, func(k *jwkset.JWKMarshal) { k.X = k.Y }), 0},
+		"truncated Ed25519 key":  {change(keys.ed, func(k *jwkset.JWKMarshal) { k.X = k.X[:20] }), 0},
+		"symmetric key":          {secret, 0},
+		"unknown key type":       {jwkset.JWKMarshal{KTY: "PQ", KID: "k"}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			taken, err := parseKeySet(keySetOf(t, c.key))
+			parsed, err := parseKeySet(keySetJSON(t, c.key))
 			require.NoError(t, err)
-			require.Len(t, taken, c.want)
-			mixed, err := parseKeySet(keySetOf(t, c.key, keys.ed.jwk(t, "good")))
+			require.Len(t, parsed, c.want)
+			mixed, err := parseKeySet(keySetJSON(t, c.key, keys.ed.jwk(t, "good")))
 			require.NoError(t, err)
-			require.Len(t, mixed, c.want+1, "a bad key spoils no good one")
+			require.Len(t, mixed, c.want+1, "an unusable key does not affect the other keys")
 		})
 	}
 }
 
-// Whoever publishes private keys by mistake has at least only public ones here.
-func TestPrivateHalvesAreNotTaken(t *testing.T) {
+// If an issuer publishes a private key by mistake, the node keeps only the public part.
+func TestParseKeySetDropsPrivateKeyMaterial(t *testing.T) {
 	t.Parallel()
 	keys := testSigners()
 	private, err := jwkset.NewJWKFromKey(keys.rsa.key, jwkset.JWKOptions{
 		Marshal: jwkset.JWKMarshalOptions{Private: true}, Metadata: jwkset.JWKMetadataOptions{KID: "k"},
 	})
 	require.NoError(t, err)
-	taken, err := parseKeySet(keySetOf(t, private.Marshal()))
+	parsed, err := parseKeySet(keySetJSON(t, private.Marshal()))
 	require.NoError(t, err)
-	require.Len(t, taken, 1)
-	require.IsType(t, &rsa.PublicKey{}, taken[0].key)
+	require.Len(t, parsed, 1)
+	require.IsType(t, &rsa.PublicKey{}, parsed[0].key)
 }
 
-func TestKeySetsThatAreNone(t *testing.T) {
+func TestParseKeySetRejectsInvalidDocument(t *testing.T) {
 	t.Parallel()
 	for _, document := range []string{``, `null`, `[]`, `{}`, `{"keys":null}`, `{"keys":{}}`, `{"keys":[}`, `<html>`, "\x00"} {
 		_, err := parseKeySet([]byte(document))
 		require.ErrorIs(t, err, errNotKeySet, document)
 	}
 	many := make([]jwkset.JWKMarshal, maxKeys+1)
-	_, err := parseKeySet(keySetOf(t, many...))
+	_, err := parseKeySet(keySetJSON(t, many...))
 	require.ErrorContains(t, err, "at most 50 keys, have 51")
 }

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -19,13 +20,15 @@ func requireGuard(t *testing.T, holds bool, promise string) {
 	require.Equal(t, guarded, holds, promise)
 }
 
-func eventually(t *testing.T, ok func() bool, within, every time.Duration, promise ...any) {
-	t.Helper()
-	for end := time.After(within); !ok(); {
-		select {
-		case <-end:
-			require.Fail(t, "timed out", promise...)
-		case <-time.After(every):
-		}
+// sleep advances the fake time of a synctest bubble, and waits until all other goroutines are blocked.
+func sleep(d time.Duration) {
+	<-time.After(d)
+	synctest.Wait()
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
 	}
+	return value
 }

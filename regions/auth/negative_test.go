@@ -14,10 +14,10 @@ func TestNegativeControls(t *testing.T) {
 		guard *bool
 		test  func(*testing.T)
 	}{
-		"algorithms":    {&guard.Algorithms, TestOnlyPinnedAlgorithmsCount},
-		"key-algorithm": {&guard.KeyAlgorithm, TestAKeyIsForOneAlgorithm},
-		"audience":      {&guard.Audience, TestOnlyTokensForUsCount},
-		"withdrawal":    {&guard.Withdrawal, TestAWithdrawnKeyCountsNoMore},
+		"algorithms":    {&guard.Algorithms, TestIdentifyRejectsUnconfiguredAlgorithm},
+		"key-algorithm": {&guard.KeyAlgorithm, TestKeySetRestrictsKeyToItsAlgorithm},
+		"audience":      {&guard.Audience, TestIdentifyChecksAudience},
+		"withdrawal":    {&guard.Withdrawal, TestKeyRefreshRevokesCachedToken},
 		"admin-subject": {&guard.AdminSubject, TestAuthorizeRejectsAdminWithoutSubject},
 	} {
 		t.Run(name, func(t *testing.T) {
