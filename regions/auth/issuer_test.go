@@ -1,72 +1,117 @@
 package auth
 
 import (
+	"context"
+	"net"
 	"net/http"
-	"net/http/httptest"
+	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/MicahParks/jwkset"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 )
 
-// issuer publishes keys over HTTP, or answers something else.
-type issuer struct {
-	*httptest.Server
-	asked  atomic.Int64
-	answer atomic.Pointer[http.HandlerFunc]
+// fakeIssuer serves a key set over HTTP on in-memory connections, so it works in a synctest bubble.
+// It is its own net.Listener.
+type fakeIssuer struct {
+	conns chan net.Conn
+	logs  *observer.ObservedLogs // of the Authenticator that connect returned last
+
+	mu      sync.Mutex
+	handler http.HandlerFunc // guarded by mu
+	fetches []time.Time      // guarded by mu
 }
 
-func newIssuer(tb testing.TB, keys ...jwkset.JWKMarshal) *issuer {
-	tb.Helper()
-	i := &issuer{}
-	i.publish(tb, keys...)
-	i.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		i.asked.Add(1)
-		(*i.answer.Load())(w, r)
-	}))
-	tb.Cleanup(i.Close)
+func startIssuer(t *testing.T, keys ...jwkset.JWKMarshal) *fakeIssuer {
+	t.Helper()
+	i := &fakeIssuer{conns: make(chan net.Conn)}
+	i.publish(t, keys...)
+	server := &http.Server{Handler: i, ReadHeaderTimeout: time.Minute}
+	go func() { _ = server.Serve(i) }()
+	t.Cleanup(func() { _ = server.Close() })
 	return i
 }
 
-func (i *issuer) publish(tb testing.TB, keys ...jwkset.JWKMarshal) {
-	tb.Helper()
-	i.answerText(string(keySetJSON(tb, keys...)))
-}
-
-func (i *issuer) answerText(text string) {
-	i.answerBy(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(text)) })
-}
-
-func (i *issuer) answerBy(handler http.HandlerFunc) { i.answer.Store(&handler) }
-
-func newLoggingAuthenticator(tb testing.TB, cfg Config, log *zap.Logger) *Authenticator {
-	tb.Helper()
-	a, err := New(cfg, log, nil)
-	require.NoError(tb, err)
-	return a
-}
-
-func startAuthenticator(t *testing.T, cfg Config, log *zap.Logger) *Authenticator {
-	t.Helper()
-	a := newLoggingAuthenticator(t, cfg, log)
-	require.NoError(t, a.keys.load(t.Context()))
-	var running sync.WaitGroup
-	running.Go(func() { _ = a.keys.run(t.Context()) })
-	t.Cleanup(running.Wait) // t's context ends before
-	return a
-}
-
-func eventually(t *testing.T, ok func() bool, within, every time.Duration, promise ...any) {
-	t.Helper()
-	for end := time.After(within); !ok(); {
-		select {
-		case <-end:
-			require.Fail(t, "timed out", promise...)
-		case <-time.After(every):
-		}
+func (i *fakeIssuer) Accept() (net.Conn, error) {
+	if conn, ok := <-i.conns; ok {
+		return conn, nil
 	}
+	return nil, net.ErrClosed
+}
+
+func (i *fakeIssuer) Close() error {
+	close(i.conns)
+	return nil
+}
+
+func (*fakeIssuer) Addr() net.Addr { return &net.TCPAddr{} }
+
+func (i *fakeIssuer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	i.mu.Lock()
+	i.fetches = append(i.fetches, time.Now())
+	handler := i.handler
+	i.mu.Unlock()
+	handler(w, r)
+}
+
+// takeFetches returns the times of the requests since its last call.
+func (i *fakeIssuer) takeFetches() []time.Time {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	fetches := slices.Clone(i.fetches)
+	i.fetches = nil
+	return fetches
+}
+
+func (i *fakeIssuer) respond(handler http.HandlerFunc) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.handler = handler
+}
+
+func (i *fakeIssuer) publish(t *testing.T, keys ...jwkset.JWKMarshal) {
+	t.Helper()
+	i.respond(withBody(string(keySetJSON(t, keys...))))
+}
+
+func withBody(body string) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(body)) }
+}
+
+func withStatus(status int) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }
+}
+
+func neverRespond(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
+
+// connect returns an Authenticator that fetches its keys from the issuer.
+func (i *fakeIssuer) connect(t *testing.T, cfg Config) *Authenticator {
+	t.Helper()
+	cfg.JWKSURL = "http://localhost/jwks.json"
+	core, logs := observer.New(zap.InfoLevel)
+	a, err := New(cfg, zap.New(core), nil)
+	require.NoError(t, err)
+	a.keys.transport.DialContext = func(context.Context, string, string) (net.Conn, error) {
+		client, server := net.Pipe()
+		i.conns <- server
+		return client, nil
+	}
+	i.logs = logs
+	return a
+}
+
+// run loads the keys of a, and runs a until the test ends.
+func run(t *testing.T, a *Authenticator) *Authenticator {
+	t.Helper()
+	require.NoError(t, a.LoadKeys(t.Context()))
+	var wg sync.WaitGroup
+	wg.Go(func() { a.Run(t.Context()) })
+	t.Cleanup(wg.Wait)
+	synctest.Wait()
+	return a
 }

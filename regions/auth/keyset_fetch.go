@@ -12,13 +12,13 @@ import (
 	"time"
 )
 
-// maxKeySet bounds what is read of a key set, in bytes.
-const maxKeySet = 256 << 10
+const (
+	maxKeySetBytes = 256 << 10
+	maxHeaderBytes = 32 << 10 // of the issuer's response
+)
 
-// maxHeaderBytes limits the headers of a response with a key set.
-const maxHeaderBytes = 32 << 10
-
-func readKeyFile(path string) func(context.Context) ([]byte, error) {
+// fileReader returns a function that reads a key set from a file.
+func fileReader(path string) func(context.Context) ([]byte, error) {
 	return func(context.Context) ([]byte, error) {
 		file, err := os.Open(path)
 		if err != nil {
@@ -30,32 +30,37 @@ func readKeyFile(path string) func(context.Context) ([]byte, error) {
 }
 
 func readKeySet(r io.Reader) ([]byte, error) {
-	document, err := io.ReadAll(io.LimitReader(r, maxKeySet+1))
+	document, err := io.ReadAll(io.LimitReader(r, maxKeySetBytes+1))
 	if err != nil {
 		return nil, fmt.Errorf("read the key set: %w", err)
 	}
-	if len(document) > maxKeySet {
-		return nil, fmt.Errorf("the key set is larger than %d bytes", maxKeySet)
+	if len(document) > maxKeySetBytes {
+		return nil, fmt.Errorf("the key set is larger than %d bytes", maxKeySetBytes)
 	}
 	return document, nil
 }
 
-// fetchKeys asks an address and no other: whoever can send the request elsewhere
-// can sign tokens. Each fetch has a connection of its own, which is closed.
-func fetchKeys(address string, timeout time.Duration) func(context.Context) ([]byte, error) {
+// newKeyTransport returns a transport that uses no proxy, and closes its connection after each fetch.
+func newKeyTransport() *http.Transport {
+	return &http.Transport{
+		DisableKeepAlives:      true,
+		MaxResponseHeaderBytes: maxHeaderBytes,
+		TLSClientConfig:        &tls.Config{MinVersion: tls.VersionTLS12},
+	}
+}
+
+// urlReader returns a function that fetches a key set from a URL. The function follows no redirect:
+// an attacker who can redirect the request could supply keys and forge tokens.
+func urlReader(transport *http.Transport, rawURL string, timeout time.Duration) func(context.Context) ([]byte, error) {
 	client := &http.Client{
-		Transport: &http.Transport{
-			DisableKeepAlives:      true,
-			MaxResponseHeaderBytes: maxHeaderBytes,
-			TLSClientConfig:        &tls.Config{MinVersion: tls.VersionTLS12},
-		},
+		Transport:     transport,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
-	tooSlow := fmt.Errorf("it took longer than %s", timeout)
+	errTimeout := fmt.Errorf("the fetch took longer than %s", timeout)
 	return func(ctx context.Context) ([]byte, error) {
-		ctx, cancel := context.WithTimeoutCause(ctx, timeout, tooSlow)
+		ctx, cancel := context.WithTimeoutCause(ctx, timeout, errTimeout)
 		defer cancel()
-		document, err := fetch(ctx, client, address)
+		document, err := fetch(ctx, client, rawURL)
 		if err != nil && ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
@@ -63,35 +68,35 @@ func fetchKeys(address string, timeout time.Duration) func(context.Context) ([]b
 	}
 }
 
-func fetch(ctx context.Context, client *http.Client, address string) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, http.NoBody)
+// fetch gets a key set. Its errors never contain the URL, which may hold a password.
+func fetch(ctx context.Context, client *http.Client, rawURL string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, rawURL, http.NoBody)
 	if err != nil {
-		return nil, errors.New("the URL cannot be read")
+		return nil, errors.New("the URL is invalid")
 	}
 	req.Header.Set("Accept", "application/jwk-set+json, application/json")
 	resp, err := client.Do(req)
 	if err != nil {
-		// Its text without the URL, in which there may be a secret.
-		if inner, ok := errors.AsType[*url.Error](err); ok {
-			err = inner.Err
+		if withURL, ok := errors.AsType[*url.Error](err); ok {
+			err = withURL.Err
 		}
 		return nil, fmt.Errorf("fetch the key set: %w", err)
 	}
 	defer resp.Body.Close()
 	switch {
 	case resp.StatusCode >= 300 && resp.StatusCode < 400:
-		return nil, fmt.Errorf("it redirects (status %d), which is not followed: give the address at which the keys are", resp.StatusCode)
+		return nil, fmt.Errorf("the server redirects (status %d), and redirects are not followed: configure the final URL", resp.StatusCode)
 	case resp.StatusCode != http.StatusOK:
-		return nil, fmt.Errorf("it answers with status %d: give the address at which the keys are, or see to it that it answers", resp.StatusCode)
+		return nil, fmt.Errorf("the server responded with status %d: check the URL and the server", resp.StatusCode)
 	}
 	return readKeySet(resp.Body)
 }
 
-// withoutSecrets is what may be said of a URL.
-func withoutSecrets(address string) string {
-	u, err := url.Parse(address)
+// redactURL removes a URL's credentials and query, so that the URL is safe to log.
+func redactURL(rawURL string) string {
+	u, err := url.Parse(rawURL)
 	if err != nil {
-		return "a URL that cannot be read"
+		return "an invalid URL"
 	}
 	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,106 +15,142 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"go.uber.org/zap"
-	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/singleflight"
+
+	"likewise/storage"
 )
 
+// A file is cheap to read, so it is reloaded more often than a URL.
 const (
-	// fileRefresh is the time between two readings of a file of keys, and
-	// fileCooldown the least: reading one costs next to nothing.
 	fileRefresh  = 5 * time.Second
 	fileCooldown = time.Second
 )
 
-// keyring holds the public keys of the issuers, of all sources together. It is
-// safe for concurrent use; a nil one holds none.
+var errNoUsableKeys = errors.New("no key of the set can verify tokens: want signature keys of type RSA (at least 2048 bits), P-256, P-384, P-521 or Ed25519")
+
+// keyring holds the current public keys of all key sources. It is safe for concurrent use.
 type keyring struct {
-	sources []*keySource
-	timeout time.Duration
-	current atomic.Pointer[keySet]
-	mu      sync.Mutex // held to put a new set together
+	sources   []*keySource
+	transport *http.Transport
+	timeout   time.Duration // how long a request waits for a reload
+	loads     *prometheus.CounterVec
+
+	ctx  context.Context //nolint:containedctx // requests share a reload, so a reload ends with Run and not with a request
+	stop context.CancelFunc
+
+	mu      sync.Mutex             // held to replace current
+	current atomic.Pointer[keySet] // a new pointer means that the keys have changed
 }
 
-// newKeyring returns nil if no key set is configured.
+// keySource is a file or URL with a key set.
+type keySource struct {
+	ring     *keyring
+	field    string // the name of the setting, for errors
+	kind     string // the metric label: "file" or "url"
+	location string // the path or URL, without secrets
+	read     func(context.Context) ([]byte, error)
+	interval time.Duration // between periodic loads
+	cooldown time.Duration // the minimum between the starts of two loads
+	log      *zap.Logger
+	keys     []publicKey // guarded by ring.mu
+
+	// flight runs one function at a time. Only those functions use the fields below.
+	flight   singleflight.Group
+	lastLoad time.Time // start of the last load
+	nextLoad time.Time // when the next periodic load is due
+	lastErr  error
+	document []byte // the last valid key set; nil before the first
+}
+
 func newKeyring(cfg Config, log *zap.Logger, reg prometheus.Registerer) *keyring {
-	loads := newLoadCounter(reg)
-	if !cfg.hasKeySet() {
-		return nil
-	}
-	if len(cfg.Audience) == 0 {
-		log.Warn("no audience is configured: tokens that the issuer made for other services count here as well")
-	}
-	r := &keyring{timeout: cfg.JWKSTimeout}
+	r := &keyring{transport: newKeyTransport(), timeout: cfg.JWKSTimeout}
+	r.ctx, r.stop = context.WithCancel(context.Background()) //nolint:forbidigo // Run cancels it
 	r.current.Store(&keySet{})
-	add := func(s *keySource) {
-		s.log = log.With(zap.String("keys_from", s.from))
-		s.changed, s.loads = r.rebuild, loads
-		s.wake = make(chan struct{}, 1)
-		r.sources = append(r.sources, s)
-	}
+	r.loads = promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
+		Name: "likewise_regions_key_loads_total",
+		Help: "Loads of the key sets that verify tokens, by source (file or url) and outcome (ok or error). While loads fail, the node rejects new keys and still accepts revoked keys.",
+	}, []string{"source", "outcome"})
 	if cfg.JWKSFile != "" {
-		add(&keySource{
-			field: "Auth.JWKSFile", kind: "file", from: cfg.JWKSFile, read: readKeyFile(cfg.JWKSFile),
-			every: min(fileRefresh, cfg.JWKSRefresh), cooldown: min(fileCooldown, cfg.JWKSCooldown),
+		r.sources = append(r.sources, &keySource{
+			field: "Auth.JWKSFile", kind: "file", location: cfg.JWKSFile, read: fileReader(cfg.JWKSFile),
+			interval: min(fileRefresh, cfg.JWKSRefresh), cooldown: min(fileCooldown, cfg.JWKSCooldown),
 		})
 	}
 	if cfg.JWKSURL != "" {
-		add(&keySource{
-			field: "Auth.JWKSURL", kind: "url", from: withoutSecrets(cfg.JWKSURL), read: fetchKeys(cfg.JWKSURL, cfg.JWKSTimeout),
-			every: cfg.JWKSRefresh, cooldown: cfg.JWKSCooldown,
+		r.sources = append(r.sources, &keySource{
+			field: "Auth.JWKSURL", kind: "url", location: redactURL(cfg.JWKSURL), read: urlReader(r.transport, cfg.JWKSURL, cfg.JWKSTimeout),
+			interval: cfg.JWKSRefresh, cooldown: cfg.JWKSCooldown,
 		})
+	}
+	for _, s := range r.sources {
+		s.ring, s.log = r, log.With(zap.String("keys_from", s.location))
+	}
+	if cfg.hasKeySet() && len(cfg.Audience) == 0 {
+		log.Warn("no audience is configured: this node also accepts tokens that were issued for other services")
 	}
 	return r
 }
 
-// now returns the keys of the moment. The same pointer means the same keys.
-func (r *keyring) now() *keySet { return r.current.Load() }
-
-func (r *keyring) rebuild() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	all := &keySet{}
-	for _, s := range r.sources {
-		all.keys = append(all.keys, s.keysNow()...)
+// LoadKeys loads each key set that has not been loaded yet. The error holds a *KeysError for each
+// key set that failed. Do not serve requests after an error: the node would reject valid tokens.
+func (a *Authenticator) LoadKeys(ctx context.Context) error {
+	var errs []error
+	for _, s := range a.keys.sources {
+		_, err, _ := s.flight.Do("", func() (any, error) {
+			if s.document != nil {
+				return s.nextLoad, nil
+			}
+			s.load(ctx)
+			return s.nextLoad, s.lastErr
+		})
+		if err != nil {
+			errs = append(errs, &KeysError{Field: s.field, From: s.location, Cause: err})
+		}
 	}
-	r.current.Store(all)
+	return errors.Join(errs...)
 }
 
-// verify returns the key set that vouches for a token. If it may be signed by a
-// key that is not known yet, the keys are loaded anew first, as far as the
-// cool-down allows.
-func (r *keyring) verify(ctx context.Context, method jwt.SigningMethod, token signedToken) (*keySet, error) {
-	if r == nil {
-		return nil, errUnknownKey
+// Run reloads the key sets periodically until ctx ends. It then cancels the loads in flight and
+// waits for them. After Run has returned, the Authenticator keeps its last keys. Call Run once.
+func (a *Authenticator) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	for _, s := range a.keys.sources {
+		wg.Go(s.run)
 	}
-	before := r.now()
-	err := before.verify(method, token)
-	if !errors.Is(err, errUnknownKey) {
+	<-ctx.Done()
+	a.keys.stop()
+	wg.Wait()
+}
+
+// verify checks a token's signature, and returns the key set that verified it. If the token's key
+// is unknown, the issuer may have added the key recently. verify then reloads the keys and tries again.
+func (r *keyring) verify(ctx context.Context, method jwt.SigningMethod, token signedToken) (*keySet, error) {
+	before := r.current.Load()
+	if err := before.verify(method, token); !errors.Is(err, errUnknownKey) {
 		return before, err
 	}
 	if err := r.reload(ctx); err != nil {
 		return nil, err
 	}
-	after := r.now()
+	after := r.current.Load()
 	if after == before {
 		return nil, errUnknownKey
 	}
 	return after, after.verify(method, token)
 }
 
-// reload waits for loads that begin now or are under way. It fails only if ctx
-// ends first.
+// reload refreshes all sources concurrently, and waits up to r.timeout for them. It fails only if ctx ends first.
 func (r *keyring) reload(ctx context.Context) error {
-	var loads []<-chan struct{}
+	var loads []<-chan singleflight.Result
 	for _, s := range r.sources {
-		loads = append(loads, s.ask())
+		loads = append(loads, s.refresh())
 	}
-	patience := time.NewTimer(r.timeout)
-	defer patience.Stop()
+	timeout := time.After(r.timeout)
 	for _, load := range loads {
 		select {
 		case <-load:
-		case <-patience.C:
-			return nil // what came meanwhile counts
+		case <-timeout:
+			return nil // a faster source may have delivered the key
 		case <-ctx.Done():
 			return fmt.Errorf("wait for the issuer's keys: %w", ctx.Err())
 		}
@@ -121,211 +158,83 @@ func (r *keyring) reload(ctx context.Context) error {
 	return nil
 }
 
-// load fills the ring for the first time. Whoever has keys from one source and
-// not from another is told: a node that refuses good tokens is no use.
-func (r *keyring) load(ctx context.Context) error {
-	if r == nil {
-		return nil
-	}
-	var errs []error
+// setKeys replaces the keys of one source, and publishes the keys of all sources as a new keySet.
+func (r *keyring) setKeys(source *keySource, keys []publicKey) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	source.keys = keys
+	all := &keySet{}
 	for _, s := range r.sources {
-		if s.loaded() {
-			continue
+		all.keys = append(all.keys, s.keys...)
+	}
+	r.current.Store(all)
+}
+
+// refresh joins the load in flight, or starts a load. During the cooldown it starts none, so that tokens
+// with unknown keys cannot flood the issuer. The result's value is the time of the next periodic load.
+func (s *keySource) refresh() <-chan singleflight.Result {
+	return s.flight.DoChan("", func() (any, error) {
+		if s.ring.ctx.Err() == nil && time.Since(s.lastLoad) >= s.cooldown {
+			s.load(s.ring.ctx)
 		}
-		if err := s.load(ctx); err != nil {
-			errs = append(errs, &KeysError{Field: s.field, From: s.from, Cause: err})
-		}
+		return s.nextLoad, s.lastErr
+	})
+}
+
+// run refreshes the source periodically until the keyring stops.
+func (s *keySource) run() {
+	for s.ring.ctx.Err() == nil {
+		next, _ := (<-s.refresh()).Val.(time.Time)
+		storage.Sleep(s.ring.ctx, time.Until(next))
 	}
-	return errors.Join(errs...)
+	<-s.refresh() // wait for a load that a request has started
 }
 
-// run loads the keys again and again until ctx ends. They were loaded before.
-func (r *keyring) run(ctx context.Context) error {
-	if r == nil {
-		return nil
-	}
-	g, ctx := errgroup.WithContext(ctx)
-	for _, s := range r.sources {
-		g.Go(func() error { return s.run(ctx) })
-	}
-	return g.Wait()
-}
-
-// keySource is one place where keys come from. Its loads never overlap.
-type keySource struct {
-	field, kind, from string
-	read              func(context.Context) ([]byte, error)
-	every, cooldown   time.Duration
-	changed           func()
-	log               *zap.Logger
-	loads             *prometheus.CounterVec
-	wake              chan struct{} // a load is wanted; holds one
-
-	mu       sync.Mutex
-	running  bool          // run would hear of a wish; guarded by mu
-	pending  chan struct{} // closed when the load that is wanted or under way has ended; guarded by mu
-	began    time.Time     // of the last load; guarded by mu
-	document []byte        // as it was last taken; nil before the first; guarded by mu
-	keys     []publicKey   // of document; guarded by mu
-	failing  bool          // the last load failed; guarded by mu
-}
-
-func (s *keySource) keysNow() []publicKey {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.keys
-}
-
-func (s *keySource) loaded() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.document != nil
-}
-
-// ask wants a load, and returns what is closed when it has ended; at once, if the
-// last one is too young.
-func (s *keySource) ask() <-chan struct{} {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+// load reads the source once and records the outcome. After a failure, the previous keys stay in use.
+// load logs only the first failure of a series.
+func (s *keySource) load(ctx context.Context) {
+	s.lastLoad = time.Now()
+	err := s.update(ctx)
 	switch {
-	case s.pending != nil:
-		return s.pending
-	case !s.running || time.Since(s.began) < s.cooldown:
-		return closedChannel()
+	case err != nil && s.lastErr == nil && s.document != nil:
+		s.log.Warn("cannot load the issuer's keys; the previous keys stay in use", zap.Error(err))
+	case err == nil && s.lastErr != nil:
+		s.log.Info("loading the issuer's keys works again")
 	}
-	s.pending = make(chan struct{})
-	select {
-	case s.wake <- struct{}{}:
-	default: // it is awake already
+	outcome, delay := "ok", s.interval
+	if err != nil {
+		outcome, delay = "error", s.cooldown*5/4 // longer than the cooldown even with jitter
 	}
-	return s.pending
+	s.ring.loads.WithLabelValues(s.kind, outcome).Inc()
+	s.lastErr, s.nextLoad = err, time.Now().Add(max(jitter(delay), s.cooldown))
 }
 
-func closedChannel() <-chan struct{} {
-	closed := make(chan struct{})
-	close(closed)
-	return closed
-}
-
-func (s *keySource) run(ctx context.Context) error {
-	s.setRunning(true)
-	defer s.setRunning(false)
-	timer := time.NewTimer(jittered(s.every))
-	defer timer.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-s.wake:
-		case <-timer.C:
-		}
-		pause := s.every
-		if s.load(ctx) != nil {
-			pause = s.cooldown * 5 / 4 // with its jitter above the cool-down
-		}
-		timer.Reset(jittered(pause))
-	}
-}
-
-// setRunning hangs up on those who wait when it ends.
-func (s *keySource) setRunning(running bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.running = running
-	s.endLoadLocked()
-}
-
-func (s *keySource) endLoadLocked() {
-	if s.pending != nil {
-		close(s.pending)
-		s.pending = nil
-	}
-}
-
-// load reads the source once. A failure leaves the keys as they were.
-func (s *keySource) load(ctx context.Context) error {
-	s.mu.Lock()
-	s.began = time.Now()
-	if s.pending == nil {
-		s.pending = make(chan struct{})
-	}
-	select {
-	case <-s.wake: // this load is the one that is wanted
-	default:
-	}
-	s.mu.Unlock()
-
+// update reads the key set and publishes its keys if the set has changed. A set without usable
+// keys revokes all keys of the source. If the first set has no usable keys, update fails.
+func (s *keySource) update(ctx context.Context) error {
 	document, err := s.read(ctx)
-	if err == nil {
-		err = s.take(document)
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.endLoadLocked()
-	s.reportLocked(err)
-	return err
-}
-
-var errNoKeys = errors.New("no key of the set can verify tokens: want RSA keys of at least 2048 bits, or keys of P-256, P-384, P-521 or Ed25519, that are for signatures")
-
-// take replaces the keys by those of a document. A set that holds none withdraws
-// them all; only as the first one it is a mistake.
-func (s *keySource) take(document []byte) error {
-	keys, err := parseKeySet(document)
 	if err != nil {
 		return err
 	}
-	s.mu.Lock()
-	before := s.document
-	if before == nil && len(keys) == 0 {
-		s.mu.Unlock()
-		return errNoKeys
+	keys, err := parseKeySet(document)
+	switch {
+	case err != nil:
+		return err
+	case bytes.Equal(document, s.document):
+		return nil // a new keySet would invalidate the cached tokens
+	case len(keys) > 0:
+		s.log.Info("loaded the issuer's keys", zap.Int("keys", len(keys)))
+	case s.document == nil:
+		return errNoUsableKeys
+	default:
+		s.log.Warn("the issuer has revoked all its keys: this node rejects the issuer's tokens")
 	}
-	same := before != nil && bytes.Equal(before, document)
-	s.document, s.keys = document, keys
-	s.mu.Unlock()
-	if same {
-		return nil
-	}
-	s.changed()
-	if len(keys) == 0 {
-		s.log.Warn("the issuer has withdrawn all its keys: no token is accepted")
-	} else {
-		s.log.Info("took the issuer's keys", zap.Int("keys", len(keys)))
-	}
+	s.document = document
+	s.ring.setKeys(s, keys)
 	return nil
 }
 
-// reportLocked logs when failures begin and when they end.
-func (s *keySource) reportLocked(err error) {
-	outcome := "ok"
-	switch {
-	case err != nil:
-		outcome = "error"
-		if !s.failing && s.document != nil {
-			s.log.Warn("the issuer's keys cannot be loaded; the old ones go on", zap.Error(err))
-		}
-	case s.failing:
-		s.log.Info("the issuer's keys can be loaded again")
-	}
-	s.failing = err != nil
-	s.loads.WithLabelValues(s.kind, outcome).Inc()
+// jitter varies d by up to 10 % in either direction, so that nodes do not fetch at the same moment.
+func jitter(d time.Duration) time.Duration {
+	return time.Duration(float64(d) * (0.9 + 0.2*rand.Float64())) //nolint:gosec // jitter needs no secure randomness
 }
-
-// jittered spreads what many nodes do at once: ± 10 %.
-func jittered(d time.Duration) time.Duration {
-	return d + time.Duration((rand.Float64()-0.5)*0.2*float64(d)) //nolint:gosec // nothing depends on it
-}
-
-func newLoadCounter(reg prometheus.Registerer) *prometheus.CounterVec {
-	return promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
-		Name: "likewise_regions_key_loads_total",
-		Help: "Loads of the key sets that verify tokens, by source (file or url) and outcome (ok or error). While loads fail, the node rejects new keys and still accepts revoked keys.",
-	}, []string{"source", "outcome"})
-}
-
-// LoadKeys loads each key set that has not been loaded yet. The error holds a *KeysError for each failure.
-func (a *Authenticator) LoadKeys(ctx context.Context) error { return a.keys.load(ctx) }
-
-// Run reloads the key sets until ctx ends.
-func (a *Authenticator) Run(ctx context.Context) { _ = a.keys.run(ctx) }
