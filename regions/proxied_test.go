@@ -1,7 +1,6 @@
 package regions
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -15,6 +14,8 @@ import (
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/storage"
 )
+
+// These tests cover a node behind HTTP caches, reverse proxies and load balancers, with browsers as clients.
 
 const (
 	catReaction = "/v1/videos/cat/reaction"
@@ -49,7 +50,7 @@ func TestPublicCountsAreCacheable(t *testing.T) {
 		require.Regexp(t, `^W/"\w+"$`, etag)
 
 		n.rest(t, restCall{Method: http.MethodGet, Path: catCounts + "?maxStaleness=0s"})
-		require.Equal(t, etag, get("").Header.Get("ETag"), "only the as-of has changed")
+		require.Equal(t, etag, get("").Header.Get("ETag"), "a newer as-of time alone must not change the ETag")
 		if strings.HasPrefix(path, "/v1/") {
 			require.Equal(t, http.StatusNotModified, get(etag).Status)
 		}
@@ -101,16 +102,10 @@ func TestBatchGetCountsByQueryKeepsIDsAndOrder(t *testing.T) {
 	}
 }
 
-// R10
+// R10: a compressing proxy turns the ETag "1" into W/"1" or "1-gzip".
 func TestETagOfCompressingProxyNamesTheVersion(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
-	n.store.BeforeSet = func(_ context.Context, set storage.Set) error { // the fake store ignores conditions
-		if set.ExpectedVersion != nil && *set.ExpectedVersion != 1 {
-			return &storage.VersionMismatchError{}
-		}
-		return nil
-	}
 	put := func(etag string) int {
 		return n.rest(t, restCall{Method: http.MethodPut, Path: catReaction, Body: `{"reaction":"LIKE"}`, Header: map[string]string{"If-Match": etag}}).Status
 	}
@@ -141,7 +136,7 @@ func TestGRPCOverHTTP1IsRefusedBeforeTheWrite(t *testing.T) {
 	require.EqualValues(t, 1, n.store.Sets.Load())
 }
 
-// R12: a browser sends such a request to any origin without a preflight.
+// R12: a browser sends a POST without a content type to any origin, without a CORS preflight.
 func TestRESTBodyWithoutContentTypeIsRefused(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
@@ -172,7 +167,7 @@ func TestRepeatedWriteAtAnotherNodeIncludesOwnReaction(t *testing.T) {
 	for _, key := range []string{"", "retry"} {
 		first, second := startNode(t, "n1"), startNode(t, "n2")
 		second.store.DB = first.store.DB
-		_, err := second.as(t, "alice").GetCounts(t.Context(), &likewisev1.GetCountsRequest{VideoId: "cat"}) // caches 0 likes
+		_, err := second.as(t, "alice").GetCounts(t.Context(), &likewisev1.GetCountsRequest{VideoId: "cat"}) // the second node now caches 0 likes
 		require.NoError(t, err)
 		for _, n := range []*node{first, second} {
 			reply, err := n.as(t, "alice").SetReaction(t.Context(), withKey(like("cat"), key))
