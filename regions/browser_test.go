@@ -12,7 +12,7 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
-	"likewise/regions/gateway"
+	"likewise/regions/limits"
 )
 
 const watchCat = "/v1/reaction-counts:watch?videoIds=cat"
@@ -77,7 +77,7 @@ func TestStreamWithBadRequestIsInvalid(t *testing.T) {
 // R14
 func TestStreamLimitCountsUsersAndKnownAddresses(t *testing.T) {
 	t.Parallel()
-	for _, proxies := range []gateway.Proxies{nil, {}} {
+	for _, proxies := range []limits.Proxies{nil, {}} {
 		n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.WatchStreamsPerClient, cfg.TrustedProxies = 1, proxies })
 		opens := func(token string) bool { return n.openStream(t, token, []string{"cat"}).Receive() }
 		require.True(t, opens(""))
@@ -96,7 +96,7 @@ func TestVisitorsGetWorkingTokensUpToTheLimitOfTheirNetwork(t *testing.T) {
 	require.Equal(t, http.StatusNotFound, startNode(t, "off").rest(t, from("")).Status)
 	n := startNode(t, "n1", func(cfg *Config, _ *Deps) {
 		cfg.Visitors, cfg.Auth.Issuer, cfg.Auth.UserClaim = true, "site", "oid"
-		cfg.TrustedProxies, _ = gateway.ParseProxies([]string{"127.0.0.1"})
+		cfg.TrustedProxies, _ = limits.ParseProxies([]string{"127.0.0.1"})
 	})
 	for i := range 20 {
 		var visitor struct{ Token string }

@@ -16,7 +16,6 @@ import (
 
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/auth"
-	"likewise/regions/gateway"
 	"likewise/regions/internal/countcache"
 	"likewise/regions/limits"
 	"likewise/regions/userdata"
@@ -60,7 +59,7 @@ type Config struct {
 	PrivateCounts bool
 
 	// TrustedProxies tells the addresses of clients. If it is nil, no limit applies to an address.
-	TrustedProxies gateway.Proxies
+	TrustedProxies limits.Proxies
 	// Limits are the limits of each client. The zero value has none.
 	Limits limits.Config
 	// WatchStreams and WatchStreamsPerClient limit the open WatchCounts calls. Defaults: 20,000 and 100.

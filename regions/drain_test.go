@@ -1,160 +1,219 @@
 package regions
 
 import (
+	"bufio"
+	"bytes"
 	"context"
+	"io"
 	"net"
 	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 
-	peerv1 "likewise/proto/likewise/peer/v1"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/internal/graceful"
 	"likewise/regions/internal/testkit"
 	"likewise/storage"
 )
 
-// slowNode has one call of a user in flight, and one of another node with two writes.
-type slowNode struct {
-	*node
-	announced chan struct{}
-	finish    chan struct{}
-	user      chan error
-	peer      chan error
+// inBackground runs do in a new goroutine, and returns a channel for its error.
+func inBackground(do func() error) <-chan error {
+	done := make(chan error, 1)
+	go func() { done <- do() }()
+	return done
 }
 
-func startSlowNode(t *testing.T, options ...nodeOption) slowNode {
+// likeInBackground sends a like without an idempotency key, so that no node may retry the write.
+func likeInBackground(t *testing.T, n *node, user storage.UserID) <-chan error {
 	t.Helper()
-	ca := testkit.NewCA(t)
-	s := slowNode{
-		announced: make(chan struct{}), finish: make(chan struct{}),
-		user: make(chan error, 1), peer: make(chan error, 1),
-	}
-	options = append([]nodeOption{func(cfg *Config, deps *Deps) {
-		cfg.Peers, cfg.DrainTimeout = peersConfig(t, ca), 10*time.Second
-		deps.AnnounceLeaving = func(context.Context) error { close(s.announced); return nil }
-	}}, options...)
-	s.node = startNode(t, "n1", options...)
-	began := make(chan struct{}, 3)
-	s.store.BeforeSet = func(context.Context, storage.Set) error {
-		began <- struct{}{}
-		<-s.finish
+	client := n.as(t, user)
+	return inBackground(func() error {
+		_, err := client.SetReaction(t.Context(), like("cat"))
+		return err
+	})
+}
+
+// blockedWrites are two writes that are blocked in the store of a cluster's home node.
+type blockedWrites struct {
+	direct, forwarded <-chan error
+	release           func()
+}
+
+func startBlockedWrites(t *testing.T, c cluster) blockedWrites {
+	t.Helper()
+	blocked, release := context.WithCancel(t.Context())
+	c.home.store.BeforeSet = func(context.Context, storage.Set) error {
+		<-blocked.Done()
 		return nil
 	}
-	user, peer := s.as(t, "alice"), s.peers.to(s.routingNode())
-	go func() {
-		_, err := user.SetReaction(t.Context(), like("cat"))
-		s.user <- err
-	}()
-	go func() {
-		answers, err := setMany(t.Context(), peer, peerSets("alice", "bob"))
-		if err == nil && (answers[0].GetResult() == nil || answers[1].GetResult() == nil) {
-			err = errUnanswered
+	writes := blockedWrites{likeInBackground(t, c.home, c.user), likeInBackground(t, c.front, c.user), release}
+	time.Sleep(100 * time.Millisecond)
+	require.EqualValues(t, 2, c.home.store.Sets.Load())
+	return writes
+}
+
+func requireRefusesConnections(t *testing.T, addr string) {
+	t.Helper()
+	_, err := dialerOf(t)(t.Context(), "tcp", addr)
+	require.Error(t, err, addr)
+}
+
+// R44
+func TestDrainFinishesCallsInFlight(t *testing.T) {
+	t.Parallel()
+	inFakeTime(t, func(t *testing.T) {
+		c := startCluster(t, oneRegion)
+		writes := startBlockedWrites(t, c)
+		stopped := inBackground(c.home.stop)
+		time.Sleep(time.Second)
+		requireRefusesConnections(t, c.home.FrontAddr())
+		requireRefusesConnections(t, c.home.PeerAddr())
+		require.Empty(t, stopped)
+
+		writes.release()
+		require.NoError(t, <-writes.direct)
+		require.NoError(t, <-writes.forwarded)
+		require.NoError(t, <-stopped)
+	})
+}
+
+// R44, R53
+func TestDrainKeepsOpsListenerOpenAndEndsItsStreams(t *testing.T) {
+	t.Parallel()
+	inFakeTime(t, func(t *testing.T) {
+		c := startCluster(t, oneRegion)
+		writes, ops := startBlockedWrites(t, c), c.home.opsAddr()
+		health := healthv1.NewHealthClient(dialGRPC(t, ops))
+		watch, err := health.Watch(t.Context(), &healthv1.HealthCheckRequest{})
+		require.NoError(t, err)
+		requireStatus := func(want healthv1.HealthCheckResponse_ServingStatus) {
+			got, err := watch.Recv()
+			require.NoError(t, err)
+			require.Equal(t, want, got.GetStatus())
 		}
-		s.peer <- err
-	}()
-	for range cap(began) {
-		<-began
-	}
-	return s
+		requireStatus(healthv1.HealthCheckResponse_SERVING)
+		reflection := reflect(t, ops)
+		_, err = reflection.ListServices()
+		require.NoError(t, err)
+
+		stopped := inBackground(c.home.stop)
+		requireStatus(healthv1.HealthCheckResponse_NOT_SERVING)
+		time.Sleep(time.Second)
+		require.Equal(t, http.StatusServiceUnavailable, status(t, "http://"+ops+"/healthz"))
+		require.Contains(t, page(t, "http://"+ops+"/metrics"), "likewise_regions_map_epoch")
+		checked, err := health.Check(t.Context(), &healthv1.HealthCheckRequest{})
+		require.NoError(t, err)
+		require.Equal(t, healthv1.HealthCheckResponse_NOT_SERVING, checked.GetStatus())
+
+		writes.release()
+		require.NoError(t, <-stopped, "open streams do not delay the drain")
+		_, err = watch.Recv()
+		require.Error(t, err)
+		_, err = reflection.ListServices()
+		require.Error(t, err)
+		requireRefusesConnections(t, ops)
+	})
 }
 
-func refuses(addr string) bool {
-	conn, err := net.DialTimeout("tcp", addr, time.Second)
-	if err == nil {
-		_ = conn.Close()
-	}
-	return err != nil
-}
-
-func TestWhileDraining(t *testing.T) {
+func TestDrainAbortsCallsAfterTimeout(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Peers = peersConfig(t, testkit.NewCA(t)) })
-	s.FailHealthChecks()
-	s.parting.Store(true)
-	s.leaving.Store(true)
-	require.Equal(t, http.StatusServiceUnavailable, status(t, s.url("/healthz")))
-
-	peer := s.peers.to(s.routingNode())
-	_, err := setMany(t.Context(), peer, peerSets("alice"))
-	detailOf[*peerv1.Leaving](t, requireCode(t, connect.CodeUnavailable, err))
-	_, err = peer.Get(t.Context(), &peerv1.GetRequest{TopologyEpoch: 1, UserId: "alice", VideoId: "cat"})
-	detailOf[*peerv1.Leaving](t, requireCode(t, connect.CodeUnavailable, err))
-	probe, err := peer.Probe(t.Context(), &peerv1.ProbeRequest{})
-	require.NoError(t, err)
-	require.True(t, probe.GetLeaving())
-
-	_, err = s.as(t, "alice").SetReaction(t.Context(), like("cat"))
-	require.NoError(t, err, "users who are still here are served")
-}
-
-func TestDrainIsBounded(t *testing.T) {
-	t.Parallel()
-	s := startSlowNode(t, func(cfg *Config, _ *Deps) { cfg.DrainTimeout = 100 * time.Millisecond })
-	err := s.stop()
-	require.ErrorIs(t, err, errDrainTimeout)
-	require.ErrorContains(t, err, "calls of users")
-	require.Error(t, <-s.user)
-	require.Error(t, <-s.peer)
-	close(s.finish)
+	inFakeTime(t, func(t *testing.T) {
+		c := startCluster(t, oneRegion, func(cfg *Config, _ *Deps) { cfg.DrainTimeout = time.Second })
+		writes := startBlockedWrites(t, c)
+		err := c.home.stop()
+		require.ErrorIs(t, err, graceful.ErrTimeout)
+		require.ErrorContains(t, err, "calls of users")
+		require.ErrorContains(t, err, "calls of other nodes")
+		require.Error(t, <-writes.direct)
+		require.Error(t, <-writes.forwarded)
+	})
 }
 
 // R44
 func TestDrainAnswersPeerThatIsStillConnecting(t *testing.T) {
 	t.Parallel()
-	s := startNode(t, "n1", func(cfg *Config, _ *Deps) {
-		cfg.Peers, cfg.DrainTimeout = peersConfig(t, testkit.NewCA(t)), time.Minute
+	inFakeTime(t, func(t *testing.T) {
+		c := startCluster(t, oneRegion)
+		networkOf(t).SetFault(c.front.name, c.home.name, testkit.Stall)
+		write := likeInBackground(t, c.front, c.user)
+		dial(t, c.home.PeerAddr()) // the node sends no GOAWAY while this connection is unused
+		time.Sleep(100 * time.Millisecond)
+		stopped := inBackground(c.home.stop)
+		time.Sleep(100 * time.Millisecond)
+		requireRefusesConnections(t, c.home.PeerAddr())
+
+		networkOf(t).SetFault(c.front.name, c.home.name, testkit.Healthy)
+		require.NoError(t, <-write, "the draining node rejects the write, and the second node commits it")
+		require.Zero(t, c.home.store.Sets.Load())
+		require.EqualValues(t, 1, c.second.store.Sets.Load())
+		require.NoError(t, <-stopped)
 	})
-	conn, err := net.Dial("tcp", s.PeerAddr())
-	require.NoError(t, err)
-	defer conn.Close()
-	// The node sends no GOAWAY while a connection is unused. After a GOAWAY,
-	// net/http would repeat the call on a new connection, which the node refuses.
-	unused, err := net.Dial("tcp", s.PeerAddr())
-	require.NoError(t, err)
-	defer unused.Close()
-	eventually(t, func() bool { return len(s.backConns.all()) == 2 }, 10*time.Second, time.Millisecond)
-	stopped := make(chan error, 1)
-	go func() { stopped <- s.stop() }()
-	eventually(t, func() bool { return refuses(s.PeerAddr()) }, 10*time.Second, 10*time.Millisecond)
-
-	transport := s.peers.transport.Clone()
-	transport.DialContext = func(context.Context, string, string) (net.Conn, error) { return conn, nil }
-	probe, err := dialer(&http.Client{Transport: transport})(s.PeerAddr()).Probe(t.Context(), &peerv1.ProbeRequest{})
-	require.NoError(t, err)
-	require.True(t, probe.GetLeaving())
-	transport.CloseIdleConnections()
-	require.NoError(t, unused.Close())
-	require.NoError(t, <-stopped)
 }
 
-func TestRunEndsWhenAListenerDoes(t *testing.T) {
+func TestDrainLimitsAnnouncement(t *testing.T) {
 	t.Parallel()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Listener = l })
-	_, err = n.as(t, "alice").GetCounts(t.Context(), &likewisev1.GetCountsRequest{VideoId: "cat"})
-	require.NoError(t, err)
-	require.NoError(t, l.Close())
-	<-n.ended
-	require.ErrorIs(t, n.stop(), net.ErrClosed)
+	inFakeTime(t, func(t *testing.T) {
+		n := startNode(t, "n1", func(cfg *Config, deps *Deps) {
+			cfg.DrainTimeout = 10 * time.Second
+			deps.AnnounceLeaving = func(ctx context.Context) error {
+				<-ctx.Done()
+				return ctx.Err()
+			}
+		})
+		began := time.Now()
+		require.NoError(t, n.stop())
+		require.Equal(t, announceTimeout, time.Since(began))
+		require.Equal(t, 1, n.logs.FilterLevelExact(zap.WarnLevel).FilterMessageSnippet("cannot announce").Len())
+	})
 }
 
-func TestCallersWhoLeaveAreNoTrouble(t *testing.T) {
+// R44
+func TestDrainSendsFinalResponseOnIdleConnection(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "n1")
-	began := make(chan struct{})
-	n.store.BeforeGet = func(ctx context.Context) error { close(began); <-ctx.Done(); return context.Cause(ctx) }
-	ctx, leave := context.WithCancel(t.Context())
-	go func() {
-		<-began
-		leave()
-	}()
-	_, err := n.as(t, "alice").GetReaction(ctx, &likewisev1.GetReactionRequest{VideoId: "cat"})
-	requireOnlyCode(t, connect.CodeCanceled, err)
-	want := `likewise_regions_calls_total{code="canceled",procedure="` + likewisev1connect.ReactionServiceGetReactionProcedure + `"} 1`
-	eventually(t, func() bool { return containsLine(page(t, n.url("/metrics")), want) }, 10*time.Second, 20*time.Millisecond)
+	inFakeTime(t, func(t *testing.T) {
+		n := startNode(t, "n1")
+		conn := dial(t, n.FrontAddr())
+		require.NoError(t, n.stop())
+		received, err := io.ReadAll(conn)
+		require.NoError(t, err)
+		require.Equal(t, string(finalResponse()), string(received))
+	})
+}
+
+// R44
+func TestFinalResponseIsRetryableConnectError(t *testing.T) {
+	t.Parallel()
+	for name, options := range map[string][]connect.ClientOption{"protobuf": nil, "JSON": {connect.WithProtoJSON()}} {
+		client := likewisev1connect.NewReactionServiceClient(finalResponder{}, "http://localhost", options...)
+		_, err := client.SetReaction(t.Context(), like("cat"))
+		require.ErrorContains(t, err, "nothing was changed", name)
+		retry := detailOf[*likewisev1.RetryAfter](t, requireCode(t, connect.CodeUnavailable, err))
+		require.Equal(t, storage.RetryAfter, retry.GetDelay().AsDuration(), name)
+	}
+}
+
+// finalResponder is an HTTP client that receives the final response to each request.
+type finalResponder struct{}
+
+func (finalResponder) Do(req *http.Request) (*http.Response, error) {
+	return http.ReadResponse(bufio.NewReader(bytes.NewReader(finalResponse())), req)
+}
+
+func TestRunEndsWhenListenerFails(t *testing.T) {
+	t.Parallel()
+	inFakeTime(t, func(t *testing.T) {
+		listener := listen(t, "n1")
+		n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Listener = listener })
+		synctest.Wait()
+		require.NoError(t, listener.Close())
+		<-n.ended
+		require.ErrorIs(t, n.stop(), net.ErrClosed)
+	})
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/regions/auth"
-	"likewise/regions/gateway"
 	"likewise/regions/limits"
 )
 
@@ -22,7 +21,7 @@ func TestReadsAreLimitedByAddressOrUser(t *testing.T) {
 	t.Parallel()
 	for limit, cfg := range map[string]limits.Config{"calls": {Calls: 1}, "cache-misses": {CacheMisses: 1}} {
 		n := startNode(t, "n1", func(c *Config, _ *Deps) {
-			c.Limits, c.TrustedProxies = cfg, gateway.Proxies{netip.MustParsePrefix("127.0.0.0/8")}
+			c.Limits, c.TrustedProxies = cfg, limits.Proxies{netip.MustParsePrefix("127.0.0.0/8")}
 			c.Counts.MaxAge = time.Minute
 		})
 		// passed reads until the first refusal, at most 50 times. A "#" stands for the number of the read.

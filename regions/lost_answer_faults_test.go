@@ -18,17 +18,19 @@ func TestALostAnswerWithoutAKeyIsUnknown(t *testing.T) {
 	for name, lose := range losses() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := startCluster(t, oneRegion)
-			lose(c)
-			_, err := c.set(t, like("cat"))
-			if !guarded {
-				require.NoError(t, err, "sent again, blindly")
-				return
-			}
-			got := requireCode(t, connect.CodeUnavailable, err)
-			detailOf[*likewisev1.OutcomeUnknown](t, got)
-			require.Equal(t, "outcome unknown; repeat with an idempotency key", got.Message())
-			c.requireSets(t, 1, 0, 0)
+			inFakeTime(t, func(t *testing.T) {
+				c := startCluster(t, oneRegion)
+				lose(t, c)
+				_, err := c.set(t, like("cat"))
+				if !guarded {
+					require.NoError(t, err, "sent again, blindly")
+					return
+				}
+				got := requireCode(t, connect.CodeUnavailable, err)
+				detailOf[*likewisev1.OutcomeUnknown](t, got)
+				require.Equal(t, "outcome unknown; repeat with an idempotency key", got.Message())
+				c.requireSets(t, 1, 0, 0)
+			})
 		})
 	}
 }
@@ -38,13 +40,15 @@ func TestALostAnswerUnderAKeyIsAskedForElsewhere(t *testing.T) {
 	for name, lose := range losses() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := startCluster(t, oneRegion)
-			lose(c)
-			resp, err := c.set(t, withKey(like("cat"), "k1"))
-			require.NoError(t, err)
-			require.True(t, resp.GetChanged())
-			require.EqualValues(t, 1, resp.GetVersion(), "one effect")
-			c.requireSets(t, 1, 1, 0)
+			inFakeTime(t, func(t *testing.T) {
+				c := startCluster(t, oneRegion)
+				lose(t, c)
+				resp, err := c.set(t, withKey(like("cat"), "k1"))
+				require.NoError(t, err)
+				require.True(t, resp.GetChanged())
+				require.EqualValues(t, 1, resp.GetVersion(), "one effect")
+				c.requireSets(t, 1, 1, 0)
+			})
 		})
 	}
 }
@@ -75,12 +79,13 @@ func TestANodeThatHangsIsAvoidedUntilItAnswers(t *testing.T) {
 }
 
 // The three ways to lose an answer.
-func losses() map[string]func(c cluster) {
-	return map[string]func(c cluster){
-		"the node hangs before it has applied it": func(c cluster) { c.home.store.BeforeSet = testkit.Hang },
-		"the node hangs after it has applied it":  func(c cluster) { c.home.store.AfterSet = testkit.Hang },
-		"the connection breaks": func(c cluster) {
-			c.home.store.AfterSet = c.home.hangUp
+func losses() map[string]func(*testing.T, cluster) {
+	return map[string]func(*testing.T, cluster){
+		"the node hangs before it has applied it": func(_ *testing.T, c cluster) { c.home.store.BeforeSet = testkit.Hang },
+		"the node hangs after it has applied it":  func(_ *testing.T, c cluster) { c.home.store.AfterSet = testkit.Hang },
+		"the connection breaks": func(t *testing.T, c cluster) {
+			t.Helper()
+			c.home.store.AfterSet = c.hangUp(t, c.home)
 		},
 	}
 }

@@ -14,12 +14,13 @@ import (
 	"likewise/storage"
 )
 
-// hangUp breaks the connections of other nodes to this one.
-func (n *node) hangUp(context.Context, storage.Set) error {
-	for _, conn := range n.backConns.all() {
-		_ = conn.Close()
+// hangUp returns a hook that resets the connections between the front node and n.
+func (c cluster) hangUp(t *testing.T, n *node) func(context.Context, storage.Set) error {
+	t.Helper()
+	return func(context.Context, storage.Set) error {
+		networkOf(t).Reset(c.front.name, n.name)
+		return nil
 	}
-	return nil
 }
 
 // A refusal may be due to this very write.
@@ -34,27 +35,31 @@ func TestARefusalAfterALostAnswerIsUnknown(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := startCluster(t, oneRegion)
-			c.home.store.AfterSet = c.home.hangUp
-			c.second.store.BeforeSet = func(context.Context, storage.Set) error { return refusal }
-			_, err := c.set(t, withKey(like("cat"), "k1"))
-			got, want := connect.CodeOf(err), toConnect(storage.ErrOutcomeUnknown)
-			requireGuard(t, got == want.Code() && err.Error() == want.Error(), "unknown, and no refusal")
-			c.requireSets(t, 1, 1, 0)
+			inFakeTime(t, func(t *testing.T) {
+				c := startCluster(t, oneRegion)
+				c.home.store.AfterSet = c.hangUp(t, c.home)
+				c.second.store.BeforeSet = func(context.Context, storage.Set) error { return refusal }
+				_, err := c.set(t, withKey(like("cat"), "k1"))
+				got, want := connect.CodeOf(err), toConnect(storage.ErrOutcomeUnknown)
+				requireGuard(t, got == want.Code() && err.Error() == want.Error(), "unknown, and no refusal")
+				c.requireSets(t, 1, 1, 0)
+			})
 		})
 	}
 }
 
 func TestAllAnswersLostUnderAKeyIsUnknown(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, oneRegion)
-	for _, n := range []*node{c.home, c.second} {
-		n.store.AfterSet = n.hangUp
-	}
-	c.front.store.BeforeSet = func(context.Context, storage.Set) error { return storage.ErrClosing }
-	_, err := c.set(t, withKey(like("cat"), "k1"))
-	detailOf[*likewisev1.OutcomeUnknown](t, requireCode(t, connect.CodeUnavailable, err))
-	c.requireSets(t, 1, 1, 1)
+	inFakeTime(t, func(t *testing.T) {
+		c := startCluster(t, oneRegion)
+		for _, n := range []*node{c.home, c.second} {
+			n.store.AfterSet = c.hangUp(t, n)
+		}
+		c.front.store.BeforeSet = func(context.Context, storage.Set) error { return storage.ErrClosing }
+		_, err := c.set(t, withKey(like("cat"), "k1"))
+		detailOf[*likewisev1.OutcomeUnknown](t, requireCode(t, connect.CodeUnavailable, err))
+		c.requireSets(t, 1, 1, 1)
+	})
 }
 
 // A killed process: its connections break with calls on them. net/http, which

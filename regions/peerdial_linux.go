@@ -1,6 +1,7 @@
 package regions
 
 import (
+	"errors"
 	"net"
 	"syscall"
 
@@ -20,4 +21,10 @@ func peerDialer() *net.Dialer {
 			})
 		},
 	}
+}
+
+func controlRaw(raw syscall.RawConn, do func(fd int) error) error {
+	var doErr error
+	err := raw.Control(func(fd uintptr) { doErr = do(int(fd)) })
+	return errors.Join(err, doErr)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/auth"
 	"likewise/regions/internal/countcache"
+	"likewise/regions/internal/graceful"
 	"likewise/regions/internal/watch"
 	"likewise/regions/limits"
 )
@@ -35,20 +37,26 @@ type Server struct {
 	peers   *peerClient // nil: this node runs alone
 	health  *grpchealth.StaticChecker
 	unready atomic.Bool   // health checks fail
-	parting atomic.Bool   // users are told to go elsewhere
-	leaving atomic.Bool   // other nodes are
+	leaving atomic.Bool   // calls of other nodes are rejected
 	left    chan struct{} // closed when streams must end
 
 	frontListener net.Listener
 	front         *http.Server
-	frontConns    openConns
-	frontServed   chan struct{} // closed when no connection of a user is accepted any more
-	peerServed    chan struct{} // closed when no connection of another node is accepted any more
-	peerListener  net.Listener  // nil: this node runs alone
-	back          *http.Server  // nil: this node runs alone
-	backConns     openConns
+	peerListener  net.Listener // nil: this node runs alone
+	back          *http.Server // nil: this node runs alone
 	ops           *http.Server
-	opsConns      openConns
+	servers       servers
+}
+
+// servers run and shut down the node's HTTP servers.
+type servers struct {
+	public *graceful.Server
+	peer   *graceful.Server // nil: this node runs alone
+	ops    *graceful.Server // nil: Config.OpsListener is nil
+}
+
+func (s servers) all() []*graceful.Server {
+	return slices.DeleteFunc([]*graceful.Server{s.public, s.peer, s.ops}, func(server *graceful.Server) bool { return server == nil })
 }
 
 // New checks cfg, takes the addresses for which it was given no listener, as Listen
@@ -70,10 +78,17 @@ func New(cfg Config, deps Deps) (*Server, error) {
 		deps.Silence = func() time.Duration { return 0 }
 	}
 	s := &Server{cfg: cfg.withDefaults(), deps: deps, log: deps.Log, metrics: newMetrics()}
-	s.left, s.frontServed, s.peerServed = make(chan struct{}), make(chan struct{}), make(chan struct{})
+	s.left = make(chan struct{})
 	if err := errors.Join(s.assemble(), s.listen()); err != nil {
 		s.Close()
 		return nil, fmt.Errorf("open the front door: %w", err)
+	}
+	s.servers.public = graceful.New(s.front, s.frontListener, graceful.Config{Timeout: s.cfg.DrainTimeout, FinalResponse: finalResponse()})
+	if s.peerListener != nil {
+		s.servers.peer = graceful.New(s.back, s.peerListener, graceful.Config{Timeout: s.cfg.DrainTimeout})
+	}
+	if s.cfg.OpsListener != nil {
+		s.servers.ops = graceful.New(s.ops, s.cfg.OpsListener, graceful.Config{Timeout: s.cfg.DrainTimeout})
 	}
 	return s, nil
 }
@@ -128,6 +143,22 @@ func orListen(given net.Listener, addr, field string) (net.Listener, error) {
 	return opened, nil
 }
 
+// Listen reserves a TCP address for a Server. On Linux, the listener refuses connections until
+// Server.Open is called, so that clients of a starting node try another node at once. A listener
+// for port 0 accepts connections from the start.
+func Listen(ctx context.Context, addr string) (net.Listener, error) {
+	return graceful.Listen(ctx, addr)
+}
+
+// Open makes the listeners accept connections, which then wait for Run. Run calls Open too. Call
+// Open first to report the node as ready only after its addresses accept connections.
+func (s *Server) Open() (err error) {
+	for _, server := range s.servers.all() {
+		err = errors.Join(err, server.Open())
+	}
+	return err
+}
+
 // FrontAddr is the host:port where users call.
 func (s *Server) FrontAddr() string { return s.frontListener.Addr().String() }
 
@@ -171,17 +202,8 @@ func (s *Server) Run(ctx context.Context) error {
 		return err
 	}
 	g, stopping := errgroup.WithContext(ctx)
-	accept := func(server *http.Server, l net.Listener, served chan<- struct{}) error {
-		defer close(served)
-		err := serve(server, l)
-		if stopping.Err() != nil && errors.Is(err, net.ErrClosed) {
-			return nil // the drain has closed the listener
-		}
-		return err
-	}
-	g.Go(func() error { return accept(s.front, s.frontListener, s.frontServed) })
-	if s.cfg.OpsListener != nil {
-		g.Go(func() error { return serve(s.ops, s.cfg.OpsListener) })
+	for _, server := range s.servers.all() {
+		g.Go(server.Serve)
 	}
 	g.Go(func() error {
 		s.auth.Run(stopping)
@@ -192,7 +214,6 @@ func (s *Server) Run(ctx context.Context) error {
 		return nil
 	})
 	if s.peers != nil {
-		g.Go(func() error { return accept(s.back, s.peerListener, s.peerServed) })
 		g.Go(func() error { return s.router.health.run(stopping, s.peers, s.deps.Routes) })
 	}
 	g.Go(func() error {
@@ -205,17 +226,4 @@ func (s *Server) Run(ctx context.Context) error {
 		s.peers.close()
 	}
 	return err
-}
-
-// serve runs server until it is shut down.
-func serve(server *http.Server, l net.Listener) (err error) {
-	if server.TLSConfig != nil {
-		err = server.ServeTLS(l, "", "")
-	} else {
-		err = server.Serve(l)
-	}
-	if !errors.Is(err, http.ErrServerClosed) {
-		return fmt.Errorf("serve %s: %w", l.Addr(), err)
-	}
-	return nil
 }

@@ -14,7 +14,6 @@ import (
 
 	"likewise/cmd/likewise/internal/demo"
 	"likewise/regions"
-	"likewise/regions/gateway"
 	"likewise/regions/limits"
 	"likewise/regions/userdata"
 	"likewise/routing"
@@ -286,7 +285,7 @@ func (n *node) newServer() (*regions.Server, error) {
 
 func (n *node) serverConfig() regions.Config {
 	f := n.flags
-	proxies, _ := gateway.ParseProxies(f.TrustedProxies) // check has accepted them
+	proxies, _ := limits.ParseProxies(f.TrustedProxies) // check has accepted them
 	return regions.Config{
 		Node:          f.Name,
 		Region:        routing.Region(f.Region),

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"likewise/regions/auth"
-	"likewise/regions/gateway"
+	"likewise/regions/limits"
 )
 
 func (c *serveCmd) authConfig() auth.Config {
@@ -154,7 +154,7 @@ func (c *serveCmd) checkAlgorithms() error {
 }
 
 func (c *serveCmd) checkVisitors() error {
-	switch proxies, err := gateway.ParseProxies(c.TrustedProxies); {
+	switch proxies, err := limits.ParseProxies(c.TrustedProxies); {
 	case err != nil:
 		return wrongf("trusted-proxies", "%w", err)
 	case c.Visitors && c.JWTSecret == "":

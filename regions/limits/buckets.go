@@ -44,36 +44,38 @@ func (b *bucket) take(n int, refill rate.Limit) bool {
 	return b.tokens.AllowN(time.Now(), n)
 }
 
-// ticket is the result of taking tokens. If wait is not 0, the bucket had too few, and none were taken.
-type ticket struct {
+// reservation is the result of taking tokens. If wait is not 0, the bucket had too few, and none were taken.
+type reservation struct {
 	takenFrom *bucket
 	wait      time.Duration
 }
 
-func (b *buckets) take(client string, tokens int) ticket { return b.takeAtShare(client, tokens, 1) }
-
-// takeAtShare takes tokens from a bucket that refills at a fraction of the limit's rate. share must be above 0.
-func (b *buckets) takeAtShare(client string, tokens int, share float64) ticket {
-	if b == nil || tokens == 0 {
-		return ticket{}
-	}
-	hash, refill := maphash.String(b.seed, client), b.refill*rate.Limit(share)
-	own, ok := b.byClient.GetIfPresent(hash)
-	if !ok {
-		own, _ = b.byClient.SetIfAbsent(hash, &bucket{tokens: rate.NewLimiter(refill, b.size)})
-	}
-	tokens = min(tokens, b.size) // a full bucket allows any call
-	if own.take(tokens, refill) {
-		return ticket{takenFrom: own}
-	}
-	missing := max(0, float64(tokens)-own.tokens.Tokens())
-	return ticket{wait: time.Millisecond + time.Duration(missing/float64(refill)*float64(time.Second))}
+func (b *buckets) take(client string, tokens int) reservation {
+	return b.takeAtShare(client, tokens, 1)
 }
 
-// settle returns a write's token, unless the write has used it or may have used it.
+// takeAtShare takes tokens from a bucket that refills at a fraction of the limit's rate. share must be above 0.
+func (b *buckets) takeAtShare(client string, tokens int, share float64) reservation {
+	if b == nil || tokens == 0 {
+		return reservation{}
+	}
+	hash, refill := maphash.String(b.seed, client), b.refill*rate.Limit(share)
+	found, ok := b.byClient.GetIfPresent(hash)
+	if !ok {
+		found, _ = b.byClient.SetIfAbsent(hash, &bucket{tokens: rate.NewLimiter(refill, b.size)})
+	}
+	tokens = min(tokens, b.size) // a full bucket allows any call
+	if found.take(tokens, refill) {
+		return reservation{takenFrom: found}
+	}
+	missing := max(0, float64(tokens)-found.tokens.Tokens())
+	return reservation{wait: time.Millisecond + time.Duration(missing/float64(refill)*float64(time.Second))}
+}
+
+// refundIfUnused returns a write's token, unless the write has used it or may have used it.
 // The bucket has refilled meanwhile, so a slow write enlarges the next burst by at most one token.
-func (t ticket) settle(used bool, err error) { //nolint:revive // used is a result, not a mode
-	if t.takenFrom != nil && !used && !errors.Is(err, storage.ErrOutcomeUnknown) {
-		t.takenFrom.take(-1, t.takenFrom.tokens.Limit()) // a negative amount puts the token back
+func (r reservation) refundIfUnused(used bool, err error) { //nolint:revive // used is a result, not a mode
+	if r.takenFrom != nil && !used && !errors.Is(err, storage.ErrOutcomeUnknown) {
+		r.takenFrom.take(-1, r.takenFrom.tokens.Limit()) // a negative amount puts the token back
 	}
 }

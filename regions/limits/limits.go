@@ -1,5 +1,7 @@
 // Package limits keeps one client from exhausting a node or the database.
 //
+// A client is a user, or a network address that [Proxies] determines.
+//
 // Each limit is a token bucket per client, in this node's memory. Only the transaction
 // knows whether a write is a new reaction or an undo. So a write takes its tokens in
 // advance, and returns the tokens that it did not need. If a bucket is empty, the Limiter
@@ -33,7 +35,7 @@ type Config struct {
 	Reactions, Calls, CacheMisses int
 	// Videos, Keys and Erasures are per day.
 	Videos, Keys, Erasures int
-	// WaitingWrites is the most writes of one user that wait for their replies at once.
+	// WaitingWrites is the maximum number of one user's writes in flight.
 	WaitingWrites int
 }
 
@@ -71,7 +73,7 @@ type SetFunc func(context.Context, storage.Set) (storage.Result, error)
 
 // Receive applies a user's limits at the node that the client has called.
 func (l *Limiter) Receive(ctx context.Context, set storage.Set, commit SetFunc) (storage.Result, error) {
-	var reaction, video, key ticket
+	var reaction, video, key reservation
 	if set.Desired != storage.None {
 		reaction, video = l.reactions.take(string(set.User), 1), l.videos.take(string(set.User), 1)
 	}
@@ -80,9 +82,9 @@ func (l *Limiter) Receive(ctx context.Context, set storage.Set, commit SetFunc) 
 	}
 	set.OverLimit = storage.Usage{Reaction: reaction.wait > 0, Video: video.wait > 0, Key: key.wait > 0}
 	result, err := l.receiving.admit(ctx, set, commit)
-	reaction.settle(result.Used.Reaction, err)
-	video.settle(result.Used.Video, err)
-	key.settle(result.Used.Key, err)
+	reaction.refundIfUnused(result.Used.Reaction, err)
+	video.refundIfUnused(result.Used.Video, err)
+	key.refundIfUnused(result.Used.Key, err)
 	if over, ok := errors.AsType[*storage.LimitError](err); ok && !errors.Is(err, storage.ErrOutcomeUnknown) {
 		waits := map[storage.Limit]time.Duration{storage.LimitReactions: reaction.wait, storage.LimitVideos: video.wait, storage.LimitKeys: key.wait}
 		return result, l.refuse(ctx, over.Limit, max(over.RetryAfter, waits[over.Limit]))
@@ -97,10 +99,10 @@ func (l *Limiter) Decide(ctx context.Context, set storage.Set, share float64, co
 	if set.Desired == storage.None || !guard.HomeLimit {
 		return l.committing.admit(ctx, set, commit)
 	}
-	reaction := l.committedReactions.takeAtShare(string(set.User), 1, share) // also for a marked write, to learn the time to wait
+	reaction := l.committedReactions.takeAtShare(string(set.User), 1, share) // a marked write needs the wait time too
 	set.OverLimit.Reaction = set.OverLimit.Reaction || reaction.wait > 0
 	result, err := l.committing.admit(ctx, set, commit)
-	reaction.settle(result.Used.Reaction, err)
+	reaction.refundIfUnused(result.Used.Reaction, err)
 	if over, ok := errors.AsType[*storage.LimitError](err); ok {
 		over.RetryAfter = max(over.RetryAfter, reaction.wait)
 	}

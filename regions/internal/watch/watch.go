@@ -1,6 +1,6 @@
 // Package watch sends the newest counts of videos to many streams.
 //
-// One loop loads every watched video once per round, whatever the number of its
+// One loop loads every watched video once per round, regardless of the number of its
 // watchers. Each watcher then compares revisions in its own goroutine. So a slow
 // watcher skips values, has no queue, and delays no other watcher.
 package watch
@@ -29,7 +29,8 @@ const (
 	maxVideos = 50_000
 	// videosPerStream is the number of videos that count as one stream of a client.
 	videosPerStream = 20
-	loadChunk       = 500
+	// loadChunk is the number of videos in one call of Config.Load.
+	loadChunk = 500
 )
 
 // The errors of the limits. Clients may read their texts.
@@ -66,6 +67,7 @@ type topic struct {
 	latest   atomic.Pointer[value]
 }
 
+// value is the newest outcome of a video. The revision rises whenever watchers must receive the outcome.
 type value struct {
 	outcome  *likewisev1.CountsOutcome
 	revision int64
@@ -106,7 +108,7 @@ func (h *Hub) Run(ctx context.Context) {
 	}
 }
 
-// load returns nil if ctx has ended, because the outcomes would then be errors of this caller alone.
+// load returns nil if ctx has ended. The outcomes would then hold ctx's error, which other watchers must not receive.
 func (h *Hub) load(ctx context.Context, topics []*topic) []*likewisev1.CountsOutcome {
 	videos := make([]storage.VideoID, len(topics))
 	for i, t := range topics {
@@ -135,8 +137,8 @@ func (t *topic) publish(outcome *likewisev1.CountsOutcome, now time.Time) bool {
 	return next.revision != old.revision
 }
 
-// Watch sends all of the distinct videos at once, and then their changes, until ctx ends or
-// send fails. An empty client has no limit of its own.
+// Watch sends the counts of all videos in one message, and then each change, until ctx ends or send
+// fails. The videos must be distinct. If client is empty, Config.PerClient does not apply.
 func (h *Hub) Watch(ctx context.Context, client string, videos []storage.VideoID, send func(*likewisev1.WatchCountsResponse) error) error {
 	topics, err := h.join(client, videos)
 	if err != nil {
@@ -168,7 +170,7 @@ func (h *Hub) Watch(ctx context.Context, client string, videos []storage.VideoID
 	return errors.Join(err, context.Cause(ctx))
 }
 
-// takeNew returns the outcomes with a revision other than in sent, and updates sent.
+// takeNew returns the outcomes whose revision differs from the revision in sent, and updates sent.
 func takeNew(topics []*topic, sent []int64) (outcomes []*likewisev1.CountsOutcome) {
 	for i, t := range topics {
 		if v := t.latest.Load(); v.revision != sent[i] {
@@ -178,6 +180,7 @@ func takeNew(topics []*topic, sent []int64) (outcomes []*likewisev1.CountsOutcom
 	return outcomes
 }
 
+// weight returns the number of streams that one call with so many videos counts as.
 func weight(videos int) int { return 1 + (videos-1)/videosPerStream }
 
 func (h *Hub) join(client string, videos []storage.VideoID) ([]*topic, error) {

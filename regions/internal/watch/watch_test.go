@@ -14,10 +14,10 @@ import (
 	"likewise/storage"
 )
 
-// site replaces the count cache, so that the test can move the time. Its counts are one second old.
-type site struct{ likes, loads atomic.Int64 }
+// fakeCache replaces the count cache, so that the test can move the time. Its counts are one second old.
+type fakeCache struct{ likes, loads atomic.Int64 }
 
-func (s *site) load(_ context.Context, videos []storage.VideoID) (outcomes []*likewisev1.CountsOutcome) {
+func (s *fakeCache) load(_ context.Context, videos []storage.VideoID) (outcomes []*likewisev1.CountsOutcome) {
 	for _, video := range videos {
 		s.loads.Add(1)
 		counts := &likewisev1.Counts{Likes: s.likes.Load(), AsOf: timestamppb.New(time.Now().Add(-time.Second))}
@@ -45,7 +45,7 @@ func open(ctx context.Context, h *Hub, client string) <-chan *likewisev1.Counts 
 // R14
 func TestStalledWatcherSkipsValuesAndDelaysNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, began := &site{}, time.Now()
+		s, began := &fakeCache{}, time.Now()
 		h := New(Config{Load: s.load, Now: time.Now, PerNode: 2})
 		go h.Run(t.Context())
 		stalled, quick := open(t.Context(), h, ""), open(t.Context(), h, "")
@@ -68,7 +68,7 @@ func TestStalledWatcherSkipsValuesAndDelaysNoOther(t *testing.T) {
 // R14
 func TestLimitsCountOnlyOpenStreams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := New(Config{Load: new(site).load, Now: time.Now, PerNode: 2, PerClient: 1})
+		h := New(Config{Load: new(fakeCache).load, Now: time.Now, PerNode: 2, PerClient: 1})
 		ctx, cancel := context.WithCancel(t.Context())
 		open(ctx, h, "ann")
 		require.ErrorIs(t, h.Watch(ctx, "ann", nil, nil), ErrClientFull)

@@ -1,4 +1,4 @@
-package gateway
+package limits
 
 import (
 	"fmt"
@@ -9,10 +9,11 @@ import (
 )
 
 // Proxies lists the networks whose X-Forwarded-For is trusted. If it is empty, clients
-// connect directly. If it is nil, the flag is unset, and no client's address is known.
+// connect directly. If it is nil, no client's address is known.
 type Proxies []netip.Prefix
 
-// ParseProxies reads networks and addresses, or the single word "none".
+// ParseProxies parses networks such as 10.0.0.0/8 and single addresses. The single value "none"
+// gives an empty list, and no value gives nil.
 func ParseProxies(values []string) (proxies Proxies, err error) {
 	if slices.Equal(values, []string{"none"}) {
 		return Proxies{}, nil
@@ -38,11 +39,11 @@ func (p Proxies) Client(remoteAddr string, header http.Header, bits4, bits6 int)
 	}
 	addr := parseAddr(remoteAddr)
 	for _, hop := range slices.Backward(strings.Split(strings.Join(header.Values("X-Forwarded-For"), ","), ",")) {
-		before := parseAddr(strings.TrimSpace(hop))
-		if !before.IsValid() || !slices.ContainsFunc(p, func(network netip.Prefix) bool { return network.Contains(addr) }) {
+		sender := parseAddr(strings.TrimSpace(hop))
+		if !sender.IsValid() || !slices.ContainsFunc(p, func(network netip.Prefix) bool { return network.Contains(addr) }) {
 			break
 		}
-		addr = before
+		addr = sender
 	}
 	if addr.Is4() {
 		return netip.PrefixFrom(addr, bits4).Masked().String()

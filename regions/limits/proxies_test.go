@@ -1,4 +1,4 @@
-package gateway
+package limits
 
 import (
 	"net/http"
@@ -9,7 +9,7 @@ import (
 )
 
 // R14
-func TestClientIsTheLastUntrustedAddress(t *testing.T) {
+func TestProxiesClientIsTheLastUntrustedAddress(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ trusted, remote, forwarded, want string }{
 		{"", "192.0.2.1:1", "", ""},

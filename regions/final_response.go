@@ -1,0 +1,34 @@
+package regions
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+
+	"connectrpc.com/connect"
+)
+
+// finalResponse returns the HTTP/1.1 response that a draining node sends on each idle connection.
+// The body is a Connect error. The status 408 lets any HTTP client repeat its request.
+func finalResponse() []byte {
+	recorder := &responseRecorder{header: make(http.Header)}
+	request := &http.Request{Method: http.MethodPost, Header: http.Header{"Content-Type": {"application/json"}}}
+	err := retryable(connect.CodeUnavailable, "this node is shutting down and did not start the call, nothing was changed; try another node", retrySoon)
+	_ = connect.NewErrorWriter().Write(recorder, request, err) // writing to memory cannot fail
+	response := http.Response{
+		StatusCode: http.StatusRequestTimeout, ProtoMajor: 1, ProtoMinor: 1, Header: recorder.header, Close: true,
+		Body: io.NopCloser(&recorder.Buffer), ContentLength: int64(recorder.Len()),
+	}
+	var wire bytes.Buffer
+	_ = response.Write(&wire)
+	return wire.Bytes()
+}
+
+// responseRecorder is an http.ResponseWriter that keeps the header and the body, but not the status.
+type responseRecorder struct {
+	bytes.Buffer
+	header http.Header
+}
+
+func (r *responseRecorder) Header() http.Header { return r.header }
+func (*responseRecorder) WriteHeader(int)       {}
