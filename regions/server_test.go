@@ -86,7 +86,7 @@ func (n *node) run(t *testing.T) {
 }
 
 func (n *node) routingNode() routing.Node {
-	return routing.Node{Name: n.name, Region: n.cfg.Region, PeerAddr: n.PeerAddr(), FrontAddr: n.FrontAddr(), State: routing.Ready}
+	return routing.Node{Name: n.name, Region: n.cfg.Region, PeerAddr: n.PeerAddr(), State: routing.Ready}
 }
 
 // as is a client that carries the token of a user.

@@ -5,50 +5,47 @@ import (
 	"strings"
 )
 
-// The errors of this file say that a node which starts does not fit into the
-// map that it would join. Gossip.Run ends with one of them only within its first
-// seconds (see settleAfter): a node that has settled never ends for what others
-// say.
-
-// NameTakenError means that another living process runs under the node's name,
-// and that it was there first.
+// NameTakenError means that another running process had the starting node's name first.
 type NameTakenError struct {
 	Name string
-	// GossipAddr is where the other process answered.
+	// GossipAddr is the address at which the other process answered a ping.
 	GossipAddr string
-	// PeerAddr is where it takes calls of other nodes; empty if that was not heard.
+	// PeerAddr is the other process's peer address. It is empty if that process has not announced itself yet.
 	PeerAddr string
 }
 
 func (e *NameTakenError) Error() string {
-	where := "gossip at " + e.GossipAddr
+	addrs := "gossip address " + e.GossipAddr
 	if e.PeerAddr != "" {
-		where += ", calls at " + e.PeerAddr
+		addrs += ", peer address " + e.PeerAddr
 	}
-	return fmt.Sprintf("another process runs under the name %q (%s)", e.Name, where)
+	return fmt.Sprintf("another process uses the name %q (%s)", e.Name, addrs)
 }
 
-// SeedsRefusedError means that seeds answer and turn the node away, and that
-// none could be joined: their gossip has another key, or what answers there is
-// no gossip.
+// SeedsRefusedError means that the starting node could join no seed, although some seeds accept
+// connections. Those seeds have another gossip key, or their addresses are not gossip addresses.
 type SeedsRefusedError struct {
-	// Seeds are the host:port addresses that answered.
+	// Seeds are the IP:port addresses that rejected the node, sorted.
 	Seeds []string
 }
 
 func (e *SeedsRefusedError) Error() string {
-	return "seeds answer and cannot be joined: another gossip key, or no gossip address: " + strings.Join(e.Seeds, ", ")
+	return "seeds rejected this node, because the gossip key or the address is wrong: " + strings.Join(e.Seeds, ", ")
 }
 
-// OtherTopologyError means that the nodes which are there go by another
-// topology of the same epoch: they use another database.
-type OtherTopologyError struct {
-	// Node is the name of one of them, and PeerAddr its address.
+// TopologyConflictError means that the cluster uses another database than the starting node:
+// their topologies have the same epoch but different hashes.
+type TopologyConflictError struct {
+	// Node and PeerAddr are the name and the peer address of one node of the cluster.
 	Node, PeerAddr string
-	// Epoch is the epoch that both go by.
+	// Epoch is the epoch of both topologies.
 	Epoch int64
 }
 
-func (e *OtherTopologyError) Error() string {
-	return fmt.Sprintf("node %q (%s) goes by another topology of epoch %d: the two use different databases", e.Node, e.PeerAddr, e.Epoch)
+func newTopologyConflictError(other member) error {
+	return &TopologyConflictError{Node: other.name, PeerAddr: other.PeerAddr, Epoch: other.TopologyEpoch}
+}
+
+func (e *TopologyConflictError) Error() string {
+	return fmt.Sprintf("node %q (%s) has a different topology for epoch %d, so the two nodes use different databases", e.Node, e.PeerAddr, e.Epoch)
 }

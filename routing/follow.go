@@ -3,7 +3,6 @@ package routing
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"time"
 
@@ -13,137 +12,105 @@ import (
 )
 
 const (
-	// lookAfter is how long a node goes by its topology before it looks at the
-	// database's, give or take a quarter so that nodes do not look all at once:
-	// 256 short rows, and the only way in which news comes of whoever changes them.
-	lookAfter = 2 * time.Second
-	// readTimeout bounds one read of the topology.
+	// pollInterval is the average time between two reads of the topology.
+	// A command that changes the topology notifies no node, so the nodes must poll.
+	pollInterval = 2 * time.Second
+	// readTimeout limits one read of the topology.
 	readTimeout = 3 * time.Second
-	// readAgainAfter and readAgainAtMost are the pauses between reads that did
-	// not bring the epoch that was heard: from what a lagging read needs to what
-	// a database that is down can bear from every node.
-	readAgainAfter  = 100 * time.Millisecond
-	readAgainAtMost = 5 * time.Second
+	// minRetryDelay and maxRetryDelay bound the backoff between reads while the node's topology is outdated.
+	minRetryDelay = 100 * time.Millisecond
+	maxRetryDelay = 5 * time.Second
 )
 
 var (
-	errReadTimeout = errors.New("timed out")
-	errEpochTooLow = errors.New("the database's topology is older than what a peer goes by")
+	errReadTimeout = errors.New("reading the topology timed out")
+	errEpochTooLow = errors.New("another node uses a newer topology than the database returned")
 )
 
-// followTopology reads the topology every few seconds, and as soon as a higher
-// epoch was heard: then until it has one as high. What it adopts the others hear
-// of, so that the first node that looks brings it to all.
-func (g *Gossip) followTopology(ctx context.Context) error {
-	reads := &topologyReader{read: g.cfg.Topology, log: g.log, failed: g.metrics.readsFailed}
-	for ctx.Err() == nil {
-		look := time.NewTimer(jittered(g.lookAfter))
-		select {
-		case <-look.C:
-			g.look(ctx, reads)
-		case <-g.reread:
-		case <-ctx.Done():
-		}
-		look.Stop()
-		g.catchUp(ctx, reads)
-	}
-	return nil
-}
-
-// catchUp reads until the node is not behind what it has heard.
-func (g *Gossip) catchUp(ctx context.Context, reads *topologyReader) {
-	pause := backoff.NewExponentialBackOff()
-	pause.InitialInterval, pause.MaxInterval = readAgainAfter, readAgainAtMost
-	for g.behind() {
-		g.look(ctx, reads)
-		if g.behind() && !wait(ctx, pause.NextBackOff()) {
+// followTopology polls the topology until ctx ends. When another node reports a higher epoch,
+// followTopology reads at once, and retries with backoff until this node has caught up.
+func (g *Gossip) followTopology(ctx context.Context) {
+	reader := &topologyReader{read: g.cfg.Topology, log: g.log, failures: g.metrics.readFailures}
+	retry := backoff.NewExponentialBackOff()
+	retry.InitialInterval, retry.MaxInterval = minRetryDelay, maxRetryDelay
+	for {
+		idle, cancel := context.WithTimeout(ctx, jitter(pollInterval))
+		_, _ = g.await(idle, (*snapshot).behind) // a timeout means that the next poll is due
+		cancel()
+		if ctx.Err() != nil {
 			return
 		}
+		retry.Reset()
+		g.pollTopology(ctx, reader)
+		for g.latest.Load().behind() && sleep(ctx, retry.NextBackOff()) {
+			g.pollTopology(ctx, reader)
+		}
 	}
 }
 
-// look reads the topology once and adopts it. Reads are strong and run one at a
-// time, so the last answer is right even if its epoch is lower.
-func (g *Gossip) look(ctx context.Context, reads *topologyReader) {
-	g.mu.Lock()
-	reported := g.known.epoch
-	g.mu.Unlock()
-	reads.once(ctx, func(t Topology) error {
-		g.adopt(t)
-		g.update(func(known *members) bool { return known.expireEpoch(reported) })
-		if g.behind() {
+// pollTopology reads the topology once and adopts it. Reads are strongly consistent and sequential,
+// so the latest result is correct even if its epoch is lower.
+func (g *Gossip) pollTopology(ctx context.Context, reader *topologyReader) {
+	before := g.latest.Load()
+	reader.poll(ctx, before.topology, func(t Topology) error {
+		g.update(func(s *state) {
+			s.setTopology(t)
+			s.expireEpoch(before.highestEpoch)
+		})
+		if g.latest.Load().behind() {
 			return errEpochTooLow
 		}
 		return nil
 	})
 }
 
-// behind reports whether a higher epoch was heard than the node goes by.
-func (g *Gossip) behind() bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.known.behind()
-}
-
-// adopt swaps in a topology if it differs, and tells the others that the node
-// has it.
-func (g *Gossip) adopt(t Topology) {
-	adopted := false
-	g.update(func(known *members) bool {
-		adopted = known.adopt(t)
-		if adopted {
-			g.say(known, func(n *Node) { n.TopologyEpoch, n.TopologyHash = t.Epoch, t.hash }, nil)
-		}
-		return adopted
-	})
-	if adopted {
-		logChange(g.log, t)
-	}
-}
-
-func logChange(log *zap.Logger, t Topology) {
-	log.Info("topology changed", zap.Int64("epoch", t.Epoch))
-}
-
-// topologyReader reads the topology from the database, for one goroutine. It tells when
-// reads begin to fail and when they no longer do, and nothing in between.
+// topologyReader reads the topology from the database. It logs when reads start failing and
+// when they recover. It is not safe for concurrent use.
 type topologyReader struct {
-	read    func(context.Context) (Topology, error)
-	log     *zap.Logger
-	failed  prometheus.Counter
-	failing bool
+	read     func(context.Context) (Topology, error)
+	log      *zap.Logger
+	failures prometheus.Counter
+	failing  bool
 }
 
-// once reads once, bounded, and hands what it read to take, whose error counts as
-// one of reading.
-func (r *topologyReader) once(ctx context.Context, take func(Topology) error) {
-	bounded, cancel := context.WithTimeoutCause(ctx, readTimeout, errReadTimeout)
+// poll reads the topology, passes it to adopt, and logs if it differs from current.
+// An error from adopt counts as a failed read.
+func (r *topologyReader) poll(ctx context.Context, current Topology, adopt func(Topology) error) {
+	readCtx, cancel := context.WithTimeoutCause(ctx, readTimeout, errReadTimeout)
 	defer cancel()
-	t, err := r.read(bounded)
-	if err == nil {
-		err = take(t)
-	}
+	t, err := r.read(readCtx)
 	if ctx.Err() != nil {
-		return // the node stops
+		return // the node is stopping
+	}
+	if err == nil {
+		err = adopt(t)
+		if t.Hash() != current.Hash() {
+			r.log.Info("topology changed", zap.Int64("epoch", t.Epoch))
+		}
 	}
 	if err != nil {
-		r.failed.Inc()
+		r.failures.Inc()
 	}
-	if failing := err != nil; failing != r.failing {
-		r.failing = failing
-		r.tell(err)
+	switch {
+	case err != nil && !r.failing:
+		r.log.Warn("cannot read the topology; using the last one and retrying", zap.Error(err))
+	case err == nil && r.failing:
+		r.log.Info("reading the topology works again")
 	}
+	r.failing = err != nil
 }
 
-func (r *topologyReader) tell(err error) {
-	if err != nil {
-		r.log.Warn("topology not read; going by the last one and trying again", zap.Error(fmt.Errorf("reading the topology: %w", err)))
-	} else {
-		r.log.Info("topology read again")
-	}
+// jitter returns a random duration within 25% of d, so that nodes do not poll at the same moment.
+func jitter(d time.Duration) time.Duration {
+	return d - d/4 + rand.N(d/2+1) //nolint:gosec // the value only spreads load
 }
 
-// jittered returns d, give or take up to a quarter of it.
-func jittered(d time.Duration) time.Duration {
-	return d - d/4 + rand.N(d/2+1) //nolint:gosec // it spreads load
+// sleep waits for d. It returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }

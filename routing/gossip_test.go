@@ -4,8 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/hashicorp/memberlist"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
@@ -14,139 +21,300 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
-// R40
-func TestNodesFindEachOtherAndAgreeOnHomeNodes(t *testing.T) {
-	t.Parallel()
-	n1, n2, n3 := startThree(t, newWires())
-	for s := range Slots {
-		home, ok := n1.Map().HomeNode(Slot(s))
-		require.True(t, ok)
-		for _, n := range []*node{n2, n3} {
-			other, ok := n.Map().HomeNode(Slot(s))
-			require.True(t, ok)
-			require.Equal(t, home, other, "slot %d", s)
+// R40, R57
+func TestGossipGivesAllNodesTheSameMap(t *testing.T) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		nodes := c.startAll("a-1", "b-1", "c-1")
+		m := nodes[0].Map()
+		for _, n := range nodes {
+			require.Equal(t, m.Nodes(), n.Map().Nodes())
 		}
-	}
-	// R57: nothing readable is on the wire.
-	for _, n := range []*node{n1, n2, n3} {
-		require.False(t, n.wire.readable.Load())
-	}
+		require.False(t, c.sawPlaintext.Load())
+
+		advance(30 * time.Second)
+		require.Same(t, m, nodes[0].Map(), "an unchanged map keeps its cached routes")
+	})
 }
 
 // R44
-func TestANodeLeavesTheMapBeforeItStops(t *testing.T) {
-	t.Parallel()
-	n1, n2, n3 := startThree(t, newWires())
+func TestLeaveReturnsAfterTheOtherNodesKnow(t *testing.T) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		nodes := c.startAll("a-1", "b-1", "c-1")
+		leaver := nodes[2]
+		require.NoError(t, leaver.Leave(t.Context()))
+		synctest.Wait() // delivers the packets in flight; no time passes
+		for _, n := range nodes {
+			require.True(t, lists(leaver, Leaving)(n.latest.Load()), n.addr)
+		}
 
-	ctx, cancel := context.WithTimeout(t.Context(), soon)
-	defer cancel()
-	require.NoError(t, n3.Leave(ctx))
-	require.True(t, is("node-3", Leaving)(n3.Map()), "its own map at once")
-	for _, n := range []*node{n1, n2} {
-		m := n.sees(t, "node-3 leaving", is("node-3", Leaving))
-		require.False(t, m.Alive("c"))
-	}
-
-	require.NoError(t, n3.stop(), "a cancelled Run is a clean stop")
-	for _, n := range []*node{n1, n2} {
-		n.sees(t, "node-3 gone", is("node-3", Dead))
-	}
-}
-
-func TestRunAnnouncesThatItLeaves(t *testing.T) {
-	t.Parallel()
-	n1, _, n3 := startThree(t, newWires())
-	go func() { _ = n3.stop() }()
-	n1.sees(t, "node-3 not ready", func(m *Map) bool { return !m.Alive("c") })
-	require.NoError(t, n3.stop())
-	m := n1.sees(t, "node-3 gone", is("node-3", Dead))
-	require.Equal(t, Leaving, n1.entry("node-3").State, "it said so: %+v", m.Nodes())
-}
-
-// entry returns what a node has heard of another.
-func (n *node) entry(name string) Node {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.known.current()[name]
-}
-
-func TestARestartTakesOverAtTheSameAddress(t *testing.T) {
-	t.Parallel()
-	w := newWires()
-	n1, n2, n3 := startThree(t, w)
-	require.NoError(t, n3.stop())
-
-	registry := prometheus.NewRegistry()
-	heir, err := NewGossip(GossipConfig{
-		Self:       Node{Name: "node-3", Region: "c", Incarnation: 2},
-		BindAddr:   n3.addr,
-		Seeds:      []string{n1.addr, n2.addr},
-		Key:        testKey,
-		Topology:   n3.cfg.Topology,
-		Initial:    n3.cfg.Initial,
-		Registerer: registry,
+		require.NoError(t, leaver.stop())
+		awaitAll(nodes[:2], time.Second, lists(leaver, Dead))
 	})
-	require.NoError(t, err)
-	heir.tune = quick
-	n := &node{Gossip: heir, addr: n3.addr}
-	n.run(t)
-	n1.sees(t, "the heir joining", is("node-3", Joining))
-	heir.SetState(Ready)
-	n1.sees(t, "the heir ready", is("node-3", Ready))
+}
 
-	n.sees(t, "three ready nodes", func(m *Map) bool { return len(m.Route(0)) == 3 })
+func TestLeaveStopsWaiting(t *testing.T) {
+	t.Parallel()
+	t.Run("when the context ends", func(t *testing.T) {
+		runCluster(t, func(t *testing.T, c *testCluster) {
+			nodes := c.startAll("a-1", "b-1")
+			ctx, cancel := context.WithCancel(t.Context())
+			cancel()
+			require.ErrorIs(t, nodes[0].Leave(ctx), context.Canceled)
+			awaitAll(nodes, time.Second, lists(nodes[0], Leaving))
+		})
+	})
+	t.Run("when no other node is left", func(t *testing.T) {
+		runCluster(t, func(t *testing.T, c *testCluster) {
+			nodes := c.startAll("a-1", "b-1")
+			require.NoError(t, nodes[1].Leave(t.Context()))
+			nodes[1].cancel() // the node exits before the next broadcast can finish
+			start := time.Now()
+			require.NoError(t, nodes[0].Leave(t.Context()))
+			require.Less(t, time.Since(start), announceTimeout)
+		})
+	})
+}
+
+func TestRunAnnouncesLeavingBeforeItStops(t *testing.T) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		nodes := c.startAll("a-1", "b-1", "c-1")
+		nodes[2].cancel()
+		awaitAll(nodes[:1], time.Second, lists(nodes[2], Leaving))
+		require.NoError(t, nodes[2].stop())
+		awaitAll(nodes[:2], time.Second, lists(nodes[2], Dead))
+	})
+}
+
+func TestSetStateSpreadsTheLastState(t *testing.T) {
+	runCluster(t, func(_ *testing.T, c *testCluster) {
+		nodes := c.startAll("a-1", "b-1", "c-1")
+		var callers sync.WaitGroup
+		for i := range 30 {
+			callers.Go(func() { nodes[0].SetState(Ready + State(i%2)) })
+		}
+		callers.Wait()
+		nodes[0].SetState(Joining)
+		advance(2 * time.Second)
+		awaitAll(nodes, 0, lists(nodes[0], Joining))
+	})
+}
+
+// updateDropper makes memberlist drop the next update of one member, as a concurrent refutation does.
+type updateDropper struct {
+	memberName string
+	armed      atomic.Bool
+}
+
+func (d *updateDropper) NotifyAlive(n *memberlist.Node) error {
+	if n.Name == d.memberName && d.armed.Swap(false) {
+		return errors.New("dropped")
+	}
+	return nil
+}
+
+func TestSetStateRepeatsAnUpdateThatMemberlistDrops(t *testing.T) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		dropper := &updateDropper{memberName: "b-1#1"}
+		nodes := c.startAll("a-1")
+		n := c.start(nodeSpec{name: "b-1", seeds: []string{nodes[0].addr}, alive: dropper})
+		advance(2 * time.Second)
+
+		dropper.armed.Store(true)
+		n.SetState(Joining)
+		awaitAll(nodes, time.Second, lists(n, Joining))
+		require.False(t, dropper.armed.Load())
+	})
+}
+
+func TestSetStateChangesTheLocalMapAtOnce(t *testing.T) {
+	t.Parallel()
+	g := newLoopbackGossip(t, "a-1", func(*GossipConfig) {})
+	require.False(t, g.Map().Alive("a"))
+	g.SetState(Ready)
+	require.True(t, g.Map().Alive("a"))
+	require.NoError(t, g.Leave(t.Context()), "there is no other node to wait for")
+	require.False(t, g.Map().Alive("a"))
+	require.Panics(t, func() { g.SetState(Dead) })
+}
+
+func TestCrashedNodeIsMarkedDeadAndForgotten(t *testing.T) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		nodes := c.startAll("a-1", "c-1")
+		nodes[1].kill()
+		awaitAll(nodes[:1], 10*time.Second, lists(nodes[1], Dead))
+		require.Equal(t, Region("a"), nodes[0].Map().Serving(255), "region a takes over the slots of region c")
+
+		require.NoError(t, nodes[1].stop())
+		awaitAll(nodes[:1], forgetAfter+10*time.Second, func(s *snapshot) bool { return len(s.routes.Nodes()) == 1 })
+	})
+}
+
+func TestRestartOfAllNodesInTurn(t *testing.T) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		nodes := c.startAll("a-1", "a-2", "b-1", "b-2", "c-1", "c-2")
+		for i, old := range nodes {
+			check := holdsAlways(slices.Delete(slices.Clone(nodes), i, i+1), func(s *snapshot) bool { return len(s.routes.Route(0)) >= 5 })
+			require.NoError(t, old.Leave(t.Context()))
+			require.NoError(t, old.stop())
+			nodes[i] = c.restart(old, 2)
+			awaitAll(nodes, eventually, lists(nodes[i], Ready))
+			awaitAll(nodes, eventually, hasReady(6))
+			check()
+		}
+	})
+}
+
+func TestRestartAfterACrashTakesOverTheName(t *testing.T) {
+	t.Parallel()
+	for name, addr := range map[string]string{"same address": "127.0.0.3:7946", "other address": "127.0.0.9:7946"} {
+		t.Run(name, func(t *testing.T) {
+			runCluster(t, func(t *testing.T, c *testCluster) {
+				nodes := c.startAll("a-1", "b-1", "c-1")
+				nodes[2].kill()
+				nodes[2].spec.addr = addr
+				nodes[2] = c.restart(nodes[2], 2)
+				awaitAll(nodes, 2*time.Second, lists(nodes[2], Ready))
+				require.Equal(t, 1, nodes[0].latest.Load().nameConflicts(), "the crash is not detected yet")
+
+				defer holdsAlways(nodes, lists(nodes[2], Ready))()
+				awaitAll(nodes, eventually, func(s *snapshot) bool { return s.nameConflicts() == 0 })
+			})
+		})
+	}
+}
+
+// After a restore of the database, a process can get an incarnation that an earlier process had.
+// The other nodes then remember a higher memberlist incarnation for the same member.
+func TestRestartAfterARestore(t *testing.T) {
+	t.Parallel()
+	crash := (*testNode).kill
+	drain := func(n *testNode) { require.NoError(n.t, n.stop()) }
+	for name, tt := range map[string]struct {
+		end         func(*testNode)
+		incarnation uint64
+	}{
+		"crash, same incarnation":  {crash, 5},
+		"drain, same incarnation":  {drain, 5},
+		"crash, lower incarnation": {crash, 4},
+		"drain, lower incarnation": {drain, 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runCluster(t, func(_ *testing.T, c *testCluster) {
+				nodes := c.startAll("a-1", "b-1")
+				old := c.start(nodeSpec{name: "c-1", incarnation: 5, seeds: []string{nodes[0].addr}})
+				advance(admissionPeriod + time.Second)
+				tt.end(old)
+
+				restarted := c.restart(old, tt.incarnation)
+				restarted.SetState(Joining) // differs from every entry of the old process
+				awaitAll(append(nodes, restarted), eventually, lists(restarted, Joining))
+			})
+		})
+	}
+}
+
+// R43
+func TestPartitionHeals(t *testing.T) {
+	t.Parallel()
+	both := (*network).partition
+	inbound := func(n *network, region, others []*testNode) { n.block(others, region) }
+	for name, tt := range map[string]struct {
+		cut                func(n *network, region, others []*testNode)
+		duration, recovery time.Duration
+		times              int
+	}{
+		"flapping":                         {both, time.Second, eventually, 5},
+		"short":                            {both, 8 * time.Second, eventually, 1},
+		"outbound only":                    {(*network).block, 9 * time.Second, eventually, 1},
+		"inbound only":                     {inbound, 9 * time.Second, eventually, 1},
+		"longer than memberlist remembers": {both, 90 * time.Second, 10 * time.Second, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runCluster(t, func(_ *testing.T, c *testCluster) {
+				nodes := c.startAll("a-1", "b-1", "c-1", "c-2")
+				for range tt.times {
+					advance(time.Second)
+					tt.cut(c.network, nodes[2:], nodes[:2])
+					// Both sides miss a change.
+					nodes[0].SetState(Joining)
+					nodes[2].SetState(Joining)
+					advance(tt.duration)
+					c.heal()
+				}
+				awaitAll(nodes, tt.recovery, func(s *snapshot) bool {
+					return lists(nodes[0], Joining)(s) && lists(nodes[1], Ready)(s) &&
+						lists(nodes[2], Joining)(s) && lists(nodes[3], Ready)(s)
+				})
+			})
+		})
+	}
+}
+
+// This is the negative control of TestPartitionHeals: memberlist alone does not heal a long partition.
+func TestPartitionDoesNotHealWithoutSeeds(t *testing.T) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		seed := c.start(nodeSpec{name: "a-1"})
+		nodes := []*testNode{
+			c.start(nodeSpec{name: "b-1", seeds: []string{seed.addr}}),
+			c.start(nodeSpec{name: "c-1", seeds: []string{seed.addr}}),
+		}
+		awaitAll(nodes, eventually, hasReady(3))
+		require.NoError(t, seed.stop())
+
+		c.partition(nodes[:1], nodes[1:])
+		advance(90 * time.Second)
+		c.heal()
+		defer holdsAlways(nodes, hasReady(1))()
+		advance(time.Minute)
+	})
+}
+
+// newLoopbackGossip returns a Gossip that uses real sockets and is not running yet.
+func newLoopbackGossip(t *testing.T, name string, configure func(*GossipConfig)) *Gossip {
+	t.Helper()
+	topology := newTopology(t, 1)
+	cfg := GossipConfig{
+		Self:     Node{Name: name, Region: "a", Incarnation: 1},
+		BindAddr: "127.0.0.1:0", Key: testKey, Topology: newDatabase(topology).read, Initial: topology,
+	}
+	configure(&cfg)
+	g, err := NewGossip(cfg)
+	require.NoError(t, err)
+	g.testHooks.configure = func(conf *memberlist.Config) {
+		conf.GossipInterval = 10 * time.Millisecond
+		conf.ProbeInterval = time.Hour // on a busy machine, a probe could declare a running node dead
+	}
+	return g
+}
+
+func TestGossipOnRealSockets(t *testing.T) {
+	t.Parallel()
+	registry := prometheus.NewRegistry()
+	first := runNode(t, newLoopbackGossip(t, "a-1", func(cfg *GossipConfig) { cfg.Registerer = registry }))
+	second := runNode(t, newLoopbackGossip(t, "a-2", func(cfg *GossipConfig) {
+		cfg.Seeds = []string{first.addr}
+		// This is nearly the longest entry that Validate accepts.
+		cfg.Self.Region, cfg.Self.PeerAddr = Region(strings.Repeat("r", 63)), strings.Repeat("p", 330)
+	}))
+	t.Cleanup(func() { require.NoError(t, errors.Join(first.stop(), second.stop())) })
+	second.SetState(Ready)
+	awaitAll([]*testNode{first}, eventually, lists(second, Ready))
+
+	duplicate := newLoopbackGossip(t, "a-1", func(cfg *GossipConfig) { cfg.Self.Incarnation, cfg.Seeds = 2, []string{second.addr} })
+	require.ErrorAs(t, duplicate.Run(t.Context()), new(*NameTakenError))
+
+	samePort := newLoopbackGossip(t, "a-3", func(cfg *GossipConfig) { cfg.BindAddr = first.addr })
+	require.ErrorContains(t, samePort.Run(t.Context()), "starting gossip on "+first.addr)
+
 	problems, err := testutil.GatherAndLint(registry)
 	require.NoError(t, err)
 	require.Empty(t, problems)
 }
 
-func idle(t *testing.T) *Gossip {
-	t.Helper()
-	g, err := NewGossip(GossipConfig{
-		Self:     Node{Name: "node-1", Region: "a", Incarnation: 1},
-		BindAddr: "127.0.0.1:0",
-		Key:      testKey,
-		Topology: func(context.Context) (Topology, error) { return Topology{}, errors.New("not asked") },
-		Initial:  threeRegions(t, 1),
-	})
-	require.NoError(t, err)
-	return g
-}
-
-func TestNotifyMsgNeverBlocks(t *testing.T) {
+func TestGossipWaitsEndWithTheContext(t *testing.T) {
 	t.Parallel()
-	g := idle(t) // nobody reads the inbox
-	const surplus = 10
-	message := encode(sixNodes())
-	for range inboxSize + surplus {
-		delegate{g}.NotifyMsg(message)
-	}
-	require.InDelta(t, surplus, testutil.ToFloat64(g.metrics.dropped.WithLabelValues(dropInboxFull)), 0)
-}
-
-func TestWhatCannotBeReadIsDroppedAndCounted(t *testing.T) {
-	t.Parallel()
-	g := idle(t)
-	g.hear([]byte("garbage"))
-	require.InDelta(t, 1, testutil.ToFloat64(g.metrics.dropped.WithLabelValues(dropUnreadable)), 0)
-	require.Len(t, g.Map().Nodes(), 1)
-}
-
-func TestANodeKnowsItsOwnStateAtOnce(t *testing.T) {
-	t.Parallel()
-	g := idle(t)
-	require.False(t, g.Map().Alive("a"), "a node that joins is not ready")
-	g.SetState(Ready)
-	require.True(t, g.Map().Alive("a"))
-	require.NoError(t, g.Leave(t.Context()), "alone, there is nobody to tell")
-	require.False(t, g.Map().Alive("a"))
-	require.Panics(t, func() { g.SetState(Dead) })
-}
-
-func TestWaitingEndsWithTheContext(t *testing.T) {
-	t.Parallel()
-	g := idle(t)
-	cause := errors.New("enough")
+	g := newLoopbackGossip(t, "a-1", func(*GossipConfig) {})
+	cause := errors.New("the caller gave up")
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(cause)
 	_, err := g.Refresh(ctx, 9)
@@ -155,18 +323,10 @@ func TestWaitingEndsWithTheContext(t *testing.T) {
 	require.ErrorIs(t, err, cause)
 }
 
-func TestRunSaysWhyItCannotBind(t *testing.T) {
-	t.Parallel()
-	n1 := start(t, newWires(), spec{name: "node-1"})
-	g := idle(t)
-	g.cfg.BindAddr = n1.addr
-	require.ErrorContains(t, g.Run(t.Context()), "starting gossip on "+n1.addr)
-}
-
 func TestGossipConfigErrorsNameTheField(t *testing.T) {
 	t.Parallel()
 	_, err := NewGossip(GossipConfig{
-		Self:          Node{Name: "node 1"},
+		Self:          Node{Name: "node 1", PeerAddr: strings.Repeat("<", 100)}, // JSON needs six bytes for "<"
 		BindAddr:      "localhost",
 		AdvertiseAddr: "example.com:1",
 		Seeds:         []string{"10.0.0.1", "10.0.0.2:0", "10.0.0.3:7946"},
@@ -174,7 +334,7 @@ func TestGossipConfigErrorsNameTheField(t *testing.T) {
 		RejoinEvery:   -1,
 	})
 	for _, want := range []string{
-		`name "node 1": must be`, `region "": must be`, "incarnation is 0: draw one from the database",
+		`name "node 1": must be`, `region "": must be`, "incarnation is 0", "bytes too long for gossip",
 		`BindAddr "localhost": must be IP:port`, `AdvertiseAddr "example.com:1": must be an IP`,
 		`Seeds: seed "10.0.0.1": must be host:port`, `Seeds: seed "10.0.0.2:0"`,
 		"Key: must be 16, 24 or 32 bytes, the same on every node; it has 5",
@@ -182,23 +342,22 @@ func TestGossipConfigErrorsNameTheField(t *testing.T) {
 	} {
 		require.ErrorContains(t, err, want)
 	}
-	require.NotContains(t, err.Error(), "10.0.0.3", "a good seed is not an error")
-	require.NotContains(t, err.Error(), "short", "a key is never printed")
+	require.NotContains(t, err.Error(), "10.0.0.3", "a valid seed is not an error")
+	require.NotContains(t, err.Error(), "short", "an error never contains the key")
 }
 
-func TestMemberlistsLinesBecomeLogEntries(t *testing.T) {
+func TestLogWriterConvertsLevels(t *testing.T) {
 	t.Parallel()
 	core, logs := observer.New(zapcore.DebugLevel)
 	w := newLogWriter(zap.New(core))
-	for _, line := range []string{"[DEBUG] memberlist: a\n", "[WARN] memberlist: b\n", "[ERR] memberlist: c\n", "d\n"} {
+	for _, line := range []string{"[DEBUG] memberlist: a\n", "[INFO] memberlist: b\n", "[WARN] memberlist: c\n", "[ERR] memberlist: d\n", "e f\n"} {
 		n, err := w.Write([]byte(line))
 		require.NoError(t, err)
 		require.Len(t, line, n)
 	}
 	var got []string
-	for _, e := range logs.All() {
-		require.Equal(t, "memberlist", e.Message)
+	for _, e := range logs.FilterMessage("memberlist").All() {
 		got = append(got, fmt.Sprint(e.Level, " ", e.ContextMap()["detail"]))
 	}
-	require.Equal(t, []string{"debug a", "warn b", "warn c", "info d"}, got)
+	require.Equal(t, []string{"debug a", "info b", "warn c", "warn d", "info e f"}, got)
 }

@@ -1,102 +1,74 @@
 package routing
 
 import (
-	"errors"
-
 	"github.com/prometheus/client_golang/prometheus"
-)
-
-// Reasons for which a message, or an entry of one, is dropped.
-const (
-	dropInboxFull  = "inbox_full"
-	dropUnreadable = "unreadable"
-	dropRosterFull = "roster_full"
+	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
 type metrics struct {
-	nodes         *prometheus.GaugeVec
-	epoch         prometheus.Gauge
-	epochHeard    prometheus.Gauge
-	conflicts     prometheus.Gauge
-	dissent       prometheus.Gauge
-	seedsMissing  prometheus.Gauge
-	dropped       *prometheus.CounterVec
-	readsFailed   prometheus.Counter
-	addrConflicts prometheus.Counter
+	nodes             *prometheus.GaugeVec
+	epoch             prometheus.Gauge
+	highestEpoch      prometheus.Gauge
+	nameConflicts     prometheus.Gauge
+	topologyConflicts prometheus.Gauge
+	seedsMissing      prometheus.Gauge
+	identityConflicts prometheus.Counter
+	readFailures      prometheus.Counter
 }
 
-func newMetrics() *metrics {
+func newMetrics(r prometheus.Registerer) *metrics {
+	factory := promauto.With(r)
 	return &metrics{
-		nodes: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		nodes: factory.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "likewise_routing_nodes",
-			Help: "Nodes in this node's map, by state. Many dead or few ready: nodes are down, or this node is cut off.",
+			Help: "Nodes in this node's map, by state. Few ready nodes mean that other nodes are down, or that this node is isolated.",
 		}, []string{"state"}),
-		epoch: prometheus.NewGauge(prometheus.GaugeOpts{
+		epoch: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "likewise_routing_topology_epoch",
-			Help: "Epoch of the topology that this node goes by. Lower than elsewhere: this node sends writes to old homes.",
+			Help: "Epoch of the topology that this node uses. A node with an old epoch sends writes to old home regions.",
 		}),
-		epochHeard: prometheus.NewGauge(prometheus.GaugeOpts{
+		highestEpoch: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "likewise_routing_topology_epoch_heard",
-			Help: "Highest topology epoch heard. Above likewise_routing_topology_epoch for long: the topology cannot be read.",
+			Help: "Highest topology epoch that any node has reported. If it stays above likewise_routing_topology_epoch, this node cannot read the topology.",
 		}),
-		conflicts: prometheus.NewGauge(prometheus.GaugeOpts{
+		nameConflicts: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "likewise_routing_name_conflicts",
-			Help: "Names under which more than one live process is seen. Above 0 for more than a minute: two nodes have one name.",
+			Help: "Node names that more than one live process uses. If it stays above 0 for a minute, two nodes have the same name.",
 		}),
-		dissent: prometheus.NewGauge(prometheus.GaugeOpts{
+		topologyConflicts: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "likewise_routing_topology_conflicts",
-			Help: "Live nodes that go by another topology of the same epoch. Any: they use another database.",
+			Help: "Live nodes that use a different topology with the same epoch. These nodes use another database.",
 		}),
-		seedsMissing: prometheus.NewGauge(prometheus.GaugeOpts{
+		seedsMissing: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "likewise_routing_seeds_missing",
-			Help: "Configured seeds that are not among the live members. Above 0 for long: they are down or cut off, or have another key.",
+			Help: "Configured seeds that are not live members. These seeds are down or unreachable, or have another gossip key.",
 		}),
-		dropped: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "likewise_routing_dropped_messages_total",
-			Help: "Gossip dropped, by reason; push/pull repairs it. Many inbox_full: this node is overloaded. Many unreadable: " +
-				"nodes of versions that do not fit. Any roster_full: more nodes than a map can hold.",
-		}, []string{"reason"}),
-		readsFailed: newReadsFailed(),
-		addrConflicts: prometheus.NewCounter(prometheus.CounterOpts{
+		identityConflicts: factory.NewCounter(prometheus.CounterOpts{
 			Name: "likewise_routing_identity_conflicts_total",
-			Help: "Claims of one name and incarnation from two addresses. Any: incarnations are not drawn from one database.",
+			Help: "Gossip messages that report a known name and incarnation at a second address. The two processes got their incarnations from different databases.",
 		}),
+		readFailures: newReadFailures(r),
 	}
 }
 
-func newReadsFailed() prometheus.Counter {
-	return prometheus.NewCounter(prometheus.CounterOpts{
+func newReadFailures(r prometheus.Registerer) prometheus.Counter {
+	return promauto.With(r).NewCounter(prometheus.CounterOpts{
 		Name: "likewise_routing_topology_read_failures_total",
-		Help: "Reads of the topology that failed or were not as new as what was heard. Many: the database is not reached.",
+		Help: "Reads of the topology that failed, or returned an older epoch than another node uses. Many failures mean that the database is unreachable.",
 	})
 }
 
-// register registers all metrics. A nil registerer is allowed.
-func (m *metrics) register(r prometheus.Registerer) error {
-	if r == nil {
-		return nil
-	}
-	var errs []error
-	for _, c := range []prometheus.Collector{
-		m.nodes, m.epoch, m.epochHeard, m.conflicts, m.dissent, m.seedsMissing, m.dropped, m.readsFailed, m.addrConflicts,
-	} {
-		errs = append(errs, r.Register(c))
-	}
-	return errors.Join(errs...)
-}
-
-// observe sets the gauges to what the node knows.
-func (m *metrics) observe(known *members, snapshot *Map) {
+func (m *metrics) observe(s *snapshot) {
 	counts := map[State]int{Joining: 0, Ready: 0, Leaving: 0, Dead: 0}
-	for _, n := range snapshot.Nodes() {
+	for _, n := range s.routes.Nodes() {
 		counts[n.State]++
 	}
-	for state, n := range counts {
-		m.nodes.WithLabelValues(state.String()).Set(float64(n))
+	for nodeState, count := range counts {
+		m.nodes.WithLabelValues(nodeState.String()).Set(float64(count))
 	}
-	m.epoch.Set(float64(known.topology.Epoch))
-	m.epochHeard.Set(float64(known.epoch))
-	m.conflicts.Set(float64(len(known.conflicts())))
-	_, disagree, _ := known.dissent()
-	m.dissent.Set(float64(disagree.all))
+	m.epoch.Set(float64(s.topology.Epoch))
+	m.highestEpoch.Set(float64(s.highestEpoch))
+	m.nameConflicts.Set(float64(s.nameConflicts()))
+	_, disagree := s.topologyVote()
+	m.topologyConflicts.Set(float64(len(disagree)))
 }

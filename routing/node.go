@@ -6,24 +6,23 @@ import (
 	"strconv"
 )
 
-// State is what a node says of itself, except for Dead.
+// State is a node's stage in its life cycle. A map routes only to Ready nodes.
 type State uint8
 
-// The states of a node. The numbers travel between nodes; of two entries with
-// the same stamp the later state wins.
+// Gossip transmits the states as numbers, so their values must not change.
 const (
-	// Joining is a node that runs and does not yet take calls.
+	// Joining means that the node runs but does not accept calls yet.
 	Joining State = iota
-	// Ready is a node that takes calls.
+	// Ready means that the node accepts calls.
 	Ready
-	// Leaving is a node that finishes what it has and wants nothing new.
+	// Leaving means that the node finishes its calls in flight and wants no new calls.
 	Leaving
-	// Dead is a node that the failure detector of this node does not see. No
-	// node says it of itself, and it never travels.
+	// Dead means that the node has stopped or is unreachable. The local failure detector
+	// sets this state; a node never announces it.
 	Dead
 )
 
-// String returns the state's name, as it stands in metrics and logs.
+// String returns the state's name for metrics and logs.
 func (s State) String() string {
 	switch s {
 	case Joining:
@@ -39,63 +38,28 @@ func (s State) String() string {
 	}
 }
 
-// Bounds of what a node says of itself, in bytes. They keep one entry well
-// below the size of a gossip packet, which is 1400 bytes.
-const (
-	maxNodeName = 63
-	maxAddr     = 255
-)
-
-// Node is what one node says of itself, as far as another has heard. It is a
-// comparable value.
+// Node describes one node of the cluster. It is a comparable value.
 type Node struct {
-	// Name is unique among the nodes that run, and stays the same over
-	// restarts: slots follow it. 1 to 63 of the characters a–z A–Z 0–9 - _ .
+	// Name is unique among the running nodes: 1 to 63 of the characters a–z A–Z 0–9 - _ .
+	// The name decides the node's slots, so it should stay the same across restarts.
 	Name   string
 	Region Region
-	// PeerAddr is the host:port where the node takes calls of other nodes.
+	// PeerAddr is the host:port at which the node accepts calls from other nodes.
 	PeerAddr string
-	// FrontAddr is the host:port where the node takes calls of users.
-	FrontAddr string
-
-	// Incarnation goes up each time a process starts under the name. It is drawn
-	// from the database, never from the node's clock.
+	// Incarnation increases each time a process starts with this name.
+	// It comes from the database, never from the node's clock.
 	Incarnation uint64
-	// Seq goes up by one each time the process says something new of itself.
-	Seq uint64
-
-	State State
-	// TopologyEpoch is the epoch of the topology that the node goes by, and
-	// TopologyHash tells that topology from another one of the same epoch. 0:
-	// the node does not say.
-	TopologyEpoch int64
-	TopologyHash  uint64
-	// Settled is said by a process that has run for a while: whoever comes later
-	// and does not fit to it is the one to give way.
-	Settled bool
+	State       State
 }
 
-// Validate says everything that is wrong with the entry, by field. Addresses
-// are not looked into: only their length is bounded.
+// Validate checks that a node may announce n. The error names every invalid field. PeerAddr is not checked.
 func (n Node) Validate() error {
-	var errs []error
-	if !validName(n.Name, maxNodeName) {
-		errs = append(errs, fmt.Errorf("name %q: must be 1 to %d of the characters a-z A-Z 0-9 - _ .", n.Name, maxNodeName))
-	}
-	if err := n.Region.Validate(); err != nil {
-		errs = append(errs, err)
-	}
-	if len(n.PeerAddr) > maxAddr || len(n.FrontAddr) > maxAddr {
-		errs = append(errs, fmt.Errorf("an address is longer than %d bytes", maxAddr))
-	}
+	errs := []error{validateName("name", n.Name), n.Region.Validate()}
 	if n.Incarnation == 0 {
-		errs = append(errs, errors.New("incarnation is 0: draw one from the database at every start"))
+		errs = append(errs, errors.New("incarnation is 0: get a new one from the database at every start"))
 	}
 	if n.State > Leaving {
-		errs = append(errs, fmt.Errorf("state %s is not one that a node says of itself", n.State))
-	}
-	if n.TopologyEpoch < 0 {
-		errs = append(errs, fmt.Errorf("topology epoch is %d: must not be negative", n.TopologyEpoch))
+		errs = append(errs, fmt.Errorf("state is %s: must be joining, ready or leaving", n.State))
 	}
 	return errors.Join(errs...)
 }

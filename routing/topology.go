@@ -5,38 +5,31 @@ import (
 	"fmt"
 	"hash/fnv"
 	"slices"
+	"strings"
 )
 
-// Region names a region of the deployment, as the database does: 1 to 63 of
-// the characters a–z A–Z 0–9 - _ .
+// Region is the name of a region, as the database spells it: 1 to 63 of the characters a–z A–Z 0–9 - _ .
 type Region string
 
-// maxRegion is the longest name of a region, in bytes: that of a DNS label.
-const maxRegion = 63
+// maxNameLength limits the name of a region or a node, in bytes. It is the limit of a DNS label.
+const maxNameLength = 63
 
-// Validate says what is wrong with the name.
-func (r Region) Validate() error {
-	if !validName(string(r), maxRegion) {
-		return fmt.Errorf("region %q: must be 1 to %d of the characters a-z A-Z 0-9 - _ .", string(r), maxRegion)
-	}
-	return nil
-}
+// Validate returns an error if r is not a valid region name.
+func (r Region) Validate() error { return validateName("region", string(r)) }
 
-// Topology says which region is the home of each slot. It is a small immutable
-// value: copy it freely. The zero Topology has epoch 0 and no regions; every
-// other one comes from NewTopology.
+// Topology assigns a home region to each slot. It is a small immutable value, so copy it freely.
+// Create it with [NewTopology]. The zero Topology has epoch 0 and no regions.
 type Topology struct {
-	// Epoch goes up by one each time the database's topology changes. A restore of
+	// Epoch increases by one each time the database's topology changes. A restore of
 	// the database can lower it.
 	Epoch int64
 
 	homes *[Slots]Region // never written after NewTopology
-	hash  uint64         // of all of it, and of where it comes from
+	hash  uint64         // see Hash
 }
 
-// NewTopology returns the topology that the database holds under epoch, where
-// regions[slot] is the slot's home. Its error names every slot without a valid
-// home.
+// NewTopology returns the topology with the given epoch, in which regions[slot] is the slot's home region.
+// The epoch must be at least 1. The error names every slot with an invalid region.
 func NewTopology(epoch int64, regions [Slots]Region) (Topology, error) {
 	var errs []error
 	if epoch < 1 {
@@ -56,25 +49,22 @@ func NewTopology(epoch int64, regions [Slots]Region) (Topology, error) {
 	return t.From(""), nil
 }
 
-// From returns the topology as one that comes from a certain database. origin is
-// anything that tells this database from others, and is the same wherever and
-// whenever it is read. Nodes that go by one epoch and do not agree in homes and
-// origin use different databases, and notice it.
+// From returns a copy of t whose hash also covers origin, a stable identifier of the database.
+// Nodes that have the same epoch but different hashes can then detect that they use different databases.
 func (t Topology) From(origin string) Topology {
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%d %q", t.Epoch, origin)
 	for s := range Slots {
 		fmt.Fprintf(h, " %q", t.Home(Slot(s)))
 	}
-	t.hash = max(h.Sum64(), 1) // 0 says nothing
+	t.hash = max(h.Sum64(), 1) // peers treat 0 as a missing hash
 	return t
 }
 
-// Hash tells the topology from others of the same epoch, as From says. It is not
-// 0.
+// Hash returns a hash of the epoch, the home regions and the origin. Only the zero Topology has the hash 0.
 func (t Topology) Hash() uint64 { return t.hash }
 
-// runEnd returns the first slot after start whose region is another.
+// runEnd returns the first slot after start that has a different region, or Slots if there is none.
 func runEnd(regions *[Slots]Region, start int) int {
 	end := start + 1
 	for end < Slots && regions[end] == regions[start] {
@@ -83,9 +73,9 @@ func runEnd(regions *[Slots]Region, start int) int {
 	return end
 }
 
-// Contiguous gives each region one range of slots, in the order given. The
-// ranges differ by at most one slot: region i of n starts at slot i·256/n,
-// rounded down. Without regions every home is empty, which NewTopology refuses.
+// Contiguous gives each region one range of slots, in the given order. Region i of n starts at
+// slot i·256/n, rounded down, so the ranges differ by at most one slot.
+// Without regions, every home region is empty, which NewTopology rejects.
 func Contiguous(regions []Region) [Slots]Region {
 	var homes [Slots]Region
 	for i, region := range regions {
@@ -96,8 +86,7 @@ func Contiguous(regions []Region) [Slots]Region {
 	return homes
 }
 
-// Home returns the region in which the slot's rows lie. It is empty only in the
-// zero Topology.
+// Home returns the slot's home region. It is empty only in the zero Topology.
 func (t Topology) Home(s Slot) Region {
 	if t.homes == nil {
 		return ""
@@ -105,7 +94,7 @@ func (t Topology) Home(s Slot) Region {
 	return t.homes[s]
 }
 
-// Regions returns every region that is home to a slot, sorted by name.
+// Regions returns every region that is the home of a slot, sorted by name.
 func (t Topology) Regions() []Region {
 	if t.homes == nil {
 		return nil
@@ -115,8 +104,7 @@ func (t Topology) Regions() []Region {
 	return slices.Compact(regions)
 }
 
-// LowestSlot returns the first slot whose home is r. It reports false if r is
-// home to none.
+// LowestSlot returns the first slot whose home region is r, or false if r has no slots.
 func (t Topology) LowestSlot(r Region) (Slot, bool) {
 	if t.homes == nil {
 		return 0, false
@@ -125,26 +113,14 @@ func (t Topology) LowestSlot(r Region) (Slot, bool) {
 	return Slot(max(i, 0)), i >= 0 //nolint:gosec // an index of 256 slots
 }
 
-// validName reports whether s is 1 to limit of the characters that names of
-// regions and nodes are made of. They stand in SQL, in metrics and in addresses,
-// so the set is small.
-func validName(s string, limit int) bool {
-	if s == "" || len(s) > limit {
-		return false
+// validateName checks the name of a region or a node. Names appear in SQL, metrics and addresses,
+// so they may contain only a few kinds of characters. field begins the error message.
+func validateName(field, name string) error {
+	invalid := func(c rune) bool {
+		return (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && !strings.ContainsRune("-_.", c)
 	}
-	for i := range len(s) {
-		if !nameByte(s[i]) {
-			return false
-		}
+	if name == "" || len(name) > maxNameLength || strings.ContainsFunc(name, invalid) {
+		return fmt.Errorf("%s %q: must be 1 to %d of the characters a-z A-Z 0-9 - _ .", field, name, maxNameLength)
 	}
-	return true
-}
-
-func nameByte(c byte) bool {
-	switch {
-	case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9':
-		return true
-	default:
-		return c == '-' || c == '_' || c == '.'
-	}
+	return nil
 }

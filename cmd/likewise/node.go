@@ -199,7 +199,7 @@ func (n *node) listen(ctx context.Context) (err error) {
 }
 
 func (n *node) self() routing.Node {
-	self := routing.Node{Name: n.flags.Name, Region: routing.Region(n.flags.Region), FrontAddr: n.front.Addr().String()}
+	self := routing.Node{Name: n.flags.Name, Region: routing.Region(n.flags.Region)}
 	if n.peers != nil {
 		self.PeerAddr = cmp.Or(n.flags.PeerAdvertise, n.peers.Addr().String())
 	}
@@ -214,7 +214,7 @@ type routes interface {
 
 func (n *node) newRoutes(ctx context.Context, initial routing.Topology) (err error) {
 	if n.flags.alone() {
-		n.routes, err = routing.NewAlone(routing.AloneConfig{
+		n.routes, err = routing.NewSingle(routing.SingleConfig{
 			Self: n.self(), Topology: n.readTopology, Initial: initial, Log: n.log, Registerer: n.registry,
 		})
 		return err

@@ -24,7 +24,7 @@ func (c *serveCmd) explain(err error) error {
 	if refused, ok := errors.AsType[*routing.SeedsRefusedError](err); ok {
 		return disagreef([]string{"gossip-key", "join"}, "%s answered, and none could be joined: give every node the same --gossip-key, and in --join the addresses of their --gossip-listen", strings.Join(refused.Seeds, ", "))
 	}
-	if other, ok := errors.AsType[*routing.OtherTopologyError](err); ok {
+	if other, ok := errors.AsType[*routing.TopologyConflictError](err); ok {
 		return disagreef([]string{"database-url", "join"}, "%w: give both the same database, or do not join that node", other)
 	}
 	if keys, ok := errors.AsType[*auth.KeysError](err); ok {

@@ -89,7 +89,7 @@ func TestANodeThatDoesNotFitToTheOthersSaysWhy(t *testing.T) {
 	var log logBuffer
 	ended := make(chan int, 1)
 	go func() { ended <- run(ctx, b.among("eu-1", ready), streams{out: io.Discard, err: &log}) }()
-	require.Eventually(t, func() bool { return strings.Contains(log.String(), `"msg":"settled"`) }, 2*time.Minute, 20*time.Millisecond, "%s", &log)
+	require.Eventually(t, func() bool { return strings.Contains(log.String(), `"msg":"admitted to the cluster"`) }, 2*time.Minute, 20*time.Millisecond, "%s", &log)
 	join := log.serving().Gossip
 
 	t.Run("newcomers", func(t *testing.T) {

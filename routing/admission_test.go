@@ -1,0 +1,244 @@
+package routing
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/require"
+)
+
+func otherDatabase(t *testing.T) *database {
+	t.Helper()
+	return newDatabase(newTopology(t, 1).From("another database"))
+}
+
+// The duplicate stops, and neither its start nor its exit removes the original node from any map.
+func TestAdmissionRejectsADuplicateName(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		incarnation uint64
+		seed        int
+	}{
+		"higher incarnation":                       {2, 0},
+		"higher incarnation, original is the seed": {2, 1},
+		"same incarnation":                         {1, 0},
+		"same incarnation, original is the seed":   {1, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runCluster(t, func(t *testing.T, c *testCluster) {
+				lowAddr := c.newAddr() // a low address must not help against an admitted node
+				nodes := c.startAll("a-1", "b-1", "c-1")
+				original := nodes[1]
+				defer holdsAlways(nodes, lists(original, Ready))()
+
+				duplicate := c.start(nodeSpec{name: "b-1", incarnation: tt.incarnation, addr: lowAddr, seeds: []string{nodes[tt.seed].addr}})
+				require.Equal(t, &NameTakenError{Name: "b-1", GossipAddr: original.addr, PeerAddr: "peer-" + original.addr}, duplicate.awaitExit())
+				advance(30 * time.Second)
+				awaitAll(nodes, eventually, func(s *snapshot) bool { return s.nameConflicts() == 0 })
+				if seed := nodes[tt.seed]; tt.incarnation == 1 {
+					require.Equal(t, 1, seed.logCount("two processes have the same name and incarnation"))
+					require.Positive(t, testutil.ToFloat64(seed.metrics.identityConflicts))
+				}
+			})
+		})
+	}
+}
+
+// memberlist reports members one by one. A node that announced itself after the first member
+// would take over the name of a running node.
+func TestAdmissionCollectsMembersBeforeItAnnounces(t *testing.T) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		running := c.startAll("b-1")[0]
+		original := running.latest.Load().self
+		original.gossipAddr = netip.MustParseAddrPort(running.addr)
+		duplicate := c.start(nodeSpec{name: "b-1", incarnation: 2})
+
+		duplicate.update(func(s *state) { s.markAlive(member{identity: identity{"a-1", 1}, entry: original.entry}) })
+		advance(discoveryDelay / 2)
+		duplicate.update(func(s *state) { s.markAlive(original) })
+		require.ErrorAs(t, duplicate.awaitExit(), new(*NameTakenError))
+		require.False(t, duplicate.latest.Load().announced)
+	})
+}
+
+func TestAdmissionKeepsOneOfTwoStartingDuplicates(t *testing.T) {
+	t.Parallel()
+	t.Run("the lower address", func(t *testing.T) {
+		runCluster(t, func(t *testing.T, c *testCluster) {
+			low := c.start(nodeSpec{name: "a-1"})
+			high := c.start(nodeSpec{name: "a-1", seeds: []string{low.addr}})
+			require.ErrorAs(t, high.awaitExit(), new(*NameTakenError))
+			awaitAll([]*testNode{low}, eventually, isAdmitted)
+		})
+	})
+	t.Run("the announced process", func(t *testing.T) {
+		runCluster(t, func(t *testing.T, c *testCluster) {
+			lowAddr := c.newAddr()
+			seeds := []string{c.startAll("b-1")[0].addr}
+			first := c.start(nodeSpec{name: "a-1", seeds: seeds})
+			advance(2 * time.Second)
+			second := c.start(nodeSpec{name: "a-1", addr: lowAddr, seeds: append(seeds, first.addr)})
+			require.ErrorAs(t, second.awaitExit(), new(*NameTakenError))
+			awaitAll([]*testNode{first}, eventually, isAdmitted)
+		})
+	})
+}
+
+func isAdmitted(s *snapshot) bool { return s.self.Admitted }
+
+func TestAdmissionIgnoresAnotherProcessAtTheOldAddress(t *testing.T) {
+	runCluster(t, func(_ *testing.T, c *testCluster) {
+		nodes := c.startAll("a-1", "b-1")
+		nodes[1].kill()
+		c.start(nodeSpec{name: "c-1", addr: nodes[1].addr})
+		restarted := c.start(nodeSpec{name: "b-1", incarnation: 2, seeds: []string{nodes[0].addr}})
+		awaitAll(nodes[:1], 3*time.Second, lists(restarted, Ready))
+		awaitAll([]*testNode{restarted}, eventually, isAdmitted)
+	})
+}
+
+// Two admitted processes with one name can meet after a partition.
+func TestAdmittedDuplicatesKeepRunning(t *testing.T) {
+	t.Parallel()
+	meet := func(c *testCluster, incarnation uint64) (nodes []*testNode, duplicate *testNode) {
+		nodes = c.startAll("a-1", "b-1")
+		duplicate = c.start(nodeSpec{name: "b-1", incarnation: incarnation, seeds: []string{nodes[0].addr}, addr: c.blockedAddr(nodes)})
+		advance(admissionPeriod + time.Second)
+		c.heal()
+		return nodes, duplicate
+	}
+	t.Run("the higher incarnation owns the name until it leaves", func(t *testing.T) {
+		runCluster(t, func(t *testing.T, c *testCluster) {
+			nodes, duplicate := meet(c, 2)
+			awaitAll(nodes, eventually, lists(duplicate, Ready))
+			require.InDelta(t, 1, testutil.ToFloat64(nodes[0].metrics.nameConflicts), 0)
+			require.Equal(t, 1, nodes[1].logCount("another process uses this node's name"))
+
+			require.NoError(t, duplicate.stop())
+			awaitAll(nodes, eventually, lists(nodes[1], Ready))
+		})
+	})
+	t.Run("a duplicate with the same incarnation leaves without removing the original", func(t *testing.T) {
+		runCluster(t, func(t *testing.T, c *testCluster) {
+			nodes, duplicate := meet(c, 1)
+			defer holdsAlways(nodes, lists(nodes[1], Ready))()
+			awaitAll([]*testNode{duplicate}, eventually, func(s *snapshot) bool { return s.duplicate != nil })
+			require.NoError(t, duplicate.Leave(t.Context()))
+			require.NoError(t, duplicate.stop())
+			advance(30 * time.Second)
+		})
+	})
+}
+
+func TestAdmissionRejectsAnotherDatabase(t *testing.T) {
+	t.Parallel()
+	for name, spec := range map[string]nodeSpec{
+		"other regions":                {name: "b-1", db: newDatabase(newTopology(t, 1, "a", "b"))},
+		"same regions":                 {name: "b-1", db: otherDatabase(t)},
+		"same name, lower incarnation": {name: "a-1", db: otherDatabase(t)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runCluster(t, func(t *testing.T, c *testCluster) {
+				first := c.start(nodeSpec{name: "a-1", incarnation: 31})
+				advance(admissionPeriod + time.Second)
+				defer holdsAlways([]*testNode{first}, func(s *snapshot) bool {
+					return len(s.routes.Nodes()) == 1 && lists(first, Ready)(s)
+				})()
+
+				spec.seeds = []string{first.addr}
+				require.Equal(t, &TopologyConflictError{Node: "a-1", PeerAddr: "peer-" + first.addr, Epoch: 1}, c.start(spec).awaitExit())
+			})
+		})
+	}
+}
+
+func TestAdmissionOfStartingNodesWithTwoDatabases(t *testing.T) {
+	t.Parallel()
+	t.Run("the majority stays", func(t *testing.T) {
+		runCluster(t, func(t *testing.T, c *testCluster) {
+			odd := c.start(nodeSpec{name: "a-1", db: otherDatabase(t)})
+			nodes := []*testNode{
+				c.start(nodeSpec{name: "b-1", seeds: []string{odd.addr}}),
+				c.start(nodeSpec{name: "c-1", seeds: []string{odd.addr}}),
+			}
+			require.ErrorAs(t, odd.awaitExit(), new(*TopologyConflictError))
+			awaitAll(nodes, eventually, func(s *snapshot) bool { return isAdmitted(s) && hasReady(2)(s) })
+		})
+	})
+	t.Run("in a tie, the lower hash stays", func(t *testing.T) {
+		runCluster(t, func(t *testing.T, c *testCluster) {
+			winner := c.start(nodeSpec{name: "a-1"})
+			loser := c.start(nodeSpec{name: "b-1", db: otherDatabase(t), seeds: []string{winner.addr}})
+			if winner.cfg.Initial.Hash() > loser.cfg.Initial.Hash() {
+				winner, loser = loser, winner
+			}
+			require.ErrorAs(t, loser.awaitExit(), new(*TopologyConflictError))
+			awaitAll([]*testNode{winner}, eventually, isAdmitted)
+		})
+	})
+}
+
+func TestAdmittedNodesReportAnotherDatabase(t *testing.T) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		nodes := []*testNode{c.start(nodeSpec{name: "a-1"}), c.start(nodeSpec{name: "b-1", db: otherDatabase(t)})}
+		advance(admissionPeriod + time.Second)
+		c.start(nodeSpec{name: "c-1", seeds: []string{nodes[0].addr, nodes[1].addr}})
+		awaitAll(nodes, eventually, hasReady(3))
+		for _, n := range nodes {
+			require.Positive(t, n.logCount("a node uses a different topology"))
+			require.Positive(t, testutil.ToFloat64(n.metrics.topologyConflicts))
+		}
+		advance(20 * time.Second) // no node stops
+	})
+}
+
+// R57
+func TestJoinWithAWrongKeyFails(t *testing.T) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		nodes := c.startAll("a-1", "b-1")
+		defer holdsAlways(nodes, func(s *snapshot) bool { return len(s.others) == 1 })()
+
+		seeds := []string{nodes[0].addr, nodes[1].addr}
+		stranger := c.start(nodeSpec{name: "c-1", key: otherKey, seeds: seeds})
+		require.Equal(t, &SeedsRefusedError{Seeds: seeds}, stranger.awaitExit())
+		require.Empty(t, stranger.latest.Load().others)
+		require.Equal(t, 2, stranger.logCount("cannot join a seed"), "one entry for each seed")
+		require.InDelta(t, 2, testutil.ToFloat64(stranger.metrics.seedsMissing), 0)
+	})
+}
+
+func TestJoinNeedsOnlyOneSeedWithTheRightKey(t *testing.T) {
+	runCluster(t, func(_ *testing.T, c *testCluster) {
+		seeds := []string{c.start(nodeSpec{name: "a-1", key: otherKey}).addr, c.start(nodeSpec{name: "b-1"}).addr}
+		n := c.start(nodeSpec{name: "c-1", seeds: seeds})
+		advance(30 * time.Second)
+		awaitAll([]*testNode{n}, 0, hasReady(2))
+	})
+}
+
+func TestJoinWaitsForSeedsThatAreDownOrHung(t *testing.T) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		down, hung := c.newAddr(), c.newAddr()
+		c.listen(hung) // accepts connections but never reads them
+		n := c.start(nodeSpec{name: "a-1", seeds: []string{down, hung}})
+		advance(time.Minute)
+		require.InDelta(t, 2, testutil.ToFloat64(n.metrics.seedsMissing), 0)
+
+		c.start(nodeSpec{name: "b-1", addr: down})
+		awaitAll([]*testNode{n}, 10*time.Second, hasReady(2))
+	})
+}
+
+func TestAdmissionErrorMessages(t *testing.T) {
+	t.Parallel()
+	require.EqualError(t, &NameTakenError{Name: "a", GossipAddr: "g:1", PeerAddr: "p:2"},
+		`another process uses the name "a" (gossip address g:1, peer address p:2)`)
+	require.EqualError(t, &NameTakenError{Name: "a", GossipAddr: "g:1"},
+		`another process uses the name "a" (gossip address g:1)`)
+	require.EqualError(t, &SeedsRefusedError{Seeds: []string{"g:1", "g:2"}},
+		"seeds rejected this node, because the gossip key or the address is wrong: g:1, g:2")
+	require.EqualError(t, &TopologyConflictError{Node: "b", PeerAddr: "p:2", Epoch: 3},
+		`node "b" (p:2) has a different topology for epoch 3, so the two nodes use different databases`)
+}

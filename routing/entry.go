@@ -1,0 +1,83 @@
+package routing
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// identity names one process: a node from its start to its exit. The failure detector watches
+// identities, so the death of an old process does not affect the restarted node.
+type identity struct {
+	name        string
+	incarnation uint64
+}
+
+// String returns the process's member name in memberlist. A node name cannot contain "#".
+func (id identity) String() string {
+	return id.name + "#" + strconv.FormatUint(id.incarnation, 10)
+}
+
+func parseIdentity(memberName string) (identity, bool) {
+	name, number, _ := strings.Cut(memberName, "#")
+	incarnation, err := strconv.ParseUint(number, 10, 64)
+	return identity{name, incarnation}, err == nil
+}
+
+// entry is the data that a node publishes about itself, as JSON in its memberlist metadata.
+// Nodes ignore unknown fields, so a release may add a field. The JSON must fit in maxMetadataSize.
+type entry struct {
+	Region   Region `json:"region"`
+	PeerAddr string `json:"peer_addr"`
+	State    State  `json:"state"`
+	// TopologyEpoch and TopologyHash identify the topology that the node uses.
+	TopologyEpoch int64  `json:"epoch"`
+	TopologyHash  uint64 `json:"hash"`
+	// Admitted is true once the node has run for admissionPeriod without a conflict.
+	Admitted bool `json:"admitted"`
+}
+
+func (e entry) encode() []byte {
+	metadata, _ := json.Marshal(e) // strings, numbers and booleans always encode
+	return metadata
+}
+
+// member is one process of the cluster, as this node knows it.
+type member struct {
+	identity
+	entry // zero until the process announces its entry
+
+	gossipAddr netip.AddrPort
+	deadSince  time.Time // zero while the failure detector considers the process alive
+}
+
+func (m member) alive() bool    { return m.deadSince.IsZero() }
+func (m member) hasEntry() bool { return m.entry != entry{} }
+
+// node returns the member as the map lists it.
+func (m member) node() Node {
+	n := Node{Name: m.name, Incarnation: m.incarnation, Region: m.Region, PeerAddr: m.PeerAddr, State: m.State}
+	if !m.alive() {
+		n.State = Dead
+	}
+	return n
+}
+
+// decodeEntry returns the entry in the metadata of process id.
+// It returns the zero entry if the metadata is empty or invalid.
+func decodeEntry(id identity, metadata []byte) (entry, error) {
+	if len(metadata) == 0 {
+		return entry{}, nil
+	}
+	var e entry
+	if err := json.Unmarshal(metadata, &e); err != nil {
+		return entry{}, fmt.Errorf("decoding gossip metadata: %w", err)
+	}
+	if err := (member{identity: id, entry: e}).node().Validate(); err != nil {
+		return entry{}, fmt.Errorf("invalid gossip metadata: %w", err)
+	}
+	return e, nil
+}

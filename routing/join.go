@@ -1,0 +1,187 @@
+package routing
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
+)
+
+const (
+	// minRejoinInterval is the time between the first two rounds of joining. The interval then
+	// doubles up to RejoinEvery, so nodes that start together find each other quickly.
+	minRejoinInterval = 250 * time.Millisecond
+	// parallelJoins is the number of seeds that a node joins at once, so that an unreachable seed does not delay the others.
+	parallelJoins = 8
+	// resolveTimeout limits the DNS lookup of one seed.
+	resolveTimeout = 2 * time.Second
+	// minRejections is how often a seed must reject a node before the node gives up.
+	// One rejection proves little, because a seed that is starting or stopping also rejects nodes.
+	minRejections = 3
+)
+
+// joinSeeds joins every seed that is not a live member, repeatedly, until ctx ends. memberlist forgets
+// a dead member after 30 s. Without this loop, the sides of a longer partition would never reconnect.
+//
+// joinSeeds returns a SeedsRefusedError if, after admissionPeriod, the node has found no other
+// member and a seed has rejected it. It makes this check only once.
+func (g *Gossip) joinSeeds(ctx context.Context, c *cluster) error {
+	j := &joiner{g: g, cluster: c, unresolved: map[string]bool{}, unjoined: map[netip.AddrPort]bool{}}
+	rejections, checkAt := seedRejections{}, time.Now().Add(admissionPeriod)
+	shortest := min(minRejoinInterval, g.cfg.RejoinEvery)
+	for interval := shortest; ; interval = min(2*interval, g.cfg.RejoinEvery) {
+		start := time.Now()
+		attempts := j.joinMissing(ctx)
+		if rejections != nil {
+			rejections.add(attempts)
+		}
+		if rejections != nil && !time.Now().Before(checkAt) && ctx.Err() == nil {
+			if seeds := rejections.seeds(); len(seeds) > 0 && len(g.latest.Load().others) == 0 {
+				return &SeedsRefusedError{Seeds: seeds}
+			}
+			rejections = nil
+		}
+		g.update(func(s *state) { s.forgetDead(time.Now()) })
+		// The round's duration counts toward the interval. A partition may have healed while an attempt timed out.
+		if !sleep(ctx, max(interval-time.Since(start), shortest)) {
+			return nil
+		}
+	}
+}
+
+// joiner joins seeds. It remembers which seeds fail, so that it logs each outage once.
+type joiner struct {
+	g          *Gossip
+	cluster    *cluster
+	unresolved map[string]bool
+	unjoined   map[netip.AddrPort]bool
+}
+
+// joinAttempt is the result of one attempt to join a seed.
+type joinAttempt struct {
+	seed netip.AddrPort
+	err  error
+	// rejected means that the seed accepts connections but ended the attempt at once. The seed then has another
+	// key, or is not a gossip port. A stopped seed accepts no connection, and a hung seed causes a timeout.
+	rejected bool
+}
+
+// joinMissing tries once to join each missing seed.
+func (j *joiner) joinMissing(ctx context.Context) []joinAttempt {
+	seeds := j.missingSeeds(ctx)
+	j.g.metrics.seedsMissing.Set(float64(len(seeds)))
+	attempts := make([]joinAttempt, len(seeds))
+	var group errgroup.Group
+	group.SetLimit(parallelJoins)
+	for i, seed := range seeds {
+		group.Go(func() error {
+			start := time.Now()
+			err := j.cluster.join(seed)
+			rejected := err != nil && time.Since(start) < streamTimeout/2 && j.cluster.acceptsConnections(ctx, seed)
+			attempts[i] = joinAttempt{seed, err, rejected}
+			return nil
+		})
+	}
+	_ = group.Wait() // attempts holds the errors
+
+	for _, a := range attempts {
+		switch failed := a.err != nil; {
+		case ctx.Err() != nil, failed == j.unjoined[a.seed]:
+		case failed:
+			j.g.log.Warn("cannot join a seed; retrying", zap.Stringer("peer", a.seed), zap.Error(a.err))
+		default:
+			j.g.log.Info("joined a seed", zap.Stringer("peer", a.seed))
+		}
+		j.unjoined[a.seed] = a.err != nil
+	}
+	return attempts
+}
+
+// missingSeeds returns the addresses of the seeds that are neither live members nor this node.
+func (j *joiner) missingSeeds(ctx context.Context) []netip.AddrPort {
+	present := ownAddrs(j.cluster.addr, j.g.cfg.BindAddr)
+	for _, m := range j.g.latest.Load().liveOthers() {
+		present = append(present, m.gossipAddr)
+	}
+	var missing []netip.AddrPort
+	for _, seed := range j.g.cfg.Seeds {
+		addrs, err := resolveSeed(ctx, seed)
+		if err != nil && !j.unresolved[seed] && ctx.Err() == nil {
+			j.g.log.Warn("cannot resolve a seed; retrying", zap.String("peer", seed), zap.Error(err))
+		}
+		j.unresolved[seed] = err != nil
+		for _, addr := range addrs {
+			if !slices.Contains(present, addr) && !slices.Contains(missing, addr) {
+				missing = append(missing, addr)
+			}
+		}
+	}
+	return missing
+}
+
+// resolveSeed returns all addresses of a seed. A DNS name, such as a headless service, may have several.
+func resolveSeed(ctx context.Context, seed string) ([]netip.AddrPort, error) {
+	host, port, _ := parseSeed(seed) // checked by Validate
+	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
+	defer cancel()
+	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	if err != nil {
+		return nil, fmt.Errorf("seed %q: %w", seed, err)
+	}
+	addrs := make([]netip.AddrPort, len(ips))
+	for i, ip := range ips {
+		addrs[i] = netip.AddrPortFrom(ip.Unmap(), port)
+	}
+	return addrs, nil
+}
+
+// ownAddrs returns the addresses at which this node would reach itself: the advertised address
+// and the bound address. If the node binds all interfaces, the result has an address for each interface.
+func ownAddrs(advertised netip.AddrPort, bindAddr string) []netip.AddrPort {
+	own := []netip.AddrPort{advertised}
+	bind, _ := parseBindAddr(bindAddr) // checked by Validate
+	port := cmp.Or(bind.Port(), advertised.Port())
+	if !bind.Addr().IsUnspecified() {
+		return append(own, netip.AddrPortFrom(bind.Addr(), port))
+	}
+	interfaces, _ := net.InterfaceAddrs() // after an error the node may join itself, which is harmless
+	for _, a := range interfaces {
+		if prefix, err := netip.ParsePrefix(a.String()); err == nil {
+			own = append(own, netip.AddrPortFrom(prefix.Addr().Unmap(), port))
+		}
+	}
+	return own
+}
+
+// seedRejections counts the join attempts of a starting node, by seed.
+type seedRejections map[netip.AddrPort]struct{ attempts, rejected int }
+
+func (r seedRejections) add(attempts []joinAttempt) {
+	for _, a := range attempts {
+		count := r[a.seed]
+		count.attempts++
+		if a.rejected {
+			count.rejected++
+		}
+		r[a.seed] = count
+	}
+}
+
+// seeds returns the seeds that rejected most attempts, sorted. It does not require all attempts,
+// because a rejection can look like a timeout on a busy machine.
+func (r seedRejections) seeds() []string {
+	var seeds []string
+	for seed, count := range r {
+		if count.rejected >= minRejections && 2*count.rejected > count.attempts {
+			seeds = append(seeds, seed.String())
+		}
+	}
+	slices.Sort(seeds)
+	return seeds
+}

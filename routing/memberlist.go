@@ -1,0 +1,228 @@
+package routing
+
+import (
+	"cmp"
+	"context"
+	"log"
+	"net"
+	"net/netip"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/memberlist"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+	"golang.org/x/time/rate"
+)
+
+const (
+	// maxMetadataSize is the longest encoded entry, in bytes. memberlist panics on longer metadata.
+	maxMetadataSize = memberlist.MetaMaxSize
+	// pushPullInterval is how often a node exchanges its whole member list with another node.
+	// The exchange repairs lost broadcasts. memberlist's default is 30 s.
+	pushPullInterval = 15 * time.Second
+	// streamTimeout limits one exchange of member lists, and so one attempt to join a seed.
+	// It is half of memberlist's default, so that a node dials again soon after a partition heals.
+	streamTimeout = 5 * time.Second
+	// leaveTimeout limits the wait for memberlist's leave message. The wait times out if all nodes leave at once.
+	leaveTimeout = time.Second
+	// dialTimeout limits the check whether an address accepts TCP connections.
+	dialTimeout = 500 * time.Millisecond
+	// parallelPings is the number of pings that check whether a process is running. UDP may lose some.
+	parallelPings = 3
+)
+
+type dialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// testHooks let tests replace the network. Both fields are nil in production.
+type testHooks struct {
+	configure func(*memberlist.Config)
+	dial      dialFunc
+}
+
+// cluster wraps a running memberlist.
+type cluster struct {
+	list     *memberlist.Memberlist
+	delegate *delegate
+	addr     netip.AddrPort // the advertised address
+	dial     dialFunc
+}
+
+// newCluster starts memberlist with its LAN profile and with empty metadata.
+func newCluster(g *Gossip) (*cluster, error) {
+	d := &delegate{g: g, self: g.latest.Load().self.identity, conflictLog: rate.Sometimes{First: 1, Interval: time.Minute}}
+	conf := memberlist.DefaultLANConfig()
+	conf.Name = d.self.String()
+	conf.SecretKey = g.cfg.Key
+	conf.PushPullInterval = pushPullInterval
+	conf.TCPTimeout = streamTimeout
+	conf.Delegate, conf.Events, conf.Conflict = d, d, d
+	conf.Logger = log.New(newLogWriter(g.log), "", 0)
+
+	bind, _ := parseBindAddr(g.cfg.BindAddr)                // checked by Validate
+	advertise, _ := parseAdvertiseAddr(g.cfg.AdvertiseAddr) // checked by Validate
+	conf.BindAddr, conf.BindPort = bind.Addr().String(), int(bind.Port())
+	conf.AdvertisePort = cmp.Or(int(advertise.Port()), conf.BindPort)
+	if advertise.IsValid() {
+		conf.AdvertiseAddr = advertise.Addr().String()
+	}
+
+	if g.testHooks.configure != nil {
+		g.testHooks.configure(conf)
+	}
+	dial := g.testHooks.dial
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	list, err := memberlist.Create(conf)
+	if err != nil {
+		return nil, err
+	}
+	// Read LocalNode only here. It returns a pointer to memory that UpdateNode writes.
+	return &cluster{list: list, delegate: d, addr: addrOf(list.LocalNode()), dial: dial}, nil
+}
+
+func addrOf(n *memberlist.Node) netip.AddrPort {
+	ip, _ := netip.AddrFromSlice(n.Addr)
+	return netip.AddrPortFrom(ip.Unmap(), n.Port)
+}
+
+// setMetadata replaces this node's metadata, and waits up to timeout for the broadcast.
+// Call it only before leave, and from one goroutine: with concurrent calls, older metadata could win.
+func (c *cluster) setMetadata(metadata []byte, timeout time.Duration) error {
+	c.delegate.offered.Store(string(metadata))
+	for {
+		// memberlist silently drops an update if it refutes a suspicion at the same moment, because
+		// the refutation takes a higher incarnation. So repeat until memberlist has stored the update.
+		err := c.list.UpdateNode(timeout)
+		if c.delegate.stored.Load() == string(metadata) {
+			return err
+		}
+	}
+}
+
+// join exchanges member lists with the node at addr.
+func (c *cluster) join(addr netip.AddrPort) error {
+	_, err := c.list.Join([]string{addr.String()})
+	return err
+}
+
+func (c *cluster) leave() error    { return c.list.Leave(leaveTimeout) }
+func (c *cluster) shutdown() error { return c.list.Shutdown() }
+
+// isRunning pings a process directly, because the failure detector needs seconds to notice a crash.
+// A ping contains the process's identity, so another process at the same address does not answer.
+func (c *cluster) isRunning(ctx context.Context, m member) bool {
+	if m.gossipAddr == c.addr || !c.acceptsConnections(ctx, m.gossipAddr) {
+		return false
+	}
+	results := make(chan error, parallelPings)
+	for range parallelPings {
+		go func() {
+			_, err := c.list.Ping(m.identity.String(), net.UDPAddrFromAddrPort(m.gossipAddr))
+			results <- err
+		}()
+	}
+	answered := false
+	for range parallelPings {
+		answered = <-results == nil || answered
+	}
+	return answered
+}
+
+func (c *cluster) acceptsConnections(ctx context.Context, addr netip.AddrPort) bool {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	conn, err := c.dial(ctx, "tcp", addr.String())
+	if err != nil {
+		return false
+	}
+	conn.Close()
+	return true
+}
+
+// delegate receives memberlist's callbacks. memberlist holds its own lock during the Notify methods.
+type delegate struct {
+	g           *Gossip
+	self        identity
+	offered     atomic.Value // string: the metadata that this node passes to memberlist
+	stored      atomic.Value // string: the metadata that memberlist holds for this node
+	conflictLog rate.Sometimes
+}
+
+func (d *delegate) NodeMeta(int) []byte {
+	metadata, _ := d.offered.Load().(string)
+	return []byte(metadata)
+}
+
+// memberlist.Delegate requires these methods, but this package sends no messages of its own.
+
+func (*delegate) NotifyMsg([]byte)                {}
+func (*delegate) GetBroadcasts(int, int) [][]byte { return nil }
+func (*delegate) LocalState(bool) []byte          { return nil }
+func (*delegate) MergeRemoteState([]byte, bool)   {}
+
+func (d *delegate) NotifyJoin(n *memberlist.Node) { d.NotifyUpdate(n) }
+
+func (d *delegate) NotifyUpdate(n *memberlist.Node) {
+	id, ok := parseIdentity(n.Name)
+	switch {
+	case !ok: // the member is not a Likewise node
+	case id == d.self:
+		d.stored.Store(string(n.Meta))
+	default:
+		d.g.update(func(s *state) { s.markAlive(d.memberOf(id, n)) })
+	}
+}
+
+func (d *delegate) NotifyLeave(n *memberlist.Node) {
+	if id, ok := parseIdentity(n.Name); ok {
+		d.g.update(func(s *state) { s.markDead(id, time.Now()) })
+	}
+}
+
+// NotifyConflict reports two addresses with the same identity. memberlist keeps the existing address,
+// and reports the conflict again for every message about the other address.
+func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
+	d.g.metrics.identityConflicts.Inc()
+	if existing.Name == d.self.String() {
+		d.g.update(func(s *state) { s.duplicate = new(d.memberOf(d.self, other)) })
+	}
+	d.conflictLog.Do(func() {
+		d.g.log.Error("two processes have the same name and incarnation; give each node its own name and all nodes the same database",
+			zap.String("identity", existing.Name),
+			zap.String("peer", existing.Address()),
+			zap.String("other_peer", other.Address()))
+	})
+}
+
+func (d *delegate) memberOf(id identity, n *memberlist.Node) member {
+	e, err := decodeEntry(id, n.Meta)
+	if err != nil {
+		d.g.log.Warn("ignoring a node with unreadable gossip metadata", zap.String("identity", n.Name), zap.Error(err))
+	}
+	return member{identity: id, entry: e, gossipAddr: addrOf(n)}
+}
+
+// logWriter converts memberlist's log lines, such as "[WARN] memberlist: …", to zap entries.
+type logWriter struct{ log *zap.Logger }
+
+func newLogWriter(to *zap.Logger) logWriter {
+	never := zap.LevelEnablerFunc(func(zapcore.Level) bool { return false })
+	return logWriter{log: to.WithOptions(zap.AddStacktrace(never), zap.WithCaller(false))}
+}
+
+func (w logWriter) Write(line []byte) (int, error) {
+	level, text := zapcore.InfoLevel, strings.TrimSpace(string(line))
+	switch prefix, rest, _ := strings.Cut(text, " "); prefix {
+	case "[DEBUG]":
+		level, text = zapcore.DebugLevel, rest
+	case "[INFO]":
+		text = rest
+	case "[WARN]", "[ERR]": // memberlist logs an unreachable peer as an error
+		level, text = zapcore.WarnLevel, rest
+	}
+	w.log.Log(level, "memberlist", zap.String("detail", strings.TrimPrefix(text, "memberlist: ")))
+	return len(line), nil
+}

@@ -1,0 +1,68 @@
+package routing
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/zap"
+)
+
+// SingleConfig configures a [Single].
+type SingleConfig struct {
+	// Self is this node. It needs a Name and a Region.
+	Self Node
+
+	// Topology reads the topology from the database. The node calls it about every 2 s. Required.
+	Topology func(context.Context) (Topology, error)
+
+	// Initial is the topology that the node starts with. Required.
+	Initial Topology
+
+	// Log receives changes of the topology and failed reads. Default: no logging.
+	Log *zap.Logger
+
+	// Registerer registers the metric of failed reads. Default: no registration.
+	Registerer prometheus.Registerer
+}
+
+// Single keeps the map of a node that runs without gossip. That node is the home node of every
+// slot, in any topology. All methods are safe for concurrent use.
+type Single struct {
+	self   Node
+	reader topologyReader
+	latest atomic.Pointer[Map]
+}
+
+// NewSingle validates cfg and returns a Single with the initial topology. It starts nothing.
+func NewSingle(cfg SingleConfig) (*Single, error) {
+	if err := validateTopologySource(cfg.Topology, cfg.Initial); err != nil {
+		return nil, fmt.Errorf("single node configuration: %w", err)
+	}
+	s := &Single{
+		self:   cfg.Self,
+		reader: topologyReader{read: cfg.Topology, log: cmp.Or(cfg.Log, zap.NewNop()), failures: newReadFailures(cfg.Registerer)},
+	}
+	s.latest.Store(SingleNode(cfg.Initial, cfg.Self))
+	return s, nil
+}
+
+// Map returns the current map. It never blocks.
+func (s *Single) Map() *Map { return s.latest.Load() }
+
+// Run polls the topology until ctx ends, and then returns nil. Call it once.
+func (s *Single) Run(ctx context.Context) error {
+	for sleep(ctx, jitter(pollInterval)) {
+		s.reader.poll(ctx, s.Map().Topology(), s.adopt)
+	}
+	return nil
+}
+
+func (s *Single) adopt(t Topology) error {
+	if t.Hash() != s.Map().Topology().Hash() {
+		s.latest.Store(SingleNode(t, s.self))
+	}
+	return nil
+}
