@@ -117,7 +117,7 @@ type CountsConfig = countcache.Config
 type Deps struct {
 	// Store commits and reads. Required.
 	Store store
-	// Routes answers the current map. If it can also Refresh, as routing.Gossip
+	// Routes answers the current map. If it can also Refresh, as membership.Gossip
 	// can, it is asked to when another node knows a newer topology. Required.
 	Routes routes
 	// ReadOwn is sqlstore.Store.GetWithCounts. Reads of counts with own_reaction need it.

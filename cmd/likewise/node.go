@@ -17,6 +17,7 @@ import (
 	"likewise/regions/limits"
 	"likewise/regions/userdata"
 	"likewise/routing"
+	"likewise/routing/membership"
 	"likewise/storage"
 	"likewise/storage/ddl"
 	"likewise/storage/groupcommit"
@@ -33,7 +34,7 @@ type node struct {
 	front  net.Listener
 	ops    net.Listener
 	peers  net.Listener    // nil if the node runs alone
-	gossip *routing.Gossip // nil if the node runs alone
+	gossip *membership.Gossip // nil if the node runs alone
 	routes routes
 	server *regions.Server
 	files  keyFiles
@@ -214,7 +215,7 @@ type routes interface {
 
 func (n *node) newRoutes(ctx context.Context, initial routing.Topology) (err error) {
 	if n.flags.alone() {
-		n.routes, err = routing.NewSingle(routing.SingleConfig{
+		n.routes, err = membership.NewSingle(membership.SingleConfig{
 			Self: n.self(), Topology: n.readTopology, Initial: initial, Log: n.log, Registerer: n.registry,
 		})
 		return err
@@ -228,7 +229,7 @@ func (n *node) readTopology(ctx context.Context) (routing.Topology, error) {
 	return readTopology(ctx, n.store)
 }
 
-func (n *node) newGossip(ctx context.Context, initial routing.Topology) (*routing.Gossip, error) {
+func (n *node) newGossip(ctx context.Context, initial routing.Topology) (*membership.Gossip, error) {
 	key, err := n.flags.gossipKey()
 	if err != nil {
 		return nil, err
@@ -239,11 +240,11 @@ func (n *node) newGossip(ctx context.Context, initial routing.Topology) (*routin
 		return nil, err
 	}
 	self.Incarnation = uint64(incarnation) //nolint:gosec // the table allows only positive values
-	return routing.NewGossip(n.gossipConfig(self, key, initial))
+	return membership.NewGossip(n.gossipConfig(self, key, initial))
 }
 
-func (n *node) gossipConfig(self routing.Node, key []byte, initial routing.Topology) routing.GossipConfig {
-	return routing.GossipConfig{
+func (n *node) gossipConfig(self routing.Node, key []byte, initial routing.Topology) membership.GossipConfig {
+	return membership.GossipConfig{
 		Self:          self,
 		BindAddr:      n.flags.GossipListen,
 		AdvertiseAddr: n.flags.GossipAdvertise,

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"likewise/routing"
+	"likewise/routing/membership"
 )
 
 // change is what somebody may do to flags that are right.
@@ -141,7 +142,7 @@ func requireAccepted(t require.TestingT, flags *serveCmd, files keyFiles) bool {
 	return true
 }
 
-func gossipOf(t require.TestingT, n *node) routing.GossipConfig {
+func gossipOf(t require.TestingT, n *node) membership.GossipConfig {
 	key, err := n.flags.gossipKey()
 	require.NoError(t, err)
 	topology, err := routing.NewTopology(1, routing.Contiguous([]routing.Region{"eu"}))

@@ -8,7 +8,7 @@ import (
 	"syscall"
 
 	"likewise/regions/auth"
-	"likewise/routing"
+	"likewise/routing/membership"
 	"likewise/storage/ddl"
 	"likewise/storage/sqldb"
 )
@@ -18,13 +18,13 @@ import (
 
 // explain says why a node could not start or go on.
 func (c *serveCmd) explain(err error) error {
-	if taken, ok := errors.AsType[*routing.NameTakenError](err); ok {
+	if taken, ok := errors.AsType[*membership.NameTakenError](err); ok {
 		return wrongf("name", "%w: stop that one, or give this node a name of its own", taken)
 	}
-	if refused, ok := errors.AsType[*routing.SeedsRefusedError](err); ok {
+	if refused, ok := errors.AsType[*membership.SeedsRefusedError](err); ok {
 		return disagreef([]string{"gossip-key", "join"}, "%s answered, and none could be joined: give every node the same --gossip-key, and in --join the addresses of their --gossip-listen", strings.Join(refused.Seeds, ", "))
 	}
-	if other, ok := errors.AsType[*routing.TopologyConflictError](err); ok {
+	if other, ok := errors.AsType[*membership.TopologyConflictError](err); ok {
 		return disagreef([]string{"database-url", "join"}, "%w: give both the same database, or do not join that node", other)
 	}
 	if keys, ok := errors.AsType[*auth.KeysError](err); ok {

@@ -1,4 +1,4 @@
-package routing
+package membership
 
 import (
 	"context"
@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"go.uber.org/zap"
+
+	"likewise/routing"
 )
 
 // announceTimeout limits the wait for the broadcast of the state Leaving.
@@ -16,7 +18,7 @@ const announceTimeout = 2 * time.Second
 // snapshot is a published state and its map. A snapshot is immutable, so readers need no lock.
 type snapshot struct {
 	state
-	routes   *Map
+	routes   *routing.Map
 	replaced chan struct{} // closed when a newer snapshot is published
 }
 
@@ -31,7 +33,7 @@ func (g *Gossip) update(change func(*state)) {
 
 	// A map caches its routes, so keep the old map if it is still correct.
 	if nodes := next.nodes(); !slices.Equal(nodes, old.routes.Nodes()) || next.topology.Hash() != old.topology.Hash() {
-		next.routes = NewMap(next.topology, nodes)
+		next.routes = routing.NewMap(next.topology, nodes)
 	}
 	g.metrics.observe(next)
 	g.logNewConflicts(old, next)
@@ -90,7 +92,7 @@ func (g *Gossip) publishEntry(ctx context.Context, c *cluster) {
 // sendEntry queues e for broadcast. If e has the state Leaving, sendEntry also waits for the broadcast.
 func (g *Gossip) sendEntry(c *cluster, e entry) {
 	var err error
-	if e.State == Leaving {
+	if e.State == routing.Leaving {
 		err = c.setMetadata(e.encode(), announceTimeout)
 	} else {
 		// memberlist treats a timeout of 0 as no limit. The error means only that the broadcast is still queued.

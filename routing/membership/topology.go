@@ -1,4 +1,4 @@
-package routing
+package membership
 
 import (
 	"context"
@@ -9,6 +9,8 @@ import (
 	"github.com/cenkalti/backoff/v5"
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
+
+	"likewise/routing"
 )
 
 const (
@@ -52,7 +54,7 @@ func (g *Gossip) followTopology(ctx context.Context) {
 // so the latest result is correct even if its epoch is lower.
 func (g *Gossip) pollTopology(ctx context.Context, reader *topologyReader) {
 	before := g.latest.Load()
-	reader.poll(ctx, before.topology, func(t Topology) error {
+	reader.poll(ctx, before.topology, func(t routing.Topology) error {
 		g.update(func(s *state) {
 			s.setTopology(t)
 			s.expireEpoch(before.highestEpoch)
@@ -67,7 +69,7 @@ func (g *Gossip) pollTopology(ctx context.Context, reader *topologyReader) {
 // topologyReader reads the topology from the database. It logs when reads start failing and
 // when they recover. It is not safe for concurrent use.
 type topologyReader struct {
-	read     func(context.Context) (Topology, error)
+	read     func(context.Context) (routing.Topology, error)
 	log      *zap.Logger
 	failures prometheus.Counter
 	failing  bool
@@ -75,7 +77,7 @@ type topologyReader struct {
 
 // poll reads the topology, passes it to adopt, and logs if it differs from current.
 // An error from adopt counts as a failed read.
-func (r *topologyReader) poll(ctx context.Context, current Topology, adopt func(Topology) error) {
+func (r *topologyReader) poll(ctx context.Context, current routing.Topology, adopt func(routing.Topology) error) {
 	readCtx, cancel := context.WithTimeoutCause(ctx, readTimeout, errReadTimeout)
 	defer cancel()
 	t, err := r.read(readCtx)

@@ -1,4 +1,4 @@
-package routing
+package membership
 
 import (
 	"context"
@@ -19,6 +19,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
+
+	"likewise/routing"
 )
 
 // R40, R57
@@ -44,11 +46,11 @@ func TestLeaveReturnsAfterTheOtherNodesKnow(t *testing.T) {
 		require.NoError(t, leaver.Leave(t.Context()))
 		synctest.Wait() // delivers the packets in flight; no time passes
 		for _, n := range nodes {
-			require.True(t, lists(leaver, Leaving)(n.latest.Load()), n.addr)
+			require.True(t, lists(leaver, routing.Leaving)(n.latest.Load()), n.addr)
 		}
 
 		require.NoError(t, leaver.stop())
-		awaitAll(nodes[:2], time.Second, lists(leaver, Dead))
+		awaitAll(nodes[:2], time.Second, lists(leaver, routing.Dead))
 	})
 }
 
@@ -60,7 +62,7 @@ func TestLeaveStopsWaiting(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			cancel()
 			require.ErrorIs(t, nodes[0].Leave(ctx), context.Canceled)
-			awaitAll(nodes, time.Second, lists(nodes[0], Leaving))
+			awaitAll(nodes, time.Second, lists(nodes[0], routing.Leaving))
 		})
 	})
 	t.Run("when no other node is left", func(t *testing.T) {
@@ -79,9 +81,9 @@ func TestRunAnnouncesLeavingBeforeItStops(t *testing.T) {
 	runCluster(t, func(t *testing.T, c *testCluster) {
 		nodes := c.startAll("a-1", "b-1", "c-1")
 		nodes[2].cancel()
-		awaitAll(nodes[:1], time.Second, lists(nodes[2], Leaving))
+		awaitAll(nodes[:1], time.Second, lists(nodes[2], routing.Leaving))
 		require.NoError(t, nodes[2].stop())
-		awaitAll(nodes[:2], time.Second, lists(nodes[2], Dead))
+		awaitAll(nodes[:2], time.Second, lists(nodes[2], routing.Dead))
 	})
 }
 
@@ -90,12 +92,12 @@ func TestSetStateSpreadsTheLastState(t *testing.T) {
 		nodes := c.startAll("a-1", "b-1", "c-1")
 		var callers sync.WaitGroup
 		for i := range 30 {
-			callers.Go(func() { nodes[0].SetState(Ready + State(i%2)) })
+			callers.Go(func() { nodes[0].SetState(routing.Ready + routing.State(i%2)) })
 		}
 		callers.Wait()
-		nodes[0].SetState(Joining)
+		nodes[0].SetState(routing.Joining)
 		advance(2 * time.Second)
-		awaitAll(nodes, 0, lists(nodes[0], Joining))
+		awaitAll(nodes, 0, lists(nodes[0], routing.Joining))
 	})
 }
 
@@ -120,8 +122,8 @@ func TestSetStateRepeatsAnUpdateThatMemberlistDrops(t *testing.T) {
 		advance(2 * time.Second)
 
 		dropper.armed.Store(true)
-		n.SetState(Joining)
-		awaitAll(nodes, time.Second, lists(n, Joining))
+		n.SetState(routing.Joining)
+		awaitAll(nodes, time.Second, lists(n, routing.Joining))
 		require.False(t, dropper.armed.Load())
 	})
 }
@@ -130,19 +132,19 @@ func TestSetStateChangesTheLocalMapAtOnce(t *testing.T) {
 	t.Parallel()
 	g := newLoopbackGossip(t, "a-1", func(*GossipConfig) {})
 	require.False(t, g.Map().Alive("a"))
-	g.SetState(Ready)
+	g.SetState(routing.Ready)
 	require.True(t, g.Map().Alive("a"))
 	require.NoError(t, g.Leave(t.Context()), "there is no other node to wait for")
 	require.False(t, g.Map().Alive("a"))
-	require.Panics(t, func() { g.SetState(Dead) })
+	require.Panics(t, func() { g.SetState(routing.Dead) })
 }
 
 func TestCrashedNodeIsMarkedDeadAndForgotten(t *testing.T) {
 	runCluster(t, func(t *testing.T, c *testCluster) {
 		nodes := c.startAll("a-1", "c-1")
 		nodes[1].kill()
-		awaitAll(nodes[:1], 10*time.Second, lists(nodes[1], Dead))
-		require.Equal(t, Region("a"), nodes[0].Map().Serving(255), "region a takes over the slots of region c")
+		awaitAll(nodes[:1], 10*time.Second, lists(nodes[1], routing.Dead))
+		require.Equal(t, routing.Region("a"), nodes[0].Map().Serving(255), "region a takes over the slots of region c")
 
 		require.NoError(t, nodes[1].stop())
 		awaitAll(nodes[:1], forgetAfter+10*time.Second, func(s *snapshot) bool { return len(s.routes.Nodes()) == 1 })
@@ -157,7 +159,7 @@ func TestRestartOfAllNodesInTurn(t *testing.T) {
 			require.NoError(t, old.Leave(t.Context()))
 			require.NoError(t, old.stop())
 			nodes[i] = c.restart(old, 2)
-			awaitAll(nodes, eventually, lists(nodes[i], Ready))
+			awaitAll(nodes, eventually, lists(nodes[i], routing.Ready))
 			awaitAll(nodes, eventually, hasReady(6))
 			check()
 		}
@@ -173,10 +175,10 @@ func TestRestartAfterACrashTakesOverTheName(t *testing.T) {
 				nodes[2].kill()
 				nodes[2].spec.addr = addr
 				nodes[2] = c.restart(nodes[2], 2)
-				awaitAll(nodes, 2*time.Second, lists(nodes[2], Ready))
+				awaitAll(nodes, 2*time.Second, lists(nodes[2], routing.Ready))
 				require.Equal(t, 1, nodes[0].latest.Load().nameConflicts(), "the crash is not detected yet")
 
-				defer holdsAlways(nodes, lists(nodes[2], Ready))()
+				defer holdsAlways(nodes, lists(nodes[2], routing.Ready))()
 				awaitAll(nodes, eventually, func(s *snapshot) bool { return s.nameConflicts() == 0 })
 			})
 		})
@@ -206,8 +208,8 @@ func TestRestartAfterARestore(t *testing.T) {
 				tt.end(old)
 
 				restarted := c.restart(old, tt.incarnation)
-				restarted.SetState(Joining) // differs from every entry of the old process
-				awaitAll(append(nodes, restarted), eventually, lists(restarted, Joining))
+				restarted.SetState(routing.Joining) // differs from every entry of the old process
+				awaitAll(append(nodes, restarted), eventually, lists(restarted, routing.Joining))
 			})
 		})
 	}
@@ -236,14 +238,14 @@ func TestPartitionHeals(t *testing.T) {
 					advance(time.Second)
 					tt.cut(c.network, nodes[2:], nodes[:2])
 					// Both sides miss a change.
-					nodes[0].SetState(Joining)
-					nodes[2].SetState(Joining)
+					nodes[0].SetState(routing.Joining)
+					nodes[2].SetState(routing.Joining)
 					advance(tt.duration)
 					c.heal()
 				}
 				awaitAll(nodes, tt.recovery, func(s *snapshot) bool {
-					return lists(nodes[0], Joining)(s) && lists(nodes[1], Ready)(s) &&
-						lists(nodes[2], Joining)(s) && lists(nodes[3], Ready)(s)
+					return lists(nodes[0], routing.Joining)(s) && lists(nodes[1], routing.Ready)(s) &&
+						lists(nodes[2], routing.Joining)(s) && lists(nodes[3], routing.Ready)(s)
 				})
 			})
 		})
@@ -274,7 +276,7 @@ func newLoopbackGossip(t *testing.T, name string, configure func(*GossipConfig))
 	t.Helper()
 	topology := newTopology(t, 1)
 	cfg := GossipConfig{
-		Self:     Node{Name: name, Region: "a", Incarnation: 1},
+		Self:     routing.Node{Name: name, Region: "a", Incarnation: 1},
 		BindAddr: "127.0.0.1:0", Key: testKey, Topology: newDatabase(topology).read, Initial: topology,
 	}
 	configure(&cfg)
@@ -294,11 +296,11 @@ func TestGossipOnRealSockets(t *testing.T) {
 	second := runNode(t, newLoopbackGossip(t, "a-2", func(cfg *GossipConfig) {
 		cfg.Seeds = []string{first.addr}
 		// This is nearly the longest entry that Validate accepts.
-		cfg.Self.Region, cfg.Self.PeerAddr = Region(strings.Repeat("r", 63)), strings.Repeat("p", 330)
+		cfg.Self.Region, cfg.Self.PeerAddr = routing.Region(strings.Repeat("r", 63)), strings.Repeat("p", 330)
 	}))
 	t.Cleanup(func() { require.NoError(t, errors.Join(first.stop(), second.stop())) })
-	second.SetState(Ready)
-	awaitAll([]*testNode{first}, eventually, lists(second, Ready))
+	second.SetState(routing.Ready)
+	awaitAll([]*testNode{first}, eventually, lists(second, routing.Ready))
 
 	duplicate := newLoopbackGossip(t, "a-1", func(cfg *GossipConfig) { cfg.Self.Incarnation, cfg.Seeds = 2, []string{second.addr} })
 	require.ErrorAs(t, duplicate.Run(t.Context()), new(*NameTakenError))
@@ -326,7 +328,7 @@ func TestGossipWaitsEndWithTheContext(t *testing.T) {
 func TestGossipConfigErrorsNameTheField(t *testing.T) {
 	t.Parallel()
 	_, err := NewGossip(GossipConfig{
-		Self:          Node{Name: "node 1", PeerAddr: strings.Repeat("<", 100)}, // JSON needs six bytes for "<"
+		Self:          routing.Node{Name: "node 1", PeerAddr: strings.Repeat("<", 100)}, // JSON needs six bytes for "<"
 		BindAddr:      "localhost",
 		AdvertiseAddr: "example.com:1",
 		Seeds:         []string{"10.0.0.1", "10.0.0.2:0", "10.0.0.3:7946"},

@@ -1,4 +1,4 @@
-package routing
+package membership
 
 import (
 	"bytes"
@@ -18,6 +18,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
+
+	"likewise/routing"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -32,37 +34,37 @@ var (
 )
 
 // newTopology returns a topology of the given regions, by default a, b and c.
-func newTopology(t *testing.T, epoch int64, regions ...Region) Topology {
+func newTopology(t *testing.T, epoch int64, regions ...routing.Region) routing.Topology {
 	t.Helper()
 	if len(regions) == 0 {
-		regions = []Region{"a", "b", "c"}
+		regions = []routing.Region{"a", "b", "c"}
 	}
-	topology, err := NewTopology(epoch, Contiguous(regions))
+	topology, err := routing.NewTopology(epoch, routing.Contiguous(regions))
 	require.NoError(t, err)
 	return topology
 }
 
 // database is a fake source of the topology. Reads fail while it holds no topology.
 type database struct {
-	topology atomic.Pointer[Topology]
+	topology atomic.Pointer[routing.Topology]
 	reads    atomic.Int64
 }
 
-func newDatabase(t Topology) *database {
+func newDatabase(t routing.Topology) *database {
 	db := new(database)
 	db.set(t)
 	return db
 }
 
-func (db *database) set(t Topology) { db.topology.Store(&t) }
-func (db *database) fail()          { db.topology.Store(nil) }
+func (db *database) set(t routing.Topology) { db.topology.Store(&t) }
+func (db *database) fail()                  { db.topology.Store(nil) }
 
-func (db *database) read(context.Context) (Topology, error) {
+func (db *database) read(context.Context) (routing.Topology, error) {
 	db.reads.Add(1)
 	if t := db.topology.Load(); t != nil {
 		return *t, nil
 	}
-	return Topology{}, errors.New("connection refused")
+	return routing.Topology{}, errors.New("connection refused")
 }
 
 // testCluster runs nodes with their production timing, on an in-memory network and in fake time.
@@ -138,9 +140,9 @@ func (c *testCluster) start(spec nodeSpec) *testNode {
 	}
 	core, logs := observer.New(zapcore.InfoLevel)
 	g, err := NewGossip(GossipConfig{
-		Self: Node{
-			Name: spec.name, Region: Region(spec.name[:1]), PeerAddr: "peer-" + spec.addr,
-			Incarnation: spec.incarnation, State: Ready,
+		Self: routing.Node{
+			Name: spec.name, Region: routing.Region(spec.name[:1]), PeerAddr: "peer-" + spec.addr,
+			Incarnation: spec.incarnation, State: routing.Ready,
 		},
 		BindAddr: spec.addr, Seeds: spec.seeds, Key: spec.key,
 		Topology: spec.db.read, Initial: *spec.db.topology.Load(), Log: zap.New(core),
@@ -252,7 +254,7 @@ func hasReady(count int) func(*snapshot) bool {
 }
 
 // lists returns a condition: the map lists exactly the process n, in the given state.
-func lists(n *testNode, want State) func(*snapshot) bool {
+func lists(n *testNode, want routing.State) func(*snapshot) bool {
 	node := n.cfg.Self
 	node.State = want
 	return func(s *snapshot) bool { return slices.Contains(s.routes.Nodes(), node) }

@@ -1,53 +1,55 @@
-package routing
+package membership
 
 import (
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"likewise/routing"
 )
 
 func newTestState(t *testing.T) *state {
 	t.Helper()
-	return new(newState(Node{Name: "self", Region: "a", Incarnation: 1, State: Ready}, newTopology(t, 1)))
+	return new(newState(routing.Node{Name: "self", Region: "a", Incarnation: 1, State: routing.Ready}, newTopology(t, 1)))
 }
 
 func readyMember(name string, incarnation uint64) member {
-	return member{identity: identity{name, incarnation}, entry: entry{Region: "b", State: Ready}}
+	return member{identity: identity{name, incarnation}, entry: entry{Region: "b", State: routing.Ready}}
 }
 
 func TestStateChoosesTheOwnerOfAName(t *testing.T) {
 	t.Parallel()
 	s, now := newTestState(t), time.Unix(0, 0)
 	older, newer := readyMember("b-1", 3), readyMember("b-1", 4)
-	requireOwner := func(m member, want State, conflicts int, reason string) {
+	requireOwner := func(m member, want routing.State, conflicts int, reason string) {
 		t.Helper()
 		m.State = want
-		require.Equal(t, []Node{m.node(), s.self.node()}, s.nodes(), reason)
+		require.Equal(t, []routing.Node{m.node(), s.self.node()}, s.nodes(), reason)
 		require.Equal(t, conflicts, s.nameConflicts(), reason)
 	}
 
 	s.markAlive(member{identity: older.identity})
 	require.Len(t, s.nodes(), 1, "a process without an entry is not in the map")
 	s.markAlive(older)
-	requireOwner(older, Ready, 0, "the process has announced its entry")
+	requireOwner(older, routing.Ready, 0, "the process has announced its entry")
 	s.markDead(older.identity, now)
-	requireOwner(older, Dead, 0, "a dead process stays in the map")
+	requireOwner(older, routing.Dead, 0, "a dead process stays in the map")
 	s.markAlive(older)
-	requireOwner(older, Ready, 0, "a dead process can return")
+	requireOwner(older, routing.Ready, 0, "a dead process can return")
 
 	s.markAlive(member{identity: newer.identity})
-	requireOwner(older, Ready, 1, "a duplicate without an entry does not take the name")
+	requireOwner(older, routing.Ready, 1, "a duplicate without an entry does not take the name")
 	s.markAlive(newer)
-	requireOwner(newer, Ready, 1, "the higher incarnation takes the name")
+	requireOwner(newer, routing.Ready, 1, "the higher incarnation takes the name")
 	s.markDead(older.identity, now)
-	requireOwner(newer, Ready, 0, "the late death of the old process changes nothing")
+	requireOwner(newer, routing.Ready, 0, "the late death of the old process changes nothing")
 
 	s.markAlive(older)
 	s.markDead(newer.identity, now)
-	requireOwner(older, Ready, 0, "a duplicate that leaves does not remove the original")
+	requireOwner(older, routing.Ready, 0, "a duplicate that leaves does not remove the original")
 	s.markDead(older.identity, now)
-	requireOwner(newer, Dead, 0, "among dead processes, the higher incarnation is listed")
+	requireOwner(newer, routing.Dead, 0, "among dead processes, the higher incarnation is listed")
 }
 
 func TestStateForgetsDeadProcesses(t *testing.T) {
@@ -121,7 +123,7 @@ func TestEntryEncoding(t *testing.T) {
 	t.Parallel()
 	const golden = `{"region":"a","peer_addr":"p:1","state":1,"epoch":7,"hash":18446744073709551615,"admitted":true}`
 	id := identity{"a-1", 1}
-	e := entry{Region: "a", PeerAddr: "p:1", State: Ready, TopologyEpoch: 7, TopologyHash: 1<<64 - 1, Admitted: true}
+	e := entry{Region: "a", PeerAddr: "p:1", State: routing.Ready, TopologyEpoch: 7, TopologyHash: 1<<64 - 1, Admitted: true}
 	require.JSONEq(t, golden, string(e.encode()))
 
 	for metadata, want := range map[string]entry{golden: e, "": {}, `{"region":"a","field_of_a_later_release":1}`: {Region: "a"}} {

@@ -1,8 +1,10 @@
-package routing
+package membership
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"likewise/routing"
 )
 
 type metrics struct {
@@ -59,7 +61,7 @@ func newReadFailures(r prometheus.Registerer) prometheus.Counter {
 }
 
 func (m *metrics) observe(s *snapshot) {
-	counts := map[State]int{Joining: 0, Ready: 0, Leaving: 0, Dead: 0}
+	counts := map[routing.State]int{routing.Joining: 0, routing.Ready: 0, routing.Leaving: 0, routing.Dead: 0}
 	for _, n := range s.routes.Nodes() {
 		counts[n.State]++
 	}

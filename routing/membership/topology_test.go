@@ -1,4 +1,4 @@
-package routing
+package membership
 
 import (
 	"context"
@@ -13,12 +13,14 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 	"go.uber.org/zap/zaptest/observer"
+
+	"likewise/routing"
 )
 
 // maxPollInterval is pollInterval plus the largest jitter.
 const maxPollInterval = 2500 * time.Millisecond
 
-func uses(t Topology) func(*snapshot) bool {
+func uses(t routing.Topology) func(*snapshot) bool {
 	return func(s *snapshot) bool { return s.routes.Topology().Hash() == t.Hash() }
 }
 
@@ -27,7 +29,7 @@ func TestTopologyFollowsTheDatabase(t *testing.T) {
 	runCluster(t, func(t *testing.T, c *testCluster) {
 		nodes := c.startAll("a-1", "b-1")
 		// The database gets a higher epoch. Restores then bring a lower epoch, and the same epoch with other regions.
-		for i, stored := range []Topology{newTopology(t, 3), newTopology(t, 2), newTopology(t, 2, "a", "b")} {
+		for i, stored := range []routing.Topology{newTopology(t, 3), newTopology(t, 2), newTopology(t, 2, "a", "b")} {
 			c.db.set(stored)
 			awaitAll(nodes, maxPollInterval+time.Millisecond, uses(stored))
 			advance(10 * time.Second)
@@ -95,11 +97,11 @@ func TestTopologyReachesANodeThatMissedTheChange(t *testing.T) {
 }
 
 // runSingle runs a Single until the test ends. Call it in a synctest bubble.
-func runSingle(t *testing.T, read func(context.Context) (Topology, error)) (*Single, *observer.ObservedLogs) {
+func runSingle(t *testing.T, read func(context.Context) (routing.Topology, error)) (*Single, *observer.ObservedLogs) {
 	t.Helper()
 	core, logs := observer.New(zapcore.InfoLevel)
 	s, err := NewSingle(SingleConfig{
-		Self: Node{Name: "only", Region: "a"}, Topology: read, Initial: newTopology(t, 1),
+		Self: routing.Node{Name: "only", Region: "a"}, Topology: read, Initial: newTopology(t, 1),
 		Log: zap.New(core), Registerer: prometheus.NewRegistry(),
 	})
 	require.NoError(t, err)
@@ -152,18 +154,18 @@ func TestSingleLogsEachOutageOnce(t *testing.T) {
 func TestTopologyReadTimesOut(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		hang := func(ctx context.Context) (Topology, error) {
+		hang := func(ctx context.Context) (routing.Topology, error) {
 			<-ctx.Done()
-			return Topology{}, context.Cause(ctx)
+			return routing.Topology{}, context.Cause(ctx)
 		}
 		reader := &topologyReader{read: hang, log: zap.NewNop(), failures: newReadFailures(nil)}
 		ctx, cancel := context.WithTimeout(t.Context(), readTimeout+time.Second)
 		defer cancel()
 		start := time.Now()
-		reader.poll(ctx, Topology{}, nil)
+		reader.poll(ctx, routing.Topology{}, nil)
 		require.Equal(t, readTimeout, time.Since(start))
 
-		reader.poll(ctx, Topology{}, nil)
+		reader.poll(ctx, routing.Topology{}, nil)
 		require.InDelta(t, 1, testutil.ToFloat64(reader.failures), 0, "a read that ends because the node stops is not a failure")
 	})
 }

@@ -1,4 +1,4 @@
-package routing
+package membership
 
 import (
 	"context"
@@ -9,6 +9,8 @@ import (
 
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
+
+	"likewise/routing"
 )
 
 // Gossip keeps a node's map current by gossiping with the other nodes.
@@ -36,7 +38,7 @@ func NewGossip(cfg GossipConfig) (*Gossip, error) {
 	cfg = cfg.withDefaults()
 	g := &Gossip{cfg: cfg, log: cfg.Log, metrics: newMetrics(cfg.Registerer), bound: make(chan struct{})}
 	first := &snapshot{state: newState(cfg.Self, cfg.Initial), replaced: make(chan struct{})}
-	first.routes = NewMap(first.topology, first.nodes())
+	first.routes = routing.NewMap(first.topology, first.nodes())
 	g.metrics.observe(first)
 	g.latest.Store(first)
 	return g, nil
@@ -72,7 +74,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 // stop announces the state Leaving, leaves memberlist and closes the sockets.
 // A failed broadcast is not an error, because the other nodes' failure detectors notice the exit.
 func (g *Gossip) stop(c *cluster) error {
-	g.SetState(Leaving)
+	g.SetState(routing.Leaving)
 	if s := g.latest.Load(); s.entryChanged() {
 		g.sendEntry(c, s.self.entry)
 	}
@@ -92,12 +94,12 @@ func (g *Gossip) stop(c *cluster) error {
 }
 
 // Map returns the current map. It never blocks.
-func (g *Gossip) Map() *Map { return g.latest.Load().routes }
+func (g *Gossip) Map() *routing.Map { return g.latest.Load().routes }
 
 // Refresh returns a map with at least the given topology epoch, which a peer has reported.
 // If the current map is older, Refresh waits for a read of the topology, or until ctx ends.
 // Concurrent callers share one read.
-func (g *Gossip) Refresh(ctx context.Context, epoch int64) (*Map, error) {
+func (g *Gossip) Refresh(ctx context.Context, epoch int64) (*routing.Map, error) {
 	if epoch > g.latest.Load().highestEpoch {
 		g.update(func(s *state) { s.highestEpoch = max(s.highestEpoch, epoch) })
 	}
@@ -120,8 +122,8 @@ func (g *Gossip) Addr(ctx context.Context) (string, error) {
 
 // SetState sets this node's state to Joining, Ready or Leaving, and panics for any other state.
 // This node's map has the new state when SetState returns. The broadcast happens in the background.
-func (g *Gossip) SetState(to State) {
-	if to > Leaving {
+func (g *Gossip) SetState(to routing.State) {
+	if to > routing.Leaving {
 		panic("membership: a node cannot set its state to " + to.String()) //nolint:forbidigo // callers pass one of three constants
 	}
 	g.update(func(s *state) { s.self.State = to })
@@ -133,9 +135,9 @@ func (g *Gossip) SetState(to State) {
 //
 // To drain a node, call Leave, stop accepting calls, finish the calls in flight, and then stop Run.
 func (g *Gossip) Leave(ctx context.Context) error {
-	g.SetState(Leaving)
+	g.SetState(routing.Leaving)
 	s, err := g.await(ctx, func(s *snapshot) bool {
-		return !s.announced || s.sent.State == Leaving || len(s.liveOthers()) == 0
+		return !s.announced || s.sent.State == routing.Leaving || len(s.liveOthers()) == 0
 	})
 	if err == nil {
 		err = s.sendErr

@@ -1,4 +1,4 @@
-package routing
+package membership
 
 import (
 	"encoding/json"
@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"likewise/routing"
 )
 
 // identity names one process: a node from its start to its exit. The failure detector watches
@@ -30,9 +32,9 @@ func parseIdentity(memberName string) (identity, bool) {
 // entry is the data that a node publishes about itself, as JSON in its memberlist metadata.
 // Nodes ignore unknown fields, so a release may add a field. The JSON must fit in maxMetadataSize.
 type entry struct {
-	Region   Region `json:"region"`
-	PeerAddr string `json:"peer_addr"`
-	State    State  `json:"state"`
+	Region   routing.Region `json:"region"`
+	PeerAddr string         `json:"peer_addr"`
+	State    routing.State  `json:"state"`
 	// TopologyEpoch and TopologyHash identify the topology that the node uses.
 	TopologyEpoch int64  `json:"epoch"`
 	TopologyHash  uint64 `json:"hash"`
@@ -58,10 +60,10 @@ func (m member) alive() bool    { return m.deadSince.IsZero() }
 func (m member) hasEntry() bool { return m.entry != entry{} }
 
 // node returns the member as the map lists it.
-func (m member) node() Node {
-	n := Node{Name: m.name, Incarnation: m.incarnation, Region: m.Region, PeerAddr: m.PeerAddr, State: m.State}
+func (m member) node() routing.Node {
+	n := routing.Node{Name: m.name, Incarnation: m.incarnation, Region: m.Region, PeerAddr: m.PeerAddr, State: m.State}
 	if !m.alive() {
-		n.State = Dead
+		n.State = routing.Dead
 	}
 	return n
 }

@@ -1,10 +1,12 @@
-package routing
+package membership
 
 import (
 	"cmp"
 	"maps"
 	"slices"
 	"time"
+
+	"likewise/routing"
 )
 
 // forgetAfter is how long a dead node stays in the map. It is long enough for an operator to see
@@ -22,11 +24,11 @@ type state struct {
 	// duplicate is the last process that used this node's name and incarnation at another address.
 	duplicate *member
 
-	topology     Topology
+	topology     routing.Topology
 	highestEpoch int64 // the highest topology epoch that a node has reported; see expireEpoch
 }
 
-func newState(self Node, topology Topology) state {
+func newState(self routing.Node, topology routing.Topology) state {
 	s := state{
 		self: member{
 			identity: identity{self.Name, self.Incarnation},
@@ -78,8 +80,8 @@ func (s *state) owners() []member {
 }
 
 // nodes returns the nodes of the map, sorted by name.
-func (s *state) nodes() []Node {
-	var nodes []Node
+func (s *state) nodes() []routing.Node {
+	var nodes []routing.Node
 	for _, m := range s.owners() {
 		nodes = append(nodes, m.node())
 	}
@@ -87,7 +89,7 @@ func (s *state) nodes() []Node {
 }
 
 // setTopology makes this node use t. After a restore of the database, t may have a lower epoch.
-func (s *state) setTopology(t Topology) {
+func (s *state) setTopology(t routing.Topology) {
 	s.topology = t
 	s.self.TopologyEpoch, s.self.TopologyHash = t.Epoch, t.Hash()
 	s.highestEpoch = max(s.highestEpoch, t.Epoch)

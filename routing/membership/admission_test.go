@@ -1,4 +1,4 @@
-package routing
+package membership
 
 import (
 	"net/netip"
@@ -7,6 +7,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
+
+	"likewise/routing"
 )
 
 func otherDatabase(t *testing.T) *database {
@@ -31,7 +33,7 @@ func TestAdmissionRejectsADuplicateName(t *testing.T) {
 				lowAddr := c.newAddr() // a low address must not help against an admitted node
 				nodes := c.startAll("a-1", "b-1", "c-1")
 				original := nodes[1]
-				defer holdsAlways(nodes, lists(original, Ready))()
+				defer holdsAlways(nodes, lists(original, routing.Ready))()
 
 				duplicate := c.start(nodeSpec{name: "b-1", incarnation: tt.incarnation, addr: lowAddr, seeds: []string{nodes[tt.seed].addr}})
 				require.Equal(t, &NameTakenError{Name: "b-1", GossipAddr: original.addr, PeerAddr: "peer-" + original.addr}, duplicate.awaitExit())
@@ -94,7 +96,7 @@ func TestAdmissionIgnoresAnotherProcessAtTheOldAddress(t *testing.T) {
 		nodes[1].kill()
 		c.start(nodeSpec{name: "c-1", addr: nodes[1].addr})
 		restarted := c.start(nodeSpec{name: "b-1", incarnation: 2, seeds: []string{nodes[0].addr}})
-		awaitAll(nodes[:1], 3*time.Second, lists(restarted, Ready))
+		awaitAll(nodes[:1], 3*time.Second, lists(restarted, routing.Ready))
 		awaitAll([]*testNode{restarted}, eventually, isAdmitted)
 	})
 }
@@ -112,18 +114,18 @@ func TestAdmittedDuplicatesKeepRunning(t *testing.T) {
 	t.Run("the higher incarnation owns the name until it leaves", func(t *testing.T) {
 		runCluster(t, func(t *testing.T, c *testCluster) {
 			nodes, duplicate := meet(c, 2)
-			awaitAll(nodes, eventually, lists(duplicate, Ready))
+			awaitAll(nodes, eventually, lists(duplicate, routing.Ready))
 			require.InDelta(t, 1, testutil.ToFloat64(nodes[0].metrics.nameConflicts), 0)
 			require.Equal(t, 1, nodes[1].logCount("another process uses this node's name"))
 
 			require.NoError(t, duplicate.stop())
-			awaitAll(nodes, eventually, lists(nodes[1], Ready))
+			awaitAll(nodes, eventually, lists(nodes[1], routing.Ready))
 		})
 	})
 	t.Run("a duplicate with the same incarnation leaves without removing the original", func(t *testing.T) {
 		runCluster(t, func(t *testing.T, c *testCluster) {
 			nodes, duplicate := meet(c, 1)
-			defer holdsAlways(nodes, lists(nodes[1], Ready))()
+			defer holdsAlways(nodes, lists(nodes[1], routing.Ready))()
 			awaitAll([]*testNode{duplicate}, eventually, func(s *snapshot) bool { return s.duplicate != nil })
 			require.NoError(t, duplicate.Leave(t.Context()))
 			require.NoError(t, duplicate.stop())
@@ -144,7 +146,7 @@ func TestAdmissionRejectsAnotherDatabase(t *testing.T) {
 				first := c.start(nodeSpec{name: "a-1", incarnation: 31})
 				advance(admissionPeriod + time.Second)
 				defer holdsAlways([]*testNode{first}, func(s *snapshot) bool {
-					return len(s.routes.Nodes()) == 1 && lists(first, Ready)(s)
+					return len(s.routes.Nodes()) == 1 && lists(first, routing.Ready)(s)
 				})()
 
 				spec.seeds = []string{first.addr}

@@ -1,4 +1,4 @@
-package routing
+package membership
 
 import (
 	"cmp"
@@ -14,6 +14,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
+
+	"likewise/routing"
 )
 
 const defaultRejoinEvery = 5 * time.Second
@@ -21,7 +23,7 @@ const defaultRejoinEvery = 5 * time.Second
 // GossipConfig configures a [Gossip].
 type GossipConfig struct {
 	// Self is this node, with its initial state. Name, Region and Incarnation are required.
-	Self Node
+	Self routing.Node
 
 	// BindAddr is the IP:port for gossip over TCP and UDP. An empty IP binds all interfaces.
 	// Port 0 picks a free port, which [Gossip.Addr] returns. Required.
@@ -40,10 +42,10 @@ type GossipConfig struct {
 
 	// Topology reads the topology from the database. The node calls it about every 2 s, and when another
 	// node reports a higher epoch. The node adopts every result, so the read must be strongly consistent. Required.
-	Topology func(context.Context) (Topology, error)
+	Topology func(context.Context) (routing.Topology, error)
 
 	// Initial is the topology that the node starts with. Required.
-	Initial Topology
+	Initial routing.Topology
 
 	// RejoinEvery is the time between two attempts to join a missing seed.
 	// It determines how soon nodes reconnect after a partition. Default: 5 s.
@@ -92,7 +94,7 @@ func (c GossipConfig) Validate() error {
 	return errors.Join(append(errs, validateTopologySource(c.Topology, c.Initial))...)
 }
 
-func validateTopologySource(read func(context.Context) (Topology, error), initial Topology) error {
+func validateTopologySource(read func(context.Context) (routing.Topology, error), initial routing.Topology) error {
 	var errs []error
 	if read == nil {
 		errs = append(errs, errors.New("Topology: is required"))

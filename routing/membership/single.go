@@ -1,4 +1,4 @@
-package routing
+package membership
 
 import (
 	"cmp"
@@ -8,18 +8,20 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
+
+	"likewise/routing"
 )
 
 // SingleConfig configures a [Single].
 type SingleConfig struct {
 	// Self is this node. It needs a Name and a Region.
-	Self Node
+	Self routing.Node
 
 	// Topology reads the topology from the database. The node calls it about every 2 s. Required.
-	Topology func(context.Context) (Topology, error)
+	Topology func(context.Context) (routing.Topology, error)
 
 	// Initial is the topology that the node starts with. Required.
-	Initial Topology
+	Initial routing.Topology
 
 	// Log receives changes of the topology and failed reads. Default: no logging.
 	Log *zap.Logger
@@ -31,9 +33,9 @@ type SingleConfig struct {
 // Single keeps the map of a node that runs without gossip. That node is the home node of every
 // slot, in any topology. All methods are safe for concurrent use.
 type Single struct {
-	self   Node
+	self   routing.Node
 	reader topologyReader
-	latest atomic.Pointer[Map]
+	latest atomic.Pointer[routing.Map]
 }
 
 // NewSingle validates cfg and returns a Single with the initial topology. It starts nothing.
@@ -45,12 +47,12 @@ func NewSingle(cfg SingleConfig) (*Single, error) {
 		self:   cfg.Self,
 		reader: topologyReader{read: cfg.Topology, log: cmp.Or(cfg.Log, zap.NewNop()), failures: newReadFailures(cfg.Registerer)},
 	}
-	s.latest.Store(SingleNode(cfg.Initial, cfg.Self))
+	s.latest.Store(routing.SingleNode(cfg.Initial, cfg.Self))
 	return s, nil
 }
 
 // Map returns the current map. It never blocks.
-func (s *Single) Map() *Map { return s.latest.Load() }
+func (s *Single) Map() *routing.Map { return s.latest.Load() }
 
 // Run polls the topology until ctx ends, and then returns nil. Call it once.
 func (s *Single) Run(ctx context.Context) error {
@@ -60,9 +62,9 @@ func (s *Single) Run(ctx context.Context) error {
 	return nil
 }
 
-func (s *Single) adopt(t Topology) error {
+func (s *Single) adopt(t routing.Topology) error {
 	if t.Hash() != s.Map().Topology().Hash() {
-		s.latest.Store(SingleNode(t, s.self))
+		s.latest.Store(routing.SingleNode(t, s.self))
 	}
 	return nil
 }
