@@ -6,31 +6,28 @@ import (
 	"sync/atomic"
 )
 
-// Map is what one node believes about the others at one moment: the topology,
-// and who is ready in which region. It is an immutable snapshot, safe for
-// concurrent use; it does no I/O and knows no clock. Take it once per request,
-// so that all of the request sees one map.
+// Map is one node's view of the cluster at one moment: the topology and the nodes. It is immutable
+// and safe for concurrent use. Get the map once per request, so that the whole request uses one view.
 //
-// The slices that it returns are shared. Callers must not modify them.
+// Callers must not modify the slices that its methods return.
 type Map struct {
-	topology Topology
-	nodes    []Node // sorted by name
-	ready    map[Region][]Node
-	ranked   []Region // regions that are home to a slot
-	others   []Region // regions of ready nodes that are home to none
+	topology     Topology
+	nodes        []Node // sorted by name
+	ready        map[Region][]Node
+	withSlots    []Region // regions that are the home of a slot
+	withoutSlots []Region // regions that have a ready node but no slot
 
-	routes    [Slots]atomic.Pointer[[]Node]  // filled on first use, then fixed
+	routes    [Slots]atomic.Pointer[[]Node]  // cache of Route; filled on first use
 	homeSlots atomic.Pointer[map[string]int] // the number of slots by home node; filled on first use
 }
 
-// NewMap returns the map of nodes under t. Names must be unique. It keeps no
-// reference to nodes.
+// NewMap returns the map of a topology and a list of nodes. Node names must be unique. NewMap copies the list.
 func NewMap(t Topology, nodes []Node) *Map {
 	m := &Map{
-		topology: t,
-		nodes:    slices.SortedFunc(slices.Values(nodes), func(a, b Node) int { return cmp.Compare(a.Name, b.Name) }),
-		ready:    make(map[Region][]Node),
-		ranked:   t.Regions(),
+		topology:  t,
+		nodes:     slices.SortedFunc(slices.Values(nodes), func(a, b Node) int { return cmp.Compare(a.Name, b.Name) }),
+		ready:     make(map[Region][]Node),
+		withSlots: t.Regions(),
 	}
 	for _, n := range m.nodes {
 		if n.State == Ready {
@@ -38,33 +35,32 @@ func NewMap(t Topology, nodes []Node) *Map {
 		}
 	}
 	for r := range m.ready {
-		if !slices.Contains(m.ranked, r) {
-			m.others = append(m.others, r)
+		if !slices.Contains(m.withSlots, r) {
+			m.withoutSlots = append(m.withoutSlots, r)
 		}
 	}
-	slices.Sort(m.others)
+	slices.Sort(m.withoutSlots)
 	return m
 }
 
-// SingleNode returns the map of a node that runs alone: whatever its state, it
-// is the home node of every slot.
+// SingleNode returns the map of a node that runs without other nodes.
+// The node is the home node of every slot, regardless of self.State.
 func SingleNode(t Topology, self Node) *Map {
 	self.State = Ready
 	return NewMap(t, []Node{self})
 }
 
-// Topology returns the topology that the map goes by.
+// Topology returns the map's topology.
 func (m *Map) Topology() Topology { return m.topology }
 
-// Nodes returns every node that the map knows, whatever its state, by name.
+// Nodes returns the nodes in all states, sorted by name.
 func (m *Map) Nodes() []Node { return m.nodes }
 
 // Alive reports whether any node of the region is ready.
 func (m *Map) Alive(r Region) bool { return len(m.ready[r]) > 0 }
 
-// Serving returns the region that should write the slot: its home while any
-// node there is ready, otherwise the next living region in the slot's rendezvous
-// order. With no node ready anywhere it is the home region.
+// Serving returns the region that should write the slot. That is the home region if it has a ready node.
+// Otherwise it is the region of the first node in [Map.Route]. If no node is ready, it is the home region.
 func (m *Map) Serving(s Slot) Region {
 	if route := m.Route(s); len(route) > 0 {
 		return route[0].Region
@@ -72,9 +68,8 @@ func (m *Map) Serving(s Slot) Region {
 	return m.topology.Home(s)
 }
 
-// HomeNode returns the node that should batch the slot's writes at present. It
-// is a hint, not a lease: any node can commit any slot. It reports false if no
-// node is ready.
+// HomeNode returns the node that should batch the slot's writes, or false if no node is ready.
+// The result is a hint, not a lease: any node can commit any slot.
 func (m *Map) HomeNode(s Slot) (Node, bool) {
 	route := m.Route(s)
 	if len(route) == 0 {
@@ -83,7 +78,7 @@ func (m *Map) HomeNode(s Slot) (Node, bool) {
 	return route[0], true
 }
 
-// HomeShare returns the fraction of all slots whose home is the named node.
+// HomeShare returns the fraction of all slots, from 0 to 1, whose home node has the given name.
 func (m *Map) HomeShare(name string) float64 {
 	if m.homeSlots.Load() == nil {
 		counts := map[string]int{}
@@ -97,11 +92,11 @@ func (m *Map) HomeShare(name string) float64 {
 	return float64((*m.homeSlots.Load())[name]) / Slots
 }
 
-// Route returns the ready nodes in the order in which to try them for the slot:
-// those of the home region, then those of the other regions in the slot's
-// rendezvous order, and last those of regions that are home to no slot. Within a
-// region the order is the slot's rendezvous order of nodes. The first is the
-// home node.
+// Route returns all ready nodes, in the order in which a caller should try them for the slot.
+// The first node is the home node.
+//
+// The home region's nodes come first, then the topology's other regions, then regions without slots.
+// Rendezvous hashing orders the regions, and the nodes within each region.
 func (m *Map) Route(s Slot) []Node {
 	if route := m.routes[s].Load(); route != nil {
 		return *route
@@ -114,7 +109,7 @@ func (m *Map) Route(s Slot) []Node {
 func (m *Map) route(s Slot) []Node {
 	home := m.topology.Home(s)
 	route := nodesByWeight(m.ready[home], s)
-	for _, tier := range [][]Region{m.ranked, m.others} {
+	for _, tier := range [][]Region{m.withSlots, m.withoutSlots} {
 		for _, r := range regionsByWeight(tier, s) {
 			if r != home {
 				route = append(route, nodesByWeight(m.ready[r], s)...)

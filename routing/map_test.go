@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// sixNodes are two ready nodes in each of the regions a, b and c.
+// sixNodes returns two ready nodes in each of the regions a, b and c.
 func sixNodes() []Node {
 	var nodes []Node
 	for _, name := range []string{"a-1", "a-2", "b-1", "b-2", "c-1", "c-2"} {
@@ -28,7 +28,7 @@ func setState(nodes []Node, region Region, s State) []Node {
 }
 
 // R40, R43
-func TestASlotIsServedAtHomeWhileTheHomeLives(t *testing.T) {
+func TestMapServesASlotInItsHomeRegion(t *testing.T) {
 	t.Parallel()
 	m := NewMap(threeRegions(t, 1), sixNodes())
 	for s := range Slots {
@@ -40,12 +40,12 @@ func TestASlotIsServedAtHomeWhileTheHomeLives(t *testing.T) {
 	}
 }
 
-func TestADeadRegionsSlotsGoToTheNextInTheirOrder(t *testing.T) {
+func TestMapFailsOverToTheNextRegion(t *testing.T) {
 	t.Parallel()
 	for _, state := range []State{Joining, Leaving, Dead} {
 		m := NewMap(threeRegions(t, 1), setState(sixNodes(), "b", state))
 		require.False(t, m.Alive("b"))
-		heirs := map[Region]int{}
+		takenOver := map[Region]int{}
 		for s := range Slots {
 			serving := m.Serving(Slot(s))
 			if home := m.Topology().Home(Slot(s)); home != "b" {
@@ -54,17 +54,17 @@ func TestADeadRegionsSlotsGoToTheNextInTheirOrder(t *testing.T) {
 			}
 			order := slices.DeleteFunc(regionsByWeight([]Region{"a", "b", "c"}, Slot(s)), func(r Region) bool { return r == "b" })
 			require.Equal(t, order[0], serving)
-			heirs[serving]++
+			takenOver[serving]++
 		}
-		require.Len(t, heirs, 2, "both others take some of them")
+		require.Len(t, takenOver, 2, "both other regions take over some slots")
 	}
 }
 
-func TestRouteNamesEveryReadyNodeOnceRegionByRegion(t *testing.T) {
+func TestRouteListsEachReadyNodeOnceByRegion(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		nodes := sixNodes()
-		nodes = append(nodes, Node{Name: "x-1", Region: "x"}) // home to no slot
+		nodes = append(nodes, Node{Name: "x-1", Region: "x"}) // region x has no slots
 		for i := range nodes {
 			nodes[i].State = rapid.SampledFrom([]State{Joining, Ready, Leaving, Dead}).Draw(t, nodes[i].Name)
 		}
@@ -81,7 +81,7 @@ func TestRouteNamesEveryReadyNodeOnceRegionByRegion(t *testing.T) {
 			regions = append(regions, n.Region)
 		}
 		regions = slices.Compact(regions)
-		require.Len(t, regions, len(m.ready), "the nodes of a region stand together")
+		require.Len(t, regions, len(m.ready), "the nodes of a region are adjacent")
 		if len(regions) > 0 {
 			require.Equal(t, regions[0], m.Serving(s))
 			require.Equal(t, m.Alive(topology.Home(s)), regions[0] == topology.Home(s))
@@ -93,7 +93,7 @@ func TestRouteNamesEveryReadyNodeOnceRegionByRegion(t *testing.T) {
 	})
 }
 
-func TestAnEmptyMapHasNoHomeNode(t *testing.T) {
+func TestMapWithoutNodesHasNoHomeNode(t *testing.T) {
 	t.Parallel()
 	m := NewMap(threeRegions(t, 1), nil)
 	_, ok := m.HomeNode(3)
@@ -101,7 +101,7 @@ func TestAnEmptyMapHasNoHomeNode(t *testing.T) {
 	require.Empty(t, m.Route(3))
 }
 
-func TestASingleNodeIsTheHomeNodeOfEverySlot(t *testing.T) {
+func TestSingleNodeIsTheHomeNodeOfEverySlot(t *testing.T) {
 	t.Parallel()
 	m := SingleNode(threeRegions(t, 1), Node{Name: "only", Region: "b"})
 	for s := range Slots {
@@ -112,7 +112,7 @@ func TestASingleNodeIsTheHomeNodeOfEverySlot(t *testing.T) {
 	}
 }
 
-func TestAMapKeepsNoReferenceAndSortsNodes(t *testing.T) {
+func TestNewMapCopiesAndSortsNodes(t *testing.T) {
 	t.Parallel()
 	nodes := sixNodes()
 	slices.Reverse(nodes)

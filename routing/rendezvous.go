@@ -5,14 +5,12 @@ import (
 	"slices"
 )
 
-// weight is the rendezvous (highest random weight) score of a name for a slot.
-// Every node computes the same scores, so that all of them name the same home
-// node with nothing stored or agreed; and when a name comes or goes, only the
-// slots that it wins move.
+// weight returns the rendezvous (highest random weight) score of a name for a slot. All nodes compute
+// the same scores, so they choose the same home node without coordination.
 //
-// It is FNV-1a (64 bit) of the name, then the slot added in and the finalizer
-// of SplitMix64, which makes scores of neighbouring slots independent. It must
-// never change: nodes of two versions share slots during an upgrade.
+// The score is the 64-bit FNV-1a hash of the name, mixed with the slot by SplitMix64. The mixing makes
+// the scores of adjacent slots independent. The function must never change, because nodes of two
+// releases route together during an upgrade.
 func weight(name string, s Slot) uint64 {
 	h := uint64(14695981039346656037)
 	for i := range len(name) {
@@ -24,8 +22,7 @@ func weight(name string, s Slot) uint64 {
 	return h ^ h>>31
 }
 
-// byWeight returns items with the heaviest name for s first. Equal weights are
-// in order of name. It does not change items.
+// byWeight returns a copy of items, sorted by descending weight for the slot and then by name.
 func byWeight[T any](items []T, s Slot, name func(T) string) []T {
 	return slices.SortedFunc(slices.Values(items), func(a, b T) int {
 		x, y := name(a), name(b)
@@ -33,12 +30,10 @@ func byWeight[T any](items []T, s Slot, name func(T) string) []T {
 	})
 }
 
-// regionsByWeight is the slot's rendezvous order of regions.
 func regionsByWeight(regions []Region, s Slot) []Region {
 	return byWeight(regions, s, func(r Region) string { return string(r) })
 }
 
-// nodesByWeight is the slot's rendezvous order of nodes.
 func nodesByWeight(nodes []Node, s Slot) []Node {
 	return byWeight(nodes, s, func(n Node) string { return n.Name })
 }

@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Nodes of two versions must agree on home nodes during an upgrade.
+// Nodes of two releases must agree on home nodes during an upgrade.
 func TestWeightGoldenVectors(t *testing.T) {
 	t.Parallel()
 	for _, v := range []struct {
@@ -39,23 +39,23 @@ func TestRendezvousIgnoresTheOrderOfItsInput(t *testing.T) {
 	})
 }
 
-func TestANodeThatGoesMovesOnlyItsOwnSlots(t *testing.T) {
+func TestRendezvousMovesOnlyTheSlotsOfARemovedNode(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		nodes := drawNodes(t)
-		gone := rapid.SampledFrom(nodes).Draw(t, "gone")
-		isGone := func(n Node) bool { return n == gone }
-		rest := slices.DeleteFunc(slices.Clone(nodes), isGone)
+		removed := rapid.SampledFrom(nodes).Draw(t, "removed")
+		isRemoved := func(n Node) bool { return n == removed }
+		rest := slices.DeleteFunc(slices.Clone(nodes), isRemoved)
 		for s := range Slots {
-			before := slices.DeleteFunc(nodesByWeight(nodes, Slot(s)), isGone)
+			before := slices.DeleteFunc(nodesByWeight(nodes, Slot(s)), isRemoved)
 			if !slices.Equal(before, nodesByWeight(rest, Slot(s))) {
-				t.Fatalf("slot %d: the others do not keep their order", s)
+				t.Fatalf("slot %d: the order of the remaining nodes changed", s)
 			}
 		}
 	})
 }
 
-func TestSlotsSpreadOverNodes(t *testing.T) {
+func TestRendezvousSpreadsSlotsEvenly(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{2, 3, 6, 12} {
 		nodes := make([]Node, n)
@@ -66,7 +66,7 @@ func TestSlotsSpreadOverNodes(t *testing.T) {
 		for s := range Slots {
 			wins[nodesByWeight(nodes, Slot(s))[0].Name]++
 		}
-		// The wins of one node are binomial: three deviations either way.
+		// The number of slots of one node is binomially distributed. Allow three standard deviations.
 		p := 1 / float64(n)
 		for _, node := range nodes {
 			require.InDelta(t, Slots*p, wins[node.Name], 3*math.Sqrt(Slots*p*(1-p)), "%s of %d nodes", node.Name, n)

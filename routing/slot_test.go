@@ -9,8 +9,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Reactions are stored under these slots: a change here needs a migration of
-// every row there is. To recompute one:
+// The database stores reactions by slot, so a change of these values would need a migration
+// of every row. To recompute a value:
 //
 //	printf '%s\0%s' cat alice | sha256sum | cut -c1-2                    (hexadecimal)
 //	SELECT get_byte(sha256('cat'::bytea || '\x00'::bytea || 'alice'::bytea), 0)
@@ -44,10 +44,10 @@ func TestSlotOfKeepsIDsApart(t *testing.T) {
 			differ++
 		}
 	}
-	require.Greater(t, differ, 56, "the border between video and user must count")
+	require.Greater(t, differ, 56, "the slot must depend on where the video id ends")
 }
 
-// R34: neither a hot video nor a busy user is a hot slot.
+// R34: neither a popular video nor a busy user overloads one slot.
 func TestSlotsAreBalanced(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -56,7 +56,7 @@ func TestSlotsAreBalanced(t *testing.T) {
 			func(i int) (string, string) { return name, fmt.Sprintf("user-%d", i) },
 			func(i int) (string, string) { return fmt.Sprintf("video-%d", i), name },
 			func(i int) (string, string) { return fmt.Sprintf("%s-%d", name, i/7), fmt.Sprintf("%d-%s", i, name) },
-		}).Draw(t, "one of video, user and both vary")
+		}).Draw(t, "the video, the user or both vary")
 
 		const perSlot = 16
 		var hits [Slots]float64

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The migration of the database computes the same ranges: change both or none.
+// The database migration computes the same ranges. Change both together.
 func TestContiguousGoldenRanges(t *testing.T) {
 	t.Parallel()
 	topology := threeRegions(t, 1)
@@ -42,7 +42,7 @@ func TestContiguousRangesAreNearEqualAndInOrder(t *testing.T) {
 	})
 }
 
-func TestNewTopologyRefusesWithTheSlotsNamed(t *testing.T) {
+func TestNewTopologyNamesInvalidSlots(t *testing.T) {
 	t.Parallel()
 	homes := Contiguous([]Region{"eu", "us"})
 	homes[7], homes[8], homes[200] = "", "", "not a region"
@@ -56,7 +56,7 @@ func TestNewTopologyRefusesWithTheSlotsNamed(t *testing.T) {
 	require.ErrorContains(t, err, `slots 0 to 255: region ""`)
 }
 
-func TestTopologyKeepsNoReference(t *testing.T) {
+func TestNewTopologyCopiesTheRegions(t *testing.T) {
 	t.Parallel()
 	homes := Contiguous([]Region{"us", "eu"})
 	topology, err := NewTopology(3, homes)
