@@ -1,0 +1,28 @@
+//go:build unguarded
+
+package regions
+
+import (
+	"testing"
+
+	"likewise/regions/internal/guard"
+	"likewise/regions/internal/testkit"
+)
+
+func TestNegativeSimulation(t *testing.T) {
+	const maxSeeds = 200
+	peers := peersConfig(t, testkit.NewCA(t))
+	for name, enabled := range map[string]*bool{"repeat-key": &guard.RepeatKey, "doubt": &guard.Doubt, "rev": &guard.Rev} {
+		t.Run(name, func(t *testing.T) {
+			*enabled = false
+			defer func() { *enabled = true }()
+			for seed := uint64(1); seed <= maxSeeds; seed++ {
+				if violations := simulate(t, seed, peers); len(violations) > 0 {
+					t.Logf("seed %d: %v", seed, violations[0])
+					return
+				}
+			}
+			t.Errorf("the checkers found no violation in %d seeds", maxSeeds)
+		})
+	}
+}
