@@ -9,19 +9,24 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
 //go:embed likewise.js
 var script string
 
-// Script serves likewise.js to pages of every origin. The URL has no version, so caches keep the script for only five minutes.
-func Script() http.Handler {
-	etag := fmt.Sprintf(`W/"%.8x"`, sha256.Sum256([]byte(script)))
+var compressedScript = sync.OnceValue(func() string {
 	var compressed strings.Builder
 	zipper := gzip.NewWriter(&compressed)
 	_, _ = zipper.Write([]byte(script)) // a Builder cannot fail
 	_ = zipper.Close()
+	return compressed.String()
+})
+
+// Script serves likewise.js to pages of every origin. The URL has no version, so caches keep the script for only five minutes.
+func Script() http.Handler {
+	etag := fmt.Sprintf(`W/"%.8x"`, sha256.Sum256([]byte(script)))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		header := w.Header()
 		header.Set("Content-Type", "text/javascript; charset=utf-8")
@@ -33,7 +38,7 @@ func Script() http.Handler {
 		body := script
 		if slices.Contains(strings.Split(strings.ReplaceAll(r.Header.Get("Accept-Encoding"), " ", ""), ","), "gzip") {
 			header.Set("Content-Encoding", "gzip")
-			body = compressed.String()
+			body = compressedScript()
 		}
 		http.ServeContent(w, r, "", time.Time{}, strings.NewReader(body))
 	})
