@@ -1,10 +1,10 @@
-// Package openapi holds the description of REST in OpenAPI 3, as it is generated
-// from the .proto files.
+// Package openapi embeds the OpenAPI 3 document of the REST API. "make generate" writes the
+// document from the .proto files.
 package openapi
 
 import _ "embed"
 
-// YAML and JSON are the same document. Nobody changes them.
+// YAML and JSON hold the same document in two formats. Callers must not modify the slices.
 var (
 	//go:embed openapi.yaml
 	YAML []byte

@@ -2,16 +2,16 @@
 openapi: 3.0.3
 info:
     description: |-
-        Likes and dislikes as states, one per (video, user), and counts that say how
-        old they are.
+        Likewise stores one reaction for each pair of video and user. It returns counts
+        with the time up to which they are complete.
 
-        The user is the one whom the bearer token names, and is never in a body or a
-        query. Numbers of 64 bits are strings, as in protobuf's JSON. A request with a
-        field or parameter that is not in this document is refused. Errors are problem
-        details (RFC 9457), whose type says what happened.
+        The bearer token names the user; a body or query never does. 64-bit numbers are
+        JSON strings, as in protobuf's JSON mapping. A node rejects a request with an
+        unknown field or parameter. Errors are problem details (RFC 9457), and their
+        member "type" identifies the kind of error.
 
-        The same calls are at /likewise.v1.ReactionService/ and
-        /likewise.v1.AdminService/ for Connect, gRPC and gRPC-Web.
+        Connect, gRPC and gRPC-Web clients reach the same calls under
+        /likewise.v1.ReactionService/ and /likewise.v1.AdminService/.
     title: Likewise
     version: v1
 servers:
@@ -19,14 +19,14 @@ servers:
 security:
     - token: []
 tags:
-    - description: Takes reactions and answers counts.
+    - description: Stores reactions and returns counts.
       name: ReactionService
     - description: For operators. A node serves it only on its --ops-listen address.
       name: AdminService
 paths:
     /v1/me:
         delete:
-            description: EraseMe removes the caller's reactions, and then the caller's id, from the database. It returns when the request is stored. The nodes finish it in the background.
+            description: EraseMe removes the caller's reactions, and then the caller's user id, from the database. The call returns when the erasure request is stored. The nodes erase the data in the background. After an error, repeat the call.
             operationId: ReactionService_EraseMe
             parameters:
                 - $ref: '#/components/parameters/Timeout'
@@ -55,7 +55,7 @@ paths:
                 - ReactionService
     /v1/me/data:
         get:
-            description: ExportMyData returns the caller's id and current reactions, in pages of 1,000.
+            description: ExportMyData returns the caller's current likes and dislikes with the caller's user id, in pages of 1,000.
             operationId: ReactionService_ExportMyData
             parameters:
                 - description: The next_page_token of the previous page, or empty for the first page.
@@ -89,10 +89,10 @@ paths:
                 - ReactionService
     /v1/me/reactions:
         get:
-            description: ListMyReactions lists the caller's likes and dislikes, newest first. A reaction that does not change meanwhile appears on exactly one page.
+            description: ListMyReactions lists the caller's likes and dislikes, newest first. A reaction that does not change during the listing appears on exactly one page.
             operationId: ReactionService_ListMyReactions
             parameters:
-                - description: 0 means 100.
+                - description: 'The maximum number of reactions on the page: 1 to 100. The default, 0, means 100.'
                   in: query
                   name: pageSize
                   required: true
@@ -106,7 +106,7 @@ paths:
                   name: pageToken
                   schema:
                     type: string
-                - description: Also return each video's counts, as GetCounts does.
+                - description: If true, each reaction also has the counts of its video, as GetCounts returns them by default.
                   in: query
                   name: withCounts
                   schema:
@@ -137,10 +137,13 @@ paths:
                 - ReactionService
     /v1/reaction-counts:batchGet:
         get:
-            description: BatchGetCounts reads the counts of up to 100 videos, each as GetCounts does. HTTP caches can serve its GET form. Sort the ids, so that a page has one URL.
+            description: |-
+                BatchGetCounts returns the counts of up to 100 videos, with the guarantees of GetCounts. A single video can have an error although the call succeeds.
+
+                HTTP caches can store the response to a GET. Sort the ids, so that the same videos always have the same URL.
             operationId: ReactionService_BatchGetCountsByQuery
             parameters:
-                - description: 1 to 100 ids, each as in SetReactionRequest. One may occur more than once.
+                - description: 1 to 100 video ids, each in the format of SetReactionRequest.video_id. Duplicates are allowed.
                   in: query
                   name: videoIds
                   required: true
@@ -151,19 +154,19 @@ paths:
                     maxItems: 100
                     minItems: 1
                     type: array
-                - description: As in GetCountsRequest, for each.
+                - description: If set, each video's counts include every write that was acknowledged longer ago than this duration. See GetCountsRequest.max_staleness.
                   in: query
                   name: maxStaleness
                   schema:
                     pattern: ^(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                - description: As in GetCountsRequest, for each.
+                - description: If set, the counts include the write that returned this token. See GetCountsRequest.consistency_token.
                   in: query
                   name: consistencyToken
                   schema:
                     maxLength: 64
                     type: string
-                - description: As in GetCountsRequest, for each.
+                - description: If true, each outcome also has the caller's reaction. See GetCountsRequest.own_reaction.
                   in: query
                   name: ownReaction
                   schema:
@@ -199,7 +202,10 @@ paths:
             tags:
                 - ReactionService
         post:
-            description: BatchGetCounts reads the counts of up to 100 videos, each as GetCounts does. HTTP caches can serve its GET form. Sort the ids, so that a page has one URL.
+            description: |-
+                BatchGetCounts returns the counts of up to 100 videos, with the guarantees of GetCounts. A single video can have an error although the call succeeds.
+
+                HTTP caches can store the response to a GET. Sort the ids, so that the same videos always have the same URL.
             operationId: ReactionService_BatchGetCounts
             parameters:
                 - $ref: '#/components/parameters/Timeout'
@@ -241,7 +247,7 @@ paths:
                 - ReactionService
     /v1/reactions:batchGet:
         post:
-            description: BatchGetReactions reads the caller's own reactions to up to 100 videos, each as GetReaction does.
+            description: BatchGetReactions returns the caller's reactions to up to 100 videos, with the guarantee of GetReaction. A single video can have an error although the call succeeds.
             operationId: ReactionService_BatchGetReactions
             parameters:
                 - $ref: '#/components/parameters/Timeout'
@@ -278,10 +284,13 @@ paths:
                 - ReactionService
     /v1/users/{userId}:
         delete:
-            description: EraseUser is EraseMe for any user. A node serves this call only on its --ops-listen address.
+            description: |-
+                EraseUser erases the given user, as EraseMe erases the caller.
+
+                A node serves this call only on its --ops-listen address.
             operationId: AdminService_EraseUser
             parameters:
-                - description: 'The id as in the user''s token: 1 to 255 bytes.'
+                - description: 'The user''s id, as in the user''s token: 1 to 255 bytes of UTF-8.'
                   in: path
                   name: userId
                   required: true
@@ -313,23 +322,23 @@ paths:
                 - AdminService
     /v1/videos/{videoId}/reaction:
         delete:
-            description: DeleteReaction is SetReaction with NONE, for callers who think in HTTP.
+            description: DeleteReaction undoes the caller's reaction to a video. It is equivalent to SetReaction with NONE.
             operationId: ReactionService_DeleteReaction
             parameters:
-                - description: As in SetReactionRequest.
+                - description: 'The video''s id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |'
                   in: path
                   name: videoId
                   required: true
                   schema:
                     pattern: ^[A-Za-z0-9._~:@+=,|-]{1,128}$
                     type: string
-                - description: As in SetReactionRequest.
+                - description: An optional key that makes retries safe. See SetReactionRequest.idempotency_key.
                   in: query
                   name: idempotencyKey
                   schema:
                     pattern: ^[\x21-\x7e]{0,128}$
                     type: string
-                - description: As in SetReactionRequest.
+                - description: If set, the write succeeds only if the reaction has this version. See SetReactionRequest.expected_version.
                   in: query
                   name: expectedVersion
                   schema:
@@ -374,10 +383,10 @@ paths:
             tags:
                 - ReactionService
         get:
-            description: GetReaction reads the caller's own reaction to a video. It is never older than the caller's last acknowledged SetReaction, from any region.
+            description: GetReaction returns the caller's reaction to a video. The result includes every write that was acknowledged before the call, in any region. If the video is deleted, the call fails with NOT_FOUND.
             operationId: ReactionService_GetReaction
             parameters:
-                - description: As in SetReactionRequest.
+                - description: 'The video''s id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |'
                   in: path
                   name: videoId
                   required: true
@@ -418,12 +427,14 @@ paths:
                 - ReactionService
         put:
             description: |-
-                SetReaction brings the caller's reaction to a video to the given state. Repeating it changes nothing.
+                SetReaction sets the caller's reaction to a video. Setting the same reaction again changes nothing.
 
-                Over HTTP, If-Match: "7" says the same as expected_version 7, and If-None-Match: * the same as 0. The answer's ETag is the version.
+                It fails with FAILED_PRECONDITION if the video is disabled or deleted, or if expected_version does not match. It fails with ALREADY_EXISTS if the idempotency key was used for a different request. After UNAVAILABLE with the detail OutcomeUnknown, retry with the same idempotency key.
+
+                Over HTTP, If-Match: "7" is equivalent to expected_version 7, and If-None-Match: * to expected_version 0. The response's ETag is the version.
             operationId: ReactionService_SetReaction
             parameters:
-                - description: 'What is reacted to: 1 to 128 of A-Z a-z 0-9 - . _ ~ : @ + = , |'
+                - description: 'The video, post or other item that the user reacts to. A video needs no registration. The id has 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |'
                   in: path
                   name: videoId
                   required: true
@@ -480,29 +491,35 @@ paths:
                 - ReactionService
     /v1/videos/{videoId}/reaction-counts:
         get:
-            description: GetCounts reads how many users like and dislike a video, and how old that answer is.
+            description: |-
+                GetCounts returns a video's numbers of likes and dislikes. If the video is deleted, the call fails with NOT_FOUND.
+
+                Without max_staleness and consistency_token, the counts are normally at most 2 seconds old (6 seconds on CockroachDB). If the node cannot read such counts, it returns older ones, by default up to 60 seconds old. Beyond that age, the call fails with UNAVAILABLE.
             operationId: ReactionService_GetCounts
             parameters:
-                - description: As in SetReactionRequest.
+                - description: 'The video''s id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |'
                   in: path
                   name: videoId
                   required: true
                   schema:
                     pattern: ^[A-Za-z0-9._~:@+=,|-]{1,128}$
                     type: string
-                - description: If set, the greatest age of the answer. An answer that cannot be had so young is refused as unavailable.
+                - description: |-
+                    If set, the counts include every write that was acknowledged longer ago than this duration. The value 0 asks for all writes that were acknowledged before the call. If the node cannot read such counts, the call fails with UNAVAILABLE.
+
+                    On CockroachDB, as_of may be older than this duration by the database's maximum clock offset.
                   in: query
                   name: maxStaleness
                   schema:
                     pattern: ^(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
-                - description: If set, the token of an earlier write that the answer must include.
+                - description: If set, the counts include the write that returned this token. If the node cannot read such counts, the call fails with UNAVAILABLE. A malformed token fails with INVALID_ARGUMENT.
                   in: query
                   name: consistencyToken
                   schema:
                     maxLength: 64
                     type: string
-                - description: Also read the caller's reaction. The counts then include that reaction. The call needs a user's token, and HTTP caches do not store the reply.
+                - description: If true, the response also has the caller's reaction, and the counts include that reaction. The call then needs a user's token, and HTTP caches do not store the response.
                   in: query
                   name: ownReaction
                   schema:
@@ -543,17 +560,20 @@ paths:
                 - ReactionService
     /v1/videos/{videoId}/reactions:
         get:
-            description: ListReactions lists the users who like or dislike a video, in a fixed order without meaning. A reaction that does not change meanwhile appears on exactly one page. A node serves this call only on its --ops-listen address.
+            description: |-
+                ListReactions lists the likes and dislikes of a video. The order is stable but has no meaning. A reaction that does not change during the listing appears on exactly one page.
+
+                A node serves this call only on its --ops-listen address.
             operationId: AdminService_ListReactions
             parameters:
-                - description: As in SetReactionRequest.
+                - description: 'The video''s id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |'
                   in: path
                   name: videoId
                   required: true
                   schema:
                     pattern: ^[A-Za-z0-9._~:@+=,|-]{1,128}$
                     type: string
-                - description: 0 means 100.
+                - description: 'The maximum number of reactions on the page: 1 to 1,000. The default, 0, means 100.'
                   in: query
                   name: pageSize
                   required: true
@@ -593,10 +613,15 @@ paths:
                 - AdminService
     /v1/videos/{videoId}/state:
         put:
-            description: SetVideoState decides whether a video takes reactions. Once it has answered, no reaction is taken that the new state forbids, at any node of any region. Repeating it changes nothing. A video that was deleted is restored by ACTIVE, with the reactions that it had, for as long as they were not cleaned up. A node serves this call only on its --ops-listen address.
+            description: |-
+                SetVideoState enables, disables or deletes a video. After the call has succeeded, no node in any region commits a write that the new state forbids. Setting the same state again changes nothing. After UNAVAILABLE with the detail OutcomeUnknown, repeat the call.
+
+                By default, the nodes start to remove a video's reactions seven days after its deletion. ACTIVE restores a deleted video with the reactions that remain.
+
+                A node serves this call only on its --ops-listen address.
             operationId: AdminService_SetVideoState
             parameters:
-                - description: As in SetReactionRequest.
+                - description: 'The video''s id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |'
                   in: path
                   name: videoId
                   required: true
@@ -639,7 +664,7 @@ paths:
                 - AdminService
     /v1/votes:
         post:
-            description: CastVote is SetReaction in the words of a vote on any content.
+            description: CastVote is equivalent to SetReaction. Its request has the fields content_id and action in place of video_id and reaction.
             operationId: ReactionService_CastVote
             parameters:
                 - $ref: '#/components/parameters/IdempotencyKey'
@@ -699,25 +724,25 @@ components:
                 pattern: ^"[0-9]+"$
                 type: string
         RetryAfter:
-            description: When to come back, in seconds.
+            description: How long to wait before a retry, in seconds.
             schema:
                 pattern: ^[0-9]+$
                 type: string
         WWWAuthenticate:
-            description: Bearer.
+            description: Always "Bearer".
             required: true
             schema:
                 type: string
     parameters:
         IdempotencyKey:
-            description: Says the same as idempotencyKey. A repeated key has one effect, and the same answer.
+            description: Equivalent to the field idempotencyKey. A repeat with this key returns the stored result and writes nothing.
             in: header
             name: Idempotency-Key
             schema:
                 pattern: ^[\x21-\x7e]{0,128}$
                 type: string
         IfMatch:
-            description: One ETag, also in the form that a compressing proxy gives it. Says the same as expectedVersion.
+            description: Equivalent to the field expectedVersion. Send one ETag. The forms that compressing proxies produce are accepted too.
             example: '"7"'
             in: header
             name: If-Match
@@ -725,14 +750,14 @@ components:
                 pattern: ^(W/)?"[0-9]+(-gzip|-br|-zstd)?"$
                 type: string
         IfNoneMatch:
-            description: ETags of the responses that the client has stored; a match is answered with 304.
+            description: The ETags of responses that the client has stored. If one matches, the status is 304.
             example: '"7"'
             in: header
             name: If-None-Match
             schema:
                 type: string
         IfNoneMatchAny:
-            description: There is no reaction yet. Says the same as an expectedVersion of 0. Not together with If-Match.
+            description: Requires that the reaction is NONE, like an expectedVersion of 0. Do not combine it with If-Match.
             in: header
             name: If-None-Match
             schema:
@@ -740,7 +765,7 @@ components:
                     - '*'
                 type: string
         Timeout:
-            description: How long the caller waits, in seconds.
+            description: The call's deadline in seconds. Unless the operator changes them, the default is 5 and the maximum is 30.
             example: "1.5"
             in: header
             name: X-Server-Timeout
@@ -753,33 +778,33 @@ components:
                 application/problem+json:
                     schema:
                         $ref: '#/components/schemas/Problem'
-            description: urn:likewise:problem:canceled. The caller went away.
+            description: urn:likewise:problem:canceled. The client canceled the request.
         DeadlineExceeded:
             content:
                 application/problem+json:
                     schema:
                         $ref: '#/components/schemas/Problem'
-            description: urn:likewise:problem:deadline-exceeded. There was not enough time.
+            description: urn:likewise:problem:deadline-exceeded. The call did not finish before its deadline.
         IdempotencyKeyReused:
             content:
                 application/problem+json:
                     schema:
                         $ref: '#/components/schemas/Problem'
-            description: urn:likewise:problem:idempotency-key-reused. The key was used with another reaction or condition; nothing was changed.
+            description: urn:likewise:problem:idempotency-key-reused. The key was used with a different reaction or expected version; nothing was changed.
         Internal:
             content:
                 application/problem+json:
                     schema:
                         $ref: '#/components/schemas/Problem'
-            description: urn:likewise:problem:internal. Something went wrong here.
+            description: urn:likewise:problem:internal. The node had an unexpected error. The node's log has the cause.
         InvalidRequest:
             content:
                 application/problem+json:
                     schema:
                         $ref: '#/components/schemas/Problem'
-            description: urn:likewise:problem:invalid-request. The request breaks a rule; violations name the fields.
+            description: urn:likewise:problem:invalid-request. The request is invalid. The member violations, if present, names the invalid fields.
         NotModified:
-            description: The caller has it already.
+            description: The client's stored response is still current.
             headers:
                 ETag:
                     required: true
@@ -790,7 +815,7 @@ components:
                 application/problem+json:
                     schema:
                         $ref: '#/components/schemas/Problem'
-            description: 'urn:likewise:problem:overloaded: the node has too much to do. urn:likewise:problem:limit-exceeded: this client has exceeded a limit. Nothing was changed.'
+            description: 'urn:likewise:problem:overloaded: the node is overloaded. urn:likewise:problem:limit-exceeded: this client has exceeded a limit. Nothing was changed.'
             headers:
                 Retry-After:
                     $ref: '#/components/headers/RetryAfter'
@@ -799,7 +824,7 @@ components:
                 application/problem+json:
                     schema:
                         $ref: '#/components/schemas/Problem'
-            description: urn:likewise:problem:permission-denied. The token is good, and lacks a scope that the detail names.
+            description: urn:likewise:problem:permission-denied. The token is valid, but does not permit this call. The member detail names the missing scope or claim.
         TooLarge:
             content:
                 application/problem+json:
@@ -811,7 +836,7 @@ components:
                 application/problem+json:
                     schema:
                         $ref: '#/components/schemas/Problem'
-            description: urn:likewise:problem:unauthenticated. There is no token, or it is not good.
+            description: urn:likewise:problem:unauthenticated. The token is missing, invalid or expired.
             headers:
                 WWW-Authenticate:
                     $ref: '#/components/headers/WWWAuthenticate'
@@ -829,13 +854,13 @@ components:
                 application/problem+json:
                     schema:
                         $ref: '#/components/schemas/Problem'
-            description: urn:likewise:problem:unsupported-media-type. The body is not application/json, or its encoding is neither gzip nor none.
+            description: urn:likewise:problem:unsupported-media-type. The body is not application/json, or it has a Content-Encoding other than gzip.
         VersionMismatch:
             content:
                 application/problem+json:
                     schema:
                         $ref: '#/components/schemas/Problem'
-            description: urn:likewise:problem:version-mismatch. The reaction has another version, which is in the members reaction and version; nothing was changed.
+            description: urn:likewise:problem:version-mismatch. The reaction does not have the expected version; nothing was changed. The members reaction and version hold the current values.
             headers:
                 ETag:
                     $ref: '#/components/headers/ETag'
@@ -854,21 +879,21 @@ components:
     schemas:
         BatchGetCountsRequest:
             additionalProperties: false
-            description: BatchGetCountsRequest names videos, and how old the answers may be.
+            description: BatchGetCountsRequest names videos, and optionally how fresh their counts must be.
             properties:
                 consistencyToken:
-                    description: As in GetCountsRequest, for each.
+                    description: If set, the counts include the write that returned this token. See GetCountsRequest.consistency_token.
                     maxLength: 64
                     type: string
                 maxStaleness:
-                    description: As in GetCountsRequest, for each.
+                    description: If set, each video's counts include every write that was acknowledged longer ago than this duration. See GetCountsRequest.max_staleness.
                     pattern: ^(?:0|[1-9][0-9]{0,11})(?:\.[0-9]{1,9})?s$
                     type: string
                 ownReaction:
-                    description: As in GetCountsRequest, for each.
+                    description: If true, each outcome also has the caller's reaction. See GetCountsRequest.own_reaction.
                     type: boolean
                 videoIds:
-                    description: 1 to 100 ids, each as in SetReactionRequest. One may occur more than once.
+                    description: 1 to 100 video ids, each in the format of SetReactionRequest.video_id. Duplicates are allowed.
                     items:
                         pattern: ^[A-Za-z0-9._~:@+=,|-]{1,128}$
                         type: string
@@ -879,19 +904,20 @@ components:
                 - videoIds
             type: object
         BatchGetCountsResponse:
-            description: BatchGetCountsResponse holds one outcome for each id, in the order of the request.
+            description: BatchGetCountsResponse holds the counts of the requested videos.
             properties:
                 outcomes:
+                    description: One outcome for each id, in the order of the request.
                     items:
                         $ref: '#/components/schemas/CountsOutcome'
                     type: array
             type: object
         BatchGetReactionsRequest:
             additionalProperties: false
-            description: BatchGetReactionsRequest names videos; the user is the caller.
+            description: BatchGetReactionsRequest names videos. The bearer token names the user.
             properties:
                 videoIds:
-                    description: 1 to 100 ids, each as in SetReactionRequest. One may occur more than once.
+                    description: 1 to 100 video ids, each in the format of SetReactionRequest.video_id. Duplicates are allowed.
                     items:
                         pattern: ^[A-Za-z0-9._~:@+=,|-]{1,128}$
                         type: string
@@ -902,34 +928,35 @@ components:
                 - videoIds
             type: object
         BatchGetReactionsResponse:
-            description: BatchGetReactionsResponse holds one outcome for each id, in the order of the request.
+            description: BatchGetReactionsResponse holds the caller's reactions to the requested videos.
             properties:
                 outcomes:
+                    description: One outcome for each id, in the order of the request.
                     items:
                         $ref: '#/components/schemas/ReactionOutcome'
                     type: array
             type: object
         CastVoteRequest:
             additionalProperties: false
-            description: CastVoteRequest asks for a state.
+            description: CastVoteRequest names an item and the desired reaction.
             properties:
                 action:
-                    description: 'The state to reach: like, dislike or none.'
+                    description: 'The desired reaction: "like", "dislike" or "none".'
                     enum:
                         - like
                         - dislike
                         - none
                     type: string
                 content_id:
-                    description: 'What is voted on: the same as a video_id.'
+                    description: 'The item''s id, which other calls name video_id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |'
                     pattern: ^[A-Za-z0-9._~:@+=,|-]{1,128}$
                     type: string
                 expectedVersion:
-                    description: As in SetReactionRequest.
+                    description: If set, the write succeeds only if the reaction has this version. See SetReactionRequest.expected_version.
                     pattern: ^[0-9]{1,19}$
                     type: string
                 idempotencyKey:
-                    description: As in SetReactionRequest.
+                    description: An optional key that makes retries safe. See SetReactionRequest.idempotency_key.
                     pattern: ^[\x21-\x7e]{0,128}$
                     type: string
             required:
@@ -937,56 +964,65 @@ components:
                 - content_id
             type: object
         CastVoteResponse:
-            description: CastVoteResponse is the state after the write.
+            description: CastVoteResponse is the result of a write. It has the fields of SetReactionResponse.
             properties:
                 changed:
+                    description: True if reaction differs from previous_reaction.
                     type: boolean
                 committedAt:
-                    description: As in SetReactionResponse.
+                    description: The database's clock, read after the commit. Counts with a later as_of include this write.
                     format: date-time
                     type: string
                 consistencyToken:
+                    description: Send this token with a later read of counts to get counts that include this write.
                     type: string
                 counts:
-                    $ref: '#/components/schemas/Counts'
+                    allOf:
+                        - $ref: '#/components/schemas/Counts'
+                    description: The video's counts after the write. The field is absent if the node could not read them in time.
                 countsIncludeChange:
+                    description: True if counts is certain to include this write.
                     type: boolean
                 previousReaction:
+                    description: The reaction before the write.
                     enum:
                         - NONE
                         - LIKE
                         - DISLIKE
                     type: string
                 reaction:
-                    description: As in SetReactionResponse.
+                    description: The reaction after the write.
                     enum:
                         - NONE
                         - LIKE
                         - DISLIKE
                     type: string
                 version:
+                    description: The reaction's version after the write. See SetReactionResponse.version.
                     type: string
             type: object
         Counts:
-            description: Counts are derived from the reactions of all users.
+            description: Counts are the totals of all users' current reactions to one video.
             properties:
                 asOf:
-                    description: Every write acknowledged before this time is in. It is a time of the database's clock.
+                    description: The counts include every write that was acknowledged before this time, by the database's clock. They may also include later writes.
                     format: date-time
                     type: string
                 dislikes:
+                    description: The number of users whose reaction is DISLIKE.
                     type: string
                 likes:
+                    description: The number of users whose reaction is LIKE.
                     type: string
                 source:
-                    description: The side whose answer as_of is of. Counts may hold newer writes that this node has seen.
+                    description: The database from which the node read the counts at as_of.
                     enum:
                         - FOLLOWER
                         - WRITER
                     type: string
             type: object
         CountsOutcome:
-            description: CountsOutcome is the counts of one video, or why they could not be had.
+            description: CountsOutcome holds either the counts of one video or an error.
             properties:
                 counts:
                     $ref: '#/components/schemas/Counts'
@@ -995,54 +1031,62 @@ components:
                 ownReaction:
                     allOf:
                         - $ref: '#/components/schemas/ReactionState'
-                    description: The caller's reaction, if the request asked for it.
+                    description: The caller's reaction. It is present only if the request set own_reaction and the outcome is not an error.
                 videoId:
+                    description: The id from the request.
                     type: string
             type: object
         DeleteReactionResponse:
-            description: DeleteReactionResponse is the state after the write.
+            description: DeleteReactionResponse is the result of a write. It has the fields of SetReactionResponse.
             properties:
                 changed:
+                    description: True if reaction differs from previous_reaction.
                     type: boolean
                 committedAt:
-                    description: As in SetReactionResponse.
+                    description: The database's clock, read after the commit. Counts with a later as_of include this write.
                     format: date-time
                     type: string
                 consistencyToken:
+                    description: Send this token with a later read of counts to get counts that include this write.
                     type: string
                 counts:
-                    $ref: '#/components/schemas/Counts'
+                    allOf:
+                        - $ref: '#/components/schemas/Counts'
+                    description: The video's counts after the write. The field is absent if the node could not read them in time.
                 countsIncludeChange:
+                    description: True if counts is certain to include this write.
                     type: boolean
                 previousReaction:
+                    description: The reaction before the write.
                     enum:
                         - NONE
                         - LIKE
                         - DISLIKE
                     type: string
                 reaction:
-                    description: As in SetReactionResponse.
+                    description: 'The reaction after the write: always NONE.'
                     enum:
                         - NONE
                         - LIKE
                         - DISLIKE
                     type: string
                 version:
+                    description: The reaction's version after the write. See SetReactionResponse.version.
                     type: string
             type: object
         EraseMeResponse:
-            description: EraseMeResponse confirms that the erasure is stored.
+            description: EraseMeResponse confirms that the erasure request is stored.
             properties:
                 cutoff:
-                    description: Reactions from before this time are erased. A reaction that changes later stays.
+                    description: The nodes erase the user's reactions from before this time. They keep a reaction that the user changes later.
                     format: date-time
                     type: string
             type: object
         EraseUserResponse:
-            description: EraseUserResponse confirms that the erasure is stored.
+            description: EraseUserResponse confirms that the erasure request is stored.
             properties:
                 cutoff:
-                    description: As in EraseMeResponse.
+                    description: The nodes erase the user's reactions from before this time. They keep a reaction that the user changes later.
                     format: date-time
                     type: string
             type: object
@@ -1050,35 +1094,36 @@ components:
             description: ExportMyDataResponse is one page of the caller's data.
             properties:
                 nextPageToken:
-                    description: Empty on the last page.
+                    description: The page_token for the next page. It is empty on the last page.
                     type: string
                 reactions:
+                    description: Up to 1,000 likes and dislikes, newest first. They include reactions to deleted videos.
                     items:
                         $ref: '#/components/schemas/ListedReaction'
                     type: array
             type: object
         GetCountsResponse:
-            description: GetCountsResponse holds the counts.
+            description: GetCountsResponse holds the counts of one video.
             properties:
                 counts:
                     $ref: '#/components/schemas/Counts'
                 ownReaction:
                     allOf:
                         - $ref: '#/components/schemas/ReactionState'
-                    description: The caller's reaction, if the request asked for it.
+                    description: The caller's reaction. It is present only if the request set own_reaction.
             type: object
         GetReactionResponse:
-            description: GetReactionResponse is the caller's reaction.
+            description: GetReactionResponse is the caller's reaction to a video.
             properties:
                 reaction:
-                    description: NONE if there is none.
+                    description: The reaction. It is NONE if the user has never reacted, or has undone the reaction.
                     enum:
                         - NONE
                         - LIKE
                         - DISLIKE
                     type: string
                 version:
-                    description: 0 if there is no reaction and no memory of one.
+                    description: The reaction's version. It is 0 if the user has never reacted, and by default also from 24 hours after an undo.
                     type: string
             type: object
         GoogleProtobufAny:
@@ -1090,24 +1135,25 @@ components:
                     type: string
             type: object
         ItemError:
-            description: 'ItemError is why one item of a batch failed: what the call for it alone would have been answered.'
+            description: ItemError is the error of one item in a batch. A separate call for that item would have failed with the same error.
             properties:
                 code:
-                    description: The name of the code, such as unavailable.
+                    description: The error code in lower case, such as "unavailable" or "not_found".
                     type: string
                 details:
+                    description: Typed details, such as RetryAfter or VideoNotActive.
                     items:
                         $ref: '#/components/schemas/GoogleProtobufAny'
                     type: array
                 message:
-                    description: A fixed sentence.
+                    description: A description for developers. The text may change.
                     type: string
             type: object
         ListMyReactionsResponse:
             description: ListMyReactionsResponse is one page of the caller's reactions.
             properties:
                 nextPageToken:
-                    description: Empty on the last page.
+                    description: The page_token for the next page. It is empty on the last page.
                     type: string
                 reactions:
                     items:
@@ -1118,7 +1164,7 @@ components:
             description: ListReactionsResponse is one page of a video's reactions.
             properties:
                 nextPageToken:
-                    description: Empty on the last page.
+                    description: The page_token for the next page. It is empty on the last page.
                     type: string
                 reactions:
                     items:
@@ -1131,47 +1177,50 @@ components:
                 counts:
                     allOf:
                         - $ref: '#/components/schemas/Counts'
-                    description: Absent unless requested. Also absent if the video is deleted, or its counts cannot be read.
+                    description: The video's counts, if the request set with_counts. The field is absent if the video is deleted, or if the node could not read the counts.
                 reaction:
+                    description: LIKE or DISLIKE. Lists omit undone reactions.
                     enum:
                         - NONE
                         - LIKE
                         - DISLIKE
                     type: string
                 updatedAt:
-                    description: The time of the last change, or the created_at of an imported reaction.
+                    description: The time of the last change. For an imported reaction, it is the created_at of the import file.
                     format: date-time
                     type: string
                 userId:
+                    description: The user's id, as in the user's token.
                     type: string
                 version:
+                    description: The reaction's version. See SetReactionResponse.version.
                     type: string
                 videoId:
                     type: string
             type: object
         Problem:
             additionalProperties: false
-            description: A problem detail of RFC 9457.
+            description: An error, in the format of RFC 9457.
             properties:
                 code:
-                    description: The code over RPC, such as failed_precondition.
+                    description: The equivalent RPC error code, such as failed_precondition.
                     pattern: ^[a-z_]+$
                     type: string
                 detail:
-                    description: What to do about it.
+                    description: An explanation for developers. The text may change.
                     type: string
                 limit:
-                    description: 'Of limit-exceeded: the name of the limit.'
+                    description: 'For limit-exceeded: the name of the limit.'
                     type: string
                 reaction:
-                    description: 'Of version-mismatch: what the reaction is.'
+                    description: 'For version-mismatch: the current reaction.'
                     enum:
                         - NONE
                         - LIKE
                         - DISLIKE
                     type: string
                 state:
-                    description: 'Of video-not-active: the state of the video.'
+                    description: 'For video-not-active: the state of the video.'
                     enum:
                         - ACTIVE
                         - DISABLED
@@ -1181,18 +1230,18 @@ components:
                     description: The HTTP status.
                     type: integer
                 title:
-                    description: The same in words.
+                    description: A short summary of the kind of error.
                     type: string
                 type:
-                    description: What happened.
+                    description: The kind of error. Programs should branch on this member.
                     pattern: ^urn:likewise:problem:[a-z-]+$
                     type: string
                 version:
-                    description: 'Of version-mismatch: which version it has.'
+                    description: 'For version-mismatch: the current version.'
                     pattern: ^[0-9]+$
                     type: string
                 violations:
-                    description: 'Of invalid-request: the fields that break a rule.'
+                    description: 'For invalid-request: the invalid fields.'
                     items:
                         additionalProperties: false
                         properties:
@@ -1213,41 +1262,47 @@ components:
                 - code
             type: object
         ReactionOutcome:
-            description: ReactionOutcome is the caller's reaction to one video, or why it could not be read.
+            description: ReactionOutcome holds either the caller's reaction to one video or an error.
             properties:
                 error:
                     $ref: '#/components/schemas/ItemError'
                 state:
                     $ref: '#/components/schemas/ReactionState'
                 videoId:
+                    description: The id from the request.
                     type: string
             type: object
         ReactionState:
-            description: ReactionState is one reaction and its version, as in GetReactionResponse.
+            description: ReactionState is a user's reaction to a video, with its version.
             properties:
                 reaction:
+                    description: The reaction. It is NONE if the user has never reacted, or has undone the reaction.
                     enum:
                         - NONE
                         - LIKE
                         - DISLIKE
                     type: string
                 version:
+                    description: The reaction's version. It is 0 if the user has never reacted, and by default also from 24 hours after an undo.
                     type: string
             type: object
         SetReactionRequest:
             additionalProperties: false
-            description: SetReactionRequest asks for a state.
+            description: SetReactionRequest names a video and the desired reaction.
             properties:
                 expectedVersion:
-                    description: If set, the write happens only if the reaction has this version; 0 means that the reaction is NONE.
+                    description: If set, the write succeeds only if the reaction has this version. The value 0 requires that the reaction is NONE, at any version. A mismatch fails with FAILED_PRECONDITION and the detail VersionMismatch.
                     pattern: ^[0-9]{1,19}$
                     type: string
                 idempotencyKey:
-                    description: Names this request, so that it can be repeated safely after an unknown outcome. Its scope is one user and one video; it is kept for 24 hours. The header Idempotency-Key says the same.
+                    description: |-
+                        An optional key that makes retries safe: up to 128 printable ASCII characters, without spaces. A repeat by the same user for the same video returns the stored result and writes nothing. By default, a key is kept for 24 hours. Without a key, a late retry can overwrite a newer write.
+
+                        The header Idempotency-Key is equivalent. If a request has both, they must be equal.
                     pattern: ^[\x21-\x7e]{0,128}$
                     type: string
                 reaction:
-                    description: 'The state to reach: LIKE, DISLIKE or NONE.'
+                    description: 'The desired reaction: LIKE, DISLIKE or NONE.'
                     enum:
                         - NONE
                         - LIKE
@@ -1257,49 +1312,52 @@ components:
                 - reaction
             type: object
         SetReactionResponse:
-            description: SetReactionResponse is the state after the write.
+            description: SetReactionResponse is the result of a write.
             properties:
                 changed:
-                    description: Whether this write changed anything.
+                    description: True if reaction differs from previous_reaction.
                     type: boolean
                 committedAt:
-                    description: A time of the database after the commit. Counts with a later as_of include this write.
+                    description: The database's clock, read after the commit. Counts with a later as_of include this write.
                     format: date-time
                     type: string
                 consistencyToken:
-                    description: 'Proves this write to later reads: see GetCountsRequest.consistency_token.'
+                    description: An opaque token. Send it with a later read of counts, at any node, to get counts that include this write.
                     type: string
                 counts:
                     allOf:
                         - $ref: '#/components/schemas/Counts'
-                    description: The video's counts, which include the caller's reaction. Absent if the node could not read them in time.
+                    description: The video's counts, which include the caller's reaction. The field is absent if the node could not read such counts in time. The write has succeeded in either case.
                 countsIncludeChange:
-                    description: Whether counts surely include this write.
+                    description: True if counts is certain to include this write. It is true whenever counts is present.
                     type: boolean
                 previousReaction:
-                    description: The reaction before.
+                    description: The reaction before the write.
                     enum:
                         - NONE
                         - LIKE
                         - DISLIKE
                     type: string
                 reaction:
-                    description: The reaction now.
+                    description: The reaction after the write.
                     enum:
                         - NONE
                         - LIKE
                         - DISLIKE
                     type: string
                 version:
-                    description: Its version. The first is a number above all that this reaction ever had; from then on it goes up by one at every change. 24 hours after an undo, the version reads as 0 again. So to expect NONE, send the expected version 0.
+                    description: |-
+                        The reaction's version after the write. Each change adds one. A new reaction starts at a number above every earlier version for this user and video.
+
+                        By default, the version reads as 0 again 24 hours after an undo. So to require NONE, send expected_version 0.
                     type: string
             type: object
         SetVideoStateRequest:
             additionalProperties: false
-            description: SetVideoStateRequest asks for a state of a video.
+            description: SetVideoStateRequest names a video and its desired state.
             properties:
                 state:
-                    description: 'The state to reach: ACTIVE, DISABLED or DELETED.'
+                    description: 'The desired state: ACTIVE, DISABLED or DELETED.'
                     enum:
                         - ACTIVE
                         - DISABLED
@@ -1309,21 +1367,23 @@ components:
                 - state
             type: object
         SetVideoStateResponse:
-            description: SetVideoStateResponse is the state after the write.
+            description: SetVideoStateResponse is the result of setting a video's state.
             properties:
                 changed:
-                    description: Whether this write changed anything.
+                    description: True if state differs from previous_state.
                     type: boolean
                 generation:
-                    description: Goes up by one at every change of the video's state; 0 if there never was one.
+                    description: The number of changes of the video's state so far. It is 0 if the state has never changed.
                     type: string
                 previousState:
+                    description: The state before the call.
                     enum:
                         - ACTIVE
                         - DISABLED
                         - DELETED
                     type: string
                 state:
+                    description: The state after the call.
                     enum:
                         - ACTIVE
                         - DISABLED

@@ -24,12 +24,12 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// SetVideoStateRequest asks for a state of a video.
+// SetVideoStateRequest names a video and its desired state.
 type SetVideoStateRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As in SetReactionRequest.
+	// The video's id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |
 	VideoId string `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
-	// The state to reach: ACTIVE, DISABLED or DELETED.
+	// The desired state: ACTIVE, DISABLED or DELETED.
 	State         VideoState `protobuf:"varint,2,opt,name=state,proto3,enum=likewise.v1.VideoState" json:"state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -79,15 +79,16 @@ func (x *SetVideoStateRequest) GetState() VideoState {
 	return VideoState_VIDEO_STATE_UNSPECIFIED
 }
 
-// SetVideoStateResponse is the state after the write.
+// SetVideoStateResponse is the result of setting a video's state.
 type SetVideoStateResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	State         VideoState             `protobuf:"varint,1,opt,name=state,proto3,enum=likewise.v1.VideoState" json:"state,omitempty"`
-	PreviousState VideoState             `protobuf:"varint,2,opt,name=previous_state,json=previousState,proto3,enum=likewise.v1.VideoState" json:"previous_state,omitempty"`
-	// Whether this write changed anything.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The state after the call.
+	State VideoState `protobuf:"varint,1,opt,name=state,proto3,enum=likewise.v1.VideoState" json:"state,omitempty"`
+	// The state before the call.
+	PreviousState VideoState `protobuf:"varint,2,opt,name=previous_state,json=previousState,proto3,enum=likewise.v1.VideoState" json:"previous_state,omitempty"`
+	// True if state differs from previous_state.
 	Changed bool `protobuf:"varint,3,opt,name=changed,proto3" json:"changed,omitempty"`
-	// Goes up by one at every change of the video's state; 0 if there never was
-	// one.
+	// The number of changes of the video's state so far. It is 0 if the state has never changed.
 	Generation    int64 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -154,7 +155,7 @@ func (x *SetVideoStateResponse) GetGeneration() int64 {
 // VerifyVideoRequest names the video to verify.
 type VerifyVideoRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As in SetReactionRequest.
+	// The video's id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |
 	VideoId       string `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -197,16 +198,19 @@ func (x *VerifyVideoRequest) GetVideoId() string {
 	return ""
 }
 
-// VerifyVideoResponse compares a video's counts. They are right if drifts is empty.
+// VerifyVideoResponse compares a video's stored counts with a recount.
 type VerifyVideoResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The counts that this node shows. They may be older than the other two fields.
-	// Absent if the node shows no counts, as for a deleted video.
+	// The counts that GetCounts returns at this node. They may be older than stored and recount. The
+	// field is absent if the node has no counts to show, as for a deleted video.
 	Shown *Counts `protobuf:"bytes,1,opt,name=shown,proto3" json:"shown,omitempty"`
-	// The sum of the counter shards, plus the changes that are not projected yet.
+	// The sum of the video's counter shards. With asynchronous counting, it also includes the changes
+	// that are not counted yet.
 	Stored *Tally `protobuf:"bytes,2,opt,name=stored,proto3" json:"stored,omitempty"`
-	// The sum of the reactions, at the same moment as stored.
-	Recount       *Tally   `protobuf:"bytes,3,opt,name=recount,proto3" json:"recount,omitempty"`
+	// The numbers of stored likes and dislikes, read at the same moment as the field stored.
+	Recount *Tally `protobuf:"bytes,3,opt,name=recount,proto3" json:"recount,omitempty"`
+	// The counter shards that differ from their recount. The stored counts are correct if this list
+	// is empty.
 	Drifts        []*Drift `protobuf:"bytes,4,rep,name=drifts,proto3" json:"drifts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -270,7 +274,7 @@ func (x *VerifyVideoResponse) GetDrifts() []*Drift {
 	return nil
 }
 
-// Tally is a number of likes and dislikes.
+// Tally is a number of likes and a number of dislikes.
 type Tally struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Likes         int64                  `protobuf:"varint,1,opt,name=likes,proto3" json:"likes,omitempty"`
@@ -323,13 +327,15 @@ func (x *Tally) GetDislikes() int64 {
 	return 0
 }
 
-// Drift is a counter shard that differed from its reactions.
+// Drift is a difference between a counter shard and the reactions that the shard counts. A counter
+// shard is one of the database rows whose sum is a video's counts.
 type Drift struct {
-	state       protoimpl.MessageState `protogen:"open.v1"`
-	CounterSlot int64                  `protobuf:"varint,1,opt,name=counter_slot,json=counterSlot,proto3" json:"counter_slot,omitempty"`
-	// The wrong counts: the value before a repair.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of the counter shard within its video: 0 to 255.
+	CounterSlot int64 `protobuf:"varint,1,opt,name=counter_slot,json=counterSlot,proto3" json:"counter_slot,omitempty"`
+	// The wrong counts that the shard held.
 	Stored *Tally `protobuf:"bytes,2,opt,name=stored,proto3" json:"stored,omitempty"`
-	// The right counts: the value after a repair.
+	// The correct counts, which a repair writes to the shard.
 	Recount *Tally `protobuf:"bytes,3,opt,name=recount,proto3" json:"recount,omitempty"`
 	// The probable cause, guessed from the numbers. The text may change.
 	Cause         string `protobuf:"bytes,4,opt,name=cause,proto3" json:"cause,omitempty"`
@@ -398,9 +404,9 @@ func (x *Drift) GetCause() string {
 // ListAuditsRequest asks for one page of audit records.
 type ListAuditsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty selects all videos.
+	// If set, the page has only the records of this video.
 	VideoId string `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
-	// 0 means 100.
+	// The maximum number of records on the page: 1 to 1,000. The default, 0, means 100.
 	PageSize int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken     string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
@@ -463,7 +469,7 @@ func (x *ListAuditsRequest) GetPageToken() string {
 type ListAuditsResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Audits []*Audit               `protobuf:"bytes,1,rep,name=audits,proto3" json:"audits,omitempty"`
-	// Empty on the last page.
+	// The page_token for the next page. It is empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -517,9 +523,11 @@ func (x *ListAuditsResponse) GetNextPageToken() string {
 type Audit struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	VideoId string                 `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
-	Drift   *Drift                 `protobuf:"bytes,2,opt,name=drift,proto3" json:"drift,omitempty"`
+	// The difference that was repaired.
+	Drift *Drift `protobuf:"bytes,2,opt,name=drift,proto3" json:"drift,omitempty"`
 	// The node or the administrator that made the repair.
-	Actor         string                 `protobuf:"bytes,3,opt,name=actor,proto3" json:"actor,omitempty"`
+	Actor string `protobuf:"bytes,3,opt,name=actor,proto3" json:"actor,omitempty"`
+	// The time of the repair.
 	Time          *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=time,proto3" json:"time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -586,9 +594,9 @@ func (x *Audit) GetTime() *timestamppb.Timestamp {
 // ListReactionsRequest asks for one page of a video's reactions.
 type ListReactionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As in SetReactionRequest.
+	// The video's id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |
 	VideoId string `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
-	// 0 means 100.
+	// The maximum number of reactions on the page: 1 to 1,000. The default, 0, means 100.
 	PageSize int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken     string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
@@ -651,7 +659,7 @@ func (x *ListReactionsRequest) GetPageToken() string {
 type ListReactionsResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Reactions []*ListedReaction      `protobuf:"bytes,1,rep,name=reactions,proto3" json:"reactions,omitempty"`
-	// Empty on the last page.
+	// The page_token for the next page. It is empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -704,7 +712,7 @@ func (x *ListReactionsResponse) GetNextPageToken() string {
 // EraseUserRequest names the user to erase.
 type EraseUserRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The id as in the user's token: 1 to 255 bytes.
+	// The user's id, as in the user's token: 1 to 255 bytes of UTF-8.
 	UserId        string `protobuf:"bytes,1,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -747,10 +755,11 @@ func (x *EraseUserRequest) GetUserId() string {
 	return ""
 }
 
-// EraseUserResponse confirms that the erasure is stored.
+// EraseUserResponse confirms that the erasure request is stored.
 type EraseUserResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As in EraseMeResponse.
+	// The nodes erase the user's reactions from before this time. They keep a reaction that the user
+	// changes later.
 	Cutoff        *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=cutoff,proto3" json:"cutoff,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -4,8 +4,8 @@
 // 	protoc        (unknown)
 // source: likewise/v1/reaction.proto
 
-// Package likewise.v1 is the public API of Likewise: likes and dislikes as
-// states, one per (video, user), and counts that say how old they are.
+// Package likewise.v1 is the public API of Likewise. It stores one reaction for each pair of video
+// and user, and returns counts with the time up to which they are complete.
 
 package likewisev1
 
@@ -29,16 +29,19 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Reaction is what one user thinks of one video. There is no toggle and no
-// increment: a caller always says the state it wants.
+// Reaction is one user's opinion of one video. A write always names the desired reaction: the API
+// has no toggle and no increment.
 type Reaction int32
 
 const (
-	// Not said. An error in every request, never an undo.
+	// The field is not set. A request with this value fails with INVALID_ARGUMENT; it does not undo a
+	// reaction.
 	Reaction_REACTION_UNSPECIFIED Reaction = 0
-	// No reaction; setting it undoes an earlier one.
-	Reaction_NONE    Reaction = 1
-	Reaction_LIKE    Reaction = 2
+	// No reaction. Setting NONE undoes a like or dislike.
+	Reaction_NONE Reaction = 1
+	// The user likes the video.
+	Reaction_LIKE Reaction = 2
+	// The user dislikes the video.
 	Reaction_DISLIKE Reaction = 3
 )
 
@@ -85,15 +88,16 @@ func (Reaction) EnumDescriptor() ([]byte, []int) {
 	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{0}
 }
 
-// CountSource says where counts come from.
+// CountSource is the database from which a node read counts.
 type CountSource int32
 
 const (
+	// The source is not set.
 	CountSource_COUNT_SOURCE_UNSPECIFIED CountSource = 0
-	// A copy in the region that was called, which lags a little: a standby, or a
-	// follower read.
+	// A replica in the node's region, which may lag: a PostgreSQL standby, or a CockroachDB follower
+	// read.
 	CountSource_FOLLOWER CountSource = 1
-	// The writer's side, which may be in another region.
+	// The primary database, which may be in another region.
 	CountSource_WRITER CountSource = 2
 )
 
@@ -138,16 +142,17 @@ func (CountSource) EnumDescriptor() ([]byte, []int) {
 	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{1}
 }
 
-// VideoState says whether a video takes reactions.
+// VideoState controls whether a video accepts writes and shows its reactions.
 type VideoState int32
 
 const (
+	// The field is not set. A request with this value fails with INVALID_ARGUMENT.
 	VideoState_VIDEO_STATE_UNSPECIFIED VideoState = 0
-	// Takes reactions, as every video does of which nothing else was said.
+	// The video accepts writes. Every video has this state until an administrator changes it.
 	VideoState_ACTIVE VideoState = 1
-	// Takes none, and shows those that it has.
+	// The video rejects all writes, including undos. Its counts and reactions stay readable.
 	VideoState_DISABLED VideoState = 2
-	// Takes none and shows none.
+	// The video rejects all writes. Reads of its counts and of a user's reaction fail with NOT_FOUND.
 	VideoState_DELETED VideoState = 3
 )
 
@@ -194,19 +199,23 @@ func (VideoState) EnumDescriptor() ([]byte, []int) {
 	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{2}
 }
 
-// SetReactionRequest asks for a state.
+// SetReactionRequest names a video and the desired reaction.
 type SetReactionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What is reacted to: 1 to 128 of A-Z a-z 0-9 - . _ ~ : @ + = , |
+	// The video, post or other item that the user reacts to. A video needs no registration. The id
+	// has 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |
 	VideoId string `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
-	// The state to reach: LIKE, DISLIKE or NONE.
+	// The desired reaction: LIKE, DISLIKE or NONE.
 	Reaction Reaction `protobuf:"varint,2,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
-	// Names this request, so that it can be repeated safely after an unknown
-	// outcome. Its scope is one user and one video; it is kept for 24 hours. The
-	// header Idempotency-Key says the same.
+	// An optional key that makes retries safe: up to 128 printable ASCII characters, without spaces.
+	// A repeat by the same user for the same video returns the stored result and writes nothing. By
+	// default, a key is kept for 24 hours. Without a key, a late retry can overwrite a newer write.
+	//
+	// The header Idempotency-Key is equivalent. If a request has both, they must be equal.
 	IdempotencyKey string `protobuf:"bytes,3,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
-	// If set, the write happens only if the reaction has this version; 0 means
-	// that the reaction is NONE.
+	// If set, the write succeeds only if the reaction has this version. The value 0 requires that the
+	// reaction is NONE, at any version. A mismatch fails with FAILED_PRECONDITION and the detail
+	// VersionMismatch.
 	ExpectedVersion *int64 `protobuf:"varint,4,opt,name=expected_version,json=expectedVersion,proto3,oneof" json:"expected_version,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -270,27 +279,30 @@ func (x *SetReactionRequest) GetExpectedVersion() int64 {
 	return 0
 }
 
-// SetReactionResponse is the state after the write.
+// SetReactionResponse is the result of a write.
 type SetReactionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The reaction now.
+	// The reaction after the write.
 	Reaction Reaction `protobuf:"varint,1,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
-	// Its version. The first is a number above all that this reaction ever had;
-	// from then on it goes up by one at every change. 24 hours after an undo, the
-	// version reads as 0 again. So to expect NONE, send the expected version 0.
+	// The reaction's version after the write. Each change adds one. A new reaction starts at a number
+	// above every earlier version for this user and video.
+	//
+	// By default, the version reads as 0 again 24 hours after an undo. So to require NONE, send
+	// expected_version 0.
 	Version int64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
-	// The reaction before.
+	// The reaction before the write.
 	PreviousReaction Reaction `protobuf:"varint,3,opt,name=previous_reaction,json=previousReaction,proto3,enum=likewise.v1.Reaction" json:"previous_reaction,omitempty"`
-	// Whether this write changed anything.
+	// True if reaction differs from previous_reaction.
 	Changed bool `protobuf:"varint,4,opt,name=changed,proto3" json:"changed,omitempty"`
-	// Proves this write to later reads: see GetCountsRequest.consistency_token.
+	// An opaque token. Send it with a later read of counts, at any node, to get counts that include
+	// this write.
 	ConsistencyToken string `protobuf:"bytes,5,opt,name=consistency_token,json=consistencyToken,proto3" json:"consistency_token,omitempty"`
-	// The video's counts, which include the caller's reaction. Absent if the node
-	// could not read them in time.
+	// The video's counts, which include the caller's reaction. The field is absent if the node could
+	// not read such counts in time. The write has succeeded in either case.
 	Counts *Counts `protobuf:"bytes,6,opt,name=counts,proto3" json:"counts,omitempty"`
-	// Whether counts surely include this write.
+	// True if counts is certain to include this write. It is true whenever counts is present.
 	CountsIncludeChange bool `protobuf:"varint,7,opt,name=counts_include_change,json=countsIncludeChange,proto3" json:"counts_include_change,omitempty"`
-	// A time of the database after the commit. Counts with a later as_of include this write.
+	// The database's clock, read after the commit. Counts with a later as_of include this write.
 	CommittedAt   *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=committed_at,json=committedAt,proto3" json:"committed_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -382,14 +394,15 @@ func (x *SetReactionResponse) GetCommittedAt() *timestamppb.Timestamp {
 	return nil
 }
 
-// DeleteReactionRequest asks for NONE.
+// DeleteReactionRequest names the video whose reaction the caller undoes.
 type DeleteReactionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As in SetReactionRequest.
+	// The video's id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |
 	VideoId string `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
-	// As in SetReactionRequest.
+	// An optional key that makes retries safe. See SetReactionRequest.idempotency_key.
 	IdempotencyKey string `protobuf:"bytes,2,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
-	// As in SetReactionRequest.
+	// If set, the write succeeds only if the reaction has this version. See
+	// SetReactionRequest.expected_version.
 	ExpectedVersion *int64 `protobuf:"varint,3,opt,name=expected_version,json=expectedVersion,proto3,oneof" json:"expected_version,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -446,18 +459,25 @@ func (x *DeleteReactionRequest) GetExpectedVersion() int64 {
 	return 0
 }
 
-// DeleteReactionResponse is the state after the write.
+// DeleteReactionResponse is the result of a write. It has the fields of SetReactionResponse.
 type DeleteReactionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As in SetReactionResponse.
-	Reaction            Reaction `protobuf:"varint,1,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
-	Version             int64    `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
-	PreviousReaction    Reaction `protobuf:"varint,3,opt,name=previous_reaction,json=previousReaction,proto3,enum=likewise.v1.Reaction" json:"previous_reaction,omitempty"`
-	Changed             bool     `protobuf:"varint,4,opt,name=changed,proto3" json:"changed,omitempty"`
-	ConsistencyToken    string   `protobuf:"bytes,5,opt,name=consistency_token,json=consistencyToken,proto3" json:"consistency_token,omitempty"`
-	Counts              *Counts  `protobuf:"bytes,6,opt,name=counts,proto3" json:"counts,omitempty"`
-	CountsIncludeChange bool     `protobuf:"varint,7,opt,name=counts_include_change,json=countsIncludeChange,proto3" json:"counts_include_change,omitempty"`
-	// As in SetReactionResponse.
+	// The reaction after the write: always NONE.
+	Reaction Reaction `protobuf:"varint,1,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
+	// The reaction's version after the write. See SetReactionResponse.version.
+	Version int64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	// The reaction before the write.
+	PreviousReaction Reaction `protobuf:"varint,3,opt,name=previous_reaction,json=previousReaction,proto3,enum=likewise.v1.Reaction" json:"previous_reaction,omitempty"`
+	// True if reaction differs from previous_reaction.
+	Changed bool `protobuf:"varint,4,opt,name=changed,proto3" json:"changed,omitempty"`
+	// Send this token with a later read of counts to get counts that include this write.
+	ConsistencyToken string `protobuf:"bytes,5,opt,name=consistency_token,json=consistencyToken,proto3" json:"consistency_token,omitempty"`
+	// The video's counts after the write. The field is absent if the node could not read them in
+	// time.
+	Counts *Counts `protobuf:"bytes,6,opt,name=counts,proto3" json:"counts,omitempty"`
+	// True if counts is certain to include this write.
+	CountsIncludeChange bool `protobuf:"varint,7,opt,name=counts_include_change,json=countsIncludeChange,proto3" json:"counts_include_change,omitempty"`
+	// The database's clock, read after the commit. Counts with a later as_of include this write.
 	CommittedAt   *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=committed_at,json=committedAt,proto3" json:"committed_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -549,16 +569,18 @@ func (x *DeleteReactionResponse) GetCommittedAt() *timestamppb.Timestamp {
 	return nil
 }
 
-// CastVoteRequest asks for a state.
+// CastVoteRequest names an item and the desired reaction.
 type CastVoteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// What is voted on: the same as a video_id.
+	// The item's id, which other calls name video_id: 1 to 128 of the characters
+	// A-Z a-z 0-9 - . _ ~ : @ + = , |
 	ContentId string `protobuf:"bytes,1,opt,name=content_id,proto3" json:"content_id,omitempty"`
-	// The state to reach: like, dislike or none.
+	// The desired reaction: "like", "dislike" or "none".
 	Action string `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
-	// As in SetReactionRequest.
+	// An optional key that makes retries safe. See SetReactionRequest.idempotency_key.
 	IdempotencyKey string `protobuf:"bytes,3,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
-	// As in SetReactionRequest.
+	// If set, the write succeeds only if the reaction has this version. See
+	// SetReactionRequest.expected_version.
 	ExpectedVersion *int64 `protobuf:"varint,4,opt,name=expected_version,json=expectedVersion,proto3,oneof" json:"expected_version,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
@@ -622,18 +644,25 @@ func (x *CastVoteRequest) GetExpectedVersion() int64 {
 	return 0
 }
 
-// CastVoteResponse is the state after the write.
+// CastVoteResponse is the result of a write. It has the fields of SetReactionResponse.
 type CastVoteResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As in SetReactionResponse.
-	Reaction            Reaction `protobuf:"varint,1,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
-	Version             int64    `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
-	PreviousReaction    Reaction `protobuf:"varint,3,opt,name=previous_reaction,json=previousReaction,proto3,enum=likewise.v1.Reaction" json:"previous_reaction,omitempty"`
-	Changed             bool     `protobuf:"varint,4,opt,name=changed,proto3" json:"changed,omitempty"`
-	ConsistencyToken    string   `protobuf:"bytes,5,opt,name=consistency_token,json=consistencyToken,proto3" json:"consistency_token,omitempty"`
-	Counts              *Counts  `protobuf:"bytes,6,opt,name=counts,proto3" json:"counts,omitempty"`
-	CountsIncludeChange bool     `protobuf:"varint,7,opt,name=counts_include_change,json=countsIncludeChange,proto3" json:"counts_include_change,omitempty"`
-	// As in SetReactionResponse.
+	// The reaction after the write.
+	Reaction Reaction `protobuf:"varint,1,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
+	// The reaction's version after the write. See SetReactionResponse.version.
+	Version int64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	// The reaction before the write.
+	PreviousReaction Reaction `protobuf:"varint,3,opt,name=previous_reaction,json=previousReaction,proto3,enum=likewise.v1.Reaction" json:"previous_reaction,omitempty"`
+	// True if reaction differs from previous_reaction.
+	Changed bool `protobuf:"varint,4,opt,name=changed,proto3" json:"changed,omitempty"`
+	// Send this token with a later read of counts to get counts that include this write.
+	ConsistencyToken string `protobuf:"bytes,5,opt,name=consistency_token,json=consistencyToken,proto3" json:"consistency_token,omitempty"`
+	// The video's counts after the write. The field is absent if the node could not read them in
+	// time.
+	Counts *Counts `protobuf:"bytes,6,opt,name=counts,proto3" json:"counts,omitempty"`
+	// True if counts is certain to include this write.
+	CountsIncludeChange bool `protobuf:"varint,7,opt,name=counts_include_change,json=countsIncludeChange,proto3" json:"counts_include_change,omitempty"`
+	// The database's clock, read after the commit. Counts with a later as_of include this write.
 	CommittedAt   *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=committed_at,json=committedAt,proto3" json:"committed_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -725,10 +754,10 @@ func (x *CastVoteResponse) GetCommittedAt() *timestamppb.Timestamp {
 	return nil
 }
 
-// GetReactionRequest names a video; the user is the caller.
+// GetReactionRequest names a video. The bearer token names the user.
 type GetReactionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As in SetReactionRequest.
+	// The video's id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |
 	VideoId       string `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -771,12 +800,13 @@ func (x *GetReactionRequest) GetVideoId() string {
 	return ""
 }
 
-// GetReactionResponse is the caller's reaction.
+// GetReactionResponse is the caller's reaction to a video.
 type GetReactionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// NONE if there is none.
+	// The reaction. It is NONE if the user has never reacted, or has undone the reaction.
 	Reaction Reaction `protobuf:"varint,1,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
-	// 0 if there is no reaction and no memory of one.
+	// The reaction's version. It is 0 if the user has never reacted, and by default also from 24
+	// hours after an undo.
 	Version       int64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -826,10 +856,10 @@ func (x *GetReactionResponse) GetVersion() int64 {
 	return 0
 }
 
-// BatchGetReactionsRequest names videos; the user is the caller.
+// BatchGetReactionsRequest names videos. The bearer token names the user.
 type BatchGetReactionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 1 to 100 ids, each as in SetReactionRequest. One may occur more than once.
+	// 1 to 100 video ids, each in the format of SetReactionRequest.video_id. Duplicates are allowed.
 	VideoIds      []string `protobuf:"bytes,1,rep,name=video_ids,json=videoIds,proto3" json:"video_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -872,11 +902,11 @@ func (x *BatchGetReactionsRequest) GetVideoIds() []string {
 	return nil
 }
 
-// BatchGetReactionsResponse holds one outcome for each id, in the order of the
-// request.
+// BatchGetReactionsResponse holds the caller's reactions to the requested videos.
 type BatchGetReactionsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Outcomes      []*ReactionOutcome     `protobuf:"bytes,1,rep,name=outcomes,proto3" json:"outcomes,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One outcome for each id, in the order of the request.
+	Outcomes      []*ReactionOutcome `protobuf:"bytes,1,rep,name=outcomes,proto3" json:"outcomes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -918,11 +948,11 @@ func (x *BatchGetReactionsResponse) GetOutcomes() []*ReactionOutcome {
 	return nil
 }
 
-// ReactionOutcome is the caller's reaction to one video, or why it could not be
-// read.
+// ReactionOutcome holds either the caller's reaction to one video or an error.
 type ReactionOutcome struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	VideoId string                 `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id from the request.
+	VideoId string `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
 	// Types that are valid to be assigned to Outcome:
 	//
 	//	*ReactionOutcome_State
@@ -1010,11 +1040,14 @@ func (*ReactionOutcome_State) isReactionOutcome_Outcome() {}
 
 func (*ReactionOutcome_Error) isReactionOutcome_Outcome() {}
 
-// ReactionState is one reaction and its version, as in GetReactionResponse.
+// ReactionState is a user's reaction to a video, with its version.
 type ReactionState struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Reaction      Reaction               `protobuf:"varint,1,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
-	Version       int64                  `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The reaction. It is NONE if the user has never reacted, or has undone the reaction.
+	Reaction Reaction `protobuf:"varint,1,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
+	// The reaction's version. It is 0 if the user has never reacted, and by default also from 24
+	// hours after an undo.
+	Version       int64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1063,14 +1096,15 @@ func (x *ReactionState) GetVersion() int64 {
 	return 0
 }
 
-// ItemError is why one item of a batch failed: what the call for it alone would
-// have been answered.
+// ItemError is the error of one item in a batch. A separate call for that item would have failed
+// with the same error.
 type ItemError struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The name of the code, such as unavailable.
+	// The error code in lower case, such as "unavailable" or "not_found".
 	Code string `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
-	// A fixed sentence.
-	Message       string       `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	// A description for developers. The text may change.
+	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	// Typed details, such as RetryAfter or VideoNotActive.
 	Details       []*anypb.Any `protobuf:"bytes,3,rep,name=details,proto3" json:"details,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1127,18 +1161,22 @@ func (x *ItemError) GetDetails() []*anypb.Any {
 	return nil
 }
 
-// GetCountsRequest names a video, and how old the answer may be.
+// GetCountsRequest names a video, and optionally how fresh its counts must be.
 type GetCountsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As in SetReactionRequest.
+	// The video's id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |
 	VideoId string `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
-	// If set, the greatest age of the answer. An answer that cannot be had so
-	// young is refused as unavailable.
+	// If set, the counts include every write that was acknowledged longer ago than this duration. The
+	// value 0 asks for all writes that were acknowledged before the call. If the node cannot read
+	// such counts, the call fails with UNAVAILABLE.
+	//
+	// On CockroachDB, as_of may be older than this duration by the database's maximum clock offset.
 	MaxStaleness *durationpb.Duration `protobuf:"bytes,2,opt,name=max_staleness,json=maxStaleness,proto3" json:"max_staleness,omitempty"`
-	// If set, the token of an earlier write that the answer must include.
+	// If set, the counts include the write that returned this token. If the node cannot read such
+	// counts, the call fails with UNAVAILABLE. A malformed token fails with INVALID_ARGUMENT.
 	ConsistencyToken string `protobuf:"bytes,3,opt,name=consistency_token,json=consistencyToken,proto3" json:"consistency_token,omitempty"`
-	// Also read the caller's reaction. The counts then include that reaction.
-	// The call needs a user's token, and HTTP caches do not store the reply.
+	// If true, the response also has the caller's reaction, and the counts include that reaction. The
+	// call then needs a user's token, and HTTP caches do not store the response.
 	OwnReaction   bool `protobuf:"varint,4,opt,name=own_reaction,json=ownReaction,proto3" json:"own_reaction,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1202,11 +1240,11 @@ func (x *GetCountsRequest) GetOwnReaction() bool {
 	return false
 }
 
-// GetCountsResponse holds the counts.
+// GetCountsResponse holds the counts of one video.
 type GetCountsResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Counts *Counts                `protobuf:"bytes,1,opt,name=counts,proto3" json:"counts,omitempty"`
-	// The caller's reaction, if the request asked for it.
+	// The caller's reaction. It is present only if the request set own_reaction.
 	OwnReaction   *ReactionState `protobuf:"bytes,2,opt,name=own_reaction,json=ownReaction,proto3" json:"own_reaction,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1256,16 +1294,18 @@ func (x *GetCountsResponse) GetOwnReaction() *ReactionState {
 	return nil
 }
 
-// BatchGetCountsRequest names videos, and how old the answers may be.
+// BatchGetCountsRequest names videos, and optionally how fresh their counts must be.
 type BatchGetCountsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 1 to 100 ids, each as in SetReactionRequest. One may occur more than once.
+	// 1 to 100 video ids, each in the format of SetReactionRequest.video_id. Duplicates are allowed.
 	VideoIds []string `protobuf:"bytes,1,rep,name=video_ids,json=videoIds,proto3" json:"video_ids,omitempty"`
-	// As in GetCountsRequest, for each.
+	// If set, each video's counts include every write that was acknowledged longer ago than this
+	// duration. See GetCountsRequest.max_staleness.
 	MaxStaleness *durationpb.Duration `protobuf:"bytes,2,opt,name=max_staleness,json=maxStaleness,proto3" json:"max_staleness,omitempty"`
-	// As in GetCountsRequest, for each.
+	// If set, the counts include the write that returned this token. See
+	// GetCountsRequest.consistency_token.
 	ConsistencyToken string `protobuf:"bytes,3,opt,name=consistency_token,json=consistencyToken,proto3" json:"consistency_token,omitempty"`
-	// As in GetCountsRequest, for each.
+	// If true, each outcome also has the caller's reaction. See GetCountsRequest.own_reaction.
 	OwnReaction   bool `protobuf:"varint,4,opt,name=own_reaction,json=ownReaction,proto3" json:"own_reaction,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1329,11 +1369,11 @@ func (x *BatchGetCountsRequest) GetOwnReaction() bool {
 	return false
 }
 
-// BatchGetCountsResponse holds one outcome for each id, in the order of the
-// request.
+// BatchGetCountsResponse holds the counts of the requested videos.
 type BatchGetCountsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Outcomes      []*CountsOutcome       `protobuf:"bytes,1,rep,name=outcomes,proto3" json:"outcomes,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One outcome for each id, in the order of the request.
+	Outcomes      []*CountsOutcome `protobuf:"bytes,1,rep,name=outcomes,proto3" json:"outcomes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1375,16 +1415,18 @@ func (x *BatchGetCountsResponse) GetOutcomes() []*CountsOutcome {
 	return nil
 }
 
-// CountsOutcome is the counts of one video, or why they could not be had.
+// CountsOutcome holds either the counts of one video or an error.
 type CountsOutcome struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	VideoId string                 `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id from the request.
+	VideoId string `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
 	// Types that are valid to be assigned to Outcome:
 	//
 	//	*CountsOutcome_Counts
 	//	*CountsOutcome_Error
 	Outcome isCountsOutcome_Outcome `protobuf_oneof:"outcome"`
-	// The caller's reaction, if the request asked for it.
+	// The caller's reaction. It is present only if the request set own_reaction and the outcome is
+	// not an error.
 	OwnReaction   *ReactionState `protobuf:"bytes,4,opt,name=own_reaction,json=ownReaction,proto3" json:"own_reaction,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1475,16 +1517,17 @@ func (*CountsOutcome_Counts) isCountsOutcome_Outcome() {}
 
 func (*CountsOutcome_Error) isCountsOutcome_Outcome() {}
 
-// Counts are derived from the reactions of all users.
+// Counts are the totals of all users' current reactions to one video.
 type Counts struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Likes    int64                  `protobuf:"varint,1,opt,name=likes,proto3" json:"likes,omitempty"`
-	Dislikes int64                  `protobuf:"varint,2,opt,name=dislikes,proto3" json:"dislikes,omitempty"`
-	// Every write acknowledged before this time is in. It is a time of the
-	// database's clock.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of users whose reaction is LIKE.
+	Likes int64 `protobuf:"varint,1,opt,name=likes,proto3" json:"likes,omitempty"`
+	// The number of users whose reaction is DISLIKE.
+	Dislikes int64 `protobuf:"varint,2,opt,name=dislikes,proto3" json:"dislikes,omitempty"`
+	// The counts include every write that was acknowledged before this time, by the database's clock.
+	// They may also include later writes.
 	AsOf *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`
-	// The side whose answer as_of is of. Counts may hold newer writes that this
-	// node has seen.
+	// The database from which the node read the counts at as_of.
 	Source        CountSource `protobuf:"varint,4,opt,name=source,proto3,enum=likewise.v1.CountSource" json:"source,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1548,12 +1591,14 @@ func (x *Counts) GetSource() CountSource {
 	return CountSource_COUNT_SOURCE_UNSPECIFIED
 }
 
-// VersionMismatch is the detail of the error FAILED_PRECONDITION that refuses
-// a conditional write: what the reaction is, so that the caller can decide.
+// VersionMismatch is a detail of the error FAILED_PRECONDITION. The write changed nothing, because
+// the reaction does not have the expected version.
 type VersionMismatch struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Reaction      Reaction               `protobuf:"varint,1,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
-	Version       int64                  `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The current reaction.
+	Reaction Reaction `protobuf:"varint,1,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
+	// The current version.
+	Version       int64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1602,12 +1647,12 @@ func (x *VersionMismatch) GetVersion() int64 {
 	return 0
 }
 
-// VideoNotActive is the detail of the error FAILED_PRECONDITION that refuses a
-// reaction to a video that takes none, and of the error NOT_FOUND that answers
-// reads of a deleted video.
+// VideoNotActive is a detail of two errors. FAILED_PRECONDITION rejects a write to a disabled or
+// deleted video. NOT_FOUND rejects a read of a deleted video.
 type VideoNotActive struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	State         VideoState             `protobuf:"varint,1,opt,name=state,proto3,enum=likewise.v1.VideoState" json:"state,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The video's state: DISABLED or DELETED.
+	State         VideoState `protobuf:"varint,1,opt,name=state,proto3,enum=likewise.v1.VideoState" json:"state,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1649,9 +1694,8 @@ func (x *VideoNotActive) GetState() VideoState {
 	return VideoState_VIDEO_STATE_UNSPECIFIED
 }
 
-// IdempotencyKeyReused is the detail of the error ALREADY_EXISTS that refuses a
-// key which an earlier request of this user to this video used with another
-// reaction or condition.
+// IdempotencyKeyReused is a detail of the error ALREADY_EXISTS. The user has already sent this key
+// for this video, with a different reaction or expected version. The write changed nothing.
 type IdempotencyKeyReused struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	IdempotencyKey string                 `protobuf:"bytes,1,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
@@ -1696,9 +1740,8 @@ func (x *IdempotencyKeyReused) GetIdempotencyKey() string {
 	return ""
 }
 
-// OutcomeUnknown is the detail of the error UNAVAILABLE that says that the
-// write may or may not have happened. Repeating it with the same idempotency
-// key has one effect.
+// OutcomeUnknown is a detail of the errors UNAVAILABLE and CANCELED. The write may or may not have
+// been applied. Retry with the same idempotency key: the write is then applied at most once.
 type OutcomeUnknown struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1735,8 +1778,8 @@ func (*OutcomeUnknown) Descriptor() ([]byte, []int) {
 	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{22}
 }
 
-// NothingChanged is the detail of errors of writes that have no other, where
-// it is certain that the write changed nothing.
+// NothingChanged is an error detail that guarantees that a write changed nothing. A node adds it
+// only to an error that has no other detail.
 type NothingChanged struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1773,11 +1816,13 @@ func (*NothingChanged) Descriptor() ([]byte, []int) {
 	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{23}
 }
 
-// RetryAfter is the detail of the errors RESOURCE_EXHAUSTED and UNAVAILABLE that
-// nothing happened, and when to come back.
+// RetryAfter is a detail of the errors RESOURCE_EXHAUSTED and UNAVAILABLE. The call changed
+// nothing, and the client may retry it.
 type RetryAfter struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Delay         *durationpb.Duration   `protobuf:"bytes,1,opt,name=delay,proto3" json:"delay,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How long the client should wait before the retry. The header Retry-After has the same delay,
+	// rounded up to whole seconds.
+	Delay         *durationpb.Duration `protobuf:"bytes,1,opt,name=delay,proto3" json:"delay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1819,13 +1864,14 @@ func (x *RetryAfter) GetDelay() *durationpb.Duration {
 	return nil
 }
 
-// LimitExceeded is the detail of the error RESOURCE_EXHAUSTED that refuses one client.
-// Nothing was changed.
+// LimitExceeded is a detail of the error RESOURCE_EXHAUSTED. This client has exceeded a rate limit
+// or quota. The call changed nothing.
 type LimitExceeded struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The limit's name, such as "reactions" or "keys".
+	// The limit's name: "reactions", "videos", "keys", "erasures", "calls", "cache-misses" or
+	// "waiting-writes". The operator sets each limit with the flag --limit-NAME.
 	Limit string `protobuf:"bytes,1,opt,name=limit,proto3" json:"limit,omitempty"`
-	// The same as in the detail RetryAfter.
+	// How long the client should wait before a retry, as in the detail RetryAfter.
 	RetryAfter    *durationpb.Duration `protobuf:"bytes,2,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1878,7 +1924,7 @@ func (x *LimitExceeded) GetRetryAfter() *durationpb.Duration {
 // WatchCountsRequest names the videos to watch.
 type WatchCountsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 1 to 100 ids, each as in SetReactionRequest. One may occur more than once.
+	// 1 to 100 video ids, each in the format of SetReactionRequest.video_id. Duplicates are allowed.
 	VideoIds      []string `protobuf:"bytes,1,rep,name=video_ids,json=videoIds,proto3" json:"video_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1921,11 +1967,14 @@ func (x *WatchCountsRequest) GetVideoIds() []string {
 	return nil
 }
 
-// WatchCountsResponse has each video once in the first message, and later the videos
-// whose counts have changed. An empty message comes every 15 seconds.
+// WatchCountsResponse is one message of a stream of counts. An empty message arrives every 15
+// seconds, so that proxies keep the stream open.
 type WatchCountsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Outcomes      []*CountsOutcome       `protobuf:"bytes,1,rep,name=outcomes,proto3" json:"outcomes,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The first message has each distinct video once. A later message has the videos whose counts or
+	// errors have changed. The node sends changed counts once more when their as_of has passed the
+	// time of the change.
+	Outcomes      []*CountsOutcome `protobuf:"bytes,1,rep,name=outcomes,proto3" json:"outcomes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1970,11 +2019,11 @@ func (x *WatchCountsResponse) GetOutcomes() []*CountsOutcome {
 // ListMyReactionsRequest asks for one page of the caller's reactions.
 type ListMyReactionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 0 means 100.
+	// The maximum number of reactions on the page: 1 to 100. The default, 0, means 100.
 	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// Also return each video's counts, as GetCounts does.
+	// If true, each reaction also has the counts of its video, as GetCounts returns them by default.
 	WithCounts    bool `protobuf:"varint,3,opt,name=with_counts,json=withCounts,proto3" json:"with_counts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2035,7 +2084,7 @@ func (x *ListMyReactionsRequest) GetWithCounts() bool {
 type ListMyReactionsResponse struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Reactions []*ListedReaction      `protobuf:"bytes,1,rep,name=reactions,proto3" json:"reactions,omitempty"`
-	// Empty on the last page.
+	// The page_token for the next page. It is empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2087,14 +2136,18 @@ func (x *ListMyReactionsResponse) GetNextPageToken() string {
 
 // ListedReaction is a stored like or dislike.
 type ListedReaction struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	VideoId  string                 `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
-	UserId   string                 `protobuf:"bytes,2,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
-	Reaction Reaction               `protobuf:"varint,3,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
-	Version  int64                  `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
-	// The time of the last change, or the created_at of an imported reaction.
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	VideoId string                 `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
+	// The user's id, as in the user's token.
+	UserId string `protobuf:"bytes,2,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
+	// LIKE or DISLIKE. Lists omit undone reactions.
+	Reaction Reaction `protobuf:"varint,3,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
+	// The reaction's version. See SetReactionResponse.version.
+	Version int64 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"`
+	// The time of the last change. For an imported reaction, it is the created_at of the import file.
 	UpdatedAt *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	// Absent unless requested. Also absent if the video is deleted, or its counts cannot be read.
+	// The video's counts, if the request set with_counts. The field is absent if the video is
+	// deleted, or if the node could not read the counts.
 	Counts        *Counts `protobuf:"bytes,6,opt,name=counts,proto3" json:"counts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2220,9 +2273,10 @@ func (x *ExportMyDataRequest) GetPageToken() string {
 
 // ExportMyDataResponse is one page of the caller's data.
 type ExportMyDataResponse struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	Reactions []*ListedReaction      `protobuf:"bytes,1,rep,name=reactions,proto3" json:"reactions,omitempty"`
-	// Empty on the last page.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Up to 1,000 likes and dislikes, newest first. They include reactions to deleted videos.
+	Reactions []*ListedReaction `protobuf:"bytes,1,rep,name=reactions,proto3" json:"reactions,omitempty"`
+	// The page_token for the next page. It is empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2272,7 +2326,7 @@ func (x *ExportMyDataResponse) GetNextPageToken() string {
 	return ""
 }
 
-// EraseMeRequest is empty: the token names the user.
+// EraseMeRequest has no fields. The bearer token names the user.
 type EraseMeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2309,10 +2363,11 @@ func (*EraseMeRequest) Descriptor() ([]byte, []int) {
 	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{33}
 }
 
-// EraseMeResponse confirms that the erasure is stored.
+// EraseMeResponse confirms that the erasure request is stored.
 type EraseMeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Reactions from before this time are erased. A reaction that changes later stays.
+	// The nodes erase the user's reactions from before this time. They keep a reaction that the user
+	// changes later.
 	Cutoff        *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=cutoff,proto3" json:"cutoff,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -13,20 +13,20 @@ import (
 	"google.golang.org/protobuf/compiler/protogen"
 )
 
-//go:embed edge.yaml
-var edgeYAML []byte
+//go:embed common.yaml
+var commonYAML []byte
 
-// complete makes of gnostic's document one that holds for the service.
+// complete adds the constraints, headers, errors and security requirements that gnostic's document lacks.
 func complete(doc *openapi3.T, files []*protogen.File) error {
-	edge, err := openapi3.NewLoader().LoadFromData(edgeYAML)
+	common, err := openapi3.NewLoader().LoadFromData(commonYAML)
 	if err != nil {
-		return fmt.Errorf("read edge.yaml: %w", err)
+		return fmt.Errorf("read common.yaml: %w", err)
 	}
-	doc.Info, doc.Servers, doc.Security, doc.Tags = edge.Info, edge.Servers, edge.Security, edge.Tags
-	own := doc.Components.Schemas
-	doc.Components = edge.Components
-	for name, schema := range own {
-		tidy(schema.Value)
+	doc.Info, doc.Servers, doc.Security, doc.Tags = common.Info, common.Servers, common.Security, common.Tags
+	messages := doc.Components.Schemas
+	doc.Components = common.Components
+	for name, schema := range messages {
+		tidySchema(schema.Value)
 		doc.Components.Schemas[name] = schema
 	}
 	methods := make(map[string]*protogen.Method)
@@ -41,10 +41,10 @@ func complete(doc *openapi3.T, files []*protogen.File) error {
 		for verb, op := range item.Operations() {
 			method := methods[op.OperationID]
 			if method == nil {
-				return fmt.Errorf("%s %s: no method is called %s", verb, path, op.OperationID)
+				return fmt.Errorf("%s %s: no RPC has the operation id %s", verb, path, op.OperationID)
 			}
 			if verb == http.MethodGet && item.Post != nil {
-				op.OperationID += "ByQuery" // the POST has the plain id
+				op.OperationID += "ByQuery" // operation ids must be unique, and the POST of this path keeps the plain id
 			}
 			if err := (&operation{op: op, isGet: verb == http.MethodGet, method: method, schemas: doc.Components.Schemas}).complete(); err != nil {
 				return fmt.Errorf("%s %s: %w", verb, path, err)
@@ -54,7 +54,7 @@ func complete(doc *openapi3.T, files []*protogen.File) error {
 	return nil
 }
 
-// operation is one path and method, and the RPC that answers it.
+// operation is an HTTP path and method, with the RPC that serves them.
 type operation struct {
 	op      *openapi3.Operation
 	isGet   bool
@@ -63,10 +63,10 @@ type operation struct {
 }
 
 func (o *operation) complete() error {
-	o.op.Description = joined(o.op.Description)
+	o.op.Description = joinLines(o.op.Description)
 	inPath := make(map[string]bool)
 	for _, p := range o.op.Parameters {
-		p.Value.Description = joined(p.Value.Description)
+		p.Value.Description = joinLines(p.Value.Description)
 		if p.Value.In == openapi3.ParameterInPath {
 			inPath[p.Value.Name] = true
 		}
@@ -74,17 +74,17 @@ func (o *operation) complete() error {
 	if err := o.constrain(inPath); err != nil {
 		return err
 	}
-	o.headers()
-	o.answers()
+	o.addHeaders()
+	o.addResponses()
 	if strings.HasSuffix(o.method.GoName, "GetCounts") {
-		// Unless the service is configured to keep its counts private.
+		// The token is optional: counts need a token only on a node with --private-counts.
 		o.op.Security = &openapi3.SecurityRequirements{{}, {"token": {}}}
 	}
 	return nil
 }
 
-// constrain brings the rules of the request's fields to where they are sent, and
-// takes what is in the path from the body.
+// constrain copies the validation rules of the request's fields to the parameters and the body.
+// It also removes the path's fields from the body.
 func (o *operation) constrain(inPath map[string]bool) error {
 	fields := make(map[string]*protogen.Field)
 	for _, field := range o.method.Input.Fields {
@@ -94,8 +94,8 @@ func (o *operation) constrain(inPath map[string]bool) error {
 		if err := constrain(p.Value.Schema.Value, fields[p.Value.Name]); err != nil {
 			return err
 		}
-		p.Value.Required = p.Value.Required || needed(fields[p.Value.Name])
-		p.Value.Schema.Value.Description = "" // the parameter has one
+		p.Value.Required = p.Value.Required || isRequired(fields[p.Value.Name])
+		p.Value.Schema.Value.Description = "" // the parameter already has this description
 	}
 	if o.op.RequestBody == nil {
 		return nil
@@ -111,7 +111,7 @@ func (o *operation) constrain(inPath map[string]bool) error {
 		if err := constrain(body.Properties[name].Value, field); err != nil {
 			return err
 		}
-		if needed(field) {
+		if isRequired(field) {
 			body.Required = append(body.Required, name)
 		}
 	}
@@ -119,17 +119,17 @@ func (o *operation) constrain(inPath map[string]bool) error {
 	return nil
 }
 
-// writesReaction reports whether the RPC takes a key and a condition.
+// writesReaction reports whether the RPC accepts an idempotency key and an expected version.
 func (o *operation) writesReaction() bool {
 	return slices.ContainsFunc(o.method.Input.Fields, func(f *protogen.Field) bool { return f.Desc.Name() == "idempotency_key" })
 }
 
 func (o *operation) readsReaction() bool { return o.method.GoName == "GetReaction" }
 
-// hasETag is false for lists.
+// hasETag reports whether the operation supports If-None-Match. Reads by GET do, except lists.
 func (o *operation) hasETag() bool { return o.isGet && strings.Contains(o.method.GoName, "Get") }
 
-func (o *operation) headers() {
+func (o *operation) addHeaders() {
 	add := func(name string) {
 		o.op.Parameters = append(o.op.Parameters, &openapi3.ParameterRef{Ref: "#/components/parameters/" + name})
 	}
@@ -144,33 +144,33 @@ func (o *operation) headers() {
 	add("Timeout")
 }
 
-// answers adds what may be answered but success.
-func (o *operation) answers() {
-	known := map[int]string{400: "InvalidRequest", 401: "Unauthenticated", 499: "Canceled", 500: "Internal", 504: "DeadlineExceeded"}
-	if !strings.HasPrefix(o.method.GoName, "Batch") { // there it is an item that is unavailable
-		known[503] = "Unavailable"
+// addResponses adds the operation's responses other than 200, and the ETag header of the 200 response.
+func (o *operation) addResponses() {
+	responses := map[int]string{400: "InvalidRequest", 401: "Unauthenticated", 499: "Canceled", 500: "Internal", 504: "DeadlineExceeded"}
+	if !strings.HasPrefix(o.method.GoName, "Batch") { // a batch reports "unavailable" for each item, with status 200
+		responses[503] = "Unavailable"
 	}
 	if o.op.RequestBody != nil {
-		maps.Copy(known, map[int]string{413: "TooLarge", 415: "UnsupportedMediaType"})
+		maps.Copy(responses, map[int]string{413: "TooLarge", 415: "UnsupportedMediaType"})
 	}
 	if o.writesReaction() {
-		maps.Copy(known, map[int]string{409: "VideoNotActive", 410: "VideoDeleted", 412: "VersionMismatch", 422: "IdempotencyKeyReused"})
+		maps.Copy(responses, map[int]string{409: "VideoNotActive", 410: "VideoDeleted", 412: "VersionMismatch", 422: "IdempotencyKeyReused"})
 	}
 	if o.method.Parent.GoName == "ReactionService" {
-		known[429] = "Overloaded"
+		responses[429] = "Overloaded"
 	}
 	if o.hasETag() {
-		known[304] = "NotModified"
+		responses[304] = "NotModified"
 	}
 	switch o.method.GoName {
 	case "GetReaction":
-		known[410] = "VideoDeleted"
+		responses[410] = "VideoDeleted"
 	case "GetCounts":
-		maps.Copy(known, map[int]string{403: "PermissionDenied", 410: "VideoDeleted"})
+		maps.Copy(responses, map[int]string{403: "PermissionDenied", 410: "VideoDeleted"})
 	case "BatchGetCounts", "SetVideoState", "ListReactions", "EraseUser":
-		known[403] = "PermissionDenied"
+		responses[403] = "PermissionDenied"
 	}
-	for status, name := range known {
+	for status, name := range responses {
 		o.op.Responses.Set(strconv.Itoa(status), &openapi3.ResponseRef{Ref: "#/components/responses/" + name})
 	}
 	if o.writesReaction() || o.readsReaction() {
@@ -178,25 +178,25 @@ func (o *operation) answers() {
 	}
 }
 
-// tidy says what gnostic leaves open of a message.
-func tidy(schema *openapi3.Schema) {
-	schema.Description = joined(schema.Description)
+// tidySchema unwraps the descriptions of a message's schema, and removes the zero values from its enums.
+func tidySchema(schema *openapi3.Schema) {
+	schema.Description = joinLines(schema.Description)
 	for _, property := range schema.Properties {
 		if property.Ref != "" {
 			continue
 		}
-		one := property.Value
-		one.Description = joined(one.Description)
-		if one.Format == "enum" {
-			one.Format = ""
-			// The zero value says nothing: it is never sent, and not taken.
-			one.Enum = slices.DeleteFunc(one.Enum, func(name any) bool { return strings.HasSuffix(fmt.Sprint(name), "_UNSPECIFIED") })
+		field := property.Value
+		field.Description = joinLines(field.Description)
+		if field.Format == "enum" {
+			field.Format = ""
+			// A node neither sends nor accepts the value *_UNSPECIFIED.
+			field.Enum = slices.DeleteFunc(field.Enum, func(name any) bool { return strings.HasSuffix(fmt.Sprint(name), "_UNSPECIFIED") })
 		}
 	}
 }
 
-// joined undoes the breaks of a comment's lines, and keeps its paragraphs.
-func joined(comment string) string {
+// joinLines joins the lines of each paragraph of a comment.
+func joinLines(comment string) string {
 	paragraphs := strings.Split(comment, "\n\n")
 	for i, p := range paragraphs {
 		paragraphs[i] = strings.Join(strings.Fields(p), " ")

@@ -18,7 +18,7 @@ func load(t *testing.T, data []byte) *openapi3.T {
 	return doc
 }
 
-func committed(t *testing.T) []byte {
+func readDocument(t *testing.T) []byte {
 	t.Helper()
 	data, err := os.ReadFile("../../openapi/openapi.yaml")
 	if err != nil {
@@ -27,22 +27,22 @@ func committed(t *testing.T) []byte {
 	return data
 }
 
-func TestTheDocumentIsValid(t *testing.T) {
-	if err := load(t, committed(t)).Validate(t.Context()); err != nil {
+func TestDocumentIsValid(t *testing.T) {
+	if err := load(t, readDocument(t)).Validate(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// What `make lint` asks notices a document that is broken.
-func TestTheValidatorNoticesABrokenDocument(t *testing.T) {
+// "make lint" runs this validator on the generated document.
+func TestValidatorRejectsBrokenDocument(t *testing.T) {
 	for name, change := range map[string][2]string{
-		"a parameter that the path has not": {"/v1/videos/{videoId}/state:", "/v1/videos/{video}/state:"},
-		"a reference to nothing":            {"#/components/responses/TooLarge", "#/components/responses/TooSmall"},
-		"an unknown type":                   {"type: boolean", "type: truth"},
-		"a pattern that is none":            {"[A-Za-z0-9._~:@+=,|-]{1,128}", "[A-Za-z0-9._~:@+=,|-{1,128}"},
+		"parameter missing from the path": {"/v1/videos/{videoId}/state:", "/v1/videos/{video}/state:"},
+		"dangling reference":              {"#/components/responses/TooLarge", "#/components/responses/TooSmall"},
+		"unknown type":                    {"type: boolean", "type: truth"},
+		"invalid pattern":                 {"[A-Za-z0-9._~:@+=,|-]{1,128}", "[A-Za-z0-9._~:@+=,|-{1,128}"},
 	} {
-		broken := strings.ReplaceAll(string(committed(t)), change[0], change[1])
-		if broken == string(committed(t)) {
+		broken := strings.ReplaceAll(string(readDocument(t)), change[0], change[1])
+		if broken == string(readDocument(t)) {
 			t.Errorf("%s: %q is not in the document", name, change[0])
 		}
 		doc, err := openapi3.NewLoader().LoadFromData([]byte(broken))
@@ -50,17 +50,17 @@ func TestTheValidatorNoticesABrokenDocument(t *testing.T) {
 			err = doc.Validate(t.Context())
 		}
 		if err == nil {
-			t.Errorf("%s: not noticed", name)
+			t.Errorf("%s: the validator accepted the document", name)
 		}
 	}
 }
 
-func TestWhatTheProtosDoNotSay(t *testing.T) {
-	doc := load(t, committed(t))
+func TestDocumentHasHeadersErrorsAndSecurity(t *testing.T) {
+	doc := load(t, readDocument(t))
 	put := doc.Paths.Value("/v1/videos/{videoId}/reaction").Put
 	body := put.RequestBody.Value.Content["application/json"].Schema.Value
 	if body.Properties["videoId"] != nil || *body.AdditionalProperties.Has {
-		t.Error("the body holds what is in the path, or what is unknown")
+		t.Error("the body has a field of the path, or allows unknown fields")
 	}
 	for _, header := range []string{"Idempotency-Key", "If-Match", "If-None-Match"} {
 		if put.Parameters.GetByInAndName("header", header) == nil {
@@ -68,19 +68,19 @@ func TestWhatTheProtosDoNotSay(t *testing.T) {
 		}
 	}
 	for _, status := range []string{"409", "410", "412", "413", "415", "422"} {
-		answer := put.Responses.Value(status)
-		if answer == nil || answer.Value.Content["application/problem+json"] == nil {
-			t.Errorf("a write has no problem %s", status)
+		response := put.Responses.Value(status)
+		if response == nil || response.Value.Content["application/problem+json"] == nil {
+			t.Errorf("a write has no error response %s", status)
 		}
 	}
 	if counts := doc.Paths.Value("/v1/videos/{videoId}/reaction-counts").Get; len(*counts.Security) != 2 {
-		t.Error("counts need a token")
+		t.Error("the token must be optional for counts")
 	}
 	for name, schema := range doc.Components.Schemas {
 		for field, property := range schema.Value.Properties {
 			for _, value := range property.Value.Enum {
 				if strings.HasSuffix(fmt.Sprint(value), "_UNSPECIFIED") {
-					t.Errorf("%s.%s can be %s", name, field, value)
+					t.Errorf("%s.%s allows the zero value %s", name, field, value)
 				}
 			}
 		}

@@ -1,7 +1,7 @@
-// protoc-gen-likewise-openapi describes REST as the .proto files annotate it, in
-// OpenAPI 3. Paths, messages and comments come from gnostic's generator; from the
-// rules of protovalidate come the constraints, and from edge.yaml what is the
-// same for every call.
+// protoc-gen-likewise-openapi is a protoc plugin that writes the OpenAPI 3 document of the REST API.
+//
+// gnostic's generator converts the paths, messages and comments of the .proto files. This plugin
+// then adds constraints from the protovalidate rules, and the headers and errors in common.yaml.
 package main
 
 import (
@@ -23,9 +23,9 @@ func main() {
 	})
 }
 
-// generate writes openapi.yaml and openapi.json, which say the same.
+// generate writes openapi.yaml and openapi.json, which hold the same document.
 func generate(plugin *protogen.Plugin) error {
-	raw, err := pathsAndMessages(plugin)
+	raw, err := runGnostic(plugin)
 	if err != nil {
 		return err
 	}
@@ -39,8 +39,8 @@ func generate(plugin *protogen.Plugin) error {
 	return write(plugin, doc)
 }
 
-// pathsAndMessages is gnostic's part, in YAML.
-func pathsAndMessages(plugin *protogen.Plugin) ([]byte, error) {
+// runGnostic returns the YAML document that gnostic's generator produces.
+func runGnostic(plugin *protogen.Plugin) ([]byte, error) {
 	empty, version, naming, enums := "", "v1", "json", "string"
 	depth, no, mode := 2, false, "merged"
 	gnostic := generator.NewOpenAPIv3Generator(plugin, generator.Configuration{
@@ -61,11 +61,11 @@ func write(plugin *protogen.Plugin, doc *openapi3.T) error {
 		return fmt.Errorf("write JSON: %w", err)
 	}
 	var tree yaml.Node
-	if err := yaml.Unmarshal(asJSON, &tree); err != nil { // JSON is YAML, and keeps its order
+	if err := yaml.Unmarshal(asJSON, &tree); err != nil { // JSON is valid YAML, and a yaml.Node keeps the order of keys
 		return fmt.Errorf("read JSON: %w", err)
 	}
-	plain(&tree)
-	readable(tree.Content[0])
+	clearStyle(&tree)
+	sortSections(tree.Content[0])
 	asYAML, err := yaml.Marshal(&tree)
 	if err != nil {
 		return fmt.Errorf("write YAML: %w", err)
@@ -75,16 +75,16 @@ func write(plugin *protogen.Plugin, doc *openapi3.T) error {
 	return nil
 }
 
-// plain takes JSON's quotes and braces from a tree where YAML needs none.
-func plain(node *yaml.Node) {
+// clearStyle removes the JSON style from a tree, so that the YAML output has quotes and braces only where needed.
+func clearStyle(node *yaml.Node) {
 	node.Style = 0
 	for _, child := range node.Content {
-		plain(child)
+		clearStyle(child)
 	}
 }
 
-// readable puts the keys of the document into the order in which one reads it.
-func readable(root *yaml.Node) {
+// sortSections puts the document's top-level keys in the conventional OpenAPI order.
+func sortSections(root *yaml.Node) {
 	order := []string{"openapi", "info", "servers", "security", "tags", "paths", "components"}
 	pairs := make([][]*yaml.Node, 0, len(root.Content)/2)
 	for pair := range slices.Chunk(root.Content, 2) {

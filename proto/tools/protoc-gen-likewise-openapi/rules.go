@@ -18,11 +18,11 @@ func rulesOf(field *protogen.Field) *validate.FieldRules {
 	return rules
 }
 
-// constrain says in a schema what the rules of a field say. A rule that it
-// cannot say is an error: the document would promise too much.
+// constrain copies a field's protovalidate rules to its schema. An unsupported CEL rule is an error,
+// because the document would otherwise allow requests that a node rejects.
 func constrain(schema *openapi3.Schema, field *protogen.Field) error {
 	if field == nil {
-		return fmt.Errorf("%q is no field", schema.Title)
+		return fmt.Errorf("the request has no field for the schema %q", schema.Title)
 	}
 	rules := rulesOf(field)
 	for _, rule := range rules.GetCel() {
@@ -39,7 +39,7 @@ func constrain(schema *openapi3.Schema, field *protogen.Field) error {
 		longest := rules.GetString().GetMaxLen()
 		schema.MaxLength = &longest
 	}
-	// The only bound of numbers and durations is that they are not negative.
+	// This API uses the rule gte only with the bound 0, so these patterns only forbid a minus sign.
 	switch {
 	case field.Desc.Kind() == protoreflect.Int64Kind && rules.GetInt64().HasGte():
 		schema.Pattern = "^[0-9]{1,19}$"
@@ -57,7 +57,7 @@ var (
 	numbers = regexp.MustCompile(`^this in \[[0-9, ]+\]$`)
 )
 
-// constrainCEL knows the forms in which this service's rules are written.
+// constrainCEL translates a CEL rule to constraints of a schema. It supports only the five forms of rule that this API uses.
 func constrainCEL(schema *openapi3.Schema, rule string) error {
 	if found := matches.FindStringSubmatch(rule); found != nil {
 		schema.Pattern = strings.ReplaceAll(found[1], `\\`, `\`)
@@ -70,29 +70,28 @@ func constrainCEL(schema *openapi3.Schema, rule string) error {
 		return nil
 	}
 	if found := atMost.FindStringSubmatch(rule); found != nil {
-		most, _ := strconv.ParseFloat(found[1], 64) // digits, by the pattern
+		most, _ := strconv.ParseFloat(found[1], 64) // the regular expression matched only digits
 		schema.WithMin(0).WithMax(most)
 		return nil
 	}
 	if found := sizes.FindStringSubmatch(rule); found != nil {
-		least, _ := strconv.ParseUint(found[1], 10, 64) // digits, by the pattern
+		least, _ := strconv.ParseUint(found[1], 10, 64) // the regular expression matched only digits
 		most, _ := strconv.ParseUint(found[2], 10, 64)
 		schema.MinItems, schema.MaxItems = least, &most
 		return nil
 	}
 	if numbers.MatchString(rule) && len(schema.Enum) > 0 {
-		return nil // an enum, whose zero value is left out anyway
+		return nil // the rule only forbids the enum's zero value, which tidySchema has already removed
 	}
-	return fmt.Errorf("the rule %q has no form that is known here", rule)
+	return fmt.Errorf("the CEL rule %q has an unsupported form", rule)
 }
 
-// needed reports whether a request without the field breaks a rule: its zero
-// value is none of those that are allowed.
-func needed(field *protogen.Field) bool {
+// isRequired reports whether a rule rejects the field's zero value, so that a request must set the field.
+func isRequired(field *protogen.Field) bool {
 	for _, rule := range rulesOf(field).GetCel() {
 		found := matches.FindStringSubmatch(rule.GetExpression())
 		if found == nil {
-			return true // all other forms refuse the zero value
+			return true // the other forms of rule reject the zero value
 		}
 		pattern, err := regexp.Compile(strings.ReplaceAll(found[1], `\\`, `\`))
 		if err != nil || !pattern.MatchString("") {

@@ -4,8 +4,8 @@
 // 	protoc        (unknown)
 // source: likewise/peer/v1/peer.proto
 
-// Package likewise.peer.v1 is what the nodes of one Likewise say to each other,
-// on a listener of its own with mutual authentication.
+// Package likewise.peer.v1 is the internal protocol between the nodes of one deployment. A node
+// serves it on a separate listener, with mutual TLS.
 
 package peerv1
 
@@ -25,18 +25,17 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// SetManyRequest carries validated requests of users for whom the front door
-// vouches.
+// SetManyRequest holds writes that the forwarding node has authenticated and validated.
 type SetManyRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The topology's epoch in the caller's map. A node that knows a higher one
-	// answers with the error FAILED_PRECONDITION and the detail StaleMap.
+	// The epoch of the forwarding node's topology. If the called node has a higher epoch, it fails
+	// the call with FAILED_PRECONDITION and the detail StaleMap.
 	TopologyEpoch int64 `protobuf:"varint,1,opt,name=topology_epoch,json=topologyEpoch,proto3" json:"topology_epoch,omitempty"`
-	// Tells the caller's topology from others of its epoch. A node with another
-	// one uses another database, and answers as if it knew a higher epoch. 0: the
-	// caller does not say.
+	// A hash of the forwarding node's topology. The same epoch with a different hash means that the
+	// two nodes use different databases. The called node then also fails the call with StaleMap. The
+	// value 0 skips this check.
 	TopologyHash uint64 `protobuf:"fixed64,2,opt,name=topology_hash,json=topologyHash,proto3" json:"topology_hash,omitempty"`
-	// 1 to 256.
+	// 1 to 256 writes.
 	Sets          []*SetItem `protobuf:"bytes,3,rep,name=sets,proto3" json:"sets,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -93,17 +92,20 @@ func (x *SetManyRequest) GetSets() []*SetItem {
 	return nil
 }
 
-// SetItem is one reaction to apply.
+// SetItem is one write. It has the fields of likewise.v1.SetReactionRequest, and the user.
 type SetItem struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	UserId          string                 `protobuf:"bytes,1,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
-	VideoId         string                 `protobuf:"bytes,2,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
-	Reaction        v1.Reaction            `protobuf:"varint,3,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
-	IdempotencyKey  string                 `protobuf:"bytes,4,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
-	ExpectedVersion *int64                 `protobuf:"varint,5,opt,name=expected_version,json=expectedVersion,proto3,oneof" json:"expected_version,omitempty"`
-	// How long its caller waits from when the call was sent, in microseconds.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The user's id, encoded as in the database.
+	UserId          string      `protobuf:"bytes,1,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
+	VideoId         string      `protobuf:"bytes,2,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
+	Reaction        v1.Reaction `protobuf:"varint,3,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
+	IdempotencyKey  string      `protobuf:"bytes,4,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
+	ExpectedVersion *int64      `protobuf:"varint,5,opt,name=expected_version,json=expectedVersion,proto3,oneof" json:"expected_version,omitempty"`
+	// How long the forwarding node waits for this write, in microseconds from the moment it sent the
+	// call.
 	TimeoutMicros int64 `protobuf:"varint,6,opt,name=timeout_micros,json=timeoutMicros,proto3" json:"timeout_micros,omitempty"`
-	// The limits that the user has exhausted at the receiving node.
+	// The limits that the user has exhausted at the forwarding node. The write fails if it would
+	// count against one of these limits.
 	OverLimit     *Usage `protobuf:"bytes,7,opt,name=over_limit,json=overLimit,proto3" json:"over_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -188,12 +190,15 @@ func (x *SetItem) GetOverLimit() *Usage {
 	return nil
 }
 
-// Usage has one flag for each limit on writes.
+// Usage has one flag for each limit on a user's writes.
 type Usage struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Reaction      bool                   `protobuf:"varint,1,opt,name=reaction,proto3" json:"reaction,omitempty"`
-	Video         bool                   `protobuf:"varint,2,opt,name=video,proto3" json:"video,omitempty"`
-	Key           bool                   `protobuf:"varint,3,opt,name=key,proto3" json:"key,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The limit "reactions" counts changes from NONE to LIKE or DISLIKE.
+	Reaction bool `protobuf:"varint,1,opt,name=reaction,proto3" json:"reaction,omitempty"`
+	// The limit "videos" counts a user's first reaction to a video.
+	Video bool `protobuf:"varint,2,opt,name=video,proto3" json:"video,omitempty"`
+	// The limit "keys" counts stored idempotency keys.
+	Key           bool `protobuf:"varint,3,opt,name=key,proto3" json:"key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -249,7 +254,7 @@ func (x *Usage) GetKey() bool {
 	return false
 }
 
-// SetManyResponse holds what was settled since the last one.
+// SetManyResponse holds the writes that have finished since the previous message of the stream.
 type SetManyResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Answers       []*SetAnswer           `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
@@ -294,10 +299,10 @@ func (x *SetManyResponse) GetAnswers() []*SetAnswer {
 	return nil
 }
 
-// SetAnswer says what became of one reaction.
+// SetAnswer holds either the result or the error of one write.
 type SetAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its place among the request's sets, from 0.
+	// The write's position in SetManyRequest.sets, starting at 0.
 	Index int32 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
 	// Types that are valid to be assigned to Outcome:
 	//
@@ -379,7 +384,7 @@ type SetAnswer_Result struct {
 }
 
 type SetAnswer_Error struct {
-	// What a call for it alone would have been answered.
+	// The error that a separate call for this write would have returned.
 	Error *v1.ItemError `protobuf:"bytes,3,opt,name=error,proto3,oneof"`
 }
 
@@ -387,23 +392,25 @@ func (*SetAnswer_Result) isSetAnswer_Outcome() {}
 
 func (*SetAnswer_Error) isSetAnswer_Outcome() {}
 
-// SetResult is the result of one transition.
+// SetResult is the result of a committed write. Its first four fields are as in
+// likewise.v1.SetReactionResponse.
 type SetResult struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Reaction         v1.Reaction            `protobuf:"varint,1,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
 	Version          int64                  `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	PreviousReaction v1.Reaction            `protobuf:"varint,3,opt,name=previous_reaction,json=previousReaction,proto3,enum=likewise.v1.Reaction" json:"previous_reaction,omitempty"`
 	Changed          bool                   `protobuf:"varint,4,opt,name=changed,proto3" json:"changed,omitempty"`
-	// The database's clock after the commit, in microseconds since 1970.
+	// The database's clock, read after the commit, in microseconds since 1970.
 	CommittedAtMicros int64 `protobuf:"varint,5,opt,name=committed_at_micros,json=committedAtMicros,proto3" json:"committed_at_micros,omitempty"`
-	// The counter shard that counts the caller's reaction, with its values after the
-	// write. Absent if the reaction has no row, or the values are not known.
+	// The counter shard that counts the user's reaction, with its values after the write. The field
+	// is absent if the reaction has no row, or if the values are unknown.
 	CounterShard *CounterShard `protobuf:"bytes,6,opt,name=counter_shard,json=counterShard,proto3" json:"counter_shard,omitempty"`
-	// The identity of the database that committed the write. It changes at a restore.
-	// A node ignores a counter shard of another identity than the one it knows.
+	// The identity of the database that committed the write. The identity changes when the database
+	// restarts or is restored. The forwarding node ignores counter_shard if it knows a different
+	// identity.
 	DatabaseIdentity string `protobuf:"bytes,7,opt,name=database_identity,json=databaseIdentity,proto3" json:"database_identity,omitempty"`
-	// Replaces counter_shard with asynchronous counting: the stored counts plus the
-	// caller's uncounted changes.
+	// With asynchronous counting, this field replaces counter_shard. It holds the stored counts plus
+	// the user's changes that are not counted yet.
 	Counts *v1.Counts `protobuf:"bytes,8,opt,name=counts,proto3" json:"counts,omitempty"`
 	// The limits that the write counts against.
 	Used          *Usage `protobuf:"bytes,9,opt,name=used,proto3" json:"used,omitempty"`
@@ -504,13 +511,15 @@ func (x *SetResult) GetUsed() *Usage {
 	return nil
 }
 
-// CounterShard is one addend of a video's counts.
+// CounterShard is one of the database rows whose sum is a video's counts.
 type CounterShard struct {
-	state       protoimpl.MessageState `protogen:"open.v1"`
-	CounterSlot int64                  `protobuf:"varint,1,opt,name=counter_slot,json=counterSlot,proto3" json:"counter_slot,omitempty"`
-	Likes       int64                  `protobuf:"varint,2,opt,name=likes,proto3" json:"likes,omitempty"`
-	Dislikes    int64                  `protobuf:"varint,3,opt,name=dislikes,proto3" json:"dislikes,omitempty"`
-	// Goes up at every update of the shard.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of the counter shard within its video: 0 to 255.
+	CounterSlot int64 `protobuf:"varint,1,opt,name=counter_slot,json=counterSlot,proto3" json:"counter_slot,omitempty"`
+	Likes       int64 `protobuf:"varint,2,opt,name=likes,proto3" json:"likes,omitempty"`
+	Dislikes    int64 `protobuf:"varint,3,opt,name=dislikes,proto3" json:"dislikes,omitempty"`
+	// The shard's revision, which increases with every update. A cache keeps the value with the
+	// highest revision.
 	Rev           int64 `protobuf:"varint,4,opt,name=rev,proto3" json:"rev,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -580,8 +589,7 @@ type GetRequest struct {
 	TopologyEpoch int64                  `protobuf:"varint,1,opt,name=topology_epoch,json=topologyEpoch,proto3" json:"topology_epoch,omitempty"`
 	UserId        string                 `protobuf:"bytes,2,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
 	VideoId       string                 `protobuf:"bytes,3,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
-	// As in SetManyRequest.
-	TopologyHash  uint64 `protobuf:"fixed64,4,opt,name=topology_hash,json=topologyHash,proto3" json:"topology_hash,omitempty"`
+	TopologyHash  uint64                 `protobuf:"fixed64,4,opt,name=topology_hash,json=topologyHash,proto3" json:"topology_hash,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -697,13 +705,16 @@ func (x *GetResponse) GetVersion() int64 {
 	return 0
 }
 
-// BatchGetRequest names up to 100 reactions of one user.
+// BatchGetRequest names one user's reactions to read.
 type BatchGetRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	TopologyEpoch int64                  `protobuf:"varint,1,opt,name=topology_epoch,json=topologyEpoch,proto3" json:"topology_epoch,omitempty"`
-	UserId        string                 `protobuf:"bytes,2,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
-	VideoIds      []string               `protobuf:"bytes,3,rep,name=video_ids,json=videoIds,proto3" json:"video_ids,omitempty"`
-	// As in SetManyRequest.
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// See SetManyRequest.topology_epoch.
+	TopologyEpoch int64 `protobuf:"varint,1,opt,name=topology_epoch,json=topologyEpoch,proto3" json:"topology_epoch,omitempty"`
+	// The user's id, encoded as in the database.
+	UserId string `protobuf:"bytes,2,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
+	// 1 to 100 video ids.
+	VideoIds []string `protobuf:"bytes,3,rep,name=video_ids,json=videoIds,proto3" json:"video_ids,omitempty"`
+	// See SetManyRequest.topology_hash.
 	TopologyHash  uint64 `protobuf:"fixed64,4,opt,name=topology_hash,json=topologyHash,proto3" json:"topology_hash,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -767,10 +778,11 @@ func (x *BatchGetRequest) GetTopologyHash() uint64 {
 	return 0
 }
 
-// BatchGetResponse holds one reading for each id, in the order of the request.
+// BatchGetResponse holds the requested reactions.
 type BatchGetResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Readings      []*Reading             `protobuf:"bytes,1,rep,name=readings,proto3" json:"readings,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One reading for each id, in the order of the request.
+	Readings      []*Reading `protobuf:"bytes,1,rep,name=readings,proto3" json:"readings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -812,12 +824,13 @@ func (x *BatchGetResponse) GetReadings() []*Reading {
 	return nil
 }
 
-// Reading is one reaction, of a video that may be deleted.
+// Reading is the user's reaction to one video.
 type Reading struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Reaction      v1.Reaction            `protobuf:"varint,1,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
-	Version       int64                  `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
-	VideoDeleted  bool                   `protobuf:"varint,3,opt,name=video_deleted,json=videoDeleted,proto3" json:"video_deleted,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Reaction v1.Reaction            `protobuf:"varint,1,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
+	Version  int64                  `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	// True if the video is deleted. The forwarding node then returns NOT_FOUND for this video.
+	VideoDeleted  bool `protobuf:"varint,3,opt,name=video_deleted,json=videoDeleted,proto3" json:"video_deleted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -873,7 +886,7 @@ func (x *Reading) GetVideoDeleted() bool {
 	return false
 }
 
-// ProbeRequest asks nothing.
+// ProbeRequest has no fields.
 type ProbeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -910,11 +923,12 @@ func (*ProbeRequest) Descriptor() ([]byte, []int) {
 	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
-// ProbeResponse says who answered.
+// ProbeResponse identifies the node that responded.
 type ProbeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// Whether the node is about to leave.
+	// The node's name. Another node may have taken over the probed address.
+	Node string `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// True if the node is draining, and so rejects forwarded calls.
 	Leaving       bool `protobuf:"varint,2,opt,name=leaving,proto3" json:"leaving,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -964,10 +978,13 @@ func (x *ProbeResponse) GetLeaving() bool {
 	return false
 }
 
-// StaleMap is the detail of the error that a node with a newer topology gives.
+// StaleMap is a detail of the error FAILED_PRECONDITION. The called node has a newer topology, or a
+// topology of another database. It has not started the call. The forwarding node should reload its
+// topology and retry.
 type StaleMap struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	TopologyEpoch int64                  `protobuf:"varint,1,opt,name=topology_epoch,json=topologyEpoch,proto3" json:"topology_epoch,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The epoch of the called node's topology.
+	TopologyEpoch int64 `protobuf:"varint,1,opt,name=topology_epoch,json=topologyEpoch,proto3" json:"topology_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1009,8 +1026,8 @@ func (x *StaleMap) GetTopologyEpoch() int64 {
 	return 0
 }
 
-// Leaving is the detail of the error UNAVAILABLE that a node gives which is
-// about to leave and has not begun the call.
+// Leaving is a detail of the error UNAVAILABLE. The called node is draining and has not started the
+// call, so the forwarding node can safely try another node.
 type Leaving struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields

@@ -50,22 +50,29 @@ const (
 
 // AdminServiceClient is a client for the likewise.v1.AdminService service.
 type AdminServiceClient interface {
-	// SetVideoState decides whether a video takes reactions. Once it has answered,
-	// no reaction is taken that the new state forbids, at any node of any region.
-	// Repeating it changes nothing. A video that was deleted is restored by ACTIVE,
-	// with the reactions that it had, for as long as they were not cleaned up.
+	// SetVideoState enables, disables or deletes a video. After the call has succeeded, no node in
+	// any region commits a write that the new state forbids. Setting the same state again changes
+	// nothing. After UNAVAILABLE with the detail OutcomeUnknown, repeat the call.
+	//
+	// By default, the nodes start to remove a video's reactions seven days after its deletion. ACTIVE
+	// restores a deleted video with the reactions that remain.
+	//
 	// A node serves this call only on its --ops-listen address.
 	SetVideoState(context.Context, *v1.SetVideoStateRequest) (*v1.SetVideoStateResponse, error)
-	// VerifyVideo compares a video's stored counts with a recount of its reactions.
-	// It changes nothing. A video with millions of reactions needs a longer deadline.
+	// VerifyVideo compares a video's stored counts with a recount of its reactions. It changes
+	// nothing. A video with millions of reactions needs a longer deadline than the default of 5
+	// seconds.
 	VerifyVideo(context.Context, *v1.VerifyVideoRequest) (*v1.VerifyVideoResponse, error)
-	// ListReactions lists the users who like or dislike a video, in a fixed order without meaning.
-	// A reaction that does not change meanwhile appears on exactly one page.
+	// ListReactions lists the likes and dislikes of a video. The order is stable but has no meaning.
+	// A reaction that does not change during the listing appears on exactly one page.
+	//
 	// A node serves this call only on its --ops-listen address.
 	ListReactions(context.Context, *v1.ListReactionsRequest) (*v1.ListReactionsResponse, error)
-	// EraseUser is EraseMe for any user. A node serves this call only on its --ops-listen address.
+	// EraseUser erases the given user, as EraseMe erases the caller.
+	//
+	// A node serves this call only on its --ops-listen address.
 	EraseUser(context.Context, *v1.EraseUserRequest) (*v1.EraseUserResponse, error)
-	// ListAudits lists the repairs of counts, newest first.
+	// ListAudits lists the audit records of repaired counts, newest first.
 	ListAudits(context.Context, *v1.ListAuditsRequest) (*v1.ListAuditsResponse, error)
 }
 
@@ -172,22 +179,29 @@ func (c *adminServiceClient) ListAudits(ctx context.Context, req *v1.ListAuditsR
 
 // AdminServiceHandler is an implementation of the likewise.v1.AdminService service.
 type AdminServiceHandler interface {
-	// SetVideoState decides whether a video takes reactions. Once it has answered,
-	// no reaction is taken that the new state forbids, at any node of any region.
-	// Repeating it changes nothing. A video that was deleted is restored by ACTIVE,
-	// with the reactions that it had, for as long as they were not cleaned up.
+	// SetVideoState enables, disables or deletes a video. After the call has succeeded, no node in
+	// any region commits a write that the new state forbids. Setting the same state again changes
+	// nothing. After UNAVAILABLE with the detail OutcomeUnknown, repeat the call.
+	//
+	// By default, the nodes start to remove a video's reactions seven days after its deletion. ACTIVE
+	// restores a deleted video with the reactions that remain.
+	//
 	// A node serves this call only on its --ops-listen address.
 	SetVideoState(context.Context, *v1.SetVideoStateRequest) (*v1.SetVideoStateResponse, error)
-	// VerifyVideo compares a video's stored counts with a recount of its reactions.
-	// It changes nothing. A video with millions of reactions needs a longer deadline.
+	// VerifyVideo compares a video's stored counts with a recount of its reactions. It changes
+	// nothing. A video with millions of reactions needs a longer deadline than the default of 5
+	// seconds.
 	VerifyVideo(context.Context, *v1.VerifyVideoRequest) (*v1.VerifyVideoResponse, error)
-	// ListReactions lists the users who like or dislike a video, in a fixed order without meaning.
-	// A reaction that does not change meanwhile appears on exactly one page.
+	// ListReactions lists the likes and dislikes of a video. The order is stable but has no meaning.
+	// A reaction that does not change during the listing appears on exactly one page.
+	//
 	// A node serves this call only on its --ops-listen address.
 	ListReactions(context.Context, *v1.ListReactionsRequest) (*v1.ListReactionsResponse, error)
-	// EraseUser is EraseMe for any user. A node serves this call only on its --ops-listen address.
+	// EraseUser erases the given user, as EraseMe erases the caller.
+	//
+	// A node serves this call only on its --ops-listen address.
 	EraseUser(context.Context, *v1.EraseUserRequest) (*v1.EraseUserResponse, error)
-	// ListAudits lists the repairs of counts, newest first.
+	// ListAudits lists the audit records of repaired counts, newest first.
 	ListAudits(context.Context, *v1.ListAuditsRequest) (*v1.ListAuditsResponse, error)
 }
 

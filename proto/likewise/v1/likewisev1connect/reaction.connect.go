@@ -2,8 +2,8 @@
 //
 // Source: likewise/v1/reaction.proto
 
-// Package likewise.v1 is the public API of Likewise: likes and dislikes as
-// states, one per (video, user), and counts that say how old they are.
+// Package likewise.v1 is the public API of Likewise. It stores one reaction for each pair of video
+// and user, and returns counts with the time up to which they are complete.
 package likewisev1connect
 
 import (
@@ -71,39 +71,61 @@ const (
 
 // ReactionServiceClient is a client for the likewise.v1.ReactionService service.
 type ReactionServiceClient interface {
-	// SetReaction brings the caller's reaction to a video to the given state.
-	// Repeating it changes nothing.
+	// SetReaction sets the caller's reaction to a video. Setting the same reaction again changes
+	// nothing.
 	//
-	// Over HTTP, If-Match: "7" says the same as expected_version 7, and
-	// If-None-Match: * the same as 0. The answer's ETag is the version.
+	// It fails with FAILED_PRECONDITION if the video is disabled or deleted, or if expected_version
+	// does not match. It fails with ALREADY_EXISTS if the idempotency key was used for a different
+	// request. After UNAVAILABLE with the detail OutcomeUnknown, retry with the same idempotency key.
+	//
+	// Over HTTP, If-Match: "7" is equivalent to expected_version 7, and If-None-Match: * to
+	// expected_version 0. The response's ETag is the version.
 	SetReaction(context.Context, *v1.SetReactionRequest) (*v1.SetReactionResponse, error)
-	// DeleteReaction is SetReaction with NONE, for callers who think in HTTP.
+	// DeleteReaction undoes the caller's reaction to a video. It is equivalent to SetReaction with
+	// NONE.
 	DeleteReaction(context.Context, *v1.DeleteReactionRequest) (*v1.DeleteReactionResponse, error)
-	// CastVote is SetReaction in the words of a vote on any content.
+	// CastVote is equivalent to SetReaction. Its request has the fields content_id and action in
+	// place of video_id and reaction.
 	CastVote(context.Context, *v1.CastVoteRequest) (*v1.CastVoteResponse, error)
-	// GetReaction reads the caller's own reaction to a video. It is never older
-	// than the caller's last acknowledged SetReaction, from any region.
+	// GetReaction returns the caller's reaction to a video. The result includes every write that was
+	// acknowledged before the call, in any region. If the video is deleted, the call fails with
+	// NOT_FOUND.
 	GetReaction(context.Context, *v1.GetReactionRequest) (*v1.GetReactionResponse, error)
-	// BatchGetReactions reads the caller's own reactions to up to 100 videos, each
-	// as GetReaction does.
+	// BatchGetReactions returns the caller's reactions to up to 100 videos, with the guarantee of
+	// GetReaction. A single video can have an error although the call succeeds.
 	BatchGetReactions(context.Context, *v1.BatchGetReactionsRequest) (*v1.BatchGetReactionsResponse, error)
-	// GetCounts reads how many users like and dislike a video, and how old that
-	// answer is.
+	// GetCounts returns a video's numbers of likes and dislikes. If the video is deleted, the call
+	// fails with NOT_FOUND.
+	//
+	// Without max_staleness and consistency_token, the counts are normally at most 2 seconds old (6
+	// seconds on CockroachDB). If the node cannot read such counts, it returns older ones, by default
+	// up to 60 seconds old. Beyond that age, the call fails with UNAVAILABLE.
 	GetCounts(context.Context, *v1.GetCountsRequest) (*v1.GetCountsResponse, error)
-	// BatchGetCounts reads the counts of up to 100 videos, each as GetCounts does.
-	// HTTP caches can serve its GET form. Sort the ids, so that a page has one URL.
+	// BatchGetCounts returns the counts of up to 100 videos, with the guarantees of GetCounts. A
+	// single video can have an error although the call succeeds.
+	//
+	// HTTP caches can store the response to a GET. Sort the ids, so that the same videos always have
+	// the same URL.
 	BatchGetCounts(context.Context, *v1.BatchGetCountsRequest) (*v1.BatchGetCountsResponse, error)
-	// WatchCounts streams the newest counts of up to 100 videos. A slow reader skips
-	// values. The stream ends without an error when its node stops: open another one.
-	// GET /v1/reaction-counts:watch?videoIds=a&videoIds=b sends it as Server-Sent Events.
+	// WatchCounts streams the latest counts of up to 100 videos, in at most three messages a second.
+	// A slow client skips intermediate counts.
+	//
+	// The stream ends without an error when its node shuts down; the client should then open a new
+	// stream. It ends with UNAUTHENTICATED when the client's token expires. If the client or the node
+	// has too many streams, the call fails with RESOURCE_EXHAUSTED.
+	//
+	// GET /v1/reaction-counts:watch?videoIds=a&videoIds=b sends the same messages as Server-Sent
+	// Events.
 	WatchCounts(context.Context, *v1.WatchCountsRequest) (*connect.ServerStreamForClient[v1.WatchCountsResponse], error)
-	// ListMyReactions lists the caller's likes and dislikes, newest first. A reaction
-	// that does not change meanwhile appears on exactly one page.
+	// ListMyReactions lists the caller's likes and dislikes, newest first. A reaction that does not
+	// change during the listing appears on exactly one page.
 	ListMyReactions(context.Context, *v1.ListMyReactionsRequest) (*v1.ListMyReactionsResponse, error)
-	// ExportMyData returns the caller's id and current reactions, in pages of 1,000.
+	// ExportMyData returns the caller's current likes and dislikes with the caller's user id, in
+	// pages of 1,000.
 	ExportMyData(context.Context, *v1.ExportMyDataRequest) (*v1.ExportMyDataResponse, error)
-	// EraseMe removes the caller's reactions, and then the caller's id, from the database.
-	// It returns when the request is stored. The nodes finish it in the background.
+	// EraseMe removes the caller's reactions, and then the caller's user id, from the database. The
+	// call returns when the erasure request is stored. The nodes erase the data in the background.
+	// After an error, repeat the call.
 	EraseMe(context.Context, *v1.EraseMeRequest) (*v1.EraseMeResponse, error)
 }
 
@@ -305,39 +327,61 @@ func (c *reactionServiceClient) EraseMe(ctx context.Context, req *v1.EraseMeRequ
 
 // ReactionServiceHandler is an implementation of the likewise.v1.ReactionService service.
 type ReactionServiceHandler interface {
-	// SetReaction brings the caller's reaction to a video to the given state.
-	// Repeating it changes nothing.
+	// SetReaction sets the caller's reaction to a video. Setting the same reaction again changes
+	// nothing.
 	//
-	// Over HTTP, If-Match: "7" says the same as expected_version 7, and
-	// If-None-Match: * the same as 0. The answer's ETag is the version.
+	// It fails with FAILED_PRECONDITION if the video is disabled or deleted, or if expected_version
+	// does not match. It fails with ALREADY_EXISTS if the idempotency key was used for a different
+	// request. After UNAVAILABLE with the detail OutcomeUnknown, retry with the same idempotency key.
+	//
+	// Over HTTP, If-Match: "7" is equivalent to expected_version 7, and If-None-Match: * to
+	// expected_version 0. The response's ETag is the version.
 	SetReaction(context.Context, *v1.SetReactionRequest) (*v1.SetReactionResponse, error)
-	// DeleteReaction is SetReaction with NONE, for callers who think in HTTP.
+	// DeleteReaction undoes the caller's reaction to a video. It is equivalent to SetReaction with
+	// NONE.
 	DeleteReaction(context.Context, *v1.DeleteReactionRequest) (*v1.DeleteReactionResponse, error)
-	// CastVote is SetReaction in the words of a vote on any content.
+	// CastVote is equivalent to SetReaction. Its request has the fields content_id and action in
+	// place of video_id and reaction.
 	CastVote(context.Context, *v1.CastVoteRequest) (*v1.CastVoteResponse, error)
-	// GetReaction reads the caller's own reaction to a video. It is never older
-	// than the caller's last acknowledged SetReaction, from any region.
+	// GetReaction returns the caller's reaction to a video. The result includes every write that was
+	// acknowledged before the call, in any region. If the video is deleted, the call fails with
+	// NOT_FOUND.
 	GetReaction(context.Context, *v1.GetReactionRequest) (*v1.GetReactionResponse, error)
-	// BatchGetReactions reads the caller's own reactions to up to 100 videos, each
-	// as GetReaction does.
+	// BatchGetReactions returns the caller's reactions to up to 100 videos, with the guarantee of
+	// GetReaction. A single video can have an error although the call succeeds.
 	BatchGetReactions(context.Context, *v1.BatchGetReactionsRequest) (*v1.BatchGetReactionsResponse, error)
-	// GetCounts reads how many users like and dislike a video, and how old that
-	// answer is.
+	// GetCounts returns a video's numbers of likes and dislikes. If the video is deleted, the call
+	// fails with NOT_FOUND.
+	//
+	// Without max_staleness and consistency_token, the counts are normally at most 2 seconds old (6
+	// seconds on CockroachDB). If the node cannot read such counts, it returns older ones, by default
+	// up to 60 seconds old. Beyond that age, the call fails with UNAVAILABLE.
 	GetCounts(context.Context, *v1.GetCountsRequest) (*v1.GetCountsResponse, error)
-	// BatchGetCounts reads the counts of up to 100 videos, each as GetCounts does.
-	// HTTP caches can serve its GET form. Sort the ids, so that a page has one URL.
+	// BatchGetCounts returns the counts of up to 100 videos, with the guarantees of GetCounts. A
+	// single video can have an error although the call succeeds.
+	//
+	// HTTP caches can store the response to a GET. Sort the ids, so that the same videos always have
+	// the same URL.
 	BatchGetCounts(context.Context, *v1.BatchGetCountsRequest) (*v1.BatchGetCountsResponse, error)
-	// WatchCounts streams the newest counts of up to 100 videos. A slow reader skips
-	// values. The stream ends without an error when its node stops: open another one.
-	// GET /v1/reaction-counts:watch?videoIds=a&videoIds=b sends it as Server-Sent Events.
+	// WatchCounts streams the latest counts of up to 100 videos, in at most three messages a second.
+	// A slow client skips intermediate counts.
+	//
+	// The stream ends without an error when its node shuts down; the client should then open a new
+	// stream. It ends with UNAUTHENTICATED when the client's token expires. If the client or the node
+	// has too many streams, the call fails with RESOURCE_EXHAUSTED.
+	//
+	// GET /v1/reaction-counts:watch?videoIds=a&videoIds=b sends the same messages as Server-Sent
+	// Events.
 	WatchCounts(context.Context, *v1.WatchCountsRequest, *connect.ServerStream[v1.WatchCountsResponse]) error
-	// ListMyReactions lists the caller's likes and dislikes, newest first. A reaction
-	// that does not change meanwhile appears on exactly one page.
+	// ListMyReactions lists the caller's likes and dislikes, newest first. A reaction that does not
+	// change during the listing appears on exactly one page.
 	ListMyReactions(context.Context, *v1.ListMyReactionsRequest) (*v1.ListMyReactionsResponse, error)
-	// ExportMyData returns the caller's id and current reactions, in pages of 1,000.
+	// ExportMyData returns the caller's current likes and dislikes with the caller's user id, in
+	// pages of 1,000.
 	ExportMyData(context.Context, *v1.ExportMyDataRequest) (*v1.ExportMyDataResponse, error)
-	// EraseMe removes the caller's reactions, and then the caller's id, from the database.
-	// It returns when the request is stored. The nodes finish it in the background.
+	// EraseMe removes the caller's reactions, and then the caller's user id, from the database. The
+	// call returns when the erasure request is stored. The nodes erase the data in the background.
+	// After an error, repeat the call.
 	EraseMe(context.Context, *v1.EraseMeRequest) (*v1.EraseMeResponse, error)
 }
 

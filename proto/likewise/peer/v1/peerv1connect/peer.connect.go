@@ -2,8 +2,8 @@
 //
 // Source: likewise/peer/v1/peer.proto
 
-// Package likewise.peer.v1 is what the nodes of one Likewise say to each other,
-// on a listener of its own with mutual authentication.
+// Package likewise.peer.v1 is the internal protocol between the nodes of one deployment. A node
+// serves it on a separate listener, with mutual TLS.
 package peerv1connect
 
 import (
@@ -47,15 +47,16 @@ const (
 
 // PeerServiceClient is a client for the likewise.peer.v1.PeerService service.
 type PeerServiceClient interface {
-	// SetMany applies reactions at this node, each for itself, and answers each as
-	// soon as it is settled: one that takes long holds up no other. If the call as a
-	// whole is refused, none was begun.
+	// SetMany applies independent writes. It streams each result as soon as that result is known, so
+	// a slow write delays no other write. If the node rejects the whole call, it has started none of
+	// the writes.
 	SetMany(context.Context, *v1.SetManyRequest) (*connect.ServerStreamForClient[v1.SetManyResponse], error)
-	// Get reads one reaction strongly, on the writer's database.
+	// Get reads one reaction from the primary database.
 	Get(context.Context, *v1.GetRequest) (*v1.GetResponse, error)
-	// BatchGet reads reactions of one user strongly, on the writer's database.
+	// BatchGet reads one user's reactions from the primary database. The result includes every write
+	// that was acknowledged before the call.
 	BatchGet(context.Context, *v1.BatchGetRequest) (*v1.BatchGetResponse, error)
-	// Probe answers if this node serves.
+	// Probe is a health check. A node uses it to learn that an unreachable node responds again.
 	Probe(context.Context, *v1.ProbeRequest) (*v1.ProbeResponse, error)
 }
 
@@ -142,15 +143,16 @@ func (c *peerServiceClient) Probe(ctx context.Context, req *v1.ProbeRequest) (*v
 
 // PeerServiceHandler is an implementation of the likewise.peer.v1.PeerService service.
 type PeerServiceHandler interface {
-	// SetMany applies reactions at this node, each for itself, and answers each as
-	// soon as it is settled: one that takes long holds up no other. If the call as a
-	// whole is refused, none was begun.
+	// SetMany applies independent writes. It streams each result as soon as that result is known, so
+	// a slow write delays no other write. If the node rejects the whole call, it has started none of
+	// the writes.
 	SetMany(context.Context, *v1.SetManyRequest, *connect.ServerStream[v1.SetManyResponse]) error
-	// Get reads one reaction strongly, on the writer's database.
+	// Get reads one reaction from the primary database.
 	Get(context.Context, *v1.GetRequest) (*v1.GetResponse, error)
-	// BatchGet reads reactions of one user strongly, on the writer's database.
+	// BatchGet reads one user's reactions from the primary database. The result includes every write
+	// that was acknowledged before the call.
 	BatchGet(context.Context, *v1.BatchGetRequest) (*v1.BatchGetResponse, error)
-	// Probe answers if this node serves.
+	// Probe is a health check. A node uses it to learn that an unreachable node responds again.
 	Probe(context.Context, *v1.ProbeRequest) (*v1.ProbeResponse, error)
 }
 

@@ -1,0 +1,157 @@
+# The parts of the OpenAPI document that the .proto files cannot express: the introduction,
+# the headers and the errors. The generator merges this file into the document.
+openapi: 3.0.3
+info:
+  title: Likewise
+  version: v1
+  description: |-
+    Likewise stores one reaction for each pair of video and user. It returns counts
+    with the time up to which they are complete.
+
+    The bearer token names the user; a body or query never does. 64-bit numbers are
+    JSON strings, as in protobuf's JSON mapping. A node rejects a request with an
+    unknown field or parameter. Errors are problem details (RFC 9457), and their
+    member "type" identifies the kind of error.
+
+    Connect, gRPC and gRPC-Web clients reach the same calls under
+    /likewise.v1.ReactionService/ and /likewise.v1.AdminService/.
+servers:
+  - url: /
+security:
+  - token: []
+tags:
+  - name: ReactionService
+    description: Stores reactions and returns counts.
+  - name: AdminService
+    description: For operators. A node serves it only on its --ops-listen address.
+paths: {}
+components:
+  securitySchemes:
+    token:
+      type: http
+      scheme: bearer
+      bearerFormat: JWT
+  parameters:
+    IdempotencyKey:
+      name: Idempotency-Key
+      in: header
+      description: Equivalent to the field idempotencyKey. A repeat with this key returns the stored result and writes nothing.
+      schema: {type: string, pattern: '^[\x21-\x7e]{0,128}$'}
+    IfMatch:
+      name: If-Match
+      in: header
+      description: Equivalent to the field expectedVersion. Send one ETag. The forms that compressing proxies produce are accepted too.
+      schema: {type: string, pattern: '^(W/)?"[0-9]+(-gzip|-br|-zstd)?"$'}
+      example: '"7"'
+    IfNoneMatchAny:
+      name: If-None-Match
+      in: header
+      description: Requires that the reaction is NONE, like an expectedVersion of 0. Do not combine it with If-Match.
+      schema: {type: string, enum: ['*']}
+    IfNoneMatch:
+      name: If-None-Match
+      in: header
+      description: The ETags of responses that the client has stored. If one matches, the status is 304.
+      schema: {type: string}
+      example: '"7"'
+    Timeout:
+      name: X-Server-Timeout
+      in: header
+      description: The call's deadline in seconds. Unless the operator changes them, the default is 5 and the maximum is 30.
+      schema: {type: string, pattern: '^[0-9]+([.][0-9]+)?$'}
+      example: '1.5'
+  headers:
+    ETag:
+      description: The version of the reaction.
+      required: true
+      schema: {type: string, pattern: '^"[0-9]+"$'}
+    RetryAfter:
+      description: How long to wait before a retry, in seconds.
+      schema: {type: string, pattern: '^[0-9]+$'}
+    WWWAuthenticate:
+      description: Always "Bearer".
+      required: true
+      schema: {type: string}
+  responses:
+    NotModified:
+      description: The client's stored response is still current.
+      headers:
+        ETag: {required: true, schema: {type: string}}
+    InvalidRequest:
+      description: "urn:likewise:problem:invalid-request. The request is invalid. The member violations, if present, names the invalid fields."
+      content: &problem
+        application/problem+json:
+          schema: {$ref: '#/components/schemas/Problem'}
+    Unauthenticated:
+      description: "urn:likewise:problem:unauthenticated. The token is missing, invalid or expired."
+      headers:
+        WWW-Authenticate: {$ref: '#/components/headers/WWWAuthenticate'}
+      content: *problem
+    PermissionDenied:
+      description: "urn:likewise:problem:permission-denied. The token is valid, but does not permit this call. The member detail names the missing scope or claim."
+      content: *problem
+    VideoNotActive:
+      description: "urn:likewise:problem:video-not-active. The video is disabled; nothing was changed."
+      content: *problem
+    VideoDeleted:
+      description: "urn:likewise:problem:video-not-active. The video is deleted; nothing was changed."
+      content: *problem
+    VersionMismatch:
+      description: "urn:likewise:problem:version-mismatch. The reaction does not have the expected version; nothing was changed. The members reaction and version hold the current values."
+      headers:
+        ETag: {$ref: '#/components/headers/ETag'}
+      content: *problem
+    TooLarge:
+      description: "urn:likewise:problem:too-large. The body is larger than 16384 bytes."
+      content: *problem
+    UnsupportedMediaType:
+      description: "urn:likewise:problem:unsupported-media-type. The body is not application/json, or it has a Content-Encoding other than gzip."
+      content: *problem
+    IdempotencyKeyReused:
+      description: "urn:likewise:problem:idempotency-key-reused. The key was used with a different reaction or expected version; nothing was changed."
+      content: *problem
+    Overloaded:
+      description: "urn:likewise:problem:overloaded: the node is overloaded. urn:likewise:problem:limit-exceeded: this client has exceeded a limit. Nothing was changed."
+      headers:
+        Retry-After: {$ref: '#/components/headers/RetryAfter'}
+      content: *problem
+    Canceled:
+      description: "urn:likewise:problem:canceled. The client canceled the request."
+      content: *problem
+    Internal:
+      description: "urn:likewise:problem:internal. The node had an unexpected error. The node's log has the cause."
+      content: *problem
+    Unavailable:
+      description: "urn:likewise:problem:unavailable (nothing was changed) or urn:likewise:problem:outcome-unknown (repeat with the same idempotency key)."
+      headers:
+        Retry-After: {$ref: '#/components/headers/RetryAfter'}
+      content: *problem
+    DeadlineExceeded:
+      description: "urn:likewise:problem:deadline-exceeded. The call did not finish before its deadline."
+      content: *problem
+  schemas:
+    Problem:
+      description: An error, in the format of RFC 9457.
+      type: object
+      required: [type, title, status, detail, code]
+      additionalProperties: false
+      properties:
+        type: {type: string, pattern: '^urn:likewise:problem:[a-z-]+$', description: The kind of error. Programs should branch on this member.}
+        title: {type: string, description: A short summary of the kind of error.}
+        status: {type: integer, description: The HTTP status.}
+        detail: {type: string, description: An explanation for developers. The text may change.}
+        code: {type: string, pattern: '^[a-z_]+$', description: 'The equivalent RPC error code, such as failed_precondition.'}
+        reaction: {type: string, enum: [NONE, LIKE, DISLIKE], description: 'For version-mismatch: the current reaction.'}
+        version: {type: string, pattern: '^[0-9]+$', description: 'For version-mismatch: the current version.'}
+        state: {type: string, enum: [ACTIVE, DISABLED, DELETED], description: 'For video-not-active: the state of the video.'}
+        limit: {type: string, description: 'For limit-exceeded: the name of the limit.'}
+        violations:
+          description: "For invalid-request: the invalid fields."
+          type: array
+          items:
+            type: object
+            required: [field, message]
+            additionalProperties: false
+            properties:
+              field: {type: string}
+              message: {type: string}
