@@ -95,7 +95,6 @@ paths:
                 - description: 'The maximum number of reactions on the page: 1 to 100. The default, 0, means 100.'
                   in: query
                   name: pageSize
-                  required: true
                   schema:
                     format: int32
                     maximum: 100
@@ -576,7 +575,6 @@ paths:
                 - description: 'The maximum number of reactions on the page: 1 to 1,000. The default, 0, means 100.'
                   in: query
                   name: pageSize
-                  required: true
                   schema:
                     format: int32
                     maximum: 1000

@@ -87,6 +87,13 @@ func TestDocumentHasHeadersErrorsAndSecurity(t *testing.T) {
 	}
 }
 
+func TestDocumentHasOptionalPageSize(t *testing.T) {
+	list := load(t, readDocument(t)).Paths.Value("/v1/me/reactions").Get
+	if list.Parameters.GetByInAndName("query", "pageSize").Required {
+		t.Error("pageSize is required, although it has a default")
+	}
+}
+
 func TestConstrainCEL(t *testing.T) {
 	enum := func() *openapi3.Schema { return &openapi3.Schema{Enum: []any{"A"}} }
 	for rule, check := range map[string]func(*openapi3.Schema) bool{

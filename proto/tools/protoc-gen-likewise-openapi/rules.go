@@ -89,6 +89,9 @@ func constrainCEL(schema *openapi3.Schema, rule string) error {
 // isRequired reports whether a rule rejects the field's zero value, so that a request must set the field.
 func isRequired(field *protogen.Field) bool {
 	for _, rule := range rulesOf(field).GetCel() {
+		if atMost.MatchString(rule.GetExpression()) {
+			continue // the range starts at 0
+		}
 		found := matches.FindStringSubmatch(rule.GetExpression())
 		if found == nil {
 			return true // the other forms of rule reject the zero value
