@@ -218,7 +218,7 @@ type openapiSchema struct {
 func sampleBodies() map[string]string {
 	return map[string]string{
 		"SetReaction":       `{"reaction":"LIKE","idempotencyKey":"k","expectedVersion":"0"}`,
-		"CastVote":          `{"content_id":"cat","action":"like","idempotencyKey":"k2","expectedVersion":"1"}`,
+		"CastVote":          `{"content_id":"cat","action":"like","idempotencyKey":"k2","expectedVersion":"0"}`,
 		"SetVideoState":     `{"state":"DISABLED"}`,
 		"BatchGetReactions": `{"videoIds":["cat","dog"]}`,
 		"BatchGetCounts":    `{"videoIds":["cat"],"maxStaleness":"1.5s","consistencyToken":"","ownReaction":false}`,
