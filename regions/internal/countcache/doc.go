@@ -15,11 +15,12 @@
 //  3. The call loads from the primary if it skipped the follower. It also does so if the follower
 //     failed, used half of the call's time, or returned counts that do not meet the Freshness.
 //     A primary load that started after the call arrived meets every Freshness.
-//  4. If the primary fails too, the call returns stale counts from the cache or from the follower.
+//  4. If the primary fails, the call returns stale counts from the cache or from the follower.
 //     If the call does not accept the stale counts, it returns a [StaleError].
 //
-// A call that has acceptable stale counts waits at most 500 ms for loads. Such a call skips step 3
-// while the primary is down. A source is down if its last query failed.
+// A call that has acceptable stale counts waits at most 500 ms for loads. A source is down if its
+// last query failed. While the primary is down, step 4 comes before step 3: a call loads from the
+// primary only if neither the cache nor the follower has stale counts that the call accepts.
 //
 // The cache also loads from the primary in these cases:
 //

@@ -1,0 +1,200 @@
+package countcache
+
+import (
+	"context"
+	"errors"
+	"math"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/require"
+
+	"likewise/storage"
+)
+
+func TestGetRefreshesInBackground(t *testing.T) {
+	inFakeTime(t, 0, func(t *testing.T, f fixture) {
+		f.cacheOneOfTwoLikes()
+		advance(269 * ms)
+		require.EqualValues(t, 1, f.get(Freshness{}).Likes)
+		require.Len(t, f.db.queriesOn(storage.Follower), 1, "no jitter makes a refresh due this early")
+
+		advance(62 * ms)
+		require.EqualValues(t, 1, f.get(Freshness{}).Likes, "the call does not wait for the refresh")
+		require.Len(t, f.db.queriesOn(storage.Follower), 2)
+		require.EqualValues(t, 2, f.get(Freshness{}).Likes)
+	})
+}
+
+func TestGetDoesNotCacheErrors(t *testing.T) {
+	for name, tc := range map[string]struct {
+		fault fault
+		want  error
+	}{
+		"failed query":    {refuse, errDatabaseDown},
+		"panicking query": {func(context.Context) error { panic("impossible row") }, errPanicked},
+	} {
+		runInFakeTime(t, name, noFollower, func(t *testing.T, f fixture) {
+			f.db.setFault(storage.Primary, tc.fault)
+			require.ErrorIs(t, f.getErr(Freshness{}), tc.want)
+			f.db.setFault(storage.Primary, nil)
+			f.get(Freshness{})
+		})
+	}
+}
+
+func TestGetReportsOverflow(t *testing.T) {
+	inFakeTime(t, noFollower, func(t *testing.T, f fixture) {
+		f.db.commit("v", commit{shard: &storage.CounterShard{Slot: 1, Likes: math.MaxInt64}})
+		f.db.commit("v", commit{shard: &storage.CounterShard{Slot: 2, Likes: 1}})
+		require.EqualValues(t, math.MaxInt64, f.get(Freshness{}).Likes)
+		require.InDelta(t, 1, testutil.ToFloat64(f.metrics.saturated), 0)
+	})
+}
+
+// R8
+func TestGetSeesDeletionByOtherNodeAfterNextLoad(t *testing.T) {
+	inFakeTime(t, noFollower, func(t *testing.T, f fixture) {
+		f.cacheOneOfTwoLikes()
+		f.db.commit("v", commit{state: storage.VideoDeleted})
+		f.get(Freshness{})
+		advance(3 * time.Second)
+		requireErrorType[*storage.VideoDeletedError](t, f.getErr(Freshness{}))
+		results := f.GetMany(t.Context(), []storage.VideoID{"other", "v"}, Freshness{})
+		require.NoError(t, results[0].Err)
+		requireErrorType[*storage.VideoDeletedError](t, results[1].Err)
+	})
+}
+
+// R11
+func TestGetManyQueriesOnceForAllMisses(t *testing.T) {
+	inFakeTime(t, 0, func(t *testing.T, f fixture) {
+		videos := videoIDs(100)
+		for i, video := range videos {
+			f.db.commit(video, commit{shard: &storage.CounterShard{Likes: int64(i)}})
+		}
+		f.getMany(videos[7:8], Freshness{})
+		for range 2 {
+			for i, result := range f.getMany(videos, Freshness{}) {
+				require.EqualValues(t, i, result.Counts.Likes)
+			}
+		}
+		require.Equal(t, []int{1, 99}, f.db.queriesOn(storage.Follower))
+
+		advance(331 * ms)
+		f.getMany(videos, Freshness{})
+		require.Equal(t, []int{1, 99, 100}, f.db.queriesOn(storage.Follower), "the refreshes share a query too")
+	})
+}
+
+func TestGetManyFailsOnlyUncachedVideos(t *testing.T) {
+	errDeadline := errors.New("the batch took too long")
+	for name, tc := range map[string]struct {
+		fault   fault
+		wait    time.Duration
+		cause   error
+		message string
+	}{
+		"queries fail": {refuse, 0, errDatabaseDown, "counts are too old"},
+		"queries hang": {hang, 200 * ms, errDeadline, "wait for counts"},
+	} {
+		runInFakeTime(t, name, noFollower, func(t *testing.T, f fixture) {
+			f.cacheOneOfTwoLikes()
+			f.db.setFault(storage.Primary, tc.fault)
+			advance(3 * time.Second)
+			ctx, cancel := context.WithTimeoutCause(t.Context(), 200*ms, errDeadline)
+			defer cancel()
+			var results []Result
+			requireDuration(t, tc.wait, func() { results = f.GetMany(ctx, []storage.VideoID{"v", "a", "b"}, Freshness{}) })
+			require.NoError(t, results[0].Err)
+			require.EqualValues(t, 1, results[0].Counts.Likes)
+			for _, failed := range results[1:] {
+				require.ErrorIs(t, failed.Err, tc.cause)
+				require.ErrorContains(t, failed.Err, tc.message)
+			}
+		})
+	}
+}
+
+func TestMisses(t *testing.T) {
+	inFakeTime(t, noFollower, func(t *testing.T, f fixture) {
+		f.cacheOneOfTwoLikes()
+		require.Equal(t, 1, f.Misses(Freshness{}, "v", "uncached"))
+		require.Equal(t, 1, f.Misses(strict(0), "v"))
+		_, cached := f.lookup("uncached")
+		require.False(t, cached)
+
+		advance(3 * time.Second)
+		require.Equal(t, 1, f.Misses(Freshness{}, "v"))
+		f.db.setFault(storage.Primary, refuse)
+		f.learnHealth()
+		require.Zero(t, f.Misses(Freshness{}, "v"), "Get would return the stale counts without a load")
+	})
+}
+
+// R46
+func TestNewIdentityDropsCachedCounts(t *testing.T) {
+	inFakeTime(t, noFollower, func(t *testing.T, f fixture) {
+		f.db.restore("old", 7)
+		require.EqualValues(t, 7, f.get(Freshness{}).Likes)
+		f.db.restore("new", 3)
+		require.EqualValues(t, 3, f.get(Freshness{}).Likes)
+	})
+}
+
+// R46
+func TestNewIdentityRepeatsRunningLoad(t *testing.T) {
+	inFakeTime(t, time.Hour, func(t *testing.T, f fixture) {
+		f.db.restore("old", 7)
+		f.learnHealth()
+		f.db.setLatency(storage.Primary, 100*ms)
+		time.AfterFunc(50*ms, func() { f.db.restore("new", 3) })
+		require.EqualValues(t, 3, f.get(strict(0)).Likes)
+	})
+}
+
+func TestCacheSizeIsBounded(t *testing.T) {
+	t.Parallel()
+	db := newFakeStore(noFollower)
+	c, err := New(Config{Videos: 50}, db, db.clock, nil)
+	require.NoError(t, err)
+	for _, video := range videoIDs(1000) {
+		_, err := c.Get(t.Context(), video, Freshness{})
+		require.NoError(t, err)
+	}
+	c.Close()
+	c.entries.CleanUp()
+	require.LessOrEqual(t, c.entries.EstimatedSize(), 50)
+	require.Empty(t, c.pinned)
+}
+
+func TestCloseRejectsLoads(t *testing.T) {
+	inFakeTime(t, noFollower, func(t *testing.T, f fixture) {
+		f.Close()
+		require.ErrorIs(t, f.getErr(Freshness{}), storage.ErrClosing)
+	})
+}
+
+func TestNewNamesInvalidFields(t *testing.T) {
+	t.Parallel()
+	_, err := New(Config{Videos: -1, RefreshAfter: -1, MaxAge: -1, MaxStale: -2, LoadTimeout: -1, Loads: -1, ReplyTimeout: -1}, nil, nil, nil)
+	for _, field := range []string{"Videos", "RefreshAfter", "MaxAge", "MaxStale", "LoadTimeout", "Loads", "ReplyTimeout"} {
+		require.ErrorContains(t, err, "Counts."+field+":")
+	}
+}
+
+func BenchmarkCountsFromCache(b *testing.B) {
+	db := newFakeStore(noFollower)
+	c, err := New(Config{}, db, db.clock, nil)
+	require.NoError(b, err)
+	b.Cleanup(c.Close)
+	b.ReportAllocs()
+	b.RunParallel(func(pb *testing.PB) {
+		for pb.Next() {
+			if _, err := c.Get(b.Context(), "v", Freshness{}); err != nil {
+				b.Error(err)
+			}
+		}
+	})
+}

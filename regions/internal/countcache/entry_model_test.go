@@ -1,0 +1,256 @@
+package countcache
+
+import (
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"likewise/storage"
+)
+
+// R33, R42: loads from both sources and pushes arrive in any order, and the entry ends with the stored shards.
+func TestEntryModelWithRandomOrder(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		m := newEntryModel()
+		for range rapid.IntRange(1, 80).Draw(t, "steps") {
+			m.step(t)
+		}
+		m.settle()
+		require.Empty(t, m.violations)
+	})
+}
+
+// The negative control of this test shows that the model detects a wrong merge.
+func TestEntryModelWithOldLoadAfterPush(t *testing.T) {
+	m := newEntryModel()
+	m.commit(1, 0)
+	m.startLoad(storage.Primary)
+	m.readPrimary()
+	m.commit(1, 0)
+	m.push(1)
+	m.finishLoad(storage.Primary)
+	requireGuard(t, len(m.violations) == 0, "the load does not lower the pushed rev")
+}
+
+// entryModel simulates a primary with one video, a follower, one cache entry, and the pushes and
+// loads between them. All times are microseconds on the database's clock.
+type entryModel struct {
+	entry entry
+
+	now        int64
+	state      storage.VideoState
+	shards     map[storage.Slot]storage.CounterShard
+	writes     map[storage.Slot][]modelWrite // since the shard's last deletion
+	deletions  map[storage.Slot]modelWrite   // the time of the shard's last deletion, and the deleted value
+	unlockedAt map[storage.Slot]int64        // when the last transaction released the shard's lock
+	pushes     []modelWrite                  // not yet delivered
+
+	history   []storage.CountShards // the primary's content after each commit; AsOf is the commit time
+	replayed  int                   // the follower's index in history, which never decreases
+	heartbeat int64                 // the follower's as-of, which may be older than the replayed commit
+
+	loads     bySource[*load]
+	snapshots bySource[*storage.CountShards] // the snapshot of each unfinished load, once it is taken
+	newest    storage.CountShards            // the newest snapshot that the entry has received
+
+	violations []string
+}
+
+type modelWrite struct {
+	storage.CounterShard
+	committedAt int64
+}
+
+func newEntryModel() *entryModel {
+	m := &entryModel{
+		now:        1_000_000,
+		heartbeat:  1_000_000,
+		state:      storage.VideoActive,
+		shards:     map[storage.Slot]storage.CounterShard{},
+		writes:     map[storage.Slot][]modelWrite{},
+		deletions:  map[storage.Slot]modelWrite{},
+		unlockedAt: map[storage.Slot]int64{},
+	}
+	m.recordCommit()
+	return m
+}
+
+func (m *entryModel) expect(holds bool, promise string) {
+	if !holds {
+		m.violations = append(m.violations, promise)
+	}
+}
+
+func (m *entryModel) step(t *rapid.T) {
+	slot := storage.Slot(rapid.Int64Range(0, 5).Draw(t, "slot"))
+	m.now += rapid.Int64Range(0, 3).Draw(t, "elapsed")
+	switch step := rapid.IntRange(0, 14).Draw(t, "step"); {
+	case step < 4:
+		m.commit(slot, rapid.Int64Range(0, 5).Draw(t, "duration"))
+	case step < 7 && len(m.pushes) > 0:
+		m.push(rapid.IntRange(0, len(m.pushes)-1).Draw(t, "push"))
+	case step == 7:
+		m.deleteShard(slot)
+	case step == 8:
+		m.state = storage.VideoState(rapid.IntRange(1, 3).Draw(t, "state"))
+		m.now++
+		m.recordCommit()
+	case step < 12:
+		m.advanceLoad(t, storage.Follower)
+	default:
+		m.advanceLoad(t, storage.Primary)
+	}
+	m.checkInvariants()
+}
+
+// advanceLoad starts a load, takes the load's snapshot, or finishes the load.
+func (m *entryModel) advanceLoad(t *rapid.T, from storage.Source) {
+	switch {
+	case m.loads[from] == nil:
+		m.startLoad(from)
+	case m.snapshots[from] != nil:
+		m.finishLoad(from)
+	case from == storage.Primary:
+		m.readPrimary()
+	default:
+		m.readFollower(rapid.IntRange(0, 4).Draw(t, "lag"), rapid.Int64Range(0, 4).Draw(t, "heartbeat age"))
+	}
+}
+
+func (m *entryModel) content(from storage.Source) storage.CountShards {
+	return storage.CountShards{AsOf: time.UnixMicro(m.now), Source: from, Video: m.state, Shards: slices.Collect(maps.Values(m.shards))}
+}
+
+func (m *entryModel) recordCommit() { m.history = append(m.history, m.content(storage.Follower)) }
+
+// commit adds a like. duration is the time from the statement, which sets the rev, to the commit.
+func (m *entryModel) commit(slot storage.Slot, duration int64) {
+	old := m.shards[slot]
+	m.shards[slot] = shard(slot, old.Likes+1, max(old.Rev+1, m.unlockedAt[slot], m.now-duration))
+	m.now++
+	m.unlockedAt[slot] = m.now
+	write := modelWrite{m.shards[slot], m.now}
+	m.writes[slot], m.pushes = append(m.writes[slot], write), append(m.pushes, write)
+	m.recordCommit()
+}
+
+// deleteShard deletes a shard, as the purge of a video does.
+func (m *entryModel) deleteShard(slot storage.Slot) {
+	m.now += 2
+	if deleted, ok := m.shards[slot]; ok {
+		m.deletions[slot] = modelWrite{deleted, m.now}
+	}
+	delete(m.shards, slot)
+	delete(m.writes, slot)
+	m.unlockedAt[slot] = m.now
+	m.recordCommit()
+}
+
+func (m *entryModel) push(i int) {
+	write := m.pushes[i]
+	m.pushes = slices.Delete(m.pushes, i, i+1)
+	if m.entry.push(write.CounterShard, time.UnixMicro(write.committedAt)).loaded() || m.entry.isLoading() {
+		m.expect(m.cachedRevs()[write.Slot] >= write.Rev, "a pushed shard is cached")
+	}
+}
+
+func (m *entryModel) startLoad(from storage.Source) { m.loads[from], _ = m.entry.startLoad(from) }
+
+func (m *entryModel) readPrimary() {
+	m.now++ // the primary's time is after every heartbeat so far
+	m.snapshots[storage.Primary] = new(m.content(storage.Primary))
+	m.now++
+}
+
+// readFollower replays all but the last lag commits, and takes a snapshot. The heartbeat is at most
+// heartbeatAge older than the first commit that is not replayed.
+func (m *entryModel) readFollower(lag int, heartbeatAge int64) {
+	m.replayed = max(m.replayed, len(m.history)-1-lag)
+	nextCommit := m.now
+	if m.replayed+1 < len(m.history) {
+		nextCommit = m.history[m.replayed+1].AsOf.UnixMicro()
+	}
+	m.heartbeat = max(m.heartbeat, nextCommit-heartbeatAge)
+	snapshot := m.history[m.replayed]
+	snapshot.AsOf = time.UnixMicro(m.heartbeat)
+	m.snapshots[storage.Follower] = &snapshot
+}
+
+func (m *entryModel) finishLoad(from storage.Source) {
+	before, snapshot := m.cachedRevs(), *m.snapshots[from]
+	m.entry.finish(m.loads[from], snapshot, time.Time{}, time.Time{})
+	m.loads[from], m.snapshots[from] = nil, nil
+	if snapshot.AsOf.After(m.newest.AsOf) {
+		m.newest = snapshot
+	}
+	after := m.cachedRevs()
+	for slot, rev := range before {
+		deletedSince := len(m.writes[slot]) == 0 || m.writes[slot][0].Rev > rev
+		m.expect(deletedSince || after[slot] >= rev, "a load lowers no rev")
+	}
+	// A deleted shard that was already cached may stay for one more load. A load that overlapped the
+	// shard's arrival cannot tell a deletion from an old snapshot.
+	for slot, rev := range after {
+		_, wasCached := before[slot]
+		deleted := rev <= m.deletions[slot].Rev && m.deletions[slot].committedAt < m.entry.view().AsOf.UnixMicro()
+		m.expect(wasCached || !deleted, "a load restores no shard that was deleted before the as-of")
+	}
+}
+
+func (m *entryModel) cachedRevs() map[storage.Slot]int64 {
+	revs := map[storage.Slot]int64{}
+	for _, s := range m.entry.shards {
+		revs[s.Slot] = s.Rev
+	}
+	return revs
+}
+
+func (m *entryModel) checkInvariants() {
+	v, revs := m.entry.view(), m.cachedRevs()
+	m.expect(v.AsOf.UnixMicro() <= m.now, "the as-of is not in the future")
+	m.expect(v.AsOf.Equal(m.newest.AsOf) && v.state == m.newest.Video && v.Source == m.newest.Source, "the as-of, state and source are from the newest load")
+	for slot, writes := range m.writes {
+		for _, write := range writes {
+			m.expect(write.committedAt >= v.AsOf.UnixMicro() || revs[slot] >= write.Rev, "every write before the as-of is cached")
+		}
+	}
+	var likes int64
+	for _, s := range m.entry.shards {
+		likes += s.Likes
+	}
+	m.expect(likes == v.Likes, "the count is the sum of the shards")
+}
+
+// settle delivers all loads and pushes, and then loads from both sources again. The entry must
+// then equal the database.
+func (m *entryModel) settle() {
+	finishBoth := func() {
+		if m.loads[storage.Primary] != nil {
+			m.readPrimary()
+			m.finishLoad(storage.Primary)
+		}
+		if m.loads[storage.Follower] != nil {
+			m.readFollower(0, 0)
+			m.finishLoad(storage.Follower)
+		}
+	}
+	finishBoth()
+	for len(m.pushes) > 0 {
+		m.push(0)
+	}
+	m.now += 2
+	m.startLoad(storage.Primary)
+	m.startLoad(storage.Follower)
+	finishBoth()
+	m.checkInvariants()
+	stored := map[storage.Slot]int64{}
+	for slot, s := range m.shards {
+		stored[slot] = s.Rev
+	}
+	m.expect(maps.Equal(stored, m.cachedRevs()) && m.entry.view().state == m.state, "without writes, the entry converges to the database")
+}

@@ -1,0 +1,132 @@
+package countcache
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
+
+	_ "likewise/e2e/harness/fixedseed"
+	"likewise/storage"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+const ms = time.Millisecond
+
+// guarded is false while a negative control has switched a guard off.
+var guarded = true
+
+// requireGuard asserts that a promise holds. In a negative control, it asserts that the promise is broken.
+func requireGuard(t *testing.T, holds bool, promise string) {
+	t.Helper()
+	require.Equal(t, guarded, holds, promise)
+}
+
+// fixture is a Cache with the default Config on a fakeStore. Most of its methods use the video "v".
+type fixture struct {
+	*Cache
+	t  *testing.T
+	db *fakeStore
+}
+
+// inFakeTime runs a test in a synctest bubble. The clock knows the database's time, as on a node that has started.
+func inFakeTime(t *testing.T, followerLag time.Duration, test func(*testing.T, fixture)) {
+	t.Helper()
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		db := newFakeStore(followerLag)
+		db.clock.Observe(db.now())
+		cache, err := New(Config{}, db, db.clock, nil)
+		require.NoError(t, err)
+		defer cache.Close()
+		test(t, fixture{Cache: cache, t: t, db: db})
+	})
+}
+
+// runInFakeTime runs inFakeTime as a subtest.
+func runInFakeTime(t *testing.T, name string, followerLag time.Duration, test func(*testing.T, fixture)) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) { inFakeTime(t, followerLag, test) })
+}
+
+// sleep advances the fake time. It is also safe in goroutines other than the test's.
+func sleep(d time.Duration) { <-time.After(d) }
+
+// advance advances the fake time, and waits until all background work is blocked.
+func advance(d time.Duration) {
+	sleep(d)
+	synctest.Wait()
+}
+
+func strict(maxStaleness time.Duration) Freshness {
+	return Freshness{Strict: true, MaxStaleness: maxStaleness}
+}
+
+func videoIDs(n int) []storage.VideoID {
+	videos := make([]storage.VideoID, n)
+	for i := range videos {
+		videos[i] = storage.VideoID(fmt.Sprint("v", i))
+	}
+	return videos
+}
+
+// get returns the counts of "v". It must succeed.
+func (f fixture) get(freshness Freshness) Counts {
+	f.t.Helper()
+	counts, err := f.Get(f.t.Context(), "v", freshness)
+	require.NoError(f.t, err)
+	return counts
+}
+
+// getErr returns the error of a read of "v".
+func (f fixture) getErr(freshness Freshness) error {
+	_, err := f.Get(f.t.Context(), "v", freshness)
+	return err
+}
+
+// getMany reads videos. Each read must succeed.
+func (f fixture) getMany(videos []storage.VideoID, freshness Freshness) []Result {
+	f.t.Helper()
+	results := f.GetMany(f.t.Context(), videos, freshness)
+	for _, result := range results {
+		require.NoError(f.t, result.Err)
+	}
+	return results
+}
+
+// cacheOneOfTwoLikes caches "v" with one like, and then commits a second like that the cache does not see.
+func (f fixture) cacheOneOfTwoLikes() Counts {
+	f.t.Helper()
+	f.db.like("v")
+	counts := f.get(Freshness{})
+	require.EqualValues(f.t, 1, counts.Likes)
+	f.db.like("v")
+	return counts
+}
+
+// learnHealth queries both sources, so that the cache knows the replica lag and which source is down.
+// Then it resets the store's list of queries.
+func (f fixture) learnHealth() {
+	for _, s := range []*source{f.follower, f.primary} {
+		<-f.load(s, f.entry("health"))[0].done
+	}
+	f.db.change(func() { f.db.queries = bySource[[]int]{} })
+}
+
+// requireDuration asserts how much fake time a call takes.
+func requireDuration(t *testing.T, want time.Duration, call func()) {
+	t.Helper()
+	start := time.Now()
+	call()
+	require.Equal(t, want, time.Since(start))
+}
+
+func requireErrorType[E error](t *testing.T, err error) {
+	t.Helper()
+	var want E
+	require.ErrorAs(t, err, &want)
+}

@@ -1,0 +1,185 @@
+package countcache
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"testing/synctest"
+	"time"
+
+	"likewise/storage"
+)
+
+// noFollower is the replica lag of a database without a follower. Its primary serves both sources.
+const noFollower = -1
+
+var errDatabaseDown = errors.New("connection refused")
+
+// fault runs before a query reads its snapshot. An error fails the query.
+type fault func(context.Context) error
+
+func refuse(context.Context) error { return errDatabaseDown }
+
+func hang(ctx context.Context) error {
+	<-ctx.Done()
+	return context.Cause(ctx)
+}
+
+// fakeStore is a primary with an optional follower. The database's clock differs from the node's
+// wall clock by years, so every test fails if the cache compares the two clocks.
+type fakeStore struct {
+	clock *storage.Clock
+
+	mu            sync.Mutex // guards the following fields; tests set them inside change
+	clockOffset   time.Duration
+	uncertainty   time.Duration // subtracted from the primary's as-of, as on CockroachDB
+	followerLag   time.Duration
+	heartbeat     time.Duration // the follower's as-of is rounded down to a multiple of heartbeat
+	replayPaused  time.Time     // if not zero, the follower has replayed nothing after this local time
+	projectionLag time.Duration
+	identity      string
+	faults        bySource[fault]
+	latency       bySource[time.Duration] // the time between a query's snapshot and its reply
+	queries       bySource[[]int]         // the number of videos in each query, by the requested source
+	commits       map[storage.VideoID][]commit
+}
+
+// commit changes either a counter shard or the video's state.
+type commit struct {
+	at    time.Time // local time
+	shard *storage.CounterShard
+	state storage.VideoState
+}
+
+func newFakeStore(followerLag time.Duration) *fakeStore {
+	return &fakeStore{clock: &storage.Clock{}, clockOffset: 100_000 * time.Hour, followerLag: followerLag, commits: map[storage.VideoID][]commit{}}
+}
+
+// change lets running queries advance until they block, and then calls edit with the lock held.
+func (s *fakeStore) change(edit func()) {
+	synctest.Wait()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	edit()
+}
+
+func (s *fakeStore) setFault(server storage.Source, f fault) {
+	s.change(func() { s.faults[server] = f })
+}
+
+func (s *fakeStore) setLatency(server storage.Source, d time.Duration) {
+	s.change(func() { s.latency[server] = d })
+}
+
+// queriesOn returns the number of videos in each query that the cache has sent to a source.
+func (s *fakeStore) queriesOn(from storage.Source) (sizes []int) {
+	s.change(func() { sizes = slices.Clone(s.queries[from]) })
+	return sizes
+}
+
+// now returns the database's time.
+func (s *fakeStore) now() time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.databaseTimeLocked(time.Now())
+}
+
+func (s *fakeStore) databaseTimeLocked(local time.Time) time.Time {
+	return local.Add(s.clockOffset).UTC().Truncate(time.Microsecond)
+}
+
+// commit appends a commit. A microsecond passes before and after it, so no read has the same time.
+func (s *fakeStore) commit(video storage.VideoID, c commit) (committedAt time.Time) {
+	sleep(time.Microsecond)
+	defer sleep(time.Microsecond)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c.at = time.Now()
+	s.commits[video] = append(s.commits[video], c)
+	return s.databaseTimeLocked(c.at)
+}
+
+// like commits one like. Successive likes of a video rotate through eight counter shards.
+func (s *fakeStore) like(video storage.VideoID) storage.Result {
+	s.mu.Lock()
+	n := int64(len(s.commits[video]))
+	s.mu.Unlock()
+	shard := &storage.CounterShard{Slot: storage.Slot(n % 8), Likes: n/8 + 1, Rev: s.now().UnixMicro()}
+	return storage.Result{Version: 1, Shard: shard, Identity: s.Identity(), CommittedAt: s.commit(video, commit{shard: shard})}
+}
+
+// restore replaces the database by one with a new identity, in which "v" has the likes and a low rev.
+func (s *fakeStore) restore(identity string, likes int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.identity = identity
+	s.commits = map[storage.VideoID][]commit{"v": {{shard: &storage.CounterShard{Likes: likes, Rev: likes}}}}
+}
+
+func (s *fakeStore) Identity() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.identity
+}
+
+func (s *fakeStore) CountShards(ctx context.Context, from storage.Source, video storage.VideoID) (storage.CountShards, error) {
+	results, err := s.CountShardsOf(ctx, from, []storage.VideoID{video})
+	if err != nil {
+		return storage.CountShards{}, err
+	}
+	return results[0], nil
+}
+
+func (s *fakeStore) CountShardsOf(ctx context.Context, from storage.Source, videos []storage.VideoID) ([]storage.CountShards, error) {
+	s.mu.Lock()
+	s.queries[from] = append(s.queries[from], len(videos))
+	if s.followerLag == noFollower {
+		from = storage.Primary
+	}
+	fail, latency := s.faults[from], s.latency[from]
+	s.mu.Unlock()
+	if fail != nil {
+		if err := fail(ctx); err != nil {
+			return nil, err
+		}
+	}
+	results := make([]storage.CountShards, len(videos))
+	for i, video := range videos {
+		results[i] = s.snapshot(from, video)
+	}
+	sleep(latency)
+	return results, nil
+}
+
+func (s *fakeStore) snapshot(server storage.Source, video storage.VideoID) storage.CountShards {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	until := time.Now()
+	snapshotTime := s.databaseTimeLocked(until.Add(-s.uncertainty))
+	if server == storage.Primary {
+		s.clock.Observe(s.databaseTimeLocked(until))
+	} else {
+		if !s.replayPaused.IsZero() {
+			until = s.replayPaused
+		}
+		until = until.Add(-s.followerLag)
+		snapshotTime = s.databaseTimeLocked(until).Truncate(s.heartbeat)
+	}
+	result := storage.CountShards{
+		AsOf: snapshotTime.Add(-s.projectionLag), ProjectionLag: s.projectionLag,
+		Source: server, Video: storage.VideoActive, Identity: s.identity,
+	}
+	shards := map[storage.Slot]storage.CounterShard{}
+	for _, c := range s.commits[video] {
+		switch {
+		case c.shard == nil && !c.at.After(until):
+			result.Video = c.state
+		case c.shard != nil && !c.at.After(until.Add(-s.projectionLag)):
+			shards[c.shard.Slot] = *c.shard
+		}
+	}
+	result.Shards = slices.Collect(maps.Values(shards))
+	return result
+}
