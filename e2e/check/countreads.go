@@ -96,7 +96,8 @@ func countBefore(times []time.Duration, t time.Duration) int64 {
 }
 
 // MaxStaleness checks that each read's as-of is no older than the request's maximum staleness,
-// measured at the read's call. Nodes only estimate the database's clock, so slack is added to the maximum.
+// measured at the read's call. slack is added to the maximum. It must cover the error of a node's estimate
+// of the database's clock, and the clock offset that CockroachDB reads subtract from their as-of.
 func MaxStaleness(reads []workload.CountRead, slack time.Duration) []Violation {
 	violations := violationSet{}
 	for _, read := range successfulReads(reads) {

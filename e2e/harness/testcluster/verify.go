@@ -16,8 +16,17 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// stalenessTolerance is how much older than requested a count may be. A node only estimates the database's clock.
-const stalenessTolerance = 500 * time.Millisecond
+// stalenessTolerance returns how much older than the requested staleness a count's as-of may be.
+func stalenessTolerance() time.Duration {
+	const (
+		estimateError  = 500 * time.Millisecond // a node only estimates the database's clock
+		maxClockOffset = 500 * time.Millisecond // the default of --max-clock-offset
+	)
+	if storagetest.OnCockroachDB() {
+		return estimateError + maxClockOffset
+	}
+	return estimateError
+}
 
 // Result is the result of [Cluster.Check].
 type Result struct {
@@ -96,7 +105,7 @@ func (c *Cluster) Check(t testing.TB, h *workload.History, options ...CheckOptio
 		check.Versions(ops),
 		check.VideoStates(ops, changes),
 		check.CountReads(in.ops, reads),
-		check.MaxStaleness(reads, stalenessTolerance),
+		check.MaxStaleness(reads, stalenessTolerance()),
 		check.DisabledVideoCounts(reads, changes),
 		check.MonotonicAsOf(slices.DeleteFunc(slices.Clone(reads), restarted)),
 	)}
