@@ -15,11 +15,11 @@ import (
 const maxClockSkew = 2 * time.Second
 
 // entry holds the counter shards of one video. It merges loads from both sources with the shards
-// that writes push, in whatever order they arrive:
+// that writes push, in any order of arrival:
 //
 //   - For each shard, the value with the highest rev wins.
 //   - Only the load with the newest snapshot sets the as-of and the video's state, and removes shards.
-//   - A push does not raise the as-of, because a push says nothing about other writes.
+//   - A push does not raise the as-of, because the entry may still lack other writes.
 type entry struct {
 	video storage.VideoID
 	// identity is the identity of the database that the shards come from. A restore lowers revs, so
@@ -119,7 +119,7 @@ func (e *entry) finish(l *load, result storage.CountShards, freshAt, refreshAt t
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	l.fromPrimary = result.Source == storage.Primary
-	// A primary read that started after the cached snapshot arrived is newer, whatever its time says.
+	// A primary read that started after the cached snapshot arrived is newer, even with an earlier time.
 	isNewest := result.SnapshotTime().After(e.current.snapshotTime) || l.fromPrimary && !l.overlapped
 	if isNewest || !guard.Newest {
 		e.mergeNewestLocked(l, result)

@@ -222,6 +222,18 @@ func TestProjectionFarBehindFailsStrictAndTokenReads(t *testing.T) {
 	})
 }
 
+func TestProjectionWaitEndsBeforeDeadline(t *testing.T) {
+	inFakeTime(t, noFollower, func(t *testing.T, f fixture) {
+		f.db.change(func() { f.db.projectionLag = 2 * time.Second })
+		ctx, cancel := context.WithTimeout(t.Context(), 550*ms)
+		defer cancel()
+		requireDuration(t, 440*ms, func() {
+			_, err := f.Get(ctx, "v", strict(0))
+			require.ErrorIs(t, err, ErrProjectionLag)
+		})
+	})
+}
+
 func TestProjectionLagCountsTowardsMaxAge(t *testing.T) {
 	inFakeTime(t, noFollower, func(t *testing.T, f fixture) {
 		f.db.change(func() { f.db.projectionLag = time.Second })

@@ -64,7 +64,7 @@ func (l *load) wait(ctx context.Context, deadline time.Time) error {
 }
 
 // isStrongSince reports whether the load was a primary read that started at or after t. Such a load
-// includes every write that was acknowledged before t, whatever the database's clock says.
+// includes every write that was acknowledged before t, regardless of the database's clock.
 func (l *load) isStrongSince(t time.Time) bool { return l.fromPrimary && !l.started.Before(t) }
 
 // load returns a load from the source for each of the distinct entries. It returns an entry's

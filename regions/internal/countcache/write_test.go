@@ -66,6 +66,9 @@ func TestAfterWriteIncludesWrite(t *testing.T) {
 		write.Shard = nil
 		require.EqualValues(t, 2, f.afterWrite(write).Likes)
 	})
+	runInFakeTime(t, "if the write has no row", noFollower, func(t *testing.T, f fixture) {
+		require.Equal(t, f.cacheOneOfTwoLikes(), f.afterWrite(storage.Result{CommittedAt: f.db.now()}))
+	})
 	// R32
 	runInFakeTime(t, "if the write brings counts that the projection lacks", noFollower, func(t *testing.T, f fixture) {
 		f.db.change(func() { f.db.projectionLag = time.Hour })
@@ -156,10 +159,21 @@ func TestInvalidateHidesCountsWhilePrimaryIsDown(t *testing.T) {
 	inFakeTime(t, time.Second, func(t *testing.T, f fixture) {
 		f.get(Freshness{})
 		f.db.setFault(storage.Primary, refuse)
+		f.db.change(func() { f.db.clockOffset += time.Second }) // the node's estimate of the clock is now behind
 		f.Invalidate("v", f.db.commit("v", commit{state: storage.VideoDeleted}))
 		advance(999 * ms)
 		requireErrorType[*StaleError](t, f.getErr(Freshness{}))
 		advance(2 * ms) // now the follower has replayed the deletion
+		requireErrorType[*storage.VideoDeletedError](t, f.getErr(Freshness{}))
+	})
+}
+
+// R8
+func TestInvalidateMakesWaitingCallLoadAgain(t *testing.T) {
+	inFakeTime(t, time.Hour, func(t *testing.T, f fixture) {
+		f.learnHealth()
+		f.db.setLatency(storage.Primary, 100*ms)
+		time.AfterFunc(50*ms, func() { f.Invalidate("v", f.db.commit("v", commit{state: storage.VideoDeleted})) })
 		requireErrorType[*storage.VideoDeletedError](t, f.getErr(Freshness{}))
 	})
 }
