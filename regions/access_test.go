@@ -21,6 +21,7 @@ import (
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/auth"
+	"likewise/regions/internal/rpc"
 	"likewise/storage"
 )
 
@@ -136,7 +137,7 @@ func TestAccessToUnlistedProcedureIsDenied(t *testing.T) {
 	t.Parallel()
 	authenticator, err := auth.New(auth.Config{Secret: testSecret}, zap.NewNop(), nil)
 	require.NoError(t, err)
-	call := authenticate(authenticator, nil).WrapUnary(func(context.Context, connect.AnyRequest) (connect.AnyResponse, error) { return nil, nil })
+	call := rpc.Chain{rpc.Authenticate(authenticator, nil)}.WrapUnary(func(context.Context, connect.AnyRequest) (connect.AnyResponse, error) { return nil, nil })
 	for _, ownReaction := range []bool{false, true} {
 		req := connect.NewRequest(&likewisev1.GetCountsRequest{OwnReaction: ownReaction})
 		req.Header().Set("Authorization", "Bearer "+mint(t, "alice"))

@@ -15,6 +15,7 @@ import (
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/auth"
 	"likewise/regions/internal/countcache"
+	"likewise/regions/internal/rpc"
 	"likewise/regions/userdata"
 	"likewise/storage"
 	"likewise/storage/reconcile"
@@ -41,7 +42,7 @@ type adminService struct {
 // SetVideoState brings a video to a state, within the call's deadline. The log
 // keeps who did so, also where it is not sure that it was done.
 func (s *adminService) SetVideoState(ctx context.Context, req *likewisev1.SetVideoStateRequest) (*likewisev1.SetVideoStateResponse, error) {
-	state, err := videoStateOf(req.GetState())
+	state, err := rpc.VideoStateFromProto(req.GetState())
 	if err == nil {
 		err = unconditional(ctx)
 	}
@@ -126,7 +127,7 @@ func parseAuditPageToken(token string) (last reconcile.Audit, err error) {
 	var micros int64
 	_, err = fmt.Sscanf(token, auditPageToken, &micros, &last.CounterSlot, &last.Video)
 	if err != nil || micros < 0 || !utf8.ValidString(string(last.Video)) || strings.ContainsRune(string(last.Video), 0) {
-		return last, &invalidError{Field: "page_token", Say: "must be the next_page_token of an earlier reply"}
+		return last, &rpc.InvalidError{Field: "page_token", Message: "must be the next_page_token of an earlier reply"}
 	}
 	last.Time = time.UnixMicro(micros)
 	return last, nil

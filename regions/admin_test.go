@@ -111,7 +111,7 @@ func TestAStateThatIsNotSettled(t *testing.T) {
 	_, err := admin.SetVideoState(t.Context(), toState(likewisev1.VideoState_DISABLED))
 	refusal := requireCode(t, connect.CodeUnavailable, err)
 	detailOf[*likewisev1.OutcomeUnknown](t, refusal)
-	require.Contains(t, refusal.Message(), "repeat the call")
+	require.Contains(t, refusal.Message(), "repeating the call is safe")
 	logged := n.logs.FilterMessage("video state is unsettled").All()
 	require.Len(t, logged, 1, "it may have been set")
 	require.Equal(t, map[string]any{"video_id": "cat", "subject": "ops", "state": "DISABLED"}, logged[0].ContextMap())

@@ -7,17 +7,14 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
-	"go.uber.org/zap"
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/auth"
 	"likewise/regions/internal/countcache"
+	"likewise/regions/internal/rpc"
 	"likewise/storage"
 )
-
-// maxBatch is how many ids a batch may hold; the rules in the proto say the same.
-const maxBatch = 100
 
 // outcome holds the value or the error of one item of a batch.
 type outcome[T any] struct {
@@ -31,7 +28,7 @@ func (s *reactionService) BatchGetReactions(ctx context.Context, req *likewisev1
 	if err != nil {
 		return nil, err
 	}
-	outcomes, err := batch(ctx, s.items(likewisev1connect.ReactionServiceBatchGetReactionsProcedure), req.GetVideoIds(),
+	outcomes, err := batch(ctx, s.observer.ItemErrors(likewisev1connect.ReactionServiceBatchGetReactionsProcedure), req.GetVideoIds(),
 		func(ctx context.Context, videos []storage.VideoID) []outcome[storage.State] {
 			return s.router.getMany(ctx, user, videos)
 		}, reactionOutcomeToProto)
@@ -45,7 +42,7 @@ func (s *reactionService) BatchGetCounts(ctx context.Context, req *likewisev1.Ba
 	if err != nil {
 		return nil, err
 	}
-	ends := s.items(likewisev1connect.ReactionServiceBatchGetCountsProcedure)
+	ends := s.observer.ItemErrors(likewisev1connect.ReactionServiceBatchGetCountsProcedure)
 	if req.GetOwnReaction() {
 		outcomes, err := batch(ctx, ends, req.GetVideoIds(),
 			func(ctx context.Context, videos []storage.VideoID) []countsWithOwn {
@@ -89,7 +86,7 @@ func countsOf(outcomes []*likewisev1.CountsOutcome) (counts []*likewisev1.Counts
 // batch reads each video once and answers each id, in order. What cannot be read
 // in time is an error of its own item; only a caller who has gone fails all.
 func batch[T, Outcome any](
-	ctx context.Context, ends *items, ids []string,
+	ctx context.Context, ends *rpc.ItemErrors, ids []string,
 	read func(context.Context, []storage.VideoID) []outcome[T],
 	words func(string, T, *likewisev1.ItemError) *Outcome,
 ) ([]*Outcome, error) {
@@ -106,9 +103,9 @@ func batch[T, Outcome any](
 	answers := make([]*Outcome, len(ids))
 	for i, id := range ids {
 		became := outcomes[at[i]]
-		answers[i] = words(id, became.got, ends.end(ctx, became.err))
+		answers[i] = words(id, became.got, ends.Add(ctx, became.err))
 	}
-	ends.report()
+	ends.Report()
 	return answers, nil
 }
 
@@ -140,60 +137,4 @@ func answerTime(ctx context.Context) (context.Context, context.CancelFunc) {
 	}
 	spare := max(0, min(most, time.Until(deadline)/5))
 	return context.WithDeadlineCause(ctx, deadline.Add(-spare), errBatchTimeout)
-}
-
-// items takes how the items of one batch end. It belongs to one goroutine.
-type items struct {
-	log       *zap.Logger
-	metrics   *metrics
-	procedure string
-	ended     map[connect.Code]*likeEnds // of failures
-	well      int
-}
-
-// likeEnds are items that failed with one code.
-type likeEnds struct {
-	first error
-	count int
-}
-
-func (s *reactionService) items(procedure string) *items {
-	return &items{log: s.log, metrics: s.metrics, procedure: procedure}
-}
-
-// end returns nil for an item that was read, and otherwise what a call for it
-// alone would have been answered.
-func (t *items) end(ctx context.Context, err error) *likewisev1.ItemError {
-	if err == nil {
-		t.well++
-		return nil
-	}
-	told := tell(ctx, err)
-	code := reportedCode(ctx, told, err)
-	ends, ok := t.ended[code]
-	if !ok {
-		ends = &likeEnds{first: err}
-		if t.ended == nil {
-			t.ended = make(map[connect.Code]*likeEnds)
-		}
-		t.ended[code] = ends
-	}
-	ends.count++
-	return itemErrorToProto(told)
-}
-
-// report does for items what observe does for calls, with one line in
-// the log for each code.
-func (t *items) report() {
-	if t.well > 0 {
-		t.metrics.batchItems.WithLabelValues(t.procedure, codeOK).Add(float64(t.well))
-	}
-	for code, ends := range t.ended {
-		t.metrics.batchItems.WithLabelValues(t.procedure, code.String()).Add(float64(ends.count))
-		t.log.Log(levelOf(code), "items of a batch failed",
-			zap.String("procedure", t.procedure),
-			zap.Stringer("code", code),
-			zap.Int("items", ends.count),
-			zap.Error(ends.first))
-	}
 }

@@ -11,11 +11,13 @@ import (
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/internal/countcache"
+	"likewise/regions/internal/rpc"
 	"likewise/storage"
 )
 
@@ -182,13 +184,13 @@ func TestInvalidBatches(t *testing.T) {
 // Where nobody waits any more, nothing is read.
 func TestABatchThatIsLateOnArrival(t *testing.T) {
 	t.Parallel()
-	late, cancel := context.WithTimeoutCause(t.Context(), 0, errCallTimeout)
+	late, cancel := context.WithTimeoutCause(t.Context(), 0, rpc.ErrTimeout)
 	defer cancel()
-	ends := (&reactionService{metrics: newMetrics()}).items("a batch")
+	ends := rpc.NewObserver(zap.NewNop(), nil).ItemErrors("a batch")
 	_, err := batch(late, ends, []string{"cat"}, func(context.Context, []storage.VideoID) []outcome[countcache.Counts] {
 		panic("read")
 	}, countsOutcomeToProto)
-	require.ErrorIs(t, err, errCallTimeout)
+	require.ErrorIs(t, err, rpc.ErrTimeout)
 }
 
 // Counts beyond what a float can say reach JSON whole, as strings.

@@ -5,8 +5,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
@@ -15,40 +19,47 @@ import (
 	"likewise/routing"
 )
 
-// emptyService answers nothing, over the same stack: what a count read out of
-// the cache is measured against.
+// newIdleNode returns a node that does not run. Benchmarks and fuzz targets call its handlers directly.
+func newIdleNode(tb testing.TB, options ...nodeOption) *node {
+	tb.Helper()
+	core, logs := observer.New(zap.WarnLevel)
+	n := &node{store: testkit.NewStore(), routes: &testkit.Routes{}, registry: prometheus.NewRegistry(), logs: logs}
+	n.routes.Put(tb, 1, routing.Node{Name: "n1", Region: "here", State: routing.Ready})
+	cfg := Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{Secret: testSecret}, Deadline: time.Minute, MaxDeadline: time.Minute}
+	deps := Deps{Store: n.store, UserData: n.store, Routes: n.routes, Clock: n.store.Clock, Log: zap.New(core), Registerer: n.registry}
+	for _, option := range options {
+		option(&cfg, &deps)
+	}
+	var err error
+	n.Server, err = New(cfg, deps)
+	require.NoError(tb, err)
+	tb.Cleanup(n.counts.Close)
+	tb.Cleanup(n.Close)
+	return n
+}
+
+// emptyService returns empty counts without reading the cache.
 type emptyService struct {
 	likewisev1connect.UnimplementedReactionServiceHandler
 }
 
-func (emptyService) GetCounts(_ context.Context, _ *likewisev1.GetCountsRequest) (*likewisev1.GetCountsResponse, error) {
+func (emptyService) GetCounts(context.Context, *likewisev1.GetCountsRequest) (*likewisev1.GetCountsResponse, error) {
 	return &likewisev1.GetCountsResponse{Counts: &likewisev1.Counts{}}, nil
 }
 
-// BenchmarkGetCounts compares GetCounts with an empty handler, both behind the
-// same chain, HTTP/1.1 and Connect.
+// BenchmarkGetCounts compares a cached count read with an empty method. Both run behind the
+// same interceptors, over Connect and HTTP/1.1.
 func BenchmarkGetCounts(b *testing.B) {
-	store, table := testkit.NewStore(), &testkit.Routes{}
-	top, err := routing.NewTopology(1, routing.Contiguous([]routing.Region{"here"}))
-	require.NoError(b, err)
-	table.Set(routing.SingleNode(top, routing.Node{Name: "n1", Region: "here"}))
-	s, err := New(Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{Secret: testSecret}}, Deps{Store: store, Routes: table, Clock: store.Clock})
-	require.NoError(b, err)
-	b.Cleanup(s.counts.Close)
-	b.Cleanup(s.Close)
-	empty, err := New(Config{Node: "n1", Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{Secret: testSecret}}, Deps{Store: store, Routes: table, Clock: store.Clock, Service: emptyService{}})
-	require.NoError(b, err)
-	b.Cleanup(empty.counts.Close)
-	b.Cleanup(empty.Close)
-	for name, handler := range map[string]http.Handler{"cache": s.front.Handler, "empty": empty.front.Handler} {
+	for name, service := range map[string]likewisev1connect.ReactionServiceHandler{"cache": nil, "empty": emptyService{}} {
 		b.Run(name, func(b *testing.B) {
-			server := httptest.NewServer(handler)
+			server := httptest.NewServer(newIdleNode(b, func(_ *Config, deps *Deps) { deps.Service = service }).front.Handler)
 			defer server.Close()
 			transport := &http.Transport{MaxIdleConnsPerHost: 64}
 			defer transport.CloseIdleConnections()
 			client := likewisev1connect.NewReactionServiceClient(&http.Client{Transport: transport}, server.URL)
 			b.ReportAllocs()
 			b.SetParallelism(16)
+			b.ResetTimer()
 			b.RunParallel(func(pb *testing.PB) {
 				for pb.Next() {
 					if _, err := client.GetCounts(b.Context(), &likewisev1.GetCountsRequest{VideoId: "cat"}); err != nil {
@@ -57,5 +68,18 @@ func BenchmarkGetCounts(b *testing.B) {
 				}
 			})
 		})
+	}
+}
+
+// BenchmarkRESTCounts measures a cached count read over REST, without a connection.
+func BenchmarkRESTCounts(b *testing.B) {
+	handler := newIdleNode(b).front.Handler
+	req := httptest.NewRequestWithContext(b.Context(), http.MethodGet, "/v1/videos/cat/reaction-counts", nil)
+	b.ReportAllocs()
+	for b.Loop() {
+		w := httptest.NewRecorder()
+		if handler.ServeHTTP(w, req); w.Code != http.StatusOK {
+			b.Fatal(w.Body)
+		}
 	}
 }

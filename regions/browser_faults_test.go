@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
-	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/auth"
+	"likewise/regions/internal/rpc"
 	"likewise/storage"
 )
 
@@ -85,14 +85,14 @@ func TestStreamsOutliveTheDeadlineAndEndCleanlyAtDrain(t *testing.T) {
 // R14
 func TestStalledStreamIsClosed(t *testing.T) {
 	t.Parallel()
-	n, videos := startNode(t, "n1"), make([]string, maxBatch)
+	n, videos := startNode(t, "n1"), make([]string, rpc.MaxBatch)
 	for i := range videos {
 		videos[i] = rand.Text()
 	}
 	n.openStream(t, "", videos)
 	for _, open := range []float64{1, 0} {
-		require.Eventually(t, func() bool { return n.hub.Watchers() == open }, 4*streamWriteTimeout, 10*time.Millisecond)
+		require.Eventually(t, func() bool { return n.hub.Watchers() == open }, 20*time.Second, 10*time.Millisecond)
 	}
-	require.Zero(t, testutil.ToFloat64(n.metrics.calls.WithLabelValues(likewisev1connect.ReactionServiceWatchCountsProcedure, "canceled")))
+	require.NotContains(t, page(t, n.url("/metrics")), `code="canceled"`)
 	requireNoAlarm(t, n)
 }

@@ -1,8 +1,6 @@
 package regions
 
 import (
-	"encoding/json"
-	"fmt"
 	"net/http"
 	"testing"
 	"time"
@@ -85,29 +83,4 @@ func TestStreamLimitCountsUsersAndKnownAddresses(t *testing.T) {
 		require.True(t, opens(mint(t, "ann")))
 		requireOnlyCode(t, connect.CodeResourceExhausted, endOf(n.openStream(t, mint(t, "ann"), []string{"cat"})))
 	}
-}
-
-// R61
-func TestVisitorsGetWorkingTokensUpToTheLimitOfTheirNetwork(t *testing.T) {
-	t.Parallel()
-	from := func(addr string) restCall {
-		return restCall{Method: http.MethodPost, Path: visitorsPath, Header: map[string]string{"X-Forwarded-For": addr, "Authorization": ""}}
-	}
-	require.Equal(t, http.StatusNotFound, startNode(t, "off").rest(t, from("")).Status)
-	n := startNode(t, "n1", func(cfg *Config, _ *Deps) {
-		cfg.Visitors, cfg.Auth.Issuer, cfg.Auth.UserClaim = true, "site", "oid"
-		cfg.TrustedProxies, _ = limits.ParseProxies([]string{"127.0.0.1"})
-	})
-	for i := range 20 {
-		var visitor struct{ Token string }
-		require.NoError(t, json.Unmarshal([]byte(n.rest(t, from(fmt.Sprint("192.0.2.", i))).Raw), &visitor))
-		reply, err := clientOf(t, n.FrontAddr(), visitor.Token).SetReaction(t.Context(), like("cat"))
-		require.NoError(t, err)
-		require.True(t, reply.GetChanged())
-	}
-	require.Equal(t, "60", n.rest(t, from("192.0.2.99")).Header.Get("Retry-After"))
-	require.Equal(t, http.StatusOK, n.rest(t, from("198.51.100.1")).Status)
-	foreign := from("198.51.100.1")
-	foreign.Header["Origin"] = "https://other.example"
-	require.Equal(t, http.StatusForbidden, n.rest(t, foreign).Status)
 }

@@ -21,7 +21,7 @@ import (
 // jsonRequests returns one request each for REST, Connect and gRPC. The REST request
 // has the given target and body.
 func jsonRequests(procedure, message string, rest rawRequest) []rawRequest {
-	route, p := &restRoute{procedure: procedure}, payload{codec: "json", data: message}
+	route, p := endpoint{procedure: procedure}, payload{codec: "json", data: message}
 	rest.header = http.Header{"Content-Type": {"application/json"}}
 	return []rawRequest{rest, p.request(route, "Connect"), p.request(route, "gRPC")}
 }
@@ -43,7 +43,7 @@ func TestForwardedWriteRaisesAlarmOnlyForDatabaseFaults(t *testing.T) {
 	send := func(reaction, seconds string) answer {
 		return c.front.rest(t, restCall{
 			Method: http.MethodPut, Path: "/v1/videos/cat/reaction", Body: `{"reaction":"` + reaction + `"}`,
-			Header: map[string]string{"Authorization": "Bearer " + mint(t, c.user), timeoutHeader: seconds},
+			Header: map[string]string{"Authorization": "Bearer " + mint(t, c.user), "X-Server-Timeout": seconds},
 		})
 	}
 	require.Equal(t, http.StatusOK, send("NONE", "").Status, "the first write opens the connection")

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"likewise/regions/internal/rpc"
 	"likewise/regions/internal/testkit"
 	"likewise/routing"
 	"likewise/storage"
@@ -57,7 +58,7 @@ func startCluster(t *testing.T, regions []routing.Region, options ...nodeOption)
 	c.front = c.nodes[0]
 	for i := 0; c.user == "" && len(c.nodes) >= 3; i++ {
 		user := storage.UserID(fmt.Sprint("user", i))
-		route := m.Route(routing.Slot(slotOf("cat", user)))
+		route := m.Route(routing.Slot(rpc.SlotOf("cat", user)))
 		if home, second := c.node(route[0].Name), c.node(route[1].Name); home != c.front && second != c.front {
 			c.user, c.home, c.second = user, home, second
 		}

@@ -7,11 +7,9 @@ import (
 
 	"buf.build/go/protovalidate"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/durationpb"
-	"pgregory.net/rapid"
 
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/internal/rpc"
 	"likewise/storage"
 )
 
@@ -45,7 +43,7 @@ func FuzzConditions(f *testing.F) {
 		version, err := expectedVersion(header, nil)
 		switch {
 		case err != nil:
-			var invalid *invalidError
+			var invalid *rpc.InvalidError
 			require.ErrorAs(t, err, &invalid)
 		case version == nil:
 			require.Empty(t, match+noneMatch)
@@ -77,25 +75,6 @@ func FuzzRulesOfIDsAndKeys(f *testing.F) {
 		batch := &likewisev1.BatchGetCountsRequest{VideoIds: []string{"cat", id}}
 		require.Equal(t, storage.VideoID(id).Valid(), validator.Validate(batch) == nil, "video_ids")
 		named := &likewisev1.DeleteReactionRequest{VideoId: "cat", IdempotencyKey: key}
-		require.Equal(t, validKey(key), validator.Validate(named) == nil, "idempotency_key")
-	})
-}
-
-func TestKnownValidAcceptsOnlyValidRequests(t *testing.T) {
-	t.Parallel()
-	text := rapid.OneOf(rapid.Just(""), rapid.Just("cat"), rapid.StringMatching(`[ -~]{1,3}|a{64,65}|a{128,129}`), rapid.String())
-	rapid.Check(t, func(t *rapid.T) {
-		id, version := text.Draw(t, "id"), rapid.Ptr(rapid.Int64Range(-1, 1), true).Draw(t, "version")
-		counts := &likewisev1.GetCountsRequest{VideoId: id, ConsistencyToken: text.Draw(t, "token")}
-		if version != nil {
-			counts.MaxStaleness = &durationpb.Duration{Seconds: *version}
-		}
-		reaction := likewisev1.Reaction(rapid.Int32Range(-1, 4).Draw(t, "reaction"))
-		set := &likewisev1.SetReactionRequest{VideoId: id, Reaction: reaction, IdempotencyKey: text.Draw(t, "key"), ExpectedVersion: version}
-		require.Equal(t, protovalidate.Validate(set) == nil, knownValid(set))
-		require.True(t, !knownValid(counts) || protovalidate.Validate(counts) == nil)
-		for _, request := range []proto.Message{set, counts} {
-			require.Equal(t, 4, request.ProtoReflect().Descriptor().Fields().Len(), "knownValid must check the rules of a new field")
-		}
+		require.Equal(t, rpc.ValidIdempotencyKey(key), validator.Validate(named) == nil, "idempotency_key")
 	})
 }

@@ -5,50 +5,17 @@ import (
 	"fmt"
 	"time"
 
-	"connectrpc.com/connect"
-	"google.golang.org/protobuf/types/known/anypb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	peerv1 "likewise/proto/likewise/peer/v1"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/internal/countcache"
+	"likewise/regions/internal/rpc"
 	"likewise/routing"
 	"likewise/storage"
 )
 
-func slotOf(video storage.VideoID, user storage.UserID) storage.Slot {
-	return storage.Slot(routing.SlotOf(string(video), string(user)))
-}
-
-func reactionToProto(r storage.Reaction) likewisev1.Reaction {
-	switch r {
-	case storage.None:
-		return likewisev1.Reaction_NONE
-	case storage.Like:
-		return likewisev1.Reaction_LIKE
-	case storage.Dislike:
-		return likewisev1.Reaction_DISLIKE
-	default:
-		return likewisev1.Reaction_REACTION_UNSPECIFIED
-	}
-}
-
-var errNoReaction = &invalidError{Field: "reaction", Say: "must be NONE, LIKE or DISLIKE"}
-
-func reactionFromProto(r likewisev1.Reaction) (storage.Reaction, error) {
-	switch r {
-	case likewisev1.Reaction_NONE:
-		return storage.None, nil
-	case likewisev1.Reaction_LIKE:
-		return storage.Like, nil
-	case likewisev1.Reaction_DISLIKE:
-		return storage.Dislike, nil
-	default:
-		return storage.None, errNoReaction
-	}
-}
-
-var errNoAction = &invalidError{Field: "action", Say: "must be like, dislike or none"}
+var errNoAction = &rpc.InvalidError{Field: "action", Message: "must be like, dislike or none"}
 
 func reactionFromAction(action string) (storage.Reaction, error) {
 	switch action {
@@ -66,9 +33,9 @@ func reactionFromAction(action string) (storage.Reaction, error) {
 // resultToProto leaves out the counts.
 func resultToProto(r storage.Result) *likewisev1.SetReactionResponse {
 	return &likewisev1.SetReactionResponse{
-		Reaction:         reactionToProto(r.Reaction),
+		Reaction:         rpc.ReactionToProto(r.Reaction),
 		Version:          r.Version,
-		PreviousReaction: reactionToProto(r.Previous),
+		PreviousReaction: rpc.ReactionToProto(r.Previous),
 		Changed:          r.Changed,
 		ConsistencyToken: formatToken(r.CommittedAt),
 		CommittedAt:      timestamppb.New(r.CommittedAt),
@@ -105,48 +72,10 @@ func countsToProto(c countcache.Counts) *likewisev1.Counts {
 	return &likewisev1.Counts{Likes: c.Likes, Dislikes: c.Dislikes, AsOf: timestamppb.New(c.AsOf), Source: sourceToProto(c.Source)}
 }
 
-func videoStateToProto(s storage.VideoState) likewisev1.VideoState {
-	switch s {
-	case storage.VideoActive:
-		return likewisev1.VideoState_ACTIVE
-	case storage.VideoDisabled:
-		return likewisev1.VideoState_DISABLED
-	case storage.VideoDeleted:
-		return likewisev1.VideoState_DELETED
-	default:
-		return likewisev1.VideoState_VIDEO_STATE_UNSPECIFIED
-	}
-}
-
-var errNoVideoState = &invalidError{Field: "state", Say: "must be ACTIVE, DISABLED or DELETED"}
-
-// videoStateOf is for requests: a state that is not known is refused.
-func videoStateOf(s likewisev1.VideoState) (storage.VideoState, error) {
-	switch s {
-	case likewisev1.VideoState_ACTIVE:
-		return storage.VideoActive, nil
-	case likewisev1.VideoState_DISABLED:
-		return storage.VideoDisabled, nil
-	case likewisev1.VideoState_DELETED:
-		return storage.VideoDeleted, nil
-	default:
-		return 0, errNoVideoState
-	}
-}
-
-// refusingStateFromPeer is for refusals: of a state that only a later version
-// knows, it is sure that the video takes no reactions.
-func refusingStateFromPeer(s likewisev1.VideoState) storage.VideoState {
-	if state, err := videoStateOf(s); err == nil {
-		return state
-	}
-	return storage.VideoDisabled
-}
-
 func videoChangeToProto(c storage.VideoChange) *likewisev1.SetVideoStateResponse {
 	return &likewisev1.SetVideoStateResponse{
-		State:         videoStateToProto(c.State),
-		PreviousState: videoStateToProto(c.Previous),
+		State:         rpc.VideoStateToProto(c.State),
+		PreviousState: rpc.VideoStateToProto(c.Previous),
 		Changed:       c.Changed,
 		Generation:    c.Generation,
 	}
@@ -158,7 +87,7 @@ func setToPeer(set storage.Set, patience time.Duration) *peerv1.SetItem {
 	return &peerv1.SetItem{
 		UserId:          storage.DecodeUserID(set.User),
 		VideoId:         string(set.Video),
-		Reaction:        reactionToProto(set.Desired),
+		Reaction:        rpc.ReactionToProto(set.Desired),
 		IdempotencyKey:  set.IdempotencyKey,
 		ExpectedVersion: set.ExpectedVersion,
 		TimeoutMicros:   patience.Microseconds(),
@@ -175,7 +104,7 @@ func usageFromPeer(u *peerv1.Usage) storage.Usage {
 }
 
 func setFromPeer(item *peerv1.SetItem) (storage.Set, error) {
-	desired, err := reactionFromProto(item.GetReaction())
+	desired, err := rpc.ReactionFromProto(item.GetReaction())
 	if err != nil {
 		return storage.Set{}, err
 	}
@@ -183,11 +112,11 @@ func setFromPeer(item *peerv1.SetItem) (storage.Set, error) {
 	if err != nil {
 		return storage.Set{}, err
 	}
-	if !validKey(item.GetIdempotencyKey()) || item.GetExpectedVersion() < 0 {
+	if !rpc.ValidIdempotencyKey(item.GetIdempotencyKey()) || item.GetExpectedVersion() < 0 {
 		return storage.Set{}, errBadKey
 	}
 	return storage.Set{
-		Slot:            slotOf(video, user),
+		Slot:            rpc.SlotOf(video, user),
 		Video:           video,
 		User:            user,
 		Desired:         desired,
@@ -216,15 +145,15 @@ func idsFromPeer(req peerRequest) (storage.VideoID, storage.UserID, error) {
 }
 
 var (
-	errBadVideo = &invalidError{Field: "video_id", Say: "is not a video id"}
-	errBadUser  = &invalidError{Field: "user_id", Say: "is not a user id"}
+	errBadVideo = &rpc.InvalidError{Field: "video_id", Message: "is not a video id"}
+	errBadUser  = &rpc.InvalidError{Field: "user_id", Message: "is not a user id"}
 )
 
 func resultToPeer(r storage.Result) *peerv1.SetResult {
 	resp := &peerv1.SetResult{
-		Reaction:          reactionToProto(r.Reaction),
+		Reaction:          rpc.ReactionToProto(r.Reaction),
 		Version:           r.Version,
-		PreviousReaction:  reactionToProto(r.Previous),
+		PreviousReaction:  rpc.ReactionToProto(r.Previous),
 		Changed:           r.Changed,
 		CommittedAtMicros: r.CommittedAt.UnixMicro(),
 		DatabaseIdentity:  r.Identity,
@@ -245,11 +174,11 @@ func resultToPeer(r storage.Result) *peerv1.SetResult {
 }
 
 func resultFromPeer(resp *peerv1.SetResult) (storage.Result, error) {
-	reaction, err := reactionFromProto(resp.GetReaction())
+	reaction, err := rpc.ReactionFromProto(resp.GetReaction())
 	if err != nil {
 		return storage.Result{}, err
 	}
-	previous, err := reactionFromProto(resp.GetPreviousReaction())
+	previous, err := rpc.ReactionFromProto(resp.GetPreviousReaction())
 	if err != nil {
 		return storage.Result{}, err
 	}
@@ -284,10 +213,10 @@ func batchToPeer(by routing.Topology, user storage.UserID, places []storage.Key)
 	return req
 }
 
-var errBadBatch = &invalidError{Field: "video_ids", Say: fmt.Sprintf("must hold 1 to %d ids", maxBatch)}
+var errBadBatch = &rpc.InvalidError{Field: "video_ids", Message: fmt.Sprintf("must hold 1 to %d ids", rpc.MaxBatch)}
 
 func batchFromPeer(req *peerv1.BatchGetRequest) (storage.UserID, []storage.Key, error) {
-	if n := len(req.GetVideoIds()); n < 1 || n > maxBatch {
+	if n := len(req.GetVideoIds()); n < 1 || n > rpc.MaxBatch {
 		return "", nil, errBadBatch
 	}
 	user, ok := storage.EncodeUserID(req.GetUserId())
@@ -300,7 +229,7 @@ func batchFromPeer(req *peerv1.BatchGetRequest) (storage.UserID, []storage.Key, 
 			return "", nil, errBadVideo
 		}
 		video := storage.VideoID(id)
-		places[i] = storage.Key{Slot: slotOf(video, user), Video: video}
+		places[i] = storage.Key{Slot: rpc.SlotOf(video, user), Video: video}
 	}
 	return user, places, nil
 }
@@ -309,7 +238,7 @@ func readingsToPeer(readings []storage.VideoReaction) *peerv1.BatchGetResponse {
 	resp := &peerv1.BatchGetResponse{Readings: make([]*peerv1.Reading, len(readings))}
 	for i, r := range readings {
 		resp.Readings[i] = &peerv1.Reading{
-			Reaction:     reactionToProto(r.Reaction),
+			Reaction:     rpc.ReactionToProto(r.Reaction),
 			Version:      r.Version,
 			VideoDeleted: r.Video == storage.VideoDeleted,
 		}
@@ -327,7 +256,7 @@ func readingsFromPeer(resp *peerv1.BatchGetResponse, n int) ([]storage.VideoReac
 	}
 	readings := make([]storage.VideoReaction, len(resp.GetReadings()))
 	for i, r := range resp.GetReadings() {
-		reaction, err := reactionFromProto(r.GetReaction())
+		reaction, err := rpc.ReactionFromProto(r.GetReaction())
 		if err != nil {
 			return nil, err
 		}
@@ -339,23 +268,12 @@ func readingsFromPeer(resp *peerv1.BatchGetResponse, n int) ([]storage.VideoReac
 	return readings, nil
 }
 
-func itemErrorToProto(told *connect.Error) *likewisev1.ItemError {
-	item := &likewisev1.ItemError{Code: told.Code().String(), Message: told.Message()}
-	for _, detail := range told.Details() {
-		item.Details = append(item.Details, &anypb.Any{TypeUrl: typeURL + detail.Type(), Value: detail.Bytes()})
-	}
-	return item
-}
-
-// typeURL begins the names of types in an Any.
-const typeURL = "type.googleapis.com/"
-
 func reactionOutcomeToProto(id string, state storage.State, failed *likewisev1.ItemError) *likewisev1.ReactionOutcome {
 	if failed != nil {
 		return &likewisev1.ReactionOutcome{VideoId: id, Outcome: &likewisev1.ReactionOutcome_Error{Error: failed}}
 	}
 	return &likewisev1.ReactionOutcome{VideoId: id, Outcome: &likewisev1.ReactionOutcome_State{
-		State: &likewisev1.ReactionState{Reaction: reactionToProto(state.Reaction), Version: state.Version},
+		State: &likewisev1.ReactionState{Reaction: rpc.ReactionToProto(state.Reaction), Version: state.Version},
 	}}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/internal/rpc"
 	"likewise/storage"
 )
 
@@ -34,7 +35,7 @@ func TestTimeIsKeptForTheAnswer(t *testing.T) {
 		require.NoError(t, err, "it says that it did nothing, and another serves")
 	}
 	require.Positive(t, left[0])
-	require.LessOrEqual(t, left[0], patientHop-answerTravels)
+	require.LessOrEqual(t, left[0], patientHop-rpc.NetworkReserve)
 	require.Zero(t, c.front.router.health.count(), "it answers")
 
 	n := startNode(t, "n1")
@@ -43,7 +44,7 @@ func TestTimeIsKeptForTheAnswer(t *testing.T) {
 	defer cancel()
 	_, err := n.as(t, "alice").SetReaction(ctx, like("cat"))
 	detailOf[*likewisev1.NothingChanged](t, requireCode(t, connect.CodeDeadlineExceeded, err))
-	require.LessOrEqual(t, left[1], 10*time.Second-answerTravels)
+	require.LessOrEqual(t, left[1], 10*time.Second-rpc.NetworkReserve)
 }
 
 // R53

@@ -20,6 +20,7 @@ import (
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/auth"
 	"likewise/regions/internal/countcache"
+	"likewise/regions/internal/rpc"
 	"likewise/storage"
 )
 
@@ -66,7 +67,7 @@ func TestErrorsOnTheWire(t *testing.T) {
 			detail: &likewisev1.OutcomeUnknown{},
 		},
 		"video state unsettled at the deadline": {
-			err:    &storage.UnsettledError{Cause: errCallTimeout},
+			err:    &storage.UnsettledError{Cause: rpc.ErrTimeout},
 			code:   connect.CodeUnavailable,
 			detail: &likewisev1.OutcomeUnknown{},
 		},
@@ -90,31 +91,31 @@ func TestErrorsOnTheWire(t *testing.T) {
 		"database unavailable until the deadline": {
 			err:    &storage.UnavailableError{Cause: context.DeadlineExceeded},
 			code:   connect.CodeUnavailable,
-			detail: retry(retrySoon),
+			detail: retry(storage.RetryAfter),
 			header: "1",
 		},
-		"closing":         {err: storage.ErrClosing, code: connect.CodeUnavailable, detail: retry(retrySoon), header: "1"},
-		"database moved":  {err: storage.ErrStaleMap, code: connect.CodeUnavailable, detail: retry(retrySoon), header: "1"},
-		"counts too old":  {err: &countcache.StaleError{Cause: errDriver}, code: connect.CodeUnavailable, detail: retry(retrySoon), header: "1"},
+		"closing":         {err: storage.ErrClosing, code: connect.CodeUnavailable, detail: retry(storage.RetryAfter), header: "1"},
+		"database moved":  {err: storage.ErrStaleMap, code: connect.CodeUnavailable, detail: retry(storage.RetryAfter), header: "1"},
+		"counts too old":  {err: &countcache.StaleError{Cause: errDriver}, code: connect.CodeUnavailable, detail: retry(storage.RetryAfter), header: "1"},
 		"outcome unknown": {err: fmt.Errorf("%w: %w", storage.ErrOutcomeUnknown, errDriver), code: connect.CodeUnavailable, detail: &likewisev1.OutcomeUnknown{}},
 		"unknown at the deadline": {
 			err:  fmt.Errorf("%w: %w", storage.ErrOutcomeUnknown, context.DeadlineExceeded),
 			code: connect.CodeUnavailable, detail: &likewisev1.OutcomeUnknown{},
 		},
-		"leaving":           {err: errLeaving, code: connect.CodeUnavailable, detail: &peerv1.Leaving{}},
-		"stale map":         {err: &staleMapError{Epoch: 3}, code: connect.CodeFailedPrecondition, detail: &peerv1.StaleMap{TopologyEpoch: 3}},
+		"leaving":           {err: rpc.ErrDraining, code: connect.CodeUnavailable, detail: &peerv1.Leaving{}},
+		"stale map":         {err: &rpc.StaleMapError{Epoch: 3}, code: connect.CodeFailedPrecondition, detail: &peerv1.StaleMap{TopologyEpoch: 3}},
 		"invalid":           {err: errBadToken, code: connect.CodeInvalidArgument},
 		"unauthenticated":   {err: &auth.UnauthenticatedError{Message: "the token is expired"}, code: connect.CodeUnauthenticated},
 		"permission denied": {err: &auth.PermissionDeniedError{Message: "this call needs a scope"}, code: connect.CodePermissionDenied},
 		"caller gone":       {err: fmt.Errorf("read: %w", context.Canceled), code: connect.CodeCanceled},
-		"deadline":          {err: fmt.Errorf("read: %w", errCallTimeout), code: connect.CodeDeadlineExceeded},
+		"deadline":          {err: fmt.Errorf("read: %w", rpc.ErrTimeout), code: connect.CodeDeadlineExceeded},
 		"anything else":     {err: errDriver, code: connect.CodeInternal},
 		"another's answer":  {err: connect.NewWireError(connect.CodeInvalidArgument, errDriver), code: connect.CodeInternal},
 		"a transport error": {err: connect.NewError(connect.CodeUnavailable, errDriver), code: connect.CodeInternal},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			got := toConnect(fmt.Errorf("set reaction to %q: %w", "cat", c.err))
+			got := rpc.ToConnect(fmt.Errorf("set reaction to %q: %w", "cat", c.err))
 			require.Equal(t, c.code, got.Code())
 			require.NotEmpty(t, got.Message())
 			require.NotContains(t, got.Message(), "SQLSTATE")
@@ -143,25 +144,25 @@ func TestErrorsBetweenNodesComeBackAsTheyWere(t *testing.T) {
 		"a deleted video":  &storage.VideoDeletedError{},
 		"key reused":       &storage.KeyReusedError{Key: "k1"},
 		"overloaded":       &storage.OverloadedError{RetryAfter: time.Second},
-		"unavailable":      &storage.UnavailableError{RetryAfter: time.Second, Cause: errPeerUnavailable},
-		"leaving":          errLeaving,
-		"stale map":        &staleMapError{Epoch: 3},
+		"unavailable":      &storage.UnavailableError{RetryAfter: time.Second, Cause: errors.New("the peer cannot reach the database")},
+		"leaving":          rpc.ErrDraining,
+		"stale map":        &rpc.StaleMapError{Epoch: 3},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, want, fromPeer(toConnect(want)))
-			require.Equal(t, want, fromItem(itemErrorToProto(toConnect(want))), "of one item of a call")
+			require.Equal(t, want, rpc.FromPeer(rpc.ToConnect(want)))
+			require.Equal(t, want, rpc.FromItemError(rpc.ToItemError(rpc.ToConnect(want))), "of one item of a call")
 		})
 	}
 	for name, err := range map[string]error{
 		"outcome unknown": storage.ErrOutcomeUnknown,
-		"a panic":         errPanicked,
+		"a panic":         rpc.ErrPanic,
 		"a deadline":      context.DeadlineExceeded,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.ErrorIs(t, fromPeer(toConnect(err)), storage.ErrOutcomeUnknown)
-			require.ErrorIs(t, fromItem(itemErrorToProto(toConnect(err))), storage.ErrOutcomeUnknown)
+			require.ErrorIs(t, rpc.FromPeer(rpc.ToConnect(err)), storage.ErrOutcomeUnknown)
+			require.ErrorIs(t, rpc.FromItemError(rpc.ToItemError(rpc.ToConnect(err))), storage.ErrOutcomeUnknown)
 		})
 	}
 }
@@ -169,17 +170,17 @@ func TestErrorsBetweenNodesComeBackAsTheyWere(t *testing.T) {
 // Headers that say what a detail says, for those who know HTTP.
 func TestHeadersOfErrors(t *testing.T) {
 	t.Parallel()
-	mismatch := toConnect(&storage.VersionMismatchError{Current: storage.State{Reaction: storage.Like, Version: 7}})
+	mismatch := rpc.ToConnect(&storage.VersionMismatchError{Current: storage.State{Reaction: storage.Like, Version: 7}})
 	require.Equal(t, `"7"`, mismatch.Meta().Get("ETag"))
-	require.Equal(t, "Bearer", toConnect(&auth.UnauthenticatedError{Message: "the token is expired"}).Meta().Get("WWW-Authenticate"))
-	require.Empty(t, toConnect(&auth.PermissionDeniedError{Message: "this call needs a scope"}).Meta(), "another token would not help by itself")
+	require.Equal(t, "Bearer", rpc.ToConnect(&auth.UnauthenticatedError{Message: "the token is expired"}).Meta().Get("WWW-Authenticate"))
+	require.Empty(t, rpc.ToConnect(&auth.PermissionDeniedError{Message: "this call needs a scope"}).Meta(), "another token would not help by itself")
 }
 
 // What a later version refuses a write for, it surely refuses.
 func TestAStateThatOnlyAnotherNodeKnows(t *testing.T) {
 	t.Parallel()
-	refusal := public(connect.CodeFailedPrecondition, "no", &likewisev1.VideoNotActive{State: 9})
-	require.Equal(t, &storage.VideoStateError{State: storage.VideoDisabled}, fromPeer(refusal))
+	refusal := rpc.NewError(rpc.Problem{Code: connect.CodeFailedPrecondition}, "no", &likewisev1.VideoNotActive{State: 9})
+	require.Equal(t, &storage.VideoStateError{State: storage.VideoDisabled}, rpc.FromPeer(refusal))
 }
 
 func TestAFailureIsLoggedOnceAndWhole(t *testing.T) {

@@ -6,6 +6,11 @@ import (
 	"net/http"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/internal/rpc"
+	"likewise/storage"
 )
 
 // finalResponse returns the HTTP/1.1 response that a draining node sends on each idle connection.
@@ -13,7 +18,8 @@ import (
 func finalResponse() []byte {
 	recorder := &responseRecorder{header: make(http.Header)}
 	request := &http.Request{Method: http.MethodPost, Header: http.Header{"Content-Type": {"application/json"}}}
-	err := retryable(connect.CodeUnavailable, "this node is shutting down and did not start the call, nothing was changed; try another node", retrySoon)
+	err := rpc.NewError(rpc.ProblemUnavailable, "this node is shutting down and did not start the call, nothing was changed; try another node",
+		&likewisev1.RetryAfter{Delay: durationpb.New(storage.RetryAfter)})
 	_ = connect.NewErrorWriter().Write(recorder, request, err) // writing to memory cannot fail
 	response := http.Response{
 		StatusCode: http.StatusRequestTimeout, ProtoMajor: 1, ProtoMinor: 1, Header: recorder.header, Close: true,

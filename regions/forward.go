@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"likewise/regions/internal/rpc"
 	"likewise/routing"
 	"likewise/storage"
 )
@@ -54,8 +55,8 @@ func judge(err error) verdict {
 		return unknown
 	}
 	_, notSent := errors.AsType[*notSentError](err)
-	_, staleMap := errors.AsType[*staleMapError](err)
-	if notSent || staleMap || errors.Is(err, errLeaving) || errors.Is(err, errPeerLate) ||
+	_, staleMap := errors.AsType[*rpc.StaleMapError](err)
+	if notSent || staleMap || errors.Is(err, rpc.ErrDraining) || errors.Is(err, rpc.ErrPeerTimeout) ||
 		errors.Is(err, storage.ErrClosing) || errors.Is(err, storage.ErrStaleMap) {
 		return elsewhere
 	}
@@ -100,7 +101,7 @@ func (r *router) set(ctx context.Context, set storage.Set) (storage.Result, erro
 	if doubt != nil {
 		return storage.Result{}, doubt
 	}
-	return storage.Result{}, &nothingAppliedError{nobody(ctx, last)}
+	return storage.Result{}, &rpc.NothingChangedError{Cause: nobody(ctx, last)}
 }
 
 func (r *router) setAt(ctx context.Context, node routing.Node, by routing.Topology, set storage.Set) (_ storage.Result, err error) {
@@ -110,7 +111,7 @@ func (r *router) setAt(ctx context.Context, node routing.Node, by routing.Topolo
 	if node.Name == r.node {
 		result, err := r.store.Set(ctx, set)
 		if err != nil && !errors.Is(err, storage.ErrOutcomeUnknown) {
-			return storage.Result{}, &nothingAppliedError{err}
+			return storage.Result{}, &rpc.NothingChangedError{Cause: err}
 		}
 		return result, err
 	}
@@ -131,10 +132,10 @@ type Hop struct {
 }
 
 func reportHop(ctx context.Context, node routing.Node, start time.Time, err error) {
-	if c, ok := ctx.Value(callKey{}).(*call); ok {
+	if c, ok := rpc.CallFrom(ctx); ok {
 		failure := map[verdict]string{refused: "refused", elsewhere: "unreachable", unknown: "no reply"}[judge(err)]
 		hop, _ := json.Marshal(Hop{node.Name, start.UnixMicro(), time.Now().UnixMicro(), failure}) // cannot fail
-		c.Header().Add(HopHeader, string(hop))
+		c.Writer.Header().Add(HopHeader, string(hop))
 	}
 }
 
@@ -154,7 +155,7 @@ func (r *router) serveRoutes(w http.ResponseWriter, _ *http.Request) {
 func (r *router) get(ctx context.Context, video storage.VideoID, user storage.UserID) (storage.State, error) {
 	way := r.way(video, user)
 	return read(ctx, way,
-		func() (storage.State, error) { return r.store.Get(ctx, slotOf(video, user), video, user) },
+		func() (storage.State, error) { return r.store.Get(ctx, rpc.SlotOf(video, user), video, user) },
 		func(node routing.Node) (storage.State, error) {
 			return r.peers.get(ctx, node, way.topology(), video, user)
 		})
@@ -200,7 +201,7 @@ func nobody(ctx context.Context, last error) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("no node took the call in time: %w", context.Cause(ctx))
 	}
-	return &storage.UnavailableError{RetryAfter: retrySoon, Cause: errors.Join(errNobody, last)}
+	return &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: errors.Join(errNobody, last)}
 }
 
 // way is one call's way along the route of a slot.
@@ -303,7 +304,7 @@ var errRefreshTimeout = fmt.Errorf("%w: reading the topology took too long", con
 // learn reads the topology, once, if a node has said that there is a newer one,
 // and begins the route anew by it.
 func (w *way) learn(ctx context.Context, err error) {
-	stale, ok := errors.AsType[*staleMapError](err)
+	stale, ok := errors.AsType[*rpc.StaleMapError](err)
 	source, can := w.router.routes.(refresher)
 	if !ok || !can || w.refreshed {
 		return

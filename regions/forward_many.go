@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"likewise/regions/internal/rpc"
 	"likewise/routing"
 	"likewise/storage"
 )
@@ -44,13 +45,13 @@ func partition(m *routing.Map, user storage.UserID, videos []storage.VideoID) ma
 			p = &part{}
 			parts[region] = p
 		}
-		p.places, p.at = append(p.places, storage.Key{Slot: slotOf(video, user), Video: video}), append(p.at, i)
+		p.places, p.at = append(p.places, storage.Key{Slot: rpc.SlotOf(video, user), Video: video}), append(p.at, i)
 	}
 	return parts
 }
 
 func (r *router) readPart(ctx context.Context, m *routing.Map, user storage.UserID, p *part) (readings []storage.VideoReaction, err error) {
-	defer caught(&err)
+	defer rpc.Recover(&err)
 	way := r.wayBy(m, p.places[0].Video, user)
 	return read(ctx, way,
 		func() ([]storage.VideoReaction, error) { return r.store.GetMany(ctx, user, p.places) },

@@ -12,6 +12,7 @@ import (
 
 	peerv1 "likewise/proto/likewise/peer/v1"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/internal/rpc"
 	"likewise/regions/internal/testkit"
 	"likewise/routing"
 	"likewise/storage"
@@ -37,7 +38,7 @@ func startWorld(t *testing.T, options ...nodeOption) world {
 	for i := range 30 {
 		video := fmt.Sprint("video", i)
 		w.videos = append(w.videos, video)
-		w.home[video] = m.Serving(routing.Slot(slotOf(storage.VideoID(video), "alice")))
+		w.home[video] = m.Serving(routing.Slot(rpc.SlotOf(storage.VideoID(video), "alice")))
 	}
 	return w
 }
@@ -83,7 +84,7 @@ func (w world) requireAll(t *testing.T, outcomes []*likewisev1.ReactionOutcome) 
 	for _, o := range outcomes {
 		require.Nil(t, o.GetError(), "%s, at home %s", o.GetVideoId(), w.home[o.GetVideoId()])
 		state := w.front.store.DB.State(storage.VideoID(o.GetVideoId()), "alice")
-		require.Equal(t, reactionToProto(state.Reaction), o.GetState().GetReaction())
+		require.Equal(t, rpc.ReactionToProto(state.Reaction), o.GetState().GetReaction())
 		require.Equal(t, state.Version, o.GetState().GetVersion())
 	}
 }
@@ -287,7 +288,7 @@ func TestABatchOfReactionsSurvivesAPanic(t *testing.T) {
 	r := *w.front.router
 	r.peers = nil // so that this node reads for the others, too
 	for _, one := range r.getMany(t.Context(), "alice", w.ids()) {
-		require.ErrorIs(t, one.err, errPanicked)
+		require.ErrorIs(t, one.err, rpc.ErrPanic)
 	}
 }
 
@@ -351,7 +352,7 @@ func TestWhatANodeSendsInABatchIsCheckedAgain(t *testing.T) {
 	client := n.peers.to(n.routingNode())
 	for name, req := range map[string]*peerv1.BatchGetRequest{
 		"no videos":   {UserId: "alice"},
-		"too many":    {UserId: "alice", VideoIds: make([]string, maxBatch+1)},
+		"too many":    {UserId: "alice", VideoIds: make([]string, rpc.MaxBatch+1)},
 		"no user":     {VideoIds: []string{"cat"}},
 		"a bad user":  {UserId: string(make([]byte, storage.MaxSubject+1)), VideoIds: []string{"cat"}},
 		"a bad video": {UserId: "alice", VideoIds: []string{"cat", "a\x00"}},
@@ -377,5 +378,5 @@ func TestANodeThatAnswersAnotherBatchIsNotBelieved(t *testing.T) {
 	_, err = readingsFromPeer(readingsToPeer(readings), 3)
 	require.ErrorIs(t, err, errOtherBatch)
 	_, err = readingsFromPeer(&peerv1.BatchGetResponse{Readings: []*peerv1.Reading{{}}}, 1)
-	require.ErrorIs(t, err, errNoReaction, "of a later version")
+	require.ErrorAs(t, err, new(*rpc.InvalidError), "of a later version")
 }

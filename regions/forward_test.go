@@ -14,6 +14,7 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/internal/countcache"
+	"likewise/regions/internal/rpc"
 	"likewise/regions/internal/testkit"
 	"likewise/routing"
 	"likewise/storage"
@@ -185,7 +186,7 @@ func TestRefusalsPassThrough(t *testing.T) {
 			c := startCluster(t, oneRegion)
 			c.home.store.BeforeSet = func(context.Context, storage.Set) error { return refusal }
 			_, err := c.set(t, withKey(like("cat"), "k1"))
-			want := toConnect(&nothingAppliedError{refusal})
+			want := rpc.ToConnect(&rpc.NothingChangedError{Cause: refusal})
 			got := requireCode(t, want.Code(), err)
 			require.Equal(t, want.Message(), got.Message())
 			require.Equal(t, want.Meta().Get("Retry-After"), got.Meta().Get("Retry-After"))

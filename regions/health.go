@@ -1,13 +1,11 @@
 package regions
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net/http"
 	"time"
 
-	"connectrpc.com/connect"
 	"connectrpc.com/grpchealth"
 
 	"likewise/proto/likewise/v1/likewisev1connect"
@@ -51,29 +49,4 @@ func (s *Server) healthzWrites(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.healthz(w, r)
-}
-
-const (
-	healthCheckProcedure = "/" + grpchealth.HealthV1ServiceName + "/Check"
-	// maxHealthRequest is in bytes. It also bounds decoding errors, which quote the request.
-	maxHealthRequest = 256
-)
-
-// healthCheckHandler serves Health/Check, but not Health/Watch.
-func (s *Server) healthCheckHandler() http.Handler {
-	_, handler := grpchealth.NewHandler(healthChecker{s.health},
-		connect.WithReadMaxBytes(maxHealthRequest), connect.WithCompressMinBytes(minCompress), withGzip())
-	return http.MaxBytesHandler(handler, maxBody)
-}
-
-// healthChecker keeps the requested service name out of errors.
-type healthChecker struct{ statuses *grpchealth.StaticChecker }
-
-// Check implements grpchealth.Checker.
-func (h healthChecker) Check(ctx context.Context, req *grpchealth.CheckRequest) (*grpchealth.CheckResponse, error) {
-	resp, err := h.statuses.Check(ctx, req)
-	if err != nil {
-		return nil, public(connect.CodeNotFound, "unknown service: send likewise.v1.ReactionService or an empty name")
-	}
-	return resp, nil
 }

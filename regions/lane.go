@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"likewise/proto/likewise/peer/v1/peerv1connect"
+	"likewise/regions/internal/rpc"
 	"likewise/routing"
 	"likewise/storage"
 )
@@ -144,7 +145,7 @@ func (l *lanes) set(ctx context.Context, node routing.Node, by routing.Topology,
 
 var errNoWay = errors.New("many wait for a connection already")
 
-var errLaneFull = &nothingAppliedError{&storage.OverloadedError{RetryAfter: retrySoon}}
+var errLaneFull = &rpc.NothingChangedError{Cause: &storage.OverloadedError{RetryAfter: storage.RetryAfter}}
 
 // post puts a write into the lane to its node, or refuses it. If the lane is free,
 // run is not nil and makes the call for it, so that a lone write changes no goroutine.

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/proto/likewise/peer/v1/peerv1connect"
+	"likewise/regions/internal/rpc"
 	"likewise/regions/internal/testkit"
 	"likewise/routing"
 	"likewise/storage"
@@ -44,7 +45,7 @@ type hopping struct {
 
 func (j jam) send(t *testing.T, user storage.UserID) hopping {
 	t.Helper()
-	return j.sendBy(t, testkit.Topology(t, 1), storage.Set{Video: "cat", User: user, Desired: storage.Like, Slot: slotOf("cat", user)})
+	return j.sendBy(t, testkit.Topology(t, 1), storage.Set{Video: "cat", User: user, Desired: storage.Like, Slot: rpc.SlotOf("cat", user)})
 }
 
 func (j jam) sendBy(t *testing.T, by routing.Topology, set storage.Set) hopping {

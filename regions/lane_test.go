@@ -14,6 +14,7 @@ import (
 
 	peerv1 "likewise/proto/likewise/peer/v1"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/internal/rpc"
 	"likewise/regions/internal/testkit"
 	"likewise/routing"
 	"likewise/storage"
@@ -86,7 +87,7 @@ func TestManyWritesToOneNode(t *testing.T) {
 // changeOften changes a user's reaction again and again, and checks each answer.
 func (j jam) changeOften(ctx context.Context, by routing.Topology, user storage.UserID, changes int64) error {
 	for before := range changes {
-		set := storage.Set{Video: "cat", User: user, Slot: slotOf("cat", user), Desired: []storage.Reaction{storage.Like, storage.Dislike}[before%2]}
+		set := storage.Set{Video: "cat", User: user, Slot: rpc.SlotOf("cat", user), Desired: []storage.Reaction{storage.Like, storage.Dislike}[before%2]}
 		result, err := j.front.peers.set(ctx, j.home.routingNode(), by, set)
 		if err != nil || result.Version != before+1 || result.Reaction != set.Desired {
 			return fmt.Errorf("change %d of %s: %+v, %w", before, user, result, err)
@@ -197,7 +198,7 @@ func TestWritesByTwoTopologiesShareNoCall(t *testing.T) {
 	j := startJam(t)
 	j.home.routes.Put(t, 2)
 	set := func(user storage.UserID) storage.Set {
-		return storage.Set{Video: "cat", User: user, Slot: slotOf("cat", user), Desired: storage.Like}
+		return storage.Set{Video: "cat", User: user, Slot: rpc.SlotOf("cat", user), Desired: storage.Like}
 	}
 	first := j.sendBy(t, testkit.Topology(t, 2), set("first"))
 	j.await(t, 0, 1)
@@ -297,7 +298,7 @@ func TestAFullLaneRefuses(t *testing.T) {
 	require.Equal(t, refused, judge(r.err))
 	var overloaded *storage.OverloadedError
 	require.ErrorAs(t, r.err, &overloaded)
-	_, definite := errors.AsType[*nothingAppliedError](r.err)
+	_, definite := errors.AsType[*rpc.NothingChangedError](r.err)
 	require.True(t, definite)
 	require.Zero(t, j.front.router.health.count(), "it is no fault of the node")
 	first.leave()
@@ -351,7 +352,7 @@ func TestAWriteEndsNoLaterThanItsCaller(t *testing.T) {
 	first.requireServed(t)
 	patient.requireServed(t)
 	require.NoError(t, <-done)
-	require.LessOrEqual(t, <-remaining, 20*time.Second-answerTravels)
+	require.LessOrEqual(t, <-remaining, 20*time.Second-rpc.NetworkReserve)
 }
 
 // A call stays within what the other node takes, whatever it carries.
@@ -419,9 +420,9 @@ func TestTheSizeOfAnAnswer(t *testing.T) {
 	n := startNode(t, "n1")
 	var settled []settledSet
 	for i := range maxAnswers {
-		settled = append(settled, settledSet{index: i, err: &nothingAppliedError{&storage.KeyReusedError{Key: strings.Repeat("x", maxID)}}})
+		settled = append(settled, settledSet{index: i, err: &rpc.NothingChangedError{Cause: &storage.KeyReusedError{Key: strings.Repeat("x", maxID)}}})
 	}
-	ends := &items{log: n.log, metrics: n.metrics, procedure: "p"}
+	ends := n.observer.ItemErrors("p")
 	require.Less(t, proto.Size(answersToPeer(t.Context(), ends, settled)), maxPeerMessage/2)
 }
 
@@ -456,10 +457,10 @@ func TestAnswersThatCannotBeUnderstood(t *testing.T) {
 	} {
 		require.ErrorIs(t, replyFromPeer(node, answer).err, storage.ErrOutcomeUnknown, name)
 	}
-	refusal := connect.NewWireError(connect.CodeUnavailable, errLeaving)
-	addDetail(refusal, &peerv1.Leaving{})
+	refusal := connect.NewWireError(connect.CodeUnavailable, rpc.ErrDraining)
+	refusal.AddDetail(rpc.ToConnect(rpc.ErrDraining).Details()[0])
 	call := &laneCall{}
-	require.ErrorIs(t, call.verdict(node, refusal), errLeaving)
+	require.ErrorIs(t, call.verdict(node, refusal), rpc.ErrDraining)
 	require.ErrorIs(t, call.verdict(node, nil), storage.ErrOutcomeUnknown, "it said nothing of it")
 	call.answered = true
 	require.ErrorIs(t, call.verdict(node, refusal), storage.ErrOutcomeUnknown, "it had begun")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	peerv1 "likewise/proto/likewise/peer/v1"
+	"likewise/regions/internal/rpc"
 	"likewise/routing"
 	"likewise/storage"
 )
@@ -64,7 +65,7 @@ func (l *lanes) beginLocked(ctx, detached context.Context, ln *lane) (run func()
 
 // exchange makes the call, and hands out its answers as they come.
 func (c *laneCall) exchange(ctx context.Context) (err error) {
-	defer caught(&err)
+	defer rpc.Recover(&err)
 	ctx, cancel := context.WithDeadlineCause(ctx, c.deadline(), errHopTimeout)
 	defer cancel()
 	answers, err := c.lane.client.SetMany(c.trace(ctx), c.toPeer())
@@ -212,7 +213,7 @@ func replyFromPeer(node routing.Node, answer *peerv1.SetAnswer) reply {
 		}
 		return reply{result: result}
 	case *peerv1.SetAnswer_Error:
-		return reply{err: fmt.Errorf("node %q: %w", node.Name, fromItem(outcome.Error))}
+		return reply{err: fmt.Errorf("node %q: %w", node.Name, rpc.FromItemError(outcome.Error))}
 	default:
 		return reply{err: fmt.Errorf("%w: node %q: %w", storage.ErrOutcomeUnknown, node.Name, errNoOutcome)}
 	}

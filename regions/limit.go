@@ -3,12 +3,13 @@ package regions
 import (
 	"cmp"
 	"context"
-	"net/http"
 
-	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/descriptorpb"
 
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/auth"
+	"likewise/regions/internal/rpc"
 	"likewise/regions/limits"
 	"likewise/regions/userdata"
 	"likewise/storage"
@@ -36,43 +37,50 @@ func (s *Server) writeShare() float64 {
 }
 
 // limitCalls limits reads and erasures. Writes have their own limits: see limits.Limiter.Receive.
-func (s *Server) limitCalls(next connect.UnaryFunc) connect.UnaryFunc {
-	return func(ctx context.Context, req connect.AnyRequest) (_ connect.AnyResponse, err error) {
-		if _, erases := req.Any().(*likewisev1.EraseMeRequest); erases {
+func (s *Server) limitCalls() rpc.Interceptor {
+	readOnly := make(map[string]bool)
+	methods := likewisev1.File_likewise_v1_reaction_proto.Services().ByName("ReactionService").Methods()
+	for i := range methods.Len() {
+		options, _ := methods.Get(i).Options().(*descriptorpb.MethodOptions)
+		procedure := "/" + likewisev1connect.ReactionServiceName + "/" + string(methods.Get(i).Name())
+		readOnly[procedure] = options.GetIdempotencyLevel() == descriptorpb.MethodOptions_NO_SIDE_EFFECTS
+	}
+	return func(ctx context.Context, call *rpc.Call, next rpc.Handler) (err error) {
+		if _, erases := call.Request.(*likewisev1.EraseMeRequest); erases {
 			who, _ := auth.CallerFrom(ctx)
-			err = s.limiter.Erase(ctx, cmp.Or(s.clientOf(who, req.Peer(), req.Header()), string(who.User)))
-		} else if req.Spec().IdempotencyLevel == connect.IdempotencyNoSideEffects {
-			err = s.limitRead(ctx, req.Peer(), req.Header(), req.Any())
+			err = s.limiter.Erase(ctx, cmp.Or(s.clientOf(who, call), string(who.User)))
+		} else if readOnly[call.Procedure] || call.Stream != nil {
+			err = s.limitRead(ctx, call)
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
-		return next(ctx, req)
+		return next(ctx, call)
 	}
 }
 
 // limitRead charges a read to its client. Services and administrators have no limit.
-func (s *Server) limitRead(ctx context.Context, peer connect.Peer, header http.Header, request any) error {
+func (s *Server) limitRead(ctx context.Context, call *rpc.Call) error {
 	who, verified := auth.CallerFrom(ctx)
-	if !verified && s.cfg.TrustedProxies != nil && header.Get("Authorization") != "" {
-		who, _ = s.auth.Identify(ctx, header) // a public read with an invalid token counts against its address
+	if !verified && s.cfg.TrustedProxies != nil && call.Header.Get("Authorization") != "" {
+		who, _ = s.auth.Identify(ctx, call.Header) // a public read with an invalid token counts against its address
 	}
-	client := cmp.Or(s.clientOf(who, peer, header), string(who.User))
+	client := cmp.Or(s.clientOf(who, call), string(who.User))
 	if client == "" || who.HasScope(auth.ScopeService) || who.HasScope(auth.ScopeAdmin) {
 		return nil
 	}
-	return s.limiter.Read(ctx, client, s.cacheMisses(request))
+	return s.limiter.Read(ctx, client, s.cacheMisses(call.Request))
 }
 
 func userClient(user storage.UserID) string { return "user " + string(user) }
 
 // clientOf returns the caller's user, or else its address, or "" if both are unknown.
 // A visitor counts as its address, because one address can collect many visitors' tokens.
-func (s *Server) clientOf(who auth.Caller, peer connect.Peer, header http.Header) string {
+func (s *Server) clientOf(who auth.Caller, call *rpc.Call) string {
 	if who.User != "" && !who.IsVisitor() {
 		return userClient(who.User)
 	}
-	return s.cfg.TrustedProxies.Client(peer.Addr, header, 32, 64)
+	return s.cfg.TrustedProxies.Client(call.RemoteAddr, call.Header, 32, 64)
 }
 
 // cacheMisses returns the number of ids that a request will read from the database.

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/internal/rpc"
 	"likewise/storage"
 )
 
@@ -40,7 +41,7 @@ func TestARefusalAfterALostAnswerIsUnknown(t *testing.T) {
 				c.home.store.AfterSet = c.hangUp(t, c.home)
 				c.second.store.BeforeSet = func(context.Context, storage.Set) error { return refusal }
 				_, err := c.set(t, withKey(like("cat"), "k1"))
-				got, want := connect.CodeOf(err), toConnect(storage.ErrOutcomeUnknown)
+				got, want := connect.CodeOf(err), rpc.ToConnect(storage.ErrOutcomeUnknown)
 				requireGuard(t, got == want.Code() && err.Error() == want.Error(), "unknown, and no refusal")
 				c.requireSets(t, 1, 1, 0)
 			})

@@ -1,41 +1,134 @@
 package regions
 
 import (
-	"context"
+	"encoding/json"
+	"maps"
 	"net/http"
+	"net/netip"
+	"path"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/proto/openapi"
 	"likewise/regions/auth"
+	"likewise/regions/internal/gateway"
+	"likewise/regions/internal/testkit"
+	"likewise/regions/limits"
 	"likewise/storage"
 )
 
-func last(ref string) string { return ref[strings.LastIndexByte(ref, '/')+1:] }
-
-func mintClaims(t *testing.T, claims auth.Claims) string {
-	t.Helper()
-	token, err := auth.IssueToken(testSecret, claims, time.Hour)
-	require.NoError(t, err)
-	return token
+// sampleBodies has a valid body with all fields for each operation that has a body.
+var sampleBodies = map[string]string{
+	"SetReaction":       `{"reaction":"LIKE","idempotencyKey":"k","expectedVersion":"0"}`,
+	"CastVote":          `{"content_id":"cat","action":"like","idempotencyKey":"k","expectedVersion":"0"}`,
+	"SetVideoState":     `{"state":"DISABLED"}`,
+	"BatchGetReactions": `{"videoIds":["cat","dog"]}`,
+	"BatchGetCounts":    `{"videoIds":["cat"],"maxStaleness":"1.5s","consistencyToken":"","ownReaction":false}`,
 }
 
-// fail lets everything fail that a node asks of its store.
-func (n *node) fail(err error) {
-	n.store.BeforeSet = func(context.Context, storage.Set) error { return err }
-	n.store.BeforeGet = func(context.Context) error { return err }
-	n.store.BeforeCount = func(context.Context) error { return err }
-	n.store.BeforeState = func(context.Context) error { return err }
-}
-
-func TestTheOpenAPIDocumentIsServed(t *testing.T) {
+// R12: every documented status can occur, and every response matches the document.
+func TestOpenAPIDocumentMatchesResponses(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "n1")
-	require.Equal(t, string(openapi.YAML), page(t, n.url("/openapi.yaml")))
-	require.JSONEq(t, string(openapi.JSON), page(t, n.url("/openapi.json")))
-	require.Contains(t, string(openapi.YAML), "/v1/videos/{videoId}/reaction")
-	require.Equal(t, http.StatusOK, n.rest(t, restCall{Method: http.MethodHead, Path: "/openapi.yaml"}).Status)
+	doc := readOpenAPI(t)
+	require.Len(t, doc.Paths, 11)
+	for _, op := range doc.operations() {
+		service, name, _ := strings.Cut(op.OperationID, "_")
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			call := restCall{Method: op.method, Path: op.path, Body: sampleBodies[name]}
+			if name == "BatchGetCountsByQuery" {
+				call.Path += "?videoIds=cat"
+			}
+			if op.RequestBody != nil {
+				var body map[string]any
+				require.NoError(t, json.Unmarshal([]byte(call.Body), &body))
+				schema := op.RequestBody.Content["application/json"].Schema
+				require.Empty(t, doc.check(schema, body, name))
+				require.Len(t, body, len(doc.Components.Schemas[path.Base(schema.Ref)].Properties), "the sample lacks a field")
+			}
+			statuses := map[string]bool{"499": true} // a client that has canceled reads no response
+			if name == "GetCounts" || strings.HasPrefix(name, "Batch") {
+				statuses["500"] = true // no error of the store causes 500 here
+			}
+			inFakeTime(t, func(t *testing.T) {
+				for _, got := range provokeStatuses(t, service, name, call) {
+					doc.requireDocumented(t, op, got)
+					statuses[strconv.Itoa(got.Status)] = true
+				}
+			})
+			require.ElementsMatch(t, slices.Collect(maps.Keys(op.Responses)), slices.Collect(maps.Keys(statuses)))
+		})
+	}
+}
+
+// provokeStatuses varies a valid call and the node's state to get each status of an operation. It returns the responses.
+func provokeStatuses(t *testing.T, service, name string, valid restCall) (responses []answer) {
+	t.Helper()
+	valid.Header = map[string]string{}
+	if service == "AdminService" {
+		valid.Header["Authorization"] = "Bearer " + mintClaims(t, auth.Claims{Subject: "operator", Scopes: []string{auth.ScopeAdmin}})
+	}
+	send := func(n *node, call restCall) { responses = append(responses, n.rest(t, call)) }
+	withHeader := func(name, value string) restCall {
+		call := valid
+		call.Header = maps.Clone(valid.Header)
+		call.Header[name] = value
+		return call
+	}
+
+	n := startNode(t, "private", func(cfg *Config, _ *Deps) { cfg.PrivateCounts = true })
+	send(n, restCall{Method: valid.Method, Path: valid.Path + "?nonsense=1", Body: valid.Body})
+	send(n, withHeader("Authorization", ""))
+	send(n, withHeader("X-Server-Timeout", "0"))
+	if valid.Body != "" {
+		send(n, restCall{Method: valid.Method, Path: valid.Path, Body: strings.Repeat(" ", gateway.MaxBodyBytes+1)})
+		send(n, withHeader("Content-Type", "text/plain"))
+	}
+	if strings.Contains(name, "GetCounts") || service == "AdminService" {
+		send(n, withHeader("Authorization", "Bearer "+mintClaims(t, auth.Claims{Scopes: []string{"other"}})))
+	}
+	for _, err := range storeErrors(name) {
+		n.fail(err)
+		send(n, valid)
+		time.Sleep(time.Minute) // the count cache forgets the failure
+	}
+	n.fail(nil)
+	send(n, valid)
+
+	limited := startNode(t, "limited", func(cfg *Config, _ *Deps) {
+		cfg.HTTP.CountsMaxAge, cfg.Limits, cfg.TrustedProxies = time.Second, limits.Config{Calls: 1, Erasures: 1}, []netip.Prefix{}
+	})
+	if valid.Method == http.MethodGet {
+		send(limited, withHeader("If-None-Match", "*"))
+	}
+	for limited.limiter.Read(t.Context(), "user alice", 0) == nil { // empties the user's token bucket
+	}
+	for range 4 {
+		send(limited, valid)
+	}
+	return responses
+}
+
+// storeErrors returns the errors that the store can return for an operation.
+func storeErrors(name string) []error {
+	errs := []error{testkit.ErrDatabaseDown, storage.ErrClosing}
+	switch name {
+	case "SetReaction", "DeleteReaction", "CastVote":
+		return append(errs,
+			&storage.VersionMismatchError{Current: storage.State{Reaction: storage.Like, Version: 7}},
+			&storage.VideoStateError{State: storage.VideoDisabled},
+			&storage.VideoStateError{State: storage.VideoDeleted},
+			&storage.KeyReusedError{Key: "k"},
+			&storage.OverloadedError{RetryAfter: time.Second},
+			storage.ErrOutcomeUnknown,
+		)
+	case "GetReaction", "GetCounts":
+		return append(errs, &storage.VideoDeletedError{})
+	default:
+		return errs
+	}
 }

@@ -113,7 +113,7 @@ func TestHealthCheckOnBothListenersDoesNotEchoServiceName(t *testing.T) {
 	n := startNode(t, "n1")
 	for _, addr := range []string{n.FrontAddr(), n.opsAddr()} {
 		require.Equal(t, http.StatusOK, status(t, "http://"+addr+"/healthz"))
-		for name, client := range protocolClients[healthv1.HealthCheckRequest, healthv1.HealthCheckResponse](t, addr, healthCheckProcedure) {
+		for name, client := range protocolClients[healthv1.HealthCheckRequest, healthv1.HealthCheckResponse](t, addr, healthv1.Health_Check_FullMethodName) {
 			_, err := client.CallUnary(t.Context(), connect.NewRequest(&healthv1.HealthCheckRequest{}))
 			require.NoError(t, err, name)
 			for length, want := range map[int]connect.Code{100: connect.CodeNotFound, 60_000: connect.CodeResourceExhausted} {

@@ -14,6 +14,7 @@ import (
 
 	peerv1 "likewise/proto/likewise/peer/v1"
 	"likewise/proto/likewise/peer/v1/peerv1connect"
+	"likewise/regions/internal/rpc"
 	"likewise/routing"
 	"likewise/storage"
 )
@@ -140,7 +141,7 @@ func (c *peerClient) get(ctx context.Context, node routing.Node, by routing.Topo
 	if err != nil {
 		return storage.State{}, err
 	}
-	reaction, err := reactionFromProto(resp.GetReaction())
+	reaction, err := rpc.ReactionFromProto(resp.GetReaction())
 	return storage.State{Reaction: reaction, Version: resp.GetVersion()}, err
 }
 
@@ -242,7 +243,7 @@ func lost(node routing.Node, cause error) error {
 func hopError(err error, sent bool, node routing.Node) error {
 	switch answer := answerOf(err); {
 	case answer != nil:
-		return fmt.Errorf("node %q: %w", node.Name, fromPeer(answer))
+		return fmt.Errorf("node %q: %w", node.Name, rpc.FromPeer(answer))
 	case sent:
 		return lost(node, err)
 	default:
@@ -275,3 +276,12 @@ func hopOutcome(err error) string {
 		return "unknown"
 	}
 }
+
+// maxPeerMessage limits a message between nodes, in bytes.
+const maxPeerMessage = 64 << 10
+
+// notSentError means that no byte of a call reached the peer.
+type notSentError struct{ Cause error }
+
+func (e *notSentError) Error() string { return fmt.Sprintf("not sent: %v", e.Cause) }
+func (e *notSentError) Unwrap() error { return e.Cause }

@@ -3,14 +3,15 @@ package regions
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
 
-	"go.uber.org/zap"
-
 	peerv1 "likewise/proto/likewise/peer/v1"
 	"likewise/regions/internal/countcache"
+	"likewise/regions/internal/rpc"
+	"likewise/storage"
 )
 
 // peerService is likewise.peer.v1.PeerService. What arrives here is served here.
@@ -22,9 +23,8 @@ type peerService struct {
 	leaving *atomic.Bool
 	silent  func() bool // see router
 
-	longest time.Duration // of a call
-	log     *zap.Logger
-	metrics *metrics
+	longest  time.Duration // of a call
+	observer *rpc.Observer
 }
 
 // Get reads for another node's caller, on the writer's database.
@@ -36,11 +36,11 @@ func (s *peerService) Get(ctx context.Context, req *peerv1.GetRequest) (*peerv1.
 	if err != nil {
 		return nil, err
 	}
-	state, err := s.store.Get(ctx, slotOf(video, user), video, user)
+	state, err := s.store.Get(ctx, rpc.SlotOf(video, user), video, user)
 	if err != nil {
 		return nil, err
 	}
-	return &peerv1.GetResponse{Reaction: reactionToProto(state.Reaction), Version: state.Version}, nil
+	return &peerv1.GetResponse{Reaction: rpc.ReactionToProto(state.Reaction), Version: state.Version}, nil
 }
 
 // BatchGet reads for another node's caller, on the writer's database.
@@ -72,7 +72,7 @@ func (s *peerService) admit(caller interface {
 },
 ) error {
 	if s.leaving.Load() {
-		return errLeaving
+		return rpc.ErrDraining
 	}
 	if s.silent() { // first: without its database, this node may hold an epoch that a restore has removed
 		return errSilent
@@ -80,7 +80,7 @@ func (s *peerService) admit(caller interface {
 	own, epoch, hash := s.routes.Map().Topology(), caller.GetTopologyEpoch(), caller.GetTopologyHash()
 	stranger := epoch == own.Epoch && hash != 0 && hash != own.Hash()
 	if own.Epoch > epoch || stranger {
-		return &staleMapError{Epoch: own.Epoch}
+		return &rpc.StaleMapError{Epoch: own.Epoch}
 	}
 	return nil
 }
@@ -110,3 +110,6 @@ func peerTLS(cfg *PeersConfig) (*tls.Config, error) {
 		},
 	}, nil
 }
+
+// errSilent means that a node has not started a call, because its database is down.
+var errSilent = &rpc.NothingChangedError{Cause: &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: errors.New("the database is down")}}

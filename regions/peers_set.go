@@ -14,6 +14,7 @@ import (
 
 	peerv1 "likewise/proto/likewise/peer/v1"
 	"likewise/proto/likewise/peer/v1/peerv1connect"
+	"likewise/regions/internal/rpc"
 	"likewise/storage"
 )
 
@@ -25,7 +26,7 @@ const (
 	maxAnswers = 64
 )
 
-var errBadSets = &nothingAppliedError{&invalidError{Field: "sets", Say: fmt.Sprintf("must hold 1 to %d", maxSets)}}
+var errBadSets = &rpc.NothingChangedError{Cause: &rpc.InvalidError{Field: "sets", Message: fmt.Sprintf("must hold 1 to %d", maxSets)}}
 
 // SetMany commits for callers of another node, at this node, and answers each write
 // as it is settled. It returns when all are, whoever is there to hear of it.
@@ -38,7 +39,7 @@ func (s *peerService) SetMany(ctx context.Context, req *peerv1.SetManyRequest, t
 		return errBadSets
 	}
 	// Each write has its own client's deadline. The forwarding node reports a missed one.
-	ctx, cancel := context.WithCancel(withShortDeadline(ctx))
+	ctx, cancel := context.WithCancel(rpc.WithShortDeadline(ctx))
 	defer cancel()
 	settled := &settledSets{some: make(chan struct{}, 1)}
 	settle := func(i int, item *peerv1.SetItem) {
@@ -52,8 +53,8 @@ func (s *peerService) SetMany(ctx context.Context, req *peerv1.SetManyRequest, t
 			go settle(i, item)
 		}
 	}
-	ends := &items{log: s.log, metrics: s.metrics, procedure: peerv1connect.PeerServiceSetManyProcedure}
-	defer ends.report()
+	ends := s.observer.ItemErrors(peerv1connect.PeerServiceSetManyProcedure)
+	defer ends.Report()
 	var gone error
 	for left := len(req.GetSets()); left > 0; {
 		sets := settled.take(maxAnswers)
@@ -72,17 +73,17 @@ func (s *peerService) SetMany(ctx context.Context, req *peerv1.SetManyRequest, t
 // and the call's.
 func (s *peerService) set(ctx context.Context, arrived time.Time, item *peerv1.SetItem) (result storage.Result, err error) {
 	defer func() {
-		if errors.Is(err, errPanicked) {
-			s.metrics.panics.Inc()
+		if errors.Is(err, rpc.ErrPanic) {
+			s.observer.CountPanic()
 		}
 	}()
-	defer caught(&err)
+	defer rpc.Recover(&err)
 	set, err := setFromPeer(item)
 	if err != nil {
-		return storage.Result{}, &nothingAppliedError{err}
+		return storage.Result{}, &rpc.NothingChangedError{Cause: err}
 	}
 	patience := time.Duration(item.GetTimeoutMicros()) * time.Microsecond
-	ctx, cancel := context.WithDeadlineCause(ctx, arrived.Add(timeToServe(patience, s.longest)), errCallTimeout)
+	ctx, cancel := context.WithDeadlineCause(ctx, arrived.Add(rpc.TimeToServe(patience, s.longest)), rpc.ErrTimeout)
 	defer cancel()
 	result, err = s.store.Set(ctx, set)
 	if err != nil {
@@ -97,13 +98,13 @@ func (s *peerService) set(ctx context.Context, arrived time.Time, item *peerv1.S
 func (s *peerService) passOn(err error) error {
 	switch {
 	case errors.Is(err, storage.ErrClosing):
-		return errLeaving
+		return rpc.ErrDraining
 	case errors.Is(err, storage.ErrStaleMap):
-		return &staleMapError{Epoch: s.routes.Map().Topology().Epoch}
+		return &rpc.StaleMapError{Epoch: s.routes.Map().Topology().Epoch}
 	case errors.Is(err, storage.ErrOutcomeUnknown):
 		return err
 	default:
-		return &nothingAppliedError{err}
+		return &rpc.NothingChangedError{Cause: err}
 	}
 }
 
@@ -147,11 +148,11 @@ func (s *settledSets) take(limit int) []settledSet {
 	return taken
 }
 
-func answersToPeer(ctx context.Context, ends *items, sets []settledSet) *peerv1.SetManyResponse {
+func answersToPeer(ctx context.Context, ends *rpc.ItemErrors, sets []settledSet) *peerv1.SetManyResponse {
 	answers := make([]*peerv1.SetAnswer, len(sets))
 	for i, set := range sets {
 		answers[i] = &peerv1.SetAnswer{Index: int32(set.index)} //nolint:gosec // below maxSets
-		if failed := ends.end(ctx, set.err); failed != nil {
+		if failed := ends.Add(ctx, set.err); failed != nil {
 			answers[i].Outcome = &peerv1.SetAnswer_Error{Error: failed}
 			continue
 		}

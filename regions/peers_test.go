@@ -14,6 +14,7 @@ import (
 	peerv1 "likewise/proto/likewise/peer/v1"
 	"likewise/proto/likewise/peer/v1/peerv1connect"
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/internal/rpc"
 	"likewise/regions/internal/testkit"
 	"likewise/routing"
 	"likewise/storage"
@@ -175,7 +176,7 @@ func TestWhatANodeSendsIsCheckedAgain(t *testing.T) {
 func TestConversionsBetweenNodes(t *testing.T) {
 	t.Parallel()
 	version := int64(0)
-	set := storage.Set{Slot: slotOf("cat", "alice"), Video: "cat", User: "alice", Desired: storage.None, ExpectedVersion: &version, IdempotencyKey: "k1"}
+	set := storage.Set{Slot: rpc.SlotOf("cat", "alice"), Video: "cat", User: "alice", Desired: storage.None, ExpectedVersion: &version, IdempotencyKey: "k1"}
 	got, err := setFromPeer(setToPeer(set, time.Second))
 	require.NoError(t, err)
 	require.Equal(t, set, got)

@@ -12,6 +12,8 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/internal/gateway"
+	"likewise/regions/internal/rpc"
 	"likewise/storage"
 )
 
@@ -36,7 +38,7 @@ func TestPublicCountsAreCacheable(t *testing.T) {
 	for i, path := range []string{
 		catCounts,
 		batchCounts + "?videoIds=cat&videoIds=gone",
-		batchCounts + "?videoIds=cat" + strings.Repeat("&videoIds="+strings.Repeat("a", maxID), maxBatch-1),
+		batchCounts + "?videoIds=cat" + strings.Repeat("&videoIds="+strings.Repeat("a", maxID), rpc.MaxBatch-1),
 		likewisev1connect.ReactionServiceGetCountsProcedure + "?encoding=json&message=" + url.QueryEscape(`{"videoId":"cat"}`),
 	} {
 		get := func(etag string) answer {
@@ -75,7 +77,7 @@ func TestOtherResponsesAreNotCacheable(t *testing.T) {
 	for _, path := range []string{
 		catReaction, catCounts + "?maxStaleness=60s", catCounts + "?consistencyToken=" + formatToken(time.Now()),
 		batchCounts + "?videoIds=cat&maxStaleness=60s", batchCounts, "/v1/videos/gone/reaction-counts",
-		"/healthz", "/nowhere", catCounts + "?" + strings.Repeat("a", maxHeader),
+		"/healthz", "/nowhere", catCounts + "?" + strings.Repeat("a", gateway.MaxHeaderBytes),
 	} {
 		requireNoStore(n, restCall{Method: http.MethodGet, Path: path})
 	}
@@ -97,7 +99,7 @@ func TestBatchGetCountsByQueryKeepsIDsAndOrder(t *testing.T) {
 		return n.rest(t, restCall{Method: http.MethodGet, Path: batchCounts + "?" + query})
 	}
 	require.Regexp(t, `"b,c".*"a\+\|".*"b,c"`, get("videoIds=b,c&videoIds=a%2B%7C&videoIds=b,c").Raw)
-	for _, query := range []string{"", "videoIds=", "videoIds=a&video_ids=b", strings.Repeat("videoIds=a&", maxBatch+1)} {
+	for _, query := range []string{"", "videoIds=", "videoIds=a&video_ids=b", strings.Repeat("videoIds=a&", rpc.MaxBatch+1)} {
 		requireProblem(t, get(query), http.StatusBadRequest, "invalid-request")
 	}
 }

@@ -6,13 +6,12 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
-	"go.uber.org/zap"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/auth"
-	"likewise/regions/gateway"
 	"likewise/regions/internal/countcache"
+	"likewise/regions/internal/rpc"
 	"likewise/regions/limits"
 	"likewise/regions/userdata"
 	"likewise/storage"
@@ -21,20 +20,19 @@ import (
 // reactionService is likewise.v1.ReactionService.
 type reactionService struct {
 	userdata.Service
-	router  *router
-	limiter *limits.Limiter
-	counts  *countcache.Cache
-	readOwn ownReader
-	watch   func(context.Context, *likewisev1.WatchCountsRequest, connect.StreamingHandlerConn) error
-	log     *zap.Logger
-	metrics *metrics
+	router   *router
+	limiter  *limits.Limiter
+	counts   *countcache.Cache
+	readOwn  ownReader
+	watch    func(context.Context, *likewisev1.WatchCountsRequest, rpc.Stream) error
+	observer *rpc.Observer
 	// httpMaxAge is how long HTTP caches may serve counts. 0 forbids caching.
 	httpMaxAge time.Duration
 }
 
 // SetReaction brings the caller's reaction to the desired state.
 func (s *reactionService) SetReaction(ctx context.Context, req *likewisev1.SetReactionRequest) (*likewisev1.SetReactionResponse, error) {
-	desired, err := reactionFromProto(req.GetReaction())
+	desired, err := rpc.ReactionFromProto(req.GetReaction())
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +112,7 @@ func (s *reactionService) GetReaction(ctx context.Context, req *likewisev1.GetRe
 		return nil, err
 	}
 	answerETag(ctx, state.Version)
-	return &likewisev1.GetReactionResponse{Reaction: reactionToProto(state.Reaction), Version: state.Version}, nil
+	return &likewisev1.GetReactionResponse{Reaction: rpc.ReactionToProto(state.Reaction), Version: state.Version}, nil
 }
 
 // GetCounts answers from this node's cache, the follower of its region, or the
@@ -148,7 +146,7 @@ type (
 )
 
 func noOwnReader(context.Context, storage.UserID, []storage.Key, []time.Time) ([]storage.Own, error) {
-	return nil, &invalidError{Field: "own_reaction", Say: "is not supported by this server"}
+	return nil, &rpc.InvalidError{Field: "own_reaction", Message: "is not supported by this server"}
 }
 
 // getWithOwn reads counts from the cache, then the caller's reactions from the primary.
@@ -158,7 +156,7 @@ func (s *reactionService) getWithOwn(ctx context.Context, videos []storage.Video
 	cached := s.counts.GetMany(ctx, videos, b)
 	places, asOf := make([]storage.Key, len(videos)), make([]time.Time, len(videos))
 	for i, video := range videos {
-		places[i], asOf[i] = storage.Key{Slot: slotOf(video, who.User), Video: video}, cached[i].Counts.AsOf
+		places[i], asOf[i] = storage.Key{Slot: rpc.SlotOf(video, who.User), Video: video}, cached[i].Counts.AsOf
 	}
 	own, err := s.readOwn(ctx, who.User, places, asOf)
 	results := make([]countsWithOwn, len(videos))
@@ -174,7 +172,7 @@ func (s *reactionService) getWithOwn(ctx context.Context, videos []storage.Video
 			continue
 		}
 		results[i].got = &likewisev1.GetCountsResponse{
-			Counts: countsToProto(counts), OwnReaction: &likewisev1.ReactionState{Reaction: reactionToProto(own[i].Reaction), Version: own[i].Version},
+			Counts: countsToProto(counts), OwnReaction: &likewisev1.ReactionState{Reaction: rpc.ReactionToProto(own[i].Reaction), Version: own[i].Version},
 		}
 	}
 	return results
@@ -182,8 +180,8 @@ func (s *reactionService) getWithOwn(ctx context.Context, videos []storage.Video
 
 // allowCaching lets HTTP caches store counts that a GET requested without a maximum age or a token.
 func (s *reactionService) allowCaching(ctx context.Context, b countcache.Freshness, counts ...*likewisev1.Counts) {
-	if c, ok := ctx.Value(callKey{}).(*call); ok && c.isGet && s.httpMaxAge > 0 && b == (countcache.Freshness{}) {
-		gateway.AllowCaching(c.Header(), s.httpMaxAge, counts...)
+	if c, ok := rpc.CallFrom(ctx); ok && c.IsGet && s.httpMaxAge > 0 && b == (countcache.Freshness{}) {
+		setCacheHeaders(c.Writer.Header(), s.httpMaxAge, counts...)
 	}
 }
 
@@ -193,7 +191,7 @@ func setOf(ctx context.Context, said storage.Set) (storage.Set, error) {
 	if err != nil {
 		return storage.Set{}, err
 	}
-	said.User, said.Slot = user, slotOf(said.Video, user)
+	said.User, said.Slot = user, rpc.SlotOf(said.Video, user)
 	said.IdempotencyKey, said.ExpectedVersion, err = conditionsOf(ctx, said.IdempotencyKey, said.ExpectedVersion)
 	return said, err
 }

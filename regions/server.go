@@ -18,6 +18,7 @@ import (
 	"likewise/regions/auth"
 	"likewise/regions/internal/countcache"
 	"likewise/regions/internal/graceful"
+	"likewise/regions/internal/rpc"
 	"likewise/regions/internal/watch"
 	"likewise/regions/limits"
 )
@@ -25,20 +26,21 @@ import (
 // Server is the front door of one node, and, if the node has peers, the door
 // through which they come.
 type Server struct {
-	cfg     Config
-	deps    Deps
-	log     *zap.Logger
-	metrics *metrics
-	auth    *auth.Authenticator
-	counts  *countcache.Cache
-	router  *router
-	limiter *limits.Limiter
-	hub     *watch.Hub
-	peers   *peerClient // nil: this node runs alone
-	health  *grpchealth.StaticChecker
-	unready atomic.Bool   // health checks fail
-	leaving atomic.Bool   // calls of other nodes are rejected
-	left    chan struct{} // closed when streams must end
+	cfg      Config
+	deps     Deps
+	log      *zap.Logger
+	metrics  *metrics
+	observer *rpc.Observer
+	auth     *auth.Authenticator
+	counts   *countcache.Cache
+	router   *router
+	limiter  *limits.Limiter
+	hub      *watch.Hub
+	peers    *peerClient // nil: this node runs alone
+	health   *grpchealth.StaticChecker
+	unready  atomic.Bool   // health checks fail
+	leaving  atomic.Bool   // calls of other nodes are rejected
+	left     chan struct{} // closed when streams must end
 
 	frontListener net.Listener
 	front         *http.Server
@@ -77,7 +79,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	if deps.Silence == nil {
 		deps.Silence = func() time.Duration { return 0 }
 	}
-	s := &Server{cfg: cfg.withDefaults(), deps: deps, log: deps.Log, metrics: newMetrics()}
+	s := &Server{cfg: cfg.withDefaults(), deps: deps, log: deps.Log, metrics: newMetrics(), observer: rpc.NewObserver(deps.Log, deps.Registerer)}
 	s.left = make(chan struct{})
 	if err := errors.Join(s.assemble(), s.listen()); err != nil {
 		s.Close()

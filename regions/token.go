@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"math"
 	"time"
+
+	"likewise/regions/internal/rpc"
 )
 
 // A consistency token proves a write to later reads: it is the time at which
@@ -40,7 +42,7 @@ func parseToken(token string) (time.Time, error) {
 	return time.UnixMicro(int64(micros)).UTC(), nil
 }
 
-var errBadToken = &invalidError{
-	Field: "consistency_token",
-	Say:   "must be a token from an earlier reply, unchanged; or leave it out",
+var errBadToken = &rpc.InvalidError{
+	Field:   "consistency_token",
+	Message: "must be a token from an earlier reply, unchanged; or leave it out",
 }

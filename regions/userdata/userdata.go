@@ -7,15 +7,14 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"time"
 
-	"connectrpc.com/connect"
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/internal/rpc"
 	"likewise/storage"
 	"likewise/storage/erasure"
 	"likewise/storage/lists"
@@ -85,7 +84,7 @@ func (s Service) EraseMe(ctx context.Context, _ *likewisev1.EraseMeRequest) (*li
 func (s Service) EraseUser(ctx context.Context, req *likewisev1.EraseUserRequest) (*likewisev1.EraseUserResponse, error) {
 	user, ok := storage.EncodeUserID(req.GetUserId())
 	if !ok {
-		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("user_id must be 1 to 255 bytes"))
+		return nil, rpc.NewError(rpc.ProblemInvalid, "user_id must be 1 to 255 bytes")
 	}
 	cutoff, err := s.erase(ctx, user)
 	return &likewisev1.EraseUserResponse{Cutoff: cutoff}, err
@@ -105,7 +104,7 @@ func (s Service) erase(ctx context.Context, user storage.UserID) (*timestamppb.T
 func readPage(token string, size int32, list func(after lists.Entry, limit int) ([]lists.Entry, error)) (page []*likewisev1.ListedReaction, next string, err error) {
 	after, ok := decodePosition(token)
 	if !ok {
-		return nil, "", connect.NewError(connect.CodeInvalidArgument, errors.New("page_token must be the next_page_token of an earlier reply"))
+		return nil, "", rpc.NewError(rpc.ProblemInvalid, "page_token must be the next_page_token of an earlier reply")
 	}
 	limit := cmp.Or(int(size), DefaultPageSize)
 	entries, err := list(after, limit+1)

@@ -1,0 +1,60 @@
+package gateway
+
+import (
+	"net/http"
+	"slices"
+	"sync"
+
+	connectcors "connectrpc.com/cors"
+	"github.com/rs/cors"
+	"go.uber.org/zap"
+)
+
+const (
+	// preflightSeconds is how long a browser may cache a preflight. Chromium allows two hours.
+	preflightSeconds = 7200
+	// maxLoggedOrigins bounds the memory and the log lines for refused origins.
+	maxLoggedOrigins = 100
+)
+
+// allowOrigins lets web pages of the given origins call next, with any request header. It allows no
+// cookies, because the token is in the Authorization header. It logs each refused origin once.
+func allowOrigins(origins []string, log *zap.Logger, next http.Handler) http.Handler {
+	if len(origins) > 0 { // the library reads an empty list as "all origins"
+		next = cors.New(cors.Options{
+			AllowedOrigins: origins,
+			AllowedMethods: append(connectcors.AllowedMethods(), http.MethodPut, http.MethodDelete, http.MethodHead),
+			AllowedHeaders: []string{"*"},
+			ExposedHeaders: append(connectcors.ExposedHeaders(), "ETag", "Retry-After", "WWW-Authenticate"),
+			MaxAge:         preflightSeconds,
+		}).Handler(next)
+	}
+	refused := &originLog{log: log, logged: map[string]bool{}}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// Only OPTIONS and GET are logged, because a browser also sends Origin with same-origin writes.
+		origin := r.Header.Get("Origin")
+		crossOrigin := origin != "" && (r.Method == http.MethodOptions || r.Method == http.MethodGet)
+		next.ServeHTTP(w, r)
+		if crossOrigin && w.Header().Get("Access-Control-Allow-Origin") == "" && !slices.Contains(origins, origin) {
+			refused.once(origin)
+		}
+	})
+}
+
+// originLog logs refused origins. Any client can invent origins, so their number is limited.
+type originLog struct {
+	log *zap.Logger
+
+	mu     sync.Mutex
+	logged map[string]bool // guarded by mu
+}
+
+func (l *originLog) once(origin string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(origin) > maxEchoBytes || l.logged[origin] || len(l.logged) == maxLoggedOrigins {
+		return
+	}
+	l.logged[origin] = true
+	l.log.Info("refused a web page of another origin: to allow the page, add its origin to --cors-origins", zap.String("origin", origin))
+}

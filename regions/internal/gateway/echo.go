@@ -1,0 +1,66 @@
+package gateway
+
+import (
+	"encoding/binary"
+	"io"
+	"net/http"
+	"strings"
+)
+
+// maxEchoBytes is longer than every valid value of the headers that Connect quotes.
+const maxEchoBytes = 128
+
+// truncate shortens a client's text for quoting in an error.
+func truncate(text string) string {
+	const maxBytes = 64
+	if len(text) <= maxBytes {
+		return text
+	}
+	return strings.ToValidUTF8(text[:maxBytes], "") + "…"
+}
+
+// limitEcho keeps Connect from quoting long parts of r in an error response. Connect
+// quotes invalid protocol headers and invalid gRPC-Web trailers in full, and escaping
+// multiplies their size. limitEcho changes r.
+func limitEcho(r *http.Request) {
+	for _, name := range []string{
+		"Content-Type", "Content-Encoding", "Grpc-Encoding", "Grpc-Timeout",
+		"Connect-Content-Encoding", "Connect-Protocol-Version", "Connect-Timeout-Ms",
+	} {
+		if values := r.Header[name]; len(values) > 0 && len(values[0]) > maxEchoBytes {
+			values[0] = values[0][:maxEchoBytes] + "(...)" // the suffix keeps the value invalid
+		}
+	}
+	if strings.Contains(strings.ToLower(r.Header.Get("Content-Type")), "grpc-web") && r.Body != http.NoBody {
+		r.Body = &messageFrames{ReadCloser: r.Body}
+	}
+}
+
+// trailerFlag marks a gRPC-Web frame that holds trailers. Only responses have trailers.
+const trailerFlag = 0x80
+
+// messageFrames reads the body of a gRPC-Web request and fails at a trailer frame.
+type messageFrames struct {
+	io.ReadCloser
+
+	prefix  [5]byte // of the current frame: flags and length
+	filled  int     // bytes of prefix that were read
+	payload int64   // bytes of the current frame that were not read yet
+}
+
+func (f *messageFrames) Read(p []byte) (int, error) {
+	if f.payload > 0 {
+		n, err := f.ReadCloser.Read(p[:min(int64(len(p)), f.payload)])
+		f.payload -= int64(n)
+		return n, err
+	}
+	n, err := f.ReadCloser.Read(p[:min(len(p), len(f.prefix)-f.filled)])
+	f.filled += copy(f.prefix[f.filled:], p[:n])
+	if f.prefix[0]&trailerFlag != 0 {
+		return 0, invalidf("a gRPC-Web request has no trailers: send only the message")
+	}
+	if f.filled == len(f.prefix) {
+		f.filled, f.payload = 0, int64(binary.BigEndian.Uint32(f.prefix[1:]))
+	}
+	return n, err
+}

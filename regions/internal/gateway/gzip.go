@@ -1,0 +1,86 @@
+package gateway
+
+import (
+	"compress/gzip"
+	"errors"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+
+	"connectrpc.com/connect"
+
+	"likewise/regions/internal/rpc"
+)
+
+// withGzip makes Connect decompress with gzipReader, and compress only large responses.
+func withGzip() connect.HandlerOption {
+	return connect.WithHandlerOptions(
+		connect.WithCompressMinBytes(rpc.MinCompress),
+		connect.WithCompression("gzip",
+			func() connect.Decompressor { return new(gzipReader) },
+			func() connect.Compressor { return gzip.NewWriter(io.Discard) }),
+	)
+}
+
+// gzipReader decompresses at most MaxBodyBytes. Every error but io.EOF is a *connect.Error.
+type gzipReader struct {
+	reader    gzip.Reader
+	resetErr  error
+	remaining int // bytes that the output may still have
+}
+
+// Reset starts to read src. Read reports an invalid gzip header, because Connect would reword an error from Reset.
+func (g *gzipReader) Reset(src io.Reader) error {
+	g.remaining, g.resetErr = MaxBodyBytes, g.reader.Reset(src)
+	return nil
+}
+
+func (g *gzipReader) Read(p []byte) (int, error) {
+	if g.resetErr != nil {
+		return 0, gzipError(g.resetErr)
+	}
+	n, err := g.reader.Read(p[:min(len(p), g.remaining+1)])
+	switch {
+	case n > g.remaining:
+		return 0, tooLarge()
+	case err == nil || err == io.EOF: //nolint:errorlint // a wrapped io.EOF means a truncated stream
+		g.remaining -= n
+		return n, err
+	default:
+		return 0, gzipError(err)
+	}
+}
+
+// Close does nothing: Connect reuses the reader.
+func (g *gzipReader) Close() error { return nil }
+
+// gzipError returns the error of the underlying body, if reading the body failed. Otherwise the data is invalid.
+func gzipError(err error) *connect.Error {
+	if public, ok := errors.AsType[*connect.Error](err); ok {
+		return public
+	}
+	return invalidf("the body is not gzip: compress the body, or leave out the encoding header")
+}
+
+var gzipWriters = sync.Pool{New: func() any { return gzip.NewWriter(io.Discard) }}
+
+// writeCompressed writes a REST response's body. It compresses a large body if the client accepts gzip.
+// It ignores write errors, which mean that the client has disconnected.
+func writeCompressed(w http.ResponseWriter, r *http.Request, body []byte) {
+	if len(body) < rpc.MinCompress || !acceptsGzip(r) {
+		_, _ = w.Write(body)
+		return
+	}
+	w.Header().Set("Content-Encoding", "gzip")
+	writer, _ := gzipWriters.Get().(*gzip.Writer)
+	defer gzipWriters.Put(writer)
+	writer.Reset(w)
+	_, _ = writer.Write(body)
+	_ = writer.Close()
+}
+
+func acceptsGzip(r *http.Request) bool {
+	return slices.Contains(strings.Split(strings.ReplaceAll(r.Header.Get("Accept-Encoding"), " ", ""), ","), "gzip")
+}

@@ -1,0 +1,157 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"runtime/debug"
+	"strings"
+
+	"connectrpc.com/grpchealth"
+	"go.uber.org/zap"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/internal/guard"
+	"likewise/regions/internal/rpc"
+)
+
+const (
+	// MaxBodyBytes limits a request message, both compressed and decompressed, and so limits
+	// the cost of decoding. The largest valid message has 13.3 kB: 100 ids in JSON.
+	MaxBodyBytes = 16 << 10
+	// MaxHeaderBytes limits the URL and headers of a request. A token with 300 groups needs half of it.
+	// Set http.Server.MaxHeaderBytes higher: over HTTP/2, net/http closes the whole connection at its limit.
+	MaxHeaderBytes = 32 << 10
+)
+
+// Config lists the services and pages of one listener.
+type Config struct {
+	// Reactions is required.
+	Reactions likewisev1connect.ReactionServiceHandler
+	// Watch implements WatchCounts for Server-Sent Events. It is required.
+	Watch func(context.Context, *likewisev1.WatchCountsRequest, rpc.Stream) error
+	// Health implements gRPC's Health/Check. It is required.
+	Health grpchealth.Checker
+	// Admin is set only for the operators' listener. A handler with Admin does not serve CORS.
+	Admin likewisev1connect.AdminServiceHandler
+
+	// Chain wraps every method of Reactions and Admin. It must contain RejectUndecodable.
+	Chain rpc.Chain
+	// Observer counts requests that end before Chain. It is required.
+	Observer *rpc.Observer
+	// Log is required.
+	Log *zap.Logger
+
+	// CORSOrigins lists the origins whose web pages may call the API, each as scheme://host[:port].
+	CORSOrigins []string
+	// PublicCounts lets web pages of every origin read the stream of counts.
+	PublicCounts bool
+	// IssueVisitorToken returns a token for a new anonymous user. Nil disables POST /v1/visitors.
+	IssueVisitorToken func(*http.Request) (string, error)
+	// IndexPage is the HTML document at "/". If it is nil, that path is not found.
+	IndexPage []byte
+
+	// Pages and Handlers add paths that bypass Chain. Pages accept only GET and HEAD.
+	// A path that ends in a slash also matches every path with one more segment.
+	Pages, Handlers map[string]http.Handler
+}
+
+// New returns the handler for one listener.
+func New(cfg Config) http.Handler {
+	m := &mux{cfg: cfg, paths: connectHandlers(cfg), rest: restHandler(cfg), unknown: unknownPathHandler(cfg)}
+	m.paths[healthCheckPath] = healthCheckHandler(cfg.Health)
+	m.paths[eventsPath] = eventsHandler(cfg)
+	m.paths[visitorsPath] = visitorsHandler(cfg)
+	maps.Copy(m.paths, pageHandlers(cfg))
+	maps.Copy(m.paths, cfg.Handlers)
+	if cfg.Admin != nil {
+		return noStore(m)
+	}
+	return noStore(allowOrigins(cfg.CORSOrigins, cfg.Log, m))
+}
+
+// noStore forbids HTTP caches to store a response. A service method can replace the header.
+func noStore(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Cache-Control", "private, no-store")
+		next.ServeHTTP(w, r)
+	})
+}
+
+// mux routes a request by its path. http.ServeMux is unsuitable, because it redirects
+// a path that contains "..", which is a valid video id.
+type mux struct {
+	cfg     Config
+	paths   map[string]http.Handler
+	rest    http.Handler // serves the other paths under /v1/
+	unknown http.Handler
+}
+
+func (m *mux) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	defer m.recoverPanic(r)
+	if headerSize(r) > MaxHeaderBytes {
+		message := fmt.Sprintf("the URL and headers exceed %d bytes: send a shorter token or fewer headers", MaxHeaderBytes)
+		http.Error(w, message, http.StatusRequestHeaderFieldsTooLarge)
+		return
+	}
+	if guard.SmallErrors {
+		limitEcho(r)
+	}
+	m.handlerFor(rawPath(r.URL)).ServeHTTP(w, r)
+}
+
+func (m *mux) handlerFor(path string) http.Handler {
+	if handler, ok := m.paths[path]; ok {
+		return handler
+	}
+	if path == "/v1" || strings.HasPrefix(path, "/v1/") {
+		return m.rest
+	}
+	// The handler of a prefix matches the decoded path, so it must not receive an encoded path.
+	if end := strings.LastIndexByte(path, '/'); end > 0 && !strings.Contains(path, "%") {
+		if handler, ok := m.paths[path[:end+1]]; ok {
+			return handler
+		}
+	}
+	return m.unknown
+}
+
+// recoverPanic logs a panic outside the interceptors and aborts the request.
+// net/http would log the panic only at debug level.
+func (m *mux) recoverPanic(r *http.Request) {
+	switch reason := recover(); reason {
+	case nil:
+		return
+	case http.ErrAbortHandler:
+	default:
+		m.cfg.Observer.CountPanic()
+		m.cfg.Log.Error("request panicked", zap.String("path", r.URL.Path), zap.Any("reason", reason), zap.ByteString("stack", debug.Stack()))
+	}
+	panic(http.ErrAbortHandler) //nolint:forbidigo // net/http recovers from this panic
+}
+
+func headerSize(r *http.Request) int {
+	size := len(r.RequestURI)
+	for name, values := range r.Header {
+		for _, value := range values {
+			size += len(name) + len(value)
+		}
+	}
+	return size
+}
+
+// rawPath returns the path as the client sent it. Routes match this form, so
+// /%6detrics cannot bypass a proxy's rule for /metrics. EscapedPath alone is not
+// enough: it encodes the decoded path again if the path contains a character such as "|".
+func rawPath(u *url.URL) string {
+	if !guard.RawPath {
+		return u.Path
+	}
+	if u.RawPath != "" {
+		return u.RawPath
+	}
+	return u.EscapedPath()
+}

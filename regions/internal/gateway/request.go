@@ -1,0 +1,159 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"os"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"likewise/regions/internal/rpc"
+)
+
+const (
+	// envelopeBytes is the size of the prefix that gRPC puts before a message.
+	envelopeBytes = 5
+	// maxDrainBytes is the amount of an unread body that net/http also discards to reuse a connection.
+	maxDrainBytes = 256 << 10
+)
+
+// exchange is the state of one HTTP request. It wraps the request's body to limit the body's size.
+// It wraps the ResponseWriter to record errors that occur before the interceptors.
+// Only the goroutine that serves the request may use it.
+type exchange struct {
+	http.ResponseWriter
+	call rpc.Call
+
+	body      io.ReadCloser
+	remaining int // bytes that the body may still have
+
+	status int          // of the response; 0 until WriteHeader
+	code   connect.Code // of an error before the interceptors; 0 if unknown
+	usage  string       // the message for a 405 or 415 from Connect, which sends these without a body
+}
+
+// observed returns a handler that calls serve with a new exchange. The handler counts
+// the request under procedure, unless the interceptors have counted it.
+func observed(observer *rpc.Observer, procedure string, serve func(*exchange, *http.Request)) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		x := &exchange{
+			ResponseWriter: w,
+			call:           rpc.Call{Procedure: procedure, Header: r.Header, RemoteAddr: r.RemoteAddr, Writer: w, IsGet: isGet(r)},
+			body:           r.Body,
+			remaining:      MaxBodyBytes + envelopeBytes,
+		}
+		defer x.observe(observer, r, time.Now())
+		serve(x, r)
+	})
+}
+
+func isGet(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
+
+// observe counts a request that ended before the interceptors, and passes on a panic. Defer it.
+func (x *exchange) observe(observer *rpc.Observer, r *http.Request, began time.Time) {
+	reason := recover()
+	if reason != nil {
+		x.code = connect.CodeInternal
+		defer panic(reason) //nolint:forbidigo // mux.recoverPanic logs this panic
+	}
+	if x.call.Counted {
+		return
+	}
+	observer.Count(x.call.Procedure, x.errorCode(), began)
+	if reason == nil {
+		x.drainBody(r)
+	}
+}
+
+// errorCode returns the code under which a rejected request is counted.
+func (x *exchange) errorCode() connect.Code {
+	switch {
+	case x.code == connect.CodeDeadlineExceeded:
+		return connect.CodeCanceled // a slow client must not raise the alert for a slow node
+	case x.code != 0:
+		return x.code
+	case x.status == http.StatusNotImplemented, x.status == http.StatusNotFound:
+		return connect.CodeUnimplemented
+	case x.status == http.StatusInternalServerError:
+		return connect.CodeInternal
+	default: // includes gRPC errors, whose status is 200
+		return connect.CodeInvalidArgument
+	}
+}
+
+// drainBody discards the rest of a rejected HTTP/1.1 request. If the connection closed
+// while the client was still sending, the client might never read the error.
+func (x *exchange) drainBody(r *http.Request) {
+	if r.ProtoMajor != 1 || r.ContentLength == 0 {
+		return
+	}
+	x.Flush()
+	_, _ = io.CopyN(io.Discard, x.body, maxDrainBytes) // the body may be shorter
+}
+
+// reject writes err as a problem, and records its code.
+func (x *exchange) reject(err error) {
+	public := rpc.ToConnect(err)
+	x.code = public.Code()
+	writeProblem(x, public)
+}
+
+// WriteHeader records the status. It adds a body to the errors that Connect sends without one.
+func (x *exchange) WriteHeader(status int) {
+	if x.status == 0 {
+		x.status = status
+	}
+	bodyless := status == http.StatusMethodNotAllowed || status == http.StatusUnsupportedMediaType
+	if x.call.Counted || x.usage == "" || !bodyless {
+		x.ResponseWriter.WriteHeader(status)
+		return
+	}
+	x.code = connect.CodeInvalidArgument
+	writeConnectError(x.ResponseWriter, status, x.code, x.usage)
+}
+
+// Flush implements http.Flusher, which Connect requires for streams.
+func (x *exchange) Flush() { _ = x.FlushError() }
+
+// FlushError lets http.ResponseController report a failed flush.
+func (x *exchange) FlushError() error { return http.NewResponseController(x.ResponseWriter).Flush() }
+
+// Unwrap lets http.ResponseController set deadlines.
+func (x *exchange) Unwrap() http.ResponseWriter { return x.ResponseWriter }
+
+// Read reads the request's body up to the size limit. Every error but io.EOF is
+// a *connect.Error, which Connect passes to the client unchanged.
+func (x *exchange) Read(p []byte) (int, error) {
+	n, err := x.body.Read(p[:min(len(p), x.remaining+1)])
+	if n > x.remaining {
+		n, err = 0, tooLarge()
+	}
+	x.remaining -= n
+	if err == nil || errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+		return n, err
+	}
+	public := bodyError(err)
+	x.code = public.Code()
+	return n, public
+}
+
+// Close closes the request's body.
+func (x *exchange) Close() error { return x.body.Close() }
+
+// bodyError returns the client's error for a failed read of the body.
+func bodyError(err error) *connect.Error {
+	if public, ok := errors.AsType[*connect.Error](err); ok {
+		return public
+	}
+	switch {
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return rpc.NewError(rpc.ProblemDeadline, "the body did not arrive in time, nothing was changed; send it faster")
+	case errors.Is(err, context.Canceled), errors.Is(err, io.ErrUnexpectedEOF):
+		return rpc.NewError(rpc.ProblemCanceled, "the body is incomplete, nothing was changed")
+	default:
+		return invalidf("the body cannot be read, nothing was changed; send the request again")
+	}
+}

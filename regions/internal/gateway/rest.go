@@ -1,0 +1,249 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"likewise/regions/internal/rpc"
+)
+
+const (
+	// timeoutHeader holds a REST client's timeout, in seconds.
+	timeoutHeader = "X-Server-Timeout"
+	// maxTimeoutSeconds keeps the timeout from overflowing a time.Duration.
+	maxTimeoutSeconds = 1e6
+)
+
+// restHandler serves the REST routes. It decodes a request once, and calls the
+// interceptors and the service method directly.
+func restHandler(cfg Config) http.Handler {
+	routes := restRoutes(cfg)
+	for _, rt := range routes {
+		rt.handler = cfg.Chain.Then(rt.handler)
+	}
+	return observed(cfg.Observer, unknownProcedure, func(x *exchange, r *http.Request) {
+		if err := serveREST(routes, x, r); err != nil {
+			x.reject(err)
+		}
+	})
+}
+
+func serveREST(routes []*restRoute, x *exchange, r *http.Request) error {
+	method := r.Method
+	if method == http.MethodHead {
+		method = http.MethodGet // net/http omits the body
+	}
+	// Splitting before decoding keeps an encoded slash inside its segment.
+	segments := strings.Split(rawPath(r.URL), "/")
+	var allowed []string
+	for _, rt := range routes {
+		if !rt.matches(segments) {
+			continue
+		}
+		if rt.method == method {
+			return rt.serve(x, r, segments)
+		}
+		allowed = append(allowed, rt.method)
+	}
+	if len(allowed) == 0 {
+		return rpc.NewError(problemNotFound, notFoundMessage)
+	}
+	slices.Sort(allowed)
+	if slices.Contains(allowed, http.MethodGet) {
+		allowed = append(allowed, http.MethodHead)
+	}
+	allow := strings.Join(append(allowed, http.MethodOptions), ", ")
+	if method != http.MethodOptions {
+		return methodNotAllowed(x, allow)
+	}
+	x.call.Counted = true // OPTIONS is not a call, so no metric counts it
+	x.Header().Set("Allow", allow)
+	x.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+// serve calls the route's RPC, and writes a successful response.
+func (rt *restRoute) serve(x *exchange, r *http.Request, segments []string) (err error) {
+	x.call.Procedure = rt.procedure
+	if x.call.Request, err = rt.decode(x, r, segments); err != nil {
+		return err
+	}
+	ctx := rpc.WithCall(r.Context(), &x.call)
+	if value := r.Header.Get(timeoutHeader); value != "" {
+		seconds, err := strconv.ParseFloat(value, 64)
+		if inRange := seconds >= 0 && seconds <= maxTimeoutSeconds; err != nil || !inRange { // NaN is not in range
+			return invalidf("the header %s must be a number of seconds, such as 1.5", timeoutHeader)
+		}
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, time.Duration(seconds*float64(time.Second)))
+		defer cancel()
+	}
+	if err := rt.handler(ctx, &x.call); err != nil {
+		return err
+	}
+	return writeResponse(x, r, x.call.Response)
+}
+
+// writeResponse writes message as JSON, or status 304 if the client's cached copy is current.
+func writeResponse(w http.ResponseWriter, r *http.Request, message proto.Message) error {
+	w.Header().Add("Vary", "Accept-Encoding")
+	if isGet(r) && matchesETag(r.Header.Values("If-None-Match"), w.Header().Get("ETag")) {
+		w.WriteHeader(http.StatusNotModified)
+		return nil
+	}
+	body, err := jsonOptions.Marshal(message)
+	if err != nil {
+		return err
+	}
+	w.Header().Set("Content-Type", "application/json")
+	writeCompressed(w, r, body)
+	return nil
+}
+
+// matchesETag reports whether If-None-Match lists etag. The comparison is weak, as RFC 9110 requires.
+func matchesETag(ifNoneMatch []string, etag string) bool {
+	if etag == "" {
+		return false
+	}
+	for _, list := range ifNoneMatch {
+		for tag := range strings.SplitSeq(list, ",") {
+			if tag = rpc.PlainETag(strings.TrimSpace(tag)); tag == "*" || tag == rpc.PlainETag(etag) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// decode builds the RPC's request from the path, and from either the body or the query.
+func (rt *restRoute) decode(body io.Reader, r *http.Request, segments []string) (proto.Message, error) {
+	query, err := rt.queryAsJSON(r.URL.RawQuery)
+	if err != nil {
+		return nil, err
+	}
+	fields, err := readBody(body, r)
+	switch {
+	case err != nil:
+		return nil, err
+	case rt.hasBody && len(fields) == 0:
+		return nil, invalidf("the body is empty: send a JSON object with %s", rt.fieldNames)
+	case !rt.hasBody && len(fields) > 0:
+		return nil, invalidf("%s accepts no body at this path: leave the body out", rt.method)
+	case !rt.hasBody:
+		fields = query
+	}
+	message := rt.input.New()
+	if len(fields) > 0 {
+		if err := decodeJSON(fields, message.Interface()); err != nil {
+			return nil, err.toConnect()
+		}
+	}
+	for i, segment := range rt.segments {
+		if segment.field != nil {
+			if err := setPathField(message, segment.field, segments[i]); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return message.Interface(), nil
+}
+
+// setPathField decodes a path segment exactly once, and stores it in a field of message.
+func setPathField(message protoreflect.Message, field protoreflect.FieldDescriptor, segment string) error {
+	value, err := url.PathUnescape(segment)
+	switch {
+	case len(value) > MaxBodyBytes:
+		return tooLarge()
+	case err != nil || !utf8.ValidString(value):
+		return fieldError(field, "must be percent-encoded UTF-8").toConnect()
+	case message.Has(field):
+		return fieldError(field, "is in the path: leave it out of the body").toConnect()
+	}
+	message.Set(field, protoreflect.ValueOfString(value))
+	return nil
+}
+
+// queryAsJSON turns a query into a JSON object, so that one decoder reads queries and bodies.
+func (rt *restRoute) queryAsJSON(raw string) ([]byte, error) {
+	if raw == "" {
+		return nil, nil
+	}
+	query, err := url.ParseQuery(raw)
+	if decoded, _ := url.QueryUnescape(raw); err != nil || !utf8.ValidString(decoded) {
+		return nil, malformedQuery()
+	}
+	object := make(map[string]any, len(query))
+	for name, values := range query {
+		switch field := fieldByName(rt.input.Descriptor(), name); {
+		case rt.hasBody:
+			return nil, invalidf("unknown query parameter %q: this path accepts fields only in the body", truncate(name))
+		case field == nil || rt.inPath(field):
+			return nil, invalidf("unknown query parameter %q: this path accepts %s", truncate(name), cmp.Or(rt.fieldNames, "none"))
+		case len(values) > 1 && !field.IsList() || object[field.JSONName()] != nil:
+			return nil, repeatedParameter(field.JSONName())
+		case len(values) > rpc.MaxBatch:
+			return nil, tooManyIDs(field).toConnect()
+		case field.IsList():
+			object[field.JSONName()] = values
+		case field.Kind() == protoreflect.BoolKind && (values[0] == "true" || values[0] == "false"):
+			object[field.JSONName()] = values[0] == "true"
+		default: // protobuf's JSON format accepts numbers as strings
+			object[field.JSONName()] = values[0]
+		}
+	}
+	return json.Marshal(object)
+}
+
+// readBody returns the decompressed body of r, which it reads from body.
+func readBody(body io.Reader, r *http.Request) ([]byte, error) {
+	if r.ContentLength > MaxBodyBytes {
+		return nil, tooLarge()
+	}
+	if r.Body == http.NoBody {
+		return nil, nil
+	}
+	switch encoding := r.Header.Get("Content-Encoding"); encoding {
+	case "", "identity":
+	case "gzip":
+		reader := new(gzipReader)
+		_ = reader.Reset(body) // Read reports the error
+		body = reader
+	default:
+		return nil, rpc.NewError(problemMediaType, fmt.Sprintf("the content encoding %q is not supported: send gzip, or no encoding", truncate(encoding)))
+	}
+	data, err := io.ReadAll(io.LimitReader(body, MaxBodyBytes+1))
+	switch {
+	case err != nil:
+		return nil, err
+	case len(data) > MaxBodyBytes:
+		return nil, tooLarge()
+	case len(data) > 0 && !isJSON(r.Header.Values("Content-Type")):
+		// A missing content type is an error too: browsers send such a request to any origin without a preflight.
+		return nil, rpc.NewError(problemMediaType, "a request with a body needs the header Content-Type: application/json")
+	}
+	return data, nil
+}
+
+// isJSON reports whether there is exactly one content type, which is JSON in UTF-8.
+func isJSON(contentTypes []string) bool {
+	if len(contentTypes) != 1 {
+		return false
+	}
+	mediaType, params, err := mime.ParseMediaType(contentTypes[0])
+	charset, hasCharset := params["charset"]
+	return err == nil && mediaType == "application/json" && (!hasCharset || strings.EqualFold(charset, "utf-8"))
+}

@@ -1,0 +1,73 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"google.golang.org/protobuf/proto"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/internal/rpc"
+	"likewise/storage"
+)
+
+const eventsPath = "/v1/reaction-counts:watch"
+
+// eventsHandler serves WatchCounts as Server-Sent Events.
+func eventsHandler(cfg Config) http.Handler {
+	watch := cfg.Chain.Then(func(ctx context.Context, call *rpc.Call) error {
+		req, _ := call.Request.(*likewisev1.WatchCountsRequest)
+		return cfg.Watch(ctx, req, call.Stream)
+	})
+	return observed(cfg.Observer, likewisev1connect.ReactionServiceWatchCountsProcedure, func(x *exchange, r *http.Request) {
+		if r.Method != http.MethodGet {
+			x.reject(methodNotAllowed(x, http.MethodGet))
+			return
+		}
+		if cfg.PublicCounts {
+			x.Header().Set("Access-Control-Allow-Origin", "*")
+		}
+		query, err := url.ParseQuery(r.URL.RawQuery)
+		if err != nil || len(query) != 1 || !query.Has("videoIds") {
+			x.reject(invalidf("this path accepts only the query parameter videoIds, once for each video"))
+			return
+		}
+		stream := &eventStream{w: x}
+		x.call.Request, x.call.Stream = &likewisev1.WatchCountsRequest{VideoIds: query["videoIds"]}, stream
+		err = watch(rpc.WithCall(r.Context(), &x.call), &x.call)
+		// After the first event, an error only ends the stream. The client reconnects, and then gets the error.
+		if !stream.started {
+			x.reject(cmp.Or(err, storage.ErrClosing))
+		}
+	})
+}
+
+// eventStream implements rpc.Stream with Server-Sent Events.
+type eventStream struct {
+	w       http.ResponseWriter
+	started bool // the response has status 200
+}
+
+// Send writes a message as an event in JSON, or an empty message as a keep-alive comment.
+func (s *eventStream) Send(value any) error {
+	if !s.started {
+		s.w.Header().Set("Content-Type", "text/event-stream")
+		s.started = true
+	}
+	event := []byte(": keep-alive\n\n")
+	if message, _ := value.(proto.Message); proto.Size(message) > 0 {
+		data, err := jsonOptions.Marshal(message)
+		if err != nil {
+			return err
+		}
+		event = fmt.Appendf(nil, "data: %s\n\n", data)
+	}
+	if _, err := s.w.Write(event); err != nil {
+		return err
+	}
+	return http.NewResponseController(s.w).Flush()
+}

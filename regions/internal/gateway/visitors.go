@@ -1,0 +1,43 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"likewise/regions/auth"
+	"likewise/regions/internal/rpc"
+)
+
+const visitorsPath = "/v1/visitors"
+
+// visitorsHandler returns a token for a new visitor: a browser without an account.
+func visitorsHandler(cfg Config) http.Handler {
+	// A browser sends this POST without a preflight, so CORS does not stop a page of another origin.
+	sameOrigin := http.NewCrossOriginProtection()
+	return observed(cfg.Observer, visitorsPath, func(x *exchange, r *http.Request) {
+		var err error
+		switch {
+		case r.Method != http.MethodPost:
+			err = methodNotAllowed(x, http.MethodPost)
+		case cfg.IssueVisitorToken == nil:
+			err = rpc.NewError(problemNotServed, "visitors are off: start the node with --visitors")
+		case !slices.Contains(cfg.CORSOrigins, r.Header.Get("Origin")) && sameOrigin.Check(r) != nil:
+			err = &auth.PermissionDeniedError{Message: "this origin is not in --cors-origins"}
+		default:
+			err = cfg.Observer.Observe(r.Context(), &x.call, func(context.Context, *rpc.Call) error {
+				token, err := cfg.IssueVisitorToken(r)
+				if err != nil {
+					return err
+				}
+				x.Header().Set("Content-Type", "application/json")
+				fmt.Fprintf(x, `{"token":%q}`, token)
+				return nil
+			})
+		}
+		if err != nil {
+			x.reject(err)
+		}
+	})
+}

@@ -1,0 +1,59 @@
+package rpc
+
+import (
+	"context"
+	"net/http"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+)
+
+// MinCompress is the smallest reply, in bytes, that a server compresses. For a smaller reply,
+// gzip costs more time than it saves.
+const MinCompress = 1024
+
+// Call is one RPC in progress, in any protocol. Only the goroutine that serves the request may use it.
+type Call struct {
+	// Procedure names the RPC, such as "/likewise.v1.ReactionService/GetCounts".
+	Procedure string
+	// Header holds the headers of the request.
+	Header http.Header
+	// RemoteAddr is the host:port of the connection's other end.
+	RemoteAddr string
+	// Writer gives access to the headers and the write deadline of the response. It is nil on the peer server.
+	Writer http.ResponseWriter
+	// IsGet reports whether the HTTP method is GET or HEAD.
+	IsGet bool
+
+	// Request is the request message. For a Connect stream, it is nil until ReceiveRequest has run.
+	Request proto.Message
+	// Response is where the Handler of a REST route stores the reply.
+	Response proto.Message
+	// Stream sends the replies of a streaming RPC. It is nil for a unary RPC. An interceptor may wrap it.
+	Stream Stream
+	// Counted reports whether an Observer counts the call. The gateway counts every other request itself.
+	Counted bool
+
+	// The fields below carry Connect's values through a Chain.
+	connectRequest  connect.AnyRequest
+	connectResponse connect.AnyResponse
+	connectStream   connect.StreamingHandlerConn
+}
+
+// Stream sends the replies of a streaming RPC.
+type Stream interface {
+	Send(message any) error
+}
+
+type callKey struct{}
+
+// WithCall returns a context that carries call.
+func WithCall(ctx context.Context, call *Call) context.Context {
+	return context.WithValue(ctx, callKey{}, call)
+}
+
+// CallFrom returns the Call that WithCall put into ctx.
+func CallFrom(ctx context.Context) (*Call, bool) {
+	call, ok := ctx.Value(callKey{}).(*Call)
+	return call, ok
+}

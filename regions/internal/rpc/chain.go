@@ -1,0 +1,83 @@
+package rpc
+
+import (
+	"context"
+	"slices"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+)
+
+// Handler serves a call.
+type Handler func(ctx context.Context, call *Call) error
+
+// Interceptor runs around a unary call or a stream. It calls next, or rejects the call with an error.
+type Interceptor func(ctx context.Context, call *Call, next Handler) error
+
+// ByKind returns an Interceptor that runs unary for unary calls, and stream for streams.
+func ByKind(unary, stream Interceptor) Interceptor {
+	return func(ctx context.Context, call *Call, next Handler) error {
+		if call.Stream != nil {
+			return stream(ctx, call, next)
+		}
+		return unary(ctx, call, next)
+	}
+}
+
+// Chain lists interceptors, the outermost first. It implements connect.Interceptor for the
+// handlers of unary and server-streaming RPCs.
+type Chain []Interceptor
+
+// Then returns a Handler that runs the interceptors around handler. Call Then once for each
+// route. The returned Handler allocates nothing itself.
+func (c Chain) Then(handler Handler) Handler {
+	for _, intercept := range slices.Backward(c) {
+		next := handler
+		handler = func(ctx context.Context, call *Call) error { return intercept(ctx, call, next) }
+	}
+	return handler
+}
+
+// WrapUnary implements connect.Interceptor.
+func (c Chain) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
+	serve := c.Then(func(ctx context.Context, call *Call) (err error) {
+		call.connectResponse, err = next(ctx, call.connectRequest)
+		return err
+	})
+	return func(ctx context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
+		call := callOrNew(ctx)
+		call.Procedure, call.Header, call.RemoteAddr = req.Spec().Procedure, req.Header(), req.Peer().Addr
+		call.Request, _ = req.Any().(proto.Message)
+		call.connectRequest = req
+		if err := serve(ctx, call); err != nil {
+			return nil, err
+		}
+		return call.connectResponse, nil
+	}
+}
+
+// WrapStreamingHandler implements connect.Interceptor.
+func (c Chain) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
+	serve := c.Then(func(ctx context.Context, call *Call) error {
+		return next(ctx, &interceptedConn{StreamingHandlerConn: call.connectStream, call: call})
+	})
+	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
+		call := callOrNew(ctx)
+		call.Procedure, call.Header, call.RemoteAddr = conn.Spec().Procedure, conn.RequestHeader(), conn.Peer().Addr
+		call.Stream, call.connectStream = conn, conn
+		return serve(ctx, call)
+	}
+}
+
+// WrapStreamingClient implements connect.Interceptor. A Chain does not intercept clients.
+func (Chain) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
+	return next
+}
+
+// callOrNew returns the Call that the gateway created. The peer server has no gateway, and gets a new Call.
+func callOrNew(ctx context.Context) *Call {
+	if call, ok := CallFrom(ctx); ok {
+		return call
+	}
+	return new(Call)
+}

@@ -1,0 +1,98 @@
+package rpc
+
+import (
+	"errors"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+)
+
+// errorCodec converts between one domain error and the details of its public error.
+// Build it with withDetail, sentinel or aboutCall.
+type errorCodec struct {
+	// encode finds the domain error in the chain of err, and returns it with its details.
+	// It returns nil if the chain does not hold the domain error.
+	encode func(err error) (matched error, details []proto.Message)
+	// decode returns the domain error for a detail from a peer, or nil for a detail of another type.
+	decode func(detail proto.Message) error
+}
+
+// withDetail returns the codec for errors of type E, which travel as a detail of type D.
+// If D has a field retry_after, a RetryAfter detail follows it.
+func withDetail[E error, D proto.Message](encode func(E) D, decode func(D) error) errorCodec {
+	return errorCodec{
+		encode: func(err error) (error, []proto.Message) {
+			matched, ok := errors.AsType[E](err)
+			if !ok {
+				return nil, nil
+			}
+			details := []proto.Message{encode(matched)}
+			if d, ok := details[0].(interface{ GetRetryAfter() *durationpb.Duration }); ok {
+				details = append(details, retryAfter(d.GetRetryAfter().AsDuration()))
+			}
+			return matched, details
+		},
+		decode: func(detail proto.Message) error {
+			if d, ok := detail.(D); ok {
+				return decode(d)
+			}
+			return nil
+		},
+	}
+}
+
+// sentinel returns the codec for an error value, which travels as a fixed detail.
+func sentinel(target error, detail proto.Message) errorCodec {
+	return sentinelAs(target, target, detail)
+}
+
+// sentinelAs is sentinel for an error that comes back from a peer as decoded, which must wrap target.
+func sentinelAs(target, decoded error, detail proto.Message) errorCodec {
+	match, details := is(target), []proto.Message{detail}
+	return errorCodec{
+		encode: func(err error) (error, []proto.Message) { return match(err), details },
+		decode: func(received proto.Message) error {
+			if proto.MessageName(received) == proto.MessageName(detail) {
+				return decoded
+			}
+			return nil
+		},
+	}
+}
+
+// aboutCall returns the codec for an error that describes a call, not the data that the call asks for.
+// From a peer, such an error describes the call between the two nodes. So the forwarding node does
+// not pass it on to its client, and learns only whether the peer changed anything.
+func aboutCall(match func(error) error) errorCodec {
+	return errorCodec{encode: func(err error) (error, []proto.Message) { return match(err), nil }}
+}
+
+// onlyIf restricts a codec to the errors for which condition is true.
+func (c errorCodec) onlyIf(condition func(error) bool) errorCodec {
+	encode := c.encode
+	c.encode = func(err error) (error, []proto.Message) {
+		if !condition(err) {
+			return nil, nil
+		}
+		return encode(err)
+	}
+	return c
+}
+
+// asType returns the first error of type E in the chain of err, or nil.
+func asType[E error](err error) error {
+	if matched, ok := errors.AsType[E](err); ok {
+		return matched
+	}
+	return nil
+}
+
+// is returns a function that returns target if its argument wraps target, and nil otherwise.
+func is(target error) func(error) error {
+	return func(err error) error {
+		if errors.Is(err, target) {
+			return target
+		}
+		return nil
+	}
+}

@@ -1,0 +1,86 @@
+package rpc
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/storage"
+)
+
+// ErrPeerTimeout means that a peer ran out of time, and has certainly not applied the write.
+var ErrPeerTimeout = errors.New("the peer ran out of time, and changed nothing")
+
+// The peer's own log has the causes of these errors.
+var (
+	errPeerFailed      = &NothingChangedError{errors.New("the peer failed, and changed nothing")}
+	errPeerUnavailable = errors.New("the peer cannot reach the database")
+	errPeerUnknown     = fmt.Errorf("%w: reported by the peer, which logs the cause", storage.ErrOutcomeUnknown)
+)
+
+// FromPeer turns the public error of a peer back into the domain error that the peer passed to ToConnect.
+// Only a typed detail proves what happened. An error without a known detail, such as a panic of
+// the peer, becomes storage.ErrOutcomeUnknown.
+func FromPeer(public *connect.Error) error {
+	for _, encoded := range public.Details() {
+		if detail, err := encoded.Value(); err == nil { // fails for a type from a newer release
+			if decoded := decodeDetail(public.Code(), public.Message(), detail); decoded != nil {
+				return decoded
+			}
+		}
+	}
+	return unexplained(public.Code())
+}
+
+// FromItemError is FromPeer for one item of a batch.
+func FromItemError(item *likewisev1.ItemError) error {
+	var code connect.Code
+	if code.UnmarshalText([]byte(item.GetCode())) != nil {
+		code = connect.CodeUnknown // a code from a newer release
+	}
+	for _, encoded := range item.GetDetails() {
+		if detail, err := encoded.UnmarshalNew(); err == nil {
+			if decoded := decodeDetail(code, item.GetMessage(), detail); decoded != nil {
+				return decoded
+			}
+		}
+	}
+	return unexplained(code)
+}
+
+func unexplained(code connect.Code) error {
+	return fmt.Errorf("%w: the peer replied with the code %s", storage.ErrOutcomeUnknown, code)
+}
+
+// decodeDetail returns the domain error for one detail, or nil if the detail proves nothing.
+//
+// Several rows of errorTable can share a code and a type of detail. The message then selects the row.
+// If another release has changed the message, the first of these rows applies.
+func decodeDetail(code connect.Code, message string, detail proto.Message) error {
+	var first error
+	for _, row := range errorTable {
+		if row.problem.Code != code || row.decode == nil {
+			continue
+		}
+		decoded := row.decode(detail)
+		if decoded != nil && row.message == message {
+			return decoded
+		}
+		first = cmp.Or(first, decoded)
+	}
+	switch detail.(type) { // these two details can come with any code
+	case *likewisev1.OutcomeUnknown:
+		return errPeerUnknown
+	case *likewisev1.NothingChanged:
+		if code == connect.CodeDeadlineExceeded {
+			return ErrPeerTimeout
+		}
+		return errPeerFailed
+	default:
+		return first
+	}
+}

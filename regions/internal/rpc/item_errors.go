@@ -1,0 +1,77 @@
+package rpc
+
+import (
+	"context"
+
+	"connectrpc.com/connect"
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	likewisev1 "likewise/proto/likewise/v1"
+)
+
+// Outcome is the result of one item of a batch: a value or an error.
+type Outcome[T any] struct {
+	Value T
+	Err   error
+}
+
+// ItemErrors converts, counts and logs the errors of the items of one batch. It is not safe for concurrent use.
+type ItemErrors struct {
+	observer  *Observer
+	procedure string
+	succeeded int
+	failures  map[connect.Code]failures
+}
+
+// failures sums up the items that failed with one code.
+type failures struct {
+	first error
+	count int
+}
+
+// ItemErrors returns the ItemErrors for one call of procedure.
+func (o *Observer) ItemErrors(procedure string) *ItemErrors {
+	return &ItemErrors{observer: o, procedure: procedure}
+}
+
+// Add records the result of one item. It returns nil if err is nil. Otherwise it returns the
+// public error that a call for this item alone would have got.
+func (e *ItemErrors) Add(ctx context.Context, err error) *likewisev1.ItemError {
+	if err == nil {
+		e.succeeded++
+		return nil
+	}
+	if e.failures == nil {
+		e.failures = make(map[connect.Code]failures)
+	}
+	public := publicError(ctx, err)
+	code := reportedCode(ctx, public, err)
+	failed := e.failures[code]
+	if failed.count++; failed.first == nil {
+		failed.first = err
+	}
+	e.failures[code] = failed
+	return ToItemError(public)
+}
+
+// Report counts the recorded items, and logs one line for each error code. Call it once, after the last Add.
+func (e *ItemErrors) Report() {
+	if e.succeeded > 0 {
+		e.observer.batchItems.WithLabelValues(e.procedure, labelOK).Add(float64(e.succeeded))
+	}
+	for code, failed := range e.failures {
+		e.observer.batchItems.WithLabelValues(e.procedure, code.String()).Add(float64(failed.count))
+		e.observer.log.Log(logLevel(code), "items of a batch failed",
+			zap.String("procedure", e.procedure), zap.Stringer("code", code), zap.Int("items", failed.count), zap.Error(failed.first))
+	}
+}
+
+// ToItemError converts a public error into the error of one item of a batch.
+func ToItemError(public *connect.Error) *likewisev1.ItemError {
+	item := &likewisev1.ItemError{Code: public.Code().String(), Message: public.Message()}
+	for _, detail := range public.Details() {
+		item.Details = append(item.Details, &anypb.Any{TypeUrl: "type.googleapis.com/" + detail.Type(), Value: detail.Bytes()})
+	}
+	return item
+}

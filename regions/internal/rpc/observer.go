@@ -1,0 +1,140 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"runtime/debug"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+
+	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/storage"
+)
+
+// Values of the label "code", besides Connect's codes.
+const (
+	labelOK            = "ok"
+	labelLimitExceeded = "limit_exceeded"
+)
+
+// Observer counts and logs the calls of a node. It is safe for concurrent use.
+type Observer struct {
+	log        *zap.Logger
+	latency    *prometheus.HistogramVec
+	calls      *prometheus.CounterVec
+	batchItems *prometheus.CounterVec
+	panics     prometheus.Counter
+}
+
+// NewObserver returns an Observer, and registers its metrics with reg unless reg is nil.
+func NewObserver(log *zap.Logger, reg prometheus.Registerer) *Observer {
+	metrics := promauto.With(reg)
+	return &Observer{
+		log: log,
+		latency: metrics.NewHistogramVec(prometheus.HistogramOpts{
+			Name:    "likewise_regions_call_seconds",
+			Help:    "Time to serve a call, including forwarding. High: the database or the network to the home region is slow.",
+			Buckets: []float64{.0001, .0003, .001, .002, .004, .008, .015, .03, .06, .1, .2, .5, 1, 2, 5},
+		}, []string{"procedure"}),
+		calls: metrics.NewCounterVec(prometheus.CounterOpts{
+			Name: "likewise_regions_calls_total",
+			Help: "Calls served, by code. A high share of unavailable or internal: users see errors. Canceled includes calls that missed a client's own deadline of less than 0.9 s.",
+		}, []string{"procedure", "code"}),
+		batchItems: metrics.NewCounterVec(prometheus.CounterOpts{
+			Name: "likewise_regions_batch_items_total",
+			Help: "Items of batch calls, by code. A high share of unavailable: clients get batches in which some items failed.",
+		}, []string{"procedure", "code"}),
+		panics: metrics.NewCounter(prometheus.CounterOpts{
+			Name: "likewise_regions_panics_total",
+			Help: "Calls that panicked. Every panic is a bug; the log has the stack trace.",
+		}),
+	}
+}
+
+// Observe is the Interceptor that counts a call and recovers from its panic. If the call fails,
+// Observe logs the full error once, and returns the public error as a *connect.Error.
+func (o *Observer) Observe(ctx context.Context, call *Call, next Handler) (err error) {
+	call.Counted = true
+	began, label := time.Now(), connect.CodeInternal.String()
+	defer func() { o.count(call.Procedure, label, began) }()
+	defer o.recoverPanic(call.Procedure, &err)
+
+	if err = next(ctx, call); err == nil {
+		label = labelOK
+		return nil
+	}
+	public := publicError(ctx, err)
+	code := reportedCode(ctx, public, err)
+	label = code.String()
+	if _, limited := errors.AsType[*storage.LimitError](err); limited && code == connect.CodeResourceExhausted {
+		label = labelLimitExceeded // one client must not raise the alert for overload
+	}
+	o.log.Log(logLevel(code), "call failed", zap.String("procedure", call.Procedure), zap.Stringer("code", code), zap.Error(err))
+	return public
+}
+
+// Count counts a request that was rejected before it reached Observe.
+func (o *Observer) Count(procedure string, code connect.Code, began time.Time) {
+	o.count(procedure, code.String(), began)
+}
+
+func (o *Observer) count(procedure, label string, began time.Time) {
+	if procedure != likewisev1connect.ReactionServiceWatchCountsProcedure { // the client decides how long a watch lasts
+		o.latency.WithLabelValues(procedure).Observe(time.Since(began).Seconds())
+	}
+	o.calls.WithLabelValues(procedure, label).Inc()
+}
+
+// CountPanic counts a panic that was recovered outside Observe.
+func (o *Observer) CountPanic() { o.panics.Inc() }
+
+// recoverPanic turns a handler's panic into an internal error. Defer it.
+// It passes on http.ErrAbortHandler, which tells net/http to drop the connection.
+func (o *Observer) recoverPanic(procedure string, err *error) {
+	switch reason := recover(); reason {
+	case nil:
+	case http.ErrAbortHandler:
+		panic(reason) //nolint:forbidigo // net/http recovers from this panic
+	default:
+		o.CountPanic()
+		o.log.Error("call panicked", zap.String("procedure", procedure), zap.Any("reason", reason), zap.ByteString("stack", debug.Stack()))
+		*err = ToConnect(ErrPanic)
+	}
+}
+
+// Recover turns a panic into an error that wraps ErrPanic, so that the process keeps running.
+// Defer it in a goroutine that works for a call.
+func Recover(err *error) {
+	if reason := recover(); reason != nil {
+		*err = fmt.Errorf("%w: %v\n%s", ErrPanic, reason, debug.Stack())
+	}
+}
+
+// reportedCode returns the code under which a failed call is logged and counted. If the client's own
+// short deadline ended the call, the code is canceled. Otherwise any client could fill the log and raise alerts.
+func reportedCode(ctx context.Context, public *connect.Error, cause error) connect.Code {
+	expired := errors.Is(cause, context.DeadlineExceeded) || errors.Is(cause, errPeerUnknown)
+	if expired && ctx.Value(shortDeadlineKey{}) != nil {
+		return connect.CodeCanceled
+	}
+	return public.Code()
+}
+
+// logLevel returns the debug level for every error that a client can cause.
+func logLevel(code connect.Code) zapcore.Level {
+	switch code {
+	case connect.CodeInternal, connect.CodeUnknown, connect.CodeDataLoss:
+		return zap.ErrorLevel
+	case connect.CodeUnavailable, connect.CodeDeadlineExceeded:
+		return zap.WarnLevel
+	default:
+		return zap.DebugLevel
+	}
+}

@@ -1,0 +1,131 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"sync"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+)
+
+// sendTimeout ends a stream whose client has stopped reading. It is shorter than the default --drain-timeout.
+const sendTimeout = 5 * time.Second
+
+// errBadFrames replaces Connect's errors for a malformed stream, some of which have the code internal.
+var errBadFrames = &InvalidError{Field: "the body", Message: "must be exactly one framed message of at most 16 KiB"}
+
+// ReceiveRequest is the Interceptor that receives the one request of a Connect stream into Call.Request.
+// Put it before every interceptor that reads Call.Request. These interceptors then treat unary calls and streams alike.
+func ReceiveRequest(ctx context.Context, call *Call, next Handler) error {
+	conn := call.connectStream
+	if conn == nil {
+		return next(ctx, call)
+	}
+	method, ok := conn.Spec().Schema.(protoreflect.MethodDescriptor)
+	if !ok {
+		return fmt.Errorf("procedure %s has no schema", call.Procedure)
+	}
+	requestType, err := protoregistry.GlobalTypes.FindMessageByName(method.Input().FullName())
+	if err != nil {
+		return fmt.Errorf("find the request type of %s: %w", call.Procedure, err)
+	}
+	call.Request = requestType.New().Interface()
+	if conn.Receive(call.Request) != nil || !errors.Is(conn.Receive(requestType.New().Interface()), io.EOF) {
+		return errBadFrames
+	}
+	return next(ctx, call)
+}
+
+// interceptedConn is the stream that Connect's handler sees behind a Chain.
+type interceptedConn struct {
+	connect.StreamingHandlerConn
+	call     *Call
+	replayed bool // the handler has received call.Request
+}
+
+// Receive replays the request if ReceiveRequest has already received it.
+func (c *interceptedConn) Receive(message any) error {
+	into, ok := message.(proto.Message)
+	if !ok || c.call.Request == nil {
+		return c.StreamingHandlerConn.Receive(message)
+	}
+	if c.replayed {
+		return io.EOF
+	}
+	c.replayed = true
+	proto.Merge(into, c.call.Request)
+	return nil
+}
+
+// Send sends through Call.Stream, which an interceptor may have wrapped.
+func (c *interceptedConn) Send(message any) error { return c.call.Stream.Send(message) }
+
+// SendTimeout is the Interceptor for public streams, which have no deadline. It limits the time to
+// send each message instead. It needs Call.Writer and Call.Stream.
+func SendTimeout(ctx context.Context, call *Call, next Handler) error {
+	stream := timedStream{call.Stream, http.NewResponseController(call.Writer)}
+	call.Stream = stream
+	defer stream.startTimer() // limits the time to send the end of the stream
+
+	call.Writer.Header().Set("X-Accel-Buffering", "no") // nginx must pass each message on at once
+	return next(WithShortDeadline(ctx), call)           // a stream that reaches its client's deadline has not failed
+}
+
+type timedStream struct {
+	stream   Stream
+	response *http.ResponseController
+}
+
+func (s timedStream) startTimer() { _ = s.response.SetWriteDeadline(time.Now().Add(sendTimeout)) }
+
+// Send returns context.Canceled if the client has disconnected or has stopped reading.
+func (s timedStream) Send(message any) error {
+	s.startTimer()
+	if s.stream.Send(message) != nil {
+		return context.Canceled
+	}
+	_ = s.response.SetWriteDeadline(time.Time{})
+	return nil
+}
+
+// EndStreams returns an Interceptor that cancels all streams when done is closed. A canceled stream
+// ends without an error, also if its client canceled it. Unary calls are not affected.
+func EndStreams(done <-chan struct{}) Interceptor {
+	return func(ctx context.Context, call *Call, next Handler) error {
+		if call.Stream == nil {
+			return next(ctx, call)
+		}
+		ctx, stop := CancelWhenClosed(ctx, done, call.Writer)
+		defer stop()
+		if err := next(ctx, call); !errors.Is(err, context.Canceled) {
+			return err
+		}
+		return nil
+	}
+}
+
+// CancelWhenClosed returns a context that is canceled when done is closed. Closing done also
+// interrupts a read of the request's body. The HTTP handler of w must call stop before it returns.
+func CancelWhenClosed(parent context.Context, done <-chan struct{}, w http.ResponseWriter) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(parent)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		select {
+		case <-done:
+			cancel()
+			_ = http.NewResponseController(w).SetReadDeadline(time.Now()) // fails only if no read can be in progress
+		case <-ctx.Done():
+		}
+	})
+	return ctx, func() {
+		cancel()
+		watcher.Wait()
+	}
+}

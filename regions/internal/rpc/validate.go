@@ -1,0 +1,91 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"buf.build/gen/go/bufbuild/protovalidate/protocolbuffers/go/buf/validate"
+	"buf.build/go/protovalidate"
+	"google.golang.org/protobuf/proto"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/internal/guard"
+	"likewise/storage"
+)
+
+const (
+	// MaxBatch is the most video ids that a request may hold. The .proto files state the same limit.
+	MaxBatch = 100
+
+	maxIdempotencyKey = 128
+)
+
+// Validate is the Interceptor that checks a request against the rules in the .proto files.
+// It reports only the first violation, so that the error stays small.
+func Validate(ctx context.Context, call *Call, next Handler) error {
+	if knownValid(call.Request) {
+		return next(ctx, call)
+	}
+	var options []protovalidate.ValidationOption
+	if guard.SmallErrors {
+		options = append(options, protovalidate.WithFailFast())
+	}
+	err := protovalidate.Validate(call.Request, options...)
+	if invalid, ok := errors.AsType[*protovalidate.ValidationError](err); ok {
+		violations := invalid.ToProto()
+		return NewError(ProblemInvalid, DescribeViolations(violations, protovalidate.FieldPathString), violations)
+	}
+	if err != nil {
+		return err
+	}
+	return next(ctx, call)
+}
+
+// knownValid accepts the most frequent requests in plain Go, because protovalidate takes longer
+// than a read from the cache. protovalidate decides all other requests, and writes every error.
+func knownValid(request proto.Message) bool {
+	switch req := request.(type) {
+	case *likewisev1.GetCountsRequest:
+		return storage.VideoID(req.GetVideoId()).Valid() && req.GetMaxStaleness() == nil && req.GetConsistencyToken() == ""
+	case *likewisev1.BatchGetCountsRequest:
+		return validBatch(req.GetVideoIds()) && req.GetMaxStaleness() == nil && req.GetConsistencyToken() == ""
+	case *likewisev1.BatchGetReactionsRequest:
+		return validBatch(req.GetVideoIds())
+	case *likewisev1.SetReactionRequest:
+		_, err := ReactionFromProto(req.GetReaction())
+		return err == nil && storage.VideoID(req.GetVideoId()).Valid() && ValidIdempotencyKey(req.GetIdempotencyKey()) && req.GetExpectedVersion() >= 0
+	default:
+		return false
+	}
+}
+
+func validBatch(ids []string) bool {
+	for _, id := range ids {
+		if !storage.VideoID(id).Valid() {
+			return false
+		}
+	}
+	return len(ids) >= 1 && len(ids) <= MaxBatch
+}
+
+// ValidIdempotencyKey reports whether key has at most 128 printable ASCII characters, and no space.
+// The empty key is valid: it means that a write has no key.
+func ValidIdempotencyKey(key string) bool {
+	for i := range len(key) {
+		if key[i] < '!' || key[i] > '~' {
+			return false
+		}
+	}
+	return len(key) <= maxIdempotencyKey
+}
+
+// DescribeViolations returns an error message that names each invalid field and its rule.
+// fieldName formats the path of a field.
+func DescribeViolations(violations *validate.Violations, fieldName func(*validate.FieldPath) string) string {
+	parts := make([]string, len(violations.GetViolations()))
+	for i, violation := range violations.GetViolations() {
+		parts[i] = fieldName(violation.GetField()) + " " + violation.GetMessage()
+	}
+	return strings.Join(parts, "; ")
+}

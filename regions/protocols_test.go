@@ -1,0 +1,180 @@
+package regions
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+
+	"connectrpc.com/connect"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
+	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
+	grpcstatus "google.golang.org/grpc/status"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/internal/testkit"
+	"likewise/storage"
+)
+
+// R12
+func TestProtocolsShareOnePortAndOneState(t *testing.T) {
+	t.Parallel()
+	inFakeTime(t, func(t *testing.T) {
+		n, bearer := startNode(t, "n1"), "Bearer "+mint(t, "alice")
+
+		code, body := curl(t, n.url(setProcedure), `{"videoId":"cat","reaction":"LIKE"}`, map[string]string{"Authorization": bearer})
+		require.Equal(t, http.StatusOK, code)
+		require.Subset(t, body, map[string]any{"reaction": "LIKE", "version": "1", "changed": true})
+		require.Subset(t, body["counts"], map[string]any{"likes": "1", "dislikes": "0"}, "JSON includes zero values")
+
+		resp := &likewisev1.SetReactionResponse{}
+		ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", bearer)
+		require.NoError(t, dialGRPC(t, n.FrontAddr()).Invoke(ctx, setProcedure, like("cat"), resp))
+		require.False(t, resp.GetChanged())
+		require.EqualValues(t, 1, resp.GetVersion())
+
+		for name, option := range map[string]connect.ClientOption{
+			"Connect": connect.WithHTTPGet(), "Connect JSON": connect.WithProtoJSON(), "gRPC-Web": connect.WithGRPCWeb(),
+		} {
+			got, err := n.as(t, "alice", option).GetReaction(t.Context(), &likewisev1.GetReactionRequest{VideoId: "cat"})
+			require.NoError(t, err, name)
+			require.Equal(t, likewisev1.Reaction_LIKE, got.GetReaction(), name)
+			require.EqualValues(t, 1, got.GetVersion(), name)
+		}
+	})
+}
+
+func TestGRPCClientGetsErrorsAsStatus(t *testing.T) {
+	t.Parallel()
+	inFakeTime(t, func(t *testing.T) {
+		n := startNode(t, "n1")
+		conn, ctx := dialGRPC(t, n.FrontAddr()), metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+mint(t, "alice"))
+		unknownField := like("cat")
+		unknownField.ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, 9, protowire.VarintType), 1))
+		for _, tt := range []struct {
+			procedure string
+			request   *likewisev1.SetReactionRequest
+			code      codes.Code
+			message   string
+		}{
+			{setProcedure, like(strings.Repeat("a", 10<<20)), codes.InvalidArgument, "the request is larger than 16384 bytes"},
+			{setProcedure, unknownField, codes.InvalidArgument, "field number 9"},
+			{"/likewise.v1.ReactionService/ToggleReaction", like("cat"), codes.Unimplemented, "this path does not exist"},
+		} {
+			got := grpcstatus.Convert(conn.Invoke(ctx, tt.procedure, tt.request, &likewisev1.SetReactionResponse{}))
+			require.Equal(t, tt.code, got.Code(), got.Message())
+			require.Contains(t, got.Message(), tt.message)
+		}
+		require.Zero(t, n.store.Sets.Load())
+	})
+}
+
+func TestHealthReflectionAndMetrics(t *testing.T) {
+	t.Parallel()
+	inFakeTime(t, func(t *testing.T) {
+		n := startNode(t, "n1")
+		require.Equal(t, http.StatusOK, status(t, n.url("/healthz")))
+		health := healthv1.NewHealthClient(dialGRPC(t, n.FrontAddr()))
+		for _, service := range []string{"", likewisev1connect.ReactionServiceName} {
+			got, err := health.Check(t.Context(), &healthv1.HealthCheckRequest{Service: service})
+			require.NoError(t, err)
+			require.Equal(t, healthv1.HealthCheckResponse_SERVING, got.GetStatus())
+		}
+
+		stream := reflect(t, n.opsAddr())
+		names, err := stream.ListServices()
+		require.NoError(t, err)
+		require.EqualValues(t, likewisev1connect.ReactionServiceName, names[0])
+		require.Contains(t, fmt.Sprint(names), likewisev1connect.AdminServiceName)
+		_, err = stream.Close()
+		require.NoError(t, err)
+
+		_, err = n.as(t, "alice").SetReaction(t.Context(), like("cat"))
+		require.NoError(t, err)
+		metrics := page(t, n.url("/metrics"))
+		require.Contains(t, metrics, `likewise_regions_calls_total{code="ok",procedure="`+setProcedure+`"} 1`)
+		require.Contains(t, metrics, "likewise_regions_map_epoch 1")
+		require.NotContains(t, metrics, "alice")
+	})
+}
+
+func TestTLSServesHTTP1AndHTTP2(t *testing.T) {
+	t.Parallel()
+	inFakeTime(t, func(t *testing.T) {
+		ca, roots := testkit.NewCA(t), x509.NewCertPool()
+		require.True(t, roots.AppendCertsFromPEM(ca.PEM))
+		cert, key := ca.Issue(t, "api.example")
+		n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.HTTP.TLSCert, cfg.HTTP.TLSKey = cert, key })
+		for _, major := range []int{1, 2} {
+			transport := newTransport(t)
+			transport.TLSClientConfig, transport.ForceAttemptHTTP2 = &tls.Config{RootCAs: roots, ServerName: "api.example"}, major == 2
+			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+n.FrontAddr()+"/v1/videos/cat/reaction-counts", nil)
+			require.NoError(t, err)
+			resp, err := transport.RoundTrip(req)
+			require.NoError(t, err)
+			require.NoError(t, resp.Body.Close())
+			require.Equal(t, http.StatusOK, resp.StatusCode)
+			require.Equal(t, major, resp.ProtoMajor)
+		}
+	})
+}
+
+func TestHTTPConfigRequiresMatchingCertificateAndKey(t *testing.T) {
+	t.Parallel()
+	cert, key := testkit.NewCA(t).Issue(t, "api.example")
+	require.NoError(t, HTTPConfig{TLSCert: cert, TLSKey: key}.validate())
+	require.ErrorContains(t, HTTPConfig{TLSCert: cert}.validate(), "HTTP.TLSCert")
+	require.ErrorContains(t, HTTPConfig{TLSCert: []byte("x"), TLSKey: key}.validate(), "HTTP.TLSCert")
+}
+
+func TestHTTPConfigRequiresExactOrigins(t *testing.T) {
+	t.Parallel()
+	for _, origin := range []string{"https://app.example", "http://localhost:5173", "http://[::1]:5173", "http://127.0.0.1:1"} {
+		require.NoError(t, HTTPConfig{CORSOrigins: []string{origin}}.validate())
+	}
+	for _, origin := range []string{
+		"*", "https://*.example", "app.example", "https://app.example/", "https://app.example/x", "https://", "https://a b",
+		"ftp://app.example", "https://u@app.example", "https://App.example", "https://app.example:", "https://app.example:443",
+		"http://app.example:80", "https://app.example?x", "null", "",
+	} {
+		require.ErrorContains(t, HTTPConfig{CORSOrigins: []string{origin}}.validate(), "HTTP.CORSOrigins", origin)
+	}
+}
+
+// net/http cancels a request when the client half-closes the connection, but the client can
+// still read the response. Half-closing needs a real socket.
+func TestHalfClosedClientGetsOutcomeOfWrite(t *testing.T) {
+	t.Parallel()
+	for detail, storeErr := range map[string]error{"OutcomeUnknown": storage.ErrOutcomeUnknown, "NothingChanged": context.Canceled} {
+		t.Run(detail, func(t *testing.T) {
+			t.Parallel()
+			n, started := startNode(t, "n1"), make(chan struct{})
+			n.store.BeforeSet = func(ctx context.Context, _ storage.Set) error {
+				close(started)
+				<-ctx.Done()
+				return storeErr
+			}
+			conn, ok := dial(t, n.FrontAddr()).(*net.TCPConn)
+			require.True(t, ok)
+			const body = `{"videoId":"cat","reaction":"LIKE"}`
+			_, err := fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s",
+				setProcedure, mint(t, "alice"), len(body), body)
+			require.NoError(t, err)
+			<-started
+			require.NoError(t, conn.CloseWrite())
+			response, err := io.ReadAll(conn)
+			require.NoError(t, err)
+			require.Contains(t, string(response), `"code":"canceled"`)
+			require.Contains(t, string(response), detail)
+		})
+	}
+}

@@ -1,0 +1,38 @@
+package regions
+
+import (
+	"fmt"
+	"net/http"
+	"net/netip"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// R61
+func TestVisitorsGetWorkingTokensUpToTheLimitOfTheirNetwork(t *testing.T) {
+	t.Parallel()
+	inFakeTime(t, func(t *testing.T) {
+		from := func(addr string) restCall {
+			return restCall{Method: http.MethodPost, Path: "/v1/visitors", Header: map[string]string{"X-Forwarded-For": addr, "Authorization": ""}}
+		}
+		requireProblem(t, startNode(t, "off").rest(t, from("")), http.StatusNotFound, "not-found")
+
+		n := startNode(t, "n1", func(cfg *Config, _ *Deps) {
+			cfg.Visitors, cfg.Auth.Issuer, cfg.Auth.UserClaim = true, "site", "oid"
+			cfg.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/1")} // includes the test's client, but not the visitors
+		})
+		for i := range 20 {
+			token, _ := n.rest(t, from(fmt.Sprint("192.0.2.", i))).Body["token"].(string)
+			reply, err := clientOf(t, n.FrontAddr(), token).SetReaction(t.Context(), like("cat"))
+			require.NoError(t, err)
+			require.True(t, reply.GetChanged(), "each visitor is a new user")
+		}
+		require.Equal(t, "60", n.rest(t, from("192.0.2.99")).Header.Get("Retry-After"))
+
+		otherNetwork := from("198.51.100.1")
+		require.Equal(t, http.StatusOK, n.rest(t, otherNetwork).Status)
+		otherNetwork.Header["Origin"] = "https://other.example"
+		requireProblem(t, n.rest(t, otherNetwork), http.StatusForbidden, "permission-denied")
+	})
+}
