@@ -20,7 +20,7 @@ import (
 type demoCmd struct {
 	Regions []string      `placeholder:"R" group:"stage" help:"Names of the regions. Default eu,us,ap."`
 	Nodes   int           `default:"2" placeholder:"N" group:"stage" help:"Nodes in each region. Default ${default}."`
-	Port    int           `default:"8080" placeholder:"N" group:"stage" help:"Port of the first node's front door on 127.0.0.1; those of the others follow. Each node's --ops-listen is 100 higher. The Lab's port is one lower. Where one is taken, another is drawn. 0: all are drawn. Default ${default}."`
+	Port    int           `default:"8080" placeholder:"N" group:"stage" help:"Port of the first node's API on 127.0.0.1; the other nodes use the next ports. Each node's --ops-listen is 100 higher. The Lab's port is one lower. A taken port is replaced by a free one. 0 selects free loopback addresses. Default ${default}."`
 	RTT     time.Duration `name:"rtt" default:"40ms" group:"stage" help:"Round trip of a call between two regions; 0: none. The ways to the database and of gossip are not delayed. Default ${default}."`
 
 	DB              string `name:"db" default:"postgres" enum:"postgres,cockroach" group:"database" help:"postgres or cockroach. Default ${default}."`

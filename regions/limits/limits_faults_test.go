@@ -12,7 +12,7 @@ import (
 	"likewise/storage/storagetest/jobtest"
 )
 
-// R59: "make soak-jobs" has 10 million clients.
+// R59: "make bench JOBS=1" has 10 million clients.
 func TestManyClientsStayWithinMemoryBoundAndFreeNoAbuser(t *testing.T) {
 	l := New(defaults, nil)
 	abuserPassed := 0
