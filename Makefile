@@ -19,14 +19,17 @@ ifeq ($(DB),postgres)
   # Many packages wait for the database more than they compute.
   TEST := go test -count=1 -p 4
 else ifeq ($(DB),cockroach)
-  PACKAGES ?= ./storage/sqlstore ./e2e
-  TEST := go run ./deploy/local/cockroach/with go test -count=1 -p 1 -timeout 90m
+  PACKAGES ?= ./storage/sqlstore ./e2e ./e2e/faults
+  TEST := go run ./deploy/local/cockroach/with go test -count=1 -tags faults -p 1 -timeout 90m
 else
   $(error DB must be postgres or cockroach, not "$(DB)")
 endif
 
 # $(call tagged,TAG) lists the packages that have tests with a build tag.
 tagged = $(sort $(dir $(shell grep -rlE --include='*_test.go' '^//go:build (.* )?$(1)\b' ./cmd ./regions ./routing ./storage ./deploy ./e2e)))
+
+# This filter fails if a -run pattern selects no test.
+REQUIRE_TESTS := awk '{ print; fflush() } /no tests to run/ { none = 1 } END { exit none }'
 
 # The test packages share one binary, instead of building it once each.
 test test-environments test-faults test-negative soak: export LIKEWISE_BINARY := $(CURDIR)/bin/likewise
@@ -40,7 +43,7 @@ build: ## Build ./bin/likewise; the first build takes a minute or two
 	go build -o bin/likewise ./cmd/likewise
 
 demo: build ## Run three regions until Ctrl-C (ARGS="--headless" DB=cockroach)
-	@$(INSTALL_DATABASE)
+	@$(if $(filter --postgres-%,$(ARGS)),,$(INSTALL_DATABASE))
 	@exec bin/likewise demo --db $(DB) $(ARGS)
 
 test: build ## Run tier 1, which needs only Go and a database (RACE=1 PACKAGES=./routing DB=cockroach)
@@ -50,23 +53,23 @@ test: build ## Run tier 1, which needs only Go and a database (RACE=1 PACKAGES=.
 test-environments: build ## Run tier 2, with other programs and PostgreSQL versions; installs missing programs
 	@$(INSTALL_DATABASE)
 	LIKEWISE_BUF=$$(go tool -modfile=proto/tools/go.mod -n buf) \
-		e2e/environments/with-programs go test -count=1 -p 3 -tags environments $(filter-out ./storage/%,$(call tagged,environments))
+		e2e/environments/with-programs go test -count=1 -p 3 -timeout 30m -tags environments \
+		./e2e/environments/... $(filter-out ./storage/% ./e2e/environments/%,$(call tagged,environments))
 	go test -count=1 -tags environments -coverpkg=./storage/sqldb,./storage/counts -coverprofile=bin/dialect.cover ./storage/sqldb ./storage/sqlstore
 	awk -f e2e/harness/fakecockroach/coverage.awk bin/dialect.cover
 	e2e/environments/with-programs bash -ec 'for programs in $$LIKEWISE_POSTGRES_12_BIN $$LIKEWISE_POSTGRES_18_BIN; do \
 		LIKEWISE_POSTGRES_BIN=$$programs go test -count=1 ./storage/sqlstore ./storage/erasure; done'
-	go test -run '^$$' -bench . -benchtime 1x ./storage/sqlstore ./regions ./cmd/likewise/internal/load
+	go test -run '^$$' -bench . -benchtime 1x ./storage/sqlstore ./regions ./cmd/likewise/internal/load ./e2e/check
 	go -C proto/tools test ./...
 
 test-faults: build ## Run tier 3, with faults; needs Linux and network namespaces (SHORT=1 SCENARIO= SEED= COUNTING=async)
 	@$(INSTALL_DATABASE)
 	$(if $(SCENARIO),,go test -count=1 -tags faults $(if $(SHORT),-short -p 3,-p 1) $(filter-out %/scenarios/,$(call tagged,faults)))
-	go test -count=1 -tags faults $(if $(SHORT),-short) -v -timeout 1h -run 'TestScenarios/$(SCENARIO)' ./e2e/faults/scenarios
+	go test -count=1 -tags faults $(if $(SHORT),-short) -v -timeout 1h -run 'TestScenarios/$(SCENARIO)' ./e2e/faults/scenarios | $(REQUIRE_TESTS)
 
 test-negative: build ## Switch off each guard, and check that a test notices
 	@$(INSTALL_DATABASE)
-	go test -count=1 -tags unguarded,faults -run Negative $(call tagged,unguarded) \
-		| awk '{ print } /no tests to run/ { missing = 1 } END { exit missing }'
+	go test -count=1 -tags unguarded,faults -run Negative $(call tagged,unguarded) | $(REQUIRE_TESTS)
 
 soak: build ## Run random fault scenarios (DURATION=10m SEED= COUNTING=async)
 	@$(INSTALL_DATABASE)
@@ -76,7 +79,7 @@ bench: ## Measure a call's cost in each protocol, or the background jobs at full
 	@$(INSTALL_DATABASE)
 ifdef JOBS
 	LIKEWISE_FULL_SIZE=1 go test -count=1 -tags faults -p 1 -v -timeout 90m -bench . -benchtime 1x \
-		./storage/{projection,reconcile,retention,erasure,transfer} ./regions/limits
+		./storage/{projection,reconcile,retention,erasure,transfer} ./regions/limits ./e2e
 else
 	go test -run '^$$' -bench Protocols ./e2e
 endif

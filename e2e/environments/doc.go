@@ -1,9 +1,9 @@
 // Package environments tests likewise together with other programs.
 //
 // The tests run real nodes behind PgBouncer, nginx and HAProxy, on PostgreSQL 12, 15 and 18, and across
-// database restores. They also run the demo, and drive the like button and the Lab in Chromium.
+// database restores. They also run the demo, and drive the like button in Chromium.
 //
 // The tests have the build tag "environments". The script with-programs installs the programs:
 //
-//	e2e/environments/with-programs go test -tags environments ./e2e/environments
+//	e2e/environments/with-programs go test -tags environments ./e2e/environments/...
 package environments

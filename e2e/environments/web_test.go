@@ -59,11 +59,6 @@ func startExampleSite(t *testing.T, addr, nodeAddr string) {
 	})
 }
 
-// R60: example/lab.mjs has the scenarios. If LIKEWISE_PICTURES names a folder, the test saves screenshots there.
-func TestLabInChromium(t *testing.T) {
-	t.Log(run(t, "node", "--test-reporter=spec", "lab.mjs", lookPath(t, "chromium"), testcluster.Binary(t)))
-}
-
 // R61
 func TestWebClientKeepsLastClickAndCountsUserOnce(t *testing.T) {
 	t.Parallel()

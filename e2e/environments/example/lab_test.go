@@ -1,0 +1,25 @@
+//go:build environments
+
+// Package example tests the Lab in Chromium. The test mostly waits for some minutes,
+// so it has its own package, which go test runs beside the other packages.
+package example
+
+import (
+	"os/exec"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/e2e/harness/testcluster"
+)
+
+func TestMain(m *testing.M) { testcluster.Main(m) }
+
+// R60: lab.mjs has the test cases. If LIKEWISE_PICTURES names a folder, the test saves screenshots there.
+func TestLabInChromium(t *testing.T) {
+	chromium, err := exec.LookPath("chromium")
+	require.NoError(t, err, "install chromium, or run make test-environments")
+	output, err := exec.CommandContext(t.Context(), "node", "--test-reporter=spec", "lab.mjs", chromium, testcluster.Binary(t)).CombinedOutput()
+	t.Logf("%s", output)
+	require.NoError(t, err)
+}
