@@ -25,7 +25,7 @@ const (
 	defaultLimit = 10 * time.Second
 	// refusalTimeout is the deadline of a write that a node must refuse.
 	refusalTimeout = 3 * time.Second
-	// readTimeout is the deadline of a count read.
+	// readTimeout is the deadline of a read of counts or metrics.
 	readTimeout = 2 * time.Second
 )
 
@@ -166,21 +166,23 @@ func (p *probe) awaitReplicaReads(limit time.Duration, nodes []*cluster.Node) {
 	})
 }
 
-// awaitEachNode checks that each node matches at least once within the limit.
-// It calls matches in the caller's goroutine, so matches may read a metric.
-func awaitEachNode(s *runner.ScenarioContext, limit time.Duration, nodes []*cluster.Node, event string, matches func(*cluster.Node) bool) {
-	pending := slices.Clone(nodes)
-	s.Within(limit, event, func(context.Context) error {
-		if pending = slices.DeleteFunc(pending, matches); len(pending) > 0 {
-			return fmt.Errorf("still waiting for %v", runner.Names(pending))
-		}
-		return nil
+// awaitMetric checks that each node reports a matching value at least once within the limit. It retries a failed request.
+func awaitMetric(s *runner.ScenarioContext, limit time.Duration, nodes []*cluster.Node, description string, matches func(float64) bool, name string, labels ...string) {
+	runner.ForEach(nodes, func(n *cluster.Node) {
+		s.Within(limit, n.Name()+" reports "+description, func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, readTimeout)
+			defer cancel()
+			value, err := s.ReadMetric(ctx, n, name, labels...)
+			if err == nil && !matches(value) {
+				return fmt.Errorf("%s is %v", name, value)
+			}
+			return err
+		})
 	})
 }
 
 // awaitFullMembership checks that every node lists all nodes as ready within the limit.
 func awaitFullMembership(s *runner.ScenarioContext, limit time.Duration) {
-	awaitEachNode(s, limit, s.Nodes(), "every node lists all nodes as ready", func(n *cluster.Node) bool {
-		return int(s.Metric(s.T, n, "likewise_routing_nodes", "state=ready")) == len(s.Nodes())
-	})
+	allReady := func(ready float64) bool { return int(ready) == len(s.Nodes()) }
+	awaitMetric(s, limit, s.Nodes(), "all nodes as ready", allReady, "likewise_routing_nodes", "state=ready")
 }

@@ -84,7 +84,7 @@ func runStaleTopology(s *runner.ScenarioContext) {
 		}
 		return home
 	}))
-	epoch := epochOf(s, s.NodesExcept(stale)[0])
+	epoch := int64(s.Metric(s.T, s.NodesExcept(stale)[0], epochMetric))
 	pause.Heal()
 
 	p := newProbe(s)
@@ -147,14 +147,11 @@ type noProgress struct{}
 func (noProgress) Waiting(string)    {}
 func (noProgress) Begin(schema.Step) {}
 
-func epochOf(s *runner.ScenarioContext, n *cluster.Node) int64 {
-	return int64(s.Metric(s.T, n, "likewise_routing_topology_epoch"))
-}
+const epochMetric = "likewise_routing_topology_epoch"
 
 func awaitEpoch(s *runner.ScenarioContext, nodes []*cluster.Node, epoch int64) {
-	awaitEachNode(s, epochLimit, nodes, fmt.Sprint("the nodes adopt epoch ", epoch), func(n *cluster.Node) bool {
-		return epochOf(s, n) >= epoch
-	})
+	adopted := func(reported float64) bool { return int64(reported) >= epoch }
+	awaitMetric(s, epochLimit, nodes, fmt.Sprint("epoch ", epoch), adopted, epochMetric)
 }
 
 func runDuplicateNode(s *runner.ScenarioContext) {

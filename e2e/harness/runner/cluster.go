@@ -2,6 +2,7 @@ package runner
 
 import (
 	"context"
+	"crypto/rand"
 	"net"
 	"net/http"
 	"os"
@@ -82,7 +83,7 @@ type Cluster struct {
 type lifetime struct {
 	testing.TB
 	cleanups []func()
-	failed   bool // a scenario failed on the cluster
+	failed   bool // a scenario or the final drain failed on the cluster
 }
 
 func (l *lifetime) Cleanup(f func()) { l.cleanups = append(l.cleanups, f) }
@@ -117,6 +118,26 @@ func (c *Cluster) start(options Options) {
 	}
 	c.Cluster = testcluster.StartWithProductDefaults(t, nodes)
 	require.NoError(t, stored.KeepDeletedChanges(t.Context(), nodes.DatabaseURL))
+	t.Cleanup(c.drainNodes)
+}
+
+// drainNodes sends SIGTERM to all nodes, and checks that each node exits with status 0.
+// After a failed scenario it does nothing, and a later cleanup kills the nodes.
+func (c *Cluster) drainNodes() {
+	t := c.lifetime
+	if t.failed {
+		return
+	}
+	c.HTTP.CloseIdleConnections() // a draining node waits for its clients to disconnect
+	for _, client := range c.clients {
+		client.CloseIdleConnections()
+	}
+	ForEach(c.Nodes(), func(n *cluster.Node) { assert.NoError(t, n.Terminate(context.WithoutCancel(t.Context()))) })
+	for _, n := range c.Nodes() {
+		if !assert.NoError(t, n.Err(), "the exit of %s", n.Name()) {
+			t.failed = true // keeps the logs
+		}
+	}
 }
 
 func (c *Cluster) makeDir(t testing.TB) {
@@ -190,19 +211,21 @@ func (c *Cluster) workloadRegions() (regions []workload.Region) {
 	return regions
 }
 
-// awaitServing waits until the cluster is healthy, every node accepts a write, and every standby serves fresh counts.
+// awaitServing waits until the cluster is healthy, every node commits a new like, and every standby has replayed these likes.
 func (c *Cluster) awaitServing(t testing.TB) {
 	const video = "healthcheck"
 	c.AwaitHealthy(t)
 	recorder := c.NewRecorder(t)
 	for _, n := range c.Nodes() {
-		like := testcluster.Set(workload.Key{Video: video, User: storage.UserID(n.Name())}, storage.Like)
+		like := testcluster.Set(workload.Key{Video: video, User: storage.UserID(rand.Text())}, storage.Like)
 		wait.Until(t, n.Name()+" accepts a write", func() bool { return recorder.Do(t.Context(), n, like).Outcome == workload.OK })
 	}
+	written := time.Now() // the primary runs on this machine, so it has the same clock
 	for _, n := range c.NodesOutside(PrimaryRegion) {
 		wait.Until(t, n.Name()+" shows fresh counts from its standby", func() bool {
 			reply, err := c.Client(n).GetCounts(t.Context(), &likewisev1.GetCountsRequest{VideoId: video})
-			return err == nil && reply.GetCounts().GetSource() == likewisev1.CountSource_FOLLOWER && IsFresh(reply.GetCounts())
+			counts := reply.GetCounts()
+			return err == nil && counts.GetSource() == likewisev1.CountSource_FOLLOWER && IsFresh(counts) && counts.GetAsOf().AsTime().After(written)
 		})
 	}
 }

@@ -2,7 +2,6 @@ package runner
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -39,7 +38,7 @@ type ActiveFault struct {
 	s                      *ScenarioContext
 	fault                  Fault
 	injectStart, injectEnd time.Duration
-	healed                 bool
+	injected, healed       bool
 	healedAt               time.Duration
 }
 
@@ -50,12 +49,12 @@ func (s *ScenarioContext) Inject(fault Fault) *ActiveFault {
 	ctx, cancel := context.WithTimeout(s.T.Context(), faultTimeout)
 	defer cancel()
 	f := &ActiveFault{s: s, fault: fault, injectStart: s.history.Now()}
+	s.faults = append(s.faults, f) // a failed injection may have broken something, so it is healed too
 	s.T.Logf("%5.1fs inject: %s", f.injectStart.Seconds(), fault.Name)
 	if fault.Inject != nil {
 		require.NoError(s.T, fault.Inject(ctx), "injecting %q", fault.Name)
 	}
-	f.injectEnd = s.history.Now()
-	s.faults = append(s.faults, f)
+	f.injected, f.injectEnd = true, s.history.Now()
 	return f
 }
 
@@ -78,22 +77,27 @@ func (f *ActiveFault) Heal() {
 	f.healed = true
 	ctx, cancel := context.WithTimeout(t.Context(), faultTimeout)
 	defer cancel()
+	defer f.remove(ctx) // runs even if Proof stops the test
+	if !f.injected {
+		return
+	}
 	evidence, err := f.fault.Proof(ctx)
 	if err != nil {
 		t.Errorf("the fault %q did not take effect: %v", f.fault.Name, err)
 	}
 	t.Logf("%5.1fs heal:   %s (%s)", f.s.history.Now().Seconds(), f.fault.Name, evidence)
+}
+
+func (f *ActiveFault) remove(ctx context.Context) {
 	if f.fault.Heal != nil {
-		require.NoError(t, f.fault.Heal(ctx), "healing %q", f.fault.Name)
+		require.NoError(f.s.T, f.fault.Heal(ctx), "healing %q", f.fault.Name)
 	}
 	f.healedAt = f.s.history.Now()
 }
 
-// healAll heals the active faults in reverse order, and returns the time at which the last fault was healed.
-func (s *ScenarioContext) healAll() (healedAt time.Duration) {
-	for _, f := range slices.Backward(s.faults) {
-		f.Heal()
-		healedAt = max(healedAt, f.healedAt)
+// healAll heals the active faults in reverse order.
+func (s *ScenarioContext) healAll() {
+	for _, f := range s.faults {
+		defer f.Heal() // runs even if healing another fault stops the test
 	}
-	return healedAt
 }

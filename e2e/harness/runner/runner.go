@@ -109,9 +109,18 @@ func (r *Runner) Run(t testing.TB, scenario Scenario) {
 	stopWorkload := s.startWorkload(scenario)
 	require.True(t, s.awaitSteadyState(0, 30*time.Second), "the workload fails before any fault is injected")
 
-	start := s.history.Now()
+	// The deferred calls also run after a fatal error in the scenario, or in a fault's Inject or Heal.
+	defer r.check(s, scenario, s.history.Now(), stopWorkload)
+	defer s.healAll()
 	scenario.Run(s)
-	healedAt := s.healAll()
+}
+
+// check waits until the workload has recovered from the healed faults, and stops it. It then checks the limits and runs all checkers.
+func (r *Runner) check(s *ScenarioContext, scenario Scenario, start time.Duration, stopWorkload func()) {
+	var healedAt time.Duration
+	for _, f := range s.faults {
+		healedAt = max(healedAt, f.healedAt)
+	}
 	s.awaitSteadyState(healedAt, scenario.Limits.withDefaults().RecoveryTime+2*steadyPeriod)
 	end := s.history.Now()
 	stopWorkload()
@@ -119,7 +128,7 @@ func (r *Runner) Run(t testing.TB, scenario Scenario) {
 	measured := measure(s.history.Ops(), s.history.CountReads(), s.faults, timeline{start, healedAt, end})
 	s.checkLimits(measured, scenario.Limits)
 	checked := s.verify()
-	t.Logf("result: %s; %s", measured, totalsOf(checked))
+	s.T.Logf("result: %s; %s", measured, totalsOf(checked))
 	s.checkViolations(checked.Violations, scenario.ExpectLostWrites)
 	if scenario.ExpectLostWrites {
 		checked.Violations, checked.Drift = nil, 0 // the summary counts only unexpected violations

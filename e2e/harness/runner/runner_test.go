@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
+	"sync"
 	"testing"
 	"time"
 
@@ -26,10 +28,14 @@ func (r *errorRecorder) Errorf(format string, args ...any) {
 	r.errors += fmt.Sprintf(format+"\n", args...)
 }
 
+func (r *errorRecorder) FailNow() { runtime.Goexit() }
+
 // errorsOf returns the errors that run reports, in a context without a cluster.
 func errorsOf(t *testing.T, options Options, run func(*ScenarioContext)) string {
 	recorder := &errorRecorder{TB: t}
-	run(&ScenarioContext{T: recorder, options: options, history: workload.NewHistory()})
+	var running sync.WaitGroup // FailNow ends only this goroutine
+	running.Go(func() { run(&ScenarioContext{T: recorder, options: options, history: workload.NewHistory()}) })
+	running.Wait()
 	return recorder.errors
 }
 
@@ -38,6 +44,27 @@ func TestFaultWithoutEffectFailsScenario(t *testing.T) {
 		s.Inject(Fault{Name: "cut", Proof: func(context.Context) (string, error) { return "", errors.New("no packet was affected") }})
 		s.healAll()
 	}), `the fault "cut" did not take effect`)
+}
+
+func TestFaultsAreHealedAfterFatalErrors(t *testing.T) {
+	var healed []string
+	fault := func(name string, err error) Fault {
+		return Fault{
+			Name:   name,
+			Inject: func(context.Context) error { return err },
+			Proof:  func(context.Context) (string, error) { return "", nil },
+			Heal: func(context.Context) error {
+				healed = append(healed, name)
+				return err
+			},
+		}
+	}
+	errorsOf(t, Options{}, func(s *ScenarioContext) {
+		defer s.healAll()
+		s.Inject(fault("working", nil))
+		s.Inject(fault("failing", errors.New("no such process")))
+	})
+	require.Equal(t, []string{"failing", "working"}, healed)
 }
 
 func TestWithinFailsScenarioAfterLimit(t *testing.T) {

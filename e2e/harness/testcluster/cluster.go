@@ -190,16 +190,29 @@ func (c *Cluster) AwaitHealthy(t testing.TB) {
 
 // Metric returns the sum of a node's counter or gauge samples that have all the given labels.
 // A label has the form "state=ready". The sum is 0 if no sample matches.
-func (c *Cluster) Metric(t testing.TB, n *cluster.Node, name string, labels ...string) (sum float64) {
+func (c *Cluster) Metric(t testing.TB, n *cluster.Node, name string, labels ...string) float64 {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.OpsAddr()+"/metrics", http.NoBody)
+	sum, err := c.ReadMetric(t.Context(), n, name, labels...)
 	require.NoError(t, err)
+	return sum
+}
+
+// ReadMetric is like [Cluster.Metric], but returns the error of a failed request.
+func (c *Cluster) ReadMetric(ctx context.Context, n *cluster.Node, name string, labels ...string) (sum float64, err error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.OpsAddr()+"/metrics", http.NoBody)
+	if err != nil {
+		return 0, err
+	}
 	resp, err := c.HTTP.Do(req)
-	require.NoError(t, err)
+	if err != nil {
+		return 0, err
+	}
 	defer resp.Body.Close()
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := parser.TextToMetricFamilies(resp.Body)
-	require.NoError(t, err)
+	if err != nil {
+		return 0, err
+	}
 	for _, sample := range families[name].GetMetric() {
 		matched := 0
 		for _, label := range sample.GetLabel() {
@@ -211,7 +224,7 @@ func (c *Cluster) Metric(t testing.TB, n *cluster.Node, name string, labels ...s
 			sum += sample.GetCounter().GetValue() + sample.GetGauge().GetValue()
 		}
 	}
-	return sum
+	return sum, nil
 }
 
 // Log returns a node's whole log.
