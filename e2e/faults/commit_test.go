@@ -17,6 +17,9 @@ import (
 	"likewise/storage"
 )
 
+// commitDelay makes other writes wait for a transaction's locks. It is too short for the database to end the idle transaction.
+const commitDelay = 500 * time.Millisecond
+
 // Clients race on one key through two nodes, while a fault hits one node's first or second transaction.
 // Each write must take effect at most once, and each reply must match the write's effect.
 func TestCommitFaultsUnderTraffic(t *testing.T) {
@@ -27,7 +30,7 @@ func TestCommitFaultsUnderTraffic(t *testing.T) {
 		if fault.When == pgproxy.Immediately {
 			continue // this fault does not aim at a transaction
 		}
-		duration := 500 * time.Millisecond // other writes wait for the locks, but the database keeps the idle transaction
+		duration := commitDelay
 		if fault.Link == pgproxy.BlackHoled {
 			duration = 3 * time.Second // the database ends the idle transaction after 2 s
 		}

@@ -26,11 +26,13 @@ import (
 	"likewise/regions/verify"
 	"likewise/routing"
 	"likewise/storage"
+	"likewise/storage/storagetest"
 )
 
 // Clients of every protocol disconnect at each step of a write. The write takes effect once or not at all.
 // A retry with the same idempotency key then returns the result of the write's only effect.
 func TestClientDisconnect(t *testing.T) {
+	storagetest.NeedsPostgreSQL(t, "the test reads pg_stat_activity")
 	t.Parallel()
 	f := start(t, cluster.Config{Args: []string{longDeadline}})
 

@@ -41,7 +41,6 @@ type fixture struct {
 // start starts a fixture. By default it has a single node.
 func start(t *testing.T, cfg cluster.Config) *fixture {
 	t.Helper()
-	storagetest.NeedsPostgreSQL(t, "these tests read pg_stat_activity")
 	if cfg.Regions == nil {
 		cfg.Regions = []string{"eu"}
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/cluster"
@@ -17,108 +18,155 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// eagerRefresh makes a node load counts on every read, and serve old counts. So clients see every value that the node caches.
-var eagerRefresh = []string{"--counts-refresh=1ms", "--counts-max-age=60s"}
-
-// A test cannot force these races, because they lie inside one SQL statement or inside a node's cache.
-// So each control repeats a round of likes and reads until a count lacks a like.
-// With the guard, at least as many operations must then pass.
-func TestNegativeCountGuards(t *testing.T) {
+// A standby replays two likes after a count query has taken its snapshot. Without the guard "heartbeat",
+// the query's as-of is the commit time of the second like. The count then lacks the first like.
+func TestNegativeHeartbeatGuard(t *testing.T) {
 	t.Parallel()
-	for _, tt := range []struct {
-		name, guard string
-		start       func(*testing.T, cluster.Config) (round func() *countLoad)
-	}{
-		{"standby replays during a read", "heartbeat", readDuringReplay},
-		{"standby catches up during a read", "heartbeat", readDuringCatchUp},
-		{"pushed counts arrive late", "rev", readDuringLatePushes},
+	for name, schedule := range map[string]func(*standbyReader, *countLoad){
+		"standby replays during a read":    (*standbyReader).readDuringReplay,
+		"standby catches up during a read": (*standbyReader).readDuringCatchUp,
 	} {
-		t.Run(tt.guard+"/"+tt.name, func(t *testing.T) {
+		t.Run(name+"/off", func(t *testing.T) {
 			t.Parallel()
-			var off, on result
-			t.Run("off", func(t *testing.T) {
-				round := tt.start(t, withoutGuards(t, tt.guard))
-				wait.Until(t, "a checker detects the missing guard", func() bool { return off.add(round()) })
-				requireViolation(t, off, check.MissingWrite)
-			})
-			t.Run("on", func(t *testing.T) {
-				for round := tt.start(t, withoutGuards(t)); on.ops <= off.ops; {
-					on.add(round())
-					require.Empty(t, check.Report(on.violations))
-				}
-			})
+			requireViolation(t, startStandbyReader(t, withoutGuards(t, "heartbeat")).run(schedule), check.MissingWrite)
 		})
+		t.Run(name+"/on", func(t *testing.T) {
+			t.Parallel()
+			require.Empty(t, check.Report(startStandbyReader(t, withoutGuards(t)).run(schedule).violations))
+		})
+	}
+}
+
+// standbyReader has a fixture for writes, and a rival that reads counts from a standby. The rival gets no pushed counts.
+type standbyReader struct {
+	*fixture
+	t         *testing.T
+	rival     *cluster.Node
+	standby   *postgres.Standby
+	standbyDB *pgx.Conn
+}
+
+// lockableVideos makes each query of the table videos wait for advisory lock 1, after the query has taken its snapshot.
+// A table lock would stop the query before its snapshot.
+const lockableVideos = `ALTER TABLE videos RENAME TO stored_videos;
+	CREATE VIEW videos AS SELECT * FROM stored_videos WHERE (SELECT pg_advisory_xact_lock_shared(1)) IS NOT NULL`
+
+func startStandbyReader(t *testing.T, cfg cluster.Config) *standbyReader {
+	t.Helper()
+	cfg.Args = []string{"--counts-max-age=60s", "--counts-refresh=200ms"}
+	s := &standbyReader{t: t, fixture: start(t, cfg), standby: storagetest.Standby(t)}
+	url := storagetest.StandbyURL(t, s.standby, s.Config.DatabaseURL)
+	s.rival = s.startRival(t, "--replica-url", url).Nodes()[0]
+	_, err := s.db.Exec(t.Context(), lockableVideos)
+	require.NoError(t, err)
+	newCountLoad(t, s.Cluster, 0).awaitStandbyCounts(t, s.rival)
+	s.standbyDB = storagetest.Conn(t, url)
+	return s
+}
+
+// run returns the result of the first count that the standby serves. It repeats the schedule
+// only if the standby's query timed out after 1 s, so that the node read the primary.
+func (s *standbyReader) run(schedule func(*standbyReader, *countLoad)) (found result) {
+	wait.Until(s.t, "the standby serves the count", func() bool {
+		l := newCountLoad(s.t, s.Cluster, 1)
+		l.awaitStandbyCounts(s.t, s.rival)
+		schedule(s, l)
+		found.add(l)
+		return l.standbyCounts.Load() > 0
+	})
+	return found
+}
+
+func (s *standbyReader) readDuringReplay(l *countLoad) {
+	finishRead := s.beginRead(l)
+	s.awaitReplay(s.likeTwice(l))
+	finishRead()
+}
+
+func (s *standbyReader) readDuringCatchUp(l *countLoad) {
+	require.NoError(s.t, s.standby.PauseReplay(s.t.Context()))
+	firstAcked := s.likeTwice(l)
+	finishRead := s.beginRead(l)
+	require.NoError(s.t, s.standby.ResumeReplay(s.t.Context()))
+	s.awaitReplay(firstAcked)
+	finishRead()
+}
+
+func (s *standbyReader) likeTwice(l *countLoad) (firstAcked time.Time) {
+	l.like(s.target)
+	firstAcked = time.Now() // the database runs on this machine, so it has the same clock
+	l.like(s.target)
+	return firstAcked
+}
+
+// beginRead starts a count read, and blocks the standby's query after its snapshot. finish unblocks the query and waits for the count.
+func (s *standbyReader) beginRead(l *countLoad) (finish func()) {
+	s.awaitOnStandby("the test holds the lock", "SELECT pg_try_advisory_lock(1)")
+	read := async(s.t, func() bool {
+		l.read(s.rival, &likewisev1.BatchGetCountsRequest{VideoIds: l.videos})
+		return true
+	})
+	s.awaitOnStandby("the count query waits for the lock", "SELECT count(*) > 0 FROM pg_locks WHERE locktype = 'advisory' AND NOT granted")
+	return func() {
+		s.awaitOnStandby("the test has released the lock", "SELECT pg_advisory_unlock(1)")
+		read()
+	}
+}
+
+func (s *standbyReader) awaitReplay(after time.Time) {
+	s.awaitOnStandby("the standby replays a later commit", "SELECT pg_last_xact_replay_timestamp() > $1", after)
+}
+
+// awaitOnStandby repeats a query on the standby until the query returns true.
+func (s *standbyReader) awaitOnStandby(event, sql string, args ...any) {
+	wait.Until(s.t, event, func() (ok bool) {
+		require.NoError(s.t, s.standbyDB.QueryRow(s.t.Context(), sql, args...).Scan(&ok))
+		return ok
+	})
+}
+
+// After a commit, a node pushes the counter shard's new value to the other region, where it arrives 20 ms later.
+// Without the guard "rev", that value replaces a newer value in the cache.
+//
+// A test cannot force this race, because it lies inside a node's cache. So the control repeats a round of
+// likes and reads until a count lacks a like. With the guard, at least as many operations must then pass.
+func TestNegativeRevGuard(t *testing.T) {
+	t.Parallel()
+	var off, on result
+	t.Run("off", func(t *testing.T) {
+		round := readDuringLatePushes(t, withoutGuards(t, "rev"))
+		wait.Until(t, "a checker detects the missing guard", func() bool { return off.add(round()) })
+		requireViolation(t, off, check.MissingWrite)
+	})
+	t.Run("on", func(t *testing.T) {
+		for round := readDuringLatePushes(t, withoutGuards(t)); on.ops <= off.ops; {
+			on.add(round())
+			require.Empty(t, check.Report(on.violations))
+		}
+	})
+}
+
+// readDuringLatePushes starts two regions. In each round, clients of both regions read one video, and like it up to 200 times.
+func readDuringLatePushes(t *testing.T, cfg cluster.Config) (round func() *countLoad) {
+	cfg.Regions, cfg.RTT = []string{"eu", "us"}, wan.Uniform(40*time.Millisecond)
+	cfg.Args = []string{"--counts-refresh=1ms", "--counts-max-age=60s"} // clients see every value that a node caches
+	f := start(t, cfg)
+	return func() *countLoad {
+		l := newCountLoad(t, f.Cluster, 1)
+		stopReaders := l.repeat(f.Nodes(), 1, time.Millisecond, func(n *cluster.Node) { l.read(n, &likewisev1.BatchGetCountsRequest{VideoIds: l.videos}) })
+		stopWriters := l.repeat(f.Nodes(), 6, 0, l.like)
+		wait.Until(t, "the nodes acknowledge 200 likes", func() bool { return l.likes.Load() >= 200 || l.violation.Load() != nil })
+		stopWriters()
+		stopReaders()
+		return l
 	}
 }
 
 // add adds a finished round to the result, and reports whether the round had a violation.
 func (r *result) add(round *countLoad) bool {
-	r.ops += int(round.likes.Load() + round.counts.Load()/int64(len(round.videos)))
+	r.ops += int(round.likes.Load() + round.counts.Load())
 	if violation := round.violation.Load(); violation != nil {
 		r.violations = append(r.violations, *violation)
 	}
 	return len(r.violations) > 0
-}
-
-// startReaders reads all videos at the nodes, almost without a pause.
-func (l *countLoad) startReaders(nodes ...*cluster.Node) (stop func()) {
-	return l.repeat(nodes, 1, time.Millisecond, func(n *cluster.Node) { l.read(n, &likewisev1.BatchGetCountsRequest{VideoIds: l.videos}) })
-}
-
-// sendLikes sends 200 likes through the nodes. It stops earlier if a reader finds a violation.
-func (l *countLoad) sendLikes(nodes ...*cluster.Node) {
-	stop := l.repeat(nodes, 6, 0, l.like)
-	defer stop()
-	wait.Until(l.t, "the nodes acknowledge 200 likes", func() bool { return l.likes.Load() >= 200 || l.violation.Load() != nil })
-}
-
-// startStandbyReader starts a fixture and a rival that reads counts from a standby. The rival gets no pushed counts.
-// Without the guard "heartbeat", the standby's query takes the time of the last replayed commit as its as-of.
-// That commit may be newer than the query's snapshot.
-func startStandbyReader(t *testing.T, cfg cluster.Config) (*fixture, *cluster.Node, *postgres.Standby) {
-	t.Helper()
-	cfg.Args = eagerRefresh
-	f, standby := start(t, cfg), storagetest.Standby(t)
-	reader := f.startRival(t, "--replica-url", storagetest.StandbyURL(t, standby, f.Config.DatabaseURL)).Nodes()[0]
-	newCountLoad(t, f.Cluster, 0).awaitStandbyCounts(t, reader)
-	return f, reader, standby
-}
-
-func readDuringReplay(t *testing.T, cfg cluster.Config) func() *countLoad {
-	f, reader, _ := startStandbyReader(t, cfg)
-	return func() *countLoad {
-		l := newCountLoad(t, f.Cluster, 10)
-		stop := l.startReaders(reader)
-		l.sendLikes(f.target)
-		stop()
-		return l
-	}
-}
-
-func readDuringCatchUp(t *testing.T, cfg cluster.Config) func() *countLoad {
-	f, reader, standby := startStandbyReader(t, cfg)
-	return func() *countLoad {
-		l := newCountLoad(t, f.Cluster, 10)
-		require.NoError(t, standby.PauseReplay(t.Context()))
-		stop := l.startReaders(reader)
-		l.sendLikes(f.target)
-		require.NoError(t, standby.ResumeReplay(t.Context()))
-		l.awaitStandbyCounts(t, reader)
-		stop()
-		return l
-	}
-}
-
-// readDuringLatePushes likes and reads one video in two regions. After a commit, a node pushes the counter shard's new value to
-// the other region, where it arrives 20 ms later. Without the guard "rev", that value replaces a newer value in the cache.
-func readDuringLatePushes(t *testing.T, cfg cluster.Config) func() *countLoad {
-	cfg.Regions, cfg.RTT, cfg.Args = []string{"eu", "us"}, wan.Uniform(40*time.Millisecond), eagerRefresh
-	f := start(t, cfg)
-	return func() *countLoad {
-		l := newCountLoad(t, f.Cluster, 1)
-		stop := l.startReaders(f.Nodes()...)
-		l.sendLikes(f.Nodes()...)
-		stop()
-		return l
-	}
 }

@@ -51,6 +51,7 @@ func requireViolation(t *testing.T, r result, rule check.Rule) {
 
 // Each schedule forces an order of events in which one guard of the write path is needed.
 func TestNegativeWriteGuards(t *testing.T) {
+	storagetest.NeedsPostgreSQL(t, "the test reads pg_stat_activity")
 	t.Parallel()
 	for _, tt := range []struct {
 		name     string
@@ -67,8 +68,11 @@ func TestNegativeWriteGuards(t *testing.T) {
 		{"lost commit reply", "look-up", "", lostCommitReply, check.NotLinearizable},
 		{"late commit", "look-up", "", lateCommit, check.NotLinearizable},
 		{"late commit", "look-up-under-lock", "", lateCommit, check.NotLinearizable},
+		{"lost commit reply in a race", "look-up", "", raceAfter(pgproxy.DropCommitReplyAfter()), check.NotLinearizable},
+		{"late commit in a race", "look-up", "", raceAfter(pgproxy.HoldCommit().HealAfter(commitDelay)), check.NotLinearizable},
 		{"forwarded write commits without a reply", "repeat-key", "", forwardCommitsWithoutReply, check.NotLinearizable},
 		{"forwarded write commits late", "repeat-key", "leavers", forwardCommitsLate, check.NotLinearizable},
+		{"node pauses with queued writes", "repeat-key", "leavers", queuedWriteCommitsLate, check.NotLinearizable},
 		{"node pauses in a transaction", "session-limits", "", pausedLockHolder, slotBlocked},
 	} {
 		t.Run(tt.guard+"/"+tt.name+"/off", func(t *testing.T) {
@@ -192,6 +196,21 @@ func lateCommit(t *testing.T, cfg cluster.Config) result {
 	return f.runCheckers(t, r.History)
 }
 
+// raceAfter returns a schedule that runs the race of [TestCommitFaultsUnderTraffic], right after a fault has hit the commit of a like.
+// If the node ran the like again, no reply would report the like's first effect.
+func raceAfter(fault pgproxy.Fault) func(*testing.T, cluster.Config) result {
+	return func(t *testing.T, cfg cluster.Config) result {
+		f := start(t, cfg)
+		nodes := []*cluster.Node{f.target, f.startRival(t).Nodes()[0]}
+		armed, r := f.arm(t, fault), f.NewRecorder(t)
+		reply := async(t, func() workload.Op { return r.Do(t.Context(), f.target, likeByAnn) })
+		await(t, "the fault hits the commit", armed.Triggered())
+		raceOnKey(t, r, nodes, likeByAnn.Key, 1)
+		reply()
+		return f.runCheckers(t, r.History)
+	}
+}
+
 // startForwarding starts a node in eu and a node in us. It returns a liked key whose writes the node in us forwards to the target.
 func startForwarding(t *testing.T, cfg cluster.Config) (*fixture, *testcluster.Recorder, workload.Key) {
 	t.Helper()
@@ -229,12 +248,25 @@ func forwardCommitsLate(t *testing.T, cfg cluster.Config) result {
 	requireOK(t, r.Do(t.Context(), f.Node("us-1"), withIdempotencyKey(testcluster.Set(key, storage.None), "undo")))
 	armed.Heal()
 	resume()
-	wait.Until(t, "the target commits the old dislike", func() bool {
-		var stored storage.Reaction
-		require.NoError(t, f.db.QueryRow(t.Context(), "SELECT reaction FROM reactions").Scan(&stored))
-		return stored == storage.Dislike
-	})
+	f.awaitStoredDislike(t)
 	return f.runCheckers(t, r.History)
+}
+
+// queuedWriteCommitsLate runs the first case of [TestNodePause]. The target commits the forwarded dislike that it began before the pause.
+// If the forwarding node ran the dislike again and acknowledged it, the dislike would take effect twice.
+func queuedWriteCommitsLate(t *testing.T, cfg cluster.Config) result {
+	f := startFourNodes(t, cfg)
+	h := f.pauseWithQueuedWrites(t)
+	f.awaitStoredDislike(t)
+	return f.runCheckers(t, h)
+}
+
+func (f *fixture) awaitStoredDislike(t *testing.T) {
+	t.Helper()
+	wait.Until(t, "the target commits the old dislike", func() (stored bool) {
+		require.NoError(t, f.db.QueryRow(t.Context(), "SELECT EXISTS (SELECT FROM reactions WHERE reaction = $1)", int(storage.Dislike)).Scan(&stored))
+		return stored
+	})
 }
 
 // pausedLockHolder pauses the target while its transaction holds a slot's lock. Unless the

@@ -15,6 +15,7 @@ import (
 	"likewise/e2e/harness/pgproxy"
 	"likewise/e2e/harness/testcluster"
 	"likewise/storage"
+	"likewise/storage/storagetest"
 )
 
 // maxSlotBlocked is how long a node that is paused or cut off may block writes to a slot.
@@ -22,9 +23,10 @@ const maxSlotBlocked = 3 * time.Second
 
 // A node stops in the middle of a write. The node must lose no write, apply no write twice, and not block other nodes for long.
 func TestNodePause(t *testing.T) {
+	storagetest.NeedsPostgreSQL(t, "the test reads pg_stat_activity")
 	parallelIfShort(t)
-	f := start(t, cluster.Config{Regions: []string{"eu", "us"}, NodesPerRegion: 2, Args: []string{longDeadline, shortPeerTimeout}})
-	t.Run("paused with queued writes", f.testPauseWithQueuedWrites)
+	f := startFourNodes(t, cluster.Config{})
+	t.Run("paused with queued writes", func(t *testing.T) { f.Verify(t, f.pauseWithQueuedWrites(t)) })
 	for name, stall := range map[string]stallFunc{"paused-in-transaction": f.pauseInTransaction, "cut-off-in-transaction": f.cutOffInTransaction} {
 		t.Run(name, func(t *testing.T) {
 			r := f.NewRecorder(t)
@@ -37,9 +39,16 @@ func TestNodePause(t *testing.T) {
 	}
 }
 
-// testPauseWithQueuedWrites pauses the target while writes wait in its queue. The same users then
-// write through other nodes. When the target resumes, its old writes must not overwrite the newer writes.
-func (f *fixture) testPauseWithQueuedWrites(t *testing.T) {
+func startFourNodes(t *testing.T, cfg cluster.Config) *fixture {
+	t.Helper()
+	cfg.Regions, cfg.NodesPerRegion, cfg.Args = []string{"eu", "us"}, 2, []string{longDeadline, shortPeerTimeout}
+	return start(t, cfg)
+}
+
+// pauseWithQueuedWrites pauses the target after it has begun a forwarded write without an idempotency key.
+// More writes wait in the target's queue. The same users then write through other nodes.
+// When the target resumes, its old writes must not overwrite the newer writes.
+func (f *fixture) pauseWithQueuedWrites(t *testing.T) *workload.History {
 	const group = 6
 	r, others := f.NewRecorder(t), f.Nodes()[1:]
 	first := f.KeysAt(t, f.target.Name(), "queued", 1)[0]
@@ -55,22 +64,23 @@ func (f *fixture) testPauseWithQueuedWrites(t *testing.T) {
 	f.AwaitHealthy(t)
 	unanswered := f.unansweredForwards(t)
 
-	reconnect := f.cutOffInTransaction(t, r, testcluster.Set(first, storage.Dislike))
-	direct := setAll(f.Nodes()[:1], keys[:group], storage.Dislike, "")
-	forwarded := setAll(others, keys[group:2*group], storage.Dislike, "")
+	cutOff := f.arm(t, pgproxy.BlackHole())
+	forwarded := setAll(others, keys[:group], storage.Dislike, "")
+	f.awaitQueuedWrites(t, f.target, group-1) // the remaining forwarded write has begun its transaction
+	direct := setAll(f.Nodes()[:1], keys[group:2*group], storage.Dislike, "")
 	retried := setAll(others, keys[2*group:], storage.Dislike, "dislike")
-	f.awaitQueuedWrites(t, f.target, len(keys))
+	f.awaitQueuedWrites(t, f.target, len(keys)-1)
 	resume := f.pause(t)
 	forwarded()
 	requireOK(t, retried()...) // a node retries a write with an idempotency key at the next node
 
 	requireOK(t, setAll(others, keys, storage.None, "undo")()...)
 	requireOK(t, setAll(others, keys, storage.Like, "like-again")()...)
+	cutOff.Heal()
 	resume()
-	reconnect()
 	direct()
 	require.Greater(t, f.unansweredForwards(t), unanswered, "no forwarded write waited in the paused node, so the test proves nothing")
-	f.Verify(t, r.History)
+	return r.History
 }
 
 // pause stops the target's process until resume is called or the test ends.

@@ -59,7 +59,7 @@ func TestStandbyCountsHaveCorrectAsOfWhileReplayLags(t *testing.T) {
 	t.Run("counts are current within 2 s after replay resumes", func(t *testing.T) {
 		require.NoError(t, standbys["us"].ResumeReplay(t.Context()))
 		resumed := time.Now()
-		s.awaitStandbyCounts(t, s.us)
+		s.awaitStandbyCounts(t, s.us) // the next heartbeat takes up to 0.6 s, and the cache's next refresh 0.2 s
 		checkRecoveryTime(t, time.Since(resumed), 2*time.Second)
 	})
 	t.Run("each count includes all likes before its as-of", func(t *testing.T) {
