@@ -27,7 +27,7 @@ const reactionBurst, reactionsPerSecond = 50, 10
 // The limit never refuses an undo, a switch, a no-op or another user's write.
 func TestRateLimitAcrossNodes(t *testing.T) {
 	t.Parallel()
-	c := ownCluster(t, cluster.Config{NodesPerRegion: jobtest.Size(1, 2), DefaultLimits: true})
+	c := testcluster.Start(t, cluster.Config{NodesPerRegion: jobtest.Size(1, 2), DefaultLimits: true})
 	for _, tc := range []struct {
 		name     string
 		video    func() string
@@ -57,7 +57,7 @@ func TestRateLimitAcrossNodes(t *testing.T) {
 
 // R54: BenchmarkFloodDisturbsWrites compares the write latency of 16 callers with and without a user that exceeds the rate limit.
 func BenchmarkFloodDisturbsWrites(b *testing.B) {
-	c := ownCluster(b, cluster.Config{DefaultLimits: true})
+	c := testcluster.Start(b, cluster.Config{DefaultLimits: true})
 	measure := func() []time.Duration {
 		latencies, end := make([][]time.Duration, 16), time.Now().Add(2*time.Second)
 		var callers sync.WaitGroup

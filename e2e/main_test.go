@@ -25,27 +25,17 @@ const (
 	none    = likewisev1.Reaction_NONE
 )
 
-// longDeadline raises the default deadline of a call to the maximum, so that no call times out on a busy machine.
-const longDeadline = "LIKEWISE_DEADLINE=30s"
-
 // sharedCluster returns the cluster that most tests share: two nodes in each of the regions eu, us and ap.
 // A test must take its videos and users from uniqueID. It must not stop a node or change a table by SQL.
 func sharedCluster(t *testing.T) *testcluster.Cluster {
 	t.Helper()
-	return testcluster.Shared(t, cluster.Config{RTT: wan.Uniform(4 * time.Millisecond), Env: []string{longDeadline}})
-}
-
-// ownCluster starts a cluster for this test alone.
-func ownCluster(t testing.TB, cfg cluster.Config) *testcluster.Cluster {
-	t.Helper()
-	cfg.Env = append(cfg.Env, longDeadline)
-	return testcluster.Start(t, cfg)
+	return testcluster.Shared(t, cluster.Config{RTT: wan.Uniform(4 * time.Millisecond)})
 }
 
 // singleNode starts a cluster of one node for this test alone. args are additional flags of "likewise serve".
 func singleNode(t testing.TB, args ...string) *testcluster.Cluster {
 	t.Helper()
-	return ownCluster(t, cluster.Config{Regions: []string{"eu"}, NodesPerRegion: 1, Args: args})
+	return testcluster.Start(t, cluster.Config{Regions: []string{"eu"}, NodesPerRegion: 1, Args: args})
 }
 
 var lastID atomic.Int64

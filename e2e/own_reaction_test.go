@@ -42,7 +42,7 @@ func TestCountsWithOwnReactionIncludeAWriteThatTheCacheLacks(t *testing.T) {
 
 	// With asynchronous counting, the counts include Ann's write even before the projection has counted it.
 	require.NoError(t, projection.SetMode(t.Context(), store.DB, projection.Async, func(int) {}))
-	jobtest.Exec(t, storagetest.Conn(t, c.Config.DatabaseURL), "BEGIN; LOCK cursors IN EXCLUSIVE MODE") // pauses the projection
+	storagetest.Exec(t, storagetest.Conn(t, c.Config.DatabaseURL), "BEGIN; LOCK cursors IN EXCLUSIVE MODE") // pauses the projection
 	jobtest.Write(t, store, "cat", "ann", storage.Dislike)
 	requireShown(dislike, "1:1")
 

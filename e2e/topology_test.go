@@ -19,7 +19,7 @@ import (
 // The command changes only the database, so the nodes must discover the new topology themselves.
 func TestTopologyChangeFailsNoWrite(t *testing.T) {
 	t.Parallel()
-	c := ownCluster(t, cluster.Config{Regions: []string{"eu", "us"}, NodesPerRegion: 1})
+	c := testcluster.Start(t, cluster.Config{Regions: []string{"eu", "us"}, NodesPerRegion: 1})
 	eu, us := c.Node("eu-1"), c.Node("us-1")
 	rec, keys := c.NewRecorder(t), c.KeysAt(t, "eu-1", "cat", 3)
 	awaitNewEpoch := func(n *cluster.Node) {
@@ -61,7 +61,7 @@ func TestTopologyChangeFailsNoWrite(t *testing.T) {
 // R32
 func TestCountingModeSwitchesUnderTraffic(t *testing.T) {
 	t.Parallel()
-	c := ownCluster(t, cluster.Config{Regions: []string{"eu", "us"}, NodesPerRegion: 1, Counting: "async"})
+	c := testcluster.Start(t, cluster.Config{Regions: []string{"eu", "us"}, NodesPerRegion: 1, Counting: "async"})
 	database := "--database-url=" + c.Config.DatabaseURL
 	output, err := exec.CommandContext(t.Context(), c.Config.Binary, "migrate", database, "--regions", "eu,us", "--counting", "sync").CombinedOutput()
 	require.Error(t, err)

@@ -5,7 +5,6 @@ package regions
 import (
 	"context"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -13,7 +12,7 @@ import (
 // R11
 func TestBatchGetCountsAnswersInTime(t *testing.T) {
 	t.Parallel()
-	n := startCounted(t, 3, func(cfg *Config, _ *Deps) { cfg.Deadline, cfg.Counts.LoadTimeout = patientHop, time.Minute })
+	n := startCounted(t, 3, func(cfg *Config, _ *Deps) { cfg.Deadline = shortTimeout })
 	n.batchCounts(t, "v2")
 	n.store.beforeCount = func(context.Context) error { <-t.Context().Done(); return nil }
 	got := n.batchCounts(t, "v1", "v2")

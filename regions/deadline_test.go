@@ -34,7 +34,7 @@ func TestTimeIsKeptForTheAnswer(t *testing.T) {
 		require.NoError(t, err, "it says that it did nothing, and another serves")
 	}
 	require.Positive(t, left[0])
-	require.LessOrEqual(t, left[0], patientHop-answerTravels)
+	require.LessOrEqual(t, left[0], longHop-answerTravels)
 	require.Zero(t, c.front.router.health.count(), "it answers")
 
 	n := startNode(t, "n1")

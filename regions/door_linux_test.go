@@ -8,7 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
+
+	"likewise/e2e/harness/wait"
 )
 
 // R44: who calls a node that starts is refused, which says that nobody saw the
@@ -33,9 +36,10 @@ func TestANodeThatStartsRefusesWhoCalls(t *testing.T) {
 
 func TestAHeldListenerServes(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Listener = held(t) })
-	require.Eventually(t, func() bool { return dialled(n.FrontAddr()) == nil }, 10*time.Second, 10*time.Millisecond)
-	_, err := n.as(t, "alice").SetReaction(t.Context(), like("cat"))
+	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Listener, cfg.DrainTimeout = held(t), time.Minute })
+	wait.Until(t, "the node accepts connections", func() bool { return dialled(n.FrontAddr()) == nil })
+	// An idle connection would delay the drain.
+	_, err := n.as(t, "alice", connect.WithInterceptors(withHeader("Connection", "close"))).SetReaction(t.Context(), like("cat"))
 	require.NoError(t, err)
 	require.NoError(t, n.stop())
 	require.ErrorIs(t, dialled(n.FrontAddr()), syscall.ECONNREFUSED)
@@ -55,16 +59,11 @@ func TestAChosenPortStays(t *testing.T) {
 	require.NoError(t, dialled(l.Addr().String()))
 }
 
-// held takes an address at which nobody listens; somebody else may be faster.
-func held(t *testing.T) (l net.Listener) {
+// held returns a listener that holds its port and refuses connections.
+func held(t *testing.T) net.Listener {
 	t.Helper()
-	eventually(t, func() bool {
-		free, err := net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(t, err)
-		require.NoError(t, free.Close())
-		l, err = Listen(t.Context(), free.Addr().String())
-		return err == nil
-	}, 10*time.Second, time.Millisecond)
+	l, err := Listen(t.Context(), closedPort(t))
+	require.NoError(t, err)
 	return l
 }
 

@@ -16,9 +16,7 @@ import (
 // The ids that were not read in time are errors; the rest is answered, in time.
 func TestABatchOfReactionsEndsInTime(t *testing.T) {
 	t.Parallel()
-	w := startWorld(t, func(cfg *Config, _ *Deps) {
-		cfg.Deadline, cfg.Peers.HopTimeout = patientHop, 20*time.Second
-	})
+	w := startWorld(t, func(cfg *Config, _ *Deps) { cfg.Deadline = shortTimeout })
 	w.likeSome()
 	healed := make(chan struct{})
 	t.Cleanup(func() { close(healed) }) // before the nodes stop

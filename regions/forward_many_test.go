@@ -38,7 +38,7 @@ func startWorld(t *testing.T, options ...nodeOption) world {
 			}
 			n := startNode(t, fmt.Sprintf("%s%d", region, i), append([]nodeOption{func(cfg *Config, _ *Deps) {
 				cfg.Region, cfg.Peers = region, ca.peersConfig(t)
-				cfg.Peers.HopTimeout, cfg.Deadline = patientHop, 5*patientHop
+				cfg.Peers.HopTimeout = longHop
 			}}, options...)...)
 			w.nodes[region] = append(w.nodes[region], n)
 			entries = append(entries, n.routingNode())

@@ -3,7 +3,6 @@ package regions
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
 
+	"likewise/deploy/local/loopback"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/routing"
 	"likewise/storage"
@@ -25,8 +25,8 @@ type cluster struct {
 	user                storage.UserID
 }
 
-// patientHop is more than a first call takes on a machine that has much to do.
-const patientHop = 4 * time.Second
+// longHop is a hop timeout that does not expire on a busy machine. It is shorter than a test node's deadline.
+const longHop = 20 * time.Second
 
 func startCluster(t *testing.T, options ...nodeOption) cluster {
 	t.Helper()
@@ -36,7 +36,7 @@ func startCluster(t *testing.T, options ...nodeOption) cluster {
 	for _, name := range []string{"a", "b", "c"} {
 		options := append([]nodeOption{func(cfg *Config, _ *Deps) {
 			cfg.Peers = ca.peersConfig(t)
-			cfg.Peers.HopTimeout, cfg.Deadline, cfg.DrainTimeout = patientHop, 5*patientHop, 10*time.Second
+			cfg.Peers.HopTimeout, cfg.DrainTimeout = longHop, 10*time.Second
 		}}, options...)
 		nodes[name] = startNode(t, name, options...)
 		entries = append(entries, nodes[name].routingNode())
@@ -123,10 +123,9 @@ func TestARefusedConnectionCostsOneTry(t *testing.T) {
 
 func closedPort(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	addr, err := loopback.FreeAddr(t.Context(), loopback.Host())
 	require.NoError(t, err)
-	require.NoError(t, l.Close())
-	return l.Addr().String()
+	return addr
 }
 
 func TestWithNoOtherNodeThisOneCommits(t *testing.T) {

@@ -12,12 +12,17 @@ import (
 	likewisev1 "likewise/proto/likewise/v1"
 )
 
+// shortTimeout is for tests that wait until a timeout expires.
+const shortTimeout = 4 * time.Second
+
+func shortHop(cfg *Config, _ *Deps) { cfg.Peers.HopTimeout = shortTimeout }
+
 func TestALostAnswerWithoutAKeyIsUnknown(t *testing.T) {
 	t.Parallel()
 	for name, lose := range losses() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := startCluster(t)
+			c := startCluster(t, shortHop)
 			lose(c)
 			_, err := c.set(t, like("cat"))
 			if !guarded {
@@ -37,7 +42,7 @@ func TestALostAnswerUnderAKeyIsAskedForElsewhere(t *testing.T) {
 	for name, lose := range losses() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := startCluster(t)
+			c := startCluster(t, shortHop)
 			lose(c)
 			resp, err := c.set(t, withKey(like("cat"), "k1"))
 			require.NoError(t, err)
@@ -51,7 +56,7 @@ func TestALostAnswerUnderAKeyIsAskedForElsewhere(t *testing.T) {
 func TestANodeThatHangsIsAvoidedUntilItAnswers(t *testing.T) {
 	t.Parallel()
 	proxy := startProxy(t)
-	c := startCluster(t, func(cfg *Config, _ *Deps) { cfg.Peers.Proxy = proxy.url })
+	c := startCluster(t, shortHop, func(cfg *Config, _ *Deps) { cfg.Peers.Proxy = proxy.url })
 	_, err := c.set(t, withKey(like("cat"), "k1"))
 	require.NoError(t, err)
 	c.requireSets(t, 1, 0, 0)
@@ -63,7 +68,7 @@ func TestANodeThatHangsIsAvoidedUntilItAnswers(t *testing.T) {
 	began := time.Now()
 	_, err = c.set(t, like("cat"))
 	require.NoError(t, err)
-	require.Less(t, time.Since(began), patientHop, "no second timeout")
+	require.Less(t, time.Since(began), shortTimeout, "no second timeout")
 
 	heal()
 	eventually(t, func() bool { return c.front.router.health.count() == 0 }, 20*time.Second, 20*time.Millisecond)

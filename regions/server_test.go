@@ -48,7 +48,8 @@ func startNode(t *testing.T, name string, options ...nodeOption) *node {
 	}
 	n.routes.put(t, 1, routing.Node{Name: name, Region: "here", State: routing.Ready})
 	cfg := Config{Node: name, Region: "here", Listen: "127.0.0.1:0", Auth: AuthConfig{Secret: testSecret}, DrainTimeout: time.Second}
-	cfg.Counts.ReplyTimeout = time.Minute // a write's reply has counts even on an overloaded machine
+	// These timeouts must not expire on a busy machine.
+	cfg.Deadline, cfg.Counts.LoadTimeout, cfg.Counts.ReplyTimeout = 30*time.Second, time.Minute, time.Minute
 	deps := Deps{Store: n.store, UserData: n.store, Routes: n.routes, Clock: n.store.clock, Log: zap.New(core), Registerer: n.registry, Gatherer: n.registry}
 	for _, option := range options {
 		option(&cfg, &deps)

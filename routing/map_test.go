@@ -2,8 +2,10 @@ package routing
 
 import (
 	"slices"
+	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 )
@@ -125,16 +127,15 @@ func TestRouteIsSafeForConcurrentUse(t *testing.T) {
 	t.Parallel()
 	m := NewMap(threeRegions(t, 1), sixNodes())
 	want := NewMap(threeRegions(t, 1), sixNodes())
-	t.Run("readers", func(t *testing.T) {
-		for range 4 {
-			t.Run("", func(t *testing.T) {
-				t.Parallel()
-				for s := range Slots {
-					require.Equal(t, want.Route(Slot(s)), m.Route(Slot(s)))
-				}
-			})
-		}
-	})
+	var readers sync.WaitGroup
+	for range 4 {
+		readers.Go(func() {
+			for s := range Slots {
+				assert.Equal(t, want.Route(Slot(s)), m.Route(Slot(s)))
+			}
+		})
+	}
+	readers.Wait()
 }
 
 func BenchmarkRoute(b *testing.B) {

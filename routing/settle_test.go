@@ -1,8 +1,6 @@
 package routing
 
 import (
-	"net/netip"
-	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -10,80 +8,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
 )
-
-// notAs says that a node is not in the map as one process says of itself.
-func notAs(name, peerAddr string) func(*Map) bool {
-	return func(m *Map) bool {
-		i := slices.IndexFunc(m.Nodes(), func(n Node) bool { return n.Name == name })
-		return i < 0 || m.Nodes()[i].PeerAddr != peerAddr || m.Nodes()[i].State != Ready
-	}
-}
-
-func TestANodeWhoseNameIsTakenEnds(t *testing.T) {
-	t.Parallel()
-	w := newWires()
-	n1 := start(t, w, spec{name: "node-1", state: Ready})
-	first := start(t, w, spec{name: "node-2", incarnation: 1, state: Ready, seeds: []*node{n1}})
-	n1.sees(t, "node-2", is("node-2", Ready))
-	var checks []func()
-	for _, n := range []*node{n1, first} {
-		checks = append(checks, n.never(t, "the first node elsewhere", notAs("node-2", "peer-of-"+first.addr)))
-	}
-
-	second := start(t, w, spec{name: "node-2", incarnation: 2, state: Ready, seeds: []*node{n1}})
-	var taken *NameTakenError
-	require.ErrorAs(t, second.ends(t), &taken)
-	require.Equal(t, &NameTakenError{Name: "node-2", GossipAddr: first.addr, PeerAddr: "peer-of-" + first.addr}, taken)
-	require.Eventually(t, func() bool { return testutil.ToFloat64(n1.metrics.conflicts) == 0 }, soon, 10*time.Millisecond)
-	for _, check := range checks {
-		check()
-	}
-	first.goesOn(t)
-}
-
-func TestANodeFindsItsNameTakenByItsOnlySeed(t *testing.T) {
-	t.Parallel()
-	w := newWires()
-	first := start(t, w, spec{name: "node-2", incarnation: 1, state: Ready, settle: 100 * time.Millisecond})
-	first.settles(t)
-	second := start(t, w, spec{name: "node-2", incarnation: 2, state: Ready, seeds: []*node{first}})
-	var taken *NameTakenError
-	require.ErrorAs(t, second.ends(t), &taken)
-	require.Equal(t, first.addr, taken.GossipAddr)
-	first.sees(t, "itself", is("node-2", Ready))
-	first.goesOn(t)
-}
-
-// Incarnations of two databases may be the same, too.
-func TestANodeWhoseVeryIdentityIsTakenEnds(t *testing.T) {
-	t.Parallel()
-	w := newWires()
-	n1 := start(t, w, spec{name: "node-1", state: Ready})
-	first := start(t, w, spec{name: "node-2", state: Ready, seeds: []*node{n1}, settle: 100 * time.Millisecond})
-	first.settles(t)
-	n1.sees(t, "node-2", is("node-2", Ready))
-	second := start(t, w, spec{name: "node-2", state: Ready, seeds: []*node{n1}})
-	var taken *NameTakenError
-	require.ErrorAs(t, second.ends(t), &taken)
-	require.Equal(t, first.addr, taken.GossipAddr)
-	n1.logged(t, "two processes have one name and incarnation; start each node with a name of its own and one database")
-	require.Positive(t, testutil.ToFloat64(n1.metrics.addrConflicts))
-	n1.sees(t, "the first", func(m *Map) bool { return !notAs("node-2", "peer-of-"+first.addr)(m) })
-	first.goesOn(t)
-}
-
-func TestOnlyTheVeryProcessAnswers(t *testing.T) {
-	t.Parallel()
-	w := newWires()
-	n1 := start(t, w, spec{name: "node-1"})
-	c := asker(t, w)
-	addr := netip.MustParseAddrPort(n1.addr)
-	require.True(t, c.answers(t.Context(), process{identity{"node-1", 1}, addr}))
-	require.False(t, c.answers(t.Context(), process{identity{"node-1", 2}, addr}), "another process has its address by now")
-	require.False(t, c.answers(t.Context(), process{identity{"node-1", 1}, c.self()}), "it was where we are")
-	n1.kill()
-	require.False(t, c.answers(t.Context(), process{identity{"node-1", 1}, addr}))
-}
 
 func TestANodeOfAnotherDatabaseEnds(t *testing.T) {
 	t.Parallel()

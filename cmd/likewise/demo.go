@@ -14,7 +14,6 @@ import (
 	"golang.org/x/term"
 
 	"likewise/cmd/likewise/internal/demo"
-	"likewise/deploy/local/postgres"
 )
 
 type demoCmd struct {
@@ -27,7 +26,7 @@ type demoCmd struct {
 	Counting        string `placeholder:"MODE" group:"database" help:"sync changes counts in each write's transaction, async lets counts follow the change log. Default: sync, or the mode stored in --data."`
 	Data            string `placeholder:"DIR" type:"path" group:"database" help:"Keep PostgreSQL's data here, for the next demo. Default: a temporary folder."`
 	PostgresURL     string `placeholder:"URL" group:"database" help:"Use this running PostgreSQL, with a database of the demo's own that is dropped at the end. Default: start one, and a standby in each region but the first."`
-	PostgresBin     string `placeholder:"DIR" type:"path" group:"database" help:"Folder of PostgreSQL's server programs, initdb and postgres. Default: look for it."`
+	PostgresBin     string `placeholder:"DIR" type:"path" group:"database" help:"Folder of PostgreSQL's server programs, initdb and postgres. Default: LIKEWISE_POSTGRES_BIN, or look for it."`
 	CockroachBin    string `placeholder:"FILE" type:"path" group:"database" help:"CockroachDB's program, for --db cockroach. It is never downloaded. Default: the file that COCKROACH_BINARY names, or cockroach on the PATH."`
 	CockroachNodes  int    `default:"1" placeholder:"N" group:"database" help:"Nodes of CockroachDB itself in each region, for --db cockroach. Default ${default}."`
 	CockroachGlobal bool   `group:"database" help:"For --db cockroach: run \"cockroach demo --global --nodes 9\", one process that delays what is between its nodes, in three regions of its own instead of --regions."`
@@ -159,7 +158,7 @@ func (c *demoCmd) config(std streams) (demo.Config, error) {
 		Counting:       c.Counting,
 		APIPort:        c.Port,
 		RTT:            c.RTT,
-		Postgres:       postgres.Options{URL: c.PostgresURL, BinDir: c.PostgresBin, DataDir: c.Data},
+		Postgres:       c.postgresOptions(),
 		Cockroach:      c.cockroach(),
 		Duration:       c.Duration,
 		Rate:           rate,

@@ -8,12 +8,22 @@ import (
 
 	"likewise/cmd/likewise/internal/demo"
 	"likewise/deploy/local/cockroach"
+	"likewise/deploy/local/postgres"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 )
 
 // onCockroach reports whether the demo runs on CockroachDB.
 func (c *demoCmd) onCockroach() bool { return c.DB == string(sqldb.CockroachDB) }
+
+// postgresOptions reads LIKEWISE_POSTGRES_BIN only as a default, so the variable conflicts with no flag.
+func (c *demoCmd) postgresOptions() postgres.Options {
+	o := postgres.Options{URL: c.PostgresURL, BinDir: c.PostgresBin, DataDir: c.Data}
+	if o.URL == "" && o.BinDir == "" {
+		o.BinDir = postgres.FromEnvironment().BinDir
+	}
+	return o
+}
 
 // checkDatabase reports flags of the database that do not go together.
 func (c *demoCmd) checkDatabase() error {

@@ -3,6 +3,10 @@
 package main
 
 import (
+	"context"
+	"io"
+	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -42,4 +46,21 @@ func TestANodeAloneSeesATopologyThatWasApplied(t *testing.T) {
 	require.Equal(t, statusOK, status, stderr)
 	require.Contains(t, stdout, "LIKE (was NONE)")
 	require.Equal(t, statusOK, n.stop(), "%s", n.log)
+}
+
+// says reports whether a line stands in the node's metrics.
+func (n *running) says(t *testing.T, line string) bool {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.ops+"/metrics", http.NoBody)
+	require.NoError(t, err)
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	resp, err := client.Do(req)
+	if err != nil {
+		return false
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	return err == nil && strings.Contains(string(text), "\n"+line+"\n")
 }

@@ -4,10 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"io"
-	"net/http"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -41,23 +39,6 @@ func startNode(t *testing.T, args []string) *running {
 	n.addr = n.log.serving().Front
 	n.ops = n.log.serving().Ops
 	return n
-}
-
-// says reports whether a line stands in the node's metrics.
-func (n *running) says(t *testing.T, line string) bool {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.ops+"/metrics", http.NoBody)
-	require.NoError(t, err)
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	resp, err := client.Do(req)
-	if err != nil {
-		return false
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	return err == nil && strings.Contains(string(text), "\n"+line+"\n")
 }
 
 func TestTopologyFindsTheRunningDemo(t *testing.T) {

@@ -21,7 +21,7 @@ func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	noDemo(t)
 	b := newBench(t)
 	owner := b.database(t, "")
-	execSQL(t, owner, "CREATE TABLE videos (id INT8)")
+	storagetest.Exec(t, storagetest.Conn(t, owner), "CREATE TABLE videos (id INT8)")
 	migrate := []string{"migrate", "--database-url", owner, "--regions", "eu", "--roles"}
 	requireOutput(t, statusCannot, `table "videos".*--schema likes`, migrate...)
 	requireOutput(t, statusCannot, `table "videos".*--schema likes`, b.alone(owner)...)
@@ -31,7 +31,7 @@ func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	requireOutput(t, statusOK, "up to date", migrate...)
 	admin, as := storagetest.Conn(t, owner), map[string]string{}
 	for _, name := range []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.StaleRole, sqldb.SweepRole} {
-		execSQL(t, owner, "ALTER ROLE "+name+" PASSWORD '"+rolePassword+"'; ALTER ROLE "+name+" SET search_path = ''")
+		storagetest.Exec(t, storagetest.Conn(t, owner), "ALTER ROLE "+name+" PASSWORD '"+rolePassword+"'; ALTER ROLE "+name+" SET search_path = ''")
 		as[name] = with(t, owner, func(u *url.URL) { u.User = url.UserPassword(name, rolePassword) })
 		t.Cleanup(func() {
 			_, err := admin.Exec(context.WithoutCancel(t.Context()), "DROP OWNED BY "+name+"; DROP ROLE "+name)
@@ -42,7 +42,7 @@ func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	requireLike(t, n, "cat")
 	requireOutput(t, statusOK, "1 video checked, 0 differ", "verify", "--all", "--schema", "like", "--addr", n.addr, "--database-url", as[sqldb.ReadRole])
 
-	execSQL(t, owner, `REVOKE INSERT ON "like".changes FROM `+sqldb.WriteRole)
+	storagetest.Exec(t, storagetest.Conn(t, owner), `REVOKE INSERT ON "like".changes FROM `+sqldb.WriteRole)
 	requireOutput(t, statusCannot, "INSERT on changes", b.alone(as[sqldb.WriteRole])...)
 	requireOutput(t, statusOK, "", "topology", "apply", "--schema", "like", "--database-url", owner, "--regions", "eu,us", "--yes")
 	requireOutput(t, statusOK, "epoch 2", "migrate", "--database-url", owner, "--regions", "eu,us")
@@ -68,29 +68,23 @@ func TestSchemaVersionIsCheckedByMigrateAndServe(t *testing.T) {
 	migrate := []string{"migrate", "--database-url", address, "--regions", "eu"}
 	const removeVersion = "DROP TABLE likewise_versions; ALTER TABLE heartbeat DROP COLUMN identity"
 
-	execSQL(t, address, removeVersion)
+	storagetest.Exec(t, storagetest.Conn(t, address), removeVersion)
 	requireOutput(t, statusCannot, "schema is too old.*likewise migrate", b.among("eu-1", address)...)
 	requireOutput(t, statusOK, "up to date", migrate...)
-	execSQL(t, address, removeVersion) // fails unless migrate has added both
+	storagetest.Exec(t, storagetest.Conn(t, address), removeVersion) // fails unless migrate has added both
 	requireLike(t, startNode(t, b.alone(address)), "upgraded")
 
 	// A newer, compatible schema is served. migrate leaves its tables alone.
 	own := ddl.Current().Number
-	execSQL(t, address, fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d); ALTER TABLE nodes RENAME TO renamed", own+1, own))
+	storagetest.Exec(t, storagetest.Conn(t, address), fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d); ALTER TABLE nodes RENAME TO renamed", own+1, own))
 	requireOutput(t, statusOK, "up to date", migrate...)
-	execSQL(t, address, "ALTER TABLE renamed RENAME TO nodes")
+	storagetest.Exec(t, storagetest.Conn(t, address), "ALTER TABLE renamed RENAME TO nodes")
 	requireLike(t, startNode(t, b.alone(address)), "newer")
 
-	execSQL(t, address, fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d)", own+2, own+1))
+	storagetest.Exec(t, storagetest.Conn(t, address), fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d)", own+2, own+1))
 	for _, args := range [][]string{migrate, b.alone(address), b.among("eu-1", address)} {
 		requireOutput(t, statusCannot, "binary is too old", args...)
 	}
-}
-
-func execSQL(t *testing.T, address, sql string) {
-	t.Helper()
-	_, err := storagetest.Conn(t, address).Exec(t.Context(), sql)
-	require.NoError(t, err)
 }
 
 func requireLike(t *testing.T, n *running, video string) {

@@ -22,7 +22,7 @@ func TestSQLExplain(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, gateway.Close()) })
 	gateway.Reply(`^SELECT gateway_region\(\)`, []string{"region"}, []string{"eu"})
-	at := gateway.URL(nameOf(t, url))
+	at := gateway.URL(storagetest.Conn(t, url).Config().Database)
 
 	status, _, stderr := invoke(t, "sql", "--explain", "--database-url", at)
 	require.Equal(t, statusCannot, status, "no schema")

@@ -30,7 +30,7 @@ func TestABadDatabaseIsSaidInOneLine(t *testing.T) {
 	wrongPassword := with(t, ready, func(u *url.URL) { u.User = url.UserPassword(u.User.Username(), "wrong-word") })
 	missing := with(t, ready, func(u *url.URL) { u.Path = "/bad_missing" })
 	wantsTLS := with(t, ready, func(u *url.URL) { u.RawQuery = "sslmode=require" })
-	noConnect := role(t, "bad_noconnect", other, "REVOKE CONNECT ON DATABASE "+nameOf(t, other)+" FROM PUBLIC")
+	noConnect := role(t, "bad_noconnect", other, "REVOKE CONNECT ON DATABASE "+storagetest.Conn(t, other).Config().Database+" FROM PUBLIC")
 	noCreate := role(t, "bad_nocreate", empty)
 	noRead := role(t, "bad_noread", ready)
 	noWrite := role(t, "bad_nowrite", ready, "GRANT SELECT ON ALL TABLES IN SCHEMA public TO bad_nowrite")

@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/certs"
-	"likewise/storage/sqldb"
 	"likewise/storage/storagetest"
 )
 
@@ -47,14 +46,6 @@ func (b *bench) database(t *testing.T, regions string) (address string) {
 		require.Equal(t, statusOK, status, stderr)
 	}
 	return address
-}
-
-// nameOf is the name of the database at an address.
-func nameOf(t *testing.T, address string) string {
-	t.Helper()
-	at, err := sqldb.ParseAddress(address)
-	require.NoError(t, err)
-	return at.Database
 }
 
 // role makes one that may log in, with the rights that statements give it in a

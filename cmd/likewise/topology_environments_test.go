@@ -18,7 +18,7 @@ func TestTopologyInTheDialectOfCockroachDB(t *testing.T) {
 	gateway, err := fakecockroach.New(t.Context(), at, fakecockroach.Options{Regions: []string{"eu", "us", "ap", "sa"}})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, gateway.Close()) })
-	database := gateway.URL(nameOf(t, at))
+	database := gateway.URL(storagetest.Conn(t, at).Config().Database)
 	topology := func(args ...string) []string {
 		return append([]string{"topology", args[0], "--database-url", database}, args[1:]...)
 	}

@@ -193,7 +193,7 @@ func TestDemoWorksWithClientAndAdminCommands(t *testing.T) {
 	databaseURL := d.databaseURL(t)
 	conn := storagetest.Conn(t, databaseURL)
 	// The constraint keeps the nodes' reconcile job from repairing the count before the command does.
-	execSQL(t, conn, `ALTER TABLE audits ADD CHECK (actor LIKE 'administrator %');
+	storagetest.Exec(t, conn, `ALTER TABLE audits ADD CHECK (actor LIKE 'administrator %');
 		UPDATE counter_shards SET likes = likes + 1, rev = rev + 1 WHERE video_id = 'cat'`)
 	require.NoError(t, conn.Close(t.Context()))
 	report := d.likewise(t, 1, "verify", "--all")

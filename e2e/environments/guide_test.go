@@ -28,11 +28,11 @@ func TestGuideImportsErasesRestoresAndUpgrades(t *testing.T) {
 	dir, admin, binary := t.TempDir(), startPostgres(t, "").URL(databaseName), testcluster.Binary(t)
 	require.NoError(t, os.Symlink(binary, filepath.Join(dir, "likewise")))
 	conn := storagetest.Conn(t, admin)
-	execSQL(t, conn, `CREATE TABLE likes AS SELECT i / 100 AS user_id, i % 100 AS item_id, 1 AS value, now() - i * INTERVAL '1 second' AS created_at
+	storagetest.Exec(t, conn, `CREATE TABLE likes AS SELECT i / 100 AS user_id, i % 100 AS item_id, 1 AS value, now() - i * INTERVAL '1 second' AS created_at
 		FROM generate_series(0, 99999) AS i`)
 	run(t, binary, "migrate", "--regions", "eu", "--roles", "--schema", "own", "--database-url", admin)
 	as := func(role string) string {
-		execSQL(t, conn, "ALTER ROLE "+role+" PASSWORD '"+role+"'")
+		storagetest.Exec(t, conn, "ALTER ROLE "+role+" PASSWORD '"+role+"'")
 		return withUser(t, admin, role)
 	}
 	writer := as("likewise_write")
@@ -65,7 +65,7 @@ func TestGuideImportsErasesRestoresAndUpgrades(t *testing.T) {
 	requireErased()
 	require.Contains(t, runScript("likewise export --format jsonl | likewise import -"), "0 changed, 99900 unchanged")
 
-	execSQL(t, conn, "DROP INDEX own.reactions_by_user; UPDATE own.likewise_versions SET version = version - 1") // the schema of the previous release
+	storagetest.Exec(t, conn, "DROP INDEX own.reactions_by_user; UPDATE own.likewise_versions SET version = version - 1") // the schema of the previous release
 	runScript(upgrade)
 	require.True(t, queryValue[bool](t, admin, "SELECT to_regclass('own.reactions_by_user') IS NOT NULL"))
 	require.NoError(t, n.Restart(t.Context()))

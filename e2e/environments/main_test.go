@@ -32,8 +32,6 @@ const (
 
 	// withReconcile restores the default rate of the reconcile job, which testcluster turns off.
 	withReconcile = "LIKEWISE_RECONCILE_RATE=20"
-	// longDeadline keeps a call from timing out on a busy machine.
-	longDeadline = "LIKEWISE_DEADLINE=30s"
 )
 
 // node is a running node with a client. Its calls come from the user "ann".
@@ -104,12 +102,6 @@ func startPostgres(t *testing.T, binDir string) *postgres.Server {
 	t.Cleanup(func() { require.NoError(t, server.Close(context.WithoutCancel(t.Context()))) })
 	require.NoError(t, server.CreateDatabase(t.Context(), databaseName))
 	return server
-}
-
-func execSQL(t *testing.T, conn *pgx.Conn, sql string) {
-	t.Helper()
-	_, err := conn.Exec(t.Context(), sql)
-	require.NoError(t, err)
 }
 
 // column returns the only column of a query. It prepares no statement, so it works behind PgBouncer.

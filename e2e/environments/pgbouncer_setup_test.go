@@ -27,7 +27,7 @@ const nodeParameters = "statement_timeout,lock_timeout,idle_in_transaction_sessi
 const pgbouncerINI = `[databases]
 %s = host=%s port=%s
 [pgbouncer]
-listen_addr = 127.0.0.1
+listen_addr = %s
 listen_port = %s
 unix_socket_dir =
 auth_type = plain
@@ -91,7 +91,7 @@ func (b *pgbouncer) configure(t *testing.T, databaseURL string) {
 	b.directURL, b.direct = databaseURL, storagetest.Conn(t, databaseURL)
 	server := parseURL(t, databaseURL)
 	writeFile(t, b.dir, "pgbouncer.ini", fmt.Sprintf(pgbouncerINI,
-		b.direct.Config().Database, server.Hostname(), server.Port(), b.url.Port(), b.mode.name, b.mode.ignoredParameters))
+		b.direct.Config().Database, server.Hostname(), server.Port(), b.url.Hostname(), b.url.Port(), b.mode.name, b.mode.ignoredParameters))
 }
 
 func (b *pgbouncer) awaitServer(t *testing.T) {
@@ -117,7 +117,7 @@ func (b *pgbouncer) switchTo(t *testing.T, databaseURL string) {
 	require.NoError(t, b.Signal(syscall.SIGHUP))
 	b.awaitServer(t)
 	pids := column[int](t, previous, "SELECT pid"+otherSessions)
-	execSQL(t, previous, "SELECT pg_terminate_backend(pid)"+otherSessions)
+	storagetest.Exec(t, previous, "SELECT pg_terminate_backend(pid)"+otherSessions)
 	require.NoError(t, process.AwaitEnd(t.Context(), pids...))
 	require.NoError(t, previous.Close(t.Context()))
 }

@@ -44,7 +44,7 @@ const (
 func TestPgBouncerFrozenNodeLosesItsLocks(t *testing.T) {
 	inEachPoolMode(t, func(t *testing.T, mode poolMode) {
 		b := startPgBouncer(t, mode, storagetest.EmptyURL(t))
-		cfg := cluster.Config{DatabaseURL: b.url.String(), Env: []string{longDeadline}}
+		cfg := cluster.Config{DatabaseURL: b.url.String()}
 		other := startNode(t, cfg)
 		for _, lock := range []string{afterFirstRoundTrip, afterDescribe} {
 			b.freezeNodeInWrite(t, cfg, lock)
@@ -66,6 +66,7 @@ func TestNegativePgBouncerWithoutLocalSettings(t *testing.T) {
 	require.Subset(t, b.writtenWith(t, "off"), auditTargets[1:]) // migrate runs without cfg.Env, so it keeps the guard
 
 	cfg.DatabaseURL = b.url.String()
+	cfg.Args = []string{"--deadline", "5s"} // ends the blocked write
 	other := startNode(t, cfg)
 	other.setVideoState(t, video, "active")
 	b.freezeNodeInWrite(t, cfg, afterFirstRoundTrip)
@@ -78,15 +79,23 @@ func (b *pgbouncer) freezeNodeInWrite(t *testing.T, cfg cluster.Config, lock str
 	t.Helper()
 	n := startNode(t, cfg)
 	locker := storagetest.Conn(t, b.directURL)
-	execSQL(t, locker, "BEGIN; "+lock)
+	storagetest.Exec(t, locker, "BEGIN; "+lock)
 	var call sync.WaitGroup
 	t.Cleanup(call.Wait)
-	call.Go(func() { _ = n.set(t.Context(), like) }) // the frozen node never replies
-	b.awaitSession(t, "application_name = 'likewise-write' AND wait_event_type = 'Lock'")
+	call.Go(func() {
+		for t.Context().Err() == nil { // a lock timeout can end a write before this test sees the write wait
+			_ = n.set(t.Context(), like)
+		}
+	})
+	const waiting = "application_name = 'likewise-write' AND wait_event_type = 'Lock'"
+	b.awaitSession(t, waiting)
 	require.NoError(t, n.Signal(syscall.SIGSTOP))
 	require.NoError(t, process.AwaitStop(t.Context(), n.Pid()))
-	execSQL(t, locker, "ROLLBACK")
-	b.awaitSession(t, openWrite)
+	storagetest.Exec(t, locker, "ROLLBACK")
+	// The guard ends the transaction after 2 s, so only the negative control can require an open transaction.
+	wait.Until(t, "the frozen node's statement gets the lock", func() bool {
+		return len(column[int](t, b.direct, "SELECT pid"+otherSessions+" AND "+waiting)) == 0
+	})
 }
 
 // auditSQL records synchronous_commit for all DDL, and for every write to a table that is created later.
@@ -112,7 +121,7 @@ var auditTargets = []string{"CREATE TABLE", "nodes", "heartbeat", "videos", "rea
 // commitEveryKind installs auditSQL, and runs nodes that commit each kind of transaction. It stops the nodes again.
 func (b *pgbouncer) commitEveryKind(t *testing.T, cfg cluster.Config) {
 	t.Helper()
-	execSQL(t, b.direct, auditSQL)
+	storagetest.Exec(t, b.direct, auditSQL)
 	var proxy *pgproxy.Proxy
 	proxy, cfg.DatabaseURL = b.startFaultProxy(t, nil)
 	n := startNode(t, cfg)
@@ -154,7 +163,7 @@ func TestPgBouncerCommitsAreSynchronousAndSessionsStayUnchanged(t *testing.T) {
 		nodeSessions, reused := column[int](t, b.direct, "SELECT DISTINCT pid FROM audit.writes"), false
 		for range column[int](t, b.direct, "SELECT pid"+otherSessions) {
 			application := storagetest.Conn(t, b.url.String())
-			execSQL(t, application, "BEGIN") // keeps this server session, so the next client gets another session
+			storagetest.Exec(t, application, "BEGIN") // keeps this server session, so the next client gets another session
 			require.Equal(t, before, column[string](t, application, sessionState))
 			reused = reused || slices.Contains(nodeSessions, column[int](t, application, "SELECT pg_backend_pid()")[0])
 		}
@@ -203,7 +212,7 @@ func TestPgBouncerGetsNoCancelRequestForAbandonedRead(t *testing.T) {
 	inEachPoolMode(t, func(t *testing.T, mode poolMode) {
 		b := startPgBouncer(t, mode, storagetest.EmptyURL(t))
 		n := startNode(t, cluster.Config{DatabaseURL: b.url.String()})
-		execSQL(t, storagetest.Conn(t, b.directURL), "BEGIN; LOCK TABLE reactions")
+		storagetest.Exec(t, storagetest.Conn(t, b.directURL), "BEGIN; LOCK TABLE reactions")
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		readErr := make(chan error, 1)
@@ -231,7 +240,7 @@ func (d *switchableDialer) DialContext(ctx context.Context, network, _ string) (
 func TestPgBouncerIsDetectedForEachURLAndAfterStart(t *testing.T) {
 	inEachPoolMode(t, func(t *testing.T, mode poolMode) {
 		b := startPgBouncer(t, mode, storagetest.EmptyURL(t))
-		execSQL(t, b.direct, auditSQL)
+		storagetest.Exec(t, b.direct, auditSQL)
 		var dialer switchableDialer
 		dialer.Store(&parseURL(t, b.directURL).Host)
 		proxy, proxyURL := b.startFaultProxy(t, &dialer)

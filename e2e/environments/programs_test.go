@@ -4,19 +4,16 @@ package environments
 
 import (
 	"context"
-	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/deploy/local/loopback"
 	"likewise/deploy/local/process"
 	"likewise/e2e/harness/testcluster"
 	"likewise/e2e/harness/wait"
@@ -114,19 +111,10 @@ func publicTempDir(t *testing.T) string {
 	return dir
 }
 
-var (
-	firstPort  = 10000 + rand.Int32N(5000) // below the ports of nodes and of outgoing connections
-	portsTaken atomic.Int32
-)
-
-// freeAddress returns an unused loopback address, a different one on each call.
-// It serves programs that can neither inherit a listener nor report their port.
-func freeAddress(t *testing.T) (address string) {
+// freeAddress returns an unused address on this process's own loopback host.
+func freeAddress(t *testing.T) string {
 	t.Helper()
-	wait.Until(t, "a port is free", func() bool {
-		address = fmt.Sprint("127.0.0.1:", firstPort+portsTaken.Add(1))
-		listener, err := net.Listen("tcp", address)
-		return err == nil && listener.Close() == nil
-	})
+	address, err := loopback.FreeAddr(t.Context(), loopback.Host())
+	require.NoError(t, err)
 	return address
 }

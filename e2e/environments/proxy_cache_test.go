@@ -29,7 +29,7 @@ func batchCountsRequest(prefix string, videos int) request {
 // R16: 200 clients poll the same 50 counts, until each client has seen a new like.
 func TestNginxCacheShieldsNodeAndShowsNewLike(t *testing.T) {
 	const clientCount = 200
-	n := startNode(t, cluster.Config{Env: []string{longDeadline}})
+	n := startNode(t, cluster.Config{})
 	p := startNginx(t, n.Addr())
 	read, oneLike := batchCountsRequest("video-", 50), regexp.MustCompile(`"likes": *"1"`)
 	// Fill the cache first. If 200 TLS handshakes delay the first fill, nginx lets all waiting clients through.

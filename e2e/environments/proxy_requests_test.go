@@ -20,7 +20,7 @@ import (
 
 func TestProxyPassesLongTokensAndURLs(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, cluster.Config{Env: []string{longDeadline}})
+	n := startNode(t, cluster.Config{})
 	longToken := token(t, "ann", strings.Repeat("s", 23_800))
 	require.Greater(t, len(longToken), 31<<10)
 	read := batchCountsRequest("::::::"+strings.Repeat("v", 120), 100)
@@ -59,7 +59,7 @@ func startLossyRelay(t *testing.T, nodeAddr string, lose *atomic.Bool) (addr str
 func TestNginxRepeatedWriteTakesEffectOnce(t *testing.T) {
 	t.Parallel()
 	var lose atomic.Bool
-	n := startNode(t, cluster.Config{Env: []string{longDeadline}})
+	n := startNode(t, cluster.Config{})
 	client := startNginx(t, startLossyRelay(t, n.Addr(), &lose)).rest(t, 2)
 	const path = "/v1/videos/cat/reaction"
 	for i, write := range []request{

@@ -27,7 +27,7 @@ func TestNodeServesOnEachPostgreSQLVersion(t *testing.T) {
 			require.Regexp(t, "^"+major+`\.`, conn.PgConn().ParameterStatus("server_version"))
 
 			run(t, testcluster.Binary(t), "migrate", "--database-url", primaryURL, "--regions", "eu", "--roles")
-			execSQL(t, conn, "CREATE USER reader PASSWORD 'reader' IN ROLE likewise_read")
+			storagetest.Exec(t, conn, "CREATE USER reader PASSWORD 'reader' IN ROLE likewise_read")
 			standby, err := server.Standby(t.Context(), postgres.StandbyOptions{})
 			require.NoError(t, err)
 			n := startNode(t, cluster.Config{
@@ -47,9 +47,9 @@ func TestNodeServesOnEachPostgreSQLVersion(t *testing.T) {
 
 			// The node measures old snapshots as the user "reader". It must also see the transactions of other users.
 			snapshotAge := func() float64 { return n.cluster.Metric(t, n.Node, "likewise_storage_oldest_snapshot_seconds") }
-			execSQL(t, conn, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
+			storagetest.Exec(t, conn, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
 			wait.Until(t, "the node reports the old snapshot", func() bool { return snapshotAge() > 0 })
-			execSQL(t, conn, "COMMIT")
+			storagetest.Exec(t, conn, "COMMIT")
 			wait.Until(t, "the node reports no old snapshot", func() bool { return snapshotAge() == 0 })
 		})
 	}

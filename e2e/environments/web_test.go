@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/cluster"
+	"likewise/deploy/local/loopback"
 	"likewise/deploy/local/process"
 	"likewise/e2e/harness/testcluster"
 	"likewise/storage/storagetest"
@@ -25,7 +26,12 @@ const (
 
 // R3, R14, R15, R61: example/browser.mjs has the scenarios.
 func TestButtonInChromium(t *testing.T) {
-	site, listedOrigin, unlistedOrigin := freeAddress(t), freeAddress(t), freeAddress(t)
+	origin := func() string { // the example site listens only on 127.0.0.1
+		address, err := loopback.FreeAddr(t.Context(), loopback.Shared)
+		require.NoError(t, err)
+		return address
+	}
+	site, listedOrigin, unlistedOrigin := origin(), origin(), origin()
 	databaseURL := storagetest.EmptyURL(t)
 	start := func(args ...string) node {
 		// Reconcile would repair the count that this test inserts.
@@ -35,7 +41,7 @@ func TestButtonInChromium(t *testing.T) {
 	public := start("--visitors", "--trusted-proxies", "none")
 	private := start("--private-counts", "--limit-keys", "1")
 	stale := start("--counts-refresh", "5m", "--counts-max-age", "10m", "--counts-max-stale", "10m")
-	execSQL(t, storagetest.Conn(t, databaseURL), `
+	storagetest.Exec(t, storagetest.Conn(t, databaseURL), `
 		INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)
 		VALUES ('huge', 0, 9007199254740993, 0, 1, now())`)
 	for _, state := range []string{"disabled", "deleted"} {

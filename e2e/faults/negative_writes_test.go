@@ -89,7 +89,7 @@ func TestNegativeWriteGuards(t *testing.T) {
 // runCheckers runs the checkers of [testcluster.Cluster.Verify].
 func (f *fixture) runCheckers(t *testing.T, h *workload.History) result {
 	t.Helper()
-	return result{len(h.Ops()), append(f.Check(t, h).Violations, check.Log(storagetest.Final(t, f.Config.DatabaseURL))...)}
+	return result{len(h.Ops()), append(f.Check(t, h, testcluster.CheckOptions{}).Violations, check.Log(storagetest.Final(t, f.Config.DatabaseURL))...)}
 }
 
 var likeByAnn = testcluster.Set(workload.Key{Video: "cat", User: "ann"}, storage.Like)

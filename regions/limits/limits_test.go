@@ -162,7 +162,7 @@ func TestUserWith5000OpenWritesLeavesRoomForOthers(t *testing.T) {
 				return decideAlone(l, ctx, set, commit)
 			}
 		}
-		jobtest.Exec(t, conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE")
+		storagetest.Exec(t, conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE")
 		var writes sync.WaitGroup
 		var limited, overloaded, othersFailed atomic.Int64
 		for range 5000 {
@@ -183,7 +183,7 @@ func TestUserWith5000OpenWritesLeavesRoomForOthers(t *testing.T) {
 				}
 			})
 		}
-		jobtest.Exec(t, conn, "ROLLBACK")
+		storagetest.Exec(t, conn, "ROLLBACK")
 		writes.Wait()
 		require.Equal(t, limit == 0, overloaded.Load()+othersFailed.Load() > 0, "limit %d", limit)
 		require.Empty(t, l.receiving.byUser)

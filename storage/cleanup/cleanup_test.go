@@ -49,10 +49,10 @@ func TestCountsEqualRowsThroughTheLifeOfAVideo(t *testing.T) {
 			// The restore commits while a removal waits for the head of slot 2.
 			_, err := store.SetVideoState(t.Context(), "cat", storage.VideoDeleted)
 			require.NoError(t, err)
-			jobtest.Exec(t, blocker, "BEGIN; SELECT FROM slots WHERE slot = 2 FOR UPDATE")
+			storagetest.Exec(t, blocker, "BEGIN; SELECT FROM slots WHERE slot = 2 FOR UPDATE")
 			awaitPass := jobtest.Run(t, func(context.Context) { assert.NoError(t, job.pass(t.Context())) })
 			jobtest.UntilBlocking(t, blocker)
-			jobtest.Exec(t, blocker, "UPDATE videos SET state = 1, generation = generation + 1; COMMIT")
+			storagetest.Exec(t, blocker, "UPDATE videos SET state = 1, generation = generation + 1; COMMIT")
 			awaitPass()
 			jobtest.Write(t, store, "cat", "ann", storage.Like)
 			step(storage.VideoActive, perSlot+1)

@@ -9,7 +9,6 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"likewise/storage"
 	"likewise/storage/guard"
 	"likewise/storage/lists"
 	"likewise/storage/sqldb"
@@ -113,6 +112,6 @@ func (j *Job) awaitConsumers(ctx context.Context, slot int64) (first logRange, e
 		if first = cmp.Or(first, current); current.Needed >= first.Head || !guard.ErasureWaits {
 			return first, nil
 		}
-		storage.Sleep(ctx, 50*time.Millisecond)
+		j.pollDelay(ctx)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
@@ -93,9 +92,9 @@ func TestErasureCoversClosedVideosAndLateWritesButKeepsLaterReactions(t *testing
 	t.Parallel()
 	db := newDatabase(t)
 	db.like(person, 3)
-	jobtest.Exec(t, db.conn, "INSERT INTO videos VALUES ('liked-0', 2, 1, now()), ('liked-1', 3, 1, now())")
+	storagetest.Exec(t, db.conn, "INSERT INTO videos VALUES ('liked-0', 2, 1, now()), ('liked-1', 3, 1, now())")
 	receipt := db.request(person)
-	jobtest.Exec(t, db.conn, "UPDATE erasures SET step = 240") // as if the three likes had committed after the removal
+	storagetest.Exec(t, db.conn, "UPDATE erasures SET step = 240") // as if the three likes had committed after the removal
 	jobtest.Write(t, db.store, "later", person, storage.Like)
 	jobtest.Run(t, fastJob(db.store).Run)
 	db.awaitStep(complete, receipt)
@@ -106,21 +105,24 @@ func TestErasureCoversClosedVideosAndLateWritesButKeepsLaterReactions(t *testing
 }
 
 // anonymizeUnprojected tries to anonymize an undo that no projector has counted.
-func anonymizeUnprojected(t *testing.T, timeout time.Duration) (database, error) {
+// It cancels the attempt as soon as the job starts to wait for the projector.
+func anonymizeUnprojected(t *testing.T) (database, error) {
 	db := newDatabase(t)
 	require.NoError(t, projection.SetMode(t.Context(), db.store.DB, projection.Async, func(int) {}))
 	jobtest.Write(t, db.store, "cat", person, storage.Like)
 	jobtest.Write(t, db.store, "cat", person, storage.None)
-	ctx, cancel := context.WithTimeout(t.Context(), timeout)
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	return db, fastJob(db.store).anonymizeSlot(ctx, int64(jobtest.Set("cat", person, 0).Slot), []string{person}, []string{"salt"})
+	job := fastJob(db.store)
+	job.pollDelay = func(context.Context) { cancel() }
+	return db, job.anonymizeSlot(ctx, int64(jobtest.Set("cat", person, 0).Slot), []string{person}, []string{"salt"})
 }
 
 // R55
 func TestErasureWaitsForProjection(t *testing.T) {
 	t.Parallel()
-	db, err := anonymizeUnprojected(t, 300*time.Millisecond) // the wait for the projector ends only with the context
-	require.ErrorContains(t, err, "wait for the projection")
+	db, err := anonymizeUnprojected(t)
+	require.ErrorIs(t, err, context.Canceled)
 	require.Equal(t, []string{"changes", "reactions"}, db.tablesWith(person))
 	receipt := db.request(person)
 	jobtest.Run(t, projection.New(db.store.DB, storage.AllSlots, zap.NewNop(), nil).Run)
@@ -139,7 +141,7 @@ func TestRepeatFindsUserInEachTable(t *testing.T) {
 		db.like("only-"+table, 1)
 		fmt.Fprintf(&log, "another line\n{\"receipt\":%q}\n", db.request(storage.UserID("only-"+table)))
 	}
-	jobtest.Exec(t, db.conn, `DELETE FROM erasures; DELETE FROM reactions WHERE user_id <> 'only-reactions';
+	storagetest.Exec(t, db.conn, `DELETE FROM erasures; DELETE FROM reactions WHERE user_id <> 'only-reactions';
 		DELETE FROM changes WHERE user_id <> 'only-changes'; DELETE FROM idempotency WHERE user_id <> 'only-idempotency'`)
 	receipts, unusable, err := ReadReceipts(t.Context(), db.store, strings.NewReader(log.String()+log.String()+log.String()[:70]))
 	require.NoError(t, err)
@@ -151,7 +153,7 @@ func TestRepeatFindsUserInEachTable(t *testing.T) {
 	db.awaitStep(complete, receipts...)
 	require.Empty(t, db.tablesWith("only-"))
 
-	jobtest.Exec(t, db.conn, "UPDATE erasure_key SET secret = 'other'")
+	storagetest.Exec(t, db.conn, "UPDATE erasure_key SET secret = 'other'")
 	_, unusable, err = ReadReceipts(t.Context(), db.store, strings.NewReader(log.String()))
 	require.NoError(t, err)
 	require.Len(t, unusable, 4)

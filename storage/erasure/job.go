@@ -36,14 +36,18 @@ type Job struct {
 	age        *prometheus.GaugeVec
 	// pauseFactor is how many times longer the job sleeps than it works, so that clients' writes stay fast.
 	pauseFactor int
+	// pollDelay sleeps between two checks of how far the consumers of the change log have read. Tests replace it.
+	pollDelay func(context.Context)
 }
 
 // NewJob returns a Job that erases users while active returns true. The Job logs each erasure to
 // audit, so that an operator can repeat it after a restore. registerer may be nil.
 func NewJob(store *sqlstore.Store, active func() bool, log, audit *zap.Logger, registerer prometheus.Registerer) *Job {
-	return &Job{store: store, active: active, log: log, audit: audit, pauseFactor: 7, age: promauto.With(registerer).NewGaugeVec(prometheus.GaugeOpts{
+	age := promauto.With(registerer).NewGaugeVec(prometheus.GaugeOpts{
 		Name: "likewise_erasure_pending_seconds", Help: "Age of the oldest erasure that this node is working on, by phase: remove or anonymize.",
-	}, []string{"phase"})}
+	}, []string{"phase"})
+	pollDelay := func(ctx context.Context) { storage.Sleep(ctx, 50*time.Millisecond) }
+	return &Job{store: store, active: active, log: log, audit: audit, age: age, pauseFactor: 7, pollDelay: pollDelay}
 }
 
 // Run erases users until ctx ends. The Store must be running. Removing reactions and removing user ids

@@ -7,14 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/e2e/harness/wait"
 	"likewise/storage/guard"
 )
 
 func TestNegativeErasureOvertakesProjection(t *testing.T) {
 	guard.ErasureWaits = false
 	defer func() { guard.ErasureWaits = true }()
-	db, err := anonymizeUnprojected(t, wait.Timeout)
+	db, err := anonymizeUnprojected(t)
 	require.NoError(t, err)
 	require.Empty(t, db.tablesWith(person))
 }

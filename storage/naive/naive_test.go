@@ -82,14 +82,14 @@ func TestNaiveCounters(t *testing.T) {
 		url := storagetest.EmptyURL(t)
 		blocker, observer := storagetest.Conn(t, url), storagetest.Conn(t, url)
 		f := run(t, Config{URL: url, Workers: 2}, func(ctx context.Context, f *Feeder) error {
-			jobtest.Exec(t, blocker, "BEGIN; LOCK naive_read_then_write IN SHARE MODE")
+			storagetest.Exec(t, blocker, "BEGIN; LOCK naive_read_then_write IN SHARE MODE")
 			for workers := range int64(2) {
 				require.NoError(t, f.Feed(ctx, Event{"hot", storage.None, storage.Like}))
 				wait.Until(t, "a worker has read the count and waits to write it", func() bool {
 					return jobtest.Number(t, observer, "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'") > workers
 				})
 			}
-			jobtest.Exec(t, blocker, "ROLLBACK")
+			storagetest.Exec(t, blocker, "ROLLBACK")
 			return nil
 		})
 		blind, readThenWrite := offBy(t, f, map[storage.VideoID]storage.Tally{"hot": {Likes: 2}})

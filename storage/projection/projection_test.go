@@ -69,7 +69,7 @@ func (db database) counts(t *testing.T, video storage.VideoID) storage.Counts {
 // addBacklog writes likes of the videos bulk-0 to bulk-99 by SQL, perSlot in each slot from first to last.
 func (db database) addBacklog(t *testing.T, first, last storage.Slot, perSlot int) {
 	t.Helper()
-	jobtest.Exec(t, db.conn, `WITH heads AS (UPDATE slots SET next_offset = next_offset + $3 WHERE slot BETWEEN $1 AND $2 RETURNING slot, next_offset),
+	storagetest.Exec(t, db.conn, `WITH heads AS (UPDATE slots SET next_offset = next_offset + $3 WHERE slot BETWEEN $1 AND $2 RETURNING slot, next_offset),
 		logged AS (INSERT INTO changes SELECT slot, n, 'bulk-' || n % 100, slot || '-' || n, 0, 1, n, 0, md5('')::UUID, now()
 			FROM heads, generate_series(next_offset - $3, next_offset - 1) AS n RETURNING *)
 		INSERT INTO reactions SELECT slot, video_id, user_id, 1, version, 0, now() FROM logged`, first, last, perSlot)
@@ -168,7 +168,7 @@ func TestAbandonedSlotsAreTakenOver(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	jobtest.Write(t, db.store, "cat", "ann", storage.Like)
-	jobtest.Exec(t, db.conn, "UPDATE cursors SET as_of = as_of - $1::INTERVAL WHERE name = 'counts'", takeOverAfter)
+	storagetest.Exec(t, db.conn, "UPDATE cursors SET as_of = as_of - $1::INTERVAL WHERE name = 'counts'", takeOverAfter)
 	jobtest.Run(t, New(db.store.DB, func() []storage.Slot { return nil }, zap.NewNop(), nil).Run)
 	require.Zero(t, jobtest.Drift(t, db.conn))
 }
@@ -181,7 +181,7 @@ func TestDamagedSlotHoldsBackAsOfButNoOtherSlot(t *testing.T) {
 		jobtest.Write(t, db.store, "cat", "ann", storage.Like)
 		db.project(t)
 		undone := jobtest.Write(t, db.store, "cat", "ann", storage.None)
-		jobtest.Exec(t, db.conn, damage)
+		storagetest.Exec(t, db.conn, damage)
 		jobtest.Write(t, db.store, "dog", "bob", storage.Like)
 
 		p := newProjector(db.store)
@@ -220,6 +220,6 @@ func TestWritesDoNotWaitForTheProjectorsLocks(t *testing.T) {
 	db := newDatabase(t)
 	jobtest.Write(t, db.store, "cat", "ann", storage.Like)
 	db.project(t)
-	jobtest.Exec(t, db.conn, "BEGIN; LOCK cursors, counter_shards IN EXCLUSIVE MODE")
+	storagetest.Exec(t, db.conn, "BEGIN; LOCK cursors, counter_shards IN EXCLUSIVE MODE")
 	require.EqualValues(t, 1, jobtest.Write(t, db.store, "cat", "ann", storage.Dislike).Counts.Dislikes)
 }

@@ -13,6 +13,7 @@ import (
 
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
+	"likewise/storage/storagetest"
 	"likewise/storage/storagetest/jobtest"
 )
 
@@ -39,10 +40,10 @@ func TestJobFindsRecentlyChangedVideosBeforeTheWalkDoes(t *testing.T) {
 	db.addRows(t, 1, maxSnapshotRows) // a large video without counts
 	jobtest.Write(t, db.store, "video-0", "ann", storage.Like)
 	jobtest.Write(t, db.store, "zebra", "ann", storage.Like)
-	jobtest.Exec(t, db.conn, "UPDATE counter_shards SET likes = 2 WHERE video_id = 'zebra'")
+	storagetest.Exec(t, db.conn, "UPDATE counter_shards SET likes = 2 WHERE video_id = 'zebra'")
 	jobtest.Load(t, db.store, 4, 40*time.Millisecond, jobtest.Random(jobtest.Size(5, 300), 1000))
 	job, began := newJob(db.store, jobtest.Size(2000, defaultRate)), time.Now()
-	jobtest.Exec(t, db.conn, "ALTER TABLE cursors ADD CHECK (last_key < 'idle-9')") // the walk never reaches the wrong videos
+	storagetest.Exec(t, db.conn, "ALTER TABLE cursors ADD CHECK (last_key < 'idle-9')") // the walk never reaches the wrong videos
 	job.interval = jobtest.Size(10*time.Millisecond, roundInterval)
 	jobtest.Run(t, job.Run)
 	for _, video := range []string{"zebra", "video-0"} {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/storage/storagetest"
 	"likewise/storage/storagetest/jobtest"
 )
 
@@ -17,7 +18,7 @@ func TestWalkStartsAtItsStoredPosition(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	db.addRows(t, 5, 1)
-	jobtest.Exec(t, db.conn, "UPDATE cursors SET last_key = 'video-2' WHERE name = 'reconcile'")
+	storagetest.Exec(t, db.conn, "UPDATE cursors SET last_key = 'video-2' WHERE name = 'reconcile'")
 	for _, left := range []int64{3, 0} {
 		require.NoError(t, newJob(db.store, 1000).walk(t.Context()))
 		require.Equal(t, left, jobtest.Drift(t, db.conn))
@@ -27,7 +28,7 @@ func TestWalkStartsAtItsStoredPosition(t *testing.T) {
 // addIdleVideos adds right counts that come first in the walk, and keep it busy.
 func (db database) addIdleVideos(tb testing.TB) {
 	tb.Helper()
-	jobtest.Exec(tb, db.conn, "INSERT INTO counter_shards SELECT 'idle-' || v, 0, 0, 0, 1, now() FROM generate_series(1, 20000) AS v")
+	storagetest.Exec(tb, db.conn, "INSERT INTO counter_shards SELECT 'idle-' || v, 0, 0, 0, 1, now() FROM generate_series(1, 20000) AS v")
 }
 
 func BenchmarkWritesWithReconcileAtDefaultRate(b *testing.B) {

@@ -64,7 +64,7 @@ func inBothModes(t *testing.T, test func(*testing.T, database)) {
 // addRows inserts likes of video-0, video-1 and so on by SQL, without counting them.
 func (db database) addRows(tb testing.TB, videos, perVideo int) {
 	tb.Helper()
-	jobtest.Exec(tb, db.conn, `INSERT INTO reactions SELECT (u + v) % 256, 'video-' || v, 'old-' || u, 1, 1, u % 256, now()
+	storagetest.Exec(tb, db.conn, `INSERT INTO reactions SELECT (u + v) % 256, 'video-' || v, 'old-' || u, 1, 1, u % 256, now()
 		FROM generate_series(0, $1 - 1) AS v, generate_series(1, $2) AS u ORDER BY 1`, videos, perVideo)
 }
 
@@ -102,9 +102,9 @@ func TestEachKindOfDriftIsRepairedAndRecordedInOnePass(t *testing.T) {
 		})
 		wait.Until(t, "the load runs", func() bool { return users.Load() > 200 })
 		for video, damage := range damages() {
-			jobtest.Exec(t, db.conn, `WITH shard AS (INSERT INTO counter_shards VALUES ($1, 201, 3, 1, 1, now()))
+			storagetest.Exec(t, db.conn, `WITH shard AS (INSERT INTO counter_shards VALUES ($1, 201, 3, 1, 1, now()))
 				INSERT INTO reactions SELECT u, $1, 'old-' || u, 1 + u / 4, 1, 201, now() FROM generate_series(1, 4) AS u`, video)
-			jobtest.Exec(t, db.conn, damage.sql, video)
+			storagetest.Exec(t, db.conn, damage.sql, video)
 		}
 		require.NoError(t, newJob(db.store, 1000).walk(t.Context()))
 		stop()
@@ -165,7 +165,7 @@ func reconcileAfter(t *testing.T, damage string) error {
 	for _, reaction := range []storage.Reaction{storage.Like, storage.Dislike} {
 		jobtest.Write(t, db.store, "cat", "ann", reaction)
 	}
-	jobtest.Exec(t, db.conn, "DELETE FROM reactions WHERE video_id = 'cat';"+damage)
+	storagetest.Exec(t, db.conn, "DELETE FROM reactions WHERE video_id = 'cat';"+damage)
 	_, err := db.Reconcile(t.Context(), "cat")
 	return err
 }
@@ -190,7 +190,7 @@ func TestMeasurementFromBeforeRestoreIsRefused(t *testing.T) {
 	db.addRows(t, 1, 3)
 	report, err := db.Measure(t.Context(), "video-0")
 	require.NoError(t, err)
-	jobtest.Exec(t, db.conn, "TRUNCATE counter_shards") // changes the database's identity, as a restore does
+	storagetest.Exec(t, db.conn, "TRUNCATE counter_shards") // changes the database's identity, as a restore does
 	require.ErrorIs(t, db.repair(t.Context(), report), ErrIncomplete)
 }
 
@@ -200,10 +200,10 @@ func TestRepairUnblocksTheProjection(t *testing.T) {
 	db := newDatabase(t)
 	jobtest.Write(t, db.store, "cat", "ann", storage.Like)
 	require.NoError(t, projection.SetMode(t.Context(), db.Store, projection.Async, func(int) {}))
-	jobtest.Exec(t, db.conn, "DELETE FROM counter_shards")
+	storagetest.Exec(t, db.conn, "DELETE FROM counter_shards")
 	jobtest.Write(t, db.store, "cat", "ann", storage.Dislike)
 	jobtest.Write(t, db.store, "dog", "ann", storage.Like)
-	jobtest.Exec(t, db.conn, "DELETE FROM reactions WHERE video_id = 'cat'") // so the repair also waits for the projector
+	storagetest.Exec(t, db.conn, "DELETE FROM reactions WHERE video_id = 'cat'") // so the repair also waits for the projector
 	jobtest.Run(t, projection.New(db.Store, storage.AllSlots, zap.NewNop(), nil).Run)
 	require.NoError(t, newJob(db.store, 1000).checkRecent(t.Context()))
 	require.Zero(t, jobtest.Drift(t, db.conn))
@@ -236,7 +236,7 @@ func TestVideosListsEachVideoOnce(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	db.addRows(t, 3000, 5)
-	jobtest.Exec(t, db.conn, "INSERT INTO counter_shards SELECT 'video-' || v, 0, 1, 0, 1, now() FROM generate_series(2000, 5999) AS v")
+	storagetest.Exec(t, db.conn, "INSERT INTO counter_shards SELECT 'video-' || v, 0, 1, 0, 1, now() FROM generate_series(2000, 5999) AS v")
 	all := []storage.VideoID{""}
 	for before := 0; len(all) > before; {
 		page, err := db.Videos(t.Context(), storage.AllSlots(), all[len(all)-1], 10_000)

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"likewise/storage"
+	"likewise/storage/storagetest"
 	"likewise/storage/storagetest/jobtest"
 )
 
@@ -51,9 +52,9 @@ func TestSecondRoundOfLikesAndUndosReusesTheSpace(t *testing.T) {
 		peaks[round] = db.megabytes(t, "changes") + db.megabytes(t, "reactions") + db.megabytes(t, "idempotency")
 		db.sweep(t)
 		require.Zero(t, db.count(t))
-		jobtest.Exec(t, db.conn, "VACUUM") // in place of autovacuum
-		jobtest.Exec(t, db.conn, "SELECT txid_current()")
-		jobtest.Exec(t, db.conn, "VACUUM") // frees the index pages that the first one emptied
+		storagetest.Exec(t, db.conn, "VACUUM") // in place of autovacuum
+		storagetest.Exec(t, db.conn, "SELECT txid_current()")
+		storagetest.Exec(t, db.conn, "VACUUM") // frees the index pages that the first one emptied
 	}
 	t.Logf("MB before each sweep: %.1f", peaks)
 	require.Less(t, peaks[1], 1.05*peaks[0]+1) // only the full size can exceed this
@@ -64,7 +65,7 @@ func BenchmarkWritesWithStoppedOrKilledSweeper(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			db := newDatabase(b, atOnce)
 			jobtest.Disturbance(b, db.writer, jobtest.Random(20, 100_000), func() func() {
-				jobtest.Exec(b, db.conn, "TRUNCATE changes") // so that the sweeper reaches the tombstones at once
+				storagetest.Exec(b, db.conn, "TRUNCATE changes") // so that the sweeper reaches the tombstones at once
 				require.NoError(b, db.likeAndUndo(b.Context(), "ann"))
 				return interrupt(b, db.url, blockSweep).Kill
 			})

@@ -9,6 +9,7 @@ import (
 
 	"likewise/deploy/local/process"
 	"likewise/e2e/harness/wait"
+	"likewise/storage/storagetest"
 	"likewise/storage/storagetest/jobtest"
 )
 
@@ -30,7 +31,7 @@ func TestStoppedOrKilledSweeperHoldsNoHeadAndIsReplaced(t *testing.T) {
 		wait.Until(t, "the database has run the sweeper's last round trip", func() bool {
 			return jobtest.Number(t, db.conn, "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'likewise-admin' AND state = 'active'") == 0
 		})
-		jobtest.Exec(t, db.conn, "SELECT FROM slots FOR UPDATE NOWAIT")
+		storagetest.Exec(t, db.conn, "SELECT FROM slots FOR UPDATE NOWAIT")
 		require.Positive(t, db.count(t)[1])
 		db.sweep(t)
 		require.Zero(t, db.count(t))

@@ -95,14 +95,14 @@ func TestOnlyOverdueRowsAreDeleted(t *testing.T) {
 	db := newDatabase(t, time.Hour)
 	require.NoError(t, db.likeAndUndo(t.Context(), "old"))
 	jobtest.Write(t, db.writer, "cat", "loyal", storage.Like)
-	jobtest.Exec(t, db.conn, `UPDATE changes SET changed_at = now() - INTERVAL '2 hours'; UPDATE reactions SET updated_at = now() - INTERVAL '2 hours';
+	storagetest.Exec(t, db.conn, `UPDATE changes SET changed_at = now() - INTERVAL '2 hours'; UPDATE reactions SET updated_at = now() - INTERVAL '2 hours';
 		UPDATE idempotency SET expires_at = now() - INTERVAL '1 hour'`)
 	young := "young"
 	for i := 0; jobtest.Set("cat", young, storage.None).Slot != jobtest.Set("cat", "old", storage.None).Slot; i++ {
 		young = fmt.Sprint(i)
 	}
 	require.NoError(t, db.likeAndUndo(t.Context(), young))
-	jobtest.Exec(t, db.conn, "UPDATE changes SET changed_at = '2000-01-01' WHERE log_offset = 4; ANALYZE") // after a young change, so it must stay
+	storagetest.Exec(t, db.conn, "UPDATE changes SET changed_at = '2000-01-01' WHERE log_offset = 4; ANALYZE") // after a young change, so it must stay
 	for i := range db.tables {
 		db.tables[i].batch = 1 // full batches, which end between rows with equal times
 	}
@@ -125,9 +125,9 @@ func sweepBacklog(t *testing.T, before string) error {
 	jobtest.Write(t, db.writer, "cat", "ann", storage.Like)
 	require.NoError(t, projection.SetMode(t.Context(), db.store, projection.Async, func(int) {}))
 	jobtest.Write(t, db.writer, "cat", "ann", storage.None)
-	jobtest.Exec(t, db.conn, before)
+	storagetest.Exec(t, db.conn, before)
 	db.sweep(t)
-	jobtest.Exec(t, db.conn, "UPDATE slots SET counts_async = true")
+	storagetest.Exec(t, db.conn, "UPDATE slots SET counts_async = true")
 	require.EqualValues(t, 1, db.count(t)[1], "the tombstone stays")
 	require.Less(t, db.count(t)[0], int64(2), "the counted change is deleted")
 	return projection.SetMode(t.Context(), db.store, projection.Sync, func(int) {})
@@ -154,7 +154,7 @@ func TestEmptiedLogKeepsItsEnd(t *testing.T) {
 func sweepDuringWrite(t *testing.T, db database) bool {
 	t.Helper()
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
-	jobtest.Exec(t, db.conn, "BEGIN; SELECT FROM slots FOR UPDATE") // as a write does
+	storagetest.Exec(t, db.conn, "BEGIN; SELECT FROM slots FOR UPDATE") // as a write does
 	if _, err := db.pass(t.Context()); err != nil {
 		require.ErrorContains(t, err, "lock timeout")
 	}
@@ -172,10 +172,10 @@ func TestRecordRenewedDuringItsDeletionStays(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t, atOnce)
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
-	jobtest.Exec(t, db.conn, "BEGIN; UPDATE idempotency SET expires_at = now() + INTERVAL '1 day' WHERE reaction = 1")
+	storagetest.Exec(t, db.conn, "BEGIN; UPDATE idempotency SET expires_at = now() + INTERVAL '1 day' WHERE reaction = 1")
 	jobtest.Run(t, db.Run)
 	jobtest.UntilBlocking(t, db.conn)
-	jobtest.Exec(t, db.conn, "COMMIT")
+	storagetest.Exec(t, db.conn, "COMMIT")
 	wait.Until(t, "the batch has committed", func() bool { return db.count(t)[2] < 2 })
 	require.EqualValues(t, 1, db.count(t)[2])
 }
@@ -211,7 +211,7 @@ func TestMissingRightsAreLoggedOnceAndTheSweepRoleSuffices(t *testing.T) {
 	db, name := newDatabase(t, atOnce), "sweeper_"+strings.ToLower(rand.Text())
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
 	require.NoError(t, db.writer.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions(), Roles: true}))
-	jobtest.Exec(t, db.conn, "CREATE ROLE "+name+" LOGIN PASSWORD 'secret'")
+	storagetest.Exec(t, db.conn, "CREATE ROLE "+name+" LOGIN PASSWORD 'secret'")
 	as, err := url.Parse(db.url)
 	require.NoError(t, err)
 	as.User = url.UserPassword(name, "secret")
@@ -222,7 +222,7 @@ func TestMissingRightsAreLoggedOnceAndTheSweepRoleSuffices(t *testing.T) {
 	db.sweep(t)
 	require.Equal(t, 1, logs.FilterMessageSnippet("--sweep-url").Len())
 	require.Positive(t, testutil.ToFloat64(db.lag.WithLabelValues("changes")))
-	jobtest.Exec(t, db.conn, "GRANT "+sqldb.SweepRole+" TO "+name)
+	storagetest.Exec(t, db.conn, "GRANT "+sqldb.SweepRole+" TO "+name)
 	db.sweep(t)
 	require.Zero(t, db.count(t))
 }

@@ -1,6 +1,7 @@
 package sqldb
 
 import (
+	"fmt"
 	"time"
 )
 
@@ -61,6 +62,15 @@ func DefaultTimeouts() Timeouts {
 		StandbyCheck:      500 * time.Millisecond,
 		Probe:             400 * time.Millisecond,
 	}
+}
+
+// Validate returns an error unless every field is positive.
+func (t Timeouts) Validate() error {
+	if min(t.Connect, t.Ping, t.Read, t.Attempt, t.Heartbeat, t.Placement, t.Statement,
+		t.IdleInTransaction, t.Lock, t.HeadLock, t.FollowerRead, t.StandbyCheck, t.Probe) <= 0 {
+		return fmt.Errorf("every field of Timeouts must be positive, have %+v", t)
+	}
+	return nil
 }
 
 // connectAndPing bounds a login and one trivial query.

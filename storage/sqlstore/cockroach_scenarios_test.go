@@ -16,7 +16,6 @@ import (
 	"likewise/storage"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 // R9, R10, R20, R22, R41: the scenarios that run on PostgreSQL also pass in the CockroachDB
@@ -50,10 +49,10 @@ func TestCockroachSerializableTransactionRestartsAfterLockWait(t *testing.T) { /
 	registry := prometheus.NewRegistry()
 	s := open(t, e.url, oneWorker, func(c *sqlstore.Config) { c.Registerer = registry })
 	other := storagetest.Conn(t, e.direct)
-	jobtest.Exec(t, other, "BEGIN; UPDATE slots SET next_offset = next_offset")
+	storagetest.Exec(t, other, "BEGIN; UPDATE slots SET next_offset = next_offset")
 	reply := setAsync(t.Context(), s, set("cat", "ann", storage.Like))
 	awaitLockWaits(t, e.direct, 1)
-	jobtest.Exec(t, other, "COMMIT")
+	storagetest.Exec(t, other, "COMMIT")
 	require.NoError(t, (<-reply).Err)
 	require.Positive(t, metricSum(t, registry, "likewise_storage_attempt_failures_total"), "no transaction restarted")
 	requireExact(t, s, "cat", storage.Tally{Likes: 1})

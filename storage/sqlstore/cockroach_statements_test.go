@@ -62,7 +62,7 @@ func TestCockroachListStatementsCoversSentStatements(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, projection.SetMode(ctx, s.DB, projection.Async, func(int) {}))
 	require.EqualValues(t, 1, jobtest.Write(t, s, "dog", "ann", storage.Like).Counts.Likes)
-	jobtest.Exec(t, storagetest.Conn(t, e.direct), "DELETE FROM counter_shards")
+	storagetest.Exec(t, storagetest.Conn(t, e.direct), "DELETE FROM counter_shards")
 	_, err = reconcile.Reconciler{Store: s.DB}.Reconcile(ctx, "cat")
 	require.NoError(t, err)
 	jobtest.Run(t, projection.New(s.DB, storage.AllSlots, zap.NewNop(), nil).Run)

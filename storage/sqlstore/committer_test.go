@@ -27,7 +27,7 @@ func TestLockedHeadsDoNotBlockOtherSlots(t *testing.T) {
 	url := storagetest.URL(t)
 	store := storagetest.Open(t, url, oneWorker, func(c *sqlstore.Config) { c.Timeouts.HeadLock = 100 * time.Millisecond })
 	blocker, observer := storagetest.Conn(t, url), storagetest.Conn(t, url)
-	jobtest.Exec(t, blocker, fmt.Sprintf("BEGIN; SELECT FROM slots WHERE slot < %d FOR UPDATE", locked))
+	storagetest.Exec(t, blocker, fmt.Sprintf("BEGIN; SELECT FROM slots WHERE slot < %d FOR UPDATE", locked))
 	var writes []storage.Set
 	for slot := range storage.Slot(locked + unlocked) {
 		writes = append(writes, set("cat", usersOf("cat", slot, 1)[0], storage.Like))
@@ -35,7 +35,7 @@ func TestLockedHeadsDoNotBlockOtherSlots(t *testing.T) {
 	replies := make(chan []txn.Reply, 1)
 	go func() { replies <- store.SetAll(t.Context(), writes...) }()
 	wait.Until(t, "the unlocked slots have committed", func() bool { return jobtest.Number(t, observer, "SELECT count(*) FROM reactions") == unlocked })
-	jobtest.Exec(t, blocker, "ROLLBACK")
+	storagetest.Exec(t, blocker, "ROLLBACK")
 	for _, reply := range <-replies {
 		require.NoError(t, reply.Err)
 		require.True(t, reply.Result.Changed)
@@ -46,7 +46,7 @@ func TestLockedHeadsDoNotBlockOtherSlots(t *testing.T) {
 func TestPoisonedRequestFailsAlone(t *testing.T) {
 	t.Parallel()
 	url := storagetest.URL(t)
-	jobtest.Exec(t, storagetest.Conn(t, url), "ALTER TABLE changes ADD CHECK (user_id <> 'user-4')")
+	storagetest.Exec(t, storagetest.Conn(t, url), "ALTER TABLE changes ADD CHECK (user_id <> 'user-4')")
 	var writes []storage.Set
 	for i := range 10 {
 		writes = append(writes, storage.Set{Slot: 7, Video: "cat", User: storage.UserID(fmt.Sprint("user-", i)), Desired: storage.Like})

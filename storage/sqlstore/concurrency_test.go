@@ -10,7 +10,6 @@ import (
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 	"likewise/storage/txn"
 )
 
@@ -88,7 +87,7 @@ func TestLookUpOfDeletedChangeIsAnUnknownOutcome(t *testing.T) {
 	runner := txn.NewRunner(storagetest.Open(t, url).DB, time.Hour, func(slot storage.Slot) storage.Slot { return slot }, nil)
 	attempt, failure := runner.Run(t.Context(), []storage.Set{set("cat", "ann", storage.Like)}, func(int) bool { return true })
 	require.Nil(t, failure)
-	jobtest.Exec(t, storagetest.Conn(t, url), "DELETE FROM changes")
+	storagetest.Exec(t, storagetest.Conn(t, url), "DELETE FROM changes")
 	_, err := runner.LookUp(t.Context(), attempt)
 	require.ErrorContains(t, err, "were deleted")
 }

@@ -23,7 +23,6 @@ import (
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 const password = "pa55-w0rd"
@@ -260,7 +259,7 @@ func TestReadURLMustReachPrimary(t *testing.T) { // R4
 	t.Parallel()
 	text := storagetest.URL(t)
 	other := storagetest.URL(t)
-	jobtest.Exec(t, storagetest.Conn(t, other), "UPDATE topology SET created_at = now()") // a copy of the template has the same database id
+	storagetest.Exec(t, storagetest.Conn(t, other), "UPDATE topology SET created_at = now()") // a copy of the template has the same database id
 	for read, want := range map[string]sqldb.ConnectReason{
 		other:                                  sqldb.ReasonWrongDatabase,
 		storagetest.EmptyURL(t):                sqldb.ReasonWrongDatabase,

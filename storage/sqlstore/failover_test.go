@@ -55,7 +55,7 @@ func commitWithoutStandby(t *testing.T, options ...storagetest.Option) (s *sqlst
 	server, primaryURL := dedicatedServer(t)
 	s, conn = storagetest.Open(t, primaryURL, options...), storagetest.Conn(t, primaryURL)
 	require.NoError(t, server.Set(t.Context(), "synchronous_standby_names", "ANY 1 (missing)"))
-	jobtest.Exec(t, conn, "CHECKPOINT") // commits wait only after the checkpointer has read the setting
+	storagetest.Exec(t, conn, "CHECKPOINT") // commits wait only after the checkpointer has read the setting
 	reply = setAsync(t.Context(), s, set("cat", "bob", storage.Like))
 	wait.Until(t, "the commit waits for a standby", func() bool { return jobtest.Number(t, conn, "SELECT count(*)"+replicationWaits) > 0 })
 	return s, conn, reply, func() {
@@ -72,7 +72,7 @@ const replicationWaits = " FROM pg_stat_activity WHERE application_name = 'likew
 func unreplicated(t *testing.T) []string {
 	_, conn, reply, finish := commitWithoutStandby(t)
 	defer finish()
-	jobtest.Exec(t, conn, "SELECT pg_cancel_backend(pid)"+replicationWaits)
+	storagetest.Exec(t, conn, "SELECT pg_cancel_backend(pid)"+replicationWaits)
 	wait.Until(t, "the commit is visible", func() bool { return jobtest.Number(t, conn, "SELECT count(*) FROM reactions") > 0 })
 	wait.Until(t, "the write ends, or its outcome lookup waits for a standby", func() bool {
 		return len(reply) > 0 || jobtest.Number(t, conn, "SELECT count(*)"+replicationWaits) > 0

@@ -76,7 +76,7 @@ func TestBlockedAdminCallsDoNotStopHeartbeat(t *testing.T) {
 	}
 	awaitLockWaits(t, url, int(store.Admin.Config().MaxConns))
 	watcher := storagetest.Conn(t, url)
-	jobtest.Exec(t, watcher, "DELETE FROM heartbeat")
+	storagetest.Exec(t, watcher, "DELETE FROM heartbeat")
 	wait.Until(t, "the node writes a new heartbeat", func() bool { return jobtest.Number(t, watcher, "SELECT count(*) FROM heartbeat") > 0 })
 	release()
 	for range cap(ended) {

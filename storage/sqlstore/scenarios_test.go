@@ -74,7 +74,7 @@ func overlappingWrites(desired ...storage.Reaction) dialectScenario {
 			}
 		}
 		blocker := storagetest.Conn(t, db.direct)
-		jobtest.Exec(t, blocker, "BEGIN; SELECT FROM reactions FOR UPDATE")
+		storagetest.Exec(t, blocker, "BEGIN; SELECT FROM reactions FOR UPDATE")
 		var replies []<-chan txn.Reply
 		for i := range 100 {
 			replies = append(replies, setAsync(t.Context(), nodes[i%len(nodes)], set("cat", "ann", desired[i%len(desired)])))
@@ -82,7 +82,7 @@ func overlappingWrites(desired ...storage.Reaction) dialectScenario {
 				awaitLockWaits(t, db.direct, i+1)
 			}
 		}
-		jobtest.Exec(t, blocker, "ROLLBACK")
+		storagetest.Exec(t, blocker, "ROLLBACK")
 
 		var f findings
 		versions, changes := map[int64]bool{}, 0
@@ -132,7 +132,7 @@ func shardLockOrder(t *testing.T, db database) []string {
 	requireSetAll(t, store, write("a", storage.None))
 
 	other := storagetest.Conn(t, db.direct)
-	jobtest.Exec(t, other, "BEGIN; SELECT FROM counter_shards WHERE video_id = 'a' FOR UPDATE")
+	storagetest.Exec(t, other, "BEGIN; SELECT FROM counter_shards WHERE video_id = 'a' FOR UPDATE")
 	replies := make(chan []txn.Reply, 1)
 	go func() { replies <- store.SetAll(t.Context(), write("b", storage.None), write("a", storage.Like)) }()
 	awaitLockWaits(t, db.direct, 1)
@@ -140,7 +140,7 @@ func shardLockOrder(t *testing.T, db database) []string {
 	if _, err := other.Exec(t.Context(), "SELECT FROM counter_shards WHERE video_id = 'b' FOR UPDATE NOWAIT"); err != nil {
 		f.add("the batch locked its counter shards out of order: %v", err)
 	}
-	jobtest.Exec(t, other, "ROLLBACK")
+	storagetest.Exec(t, other, "ROLLBACK")
 	for _, reply := range <-replies {
 		require.NoError(t, reply.Err)
 	}

@@ -19,9 +19,10 @@ import (
 // R47
 func TestMigrateBehindTableLockTimesOutAndStoresNoVersion(t *testing.T) {
 	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "it depends on PostgreSQL's catalog and locks")
 	url := storagetest.URL(t)
-	execSQL(t, url, "DROP TABLE likewise_versions; ALTER TABLE heartbeat DROP COLUMN identity")
-	execSQL(t, url, "BEGIN; LOCK heartbeat IN ACCESS SHARE MODE")
+	storagetest.Exec(t, storagetest.Conn(t, url), "DROP TABLE likewise_versions; ALTER TABLE heartbeat DROP COLUMN identity")
+	storagetest.Exec(t, storagetest.Conn(t, url), "BEGIN; LOCK heartbeat IN ACCESS SHARE MODE")
 	s := storagetest.Open(t, url)
 	require.Equal(t, "55P03", sqldb.SQLState(s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()})))
 	require.ErrorIs(t, s.CheckVersion(t.Context()), ddl.ErrSchemaTooOld)
@@ -30,8 +31,9 @@ func TestMigrateBehindTableLockTimesOutAndStoresNoVersion(t *testing.T) {
 // R47
 func TestIndexBuildOutlastsLockTimeoutAndReplacesInvalidIndex(t *testing.T) {
 	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "it depends on PostgreSQL's catalog and locks")
 	url := storagetest.URL(t)
-	execSQL(t, url, "DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET lock_timeout = 1000', current_database()); END $$")
+	storagetest.Exec(t, storagetest.Conn(t, url), "DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET lock_timeout = 1000', current_database()); END $$")
 	s := storagetest.Open(t, url)
 	plan := schema.Plan{Steps: []schema.Step{{SQL: "CREATE INDEX CONCURRENTLY IF NOT EXISTS by_user ON public.reactions (user_id)"}}}
 	const (
@@ -51,7 +53,7 @@ func TestIndexBuildOutlastsLockTimeoutAndReplacesInvalidIndex(t *testing.T) {
 	_, err = s.Set(t.Context(), set("cat", "ann", storage.Like))
 	require.NoError(t, err, "the build must not block writes")
 
-	execSQL(t, url, "SELECT pg_cancel_backend(pid)"+builder)
+	storagetest.Exec(t, storagetest.Conn(t, url), "SELECT pg_cancel_backend(pid)"+builder)
 	require.Equal(t, "57014", sqldb.SQLState(<-done))
 	require.EqualValues(t, 1, count(t, url, indexes+"NOT indisvalid"))
 

@@ -15,22 +15,15 @@ import (
 	"likewise/storage/storagetest/jobtest"
 )
 
-// execSQL runs statements on a new connection, which stays open until the test ends.
-func execSQL(t *testing.T, url, sql string) {
-	t.Helper()
-	storagetest.NeedsPostgreSQL(t, "it depends on PostgreSQL's catalog and locks")
-	_, err := storagetest.Conn(t, url).Exec(t.Context(), sql)
-	require.NoError(t, err)
-}
-
 const foreignSlots = "CREATE TABLE slots (slot INT8 PRIMARY KEY, room TEXT)"
 
 // foreignTable migrates a database in which another application has created a table.
 func foreignTable(table, create string) scenario {
 	return func(t *testing.T) (found []string) {
 		t.Helper()
+		storagetest.NeedsPostgreSQL(t, "it depends on PostgreSQL's catalog and locks")
 		url := storagetest.EmptyURL(t)
-		execSQL(t, url, create)
+		storagetest.Exec(t, storagetest.Conn(t, url), create)
 		conn := storagetest.Conn(t, url)
 		const relations = "SELECT count(*) FROM pg_class"
 		before := jobtest.Number(t, conn, relations)
@@ -68,8 +61,9 @@ func TestMigrateWithForeignTableChangesNothing(t *testing.T) {
 // R47
 func TestMigrateOnCurrentSchemaDoesNotWaitForBackup(t *testing.T) {
 	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "it depends on PostgreSQL's catalog and locks")
 	url := storagetest.URL(t)
-	execSQL(t, url, "BEGIN; LOCK heartbeat, slots, reactions IN ACCESS SHARE MODE")
+	storagetest.Exec(t, storagetest.Conn(t, url), "BEGIN; LOCK heartbeat, slots, reactions IN ACCESS SHARE MODE")
 	require.NoError(t, storagetest.Open(t, url).Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
 }
 

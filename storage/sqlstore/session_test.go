@@ -2,6 +2,7 @@ package sqlstore_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/stretchr/testify/require"
@@ -47,7 +48,7 @@ func TestWriteSessionsForceSynchronousCommit(t *testing.T) {
 			t.Parallel()
 			url := storagetest.URL(t)
 			conn := storagetest.Conn(t, url)
-			jobtest.Exec(t, conn, "ALTER DATABASE "+conn.Config().Database+" SET synchronous_commit = "+configured)
+			storagetest.Exec(t, conn, "ALTER DATABASE "+conn.Config().Database+" SET synchronous_commit = "+configured)
 			require.Equal(t, want, show(t, open(t, url).Writes, "synchronous_commit"))
 		})
 	}
@@ -60,10 +61,10 @@ func TestPrewarmOpensConnectionsWithoutWriting(t *testing.T) {
 	url := storagetest.URL(t)
 	s := storagetest.Open(t, url, func(c *sqlstore.Config) { c.Committer.Workers = 3 })
 	conn, prewarmed := storagetest.Conn(t, url), make(chan error, 1)
-	jobtest.Exec(t, conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE") // the lock makes the transactions slow, as a distant database does
+	storagetest.Exec(t, conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE") // the lock makes the transactions slow, as a distant database does
 	go func() { prewarmed <- s.Prewarm(t.Context()) }()
 	awaitLockWaits(t, url, 3)
-	jobtest.Exec(t, conn, "ROLLBACK")
+	storagetest.Exec(t, conn, "ROLLBACK")
 	require.NoError(t, <-prewarmed)
 	const loggedIn = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = "
 	require.GreaterOrEqual(t, jobtest.Number(t, conn, loggedIn+"'likewise-write'"), int64(3), "one for each worker")
@@ -72,4 +73,10 @@ func TestPrewarmOpensConnectionsWithoutWriting(t *testing.T) {
 		require.Zero(t, jobtest.Number(t, conn, "SELECT count(*) FROM "+table), table)
 	}
 	storagetest.Audit(t, url)
+}
+
+func TestConfigRejectsPartlyFilledTimeouts(t *testing.T) {
+	t.Parallel()
+	cfg := sqlstore.Config{URL: "postgres://db/likewise", Timeouts: sqldb.Timeouts{Read: time.Second}}
+	require.ErrorContains(t, cfg.Validate(), "Timeouts")
 }

@@ -95,7 +95,7 @@ func (c Config) Validate() error {
 	if c.ReadConnections < 1 {
 		errs = append(errs, fmt.Errorf("ReadConnections: want at least 1, have %d", c.ReadConnections))
 	}
-	return errors.Join(append(errs, c.Committer.Validate())...)
+	return errors.Join(append(errs, c.Timeouts.Validate(), c.Committer.Validate())...)
 }
 
 // Store serves reactions and counts. It is safe for concurrent use, and commits writes only while Run runs.

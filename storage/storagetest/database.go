@@ -83,11 +83,6 @@ func Config(url string, options ...Option) sqlstore.Config {
 	return cfg
 }
 
-// DefaultTimeouts is an [Option] that restores the timeouts of a real node.
-func DefaultTimeouts(cfg *sqlstore.Config) {
-	cfg.Timeouts, cfg.Committer.RequestTimeout, cfg.Committer.QueueTime = sqldb.Timeouts{}, 0, 0
-}
-
 // Open runs a Store with [Config] on a database until the test ends. Several Stores may share the
 // database. The URL may point to a proxy.
 func Open(t testing.TB, url string, options ...Option) *sqlstore.Store {
@@ -138,6 +133,14 @@ func Conn(t testing.TB, url string) *pgx.Conn {
 		_ = conn.Close(ctx) // a fault test may have broken it
 	})
 	return conn
+}
+
+// Exec runs SQL that must succeed.
+func Exec(t testing.TB, conn *pgx.Conn, sql string, args ...any) {
+	t.Helper()
+	if _, err := conn.Exec(t.Context(), sql, args...); err != nil {
+		t.Fatalf("running %s: %v", sql, err)
+	}
 }
 
 // cleanupContext returns a context that outlives the test's context.

@@ -21,7 +21,7 @@ func TestKilledImportContinuesAndSecondImportChangesNothing(t *testing.T) {
 	jobtest.KillInTransaction(t, db.url, "INSERT INTO counter_shards SELECT 'marker', g, 0, 0, 1, now() FROM generate_series(0, 255) AS g")
 	require.Zero(t, jobtest.Drift(t, db.conn), "during the import")
 
-	jobtest.Exec(t, db.conn, "UPDATE likewise_imports SET started_at = now() - INTERVAL '25 hours'")
+	storagetest.Exec(t, db.conn, "UPDATE likewise_imports SET started_at = now() - INTERVAL '25 hours'")
 	sum := db.load(largeFile())
 	require.GreaterOrEqual(t, sum.Skipped, largeChunk)
 	require.Less(t, sum.Skipped, largeLines)

@@ -95,7 +95,7 @@ func TestNewestReactionUndoAndErasureWinAgainstFile(t *testing.T) {
 	require.NoError(t, err)
 	const file = header + "undone,cat,1,2020-01-01\nerased,cat,1,2020-01-01\n"
 	require.Equal(t, Summary{Unchanged: 1, Erased: 1}, db.load(file))
-	jobtest.Exec(t, db.conn, "DELETE FROM reactions") // the sweeper deletes the tombstone
+	storagetest.Exec(t, db.conn, "DELETE FROM reactions") // the sweeper deletes the tombstone
 	require.Equal(t, Summary{Skipped: 2}, db.load(file))
 	for _, line := range []string{"-1,2019-01-01", "1,2020-01-01T00:00:00+0200", "1,2020-06-01 00:00:00", "1,2022-01-01\nann,cat,-1,2022-01-01", "-1,2021-01-01", "-1,2022-01-01"} {
 		db.load(header + "ann,cat," + line)
@@ -107,7 +107,7 @@ func TestNewestReactionUndoAndErasureWinAgainstFile(t *testing.T) {
 func TestErasureAndRestoreDuringChunkAreNoticed(t *testing.T) {
 	t.Parallel()
 	db, failed := newDatabase(t), make(chan error, 1)
-	jobtest.Exec(t, db.conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE")
+	storagetest.Exec(t, db.conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE")
 	go func() {
 		_, _, err := importText(t.Context(), Importer{Store: db.store}, header+"ann,cat,1,2020-01-01")
 		failed <- err
@@ -115,12 +115,12 @@ func TestErasureAndRestoreDuringChunkAreNoticed(t *testing.T) {
 	jobtest.UntilBlocking(t, db.conn)
 	_, err := erasure.Request(t.Context(), db.store, "ann", func(erasure.Receipt) {})
 	require.NoError(t, err)
-	jobtest.Exec(t, storagetest.Conn(t, db.url), "UPDATE erasures SET step = 256, user_id = '', salt = ''; TRUNCATE counter_shards") // TRUNCATE changes the identity, as a restore does
-	jobtest.Exec(t, db.conn, "ROLLBACK")
+	storagetest.Exec(t, storagetest.Conn(t, db.url), "UPDATE erasures SET step = 256, user_id = '', salt = ''; TRUNCATE counter_shards") // TRUNCATE changes the identity, as a restore does
+	storagetest.Exec(t, db.conn, "ROLLBACK")
 	require.ErrorContains(t, <-failed, "restored")
 	require.Equal(t, -1, db.number("SELECT step FROM erasures WHERE user_id = 'ann'"))
 
-	jobtest.Exec(t, db.conn, "UPDATE erasures SET step = 256, user_id = '', salt = ''") // as if the import was killed before it restarted the erasure
+	storagetest.Exec(t, db.conn, "UPDATE erasures SET step = 256, user_id = '', salt = ''") // as if the import was killed before it restarted the erasure
 	require.Equal(t, Summary{Erased: 1}, db.load(header+"ann,cat,1,2020-01-01"))
 	require.Equal(t, -1, db.number("SELECT step FROM erasures WHERE user_id = 'ann'"))
 }
@@ -129,7 +129,7 @@ func TestErasureAndRestoreDuringChunkAreNoticed(t *testing.T) {
 func TestImportRejectsBadLinesAndExportRoundTrips(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	jobtest.Exec(t, db.conn, "INSERT INTO videos VALUES ('closed', 2, 1, now())")
+	storagetest.Exec(t, db.conn, "INSERT INTO videos VALUES ('closed', 2, 1, now())")
 	db.load("\uFEFF"+`id,value,item_id,user_id,created_at
 1,-1,"a,b","Zoë ""/""",2020-01-01 12:00:00.5+02
 2,0,cat,ann,2020-01-01

@@ -32,8 +32,8 @@ type Config struct {
 	ReplicaURLOf func(region string) string
 	// BinaryOf returns the absolute path of a node's binary, or "" to use Binary.
 	BinaryOf func(node string) string
-	// ArgsOf and EnvOf return a node's extra arguments and environment variables. They override Args and Env.
-	ArgsOf, EnvOf func(node string) []string
+	// EnvOf returns a node's extra environment variables. They override Env.
+	EnvOf func(node string) []string
 	// HostOf places each node on a separate host, where the node uses the default ports.
 	// It excludes APIPort and RTT, because the caller then provides the network.
 	HostOf func(node string) Host

@@ -57,7 +57,7 @@ func (c *Cluster) createNodes(ctx context.Context) error {
 			n.spec.Env = append(n.spec.Env, "LIKEWISE_GOSSIP_KEY="+base64.StdEncoding.EncodeToString(gossipKey))
 		}
 		// The caller's values come last, so that they override all others.
-		n.spec.Args = slices.Concat(n.spec.Args, c.config.Args, callOptional(c.config.ArgsOf, n.name))
+		n.spec.Args = append(n.spec.Args, c.config.Args...)
 		n.spec.Env = append(n.spec.Env, callOptional(c.config.EnvOf, n.name)...)
 	}
 	return nil
@@ -116,8 +116,8 @@ func (c *Cluster) clientAddr(ctx context.Context, offset int) (string, error) {
 	if c.config.APIPort == 0 {
 		return loopback.FreeAddr(ctx, loopback.Host())
 	}
-	if addr := net.JoinHostPort(loopback.Shared, strconv.Itoa(c.config.APIPort+offset)); loopback.IsFree(ctx, addr) {
-		return addr, nil
+	if port := c.config.APIPort + offset; loopback.CheckFree(ctx, loopback.Shared, port) == nil {
+		return net.JoinHostPort(loopback.Shared, strconv.Itoa(port)), nil
 	}
 	return loopback.FreeAddr(ctx, loopback.Shared)
 }

@@ -21,7 +21,6 @@ import (
 	"strconv"
 	"sync/atomic"
 	"syscall"
-	"time"
 )
 
 // Shared is the loopback address that every system has, and that all processes share.
@@ -49,11 +48,8 @@ func Host() string {
 func FreePort(ctx context.Context, host string) (int, error) {
 	for range portCount {
 		port := firstPort + int((portOffset+portsTried.Add(1))%portCount)
-		if IsFree(ctx, net.JoinHostPort(host, strconv.Itoa(port))) {
-			return port, nil
-		}
-		if ctx.Err() != nil {
-			return 0, context.Cause(ctx)
+		if err := CheckFree(ctx, host, port); !errors.Is(err, syscall.EADDRINUSE) {
+			return port, err
 		}
 	}
 	return 0, fmt.Errorf("%s has no free port between %d and %d", host, firstPort, firstPort+portCount)
@@ -65,13 +61,24 @@ func FreeAddr(ctx context.Context, host string) (string, error) {
 	return net.JoinHostPort(host, strconv.Itoa(port)), err
 }
 
-// IsFree reports whether no TCP listener is bound to addr. It connects instead of listening,
-// because a concurrently forked child would inherit a trial listener and hold the port until its exec.
-func IsFree(ctx context.Context, addr string) bool {
-	dialer := net.Dialer{Timeout: time.Second}
-	conn, err := dialer.DialContext(ctx, "tcp", addr)
-	if err == nil {
-		_ = conn.Close()
+// CheckFree binds a TCP port on an IPv4 host, and releases the port again. It returns [syscall.EADDRINUSE]
+// if the port is taken. Connecting would not find a starting node, which holds its port but refuses connections.
+func CheckFree(ctx context.Context, host string, port int) error {
+	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip4", host)
+	if err != nil {
+		return err
 	}
-	return errors.Is(err, syscall.ECONNREFUSED)
+	// The lock keeps a forked child from inheriting the socket. On macOS, net.Listen takes this lock itself, and could deadlock.
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	if err != nil {
+		return os.NewSyscallError("socket", err)
+	}
+	defer func() { _ = syscall.Close(fd) }()
+	_ = syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1) // ignores connections in TIME_WAIT, as servers do
+	if err := syscall.Bind(fd, &syscall.SockaddrInet4{Addr: ips[0].As4(), Port: port}); err != nil {
+		return fmt.Errorf("cannot listen on %s:%d: %w", host, port, err)
+	}
+	return nil
 }

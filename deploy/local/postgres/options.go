@@ -73,7 +73,6 @@ type Options struct {
 }
 
 // FromEnvironment returns the options that LIKEWISE_POSTGRES_URL and LIKEWISE_POSTGRES_BIN select.
-// Tests use these variables instead of flags.
 func FromEnvironment() Options {
 	return Options{URL: os.Getenv("LIKEWISE_POSTGRES_URL"), BinDir: os.Getenv("LIKEWISE_POSTGRES_BIN")}
 }

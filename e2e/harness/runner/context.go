@@ -112,7 +112,7 @@ func (s *ScenarioContext) AwaitAckedWrites(n int64) {
 	wait.Until(s.T, "more writes are acknowledged", func() bool { return s.workload.Stats().Acknowledged >= target })
 }
 
-// MarkRestored records that a restore has just discarded acknowledged writes. See [testcluster.WithRestoreAt].
+// MarkRestored records that a restore has just discarded acknowledged writes. See [testcluster.CheckOptions].
 func (s *ScenarioContext) MarkRestored() { s.restoredAt = s.history.Now() }
 
 // Restart starts nodes again, concurrently, and waits until they serve.

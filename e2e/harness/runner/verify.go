@@ -33,9 +33,9 @@ func (s *ScenarioContext) verify() testcluster.Result {
 			restarted = append(restarted, n.Name())
 		}
 	}
-	result := s.Check(s.T, s.history,
-		testcluster.WithDatabaseSettled(), testcluster.WithOps(s.extraOps...), testcluster.WithVideos(videos...),
-		testcluster.WithRestartedNodes(restarted...), testcluster.WithTombstonesSwept(), testcluster.WithRestoreAt(s.restoredAt))
+	result := s.Check(s.T, s.history, testcluster.CheckOptions{
+		Ops: s.extraOps, Videos: videos, RestartedNodes: restarted, TombstonesSwept: true, DatabaseSettled: true, RestoredAt: s.restoredAt,
+	})
 	result.Violations = append(result.Violations, logViolations...)
 	return result
 }

@@ -54,7 +54,7 @@ type Cluster struct {
 // If the test fails, Start logs the end of each node's log.
 //
 // The zero cfg starts two nodes in each of the regions eu, us and ap, on a fresh database.
-// The nodes do not reconcile, and wait for a peer for up to [wait.Timeout].
+// The nodes do not reconcile, give a call 30 s, and wait for a peer for up to [wait.Timeout].
 // Flags in cfg.Args override these defaults.
 func Start(t testing.TB, cfg cluster.Config) *Cluster {
 	t.Helper()
@@ -139,6 +139,7 @@ func withTestSettings(cfg cluster.Config) cluster.Config {
 	cfg.Env = append([]string{
 		"LIKEWISE_RECONCILE_RATE=0", // reconcile would repair the drift that a test looks for
 		"LIKEWISE_GOSSIP_REJOIN=500ms",
+		"LIKEWISE_DEADLINE=30s",                          // the maximum, so that no call times out on a busy machine
 		"LIKEWISE_PEER_TIMEOUT=" + wait.Timeout.String(), // a node on a busy machine must not count as failed
 	}, cfg.Env...)
 	return cfg

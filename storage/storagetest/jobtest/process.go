@@ -60,14 +60,14 @@ func KillInTransaction(tb testing.TB, url, lock string) *process.Process {
 func signalInTransaction(tb testing.TB, url, lock string, signal syscall.Signal) *process.Process {
 	tb.Helper()
 	conn := storagetest.Conn(tb, url)
-	Exec(tb, conn, "BEGIN; "+lock)
+	storagetest.Exec(tb, conn, "BEGIN; "+lock)
 	child := Start(tb, url)
 	UntilBlocking(tb, conn)
 	require.NoError(tb, child.Signal(signal))
 	if signal == syscall.SIGSTOP { // the child's other threads keep running for a moment
 		require.NoError(tb, process.AwaitStop(tb.Context(), child.Pid()))
 	}
-	Exec(tb, conn, "ROLLBACK")
+	storagetest.Exec(tb, conn, "ROLLBACK")
 	return child
 }
 
@@ -77,13 +77,6 @@ func UntilBlocking(tb testing.TB, conn *pgx.Conn) {
 	wait.Until(tb, "the job waits for the lock", func() bool {
 		return Number(tb, conn, "SELECT count(*) FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid))") > 0
 	})
-}
-
-// Exec runs SQL.
-func Exec(tb testing.TB, conn *pgx.Conn, sql string, args ...any) {
-	tb.Helper()
-	_, err := conn.Exec(tb.Context(), sql, args...)
-	require.NoError(tb, err)
 }
 
 // Number runs a query that returns one number.
