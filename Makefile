@@ -103,7 +103,7 @@ lint: ## Check the code, the protocol, and that generated files are current
 	@if release=$$(git describe --tags --abbrev=0 2>/dev/null); then $(BUF) breaking --against ".git#tag=$$release"; fi
 	go -C proto/tools tool validate ../openapi/openapi.yaml
 	go -C proto/tools tool validate ../openapi/openapi.json
-	$(LINT) run
+	$(LINT) run --build-tags environments,faults,soak
 	$(LINT) run --build-tags environments,faults,soak,unguarded
 	cd proto/tools && $(LINT) run
 	GOOS=darwin go build ./storage/sqldb
