@@ -29,7 +29,7 @@ endif
 tagged = $(sort $(dir $(shell grep -rlE --include='*_test.go' '^//go:build (.* )?$(1)\b' ./cmd ./regions ./routing ./storage ./deploy ./e2e)))
 
 # This filter fails if a -run pattern selects no test.
-REQUIRE_TESTS := awk '{ print; fflush() } /no tests to run/ { none = 1 } END { exit none }'
+REQUIRE_TESTS := { none=0; while IFS= read -r line; do echo "$$line"; [[ $$line != *"no tests to run"* ]] || none=1; done; exit $$none; }
 
 # The test packages share one binary, instead of building it once each.
 test test-environments test-faults test-negative soak: export LIKEWISE_BINARY := $(CURDIR)/bin/likewise
@@ -65,11 +65,11 @@ test-environments: build ## Run tier 2, with other programs and PostgreSQL versi
 test-faults: build ## Run tier 3, with faults; needs Linux and network namespaces (SHORT=1 SCENARIO= SEED= COUNTING=async)
 	@$(INSTALL_DATABASE)
 	$(if $(SCENARIO),,go test -count=1 -tags faults $(if $(SHORT),-short -p 3,-p 1) $(filter-out %/scenarios/,$(call tagged,faults)))
-	go test -count=1 -tags faults $(if $(SHORT),-short) -v -timeout 1h -run 'TestScenarios/$(SCENARIO)' ./e2e/faults/scenarios | $(REQUIRE_TESTS)
+	@go test -count=1 -tags faults $(if $(SHORT),-short) -v -timeout 1h -run 'TestScenarios/$(SCENARIO)' ./e2e/faults/scenarios | $(REQUIRE_TESTS)
 
 test-negative: build ## Switch off each guard, and check that a test notices
 	@$(INSTALL_DATABASE)
-	go test -count=1 -tags unguarded,faults -run Negative $(call tagged,unguarded) | $(REQUIRE_TESTS)
+	@go test -count=1 -tags unguarded,faults -run Negative $(call tagged,unguarded) | $(REQUIRE_TESTS)
 
 soak: build ## Run random fault scenarios (DURATION=10m SEED= COUNTING=async)
 	@$(INSTALL_DATABASE)
