@@ -71,7 +71,7 @@ func (l *countLoad) like(n *cluster.Node) {
 	user := l.users.Add(1)
 	video := l.videos[int(user)%len(l.videos)]
 	token, err := testcluster.Token(fmt.Sprint("user-", user))
-	if !assert.NoError(l.t, err) {
+	if !assert.NoError(l.t, err) { //nolint:testifylint // like may run outside the test's goroutine
 		return
 	}
 	l.tracker.Begin(storage.VideoID(video))
