@@ -165,7 +165,8 @@ type writeResponse interface {
 	GetCountsIncludeChange() bool
 }
 
-// formatWrite reads the counts with the write's consistency token if the response's counts may lack the write.
+// formatWrite formats the reply to a write. If the reply's counts may lack the write,
+// formatWrite reads the counts again with the write's consistency token.
 func (c *conversation) formatWrite(req request, m writeResponse) string {
 	video := c.video
 	if set, ok := req.message.(*likewisev1.SetReactionRequest); ok {

@@ -27,8 +27,8 @@ func TestConversationAcrossProtocolsAndRegions(t *testing.T) {
 	runConversation(t, c, allClients(t), c.Nodes())
 }
 
-// runConversation sends all calls of the conversation, rotating through the clients and through the nodes.
-// Each part starts from the state that the part before it left.
+// runConversation sends a fixed sequence of calls and checks each reply, rotating through the clients and through the nodes.
+// Each method below starts from the state that the previous method left.
 func runConversation(t *testing.T, testCluster *testcluster.Cluster, clients []client, nodes []*cluster.Node) {
 	c := newConversation(t, clients, nodes)
 	c.setSwitchAndUndo()

@@ -74,6 +74,7 @@ func TestBatchOf100IDsInEveryProtocol(t *testing.T) {
 	})
 }
 
+// Counts near the int64 limit must keep every digit and never wrap around.
 // The test inserts counter shards that match no reactions, so it cannot use the shared cluster.
 func TestCountsNearInt64Limit(t *testing.T) {
 	t.Parallel()

@@ -42,7 +42,7 @@ func likeRequest(token, video string) request {
 	return newRequest(token, &likewisev1.SetReactionRequest{VideoId: video, Reaction: like})
 }
 
-// R12: the error names the invalid field or header.
+// R12: a node refuses each invalid request, explains the mistake in the error, and writes nothing.
 func TestInvalidValuesAreRefusedAndWriteNothing(t *testing.T) {
 	t.Parallel()
 	c, user := sharedCluster(t), uniqueID("user")

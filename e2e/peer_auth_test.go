@@ -30,7 +30,7 @@ func TestPeerListenerRequiresClusterCertificate(t *testing.T) {
 	probe := func(scheme string, cert *tls.Certificate) error {
 		transport := &http.Transport{Protocols: new(http.Protocols), TLSClientConfig: &tls.Config{
 			RootCAs: roots, ServerName: certs.PeerName,
-			// With the field Certificates, the client would not send a certificate of a CA that the server does not list.
+			// The callback always sends cert. With the field Certificates, Go would withhold a certificate of an unknown CA.
 			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return cert, nil },
 		}}
 		transport.Protocols.SetHTTP2(true)

@@ -27,7 +27,7 @@ func TestAdminVerifiesVideoAndListsAudits(t *testing.T) {
 		return reply
 	}
 
-	// Three likes that no counter shard includes are drift in three counter shards.
+	// Insert three likes without updating the counts. VerifyVideo must then report drift in three counter shards.
 	_, err := storagetest.Conn(t, c.Config.DatabaseURL).Exec(ctx,
 		"INSERT INTO reactions SELECT u, 'cat', 'user-' || u, 1, 1, u, now() FROM generate_series(1, 3) AS u")
 	require.NoError(t, err)

@@ -16,7 +16,7 @@ import (
 	"likewise/storage"
 )
 
-// R4, R40: each node writes, and each node reads as soon as the write is acknowledged.
+// R4, R40: once any node acknowledges a write, a read at any node returns it.
 func TestReadSeesAcknowledgedWriteFromEveryRegion(t *testing.T) {
 	t.Parallel()
 	c, video := sharedCluster(t), uniqueID("video")

@@ -11,11 +11,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestRequirementsTableNamesExistingTests(t *testing.T) {
+func TestRequirementsTableListsOnlyExistingTests(t *testing.T) {
 	t.Parallel()
 	table, err := os.ReadFile("REQUIREMENTS.md")
 	require.NoError(t, err)
-	// A proof has the form "`folder` TestOne, TestTwo".
+	// The table names a requirement's tests in the form "`folder` TestOne, TestTwo".
 	proofs := regexp.MustCompile("`([\\w/]+)` ((?:(?:Test|Fuzz|Benchmark)\\w+(?:, )?)+)").FindAllStringSubmatch(string(table), -1)
 	require.NotEmpty(t, proofs)
 	for _, proof := range proofs {

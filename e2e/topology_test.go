@@ -15,9 +15,9 @@ import (
 	"likewise/storage/storagetest/jobtest"
 )
 
-// "likewise topology apply" moves all slots of eu to us while clients write to these slots.
+// No write fails while "likewise topology apply" moves all slots from the region eu to the region us.
 // The command changes only the database, so the nodes must discover the new topology themselves.
-func TestTopologyChangeFailsNoWrite(t *testing.T) {
+func TestTopologyChangeCausesNoFailedWrite(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, cluster.Config{Regions: []string{"eu", "us"}, NodesPerRegion: 1})
 	eu, us := c.Node("eu-1"), c.Node("us-1")
@@ -59,7 +59,7 @@ func TestTopologyChangeFailsNoWrite(t *testing.T) {
 }
 
 // R32
-func TestCountingModeSwitchesUnderTraffic(t *testing.T) {
+func TestCountingModeSwitchKeepsCountsCorrectUnderTraffic(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, cluster.Config{Regions: []string{"eu", "us"}, NodesPerRegion: 1, Counting: "async"})
 	database := "--database-url=" + c.Config.DatabaseURL

@@ -11,8 +11,9 @@ import (
 	"likewise/e2e/harness/wait"
 )
 
-// R55, R56. An erasure rewrites the change log, which tests on the shared cluster verify, so this test has its own node.
-func TestUserDataOverREST(t *testing.T) {
+// R55, R56. This test has its own node, because an erasure rewrites the change log.
+// On the shared cluster, that would break the other tests' checks of the log.
+func TestUserDataIsListedExportedAndErasedOverREST(t *testing.T) {
 	t.Parallel()
 	node := singleNode(t).Nodes()[0]
 	api, ops := node.Addr()+"/v1/", node.OpsAddr()+"/v1/"

@@ -48,7 +48,7 @@ func renderCompose(t *testing.T, dir string) map[string]composeService {
 	return services
 }
 
-func TestCompose(t *testing.T) {
+func TestComposeServicesAreValidAndConsistent(t *testing.T) {
 	t.Parallel()
 	dir := runPrepare(t)
 	services := renderCompose(t, dir)
@@ -89,7 +89,7 @@ func TestCompose(t *testing.T) {
 	t.Run("mounted files exist", func(t *testing.T) {
 		for name, service := range services {
 			for _, volume := range service.Volumes {
-				if volume.Type == "bind" && filepath.Base(volume.Source) != "secrets" { // prepare creates secrets
+				if volume.Type == "bind" && filepath.Base(volume.Source) != "secrets" { // the script prepare creates that folder
 					_, err := os.Stat(volume.Source)
 					require.NoError(t, err, name)
 				}

@@ -67,8 +67,8 @@ func decode[T any](t *testing.T, text []byte) []T {
 }
 
 // requireValidFlags checks that the binary accepts each LIKEWISE_ variable of a container.
-// It passes the variables as flags, because the binary rejects only unknown flags.
-// It replaces database addresses with a closed port, and certificates with those in secretsDir.
+// It passes the variables as flags, because the binary rejects an unknown flag but ignores an unknown variable.
+// It replaces database addresses with a closed port, and certificate paths with the files in secretsDir.
 // A command with valid flags then fails when it connects to the database.
 func requireValidFlags(t *testing.T, command string, env map[string]string, secretsDir string) {
 	t.Helper()

@@ -28,7 +28,7 @@ type metricCatalog struct {
 func loadMetricCatalog(t *testing.T) metricCatalog {
 	t.Helper()
 	c := metricCatalog{labels: map[string][]string{"up": nil}, literals: map[string]bool{}}
-	// Connect's error codes are label values, but the sources contain only their constants.
+	// Connect's error codes are label values. The sources use Connect's constants and not strings, so add the strings here.
 	for code := range strings.FieldsSeq("canceled unknown deadline_exceeded resource_exhausted internal unavailable") {
 		c.literals[code] = true
 	}
@@ -57,9 +57,8 @@ func loadMetricCatalog(t *testing.T) metricCatalog {
 
 var metricConstructor = regexp.MustCompile(`^New(Counter|Gauge|Histogram)(Vec|Func)?$`)
 
-// addDeclaration records the metric that a call such as
-// NewCounterVec(prometheus.CounterOpts{Name: "likewise_…"}, []string{"label"}) declares.
-// It ignores other calls.
+// addDeclaration records the metric that a call declares, if the call has a form such as
+// NewCounterVec(prometheus.CounterOpts{Name: "likewise_…"}, []string{"label"}). It ignores other calls.
 func (c metricCatalog) addDeclaration(call *ast.CallExpr) {
 	function, ok := call.Fun.(*ast.SelectorExpr)
 	if !ok || !metricConstructor.MatchString(function.Sel.Name) {
@@ -101,7 +100,7 @@ var (
 	scrapeLabels = []string{"job", "instance", "region"}
 )
 
-// unknownInQuery returns the metrics, labels and label values in a PromQL query that the sources lack.
+// unknownInQuery returns each metric, label and label value that a PromQL query uses but the Go sources do not declare.
 func (c metricCatalog) unknownInQuery(query string) (unknown []string) {
 	selectors := selectorPattern.FindAllStringSubmatch(query, -1)
 	if len(selectors) == 0 {
@@ -126,7 +125,8 @@ func (c metricCatalog) unknownInQuery(query string) (unknown []string) {
 	return unknown
 }
 
-// unknownInMatchers checks matchers such as code=~"a|b" against the labels of their metric.
+// unknownInMatchers returns the undeclared labels and values in matchers such as code=~"a|b".
+// labels holds the label names of the matchers' metric.
 func (c metricCatalog) unknownInMatchers(matchers string, labels []string) (unknown []string) {
 	for _, matcher := range matcherPattern.FindAllStringSubmatch(matchers, -1) {
 		label := matcher[1]
@@ -145,7 +145,7 @@ func (c metricCatalog) unknownInMatchers(matchers string, labels []string) (unkn
 	return unknown
 }
 
-// unknownInText returns the metric names in a description that the sources lack.
+// unknownInText returns each metric name that the text mentions but the Go sources do not declare.
 func (c metricCatalog) unknownInText(text string) []string {
 	return slices.DeleteFunc(mentionPattern.FindAllString(text, -1), func(name string) bool {
 		_, isSeries := c.labels[name]

@@ -76,7 +76,7 @@ func TestDashboardUsesExistingMetrics(t *testing.T) {
 	}
 	require.NotEmpty(t, rules)
 
-	// promtool checks the syntax of a query only as part of a rule.
+	// promtool checks the syntax of a query only as part of a rule, so write the panels' queries to a rule file.
 	path := filepath.Join(t.TempDir(), "rules.json")
 	groups := []map[string]any{{"name": "dashboard", "rules": rules}}
 	require.NoError(t, os.WriteFile(path, toJSON(t, map[string]any{"groups": groups}), 0o600))

@@ -15,7 +15,7 @@ func TestWorkflowsPassActionlint(t *testing.T) {
 	files, err := filepath.Glob("../../.github/workflows/*.yml")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
-	// Without the empty flags, the result would depend on whether these two linters are installed.
+	// The empty flags turn off shellcheck and pyflakes, so the result does not depend on whether they are installed.
 	run(t, nil, "actionlint", append([]string{"-shellcheck=", "-pyflakes="}, files...)...)
 }
 

@@ -122,7 +122,7 @@ func visibleResult(op workload.Op, result workload.Result) workload.Result {
 }
 
 // mayRejectAsDisabled reports whether Linearizable accepts the outcome VideoDisabled for op.
-// A retry must return its stored result instead. VideoStates checks all other rejections.
+// It does unless op is a retry, which must return its stored result. VideoStates checks all other rejections.
 func mayRejectAsDisabled(state searchState, op workload.Op) bool {
 	_, known := state.records[op.IdempotencyKey]
 	return !known
@@ -154,7 +154,7 @@ func mutate(t *rapid.T, ops []workload.Op) []workload.Op {
 	return ops
 }
 
-// The pruning rules must not change the result of the search.
+// Linearizable skips orders of operations to save time. Its verdict must still match that of a search over all orders.
 func TestLinearizableAgreesWithBruteForce(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -164,7 +164,8 @@ func TestLinearizableAgreesWithBruteForce(t *testing.T) {
 		if linearizable {
 			require.Empty(t, Report(violations))
 		} else if !o.TombstonesSwept {
-			// With a sweeper, Linearizable may miss an anomaly, because it forgets the unknown versions of deleted rows.
+			// Require a violation only if no tombstone is deleted. Linearizable forgets the version of a deleted row
+			// if no operation returned that version, and can then miss an anomaly.
 			require.NotEmpty(t, violations)
 		}
 	})

@@ -54,7 +54,8 @@ func checkBounds(known *reactionIntervals, reaction storage.Reaction, reads []wo
 		sent := countBefore(known.firstCalls[reaction], read.Return)
 		lowest, highest := present[i], sent-removed[i]
 		rule, note := MissingWrite, ""
-		// A read must also include its own write, even if that write was acknowledged after the as-of.
+		// If the counts came with a Set's reply or were read with a Set's token, they must include that Set.
+		// This holds even if the Set was acknowledged after the as-of.
 		if write := cmp.Or(read.Includes, read.TokenOf); write != nil && known.raisesLowerBound(*write, reaction, read) {
 			if count == lowest {
 				rule = TokenIgnored

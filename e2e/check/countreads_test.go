@@ -228,7 +228,7 @@ func countRead(likes, dislikes int64, asOf, called, returned time.Duration) work
 	}
 }
 
-func TestCountReadsBounds(t *testing.T) {
+func TestCountReadsAcceptsOnlyCountsWithinBounds(t *testing.T) {
 	t.Parallel()
 	unknownLike := ackedSet("carol", like, 0, 65, 70)
 	unknownLike.Outcome = workload.Unknown
@@ -292,7 +292,7 @@ func TestCountReadsReportsLargestError(t *testing.T) {
 		`want at least 2 likes (largest error of 3 reads)`, Report(violations))
 }
 
-func TestMonotonicAsOf(t *testing.T) {
+func TestMonotonicAsOfDetectsDecreaseAtOneNode(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, MonotonicAsOf([]workload.CountRead{countRead(0, 0, 10, 10, 20), countRead(0, 0, 10, 30, 40), countRead(0, 0, 30, 50, 60)}))
 	require.Empty(t, MonotonicAsOf([]workload.CountRead{countRead(0, 0, 10, 10, 20), countRead(0, 0, 9, 20, 40)}), "overlapping reads may return as-ofs in either order")
@@ -304,8 +304,8 @@ func TestMonotonicAsOf(t *testing.T) {
 	require.Equal(t, AsOfDecreased, violations[0].Rule)
 }
 
-// A later Set can overwrite a Set before the first Set's reply arrives.
-// The counts in that reply may then reflect the later Set.
+// A second Set can overwrite the first Set's reaction before the first Set's reply arrives.
+// CountReads must then accept counts in that reply that reflect the second Set.
 func TestCountReadsAllowsOwnSetOverwrittenBeforeReply(t *testing.T) {
 	t.Parallel()
 	first := ackedSet("erin", dislike, 1, 10, 40)

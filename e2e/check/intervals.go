@@ -91,7 +91,7 @@ func (ri *reactionIntervals) addUser(user storage.UserID, changes []workload.Op)
 	}
 }
 
-// countUsers counts, for each read, the users whose reaction is stable from the read's as-of to its return.
+// countUsers counts, for each read, the users whose reaction is certain from the read's as-of to its return.
 // present counts the users who have the given reaction. removed counts the users who
 // requested the given reaction earlier, but no longer have it. reads must be sorted by as-of.
 func (ri *reactionIntervals) countUsers(reaction storage.Reaction, reads []workload.CountRead) (present, removed []int64) {
@@ -125,8 +125,9 @@ func countCovering(intervals []interval, reads []workload.CountRead) []int64 {
 	return counts
 }
 
-// raisesLowerBound reports whether a read that includes write must count one more reaction than countUsers found.
-// That holds if the write's reaction stays until the read returns, but became stable too late for the read's as-of.
+// raisesLowerBound reports whether write adds 1 to the lowest count that a read may return. The read must include write.
+// That is so if the write's reaction lasts until the read returns, and countUsers has not counted the reaction
+// because the write was acknowledged no earlier than the read's as-of.
 func (ri *reactionIntervals) raisesLowerBound(write workload.AckedWrite, reaction storage.Reaction, read workload.CountRead) bool {
 	if write.Reaction != reaction || write.Key.Video != read.Video {
 		return false

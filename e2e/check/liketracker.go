@@ -63,7 +63,7 @@ type LikeCount struct {
 // Check verifies that count includes every like acknowledged before its as-of, and no more
 // likes than were sent. It returns at most one violation.
 // Check each count at once, while the number of sent likes is still a tight bound.
-// Check it again at the end of the test, when all acknowledgements have been recorded.
+// Check the count again at the end of the test, when all acknowledgements have been recorded.
 func (l *LikeTracker) Check(count LikeCount) []Violation {
 	l.mu.Lock()
 	defer l.mu.Unlock()

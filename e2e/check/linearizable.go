@@ -18,7 +18,7 @@ import (
 
 // Options configures [Linearizable].
 type Options struct {
-	// TombstonesSwept means that the sweeper may have deleted tombstones during the history.
+	// TombstonesSwept means that the retention job (the sweeper) may have deleted tombstones during the history.
 	// A key whose tombstone is deleted returns to version 0.
 	TombstonesSwept bool
 	// StateChanges are the calls that disabled or enabled videos. No Set may take
@@ -108,7 +108,8 @@ func (c keyChecker) prepareSearch(ops []workload.Op) (porcupine.Nondeterministic
 type event struct {
 	workload.Op
 	kind eventKind
-	// rank numbers, in call order, the unconditional optional Sets that request the same reaction.
+	// rank is set only for an optionalSet without an expected version.
+	// It counts the earlier such Sets that request the same reaction.
 	rank int
 }
 
@@ -123,7 +124,7 @@ const (
 	enableVideo
 )
 
-// operationEvents converts operations to events. It omits operations that neither change nor reveal the register.
+// operationEvents converts operations to events. It omits operations that neither change nor return the key's state.
 func (m model) operationEvents(ops []workload.Op) []event {
 	events := make([]event, 0, len(ops))
 	ranks := map[storage.Reaction]int{}

@@ -270,7 +270,7 @@ func TestLinearizableAllowsSweepBeforeConditionalSet(t *testing.T) {
 	require.NotEmpty(t, checkLinearizable(ops, Options{}))
 }
 
-// The search over this history is exponential, so it always exceeds the timeout.
+// The search over this history is exponential, so it always times out. The timeout must count as a violation.
 func TestLinearizableReportsTimeoutAsViolation(t *testing.T) {
 	t.Parallel()
 	var ops []workload.Op

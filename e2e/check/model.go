@@ -5,7 +5,7 @@ import (
 	"likewise/storage"
 )
 
-// model is the sequential specification of one key's register. The model is nondeterministic:
+// model is the sequential specification of one user's reaction to one video. The model is nondeterministic:
 // each method returns all states that are consistent with an operation's recorded outcome.
 // An empty result means that the operation cannot be linearized at this point.
 type model struct {
@@ -35,7 +35,7 @@ func (m model) step(r register, e *event) []register {
 	return states
 }
 
-// stepOperation returns the possible states after op. If the sweeper runs, it may delete a tombstone just before op.
+// stepOperation returns the possible states after op. With tombstonesSwept, a tombstone may vanish just before op.
 func (m model) stepOperation(r register, op workload.Op) []register {
 	states := m.apply(r, op)
 	if m.tombstonesSwept && r.hasRow() && r.reaction == storage.None {
@@ -126,7 +126,7 @@ func (m model) applyUnknown(before []register, op workload.Op) []register {
 	return after
 }
 
-// write stores the Set's reaction. It returns false if a pruning rule excludes the write at this point.
+// write stores the Set's reaction. It returns false if the versions that operations returned rule out the write here.
 func (m model) write(r register, op workload.Op) (register, bool) {
 	switch {
 	case r.reaction == op.Desired:

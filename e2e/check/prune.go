@@ -31,8 +31,8 @@ func (m model) observeVersions(ops []workload.Op) observedVersions {
 }
 
 // observesVersion reports whether the version that op returned fixes op's position in the linearization.
-// It does not for a Set with a repeated idempotency key, which may return an older, recorded result.
-// Nor does version 0 if the sweeper runs, because a key can then return to version 0.
+// The result is false for a Set with a repeated idempotency key, because a retry returns an older, stored version.
+// It is also false for version 0 if tombstones are deleted, because a key can then have version 0 more than once.
 func (m model) observesVersion(op workload.Op) bool {
 	return op.HasResult() && !m.repeatedKeys[op.IdempotencyKey] && (op.Result.Version > 0 || !m.tombstonesSwept)
 }
@@ -53,12 +53,12 @@ func (m model) mayCreateVersion(v version, op workload.Op) bool {
 }
 
 // stepOptionalSet lets a Set with an unknown outcome take effect only where another operation could observe its change.
-// An optional Set that is not needed is linearized after all required events, where it has no effect.
+// If no operation needs that change, the search places the Set after all other events, where the Set has no effect.
 func (m model) stepOptionalSet(r register, e *event) []register {
 	if r.requiredEvents == m.requiredEvents {
 		return []register{r}
 	}
-	// Unconditional optional Sets of the same reaction are interchangeable, so try them only in call order.
+	// Unconditional Sets with an unknown outcome and the same reaction are interchangeable, so try them only in call order.
 	if e.Expected == nil && r.optionalSets[e.Desired] != e.rank {
 		return nil
 	}
@@ -76,7 +76,7 @@ func (m model) stepOptionalSet(r register, e *event) []register {
 }
 
 // isUnobservable reports whether no operation of the history can have seen version v or a later state.
-// If the sweeper runs, an operation can see version 0 after any version.
+// The result is always false if tombstones are deleted, because a later state can then have version 0.
 func (m model) isUnobservable(v version) bool {
 	return v.isKnown() && v.n > m.observed.highest && !m.tombstonesSwept
 }

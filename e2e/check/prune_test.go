@@ -23,7 +23,7 @@ func concurrentSets() []workload.Op {
 	return ops
 }
 
-// Without pruning, the search over each of these histories takes an exponential number of steps.
+// Linearizable must decide each history within maxSteps. A search without pruning takes an exponential number of steps.
 func TestLinearizablePrunesConcurrentHistories(t *testing.T) {
 	t.Parallel()
 	const maxSteps = 1_000_000

@@ -22,7 +22,7 @@ type OpSample struct {
 	Served bool
 }
 
-// Samples returns a sample for each Set and Get, and for each count read that succeeded or had to succeed.
+// Samples returns a sample for each Set and Get, and for each count read that succeeded or that no node may refuse.
 // It omits the counts that came in replies to Sets.
 func Samples(ops []workload.Op, reads []workload.CountRead) []OpSample {
 	samples := make([]OpSample, 0, len(ops)+len(reads))
@@ -117,7 +117,7 @@ func (u Unavailability) Duration() time.Duration { return u.To - u.From }
 
 // MaxUnavailability returns the longest wait of any client between the times from and to.
 // A wait begins with a call, and ends when the service next serves an operation of that client.
-// A client that is never served again waits until to. Idle time before a call does not count.
+// A client that is never served again waits until the end of the period. Idle time before a call does not count.
 // Pass only the samples of operations that must stay available during the fault.
 func MaxUnavailability(samples []OpSample, from, to time.Duration) Unavailability {
 	// A client that calls two regions has a separate wait in each region.

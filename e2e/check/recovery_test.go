@@ -22,7 +22,7 @@ func (s OpSample) by(client int, region string) OpSample {
 	return s
 }
 
-func TestFailoverTime(t *testing.T) {
+func TestFailoverTimeEndsAtFirstServedNewOperation(t *testing.T) {
 	t.Parallel()
 	duration, ok := FailoverTime([]OpSample{
 		served(0, 5), served(90, 105), failed(101, 300), served(150, 320), served(200, 310), served(400, 401),
@@ -36,7 +36,7 @@ func TestFailoverTime(t *testing.T) {
 	require.False(t, ok)
 }
 
-func TestRecoveryTime(t *testing.T) {
+func TestRecoveryTimeEndsWhenAllRegionsServeWithoutFailures(t *testing.T) {
 	t.Parallel()
 	const stablePeriod = 100
 	for name, test := range map[string]struct {
@@ -76,7 +76,7 @@ func TestRecoveryTime(t *testing.T) {
 	}
 }
 
-func TestMaxUnavailability(t *testing.T) {
+func TestMaxUnavailabilityFindsLongestWaitOfAnyClient(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		samples []OpSample

@@ -13,7 +13,7 @@ import (
 	"likewise/storage"
 )
 
-// referenceRegister is a second, independent implementation of the register. Unlike the model,
+// referenceRegister is a second, independent implementation of one key's state. Unlike the model,
 // it is deterministic: it knows the log offsets, and applies each operation at one fixed instant.
 type referenceRegister struct {
 	reaction      storage.Reaction
@@ -163,7 +163,7 @@ func TestLinearizableAcceptsGeneratedHistories(t *testing.T) {
 	}
 }
 
-// The test appends a Get that returns an old version to a valid history.
+// Linearizable must reject a valid history once the test appends a Get that returns an outdated version.
 func TestLinearizableRejectsStaleFinalRead(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -78,7 +78,7 @@ func (r register) hash(seed maphash.Seed) uint64 {
 	return maphash.Comparable(seed, summary{r.reaction, r.version, r.maxVersion, len(r.records), r.observers, r.videoDisabled})
 }
 
-// observe matches the register with the reaction and the version that an operation returned.
+// observe returns the register if it agrees with the reaction and the version that an operation returned, and otherwise nil.
 func (r register) observe(result workload.Result) []register {
 	switch {
 	case r.reaction != result.Reaction, r.hasRow() != (result.Version > 0):
@@ -90,7 +90,8 @@ func (r register) observe(result workload.Result) []register {
 	}
 }
 
-// unify requires that v equals actual. If v contains a variable, unify binds the variable.
+// unify returns the register if v can equal actual, and otherwise nil.
+// If v is still unknown, the returned register records that v equals actual.
 func (r register) unify(v version, actual int64) []register {
 	if v.isKnown() {
 		if v.n != actual {

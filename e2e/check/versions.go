@@ -105,7 +105,7 @@ func findDecreasingVersions(key workload.Key, ops []workload.Op, repeatedKeys ma
 	return violations
 }
 
-// mayFollowVersion reports whether an operation may return result after another operation returned the version earlier.
+// mayFollowVersion reports whether an operation may return result once another operation has returned the given version.
 func mayFollowVersion(result workload.Result, earlier int64) bool {
 	switch {
 	case result.Version == 0 && result.Reaction == storage.None: // the sweeper may have deleted the tombstone

@@ -134,7 +134,8 @@ func (d demo) interrupt(t *testing.T) {
 	d.requireEmpty(t)
 }
 
-// The demo starts its own PostgreSQL with standbys. The test ends the traffic once every number in the report has samples.
+// A headless demo with its own PostgreSQL and standbys must report no lost write and no wrong count.
+// The test ends the traffic once every number in the report has samples.
 func TestDemoHeadlessReportsCorrectCounts(t *testing.T) {
 	reportFile := filepath.Join(t.TempDir(), "report.json")
 	flags := []string{"--headless", "--duration", "1h", "--clients", "16", "--json", reportFile}
@@ -180,7 +181,8 @@ func TestDemoStopsAfterDurationAndPrintsOnlyJSON(t *testing.T) {
 	s.requireEmpty(t)
 }
 
-// The other commands find a running demo without flags. They detect and repair a count that the test corrupts.
+// Client and admin commands must find a running demo without connection flags.
+// "verify" must detect a count that the test corrupts, and "reconcile" must repair the count.
 func TestDemoWorksWithClientAndAdminCommands(t *testing.T) {
 	t.Parallel()
 	d := startDemo(t, "--rate", "20")
@@ -246,7 +248,8 @@ func TestDemoPrintedExamplesAndPageTokenWork(t *testing.T) {
 	d.interrupt(t)
 }
 
-// Only the demo may turn on the demo page and the hop header. The development secret or a variable must not.
+// Only "likewise demo" may enable the demo page and the response header regions.HopHeader.
+// "likewise serve" must keep both off, even with --dev-secret and LIKEWISE_DEMO_PAGE=true.
 func TestServeWithDevSecretHasNoDemoPageAndReportsNoHops(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, cluster.Config{Args: []string{"--dev-secret"}, Env: []string{"LIKEWISE_JWT_SECRET=", "LIKEWISE_DEMO_PAGE=true"}})

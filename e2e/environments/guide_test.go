@@ -17,7 +17,8 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// R55, R58: the commands come from deploy/README.md. The node and the commands have only the rights of their roles.
+// R55, R58: the shell commands in deploy/README.md must work as printed.
+// The node and the likewise commands connect with the restricted database roles.
 func TestGuideImportsErasesRestoresAndUpgrades(t *testing.T) {
 	t.Parallel()
 	section := regexp.MustCompile(`(?s)## Import and export.*## Schema versions`).FindString(readFile(t, "../../deploy/README.md"))

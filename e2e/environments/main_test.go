@@ -34,7 +34,7 @@ const (
 	withReconcile = "LIKEWISE_RECONCILE_RATE=20"
 )
 
-// node is a running node with a client. Its calls come from the user "ann".
+// node is a running node with a client. The client's calls come from the user "ann".
 type node struct {
 	*cluster.Node
 	cluster *testcluster.Cluster

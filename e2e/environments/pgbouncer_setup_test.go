@@ -23,7 +23,8 @@ const nodeParameters = "statement_timeout,lock_timeout,idle_in_transaction_sessi
 	"tcp_user_timeout,tcp_keepalives_idle,tcp_keepalives_interval,tcp_keepalives_count," +
 	"enable_seqscan,enable_bitmapscan,enable_hashjoin,enable_mergejoin,enable_material,plan_cache_mode"
 
-// pgbouncerINI has no server_reset_query. So a session that a node has changed stays changed, also in session mode.
+// pgbouncerINI has no server_reset_query.
+// So if a node changes a session's settings, the next client sees the change, even in session mode.
 const pgbouncerINI = `[databases]
 %s = host=%s port=%s
 [pgbouncer]
@@ -38,14 +39,14 @@ default_pool_size = 50
 server_reset_query =
 `
 
-// otherSessions ends a query on the database's client sessions, except the querying session.
+// otherSessions is the FROM and WHERE part of a query for the database's client sessions, except the querying session.
 const otherSessions = " FROM pg_stat_activity WHERE datname = current_database() AND backend_type = 'client backend' AND pid <> pg_backend_pid()"
 
 // poolMode is the part of PgBouncer's configuration that differs between tests.
 type poolMode struct{ name, ignoredParameters string }
 
-// inEachPoolMode runs a test in session and transaction mode. In each mode, PgBouncer
-// once refuses and once ignores the node's start-up parameters.
+// inEachPoolMode runs a test four times: with PgBouncer in session and in transaction mode,
+// and with PgBouncer either refusing or ignoring the node's start-up parameters.
 func inEachPoolMode(t *testing.T, test func(*testing.T, poolMode)) {
 	t.Helper()
 	t.Parallel()

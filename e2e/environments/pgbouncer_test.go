@@ -56,8 +56,9 @@ func TestPgBouncerFrozenNodeLosesItsLocks(t *testing.T) {
 	})
 }
 
-// R47: without the guard, commits are asynchronous and a frozen node blocks other nodes.
-// The test needs no tag "unguarded", because only the nodes run without the guard.
+// R47: if nodes do not set their settings in each transaction (the guard "local-settings"),
+// commits behind PgBouncer are asynchronous, and a frozen node blocks other nodes.
+// The test needs no build tag "unguarded", because only the nodes' binary is built with that tag.
 func TestNegativePgBouncerWithoutLocalSettings(t *testing.T) {
 	t.Parallel()
 	b := startPgBouncer(t, poolMode{"transaction", nodeParameters}, storagetest.EmptyURL(t))
@@ -92,7 +93,8 @@ func (b *pgbouncer) freezeNodeInWrite(t *testing.T, cfg cluster.Config, lock str
 	require.NoError(t, n.Signal(syscall.SIGSTOP))
 	require.NoError(t, process.AwaitStop(t.Context(), n.Pid()))
 	storagetest.Exec(t, locker, "ROLLBACK")
-	// The guard ends the transaction after 2 s, so only the negative control can require an open transaction.
+	// Wait only until the statement has its lock. Do not wait for an open transaction:
+	// PostgreSQL normally ends the idle transaction after 2 s, so a slow test could miss that transaction.
 	wait.Until(t, "the frozen node's statement gets the lock", func() bool {
 		return len(column[int](t, b.direct, "SELECT pid"+otherSessions+" AND "+waiting)) == 0
 	})
@@ -140,7 +142,7 @@ func (b *pgbouncer) commitEveryKind(t *testing.T, cfg cluster.Config) {
 	}
 }
 
-// writtenWith returns the audit targets that were written with a value of synchronous_commit.
+// writtenWith returns the tables and DDL commands that were written or run with the given value of synchronous_commit.
 func (b *pgbouncer) writtenWith(t *testing.T, synchronousCommit string) []string {
 	t.Helper()
 	return column[string](t, b.direct, "SELECT DISTINCT target FROM audit.writes WHERE setting = '"+synchronousCommit+"'")
@@ -236,7 +238,8 @@ func (d *switchableDialer) DialContext(ctx context.Context, network, _ string) (
 	return (&net.Dialer{}).DialContext(ctx, network, *d.Load())
 }
 
-// R47: two of the node's URLs lead to PgBouncer from the start. The third URL does so only later.
+// R47: a node must detect PgBouncer once for each of its three database URLs.
+// Two URLs lead to PgBouncer from the start. The third URL leads there only after the node has started.
 func TestPgBouncerIsDetectedForEachURLAndAfterStart(t *testing.T) {
 	inEachPoolMode(t, func(t *testing.T, mode poolMode) {
 		b := startPgBouncer(t, mode, storagetest.EmptyURL(t))

@@ -26,7 +26,8 @@ func batchCountsRequest(prefix string, videos int) request {
 	return request{path: "/v1/reaction-counts:batchGet?" + query.Encode()}
 }
 
-// R16: 200 clients poll the same 50 counts, until each client has seen a new like.
+// R16: while 200 clients poll the same 50 counts, nginx passes at most two reads a second to the node.
+// Every client must still see a new like.
 func TestNginxCacheShieldsNodeAndShowsNewLike(t *testing.T) {
 	const clientCount = 200
 	n := startNode(t, cluster.Config{})

@@ -24,7 +24,8 @@ import (
 	"likewise/proto/likewise/v1/likewisev1connect"
 )
 
-// errRetried reports a hidden retry. net/http and grpc-go retry some calls, and have no option to prevent that.
+// errRetried means that the client library retried a call, which could hide a failure.
+// net/http and grpc-go have no option to turn off all retries.
 var errRetried = errors.New("the client library retried the call")
 
 // caller makes a user's n-th call. The calls cycle through like, read, dislike, counts and undo.

@@ -54,8 +54,8 @@ func startLossyRelay(t *testing.T, nodeAddr string, lose *atomic.Bool) (addr str
 	return server.Listener.Addr().String()
 }
 
-// R44: nginx repeats a write whose response was lost. A write that ran twice would report "changed": false.
-// nginx adds an idempotency key, so the node returns the first result instead.
+// R44: when a response is lost, nginx repeats the write with an idempotency key, so the node returns the first result.
+// A second execution would report "changed": false.
 func TestNginxRepeatedWriteTakesEffectOnce(t *testing.T) {
 	t.Parallel()
 	var lose atomic.Bool

@@ -22,9 +22,10 @@ const (
 	loadUsers = 32     // concurrent users for each proxy and protocol
 )
 
-// R44: a proxy must close an idle connection before a draining node does. The long drain timeout
-// gives the proxy 8 s instead of 1.6 s for that, so a proxy on a busy machine is still first.
-func TestProxyRollingRestartFailsNoCall(t *testing.T) {
+// R44: no call through a proxy fails while the nodes restart one after the other.
+// That requires the proxy to close an idle connection before a draining node closes the connection.
+// The long drain timeout gives the proxy 8 s instead of 1.6 s to do so, which is enough on a busy machine.
+func TestProxyRollingRestartCausesNoFailedCall(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		start      func(*testing.T, ...string) *reverseProxy

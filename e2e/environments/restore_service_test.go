@@ -52,7 +52,7 @@ func startService(t *testing.T, url string, standby *postgres.Standby) *service 
 	return s
 }
 
-// like sends the like of the newest user to a node.
+// like sends a like to a node, as the user that likeUpTo added last.
 func (s *service) like(n node) error {
 	n.token = token(s.t, fmt.Sprint("fan-", s.users))
 	return n.set(s.t.Context(), like)
@@ -72,7 +72,7 @@ func (s *service) likeUpTo(total int64) {
 
 func (s *service) storedLikes() int64 { return queryValue[int64](s.t, s.url, countLikes, video) }
 
-// awaitLikes waits until every node shows the likes, by default and with maxStaleness=0s.
+// awaitLikes waits until every node shows want likes, both with the default staleness and with maxStaleness=0s.
 // The database must store the same number of likes.
 func (s *service) awaitLikes(want int64) {
 	for _, n := range s.nodes {
@@ -85,7 +85,7 @@ func (s *service) awaitLikes(want int64) {
 	require.Equal(s.t, want, s.storedLikes())
 }
 
-// awaitStandby waits until the node in us shows the likes from its standby.
+// awaitStandby waits until the node in us reads want likes from its standby.
 func (s *service) awaitStandby(want int64) {
 	wait.Until(s.t, fmt.Sprint("the standby serves ", want, " likes"), func() bool {
 		counts, err := s.nodes[1].counts(s.t.Context(), nil)
@@ -105,7 +105,7 @@ func (s *service) awaitEpoch(epoch float64) {
 	}
 }
 
-// requireRecovery checks that the nodes show the likes, accept writes, and never
+// requireRecovery checks that the nodes show the given number of likes, accept writes, and never
 // answered INTERNAL. It ends with "likewise verify --all".
 func (s *service) requireRecovery(likes int64) {
 	s.awaitLikes(likes)

@@ -14,7 +14,7 @@ import (
 	"likewise/e2e/harness/wait"
 )
 
-// R46: in all tests of this file, the nodes keep running and must continue with correct counts.
+// R46: after pg_restore of an older dump, running nodes must show the restored counts and accept writes.
 func TestRestoreWithPgRestore(t *testing.T) {
 	t.Parallel()
 	for name, flags := range map[string][]string{"plain": nil, "single transaction": {"--single-transaction"}} {
@@ -37,7 +37,7 @@ func TestRestoreWithPgRestore(t *testing.T) {
 	}
 }
 
-// R46: the standby keeps the lost likes, and the node must not show them.
+// R46: restoring the primary's data folder loses four likes. The standby still has them, but no node may show them.
 func TestRestoreOfDataFolder(t *testing.T) {
 	t.Parallel()
 	p := startPrimary(t)
@@ -76,7 +76,8 @@ func TestRestoreToPointInTime(t *testing.T) {
 	require.Equal(t, 2, p.timeline())
 }
 
-// R46: the promoted standby lacks four likes. The standby in the region us has these likes.
+// R46: after a failover to a standby that lacks four likes, no node may show these likes.
+// The other standby, from which the region us reads, still has them.
 func TestFailoverToStandbyThatLacksWrites(t *testing.T) {
 	t.Parallel()
 	p := startPrimary(t)
@@ -100,7 +101,8 @@ func TestFailoverToStandbyThatLacksWrites(t *testing.T) {
 	s.requireRecovery(3)
 }
 
-// R46: the upgraded server has a lower timeline and another system identifier.
+// R46: running nodes must keep working after pg_upgrade, although the new server
+// has a lower timeline and another system identifier.
 func TestUpgradeWithPgUpgrade(t *testing.T) {
 	t.Parallel()
 	p := startPrimary(t)
@@ -115,8 +117,9 @@ func TestUpgradeWithPgUpgrade(t *testing.T) {
 	s.requireRecovery(7)
 }
 
-// R46: a backup from before a promotion has an older timeline, so running nodes take it for a replaced primary.
-// The backup also lacks a node's last incarnation number. The node's next number must still be higher.
+// R46: after a restore from before a promotion, nodes must refuse writes and fresh reads until they restart.
+// The backup has an older timeline, so running nodes mistake the server for a primary that a failover replaced.
+// Each start of a node must also get a higher incarnation number, although the backup lacks the node's last number.
 func TestRestoreFromBeforePromotionIsRefusedUntilNodesRestart(t *testing.T) {
 	t.Parallel()
 	p := startPrimary(t)

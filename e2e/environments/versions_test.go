@@ -15,7 +15,7 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// R47: the oldest, a middle and the newest supported version.
+// R47: a node must serve writes and reads on the oldest, a middle and the newest supported PostgreSQL version.
 func TestNodeServesOnEachPostgreSQLVersion(t *testing.T) {
 	t.Parallel()
 	for _, major := range []string{"12", "15", "18"} {

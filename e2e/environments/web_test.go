@@ -24,7 +24,7 @@ const (
 	webDir  = "../../../deploy/web"
 )
 
-// R3, R14, R15, R61: example/browser.mjs has the scenarios.
+// R3, R14, R15, R61: the like button must pass the browser tests in example/browser.mjs.
 func TestButtonInChromium(t *testing.T) {
 	origin := func() string { // the example site listens only on 127.0.0.1
 		address, err := loopback.FreeAddr(t.Context(), loopback.Shared)
@@ -71,7 +71,7 @@ func TestWebClientKeepsLastClickAndCountsUserOnce(t *testing.T) {
 	require.Equal(t, "1000 schedules passed", run(t, "node", "schedules.mjs"))
 }
 
-// R61: the scripted server breaks a guarantee that the client relies on. The schedules must detect that.
+// R61: schedules.mjs must report a failure if its fake server ignores idempotency keys or returns a false as-of.
 func TestNegativeSchedulesDetectBrokenServer(t *testing.T) {
 	t.Parallel()
 	require.Contains(t, run(t, "node", "schedules.mjs", "ignore-keys"), "the last click was lost")
@@ -94,7 +94,7 @@ func TestWebSourcesAndTarballPassTypeCheck(t *testing.T) {
 	require.Equal(t, "none", run(t, "node", filepath.Join(app, "app.mjs")))
 }
 
-// R2, R61: each example mints a token. A like with that token must belong to the same user as with "likewise token".
+// R2, R61: the Node, Python and Go examples must each mint a token for the same user as "likewise token" does.
 func TestTokensFromNodePythonAndGoNameTheUser(t *testing.T) {
 	t.Parallel()
 	const user = `Zoë "?>~" 7`

@@ -17,7 +17,8 @@ import (
 	"likewise/storage"
 )
 
-// commitDelay makes other writes wait for a transaction's locks. It is too short for the database to end the idle transaction.
+// commitDelay is how long a fault holds back a COMMIT, so that other writes wait for the transaction's locks.
+// It is shorter than the 2 s after which the database ends an idle transaction.
 const commitDelay = 500 * time.Millisecond
 
 // Clients race on one key through two nodes, while a fault hits one node's first or second transaction.

@@ -85,7 +85,7 @@ func (l *countLoad) like(n *cluster.Node) {
 	l.likes.Add(1)
 }
 
-// read sends a request and checks each count in the reply. An error is no violation.
+// read sends a request and checks each count in the reply. It ignores a failed request.
 func (l *countLoad) read(n *cluster.Node, req *likewisev1.BatchGetCountsRequest) {
 	resp, _ := l.cluster.Client(n).BatchGetCounts(l.t.Context(), req)
 	for _, outcome := range resp.GetOutcomes() {
@@ -106,7 +106,7 @@ func (l *countLoad) read(n *cluster.Node, req *likewisev1.BatchGetCountsRequest)
 	}
 }
 
-// awaitStandbyCounts waits until a node serves counts from its standby, with an as-of after the call.
+// awaitStandbyCounts waits until a node serves counts from its standby, with an as-of later than the start of the wait.
 func (l *countLoad) awaitStandbyCounts(t *testing.T, n *cluster.Node) {
 	t.Helper()
 	since := time.Now() // the database runs on this machine, so it has the same clock

@@ -30,8 +30,8 @@ import (
 )
 
 // Clients of every protocol disconnect at each step of a write. The write takes effect once or not at all.
-// A retry with the same idempotency key then returns the result of the write's only effect.
-func TestClientDisconnect(t *testing.T) {
+// A retry with the same idempotency key then reports the change, and the database stores the write exactly once.
+func TestClientDisconnectAppliesWriteAtMostOnce(t *testing.T) {
 	storagetest.NeedsPostgreSQL(t, "the test reads pg_stat_activity")
 	t.Parallel()
 	f := start(t, cluster.Config{Args: []string{longDeadline}})
@@ -76,7 +76,7 @@ func TestClientDisconnect(t *testing.T) {
 	}
 }
 
-// writers are one client for each protocol. Each client likes the same video as another user.
+// writers holds one client for each protocol. All clients like the same video, each as a different user.
 // All the likes belong to one slot, and carry an idempotency key.
 type writers struct {
 	*fixture

@@ -9,9 +9,10 @@
 //
 // # Negative controls
 //
-// A negative control proves that the checkers can detect a bug. It runs a test twice: once on nodes
-// without a guard, where a checker must report a violation, and once on nodes with the guard, where
-// no checker may. With -v, each control logs which checker detected the bug after how many operations.
+// A negative control proves that the checkers can detect a bug. A guard is a safeguard in the node, such
+// as a lock, that a special build can turn off. A control runs a test twice: without the guard a checker
+// must report a violation, and with the guard no checker may report one. With -v, each control logs
+// which checker detected the bug after how many operations.
 //
 //	go test -tags faults,unguarded -run Negative -v ./e2e/faults
 package faults

@@ -26,7 +26,8 @@ func TestMain(m *testing.M) { testcluster.Main(m) }
 const (
 	// longDeadline keeps a call from timing out on a busy machine.
 	longDeadline = "--deadline=30s"
-	// shortPeerTimeout makes a node give up on a forwarded write soon. The timeouts of a transaction are longer.
+	// shortPeerTimeout makes a node give up on a forwarded write soon.
+	// The timeouts of a transaction are longer, so the peer may still commit the write afterwards.
 	shortPeerTimeout = "--peer-timeout=1500ms"
 )
 
@@ -72,7 +73,7 @@ func (f *fixture) startRival(t *testing.T, args ...string) *testcluster.Cluster 
 	return testcluster.Start(t, cfg)
 }
 
-// arm injects a fault between the target node and the database, at most until the test ends.
+// arm injects a fault between the node eu-1 and the database. The fault heals when the test ends, at the latest.
 func (f *fixture) arm(t *testing.T, fault pgproxy.Fault) *pgproxy.ArmedFault {
 	t.Helper()
 	armed := f.proxy.Arm(fault)
@@ -174,7 +175,8 @@ func requireOK(t *testing.T, ops ...workload.Op) {
 	}
 }
 
-// async runs a function in a goroutine. The returned function waits for the result, and so does the end of the test.
+// async runs a function in a goroutine. The returned function waits for the result.
+// The test's cleanup also waits for the goroutine.
 func async[T any](t *testing.T, run func() T) (result func() T) {
 	t.Helper()
 	var value T
@@ -197,7 +199,8 @@ func await(t *testing.T, event string, closed <-chan struct{}) {
 	}
 }
 
-// parallelIfShort is for a test that calls [checkRecoveryTime]. Without -short, such a test needs the machine for itself.
+// parallelIfShort runs the test in parallel only with -short. Without -short, [checkRecoveryTime]
+// enforces time limits, so the test must not share the CPU with other tests.
 func parallelIfShort(t *testing.T) {
 	t.Helper()
 	if testing.Short() {

@@ -19,7 +19,8 @@ import (
 )
 
 // A standby replays two likes after a count query has taken its snapshot. Without the guard "heartbeat",
-// the query's as-of is the commit time of the second like. The count then lacks the first like.
+// the query's as-of is the commit time of the second like. The count then lacks a like from before its as-of.
+// A checker must report that missing like without the guard, and nothing with the guard.
 func TestNegativeHeartbeatGuard(t *testing.T) {
 	t.Parallel()
 	for name, schedule := range map[string]func(*standbyReader, *countLoad){
@@ -37,7 +38,8 @@ func TestNegativeHeartbeatGuard(t *testing.T) {
 	}
 }
 
-// standbyReader has a fixture for writes, and a rival that reads counts from a standby. The rival gets no pushed counts.
+// standbyReader has one node for writes, and a second node, rival, that reads counts from a standby.
+// The nodes do not know each other, so the first node pushes no counts into the second node's cache.
 type standbyReader struct {
 	*fixture
 	t         *testing.T
@@ -64,8 +66,8 @@ func startStandbyReader(t *testing.T, cfg cluster.Config) *standbyReader {
 	return s
 }
 
-// run returns the result of the first count that the standby serves. It repeats the schedule
-// only if the standby's query timed out after 1 s, so that the node read the primary.
+// run calls schedule, which forces an order of likes and one count read, and returns the violations.
+// If the standby's query times out after 1 s, the node reads the primary instead, and run tries again.
 func (s *standbyReader) run(schedule func(*standbyReader, *countLoad)) (found result) {
 	wait.Until(s.t, "the standby serves the count", func() bool {
 		l := newCountLoad(s.t, s.Cluster, 1)
@@ -126,10 +128,11 @@ func (s *standbyReader) awaitOnStandby(event, sql string, args ...any) {
 }
 
 // After a commit, a node pushes the counter shard's new value to the other region, where it arrives 20 ms later.
-// Without the guard "rev", that value replaces a newer value in the cache.
+// Without the guard "rev", which compares revisions, the late value replaces a newer value in that region's cache.
 //
 // A test cannot force this race, because it lies inside a node's cache. So the control repeats a round of
-// likes and reads until a count lacks a like. With the guard, at least as many operations must then pass.
+// likes and reads until a count lacks a like.
+// Nodes with the guard must then run at least as many operations without a violation.
 func TestNegativeRevGuard(t *testing.T) {
 	t.Parallel()
 	var off, on result

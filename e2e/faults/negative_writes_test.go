@@ -23,7 +23,7 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// The controls detect these violations themselves. The package check detects all other violations.
+// The tests in this file detect these violations themselves. Package check detects all other violations.
 const (
 	internalError check.Rule = "internal error"
 	deadlock      check.Rule = "deadlock"
@@ -36,7 +36,7 @@ type result struct {
 	violations []check.Violation
 }
 
-// withoutGuards configures nodes that run without the named guards.
+// withoutGuards configures nodes that turn off the named safeguards, such as "head-lock".
 func withoutGuards(t *testing.T, guards ...string) cluster.Config {
 	t.Helper()
 	return cluster.Config{Binary: testcluster.UnguardedBinary(t), Env: []string{"LIKEWISE_UNGUARDED=" + strings.Join(guards, ",")}}
@@ -49,7 +49,8 @@ func requireViolation(t *testing.T, r result, rule check.Rule) {
 	t.Logf("detected after %d operations: %s", r.ops, r.violations[i])
 }
 
-// Each schedule forces an order of events in which one guard of the write path is needed.
+// Each case forces an order of events in which a write needs one guard (safeguard) of the node.
+// A checker must report a violation when that guard is off, and none when the guard is on.
 func TestNegativeWriteGuards(t *testing.T) {
 	storagetest.NeedsPostgreSQL(t, "the test reads pg_stat_activity")
 	t.Parallel()
@@ -100,7 +101,8 @@ func concurrentLikes(t *testing.T, cfg cluster.Config) result {
 	return f.runCheckers(t, h)
 }
 
-// concurrentLikesSucceed reports a like that fails. Without the slot's lock, a fence keeps the counts correct, but fails one like.
+// concurrentLikesSucceed sends two concurrent likes, and reports a violation for each INTERNAL error.
+// Without the slot's lock, the guard "fences" keeps the counts correct, but only by failing one of the likes.
 func concurrentLikesSucceed(t *testing.T, cfg cluster.Config) result {
 	_, h := sendConcurrentLikes(t, cfg)
 	found := result{ops: len(h.Ops())}
@@ -185,7 +187,7 @@ func lostCommitReply(t *testing.T, cfg cluster.Config) result {
 }
 
 // lateCommit breaks the connection and holds back a like's COMMIT. The COMMIT arrives once the node waits for the slot's lock again.
-// A node that has not looked up the outcome under that lock runs the like a second time.
+// The node must take that lock before it looks up whether the like committed. Otherwise it runs the like a second time.
 func lateCommit(t *testing.T, cfg cluster.Config) result {
 	f := start(t, cfg)
 	armed, r := f.arm(t, pgproxy.HoldCommit()), f.NewRecorder(t)
@@ -196,7 +198,8 @@ func lateCommit(t *testing.T, cfg cluster.Config) result {
 	return f.runCheckers(t, r.History)
 }
 
-// raceAfter returns a schedule that runs the race of [TestCommitFaultsUnderTraffic], right after a fault has hit the commit of a like.
+// raceAfter returns a test body that injects a fault into the commit of a like.
+// Six clients then race on the like's key, as in [TestCommitFaultsUnderTraffic].
 // If the node ran the like again, no reply would report the like's first effect.
 func raceAfter(fault pgproxy.Fault) func(*testing.T, cluster.Config) result {
 	return func(t *testing.T, cfg cluster.Config) result {
@@ -211,7 +214,8 @@ func raceAfter(fault pgproxy.Fault) func(*testing.T, cluster.Config) result {
 	}
 }
 
-// startForwarding starts a node in eu and a node in us. It returns a liked key whose writes the node in us forwards to the target.
+// startForwarding starts a node in eu and a node in us. It returns a key that already has a like.
+// The node in us forwards the writes of that key to the node in eu.
 func startForwarding(t *testing.T, cfg cluster.Config) (*fixture, *testcluster.Recorder, workload.Key) {
 	t.Helper()
 	cfg.Regions, cfg.Args = []string{"eu", "us"}, []string{longDeadline, shortPeerTimeout}
@@ -222,7 +226,8 @@ func startForwarding(t *testing.T, cfg cluster.Config) (*fixture, *testcluster.R
 	return f, r, key
 }
 
-// forwardCommitsWithoutReply forwards a dislike without an idempotency key. The target commits the dislike, but does not reply.
+// forwardCommitsWithoutReply forwards a dislike without an idempotency key.
+// The node eu-1 commits the dislike, but does not reply.
 // If the forwarding node ran the dislike again, its reply would report no change.
 func forwardCommitsWithoutReply(t *testing.T, cfg cluster.Config) result {
 	f, r, key := startForwarding(t, cfg)
@@ -235,7 +240,8 @@ func forwardCommitsWithoutReply(t *testing.T, cfg cluster.Config) result {
 	return f.runCheckers(t, r.History)
 }
 
-// forwardCommitsLate forwards a dislike without an idempotency key. The target commits the dislike only after a newer undo.
+// forwardCommitsLate forwards a dislike without an idempotency key.
+// The node eu-1 commits the dislike only after a newer undo.
 // If the forwarding node ran the dislike again and acknowledged it, the dislike would take effect twice.
 func forwardCommitsLate(t *testing.T, cfg cluster.Config) result {
 	f, r, key := startForwarding(t, cfg)
@@ -252,7 +258,8 @@ func forwardCommitsLate(t *testing.T, cfg cluster.Config) result {
 	return f.runCheckers(t, r.History)
 }
 
-// queuedWriteCommitsLate runs the first case of [TestNodePause]. The target commits the forwarded dislike that it began before the pause.
+// queuedWriteCommitsLate runs the first case of [TestNodePauseNeitherLosesNorRepeatsWrites].
+// After its pause, the node eu-1 commits the forwarded dislike that it began before the pause.
 // If the forwarding node ran the dislike again and acknowledged it, the dislike would take effect twice.
 func queuedWriteCommitsLate(t *testing.T, cfg cluster.Config) result {
 	f := startFourNodes(t, cfg)
@@ -269,7 +276,7 @@ func (f *fixture) awaitStoredDislike(t *testing.T) {
 	})
 }
 
-// pausedLockHolder pauses the target while its transaction holds a slot's lock. Unless the
+// pausedLockHolder pauses the node eu-1 while its transaction holds a slot's lock. Unless the
 // database ends that transaction, another node's write to the slot fails at its deadline of 5 s.
 func pausedLockHolder(t *testing.T, cfg cluster.Config) result {
 	cfg.Regions, cfg.Args = []string{"eu", "us"}, []string{shortPeerTimeout}

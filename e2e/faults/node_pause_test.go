@@ -22,7 +22,7 @@ import (
 const maxSlotBlocked = 3 * time.Second
 
 // A node stops in the middle of a write. The node must lose no write, apply no write twice, and not block other nodes for long.
-func TestNodePause(t *testing.T) {
+func TestNodePauseNeitherLosesNorRepeatsWrites(t *testing.T) {
 	storagetest.NeedsPostgreSQL(t, "the test reads pg_stat_activity")
 	parallelIfShort(t)
 	f := startFourNodes(t, cluster.Config{})
@@ -45,9 +45,9 @@ func startFourNodes(t *testing.T, cfg cluster.Config) *fixture {
 	return start(t, cfg)
 }
 
-// pauseWithQueuedWrites pauses the target after it has begun a forwarded write without an idempotency key.
-// More writes wait in the target's queue. The same users then write through other nodes.
-// When the target resumes, its old writes must not overwrite the newer writes.
+// pauseWithQueuedWrites pauses the node eu-1 after the node has begun a forwarded write without an idempotency key.
+// More writes wait in that node's queue. The same users then write through other nodes.
+// When eu-1 resumes, its old writes must not overwrite the newer writes.
 func (f *fixture) pauseWithQueuedWrites(t *testing.T) *workload.History {
 	const group = 6
 	r, others := f.NewRecorder(t), f.Nodes()[1:]
@@ -83,7 +83,7 @@ func (f *fixture) pauseWithQueuedWrites(t *testing.T) *workload.History {
 	return r.History
 }
 
-// pause stops the target's process until resume is called or the test ends.
+// pause stops the process of the node eu-1 until resume is called or the test ends.
 func (f *fixture) pause(t *testing.T) (resume func()) {
 	t.Helper()
 	resume = func() { require.NoError(t, f.target.Signal(syscall.SIGCONT)) }
@@ -93,11 +93,11 @@ func (f *fixture) pause(t *testing.T) (resume func()) {
 	return resume
 }
 
-// A stallFunc sends a write to the target, and stalls the write's transaction between its two round trips.
+// A stallFunc sends a write to the node eu-1, and stalls the write's transaction between its two round trips.
 // The transaction then holds the slot's lock. heal ends the fault and waits for the reply to the write.
 type stallFunc func(t *testing.T, r *testcluster.Recorder, write workload.Op) (heal func())
 
-// pauseInTransaction is a [stallFunc] that pauses the target's process.
+// pauseInTransaction is a [stallFunc] that pauses the process of the node eu-1.
 func (f *fixture) pauseInTransaction(t *testing.T, r *testcluster.Recorder, write workload.Op) (heal func()) {
 	t.Helper()
 	unlock := f.lockSlot(t, slotOf(write.Key))
@@ -112,7 +112,7 @@ func (f *fixture) pauseInTransaction(t *testing.T, r *testcluster.Recorder, writ
 	}
 }
 
-// cutOffInTransaction is a [stallFunc] that drops all traffic between the target and the database.
+// cutOffInTransaction is a [stallFunc] that drops all traffic between the node eu-1 and the database.
 func (f *fixture) cutOffInTransaction(t *testing.T, r *testcluster.Recorder, write workload.Op) (heal func()) {
 	t.Helper()
 	armed := f.arm(t, pgproxy.BlackHoleInTransaction())
@@ -124,7 +124,7 @@ func (f *fixture) cutOffInTransaction(t *testing.T, r *testcluster.Recorder, wri
 	}
 }
 
-// writeBehindStalledTransaction likes a video, and stalls the target's transaction that changes the
+// writeBehindStalledTransaction likes a video, and stalls the transaction in which eu-1 changes the
 // like to a dislike. It then sends an undo through another region, and returns that operation.
 func (f *fixture) writeBehindStalledTransaction(t *testing.T, r *testcluster.Recorder, video storage.VideoID, stall stallFunc) workload.Op {
 	t.Helper()

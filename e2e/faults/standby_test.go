@@ -75,8 +75,8 @@ func TestStandbyCountsHaveCorrectAsOfWhileReplayLags(t *testing.T) {
 	t.Run("all regions converge on a recount", s.testConvergence)
 }
 
-// readRandomly reads one half of the videos. Only reads of the second half may demand fresh counts.
-// So the node's cache never replaces the standby's old counts of the first half.
+// readRandomly reads the counts of either the first or the second half of the videos. Only reads of the second half
+// may demand fresh counts. So the cache keeps the standby's old counts of the first half, and the test checks these too.
 func (s standbyTest) readRandomly(n *cluster.Node) {
 	req := &likewisev1.BatchGetCountsRequest{VideoIds: s.videos[batchSize:]}
 	switch choice := mathrand.IntN(16); {
@@ -158,7 +158,8 @@ func (s standbyTest) testFreshReads(t *testing.T) {
 	require.Greater(t, s.served(t, s.us, "writer"), before)
 }
 
-// testConvergence reads without a maximum staleness, so the standbys and the caches must catch up by themselves.
+// testConvergence checks that every node eventually shows counts that equal a recount. It sets no maximum
+// staleness, so the standbys and the caches must catch up by themselves.
 func (s standbyTest) testConvergence(t *testing.T) {
 	store := storagetest.Open(t, s.cluster.Config.DatabaseURL)
 	for videos := range slices.Chunk(s.videos, batchSize) {

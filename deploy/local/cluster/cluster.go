@@ -118,7 +118,8 @@ func (c *Cluster) migrate(ctx context.Context) error {
 // Nodes returns the nodes, grouped by region in the order of Config.Regions.
 func (c *Cluster) Nodes() []*Node { return c.nodes }
 
-// Network returns the simulated network between the regions. With Config.HostOf, the nodes do not use it.
+// Network returns the simulated network between the regions.
+// The nodes do not use this network if Config.HostOf is set.
 func (c *Cluster) Network() *wan.Network { return c.network }
 
 // Dir returns the folder of the nodes' logs and certificates.

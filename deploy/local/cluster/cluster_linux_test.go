@@ -19,7 +19,8 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// parentVariable makes the test binary act as the parent of TestNodeExitsWithParent, instead of running tests.
+// parentVariable is an environment variable for TestNodeExitsWithParent. If the variable is set,
+// the test binary runs no tests: it starts a node and then kills itself.
 const parentVariable = "CLUSTER_TEST_PARENT"
 
 func TestMain(m *testing.M) {

@@ -35,7 +35,7 @@ type Config struct {
 	// EnvOf returns a node's extra environment variables. They override Env.
 	EnvOf func(node string) []string
 	// HostOf places each node on a separate host, where the node uses the default ports.
-	// It excludes APIPort and RTT, because the caller then provides the network.
+	// APIPort and RTT must be unset, because the caller then provides the network.
 	HostOf func(node string) Host
 
 	// APIPort is the first node's API port on 127.0.0.1. The other nodes use the following ports, and each
@@ -47,8 +47,8 @@ type Config struct {
 
 	// JWTSecret is the key that signs the users' tokens. By default the nodes run with --dev-secret.
 	JWTSecret string
-	// DefaultLimits keeps the default rate limits of each client. Otherwise the limits are
-	// very high, because simulated users are much faster than real users.
+	// DefaultLimits keeps the nodes' default rate limits. Otherwise Start sets very high limits,
+	// because simulated users are much faster than real users.
 	DefaultLimits bool
 	// Args are extra arguments of "likewise serve" for every node.
 	Args []string

@@ -13,13 +13,14 @@ const (
 	// connectTimeout limits one connection attempt. A node that has not joined a cluster
 	// accepts a connection and does not answer.
 	connectTimeout = 5 * time.Second
-	// ddlTimeout limits one statement. A schema change waits for the leases of all nodes.
+	// ddlTimeout limits one statement. It is long, because a schema change waits until no node uses the old schema.
 	ddlTimeout = 2 * time.Minute
 	// defaultDatabase exists in every cluster.
 	defaultDatabase = "defaultdb"
 )
 
-// CreateDatabase creates an empty database, unless the database exists. The migration adds the regions.
+// CreateDatabase creates an empty database, unless the database exists.
+// The database has no regions until "likewise migrate" adds them.
 func (s *Server) CreateDatabase(ctx context.Context, name string) error {
 	if err := s.Exec(ctx, defaultDatabase, "CREATE DATABASE IF NOT EXISTS "+pgx.Identifier{name}.Sanitize()); err != nil {
 		return fmt.Errorf("creating database %q: %w", name, err)

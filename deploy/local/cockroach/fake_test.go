@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// fakeBinary answers the launcher's commands and queries as CockroachDB's documentation describes.
+// fakeBinary answers this package's commands and queries as CockroachDB's documentation describes.
 // Its processes and the test share their state through files in dir.
 type fakeBinary struct{ dir string }
 
@@ -84,7 +84,7 @@ func (f fakeBinary) main(args []string) {
 	case "start":
 		region, _, _ := strings.Cut(strings.TrimPrefix(flags["--locality"], "region="), ",")
 		f.listen(flags["--listen-addr"], region)
-		select {} // serve until the launcher kills this process
+		select {} // serve until Server.Close kills this process
 	case "demo":
 		f.record("initialized", "true")
 		port, _ := strconv.Atoi(flags["--sql-port"])

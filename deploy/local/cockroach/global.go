@@ -66,8 +66,8 @@ func (s *Server) readURL(path string) error {
 	return nil
 }
 
-// findGateways queries the region of each of the demo's consecutive ports. If no port reports
-// a region, all regions keep using the first gateway, which only adds latency.
+// findGateways asks each node of "cockroach demo" for its region. The nodes listen on consecutive ports.
+// If no node reports a region, clients of all regions use the first node, which works but is slower.
 // The queries run concurrently, because a port of another program may never answer.
 func (s *Server) findGateways(ctx context.Context) {
 	firstPort, _ := strconv.Atoi(s.url.Port())

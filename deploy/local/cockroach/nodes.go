@@ -64,7 +64,7 @@ func (s *Server) initCluster(ctx context.Context) error {
 	return fmt.Errorf("%w: %s", err, strings.TrimSpace(string(output)))
 }
 
-// awaitRegions waits until every gateway answers and all regions have joined the cluster.
+// awaitRegions waits until every node answers a query, and all regions have joined the cluster.
 func (s *Server) awaitRegions(ctx context.Context) error {
 	for _, g := range s.gateways {
 		err := s.retry(ctx, "waiting for the node at "+g.addr, func() error {
@@ -89,7 +89,8 @@ func (s *Server) awaitRegions(ctx context.Context) error {
 	})
 }
 
-// retry calls attempt until it succeeds, a cockroach process exits, or ctx ends. The error begins with step.
+// retry calls attempt until it succeeds, a cockroach process exits, or ctx ends.
+// step describes the attempt, and is the prefix of the returned error.
 func (s *Server) retry(ctx context.Context, step string, attempt func() error) error {
 	var last error
 	for {

@@ -10,8 +10,8 @@ import (
 
 // Options configure a cluster. One of URL, Regions and Global is required.
 type Options struct {
-	// URL selects a running cluster, so Start starts none. It must be a postgres:// URL
-	// of a user with the right to create databases.
+	// URL, if set, makes Start connect to a running cluster instead of starting one.
+	// It must be a postgres:// URL of a user with the right to create databases.
 	URL string
 	// Binary is the path of the cockroach binary. The default is "cockroach" on the PATH.
 	Binary string
@@ -25,7 +25,7 @@ type Options struct {
 	Progress func(string)
 }
 
-// FromEnvironment returns the options that COCKROACH_BINARY selects. Tests use this variable instead of a flag.
+// FromEnvironment returns options whose Binary is the value of the environment variable COCKROACH_BINARY.
 func FromEnvironment() Options { return Options{Binary: os.Getenv("COCKROACH_BINARY")} }
 
 // GlobalRegions returns the regions of "cockroach demo --global".

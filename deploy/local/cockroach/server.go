@@ -26,7 +26,7 @@ const (
 type Server struct {
 	options  Options
 	version  string
-	url      *url.URL // supplies the user and the parameters of every gateway's URL
+	url      *url.URL // supplies the user and the parameters of every connection URL
 	gateways []gateway
 
 	// The remaining fields are zero for an external cluster, which Options.URL selects.
@@ -36,7 +36,7 @@ type Server struct {
 	demoStdin *os.File // the write end of the standard input of "cockroach demo"
 }
 
-// gateway is a node that accepts SQL connections.
+// gateway is a CockroachDB node that accepts SQL connections.
 type gateway struct{ region, addr string }
 
 // child is a running cockroach process.
@@ -120,11 +120,11 @@ func (s *Server) environment() []string {
 	return append(env, "HOME="+s.dir, "COCKROACH_SKIP_ENABLING_DIAGNOSTIC_REPORTING=true")
 }
 
-// URL returns a database's URL, which lists all gateways.
+// URL returns a connection URL for the database. The URL lists every CockroachDB node that accepts SQL connections.
 func (s *Server) URL(database string) string { return s.urlAt(database, s.gateways...) }
 
-// URLOf returns a database's URL, which lists only the gateways in a region.
-// If the region has no known gateway, URLOf equals [Server.URL].
+// URLOf returns a connection URL for the database that lists only the CockroachDB nodes in one region.
+// If no node is known to be in that region, the URL lists all nodes.
 func (s *Server) URLOf(region, database string) string {
 	local := slices.DeleteFunc(slices.Clone(s.gateways), func(g gateway) bool { return g.region != region })
 	if len(local) == 0 {
@@ -143,7 +143,7 @@ func (s *Server) urlAt(database string, gateways ...gateway) string {
 	return u.String()
 }
 
-// Regions returns the regions that Start has started nodes in.
+// Regions returns the regions in which Start started nodes.
 func (s *Server) Regions() []string { return slices.Clone(s.options.Regions) }
 
 // Describe returns a short description without secrets, such as "CockroachDB v25.4.1, 9 nodes in eu, us, ap, started here".
@@ -166,7 +166,7 @@ func (s *Server) Close(ctx context.Context) error {
 		if s.options.Global {
 			_ = c.Stop(ctx, syscall.SIGTERM, stopTimeout)
 		}
-		c.Kill() // nodes that all drain at once would wait for each other's ranges
+		c.Kill() // a graceful stop would be slow: each node would wait for another node to take over its data
 	}
 	if s.demoStdin != nil {
 		_ = s.demoStdin.Close()

@@ -51,7 +51,7 @@ func TestStartRunsOneProcessPerNode(t *testing.T) {
 	})
 }
 
-func TestStartGlobalFindsGatewaysByRegion(t *testing.T) {
+func TestStartWithGlobalFindsRegionOfEachNode(t *testing.T) {
 	t.Parallel()
 	f := newFakeBinary(t)
 	s := startServer(t, Options{Binary: f.path(), Global: true})

@@ -62,13 +62,14 @@ func FreeAddr(ctx context.Context, host string) (string, error) {
 }
 
 // CheckFree binds a TCP port on an IPv4 host, and releases the port again. It returns [syscall.EADDRINUSE]
-// if the port is taken. Connecting would not find a starting node, which holds its port but refuses connections.
+// if the port is taken. Dialing the port would not be enough: a starting node holds its port but refuses connections.
 func CheckFree(ctx context.Context, host string, port int) error {
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip4", host)
 	if err != nil {
 		return err
 	}
-	// The lock keeps a forked child from inheriting the socket. On macOS, net.Listen takes this lock itself, and could deadlock.
+	// The lock keeps a forked child from inheriting the socket.
+	// The code below avoids net.Listen, because on macOS net.Listen takes the same lock and could deadlock.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)

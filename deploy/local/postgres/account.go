@@ -31,7 +31,7 @@ func defaultAccount() (account, error) {
 	return account{}, errors.New(`PostgreSQL refuses to run as root, and there is no account "postgres" or "nobody": add one, or run as another user`)
 }
 
-// accountOf returns the account for an existing data folder. Root uses the folder's owner.
+// accountOf returns the account for an existing data folder. If the caller is root, that is the folder's owner.
 func accountOf(folder fs.FileInfo) (account, error) {
 	uid, _ := ownerOf(folder)
 	if os.Geteuid() != 0 || uid == 0 {

@@ -44,8 +44,8 @@ func (s *Server) baseBackup(ctx context.Context, target dataDir) error {
 	})
 }
 
-// copier copies files between two data folders. It uses [os.Root], so that the folders'
-// owner cannot make root follow a symbolic link out of either folder.
+// copier copies files between two data folders. It uses [os.Root], because the copy may run as root.
+// Otherwise the folders' owner could add a symbolic link that makes root read or write files elsewhere.
 type copier struct {
 	from, to *os.Root
 	owner    account
@@ -100,7 +100,8 @@ func (c copier) copyDir(name string) error {
 	}
 }
 
-// copyFile copies a file, unless the file belongs to the running server or to this package.
+// copyFile copies a file, but skips the running server's own files, such as its PID file.
+// It also skips this package's log and password.
 func (c copier) copyFile(name string) error {
 	switch name {
 	case "postmaster.pid", "postmaster.opts", passwordFile, logFile, controlFile:
@@ -118,7 +119,7 @@ func (c copier) copyFile(name string) error {
 }
 
 // copyControlFile copies pg_control. The server overwrites that file in place,
-// so a read is trusted only if it equals the previous read.
+// so a read may see a partial write. The function therefore reads until two consecutive reads are equal.
 func (c copier) copyControlFile(ctx context.Context) error {
 	var content []byte
 	err := process.Poll(ctx, func() (stable bool, err error) {

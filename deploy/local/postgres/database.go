@@ -30,7 +30,7 @@ const (
 // CreateDatabase creates an empty database, unless the database exists.
 // Several callers may create the same database concurrently.
 func (s *Server) CreateDatabase(ctx context.Context, name string) error {
-	// CREATE DATABASE fails while a session uses the template. No session can connect to template0.
+	// CREATE DATABASE fails while a session uses the template. So use template0, which accepts no sessions.
 	err := s.exec(ctx, "CREATE DATABASE "+pgx.Identifier{name}.Sanitize()+" TEMPLATE template0")
 	if hasCode(err, duplicateDatabase) || hasCode(err, uniqueViolation) {
 		return nil

@@ -69,7 +69,7 @@ func (s *Server) Restart(ctx context.Context) error {
 	if s.isClosed() {
 		return errClosed
 	}
-	// Other errors of stop are exit statuses, for example of a server that a test has just killed.
+	// Fail only if the shutdown timed out. Any other error is an exit status, such as that of a server that a test killed.
 	if err := s.stop(ctx, fastShutdown); errors.Is(err, process.ErrKilled) {
 		return err
 	}

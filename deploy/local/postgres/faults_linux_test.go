@@ -14,7 +14,7 @@ import (
 )
 
 // This test mounts a tmpfs, so it needs root.
-func TestFillDisk(t *testing.T) {
+func TestFillDiskFailsWritesUntilFreeDisk(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, Options{DiskSize: 128 << 20})
 	const insert = "INSERT INTO likes SELECT generate_series(1, 10000)"

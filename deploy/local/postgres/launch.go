@@ -17,8 +17,8 @@ import (
 	"likewise/deploy/local/process"
 )
 
-// keptWALMegabytes is how much WAL a server keeps for a disconnected standby. A replication slot
-// would keep unlimited WAL in a data folder that outlives its standbys.
+// keptWALMegabytes is how much WAL a server keeps for a disconnected standby. The server uses no permanent
+// replication slot, because a slot stays in the data folder after its standby is gone, and then retains WAL forever.
 const keptWALMegabytes = 512
 
 // launch chooses the server's addresses, and starts the server for the first time.

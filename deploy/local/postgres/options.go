@@ -38,8 +38,8 @@ func (d Durability) settings() map[string]string {
 
 // Options configure a server. The zero value starts a durable server in a temporary folder.
 type Options struct {
-	// URL selects a running server, so Start starts none. It must be a postgres:// URL
-	// of a user with the right to create databases.
+	// URL, if set, makes Start connect to a running server instead of starting one.
+	// It must be a postgres:// URL of a user with the right to create databases.
 	URL string
 	// BinDir is the folder of initdb and postgres. By default, Start searches for these programs.
 	BinDir string
@@ -61,7 +61,7 @@ type Options struct {
 	// then connects through a Unix socket, so that network faults do not affect its own statements.
 	Within func(func() error) error
 	// DiskSize puts the data on a tmpfs of that many bytes, which [Server.FillDisk] can fill.
-	// It needs Linux and the right to mount, and excludes DataDir.
+	// It needs Linux and the right to mount, and cannot be combined with DataDir.
 	DiskSize int64
 	// LogFile is the file that the server appends its log to. The default is a file in the data folder.
 	LogFile string

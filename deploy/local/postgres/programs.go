@@ -81,8 +81,8 @@ func searchPath() (dirs []string) {
 	return dirs
 }
 
-// cacheDir returns the folder for downloaded programs. Root does not use its home folder,
-// because the server's account cannot enter that folder.
+// cacheDir returns the folder for downloaded programs. It avoids root's home folder,
+// because the unprivileged account that runs PostgreSQL cannot enter that folder.
 func cacheDir() string {
 	home, err := os.UserHomeDir()
 	switch xdg := os.Getenv("XDG_CACHE_HOME"); {

@@ -32,7 +32,7 @@ func fakePrograms(t *testing.T, version string) (dir string) {
 	return dir
 }
 
-func TestFindPrograms(t *testing.T) {
+func TestFindProgramsPicksNewestOrRequestedVersion(t *testing.T) {
 	v9, v14, v99 := fakePrograms(t, "9.6.24"), fakePrograms(t, "14.18 (Debian)"), fakePrograms(t, "99beta1")
 	for name, tc := range map[string]struct {
 		major int

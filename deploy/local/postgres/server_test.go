@@ -18,7 +18,7 @@ import (
 	"likewise/e2e/harness/wait"
 )
 
-func TestServer(t *testing.T) {
+func TestServerAppliesOptionsAndManagesDatabases(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(publicTempDir(t), "new", "data")
 	s := startServer(t, Options{DataDir: dir, Settings: map[string]string{"deadlock_timeout": "77ms"}})
@@ -75,7 +75,7 @@ func TestServer(t *testing.T) {
 	})
 }
 
-func TestStandby(t *testing.T) {
+func TestStandbyReplicatesThroughCrashAndPromotion(t *testing.T) {
 	t.Parallel()
 	// Within makes this package connect through the Unix socket, as it does with a network namespace.
 	primary := startServer(t, Options{Within: func(start func() error) error { return start() }})

@@ -92,7 +92,7 @@ func removeAbandoned(ctx context.Context, parent string) {
 }
 
 // stopOrphans stops the servers whose data is below dir, and waits for their exit. A server normally
-// exits with its parent, but a server that a fault test has paused cannot handle the orphan signal.
+// exits with its parent, but a server that a fault test has paused cannot handle the signal to exit.
 func stopOrphans(ctx context.Context, dir string) error {
 	pids, err := process.All()
 	if err != nil {

@@ -35,8 +35,8 @@ type Spec struct {
 	User *syscall.Credential
 	// OrphanSignal is the signal that Linux sends to the child when the parent dies. The default is SIGKILL.
 	OrphanSignal syscall.Signal
-	// Within starts the child in a network namespace. It must move the current thread into the
-	// namespace, call its argument, and return the result. The argument returns when the child has exited.
+	// Within starts the child in a network namespace. It must move the current thread into the namespace,
+	// call the given function, and return that function's error. The given function blocks until the child has exited.
 	Within func(func() error) error
 }
 
@@ -71,8 +71,8 @@ func Start(spec Spec) (*Process, error) {
 	return p, nil
 }
 
-// run starts cmd and waits for it on one locked thread. Linux sends the orphan signal when the
-// thread that forked the child ends, and Go may end an unlocked thread at any time.
+// run starts cmd and waits for it on one locked thread. Linux sends Spec.OrphanSignal when the thread that
+// forked the child ends. Go may end an unlocked thread at any time, and the child would then get the signal too early.
 func (p *Process) run(cmd *exec.Cmd, within func(func() error) error, started chan<- error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

@@ -39,7 +39,7 @@ func startShell(t *testing.T, script string) *process.Process {
 	return p
 }
 
-func TestStop(t *testing.T) {
+func TestStopEndsChildAndReportsHowItExited(t *testing.T) {
 	t.Parallel()
 	t.Run("ends a paused child", func(t *testing.T) {
 		p := startShell(t, "echo ready; exec sleep 600")

@@ -59,8 +59,8 @@ func (n *Network) Listen(ctx context.Context, region string) (proxyURL string, e
 	return "http://" + addr, err
 }
 
-// Forward is like Listen, for clients that cannot use a proxy. It returns a host:port
-// that forwards connections from the region to one registered target.
+// Forward opens a plain TCP forwarder, for clients that cannot use a CONNECT proxy, and returns its host:port.
+// Connections to that address travel from the region to the target, which Place must have registered.
 func (n *Network) Forward(ctx context.Context, region, target string) (addr string, err error) {
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp4", "127.0.0.1:0")
 	if err != nil {

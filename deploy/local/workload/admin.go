@@ -29,7 +29,7 @@ func (w *Workload) toggleVideos(ctx context.Context) {
 		case OK:
 			change.Active = !change.Active
 		case Unknown:
-			// The change may take effect at any later time, so the checkers cannot know this video's state again.
+			// The change may take effect at any later time, so this video's state stays unknown. Continue with a new video.
 			w.toggled.Add(1)
 			change = StateChange{Video: w.toggledVideo()}
 		}

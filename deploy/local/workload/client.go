@@ -17,7 +17,7 @@ import (
 // defaultBackoff is the pause between two attempts, unless the node asks for a different pause.
 const defaultBackoff = 20 * time.Millisecond
 
-// client executes the steps of its generator, one after the other.
+// client simulates one app. It sends the random operations that its generator chooses, one step after the other.
 type client struct {
 	*Workload
 	id        int
@@ -61,7 +61,8 @@ func (c *client) execute(ctx context.Context, s step) error {
 	return nil
 }
 
-// sendWithRetries sends a request to the nodes of its region in turn, until an attempt needs no retry.
+// sendWithRetries tries the nodes of the request's region in turn, until an attempt succeeds,
+// a retry is useless or unsafe, or MaxAttempts is reached.
 // It returns the finished operation, and the reply if the operation is an acknowledged Set.
 func (c *client) sendWithRetries(ctx context.Context, req request) (op Op, reply *likewisev1.SetReactionResponse, err error) {
 	token, err := c.token(req.Key.User)
@@ -102,7 +103,8 @@ func backoff(op Op, nodes int) time.Duration {
 	if !delay.IsValid() {
 		return defaultBackoff
 	}
-	// An untried node may accept the Set at once. After an overload error the client waits in full, so that the overload does not spread.
+	// Shorten the pause if a Set has not tried every node yet, because the next node may accept the Set at once.
+	// After an overload error, keep the full pause, so that the overload does not spread to other nodes.
 	if op.Kind == Set && op.Attempts < nodes && connect.CodeOf(op.Err) != connect.CodeResourceExhausted {
 		return min(delay.AsDuration(), defaultBackoff)
 	}

@@ -55,7 +55,7 @@ func minimalConfig() Config {
 	}
 }
 
-func TestOutcomeOf(t *testing.T) {
+func TestOutcomeOfClassifiesWriteErrors(t *testing.T) {
 	t.Parallel()
 	retryAfter, unknown := &likewisev1.RetryAfter{}, &likewisev1.OutcomeUnknown{}
 	for name, test := range map[string]struct {
@@ -83,7 +83,7 @@ func TestOutcomeOf(t *testing.T) {
 	}
 }
 
-func TestClientRetries(t *testing.T) {
+func TestClientRetriesOnlyWhenSafeAndBacksOff(t *testing.T) {
 	t.Parallel()
 	retryAfter := &likewisev1.RetryAfter{Delay: durationpb.New(time.Second)}
 	unavailable, overloaded := wireError(connect.CodeUnavailable, retryAfter), wireError(connect.CodeResourceExhausted, retryAfter)

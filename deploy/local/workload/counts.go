@@ -11,7 +11,8 @@ import (
 	"likewise/storage"
 )
 
-// readCounts sends a count read to the nodes of its region in turn, until an attempt needs no retry.
+// readCounts tries the nodes of the request's region in turn, until a node returns counts,
+// a retry is useless, or MaxAttempts is reached.
 func (c *client) readCounts(ctx context.Context, req *countRequest) error {
 	token, err := c.token(req.user)
 	if err != nil {
@@ -26,7 +27,7 @@ func (c *client) readCounts(ctx context.Context, req *countRequest) error {
 		counts, err := getCounts(verify.WithToken(attemptCtx, token), n, req)
 		cancel()
 		read.Return, read.Err = c.history.Now(), err
-		// A node may refuse a read with a token or a maximum staleness. The client accepts that refusal as the answer.
+		// A node may refuse a read with a token or a maximum staleness. The client does not retry after such a refusal.
 		read.Retried = retryable(err) && i+1 < c.cfg.MaxAttempts && (read.MustSucceed() || !connect.IsWireError(err))
 		if err == nil {
 			c.meter.record(countReadLatency, read.Return-read.Call)

@@ -15,7 +15,8 @@ const (
 	// zipfSkew gives the 10 most popular of 200 videos more than half of the keys that are not on the hot video.
 	zipfSkew = 1.1
 
-	// Maximum sizes of the samples that a generator keeps of its client's past.
+	// A generator remembers a random sample of its client's earlier keys, Sets and writes.
+	// These are the samples' maximum sizes.
 	maxUsedKeys    = 64
 	maxReplayable  = 16
 	maxAckedWrites = 8
@@ -94,7 +95,7 @@ func (g *generator) next() step {
 	}
 }
 
-// ordinaryStep returns a step of the kinds that every workload contains.
+// ordinaryStep returns a step of the base workload, which needs no Mix: usually Sets, and sometimes a Get or a count read.
 func (g *generator) ordinaryStep() step {
 	key := g.ordinaryKey()
 	set := g.set(key, g.nextReaction(g.lastResult[key].Reaction))
@@ -126,7 +127,7 @@ func (g *generator) ordinaryStep() step {
 	return step{requests: requests, ordinary: true}
 }
 
-// ordinaryKey returns a used key half of the time, so that users also switch, undo and repeat their reactions.
+// ordinaryKey reuses an earlier key half of the time, so that users also switch, undo and repeat their reactions.
 func (g *generator) ordinaryKey() Key {
 	switch {
 	case len(g.usedKeys) > 0 && g.chance(0.5):

@@ -52,7 +52,8 @@ func contradiction(ops []Op, final Result) string {
 			}
 		}
 	}
-	// Each unknown Set raises the version by at most 1. The exception is a key's first version, which is an offset in the change log.
+	// Each Set with an unknown outcome raises the version by at most 1. The exception is a key's first change,
+	// whose version is an offset in the change log and can therefore be any number.
 	switch ahead := final.Version - newest.Version; {
 	case ahead == 0 && final.Reaction == newest.Reaction:
 		return ""

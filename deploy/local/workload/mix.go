@@ -55,7 +55,7 @@ func (g *generator) replayStep() step {
 	return step{requests: []request{set}}
 }
 
-// likeOnlyStep likes a like-only video or reads its counts. Each key of such a video gets exactly one Set.
+// likeOnlyStep likes a video that gets only likes, or reads that video's counts. Each user likes such a video only once.
 // The video's count therefore only rises, which gives the checkers tight bounds for every count read.
 func (g *generator) likeOnlyStep() step {
 	if g.chance(0.5) {
@@ -103,7 +103,8 @@ func (g *generator) countReadStep(video storage.VideoID) step {
 	return step{countRead: req}
 }
 
-// batchOf returns up to maxBatch distinct videos, beginning with first. Most have consecutive numbers, like the videos on a web page.
+// batchOf returns up to maxBatch distinct videos, beginning with first.
+// Most of the videos have consecutive numbers, like the videos on a web page.
 func (g *generator) batchOf(first storage.VideoID) []storage.VideoID {
 	videos, start := []storage.VideoID{first}, g.rng.IntN(g.cfg.Videos)
 	for i := range g.rng.IntN(maxBatch) {
@@ -118,7 +119,7 @@ func (g *generator) batchOf(first storage.VideoID) []storage.VideoID {
 	return videos
 }
 
-// anyVideo returns a like-only video, a video that the client has written to, or the hot video.
+// anyVideo returns a video that gets only likes, a video that the client has written to, or the hot video.
 func (g *generator) anyVideo() storage.VideoID {
 	switch roll := g.rng.IntN(4); {
 	case roll == 0 && g.cfg.Mix.LikeOnlyShare > 0:

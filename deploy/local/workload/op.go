@@ -35,7 +35,7 @@ const (
 
 func (k Kind) String() string { return [...]string{"Set", "Get"}[k] }
 
-// Outcome is the client's knowledge of an operation's effect, after the last attempt.
+// Outcome tells whether an operation took effect, as far as the client knows after the last attempt.
 type Outcome uint8
 
 const (
@@ -57,7 +57,7 @@ func (o Outcome) String() string {
 	return [...]string{"ok", "failed", "unknown", "version mismatch", "idempotency key reused", "video disabled"}[o]
 }
 
-// Served reports whether the service processed the operation: it either acknowledged or rejected it.
+// Served reports whether the service processed the operation: the service acknowledged or rejected it.
 func (o Outcome) Served() bool { return o != Failed && o != Unknown }
 
 // Op is one Set or Get as its client saw it, including all retries.

@@ -52,7 +52,7 @@ func attempt(ctx context.Context, node likewisev1connect.ReactionServiceClient, 
 	return reply
 }
 
-// traceWrite returns a context for one write, and a function like OutcomeOf for the write's error.
+// traceWrite returns a context for one write, and a function that classifies the write's error as OutcomeOf does.
 // That function returns Failed in place of Unknown if the write never got a connection.
 func traceWrite(ctx context.Context) (context.Context, func(error) Outcome) {
 	var connected atomic.Bool

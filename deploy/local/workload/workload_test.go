@@ -85,7 +85,8 @@ func TestWorkloadPassesChecksOnCorrectService(t *testing.T) {
 	require.Greater(t, int(beforeSetCalls.Load()), summary.Acknowledged+summary.Failed+summary.Unknown, "BeforeSet also runs before retries")
 }
 
-// These are the negative controls of TestWorkloadPassesChecksOnCorrectService.
+// For each bug of the fake service, the workload must produce a history that a checker rejects.
+// This proves that TestWorkloadPassesChecksOnCorrectService can fail.
 func TestWorkloadExposesServiceBugs(t *testing.T) {
 	t.Parallel()
 	for b, want := range map[bug]check.Rule{

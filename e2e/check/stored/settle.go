@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// idlePeriod is longer than a node's backoff between two attempts. It is also longer
-	// than the kernel retransmits a request that was sent into a network partition.
+	// idlePeriod is longer than a node's backoff between two attempts. It is also longer than
+	// the time for which the kernel retransmits a request during a network partition.
 	idlePeriod = 2500 * time.Millisecond
 	// settleTimeout limits Settle. The database aborts an abandoned transaction much sooner, after 2 s.
 	settleTimeout = time.Minute

@@ -18,7 +18,7 @@ func Snapshot(ctx context.Context, url string) (check.Snapshot, error) {
 	return SnapshotSince(ctx, url, nil, "")
 }
 
-// SnapshotSince is like [Snapshot], but reads less. It reads each slot's changes from the offset in from.
+// SnapshotSince is like [Snapshot], but reads less. It reads each slot's changes starting at the offset from[slot].
 // It reads the reactions and counter shards only of videos whose names begin with prefix.
 func SnapshotSince(ctx context.Context, url string, from map[storage.Slot]int64, prefix string) (snap check.Snapshot, err error) {
 	conn, err := pgx.Connect(ctx, url)
@@ -75,7 +75,7 @@ func readLog(ctx context.Context, tx pgx.Tx, from map[storage.Slot]int64, snap *
 		func() { snap.Changes = append(snap.Changes, c) })
 }
 
-// readVideos adds the reactions, counter shards and repairs of the videos with a prefix to snap.
+// readVideos adds the reactions, counter shards and repairs to snap, for videos whose names begin with prefix.
 func readVideos(ctx context.Context, tx pgx.Tx, prefix string, snap *check.Snapshot) error {
 	var r check.Row
 	err := forEachRow(ctx, tx, `SELECT slot, video_id, user_id, reaction, version, counter_slot

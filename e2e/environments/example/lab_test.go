@@ -1,7 +1,7 @@
 //go:build environments
 
-// Package example tests the Lab in Chromium. The test mostly waits for some minutes,
-// so it has its own package, which go test runs beside the other packages.
+// Package example tests the Lab, a web page of "likewise demo", in Chromium. The test takes minutes and mostly waits,
+// so it has its own package, which go test runs in parallel with the other packages.
 package example
 
 import (
@@ -15,7 +15,8 @@ import (
 
 func TestMain(m *testing.M) { testcluster.Main(m) }
 
-// R60: lab.mjs has the test cases. If LIKEWISE_PICTURES names a folder, the test saves screenshots there.
+// R60: the browser tests in lab.mjs must pass.
+// If LIKEWISE_PICTURES names a folder, the test saves screenshots there.
 func TestLabInChromium(t *testing.T) {
 	chromium, err := exec.LookPath("chromium")
 	require.NoError(t, err, "install chromium, or run make test-environments")

@@ -45,7 +45,8 @@ var clockScenarios = []runner.Scenario{
 	},
 }
 
-// runWrongClock drains the neighbour for a while, so that the node with the wrong clock serves its region alone.
+// runWrongClock checks that a node with a wrong clock accepts writes and shows fresh counts.
+// It drains the region's other node for a while, so that the node with the wrong clock serves the region alone.
 func runWrongClock(s *runner.ScenarioContext, wrong, neighbour *cluster.Node) {
 	p := newProbeWithOneLike(s)
 	s.Inject(runner.Fault{ // the clock is wrong from the node's start, and stays wrong

@@ -30,7 +30,7 @@ const (
 var (
 	proxiedCluster = &runner.ClusterConfig{ProxiedDatabase: true}
 	// A write without an idempotency key has an unknown outcome if its COMMIT stalls for longer than the
-	// peer timeout. So do the writes queued behind it. A slow machine has produced 13 unknown outcomes.
+	// peer timeout. So do the writes queued behind it. MaxUnknown leaves a margin over the 13 unknown outcomes on a slow machine.
 	resetLimits = runner.Limits{MaxUnknown: 40, MaxUnavailability: 10 * time.Second, RecoveryTime: 10 * time.Second}
 )
 

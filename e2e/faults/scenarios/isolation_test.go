@@ -38,7 +38,7 @@ var isolationScenarios = []runner.Scenario{
 	},
 }
 
-// isolation cuts a standby's region off from the other regions, in one direction or both.
+// isolation cuts a region without the primary off from the other regions, in one direction or both.
 type isolation struct {
 	duration          time.Duration
 	inbound, outbound bool // the directions that are cut
@@ -104,7 +104,7 @@ func (p *probe) assertRefusesWritesFor(duration time.Duration, nodes []*cluster.
 }
 
 // assertServesStaleCountsFor checks that nodes which receive no packets keep serving counts.
-// The counts must include the probe's first like, and their as-of must not be later than the cut.
+// The counts must include the like from before the cut, and their as-of must not be later than the cut.
 func (p *probe) assertServesStaleCountsFor(duration time.Duration, nodes []*cluster.Node) {
 	const inFlight = 500 * time.Millisecond // packets that were sent before the cut still arrive
 	t, cut := p.s.T, time.Now()

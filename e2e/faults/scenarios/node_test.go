@@ -74,7 +74,7 @@ var nodeScenarios = []runner.Scenario{
 	{
 		Name:      "node_pause",
 		Invariant: "When a node is paused for 6 s, other nodes commit writes to its slots within 3 s, and it overwrites none of them later.",
-		// Only the probe measures the failover, because workload clients wait 3 s for the paused node.
+		// Limits sets no FailoverTime, because workload clients wait 3 s for the paused node. Run checks the failover.
 		Limits: runner.Limits{RecoveryTime: 10 * time.Second},
 		Run: func(s *runner.ScenarioContext) {
 			n := s.RandomNode()
@@ -84,7 +84,7 @@ var nodeScenarios = []runner.Scenario{
 	{
 		Name:      "node_pause_in_transaction",
 		Invariant: "When a node is paused inside a transaction, its slots are unlocked within 3 s.",
-		// Only the probe measures the failover, because the injection can take several attempts.
+		// Limits sets no FailoverTime, because the injection can take several attempts. Run checks the failover.
 		Limits: runner.Limits{RecoveryTime: 10 * time.Second},
 		Run: func(s *runner.ScenarioContext) {
 			n := runner.Pick(s, s.NodesOutside(runner.PrimaryRegion))
@@ -163,7 +163,7 @@ func pauseNode(s *runner.ScenarioContext, n *cluster.Node) runner.Fault {
 }
 
 // pauseInTransaction returns a fault that pauses a node between the two round trips of a write transaction.
-// It delays the primary's replies to widen that window, and tries again if it misses the window.
+// The fault delays the primary's replies to lengthen the time between the round trips, and retries if the pause is too late.
 func pauseInTransaction(s *runner.ScenarioContext, n *cluster.Node) runner.Fault {
 	const delay, attempts = 400 * time.Millisecond, 50
 	conn := s.Connect()

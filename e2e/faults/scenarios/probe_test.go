@@ -29,7 +29,7 @@ const (
 	readTimeout = 2 * time.Second
 )
 
-// probe calls chosen nodes beside the workload, to check the invariant of one scenario.
+// probe is a client that calls chosen nodes while the workload runs, to check the invariant of one scenario.
 // It has its own video, and each of its users likes the video once. Its methods may be called concurrently.
 type probe struct {
 	s     *runner.ScenarioContext
@@ -41,7 +41,7 @@ func newProbe(s *runner.ScenarioContext) *probe {
 	return &probe{s: s, video: s.Prefix + "probe"}
 }
 
-// newProbeWithOneLike returns a probe after all nodes show fresh counts with one like of its video.
+// newProbeWithOneLike creates a probe, likes the probe's video once, and waits until all nodes show that like.
 func newProbeWithOneLike(s *runner.ScenarioContext) *probe {
 	p := newProbe(s)
 	p.awaitWrites(defaultLimit, s.Nodes(), p.newUsers(1))
@@ -105,7 +105,7 @@ func (p *probe) awaitWrites(limit time.Duration, nodes []*cluster.Node, users []
 	})
 }
 
-// assertRefusesWrites checks that a node refuses a write, and accepts none before that.
+// assertRefusesWrites checks that a node refuses a write. The test fails if the node accepts a write first.
 func (p *probe) assertRefusesWrites(n *cluster.Node) bool {
 	accepted, ok := p.awaitDefiniteOutcome(3*refusalTimeout, n)
 	return ok && assert.False(p.s.T, accepted, "%s accepted a write that it cannot commit", n.Name())

@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 }
 
 // allScenarios lists the scenarios in the order in which they run.
-// Neighbours with the same cluster configuration share a cluster.
+// Consecutive scenarios with the same cluster configuration share a cluster.
 var allScenarios = slices.Concat(
 	nodeScenarios, topologyScenarios, isolationScenarios, networkScenarios, standbyScenarios,
 	databaseScenarios, commitScenarios, clockScenarios, promotionScenarios, restoreScenarios,

@@ -17,7 +17,7 @@ import (
 )
 
 // TestSoak runs random scenarios on one cluster for the duration in LIKEWISE_SOAK, and stops at the
-// first failure. Its workload saturates the machine, so it checks the invariants but no limits.
+// first failure. Its workload saturates the machine, so it checks the invariants but no limits on times or errors.
 func TestSoak(t *testing.T) {
 	duration, err := time.ParseDuration(os.Getenv("LIKEWISE_SOAK"))
 	require.NoError(t, err, "LIKEWISE_SOAK must be a duration, such as 10m")

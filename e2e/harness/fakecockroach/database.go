@@ -13,8 +13,7 @@ import (
 )
 
 // metadataDDL creates the tables for a database's CockroachDB-specific state. The state is
-// stored in the database, so that all gateways share it and a copy of the database includes
-// it.
+// stored in the database, so that all emulated nodes share the state, and a copy of the database includes it.
 const metadataDDL = `
 CREATE SCHEMA IF NOT EXISTS emulated;
 CREATE TABLE IF NOT EXISTS emulated.regions (region TEXT PRIMARY KEY, is_primary BOOL NOT NULL);
@@ -28,7 +27,7 @@ GRANT SELECT ON ALL TABLES IN SCHEMA emulated TO PUBLIC;`
 // metadataLock is the advisory lock that serialises runs of metadataDDL.
 const metadataLock = 20251130
 
-// withAdminConn runs work on a pooled connection to database, as the user of the upstream URL.
+// withAdminConn runs work on a pooled connection to database, as the PostgreSQL superuser.
 func (s *Server) withAdminConn(ctx context.Context, database string, work func(*pgx.Conn) error) error {
 	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
@@ -91,8 +90,8 @@ type regionConfig struct {
 	survive string
 }
 
-// databaseRewrites returns the rewrites for CREATE DATABASE and ALTER DATABASE. The gateway
-// executes these statements itself.
+// databaseRewrites returns the rewrites for CREATE DATABASE and ALTER DATABASE.
+// The emulator runs these statements in Go instead of forwarding them to PostgreSQL.
 func (s *Server) databaseRewrites() []rewrite {
 	run := func(tag string, do func(context.Context, []string) *refusal) rewriteFunc {
 		return func(st *statement, match []string) *refusal {
@@ -275,7 +274,7 @@ func (s *Server) showQueries() []showQuery {
 	}
 }
 
-// showRewrites returns a rewrite for each SHOW that is used in brackets, as a table.
+// showRewrites returns the rewrites for SHOW statements that act as a table, as in SELECT * FROM [SHOW TABLES].
 func (s *Server) showRewrites() []rewrite {
 	var rewrites []rewrite
 	for _, sh := range s.showQueries() {

@@ -93,8 +93,8 @@ func (sess *session) query(ctx context.Context, m *pgproto3.Query) error {
 	return sess.flush()
 }
 
-// execute runs one statement. In order, it applies fault rules, checks the session's state, runs
-// the gateway's action, forwards the statement and checks the transaction rules.
+// execute runs one statement. In order, it injects any matching fault, checks the session's state, runs st.do,
+// forwards the statement to PostgreSQL, and checks which slots and tables the transaction has locked or written.
 func (sess *session) execute(ctx context.Context, st *statement, proto protocol) error {
 	if sess.gateway.isDraining() && !sess.tx.open {
 		return proto.fail(fatal(draining, "server is shutting down"), st)

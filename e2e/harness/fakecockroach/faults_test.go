@@ -49,7 +49,7 @@ func TestRuleInjectsFault(t *testing.T) {
 	}
 }
 
-func TestRuleSkipAndTimesSelectMatches(t *testing.T) {
+func TestRuleFiresOnlyAfterSkipAndUpToTimes(t *testing.T) {
 	t.Parallel()
 	s, url := startGateway(t, Options{})
 	conn := dial(t, url)

@@ -9,9 +9,9 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// awaitAsOf blocks a read AS OF SYSTEM TIME until its timestamp is closed in this region.
-// CockroachDB blocks likewise when the leaseholder is unreachable. A timestamp in the future
-// or before the GC threshold is refused.
+// awaitAsOf blocks a read AS OF SYSTEM TIME while [Server.Freeze] keeps this region's data older than the read's
+// timestamp. CockroachDB also blocks such a read if it cannot reach the leaseholder. awaitAsOf refuses a timestamp
+// that is in the future or older than gc.ttlseconds.
 func (sess *session) awaitAsOf(ctx context.Context, st *statement) (*refusal, error) {
 	if st.asOf == "" || sess.tx.failed {
 		return nil, nil

@@ -19,7 +19,7 @@ import (
 	"likewise/deploy/local/postgres"
 )
 
-// upstream is the PostgreSQL server behind the gateways of all tests.
+// upstream is the PostgreSQL server that stores the data of all emulators in these tests.
 var upstream *postgres.Server
 
 func TestMain(m *testing.M) {
@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// startGateway starts a gateway and returns the URL of a new database with three regions. The
+// startGateway starts an emulator and returns the URL of a new database with three regions. The
 // database has the regional table slots, with 256 rows, and the GLOBAL table videos.
 func startGateway(t *testing.T, o Options) (*Server, string) {
 	t.Helper()

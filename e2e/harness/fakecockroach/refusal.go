@@ -19,7 +19,7 @@ const (
 	likewiseRule      = "XXLIK" // not a real SQLSTATE: the statement breaks a Likewise rule
 )
 
-// refusal is an error that the gateway sends to a client.
+// refusal is an error that the emulator sends to a client.
 type refusal struct {
 	severity, code, message string
 	// expected is true if the client made no mistake. Server.Refusals omits such errors.
@@ -30,21 +30,21 @@ func refuse(code, format string, args ...any) *refusal {
 	return &refusal{severity: "ERROR", code: code, message: fmt.Sprintf(format, args...)}
 }
 
-// refuseExpected returns a refusal that a correct client can receive.
+// refuseExpected returns an error that even a correct client can receive, so Server.Refusals omits the error.
 func refuseExpected(code, format string, args ...any) *refusal {
 	r := refuse(code, format, args...)
 	r.expected = true
 	return r
 }
 
-// fatal returns a refusal after which the gateway closes the connection.
+// fatal returns a refusal after which the emulator closes the connection.
 func fatal(code, format string, args ...any) *refusal {
 	r := refuse(code, format, args...)
 	r.severity = "FATAL"
 	return r
 }
 
-// failure returns a refusal for an internal error of the gateway.
+// failure converts an internal error of the emulator to an error for the client.
 func failure(operation string, err error) *refusal {
 	return refuse(uncategorised, "%s: %v", operation, err)
 }

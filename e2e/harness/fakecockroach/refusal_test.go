@@ -9,8 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The store's tests assert that the gateway refused nothing. This test shows that such an assertion can fail.
-func TestGatewayRefusesAndRecordsInvalidStatements(t *testing.T) {
+// The emulator must refuse each invalid statement and list it in Refusals.
+// Otherwise the store's tests, which assert that Refusals is empty, could never fail.
+func TestEmulatorRefusesAndRecordsInvalidStatements(t *testing.T) {
 	t.Parallel()
 	s, url := startGateway(t, Options{})
 	const (

@@ -70,8 +70,8 @@ func (s *Server) begin(st *statement, _ []string) *refusal {
 	return nil
 }
 
-// commitTimestamp returns a hybrid logical clock timestamp later than the last commit. Its SQL
-// type is the one that CockroachDB uses.
+// commitTimestamp makes SHOW COMMIT TIMESTAMP return the current time, which is later than the last commit.
+// The value is a decimal number of nanoseconds, as on CockroachDB.
 func commitTimestamp(st *statement, _ []string) *refusal {
 	st.sql = "SELECT (floor(extract(epoch FROM clock_timestamp()) * 1000000) * 1000 + 1)::NUMERIC(30, 10) AS commit_timestamp"
 	return nil
@@ -134,8 +134,7 @@ func showVariable(st *statement, match []string) *refusal {
 	return nil
 }
 
-// systemPrivilege ignores the statement. In the emulation, every role has all system
-// privileges.
+// systemPrivilege turns GRANT SYSTEM into a no-op. In the emulation, every role has all system privileges.
 func systemPrivilege(st *statement, _ []string) *refusal {
 	st.sql, st.tag = noopSQL, "GRANT"
 	return nil

@@ -19,7 +19,7 @@ import (
 const Version = "CockroachDB CCL v25.4.0 (x86_64-pc-linux-gnu, emulated by likewise tests)"
 
 const (
-	// operationTimeout limits each of the gateway's own operations on PostgreSQL.
+	// operationTimeout limits each operation that the emulator itself runs on PostgreSQL.
 	operationTimeout = 20 * time.Second
 	// maintenanceDatabase is the PostgreSQL database that always exists.
 	maintenanceDatabase = "postgres"
@@ -46,8 +46,8 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Server is one gateway node of the emulated cluster. Several gateways may share a PostgreSQL
-// server. It is safe for concurrent use.
+// Server emulates one CockroachDB node that accepts SQL connections, which CockroachDB calls a gateway.
+// Several Servers may share one PostgreSQL server. A Server is safe for concurrent use.
 type Server struct {
 	upstream string // the URL of PostgreSQL
 	options  Options
@@ -73,8 +73,8 @@ type Server struct {
 	refusals []string               // guarded by mu
 }
 
-// New starts a gateway on a free loopback port. upstream is the URL of a PostgreSQL superuser.
-// The gateway runs until Close; ctx limits only the start.
+// New starts an emulated node on a free loopback port. upstream is the URL of a PostgreSQL superuser.
+// The node runs until Close; ctx limits only the start.
 func New(ctx context.Context, upstream string, o Options) (*Server, error) {
 	if _, err := url.Parse(upstream); err != nil {
 		return nil, fmt.Errorf("parsing the database's URL: %w", err)
@@ -97,7 +97,7 @@ func New(ctx context.Context, upstream string, o Options) (*Server, error) {
 // Addr returns the "host:port" that clients connect to.
 func (s *Server) Addr() string { return s.listener.Addr().String() }
 
-// URL returns the address of a database behind this gateway.
+// URL returns a connection URL that reaches the database through this emulated node.
 func (s *Server) URL(database string) string {
 	u, err := url.Parse(s.upstream)
 	if err != nil {
@@ -136,7 +136,7 @@ func (s *Server) closeIdle() {
 	}
 }
 
-// Drain emulates a node that shuts down. The gateway refuses new
+// Drain emulates a node that shuts down. The node refuses new
 // connections, and ends each session at its next statement outside a transaction.
 func (s *Server) Drain() {
 	s.mu.Lock()
@@ -150,8 +150,8 @@ func (s *Server) isDraining() bool {
 	return s.draining
 }
 
-// Freeze simulates a partition of the gateway's region. The closed timestamp stops advancing,
-// and reads AS OF SYSTEM TIME at a later timestamp block.
+// Freeze simulates a partition of the node's region. The newest timestamp that the region can read (the closed
+// timestamp) stops advancing, and reads AS OF SYSTEM TIME at a later timestamp block.
 func (s *Server) Freeze() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -186,7 +186,7 @@ func (s *Server) Sent() []string {
 	return slices.Clone(s.sent)
 }
 
-// Refusals lists the statements that the gateway refused, except for injected faults. Each
+// Refusals lists the statements that the emulator refused, except for injected faults. Each
 // statement would fail on CockroachDB, is not emulated, or breaks a Likewise rule.
 func (s *Server) Refusals() []string {
 	s.mu.Lock()

@@ -185,7 +185,7 @@ func (sess *session) forwardMessage(m pgproto3.FrontendMessage, st *statement) (
 	})
 }
 
-// relayReplies buffers PostgreSQL's replies for the client until last returns true.
+// relayReplies buffers PostgreSQL's replies for the client until the function last returns true for a reply.
 func (sess *session) relayReplies(st *statement, last func(pgproto3.BackendMessage) bool) (result, error) {
 	var r result
 	for {

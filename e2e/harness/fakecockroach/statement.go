@@ -29,17 +29,17 @@ type statement struct {
 	locks  bool     // the statement locks the rows that it reads
 	asOf   string   // the argument of AS OF SYSTEM TIME
 
-	// The gateway runs do before it forwards the statement, and after once the statement has succeeded.
+	// The action "do" runs before the statement goes to PostgreSQL.
+	// The action "after" runs once the statement has succeeded.
 	do, after action
 	// tag replaces PostgreSQL's command tag.
 	tag string
 }
 
-// action is work that the gateway itself does for a statement.
+// action is a step of a statement that the emulator runs in Go, not in PostgreSQL.
 type action func(context.Context, *session) *refusal
 
-// noopSQL is sent to PostgreSQL instead of a statement that the gateway executes. It returns
-// no rows.
+// noopSQL is sent to PostgreSQL in place of a statement that the emulator runs in Go. It returns no rows.
 const noopSQL = "DO 'BEGIN END'"
 
 // translate rewrites a statement for PostgreSQL, or refuses it as CockroachDB would.
@@ -97,7 +97,7 @@ var (
 	nowPattern  = regexp.MustCompile(`(?i)\bnow\(\)`)
 )
 
-// checkText runs the checks that need only the statement's text.
+// checkText refuses a statement whose text alone shows that it is invalid or not emulated.
 func checkText(st *statement, tokens []string) *refusal {
 	upper := " " + strings.Join(tokens, " ") + " "
 	for _, feature := range []struct{ keyword, code, reason string }{

@@ -21,8 +21,8 @@ func (s *Server) tableRewrites() []rewrite {
 	}
 }
 
-// runInGateway makes the gateway execute the statement instead of PostgreSQL. The client receives
-// tag as the command tag. If do is nil, the statement has no effect.
+// runInGateway replaces the statement with the Go function do, and sends PostgreSQL only a no-op.
+// The client receives tag as the command tag. If do is nil, the statement has no effect.
 func (st *statement) runInGateway(tag string, do action) {
 	st.sql, st.tag, st.do = noopSQL, tag, do
 }
@@ -33,8 +33,8 @@ var (
 	textPattern     = regexp.MustCompile(`\bTEXT\b`)
 )
 
-// createTable moves the LOCALITY clause from the statement to the metadata. It makes TEXT
-// columns compare bytewise, as on CockroachDB.
+// createTable removes the LOCALITY clause from the statement, and stores the locality in emulated.localities.
+// It also makes TEXT columns compare bytewise, as on CockroachDB.
 func (s *Server) createTable(st *statement, _ []string) *refusal {
 	table := createPattern.FindStringSubmatch(st.sql)
 	if table == nil {
@@ -76,7 +76,7 @@ func localityKind(locality string) string {
 
 const regionalByRow = "REGIONAL BY ROW"
 
-// saveLocality stores a table's locality in the metadata.
+// saveLocality stores a table's locality in the table emulated.localities.
 func (s *Server) saveLocality(ctx context.Context, database, table, locality, column, conflict string) *refusal {
 	err := s.withAdminConn(ctx, database, func(conn *pgx.Conn) error {
 		_, err := conn.Exec(ctx, `INSERT INTO emulated.localities (table_name, locality, region_column) VALUES ($1, $2, $3)

@@ -9,7 +9,7 @@ import (
 )
 
 // Harness is the name of the host that represents the test process. Every network has this host.
-// It is in no region, so its packets have no latency, and only a [Link] that names it selects them.
+// It is in no region, so its packets have no latency, and a fault affects them only if its [Link] names this host.
 const Harness = "harness"
 
 // Config describes a network.

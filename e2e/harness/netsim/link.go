@@ -61,7 +61,7 @@ const (
 	Ops Service = 8180
 )
 
-// Port returns the port on which hosts serve the service.
+// Port returns the service's port number, which is the same on every host.
 func (s Service) Port() uint16 { return uint16(s) }
 
 // serviceOf returns the service of the first well-known port, or Any if no port is well known.

@@ -38,7 +38,7 @@ func newNetwork(cfg Config, hosts []*host) *Network {
 	return n
 }
 
-// openDevices opens one device for all hosts in the harness, and one device for each other host.
+// openDevices opens one device for all hosts inside the test process, and one device for each other host.
 func (n *Network) openDevices(ctx context.Context, hosts []*host) error {
 	var inHarness, inNamespace []*host
 	for _, h := range hosts {
@@ -100,7 +100,7 @@ func (n *Network) Within(host string) func(fn func() error) error {
 }
 
 // Dialer returns a TCP dialer whose source address is the address of a host. Every dial fails unless
-// the host is in the harness. To dial from another host, use [Network.Within].
+// the host has InHarness set. To dial from another host, use [Network.Within].
 func (n *Network) Dialer(host string) *net.Dialer {
 	h := n.hosts[host]
 	if h == nil || !h.InHarness {

@@ -14,7 +14,7 @@ import (
 	"likewise/e2e/harness/wait"
 )
 
-// This test uses real namespaces and TUN devices. The tests of the router use fake devices.
+// Data that is sent during a cut must arrive after the cut heals. This test uses real namespaces and TUN devices.
 func TestTCPConnectionSurvivesCut(t *testing.T) {
 	n, err := Open(t.Context(), testConfig())
 	require.NoError(t, err)

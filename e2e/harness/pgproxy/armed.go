@@ -33,8 +33,8 @@ type ArmedFault struct {
 	outcome                 Outcome // written before done is closed
 }
 
-// Arm makes a fault wait for its trigger. If several faults wait for the same event, the oldest
-// fault triggers.
+// Arm registers a fault, which takes effect when the event f.When occurs.
+// If several faults wait for the same event, the oldest fault takes effect.
 func (p *Proxy) Arm(f Fault) *ArmedFault {
 	a := &ArmedFault{
 		fault: f, remaining: max(f.Nth, 1),
@@ -142,7 +142,8 @@ func (p *Proxy) activeLinkFaults() []*ArmedFault {
 	return slices.Clone(p.linkFaults)
 }
 
-// awaitLink waits out the active black holes and delays. It returns an error if ctx ends.
+// awaitLink blocks while a BlackHole fault is active, and for the duration of each Delay fault.
+// It returns an error if ctx ends.
 func (p *Proxy) awaitLink(ctx context.Context) error {
 	for _, a := range p.activeLinkFaults() {
 		switch a.fault.Link {

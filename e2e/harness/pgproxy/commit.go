@@ -18,7 +18,7 @@ func newCommitFinder() *commitFinder {
 	return &commitFinder{prepared: map[string]string{}, portals: map[string]string{}}
 }
 
-// find returns, for each COMMIT in a flush, the index of the COMMIT's first message.
+// find returns the index of the first message of each COMMIT. flush holds a client's messages up to a Sync, Flush or Query.
 func (c *commitFinder) find(flush []frame) ([]int, error) {
 	var starts []int
 	for i, f := range flush {

@@ -11,7 +11,7 @@ type Trigger int
 const (
 	// Immediately activates a fault as soon as it is armed.
 	Immediately Trigger = iota
-	// commitSent occurs when a client sends a flush with a COMMIT, before the proxy forwards the flush.
+	// commitSent occurs when a client sends a batch of messages with a COMMIT, before the proxy forwards the batch.
 	commitSent
 	// commitAcknowledged occurs when the server acknowledges a COMMIT, before the proxy forwards the reply.
 	commitAcknowledged
@@ -32,7 +32,7 @@ const (
 	refusing
 )
 
-// commitDelivery selects how the proxy forwards a flush whose COMMIT has triggered a fault.
+// commitDelivery selects how the proxy forwards a batch of client messages (a flush) whose COMMIT has triggered a fault.
 type commitDelivery int
 
 const (
@@ -40,7 +40,7 @@ const (
 	dropCommit commitDelivery = iota
 	// delayCommit forwards the messages before the COMMIT at once, and the rest when the fault heals.
 	delayCommit
-	// delayFlush forwards the whole flush when the fault heals.
+	// delayFlush holds back the COMMIT and all messages sent with it, and forwards them when the fault heals.
 	delayFlush
 )
 
@@ -66,8 +66,8 @@ func (f Fault) OnNth(n int) Fault {
 	return f
 }
 
-// InAnySession returns a copy of the fault that all sessions of a Likewise node can trigger. By
-// default only the node's write sessions can, because a background job may commit at any time.
+// InAnySession returns a copy of the fault that any session of a Likewise node can trigger.
+// By default only write sessions trigger a fault, so that a background job's commit does not use the fault up.
 func (f Fault) InAnySession() Fault {
 	f.anySession = true
 	return f
@@ -103,7 +103,7 @@ func StallCommitReply() Fault {
 }
 
 // HoldCommit disconnects the client and delays its COMMIT until the fault heals. The transaction
-// keeps its locks and commits late. If earlier statements share the COMMIT's flush, the server waits
+// keeps its locks and commits late. If earlier statements were sent with the COMMIT, the server waits
 // inside a pipeline, where idle_in_transaction_session_timeout does not apply.
 func HoldCommit() Fault {
 	return Fault{Name: "hold COMMIT and disconnect client", When: commitSent, delivery: delayCommit}
@@ -114,7 +114,7 @@ func StallCommit() Fault {
 	return Fault{Name: "hold COMMIT and stall client", When: commitSent, delivery: delayCommit, stallClient: true}
 }
 
-// HoldFlush disconnects the client and delays the whole flush with the COMMIT until the fault heals.
+// HoldFlush disconnects the client and delays the COMMIT and all messages sent with it until the fault heals.
 // The transaction commits late, unless idle_in_transaction_session_timeout has aborted it.
 func HoldFlush() Fault {
 	return Fault{Name: "hold flush and disconnect client", When: commitSent, delivery: delayFlush}
@@ -128,7 +128,7 @@ func BlackHoleInTransaction() Fault {
 	return Fault{Name: "black hole in transaction", When: idleInTransaction, Link: BlackHoled}
 }
 
-// Delay delays each flush and each reply by d.
+// Delay delays each batch of client messages, and each reply, by d.
 func Delay(d time.Duration) Fault { return Fault{Name: "delay", Link: delayed, delay: d} }
 
 // Refuse resets new connections. Open connections keep working.

@@ -83,7 +83,7 @@ func (f *fixture) connect(t *testing.T, settings ...string) *pgx.Conn {
 	return conn
 }
 
-// insert commits one row in a single flush.
+// insert sends BEGIN, the INSERT of one row, and COMMIT in a single pipeline.
 func (f *fixture) insert(ctx context.Context, conn *pgx.Conn) error {
 	return pipeline(ctx, conn, "BEGIN", "INSERT INTO "+f.table+" VALUES (1)", "COMMIT")
 }

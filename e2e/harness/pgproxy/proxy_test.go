@@ -14,7 +14,7 @@ import (
 	"likewise/e2e/harness/wait"
 )
 
-func TestCommitFaults(t *testing.T) {
+func TestCommitFaultsBreakClientAndReportOutcome(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		fault Fault
@@ -64,6 +64,7 @@ func TestCommitFaults(t *testing.T) {
 	}
 }
 
+// A held COMMIT must still commit, despite a cancel request and an idle timeout.
 // During pg_sleep, the disconnected client sends a cancel request, which the proxy must drop.
 // The fault also lasts longer than the idle timeout, which does not apply inside a pipeline.
 func TestHoldCommitSurvivesCancelRequestAndIdleTimeout(t *testing.T) {
@@ -149,7 +150,7 @@ func TestResetAllDisconnectsClientAndServer(t *testing.T) {
 	f.awaitBackendExit(t, conn)
 }
 
-func TestCommitDetectionInSQL(t *testing.T) {
+func TestCommitDetectionIgnoresCommentsAndQuotes(t *testing.T) {
 	t.Parallel()
 	for sql, want := range map[string]bool{
 		" Commit work ; ":                 true,

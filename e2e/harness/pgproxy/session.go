@@ -56,7 +56,7 @@ func (s *session) close(ctx context.Context) {
 	_ = s.server.Close()
 }
 
-// forwardRequests forwards the client's flushes to the server until a connection fails.
+// forwardRequests forwards the client's messages to the server until a connection fails.
 func (s *session) forwardRequests(ctx context.Context) {
 	r := bufio.NewReader(s.client)
 	for {
@@ -73,7 +73,7 @@ func (s *session) forwardRequests(ctx context.Context) {
 	}
 }
 
-// forwardFlush sends a flush to the server, unless a COMMIT in the flush triggers a fault.
+// forwardFlush sends a batch of client messages to the server, unless a COMMIT in the batch triggers a fault.
 func (s *session) forwardFlush(ctx context.Context, flush []frame) error {
 	commits, err := s.finder.find(flush)
 	if err != nil {
@@ -151,7 +151,7 @@ func (s *session) forwardReplies(ctx context.Context) {
 		}
 		replies = append(replies, f...)
 		switch {
-		case a != nil: // a black hole starts after this reply, so the write must not wait for the link
+		case a != nil: // the fault blocks traffic only after this reply, so bypass sendToClient, which would wait
 			_, err = s.client.Write(replies)
 			a.markTriggered()
 		case r.Buffered() == 0:
@@ -166,8 +166,8 @@ func (s *session) forwardReplies(ctx context.Context) {
 	}
 }
 
-// sendToClient waits for the link and writes replies to the client. It discards the replies to a
-// detached client without an error, so that the server connection stays open.
+// sendToClient waits until no fault blocks or delays traffic, and writes replies to the client. If a fault has cut
+// the client off, it discards the replies without an error, so that the server connection stays open.
 func (s *session) sendToClient(ctx context.Context, replies []byte) error {
 	if err := s.proxy.awaitLink(ctx); err != nil {
 		return err

@@ -78,7 +78,7 @@ type Cluster struct {
 	changeLog changeLogVerifier
 }
 
-// lifetime is a testing.TB whose cleanups run when end is called.
+// lifetime is a testing.TB whose cleanups run when its method end is called.
 // It lets a cluster outlive the subtest that started it.
 type lifetime struct {
 	testing.TB
@@ -89,7 +89,8 @@ type lifetime struct {
 func (l *lifetime) Cleanup(f func()) { l.cleanups = append(l.cleanups, f) }
 func (l *lifetime) Failed() bool     { return l.failed }
 
-// end runs the cleanups in reverse order. They report to t, because the subtest that registered them may have ended.
+// end runs the cleanups in reverse order. The cleanups report failures to t,
+// because the subtest that registered them may have ended.
 func (l *lifetime) end(t testing.TB) {
 	l.TB = t
 	for _, cleanup := range l.cleanups {
@@ -230,7 +231,7 @@ func (c *Cluster) awaitServing(t testing.TB) {
 	}
 }
 
-// IsFresh reports whether counts are as recent as a healthy cluster serves them.
+// IsFresh reports whether counts are less than 2 s old, as they are in a healthy cluster.
 func IsFresh(counts *likewisev1.Counts) bool {
 	return time.Since(counts.GetAsOf().AsTime()) < 2*time.Second
 }

@@ -55,7 +55,7 @@ func (s *ScenarioContext) Do(ctx context.Context, n *cluster.Node, op workload.O
 	op = workload.Send(verify.WithToken(ctx, token), s.Client(n), s.history.Began(), op)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	op.Client = -2 - len(s.extraOps) // each call is a client of its own; -1 reads the final state
+	op.Client = -2 - len(s.extraOps) // a new client number for each call; History.ReadBack uses -1
 	s.extraOps = append(s.extraOps, op)
 	return op.Err
 }
@@ -63,7 +63,7 @@ func (s *ScenarioContext) Do(ctx context.Context, n *cluster.Node, op workload.O
 // Sleep lets the workload run for the given time.
 func (s *ScenarioContext) Sleep(d time.Duration) { <-time.After(d) }
 
-// Within calls attempt until it returns nil, and reports whether it did. If that takes longer than the limit,
+// Within calls attempt until it returns nil, and reports whether attempt succeeded. If that takes longer than the limit,
 // Within marks the test as failed, but does not stop it. The event completes the sentence "waiting until …".
 func (s *ScenarioContext) Within(limit time.Duration, event string, attempt func(context.Context) error) bool {
 	s.T.Helper()
@@ -85,8 +85,8 @@ func (s *ScenarioContext) Within(limit time.Duration, event string, attempt func
 	}
 }
 
-// Timeout returns the timeout for a step that has a time limit.
-// The timeout equals the limit, unless Options.LogTimeLimits is set.
+// Timeout returns how long to wait for a step that has a time limit. The result is the limit itself,
+// or a minute more if Options.LogTimeLimits is set, so that a slow step is only logged.
 func (s *ScenarioContext) Timeout(limit time.Duration) time.Duration {
 	if s.options.LogTimeLimits {
 		return limit + wait.Timeout

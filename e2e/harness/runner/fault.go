@@ -22,8 +22,8 @@ type Fault struct {
 	Proof Proof
 	// Heal removes the fault, but does not wait for the cluster to recover. It is nil for a permanent fault.
 	Heal func(context.Context) error
-	// Affects selects the operations by which the failover time is measured, from the region that
-	// received the operation and its key. Nil selects all operations.
+	// Affects reports whether the fault affects an operation, given the receiving region and the operation's key.
+	// Only affected operations count towards the failover time. If Affects is nil, all operations count.
 	Affects func(region string, key workload.Key) bool
 	// UnavailableRegions lists the regions that need not serve Sets and Gets in this scenario.
 	UnavailableRegions []string
@@ -67,7 +67,7 @@ func (s *ScenarioContext) During(fault Fault, duration time.Duration, checks ...
 	active.Heal()
 }
 
-// Heal checks the fault's proof, and removes the fault. Later calls do nothing.
+// Heal calls Proof to check that the fault took effect, and removes the fault. Later calls do nothing.
 func (f *ActiveFault) Heal() {
 	t := f.s.T
 	t.Helper()

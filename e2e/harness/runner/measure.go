@@ -53,8 +53,8 @@ func measure(ops []workload.Op, reads []workload.CountRead, faults []*ActiveFaul
 	}
 	m.recoveryTime, m.recovered = check.RecoveryTime(samples, at.healedAt, steadyPeriod, Regions()...)
 
-	// The workload assigns its clients to the regions in turn. A client calls
-	// other regions too rarely for these calls to measure availability.
+	// Measure availability only by calls to a client's own region, because calls to other regions are too rare.
+	// The workload assigns clients to regions round-robin, so a client's number gives its region.
 	regions := Regions()
 	remote := func(s check.OpSample) bool { return s.Region != regions[s.Client%len(regions)] }
 	exempt := func(s check.OpSample) bool { return remote(s) || slices.Contains(unavailableRegions, s.Region) }
@@ -63,7 +63,7 @@ func measure(ops []workload.Op, reads []workload.CountRead, faults []*ActiveFaul
 	return m
 }
 
-// countOutcomes ignores operations that returned before start.
+// countOutcomes counts the served, failed and unknown operations. It ignores operations that returned before start.
 func (m *measurements) countOutcomes(ops []workload.Op, reads []workload.CountRead, start time.Duration) {
 	for _, op := range ops {
 		switch {

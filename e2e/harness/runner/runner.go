@@ -52,7 +52,8 @@ type Limits struct {
 	RecoveryTime time.Duration
 	// MaxUnavailability bounds the time for which any client of an available region has no Set or Get served.
 	MaxUnavailability time.Duration
-	// MaxCountsUnavailability is the same bound for count reads that set neither a maximum staleness nor a token.
+	// MaxCountsUnavailability is like MaxUnavailability, but for count reads that set
+	// neither a maximum staleness nor a token.
 	// It includes the clients of unavailable regions. The default of 8 s allows two attempts that time out, and a third.
 	MaxCountsUnavailability time.Duration
 }
@@ -115,7 +116,8 @@ func (r *Runner) Run(t testing.TB, scenario Scenario) {
 	scenario.Run(s)
 }
 
-// check waits until the workload has recovered from the healed faults, and stops it. It then checks the limits and runs all checkers.
+// check waits until the workload has recovered from the healed faults, and stops the workload.
+// It then checks the limits and runs all checkers.
 func (r *Runner) check(s *ScenarioContext, scenario Scenario, start time.Duration, stopWorkload func()) {
 	var healedAt time.Duration
 	for _, f := range s.faults {
@@ -155,7 +157,8 @@ func (r *Runner) stopCluster(t testing.TB) {
 	}
 }
 
-// newContext derives the scenario's seed from its name, so that the seed does not depend on which other scenarios run.
+// newContext returns the context of one scenario. It derives the random seed from the scenario's name,
+// so that the seed does not depend on which other scenarios run.
 func (r *Runner) newContext(t testing.TB, name string) *ScenarioContext {
 	hash := fnv.New64a()
 	fmt.Fprint(hash, name)

@@ -126,7 +126,7 @@ func TestViolationFailsScenario(t *testing.T) {
 	require.Contains(t, errorsOf(t, Options{}, func(s *ScenarioContext) { s.checkViolations(drift, true) }), "detected no lost write")
 }
 
-func TestChangeLogVerifier(t *testing.T) {
+func TestChangeLogVerifierDetectsGapsAndBadChanges(t *testing.T) {
 	const slot = storage.Slot(9)
 	// part returns a snapshot in which each change is the first like of a video.
 	part := func(head int64, videos map[int64]storage.VideoID) check.Snapshot {

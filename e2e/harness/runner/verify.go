@@ -40,7 +40,8 @@ func (s *ScenarioContext) verify() testcluster.Result {
 	return result
 }
 
-// checkViolations fails the test if there is a violation. A negative control fails if no violation shows a lost write.
+// checkViolations fails the test if there is a violation.
+// With expectLostWrites, it instead fails the test unless a violation shows a lost write.
 func (s *ScenarioContext) checkViolations(violations []check.Violation, expectLostWrites bool) {
 	showsLostWrite := func(v check.Violation) bool {
 		return v.Rule == check.NotLinearizable || v.Rule == check.VersionDecreased
@@ -54,14 +55,15 @@ func (s *ScenarioContext) checkViolations(violations []check.Violation, expectLo
 }
 
 // changeLogVerifier checks the change log of a shared cluster in parts, one part for each scenario.
-// Each scenario has its own videos, so replaying its part must yield all stored data of these videos.
+// Each scenario has its own videos, so replaying the scenario's part of the log must yield all stored data of these videos.
 type changeLogVerifier struct {
 	next     map[storage.Slot]int64 // the first offset of the next part, by slot
 	verified []string               // the video prefixes of earlier scenarios
 }
 
-// verify checks that a part has no gap, changes no video of an earlier scenario, and matches the rows
-// and counter shards of the videos with the given prefix. It returns the changed videos that have the prefix.
+// verify checks one scenario's part of the change log. The part must have no gap, change no video of an earlier
+// scenario, and match the stored rows and counter shards of the videos whose names begin with prefix.
+// verify returns the changed videos that have the prefix.
 func (v *changeLogVerifier) verify(part check.Snapshot, prefix string) (videos []storage.VideoID, violations []check.Violation) {
 	violations = check.Gaps(part, v.next)
 	own := part

@@ -44,7 +44,7 @@ func Binary(t testing.TB) string {
 }
 
 // UnguardedBinary returns the path of a binary for negative controls.
-// Its nodes switch off the guards that LIKEWISE_UNGUARDED names.
+// Its nodes turn off the safeguards that LIKEWISE_UNGUARDED names, so a test can prove that the checkers detect the bug.
 func UnguardedBinary(t testing.TB) string {
 	t.Helper()
 	return Build(t, "likewise-unguarded", "-tags", "unguarded")

@@ -54,7 +54,7 @@ type Cluster struct {
 // If the test fails, Start logs the end of each node's log.
 //
 // The zero cfg starts two nodes in each of the regions eu, us and ap, on a fresh database.
-// The nodes do not reconcile, give a call 30 s, and wait for a peer for up to [wait.Timeout].
+// The nodes run no reconcile job. They allow a call 30 s, and wait for a peer for up to [wait.Timeout].
 // Flags in cfg.Args override these defaults.
 func Start(t testing.TB, cfg cluster.Config) *Cluster {
 	t.Helper()
@@ -175,7 +175,7 @@ func (c *Cluster) Client(n *cluster.Node) likewisev1connect.ReactionServiceClien
 	return workload.Dial(c.HTTP, n.Addr())
 }
 
-// AwaitHealthy waits until every node lists all nodes as ready, and skips no peer.
+// AwaitHealthy waits until every node lists all nodes as ready, and no node avoids a peer that did not answer.
 func (c *Cluster) AwaitHealthy(t testing.TB) {
 	t.Helper()
 	if len(c.Nodes()) == 1 {

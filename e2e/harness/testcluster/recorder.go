@@ -38,7 +38,7 @@ func (c *Cluster) NewRecorder(t testing.TB) *Recorder {
 }
 
 // Do sends an operation to a node as the key's user, and returns the operation with its outcome.
-// An error that neither load, a race nor a fault can explain fails the test.
+// The test fails if the node returns an error code that overload, a race or a fault cannot explain, such as INTERNAL.
 func (r *Recorder) Do(ctx context.Context, n *cluster.Node, op workload.Op) workload.Op {
 	token, err := mintToken(r.cluster.Config.JWTSecret, string(op.Key.User))
 	assert.NoError(r.t, err) //nolint:testifylint // Do may run outside the test's goroutine

@@ -29,7 +29,7 @@ type Result struct {
 
 // CheckOptions describes events of the test that the history does not record.
 type CheckOptions struct {
-	// Ops were sent outside the history. Their times must be on the history's clock.
+	// Ops lists more operations to check, which the history did not record. Their times must be on the history's clock.
 	Ops []workload.Op
 	// Videos lists more videos whose final counts must equal a recount.
 	Videos []storage.VideoID

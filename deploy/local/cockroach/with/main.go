@@ -1,12 +1,13 @@
-// With starts a CockroachDB cluster with one node in each of three regions, runs a command, and stops the cluster.
+// The program "with" starts a CockroachDB cluster, runs a command, and stops the cluster.
+// The cluster has one node in each of three regions.
 //
 //	go run ./deploy/local/cockroach/with go test ./storage/sqlstore
 //
 // The command finds the cluster through LIKEWISE_TEST_DATABASE and LIKEWISE_TEST_DATABASE_URL.
-// Afterwards, With prints the database's version, and lists the tests that were skipped on CockroachDB.
+// Afterwards, the program prints the database's version, and lists the tests that were skipped on CockroachDB.
 //
-// With exits with the command's status, or with 3 if the cluster could not start.
-// "go run" turns every failure into status 1, so build With first if a script needs the exact status:
+// The program exits with the command's status, or with 3 if the cluster could not start.
+// "go run" turns every failure into status 1, so build the program first if a script needs the exact status:
 //
 //	go build -o with ./deploy/local/cockroach/with && ./with go test ./storage/sqlstore
 package main
