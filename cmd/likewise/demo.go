@@ -14,20 +14,19 @@ import (
 	"golang.org/x/term"
 
 	"likewise/cmd/likewise/internal/demo"
-	"likewise/deploy/local/postgres"
 )
 
 type demoCmd struct {
 	Regions []string      `placeholder:"R" group:"stage" help:"Names of the regions. Default eu,us,ap."`
 	Nodes   int           `default:"2" placeholder:"N" group:"stage" help:"Nodes in each region. Default ${default}."`
-	Port    int           `default:"8080" placeholder:"N" group:"stage" help:"Port of the first node's front door on 127.0.0.1; those of the others follow. Each node's --ops-listen is 100 higher. The Lab's port is one lower. Where one is taken, another is drawn. 0: all are drawn. Default ${default}."`
+	Port    int           `default:"8080" placeholder:"N" group:"stage" help:"Port of the first node's API on 127.0.0.1; the other nodes use the next ports. Each node's --ops-listen is 100 higher. The Lab's port is one lower. A taken port is replaced by a free one. 0 selects free loopback addresses. Default ${default}."`
 	RTT     time.Duration `name:"rtt" default:"40ms" group:"stage" help:"Round trip of a call between two regions; 0: none. The ways to the database and of gossip are not delayed. Default ${default}."`
 
 	DB              string `name:"db" default:"postgres" enum:"postgres,cockroach" group:"database" help:"postgres or cockroach. Default ${default}."`
 	Counting        string `placeholder:"MODE" group:"database" help:"sync changes counts in each write's transaction, async lets counts follow the change log. Default: sync, or the mode stored in --data."`
 	Data            string `placeholder:"DIR" type:"path" group:"database" help:"Keep PostgreSQL's data here, for the next demo. Default: a temporary folder."`
 	PostgresURL     string `placeholder:"URL" group:"database" help:"Use this running PostgreSQL, with a database of the demo's own that is dropped at the end. Default: start one, and a standby in each region but the first."`
-	PostgresBin     string `placeholder:"DIR" type:"path" group:"database" help:"Folder of PostgreSQL's server programs, initdb and postgres. Default: look for it."`
+	PostgresBin     string `placeholder:"DIR" type:"path" group:"database" help:"Folder of PostgreSQL's server programs, initdb and postgres. Default: LIKEWISE_POSTGRES_BIN, or look for it."`
 	CockroachBin    string `placeholder:"FILE" type:"path" group:"database" help:"CockroachDB's program, for --db cockroach. It is never downloaded. Default: the file that COCKROACH_BINARY names, or cockroach on the PATH."`
 	CockroachNodes  int    `default:"1" placeholder:"N" group:"database" help:"Nodes of CockroachDB itself in each region, for --db cockroach. Default ${default}."`
 	CockroachGlobal bool   `group:"database" help:"For --db cockroach: run \"cockroach demo --global --nodes 9\", one process that delays what is between its nodes, in three regions of its own instead of --regions."`
@@ -159,7 +158,7 @@ func (c *demoCmd) config(std streams) (demo.Config, error) {
 		Counting:       c.Counting,
 		APIPort:        c.Port,
 		RTT:            c.RTT,
-		Postgres:       postgres.Options{URL: c.PostgresURL, BinDir: c.PostgresBin, DataDir: c.Data},
+		Postgres:       c.postgresOptions(),
 		Cockroach:      c.cockroach(),
 		Duration:       c.Duration,
 		Rate:           rate,

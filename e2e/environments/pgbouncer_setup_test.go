@@ -23,11 +23,12 @@ const nodeParameters = "statement_timeout,lock_timeout,idle_in_transaction_sessi
 	"tcp_user_timeout,tcp_keepalives_idle,tcp_keepalives_interval,tcp_keepalives_count," +
 	"enable_seqscan,enable_bitmapscan,enable_hashjoin,enable_mergejoin,enable_material,plan_cache_mode"
 
-// pgbouncerINI has no server_reset_query. So a session that a node has changed stays changed, also in session mode.
+// pgbouncerINI has no server_reset_query.
+// So if a node changes a session's settings, the next client sees the change, even in session mode.
 const pgbouncerINI = `[databases]
 %s = host=%s port=%s
 [pgbouncer]
-listen_addr = 127.0.0.1
+listen_addr = %s
 listen_port = %s
 unix_socket_dir =
 auth_type = plain
@@ -38,14 +39,14 @@ default_pool_size = 50
 server_reset_query =
 `
 
-// otherSessions ends a query on the database's client sessions, except the querying session.
+// otherSessions is the FROM and WHERE part of a query for the database's client sessions, except the querying session.
 const otherSessions = " FROM pg_stat_activity WHERE datname = current_database() AND backend_type = 'client backend' AND pid <> pg_backend_pid()"
 
 // poolMode is the part of PgBouncer's configuration that differs between tests.
 type poolMode struct{ name, ignoredParameters string }
 
-// inEachPoolMode runs a test in session and transaction mode. In each mode, PgBouncer
-// once refuses and once ignores the node's start-up parameters.
+// inEachPoolMode runs a test four times: with PgBouncer in session and in transaction mode,
+// and with PgBouncer either refusing or ignoring the node's start-up parameters.
 func inEachPoolMode(t *testing.T, test func(*testing.T, poolMode)) {
 	t.Helper()
 	t.Parallel()
@@ -91,7 +92,7 @@ func (b *pgbouncer) configure(t *testing.T, databaseURL string) {
 	b.directURL, b.direct = databaseURL, storagetest.Conn(t, databaseURL)
 	server := parseURL(t, databaseURL)
 	writeFile(t, b.dir, "pgbouncer.ini", fmt.Sprintf(pgbouncerINI,
-		b.direct.Config().Database, server.Hostname(), server.Port(), b.url.Port(), b.mode.name, b.mode.ignoredParameters))
+		b.direct.Config().Database, server.Hostname(), server.Port(), b.url.Hostname(), b.url.Port(), b.mode.name, b.mode.ignoredParameters))
 }
 
 func (b *pgbouncer) awaitServer(t *testing.T) {
@@ -117,7 +118,7 @@ func (b *pgbouncer) switchTo(t *testing.T, databaseURL string) {
 	require.NoError(t, b.Signal(syscall.SIGHUP))
 	b.awaitServer(t)
 	pids := column[int](t, previous, "SELECT pid"+otherSessions)
-	execSQL(t, previous, "SELECT pg_terminate_backend(pid)"+otherSessions)
+	storagetest.Exec(t, previous, "SELECT pg_terminate_backend(pid)"+otherSessions)
 	require.NoError(t, process.AwaitEnd(t.Context(), pids...))
 	require.NoError(t, previous.Close(t.Context()))
 }

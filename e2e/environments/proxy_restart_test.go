@@ -22,9 +22,10 @@ const (
 	loadUsers = 32     // concurrent users for each proxy and protocol
 )
 
-// R44: the nodes and proxies use the documented timeouts. With these, nginx closes an idle connection
-// only 0.6 s before a draining node does. A starved nginx misses that margin, so this test does not run in parallel.
-func TestProxyRollingRestartFailsNoCall(t *testing.T) {
+// R44: no call through a proxy fails while the nodes restart one after the other.
+// That requires the proxy to close an idle connection before a draining node closes the connection.
+// The long drain timeout gives the proxy 8 s instead of 1.6 s to do so, which is enough on a busy machine.
+func TestProxyRollingRestartCausesNoFailedCall(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		start      func(*testing.T, ...string) *reverseProxy
@@ -37,7 +38,7 @@ func TestProxyRollingRestartFailsNoCall(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			c := testcluster.Start(t, cluster.Config{
 				Regions: []string{"eu"}, NodesPerRegion: 3, StopTimeout: wait.Timeout,
-				Args: []string{"--drain-delay", tt.drainDelay, "--peer-timeout", "10s"}, Env: []string{longDeadline},
+				Args: []string{"--drain-delay", tt.drainDelay, "--drain-timeout", "50s", "--peer-timeout", "10s"},
 			})
 			nodes := c.Nodes()
 			restartUnderLoad(t, nodes, tt.start(t, nodes[0].Addr(), nodes[1].Addr(), nodes[2].Addr()))

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/deploy/local/cluster"
+	"likewise/deploy/local/loopback"
 	"likewise/deploy/local/process"
 	"likewise/e2e/harness/testcluster"
 	"likewise/storage/storagetest"
@@ -23,9 +24,14 @@ const (
 	webDir  = "../../../deploy/web"
 )
 
-// R3, R14, R15, R61: example/browser.mjs has the scenarios.
+// R3, R14, R15, R61: the like button must pass the browser tests in example/browser.mjs.
 func TestButtonInChromium(t *testing.T) {
-	site, listedOrigin, unlistedOrigin := freeAddress(t), freeAddress(t), freeAddress(t)
+	origin := func() string { // the example site listens only on 127.0.0.1
+		address, err := loopback.FreeAddr(t.Context(), loopback.Shared)
+		require.NoError(t, err)
+		return address
+	}
+	site, listedOrigin, unlistedOrigin := origin(), origin(), origin()
 	databaseURL := storagetest.EmptyURL(t)
 	start := func(args ...string) node {
 		// Reconcile would repair the count that this test inserts.
@@ -35,7 +41,7 @@ func TestButtonInChromium(t *testing.T) {
 	public := start("--visitors", "--trusted-proxies", "none")
 	private := start("--private-counts", "--limit-keys", "1")
 	stale := start("--counts-refresh", "5m", "--counts-max-age", "10m", "--counts-max-stale", "10m")
-	execSQL(t, storagetest.Conn(t, databaseURL), `
+	storagetest.Exec(t, storagetest.Conn(t, databaseURL), `
 		INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)
 		VALUES ('huge', 0, 9007199254740993, 0, 1, now())`)
 	for _, state := range []string{"disabled", "deleted"} {
@@ -59,18 +65,13 @@ func startExampleSite(t *testing.T, addr, nodeAddr string) {
 	})
 }
 
-// R60: example/lab.mjs has the scenarios. If LIKEWISE_PICTURES names a folder, the test saves screenshots there.
-func TestLabInChromium(t *testing.T) {
-	t.Log(run(t, "node", "--test-reporter=spec", "lab.mjs", lookPath(t, "chromium"), testcluster.Binary(t)))
-}
-
 // R61
 func TestWebClientKeepsLastClickAndCountsUserOnce(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, "1000 schedules passed", run(t, "node", "schedules.mjs"))
 }
 
-// R61: the scripted server breaks a guarantee that the client relies on. The schedules must detect that.
+// R61: schedules.mjs must report a failure if its fake server ignores idempotency keys or returns a false as-of.
 func TestNegativeSchedulesDetectBrokenServer(t *testing.T) {
 	t.Parallel()
 	require.Contains(t, run(t, "node", "schedules.mjs", "ignore-keys"), "the last click was lost")
@@ -93,7 +94,7 @@ func TestWebSourcesAndTarballPassTypeCheck(t *testing.T) {
 	require.Equal(t, "none", run(t, "node", filepath.Join(app, "app.mjs")))
 }
 
-// R2, R61: each example mints a token. A like with that token must belong to the same user as with "likewise token".
+// R2, R61: the Node, Python and Go examples must each mint a token for the same user as "likewise token" does.
 func TestTokensFromNodePythonAndGoNameTheUser(t *testing.T) {
 	t.Parallel()
 	const user = `Zoë "?>~" 7`

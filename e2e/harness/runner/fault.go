@@ -2,7 +2,6 @@ package runner
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -23,8 +22,8 @@ type Fault struct {
 	Proof Proof
 	// Heal removes the fault, but does not wait for the cluster to recover. It is nil for a permanent fault.
 	Heal func(context.Context) error
-	// Affects selects the operations by which the failover time is measured, from the region that
-	// received the operation and its key. Nil selects all operations.
+	// Affects reports whether the fault affects an operation, given the receiving region and the operation's key.
+	// Only affected operations count towards the failover time. If Affects is nil, all operations count.
 	Affects func(region string, key workload.Key) bool
 	// UnavailableRegions lists the regions that need not serve Sets and Gets in this scenario.
 	UnavailableRegions []string
@@ -39,7 +38,7 @@ type ActiveFault struct {
 	s                      *ScenarioContext
 	fault                  Fault
 	injectStart, injectEnd time.Duration
-	healed                 bool
+	injected, healed       bool
 	healedAt               time.Duration
 }
 
@@ -50,12 +49,12 @@ func (s *ScenarioContext) Inject(fault Fault) *ActiveFault {
 	ctx, cancel := context.WithTimeout(s.T.Context(), faultTimeout)
 	defer cancel()
 	f := &ActiveFault{s: s, fault: fault, injectStart: s.history.Now()}
+	s.faults = append(s.faults, f) // a failed injection may have broken something, so it is healed too
 	s.T.Logf("%5.1fs inject: %s", f.injectStart.Seconds(), fault.Name)
 	if fault.Inject != nil {
 		require.NoError(s.T, fault.Inject(ctx), "injecting %q", fault.Name)
 	}
-	f.injectEnd = s.history.Now()
-	s.faults = append(s.faults, f)
+	f.injected, f.injectEnd = true, s.history.Now()
 	return f
 }
 
@@ -68,7 +67,7 @@ func (s *ScenarioContext) During(fault Fault, duration time.Duration, checks ...
 	active.Heal()
 }
 
-// Heal checks the fault's proof, and removes the fault. Later calls do nothing.
+// Heal calls Proof to check that the fault took effect, and removes the fault. Later calls do nothing.
 func (f *ActiveFault) Heal() {
 	t := f.s.T
 	t.Helper()
@@ -78,22 +77,27 @@ func (f *ActiveFault) Heal() {
 	f.healed = true
 	ctx, cancel := context.WithTimeout(t.Context(), faultTimeout)
 	defer cancel()
+	defer f.remove(ctx) // runs even if Proof stops the test
+	if !f.injected {
+		return
+	}
 	evidence, err := f.fault.Proof(ctx)
 	if err != nil {
 		t.Errorf("the fault %q did not take effect: %v", f.fault.Name, err)
 	}
 	t.Logf("%5.1fs heal:   %s (%s)", f.s.history.Now().Seconds(), f.fault.Name, evidence)
+}
+
+func (f *ActiveFault) remove(ctx context.Context) {
 	if f.fault.Heal != nil {
-		require.NoError(t, f.fault.Heal(ctx), "healing %q", f.fault.Name)
+		require.NoError(f.s.T, f.fault.Heal(ctx), "healing %q", f.fault.Name)
 	}
 	f.healedAt = f.s.history.Now()
 }
 
-// healAll heals the active faults in reverse order, and returns the time at which the last fault was healed.
-func (s *ScenarioContext) healAll() (healedAt time.Duration) {
-	for _, f := range slices.Backward(s.faults) {
-		f.Heal()
-		healedAt = max(healedAt, f.healedAt)
+// healAll heals the active faults in reverse order.
+func (s *ScenarioContext) healAll() {
+	for _, f := range s.faults {
+		defer f.Heal() // runs even if healing another fault stops the test
 	}
-	return healedAt
 }

@@ -52,7 +52,8 @@ type Limits struct {
 	RecoveryTime time.Duration
 	// MaxUnavailability bounds the time for which any client of an available region has no Set or Get served.
 	MaxUnavailability time.Duration
-	// MaxCountsUnavailability is the same bound for count reads that set neither a maximum staleness nor a token.
+	// MaxCountsUnavailability is like MaxUnavailability, but for count reads that set
+	// neither a maximum staleness nor a token.
 	// It includes the clients of unavailable regions. The default of 8 s allows two attempts that time out, and a third.
 	MaxCountsUnavailability time.Duration
 }
@@ -109,9 +110,19 @@ func (r *Runner) Run(t testing.TB, scenario Scenario) {
 	stopWorkload := s.startWorkload(scenario)
 	require.True(t, s.awaitSteadyState(0, 30*time.Second), "the workload fails before any fault is injected")
 
-	start := s.history.Now()
+	// The deferred calls also run after a fatal error in the scenario, or in a fault's Inject or Heal.
+	defer r.check(s, scenario, s.history.Now(), stopWorkload)
+	defer s.healAll()
 	scenario.Run(s)
-	healedAt := s.healAll()
+}
+
+// check waits until the workload has recovered from the healed faults, and stops the workload.
+// It then checks the limits and runs all checkers.
+func (r *Runner) check(s *ScenarioContext, scenario Scenario, start time.Duration, stopWorkload func()) {
+	var healedAt time.Duration
+	for _, f := range s.faults {
+		healedAt = max(healedAt, f.healedAt)
+	}
 	s.awaitSteadyState(healedAt, scenario.Limits.withDefaults().RecoveryTime+2*steadyPeriod)
 	end := s.history.Now()
 	stopWorkload()
@@ -119,7 +130,7 @@ func (r *Runner) Run(t testing.TB, scenario Scenario) {
 	measured := measure(s.history.Ops(), s.history.CountReads(), s.faults, timeline{start, healedAt, end})
 	s.checkLimits(measured, scenario.Limits)
 	checked := s.verify()
-	t.Logf("result: %s; %s", measured, totalsOf(checked))
+	s.T.Logf("result: %s; %s", measured, totalsOf(checked))
 	s.checkViolations(checked.Violations, scenario.ExpectLostWrites)
 	if scenario.ExpectLostWrites {
 		checked.Violations, checked.Drift = nil, 0 // the summary counts only unexpected violations
@@ -146,7 +157,8 @@ func (r *Runner) stopCluster(t testing.TB) {
 	}
 }
 
-// newContext derives the scenario's seed from its name, so that the seed does not depend on which other scenarios run.
+// newContext returns the context of one scenario. It derives the random seed from the scenario's name,
+// so that the seed does not depend on which other scenarios run.
 func (r *Runner) newContext(t testing.TB, name string) *ScenarioContext {
 	hash := fnv.New64a()
 	fmt.Fprint(hash, name)

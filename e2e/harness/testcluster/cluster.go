@@ -54,7 +54,7 @@ type Cluster struct {
 // If the test fails, Start logs the end of each node's log.
 //
 // The zero cfg starts two nodes in each of the regions eu, us and ap, on a fresh database.
-// The nodes do not reconcile, and wait for a peer for up to [wait.Timeout].
+// The nodes run no reconcile job. They allow a call 30 s, and wait for a peer for up to [wait.Timeout].
 // Flags in cfg.Args override these defaults.
 func Start(t testing.TB, cfg cluster.Config) *Cluster {
 	t.Helper()
@@ -139,6 +139,7 @@ func withTestSettings(cfg cluster.Config) cluster.Config {
 	cfg.Env = append([]string{
 		"LIKEWISE_RECONCILE_RATE=0", // reconcile would repair the drift that a test looks for
 		"LIKEWISE_GOSSIP_REJOIN=500ms",
+		"LIKEWISE_DEADLINE=30s",                          // the maximum, so that no call times out on a busy machine
 		"LIKEWISE_PEER_TIMEOUT=" + wait.Timeout.String(), // a node on a busy machine must not count as failed
 	}, cfg.Env...)
 	return cfg
@@ -174,7 +175,7 @@ func (c *Cluster) Client(n *cluster.Node) likewisev1connect.ReactionServiceClien
 	return workload.Dial(c.HTTP, n.Addr())
 }
 
-// AwaitHealthy waits until every node lists all nodes as ready, and skips no peer.
+// AwaitHealthy waits until every node lists all nodes as ready, and no node avoids a peer that did not answer.
 func (c *Cluster) AwaitHealthy(t testing.TB) {
 	t.Helper()
 	if len(c.Nodes()) == 1 {
@@ -190,16 +191,29 @@ func (c *Cluster) AwaitHealthy(t testing.TB) {
 
 // Metric returns the sum of a node's counter or gauge samples that have all the given labels.
 // A label has the form "state=ready". The sum is 0 if no sample matches.
-func (c *Cluster) Metric(t testing.TB, n *cluster.Node, name string, labels ...string) (sum float64) {
+func (c *Cluster) Metric(t testing.TB, n *cluster.Node, name string, labels ...string) float64 {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.OpsAddr()+"/metrics", http.NoBody)
+	sum, err := c.ReadMetric(t.Context(), n, name, labels...)
 	require.NoError(t, err)
+	return sum
+}
+
+// ReadMetric is like [Cluster.Metric], but returns the error of a failed request.
+func (c *Cluster) ReadMetric(ctx context.Context, n *cluster.Node, name string, labels ...string) (sum float64, err error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.OpsAddr()+"/metrics", http.NoBody)
+	if err != nil {
+		return 0, err
+	}
 	resp, err := c.HTTP.Do(req)
-	require.NoError(t, err)
+	if err != nil {
+		return 0, err
+	}
 	defer resp.Body.Close()
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := parser.TextToMetricFamilies(resp.Body)
-	require.NoError(t, err)
+	if err != nil {
+		return 0, err
+	}
 	for _, sample := range families[name].GetMetric() {
 		matched := 0
 		for _, label := range sample.GetLabel() {
@@ -211,7 +225,7 @@ func (c *Cluster) Metric(t testing.TB, n *cluster.Node, name string, labels ...s
 			sum += sample.GetCounter().GetValue() + sample.GetGauge().GetValue()
 		}
 	}
-	return sum
+	return sum, nil
 }
 
 // Log returns a node's whole log.

@@ -1,0 +1,26 @@
+//go:build environments
+
+// Package example tests the Lab, a web page of "likewise demo", in Chromium. The test takes minutes and mostly waits,
+// so it has its own package, which go test runs in parallel with the other packages.
+package example
+
+import (
+	"os/exec"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/e2e/harness/testcluster"
+)
+
+func TestMain(m *testing.M) { testcluster.Main(m) }
+
+// R60: the browser tests in lab.mjs must pass.
+// If LIKEWISE_PICTURES names a folder, the test saves screenshots there.
+func TestLabInChromium(t *testing.T) {
+	chromium, err := exec.LookPath("chromium")
+	require.NoError(t, err, "install chromium, or run make test-environments")
+	output, err := exec.CommandContext(t.Context(), "node", "--test-reporter=spec", "lab.mjs", chromium, testcluster.Binary(t)).CombinedOutput()
+	t.Logf("%s", output)
+	require.NoError(t, err)
+}
