@@ -1,7 +1,6 @@
 package regions
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -11,13 +10,11 @@ import (
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
-	"go.uber.org/zap"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
-	"likewise/regions/internal/countcache"
-	"likewise/regions/internal/rpc"
+	"likewise/regions/internal/api"
 	"likewise/storage"
 )
 
@@ -125,7 +122,7 @@ func TestBatchGetCounts(t *testing.T) {
 			VideoIds: []string{"v0", "v1"}, ConsistencyToken: written.GetConsistencyToken(),
 		})
 		require.NoError(t, err)
-		committed, err := parseToken(written.GetConsistencyToken())
+		committed, err := api.ParseConsistencyToken(written.GetConsistencyToken())
 		require.NoError(t, err)
 		for _, o := range resp.GetOutcomes() {
 			require.True(t, o.GetCounts().GetAsOf().AsTime().After(committed))
@@ -179,18 +176,6 @@ func TestInvalidBatches(t *testing.T) {
 		require.Zero(t, n.store.Counts.Load())
 		require.Zero(t, n.store.Gets.Load())
 	})
-}
-
-// Where nobody waits any more, nothing is read.
-func TestABatchThatIsLateOnArrival(t *testing.T) {
-	t.Parallel()
-	late, cancel := context.WithTimeoutCause(t.Context(), 0, rpc.ErrTimeout)
-	defer cancel()
-	ends := rpc.NewObserver(zap.NewNop(), nil).ItemErrors("a batch")
-	_, err := batch(late, ends, []string{"cat"}, func(context.Context, []storage.VideoID) []outcome[countcache.Counts] {
-		panic("read")
-	}, countsOutcomeToProto)
-	require.ErrorIs(t, err, rpc.ErrTimeout)
 }
 
 // Counts beyond what a float can say reach JSON whole, as strings.

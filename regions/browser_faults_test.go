@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -91,7 +92,9 @@ func TestStalledStreamIsClosed(t *testing.T) {
 	}
 	n.openStream(t, "", videos)
 	for _, open := range []float64{1, 0} {
-		require.Eventually(t, func() bool { return n.hub.Watchers() == open }, 20*time.Second, 10*time.Millisecond)
+		require.Eventually(t, func() bool {
+			return strings.Contains(page(t, n.url("/metrics")), fmt.Sprint("likewise_regions_watch_streams ", open))
+		}, 20*time.Second, 10*time.Millisecond)
 	}
 	require.NotContains(t, page(t, n.url("/metrics")), `code="canceled"`)
 	requireNoAlarm(t, n)

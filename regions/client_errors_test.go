@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/internal/api"
 	"likewise/regions/internal/testkit"
 	"likewise/storage"
 )
@@ -89,7 +90,7 @@ func TestConsistencyTokenFromTheFutureGetsStrongRead(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
 	n.store.Follower = &testkit.Follower{Lag: time.Second}
-	token := formatToken(time.Now().AddDate(100, 0, 0))
+	token := api.FormatConsistencyToken(time.Now().AddDate(100, 0, 0))
 	for i, r := range jsonRequests(likewisev1connect.ReactionServiceGetCountsProcedure, `{"videoId":"cat","consistencyToken":"`+token+`"}`,
 		rawRequest{method: http.MethodGet, target: "/v1/videos/cat/reaction-counts?consistencyToken=" + token}) {
 		n.store.DB.Set(storage.Set{Video: "cat", User: storage.UserID(fmt.Sprint("user", i)), Desired: storage.Like})

@@ -16,12 +16,13 @@ import (
 
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/auth"
+	"likewise/regions/internal/api"
 	"likewise/regions/internal/countcache"
 	"likewise/regions/limits"
-	"likewise/regions/userdata"
 	"likewise/routing"
 	"likewise/storage"
 	"likewise/storage/reconcile"
+	"likewise/storage/sqlstore"
 )
 
 // PeerName is the DNS name that the certificate of every node carries, and the
@@ -113,6 +114,13 @@ type PeersConfig struct {
 // CountsConfig configures the count cache. It names the type for callers outside regions.
 type CountsConfig = countcache.Config
 
+// AuditLogger is the name of the logger that records the changes by administrators, and erasures.
+// Deps.Log must not sample its lines.
+const AuditLogger = "audit"
+
+// NewUserData returns the Deps.UserData of a database.
+func NewUserData(store *sqlstore.Store) api.UserData { return api.NewUserData(store) }
+
 // Deps are what a Server works with. It closes none of them.
 type Deps struct {
 	// Store commits and reads. Required.
@@ -121,11 +129,11 @@ type Deps struct {
 	// can, it is asked to when another node knows a newer topology. Required.
 	Routes routes
 	// ReadOwn is sqlstore.Store.GetWithCounts. Reads of counts with own_reaction need it.
-	ReadOwn ownReader
+	ReadOwn api.OwnReader
 	// Reconciler serves VerifyVideo and ListAudits. Without its Store, these calls are refused.
 	Reconciler reconcile.Reconciler
 	// UserData serves the calls that list, export and erase reactions.
-	UserData userdata.Backend
+	UserData api.UserData
 	// Service answers users in place of the real one, so that what is around it can
 	// be measured alone. nil: the real one.
 	Service likewisev1connect.ReactionServiceHandler
@@ -150,7 +158,7 @@ type (
 	store interface {
 		reactions
 		countcache.Store
-		videoStates
+		api.VideoStates
 	}
 	routes interface{ Map() *routing.Map }
 	// refresher returns a map of that epoch or a higher one.

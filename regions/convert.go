@@ -9,77 +9,10 @@ import (
 
 	peerv1 "likewise/proto/likewise/peer/v1"
 	likewisev1 "likewise/proto/likewise/v1"
-	"likewise/regions/internal/countcache"
 	"likewise/regions/internal/rpc"
 	"likewise/routing"
 	"likewise/storage"
 )
-
-var errNoAction = &rpc.InvalidError{Field: "action", Message: "must be like, dislike or none"}
-
-func reactionFromAction(action string) (storage.Reaction, error) {
-	switch action {
-	case "none":
-		return storage.None, nil
-	case "like":
-		return storage.Like, nil
-	case "dislike":
-		return storage.Dislike, nil
-	default:
-		return storage.None, errNoAction
-	}
-}
-
-// resultToProto leaves out the counts.
-func resultToProto(r storage.Result) *likewisev1.SetReactionResponse {
-	return &likewisev1.SetReactionResponse{
-		Reaction:         rpc.ReactionToProto(r.Reaction),
-		Version:          r.Version,
-		PreviousReaction: rpc.ReactionToProto(r.Previous),
-		Changed:          r.Changed,
-		ConsistencyToken: formatToken(r.CommittedAt),
-		CommittedAt:      timestamppb.New(r.CommittedAt),
-	}
-}
-
-func deletionToProto(r *likewisev1.SetReactionResponse) *likewisev1.DeleteReactionResponse {
-	return &likewisev1.DeleteReactionResponse{
-		Reaction:            r.GetReaction(),
-		Version:             r.GetVersion(),
-		PreviousReaction:    r.GetPreviousReaction(),
-		Changed:             r.GetChanged(),
-		ConsistencyToken:    r.GetConsistencyToken(),
-		CommittedAt:         r.GetCommittedAt(),
-		Counts:              r.GetCounts(),
-		CountsIncludeChange: r.GetCountsIncludeChange(),
-	}
-}
-
-func voteToProto(r *likewisev1.SetReactionResponse) *likewisev1.CastVoteResponse {
-	return &likewisev1.CastVoteResponse{
-		Reaction:            r.GetReaction(),
-		Version:             r.GetVersion(),
-		PreviousReaction:    r.GetPreviousReaction(),
-		Changed:             r.GetChanged(),
-		ConsistencyToken:    r.GetConsistencyToken(),
-		CommittedAt:         r.GetCommittedAt(),
-		Counts:              r.GetCounts(),
-		CountsIncludeChange: r.GetCountsIncludeChange(),
-	}
-}
-
-func countsToProto(c countcache.Counts) *likewisev1.Counts {
-	return &likewisev1.Counts{Likes: c.Likes, Dislikes: c.Dislikes, AsOf: timestamppb.New(c.AsOf), Source: sourceToProto(c.Source)}
-}
-
-func videoChangeToProto(c storage.VideoChange) *likewisev1.SetVideoStateResponse {
-	return &likewisev1.SetVideoStateResponse{
-		State:         rpc.VideoStateToProto(c.State),
-		PreviousState: rpc.VideoStateToProto(c.Previous),
-		Changed:       c.Changed,
-		Generation:    c.Generation,
-	}
-}
 
 // setToPeer never puts the key into a header: net/http takes the header
 // Idempotency-Key as leave to send a request again.
@@ -146,6 +79,7 @@ func idsFromPeer(req peerRequest) (storage.VideoID, storage.UserID, error) {
 
 var (
 	errBadVideo = &rpc.InvalidError{Field: "video_id", Message: "is not a video id"}
+	errBadKey   = &rpc.InvalidError{Field: "idempotency_key", Message: "or expected_version is not valid"}
 	errBadUser  = &rpc.InvalidError{Field: "user_id", Message: "is not a user id"}
 )
 
@@ -266,31 +200,4 @@ func readingsFromPeer(resp *peerv1.BatchGetResponse, n int) ([]storage.VideoReac
 		}
 	}
 	return readings, nil
-}
-
-func reactionOutcomeToProto(id string, state storage.State, failed *likewisev1.ItemError) *likewisev1.ReactionOutcome {
-	if failed != nil {
-		return &likewisev1.ReactionOutcome{VideoId: id, Outcome: &likewisev1.ReactionOutcome_Error{Error: failed}}
-	}
-	return &likewisev1.ReactionOutcome{VideoId: id, Outcome: &likewisev1.ReactionOutcome_State{
-		State: &likewisev1.ReactionState{Reaction: rpc.ReactionToProto(state.Reaction), Version: state.Version},
-	}}
-}
-
-func countsOutcomeToProto(id string, counts countcache.Counts, failed *likewisev1.ItemError) *likewisev1.CountsOutcome {
-	if failed != nil {
-		return &likewisev1.CountsOutcome{VideoId: id, Outcome: &likewisev1.CountsOutcome_Error{Error: failed}}
-	}
-	return &likewisev1.CountsOutcome{VideoId: id, Outcome: &likewisev1.CountsOutcome_Counts{Counts: countsToProto(counts)}}
-}
-
-func sourceToProto(side storage.Source) likewisev1.CountSource {
-	switch side {
-	case storage.Follower:
-		return likewisev1.CountSource_FOLLOWER
-	case storage.Primary:
-		return likewisev1.CountSource_WRITER
-	default:
-		return likewisev1.CountSource_COUNT_SOURCE_UNSPECIFIED
-	}
 }

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/internal/api"
 	"likewise/regions/internal/testkit"
 )
 
@@ -41,7 +42,7 @@ func TestCountSourceFollowsRequestedFreshness(t *testing.T) {
 	require.Equal(t, likewisev1.CountSource_FOLLOWER, written.GetCounts().GetSource())
 	require.EqualValues(t, 1, written.GetCounts().GetLikes())
 
-	committed, err := parseToken(written.GetConsistencyToken())
+	committed, err := api.ParseConsistencyToken(written.GetConsistencyToken())
 	require.NoError(t, err)
 	withToken := ask(&likewisev1.GetCountsRequest{ConsistencyToken: written.GetConsistencyToken()})
 	require.Equal(t, likewisev1.CountSource_WRITER, withToken.GetSource())

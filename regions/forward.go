@@ -69,7 +69,7 @@ func judge(err error) verdict {
 // A hop that surely did nothing is followed by the next at once. One that may
 // have applied the write is followed by another only as mayRepeat allows, and
 // from then on only success is a certain answer.
-func (r *router) set(ctx context.Context, set storage.Set) (storage.Result, error) {
+func (r *router) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
 	way := r.way(set.Video, set.User)
 	var doubt, last error
 	for node, ok := way.next(); ok && ctx.Err() == nil; node, ok = way.next() {
@@ -152,7 +152,7 @@ func (r *router) serveRoutes(w http.ResponseWriter, _ *http.Request) {
 }
 
 // get reads a reaction strongly, through a node of the serving region.
-func (r *router) get(ctx context.Context, video storage.VideoID, user storage.UserID) (storage.State, error) {
+func (r *router) Get(ctx context.Context, video storage.VideoID, user storage.UserID) (storage.State, error) {
 	way := r.way(video, user)
 	return read(ctx, way,
 		func() (storage.State, error) { return r.store.Get(ctx, rpc.SlotOf(video, user), video, user) },

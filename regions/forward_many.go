@@ -19,10 +19,10 @@ type part struct {
 // getMany reads reactions of one user, each as get does, in the order of videos:
 // through all regions that serve them at once, with one round trip to each. A
 // region that fails fails its own part alone.
-func (r *router) getMany(ctx context.Context, user storage.UserID, videos []storage.VideoID) []outcome[storage.State] {
+func (r *router) GetMany(ctx context.Context, user storage.UserID, videos []storage.VideoID) []rpc.Outcome[storage.State] {
 	m := r.routes.Map()
 	parts := partition(m, user, videos)
-	outcomes := make([]outcome[storage.State], len(videos))
+	outcomes := make([]rpc.Outcome[storage.State], len(videos))
 	var others sync.WaitGroup
 	for region, p := range parts {
 		if region != r.region {
@@ -61,16 +61,16 @@ func (r *router) readPart(ctx context.Context, m *routing.Map, user storage.User
 }
 
 // settlePart reads a part and puts what became of it into the places of the batch.
-func (r *router) settlePart(ctx context.Context, m *routing.Map, user storage.UserID, p *part, outcomes []outcome[storage.State]) {
+func (r *router) settlePart(ctx context.Context, m *routing.Map, user storage.UserID, p *part, outcomes []rpc.Outcome[storage.State]) {
 	readings, err := r.readPart(ctx, m, user, p)
 	for i, at := range p.at {
 		switch {
 		case err != nil:
-			outcomes[at].err = err
+			outcomes[at].Err = err
 		case readings[i].Video == storage.VideoDeleted:
-			outcomes[at].err = &storage.VideoDeletedError{}
+			outcomes[at].Err = &storage.VideoDeletedError{}
 		default:
-			outcomes[at].got = readings[i].State
+			outcomes[at].Value = readings[i].State
 		}
 	}
 }

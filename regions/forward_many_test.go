@@ -287,8 +287,8 @@ func TestABatchOfReactionsSurvivesAPanic(t *testing.T) {
 	w.requireFailed(t, "here", connect.CodeInternal, w.batch(t, w.videos...))
 	r := *w.front.router
 	r.peers = nil // so that this node reads for the others, too
-	for _, one := range r.getMany(t.Context(), "alice", w.ids()) {
-		require.ErrorIs(t, one.err, rpc.ErrPanic)
+	for _, one := range r.GetMany(t.Context(), "alice", w.ids()) {
+		require.ErrorIs(t, one.Err, rpc.ErrPanic)
 	}
 }
 

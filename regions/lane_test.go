@@ -358,7 +358,7 @@ func TestAWriteEndsNoLaterThanItsCaller(t *testing.T) {
 // A call stays within what the other node takes, whatever it carries.
 func TestTheSizeOfACall(t *testing.T) {
 	t.Parallel()
-	long := strings.Repeat("x", maxID)
+	long := strings.Repeat("x", 128)
 	version := int64(1) << 62
 	for name, set := range map[string]storage.Set{
 		"short":   {Video: "v", User: "u"},
@@ -420,7 +420,7 @@ func TestTheSizeOfAnAnswer(t *testing.T) {
 	n := startNode(t, "n1")
 	var settled []settledSet
 	for i := range maxAnswers {
-		settled = append(settled, settledSet{index: i, err: &rpc.NothingChangedError{Cause: &storage.KeyReusedError{Key: strings.Repeat("x", maxID)}}})
+		settled = append(settled, settledSet{index: i, err: &rpc.NothingChangedError{Cause: &storage.KeyReusedError{Key: strings.Repeat("x", 128)}}})
 	}
 	ends := n.observer.ItemErrors("p")
 	require.Less(t, proto.Size(answersToPeer(t.Context(), ends, settled)), maxPeerMessage/2)

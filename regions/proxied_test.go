@@ -12,6 +12,7 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/internal/api"
 	"likewise/regions/internal/gateway"
 	"likewise/regions/internal/rpc"
 	"likewise/storage"
@@ -38,7 +39,7 @@ func TestPublicCountsAreCacheable(t *testing.T) {
 	for i, path := range []string{
 		catCounts,
 		batchCounts + "?videoIds=cat&videoIds=gone",
-		batchCounts + "?videoIds=cat" + strings.Repeat("&videoIds="+strings.Repeat("a", maxID), rpc.MaxBatch-1),
+		batchCounts + "?videoIds=cat" + strings.Repeat("&videoIds="+strings.Repeat("a", 128), rpc.MaxBatch-1),
 		likewisev1connect.ReactionServiceGetCountsProcedure + "?encoding=json&message=" + url.QueryEscape(`{"videoId":"cat"}`),
 	} {
 		get := func(etag string) answer {
@@ -75,7 +76,7 @@ func TestOtherResponsesAreNotCacheable(t *testing.T) {
 	n := startNode(t, "n1", cacheForOneSecond)
 	n.store.DB.SetVideoState("gone", storage.VideoDeleted)
 	for _, path := range []string{
-		catReaction, catCounts + "?maxStaleness=60s", catCounts + "?consistencyToken=" + formatToken(time.Now()),
+		catReaction, catCounts + "?maxStaleness=60s", catCounts + "?consistencyToken=" + api.FormatConsistencyToken(time.Now()),
 		batchCounts + "?videoIds=cat&maxStaleness=60s", batchCounts, "/v1/videos/gone/reaction-counts",
 		"/healthz", "/nowhere", catCounts + "?" + strings.Repeat("a", gateway.MaxHeaderBytes),
 	} {

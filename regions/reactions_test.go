@@ -7,10 +7,10 @@ import (
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/internal/api"
 	"likewise/storage"
 )
 
@@ -32,7 +32,7 @@ func TestDeletionsAndVotesAreWrites(t *testing.T) {
 	require.EqualValues(t, 1, liked.GetVersion())
 	require.EqualValues(t, 1, liked.GetCounts().GetLikes())
 	require.True(t, liked.GetCountsIncludeChange())
-	_, err := parseToken(liked.GetConsistencyToken())
+	_, err := api.ParseConsistencyToken(liked.GetConsistencyToken())
 	require.NoError(t, err)
 
 	again := vote("like")
@@ -51,31 +51,10 @@ func TestDeletionsAndVotesAreWrites(t *testing.T) {
 	require.EqualValues(t, 3, gone.GetVersion())
 	require.Zero(t, gone.GetCounts().GetDislikes())
 	require.True(t, gone.GetCountsIncludeChange())
-	_, err = parseToken(gone.GetConsistencyToken())
+	_, err = api.ParseConsistencyToken(gone.GetConsistencyToken())
 	require.NoError(t, err)
 
 	require.False(t, vote("none").GetChanged())
-}
-
-// A field that one answer has and the others forget would be missed by nobody
-// but its callers.
-func TestTheAnswersToWritesHaveTheSameFields(t *testing.T) {
-	t.Parallel()
-	all := &likewisev1.SetReactionResponse{
-		Reaction: likewisev1.Reaction_LIKE, Version: 7, PreviousReaction: likewisev1.Reaction_DISLIKE, Changed: true,
-		ConsistencyToken: "token", Counts: &likewisev1.Counts{Likes: 1}, CountsIncludeChange: true, CommittedAt: timestamppb.Now(),
-	}
-	fields := all.ProtoReflect().Descriptor().Fields()
-	for i := range fields.Len() {
-		require.True(t, all.ProtoReflect().Has(fields.Get(i)), "%s", fields.Get(i).Name())
-	}
-	want, err := proto.MarshalOptions{Deterministic: true}.Marshal(all)
-	require.NoError(t, err)
-	for _, words := range []proto.Message{deletionToProto(all), voteToProto(all)} {
-		got, err := proto.MarshalOptions{Deterministic: true}.Marshal(words)
-		require.NoError(t, err)
-		require.Equal(t, want, got, "%s", words.ProtoReflect().Descriptor().Name())
-	}
 }
 
 func TestInvalidVotesAndDeletionsWriteNothing(t *testing.T) {

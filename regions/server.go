@@ -16,31 +16,31 @@ import (
 
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/auth"
+	"likewise/regions/internal/api"
 	"likewise/regions/internal/countcache"
 	"likewise/regions/internal/graceful"
 	"likewise/regions/internal/rpc"
-	"likewise/regions/internal/watch"
 	"likewise/regions/limits"
 )
 
 // Server is the front door of one node, and, if the node has peers, the door
 // through which they come.
 type Server struct {
-	cfg      Config
-	deps     Deps
-	log      *zap.Logger
-	metrics  *metrics
-	observer *rpc.Observer
-	auth     *auth.Authenticator
-	counts   *countcache.Cache
-	router   *router
-	limiter  *limits.Limiter
-	hub      *watch.Hub
-	peers    *peerClient // nil: this node runs alone
-	health   *grpchealth.StaticChecker
-	unready  atomic.Bool   // health checks fail
-	leaving  atomic.Bool   // calls of other nodes are rejected
-	left     chan struct{} // closed when streams must end
+	cfg       Config
+	deps      Deps
+	log       *zap.Logger
+	metrics   *metrics
+	observer  *rpc.Observer
+	auth      *auth.Authenticator
+	counts    *countcache.Cache
+	router    *router
+	limiter   *limits.Limiter
+	reactions *api.ReactionService
+	peers     *peerClient // nil: this node runs alone
+	health    *grpchealth.StaticChecker
+	unready   atomic.Bool   // health checks fail
+	leaving   atomic.Bool   // calls of other nodes are rejected
+	left      chan struct{} // closed when streams must end
 
 	frontListener net.Listener
 	front         *http.Server
@@ -72,9 +72,6 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	}
 	if deps.Log == nil {
 		deps.Log = zap.NewNop()
-	}
-	if deps.ReadOwn == nil {
-		deps.ReadOwn = noOwnReader
 	}
 	if deps.Silence == nil {
 		deps.Silence = func() time.Duration { return 0 }
@@ -119,10 +116,25 @@ func (s *Server) assemble() error {
 
 		reportHops: s.cfg.ReportHops,
 	}
-	s.hub = s.newHub()
+	s.reactions = api.NewReactionService(s.apiConfig())
 	s.front, frontErr = s.frontServer()
 	s.ops, opsErr = s.opsServer()
 	return errors.Join(authErr, countsErr, peersErr, backErr, frontErr, opsErr, s.metrics.register(s.deps.Registerer, s.deps.Routes, avoided))
+}
+
+// apiConfig connects the services of likewise.v1 to the node's components.
+func (s *Server) apiConfig() api.Config {
+	cfg := api.Config{
+		Router: s.router, Counts: s.counts, Limiter: s.limiter, Authenticator: s.auth, Observer: s.observer,
+		VideoStates: s.deps.Store, UserData: s.deps.UserData, ReadOwn: s.deps.ReadOwn, Reconciler: s.deps.Reconciler,
+		Clock: s.deps.Clock, Audit: s.log.Named(AuditLogger), Registerer: s.deps.Registerer,
+		TrustedProxies: s.cfg.TrustedProxies, LoadTimeout: s.cfg.Deadline,
+		WatchStreams: s.cfg.WatchStreams, WatchStreamsPerClient: s.cfg.WatchStreamsPerClient,
+	}
+	if !s.cfg.PrivateCounts {
+		cfg.HTTPMaxAge = s.cfg.HTTP.CountsMaxAge
+	}
+	return cfg
 }
 
 func (s *Server) listen() error {
@@ -212,7 +224,7 @@ func (s *Server) Run(ctx context.Context) error {
 		return nil
 	})
 	g.Go(func() error {
-		s.hub.Run(stopping)
+		s.reactions.Run(stopping)
 		return nil
 	})
 	if s.peers != nil {

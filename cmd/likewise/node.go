@@ -15,7 +15,6 @@ import (
 	"likewise/cmd/likewise/internal/demo"
 	"likewise/regions"
 	"likewise/regions/limits"
-	"likewise/regions/userdata"
 	"likewise/routing"
 	"likewise/routing/membership"
 	"likewise/storage"
@@ -262,7 +261,7 @@ func (n *node) newServer() (*regions.Server, error) {
 	deps := regions.Deps{
 		Store:      n.store,
 		ReadOwn:    n.store.GetWithCounts,
-		UserData:   userdata.NewBackend(n.store),
+		UserData:   regions.NewUserData(n.store),
 		Reconciler: n.reconciler(),
 		Routes:     n.routes,
 		Clock:      n.store.Clock(),

@@ -1,15 +1,15 @@
-package regions
+package api
 
 import (
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/auth"
 )
 
-// accessTable returns the access level of each procedure. A procedure that is not in
-// the table rejects all callers.
-func (c Config) accessTable() map[string]auth.Access {
+// AccessTable returns the access that each procedure requires. rpc.Authenticate rejects every call
+// of a procedure that is missing here. With privateCounts, reads of counts need a token too.
+func AccessTable(privateCounts bool) map[string]auth.Access {
 	counts := auth.AccessPublic
-	if c.PrivateCounts {
+	if privateCounts {
 		counts = auth.AccessUserOrService
 	}
 	return map[string]auth.Access{

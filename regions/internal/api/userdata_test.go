@@ -1,22 +1,39 @@
-package userdata
+package api
 
 import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
 
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/auth"
 	"likewise/storage"
 	"likewise/storage/storagetest"
 	"likewise/storage/storagetest/jobtest"
 )
 
 func TestMain(m *testing.M) { storagetest.Main(m) }
+
+// contextOf returns the context of a call by user.
+func contextOf(t *testing.T, user string) context.Context {
+	t.Helper()
+	secret := []byte("a secret of at least 32 bytes, for tests")
+	authenticator, err := auth.New(auth.Config{Secret: secret}, zap.NewNop(), nil)
+	require.NoError(t, err)
+	token, err := auth.IssueToken(secret, auth.Claims{Subject: user}, time.Hour)
+	require.NoError(t, err)
+	ctx, err := authenticator.Authorize(t.Context(), auth.AccessUser, http.Header{"Authorization": {"Bearer " + token}})
+	require.NoError(t, err)
+	return ctx
+}
 
 type page interface {
 	GetReactions() []*likewisev1.ListedReaction
@@ -27,7 +44,8 @@ type page interface {
 func TestPagesListUnchangedReactionOnce(t *testing.T) {
 	const n = 60
 	store := storagetest.Store(t)
-	s := Service{Backend: NewBackend(store), Caller: func(context.Context) (storage.UserID, string) { return "ann", "" }}
+	cfg, ctx := Config{UserData: NewUserData(store)}, contextOf(t, "ann")
+	users, admin := &ReactionService{cfg: cfg}, NewAdminService(cfg)
 	for name, list := range map[string]struct {
 		set  func(id string, r storage.Reaction) storage.Set
 		read func(size int32, token string) (page, error)
@@ -35,19 +53,19 @@ func TestPagesListUnchangedReactionOnce(t *testing.T) {
 		"by user": {
 			func(id string, r storage.Reaction) storage.Set { return jobtest.Set(id, "ann", r) },
 			func(size int32, token string) (page, error) {
-				return s.ListMyReactions(t.Context(), &likewisev1.ListMyReactionsRequest{PageSize: size, PageToken: token})
+				return users.ListMyReactions(ctx, &likewisev1.ListMyReactionsRequest{PageSize: size, PageToken: token})
 			},
 		},
 		"by video": {
 			func(id string, r storage.Reaction) storage.Set { return jobtest.Set("cat", id, r) },
 			func(size int32, token string) (page, error) {
-				return s.ListReactions(t.Context(), &likewisev1.ListReactionsRequest{VideoId: "cat", PageSize: size, PageToken: token})
+				return admin.ListReactions(ctx, &likewisev1.ListReactionsRequest{VideoId: "cat", PageSize: size, PageToken: token})
 			},
 		},
 	} {
 		jobtest.WriteMany(t, store, n, func(i int) storage.Set { return list.set(fmt.Sprint("fixed-", i), storage.Like) })
 		for _, changes := range []int{0, 10} {
-			for size, quietPages := range map[int32]int{0: 1, 1: n, n - 1: 2, n: 1, n + 1: 1} {
+			for size, pagesWithoutChanges := range map[int32]int{0: 1, 1: n, n - 1: 2, n: 1, n + 1: 1} {
 				var fixed []string
 				var times []int64
 				pages := 0
@@ -65,14 +83,14 @@ func TestPagesListUnchangedReactionOnce(t *testing.T) {
 				}
 				require.Len(t, fixed, n, "%s, size %d", name, size)
 				require.Len(t, slices.Compact(slices.Sorted(slices.Values(fixed))), n, "%s, size %d", name, size)
-				require.True(t, changes > 0 || pages == quietPages, "%s, size %d: %d pages", name, size, pages)
+				require.True(t, changes > 0 || pages == pagesWithoutChanges, "%s, size %d: %d pages", name, size, pages)
 				require.True(t, name != "by user" || slices.IsSorted(times), "newest first")
 			}
 		}
 	}
 }
 
-func TestDamagedPageTokenIsRefused(t *testing.T) {
+func TestPageTokenMustBeIntact(t *testing.T) {
 	for _, text := range []string{"x", "256 1 v u\n", "-1 1 v u\n", "1 -1 v u\n", "1 1 v \x00\n", "1 1 v \xff\n", "1 1 v u"} {
 		_, ok := decodePosition(base64.RawURLEncoding.EncodeToString([]byte(text)))
 		require.False(t, ok, "%q", text)

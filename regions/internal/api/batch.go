@@ -1,0 +1,151 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"connectrpc.com/connect"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/auth"
+	"likewise/regions/internal/countcache"
+	"likewise/regions/internal/rpc"
+	"likewise/storage"
+)
+
+var errBatchTimeout = fmt.Errorf("%w: the batch took too long", context.DeadlineExceeded)
+
+// BatchGetReactions reads the caller's reactions to many videos from the primary.
+func (s *ReactionService) BatchGetReactions(ctx context.Context, req *likewisev1.BatchGetReactionsRequest) (*likewisev1.BatchGetReactionsResponse, error) {
+	user, err := auth.UserFrom(ctx)
+	if err != nil {
+		return nil, err
+	}
+	itemErrors := s.cfg.Observer.ItemErrors(likewisev1connect.ReactionServiceBatchGetReactionsProcedure)
+	defer itemErrors.Report()
+	outcomes, err := readBatch(ctx, req.GetVideoIds(),
+		func(ctx context.Context, videos []storage.VideoID) []rpc.Outcome[storage.State] {
+			return s.cfg.Router.GetMany(ctx, user, videos)
+		},
+		func(id string, read rpc.Outcome[storage.State]) *likewisev1.ReactionOutcome {
+			if failure := itemErrors.Add(ctx, read.Err); failure != nil {
+				return &likewisev1.ReactionOutcome{VideoId: id, Outcome: &likewisev1.ReactionOutcome_Error{Error: failure}}
+			}
+			state := &likewisev1.ReactionState{Reaction: rpc.ReactionToProto(read.Value.Reaction), Version: read.Value.Version}
+			return &likewisev1.ReactionOutcome{VideoId: id, Outcome: &likewisev1.ReactionOutcome_State{State: state}}
+		})
+	return &likewisev1.BatchGetReactionsResponse{Outcomes: outcomes}, err
+}
+
+// BatchGetCounts is GetCounts for many videos. One database read loads all counts that the cache lacks.
+func (s *ReactionService) BatchGetCounts(ctx context.Context, req *likewisev1.BatchGetCountsRequest) (*likewisev1.BatchGetCountsResponse, error) {
+	freshness, err := freshnessOf(req)
+	if err != nil {
+		return nil, err
+	}
+	itemErrors := s.cfg.Observer.ItemErrors(likewisev1connect.ReactionServiceBatchGetCountsProcedure)
+	defer itemErrors.Report()
+	if req.GetOwnReaction() {
+		outcomes, err := s.batchWithOwnReaction(ctx, req.GetVideoIds(), freshness, itemErrors)
+		return &likewisev1.BatchGetCountsResponse{Outcomes: outcomes}, err
+	}
+	outcomes, err := readBatch(ctx, req.GetVideoIds(),
+		func(ctx context.Context, videos []storage.VideoID) []countcache.Result {
+			return s.cfg.Counts.GetMany(ctx, videos, freshness)
+		},
+		func(id string, read countcache.Result) *likewisev1.CountsOutcome {
+			if failure := itemErrors.Add(ctx, read.Err); failure != nil {
+				return failedCounts(id, failure)
+			}
+			return countsOutcome(id, countsToProto(read.Counts))
+		})
+	if header, ok := s.cacheableResponse(ctx, freshness); ok && err == nil {
+		if counts, complete := countsOf(outcomes); complete {
+			allowHTTPCaching(header, s.cfg.HTTPMaxAge, counts...)
+		}
+	}
+	return &likewisev1.BatchGetCountsResponse{Outcomes: outcomes}, err
+}
+
+func (s *ReactionService) batchWithOwnReaction(
+	ctx context.Context, ids []string, freshness countcache.Freshness, itemErrors *rpc.ItemErrors,
+) ([]*likewisev1.CountsOutcome, error) {
+	return readBatch(ctx, ids,
+		func(ctx context.Context, videos []storage.VideoID) []ownOutcome {
+			return s.countsWithOwnReaction(ctx, videos, freshness)
+		},
+		func(id string, read ownOutcome) *likewisev1.CountsOutcome {
+			if failure := itemErrors.Add(ctx, read.Err); failure != nil {
+				return failedCounts(id, failure)
+			}
+			outcome := countsOutcome(id, read.Value.GetCounts())
+			outcome.OwnReaction = read.Value.GetOwnReaction()
+			return outcome
+		})
+}
+
+// countsOf returns the counts of each outcome, or nil for a deleted video. Any other
+// error makes the batch incomplete.
+func countsOf(outcomes []*likewisev1.CountsOutcome) (counts []*likewisev1.Counts, complete bool) {
+	counts = make([]*likewisev1.Counts, len(outcomes))
+	for i, item := range outcomes {
+		if counts[i] = item.GetCounts(); counts[i] == nil && item.GetError().GetCode() != connect.CodeNotFound.String() {
+			return nil, false
+		}
+	}
+	return counts, true
+}
+
+// readBatch reads each distinct video once, and returns one item for each id, in order. A video that
+// cannot be read in time fails only its own items. The whole batch fails only if ctx has
+// ended before the read, or if the client cancels the call.
+func readBatch[Result, Item any](
+	ctx context.Context, ids []string,
+	read func(context.Context, []storage.VideoID) []Result,
+	toItem func(id string, result Result) *Item,
+) ([]*Item, error) {
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	readCtx, cancel := reserveReplyTime(ctx)
+	defer cancel()
+	videos, indexes := distinct(ids)
+	results := read(readCtx, videos)
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return nil, context.Cause(ctx)
+	}
+	items := make([]*Item, len(ids))
+	for i, id := range ids {
+		items[i] = toItem(id, results[indexes[i]])
+	}
+	return items, nil
+}
+
+// distinct removes duplicates from ids. For each i, videos[indexes[i]] is ids[i].
+func distinct(ids []string) (videos []storage.VideoID, indexes []int) {
+	indexOf := make(map[string]int, len(ids))
+	indexes = make([]int, len(ids))
+	for i, id := range ids {
+		index, ok := indexOf[id]
+		if !ok {
+			index = len(videos)
+			indexOf[id] = index
+			videos = append(videos, storage.VideoID(id))
+		}
+		indexes[i] = index
+	}
+	return videos, indexes
+}
+
+// reserveReplyTime returns a context that ends a little before ctx. The node then has time to send the items that it has read.
+func reserveReplyTime(ctx context.Context) (context.Context, context.CancelFunc) {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return context.WithCancel(ctx)
+	}
+	reserve := max(0, min(rpc.NetworkReserve, time.Until(deadline)/5))
+	return context.WithDeadlineCause(ctx, deadline.Add(-reserve), errBatchTimeout)
+}

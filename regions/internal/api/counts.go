@@ -1,0 +1,133 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/auth"
+	"likewise/regions/internal/countcache"
+	"likewise/regions/internal/rpc"
+	"likewise/storage"
+)
+
+var errNoOwnReader = &rpc.InvalidError{Field: "own_reaction", Message: "is not supported by this server"}
+
+// GetCounts returns the counts of a video, as fresh as the request asks. Package countcache decides
+// whether they come from the cache, from a follower or from the primary.
+func (s *ReactionService) GetCounts(ctx context.Context, req *likewisev1.GetCountsRequest) (*likewisev1.GetCountsResponse, error) {
+	freshness, err := freshnessOf(req)
+	if err != nil {
+		return nil, err
+	}
+	video := storage.VideoID(req.GetVideoId())
+	if req.GetOwnReaction() {
+		read := s.countsWithOwnReaction(ctx, []storage.VideoID{video}, freshness)[0]
+		return read.Value, read.Err
+	}
+	counts, err := s.cfg.Counts.Get(ctx, video, freshness)
+	if err != nil {
+		return nil, err
+	}
+	resp := &likewisev1.GetCountsResponse{Counts: countsToProto(counts)}
+	if header, ok := s.cacheableResponse(ctx, freshness); ok {
+		allowHTTPCaching(header, s.cfg.HTTPMaxAge, resp.GetCounts())
+	}
+	return resp, nil
+}
+
+// countsRequest is a GetCountsRequest or a BatchGetCountsRequest.
+type countsRequest interface {
+	GetMaxStaleness() *durationpb.Duration
+	GetConsistencyToken() string
+	GetOwnReaction() bool
+}
+
+// freshnessOf returns how fresh the counts must be for a request.
+func freshnessOf(req countsRequest) (freshness countcache.Freshness, err error) {
+	if staleness := req.GetMaxStaleness(); staleness != nil {
+		freshness.Strict, freshness.MaxStaleness = true, staleness.AsDuration()
+	}
+	if token := req.GetConsistencyToken(); token != "" {
+		freshness.After, err = ParseConsistencyToken(token)
+	}
+	return freshness, err
+}
+
+// ownOutcome holds the counts of one video together with the caller's reaction.
+type ownOutcome = rpc.Outcome[*likewisev1.GetCountsResponse]
+
+// countsWithOwnReaction reads counts from the cache, then the caller's reactions from the primary.
+// The primary also returns the counts of each video whose cached counts may lack the reaction.
+func (s *ReactionService) countsWithOwnReaction(ctx context.Context, videos []storage.VideoID, freshness countcache.Freshness) []ownOutcome {
+	cached := s.cfg.Counts.GetMany(ctx, videos, freshness)
+	own, err := s.readOwn(ctx, videos, cached)
+	outcomes := make([]ownOutcome, len(videos))
+	for i := range outcomes {
+		if outcomes[i].Err = cmp.Or(cached[i].Err, err); outcomes[i].Err != nil {
+			continue
+		}
+		counts := cached[i].Counts
+		if fresh := own[i].Counts; fresh != nil {
+			counts = countcache.Counts{Likes: fresh.Likes, Dislikes: fresh.Dislikes, AsOf: fresh.AsOf, Source: storage.Primary}
+		} else if own[i].Recent {
+			outcomes[i].Err = &countcache.StaleError{Cause: countcache.ErrProjectionLag}
+			continue
+		}
+		outcomes[i].Value = &likewisev1.GetCountsResponse{
+			Counts:      countsToProto(counts),
+			OwnReaction: &likewisev1.ReactionState{Reaction: rpc.ReactionToProto(own[i].Reaction), Version: own[i].Version},
+		}
+	}
+	return outcomes
+}
+
+func (s *ReactionService) readOwn(ctx context.Context, videos []storage.VideoID, cached []countcache.Result) ([]storage.Own, error) {
+	if s.cfg.ReadOwn == nil {
+		return nil, errNoOwnReader
+	}
+	caller, _ := auth.CallerFrom(ctx)
+	keys, asOf := make([]storage.Key, len(videos)), make([]time.Time, len(videos))
+	for i, video := range videos {
+		keys[i], asOf[i] = storage.Key{Slot: rpc.SlotOf(video, caller.User), Video: video}, cached[i].Counts.AsOf
+	}
+	return s.cfg.ReadOwn(ctx, caller.User, keys, asOf)
+}
+
+// loadCounts returns one outcome for each video, with the default freshness. It serves streams and lists.
+func (s *ReactionService) loadCounts(ctx context.Context, videos []storage.VideoID) []*likewisev1.CountsOutcome {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.LoadTimeout)
+	defer cancel()
+	outcomes := make([]*likewisev1.CountsOutcome, len(videos))
+	for i, read := range s.cfg.Counts.GetMany(ctx, videos, countcache.Freshness{}) {
+		if read.Err != nil {
+			outcomes[i] = failedCounts(string(videos[i]), rpc.ToItemError(rpc.ToConnect(read.Err)))
+		} else {
+			outcomes[i] = countsOutcome(string(videos[i]), countsToProto(read.Counts))
+		}
+	}
+	return outcomes
+}
+
+func countsOutcome(id string, counts *likewisev1.Counts) *likewisev1.CountsOutcome {
+	return &likewisev1.CountsOutcome{VideoId: id, Outcome: &likewisev1.CountsOutcome_Counts{Counts: counts}}
+}
+
+func failedCounts(id string, failure *likewisev1.ItemError) *likewisev1.CountsOutcome {
+	return &likewisev1.CountsOutcome{VideoId: id, Outcome: &likewisev1.CountsOutcome_Error{Error: failure}}
+}
+
+func countsToProto(counts countcache.Counts) *likewisev1.Counts {
+	converted := &likewisev1.Counts{Likes: counts.Likes, Dislikes: counts.Dislikes, AsOf: timestamppb.New(counts.AsOf)}
+	switch counts.Source {
+	case storage.Follower:
+		converted.Source = likewisev1.CountSource_FOLLOWER
+	case storage.Primary:
+		converted.Source = likewisev1.CountSource_WRITER
+	}
+	return converted
+}

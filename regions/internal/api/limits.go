@@ -1,0 +1,121 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/auth"
+	"likewise/regions/internal/countcache"
+	"likewise/regions/internal/rpc"
+	"likewise/regions/limits"
+	"likewise/storage"
+)
+
+// A client without a user is identified by the network of its address, with these prefix lengths.
+const (
+	clientBitsIPv4 = 32
+	clientBitsIPv6 = 64
+)
+
+// LimitCalls returns the Interceptor that charges reads and erasures to their clients. A stream
+// costs one read when it opens. Writes have their own limits: see limits.Limiter.Receive.
+func LimitCalls(cfg Config) rpc.Interceptor {
+	l := &callLimiter{cfg: cfg, isRead: readProcedures()}
+	return func(ctx context.Context, call *rpc.Call, next rpc.Handler) error {
+		if err := l.charge(ctx, call); err != nil {
+			return err
+		}
+		return next(ctx, call)
+	}
+}
+
+type callLimiter struct {
+	cfg    Config
+	isRead map[string]bool // by procedure
+}
+
+// readProcedures returns the procedures that stream replies, or that the .proto files mark with NO_SIDE_EFFECTS.
+func readProcedures() map[string]bool {
+	isRead := make(map[string]bool)
+	for _, file := range []protoreflect.FileDescriptor{likewisev1.File_likewise_v1_reaction_proto, likewisev1.File_likewise_v1_admin_proto} {
+		service := file.Services().Get(0)
+		for i := range service.Methods().Len() {
+			method := service.Methods().Get(i)
+			options, _ := method.Options().(*descriptorpb.MethodOptions)
+			readOnly := options.GetIdempotencyLevel() == descriptorpb.MethodOptions_NO_SIDE_EFFECTS
+			isRead[fmt.Sprintf("/%s/%s", service.FullName(), method.Name())] = readOnly || method.IsStreamingServer()
+		}
+	}
+	return isRead
+}
+
+func (l *callLimiter) charge(ctx context.Context, call *rpc.Call) error {
+	switch {
+	case l.isRead[call.Procedure]:
+		return l.chargeRead(ctx, call)
+	case call.Procedure == likewisev1connect.ReactionServiceEraseMeProcedure:
+		caller, _ := auth.CallerFrom(ctx)
+		return l.cfg.Limiter.Erase(ctx, cmp.Or(clientOf(caller, call, l.cfg.TrustedProxies), string(caller.User)))
+	default:
+		return nil
+	}
+}
+
+// chargeRead charges a read to its client. Services and administrators have no limit.
+func (l *callLimiter) chargeRead(ctx context.Context, call *rpc.Call) error {
+	caller, authenticated := auth.CallerFrom(ctx)
+	if !authenticated && l.cfg.TrustedProxies != nil && call.Header.Get("Authorization") != "" {
+		caller, _ = l.cfg.Authenticator.Identify(ctx, call.Header) // a public read with an invalid token counts against its address
+	}
+	client := cmp.Or(clientOf(caller, call, l.cfg.TrustedProxies), string(caller.User))
+	if client == "" || caller.HasScope(auth.ScopeService) || caller.HasScope(auth.ScopeAdmin) {
+		return nil
+	}
+	return l.cfg.Limiter.Read(ctx, client, l.cacheMisses(call.Request))
+}
+
+// cacheMisses returns the number of ids that a request will read from the database.
+func (l *callLimiter) cacheMisses(request proto.Message) int {
+	switch req := request.(type) {
+	case *likewisev1.GetCountsRequest:
+		return l.countMisses(req, req.GetVideoId())
+	case *likewisev1.BatchGetCountsRequest:
+		return l.countMisses(req, req.GetVideoIds()...)
+	case *likewisev1.WatchCountsRequest:
+		return l.cfg.Counts.Misses(countcache.Freshness{}, req.GetVideoIds()...)
+	case *likewisev1.BatchGetReactionsRequest:
+		return len(req.GetVideoIds())
+	case *likewisev1.ListMyReactionsRequest:
+		return cmp.Or(int(req.GetPageSize()), defaultPageSize)
+	case *likewisev1.ExportMyDataRequest:
+		return exportPageSize
+	default:
+		return 1
+	}
+}
+
+func (l *callLimiter) countMisses(req countsRequest, ids ...string) int {
+	freshness, err := freshnessOf(req)
+	if err != nil || req.GetOwnReaction() {
+		return len(ids)
+	}
+	return l.cfg.Counts.Misses(freshness, ids...)
+}
+
+// clientOf names the client of a call: its user, or else its address, or "" if both are unknown.
+// A visitor counts as its address, because one address can collect many visitors' tokens.
+func clientOf(caller auth.Caller, call *rpc.Call, proxies limits.Proxies) string {
+	if caller.User != "" && !caller.IsVisitor() {
+		return userClient(caller.User)
+	}
+	return proxies.Client(call.RemoteAddr, call.Header, clientBitsIPv4, clientBitsIPv6)
+}
+
+func userClient(user storage.UserID) string { return "user " + string(user) }

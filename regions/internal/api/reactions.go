@@ -1,0 +1,165 @@
+package api
+
+import (
+	"context"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/auth"
+	"likewise/regions/internal/countcache"
+	"likewise/regions/internal/rpc"
+	"likewise/regions/internal/watch"
+	"likewise/storage"
+)
+
+var errBadAction = &rpc.InvalidError{Field: "action", Message: "must be like, dislike or none"}
+
+// ReactionService implements likewise.v1.ReactionService. It is safe for concurrent use.
+type ReactionService struct {
+	cfg Config
+	hub *watch.Hub
+}
+
+// NewReactionService returns a ReactionService, and registers its metrics. Its streams get updates only while Run runs.
+func NewReactionService(cfg Config) *ReactionService {
+	s := &ReactionService{cfg: cfg}
+	s.hub = s.newHub()
+	return s
+}
+
+// SetReaction sets the caller's reaction to a video.
+func (s *ReactionService) SetReaction(ctx context.Context, req *likewisev1.SetReactionRequest) (*likewisev1.SetReactionResponse, error) {
+	desired, err := rpc.ReactionFromProto(req.GetReaction())
+	if err != nil {
+		return nil, err
+	}
+	return s.write(ctx, storage.Set{
+		Video:           storage.VideoID(req.GetVideoId()),
+		Desired:         desired,
+		ExpectedVersion: req.ExpectedVersion,
+		IdempotencyKey:  req.GetIdempotencyKey(),
+	})
+}
+
+// DeleteReaction sets the caller's reaction to NONE.
+func (s *ReactionService) DeleteReaction(ctx context.Context, req *likewisev1.DeleteReactionRequest) (*likewisev1.DeleteReactionResponse, error) {
+	resp, err := s.write(ctx, storage.Set{
+		Video:           storage.VideoID(req.GetVideoId()),
+		Desired:         storage.None,
+		ExpectedVersion: req.ExpectedVersion,
+		IdempotencyKey:  req.GetIdempotencyKey(),
+	})
+	if err != nil {
+		return nil, err
+	}
+	return toDeleteResponse(resp), nil
+}
+
+// CastVote is SetReaction with other field names, and with the reaction as a lowercase word.
+func (s *ReactionService) CastVote(ctx context.Context, req *likewisev1.CastVoteRequest) (*likewisev1.CastVoteResponse, error) {
+	desired, err := reactionFromAction(req.GetAction())
+	if err != nil {
+		return nil, err
+	}
+	resp, err := s.write(ctx, storage.Set{
+		Video:           storage.VideoID(req.GetContentId()),
+		Desired:         desired,
+		ExpectedVersion: req.ExpectedVersion,
+		IdempotencyKey:  req.GetIdempotencyKey(),
+	})
+	if err != nil {
+		return nil, err
+	}
+	return toVoteResponse(resp), nil
+}
+
+// write implements SetReaction, DeleteReaction and CastVote. It loads the counts concurrently
+// with the write. If that load fails, the write still succeeds, and its reply has no counts.
+func (s *ReactionService) write(ctx context.Context, set storage.Set) (*likewisev1.SetReactionResponse, error) {
+	user, err := auth.UserFrom(ctx)
+	if err != nil {
+		return nil, err
+	}
+	set.User, set.Slot = user, rpc.SlotOf(set.Video, user)
+	if set, err = withPreconditions(ctx, set); err != nil {
+		return nil, err
+	}
+	cache := s.cfg.Counts
+	withCounts := cache.Misses(countcache.Freshness{}, string(set.Video)) == 0 || s.cfg.Limiter.AllowCacheMiss(userClient(user))
+	if withCounts {
+		cache.Prefetch(set.Video)
+	}
+	result, err := s.cfg.Limiter.Receive(ctx, set, s.cfg.Router.Set)
+	if err != nil {
+		return nil, err
+	}
+	setETag(ctx, result.Version)
+	resp := &likewisev1.SetReactionResponse{
+		Reaction:         rpc.ReactionToProto(result.Reaction),
+		Version:          result.Version,
+		PreviousReaction: rpc.ReactionToProto(result.Previous),
+		Changed:          result.Changed,
+		ConsistencyToken: FormatConsistencyToken(result.CommittedAt),
+		CommittedAt:      timestamppb.New(result.CommittedAt),
+	}
+	if !withCounts {
+		cache.ApplyWrite(set.Video, result)
+	} else if counts, ok := cache.AfterWrite(ctx, set.Video, result); ok {
+		resp.Counts, resp.CountsIncludeChange = countsToProto(counts), true
+	}
+	return resp, nil
+}
+
+// GetReaction reads the caller's reaction to a video from the primary.
+func (s *ReactionService) GetReaction(ctx context.Context, req *likewisev1.GetReactionRequest) (*likewisev1.GetReactionResponse, error) {
+	user, err := auth.UserFrom(ctx)
+	if err != nil {
+		return nil, err
+	}
+	state, err := s.cfg.Router.Get(ctx, storage.VideoID(req.GetVideoId()), user)
+	if err != nil {
+		return nil, err
+	}
+	setETag(ctx, state.Version)
+	return &likewisev1.GetReactionResponse{Reaction: rpc.ReactionToProto(state.Reaction), Version: state.Version}, nil
+}
+
+func reactionFromAction(action string) (storage.Reaction, error) {
+	switch action {
+	case "none":
+		return storage.None, nil
+	case "like":
+		return storage.Like, nil
+	case "dislike":
+		return storage.Dislike, nil
+	default:
+		return storage.None, errBadAction
+	}
+}
+
+func toDeleteResponse(r *likewisev1.SetReactionResponse) *likewisev1.DeleteReactionResponse {
+	return &likewisev1.DeleteReactionResponse{
+		Reaction:            r.GetReaction(),
+		Version:             r.GetVersion(),
+		PreviousReaction:    r.GetPreviousReaction(),
+		Changed:             r.GetChanged(),
+		ConsistencyToken:    r.GetConsistencyToken(),
+		CommittedAt:         r.GetCommittedAt(),
+		Counts:              r.GetCounts(),
+		CountsIncludeChange: r.GetCountsIncludeChange(),
+	}
+}
+
+func toVoteResponse(r *likewisev1.SetReactionResponse) *likewisev1.CastVoteResponse {
+	return &likewisev1.CastVoteResponse{
+		Reaction:            r.GetReaction(),
+		Version:             r.GetVersion(),
+		PreviousReaction:    r.GetPreviousReaction(),
+		Changed:             r.GetChanged(),
+		ConsistencyToken:    r.GetConsistencyToken(),
+		CommittedAt:         r.GetCommittedAt(),
+		Counts:              r.GetCounts(),
+		CountsIncludeChange: r.GetCountsIncludeChange(),
+	}
+}

@@ -1,0 +1,156 @@
+package api
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/base64"
+	"fmt"
+	"time"
+
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/auth"
+	"likewise/regions/internal/rpc"
+	"likewise/storage"
+	"likewise/storage/erasure"
+	"likewise/storage/lists"
+	"likewise/storage/sqlstore"
+)
+
+const (
+	defaultPageSize = 100 // for a list request without a page size
+	exportPageSize  = 1000
+)
+
+var (
+	errBadPageToken = &rpc.InvalidError{Field: "page_token", Message: "must be the next_page_token of an earlier reply"}
+	errBadUserID    = &rpc.InvalidError{Field: "user_id", Message: "must be 1 to 255 bytes"}
+)
+
+// UserData lists and erases reactions. Its methods are the functions of the packages lists and erasure.
+type UserData interface {
+	ByUser(ctx context.Context, user storage.UserID, after lists.Entry, limit int) ([]lists.Entry, error)
+	ByVideo(ctx context.Context, video storage.VideoID, after lists.Entry, limit int) ([]lists.Entry, error)
+	Erase(ctx context.Context, user storage.UserID, log func(erasure.Receipt)) (erasure.Receipt, error)
+}
+
+// NewUserData returns the UserData of a database.
+func NewUserData(store *sqlstore.Store) UserData { return sqlUserData{store} }
+
+type sqlUserData struct{ store *sqlstore.Store }
+
+func (d sqlUserData) ByUser(ctx context.Context, user storage.UserID, after lists.Entry, limit int) ([]lists.Entry, error) {
+	return lists.ByUser(ctx, d.store, user, after, limit)
+}
+
+func (d sqlUserData) ByVideo(ctx context.Context, video storage.VideoID, after lists.Entry, limit int) ([]lists.Entry, error) {
+	return lists.ByVideo(ctx, d.store, video, after, limit)
+}
+
+func (d sqlUserData) Erase(ctx context.Context, user storage.UserID, log func(erasure.Receipt)) (erasure.Receipt, error) {
+	return erasure.Request(ctx, d.store, user, log)
+}
+
+// ListMyReactions lists the caller's reactions, newest first.
+func (s *ReactionService) ListMyReactions(ctx context.Context, req *likewisev1.ListMyReactionsRequest) (*likewisev1.ListMyReactionsResponse, error) {
+	caller, _ := auth.CallerFrom(ctx)
+	reactions, next, err := readPage(req.GetPageToken(), req.GetPageSize(), func(after lists.Entry, limit int) ([]lists.Entry, error) {
+		return s.cfg.UserData.ByUser(ctx, caller.User, after, limit)
+	})
+	if position, _ := decodePosition(next); next != "" {
+		position.User = "me" // the token must not reveal the user, because proxies log URLs
+		next = encodePosition(position)
+	}
+	if req.GetWithCounts() && len(reactions) > 0 {
+		videos := make([]storage.VideoID, len(reactions))
+		for i, r := range reactions {
+			videos[i] = storage.VideoID(r.GetVideoId())
+		}
+		for i, outcome := range s.loadCounts(ctx, videos) {
+			reactions[i].Counts = outcome.GetCounts()
+		}
+	}
+	return &likewisev1.ListMyReactionsResponse{Reactions: reactions, NextPageToken: next}, err
+}
+
+// ExportMyData returns the caller's reactions in large pages.
+func (s *ReactionService) ExportMyData(ctx context.Context, req *likewisev1.ExportMyDataRequest) (*likewisev1.ExportMyDataResponse, error) {
+	page, err := s.ListMyReactions(ctx, &likewisev1.ListMyReactionsRequest{PageToken: req.GetPageToken(), PageSize: exportPageSize})
+	return &likewisev1.ExportMyDataResponse{Reactions: page.GetReactions(), NextPageToken: page.GetNextPageToken()}, err
+}
+
+// ListReactions lists the reactions to a video.
+func (s *AdminService) ListReactions(ctx context.Context, req *likewisev1.ListReactionsRequest) (*likewisev1.ListReactionsResponse, error) {
+	reactions, next, err := readPage(req.GetPageToken(), req.GetPageSize(), func(after lists.Entry, limit int) ([]lists.Entry, error) {
+		return s.cfg.UserData.ByVideo(ctx, storage.VideoID(req.GetVideoId()), after, limit)
+	})
+	return &likewisev1.ListReactionsResponse{Reactions: reactions, NextPageToken: next}, err
+}
+
+// EraseMe requests the erasure of the caller's reactions.
+func (s *ReactionService) EraseMe(ctx context.Context, _ *likewisev1.EraseMeRequest) (*likewisev1.EraseMeResponse, error) {
+	caller, _ := auth.CallerFrom(ctx)
+	cutoff, err := erase(ctx, s.cfg.UserData, s.cfg.Audit, caller.User)
+	return &likewisev1.EraseMeResponse{Cutoff: cutoff}, err
+}
+
+// EraseUser requests the erasure of any user's reactions.
+func (s *AdminService) EraseUser(ctx context.Context, req *likewisev1.EraseUserRequest) (*likewisev1.EraseUserResponse, error) {
+	user, ok := storage.EncodeUserID(req.GetUserId())
+	if !ok {
+		return nil, errBadUserID
+	}
+	cutoff, err := erase(ctx, s.cfg.UserData, s.cfg.Audit, user)
+	return &likewisev1.EraseUserResponse{Cutoff: cutoff}, err
+}
+
+// erase requests an erasure. The audit log names the administrator, but never the erased user.
+func erase(ctx context.Context, data UserData, audit *zap.Logger, user storage.UserID) (cutoff *timestamppb.Timestamp, err error) {
+	if caller, _ := auth.CallerFrom(ctx); caller.User != user {
+		audit = audit.With(zap.String("subject", caller.Subject))
+	}
+	receipt, err := data.Erase(ctx, user, func(r erasure.Receipt) { audit.Info("erasure requested", zap.Stringer("receipt", r)) })
+	return timestamppb.New(receipt.Cutoff), err
+}
+
+// readPage reads one entry more than the page holds, so that the last page has no token.
+func readPage(token string, size int32, list func(after lists.Entry, limit int) ([]lists.Entry, error)) (page []*likewisev1.ListedReaction, next string, err error) {
+	after, ok := decodePosition(token)
+	if !ok {
+		return nil, "", errBadPageToken
+	}
+	limit := cmp.Or(int(size), defaultPageSize)
+	entries, err := list(after, limit+1)
+	if len(entries) > limit {
+		entries, next = entries[:limit], encodePosition(entries[limit-1])
+	}
+	for _, e := range entries {
+		page = append(page, &likewisev1.ListedReaction{
+			VideoId:   string(e.Video),
+			UserId:    storage.DecodeUserID(e.User),
+			Reaction:  rpc.ReactionToProto(e.Reaction),
+			Version:   e.Version,
+			UpdatedAt: timestamppb.New(e.UpdatedAt),
+		})
+	}
+	return page, next, err
+}
+
+// encodePosition returns a page token. A token selects only a position, never the user or the video of a list.
+func encodePosition(e lists.Entry) string {
+	return base64.RawURLEncoding.EncodeToString(fmt.Appendln(nil, e.Slot, e.UpdatedAt.UnixMicro(), e.Video, e.User))
+}
+
+func decodePosition(token string) (e lists.Entry, ok bool) {
+	if token == "" {
+		return e, true
+	}
+	var micros int64
+	text, _ := base64.RawURLEncoding.DecodeString(token) // a damaged token fails the comparison below
+	_, err := fmt.Sscan(string(text), &e.Slot, &micros, &e.Video, &e.User)
+	e.UpdatedAt = time.UnixMicro(micros)
+	return e, err == nil && encodePosition(e) == token && e.Slot >= 0 && e.Slot < storage.Slots && micros >= 0 && !bytes.Contains(text, []byte{0})
+}

@@ -1,0 +1,74 @@
+package rpc
+
+import (
+	"slices"
+	"testing"
+
+	"buf.build/go/protovalidate"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"pgregory.net/rapid"
+
+	_ "likewise/e2e/harness/fixedseed"
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/storage"
+)
+
+func TestKnownValidAcceptsOnlyValidRequests(t *testing.T) {
+	t.Parallel()
+	text := rapid.OneOf(rapid.Just(""), rapid.Just("cat"), rapid.StringMatching(`[ -~]{1,3}|a{64,65}|a{128,129}`), rapid.String())
+	rapid.Check(t, func(t *rapid.T) {
+		id, version := text.Draw(t, "id"), rapid.Ptr(rapid.Int64Range(-1, 1), true).Draw(t, "version")
+		counts := &likewisev1.GetCountsRequest{VideoId: id, ConsistencyToken: text.Draw(t, "token")}
+		if version != nil {
+			counts.MaxStaleness = &durationpb.Duration{Seconds: *version}
+		}
+		reaction := likewisev1.Reaction(rapid.Int32Range(-1, 4).Draw(t, "reaction"))
+		set := &likewisev1.SetReactionRequest{VideoId: id, Reaction: reaction, IdempotencyKey: text.Draw(t, "key"), ExpectedVersion: version}
+		require.Equal(t, protovalidate.Validate(set) == nil, knownValid(set))
+		ids := slices.Repeat([]string{id}, rapid.SampledFrom([]int{0, 1, 2, MaxBatch, MaxBatch + 1}).Draw(t, "ids"))
+		batch := &likewisev1.BatchGetCountsRequest{VideoIds: ids, MaxStaleness: counts.GetMaxStaleness(), ConsistencyToken: counts.GetConsistencyToken()}
+		for request, fields := range map[proto.Message]int{set: 4, counts: 4, batch: 4, &likewisev1.BatchGetReactionsRequest{VideoIds: ids}: 1} {
+			require.True(t, !knownValid(request) || protovalidate.Validate(request) == nil)
+			require.Equal(t, fields, request.ProtoReflect().Descriptor().Fields().Len(), "knownValid must check the rules of a new field")
+		}
+	})
+}
+
+// The rules in the .proto files agree with the checks in plain Go.
+func FuzzRulesOfIDsAndKeys(f *testing.F) {
+	for _, seed := range []string{"cat", "", "a/b", "a b", "a%20b", "a\x00", "k\u00f6", "A-z_0.9~:@+=,|", "cat\n", "\u0085"} {
+		f.Add(seed, seed)
+	}
+	validator, err := protovalidate.New()
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Fuzz(func(t *testing.T, id, key string) {
+		set := &likewisev1.SetReactionRequest{VideoId: id, Reaction: likewisev1.Reaction_LIKE}
+		require.Equal(t, storage.VideoID(id).Valid(), validator.Validate(set) == nil, "video_id")
+		vote := &likewisev1.CastVoteRequest{ContentId: id, Action: "like"}
+		require.Equal(t, storage.VideoID(id).Valid(), validator.Validate(vote) == nil, "content_id")
+		batch := &likewisev1.BatchGetCountsRequest{VideoIds: []string{"cat", id}}
+		require.Equal(t, storage.VideoID(id).Valid(), validator.Validate(batch) == nil, "video_ids")
+		named := &likewisev1.DeleteReactionRequest{VideoId: "cat", IdempotencyKey: key}
+		require.Equal(t, ValidIdempotencyKey(key), validator.Validate(named) == nil, "idempotency_key")
+	})
+}
+
+func FuzzValidID(f *testing.F) {
+	f.Add("A-z.0_9~:@+=,|")
+	f.Add("a/b")
+	f.Add("a\x00")
+	f.Fuzz(func(t *testing.T, id string) {
+		if !storage.VideoID(id).Valid() {
+			return
+		}
+		require.LessOrEqual(t, len(id), 128)
+		for _, r := range id {
+			require.Greater(t, r, ' ')
+			require.NotContains(t, `/\%?#&"'<>`, string(r))
+		}
+	})
+}

@@ -1,0 +1,27 @@
+package regions
+
+import (
+	"context"
+
+	"likewise/regions/limits"
+	"likewise/storage"
+)
+
+// limitedStore limits each user's writes at the node that commits them.
+type limitedStore struct {
+	store
+	limiter *limits.Limiter
+	share   func() float64
+}
+
+func (s limitedStore) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
+	return s.limiter.Decide(ctx, set, s.share(), s.store.Set)
+}
+
+// writeShare returns the fraction of all writes that this node commits. It returns at least an equal
+// share, because a node with few slots also commits writes whose home node is unreachable.
+func (s *Server) writeShare() float64 {
+	routes := s.deps.Routes.Map()
+	ready := routes.Route(0) // every slot's route lists all ready nodes
+	return max(routes.HomeShare(s.cfg.Node), 1/float64(max(1, len(ready))))
+}
