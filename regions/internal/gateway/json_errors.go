@@ -38,14 +38,16 @@ func explainJSON(data []byte, desc protoreflect.MessageDescriptor) *decodeError 
 
 // invalidUTF8Offset returns the offset of the first invalid byte, or -1.
 func invalidUTF8Offset(data []byte) int {
-	for offset := 0; offset < len(data); {
+	if utf8.Valid(data) {
+		return -1
+	}
+	for offset := 0; ; {
 		r, size := utf8.DecodeRune(data[offset:])
 		if r == utf8.RuneError && size == 1 {
 			return offset
 		}
 		offset += size
 	}
-	return -1
 }
 
 // checkObject returns the first error in raw, which must be well-formed JSON.
@@ -82,12 +84,18 @@ func checkField(raw json.RawMessage, field protoreflect.FieldDescriptor) *decode
 	if !field.IsList() {
 		return checkValue(raw, field)
 	}
-	var items []json.RawMessage
-	if json.Unmarshal(raw, &items) != nil {
+	dec := json.NewDecoder(bytes.NewReader(raw))
+	if first, _ := dec.Token(); first != json.Delim('[') {
 		return fieldError(field, "must be a JSON array")
 	}
-	if len(items) > rpc.MaxBatch {
-		return tooManyIDs(field)
+	var items []json.RawMessage
+	for dec.More() {
+		if len(items) == rpc.MaxBatch { // stopping here keeps a long list cheap to reject
+			return tooManyIDs(field)
+		}
+		var item json.RawMessage
+		_ = dec.Decode(&item) // raw is well-formed
+		items = append(items, item)
 	}
 	for i, item := range items {
 		if err := checkValue(item, field); err != nil {
