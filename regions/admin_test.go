@@ -3,7 +3,6 @@ package regions
 import (
 	"context"
 	"net/http"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,7 +16,7 @@ import (
 	"likewise/storage"
 )
 
-// admin is a client whose token carries the scope, and names no user's id.
+// admin returns a client whose token has the admin scope.
 func (n *node) admin(t *testing.T) likewisev1connect.AdminServiceClient {
 	t.Helper()
 	return n.adminAs(t, auth.Claims{Subject: "ops", Scopes: []string{auth.ScopeAdmin}})
@@ -36,7 +35,7 @@ func toState(state likewisev1.VideoState) *likewisev1.SetVideoStateRequest {
 	return &likewisev1.SetVideoStateRequest{VideoId: "cat", State: state}
 }
 
-// R8: in force at once at this node, and back again.
+// R8: a new state applies at once at the node that set it, and can be reverted.
 func TestSetVideoState(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
@@ -48,8 +47,8 @@ func TestSetVideoState(t *testing.T) {
 	}
 	liked, err := alice.SetReaction(t.Context(), like("cat"))
 	require.NoError(t, err)
-	require.EqualValues(t, 1, liked.GetCounts().GetLikes(), "it is cached from here on")
-	requireRefused := func(state likewisev1.VideoState) {
+	require.EqualValues(t, 1, liked.GetCounts().GetLikes(), "the counts are now cached")
+	requireRejected := func(state likewisev1.VideoState) {
 		_, err := alice.SetReaction(t.Context(), like("cat"))
 		require.Equal(t, state, detailOf[*likewisev1.VideoNotActive](t, requireCode(t, connect.CodeFailedPrecondition, err)).GetState())
 	}
@@ -60,13 +59,13 @@ func TestSetVideoState(t *testing.T) {
 	require.True(t, proto.Equal(&likewisev1.SetVideoStateResponse{
 		State: likewisev1.VideoState_DISABLED, PreviousState: likewisev1.VideoState_ACTIVE, Changed: true, Generation: 1,
 	}, set(likewisev1.VideoState_DISABLED)))
-	requireRefused(likewisev1.VideoState_DISABLED)
+	requireRejected(likewisev1.VideoState_DISABLED)
 	counts, err := getCounts()
-	require.NoError(t, err, "it shows the reactions that it has")
+	require.NoError(t, err, "a disabled video still shows its counts")
 	require.EqualValues(t, 1, counts.GetCounts().GetLikes())
 
 	set(likewisev1.VideoState_DELETED)
-	requireRefused(likewisev1.VideoState_DELETED)
+	requireRejected(likewisev1.VideoState_DELETED)
 	_, err = getCounts()
 	requireOnlyCode(t, connect.CodeNotFound, err)
 	require.False(t, set(likewisev1.VideoState_DELETED).GetChanged(), "a repeat changes nothing")
@@ -74,63 +73,41 @@ func TestSetVideoState(t *testing.T) {
 	require.EqualValues(t, 3, set(likewisev1.VideoState_ACTIVE).GetGeneration())
 	counts, err = getCounts()
 	require.NoError(t, err)
-	require.EqualValues(t, 1, counts.GetCounts().GetLikes(), "restored with the reactions that it had")
+	require.EqualValues(t, 1, counts.GetCounts().GetLikes(), "a restored video has its earlier reactions")
 	_, err = alice.DeleteReaction(t.Context(), &likewisev1.DeleteReactionRequest{VideoId: "cat"})
 	require.NoError(t, err)
 }
 
-func TestTheLogSaysWhoSetAState(t *testing.T) {
+func TestSetVideoStateLogsTheAdministrator(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "n1")
-	_, err := n.admin(t).SetVideoState(t.Context(), toState(likewisev1.VideoState_DELETED))
-	require.NoError(t, err)
-	logged := n.logs.FilterMessage("video state was set").All()
-	require.Len(t, logged, 1)
-	require.Equal(t, "info", logged[0].Level.String())
-	require.Equal(t, map[string]any{
-		"video_id": "cat", "subject": "ops", "state": "DELETED", "changed": true, "generation": int64(1),
-	}, logged[0].ContextMap())
+	inFakeTime(t, func(t *testing.T) {
+		n := startNode(t, "n1")
+		_, err := n.admin(t).SetVideoState(t.Context(), toState(likewisev1.VideoState_DELETED))
+		require.NoError(t, err)
+		logged := n.logs.FilterMessage("video state was set").All()
+		require.Len(t, logged, 1)
+		require.Equal(t, "info", logged[0].Level.String())
+		require.Equal(t, map[string]any{
+			"video_id": "cat", "subject": "ops", "state": "DELETED", "changed": true, "generation": int64(1),
+		}, logged[0].ContextMap())
+	})
 }
 
-func TestAStateThatIsNotSettled(t *testing.T) {
+func TestSetVideoStateWithUnknownOutcome(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Deadline = time.Second })
-	var warm atomic.Bool
-	n.store.BeforeState = func(ctx context.Context) error {
-		if warm.CompareAndSwap(false, true) {
-			return nil
+	inFakeTime(t, func(t *testing.T) {
+		n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Deadline = time.Second })
+		n.store.BeforeState = func(ctx context.Context) error {
+			<-ctx.Done()
+			return &storage.UnsettledError{Cause: context.Cause(ctx)}
 		}
-		<-ctx.Done() // the call's deadline bounds the barrier
-		return &storage.UnsettledError{Cause: context.Cause(ctx)}
-	}
-	admin := n.admin(t)
-	eventually(t, func() bool {
-		_, err := admin.SetVideoState(t.Context(), toState(likewisev1.VideoState_ACTIVE)) // the first call of a process is slow
-		return err == nil
-	}, time.Minute, time.Millisecond)
-	_, err := admin.SetVideoState(t.Context(), toState(likewisev1.VideoState_DISABLED))
-	refusal := requireCode(t, connect.CodeUnavailable, err)
-	detailOf[*likewisev1.OutcomeUnknown](t, refusal)
-	require.Contains(t, refusal.Message(), "repeating the call is safe")
-	logged := n.logs.FilterMessage("video state is unsettled").All()
-	require.Len(t, logged, 1, "it may have been set")
-	require.Equal(t, map[string]any{"video_id": "cat", "subject": "ops", "state": "DISABLED"}, logged[0].ContextMap())
-}
-
-func TestInvalidStates(t *testing.T) {
-	t.Parallel()
-	n := startNode(t, "n1")
-	for name, req := range map[string]*likewisev1.SetVideoStateRequest{
-		"no state":         toState(likewisev1.VideoState_VIDEO_STATE_UNSPECIFIED),
-		"an unknown state": toState(4),
-		"no video":         {State: likewisev1.VideoState_DELETED},
-		"a bad video":      {VideoId: "a/b", State: likewisev1.VideoState_DELETED},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			_, err := n.admin(t).SetVideoState(t.Context(), req)
-			requireOnlyCode(t, connect.CodeInvalidArgument, err)
-		})
-	}
-	t.Cleanup(func() { require.Zero(t, n.store.States.Load()) })
+		admin := n.admin(t)
+		_, err := admin.SetVideoState(t.Context(), toState(likewisev1.VideoState_DISABLED))
+		public := requireCode(t, connect.CodeUnavailable, err)
+		detailOf[*likewisev1.OutcomeUnknown](t, public)
+		require.Contains(t, public.Message(), "repeating the call is safe")
+		logged := n.logs.FilterMessage("video state may have been set").All()
+		require.Len(t, logged, 1, "the audit log records the attempt")
+		require.Equal(t, map[string]any{"video_id": "cat", "subject": "ops", "state": "DISABLED"}, logged[0].ContextMap())
+	})
 }

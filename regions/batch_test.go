@@ -1,12 +1,11 @@
 package regions
 
 import (
-	"encoding/json"
+	"context"
 	"fmt"
-	"net/http"
 	"slices"
-	"strings"
 	"testing"
+	"time"
 
 	"connectrpc.com/connect"
 	"github.com/stretchr/testify/require"
@@ -26,7 +25,7 @@ func batchOf(n int) []string {
 	return ids
 }
 
-// startCounted has videos v0, v1, … with as many likes.
+// startCounted starts a node with the videos v0, v1, and so on. The video vN has N likes.
 func startCounted(t *testing.T, videos int, options ...nodeOption) *node {
 	t.Helper()
 	n := startNode(t, "n1", options...)
@@ -51,7 +50,7 @@ func (n *node) batchCounts(t *testing.T, ids ...string) []*likewisev1.CountsOutc
 func TestBatchGetCounts(t *testing.T) {
 	t.Parallel()
 
-	t.Run("answers 100 ids in order, by one read", func(t *testing.T) {
+	t.Run("returns 100 ids in order, with one database read", func(t *testing.T) {
 		t.Parallel()
 		n := startCounted(t, 100)
 		ids := batchOf(100)
@@ -63,27 +62,27 @@ func TestBatchGetCounts(t *testing.T) {
 		require.EqualValues(t, 1, n.store.Counts.Load())
 	})
 
-	t.Run("answers one id as GetCounts does", func(t *testing.T) {
+	t.Run("returns the same counts as GetCounts", func(t *testing.T) {
 		t.Parallel()
 		n := startCounted(t, 8)
 		single, err := n.as(t, "alice").GetCounts(t.Context(), &likewisev1.GetCountsRequest{VideoId: "v7"})
 		require.NoError(t, err)
 		got := n.batchCounts(t, "v7")
 		require.Equal(t, single.GetCounts().GetLikes(), got[0].GetCounts().GetLikes())
-		require.Equal(t, single.GetCounts().GetAsOf().AsTime(), got[0].GetCounts().GetAsOf().AsTime(), "from one cache")
+		require.Equal(t, single.GetCounts().GetAsOf().AsTime(), got[0].GetCounts().GetAsOf().AsTime(), "both calls use the same cache")
 	})
 
-	t.Run("answers an id as often as it occurs", func(t *testing.T) {
+	t.Run("returns one item for each occurrence of an id", func(t *testing.T) {
 		t.Parallel()
 		n := startCounted(t, 3)
 		ids := []string{"v2", "v1", "v2", "v2", "v1"}
 		for i, o := range n.batchCounts(t, ids...) {
 			require.Equal(t, ids[i], fmt.Sprint("v", o.GetCounts().GetLikes()))
 		}
-		require.Equal(t, []int{2}, n.store.CountBatches(), "one that occurs twice is read once")
+		require.Equal(t, []int{2}, n.store.CountBatches(), "each distinct video is read once")
 	})
 
-	t.Run("answers the other ids where a video is deleted", func(t *testing.T) {
+	t.Run("fails only the item of a deleted video", func(t *testing.T) {
 		t.Parallel()
 		n := startCounted(t, 3)
 		n.store.DB.SetVideoState("v1", storage.VideoDeleted)
@@ -95,7 +94,7 @@ func TestBatchGetCounts(t *testing.T) {
 		require.EqualValues(t, 2, got[2].GetCounts().GetLikes())
 	})
 
-	t.Run("answers what is cached where the database is away", func(t *testing.T) {
+	t.Run("returns cached counts while the database is down", func(t *testing.T) {
 		t.Parallel()
 		n := startCounted(t, 3)
 		n.batchCounts(t, "v2")
@@ -113,7 +112,7 @@ func TestBatchGetCounts(t *testing.T) {
 			`likewise_regions_batch_items_total{code="ok",procedure="/likewise.v1.ReactionService/BatchGetCounts"} 2`)
 	})
 
-	t.Run("holds each id to the bound", func(t *testing.T) {
+	t.Run("applies the freshness to each id", func(t *testing.T) {
 		t.Parallel()
 		n := startCounted(t, 3)
 		written, err := n.as(t, "alice").SetReaction(t.Context(), like("v1"))
@@ -143,43 +142,8 @@ func TestBatchGetCounts(t *testing.T) {
 	})
 }
 
-// Whole requests are refused, and nothing is read.
-func TestInvalidBatches(t *testing.T) {
-	t.Parallel()
-	n := startNode(t, "n1")
-	auth := map[string]string{"Authorization": "Bearer " + mint(t, "alice")}
-	for name, ids := range map[string][]string{
-		"no ids":              {},
-		"101 ids":             batchOf(101),
-		"101 of the same id":  slices.Repeat([]string{"cat"}, 101),
-		"one bad id":          {"cat", "a b"},
-		"one empty id":        {"", "cat"},
-		"one over-long id":    {strings.Repeat("a", 129)},
-		"one id of no letter": {"\u043a\u043e\u0442"},
-	} {
-		for call, procedure := range map[string]string{
-			"counts":    likewisev1connect.ReactionServiceBatchGetCountsProcedure,
-			"reactions": likewisev1connect.ReactionServiceBatchGetReactionsProcedure,
-		} {
-			t.Run(call+", "+name, func(t *testing.T) {
-				t.Parallel()
-				body, err := json.Marshal(map[string]any{"videoIds": ids})
-				require.NoError(t, err)
-				code, answer := curl(t, n.url(procedure), string(body), auth)
-				require.Equal(t, http.StatusBadRequest, code, "%v", answer)
-				require.Equal(t, "invalid_argument", answer["code"])
-				require.Contains(t, answer["message"], "video_ids")
-			})
-		}
-	}
-	t.Cleanup(func() {
-		require.Zero(t, n.store.Counts.Load())
-		require.Zero(t, n.store.Gets.Load())
-	})
-}
-
-// Counts beyond what a float can say reach JSON whole, as strings.
-func TestLargeCountsInJSON(t *testing.T) {
+// JSON carries counts as strings, so counts above 2^53 stay exact.
+func TestCountsAboveFloatPrecisionInJSON(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
 	const most = 1<<63 - 1
@@ -201,4 +165,17 @@ func TestLargeCountsInJSON(t *testing.T) {
 		require.Subset(t, outcome["counts"], want)
 	}
 	require.Contains(t, page(t, n.url("/metrics")), "likewise_regions_counts_saturated_total 1")
+}
+
+// R11
+func TestBatchGetCountsRepliesBeforeItsDeadline(t *testing.T) {
+	t.Parallel()
+	inFakeTime(t, func(t *testing.T) {
+		n := startCounted(t, 3, func(cfg *Config, _ *Deps) { cfg.Deadline, cfg.Counts.LoadTimeout = 4*time.Second, time.Minute })
+		n.batchCounts(t, "v2")
+		n.store.BeforeCount = func(context.Context) error { <-t.Context().Done(); return nil }
+		got := n.batchCounts(t, "v1", "v2")
+		require.Equal(t, "deadline_exceeded", got[0].GetError().GetCode())
+		require.EqualValues(t, 2, got[1].GetCounts().GetLikes())
+	})
 }

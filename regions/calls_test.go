@@ -2,8 +2,6 @@ package regions
 
 import (
 	"context"
-	"net/http"
-	"strings"
 	"testing"
 	"time"
 
@@ -15,36 +13,6 @@ import (
 	"likewise/regions/internal/testkit"
 	"likewise/storage"
 )
-
-// R1, R12: an absent reaction is an error, never an undo.
-func TestInvalidRequestsAreRefusedAndWriteNothing(t *testing.T) {
-	t.Parallel()
-	inFakeTime(t, func(t *testing.T) {
-		n, header := startNode(t, "n1"), map[string]string{"Authorization": "Bearer " + mint(t, "alice")}
-		for name, body := range map[string]string{
-			"no reaction":      `{"videoId":"cat"}`,
-			"reaction zero":    `{"videoId":"cat","reaction":0}`,
-			"unknown name":     `{"videoId":"cat","reaction":"LOVE"}`,
-			"unknown number":   `{"videoId":"cat","reaction":7}`,
-			"no video":         `{"reaction":"LIKE"}`,
-			"slash":            `{"videoId":"a/b","reaction":"LIKE"}`,
-			"percent":          `{"videoId":"a%20b","reaction":"LIKE"}`,
-			"NUL":              `{"videoId":"a\u0000b","reaction":"LIKE"}`,
-			"line break":       `{"videoId":"cat\n","reaction":"LIKE"}`,
-			"not ASCII":        `{"videoId":"кот","reaction":"LIKE"}`,
-			"long id":          `{"videoId":"` + strings.Repeat("a", 129) + `","reaction":"LIKE"}`,
-			"negative version": `{"videoId":"cat","reaction":"LIKE","expectedVersion":"-1"}`,
-			"key with a space": `{"videoId":"cat","reaction":"LIKE","idempotencyKey":"a b"}`,
-			"long key":         `{"videoId":"cat","reaction":"LIKE","idempotencyKey":"` + strings.Repeat("k", 129) + `"}`,
-		} {
-			code, got := curl(t, n.url(setProcedure), body, header)
-			require.Equal(t, http.StatusBadRequest, code, name)
-			require.Equal(t, "invalid_argument", got["code"], name)
-			require.Len(t, got["details"], 1, name)
-		}
-		require.Zero(t, n.store.Sets.Load())
-	})
-}
 
 // R3
 func TestSetReactionReturnsStateAndCounts(t *testing.T) {

@@ -9,9 +9,11 @@ import (
 	"os"
 	"testing"
 	"testing/iotest"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
 
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/internal/api"
@@ -30,44 +32,38 @@ func jsonRequests(procedure, message string, rest rawRequest) []rawRequest {
 // R59
 func TestForwardedWriteRaisesAlarmOnlyForDatabaseFaults(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, oneRegion)
-	c.home.store.BeforeSet = func(ctx context.Context, set storage.Set) error {
-		switch set.Desired {
-		case storage.Like:
-			return testkit.Hang(ctx, set)
-		case storage.Dislike:
-			return storage.ErrOutcomeUnknown // a lost COMMIT
-		default:
-			return nil
+	inFakeTime(t, func(t *testing.T) {
+		c := startCluster(t, oneRegion)
+		c.home.store.BeforeSet = func(ctx context.Context, set storage.Set) error {
+			switch set.Desired {
+			case storage.Like:
+				return testkit.Hang(ctx, set)
+			case storage.Dislike:
+				return storage.ErrOutcomeUnknown // a lost COMMIT
+			default:
+				return nil
+			}
 		}
-	}
-	send := func(reaction, seconds string) answer {
-		return c.front.rest(t, restCall{
-			Method: http.MethodPut, Path: "/v1/videos/cat/reaction", Body: `{"reaction":"` + reaction + `"}`,
-			Header: map[string]string{"Authorization": "Bearer " + mint(t, c.user), "X-Server-Timeout": seconds},
-		})
-	}
-	require.Equal(t, http.StatusOK, send("NONE", "").Status, "the first write opens the connection")
-
-	// On an overloaded machine, the timeout can expire before the write reaches the home node.
-	var late answer
-	before := c.home.store.Sets.Load()
-	for range 10 {
-		late = send("LIKE", "0.85")
-		if c.home.store.Sets.Load() > before {
-			break
+		send := func(reaction, seconds string) answer {
+			return c.front.rest(t, restCall{
+				Method: http.MethodPut, Path: "/v1/videos/cat/reaction", Body: `{"reaction":"` + reaction + `"}`,
+				Header: map[string]string{"Authorization": "Bearer " + mint(t, c.user), "X-Server-Timeout": seconds},
+			})
 		}
-	}
-	requireProblem(t, late, http.StatusServiceUnavailable, "outcome-unknown")
-	eventually(t, func() bool { return c.home.logs.FilterMessage("items of a batch failed").Len() > 0 }, 10*time.Second, time.Millisecond)
-	requireNoAlarm(t, c.front)
-	requireNoAlarm(t, c.home)
+		require.Equal(t, http.StatusOK, send("NONE", "").Status, "the first write opens the connection")
 
-	eventually(t, func() bool {
+		requireProblem(t, send("LIKE", "0.85"), http.StatusServiceUnavailable, "outcome-unknown")
+		time.Sleep(time.Second)
+		require.Equal(t, 1, c.home.logs.FilterMessage("items of a batch failed").Len())
+		requireNoAlarm(t, c.front)
+		requireNoAlarm(t, c.home)
+
+		time.Sleep(10 * time.Second) // the forwarding node finds the home node healthy again
 		send("DISLIKE", "")
-		return len(alertCodes(t, c.home)) > 0
-	}, 10*time.Second, 100*time.Millisecond)
-	require.NotEmpty(t, alertCodes(t, c.front))
+		synctest.Wait()
+		require.NotEmpty(t, alertCodes(t, c.home))
+		require.NotEmpty(t, alertCodes(t, c.front))
+	})
 }
 
 // R59
@@ -98,4 +94,47 @@ func TestConsistencyTokenFromTheFutureGetsStrongRead(t *testing.T) {
 		require.EqualValues(t, i+1, n.store.CountsFrom[storage.Primary].Load())
 	}
 	requireNoAlarm(t, n)
+}
+
+// R59
+func TestDeadlineRaisesAlarmOnlyIfLong(t *testing.T) {
+	t.Parallel()
+	const batch = `{"videoIds":["cat"]}`
+	for name, requests := range map[string][]rawRequest{
+		"write": jsonRequests(setProcedure, `{"videoId":"cat","reaction":"LIKE"}`,
+			rawRequest{method: http.MethodPut, target: "/v1/videos/cat/reaction", body: `{"reaction":"LIKE"}`}),
+		"counts": jsonRequests(likewisev1connect.ReactionServiceGetCountsProcedure, `{"videoId":"cat"}`,
+			rawRequest{method: http.MethodGet, target: "/v1/videos/cat/reaction-counts"}),
+		"batch": jsonRequests(likewisev1connect.ReactionServiceBatchGetCountsProcedure, batch,
+			rawRequest{method: http.MethodPost, target: "/v1/reaction-counts:batchGet", body: batch}),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			inFakeTime(t, func(t *testing.T) {
+				n := startNode(t, "n1")
+				n.store.BeforeSet = testkit.Hang
+				n.store.BeforeCount = func(context.Context) error {
+					<-t.Context().Done()
+					return nil
+				}
+				send := func(r rawRequest, millis int) {
+					r.header.Set("Authorization", "Bearer "+mint(t, "alice"))
+					r.header.Set("X-Server-Timeout", fmt.Sprint(float64(millis)/1000))
+					r.header.Set("Connect-Timeout-Ms", fmt.Sprint(millis))
+					r.header.Set("Grpc-Timeout", fmt.Sprint(millis, "m"))
+					r.serve(n.front.Handler)
+				}
+				for _, r := range requests {
+					for _, millis := range []int{0, 1, 30} {
+						send(r, millis)
+					}
+				}
+				requireNoAlarm(t, n)
+
+				send(requests[0], 1500)
+				require.NotEmpty(t, alertCodes(t, n))
+				require.Equal(t, 1, n.logs.FilterLevelExact(zap.WarnLevel).Len())
+			})
+		})
+	}
 }

@@ -15,10 +15,9 @@ import (
 	"likewise/storage"
 )
 
-// R43: a refusal is to arrive within the caller's own deadline, which would tell it
-// nothing; and that of a node within the hop's, which would tell the caller that the
-// node is dead.
-func TestTimeIsKeptForTheAnswer(t *testing.T) {
+// R43: a node's error must arrive before the client's timeout, which would leave the outcome unknown.
+// A peer's error must arrive before the hop's timeout, which would mark the peer as down.
+func TestDeadlineReservesTimeForTheReply(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, oneRegion)
 	var left [2]time.Duration
@@ -32,7 +31,7 @@ func TestTimeIsKeptForTheAnswer(t *testing.T) {
 	c.home.store.BeforeSet = record(&left[0])
 	for range 2 {
 		_, err := c.set(t, like("cat"))
-		require.NoError(t, err, "it says that it did nothing, and another serves")
+		require.NoError(t, err, "the home node changed nothing, so another node serves the write")
 	}
 	require.Positive(t, left[0])
 	require.LessOrEqual(t, left[0], patientHop-rpc.NetworkReserve)
@@ -48,16 +47,16 @@ func TestTimeIsKeptForTheAnswer(t *testing.T) {
 }
 
 // R53
-func TestHealthSaysWhetherWritesCanBeHad(t *testing.T) {
+func TestWritesHealthCheckFailsWhileDatabaseIsDown(t *testing.T) {
 	t.Parallel()
-	var silent atomic.Int64
+	var outage atomic.Int64
 	n := startNode(t, "n1", func(_ *Config, deps *Deps) {
-		deps.Silence = func() time.Duration { return time.Duration(silent.Load()) }
+		deps.Silence = func() time.Duration { return time.Duration(outage.Load()) }
 	})
 	require.Equal(t, http.StatusOK, status(t, n.url("/healthz/writes")))
-	silent.Store(int64(12 * time.Second))
+	outage.Store(int64(12 * time.Second))
 	code, text := fetchPage(t, n.url("/healthz/writes"))
 	require.Equal(t, http.StatusServiceUnavailable, code)
 	require.Contains(t, text, "12s")
-	require.Equal(t, http.StatusOK, status(t, n.url("/healthz")), "counts are served")
+	require.Equal(t, http.StatusOK, status(t, n.url("/healthz")), "the node still serves counts")
 }

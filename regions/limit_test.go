@@ -2,13 +2,19 @@ package regions
 
 import (
 	"context"
+	"net/http"
+	"net/netip"
 	"strconv"
+	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/auth"
+	"likewise/regions/limits"
 	"likewise/storage"
 )
 
@@ -25,7 +31,7 @@ func TestUndoBeyondCacheMissLimitPassesWithoutCounts(t *testing.T) {
 }
 
 // R54: the forwarding node allows 10 reactions a second, and the home node about a third of that.
-func TestRefusalStatesRetryTimeOfHomeNodesShare(t *testing.T) {
+func TestLimitErrorHasRetryTimeOfHomeNodesShare(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, oneRegion, func(cfg *Config, _ *Deps) { cfg.Limits.Reactions = 10 })
 	share := c.home.writeShare()
@@ -51,5 +57,42 @@ func TestUsageSurvivesForwarding(t *testing.T) {
 	t.Parallel()
 	for _, usage := range []storage.Usage{{Reaction: true}, {Video: true}, {Key: true}} {
 		require.Equal(t, usage, usageFromPeer(usageToPeer(usage)))
+	}
+}
+
+// R59
+func TestReadsAreLimitedByAddressOrUser(t *testing.T) {
+	t.Parallel()
+	for limit, cfg := range map[string]limits.Config{"calls": {Calls: 1}, "cache-misses": {CacheMisses: 1}} {
+		inFakeTime(t, func(t *testing.T) {
+			n := startNode(t, "n1", func(c *Config, _ *Deps) {
+				c.Limits, c.TrustedProxies = cfg, limits.Proxies{netip.MustParsePrefix("127.0.0.0/8")}
+				c.Counts.MaxAge = time.Minute
+			})
+			// passed reads until the first rejection, at most 50 times. A "#" stands for the number of the read.
+			passed := func(video, address, token string) int {
+				for i := range 50 {
+					numbered := strings.NewReplacer("#", strconv.Itoa(i)).Replace
+					got := n.rest(t, restCall{Method: http.MethodGet, Path: "/v1/videos/" + numbered(video) + "/reaction-counts", Header: map[string]string{
+						"Authorization": token, "X-Forwarded-For": numbered(address),
+					}})
+					if got.Status != http.StatusOK {
+						require.Equal(t, http.StatusTooManyRequests, got.Status)
+						require.Equal(t, limit, got.Body["limit"])
+						require.NotEmpty(t, got.Header.Get("Retry-After"))
+						return i
+					}
+				}
+				return 50
+			}
+			require.Equal(t, 5, passed("a#", "2001:db8::#", ""), "one /64")
+			require.Equal(t, 50, passed("b#", "192.0.2.#", ""), "different addresses")
+			require.Equal(t, limit == "calls", passed("a0", "2001:db8::1", "") < 50, "a cached id")
+			require.Less(t, passed("c#", "2001:db8::1", "Bearer forged"), 50)
+			require.Equal(t, 5, passed("d#", "2001:db8::1", "Bearer "+mint(t, "ann")), "a user has a separate bucket")
+			require.Equal(t, 50, passed("e#", "2001:db8::1", "Bearer "+mintClaims(t, auth.Claims{Scopes: []string{auth.ScopeService}})))
+			require.Contains(t, page(t, n.url("/metrics")), `code="limit_exceeded"`)
+			require.Regexp(t, `refusals_total{limit="`+limit+`"} [1-9]`, page(t, n.url("/metrics")))
+		})
 	}
 }

@@ -1,7 +1,6 @@
 package regions
 
 import (
-	"net/http"
 	"testing"
 
 	"connectrpc.com/connect"
@@ -9,13 +8,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	likewisev1 "likewise/proto/likewise/v1"
-	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/internal/api"
 	"likewise/storage"
 )
 
-// The three write calls are one: each sees what the others did.
-func TestDeletionsAndVotesAreWrites(t *testing.T) {
+func TestWriteCallsShareOneReaction(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
 	alice := n.as(t, "alice")
@@ -43,44 +40,21 @@ func TestDeletionsAndVotesAreWrites(t *testing.T) {
 	require.Equal(t, likewisev1.Reaction_LIKE, disliked.GetPreviousReaction())
 	require.True(t, proto.Equal(&likewisev1.Counts{Dislikes: 1, AsOf: disliked.GetCounts().GetAsOf(), Source: likewisev1.CountSource_WRITER}, disliked.GetCounts()))
 
-	gone, err := alice.DeleteReaction(t.Context(), &likewisev1.DeleteReactionRequest{VideoId: "cat"})
+	deleted, err := alice.DeleteReaction(t.Context(), &likewisev1.DeleteReactionRequest{VideoId: "cat"})
 	require.NoError(t, err)
-	require.Equal(t, likewisev1.Reaction_NONE, gone.GetReaction())
-	require.Equal(t, likewisev1.Reaction_DISLIKE, gone.GetPreviousReaction())
-	require.True(t, gone.GetChanged())
-	require.EqualValues(t, 3, gone.GetVersion())
-	require.Zero(t, gone.GetCounts().GetDislikes())
-	require.True(t, gone.GetCountsIncludeChange())
-	_, err = api.ParseConsistencyToken(gone.GetConsistencyToken())
+	require.Equal(t, likewisev1.Reaction_NONE, deleted.GetReaction())
+	require.Equal(t, likewisev1.Reaction_DISLIKE, deleted.GetPreviousReaction())
+	require.True(t, deleted.GetChanged())
+	require.EqualValues(t, 3, deleted.GetVersion())
+	require.Zero(t, deleted.GetCounts().GetDislikes())
+	require.True(t, deleted.GetCountsIncludeChange())
+	_, err = api.ParseConsistencyToken(deleted.GetConsistencyToken())
 	require.NoError(t, err)
 
 	require.False(t, vote("none").GetChanged())
 }
 
-func TestInvalidVotesAndDeletionsWriteNothing(t *testing.T) {
-	t.Parallel()
-	n := startNode(t, "n1")
-	auth := map[string]string{"Authorization": "Bearer " + mint(t, "alice")}
-	for name, c := range map[string]struct{ procedure, body string }{
-		"a vote without action":    {likewisev1connect.ReactionServiceCastVoteProcedure, `{"content_id":"cat"}`},
-		"a vote in upper case":     {likewisev1connect.ReactionServiceCastVoteProcedure, `{"content_id":"cat","action":"LIKE"}`},
-		"a vote without content":   {likewisev1connect.ReactionServiceCastVoteProcedure, `{"action":"like"}`},
-		"a vote on a bad id":       {likewisev1connect.ReactionServiceCastVoteProcedure, `{"content_id":"a b","action":"like"}`},
-		"a deletion without video": {likewisev1connect.ReactionServiceDeleteReactionProcedure, `{}`},
-		"a deletion of a bad id":   {likewisev1connect.ReactionServiceDeleteReactionProcedure, `{"videoId":"a/b"}`},
-		"a version below 0":        {likewisev1connect.ReactionServiceDeleteReactionProcedure, `{"videoId":"cat","expectedVersion":"-1"}`},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			code, answer := curl(t, n.url(c.procedure), c.body, auth)
-			require.Equal(t, http.StatusBadRequest, code, "%v", answer)
-			require.Equal(t, "invalid_argument", answer["code"])
-		})
-	}
-	t.Cleanup(func() { require.Zero(t, n.store.Sets.Load()) })
-}
-
-func TestWhoIsUnknownIsToldHowToSayIt(t *testing.T) {
+func TestUnauthenticatedErrorNamesTheScheme(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
 	client := clientOf(t, n.FrontAddr(), "bogus")
@@ -89,7 +63,7 @@ func TestWhoIsUnknownIsToldHowToSayIt(t *testing.T) {
 }
 
 // R8
-func TestADeletedVideo(t *testing.T) {
+func TestDeletedVideoRejectsReadsAndWrites(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
 	alice := n.as(t, "alice")
@@ -113,7 +87,7 @@ func TestADeletedVideo(t *testing.T) {
 	requireDeleted(t, connect.CodeFailedPrecondition, err)
 
 	again, err := alice.SetReaction(t.Context(), withKey(like("cat"), "k1"))
-	require.NoError(t, err, "a repeat is answered as before")
+	require.NoError(t, err, "a repeat of the key gets the original reply")
 	require.Equal(t, kept.GetVersion(), again.GetVersion())
 	require.Nil(t, again.GetCounts())
 	require.False(t, again.GetCountsIncludeChange())

@@ -1,0 +1,86 @@
+package regions
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"connectrpc.com/connect"
+	"github.com/stretchr/testify/require"
+
+	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/auth"
+)
+
+// invalidRequests returns JSON requests that break a field rule, by procedure and by name.
+func invalidRequests() map[string]map[string]string {
+	batches := map[string]string{
+		"no ids":          `{"videoIds":[]}`,
+		"101 ids":         `{"videoIds":["` + strings.Join(batchOf(101), `","`) + `"]}`,
+		"101 equal ids":   `{"videoIds":["cat"` + strings.Repeat(`,"cat"`, 100) + `]}`,
+		"id with a space": `{"videoIds":["cat","a b"]}`,
+		"empty id":        `{"videoIds":["","cat"]}`,
+		"long id":         `{"videoIds":["` + strings.Repeat("a", 129) + `"]}`,
+		"not ASCII":       `{"videoIds":["кот"]}`,
+	}
+	return map[string]map[string]string{
+		likewisev1connect.ReactionServiceBatchGetCountsProcedure:    batches,
+		likewisev1connect.ReactionServiceBatchGetReactionsProcedure: batches,
+		likewisev1connect.ReactionServiceSetReactionProcedure: {
+			"no reaction":      `{"videoId":"cat"}`,
+			"reaction zero":    `{"videoId":"cat","reaction":0}`,
+			"unknown name":     `{"videoId":"cat","reaction":"LOVE"}`,
+			"unknown number":   `{"videoId":"cat","reaction":7}`,
+			"no video":         `{"reaction":"LIKE"}`,
+			"slash":            `{"videoId":"a/b","reaction":"LIKE"}`,
+			"percent":          `{"videoId":"a%20b","reaction":"LIKE"}`,
+			"NUL":              `{"videoId":"a\u0000b","reaction":"LIKE"}`,
+			"line break":       `{"videoId":"cat\n","reaction":"LIKE"}`,
+			"not ASCII":        `{"videoId":"кот","reaction":"LIKE"}`,
+			"long id":          `{"videoId":"` + strings.Repeat("a", 129) + `","reaction":"LIKE"}`,
+			"negative version": `{"videoId":"cat","reaction":"LIKE","expectedVersion":"-1"}`,
+			"key with a space": `{"videoId":"cat","reaction":"LIKE","idempotencyKey":"a b"}`,
+			"long key":         `{"videoId":"cat","reaction":"LIKE","idempotencyKey":"` + strings.Repeat("k", 129) + `"}`,
+		},
+		likewisev1connect.ReactionServiceCastVoteProcedure: {
+			"no action":       `{"content_id":"cat"}`,
+			"upper case":      `{"content_id":"cat","action":"LIKE"}`,
+			"no content":      `{"action":"like"}`,
+			"id with a space": `{"content_id":"a b","action":"like"}`,
+		},
+		likewisev1connect.ReactionServiceDeleteReactionProcedure: {
+			"no video":         `{}`,
+			"slash":            `{"videoId":"a/b"}`,
+			"negative version": `{"videoId":"cat","expectedVersion":"-1"}`,
+		},
+		likewisev1connect.AdminServiceSetVideoStateProcedure: {
+			"no state":      `{"videoId":"cat"}`,
+			"unknown state": `{"videoId":"cat","state":4}`,
+			"no video":      `{"state":"DELETED"}`,
+			"slash":         `{"videoId":"a/b","state":"DELETED"}`,
+		},
+	}
+}
+
+// R1, R12: a missing reaction is an error, never an undo.
+func TestInvalidRequestsNeverReachTheStore(t *testing.T) {
+	t.Parallel()
+	inFakeTime(t, func(t *testing.T) {
+		n := startNode(t, "n1")
+		header := map[string]string{"Authorization": "Bearer " + mintClaims(t, auth.Claims{Subject: "ops", Scopes: []string{auth.ScopeAdmin}})}
+		for procedure, requests := range invalidRequests() {
+			for name, body := range requests {
+				code, got := curl(t, n.url(procedure), body, header)
+				require.Equal(t, http.StatusBadRequest, code, "%s, %s", procedure, name)
+				require.Equal(t, "invalid_argument", got["code"], "%s, %s", procedure, name)
+				require.Len(t, got["details"], 1, "%s, %s", procedure, name)
+				if strings.Contains(procedure, "Batch") {
+					require.Contains(t, got["message"], "video_ids", name)
+				}
+			}
+		}
+		_, err := n.admin(t).SetVideoState(t.Context(), toState(4)) // only protobuf can carry an unknown number to the validator
+		requireOnlyCode(t, connect.CodeInvalidArgument, err)
+		require.Zero(t, n.store.Sets.Load()+n.store.Gets.Load()+n.store.Counts.Load()+n.store.States.Load())
+	})
+}
