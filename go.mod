@@ -9,7 +9,6 @@ require (
 	connectrpc.com/cors v0.1.0 // the headers that Connect, gRPC and gRPC-Web need across origins
 	connectrpc.com/grpchealth v1.5.0 // the standard health service
 	connectrpc.com/grpcreflect v1.3.1 // reflection, so that grpcurl needs no .proto
-	connectrpc.com/validate v0.9.0 // checks requests by the rules in the .proto files
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0 // percentiles of the traffic in bounded memory
 	github.com/MicahParks/jwkset v0.11.4 // reads JSON Web Key Sets
 	github.com/alecthomas/kong v1.17.0 // the command line: a struct is its documentation
@@ -48,7 +47,6 @@ require (
 require (
 	cel.dev/cel-go v0.32.0 // indirect
 	cel.dev/expr v0.25.3 // indirect
-	connectrpc.com/connect/v2 v2.0.0 // indirect
 	github.com/antlr4-go/antlr/v4 v4.13.1 // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
