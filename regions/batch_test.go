@@ -179,3 +179,17 @@ func TestBatchGetCountsRepliesBeforeItsDeadline(t *testing.T) {
 		require.EqualValues(t, 2, got[1].GetCounts().GetLikes())
 	})
 }
+
+// requireSameError asserts that an item of a batch has the same error as a call for that item alone.
+func requireSameError(t *testing.T, single error, item *likewisev1.ItemError) {
+	t.Helper()
+	var want *connect.Error
+	require.ErrorAs(t, single, &want)
+	require.Equal(t, want.Code().String(), item.GetCode())
+	require.Equal(t, want.Message(), item.GetMessage())
+	require.Len(t, item.GetDetails(), len(want.Details()))
+	for i, detail := range want.Details() {
+		require.Equal(t, "type.googleapis.com/"+detail.Type(), item.GetDetails()[i].GetTypeUrl())
+		require.Equal(t, detail.Bytes(), item.GetDetails()[i].GetValue())
+	}
+}

@@ -52,7 +52,7 @@ func startCluster(t *testing.T, regions []routing.Region, options ...nodeOption)
 	}
 	t.Cleanup(func() { // a draining node would wait a second for each idle connection of another node
 		for _, n := range c.nodes {
-			n.peers.close()
+			n.router.Close()
 		}
 	})
 	c.front = c.nodes[0]

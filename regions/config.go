@@ -3,12 +3,9 @@ package regions
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
-	"net/url"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -18,6 +15,7 @@ import (
 	"likewise/regions/auth"
 	"likewise/regions/internal/api"
 	"likewise/regions/internal/countcache"
+	"likewise/regions/internal/peer"
 	"likewise/regions/limits"
 	"likewise/routing"
 	"likewise/storage"
@@ -27,7 +25,13 @@ import (
 
 // PeerName is the DNS name that the certificate of every node carries, and the
 // only one that nodes accept from each other.
-const PeerName = "peer.likewise.internal"
+const PeerName = peer.CertificateName
+
+// HopHeader is the response header that Config.ReportHops enables. Each value is a Hop in JSON.
+const HopHeader = peer.HopHeader
+
+// Hop is one attempt to commit a write at one node.
+type Hop = peer.Hop
 
 // Config configures a Server. Durations and sizes of zero take their defaults.
 type Config struct {
@@ -86,30 +90,8 @@ type Config struct {
 	Counts CountsConfig
 }
 
-// PeersConfig configures calls between nodes. All nodes carry certificates of
-// one CA, valid for PeerName and for both ends of a connection.
-type PeersConfig struct {
-	// Listen is the host:port for other nodes; port 0 takes any. Unused if
-	// Listener is given.
-	Listen string
-	// Listener is a TCP listener for other nodes, which the Server then owns and
-	// wraps in TLS. It should be of Listen.
-	Listener net.Listener
-
-	// CA, Cert and Key are PEM: the certificates of the CA that nodes trust, and
-	// this node's own chain and private key. Required.
-	CA, Cert, Key []byte
-
-	// Proxy is an HTTP proxy through which calls to other nodes go, by CONNECT:
-	// TLS holds from end to end. nil: none. The environment is not consulted.
-	Proxy *url.URL
-
-	// Dial opens connections to other nodes, or to Proxy. nil: TCP.
-	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-
-	// HopTimeout bounds one call to another node. Default 1 s.
-	HopTimeout time.Duration
-}
+// PeersConfig configures the connections between nodes. It names the type for callers outside regions.
+type PeersConfig = peer.Config
 
 // CountsConfig configures the count cache. It names the type for callers outside regions.
 type CountsConfig = countcache.Config
@@ -127,7 +109,7 @@ type Deps struct {
 	Store store
 	// Routes answers the current map. If it can also Refresh, as membership.Gossip
 	// can, it is asked to when another node knows a newer topology. Required.
-	Routes routes
+	Routes peer.Routes
 	// ReadOwn is sqlstore.Store.GetWithCounts. Reads of counts with own_reaction need it.
 	ReadOwn api.OwnReader
 	// Reconciler serves VerifyVideo and ListAudits. Without its Store, these calls are refused.
@@ -154,18 +136,11 @@ type Deps struct {
 	Gatherer prometheus.Gatherer
 }
 
-type (
-	store interface {
-		reactions
-		countcache.Store
-		api.VideoStates
-	}
-	routes interface{ Map() *routing.Map }
-	// refresher returns a map of that epoch or a higher one.
-	refresher interface {
-		Refresh(ctx context.Context, epoch int64) (*routing.Map, error)
-	}
-)
+type store interface {
+	peer.Store
+	countcache.Store
+	api.VideoStates
+}
 
 func (c Config) withDefaults() Config {
 	c.Listen = cmp.Or(c.Listen, "127.0.0.1:8080")
@@ -173,11 +148,6 @@ func (c Config) withDefaults() Config {
 	c.MaxDeadline = cmp.Or(c.MaxDeadline, 30*time.Second)
 	c.IdleTimeout = cmp.Or(c.IdleTimeout, 11*time.Minute)
 	c.DrainTimeout = cmp.Or(c.DrainTimeout, 10*time.Second)
-	if c.Peers != nil {
-		peers := *c.Peers
-		peers.HopTimeout = cmp.Or(peers.HopTimeout, time.Second)
-		c.Peers = &peers
-	}
 	return c
 }
 
@@ -198,7 +168,7 @@ func (c Config) Validate() error {
 		positive("DrainTimeout", c.DrainTimeout),
 		c.HTTP.validate(),
 		c.Counts.Validate(),
-		c.Peers.validate(),
+		c.Peers.Validate(),
 	)
 	if c.MaxDeadline < c.Deadline {
 		errs = append(errs, fmt.Errorf("MaxDeadline: want at least Deadline (%s), have %s", c.Deadline, c.MaxDeadline))
@@ -211,36 +181,4 @@ func positive(field string, d time.Duration) error {
 		return nil
 	}
 	return fmt.Errorf("%s: want more than 0, have %s", field, d)
-}
-
-func (p *PeersConfig) validate() error {
-	if p == nil {
-		return nil
-	}
-	var errs []error
-	if p.Listen == "" && p.Listener == nil {
-		errs = append(errs, errors.New("Peers.Listen: give a host:port"))
-	}
-	if p.Proxy != nil && (p.Proxy.Scheme != "http" || p.Proxy.Host == "") {
-		errs = append(errs, fmt.Errorf("Peers.Proxy: want http://host:port, have %q", p.Proxy.Redacted()))
-	}
-	_, certErr := p.certificate()
-	_, caErr := p.authority()
-	return errors.Join(append(errs, positive("Peers.HopTimeout", p.HopTimeout), certErr, caErr)...)
-}
-
-func (p *PeersConfig) certificate() (tls.Certificate, error) {
-	cert, err := tls.X509KeyPair(p.Cert, p.Key)
-	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("Peers.Cert: want a PEM certificate whose private key is in Peers.Key: %w", err)
-	}
-	return cert, nil
-}
-
-func (p *PeersConfig) authority() (*x509.CertPool, error) {
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(p.CA) {
-		return nil, errors.New("Peers.CA: want at least one PEM certificate")
-	}
-	return pool, nil
 }

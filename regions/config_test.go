@@ -2,8 +2,6 @@ package regions
 
 import (
 	"net/url"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -12,8 +10,6 @@ import (
 	"likewise/regions/auth"
 	"likewise/regions/internal/testkit"
 )
-
-func containsLine(text, line string) bool { return slices.Contains(strings.Split(text, "\n"), line) }
 
 func TestConfigNamesWhatToChange(t *testing.T) {
 	t.Parallel()

@@ -35,7 +35,7 @@ func TestDeadlineReservesTimeForTheReply(t *testing.T) {
 	}
 	require.Positive(t, left[0])
 	require.LessOrEqual(t, left[0], patientHop-rpc.NetworkReserve)
-	require.Zero(t, c.front.router.health.count(), "it answers")
+	require.Contains(t, page(t, c.front.url("/metrics")), "likewise_regions_peers_avoided 0")
 
 	n := startNode(t, "n1")
 	n.store.BeforeSet = record(&left[1])

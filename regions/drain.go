@@ -44,7 +44,7 @@ func (s *Server) drainPeers(ctx context.Context) error {
 			s.log.Warn("cannot announce that this node is leaving; other nodes will detect it later", zap.Error(err))
 		}
 	}
-	s.leaving.Store(true)
+	s.router.StartDraining()
 	return shutdown(ctx, s.servers.peer, "other nodes")
 }
 

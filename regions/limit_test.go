@@ -53,13 +53,6 @@ func TestLimitErrorHasRetryTimeOfHomeNodesShare(t *testing.T) {
 	})
 }
 
-func TestUsageSurvivesForwarding(t *testing.T) {
-	t.Parallel()
-	for _, usage := range []storage.Usage{{Reaction: true}, {Video: true}, {Key: true}} {
-		require.Equal(t, usage, usageFromPeer(usageToPeer(usage)))
-	}
-}
-
 // R59
 func TestReadsAreLimitedByAddressOrUser(t *testing.T) {
 	t.Parallel()

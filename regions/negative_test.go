@@ -16,9 +16,6 @@ func TestNegativeControls(t *testing.T) {
 		test func(*testing.T)
 	}{
 		"errors that grow with the request":           {[]*bool{&guard.SmallErrors}, TestErrorSizeIsIndependentOfRequestSize},
-		"a refusal after a lost answer":               {[]*bool{&guard.Doubt}, TestARefusalAfterALostAnswerIsUnknown},
-		"a lost answer without a key":                 {[]*bool{&guard.RepeatKey}, TestALostAnswerWithoutAKeyIsUnknown},
-		"a repeat after a broken connection":          {[]*bool{&guard.RepeatKey}, TestBrokenConnectionsRepeatNothing},
 		"connections closed by surprise":              {[]*bool{&guard.Parting}, TestDrainUnderLoadFailsNoCall},
 		"operators' endpoints on the users' listener": {[]*bool{&guard.OpsOnly}, TestOpsEndpointsAreOnlyOnOpsListener},
 		"routing by the decoded path":                 {[]*bool{&guard.RawPath}, TestPercentEncodedFixedSegmentIsNotFound},

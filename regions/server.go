@@ -19,6 +19,7 @@ import (
 	"likewise/regions/internal/api"
 	"likewise/regions/internal/countcache"
 	"likewise/regions/internal/graceful"
+	"likewise/regions/internal/peer"
 	"likewise/regions/internal/rpc"
 	"likewise/regions/limits"
 )
@@ -29,17 +30,14 @@ type Server struct {
 	cfg       Config
 	deps      Deps
 	log       *zap.Logger
-	metrics   *metrics
 	observer  *rpc.Observer
 	auth      *auth.Authenticator
 	counts    *countcache.Cache
-	router    *router
+	router    *peer.Router
 	limiter   *limits.Limiter
 	reactions *api.ReactionService
-	peers     *peerClient // nil: this node runs alone
 	health    *grpchealth.StaticChecker
 	unready   atomic.Bool   // health checks fail
-	leaving   atomic.Bool   // calls of other nodes are rejected
 	left      chan struct{} // closed when streams must end
 
 	frontListener net.Listener
@@ -76,7 +74,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	if deps.Silence == nil {
 		deps.Silence = func() time.Duration { return 0 }
 	}
-	s := &Server{cfg: cfg.withDefaults(), deps: deps, log: deps.Log, metrics: newMetrics(), observer: rpc.NewObserver(deps.Log, deps.Registerer)}
+	s := &Server{cfg: cfg.withDefaults(), deps: deps, log: deps.Log, observer: rpc.NewObserver(deps.Log, deps.Registerer)}
 	s.left = make(chan struct{})
 	if err := errors.Join(s.assemble(), s.listen()); err != nil {
 		s.Close()
@@ -95,31 +93,31 @@ func New(cfg Config, deps Deps) (*Server, error) {
 // assemble makes everything but the listeners.
 func (s *Server) assemble() error {
 	s.health = grpchealth.NewStaticChecker(likewisev1connect.ReactionServiceName)
-	avoided := newPeerHealth()
-	var authErr, countsErr, peersErr, backErr, frontErr, opsErr error
+	var authErr, countsErr, frontErr, opsErr error
 	s.auth, authErr = auth.New(s.cfg.Auth, s.log, s.deps.Registerer)
 	s.counts, countsErr = countcache.New(s.cfg.Counts, s.deps.Store, s.deps.Clock, s.deps.Registerer)
 	s.limiter = limits.New(s.cfg.Limits, s.deps.Registerer)
 	if s.cfg.Peers != nil {
 		s.deps.Store = limitedStore{s.deps.Store, s.limiter, s.writeShare} // a single node already sees all writes of a user
-		s.peers, peersErr = newPeerClient(s.cfg.Peers, avoided, s.metrics)
-		s.back, backErr = s.backServer()
 	}
-	s.router = &router{
-		node:   s.cfg.Node,
-		region: s.cfg.Region,
-		routes: s.deps.Routes,
-		store:  s.deps.Store,
-		peers:  s.peers,
-		health: avoided,
-		silent: s.silent,
-
-		reportHops: s.cfg.ReportHops,
+	router, err := peer.New(s.cfg.Peers, peer.Deps{
+		Node: s.cfg.Node, Region: s.cfg.Region, Routes: s.deps.Routes, Store: s.deps.Store,
+		DatabaseDown: s.silent, OnCommit: s.counts.ApplyWrite,
+		Deadline: s.cfg.Deadline, MaxDeadline: s.cfg.MaxDeadline, ReportHops: s.cfg.ReportHops,
+		Observer: s.observer, Registerer: s.deps.Registerer,
+	})
+	if err != nil {
+		return err
+	}
+	s.router = router
+	if s.cfg.Peers != nil {
+		s.back = s.httpServer(nil)
+		router.ConfigureServer(s.back)
 	}
 	s.reactions = api.NewReactionService(s.apiConfig())
 	s.front, frontErr = s.frontServer()
 	s.ops, opsErr = s.opsServer()
-	return errors.Join(authErr, countsErr, peersErr, backErr, frontErr, opsErr, s.metrics.register(s.deps.Registerer, s.deps.Routes, avoided))
+	return errors.Join(authErr, countsErr, frontErr, opsErr)
 }
 
 // apiConfig connects the services of likewise.v1 to the node's components.
@@ -227,17 +225,16 @@ func (s *Server) Run(ctx context.Context) error {
 		s.reactions.Run(stopping)
 		return nil
 	})
-	if s.peers != nil {
-		g.Go(func() error { return s.router.health.run(stopping, s.peers, s.deps.Routes) })
-	}
+	g.Go(func() error {
+		s.router.Run(stopping)
+		return nil
+	})
 	g.Go(func() error {
 		<-stopping.Done()
 		return s.drain(context.WithoutCancel(ctx))
 	})
 	err := g.Wait()
 	s.counts.Close()
-	if s.peers != nil {
-		s.peers.close()
-	}
+	s.router.Close()
 	return err
 }

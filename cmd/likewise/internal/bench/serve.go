@@ -143,10 +143,6 @@ func (nowhere) Set(context.Context, storage.Set) (storage.Result, error) {
 	return storage.Result{}, errNowhere
 }
 
-func (nowhere) Get(context.Context, storage.Slot, storage.VideoID, storage.UserID) (storage.State, error) {
-	return storage.State{}, errNowhere
-}
-
 func (nowhere) GetMany(context.Context, storage.UserID, []storage.Key) ([]storage.VideoReaction, error) {
 	return nil, errNowhere
 }

@@ -583,128 +583,6 @@ func (x *CounterShard) GetRev() int64 {
 	return 0
 }
 
-// GetRequest names one reaction.
-type GetRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	TopologyEpoch int64                  `protobuf:"varint,1,opt,name=topology_epoch,json=topologyEpoch,proto3" json:"topology_epoch,omitempty"`
-	UserId        string                 `protobuf:"bytes,2,opt,name=user_id,json=userId,proto3" json:"user_id,omitempty"`
-	VideoId       string                 `protobuf:"bytes,3,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
-	TopologyHash  uint64                 `protobuf:"fixed64,4,opt,name=topology_hash,json=topologyHash,proto3" json:"topology_hash,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *GetRequest) Reset() {
-	*x = GetRequest{}
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[7]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *GetRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*GetRequest) ProtoMessage() {}
-
-func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[7]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
-func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{7}
-}
-
-func (x *GetRequest) GetTopologyEpoch() int64 {
-	if x != nil {
-		return x.TopologyEpoch
-	}
-	return 0
-}
-
-func (x *GetRequest) GetUserId() string {
-	if x != nil {
-		return x.UserId
-	}
-	return ""
-}
-
-func (x *GetRequest) GetVideoId() string {
-	if x != nil {
-		return x.VideoId
-	}
-	return ""
-}
-
-func (x *GetRequest) GetTopologyHash() uint64 {
-	if x != nil {
-		return x.TopologyHash
-	}
-	return 0
-}
-
-// GetResponse is one reaction.
-type GetResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Reaction      v1.Reaction            `protobuf:"varint,1,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
-	Version       int64                  `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *GetResponse) Reset() {
-	*x = GetResponse{}
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[8]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *GetResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*GetResponse) ProtoMessage() {}
-
-func (x *GetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[8]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
-func (*GetResponse) Descriptor() ([]byte, []int) {
-	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{8}
-}
-
-func (x *GetResponse) GetReaction() v1.Reaction {
-	if x != nil {
-		return x.Reaction
-	}
-	return v1.Reaction(0)
-}
-
-func (x *GetResponse) GetVersion() int64 {
-	if x != nil {
-		return x.Version
-	}
-	return 0
-}
-
 // BatchGetRequest names one user's reactions to read.
 type BatchGetRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -722,7 +600,7 @@ type BatchGetRequest struct {
 
 func (x *BatchGetRequest) Reset() {
 	*x = BatchGetRequest{}
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -734,7 +612,7 @@ func (x *BatchGetRequest) String() string {
 func (*BatchGetRequest) ProtoMessage() {}
 
 func (x *BatchGetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[9]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -747,7 +625,7 @@ func (x *BatchGetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchGetRequest.ProtoReflect.Descriptor instead.
 func (*BatchGetRequest) Descriptor() ([]byte, []int) {
-	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *BatchGetRequest) GetTopologyEpoch() int64 {
@@ -789,7 +667,7 @@ type BatchGetResponse struct {
 
 func (x *BatchGetResponse) Reset() {
 	*x = BatchGetResponse{}
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -801,7 +679,7 @@ func (x *BatchGetResponse) String() string {
 func (*BatchGetResponse) ProtoMessage() {}
 
 func (x *BatchGetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[10]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -814,7 +692,7 @@ func (x *BatchGetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchGetResponse.ProtoReflect.Descriptor instead.
 func (*BatchGetResponse) Descriptor() ([]byte, []int) {
-	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *BatchGetResponse) GetReadings() []*Reading {
@@ -837,7 +715,7 @@ type Reading struct {
 
 func (x *Reading) Reset() {
 	*x = Reading{}
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -849,7 +727,7 @@ func (x *Reading) String() string {
 func (*Reading) ProtoMessage() {}
 
 func (x *Reading) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[11]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -862,7 +740,7 @@ func (x *Reading) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reading.ProtoReflect.Descriptor instead.
 func (*Reading) Descriptor() ([]byte, []int) {
-	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{11}
+	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Reading) GetReaction() v1.Reaction {
@@ -895,7 +773,7 @@ type ProbeRequest struct {
 
 func (x *ProbeRequest) Reset() {
 	*x = ProbeRequest{}
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -907,7 +785,7 @@ func (x *ProbeRequest) String() string {
 func (*ProbeRequest) ProtoMessage() {}
 
 func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[12]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -920,7 +798,7 @@ func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeRequest.ProtoReflect.Descriptor instead.
 func (*ProbeRequest) Descriptor() ([]byte, []int) {
-	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{12}
+	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 // ProbeResponse identifies the node that responded.
@@ -936,7 +814,7 @@ type ProbeResponse struct {
 
 func (x *ProbeResponse) Reset() {
 	*x = ProbeResponse{}
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -948,7 +826,7 @@ func (x *ProbeResponse) String() string {
 func (*ProbeResponse) ProtoMessage() {}
 
 func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[13]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -961,7 +839,7 @@ func (x *ProbeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeResponse.ProtoReflect.Descriptor instead.
 func (*ProbeResponse) Descriptor() ([]byte, []int) {
-	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{13}
+	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ProbeResponse) GetNode() string {
@@ -991,7 +869,7 @@ type StaleMap struct {
 
 func (x *StaleMap) Reset() {
 	*x = StaleMap{}
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1003,7 +881,7 @@ func (x *StaleMap) String() string {
 func (*StaleMap) ProtoMessage() {}
 
 func (x *StaleMap) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[14]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1016,7 +894,7 @@ func (x *StaleMap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StaleMap.ProtoReflect.Descriptor instead.
 func (*StaleMap) Descriptor() ([]byte, []int) {
-	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *StaleMap) GetTopologyEpoch() int64 {
@@ -1036,7 +914,7 @@ type Leaving struct {
 
 func (x *Leaving) Reset() {
 	*x = Leaving{}
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1048,7 +926,7 @@ func (x *Leaving) String() string {
 func (*Leaving) ProtoMessage() {}
 
 func (x *Leaving) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_peer_v1_peer_proto_msgTypes[15]
+	mi := &file_likewise_peer_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1061,7 +939,7 @@ func (x *Leaving) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leaving.ProtoReflect.Descriptor instead.
 func (*Leaving) Descriptor() ([]byte, []int) {
-	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_likewise_peer_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
 var File_likewise_peer_v1_peer_proto protoreflect.FileDescriptor
@@ -1108,16 +986,7 @@ const file_likewise_peer_v1_peer_proto_rawDesc = "" +
 	"\fcounter_slot\x18\x01 \x01(\x03R\vcounterSlot\x12\x14\n" +
 	"\x05likes\x18\x02 \x01(\x03R\x05likes\x12\x1a\n" +
 	"\bdislikes\x18\x03 \x01(\x03R\bdislikes\x12\x10\n" +
-	"\x03rev\x18\x04 \x01(\x03R\x03rev\"\x8c\x01\n" +
-	"\n" +
-	"GetRequest\x12%\n" +
-	"\x0etopology_epoch\x18\x01 \x01(\x03R\rtopologyEpoch\x12\x17\n" +
-	"\auser_id\x18\x02 \x01(\tR\x06userId\x12\x19\n" +
-	"\bvideo_id\x18\x03 \x01(\tR\avideoId\x12#\n" +
-	"\rtopology_hash\x18\x04 \x01(\x06R\ftopologyHash\"Z\n" +
-	"\vGetResponse\x121\n" +
-	"\breaction\x18\x01 \x01(\x0e2\x15.likewise.v1.ReactionR\breaction\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x03R\aversion\"\x93\x01\n" +
+	"\x03rev\x18\x04 \x01(\x03R\x03rev\"\x93\x01\n" +
 	"\x0fBatchGetRequest\x12%\n" +
 	"\x0etopology_epoch\x18\x01 \x01(\x03R\rtopologyEpoch\x12\x17\n" +
 	"\auser_id\x18\x02 \x01(\tR\x06userId\x12\x1b\n" +
@@ -1135,10 +1004,9 @@ const file_likewise_peer_v1_peer_proto_rawDesc = "" +
 	"\aleaving\x18\x02 \x01(\bR\aleaving\"1\n" +
 	"\bStaleMap\x12%\n" +
 	"\x0etopology_epoch\x18\x01 \x01(\x03R\rtopologyEpoch\"\t\n" +
-	"\aLeaving2\xcf\x02\n" +
+	"\aLeaving2\x86\x02\n" +
 	"\vPeerService\x12P\n" +
-	"\aSetMany\x12 .likewise.peer.v1.SetManyRequest\x1a!.likewise.peer.v1.SetManyResponse0\x01\x12G\n" +
-	"\x03Get\x12\x1c.likewise.peer.v1.GetRequest\x1a\x1d.likewise.peer.v1.GetResponse\"\x03\x90\x02\x01\x12V\n" +
+	"\aSetMany\x12 .likewise.peer.v1.SetManyRequest\x1a!.likewise.peer.v1.SetManyResponse0\x01\x12V\n" +
 	"\bBatchGet\x12!.likewise.peer.v1.BatchGetRequest\x1a\".likewise.peer.v1.BatchGetResponse\"\x03\x90\x02\x01\x12M\n" +
 	"\x05Probe\x12\x1e.likewise.peer.v1.ProbeRequest\x1a\x1f.likewise.peer.v1.ProbeResponse\"\x03\x90\x02\x01B(Z&likewise/proto/likewise/peer/v1;peerv1b\x06proto3"
 
@@ -1154,7 +1022,7 @@ func file_likewise_peer_v1_peer_proto_rawDescGZIP() []byte {
 	return file_likewise_peer_v1_peer_proto_rawDescData
 }
 
-var file_likewise_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_likewise_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_likewise_peer_v1_peer_proto_goTypes = []any{
 	(*SetManyRequest)(nil),   // 0: likewise.peer.v1.SetManyRequest
 	(*SetItem)(nil),          // 1: likewise.peer.v1.SetItem
@@ -1163,47 +1031,42 @@ var file_likewise_peer_v1_peer_proto_goTypes = []any{
 	(*SetAnswer)(nil),        // 4: likewise.peer.v1.SetAnswer
 	(*SetResult)(nil),        // 5: likewise.peer.v1.SetResult
 	(*CounterShard)(nil),     // 6: likewise.peer.v1.CounterShard
-	(*GetRequest)(nil),       // 7: likewise.peer.v1.GetRequest
-	(*GetResponse)(nil),      // 8: likewise.peer.v1.GetResponse
-	(*BatchGetRequest)(nil),  // 9: likewise.peer.v1.BatchGetRequest
-	(*BatchGetResponse)(nil), // 10: likewise.peer.v1.BatchGetResponse
-	(*Reading)(nil),          // 11: likewise.peer.v1.Reading
-	(*ProbeRequest)(nil),     // 12: likewise.peer.v1.ProbeRequest
-	(*ProbeResponse)(nil),    // 13: likewise.peer.v1.ProbeResponse
-	(*StaleMap)(nil),         // 14: likewise.peer.v1.StaleMap
-	(*Leaving)(nil),          // 15: likewise.peer.v1.Leaving
-	(v1.Reaction)(0),         // 16: likewise.v1.Reaction
-	(*v1.ItemError)(nil),     // 17: likewise.v1.ItemError
-	(*v1.Counts)(nil),        // 18: likewise.v1.Counts
+	(*BatchGetRequest)(nil),  // 7: likewise.peer.v1.BatchGetRequest
+	(*BatchGetResponse)(nil), // 8: likewise.peer.v1.BatchGetResponse
+	(*Reading)(nil),          // 9: likewise.peer.v1.Reading
+	(*ProbeRequest)(nil),     // 10: likewise.peer.v1.ProbeRequest
+	(*ProbeResponse)(nil),    // 11: likewise.peer.v1.ProbeResponse
+	(*StaleMap)(nil),         // 12: likewise.peer.v1.StaleMap
+	(*Leaving)(nil),          // 13: likewise.peer.v1.Leaving
+	(v1.Reaction)(0),         // 14: likewise.v1.Reaction
+	(*v1.ItemError)(nil),     // 15: likewise.v1.ItemError
+	(*v1.Counts)(nil),        // 16: likewise.v1.Counts
 }
 var file_likewise_peer_v1_peer_proto_depIdxs = []int32{
 	1,  // 0: likewise.peer.v1.SetManyRequest.sets:type_name -> likewise.peer.v1.SetItem
-	16, // 1: likewise.peer.v1.SetItem.reaction:type_name -> likewise.v1.Reaction
+	14, // 1: likewise.peer.v1.SetItem.reaction:type_name -> likewise.v1.Reaction
 	2,  // 2: likewise.peer.v1.SetItem.over_limit:type_name -> likewise.peer.v1.Usage
 	4,  // 3: likewise.peer.v1.SetManyResponse.answers:type_name -> likewise.peer.v1.SetAnswer
 	5,  // 4: likewise.peer.v1.SetAnswer.result:type_name -> likewise.peer.v1.SetResult
-	17, // 5: likewise.peer.v1.SetAnswer.error:type_name -> likewise.v1.ItemError
-	16, // 6: likewise.peer.v1.SetResult.reaction:type_name -> likewise.v1.Reaction
-	16, // 7: likewise.peer.v1.SetResult.previous_reaction:type_name -> likewise.v1.Reaction
+	15, // 5: likewise.peer.v1.SetAnswer.error:type_name -> likewise.v1.ItemError
+	14, // 6: likewise.peer.v1.SetResult.reaction:type_name -> likewise.v1.Reaction
+	14, // 7: likewise.peer.v1.SetResult.previous_reaction:type_name -> likewise.v1.Reaction
 	6,  // 8: likewise.peer.v1.SetResult.counter_shard:type_name -> likewise.peer.v1.CounterShard
-	18, // 9: likewise.peer.v1.SetResult.counts:type_name -> likewise.v1.Counts
+	16, // 9: likewise.peer.v1.SetResult.counts:type_name -> likewise.v1.Counts
 	2,  // 10: likewise.peer.v1.SetResult.used:type_name -> likewise.peer.v1.Usage
-	16, // 11: likewise.peer.v1.GetResponse.reaction:type_name -> likewise.v1.Reaction
-	11, // 12: likewise.peer.v1.BatchGetResponse.readings:type_name -> likewise.peer.v1.Reading
-	16, // 13: likewise.peer.v1.Reading.reaction:type_name -> likewise.v1.Reaction
-	0,  // 14: likewise.peer.v1.PeerService.SetMany:input_type -> likewise.peer.v1.SetManyRequest
-	7,  // 15: likewise.peer.v1.PeerService.Get:input_type -> likewise.peer.v1.GetRequest
-	9,  // 16: likewise.peer.v1.PeerService.BatchGet:input_type -> likewise.peer.v1.BatchGetRequest
-	12, // 17: likewise.peer.v1.PeerService.Probe:input_type -> likewise.peer.v1.ProbeRequest
-	3,  // 18: likewise.peer.v1.PeerService.SetMany:output_type -> likewise.peer.v1.SetManyResponse
-	8,  // 19: likewise.peer.v1.PeerService.Get:output_type -> likewise.peer.v1.GetResponse
-	10, // 20: likewise.peer.v1.PeerService.BatchGet:output_type -> likewise.peer.v1.BatchGetResponse
-	13, // 21: likewise.peer.v1.PeerService.Probe:output_type -> likewise.peer.v1.ProbeResponse
-	18, // [18:22] is the sub-list for method output_type
-	14, // [14:18] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	9,  // 11: likewise.peer.v1.BatchGetResponse.readings:type_name -> likewise.peer.v1.Reading
+	14, // 12: likewise.peer.v1.Reading.reaction:type_name -> likewise.v1.Reaction
+	0,  // 13: likewise.peer.v1.PeerService.SetMany:input_type -> likewise.peer.v1.SetManyRequest
+	7,  // 14: likewise.peer.v1.PeerService.BatchGet:input_type -> likewise.peer.v1.BatchGetRequest
+	10, // 15: likewise.peer.v1.PeerService.Probe:input_type -> likewise.peer.v1.ProbeRequest
+	3,  // 16: likewise.peer.v1.PeerService.SetMany:output_type -> likewise.peer.v1.SetManyResponse
+	8,  // 17: likewise.peer.v1.PeerService.BatchGet:output_type -> likewise.peer.v1.BatchGetResponse
+	11, // 18: likewise.peer.v1.PeerService.Probe:output_type -> likewise.peer.v1.ProbeResponse
+	16, // [16:19] is the sub-list for method output_type
+	13, // [13:16] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_likewise_peer_v1_peer_proto_init() }
@@ -1222,7 +1085,7 @@ func file_likewise_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_likewise_peer_v1_peer_proto_rawDesc), len(file_likewise_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -37,8 +37,6 @@ const (
 const (
 	// PeerServiceSetManyProcedure is the fully-qualified name of the PeerService's SetMany RPC.
 	PeerServiceSetManyProcedure = "/likewise.peer.v1.PeerService/SetMany"
-	// PeerServiceGetProcedure is the fully-qualified name of the PeerService's Get RPC.
-	PeerServiceGetProcedure = "/likewise.peer.v1.PeerService/Get"
 	// PeerServiceBatchGetProcedure is the fully-qualified name of the PeerService's BatchGet RPC.
 	PeerServiceBatchGetProcedure = "/likewise.peer.v1.PeerService/BatchGet"
 	// PeerServiceProbeProcedure is the fully-qualified name of the PeerService's Probe RPC.
@@ -51,8 +49,6 @@ type PeerServiceClient interface {
 	// a slow write delays no other write. If the node rejects the whole call, it has started none of
 	// the writes.
 	SetMany(context.Context, *v1.SetManyRequest) (*connect.ServerStreamForClient[v1.SetManyResponse], error)
-	// Get reads one reaction from the primary database.
-	Get(context.Context, *v1.GetRequest) (*v1.GetResponse, error)
 	// BatchGet reads one user's reactions from the primary database. The result includes every write
 	// that was acknowledged before the call.
 	BatchGet(context.Context, *v1.BatchGetRequest) (*v1.BatchGetResponse, error)
@@ -77,13 +73,6 @@ func NewPeerServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(peerServiceMethods.ByName("SetMany")),
 			connect.WithClientOptions(opts...),
 		),
-		get: connect.NewClient[v1.GetRequest, v1.GetResponse](
-			httpClient,
-			baseURL+PeerServiceGetProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("Get")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
 		batchGet: connect.NewClient[v1.BatchGetRequest, v1.BatchGetResponse](
 			httpClient,
 			baseURL+PeerServiceBatchGetProcedure,
@@ -104,7 +93,6 @@ func NewPeerServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 // peerServiceClient implements PeerServiceClient.
 type peerServiceClient struct {
 	setMany  *connect.Client[v1.SetManyRequest, v1.SetManyResponse]
-	get      *connect.Client[v1.GetRequest, v1.GetResponse]
 	batchGet *connect.Client[v1.BatchGetRequest, v1.BatchGetResponse]
 	probe    *connect.Client[v1.ProbeRequest, v1.ProbeResponse]
 }
@@ -112,15 +100,6 @@ type peerServiceClient struct {
 // SetMany calls likewise.peer.v1.PeerService.SetMany.
 func (c *peerServiceClient) SetMany(ctx context.Context, req *v1.SetManyRequest) (*connect.ServerStreamForClient[v1.SetManyResponse], error) {
 	return c.setMany.CallServerStream(ctx, connect.NewRequest(req))
-}
-
-// Get calls likewise.peer.v1.PeerService.Get.
-func (c *peerServiceClient) Get(ctx context.Context, req *v1.GetRequest) (*v1.GetResponse, error) {
-	response, err := c.get.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
 }
 
 // BatchGet calls likewise.peer.v1.PeerService.BatchGet.
@@ -147,8 +126,6 @@ type PeerServiceHandler interface {
 	// a slow write delays no other write. If the node rejects the whole call, it has started none of
 	// the writes.
 	SetMany(context.Context, *v1.SetManyRequest, *connect.ServerStream[v1.SetManyResponse]) error
-	// Get reads one reaction from the primary database.
-	Get(context.Context, *v1.GetRequest) (*v1.GetResponse, error)
 	// BatchGet reads one user's reactions from the primary database. The result includes every write
 	// that was acknowledged before the call.
 	BatchGet(context.Context, *v1.BatchGetRequest) (*v1.BatchGetResponse, error)
@@ -169,13 +146,6 @@ func NewPeerServiceHandler(svc PeerServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(peerServiceMethods.ByName("SetMany")),
 		connect.WithHandlerOptions(opts...),
 	)
-	peerServiceGetHandler := connect.NewUnaryHandlerSimple(
-		PeerServiceGetProcedure,
-		svc.Get,
-		connect.WithSchema(peerServiceMethods.ByName("Get")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
 	peerServiceBatchGetHandler := connect.NewUnaryHandlerSimple(
 		PeerServiceBatchGetProcedure,
 		svc.BatchGet,
@@ -194,8 +164,6 @@ func NewPeerServiceHandler(svc PeerServiceHandler, opts ...connect.HandlerOption
 		switch r.URL.Path {
 		case PeerServiceSetManyProcedure:
 			peerServiceSetManyHandler.ServeHTTP(w, r)
-		case PeerServiceGetProcedure:
-			peerServiceGetHandler.ServeHTTP(w, r)
 		case PeerServiceBatchGetProcedure:
 			peerServiceBatchGetHandler.ServeHTTP(w, r)
 		case PeerServiceProbeProcedure:
@@ -211,10 +179,6 @@ type UnimplementedPeerServiceHandler struct{}
 
 func (UnimplementedPeerServiceHandler) SetMany(context.Context, *v1.SetManyRequest, *connect.ServerStream[v1.SetManyResponse]) error {
 	return connect.NewError(connect.CodeUnimplemented, errors.New("likewise.peer.v1.PeerService.SetMany is not implemented"))
-}
-
-func (UnimplementedPeerServiceHandler) Get(context.Context, *v1.GetRequest) (*v1.GetResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.peer.v1.PeerService.Get is not implemented"))
 }
 
 func (UnimplementedPeerServiceHandler) BatchGet(context.Context, *v1.BatchGetRequest) (*v1.BatchGetResponse, error) {

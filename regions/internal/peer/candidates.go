@@ -1,0 +1,119 @@
+package peer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"likewise/regions/internal/rpc"
+	"likewise/routing"
+	"likewise/storage"
+)
+
+const (
+	// A database outage can affect one node, one region or all nodes. These two limits bound how
+	// many nodes without a database a write tries. The write may then still try this node.
+	maxUnavailablePerRegion = 2
+	maxUnavailable          = 5
+
+	// refreshTimeout limits the wait for a newer topology. After it, the call continues with its old map.
+	refreshTimeout = 500 * time.Millisecond
+)
+
+var errRefreshTimeout = fmt.Errorf("%w: reading the topology took too long", context.DeadlineExceeded)
+
+// candidates chooses the nodes that one call tries. Each choice depends on how the earlier attempts failed.
+type candidates struct {
+	router *Router
+	slot   routing.Slot
+	routes *routing.Map
+
+	tried       []string         // names of nodes
+	unavailable []routing.Region // the region of each tried node that could not reach its database
+	refreshed   bool             // the call has reloaded the topology
+}
+
+func (r *Router) candidates(routes *routing.Map, slot routing.Slot) *candidates {
+	return &candidates{router: r, slot: slot, routes: routes}
+}
+
+// next returns the node for the next attempt, or false if no candidate remains.
+func (c *candidates) next() (routing.Node, bool) {
+	node, ok := c.choose()
+	if ok {
+		c.tried = append(c.tried, node.Name)
+	}
+	return node, ok
+}
+
+// choose returns the first eligible node of the slot's route. This node is the last resort, even
+// if the route does not list it, or if its database seems to be down.
+func (c *candidates) choose() (routing.Node, bool) {
+	self := c.router.self
+	for _, node := range c.routes.Route(c.slot) {
+		if c.eligible(node) {
+			return node, true
+		}
+	}
+	return self, c.selfEligible() || !c.hasTried(self) && !c.regionUnavailable(self.Region)
+}
+
+func (c *candidates) eligible(node routing.Node) bool {
+	if node.Name == c.router.self.Name {
+		return c.selfEligible()
+	}
+	if c.hasTried(node) || c.regionUnavailable(node.Region) || len(c.unavailable) >= maxUnavailable {
+		return false
+	}
+	return c.router.client != nil && !c.router.health.isDown(node)
+}
+
+func (c *candidates) selfEligible() bool {
+	return !c.hasTried(c.router.self) && !c.router.deps.DatabaseDown()
+}
+
+func (c *candidates) hasTried(node routing.Node) bool { return slices.Contains(c.tried, node.Name) }
+
+func (c *candidates) regionUnavailable(region routing.Region) bool {
+	nodes := 0
+	for _, other := range c.unavailable {
+		if other == region {
+			nodes++
+		}
+	}
+	return nodes >= maxUnavailablePerRegion
+}
+
+// failover reports whether a write that node has rejected should go to another node.
+// Only a node that cannot reach its database causes a failover.
+func (c *candidates) failover(node routing.Node, rejection error) bool {
+	if _, unavailable := errors.AsType[*storage.UnavailableError](rejection); !unavailable {
+		return false
+	}
+	c.unavailable = append(c.unavailable, node.Region)
+	return len(c.unavailable) < maxUnavailable || c.selfEligible()
+}
+
+// recordFailure updates the candidates after the latest attempt has failed with err.
+func (c *candidates) recordFailure(ctx context.Context, err error) {
+	if stale, ok := errors.AsType[*rpc.StaleMapError](err); ok {
+		c.refresh(ctx, stale.Epoch)
+	}
+}
+
+// refresh reloads the topology, at most once for each call.
+func (c *candidates) refresh(ctx context.Context, epoch int64) {
+	source, ok := c.router.deps.Routes.(refresher)
+	if !ok || c.refreshed {
+		return
+	}
+	c.refreshed = true
+	ctx, cancel := context.WithTimeoutCause(ctx, refreshTimeout, errRefreshTimeout)
+	defer cancel()
+	if routes, err := source.Refresh(ctx, epoch); err == nil {
+		// The peer that reported the newer topology may still be the home node, so it becomes a candidate again.
+		c.routes, c.tried = routes, c.tried[:len(c.tried)-1]
+	}
+}

@@ -1,0 +1,124 @@
+package peer
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net/http"
+	"net/http/httptrace"
+	"sync/atomic"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/prometheus/client_golang/prometheus"
+
+	peerv1 "likewise/proto/likewise/peer/v1"
+	"likewise/proto/likewise/peer/v1/peerv1connect"
+	"likewise/routing"
+	"likewise/storage"
+)
+
+// minWaitToMarkDown keeps a client with a short deadline from marking a healthy peer as down.
+// An attempt that the client ends sooner says nothing about the peer.
+const minWaitToMarkDown = 250 * time.Millisecond
+
+var errHopTimeout = fmt.Errorf("%w: the peer took too long", context.DeadlineExceeded)
+
+// client makes single attempts at peers. It is safe for concurrent use.
+//
+// A write must never be sent twice, but net/http retries some requests by itself. Over HTTP/2, it
+// retries only a stream that the server has not started, as GOAWAY or REFUSED_STREAM declare. It
+// also retries after PROTOCOL_ERROR, which a Go server sends only before it has the whole request.
+// Over HTTP/1, net/http may retry after a lost connection, so the client disables HTTP/1.
+type client struct {
+	transport  *http.Transport
+	hopTimeout time.Duration
+	sender     *sender
+	health     *health
+	attempts   *prometheus.CounterVec
+}
+
+func newClient(cfg *Config, tlsConfig *tls.Config, health *health, attempts *prometheus.CounterVec) *client {
+	transport := &http.Transport{
+		DialContext:     cfg.Dial,
+		Proxy:           http.ProxyURL(cfg.Proxy),
+		TLSClientConfig: tlsConfig,
+		Protocols:       onlyHTTP2(),
+		HTTP2:           &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
+		IdleConnTimeout: idleTimeout,
+	}
+	if cfg.Dial == nil {
+		transport.DialContext = newDialer().DialContext
+	}
+	newStub := func(addr string) peerv1connect.PeerServiceClient {
+		return peerv1connect.NewPeerServiceClient(&http.Client{Transport: transport}, "https://"+addr,
+			connect.WithReadMaxBytes(maxMessageBytes),
+			connect.WithAcceptCompression("gzip", nil, nil)) // disables gzip, because replies are small
+	}
+	return &client{transport: transport, hopTimeout: cfg.hopTimeout(), sender: newSender(newStub), health: health, attempts: attempts}
+}
+
+func (c *client) close() {
+	c.sender.close()
+	c.transport.CloseIdleConnections()
+}
+
+// set sends a write to a peer, at most once. Pass the error to classify.
+func (c *client) set(ctx context.Context, node routing.Node, topology routing.Topology, set storage.Set) (storage.Result, error) {
+	began := time.Now()
+	hopCtx, cancel := context.WithTimeoutCause(ctx, c.hopTimeout, errHopTimeout)
+	defer cancel()
+	result, err := c.sender.send(hopCtx, node, topology, set)
+	c.observe(ctx, "set", node, began, err)
+	return result, err
+}
+
+// getMany reads one user's reactions at a peer, in the order of keys.
+func (c *client) getMany(ctx context.Context, node routing.Node, topology routing.Topology, user storage.UserID, keys []storage.Key) ([]storage.VideoReaction, error) {
+	began := time.Now()
+	hopCtx, cancel := context.WithTimeoutCause(ctx, c.hopTimeout, errHopTimeout)
+	defer cancel()
+	var sent atomic.Bool
+	resp, err := c.sender.stub(node).BatchGet(traceSent(hopCtx, &sent, func() {}), keysToProto(topology, user, keys))
+	if err != nil {
+		err = callError(node, err, sent.Load())
+	}
+	c.observe(ctx, "batch_get", node, began, err)
+	if err != nil {
+		return nil, err
+	}
+	reactions, err := reactionsFromProto(resp, len(keys))
+	if err != nil {
+		return nil, fmt.Errorf("node %q: %w", node.Name, err)
+	}
+	return reactions, nil
+}
+
+// probe reports whether the node answers. Another node may have taken over the node's address.
+func (c *client) probe(ctx context.Context, node routing.Node) bool {
+	ctx, cancel := context.WithTimeoutCause(ctx, c.hopTimeout, errHopTimeout)
+	defer cancel()
+	resp, err := c.sender.stub(node).Probe(ctx, &peerv1.ProbeRequest{})
+	return err == nil && resp.GetNode() == node.Name
+}
+
+// observe counts an attempt, and marks the peer as down if the peer did not answer.
+func (c *client) observe(ctx context.Context, call string, node routing.Node, began time.Time, err error) {
+	if err != nil && isUnanswered(err) && (ctx.Err() == nil || time.Since(began) >= minWaitToMarkDown) {
+		c.health.markDown(node)
+	}
+	c.attempts.WithLabelValues(call, classify(err).label()).Inc()
+}
+
+// traceSent returns a context for one call. When the call gets a connection, the trace sets sent
+// and calls onConnect. While sent is false, no byte of the call can have reached the peer's handler.
+// If net/http retries a stream that the peer has not started, the trace resets sent.
+func traceSent(ctx context.Context, sent *atomic.Bool, onConnect func()) context.Context {
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GetConn: func(string) { sent.Store(false) },
+		GotConn: func(httptrace.GotConnInfo) {
+			sent.Store(true)
+			onConnect()
+		},
+	})
+}

@@ -1,0 +1,154 @@
+package peer
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"likewise/regions/internal/rpc"
+	"likewise/routing"
+	"likewise/storage"
+)
+
+// CertificateName is the DNS name that the certificate of every node must carry.
+const CertificateName = "peer.likewise.internal"
+
+const (
+	defaultHopTimeout = time.Second
+	dialTimeout       = time.Second
+	// tcpUserTimeout is how long sent bytes may stay unacknowledged before the kernel closes the connection.
+	tcpUserTimeout = 2 * defaultHopTimeout
+	// The client pings a connection that has received nothing for pingAfter. It closes the
+	// connection if the peer does not answer the ping within pingTimeout.
+	pingAfter   = 2 * time.Second
+	pingTimeout = 2 * time.Second
+	idleTimeout = 90 * time.Second
+
+	// maxMessageBytes limits each message between two nodes.
+	maxMessageBytes = 64 << 10
+)
+
+// Config configures the connections between nodes, which use HTTP/2 and mutual TLS.
+type Config struct {
+	// Listen is the host:port for other nodes. Port 0 selects a free port. Listener overrides Listen.
+	Listen string
+	// Listener is a TCP listener for other nodes. The node's server owns it, and adds TLS.
+	Listener net.Listener
+
+	// CA holds the certificates of the CA that all nodes trust. Cert and Key are this node's
+	// certificate chain and private key. The certificate must be valid for CertificateName, both
+	// for a server and for a client. All three fields are PEM, and are required.
+	CA, Cert, Key []byte
+
+	// Proxy is an HTTP proxy that tunnels the connections to other nodes with CONNECT. If it is
+	// nil, the node connects directly, regardless of environment variables.
+	Proxy *url.URL
+	// Dial opens connections to other nodes, or to Proxy. If it is nil, the node uses TCP.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+
+	// HopTimeout limits one attempt at another node. Default 1 s.
+	HopTimeout time.Duration
+}
+
+// Deps describes the local node to a Router.
+type Deps struct {
+	// Node and Region identify this node in the routing map.
+	Node   string
+	Region routing.Region
+	Routes Routes
+	Store  Store
+	// DatabaseDown reports whether this node's database has stopped answering.
+	DatabaseDown func() bool
+	// OnCommit is called after this node has committed a write that another node forwarded.
+	OnCommit func(storage.VideoID, storage.Result)
+	// Deadline and MaxDeadline are the default and the longest timeout of a call from another node.
+	Deadline, MaxDeadline time.Duration
+	// ReportHops adds HopHeader to the reply of each write.
+	ReportHops bool
+	// Observer counts and logs the calls from other nodes.
+	Observer *rpc.Observer
+	// Registerer receives the Router's metrics. It may be nil.
+	Registerer prometheus.Registerer
+}
+
+// Store writes and reads reactions in this node's database.
+type Store interface {
+	Set(context.Context, storage.Set) (storage.Result, error)
+	GetMany(context.Context, storage.UserID, []storage.Key) ([]storage.VideoReaction, error)
+}
+
+// Routes provides the current routing map. If the value also has the method Refresh of
+// membership.Gossip, the Router calls Refresh when a peer reports a newer topology.
+type Routes interface{ Map() *routing.Map }
+
+type refresher interface {
+	// Refresh returns a map whose epoch is at least the given epoch.
+	Refresh(ctx context.Context, epoch int64) (*routing.Map, error)
+}
+
+// Validate returns an error that names every invalid field. A nil Config is valid.
+func (c *Config) Validate() error {
+	if c == nil {
+		return nil
+	}
+	var errs []error
+	if c.Listen == "" && c.Listener == nil {
+		errs = append(errs, errors.New("Peers.Listen: give a host:port"))
+	}
+	if c.Proxy != nil && (c.Proxy.Scheme != "http" || c.Proxy.Host == "") {
+		errs = append(errs, fmt.Errorf("Peers.Proxy: want http://host:port, have %q", c.Proxy.Redacted()))
+	}
+	if c.HopTimeout < 0 {
+		errs = append(errs, fmt.Errorf("Peers.HopTimeout: want more than 0, have %s", c.HopTimeout))
+	}
+	_, err := c.tlsConfig()
+	return errors.Join(append(errs, err)...)
+}
+
+func (c *Config) hopTimeout() time.Duration { return cmp.Or(c.HopTimeout, defaultHopTimeout) }
+
+// tlsConfig returns the TLS configuration for both ends of a connection. Each end accepts only a
+// certificate of the CA for CertificateName. The name matters if other services use the same CA.
+func (c *Config) tlsConfig() (*tls.Config, error) {
+	cert, err := tls.X509KeyPair(c.Cert, c.Key)
+	if err != nil {
+		err = fmt.Errorf("Peers.Cert: want a PEM certificate whose private key is in Peers.Key: %w", err)
+	}
+	authority := x509.NewCertPool()
+	if !authority.AppendCertsFromPEM(c.CA) {
+		err = errors.Join(err, errors.New("Peers.CA: want at least one PEM certificate"))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &tls.Config{
+		MinVersion:   tls.VersionTLS13,
+		NextProtos:   []string{"h2"},
+		Certificates: []tls.Certificate{cert},
+		RootCAs:      authority,
+		ServerName:   CertificateName,
+		ClientCAs:    authority,
+		ClientAuth:   tls.RequireAndVerifyClientCert,
+		VerifyConnection: func(state tls.ConnectionState) error {
+			if err := state.PeerCertificates[0].VerifyHostname(CertificateName); err != nil {
+				return fmt.Errorf("the certificate does not belong to a node: %w", err)
+			}
+			return nil
+		},
+	}, nil
+}
+
+func onlyHTTP2() *http.Protocols {
+	var protocols http.Protocols
+	protocols.SetHTTP2(true)
+	return &protocols
+}

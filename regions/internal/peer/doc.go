@@ -1,0 +1,33 @@
+// Package peer sends each write and strong read of a reaction to the node that should serve it.
+// It also serves the calls that other nodes forward to this node.
+//
+// Any node can commit any slot. Forwarding only lets one node batch the writes of a slot. So a
+// [Router] tries the slot's home node first, and then the other nodes of the slot's route. A node
+// serves a forwarded call itself, and never forwards the call again.
+//
+// # When a node fails
+//
+// The outcome of an attempt decides the next step:
+//
+//   - The node has certainly not applied the write: the Router tries the next node.
+//   - The node has rejected the write, for example as overloaded: the client gets the rejection.
+//   - The node may have applied the write: the Router tries the next node only if the write has an
+//     idempotency key. Unless a later attempt succeeds, the client gets "outcome unknown".
+//
+// The Router skips a peer that did not answer, until a probe of that peer succeeds.
+//
+// # Timeouts
+//
+// [Config].HopTimeout, in config.go, sets how long a node waits for a peer. The default is one
+// second. The timeouts for dialing and for dead connections are constants in the same file.
+//
+// # Files
+//
+//	router.go, router_read.go  the attempts of a write and of a read
+//	candidates.go              the order in which a call tries nodes
+//	outcome.go                 what an error proves about an attempt
+//	client.go, health.go       one attempt at one peer; probes of peers that are down
+//	queue.go, batch.go         writes to the same peer share a call
+//	service.go, service_set.go the handlers for calls from other nodes
+//	convert.go                 the messages of likewise.peer.v1
+package peer

@@ -1,0 +1,75 @@
+package peer
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"connectrpc.com/connect"
+
+	peerv1 "likewise/proto/likewise/peer/v1"
+	"likewise/proto/likewise/peer/v1/peerv1connect"
+	"likewise/regions/internal/rpc"
+	"likewise/storage"
+)
+
+var errDatabaseDown = &rpc.NothingChangedError{
+	Cause: &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: errors.New("the database is down")},
+}
+
+// ConfigureServer makes server serve the calls of other nodes, over HTTP/2 and mutual TLS.
+// The Router must have a Config.
+func (r *Router) ConfigureServer(server *http.Server) {
+	path, handler := peerv1connect.NewPeerServiceHandler(service{r},
+		connect.WithReadMaxBytes(maxMessageBytes),
+		connect.WithCompressMinBytes(rpc.MinCompress),
+		connect.WithInterceptors(rpc.Chain{rpc.Timeout(r.deps.Deadline, r.deps.MaxDeadline), r.deps.Observer.Observe}))
+	mux := http.NewServeMux()
+	mux.Handle(path, withFlushControl(handler))
+	server.Handler, server.TLSConfig, server.Protocols = mux, r.tls, onlyHTTP2()
+	server.IdleTimeout = 2 * idleTimeout // the calling node closes an idle connection first
+}
+
+// StartDraining makes this node reject new calls from other nodes, which then try their next candidate.
+func (r *Router) StartDraining() { r.draining.Store(true) }
+
+// service implements likewise.peer.v1.PeerService. It serves every call from this node's Store.
+type service struct{ router *Router }
+
+// BatchGet reads one user's reactions from the primary database.
+func (s service) BatchGet(ctx context.Context, req *peerv1.BatchGetRequest) (*peerv1.BatchGetResponse, error) {
+	if err := s.admit(req.GetTopologyEpoch(), req.GetTopologyHash()); err != nil {
+		return nil, err
+	}
+	user, keys, err := keysFromProto(req)
+	if err != nil {
+		return nil, err
+	}
+	reactions, err := s.router.deps.Store.GetMany(ctx, user, keys)
+	if err != nil {
+		return nil, err
+	}
+	return reactionsToProto(reactions), nil
+}
+
+// Probe identifies this node.
+func (s service) Probe(context.Context, *peerv1.ProbeRequest) (*peerv1.ProbeResponse, error) {
+	return &peerv1.ProbeResponse{Node: s.router.self.Name, Leaving: s.router.draining.Load()}, nil
+}
+
+// admit rejects a call that another node should serve. epoch and hash identify the caller's topology.
+func (s service) admit(epoch int64, hash uint64) error {
+	if s.router.draining.Load() {
+		return rpc.ErrDraining
+	}
+	// This check comes before the topology's. Without its database, this node may hold an epoch that a restore has removed.
+	if s.router.deps.DatabaseDown() {
+		return errDatabaseDown
+	}
+	own := s.router.deps.Routes.Map().Topology()
+	otherDatabase := epoch == own.Epoch && hash != 0 && hash != own.Hash()
+	if own.Epoch > epoch || otherDatabase {
+		return &rpc.StaleMapError{Epoch: own.Epoch}
+	}
+	return nil
+}

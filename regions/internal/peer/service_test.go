@@ -1,0 +1,166 @@
+package peer
+
+import (
+	"context"
+	"crypto/tls"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+
+	peerv1 "likewise/proto/likewise/peer/v1"
+	"likewise/proto/likewise/peer/v1/peerv1connect"
+	"likewise/regions/internal/rpc"
+	"likewise/regions/internal/testkit"
+	"likewise/storage"
+)
+
+func (c *cluster) homeStub() peerv1connect.PeerServiceClient {
+	return c.front.client.sender.stub(c.home.Node)
+}
+
+// setMany calls the home node, and returns the answers by index.
+func (c *cluster) setMany(items ...*peerv1.SetItem) (map[int32]*peerv1.SetAnswer, error) {
+	stream, err := c.homeStub().SetMany(c.t.Context(), &peerv1.SetManyRequest{TopologyEpoch: 1, Sets: items})
+	require.NoError(c.t, err)
+	defer func() { _ = stream.Close() }()
+	answers := make(map[int32]*peerv1.SetAnswer)
+	for stream.Receive() {
+		for _, answer := range stream.Msg().GetAnswers() {
+			answers[answer.GetIndex()] = answer
+		}
+	}
+	return answers, stream.Err()
+}
+
+func likeItem(user storage.UserID) *peerv1.SetItem { return setToProto(like(user, ""), time.Second) }
+
+// R57: a peer call names the user for whom it acts, so only nodes may connect.
+func TestServiceAcceptsOnlyNodes(t *testing.T) {
+	t.Parallel()
+	// present makes a client send a certificate, even if the server asks for another CA.
+	present := func(t *testing.T, config *tls.Config, ca testkit.CA, name string) {
+		t.Helper()
+		pair, err := tls.X509KeyPair(ca.Issue(t, name))
+		require.NoError(t, err)
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+	}
+	for name, change := range map[string]func(*cluster, *tls.Config){
+		"node":                           func(c *cluster, config *tls.Config) { present(c.t, config, c.ca, CertificateName) },
+		"no certificate":                 func(_ *cluster, config *tls.Config) { config.Certificates = nil },
+		"node of another CA":             func(c *cluster, config *tls.Config) { present(c.t, config, testkit.NewCA(c.t), CertificateName) },
+		"another service of the same CA": func(c *cluster, config *tls.Config) { present(c.t, config, c.ca, "billing.example.internal") },
+		"TLS 1.2": func(_ *cluster, config *tls.Config) {
+			config.MinVersion, config.MaxVersion = tls.VersionTLS12, tls.VersionTLS12
+		},
+		"client expects another name": func(_ *cluster, config *tls.Config) { config.ServerName = "other.internal" },
+		"plaintext HTTP/1.1":          nil,
+		"plaintext HTTP/2":            nil,
+	} {
+		runInCluster(t, name, oneRegion, func(t *testing.T, c *cluster) {
+			config, err := c.config("client").tlsConfig()
+			require.NoError(t, err)
+			transport, scheme := &http.Transport{DialContext: c.network.Dialer("client"), TLSClientConfig: config, Protocols: onlyHTTP2()}, "http://"
+			defer transport.CloseIdleConnections()
+			transport.Protocols.SetHTTP1(name == "plaintext HTTP/1.1")
+			transport.Protocols.SetUnencryptedHTTP2(name == "plaintext HTTP/2")
+			if change != nil {
+				change(c, config)
+				scheme = "https://"
+			}
+			_, err = peerv1connect.NewPeerServiceClient(&http.Client{Transport: transport}, scheme+c.home.PeerAddr).Probe(t.Context(), &peerv1.ProbeRequest{})
+			require.Equal(t, name == "node", err == nil, "%v", err)
+			require.Equal(t, name == "node", strings.Contains(c.home.metrics(), "PeerService/Probe"), "the call reaches the handler")
+		})
+	}
+}
+
+func TestServiceRejectsCallsWhileDraining(t *testing.T) {
+	inCluster(t, oneRegion, func(t *testing.T, c *cluster) {
+		c.home.StartDraining()
+		_, err := c.setMany(likeItem("alice"))
+		require.ErrorIs(t, rpc.FromPeer(errorReply(err)), rpc.ErrDraining)
+		_, err = c.homeStub().BatchGet(t.Context(), &peerv1.BatchGetRequest{TopologyEpoch: 1, UserId: "alice", VideoIds: []string{"cat"}})
+		require.ErrorIs(t, rpc.FromPeer(errorReply(err)), rpc.ErrDraining)
+		probe, err := c.homeStub().Probe(t.Context(), &peerv1.ProbeRequest{})
+		require.NoError(t, err)
+		require.True(t, probe.GetLeaving())
+	})
+}
+
+func TestServiceValidatesWrites(t *testing.T) {
+	inCluster(t, oneRegion, func(t *testing.T, c *cluster) {
+		for name, spoil := range map[string]func(*peerv1.SetItem){
+			"no reaction": func(item *peerv1.SetItem) { item.Reaction = 0 },
+			"no user":     func(item *peerv1.SetItem) { item.UserId = "" },
+			"long user":   func(item *peerv1.SetItem) { item.UserId = strings.Repeat("x", storage.MaxSubject+1) },
+			"bad video":   func(item *peerv1.SetItem) { item.VideoId = "a\x00" },
+			"bad key":     func(item *peerv1.SetItem) { item.IdempotencyKey = "a b" },
+			"bad version": func(item *peerv1.SetItem) { item.ExpectedVersion = new(int64(-1)) },
+		} {
+			invalid := likeItem("bob")
+			spoil(invalid)
+			answers, err := c.setMany(likeItem("alice"), invalid)
+			require.NoError(t, err, name)
+			require.NotNil(t, answers[0].GetResult(), name)
+			require.Equal(t, connect.CodeInvalidArgument.String(), answers[1].GetError().GetCode(), name)
+			require.EqualValues(t, 1, c.home.store.Sets.Swap(0), name)
+		}
+		for _, size := range []int{0, maxBatchWrites + 1} {
+			_, err := c.setMany(slices.Repeat([]*peerv1.SetItem{likeItem("alice")}, size)...)
+			require.Equal(t, connect.CodeInvalidArgument, connect.CodeOf(err))
+			require.Equal(t, rejected, classify(rpc.FromPeer(errorReply(err))))
+		}
+		c.requireSets(0, 0, 0)
+	})
+}
+
+func TestServiceValidatesReads(t *testing.T) {
+	inCluster(t, oneRegion, func(t *testing.T, c *cluster) {
+		for name, req := range map[string]*peerv1.BatchGetRequest{
+			"no videos":       {UserId: "alice"},
+			"too many videos": {UserId: "alice", VideoIds: slices.Repeat([]string{"cat"}, rpc.MaxBatch+1)},
+			"no user":         {VideoIds: []string{"cat"}},
+			"long user":       {UserId: strings.Repeat("x", storage.MaxSubject+1), VideoIds: []string{"cat"}},
+			"bad video":       {UserId: "alice", VideoIds: []string{"cat", "a\x00"}},
+		} {
+			req.TopologyEpoch = 1
+			_, err := c.homeStub().BatchGet(t.Context(), req)
+			require.Equal(t, connect.CodeInvalidArgument, connect.CodeOf(err), name)
+		}
+		require.Zero(t, c.home.store.Gets.Load())
+	})
+}
+
+func TestServiceConfinesPanicToOneWrite(t *testing.T) {
+	inCluster(t, oneRegion, func(t *testing.T, c *cluster) {
+		c.home.store.BeforeSet = func(_ context.Context, set storage.Set) error {
+			if set.User == "bob" {
+				panic("corrupt row")
+			}
+			return nil
+		}
+		answers, err := c.setMany(likeItem("alice"), likeItem("bob"))
+		require.NoError(t, err)
+		require.NotNil(t, answers[0].GetResult())
+		require.ErrorIs(t, replyFromProto(c.home.Node, answers[1]).err, storage.ErrOutcomeUnknown)
+		require.Contains(t, c.home.metrics(), "likewise_regions_panics_total 1")
+	})
+}
+
+func TestServiceLimitsSizeOfAnswers(t *testing.T) {
+	t.Parallel()
+	finished := make(chan finishedWrite, maxBatchWrites)
+	for i := range maxBatchWrites {
+		finished <- finishedWrite{reply{err: &storage.KeyReusedError{Key: strings.Repeat("x", 128)}}, i}
+	}
+	answers := nextAnswers(t.Context(), finished, rpc.NewObserver(zap.NewNop(), nil).ItemErrors("procedure"))
+	require.Len(t, answers, maxAnswers)
+	require.Less(t, proto.Size(&peerv1.SetManyResponse{Answers: answers}), maxMessageBytes/2)
+}
