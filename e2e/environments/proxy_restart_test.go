@@ -23,22 +23,22 @@ const (
 )
 
 // R44: no call through a proxy fails while the nodes restart one after the other.
-// That requires the proxy to close an idle connection before a draining node closes the connection.
-// The long drain timeout gives the proxy 8 s instead of 1.6 s to do so, which is enough on a busy machine.
+// nginx must close an idle connection before a draining node does. The long drain timeout gives nginx 8 s
+// instead of 1.6 s for that. HAProxy keeps idle connections open, so that timeout would only slow each restart.
 func TestProxyRollingRestartCausesNoFailedCall(t *testing.T) {
 	for _, tt := range []struct {
-		name       string
-		start      func(*testing.T, ...string) *reverseProxy
-		drainDelay string
+		name      string
+		start     func(*testing.T, ...string) *reverseProxy
+		drainFlag string
 	}{
-		{"nginx", startNginx, "0s"},
-		{"HAProxy", startHAProxy, "2s"},
-		{"Compose", startComposeHAProxy, "2s"},
+		{"nginx", startNginx, "--drain-timeout=50s"},
+		{"HAProxy", startHAProxy, "--drain-delay=2s"},
+		{"Compose", startComposeHAProxy, "--drain-delay=2s"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := testcluster.Start(t, cluster.Config{
 				Regions: []string{"eu"}, NodesPerRegion: 3, StopTimeout: wait.Timeout,
-				Args: []string{"--drain-delay", tt.drainDelay, "--drain-timeout", "50s", "--peer-timeout", "10s"},
+				Args: []string{tt.drainFlag, "--peer-timeout", "10s"},
 			})
 			nodes := c.Nodes()
 			restartUnderLoad(t, nodes, tt.start(t, nodes[0].Addr(), nodes[1].Addr(), nodes[2].Addr()))
