@@ -109,10 +109,29 @@ linters:
           allow: [likewise/storage/erasure, likewise/storage/guard, likewise/storage/lists, likewise/storage/sqldb, likewise/storage/sqlstore]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         regions-storage:
-          files: ["**/regions/*.go", "!$test"]
+          files: ["**/regions/**", "!$test"]
           list-mode: lax
-          allow: [likewise/storage/guard, likewise/storage/reconcile]
+          allow: [likewise/storage/erasure, likewise/storage/guard, likewise/storage/lists, likewise/storage/reconcile, likewise/storage/sqlstore]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
+        # Each package of regions imports only packages of lower rows.
+        regions-row-1:
+          files: ["**/regions/auth/*.go", "**/regions/limits/*.go", "**/regions/verify/*.go", "**/regions/web/*.go", "**/regions/internal/countcache/*.go", "**/regions/internal/deadline/*.go", "**/regions/internal/graceful/*.go", "**/regions/internal/guard/*.go", "**/regions/internal/testkit/*.go", "**/regions/internal/watch/*.go", "!$test"]
+          list-mode: lax
+          allow: [likewise/regions/internal/guard]
+          deny: [{ pkg: likewise/regions, desc: "imports go down: see regions/doc.go" }]
+        regions-row-2:
+          files: ["**/regions/internal/rpc/*.go", "!$test"]
+          list-mode: lax
+          allow: [likewise/regions/internal/guard, likewise/regions/auth, likewise/regions/limits, likewise/regions/internal/countcache, likewise/regions/internal/deadline, likewise/regions/internal/watch]
+          deny: [{ pkg: likewise/regions, desc: "imports go down: see regions/doc.go" }]
+        regions-rows-3-and-4:
+          files: ["**/regions/internal/api/*.go", "**/regions/internal/gateway/*.go", "**/regions/internal/peer/*.go", "!$test"]
+          list-mode: lax
+          allow: [likewise/regions/internal/guard, likewise/regions/auth, likewise/regions/limits, likewise/regions/internal/countcache, likewise/regions/internal/deadline, likewise/regions/internal/watch, likewise/regions/internal/rpc, likewise/regions/web]
+          deny: [{ pkg: likewise/regions, desc: "imports go down: see regions/doc.go" }]
+        routing-pure:
+          files: ["**/routing/*.go"]
+          deny: [{ pkg: likewise/routing/, desc: "routing is pure, and membership imports it" }]
         # Each library has one home.
         connect:
           files: ["$all", "!**/cmd/**", "!**/deploy/local/workload/**", "!**/e2e/**", "!**/proto/**", "!**/regions/**"]
@@ -124,9 +143,9 @@ linters:
             - { pkg: flag, desc: flags and environment are read in cmd only }
             - { pkg: github.com/alecthomas/kong, desc: flags and environment are read in cmd only }
         memberlist:
-          files: ["$all", "!**/routing/gossip.go", "!**/routing/gossip*_test.go"]
+          files: ["$all", "!**/routing/membership/memberlist.go", "!**/routing/membership/*_test.go"]
           deny:
-            - { pkg: github.com/hashicorp/memberlist, desc: routing/gossip.go is the only file that knows memberlist }
+            - { pkg: github.com/hashicorp/memberlist, desc: only routing/membership/memberlist.go imports memberlist }
         pgx:
           files: ["$all", "!**/cmd/likewise/internal/bench/bulk/**", "!**/deploy/local/**", "!**/e2e/**", "!**/storage/**"]
           deny:
@@ -135,7 +154,7 @@ linters:
             - { pkg: database/sql, desc: SQL is known in storage only }
         # The binary imports nothing from e2e, and no other test helper.
         binary:
-          files: ["$all", "!$test", "!**/e2e/**", "!**/storage/storagetest/**"]
+          files: ["$all", "!$test", "!**/e2e/**", "!**/regions/internal/testkit/**", "!**/storage/storagetest/**"]
           deny:
             - { pkg: testing, desc: no test helper in the binary }
             - { pkg: github.com/anishathalye/porcupine, desc: no test helper in the binary }
@@ -143,6 +162,7 @@ linters:
             - { pkg: go.uber.org/goleak, desc: no test helper in the binary }
             - { pkg: pgregory.net/rapid, desc: no test helper in the binary }
             - { pkg: likewise/e2e, desc: no test helper in the binary }
+            - { pkg: likewise/regions/internal/testkit, desc: no test helper in the binary }
             - { pkg: likewise/storage/storagetest, desc: no test helper in the binary }
         packages:
           files: ["$all", "!$test", "!**/cmd/**", "!**/e2e/**", "!**/deploy/**", "!**/storage/storagetest/**"]
@@ -151,7 +171,7 @@ linters:
         # One way to do a thing.
         choices:
           # memberlist takes a *log.Logger and nothing else.
-          files: ["$all", "!**/routing/gossip*.go"]
+          files: ["$all", "!**/routing/membership/memberlist.go"]
           deny:
             - { pkg: log$, desc: take a *zap.Logger }
             - { pkg: log/slog, desc: take a *zap.Logger }
@@ -286,8 +306,8 @@ linters:
     generated: strict
     warn-unused: false # the two runs, with and without the tag unguarded, see different files
     rules:
-      # The tests of these folders still poll with testify.
-      - path: ^(cmd|regions|routing)/
+      # The tests of cmd still poll with testify.
+      - path: ^cmd/
         linters: [forbidigo]
         text: Eventually|Never
       # main owns the exit code.
