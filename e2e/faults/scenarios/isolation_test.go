@@ -3,12 +3,14 @@
 package scenarios
 
 import (
+	"context"
 	"sync"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 
 	"likewise/deploy/local/cluster"
+	"likewise/deploy/local/workload"
 	"likewise/e2e/harness/netsim"
 	"likewise/e2e/harness/runner"
 )
@@ -32,7 +34,7 @@ var isolationScenarios = []runner.Scenario{
 		"A region that can send but not receive packets refuses writes, and other regions take over its slots."),
 	{
 		Name:      "primary_region_isolated",
-		Invariant: "When the primary's region is isolated, it keeps serving, and the other regions refuse writes and serve counts with their true age.",
+		Invariant: "When the primary's region is isolated, it serves all keys from the start, and the other regions refuse writes and serve counts with their true age.",
 		Limits:    runner.Limits{MaxUnavailability: 8 * time.Second, RecoveryTime: 20 * time.Second},
 		Run:       runPrimaryRegionIsolated,
 	},
@@ -82,14 +84,39 @@ func runPrimaryRegionIsolated(s *runner.ScenarioContext) {
 	others := s.NodesOutside(runner.PrimaryRegion)
 	p := newProbeWithOneLike(s)
 	users := p.newUsers(6)
+	var remoteUsers []string
+	for _, home := range others {
+		remoteUsers = append(remoteUsers, p.newUsersAt(home, 2)...)
+	}
 	fault := cutLinks(s, "the links of "+runner.PrimaryRegion, borderLinks(runner.PrimaryRegion, netsim.Any))
 	fault.UnavailableRegions = runner.StandbyRegions()
 	s.During(fault, duration,
 		func() { p.assertRefusesWritesFor(duration, others) },
 		func() { p.assertServesStaleCountsFor(duration, others) },
 		func() { p.awaitWrites(cutFailover, s.NodesIn(runner.PrimaryRegion), users) },
+		func() { p.assertServesWithoutRetry(cutFailover, s.NodesIn(runner.PrimaryRegion), remoteUsers) },
 	)
-	p.awaitRejoin(1 + len(users))
+	p.awaitRejoin(1 + len(users) + len(remoteUsers))
+}
+
+// assertServesWithoutRetry sends one like and one strong read for each user, all concurrently.
+// Each call must succeed within the limit, without a retry. The likes have idempotency keys.
+func (p *probe) assertServesWithoutRetry(limit time.Duration, nodes []*cluster.Node, users []string) {
+	t := p.s.T
+	ctx, cancel := context.WithTimeout(t.Context(), p.s.Timeout(limit))
+	defer cancel()
+	var calls sync.WaitGroup
+	for i, user := range users {
+		n := nodes[i%len(nodes)]
+		calls.Go(func() {
+			assert.NoError(t, p.like(ctx, p.s.Timeout(limit), n, user), "the like of %s at %s", user, n.Name())
+		})
+		calls.Go(func() {
+			err := p.s.Do(ctx, n, workload.Op{Kind: workload.Get, Key: p.key(user)})
+			assert.NoError(t, err, "the strong read of %s at %s", user, n.Name())
+		})
+	}
+	calls.Wait()
 }
 
 // assertRefusesWritesFor checks that each node refuses one write after the other.

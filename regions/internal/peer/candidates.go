@@ -18,6 +18,11 @@ const (
 	maxUnavailablePerRegion = 2
 	maxUnavailable          = 5
 
+	// maxUnanswered is the number of unanswered attempts after which a call prefers this node.
+	// Each such attempt can take a whole HopTimeout. In an isolated region, a call that tried
+	// every remote node would run out of time, although this node could serve the call.
+	maxUnanswered = 2
+
 	// refreshTimeout limits the wait for a newer topology. After it, the call continues with its old map.
 	refreshTimeout = 500 * time.Millisecond
 )
@@ -32,6 +37,7 @@ type candidates struct {
 
 	tried       []string         // names of nodes
 	unavailable []routing.Region // the region of each tried node that could not reach its database
+	unanswered  int              // the number of tried nodes that did not answer
 	refreshed   bool             // the call has reloaded the topology
 }
 
@@ -52,6 +58,9 @@ func (c *candidates) next() (routing.Node, bool) {
 // if the route does not list it, or if its database seems to be down.
 func (c *candidates) choose() (routing.Node, bool) {
 	self := c.router.self
+	if c.unanswered >= maxUnanswered && c.selfEligible() {
+		return self, true
+	}
 	for _, node := range c.routes.Route(c.slot) {
 		if c.eligible(node) {
 			return node, true
@@ -98,6 +107,9 @@ func (c *candidates) failover(node routing.Node, rejection error) bool {
 
 // recordFailure updates the candidates after the latest attempt has failed with err.
 func (c *candidates) recordFailure(ctx context.Context, err error) {
+	if isUnanswered(err) {
+		c.unanswered++
+	}
 	if stale, ok := errors.AsType[*rpc.StaleMapError](err); ok {
 		c.refresh(ctx, stale.Epoch)
 	}

@@ -14,7 +14,8 @@
 //   - The node may have applied the write: the Router tries the next node only if the write has an
 //     idempotency key. Unless a later attempt succeeds, the client gets "outcome unknown".
 //
-// The Router skips a peer that did not answer, until a probe of that peer succeeds.
+// The Router skips a peer that did not answer, until a probe of that peer succeeds. After two
+// unanswered attempts, the Router serves the call at this node, unless this node's database is down.
 //
 // # Timeouts
 //
