@@ -90,6 +90,23 @@ func TestForwardedBatchReadEndsBeforeClientTimeout(t *testing.T) {
 	})
 }
 
+// R11
+func TestBatchGetReactionsReadsRepeatedVideoOnce(t *testing.T) {
+	t.Parallel()
+	inFakeTime(t, func(t *testing.T) {
+		n := startNode(t, "n1")
+		n.store.DB.Set(storage.Set{Video: "cat", User: "alice", Desired: storage.Like})
+		resp, err := n.as(t, "alice").BatchGetReactions(t.Context(), &likewisev1.BatchGetReactionsRequest{VideoIds: []string{"cat", "dog", "cat"}})
+		require.NoError(t, err)
+		var got []string
+		for _, outcome := range resp.GetOutcomes() {
+			got = append(got, fmt.Sprintf("%s %s %d", outcome.GetVideoId(), outcome.GetState().GetReaction(), outcome.GetState().GetVersion()))
+		}
+		require.Equal(t, []string{"cat LIKE 1", "dog NONE 0", "cat LIKE 1"}, got)
+		require.Equal(t, []int{2}, n.store.GetBatches())
+	})
+}
+
 // R57
 func TestPeerServiceIsOnlyOnPeerListener(t *testing.T) {
 	t.Parallel()
