@@ -9,56 +9,57 @@ import (
 	"time"
 )
 
-// HTTPConfig says how users reach the front door.
+// HTTPConfig configures CORS, HTTP caching and TLS on the users' and the operators' listener.
 type HTTPConfig struct {
-	// CORSOrigins are the web pages that may call from a browser:
-	// each scheme://host or scheme://host:port, compared as a whole.
-	// There is no wildcard. Empty: no page of another origin may.
+	// CORSOrigins lists the origins whose pages may call from a browser, each as scheme://host or
+	// scheme://host:port. There is no wildcard. An empty list allows no other origin.
 	CORSOrigins []string
 
 	// CountsMaxAge is how long HTTP caches may serve public counts, in whole seconds.
 	// 0 forbids caching.
 	CountsMaxAge time.Duration
 
-	// TLSCert and TLSKey are PEM: the certificate chain and the private key with
-	// which the front door speaks HTTP/1.1 and HTTP/2 over TLS. Both empty: it
-	// speaks the same in plaintext, and TLS ends before it.
+	// TLSCert and TLSKey are the certificate chain and its private key, in PEM.
+	// If both are empty, the node serves HTTP/1.1 and HTTP/2 in plaintext.
 	TLSCert, TLSKey []byte
 
-	// IndexPage is the HTML document at the path "/". Nil: that path is not found.
+	// IndexPage is the HTML document at the path "/". If it is nil, that path returns 404.
 	IndexPage []byte
 }
 
 func (c HTTPConfig) validate() error {
-	errs := make([]error, 0, len(c.CORSOrigins)+1)
+	var errs []error
 	for _, origin := range c.CORSOrigins {
-		if err := CheckOrigin(origin); err != nil {
+		if err := validateOrigin(origin); err != nil {
 			errs = append(errs, fmt.Errorf("HTTP.CORSOrigins: %w", err))
 		}
 	}
-	_, err := c.certificates()
+	if c.CountsMaxAge < 0 || c.CountsMaxAge%time.Second != 0 {
+		errs = append(errs, fmt.Errorf("HTTP.CountsMaxAge: want whole seconds, or 0 to forbid caching, have %s", c.CountsMaxAge))
+	}
+	_, err := c.tlsConfig()
 	return errors.Join(append(errs, err)...)
 }
 
-// CheckOrigin accepts what a browser sends as Origin, byte by byte: anything else
-// would silently never match.
-func CheckOrigin(origin string) error {
+// validateOrigin accepts only the exact form that a browser sends in the Origin header.
+// An origin in any other form would never match a request.
+func validateOrigin(origin string) error {
 	u, err := url.Parse(origin)
-	port := map[string]string{"http": "80", "https": "443"}
+	defaultPort := map[string]string{"http": "80", "https": "443"}
 	switch {
 	case strings.Contains(origin, "*"):
 		return errors.New("a wildcard would let any page act for its visitors: list the origins")
-	case err != nil, port[u.Scheme] == "", u.Hostname() == "", strings.HasSuffix(u.Host, ":"), origin != strings.ToLower(u.Scheme+"://"+u.Host):
+	case err != nil, defaultPort[u.Scheme] == "", u.Hostname() == "", strings.HasSuffix(u.Host, ":"), origin != strings.ToLower(u.Scheme+"://"+u.Host):
 		return fmt.Errorf("want https://host or https://host:port, in lower case, with no path, have %q", origin)
-	case u.Port() == port[u.Scheme]:
+	case u.Port() == defaultPort[u.Scheme]:
 		return fmt.Errorf("leave out the scheme's own port, as browsers do, have %q", origin)
 	default:
 		return nil
 	}
 }
 
-// certificates is empty if the front door speaks plaintext.
-func (c HTTPConfig) certificates() ([]tls.Certificate, error) {
+// tlsConfig returns nil if the node serves plaintext.
+func (c HTTPConfig) tlsConfig() (*tls.Config, error) {
 	if len(c.TLSCert) == 0 && len(c.TLSKey) == 0 {
 		return nil, nil
 	}
@@ -66,5 +67,5 @@ func (c HTTPConfig) certificates() ([]tls.Certificate, error) {
 	if err != nil {
 		return nil, fmt.Errorf("HTTP.TLSCert: want a PEM certificate whose private key is in HTTP.TLSKey: %w", err)
 	}
-	return []tls.Certificate{cert}, nil
+	return &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{cert}}, nil
 }

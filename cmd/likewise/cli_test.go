@@ -158,7 +158,7 @@ func TestExitStatus(t *testing.T) {
 		"serve with a secret beside a key set":    {with("--dev-secret", "--jwks-url", "https://x/y"), statusUsage, "--dev-secret: leave it out"},
 		"serve with a key set over plain HTTP":    {with("--jwks-url", "http://login.example/keys"), statusUsage, "--jwks-url: want https://"},
 		"serve with a key set that is no URL":     {with("--jwks-url", "login"), statusUsage, "--jwks-url: want a URL"},
-		"serve with an unknown algorithm":         {with("--dev-secret", "--jwt-algorithms", "none"), statusUsage, "--jwt-algorithms: want some of HS256"},
+		"serve with an unknown algorithm":         {with("--dev-secret", "--jwt-algorithms", "none"), statusUsage, "--jwt-algorithms: want some of ES256"},
 		"serve with an algorithm of no key set":   {with("--dev-secret", "--jwt-algorithms", "HS256,RS256"), statusUsage, "RS256 needs --jwks-file"},
 		"serve with a secret that signs nothing":  {with("--dev-secret", "--jwks-file", "x", "--jwt-algorithms", "RS256"), statusUsage, "add HS256"},
 		"serve with an empty audience":            {with("--dev-secret", "--jwt-audience", "a,,b"), statusUsage, "--jwt-audience"},
@@ -194,6 +194,8 @@ func TestExitStatus(t *testing.T) {
 		"serve among others without a CA":         {with("--dev-secret", "--gossip-listen", ":0"), statusUsage, "--peer-ca"},
 		"serve among others at every address":     {amongWith(), statusUsage, "--peer-advertise: say at which host:port"},
 		"serve among others through no proxy":     {amongWith("--peer-proxy", "ftp://user:secret@x"), statusUsage, "--peer-proxy: want http://host:port"},
+		"a proxy URL without a scheme":            {amongWith("--peer-proxy", "user:secret@x"), statusUsage, "--peer-proxy: want http://host:port"},
+		"an origin that is the name of a field":   {with("--dev-secret", "--cors-origins", "Deadline"), statusUsage, `have "Deadline"`},
 		"serve among others that are nowhere":     {with("--dev-secret", "--join", "eu-2"), statusUsage, "--join: want host:port"},
 		"gossip at a name":                        {amongWith("--gossip-listen", "localhost:7946"), statusUsage, "--gossip-listen: want IP:port"},
 		"serve alone with a peers' certificate":   {with("--dev-secret", "--peer-cert", "x"), statusUsage, "--peer-cert"},
@@ -234,7 +236,7 @@ serve:
 	for _, says := range []string{
 		`--region: region "a b": must be 1 to 63 of the characters a-z A-Z 0-9 - _ . (from ` + file + `:2)`,
 		"--database-url (or LIKEWISE_DATABASE_URL) is missing",
-		"--jwt-secret: give it",
+		"--jwt-secret: give this, or --jwks-file, or --jwks-url",
 		"--commit-workers: want 1 to 256, or 0 for the default, have 1000 (from " + file + ":4)",
 		"--listen: has no value: write one, or remove the line (from " + file + ":5)",
 		"--join: want a list, such as [a, b] (from " + file + ":6)",
@@ -373,5 +375,5 @@ func TestTokenNamesTheUserAndEnds(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "alice", claims.Subject)
 	require.WithinDuration(t, time.Now().Add(time.Hour), claims.ExpiresAt.Time, time.Minute)
-	require.GreaterOrEqual(t, len(devSecret), minSecret)
+	require.NoError(t, checkSecretLength(devSecret))
 }

@@ -62,7 +62,7 @@ func newNode(ctx context.Context, flags serveCmd, files keyFiles, log *zap.Logge
 		return nil, err
 	}
 	n.flags.CountsMaxAge = cmp.Or(n.flags.CountsMaxAge, n.store.MaxAge())
-	if err := n.flags.checkStale(); err != nil { // once more: it depended on the database
+	if err := n.flags.checkServerConfig(); err != nil { // again, with the database's default for --counts-max-age
 		return nil, usage(err)
 	}
 	if err := n.listen(ctx); err != nil { // before anything is written

@@ -33,10 +33,9 @@ func (c *serveCmd) authConfig() auth.Config {
 }
 
 func (c *serveCmd) checkAuth() error {
-	return gather(c.checkSecret(), c.checkKeySet(), c.checkAlgorithms(), c.checkAudience(),
+	return gather(c.checkSecret(), c.checkAudience(),
 		c.checkIssuer(), c.checkVisitors(), checkUserClaim(c.JWTUserClaim),
-		c.checkDevSecret("listen", c.Listen), c.checkDevSecret("ops-listen", c.OpsListen),
-		notNegative("jwks-refresh", c.JWKSRefresh), notNegative("jwt-leeway", c.JWTLeeway))
+		c.checkDevSecret("listen", c.Listen), c.checkDevSecret("ops-listen", c.OpsListen))
 }
 
 func (c *serveCmd) hasKeySet() bool { return c.JWKSFile != "" || c.JWKSURL != "" }
@@ -49,10 +48,8 @@ func (c *serveCmd) checkSecret() error {
 		return disagreef([]string{"dev-secret", "jwks-file", "jwks-url"}, "leave it out: the development secret is public, so any client could sign tokens despite the key set")
 	case c.usesDevSecret() && c.hasKeySet():
 		return wrongf("jwt-secret", "is the publicly known development secret: do not combine it with a key set")
-	case c.JWTSecret == "" && !c.DevSecret && !c.hasKeySet():
-		return disagreef([]string{"jwt-secret", "jwks-file", "jwks-url"}, "give it, or --jwks-file, or --jwks-url: one must say whose tokens count; on your own machine --dev-secret will do")
 	default:
-		return checkSecretLength(c.JWTSecret)
+		return nil
 	}
 }
 
@@ -60,21 +57,12 @@ func twoSecrets() error {
 	return disagreef([]string{"dev-secret", "jwt-secret"}, "and --jwt-secret exclude each other: leave one out")
 }
 
+// checkSecretLength accepts an empty secret, which means that the flag was not given.
 func checkSecretLength(secret string) error {
-	if secret != "" && len(secret) < minSecret {
-		return wrongf("jwt-secret", "want at least %d bytes, have %d; \"openssl rand -base64 32\" prints a good one", minSecret, len(secret))
-	}
-	return nil
-}
-
-func (c *serveCmd) checkKeySet() error {
-	if c.JWKSURL == "" {
+	if secret == "" {
 		return nil
 	}
-	if err := auth.CheckKeysURL(c.JWKSURL); err != nil {
-		return wrongf("jwks-url", "%w", err)
-	}
-	return nil
+	return flagErrors(auth.Config{Secret: []byte(secret)}.Validate())
 }
 
 // usesDevSecret also detects the development secret as the value of --jwt-secret.
@@ -105,8 +93,6 @@ func (c *serveCmd) checkIssuer() error {
 
 func (c *serveCmd) checkAudience() error {
 	switch {
-	case slices.Contains(c.JWTAudience, ""):
-		return wrongf("jwt-audience", "want names, have an empty one")
 	case len(c.JWTAudience) > 1 && slices.Contains(c.JWTAudience, anyValue):
 		return wrongf("jwt-audience", "want either names or %q, have both", anyValue)
 	case c.hasKeySet() && len(c.JWTAudience) == 0:
@@ -122,35 +108,6 @@ func checkUserClaim(name string) error {
 		return wrongf("jwt-user-claim", "%s does not identify a user: want a claim such as sub or oid", name)
 	}
 	return nil
-}
-
-const hs256 = "HS256"
-
-func (c *serveCmd) checkAlgorithms() error {
-	if len(c.JWTAlgorithms) == 0 {
-		return nil
-	}
-	const flag = "jwt-algorithms"
-	public := []string{"ES256", "ES384", "ES512", "EdDSA", "PS256", "PS384", "PS512", "RS256", "RS384", "RS512"}
-	hasSecret := c.JWTSecret != "" || c.DevSecret
-	var errs []error
-	for _, name := range c.JWTAlgorithms {
-		switch {
-		case name != hs256 && !slices.Contains(public, name):
-			errs = append(errs, wrongf(flag, "want some of HS256, %s, have %q", strings.Join(public, ", "), name))
-		case name == hs256 && !hasSecret:
-			errs = append(errs, wrongf(flag, "HS256 needs --jwt-secret"))
-		case name != hs256 && !c.hasKeySet():
-			errs = append(errs, wrongf(flag, "%s needs --jwks-file or --jwks-url", name))
-		}
-	}
-	if hasSecret && !slices.Contains(c.JWTAlgorithms, hs256) {
-		errs = append(errs, wrongf(flag, "add HS256, or leave the secret out: nothing else is signed with it"))
-	}
-	if c.hasKeySet() && !slices.ContainsFunc(c.JWTAlgorithms, func(name string) bool { return name != hs256 }) {
-		errs = append(errs, wrongf(flag, "add RS256 or another algorithm of public keys, or leave the key set out"))
-	}
-	return gather(errs...)
 }
 
 func (c *serveCmd) checkVisitors() error {

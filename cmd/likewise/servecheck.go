@@ -6,29 +6,26 @@ import (
 	"net"
 	"net/netip"
 	"strconv"
-	"strings"
 	"time"
 
-	"likewise/regions"
 	"likewise/routing"
 	"likewise/storage"
 	"likewise/storage/sqldb"
 )
 
-// minSecret is the length of an HMAC-SHA256 key that loses no strength.
-const minSecret = 32
-
-// check implements checker.
+// check implements checker. It runs before the node connects to the database.
 func (c *serveCmd) check() error {
 	d := c.withDefaults()
-	return gather(d.checkSelf(), d.checkDatabases(), d.checkHTTP(), d.checkAuth(), d.checkPeers(), d.checkLimits(), d.checkCounts())
+	return gather(d.checkSelf(), d.checkDatabases(), d.checkTLS(), d.checkAuth(), d.checkPeers(), d.checkLimits(), d.checkServerConfig())
+}
+
+// checkServerConfig lets the package regions validate its settings.
+func (c *serveCmd) checkServerConfig() error {
+	return flagErrors((&node{flags: *c}).serverConfig().Validate())
 }
 
 func (c *serveCmd) checkSelf() error {
 	var errs []error
-	if err := routing.Region(c.Region).Validate(); err != nil {
-		errs = append(errs, wrongf("region", "%w", err))
-	}
 	if err := (routing.Node{Name: c.Name, Region: "any", Incarnation: 1}).Validate(); err != nil {
 		errs = append(errs, wrongf("name", "%w", err))
 	}
@@ -78,36 +75,19 @@ func portOf(addr string) (uint64, bool) {
 	return port, err == nil
 }
 
-func (c *serveCmd) checkHTTP() error {
-	var errs []error
-	if (c.TLSCert == "") != (c.TLSKey == "") {
-		missing := map[bool]string{true: "tls-cert", false: "tls-key"}[c.TLSCert == ""]
-		errs = append(errs, wrongf(missing, "is missing: --tls-cert and --tls-key go together"))
+func (c *serveCmd) checkTLS() error {
+	if (c.TLSCert == "") == (c.TLSKey == "") {
+		return nil
 	}
-	if age := c.CountsHTTPMaxAge; age < 0 || age%time.Second != 0 {
-		errs = append(errs, wrongf("counts-http-max-age", "want whole seconds, or 0 to forbid caching, have %s", age))
-	}
-	for _, origin := range c.CORSOrigins {
-		if err := regions.CheckOrigin(origin); err != nil {
-			errs = append(errs, wrongf("cors-origins", "%w", err))
-		}
-	}
-	return gather(errs...)
+	missing := map[bool]string{true: "tls-cert", false: "tls-key"}[c.TLSCert == ""]
+	return wrongf(missing, "is missing: --tls-cert and --tls-key go together")
 }
 
 func (c *serveCmd) checkPeers() error {
 	if c.alone() {
 		return c.checkAlone()
 	}
-	return gather(
-		c.checkTogether(),
-		c.checkGossip(),
-		checkListen("peer-listen", c.PeerListen),
-		c.checkPeerAdvertise(),
-		c.checkProxy(),
-		notNegative("gossip-rejoin", c.GossipRejoin),
-		notNegative("peer-timeout", c.PeerTimeout),
-	)
+	return gather(c.checkTogether(), c.checkGossip(), checkListen("peer-listen", c.PeerListen), c.checkPeerAdvertise())
 }
 
 // given is the flag of a text, and the text.
@@ -136,7 +116,6 @@ func (c *serveCmd) checkAlone() error {
 func (c *serveCmd) checkTogether() error {
 	var errs []error
 	for _, g := range []given{
-		{"gossip-key", c.GossipKey},
 		{"peer-ca", c.PeerCA},
 		{"peer-cert", c.PeerCert},
 		{"peer-key", c.PeerKey},
@@ -148,32 +127,14 @@ func (c *serveCmd) checkTogether() error {
 	return gather(errs...)
 }
 
+// checkGossip lets the package membership validate its settings.
 func (c *serveCmd) checkGossip() error {
-	var errs []error
-	if _, err := c.gossipKey(); c.GossipKey != "" {
-		errs = append(errs, err)
+	key, err := c.gossipKey()
+	if err != nil {
+		key = make([]byte, 32) // prevents a second error about the key's length
 	}
-	if _, err := netip.ParseAddrPort(anyHost(c.GossipListen)); err != nil {
-		errs = append(errs, wrongf("gossip-listen", "want IP:port, such as 0.0.0.0:7946, have %q", c.GossipListen))
-	}
-	_, ipErr := netip.ParseAddr(c.GossipAdvertise)
-	_, portErr := netip.ParseAddrPort(c.GossipAdvertise)
-	if c.GossipAdvertise != "" && ipErr != nil && portErr != nil {
-		errs = append(errs, wrongf("gossip-advertise", "want IP or IP:port, have %q", c.GossipAdvertise))
-	}
-	for _, seed := range c.Join {
-		if !isRemote(seed) {
-			errs = append(errs, wrongf("join", "want host:port of each node, such as eu-2:7946, have %q", seed))
-		}
-	}
-	return gather(errs...)
-}
-
-func anyHost(addr string) string {
-	if strings.HasPrefix(addr, ":") {
-		return "0.0.0.0" + addr
-	}
-	return addr
+	cfg := (&node{flags: *c}).gossipConfig(routing.Node{}, key, routing.Topology{})
+	return gather(err, flagErrors(cfg.Validate()))
 }
 
 // isRemote reports whether somebody can be called at host:port.
@@ -185,8 +146,8 @@ func isRemote(addr string) bool {
 
 func (c *serveCmd) gossipKey() ([]byte, error) {
 	key, err := base64.StdEncoding.DecodeString(c.GossipKey)
-	if n := len(key); err != nil || n != 16 && n != 24 && n != 32 {
-		return nil, wrongf("gossip-key", "want 16, 24 or 32 bytes in base64, such as \"openssl rand -base64 32\" prints")
+	if err != nil {
+		return nil, wrongf("gossip-key", "want base64, such as \"openssl rand -base64 32\" prints")
 	}
 	return key, nil
 }
@@ -209,24 +170,8 @@ func everywhere(addr string) bool {
 	return err == nil && (host == "" || ipErr == nil && ip.IsUnspecified())
 }
 
-// checkProxy says nothing of the URL itself, which may hold a password.
-func (c *serveCmd) checkProxy() error {
-	if c.PeerProxy == nil || c.PeerProxy.Scheme == "http" && c.PeerProxy.Host != "" {
-		return nil
-	}
-	return wrongf("peer-proxy", "want http://host:port")
-}
-
 func (c *serveCmd) checkLimits() error {
-	deadline, most := cmp.Or(c.Deadline, 5*time.Second), cmp.Or(c.MaxDeadline, 30*time.Second)
-	var errs []error
-	if most < deadline {
-		errs = append(errs, disagreef([]string{"max-deadline", "deadline"}, "want at least --deadline (%s), have %s", deadline, most))
-	}
-	return gather(append(errs,
-		notNegative("deadline", c.Deadline),
-		notNegative("max-deadline", c.MaxDeadline),
-		notNegative("idle-timeout", c.IdleTimeout),
+	return gather(
 		notNegative("drain-delay", c.DrainDelay),
 		notNegative("drain-timeout", c.DrainTimeout),
 		notNegative("idempotency-lifetime", c.IdempotencyLifetime),
@@ -246,27 +191,7 @@ func (c *serveCmd) checkLimits() error {
 		between("commit-batch", c.CommitBatch, 100_000),
 		between("commit-queue", c.CommitQueue, 1_000_000),
 		between("read-connections", c.ReadConnections, 10_000),
-	)...)
-}
-
-func (c *serveCmd) checkCounts() error {
-	return gather(
-		c.checkStale(),
-		between("counts-videos", c.CountsVideos, 1_000_000_000),
-		notNegative("counts-refresh", c.CountsRefresh),
-		notNegative("counts-max-age", c.CountsMaxAge),
-		notNegative("counts-max-stale", c.CountsMaxStale),
 	)
-}
-
-// checkStale wants the age of counts that beat none to be no less than that of
-// good ones, as far as both are known.
-func (c *serveCmd) checkStale() error {
-	age, stale := cmp.Or(c.CountsMaxAge, 2*time.Second), cmp.Or(c.CountsMaxStale, 60*time.Second)
-	if stale >= age {
-		return nil
-	}
-	return disagreef([]string{"counts-max-stale", "counts-max-age"}, "want at least --counts-max-age (%s), have %s", age, stale)
 }
 
 // notNegative wants a duration, where 0 takes the default.

@@ -88,8 +88,8 @@ func rightFlags(alone bool) *serveCmd { //nolint:revive // drawn, or one of a ta
 	return c
 }
 
-// What the flags' check lets through, no package refuses by the name of a field
-// that nobody who types a flag has heard of.
+// The packages accept all flags that pass the check. Otherwise flagOfField lacks a field,
+// and an operator would see the field's name in an error.
 func TestWhatTheFlagsAllowThePackagesAccept(t *testing.T) {
 	t.Parallel()
 

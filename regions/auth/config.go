@@ -98,7 +98,7 @@ func (c Config) Validate() error {
 	if n := len(c.Secret); n > 0 && n < minSecretBytes {
 		errs = append(errs, fmt.Errorf("Auth.Secret: want at least %d bytes, have %d", minSecretBytes, n))
 	}
-	if err := CheckKeysURL(c.JWKSURL); c.JWKSURL != "" && err != nil {
+	if err := validateKeysURL(c.JWKSURL); c.JWKSURL != "" && err != nil {
 		errs = append(errs, fmt.Errorf("Auth.JWKSURL: %w", err))
 	}
 	if c.JWKSRefresh < c.JWKSCooldown {
@@ -148,9 +148,9 @@ func (c Config) validateAlgorithms() error {
 	return errors.Join(errs...)
 }
 
-// CheckKeysURL returns an error if rawURL is not a safe value for Config.JWKSURL.
+// validateKeysURL returns an error if rawURL is not a safe value for Config.JWKSURL.
 // The error does not quote the URL, which may contain a password.
-func CheckKeysURL(rawURL string) error {
+func validateKeysURL(rawURL string) error {
 	u, err := url.Parse(rawURL)
 	switch {
 	case err != nil || u.Host == "":

@@ -64,7 +64,7 @@ func (c GossipConfig) withDefaults() GossipConfig {
 	return c
 }
 
-// Validate returns an error that names every invalid field.
+// Validate returns an error that reports every invalid field, in lines of the form "Field: problem".
 func (c GossipConfig) Validate() error {
 	var errs []error
 	if err := c.Self.Validate(); err != nil {
@@ -75,10 +75,10 @@ func (c GossipConfig) Validate() error {
 		errs = append(errs, fmt.Errorf("Self: the peer address is %d bytes too long for gossip", excess))
 	}
 	if _, err := parseBindAddr(c.BindAddr); err != nil {
-		errs = append(errs, fmt.Errorf("BindAddr %q: must be IP:port, such as 10.0.0.5:7946: %w", c.BindAddr, err))
+		errs = append(errs, fmt.Errorf("BindAddr: want IP:port, such as 0.0.0.0:7946, have %q", c.BindAddr))
 	}
 	if _, err := parseAdvertiseAddr(c.AdvertiseAddr); err != nil {
-		errs = append(errs, fmt.Errorf("AdvertiseAddr %q: must be an IP or IP:port: %w", c.AdvertiseAddr, err))
+		errs = append(errs, fmt.Errorf("AdvertiseAddr: want IP or IP:port, have %q", c.AdvertiseAddr))
 	}
 	for _, seed := range c.Seeds {
 		if _, _, err := parseSeed(seed); err != nil {
@@ -86,10 +86,10 @@ func (c GossipConfig) Validate() error {
 		}
 	}
 	if n := len(c.Key); n != 16 && n != 24 && n != 32 {
-		errs = append(errs, fmt.Errorf("Key: must be 16, 24 or 32 bytes, the same on every node; it has %d", n))
+		errs = append(errs, fmt.Errorf("Key: want 16, 24 or 32 bytes, the same on every node, have %d", n))
 	}
 	if c.RejoinEvery < 0 {
-		errs = append(errs, fmt.Errorf("RejoinEvery: is %s, must not be negative", c.RejoinEvery))
+		errs = append(errs, fmt.Errorf("RejoinEvery: want more than 0, have %s", c.RejoinEvery))
 	}
 	return errors.Join(append(errs, validateTopologySource(c.Topology, c.Initial))...)
 }
@@ -125,13 +125,10 @@ func parseAdvertiseAddr(s string) (netip.AddrPort, error) {
 }
 
 func parseSeed(seed string) (string, uint16, error) {
-	host, number, err := net.SplitHostPort(seed)
-	if err != nil {
-		return "", 0, fmt.Errorf("seed %q: must be host:port: %w", seed, err)
-	}
-	port, err := strconv.ParseUint(number, 10, 16)
-	if err != nil || port == 0 || host == "" {
-		return "", 0, fmt.Errorf("seed %q: must be host:port with a port from 1 to 65535", seed)
+	host, number, splitErr := net.SplitHostPort(seed)
+	port, portErr := strconv.ParseUint(number, 10, 16)
+	if splitErr != nil || portErr != nil || port == 0 || host == "" {
+		return "", 0, fmt.Errorf("want host:port of each node, such as eu-2:7946, have %q", seed)
 	}
 	return host, uint16(port), nil
 }

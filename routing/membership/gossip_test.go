@@ -337,9 +337,9 @@ func TestGossipConfigErrorsNameTheField(t *testing.T) {
 	})
 	for _, want := range []string{
 		`name "node 1": must be`, `region "": must be`, "incarnation is 0", "bytes too long for gossip",
-		`BindAddr "localhost": must be IP:port`, `AdvertiseAddr "example.com:1": must be an IP`,
-		`Seeds: seed "10.0.0.1": must be host:port`, `Seeds: seed "10.0.0.2:0"`,
-		"Key: must be 16, 24 or 32 bytes, the same on every node; it has 5",
+		`BindAddr: want IP:port, such as 0.0.0.0:7946, have "localhost"`, `AdvertiseAddr: want IP or IP:port, have "example.com:1"`,
+		`Seeds: want host:port of each node, such as eu-2:7946, have "10.0.0.1"`, `have "10.0.0.2:0"`,
+		"Key: want 16, 24 or 32 bytes, the same on every node, have 5",
 		"Topology: is required", "Initial: is required", "RejoinEvery",
 	} {
 		require.ErrorContains(t, err, want)

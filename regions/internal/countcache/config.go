@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// maxVideos is the upper limit of Config.Videos.
+const maxVideos = 1_000_000_000
+
 // Config configures a Cache. A field that is zero takes its default.
 type Config struct {
 	// Videos is the maximum number of cached videos. Default 100,000.
@@ -43,12 +46,15 @@ func (c Config) withDefaults() Config {
 // Validate returns an error that names each invalid field, as in "Counts.Videos".
 func (c Config) Validate() error {
 	c = c.withDefaults()
-	var maxStaleErr error
+	var videosErr, maxStaleErr error
+	if c.Videos < 1 || c.Videos > maxVideos {
+		videosErr = fmt.Errorf("Counts.Videos: want 1 to %d, have %d", maxVideos, c.Videos)
+	}
 	if c.MaxStale < c.MaxAge {
 		maxStaleErr = fmt.Errorf("Counts.MaxStale: want at least Counts.MaxAge (%s), have %s", c.MaxAge, c.MaxStale)
 	}
 	return errors.Join(
-		positive("Videos", c.Videos),
+		videosErr,
 		positive("RefreshAfter", c.RefreshAfter),
 		positive("MaxAge", c.MaxAge),
 		maxStaleErr,

@@ -105,7 +105,7 @@ func (c *Config) Validate() error {
 		errs = append(errs, errors.New("Peers.Listen: give a host:port"))
 	}
 	if c.Proxy != nil && (c.Proxy.Scheme != "http" || c.Proxy.Host == "") {
-		errs = append(errs, fmt.Errorf("Peers.Proxy: want http://host:port, have %q", c.Proxy.Redacted()))
+		errs = append(errs, errors.New("Peers.Proxy: want http://host:port")) // the URL may contain a password
 	}
 	if c.HopTimeout < 0 {
 		errs = append(errs, fmt.Errorf("Peers.HopTimeout: want more than 0, have %s", c.HopTimeout))
