@@ -198,10 +198,10 @@ func TestServerAcceptsTokenOfKeySetAtOnce(t *testing.T) {
 	require.NoError(t, err)
 
 	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Auth = auth.Config{JWKSURL: url, Audience: []string{"likes"}} })
-	_, err = clientOf(t, n.FrontAddr(), token).SetReaction(t.Context(), like("cat"))
+	_, err = clientOf(t, n.PublicAddr(), token).SetReaction(t.Context(), like("cat"))
 	require.NoError(t, err)
 	secretToken := mint(t, "alice")
-	_, err = clientOf(t, n.FrontAddr(), secretToken).SetReaction(t.Context(), like("cat"))
+	_, err = clientOf(t, n.PublicAddr(), secretToken).SetReaction(t.Context(), like("cat"))
 	require.ErrorContains(t, err, "the token must be signed by RS256 or ES256 or EdDSA")
 	for _, secret := range []string{token, secretToken} {
 		require.NotContains(t, fmt.Sprint(n.logs.All()), secret)

@@ -52,7 +52,7 @@ func (emptyService) GetCounts(context.Context, *likewisev1.GetCountsRequest) (*l
 func BenchmarkGetCounts(b *testing.B) {
 	for name, service := range map[string]likewisev1connect.ReactionServiceHandler{"cache": nil, "empty": emptyService{}} {
 		b.Run(name, func(b *testing.B) {
-			server := httptest.NewServer(newIdleNode(b, func(_ *Config, deps *Deps) { deps.Service = service }).front.Handler)
+			server := httptest.NewServer(newIdleNode(b, func(_ *Config, deps *Deps) { deps.Service = service }).publicHTTP.Handler)
 			defer server.Close()
 			transport := &http.Transport{MaxIdleConnsPerHost: 64}
 			defer transport.CloseIdleConnections()
@@ -73,7 +73,7 @@ func BenchmarkGetCounts(b *testing.B) {
 
 // BenchmarkRESTCounts measures a cached count read over REST, without a connection.
 func BenchmarkRESTCounts(b *testing.B) {
-	handler := newIdleNode(b).front.Handler
+	handler := newIdleNode(b).publicHTTP.Handler
 	req := httptest.NewRequestWithContext(b.Context(), http.MethodGet, "/v1/videos/cat/reaction-counts", nil)
 	b.ReportAllocs()
 	for b.Loop() {

@@ -75,7 +75,7 @@ func TestSlowBodyRaisesNoAlarm(t *testing.T) {
 		req := httptest.NewRequest(r.method, r.target, io.NopCloser(iotest.ErrReader(os.ErrDeadlineExceeded)))
 		req.Header, req.ProtoMajor = r.header, 2
 		w := httptest.NewRecorder()
-		n.front.Handler.ServeHTTP(w, req)
+		n.publicHTTP.Handler.ServeHTTP(w, req)
 		require.Contains(t, fmt.Sprint(w.Header(), w.Body), "did not arrive in time")
 	}
 	requireNoAlarm(t, n)
@@ -90,7 +90,7 @@ func TestConsistencyTokenFromTheFutureGetsStrongRead(t *testing.T) {
 	for i, r := range jsonRequests(likewisev1connect.ReactionServiceGetCountsProcedure, `{"videoId":"cat","consistencyToken":"`+token+`"}`,
 		rawRequest{method: http.MethodGet, target: "/v1/videos/cat/reaction-counts?consistencyToken=" + token}) {
 		n.store.DB.Set(storage.Set{Video: "cat", User: storage.UserID(fmt.Sprint("user", i)), Desired: storage.Like})
-		require.Regexp(t, fmt.Sprintf(`"likes": ?"%d".*"WRITER"`, i+1), r.serve(n.front.Handler).Body.String())
+		require.Regexp(t, fmt.Sprintf(`"likes": ?"%d".*"WRITER"`, i+1), r.serve(n.publicHTTP.Handler).Body.String())
 		require.EqualValues(t, i+1, n.store.CountsFrom[storage.Primary].Load())
 	}
 	requireNoAlarm(t, n)
@@ -122,7 +122,7 @@ func TestDeadlineRaisesAlarmOnlyIfLong(t *testing.T) {
 					r.header.Set("X-Server-Timeout", fmt.Sprint(float64(millis)/1000))
 					r.header.Set("Connect-Timeout-Ms", fmt.Sprint(millis))
 					r.header.Set("Grpc-Timeout", fmt.Sprint(millis, "m"))
-					r.serve(n.front.Handler)
+					r.serve(n.publicHTTP.Handler)
 				}
 				for _, r := range requests {
 					for _, millis := range []int{0, 1, 30} {

@@ -23,123 +23,72 @@ import (
 	"likewise/storage/sqlstore"
 )
 
-// PeerName is the DNS name that the certificate of every node carries, and the
-// only one that nodes accept from each other.
-const PeerName = peer.CertificateName
+const (
+	// PeerName is the DNS name that the certificate of every node must carry.
+	PeerName = peer.CertificateName
+	// HopHeader is the response header that lists the attempts of a write, if Config.ReportHops is set.
+	HopHeader = peer.HopHeader
+	// AuditLogger is the name of the logger that records the changes by administrators, and erasures.
+	// Deps.Log must not sample its lines.
+	AuditLogger = "audit"
+)
 
-// HopHeader is the response header that Config.ReportHops enables. Each value is a Hop in JSON.
-const HopHeader = peer.HopHeader
+type (
+	// PeersConfig configures the calls between nodes.
+	PeersConfig = peer.Config
+	// CountsConfig configures the count cache.
+	CountsConfig = countcache.Config
+	// Hop is one attempt of a write, as HopHeader reports it.
+	Hop = peer.Hop
+)
 
-// Hop is one attempt to commit a write at one node.
-type Hop = peer.Hop
-
-// Config configures a Server. Durations and sizes of zero take their defaults.
+// Config configures a Server. A duration or size of zero selects the default.
 type Config struct {
-	// Node names this node, as in the routing map. Required.
+	// Node is this node's name in the routing map. Required.
 	Node string
-	// Region is where this node runs. Required.
+	// Region is the region in which this node runs. Required.
 	Region routing.Region
 
-	// Listen is the host:port for users; port 0 takes any. Unused if Listener is
-	// given. Default 127.0.0.1:8080.
+	// Listen is the host:port for users. Port 0 selects a free port. Default 127.0.0.1:8080.
 	Listen string
-	// Listener is a listener for users, which the Server then owns. It should be of
-	// Listen.
+	// Listener overrides Listen. Create it with the function [Listen]. The Server closes it.
 	Listener net.Listener
-	// OpsListener is the listener for operators, which the Server then owns. Only it
-	// serves metrics, profiles, reflection, Health/Watch and AdminService. If it is nil,
-	// the node serves none of these endpoints.
+	// OpsListener is the listener for operators. The Server closes it. Only this listener serves metrics,
+	// profiles, reflection, Health/Watch and AdminService. If it is nil, the node serves none of them.
 	OpsListener net.Listener
-
-	// HTTP says how users reach the front door: from which web pages, and by TLS.
+	// HTTP configures CORS, HTTP caching and TLS.
 	HTTP HTTPConfig
-
-	// Peers configures calls between nodes. nil: this node runs alone, opens no
-	// listener for others and calls none.
+	// Peers configures the calls between nodes. If it is nil, this node runs alone.
 	Peers *PeersConfig
+	// Counts configures the count cache.
+	Counts CountsConfig
 
 	// Auth selects the tokens that the node accepts.
 	Auth auth.Config
-	// PrivateCounts makes counts need a token, as the other calls do.
+	// PrivateCounts requires a token for reads of counts.
 	PrivateCounts bool
-
-	// TrustedProxies tells the addresses of clients. If it is nil, no limit applies to an address.
-	TrustedProxies limits.Proxies
-	// Limits are the limits of each client. The zero value has none.
-	Limits limits.Config
-	// WatchStreams and WatchStreamsPerClient limit the open WatchCounts calls. Defaults: 20,000 and 100.
-	WatchStreams, WatchStreamsPerClient int
 	// Visitors issues tokens to browsers without an account. It needs Auth.Secret and TrustedProxies.
 	Visitors bool
 
-	// ReportHops adds HopHeader to the replies of writes. It reveals node names, so only the demo sets it.
-	ReportHops bool
+	// TrustedProxies finds the address of a client. If it is nil, no limit applies to an address.
+	TrustedProxies limits.Proxies
+	// Limits sets the limits of each client. The zero value sets no limit.
+	Limits limits.Config
+	// WatchStreams and WatchStreamsPerClient limit the open WatchCounts calls. Defaults: 20,000 and 100.
+	WatchStreams, WatchStreamsPerClient int
 
-	// Deadline is for calls that bring none. Default 5 s.
+	// Deadline is the timeout of a call whose client sets no deadline. Default 5 s.
 	Deadline time.Duration
-	// MaxDeadline caps the deadline that a caller brings. Default 30 s.
+	// MaxDeadline is the longest timeout that a client can set. Default 30 s.
 	MaxDeadline time.Duration
 	// IdleTimeout is how long a client's idle connection stays open. Default 11 minutes,
 	// because load balancers reuse idle connections for up to 10 minutes.
 	IdleTimeout time.Duration
-	// DrainTimeout bounds how long Run waits for calls in flight once it was
-	// told to stop. Default 10 s.
+	// DrainTimeout is how long Run waits for calls in flight after its context has ended. Default 10 s.
 	DrainTimeout time.Duration
 
-	// Counts configures the cache of counts.
-	Counts CountsConfig
-}
-
-// PeersConfig configures the connections between nodes. It names the type for callers outside regions.
-type PeersConfig = peer.Config
-
-// CountsConfig configures the count cache. It names the type for callers outside regions.
-type CountsConfig = countcache.Config
-
-// AuditLogger is the name of the logger that records the changes by administrators, and erasures.
-// Deps.Log must not sample its lines.
-const AuditLogger = "audit"
-
-// NewUserData returns the Deps.UserData of a database.
-func NewUserData(store *sqlstore.Store) api.UserData { return api.NewUserData(store) }
-
-// Deps are what a Server works with. It closes none of them.
-type Deps struct {
-	// Store commits and reads. Required.
-	Store store
-	// Routes answers the current map. If it can also Refresh, as membership.Gossip
-	// can, it is asked to when another node knows a newer topology. Required.
-	Routes peer.Routes
-	// ReadOwn is sqlstore.Store.GetWithCounts. Reads of counts with own_reaction need it.
-	ReadOwn api.OwnReader
-	// Reconciler serves VerifyVideo and ListAudits. Without its Store, these calls are refused.
-	Reconciler reconcile.Reconciler
-	// UserData serves the calls that list, export and erase reactions.
-	UserData api.UserData
-	// Service answers users in place of the real one, so that what is around it can
-	// be measured alone. nil: the real one.
-	Service likewisev1connect.ReactionServiceHandler
-	// AnnounceLeaving tells the other nodes that this one wants no new calls. It
-	// is called first when the Server drains. nil: there is nobody to tell.
-	AnnounceLeaving func(context.Context) error
-	// Clock is the Store's own, which takes note of every time that the database's
-	// writers give: counts are as old as it says. Required.
-	Clock *storage.Clock
-	// Silence is for how long the writer's database has not said that it takes
-	// writes; 0 while it does. nil: it always does.
-	Silence func() time.Duration
-	// Log takes failures. nil: nothing.
-	Log *zap.Logger
-	// Registerer takes the metrics. nil: none.
-	Registerer prometheus.Registerer
-	// Gatherer is what /metrics answers. nil: /metrics is not there.
-	Gatherer prometheus.Gatherer
-}
-
-type store interface {
-	peer.Store
-	countcache.Store
-	api.VideoStates
+	// ReportHops adds HopHeader to the replies of writes. It reveals node names, so only the demo sets it.
+	ReportHops bool
 }
 
 func (c Config) withDefaults() Config {
@@ -151,7 +100,8 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Validate names every field that cannot work.
+// Validate reports every invalid field, in lines of the form "Field: problem".
+// The command line replaces each field's name by the name of its flag.
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	var errs []error
@@ -161,19 +111,18 @@ func (c Config) Validate() error {
 	if err := c.Region.Validate(); err != nil {
 		errs = append(errs, fmt.Errorf("Region: %w", err))
 	}
-	errs = append(errs,
-		c.Auth.Validate(),
+	if c.MaxDeadline < c.Deadline {
+		errs = append(errs, fmt.Errorf("MaxDeadline: want at least Deadline (%s), have %s", c.Deadline, c.MaxDeadline))
+	}
+	return errors.Join(append(errs,
 		positive("Deadline", c.Deadline),
 		positive("IdleTimeout", c.IdleTimeout),
 		positive("DrainTimeout", c.DrainTimeout),
 		c.HTTP.validate(),
+		c.Auth.Validate(),
 		c.Counts.Validate(),
 		c.Peers.Validate(),
-	)
-	if c.MaxDeadline < c.Deadline {
-		errs = append(errs, fmt.Errorf("MaxDeadline: want at least Deadline (%s), have %s", c.Deadline, c.MaxDeadline))
-	}
-	return errors.Join(errs...)
+	)...)
 }
 
 func positive(field string, d time.Duration) error {
@@ -181,4 +130,53 @@ func positive(field string, d time.Duration) error {
 		return nil
 	}
 	return fmt.Errorf("%s: want more than 0, have %s", field, d)
+}
+
+// Deps holds the dependencies of a Server. The Server closes none of them.
+// Store, Clock and Routes are required, and the other fields are optional.
+type Deps struct {
+	// Store writes and reads reactions and counts.
+	Store Store
+	// Clock estimates the database's time. It must be the Store's own clock.
+	Clock *storage.Clock
+	// Routes provides the current routing map, as membership.Gossip and membership.Single do.
+	Routes peer.Routes
+
+	// ReadOwn is sqlstore.Store.GetWithCounts. Without it, reads of counts with own_reaction fail.
+	ReadOwn api.OwnReader
+	// Reconciler serves VerifyVideo and ListAudits. If its Store is nil, the node rejects these calls.
+	Reconciler reconcile.Reconciler
+	// UserData serves the calls that list, export and erase reactions. See [NewUserData].
+	UserData api.UserData
+	// Outage returns the length of the primary database's current outage, or 0 while the database accepts writes.
+	Outage func() time.Duration
+	// AnnounceLeaving asks the other nodes to send no new calls to this node. The Server calls it when the drain begins.
+	AnnounceLeaving func(context.Context) error
+	// Service replaces the real ReactionService. Benchmarks use it to measure the code around the service.
+	Service likewisev1connect.ReactionServiceHandler
+
+	// Log receives the node's log entries.
+	Log *zap.Logger
+	// Registerer receives the node's metrics.
+	Registerer prometheus.Registerer
+	// Gatherer provides the page /metrics. Without it, that path returns 404.
+	Gatherer prometheus.Gatherer
+}
+
+// NewUserData returns the Deps.UserData of a database.
+func NewUserData(store *sqlstore.Store) api.UserData { return api.NewUserData(store) }
+
+func (d Deps) withDefaults() Deps {
+	d.Log = cmp.Or(d.Log, zap.NewNop())
+	if d.Outage == nil {
+		d.Outage = func() time.Duration { return 0 }
+	}
+	return d
+}
+
+func (d Deps) validate() error {
+	if d.Store == nil || d.Routes == nil || d.Clock == nil {
+		return errors.New("Deps: Store, Routes and Clock are required")
+	}
+	return nil
 }

@@ -11,12 +11,12 @@ import (
 	"likewise/regions/internal/testkit"
 )
 
-func TestConfigNamesWhatToChange(t *testing.T) {
+func TestConfigValidateNamesInvalidField(t *testing.T) {
 	t.Parallel()
 	peers := peersConfig(t, testkit.NewCA(t))
-	good := Config{Node: "n1", Region: "here", Auth: auth.Config{Secret: testSecret}, Peers: peers}
-	require.NoError(t, good.Validate())
-	for field, spoil := range map[string]func(*Config){
+	valid := Config{Node: "n1", Region: "here", Auth: auth.Config{Secret: testSecret}, Peers: peers}
+	require.NoError(t, valid.Validate())
+	for field, invalidate := range map[string]func(*Config){
 		"Node":                func(c *Config) { c.Node = "" },
 		"Region":              func(c *Config) { c.Region = "not a name" },
 		"Auth.Secret":         func(c *Config) { c.Auth.Secret = testSecret[:31] },
@@ -25,6 +25,9 @@ func TestConfigNamesWhatToChange(t *testing.T) {
 		"MaxDeadline":         func(c *Config) { c.MaxDeadline = time.Second },
 		"IdleTimeout":         func(c *Config) { c.IdleTimeout = -1 },
 		"DrainTimeout":        func(c *Config) { c.DrainTimeout = -1 },
+		"HTTP.CORSOrigins":    func(c *Config) { c.HTTP.CORSOrigins = []string{"*"} },
+		"HTTP.CountsMaxAge":   func(c *Config) { c.HTTP.CountsMaxAge = time.Millisecond },
+		"HTTP.TLSCert":        func(c *Config) { c.HTTP.TLSKey = peers.Key },
 		"Counts.Videos":       func(c *Config) { c.Counts.Videos = -1 },
 		"Counts.RefreshAfter": func(c *Config) { c.Counts.RefreshAfter = -1 },
 		"Counts.MaxStale":     func(c *Config) { c.Counts.MaxStale = time.Second },
@@ -38,18 +41,20 @@ func TestConfigNamesWhatToChange(t *testing.T) {
 	} {
 		t.Run(field, func(t *testing.T) {
 			t.Parallel()
-			bad, copied := good, *peers
-			bad.Peers = &copied
-			spoil(&bad)
-			require.ErrorContains(t, bad.Validate(), field+": ")
+			cfg, copied := valid, *peers
+			cfg.Peers = &copied
+			invalidate(&cfg)
+			err := cfg.Validate()
+			require.Error(t, err)
+			require.Regexp(t, "(?m)^"+field+": ", err.Error())
 		})
 	}
 }
 
-func TestNewSaysWhatItCannotOpen(t *testing.T) {
+func TestNewReportsAddressInUseAndMissingDeps(t *testing.T) {
 	t.Parallel()
 	taken := startNode(t, "n1")
-	cfg := Config{Node: "n2", Region: "here", Listen: taken.FrontAddr(), Auth: auth.Config{Secret: testSecret}}
+	cfg := Config{Node: "n2", Region: "here", Listen: taken.PublicAddr(), Auth: auth.Config{Secret: testSecret}}
 	_, err := New(cfg, Deps{Store: taken.store, Routes: taken.routes, Clock: taken.store.Clock})
 	require.ErrorContains(t, err, "Listen ")
 	_, err = New(cfg, Deps{})

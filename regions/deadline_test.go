@@ -51,7 +51,7 @@ func TestWritesHealthCheckFailsWhileDatabaseIsDown(t *testing.T) {
 	t.Parallel()
 	var outage atomic.Int64
 	n := startNode(t, "n1", func(_ *Config, deps *Deps) {
-		deps.Silence = func() time.Duration { return time.Duration(outage.Load()) }
+		deps.Outage = func() time.Duration { return time.Duration(outage.Load()) }
 	})
 	require.Equal(t, http.StatusOK, status(t, n.url("/healthz/writes")))
 	outage.Store(int64(12 * time.Second))

@@ -1,44 +1,43 @@
-// Package regions is the front door of a region: it takes a call from a
-// socket, finds who the caller is, sends the reaction to the node that should
-// write it, and answers with counts.
+// Package regions configures, wires, runs and drains one node. [New] builds a [Server], and
+// [Server.Run] serves users, operators and other nodes, each on a listener of their own.
 //
-// # A SetReaction, from socket to reply
+// # Packages
 //
-//	server.go        three listeners: for users, operators and other nodes
-//	front.go         path → RPC, REST or page; CORS is around it
-//	rpc.go, rest.go  what can be refused without knowing the caller
-//	codec.go         strict JSON and protobuf; what cannot be read is refused below
-//	interceptors.go  recover, deadline, observe, auth, validate
-//	reactions.go     proto to domain; counts are loaded beside the write
-//	forward.go       slot → route; this node, or one hop to another
-//	lane.go          what waits for the same node goes there in one call
-//	peers_set.go     where that call arrives: served there, never forwarded again
-//	storage          group commit
-//	countcache.go    the counter shard that was written goes into the cache
-//	errors.go        on the way out: domain error → Connect code
-//	problem.go       over REST: Connect code → status and problem details
+// A package imports only packages of lower rows. auth and limits are in this directory.
+// The other packages of rows 1 to 4 are in internal/.
 //
-// A GetReaction takes the same way. A GetCounts ends in countcache.go, which says
-// who answers: this node's cache, the follower in this region, or the writer's
-// side where the caller's bound asks for it. It is never forwarded to another
-// node. Batches (batch.go) are the same reads for many videos: of reactions, one
-// round trip to each region that serves some; of counts, one read of a side for
-// all that are not cached. What cannot be read in time is an error of its
-// own item.
+//	5  regions     this package
+//	4  api         implements the services of likewise.v1
+//	3  gateway     turns HTTP requests of every protocol into RPCs
+//	   peer        forwards a reaction to its home node, and serves other nodes
+//	2  rpc         holds the interceptors and the error table
+//	1  auth        identifies the caller
+//	   limits      limits the rate of each client
+//	   countcache  returns counts as fresh as the caller asks
+//	   watch       pushes changed counts to streams
+//	   graceful    shuts an HTTP server down without a failed request
+//	   deadline    makes contexts that start their timer only when needed
+//	0  storage, proto, routing
 //
-// # What may be relied on
+// A write passes through gateway, the interceptors of rpc, api and peer, and then reaches storage.
+// A read of counts goes from api to countcache, and is never forwarded.
 //
-// Routing is a performance hint: any node can commit any slot, and the database
-// decides. So a call is passed to the next node at once when the one before
-// surely did nothing. When it may have done something, the call is repeated only
-// under the caller's idempotency key; otherwise the caller hears "outcome
-// unknown", and never "nothing happened" (guarded.go).
+// Beside the rows, verify compares shown and stored counts, and web embeds the browser client.
+// internal/guard lists the checks that tests can switch off, and internal/testkit has the fakes.
 //
-// The user is always the one whom the verified bearer token names, and policy.go
-// says in one table who may call what. Calls between
-// nodes carry the user they act for, and therefore run on a listener of their
-// own, with mutual TLS.
+// # Where a change belongs
 //
-// Every count says as of when it is, and which side it is of: each write
-// acknowledged before that time is in. See countcache.go.
+//	a new RPC                a method in internal/api, such as in internal/api/reactions.go,
+//	                         and a row in internal/api/access.go
+//	its REST route           internal/gateway/rest_routes.go
+//	a domain error           a row in internal/rpc/error_table.go
+//	a limit                  a bucket in limits/limits.go, charged in internal/api/limits.go
+//	a span around each call  an Interceptor (internal/rpc/chain.go), added to the chains in
+//	                         listeners.go and internal/peer/service.go
+//	an embedded page         internal/gateway/pages.go
+//	a page for operators     ops.go
+//	a second token issuer    auth/config.go and auth/authenticator.go; auth/doc.go has the steps
+//	a gossip field           ../routing/membership/entry.go
+//	a peer's timeout         internal/peer/config.go
+//	a step of the shutdown   drain.go
 package regions

@@ -27,11 +27,11 @@ func (s *Server) drain(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.DrainTimeout, graceful.ErrTimeout)
 	defer cancel()
 	s.FailHealthChecks()
-	defer time.AfterFunc(streamGrace, func() { close(s.left) }).Stop()
+	defer time.AfterFunc(streamGrace, func() { close(s.streamsDone) }).Stop()
 	var peers errgroup.Group
 	peers.Go(func() error { return s.drainPeers(ctx) })
-	err := errors.Join(shutdown(ctx, s.servers.public, "users"), peers.Wait())
-	return errors.Join(err, shutdown(ctx, s.servers.ops, "operators"))
+	err := errors.Join(shutdown(ctx, s.publicServer, "users"), peers.Wait())
+	return errors.Join(err, shutdown(ctx, s.opsServer, "operators"))
 }
 
 // drainPeers serves forwarded calls until the other nodes know that this node is leaving.
@@ -41,11 +41,11 @@ func (s *Server) drainPeers(ctx context.Context) error {
 		announceCtx, cancel := context.WithTimeout(ctx, min(announceTimeout, s.cfg.DrainTimeout/2))
 		defer cancel()
 		if err := s.deps.AnnounceLeaving(announceCtx); err != nil {
-			s.log.Warn("cannot announce that this node is leaving; other nodes will detect it later", zap.Error(err))
+			s.deps.Log.Warn("cannot announce that this node is leaving; other nodes will detect it later", zap.Error(err))
 		}
 	}
 	s.router.StartDraining()
-	return shutdown(ctx, s.servers.peer, "other nodes")
+	return shutdown(ctx, s.peerServer, "other nodes")
 }
 
 // shutdown shuts down the server of the given callers. server may be nil.

@@ -73,7 +73,7 @@ func newWriters(t *testing.T, n *node, perProtocol int) (writers []loadWriter) {
 	t.Helper()
 	bearer := "Bearer " + mint(t, "alice")
 	overHTTP := func(protocol string, transport *http.Transport, pause time.Duration) loadWriter {
-		client := likewisev1connect.NewReactionServiceClient(&http.Client{Transport: transport}, "http://"+n.FrontAddr(),
+		client := likewisev1connect.NewReactionServiceClient(&http.Client{Transport: transport}, "http://"+n.PublicAddr(),
 			connect.WithInterceptors(withHeader("Authorization", bearer)))
 		return loadWriter{protocol, func(ctx context.Context) error {
 			storage.Sleep(ctx, pause)
@@ -82,7 +82,7 @@ func newWriters(t *testing.T, n *node, perProtocol int) (writers []loadWriter) {
 		}}
 	}
 	for i := range perProtocol {
-		oneShot, conn := newTransport(t), dialGRPC(t, n.FrontAddr())
+		oneShot, conn := newTransport(t), dialGRPC(t, n.PublicAddr())
 		oneShot.DisableKeepAlives = true
 		writers = append(writers,
 			overHTTP("HTTP/1.1", newTransport(t), 0),

@@ -73,7 +73,7 @@ func TestDrainFinishesCallsInFlight(t *testing.T) {
 		writes := startBlockedWrites(t, c)
 		stopped := inBackground(c.home.stop)
 		time.Sleep(time.Second)
-		requireRefusesConnections(t, c.home.FrontAddr())
+		requireRefusesConnections(t, c.home.PublicAddr())
 		requireRefusesConnections(t, c.home.PeerAddr())
 		require.Empty(t, stopped)
 
@@ -179,7 +179,7 @@ func TestDrainSendsFinalResponseOnIdleConnection(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		n := startNode(t, "n1")
-		conn := dial(t, n.FrontAddr())
+		conn := dial(t, n.PublicAddr())
 		require.NoError(t, n.stop())
 		received, err := io.ReadAll(conn)
 		require.NoError(t, err)

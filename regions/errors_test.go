@@ -38,7 +38,7 @@ func TestOverloadErrorIsCheap(t *testing.T) {
 	n.store.BeforeSet = func(context.Context, storage.Set) error {
 		return &storage.OverloadedError{RetryAfter: 1500 * time.Millisecond}
 	}
-	conn, err := dialerOf(t)(t.Context(), "tcp", n.FrontAddr())
+	conn, err := dialerOf(t)(t.Context(), "tcp", n.PublicAddr())
 	require.NoError(t, err)
 	defer conn.Close()
 	require.NoError(t, conn.SetDeadline(time.Now().Add(20*time.Second)))

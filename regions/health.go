@@ -11,41 +11,41 @@ import (
 	"likewise/proto/likewise/v1/likewisev1connect"
 )
 
-// silenceSends is for how long the database may be silent before calls go to other
-// nodes first: as long as one sign of life takes that does not come.
-const silenceSends = 1200 * time.Millisecond
+const (
+	// failoverOutage is the length of a database outage after which this node sends calls to other
+	// nodes first. One failed heartbeat takes about this long.
+	failoverOutage = 1200 * time.Millisecond
+	// unhealthyOutage is the length of a database outage after which /healthz/writes fails.
+	// A restart of the database is usually shorter.
+	unhealthyOutage = 3 * time.Second
+)
 
-// silent reports whether this node's database is known not to answer.
-func (s *Server) silent() bool { return s.deps.Silence() > silenceSends }
-
-// silenceCounts is for how long the database may be silent before that is said: a
-// restart is over sooner.
-const silenceCounts = 3 * time.Second
+// databaseDown reports whether this node's database has stopped answering.
+func (s *Server) databaseDown() bool { return s.deps.Outage() > failoverOutage }
 
 // FailHealthChecks makes the HTTP and gRPC health checks fail from now on, so that
 // load balancers choose other nodes. The Server continues to serve all calls.
 func (s *Server) FailHealthChecks() {
-	s.unready.Store(true)
+	s.unhealthy.Store(true)
 	s.health.SetStatus("", grpchealth.StatusNotServing)
 	s.health.SetStatus(likewisev1connect.ReactionServiceName, grpchealth.StatusNotServing)
 }
 
-// healthz is for load balancers that do not speak gRPC. A node that cannot reach
-// its database takes calls all the same: it serves counts, and says of a write that
-// nothing was changed.
+// healthz is the health check for load balancers without gRPC. It passes during a database outage,
+// because the node can still serve cached counts and forward writes.
 func (s *Server) healthz(w http.ResponseWriter, _ *http.Request) {
-	if s.unready.Load() {
+	if s.unhealthy.Load() {
 		http.Error(w, "draining", http.StatusServiceUnavailable)
 		return
 	}
-	_, _ = io.WriteString(w, "serving\n") // whoever asked has gone
+	_, _ = io.WriteString(w, "serving\n") // fails only if the client has disconnected
 }
 
-// healthzWrites is for balancers that can send writes elsewhere, to another region
-// for example.
+// healthzWrites is like healthz, but also fails during a database outage. A load balancer can
+// use it to send writes to another region.
 func (s *Server) healthzWrites(w http.ResponseWriter, r *http.Request) {
-	if silent := s.deps.Silence(); silent > silenceCounts {
-		http.Error(w, fmt.Sprintf("no writes: the database has not answered for %s", silent.Round(time.Second)), http.StatusServiceUnavailable)
+	if outage := s.deps.Outage(); outage > unhealthyOutage {
+		http.Error(w, fmt.Sprintf("no writes: the database has not answered for %s", outage.Round(time.Second)), http.StatusServiceUnavailable)
 		return
 	}
 	s.healthz(w, r)

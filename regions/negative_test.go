@@ -8,15 +8,15 @@ import (
 	"likewise/regions/internal/guard"
 )
 
-// Each of these tests asks, with its guard off, that the promise is broken, or
-// that its check fails: see requireGuard.
+// TestNegativeControls runs each test with its guard off. The test must then find that the
+// promise is broken; see requireGuard.
 func TestNegativeControls(t *testing.T) {
 	controls := map[string]struct {
 		off  []*bool
 		test func(*testing.T)
 	}{
 		"errors that grow with the request":           {[]*bool{&guard.SmallErrors}, TestErrorSizeIsIndependentOfRequestSize},
-		"connections closed by surprise":              {[]*bool{&guard.Parting}, TestDrainUnderLoadFailsNoCall},
+		"idle connections closed without notice":      {[]*bool{&guard.Parting}, TestDrainUnderLoadFailsNoCall},
 		"operators' endpoints on the users' listener": {[]*bool{&guard.OpsOnly}, TestOpsEndpointsAreOnlyOnOpsListener},
 		"routing by the decoded path":                 {[]*bool{&guard.RawPath}, TestPercentEncodedFixedSegmentIsNotFound},
 		"a stream without a token":                    {[]*bool{&guard.StreamAuth}, TestStreamWithoutTokenIsRefused},
@@ -25,7 +25,7 @@ func TestNegativeControls(t *testing.T) {
 	for name, c := range controls {
 		t.Run(name, func(t *testing.T) {
 			switchOff(t, c.off...)
-			t.Run("is noticed", c.test) // it ends before the guards are on again, parallel or not
+			t.Run("is noticed", c.test) // a parallel subtest also ends before the cleanup restores the guards
 		})
 	}
 }

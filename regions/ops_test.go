@@ -24,7 +24,7 @@ func (n *node) addrOf(target string) string {
 	if path == "/metrics" || regexp.MustCompile(`/state$|^/v1/users/|^/v1/videos/.*/reactions$`).MatchString(path) || strings.Contains(path, likewisev1connect.AdminServiceName) {
 		return n.opsAddr()
 	}
-	return n.FrontAddr()
+	return n.PublicAddr()
 }
 
 // protocolClients returns one client of a procedure for each RPC protocol. Unary
@@ -96,12 +96,12 @@ func TestOpsEndpointsAreOnlyOnOpsListener(t *testing.T) {
 	for name, served := range n.opsEndpointsAt(t, n.opsAddr()) {
 		require.True(t, served, name)
 	}
-	for name, served := range n.opsEndpointsAt(t, n.FrontAddr()) {
+	for name, served := range n.opsEndpointsAt(t, n.PublicAddr()) {
 		requireGuard(t, !served, "the users' listener does not serve "+name)
 	}
 }
 
-// R57: flags may contain secrets.
+// R57: the flags may contain secrets.
 func TestOpsListenerHidesCommandLine(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, http.StatusNotFound, status(t, "http://"+startNode(t, "n1").opsAddr()+"/debug/pprof/cmdline"))
@@ -111,7 +111,7 @@ func TestOpsListenerHidesCommandLine(t *testing.T) {
 func TestHealthCheckOnBothListenersDoesNotEchoServiceName(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
-	for _, addr := range []string{n.FrontAddr(), n.opsAddr()} {
+	for _, addr := range []string{n.PublicAddr(), n.opsAddr()} {
 		require.Equal(t, http.StatusOK, status(t, "http://"+addr+"/healthz"))
 		for name, client := range protocolClients[healthv1.HealthCheckRequest, healthv1.HealthCheckResponse](t, addr, healthv1.Health_Check_FullMethodName) {
 			_, err := client.CallUnary(t.Context(), connect.NewRequest(&healthv1.HealthCheckRequest{}))
@@ -142,7 +142,7 @@ func TestPercentEncodedFixedSegmentIsNotFound(t *testing.T) {
 		{Method: http.MethodGet, Path: "/debug/pprof/%68eap"},
 		{Method: http.MethodPut, Path: "/v1/videos/cat/%73tate", Body: `{"state":"ACTIVE"}`},
 	}, both...)
-	for addr, calls := range map[string][]restCall{n.FrontAddr(): both, n.opsAddr(): ops} {
+	for addr, calls := range map[string][]restCall{n.PublicAddr(): both, n.opsAddr(): ops} {
 		for _, call := range calls {
 			requireGuard(t, !n.restServed(t, addr, call), call.Path+" is not found")
 		}

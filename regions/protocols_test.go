@@ -38,7 +38,7 @@ func TestProtocolsShareOnePortAndOneState(t *testing.T) {
 
 		resp := &likewisev1.SetReactionResponse{}
 		ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", bearer)
-		require.NoError(t, dialGRPC(t, n.FrontAddr()).Invoke(ctx, setProcedure, like("cat"), resp))
+		require.NoError(t, dialGRPC(t, n.PublicAddr()).Invoke(ctx, setProcedure, like("cat"), resp))
 		require.False(t, resp.GetChanged())
 		require.EqualValues(t, 1, resp.GetVersion())
 
@@ -57,7 +57,7 @@ func TestGRPCClientGetsErrorsAsStatus(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		n := startNode(t, "n1")
-		conn, ctx := dialGRPC(t, n.FrontAddr()), metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+mint(t, "alice"))
+		conn, ctx := dialGRPC(t, n.PublicAddr()), metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+mint(t, "alice"))
 		unknownField := like("cat")
 		unknownField.ProtoReflect().SetUnknown(protowire.AppendVarint(protowire.AppendTag(nil, 9, protowire.VarintType), 1))
 		for _, tt := range []struct {
@@ -83,7 +83,7 @@ func TestHealthReflectionAndMetrics(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		n := startNode(t, "n1")
 		require.Equal(t, http.StatusOK, status(t, n.url("/healthz")))
-		health := healthv1.NewHealthClient(dialGRPC(t, n.FrontAddr()))
+		health := healthv1.NewHealthClient(dialGRPC(t, n.PublicAddr()))
 		for _, service := range []string{"", likewisev1connect.ReactionServiceName} {
 			got, err := health.Check(t.Context(), &healthv1.HealthCheckRequest{Service: service})
 			require.NoError(t, err)
@@ -117,7 +117,7 @@ func TestTLSServesHTTP1AndHTTP2(t *testing.T) {
 		for _, major := range []int{1, 2} {
 			transport := newTransport(t)
 			transport.TLSClientConfig, transport.ForceAttemptHTTP2 = &tls.Config{RootCAs: roots, ServerName: "api.example"}, major == 2
-			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+n.FrontAddr()+"/v1/videos/cat/reaction-counts", nil)
+			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+n.PublicAddr()+"/v1/videos/cat/reaction-counts", nil)
 			require.NoError(t, err)
 			resp, err := transport.RoundTrip(req)
 			require.NoError(t, err)
@@ -163,7 +163,7 @@ func TestHalfClosedClientGetsOutcomeOfWrite(t *testing.T) {
 				<-ctx.Done()
 				return storeErr
 			}
-			conn, ok := dial(t, n.FrontAddr()).(*net.TCPConn)
+			conn, ok := dial(t, n.PublicAddr()).(*net.TCPConn)
 			require.True(t, ok)
 			const body = `{"videoId":"cat","reaction":"LIKE"}`
 			_, err := fmt.Fprintf(conn, "POST %s HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s",

@@ -152,7 +152,7 @@ func TestRefusedOriginIsLoggedOnce(t *testing.T) {
 	t.Parallel()
 	for _, n := range []*node{startNode(t, "no-origins"), startNode(t, "one-origin", cacheForOneSecond)} {
 		send := func(method, origin string) int {
-			rawRequest{method: method, target: catReaction, header: http.Header{"Origin": {origin}, "Access-Control-Request-Method": {"PUT"}}}.serve(n.front.Handler)
+			rawRequest{method: method, target: catReaction, header: http.Header{"Origin": {origin}, "Access-Control-Request-Method": {"PUT"}}}.serve(n.publicHTTP.Handler)
 			return n.logs.FilterMessageSnippet("--cors-origins").Len()
 		}
 		require.Zero(t, send(http.MethodPut, "https://same-origin.example"))

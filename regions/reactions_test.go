@@ -57,7 +57,7 @@ func TestWriteCallsShareOneReaction(t *testing.T) {
 func TestUnauthenticatedErrorNamesTheScheme(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
-	client := clientOf(t, n.FrontAddr(), "bogus")
+	client := clientOf(t, n.PublicAddr(), "bogus")
 	_, err := client.DeleteReaction(t.Context(), &likewisev1.DeleteReactionRequest{VideoId: "cat"})
 	require.Equal(t, "Bearer", requireCode(t, connect.CodeUnauthenticated, err).Meta().Get("WWW-Authenticate"))
 }

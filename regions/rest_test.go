@@ -93,7 +93,7 @@ func TestRESTErrorsBeforeTheStore(t *testing.T) {
 			require.Equal(t, tt.status == http.StatusUnauthorized, got.Header.Get("WWW-Authenticate") == "Bearer")
 		}
 		for _, malformed := range []string{"%", "a b"} {
-			conn := dial(t, n.FrontAddr())
+			conn := dial(t, n.PublicAddr())
 			_, err := io.WriteString(conn, "PUT /v1/videos/"+malformed+"/reaction HTTP/1.1\r\nHost: x\r\n\r\n")
 			require.NoError(t, err)
 			response, err := io.ReadAll(conn)

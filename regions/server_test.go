@@ -23,15 +23,15 @@ import (
 
 var testSecret = []byte("a secret of at least 32 bytes, for tests")
 
-// node is a running Server with everything that a test may want to touch.
+// node is a running Server, with its fakes, metrics and logs.
 type node struct {
 	*Server
 	store    *testkit.Store
 	routes   *testkit.Routes
 	registry *prometheus.Registry
 	logs     *observer.ObservedLogs
-	ended    <-chan struct{} // closed when Run has
-	stop     func() error    // ends Run and returns its error; may be called twice
+	ended    <-chan struct{} // closed when Run has returned
+	stop     func() error    // drains the node and returns the error of Run; a test may call it twice
 	name     string
 }
 
@@ -89,12 +89,13 @@ func (n *node) routingNode() routing.Node {
 	return routing.Node{Name: n.name, Region: n.cfg.Region, PeerAddr: n.PeerAddr(), State: routing.Ready}
 }
 
-// as is a client that carries the token of a user.
+// as returns a Connect client that sends a user's token.
 func (n *node) as(t *testing.T, user storage.UserID, options ...connect.ClientOption) likewisev1connect.ReactionServiceClient {
 	t.Helper()
-	return clientOf(t, n.FrontAddr(), mint(t, user), options...)
+	return clientOf(t, n.PublicAddr(), mint(t, user), options...)
 }
 
+// mint returns a token for a user.
 func mint(t *testing.T, user storage.UserID) string {
 	t.Helper()
 	token, err := auth.IssueToken(testSecret, auth.Claims{Subject: string(user)}, time.Hour)
@@ -127,7 +128,7 @@ func withKey(req *likewisev1.SetReactionRequest, key string) *likewisev1.SetReac
 	return req
 }
 
-// requireCode asks for a code and returns the error for more.
+// requireCode asserts the Connect code of err, and returns err for further assertions.
 func requireCode(t *testing.T, want connect.Code, err error) *connect.Error {
 	t.Helper()
 	var got *connect.Error
@@ -136,13 +137,13 @@ func requireCode(t *testing.T, want connect.Code, err error) *connect.Error {
 	return got
 }
 
-// requireOnlyCode asks for a code and no more.
+// requireOnlyCode asserts the Connect code of err.
 func requireOnlyCode(t *testing.T, want connect.Code, err error) {
 	t.Helper()
 	_ = requireCode(t, want, err)
 }
 
-// detailOf returns the one detail of a type.
+// detailOf returns the error's first detail of type T. It fails the test if there is no such detail.
 func detailOf[T any](t *testing.T, err *connect.Error) T {
 	t.Helper()
 	for _, detail := range err.Details() {

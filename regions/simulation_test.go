@@ -150,7 +150,7 @@ func (s *simulation) start(n *simNode) {
 	n.stop = startNode(s.t, name, func(cfg *Config, deps *Deps) {
 		cfg.Region, cfg.Peers, cfg.Listener = n.entry.Region, &peers, s.network.ListenAt(name, n.publicAddr)
 		cfg.Counts = CountsConfig{}
-		*deps = Deps{Store: n.store, Clock: n.store.Clock, Silence: n.store.outage, Routes: &s.routes}
+		*deps = Deps{Store: n.store, Clock: n.store.Clock, Outage: n.store.outage, Routes: &s.routes}
 	}).stop
 }
 

@@ -31,7 +31,7 @@ func TestSlowClientGetsTimeoutForUnfinishedBody(t *testing.T) {
 			require.Contains(t, string(body), "the body did not arrive in time")
 		}
 		for _, target := range []string{"POST " + likewisev1connect.ReactionServiceSetReactionProcedure, "PUT /v1/videos/cat/reaction"} {
-			conn := dial(t, n.FrontAddr())
+			conn := dial(t, n.PublicAddr())
 			_, err := io.WriteString(conn, target+" HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer "+mint(t, "alice")+
 				"\r\nContent-Type: application/json\r\nContent-Length: 100\r\n\r\n{")
 			require.NoError(t, err)
@@ -51,7 +51,7 @@ func TestSlowClientThatReadsNothingIsDisconnected(t *testing.T) {
 	inFakeTime(t, func(t *testing.T) {
 		const requests = 400 // the replies exceed the connection's buffer
 		n := startNode(t, "n1")
-		conn := dial(t, n.FrontAddr())
+		conn := dial(t, n.PublicAddr())
 		_, err := io.WriteString(conn, strings.Repeat("GET /openapi.json HTTP/1.1\r\nHost: x\r\n\r\n", requests))
 		require.NoError(t, err)
 		time.Sleep(2 * time.Minute)

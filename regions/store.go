@@ -3,19 +3,29 @@ package regions
 import (
 	"context"
 
+	"likewise/regions/internal/api"
+	"likewise/regions/internal/countcache"
+	"likewise/regions/internal/peer"
 	"likewise/regions/limits"
 	"likewise/storage"
 )
 
+// Store is the part of sqlstore.Store that every Server needs.
+type Store interface {
+	peer.Store
+	countcache.Store
+	api.VideoStates
+}
+
 // limitedStore limits each user's writes at the node that commits them.
 type limitedStore struct {
-	store
+	peer.Store
 	limiter *limits.Limiter
 	share   func() float64
 }
 
 func (s limitedStore) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
-	return s.limiter.Decide(ctx, set, s.share(), s.store.Set)
+	return s.limiter.Decide(ctx, set, s.share(), s.Store.Set)
 }
 
 // writeShare returns the fraction of all writes that this node commits. It returns at least an equal

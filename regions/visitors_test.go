@@ -24,7 +24,7 @@ func TestVisitorsGetWorkingTokensUpToTheLimitOfTheirNetwork(t *testing.T) {
 		})
 		for i := range 20 {
 			token, _ := n.rest(t, from(fmt.Sprint("192.0.2.", i))).Body["token"].(string)
-			reply, err := clientOf(t, n.FrontAddr(), token).SetReaction(t.Context(), like("cat"))
+			reply, err := clientOf(t, n.PublicAddr(), token).SetReaction(t.Context(), like("cat"))
 			require.NoError(t, err)
 			require.True(t, reply.GetChanged(), "each visitor is a new user")
 		}

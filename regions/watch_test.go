@@ -35,7 +35,7 @@ func (n *node) openStream(t *testing.T, token string, videos []string, options .
 	if token != "" {
 		info.RequestHeader().Set("Authorization", "Bearer "+token)
 	}
-	client := likewisev1connect.NewReactionServiceClient(&http.Client{Transport: transport}, "http://"+n.FrontAddr(), options...)
+	client := likewisev1connect.NewReactionServiceClient(&http.Client{Transport: transport}, "http://"+n.PublicAddr(), options...)
 	stream, err := client.WatchCounts(ctx, &likewisev1.WatchCountsRequest{VideoIds: videos})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = stream.Close() })
@@ -70,7 +70,7 @@ func TestStreamWithBadRequestIsInvalid(t *testing.T) {
 		got := rawRequest{
 			method: http.MethodPost, target: likewisev1connect.ReactionServiceWatchCountsProcedure, body: body,
 			header: http.Header{"Content-Type": {"application/connect+json"}},
-		}.serve(n.front.Handler).Body.String()
+		}.serve(n.publicHTTP.Handler).Body.String()
 		require.Contains(t, got, "invalid_argument", body)
 		require.Contains(t, got, want)
 	}
@@ -109,7 +109,7 @@ func TestStreamsOutliveTheDeadlineAndEndCleanlyAtDrain(t *testing.T) {
 		defer resp.Body.Close()
 		require.Equal(t, "no", resp.Header.Get("X-Accel-Buffering"))
 
-		halfSent, err := dialerOf(t)(t.Context(), "tcp", n.FrontAddr())
+		halfSent, err := dialerOf(t)(t.Context(), "tcp", n.PublicAddr())
 		require.NoError(t, err)
 		defer halfSent.Close()
 		fmt.Fprintf(halfSent, "POST %s HTTP/1.1\r\nHost: x\r\nContent-Type: application/connect+json\r\nContent-Length: 99\r\n\r\n", likewisev1connect.ReactionServiceWatchCountsProcedure)

@@ -265,7 +265,7 @@ func (n *node) newServer() (*regions.Server, error) {
 		Reconciler: n.reconciler(),
 		Routes:     n.routes,
 		Clock:      n.store.Clock(),
-		Silence:    n.store.Outage,
+		Outage:    n.store.Outage,
 		Log:        n.log,
 		Registerer: n.registry,
 		Gatherer:   n.registry,

@@ -68,7 +68,7 @@ func Serve(ctx context.Context, cfg ServeConfig, out io.Writer) error {
 		server.Close()
 		return err
 	}
-	fmt.Fprintln(out, listening+server.FrontAddr())
+	fmt.Fprintln(out, listening+server.PublicAddr())
 	return server.Run(ctx)
 }
 

@@ -1,0 +1,58 @@
+package regions
+
+import (
+	"net/http"
+	"net/http/pprof"
+	"time"
+
+	"connectrpc.com/connect"
+	"connectrpc.com/grpchealth"
+	"connectrpc.com/grpcreflect"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/internal/api"
+	"likewise/regions/internal/gateway"
+	"likewise/regions/internal/rpc"
+)
+
+// opsEndpoints returns the endpoints for operators. They include the users' endpoints, so that
+// a client can call every service that reflection lists.
+func (s *Server) opsEndpoints() gateway.Config {
+	cfg := s.publicEndpoints()
+	cfg.Admin = api.NewAdminService(s.apiConfig())
+	cfg.Handlers = s.streamServices()
+	// pprof.Cmdline is left out, because flags may contain secrets.
+	cfg.Pages["/debug/pprof/"] = s.untilDrain(http.HandlerFunc(pprof.Index))
+	cfg.Pages["/debug/pprof/profile"] = s.untilDrain(http.HandlerFunc(pprof.Profile))
+	cfg.Pages["/debug/pprof/trace"] = s.untilDrain(http.HandlerFunc(pprof.Trace))
+	cfg.Pages["/debug/routes"] = http.HandlerFunc(s.router.ServeRoutes)
+	if s.deps.Gatherer != nil {
+		cfg.Pages["/metrics"] = promhttp.HandlerFor(s.deps.Gatherer, promhttp.HandlerOpts{})
+	}
+	return cfg
+}
+
+// streamServices returns gRPC's health and reflection services, by path. Their streams have no time limit.
+func (s *Server) streamServices() map[string]http.Handler {
+	options := connect.WithHandlerOptions(connect.WithReadMaxBytes(gateway.MaxBodyBytes), connect.WithCompressMinBytes(rpc.MinCompress))
+	reflector := grpcreflect.NewStaticReflector(
+		likewisev1connect.ReactionServiceName, likewisev1connect.AdminServiceName, grpchealth.HealthV1ServiceName)
+	services := make(map[string]http.Handler)
+	mount := func(path string, handler http.Handler) { services[path] = s.untilDrain(handler) }
+	mount(grpchealth.NewHandler(s.health, options))
+	mount(grpcreflect.NewHandlerV1(reflector, options))
+	mount(grpcreflect.NewHandlerV1Alpha(reflector, options))
+	return services
+}
+
+// untilDrain removes the write timeout from a handler's requests, and cancels them when the node
+// drains. Otherwise a client with an open stream could delay the drain until its timeout.
+func (s *Server) untilDrain(handler http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx, stop := rpc.CancelWhenClosed(r.Context(), s.streamsDone, w)
+		defer stop()
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Time{}) // after a failure, the write timeout still applies
+		handler.ServeHTTP(w, r.WithContext(ctx))
+	})
+}
