@@ -170,8 +170,8 @@ linters:
             - { pkg: likewise/deploy, desc: "a node knows nothing of how it is deployed; cmd and tests do" }
         # One way to do a thing.
         choices:
-          # memberlist takes a *log.Logger and nothing else.
-          files: ["$all", "!**/routing/membership/memberlist.go"]
+          # memberlist and http.Server accept only a *log.Logger.
+          files: ["$all", "!**/routing/membership/memberlist.go", "!**/regions/internal/peer/main_test.go"]
           deny:
             - { pkg: log$, desc: take a *zap.Logger }
             - { pkg: log/slog, desc: take a *zap.Logger }
@@ -306,6 +306,10 @@ linters:
     generated: strict
     warn-unused: false # the two runs, with and without the tag unguarded, see different files
     rules:
+      # These tests sleep in the fake time of testing/synctest.
+      - path: ^regions/.*_test\.go$
+        linters: [forbidigo]
+        text: time\.Sleep
       # The tests of cmd still poll with testify.
       - path: ^cmd/
         linters: [forbidigo]

@@ -71,8 +71,9 @@ test-negative: build ## Switch off each guard, and check that a test notices
 	@$(INSTALL_DATABASE)
 	@go test -count=1 -tags unguarded,faults -run Negative $(call tagged,unguarded) | $(REQUIRE_TESTS)
 
-soak: build ## Run random fault scenarios (DURATION=10m SEED= COUNTING=async)
+soak: build ## Run the simulation and the fault scenarios with random seeds (DURATION=10m SEED= COUNTING=async)
 	@$(INSTALL_DATABASE)
+	LIKEWISE_SIM_SEEDS=2000 go test -count=1 -timeout 0 -run '^TestSimulation$$' ./regions
 	LIKEWISE_SOAK=$(or $(DURATION),10m) go test -count=1 -tags faults,soak -v -timeout 0 -run TestSoak ./e2e/faults/scenarios
 
 bench: ## Measure a call's cost in each protocol, or the background jobs at full size (JOBS=1)

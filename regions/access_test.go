@@ -76,7 +76,7 @@ func rejectionOf(t *testing.T, n *node, c accessCase, token string) int {
 	t.Helper()
 	if c.procedure == likewisev1connect.ReactionServiceWatchCountsProcedure {
 		stream := n.openStream(t, token, []string{"cat"})
-		defer stream.Close()
+		defer func() { _ = stream.Close() }()
 		stream.Receive()
 		return map[connect.Code]int{connect.CodeUnauthenticated: 401, connect.CodePermissionDenied: 403}[connect.CodeOf(stream.Err())]
 	}

@@ -100,32 +100,32 @@ func requireProblem(t *testing.T, got answer, status int, slug string) {
 func (n *node) url(path string) string { return "http://" + n.addrOf(path) + path }
 
 // curl posts JSON without a token and without Connect's headers. It returns the status and the decoded body.
-func curl(t *testing.T, url, body string, header map[string]string) (int, map[string]any) {
+func curl(t *testing.T, target, body string, header map[string]string) (int, map[string]any) {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(body))
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, target, strings.NewReader(body))
 	require.NoError(t, err)
 	got := roundTrip(t, req, header)
 	return got.Status, got.Body
 }
 
 // fetchPage returns the status and the body of a GET without a token.
-func fetchPage(t *testing.T, url string) (int, string) {
+func fetchPage(t *testing.T, target string) (int, string) {
 	t.Helper()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, target, nil)
 	require.NoError(t, err)
 	got := roundTrip(t, req, nil)
 	return got.Status, got.Raw
 }
 
-func status(t *testing.T, url string) int {
+func status(t *testing.T, target string) int {
 	t.Helper()
-	code, _ := fetchPage(t, url)
+	code, _ := fetchPage(t, target)
 	return code
 }
 
-func page(t *testing.T, url string) string {
+func page(t *testing.T, target string) string {
 	t.Helper()
-	_, text := fetchPage(t, url)
+	_, text := fetchPage(t, target)
 	return text
 }
 

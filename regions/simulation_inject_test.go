@@ -24,7 +24,7 @@ func (s *simulation) injectNetworkFault(r simRand) {
 	setFault := pick(r, s.network.Partition, s.network.SetFault) // SetFault lets requests in, and affects the replies
 	for _, other := range others {
 		setFault(target, other, fault)
-		defer setFault(target, other, testkit.Healthy) //nolint:revive // all links heal when the function returns
+		defer setFault(target, other, testkit.Healthy) // all links heal when the function returns
 		if fault == testkit.Refuse {
 			s.network.Reset(target, other)
 		}

@@ -35,14 +35,14 @@ func TestSlowClientGetsTimeoutForUnfinishedBody(t *testing.T) {
 			_, err := io.WriteString(conn, target+" HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer "+mint(t, "alice")+
 				"\r\nContent-Type: application/json\r\nContent-Length: 100\r\n\r\n{")
 			require.NoError(t, err)
-			requireTimeout(http.ReadResponse(bufio.NewReader(conn), nil)) //nolint:bodyclose // requireTimeout closes the body
+			requireTimeout(http.ReadResponse(bufio.NewReader(conn), nil))
 		}
 
 		body, bodyWriter := io.Pipe()
-		defer bodyWriter.Close()
+		defer func() { _ = bodyWriter.Close() }()
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, n.url("/v1/videos/cat/reaction"), body)
 		require.NoError(t, err)
-		requireTimeout(newH2CTransport(t).RoundTrip(req)) //nolint:bodyclose // requireTimeout closes the body
+		requireTimeout(newH2CTransport(t).RoundTrip(req))
 	})
 }
 

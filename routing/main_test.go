@@ -8,9 +8,9 @@ import (
 	_ "likewise/e2e/harness/fixedseed"
 )
 
-func threeRegions(tb testing.TB, epoch int64) Topology {
+func threeRegions(tb testing.TB) Topology {
 	tb.Helper()
-	topology, err := NewTopology(epoch, Contiguous([]Region{"a", "b", "c"}))
+	topology, err := NewTopology(1, Contiguous([]Region{"a", "b", "c"}))
 	require.NoError(tb, err)
 	return topology
 }

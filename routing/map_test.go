@@ -32,7 +32,7 @@ func setState(nodes []Node, region Region, s State) []Node {
 // R40, R43
 func TestMapServesASlotInItsHomeRegion(t *testing.T) {
 	t.Parallel()
-	m := NewMap(threeRegions(t, 1), sixNodes())
+	m := NewMap(threeRegions(t), sixNodes())
 	for s := range Slots {
 		home := m.Topology().Home(Slot(s))
 		require.Equal(t, home, m.Serving(Slot(s)))
@@ -45,7 +45,7 @@ func TestMapServesASlotInItsHomeRegion(t *testing.T) {
 func TestMapFailsOverToTheNextRegion(t *testing.T) {
 	t.Parallel()
 	for _, state := range []State{Joining, Leaving, Dead} {
-		m := NewMap(threeRegions(t, 1), setState(sixNodes(), "b", state))
+		m := NewMap(threeRegions(t), setState(sixNodes(), "b", state))
 		require.False(t, m.Alive("b"))
 		takenOver := map[Region]int{}
 		for s := range Slots {
@@ -97,7 +97,7 @@ func TestRouteListsEachReadyNodeOnceByRegion(t *testing.T) {
 
 func TestMapWithoutNodesHasNoHomeNode(t *testing.T) {
 	t.Parallel()
-	m := NewMap(threeRegions(t, 1), nil)
+	m := NewMap(threeRegions(t), nil)
 	_, ok := m.HomeNode(3)
 	require.False(t, ok)
 	require.Empty(t, m.Route(3))
@@ -105,7 +105,7 @@ func TestMapWithoutNodesHasNoHomeNode(t *testing.T) {
 
 func TestSingleNodeIsTheHomeNodeOfEverySlot(t *testing.T) {
 	t.Parallel()
-	m := SingleNode(threeRegions(t, 1), Node{Name: "only", Region: "b"})
+	m := SingleNode(threeRegions(t), Node{Name: "only", Region: "b"})
 	for s := range Slots {
 		node, ok := m.HomeNode(Slot(s))
 		require.True(t, ok)
@@ -118,15 +118,15 @@ func TestNewMapCopiesAndSortsNodes(t *testing.T) {
 	t.Parallel()
 	nodes := sixNodes()
 	slices.Reverse(nodes)
-	m := NewMap(threeRegions(t, 1), nodes)
+	m := NewMap(threeRegions(t), nodes)
 	nodes[0].State = Dead
 	require.Equal(t, sixNodes(), m.Nodes())
 }
 
 func TestRouteIsSafeForConcurrentUse(t *testing.T) {
 	t.Parallel()
-	m := NewMap(threeRegions(t, 1), sixNodes())
-	want := NewMap(threeRegions(t, 1), sixNodes())
+	m := NewMap(threeRegions(t), sixNodes())
+	want := NewMap(threeRegions(t), sixNodes())
 	var readers sync.WaitGroup
 	for range 4 {
 		readers.Go(func() {
@@ -139,7 +139,7 @@ func TestRouteIsSafeForConcurrentUse(t *testing.T) {
 }
 
 func BenchmarkRoute(b *testing.B) {
-	m := NewMap(threeRegions(b, 1), sixNodes())
+	m := NewMap(threeRegions(b), sixNodes())
 	b.ReportAllocs()
 	var s Slot
 	for b.Loop() {
@@ -152,7 +152,7 @@ func BenchmarkRoute(b *testing.B) {
 
 // R54
 func TestHomeSharesOfReadyNodesSumToOne(t *testing.T) {
-	m, sum := NewMap(threeRegions(t, 1), setState(sixNodes(), "c", Leaving)), 0.0
+	m, sum := NewMap(threeRegions(t), setState(sixNodes(), "c", Leaving)), 0.0
 	for _, name := range []string{"a-1", "a-2", "b-1", "b-2"} {
 		require.InDelta(t, 0.25, m.HomeShare(name), 0.1)
 		sum += m.HomeShare(name)

@@ -10,7 +10,7 @@ import (
 // The database migration computes the same ranges. Change both together.
 func TestContiguousGoldenRanges(t *testing.T) {
 	t.Parallel()
-	topology := threeRegions(t, 1)
+	topology := threeRegions(t)
 	for region, want := range map[Region]Slot{"a": 0, "b": 85, "c": 170} {
 		slot, ok := topology.LowestSlot(region)
 		require.True(t, ok)

@@ -32,7 +32,7 @@ type node struct {
 	store  *sqlstore.Store
 	front  net.Listener
 	ops    net.Listener
-	peers  net.Listener    // nil if the node runs alone
+	peers  net.Listener       // nil if the node runs alone
 	gossip *membership.Gossip // nil if the node runs alone
 	routes routes
 	server *regions.Server
@@ -265,7 +265,7 @@ func (n *node) newServer() (*regions.Server, error) {
 		Reconciler: n.reconciler(),
 		Routes:     n.routes,
 		Clock:      n.store.Clock(),
-		Outage:    n.store.Outage,
+		Outage:     n.store.Outage,
 		Log:        n.log,
 		Registerer: n.registry,
 		Gatherer:   n.registry,

@@ -16,7 +16,7 @@ import (
 //go:embed likewise.js
 var script string
 
-var compressedScript = sync.OnceValue(func() string {
+var compressedScript = sync.OnceValue(func() string { //nolint:gochecknoglobals // computed once
 	var compressed strings.Builder
 	zipper := gzip.NewWriter(&compressed)
 	_, _ = zipper.Write([]byte(script)) // a Builder cannot fail

@@ -7,7 +7,7 @@ import (
 
 // AccessTable returns the access that each procedure requires. rpc.Authenticate rejects every call
 // of a procedure that is missing here. With privateCounts, reads of counts need a token too.
-func AccessTable(privateCounts bool) map[string]auth.Access {
+func AccessTable(privateCounts bool) map[string]auth.Access { //nolint:revive // the parameter is a setting
 	counts := auth.AccessPublic
 	if privateCounts {
 		counts = auth.AccessUserOrService

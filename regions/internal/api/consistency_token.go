@@ -16,7 +16,7 @@ const (
 	tokenBytes   = 1 + 8
 )
 
-var (
+var ( //nolint:gochecknoglobals // never modified
 	tokenEncoding = base64.RawURLEncoding.Strict()
 
 	errBadToken = &rpc.InvalidError{Field: "consistency_token", Message: "must be a token from an earlier reply, unchanged; or leave it out"}

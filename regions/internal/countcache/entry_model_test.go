@@ -80,7 +80,7 @@ func newEntryModel() *entryModel {
 	return m
 }
 
-func (m *entryModel) expect(holds bool, promise string) {
+func (m *entryModel) expect(holds bool, promise string) { //nolint:revive // holds is the asserted condition
 	if !holds {
 		m.violations = append(m.violations, promise)
 	}

@@ -34,7 +34,7 @@ func TestLoadIsSharedAndOutlivesFirstCaller(t *testing.T) {
 		for range 100 {
 			calls.Go(func() {
 				counts, err := f.Get(t.Context(), "v", Freshness{})
-				assert.NoError(t, err)
+				assert.NoError(t, err) //nolint:testifylint // require must not run in this goroutine
 				assert.EqualValues(t, 1, counts.Likes)
 			})
 		}
@@ -56,7 +56,7 @@ func TestLoadOnPrimaryIsSharedByStrictCalls(t *testing.T) {
 			calls.Go(func() {
 				arrived := f.db.now()
 				counts, err := f.Get(t.Context(), "v", strict(0))
-				assert.NoError(t, err)
+				assert.NoError(t, err) //nolint:testifylint // require must not run in this goroutine
 				assert.GreaterOrEqual(t, counts.AsOf, arrived)
 				assert.LessOrEqual(t, f.db.now().Sub(arrived), 200*ms)
 			})

@@ -18,7 +18,7 @@ import (
 )
 
 // jsonOptions writes zero values too, so that a response always shows both counts.
-var jsonOptions = protojson.MarshalOptions{EmitDefaultValues: true}
+var jsonOptions = protojson.MarshalOptions{EmitDefaultValues: true} //nolint:gochecknoglobals // never modified
 
 // withStrictCodecs replaces Connect's codecs by codecs that reject unknown fields.
 func withStrictCodecs() connect.HandlerOption {

@@ -88,7 +88,7 @@ func isGRPC(r *http.Request) bool {
 	return found && !strings.HasPrefix(variant, "-web")
 }
 
-var connectParameters = []string{"connect", "encoding", "message", "base64", "compression"}
+var connectParameters = []string{"connect", "encoding", "message", "base64", "compression"} //nolint:gochecknoglobals // never modified
 
 // checkConnectQuery checks the query of a GET request in the Connect protocol.
 func checkConnectQuery(raw string) error {

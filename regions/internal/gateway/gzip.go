@@ -64,7 +64,7 @@ func gzipError(err error) *connect.Error {
 	return invalidf("the body is not gzip: compress the body, or leave out the encoding header")
 }
 
-var gzipWriters = sync.Pool{New: func() any { return gzip.NewWriter(io.Discard) }}
+var gzipWriters = sync.Pool{New: func() any { return gzip.NewWriter(io.Discard) }} //nolint:gochecknoglobals // all responses share the pool
 
 // writeCompressed writes a REST response's body. It compresses a large body if the client accepts gzip.
 // It ignores write errors, which mean that the client has disconnected.

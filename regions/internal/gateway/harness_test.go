@@ -99,6 +99,7 @@ func get(target string) request { return request{method: http.MethodGet, target:
 func put(body string) request {
 	return request{method: http.MethodPut, target: reactionPath, body: body}
 }
+
 func post(target, body string) request {
 	return request{method: http.MethodPost, target: target, body: body}
 }

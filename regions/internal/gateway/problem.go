@@ -17,7 +17,7 @@ import (
 )
 
 // The problems of HTTP itself. The error table of package rpc has all other problems.
-var (
+var ( //nolint:gochecknoglobals // never modified
 	problemNotFound  = rpc.Problem{Code: connect.CodeNotFound, Status: http.StatusNotFound, Slug: "not-found", Title: "There is nothing here"}
 	problemNotServed = rpc.Problem{Code: connect.CodeUnimplemented, Status: http.StatusNotFound, Slug: problemNotFound.Slug, Title: problemNotFound.Title}
 	problemMethod    = rpc.Problem{Code: connect.CodeInvalidArgument, Status: http.StatusMethodNotAllowed, Slug: "method-not-allowed", Title: "The path does not accept this method"}
@@ -25,7 +25,7 @@ var (
 	problemMediaType = rpc.Problem{Code: connect.CodeInvalidArgument, Status: http.StatusUnsupportedMediaType, Slug: "unsupported-media-type", Title: "The body's format is not supported"}
 )
 
-var tooLargeMessage = fmt.Sprintf("the request is larger than %d bytes: send a smaller one", MaxBodyBytes)
+var tooLargeMessage = fmt.Sprintf("the request is larger than %d bytes: send a smaller one", MaxBodyBytes) //nolint:gochecknoglobals // never modified
 
 func tooLarge() *connect.Error { return rpc.NewError(problemTooLarge, tooLargeMessage) }
 

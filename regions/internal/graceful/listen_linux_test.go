@@ -49,7 +49,7 @@ func TestListenReservesPortAndRefusesUntilOpen(t *testing.T) {
 	c.send(t, "/")
 	c.receive(t, http.StatusOK)
 	require.NoError(t, s.http.Close())
-	<-s.served
+	<-s.served //nolint:errcheck // only the end of Serve matters here
 	require.ErrorIs(t, tryDial(t, addr), syscall.ECONNREFUSED)
 
 	again, err := Listen(t.Context(), addr)

@@ -126,7 +126,7 @@ func TestQueueUnderConcurrentWrites(t *testing.T) {
 				for version := range int64(changes) {
 					set.Desired = []storage.Reaction{storage.Like, storage.Dislike}[version%2]
 					result, err := c.front.client.set(t.Context(), c.home.Node, topology, set)
-					assert.NoError(t, err)
+					assert.NoError(t, err) //nolint:testifylint // require must not run in this goroutine
 					assert.Equal(t, []any{set.Desired, version + 1}, []any{result.Reaction, result.Version})
 				}
 			})

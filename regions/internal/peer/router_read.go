@@ -57,7 +57,7 @@ func groupByRegion(routes *routing.Map, user storage.UserID, videos []storage.Vi
 	groups := make(map[routing.Region]keyGroup)
 	for i, video := range videos {
 		key := keyOf(video, user)
-		region := routes.Serving(routing.Slot(key.Slot))
+		region := routes.Serving(routing.Slot(key.Slot)) //nolint:gosec // a slot is below 256
 		group := groups[region]
 		groups[region] = keyGroup{append(group.keys, key), append(group.indexes, i)}
 	}
@@ -73,7 +73,7 @@ func (r *Router) readRecovering(ctx context.Context, routes *routing.Map, user s
 // read reads keys that one region serves. Any node can read any slot, so all keys follow the route
 // of the first key. A read changes nothing, so read tries the next node after any failure but overload.
 func (r *Router) read(ctx context.Context, routes *routing.Map, user storage.UserID, keys []storage.Key) ([]storage.VideoReaction, error) {
-	slot := routing.Slot(keys[0].Slot)
+	slot := routing.Slot(keys[0].Slot) //nolint:gosec // a slot is below 256
 	if routes.Serving(slot) == r.self.Region && !r.deps.DatabaseDown() {
 		return r.deps.Store.GetMany(ctx, user, keys)
 	}

@@ -12,7 +12,7 @@ import (
 type errorCodec struct {
 	// encode finds the domain error in the chain of err, and returns it with its details.
 	// It returns nil if the chain does not hold the domain error.
-	encode func(err error) (matched error, details []proto.Message)
+	encode func(err error) (details []proto.Message, matched error)
 	// decode returns the domain error for a detail from a peer, or nil for a detail of another type.
 	decode func(detail proto.Message) error
 }
@@ -21,7 +21,7 @@ type errorCodec struct {
 // If D has a field retry_after, a RetryAfter detail follows it.
 func withDetail[E error, D proto.Message](encode func(E) D, decode func(D) error) errorCodec {
 	return errorCodec{
-		encode: func(err error) (error, []proto.Message) {
+		encode: func(err error) ([]proto.Message, error) {
 			matched, ok := errors.AsType[E](err)
 			if !ok {
 				return nil, nil
@@ -30,7 +30,7 @@ func withDetail[E error, D proto.Message](encode func(E) D, decode func(D) error
 			if d, ok := details[0].(interface{ GetRetryAfter() *durationpb.Duration }); ok {
 				details = append(details, retryAfter(d.GetRetryAfter().AsDuration()))
 			}
-			return matched, details
+			return details, matched
 		},
 		decode: func(detail proto.Message) error {
 			if d, ok := detail.(D); ok {
@@ -50,7 +50,7 @@ func sentinel(target error, detail proto.Message) errorCodec {
 func sentinelAs(target, decoded error, detail proto.Message) errorCodec {
 	match, details := is(target), []proto.Message{detail}
 	return errorCodec{
-		encode: func(err error) (error, []proto.Message) { return match(err), details },
+		encode: func(err error) ([]proto.Message, error) { return details, match(err) },
 		decode: func(received proto.Message) error {
 			if proto.MessageName(received) == proto.MessageName(detail) {
 				return decoded
@@ -64,13 +64,13 @@ func sentinelAs(target, decoded error, detail proto.Message) errorCodec {
 // From a peer, such an error describes the call between the two nodes. So the forwarding node does
 // not pass it on to its client, and learns only whether the peer changed anything.
 func aboutCall(match func(error) error) errorCodec {
-	return errorCodec{encode: func(err error) (error, []proto.Message) { return match(err), nil }}
+	return errorCodec{encode: func(err error) ([]proto.Message, error) { return nil, match(err) }}
 }
 
 // onlyIf restricts a codec to the errors for which condition is true.
 func (c errorCodec) onlyIf(condition func(error) bool) errorCodec {
 	encode := c.encode
-	c.encode = func(err error) (error, []proto.Message) {
+	c.encode = func(err error) ([]proto.Message, error) {
 		if !condition(err) {
 			return nil, nil
 		}

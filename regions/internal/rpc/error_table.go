@@ -21,7 +21,7 @@ import (
 const statusClientClosedRequest = 499
 
 // Problems that several rows of errorTable share, or that other packages pass to NewError.
-var (
+var ( //nolint:gochecknoglobals // never modified
 	ProblemInvalid     = Problem{connect.CodeInvalidArgument, http.StatusBadRequest, "invalid-request", "The request is not valid"}
 	ProblemCanceled    = Problem{connect.CodeCanceled, statusClientClosedRequest, "canceled", "The caller went away"}
 	ProblemDeadline    = Problem{connect.CodeDeadlineExceeded, http.StatusGatewayTimeout, "deadline-exceeded", "The deadline was exceeded"}
@@ -42,7 +42,7 @@ type errorRow struct {
 
 // errorTable has one row for each domain error. One error can wrap another, so the order matters:
 // ToConnect uses the first row that matches.
-var errorTable = []errorRow{
+var errorTable = []errorRow{ //nolint:gochecknoglobals // never modified
 	// The call may have been applied. These rows come first, because their errors can wrap any other error.
 	{
 		problemOutcomeUnknown,

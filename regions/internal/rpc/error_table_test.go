@@ -85,7 +85,7 @@ func errorCases() map[string]errorCase {
 // rowOf returns the index of the row that ToConnect uses for err, or -1.
 func rowOf(err error) int {
 	return slices.IndexFunc(errorTable, func(row errorRow) bool {
-		matched, _ := row.encode(err)
+		_, matched := row.encode(err)
 		return matched != nil
 	})
 }

@@ -92,7 +92,7 @@ func ProblemOf(public *connect.Error) Problem {
 // message reveals nothing of err.
 func ToConnect(err error) *connect.Error {
 	for _, row := range errorTable {
-		matched, details := row.encode(err)
+		details, matched := row.encode(err)
 		if matched == nil {
 			continue
 		}

@@ -162,7 +162,8 @@ func (c *conn) SetDeadline(t time.Time) error {
 	return c.update(func() { c.readDeadline, c.writeDeadline = t, t })
 }
 
-func (c *conn) SetReadDeadline(t time.Time) error  { return c.update(func() { c.readDeadline = t }) }
+func (c *conn) SetReadDeadline(t time.Time) error { return c.update(func() { c.readDeadline = t }) }
+
 func (c *conn) SetWriteDeadline(t time.Time) error { return c.update(func() { c.writeDeadline = t }) }
 
 // update changes an open connection, and wakes the goroutines that are blocked on the connection.
