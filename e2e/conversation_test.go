@@ -12,7 +12,7 @@ import (
 )
 
 // R2, R3, R6 to R12: a fixed sequence of calls gets the same replies in every protocol.
-func TestConversationInEveryProtocol(t *testing.T) {
+func TestCallSequenceGivesSameResultsInEveryProtocol(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
 	forEachClient(t, allClients(t), func(t *testing.T, cl client) {
@@ -21,7 +21,7 @@ func TestConversationInEveryProtocol(t *testing.T) {
 }
 
 // R12, R40: the replies stay the same if each call uses another protocol and another node.
-func TestConversationAcrossProtocolsAndRegions(t *testing.T) {
+func TestCallSequenceGivesSameResultsAcrossProtocolsAndRegions(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
 	runConversation(t, c, allClients(t), c.Nodes())

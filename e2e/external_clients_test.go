@@ -23,7 +23,7 @@ import (
 )
 
 // R12: curl and buf curl get the same replies as the Go clients.
-func TestExternalClientsCompleteConversation(t *testing.T) {
+func TestCallSequenceGivesSameResultsWithCurlAndBuf(t *testing.T) {
 	t.Parallel()
 	_, err := exec.LookPath("curl")
 	require.NoError(t, err, "install curl")
@@ -91,7 +91,7 @@ func parseBufHeader(stderr string) http.Header {
 	return header
 }
 
-// parseBufError returns the node's error, which buf prints as Connect JSON between the lines of the verbose output.
+// parseBufError extracts the node's error from buf's stderr, where Connect JSON is mixed with verbose log lines.
 func parseBufError(stderr string) error {
 	var printed struct {
 		Code, Message string

@@ -16,7 +16,7 @@ import (
 )
 
 // R15
-func TestCountsWithOwnReactionIncludeAWriteThatTheCacheLacks(t *testing.T) {
+func TestCountsIncludeCallersOwnWriteDespiteStaleCache(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "on CockroachDB, locked cursors block reads")
 	c := singleNode(t, "--counts-refresh", "50m", "--counts-max-age", "60m", "--counts-max-stale", "60m")

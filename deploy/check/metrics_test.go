@@ -154,7 +154,7 @@ func (c metricCatalog) unknownInText(text string) []string {
 	})
 }
 
-func TestMetricCatalogFindsMisspelledNames(t *testing.T) {
+func TestMetricNameCheckFindsMisspelledNames(t *testing.T) {
 	t.Parallel()
 	catalog := loadMetricCatalog(t)
 	for query, want := range map[string]string{

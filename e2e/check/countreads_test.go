@@ -178,7 +178,7 @@ func (s *fakeService) acknowledged(read workload.CountRead) []*workload.AckedWri
 	return writes
 }
 
-func TestCountReadsAcceptsCorrectService(t *testing.T) {
+func TestCountCheckerAcceptsCorrectService(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		draw := func(low, high int) time.Duration { return time.Duration(rapid.IntRange(low, high).Draw(t, "n")) }
@@ -188,7 +188,7 @@ func TestCountReadsAcceptsCorrectService(t *testing.T) {
 	})
 }
 
-func TestCountReadsDetectsServiceBugs(t *testing.T) {
+func TestCountCheckerDetectsServiceBugs(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		bug
@@ -228,7 +228,7 @@ func countRead(likes, dislikes int64, asOf, called, returned time.Duration) work
 	}
 }
 
-func TestCountReadsAcceptsOnlyCountsWithinBounds(t *testing.T) {
+func TestCountCheckerAcceptsOnlyCountsThatHistoryAllows(t *testing.T) {
 	t.Parallel()
 	unknownLike := ackedSet("carol", like, 0, 65, 70)
 	unknownLike.Outcome = workload.Unknown
@@ -284,7 +284,7 @@ func TestCountReadsAcceptsOnlyCountsWithinBounds(t *testing.T) {
 	}
 }
 
-func TestCountReadsReportsLargestError(t *testing.T) {
+func TestCountCheckerReportsLargestError(t *testing.T) {
 	t.Parallel()
 	ops := []workload.Op{ackedSet("alice", like, 1, 10, 20), ackedSet("bob", like, 1, 10, 20)}
 	violations := CountReads(ops, []workload.CountRead{countRead(1, 0, 30, 30, 31), countRead(0, 0, 40, 40, 41), countRead(1, 0, 50, 50, 51)})
@@ -292,7 +292,7 @@ func TestCountReadsReportsLargestError(t *testing.T) {
 		`want at least 2 likes (largest error of 3 reads)`, Report(violations))
 }
 
-func TestMonotonicAsOfDetectsDecreaseAtOneNode(t *testing.T) {
+func TestAsOfCheckerDetectsTimestampGoingBackwards(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, MonotonicAsOf([]workload.CountRead{countRead(0, 0, 10, 10, 20), countRead(0, 0, 10, 30, 40), countRead(0, 0, 30, 50, 60)}))
 	require.Empty(t, MonotonicAsOf([]workload.CountRead{countRead(0, 0, 10, 10, 20), countRead(0, 0, 9, 20, 40)}), "overlapping reads may return as-ofs in either order")
@@ -306,7 +306,7 @@ func TestMonotonicAsOfDetectsDecreaseAtOneNode(t *testing.T) {
 
 // A second Set can overwrite the first Set's reaction before the first Set's reply arrives.
 // CountReads must then accept counts in that reply that reflect the second Set.
-func TestCountReadsAllowsOwnSetOverwrittenBeforeReply(t *testing.T) {
+func TestCountCheckerAllowsCallersWriteToBeOverwrittenBeforeReply(t *testing.T) {
 	t.Parallel()
 	first := ackedSet("erin", dislike, 1, 10, 40)
 	read := countRead(0, 0, 5, 10, 40)
@@ -315,7 +315,7 @@ func TestCountReadsAllowsOwnSetOverwrittenBeforeReply(t *testing.T) {
 	require.NotEmpty(t, CountReads([]workload.Op{first}, []workload.CountRead{read}))
 }
 
-func TestCountReadsDetectsUserCountedTwice(t *testing.T) {
+func TestCountCheckerDetectsUserCountedTwice(t *testing.T) {
 	t.Parallel()
 	likes, dislikes := ackedSet("u", like, 1, 1, 2), ackedSet("u", dislike, 2, 10, 20)
 	unknown := likes

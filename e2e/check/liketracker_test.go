@@ -22,7 +22,7 @@ func trackThreeLikes(tracker *LikeTracker) (began time.Time) {
 	return began
 }
 
-func TestLikeTrackerAcceptsValidCounts(t *testing.T) {
+func TestLikeTrackerAcceptsCountsThatMatchSentLikes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		tracker := NewLikeTracker()
@@ -38,7 +38,7 @@ func TestLikeTrackerAcceptsValidCounts(t *testing.T) {
 	})
 }
 
-func TestLikeTrackerDetectsMissingAndPhantomLikes(t *testing.T) {
+func TestLikeTrackerDetectsCountsThatAreTooLowOrTooHigh(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		tracker := NewLikeTracker()

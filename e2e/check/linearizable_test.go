@@ -263,7 +263,7 @@ func TestLinearizableChecksKeysIndependently(t *testing.T) {
 	require.Equal(t, "(cat, bob)", violations[0].Subject)
 }
 
-func TestLinearizableAllowsSweepBeforeConditionalSet(t *testing.T) {
+func TestLinearizableAllowsTombstoneDeletionBeforeConditionalWrite(t *testing.T) {
 	t.Parallel()
 	ops := sequential(set(like).changed(none, 1), set(none).changed(like, 2), set(none).expecting(2).mismatched(none, 0))
 	require.Empty(t, Report(checkLinearizable(ops, Options{TombstonesSwept: true})))

@@ -31,7 +31,7 @@ func validSnapshot() Snapshot {
 	}
 }
 
-func TestLogAcceptsValidSnapshots(t *testing.T) {
+func TestChangeLogCheckerAcceptsConsistentDatabase(t *testing.T) {
 	t.Parallel()
 	for name, modify := range map[string]func(*Snapshot){
 		"unmodified":          func(*Snapshot) {},
@@ -59,7 +59,7 @@ func TestLogAcceptsValidSnapshots(t *testing.T) {
 	}
 }
 
-func TestLogDetectsCorruption(t *testing.T) {
+func TestChangeLogCheckerDetectsCorruption(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		modify func(*Snapshot)
@@ -108,7 +108,7 @@ func TestLogDetectsCorruption(t *testing.T) {
 	}
 }
 
-func TestLogDoesNotModifySnapshot(t *testing.T) {
+func TestChangeLogCheckerDoesNotModifyItsInput(t *testing.T) {
 	t.Parallel()
 	s := validSnapshot()
 	Log(s)

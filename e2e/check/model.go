@@ -50,7 +50,8 @@ func (m model) stepOperation(r register, op workload.Op) []register {
 	return states
 }
 
-// apply evaluates op in the service's order: the idempotency key, then the video's state, then the expected version.
+// apply returns the states that op can lead to. Like the service, it checks the idempotency key first,
+// then the video's state, and then the expected version.
 func (m model) apply(r register, op workload.Op) []register {
 	if op.Kind == workload.Get {
 		return r.observe(op.Result)

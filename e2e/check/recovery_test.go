@@ -22,7 +22,7 @@ func (s OpSample) by(client int, region string) OpSample {
 	return s
 }
 
-func TestFailoverTimeEndsAtFirstServedNewOperation(t *testing.T) {
+func TestFailoverEndsWithFirstSuccessAfterFault(t *testing.T) {
 	t.Parallel()
 	duration, ok := FailoverTime([]OpSample{
 		served(0, 5), served(90, 105), failed(101, 300), served(150, 320), served(200, 310), served(400, 401),
@@ -36,7 +36,7 @@ func TestFailoverTimeEndsAtFirstServedNewOperation(t *testing.T) {
 	require.False(t, ok)
 }
 
-func TestRecoveryTimeEndsWhenAllRegionsServeWithoutFailures(t *testing.T) {
+func TestRecoveryEndsOnceEveryRegionSucceeds(t *testing.T) {
 	t.Parallel()
 	const stablePeriod = 100
 	for name, test := range map[string]struct {
@@ -76,7 +76,7 @@ func TestRecoveryTimeEndsWhenAllRegionsServeWithoutFailures(t *testing.T) {
 	}
 }
 
-func TestMaxUnavailabilityFindsLongestWaitOfAnyClient(t *testing.T) {
+func TestUnavailabilityIsLongestWaitOfAnyClient(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		samples []OpSample
@@ -101,7 +101,7 @@ func TestMaxUnavailabilityFindsLongestWaitOfAnyClient(t *testing.T) {
 
 // Every operation that overlaps the simulated outage fails. Each measured time may differ
 // from the true time only by the latency of the operations at the outage's start and end.
-func TestRecoveryMeasuresMatchSimulatedOutage(t *testing.T) {
+func TestRecoveryTimesMatchSimulatedOutage(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		const maxLatency = 60

@@ -8,7 +8,7 @@ import (
 	"likewise/deploy/local/workload"
 )
 
-func TestVersionsRejectsAnomalies(t *testing.T) {
+func TestVersionCheckerRejectsAnomalies(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		ops  []workload.Op
@@ -37,7 +37,7 @@ func TestVersionsRejectsAnomalies(t *testing.T) {
 	}
 }
 
-func TestVersionsAllowsOverlappingReadsInEitherOrder(t *testing.T) {
+func TestVersionCheckerAllowsOverlappingReadsInEitherOrder(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, Versions([]workload.Op{
 		at(0, 100, get(like, 3)),

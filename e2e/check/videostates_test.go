@@ -35,7 +35,7 @@ func rejectedAsDisabled(op opBuilder) opBuilder {
 	return op
 }
 
-func TestVideoStateIntervalsCoverOnlyCertainStates(t *testing.T) {
+func TestVideoStateIsKnownOnlyBetweenStateChanges(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		changes          []workload.StateChange
@@ -66,7 +66,7 @@ func TestVideoStateIntervalsCoverOnlyCertainStates(t *testing.T) {
 	}
 }
 
-func TestVideoStatesAcceptsValidSets(t *testing.T) {
+func TestVideoStateCheckerAcceptsCorrectHistories(t *testing.T) {
 	t.Parallel()
 	changes := []workload.StateChange{disable(100, 110), enable(200, 210)}
 	for name, ops := range map[string][]workload.Op{
@@ -98,7 +98,7 @@ func TestVideoStatesAcceptsValidSets(t *testing.T) {
 	}
 }
 
-func TestVideoStatesDetectsInvalidSets(t *testing.T) {
+func TestVideoStateCheckerDetectsWronglyAcceptedOrRejectedWrites(t *testing.T) {
 	t.Parallel()
 	changes := []workload.StateChange{disable(100, 110), enable(200, 210)}
 	for name, test := range map[string]struct {
@@ -164,7 +164,7 @@ func TestLinearizableChecksIdempotencyKeyReuse(t *testing.T) {
 	}
 }
 
-func TestDisabledVideoCountsDetectsChangeWhileDisabled(t *testing.T) {
+func TestDisabledVideoCheckerDetectsChangingCounts(t *testing.T) {
 	t.Parallel()
 	changes := []workload.StateChange{disable(100, 110), enable(200, 210)}
 	reads := []workload.CountRead{

@@ -250,7 +250,7 @@ func TestDemoPrintedExamplesAndPageTokenWork(t *testing.T) {
 
 // Only "likewise demo" may enable the demo page and the response header regions.HopHeader.
 // "likewise serve" must keep both off, even with --dev-secret and LIKEWISE_DEMO_PAGE=true.
-func TestServeWithDevSecretHasNoDemoPageAndReportsNoHops(t *testing.T) {
+func TestDevSecretAloneEnablesNoDemoFeatures(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, cluster.Config{Args: []string{"--dev-secret"}, Env: []string{"LIKEWISE_JWT_SECRET=", "LIKEWISE_DEMO_PAGE=true"}})
 	resp, _ := send(t, http.MethodGet, "http://"+n.Addr(), "")

@@ -59,7 +59,7 @@ func TestPgBouncerFrozenNodeLosesItsLocks(t *testing.T) {
 // R47: if nodes do not set their settings in each transaction (the guard "local-settings"),
 // commits behind PgBouncer are asynchronous, and a frozen node blocks other nodes.
 // The test needs no build tag "unguarded", because only the nodes' binary is built with that tag.
-func TestNegativePgBouncerWithoutLocalSettings(t *testing.T) {
+func TestNegativePgBouncerNeedsPerTransactionSettings(t *testing.T) {
 	t.Parallel()
 	b := startPgBouncer(t, poolMode{"transaction", nodeParameters}, storagetest.EmptyURL(t))
 	cfg := cluster.Config{Binary: testcluster.UnguardedBinary(t), Env: []string{"LIKEWISE_UNGUARDED=local-settings"}}

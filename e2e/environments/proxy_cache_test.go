@@ -28,7 +28,7 @@ func batchCountsRequest(prefix string, videos int) request {
 
 // R16: while 200 clients poll the same 50 counts, nginx passes at most two reads a second to the node.
 // Every client must still see a new like.
-func TestNginxCacheShieldsNodeAndShowsNewLike(t *testing.T) {
+func TestNginxCacheAbsorbsReadsAndShowsNewLike(t *testing.T) {
 	const clientCount = 200
 	n := startNode(t, cluster.Config{})
 	p := startNginx(t, n.Addr())

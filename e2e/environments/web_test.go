@@ -72,7 +72,7 @@ func TestWebClientKeepsLastClickAndCountsUserOnce(t *testing.T) {
 }
 
 // R61: schedules.mjs must report a failure if its fake server ignores idempotency keys or returns a false as-of.
-func TestNegativeSchedulesDetectBrokenServer(t *testing.T) {
+func TestNegativeWebClientTestDetectsBrokenServer(t *testing.T) {
 	t.Parallel()
 	require.Contains(t, run(t, "node", "schedules.mjs", "ignore-keys"), "the last click was lost")
 	require.Contains(t, run(t, "node", "schedules.mjs", "false-as-of"), "the user is not counted exactly once")
@@ -95,7 +95,7 @@ func TestWebSourcesAndTarballPassTypeCheck(t *testing.T) {
 }
 
 // R2, R61: the Node, Python and Go examples must each mint a token for the same user as "likewise token" does.
-func TestTokensFromNodePythonAndGoNameTheUser(t *testing.T) {
+func TestExampleTokensInEachLanguageIdentifySameUser(t *testing.T) {
 	t.Parallel()
 	const user = `Zoë "?>~" 7`
 	n := startNode(t, cluster.Config{})

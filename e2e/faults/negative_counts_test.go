@@ -21,7 +21,7 @@ import (
 // A standby replays two likes after a count query has taken its snapshot. Without the guard "heartbeat",
 // the query's as-of is the commit time of the second like. The count then lacks a like from before its as-of.
 // A checker must report that missing like without the guard, and nothing with the guard.
-func TestNegativeHeartbeatGuard(t *testing.T) {
+func TestNegativeStandbyAsOfNeedsHeartbeat(t *testing.T) {
 	t.Parallel()
 	for name, schedule := range map[string]func(*standbyReader, *countLoad){
 		"standby replays during a read":    (*standbyReader).readDuringReplay,
@@ -133,7 +133,7 @@ func (s *standbyReader) awaitOnStandby(event, sql string, args ...any) {
 // A test cannot force this race, because it lies inside a node's cache. So the control repeats a round of
 // likes and reads until a count lacks a like.
 // Nodes with the guard must then run at least as many operations without a violation.
-func TestNegativeRevGuard(t *testing.T) {
+func TestNegativeCacheNeedsShardRevisions(t *testing.T) {
 	t.Parallel()
 	var off, on result
 	t.Run("off", func(t *testing.T) {

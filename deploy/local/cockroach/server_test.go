@@ -27,7 +27,7 @@ func startServer(t *testing.T, o Options) *Server {
 
 func countHosts(url string) int { return strings.Count(url, ",") + 1 }
 
-func TestStartRunsOneProcessPerNode(t *testing.T) {
+func TestCockroachClusterRunsOneProcessPerNode(t *testing.T) {
 	t.Parallel()
 	f := newFakeBinary(t)
 	s := startServer(t, Options{Binary: f.path(), Regions: []string{"eu", "us", "ap"}, NodesPerRegion: 1})
@@ -51,7 +51,7 @@ func TestStartRunsOneProcessPerNode(t *testing.T) {
 	})
 }
 
-func TestStartWithGlobalFindsRegionOfEachNode(t *testing.T) {
+func TestGlobalDemoClusterReportsRegionOfEachNode(t *testing.T) {
 	t.Parallel()
 	f := newFakeBinary(t)
 	s := startServer(t, Options{Binary: f.path(), Global: true})
@@ -74,7 +74,7 @@ func TestStartErrorIncludesOutputOfBinary(t *testing.T) {
 	require.ErrorIs(t, startFailing("start"), process.ErrExited)
 }
 
-func TestEnvironmentOmitsFlagsAndSecrets(t *testing.T) {
+func TestCockroachProcessInheritsNoFlagsOrSecrets(t *testing.T) {
 	t.Setenv("COCKROACH_LISTEN_ADDR", "0.0.0.0:1")
 	t.Setenv("LIKEWISE_JWT_SECRET", "secret")
 	env := new(Server).environment()

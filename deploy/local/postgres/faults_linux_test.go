@@ -14,7 +14,7 @@ import (
 )
 
 // This test mounts a tmpfs, so it needs root.
-func TestFillDiskFailsWritesUntilFreeDisk(t *testing.T) {
+func TestFullDiskFailsWritesUntilSpaceIsFreed(t *testing.T) {
 	t.Parallel()
 	s := startServer(t, Options{DiskSize: 128 << 20})
 	const insert = "INSERT INTO likes SELECT generate_series(1, 10000)"
@@ -27,7 +27,7 @@ func TestFillDiskFailsWritesUntilFreeDisk(t *testing.T) {
 	require.NoDirExists(t, s.temp.path)
 }
 
-func TestRemoveAbandonedStopsPausedServer(t *testing.T) {
+func TestCleanupOfAbandonedFolderStopsItsPausedServer(t *testing.T) {
 	parent := publicTempDir(t)
 	t.Setenv("TMPDIR", parent)
 	s := startServer(t, Options{})

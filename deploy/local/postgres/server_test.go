@@ -126,7 +126,7 @@ func TestStandbyReplicatesThroughCrashAndPromotion(t *testing.T) {
 	})
 }
 
-func TestStartRefusesForeignDataDir(t *testing.T) {
+func TestPostgresRefusesDataFolderThatItDidNotCreate(t *testing.T) {
 	t.Parallel()
 	for file, want := range map[string]string{"letter.txt": "something other than", "PG_VERSION": "not made by likewise"} {
 		dir := t.TempDir()
@@ -136,7 +136,7 @@ func TestStartRefusesForeignDataDir(t *testing.T) {
 	}
 }
 
-func TestCheckAccessNamesInaccessibleFolder(t *testing.T) {
+func TestPermissionErrorNamesInaccessibleFolder(t *testing.T) {
 	t.Parallel()
 	private := filepath.Join(publicTempDir(t), "private")
 	require.NoError(t, os.Mkdir(private, 0o700))

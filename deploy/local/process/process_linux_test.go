@@ -68,7 +68,7 @@ func TestKillEndsProcessGroup(t *testing.T) {
 	require.NoError(t, process.AwaitEnd(t.Context(), children...))
 }
 
-func TestChildrenOfOmitsZombies(t *testing.T) {
+func TestChildProcessListOmitsZombies(t *testing.T) {
 	t.Parallel()
 	p := startShell(t, "sleep 600 & sleep 600 & echo ready; wait")
 	require.NoError(t, p.Signal(syscall.SIGSTOP))
@@ -86,7 +86,7 @@ func TestChildrenOfOmitsZombies(t *testing.T) {
 	require.Equal(t, children[1:], remaining)
 }
 
-func TestStartReturnsErrorOfWithin(t *testing.T) {
+func TestStartFailsIfNamespaceCannotBeEntered(t *testing.T) {
 	t.Parallel()
 	errNoNamespace := errors.New("no such namespace")
 	_, err := process.Start(process.Spec{Path: "/bin/sh", Within: func(func() error) error { return errNoNamespace }})

@@ -107,7 +107,7 @@ func TestProxyRefusesBadTargets(t *testing.T) {
 	f.connect(t, closedPort, http.StatusBadGateway)
 }
 
-func TestCutHoldsDataUntilHeal(t *testing.T) {
+func TestCutLinkHoldsDataUntilItIsHealed(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	conn := f.connect(t, f.usEcho, http.StatusOK)

@@ -55,7 +55,7 @@ func minimalConfig() Config {
 	}
 }
 
-func TestOutcomeOfClassifiesWriteErrors(t *testing.T) {
+func TestWriteErrorsAreClassifiedAsFailedOrUnknown(t *testing.T) {
 	t.Parallel()
 	retryAfter, unknown := &likewisev1.RetryAfter{}, &likewisev1.OutcomeUnknown{}
 	for name, test := range map[string]struct {

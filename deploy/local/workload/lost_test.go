@@ -26,7 +26,7 @@ func unknown(r storage.Reaction) Op { return Op{Kind: Set, Desired: r, Outcome: 
 
 func failed(r storage.Reaction) Op { return Op{Kind: Set, Desired: r, Outcome: Failed} }
 
-func TestLostReportsFinalStatesThatContradictHistory(t *testing.T) {
+func TestLostWriteCheckReportsFinalStateThatContradictsHistory(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		ops   []Op

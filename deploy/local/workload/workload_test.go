@@ -151,7 +151,7 @@ func TestWorkloadSendsEveryKindOfOperation(t *testing.T) {
 	require.Len(t, workload.Keys(likeOnly), len(likeOnly), "each key of a like-only video gets one Set")
 }
 
-func TestWorkloadStopsOnErrorOfBeforeSet(t *testing.T) {
+func TestWorkloadStopsWhenItsHookFails(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cfg, errDiskFull := fullConfig(newFakeService(noBug)), errors.New("disk full")

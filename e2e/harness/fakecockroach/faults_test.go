@@ -15,7 +15,7 @@ import (
 	"likewise/e2e/harness/wait"
 )
 
-func TestRuleInjectsFault(t *testing.T) {
+func TestFaultRuleFailsMatchingStatement(t *testing.T) {
 	t.Parallel()
 	s, url := startGateway(t, Options{})
 	for slot, test := range []struct {
@@ -49,7 +49,7 @@ func TestRuleInjectsFault(t *testing.T) {
 	}
 }
 
-func TestRuleFiresOnlyAfterSkipAndUpToTimes(t *testing.T) {
+func TestFaultRuleSkipsFirstMatchesThenFiresLimitedTimes(t *testing.T) {
 	t.Parallel()
 	s, url := startGateway(t, Options{})
 	conn := dial(t, url)
@@ -61,7 +61,7 @@ func TestRuleFiresOnlyAfterSkipAndUpToTimes(t *testing.T) {
 	require.Equal(t, 2, rule.Hits())
 }
 
-func TestStallEndsOnHealOrStatementTimeout(t *testing.T) {
+func TestStalledStatementEndsWhenHealedOrTimedOut(t *testing.T) {
 	t.Parallel()
 	s, url := startGateway(t, Options{})
 	conn := dial(t, url)
@@ -87,7 +87,7 @@ func TestDrainEndsSessionsAfterTheirTransaction(t *testing.T) {
 	requireSQLState(t, "57P01", err)
 }
 
-func TestFreezeBlocksReadsAfterClosedTimestamp(t *testing.T) {
+func TestFrozenReplicaBlocksReadsOfNewerTimestamps(t *testing.T) {
 	t.Parallel()
 	s, url := startGateway(t, Options{})
 	const read = "SELECT 1 FROM slots AS OF SYSTEM TIME "

@@ -54,7 +54,7 @@ func currentNamespaces() []string {
 	return ids
 }
 
-func TestRunInNamespaceChildExitsWithParent(t *testing.T) {
+func TestProcessInNamespaceExitsWithParent(t *testing.T) {
 	for sig, wantStatus := range map[syscall.Signal]int{syscall.SIGTERM: statusTerminated, syscall.SIGKILL: 128 + 9} {
 		t.Run(sig.String(), func(t *testing.T) {
 			stdout, stdoutWriter, err := os.Pipe()

@@ -118,7 +118,7 @@ func TestLatencyAppliesOnlyBetweenRegions(t *testing.T) {
 	})
 }
 
-func TestCutDropsOnlyMatchingPackets(t *testing.T) {
+func TestCutLinkDropsOnlyMatchingPackets(t *testing.T) {
 	for name, test := range map[string]struct {
 		link    Link
 		dropped []string // destinations that eu-1 cannot reach
@@ -148,7 +148,7 @@ func TestCutDropsOnlyMatchingPackets(t *testing.T) {
 	}
 }
 
-func TestLossDropsItsShareOfPackets(t *testing.T) {
+func TestPacketLossDropsConfiguredFraction(t *testing.T) {
 	withFakeNetwork(t, func(t *testing.T, n fakeNetwork) {
 		loss := n.Impair(Impairment{Loss: 0.2}, Link{})
 		arrived := n.send("eu-2", 1000)
@@ -157,7 +157,7 @@ func TestLossDropsItsShareOfPackets(t *testing.T) {
 	})
 }
 
-func TestDuplicateRepeatsItsShareOfPackets(t *testing.T) {
+func TestPacketDuplicationRepeatsConfiguredFraction(t *testing.T) {
 	withFakeNetwork(t, func(t *testing.T, n fakeNetwork) {
 		duplicate := n.Impair(Impairment{Duplicate: 0.2}, Link{})
 		arrived := n.send("eu-2", 1000)

@@ -67,7 +67,7 @@ func TestCommitFaultsBreakClientAndReportOutcome(t *testing.T) {
 // A held COMMIT must still commit, despite a cancel request and an idle timeout.
 // During pg_sleep, the disconnected client sends a cancel request, which the proxy must drop.
 // The fault also lasts longer than the idle timeout, which does not apply inside a pipeline.
-func TestHoldCommitSurvivesCancelRequestAndIdleTimeout(t *testing.T) {
+func TestDelayedCommitSurvivesCancelRequestAndIdleTimeout(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	conn := f.connect(t, "default_query_exec_mode=exec", "idle_in_transaction_session_timeout=50")
@@ -77,7 +77,7 @@ func TestHoldCommitSurvivesCancelRequestAndIdleTimeout(t *testing.T) {
 	require.Equal(t, 1, f.count(t, f.table))
 }
 
-func TestHoldFlushReportsTransactionThatServerAborted(t *testing.T) {
+func TestDelayedStatementsReportTransactionAbortedByServer(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	conn := f.connect(t)
@@ -129,7 +129,7 @@ func TestDelayAppliesInBothDirections(t *testing.T) {
 	require.True(t, isClosed(armed.Triggered()))
 }
 
-func TestRefuseAffectsOnlyNewConnections(t *testing.T) {
+func TestRefusingConnectionsKeepsExistingOnesOpen(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	conn := f.connect(t)
@@ -141,7 +141,7 @@ func TestRefuseAffectsOnlyNewConnections(t *testing.T) {
 	f.connect(t)
 }
 
-func TestResetAllDisconnectsClientAndServer(t *testing.T) {
+func TestConnectionResetDisconnectsClientAndServer(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	conn := f.connect(t)

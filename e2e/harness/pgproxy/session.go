@@ -116,7 +116,7 @@ func (s *session) commitAfterHeal(ctx context.Context, a *ArmedFault, held []fra
 	if a.awaitHeal(ctx, nil) != nil {
 		return NotCommitted
 	}
-	// The write can fail if the server has ended the session. The server's last error is then the result.
+	// Sending fails if the server has ended the session. The proxy then reports the server's last error instead.
 	_ = s.sendToServer(held)
 	return <-s.commitResult // Unknown if the server disconnected without a reply
 }

@@ -67,7 +67,7 @@ func TestFaultsAreHealedAfterFatalErrors(t *testing.T) {
 	require.Equal(t, []string{"failing", "working"}, healed)
 }
 
-func TestWithinFailsScenarioAfterLimit(t *testing.T) {
+func TestScenarioFailsWhenConditionIsNotMetInTime(t *testing.T) {
 	require.Contains(t, errorsOf(t, Options{}, func(s *ScenarioContext) {
 		s.Within(time.Millisecond, "a write succeeds", func(context.Context) error { return errors.New("unavailable") })
 	}), "waiting until a write succeeds: unavailable")
