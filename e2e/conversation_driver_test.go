@@ -107,7 +107,8 @@ func (c *conversation) expect(req request, want string) {
 	require.Equal(c.t, want, got, "request: %v, error: %v", req.message, err)
 }
 
-// await repeats a count read until all nodes reply with want. A node's count cache lags behind a change of a video's state.
+// await repeats a count read until every node's formatted reply equals want. After a video's state changes, a node can
+// still serve the old reply from its count cache for a short time.
 func (c *conversation) await(req request, want string) {
 	c.t.Helper()
 	wait.Until(c.t, "all nodes reply "+want, func() bool {

@@ -92,7 +92,8 @@ func (c *conversation) repeatWithIdempotencyKey() {
 	c.expect(c.vote("dislike").withHeader("Idempotency-Key", "first"), reused)
 	c.expect(withKey("first", c.ifVersion(15, c.set(like))), reused)
 
-	// After an undo, a repeat returns the stored result with the current counts, and writes nothing.
+	// The user undoes the like. Resending the like with its idempotency key "first" must not restore the like. The
+	// reply has the first request's result, but the current counts.
 	c.expect(c.set(none), "LIKE -> NONE v16, changed, 0:0")
 	c.expect(withKey("first", c.set(like)), stored+"0:0")
 	c.expect(c.get(), "NONE v16")

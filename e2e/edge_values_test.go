@@ -74,8 +74,8 @@ func TestBatchOf100IDsInEveryProtocol(t *testing.T) {
 	})
 }
 
-// Counts near the int64 limit must keep every digit and never wrap around.
-// The test inserts counter shards that match no reactions, so it cannot use the shared cluster.
+// Counts near the int64 limit must keep every digit and never wrap around. The test inserts counts without any
+// reactions. It has its own node, because such counts would fail other tests' checks on the shared cluster.
 func TestCountsNearInt64Limit(t *testing.T) {
 	t.Parallel()
 	c := singleNode(t)

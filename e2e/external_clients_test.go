@@ -65,7 +65,7 @@ func runCurl(ctx context.Context, n *cluster.Node, req request) (response, error
 func runBufCurl(ctx context.Context, n *cluster.Node, req request) (response, error) {
 	args := []string{"curl", "--protocol", "grpc", "--http2-prior-knowledge", "--verbose", "--data", protojson.Format(req.message)}
 	for name := range req.header {
-		// buf parses the flag's value as CSV.
+		// buf parses the value of --header as CSV, so quote the value and double each quotation mark in it.
 		args = append(args, "--header", `"`+name+": "+strings.ReplaceAll(req.header.Get(name), `"`, `""`)+`"`)
 	}
 	var stderr strings.Builder

@@ -74,7 +74,8 @@ func TestInvalidValuesAreRefusedAndWriteNothing(t *testing.T) {
 		"batch of 101 ids":          {req(&likewisev1.BatchGetCountsRequest{VideoIds: slices.Repeat([]string{"cat"}, 101)}), batchRule},
 		"bad id in a batch":         {req(&likewisev1.BatchGetCountsRequest{VideoIds: []string{"cat", "a b"}}), idRule},
 	}
-	// Besides ASCII: an accented letter, a combining accent, a Cyrillic "a", a zero-width space and an emoji.
+	// Characters that a video id must not contain: an accented letter, a combining accent, a Cyrillic "a", a zero-width
+	// space and an emoji. The loop adds the forbidden ASCII characters.
 	forbidden := []rune("é\u0301\u0430\u200b😀")
 	for char := range rune(128) {
 		if !strings.ContainsRune(idCharacters, char) {

@@ -23,8 +23,9 @@ import (
 // The default limit on one user's new reactions.
 const reactionBurst, reactionsPerSecond = 50, 10
 
-// R54: a user cannot exceed the rate limit by much, even through all nodes at once.
-// The limit never refuses an undo, a switch, a no-op or another user's write.
+// R54: a user who writes through all nodes at once can exceed the rate limit on new reactions only by a bounded factor.
+// The limit must not refuse an undo, a switch between like and dislike, a write that changes nothing, or another user's
+// write.
 func TestRateLimitAcrossNodes(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, cluster.Config{NodesPerRegion: jobtest.Size(1, 2), DefaultLimits: true})

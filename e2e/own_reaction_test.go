@@ -32,7 +32,7 @@ func TestCountsIncludeCallersOwnWriteDespiteStaleCache(t *testing.T) {
 		require.Equal(t, counts, formatCounts(cat.GetCounts()))
 	}
 
-	// The test writes through its own store, so the writes do not update the node's cache.
+	// The test writes directly to the database, not through the node, so the node's count cache stays stale.
 	store := storagetest.Open(t, c.Config.DatabaseURL)
 	requireShown(none, "0:0")
 	jobtest.Write(t, store, "cat", "bob", storage.Like)

@@ -79,7 +79,8 @@ func (r race) set(user string, desired storage.Reaction) workload.Op {
 	return testcluster.Set(keyOf(r.video, user), desired)
 }
 
-// sendAll sends raceCallers operations at once through all nodes. It repeats ops to reach that number.
+// sendAll sends [raceCallers] operations at once through all nodes. It repeats the given operations to reach that
+// number.
 func (r race) sendAll(t *testing.T, ops ...workload.Op) []workload.Op {
 	return r.recorder.DoAll(t.Context(), r.cluster.Nodes(), slices.Repeat(ops, raceCallers/len(ops)))
 }
@@ -173,7 +174,8 @@ func twoDevicesPerUser(t *testing.T, r race) {
 	}
 }
 
-// similarUserIDs fails if the service ignores the case or a punctuation mark of a user id.
+// similarUserIDs sends likes from users whose ids differ only in letter case or in one character. The service must
+// count each id as a separate user.
 func similarUserIDs(t *testing.T, r race) {
 	var likes []workload.Op
 	for _, user := range []string{"a", "A", "aa", "a.", "a|", "a+", "a@", "a=", "a,", "a~"} {

@@ -98,7 +98,7 @@ func TestComposeServicesAreValidAndConsistent(t *testing.T) {
 	})
 }
 
-func TestComposePrepareCreatesPrivateNodeCertificate(t *testing.T) {
+func TestComposePrepareScriptCreatesValidCertificateAndOwnerOnlySecrets(t *testing.T) {
 	t.Parallel()
 	dir := runPrepare(t)
 	path := func(name string) string { return filepath.Join(dir, name) }

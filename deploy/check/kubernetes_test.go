@@ -92,7 +92,7 @@ func TestKubernetesVolumesReferToExistingResources(t *testing.T) {
 	})
 }
 
-func TestKubernetesVariablesAreValidFlags(t *testing.T) {
+func TestKubernetesEnvironmentVariablesMatchLikewiseFlags(t *testing.T) {
 	t.Parallel()
 	secretsDir := filepath.Join(runPrepare(t), "secrets")
 	eachTarget(t, func(t *testing.T, m manifests) {

@@ -66,10 +66,10 @@ func decode[T any](t *testing.T, text []byte) []T {
 	}
 }
 
-// requireValidFlags checks that the binary accepts each LIKEWISE_ variable of a container.
-// It passes the variables as flags, because the binary rejects an unknown flag but ignores an unknown variable.
-// It replaces database addresses with a closed port, and certificate paths with the files in secretsDir.
-// A command with valid flags then fails when it connects to the database.
+// requireValidFlags checks that the likewise binary accepts each LIKEWISE_ variable of a container. It passes the
+// variables as flags, because the binary rejects an unknown flag but ignores an unknown variable. It replaces
+// database addresses with a closed port, and certificate paths with the files in secretsDir. The command must then
+// fail with a database connection error, which shows that it accepted all flags.
 func requireValidFlags(t *testing.T, command string, env map[string]string, secretsDir string) {
 	t.Helper()
 	const closedPort = "127.0.0.1:1"

@@ -28,7 +28,8 @@ type metricCatalog struct {
 func loadMetricCatalog(t *testing.T) metricCatalog {
 	t.Helper()
 	c := metricCatalog{labels: map[string][]string{"up": nil}, literals: map[string]bool{}}
-	// Connect's error codes are label values. The sources use Connect's constants and not strings, so add the strings here.
+	// The error codes of the Connect RPC library appear as label values. The catalog finds label values by collecting
+	// string literals, but the Go sources use Connect's constants for these codes. So add the codes by hand.
 	for code := range strings.FieldsSeq("canceled unknown deadline_exceeded resource_exhausted internal unavailable") {
 		c.literals[code] = true
 	}
@@ -125,8 +126,8 @@ func (c metricCatalog) unknownInQuery(query string) (unknown []string) {
 	return unknown
 }
 
-// unknownInMatchers returns the undeclared labels and values in matchers such as code=~"a|b".
-// labels holds the label names of the matchers' metric.
+// unknownInMatchers checks PromQL label matchers such as code=~"a|b", and returns each label name and value that the
+// Go sources do not declare. The parameter labels lists the label names that the queried metric has.
 func (c metricCatalog) unknownInMatchers(matchers string, labels []string) (unknown []string) {
 	for _, matcher := range matcherPattern.FindAllStringSubmatch(matchers, -1) {
 		label := matcher[1]

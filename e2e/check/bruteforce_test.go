@@ -121,8 +121,9 @@ func visibleResult(op workload.Op, result workload.Result) workload.Result {
 	}
 }
 
-// mayRejectAsDisabled reports whether Linearizable accepts the outcome VideoDisabled for op.
-// It does unless op is a retry, which must return its stored result. VideoStates checks all other rejections.
+// mayRejectAsDisabled reports whether [Linearizable] accepts the outcome VideoDisabled for op. Linearizable refuses
+// that outcome only if op's idempotency key has a stored result, because a retry must return the stored result.
+// Whether the video really was disabled is checked by [VideoStates], not by Linearizable.
 func mayRejectAsDisabled(state searchState, op workload.Op) bool {
 	_, known := state.records[op.IdempotencyKey]
 	return !known
@@ -164,8 +165,9 @@ func TestLinearizableAgreesWithBruteForce(t *testing.T) {
 		if linearizable {
 			require.Empty(t, Report(violations))
 		} else if !o.TombstonesSwept {
-			// Require a violation only if no tombstone is deleted. Linearizable forgets the version of a deleted row
-			// if no operation returned that version, and can then miss an anomaly.
+			// The history is invalid, but Linearizable must detect that only if no tombstone may be deleted. If no
+			// operation returned a row's version before the row was deleted, Linearizable forgets that version and
+			// can miss an anomaly.
 			require.NotEmpty(t, violations)
 		}
 	})

@@ -76,7 +76,7 @@ func checkBounds(known *reactionIntervals, reaction storage.Reaction, reads []wo
 	}
 }
 
-// checkCountedTwice finds reads whose likes and dislikes add up to more users than had reacted.
+// checkCountedTwice finds reads in which the sum of likes and dislikes exceeds the number of users who had reacted.
 func checkCountedTwice(known *reactionIntervals, reads []workload.CountRead, violations violationSet) {
 	for _, read := range reads {
 		if read.Shown.Likes > countBefore(known.firstCalls[storage.Like], read.Return) ||
@@ -96,9 +96,10 @@ func countBefore(times []time.Duration, t time.Duration) int64 {
 	return int64(n)
 }
 
-// MaxStaleness checks that each read's as-of is no older than the request's maximum staleness,
-// measured at the read's call. slack is added to the maximum. It must cover the error of a node's estimate
-// of the database's clock, and the clock offset that CockroachDB reads subtract from their as-of.
+// MaxStaleness checks that no read returned older counts than its request allowed. The age of the counts is the time
+// from their as-of to the read's call. The parameter slack is extra age that the check tolerates. It must cover two
+// effects. A node only estimates the database's clock. On CockroachDB, a read also moves its as-of back to allow for
+// clock offset.
 func MaxStaleness(reads []workload.CountRead, slack time.Duration) []Violation {
 	violations := violationSet{}
 	for _, read := range successfulReads(reads) {
@@ -109,9 +110,9 @@ func MaxStaleness(reads []workload.CountRead, slack time.Duration) []Violation {
 	return violations.sorted()
 }
 
-// MonotonicAsOf checks that the as-of never decreases between successive reads of one video from one node.
-// A node guarantees this only while the video stays in its cache. So give a restarted node
-// a new name in reads, and read no more videos than the cache holds.
+// MonotonicAsOf checks that the as-of never decreases between successive reads of one video from one node. A node
+// guarantees this only while the video stays in its cache. A restart empties the cache, so the caller must use a new
+// CountRead.Node name after a restart. To avoid evictions, the test must read no more videos than the cache holds.
 func MonotonicAsOf(reads []workload.CountRead) []Violation {
 	type cacheEntry struct {
 		node  string

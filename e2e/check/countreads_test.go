@@ -138,7 +138,8 @@ func (s *fakeService) addRead(ops int, b bug) {
 	s.respond(read, snapshot, b)
 }
 
-// respond completes a read. The as-of is the snapshot's time, but the counts may include later commits.
+// respond fills in a read's return time, as-of and counts, and records the read. Without a bug, the as-of is the time
+// given in the parameter snapshot, and the counts may also include later commits.
 func (s *fakeService) respond(read workload.CountRead, snapshot time.Duration, b bug) {
 	read.Return = max(read.Call, snapshot) + s.draw(1, 40)
 	read.AsOf = snapshot
@@ -306,7 +307,7 @@ func TestAsOfCheckerDetectsTimestampGoingBackwards(t *testing.T) {
 
 // A second Set can overwrite the first Set's reaction before the first Set's reply arrives.
 // CountReads must then accept counts in that reply that reflect the second Set.
-func TestCountCheckerAllowsCallersWriteToBeOverwrittenBeforeReply(t *testing.T) {
+func TestCountCheckerAcceptsSetReplyWhoseCountsReflectLaterSet(t *testing.T) {
 	t.Parallel()
 	first := ackedSet("erin", dislike, 1, 10, 40)
 	read := countRead(0, 0, 5, 10, 40)

@@ -14,9 +14,10 @@ import (
 type reactionIntervals struct {
 	// firstCalls holds, for each reaction, the time at which each user first requested that reaction. The times are sorted.
 	firstCalls [3][]time.Duration
-	// countableSince holds the sorted times of each user's first like or dislike.
-	// A user who has requested a like, a dislike and a removal appears twice. After a removal,
-	// the next reaction may go to another counter shard, and a read can briefly see both shards' entries.
+	// countableSince holds the sorted call times of each user's first like or dislike. The number of entries before a
+	// time is the highest valid sum of likes and dislikes at that time. A user gets a second entry after requesting
+	// all of like, dislike and removal. The reason is that the reaction after a removal may go to another counter
+	// shard. A read can then briefly count the user in both the old and the new shard.
 	countableSince []time.Duration
 	// byUser holds each user's stable intervals in time order.
 	byUser map[storage.UserID][]stableInterval
@@ -27,10 +28,10 @@ type reactionIntervals struct {
 type stableInterval struct {
 	interval
 	reaction storage.Reaction
-	// acknowledged is the return time of the Set that wrote the reaction.
-	// It is earlier than the interval's start if a concurrent Set returned later.
+	// acknowledged is the time at which the Set that wrote this interval's reaction returned. The interval starts
+	// later than this time if a concurrent Set of the same user returned later.
 	acknowledged time.Duration
-	// requested marks the reactions that the user had requested before the interval.
+	// requested is indexed by reaction. An element is true if the user requested that reaction before the interval.
 	requested [3]bool
 }
 
@@ -91,9 +92,10 @@ func (ri *reactionIntervals) addUser(user storage.UserID, changes []workload.Op)
 	}
 }
 
-// countUsers counts, for each read, the users whose reaction is certain from the read's as-of to its return.
-// present counts the users who have the given reaction. removed counts the users who
-// requested the given reaction earlier, but no longer have it. reads must be sorted by as-of.
+// countUsers returns two numbers of users for each read. Both include only users whose reaction is certain from the
+// read's as-of time until the read's return. The result [present] counts the users who have the given reaction. The
+// result [removed] counts the users who requested that reaction earlier, but no longer have it. The reads must be
+// sorted by as-of time.
 func (ri *reactionIntervals) countUsers(reaction storage.Reaction, reads []workload.CountRead) (present, removed []int64) {
 	var with, without []interval
 	for _, intervals := range ri.byUser {
@@ -125,9 +127,11 @@ func countCovering(intervals []interval, reads []workload.CountRead) []int64 {
 	return counts
 }
 
-// raisesLowerBound reports whether write adds 1 to the lowest count that a read may return. The read must include write.
-// That is so if the write's reaction lasts until the read returns, and countUsers has not counted the reaction
-// because the write was acknowledged no earlier than the read's as-of.
+// raisesLowerBound handles a read that must reflect the given write, for example because the read sent the write's
+// consistency token. It reports whether the write adds 1 to the lower bound that countUsers computed for the
+// reaction. Two conditions must hold. First, the write set that reaction, and the user certainly kept it until the
+// read returned. Second, the write was acknowledged at or after the read's as-of time; otherwise countUsers has
+// already counted it.
 func (ri *reactionIntervals) raisesLowerBound(write workload.AckedWrite, reaction storage.Reaction, read workload.CountRead) bool {
 	if write.Reaction != reaction || write.Key.Video != read.Video {
 		return false
@@ -140,7 +144,8 @@ func (ri *reactionIntervals) raisesLowerBound(write workload.AckedWrite, reactio
 	return false
 }
 
-// fenwickTree is a multiset of interval ends. Adding an end and counting ends both take logarithmic time.
+// fenwickTree is a multiset of the end times of intervals. Adding an end time takes logarithmic time, and so does
+// counting the end times before a given time.
 type fenwickTree struct {
 	times []time.Duration // all ends that may be added, sorted and distinct
 	sums  []int           // partial sums, indexed from 1

@@ -39,7 +39,8 @@ func (l *LikeTracker) Begin(video storage.VideoID) {
 	l.likesLocked(video).sent++
 }
 
-// Acknowledge records that a like has just succeeded. The database must run on this machine.
+// Acknowledge records that a like has just succeeded. It uses this machine's clock in place of the database's clock,
+// so the database must run on this machine.
 func (l *LikeTracker) Acknowledge(video storage.VideoID) { l.AcknowledgeAt(video, time.Now()) }
 
 // AcknowledgeAt records that a like had committed by the given time on the database's clock.
@@ -60,10 +61,10 @@ type LikeCount struct {
 	AsOf   time.Time
 }
 
-// Check verifies that count includes every like acknowledged before its as-of, and no more
-// likes than were sent. It returns at most one violation.
-// Check each count at once, while the number of sent likes is still a tight bound.
-// Check the count again at the end of the test, when all acknowledgements have been recorded.
+// Check verifies that the count includes every like acknowledged before its as-of, and no more likes than were sent.
+// It returns at most one violation. Call Check twice for each count. A call right after the read best detects a count
+// that is too high, because later likes raise the upper bound. A call at the end of the test best detects a count
+// that is too low, because all acknowledgements are recorded by then.
 func (l *LikeTracker) Check(count LikeCount) []Violation {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -108,8 +108,8 @@ func (c keyChecker) prepareSearch(ops []workload.Op) (porcupine.Nondeterministic
 type event struct {
 	workload.Op
 	kind eventKind
-	// rank is set only for an optionalSet without an expected version.
-	// It counts the earlier such Sets that request the same reaction.
+	// rank is set only for an [optionalSet] without an expected version. It numbers these Sets from 0 in call order,
+	// separately for each requested reaction. The search applies the Sets only in that order.
 	rank int
 }
 
@@ -194,8 +194,9 @@ func (c keyChecker) firstViolation(ops []workload.Op) Violation {
 	}
 }
 
-// prefixAt returns the history up to time t. An operation that is still in flight at t
-// becomes Unknown if it later returned a result, and Failed if it later returned without effect.
+// prefixAt returns the history as it was at time t. An operation that is still in flight at t has no reply yet, so
+// prefixAt replaces its outcome. The outcome becomes Unknown if the later reply contained the key's state. It becomes
+// Failed if the operation later ended with another error that proves it had no effect.
 func prefixAt(ops []workload.Op, t time.Duration) []workload.Op {
 	prefix := slices.Clone(calledBy(ops, t))
 	for i, op := range prefix {

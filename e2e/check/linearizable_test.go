@@ -20,8 +20,8 @@ const (
 // opBuilder is an operation that has no key and no times yet.
 type opBuilder workload.Op
 
-// at gives an operation its call and return times, and the key (cat, alice).
-// The call time doubles as the client number.
+// at returns an operation with the given call and return times, for the video "cat" and the user "alice". It also
+// uses the call time as the client number.
 func at(call, ret time.Duration, b opBuilder) workload.Op {
 	op := workload.Op(b)
 	op.Key = workload.Key{Video: "cat", User: "alice"}
@@ -38,7 +38,7 @@ func get(r storage.Reaction, version int64) opBuilder {
 	return opBuilder{Kind: workload.Get, Result: workload.Result{Reaction: r, Version: version}}
 }
 
-// changed acknowledges the Set as a change from the previous reaction.
+// changed marks the Set as acknowledged, with a result that reports a change from the given previous reaction.
 func (o opBuilder) changed(previous storage.Reaction, version int64) opBuilder {
 	o.Outcome, o.Result = workload.OK, workload.Result{Previous: previous, Reaction: o.Desired, Version: version, Changed: true}
 	return o

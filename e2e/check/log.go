@@ -46,8 +46,8 @@ type Snapshot struct {
 	Changes []Change
 	Rows    []Row
 	Shards  map[ShardKey]storage.Tally
-	// Repaired lists the counter shards with an audit record.
-	// Each entry is a violation, because counts must be right without a repair.
+	// Repaired lists the counter shards for which the database has a record of an audit's repair. Each entry is a
+	// violation, because counts must be right without a repair.
 	Repaired []ShardKey
 	// Heads holds each slot's next offset.
 	Heads map[storage.Slot]int64

@@ -35,7 +35,8 @@ func (m model) step(r register, e *event) []register {
 	return states
 }
 
-// stepOperation returns the possible states after op. With tombstonesSwept, a tombstone may vanish just before op.
+// stepOperation returns the possible states after op. If m.tombstonesSwept is set, the result also covers the case
+// that the retention job deleted the key's tombstone just before op.
 func (m model) stepOperation(r register, op workload.Op) []register {
 	states := m.apply(r, op)
 	if m.tombstonesSwept && r.hasRow() && r.reaction == storage.None {
@@ -127,7 +128,9 @@ func (m model) applyUnknown(before []register, op workload.Op) []register {
 	return after
 }
 
-// write stores the Set's reaction. It returns false if the versions that operations returned rule out the write here.
+// write returns the register with the Set's reaction stored. It returns false if the Set cannot come next in the
+// linearization. That is so if an operation that returned the current version is not linearized yet, or if another
+// Set created the next version.
 func (m model) write(r register, op workload.Op) (register, bool) {
 	switch {
 	case r.reaction == op.Desired:
@@ -142,7 +145,8 @@ func (m model) write(r register, op workload.Op) (register, bool) {
 	}
 }
 
-// recordResult stores a Set's result under its idempotency key, if another Set uses that key too.
+// recordResult stores a Set's result under its idempotency key, so that the model can check retries against the
+// result. It stores nothing if no other Set in the history uses that idempotency key.
 func (m model) recordResult(r register, previous storage.Reaction, op workload.Op) register {
 	if !m.repeatedKeys[op.IdempotencyKey] {
 		return r

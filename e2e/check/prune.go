@@ -46,19 +46,21 @@ func (m model) allObserversLinearized(r register) bool {
 	return r.observers == m.observed.observers[r.version.n]
 }
 
-// mayCreateVersion reports whether op may be the Set that created version v.
-// A Set without a result may create only a version that no acknowledged Set reported creating.
+// mayCreateVersion reports whether op may be the Set that created version v. Only one Set creates each version. So if
+// an acknowledged Set reported that it created v, a Set with an unknown outcome cannot have created v.
 func (m model) mayCreateVersion(v version, op workload.Op) bool {
 	return !v.isKnown() || m.observesVersion(op) || !m.observed.hasWriter[v.n]
 }
 
-// stepOptionalSet lets a Set with an unknown outcome take effect only where another operation could observe its change.
-// If no operation needs that change, the search places the Set after all other events, where the Set has no effect.
+// stepOptionalSet returns the possible states after an [optionalSet], which is a Set with an unknown outcome. While
+// required events remain, the Set may come next only if it makes a change that another operation could observe. After
+// the last required event, the Set is accepted without effect. That case models a Set that was never applied.
 func (m model) stepOptionalSet(r register, e *event) []register {
 	if r.requiredEvents == m.requiredEvents {
 		return []register{r}
 	}
-	// Unconditional Sets with an unknown outcome and the same reaction are interchangeable, so try them only in call order.
+	// Unconditional Sets that have an unknown outcome and request the same reaction are interchangeable. So the
+	// search tries such Sets only in call order.
 	if e.Expected == nil && r.optionalSets[e.Desired] != e.rank {
 		return nil
 	}
@@ -75,15 +77,16 @@ func (m model) stepOptionalSet(r register, e *event) []register {
 	return states
 }
 
-// isUnobservable reports whether no operation of the history can have seen version v or a later state.
-// The result is always false if tombstones are deleted, because a later state can then have version 0.
+// isUnobservable reports whether version v is higher than every version that the history's operations returned. No
+// operation can then have seen v or a later state of the key. The result is always false if tombstones may be
+// deleted, because an operation could then see a later state with version 0.
 func (m model) isUnobservable(v version) bool {
 	return v.isKnown() && v.n > m.observed.highest && !m.tombstonesSwept
 }
 
-// dropRedundantReads keeps at most two read-only operations for each version: the first to
-// return and the last to be called. A key has each version during one unbroken interval.
-// If that interval overlaps these two operations, it overlaps every other read of the version too.
+// dropRedundantReads shortens the history. Of the read-only operations that returned the same version, it keeps two:
+// the first to return and the last to be called. A key has each version during one unbroken time interval. If that
+// interval overlaps the two kept reads, it also overlaps the dropped reads, so they cannot change the verdict.
 func (m model) dropRedundantReads(ops []workload.Op) []workload.Op {
 	firstReturn, lastCall := map[workload.Result]int{}, map[workload.Result]int{} // indexes into ops
 	for i, op := range ops {

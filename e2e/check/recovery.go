@@ -22,8 +22,8 @@ type OpSample struct {
 	Served bool
 }
 
-// Samples returns a sample for each Set and Get, and for each count read that succeeded or that no node may refuse.
-// It omits the counts that came in replies to Sets.
+// Samples returns a sample for each Set, Get and count read, with two exceptions. It omits a failed count read that a
+// node was allowed to refuse (see [workload.CountRead.MustSucceed]). It also omits the counts in replies to Sets.
 func Samples(ops []workload.Op, reads []workload.CountRead) []OpSample {
 	samples := make([]OpSample, 0, len(ops)+len(reads))
 	for _, op := range ops {
@@ -120,7 +120,8 @@ func (u Unavailability) Duration() time.Duration { return u.To - u.From }
 // A client that is never served again waits until the end of the period. Idle time before a call does not count.
 // Pass only the samples of operations that must stay available during the fault.
 func MaxUnavailability(samples []OpSample, from, to time.Duration) Unavailability {
-	// A client that calls two regions has a separate wait in each region.
+	// Waits are measured for each client and region, so a success in one region does not end a wait in another
+	// region.
 	type clientInRegion struct {
 		client int
 		region string

@@ -8,7 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// served returns a sample of client 0 in the region eu. The method by changes the client and the region.
+// served returns a sample of an operation that the service served for client 0 in the region "eu". Call the sample's
+// method [by] to choose another client and region.
 func served(called, returned time.Duration) OpSample {
 	return OpSample{Region: "eu", Call: called, Return: returned, Served: true}
 }
@@ -99,8 +100,9 @@ func TestUnavailabilityIsLongestWaitOfAnyClient(t *testing.T) {
 	}
 }
 
-// Every operation that overlaps the simulated outage fails. Each measured time may differ
-// from the true time only by the latency of the operations at the outage's start and end.
+// The test simulates an outage in which every overlapping operation fails. The measured unavailability, failover time
+// and recovery time must match the simulated outage. They may be off by a few operation latencies, because operations
+// span the outage's start and end.
 func TestRecoveryTimesMatchSimulatedOutage(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -9,9 +9,9 @@ import (
 	"likewise/storage"
 )
 
-// version is a row's version in the model. The database derives a new row's version from a
-// log offset, which the model cannot predict. So the model gives each new row a variable,
-// and binds the variable when an operation returns the row's version.
+// version is a row's version in the model. The database derives a new row's version from a log offset, which the
+// model cannot predict. So the model represents a new row's version by a variable, a placeholder for an unknown
+// number. The variable gets its value when an operation returns the row's version.
 type version struct {
 	variable int   // identifies the unknown first version of the row; 0 if the version is known
 	n        int64 // the version if it is known, and otherwise the number to add to the variable
@@ -90,8 +90,8 @@ func (r register) observe(result workload.Result) []register {
 	}
 }
 
-// unify returns the register if v can equal actual, and otherwise nil.
-// If v is still unknown, the returned register records that v equals actual.
+// unify matches the model's version v against the number [actual] from an operation. It returns the register if the
+// two can be equal, and otherwise nil. If v is still unknown, the returned register records that they are equal.
 func (r register) unify(v version, actual int64) []register {
 	if v.isKnown() {
 		if v.n != actual {
@@ -148,7 +148,8 @@ func (r register) updateRow(desired storage.Reaction) register {
 	return r
 }
 
-// insertRow creates a row whose version is a new variable.
+// insertRow creates the key's row. The model cannot predict a new row's version, so the version is a new variable
+// (see [version]).
 func (r register) insertRow(desired storage.Reaction) register {
 	r.reaction, r.observers = desired, 0
 	r.variables++

@@ -17,8 +17,8 @@ import (
 //   - A disabled video accepts no Set, except a retry of a Set from before the video was disabled.
 //   - An active video rejects no Set as "video disabled".
 //
-// VideoStates cannot detect that an earlier Set takes effect after its video was disabled.
-// [Linearizable] with Options.StateChanges and [DisabledVideoCounts] detect that case.
+// A Set may be called before its video is disabled, and wrongly take effect afterwards. VideoStates cannot detect
+// that case. [DisabledVideoCounts] detects it, and so does [Linearizable] if Options.StateChanges is set.
 func VideoStates(ops []workload.Op, changes []workload.StateChange) []Violation {
 	disabled, active := disabledIntervals(changes), activeIntervals(changes)
 	firstCalls := firstCallByRequest(ops)
@@ -80,7 +80,7 @@ func enclosingInterval(intervals []interval, op workload.Op) (interval, bool) {
 type requestID struct {
 	workload.Key
 	idempotencyKey string
-	// call and client identify a Set that has no idempotency key.
+	// If a Set has no idempotency key, its call time and its client number identify the Set.
 	call   time.Duration
 	client int
 }
@@ -140,9 +140,10 @@ func changesByVideo(changes []workload.StateChange) map[storage.VideoID][]worklo
 	return byVideo
 }
 
-// certainIntervals returns the sorted, disjoint intervals in which one video is certainly in a state.
-// entersState reports whether a change sets that state. An interval begins when such a change is acknowledged.
-// It ends at the call of the first opposite change that may take effect afterwards.
+// certainIntervals returns the sorted, disjoint intervals in which one video is certainly in one state, either active
+// or disabled. The parameter entersState selects that state: it reports whether a change sets the state. An interval
+// begins when such a change is acknowledged. It ends at the call of the first change to the opposite state that may
+// take effect after that acknowledgement.
 func certainIntervals(changes []workload.StateChange, entersState func(workload.StateChange) bool) []interval {
 	starts := map[time.Duration]time.Duration{} // the earliest start of an interval, by the interval's end
 	for _, c := range changes {

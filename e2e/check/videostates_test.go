@@ -35,7 +35,7 @@ func rejectedAsDisabled(op opBuilder) opBuilder {
 	return op
 }
 
-func TestVideoStateIsKnownOnlyBetweenStateChanges(t *testing.T) {
+func TestVideoStateIsCertainOnlyFromAcknowledgedChangeUntilOppositeCall(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		changes          []workload.StateChange

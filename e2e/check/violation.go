@@ -106,8 +106,9 @@ type largestError struct {
 	reads  int // number of reads with the same violationKey
 }
 
-// add records that a read violates a rule. size is the error, in reactions or nanoseconds.
-// If format is not empty, it adds an explanation to the description of the read.
+// add records that a read violates a rule. The parameter size says how wrong the read is: in reactions for a count,
+// in nanoseconds for a time. A non-empty format and its args explain the violation; add appends that text to the
+// read's description.
 func (s violationSet) add(rule Rule, read workload.CountRead, size int64, format string, args ...any) {
 	key := violationKey{rule, read.Video, read.Node}
 	largest := s[key]

@@ -59,7 +59,7 @@ func (s sandbox) requireEmpty(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, pids, os.Getpid(), "this test needs /proc")
 	for _, pid := range pids {
-		// A read fails if the process has ended, or if another account owns its environment.
+		// Ignore errors: these files are unreadable if the process has ended or belongs to another account.
 		args, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 		env, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
 		if strings.Contains(string(args)+string(env), string(s)) {
@@ -89,7 +89,8 @@ func startDemo(t *testing.T, flags ...string) demo {
 	return d
 }
 
-// databaseURL waits for the state file, through which other commands find the demo, and returns the URL in it.
+// databaseURL waits until the demo has written its state file, and returns the database URL from that file. Other
+// likewise commands read the same file to find the demo.
 func (d demo) databaseURL(t *testing.T) string {
 	t.Helper()
 	var state struct {
@@ -194,7 +195,8 @@ func TestDemoWorksWithClientAndAdminCommands(t *testing.T) {
 
 	databaseURL := d.databaseURL(t)
 	conn := storagetest.Conn(t, databaseURL)
-	// The constraint keeps the nodes' reconcile job from repairing the count before the command does.
+	// Corrupt a count that only the command "likewise reconcile" may repair. Each repair inserts a row into the table
+	// audits. The constraint accepts only an administrator's rows, so a repair by a node's background job fails.
 	storagetest.Exec(t, conn, `ALTER TABLE audits ADD CHECK (actor LIKE 'administrator %');
 		UPDATE counter_shards SET likes = likes + 1, rev = rev + 1 WHERE video_id = 'cat'`)
 	require.NoError(t, conn.Close(t.Context()))
@@ -233,7 +235,7 @@ func TestDemoExitsWhenNodeCrashes(t *testing.T) {
 	require.Contains(t, d.output(t), "node eu-1 failed")
 }
 
-func TestDemoPrintedExamplesAndPageTokenWork(t *testing.T) {
+func TestDemoPrintsWorkingExamplesAndGivesWebPageValidToken(t *testing.T) {
 	t.Parallel()
 	d := startDemo(t, "--rate", "0", "--regions", "eu", "--nodes", "1")
 	replies := run(t, "sh", "-ec", d.printed(t, `(TOKEN=.*\n(?:curl .*\n)+)`))

@@ -24,7 +24,7 @@ func TestMain(m *testing.M) { testcluster.Main(m) }
 const (
 	// databaseName is the database that a test creates on its own PostgreSQL server.
 	databaseName = "likes"
-	// video is the video of all calls that a test sends through a [node].
+	// video is the video id that a [node] uses when it sets or reads a reaction, or reads counts.
 	video = "cat"
 
 	like    = likewisev1.Reaction_LIKE

@@ -23,8 +23,8 @@ const nodeParameters = "statement_timeout,lock_timeout,idle_in_transaction_sessi
 	"tcp_user_timeout,tcp_keepalives_idle,tcp_keepalives_interval,tcp_keepalives_count," +
 	"enable_seqscan,enable_bitmapscan,enable_hashjoin,enable_mergejoin,enable_material,plan_cache_mode"
 
-// pgbouncerINI has no server_reset_query.
-// So if a node changes a session's settings, the next client sees the change, even in session mode.
+// pgbouncerINI is the template of PgBouncer's configuration. Its empty server_reset_query stops PgBouncer from
+// resetting a session between clients. So even in session mode, a test can detect a setting that a node left behind.
 const pgbouncerINI = `[databases]
 %s = host=%s port=%s
 [pgbouncer]
@@ -131,7 +131,8 @@ func (b *pgbouncer) awaitSession(t *testing.T, condition string) {
 	})
 }
 
-// startFaultProxy starts a pgproxy in front of PgBouncer, and returns the database's URL through both.
+// startFaultProxy starts a proxy that can inject connection faults between a node and PgBouncer. It returns the proxy
+// and a database URL that points to the proxy.
 func (b *pgbouncer) startFaultProxy(t *testing.T, dialer pgproxy.Dialer) (*pgproxy.Proxy, string) {
 	t.Helper()
 	proxy, err := pgproxy.NewAt(t.Context(), b.url.Host, pgproxy.Options{Dialer: dialer})

@@ -27,20 +27,23 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// Each of these locks stops a node's first write at one step, so that a test can freeze the node there.
+// A test runs one of these statements to hold a lock. A new node's first write then waits for the lock at a known step
+// of its transaction, and the test can freeze the node's process at that step.
 const (
 	afterFirstRoundTrip = "SELECT FROM slots FOR UPDATE"
 	afterDescribe       = "LOCK TABLE changes" // pgx describes the statements of the second round trip before it sends them
 )
 
 const (
-	// openWrite matches the session of a write transaction that holds locks and waits for its node.
+	// openWrite is a condition on pg_stat_activity. It matches a session whose write transaction holds locks and waits
+	// for the node's next statement.
 	openWrite = "application_name = 'likewise-write' AND state = 'idle in transaction' AND backend_xid IS NOT NULL"
 	// poolerDetected is the message that a node logs once for each URL that leads to a pooler.
 	poolerDetected = "connection pooler detected"
 )
 
-// R47: PostgreSQL ends the frozen node's transaction, so another node can write the same slot.
+// R47: a node's process freezes while its transaction holds the lock on a slot. Even behind PgBouncer, PostgreSQL must
+// end that transaction, so that another node can write to the slot.
 func TestPgBouncerFrozenNodeLosesItsLocks(t *testing.T) {
 	inEachPoolMode(t, func(t *testing.T, mode poolMode) {
 		b := startPgBouncer(t, mode, storagetest.EmptyURL(t))
@@ -56,9 +59,9 @@ func TestPgBouncerFrozenNodeLosesItsLocks(t *testing.T) {
 	})
 }
 
-// R47: if nodes do not set their settings in each transaction (the guard "local-settings"),
-// commits behind PgBouncer are asynchronous, and a frozen node blocks other nodes.
-// The test needs no build tag "unguarded", because only the nodes' binary is built with that tag.
+// R47: behind PgBouncer, a node sets its timeouts and synchronous_commit in each transaction. This test turns that
+// guard, "local-settings", off. Commits must then be asynchronous, and a frozen node must block another node's write.
+// Only the nodes' binary needs the build tag "unguarded", so this file does not have that tag.
 func TestNegativePgBouncerNeedsPerTransactionSettings(t *testing.T) {
 	t.Parallel()
 	b := startPgBouncer(t, poolMode{"transaction", nodeParameters}, storagetest.EmptyURL(t))
@@ -93,14 +96,16 @@ func (b *pgbouncer) freezeNodeInWrite(t *testing.T, cfg cluster.Config, lock str
 	require.NoError(t, n.Signal(syscall.SIGSTOP))
 	require.NoError(t, process.AwaitStop(t.Context(), n.Pid()))
 	storagetest.Exec(t, locker, "ROLLBACK")
-	// Wait only until the statement has its lock. Do not wait for an open transaction:
-	// PostgreSQL normally ends the idle transaction after 2 s, so a slow test could miss that transaction.
+	// After the rollback, the frozen node's statement gets the lock, and its transaction becomes idle. Wait until no
+	// write waits for a lock. Waiting to see the idle transaction would be unreliable: PostgreSQL normally ends that
+	// transaction after 2 s, so a slow test could miss it.
 	wait.Until(t, "the frozen node's statement gets the lock", func() bool {
 		return len(column[int](t, b.direct, "SELECT pid"+otherSessions+" AND "+waiting)) == 0
 	})
 }
 
-// auditSQL records synchronous_commit for all DDL, and for every write to a table that is created later.
+// auditSQL installs triggers that record the current value of synchronous_commit in the table audit.writes. The
+// triggers fire on each DDL command, and on each INSERT or UPDATE of a table that is created after auditSQL ran.
 const auditSQL = `
 CREATE SCHEMA audit;
 CREATE TABLE audit.writes (target TEXT, setting TEXT DEFAULT current_setting('synchronous_commit'), pid INT DEFAULT pg_backend_pid());
@@ -116,11 +121,13 @@ BEGIN
 END $$;
 CREATE EVENT TRIGGER audit ON ddl_command_end EXECUTE FUNCTION audit.on_ddl()`
 
-// auditTargets has one value of audit.writes.target for each kind of transaction:
-// migration, node start, heartbeat, video state, write, and look-up of a commit.
+// auditTargets lists the DDL command and the tables that [auditSQL] must record, one for each kind of transaction. In
+// order, the kinds are: a migration, a node's start, a heartbeat, a change of a video's state, a reaction write, and
+// the check whether a write committed after the reply to its COMMIT was lost.
 var auditTargets = []string{"CREATE TABLE", "nodes", "heartbeat", "videos", "reactions", "slots"}
 
-// commitEveryKind installs auditSQL, and runs nodes that commit each kind of transaction. It stops the nodes again.
+// commitEveryKind installs [auditSQL], and makes nodes commit each kind of transaction that [auditTargets] lists. It
+// stops the nodes before it returns.
 func (b *pgbouncer) commitEveryKind(t *testing.T, cfg cluster.Config) {
 	t.Helper()
 	storagetest.Exec(t, b.direct, auditSQL)
@@ -152,13 +159,17 @@ func (b *pgbouncer) writtenWith(t *testing.T, synchronousCommit string) []string
 func TestPgBouncerCommitsAreSynchronousAndSessionsStayUnchanged(t *testing.T) {
 	inEachPoolMode(t, func(t *testing.T, mode poolMode) {
 		b := startPgBouncer(t, mode, storagetest.EmptyURL(t))
-		// PgBouncer itself sets application_name. The audit triggers load the settings of plpgsql.
+		// The query lists a session's settings and prepared statements, which a node must leave unchanged. It omits
+		// settings that change for other reasons: PgBouncer sets application_name, and this test's triggers add
+		// plpgsql.*.
 		const sessionState = `SELECT name || '=' || setting FROM pg_settings WHERE name !~ '^(application_name|plpgsql)'
 			UNION ALL SELECT statement FROM pg_prepared_statements ORDER BY 1`
 		before := column[string](t, b.direct, sessionState)
 		require.Contains(t, before, "synchronous_commit=off")
 		b.commitEveryKind(t, cluster.Config{})
-		// CREATE INDEX CONCURRENTLY runs outside a transaction, so it cannot use SET LOCAL. The migration's last commit flushes the index.
+		// Only CREATE INDEX CONCURRENTLY may commit asynchronously: it runs outside a transaction, so it cannot use SET
+		// LOCAL. The index is still durable, because the migration's last commit is synchronous and flushes all earlier
+		// WAL.
 		require.Subset(t, []string{"CREATE INDEX"}, b.writtenWith(t, "off"))
 		require.Subset(t, b.writtenWith(t, "on"), auditTargets)
 

@@ -111,7 +111,7 @@ func publicTempDir(t *testing.T) string {
 	return dir
 }
 
-// freeAddress returns an unused address on this process's own loopback host.
+// freeAddress returns host:port with an unused port. The host is this test process's own loopback IP address.
 func freeAddress(t *testing.T) string {
 	t.Helper()
 	address, err := loopback.FreeAddr(t.Context(), loopback.Host())

@@ -33,7 +33,8 @@ func TestNginxCacheAbsorbsReadsAndShowsNewLike(t *testing.T) {
 	n := startNode(t, cluster.Config{})
 	p := startNginx(t, n.Addr())
 	read, oneLike := batchCountsRequest("video-", 50), regexp.MustCompile(`"likes": *"1"`)
-	// Fill the cache first. If 200 TLS handshakes delay the first fill, nginx lets all waiting clients through.
+	// Fill nginx's cache before the clients start. Otherwise their 200 TLS handshakes could delay the first response.
+	// nginx would then stop waiting for that response, and forward every waiting read to the node.
 	_, err := p.rest(t, 1).do(t.Context(), read)
 	require.NoError(t, err)
 

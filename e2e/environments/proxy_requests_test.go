@@ -36,7 +36,8 @@ func TestProxyPassesLongTokensAndURLs(t *testing.T) {
 	}
 }
 
-// startLossyRelay forwards requests to a node. If lose is set, the relay clears it and drops one response.
+// startLossyRelay starts an HTTP proxy in front of a node. If the flag lose is true when a request arrives, the proxy
+// resets the flag, forwards the request, and closes the connection without sending the response.
 func startLossyRelay(t *testing.T, nodeAddr string, lose *atomic.Bool) (addr string) {
 	t.Helper()
 	relay := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: nodeAddr})
@@ -54,9 +55,9 @@ func startLossyRelay(t *testing.T, nodeAddr string, lose *atomic.Bool) (addr str
 	return server.Listener.Addr().String()
 }
 
-// R44: when a response is lost, nginx repeats the write with an idempotency key, so the node returns the first result.
-// A second execution would report "changed": false.
-func TestNginxRepeatedWriteTakesEffectOnce(t *testing.T) {
+// R44: when the response to a write is lost, nginx retries the write. Both attempts carry the same idempotency key, so
+// the node must return the first result, "changed": true. Executing the write again would return "changed": false.
+func TestNginxRetryOfWriteTakesEffectOnlyOnce(t *testing.T) {
 	t.Parallel()
 	var lose atomic.Bool
 	n := startNode(t, cluster.Config{})

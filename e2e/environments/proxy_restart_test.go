@@ -22,9 +22,10 @@ const (
 	loadUsers = 32     // concurrent users for each proxy and protocol
 )
 
-// R44: no call through a proxy fails while the nodes restart one after the other.
-// nginx must close an idle connection before a draining node does. The long drain timeout gives nginx 8 s
-// instead of 1.6 s for that. HAProxy keeps idle connections open, so that timeout would only slow each restart.
+// R44: no call through a proxy may fail while the nodes restart one after the other.
+// nginx must close its idle connections to a draining node before the node closes them, or a call could fail. By
+// default, the node closes them after 1.6 s. --drain-timeout=50s extends that time to 8 s. HAProxy does not get that
+// flag: it keeps idle connections open, so the flag would only slow each restart.
 func TestProxyRollingRestartCausesNoFailedCall(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
@@ -47,7 +48,8 @@ func TestProxyRollingRestartCausesNoFailedCall(t *testing.T) {
 	}
 }
 
-// restartUnderLoad restarts the nodes in turn, until each node has restarted and each protocol has carried minCalls.
+// restartUnderLoad restarts the nodes in turn while clients send calls through the proxy. It stops once every node has
+// restarted and the clients have made at least [minCalls] calls in each protocol.
 func restartUnderLoad(t *testing.T, nodes []*cluster.Node, p *reverseProxy) {
 	t.Helper()
 	var loads []*load
@@ -83,7 +85,9 @@ func startLoad(t *testing.T, p *reverseProxy, protocol string) *load {
 		call, bearer := shared, token(t, fmt.Sprint("user-", slices.Index(allProtocols, protocol), "-", user))
 		l.running.Go(func() {
 			for n := user; !l.stopped.Load(); n++ {
-				// A cycle of five calls ends with an undo. The video changes every seven calls, so some reactions stay for verify to count.
+				// A user repeats a cycle of five calls that ends with an undo. Changing the video every seven calls
+				// interrupts some cycles before the undo. So some reactions remain, and "likewise verify" has nonzero
+				// counts to check.
 				err := call(t.Context(), bearer, fmt.Sprint("video-", n/7%10), n)
 				if l.calls.Add(1) > minCalls {
 					<-time.After(100 * time.Millisecond) // leaves the CPU to slower protocols

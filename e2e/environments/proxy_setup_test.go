@@ -22,8 +22,9 @@ type reverseProxy struct {
 	tls       *tls.Config // nil: plaintext
 }
 
-// newTLSProxy writes a certificate and a file of deploy/proxies into a new folder.
-// The file lists three upstream servers. With fewer nodes, several entries get the same node.
+// newTLSProxy prepares a proxy's folder: it writes a certificate, and copies a configuration file from deploy/proxies.
+// It replaces the file's three upstream addresses with the nodes' addresses, and repeats nodes if there are fewer than
+// three.
 func newTLSProxy(t *testing.T, file string, nodes []string) *reverseProxy {
 	t.Helper()
 	authority, err := certs.NewAuthority()
@@ -84,7 +85,8 @@ func startComposeHAProxy(t *testing.T, nodes ...string) *reverseProxy {
 	return p
 }
 
-// install copies a file from deploy/, and replaces the first string of each pair with the second.
+// install copies a file from deploy/ into the proxy's folder, and replaces text in the copy. The parameter pairs
+// alternates old and new strings, as in [strings.NewReplacer].
 func (p *reverseProxy) install(t *testing.T, file string, pairs []string) {
 	t.Helper()
 	writeFile(t, p.dir, filepath.Base(file), strings.NewReplacer(pairs...).Replace(readFile(t, "../../deploy/"+file)))

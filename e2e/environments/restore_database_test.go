@@ -70,14 +70,15 @@ func (p *primary) run(program string, args ...string) {
 	require.NoError(p.t, err, "%s: %s", program, output)
 }
 
-// copyFolder copies "data" to "backup" while the server is stopped.
+// copyFolder stops the server, copies its data folder to the folder "backup", and starts the server again.
 func (p *primary) copyFolder() {
 	p.stop()
 	p.run("cp", "-Rp", "data", "backup")
 	require.NoError(p.t, p.Restart(p.t.Context()))
 }
 
-// restoreFolder restarts the server on "backup". The replaced folder becomes "lost".
+// restoreFolder stops the server, replaces its data folder with the folder "backup", and starts the server again. It
+// keeps the old data folder under the name "lost".
 func (p *primary) restoreFolder() {
 	p.stop()
 	p.run("mv", "data", "lost")

@@ -31,7 +31,8 @@ type service struct {
 	users        int // how many users have liked the video
 }
 
-// startService starts the nodes and the workload. The node in us reads counts from the standby, unless standby is nil.
+// startService starts the nodes and the workload. If standby is not nil, the node in the region "us" reads counts from
+// it.
 func startService(t *testing.T, url string, standby *postgres.Standby) *service {
 	t.Helper()
 	c := testcluster.Start(t, cluster.Config{
@@ -52,13 +53,14 @@ func startService(t *testing.T, url string, standby *postgres.Standby) *service 
 	return s
 }
 
-// like sends a like to a node, as the user that likeUpTo added last.
+// like sends a like to the node n. The like comes from the last user that [service.likeUpTo] created.
 func (s *service) like(n node) error {
 	n.token = token(s.t, fmt.Sprint("fan-", s.users))
 	return n.set(s.t.Context(), like)
 }
 
-// likeUpTo waits for 50 writes of the workload. It then adds likes through the nodes in turn, until every node shows total.
+// likeUpTo raises the like count of [video] to the parameter total, and waits until every node shows that count. Each
+// like comes from a new user. First, likeUpTo waits until the nodes acknowledge 50 more background writes.
 func (s *service) likeUpTo(total int64) {
 	want := s.workload.Stats().Acknowledged + 50
 	wait.Until(s.t, "the nodes acknowledge writes", func() bool { return s.workload.Stats().Acknowledged >= want })
@@ -85,7 +87,7 @@ func (s *service) awaitLikes(want int64) {
 	require.Equal(s.t, want, s.storedLikes())
 }
 
-// awaitStandby waits until the node in us reads want likes from its standby.
+// awaitStandby waits until the node in the region "us" serves the given number of likes from its standby.
 func (s *service) awaitStandby(want int64) {
 	wait.Until(s.t, fmt.Sprint("the standby serves ", want, " likes"), func() bool {
 		counts, err := s.nodes[1].counts(s.t.Context(), nil)

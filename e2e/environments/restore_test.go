@@ -66,7 +66,8 @@ func TestRestoreToPointInTime(t *testing.T) {
 	s.likeUpTo(7)
 	s.awaitStandby(7)
 
-	// The replaced folder's WAL serves as the archive.
+	// Point-in-time recovery needs the WAL that was written after the backup. The test has no WAL archive, so recovery
+	// reads the WAL from the old data folder, which restoreFolder renames to "lost".
 	settings := fmt.Sprintf("restore_command = 'cp ../lost/pg_wal/%%f %%p'\nrecovery_target_time = '%s'\nrecovery_target_action = promote\n", target)
 	writeFile(t, p.path("backup"), "postgresql.auto.conf", settings)
 	p.run("touch", "backup/recovery.signal")
@@ -117,9 +118,11 @@ func TestUpgradeWithPgUpgrade(t *testing.T) {
 	s.requireRecovery(7)
 }
 
-// R46: after a restore from before a promotion, nodes must refuse writes and fresh reads until they restart.
-// The backup has an older timeline, so running nodes mistake the server for a primary that a failover replaced.
-// Each start of a node must also get a higher incarnation number, although the backup lacks the node's last number.
+// R46: the test restores a backup that was taken before the server's promotion, so the server has an older timeline.
+// Running nodes mistake the server for a primary that a failover replaced. They must refuse writes and count reads with
+// maxStaleness=0s until they restart.
+// Each start of a node gets an incarnation number from the database. The number must exceed the node's earlier numbers,
+// even if the restore has lost the latest one.
 func TestRestoreFromBeforePromotionIsRefusedUntilNodesRestart(t *testing.T) {
 	t.Parallel()
 	p := startPrimary(t)
@@ -147,7 +150,8 @@ func TestRestoreFromBeforePromotionIsRefusedUntilNodesRestart(t *testing.T) {
 	}
 	require.Equal(t, changes, queryValue[int](t, s.url, countChanges))
 
-	// An incarnation number is at least the current Unix time in seconds.
+	// At each start, a node gets an incarnation number that is at least the current Unix time in seconds. So once the
+	// clock passes the number that the restore lost, the next start must get a higher number.
 	wait.Until(t, "the clock passes the lost incarnation number", func() bool {
 		return queryValue[bool](t, s.url, "SELECT extract(epoch FROM now())::INT8 > $1", lostIncarnation)
 	})

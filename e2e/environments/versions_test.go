@@ -45,7 +45,8 @@ func TestNodeServesOnEachPostgreSQLVersion(t *testing.T) {
 			n.setVideoState(t, video, "disabled")
 			verifyAll(t, n.cluster)
 
-			// The node measures old snapshots as the user "reader". It must also see the transactions of other users.
+			// The node queries the age of the oldest snapshot as the restricted database user "reader". The metric must
+			// also cover the transactions of other database users, such as the transaction that this test opens.
 			snapshotAge := func() float64 { return n.cluster.Metric(t, n.Node, "likewise_storage_oldest_snapshot_seconds") }
 			storagetest.Exec(t, conn, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
 			wait.Until(t, "the node reports the old snapshot", func() bool { return snapshotAge() > 0 })

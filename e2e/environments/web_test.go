@@ -34,7 +34,8 @@ func TestButtonInChromium(t *testing.T) {
 	site, listedOrigin, unlistedOrigin := origin(), origin(), origin()
 	databaseURL := storagetest.EmptyURL(t)
 	start := func(args ...string) node {
-		// Reconcile would repair the count that this test inserts.
+		// The test inserts a count for the video "huge" without any reactions. Turn off the reconcile job, which would
+		// reset that count.
 		args = append(args, "--cors-origins", "http://"+site+",http://"+listedOrigin, "--reconcile-rate", "0")
 		return startNode(t, cluster.Config{DatabaseURL: databaseURL, Args: args})
 	}
@@ -71,7 +72,8 @@ func TestWebClientKeepsLastClickAndCountsUserOnce(t *testing.T) {
 	require.Equal(t, "1000 schedules passed", run(t, "node", "schedules.mjs"))
 }
 
-// R61: schedules.mjs must report a failure if its fake server ignores idempotency keys or returns a false as-of.
+// R61: schedules.mjs tests the web client against a fake server. The script must report a failure if that server
+// ignores idempotency keys, or returns counts with a wrong as-of time.
 func TestNegativeWebClientTestDetectsBrokenServer(t *testing.T) {
 	t.Parallel()
 	require.Contains(t, run(t, "node", "schedules.mjs", "ignore-keys"), "the last click was lost")

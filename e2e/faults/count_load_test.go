@@ -47,7 +47,8 @@ func newCountLoad(t *testing.T, c *testcluster.Cluster, videos int) *countLoad {
 	return l
 }
 
-// repeat runs clients for each node, until stop is called or the test ends. Each client pauses between its steps.
+// repeat starts clientsPerNode goroutines for each node. Each goroutine calls the function step with its node, sleeps
+// for the given pause, and starts over, until stop is called or the test ends.
 func (l *countLoad) repeat(nodes []*cluster.Node, clientsPerNode int, pause time.Duration, step func(*cluster.Node)) (stop func()) {
 	ctx, cancel := context.WithCancel(l.t.Context())
 	var clients sync.WaitGroup
@@ -66,7 +67,7 @@ func (l *countLoad) repeat(nodes []*cluster.Node, clientsPerNode int, pause time
 	}
 }
 
-// like likes the next video as a new user.
+// like sends one like from a new user to the node n. Successive calls rotate through the videos.
 func (l *countLoad) like(n *cluster.Node) {
 	user := l.users.Add(1)
 	video := l.videos[int(user)%len(l.videos)]

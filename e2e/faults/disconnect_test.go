@@ -117,8 +117,9 @@ func (w *writers) send(ctx context.Context) (requireCanceled func()) {
 	}
 }
 
-// enqueue sends all likes, and waits until the node has queued them behind a blocked write.
-// disconnect cancels the calls, and waits until the node has noticed each cancellation.
+// enqueue sends each client's like, and waits until the node has queued the likes behind a write that waits for a
+// lock. It returns two functions: unblock releases that lock, and disconnect cancels the clients' calls and waits
+// until the node has noticed each cancellation.
 func (w *writers) enqueue() (unblock, disconnect func()) {
 	canceledCalls := func() int { return int(w.Metric(w.t, w.target, "likewise_regions_calls_total", "code=canceled")) }
 	want := canceledCalls() + len(w.likes)

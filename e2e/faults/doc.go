@@ -5,7 +5,7 @@
 //
 //	go test -tags faults ./e2e/faults
 //
-// With -short, the tests wait less, and only log recovery times.
+// With -short, the tests wait less, and a recovery that exceeds its time limit is logged instead of failing the test.
 //
 // # Negative controls
 //

@@ -18,10 +18,11 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// A standby replays two likes after a count query has taken its snapshot. Without the guard "heartbeat",
-// the query's as-of is the commit time of the second like. The count then lacks a like from before its as-of.
-// A checker must report that missing like without the guard, and nothing with the guard.
-func TestNegativeStandbyAsOfNeedsHeartbeat(t *testing.T) {
+// A count must include every like that committed before the count's as-of time. In this test, a standby replays two
+// likes after a count query has taken its snapshot, so the count includes neither like. With the safeguard "heartbeat"
+// turned off, the node reports the standby's last replayed commit, the second like, as the as-of. A checker must then
+// report the first like as missing. With the safeguard on, no checker may report a violation.
+func TestNegativeStandbyAsOfIsWrongWithoutHeartbeat(t *testing.T) {
 	t.Parallel()
 	for name, schedule := range map[string]func(*standbyReader, *countLoad){
 		"standby replays during a read":    (*standbyReader).readDuringReplay,
@@ -38,8 +39,9 @@ func TestNegativeStandbyAsOfNeedsHeartbeat(t *testing.T) {
 	}
 }
 
-// standbyReader has one node for writes, and a second node, rival, that reads counts from a standby.
-// The nodes do not know each other, so the first node pushes no counts into the second node's cache.
+// standbyReader is a fixture with two nodes: [fixture.target] takes the writes, and [standbyReader.rival] reads counts
+// from a standby. The nodes do not know each other, so the writing node pushes no counts into the reading node's
+// cache.
 type standbyReader struct {
 	*fixture
 	t         *testing.T
@@ -48,8 +50,9 @@ type standbyReader struct {
 	standbyDB *pgx.Conn
 }
 
-// lockableVideos makes each query of the table videos wait for advisory lock 1, after the query has taken its snapshot.
-// A table lock would stop the query before its snapshot.
+// lockableVideos is SQL that lets a test block a count query after the query has taken its snapshot. It replaces the
+// table "videos" with a view that waits while the test holds advisory lock 1. A table lock would not work, because it
+// would block the query before the query takes its snapshot.
 const lockableVideos = `ALTER TABLE videos RENAME TO stored_videos;
 	CREATE VIEW videos AS SELECT * FROM stored_videos WHERE (SELECT pg_advisory_xact_lock_shared(1)) IS NOT NULL`
 
@@ -66,8 +69,9 @@ func startStandbyReader(t *testing.T, cfg cluster.Config) *standbyReader {
 	return s
 }
 
-// run calls schedule, which forces an order of likes and one count read, and returns the violations.
-// If the standby's query times out after 1 s, the node reads the primary instead, and run tries again.
+// run calls the parameter schedule, which forces an order of likes and one count read, and returns the violations. If
+// the standby's query times out after 1 s, the node reads the primary instead. Such an attempt does not test the
+// standby, so run calls schedule again.
 func (s *standbyReader) run(schedule func(*standbyReader, *countLoad)) (found result) {
 	wait.Until(s.t, "the standby serves the count", func() bool {
 		l := newCountLoad(s.t, s.Cluster, 1)
@@ -127,13 +131,14 @@ func (s *standbyReader) awaitOnStandby(event, sql string, args ...any) {
 	})
 }
 
-// After a commit, a node pushes the counter shard's new value to the other region, where it arrives 20 ms later.
-// Without the guard "rev", which compares revisions, the late value replaces a newer value in that region's cache.
+// After a commit, a node pushes the counter shard's new value to the other region, where it arrives 20 ms later. That
+// region's cache may by then hold a newer value. The safeguard "rev" compares the revisions of the two values, and
+// keeps the newer value. With the safeguard turned off, the late value replaces the newer value.
 //
-// A test cannot force this race, because it lies inside a node's cache. So the control repeats a round of
-// likes and reads until a count lacks a like.
-// Nodes with the guard must then run at least as many operations without a violation.
-func TestNegativeCacheNeedsShardRevisions(t *testing.T) {
+// A test cannot force this race, because it happens inside a node's cache. So this test turns the safeguard off, and
+// repeats a round of likes and reads until a count lacks a like. Nodes with the safeguard on must then run at least as
+// many operations without a violation.
+func TestNegativeCacheLosesLikesWithoutRevisionCheck(t *testing.T) {
 	t.Parallel()
 	var off, on result
 	t.Run("off", func(t *testing.T) {
@@ -149,7 +154,8 @@ func TestNegativeCacheNeedsShardRevisions(t *testing.T) {
 	})
 }
 
-// readDuringLatePushes starts two regions. In each round, clients of both regions read one video, and like it up to 200 times.
+// readDuringLatePushes starts two regions, between which a pushed count takes 20 ms. Each call of the returned
+// function makes clients of both regions like and read a new video, until about 200 likes succeed or a count is wrong.
 func readDuringLatePushes(t *testing.T, cfg cluster.Config) (round func() *countLoad) {
 	cfg.Regions, cfg.RTT = []string{"eu", "us"}, wan.Uniform(40*time.Millisecond)
 	cfg.Args = []string{"--counts-refresh=1ms", "--counts-max-age=60s"} // clients see every value that a node caches

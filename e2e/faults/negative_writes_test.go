@@ -23,7 +23,7 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// The tests in this file detect these violations themselves. Package check detects all other violations.
+// The tests in this file check the three rules below themselves. Package [check] checks all other rules.
 const (
 	internalError check.Rule = "internal error"
 	deadlock      check.Rule = "deadlock"
@@ -49,9 +49,10 @@ func requireViolation(t *testing.T, r result, rule check.Rule) {
 	t.Logf("detected after %d operations: %s", r.ops, r.violations[i])
 }
 
-// Each case forces an order of events in which a write needs one guard (safeguard) of the node.
-// A checker must report a violation when that guard is off, and none when the guard is on.
-func TestNegativeWriteGuards(t *testing.T) {
+// A guard is a safeguard in the node, such as a lock, that a special build can turn off. Each case forces an order of
+// events in which a write goes wrong without one particular guard. A checker must report a violation when that guard
+// is off, and none when the guard is on.
+func TestNegativeDisablingAWriteGuardCausesAViolation(t *testing.T) {
 	storagetest.NeedsPostgreSQL(t, "the test reads pg_stat_activity")
 	t.Parallel()
 	for _, tt := range []struct {
@@ -95,14 +96,16 @@ func (f *fixture) runCheckers(t *testing.T, h *workload.History) result {
 
 var likeByAnn = testcluster.Set(workload.Key{Video: "cat", User: "ann"}, storage.Like)
 
-// concurrentLikes checks the history of two concurrent likes. Only one like may report a change.
+// concurrentLikes sends the same user's like to two nodes at once, and runs the checkers on the history. Only one of
+// the two replies may report that the reaction changed.
 func concurrentLikes(t *testing.T, cfg cluster.Config) result {
 	f, h := sendConcurrentLikes(t, cfg)
 	return f.runCheckers(t, h)
 }
 
-// concurrentLikesSucceed sends two concurrent likes, and reports a violation for each INTERNAL error.
-// Without the slot's lock, the guard "fences" keeps the counts correct, but only by failing one of the likes.
+// concurrentLikesSucceed sends the same like to two nodes at once, and reports a violation for each INTERNAL error.
+// When the slot's lock is turned off, a second safeguard, named "fences", detects the conflict and fails one like. The
+// counts then stay correct, so only the error reveals that the lock is missing.
 func concurrentLikesSucceed(t *testing.T, cfg cluster.Config) result {
 	_, h := sendConcurrentLikes(t, cfg)
 	found := result{ops: len(h.Ops())}
@@ -137,13 +140,16 @@ func sendConcurrentLikes(t *testing.T, cfg cluster.Config) (*fixture, *workload.
 	return f, h
 }
 
-// oppositeLockOrder makes two nodes write the counter shards of the videos a, m and z. A transaction first
-// subtracts and then adds. The test locks m until both transactions wait:
+// oppositeLockOrder tries to deadlock two nodes, [fixture.target] and a second node called the rival, on the counter
+// shards of three videos named "a", "m" and "z". Without the guard "shard-order", a transaction first locks the shards
+// that it subtracts from, and then the shards that it adds to. The test holds the lock of "m" until both transactions
+// wait:
 //
 //	target: subtracts from a, adds to m and z    holds a, waits for m, then needs z
 //	rival:  subtracts from z, adds to a          holds z, waits for a
 //
-// With the guard, the rival locks a before z, so no deadlock forms. The lock timeout must be off, or it could end the wait first.
+// With the guard, the rival locks the shard of "a" before the shard of "z", so no deadlock forms. The caller must turn
+// off the lock timeout, which could abort a transaction before PostgreSQL detects the deadlock.
 func oppositeLockOrder(t *testing.T, cfg cluster.Config) result {
 	const targetSlot, rivalSlot = 1, 2
 	cfg.Args = []string{longDeadline}
@@ -177,7 +183,8 @@ func oppositeLockOrder(t *testing.T, cfg cluster.Config) result {
 	return found
 }
 
-// lostCommitReply breaks the connection after a like has committed. If the node ran the like again, its reply would report no change.
+// lostCommitReply breaks the node's database connection after a like has committed, but before the node learns that.
+// If the node wrongly ran the like again, it would find the like stored, and tell the client that nothing changed.
 func lostCommitReply(t *testing.T, cfg cluster.Config) result {
 	f := start(t, cfg)
 	armed, r := f.arm(t, pgproxy.DropCommitReplyAfter()), f.NewRecorder(t)
@@ -186,8 +193,10 @@ func lostCommitReply(t *testing.T, cfg cluster.Config) result {
 	return f.runCheckers(t, r.History)
 }
 
-// lateCommit breaks the connection and holds back a like's COMMIT. The COMMIT arrives once the node waits for the slot's lock again.
-// The node must take that lock before it looks up whether the like committed. Otherwise it runs the like a second time.
+// lateCommit breaks the node's database connection, while the proxy holds back the COMMIT of a like. The node must
+// then look up whether the like committed. It must first take the slot's lock, which the open transaction still holds.
+// The proxy delivers the COMMIT once the node waits for that lock. A node that looked before it had the lock would
+// miss the like, and run the like a second time.
 func lateCommit(t *testing.T, cfg cluster.Config) result {
 	f := start(t, cfg)
 	armed, r := f.arm(t, pgproxy.HoldCommit()), f.NewRecorder(t)
@@ -198,9 +207,10 @@ func lateCommit(t *testing.T, cfg cluster.Config) result {
 	return f.runCheckers(t, r.History)
 }
 
-// raceAfter returns a test body that injects a fault into the commit of a like.
-// Six clients then race on the like's key, as in [TestCommitFaultsUnderTraffic].
-// If the node ran the like again, no reply would report the like's first effect.
+// raceAfter returns a test body that injects a fault into the commit of a like. Six clients then race on the like's
+// key, as in [TestCommitFaultsUnderTraffic]. If the node wrongly ran the committed like again, its reply would
+// describe only the second run. No reply would explain the change that the first run made, so the history would not be
+// linearizable.
 func raceAfter(fault pgproxy.Fault) func(*testing.T, cluster.Config) result {
 	return func(t *testing.T, cfg cluster.Config) result {
 		f := start(t, cfg)
@@ -226,9 +236,9 @@ func startForwarding(t *testing.T, cfg cluster.Config) (*fixture, *testcluster.R
 	return f, r, key
 }
 
-// forwardCommitsWithoutReply forwards a dislike without an idempotency key.
-// The node eu-1 commits the dislike, but does not reply.
-// If the forwarding node ran the dislike again, its reply would report no change.
+// forwardCommitsWithoutReply makes the node us-1 forward a dislike without an idempotency key to the node eu-1. eu-1
+// commits the dislike, but does not reply. If us-1 wrongly ran the dislike again, it would find the dislike stored,
+// and tell the client that nothing changed.
 func forwardCommitsWithoutReply(t *testing.T, cfg cluster.Config) result {
 	f, r, key := startForwarding(t, cfg)
 	unanswered, armed := f.unansweredForwards(t), f.arm(t, pgproxy.StallCommitReply())
@@ -258,9 +268,9 @@ func forwardCommitsLate(t *testing.T, cfg cluster.Config) result {
 	return f.runCheckers(t, r.History)
 }
 
-// queuedWriteCommitsLate runs the first case of [TestNodePauseNeitherLosesNorRepeatsWrites].
-// After its pause, the node eu-1 commits the forwarded dislike that it began before the pause.
-// If the forwarding node ran the dislike again and acknowledged it, the dislike would take effect twice.
+// queuedWriteCommitsLate pauses the node eu-1 after eu-1 has begun a forwarded dislike; see
+// [fixture.pauseWithQueuedWrites]. eu-1 commits that dislike when it resumes. If the forwarding node had meanwhile run
+// the dislike again and acknowledged it, the dislike would take effect twice.
 func queuedWriteCommitsLate(t *testing.T, cfg cluster.Config) result {
 	f := startFourNodes(t, cfg)
 	h := f.pauseWithQueuedWrites(t)

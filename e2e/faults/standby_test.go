@@ -75,8 +75,9 @@ func TestStandbyCountsHaveCorrectAsOfWhileReplayLags(t *testing.T) {
 	t.Run("all regions converge on a recount", s.testConvergence)
 }
 
-// readRandomly reads the counts of either the first or the second half of the videos. Only reads of the second half
-// may demand fresh counts. So the cache keeps the standby's old counts of the first half, and the test checks these too.
+// readRandomly reads the counts of either the first or the second half of the videos. Some reads of the second half
+// set a maximum staleness or a consistency token, which can put fresh counts from the primary into the node's cache.
+// Reads of the first half set neither, so they keep returning the standby's old counts, which the test must check too.
 func (s standbyTest) readRandomly(n *cluster.Node) {
 	req := &likewisev1.BatchGetCountsRequest{VideoIds: s.videos[batchSize:]}
 	switch choice := mathrand.IntN(16); {
@@ -103,7 +104,7 @@ func (s standbyTest) getCounts(t *testing.T, n *cluster.Node, req *likewisev1.Ge
 	return counts
 }
 
-// served returns how many counts a node has served from a source, "follower" or "writer".
+// served returns how many counts a node has served from a source: "follower" (a standby) or "writer" (the primary).
 func (s standbyTest) served(t *testing.T, n *cluster.Node, source string) float64 {
 	t.Helper()
 	return s.cluster.Metric(t, n, "likewise_regions_counts_total", "source="+source)
@@ -125,7 +126,8 @@ func (s standbyTest) testPausedAsOf(t *testing.T) {
 	for video, fallbacks := rand.Text(), 0; time.Since(paused) < pause; storage.Sleep(t.Context(), 500*time.Millisecond) {
 		counts := s.getCounts(t, s.us, &likewisev1.GetCountsRequest{VideoId: video})
 		if counts.GetSource() == likewisev1.CountSource_WRITER {
-			// The standby was too slow, so the node read the primary. The node now caches that count, so use another video.
+			// The standby was too slow, so the node read the primary and cached that count. Switch to a video that is
+			// not in the cache, so that the next read goes to the standby again.
 			video, fallbacks = rand.Text(), fallbacks+1
 			require.Less(t, fallbacks, 5, "the node does not read its standby")
 			continue

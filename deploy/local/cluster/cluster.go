@@ -27,8 +27,9 @@ type Cluster struct {
 	stopNetwork func() error
 }
 
-// Start starts the nodes, and returns when all nodes are healthy. After an error, only the logs
-// in Config.Dir remain. Cancelling ctx aborts the start, and has no effect afterwards.
+// Start starts the nodes, and returns when all nodes are healthy. If Start fails, it stops the nodes that it started
+// and removes its temporary folder. If Config.Dir is set, the logs stay there. Cancelling ctx aborts the start, and
+// has no effect afterwards.
 func Start(ctx context.Context, config Config) (*Cluster, error) {
 	if err := config.validate(); err != nil {
 		return nil, fmt.Errorf("cluster: %w", err)

@@ -23,7 +23,8 @@ type Config struct {
 	NodesPerRegion int
 	// DatabaseURL is the database of all nodes. Start migrates the database.
 	DatabaseURL string
-	// Counting is the counting mode, "sync" or "async". By default the database keeps its mode.
+	// Counting is the counting mode that Start sets in the database, "sync" or "async". If Counting is empty, Start
+	// does not change the database's counting mode.
 	Counting string
 
 	// DatabaseURLOf replaces DatabaseURL for a node, for example with the URL of a proxy.
@@ -34,13 +35,13 @@ type Config struct {
 	BinaryOf func(node string) string
 	// EnvOf returns a node's extra environment variables. They override Env.
 	EnvOf func(node string) []string
-	// HostOf places each node on a separate host, where the node uses the default ports.
-	// APIPort and RTT must be unset, because the caller then provides the network.
+	// HostOf, if set, returns a separate [Host] for each node, such as a network namespace. Each node then listens on
+	// Likewise's default ports. APIPort and RTT must be unset, because the caller provides the network.
 	HostOf func(node string) Host
 
-	// APIPort is the first node's API port on 127.0.0.1. The other nodes use the following ports, and each
-	// operator port is 100 higher. A port that is in use is replaced by a free one.
-	// By default the nodes use free ports on this process's own loopback address; see package loopback.
+	// APIPort is the first node's API port on 127.0.0.1. The next nodes use APIPort+1, APIPort+2 and so on. A node's
+	// port for [Node.OpsAddr] is its API port plus 100. A port that is in use is replaced by a free one. By default
+	// the nodes use free ports on this process's own loopback address; see package loopback.
 	APIPort int
 	// RTT returns the round-trip time between two regions. By default there is no delay.
 	RTT wan.RTT

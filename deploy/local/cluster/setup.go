@@ -56,14 +56,16 @@ func (c *Cluster) createNodes(ctx context.Context) error {
 			n.spec.Args = append(n.spec.Args, c.peerArgs(n, files)...)
 			n.spec.Env = append(n.spec.Env, "LIKEWISE_GOSSIP_KEY="+base64.StdEncoding.EncodeToString(gossipKey))
 		}
-		// The caller's values come last, so that they override all others.
+		// Config.Args and Config.EnvOf come last, so that they override the arguments and variables that were set
+		// above.
 		n.spec.Args = append(n.spec.Args, c.config.Args...)
 		n.spec.Env = append(n.spec.Env, callOptional(c.config.EnvOf, n.name)...)
 	}
 	return nil
 }
 
-// newNode returns a node that is configured to run without peers.
+// newNode returns a node with the configuration of a single node. The arguments that connect the node to other nodes
+// come from peerArgs, and createNodes adds them.
 func (c *Cluster) newNode(ctx context.Context, name, region string) (*Node, error) {
 	host := callOptional(c.config.HostOf, name)
 	n := &Node{

@@ -43,7 +43,7 @@ func newFakeBinary(t *testing.T) fakeBinary {
 
 func (f fakeBinary) path() string { return filepath.Join(f.dir, "cockroach") }
 
-// record appends a line to one of the shared files.
+// record appends a line to a file in f.dir, where the test and the other fake cockroach processes can read it.
 func (f fakeBinary) record(file, line string) {
 	out, err := os.OpenFile(filepath.Join(f.dir, file), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	exitOnError(err)
@@ -51,7 +51,7 @@ func (f fakeBinary) record(file, line string) {
 	fmt.Fprintln(out, line)
 }
 
-// recorded returns the content of one of the shared files, or "" if the file does not exist.
+// recorded returns the lines that [fakeBinary.record] has appended to a file, or "" if the file does not exist.
 func (f fakeBinary) recorded(file string) string {
 	text, _ := os.ReadFile(filepath.Join(f.dir, file))
 	return string(text)
@@ -64,7 +64,8 @@ func exitOnError(err error) {
 	}
 }
 
-// main runs one command. It records the arguments in a file that has the command's name.
+// main imitates one cockroach subcommand, such as "init". It records the arguments in a file that is named after the
+// subcommand.
 func (f fakeBinary) main(args []string) {
 	command, flags := args[0], make(map[string]string)
 	for _, arg := range args[1:] {

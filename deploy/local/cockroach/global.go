@@ -28,7 +28,8 @@ func (s *Server) startGlobal(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	// The demo exits when its standard input ends, so the pipe stays open until Close.
+	// "cockroach demo" exits when its standard input ends. So its input is a pipe that stays open until
+	// [Server.Close].
 	var stdin *os.File
 	if stdin, s.demoStdin, err = os.Pipe(); err != nil {
 		return err
@@ -52,7 +53,7 @@ func (s *Server) startGlobal(ctx context.Context) (err error) {
 	return nil
 }
 
-// readURL reads the first node's URL from the file that the demo writes once it listens.
+// readURL reads the first node's URL from the file at path. "cockroach demo" writes that file once it listens.
 func (s *Server) readURL(path string) error {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -66,9 +67,10 @@ func (s *Server) readURL(path string) error {
 	return nil
 }
 
-// findGateways asks each node of "cockroach demo" for its region. The nodes listen on consecutive ports.
-// If no node reports a region, clients of all regions use the first node, which works but is slower.
-// The queries run concurrently, because a port of another program may never answer.
+// findGateways asks each node of "cockroach demo" for its region, and stores the nodes that answer in s.gateways. If
+// no node reports a region, clients of all regions use the first node, which works but is slower. findGateways
+// assumes that the nodes listen on consecutive ports. Such a port may belong to another program that never answers,
+// so the queries run concurrently.
 func (s *Server) findGateways(ctx context.Context) {
 	firstPort, _ := strconv.Atoi(s.url.Port())
 	gateways := make([]gateway, globalNodes)

@@ -57,7 +57,8 @@ func (s *Server) initCluster(ctx context.Context) error {
 	if err == nil {
 		return nil
 	}
-	// An earlier attempt may have initialized the cluster and then timed out.
+	// "cockroach init" also fails if the cluster is already initialized, for example by an earlier attempt that then
+	// timed out. A node answers queries only after initialization, so an answer counts as success.
 	if _, queryErr := s.readVersion(ctx, s.gateways[0]); queryErr == nil {
 		return nil
 	}

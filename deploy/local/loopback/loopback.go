@@ -1,13 +1,14 @@
 // Package loopback chooses listen addresses for child processes.
 //
-// A child that cannot inherit a listener binds its port some time after its parent
-// chose the port, and again after each restart. This package keeps the port unused meanwhile:
+// The parent process chooses a port, but the child binds the port only later, and again after each restart. While the
+// port is unbound, another program could take it. This package prevents that in three ways:
 //
 //   - On Linux, each parent process has its own IP address, so two processes never choose the same address.
 //   - A process hands out ports in sequence, so it does not choose a port that a restarting child needs.
 //   - The ports are below the ephemeral range, so no outgoing connection takes one.
 //
-// On other systems all processes share 127.0.0.1. Each process begins at a random port, so collisions are rare.
+// On systems other than Linux, all processes share 127.0.0.1. Each process begins its sequence of ports at a random
+// port, so two processes rarely choose the same port.
 package loopback
 
 import (
@@ -34,8 +35,9 @@ var (
 	portsTried atomic.Int64
 )
 
-// Host returns this process's own loopback address on Linux, and [Shared] elsewhere.
-// Clients that connect to the address still have the source address 127.0.0.1.
+// Host returns a loopback address for this process. On Linux, the address is derived from the process ID, so no other
+// process gets it. On other systems, it is [Shared]. In both cases, a server on the address sees its clients connect
+// from 127.0.0.1.
 func Host() string {
 	if runtime.GOOS != "linux" {
 		return Shared
@@ -44,7 +46,8 @@ func Host() string {
 	return fmt.Sprintf("127.%d.%d.%d", 128+pid>>16, pid>>8&0xff, pid&0xff)
 }
 
-// FreePort returns the next port of this process's sequence that is free on host.
+// FreePort returns a TCP port that is free on host. All calls in a process step through one range of ports in order,
+// so a port is returned again only after the whole range has been tried.
 func FreePort(ctx context.Context, host string) (int, error) {
 	for range portCount {
 		port := firstPort + int((portOffset+portsTried.Add(1))%portCount)
@@ -68,8 +71,8 @@ func CheckFree(ctx context.Context, host string, port int) error {
 	if err != nil {
 		return err
 	}
-	// The lock keeps a forked child from inheriting the socket.
-	// The code below avoids net.Listen, because on macOS net.Listen takes the same lock and could deadlock.
+	// ForkLock delays forks while the socket is open. A forked child would inherit the socket and keep the port
+	// bound. The code below avoids net.Listen, because on macOS net.Listen also takes ForkLock and could deadlock.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)

@@ -18,7 +18,8 @@ type account struct {
 	credential *syscall.Credential
 }
 
-// defaultAccount returns the account for a new data folder.
+// defaultAccount returns the operating system account that will own a new data folder and run PostgreSQL. That is the
+// caller's account or, if the caller is root, the account "postgres" or "nobody".
 func defaultAccount() (account, error) {
 	if os.Geteuid() != 0 {
 		return account{}, nil

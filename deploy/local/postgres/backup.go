@@ -23,7 +23,8 @@ func (s *Server) baseBackup(ctx context.Context, target dataDir) error {
 	if err := target.create(); err != nil {
 		return err
 	}
-	// The arguments request an immediate checkpoint, and do not wait for WAL archiving.
+	// The argument true makes the backup start with an immediate checkpoint. The argument false makes the backup stop
+	// without waiting for WAL archiving.
 	start, stop := "SELECT pg_backup_start('likewise', true)", "SELECT labelfile FROM pg_backup_stop(false)"
 	if s.programs.major < 15 {
 		start, stop = "SELECT pg_start_backup('likewise', true, false)", "SELECT labelfile FROM pg_stop_backup(false, false)"
@@ -51,8 +52,8 @@ type copier struct {
 	owner    account
 }
 
-// copyDataDir copies the files that a standby needs. Files may change or disappear
-// during the copy, because WAL replay repairs the differences.
+// copyDataDir copies the files that a standby needs. The running server may change or delete files during the copy.
+// That is harmless, because the standby's WAL replay repairs the differences.
 func copyDataDir(ctx context.Context, source, target dataDir) (err error) {
 	c := copier{owner: target.owner}
 	if c.from, err = os.OpenRoot(source.path); err != nil {

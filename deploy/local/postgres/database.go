@@ -78,8 +78,9 @@ func (s *Server) runClient(ctx context.Context, program, database string, input 
 	address := *s.localURL
 	address.User = url.User(superuser) // without the password, because other users can read a command line
 	cmd := s.programs.command(ctx, s.data.owner, program, append(args, "--dbname="+withDatabase(address, database))...)
-	// A restore in one transaction deadlocks with running nodes. With this long deadlock_timeout,
-	// the nodes' statements are aborted first, and the restore continues.
+	// A pg_restore that runs in one transaction can deadlock with the statements of running Likewise nodes.
+	// PostgreSQL aborts the session that detects the deadlock, and a session checks only after its deadlock_timeout.
+	// So pg_restore gets a long timeout: a node's session detects the deadlock first, and the restore continues.
 	cmd.Env = append(cmd.Env, "PGPASSWORD="+s.data.password, "PGOPTIONS=-c deadlock_timeout=30s")
 	var stderr bytes.Buffer
 	cmd.Stdin, cmd.Stderr = bytes.NewReader(input), &stderr

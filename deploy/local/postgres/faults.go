@@ -69,7 +69,8 @@ func (s *Server) Restart(ctx context.Context) error {
 	if s.isClosed() {
 		return errClosed
 	}
-	// Fail only if the shutdown timed out. Any other error is an exit status, such as that of a server that a test killed.
+	// Restart fails here only if the shutdown timed out. Any other error is the old postmaster's exit status, for
+	// example after a test killed it, and does not prevent a new start.
 	if err := s.stop(ctx, fastShutdown); errors.Is(err, process.ErrKilled) {
 		return err
 	}
@@ -102,7 +103,8 @@ func (s *Server) alterSystem(ctx context.Context, clause string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, statementTimeout)
 	defer cancel()
-	// A new session reports the time at which the postmaster last read the configuration.
+	// The postmaster reloads its configuration asynchronously. In a new session, this query returns the time of the
+	// postmaster's last reload. So the code below polls until that time advances.
 	const loadTime = "SELECT pg_conf_load_time()"
 	before, err := queryValue[time.Time](ctx, s.localURL.String(), loadTime)
 	if err != nil {

@@ -120,7 +120,8 @@ func (s *Server) arguments() []string {
 		settings["wal_keep_segments"] = strconv.Itoa(keptWALMegabytes / 16) // a segment has 16 MB
 	}
 	if s.options.DataDir == "" {
-		// A killed server leaks its dynamic shared memory. With mmap, that memory is removed with the data folder.
+		// A killed server does not free its dynamic shared memory. The type mmap keeps that memory in files in the
+		// data folder, so removing the temporary data folder frees the memory.
 		settings["dynamic_shared_memory_type"] = "mmap"
 	}
 	if s.options.Within != nil {

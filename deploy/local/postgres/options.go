@@ -29,7 +29,8 @@ func (d Durability) settings() map[string]string {
 	case Volatile:
 		return map[string]string{"fsync": "off", "synchronous_commit": "off", "full_page_writes": "off"}
 	case CrashSafe:
-		// full_page_writes stays on, because a kill can interrupt the write of a page.
+		// full_page_writes stays on, because killing the server can leave a page half written. Crash recovery then
+		// needs the page's full copy in the WAL.
 		return map[string]string{"fsync": "off", "synchronous_commit": "on"}
 	default:
 		return nil

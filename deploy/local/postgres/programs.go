@@ -95,7 +95,8 @@ func cacheDir() string {
 	}
 }
 
-// findPrograms returns the newest programs in dirs. If major is not 0, it accepts only that version.
+// findPrograms returns the folder in dirs that has the newest version of PostgreSQL's server programs. If the
+// parameter major is not 0, findPrograms accepts only that major version.
 func findPrograms(ctx context.Context, as account, dirs []string, major int) (newest programs, ok bool) {
 	for _, dir := range dirs {
 		if p, err := inspect(ctx, as, dir); err == nil && p.major > newest.major && (major == 0 || p.major == major) {

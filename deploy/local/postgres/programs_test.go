@@ -17,10 +17,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// fakePrograms returns a folder of scripts that print a version, and append their user ID to the file "runs" beside the folder.
+// fakePrograms returns a folder of scripts that stand in for PostgreSQL's server programs. Each script prints a
+// version, and appends the ID of the user that runs it to the file "runs" beside the folder.
 //
-// Its callers must not be parallel. A child that another test forks would inherit a script's
-// open file, and running the script would fail with "text file busy".
+// A test that calls fakePrograms must not be parallel. If another test forks while a script is open for writing, the
+// child inherits the open file. Running the script then fails with "text file busy".
 func fakePrograms(t *testing.T, version string) (dir string) {
 	t.Helper()
 	dir = filepath.Join(publicTempDir(t), "bin")

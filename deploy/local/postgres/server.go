@@ -184,7 +184,8 @@ const (
 	immediateShutdown = syscall.SIGQUIT // writes no checkpoint
 )
 
-// stopTimeout limits a shutdown. It exceeds the 5 s after which a postmaster kills its own children.
+// stopTimeout is how long a shutdown may take before this package kills the postmaster. In an immediate shutdown, the
+// postmaster waits 5 s and then kills its remaining children. The timeout leaves time for that step.
 const stopTimeout = 30 * time.Second
 
 // stop shuts the server down if it runs. The caller holds s.lifecycle.

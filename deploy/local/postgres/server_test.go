@@ -75,9 +75,10 @@ func TestServerAppliesOptionsAndManagesDatabases(t *testing.T) {
 	})
 }
 
-func TestStandbyReplicatesThroughCrashAndPromotion(t *testing.T) {
+func TestStandbyCatchesUpAfterCrashAndCanBePromoted(t *testing.T) {
 	t.Parallel()
-	// Within makes this package connect through the Unix socket, as it does with a network namespace.
+	// Setting Options.Within makes this package connect through the Unix socket. The function given here enters no
+	// network namespace, so the test covers the socket without needing root.
 	primary := startServer(t, Options{Within: func(start func() error) error { return start() }})
 	require.NoError(t, primary.exec(t.Context(), "CREATE TABLE likes AS SELECT 1 AS n"))
 	standby, err := primary.Standby(t.Context(), StandbyOptions{Name: `it's a \ name`})

@@ -62,7 +62,8 @@ func (s *Server) standbyOptions(o StandbyOptions) Options {
 		"hot_standby":                 "on",
 		"shared_buffers":              "64MB",
 		"wal_retrieve_retry_interval": "100ms",
-		// Cancel a slow query that blocks replay, so that counts stay fresh for all other clients.
+		// The standby cancels a query that blocks WAL replay for this long. Otherwise one slow query would make all
+		// clients of the standby read stale like counts.
 		"max_standby_streaming_delay": "500ms",
 	}
 	if s.programs.major >= 13 {

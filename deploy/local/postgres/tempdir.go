@@ -47,8 +47,8 @@ func newTempDir(ctx context.Context) (*tempDir, error) {
 func (d *tempDir) lockFile() string   { return filepath.Join(d.path, "lock") }
 func (d *tempDir) mountPoint() string { return filepath.Join(d.path, "disk") }
 
-// acquireLock locks a file under a temporary name and then renames the file.
-// So removeAbandoned never finds an unlocked lock file in a folder that is in use.
+// acquireLock creates and locks the lock file, which marks the folder as in use. The file gets its final name only
+// after it is locked. Otherwise removeAbandoned could find the file unlocked, and would delete the folder.
 func (d *tempDir) acquireLock() (err error) {
 	if d.lock, err = os.Create(d.lockFile() + ".new"); err != nil {
 		return err

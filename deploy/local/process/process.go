@@ -1,8 +1,8 @@
-// Package process runs a child process that cannot outlive its parent.
+// Package process starts, watches and stops child processes.
 //
-// Each child has its own process group. So Ctrl-C in a terminal reaches only the parent,
-// which then stops its children in the right order. On Linux, the kernel also signals a child
-// when its parent dies. On other systems, the children of a killed parent keep running.
+// Each child has its own process group. So Ctrl-C in a terminal reaches only the parent, which then stops its
+// children in the right order. On Linux, a child does not outlive its parent, because the kernel signals the child
+// when the parent dies. On other systems, the children of a killed parent keep running.
 package process
 
 import (

@@ -77,7 +77,7 @@ func TestChildProcessListOmitsZombies(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, children, 2)
 
-	// The paused parent cannot reap the killed child.
+	// The paused parent cannot reap the killed child, so the child stays a zombie.
 	require.NoError(t, syscall.Kill(children[0], syscall.SIGKILL))
 	require.NoError(t, process.AwaitEnd(t.Context(), children[0]))
 	require.ErrorIs(t, process.AwaitStop(t.Context(), children[0]), process.ErrNotFound)

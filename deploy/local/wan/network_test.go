@@ -98,7 +98,7 @@ func TestProxyDelaysDataAndKeepsOrder(t *testing.T) {
 	require.GreaterOrEqual(t, time.Since(start), 2*rtt, "connecting and echoing each take a round trip")
 }
 
-func TestProxyRefusesBadTargets(t *testing.T) {
+func TestProxyRefusesUnregisteredAndUnreachableTargets(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	const closedPort = "127.0.0.1:1"

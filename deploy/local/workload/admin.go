@@ -29,7 +29,8 @@ func (w *Workload) toggleVideos(ctx context.Context) {
 		case OK:
 			change.Active = !change.Active
 		case Unknown:
-			// The change may take effect at any later time, so this video's state stays unknown. Continue with a new video.
+			// The state change has an unknown outcome and may take effect at any later time. The checkers can never
+			// again be certain of this video's state, so continue with a new video.
 			w.toggled.Add(1)
 			change = StateChange{Video: w.toggledVideo()}
 		}

@@ -27,7 +27,8 @@ func (c *client) readCounts(ctx context.Context, req *countRequest) error {
 		counts, err := getCounts(verify.WithToken(attemptCtx, token), n, req)
 		cancel()
 		read.Return, read.Err = c.history.Now(), err
-		// A node may refuse a read with a token or a maximum staleness. The client does not retry after such a refusal.
+		// A node is allowed to refuse a read that sets a consistency token or a maximum staleness. So the client does
+		// not retry such a read if the error came from the node.
 		read.Retried = retryable(err) && i+1 < c.cfg.MaxAttempts && (read.MustSucceed() || !connect.IsWireError(err))
 		if err == nil {
 			c.meter.record(countReadLatency, read.Return-read.Call)
@@ -71,7 +72,8 @@ func getCounts(ctx context.Context, n node, req *countRequest) (map[storage.Vide
 	return counts, err
 }
 
-// withCounts returns a copy of read for one video. The copy has the outcome Failed if counts is nil.
+// withCounts returns a copy of the parameter read, filled in with one video and that video's counts. The copy has the
+// outcome Failed if counts is nil.
 func (c *client) withCounts(read CountRead, video storage.VideoID, counts *likewisev1.Counts) CountRead {
 	read.Video = video
 	if counts == nil {

@@ -95,7 +95,8 @@ func (s *fakeService) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The jitter keeps different requests from arriving at the same instant, so that a run is repeatable.
+	// Goroutines that wake at the same instant of fake time run in an unpredictable order. A delay derived from the
+	// request's content makes different requests arrive at different instants, so that a run is repeatable.
 	jitter := time.Duration(crc32.ChecksumIEEE(fmt.Append(nil, req.Header["Authorization"], body))) % (100 * time.Microsecond)
 	storage.Sleep(req.Context(), oneWayDelay+jitter)
 	received := req.WithContext(context.WithoutCancel(req.Context()))

@@ -12,11 +12,12 @@ import (
 const (
 	// hotShare is the probability that a newly chosen key belongs to the hot video.
 	hotShare = 0.3
-	// zipfSkew gives the 10 most popular of 200 videos more than half of the keys that are not on the hot video.
+	// zipfSkew is the exponent of the Zipf distribution that chooses the video for a key that is not on the hot
+	// video. With 200 videos, the 10 most popular get more than half of these keys.
 	zipfSkew = 1.1
 
-	// A generator remembers a random sample of its client's earlier keys, Sets and writes.
-	// These are the samples' maximum sizes.
+	// A generator keeps random samples of its client's past for later steps: keys to use again, Sets to replay, and
+	// acknowledged writes whose consistency tokens reads can send. These constants are the samples' maximum sizes.
 	maxUsedKeys    = 64
 	maxReplayable  = 16
 	maxAckedWrites = 8
@@ -46,8 +47,9 @@ type countRequest struct {
 	tokenOf      *AckedWrite
 }
 
-// generator chooses one client's steps at random. The steps depend only on the seed, the client's number,
-// the toggled video and the results passed to observe. A generator is not safe for concurrent use.
+// generator chooses one client's steps at random. The steps depend only on the seed, the client's number, the results
+// passed to [generator.observe], and which video the admin client currently disables and enables. A generator is not
+// safe for concurrent use.
 type generator struct {
 	cfg          Config
 	client       int
@@ -95,7 +97,8 @@ func (g *generator) next() step {
 	}
 }
 
-// ordinaryStep returns a step of the base workload, which needs no Mix: usually Sets, and sometimes a Get or a count read.
+// ordinaryStep returns a step of the kind that clients send even if Config.Mix is zero. The step usually consists of
+// Sets, and sometimes of a Get or a count read.
 func (g *generator) ordinaryStep() step {
 	key := g.ordinaryKey()
 	set := g.set(key, g.nextReaction(g.lastResult[key].Reaction))

@@ -10,8 +10,8 @@ import (
 // Lost returns one message for each key whose final state contradicts the results in ops.
 // final must come from [History.ReadBack], called when no operation can take effect any more.
 //
-// A key's final state must be the acknowledged state with the highest version. A higher version
-// is allowed only if Sets with an unknown outcome can have produced the final state.
+// A key's final state must be the acknowledged state with the highest version. The final version may be higher than
+// that only if Sets with an unknown outcome could have produced the final state.
 func Lost(ops, final []Op) []string {
 	opsOf, finalOf := map[Key][]Op{}, map[Key]Result{}
 	for _, op := range ops {

@@ -55,8 +55,9 @@ func (g *generator) replayStep() step {
 	return step{requests: []request{set}}
 }
 
-// likeOnlyStep likes a video that gets only likes, or reads that video's counts. Each user likes such a video only once.
-// The video's count therefore only rises, which gives the checkers tight bounds for every count read.
+// likeOnlyStep returns a step on one of the videos that never get a dislike or an undo. The step is a like or a count
+// read. Each user likes such a video only once. The video's count therefore only rises, which gives the checkers
+// tight bounds for every count read.
 func (g *generator) likeOnlyStep() step {
 	if g.chance(0.5) {
 		return g.countReadStep(g.likeOnlyVideo(g.rng.IntN(likeOnlyVideos)))
@@ -86,7 +87,8 @@ func (g *generator) toggledStep() step {
 	return step{requests: []request{set}}
 }
 
-// countReadStep returns a count read of a video. A read with a consistency token reads the video of the token's write instead.
+// countReadStep returns a step that reads the given video's counts. Sometimes the read sends the consistency token of
+// an earlier write. Such a read asks for that write's video instead of the given video.
 func (g *generator) countReadStep(video storage.VideoID) step {
 	req := &countRequest{user: g.anyUser(), region: g.home}
 	switch {

@@ -43,7 +43,8 @@ const (
 	OK Outcome = iota
 	// Failed means that the operation ended with an error and had no effect.
 	Failed
-	// Unknown means that the write takes effect at most once, at any time after its call.
+	// Unknown means that the client cannot tell whether the write took effect. The write may take effect once, at any
+	// time after its call, or never.
 	Unknown
 	// VersionMismatch means that the service rejected the Set, because its expected version was not current.
 	VersionMismatch

@@ -33,7 +33,7 @@ func (w *Workload) RecentStats() Stats {
 // maxLatency is the largest latency that a histogram holds. The meter records a longer latency as maxLatency.
 const maxLatency = time.Minute
 
-// The indexes of the histograms in latencies.
+// These constants select a histogram in the array type [latencies].
 const (
 	setLatency = iota
 	countReadLatency

@@ -57,8 +57,9 @@ type Config struct {
 
 	// HTTPClient, if not nil, returns the HTTP client for calls to a region.
 	HTTPClient func(region string) *http.Client
-	// BeforeSet, if not nil, runs before every attempt of a Set, including duplicates and retries.
-	// from is the reaction that the client believes to be current. An error stops the workload.
+	// BeforeSet, if not nil, runs before every attempt of a Set, including duplicates and retries. The parameter
+	// [from] is the reaction that the client believes to be current, and [to] is the requested reaction. An error
+	// stops the workload.
 	BeforeSet func(ctx context.Context, video storage.VideoID, from, to storage.Reaction) error
 
 	Mix Mix
@@ -77,7 +78,8 @@ type Mix struct {
 	ContendedKeys    int     // number of keys for ContendedShare
 	ConditionalShare float64 // fraction of ordinary Sets that carry an expected version
 
-	// These three shares are fractions of the count reads that LikeOnlyShare and CountReadShare add.
+	// The next three shares apply only to the count reads of the steps that LikeOnlyShare and CountReadShare select.
+	// Each share is a fraction of those reads.
 	BatchShare        float64 // reads of several videos in one request
 	TokenShare        float64 // reads with the consistency token of an earlier write
 	MaxStalenessShare float64 // reads with a maximum staleness

@@ -151,7 +151,7 @@ func TestWorkloadSendsEveryKindOfOperation(t *testing.T) {
 	require.Len(t, workload.Keys(likeOnly), len(likeOnly), "each key of a like-only video gets one Set")
 }
 
-func TestWorkloadStopsWhenItsHookFails(t *testing.T) {
+func TestWorkloadStopsWhenBeforeSetReturnsError(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		cfg, errDiskFull := fullConfig(newFakeService(noBug)), errors.New("disk full")

@@ -12,15 +12,19 @@ import (
 )
 
 const (
-	// idlePeriod is longer than a node's backoff between two attempts. It is also longer than
-	// the time for which the kernel retransmits a request during a network partition.
+	// idlePeriod is how long Settle requires the database to be idle. It is longer than a node's backoff between two
+	// attempts, and longer than the kernel retransmits a request during a network partition. So no delayed write can
+	// arrive afterwards.
 	idlePeriod = 2500 * time.Millisecond
-	// settleTimeout limits Settle. The database aborts an abandoned transaction much sooner, after 2 s.
+	// settleTimeout is the longest time that Settle waits. An abandoned transaction cannot cause this timeout,
+	// because the database aborts such a transaction after 2 s.
 	settleTimeout = time.Minute
 	pollInterval  = 100 * time.Millisecond
 )
 
-// activityQuery returns whether a write transaction is open or the projection lags, and the sum of all slots' log offsets.
+// activityQuery returns two columns. The first is true if a write transaction is open, or if the asynchronous counts
+// lag behind the change log. The second is the sum of all slots' next log offsets, which rises with every committed
+// change.
 const activityQuery = `SELECT (SELECT count(*) FROM pg_stat_activity
 	WHERE datname = current_database() AND application_name = 'likewise-write' AND state <> 'idle') > 0
 	OR EXISTS (SELECT FROM slots AS s JOIN cursors AS c USING (slot) WHERE c.name = 'counts' AND s.counts_async AND c.next_offset <> s.next_offset),

@@ -88,7 +88,7 @@ func configureWrongClocks(t testing.TB, cfg *cluster.Config) {
 		if clockOffsets[node] == 0 {
 			return nil
 		}
-		// Without the leeway, a node with a wrong clock could reject the clients' tokens.
+		// LIKEWISE_JWT_LEEWAY keeps a node with a wrong clock from rejecting tokens as expired or not yet valid.
 		return []string{"LIKEWISE_CLOCK_OFFSET=" + clockOffsets[node].String(), "LIKEWISE_JWT_LEEWAY=2h"}
 	}
 }

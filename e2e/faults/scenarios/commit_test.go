@@ -19,7 +19,8 @@ const (
 	// commitDelay is long enough for other transactions to wait for the delayed transaction's locks.
 	// It is shorter than the 2 s after which the database ends an idle transaction.
 	commitDelay = 700 * time.Millisecond
-	// commitFaultDuration is long enough for a stalled COMMIT, the look-up of its outcome, and a retry.
+	// commitFaultDuration is how long a scenario keeps injecting faults into COMMITs. In that time a node can time out
+	// on a stalled COMMIT, look up whether the transaction committed, and retry.
 	commitFaultDuration = 10 * time.Second
 	// commitFaultInterval is the average number of a node's COMMITs from one fault to the next.
 	commitFaultInterval = 20
@@ -29,8 +30,9 @@ const (
 
 var (
 	proxiedCluster = &runner.ClusterConfig{ProxiedDatabase: true}
-	// A write without an idempotency key has an unknown outcome if its COMMIT stalls for longer than the
-	// peer timeout. So do the writes queued behind it. MaxUnknown leaves a margin over the 13 unknown outcomes on a slow machine.
+	// resetLimits is for the scenarios that break connections at a COMMIT. If a COMMIT stalls for longer than the peer
+	// timeout, a forwarded write without an idempotency key has an unknown outcome. So do such writes that are queued
+	// behind it. A run on a slow machine had 13 unknown outcomes, so a limit of 40 leaves a margin.
 	resetLimits = runner.Limits{MaxUnknown: 40, MaxUnavailability: 10 * time.Second, RecoveryTime: 10 * time.Second}
 )
 
@@ -59,8 +61,9 @@ var commitScenarios = []runner.Scenario{
 	},
 }
 
-// disturbCommits returns a scenario body that applies the given faults to random COMMITs of every node.
-// At least minCommitFaults of these COMMITs must have the wanted outcome. With pgproxy.Unknown, any outcome counts.
+// disturbCommits returns a scenario body that applies the given faults to random COMMITs of every node. At least
+// minCommitFaults of these COMMITs must have the outcome in the parameter want. If that parameter is pgproxy.Unknown,
+// COMMITs with any outcome count towards the minimum.
 func disturbCommits(want pgproxy.Outcome, faults ...pgproxy.Fault) func(*runner.ScenarioContext) {
 	return func(s *runner.ScenarioContext) {
 		d := &commitDisturber{faults: faults, want: want, outcomes: map[pgproxy.Outcome]int{}}

@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	// rejoinLimit is the time after a partition in which all nodes must see each other and show the same counts.
+	// rejoinLimit is how soon after a partition heals all nodes must see each other and show the same counts.
 	rejoinLimit = 10 * time.Second
-	// staleCountsPeriod is the time for which an isolated node must serve counts.
-	// A node serves counts that are up to a minute old; the remaining 10 s are a margin.
+	// staleCountsPeriod is the time for which an isolated node must keep serving counts. A node serves cached counts
+	// until they are 60 s old. The test demands only 50 s, to leave a margin.
 	staleCountsPeriod = 50 * time.Second
 )
 
@@ -40,7 +40,8 @@ var isolationScenarios = []runner.Scenario{
 	},
 }
 
-// isolation cuts a region without the primary off from the other regions, in one direction or both.
+// An isolation is a network partition between one region and the other regions, in one direction or both. The isolated
+// region is never the primary's region.
 type isolation struct {
 	duration          time.Duration
 	inbound, outbound bool // the directions that are cut

@@ -17,8 +17,9 @@ import (
 // A node waits 1 s for a peer that does not reply, and then skips the peer.
 const cutFailover = 4 * time.Second
 
-// slowNetworkLimits allows for a conditional write that needs four attempts of two 1 s hops each.
-// TCP also doubles its retransmission timeout each time that the same packet is lost.
+// slowNetworkLimits holds the limits for scenarios that delay or drop packets. They are high for two reasons. A
+// conditional write can need four attempts, each with two network hops of 1 s. And TCP doubles its retransmission
+// timeout each time that the same packet is lost.
 var slowNetworkLimits = runner.Limits{MaxUnavailability: 14 * time.Second, RecoveryTime: 15 * time.Second}
 
 var networkScenarios = []runner.Scenario{

@@ -65,7 +65,7 @@ var nodeScenarios = []runner.Scenario{
 		Limits:    runner.Limits{MaxUnavailability: 4 * time.Second, RecoveryTime: 10 * time.Second},
 		Run: func(s *runner.ScenarioContext) {
 			for _, i := range s.Rand.Perm(len(s.Nodes())) {
-				// The pauses are shorter than the time that gossip needs to detect a dead node.
+				// Each node restarts after 500 ms, which is less time than gossip needs to detect a dead node.
 				s.During(killNodes(s, s.Nodes()[i]), 500*time.Millisecond)
 				s.Sleep(500 * time.Millisecond)
 			}
@@ -74,7 +74,9 @@ var nodeScenarios = []runner.Scenario{
 	{
 		Name:      "node_pause",
 		Invariant: "When a node is paused for 6 s, other nodes commit writes to its slots within 3 s, and it overwrites none of them later.",
-		// Limits sets no FailoverTime, because workload clients wait 3 s for the paused node. Run checks the failover.
+		// Workload clients wait 3 s for a reply from the paused node, which would inflate the measured failover time.
+		// So this scenario sets no FailoverTime. Its Run function times its own writes through the other nodes
+		// instead.
 		Limits: runner.Limits{RecoveryTime: 10 * time.Second},
 		Run: func(s *runner.ScenarioContext) {
 			n := s.RandomNode()
@@ -84,7 +86,8 @@ var nodeScenarios = []runner.Scenario{
 	{
 		Name:      "node_pause_in_transaction",
 		Invariant: "When a node is paused inside a transaction, its slots are unlocked within 3 s.",
-		// Limits sets no FailoverTime, because the injection can take several attempts. Run checks the failover.
+		// Pausing the node inside a transaction can take several attempts, which would inflate the measured failover
+		// time. So this scenario sets no FailoverTime. Its Run function times its own writes after the pause instead.
 		Limits: runner.Limits{RecoveryTime: 10 * time.Second},
 		Run: func(s *runner.ScenarioContext) {
 			n := runner.Pick(s, s.NodesOutside(runner.PrimaryRegion))
@@ -162,8 +165,9 @@ func pauseNode(s *runner.ScenarioContext, n *cluster.Node) runner.Fault {
 	}
 }
 
-// pauseInTransaction returns a fault that pauses a node between the two round trips of a write transaction.
-// The fault delays the primary's replies to lengthen the time between the round trips, and retries if the pause is too late.
+// pauseInTransaction returns a fault that pauses a node between the two round trips of a write transaction. The fault
+// delays the primary's replies to lengthen the time between the round trips. If the transaction ends despite the
+// pause, the fault resumes the node and tries again.
 func pauseInTransaction(s *runner.ScenarioContext, n *cluster.Node) runner.Fault {
 	const delay, attempts = 400 * time.Millisecond, 50
 	conn := s.Connect()

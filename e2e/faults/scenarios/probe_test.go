@@ -105,7 +105,8 @@ func (p *probe) awaitWrites(limit time.Duration, nodes []*cluster.Node, users []
 	})
 }
 
-// assertRefusesWrites checks that a node refuses a write. The test fails if the node accepts a write first.
+// assertRefusesWrites sends likes to a node until one like has a known outcome. That outcome must be a refusal: the
+// test fails if the node accepts the like.
 func (p *probe) assertRefusesWrites(n *cluster.Node) bool {
 	accepted, ok := p.awaitDefiniteOutcome(3*refusalTimeout, n)
 	return ok && assert.False(p.s.T, accepted, "%s accepted a write that it cannot commit", n.Name())
@@ -137,7 +138,8 @@ func (p *probe) counts(ctx context.Context, timeout time.Duration, n *cluster.No
 	return reply.GetCounts(), err
 }
 
-// awaitCounts checks that each node returns matching counts within the limit.
+// awaitCounts polls each node for the counts of the probe's video, until the function matches returns true for them.
+// The test fails if that takes longer than the limit.
 func (p *probe) awaitCounts(limit time.Duration, nodes []*cluster.Node, description string, matches func(*likewisev1.Counts) bool) {
 	runner.ForEach(nodes, func(n *cluster.Node) {
 		p.s.Within(limit, n.Name()+" shows "+description, func(ctx context.Context) error {
@@ -166,7 +168,8 @@ func (p *probe) awaitReplicaReads(limit time.Duration, nodes []*cluster.Node) {
 	})
 }
 
-// awaitMetric checks that each node reports a matching value at least once within the limit. It retries a failed request.
+// awaitMetric polls a metric of each node until the value satisfies the given predicate, and retries failed requests.
+// The test fails if that takes longer than the limit.
 func awaitMetric(s *runner.ScenarioContext, limit time.Duration, nodes []*cluster.Node, description string, matches func(float64) bool, name string, labels ...string) {
 	runner.ForEach(nodes, func(n *cluster.Node) {
 		s.Within(limit, n.Name()+" reports "+description, func(ctx context.Context) error {

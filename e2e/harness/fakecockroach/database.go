@@ -156,7 +156,8 @@ func (s *Server) checkRegions(want regionConfig) *refusal {
 	return nil
 }
 
-// store makes a database multi-region: it creates the region enum and saves r.
+// store makes the database of conn multi-region. It creates the enum type crdb_internal_region, and saves the
+// regions and the survival goal in the emulator's metadata tables.
 func (r regionConfig) store(ctx context.Context, conn *pgx.Conn) error {
 	quoted := make([]string, len(r.regions))
 	for i, region := range r.regions {

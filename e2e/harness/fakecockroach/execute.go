@@ -27,8 +27,8 @@ func (e extended) forward(st *statement) (result, error) { return e.sess.forward
 
 func (e extended) fail(r *refusal, st *statement) error { return e.sess.fail(r, st.kind) }
 
-// simple is the simple query protocol. It drops PostgreSQL's ReadyForQuery, because
-// session.query sends that message after execute returns.
+// simple implements [protocol] for PostgreSQL's simple query protocol. Its methods do not forward PostgreSQL's
+// ReadyForQuery, because session.query sends that message after session.execute returns.
 type simple struct{ sess *session }
 
 func (s simple) forward(st *statement) (result, error) {
@@ -93,8 +93,9 @@ func (sess *session) query(ctx context.Context, m *pgproto3.Query) error {
 	return sess.flush()
 }
 
-// execute runs one statement. In order, it injects any matching fault, checks the session's state, runs st.do,
-// forwards the statement to PostgreSQL, and checks which slots and tables the transaction has locked or written.
+// execute runs one statement. It injects any matching fault, checks the session's state, runs the Go action st.do,
+// and forwards the statement to PostgreSQL. It then checks the transaction's locks and writes with checkWriteRules,
+// and runs st.after. If the fault's rule sets [Rule.Applied], the fault comes last instead.
 func (sess *session) execute(ctx context.Context, st *statement, proto protocol) error {
 	if sess.gateway.isDraining() && !sess.tx.open {
 		return proto.fail(fatal(draining, "server is shutting down"), st)
@@ -182,8 +183,9 @@ func (sess *session) trackTransaction(st *statement, r result) {
 	}
 }
 
-// checkWriteRules checks two rules after a statement has run. A transaction locks at most one
-// slot, and does not write both GLOBAL and regional tables.
+// checkWriteRules checks two of Likewise's rules for CockroachDB after a statement has run. A transaction may lock
+// at most one row of the table "slots". A transaction must not write both a GLOBAL and a regional table, because
+// CockroachDB would delay its commit.
 func (sess *session) checkWriteRules(ctx context.Context, st *statement, r result) *refusal {
 	if r.failed || !sess.tx.open {
 		return nil

@@ -60,7 +60,8 @@ type Rule struct {
 	Times int
 	// Do is the fault to inject.
 	Do Fault
-	// Applied lets the statement take effect first. The fault then affects only the reply.
+	// Applied, if true, injects the fault after the statement has run on PostgreSQL, so that the fault affects only
+	// the reply. If false, the fault is injected before the statement runs.
 	Applied bool
 }
 
@@ -132,7 +133,8 @@ func (active *ActiveRule) fires(sent string) bool {
 	return true
 }
 
-// matchRule records a statement for Sent and returns the rule that fires on the statement, or nil.
+// matchRule appends a statement to the list that [Server.Sent] returns. It returns the rule that injects a fault
+// into the statement, or nil.
 func (s *Server) matchRule(sent string) *ActiveRule {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -172,7 +174,8 @@ type reply struct {
 	sql     string
 }
 
-// stubbedSQL returns the query that replaces a statement registered with Reply.
+// stubbedSQL reports whether a statement matches a pattern given to [Server.Reply]. If so, it also returns the query
+// that PostgreSQL runs instead, which produces the rows given to Server.Reply.
 func (s *Server) stubbedSQL(sent string) (string, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -184,8 +187,8 @@ func (s *Server) stubbedSQL(sent string) (string, bool) {
 	return "", false
 }
 
-// injectBefore injects a rule's fault before a statement runs. It reports whether the fault
-// ended the statement.
+// injectBefore injects a rule's fault before a statement runs. If the result [ended] is true, the fault has failed
+// the statement or ended the connection, and the caller must not run the statement.
 func (sess *session) injectBefore(ctx context.Context, active *ActiveRule, st *statement, proto protocol) (ended bool, err error) {
 	switch fault := active.rule.Do; fault.kind {
 	case fail:
@@ -201,8 +204,8 @@ func (sess *session) injectBefore(ctx context.Context, active *ActiveRule, st *s
 	}
 }
 
-// injectAfter injects a rule's fault after a statement has run. The statement's reply starts
-// at offset mark of the output buffer.
+// injectAfter injects a rule's fault after a statement has run. The parameter mark is the offset in sess.out at
+// which the statement's buffered reply starts. An injected error replaces that reply.
 func (sess *session) injectAfter(ctx context.Context, active *ActiveRule, st *statement, proto protocol, mark int) error {
 	switch fault := active.rule.Do; fault.kind {
 	case fail:
@@ -248,7 +251,8 @@ func (sess *session) block(ctx context.Context, release <-chan struct{}) (*refus
 	}
 }
 
-// watchDisconnect closes gone when the client disconnects. It consumes no input.
+// watchDisconnect returns a channel that is closed when the client disconnects, and a function that stops watching.
+// It only peeks at the connection, so the session can still read the client's messages.
 func (sess *session) watchDisconnect() (gone <-chan struct{}, stop func()) {
 	disconnected, ended := make(chan struct{}), make(chan struct{})
 	go func() {

@@ -102,7 +102,7 @@ func TestFrozenReplicaBlocksReadsOfNewerTimestamps(t *testing.T) {
 	require.NoError(t, <-done)
 }
 
-func TestCloseInterruptsRunningStatement(t *testing.T) {
+func TestClosingServerInterruptsRunningStatement(t *testing.T) {
 	t.Parallel()
 	s, url := startGateway(t, Options{})
 	conn, direct := dial(t, url), dial(t, upstream.URL("postgres"))

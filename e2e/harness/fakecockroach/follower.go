@@ -51,7 +51,8 @@ func (s *Server) parseAsOf(text string, now time.Time) (time.Time, bool) {
 	return at, err == nil
 }
 
-// ttlOf returns the shortest gc.ttlseconds of the tables, at most defaultTTL.
+// ttlOf returns how far into the past a read of all the given tables can go. The result is the shortest
+// gc.ttlseconds setting among the tables, and at most defaultTTL.
 func (s *Server) ttlOf(ctx context.Context, database string, tables []string) (time.Duration, error) {
 	key := database + " " + strings.Join(tables, " ")
 	if known, ok := s.ttls.Load(key); ok {

@@ -11,7 +11,8 @@ import (
 // rewrite translates one form of CockroachDB's SQL for PostgreSQL.
 type rewrite struct {
 	pattern *regexp.Regexp
-	// whole is true if the pattern matches a whole statement. Later rewrites are then skipped.
+	// whole is a flag that is true if the pattern describes an entire statement, not one clause. If such a pattern
+	// matches, the emulator tries no further rewrites on the statement.
 	whole bool
 	apply rewriteFunc
 }
@@ -95,7 +96,7 @@ func (s *Server) showSetting(st *statement, match []string) *refusal {
 	return nil
 }
 
-// isVariable reports whether both CockroachDB and PostgreSQL have a session variable.
+// isVariable reports whether the given name is a session variable on both CockroachDB and PostgreSQL.
 func isVariable(variable string) bool {
 	shared := strings.Fields(`application_name client_encoding datestyle default_transaction_isolation
 		default_transaction_read_only extra_float_digits idle_in_transaction_session_timeout idle_session_timeout intervalstyle

@@ -50,7 +50,7 @@ func TestSetLocalityChangesRegionColumn(t *testing.T) {
 	require.Equal(t, "REGIONAL BY ROW AS region_2", queryValue[string](t, conn, "SELECT locality FROM [SHOW TABLES] WHERE table_name = 'slots'"))
 }
 
-func TestAsOfSystemTimeReportsItsTimestampAndRejectsOutOfRange(t *testing.T) {
+func TestAsOfSystemTimeReportsItsTimestampAndRejectsFutureOrExpiredTimestamps(t *testing.T) {
 	t.Parallel()
 	_, url := startGateway(t, Options{Staleness: time.Hour})
 	conn := dial(t, url)

@@ -33,8 +33,8 @@ type Options struct {
 	Regions []string
 	// Staleness is the age of follower_read_timestamp(). The default is 4.2 s, as on CockroachDB.
 	Staleness time.Duration
-	// Serializable runs write transactions at PostgreSQL's SERIALIZABLE instead of READ COMMITTED.
-	// A transaction that waited for a lock must then restart.
+	// Serializable runs write transactions at PostgreSQL's SERIALIZABLE instead of READ COMMITTED. A transaction
+	// that waits for a row which another transaction updates then fails, and the client must retry it.
 	Serializable bool
 }
 

@@ -257,8 +257,8 @@ func (sess *session) setTxStatus(status byte) {
 // invalidSQL causes a syntax error on PostgreSQL, which aborts the open transaction.
 const invalidSQL = "emulated failure"
 
-// fail replies with an error and also aborts the transaction on PostgreSQL. A failed COMMIT
-// rolls back.
+// fail sends the client the error r, and also aborts the transaction on PostgreSQL. The parameter [of] is the kind
+// of the failed statement. If that statement is a COMMIT, fail rolls the transaction back.
 func (sess *session) fail(r *refusal, of kind) error {
 	committing := of == commit
 	mark := len(sess.out)

@@ -44,8 +44,8 @@ func (s *Server) serve(ctx context.Context, conn net.Conn) {
 	sess.run(ctx)
 }
 
-// recordConnectRefusal records a refused connection only if the client sent an unknown
-// setting.
+// recordConnectRefusal adds a refused connection to [Server.Refusals] only if the client sent an unknown setting.
+// Other causes, such as an injected fault, do not show that the client is incompatible with CockroachDB.
 func (s *Server) recordConnectRefusal(r *refusal, sent string) {
 	if r.code == unknownObject {
 		s.recordRefusal(r, sent)
@@ -97,7 +97,8 @@ func (s *Server) open(ctx context.Context, conn net.Conn, client *pgproto3.Backe
 	databaseMissing := false
 	backend, err := connect(ctx, cfg)
 	if hasSQLState(err, noDatabase) {
-		// CockroachDB accepts a connection to a missing database, and refuses its statements.
+		// CockroachDB accepts a connection to a missing database, and refuses the session's statements later.
+		// PostgreSQL refuses the connection, so the emulator connects to maintenanceDatabase instead.
 		databaseMissing, cfg.Database = true, maintenanceDatabase
 		backend, err = connect(ctx, cfg)
 	}

@@ -32,7 +32,8 @@ type statement struct {
 	// The action "do" runs before the statement goes to PostgreSQL.
 	// The action "after" runs once the statement has succeeded.
 	do, after action
-	// tag replaces PostgreSQL's command tag.
+	// tag, if not empty, is sent to the client in place of PostgreSQL's command tag. A command tag is the text in a
+	// CommandComplete message, such as "CREATE TABLE".
 	tag string
 }
 

@@ -66,7 +66,8 @@ func (s *Server) checkMultiRegion(ctx context.Context, database string) *refusal
 	})
 }
 
-// localityKind returns a locality without its region column.
+// localityKind returns the text of a LOCALITY clause in upper case, without the name of the region column. For
+// example, "REGIONAL BY ROW AS region" becomes "REGIONAL BY ROW".
 func localityKind(locality string) string {
 	if strings.HasPrefix(strings.ToUpper(locality), "REGIONAL BY ROW") {
 		return regionalByRow

@@ -30,8 +30,8 @@ type HostConfig struct {
 	// InHarness makes the host an address of the test process, without a namespace of its own.
 	// Packets between two such hosts bypass the router, so latency and faults do not affect them.
 	InHarness bool
-	// ProxyFor names an earlier host in the list, for which this host is a proxy. The proxy takes
-	// the region of the named host. Faults on the named host's links also affect the proxy.
+	// ProxyFor, if set, makes this host a proxy for the named host, which must come earlier in [Config.Hosts]. The
+	// proxy is in the named host's region. A [Link] that names that host also matches the proxy.
 	ProxyFor string
 }
 

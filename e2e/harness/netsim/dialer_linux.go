@@ -17,7 +17,9 @@ func setDialOptions(_, _ string, conn syscall.RawConn) error {
 	var optionErr error
 	err := conn.Control(func(fd uintptr) {
 		optionErr = errors.Join(
-			// The kernel picks the source port at connect, so connections to different servers can share a port.
+			// Binding to a source address normally reserves a source port. With this option the kernel picks the
+			// port only when connecting, so connections to different servers can share a port, and ports do not run
+			// out.
 			unix.SetsockoptInt(int(fd), unix.SOL_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1),
 			unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(retransmitTimeout.Milliseconds())),
 		)

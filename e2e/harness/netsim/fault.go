@@ -60,7 +60,8 @@ func applyFaults(faults []*ActiveFault, random *rand.Rand) []time.Duration {
 	if len(faults) == 0 {
 		return []time.Duration{0}
 	}
-	// All faults share the random numbers, so their probabilities do not add up.
+	// All faults compare their probabilities with the same two random numbers. If several faults match the packet,
+	// the highest probability therefore applies, and the probabilities do not add up.
 	lossDraw, duplicateDraw := random.Float64(), random.Float64()
 	dropped := false
 	for _, f := range faults {

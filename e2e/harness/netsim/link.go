@@ -64,7 +64,8 @@ const (
 // Port returns the service's port number, which is the same on every host.
 func (s Service) Port() uint16 { return uint16(s) }
 
-// serviceOf returns the service of the first well-known port, or Any if no port is well known.
+// serviceOf returns the [Service] of the first given port that is one of the Service constants. It returns [Any] if
+// there is no such port.
 func serviceOf(ports ...uint16) Service {
 	for _, port := range ports {
 		switch s := Service(port); s {

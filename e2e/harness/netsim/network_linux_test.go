@@ -14,7 +14,8 @@ import (
 	"likewise/e2e/harness/wait"
 )
 
-// Data that is sent during a cut must arrive after the cut heals. This test uses real namespaces and TUN devices.
+// Data that is sent while a fault drops all packets must arrive after the fault heals, because TCP retransmits it.
+// This test uses real namespaces and TUN devices.
 func TestTCPConnectionSurvivesCut(t *testing.T) {
 	n, err := Open(t.Context(), testConfig())
 	require.NoError(t, err)
@@ -37,7 +38,8 @@ func TestTCPConnectionSurvivesCut(t *testing.T) {
 	server, err := listener.Accept()
 	require.NoError(t, err)
 
-	// The server's packets belong to the service API too, because their source port is the API port.
+	// A Link with Service: API matches packets from the API port as well as packets to it. This fault therefore
+	// drops the data that the server in "eu" sends to the client.
 	cut := n.Impair(Impairment{Cut: true}, Link{From: "eu", To: "us", Service: API})
 	_, err = io.WriteString(server, "hello")
 	require.NoError(t, err)

@@ -105,7 +105,8 @@ func childAttributes(uid, gid int) *syscall.SysProcAttr {
 	attr := &syscall.SysProcAttr{
 		Unshareflags: unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWIPC,
 		Pdeathsig:    syscall.SIGKILL,
-		// In the parent's process group, the child would get Ctrl-C twice: from the terminal and from the parent.
+		// The child gets its own process group. Otherwise it would receive the signal from Ctrl-C twice: once from
+		// the terminal, and once forwarded by the parent.
 		Setpgid: true,
 	}
 	if uid != 0 {

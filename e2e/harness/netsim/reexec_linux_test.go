@@ -22,7 +22,7 @@ import (
 const (
 	// helperVariable makes the test binary run helperMain instead of the tests.
 	helperVariable = "LIKEWISE_NETSIM_TEST_HELPER"
-	// statusTerminated is the exit status of the helper after SIGTERM.
+	// statusTerminated is the exit status that helperMain returns after it receives SIGTERM.
 	statusTerminated = 9
 )
 

@@ -74,7 +74,8 @@ func (r *router) run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// receive routes the packets of one port until the device's read deadline expires.
+// receive reads packets from one port's device and routes them. It returns nil when the device's read deadline
+// expires, which is how the router stops it.
 func (r *router) receive(p *port) error {
 	buf := make([]byte, maxPacketSize)
 	for {

@@ -166,7 +166,7 @@ func TestPacketDuplicationRepeatsConfiguredFraction(t *testing.T) {
 	})
 }
 
-func TestDelayOfOverlappingFaultsIsTheLongest(t *testing.T) {
+func TestOverlappingFaultsApplyOnlyTheLongestDelay(t *testing.T) {
 	withFakeNetwork(t, func(t *testing.T, n fakeNetwork) {
 		long := n.Impair(Impairment{Delay: time.Minute}, Link{From: "eu"})
 		n.Impair(Impairment{Delay: time.Second}, Link{To: "us"})
@@ -177,7 +177,7 @@ func TestDelayOfOverlappingFaultsIsTheLongest(t *testing.T) {
 	})
 }
 
-func TestJitterIsRandomAndRepeatable(t *testing.T) {
+func TestJitterVariesPerPacketAndRepeatsWithSameSeed(t *testing.T) {
 	var runs [2][]time.Duration
 	for i := range runs {
 		withFakeNetwork(t, func(_ *testing.T, n fakeNetwork) {

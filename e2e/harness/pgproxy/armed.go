@@ -112,8 +112,9 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// trigger counts an event for all faults that wait for it. It returns the fault that the event
-// activates, or nil.
+// trigger records one occurrence of an event in a session with the given application_name. Each armed fault that
+// waits for the event counts the occurrence toward [Fault.Nth]. trigger activates and returns the oldest fault that
+// has reached its count, or returns nil.
 func (p *Proxy) trigger(event Trigger, application string) *ArmedFault {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -142,8 +143,8 @@ func (p *Proxy) activeLinkFaults() []*ArmedFault {
 	return slices.Clone(p.linkFaults)
 }
 
-// awaitLink blocks while a BlackHole fault is active, and for the duration of each Delay fault.
-// It returns an error if ctx ends.
+// awaitLink makes the caller wait before it forwards data. It waits until each active [BlackHole] fault heals. It
+// also sleeps for the duration of each active [Delay] fault. It returns an error if ctx ends.
 func (p *Proxy) awaitLink(ctx context.Context) error {
 	for _, a := range p.activeLinkFaults() {
 		switch a.fault.Link {

@@ -18,7 +18,8 @@ func newCommitFinder() *commitFinder {
 	return &commitFinder{prepared: map[string]string{}, portals: map[string]string{}}
 }
 
-// find returns the index of the first message of each COMMIT. flush holds a client's messages up to a Sync, Flush or Query.
+// find returns, for each COMMIT in a batch, the index of the COMMIT's first message. The parameter flush is the
+// batch: a client's messages up to a Sync, Flush or Query message.
 func (c *commitFinder) find(flush []frame) ([]int, error) {
 	var starts []int
 	for i, f := range flush {
@@ -57,8 +58,9 @@ func (c *commitFinder) executedSQL(f frame) (sql string, err error) {
 	return sql, err
 }
 
-// statementStart returns the index of the first message of the statement that flush[i] runs. In
-// the extended protocol, Parse, Describe, Bind and Describe may precede Execute, in that order.
+// statementStart returns the index of the first message of the statement that the message flush[i] runs. In the
+// extended protocol, a statement consists of up to five messages: Parse, Describe (of the prepared statement), Bind,
+// Describe (of the portal) and Execute. Only Execute is required.
 func statementStart(flush []frame, i int) int {
 	if flush[i].kind() != msgExecute {
 		return i

@@ -66,8 +66,9 @@ func (f Fault) OnNth(n int) Fault {
 	return f
 }
 
-// InAnySession returns a copy of the fault that any session of a Likewise node can trigger.
-// By default only write sessions trigger a fault, so that a background job's commit does not use the fault up.
+// InAnySession returns a copy of the fault that any database session can trigger. By default, a Likewise node
+// triggers a fault only from its pool for writes (application_name "likewise-write"). Otherwise a background job's
+// COMMIT could trigger a fault that the test intended for a write request.
 func (f Fault) InAnySession() Fault {
 	f.anySession = true
 	return f

@@ -176,7 +176,8 @@ func (p *Proxy) cancelsDetachedBackend(msg pgproto3.FrontendMessage) bool {
 
 // receiveStartup declines encryption and returns the client's startup message or cancel request.
 func receiveStartup(client net.Conn) (pgproto3.FrontendMessage, error) {
-	// Discarding the decoder's buffer loses no data: the client waits for a reply before it sends more.
+	// The decoder buffers its input, and is discarded when this function returns. No data is lost: after its startup
+	// message, the client waits for a reply, so the buffer holds no further message.
 	decoder := pgproto3.NewBackend(client, client)
 	for {
 		msg, err := decoder.ReceiveStartupMessage()

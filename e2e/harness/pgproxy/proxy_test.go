@@ -14,7 +14,7 @@ import (
 	"likewise/e2e/harness/wait"
 )
 
-func TestCommitFaultsBreakClientAndReportOutcome(t *testing.T) {
+func TestCommitFaultsFailClientCallAndReportWhetherServerCommitted(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		fault Fault
@@ -64,9 +64,10 @@ func TestCommitFaultsBreakClientAndReportOutcome(t *testing.T) {
 	}
 }
 
-// A held COMMIT must still commit, despite a cancel request and an idle timeout.
-// During pg_sleep, the disconnected client sends a cancel request, which the proxy must drop.
-// The fault also lasts longer than the idle timeout, which does not apply inside a pipeline.
+// A COMMIT that [HoldCommit] delays must still succeed, although two events could abort its transaction. First, the
+// disconnected client sends a cancel request while the server runs pg_sleep. The proxy must drop that request.
+// Second, the delay exceeds idle_in_transaction_session_timeout. That timeout does not apply, because the server is
+// still waiting for the rest of the pipeline.
 func TestDelayedCommitSurvivesCancelRequestAndIdleTimeout(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -77,7 +78,7 @@ func TestDelayedCommitSurvivesCancelRequestAndIdleTimeout(t *testing.T) {
 	require.Equal(t, 1, f.count(t, f.table))
 }
 
-func TestDelayedStatementsReportTransactionAbortedByServer(t *testing.T) {
+func TestDelayedCommitReportsNotCommittedIfServerEndedSession(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	conn := f.connect(t)

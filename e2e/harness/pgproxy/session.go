@@ -92,7 +92,8 @@ func (s *session) sendToServer(frames []frame) error {
 	return err
 }
 
-// interruptCommit drops or holds the COMMIT whose first message is flush[start].
+// interruptCommit applies the fault to a COMMIT: it drops the COMMIT, or delays it until the fault heals. The
+// parameter flush is a batch of client messages, and the COMMIT's messages begin at the index start.
 func (s *session) interruptCommit(ctx context.Context, a *ArmedFault, flush []frame, start int) error {
 	if a.fault.delivery == delayFlush {
 		start = 0
@@ -116,7 +117,8 @@ func (s *session) commitAfterHeal(ctx context.Context, a *ArmedFault, held []fra
 	if a.awaitHeal(ctx, nil) != nil {
 		return NotCommitted
 	}
-	// Sending fails if the server has ended the session. The proxy then reports the server's last error instead.
+	// Sending fails if the server has already ended the session. The error is ignored, because the outcome comes
+	// from the server's replies: an error that the server sent before closing means NotCommitted.
 	_ = s.sendToServer(held)
 	return <-s.commitResult // Unknown if the server disconnected without a reply
 }
@@ -208,7 +210,8 @@ func (s *session) inspectReply(f frame) *ArmedFault {
 	return nil
 }
 
-// reportCommit passes on the result of a held COMMIT. It does nothing if no COMMIT is pending.
+// reportCommit sends the outcome of a delayed COMMIT to commitAfterHeal, which waits on s.commitResult. It does
+// nothing if the session is not waiting for such an outcome.
 func (s *session) reportCommit(o Outcome) {
 	if s.commitPending.CompareAndSwap(true, false) {
 		s.commitResult <- o

@@ -23,8 +23,8 @@ import (
 
 const pollInterval = 50 * time.Millisecond
 
-// ScenarioContext gives a running scenario access to its test and its cluster.
-// Do, Sleep and Within may be called concurrently. Methods that can stop the test belong in the test's goroutine.
+// ScenarioContext gives a running scenario access to its test and its cluster. The methods Do, Sleep and Within may be
+// called concurrently. Call a method that can stop the test, as t.FailNow does, only from the test's goroutine.
 type ScenarioContext struct {
 	*Cluster
 	T testing.TB
@@ -63,8 +63,9 @@ func (s *ScenarioContext) Do(ctx context.Context, n *cluster.Node, op workload.O
 // Sleep lets the workload run for the given time.
 func (s *ScenarioContext) Sleep(d time.Duration) { <-time.After(d) }
 
-// Within calls attempt until it returns nil, and reports whether attempt succeeded. If that takes longer than the limit,
-// Within marks the test as failed, but does not stop it. The event completes the sentence "waiting until …".
+// Within calls the function attempt until it returns nil, and reports whether it did. If that takes longer than the
+// limit, Within marks the test as failed, but does not stop it. The parameter event completes the failure message
+// "waiting until …".
 func (s *ScenarioContext) Within(limit time.Duration, event string, attempt func(context.Context) error) bool {
 	s.T.Helper()
 	start := time.Now()
@@ -168,7 +169,8 @@ func (s *ScenarioContext) RandomStandbyRegion() string { return Pick(s, StandbyR
 // Pick returns a random item.
 func Pick[T any](s *ScenarioContext, items []T) T { return items[s.Rand.IntN(len(items))] }
 
-// ForEach calls f for all items concurrently, and waits for the calls. So f must use assert, not require.
+// ForEach calls f for all items concurrently, and waits for the calls. f runs outside the test's goroutine, so it must
+// use the package assert, not the package require.
 func ForEach[T any](items []T, f func(T)) {
 	var calls sync.WaitGroup
 	for _, item := range items {

@@ -13,14 +13,15 @@ import (
 // steadyPeriod is the time for which no operation may fail before the workload counts as recovered.
 const steadyPeriod = time.Second
 
-// timeline holds the times of a scenario's phases, on the history's clock.
+// timeline holds the times of a scenario's phases, as returned by [workload.History.Now].
 type timeline struct {
 	start    time.Duration // the warm-up ended
 	healedAt time.Duration // the last fault was healed
 	end      time.Duration // the runner began to stop the workload
 }
 
-// measurements describes the effect of a scenario's faults on the workload. [Limits] defines the times.
+// measurements describes the effect of a scenario's faults on the workload. The fields of [Limits] define failover
+// time, recovery time and unavailability.
 type measurements struct {
 	served           int
 	failed, unknown  []workload.Op
@@ -53,8 +54,9 @@ func measure(ops []workload.Op, reads []workload.CountRead, faults []*ActiveFaul
 	}
 	m.recoveryTime, m.recovered = check.RecoveryTime(samples, at.healedAt, steadyPeriod, Regions()...)
 
-	// Measure availability only by calls to a client's own region, because calls to other regions are too rare.
-	// The workload assigns clients to regions round-robin, so a client's number gives its region.
+	// Measure a client's availability only by its calls to its own region. A client calls other regions so rarely that
+	// the gaps between those calls would look like outages. The workload assigns clients to regions round-robin, so a
+	// client's number gives its region.
 	regions := Regions()
 	remote := func(s check.OpSample) bool { return s.Region != regions[s.Client%len(regions)] }
 	exempt := func(s check.OpSample) bool { return remote(s) || slices.Contains(unavailableRegions, s.Region) }
@@ -83,8 +85,9 @@ func (m *measurements) countOutcomes(ops []workload.Op, reads []workload.CountRe
 	}
 }
 
-// failoverTime returns the failover time of the slowest available region.
-// It returns false if a region received affected operations and served none of them.
+// failoverTime measures, for each region, the time from the fault's injection until the region serves an operation
+// that the fault affects. It returns the longest time, and ignores [Fault.UnavailableRegions]. It returns false if a
+// region received affected operations and served none of them.
 func (f *ActiveFault) failoverTime(samples []check.OpSample) (longest time.Duration, ok bool) {
 	byRegion := map[string][]check.OpSample{}
 	for _, s := range samples {
@@ -103,8 +106,8 @@ func (f *ActiveFault) failoverTime(samples []check.OpSample) (longest time.Durat
 	return longest, true
 }
 
-// awaitSteadyState waits until every region has served an operation that began after since, and no operation
-// has failed for steadyPeriod after that. It returns false if it times out.
+// awaitSteadyState waits until the workload has recovered after the time in the parameter since. Every region must
+// serve a new operation, and then no operation may fail for steadyPeriod. It returns false if it times out.
 func (s *ScenarioContext) awaitSteadyState(since, limit time.Duration) bool {
 	var samples []check.OpSample
 	seen := 0

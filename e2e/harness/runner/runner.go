@@ -35,8 +35,8 @@ type Scenario struct {
 
 // Limits bounds the effect of a scenario's faults on the workload. A zero field sets no limit, unless it has a default.
 //
-// An operation is served if a node acknowledges it, or rejects it for a reason such as a version mismatch.
-// An operation includes its client's retries.
+// An operation counts as served if a node acknowledges it, or rejects it for a reason such as a version mismatch. A
+// request and all of its client's retries count as one operation.
 type Limits struct {
 	// NoFailures forbids failed Sets and Gets. It also forbids failed count reads that set neither a maximum staleness nor a token.
 	NoFailures bool
@@ -44,21 +44,22 @@ type Limits struct {
 	NoUnknown  bool
 	MaxUnknown int
 
-	// FailoverTime bounds the time from a fault's injection until every available region has served
-	// a new Set or Get that the fault affects.
+	// FailoverTime bounds the time from a fault's injection until every region has served a new Set or Get that the
+	// fault affects (see [Fault.Affects]). The regions in [Fault.UnavailableRegions] are exempt.
 	FailoverTime time.Duration
 	// RecoveryTime bounds the time from healing the last fault until every region serves Sets and Gets,
 	// and none fails for a second. The default is 30 s.
 	RecoveryTime time.Duration
-	// MaxUnavailability bounds the time for which any client of an available region has no Set or Get served.
+	// MaxUnavailability bounds the longest period in which none of one client's Sets and Gets is served. The clients
+	// of the regions in [Fault.UnavailableRegions] are exempt.
 	MaxUnavailability time.Duration
-	// MaxCountsUnavailability is like MaxUnavailability, but for count reads that set
-	// neither a maximum staleness nor a token.
-	// It includes the clients of unavailable regions. The default of 8 s allows two attempts that time out, and a third.
+	// MaxCountsUnavailability is like MaxUnavailability, but for count reads that set neither a maximum staleness nor
+	// a consistency token. No region is exempt. The default of 8 s lets a client time out twice and succeed at its
+	// third attempt.
 	MaxCountsUnavailability time.Duration
 }
 
-// Unlimited disables a time limit that has a default.
+// Unlimited turns off a time limit in [Limits]. Use it for a field in which zero selects a default limit.
 const Unlimited = time.Duration(math.MaxInt64)
 
 // Options applies to all scenarios of a [Runner].

@@ -73,8 +73,8 @@ func TestScenarioFailsWhenConditionIsNotMetInTime(t *testing.T) {
 	}), "waiting until a write succeeds: unavailable")
 }
 
-// outage measures 10 s of operations, during which the region us has the given outcome from 2 s until the given time.
-// The fault lasts from 2 s to 4 s.
+// outage makes up a history of 10 s, and returns its measurements. The fault lasts from 2 s to 4 s. The operations of
+// the region "us" have the given outcome from 2 s to the time in the parameter until. All other operations succeed.
 func outage(outcome workload.Outcome, until time.Duration, fault Fault) *measurements {
 	var ops []workload.Op
 	var reads []workload.CountRead

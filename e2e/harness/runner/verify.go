@@ -54,8 +54,9 @@ func (s *ScenarioContext) checkViolations(violations []check.Violation, expectLo
 	}
 }
 
-// changeLogVerifier checks the change log of a shared cluster in parts, one part for each scenario.
-// Each scenario has its own videos, so replaying the scenario's part of the log must yield all stored data of these videos.
+// changeLogVerifier checks the change log of a cluster that several scenarios share. After each scenario, it checks
+// only the entries added since the previous scenario. Each scenario has its own videos, so replaying these entries
+// must reproduce all stored rows and counts of the scenario's videos.
 type changeLogVerifier struct {
 	next     map[storage.Slot]int64 // the first offset of the next part, by slot
 	verified []string               // the video prefixes of earlier scenarios
@@ -84,7 +85,7 @@ func (v *changeLogVerifier) verify(part check.Snapshot, prefix string) (videos [
 	return videos, append(violations, check.Replay(own)...)
 }
 
-// checkTotals counts the input and the findings of the checkers.
+// checkTotals sums up how many operations and count reads were checked, and the violations and count drift found.
 type checkTotals struct {
 	ops, countReads, violations int
 	drift                       int64

@@ -53,9 +53,9 @@ type Cluster struct {
 // Start starts a cluster, waits until it is healthy, and stops it when the test ends.
 // If the test fails, Start logs the end of each node's log.
 //
-// The zero cfg starts two nodes in each of the regions eu, us and ap, on a fresh database.
-// The nodes run no reconcile job. They allow a call 30 s, and wait for a peer for up to [wait.Timeout].
-// Flags in cfg.Args override these defaults.
+// An empty cfg starts two nodes in each of the regions eu, us and ap, on a fresh database. The nodes run no reconcile
+// job. The deadline of a call is 30 s, and the peer timeout is [wait.Timeout]. Flags in cfg.Args override these
+// defaults.
 func Start(t testing.TB, cfg cluster.Config) *Cluster {
 	t.Helper()
 	return StartWithProductDefaults(t, withTestSettings(cfg))
@@ -134,7 +134,8 @@ func withDefaults(t testing.TB, cfg cluster.Config) cluster.Config {
 	return cfg
 }
 
-// withTestSettings makes the nodes independent of timing and of background repairs.
+// withTestSettings lengthens the nodes' timeouts, so that a busy machine does not fail a test. It also turns off the
+// reconcile job, which would repair the wrong counts that a test must detect.
 func withTestSettings(cfg cluster.Config) cluster.Config {
 	cfg.Env = append([]string{
 		"LIKEWISE_RECONCILE_RATE=0", // reconcile would repair the drift that a test looks for
@@ -175,7 +176,8 @@ func (c *Cluster) Client(n *cluster.Node) likewisev1connect.ReactionServiceClien
 	return workload.Dial(c.HTTP, n.Addr())
 }
 
-// AwaitHealthy waits until every node lists all nodes as ready, and no node avoids a peer that did not answer.
+// AwaitHealthy waits until every node lists all nodes as ready, and no node still routes around a peer because of an
+// earlier unanswered call.
 func (c *Cluster) AwaitHealthy(t testing.TB) {
 	t.Helper()
 	if len(c.Nodes()) == 1 {

@@ -38,7 +38,8 @@ type Result struct {
 
 // CheckOptions describes events of the test that the history does not record.
 type CheckOptions struct {
-	// Ops lists more operations to check, which the history did not record. Their times must be on the history's clock.
+	// Ops lists more operations to check, which the history did not record. Their times must use the same clock as
+	// [workload.History.Now].
 	Ops []workload.Op
 	// Videos lists more videos whose final counts must equal a recount.
 	Videos []storage.VideoID
@@ -48,8 +49,9 @@ type CheckOptions struct {
 	TombstonesSwept bool
 	// DatabaseSettled states that the test has already called [stored.Settle], so that Check need not wait again.
 	DatabaseSettled bool
-	// RestoredAt is when a restore discarded acknowledged writes, on the history's clock. Zero means no restore.
-	// Check then ignores all count reads, and all keys used before the restore. It still checks the final counts of all videos.
+	// RestoredAt is the [workload.History.Now] time at which a database restore discarded acknowledged writes, or
+	// zero. If it is set, [Cluster.Check] ignores all count reads, and all operations on keys that were used before
+	// the restore. It still checks the final counts of all videos.
 	RestoredAt time.Duration
 }
 

@@ -135,8 +135,8 @@ func (c *Cache) GetMany(ctx context.Context, videos []storage.VideoID, f Freshne
 	return results
 }
 
-// Misses returns for how many of the videos a call with f would wait for a load. It starts no load,
-// and adds no video to the cache.
+// Misses returns the number of the given videos for which a call with the Freshness f would have to wait for
+// the database. It starts no load, and adds no video to the cache.
 func (c *Cache) Misses(f Freshness, videos ...string) (misses int) {
 	req := c.newRequest(f)
 	for _, video := range videos {

@@ -14,8 +14,8 @@ const maxVideos = 1_000_000_000
 type Config struct {
 	// Videos is the maximum number of cached videos. Default 100,000.
 	Videos int
-	// RefreshAfter is the time after a load, ± 10 %, from which a cache hit reloads the video in
-	// the background. Default 300 ms.
+	// RefreshAfter is how long after a video's load a cache hit starts to reload the video in the background. The
+	// cache varies this time randomly by ± 10 %. Default 300 ms.
 	RefreshAfter time.Duration
 	// MaxAge is the maximum staleness of a call that is not strict. Default 2 s, which suits
 	// PostgreSQL; see sqlstore.Store.MaxAge.

@@ -10,8 +10,9 @@ import (
 	"likewise/storage"
 )
 
-// maxClockSkew is more than the clocks of one database's servers can differ. If the database's time
-// goes back by more than maxClockSkew, its clock was set back.
+// maxClockSkew is an upper bound on the difference between the clocks of one database's servers. If the
+// database's time goes back by more than maxClockSkew, the cache assumes that the database's clock was set
+// back.
 const maxClockSkew = 2 * time.Second
 
 // entry holds the counter shards of one video. It merges loads from both sources with the shards
@@ -22,8 +23,9 @@ const maxClockSkew = 2 * time.Second
 //   - A push does not raise the as-of, because the entry may still lack other writes.
 type entry struct {
 	video storage.VideoID
-	// identity is the identity of the database that the shards come from. A restore lowers revs, so
-	// shards from before the restore would win every merge. Therefore each identity gets a new entry.
+	// identity is the Store.Identity of the database that the shards come from. A restore from a backup changes
+	// the identity, and can lower each shard's revision (Rev). A merge keeps the highest revision, so shards from
+	// before the restore would hide the restored shards. Therefore each identity gets a new entry.
 	identity string
 
 	mu      sync.Mutex
@@ -59,8 +61,9 @@ type cachedShard struct {
 	// seenAt is the latest database time at which the shard is known to have existed: the commit time
 	// of a push, or the snapshot time of a load.
 	seenAt time.Time
-	// arrivedDuring holds the loads that were unfinished when this rev arrived. The snapshots of
-	// these loads may be older than the shard.
+	// arrivedDuring holds the loads that were unfinished when the entry stored this revision of the shard. The
+	// snapshots of these loads may be older than the shard. So the entry keeps the shard even if one of these
+	// snapshots lacks it.
 	arrivedDuring bySource[*load]
 }
 
@@ -119,7 +122,8 @@ func (e *entry) finish(l *load, result storage.CountShards, freshAt, refreshAt t
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	l.fromPrimary = result.Source == storage.Primary
-	// A primary read that started after the cached snapshot arrived is newer, even with an earlier time.
+	// If the entry has accepted no newer snapshot since this load was created, a result from the primary is the
+	// newest. That holds even if the result has an earlier timestamp, because the database's clock can go back.
 	isNewest := result.SnapshotTime().After(e.current.snapshotTime) || l.fromPrimary && !l.overlapped
 	if isNewest || !guard.Newest {
 		e.mergeNewestLocked(l, result)
@@ -137,8 +141,8 @@ func (e *entry) endLoadLocked(l *load, refreshAt time.Time) {
 	close(l.done)
 }
 
-// advanceLocked takes the times and the video's state from the newest snapshot. The as-of goes back
-// only if the database's clock was set back.
+// advanceLocked copies the timestamps and the video's state from result, the newest snapshot, into the entry.
+// The entry's AsOf decreases only if the database's clock was set back by more than maxClockSkew.
 func (e *entry) advanceLocked(result storage.CountShards, freshAt time.Time) {
 	v := &e.current
 	if v.snapshotTime.Sub(result.SnapshotTime()) > maxClockSkew {
@@ -183,8 +187,8 @@ func (e *entry) mergeOlderLocked(result storage.CountShards) {
 	}
 }
 
-// writtenSince reports whether a shard was written at or after a database time. A shard's rev starts
-// at the database's time in microseconds.
+// writtenSince reports whether a shard was written at or after t, a time on the database's clock. It can
+// compare the shard's revision (Rev) with t, because a revision starts at the database's time in microseconds.
 func writtenSince(shard storage.CounterShard, t time.Time) bool { return shard.Rev >= t.UnixMicro() }
 
 // mergeShardLocked stores a shard, unless the cached rev is at least as high. It returns the cached shard.

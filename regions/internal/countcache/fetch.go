@@ -12,8 +12,9 @@ import (
 const (
 	// maxStaleWait is how long a call that has acceptable stale counts waits for fresh counts.
 	maxStaleWait = 500 * time.Millisecond
-	// maxAttempts limits a call's loads of one video from one source. The first load may have started
-	// before the call. An invalidation or a new database identity may make the second load useless.
+	// maxAttempts limits how often one call loads one video from one source. A call can need three loads. The
+	// first load may have started before the call, and so be too old. During the second load, the video may be
+	// invalidated or the database may be restored.
 	maxAttempts = 3
 )
 
@@ -26,7 +27,8 @@ var (
 type fetcher struct {
 	cache *Cache
 	req   request
-	// staleDeadline ends the wait for a video that has acceptable stale counts.
+	// staleDeadline is when the call stops waiting for fresh counts of a video, if the call accepts the video's
+	// stale cached counts.
 	staleDeadline time.Time
 	// followerDeadline ends the wait for the follower, so that time is left for the primary. It is
 	// zero if the primary comes first.

@@ -48,15 +48,16 @@ func (r request) isMetBy(v view) bool {
 	if r.Strict {
 		return r.isWithin(v, r.MaxStaleness)
 	}
-	// The projection's lag makes counts staler. A long lag is ignored, because a reload could not
-	// meet MaxAge either, and so every call would query the database.
+	// With asynchronous counting, the counts are older than their snapshot by the projection lag, so that lag is
+	// subtracted from MaxAge. A lag of 3/4 of MaxAge or more is not subtracted. Otherwise even reloaded counts
+	// would be too old almost at once, and nearly every call would query the database.
 	if lag := v.projectionLag(); lag < r.cfg.MaxAge*3/4 {
 		return r.isWithin(v, r.cfg.MaxAge-lag)
 	}
 	return r.isWithin(v, r.cfg.MaxAge)
 }
 
-// acceptsStale reports whether the request prefers the counts to an error.
+// acceptsStale reports whether the request may return the counts in v when fresh counts are unavailable.
 func (r request) acceptsStale(v view) bool { return !r.Strict && r.isWithin(v, r.cfg.MaxStale) }
 
 // isWithin reports whether the counts are at most maxStaleness old and include the token's write.
@@ -84,8 +85,8 @@ func (c *Cache) followerMeets(req request) bool {
 	return !c.follower.down.Load() && req.isMetBy(c.predictFollower())
 }
 
-// predictFollower returns the times that a follower load would have now, if the replica lag is
-// the same as in the follower's last query.
+// predictFollower returns a view with the timestamps that a load from the follower would return now. It
+// assumes that the replica lag has not changed since the follower's last query.
 func (c *Cache) predictFollower() view {
 	lag := time.Duration(c.follower.lag.Load())
 	asOf := c.clock.Now().Add(-lag)

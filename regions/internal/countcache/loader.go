@@ -15,7 +15,8 @@ import (
 const (
 	// maxBatch is the maximum number of videos in one query.
 	maxBatch = 100
-	// minBatchDelay and maxBatchDelay limit the time for which a busy source collects loads.
+	// minBatchDelay and maxBatchDelay bound the delay between the starts of two queries on a busy source. The
+	// loads that are queued during the delay share the next query.
 	minBatchDelay = 5 * time.Millisecond
 	maxBatchDelay = 20 * time.Millisecond
 )
@@ -146,7 +147,8 @@ func (c *Cache) failQueuedLocked(s *source, n int, err error) {
 	s.queue = slices.Delete(s.queue, 0, n)
 }
 
-// unpinLocked lets the cache forget an evicted entry once the entry has no load.
+// unpinLocked removes the entry from c.pinned if the entry has no unfinished load. c.pinned lets calls find an
+// entry that was evicted from the cache during a load.
 func (c *Cache) unpinLocked(e *entry) {
 	if c.pinned[e.video] == e && !e.isLoading() {
 		delete(c.pinned, e.video)

@@ -10,9 +10,10 @@ import (
 	"likewise/storage"
 )
 
-// With asynchronous counting, a background job, the projection, applies writes to the counter
-// shards. The counts in a snapshot can then be older than the snapshot. fetch compares only the
-// times of snapshots, so a call that is strict or has a token also waits for the projection.
+// With asynchronous counting, a background job called the projection applies writes to the counter shards. The
+// counts in a snapshot can then lack writes that committed before the snapshot. [Cache.fetch] checks only that
+// the snapshot is recent enough. So a call that is strict or has a consistency token also waits until the
+// projection has applied the writes that the call needs.
 
 const (
 	// projectionPoll is the time between two loads of a call that waits for the projection.
@@ -46,8 +47,9 @@ func (c *Cache) awaitProjection(ctx context.Context, req request, reads []read) 
 	var err error
 	for polls := 0; ; polls++ {
 		waiting = slices.DeleteFunc(waiting, func(r *read) bool {
-			// The snapshot in r.view contains every write that the request needs. So it is also enough
-			// that the projection has reached this snapshot, even if the token lies in the future.
+			// The wait ends when the counts' AsOf has passed [target]. It also ends when AsOf has reached the time of the
+			// snapshot in r.view, because that snapshot contains every write that the request needs. The second condition
+			// ends the wait even if the consistency token holds a time in the future.
 			switch v := r.entry.view(); {
 			case v.valid() && (v.AsOf.After(target) || !v.AsOf.Before(r.view.snapshotTime)):
 				r.view = v

@@ -31,8 +31,9 @@ type source struct {
 	timer        *time.Timer // calls dispatchLocked when the batch delay is over
 }
 
-// recordSuccess marks the source as up, and measures its lag. It returns the result's freshAt, which
-// is zero for a follower's result while the primary's time is unknown.
+// recordSuccess marks the source as up, and measures its replica lag. The result contains every write that was
+// acknowledged before freshAt. If the result comes from the follower and c.clock does not know the database's
+// time yet, the lag is unknown and freshAt is zero.
 func (c *Cache) recordSuccess(s *source, result storage.CountShards, started time.Time) (freshAt time.Time) {
 	var lag time.Duration
 	if result.Source == storage.Primary {
@@ -65,8 +66,8 @@ func (c *Cache) refresh(due ...*entry) {
 	}
 }
 
-// loadInBackground starts loads from the first source of a call with the zero Freshness, unless
-// that source is down.
+// loadInBackground starts loads of the entries, and does not wait for them. It uses the source that a call
+// with the default Freshness would try first. If that source is down, it starts only the probes that are due.
 func (c *Cache) loadInBackground(entries ...*entry) {
 	first, _ := c.chooseSources(c.newRequest(Freshness{}))
 	if !first.down.Load() {

@@ -24,7 +24,8 @@ type connSet struct {
 // connKey is the context key of a request's *conn.
 type connKey struct{}
 
-// add is an http.Server's ConnContext.
+// add starts tracking a new connection, and stores its *conn in the context. It is the hook
+// http.Server.ConnContext.
 func (s *connSet) add(ctx context.Context, netConn net.Conn) context.Context {
 	c := &conn{Conn: netConn}
 	s.mu.Lock()
@@ -36,7 +37,7 @@ func (s *connSet) add(ctx context.Context, netConn net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// setState is an http.Server's ConnState.
+// setState records that a connection has become active, idle or closed. It is the hook http.Server.ConnState.
 func (s *connSet) setState(netConn net.Conn, state http.ConnState) {
 	s.mu.Lock()
 	c := s.conns[netConn]
@@ -49,8 +50,9 @@ func (s *connSet) setState(netConn net.Conn, state http.ConnState) {
 	case state == http.StateActive:
 		c.markBusy()
 	case state == http.StateIdle:
-		// The connection becomes idle before finalResponse is read. In the other order, both this
-		// function and a concurrent closeIdle could skip the connection.
+		// Mark the connection as idle before reading s.finalResponse. In the opposite order, this function could read
+		// nil while a concurrent closeIdle still sees a busy connection. Neither function would then send the final
+		// response.
 		c.markIdle()
 		s.mu.Lock()
 		response := s.finalResponse
@@ -150,7 +152,9 @@ func (c *conn) closeIfUnused() {
 	}
 }
 
-// finishIfIdle sends the final response and closes the write side. The client closes the connection.
+// finishIfIdle sends the final response (HTTP 408) on an idle or unused connection, and closes the write side.
+// It leaves the read side open until the client closes the connection. An unused TLS connection is closed
+// instead.
 func (c *conn) finishIfIdle(finalResponse []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -9,15 +9,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// dropSYN is a net.ListenConfig's Control. It blocks new connections from the moment the socket
-// is created until reserve has run.
+// dropSYN is the hook net.ListenConfig.Control. It makes a new socket drop TCP connection requests (SYN), so
+// that no client connects before [reserve] has run.
 func dropSYN(_, _ string, raw syscall.RawConn) error {
 	_ = controlRaw(raw, attachSYNFilter) // without the filter, an early connection is reset
 	return nil
 }
 
-// reserve makes a TCP listener refuse all connections, but keep its port. The kernel would release
-// a port that was bound as port 0.
+// reserve makes a TCP listener refuse all connections, but keep its port. Do not use it on a listener that was
+// bound to port 0: the kernel would release the port that it chose.
 func reserve(l net.Listener) error {
 	return control(l, func(fd int) error {
 		return errors.Join(
@@ -73,7 +73,8 @@ func setReuseAddr(fd, value int) error {
 	return os.NewSyscallError("setsockopt", unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, value))
 }
 
-// control calls do with the listener's socket. It does nothing if the listener has no socket.
+// control calls the function [do] with the file descriptor of the listener's socket. It does nothing if the
+// listener has no socket.
 func control(l net.Listener, do func(fd int) error) error {
 	socket, ok := l.(syscall.Conn)
 	if !ok {

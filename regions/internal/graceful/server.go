@@ -42,8 +42,9 @@ var ErrTimeout = errors.New("drain timed out")
 type Config struct {
 	// Timeout limits Shutdown. Each wait for clients takes a fixed fraction of it.
 	Timeout time.Duration
-	// FinalResponse is a complete HTTP/1.1 response with the status 408. If it is nil, Shutdown does
-	// not move clients away first. That is safe for HTTP/2 clients, because they get a GOAWAY.
+	// FinalResponse is a complete HTTP/1.1 response with the status 408. Shutdown sends it on each idle HTTP/1.1
+	// connection, so that a client knows that its next request was not started. If FinalResponse is nil, Shutdown
+	// closes idle connections at once. That is safe only for HTTP/2 clients, because they get a GOAWAY.
 	FinalResponse []byte
 }
 

@@ -157,7 +157,8 @@ func (b *batch) finish(err, cancelCause error) {
 			write.finishLocked(reply{err: b.errorWithoutAnswer(write.node, err)})
 		}
 	}
-	// A call that its callers have canceled says nothing about the peer.
+	// If the call failed without an error reply from the peer, treat the peer as disconnected. Skip a call that
+	// was canceled for any reason but the hop timeout, because the peer may be healthy.
 	if err != nil && errorReply(err) == nil && (cancelCause == nil || errors.Is(cancelCause, errHopTimeout)) {
 		b.queue.connected = false
 		if !b.sent.Load() {
@@ -167,8 +168,9 @@ func (b *batch) finish(err, cancelCause error) {
 	b.unblockQueueLocked()
 }
 
-// errorWithoutAnswer returns the error for a write that has no answer when the call ends with err.
-// The peer's error rejects the whole batch only if the peer has not answered any write before.
+// errorWithoutAnswer returns the error for a write that has no answer when the call ends with err. If the peer
+// sent err before it answered any write, err applies to every write of the batch. If the peer sent err after
+// an answer, the peer has started the batch, so the write's outcome is unknown.
 func (b *batch) errorWithoutAnswer(node routing.Node, err error) error {
 	if err == nil || b.answered && errorReply(err) != nil {
 		return badReply(node, errMissingAnswer)

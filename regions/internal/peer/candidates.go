@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// A database outage can affect one node, one region or all nodes. These two limits bound how
-	// many nodes without a database a write tries. The write may then still try this node.
+	// A database outage can affect one node, one region or all nodes. These two constants limit how many nodes
+	// that cannot reach their database a write tries: in one region, and in total. After reaching a limit, the
+	// write may still try the local node.
 	maxUnavailablePerRegion = 2
 	maxUnavailable          = 5
 
@@ -95,8 +96,8 @@ func (c *candidates) regionUnavailable(region routing.Region) bool {
 	return nodes >= maxUnavailablePerRegion
 }
 
-// failover reports whether a write that node has rejected should go to another node.
-// Only a node that cannot reach its database causes a failover.
+// failover reports whether a write should go to another node after the given node has rejected it. That is the
+// case only if the given node cannot reach its database, and the write has attempts left.
 func (c *candidates) failover(node routing.Node, rejection error) bool {
 	if _, unavailable := errors.AsType[*storage.UnavailableError](rejection); !unavailable {
 		return false

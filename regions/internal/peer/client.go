@@ -18,13 +18,14 @@ import (
 	"likewise/storage"
 )
 
-// minWaitToMarkDown keeps a client with a short deadline from marking a healthy peer as down.
-// An attempt that the client ends sooner says nothing about the peer.
+// minWaitToMarkDown is how long an attempt must have waited for a peer before the end of the caller's context
+// marks the peer as down. Otherwise a caller with a short deadline could mark a healthy peer as down.
 const minWaitToMarkDown = 250 * time.Millisecond
 
 var errHopTimeout = fmt.Errorf("%w: the peer took too long", context.DeadlineExceeded)
 
-// client makes single attempts at peers. It is safe for concurrent use.
+// client sends calls to peers, one attempt at a time: the Router decides about retries. It is safe for
+// concurrent use.
 //
 // A write must never be sent twice, but net/http retries some requests by itself. Over HTTP/2, it
 // retries only a stream that the server has not started, as GOAWAY or REFUSED_STREAM declare. It
@@ -63,7 +64,8 @@ func (c *client) close() {
 	c.transport.CloseIdleConnections()
 }
 
-// set sends a write to a peer, at most once. Pass the error to classify.
+// set sends a write to a peer, at most once. If it fails, [classify] tells from the error whether the peer may
+// have applied the write.
 func (c *client) set(ctx context.Context, node routing.Node, topology routing.Topology, set storage.Set) (storage.Result, error) {
 	began := time.Now()
 	hopCtx, cancel := context.WithTimeoutCause(ctx, c.hopTimeout, errHopTimeout)
@@ -94,7 +96,8 @@ func (c *client) getMany(ctx context.Context, node routing.Node, topology routin
 	return reactions, nil
 }
 
-// probe reports whether the node answers. Another node may have taken over the node's address.
+// probe reports whether the node answers at its address. It checks the name in the reply, because another node
+// may have taken over the address.
 func (c *client) probe(ctx context.Context, node routing.Node) bool {
 	ctx, cancel := context.WithTimeoutCause(ctx, c.hopTimeout, errHopTimeout)
 	defer cancel()

@@ -14,8 +14,9 @@ import (
 	"likewise/storage"
 )
 
-// The forwarding node has validated each request. The called node validates the request again, so
-// that no release of a peer can store an invalid id.
+// These errors reject an invalid request from a peer. The forwarding node has already validated the request,
+// but it may run another release. So the called node validates the request again, and never stores an invalid
+// id.
 var (
 	errBadVideo   = &rpc.InvalidError{Field: "video_id", Message: "is not a video id"}
 	errBadUser    = &rpc.InvalidError{Field: "user_id", Message: "is not a user id"}
@@ -26,8 +27,9 @@ var (
 
 var errReadingCount = errors.New("the reply does not have one reading for each requested video")
 
-// setToProto puts the idempotency key into the message. In the header Idempotency-Key, the key
-// would allow net/http to send the request again.
+// setToProto converts a write to its protobuf message. The idempotency key goes into the message, not into the
+// HTTP header Idempotency-Key. net/http may resend a request that has this header, and a write must be sent at
+// most once.
 func setToProto(set storage.Set, timeout time.Duration) *peerv1.SetItem {
 	return &peerv1.SetItem{
 		UserId:          storage.DecodeUserID(set.User),
@@ -170,7 +172,8 @@ func reactionsToProto(reactions []storage.VideoReaction) *peerv1.BatchGetRespons
 	return resp
 }
 
-// reactionsFromProto converts the reply to a request for n videos. It reports each video that is not deleted as active.
+// reactionsFromProto converts the reply to a request for n videos. The reply says only whether a video is
+// deleted, so every other video gets the state storage.VideoActive.
 func reactionsFromProto(resp *peerv1.BatchGetResponse, n int) ([]storage.VideoReaction, error) {
 	if len(resp.GetReadings()) != n {
 		return nil, errReadingCount

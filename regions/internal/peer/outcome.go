@@ -12,7 +12,8 @@ import (
 	"likewise/storage"
 )
 
-// outcome is what the error of one attempt proves about a write.
+// outcome classifies one attempt at a write by its error. It tells whether the node may have applied the
+// write.
 type outcome uint8
 
 const (

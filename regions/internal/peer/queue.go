@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// maxQueued limits the writes in one queue. Group commit's queue has the same default size.
+	// maxQueued limits the writes in one queue. It equals the default size of the queue in which a node collects
+	// writes for a shared database transaction (group commit).
 	maxQueued = 4096
 	// maxBatchWrites limits the writes of one SetMany call. peer.proto states the same limit.
 	maxBatchWrites = 256
@@ -51,8 +52,9 @@ type queue struct {
 
 	waiting   []*pendingWrite // in order of arrival
 	blockedBy *batch          // the batch that the waiting writes wait for; nil if the queue is idle
-	// connected says whether the latest batch got a connection. If not, the next batch takes only
-	// one write. If that batch fails too, the other writes can safely go to another node.
+	// connected says whether the latest batch got a connection. If not, the peer may be down, so the next batch
+	// takes only one write. The other writes stay queued and are certainly not sent. If that batch fails too, the
+	// queued writes can therefore safely go to another node.
 	connected bool
 }
 
@@ -137,8 +139,9 @@ func (s *sender) send(ctx context.Context, node routing.Node, topology routing.T
 	return r.result, r.err
 }
 
-// enqueue adds a write to its peer's queue. If the queue is idle, enqueue starts a batch with only
-// this write, and the caller must call run. A single write thus needs no other goroutine.
+// enqueue adds a write to its peer's queue. If the queue is idle, enqueue starts a batch with only this write,
+// and returns the function [run], which sends the batch. The caller must call that function, so a single write
+// needs no other goroutine. Otherwise [run] is nil.
 func (s *sender) enqueue(ctx context.Context, write *pendingWrite) (q *queue, run func(), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -64,7 +64,8 @@ func groupByRegion(routes *routing.Map, user storage.UserID, videos []storage.Vi
 	return groups
 }
 
-// readRecovering is read for a goroutine in which a panic would end the process.
+// readRecovering calls [Router.read], and turns a panic into an error. Use it in a new goroutine, where a
+// panic would end the process.
 func (r *Router) readRecovering(ctx context.Context, routes *routing.Map, user storage.UserID, keys []storage.Key) (_ []storage.VideoReaction, err error) {
 	defer rpc.Recover(&err)
 	return r.read(ctx, routes, user, keys)

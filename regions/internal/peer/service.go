@@ -62,7 +62,9 @@ func (s service) admit(epoch int64, hash uint64) error {
 	if s.router.draining.Load() {
 		return rpc.ErrDraining
 	}
-	// This check comes before the topology's. Without its database, this node may hold an epoch that a restore has removed.
+	// Check the database before comparing the topologies. While its database is down, this node may hold a
+	// topology epoch that a restore has since removed. A StaleMapError would then make the caller wait for an
+	// epoch that no longer exists.
 	if s.router.deps.DatabaseDown() {
 		return errDatabaseDown
 	}

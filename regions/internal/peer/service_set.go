@@ -39,7 +39,8 @@ func (s service) SetMany(ctx context.Context, req *peerv1.SetManyRequest, stream
 	if len(items) < 1 || len(items) > maxBatchWrites {
 		return errBatchSize
 	}
-	// Each write has its own client's deadline. The forwarding node reports a missed deadline.
+	// The timeout of each write comes from the client that sent the write, and may be very short. The forwarding
+	// node logs and counts a timeout. So WithShortDeadline makes this node report the timeout only as canceled.
 	ctx, cancel := context.WithCancel(rpc.WithShortDeadline(ctx))
 	defer cancel()
 	finished := make(chan finishedWrite, len(items))

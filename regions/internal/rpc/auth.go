@@ -28,8 +28,8 @@ func Authenticate(authenticator *auth.Authenticator, table map[string]auth.Acces
 		})
 }
 
-// requiredAccess looks a call up in the table. A request for the caller's own reaction needs a
-// user, even if the procedure is public.
+// requiredAccess returns the access level that the table requires for the call's procedure. A request that
+// also asks for the caller's own reaction requires an authenticated user, even if the procedure is public.
 func requiredAccess(table map[string]auth.Access, call *Call) auth.Access {
 	access := table[call.Procedure]
 	if read, ok := call.Request.(interface{ GetOwnReaction() bool }); ok && read.GetOwnReaction() && access != auth.AccessNone {

@@ -31,7 +31,8 @@ type Call struct {
 	Response proto.Message
 	// Stream sends the replies of a streaming RPC. It is nil for a unary RPC. An interceptor may wrap it.
 	Stream Stream
-	// Counted reports whether an Observer counts the call. The gateway counts every other request itself.
+	// Counted is true if an Observer records the call in the metrics. If it stays false, package gateway records
+	// the request.
 	Counted bool
 
 	// The fields below carry Connect's values through a Chain.

@@ -14,7 +14,8 @@ type Handler func(ctx context.Context, call *Call) error
 // Interceptor runs around a unary call or a stream. It calls next, or rejects the call with an error.
 type Interceptor func(ctx context.Context, call *Call, next Handler) error
 
-// ByKind returns an Interceptor that runs unary for unary calls, and stream for streams.
+// ByKind returns an Interceptor that runs its first argument for unary calls, and its second argument for
+// streams.
 func ByKind(unary, stream Interceptor) Interceptor {
 	return func(ctx context.Context, call *Call, next Handler) error {
 		if call.Stream != nil {
@@ -74,7 +75,8 @@ func (Chain) WrapStreamingClient(next connect.StreamingClientFunc) connect.Strea
 	return next
 }
 
-// callOrNew returns the Call that the gateway created. The peer server has no gateway, and gets a new Call.
+// callOrNew returns the Call that package gateway has put into ctx for a public request. A request from a peer
+// does not pass through package gateway, so callOrNew returns a new Call for it.
 func callOrNew(ctx context.Context) *Call {
 	if call, ok := CallFrom(ctx); ok {
 		return call

@@ -17,8 +17,8 @@ type errorCodec struct {
 	decode func(detail proto.Message) error
 }
 
-// withDetail returns the codec for errors of type E, which travel as a detail of type D.
-// If D has a field retry_after, a RetryAfter detail follows it.
+// withDetail returns the codec for errors of type E, which are sent as an error detail of type D. If D has a
+// field retry_after, the codec also sends that delay as a second detail, of type RetryAfter.
 func withDetail[E error, D proto.Message](encode func(E) D, decode func(D) error) errorCodec {
 	return errorCodec{
 		encode: func(err error) ([]proto.Message, error) {
@@ -46,7 +46,8 @@ func sentinel(target error, detail proto.Message) errorCodec {
 	return sentinelAs(target, target, detail)
 }
 
-// sentinelAs is sentinel for an error that comes back from a peer as decoded, which must wrap target.
+// sentinelAs is like [sentinel], but decoding the detail from a peer returns the parameter [decoded] instead
+// of [target]. The error [decoded] must wrap [target].
 func sentinelAs(target, decoded error, detail proto.Message) errorCodec {
 	match, details := is(target), []proto.Message{detail}
 	return errorCodec{
@@ -60,9 +61,10 @@ func sentinelAs(target, decoded error, detail proto.Message) errorCodec {
 	}
 }
 
-// aboutCall returns the codec for an error that describes a call, not the data that the call asks for.
-// From a peer, such an error describes the call between the two nodes. So the forwarding node does
-// not pass it on to its client, and learns only whether the peer changed anything.
+// aboutCall returns the codec for an error about the call itself, such as an invalid request or a timeout. The
+// codec has no decode function. If a peer returns such an error, the error concerns the call between the two
+// nodes, and would mislead the client. So the forwarding node learns only whether the peer may have changed
+// anything.
 func aboutCall(match func(error) error) errorCodec {
 	return errorCodec{encode: func(err error) ([]proto.Message, error) { return nil, match(err) }}
 }

@@ -155,7 +155,7 @@ var errorTable = []errorRow{ //nolint:gochecknoglobals // never modified
 			func(d *peerv1.StaleMap) error { return &StaleMapError{Epoch: d.GetTopologyEpoch()} }),
 	},
 
-	// The call itself has failed.
+	// These errors concern the call itself (its arguments, credentials or deadline), not a reaction or a video.
 	{ProblemInvalid, "", aboutCall(asType[*InvalidError])},
 	{
 		Problem{connect.CodeUnauthenticated, http.StatusUnauthorized, "unauthenticated", "The caller is not authenticated"},
@@ -176,7 +176,8 @@ func encodeVersionMismatch(e *storage.VersionMismatchError) *likewisev1.VersionM
 	return &likewisev1.VersionMismatch{Reaction: ReactionToProto(e.Current.Reaction), Version: e.Current.Version}
 }
 
-// decodeVersionMismatch returns nil for a reaction that only a newer release knows.
+// decodeVersionMismatch converts the detail from a peer to a *storage.VersionMismatchError. It returns nil if
+// the detail has a reaction value that this release does not know.
 func decodeVersionMismatch(d *likewisev1.VersionMismatch) error {
 	if reaction, err := ReactionFromProto(d.GetReaction()); err == nil {
 		return &storage.VersionMismatchError{Current: storage.State{Reaction: reaction, Version: d.GetVersion()}}
@@ -188,7 +189,9 @@ func encodeVideoState(e *storage.VideoStateError) *likewisev1.VideoNotActive {
 	return &likewisev1.VideoNotActive{State: VideoStateToProto(e.State)}
 }
 
-// decodeVideoState reads a state that only a newer release knows as disabled: the video certainly rejects reactions.
+// decodeVideoState converts the detail from a peer to a *storage.VideoStateError. A peer with a newer release
+// may send an unknown state. That state becomes storage.VideoDisabled, because the detail proves that the
+// video rejects reactions.
 func decodeVideoState(d *likewisev1.VideoNotActive) error {
 	state, err := VideoStateFromProto(d.GetState())
 	if err != nil {

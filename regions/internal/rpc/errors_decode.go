@@ -15,7 +15,8 @@ import (
 // ErrPeerTimeout means that a peer ran out of time, and has certainly not applied the write.
 var ErrPeerTimeout = errors.New("the peer ran out of time, and changed nothing")
 
-// The peer's own log has the causes of these errors.
+// These errors stand for failures that a peer has reported. A peer does not send the cause of a failure, but
+// logs it.
 var (
 	errPeerFailed      = &NothingChangedError{errors.New("the peer failed, and changed nothing")}
 	errPeerUnavailable = errors.New("the peer cannot reach the database")
@@ -56,7 +57,8 @@ func unexplained(code connect.Code) error {
 	return fmt.Errorf("%w: the peer replied with the code %s", storage.ErrOutcomeUnknown, code)
 }
 
-// decodeDetail returns the domain error for one detail, or nil if the detail proves nothing.
+// decodeDetail returns the domain error for one error detail from a peer. It returns nil if it does not
+// recognize the detail in combination with the code.
 //
 // Several rows of errorTable can share a code and a type of detail. The message then selects the row.
 // If another release has changed the message, the first of these rows applies.

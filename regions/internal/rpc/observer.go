@@ -127,7 +127,8 @@ func reportedCode(ctx context.Context, public *connect.Error, cause error) conne
 	return public.Code()
 }
 
-// logLevel returns the debug level for every error that a client can cause.
+// logLevel returns the level at which a call that failed with the code is logged. Errors that a client can
+// cause get the debug level, so that a client cannot fill the log.
 func logLevel(code connect.Code) zapcore.Level {
 	switch code {
 	case connect.CodeInternal, connect.CodeUnknown, connect.CodeDataLoss:

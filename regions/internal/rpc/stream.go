@@ -15,10 +15,12 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
-// sendTimeout ends a stream whose client has stopped reading. It is shorter than the default --drain-timeout.
+// sendTimeout limits the time to send one message, and so ends a stream whose client has stopped reading. It
+// is shorter than the default --drain-timeout, so that such a stream cannot make a shutdown time out.
 const sendTimeout = 5 * time.Second
 
-// errBadFrames replaces Connect's errors for a malformed stream, some of which have the code internal.
+// errBadFrames replaces Connect's errors for a malformed request stream. Some of Connect's errors have the
+// code "internal", which would report the client's mistake as a failure of the node.
 var errBadFrames = &InvalidError{Field: "the body", Message: "must be exactly one framed message of at most 16 KiB"}
 
 // ReceiveRequest is the Interceptor that receives the one request of a Connect stream into Call.Request.
@@ -43,7 +45,8 @@ func ReceiveRequest(ctx context.Context, call *Call, next Handler) error {
 	return next(ctx, call)
 }
 
-// interceptedConn is the stream that Connect's handler sees behind a Chain.
+// interceptedConn is the stream that a Chain passes to a Connect handler. It gives the handler the request
+// that an interceptor has already received, and sends the replies through Call.Stream.
 type interceptedConn struct {
 	connect.StreamingHandlerConn
 	call     *Call

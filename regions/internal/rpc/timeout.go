@@ -13,16 +13,17 @@ const (
 	// reach the client. It is one round trip between distant regions.
 	NetworkReserve = 250 * time.Millisecond
 
-	// shortTimeout is the client's timeout below which a call can expire on a healthy service. It is
-	// a little less than a second, so that the common timeout of one second is not short.
+	// shortTimeout is the threshold below which a client's timeout can expire even on a healthy service. The
+	// expiry of a shorter timeout is reported as canceled, not as a failure of the node. The threshold is a little
+	// less than a second, so that the common timeout of one second stays above it.
 	shortTimeout = 900 * time.Millisecond
 )
 
 // ErrTimeout is the cause of a context whose call has run out of time.
 var ErrTimeout = fmt.Errorf("%w: the call took too long", context.DeadlineExceeded)
 
-// Timeout returns an Interceptor that gives each call a deadline. A call without a client's timeout
-// gets standard. A call with a client's timeout gets TimeToServe(timeout, longest).
+// Timeout returns an Interceptor that gives each call a deadline. If the client has set no timeout, the time
+// limit is the parameter [standard]. Otherwise the limit is TimeToServe(the client's timeout, longest).
 func Timeout(standard, longest time.Duration) Interceptor {
 	return func(ctx context.Context, call *Call, next Handler) error {
 		limit := standard
@@ -39,17 +40,17 @@ func Timeout(standard, longest time.Duration) Interceptor {
 	}
 }
 
-// TimeToServe returns how long a node may work on a call whose client waits for timeout. The result
-// is at most longest. The node stops before the client does, so that the client receives the error
-// "nothing was changed". The client's own timeout would leave the outcome unknown.
+// TimeToServe returns how long a node may work on a call, given the client's timeout. The result is at most
+// the parameter [longest]. The node stops before the client's timeout, so that the node's error still reaches
+// the client and can say that nothing was changed. A client that timed out first would not know the outcome.
 func TimeToServe(timeout, longest time.Duration) time.Duration {
 	return min(longest, timeout-min(timeout/4, NetworkReserve))
 }
 
 type shortDeadlineKey struct{}
 
-// WithShortDeadline marks a call whose timeout is not the node's fault. An Observer reports a
-// timeout of such a call as canceled.
+// WithShortDeadline marks a call whose client chose a deadline that even a healthy node may miss. If such a
+// call times out, an Observer logs and counts the call as canceled, not as a failure of the node.
 func WithShortDeadline(ctx context.Context) context.Context {
 	return context.WithValue(ctx, shortDeadlineKey{}, true)
 }

@@ -42,8 +42,9 @@ func Validate(ctx context.Context, call *Call, next Handler) error {
 	return next(ctx, call)
 }
 
-// knownValid accepts the most frequent requests in plain Go, because protovalidate takes longer
-// than a read from the cache. protovalidate decides all other requests, and writes every error.
+// knownValid reports whether a request is certainly valid. It checks the most frequent requests in plain Go,
+// because the library protovalidate takes longer than a read from the cache. False does not mean invalid:
+// protovalidate then checks the request, and produces any error message.
 func knownValid(request proto.Message) bool {
 	switch req := request.(type) {
 	case *likewisev1.GetCountsRequest:

@@ -14,7 +14,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestRunFailsWithoutCockroachDB(t *testing.T) {
+func TestRunFailsWithoutRunningCommandIfCockroachBinaryIsMissing(t *testing.T) {
 	t.Setenv("COCKROACH_BINARY", "")
 	t.Setenv("PATH", t.TempDir())
 	ran := filepath.Join(t.TempDir(), "ran")
