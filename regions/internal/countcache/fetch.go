@@ -86,7 +86,8 @@ func (f *fetcher) await(ctx context.Context, s *source, l *load, r *read) (retry
 		return waitErr == nil
 	}
 	v := r.entry.view()
-	strong := waitErr == nil && l.isStrongSince(f.req.arrived)
+	// The entry may have merged a strong load as an older snapshot, which does not raise freshAt.
+	strong := waitErr == nil && l.isStrongSince(f.req.arrived) && !v.freshAt.Before(f.req.arrived)
 	if f.req.isMetBy(v) || strong && v.valid() {
 		r.answer, r.view = answerMiss, v
 		return false
@@ -96,8 +97,11 @@ func (f *fetcher) await(ctx context.Context, s *source, l *load, r *read) (retry
 		return false
 	}
 	r.err = cmp.Or(l.err, r.err)
-	// The primary gets another attempt, unless it has failed a query that started after the call arrived.
-	return s == f.cache.primary && (l.err == nil || l.started.Before(f.req.arrived))
+	joined := l.started.Before(f.req.arrived)
+	if s == f.cache.follower {
+		return joined && f.cache.followerMeets(f.req) // a newer load from the follower can be fresh enough
+	}
+	return joined || l.err == nil // the primary gets another attempt, unless it has failed the call's own query
 }
 
 // deadline returns when a read stops waiting for a source. The zero time means no deadline.

@@ -242,3 +242,28 @@ func TestProjectionLagCountsTowardsMaxAge(t *testing.T) {
 		require.Equal(t, f.db.now().Add(-time.Second), f.get(Freshness{}).AsOf)
 	})
 }
+
+// After the database's clock is set back, a later snapshot can have an earlier timestamp than the cached snapshot.
+// The entry then ignores the later snapshot's new shards, so that load must not answer a strict call.
+func TestGetRepeatsPrimaryLoadThatEntryTookForOlder(t *testing.T) {
+	inFakeTime(t, noFollower, func(t *testing.T, f fixture) {
+		f.db.setLatency(storage.Primary, 100*ms)
+		f.Prefetch("v")
+		advance(10 * ms)
+		f.follower.lag.Store(int64(time.Hour)) // the call must start its own load
+		f.db.change(func() { f.db.clockOffset -= time.Second })
+		f.db.like("v")
+		require.EqualValues(t, 1, f.get(strict(0)).Likes)
+	})
+}
+
+func TestGetRepeatsFollowerLoadThatStartedBeforeCall(t *testing.T) {
+	inFakeTime(t, 10*ms, func(t *testing.T, f fixture) {
+		f.learnHealth()
+		f.db.setLatency(storage.Follower, 100*ms)
+		f.Prefetch("v")
+		advance(80 * ms)
+		require.Equal(t, storage.Follower, f.get(strict(50*ms)).Source)
+		require.Empty(t, f.db.queriesOn(storage.Primary))
+	})
+}
