@@ -16,8 +16,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"go.uber.org/zap"
 	"golang.org/x/sync/singleflight"
-
-	"likewise/storage"
 )
 
 // A file is cheap to read, so it is reloaded more often than a URL.
@@ -53,6 +51,8 @@ type keySource struct {
 	cooldown time.Duration // the minimum between the starts of two loads
 	log      *zap.Logger
 	keys     []publicKey // guarded by ring.mu
+	// rescheduled holds the newest value of nextLoad, because a request's load also moves the next periodic load.
+	rescheduled chan time.Time
 
 	// flight runs one function at a time. Only those functions use the fields below.
 	flight   singleflight.Group
@@ -83,7 +83,7 @@ func newKeyring(cfg Config, log *zap.Logger, reg prometheus.Registerer) *keyring
 		})
 	}
 	for _, s := range r.sources {
-		s.ring, s.log = r, log.With(zap.String("keys_from", s.location))
+		s.ring, s.log, s.rescheduled = r, log.With(zap.String("keys_from", s.location)), make(chan time.Time, 1)
 	}
 	if cfg.hasKeySet() && len(cfg.Audience) == 0 {
 		log.Warn("no audience is configured: this node also accepts tokens that were issued for other services")
@@ -183,9 +183,14 @@ func (s *keySource) refresh() <-chan singleflight.Result {
 
 // run refreshes the source periodically until the keyring stops.
 func (s *keySource) run() {
+	var next time.Time
 	for s.ring.ctx.Err() == nil {
-		next, _ := (<-s.refresh()).Val.(time.Time)
-		storage.Sleep(s.ring.ctx, time.Until(next))
+		select {
+		case next = <-s.rescheduled:
+		case <-time.After(time.Until(next)):
+			next, _ = (<-s.refresh()).Val.(time.Time)
+		case <-s.ring.ctx.Done():
+		}
 	}
 	<-s.refresh() // wait for a load that a request has started
 }
@@ -207,6 +212,11 @@ func (s *keySource) load(ctx context.Context) {
 	}
 	s.ring.loads.WithLabelValues(s.kind, outcome).Inc()
 	s.lastErr, s.nextLoad = err, time.Now().Add(max(jitter(delay), s.cooldown))
+	select {
+	case <-s.rescheduled: // drop an outdated time
+	default:
+	}
+	s.rescheduled <- s.nextLoad
 }
 
 // update reads the key set and publishes its keys if the set has changed. A set without usable

@@ -47,6 +47,23 @@ func TestKeyRefreshRevokesCachedToken(t *testing.T) {
 	})
 }
 
+func TestKeyRefreshRetriesFailedLoadOfRequest(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		keys := testSigners()
+		issuer := startIssuer(t, keys.rsa.jwk(t, "old"))
+		a := run(t, issuer.connect(t, Config{}))
+		sleep(defaultCooldown)
+		issuer.respond(withStatus(http.StatusInternalServerError))
+		requireRejected(t, errUnknownKey, a, keys.ec.issue(t, "new"))
+
+		issuer.publish(t, keys.ec.jwk(t, "new"))
+		issuer.takeFetches()
+		sleep(2 * defaultCooldown)
+		require.Len(t, issuer.takeFetches(), 1, "the node must fetch the keys again without another request")
+	})
+}
+
 func TestKeyRefreshIsPeriodic(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
