@@ -16,7 +16,8 @@ const (
 	tokenBytes   = 1 + 8
 )
 
-var ( //nolint:gochecknoglobals // never modified
+//nolint:gochecknoglobals // never modified
+var (
 	tokenEncoding = base64.RawURLEncoding.Strict()
 
 	errBadToken = &rpc.InvalidError{Field: "consistency_token", Message: "must be a token from an earlier reply, unchanged; or leave it out"}

@@ -17,7 +17,9 @@ import (
 )
 
 // The problems of HTTP itself. The error table of package rpc has all other problems.
-var ( //nolint:gochecknoglobals // never modified
+//
+//nolint:gochecknoglobals // never modified
+var (
 	problemNotFound  = rpc.Problem{Code: connect.CodeNotFound, Status: http.StatusNotFound, Slug: "not-found", Title: "There is nothing here"}
 	problemNotServed = rpc.Problem{Code: connect.CodeUnimplemented, Status: http.StatusNotFound, Slug: problemNotFound.Slug, Title: problemNotFound.Title}
 	problemMethod    = rpc.Problem{Code: connect.CodeInvalidArgument, Status: http.StatusMethodNotAllowed, Slug: "method-not-allowed", Title: "The path does not accept this method"}

@@ -21,7 +21,9 @@ import (
 const statusClientClosedRequest = 499
 
 // Problems that several rows of errorTable share, or that other packages pass to NewError.
-var ( //nolint:gochecknoglobals // never modified
+//
+//nolint:gochecknoglobals // never modified
+var (
 	ProblemInvalid     = Problem{connect.CodeInvalidArgument, http.StatusBadRequest, "invalid-request", "The request is not valid"}
 	ProblemCanceled    = Problem{connect.CodeCanceled, statusClientClosedRequest, "canceled", "The caller went away"}
 	ProblemDeadline    = Problem{connect.CodeDeadlineExceeded, http.StatusGatewayTimeout, "deadline-exceeded", "The deadline was exceeded"}
