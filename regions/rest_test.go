@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -142,8 +143,9 @@ func TestRESTProblems(t *testing.T) {
 	})
 }
 
-// fail makes every call to the node's store return err.
+// fail makes every call to the node's store return err. The test must run in fake time.
 func (n *node) fail(err error) {
+	synctest.Wait() // a background load of counts may still read the hooks
 	n.store.BeforeSet = func(context.Context, storage.Set) error { return err }
 	n.store.BeforeGet = func(context.Context) error { return err }
 	n.store.BeforeCount = func(context.Context) error { return err }
