@@ -33,7 +33,10 @@ func TestDefaultTimeoutsReachSessions(t *testing.T) {
 	require.Equal(t, "2s", show(t, s.Writes, "idle_in_transaction_session_timeout"))
 	require.Equal(t, "4s", show(t, s.Writes, "statement_timeout"))
 	require.Equal(t, "1500ms", show(t, s.Writes, "lock_timeout"))
-	require.Equal(t, "3000", show(t, s.Writes, "tcp_user_timeout"))
+	// SHOW reads tcp_user_timeout from the socket, and returns 0 if PostgreSQL was built without that socket option.
+	var sent string
+	require.NoError(t, s.Writes.QueryRow(t.Context(), "SELECT reset_val FROM pg_settings WHERE name = 'tcp_user_timeout'").Scan(&sent))
+	require.Equal(t, "3000", sent)
 	require.Equal(t, "3s", show(t, s.Admin, "lock_timeout"))
 	require.Equal(t, "4s", show(t, s.Reads, "statement_timeout"))
 	require.Equal(t, sqldb.DefaultTimeouts(), sqlstore.WithDefaults(sqlstore.Config{}).Timeouts)
