@@ -4,6 +4,7 @@ package environments
 
 import (
 	"fmt"
+	"regexp"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -116,7 +117,8 @@ func (s *service) requireRecovery(likes int64) {
 	s.stopWorkload()
 	for _, n := range s.Nodes() {
 		require.Positive(s.t, s.Metric(s.t, n, "likewise_regions_calls_total", "code=ok"))
-		require.Zero(s.t, s.Metric(s.t, n, "likewise_regions_calls_total", "code=internal"))
+		causes := regexp.MustCompile(`.*"code":"internal".*`).FindAllString(s.Log(s.t, n), 3)
+		require.Zero(s.t, s.Metric(s.t, n, "likewise_regions_calls_total", "code=internal"), causes)
 	}
 	verifyAll(s.t, s.Cluster)
 }

@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"crypto/tls"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -25,7 +26,8 @@ func (c *cluster) homeStub() peerv1connect.PeerServiceClient {
 	return c.front.client.sender.stub(c.home.Node)
 }
 
-// setMany calls the home node, and returns the answers by index.
+// setMany sends the items to the home node in one SetMany call. It returns the answers, keyed by the item's
+// index.
 func (c *cluster) setMany(items ...*peerv1.SetItem) (map[int32]*peerv1.SetAnswer, error) {
 	stream, err := c.homeStub().SetMany(c.t.Context(), &peerv1.SetManyRequest{TopologyEpoch: 1, Sets: items})
 	require.NoError(c.t, err)
@@ -41,10 +43,12 @@ func (c *cluster) setMany(items ...*peerv1.SetItem) (map[int32]*peerv1.SetAnswer
 
 func likeItem(user storage.UserID) *peerv1.SetItem { return setToProto(like(user, ""), time.Second) }
 
-// R57: a peer call names the user for whom it acts, so only nodes may connect.
+// R57: a request between nodes names a user, and the receiving node acts for that user without authenticating
+// the user. So only clients with a node's TLS certificate may connect.
 func TestServiceAcceptsOnlyNodes(t *testing.T) {
 	t.Parallel()
-	// present makes a client send a certificate, even if the server asks for another CA.
+	// The function present makes the TLS client send a certificate from ca, even if the server does not list ca as
+	// acceptable.
 	present := func(t *testing.T, config *tls.Config, ca testkit.CA, name string) {
 		t.Helper()
 		pair, err := tls.X509KeyPair(ca.Issue(t, name))
@@ -79,6 +83,22 @@ func TestServiceAcceptsOnlyNodes(t *testing.T) {
 			require.Equal(t, name == "node", strings.Contains(c.home.metrics(), "PeerService/Probe"), "the call reaches the handler")
 		})
 	}
+}
+
+// A forwarding node can abandon a call after it has sent only the header. If the call's timeout has
+// passed by then, the receiving node must not report the missing body as an internal error.
+func TestServiceDoesNotCountAbandonedCallAsInternal(t *testing.T) {
+	inCluster(t, oneRegion, func(t *testing.T, c *cluster) {
+		body, sending := io.Pipe()
+		time.AfterFunc(time.Second, func() { sending.CloseWithError(context.Canceled) })
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "https://"+c.home.PeerAddr+peerv1connect.PeerServiceSetManyProcedure, body)
+		require.NoError(t, err)
+		req.Header = http.Header{"Content-Type": {"application/connect+proto"}, "Connect-Timeout-Ms": {"10"}}
+		_, err = c.front.client.transport.RoundTrip(req) //nolint:bodyclose // the call must fail
+		require.Error(t, err)
+		require.Contains(t, c.home.metrics(), "PeerService/SetMany")
+		require.NotContains(t, c.home.metrics(), `code="internal"`)
+	})
 }
 
 func TestServiceRejectsCallsWhileDraining(t *testing.T) {

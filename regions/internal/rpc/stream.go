@@ -50,21 +50,26 @@ func ReceiveRequest(ctx context.Context, call *Call, next Handler) error {
 type interceptedConn struct {
 	connect.StreamingHandlerConn
 	call     *Call
-	replayed bool // the handler has received call.Request
+	received bool // the handler has called Receive
 }
 
-// Receive replays the request if ReceiveRequest has already received it.
+// Receive replays the request if ReceiveRequest has already received it. Otherwise it reads from the stream,
+// and returns errBadFrames if the request does not arrive, for example because the caller has abandoned the call.
 func (c *interceptedConn) Receive(message any) error {
-	into, ok := message.(proto.Message)
-	if !ok || c.call.Request == nil {
-		return c.StreamingHandlerConn.Receive(message)
+	first := !c.received
+	c.received = true
+	if into, ok := message.(proto.Message); ok && c.call.Request != nil {
+		if !first {
+			return io.EOF
+		}
+		proto.Merge(into, c.call.Request)
+		return nil
 	}
-	if c.replayed {
-		return io.EOF
+	err := c.StreamingHandlerConn.Receive(message)
+	if err != nil && (first || !errors.Is(err, io.EOF)) {
+		return errBadFrames
 	}
-	c.replayed = true
-	proto.Merge(into, c.call.Request)
-	return nil
+	return err
 }
 
 // Send sends through Call.Stream, which an interceptor may have wrapped.
