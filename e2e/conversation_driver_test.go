@@ -16,9 +16,9 @@ import (
 
 // conversation sends the calls of one user and one administrator, and formats each reply as a line of text.
 //
-// "NONE -> LIKE v1, changed, 1:0" is the reply to a write: the previous reaction, the new reaction, its
-// version, whether the write changed the reaction, and the video's likes and dislikes. A real first
-// version is an arbitrary number, so the text counts versions from 1.
+// For example, the reply to a write looks like "NONE -> LIKE v1, changed, 1:0". The parts are the previous reaction,
+// the new reaction, its version, whether the write changed the reaction, and the video's likes and dislikes. The
+// database starts a reaction at an unpredictable version, so the text renumbers the versions to start at 1.
 type conversation struct {
 	t       *testing.T
 	clients []client

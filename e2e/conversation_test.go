@@ -92,8 +92,9 @@ func (c *conversation) repeatWithIdempotencyKey() {
 	c.expect(c.vote("dislike").withHeader("Idempotency-Key", "first"), reused)
 	c.expect(withKey("first", c.ifVersion(15, c.set(like))), reused)
 
-	// The user undoes the like. Resending the like with its idempotency key "first" must not restore the like. The
-	// reply has the first request's result, but the current counts.
+	// Earlier, the user sent a like with the idempotency key "first". Now the user undoes the like, and then resends
+	// the earlier request. That retry must not restore the like. Its reply repeats the original result, but has the
+	// current counts.
 	c.expect(c.set(none), "LIKE -> NONE v16, changed, 0:0")
 	c.expect(withKey("first", c.set(like)), stored+"0:0")
 	c.expect(c.get(), "NONE v16")

@@ -21,7 +21,7 @@ import (
 const idCharacters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~:@+=,|"
 
 // R13: the plain and the percent-encoded form of an id name the same video, and the database stores the id unchanged.
-func TestVideoIDsSurviveRESTPaths(t *testing.T) {
+func TestVideoIDInRESTPathIsStoredUnchanged(t *testing.T) {
 	t.Parallel()
 	c, user := sharedCluster(t), uniqueID("user")
 	node, userToken, grpc := c.Nodes()[0], token(t, user), grpcClient(t)
@@ -41,7 +41,7 @@ func TestVideoIDsSurviveRESTPaths(t *testing.T) {
 }
 
 // R11: a batch of the maximum size, with repeated ids, gets one outcome for each id, in the request's order.
-func TestBatchOf100IDsInEveryProtocol(t *testing.T) {
+func TestBatchReadOf100VideosReturnsResultsInRequestOrder(t *testing.T) {
 	t.Parallel()
 	c, clients := sharedCluster(t), allClients(t)
 	node, userToken := c.Nodes()[0], token(t, uniqueID("user"))
@@ -76,7 +76,7 @@ func TestBatchOf100IDsInEveryProtocol(t *testing.T) {
 
 // Counts near the int64 limit must keep every digit and never wrap around. The test inserts counts without any
 // reactions. It has its own node, because such counts would fail other tests' checks on the shared cluster.
-func TestCountsNearInt64Limit(t *testing.T) {
+func TestCountsNearInt64LimitStayExactAndDoNotOverflow(t *testing.T) {
 	t.Parallel()
 	c := singleNode(t)
 	node, conn := c.Nodes()[0], storagetest.Conn(t, c.Config.DatabaseURL)

@@ -127,7 +127,7 @@ func TestInvalidTokensAreRefusedAndWriteNothing(t *testing.T) {
 }
 
 // R2: a node ignores a user id in a header, and refuses a user id in the body or the query.
-func TestUserComesOnlyFromToken(t *testing.T) {
+func TestUserIDIsTakenOnlyFromBearerToken(t *testing.T) {
 	t.Parallel()
 	c, user, victim, video := sharedCluster(t), uniqueID("user"), uniqueID("user"), uniqueID("video")
 	node, userToken := c.Nodes()[0], token(t, user)

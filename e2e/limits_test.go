@@ -20,13 +20,13 @@ import (
 	"likewise/storage/storagetest/jobtest"
 )
 
-// The default limit on one user's new reactions.
+// The default rate limit: a user may add 50 new reactions at once, and 10 more each second.
 const reactionBurst, reactionsPerSecond = 50, 10
 
-// R54: a user who writes through all nodes at once can exceed the rate limit on new reactions only by a bounded factor.
-// The limit must not refuse an undo, a switch between like and dislike, a write that changes nothing, or another user's
-// write.
-func TestRateLimitAcrossNodes(t *testing.T) {
+// R54: a user who writes through all nodes at once may add more new reactions than the rate limit states, but only
+// by a bounded factor. A user who has reached the limit can still undo a reaction, switch between like and dislike, and
+// repeat the current reaction. Other users are not affected.
+func TestRateLimitAcrossNodesBoundsOneUsersNewReactions(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, cluster.Config{NodesPerRegion: jobtest.Size(1, 2), DefaultLimits: true})
 	for _, tc := range []struct {

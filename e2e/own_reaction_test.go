@@ -40,7 +40,8 @@ func TestCountsIncludeCallersOwnWriteDespiteStaleCache(t *testing.T) {
 	jobtest.Write(t, store, "cat", "ann", storage.Like)
 	requireShown(like, "2:0")
 
-	// With asynchronous counting, the counts include Ann's write even before the projection has counted it.
+	// With asynchronous counting, a background job (the projection) adds each write to the counts later. The counts
+	// that the user Ann reads must include her own write even while that job is paused.
 	require.NoError(t, projection.SetMode(t.Context(), store.DB, projection.Async, func(int) {}))
 	storagetest.Exec(t, storagetest.Conn(t, c.Config.DatabaseURL), "BEGIN; LOCK cursors IN EXCLUSIVE MODE") // pauses the projection
 	jobtest.Write(t, store, "cat", "ann", storage.Dislike)

@@ -15,7 +15,7 @@ import (
 )
 
 // R8, R50, R51
-func TestAdminVerifiesVideoAndListsAudits(t *testing.T) {
+func TestAdminAPIReportsWrongCountsAndListsTheirRepairs(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "snapshots on CockroachDB are some seconds old")
 	c := singleNode(t, "--deleted-retention", "1ms")

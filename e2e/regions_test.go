@@ -40,12 +40,12 @@ func TestReadSeesAcknowledgedWriteFromEveryRegion(t *testing.T) {
 	c.Verify(t, rec.History)
 }
 
-// raceCallers is the number of concurrent callers in a race.
+// raceCallers is the number of callers that write to one video at the same time in each subtest.
 const raceCallers = 100
 
-// R6, R20, R41: 100 callers write at once through all nodes. After each race, the history must be
-// linearizable and all counts must equal a recount.
-func TestConcurrentWritesFromAllRegions(t *testing.T) {
+// R6, R20, R41: in each subtest, 100 callers write to one video at once, through all nodes. Afterwards the recorded
+// operations must be linearizable, and the counts must equal a recount of the stored reactions.
+func TestConcurrentWritesFromAllRegionsAreLinearizableAndCountedExactly(t *testing.T) {
 	t.Parallel()
 	c := sharedCluster(t)
 	for name, run := range map[string]func(*testing.T, race){
@@ -68,7 +68,7 @@ func TestConcurrentWritesFromAllRegions(t *testing.T) {
 	}
 }
 
-// race sends concurrent writes to one video.
+// race is the fixture of a subtest that sends concurrent writes to one video.
 type race struct {
 	cluster  *testcluster.Cluster
 	recorder *testcluster.Recorder
@@ -79,8 +79,8 @@ func (r race) set(user string, desired storage.Reaction) workload.Op {
 	return testcluster.Set(keyOf(r.video, user), desired)
 }
 
-// sendAll sends [raceCallers] operations at once through all nodes. It repeats the given operations to reach that
-// number.
+// sendAll sends 100 ([raceCallers]) operations at once, spread over all nodes. If ops has fewer operations, sendAll
+// sends each of them several times.
 func (r race) sendAll(t *testing.T, ops ...workload.Op) []workload.Op {
 	return r.recorder.DoAll(t.Context(), r.cluster.Nodes(), slices.Repeat(ops, raceCallers/len(ops)))
 }

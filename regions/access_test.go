@@ -39,13 +39,14 @@ func proceduresOf(files ...protoreflect.FileDescriptor) []string {
 	return procedures
 }
 
-// accessCase is a valid request, and the access level that it must require.
+// accessCase is a request, and the access level that the node must demand from the request's caller.
 type accessCase struct {
 	procedure, body string
 	access          auth.Access
 }
 
-// accessCases has a request for each procedure. counts is the access level of count reads.
+// accessCases returns at least one request for each procedure. The parameter counts is the access level that count
+// reads must demand.
 func accessCases(counts auth.Access) []accessCase {
 	const video, videos = `{"videoId":"cat"}`, `{"videoIds":["cat"]}`
 	return []accessCase{
@@ -65,7 +66,8 @@ func accessCases(counts auth.Access) []accessCase {
 		{likewisev1connect.AdminServiceSetVideoStateProcedure, `{"videoId":"cat","state":"ACTIVE"}`, auth.AccessAdmin},
 		{likewisev1connect.AdminServiceListReactionsProcedure, video, auth.AccessAdmin},
 		{likewisev1connect.AdminServiceEraseUserProcedure, `{"userId":"bob"}`, auth.AccessAdmin},
-		// The test node has no reconciler, and rejects a valid request for these two with 403. So the bodies are invalid.
+		// The test node has no reconciler, so it answers a valid VerifyVideo or ListAudits request with 403. That
+		// status would look like denied access. These bodies are invalid, so that an administrator gets 400 instead.
 		{likewisev1connect.AdminServiceVerifyVideoProcedure, `{}`, auth.AccessAdmin},
 		{likewisev1connect.AdminServiceListAuditsProcedure, `{"pageSize":-1}`, auth.AccessAdmin},
 	}
@@ -91,7 +93,7 @@ func rejectionOf(t *testing.T, n *node, c accessCase, token string) int {
 }
 
 // R2
-func TestAccessToEachProcedure(t *testing.T) {
+func TestAccessToEachProcedureRequiresTheRightToken(t *testing.T) {
 	t.Parallel()
 	tokens := map[string]string{
 		"anonymous":     "",
@@ -133,7 +135,7 @@ func TestAccessToEachProcedure(t *testing.T) {
 	}
 }
 
-func TestAccessToUnlistedProcedureIsDenied(t *testing.T) {
+func TestAccessIsDeniedToProcedureMissingFromAccessTable(t *testing.T) {
 	t.Parallel()
 	authenticator, err := auth.New(auth.Config{Secret: testSecret}, zap.NewNop(), nil)
 	require.NoError(t, err)
@@ -175,7 +177,7 @@ func serveKeySet(t *testing.T, document string) string {
 	return server.URL
 }
 
-func TestServerDoesNotStartWithoutKeys(t *testing.T) {
+func TestServerDoesNotStartWithEmptyJWKS(t *testing.T) {
 	t.Parallel()
 	other := startNode(t, "n1")
 	s, err := New(
@@ -188,7 +190,7 @@ func TestServerDoesNotStartWithoutKeys(t *testing.T) {
 }
 
 // The first request races with the start of Run. Run must load the keys before it serves that request.
-func TestServerAcceptsTokenOfKeySetAtOnce(t *testing.T) {
+func TestServerVerifiesTokenWithJWKSFromFirstRequest(t *testing.T) {
 	t.Parallel()
 	public, private, err := ed25519.GenerateKey(nil)
 	require.NoError(t, err)

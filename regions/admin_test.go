@@ -36,7 +36,7 @@ func toState(state likewisev1.VideoState) *likewisev1.SetVideoStateRequest {
 }
 
 // R8: a new state applies at once at the node that set it, and can be reverted.
-func TestSetVideoState(t *testing.T) {
+func TestSetVideoStateAppliesAtOnceAndCanBeReverted(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
 	alice, admin := n.as(t, "alice"), n.admin(t)
@@ -93,7 +93,7 @@ func TestSetVideoStateLogsTheAdministrator(t *testing.T) {
 	})
 }
 
-func TestSetVideoStateWithUnknownOutcome(t *testing.T) {
+func TestSetVideoStateReportsAndLogsUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Deadline = time.Second })

@@ -143,7 +143,7 @@ func TestBatchGetCounts(t *testing.T) {
 }
 
 // JSON carries counts as strings, so counts above 2^53 stay exact.
-func TestCountsAboveFloatPrecisionInJSON(t *testing.T) {
+func TestCountsAboveFloatPrecisionStayExactInJSON(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
 	const most = 1<<63 - 1

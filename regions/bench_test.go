@@ -47,8 +47,8 @@ func (emptyService) GetCounts(context.Context, *likewisev1.GetCountsRequest) (*l
 	return &likewisev1.GetCountsResponse{Counts: &likewisev1.Counts{}}, nil
 }
 
-// BenchmarkGetCounts compares a cached count read with an empty method. Both run behind the
-// same interceptors, over Connect and HTTP/1.1.
+// BenchmarkGetCounts compares a cached count read with a stub GetCounts that does no work. Both run behind the same
+// interceptors, over Connect and HTTP/1.1.
 func BenchmarkGetCounts(b *testing.B) {
 	for name, service := range map[string]likewisev1connect.ReactionServiceHandler{"cache": nil, "empty": emptyService{}} {
 		b.Run(name, func(b *testing.B) {

@@ -60,7 +60,7 @@ func TestUnreadableCountsFailReadsButNotWrites(t *testing.T) {
 	})
 }
 
-func TestDeadlines(t *testing.T) {
+func TestDeadlineIsClientTimeoutOrDefaultUpToMaxDeadline(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Deadline, cfg.MaxDeadline = 3*time.Minute, 6*time.Minute })

@@ -21,8 +21,8 @@ import (
 	"likewise/storage"
 )
 
-// jsonRequests returns one request each for REST, Connect and gRPC. The REST request
-// has the given target and body.
+// jsonRequests returns one JSON request each for REST, Connect and gRPC. The Connect and gRPC requests send the given
+// message to the given procedure. The REST request is the parameter rest, with a JSON content type.
 func jsonRequests(procedure, message string, rest rawRequest) []rawRequest {
 	route, p := endpoint{procedure: procedure}, payload{codec: "json", data: message}
 	rest.header = http.Header{"Content-Type": {"application/json"}}
@@ -30,7 +30,7 @@ func jsonRequests(procedure, message string, rest rawRequest) []rawRequest {
 }
 
 // R59
-func TestForwardedWriteRaisesAlarmOnlyForDatabaseFaults(t *testing.T) {
+func TestForwardedWriteRaisesAlertForDatabaseFaultButNotForShortClientTimeout(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		c := startCluster(t, oneRegion)
@@ -67,11 +67,12 @@ func TestForwardedWriteRaisesAlarmOnlyForDatabaseFaults(t *testing.T) {
 }
 
 // R59
-func TestSlowBodyRaisesNoAlarm(t *testing.T) {
+func TestSlowRequestBodyRaisesNoAlert(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
 	for _, r := range jsonRequests(setProcedure, "", rawRequest{method: http.MethodPut, target: "/v1/videos/cat/reaction"}) {
-		// This reader stands for a body that exceeds the server's read timeout of 35 s.
+		// This reader fails at once with a timeout. It simulates a client that needs longer to send its body than the
+		// server's read timeout of 35 s.
 		req := httptest.NewRequest(r.method, r.target, io.NopCloser(iotest.ErrReader(os.ErrDeadlineExceeded)))
 		req.Header, req.ProtoMajor = r.header, 2
 		w := httptest.NewRecorder()
@@ -82,7 +83,7 @@ func TestSlowBodyRaisesNoAlarm(t *testing.T) {
 }
 
 // R59
-func TestConsistencyTokenFromTheFutureGetsStrongRead(t *testing.T) {
+func TestConsistencyTokenWithFutureTimeMakesNodeReadFromPrimary(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
 	n.store.Follower = &testkit.Follower{Lag: time.Second}
@@ -97,7 +98,7 @@ func TestConsistencyTokenFromTheFutureGetsStrongRead(t *testing.T) {
 }
 
 // R59
-func TestDeadlineRaisesAlarmOnlyIfLong(t *testing.T) {
+func TestMissedDeadlineRaisesAlertOnlyIfClientTimeoutWasLong(t *testing.T) {
 	t.Parallel()
 	const batch = `{"videoIds":["cat"]}`
 	for name, requests := range map[string][]rawRequest{

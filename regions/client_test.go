@@ -35,7 +35,8 @@ func mintClaims(tb testing.TB, claims auth.Claims) string {
 	return token
 }
 
-// restCall is an HTTP request. It has the token of the user "alice", and a body has the content type JSON.
+// restCall describes an HTTP request. By default, the request carries the token of the user "alice", and its body, if
+// any, has the content type JSON.
 type restCall struct {
 	Method, Path, Body string            // Path is sent without cleaning or encoding
 	Header             map[string]string // an empty value removes the header
@@ -85,7 +86,8 @@ func roundTrip(t *testing.T, req *http.Request, header map[string]string) answer
 	return got
 }
 
-// requireProblem requires an RFC 9457 problem with the given status and type.
+// requireProblem requires that a response is an RFC 9457 error document with the given status. The parameter slug is
+// the last part of the document's "type", such as "not-found".
 func requireProblem(t *testing.T, got answer, status int, slug string) {
 	t.Helper()
 	require.Equal(t, status, got.Status, got.Raw)

@@ -17,8 +17,9 @@ type cluster struct {
 	nodes []*node
 	front *node // the first node, which the test's clients call
 
-	// The reaction of user to the video "cat" is routed to home first, and to second next.
-	// Neither node is front. The three fields are set only if the cluster has at least three nodes.
+	// The field [user] is a user whose reaction to the video "cat" has the home node [home]. If that node fails, the
+	// write goes to the node [second]. Both nodes differ from [front], so [front] must forward the write. The three
+	// fields are set only if the cluster has at least three nodes.
 	user         storage.UserID
 	home, second *node
 }
@@ -26,7 +27,8 @@ type cluster struct {
 // oneRegion is a cluster of three nodes in one region.
 var oneRegion = []routing.Region{"here", "here", "here"}
 
-// patientHop is a hop timeout that a TLS handshake meets even on an overloaded machine.
+// patientHop is the timeout of a call between two test nodes. It is long enough for a TLS handshake, even on an
+// overloaded machine.
 const patientHop = 4 * time.Second
 
 // startCluster starts one node for each entry of regions. The nodes are named "a", "b", and so on.
@@ -70,7 +72,7 @@ func (c cluster) node(name string) *node {
 	return c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n.name == name })]
 }
 
-// peersConfig configures a node with a certificate of the CA.
+// peersConfig returns a node's settings for calls between nodes, with a new certificate that the given CA signs.
 func peersConfig(t *testing.T, ca testkit.CA) *PeersConfig {
 	t.Helper()
 	cert, key := ca.Issue(t, PeerName)

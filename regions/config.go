@@ -26,10 +26,11 @@ import (
 const (
 	// PeerName is the DNS name that the certificate of every node must carry.
 	PeerName = peer.CertificateName
-	// HopHeader is the response header that lists the attempts of a write, if Config.ReportHops is set.
+	// HopHeader is the response header that lists each attempt to commit a write at a node. Only a node with
+	// Config.ReportHops sends the header.
 	HopHeader = peer.HopHeader
-	// AuditLogger is the name of the logger that records the changes by administrators, and erasures.
-	// Deps.Log must not sample its lines.
+	// AuditLogger is the name of the logger that records administrators' changes and erasures of user data. Deps.Log
+	// must keep every line of this logger, even if it samples other lines.
 	AuditLogger = "audit"
 )
 
@@ -51,7 +52,8 @@ type Config struct {
 
 	// Listen is the host:port for users. Port 0 selects a free port. Default 127.0.0.1:8080.
 	Listen string
-	// Listener overrides Listen. Create it with the function [Listen]. The Server closes it.
+	// Listener, if set, is the listener for users, and the field Listen is then ignored. Create the listener with the
+	// function [Listen]. The Server closes the listener.
 	Listener net.Listener
 	// OpsListener is the listener for operators. The Server closes it. Only this listener serves metrics,
 	// profiles, reflection, Health/Watch and AdminService. If it is nil, the node serves none of them.
@@ -67,10 +69,12 @@ type Config struct {
 	Auth auth.Config
 	// PrivateCounts requires a token for reads of counts.
 	PrivateCounts bool
-	// Visitors issues tokens to browsers without an account. It needs Auth.Secret and TrustedProxies.
+	// Visitors makes the node issue tokens to browsers without an account. It requires that Auth.Secret and
+	// TrustedProxies are set.
 	Visitors bool
 
-	// TrustedProxies finds the address of a client. If it is nil, no limit applies to an address.
+	// TrustedProxies lists the networks of the proxies whose X-Forwarded-For header the node trusts. If it is nil, the
+	// node treats client addresses as unknown, and applies no per-address limit.
 	TrustedProxies limits.Proxies
 	// Limits sets the limits of each client. The zero value sets no limit.
 	Limits limits.Config
@@ -139,10 +143,11 @@ type Deps struct {
 	Store Store
 	// Clock estimates the database's time. It must be the Store's own clock.
 	Clock *storage.Clock
-	// Routes provides the current routing map, as membership.Gossip and membership.Single do.
+	// Routes provides the current routing map. The types membership.Gossip and membership.Single implement it.
 	Routes peer.Routes
 
-	// ReadOwn is sqlstore.Store.GetWithCounts. Without it, reads of counts with own_reaction fail.
+	// ReadOwn reads counts together with the caller's own reactions. Set it to sqlstore.Store.GetWithCounts. If it is
+	// nil, count reads that set the request field own_reaction fail.
 	ReadOwn api.OwnReader
 	// Reconciler serves VerifyVideo and ListAudits. If its Store is nil, the node rejects these calls.
 	Reconciler reconcile.Reconciler
@@ -152,7 +157,8 @@ type Deps struct {
 	Outage func() time.Duration
 	// AnnounceLeaving asks the other nodes to send no new calls to this node. The Server calls it when the drain begins.
 	AnnounceLeaving func(context.Context) error
-	// Service replaces the real ReactionService. Benchmarks use it to measure the code around the service.
+	// Service, if set, replaces the real ReactionService. Benchmarks set a stub here to measure only the HTTP handling
+	// and the interceptors.
 	Service likewisev1connect.ReactionServiceHandler
 
 	// Log receives the node's log entries.
@@ -163,7 +169,7 @@ type Deps struct {
 	Gatherer prometheus.Gatherer
 }
 
-// NewUserData returns the Deps.UserData of a database.
+// NewUserData returns a value for Deps.UserData that lists, exports and erases the reactions in the given store.
 func NewUserData(store *sqlstore.Store) api.UserData { return api.NewUserData(store) }
 
 func (d Deps) withDefaults() Deps {

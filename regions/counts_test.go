@@ -13,8 +13,8 @@ import (
 	"likewise/regions/internal/testkit"
 )
 
-// withFollower gives a node a follower with a replica lag. The default maximum age of counts is an
-// hour, so that the follower is fresh enough even on a slow machine.
+// withFollower gives a node a follower database with the given replica lag. It also lets counts be an hour old, so
+// that the node accepts the follower's counts even on a slow test machine.
 func withFollower(lag time.Duration) nodeOption {
 	return func(cfg *Config, deps *Deps) {
 		cfg.Counts.MaxAge, cfg.Counts.MaxStale = time.Hour, time.Hour
@@ -23,7 +23,8 @@ func withFollower(lag time.Duration) nodeOption {
 	}
 }
 
-// R42: a reply names the source of its counts, and the request's freshness selects the source.
+// R42: a reply says which database its counts came from, such as a follower or the primary. The node chooses the
+// database by how fresh the request needs the counts to be.
 func TestCountSourceFollowsRequestedFreshness(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1", withFollower(time.Minute))

@@ -15,8 +15,9 @@ import (
 	"likewise/storage"
 )
 
-// R43: a node's error must arrive before the client's timeout, which would leave the outcome unknown.
-// A peer's error must arrive before the hop's timeout, which would mark the peer as down.
+// R43: a node stops waiting for its store shortly before its caller's timeout, so that the error still reaches the
+// caller. Otherwise a client would not learn the outcome of its write, and a forwarding node would mark the home node
+// as down.
 func TestDeadlineReservesTimeForTheReply(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, oneRegion)

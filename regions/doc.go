@@ -3,8 +3,8 @@
 //
 // # Packages
 //
-// A package imports only packages of lower rows. auth and limits are in this directory.
-// The other packages of rows 1 to 4 are in internal/.
+// In this table, a package imports only packages from the rows below its own. The packages auth and limits
+// are in this directory. The other packages of rows 1 to 4 are in internal/.
 //
 //	5  regions     this package
 //	4  api         implements the services of likewise.v1
@@ -19,10 +19,10 @@
 //	   deadline    makes contexts that start their timer only when needed
 //	0  storage, proto, routing
 //
-// A write passes through gateway, the interceptors of rpc, api and peer, and then reaches storage.
-// A read of counts goes from api to countcache, and is never forwarded.
+// A write passes through these packages in order: gateway, rpc (the interceptors), api, peer, storage.
+// A read of counts goes from api to countcache, and is never forwarded to another node.
 //
-// Beside the rows, verify compares shown and stored counts, and web embeds the browser client.
+// Outside the table, package verify compares shown and stored counts, and web embeds the browser client.
 // internal/guard lists the checks that tests can switch off, and internal/testkit has the fakes.
 //
 // # Where a change belongs
@@ -31,7 +31,10 @@
 //	                         and a row in internal/api/access.go
 //	its REST route           internal/gateway/rest_routes.go
 //	a domain error           a row in internal/rpc/error_table.go
-//	a limit                  a bucket in limits/limits.go, charged in internal/api/limits.go
+//	a limit                  a storage.Limit constant, listed in storage.AllLimits, and a bucket in limits/limits.go.
+//	                         Reads and erasures are charged in internal/api/limits.go, and writes in
+//	                         limits.Limiter.Receive (at the called node) and Decide (at the committing node).
+//	                         The transaction refuses a write over its limit: see storage.Usage.
 //	a span around each call  an Interceptor (internal/rpc/chain.go), added to the chains in
 //	                         listeners.go and internal/peer/service.go
 //	an embedded page         internal/gateway/pages.go

@@ -16,7 +16,8 @@ const (
 	// streamGrace is how long streams stay open after the health checks have begun to fail.
 	// In that time, a client of Health/Watch receives the new status.
 	streamGrace = 200 * time.Millisecond
-	// announceTimeout limits Deps.AnnounceLeaving, so that time remains to finish calls.
+	// announceTimeout is how long the drain waits for Deps.AnnounceLeaving. The wait is short, so that calls in flight
+	// can still finish within DrainTimeout.
 	announceTimeout = 2 * time.Second
 )
 
@@ -34,8 +35,9 @@ func (s *Server) drain(ctx context.Context) error {
 	return errors.Join(err, shutdown(ctx, s.opsServer, "operators"))
 }
 
-// drainPeers serves forwarded calls until the other nodes know that this node is leaving.
-// It then rejects new forwarded calls without effect, so their senders try the next node.
+// drainPeers announces that this node is leaving, and serves forwarded calls during the announcement. It then rejects
+// new forwarded calls before they change anything, so that the forwarding nodes can try another node. Last, it shuts
+// down the server for peers.
 func (s *Server) drainPeers(ctx context.Context) error {
 	if s.deps.AnnounceLeaving != nil {
 		announceCtx, cancel := context.WithTimeout(ctx, min(announceTimeout, s.cfg.DrainTimeout/2))
@@ -48,7 +50,7 @@ func (s *Server) drainPeers(ctx context.Context) error {
 	return shutdown(ctx, s.peerServer, "other nodes")
 }
 
-// shutdown shuts down the server of the given callers. server may be nil.
+// shutdown shuts down a server, which may be nil. The parameter callers, such as "users", appears only in the error.
 func shutdown(ctx context.Context, server *graceful.Server, callers string) error {
 	if server == nil {
 		return nil

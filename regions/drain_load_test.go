@@ -20,7 +20,8 @@ import (
 	"likewise/storage"
 )
 
-// R44: a client that tries another node after a refused connection sees no failed call, in any protocol.
+// R44: while a node drains, each call either succeeds or gets no connection, in every protocol. A client without a
+// connection has sent nothing, so it can safely try another node.
 func TestDrainUnderLoadFailsNoCall(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
@@ -63,7 +64,7 @@ func drainUnderLoad(t *testing.T, clientsPerProtocol int) error {
 	return errors.Join(errs...)
 }
 
-// loadWriter is a client that sends one write for each call of write.
+// loadWriter is a client of one protocol. Its function [write] sends one like to the node.
 type loadWriter struct {
 	protocol string
 	write    func(context.Context) error

@@ -157,7 +157,7 @@ func TestDrainAnswersPeerThatIsStillConnecting(t *testing.T) {
 	})
 }
 
-func TestDrainLimitsAnnouncement(t *testing.T) {
+func TestDrainContinuesWhenAnnounceLeavingTimesOut(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		n := startNode(t, "n1", func(cfg *Config, deps *Deps) {
@@ -175,7 +175,7 @@ func TestDrainLimitsAnnouncement(t *testing.T) {
 }
 
 // R44
-func TestDrainSendsFinalResponseOnIdleConnection(t *testing.T) {
+func TestDrainSends408OnIdleConnection(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		n := startNode(t, "n1")
@@ -188,7 +188,7 @@ func TestDrainSendsFinalResponseOnIdleConnection(t *testing.T) {
 }
 
 // R44
-func TestFinalResponseIsRetryableConnectError(t *testing.T) {
+func TestDrainResponseOnIdleConnectionIsRetryableConnectError(t *testing.T) {
 	t.Parallel()
 	for name, options := range map[string][]connect.ClientOption{"protobuf": nil, "JSON": {connect.WithProtoJSON()}} {
 		client := likewisev1connect.NewReactionServiceClient(finalResponder{}, "http://localhost", options...)
@@ -199,7 +199,7 @@ func TestFinalResponseIsRetryableConnectError(t *testing.T) {
 	}
 }
 
-// finalResponder is an HTTP client that receives the final response to each request.
+// finalResponder is a fake HTTP client. It answers each request with [finalResponse], the 408 of a draining node.
 type finalResponder struct{}
 
 func (finalResponder) Do(req *http.Request) (*http.Response, error) {

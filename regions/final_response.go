@@ -13,8 +13,9 @@ import (
 	"likewise/storage"
 )
 
-// finalResponse returns the HTTP/1.1 response that a draining node sends on each idle connection.
-// The body is a Connect error. The status 408 lets any HTTP client repeat its request.
+// finalResponse returns the HTTP/1.1 response that a draining node sends on each idle connection before closing it. A
+// client may be sending a request at that moment. The status 408 tells the client that the node did not start the
+// request, so a retry is safe. The body says the same as a Connect error.
 func finalResponse() []byte {
 	recorder := &responseRecorder{header: make(http.Header)}
 	request := &http.Request{Method: http.MethodPost, Header: http.Header{"Content-Type": {"application/json"}}}

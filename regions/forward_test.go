@@ -21,14 +21,14 @@ import (
 
 // This file tests forwarding through whole Servers. The package peer tests the details.
 
-// set sends a write of the cluster's user to the front node.
+// set sends req to the node c.front, with the token of c.user.
 func (c cluster) set(t *testing.T, req *likewisev1.SetReactionRequest) (*likewisev1.SetReactionResponse, error) {
 	t.Helper()
 	return c.front.as(t, c.user).SetReaction(t.Context(), req)
 }
 
 // R40: any node accepts a write, and the home node commits it.
-func TestForwardedWriteUpdatesBothCountCaches(t *testing.T) {
+func TestForwardedWriteUpdatesCountCachesOfForwardingAndHomeNode(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		c := startCluster(t, oneRegion)
@@ -55,7 +55,7 @@ func TestForwardedWriteUpdatesBothCountCaches(t *testing.T) {
 	})
 }
 
-func TestForwardedWriteWithLostReplyTellsClientToUseKey(t *testing.T) {
+func TestForwardedWriteWithLostReplyTellsClientToUseIdempotencyKey(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		c := startCluster(t, oneRegion)
@@ -67,7 +67,8 @@ func TestForwardedWriteWithLostReplyTellsClientToUseKey(t *testing.T) {
 	})
 }
 
-// R11: if one region hangs, the client gets the other items before its own timeout.
+// R11: if one region hangs during a batch read, the client still gets the items of the other region before the
+// client's timeout.
 func TestForwardedBatchReadEndsBeforeClientTimeout(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {

@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// failoverOutage is the length of a database outage after which this node sends calls to other
-	// nodes first. One failed heartbeat takes about this long.
+	// failoverOutage is how long this node's database must be down before the node prefers to forward calls to other
+	// nodes. It is about the time that one heartbeat to the database takes to fail.
 	failoverOutage = 1200 * time.Millisecond
-	// unhealthyOutage is the length of a database outage after which /healthz/writes fails.
-	// A restart of the database is usually shorter.
+	// unhealthyOutage is how long the database must be down before /healthz/writes fails. A restart of the database is
+	// usually shorter, so a restart does not make load balancers move writes away.
 	unhealthyOutage = 3 * time.Second
 )
 

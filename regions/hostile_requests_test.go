@@ -33,7 +33,7 @@ func allEndpoints(tb testing.TB) []endpoint {
 
 var rawProtocols = []string{"REST", "Connect", "Connect GET", "gRPC", "gRPC-Web"}
 
-// payload is an encoded message.
+// payload is the message of a request, encoded as protobuf or JSON, and optionally compressed.
 type payload struct {
 	codec, data string
 	gzipped     bool
@@ -108,7 +108,8 @@ func hostilePayloads(size int) map[string]payload {
 const emptyHuffmanBlocks = "\x04\xc0\x81\x00\x00\x00\x00\x00\x90\xff\x6b\x10\x00\x07\x02\x00\x00\x00\x00\x40\xfe\xaf\x41" +
 	"\x00\x1c\x08\x00\x00\x00\x00\x00\xf9\xbf\x06\x01\x70\x20\x00\x00\x00\x00\x00\xe4\xff\x1a"
 
-// hostileEdits returns changes that put about size bytes into another part of a request.
+// hostileEdits returns functions, by name, that each corrupt one part of a request, such as the method, the path, the
+// query or a header. Most of the functions put about [size] bytes into that part.
 func hostileEdits(size int) map[string]func(*rawRequest) {
 	query := func(text string) func(*rawRequest) {
 		return func(r *rawRequest) {
@@ -147,14 +148,17 @@ func hostileEdits(size int) map[string]func(*rawRequest) {
 	return edits
 }
 
-// The largest hostile sizes. They leave room for the rest of the request.
+// The sizes of hostile input, in bytes. largestPayload and largestEdit are just below the gateway's limits for the
+// body and the header, so that the whole request still fits. oversizedPayload exceeds the body limit.
 const (
 	largestPayload   = gateway.MaxBodyBytes - 100
 	largestEdit      = gateway.MaxHeaderBytes - 1000
 	oversizedPayload = 64 << 10
 )
 
-// hostileRequests yields each payload and each edit at its full size, for each endpoint and protocol, with a name.
+// hostileRequests yields a name and a request for each entry of [hostilePayloads] and [hostileEdits], once for each
+// endpoint and protocol. The entries have the largest size that the gateway accepts. Each payload is also sent
+// oversized, and compressed.
 func hostileRequests(endpoints []endpoint) iter.Seq2[string, rawRequest] {
 	builders := make(map[string]func(endpoint, string) rawRequest)
 	for _, size := range []int{largestPayload, oversizedPayload} {

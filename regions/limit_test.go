@@ -19,7 +19,7 @@ import (
 )
 
 // R54, R59
-func TestUndoBeyondCacheMissLimitPassesWithoutCounts(t *testing.T) {
+func TestUndoOverCacheMissLimitSucceedsButReplyOmitsCounts(t *testing.T) {
 	t.Parallel()
 	client := startNode(t, "n1", func(c *Config, _ *Deps) { c.Limits.CacheMisses = 1 }).as(t, "ann")
 	for i, withCounts := 0, true; withCounts; i++ {
@@ -30,8 +30,9 @@ func TestUndoBeyondCacheMissLimitPassesWithoutCounts(t *testing.T) {
 	}
 }
 
-// R54: the forwarding node allows 10 reactions a second, and the home node about a third of that.
-func TestLimitErrorHasRetryTimeOfHomeNodesShare(t *testing.T) {
+// R54: a user may send 10 reactions a second, but each of the three nodes commits only its share, about a third. When
+// the home node refuses a write, the retry time in the error must follow from the home node's lower rate.
+func TestLimitErrorRetryTimeFollowsRateThatHomeNodeAllows(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, oneRegion, func(cfg *Config, _ *Deps) { cfg.Limits.Reactions = 10 })
 	share := c.home.writeShare()
@@ -62,7 +63,8 @@ func TestReadsAreLimitedByAddressOrUser(t *testing.T) {
 				c.Limits, c.TrustedProxies = cfg, limits.Proxies{netip.MustParsePrefix("127.0.0.0/8")}
 				c.Counts.MaxAge = time.Minute
 			})
-			// passed reads until the first rejection, at most 50 times. A "#" stands for the number of the read.
+			// The function [passed] reads counts until the node rejects a read, at most 50 times. It returns the
+			// number of successful reads. It replaces a "#" in the video or the address by the index of the read.
 			passed := func(video, address, token string) int {
 				for i := range 50 {
 					numbered := strings.NewReplacer("#", strconv.Itoa(i)).Replace

@@ -11,7 +11,9 @@ import (
 	"likewise/regions/internal/testkit"
 )
 
-// reservedListener calls Listen with a port other than 0. It retries if another process takes the port first.
+// reservedListener returns a listener that refuses connections until Server.Open. [Listen] creates such a listener
+// only for a port other than 0, so reservedListener finds a free port first. It retries if another process takes that
+// port.
 func reservedListener(t *testing.T) net.Listener {
 	t.Helper()
 	for {

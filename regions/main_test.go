@@ -11,8 +11,9 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// requireGuard asserts that a promise holds. While a negative control has switched the promise's
-// guard off, it asserts that the promise is broken.
+// requireGuard asserts that the parameter holds is true; the parameter promise describes that condition.
+// TestNegativeControls reruns tests with a guard (a safety check in the node) switched off. In such a run,
+// requireGuard asserts that the condition is false, which proves that the test depends on the guard.
 func requireGuard(t require.TestingT, holds bool, promise string) {
 	require.Equal(t, guarded, holds, promise)
 }

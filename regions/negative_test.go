@@ -8,8 +8,8 @@ import (
 	"likewise/regions/internal/guard"
 )
 
-// TestNegativeControls runs each test with its guard off. The test must then find that the
-// promise is broken; see requireGuard.
+// TestNegativeControls proves that the listed tests can detect a defect. It runs each test with one guard (a safety
+// check in the node) switched off. The condition that the test passes to [requireGuard] must then be false.
 func TestNegativeControls(t *testing.T) {
 	controls := map[string]struct {
 		off  []*bool
@@ -18,7 +18,7 @@ func TestNegativeControls(t *testing.T) {
 		"errors that grow with the request":           {[]*bool{&guard.SmallErrors}, TestErrorSizeIsIndependentOfRequestSize},
 		"idle connections closed without notice":      {[]*bool{&guard.Parting}, TestDrainUnderLoadFailsNoCall},
 		"operators' endpoints on the users' listener": {[]*bool{&guard.OpsOnly}, TestOpsEndpointsAreOnlyOnOpsListener},
-		"routing by the decoded path":                 {[]*bool{&guard.RawPath}, TestPercentEncodedFixedSegmentIsNotFound},
+		"routing by the decoded path":                 {[]*bool{&guard.RawPath}, TestRouteWithPercentEncodedNameIsNotFound},
 		"a stream without a token":                    {[]*bool{&guard.StreamAuth}, TestStreamWithoutTokenIsRefused},
 		"the development secret behind a proxy":       {[]*bool{&guard.Proxied}, TestProxiedCallIsRefusedIfConfigured},
 	}

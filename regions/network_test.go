@@ -25,7 +25,8 @@ var networks sync.Map
 func inFakeTime(t *testing.T, test func(t *testing.T)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		// Fake time stops after the last cleanup, so goroutines that wait for a timer must end first.
+		// synctest stops the fake clock after the last cleanup, and a goroutine that still waits for a timer would
+		// then never end. This cleanup runs last, and advances the clock by an hour so that such timers fire.
 		t.Cleanup(func() { time.Sleep(time.Hour) })
 		networks.Store(t, testkit.NewNetwork(t))
 		t.Cleanup(func() { networks.Delete(t) })
@@ -66,7 +67,8 @@ func listen(t *testing.T, node string) net.Listener {
 	return l
 }
 
-// dialerOf returns the dial function of the test's clients.
+// dialerOf returns the function with which the test's clients connect: over the in-memory network inside [inFakeTime],
+// and over real sockets elsewhere.
 func dialerOf(t *testing.T) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	t.Helper()
 	if network := networkOf(t); network != nil {

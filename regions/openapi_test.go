@@ -21,7 +21,7 @@ import (
 	"likewise/storage"
 )
 
-// sampleBodies has a valid body with all fields for each operation that has a body.
+// sampleBodies maps each OpenAPI operation that takes a request body to a valid body that sets every field.
 var sampleBodies = map[string]string{
 	"SetReaction":       `{"reaction":"LIKE","idempotencyKey":"k","expectedVersion":"0"}`,
 	"CastVote":          `{"content_id":"cat","action":"like","idempotencyKey":"k","expectedVersion":"0"}`,
@@ -65,7 +65,8 @@ func TestOpenAPIDocumentMatchesResponses(t *testing.T) {
 	}
 }
 
-// provokeStatuses varies a valid call and the node's state to get each status of an operation. It returns the responses.
+// provokeStatuses tries to make one OpenAPI operation return each of its HTTP statuses, and returns the responses. It
+// sends broken variants of the valid call, makes the store fail, and exhausts a rate limit.
 func provokeStatuses(t *testing.T, service, name string, valid restCall) (responses []answer) {
 	t.Helper()
 	valid.Header = map[string]string{}

@@ -16,13 +16,13 @@ import (
 	"likewise/regions/internal/rpc"
 )
 
-// opsEndpoints returns the endpoints for operators. They include the users' endpoints, so that
-// a client can call every service that reflection lists.
+// opsEndpoints returns the endpoints for operators. They include the users' endpoints, because gRPC reflection on the
+// operators' listener lists ReactionService too, and a client must be able to call each listed service.
 func (s *Server) opsEndpoints() gateway.Config {
 	cfg := s.publicEndpoints()
 	cfg.Admin = api.NewAdminService(s.apiConfig())
 	cfg.Handlers = s.streamServices()
-	// pprof.Cmdline is left out, because flags may contain secrets.
+	// The node does not serve /debug/pprof/cmdline, because the command-line flags may contain secrets.
 	cfg.Pages["/debug/pprof/"] = s.untilDrain(http.HandlerFunc(pprof.Index))
 	cfg.Pages["/debug/pprof/profile"] = s.untilDrain(http.HandlerFunc(pprof.Profile))
 	cfg.Pages["/debug/pprof/trace"] = s.untilDrain(http.HandlerFunc(pprof.Trace))

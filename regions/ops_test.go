@@ -63,7 +63,8 @@ func (n *node) restServed(t *testing.T, addr string, call restCall) bool {
 	return got.Status == http.StatusOK
 }
 
-// opsEndpointsAt reports for each operators' endpoint whether addr serves it.
+// opsEndpointsAt calls each endpoint that is meant only for operators, such as /metrics, at addr. It reports, by
+// endpoint, whether addr serves the endpoint.
 func (n *node) opsEndpointsAt(t *testing.T, addr string) map[string]bool {
 	t.Helper()
 	served := make(map[string]bool)
@@ -101,7 +102,7 @@ func TestOpsEndpointsAreOnlyOnOpsListener(t *testing.T) {
 	}
 }
 
-// R57: the flags may contain secrets.
+// R57: the node must not serve /debug/pprof/cmdline, because the command-line flags may contain secrets.
 func TestOpsListenerHidesCommandLine(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, http.StatusNotFound, status(t, "http://"+startNode(t, "n1").opsAddr()+"/debug/pprof/cmdline"))
@@ -125,7 +126,7 @@ func TestHealthCheckOnBothListenersDoesNotEchoServiceName(t *testing.T) {
 }
 
 // R57
-func TestPercentEncodedFixedSegmentIsNotFound(t *testing.T) {
+func TestRouteWithPercentEncodedNameIsNotFound(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
 	both := []restCall{

@@ -15,7 +15,8 @@ import (
 	"likewise/storage"
 )
 
-// writeFields holds the precondition fields that the three write calls share.
+// writeFields holds the idempotency key and the expected version, which SetReaction, DeleteReaction and CastVote
+// accept.
 type writeFields struct {
 	key      string
 	expected *int64
@@ -137,7 +138,7 @@ func TestPreconditions(t *testing.T) {
 	}
 }
 
-// R12: the version is the ETag, in every protocol.
+// R12: the ETag header of a reply holds the version of the user's reaction, in the RPC protocols as well as in REST.
 func TestETagIsTheVersion(t *testing.T) {
 	t.Parallel()
 	for protocol, option := range map[string]connect.ClientOption{

@@ -26,7 +26,7 @@ import (
 )
 
 // R12
-func TestProtocolsShareOnePortAndOneState(t *testing.T) {
+func TestProtocolsAllServeTheSameDataOnOnePort(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		n, bearer := startNode(t, "n1"), "Bearer "+mint(t, "alice")

@@ -66,7 +66,7 @@ func TestPublicCountsAreCacheable(t *testing.T) {
 }
 
 // R16
-func TestOtherResponsesAreNotCacheable(t *testing.T) {
+func TestResponsesOtherThanPublicCountsAreNotCacheable(t *testing.T) {
 	t.Parallel()
 	requireNoStore := func(n *node, call restCall) {
 		got := n.rest(t, call)
@@ -105,8 +105,9 @@ func TestBatchGetCountsByQueryKeepsIDsAndOrder(t *testing.T) {
 	}
 }
 
-// R10: a compressing proxy turns the ETag "1" into W/"1" or "1-gzip".
-func TestETagOfCompressingProxyNamesTheVersion(t *testing.T) {
+// R10: a proxy that compresses responses turns the ETag "1" into W/"1" or "1-gzip". When a client sends such an ETag
+// back, the node must still read it as version 1.
+func TestETagRewrittenByCompressingProxyStillMatchesReactionVersion(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
 	put := func(etag string) int {
@@ -139,7 +140,8 @@ func TestGRPCOverHTTP1IsRefusedBeforeTheWrite(t *testing.T) {
 	require.EqualValues(t, 1, n.store.Sets.Load())
 }
 
-// R12: a browser sends a POST without a content type to any origin, without a CORS preflight.
+// R12: a browser sends a POST without a content type to any origin, without a CORS preflight. The node must refuse
+// such a body, or a page of any origin could send writes without the CORS check.
 func TestRESTBodyWithoutContentTypeIsRefused(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
@@ -165,7 +167,7 @@ func TestRefusedOriginIsLoggedOnce(t *testing.T) {
 }
 
 // R3
-func TestRepeatedWriteAtAnotherNodeIncludesOwnReaction(t *testing.T) {
+func TestWriteRepeatedAtAnotherNodeReturnsCountsThatIncludeTheWrite(t *testing.T) {
 	t.Parallel()
 	for _, key := range []string{"", "retry"} {
 		first, second := startNode(t, "n1"), startNode(t, "n2")

@@ -54,7 +54,7 @@ func TestWriteCallsShareOneReaction(t *testing.T) {
 	require.False(t, vote("none").GetChanged())
 }
 
-func TestUnauthenticatedErrorNamesTheScheme(t *testing.T) {
+func TestUnauthenticatedErrorAsksForBearerToken(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
 	client := clientOf(t, n.PublicAddr(), "bogus")

@@ -52,7 +52,7 @@ func TestREST(t *testing.T) {
 	})
 }
 
-func TestRESTConditionalReads(t *testing.T) {
+func TestRESTReadReturns304IfETagMatches(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		n := startNode(t, "n1")
@@ -69,8 +69,9 @@ func TestRESTConditionalReads(t *testing.T) {
 	})
 }
 
-// The tests of package gateway cover the errors that need no token, service or connection.
-func TestRESTErrorsBeforeTheStore(t *testing.T) {
+// This test covers the REST errors that only a whole node can produce, because they involve a token, a service or a
+// connection. The tests of package gateway cover the other REST errors.
+func TestRESTRejectsBadRequestsBeforeTheyReachTheStore(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		n := startNode(t, "n1")
@@ -105,8 +106,8 @@ func TestRESTErrorsBeforeTheStore(t *testing.T) {
 	})
 }
 
-// R12: each error of the store has its own status, members and headers.
-func TestRESTProblems(t *testing.T) {
+// R12: REST maps each error of the store to a specific HTTP status, headers, and fields of the JSON error document.
+func TestRESTMapsStoreErrorsToErrorResponses(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		n := startNode(t, "n1")

@@ -66,7 +66,7 @@ func New(cfg Config, deps Deps) (*Server, error) {
 	return s, nil
 }
 
-// buildComponents creates the components of the node, from the lowest package to the highest.
+// buildComponents creates the components of the node, each after the components that it depends on.
 func (s *Server) buildComponents() (err error) {
 	s.observer = rpc.NewObserver(s.deps.Log, s.deps.Registerer)
 	s.limiter = limits.New(s.cfg.Limits, s.deps.Registerer)
@@ -125,8 +125,9 @@ func (s *Server) PeerAddr() string {
 // call LoadKeys first to get that error before the node announces that it is ready.
 func (s *Server) LoadKeys(ctx context.Context) error { return s.auth.LoadKeys(ctx) }
 
-// Open makes the listeners accept connections, which then wait for Run. Run calls Open too. Call
-// Open first to report the node as ready only after its addresses accept connections.
+// Open makes the listeners accept connections. Requests on these connections wait until Run serves them. Calling Open
+// is optional, because Run calls it too. A caller that reports the node as ready should call Open before that report,
+// so that no client is refused afterwards.
 func (s *Server) Open() (err error) {
 	for _, server := range s.servers() {
 		err = errors.Join(err, server.Open())

@@ -16,7 +16,8 @@ import (
 	"likewise/storage"
 )
 
-// The simulation has few keys, so that the clients often write the same key concurrently.
+// The simulation has few videos and users, so that clients often write the same user's reaction to the same video
+// concurrently.
 var (
 	simVideos = []storage.VideoID{"cat", "dog"}
 	simUsers  = []storage.UserID{"alice", "bob", "carol", "dave", "erin"}
@@ -83,7 +84,7 @@ func (c *simClient) randomWrite(r simRand, key workload.Key) workload.Op {
 	return op
 }
 
-// send sends a write or a strong read once.
+// send sends op, which is a SetReaction or a GetReaction, without a retry. It records the outcome in the history.
 func (c *simClient) send(stub *replyRecorder, timeout time.Duration, op workload.Op) workload.Op {
 	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
 	defer cancel()
@@ -107,7 +108,7 @@ func (c *simClient) send(stub *replyRecorder, timeout time.Duration, op workload
 	return op
 }
 
-// readCounts sends a count read once.
+// readCounts calls GetCounts without a retry, and records a successful read for the checkers.
 func (c *simClient) readCounts(stub *replyRecorder, timeout time.Duration, read workload.CountRead) workload.CountRead {
 	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
 	defer cancel()
@@ -124,7 +125,8 @@ func (c *simClient) readCounts(stub *replyRecorder, timeout time.Duration, read 
 	return c.recordCounts(read, reply.GetCounts())
 }
 
-// recordCounts completes and records a count read that has just returned. counts is nil if the read failed.
+// recordCounts adds the returned counts and the current time to the parameter read, and records it for the checkers.
+// The parameter counts is nil if the read failed; recordCounts then records nothing.
 func (c *simClient) recordCounts(read workload.CountRead, counts *likewisev1.Counts) workload.CountRead {
 	if counts == nil {
 		return read

@@ -10,7 +10,8 @@ import (
 	"likewise/storage"
 )
 
-// faultDuration is often longer than the timeout of a call between nodes, which is one second.
+// faultDuration returns a random length for a fault. The length often exceeds one second, so that calls between nodes
+// reach their timeout.
 func faultDuration(r simRand) time.Duration {
 	return r.between(50*time.Millisecond, 2500*time.Millisecond)
 }
@@ -32,7 +33,8 @@ func (s *simulation) injectNetworkFault(r simRand) {
 	time.Sleep(faultDuration(r))
 }
 
-// otherHosts returns the names of the two other nodes, followed by the clients' name.
+// otherHosts returns the names of all simulated hosts except the named node: first the two other nodes, and then the
+// host that all clients share.
 func (s *simulation) otherHosts(name string) (others []string) {
 	for _, n := range s.nodes {
 		if n.name != name {
@@ -133,7 +135,8 @@ func (s *simStore) outage() time.Duration {
 	return time.Since(s.faultBegan)
 }
 
-// travel waits for one trip to or from the database. It returns the fault at the start of the trip.
+// travel sleeps for a random one-way network delay between the node and the database. It returns the store's fault
+// from before the sleep, and a channel that is closed when that fault ends.
 func (s *simStore) travel() (fault storeFault, ended <-chan struct{}) {
 	s.mu.Lock()
 	delay := s.random.between(10*time.Microsecond, pick(s.random, time.Millisecond, 10*time.Millisecond, 100*time.Millisecond))
@@ -158,7 +161,8 @@ func (s *simStore) reachPrimary(context.Context) error {
 	return nil
 }
 
-// Set commits a write between two trips, unless the fault prevents the commit.
+// Set commits a write, with a random network delay before and after the commit. The store's current fault can reject
+// the write, delay it, or hide its outcome.
 func (s *simStore) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
 	switch fault, ended := s.travel(); fault {
 	case storeDown:

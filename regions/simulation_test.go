@@ -8,8 +8,9 @@ package regions
 //	LIKEWISE_SIM_SEEDS=2000                  runs 2,000 seeds from a random first seed
 //	LIKEWISE_SIM_SEEDS=2000 LIKEWISE_SEED=1  runs the seeds 1 to 2,000
 //
-// A seed fixes the calls, the faults and the delays. It does not fix the order of goroutines at one
-// instant, or the nodes' own jitter. If a failure does not repeat at once, add -count=20.
+// The random seed determines the calls, the faults and the delays. It does not determine the order of goroutines that
+// run at the same instant, or the random jitter inside the nodes. So a failure may not repeat in every run of its
+// seed. In that case, add -count=20 to the go test command.
 
 import (
 	"context"
@@ -34,9 +35,9 @@ import (
 const (
 	simDefaultSeeds = 40
 	simClients      = 4
-	// simDuration is the time in which clients start calls and faults begin.
+	// simDuration is the length of a simulation's active phase. No random call and no fault starts after this phase.
 	simDuration = 6 * time.Second
-	// simRecovery is the time after the last fault from which every call must succeed.
+	// simRecovery is how long the nodes get to recover after the last fault has ended. Then every call must succeed.
 	simRecovery = 10 * time.Second
 )
 
@@ -72,7 +73,8 @@ func simulationSeeds(t *testing.T) (first, count uint64) {
 	return first, count
 }
 
-// simulate runs one seed, and returns the violations in its history.
+// simulate runs one simulation with the given random seed. It returns the consistency violations that the checkers
+// find in the recorded calls.
 func simulate(t *testing.T, seed uint64, peers *PeersConfig) []check.Violation {
 	t.Helper()
 	var s *simulation
@@ -89,7 +91,7 @@ func simulate(t *testing.T, seed uint64, peers *PeersConfig) []check.Violation {
 	)
 }
 
-// simulation is the state of one seed.
+// simulation holds the nodes, the network and the recorded calls of one simulation run.
 type simulation struct {
 	t        *testing.T
 	seeds    simRand // only the test's goroutine uses it

@@ -28,8 +28,10 @@ func (s limitedStore) Set(ctx context.Context, set storage.Set) (storage.Result,
 	return s.limiter.Decide(ctx, set, s.share(), s.Store.Set)
 }
 
-// writeShare returns the fraction of all writes that this node commits. It returns at least an equal
-// share, because a node with few slots also commits writes whose home node is unreachable.
+// writeShare estimates the fraction of the cluster's writes that this node commits. The node allows each user that
+// fraction of the reaction rate limit. The estimate is the fraction of slots whose home is this node, but at least 1/n
+// for n ready nodes. The minimum exists because a node with few slots also commits writes whose home node is
+// unreachable.
 func (s *Server) writeShare() float64 {
 	routes := s.deps.Routes.Map()
 	ready := routes.Route(0) // every slot's route lists all ready nodes

@@ -6,10 +6,10 @@ import (
 	"testing"
 )
 
-// guarded is false while a negative control has guards off.
+// guarded is false while a test has switched off a guard (a safety check in the node) with [switchOff].
 var guarded = true
 
-// switchOff switches guards off until the test has ended.
+// switchOff disables the given safety checks of package guard until the test has ended.
 func switchOff(t *testing.T, guards ...*bool) {
 	t.Helper()
 	for _, g := range append(guards, &guarded) {

@@ -12,7 +12,8 @@ import (
 	"likewise/regions/auth"
 )
 
-// invalidRequests returns JSON requests that break a field rule, by procedure and by name.
+// invalidRequests returns JSON requests that each break a validation rule for a field. The outer map key is the
+// procedure, and the inner key names the test case.
 func invalidRequests() map[string]map[string]string {
 	batches := map[string]string{
 		"no ids":          `{"videoIds":[]}`,
@@ -62,7 +63,8 @@ func invalidRequests() map[string]map[string]string {
 	}
 }
 
-// R1, R12: a missing reaction is an error, never an undo.
+// R1, R12: the node rejects each invalid request with 400. In particular, a SetReaction request without the field
+// "reaction" is an error, and must not undo the user's reaction.
 func TestInvalidRequestsNeverReachTheStore(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {

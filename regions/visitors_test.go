@@ -10,7 +10,7 @@ import (
 )
 
 // R61
-func TestVisitorsGetWorkingTokensUpToTheLimitOfTheirNetwork(t *testing.T) {
+func TestVisitorTokensWorkAndAreRateLimitedPerClientNetwork(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		from := func(addr string) restCall {

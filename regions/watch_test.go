@@ -25,7 +25,8 @@ const watchCat = "/v1/reaction-counts:watch?videoIds=cat"
 
 type countStream = connect.ServerStreamForClient[likewisev1.WatchCountsResponse]
 
-// openStream watches videos over HTTP/2, with a flow-control window of 1 KiB.
+// openStream opens a WatchCounts stream over HTTP/2. The flow-control window is only 1 KiB, so that the node's sends
+// soon block if the test stops reading.
 func (n *node) openStream(t *testing.T, token string, videos []string, options ...connect.ClientOption) *countStream {
 	t.Helper()
 	transport := &http.Transport{DialContext: dialerOf(t), Protocols: new(http.Protocols), HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 1024}}
@@ -60,7 +61,7 @@ func TestStreamWithoutTokenIsRefused(t *testing.T) {
 }
 
 // R12
-func TestStreamWithBadRequestIsInvalid(t *testing.T) {
+func TestStreamWithMalformedRequestFailsWithInvalidArgument(t *testing.T) {
 	t.Parallel()
 	n, valid := startNode(t, "n1"), grpcFrame(0, `{"videoIds":["cat"]}`)
 	for body, want := range map[string]string{
@@ -81,7 +82,7 @@ func TestStreamWithBadRequestIsInvalid(t *testing.T) {
 }
 
 // R14
-func TestStreamLimitCountsUsersAndKnownAddresses(t *testing.T) {
+func TestStreamLimitAppliesPerUserAndPerKnownClientAddress(t *testing.T) {
 	t.Parallel()
 	for _, proxies := range []limits.Proxies{nil, {}} {
 		n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.WatchStreamsPerClient, cfg.TrustedProxies = 1, proxies })
@@ -173,7 +174,7 @@ func TestStreamIsClosedIfItsClientStopsReading(t *testing.T) {
 }
 
 // R59
-func TestStreamCostsOneRead(t *testing.T) {
+func TestStreamCountsAsOneCallAgainstReadRateLimit(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Limits.Calls = 1 })

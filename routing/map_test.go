@@ -62,7 +62,7 @@ func TestMapFailsOverToTheNextRegion(t *testing.T) {
 	}
 }
 
-func TestRouteListsEachReadyNodeOnceByRegion(t *testing.T) {
+func TestRouteListsEachReadyNodeOnceGroupedByRegion(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		nodes := sixNodes()

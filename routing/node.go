@@ -52,7 +52,8 @@ type Node struct {
 	State       State
 }
 
-// Validate checks that a node may announce n. The error names every invalid field. PeerAddr is not checked.
+// Validate checks that n is valid as a node's description of itself, which excludes the state Dead. The error
+// names every invalid field. PeerAddr is not checked.
 func (n Node) Validate() error {
 	errs := []error{validateName("name", n.Name), n.Region.Validate()}
 	if n.Incarnation == 0 {

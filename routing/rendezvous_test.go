@@ -10,7 +10,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Nodes of two releases must agree on home nodes during an upgrade.
+// The results of the function [weight] must never change. They decide each slot's home node, and old and new
+// releases must choose the same home nodes during a rolling upgrade.
 func TestWeightGoldenVectors(t *testing.T) {
 	t.Parallel()
 	for _, v := range []struct {

@@ -21,11 +21,11 @@ const maxKey = 128 + 1 + 128
 //
 //	SHA-256(video || 0x00 || user)
 //
-// user is the stored form of the id (a!2Fb for the subject a/b), so the slot can be
-// computed from a row. For a subject without escaped bytes both forms are equal.
+// Pass the user id in the escaped form that the database stores: for example, "a!2Fb" for the user "a/b". The slot
+// can then be recomputed from a database row. An id that needs no escaping is stored unchanged.
 //
-// SlotOf must never change. No valid id contains a zero byte, so ("ab", "c") and ("a", "bc")
-// are different keys. To compute a slot in a shell, run
+// The formula must never change, because the database stores reactions by slot. The zero byte keeps ("ab", "c")
+// and ("a", "bc") apart, because no valid id contains a zero byte. To compute a slot in a shell, run
 //
 //	printf '%s\0%s' "$video" "$user" | sha256sum | cut -c1-2
 //

@@ -35,7 +35,7 @@ func TestSlotOfGoldenVectors(t *testing.T) {
 	}
 }
 
-func TestSlotOfKeepsIDsApart(t *testing.T) {
+func TestSlotOfDependsOnWhereTheVideoIDEnds(t *testing.T) {
 	t.Parallel()
 	differ := 0
 	for i := range 64 {
@@ -67,8 +67,8 @@ func TestSlotsAreBalanced(t *testing.T) {
 		for _, n := range hits {
 			chi += (n - perSlot) * (n - perSlot) / perSlot
 		}
-		// 255 degrees of freedom: mean 255, standard deviation 22.6. A fair
-		// hash is above 400 (6.4 deviations) about once in ten million runs.
+		// This is a chi-squared test with 255 degrees of freedom. For a uniform hash, chi has mean 255 and
+		// standard deviation 22.6, and exceeds 400 by chance about once in ten million runs.
 		require.Less(t, chi, 400.0)
 	})
 }

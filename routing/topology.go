@@ -49,8 +49,9 @@ func NewTopology(epoch int64, regions [Slots]Region) (Topology, error) {
 	return t.From(""), nil
 }
 
-// From returns a copy of t whose hash also covers origin, a stable identifier of the database.
-// Nodes that have the same epoch but different hashes can then detect that they use different databases.
+// From returns a copy of t whose hash also includes the parameter [origin], a stable identifier of the database
+// that t was read from. Two nodes that use different databases then get different hashes, even for equal
+// topologies, and can detect the misconfiguration.
 func (t Topology) From(origin string) Topology {
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%d %q", t.Epoch, origin)
@@ -61,10 +62,11 @@ func (t Topology) From(origin string) Topology {
 	return t
 }
 
-// Hash returns a hash of the epoch, the home regions and the origin. Only the zero Topology has the hash 0.
+// Hash returns a hash of the epoch, the home regions and the database identifier that was passed to
+// [Topology.From]. Only the zero Topology has the hash 0.
 func (t Topology) Hash() uint64 { return t.hash }
 
-// runEnd returns the first slot after start that has a different region, or Slots if there is none.
+// runEnd returns the first slot after [start] whose region differs from regions[start], or Slots if there is none.
 func runEnd(regions *[Slots]Region, start int) int {
 	end := start + 1
 	for end < Slots && regions[end] == regions[start] {
@@ -73,9 +75,9 @@ func runEnd(regions *[Slots]Region, start int) int {
 	return end
 }
 
-// Contiguous gives each region one range of slots, in the given order. Region i of n starts at
-// slot i·256/n, rounded down, so the ranges differ by at most one slot.
-// Without regions, every home region is empty, which NewTopology rejects.
+// Contiguous gives each region one range of slots, in the given order. Region i of n starts at slot i·256/n,
+// rounded down, so the sizes of the ranges differ by at most one slot. If the list of regions is empty, the result
+// contains only empty names, which NewTopology rejects.
 func Contiguous(regions []Region) [Slots]Region {
 	var homes [Slots]Region
 	for i, region := range regions {

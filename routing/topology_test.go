@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The database migration computes the same ranges. Change both together.
+// "likewise migrate" uses Contiguous to divide the slots among the regions. This test fixes the ranges for three regions.
 func TestContiguousGoldenRanges(t *testing.T) {
 	t.Parallel()
 	topology := threeRegions(t)
@@ -42,7 +42,7 @@ func TestContiguousRangesAreNearEqualAndInOrder(t *testing.T) {
 	})
 }
 
-func TestNewTopologyNamesInvalidSlots(t *testing.T) {
+func TestNewTopologyErrorListsSlotsWithInvalidRegions(t *testing.T) {
 	t.Parallel()
 	homes := Contiguous([]Region{"eu", "us"})
 	homes[7], homes[8], homes[200] = "", "", "not a region"

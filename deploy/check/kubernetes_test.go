@@ -13,7 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// eachTarget runs a subtest on the manifests of each region, and on the manifests of k8s/prepare.
+// eachTarget runs a subtest for each set of Kubernetes manifests that an operator applies: the set of each region, and
+// the set in the folder k8s/prepare.
 func eachTarget(t *testing.T, test func(*testing.T, manifests)) {
 	t.Helper()
 	for _, folder := range append(regionFolders(t), "prepare") {
@@ -42,7 +43,8 @@ func TestKubernetesManifestsHaveOnlyKnownFields(t *testing.T) {
 	}
 }
 
-// requireFieldsKept checks that the JSON value after has every field of the JSON value before.
+// requireFieldsKept compares two JSON values. Every field in the parameter [before] must also exist in the parameter
+// [after].
 func requireFieldsKept(t *testing.T, path string, before, after any) {
 	t.Helper()
 	require.NotNil(t, after, "Kubernetes does not know the field %s", path)

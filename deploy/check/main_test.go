@@ -66,10 +66,10 @@ func decode[T any](t *testing.T, text []byte) []T {
 	}
 }
 
-// requireValidFlags checks that the likewise binary accepts each LIKEWISE_ variable of a container. It passes the
-// variables as flags, because the binary rejects an unknown flag but ignores an unknown variable. It replaces
-// database addresses with a closed port, and certificate paths with the files in secretsDir. The command must then
-// fail with a database connection error, which shows that it accepted all flags.
+// requireValidFlags checks that the likewise binary knows each LIKEWISE_ environment variable that a container sets.
+// The binary ignores an unknown variable but rejects an unknown flag, so this function runs the binary with each
+// variable converted to a flag. It points the database addresses at a closed port, and the certificate paths at the
+// files in secretsDir. If the binary then fails to connect to the database, it has accepted all flags.
 func requireValidFlags(t *testing.T, command string, env map[string]string, secretsDir string) {
 	t.Helper()
 	const closedPort = "127.0.0.1:1"

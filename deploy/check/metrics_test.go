@@ -28,8 +28,9 @@ type metricCatalog struct {
 func loadMetricCatalog(t *testing.T) metricCatalog {
 	t.Helper()
 	c := metricCatalog{labels: map[string][]string{"up": nil}, literals: map[string]bool{}}
-	// The error codes of the Connect RPC library appear as label values. The catalog finds label values by collecting
-	// string literals, but the Go sources use Connect's constants for these codes. So add the codes by hand.
+	// The catalog takes the valid label values from the string literals in Likewise's Go sources. The error codes of
+	// the Connect RPC library are also label values, but the sources refer to them by constants. So add these codes by
+	// hand.
 	for code := range strings.FieldsSeq("canceled unknown deadline_exceeded resource_exhausted internal unavailable") {
 		c.literals[code] = true
 	}

@@ -27,7 +27,7 @@ func loadAlerts(t *testing.T) (alerts []alert) {
 	return alerts
 }
 
-func TestAlertsFire(t *testing.T) {
+func TestAlertRulesPassTheirPromtoolTestCases(t *testing.T) {
 	t.Parallel()
 	const cases = "testdata/alerts.yaml"
 	run(t, nil, "promtool", "check", "rules", "../alerts/likewise.yaml")

@@ -20,7 +20,7 @@ type bruteForce struct {
 	maxOffset       int64 // a new row with a higher version cannot match any result
 }
 
-// searchState is a node of the brute-force search.
+// searchState is the state of the brute-force search after it has put some of the operations in order.
 type searchState struct {
 	referenceRegister
 	maxVersion int64 // the highest version that the key has had
@@ -46,7 +46,8 @@ func hasLinearization(ops []workload.Op, o Options) bool {
 	return b.search(state)
 }
 
-// These client numbers mark the pseudo-operations that disable and enable the video.
+// The search treats disabling and enabling the video as two extra operations. It recognizes them by these special
+// values of the field Op.Client.
 const (
 	disableClient = -2
 	enableClient  = -3
@@ -109,7 +110,7 @@ func (b *bruteForce) nextStates(state searchState, op workload.Op) []searchState
 	return all
 }
 
-// visibleResult returns the fields of result that op's client receives.
+// visibleResult returns a copy of result with only the fields that the service's reply to op contains.
 func visibleResult(op workload.Op, result workload.Result) workload.Result {
 	switch {
 	case op.Outcome == workload.KeyReused || op.Outcome == workload.VideoDisabled:
@@ -121,9 +122,9 @@ func visibleResult(op workload.Op, result workload.Result) workload.Result {
 	}
 }
 
-// mayRejectAsDisabled reports whether [Linearizable] accepts the outcome VideoDisabled for op. Linearizable refuses
-// that outcome only if op's idempotency key has a stored result, because a retry must return the stored result.
-// Whether the video really was disabled is checked by [VideoStates], not by Linearizable.
+// mayRejectAsDisabled reports whether the Set op may end with the error "video disabled", by the same rule that
+// [Linearizable] uses. The error is wrong only for a retry whose idempotency key has a stored result, because the retry
+// must return that result. Whether the video really was disabled is left to the checker [VideoStates].
 func mayRejectAsDisabled(state searchState, op workload.Op) bool {
 	_, known := state.records[op.IdempotencyKey]
 	return !known
@@ -165,9 +166,9 @@ func TestLinearizableAgreesWithBruteForce(t *testing.T) {
 		if linearizable {
 			require.Empty(t, Report(violations))
 		} else if !o.TombstonesSwept {
-			// The history is invalid, but Linearizable must detect that only if no tombstone may be deleted. If no
-			// operation returned a row's version before the row was deleted, Linearizable forgets that version and
-			// can miss an anomaly.
+			// The brute-force search found the history invalid, so Linearizable must report a violation. The test does
+			// not require this if tombstones may be deleted, because Linearizable then has a known blind spot. It
+			// forgets the version of a deleted row that no operation has read, and so can miss an anomaly.
 			require.NotEmpty(t, violations)
 		}
 	})

@@ -97,9 +97,9 @@ func countBefore(times []time.Duration, t time.Duration) int64 {
 }
 
 // MaxStaleness checks that no read returned older counts than its request allowed. The age of the counts is the time
-// from their as-of to the read's call. The parameter slack is extra age that the check tolerates. It must cover two
-// effects. A node only estimates the database's clock. On CockroachDB, a read also moves its as-of back to allow for
-// clock offset.
+// from their as-of to the read's call. The check tolerates an extra age of [slack], because a correct node can exceed
+// the limit slightly for two reasons. First, a node only estimates the database's clock. Second, on CockroachDB a node
+// reports an earlier as-of, to allow for clock differences between the database's servers.
 func MaxStaleness(reads []workload.CountRead, slack time.Duration) []Violation {
 	violations := violationSet{}
 	for _, read := range successfulReads(reads) {

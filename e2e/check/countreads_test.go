@@ -138,8 +138,9 @@ func (s *fakeService) addRead(ops int, b bug) {
 	s.respond(read, snapshot, b)
 }
 
-// respond fills in a read's return time, as-of and counts, and records the read. Without a bug, the as-of is the time
-// given in the parameter snapshot, and the counts may also include later commits.
+// respond simulates the service's reply to a count read: it sets the read's return time, as-of and counts, and records
+// the read. The parameter [snapshot] becomes the as-of. The counts include all commits up to that time, and possibly
+// later commits. The parameter b can select a bug that falsifies the reply.
 func (s *fakeService) respond(read workload.CountRead, snapshot time.Duration, b bug) {
 	read.Return = max(read.Call, snapshot) + s.draw(1, 40)
 	read.AsOf = snapshot
@@ -285,7 +286,7 @@ func TestCountCheckerAcceptsOnlyCountsThatHistoryAllows(t *testing.T) {
 	}
 }
 
-func TestCountCheckerReportsLargestError(t *testing.T) {
+func TestCountCheckerReportsOnlyTheWorstOfSeveralWrongCounts(t *testing.T) {
 	t.Parallel()
 	ops := []workload.Op{ackedSet("alice", like, 1, 10, 20), ackedSet("bob", like, 1, 10, 20)}
 	violations := CountReads(ops, []workload.CountRead{countRead(1, 0, 30, 30, 31), countRead(0, 0, 40, 40, 41), countRead(1, 0, 50, 50, 51)})
@@ -305,9 +306,9 @@ func TestAsOfCheckerDetectsTimestampGoingBackwards(t *testing.T) {
 	require.Equal(t, AsOfDecreased, violations[0].Rule)
 }
 
-// A second Set can overwrite the first Set's reaction before the first Set's reply arrives.
-// CountReads must then accept counts in that reply that reflect the second Set.
-func TestCountCheckerAcceptsSetReplyWhoseCountsReflectLaterSet(t *testing.T) {
+// The reply to a Set contains the video's counts. While the reply is pending, the same user can replace the reaction
+// with a second Set. The counts in the first reply may then show the second reaction, and CountReads must accept them.
+func TestCountCheckerAllowsCountsInWriteReplyToIncludeLaterWrite(t *testing.T) {
 	t.Parallel()
 	first := ackedSet("erin", dislike, 1, 10, 40)
 	read := countRead(0, 0, 5, 10, 40)

@@ -14,12 +14,13 @@ import (
 type reactionIntervals struct {
 	// firstCalls holds, for each reaction, the time at which each user first requested that reaction. The times are sorted.
 	firstCalls [3][]time.Duration
-	// countableSince holds the sorted call times of each user's first like or dislike. The number of entries before a
-	// time is the highest valid sum of likes and dislikes at that time. A user gets a second entry after requesting
-	// all of like, dislike and removal. The reason is that the reaction after a removal may go to another counter
-	// shard. A read can then briefly count the user in both the old and the new shard.
+	// countableSince gives the upper bound for the video's likes plus dislikes: at any time, the bound is the number of
+	// earlier entries in this sorted list. Each user adds one entry, the call time of the user's first like or dislike.
+	// A user who has requested a like, a dislike and a removal adds a second entry, because a read may briefly count
+	// that user twice. This happens if the reaction after the removal goes to another counter shard, and the read sees
+	// the old reaction in one shard and the new reaction in the other.
 	countableSince []time.Duration
-	// byUser holds each user's stable intervals in time order.
+	// byUser holds, for each user, the periods in which that user's reaction is certain, in time order.
 	byUser map[storage.UserID][]stableInterval
 }
 
@@ -28,10 +29,10 @@ type reactionIntervals struct {
 type stableInterval struct {
 	interval
 	reaction storage.Reaction
-	// acknowledged is the time at which the Set that wrote this interval's reaction returned. The interval starts
-	// later than this time if a concurrent Set of the same user returned later.
+	// acknowledged is the time at which the client received the reply to the Set that wrote the reaction. Usually the
+	// interval begins at this time. It begins later if another Set of the same user was still in flight.
 	acknowledged time.Duration
-	// requested is indexed by reaction. An element is true if the user requested that reaction before the interval.
+	// requested[r] is true if the user sent a Set for the reaction r at any time before the interval.
 	requested [3]bool
 }
 
@@ -92,10 +93,10 @@ func (ri *reactionIntervals) addUser(user storage.UserID, changes []workload.Op)
 	}
 }
 
-// countUsers returns two numbers of users for each read. Both include only users whose reaction is certain from the
-// read's as-of time until the read's return. The result [present] counts the users who have the given reaction. The
-// result [removed] counts the users who requested that reaction earlier, but no longer have it. The reads must be
-// sorted by as-of time.
+// countUsers computes the numbers from which the bounds of a like or dislike count follow. For reads[i], present[i] is
+// the number of users who certainly had the given reaction. removed[i] is the number of users who had requested that
+// reaction earlier, but certainly no longer had it. "Certainly" means during the whole time from the read's as-of until
+// the read returned. The reads must be sorted by as-of.
 func (ri *reactionIntervals) countUsers(reaction storage.Reaction, reads []workload.CountRead) (present, removed []int64) {
 	var with, without []interval
 	for _, intervals := range ri.byUser {
@@ -110,8 +111,8 @@ func (ri *reactionIntervals) countUsers(reaction storage.Reaction, reads []workl
 	return countCovering(with, reads), countCovering(without, reads)
 }
 
-// countCovering counts, for each read, the intervals that begin before the read's as-of and
-// last until the read's return. It sweeps over the reads, which must be sorted by as-of.
+// countCovering returns a number for each read: how many of the intervals span the whole time from the read's as-of
+// until the read returned. The reads must be sorted by as-of.
 func countCovering(intervals []interval, reads []workload.CountRead) []int64 {
 	slices.SortFunc(intervals, func(a, b interval) int { return cmp.Compare(a.from, b.from) })
 	ends := newFenwickTree(intervals)
@@ -127,11 +128,11 @@ func countCovering(intervals []interval, reads []workload.CountRead) []int64 {
 	return counts
 }
 
-// raisesLowerBound handles a read that must reflect the given write, for example because the read sent the write's
-// consistency token. It reports whether the write adds 1 to the lower bound that countUsers computed for the
-// reaction. Two conditions must hold. First, the write set that reaction, and the user certainly kept it until the
-// read returned. Second, the write was acknowledged at or after the read's as-of time; otherwise countUsers has
-// already counted it.
+// raisesLowerBound reports whether the lowest count that a read may return rises by 1 because of one write. The caller
+// passes a write that the read must reflect, for example because the read sent the write's consistency token. The bound
+// rises if the write set the given reaction, and the user certainly kept that reaction until the read returned. It does
+// not rise for a write that was acknowledged before the read's as-of, because the bound from
+// [reactionIntervals.countUsers] already includes such a write.
 func (ri *reactionIntervals) raisesLowerBound(write workload.AckedWrite, reaction storage.Reaction, read workload.CountRead) bool {
 	if write.Reaction != reaction || write.Key.Video != read.Video {
 		return false
@@ -151,7 +152,7 @@ type fenwickTree struct {
 	sums  []int           // partial sums, indexed from 1
 }
 
-// newFenwickTree returns an empty tree that can hold the ends of the given intervals.
+// newFenwickTree returns an empty tree. Only the end times of the given intervals may be added to the tree.
 func newFenwickTree(intervals []interval) *fenwickTree {
 	times := make([]time.Duration, len(intervals))
 	for i := range intervals {
@@ -169,7 +170,7 @@ func (f *fenwickTree) add(end time.Duration) {
 	}
 }
 
-// countBefore returns how many of the added ends are earlier than t.
+// countBefore returns how many of the times in the tree are earlier than t.
 func (f *fenwickTree) countBefore(t time.Duration) int {
 	i, _ := slices.BinarySearch(f.times, t)
 	n := 0

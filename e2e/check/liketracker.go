@@ -61,10 +61,10 @@ type LikeCount struct {
 	AsOf   time.Time
 }
 
-// Check verifies that the count includes every like acknowledged before its as-of, and no more likes than were sent.
-// It returns at most one violation. Call Check twice for each count. A call right after the read best detects a count
-// that is too high, because later likes raise the upper bound. A call at the end of the test best detects a count
-// that is too low, because all acknowledgements are recorded by then.
+// Check verifies that a count includes every like that was acknowledged before the count's as-of, and no more likes
+// than clients have sent. It returns at most one violation. Call Check twice for each count: right after the read, and
+// again at the end of the test. The first call detects a count that is too high, before later likes can hide the
+// excess. The second call detects a count that is too low, once all acknowledgements have been recorded.
 func (l *LikeTracker) Check(count LikeCount) []Violation {
 	l.mu.Lock()
 	defer l.mu.Unlock()

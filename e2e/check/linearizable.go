@@ -108,8 +108,9 @@ func (c keyChecker) prepareSearch(ops []workload.Op) (porcupine.Nondeterministic
 type event struct {
 	workload.Op
 	kind eventKind
-	// rank is set only for an [optionalSet] without an expected version. It numbers these Sets from 0 in call order,
-	// separately for each requested reaction. The search applies the Sets only in that order.
+	// rank is used only for an unconditional Set with an unknown outcome (an [optionalSet]). If several such Sets
+	// request the same reaction, their order makes no difference, so the search tries only their call order. rank is
+	// the Set's position in that order, starting at 0.
 	rank int
 }
 
@@ -117,8 +118,8 @@ type eventKind uint8
 
 const (
 	operation eventKind = iota
-	// optionalSet is a Set with an unknown outcome that shares its idempotency key with no other Set.
-	// Other operations can observe an optional Set only if it changes the reaction.
+	// optionalSet marks a Set that may or may not have taken effect: its outcome is unknown, and no other Set has the
+	// same idempotency key. If such a Set does not change the reaction, no other operation can tell that it ran.
 	optionalSet
 	disableVideo
 	enableVideo
@@ -194,9 +195,10 @@ func (c keyChecker) firstViolation(ops []workload.Op) Violation {
 	}
 }
 
-// prefixAt returns the history as it was at time t. An operation that is still in flight at t has no reply yet, so
-// prefixAt replaces its outcome. The outcome becomes Unknown if the later reply contained the key's state. It becomes
-// Failed if the operation later ended with another error that proves it had no effect.
+// prefixAt returns the history as the clients knew it at time t. It omits operations that were called after t, and
+// hides the replies that arrived after t. If a hidden reply contained the key's state, the operation gets the outcome
+// Unknown. If the reply was any other error that proves that the operation had no effect, the operation gets the
+// outcome Failed.
 func prefixAt(ops []workload.Op, t time.Duration) []workload.Op {
 	prefix := slices.Clone(calledBy(ops, t))
 	for i, op := range prefix {

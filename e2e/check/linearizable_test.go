@@ -17,7 +17,8 @@ const (
 	dislike = storage.Dislike
 )
 
-// opBuilder is an operation that has no key and no times yet.
+// opBuilder builds an operation for a test history. The function [at] completes it with a key, a call time and a return
+// time.
 type opBuilder workload.Op
 
 // at returns an operation with the given call and return times, for the video "cat" and the user "alice". It also
@@ -29,7 +30,8 @@ func at(call, ret time.Duration, b opBuilder) workload.Op {
 	return op
 }
 
-// set returns a Set with an unknown outcome. The builder's methods give the Set another outcome.
+// set begins to build a Set operation for a test history. The Set's outcome is Unknown until a method such as
+// [opBuilder.changed] replaces it.
 func set(desired storage.Reaction) opBuilder {
 	return opBuilder{Kind: workload.Set, Desired: desired, Outcome: workload.Unknown}
 }
@@ -38,19 +40,22 @@ func get(r storage.Reaction, version int64) opBuilder {
 	return opBuilder{Kind: workload.Get, Result: workload.Result{Reaction: r, Version: version}}
 }
 
-// changed marks the Set as acknowledged, with a result that reports a change from the given previous reaction.
+// changed marks the Set as acknowledged. The Set's result says that it replaced the reaction [previous], and created
+// the given version.
 func (o opBuilder) changed(previous storage.Reaction, version int64) opBuilder {
 	o.Outcome, o.Result = workload.OK, workload.Result{Previous: previous, Reaction: o.Desired, Version: version, Changed: true}
 	return o
 }
 
-// unchanged acknowledges the Set as a no-op.
+// unchanged marks the Set as acknowledged. The Set's result says that the user already had the requested reaction, at
+// the given version.
 func (o opBuilder) unchanged(version int64) opBuilder {
 	o.Outcome, o.Result = workload.OK, workload.Result{Previous: o.Desired, Reaction: o.Desired, Version: version, Changed: false}
 	return o
 }
 
-// mismatched rejects the Set with a version mismatch that reports the current state.
+// mismatched marks the Set as rejected for a version mismatch. The error reports the given reaction and version as the
+// key's current state.
 func (o opBuilder) mismatched(current storage.Reaction, version int64) opBuilder {
 	o.Outcome, o.Result = workload.VersionMismatch, workload.Result{Reaction: current, Version: version}
 	return o

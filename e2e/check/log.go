@@ -46,18 +46,19 @@ type Snapshot struct {
 	Changes []Change
 	Rows    []Row
 	Shards  map[ShardKey]storage.Tally
-	// Repaired lists the counter shards for which the database has a record of an audit's repair. Each entry is a
-	// violation, because counts must be right without a repair.
+	// Repaired lists the counter shards that the reconciliation job found wrong and corrected. The checker reports each
+	// entry as a violation, because counts must be right without such a correction.
 	Repaired []ShardKey
-	// Heads holds each slot's next offset.
+	// Heads holds, for each slot, the offset that the slot's next change log entry will get.
 	Heads map[storage.Slot]int64
 }
 
 // Log checks a complete change log with both [Gaps] and [Replay].
 func Log(s Snapshot) []Violation { return append(Gaps(s, nil), Replay(s)...) }
 
-// Gaps checks that each slot's offsets are consecutive and end just before the slot's head.
-// firstOffsets holds each slot's first expected offset. A slot without an entry starts at offset 1.
+// Gaps checks that no entry is missing from the change log. Each slot's offsets must be consecutive, and must end just
+// before the slot's head, which is the next offset to be assigned. They must begin at firstOffsets[slot], or at 1 if
+// the map has no entry for the slot.
 func Gaps(s Snapshot, firstOffsets map[storage.Slot]int64) []Violation {
 	var violations []Violation
 	report := func(slot storage.Slot, format string, args ...any) {

@@ -101,7 +101,8 @@ func applyRetry(r register, record idempotencyRecord, op workload.Op) []register
 	}
 }
 
-// applyAcknowledged applies a Set to each state, and keeps the states that agree with the Set's result.
+// applyAcknowledged applies an acknowledged Set to each of the key's possible states. It returns only the new states
+// that agree with the result that the client received.
 func (m model) applyAcknowledged(before []register, op workload.Op) []register {
 	var after []register
 	for _, r := range before {
@@ -128,9 +129,9 @@ func (m model) applyUnknown(before []register, op workload.Op) []register {
 	return after
 }
 
-// write returns the register with the Set's reaction stored. It returns false if the Set cannot come next in the
-// linearization. That is so if an operation that returned the current version is not linearized yet, or if another
-// Set created the next version.
+// write applies the Set op to the state r, and returns the new state. It returns false if op cannot be the next
+// operation in a valid order, for one of two reasons. Either the search has yet to place an operation that returned the
+// current version, which op would replace. Or another Set is known to have created the version that op would create.
 func (m model) write(r register, op workload.Op) (register, bool) {
 	switch {
 	case r.reaction == op.Desired:

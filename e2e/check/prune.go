@@ -30,15 +30,17 @@ func (m model) observeVersions(ops []workload.Op) observedVersions {
 	return observed
 }
 
-// observesVersion reports whether the version that op returned fixes op's position in the linearization.
-// The result is false for a Set with a repeated idempotency key, because a retry returns an older, stored version.
-// It is also false for version 0 if tombstones are deleted, because a key can then have version 0 more than once.
+// observesVersion reports whether op returned a version that the key had at the moment when op took effect, and at no
+// other period. The search uses such a version to place op in the order of operations. Two kinds of results do not
+// qualify. A Set with a repeated idempotency key may be a retry, which returns the old version of the original Set. And
+// if tombstones may be deleted, a key can return to version 0 several times.
 func (m model) observesVersion(op workload.Op) bool {
 	return op.HasResult() && !m.repeatedKeys[op.IdempotencyKey] && (op.Result.Version > 0 || !m.tombstonesSwept)
 }
 
-// allObserversLinearized reports whether every operation that returned the register's current
-// version has been linearized. Until then no Set may change the version, because a version never comes back.
+// allObserversLinearized reports whether the search has already placed every operation that returned the key's current
+// version. Until then the search must not place a Set that changes the version. A key never returns to an old version,
+// so the remaining operations could not be placed afterwards.
 func (m model) allObserversLinearized(r register) bool {
 	if !r.version.isKnown() || r.version.n == 0 && m.tombstonesSwept {
 		return true
@@ -52,9 +54,10 @@ func (m model) mayCreateVersion(v version, op workload.Op) bool {
 	return !v.isKnown() || m.observesVersion(op) || !m.observed.hasWriter[v.n]
 }
 
-// stepOptionalSet returns the possible states after an [optionalSet], which is a Set with an unknown outcome. While
-// required events remain, the Set may come next only if it makes a change that another operation could observe. After
-// the last required event, the Set is accepted without effect. That case models a Set that was never applied.
+// stepOptionalSet returns the possible states if the search places an [optionalSet] next. Such a Set has an unknown
+// outcome, so it may or may not have taken effect. The search tries only two cases. Either the Set makes a change that
+// another operation could have seen. Or the Set never took effect; the search then places it after all events that are
+// not optional, and leaves the state unchanged.
 func (m model) stepOptionalSet(r register, e *event) []register {
 	if r.requiredEvents == m.requiredEvents {
 		return []register{r}
@@ -77,16 +80,17 @@ func (m model) stepOptionalSet(r register, e *event) []register {
 	return states
 }
 
-// isUnobservable reports whether version v is higher than every version that the history's operations returned. No
-// operation can then have seen v or a later state of the key. The result is always false if tombstones may be
-// deleted, because an operation could then see a later state with version 0.
+// isUnobservable reports whether no operation in the history can have seen the key at version v or later. That is so if
+// v is higher than every version that an operation returned. If tombstones may be deleted, the result is always false:
+// a deletion resets the version to 0, so a later state can have a lower version.
 func (m model) isUnobservable(v version) bool {
 	return v.isKnown() && v.n > m.observed.highest && !m.tombstonesSwept
 }
 
-// dropRedundantReads shortens the history. Of the read-only operations that returned the same version, it keeps two:
-// the first to return and the last to be called. A key has each version during one unbroken time interval. If that
-// interval overlaps the two kept reads, it also overlaps the dropped reads, so they cannot change the verdict.
+// dropRedundantReads removes reads that cannot affect whether the history is linearizable, to speed up the search. Of
+// all reads that returned the same version, it keeps two: the read that returned first, and the read that was called
+// last. A key has each version for one unbroken period. If that period overlaps both kept reads, it also overlaps every
+// other read of the version, so those reads need no check.
 func (m model) dropRedundantReads(ops []workload.Op) []workload.Op {
 	firstReturn, lastCall := map[workload.Result]int{}, map[workload.Result]int{} // indexes into ops
 	for i, op := range ops {
@@ -109,8 +113,9 @@ func (m model) dropRedundantReads(ops []workload.Op) []workload.Op {
 	return kept
 }
 
-// isPureRead reports whether op is equivalent to a Get. A Set is equivalent to a Get if the
-// service correctly rejected it for a version mismatch, or if it is an unconditional no-op.
+// isPureRead reports whether op only reveals the key's state and changes nothing, as a Get does. That also holds for
+// two kinds of Sets: a Set that was correctly rejected for a version mismatch, and an unconditional Set that requested
+// the reaction that the user already had.
 func (m model) isPureRead(op workload.Op) bool {
 	switch {
 	case !m.observesVersion(op):

@@ -24,7 +24,7 @@ func concurrentSets() []workload.Op {
 }
 
 // Linearizable must decide each history within maxSteps. A search without pruning takes an exponential number of steps.
-func TestLinearizablePrunesConcurrentHistories(t *testing.T) {
+func TestLinearizabilityCheckNeedsFewStepsForManyConcurrentWrites(t *testing.T) {
 	t.Parallel()
 	const maxSteps = 1_000_000
 

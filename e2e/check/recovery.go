@@ -12,7 +12,7 @@ import (
 type OpSample struct {
 	Client int
 	Region string // the region that the client sent the operation to
-	// IsCountRead is false for a Set or Get.
+	// IsCountRead is true for a read of a video's counts, and false for a Set or Get of a user's reaction.
 	IsCountRead bool
 	Key         workload.Key // a count read sets only Key.Video
 	// Call and Return are the times since the history began.
@@ -59,7 +59,8 @@ func FailoverTime(samples []OpSample, injected time.Duration) (time.Duration, bo
 // fails during the following stablePeriod. After a failure, every region must serve a new operation again.
 // A failure counts even if its operation was called before the fault ended.
 //
-// RecoveryTime returns false if the cluster never recovers, or if the samples end within stablePeriod.
+// The second result is false if the cluster never recovers. It is also false if the samples end before the cluster has
+// been free of failures for a whole stablePeriod.
 func RecoveryTime(samples []OpSample, faultEnd, stablePeriod time.Duration, regions ...string) (time.Duration, bool) {
 	samples = sortedByReturn(samples)
 	for since := faultEnd; ; {

@@ -8,8 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// served returns a sample of an operation that the service served for client 0 in the region "eu". Call the sample's
-// method [by] to choose another client and region.
+// served returns the sample of a successful operation by client 0 in the region "eu". For another client or region,
+// write for example served(1, 2).by(1, "us").
 func served(called, returned time.Duration) OpSample {
 	return OpSample{Region: "eu", Call: called, Return: returned, Served: true}
 }
@@ -23,7 +23,7 @@ func (s OpSample) by(client int, region string) OpSample {
 	return s
 }
 
-func TestFailoverEndsWithFirstSuccessAfterFault(t *testing.T) {
+func TestFailoverTimeLastsUntilFirstSuccessfulRequestAfterFault(t *testing.T) {
 	t.Parallel()
 	duration, ok := FailoverTime([]OpSample{
 		served(0, 5), served(90, 105), failed(101, 300), served(150, 320), served(200, 310), served(400, 401),
@@ -37,7 +37,7 @@ func TestFailoverEndsWithFirstSuccessAfterFault(t *testing.T) {
 	require.False(t, ok)
 }
 
-func TestRecoveryEndsOnceEveryRegionSucceeds(t *testing.T) {
+func TestRecoveryTimeLastsUntilEveryRegionServesRequestsAgain(t *testing.T) {
 	t.Parallel()
 	const stablePeriod = 100
 	for name, test := range map[string]struct {

@@ -95,7 +95,8 @@ func drawOp(t *rapid.T) workload.Op {
 	return op
 }
 
-// execute sends op over an unreliable network, which may lose the request or the reply.
+// execute simulates sending op to the service over a network that randomly loses the request or the reply. It stores in
+// op the outcome and the result that the client would see.
 func (r *referenceRegister) execute(t *rapid.T, op *workload.Op) {
 	delivery := rapid.IntRange(0, 4).Draw(t, "delivery")
 	if delivery == 0 { // the request is lost, and the client may or may not know that

@@ -53,7 +53,8 @@ type register struct {
 	records       []idempotencyRecord // sorted by key
 	videoDisabled bool
 
-	// The remaining fields only serve to prune the search.
+	// The remaining fields are not part of the service's state. They let the search for a linearization skip orders of
+	// operations that cannot succeed; see prune.go.
 	observers      int    // linearized operations that returned the current version
 	requiredEvents int    // linearized events, not counting optional Sets
 	optionalSets   [3]int // unconditional optional Sets that took effect, by requested reaction
@@ -78,7 +79,8 @@ func (r register) hash(seed maphash.Seed) uint64 {
 	return maphash.Comparable(seed, summary{r.reaction, r.version, r.maxVersion, len(r.records), r.observers, r.videoDisabled})
 }
 
-// observe returns the register if it agrees with the reaction and the version that an operation returned, and otherwise nil.
+// observe checks a state of the model against the reaction and the version that an operation returned. If they agree,
+// it returns a list that holds only that state. Otherwise it returns nil.
 func (r register) observe(result workload.Result) []register {
 	switch {
 	case r.reaction != result.Reaction, r.hasRow() != (result.Version > 0):
@@ -90,8 +92,9 @@ func (r register) observe(result workload.Result) []register {
 	}
 }
 
-// unify matches the model's version v against the number [actual] from an operation. It returns the register if the
-// two can be equal, and otherwise nil. If v is still unknown, the returned register records that they are equal.
+// unify checks whether v, a version in the model, can equal the version number that an operation returned or expected.
+// If so, it returns a list that holds only the register, and otherwise nil. If the model does not know v's number yet,
+// v has the given number in the returned register.
 func (r register) unify(v version, actual int64) []register {
 	if v.isKnown() {
 		if v.n != actual {
@@ -106,7 +109,8 @@ func (r register) unify(v version, actual int64) []register {
 	return []register{r.bind(v.variable, first)}
 }
 
-// bind replaces a version variable with its value, in the row and in all idempotency records.
+// bind records that a version, which the model so far represented by a placeholder (see [version]), has turned out to
+// be the given value. It replaces the placeholder in the row and in all idempotency records.
 func (r register) bind(variable int, value int64) register {
 	if r.version.variable == variable {
 		r.version = version{n: r.version.n + value}
@@ -121,9 +125,9 @@ func (r register) bind(variable int, value int64) register {
 	return r
 }
 
-// checkCondition returns the states in which a Set's expected version matches, and the states
-// in which it does not. Both are possible while the version is unknown.
-// An expected version of 0 matches if the user has no reaction.
+// checkCondition evaluates the expected version of a conditional Set. It returns the possible states if the condition
+// holds, and the possible states if the condition fails. Both lists can be non-empty, because the model may not know
+// the row's version yet. An expected version of 0 holds if the user has no reaction.
 func (r register) checkCondition(expected *int64) (match, mismatch []register) {
 	switch {
 	case expected == nil, *expected == 0 && r.reaction == storage.None:
@@ -148,8 +152,8 @@ func (r register) updateRow(desired storage.Reaction) register {
 	return r
 }
 
-// insertRow creates the key's row. The model cannot predict a new row's version, so the version is a new variable
-// (see [version]).
+// insertRow creates the key's row. The model cannot predict which version the database gives a new row, so it uses a
+// new placeholder for the version (see [version]).
 func (r register) insertRow(desired storage.Reaction) register {
 	r.reaction, r.observers = desired, 0
 	r.variables++

@@ -15,7 +15,8 @@ import (
 //   - All acknowledged Sets with the same idempotency key return the same result.
 //   - An operation returns no lower version than an operation that returned before its call.
 //
-// NONE at version 0 may follow any version, because a key returns to that state when the sweeper deletes its tombstone.
+// As an exception to the last rule, an operation may always return "no reaction" with version 0. A key goes back to
+// that state when the retention job deletes the tombstone of a removed reaction.
 func Versions(ops []workload.Op) []Violation {
 	var violations []Violation
 	keys, partitions := partitionByKey(ops)
@@ -29,7 +30,8 @@ func Versions(ops []workload.Op) []Violation {
 	return violations
 }
 
-// findReusedVersions finds versions that belong to two different reactions or to two changes.
+// findReusedVersions finds each version of a key that operations returned with two different reactions, or that two
+// different Sets both claim to have created.
 func findReusedVersions(key workload.Key, ops []workload.Op) []Violation {
 	var violations []Violation
 	report := func(detail string, ops ...workload.Op) {

@@ -11,8 +11,9 @@ import (
 	"likewise/storage"
 )
 
-// VideoStates checks the Sets that ran entirely while their video's state was certain.
-// A state is certain from the return of the call that set it, until a call that sets the opposite state begins.
+// VideoStates checks that the service accepts or rejects each Set according to whether the video is active or disabled.
+// It checks only Sets during which the video's state was certain. A state is certain from the reply to the admin call
+// that set it, until the administrator sends a call that sets the opposite state.
 //
 //   - A disabled video accepts no Set, except a retry of a Set from before the video was disabled.
 //   - An active video rejects no Set as "video disabled".
@@ -40,8 +41,9 @@ func VideoStates(ops []workload.Op, changes []workload.StateChange) []Violation 
 	return violations
 }
 
-// DisabledVideoCounts checks that a video's counts do not change while the video is disabled.
-// It compares the reads whose as-of and return both lie in one interval in which the video is certainly disabled.
+// DisabledVideoCounts checks that a video's counts do not change while the video is disabled. It takes each period in
+// which the video is certainly disabled, and requires the same counts from all reads in that period. A read is in the
+// period if both its as-of time and its return time are.
 func DisabledVideoCounts(reads []workload.CountRead, changes []workload.StateChange) []Violation {
 	type videoInterval struct {
 		video storage.VideoID
@@ -76,7 +78,7 @@ func enclosingInterval(intervals []interval, op workload.Op) (interval, bool) {
 	return interval{}, false
 }
 
-// requestID identifies a logical Set. Retries with the same idempotency key have the same requestID.
+// requestID identifies a Set together with its retries: Sets with the same idempotency key have the same requestID.
 type requestID struct {
 	workload.Key
 	idempotencyKey string
@@ -92,7 +94,8 @@ func requestIDOf(op workload.Op) requestID {
 	return requestID{Key: op.Key, idempotencyKey: op.IdempotencyKey}
 }
 
-// firstCallByRequest returns, for each logical Set, the earliest call that may have taken effect.
+// firstCallByRequest groups each Set with its retries, and returns the earliest call time in each group. It ignores
+// attempts that certainly had no effect.
 func firstCallByRequest(ops []workload.Op) map[requestID]time.Duration {
 	firstCalls := map[requestID]time.Duration{}
 	for _, op := range ops {
@@ -126,7 +129,7 @@ func activeIntervals(changes []workload.StateChange) map[storage.VideoID][]inter
 	return intervals
 }
 
-// changesByVideo groups the state changes that may have taken effect by video, in call order.
+// changesByVideo returns each video's enable and disable calls, in call order. It omits calls that certainly failed.
 func changesByVideo(changes []workload.StateChange) map[storage.VideoID][]workload.StateChange {
 	byVideo := map[storage.VideoID][]workload.StateChange{}
 	for _, c := range changes {
@@ -140,10 +143,10 @@ func changesByVideo(changes []workload.StateChange) map[storage.VideoID][]worklo
 	return byVideo
 }
 
-// certainIntervals returns the sorted, disjoint intervals in which one video is certainly in one state, either active
-// or disabled. The parameter entersState selects that state: it reports whether a change sets the state. An interval
-// begins when such a change is acknowledged. It ends at the call of the first change to the opposite state that may
-// take effect after that acknowledgement.
+// certainIntervals returns the periods in which one video is certainly active, or the periods in which it is certainly
+// disabled. The function entersState chooses between the two: it returns true for the admin calls that set the wanted
+// state. A period begins when such a call is acknowledged. It ends when the administrator sends the first opposite call
+// that could override that call. The periods are sorted and do not overlap.
 func certainIntervals(changes []workload.StateChange, entersState func(workload.StateChange) bool) []interval {
 	starts := map[time.Duration]time.Duration{} // the earliest start of an interval, by the interval's end
 	for _, c := range changes {

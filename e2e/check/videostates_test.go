@@ -35,7 +35,7 @@ func rejectedAsDisabled(op opBuilder) opBuilder {
 	return op
 }
 
-func TestVideoStateIsCertainOnlyFromAcknowledgedChangeUntilOppositeCall(t *testing.T) {
+func TestVideoStateCheckerFindsPeriodsWhenVideoIsCertainlyActiveOrDisabled(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		changes          []workload.StateChange
@@ -164,7 +164,7 @@ func TestLinearizableChecksIdempotencyKeyReuse(t *testing.T) {
 	}
 }
 
-func TestDisabledVideoCheckerDetectsChangingCounts(t *testing.T) {
+func TestDisabledVideoCheckerDetectsCountsThatChangeWhileVideoIsDisabled(t *testing.T) {
 	t.Parallel()
 	changes := []workload.StateChange{disable(100, 110), enable(200, 210)}
 	reads := []workload.CountRead{

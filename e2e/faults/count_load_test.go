@@ -36,7 +36,7 @@ type countLoad struct {
 	violation             atomic.Pointer[check.Violation] // the first violation
 }
 
-// newCountLoad returns a load on new videos.
+// newCountLoad returns a [countLoad] for the given number of new videos. It sends no request yet.
 func newCountLoad(t *testing.T, c *testcluster.Cluster, videos int) *countLoad {
 	t.Helper()
 	l := &countLoad{t: t, cluster: c, tracker: check.NewLikeTracker()}

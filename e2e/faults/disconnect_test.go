@@ -101,7 +101,8 @@ func (f *fixture) newWriters(t *testing.T, video storage.VideoID, slot routing.S
 	return w
 }
 
-// send sends all likes concurrently. requireCanceled waits until each client has returned a cancellation error.
+// send sends the likes of all clients concurrently. The returned function waits for the calls, and fails the test
+// unless each call has returned a cancellation error.
 func (w *writers) send(ctx context.Context) (requireCanceled func()) {
 	results := map[string]func() error{}
 	for protocol, like := range w.likes {

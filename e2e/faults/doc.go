@@ -1,7 +1,8 @@
 // Package faults injects one fault at an exact step into real nodes, and verifies the result.
 //
-// The faults are broken commits, paused nodes, clients that disconnect, a split brain and a lagging
-// standby. All nodes run on loopback. The package scenarios has the faults that need network namespaces.
+// The faults are connection failures during a COMMIT, paused nodes, clients that disconnect, a split brain and a
+// lagging standby. All nodes listen on the loopback interface. Faults that need network namespaces are tested in the
+// subpackage "scenarios".
 //
 //	go test -tags faults ./e2e/faults
 //

@@ -64,8 +64,9 @@ func start(t *testing.T, cfg cluster.Config) *fixture {
 	return &fixture{Cluster: c, target: c.Node("eu-1"), proxy: proxy, db: storagetest.Conn(t, cfg.DatabaseURL)}
 }
 
-// startRival starts a second cluster of one node on the database of a single-node fixture. The two
-// nodes do not know each other, so each node commits writes to every slot. The rival uses no proxy.
+// startRival starts a second node, called the rival, on the database of a single-node fixture. The rival forms a
+// cluster of its own, so both nodes commit writes to every slot and compete for the same locks. The rival connects to
+// the database directly, so the faults of the fixture's proxy do not affect it.
 func (f *fixture) startRival(t *testing.T, args ...string) *testcluster.Cluster {
 	t.Helper()
 	cfg := f.Config
@@ -105,7 +106,8 @@ const (
 	waitsForNode = "state = 'idle in transaction'"
 )
 
-// writeSessions counts the nodes' write sessions that match a condition.
+// writeSessions counts the database sessions that the nodes use for writes and that match an SQL condition on
+// pg_stat_activity.
 func (f *fixture) writeSessions(t *testing.T, condition string) (n int) {
 	t.Helper()
 	require.NoError(t, f.db.QueryRow(t.Context(), `SELECT count(*) FROM pg_stat_activity
@@ -118,8 +120,9 @@ func (f *fixture) awaitWriteSessions(t *testing.T, n int, condition string) {
 	wait.Until(t, fmt.Sprintf("%d write sessions have %s", n, condition), func() bool { return f.writeSessions(t, condition) >= n })
 }
 
-// blockSlot makes a node queue all further writes to a slot: it sends one write that waits for the
-// slot's lock. unblock lets that write commit. The node then runs the queued writes as one batch.
+// blockSlot makes a node queue all further writes to a slot. It takes the slot's lock, and sends the node one write,
+// which waits for that lock. The returned function releases the lock. The node then commits the waiting write, and
+// runs the queued writes as one batch.
 func (f *fixture) blockSlot(t *testing.T, n *cluster.Node, slot routing.Slot) (unblock func()) {
 	t.Helper()
 	unlock, blocked := f.lockSlot(t, slot), f.writeSessions(t, waitsForLock)
@@ -217,7 +220,7 @@ func checkRecoveryTime(t *testing.T, took, limit time.Duration) {
 	}
 }
 
-// shortOr returns short with -short, and full otherwise.
+// shortOr returns its first argument if the tests run with the flag -short, and its second argument otherwise.
 func shortOr[T any](short, full T) T {
 	if testing.Short() {
 		return short

@@ -39,9 +39,9 @@ func TestNegativeStandbyAsOfIsWrongWithoutHeartbeat(t *testing.T) {
 	}
 }
 
-// standbyReader is a fixture with two nodes: [fixture.target] takes the writes, and [standbyReader.rival] reads counts
-// from a standby. The nodes do not know each other, so the writing node pushes no counts into the reading node's
-// cache.
+// standbyReader is a fixture with two nodes. The node in the field [fixture.target] handles the writes. The node in
+// the field [standbyReader.rival] reads counts from a standby. The nodes do not know each other, so the writing node
+// pushes no counts into the reading node's cache.
 type standbyReader struct {
 	*fixture
 	t         *testing.T
@@ -69,9 +69,9 @@ func startStandbyReader(t *testing.T, cfg cluster.Config) *standbyReader {
 	return s
 }
 
-// run calls the parameter schedule, which forces an order of likes and one count read, and returns the violations. If
-// the standby's query times out after 1 s, the node reads the primary instead. Such an attempt does not test the
-// standby, so run calls schedule again.
+// run calls the given function and returns the violations found. The function must send likes and one count read, in a
+// forced order. If the count query on the standby times out after 1 s, the node reads the primary instead. Such an
+// attempt does not test the standby, so run repeats the call until the standby has served the count.
 func (s *standbyReader) run(schedule func(*standbyReader, *countLoad)) (found result) {
 	wait.Until(s.t, "the standby serves the count", func() bool {
 		l := newCountLoad(s.t, s.Cluster, 1)
@@ -105,7 +105,8 @@ func (s *standbyReader) likeTwice(l *countLoad) (firstAcked time.Time) {
 	return firstAcked
 }
 
-// beginRead starts a count read, and blocks the standby's query after its snapshot. finish unblocks the query and waits for the count.
+// beginRead starts a count read, and blocks the read's query on the standby after the query has taken its snapshot.
+// The returned function unblocks the query and waits for the count.
 func (s *standbyReader) beginRead(l *countLoad) (finish func()) {
 	s.awaitOnStandby("the test holds the lock", "SELECT pg_try_advisory_lock(1)")
 	read := async(s.t, func() bool {
@@ -154,8 +155,9 @@ func TestNegativeCacheLosesLikesWithoutRevisionCheck(t *testing.T) {
 	})
 }
 
-// readDuringLatePushes starts two regions, between which a pushed count takes 20 ms. Each call of the returned
-// function makes clients of both regions like and read a new video, until about 200 likes succeed or a count is wrong.
+// readDuringLatePushes starts a cluster of two regions. A count that a node pushes to the other region's cache arrives
+// 20 ms later. Each call of the returned function makes clients of both regions like a new video and read its count.
+// The call returns when about 200 likes have succeeded or a count is wrong.
 func readDuringLatePushes(t *testing.T, cfg cluster.Config) (round func() *countLoad) {
 	cfg.Regions, cfg.RTT = []string{"eu", "us"}, wan.Uniform(40*time.Millisecond)
 	cfg.Args = []string{"--counts-refresh=1ms", "--counts-max-age=60s"} // clients see every value that a node caches
@@ -171,7 +173,8 @@ func readDuringLatePushes(t *testing.T, cfg cluster.Config) (round func() *count
 	}
 }
 
-// add adds a finished round to the result, and reports whether the round had a violation.
+// add adds the number of operations of a finished [countLoad] to the result, and also the load's violation, if it had
+// one. It reports whether the result now holds a violation.
 func (r *result) add(round *countLoad) bool {
 	r.ops += int(round.likes.Load() + round.counts.Load())
 	if violation := round.violation.Load(); violation != nil {

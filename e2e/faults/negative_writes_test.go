@@ -30,7 +30,8 @@ const (
 	slotBlocked   check.Rule = "slot stays locked"
 )
 
-// result is the result of one run of a negative control.
+// result holds the number of operations that one run of a test case checked, and the violations that the checkers
+// found.
 type result struct {
 	ops        int
 	violations []check.Violation
@@ -103,9 +104,10 @@ func concurrentLikes(t *testing.T, cfg cluster.Config) result {
 	return f.runCheckers(t, h)
 }
 
-// concurrentLikesSucceed sends the same like to two nodes at once, and reports a violation for each INTERNAL error.
-// When the slot's lock is turned off, a second safeguard, named "fences", detects the conflict and fails one like. The
-// counts then stay correct, so only the error reveals that the lock is missing.
+// concurrentLikesSucceed sends the same like to two nodes at once, and reports a violation for each INTERNAL error. It
+// tests the slot's lock, which normally makes the two likes run one after the other. Without that lock, a second
+// safeguard, named "fences", detects the conflict and fails one like with INTERNAL. The counts then stay correct, so
+// only the error reveals that the lock is missing.
 func concurrentLikesSucceed(t *testing.T, cfg cluster.Config) result {
 	_, h := sendConcurrentLikes(t, cfg)
 	found := result{ops: len(h.Ops())}
@@ -193,10 +195,10 @@ func lostCommitReply(t *testing.T, cfg cluster.Config) result {
 	return f.runCheckers(t, r.History)
 }
 
-// lateCommit breaks the node's database connection, while the proxy holds back the COMMIT of a like. The node must
-// then look up whether the like committed. It must first take the slot's lock, which the open transaction still holds.
-// The proxy delivers the COMMIT once the node waits for that lock. A node that looked before it had the lock would
-// miss the like, and run the like a second time.
+// lateCommit breaks the node's database connection while the proxy holds back the COMMIT of a like. The node must then
+// query the database to learn whether the like committed. Before that query, the node must take the slot's lock, which
+// the like's transaction still holds. The proxy delivers the COMMIT once the node waits for that lock. If the node ran
+// the query without the lock, it would not find the like, and would run the like a second time.
 func lateCommit(t *testing.T, cfg cluster.Config) result {
 	f := start(t, cfg)
 	armed, r := f.arm(t, pgproxy.HoldCommit()), f.NewRecorder(t)
@@ -207,10 +209,10 @@ func lateCommit(t *testing.T, cfg cluster.Config) result {
 	return f.runCheckers(t, r.History)
 }
 
-// raceAfter returns a test body that injects a fault into the commit of a like. Six clients then race on the like's
-// key, as in [TestCommitFaultsUnderTraffic]. If the node wrongly ran the committed like again, its reply would
-// describe only the second run. No reply would explain the change that the first run made, so the history would not be
-// linearizable.
+// raceAfter returns a test body that injects a fault into the COMMIT of a like. While the node recovers from the
+// fault, six clients read and change the same user's reaction. If the node wrongly ran the committed like again, the
+// like could take effect twice, but its client would get only one reply. The linearizability checker would then find a
+// change of the reaction that no reply explains.
 func raceAfter(fault pgproxy.Fault) func(*testing.T, cluster.Config) result {
 	return func(t *testing.T, cfg cluster.Config) result {
 		f := start(t, cfg)
@@ -250,9 +252,9 @@ func forwardCommitsWithoutReply(t *testing.T, cfg cluster.Config) result {
 	return f.runCheckers(t, r.History)
 }
 
-// forwardCommitsLate forwards a dislike without an idempotency key.
-// The node eu-1 commits the dislike only after a newer undo.
-// If the forwarding node ran the dislike again and acknowledged it, the dislike would take effect twice.
+// forwardCommitsLate makes the node us-1 forward a dislike without an idempotency key to the node eu-1. The test
+// pauses eu-1 until us-1 has stopped waiting and the user has removed the reaction. eu-1 then commits the dislike. If
+// us-1 had wrongly run the dislike itself, the dislike would take effect twice: before and after the removal.
 func forwardCommitsLate(t *testing.T, cfg cluster.Config) result {
 	f, r, key := startForwarding(t, cfg)
 	armed := f.arm(t, pgproxy.BlackHole())

@@ -93,8 +93,8 @@ func (f *fixture) pause(t *testing.T) (resume func()) {
 	return resume
 }
 
-// A stallFunc sends a write to the node eu-1, and stalls the write's transaction between its two round trips.
-// The transaction then holds the slot's lock. heal ends the fault and waits for the reply to the write.
+// A stallFunc sends a write to the node eu-1, and stalls the write's transaction after the transaction has locked the
+// slot, but before it commits. The returned function ends the stall and waits for the reply to the write.
 type stallFunc func(t *testing.T, r *testcluster.Recorder, write workload.Op) (heal func())
 
 // pauseInTransaction is a [stallFunc] that pauses the process of the node eu-1.
@@ -124,8 +124,9 @@ func (f *fixture) cutOffInTransaction(t *testing.T, r *testcluster.Recorder, wri
 	}
 }
 
-// writeBehindStalledTransaction likes a video, and stalls the transaction in which eu-1 changes the
-// like to a dislike. It then sends an undo through another region, and returns that operation.
+// writeBehindStalledTransaction sends a write that must wait for the lock of a stalled transaction, and returns that
+// write with its outcome. First, a user likes the video. Next, the node eu-1 stalls while it changes the like to a
+// dislike. The user then removes the reaction through the node us-1; this is the returned write.
 func (f *fixture) writeBehindStalledTransaction(t *testing.T, r *testcluster.Recorder, video storage.VideoID, stall stallFunc) workload.Op {
 	t.Helper()
 	f.AwaitHealthy(t)

@@ -14,14 +14,16 @@ import (
 const (
 	// ScopeAdmin permits the calls of AdminService.
 	ScopeAdmin = "likewise:admin"
-	// ScopeService marks a program that acts for no user. The program may read private counts and has no read limit.
+	// ScopeService marks the token of a backend program, which acts for no user. The program may read counts even if
+	// they are not public, and its reads are not rate-limited.
 	ScopeService = "likewise:service"
 )
 
 // Access is the level of authorization that a procedure requires.
 type Access int
 
-// The access levels. The zero value rejects all callers, so a procedure without a level is closed.
+// The access levels. The zero value rejects all callers, so forgetting a procedure's level never makes the
+// procedure public.
 const (
 	AccessNone          Access = iota
 	AccessPublic               // needs no token
@@ -36,8 +38,8 @@ const streamCheckInterval = time.Second
 // Authorize checks that a request's bearer token meets an access level, and returns a context
 // that holds the Caller. For AccessPublic it ignores the token, and the context holds no Caller.
 //
-// It rejects a request with an *UnauthenticatedError or a *PermissionDeniedError.
-// It may wait for keys, as Identify does.
+// Authorize rejects a request with an *UnauthenticatedError or a *PermissionDeniedError. If the token names an unknown
+// signing key, Authorize may block while the keys are reloaded: see Identify.
 func (a *Authenticator) Authorize(ctx context.Context, access Access, header http.Header) (context.Context, error) {
 	switch {
 	case guard.Proxied && a.cfg.RefuseProxied && hasProxyHeader(header):
@@ -61,7 +63,8 @@ func (a *Authenticator) Authorize(ctx context.Context, access Access, header htt
 // again every second. When the token expires or its key is revoked, AuthorizeStream cancels serve's
 // context and returns the token's error.
 //
-// A token on a public stream must be valid, because the limit on open streams counts the token's user.
+// A public stream needs no token, but a token that the client does send must be valid. The node limits the open streams
+// of each user, and takes the user from that token.
 func (a *Authenticator) AuthorizeStream(ctx context.Context, access Access, header http.Header, serve func(context.Context) error) error {
 	credentials := http.Header{"Authorization": header.Values("Authorization")} // a copy for the goroutine below
 	if _, err := bearerToken(credentials); err == nil && access == AccessPublic {

@@ -99,7 +99,7 @@ func TestAuthorizeRejectsProxiedRequestIfConfigured(t *testing.T) {
 	}
 }
 
-// serveUntilCanceled is a stream that only its context ends.
+// serveUntilCanceled is a stream handler that blocks until its context ends.
 func serveUntilCanceled(ctx context.Context) error {
 	<-ctx.Done()
 	return nil

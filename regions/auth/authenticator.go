@@ -108,7 +108,7 @@ func (a *Authenticator) keysUnchanged(cached verifiedToken) bool {
 	return cached.keys == nil || cached.keys == a.keys.current.Load() || !guard.Withdrawal
 }
 
-// bearerToken returns the token of the only Authorization header.
+// bearerToken returns the bearer token in the Authorization header. It fails if the header is missing or repeated.
 func bearerToken(header http.Header) (string, error) {
 	values := header.Values("Authorization")
 	if len(values) > 1 {
@@ -150,8 +150,9 @@ func (a *Authenticator) verify(ctx context.Context, token string) (verifiedToken
 	return verifiedToken{caller: claims.caller(), expires: claims.expires, keys: keys}, nil
 }
 
-// verifySignature returns the key set that verified the token, or nil if the secret verified it.
-// An HMAC is checked only against the secret. Otherwise an attacker could use a public key as the HMAC key.
+// verifySignature checks a token's signature. It returns the key set that verified the token, or nil if Config.Secret
+// verified it. An HMAC signature is checked only against the secret, never against a public key. Otherwise an attacker
+// could forge tokens by using the public key as the HMAC key.
 func (a *Authenticator) verifySignature(ctx context.Context, method jwt.SigningMethod, signed signedToken) (*keySet, error) {
 	if _, isHMAC := method.(*jwt.SigningMethodHMAC); !isHMAC {
 		return a.keys.verify(ctx, method, signed)

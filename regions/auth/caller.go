@@ -11,7 +11,7 @@ import (
 type Caller struct {
 	// Subject is the claim "sub". It may be empty.
 	Subject string
-	// User is the claim that Config.UserClaim names, encoded for storage. It is empty if
+	// [User] is the user's id, encoded for storage. It comes from the claim that Config.UserClaim names. It is empty if
 	// that claim is missing or is not a valid user id.
 	User storage.UserID
 	// Scopes holds the claims "scope" and "scp". Requests with the same token share the slice; do not modify it.

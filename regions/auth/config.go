@@ -27,8 +27,9 @@ func supportedAlgorithms() []string {
 type Config struct {
 	// Secret is the shared key for HS256. It must have at least 32 bytes.
 	Secret []byte
-	// RefuseProxied rejects every call with a Forwarded, X-Forwarded-For or Via header. Set it if
-	// Secret is publicly known: a proxy can expose a node that listens on loopback.
+	// RefuseProxied rejects every call with a Forwarded, X-Forwarded-For or Via header. Set it if Secret is publicly
+	// known, as the development secret is. Such a node is safe only on loopback, and a local proxy would let remote
+	// clients reach it with forged tokens.
 	RefuseProxied bool
 
 	// JWKSFile is the path of a JSON Web Key Set with the issuer's public keys. The node rereads the
@@ -40,8 +41,8 @@ type Config struct {
 	// JWKSRefresh is the time between two fetches of JWKSURL, ± 10 %. A revoked key stays
 	// valid until the next fetch. Default 5 min.
 	JWKSRefresh time.Duration
-	// JWKSCooldown is the minimum time between two fetches of JWKSURL. It limits the extra fetches
-	// after a failure and for tokens with an unknown key. Default 10 s, or JWKSRefresh if that is shorter.
+	// JWKSCooldown is the minimum time between two fetches of JWKSURL. A failed fetch and a token with an unknown key
+	// each cause an early fetch, and the cooldown limits their rate. Default 10 s, or JWKSRefresh if that is shorter.
 	JWKSCooldown time.Duration
 	// JWKSTimeout limits one fetch of JWKSURL, and a request's wait for new keys. Default 5 s.
 	JWKSTimeout time.Duration
@@ -125,8 +126,9 @@ func positive(field string, d time.Duration) error {
 	return fmt.Errorf("%s: want more than 0, have %s", field, d)
 }
 
-// validateAlgorithms requires a key for each algorithm, and an algorithm for each kind of key.
-// Without this check, HS256 could verify tokens with an empty secret.
+// validateAlgorithms checks that the algorithms and the keys match: HS256 needs Secret, and the other algorithms need a
+// key set. A configured secret or key set also needs an algorithm that uses it. Without this check, HS256 could verify
+// tokens with an empty secret.
 func (c Config) validateAlgorithms() error {
 	var errs []error
 	for _, name := range c.Algorithms {

@@ -64,7 +64,8 @@ var (
 	errProxied          = permissionDenied("this node uses the development secret and refuses calls through a proxy: call it directly, or start it with a secret or key set of your own")
 )
 
-// configuredErrors holds the token errors whose messages quote the configuration.
+// configuredErrors holds the errors for invalid tokens whose messages depend on Config, for example by
+// naming the expected issuer.
 type configuredErrors struct{ algorithm, issuer, audience, noUser error }
 
 func newConfiguredErrors(cfg Config) configuredErrors {

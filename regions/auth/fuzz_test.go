@@ -15,7 +15,8 @@ import (
 	"likewise/storage"
 )
 
-// newStrictAuthenticator accepts the secret and three keys, for the issuer "us" and the audience "likes".
+// newStrictAuthenticator returns an Authenticator that trusts the test secret and three public keys. It requires the
+// claims iss="us" and aud="likes".
 func newStrictAuthenticator(tb testing.TB) *Authenticator {
 	tb.Helper()
 	keys, cfg := testSigners(), Config{Secret: testSecret, Issuer: "us", Audience: []string{"likes"}}
@@ -29,8 +30,9 @@ type fuzzSigner struct {
 	kid     string // the id of a trusted public key; empty for all other keys
 }
 
-// fuzzSigners lists the trusted keys first. The untrusted keys include HMAC keys that an attacker
-// can derive from a public key, and trusted keys with an unconfigured algorithm.
+// fuzzSigners returns the signers for FuzzToken: first those whose tokens must be accepted, then those whose tokens must
+// be rejected. The second group includes HMAC keys that an attacker can derive from a public key, and valid keys that
+// sign with an algorithm that the node does not allow.
 func fuzzSigners(tb testing.TB) []fuzzSigner {
 	tb.Helper()
 	keys := testSigners()

@@ -17,7 +17,8 @@ type Claims struct {
 	// Subject is the user: 1 to 255 bytes of UTF-8. It may be empty if Scopes
 	// is not empty and does not contain ScopeAdmin.
 	Subject string
-	// UserClaim optionally names a second claim that also holds Subject: see Config.UserClaim.
+	// UserClaim is the name of an additional claim that gets the value of Subject. Set it if the nodes read the user's
+	// id from a claim other than "sub": see Config.UserClaim.
 	UserClaim string
 	// Scopes are the token's permissions, such as ScopeAdmin.
 	Scopes []string

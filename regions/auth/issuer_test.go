@@ -59,7 +59,7 @@ func (i *fakeIssuer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	handler(w, r)
 }
 
-// takeFetches returns the times of the requests since its last call.
+// takeFetches returns the times at which the key set was requested, and then clears that record.
 func (i *fakeIssuer) takeFetches() []time.Time {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -105,7 +105,7 @@ func (i *fakeIssuer) connect(t *testing.T, cfg Config) *Authenticator {
 	return a
 }
 
-// run loads the keys of a, and runs a until the test ends.
+// run loads the Authenticator's keys, and then reloads them in the background until the test ends.
 func run(t *testing.T, a *Authenticator) *Authenticator {
 	t.Helper()
 	require.NoError(t, a.LoadKeys(t.Context()))

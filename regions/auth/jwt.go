@@ -136,7 +136,8 @@ func parseClaims(raw []byte, userClaim string) (claims, error) {
 // the other value. Names are case-sensitive: "SUB" is not the claim "sub".
 func parseObject(raw []byte) (map[string]jsontext.Value, error) {
 	var fields map[string]jsontext.Value
-	// AllowInvalidUTF8 tolerates an escaped lone surrogate ("\ud800") in an unused claim, such as a truncated name.
+	// An issuer may truncate a claim, such as a display name, in the middle of a UTF-16 surrogate pair ("\ud800").
+	// AllowInvalidUTF8 keeps such a claim, which this package does not use, from making the whole token invalid.
 	err := json.Unmarshal(raw, &fields, jsontext.AllowInvalidUTF8(true))
 	switch {
 	case !utf8.Valid(raw):

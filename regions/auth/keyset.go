@@ -57,8 +57,9 @@ func (k publicKey) allows(method jwt.SigningMethod) bool {
 // keySet is an immutable list of public keys.
 type keySet struct{ keys []publicKey }
 
-// verify checks a token's signature. It returns errBadSignature if the token names a key of the set
-// and the signature is wrong. It returns errUnknownKey if a key outside the set may have signed the token.
+// verify checks a token's signature. It returns errBadSignature if the token names a key of the set and
+// the signature is wrong. It returns errUnknownKey if the token names a key that the set lacks, or if the
+// token names no key and no key of the set verifies it.
 func (s *keySet) verify(method jwt.SigningMethod, token signedToken) error {
 	err := errUnknownKey
 	for _, key := range s.keys {

@@ -51,10 +51,12 @@ type keySource struct {
 	cooldown time.Duration // the minimum between the starts of two loads
 	log      *zap.Logger
 	keys     []publicKey // guarded by ring.mu
-	// rescheduled holds the newest value of nextLoad, because a request's load also moves the next periodic load.
+	// [rescheduled] passes each new value of nextLoad to the goroutine that reloads the keys periodically. That
+	// goroutine needs the value because a token with an unknown key also causes a load, which changes nextLoad.
 	rescheduled chan time.Time
 
-	// flight runs one function at a time. Only those functions use the fields below.
+	// [flight] lets only one load of the keys run at a time. The fields below need no mutex, because only functions that
+	// run inside [flight] access them.
 	flight   singleflight.Group
 	lastLoad time.Time // start of the last load
 	nextLoad time.Time // when the next periodic load is due
@@ -170,8 +172,9 @@ func (r *keyring) setKeys(source *keySource, keys []publicKey) {
 	r.current.Store(all)
 }
 
-// refresh joins the load in flight, or starts a load. During the cooldown it starts none, so that tokens
-// with unknown keys cannot flood the issuer. The result's value is the time of the next periodic load.
+// refresh starts a load of the keys, or joins the load in flight. It starts no load if the last one began less than
+// s.cooldown ago, so that tokens with unknown keys cannot flood the issuer with requests. The channel delivers the time
+// of the next periodic load.
 func (s *keySource) refresh() <-chan singleflight.Result {
 	return s.flight.DoChan("", func() (any, error) {
 		if s.ring.ctx.Err() == nil && time.Since(s.lastLoad) >= s.cooldown {
@@ -219,8 +222,8 @@ func (s *keySource) load(ctx context.Context) {
 	s.rescheduled <- s.nextLoad
 }
 
-// update reads the key set and publishes its keys if the set has changed. A set without usable
-// keys revokes all keys of the source. If the first set has no usable keys, update fails.
+// update reads the key set, and puts its keys into use if the set has changed. If the set has no usable keys, the first
+// load fails. In a later load, such a set means that the issuer has revoked all its keys.
 func (s *keySource) update(ctx context.Context) error {
 	document, err := s.read(ctx)
 	if err != nil {

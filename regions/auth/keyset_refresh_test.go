@@ -47,7 +47,7 @@ func TestKeyRefreshRevokesCachedToken(t *testing.T) {
 	})
 }
 
-func TestKeyRefreshRetriesFailedLoadOfRequest(t *testing.T) {
+func TestKeyRefreshRetriesInBackgroundAfterFetchForUnknownKeyFails(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		keys := testSigners()
@@ -87,7 +87,7 @@ func TestKeyRefreshIsPeriodic(t *testing.T) {
 	})
 }
 
-func TestKeyRefreshRate(t *testing.T) {
+func TestKeyRefreshKeepsTimeBetweenFetchesWithinBounds(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		refresh           time.Duration
@@ -128,7 +128,8 @@ func TestKeyRefreshRate(t *testing.T) {
 	}
 }
 
-// The request that starts the fetch gives up. The other requests must still get the new key from that fetch.
+// The request that starts a fetch of the keys times out. The fetch must continue, and other requests must
+// get the new key from it.
 func TestKeyRefreshIsSharedByRequests(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -160,7 +161,7 @@ func TestKeyRefreshIsSharedByRequests(t *testing.T) {
 	})
 }
 
-func TestKeyRefreshEndsWithRun(t *testing.T) {
+func TestKeyRefreshStopsWhenRunIsCanceled(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		key := testSigners().ed
@@ -187,8 +188,9 @@ func TestKeyRefreshEndsWithRun(t *testing.T) {
 	})
 }
 
-// A bad response fails LoadKeys. After the start, a bad response leaves the keys unchanged.
-func TestKeyFetchBadResponse(t *testing.T) {
+// If the issuer sends a bad response at startup, LoadKeys fails. After startup, a bad response leaves the
+// keys unchanged.
+func TestKeyFetchWithBadResponseFailsStartupButLaterKeepsOldKeys(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		respond http.HandlerFunc
@@ -296,7 +298,7 @@ func TestKeyFileIsReloaded(t *testing.T) {
 	})
 }
 
-func TestKeyFileAndURLAreIndependent(t *testing.T) {
+func TestKeyFileIsReloadedWhileKeyURLFails(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		keys, path := testSigners(), filepath.Join(t.TempDir(), "keys.json")

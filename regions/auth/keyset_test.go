@@ -52,7 +52,7 @@ func TestKeySetVerifiesSignature(t *testing.T) {
 }
 
 // An attacker knows the public key. In any encoding, that key must not work as the key of an HS256 token.
-func TestKeySetPublicKeyIsNoHMACKey(t *testing.T) {
+func TestKeySetRejectsTokenSignedWithPublicKeyAsHMACSecret(t *testing.T) {
 	t.Parallel()
 	keys := testSigners()
 	withSecret := newAuthenticatorWithKeys(t, Config{Secret: testSecret}, keys.rsa.jwk(t, "rsa"))
@@ -75,7 +75,7 @@ func TestKeySetPublicKeyIsNoHMACKey(t *testing.T) {
 				requireRejected(t, errBadSignature, withSecret, token)
 				requireRejected(t, keysOnly.errs.algorithm, keysOnly, token)
 			}
-			// The header names RS256, but the signature is an HMAC.
+			// This forged token claims RS256 in its header, but its signature is an HMAC.
 			requireRejected(t, errBadSignature, withSecret, forged.sign(t, `{"alg":"RS256","kid":"rsa"}`, aliceClaims()))
 		})
 	}

@@ -11,10 +11,11 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// guarded is false while a negative control has switched a guard off.
+// [guarded] is false while TestNegativeControls has switched off a guard, which is one of the node's safety checks.
 var guarded = true
 
-// requireGuard asserts that a promise holds. In a negative control, it asserts that the promise is broken.
+// requireGuard asserts a condition that a guard (a safety check) ensures. While TestNegativeControls has switched the
+// guard off, requireGuard asserts the opposite: the condition must be false.
 func requireGuard(t *testing.T, holds bool, promise string) {
 	t.Helper()
 	require.Equal(t, guarded, holds, promise)

@@ -8,7 +8,8 @@ import (
 	"likewise/regions/internal/guard"
 )
 
-// TestNegativeControls switches each guard off and runs the guard's test, which must see the promise broken.
+// TestNegativeControls shows that each guard (a safety check) is needed. It switches the guard off and runs the guard's
+// test, which must then observe the violation that the guard normally prevents.
 func TestNegativeControls(t *testing.T) {
 	for name, c := range map[string]struct {
 		guard *bool

@@ -66,7 +66,7 @@ func (s signer) issue(tb testing.TB, kid string) string {
 	return s.sign(tb, fmt.Sprintf(`{"alg":%q,"kid":%q}`, s.method.Alg(), kid), aliceClaims())
 }
 
-// aliceClaims returns a valid payload for the user alice. Each element of more adds JSON members.
+// aliceClaims returns a valid JWT payload for the user alice. The parameter more holds additional JSON members.
 func aliceClaims(more ...string) string {
 	claims := fmt.Sprintf(`{"sub":"alice","exp":%d`, unixIn(time.Hour))
 	for _, claim := range more {
@@ -75,7 +75,7 @@ func aliceClaims(more ...string) string {
 	return claims + "}"
 }
 
-// userToken returns a token of IssueToken that expires in an hour.
+// userToken returns a token for user, made by IssueToken. The token expires in an hour.
 func userToken(tb testing.TB, user string) string {
 	tb.Helper()
 	return must(IssueToken(testSecret, Claims{Subject: user}, time.Hour))

@@ -14,15 +14,15 @@ const (
 	visitorPrefix   = "visitor:"
 	visitorLifetime = 365 * 24 * time.Hour // of a visitor's token
 
-	// A network gets visitorBurst tokens at once, and then one token per visitorInterval.
+	// One client network may request visitorBurst visitor tokens at once, and then one more per visitorInterval.
 	visitorBurst    = 20
 	visitorInterval = time.Minute
 	// maxNetworks limits the number of rate limiters in memory.
 	maxNetworks = 100_000
 )
 
-// ErrTooManyVisitors rejects a network that has reached its limit of new visitors.
-// Its text is safe to send to the client.
+// ErrTooManyVisitors means that a client network has requested too many visitor tokens: see IssueVisitorToken. Its text
+// is safe to send to the client.
 var ErrTooManyVisitors = errors.New("this network has had too many new visitors; try again later")
 
 // visitorLimiter holds a rate limiter for each client network.
@@ -35,8 +35,8 @@ func newVisitorLimiter() *visitorLimiter {
 // IssueVisitorToken returns a token with a random user id, for a browser without an account.
 // The token is valid for a year. It is signed with Config.Secret, which must be set.
 //
-// A visitor's id identifies no person: clearing the browser's storage gives a new id. To slow that
-// abuse, each network gets 20 tokens at once and then one per minute. Beyond that, the error is ErrTooManyVisitors.
+// One person can get a new id, and so react again, by clearing the browser's storage. To slow that abuse, each client
+// network gets 20 tokens at once and then one per minute. Beyond that, the error is ErrTooManyVisitors.
 func (a *Authenticator) IssueVisitorToken(network string) (string, error) {
 	limiter, _ := a.visitors.SetIfAbsent(network, rate.NewLimiter(rate.Every(visitorInterval), visitorBurst))
 	if !limiter.Allow() {

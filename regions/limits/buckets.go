@@ -16,12 +16,14 @@ import (
 type buckets struct {
 	size   int
 	refill rate.Limit
-	// The keys are hashes, so that long ids take no more memory. The random seed prevents chosen collisions.
+	// [byClient] is keyed by a hash of the client's id, so that a long id takes no extra memory. The hash has a random
+	// seed, so that an attacker cannot choose an id that shares another client's bucket.
 	seed     maphash.Seed
 	byClient *otter.Cache[uint64, *bucket]
 }
 
-// newBuckets returns buckets that hold size tokens, and fill from empty in one period.
+// newBuckets returns the token buckets of one limit. Each client's bucket holds up to [size] tokens, and takes one
+// [period] to fill from empty. A size of 0 gives nil, which means no limit.
 func newBuckets(size int, period time.Duration) *buckets {
 	if size == 0 {
 		return nil
@@ -29,7 +31,8 @@ func newBuckets(size int, period time.Duration) *buckets {
 	return &buckets{size, rate.Limit(float64(size) / period.Seconds()), maphash.MakeSeed(), otter.Must(&otter.Options[uint64, *bucket]{MaximumSize: maxClients})}
 }
 
-// bucket reads the clock under a lock. With times out of order, a rate.Limiter would refill an interval twice.
+// bucket is one client's token bucket. It reads the clock under a lock, so that concurrent calls pass their times to the
+// rate.Limiter in order. After an out-of-order time, a rate.Limiter would add the same refill twice.
 type bucket struct {
 	mu     sync.Mutex
 	tokens *rate.Limiter
@@ -44,7 +47,8 @@ func (b *bucket) take(n int, refill rate.Limit) bool {
 	return b.tokens.AllowN(time.Now(), n)
 }
 
-// reservation is the result of taking tokens. If wait is not 0, the bucket had too few, and none were taken.
+// reservation is the result of taking tokens from a bucket. If the bucket had too few tokens, none were taken, and
+// [wait] is the time until the bucket has enough. Otherwise [wait] is 0.
 type reservation struct {
 	takenFrom *bucket
 	wait      time.Duration
@@ -54,7 +58,8 @@ func (b *buckets) take(client string, tokens int) reservation {
 	return b.takeAtShare(client, tokens, 1)
 }
 
-// takeAtShare takes tokens from a bucket that refills at a fraction of the limit's rate. share must be above 0.
+// takeAtShare takes tokens from a client's bucket, and makes the bucket refill at only a fraction of the configured
+// rate. The parameter share is that fraction, and must be above 0.
 func (b *buckets) takeAtShare(client string, tokens int, share float64) reservation {
 	if b == nil || tokens == 0 {
 		return reservation{}
@@ -72,8 +77,9 @@ func (b *buckets) takeAtShare(client string, tokens int, share float64) reservat
 	return reservation{wait: time.Millisecond + time.Duration(missing/float64(refill)*float64(time.Second))}
 }
 
-// refundIfUnused returns a write's token, unless the write has used it or may have used it.
-// The bucket has refilled meanwhile, so a slow write enlarges the next burst by at most one token.
+// refundIfUnused puts back the token that was reserved for a write, if the write did not need it. A write with an
+// unknown outcome may have committed, so it gets no refund. The bucket keeps refilling during the write, so a late
+// refund can give the client one token more than the limit allows.
 func (r reservation) refundIfUnused(used bool, err error) { //nolint:revive // used is a result, not a mode
 	if r.takenFrom != nil && !used && !errors.Is(err, storage.ErrOutcomeUnknown) {
 		r.takenFrom.take(-1, r.takenFrom.tokens.Limit()) // a negative amount puts the token back

@@ -1,11 +1,12 @@
 // Package limits keeps one client from exhausting a node or the database.
 //
-// A client is a user, or a network address that [Proxies] determines.
+// A client is a user, or else the network address that a request comes from: see [Proxies.Client].
 //
-// Each limit is a token bucket per client, in this node's memory. Only the transaction
-// knows whether a write is a new reaction or an undo. So a write takes its tokens in
-// advance, and returns the tokens that it did not need. If a bucket is empty, the Limiter
-// marks the write. The transaction refuses a marked write only if the write needs that token.
+// Each rate limit is a token bucket per client, in this node's memory. Some writes need no token, such as a repeated
+// like. Only the database transaction can tell, because it reads the stored reaction. So the Limiter takes a write's
+// tokens in advance, and afterwards refunds the tokens that the write did not need. If a bucket is empty, the Limiter
+// still passes the write on, but marks it in storage.Set.OverLimit. The transaction refuses a marked write only if the
+// write needs a token from the empty bucket.
 package limits
 
 import (
@@ -21,19 +22,23 @@ import (
 )
 
 const (
-	// maxClients bounds the buckets of one limit. The cache evicts rarely seen clients first.
+	// maxClients is the maximum number of clients whose token buckets one limit keeps in memory. Beyond that number, the
+	// buckets of rarely seen clients are evicted first.
 	maxClients = 100_000
-	// burstSeconds is how many seconds of its rate a bucket holds, for limits per second.
+	// burstSeconds sets the burst of the per-second limits: a limit of 10 per second allows 50 requests at once.
 	burstSeconds = 5
-	// refusalDelay slows down a client that retries as soon as it is refused. A refused write still costs a transaction.
+	// refusalDelay is how long the node waits before it sends a refusal. The wait slows down a client that retries
+	// immediately. Such retries are expensive, because even a refused write runs a database transaction.
 	refusalDelay = 250 * time.Millisecond
 )
 
 // Config sets the limits of each client. 0 turns a limit off.
 type Config struct {
-	// Reactions, Calls and CacheMisses are per second.
+	// These limits are per second. [Reactions] counts new likes and dislikes, and [Calls] counts read requests.
+	// [CacheMisses] counts the videos whose data a request must read from the database.
 	Reactions, Calls, CacheMisses int
-	// Videos, Keys and Erasures are per day.
+	// These limits are per day. [Videos] counts the videos that a user reacts to for the first time. [Keys] counts new
+	// idempotency keys, and [Erasures] counts a user's requests to erase their own data.
 	Videos, Keys, Erasures int
 	// WaitingWrites is the maximum number of one user's writes in flight.
 	WaitingWrites int
@@ -43,7 +48,8 @@ type Config struct {
 type Limiter struct {
 	reactions, committedReactions, videos, keys, erasures, calls, cacheMisses *buckets
 
-	// A write waits in a queue of the receiving node, and then in a queue of the committing node.
+	// These fields limit each user's writes in flight. A write can wait at two nodes, so it is counted twice: in
+	// [receiving] at the node that the client called, and in [committing] at the node that commits the write.
 	receiving, committing *waitingWrites
 
 	refusals *prometheus.CounterVec
@@ -92,9 +98,12 @@ func (l *Limiter) Receive(ctx context.Context, set storage.Set, commit SetFunc) 
 	return result, err
 }
 
-// Decide limits a user's new reactions at the node that commits the write, so that calling several nodes
-// does not multiply the rate. A user's videos have different home nodes. So each node allows the
-// whole burst, but only its share of the rate: the fraction of all writes that it commits.
+// Decide applies a user's limit on new reactions at the node that commits the write. Without this second check, a user
+// could multiply the allowed rate by calling several nodes.
+//
+// Different nodes commit a user's writes to different videos. So each node allows only a fraction of the rate, and the
+// fractions add up to about the configured rate. The parameter share is that fraction: the part of all writes that this
+// node commits. The burst is not divided.
 func (l *Limiter) Decide(ctx context.Context, set storage.Set, share float64, commit SetFunc) (storage.Result, error) {
 	if set.Desired == storage.None || !guard.HomeLimit {
 		return l.committing.admit(ctx, set, commit)
@@ -109,7 +118,8 @@ func (l *Limiter) Decide(ctx context.Context, set storage.Set, share float64, co
 	return result, err
 }
 
-// Read charges a client for one call, and for the ids that the call reads from the database.
+// Read charges a read request to the client's limits: one call, and cacheMisses videos that the request must read from
+// the database. It returns a *storage.LimitError if the client exceeds either limit.
 func (l *Limiter) Read(ctx context.Context, client string, cacheMisses int) error {
 	if wait := l.calls.take(client, 1).wait; wait > 0 {
 		return l.refuse(ctx, storage.LimitCalls, wait)
@@ -120,10 +130,12 @@ func (l *Limiter) Read(ctx context.Context, client string, cacheMisses int) erro
 	return nil
 }
 
-// AllowCacheMiss charges a client for the uncached counts in a write's reply. It refuses no write.
+// AllowCacheMiss charges one cache miss to a client, and reports whether the client was within that limit. A write calls
+// it before loading uncached counts for the reply. After false, the write proceeds without counts.
 func (l *Limiter) AllowCacheMiss(client string) bool { return l.cacheMisses.take(client, 1).wait == 0 }
 
-// Erase charges a client for one request to be erased. Each request writes log lines and reads the change log.
+// Erase charges a client for one request to erase the user's own data. It fails if the daily limit is reached. The limit
+// exists because each erasure is expensive: it writes log lines and searches the database's change log.
 func (l *Limiter) Erase(ctx context.Context, client string) error {
 	if wait := l.erasures.take(client, 1).wait; wait > 0 {
 		return l.refuse(ctx, storage.LimitErasures, wait)

@@ -12,8 +12,8 @@ import (
 	"likewise/storage/storagetest/jobtest"
 )
 
-// R59: "make bench JOBS=1" has 10 million clients.
-func TestManyClientsStayWithinMemoryBoundAndFreeNoAbuser(t *testing.T) {
+// R59: by default the test has 150,000 clients. Under "make bench JOBS=1" it has 10 million.
+func TestLimiterWithManyClientsBoundsMemoryAndStillLimitsAnAbuser(t *testing.T) {
 	l := New(defaults, nil)
 	abuserPassed := 0
 	for i := range jobtest.Size(maxClients*3/2, 10_000_000) {

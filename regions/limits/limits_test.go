@@ -22,11 +22,11 @@ import (
 
 func TestMain(m *testing.M) { storagetest.Main(m) }
 
-// defaults are those of "likewise serve".
+// defaults holds the default limits of the command "likewise serve".
 var defaults = Config{Reactions: 10, Videos: 2000, Keys: 5000, Erasures: 10, Calls: 200, CacheMisses: 1000, WaitingWrites: 32}
 
 // R54, R59
-func TestQuotasRefuseOnlyNewVideosAndNewKeys(t *testing.T) {
+func TestDailyQuotasRefuseOnlyWritesWithANewVideoOrNewIdempotencyKey(t *testing.T) {
 	store, l := storagetest.Store(t), New(Config{Videos: 2, Keys: 2}, nil)
 	for i, step := range []struct {
 		video   string
@@ -62,8 +62,9 @@ func TestQuotasRefuseOnlyNewVideosAndNewKeys(t *testing.T) {
 	}
 }
 
-// R54: the day has 20 visits, each with three clicks a second. The clock is simulated, and the database is real.
-func TestHeaviestNormalDayMeetsNoLimit(t *testing.T) {
+// R54: a very active user reacts to 1,000 videos in one day, in 20 sessions with three clicks a second. The default
+// limits must refuse none of these requests. The clock is simulated, and the database is real.
+func TestDefaultLimitsAllowADayOfHeavyLegitimateUse(t *testing.T) {
 	store, sets, results := storagetest.Store(t), make(chan storage.Set), make(chan func() (storage.Result, error))
 	defer close(sets)
 	go func() { // outside the simulated clock
@@ -99,7 +100,8 @@ func TestHeaviestNormalDayMeetsNoLimit(t *testing.T) {
 	})
 }
 
-// unmarkedOf200 sends 200 likes at one moment, each with an unknown outcome. It counts the likes that could commit.
+// unmarkedOf200 sends 200 likes of one user through the given Limiter method, while the clock stands still. Each like
+// ends with an unknown outcome. The result is the number of likes that were not marked as over the limit.
 func unmarkedOf200(t *testing.T, limit func(*Limiter, context.Context, storage.Set, SetFunc) (storage.Result, error)) (n int) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New(defaults, nil)
@@ -115,13 +117,13 @@ func unmarkedOf200(t *testing.T, limit func(*Limiter, context.Context, storage.S
 	return n
 }
 
-// decideAlone is Decide on a node that is home to every slot.
+// decideAlone calls Limiter.Decide as a single node would: the node commits all writes, so it allows the full rate.
 func decideAlone(l *Limiter, ctx context.Context, set storage.Set, commit SetFunc) (storage.Result, error) { //nolint:revive // the signature of a method expression
 	return l.Decide(ctx, set, 1, commit)
 }
 
-// acceptedInMinute likes 100 videos a second, on a node that commits a fifth of all writes. It counts
-// the accepted likes.
+// acceptedInMinute sends 100 likes a second from one user, for one simulated minute. It returns how many likes
+// Limiter.Decide accepts on a node that commits a fifth of all writes.
 func acceptedInMinute(t *testing.T) (accepted int) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New(defaults, nil)
@@ -140,17 +142,19 @@ func acceptedInMinute(t *testing.T) (accepted int) {
 }
 
 // R54
-func TestHomeNodeAllowsWholeBurstAndItsShareOfRate(t *testing.T) {
+func TestCommittingNodeAllowsFullBurstButOnlyAFractionOfTheRate(t *testing.T) {
 	require.InDelta(t, 50+60*10/5, acceptedInMinute(t), 2)
 }
 
-// R54: otherwise a client could escape the limit by disconnecting.
-func TestUnknownOutcomeCountsAgainstLimit(t *testing.T) {
+// R54: a write with an unknown outcome must count against the rate limit. Otherwise a client could escape the limit by
+// disconnecting before each reply.
+func TestWriteWithUnknownOutcomeCountsAgainstRateLimit(t *testing.T) {
 	require.Equal(t, 50, unmarkedOf200(t, (*Limiter).Receive))
 	require.Equal(t, 50, unmarkedOf200(t, decideAlone))
 }
 
-// R59: the queue holds 4,096 writes, and the database is locked while they arrive. Limit 0 is the negative control.
+// R59: one user sends 5,000 writes while the database is locked, and the write queue holds only 4,096. Another user's
+// writes must still succeed. The last round turns the limit off, to show that the queue then overflows.
 func TestUserWith5000OpenWritesLeavesRoomForOthers(t *testing.T) {
 	for i, limit := range []int{32, 32, 0} {
 		url := storagetest.URL(t)

@@ -8,12 +8,13 @@ import (
 	"strings"
 )
 
-// Proxies lists the networks whose X-Forwarded-For is trusted. If it is empty, clients
-// connect directly. If it is nil, no client's address is known.
+// Proxies lists the networks of the reverse proxies whose X-Forwarded-For header is trusted. An empty, non-nil list
+// means that clients connect directly, so the connection's address is the client's address. A nil list means that the
+// operator has configured nothing, so the node treats every client's address as unknown.
 type Proxies []netip.Prefix
 
-// ParseProxies parses networks such as 10.0.0.0/8 and single addresses. The single value "none"
-// gives an empty list, and no value gives nil.
+// ParseProxies parses networks such as 10.0.0.0/8 and single addresses. The single value "none" gives an empty, non-nil
+// list: clients connect directly. An empty input gives nil: the addresses of clients are unknown.
 func ParseProxies(values []string) (proxies Proxies, err error) {
 	if slices.Equal(values, []string{"none"}) {
 		return Proxies{}, nil
@@ -31,8 +32,9 @@ func ParseProxies(values []string) (proxies Proxies, err error) {
 	return proxies, nil
 }
 
-// Client returns the network of a request's client, with the given prefix lengths, or "" if
-// p is nil. It reads X-Forwarded-For from the right, because a client can forge the left part.
+// Client returns the network that a request comes from, such as "192.0.2.1/32", or "" if p is nil. bits4 and bits6 are
+// the network's prefix lengths for IPv4 and IPv6. Behind a trusted proxy, Client uses the rightmost address in
+// X-Forwarded-For that is not a trusted proxy. A client can forge the addresses further left.
 func (p Proxies) Client(remoteAddr string, header http.Header, bits4, bits6 int) string {
 	if p == nil {
 		return ""

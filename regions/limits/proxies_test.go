@@ -9,7 +9,7 @@ import (
 )
 
 // R14
-func TestProxiesClientIsTheLastUntrustedAddress(t *testing.T) {
+func TestClientAddressIsTheLastForwardedAddressThatIsNotATrustedProxy(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ trusted, remote, forwarded, want string }{
 		{"", "192.0.2.1:1", "", ""},

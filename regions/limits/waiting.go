@@ -7,7 +7,7 @@ import (
 	"likewise/storage"
 )
 
-// waitingWrites counts each user's writes that wait for their replies, so that one user cannot fill a queue.
+// waitingWrites counts and limits each user's writes in flight, so that one user cannot fill the node's write queue.
 type waitingWrites struct {
 	limit int
 
@@ -19,7 +19,9 @@ func newWaitingWrites(limit int) *waitingWrites {
 	return &waitingWrites{limit: limit, byUser: map[storage.UserID]int{}}
 }
 
-// admit commits a write, or refuses it at once. The write stops counting when its caller gives up.
+// admit calls commit, unless the user already has the maximum number of writes in flight. In that case it
+// returns a *storage.LimitError at once. A write counts as in flight until commit returns, even if commit
+// returns early because ctx has ended.
 func (w *waitingWrites) admit(ctx context.Context, set storage.Set, commit SetFunc) (storage.Result, error) {
 	if w.limit == 0 {
 		return commit(ctx, set)

@@ -20,7 +20,8 @@ import (
 const (
 	// maxBatch is the API's limit on the number of videos in one BatchGetCounts call.
 	maxBatch = 100
-	// maxAttempts limits the comparisons of a video whose counts differ while clients write.
+	// maxAttempts is the maximum number of times that the Verifier compares one video's counts. The Verifier
+	// retries because a concurrent write can make correct counts differ.
 	maxAttempts  = 10
 	retryBackoff = 50 * time.Millisecond
 	// nodeTimeout limits the time to read one batch from one node, including retries.
@@ -33,7 +34,8 @@ type Shown struct {
 	storage.Tally
 }
 
-// Row is the last comparison of one video. Stored and Recount come from the same database snapshot.
+// Row is the result of comparing one video's counts; after retries, it holds the last attempt. The fields Stored
+// and Recount come from the same database snapshot.
 type Row struct {
 	Video   storage.VideoID `json:"video"`
 	Stored  storage.Tally   `json:"stored"`
@@ -41,9 +43,11 @@ type Row struct {
 	Shown   []Shown         `json:"shown"`
 	// Deleted means that the video is deleted, so the nodes return no counts for it.
 	Deleted bool `json:"deleted,omitempty"`
-	// Changing means that the reactions changed during every attempt. Drift then ignores Shown.
+	// Changing is true if clients changed the video's reactions during the last attempt to compare its counts. The
+	// nodes' counts cannot be compared with the recount then, so [Row.Drift] ignores the field Shown.
 	Changing bool `json:"changing,omitempty"`
-	// Unavailable is the error of a node that had no current counts.
+	// Unavailable is "node: error message" if a node returned an error in place of this video's counts. Otherwise
+	// it is empty.
 	Unavailable string `json:"unavailable,omitempty"`
 }
 
@@ -58,7 +62,8 @@ func (r Row) Drift() int64 {
 	return drift
 }
 
-// distance returns the absolute difference in likes plus dislikes. It caps the result, so that a sum of distances cannot overflow.
+// distance returns |a.Likes - b.Likes| + |a.Dislikes - b.Dislikes|. It caps each term, so that a sum of distances
+// cannot overflow.
 func distance(a, b storage.Tally) int64 {
 	const limit = 1 << 40
 	return min(limit, max(a.Likes-b.Likes, b.Likes-a.Likes)) + min(limit, max(a.Dislikes-b.Dislikes, b.Dislikes-a.Dislikes))
@@ -75,12 +80,13 @@ type Report struct {
 	Rows []Row
 }
 
-// Wrong returns the rows with drift. The result is never nil.
+// Wrong returns the rows whose counts differ from the recount (see [Row.Drift]). The result is never nil.
 func (r Report) Wrong() []Row {
 	return slices.DeleteFunc(append([]Row{}, r.Rows...), func(row Row) bool { return row.Drift() == 0 })
 }
 
-// Changing returns the number of videos that changed too often for a comparison with the nodes' counts.
+// Changing returns the number of videos for which the nodes' counts could not be checked, because clients kept
+// changing the video's reactions.
 func (r Report) Changing() int {
 	return len(slices.DeleteFunc(slices.Clone(r.Rows), func(row Row) bool { return !row.Changing }))
 }
@@ -91,18 +97,22 @@ type store interface {
 	Videos(ctx context.Context, after storage.VideoID, limit int) ([]storage.VideoID, error)
 }
 
-// Nodes maps the names of nodes to their clients.
+// Nodes maps each node's name to an API client that calls that node.
 type Nodes = map[string]likewisev1connect.ReactionServiceClient
 
-// Verifier compares the counts that Nodes return with the counts and reactions in Store.
+// Verifier checks that the counts that the nodes return, the counts in the database, and a recount of the reaction
+// rows are equal.
 type Verifier struct {
 	Store store
 	Nodes Nodes
 	// Token is the bearer token for count reads. It is needed only if the nodes require authentication for counts.
 	Token string
-	// WritesStopped states that no client writes during the verification. The Verifier then reads through
-	// caches and followers like any client, waits for a current as-of, and compares once.
-	// Otherwise the Verifier bypasses the caches, and repeats the comparison while a video changes.
+	// WritesStopped tells the Verifier that no client writes during the verification. The Verifier then reads
+	// counts like any client, through caches and follower replicas. It waits until their as-of time reaches the
+	// start of the verification, and compares once.
+	//
+	// If WritesStopped is false, the Verifier bypasses the caches, and repeats a comparison that finds a
+	// difference, because a concurrent write may have caused it.
 	WritesStopped bool
 }
 
@@ -146,8 +156,9 @@ func (v Verifier) Videos(ctx context.Context, videos []storage.VideoID) (Report,
 	return report, err
 }
 
-// compare fills each row with its video's recount, stored counts and counts at the nodes.
-// If the counts differ while clients write, compare recounts again to detect a concurrent change.
+// compare fills each row with three values: a recount of the video's reaction rows, the stored counts, and the
+// counts that the nodes return. If the values differ and clients may be writing, compare recounts a second time.
+// If the two recounts differ, a write happened in between, and compare sets Row.Changing.
 func (v Verifier) compare(ctx context.Context, rows []*Row, began time.Time) error {
 	request := &likewisev1.BatchGetCountsRequest{}
 	for _, row := range rows {
@@ -205,7 +216,9 @@ func (v Verifier) addShown(ctx context.Context, rows []*Row, request *likewisev1
 	return nil
 }
 
-// read requests counts from one node. With WritesStopped, read retries until every video's as-of has reached began.
+// read requests counts from one node. If v.WritesStopped is set, the node may answer from an old cache entry. The
+// request is then repeated until the as-of time of every video's counts is at or after [began], the start of the
+// verification.
 func (v Verifier) read(ctx context.Context, node string, request *likewisev1.BatchGetCountsRequest, began time.Time) (*likewisev1.BatchGetCountsResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()

@@ -20,12 +20,15 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// fakeVideo holds a video's number of likes in the reaction rows, in the stored counts, and at the node.
+// fakeVideo holds a video's number of likes according to three sources: a recount of the reaction rows, the counts
+// stored in the database, and the node's response.
 type fakeVideo struct {
 	rows, stored, shown int64
-	// newLikes is the number of count reads that are each preceded by a new like.
+	// newLikes simulates concurrent writes: the video gains one like just before each of the next newLikes reads
+	// of its counts.
 	newLikes int
-	// staleReads is the number of count reads that return 0 likes with an old as-of.
+	// staleReads simulates an outdated cache: the next staleReads reads of the counts return 0 likes, as of an
+	// hour ago.
 	staleReads int
 	errorCode  string // if not empty, the node returns this error in place of the counts
 }

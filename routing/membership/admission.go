@@ -9,19 +9,23 @@ import (
 )
 
 const (
-	// admissionPeriod is how long a starting node checks for conflicts. It is longer than the failure
-	// detector needs to notice a crash, and longer than a dozen starting nodes need to find each other.
+	// admissionPeriod is how long a starting node checks whether another process has its name or uses a different
+	// database. The period is long enough for memberlist to detect a crashed process, and for a dozen starting
+	// nodes to find each other.
 	admissionPeriod = 8 * time.Second
-	// admissionInterval is the time between two checks for conflicts.
+	// admissionInterval is how often a starting node repeats its checks for a duplicate name or a different
+	// database.
 	admissionInterval = 100 * time.Millisecond
-	// discoveryDelay is how long a starting node collects members before it relies on its member list.
-	// memberlist reports members one by one, so the conflicting member may be missing at first.
+	// discoveryDelay is how long a starting node waits after it finds the first other member, before it treats its
+	// member list as complete. memberlist reports members one by one, so a process with the same name as this node
+	// may be reported later than the first member.
 	discoveryDelay = 500 * time.Millisecond
 )
 
-// admit checks a starting node for conflicts with other members, for admissionPeriod.
-// It announces the node as soon as the node knows other members and has no conflict with them.
-// It returns a NameTakenError or a TopologyConflictError if the node must stop.
+// admit runs the startup checks. For admissionPeriod, it looks for another process that has this node's name or
+// uses a different database. If this node must stop because of such a conflict, admit returns a NameTakenError or
+// a TopologyConflictError. Once the node has found other members and no conflict, admit lets the node publish its
+// gossip metadata, so that other nodes can route to it before the period ends.
 func (g *Gossip) admit(ctx context.Context, c *cluster) error {
 	var firstContact, outvotedSince time.Time
 	for end := time.Now().Add(admissionPeriod); time.Now().Before(end); {
@@ -50,8 +54,12 @@ func (g *Gossip) admit(ctx context.Context, c *cluster) error {
 	return g.finishAdmission()
 }
 
-// finishAdmission admits the node, unless the node loses the vote on the topology. The side with more
-// admitted nodes wins, then the side with more nodes, then the lower hash. Both sides reach the same result.
+// finishAdmission ends the startup checks and marks this node as admitted.
+//
+// If some nodes use a different database, finishAdmission first compares that group with the group that uses this
+// node's database. The group with more admitted nodes wins. Ties go to the larger group, then to the lower
+// topology hash, so both groups choose the same winner. If this node's group loses, finishAdmission returns a
+// TopologyConflictError and does not admit the node.
 func (g *Gossip) finishAdmission() error {
 	s := g.latest.Load()
 	if agree, disagree := s.topologyVote(); len(disagree) > 0 {
@@ -87,8 +95,10 @@ func checkName(ctx context.Context, c *cluster, s *snapshot) error {
 		}
 	}
 	if d := s.duplicate; d != nil {
-		// Equal incarnations do not show which process was first. An admitted process keeps the name,
-		// then an announced process, then the process with the lower address.
+		// Process d has the same name and incarnation as this node, so the incarnation cannot show which started
+		// first. d keeps the name if it has passed its startup checks (Admitted). Otherwise, if only one of the
+		// two has published its gossip metadata, that process keeps the name. Otherwise the lower address keeps
+		// it.
 		if d.Admitted || cmp.Or(trueFirst(d.hasEntry(), s.announced), d.gossipAddr.Compare(c.addr)) < 0 {
 			earlier = append(earlier, *d)
 		}

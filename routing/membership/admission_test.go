@@ -16,7 +16,8 @@ func otherDatabase(t *testing.T) *database {
 	return newDatabase(newTopology(t, 1).From("another database"))
 }
 
-// The duplicate stops, and neither its start nor its exit removes the original node from any map.
+// A second process starts with the name of a running node. The second process must stop with a NameTakenError, and
+// the original node must stay in every routing map the whole time.
 func TestAdmissionRejectsADuplicateName(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -48,9 +49,10 @@ func TestAdmissionRejectsADuplicateName(t *testing.T) {
 	}
 }
 
-// memberlist reports members one by one. A node that announced itself after the first member
-// would take over the name of a running node.
-func TestAdmissionCollectsMembersBeforeItAnnounces(t *testing.T) {
+// memberlist reports the members to a starting node one by one. Here the second member has the starting node's
+// name. If the starting node published its metadata right after the first report, it would replace that running
+// member in the routing maps. It must wait, detect the duplicate name and stop.
+func TestAdmissionWaitsForTheFullMemberListBeforePublishingMetadata(t *testing.T) {
 	runCluster(t, func(t *testing.T, c *testCluster) {
 		running := c.startAll("b-1")[0]
 		original := running.latest.Load().self
@@ -65,7 +67,7 @@ func TestAdmissionCollectsMembersBeforeItAnnounces(t *testing.T) {
 	})
 }
 
-func TestAdmissionKeepsOneOfTwoStartingDuplicates(t *testing.T) {
+func TestAdmissionStopsOneOfTwoStartingNodesWithTheSameName(t *testing.T) {
 	t.Parallel()
 	t.Run("the lower address", func(t *testing.T) {
 		runCluster(t, func(t *testing.T, c *testCluster) {
@@ -90,7 +92,7 @@ func TestAdmissionKeepsOneOfTwoStartingDuplicates(t *testing.T) {
 
 func isAdmitted(s *snapshot) bool { return s.self.Admitted }
 
-func TestAdmissionIgnoresAnotherProcessAtTheOldAddress(t *testing.T) {
+func TestAdmissionAcceptsARestartedNodeWhoseOldAddressAnotherNodeUses(t *testing.T) {
 	runCluster(t, func(_ *testing.T, c *testCluster) {
 		nodes := c.startAll("a-1", "b-1")
 		nodes[1].kill()
@@ -101,8 +103,9 @@ func TestAdmissionIgnoresAnotherProcessAtTheOldAddress(t *testing.T) {
 	})
 }
 
-// Two admitted processes with one name can meet after a partition.
-func TestAdmittedDuplicatesKeepRunning(t *testing.T) {
+// Two processes with the same name can both pass their startup checks if a partition separates them. When the
+// partition heals, neither process may stop.
+func TestAdmittedNodesWithTheSameNameKeepRunning(t *testing.T) {
 	t.Parallel()
 	meet := func(c *testCluster, incarnation uint64) (nodes []*testNode, duplicate *testNode) {
 		nodes = c.startAll("a-1", "b-1")
@@ -134,7 +137,7 @@ func TestAdmittedDuplicatesKeepRunning(t *testing.T) {
 	})
 }
 
-func TestAdmissionRejectsAnotherDatabase(t *testing.T) {
+func TestAdmissionRejectsANodeThatUsesADifferentDatabase(t *testing.T) {
 	t.Parallel()
 	for name, spec := range map[string]nodeSpec{
 		"other regions":                {name: "b-1", db: newDatabase(newTopology(t, 1, "a", "b"))},
@@ -156,7 +159,7 @@ func TestAdmissionRejectsAnotherDatabase(t *testing.T) {
 	}
 }
 
-func TestAdmissionOfStartingNodesWithTwoDatabases(t *testing.T) {
+func TestAdmissionStopsOneSideWhenStartingNodesUseDifferentDatabases(t *testing.T) {
 	t.Parallel()
 	t.Run("the majority stays", func(t *testing.T) {
 		runCluster(t, func(t *testing.T, c *testCluster) {
@@ -182,7 +185,7 @@ func TestAdmissionOfStartingNodesWithTwoDatabases(t *testing.T) {
 	})
 }
 
-func TestAdmittedNodesReportAnotherDatabase(t *testing.T) {
+func TestAdmittedNodesWithDifferentDatabasesLogTheConflictAndKeepRunning(t *testing.T) {
 	runCluster(t, func(t *testing.T, c *testCluster) {
 		nodes := []*testNode{c.start(nodeSpec{name: "a-1"}), c.start(nodeSpec{name: "b-1", db: otherDatabase(t)})}
 		advance(admissionPeriod + time.Second)

@@ -40,15 +40,16 @@ type GossipConfig struct {
 	// Key encrypts and authenticates gossip: 16, 24 or 32 secret bytes, the same on every node. Required.
 	Key []byte
 
-	// Topology reads the topology from the database. The node calls it about every 2 s, and when another
-	// node reports a higher epoch. The node adopts every result, so the read must be strongly consistent. Required.
+	// Topology reads the topology from the database. The node calls it about every 2 s, and when another node
+	// reports a higher epoch. The read must be strongly consistent, because the node uses every result, even a
+	// result with a lower epoch than before. Required.
 	Topology func(context.Context) (routing.Topology, error)
 
 	// Initial is the topology that the node starts with. Required.
 	Initial routing.Topology
 
-	// RejoinEvery is the time between two attempts to join a missing seed.
-	// It determines how soon nodes reconnect after a partition. Default: 5 s.
+	// RejoinEvery is how often the node retries joining a seed that is not a live member of the cluster. It
+	// determines how soon nodes reconnect after a partition. Default: 5 s.
 	RejoinEvery time.Duration
 
 	// Log receives the log entries of this package and of memberlist. Default: no logging.

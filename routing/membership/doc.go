@@ -3,25 +3,29 @@
 //
 // # Gossip
 //
-// Each node publishes an entry: its region, peer address, state and topology epoch. The entry is the
-// node's metadata in hashicorp/memberlist, which encrypts, orders, broadcasts and repairs it.
-// To gossip a new field, add the field to the type entry.
+// Each node publishes an entry: its region, peer address, state and topology epoch. The library
+// hashicorp/memberlist carries the entry as the node's metadata. The library encrypts and broadcasts updates,
+// discards outdated updates, and recovers lost updates. To gossip a new field, add the field to the struct
+// [entry].
 //
-// A memberlist member is one process, named "name#incarnation". The map lists the live process with
-// the highest incarnation of each name. So a restarted node takes over its name at any address,
-// before the failure detector notices that the old process is dead.
+// To memberlist, each process is a separate member, named "name#incarnation". The incarnation is a number that
+// increases at each restart of a node. For each node name, the routing map lists the live process with the highest
+// incarnation. So a restarted process replaces the old process at once, even at a new address, and even before
+// memberlist detects that the old process is dead.
 //
-// The map is eventually consistent. A change of state usually spreads within a second, and
-// detecting a crash takes several seconds. Gossip does not notice a partial partition, in which a
-// third node reaches both sides. Callers must therefore also watch their own calls.
+// The map is eventually consistent. A change of state usually spreads within a second, and detecting a crash takes
+// several seconds. If two nodes cannot reach each other but a third node reaches both, gossip still reports both
+// as alive. So callers must handle failed RPCs even to nodes that the map lists as ready.
 //
 // # Admission
 //
-// A starting node has empty metadata, so no other node routes to it. It announces its entry after
-// it has checked the other members for conflicts. A conflict in the first seconds ends [Gossip.Run]
-// with a [NameTakenError], a [SeedsRefusedError] or a [TopologyConflictError].
+// A starting node has empty gossip metadata, so no other node routes to it. The node publishes its metadata only
+// after it has checked that no other member has its name or uses a different database. If a check fails in the
+// first seconds, [Gossip.Run] returns a [NameTakenError] or a [TopologyConflictError]. If the seeds reject the
+// node, Run returns a [SeedsRefusedError].
 //
-// An admitted node never stops because of another node. If two admitted nodes conflict, for example
-// after a partition, they log an error. The metrics likewise_routing_name_conflicts and
+// A node that has passed these startup checks is "admitted", and never stops because of another node. Two admitted
+// nodes may still turn out to have the same name or different databases, for example after a partition heals. They
+// then keep running and log an error. The metrics likewise_routing_name_conflicts and
 // likewise_routing_topology_conflicts count such conflicts.
 package membership

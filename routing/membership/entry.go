@@ -11,8 +11,9 @@ import (
 	"likewise/routing"
 )
 
-// identity names one process: a node from its start to its exit. The failure detector watches
-// identities, so the death of an old process does not affect the restarted node.
+// identity identifies one process, that is, one run of a node from start to exit. memberlist treats each identity
+// as a separate member. So when it declares an old process dead, the restarted process with the same node name
+// stays alive.
 type identity struct {
 	name        string
 	incarnation uint64
@@ -38,7 +39,8 @@ type entry struct {
 	// TopologyEpoch and TopologyHash identify the topology that the node uses.
 	TopologyEpoch int64  `json:"epoch"`
 	TopologyHash  uint64 `json:"hash"`
-	// Admitted is true once the node has run for admissionPeriod without a conflict.
+	// Admitted is true once the node has passed its startup checks: it ran for admissionPeriod, and did not have
+	// to stop because of a duplicate name or a different database.
 	Admitted bool `json:"admitted"`
 }
 
@@ -59,7 +61,7 @@ type member struct {
 func (m member) alive() bool    { return m.deadSince.IsZero() }
 func (m member) hasEntry() bool { return m.entry != entry{} }
 
-// node returns the member as the map lists it.
+// node converts m to a routing.Node. The node's state is Dead if m is not alive.
 func (m member) node() routing.Node {
 	n := routing.Node{Name: m.name, Incarnation: m.incarnation, Region: m.Region, PeerAddr: m.PeerAddr, State: m.State}
 	if !m.alive() {

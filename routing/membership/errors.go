@@ -10,7 +10,8 @@ type NameTakenError struct {
 	Name string
 	// GossipAddr is the address at which the other process answered a ping.
 	GossipAddr string
-	// PeerAddr is the other process's peer address. It is empty if that process has not announced itself yet.
+	// PeerAddr is the address at which the other process accepts RPCs from nodes. It is empty if that process is
+	// still starting and has not published the address yet.
 	PeerAddr string
 }
 
@@ -36,9 +37,9 @@ func (e *SeedsRefusedError) Error() string {
 // TopologyConflictError means that the cluster uses another database than the starting node:
 // their topologies have the same epoch but different hashes.
 type TopologyConflictError struct {
-	// Node and PeerAddr are the name and the peer address of one node of the cluster.
+	// Node and PeerAddr are the name and the RPC address of one of the nodes that use the other database.
 	Node, PeerAddr string
-	// Epoch is the epoch of both topologies.
+	// Epoch is the topology epoch, which is the same on the starting node and on the other node.
 	Epoch int64
 }
 

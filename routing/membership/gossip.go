@@ -24,8 +24,8 @@ type Gossip struct {
 	bound chan struct{} // closed when addr is set
 	addr  string
 
-	// mu serializes update. memberlist calls update while it holds its own lock,
-	// so never call memberlist while holding mu.
+	// mu serializes calls of [Gossip.update]. memberlist's callbacks call that method while memberlist holds its
+	// own lock. To avoid a deadlock, never call memberlist while holding mu.
 	mu     sync.Mutex
 	latest atomic.Pointer[snapshot]
 }
@@ -80,7 +80,8 @@ func (g *Gossip) stop(c *cluster) error {
 	}
 	s := g.latest.Load()
 	err := s.sendErr
-	// memberlist's leave message contains only the member name, so it would also remove a duplicate.
+	// Send no leave message if another process has the same name and incarnation as this node. The message
+	// contains no address, so the other nodes would remove that process too.
 	if s.duplicate == nil {
 		err = errors.Join(err, c.leave())
 	}
@@ -133,7 +134,8 @@ func (g *Gossip) SetState(to routing.State) {
 // memberlist has sent the broadcast often enough for it to spread, or until no other node is left.
 // It returns an error if ctx ends first, or if the broadcast takes more than 2 s.
 //
-// To drain a node, call Leave, stop accepting calls, finish the calls in flight, and then stop Run.
+// To shut a node down gracefully: call Leave, stop accepting RPCs, finish the RPCs in flight, and cancel Run's
+// context.
 func (g *Gossip) Leave(ctx context.Context) error {
 	g.SetState(routing.Leaving)
 	s, err := g.await(ctx, func(s *snapshot) bool {

@@ -54,7 +54,7 @@ func TestLeaveReturnsAfterTheOtherNodesKnow(t *testing.T) {
 	})
 }
 
-func TestLeaveStopsWaiting(t *testing.T) {
+func TestLeaveReturnsWithoutWaitingForTheBroadcast(t *testing.T) {
 	t.Parallel()
 	t.Run("when the context ends", func(t *testing.T) {
 		runCluster(t, func(t *testing.T, c *testCluster) {
@@ -87,7 +87,7 @@ func TestRunAnnouncesLeavingBeforeItStops(t *testing.T) {
 	})
 }
 
-func TestSetStateSpreadsTheLastState(t *testing.T) {
+func TestSetStateCalledRepeatedlyLeavesAllNodesWithTheLastState(t *testing.T) {
 	runCluster(t, func(_ *testing.T, c *testCluster) {
 		nodes := c.startAll("a-1", "b-1", "c-1")
 		var callers sync.WaitGroup
@@ -101,7 +101,8 @@ func TestSetStateSpreadsTheLastState(t *testing.T) {
 	})
 }
 
-// updateDropper makes memberlist drop the next update of one member, as a concurrent refutation does.
+// updateDropper makes memberlist drop the next metadata update of one member. In production, memberlist drops an
+// update if, at the same moment, the member is denying a report that it is dead.
 type updateDropper struct {
 	memberName string
 	armed      atomic.Bool
@@ -151,7 +152,7 @@ func TestCrashedNodeIsMarkedDeadAndForgotten(t *testing.T) {
 	})
 }
 
-func TestRestartOfAllNodesInTurn(t *testing.T) {
+func TestRollingRestartKeepsTheOtherNodesReady(t *testing.T) {
 	runCluster(t, func(t *testing.T, c *testCluster) {
 		nodes := c.startAll("a-1", "a-2", "b-1", "b-2", "c-1", "c-2")
 		for i, old := range nodes {
@@ -166,7 +167,7 @@ func TestRestartOfAllNodesInTurn(t *testing.T) {
 	})
 }
 
-func TestRestartAfterACrashTakesOverTheName(t *testing.T) {
+func TestRestartedNodeReplacesItsCrashedProcessBeforeTheCrashIsDetected(t *testing.T) {
 	t.Parallel()
 	for name, addr := range map[string]string{"same address": "127.0.0.3:7946", "other address": "127.0.0.9:7946"} {
 		t.Run(name, func(t *testing.T) {
@@ -185,9 +186,10 @@ func TestRestartAfterACrashTakesOverTheName(t *testing.T) {
 	}
 }
 
-// After a restore of the database, a process can get an incarnation that an earlier process had.
-// The other nodes then remember a higher memberlist incarnation for the same member.
-func TestRestartAfterARestore(t *testing.T) {
+// Restoring the database also rolls back the counter of incarnations. A restarted node can then get the same
+// incarnation as its previous process, or a lower one. The other nodes still remember the previous process, but
+// must accept the new process in its place.
+func TestRestartedNodeRejoinsAfterADatabaseRestore(t *testing.T) {
 	t.Parallel()
 	crash := (*testNode).kill
 	drain := func(n *testNode) { require.NoError(n.t, n.stop()) }
@@ -237,7 +239,8 @@ func TestPartitionHeals(t *testing.T) {
 				for range tt.times {
 					advance(time.Second)
 					tt.cut(c.network, nodes[2:], nodes[:2])
-					// Both sides miss a change.
+					// Change the state of one node on each side of the partition. The other side must learn of the
+					// change later.
 					nodes[0].SetState(routing.Joining)
 					nodes[2].SetState(routing.Joining)
 					advance(tt.duration)
@@ -252,7 +255,9 @@ func TestPartitionHeals(t *testing.T) {
 	}
 }
 
-// This is the negative control of TestPartitionHeals: memberlist alone does not heal a long partition.
+// This is the negative control of TestPartitionHeals. The only seed has stopped, so the two other nodes have no
+// seed to rejoin. They stay apart after a long partition ends, which shows that memberlist alone does not
+// reconnect them.
 func TestPartitionDoesNotHealWithoutSeeds(t *testing.T) {
 	runCluster(t, func(t *testing.T, c *testCluster) {
 		seed := c.start(nodeSpec{name: "a-1"})
@@ -295,7 +300,8 @@ func TestGossipOnRealSockets(t *testing.T) {
 	first := runNode(t, newLoopbackGossip(t, "a-1", func(cfg *GossipConfig) { cfg.Registerer = registry }))
 	second := runNode(t, newLoopbackGossip(t, "a-2", func(cfg *GossipConfig) {
 		cfg.Seeds = []string{first.addr}
-		// This is nearly the longest entry that Validate accepts.
+		// A long region and peer address bring the node's gossip metadata close to its size limit,
+		// maxMetadataSize.
 		cfg.Self.Region, cfg.Self.PeerAddr = routing.Region(strings.Repeat("r", 63)), strings.Repeat("p", 330)
 	}))
 	t.Cleanup(func() { require.NoError(t, errors.Join(first.stop(), second.stop())) })
@@ -313,7 +319,7 @@ func TestGossipOnRealSockets(t *testing.T) {
 	require.Empty(t, problems)
 }
 
-func TestGossipWaitsEndWithTheContext(t *testing.T) {
+func TestRefreshAndAddrReturnWhenTheContextIsCanceled(t *testing.T) {
 	t.Parallel()
 	g := newLoopbackGossip(t, "a-1", func(*GossipConfig) {})
 	cause := errors.New("the caller gave up")

@@ -14,23 +14,26 @@ import (
 )
 
 const (
-	// minRejoinInterval is the time between the first two rounds of joining. The interval then
-	// doubles up to RejoinEvery, so nodes that start together find each other quickly.
+	// minRejoinInterval is the time between a node's first and second attempt to join its seeds. It is short, so
+	// that nodes that start together find each other quickly. The interval then doubles after each attempt, up to
+	// RejoinEvery.
 	minRejoinInterval = 250 * time.Millisecond
 	// parallelJoins is the number of seeds that a node joins at once, so that an unreachable seed does not delay the others.
 	parallelJoins = 8
 	// resolveTimeout limits the DNS lookup of one seed.
 	resolveTimeout = 2 * time.Second
-	// minRejections is how often a seed must reject a node before the node gives up.
-	// One rejection proves little, because a seed that is starting or stopping also rejects nodes.
+	// minRejections is the minimum number of join attempts that one seed must reject before Run fails with a
+	// SeedsRefusedError. One rejection does not prove a wrong key, because a seed that is starting or stopping
+	// also rejects attempts.
 	minRejections = 3
 )
 
-// joinSeeds joins every seed that is not a live member, repeatedly, until ctx ends. memberlist forgets
-// a dead member after 30 s. Without this loop, the sides of a longer partition would never reconnect.
+// joinSeeds runs until ctx ends, and keeps trying to join each seed that is not a live member of the cluster. The
+// retries reconnect the cluster after a network partition. memberlist alone would not reconnect after a long
+// partition, because it stops contacting a member that has been dead for 30 s.
 //
-// joinSeeds returns a SeedsRefusedError if, after admissionPeriod, the node has found no other
-// member and a seed has rejected it. It makes this check only once.
+// Once, when admissionPeriod has passed, joinSeeds checks for a wrong gossip key or seed address. It returns a
+// SeedsRefusedError if the node has found no other member and a seed has rejected most join attempts.
 func (g *Gossip) joinSeeds(ctx context.Context, c *cluster) error {
 	j := &joiner{g: g, cluster: c, unresolved: map[string]bool{}, unjoined: map[netip.AddrPort]bool{}}
 	rejections, checkAt := seedRejections{}, time.Now().Add(admissionPeriod)
@@ -48,14 +51,16 @@ func (g *Gossip) joinSeeds(ctx context.Context, c *cluster) error {
 			rejections = nil
 		}
 		g.update(func(s *state) { s.forgetDead(time.Now()) })
-		// The round's duration counts toward the interval. A partition may have healed while an attempt timed out.
+		// Subtract the time that the join attempts took from the wait. A partition may have healed while an
+		// attempt was waiting for its timeout, and a full wait would delay the reconnection further.
 		if !sleep(ctx, max(interval-time.Since(start), shortest)) {
 			return nil
 		}
 	}
 }
 
-// joiner joins seeds. It remembers which seeds fail, so that it logs each outage once.
+// joiner connects this node to its seeds, the configured gossip addresses of other nodes. It remembers which seeds
+// are failing, so that it logs a warning only for the first of a seed's consecutive failures.
 type joiner struct {
 	g          *Gossip
 	cluster    *cluster
@@ -67,12 +72,13 @@ type joiner struct {
 type joinAttempt struct {
 	seed netip.AddrPort
 	err  error
-	// rejected means that the seed accepts connections but ended the attempt at once. The seed then has another
-	// key, or is not a gossip port. A stopped seed accepts no connection, and a hung seed causes a timeout.
+	// rejected is true if the attempt failed quickly although the seed accepts TCP connections. That suggests a
+	// different gossip key, or a port that does not serve gossip. It is false for a stopped seed, which accepts no
+	// connections, and for a hung seed, which makes the attempt time out.
 	rejected bool
 }
 
-// joinMissing tries once to join each missing seed.
+// joinMissing makes one attempt to join each seed address that does not belong to a live member or to this node.
 func (j *joiner) joinMissing(ctx context.Context) []joinAttempt {
 	seeds := j.missingSeeds(ctx)
 	j.g.metrics.seedsMissing.Set(float64(len(seeds)))
@@ -159,7 +165,8 @@ func ownAddrs(advertised netip.AddrPort, bindAddr string) []netip.AddrPort {
 	return own
 }
 
-// seedRejections counts the join attempts of a starting node, by seed.
+// seedRejections counts, for each seed, how often a starting node tried to join it and how often the seed rejected
+// the attempt.
 type seedRejections map[netip.AddrPort]struct{ attempts, rejected int }
 
 func (r seedRejections) add(attempts []joinAttempt) {
@@ -173,8 +180,8 @@ func (r seedRejections) add(attempts []joinAttempt) {
 	}
 }
 
-// seeds returns the seeds that rejected most attempts, sorted. It does not require all attempts,
-// because a rejection can look like a timeout on a busy machine.
+// seeds returns, sorted, each seed that rejected more than half of the join attempts, and at least minRejections
+// of them. A majority is enough because, on a busy machine, a slow rejection can be mistaken for a timeout.
 func (r seedRejections) seeds() []string {
 	var seeds []string
 	for seed, count := range r {

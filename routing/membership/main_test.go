@@ -24,8 +24,9 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// eventually limits a wait that has no promised bound. memberlist's random choices cannot be seeded,
-// so the limit leaves time for several repairs of a lost broadcast.
+// eventually is the timeout for a condition that gossip reaches eventually, but within no guaranteed time.
+// memberlist picks its peers at random, and tests cannot control that. So the timeout is long enough for several
+// of the periodic full exchanges that recover a lost broadcast.
 const eventually = 3 * time.Minute
 
 var (
@@ -104,7 +105,8 @@ func advance(d time.Duration) {
 	synctest.Wait()
 }
 
-// nodeSpec describes a ready node. Only name is required; its first letter is the node's region.
+// nodeSpec configures a test node, which starts in the state Ready. Only the field [name] is required. The first
+// letter of the name is the node's region.
 type nodeSpec struct {
 	name        string
 	incarnation uint64
@@ -159,7 +161,8 @@ func (c *testCluster) start(spec nodeSpec) *testNode {
 	return n
 }
 
-// startAll starts admitted nodes. Each node has all nodes as seeds, including itself.
+// startAll starts one node for each name, and waits until all have passed their startup checks and see each other
+// as ready. Each node has all nodes as seeds, including itself.
 func (c *testCluster) startAll(names ...string) []*testNode {
 	c.t.Helper()
 	var addrs []string
@@ -220,7 +223,8 @@ func (n *testNode) awaitExit() error {
 	return n.err
 }
 
-// awaitAll waits until ok has held on each node, and fails if that takes longer than limit.
+// awaitAll waits until the predicate [ok] has been true at least once on each node. It fails the test if the whole
+// wait takes longer than [limit].
 func awaitAll(nodes []*testNode, limit time.Duration, ok func(*snapshot) bool) {
 	t := nodes[0].t
 	t.Helper()
@@ -232,7 +236,8 @@ func awaitAll(nodes []*testNode, limit time.Duration, ok func(*snapshot) bool) {
 	}
 }
 
-// holdsAlways checks ok on the nodes' snapshots until the caller runs the returned function.
+// holdsAlways watches the nodes in the background, and fails the test if the predicate [ok] becomes false on any
+// node. Call the returned function to stop watching.
 func holdsAlways(nodes []*testNode, ok func(*snapshot) bool) (stop func()) {
 	ctx, cancel := context.WithCancel(nodes[0].t.Context())
 	var watchers sync.WaitGroup
@@ -253,7 +258,8 @@ func hasReady(count int) func(*snapshot) bool {
 	return func(s *snapshot) bool { return len(s.routes.Route(0)) == count }
 }
 
-// lists returns a condition: the map lists exactly the process n, in the given state.
+// lists returns a predicate for awaitAll and holdsAlways: does the routing map contain n, with n's incarnation and
+// address, in the state [want]?
 func lists(n *testNode, want routing.State) func(*snapshot) bool {
 	node := n.cfg.Self
 	node.State = want

@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// maxMetadataSize is the longest encoded entry, in bytes. memberlist panics on longer metadata.
+	// maxMetadataSize is the size limit of a node's gossip metadata (an entry as JSON), in bytes. memberlist
+	// panics on longer metadata.
 	maxMetadataSize = memberlist.MetaMaxSize
 	// pushPullInterval is how often a node exchanges its whole member list with another node.
 	// The exchange repairs lost broadcasts. memberlist's default is 30 s.
@@ -25,11 +26,13 @@ const (
 	// streamTimeout limits one exchange of member lists, and so one attempt to join a seed.
 	// It is half of memberlist's default, so that a node dials again soon after a partition heals.
 	streamTimeout = 5 * time.Second
-	// leaveTimeout limits the wait for memberlist's leave message. The wait times out if all nodes leave at once.
+	// leaveTimeout is how long a stopping node waits for memberlist to broadcast that the node leaves. If all
+	// nodes stop at once, no node remains to receive the broadcast, so the wait lasts the whole timeout.
 	leaveTimeout = time.Second
-	// dialTimeout limits the check whether an address accepts TCP connections.
+	// dialTimeout is the timeout of the TCP connection with which acceptsConnections tests an address.
 	dialTimeout = 500 * time.Millisecond
-	// parallelPings is the number of pings that check whether a process is running. UDP may lose some.
+	// parallelPings is how many pings isRunning sends to a process at once. One answer is enough; isRunning sends
+	// several pings because UDP may lose packets.
 	parallelPings = 3
 )
 
@@ -41,7 +44,7 @@ type testHooks struct {
 	dial      dialFunc
 }
 
-// cluster wraps a running memberlist.
+// cluster is this node's running instance of hashicorp/memberlist, the library that implements gossip.
 type cluster struct {
 	list     *memberlist.Memberlist
 	delegate *delegate
@@ -49,7 +52,8 @@ type cluster struct {
 	dial     dialFunc
 }
 
-// newCluster starts memberlist with its LAN profile and with empty metadata.
+// newCluster starts memberlist with its default settings for a LAN. This node's gossip metadata starts empty, so
+// other nodes do not route calls to it yet.
 func newCluster(g *Gossip) (*cluster, error) {
 	d := &delegate{g: g, self: g.latest.Load().self.identity, conflictLog: rate.Sometimes{First: 1, Interval: time.Minute}}
 	conf := memberlist.DefaultLANConfig()
@@ -79,7 +83,8 @@ func newCluster(g *Gossip) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Read LocalNode only here. It returns a pointer to memory that UpdateNode writes.
+	// Copy this node's address now, and do not call list.LocalNode later. LocalNode returns a pointer to memory
+	// that list.UpdateNode modifies, so a later read would be a data race.
 	return &cluster{list: list, delegate: d, addr: addrOf(list.LocalNode()), dial: dial}, nil
 }
 
@@ -88,13 +93,14 @@ func addrOf(n *memberlist.Node) netip.AddrPort {
 	return netip.AddrPortFrom(ip.Unmap(), n.Port)
 }
 
-// setMetadata replaces this node's metadata, and waits up to timeout for the broadcast.
-// Call it only before leave, and from one goroutine: with concurrent calls, older metadata could win.
+// setMetadata replaces this node's gossip metadata, and waits up to timeout for the broadcast. Do not call it
+// after c.leave. Do not call it concurrently, because older metadata could then overwrite newer metadata.
 func (c *cluster) setMetadata(metadata []byte, timeout time.Duration) error {
 	c.delegate.offered.Store(string(metadata))
 	for {
-		// memberlist silently drops an update if it refutes a suspicion at the same moment, because
-		// the refutation takes a higher incarnation. So repeat until memberlist has stored the update.
+		// When another node suspects that this node is dead, memberlist broadcasts a denial with a new version
+		// number. If that happens during UpdateNode, memberlist treats the update as outdated and drops it without
+		// an error. So repeat the update until memberlist has stored the new metadata.
 		err := c.list.UpdateNode(timeout)
 		if c.delegate.stored.Load() == string(metadata) {
 			return err
@@ -142,7 +148,8 @@ func (c *cluster) acceptsConnections(ctx context.Context, addr netip.AddrPort) b
 	return true
 }
 
-// delegate receives memberlist's callbacks. memberlist holds its own lock during the Notify methods.
+// delegate receives memberlist's callbacks. memberlist holds its own lock while it calls the Notify methods, so
+// these methods must not call memberlist.
 type delegate struct {
 	g           *Gossip
 	self        identity
@@ -182,8 +189,9 @@ func (d *delegate) NotifyLeave(n *memberlist.Node) {
 	}
 }
 
-// NotifyConflict reports two addresses with the same identity. memberlist keeps the existing address,
-// and reports the conflict again for every message about the other address.
+// NotifyConflict is called by memberlist when two processes at different addresses have the same name and
+// incarnation. memberlist keeps the address that it knew first. It repeats the call for every message about the
+// second address, so NotifyConflict logs at most once a minute.
 func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
 	d.g.metrics.identityConflicts.Inc()
 	if existing.Name == d.self.String() {

@@ -28,7 +28,7 @@ func newNetwork() *network {
 	return &network{transports: map[string]*transport{}, blocked: map[[2]string]bool{}}
 }
 
-// newAddr returns an unused address. Later addresses are higher.
+// newAddr returns an unused address. Each address sorts after all the addresses that newAddr returned before.
 func (n *network) newAddr() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -76,7 +76,8 @@ func (n *network) heal() {
 	clear(n.blocked)
 }
 
-// link returns the open transport at the address to, or nil, and whether traffic to that address is blocked.
+// link looks up the path between two addresses. The result [target] is the transport at the address [to], or nil
+// if no open transport is there. The result [blocked] is true if the network drops traffic from [from] to [to].
 func (n *network) link(from, to string) (target *transport, blocked bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -11,18 +11,20 @@ import (
 	"likewise/routing"
 )
 
-// announceTimeout limits the wait for the broadcast of the state Leaving.
-// memberlist gossips every 200 ms and needs at most four rounds for a broadcast.
+// announceTimeout is how long a node waits for memberlist to broadcast that the node's state is Leaving. That is
+// ample: memberlist gossips every 200 ms, and a broadcast takes at most four such rounds.
 const announceTimeout = 2 * time.Second
 
-// snapshot is a published state and its map. A snapshot is immutable, so readers need no lock.
+// snapshot holds this node's knowledge of the cluster at one moment, and the routing map built from that
+// knowledge. A snapshot is immutable, so readers need no lock.
 type snapshot struct {
 	state
 	routes   *routing.Map
 	replaced chan struct{} // closed when a newer snapshot is published
 }
 
-// update applies change to a copy of the state, and publishes the copy.
+// update copies the current state, calls the function [change] on the copy, and stores the result as the latest
+// snapshot.
 func (g *Gossip) update(change func(*state)) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -31,7 +33,8 @@ func (g *Gossip) update(change func(*state)) {
 	next.others = maps.Clone(old.others)
 	change(&next.state)
 
-	// A map caches its routes, so keep the old map if it is still correct.
+	// Build a new routing map only if the nodes or the topology changed, because a new map starts with an empty
+	// route cache.
 	if nodes := next.nodes(); !slices.Equal(nodes, old.routes.Nodes()) || next.topology.Hash() != old.topology.Hash() {
 		next.routes = routing.NewMap(next.topology, nodes)
 	}
@@ -75,10 +78,12 @@ func (g *Gossip) logNewConflicts(old, next *snapshot) {
 	}
 }
 
-// entryChanged reports whether memberlist lacks the current entry of an announced node.
+// entryChanged reports whether this node's gossip metadata (its entry) has changed since it was last passed to
+// memberlist. It is always false until the startup checks allow the node to publish its metadata.
 func (s *snapshot) entryChanged() bool { return s.announced && s.self.entry != s.sent }
 
-// publishEntry passes each change of this node's entry to memberlist, until ctx ends.
+// publishEntry runs until ctx ends. Whenever this node's gossip metadata (its entry) changes, publishEntry passes
+// the new metadata to memberlist for broadcast.
 func (g *Gossip) publishEntry(ctx context.Context, c *cluster) {
 	for {
 		s, err := g.await(ctx, (*snapshot).entryChanged)
@@ -95,7 +100,8 @@ func (g *Gossip) sendEntry(c *cluster, e entry) {
 	if e.State == routing.Leaving {
 		err = c.setMetadata(e.encode(), announceTimeout)
 	} else {
-		// memberlist treats a timeout of 0 as no limit. The error means only that the broadcast is still queued.
+		// Do not wait for the broadcast. The timeout is 1 ns because memberlist treats 0 as no limit. Ignore the
+		// resulting timeout error: the broadcast stays queued, and memberlist sends it later.
 		_ = c.setMetadata(e.encode(), time.Nanosecond)
 	}
 	g.update(func(s *state) { s.sent, s.sendErr = e, err })

@@ -23,15 +23,16 @@ type SingleConfig struct {
 	// Initial is the topology that the node starts with. Required.
 	Initial routing.Topology
 
-	// Log receives changes of the topology and failed reads. Default: no logging.
+	// Log receives an entry when the topology changes, and when reads of the topology start to fail or recover.
+	// Default: no logging.
 	Log *zap.Logger
 
-	// Registerer registers the metric of failed reads. Default: no registration.
+	// Registerer registers the metric that counts failed reads of the topology. Default: no registration.
 	Registerer prometheus.Registerer
 }
 
-// Single keeps the map of a node that runs without gossip. That node is the home node of every
-// slot, in any topology. All methods are safe for concurrent use.
+// Single keeps the routing map current for a node that runs alone, without gossip. Whatever the topology says, the
+// map routes every slot to that node. All methods are safe for concurrent use.
 type Single struct {
 	self   routing.Node
 	reader topologyReader

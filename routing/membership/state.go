@@ -21,7 +21,8 @@ type state struct {
 	sendErr   error // not nil if sent has the state Leaving and its broadcast timed out
 
 	others map[identity]member
-	// duplicate is the last process that used this node's name and incarnation at another address.
+	// duplicate is another process that has the same name and incarnation as this node, but a different address.
+	// It is nil until memberlist reports such a process, and then holds the most recent report.
 	duplicate *member
 
 	topology     routing.Topology
@@ -40,7 +41,7 @@ func newState(self routing.Node, topology routing.Topology) state {
 	return s
 }
 
-// markAlive stores another process that the failure detector considers alive.
+// markAlive adds m to s.others, or updates it there. m is another process that memberlist considers alive.
 func (s *state) markAlive(m member) {
 	s.others[m.identity] = m
 	s.highestEpoch = max(s.highestEpoch, m.TopologyEpoch)
@@ -54,7 +55,9 @@ func (s *state) markDead(id identity, now time.Time) {
 	}
 }
 
-// forgetDead drops the dead processes that the map does not list, or has listed as dead for forgetAfter.
+// forgetDead removes a dead process from s.others after it has been dead for forgetAfter. The delay lets an
+// operator see the dead node in the routing map. A dead process that is not in the routing map, for example
+// because a restarted process replaced it, is removed at once.
 func (s *state) forgetDead(now time.Time) {
 	owners := s.owners()
 	maps.DeleteFunc(s.others, func(id identity, m member) bool {
@@ -63,13 +66,15 @@ func (s *state) forgetDead(now time.Time) {
 	})
 }
 
-// liveOthers returns the other live processes, including those without an entry.
+// liveOthers returns all live processes except this one. It includes starting processes that have not published
+// their gossip metadata (their entry) yet.
 func (s *state) liveOthers() []member {
 	return slices.DeleteFunc(slices.Collect(maps.Values(s.others)), func(m member) bool { return !m.alive() })
 }
 
-// owners returns the process that owns each node name, sorted by name. A process without an entry
-// owns no name. A live process wins over a dead one, and then the higher incarnation wins.
+// owners chooses, for each node name, the one process that the routing map lists under that name. The result is
+// sorted by name. If several processes share a name, owners prefers a live process, and then the higher
+// incarnation. It skips processes that have not published their gossip metadata (their entry) yet.
 func (s *state) owners() []member {
 	members := slices.AppendSeq([]member{s.self}, maps.Values(s.others))
 	members = slices.DeleteFunc(members, func(m member) bool { return !m.hasEntry() })
@@ -79,7 +84,7 @@ func (s *state) owners() []member {
 	return slices.CompactFunc(members, func(a, b member) bool { return a.name == b.name })
 }
 
-// nodes returns the nodes of the map, sorted by name.
+// nodes returns the nodes that belong in the routing map: one for each node name, sorted by name.
 func (s *state) nodes() []routing.Node {
 	var nodes []routing.Node
 	for _, m := range s.owners() {
@@ -95,12 +100,15 @@ func (s *state) setTopology(t routing.Topology) {
 	s.highestEpoch = max(s.highestEpoch, t.Epoch)
 }
 
-// behind reports whether a node has reported a higher topology epoch than this node uses.
+// behind reports whether this node's topology is outdated: another node has reported a higher topology epoch.
 func (s *state) behind() bool { return s.highestEpoch > s.topology.Epoch }
 
-// expireEpoch lowers highestEpoch to the highest epoch that a live node still uses, because a restore
-// may have removed the reported epoch. beforeRead is highestEpoch from before a successful read
-// of the topology. An epoch that was reported during that read stays.
+// expireEpoch makes this node stop waiting for a topology epoch that no longer exists, as after a database
+// restore. It lowers highestEpoch to the highest epoch that a live node still uses.
+//
+// Call expireEpoch after a successful read of the topology, and pass the value that highestEpoch had before the
+// read. If highestEpoch rose during the read, expireEpoch does nothing, because the read may have missed the new
+// epoch.
 func (s *state) expireEpoch(beforeRead int64) {
 	if s.highestEpoch != beforeRead {
 		return
@@ -125,15 +133,17 @@ func (s *state) nameConflicts() (conflicts int) {
 	return conflicts
 }
 
-// nameOwner returns the process that owns this node's name. Normally that process is this node.
+// nameOwner returns the process that the routing map lists under this node's name. That is this process, unless
+// another live process has the same name and a higher incarnation.
 func (s *state) nameOwner() member {
 	owners := s.owners()
 	return owners[slices.IndexFunc(owners, func(m member) bool { return m.name == s.self.name })]
 }
 
-// topologyVote divides the live nodes that use this node's topology epoch. The nodes that agree use
-// the same topology, and include this node. The nodes that disagree use another database.
-// In disagree, admitted nodes come first.
+// topologyVote compares this node's topology with the topology of each live node that has the same epoch. The
+// result [agree] lists this node and the nodes with an equal topology hash. The result [disagree] lists the nodes
+// with a different hash, which means that they use another database. In [disagree], the nodes that have passed
+// their startup checks (entry.Admitted) come first.
 func (s *state) topologyVote() (agree, disagree []member) {
 	agree = []member{s.self}
 	for _, m := range s.owners() {

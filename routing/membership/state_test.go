@@ -18,7 +18,7 @@ func readyMember(name string, incarnation uint64) member {
 	return member{identity: identity{name, incarnation}, entry: entry{Region: "b", State: routing.Ready}}
 }
 
-func TestStateChoosesTheOwnerOfAName(t *testing.T) {
+func TestStateListsOneProcessForEachNodeName(t *testing.T) {
 	t.Parallel()
 	s, now := newTestState(t), time.Unix(0, 0)
 	older, newer := readyMember("b-1", 3), readyMember("b-1", 4)
@@ -118,7 +118,8 @@ func TestIdentityRoundTrip(t *testing.T) {
 	}
 }
 
-// Nodes of other releases read this format.
+// During a rolling upgrade, nodes of different releases read each other's gossip metadata, so its JSON must stay
+// compatible.
 func TestEntryEncoding(t *testing.T) {
 	t.Parallel()
 	const golden = `{"region":"a","peer_addr":"p:1","state":1,"epoch":7,"hash":18446744073709551615,"admitted":true}`

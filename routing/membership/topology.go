@@ -50,8 +50,9 @@ func (g *Gossip) followTopology(ctx context.Context) {
 	}
 }
 
-// pollTopology reads the topology once and adopts it. Reads are strongly consistent and sequential,
-// so the latest result is correct even if its epoch is lower.
+// pollTopology reads the topology once, and makes this node use the result, even if its epoch is lower than
+// before. Reads are strongly consistent and never overlap, so a lower epoch means a database restore, not a stale
+// read.
 func (g *Gossip) pollTopology(ctx context.Context, reader *topologyReader) {
 	before := g.latest.Load()
 	reader.poll(ctx, before.topology, func(t routing.Topology) error {
@@ -75,8 +76,8 @@ type topologyReader struct {
 	failing  bool
 }
 
-// poll reads the topology, passes it to adopt, and logs if it differs from current.
-// An error from adopt counts as a failed read.
+// poll reads the topology once, and passes the result to the function [adopt]. It logs a message if the result
+// differs from the parameter [current]. An error from [adopt] counts as a failed read.
 func (r *topologyReader) poll(ctx context.Context, current routing.Topology, adopt func(routing.Topology) error) {
 	readCtx, cancel := context.WithTimeoutCause(ctx, readTimeout, errReadTimeout)
 	defer cancel()

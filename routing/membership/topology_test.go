@@ -25,10 +25,11 @@ func uses(t routing.Topology) func(*snapshot) bool {
 }
 
 // R46
-func TestTopologyFollowsTheDatabase(t *testing.T) {
+func TestGossipPicksUpTopologyChangesFromTheDatabase(t *testing.T) {
 	runCluster(t, func(t *testing.T, c *testCluster) {
 		nodes := c.startAll("a-1", "b-1")
-		// The database gets a higher epoch. Restores then bring a lower epoch, and the same epoch with other regions.
+		// The stored topology changes three times. First the epoch rises to 3. Then a simulated restore lowers the
+		// epoch to 2. A second restore keeps epoch 2, but changes the regions.
 		for i, stored := range []routing.Topology{newTopology(t, 3), newTopology(t, 2), newTopology(t, 2, "a", "b")} {
 			c.db.set(stored)
 			awaitAll(nodes, maxPollInterval+time.Millisecond, uses(stored))
@@ -60,7 +61,9 @@ func TestTopologyEpochSpreadsByGossip(t *testing.T) {
 		require.Equal(t, moved, m.Topology())
 		require.Zero(t, time.Since(start), "Refresh does not wait for the next poll")
 
-		// The second node learns the epoch, and retries faster than it polls.
+		// The second node learns of epoch 2 by gossip, but its database still returns epoch 1. Each such read
+		// counts as a failure. Three failures within a second show that the node retries without waiting for its
+		// next poll.
 		awaitAll([]*testNode{second}, time.Second, (*snapshot).behind)
 		advance(time.Second)
 		require.GreaterOrEqual(t, testutil.ToFloat64(second.metrics.readFailures), 3.0)
@@ -111,7 +114,7 @@ func runSingle(t *testing.T, read func(context.Context) (routing.Topology, error
 	return s, logs
 }
 
-func TestSingleFollowsTheTopology(t *testing.T) {
+func TestSinglePicksUpTopologyChangesFromTheDatabase(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		db := newDatabase(newTopology(t, 1))
@@ -130,7 +133,7 @@ func TestSingleFollowsTheTopology(t *testing.T) {
 	})
 }
 
-func TestSingleLogsEachOutageOnce(t *testing.T) {
+func TestSingleLogsEachDatabaseOutageOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		db := new(database)
@@ -170,7 +173,7 @@ func TestTopologyReadTimesOut(t *testing.T) {
 	})
 }
 
-func TestJitterSpreadsPolls(t *testing.T) {
+func TestJitterVariesThePollIntervalByUpTo25Percent(t *testing.T) {
 	t.Parallel()
 	var delays []time.Duration
 	for range 1000 {

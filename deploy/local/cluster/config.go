@@ -72,7 +72,8 @@ type Config struct {
 type Host struct {
 	// Addr is the IP address that the node listens on.
 	Addr netip.Addr
-	// Within starts the node's process in the host's network namespace; see process.Spec.
+	// Within is a function that runs the start of the node's process inside this host's Linux network namespace; see
+	// [process.Spec].
 	Within func(func() error) error
 	// Dial connects to the node for health checks. The default is an ordinary dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)

@@ -64,8 +64,8 @@ func (c *Cluster) createNodes(ctx context.Context) error {
 	return nil
 }
 
-// newNode returns a node with the configuration of a single node. The arguments that connect the node to other nodes
-// come from peerArgs, and createNodes adds them.
+// newNode returns a node that is configured to run alone. [Cluster.createNodes] later adds the command-line arguments
+// that connect the node to the other nodes.
 func (c *Cluster) newNode(ctx context.Context, name, region string) (*Node, error) {
 	host := callOptional(c.config.HostOf, name)
 	n := &Node{

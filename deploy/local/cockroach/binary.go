@@ -14,7 +14,7 @@ import (
 type MissingError struct {
 	// Path is the binary that cannot be run. It is empty if the PATH holds no binary.
 	Path string
-	// Cause is the error of the search, or of "cockroach version".
+	// Cause is the error from searching for the binary, or from running "cockroach version" to test the binary.
 	Cause error
 }
 

@@ -101,7 +101,7 @@ func withConn(ctx context.Context, address string, use func(*pgx.Conn) error) er
 	return use(conn)
 }
 
-// closeConn sends the Terminate message even if ctx has ended.
+// closeConn closes a connection cleanly: it tells the server that the session is over, even if ctx has ended.
 func closeConn(ctx context.Context, conn *pgx.Conn) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()

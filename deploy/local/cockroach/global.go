@@ -16,7 +16,7 @@ import (
 	"likewise/deploy/local/loopback"
 )
 
-// globalNodes is the number of nodes that --global requires.
+// globalNodes is the number of nodes that "cockroach demo --global" requires.
 const globalNodes = 9
 
 // startGlobal starts "cockroach demo --global", which runs all nodes in one process.
@@ -67,10 +67,10 @@ func (s *Server) readURL(path string) error {
 	return nil
 }
 
-// findGateways asks each node of "cockroach demo" for its region, and stores the nodes that answer in s.gateways. If
-// no node reports a region, clients of all regions use the first node, which works but is slower. findGateways
-// assumes that the nodes listen on consecutive ports. Such a port may belong to another program that never answers,
-// so the queries run concurrently.
+// findGateways finds the address and the region of each node of "cockroach demo", and stores them in s.gateways. The
+// nodes listen on consecutive ports, so findGateways sends a query to each of these ports. The queries run
+// concurrently, because a port may belong to another program that never answers. If no node reports its region, the
+// clients of all regions connect to the first node, which works but is slower.
 func (s *Server) findGateways(ctx context.Context) {
 	firstPort, _ := strconv.Atoi(s.url.Port())
 	gateways := make([]gateway, globalNodes)

@@ -58,7 +58,7 @@ func (s *Server) initCluster(ctx context.Context) error {
 		return nil
 	}
 	// "cockroach init" also fails if the cluster is already initialized, for example by an earlier attempt that then
-	// timed out. A node answers queries only after initialization, so an answer counts as success.
+	// timed out. To detect that case, send a query: a node answers queries only once the cluster is initialized.
 	if _, queryErr := s.readVersion(ctx, s.gateways[0]); queryErr == nil {
 		return nil
 	}

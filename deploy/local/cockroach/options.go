@@ -19,7 +19,8 @@ type Options struct {
 	Regions []string
 	// NodesPerRegion is 3 by default, so that a region's rows survive the loss of a node.
 	NodesPerRegion int
-	// Global runs "cockroach demo --global --nodes 9", which has its own regions.
+	// Global makes Start run "cockroach demo --global --nodes 9", which simulates the latency between three fixed
+	// regions; see [GlobalRegions].
 	Global bool
 	// Progress, if set, receives one line before each slow step.
 	Progress func(string)

@@ -61,7 +61,7 @@ func TestGlobalDemoClusterReportsRegionOfEachNode(t *testing.T) {
 	require.Equal(t, s.URL("x"), s.URLOf("unknown", "x"))
 }
 
-func TestStartErrorIncludesOutputOfBinary(t *testing.T) {
+func TestFailedStartReturnsErrorWithOutputOfCockroachProcess(t *testing.T) {
 	t.Parallel()
 	startFailing := func(command string) error {
 		f := newFakeBinary(t)

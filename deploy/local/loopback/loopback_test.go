@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestBoundPortCountsAsTakenEvenIfItRefusesConnections(t *testing.T) {
+func TestBoundPortIsNotFreeEvenIfItRefusesConnections(t *testing.T) {
 	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, syscall.Close(fd)) }()

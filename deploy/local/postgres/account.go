@@ -54,7 +54,7 @@ func newAccount(u *user.User) (account, error) {
 	return account{name: u.Username, credential: &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}}, nil
 }
 
-// own makes the account the owner of path. The function chown is [os.Chown] or [os.Root.Chown].
+// own makes the account the owner of the file at path. Pass [os.Chown] or [os.Root.Chown] as the parameter chown.
 func (a account) own(chown func(path string, uid, gid int) error, path string) error {
 	if a.credential == nil {
 		return nil

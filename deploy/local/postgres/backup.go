@@ -23,13 +23,14 @@ func (s *Server) baseBackup(ctx context.Context, target dataDir) error {
 	if err := target.create(); err != nil {
 		return err
 	}
-	// The argument true makes the backup start with an immediate checkpoint. The argument false makes the backup stop
-	// without waiting for WAL archiving.
+	// In the SQL below, "true" makes PostgreSQL begin the backup with an immediate checkpoint. In the second statement,
+	// "false" makes PostgreSQL finish the backup without waiting for WAL archiving.
 	start, stop := "SELECT pg_backup_start('likewise', true)", "SELECT labelfile FROM pg_backup_stop(false)"
 	if s.programs.major < 15 {
 		start, stop = "SELECT pg_start_backup('likewise', true, false)", "SELECT labelfile FROM pg_stop_backup(false, false)"
 	}
-	// Both statements must run in one session. If the session ends early, PostgreSQL aborts the backup.
+	// The statements that start and stop the backup must run in the same session, because PostgreSQL aborts a backup
+	// when the session that started it ends.
 	return withConn(ctx, s.localURL.String(), func(conn *pgx.Conn) error {
 		if _, err := conn.Exec(ctx, start); err != nil {
 			return wrap(err, "starting the base backup")

@@ -77,11 +77,11 @@ func (d *dataDir) initialize(ctx context.Context, p programs, temp string, flags
 	if err := process.Run(ctx, initdb, filepath.Join(temp, "initdb.log")); err != nil {
 		return fmt.Errorf("running initdb in %s: %w", d.path, err)
 	}
-	// The password file comes last, so openDataDir can use the file to recognize a complete folder.
+	// Write the password file last. [openDataDir] takes that file as proof that the folder was fully initialized.
 	return d.appendFile(passwordFile, d.password+"\n")
 }
 
-// create creates the empty folder for its owner.
+// create creates the empty data folder, owned by the account that runs PostgreSQL.
 func (d *dataDir) create() error {
 	if err := os.MkdirAll(d.path, 0o755); err != nil { //nolint:gosec // the owner must be able to enter new parent folders
 		return fmt.Errorf("creating the data folder: %w", err)

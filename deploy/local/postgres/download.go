@@ -84,8 +84,9 @@ func unpack(repository, staging, target string) error {
 		DataPath("\x00").
 		Port(0).
 		Logger(io.Discard)).Start()
-	// Start always fails here, so its error does not tell whether the download worked. The runtime folder does:
-	// embedded-postgres creates that folder only after it has unpacked the whole archive.
+	// The invalid data path makes the library's Start fail even after a successful download, so startErr does not show
+	// whether the download worked. Check for the runtime folder instead: the library creates that folder only after it
+	// has unpacked the whole archive.
 	if _, err := os.Stat(runtime); err != nil {
 		return startErr
 	}

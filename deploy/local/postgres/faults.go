@@ -69,8 +69,8 @@ func (s *Server) Restart(ctx context.Context) error {
 	if s.isClosed() {
 		return errClosed
 	}
-	// Restart fails here only if the shutdown timed out. Any other error is the old postmaster's exit status, for
-	// example after a test killed it, and does not prevent a new start.
+	// Stop the old server first, and give up only if its shutdown timed out. Any other error merely reports how the old
+	// server exited, for example that a test killed it, and does not prevent a new start.
 	if err := s.stop(ctx, fastShutdown); errors.Is(err, process.ErrKilled) {
 		return err
 	}

@@ -101,7 +101,8 @@ func (s *Server) openLog() (*os.File, error) {
 	return os.OpenFile(s.options.LogFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 }
 
-// arguments returns the postmaster's arguments. isPostmasterIn relies on -D coming first.
+// arguments returns the command-line arguments of the postmaster, PostgreSQL's main process. The flag -D must come
+// first, because [isPostmasterIn] looks for the data folder at that position of a process's command line.
 func (s *Server) arguments() []string {
 	settings := map[string]string{
 		"listen_addresses":        s.options.Host,
@@ -120,8 +121,8 @@ func (s *Server) arguments() []string {
 		settings["wal_keep_segments"] = strconv.Itoa(keptWALMegabytes / 16) // a segment has 16 MB
 	}
 	if s.options.DataDir == "" {
-		// A killed server does not free its dynamic shared memory. The type mmap keeps that memory in files in the
-		// data folder, so removing the temporary data folder frees the memory.
+		// A killed server does not free its dynamic shared memory. With the setting "mmap", PostgreSQL keeps that
+		// memory in files in the data folder, so removing the temporary data folder frees the memory.
 		settings["dynamic_shared_memory_type"] = "mmap"
 	}
 	if s.options.Within != nil {

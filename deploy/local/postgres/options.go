@@ -58,8 +58,9 @@ type Options struct {
 	Port int
 	// Networks lists the client networks that may connect, in addition to loopback.
 	Networks []netip.Prefix
-	// Within starts the server in a network namespace; see process.Spec. This package
-	// then connects through a Unix socket, so that network faults do not affect its own statements.
+	// Within, if set, is a function that runs the server's start inside a Linux network namespace; see [process.Spec].
+	// This package then sends its own SQL through a Unix socket, so that network faults that a test injects do not
+	// affect that SQL.
 	Within func(func() error) error
 	// DiskSize puts the data on a tmpfs of that many bytes, which [Server.FillDisk] can fill.
 	// It needs Linux and the right to mount, and cannot be combined with DataDir.

@@ -13,7 +13,7 @@ import (
 // oldestMajor is the oldest major version of PostgreSQL that Likewise supports.
 const oldestMajor = 12
 
-// programs is a folder that holds initdb and postgres.
+// programs describes one installation of PostgreSQL: a folder that holds the executables initdb and postgres.
 type programs struct {
 	dir   string
 	major int

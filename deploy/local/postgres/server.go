@@ -116,8 +116,8 @@ func (s *Server) prepareDataPath() (string, error) {
 // URL returns the URL of one of the server's databases.
 func (s *Server) URL(database string) string { return withDatabase(*s.url, database) }
 
-// LocalURL returns a URL that bypasses the server's network namespace through a Unix socket.
-// Without Options.Within, LocalURL equals [Server.URL].
+// LocalURL returns a URL that reaches the database even while a test cuts the server's network. If the server runs in a
+// network namespace (Options.Within), the URL uses a Unix socket. Otherwise LocalURL equals [Server.URL].
 func (s *Server) LocalURL(database string) string { return withDatabase(*s.localURL, database) }
 
 func withDatabase(u url.URL, database string) string {

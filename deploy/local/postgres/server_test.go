@@ -137,7 +137,7 @@ func TestPostgresRefusesDataFolderThatItDidNotCreate(t *testing.T) {
 	}
 }
 
-func TestPermissionErrorNamesInaccessibleFolder(t *testing.T) {
+func TestPermissionErrorSaysWhichFolderIsInaccessible(t *testing.T) {
 	t.Parallel()
 	private := filepath.Join(publicTempDir(t), "private")
 	require.NoError(t, os.Mkdir(private, 0o700))

@@ -138,7 +138,7 @@ func (sb *Standby) Name() string { return sb.name }
 // URL returns the URL of one of the standby's databases.
 func (sb *Standby) URL(database string) string { return sb.server.URL(database) }
 
-// LocalURL returns a URL that bypasses the standby's network namespace; see [Server.LocalURL].
+// LocalURL returns a URL that reaches the standby even while a test cuts its network; see [Server.LocalURL].
 func (sb *Standby) LocalURL(database string) string { return sb.server.LocalURL(database) }
 
 // Pid returns the process ID of the standby's postmaster.
@@ -176,9 +176,9 @@ func (sb *Standby) Received(ctx context.Context) (int64, error) {
 	return position, wrap(err, "reading the WAL position of standby %q", sb.name)
 }
 
-// Promote replays all received WAL, makes the standby a primary at the same address, and returns that primary.
-// Closing the standby or the old primary still stops the new primary.
-// The caller must first stop all writes to the old primary.
+// Promote replays all received WAL, makes the standby a primary at the same address, and returns that primary. The new
+// primary is still the standby's process, so it stops when the caller closes the standby or the old primary. Before
+// calling Promote, the caller must stop all writes to the old primary.
 func (sb *Standby) Promote(ctx context.Context) (*Server, error) {
 	if err := sb.ResumeReplay(ctx); err != nil { // a promotion would wait forever for a paused replay
 		return nil, err

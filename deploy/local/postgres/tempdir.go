@@ -68,8 +68,9 @@ func (d *tempDir) remove() error {
 	return os.RemoveAll(d.path)
 }
 
-// removeAbandoned removes the caller's abandoned temporary folders in parent, and stops their servers.
-// It ignores errors, because the next call tries again.
+// removeAbandoned cleans up after killed test or demo processes. It removes the temporary folders that such processes
+// of the current user left in the folder [parent], and stops the servers that still use them. It ignores errors,
+// because the next call tries again.
 func removeAbandoned(ctx context.Context, parent string) {
 	paths, _ := filepath.Glob(filepath.Join(parent, tempPrefix+"*"))
 	for _, path := range paths {
@@ -114,8 +115,9 @@ func stopOrphans(ctx context.Context, dir string) error {
 	return process.AwaitEnd(ctx, postmasters...)
 }
 
-// isPostmasterIn reports whether a process is a postmaster whose data is below dir. It reads the
-// command line and not postmaster.pid, because the data may be mounted in another mount namespace.
+// isPostmasterIn reports whether a process is a PostgreSQL postmaster whose data folder is inside dir. It inspects the
+// process's command line. It cannot use the file postmaster.pid, because the data folder may be a mount that is visible
+// only in another mount namespace.
 func isPostmasterIn(dir string, pid int) bool {
 	cmdline, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // empty if the process has exited
 	args := strings.Split(string(cmdline), "\x00")

@@ -35,8 +35,9 @@ type Spec struct {
 	User *syscall.Credential
 	// OrphanSignal is the signal that Linux sends to the child when the parent dies. The default is SIGKILL.
 	OrphanSignal syscall.Signal
-	// Within starts the child in a network namespace. It must move the current thread into the namespace,
-	// call the given function, and return that function's error. The given function blocks until the child has exited.
+	// Within, if set, makes the child run in a Linux network namespace. Start calls Within with a callback that starts
+	// the child and waits for its exit. Within must move the current thread into the namespace, call the callback, and
+	// return the callback's error.
 	Within func(func() error) error
 }
 

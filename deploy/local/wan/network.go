@@ -40,12 +40,13 @@ type Network struct {
 	proxies  []*proxy            // guarded by mu
 }
 
-// New returns a network without targets.
+// New returns a network in which no server is reachable yet. Register each server with [Network.Place].
 func New(rtt RTT) *Network {
 	return &Network{rtt: rtt, regionOf: make(map[string]string), links: make(map[[2]string]*link)}
 }
 
-// Place registers a target's host:port in a region. The proxies connect only to registered targets.
+// Place records that the server at addr, a host:port, is located in the given region. The proxies connect only to
+// servers that Place has registered.
 func (n *Network) Place(addr, region string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -138,7 +139,8 @@ func (l *link) heal() {
 	}
 }
 
-// awaitArrival waits until the link's delay has passed since sent, and until the link is not cut.
+// awaitArrival blocks until data that was sent at the given time reaches the other end of the link. That is when the
+// link's delay has passed and the link is not cut.
 func (l *link) awaitArrival(ctx context.Context, sent time.Time) error {
 	if remaining := time.Until(sent.Add(l.delay)); remaining > 0 {
 		select {

@@ -43,7 +43,8 @@ func (t *tunnel) run(ctx context.Context) {
 	toTarget := make(chan chunk, maxChunksInFlight)
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	// Read from the client before connecting, to notice a client that gives up while the link is cut.
+	// Connecting to the target blocks while the link between the regions is cut. So start reading from the client now,
+	// in order to notice if the client disconnects during that wait.
 	wg.Go(func() {
 		if err := enqueue(ctx, t.clientReader, toTarget); err != nil || !t.connected.Load() {
 			t.abort()

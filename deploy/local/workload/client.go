@@ -17,7 +17,8 @@ import (
 // defaultBackoff is the pause between two attempts, unless the node asks for a different pause.
 const defaultBackoff = 20 * time.Millisecond
 
-// client simulates one app. It sends the random operations that its generator chooses, one step after the other.
+// client simulates one app that calls the API. In a loop, it asks its [generator] for a random action (a [step]), sends
+// that action's requests, and waits for the replies.
 type client struct {
 	*Workload
 	id        int
@@ -28,7 +29,8 @@ func (w *Workload) newClient(id int) *client {
 	return &client{Workload: w, id: id, generator: newGenerator(w.cfg, id, w.toggledVideo)}
 }
 
-// run executes steps until ctx ends. The end of ctx does not interrupt a step.
+// run performs one random action (a [step]) after the other until ctx ends. An action that has begun still finishes, so
+// that the client learns the outcome of its requests.
 func (c *client) run(ctx context.Context) error {
 	for c.limiter.Wait(ctx) == nil && ctx.Err() == nil {
 		if err := c.execute(context.WithoutCancel(ctx), c.generator.next()); err != nil {
@@ -38,7 +40,9 @@ func (c *client) run(ctx context.Context) error {
 	return nil
 }
 
-// execute sends a step's requests concurrently, and passes the results of its Sets to the generator.
+// execute performs one action of the simulated client. The action s is either one read of like counts, or a group of
+// Set or Get requests, which execute sends concurrently. After such a group, execute reports the results to the
+// client's [generator], which bases later requests on them.
 func (c *client) execute(ctx context.Context, s step) error {
 	if s.countRead != nil {
 		return c.readCounts(ctx, s.countRead)
@@ -103,15 +107,17 @@ func backoff(op Op, nodes int) time.Duration {
 	if !delay.IsValid() {
 		return defaultBackoff
 	}
-	// Shorten the pause if a Set has not tried every node yet, because the next node may accept the Set at once.
-	// After an overload error, keep the full pause, so that the overload does not spread to other nodes.
+	// The node asked the client to wait before a retry. If the Set has not been sent to every node yet, wait less,
+	// because the retry goes to another node, which may accept the Set at once. But wait the full time after an
+	// overload error, so that the overload does not spread to other nodes.
 	if op.Kind == Set && op.Attempts < nodes && connect.CodeOf(op.Err) != connect.CodeResourceExhausted {
 		return min(delay.AsDuration(), defaultBackoff)
 	}
 	return delay.AsDuration()
 }
 
-// record adds an operation to the history and the statistics. It returns nil unless the operation is an acknowledged Set.
+// record adds an operation to the history. If the operation is an acknowledged Set, record also measures its latency,
+// and returns the Set with its consistency token. Otherwise it returns nil.
 func (c *client) record(op Op, reply *likewisev1.SetReactionResponse) *AckedWrite {
 	c.history.Add(op)
 	if op.Kind != Set || op.Outcome != OK {

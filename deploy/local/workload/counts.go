@@ -27,8 +27,9 @@ func (c *client) readCounts(ctx context.Context, req *countRequest) error {
 		counts, err := getCounts(verify.WithToken(attemptCtx, token), n, req)
 		cancel()
 		read.Return, read.Err = c.history.Now(), err
-		// A node is allowed to refuse a read that sets a consistency token or a maximum staleness. So the client does
-		// not retry such a read if the error came from the node.
+		// If a read sets a consistency token or a maximum staleness, a node may be unable to provide counts that are
+		// fresh enough. An error from the node is then a valid answer, so the client does not retry. The client does
+		// retry such a read after a network error.
 		read.Retried = retryable(err) && i+1 < c.cfg.MaxAttempts && (read.MustSucceed() || !connect.IsWireError(err))
 		if err == nil {
 			c.meter.record(countReadLatency, read.Return-read.Call)
@@ -72,8 +73,8 @@ func getCounts(ctx context.Context, n node, req *countRequest) (map[storage.Vide
 	return counts, err
 }
 
-// withCounts returns a copy of the parameter read, filled in with one video and that video's counts. The copy has the
-// outcome Failed if counts is nil.
+// withCounts completes the record of a count read. It returns a copy of the given record that also holds the video and
+// the counts that a node returned. If counts is nil, the copy has the outcome Failed.
 func (c *client) withCounts(read CountRead, video storage.VideoID, counts *likewisev1.Counts) CountRead {
 	read.Video = video
 	if counts == nil {

@@ -111,7 +111,8 @@ func (s *fakeService) RoundTrip(req *http.Request) (*http.Response, error) {
 	return recorder.Result(), nil
 }
 
-// load returns the caller's key for a video, and the key's row.
+// load returns the key that consists of the video and the request's authenticated user, and the reaction row that is
+// stored for that key.
 func (s *fakeService) load(ctx context.Context, video string) (workload.Key, row) {
 	info, _ := connect.CallInfoForHandlerContext(ctx)
 	user := strings.TrimPrefix(info.RequestHeader().Get("Authorization"), "Bearer ")

@@ -10,14 +10,15 @@ import (
 )
 
 const (
-	// hotShare is the probability that a newly chosen key belongs to the hot video.
+	// hotShare is the probability that a client chooses the most popular video ([HotVideo]) for a new reaction.
 	hotShare = 0.3
-	// zipfSkew is the exponent of the Zipf distribution that chooses the video for a key that is not on the hot
-	// video. With 200 videos, the 10 most popular get more than half of these keys.
+	// zipfSkew is the exponent of the Zipf distribution that sets the popularity of all videos except [HotVideo]. Of
+	// 200 such videos, the 10 most popular are chosen more than half of the time.
 	zipfSkew = 1.1
 
-	// A generator keeps random samples of its client's past for later steps: keys to use again, Sets to replay, and
-	// acknowledged writes whose consistency tokens reads can send. These constants are the samples' maximum sizes.
+	// A generator remembers a random selection of its client's earlier requests, to build later requests from them. It
+	// keeps three lists: keys to write again, Sets to resend, and acknowledged writes whose consistency tokens a read
+	// can send. These constants are the maximum lengths of the lists.
 	maxUsedKeys    = 64
 	maxReplayable  = 16
 	maxAckedWrites = 8
@@ -97,8 +98,8 @@ func (g *generator) next() step {
 	}
 }
 
-// ordinaryStep returns a step of the kind that clients send even if Config.Mix is zero. The step usually consists of
-// Sets, and sometimes of a Get or a count read.
+// ordinaryStep returns a client's next action in the basic workload, without the special operations that Config.Mix
+// adds. The action usually consists of Sets, and sometimes of a Get or a count read.
 func (g *generator) ordinaryStep() step {
 	key := g.ordinaryKey()
 	set := g.set(key, g.nextReaction(g.lastResult[key].Reaction))
@@ -130,7 +131,8 @@ func (g *generator) ordinaryStep() step {
 	return step{requests: requests, ordinary: true}
 }
 
-// ordinaryKey reuses an earlier key half of the time, so that users also switch, undo and repeat their reactions.
+// ordinaryKey picks the video and the user for a request. Half of the time it picks a pair that the client has used
+// before, so that users also switch, undo and repeat their reactions.
 func (g *generator) ordinaryKey() Key {
 	switch {
 	case len(g.usedKeys) > 0 && g.chance(0.5):
@@ -150,7 +152,8 @@ func (g *generator) nextReaction(current storage.Reaction) storage.Reaction {
 	return pick(g.rng, storage.None, storage.None, opposite(current), opposite(current), current)
 }
 
-// expectedVersion usually returns the version that the client saw last, and sometimes an older version or 0.
+// expectedVersion picks the expected version for a conditional Set. It usually returns the key's version that the
+// client saw last. Sometimes it returns an older version or 0, to provoke a version mismatch.
 func (g *generator) expectedVersion(key Key) int64 {
 	switch version, percent := g.lastResult[key].Version, g.rng.IntN(100); {
 	case percent < 10:
@@ -162,7 +165,8 @@ func (g *generator) expectedVersion(key Key) int64 {
 	}
 }
 
-// observe updates the generator with the finished operations of a step. writes may contain nil.
+// observe tells the generator the results of the requests in s, so that later requests can build on them. writes[i] is
+// nil unless ops[i] is an acknowledged Set.
 func (g *generator) observe(s step, ops []Op, writes []*AckedWrite) {
 	var newest *Op
 	for i, op := range ops {

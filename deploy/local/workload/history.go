@@ -81,8 +81,8 @@ func Keys(ops []Op) []Key {
 // Summary counts Sets by outcome.
 type Summary struct {
 	Acknowledged int // Changed + Unchanged
-	// Changed counts distinct changes. Requests that share an idempotency key all report
-	// the same change, so one of them counts as Changed and the others as Unchanged.
+	// Changed is the number of times that a reaction really changed. If several Sets share an idempotency key, all
+	// their replies report the same change. Only one of these Sets counts here, and the others count as Unchanged.
 	Changed   int
 	Unchanged int
 	Failed    int // includes the Sets that the service rejected

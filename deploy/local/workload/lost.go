@@ -7,11 +7,13 @@ import (
 	"likewise/storage"
 )
 
-// Lost returns one message for each key whose final state contradicts the results in ops.
-// final must come from [History.ReadBack], called when no operation can take effect any more.
+// Lost detects lost writes. It compares each key's final state with the results of the operations in ops, and returns
+// one message for each key where they contradict each other. The parameter [final] holds the final states. Get them
+// from [History.ReadBack], once no delayed write can take effect any more.
 //
-// A key's final state must be the acknowledged state with the highest version. The final version may be higher than
-// that only if Sets with an unknown outcome could have produced the final state.
+// Normally a key's final reaction and version must equal the acknowledged result with the highest version. A Set with
+// an unknown outcome, such as a timeout, may have taken effect without an acknowledgement. So Lost also accepts a
+// higher final version if such Sets can explain it.
 func Lost(ops, final []Op) []string {
 	opsOf, finalOf := map[Key][]Op{}, map[Key]Result{}
 	for _, op := range ops {

@@ -14,7 +14,7 @@ const (
 	maxBatch = 100
 )
 
-// contendedStep returns a step on one of the keys that all clients share.
+// contendedStep returns a client's next action: a Set or Get of one of the few keys that all clients use at once.
 func (g *generator) contendedStep() step {
 	n := g.rng.IntN(g.cfg.Mix.ContendedKeys)
 	key := Key{g.video("contended-%d", n), storage.UserID(fmt.Sprintf("user%s-contended-%d", g.cfg.RunID, n))}
@@ -39,8 +39,9 @@ func (g *generator) keepForReplay(set request) {
 	}
 }
 
-// replayStep sends an earlier Set again with the same idempotency key, half of the time to another region.
-// One replay in four changes an argument of the Set, so the service must reject that replay.
+// replayStep returns a client's next action: to resend an earlier Set with the same idempotency key, half of the time
+// to another region. In one case of four, the resent Set has a different argument, so the service must reject it for
+// reusing the idempotency key.
 func (g *generator) replayStep() step {
 	set := pick(g.rng, g.replayable...)
 	set.region, set.believed, set.firstTimeout = pick(g.rng, g.home, g.otherRegion()), g.lastResult[set.Key].Reaction, 0
@@ -55,9 +56,9 @@ func (g *generator) replayStep() step {
 	return step{requests: []request{set}}
 }
 
-// likeOnlyStep returns a step on one of the videos that never get a dislike or an undo. The step is a like or a count
-// read. Each user likes such a video only once. The video's count therefore only rises, which gives the checkers
-// tight bounds for every count read.
+// likeOnlyStep returns a client's next action: a like or a count read of a video that only ever gets likes. Each user
+// likes such a video only once and never undoes the like, so the video's count only rises. A checker can then compute a
+// narrow range in which each count must lie.
 func (g *generator) likeOnlyStep() step {
 	if g.chance(0.5) {
 		return g.countReadStep(g.likeOnlyVideo(g.rng.IntN(likeOnlyVideos)))
@@ -71,7 +72,8 @@ func (g *generator) likeOnlyStep() step {
 	return step{requests: []request{set}}
 }
 
-// toggledStep returns a step on the video that the admin client disables and enables.
+// toggledStep returns a client's next action: a Set, Get or count read of the video that the workload's administrator
+// keeps disabling and enabling.
 func (g *generator) toggledStep() step {
 	key := Key{g.toggledVideo(), g.anyUser()}
 	set := g.set(key, g.anyReaction())
@@ -87,8 +89,8 @@ func (g *generator) toggledStep() step {
 	return step{requests: []request{set}}
 }
 
-// countReadStep returns a step that reads the given video's counts. Sometimes the read sends the consistency token of
-// an earlier write. Such a read asks for that write's video instead of the given video.
+// countReadStep returns a client's next action: a read of the given video's counts. Sometimes the read sends the
+// consistency token of an earlier write. It then reads the video of that write instead of the given video.
 func (g *generator) countReadStep(video storage.VideoID) step {
 	req := &countRequest{user: g.anyUser(), region: g.home}
 	switch {
@@ -121,7 +123,8 @@ func (g *generator) batchOf(first storage.VideoID) []storage.VideoID {
 	return videos
 }
 
-// anyVideo returns a video that gets only likes, a video that the client has written to, or the hot video.
+// anyVideo picks a random video from three groups: the videos that only ever get likes, the videos that this client has
+// written to, and the most popular video ([HotVideo]).
 func (g *generator) anyVideo() storage.VideoID {
 	switch roll := g.rng.IntN(4); {
 	case roll == 0 && g.cfg.Mix.LikeOnlyShare > 0:

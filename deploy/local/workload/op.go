@@ -166,8 +166,9 @@ func (r CountRead) String() string {
 		r.Node, r.Shown.Likes, r.Shown.Dislikes, r.AsOf, r.Client, r.Return)
 }
 
-// MustSucceed reports whether a node must answer the read even during a fault. That holds if the
-// request set neither a maximum staleness nor a token, and the video was not deleted.
+// MustSucceed reports whether an error of this read counts as unavailability, even during a fault. A node may refuse a
+// read that sets a maximum staleness or a consistency token, and a read of a deleted video. It must answer every other
+// read.
 func (r CountRead) MustSucceed() bool {
 	return r.MaxStaleness == 0 && r.TokenOf == nil && connect.CodeOf(r.Err) != connect.CodeNotFound
 }

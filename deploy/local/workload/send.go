@@ -52,8 +52,9 @@ func attempt(ctx context.Context, node likewisev1connect.ReactionServiceClient, 
 	return reply
 }
 
-// traceWrite returns a context for one write, and a function that classifies the write's error as OutcomeOf does.
-// That function returns Failed in place of Unknown if the write never got a connection.
+// traceWrite returns a context with which to send one write, and a function that converts the write's error to an
+// [Outcome]. The context records whether the HTTP client obtained a connection. Without a connection the write cannot
+// have reached a node, so the outcome is then Failed even if [OutcomeOf] says Unknown.
 func traceWrite(ctx context.Context) (context.Context, func(error) Outcome) {
 	var connected atomic.Bool
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}

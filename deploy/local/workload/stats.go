@@ -33,7 +33,7 @@ func (w *Workload) RecentStats() Stats {
 // maxLatency is the largest latency that a histogram holds. The meter records a longer latency as maxLatency.
 const maxLatency = time.Minute
 
-// These constants select a histogram in the array type [latencies].
+// These constants are the indexes of the two histograms in a [latencies] array.
 const (
 	setLatency = iota
 	countReadLatency

@@ -18,7 +18,7 @@ import (
 	"likewise/storage"
 )
 
-// HotVideo is the name of the most popular video, without Config.VideoPrefix.
+// HotVideo is the name of the most popular video. The video's full ID is Config.VideoPrefix followed by this name.
 const HotVideo = "hot"
 
 // dialTimeout is much longer than a running node needs to accept a connection.
@@ -37,7 +37,8 @@ type Region struct {
 
 // Config describes a workload. Regions and Token are required.
 //
-// A client repeats steps. A step is one operation, or several concurrent Sets of one key.
+// Each simulated client performs one action after the other. Such an action is called a step. It is either one request,
+// or several concurrent Sets of the same user's reaction to the same video.
 type Config struct {
 	Regions []Region
 	Token   TokenFunc // called once for each user
@@ -57,18 +58,19 @@ type Config struct {
 
 	// HTTPClient, if not nil, returns the HTTP client for calls to a region.
 	HTTPClient func(region string) *http.Client
-	// BeforeSet, if not nil, runs before every attempt of a Set, including duplicates and retries. The parameter
-	// [from] is the reaction that the client believes to be current, and [to] is the requested reaction. An error
-	// stops the workload.
+	// BeforeSet, if not nil, runs before every attempt of a Set, including duplicates and retries. Its last two
+	// arguments are the reaction that the client believes to be current, and the reaction that the Set requests. If
+	// BeforeSet returns an error, the workload stops.
 	BeforeSet func(ctx context.Context, video storage.VideoID, from, to storage.Reaction) error
 
 	Mix Mix
 }
 
-// Mix adds the operations that the checkers need to find rare bugs. The zero Mix adds nothing.
-// Each share is a fraction from 0 to 1.
+// Mix adds special operations to a workload, such as conditional writes, which help to expose rare bugs. The zero Mix
+// adds nothing. Each field whose name ends in Share is a fraction from 0 to 1.
 type Mix struct {
-	// These five shares are fractions of all steps, so their sum must not exceed 1.
+	// Each of the next five fields is the fraction of a client's actions that are of one special kind. Their sum must
+	// not exceed 1.
 	ContendedShare float64 // Sets and Gets of a few keys that all clients share
 	ReplayShare    float64 // Sets that repeat an earlier idempotency key, sometimes with different arguments
 	LikeOnlyShare  float64 // likes and count reads of videos whose likes are never undone
@@ -78,8 +80,8 @@ type Mix struct {
 	ContendedKeys    int     // number of keys for ContendedShare
 	ConditionalShare float64 // fraction of ordinary Sets that carry an expected version
 
-	// The next three shares apply only to the count reads of the steps that LikeOnlyShare and CountReadShare select.
-	// Each share is a fraction of those reads.
+	// The next three fields give the fraction of count reads that use a special feature. They affect only the count
+	// reads that LikeOnlyShare and CountReadShare add to the workload.
 	BatchShare        float64 // reads of several videos in one request
 	TokenShare        float64 // reads with the consistency token of an earlier write
 	MaxStalenessShare float64 // reads with a maximum staleness

@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	// idlePeriod is how long Settle requires the database to be idle. It is longer than a node's backoff between two
-	// attempts, and longer than the kernel retransmits a request during a network partition. So no delayed write can
-	// arrive afterwards.
+	// idlePeriod is how long the database must see no write before Settle returns. A write can arrive late for two
+	// reasons: a node waits before a retry, or the kernel retransmits a request after a network partition. idlePeriod
+	// is longer than either delay, so no late write can arrive after Settle has returned.
 	idlePeriod = 2500 * time.Millisecond
-	// settleTimeout is the longest time that Settle waits. An abandoned transaction cannot cause this timeout,
-	// because the database aborts such a transaction after 2 s.
+	// settleTimeout is the longest time that Settle waits for the database to become idle. A transaction that a crashed
+	// node left open does not keep the database busy that long, because the database aborts it after 2 s.
 	settleTimeout = time.Minute
 	pollInterval  = 100 * time.Millisecond
 )

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// commitDelay is long enough for other transactions to wait for the delayed transaction's locks.
-	// It is shorter than the 2 s after which the database ends an idle transaction.
+	// commitDelay is how long a fault holds back a COMMIT, so that other transactions wait for the delayed
+	// transaction's locks. It is shorter than the 2 s after which the database ends an idle transaction.
 	commitDelay = 700 * time.Millisecond
 	// commitFaultDuration is how long a scenario keeps injecting faults into COMMITs. In that time a node can time out
 	// on a stalled COMMIT, look up whether the transaction committed, and retry.
@@ -30,9 +30,10 @@ const (
 
 var (
 	proxiedCluster = &runner.ClusterConfig{ProxiedDatabase: true}
-	// resetLimits is for the scenarios that break connections at a COMMIT. If a COMMIT stalls for longer than the peer
-	// timeout, a forwarded write without an idempotency key has an unknown outcome. So do such writes that are queued
-	// behind it. A run on a slow machine had 13 unknown outcomes, so a limit of 40 leaves a margin.
+	// resetLimits holds the limits for the scenarios that break database connections at a COMMIT. Such a fault can
+	// delay a write until the node that forwarded the write stops waiting. If the write has no idempotency key, that
+	// node cannot retry it, and reports an unknown outcome. Forwarded writes that are queued behind the delayed write
+	// can end in the same way. A run on a slow machine had 13 unknown outcomes, so a limit of 40 leaves a margin.
 	resetLimits = runner.Limits{MaxUnknown: 40, MaxUnavailability: 10 * time.Second, RecoveryTime: 10 * time.Second}
 )
 
@@ -78,7 +79,8 @@ func disturbCommits(want pgproxy.Outcome, faults ...pgproxy.Fault) func(*runner.
 	}
 }
 
-// commitDisturber arms faults in the nodes' database proxies, and counts the outcomes of the affected COMMITs.
+// commitDisturber injects faults into COMMITs, through the proxy between each node and the database. It counts how
+// many of these COMMITs succeeded, rolled back or had an unknown outcome.
 type commitDisturber struct {
 	faults []pgproxy.Fault
 	want   pgproxy.Outcome
@@ -88,7 +90,8 @@ type commitDisturber struct {
 	outcomes map[pgproxy.Outcome]int
 }
 
-// run arms one fault after the other in a proxy, until ctx ends.
+// run injects faults through one proxy until ctx ends. It picks a random fault for a random future COMMIT, waits for
+// that COMMIT's outcome, counts the outcome, and starts over.
 func (d *commitDisturber) run(ctx context.Context, proxy *pgproxy.Proxy, random *rand.Rand) {
 	for ctx.Err() == nil {
 		fault := d.faults[random.IntN(len(d.faults))]

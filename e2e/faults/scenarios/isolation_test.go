@@ -120,8 +120,8 @@ func (p *probe) assertServesWithoutRetry(limit time.Duration, nodes []*cluster.N
 	calls.Wait()
 }
 
-// assertRefusesWritesFor checks that each node refuses one write after the other.
-// It stops early enough for the last write to end within the duration.
+// assertRefusesWritesFor keeps sending likes to each node for the given duration, and fails the test if a node accepts
+// a like. It stops sending early, so that the last like returns before the duration ends and the fault heals.
 func (p *probe) assertRefusesWritesFor(duration time.Duration, nodes []*cluster.Node) {
 	end := time.Now().Add(duration - 2*refusalTimeout)
 	runner.ForEach(nodes, func(n *cluster.Node) {
@@ -131,8 +131,9 @@ func (p *probe) assertRefusesWritesFor(duration time.Duration, nodes []*cluster.
 	})
 }
 
-// assertServesStaleCountsFor checks that nodes which receive no packets keep serving counts.
-// The counts must include the like from before the cut, and their as-of must not be later than the cut.
+// assertServesStaleCountsFor checks that nodes keep serving counts while a partition cuts them off from the primary.
+// The counts must include the like that the probe sent before the partition. The nodes receive no newer data, so the
+// counts' as-of time must not be later than the start of the partition.
 func (p *probe) assertServesStaleCountsFor(duration time.Duration, nodes []*cluster.Node) {
 	const inFlight = 500 * time.Millisecond // packets that were sent before the cut still arrive
 	t, cut := p.s.T, time.Now()
@@ -150,7 +151,8 @@ func (p *probe) assertServesStaleCountsFor(duration time.Duration, nodes []*clus
 	}
 }
 
-// awaitRejoin checks that all nodes see each other, and show fresh counts with all likes, within rejoinLimit.
+// awaitRejoin checks that the cluster recovers within rejoinLimit after a partition has healed. Every node must list
+// all nodes as ready, and show fresh counts with the given number of likes for the probe's video.
 func (p *probe) awaitRejoin(likes int) {
 	var reads sync.WaitGroup
 	defer reads.Wait()

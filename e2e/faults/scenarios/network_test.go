@@ -13,8 +13,8 @@ import (
 	"likewise/e2e/harness/runner"
 )
 
-// cutFailover is the time in which other nodes must take over the slots of an unreachable region.
-// A node waits 1 s for a peer that does not reply, and then skips the peer.
+// cutFailover is the time limit for other nodes to take over the slots of an unreachable region. The limit must cover
+// the 1 s for which a node waits for a peer's reply before it tries another node.
 const cutFailover = 4 * time.Second
 
 // slowNetworkLimits holds the limits for scenarios that delay or drop packets. They are high for two reasons. A
@@ -148,7 +148,9 @@ func cutLinks(s *runner.ScenarioContext, description string, links []netsim.Link
 	return impairLinks(s, "cut "+description, netsim.Impairment{Cut: true}, links)
 }
 
-// cutRegion is like cutLinks, but measures the failover time only for keys whose home node is in the region.
+// cutRegion returns a fault that drops all packets on the given links of a region, such as its links to the database.
+// The runner measures the failover time only on keys whose home node is in that region. Other keys need no failover,
+// so an operation on such a key would succeed at once and make the failover look too fast.
 func cutRegion(s *runner.ScenarioContext, description, region string, links []netsim.Link) runner.Fault {
 	fault := cutLinks(s, description+" of "+region, links)
 	fault.Affects = s.HomedAt(s.NodesIn(region)...)

@@ -206,8 +206,8 @@ func checkIdleInTransaction(ctx context.Context, conn *pgx.Conn, clientAddr stri
 	return err
 }
 
-// assertSlotsFailOver injects a fault that disables home nodes for 6 s.
-// Writes to the slots of these nodes must succeed through the other nodes within the limit.
+// assertSlotsFailOver injects the fault for 6 s. The fault must disable the nodes in the parameter [homes]. During the
+// fault, writes to the slots of these nodes must succeed through the other nodes within the limit.
 func assertSlotsFailOver(s *runner.ScenarioContext, fault runner.Fault, limit time.Duration, homes ...*cluster.Node) {
 	p := newProbe(s)
 	var users []string

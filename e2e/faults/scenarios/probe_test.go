@@ -59,7 +59,8 @@ func (p *probe) newUsers(n int) (users []string) {
 	return users
 }
 
-// newUsersAt returns n users whose likes have the given home node.
+// newUsersAt returns n new users. The given node is the home node of each user's like on the probe's video, so that
+// node normally commits these likes.
 func (p *probe) newUsersAt(home *cluster.Node, n int) (users []string) {
 	for len(users) < n {
 		if user := p.newUser(); p.s.HomeNode(p.s.T, p.key(user)) == home.Name() {
@@ -69,7 +70,8 @@ func (p *probe) newUsersAt(home *cluster.Node, n int) (users []string) {
 	return users
 }
 
-// newUserPerSlot returns one user for each slot that has the given home node.
+// newUserPerSlot returns one new user for each slot whose home node is the given node. When all these users like the
+// probe's video, each of the node's slots receives one write.
 func (p *probe) newUserPerSlot(home *cluster.Node) (users []string) {
 	for seen := map[routing.Slot]bool{}; len(seen) < routing.Slots; {
 		user := p.newUser()
@@ -93,8 +95,8 @@ func (p *probe) like(ctx context.Context, timeout time.Duration, n *cluster.Node
 	return p.s.Do(ctx, n, workload.Op{Kind: workload.Set, Key: p.key(user), Desired: storage.Like, IdempotencyKey: user})
 }
 
-// awaitWrites sends the likes of all users concurrently, and retries each like at the next node.
-// Every like must succeed within the limit.
+// awaitWrites makes all the given users like the probe's video, concurrently. It retries a failed like through the
+// next of the given nodes. The test fails unless every like succeeds within the limit.
 func (p *probe) awaitWrites(limit time.Duration, nodes []*cluster.Node, users []string) {
 	runner.ForEach(users, func(user string) {
 		next := slices.Index(users, user)

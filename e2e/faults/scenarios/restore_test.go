@@ -53,7 +53,8 @@ func runRestore(s *runner.ScenarioContext) {
 	s.AwaitAckedWrites(500)
 }
 
-// addLikes adds n likes, and waits until every node shows the total.
+// addLikes makes n new users like the probe's video. It then waits until the video's like count at every node equals
+// the parameter [total].
 func (p *probe) addLikes(n int, total int64) {
 	p.awaitWrites(databaseRecovery, p.s.Nodes(), p.newUsers(n))
 	p.awaitExactLikes(total)

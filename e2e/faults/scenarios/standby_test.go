@@ -35,8 +35,8 @@ var standbyScenarios = []runner.Scenario{
 		}),
 }
 
-// standbyScenario returns a scenario that injects a fault into one region's standby.
-// The region's nodes must keep showing fresh counts, and must return to the standby afterwards.
+// standbyScenario returns a scenario that injects a fault into one region's standby. The region's nodes must keep
+// showing fresh counts, and must read from the standby again after the fault has healed.
 func standbyScenario(name, invariant string, newFault func(s *runner.ScenarioContext, region string) runner.Fault) runner.Scenario {
 	return runner.Scenario{
 		Name: name, Invariant: invariant,

@@ -59,7 +59,8 @@ var topologyScenarios = []runner.Scenario{
 	},
 }
 
-// useNodesOfAllRegions adds the nodes of the other regions to the nodes that each region's clients call.
+// useNodesOfAllRegions changes the workload so that each client calls the nodes of all regions, not only the nodes of
+// its own region.
 func useNodesOfAllRegions(cfg *workload.Config) {
 	original := slices.Clone(cfg.Regions)
 	for i := range cfg.Regions {
@@ -196,7 +197,8 @@ func runDuplicateNode(s *runner.ScenarioContext) {
 	awaitFullMembership(s, defaultLimit)
 }
 
-// duplicateSpec returns the command line and environment of a running node, with listeners on another host.
+// duplicateSpec describes a process that is a second copy of a running node. The copy has the same command line and
+// environment as the original, except that it listens on the given host, on different ports.
 func duplicateSpec(s *runner.ScenarioContext, original *cluster.Node, host string) process.Spec {
 	const portOffset = 1000 // the host's own node occupies the usual ports
 	readProc := func(file string) []string {

@@ -27,7 +27,7 @@
 // limits and error texts are PostgreSQL's unless a rewrite changes them. PostgreSQL may accept
 // syntax that CockroachDB rejects.
 //
-// A statement that passes here may therefore still fail on CockroachDB. A statement that the
-// gateway refuses would fail on CockroachDB, is not emulated, or breaks a Likewise rule
-// (SQLSTATE XXLIK).
+// A statement that the emulator accepts may therefore still fail on CockroachDB. The emulator refuses a statement for
+// one of three reasons: CockroachDB would reject it, it is not emulated, or it breaks one of Likewise's own rules for
+// transactions. The last reason has the made-up SQLSTATE XXLIK.
 package fakecockroach

@@ -236,8 +236,8 @@ func (s *Server) localityOf(ctx context.Context, database, table string) (string
 	return tables[table], err
 }
 
-// reconnectIfCreated connects the session to its database if st has just created that
-// database.
+// reconnectIfCreated handles a client that connected to a database that did not exist yet. Such a session runs on
+// maintenanceDatabase. If the statement has just created the missing database, the session reconnects to it.
 func (sess *session) reconnectIfCreated(ctx context.Context, st *statement, r result) error {
 	if !sess.databaseMissing || r.failed || !strings.HasPrefix(strings.ToUpper(st.sent), "CREATE DATABASE") {
 		return nil

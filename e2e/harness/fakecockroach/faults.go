@@ -115,7 +115,8 @@ func (active *ActiveRule) Heal() {
 	}
 }
 
-// fires counts a matching statement and reports whether it gets the fault.
+// fires reports whether the rule injects its fault into the given statement. Each statement that matches the rule's
+// pattern counts towards [Rule.Skip] or [Rule.Times].
 func (active *ActiveRule) fires(sent string) bool {
 	active.mu.Lock()
 	defer active.mu.Unlock()
@@ -168,7 +169,8 @@ func (s *Server) Reply(pattern string, columns []string, rows ...[]string) {
 	s.replies = append(s.replies, reply{pattern: regexp.MustCompile(pattern), sql: sql})
 }
 
-// reply holds the query that produces the rows given to Reply.
+// reply is a stubbed result, registered with [Server.Reply]. If a statement matches the pattern, PostgreSQL instead
+// runs the query in the field sql, which returns the stubbed rows.
 type reply struct {
 	pattern *regexp.Regexp
 	sql     string
@@ -228,8 +230,9 @@ func (sess *session) disconnect(fault Fault) error {
 	return errDisconnected
 }
 
-// block waits until release is closed. It returns a refusal after the session's
-// statement_timeout, and an error if the client disconnects.
+// block stalls the current statement until the given channel is closed. If the session's statement_timeout expires
+// first, block returns a timeout error for the client, as a [refusal]. If the client disconnects, it returns
+// errDisconnected.
 func (sess *session) block(ctx context.Context, release <-chan struct{}) (*refusal, error) {
 	gone, stop := sess.watchDisconnect()
 	defer stop()

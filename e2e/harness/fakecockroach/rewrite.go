@@ -11,8 +11,8 @@ import (
 // rewrite translates one form of CockroachDB's SQL for PostgreSQL.
 type rewrite struct {
 	pattern *regexp.Regexp
-	// whole is a flag that is true if the pattern describes an entire statement, not one clause. If such a pattern
-	// matches, the emulator tries no further rewrites on the statement.
+	// The field [rewrite.whole] is true if the pattern describes an entire statement, not one clause. If such a
+	// pattern matches, the emulator tries no further rewrites on the statement.
 	whole bool
 	apply rewriteFunc
 }
@@ -59,7 +59,8 @@ func (s *Server) version(st *statement, _ []string) *refusal {
 	return nil
 }
 
-// begin chooses the isolation level according to Options.Serializable.
+// begin rewrites BEGIN to name an isolation level. A write transaction runs at READ COMMITTED, or at SERIALIZABLE if
+// [Options.Serializable] is set. A read-only transaction runs at REPEATABLE READ.
 func (s *Server) begin(st *statement, _ []string) *refusal {
 	st.sql = "BEGIN ISOLATION LEVEL READ COMMITTED"
 	if s.options.Serializable {
@@ -105,7 +106,8 @@ func isVariable(variable string) bool {
 	return slices.Contains(shared, strings.ToLower(variable))
 }
 
-// setVariable forwards SET of a known variable. SET database may name only the current database.
+// setVariable handles a SET statement. It forwards the statement to PostgreSQL if the emulator knows the variable, and
+// refuses it otherwise. "SET database" is a no-op, and is refused unless it names the session's current database.
 func setVariable(st *statement, match []string) *refusal {
 	if limit := strings.Trim(match[2], "'"); strings.EqualFold(match[1], "statement_timeout") {
 		st.do = func(_ context.Context, sess *session) *refusal {

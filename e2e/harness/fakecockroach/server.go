@@ -170,8 +170,8 @@ func (s *Server) Thaw() {
 	}
 }
 
-// canServe reports whether this region can serve a read at the given time. If not, the caller
-// can wait on the returned channel.
+// canServe reports whether the node can serve a read AS OF SYSTEM TIME at the given timestamp. After [Server.Freeze],
+// the node cannot serve timestamps later than the freeze. [Server.Thaw] closes the returned channel.
 func (s *Server) canServe(at time.Time) (bool, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -156,7 +156,8 @@ func (sess *session) checkDatabaseExists(st *statement) *refusal {
 	return nil
 }
 
-// result summarises PostgreSQL's replies to a message.
+// result summarises PostgreSQL's replies to one request: whether it failed, its command tag and the rows that it
+// locked.
 type result struct {
 	failed     bool
 	tag        string
@@ -185,7 +186,9 @@ func (sess *session) forwardMessage(m pgproto3.FrontendMessage, st *statement) (
 	})
 }
 
-// relayReplies buffers PostgreSQL's replies for the client until the function last returns true for a reply.
+// relayReplies reads PostgreSQL's replies to one request, and appends them to the buffer of output for the client. It
+// stops after the request's final reply, which the caller identifies with the callback [last]. It returns a summary of
+// the replies, such as whether the request failed.
 func (sess *session) relayReplies(st *statement, last func(pgproto3.BackendMessage) bool) (result, error) {
 	var r result
 	for {
@@ -219,7 +222,8 @@ func (sess *session) relayReplies(st *statement, last func(pgproto3.BackendMessa
 	}
 }
 
-// sync ends a pipeline of the extended protocol, and its implicit transaction.
+// sync handles a client's Sync message, which ends a pipeline of the extended protocol. It forwards the message to
+// PostgreSQL, and relays the replies up to ReadyForQuery.
 func (sess *session) sync() error {
 	sess.skipUntilSync = false
 	sess.backend.Send(&pgproto3.Sync{})
@@ -254,7 +258,8 @@ func (sess *session) setTxStatus(status byte) {
 	sess.tx.ran, sess.tx.failed = false, status == 'E'
 }
 
-// invalidSQL causes a syntax error on PostgreSQL, which aborts the open transaction.
+// invalidSQL is sent to PostgreSQL when the emulator fails a statement. The text causes a syntax error, so that
+// PostgreSQL aborts the open transaction too.
 const invalidSQL = "emulated failure"
 
 // fail sends the client the error r, and also aborts the transaction on PostgreSQL. The parameter [of] is the kind

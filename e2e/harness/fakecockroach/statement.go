@@ -29,8 +29,8 @@ type statement struct {
 	locks  bool     // the statement locks the rows that it reads
 	asOf   string   // the argument of AS OF SYSTEM TIME
 
-	// The action "do" runs before the statement goes to PostgreSQL.
-	// The action "after" runs once the statement has succeeded.
+	// These two fields hold optional Go functions. The emulator calls [statement.do] before it sends the statement to
+	// PostgreSQL, and [statement.after] once the statement has succeeded.
 	do, after action
 	// tag, if not empty, is sent to the client in place of PostgreSQL's command tag. A command tag is the text in a
 	// CommandComplete message, such as "CREATE TABLE".

@@ -21,8 +21,9 @@ func (s *Server) tableRewrites() []rewrite {
 	}
 }
 
-// runInGateway replaces the statement with the Go function do, and sends PostgreSQL only a no-op.
-// The client receives tag as the command tag. If do is nil, the statement has no effect.
+// runInGateway makes the emulator execute the statement itself, by calling the given action. PostgreSQL receives only
+// a no-op. The client receives the given command tag, such as "ALTER TABLE". With a nil action, the statement has no
+// effect.
 func (st *statement) runInGateway(tag string, do action) {
 	st.sql, st.tag, st.do = noopSQL, tag, do
 }

@@ -64,7 +64,7 @@ func tokenize(text string) []string {
 	return match
 }
 
-// tablesWritten lists the tables that a statement changes, with one entry per clause.
+// tablesWritten lists the table of each INSERT, UPDATE and DELETE in a statement. A table can appear more than once.
 func tablesWritten(tokens []string) []string {
 	var tables []string
 	next := func(i int) string { return tokens[min(i, len(tokens)-1)] }

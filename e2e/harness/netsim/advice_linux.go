@@ -9,7 +9,7 @@ import (
 
 const containerAdvice = "Start a container with --privileged, or with --cap-add SYS_ADMIN --cap-add NET_ADMIN --device /dev/net/tun and without seccomp and AppArmor profiles."
 
-// withNamespaceAdvice adds a remedy to an error from starting a process in new namespaces.
+// withNamespaceAdvice takes an error from starting a process in new namespaces, and adds advice on how to fix it.
 func withNamespaceAdvice(err error) error {
 	switch {
 	case errors.Is(err, syscall.EPERM):
@@ -23,7 +23,7 @@ func withNamespaceAdvice(err error) error {
 	}
 }
 
-// withTUNOpenAdvice adds a remedy to an error from opening /dev/net/tun.
+// withTUNOpenAdvice takes an error from opening /dev/net/tun, and adds advice on how to fix it.
 func withTUNOpenAdvice(err error) error {
 	if errors.Is(err, fs.ErrPermission) {
 		return withAdvice(err, "Run as root, or let all users open the device: chmod 666 "+tunPath+".")
@@ -31,7 +31,7 @@ func withTUNOpenAdvice(err error) error {
 	return withAdvice(err, "Load the TUN driver as root: modprobe tun.")
 }
 
-// withTUNCreateAdvice adds a remedy to an error from creating a TUN device.
+// withTUNCreateAdvice takes an error from creating a TUN device, and adds advice on how to fix it.
 func withTUNCreateAdvice(err error) error {
 	if errors.Is(err, fs.ErrPermission) {
 		return withAdvice(err, "Run as root, or let user namespaces configure networks: sysctl -w kernel.apparmor_restrict_unprivileged_userns=0.")

@@ -27,8 +27,9 @@ type HostConfig struct {
 	// Name must differ from the names of all other hosts and of all regions.
 	Name   string
 	Region string
-	// InHarness makes the host an address of the test process, without a namespace of its own.
-	// Packets between two such hosts bypass the router, so latency and faults do not affect them.
+	// InHarness gives the host's address to the test process, instead of creating a network namespace for the host.
+	// The test can then send packets as that host. Packets between two such hosts bypass the router, so latency and
+	// faults do not affect them.
 	InHarness bool
 	// ProxyFor, if set, makes this host a proxy for the named host, which must come earlier in [Config.Hosts]. The
 	// proxy is in the named host's region. A [Link] that names that host also matches the proxy.

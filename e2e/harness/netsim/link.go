@@ -23,8 +23,9 @@ func Bidirectional(links ...Link) []Link {
 
 const exceptPrefix = "!"
 
-// Except matches the hosts of all regions, apart from the named host or region.
-// Bidirectional(Link{From: region, To: Except(region)}) selects all packets that enter or leave a region.
+// Except returns a value for [Link.From] or [Link.To]. The value matches every host that is in a region, apart from
+// the named host or the hosts of the named region. For example, Bidirectional(Link{From: region, To: Except(region)})
+// selects all packets that enter or leave a region.
 func Except(name string) string { return exceptPrefix + name }
 
 func (l Link) matches(from, to *host, service Service) bool {

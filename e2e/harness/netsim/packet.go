@@ -30,7 +30,8 @@ func parseHeader(packet []byte) header {
 	ip := packet[virtioHeaderSize:]
 	h := header{from: netip.AddrFrom4([4]byte(ip[12:])), to: netip.AddrFrom4([4]byte(ip[16:]))}
 	payload := ip[min(int(ip[0]&0xf)*4, len(ip)):]
-	// Only the first fragment of a packet has ports. Dropping that fragment loses the whole packet.
+	// Only the first fragment of an IP packet holds the ports, so a fault on one service matches only that fragment.
+	// That is enough, because the receiver discards a packet that lacks a fragment.
 	firstFragment := binary.BigEndian.Uint16(ip[6:])&0x1fff == 0
 	if (ip[9] == protocolTCP || ip[9] == protocolUDP) && firstFragment && len(payload) >= 4 {
 		sourcePort, destinationPort := binary.BigEndian.Uint16(payload), binary.BigEndian.Uint16(payload[2:])

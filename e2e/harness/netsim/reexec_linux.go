@@ -66,7 +66,8 @@ func runChild() (int, error) {
 		Stderr:      os.Stderr,
 		SysProcAttr: childAttributes(os.Geteuid(), os.Getegid()),
 	}
-	// The kernel sends Pdeathsig when the forking thread exits, so this thread must outlive the child.
+	// The kernel kills the child (Pdeathsig) as soon as the OS thread that started the child exits. Locking this
+	// goroutine to its thread keeps the thread alive until the child has exited.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 

@@ -50,7 +50,8 @@ func newRouter(cfg Config) *router {
 	return &router{rtt: cfg.RTT, seed: cfg.Seed, hosts: map[netip.Addr]*host{}, delayed: newDelayQueue()}
 }
 
-// connect adds a port for a device and the hosts that share the device. Call it before run.
+// connect attaches a device to the router, so that packets for the given hosts are written to that device. Call it
+// before [router.run].
 func (r *router) connect(d device, hosts ...*host) {
 	random := rand.New(rand.NewPCG(r.seed, uint64(len(r.ports)))) //nolint:gosec // faults must be repeatable
 	p := &port{name: hosts[0].Name, device: d, random: random}
@@ -109,7 +110,8 @@ func (r *router) route(source *port, packet []byte) error {
 	return nil
 }
 
-// impair applies the matching faults to a packet. It returns the extra delay of each copy to deliver.
+// impair applies the matching faults to a packet. It returns one extra delay for each copy of the packet to deliver:
+// none if the packet is dropped, and two if it is duplicated.
 func (r *router) impair(from, to *host, service Service) []time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -57,7 +57,8 @@ type fakeNetwork struct {
 	devices map[string]fakeDevice
 }
 
-// withFakeNetwork calls test in a synctest bubble with a running network.
+// withFakeNetwork starts a network on fake devices, and passes it to the given function. Both run under
+// testing/synctest, so they use a fake clock.
 func withFakeNetwork(t *testing.T, test func(*testing.T, fakeNetwork)) {
 	synctest.Test(t, func(t *testing.T) {
 		hosts, err := assignAddresses(testConfig().Hosts)

@@ -112,9 +112,9 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// trigger records one occurrence of an event in a session with the given application_name. Each armed fault that
-// waits for the event counts the occurrence toward [Fault.Nth]. trigger activates and returns the oldest fault that
-// has reached its count, or returns nil.
+// trigger is called when an event, such as a COMMIT, occurs in a session with the given application_name. It returns
+// the fault to apply now, or nil. A fault is due once its event has occurred [Fault.Nth] times. If several faults are
+// due, trigger activates only the fault that was armed first.
 func (p *Proxy) trigger(event Trigger, application string) *ArmedFault {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -49,7 +49,8 @@ type Fault struct {
 	Name string
 	When Trigger
 	Link LinkState
-	// Nth is the occurrence of When that triggers the fault. Zero means the first.
+	// Nth makes the fault trigger at the n-th occurrence of the event in [Fault.When]. Zero means the first
+	// occurrence.
 	Nth int
 	// After is the time from the trigger until the fault heals by itself. Zero means that only Heal ends the fault.
 	After time.Duration
@@ -103,9 +104,10 @@ func StallCommitReply() Fault {
 	return Fault{Name: "stall COMMIT reply", When: commitAcknowledged, stallClient: true}
 }
 
-// HoldCommit disconnects the client and delays its COMMIT until the fault heals. The transaction
-// keeps its locks and commits late. If earlier statements were sent with the COMMIT, the server waits
-// inside a pipeline, where idle_in_transaction_session_timeout does not apply.
+// HoldCommit disconnects the client and delays its COMMIT until the fault heals. The transaction keeps its locks and
+// commits late. Statements that precede the COMMIT in the same pipeline reach the server at once. The server then
+// waits for the rest of the pipeline and does not count as idle, so idle_in_transaction_session_timeout cannot abort
+// the transaction.
 func HoldCommit() Fault {
 	return Fault{Name: "hold COMMIT and disconnect client", When: commitSent, delivery: delayCommit}
 }

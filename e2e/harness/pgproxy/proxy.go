@@ -24,7 +24,8 @@ type Proxy struct {
 	listener net.Listener
 	stop     context.CancelFunc
 	running  sync.WaitGroup
-	// detachedBackends holds the process IDs of backends whose client a fault has disconnected or stalled.
+	// detachedBackends holds the PostgreSQL process ID of each session whose client a fault has disconnected or
+	// stalled. The proxy drops cancel requests for these sessions.
 	detachedBackends sync.Map
 
 	mu         sync.Mutex

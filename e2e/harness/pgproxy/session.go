@@ -21,9 +21,10 @@ type session struct {
 	backendPID atomic.Uint32
 	// detached is true after a fault has stopped all forwarding between the client and the server.
 	detached atomic.Bool
-	// commitPending is true while the session waits for the result of a held COMMIT.
+	// commitPending is true while the session waits for the result of a COMMIT that a fault has delayed.
 	commitPending atomic.Bool
-	// commitResult receives the result of a held COMMIT. It is closed when the server's replies end.
+	// commitResult receives the result of a COMMIT that a fault has delayed. The channel is closed when the session
+	// stops reading from the server.
 	commitResult chan Outcome
 }
 
@@ -49,7 +50,8 @@ func (s *session) run(ctx context.Context) {
 	directions.Wait()
 }
 
-// close closes both connections. A black hole delays the closing, as a real network would.
+// close closes both connections. During a [BlackHole] fault it first waits until the fault heals, because a network
+// that drops all packets would not deliver the close either.
 func (s *session) close(ctx context.Context) {
 	_ = s.proxy.awaitLink(ctx)
 	_ = s.client.Close()
@@ -112,7 +114,8 @@ func (s *session) interruptCommit(ctx context.Context, a *ArmedFault, flush []fr
 	return nil
 }
 
-// commitAfterHeal sends the held messages when the fault heals, and returns the result of their COMMIT.
+// commitAfterHeal waits until the fault heals, and then sends the server the client messages that the fault has held
+// back. These messages include a COMMIT, and commitAfterHeal returns its outcome.
 func (s *session) commitAfterHeal(ctx context.Context, a *ArmedFault, held []frame) Outcome {
 	if a.awaitHeal(ctx, nil) != nil {
 		return NotCommitted
@@ -123,7 +126,8 @@ func (s *session) commitAfterHeal(ctx context.Context, a *ArmedFault, held []fra
 	return <-s.commitResult // Unknown if the server disconnected without a reply
 }
 
-// detachClient stops forwarding. It also closes the client's connection, unless the fault stalls the client.
+// detachClient stops forwarding messages between the client and the server. It also closes the client's connection,
+// unless the fault is meant to leave the client waiting for a reply, as [StallCommit] is.
 func (s *session) detachClient(a *ArmedFault) {
 	s.proxy.detachedBackends.Store(s.backendPID.Load(), true)
 	s.detached.Store(true)

@@ -89,8 +89,8 @@ type lifetime struct {
 func (l *lifetime) Cleanup(f func()) { l.cleanups = append(l.cleanups, f) }
 func (l *lifetime) Failed() bool     { return l.failed }
 
-// end runs the cleanups in reverse order. The cleanups report failures to t,
-// because the subtest that registered them may have ended.
+// end runs the registered cleanups in reverse order. The cleanups report failures to the given test, because the
+// subtest that registered them may have ended.
 func (l *lifetime) end(t testing.TB) {
 	l.TB = t
 	for _, cleanup := range l.cleanups {

@@ -86,8 +86,9 @@ func (s *ScenarioContext) Within(limit time.Duration, event string, attempt func
 	}
 }
 
-// Timeout returns how long to wait for a step that has a time limit. The result is the limit itself,
-// or a minute more if Options.LogTimeLimits is set, so that a slow step is only logged.
+// Timeout returns the timeout for a step that should finish within the given limit. Normally the timeout equals the
+// limit. With [Options.LogTimeLimits] it is a minute longer, so that a slow step can still finish without failing the
+// test.
 func (s *ScenarioContext) Timeout(limit time.Duration) time.Duration {
 	if s.options.LogTimeLimits {
 		return limit + wait.Timeout
@@ -148,7 +149,8 @@ func (s *ScenarioContext) OpenStore() *sqlstore.Store {
 	return store
 }
 
-// HomedAt returns a predicate for Fault.Affects: is one of the given nodes the key's home node?
+// HomedAt returns a function for the field [Fault.Affects]. The function reports whether one of the given nodes is a
+// key's home node, which is the node that normally commits the key's writes.
 func (s *ScenarioContext) HomedAt(nodes ...*cluster.Node) func(region string, key workload.Key) bool {
 	names, homes := Names(nodes), map[routing.Slot]string{}
 	return func(_ string, key workload.Key) bool {

@@ -75,7 +75,8 @@ func (c *Cluster) primaryOptions(config ClusterConfig) postgres.Options {
 	return o
 }
 
-// startProxies starts a proxy for each node. The network treats the proxies as part of the primary's host.
+// startProxies starts a database proxy for each node. The simulated network treats each proxy as part of the primary's
+// host, so a network fault between a node and the primary also applies between the node and its proxy.
 func (c *Cluster) startProxies(t testing.TB) {
 	target, err := pgproxy.Target(c.primary.URL(Database))
 	require.NoError(t, err)

@@ -16,9 +16,10 @@ const faultTimeout = 2 * time.Minute
 type Fault struct {
 	// Name describes the injection, such as "kill us-1".
 	Name string
-	// Inject returns once the fault is active. It may be nil.
+	// Inject starts the fault, and returns once the fault is active. The field may be nil.
 	Inject func(context.Context) error
-	// Proof is called right before Heal. It is required.
+	// Proof checks that the fault took effect. The runner calls it right before it heals the fault. It must not be
+	// nil.
 	Proof Proof
 	// Heal removes the fault, but does not wait for the cluster to recover. It is nil for a permanent fault.
 	Heal func(context.Context) error

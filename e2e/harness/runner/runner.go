@@ -38,9 +38,11 @@ type Scenario struct {
 // An operation counts as served if a node acknowledges it, or rejects it for a reason such as a version mismatch. A
 // request and all of its client's retries count as one operation.
 type Limits struct {
-	// NoFailures forbids failed Sets and Gets. It also forbids failed count reads that set neither a maximum staleness nor a token.
+	// NoFailures fails the scenario if a SetReaction or GetReaction call of the workload fails. A failed count read
+	// also fails the scenario, unless the read set a maximum staleness or a consistency token.
 	NoFailures bool
-	// NoUnknown forbids unknown outcomes, and MaxUnknown bounds their number.
+	// An operation has an unknown outcome if its client cannot tell whether it took effect, as after a timeout.
+	// NoUnknown allows no such operation. MaxUnknown, if not zero, allows at most that many.
 	NoUnknown  bool
 	MaxUnknown int
 
@@ -59,7 +61,8 @@ type Limits struct {
 	MaxCountsUnavailability time.Duration
 }
 
-// Unlimited turns off a time limit in [Limits]. Use it for a field in which zero selects a default limit.
+// Unlimited turns off a time limit in [Limits]. It is needed for fields such as RecoveryTime, where zero means the
+// default limit.
 const Unlimited = time.Duration(math.MaxInt64)
 
 // Options applies to all scenarios of a [Runner].

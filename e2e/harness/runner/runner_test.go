@@ -73,8 +73,9 @@ func TestScenarioFailsWhenConditionIsNotMetInTime(t *testing.T) {
 	}), "waiting until a write succeeds: unavailable")
 }
 
-// outage makes up a history of 10 s, and returns its measurements. The fault lasts from 2 s to 4 s. The operations of
-// the region "us" have the given outcome from 2 s to the time in the parameter until. All other operations succeed.
+// outage builds a synthetic history of 10 s with a fault from 2 s to 4 s, and returns the history's measurements. The
+// operations of the region "us" have the given outcome from 2 s to the time in the parameter [until]. All other
+// operations succeed.
 func outage(outcome workload.Outcome, until time.Duration, fault Fault) *measurements {
 	var ops []workload.Op
 	var reads []workload.CountRead
@@ -128,7 +129,8 @@ func TestViolationFailsScenario(t *testing.T) {
 
 func TestChangeLogVerifierDetectsGapsAndBadChanges(t *testing.T) {
 	const slot = storage.Slot(9)
-	// part returns a snapshot in which each change is the first like of a video.
+	// part builds a section of one slot's change log, with the matching stored rows and counts. The map gives the
+	// video for each offset. Each entry is the first like of its video.
 	part := func(head int64, videos map[int64]storage.VideoID) check.Snapshot {
 		s := check.Snapshot{Heads: map[storage.Slot]int64{slot: head}, Shards: map[check.ShardKey]storage.Tally{}}
 		for offset := range head {

@@ -85,7 +85,8 @@ func (v *changeLogVerifier) verify(part check.Snapshot, prefix string) (videos [
 	return videos, append(violations, check.Replay(own)...)
 }
 
-// checkTotals sums up how many operations and count reads were checked, and the violations and count drift found.
+// checkTotals holds the totals of the checkers: the operations and count reads checked, the violations found, and the
+// drift. Drift is how far the counts in the database and at the nodes differ from a recount.
 type checkTotals struct {
 	ops, countReads, violations int
 	drift                       int64

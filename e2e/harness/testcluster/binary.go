@@ -43,8 +43,9 @@ func Binary(t testing.TB) string {
 	return Build(t, "likewise")
 }
 
-// UnguardedBinary returns the path of a binary for negative controls.
-// Its nodes turn off the safeguards that LIKEWISE_UNGUARDED names, so a test can prove that the checkers detect the bug.
+// UnguardedBinary returns the path of a likewise binary that can turn off safeguards, such as locks. The environment
+// variable LIKEWISE_UNGUARDED names the safeguards to turn off. Tests use the binary to cause a bug on purpose, and to
+// prove that the checkers detect that bug.
 func UnguardedBinary(t testing.TB) string {
 	t.Helper()
 	return Build(t, "likewise-unguarded", "-tags", "unguarded")
@@ -52,8 +53,8 @@ func UnguardedBinary(t testing.TB) string {
 
 var builds sync.Map //nolint:gochecknoglobals // all tests of a process share a build
 
-// Build builds the likewise binary with the given flags of go build, and returns its path.
-// It builds once for each name.
+// Build builds the likewise binary with the given flags of go build, and returns its path. The name is the binary's
+// file name. Later calls with the same name reuse that binary.
 func Build(t testing.TB, name string, flags ...string) string {
 	t.Helper()
 	require.NotEmpty(t, binaryDir, "call testcluster.Main from the package's TestMain")

@@ -256,7 +256,7 @@ func (c *Cluster) HomeNode(t testing.TB, key workload.Key) string {
 	return home.Name
 }
 
-// KeysAt returns n keys of a video whose home node is the named node.
+// KeysAt returns n keys for the given video, each with a different user. The named node is the home node of each key.
 func (c *Cluster) KeysAt(t testing.TB, node string, video storage.VideoID, n int) (keys []workload.Key) {
 	t.Helper()
 	for i := 0; len(keys) < n; i++ {

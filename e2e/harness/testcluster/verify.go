@@ -16,7 +16,8 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// stalenessTolerance returns how much older than the requested staleness a count's as-of may be.
+// stalenessTolerance returns the margin for clock errors that the checkers allow. A count may be older than its
+// request's maximum staleness by this much.
 func stalenessTolerance() time.Duration {
 	const (
 		estimateError  = 500 * time.Millisecond // a node only estimates the database's clock
@@ -45,9 +46,12 @@ type CheckOptions struct {
 	Videos []storage.VideoID
 	// RestartedNodes names nodes that restarted. A restart empties a node's count cache, so the node's as-of may decrease.
 	RestartedNodes []string
-	// TombstonesSwept allows an undone reaction to return to version 0, as it does when the retention job deletes its tombstone.
+	// TombstonesSwept states that the retention job may have deleted tombstones, which are the rows of removed
+	// reactions. A key without a row has version 0, so the checkers then allow a removed reaction's version to return
+	// to 0.
 	TombstonesSwept bool
-	// DatabaseSettled states that the test has already called [stored.Settle], so that Check need not wait again.
+	// DatabaseSettled states that the test has already waited with [stored.Settle] until the database was idle.
+	// [Cluster.Check] then does not wait again.
 	DatabaseSettled bool
 	// RestoredAt is the [workload.History.Now] time at which a database restore discarded acknowledged writes, or
 	// zero. If it is set, [Cluster.Check] ignores all count reads, and all operations on keys that were used before

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Timeout is the only limit of real time that a test should need. It ends a test that hangs.
-// It is far longer than any correct step takes on a busy machine.
+// Timeout is how long a test waits for an event before the test fails. Its only purpose is to end a test that hangs,
+// so it is far longer than any correct step takes on a busy machine.
 const Timeout = time.Minute
 
 const pollInterval = 10 * time.Millisecond

@@ -20,7 +20,8 @@ import (
 	"likewise/storage/reconcile"
 )
 
-// auditPageToken is the format of the time, the counter slot and the video of a page's last record.
+// auditPageToken is the fmt format of a page token of ListAudits. The token identifies the page's last audit record by
+// three values: its time, its counter slot and its video id.
 const auditPageToken = "%d.%d.%x" //nolint:gosec // not a secret
 
 var errNoReconciler = &auth.PermissionDeniedError{Message: "this server cannot verify counts"}
@@ -31,7 +32,8 @@ type AdminService struct{ cfg Config }
 // NewAdminService returns an AdminService.
 func NewAdminService(cfg Config) *AdminService { return &AdminService{cfg: cfg} }
 
-// SetVideoState sets the state of a video. The audit log names the administrator, also if the outcome is unknown.
+// SetVideoState sets the state of a video, and records the administrator in the audit log. It also writes that record
+// after an error, because the change may have been committed anyway.
 func (s *AdminService) SetVideoState(ctx context.Context, req *likewisev1.SetVideoStateRequest) (*likewisev1.SetVideoStateResponse, error) {
 	state, err := rpc.VideoStateFromProto(req.GetState())
 	if err = cmp.Or(err, rejectPreconditions(ctx)); err != nil {
@@ -78,7 +80,7 @@ func (s *AdminService) VerifyVideo(ctx context.Context, req *likewisev1.VerifyVi
 	return resp, nil
 }
 
-// ListAudits lists the repairs of counts, newest first.
+// ListAudits lists the audit records, newest first. Each record describes one repair of a video's wrong counts.
 func (s *AdminService) ListAudits(ctx context.Context, req *likewisev1.ListAuditsRequest) (*likewisev1.ListAuditsResponse, error) {
 	if s.cfg.Reconciler.Store == nil {
 		return nil, errNoReconciler

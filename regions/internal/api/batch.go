@@ -87,8 +87,8 @@ func (s *ReactionService) batchWithOwnReaction(
 		})
 }
 
-// countsOf returns the counts of each outcome, or nil for a deleted video. Any other
-// error makes the batch incomplete.
+// countsOf extracts the counts from the items of a batch reply. The element for a deleted video is nil. If an item has
+// any error other than "not found", countsOf returns nil and false.
 func countsOf(outcomes []*likewisev1.CountsOutcome) (counts []*likewisev1.Counts, complete bool) {
 	counts = make([]*likewisev1.Counts, len(outcomes))
 	for i, item := range outcomes {

@@ -26,21 +26,23 @@ type Config struct {
 	Observer      *rpc.Observer
 	// Clock estimates the database's time.
 	Clock *storage.Clock
-	// ReadOwn serves reads of counts with own_reaction. If it is nil, these reads fail.
+	// ReadOwn serves the count requests that set own_reaction, which asks for the caller's reaction together with the
+	// counts. If ReadOwn is nil, these requests fail.
 	ReadOwn OwnReader
 	// Reconciler serves VerifyVideo and ListAudits. If its Store is nil, these calls are rejected.
 	Reconciler reconcile.Reconciler
-	// Audit records the changes by administrators, and erasures. It must not sample or filter:
-	// an operator needs its lines to repeat erasures after a restore.
+	// Audit logs each erasure, and each change that an administrator makes. The logger must not sample or filter lines:
+	// after restoring a backup, an operator repeats the erasures from this log.
 	Audit *zap.Logger
 	// Registerer receives the metrics. It may be nil.
 	Registerer prometheus.Registerer
 
-	// TrustedProxies finds the address of a client. If it is nil, no limit applies to an address.
+	// TrustedProxies determines the network address of a client. If it is nil, addresses are unknown, so requests
+	// without a token are not rate-limited.
 	TrustedProxies limits.Proxies
 	// HTTPMaxAge is how long an HTTP cache may serve counts. 0 forbids caching.
 	HTTPMaxAge time.Duration
-	// LoadTimeout bounds each read of counts for the open streams or for a list.
+	// LoadTimeout limits each load of counts for WatchCounts streams or for a page of ListMyReactions.
 	LoadTimeout time.Duration
 	// WatchStreams and WatchStreamsPerClient limit the open WatchCounts calls. Defaults: 20,000 and 100.
 	WatchStreams, WatchStreamsPerClient int
@@ -59,6 +61,7 @@ type VideoStates interface {
 	SetVideoState(ctx context.Context, video storage.VideoID, state storage.VideoState) (storage.VideoChange, error)
 }
 
-// OwnReader reads a user's reactions from the primary, as sqlstore.Store.GetWithCounts does.
-// It also returns the counts of each video whose reaction may have changed after asOf.
+// OwnReader reads a user's reactions from the primary database, as sqlstore.Store.GetWithCounts does. asOf[i] is the
+// time of the cached counts for keys[i]. If the user's reaction may have changed after that time, the cached counts may
+// lack the change, so OwnReader also returns that video's current counts.
 type OwnReader func(ctx context.Context, user storage.UserID, keys []storage.Key, asOf []time.Time) ([]storage.Own, error)

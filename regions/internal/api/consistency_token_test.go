@@ -26,7 +26,7 @@ func TestConsistencyTokenFormat(t *testing.T) {
 	require.Equal(t, "AQAGQnRQYEAA", FormatConsistencyToken(time.UnixMicro(0x642_74_50_60_40_00)))
 }
 
-func TestConsistencyTokenRejectsOtherText(t *testing.T) {
+func TestParseConsistencyTokenRejectsMalformedTokens(t *testing.T) {
 	t.Parallel()
 	good := FormatConsistencyToken(time.UnixMicro(1_796_040_000_123_456))
 	for name, token := range map[string]string{

@@ -61,8 +61,9 @@ func freshnessOf(req countsRequest) (freshness countcache.Freshness, err error) 
 // ownOutcome holds the counts of one video together with the caller's reaction.
 type ownOutcome = rpc.Outcome[*likewisev1.GetCountsResponse]
 
-// countsWithOwnReaction reads counts from the cache, then the caller's reactions from the primary.
-// The primary also returns the counts of each video whose cached counts may lack the reaction.
+// countsWithOwnReaction reads counts from the cache, and then the caller's reactions from the primary database. If the
+// caller's reaction may be newer than a video's cached counts, it uses counts from the primary instead. So the returned
+// counts always include the returned reaction.
 func (s *ReactionService) countsWithOwnReaction(ctx context.Context, videos []storage.VideoID, freshness countcache.Freshness) []ownOutcome {
 	cached := s.cfg.Counts.GetMany(ctx, videos, freshness)
 	own, err := s.readOwn(ctx, videos, cached)
@@ -98,7 +99,8 @@ func (s *ReactionService) readOwn(ctx context.Context, videos []storage.VideoID,
 	return s.cfg.ReadOwn(ctx, caller.User, keys, asOf)
 }
 
-// loadCounts returns one outcome for each video, with the default freshness. It serves streams and lists.
+// loadCounts returns the counts or an error for each video, with no special requirement on freshness.
+// WatchCounts and ListMyReactions use it.
 func (s *ReactionService) loadCounts(ctx context.Context, videos []storage.VideoID) []*likewisev1.CountsOutcome {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.LoadTimeout)
 	defer cancel()

@@ -12,8 +12,8 @@ import (
 	"likewise/regions/internal/rpc"
 )
 
-// cacheableResponse returns the headers of the response if an HTTP cache may store its counts.
-// That needs a GET request with neither a maximum staleness nor a consistency token.
+// cacheableResponse reports whether an HTTP cache may store the response. If so, it also returns the response's headers
+// for the caller to set. Only a GET request with neither a maximum staleness nor a consistency token is cacheable.
 func (s *ReactionService) cacheableResponse(ctx context.Context, freshness countcache.Freshness) (http.Header, bool) {
 	call, ok := rpc.CallFrom(ctx)
 	if !ok || !call.IsGet || s.cfg.HTTPMaxAge <= 0 || freshness != (countcache.Freshness{}) {
@@ -22,9 +22,9 @@ func (s *ReactionService) cacheableResponse(ctx context.Context, freshness count
 	return call.Writer.Header(), true
 }
 
-// allowHTTPCaching lets shared caches store public counts for maxAge, and lets every origin
-// read them. The ETag is weak, because it covers the numbers but not their as-of.
-// A nil element of counts stands for a deleted video.
+// allowHTTPCaching sets the headers that let shared caches store public counts for maxAge, and let every origin read
+// them. The ETag is weak, because it hashes only the likes and dislikes: two responses with the same ETag can differ in
+// their as-of timestamps. A nil element of counts stands for a deleted video.
 func allowHTTPCaching(header http.Header, maxAge time.Duration, counts ...*likewisev1.Counts) {
 	hash := fnv.New64a()
 	for _, c := range counts {

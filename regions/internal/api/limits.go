@@ -18,14 +18,15 @@ import (
 	"likewise/storage"
 )
 
-// A client without a user is identified by the network of its address, with these prefix lengths.
+// The limits identify an anonymous client by its IP address. These are the numbers of leading bits that count, so all
+// addresses of one IPv6 /64 network are one client.
 const (
 	clientBitsIPv4 = 32
 	clientBitsIPv6 = 64
 )
 
-// LimitCalls returns the Interceptor that charges reads and erasures to their clients. A stream
-// costs one read when it opens. Writes have their own limits: see limits.Limiter.Receive.
+// LimitCalls returns the Interceptor that applies each client's rate limits to reads and to EraseMe. Opening a stream
+// counts as one read. Writes have their own limits: see limits.Limiter.Receive.
 func LimitCalls(cfg Config) rpc.Interceptor {
 	l := &callLimiter{cfg: cfg, isRead: readProcedures()}
 	return func(ctx context.Context, call *rpc.Call, next rpc.Handler) error {
@@ -68,7 +69,7 @@ func (l *callLimiter) charge(ctx context.Context, call *rpc.Call) error {
 	}
 }
 
-// chargeRead charges a read to its client. Services and administrators have no limit.
+// chargeRead counts a read against its client's rate limits. A token with ScopeService or ScopeAdmin has no limit.
 func (l *callLimiter) chargeRead(ctx context.Context, call *rpc.Call) error {
 	caller, authenticated := auth.CallerFrom(ctx)
 	if !authenticated && l.cfg.TrustedProxies != nil && call.Header.Get("Authorization") != "" {
@@ -109,8 +110,8 @@ func (l *callLimiter) countMisses(req countsRequest, ids ...string) int {
 	return l.cfg.Counts.Misses(freshness, ids...)
 }
 
-// clientOf names the client of a call: its user, or else its address, or "" if both are unknown.
-// A visitor counts as its address, because one address can collect many visitors' tokens.
+// clientOf returns the key under which a call is rate-limited: the user, or else the network address, or else "". A
+// visitor (a browser with an anonymous token) is limited by address, because one person can obtain many such tokens.
 func clientOf(caller auth.Caller, call *rpc.Call, proxies limits.Proxies) string {
 	if caller.User != "" && !caller.IsVisitor() {
 		return userClient(caller.User)

@@ -10,7 +10,8 @@ import (
 	"likewise/storage"
 )
 
-// In every protocol, a client may send these headers in place of the fields of a write.
+// In every protocol, a client may send a write's idempotency key and expected version as HTTP headers
+// instead of request fields.
 const (
 	keyHeader       = "Idempotency-Key" // idempotency_key
 	matchHeader     = "If-Match"        // expected_version, such as "7" with the quotes
@@ -28,8 +29,8 @@ var (
 	errUnconditional   = &rpc.InvalidError{Field: matchHeader, Message: "and If-None-Match are not supported by this call; leave them out"}
 )
 
-// withPreconditions adds the idempotency key and the expected version of the call's headers to a write.
-// It fails if a header is malformed, or if a header contradicts a field of the request.
+// withPreconditions copies the idempotency key and the expected version from the request's headers into the write. It
+// fails if a header is malformed, or if a header contradicts a field of the request.
 func withPreconditions(ctx context.Context, set storage.Set) (_ storage.Set, err error) {
 	call, ok := rpc.CallFrom(ctx)
 	if !ok {
@@ -42,7 +43,8 @@ func withPreconditions(ctx context.Context, set storage.Set) (_ storage.Set, err
 	return set, err
 }
 
-// idempotencyKey returns the key of the header or of the field, or "" if neither has one.
+// idempotencyKey returns a write's idempotency key, or "" if the write has none. The key comes from the Idempotency-Key
+// header or from the request's field. It is an error if the two differ.
 func idempotencyKey(header http.Header, field string) (string, error) {
 	values := header.Values(keyHeader)
 	switch {
@@ -57,7 +59,8 @@ func idempotencyKey(header http.Header, field string) (string, error) {
 	}
 }
 
-// expectedVersion returns the version of the headers or of the field, or nil if neither has one.
+// expectedVersion returns the version that a conditional write expects, or nil for an unconditional write. The version
+// comes from If-Match, If-None-Match or the request's field. It is an error if a header and the field differ.
 func expectedVersion(header http.Header, field *int64) (*int64, error) {
 	version, err := versionFromHeader(header)
 	switch {
@@ -102,7 +105,8 @@ func parseIfMatch(values []string) (*int64, error) {
 	return &version, nil
 }
 
-// rejectPreconditions fails if a call that cannot check a version has If-Match or If-None-Match.
+// rejectPreconditions returns an error if the request has an If-Match or If-None-Match header. Methods that do not
+// support conditional writes call it, so that they never ignore a condition silently.
 func rejectPreconditions(ctx context.Context) error {
 	call, ok := rpc.CallFrom(ctx)
 	if ok && len(call.Header.Values(matchHeader))+len(call.Header.Values(noneMatchHeader)) > 0 {

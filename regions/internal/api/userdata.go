@@ -30,7 +30,7 @@ var (
 	errBadUserID    = &rpc.InvalidError{Field: "user_id", Message: "must be 1 to 255 bytes"}
 )
 
-// UserData lists and erases reactions. Its methods are the functions of the packages lists and erasure.
+// UserData lists and erases reactions. In production, its methods call lists.ByUser, lists.ByVideo and erasure.Request.
 type UserData interface {
 	ByUser(ctx context.Context, user storage.UserID, after lists.Entry, limit int) ([]lists.Entry, error)
 	ByVideo(ctx context.Context, video storage.VideoID, after lists.Entry, limit int) ([]lists.Entry, error)
@@ -107,7 +107,8 @@ func (s *AdminService) EraseUser(ctx context.Context, req *likewisev1.EraseUserR
 	return &likewisev1.EraseUserResponse{Cutoff: cutoff}, err
 }
 
-// erase requests an erasure. The audit log names the administrator, but never the erased user.
+// erase requests the erasure of a user's reactions, and records the request in the audit log. If an administrator made
+// the request, the log names the administrator. The log never names the erased user.
 func erase(ctx context.Context, data UserData, audit *zap.Logger, user storage.UserID) (cutoff *timestamppb.Timestamp, err error) {
 	if caller, _ := auth.CallerFrom(ctx); caller.User != user {
 		audit = audit.With(zap.String("subject", caller.Subject))
@@ -116,7 +117,8 @@ func erase(ctx context.Context, data UserData, audit *zap.Logger, user storage.U
 	return timestamppb.New(receipt.Cutoff), err
 }
 
-// readPage reads one entry more than the page holds, so that the last page has no token.
+// readPage returns one page of a list, and the token of the next page. It reads one extra entry to learn whether another
+// page follows. If none follows, the returned token is empty.
 func readPage(token string, size int32, list func(after lists.Entry, limit int) ([]lists.Entry, error)) (page []*likewisev1.ListedReaction, next string, err error) {
 	after, ok := decodePosition(token)
 	if !ok {
@@ -139,7 +141,8 @@ func readPage(token string, size int32, list func(after lists.Entry, limit int) 
 	return page, next, err
 }
 
-// encodePosition returns a page token. A token selects only a position, never the user or the video of a list.
+// encodePosition returns the page token that continues a list after the entry e. The token only sets where the page
+// starts. The request determines whose reactions are listed, so a forged token cannot reveal another user's list.
 func encodePosition(e lists.Entry) string {
 	return base64.RawURLEncoding.EncodeToString(fmt.Appendln(nil, e.Slot, e.UpdatedAt.UnixMicro(), e.Video, e.User))
 }

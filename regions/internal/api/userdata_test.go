@@ -40,7 +40,8 @@ type page interface {
 	GetNextPageToken() string
 }
 
-// R55, R56: the writes of one batch have the same time, so the lists also have ties.
+// R55, R56: a client reads a list page by page while other reactions change. Each unchanged reaction must appear exactly
+// once. Reactions that were written in one batch have equal timestamps, so the test also covers ties in the order.
 func TestPagesListUnchangedReactionOnce(t *testing.T) {
 	const n = 60
 	store := storagetest.Store(t)

@@ -88,7 +88,7 @@ func TestGetManyQueriesOnceForAllMisses(t *testing.T) {
 	})
 }
 
-func TestGetManyFailsOnlyUncachedVideos(t *testing.T) {
+func TestGetManyStillReturnsCachedVideosWhenQueriesFail(t *testing.T) {
 	errDeadline := errors.New("the batch took too long")
 	for name, tc := range map[string]struct {
 		fault   fault
@@ -117,7 +117,7 @@ func TestGetManyFailsOnlyUncachedVideos(t *testing.T) {
 	}
 }
 
-func TestMisses(t *testing.T) {
+func TestMissesCountsVideosThatNeedDatabaseQuery(t *testing.T) {
 	inFakeTime(t, noFollower, func(t *testing.T, f fixture) {
 		f.cacheOneOfTwoLikes()
 		require.Equal(t, 1, f.Misses(Freshness{}, "v", "uncached"))
@@ -134,7 +134,7 @@ func TestMisses(t *testing.T) {
 }
 
 // R46
-func TestNewIdentityDropsCachedCounts(t *testing.T) {
+func TestCacheDropsCountsAfterDatabaseRestore(t *testing.T) {
 	inFakeTime(t, noFollower, func(t *testing.T, f fixture) {
 		f.db.restore("old", 7)
 		require.EqualValues(t, 7, f.get(Freshness{}).Likes)
@@ -144,7 +144,7 @@ func TestNewIdentityDropsCachedCounts(t *testing.T) {
 }
 
 // R46
-func TestNewIdentityRepeatsRunningLoad(t *testing.T) {
+func TestGetQueriesAgainIfDatabaseIsRestoredDuringQuery(t *testing.T) {
 	inFakeTime(t, time.Hour, func(t *testing.T, f fixture) {
 		f.db.restore("old", 7)
 		f.learnHealth()
@@ -169,14 +169,14 @@ func TestCacheSizeIsBounded(t *testing.T) {
 	require.Empty(t, c.pinned)
 }
 
-func TestCloseRejectsLoads(t *testing.T) {
+func TestGetOfUncachedVideoFailsAfterClose(t *testing.T) {
 	inFakeTime(t, noFollower, func(t *testing.T, f fixture) {
 		f.Close()
 		require.ErrorIs(t, f.getErr(Freshness{}), storage.ErrClosing)
 	})
 }
 
-func TestNewNamesInvalidFields(t *testing.T) {
+func TestNewReportsEachInvalidConfigField(t *testing.T) {
 	t.Parallel()
 	_, err := New(Config{Videos: -1, RefreshAfter: -1, MaxAge: -1, MaxStale: -2, LoadTimeout: -1, Loads: -1, ReplyTimeout: -1}, nil, nil, nil)
 	for _, field := range []string{"Videos", "RefreshAfter", "MaxAge", "MaxStale", "LoadTimeout", "Loads", "ReplyTimeout"} {

@@ -12,7 +12,8 @@ import (
 	"likewise/storage"
 )
 
-// R33, R42: loads from both sources and pushes arrive in any order, and the entry ends with the stored shards.
+// R33, R42: a cache entry receives counter shards from the follower, from the primary and from writes, in random
+// order. After the writes stop, the entry must hold the same shards as the database.
 func TestEntryModelWithRandomOrder(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -25,8 +26,10 @@ func TestEntryModelWithRandomOrder(t *testing.T) {
 	})
 }
 
-// The negative control of this test shows that the model detects a wrong merge.
-func TestEntryModelWithOldLoadAfterPush(t *testing.T) {
+// A write puts a counter shard into the cache entry, and then a slow database read delivers an older value of
+// that shard. The entry must keep the newer value. TestNegativeControls also runs this test with guard.Rev
+// switched off, to prove that entryModel notices when the older value wins.
+func TestEntryModelKeepsWrittenShardWhenOlderLoadFinishesLater(t *testing.T) {
 	m := newEntryModel()
 	m.commit(1, 0)
 	m.startLoad(storage.Primary)
@@ -37,8 +40,9 @@ func TestEntryModelWithOldLoadAfterPush(t *testing.T) {
 	requireGuard(t, len(m.violations) == 0, "the load does not lower the pushed rev")
 }
 
-// entryModel simulates a primary with one video, a follower, one cache entry, and the pushes and
-// loads between them. All times are microseconds on the database's clock.
+// entryModel simulates a primary with one video, a follower, and that video's cache entry. The entry receives
+// counter shards from loads (database reads) and from pushes (a write hands its updated shard to the cache). All
+// times are microseconds on the database's clock.
 type entryModel struct {
 	entry entry
 
@@ -108,7 +112,8 @@ func (m *entryModel) step(t *rapid.T) {
 	m.checkInvariants()
 }
 
-// advanceLoad starts a load, takes the load's snapshot, or finishes the load.
+// advanceLoad performs the next of the three steps of a simulated database read: it starts the read, takes the
+// snapshot, or delivers the snapshot to the cache entry.
 func (m *entryModel) advanceLoad(t *rapid.T, from storage.Source) {
 	switch {
 	case m.loads[from] == nil:
@@ -128,7 +133,8 @@ func (m *entryModel) content(from storage.Source) storage.CountShards {
 
 func (m *entryModel) recordCommit() { m.history = append(m.history, m.content(storage.Follower)) }
 
-// commit adds a like. duration is the time from the statement, which sets the rev, to the commit.
+// commit adds a like to a counter shard. The simulated SQL statement sets the shard's revision (Rev) to the time
+// at which it runs. The parameter duration is the time from that statement to the commit, in microseconds.
 func (m *entryModel) commit(slot storage.Slot, duration int64) {
 	old := m.shards[slot]
 	m.shards[slot] = shard(slot, old.Likes+1, max(old.Rev+1, m.unlockedAt[slot], m.now-duration))
@@ -167,8 +173,9 @@ func (m *entryModel) readPrimary() {
 	m.now++
 }
 
-// readFollower replays all but the last lag commits, and takes a snapshot. The heartbeat is at most
-// heartbeatAge older than the first commit that is not replayed.
+// readFollower takes a snapshot on the follower, which may lack up to [lag] of the newest commits. The
+// snapshot's as-of time is the last heartbeat that the follower has replayed. That heartbeat is at most
+// [heartbeatAge] microseconds older than the first commit that the follower lacks.
 func (m *entryModel) readFollower(lag int, heartbeatAge int64) {
 	m.replayed = max(m.replayed, len(m.history)-1-lag)
 	nextCommit := m.now
@@ -193,8 +200,9 @@ func (m *entryModel) finishLoad(from storage.Source) {
 		deletedSince := len(m.writes[slot]) == 0 || m.writes[slot][0].Rev > rev
 		m.expect(deletedSince || after[slot] >= rev, "a load lowers no rev")
 	}
-	// A deleted shard that was already cached may stay for one more load. A load that overlapped the
-	// shard's arrival cannot tell a deletion from an old snapshot.
+	// The load must not add a counter shard that the database deleted before the entry's as-of time. A deleted shard
+	// that was cached before this load may stay: if the shard was cached while the load ran, the entry cannot tell
+	// whether the snapshot lacks the shard because of a deletion or because the snapshot is too old.
 	for slot, rev := range after {
 		_, wasCached := before[slot]
 		deleted := rev <= m.deletions[slot].Rev && m.deletions[slot].committedAt < m.entry.view().AsOf.UnixMicro()
@@ -226,8 +234,8 @@ func (m *entryModel) checkInvariants() {
 	m.expect(likes == v.Likes, "the count is the sum of the shards")
 }
 
-// settle delivers all loads and pushes, and then loads from both sources again. The entry must
-// then equal the database.
+// settle delivers all pending database reads and writes to the cache entry, and then reads the primary and the
+// follower once more. The entry must then hold the same counter shards and video state as the database.
 func (m *entryModel) settle() {
 	finishBoth := func() {
 		if m.loads[storage.Primary] != nil {

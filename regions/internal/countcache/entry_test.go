@@ -10,7 +10,8 @@ import (
 	"likewise/storage"
 )
 
-// The tests in this file give database times in microseconds, so that they compare with revs.
+// A counter shard's revision (Rev) is a timestamp in microseconds. The tests in this file give snapshot times
+// and commit times in the same unit, so that the numbers can be compared directly.
 
 func shard(slot storage.Slot, likes, rev int64) storage.CounterShard {
 	return storage.CounterShard{Slot: slot, Likes: likes, Rev: rev}
@@ -33,8 +34,9 @@ func TestEntryKeepsHighestRev(t *testing.T) {
 	requireGuard(t, e.view().Likes == 2, "the load does not replace the newer pushed value")
 }
 
-// An operator who corrects a shard by SQL may leave its rev unchanged.
-func TestEntryTakesNewestLoadAtEqualRev(t *testing.T) {
+// An operator who corrects a counter shard with SQL may leave the shard's revision (Rev) unchanged. So if two
+// values have the same revision, the cache entry must keep the value from the newest snapshot.
+func TestEntryPrefersNewestSnapshotIfShardRevisionsAreEqual(t *testing.T) {
 	var e entry
 	startTestLoad(&e, storage.Primary)(20, shard(1, 5, 10))
 	startTestLoad(&e, storage.Primary)(30, shard(1, 4, 10))
@@ -43,8 +45,9 @@ func TestEntryTakesNewestLoadAtEqualRev(t *testing.T) {
 	require.EqualValues(t, 4, e.view().Likes)
 }
 
-// A shard's rev is the time of the statement, and the commit comes later. So a snapshot between
-// the two times lacks a shard whose rev is before the snapshot.
+// A write sets a counter shard's revision (Rev) to the time of its SQL statement, and commits later. A snapshot
+// taken between these two times lacks a newly created shard, although the shard's revision is older than the
+// snapshot. The cache entry must not conclude from such a snapshot that the shard was deleted.
 func TestEntryKeepsShardThatLoadMayHaveMissed(t *testing.T) {
 	for name, steps := range map[string]func(*entry){
 		"pushed during the load": func(e *entry) {
@@ -80,7 +83,7 @@ func TestEntryDoesNotRestoreDeletedShard(t *testing.T) {
 	requireGuard(t, e.view().Likes == 1, "a lagging follower does not restore a shard that the primary no longer has")
 }
 
-func TestEntryTakesNewerShardsFromOlderLoad(t *testing.T) {
+func TestEntryAcceptsHigherShardRevisionsFromOlderSnapshot(t *testing.T) {
 	var e entry
 	startTestLoad(&e, storage.Primary)(30, shard(3, 1, 10))
 	startTestLoad(&e, storage.Follower)(20, shard(2, 1, 30), shard(3, 2, 11))
@@ -98,13 +101,13 @@ func TestEntryIgnoresTimesAndStateOfOlderLoad(t *testing.T) {
 	requireGuard(t, e.view() == want, "the as-of, freshAt, source and state are from the newer load")
 }
 
-func TestEntryIgnoresPushBeforeFirstLoad(t *testing.T) {
+func TestEntryIgnoresShardFromWriteBeforeFirstLoad(t *testing.T) {
 	var e entry
 	require.False(t, e.push(shard(1, 1, 10), time.UnixMicro(10)).valid())
 	require.Empty(t, e.shards)
 }
 
-func TestEntrySumSaturates(t *testing.T) {
+func TestEntryCapsSumOfShardsAtMaxInt64(t *testing.T) {
 	const most = math.MaxInt64
 	for name, tc := range map[string]struct {
 		shards    []int64

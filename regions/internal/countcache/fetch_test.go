@@ -12,8 +12,9 @@ import (
 	"likewise/storage"
 )
 
-// R42, R43: the cases follow the steps in the package comment. Each case reads a video whose only like
-// is 10 s old, with a deadline of 5 s.
+// R42, R43: the package comment lists four steps by which a read chooses between the cache, the follower and the
+// primary. The number in a case's name is the step that answers the read. Each read has a deadline of 5 s, and
+// asks for a video whose only like is 10 s old.
 func TestGetChoosesSource(t *testing.T) {
 	const (
 		second   = time.Second
@@ -109,7 +110,7 @@ func TestGetManyQueriesEachSourceOnce(t *testing.T) {
 	})
 }
 
-func TestGetWithShortDeadline(t *testing.T) {
+func TestGetFallsBackBeforeShortDeadlineIfQueryHangs(t *testing.T) {
 	get := func(t *testing.T, f fixture, wait time.Duration) (counts Counts) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(t.Context(), 300*ms)
@@ -133,7 +134,8 @@ func TestGetWithShortDeadline(t *testing.T) {
 	})
 }
 
-// A running load may have read its snapshot before a write that the call must see.
+// A call to the cache can find that a database read (a load) of its video is already running. That load may have
+// taken its snapshot before a write that the call must see. So the call must start another load.
 func TestGetRepeatsLoadThatStartedBeforeCall(t *testing.T) {
 	for name, freshness := range map[string]func(storage.Result) Freshness{
 		"strict": func(storage.Result) Freshness { return strict(0) },
@@ -151,7 +153,7 @@ func TestGetRepeatsLoadThatStartedBeforeCall(t *testing.T) {
 	}
 }
 
-func TestGetLeavesRunningFollowerLoadThatLags(t *testing.T) {
+func TestGetSwitchesToPrimaryIfRunningFollowerQueryReturnsStaleCounts(t *testing.T) {
 	inFakeTime(t, 10*time.Second, func(t *testing.T, f fixture) {
 		f.db.setLatency(storage.Follower, 100*ms)
 		f.Prefetch("v")
@@ -162,7 +164,7 @@ func TestGetLeavesRunningFollowerLoadThatLags(t *testing.T) {
 }
 
 // An isolated region cannot reach the primary, and its follower replays nothing new.
-func TestGetInIsolatedRegion(t *testing.T) {
+func TestGetInIsolatedRegionServesStaleCountsUpToMaxStale(t *testing.T) {
 	inFakeTime(t, 200*ms, func(t *testing.T, f fixture) {
 		f.db.like("v")
 		advance(time.Second)
@@ -189,7 +191,7 @@ func TestGetInIsolatedRegion(t *testing.T) {
 }
 
 // R32
-func TestProjectionIsAwaitedByStrictAndTokenReads(t *testing.T) {
+func TestGetWithMaxStalenessOrTokenWaitsForAsyncCounting(t *testing.T) {
 	for name, freshness := range map[string]func(committedAt time.Time) Freshness{
 		"strict":                func(time.Time) Freshness { return strict(0) },
 		"token":                 func(at time.Time) Freshness { return Freshness{After: at} },
@@ -207,7 +209,7 @@ func TestProjectionIsAwaitedByStrictAndTokenReads(t *testing.T) {
 }
 
 // R32
-func TestProjectionFarBehindFailsStrictAndTokenReads(t *testing.T) {
+func TestGetWithMaxStalenessOrTokenFailsIfAsyncCountingIsFarBehind(t *testing.T) {
 	inFakeTime(t, noFollower, func(t *testing.T, f fixture) {
 		f.db.change(func() { f.db.projectionLag = time.Hour })
 		write := f.db.like("v")
@@ -222,7 +224,7 @@ func TestProjectionFarBehindFailsStrictAndTokenReads(t *testing.T) {
 	})
 }
 
-func TestProjectionWaitEndsBeforeDeadline(t *testing.T) {
+func TestGetStopsWaitingForAsyncCountingBeforeDeadline(t *testing.T) {
 	inFakeTime(t, noFollower, func(t *testing.T, f fixture) {
 		f.db.change(func() { f.db.projectionLag = 2 * time.Second })
 		ctx, cancel := context.WithTimeout(t.Context(), 550*ms)
@@ -234,7 +236,7 @@ func TestProjectionWaitEndsBeforeDeadline(t *testing.T) {
 	})
 }
 
-func TestProjectionLagCountsTowardsMaxAge(t *testing.T) {
+func TestGetIncludesAsyncCountingLagInAgeOfCachedCounts(t *testing.T) {
 	inFakeTime(t, noFollower, func(t *testing.T, f fixture) {
 		f.db.change(func() { f.db.projectionLag = time.Second })
 		f.get(Freshness{})
@@ -243,9 +245,10 @@ func TestProjectionLagCountsTowardsMaxAge(t *testing.T) {
 	})
 }
 
-// After the database's clock is set back, a later snapshot can have an earlier timestamp than the cached snapshot.
-// The entry then ignores the later snapshot's new shards, so that load must not answer a strict call.
-func TestGetRepeatsPrimaryLoadThatEntryTookForOlder(t *testing.T) {
+// After the database's clock is set back, a new snapshot can have an earlier timestamp than the cached snapshot.
+// The cache entry then treats the new snapshot as the older one, and ignores the counter shards that it adds. A
+// read that allows no staleness would miss those likes, so the read must query the primary again.
+func TestGetQueriesPrimaryAgainIfClockSetBackMakesSnapshotLookOld(t *testing.T) {
 	inFakeTime(t, noFollower, func(t *testing.T, f fixture) {
 		f.db.setLatency(storage.Primary, 100*ms)
 		f.Prefetch("v")
@@ -257,7 +260,7 @@ func TestGetRepeatsPrimaryLoadThatEntryTookForOlder(t *testing.T) {
 	})
 }
 
-func TestGetRepeatsFollowerLoadThatStartedBeforeCall(t *testing.T) {
+func TestGetQueriesFollowerAgainIfEarlierQueryIsTooOld(t *testing.T) {
 	inFakeTime(t, 10*ms, func(t *testing.T, f fixture) {
 		f.learnHealth()
 		f.db.setLatency(storage.Follower, 100*ms)

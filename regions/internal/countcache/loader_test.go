@@ -47,7 +47,7 @@ func TestLoadIsSharedAndOutlivesFirstCaller(t *testing.T) {
 	})
 }
 
-func TestLoadOnPrimaryIsSharedByStrictCalls(t *testing.T) {
+func TestConcurrentReadsWithZeroStalenessSharePrimaryQueries(t *testing.T) {
 	inFakeTime(t, 5*time.Second, func(t *testing.T, f fixture) {
 		f.learnHealth()
 		f.db.setLatency(storage.Primary, 100*ms)
@@ -67,7 +67,7 @@ func TestLoadOnPrimaryIsSharedByStrictCalls(t *testing.T) {
 	})
 }
 
-func TestLoadsOfBothSourcesAreIndependent(t *testing.T) {
+func TestFollowerLoadAndPrimaryLoadAreIndependent(t *testing.T) {
 	startSlowFollowerLoad := func(f fixture) {
 		f.learnHealth()
 		f.db.like("v")
@@ -114,7 +114,7 @@ func (f fixture) getConcurrently(pause time.Duration) (wait func()) {
 	return calls.Wait
 }
 
-func TestQueryBatchesQueuedLoads(t *testing.T) {
+func TestQueuedLoadsAreCombinedIntoBatchQueries(t *testing.T) {
 	inFakeTime(t, 0, func(t *testing.T, f fixture) {
 		f.db.setLatency(storage.Follower, ms)
 		f.getConcurrently(0)()
@@ -122,7 +122,8 @@ func TestQueryBatchesQueuedLoads(t *testing.T) {
 	})
 }
 
-// With one query at a time, a load from a distant source would wait for two round trips.
+// Queries to one database server must run concurrently, up to Config.Loads. With only one query at a time, a
+// read would wait for two round trips: the running query's and then its own.
 func TestQueriesOverlapUpToLimit(t *testing.T) {
 	inFakeTime(t, 0, func(t *testing.T, f fixture) {
 		f.db.setLatency(storage.Follower, 150*ms)
@@ -132,7 +133,7 @@ func TestQueriesOverlapUpToLimit(t *testing.T) {
 	})
 }
 
-func TestBatchDelayFollowsLastQueryDuration(t *testing.T) {
+func TestBatchDelayEqualsLastQueryDurationWithinLimits(t *testing.T) {
 	const slow = 150 * ms
 	for name, tc := range map[string]struct {
 		lastQuery, delay time.Duration
@@ -156,7 +157,7 @@ func TestBatchDelayFollowsLastQueryDuration(t *testing.T) {
 	}
 }
 
-func TestQueuedLoadsExpireWithoutQuery(t *testing.T) {
+func TestLoadsThatTimeOutInQueueAreNotSentToDatabase(t *testing.T) {
 	inFakeTime(t, 0, func(t *testing.T, f fixture) {
 		f.db.setFault(storage.Follower, hang)
 		for _, video := range videoIDs(3 * f.cfg.Loads * maxBatch) {

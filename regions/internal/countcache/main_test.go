@@ -17,10 +17,13 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const ms = time.Millisecond
 
-// guarded is false while a negative control has switched a guard off.
+// guarded is true in normal test runs. TestNegativeControls sets it to false while a safety check (see package
+// guard) is switched off.
 var guarded = true
 
-// requireGuard asserts that a promise holds. In a negative control, it asserts that the promise is broken.
+// requireGuard asserts that the parameter holds is true. While TestNegativeControls has switched a safety check
+// off, it asserts the opposite, which proves that the check is needed. The parameter promise describes the
+// condition.
 func requireGuard(t *testing.T, holds bool, promise string) {
 	t.Helper()
 	require.Equal(t, guarded, holds, promise)
@@ -33,7 +36,8 @@ type fixture struct {
 	db *fakeStore
 }
 
-// inFakeTime runs a test in a synctest bubble. The clock knows the database's time, as on a node that has started.
+// inFakeTime runs a test with a new cache, in the fake time of testing/synctest. The cache starts with a correct
+// estimate of the database's time, as it does on a running node.
 func inFakeTime(t *testing.T, followerLag time.Duration, test func(*testing.T, fixture)) {
 	t.Helper()
 	t.Parallel()
@@ -53,7 +57,8 @@ func runInFakeTime(t *testing.T, name string, followerLag time.Duration, test fu
 	t.Run(name, func(t *testing.T) { inFakeTime(t, followerLag, test) })
 }
 
-// sleep advances the fake time. It is also safe in goroutines other than the test's.
+// sleep advances the fake time. Unlike [advance], it does not call synctest.Wait, so several goroutines may call
+// it at the same time.
 func sleep(d time.Duration) { <-time.After(d) }
 
 // advance advances the fake time, and waits until all background work is blocked.
@@ -74,7 +79,7 @@ func videoIDs(n int) []storage.VideoID {
 	return videos
 }
 
-// get returns the counts of "v". It must succeed.
+// get returns the counts of the video "v", and fails the test on an error.
 func (f fixture) get(freshness Freshness) Counts {
 	f.t.Helper()
 	counts, err := f.Get(f.t.Context(), "v", freshness)

@@ -8,14 +8,16 @@ import (
 	"likewise/regions/internal/guard"
 )
 
-// TestNegativeControls switches each guard off and runs the guard's tests, which must see the promise broken.
+// TestNegativeControls proves that each safety check (guard) is needed. It switches one guard off, and runs a
+// test that depends on the guard. That test must then observe the wrong behavior that the guard normally
+// prevents.
 func TestNegativeControls(t *testing.T) {
 	for name, tc := range map[string]struct {
 		guard *bool
 		test  func(*testing.T)
 	}{
 		"rev":        {&guard.Rev, TestEntryKeepsHighestRev},
-		"rev, model": {&guard.Rev, TestEntryModelWithOldLoadAfterPush},
+		"rev, model": {&guard.Rev, TestEntryModelKeepsWrittenShardWhenOlderLoadFinishesLater},
 		"pushes":     {&guard.Pushes, TestEntryKeepsShardThatLoadMayHaveMissed},
 		"newest":     {&guard.Newest, TestEntryIgnoresTimesAndStateOfOlderLoad},
 		"removals":   {&guard.Removals, TestEntryDoesNotRestoreDeletedShard},

@@ -76,7 +76,8 @@ func (r *randomRun) write(rng *rand.Rand) {
 	}
 }
 
-// read checks that one read ends in time, has a true as-of, and meets its Freshness.
+// read reads the counts once, and checks that the call returns within 8 s. If the call succeeds, the counts must
+// include every like from before their as-of time, and must be as fresh as the parameter freshness demands.
 func (r *randomRun) read(freshness Freshness) {
 	r.mu.Lock()
 	arrived, earlierAsOf := r.db.now(), r.latestAsOf

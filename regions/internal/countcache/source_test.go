@@ -21,7 +21,7 @@ func TestProbeIsRateLimited(t *testing.T) {
 	})
 }
 
-func TestProbeFindsRecoveredSource(t *testing.T) {
+func TestProbeDetectsThatFollowerOrPrimaryHasRecovered(t *testing.T) {
 	for name, tc := range map[string]struct {
 		lag, laterLag time.Duration
 		down          storage.Source // 0: no source is down
@@ -57,7 +57,7 @@ func TestRefreshUsesLaggingFollowerWhilePrimaryIsDown(t *testing.T) {
 	})
 }
 
-func TestRefreshLeavesHangingFollower(t *testing.T) {
+func TestRefreshSwitchesToPrimaryIfFollowerHangs(t *testing.T) {
 	inFakeTime(t, 200*ms, func(t *testing.T, f fixture) {
 		f.get(Freshness{})
 		f.db.setFault(storage.Follower, hang)
@@ -69,7 +69,7 @@ func TestRefreshLeavesHangingFollower(t *testing.T) {
 	})
 }
 
-func TestPanicDoesNotMarkSourceDown(t *testing.T) {
+func TestPanicInQueryDoesNotMarkFollowerDown(t *testing.T) {
 	inFakeTime(t, 0, func(t *testing.T, f fixture) {
 		f.db.setFault(storage.Follower, func(context.Context) error { panic("impossible row") })
 		require.Equal(t, storage.Primary, f.get(Freshness{}).Source)
@@ -77,7 +77,7 @@ func TestPanicDoesNotMarkSourceDown(t *testing.T) {
 	})
 }
 
-func TestFollowerCountsAgeFromTheirSnapshot(t *testing.T) {
+func TestAgeOfCountsFromFollowerIncludesReplicaLag(t *testing.T) {
 	inFakeTime(t, 1500*ms, func(t *testing.T, f fixture) {
 		f.db.setLatency(storage.Follower, 100*ms)
 		f.get(Freshness{})
@@ -86,15 +86,16 @@ func TestFollowerCountsAgeFromTheirSnapshot(t *testing.T) {
 	})
 }
 
-func TestFollowerIsNotTrustedWhileClockIsUnknown(t *testing.T) {
+func TestGetUsesPrimaryWhileDatabaseTimeIsUnknown(t *testing.T) {
 	inFakeTime(t, time.Hour, func(t *testing.T, f fixture) {
 		f.clock = &storage.Clock{}
 		require.Equal(t, storage.Primary, f.get(Freshness{}).Source)
 	})
 }
 
-// After the database's clock was set back, the node's estimate of that clock stays ahead for up to a
-// minute. On CockroachDB, a primary read's as-of is always behind the estimate.
+// A node keeps an estimate of the database's clock. That estimate can be ahead of the as-of time of a fresh read
+// from the primary: for up to a minute after the database's clock was set back, and always on CockroachDB. The
+// cache must still accept such a read as fresh, and must neither wait nor query again.
 func TestClockEstimateAheadOfPrimaryDelaysNoRead(t *testing.T) {
 	for name, skew := range map[string]func(*fakeStore){
 		"clock set back by 10 s":   func(db *fakeStore) { db.clockOffset -= 10 * time.Second },

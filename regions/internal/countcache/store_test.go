@@ -12,12 +12,14 @@ import (
 	"likewise/storage"
 )
 
-// noFollower is the replica lag of a database without a follower. Its primary serves both sources.
+// noFollower is a special value for followerLag: the database has no follower, and the primary answers all
+// queries.
 const noFollower = -1
 
 var errDatabaseDown = errors.New("connection refused")
 
-// fault runs before a query reads its snapshot. An error fails the query.
+// fault is a hook that fakeStore calls before a query reads its snapshot. If the hook returns an error, the
+// query fails.
 type fault func(context.Context) error
 
 func refuse(context.Context) error { return errDatabaseDown }
@@ -46,7 +48,7 @@ type fakeStore struct {
 	commits       map[storage.VideoID][]commit
 }
 
-// commit changes either a counter shard or the video's state.
+// commit is one committed change in fakeStore: a new value of either a counter shard or the video's state.
 type commit struct {
 	at    time.Time // local time
 	shard *storage.CounterShard
@@ -90,7 +92,8 @@ func (s *fakeStore) databaseTimeLocked(local time.Time) time.Time {
 	return local.Add(s.clockOffset).UTC().Truncate(time.Microsecond)
 }
 
-// commit appends a commit. A microsecond passes before and after it, so no read has the same time.
+// commit adds c to the video's history. It sleeps for a microsecond before and afterwards, so that no read has
+// the same timestamp as the commit.
 func (s *fakeStore) commit(video storage.VideoID, c commit) (committedAt time.Time) {
 	sleep(time.Microsecond)
 	defer sleep(time.Microsecond)
@@ -110,7 +113,9 @@ func (s *fakeStore) like(video storage.VideoID) storage.Result {
 	return storage.Result{Version: 1, Shard: shard, Identity: s.Identity(), CommittedAt: s.commit(video, commit{shard: shard})}
 }
 
-// restore replaces the database by one with a new identity, in which "v" has the likes and a low rev.
+// restore simulates a restore from a backup. The database gets the given identity, and holds only the video "v"
+// with the given number of likes. The video's counter shard has a lower revision (Rev) than any shard that
+// [like] writes.
 func (s *fakeStore) restore(identity string, likes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

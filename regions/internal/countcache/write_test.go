@@ -9,7 +9,7 @@ import (
 	"likewise/storage"
 )
 
-func TestApplyWrite(t *testing.T) {
+func TestApplyWriteUpdatesOnlyCachedOrLoadingVideos(t *testing.T) {
 	runInFakeTime(t, "raises the counts but not the as-of", noFollower, func(t *testing.T, f fixture) {
 		want := f.cacheOneOfTwoLikes()
 		f.ApplyWrite("v", f.db.like("v"))
@@ -30,7 +30,8 @@ func TestApplyWrite(t *testing.T) {
 	})
 }
 
-// afterWrite returns the counts for the reply to a write of "v". They must be available.
+// afterWrite calls Cache.AfterWrite for a write to the video "v", and fails the test if that call returns no
+// counts.
 func (f fixture) afterWrite(write storage.Result) Counts {
 	f.t.Helper()
 	counts, ok := f.AfterWrite(f.t.Context(), "v", write)
@@ -82,7 +83,7 @@ func TestAfterWriteIncludesWrite(t *testing.T) {
 	})
 }
 
-func TestAfterWriteReturnsNoCounts(t *testing.T) {
+func TestAfterWriteOmitsCountsIfTheyAreUnavailable(t *testing.T) {
 	for name, tc := range map[string]struct {
 		spoil func(*fakeStore, *storage.Result)
 		wait  time.Duration
@@ -107,7 +108,7 @@ func TestAfterWriteReturnsNoCounts(t *testing.T) {
 }
 
 // R46
-func TestAfterWriteIgnoresShardOfOtherIdentity(t *testing.T) {
+func TestAfterWriteIgnoresShardWrittenBeforeDatabaseRestore(t *testing.T) {
 	inFakeTime(t, noFollower, func(t *testing.T, f fixture) {
 		f.db.restore("new", 3)
 		f.get(Freshness{})
@@ -122,7 +123,7 @@ func TestAfterWriteIgnoresShardOfOtherIdentity(t *testing.T) {
 }
 
 // R8
-func TestInvalidateShowsNewStateAtOnce(t *testing.T) {
+func TestInvalidateMakesNextReadSeeNewVideoState(t *testing.T) {
 	for name, tc := range map[string]struct {
 		lag    time.Duration
 		before func(fixture)

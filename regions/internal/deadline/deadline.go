@@ -10,15 +10,19 @@ import (
 	"time"
 )
 
-// WithTimeoutCause is context.WithTimeoutCause with a timer that starts at the first call of Done.
-// Without a timer, the context notices its timeout only in Err or in the cancel function. If the
-// parent ends before then, the context reports the parent's error, even if the timeout came first.
+// WithTimeoutCause is like context.WithTimeoutCause, but it creates its timer only when Done is first called.
+// The timeout still counts from the call of WithTimeoutCause.
+//
+// There is one visible difference. Until Done is called, the context checks its deadline only when Err or the
+// cancel function is called. If the deadline passes unchecked and the parent then ends, the context reports the
+// parent's error instead of the timeout.
 func WithTimeoutCause(parent context.Context, timeout time.Duration, cause error) (context.Context, context.CancelFunc) {
 	c := &lazyContext{parent: parent, deadline: time.Now().Add(timeout), cause: cause}
 	return c, c.cancel
 }
 
-// lazyContext forwards to its parent until start creates a standard context with the deadline.
+// lazyContext is a context that delays the call of context.WithDeadlineCause until the result is needed. The
+// method [start] makes that call. Until then, lazyContext answers from its parent and its own fields.
 //
 //nolint:containedctx // this type is a context
 type lazyContext struct {
@@ -32,7 +36,8 @@ type lazyContext struct {
 	canceled  bool               // guarded by mu
 }
 
-// start returns the standard context, and creates it on the first call.
+// start returns c.timed, the standard library context that does the real work. The first call creates that
+// context.
 func (c *lazyContext) start() context.Context {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -78,7 +83,8 @@ func (c *lazyContext) Err() error {
 	return c.start().Err()
 }
 
-// Value implements context.Context. context.Cause uses Value to find the standard context.
+// Value implements context.Context. It must ask c.timed if that exists, because context.Cause calls Value to
+// find the standard library context that holds the cause.
 func (c *lazyContext) Value(key any) any {
 	c.mu.Lock()
 	timed := c.timed

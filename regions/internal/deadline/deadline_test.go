@@ -26,7 +26,8 @@ type (
 	constructor func(context.Context, time.Duration, error) (context.Context, context.CancelFunc)
 )
 
-// observations runs one step for each letter of script, and returns everything that the steps saw.
+// observations creates a context with withTimeout, and performs one action for each letter of script, such as
+// 'c' for cancel. It returns what the context and its children reported after each action.
 func observations(t *testing.T, withTimeout constructor, script string) (seen []string) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -74,7 +75,9 @@ func observe(ctx context.Context, step rune) string {
 	}
 }
 
-// The steps are: the timeout passes (t), the parent ends (p), cancel (c), new child (n), Err (e), Done (d).
+// The test runs every sequence of up to four actions on this package's context and on the standard library's,
+// and compares the results. Each action is a letter: the timeout passes (t), the parent ends (p), the context is
+// canceled (c), a child context is created (n), Err is called (e), Done is called (d).
 func TestWithTimeoutCauseMatchesTheStandardContext(t *testing.T) {
 	t.Parallel()
 	scripts := []string{""}
@@ -94,7 +97,7 @@ func TestWithTimeoutCauseMatchesTheStandardContext(t *testing.T) {
 	}
 }
 
-func TestDeadlineIsTheParentsIfThatIsEarlier(t *testing.T) {
+func TestDeadlineReturnsParentDeadlineIfEarlier(t *testing.T) {
 	t.Parallel()
 	parent, cancelParent := context.WithTimeout(t.Context(), time.Minute)
 	defer cancelParent()

@@ -17,7 +17,7 @@ import (
 	"likewise/regions/internal/rpc"
 )
 
-// jsonOptions writes zero values too, so that a response always shows both counts.
+// jsonOptions makes JSON responses include zero values, so that likes and dislikes appear even when they are 0.
 var jsonOptions = protojson.MarshalOptions{EmitDefaultValues: true} //nolint:gochecknoglobals // never modified
 
 // withStrictCodecs replaces Connect's codecs by codecs that reject unknown fields.
@@ -53,16 +53,17 @@ func (c *codec) MarshalAppend(dst []byte, message any) ([]byte, error) {
 	return c.encode(dst, msg)
 }
 
-// Unmarshal decodes data. If data is invalid, Unmarshal stores the error in the message
-// for RejectUndecodable, and returns nil. Connect would answer a returned error before
-// the interceptors run, with its own prefix and without details.
+// Unmarshal decodes data into message. If data is invalid, Unmarshal still returns nil, and stores the error in an
+// unknown field of message. The interceptor RejectUndecodable later finds that field and fails the call. If Unmarshal
+// returned the error, Connect would skip the interceptors, reword the error and drop its details.
 func (c *codec) Unmarshal(data []byte, message any) error {
 	msg, ok := message.(proto.Message)
 	if !ok {
 		return errNotProto
 	}
 	if err := c.decode(data, msg); err != nil {
-		// A client cannot forge this field, because decode rejects unknown fields.
+		// Store the error in an unknown protobuf field of the message. A client cannot send such a field to fake an
+		// error, because c.decode rejects unknown fields.
 		tag := protowire.AppendTag(nil, protowire.MaxValidNumber, protowire.BytesType)
 		proto.Reset(msg)
 		msg.ProtoReflect().SetUnknown(protowire.AppendString(tag, err.message+"\x00"+err.field))
@@ -96,7 +97,8 @@ func fieldError(field protoreflect.FieldDescriptor, message string) *decodeError
 	return &decodeError{field: field.JSONName(), message: message}
 }
 
-// toConnect returns the client's error. A field error has the same detail as a failed validation rule.
+// toConnect converts e into the error that is sent to the client. An error about one field gets a validate.Violations
+// detail, so clients can handle it like a field that failed validation.
 func (e *decodeError) toConnect() *connect.Error {
 	if e.field == "" {
 		return rpc.NewError(rpc.ProblemInvalid, e.message)

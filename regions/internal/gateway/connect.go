@@ -20,7 +20,8 @@ import (
 
 // connectHandlers returns a handler for each RPC, by path. Each handler serves Connect, gRPC and gRPC-Web.
 func connectHandlers(cfg Config) map[string]http.Handler {
-	// exchange.Read replaces connect.WithReadMaxBytes, whose error would look like overload.
+	// connect.WithReadMaxBytes is not used, because its error code, resource_exhausted, would tell the client that the
+	// node is overloaded. exchange.Read limits the body's size instead.
 	options := connect.WithHandlerOptions(withStrictCodecs(), withGzip(), connect.WithInterceptors(cfg.Chain))
 	handlers := make(map[string]http.Handler)
 	add := func(service protoreflect.ServiceDescriptor, next http.Handler) {
@@ -58,7 +59,9 @@ func methodHandler(observer *rpc.Observer, method protoreflect.MethodDescriptor,
 		var err error
 		switch {
 		case r.ProtoMajor == 1 && isGRPC(r):
-			// An HTTP/1.1 proxy drops gRPC's trailers, so a successful write would look like a failure.
+			// gRPC over HTTP/1.1 means that a proxy has downgraded the request. Such a proxy drops the
+			// trailers that hold gRPC's status, so a successful write would look like a failure. Reject
+			// the request before it changes anything.
 			x.code = connect.CodeUnimplemented
 			writeConnectError(x, http.StatusHTTPVersionNotSupported, x.code,
 				"gRPC needs HTTP/2, nothing was changed: use grpc_pass in nginx, or call by Connect or gRPC-Web")

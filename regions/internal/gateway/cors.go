@@ -11,9 +11,11 @@ import (
 )
 
 const (
-	// preflightSeconds is how long a browser may cache a preflight. Chromium allows two hours.
+	// preflightSeconds is how long a browser may cache the answer to a CORS preflight request. Two hours
+	// is Chromium's maximum.
 	preflightSeconds = 7200
-	// maxLoggedOrigins bounds the memory and the log lines for refused origins.
+	// maxLoggedOrigins is how many different refused CORS origins are remembered and logged. Further
+	// origins are not logged.
 	maxLoggedOrigins = 100
 )
 
@@ -31,7 +33,8 @@ func allowOrigins(origins []string, log *zap.Logger, next http.Handler) http.Han
 	}
 	refused := &originLog{log: log, logged: map[string]bool{}}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// Only OPTIONS and GET are logged, because a browser also sends Origin with same-origin writes.
+		// A browser also sends Origin with a write from this node's own pages, and such a write is no CORS refusal. So
+		// refusals are logged only for OPTIONS and GET, where Origin means that the page has another origin.
 		origin := r.Header.Get("Origin")
 		crossOrigin := origin != "" && (r.Method == http.MethodOptions || r.Method == http.MethodGet)
 		next.ServeHTTP(w, r)
@@ -41,7 +44,8 @@ func allowOrigins(origins []string, log *zap.Logger, next http.Handler) http.Han
 	})
 }
 
-// originLog logs refused origins. Any client can invent origins, so their number is limited.
+// originLog logs each origin that CORS has refused, once. A client can invent any number of origins, so
+// originLog stops after maxLoggedOrigins.
 type originLog struct {
 	log *zap.Logger
 

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// maxEchoBytes is longer than every valid value of the headers that Connect quotes.
+// maxEchoBytes limits how much of a header's value an error response or a log line may quote. Every valid
+// value of those headers is shorter.
 const maxEchoBytes = 128
 
 // truncate shortens a client's text for quoting in an error.

@@ -93,7 +93,8 @@ func FuzzJSON(f *testing.F) {
 	})
 }
 
-// withVideo adds the video's id to a JSON object, because Connect has no id in the path.
+// withVideo adds the video's id to a JSON request body. REST takes the id from the path, but Connect needs
+// it in the body.
 func withVideo(body string) string {
 	const whitespace = " \t\r\n"
 	rest, isObject := strings.CutPrefix(strings.TrimLeft(body, whitespace), "{")

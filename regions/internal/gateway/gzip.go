@@ -31,7 +31,8 @@ type gzipReader struct {
 	remaining int // bytes that the output may still have
 }
 
-// Reset starts to read src. Read reports an invalid gzip header, because Connect would reword an error from Reset.
+// Reset starts to decompress src, and always returns nil. If the gzip header is invalid, the next Read returns the
+// error. Connect passes an error from Read to the client unchanged, but would reword an error from Reset.
 func (g *gzipReader) Reset(src io.Reader) error {
 	g.remaining, g.resetErr = MaxBodyBytes, g.reader.Reset(src)
 	return nil
@@ -56,7 +57,8 @@ func (g *gzipReader) Read(p []byte) (int, error) {
 // Close does nothing: Connect reuses the reader.
 func (g *gzipReader) Close() error { return nil }
 
-// gzipError returns the error of the underlying body, if reading the body failed. Otherwise the data is invalid.
+// gzipError converts an error of gzip.Reader into the error that is sent to the client. A *connect.Error comes from
+// reading the request's body, and is returned unchanged. Any other error means that the body is not valid gzip.
 func gzipError(err error) *connect.Error {
 	if public, ok := errors.AsType[*connect.Error](err); ok {
 		return public

@@ -12,7 +12,8 @@ import (
 
 const (
 	healthCheckPath = "/" + grpchealth.HealthV1ServiceName + "/Check"
-	// maxHealthRequestBytes also limits the size of decoding errors, which quote the request.
+	// maxHealthRequestBytes limits the size of a health check request. A decoding error quotes the request, so this
+	// limit also keeps the error response small.
 	maxHealthRequestBytes = 256
 )
 
@@ -22,7 +23,8 @@ func healthCheckHandler(checker grpchealth.Checker) http.Handler {
 	return http.MaxBytesHandler(handler, MaxBodyBytes)
 }
 
-// healthChecker keeps the requested service name out of errors.
+// healthChecker wraps a grpchealth.Checker and replaces its errors by a fixed message. The original error would quote
+// the service name that the client sent.
 type healthChecker struct{ next grpchealth.Checker }
 
 // Check implements grpchealth.Checker.

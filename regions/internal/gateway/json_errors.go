@@ -110,7 +110,8 @@ func tooManyIDs(field protoreflect.FieldDescriptor) *decodeError {
 	return fieldError(field, fmt.Sprintf("must hold 1 to %d ids", rpc.MaxBatch))
 }
 
-// checkValue checks a single value by decoding it into a message of the field's type.
+// checkValue returns an error if the JSON value raw does not fit the field's type. To find out, it lets protojson decode
+// the value into a wrapper message for that type, such as wrapperspb.Int64Value.
 func checkValue(raw json.RawMessage, field protoreflect.FieldDescriptor) *decodeError {
 	var probe proto.Message
 	var want string

@@ -19,11 +19,12 @@ import (
 )
 
 const (
-	// MaxBodyBytes limits a request message, both compressed and decompressed, and so limits
-	// the cost of decoding. The largest valid message has 13.3 kB: 100 ids in JSON.
+	// MaxBodyBytes limits the size of a request message, both compressed and decompressed, and so limits the cost of
+	// decoding. The largest valid message is a batch of 100 video ids in JSON, which takes 13.3 kB.
 	MaxBodyBytes = 16 << 10
-	// MaxHeaderBytes limits the URL and headers of a request. A token with 300 groups needs half of it.
-	// Set http.Server.MaxHeaderBytes higher: over HTTP/2, net/http closes the whole connection at its limit.
+	// MaxHeaderBytes limits the total size of a request's URL and headers. It leaves room for large bearer tokens: a JWT
+	// that lists 300 user groups takes about half of the limit. Set http.Server.MaxHeaderBytes higher, so that this
+	// limit applies first. Over HTTP/2, net/http enforces its own limit by closing the whole connection.
 	MaxHeaderBytes = 32 << 10
 )
 
@@ -35,12 +36,12 @@ type Config struct {
 	Watch func(context.Context, *likewisev1.WatchCountsRequest, rpc.Stream) error
 	// Health implements gRPC's Health/Check. It is required.
 	Health grpchealth.Checker
-	// Admin is set only for the operators' listener. A handler with Admin does not serve CORS.
+	// Admin is the AdminService. Set it only for the operators' listener. If it is set, CORSOrigins is ignored.
 	Admin likewisev1connect.AdminServiceHandler
 
-	// Chain wraps every method of Reactions and Admin. It must contain RejectUndecodable.
+	// Chain holds the interceptors that run around every method of both services. It must contain RejectUndecodable.
 	Chain rpc.Chain
-	// Observer counts requests that end before Chain. It is required.
+	// Observer records the metrics of requests that are rejected before they reach the interceptors. It is required.
 	Observer *rpc.Observer
 	// Log is required.
 	Log *zap.Logger
@@ -54,8 +55,8 @@ type Config struct {
 	// IndexPage is the HTML document at "/". If it is nil, that path is not found.
 	IndexPage []byte
 
-	// Pages and Handlers add paths that bypass Chain. Pages accept only GET and HEAD.
-	// A path that ends in a slash also matches every path with one more segment.
+	// Pages and Handlers map additional paths to handlers that run without the interceptors. A handler in [Pages]
+	// receives only GET and HEAD. A path that ends in a slash also matches one more segment: "/a/" matches "/a/b".
 	Pages, Handlers map[string]http.Handler
 }
 
@@ -73,7 +74,8 @@ func New(cfg Config) http.Handler {
 	return noStore(allowOrigins(cfg.CORSOrigins, cfg.Log, m))
 }
 
-// noStore forbids HTTP caches to store a response. A service method can replace the header.
+// noStore sets a Cache-Control header that forbids HTTP caches to store the response. A service method can overwrite
+// that header to allow caching.
 func noStore(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Cache-Control", "private, no-store")
@@ -110,7 +112,9 @@ func (m *mux) handlerFor(path string) http.Handler {
 	if path == "/v1" || strings.HasPrefix(path, "/v1/") {
 		return m.rest
 	}
-	// The handler of a prefix matches the decoded path, so it must not receive an encoded path.
+	// A path such as /debug/pprof/heap goes to the handler of its parent, /debug/pprof/. That handler
+	// decodes the path itself, so a percent-encoded path could bypass a proxy's rule for the plain path.
+	// Encoded paths are therefore not found.
 	if end := strings.LastIndexByte(path, '/'); end > 0 && !strings.Contains(path, "%") {
 		if handler, ok := m.paths[path[:end+1]]; ok {
 			return handler
@@ -143,9 +147,9 @@ func headerSize(r *http.Request) int {
 	return size
 }
 
-// rawPath returns the path as the client sent it. Routes match this form, so
-// /%6detrics cannot bypass a proxy's rule for /metrics. EscapedPath alone is not
-// enough: it encodes the decoded path again if the path contains a character such as "|".
+// rawPath returns the path as the client sent it, without percent-decoding. Routes match this form, so a request for
+// /%6detrics cannot bypass a proxy that blocks /metrics. URL.EscapedPath alone is not enough: if the path contains a
+// character such as "|", EscapedPath discards the client's encoding and encodes the decoded path anew.
 func rawPath(u *url.URL) string {
 	if !guard.RawPath {
 		return u.Path

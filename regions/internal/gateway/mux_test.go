@@ -9,7 +9,7 @@ import (
 	"likewise/proto/openapi"
 )
 
-func TestUnknownPathListsTheAPI(t *testing.T) {
+func TestUnknownPathErrorNamesTheValidPaths(t *testing.T) {
 	t.Parallel()
 	got := newTestGateway().do(get("/nowhere"))
 	requireProblem(t, got, http.StatusNotFound)

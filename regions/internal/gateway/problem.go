@@ -16,7 +16,8 @@ import (
 	"likewise/regions/internal/rpc"
 )
 
-// The problems of HTTP itself. The error table of package rpc has all other problems.
+// A Problem is a kind of error response. These kinds concern HTTP itself, such as a wrong path or method.
+// Package rpc defines all other kinds.
 //
 //nolint:gochecknoglobals // never modified
 var (
@@ -43,7 +44,7 @@ func repeatedParameter(name string) *connect.Error {
 	return invalidf("the query parameter %q appears twice: send it once", name)
 }
 
-// methodNotAllowed sets the Allow header, and returns the error for any other method.
+// methodNotAllowed returns the error for status 405, and lists the accepted HTTP methods in the Allow header.
 func methodNotAllowed(w http.ResponseWriter, allow string) *connect.Error {
 	w.Header().Set("Allow", allow)
 	return rpc.NewError(problemMethod, "this path accepts "+allow)
@@ -107,7 +108,8 @@ func newProblemBody(err *connect.Error) problemBody {
 			for _, v := range detail.GetViolations() {
 				body.Violations = append(body.Violations, violation{Field: jsonPath(v.GetField()), Message: v.GetMessage()})
 			}
-			// The validator's message names fields as the .proto file does. REST clients know the JSON names.
+			// The validator's message names fields as the .proto file does (video_id). Rewrite the message with the JSON
+			// names (videoId), which REST clients know.
 			if body.Detail == rpc.DescribeViolations(detail, protovalidate.FieldPathString) {
 				body.Detail = rpc.DescribeViolations(detail, jsonPath)
 			}

@@ -16,7 +16,8 @@ import (
 const (
 	// envelopeBytes is the size of the prefix that gRPC puts before a message.
 	envelopeBytes = 5
-	// maxDrainBytes is the amount of an unread body that net/http also discards to reuse a connection.
+	// maxDrainBytes limits how much of a rejected request's body the node reads and discards. net/http uses the same
+	// limit when it discards an unread body to reuse the connection.
 	maxDrainBytes = 256 << 10
 )
 
@@ -35,8 +36,8 @@ type exchange struct {
 	usage  string       // the message for a 405 or 415 from Connect, which sends these without a body
 }
 
-// observed returns a handler that calls serve with a new exchange. The handler counts
-// the request under procedure, unless the interceptors have counted it.
+// observed returns a handler that wraps each request in an [exchange] and calls serve. If the request ends before it
+// reaches the interceptors, the handler records it in the request metrics, with procedure as the label.
 func observed(observer *rpc.Observer, procedure string, serve func(*exchange, *http.Request)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		x := &exchange{
@@ -52,7 +53,8 @@ func observed(observer *rpc.Observer, procedure string, serve func(*exchange, *h
 
 func isGet(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
 
-// observe counts a request that ended before the interceptors, and passes on a panic. Defer it.
+// observe records a request in the metrics, unless the interceptors have already recorded it. Call it with defer: it
+// records a panic of the handler as an internal error, and then panics again.
 func (x *exchange) observe(observer *rpc.Observer, r *http.Request, began time.Time) {
 	reason := recover()
 	if reason != nil {
@@ -68,7 +70,7 @@ func (x *exchange) observe(observer *rpc.Observer, r *http.Request, began time.T
 	}
 }
 
-// errorCode returns the code under which a rejected request is counted.
+// errorCode returns the error code that labels a rejected request in the metrics.
 func (x *exchange) errorCode() connect.Code {
 	switch {
 	case x.code == connect.CodeDeadlineExceeded:
@@ -94,7 +96,7 @@ func (x *exchange) drainBody(r *http.Request) {
 	_, _ = io.CopyN(io.Discard, x.body, maxDrainBytes) // the body may be shorter
 }
 
-// reject writes err as a problem, and records its code.
+// reject sends err as a REST error response (RFC 9457), and remembers the error's code for the metrics.
 func (x *exchange) reject(err error) {
 	public := rpc.ToConnect(err)
 	x.code = public.Code()
@@ -143,7 +145,7 @@ func (x *exchange) Read(p []byte) (int, error) {
 // Close closes the request's body.
 func (x *exchange) Close() error { return x.body.Close() }
 
-// bodyError returns the client's error for a failed read of the body.
+// bodyError converts an error from reading the request's body into the error that is sent to the client.
 func bodyError(err error) *connect.Error {
 	if public, ok := errors.AsType[*connect.Error](err); ok {
 		return public

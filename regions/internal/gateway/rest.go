@@ -28,8 +28,8 @@ const (
 	maxTimeoutSeconds = 1e6
 )
 
-// restHandler serves the REST routes. It decodes a request once, and calls the
-// interceptors and the service method directly.
+// restHandler serves the REST routes. It decodes a request into its protobuf message, and then calls the interceptors
+// and the service method directly, without going through Connect's handler.
 func restHandler(cfg Config) http.Handler {
 	routes := restRoutes(cfg)
 	for _, rt := range routes {
@@ -47,7 +47,7 @@ func serveREST(routes []*restRoute, x *exchange, r *http.Request) error {
 	if method == http.MethodHead {
 		method = http.MethodGet // net/http omits the body
 	}
-	// Splitting before decoding keeps an encoded slash inside its segment.
+	// Split the path before percent-decoding it, so that an encoded slash (%2F) does not start a new segment.
 	segments := strings.Split(rawPath(r.URL), "/")
 	var allowed []string
 	for _, rt := range routes {
@@ -208,7 +208,7 @@ func (rt *restRoute) queryAsJSON(raw string) ([]byte, error) {
 	return json.Marshal(object)
 }
 
-// readBody returns the decompressed body of r, which it reads from body.
+// readBody reads and decompresses a request's body. It takes the bytes from the parameter body, and the headers from r.
 func readBody(body io.Reader, r *http.Request) ([]byte, error) {
 	if r.ContentLength > MaxBodyBytes {
 		return nil, tooLarge()
@@ -232,7 +232,8 @@ func readBody(body io.Reader, r *http.Request) ([]byte, error) {
 	case len(data) > MaxBodyBytes:
 		return nil, tooLarge()
 	case len(data) > 0 && !isJSON(r.Header.Values("Content-Type")):
-		// A missing content type is an error too: browsers send such a request to any origin without a preflight.
+		// A missing content type is an error too. A browser sends such a request to any origin without a CORS preflight,
+		// so accepting it would let web pages bypass the list of allowed origins.
 		return nil, rpc.NewError(problemMediaType, "a request with a body needs the header Content-Type: application/json")
 	}
 	return data, nil

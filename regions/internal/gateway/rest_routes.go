@@ -55,9 +55,9 @@ type pathSegment struct {
 	field protoreflect.FieldDescriptor // receives the variable's value; nil for fixed text
 }
 
-// route binds a pattern such as "GET /v1/videos/{video_id}" to a service method. A variable
-// is a whole segment, and names a string field of the request. The request type FooRequest
-// must belong to the RPC Foo, in the only service of its .proto file.
+// route binds a pattern such as "GET /v1/videos/{video_id}" to a service method. A variable in braces must be a whole
+// path segment, and must name a string field of the request message. route derives the RPC from the request's type:
+// FooRequest must belong to the RPC Foo, and its .proto file must define exactly one service.
 func route[Req, Resp proto.Message](pattern string, serve func(context.Context, Req) (Resp, error)) *restRoute {
 	var zero Req
 	input := zero.ProtoReflect().Descriptor()

@@ -49,7 +49,7 @@ func TestRESTRoutesMatchAnnotations(t *testing.T) {
 }
 
 // R12, R13: a path names exactly one video, or is rejected.
-func TestRESTPaths(t *testing.T) {
+func TestRESTPathNamesExactlyOneVideoOrIsRejected(t *testing.T) {
 	t.Parallel()
 	g := newTestGateway()
 	putTo := func(path string) response { return g.do(request{method: http.MethodPut, target: path, body: likeBody}) }
@@ -157,7 +157,7 @@ func TestRESTRejectsInvalidRequests(t *testing.T) {
 	}
 }
 
-func TestRESTAcceptsEquivalentRequests(t *testing.T) {
+func TestRESTAcceptsDifferentEncodingsOfTheSameRequest(t *testing.T) {
 	t.Parallel()
 	g := newTestGateway()
 	for name, r := range map[string]request{

@@ -39,7 +39,8 @@ func eventsHandler(cfg Config) http.Handler {
 		stream := &eventStream{w: x}
 		x.call.Request, x.call.Stream = &likewisev1.WatchCountsRequest{VideoIds: query["videoIds"]}, stream
 		err = watch(rpc.WithCall(r.Context(), &x.call), &x.call)
-		// After the first event, an error only ends the stream. The client reconnects, and then gets the error.
+		// Once the first event is sent, status 200 is sent too, so an error can only end the stream. The client then
+		// reconnects, and gets an error response if the cause persists.
 		if !stream.started {
 			x.reject(cmp.Or(err, storage.ErrClosing))
 		}
@@ -52,7 +53,8 @@ type eventStream struct {
 	started bool // the response has status 200
 }
 
-// Send writes a message as an event in JSON, or an empty message as a keep-alive comment.
+// Send writes a protobuf message as one event with JSON data. For an empty message it writes an SSE comment line
+// instead, which only keeps the connection alive.
 func (s *eventStream) Send(value any) error {
 	if !s.started {
 		s.w.Header().Set("Content-Type", "text/event-stream")

@@ -12,9 +12,10 @@ import (
 
 const visitorsPath = "/v1/visitors"
 
-// visitorsHandler returns a token for a new visitor: a browser without an account.
+// visitorsHandler serves POST /v1/visitors, which issues a bearer token to a visitor: a browser without an account.
 func visitorsHandler(cfg Config) http.Handler {
-	// A browser sends this POST without a preflight, so CORS does not stop a page of another origin.
+	// A browser sends this POST without a CORS preflight request, so CORS would not stop a web page of another origin
+	// from requesting tokens. The handler therefore checks the origin itself.
 	sameOrigin := http.NewCrossOriginProtection()
 	return observed(cfg.Observer, visitorsPath, func(x *exchange, r *http.Request) {
 		var err error

@@ -35,7 +35,7 @@ func listenAtFixedPort(t *testing.T) net.Listener {
 }
 
 // R44
-func TestListenReservesPortAndRefusesUntilOpen(t *testing.T) {
+func TestListenReservesPortButRefusesConnectionsUntilOpenIsCalled(t *testing.T) {
 	t.Parallel()
 	listener := listenAtFixedPort(t)
 	addr := listener.Addr().String()

@@ -93,7 +93,7 @@ func (c client) receive(t *testing.T, wantStatus int) (isLast bool) {
 }
 
 // R44
-func TestShutdownServesBusyClientOnceMore(t *testing.T) {
+func TestShutdownServesOneMoreRequestOnKeepAliveConnection(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T, s *testServer) {
 		c := s.connect(t)
@@ -113,7 +113,7 @@ func TestShutdownServesBusyClientOnceMore(t *testing.T) {
 }
 
 // R44
-func TestShutdownAnswersRequestThatCrossesFinalResponse(t *testing.T) {
+func TestShutdownGives408ToRequestSentWhileIdleConnectionCloses(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T, s *testServer) {
 		c := s.connect(t)
@@ -132,7 +132,8 @@ func TestShutdownAnswersRequestThatCrossesFinalResponse(t *testing.T) {
 	})
 }
 
-// http.Server.Shutdown alone waits 5 s for a connection without a request.
+// http.Server.Shutdown waits 5 s before it closes a connection on which the client has never sent a request.
+// This package's Shutdown must close such a connection sooner.
 func TestShutdownClosesUnusedConnection(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T, s *testServer) {

@@ -4,8 +4,8 @@ package guard
 
 import "likewise/storage/guard"
 
-// The guards (safety checks) are variables in this build, so that a test can disable one and
-// expect a failure. For a whole process, LIKEWISE_UNGUARDED lists the names to disable.
+// The guards (safety checks) are variables in this build, so that a test can disable one and expect a failure.
+// To disable guards for a whole process, list their names in the environment variable LIKEWISE_UNGUARDED.
 var (
 	RepeatKey = guard.InForce("repeat-key")
 	Doubt     = guard.InForce("doubt")

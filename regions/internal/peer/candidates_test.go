@@ -10,10 +10,14 @@ import (
 	"likewise/storage"
 )
 
-// In each case, the front node is the last of five nodes in the route, and reaches no peer.
+// In each case, the node that receives the request (c.front) can reach none of its four peers, and is itself the
+// last of the five nodes to try. After two peers have timed out, it must stop forwarding and handle the request
+// itself.
 func TestIsolatedNodeServesAfterTwoUnansweredAttempts(t *testing.T) {
 	t.Parallel()
-	// isolate connects the front node to the home node first, so that the next write may reach the home node.
+	// isolate drops all traffic between the front node and its peers. It first opens a connection to the home node
+	// with a read. The next write is sent on that connection, so the front node cannot know whether the write
+	// arrived.
 	isolate := func(c *cluster) time.Time {
 		c.mustGet()
 		c.isolateFront(testkit.BlackHole)
@@ -53,7 +57,7 @@ func TestIsolatedNodeServesAfterTwoUnansweredAttempts(t *testing.T) {
 	})
 }
 
-func TestCandidatesContinueWithThirdPeer(t *testing.T) {
+func TestRouterTriesThirdPeerAfterTwoPeersFail(t *testing.T) {
 	t.Parallel()
 	for name, fault := range map[string]func(*cluster){
 		"if the first two peers have answered": func(c *cluster) { c.home.StartDraining(); c.second.StartDraining() },

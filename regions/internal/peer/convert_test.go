@@ -22,7 +22,8 @@ func TestConvertSetRoundTrip(t *testing.T) {
 	}
 }
 
-// R32, R46: the forwarding node's count cache needs the identity, the shard, the counts and the commit time.
+// R32, R46: a node that forwards a write updates its own count cache from the peer's result. So the conversion
+// to protobuf and back must keep the database's identity, the counter shard, the counts and the commit time.
 func TestConvertResultRoundTrip(t *testing.T) {
 	t.Parallel()
 	now := testkit.DatabaseTime()

@@ -29,10 +29,13 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// guarded is false while a negative control has switched a guard off.
+// guarded is true in normal test runs. TestNegativeControls sets it to false while a safety check (see package
+// guard) is switched off.
 var guarded = true
 
-// requireGuard asserts that a promise holds. In a negative control, it asserts that the promise is broken.
+// requireGuard asserts that the parameter holds is true. While TestNegativeControls has switched a safety check
+// off, it asserts the opposite, which proves that the check is needed. The parameter promise describes the
+// condition.
 func requireGuard(t *testing.T, holds bool, promise string) {
 	t.Helper()
 	require.Equal(t, guarded, holds, promise)
@@ -57,7 +60,8 @@ type node struct {
 	databaseDown atomic.Bool
 }
 
-// refreshingRoutes changes to the map newer when Refresh is called.
+// refreshingRoutes is a fake source of routing maps. Its Refresh method replaces the current map with the field
+// [newer].
 type refreshingRoutes struct {
 	testkit.Routes
 
@@ -80,7 +84,8 @@ type cluster struct {
 	nodes   []*node
 	front   *node // the first node, which the tests call
 
-	// The route of user's reaction to the video "cat" begins with home and second, and ends with front.
+	// inCluster picks [user] so that the front node forwards that user's reaction to the video "cat". The front node
+	// tries the node [home] first, the node [second] next, and itself last.
 	user         storage.UserID
 	home, second *node
 }
@@ -173,7 +178,8 @@ func like(user storage.UserID, key string) storage.Set {
 	return storage.Set{Slot: rpc.SlotOf("cat", user), Video: "cat", User: user, Desired: storage.Like, IdempotencyKey: key}
 }
 
-// set sends the like of c.user to the front node.
+// set makes c.user like the video "cat", through the node c.front. The parameter key is the idempotency key, and
+// may be empty.
 func (c *cluster) set(key string) (storage.Result, error) {
 	return c.front.Set(c.t.Context(), like(c.user, key))
 }
@@ -192,14 +198,14 @@ func (c *cluster) mustGet() storage.State {
 	return state
 }
 
-// requireSets asserts how many writes have reached the stores of three nodes.
+// requireSets asserts how many writes have reached the stores of the nodes c.home, c.second and c.front.
 func (c *cluster) requireSets(home, second, front int64) {
 	c.t.Helper()
 	require.Equal(c.t, []int64{home, second, front},
 		[]int64{c.home.store.Sets.Load(), c.second.store.Sets.Load(), c.front.store.Sets.Load()}, "writes at home, second, front")
 }
 
-// isolateFront sets a fault between the front node and every other node.
+// isolateFront sets a network fault between c.front, the node that the tests call, and every other node.
 func (c *cluster) isolateFront(fault testkit.Fault) {
 	for _, n := range c.nodes[1:] {
 		c.network.Partition(c.front.Name, n.Name, fault)

@@ -8,13 +8,15 @@ import (
 	"likewise/regions/internal/guard"
 )
 
-// TestNegativeControls switches each guard off and runs the guard's tests, which must see the promise broken.
+// TestNegativeControls proves that each safety check (guard) is needed. It switches one guard off, and runs a
+// test that depends on the guard. That test must then observe the wrong behavior that the guard normally
+// prevents.
 func TestNegativeControls(t *testing.T) {
 	for name, tc := range map[string]struct {
 		guard *bool
 		test  func(*testing.T)
 	}{
-		"rejection after a lost reply": {&guard.Doubt, TestSetRejectedAfterLostReplyIsUnknown},
+		"rejection after a lost reply": {&guard.Doubt, TestSetReportsUnknownOutcomeIfRetryAfterLostReplyIsRejected},
 		"lost reply without a key":     {&guard.RepeatKey, TestSetWithoutKeyIsNotRetriedAfterLostReply},
 		"broken connection":            {&guard.RepeatKey, TestSetIsNotResentAfterConnectionBreaks},
 	} {

@@ -25,7 +25,8 @@ import (
 	"likewise/storage"
 )
 
-// attempt is a write from the front node to the home node, in its own goroutine.
+// attempt is a handle to a write that the node c.front forwards to the node c.home. The write runs in its own
+// goroutine.
 type attempt struct {
 	cancel context.CancelFunc
 	done   chan reply
@@ -115,7 +116,7 @@ func TestQueueBatchesWritesAndAnswersEachSeparately(t *testing.T) {
 	})
 }
 
-func TestQueueUnderConcurrentWrites(t *testing.T) {
+func TestQueueDeliversEachConcurrentWriteOnce(t *testing.T) {
 	inCluster(t, oneRegion, func(t *testing.T, c *cluster) {
 		const users, changes = 40, 25
 		topology := testkit.Topology(t, 1)
@@ -171,7 +172,7 @@ func TestBatchWithBrokenConnectionKeepsEarlierAnswers(t *testing.T) {
 	})
 }
 
-func TestBatchWithoutConnectionFailsWholeQueueAsNotSent(t *testing.T) {
+func TestBatchThatCannotConnectReportsAllQueuedWritesAsNotApplied(t *testing.T) {
 	inCluster(t, oneRegion, func(t *testing.T, c *cluster) {
 		a := c.queueUp("first", "alice", "bob")
 		c.network.Reset(c.front.Name, c.home.Name)
@@ -183,7 +184,7 @@ func TestBatchWithoutConnectionFailsWholeQueueAsNotSent(t *testing.T) {
 	})
 }
 
-func TestBatchRejectedAsAWhole(t *testing.T) {
+func TestBatchRejectedByPeerReportsEveryWriteAsNotApplied(t *testing.T) {
 	t.Parallel()
 	for name, reject := range map[string]func(*cluster){
 		"draining":         func(c *cluster) { c.home.StartDraining() },
@@ -201,7 +202,7 @@ func TestBatchRejectedAsAWhole(t *testing.T) {
 	}
 }
 
-func TestBatchUsesOneTopology(t *testing.T) {
+func TestBatchDoesNotMixWritesOfDifferentTopologyEpochs(t *testing.T) {
 	inCluster(t, oneRegion, func(t *testing.T, c *cluster) {
 		c.home.setTopology(testkit.Topology(t, 2))
 		stale := c.queueUp("first", "stale")
@@ -243,7 +244,7 @@ func TestBatchKeepsDeadlineOfEachWrite(t *testing.T) {
 	})
 }
 
-func TestQueueWhenCallerCancels(t *testing.T) {
+func TestQueueCancelsOnlyWritesWhoseCallersCancel(t *testing.T) {
 	t.Parallel()
 	for name, canceled := range map[string]int{"write that waits for a connection": 0, "write in the queue": 1} {
 		runInCluster(t, name, oneRegion, func(t *testing.T, c *cluster) {
@@ -278,7 +279,7 @@ func TestQueueWhenCallerCancels(t *testing.T) {
 	})
 }
 
-func TestQueueStillSendsAfterItIsForgotten(t *testing.T) {
+func TestQueueSendsWaitingWritesAfterSenderRemovesQueue(t *testing.T) {
 	inCluster(t, oneRegion, func(t *testing.T, c *cluster) {
 		a := c.queueUp("first", "queued")
 		c.front.client.sender.retain(nil)
@@ -310,7 +311,7 @@ func TestQueueRejectsWriteWhenFull(t *testing.T) {
 	require.False(t, isUnanswered(err), "overload does not mark the peer as down")
 }
 
-func TestBatchSize(t *testing.T) {
+func TestBatchStaysWithinWriteCountAndMessageSizeLimits(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", 128)
 	for name, set := range map[string]storage.Set{
@@ -329,7 +330,7 @@ func TestBatchSize(t *testing.T) {
 	}
 }
 
-func TestBatchFailureUpdatesQueue(t *testing.T) {
+func TestBatchFailureFailsQueuedWritesOnlyIfDialFailed(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		cancelCause                     error
@@ -349,7 +350,7 @@ func TestBatchFailureUpdatesQueue(t *testing.T) {
 	}
 }
 
-func TestBatchReportsUnclearAnswerAsUnknown(t *testing.T) {
+func TestBatchReportsUnknownOutcomeIfAnswerIsMissingOrUnrecognized(t *testing.T) {
 	t.Parallel()
 	var node routing.Node
 	for name, answer := range map[string]*peerv1.SetAnswer{

@@ -15,7 +15,8 @@ import (
 	"likewise/storage"
 )
 
-// likeSomeVideos returns videos whose slots lie in all three regions. Alice likes every third video.
+// likeSomeVideos returns 30 videos, and stores a like by Alice for every third one. Each of the three regions
+// serves Alice's reactions to some of these videos.
 func (c *cluster) likeSomeVideos() (videos []storage.VideoID) {
 	for i := range 30 {
 		videos = append(videos, storage.VideoID(fmt.Sprint("video", i)))
@@ -43,8 +44,8 @@ func (c *cluster) getsIn(region routing.Region) (gets int64) {
 	return gets
 }
 
-// requireGetMany reads Alice's reactions. The videos of failedRegion must fail with want. All other
-// videos must have the state that the database holds.
+// requireGetMany reads Alice's reactions to 30 videos in one call. Each read that failedRegion serves must fail
+// with the error [want]. Every other read must return the reaction that the database holds.
 func (c *cluster) requireGetMany(ctx context.Context, failedRegion routing.Region, want error) {
 	c.t.Helper()
 	videos, failed := c.likeSomeVideos(), false

@@ -21,7 +21,8 @@ import (
 	"likewise/storage"
 )
 
-// Each write has no idempotency key, so the Router may try the next node only after a definite failure.
+// No write in this test has an idempotency key. So the Router may try the next node only if it is certain that
+// the previous node did not apply the write.
 func TestSetTriesNextNodeIfNotApplied(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
@@ -112,7 +113,7 @@ func TestRouterForwardsWhileOwnDatabaseIsDown(t *testing.T) {
 	})
 }
 
-func TestSetTriesFewNodesWithoutDatabase(t *testing.T) {
+func TestSetLimitsAttemptsWhenNodesReportDatabaseUnavailable(t *testing.T) {
 	regions := slices.Concat([]routing.Region{"here"}, slices.Repeat([]routing.Region{"a"}, 3), slices.Repeat([]routing.Region{"b"}, 3), slices.Repeat([]routing.Region{"c"}, 3))
 	inCluster(t, regions, func(t *testing.T, c *cluster) {
 		c.front.databaseDown.Store(true)
@@ -163,7 +164,7 @@ func TestSetWithKeyIsRetriedAfterLostReply(t *testing.T) {
 	}
 }
 
-func TestSetRejectedAfterLostReplyIsUnknown(t *testing.T) {
+func TestSetReportsUnknownOutcomeIfRetryAfterLostReplyIsRejected(t *testing.T) {
 	t.Parallel()
 	for name, rejection := range map[string]error{
 		"version mismatch": &storage.VersionMismatchError{Current: storage.State{Reaction: storage.Like, Version: 1}},
@@ -181,7 +182,7 @@ func TestSetRejectedAfterLostReplyIsUnknown(t *testing.T) {
 	}
 }
 
-func TestSetIsUnknownIfAllRepliesAreLost(t *testing.T) {
+func TestSetReportsUnknownOutcomeIfAllRepliesAreLost(t *testing.T) {
 	inCluster(t, oneRegion, func(t *testing.T, c *cluster) {
 		c.home.store.AfterSet, c.second.store.AfterSet = c.resetConnections(c.home), c.resetConnections(c.second)
 		c.front.store.BeforeSet = failWith(storage.ErrClosing)
@@ -233,7 +234,7 @@ func TestRouterSkipsPeerUntilProbeSucceeds(t *testing.T) {
 	})
 }
 
-func TestSetThroughProxy(t *testing.T) {
+func TestSetThroughProxyTriesNextNodeIfProxyCannotConnect(t *testing.T) {
 	inCluster(t, oneRegion, func(t *testing.T, c *cluster) {
 		cfg, deps := c.config(c.front.Name), c.front.deps
 		cfg.Proxy, deps.Registerer = c.startProxy(), nil

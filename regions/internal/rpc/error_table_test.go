@@ -26,7 +26,8 @@ import (
 
 var errDriver = errors.New(`FATAL: password authentication failed for user "likewise" at 10.0.0.1 (SQLSTATE 28P01)`)
 
-// errorCase is a domain error with the public form that clients rely on.
+// errorCase pairs an internal error with the code, HTTP status, slug and detail that a client must receive for
+// it.
 type errorCase struct {
 	err    error
 	code   connect.Code
@@ -101,7 +102,7 @@ func TestErrorTableHasACaseForEachRow(t *testing.T) {
 	}
 }
 
-func TestToConnect(t *testing.T) {
+func TestToConnectMapsEachErrorToCodeStatusAndDetail(t *testing.T) {
 	t.Parallel()
 	for name, c := range errorCases() {
 		public := ToConnect(fmt.Errorf("set reaction to %q: %w", "cat", c.err))
@@ -157,9 +158,11 @@ func (p inProcess) Do(r *http.Request) (*http.Response, error) {
 	return w.Result(), nil
 }
 
-// A client gets the same error whether its own node or a peer has failed. The rows built with
-// aboutCall are the exception: for them, the client learns only whether anything was changed.
-func TestFromPeerKeepsEveryError(t *testing.T) {
+// A client must get the same error whether the error arose on the node that it called, or on a peer to which
+// that node forwarded the request. The test skips errors about the call itself, such as a timeout (see
+// aboutCall): if a peer returns one of these, the client learns only whether the request may have changed
+// anything.
+func TestFromPeerPreservesErrorThatClientSees(t *testing.T) {
 	t.Parallel()
 	for name, c := range errorCases() {
 		if row := rowOf(c.err); row < 0 || errorTable[row].decode == nil {
@@ -175,7 +178,7 @@ func TestFromPeerKeepsEveryError(t *testing.T) {
 	}
 }
 
-func TestFromPeerNeedsADetailToRuleOutAChange(t *testing.T) {
+func TestFromPeerReportsUnknownOutcomeIfErrorHasNoDetail(t *testing.T) {
 	t.Parallel()
 	for name, c := range errorCases() {
 		if c.detail != nil {
@@ -190,7 +193,7 @@ func TestFromPeerNeedsADetailToRuleOutAChange(t *testing.T) {
 	}
 }
 
-func TestFromPeerReadsErrorsOfAnotherRelease(t *testing.T) {
+func TestFromPeerDecodesErrorsFromPeerWithDifferentSoftwareVersion(t *testing.T) {
 	t.Parallel()
 	decode := func(code connect.Code, detail proto.Message) error {
 		return FromPeer(NewError(Problem{Code: code}, "another message", detail))

@@ -15,7 +15,7 @@ import (
 	"likewise/storage"
 )
 
-func TestKnownValidAcceptsOnlyValidRequests(t *testing.T) {
+func TestValidationFastPathAcceptsOnlyRequestsThatProtovalidateAccepts(t *testing.T) {
 	t.Parallel()
 	text := rapid.OneOf(rapid.Just(""), rapid.Just("cat"), rapid.StringMatching(`[ -~]{1,3}|a{64,65}|a{128,129}`), rapid.String())
 	rapid.Check(t, func(t *rapid.T) {
@@ -36,7 +36,8 @@ func TestKnownValidAcceptsOnlyValidRequests(t *testing.T) {
 	})
 }
 
-// The rules in the .proto files agree with the checks in plain Go.
+// Video IDs and idempotency keys are validated in two places: by rules in the .proto files, and by Go functions.
+// Both must accept exactly the same values.
 func FuzzRulesOfIDsAndKeys(f *testing.F) {
 	for _, seed := range []string{"cat", "", "a/b", "a b", "a%20b", "a\x00", "k\u00f6", "A-z_0.9~:@+=,|", "cat\n", "\u0085"} {
 		f.Add(seed, seed)

@@ -10,8 +10,9 @@ import (
 	"time"
 )
 
-// pipeCapacity is the number of unread bytes at which Write blocks. It is large, because TLS and
-// HTTP/2 write while they hold a mutex, and fake time stops while a goroutine waits for a mutex.
+// pipeCapacity is the number of unread bytes at which Write blocks. It is large so that Write rarely blocks. TLS
+// and HTTP/2 call Write while they hold a mutex, and testing/synctest does not advance its fake time while
+// another goroutine waits for that mutex. So a blocked Write could hang the test.
 const pipeCapacity = 1 << 20
 
 // pipe is one direction of a connection. The network's mutex guards it.

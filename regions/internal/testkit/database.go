@@ -55,7 +55,7 @@ func NewDatabase() *Database {
 	}
 }
 
-// DatabaseTime returns the current time in microseconds, the resolution of PostgreSQL.
+// DatabaseTime returns the current time, truncated to whole microseconds like a PostgreSQL timestamp.
 func DatabaseTime() time.Time { return time.Now().UTC().Truncate(time.Microsecond) }
 
 // Write commits a write. It checks the idempotency key, the video's state and the expected

@@ -58,8 +58,8 @@ func (n *Network) SetLatency(latency time.Duration) {
 	n.latency = latency
 }
 
-// SetFault sets the condition of the traffic in one direction. A fault from a server to a client
-// affects only the server's replies and the server's own calls.
+// SetFault sets the condition of the traffic in one direction only. For example, after a Stall from node A to
+// node B, B's requests still reach A, but A's replies and A's own requests do not reach B.
 func (n *Network) SetFault(from, to string, fault Fault) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -187,7 +187,8 @@ func (l *listener) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-// Close refuses new connections. Unlike a socket, the listener still accepts its queued connections.
+// Close makes new dials fail. Unlike with a real socket, Accept still returns the connections that were already
+// queued.
 func (l *listener) Close() error {
 	l.network.mu.Lock()
 	defer l.network.mu.Unlock()

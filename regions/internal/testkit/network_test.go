@@ -32,7 +32,8 @@ func send(t *testing.T, c net.Conn, text string) {
 	require.NoError(t, err)
 }
 
-// requireReceives reads for at most a minute, and requires the given text and the error that ends it.
+// requireReceives reads from c until EOF, an error, or a timeout of one minute. It asserts that the text read is
+// [want], and that the error is wantErr (nil for EOF).
 func requireReceives(t *testing.T, c net.Conn, want string, wantErr error) {
 	t.Helper()
 	require.NoError(t, c.SetReadDeadline(time.Now().Add(time.Minute)))
@@ -66,7 +67,7 @@ func TestNetworkStallHoldsOneDirection(t *testing.T) {
 	})
 }
 
-func TestNetworkBlackHoleEndsWithReset(t *testing.T) {
+func TestNetworkResetsConnectionWhenBlackHoleFaultEnds(t *testing.T) {
 	t.Parallel()
 	connected(t, func(t *testing.T, network *Network, client, server net.Conn) {
 		network.Partition("client", "server", BlackHole)
@@ -79,7 +80,7 @@ func TestNetworkBlackHoleEndsWithReset(t *testing.T) {
 	})
 }
 
-func TestNetworkRefuseKeepsConnectionsUntilReset(t *testing.T) {
+func TestNetworkRefuseFaultFailsDialsButKeepsOpenConnections(t *testing.T) {
 	t.Parallel()
 	connected(t, func(t *testing.T, network *Network, client, server net.Conn) {
 		network.Partition("client", "server", Refuse)

@@ -18,13 +18,15 @@ func (r *Routes) Map() *routing.Map { return r.current.Load() }
 // Set replaces the map.
 func (r *Routes) Set(m *routing.Map) { r.current.Store(m) }
 
-// Put replaces the map by a map of the nodes, in which the region "here" has all slots.
+// Put replaces the routing map with a new map that holds the given nodes. The new map assigns all slots to one
+// region, named "here".
 func (r *Routes) Put(tb testing.TB, epoch int64, nodes ...routing.Node) {
 	tb.Helper()
 	r.Set(routing.NewMap(Topology(tb, epoch), nodes))
 }
 
-// Topology divides the slots evenly among the regions. The default is the one region "here".
+// Topology returns a topology that divides the slots evenly among the regions. If no region is given, a single
+// region named "here" gets all slots.
 func Topology(tb testing.TB, epoch int64, regions ...routing.Region) routing.Topology {
 	tb.Helper()
 	if len(regions) == 0 {

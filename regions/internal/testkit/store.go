@@ -14,7 +14,8 @@ import (
 	"likewise/storage/lists"
 )
 
-// ErrDatabaseDown is a driver's error. It contains an address, which no client may see.
+// ErrDatabaseDown imitates an error of the database driver. It contains an internal address, so tests can check
+// that a node does not reveal such errors to clients.
 var ErrDatabaseDown = errors.New("connect to 10.0.0.1:5432: connection refused")
 
 // Store is one node's access to a Database. Its methods stand in for those of sqlstore.Store.
@@ -36,7 +37,8 @@ type Store struct {
 	ProjectionLag time.Duration // is reported with the primary's counts, and also subtracted from their as-of
 	Down          atomic.Bool   // fails count reads from the primary with ErrDatabaseDown
 
-	// The numbers of calls. A batch is one call.
+	// These fields count the calls that write reactions, read reactions, read counts and set a video's state. A call
+	// for several videos counts once.
 	Sets, Gets, Counts, States atomic.Int64
 	CountsFrom                 [storage.Primary + 1]atomic.Int64 // Counts, by requested source
 
@@ -77,7 +79,8 @@ func (s *Store) Identity() string {
 	return s.identity
 }
 
-// SetIdentity changes the database's identity, as a restore does.
+// SetIdentity changes the string that identifies the database. A real database gets a new identity when it is
+// restored from a backup.
 func (s *Store) SetIdentity(identity string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -147,18 +150,20 @@ func (s *Store) GetMany(ctx context.Context, user storage.UserID, keys []storage
 	return reactions, nil
 }
 
-// ByUser returns one like of the video "cat", or fails as Get does.
+// ByUser is a stub that always lists one like, of the video "cat". It calls Get, and returns any error from Get.
 func (s *Store) ByUser(ctx context.Context, user storage.UserID, _ lists.Entry, _ int) ([]lists.Entry, error) {
 	_, err := s.Get(ctx, 0, "cat", user)
 	return []lists.Entry{{Video: "cat", User: user, Reaction: storage.Like}}, err
 }
 
-// ByVideo returns one like by the user "alice", or fails as Get does.
+// ByVideo is a stub that always lists one like, by the user "alice". It calls Get, and returns any error from
+// Get.
 func (s *Store) ByVideo(ctx context.Context, _ storage.VideoID, after lists.Entry, limit int) ([]lists.Entry, error) {
 	return s.ByUser(ctx, "alice", after, limit)
 }
 
-// Erase returns an empty receipt and erases nothing, or fails as Get does.
+// Erase is a stub that erases nothing and returns an empty receipt. It calls Get, and returns any error from
+// Get.
 func (s *Store) Erase(ctx context.Context, user storage.UserID, _ func(erasure.Receipt)) (erasure.Receipt, error) {
 	_, err := s.Get(ctx, 0, "cat", user)
 	return erasure.Receipt{}, err

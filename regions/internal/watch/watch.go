@@ -1,8 +1,9 @@
 // Package watch sends the newest counts of videos to many streams.
 //
-// One loop loads every watched video once per round, regardless of the number of its
-// watchers. Each watcher then compares revisions in its own goroutine. So a slow
-// watcher skips values, has no queue, and delays no other watcher.
+// A watcher is one open stream. One loop loads the counts of all watched videos at regular intervals; each pass
+// is called a round. A round loads each video once, however many watchers it has. Each watcher has its own
+// goroutine, which sends the newest counts if they have changed since its last message. So a slow watcher skips
+// intermediate counts, needs no queue, and delays no other watcher.
 package watch
 
 import (
@@ -19,21 +20,24 @@ import (
 )
 
 const (
-	// minInterval is the shortest time between rounds. The count cache refreshes a little more often.
+	// minInterval is the shortest pause between two rounds of loading the watched videos. It is a little longer than
+	// the count cache's default refresh interval, so that each round finds a refresh due.
 	minInterval = 350 * time.Millisecond
-	// timePerItem stretches the rounds of a busy node, to at most 10,000 messages and loads a second.
+	// timePerItem limits a busy node to about 10,000 messages and 10,000 video loads per second. Run waits this long
+	// for each open stream between two rounds, and this long for each video between two calls of Config.Load.
 	timePerItem = 100 * time.Microsecond
 	// keepAlive is the time between empty messages, which keep proxies from closing an idle stream.
 	keepAlive = 15 * time.Second
 	// maxVideos bounds the distinct videos that a node watches.
 	maxVideos = 50_000
-	// videosPerStream is the number of videos that count as one stream of a client.
+	// videosPerStream makes large streams count more towards Config.PerClient: a stream counts once for every
+	// videosPerStream videos that it watches, rounded up.
 	videosPerStream = 20
 	// loadChunk is the number of videos in one call of Config.Load.
 	loadChunk = 500
 )
 
-// The errors of the limits. Clients may read their texts.
+// Watch returns these errors when a limit on streams is reached. Their texts are sent to clients.
 var (
 	ErrNodeFull   = errors.New("this node has too many live streams; try again later, or poll")
 	ErrClientFull = errors.New("this client has too many live streams; close some, or poll")
@@ -41,7 +45,7 @@ var (
 
 // Config configures a Hub.
 type Config struct {
-	// Load returns one outcome for each of the distinct videos, in order.
+	// Load returns the counts or an error for each video, in the order of the videos. The Hub passes no duplicates.
 	Load func(context.Context, []storage.VideoID) []*likewisev1.CountsOutcome
 	// Now returns the database's time.
 	Now func() time.Time
@@ -67,12 +71,15 @@ type topic struct {
 	latest   atomic.Pointer[value]
 }
 
-// value is the newest outcome of a video. The revision rises whenever watchers must receive the outcome.
+// value holds the newest outcome (the counts or an error) of a video. Its revision is incremented whenever the
+// outcome must be sent to the video's watchers.
 type value struct {
 	outcome  *likewisev1.CountsOutcome
 	revision int64
-	// changedAt is when the node first saw these numbers. The revision rises once more when
-	// the as-of passes that time. A client then knows that the numbers include its own write.
+	// changedAt is the database's time at which this node first saw the current like and dislike counts. When the
+	// as-of time of the counts passes changedAt, the revision is incremented, so watchers get the same counts again
+	// with the later as-of time. A client compares that time with the commit time of its own write, to learn that
+	// the counts include the write.
 	changedAt time.Time
 }
 
@@ -108,7 +115,9 @@ func (h *Hub) Run(ctx context.Context) {
 	}
 }
 
-// load returns nil if ctx has ended. The outcomes would then hold ctx's error, which other watchers must not receive.
+// load returns the counts or an error for each topic's video. If ctx has ended, it returns nil instead. The
+// results could then hold ctx's error, and all watchers of a video share the result, so one canceled stream
+// would pass its error to other streams.
 func (h *Hub) load(ctx context.Context, topics []*topic) []*likewisev1.CountsOutcome {
 	videos := make([]storage.VideoID, len(topics))
 	for i, t := range topics {
@@ -120,7 +129,8 @@ func (h *Hub) load(ctx context.Context, topics []*topic) []*likewisev1.CountsOut
 	return nil
 }
 
-// publish stores an outcome, and reports whether watchers must get it.
+// publish stores the video's newest counts or error, and reports whether the video's watchers must be sent a
+// message.
 func (t *topic) publish(outcome *likewisev1.CountsOutcome, now time.Time) bool {
 	if t.latest.CompareAndSwap(nil, &value{outcome, 1, now}) {
 		return true
@@ -170,7 +180,8 @@ func (h *Hub) Watch(ctx context.Context, client string, videos []storage.VideoID
 	return errors.Join(err, context.Cause(ctx))
 }
 
-// takeNew returns the outcomes whose revision differs from the revision in sent, and updates sent.
+// takeNew returns the outcomes (counts or errors) that a stream has not sent yet. sent[i] is the last revision
+// of topics[i] that the stream has sent. takeNew updates sent[i] for each outcome that it returns.
 func takeNew(topics []*topic, sent []int64) (outcomes []*likewisev1.CountsOutcome) {
 	for i, t := range topics {
 		if v := t.latest.Load(); v.revision != sent[i] {
@@ -180,7 +191,8 @@ func takeNew(topics []*topic, sent []int64) (outcomes []*likewisev1.CountsOutcom
 	return outcomes
 }
 
-// weight returns the number of streams that one call with so many videos counts as.
+// weight returns how much of the limit Config.PerClient is used by one stream that watches the given number of
+// videos.
 func weight(videos int) int { return 1 + (videos-1)/videosPerStream }
 
 func (h *Hub) join(client string, videos []storage.VideoID) ([]*topic, error) {

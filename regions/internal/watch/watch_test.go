@@ -14,7 +14,8 @@ import (
 	"likewise/storage"
 )
 
-// fakeCache replaces the count cache, so that the test can move the time. Its counts are one second old.
+// fakeCache stands in for the count cache. It reports the same number of likes for every video, with an as-of
+// time one second in the past.
 type fakeCache struct{ likes, loads atomic.Int64 }
 
 func (s *fakeCache) load(_ context.Context, videos []storage.VideoID) (outcomes []*likewisev1.CountsOutcome) {
@@ -26,7 +27,9 @@ func (s *fakeCache) load(_ context.Context, videos []storage.VideoID) (outcomes 
 	return outcomes
 }
 
-// open watches one video. The watcher blocks until the test reads its message. nil is an empty message.
+// open starts a stream that watches one video, and returns a channel with the counts from each message. The
+// stream blocks until the test receives from the channel. A keep-alive message has no counts, and arrives as
+// nil.
 func open(ctx context.Context, h *Hub, client string) <-chan *likewisev1.Counts {
 	messages := make(chan *likewisev1.Counts)
 	go func() {
@@ -66,7 +69,7 @@ func TestStalledWatcherSkipsValuesAndDelaysNoOther(t *testing.T) {
 }
 
 // R14
-func TestLimitsCountOnlyOpenStreams(t *testing.T) {
+func TestWatchEnforcesStreamLimitsAndReleasesClosedStreams(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := New(Config{Load: new(fakeCache).load, Now: time.Now, PerNode: 2, PerClient: 1})
 		ctx, cancel := context.WithCancel(t.Context())

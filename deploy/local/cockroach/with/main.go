@@ -1,13 +1,16 @@
-// The program "with" starts a CockroachDB cluster, runs a command, and stops the cluster.
-// The cluster has one node in each of three regions.
+// This program runs another command, usually "go test", against a temporary CockroachDB cluster. It starts a cluster
+// with one node in each of three regions, runs the command that its arguments name, and then stops the cluster. For
+// example:
 //
 //	go run ./deploy/local/cockroach/with go test ./storage/sqlstore
 //
-// The command finds the cluster through LIKEWISE_TEST_DATABASE and LIKEWISE_TEST_DATABASE_URL.
-// Afterwards, the program prints the database's version, and lists the tests that were skipped on CockroachDB.
+// The program sets the environment variables LIKEWISE_TEST_DATABASE and LIKEWISE_TEST_DATABASE_URL, which make
+// Likewise's tests connect to the cluster. When the command has ended, the program prints the version of CockroachDB,
+// and lists the tests that were skipped because they need PostgreSQL.
 //
-// The program exits with the command's status, or with 3 if the cluster could not start.
-// "go run" turns every failure into status 1, so build the program first if a script needs the exact status:
+// This program exits with the exit status of the command that it ran, or with status 3 if it could not start the
+// cluster or the command. "go run" hides that status, because "go run" exits with 1 after any failure. A script that
+// needs the exact status must therefore build this program and run the binary:
 //
 //	go build -o with ./deploy/local/cockroach/with && ./with go test ./storage/sqlstore
 package main
@@ -40,7 +43,8 @@ const (
 	statusNotRun = 3 // likewise also exits with 3 if it cannot start
 )
 
-// run starts the cluster, runs the command, and returns the exit status.
+// run starts a CockroachDB cluster, runs the user's command (such as "go test") against the cluster, and returns the
+// status with which this program must exit.
 func run(ctx context.Context, command []string, out, progress io.Writer) int {
 	if len(command) == 0 {
 		fmt.Fprintln(progress, "usage: with COMMAND, such as: with go test ./storage/sqlstore")
@@ -54,7 +58,8 @@ func run(ctx context.Context, command []string, out, progress io.Writer) int {
 	return status
 }
 
-// closeTimeout limits the shutdown of the cluster, and of an interrupted command.
+// closeTimeout is how long this program waits for the CockroachDB cluster to stop. It is also how long the user's
+// command may take to exit after SIGINT, before the command is killed.
 const closeTimeout = 30 * time.Second
 
 func runWithCluster(ctx context.Context, command []string, out, progress io.Writer) (status int, err error) {
@@ -86,8 +91,8 @@ func runWithCluster(ctx context.Context, command []string, out, progress io.Writ
 	return status, err
 }
 
-// execute runs the command and returns its exit status. When ctx ends,
-// the command gets SIGINT instead of SIGKILL, so that it can clean up.
+// execute runs the user's command, such as "go test", as a child process, and returns the child's exit status. When ctx
+// ends, execute sends the child SIGINT instead of SIGKILL, so that the child can clean up.
 func execute(ctx context.Context, command []string, out, progress io.Writer, env ...string) (int, error) {
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // running the user's command is this program's purpose
 	cmd.Stdout, cmd.Stderr = out, progress
@@ -104,7 +109,8 @@ func execute(ctx context.Context, command []string, out, progress io.Writer, env
 	return 0, err
 }
 
-// report prints the database that the command used, and the skipped tests that skippedFile lists.
+// report prints a description of the database that the tests ran on. It then prints the tests that were skipped because
+// they need PostgreSQL. The file at the path skippedFile has one line for each such test.
 func report(out io.Writer, database, skippedFile string) {
 	fmt.Fprintf(out, "\nThe database of this run: %s\n", database)
 	text, err := os.ReadFile(skippedFile)

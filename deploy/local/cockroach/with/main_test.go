@@ -26,7 +26,7 @@ func TestRunFailsWithoutRunningCommandIfCockroachBinaryIsMissing(t *testing.T) {
 	require.Contains(t, progress.String(), "COCKROACH_BINARY")
 }
 
-func TestExecuteReturnsExitStatus(t *testing.T) {
+func TestExecuteReturnsExitStatusOfChildProcess(t *testing.T) {
 	t.Parallel()
 	var out, progress bytes.Buffer
 	status, err := execute(t.Context(), []string{"/bin/sh", "-c", `echo $A; exit 5`}, &out, &progress, "A=value")
