@@ -149,6 +149,8 @@ func (rt *restRoute) decode(body io.Reader, r *http.Request, segments []string) 
 	message := rt.input.New()
 	if len(fields) > 0 {
 		if err := decodeJSON(fields, message.Interface()); err != nil {
+			// The error must not suggest a field that belongs in the path.
+			err.message = strings.Replace(err.message, fieldList(rt.input.Descriptor()), rt.fieldNames, 1)
 			return nil, err.toConnect()
 		}
 	}
@@ -216,7 +218,7 @@ func readBody(body io.Reader, r *http.Request) ([]byte, error) {
 	if r.Body == http.NoBody {
 		return nil, nil
 	}
-	switch encoding := r.Header.Get("Content-Encoding"); encoding {
+	switch encoding := r.Header.Get("Content-Encoding"); strings.ToLower(encoding) {
 	case "", "identity":
 	case "gzip":
 		reader := new(gzipReader)

@@ -96,7 +96,7 @@ func TestRESTRejectsInvalidRequests(t *testing.T) {
 		status  int
 		detail  string
 	}{
-		"misspelled field":      {likeWith(`"expectedVersoin":"7"`), 400, `the field "expectedVersoin" is unknown: the request accepts`},
+		"misspelled field":      {likeWith(`"expectedVersoin":"7"`), 400, `the field "expectedVersoin" is unknown: the request accepts reaction, `},
 		"user in body":          {likeWith(`"userId":"bob"`), 400, `the field "userId" is unknown`},
 		"other video in body":   {likeWith(`"videoId":"dog"`), 400, `the field "videoId" is in the path`},
 		"same video in body":    {likeWith(`"video_id":"cat"`), 400, `the field "videoId" is in the path`},
@@ -162,7 +162,7 @@ func TestRESTAcceptsDifferentEncodingsOfTheSameRequest(t *testing.T) {
 	g := newTestGateway()
 	for name, r := range map[string]request{
 		"charset":           put(likeBody).with("Content-Type", "Application/JSON; charset=UTF-8"),
-		"gzip":              put(gzipped(likeBody)).with("Content-Encoding", "gzip"),
+		"gzip":              put(gzipped(likeBody)).with("Content-Encoding", "GZip"),
 		"chunks":            put(likeBody).inChunks(),
 		"Connect's headers": {method: "PUT", target: reactionPath, body: likeBody, header: headers{"Connect-Protocol-Version": "1", "Connect-Timeout-Ms": "0"}},
 		".proto field name": put(`{"reaction":"LIKE","idempotency_key":"k"}`),
