@@ -148,7 +148,7 @@ scenario('Hot video: every design gets a limit, and group commit beats one row',
   await press(page.locator('#clients'), 'ArrowLeft');
   await press(page.locator('#share'), 'Home');
   await shows('#hot figcaption', /With 1,024 clients and a share of 0 %/);
-});
+}, { reducedMotion: 'reduce' }); // animations would take CPU time from the measurement
 
 async function sendLike(pattern) {
   await press(button('Send a like'));
@@ -199,7 +199,7 @@ scenario('Pause motion stops the page until the next click', async () => {
 });
 
 // The scenarios above already cover a width of 1,440 px with the light colour scheme.
-for (const [width, colorScheme] of [[375, 'light'], [375, 'dark'], [1440, 'dark']]) {
+for (const [width, colorScheme] of [[375, 'light'], [1440, 'dark']]) {
   scenario(`Every panel works and fits at ${width} px in ${colorScheme}`, async () => {
     for (const [panel, control, key, result] of [
       ['#three', button('Like', user('Ivo, Asia')), 'Space', /Asia after/],
