@@ -27,8 +27,8 @@ func TestCallSequenceGivesSameResultsAcrossProtocolsAndRegions(t *testing.T) {
 	runConversation(t, c, allClients(t), c.Nodes())
 }
 
-// runConversation sends a fixed sequence of calls and checks each reply, rotating through the clients and through the nodes.
-// Each method below starts from the state that the previous method left.
+// runConversation sends a fixed sequence of calls and checks each reply. Each call uses the next client and the next
+// node. The order of the steps matters: each step starts from the reactions that the previous step left.
 func runConversation(t *testing.T, testCluster *testcluster.Cluster, clients []client, nodes []*cluster.Node) {
 	c := newConversation(t, clients, nodes)
 	c.setSwitchAndUndo()

@@ -23,9 +23,9 @@ import (
 // The default rate limit: a user may add 50 new reactions at once, and 10 more each second.
 const reactionBurst, reactionsPerSecond = 50, 10
 
-// R54: a user who writes through all nodes at once may add more new reactions than the rate limit states, but only
-// by a bounded factor. A user who has reached the limit can still undo a reaction, switch between like and dislike, and
-// repeat the current reaction. Other users are not affected.
+// R54: one user writes through all nodes at once. Each node enforces the rate limit separately, so the user can exceed
+// the limit, but at most by a factor equal to the number of nodes. A user who has reached the limit can still undo a
+// reaction, switch between like and dislike, and repeat the current reaction. Other users are not affected.
 func TestRateLimitAcrossNodesBoundsOneUsersNewReactions(t *testing.T) {
 	t.Parallel()
 	c := testcluster.Start(t, cluster.Config{NodesPerRegion: jobtest.Size(1, 2), DefaultLimits: true})
@@ -115,7 +115,8 @@ func (u *limitedUser) set(i int, video string, reaction likewisev1.Reaction) boo
 	return err == nil
 }
 
-// flood starts n callers, spread over all nodes, that like and undo without a pause until stop is called.
+// flood starts n goroutines, spread over all nodes. Each one alternately likes a video and undoes the like, as fast as
+// it can, until stop is called.
 func (u *limitedUser) flood(n int, nextVideo func() string) (stop func()) {
 	return jobtest.Run(u.t, func(ctx context.Context) {
 		var callers sync.WaitGroup

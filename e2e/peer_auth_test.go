@@ -30,8 +30,8 @@ func TestPeerListenerRequiresClusterCertificate(t *testing.T) {
 	probe := func(scheme string, cert *tls.Certificate) error {
 		transport := &http.Transport{Protocols: new(http.Protocols), TLSClientConfig: &tls.Config{
 			RootCAs: roots, ServerName: certs.PeerName,
-			// This callback makes the client always send cert. If the test used tls.Config.Certificates instead, Go
-			// would not send a certificate from a CA that the server does not list, and the server could not reject it.
+			// The test needs the client to send cert even if the server does not trust its CA. This callback always
+			// sends cert, whereas the field tls.Config.Certificates would silently omit an untrusted certificate.
 			GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return cert, nil },
 		}}
 		transport.Protocols.SetHTTP2(true)

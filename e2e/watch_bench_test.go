@@ -45,7 +45,8 @@ func BenchmarkTenThousandWatchers(b *testing.B) {
 	}
 }
 
-// BenchmarkWatchersWithStalledReader compares the age of the counts that 100 readers receive, with and without a stalled reader.
+// BenchmarkWatchersWithStalledReader measures whether a client that stops reading its stream of live counts delays the
+// counts on 100 other streams.
 func BenchmarkWatchersWithStalledReader(b *testing.B) {
 	node, queries := startNodeUnderLikes(b).Nodes()[0], make([]string, 100)
 	var mu sync.Mutex

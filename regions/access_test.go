@@ -66,8 +66,8 @@ func accessCases(counts auth.Access) []accessCase {
 		{likewisev1connect.AdminServiceSetVideoStateProcedure, `{"videoId":"cat","state":"ACTIVE"}`, auth.AccessAdmin},
 		{likewisev1connect.AdminServiceListReactionsProcedure, video, auth.AccessAdmin},
 		{likewisev1connect.AdminServiceEraseUserProcedure, `{"userId":"bob"}`, auth.AccessAdmin},
-		// The test node has no reconciler, so it answers a valid VerifyVideo or ListAudits request with 403. That
-		// status would look like denied access. These bodies are invalid, so that an administrator gets 400 instead.
+		// The next two bodies are invalid on purpose, so that an administrator gets 400. A valid body would get 403
+		// because the test node has no reconciler, and the test would mistake that 403 for denied access.
 		{likewisev1connect.AdminServiceVerifyVideoProcedure, `{}`, auth.AccessAdmin},
 		{likewisev1connect.AdminServiceListAuditsProcedure, `{"pageSize":-1}`, auth.AccessAdmin},
 	}
@@ -149,7 +149,7 @@ func TestAccessIsDeniedToProcedureMissingFromAccessTable(t *testing.T) {
 }
 
 // R2
-func TestAccessUsesOnlyTheUserOfTheToken(t *testing.T) {
+func TestAccessTakesUserFromTokenAndNeverFromHeaderOrBody(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
 	header := map[string]string{"Authorization": "Bearer " + mint(t, "alice"), "User-Id": "bob", "X-User-Id": "bob"}

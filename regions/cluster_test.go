@@ -17,9 +17,9 @@ type cluster struct {
 	nodes []*node
 	front *node // the first node, which the test's clients call
 
-	// The field [user] is a user whose reaction to the video "cat" has the home node [home]. If that node fails, the
-	// write goes to the node [second]. Both nodes differ from [front], so [front] must forward the write. The three
-	// fields are set only if the cluster has at least three nodes.
+	// These fields let a test send a write that the first node must forward. When [user] reacts to the video "cat",
+	// [home] is the node that normally commits the write, and [second] is the node that takes over if [home] fails.
+	// Neither is the first node. The fields are set only in a cluster of three or more nodes.
 	user         storage.UserID
 	home, second *node
 }

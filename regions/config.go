@@ -69,8 +69,8 @@ type Config struct {
 	Auth auth.Config
 	// PrivateCounts requires a token for reads of counts.
 	PrivateCounts bool
-	// Visitors makes the node issue tokens to browsers without an account. It requires that Auth.Secret and
-	// TrustedProxies are set.
+	// Visitors makes the node issue tokens to browser users who have no account. Auth.Secret and TrustedProxies must
+	// then be set.
 	Visitors bool
 
 	// TrustedProxies lists the networks of the proxies whose X-Forwarded-For header the node trusts. If it is nil, the
@@ -141,7 +141,7 @@ func positive(field string, d time.Duration) error {
 type Deps struct {
 	// Store writes and reads reactions and counts.
 	Store Store
-	// Clock estimates the database's time. It must be the Store's own clock.
+	// Clock estimates the database's time. It must be the same Clock that Deps.Store uses.
 	Clock *storage.Clock
 	// Routes provides the current routing map. The types membership.Gossip and membership.Single implement it.
 	Routes peer.Routes

@@ -15,9 +15,9 @@ import (
 	"likewise/storage"
 )
 
-// R43: a node stops waiting for its store shortly before its caller's timeout, so that the error still reaches the
-// caller. Otherwise a client would not learn the outcome of its write, and a forwarding node would mark the home node
-// as down.
+// R43: a node stops waiting for its store shortly before its caller's timeout, so that the node's error reaches the
+// caller in time. Without this margin, the caller would get no reply. A client would then not know whether its write
+// had committed, and a forwarding node would mark the home node as down.
 func TestDeadlineReservesTimeForTheReply(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, oneRegion)
@@ -48,7 +48,7 @@ func TestDeadlineReservesTimeForTheReply(t *testing.T) {
 }
 
 // R53
-func TestWritesHealthCheckFailsWhileDatabaseIsDown(t *testing.T) {
+func TestHealthCheckForWritesFailsWhileDatabaseIsDown(t *testing.T) {
 	t.Parallel()
 	var outage atomic.Int64
 	n := startNode(t, "n1", func(_ *Config, deps *Deps) {

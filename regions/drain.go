@@ -21,9 +21,9 @@ const (
 	announceTimeout = 2 * time.Second
 )
 
-// drain stops the node without a failed call, within DrainTimeout. The public server and the peer
-// server shut down concurrently. The operators' server shuts down last, so that metrics and
-// health checks cover the drain.
+// drain stops the node within DrainTimeout, and lets the calls in flight finish. The public server and the peer server
+// shut down concurrently. The operators' server shuts down last, so that metrics and health checks stay available
+// during the drain.
 func (s *Server) drain(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.DrainTimeout, graceful.ErrTimeout)
 	defer cancel()

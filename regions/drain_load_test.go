@@ -31,8 +31,8 @@ func TestDrainUnderLoadFailsNoCall(t *testing.T) {
 	})
 }
 
-// drainUnderLoad stops a node while clients of each protocol write in a loop. It returns the errors
-// of the calls that got a connection.
+// drainUnderLoad stops a node while clients of each protocol write in a loop. It returns the clients' errors, except
+// for failures to connect, which are expected once the node drains.
 func drainUnderLoad(t *testing.T, clientsPerProtocol int) error {
 	t.Helper()
 	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.DrainTimeout = 5 * time.Second })

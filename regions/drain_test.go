@@ -188,7 +188,7 @@ func TestDrainSends408OnIdleConnection(t *testing.T) {
 }
 
 // R44
-func TestDrainResponseOnIdleConnectionIsRetryableConnectError(t *testing.T) {
+func TestDrain408IsReadByConnectClientAsRetryableError(t *testing.T) {
 	t.Parallel()
 	for name, options := range map[string][]connect.ClientOption{"protobuf": nil, "JSON": {connect.WithProtoJSON()}} {
 		client := likewisev1connect.NewReactionServiceClient(finalResponder{}, "http://localhost", options...)

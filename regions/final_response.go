@@ -14,8 +14,8 @@ import (
 )
 
 // finalResponse returns the HTTP/1.1 response that a draining node sends on each idle connection before closing it. A
-// client may be sending a request at that moment. The status 408 tells the client that the node did not start the
-// request, so a retry is safe. The body says the same as a Connect error.
+// client might be sending a request at that moment. The status 408 tells the client that the node did not start the
+// request, so a retry is safe. The body repeats this information in the format of a Connect error.
 func finalResponse() []byte {
 	recorder := &responseRecorder{header: make(http.Header)}
 	request := &http.Request{Method: http.MethodPost, Header: http.Header{"Content-Type": {"application/json"}}}

@@ -21,7 +21,7 @@ import (
 
 // This file tests forwarding through whole Servers. The package peer tests the details.
 
-// set sends req to the node c.front, with the token of c.user.
+// set calls SetReaction at the cluster's first node, as the user c.user.
 func (c cluster) set(t *testing.T, req *likewisev1.SetReactionRequest) (*likewisev1.SetReactionResponse, error) {
 	t.Helper()
 	return c.front.as(t, c.user).SetReaction(t.Context(), req)

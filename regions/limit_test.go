@@ -19,7 +19,7 @@ import (
 )
 
 // R54, R59
-func TestUndoOverCacheMissLimitSucceedsButReplyOmitsCounts(t *testing.T) {
+func TestDeleteReactionSucceedsWithoutCountsWhenCacheMissLimitIsReached(t *testing.T) {
 	t.Parallel()
 	client := startNode(t, "n1", func(c *Config, _ *Deps) { c.Limits.CacheMisses = 1 }).as(t, "ann")
 	for i, withCounts := 0, true; withCounts; i++ {
@@ -30,8 +30,8 @@ func TestUndoOverCacheMissLimitSucceedsButReplyOmitsCounts(t *testing.T) {
 	}
 }
 
-// R54: a user may send 10 reactions a second, but each of the three nodes commits only its share, about a third. When
-// the home node refuses a write, the retry time in the error must follow from the home node's lower rate.
+// R54: the limit is 10 reactions a second, and each of the three nodes allows about a third of that rate. When the home
+// node refuses a write, the error's retry time must be computed from that lower rate.
 func TestLimitErrorRetryTimeFollowsRateThatHomeNodeAllows(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, oneRegion, func(cfg *Config, _ *Deps) { cfg.Limits.Reactions = 10 })

@@ -11,9 +11,9 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// requireGuard asserts that the parameter holds is true; the parameter promise describes that condition.
-// TestNegativeControls reruns tests with a guard (a safety check in the node) switched off. In such a run,
-// requireGuard asserts that the condition is false, which proves that the test depends on the guard.
+// requireGuard asserts a condition that depends on a guard (a safety check in the node). Normally the parameter holds
+// must be true. When TestNegativeControls has switched the guard off, it must be false. The parameter promise describes
+// the condition, for the failure message.
 func requireGuard(t require.TestingT, holds bool, promise string) {
 	require.Equal(t, guarded, holds, promise)
 }

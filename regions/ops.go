@@ -16,8 +16,8 @@ import (
 	"likewise/regions/internal/rpc"
 )
 
-// opsEndpoints returns the endpoints for operators. They include the users' endpoints, because gRPC reflection on the
-// operators' listener lists ReactionService too, and a client must be able to call each listed service.
+// opsEndpoints returns the endpoints of the operators' listener. They include the users' endpoints, so that a tool such
+// as grpcurl can call every service that gRPC reflection lists on this listener.
 func (s *Server) opsEndpoints() gateway.Config {
 	cfg := s.publicEndpoints()
 	cfg.Admin = api.NewAdminService(s.apiConfig())
@@ -46,8 +46,8 @@ func (s *Server) streamServices() map[string]http.Handler {
 	return services
 }
 
-// untilDrain removes the write timeout from a handler's requests, and cancels them when the node
-// drains. Otherwise a client with an open stream could delay the drain until its timeout.
+// untilDrain lets a handler's requests run without a write timeout, and cancels them when the node drains. Without the
+// cancellation, one open stream could keep the drain waiting until DrainTimeout.
 func (s *Server) untilDrain(handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, stop := rpc.CancelWhenClosed(r.Context(), s.streamsDone, w)

@@ -45,7 +45,8 @@ func opsBearer(t *testing.T) string {
 	return "Bearer " + mintClaims(t, auth.Claims{Subject: "ops", Scopes: []string{auth.ScopeAdmin}})
 }
 
-// rpcServed is true after a success and false after UNIMPLEMENTED. Other errors fail the test.
+// rpcServed reports whether a listener serves an RPC, given the call's error. It returns true for nil, and false for
+// the error code connect.CodeUnimplemented. Any other error fails the test.
 func rpcServed(t *testing.T, err error) bool {
 	t.Helper()
 	if err != nil {
@@ -54,7 +55,8 @@ func rpcServed(t *testing.T, err error) bool {
 	return err == nil
 }
 
-// restServed is true after 200 and false after 404. Other statuses fail the test.
+// restServed reports whether the listener at addr serves a REST call: true for the status 200, and false for 404. Any
+// other status fails the test.
 func (n *node) restServed(t *testing.T, addr string, call restCall) bool {
 	t.Helper()
 	call.Addr, call.Header = addr, map[string]string{"Authorization": opsBearer(t)}

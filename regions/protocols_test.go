@@ -150,8 +150,8 @@ func TestHTTPConfigRequiresExactOrigins(t *testing.T) {
 	}
 }
 
-// net/http cancels a request when the client half-closes the connection, but the client can
-// still read the response. Half-closing needs a real socket.
+// A client that closes only its sending side (a half-close) can still read, so it must get the outcome of its write.
+// That holds even though net/http cancels the request's context. The test uses a real socket for the half-close.
 func TestHalfClosedClientGetsOutcomeOfWrite(t *testing.T) {
 	t.Parallel()
 	for detail, storeErr := range map[string]error{"OutcomeUnknown": storage.ErrOutcomeUnknown, "NothingChanged": context.Canceled} {

@@ -93,7 +93,7 @@ func TestResponsesOtherThanPublicCountsAreNotCacheable(t *testing.T) {
 }
 
 // R11
-func TestBatchGetCountsByQueryKeepsIDsAndOrder(t *testing.T) {
+func TestBatchGetCountsKeepsIDsFromQueryStringUnchangedAndInOrder(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "n1")
 	get := func(query string) answer {

@@ -53,7 +53,7 @@ func (s *simulation) restartNode(r simRand) {
 			s.network.Partition(name, other, testkit.Refuse)
 			s.network.Reset(name, other)
 		}
-	} else if r.percent(50) { // otherwise the other nodes miss the announcement
+	} else if r.percent(50) { // in the other half of the cases, the other nodes miss the announcement
 		s.setState(n, routing.Leaving)
 	}
 	_ = n.stop() // a drain may time out during another fault

@@ -61,7 +61,7 @@ func TestStreamWithoutTokenIsRefused(t *testing.T) {
 }
 
 // R12
-func TestStreamWithMalformedRequestFailsWithInvalidArgument(t *testing.T) {
+func TestStreamWithMalformedRequestGetsErrorCodeInvalidArgument(t *testing.T) {
 	t.Parallel()
 	n, valid := startNode(t, "n1"), grpcFrame(0, `{"videoIds":["cat"]}`)
 	for body, want := range map[string]string{
@@ -95,7 +95,7 @@ func TestStreamLimitAppliesPerUserAndPerKnownClientAddress(t *testing.T) {
 }
 
 // R14, R44
-func TestStreamsOutliveTheDeadlineAndEndCleanlyAtDrain(t *testing.T) {
+func TestStreamsOutliveDefaultCallTimeoutAndEndCleanlyWhenNodeDrains(t *testing.T) {
 	t.Parallel()
 	inFakeTime(t, func(t *testing.T) {
 		n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Deadline, cfg.DrainTimeout = 300*time.Millisecond, 10*time.Second })

@@ -122,9 +122,9 @@ func visibleResult(op workload.Op, result workload.Result) workload.Result {
 	}
 }
 
-// mayRejectAsDisabled reports whether the Set op may end with the error "video disabled", by the same rule that
-// [Linearizable] uses. The error is wrong only for a retry whose idempotency key has a stored result, because the retry
-// must return that result. Whether the video really was disabled is left to the checker [VideoStates].
+// mayRejectAsDisabled reports whether the error "video disabled" is a valid reply to the Set op. It is valid unless op
+// is a retry whose idempotency key has a stored result; such a retry must return the stored result. Like
+// [Linearizable], this function does not check that the video was disabled. [VideoStates] checks that.
 func mayRejectAsDisabled(state searchState, op workload.Op) bool {
 	_, known := state.records[op.IdempotencyKey]
 	return !known
@@ -166,9 +166,9 @@ func TestLinearizableAgreesWithBruteForce(t *testing.T) {
 		if linearizable {
 			require.Empty(t, Report(violations))
 		} else if !o.TombstonesSwept {
-			// The brute-force search found the history invalid, so Linearizable must report a violation. The test does
-			// not require this if tombstones may be deleted, because Linearizable then has a known blind spot. It
-			// forgets the version of a deleted row that no operation has read, and so can miss an anomaly.
+			// The brute-force search found the history invalid, so Linearizable must report a violation. Histories in
+			// which tombstones can be deleted are exempt, because Linearizable is known to miss some of their
+			// anomalies: it forgets a deleted row's version if no operation has returned that version.
 			require.NotEmpty(t, violations)
 		}
 	})

@@ -14,8 +14,8 @@ import (
 	"likewise/storage"
 )
 
-// fakeService generates Sets and count reads. It serves each read from a prefix of its commit log,
-// so the reads are correct unless a bug is enabled. draw is its source of random numbers.
+// fakeService simulates Likewise, and generates a history of Sets and count reads. The counts are correct unless a test
+// enables a [bug]. The field [fakeService.draw] supplies the random numbers.
 type fakeService struct {
 	draw    func(low, high int) time.Duration
 	ops     []workload.Op
@@ -112,7 +112,8 @@ func (s *fakeService) countsAt(video storage.VideoID, at time.Duration, skippedC
 	return t
 }
 
-// addRead adds a random read: a plain one, one with a maximum staleness, one with a token, or the counts in a Set's reply.
+// addRead adds a count read of a random kind: a read without options, a read with a maximum staleness, a read with a
+// consistency token, or the counts that come with a Set's reply.
 func (s *fakeService) addRead(ops int, b bug) {
 	read := workload.CountRead{Video: []storage.VideoID{"cat", "dog"}[s.pick(2)], Node: "eu-1", Call: s.draw(0, 22*ops)}
 	snapshot := read.Call - s.draw(0, 100)
@@ -308,7 +309,7 @@ func TestAsOfCheckerDetectsTimestampGoingBackwards(t *testing.T) {
 
 // The reply to a Set contains the video's counts. While the reply is pending, the same user can replace the reaction
 // with a second Set. The counts in the first reply may then show the second reaction, and CountReads must accept them.
-func TestCountCheckerAllowsCountsInWriteReplyToIncludeLaterWrite(t *testing.T) {
+func TestCountCheckerAcceptsSetReplyWhoseCountsIncludeALaterSet(t *testing.T) {
 	t.Parallel()
 	first := ackedSet("erin", dislike, 1, 10, 40)
 	read := countRead(0, 0, 5, 10, 40)

@@ -14,10 +14,11 @@ import (
 type reactionIntervals struct {
 	// firstCalls holds, for each reaction, the time at which each user first requested that reaction. The times are sorted.
 	firstCalls [3][]time.Duration
-	// countableSince gives the upper bound for the video's likes plus dislikes: at any time, the bound is the number of
-	// earlier entries in this sorted list. Each user adds one entry, the call time of the user's first like or dislike.
-	// A user who has requested a like, a dislike and a removal adds a second entry, because a read may briefly count
-	// that user twice. This happens if the reaction after the removal goes to another counter shard, and the read sees
+	// countableSince holds the call time of each user's first like or dislike, sorted. A video's likes plus dislikes
+	// must not exceed the number of entries that are earlier than the read's return.
+	//
+	// A user who has requested a like, a dislike and a removal gets a second entry, because a correct read can count
+	// that user twice. After a removal, the user's next reaction can go to another counter shard. The read can then see
 	// the old reaction in one shard and the new reaction in the other.
 	countableSince []time.Duration
 	// byUser holds, for each user, the periods in which that user's reaction is certain, in time order.
@@ -29,8 +30,7 @@ type reactionIntervals struct {
 type stableInterval struct {
 	interval
 	reaction storage.Reaction
-	// acknowledged is the time at which the client received the reply to the Set that wrote the reaction. Usually the
-	// interval begins at this time. It begins later if another Set of the same user was still in flight.
+	// acknowledged is the time at which the client received the reply to the Set that wrote this interval's reaction.
 	acknowledged time.Duration
 	// requested[r] is true if the user sent a Set for the reaction r at any time before the interval.
 	requested [3]bool
@@ -93,10 +93,10 @@ func (ri *reactionIntervals) addUser(user storage.UserID, changes []workload.Op)
 	}
 }
 
-// countUsers computes the numbers from which the bounds of a like or dislike count follow. For reads[i], present[i] is
-// the number of users who certainly had the given reaction. removed[i] is the number of users who had requested that
-// reaction earlier, but certainly no longer had it. "Certainly" means during the whole time from the read's as-of until
-// the read returned. The reads must be sorted by as-of.
+// countUsers counts, for each read, the users whose reaction was certain from the read's as-of until the read returned.
+// present[i] is the number of such users who had the given reaction during reads[i]. removed[i] is the number of such
+// users who had requested that reaction earlier, but did not have it during reads[i]. The reads must be sorted by
+// as-of.
 func (ri *reactionIntervals) countUsers(reaction storage.Reaction, reads []workload.CountRead) (present, removed []int64) {
 	var with, without []interval
 	for _, intervals := range ri.byUser {
@@ -128,11 +128,11 @@ func countCovering(intervals []interval, reads []workload.CountRead) []int64 {
 	return counts
 }
 
-// raisesLowerBound reports whether the lowest count that a read may return rises by 1 because of one write. The caller
-// passes a write that the read must reflect, for example because the read sent the write's consistency token. The bound
-// rises if the write set the given reaction, and the user certainly kept that reaction until the read returned. It does
-// not rise for a write that was acknowledged before the read's as-of, because the bound from
-// [reactionIntervals.countUsers] already includes such a write.
+// raisesLowerBound reports whether a write adds 1 to the lowest count that a read may return. The caller passes a write
+// that the read must reflect, such as the write whose consistency token the read sent. The result is true if the write
+// set the given reaction, and the user certainly kept that reaction until the read returned. The result is false if the
+// write was acknowledged before the read's as-of, because [reactionIntervals.countUsers] has already counted that
+// write.
 func (ri *reactionIntervals) raisesLowerBound(write workload.AckedWrite, reaction storage.Reaction, read workload.CountRead) bool {
 	if write.Reaction != reaction || write.Key.Video != read.Video {
 		return false

@@ -108,9 +108,9 @@ func (c keyChecker) prepareSearch(ops []workload.Op) (porcupine.Nondeterministic
 type event struct {
 	workload.Op
 	kind eventKind
-	// rank is used only for an unconditional Set with an unknown outcome (an [optionalSet]). If several such Sets
-	// request the same reaction, their order makes no difference, so the search tries only their call order. rank is
-	// the Set's position in that order, starting at 0.
+	// rank is this Set's position, in call order and starting at 0, among the unconditional Sets that have an unknown
+	// outcome and request the same reaction. Such Sets are interchangeable, so the search tries them only in this
+	// order. Other events do not use rank.
 	rank int
 }
 
@@ -195,10 +195,9 @@ func (c keyChecker) firstViolation(ops []workload.Op) Violation {
 	}
 }
 
-// prefixAt returns the history as the clients knew it at time t. It omits operations that were called after t, and
-// hides the replies that arrived after t. If a hidden reply contained the key's state, the operation gets the outcome
-// Unknown. If the reply was any other error that proves that the operation had no effect, the operation gets the
-// outcome Failed.
+// prefixAt returns the history up to time t. It omits operations that were called after t. An operation that was in
+// flight at t gets the outcome Unknown, so the search tries it both with and without an effect. As an exception, an
+// operation that later ended in a definite error without a result gets the outcome Failed.
 func prefixAt(ops []workload.Op, t time.Duration) []workload.Op {
 	prefix := slices.Clone(calledBy(ops, t))
 	for i, op := range prefix {

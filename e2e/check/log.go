@@ -90,10 +90,10 @@ func sortedByOffset(changes []Change) []Change {
 	})
 }
 
-// Replay applies the change log to an empty state. It checks that each change is a valid
-// transition, and that the result equals the stored rows and counter shards.
-// Tombstones and empty counter shards may be absent from the database.
-// Replay ignores gaps, so s may hold the changes, rows and shards of only some videos.
+// Replay applies the change log to an empty state. It checks that each change is a valid transition, and that the
+// result equals the stored rows and counter shards. It tolerates tombstones and empty counter shards that are missing
+// from the database. Replay does not check that log offsets are consecutive, so the snapshot can be limited to some of
+// the videos.
 func Replay(s Snapshot) []Violation {
 	r := replayer{rows: map[workload.Key]Row{}, shards: map[ShardKey]storage.Tally{}}
 	for _, c := range sortedByOffset(s.Changes) {

@@ -129,9 +129,9 @@ func (m model) applyUnknown(before []register, op workload.Op) []register {
 	return after
 }
 
-// write applies the Set op to the state r, and returns the new state. It returns false if op cannot be the next
-// operation in a valid order, for one of two reasons. Either the search has yet to place an operation that returned the
-// current version, which op would replace. Or another Set is known to have created the version that op would create.
+// write applies the Set op to the state r, and returns the new state. It returns false if op cannot come next in the
+// order of operations. That is so if another operation returned the current version and must therefore come before op.
+// It is also so if op would create a version that another Set reported as its own.
 func (m model) write(r register, op workload.Op) (register, bool) {
 	switch {
 	case r.reaction == op.Desired:

@@ -30,10 +30,10 @@ func (m model) observeVersions(ops []workload.Op) observedVersions {
 	return observed
 }
 
-// observesVersion reports whether op returned a version that the key had at the moment when op took effect, and at no
-// other period. The search uses such a version to place op in the order of operations. Two kinds of results do not
-// qualify. A Set with a repeated idempotency key may be a retry, which returns the old version of the original Set. And
-// if tombstones may be deleted, a key can return to version 0 several times.
+// observesVersion reports whether the version that op returned tells the search where op belongs in the order of
+// operations. That is so for every returned version, with two exceptions. A Set that shares its idempotency key with
+// another Set can be a retry, and a retry returns an old version. Version 0 is ambiguous if tombstones can be deleted,
+// because each deletion resets the key to version 0.
 func (m model) observesVersion(op workload.Op) bool {
 	return op.HasResult() && !m.repeatedKeys[op.IdempotencyKey] && (op.Result.Version > 0 || !m.tombstonesSwept)
 }
@@ -54,10 +54,10 @@ func (m model) mayCreateVersion(v version, op workload.Op) bool {
 	return !v.isKnown() || m.observesVersion(op) || !m.observed.hasWriter[v.n]
 }
 
-// stepOptionalSet returns the possible states if the search places an [optionalSet] next. Such a Set has an unknown
-// outcome, so it may or may not have taken effect. The search tries only two cases. Either the Set makes a change that
-// another operation could have seen. Or the Set never took effect; the search then places it after all events that are
-// not optional, and leaves the state unchanged.
+// stepOptionalSet returns the possible states after a Set with an unknown outcome (an [optionalSet]). To save time, the
+// search places such a Set in only two kinds of positions. If the Set took effect, it goes where it makes a change that
+// another operation could have seen. If the Set never took effect, it goes at the end of the order, and changes
+// nothing.
 func (m model) stepOptionalSet(r register, e *event) []register {
 	if r.requiredEvents == m.requiredEvents {
 		return []register{r}
@@ -80,17 +80,16 @@ func (m model) stepOptionalSet(r register, e *event) []register {
 	return states
 }
 
-// isUnobservable reports whether no operation in the history can have seen the key at version v or later. That is so if
-// v is higher than every version that an operation returned. If tombstones may be deleted, the result is always false:
-// a deletion resets the version to 0, so a later state can have a lower version.
+// isUnobservable reports whether v is higher than every version that an operation returned. No operation can then have
+// seen the key's state at version v, or any later state. The result is always false if tombstones can be deleted: a
+// deletion resets the version to 0, so an operation can have seen a later state with a lower version.
 func (m model) isUnobservable(v version) bool {
 	return v.isKnown() && v.n > m.observed.highest && !m.tombstonesSwept
 }
 
-// dropRedundantReads removes reads that cannot affect whether the history is linearizable, to speed up the search. Of
-// all reads that returned the same version, it keeps two: the read that returned first, and the read that was called
-// last. A key has each version for one unbroken period. If that period overlaps both kept reads, it also overlaps every
-// other read of the version, so those reads need no check.
+// dropRedundantReads speeds up the search by removing reads that cannot change the verdict. Of all reads that returned
+// one version, it keeps two: the read that returned first, and the read that was called last. If both these reads are
+// valid, the key had that version at some moment during each of the other reads, so the other reads are valid too.
 func (m model) dropRedundantReads(ops []workload.Op) []workload.Op {
 	firstReturn, lastCall := map[workload.Result]int{}, map[workload.Result]int{} // indexes into ops
 	for i, op := range ops {

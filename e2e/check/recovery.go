@@ -54,10 +54,10 @@ func FailoverTime(samples []OpSample, injected time.Duration) (time.Duration, bo
 	return max(0, firstReturn-injected), found
 }
 
-// RecoveryTime returns the time from the end of a fault until the cluster recovered.
-// The cluster has recovered when every region has served a new operation, and no operation
-// fails during the following stablePeriod. After a failure, every region must serve a new operation again.
-// A failure counts even if its operation was called before the fault ended.
+// RecoveryTime returns the time from the end of a fault until the cluster recovered. The cluster has recovered once
+// every region has served an operation that was called after the fault ended. If any operation then fails within
+// stablePeriod, even one that was called during the fault, the recovery does not count. Every region must then serve an
+// operation that was called after that failure.
 //
 // The second result is false if the cluster never recovers. It is also false if the samples end before the cluster has
 // been free of failures for a whole stablePeriod.
@@ -121,8 +121,8 @@ func (u Unavailability) Duration() time.Duration { return u.To - u.From }
 // A client that is never served again waits until the end of the period. Idle time before a call does not count.
 // Pass only the samples of operations that must stay available during the fault.
 func MaxUnavailability(samples []OpSample, from, to time.Duration) Unavailability {
-	// Waits are measured for each client and region, so a success in one region does not end a wait in another
-	// region.
+	// clientInRegion identifies one client's calls to one region. [MaxUnavailability] measures each such pair
+	// separately, so that the client's successes in one region do not hide an outage of another region.
 	type clientInRegion struct {
 		client int
 		region string

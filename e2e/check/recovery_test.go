@@ -103,7 +103,7 @@ func TestUnavailabilityIsLongestWaitOfAnyClient(t *testing.T) {
 // The test simulates an outage in which every overlapping operation fails. The measured unavailability, failover time
 // and recovery time must match the simulated outage. They may be off by a few operation latencies, because operations
 // span the outage's start and end.
-func TestRecoveryTimesMatchSimulatedOutage(t *testing.T) {
+func TestRecoveryMeasurementsAgreeWithASimulatedOutage(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		const maxLatency = 60

@@ -92,9 +92,9 @@ func (r register) observe(result workload.Result) []register {
 	}
 }
 
-// unify checks whether v, a version in the model, can equal the version number that an operation returned or expected.
-// If so, it returns a list that holds only the register, and otherwise nil. If the model does not know v's number yet,
-// v has the given number in the returned register.
+// unify compares the model's version v with an actual version number from the history. If the two cannot be equal, it
+// returns nil. Otherwise it returns a list of one state. If v was a placeholder for an unknown number, that state has
+// the actual number in place of the placeholder.
 func (r register) unify(v version, actual int64) []register {
 	if v.isKnown() {
 		if v.n != actual {
@@ -109,8 +109,8 @@ func (r register) unify(v version, actual int64) []register {
 	return []register{r.bind(v.variable, first)}
 }
 
-// bind records that a version, which the model so far represented by a placeholder (see [version]), has turned out to
-// be the given value. It replaces the placeholder in the row and in all idempotency records.
+// bind replaces a placeholder for an unknown version number (see [version]) with the actual number, in the row and in
+// all idempotency records. The parameter [variable] identifies the placeholder.
 func (r register) bind(variable int, value int64) register {
 	if r.version.variable == variable {
 		r.version = version{n: r.version.n + value}

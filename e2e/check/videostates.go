@@ -18,8 +18,9 @@ import (
 //   - A disabled video accepts no Set, except a retry of a Set from before the video was disabled.
 //   - An active video rejects no Set as "video disabled".
 //
-// A Set may be called before its video is disabled, and wrongly take effect afterwards. VideoStates cannot detect
-// that case. [DisabledVideoCounts] detects it, and so does [Linearizable] if Options.StateChanges is set.
+// VideoStates skips a Set that was already in flight when its video was disabled. If such a Set changes a reaction
+// after the video was disabled, the service has a bug. [DisabledVideoCounts] detects that bug, and so does
+// [Linearizable] if Options.StateChanges is set.
 func VideoStates(ops []workload.Op, changes []workload.StateChange) []Violation {
 	disabled, active := disabledIntervals(changes), activeIntervals(changes)
 	firstCalls := firstCallByRequest(ops)
@@ -41,9 +42,9 @@ func VideoStates(ops []workload.Op, changes []workload.StateChange) []Violation 
 	return violations
 }
 
-// DisabledVideoCounts checks that a video's counts do not change while the video is disabled. It takes each period in
-// which the video is certainly disabled, and requires the same counts from all reads in that period. A read is in the
-// period if both its as-of time and its return time are.
+// DisabledVideoCounts checks that a video's counts do not change while the video is disabled. For each period in which
+// the video is certainly disabled, it compares the reads whose as-of time and return time both lie in that period.
+// These reads must all return the same counts.
 func DisabledVideoCounts(reads []workload.CountRead, changes []workload.StateChange) []Violation {
 	type videoInterval struct {
 		video storage.VideoID
@@ -143,10 +144,10 @@ func changesByVideo(changes []workload.StateChange) map[storage.VideoID][]worklo
 	return byVideo
 }
 
-// certainIntervals returns the periods in which one video is certainly active, or the periods in which it is certainly
-// disabled. The function entersState chooses between the two: it returns true for the admin calls that set the wanted
-// state. A period begins when such a call is acknowledged. It ends when the administrator sends the first opposite call
-// that could override that call. The periods are sorted and do not overlap.
+// certainIntervals returns the periods in which one video is certainly in one state, either active or disabled. The
+// function entersState must return true for the admin calls that set this state. A period begins when such a call is
+// acknowledged. It ends when the administrator sends a call that could put the video into the other state. The periods
+// are sorted and do not overlap.
 func certainIntervals(changes []workload.StateChange, entersState func(workload.StateChange) bool) []interval {
 	starts := map[time.Duration]time.Duration{} // the earliest start of an interval, by the interval's end
 	for _, c := range changes {

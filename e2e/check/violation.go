@@ -106,9 +106,9 @@ type largestError struct {
 	reads  int // number of reads with the same violationKey
 }
 
-// add records that a count read violates a rule. The parameter [size] measures the error, so that the set can keep the
-// worst read. Its unit is reactions for a wrong count, and nanoseconds for a wrong time. The parameters format and args
-// are an optional explanation, as for fmt.Sprintf.
+// add records that a count read violates a rule. The parameter [size] says how wrong the read is: by how many reactions
+// for a count, or by how many nanoseconds for a time. Only the largest error is kept for each rule, video and node. The
+// parameters format and args are an optional explanation, as for fmt.Sprintf.
 func (s violationSet) add(rule Rule, read workload.CountRead, size int64, format string, args ...any) {
 	key := violationKey{rule, read.Video, read.Node}
 	largest := s[key]

@@ -27,8 +27,8 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// sandbox is the working directory and the temporary folder of one demo. All files of the demo are in this folder.
-// Each process of the demo has the folder's path in its arguments or environment.
+// sandbox is the path of a folder that serves as one demo's working directory and TMPDIR. Tests use the path to find
+// the files and processes that the demo left behind.
 type sandbox string
 
 func (s sandbox) command(t *testing.T, args ...string) *exec.Cmd {
@@ -108,7 +108,7 @@ func (d demo) awaitOutput(t *testing.T, text string, times int) {
 	d.await(t, "the demo prints "+text, func() bool { return strings.Count(d.output(t), text) >= times })
 }
 
-// printed returns the first group of the pattern's last match in the demo's output.
+// printed finds the last match of a regular expression in the demo's output, and returns its first capture group.
 func (d demo) printed(t *testing.T, pattern string) string {
 	t.Helper()
 	matches := regexp.MustCompile(pattern).FindAllStringSubmatch(d.output(t), -1)
@@ -124,7 +124,8 @@ func (d demo) signalNode(t *testing.T, signal syscall.Signal) {
 	require.NoError(t, syscall.Kill(pid, signal))
 }
 
-// interrupt sends Ctrl-C. The demo must pass its final check and leave nothing behind.
+// interrupt sends Ctrl-C to the demo and waits for it to exit. The demo must report no wrong count, and must leave no
+// file or process behind.
 func (d demo) interrupt(t *testing.T) {
 	t.Helper()
 	require.NoError(t, d.Signal(os.Interrupt))
@@ -135,8 +136,8 @@ func (d demo) interrupt(t *testing.T) {
 	d.requireEmpty(t)
 }
 
-// A headless demo with its own PostgreSQL and standbys must report no lost write and no wrong count.
-// The test ends the traffic once every number in the report has samples.
+// "likewise demo --headless", running its own PostgreSQL primary and standbys, must report no lost write and no wrong
+// count. The test stops the demo once there has been enough traffic to compute every statistic in the report.
 func TestDemoHeadlessReportsCorrectCounts(t *testing.T) {
 	reportFile := filepath.Join(t.TempDir(), "report.json")
 	flags := []string{"--headless", "--duration", "1h", "--clients", "16", "--json", reportFile}
@@ -195,8 +196,9 @@ func TestDemoWorksWithClientAndAdminCommands(t *testing.T) {
 
 	databaseURL := d.databaseURL(t)
 	conn := storagetest.Conn(t, databaseURL)
-	// Corrupt a count that only the command "likewise reconcile" may repair. Each repair inserts a row into the table
-	// audits. The constraint accepts only an administrator's rows, so a repair by a node's background job fails.
+	// Corrupt a count, so that the command "likewise reconcile" has something to repair. The nodes' background job must
+	// not repair the count first. Every repair inserts a row into the table "audits", so the CHECK constraint blocks
+	// the job by rejecting its rows.
 	storagetest.Exec(t, conn, `ALTER TABLE audits ADD CHECK (actor LIKE 'administrator %');
 		UPDATE counter_shards SET likes = likes + 1, rev = rev + 1 WHERE video_id = 'cat'`)
 	require.NoError(t, conn.Close(t.Context()))
@@ -235,7 +237,7 @@ func TestDemoExitsWhenNodeCrashes(t *testing.T) {
 	require.Contains(t, d.output(t), "node eu-1 failed")
 }
 
-func TestDemoPrintsWorkingExamplesAndGivesWebPageValidToken(t *testing.T) {
+func TestDemoPrintsWorkingExamplesAndServesPageWithValidToken(t *testing.T) {
 	t.Parallel()
 	d := startDemo(t, "--rate", "0", "--regions", "eu", "--nodes", "1")
 	replies := run(t, "sh", "-ec", d.printed(t, `(TOKEN=.*\n(?:curl .*\n)+)`))

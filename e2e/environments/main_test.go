@@ -24,13 +24,13 @@ func TestMain(m *testing.M) { testcluster.Main(m) }
 const (
 	// databaseName is the database that a test creates on its own PostgreSQL server.
 	databaseName = "likes"
-	// video is the video id that a [node] uses when it sets or reads a reaction, or reads counts.
+	// video is the id of the video that the methods [node.set], [node.get] and [node.counts] use.
 	video = "cat"
 
 	like    = likewisev1.Reaction_LIKE
 	dislike = likewisev1.Reaction_DISLIKE
 
-	// withReconcile restores the default rate of the reconcile job, which testcluster turns off.
+	// withReconcile is an environment variable that turns on a node's reconcile job, which is off by default in tests.
 	withReconcile = "LIKEWISE_RECONCILE_RATE=20"
 )
 
@@ -42,7 +42,7 @@ type node struct {
 	token   string
 }
 
-// startNode starts a node without peers, so the node writes every slot. It runs all background jobs.
+// startNode starts a cluster of a single Likewise node, with all background jobs turned on.
 func startNode(t *testing.T, cfg cluster.Config) node {
 	t.Helper()
 	cfg.Regions, cfg.NodesPerRegion = []string{"eu"}, 1

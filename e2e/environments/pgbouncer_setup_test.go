@@ -18,13 +18,14 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// nodeParameters are the start-up parameters that a node sends on a direct connection.
+// nodeParameters lists the PostgreSQL settings that a node sends as start-up parameters when it connects without a
+// pooler.
 const nodeParameters = "statement_timeout,lock_timeout,idle_in_transaction_session_timeout,default_transaction_read_only," +
 	"tcp_user_timeout,tcp_keepalives_idle,tcp_keepalives_interval,tcp_keepalives_count," +
 	"enable_seqscan,enable_bitmapscan,enable_hashjoin,enable_mergejoin,enable_material,plan_cache_mode"
 
-// pgbouncerINI is the template of PgBouncer's configuration. Its empty server_reset_query stops PgBouncer from
-// resetting a session between clients. So even in session mode, a test can detect a setting that a node left behind.
+// pgbouncerINI is the template of PgBouncer's configuration. Tests check that a node leaves no settings behind in a
+// PostgreSQL session. server_reset_query is empty so that PgBouncer does not erase such settings before the check.
 const pgbouncerINI = `[databases]
 %s = host=%s port=%s
 [pgbouncer]

@@ -27,8 +27,8 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// A test runs one of these statements to hold a lock. A new node's first write then waits for the lock at a known step
-// of its transaction, and the test can freeze the node's process at that step.
+// Each of these SQL statements takes a lock that blocks a node's write transaction. The constant's name says at which
+// step the transaction blocks. A test uses the lock to freeze the node's process at that step.
 const (
 	afterFirstRoundTrip = "SELECT FROM slots FOR UPDATE"
 	afterDescribe       = "LOCK TABLE changes" // pgx describes the statements of the second round trip before it sends them
@@ -44,7 +44,7 @@ const (
 
 // R47: a node's process freezes while its transaction holds the lock on a slot. Even behind PgBouncer, PostgreSQL must
 // end that transaction, so that another node can write to the slot.
-func TestPgBouncerFrozenNodeLosesItsLocks(t *testing.T) {
+func TestPgBouncerDoesNotLetFrozenNodeKeepDatabaseLocks(t *testing.T) {
 	inEachPoolMode(t, func(t *testing.T, mode poolMode) {
 		b := startPgBouncer(t, mode, storagetest.EmptyURL(t))
 		cfg := cluster.Config{DatabaseURL: b.url.String()}
@@ -59,9 +59,9 @@ func TestPgBouncerFrozenNodeLosesItsLocks(t *testing.T) {
 	})
 }
 
-// R47: behind PgBouncer, a node sets its timeouts and synchronous_commit in each transaction. This test turns that
-// guard, "local-settings", off. Commits must then be asynchronous, and a frozen node must block another node's write.
-// Only the nodes' binary needs the build tag "unguarded", so this file does not have that tag.
+// R47: behind PgBouncer, a node sets its timeouts and synchronous_commit in each transaction. This test shows that
+// these settings are needed: it runs nodes that skip them. Commits must then be asynchronous, and a frozen node must
+// keep its locks and block another node's write.
 func TestNegativePgBouncerNeedsPerTransactionSettings(t *testing.T) {
 	t.Parallel()
 	b := startPgBouncer(t, poolMode{"transaction", nodeParameters}, storagetest.EmptyURL(t))
@@ -96,9 +96,8 @@ func (b *pgbouncer) freezeNodeInWrite(t *testing.T, cfg cluster.Config, lock str
 	require.NoError(t, n.Signal(syscall.SIGSTOP))
 	require.NoError(t, process.AwaitStop(t.Context(), n.Pid()))
 	storagetest.Exec(t, locker, "ROLLBACK")
-	// After the rollback, the frozen node's statement gets the lock, and its transaction becomes idle. Wait until no
-	// write waits for a lock. Waiting to see the idle transaction would be unreliable: PostgreSQL normally ends that
-	// transaction after 2 s, so a slow test could miss it.
+	// The rollback lets the frozen node's transaction take the lock. Detect that by waiting until no write is blocked.
+	// Polling for the transaction itself could miss it, because PostgreSQL ends an idle write transaction after 2 s.
 	wait.Until(t, "the frozen node's statement gets the lock", func() bool {
 		return len(column[int](t, b.direct, "SELECT pid"+otherSessions+" AND "+waiting)) == 0
 	})
@@ -121,9 +120,13 @@ BEGIN
 END $$;
 CREATE EVENT TRIGGER audit ON ddl_command_end EXECUTE FUNCTION audit.on_ddl()`
 
-// auditTargets lists the DDL command and the tables that [auditSQL] must record, one for each kind of transaction. In
-// order, the kinds are: a migration, a node's start, a heartbeat, a change of a video's state, a reaction write, and
-// the check whether a write committed after the reply to its COMMIT was lost.
+// auditTargets lists what the triggers of [auditSQL] must record. Each entry shows that one kind of transaction ran:
+//   - CREATE TABLE: a migration
+//   - nodes: the start of a node
+//   - heartbeat: a heartbeat
+//   - videos: a change of a video's state
+//   - reactions: a reaction write
+//   - slots: a lookup of a write's outcome, which a node makes when it gets no reply to COMMIT
 var auditTargets = []string{"CREATE TABLE", "nodes", "heartbeat", "videos", "reactions", "slots"}
 
 // commitEveryKind installs [auditSQL], and makes nodes commit each kind of transaction that [auditTargets] lists. It
@@ -149,7 +152,8 @@ func (b *pgbouncer) commitEveryKind(t *testing.T, cfg cluster.Config) {
 	}
 }
 
-// writtenWith returns the tables and DDL commands that were written or run with the given value of synchronous_commit.
+// writtenWith returns the writes that [auditSQL] recorded while synchronous_commit had the given value. Each result is
+// a table's name or a DDL command such as "CREATE INDEX".
 func (b *pgbouncer) writtenWith(t *testing.T, synchronousCommit string) []string {
 	t.Helper()
 	return column[string](t, b.direct, "SELECT DISTINCT target FROM audit.writes WHERE setting = '"+synchronousCommit+"'")
@@ -185,7 +189,7 @@ func TestPgBouncerCommitsAreSynchronousAndSessionsStayUnchanged(t *testing.T) {
 }
 
 // R47
-func TestPgBouncerSwitchoverServesNoStrongReadFromStandbyOrOldPrimary(t *testing.T) {
+func TestPgBouncerPointedAtStandbyOrOldPrimaryMakesNodeRefuseStrongReads(t *testing.T) {
 	inEachPoolMode(t, func(t *testing.T, mode poolMode) {
 		server := startPostgres(t, "")
 		b := startPgBouncer(t, mode, server.URL(databaseName))
@@ -249,9 +253,9 @@ func (d *switchableDialer) DialContext(ctx context.Context, network, _ string) (
 	return (&net.Dialer{}).DialContext(ctx, network, *d.Load())
 }
 
-// R47: a node must detect PgBouncer once for each of its three database URLs.
-// Two URLs lead to PgBouncer from the start. The third URL leads there only after the node has started.
-func TestPgBouncerIsDetectedForEachURLAndAfterStart(t *testing.T) {
+// R47: a node must log "connection pooler detected" once for each of its three database URLs. Two URLs lead to
+// PgBouncer from the start. The test redirects the third URL to PgBouncer while the node runs.
+func TestPgBouncerIsDetectedAtEachURLEvenIfAddedAfterNodeStarts(t *testing.T) {
 	inEachPoolMode(t, func(t *testing.T, mode poolMode) {
 		b := startPgBouncer(t, mode, storagetest.EmptyURL(t))
 		storagetest.Exec(t, b.direct, auditSQL)

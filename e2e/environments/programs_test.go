@@ -38,8 +38,8 @@ func postgresBin(t *testing.T, major string) string {
 	return os.Getenv(variable)
 }
 
-// run runs a program that must succeed, and returns its standard output. The program runs in the folder
-// of the JavaScript tests. It finds the secret of all test nodes in LIKEWISE_JWT_SECRET.
+// run runs a program that must succeed, and returns its standard output. The working directory is "example". The
+// environment variable LIKEWISE_JWT_SECRET holds the test nodes' JWT secret.
 func run(t *testing.T, name string, args ...string) string {
 	t.Helper()
 	var stderr strings.Builder
@@ -111,7 +111,7 @@ func publicTempDir(t *testing.T) string {
 	return dir
 }
 
-// freeAddress returns host:port with an unused port. The host is this test process's own loopback IP address.
+// freeAddress returns an unused host:port on a loopback IP address.
 func freeAddress(t *testing.T) string {
 	t.Helper()
 	address, err := loopback.FreeAddr(t.Context(), loopback.Host())

@@ -33,8 +33,9 @@ func TestNginxCacheAbsorbsReadsAndShowsNewLike(t *testing.T) {
 	n := startNode(t, cluster.Config{})
 	p := startNginx(t, n.Addr())
 	read, oneLike := batchCountsRequest("video-", 50), regexp.MustCompile(`"likes": *"1"`)
-	// Fill nginx's cache before the clients start. Otherwise their 200 TLS handshakes could delay the first response.
-	// nginx would then stop waiting for that response, and forward every waiting read to the node.
+	// Fill nginx's cache before the 200 clients start. With an empty cache, nginx forwards one read to the node and
+	// makes the other reads wait. If the clients' TLS handshakes slowed that read, the wait would time out and all
+	// reads would reach the node.
 	_, err := p.rest(t, 1).do(t.Context(), read)
 	require.NoError(t, err)
 

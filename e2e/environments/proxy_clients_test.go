@@ -24,11 +24,12 @@ import (
 	"likewise/proto/likewise/v1/likewisev1connect"
 )
 
-// errRetried means that the client library retried a call, which could hide a failure.
-// net/http and grpc-go have no option to turn off all retries.
+// errRetried fails a call that net/http or grpc-go retried automatically. Such a retry could hide a failed attempt from
+// the test, and neither library can turn off all retries.
 var errRetried = errors.New("the client library retried the call")
 
-// caller makes a user's n-th call. The calls cycle through like, read, dislike, counts and undo.
+// caller sends one API call. The call number n selects the operation from a repeating cycle: like, read the reaction,
+// dislike, read the counts, undo.
 type caller func(ctx context.Context, token, video string, n int) error
 
 const callKinds = 5

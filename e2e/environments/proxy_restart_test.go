@@ -23,9 +23,10 @@ const (
 )
 
 // R44: no call through a proxy may fail while the nodes restart one after the other.
-// nginx must close its idle connections to a draining node before the node closes them, or a call could fail. By
-// default, the node closes them after 1.6 s. --drain-timeout=50s extends that time to 8 s. HAProxy does not get that
-// flag: it keeps idle connections open, so the flag would only slow each restart.
+//
+// A call can fail if nginx reuses an idle connection just as a stopping node closes it. --drain-timeout=50s makes the
+// node wait 8 s instead of 1.6 s before it closes idle connections, which gives nginx time to close them first. HAProxy
+// keeps idle connections open, so a longer wait would only slow its subtests.
 func TestProxyRollingRestartCausesNoFailedCall(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
@@ -85,9 +86,8 @@ func startLoad(t *testing.T, p *reverseProxy, protocol string) *load {
 		call, bearer := shared, token(t, fmt.Sprint("user-", slices.Index(allProtocols, protocol), "-", user))
 		l.running.Go(func() {
 			for n := user; !l.stopped.Load(); n++ {
-				// A user repeats a cycle of five calls that ends with an undo. Changing the video every seven calls
-				// interrupts some cycles before the undo. So some reactions remain, and "likewise verify" has nonzero
-				// counts to check.
+				// Leave some reactions stored, so that "likewise verify" has nonzero counts to check. Every fifth call
+				// undoes the user's reaction, but the video changes every seventh call, so some videos miss the undo.
 				err := call(t.Context(), bearer, fmt.Sprint("video-", n/7%10), n)
 				if l.calls.Add(1) > minCalls {
 					<-time.After(100 * time.Millisecond) // leaves the CPU to slower protocols

@@ -44,8 +44,8 @@ func newTLSProxy(t *testing.T, file string, nodes []string) *reverseProxy {
 	return p
 }
 
-// nginxMain is a site's main configuration file, which includes the file under test.
-// nginx ignores "user" unless root starts it.
+// nginxMain is a minimal nginx.conf that includes the configuration file under test. Its "user" directive has an effect
+// only if the tests run as root.
 const nginxMain = `daemon off;
 user root root;
 pid pid;

@@ -20,8 +20,8 @@ import (
 
 const countLikes = "SELECT count(*) FROM reactions WHERE video_id = $1 AND reaction = 1"
 
-// service is one node in each of the regions eu and us, with a background workload.
-// The workload never touches [video], so a test knows that video's exact count.
+// service is a running deployment of two Likewise nodes, in the regions eu and us, under a background workload. The
+// workload never writes to [video], so a test knows that video's exact count.
 type service struct {
 	*testcluster.Cluster
 	t            *testing.T
@@ -54,14 +54,14 @@ func startService(t *testing.T, url string, standby *postgres.Standby) *service 
 	return s
 }
 
-// like sends a like to the node n. The like comes from the last user that [service.likeUpTo] created.
+// like likes [video] through the node n, as the most recent user that [service.likeUpTo] created.
 func (s *service) like(n node) error {
 	n.token = token(s.t, fmt.Sprint("fan-", s.users))
 	return n.set(s.t.Context(), like)
 }
 
-// likeUpTo raises the like count of [video] to the parameter total, and waits until every node shows that count. Each
-// like comes from a new user. First, likeUpTo waits until the nodes acknowledge 50 more background writes.
+// likeUpTo adds likes from new users until [video] has the given total, and waits until every node shows that total.
+// Before the first like, it checks that the nodes accept writes: the background workload must complete 50 more writes.
 func (s *service) likeUpTo(total int64) {
 	want := s.workload.Stats().Acknowledged + 50
 	wait.Until(s.t, "the nodes acknowledge writes", func() bool { return s.workload.Stats().Acknowledged >= want })
@@ -75,8 +75,8 @@ func (s *service) likeUpTo(total int64) {
 
 func (s *service) storedLikes() int64 { return queryValue[int64](s.t, s.url, countLikes, video) }
 
-// awaitLikes waits until every node shows want likes, both with the default staleness and with maxStaleness=0s.
-// The database must store the same number of likes.
+// awaitLikes waits until every node reports the given number of likes, in both a cached and a fresh (maxStaleness=0s)
+// read. It then checks that the database stores that number.
 func (s *service) awaitLikes(want int64) {
 	for _, n := range s.nodes {
 		wait.Until(s.t, fmt.Sprint(n.Name(), " shows ", want, " likes"), func() bool {

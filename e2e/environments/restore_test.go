@@ -77,8 +77,8 @@ func TestRestoreToPointInTime(t *testing.T) {
 	require.Equal(t, 2, p.timeline())
 }
 
-// R46: after a failover to a standby that lacks four likes, no node may show these likes.
-// The other standby, from which the region us reads, still has them.
+// R46: a failover promotes a standby that lacks the last four likes. Afterwards no node may count these likes, although
+// the node in the region "us" reads from a second standby that still has them.
 func TestFailoverToStandbyThatLacksWrites(t *testing.T) {
 	t.Parallel()
 	p := startPrimary(t)
@@ -118,12 +118,13 @@ func TestUpgradeWithPgUpgrade(t *testing.T) {
 	s.requireRecovery(7)
 }
 
-// R46: the test restores a backup that was taken before the server's promotion, so the server has an older timeline.
-// Running nodes mistake the server for a primary that a failover replaced. They must refuse writes and count reads with
-// maxStaleness=0s until they restart.
-// Each start of a node gets an incarnation number from the database. The number must exceed the node's earlier numbers,
-// even if the restore has lost the latest one.
-func TestRestoreFromBeforePromotionIsRefusedUntilNodesRestart(t *testing.T) {
+// R46: a promotion increases a PostgreSQL server's timeline number, and restoring an earlier backup lowers the number
+// again. To running nodes, the restored server looks like an old primary after a failover. So until they restart, the
+// nodes must refuse both writes and fresh count reads (maxStaleness=0s).
+//
+// The test also checks that a node's incarnation number, which must grow with each start, still grows after the
+// restore.
+func TestRestoreToOlderTimelineMakesNodesRefuseWritesUntilTheyRestart(t *testing.T) {
 	t.Parallel()
 	p := startPrimary(t)
 	s := startService(t, p.URL(databaseName), nil)
@@ -150,8 +151,8 @@ func TestRestoreFromBeforePromotionIsRefusedUntilNodesRestart(t *testing.T) {
 	}
 	require.Equal(t, changes, queryValue[int](t, s.url, countChanges))
 
-	// At each start, a node gets an incarnation number that is at least the current Unix time in seconds. So once the
-	// clock passes the number that the restore lost, the next start must get a higher number.
+	// The restarted node must get a higher incarnation number than the one that the restore erased. A new number is at
+	// least the current Unix time in seconds, so wait until that time exceeds the erased number.
 	wait.Until(t, "the clock passes the lost incarnation number", func() bool {
 		return queryValue[bool](t, s.url, "SELECT extract(epoch FROM now())::INT8 > $1", lostIncarnation)
 	})

@@ -45,8 +45,9 @@ func TestNodeServesOnEachPostgreSQLVersion(t *testing.T) {
 			n.setVideoState(t, video, "disabled")
 			verifyAll(t, n.cluster)
 
-			// The node queries the age of the oldest snapshot as the restricted database user "reader". The metric must
-			// also cover the transactions of other database users, such as the transaction that this test opens.
+			// The metric for the age of the oldest snapshot must include the transactions of all database users,
+			// although the node queries that age as the restricted user "reader". To check that, open a transaction as
+			// another user.
 			snapshotAge := func() float64 { return n.cluster.Metric(t, n.Node, "likewise_storage_oldest_snapshot_seconds") }
 			storagetest.Exec(t, conn, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
 			wait.Until(t, "the node reports the old snapshot", func() bool { return snapshotAge() > 0 })

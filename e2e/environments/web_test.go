@@ -96,7 +96,8 @@ func TestWebSourcesAndTarballPassTypeCheck(t *testing.T) {
 	require.Equal(t, "none", run(t, "node", filepath.Join(app, "app.mjs")))
 }
 
-// R2, R61: the Node, Python and Go examples must each mint a token for the same user as "likewise token" does.
+// R2, R61: the Node.js, Python and Go examples each create a token for one user name. The service must treat each token
+// as the same user as the token that "likewise token" creates for that name.
 func TestExampleTokensInEachLanguageIdentifySameUser(t *testing.T) {
 	t.Parallel()
 	const user = `Zoë "?>~" 7`

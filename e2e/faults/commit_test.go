@@ -21,8 +21,8 @@ import (
 // It is shorter than the 2 s after which the database ends an idle transaction.
 const commitDelay = 500 * time.Millisecond
 
-// Clients race on one key through two nodes, while a fault hits one node's first or second transaction.
-// Each write must take effect at most once, and each reply must match the write's effect.
+// Clients use one key concurrently through two nodes, while a proxy disturbs one node's connection to the database
+// during a transaction. Each write must take effect at most once, and each reply must match the write's effect.
 func TestCommitFaultsUnderTraffic(t *testing.T) {
 	t.Parallel()
 	f := start(t, cluster.Config{})

@@ -94,13 +94,13 @@ func (f *fixture) lock(t *testing.T, sql string) (unlock func()) {
 	}
 }
 
-// lockSlot takes the row lock that every write to the slot takes first.
+// lockSlot locks a slot's row in the table "slots", which blocks all writes to the slot until unlock is called.
 func (f *fixture) lockSlot(t *testing.T, slot routing.Slot) (unlock func()) {
 	t.Helper()
 	return f.lock(t, fmt.Sprintf("SELECT FROM slots WHERE slot = %d FOR UPDATE", slot))
 }
 
-// These SQL conditions on pg_stat_activity describe a write transaction.
+// These SQL conditions select sessions in pg_stat_activity by what they wait for: a lock, or the node's next statement.
 const (
 	waitsForLock = "wait_event_type = 'Lock'"
 	waitsForNode = "state = 'idle in transaction'"

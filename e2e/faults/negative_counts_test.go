@@ -19,9 +19,10 @@ import (
 )
 
 // A count must include every like that committed before the count's as-of time. In this test, a standby replays two
-// likes after a count query has taken its snapshot, so the count includes neither like. With the safeguard "heartbeat"
-// turned off, the node reports the standby's last replayed commit, the second like, as the as-of. A checker must then
-// report the first like as missing. With the safeguard on, no checker may report a violation.
+// likes while a count query is already running, so the count includes neither like. With the safeguard "heartbeat"
+// turned off, the node uses the time of the standby's last replayed commit as the as-of. That time is later than the
+// first like, so a checker must report the first like as missing. With the safeguard on, the checkers must find no
+// violation.
 func TestNegativeStandbyAsOfIsWrongWithoutHeartbeat(t *testing.T) {
 	t.Parallel()
 	for name, schedule := range map[string]func(*standbyReader, *countLoad){
@@ -69,9 +70,9 @@ func startStandbyReader(t *testing.T, cfg cluster.Config) *standbyReader {
 	return s
 }
 
-// run calls the given function and returns the violations found. The function must send likes and one count read, in a
-// forced order. If the count query on the standby times out after 1 s, the node reads the primary instead. Such an
-// attempt does not test the standby, so run repeats the call until the standby has served the count.
+// run calls the function in the parameter [schedule], which sends likes and one count read, and returns the violations
+// found. If the standby is slow, the node reads the count from the primary, and the attempt proves nothing. So run
+// repeats the call until the standby has served the count.
 func (s *standbyReader) run(schedule func(*standbyReader, *countLoad)) (found result) {
 	wait.Until(s.t, "the standby serves the count", func() bool {
 		l := newCountLoad(s.t, s.Cluster, 1)
@@ -136,9 +137,9 @@ func (s *standbyReader) awaitOnStandby(event, sql string, args ...any) {
 // region's cache may by then hold a newer value. The safeguard "rev" compares the revisions of the two values, and
 // keeps the newer value. With the safeguard turned off, the late value replaces the newer value.
 //
-// A test cannot force this race, because it happens inside a node's cache. So this test turns the safeguard off, and
-// repeats a round of likes and reads until a count lacks a like. Nodes with the safeguard on must then run at least as
-// many operations without a violation.
+// A test cannot force a late value to arrive after a newer value in a node's cache. So this test turns the safeguard
+// off, and repeats rounds of likes and reads until a count lacks a like. It then runs at least as many operations with
+// the safeguard on, and expects no violation.
 func TestNegativeCacheLosesLikesWithoutRevisionCheck(t *testing.T) {
 	t.Parallel()
 	var off, on result
@@ -173,8 +174,8 @@ func readDuringLatePushes(t *testing.T, cfg cluster.Config) (round func() *count
 	}
 }
 
-// add adds the number of operations of a finished [countLoad] to the result, and also the load's violation, if it had
-// one. It reports whether the result now holds a violation.
+// add adds a finished round's operations, and its violation if it had one, to r. It reports whether r now holds a
+// violation.
 func (r *result) add(round *countLoad) bool {
 	r.ops += int(round.likes.Load() + round.counts.Load())
 	if violation := round.violation.Load(); violation != nil {

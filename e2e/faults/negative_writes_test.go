@@ -104,10 +104,10 @@ func concurrentLikes(t *testing.T, cfg cluster.Config) result {
 	return f.runCheckers(t, h)
 }
 
-// concurrentLikesSucceed sends the same like to two nodes at once, and reports a violation for each INTERNAL error. It
-// tests the slot's lock, which normally makes the two likes run one after the other. Without that lock, a second
-// safeguard, named "fences", detects the conflict and fails one like with INTERNAL. The counts then stay correct, so
-// only the error reveals that the lock is missing.
+// concurrentLikesSucceed sends the same like to two nodes at once, and reports a violation for each INTERNAL error.
+// Normally the slot's lock makes the likes run one after the other, and both succeed. With that lock turned off, the
+// safeguard "fences" detects the conflict and fails one like with INTERNAL. The counts stay correct, so only this error
+// reveals the missing lock.
 func concurrentLikesSucceed(t *testing.T, cfg cluster.Config) result {
 	_, h := sendConcurrentLikes(t, cfg)
 	found := result{ops: len(h.Ops())}
@@ -142,16 +142,16 @@ func sendConcurrentLikes(t *testing.T, cfg cluster.Config) (*fixture, *workload.
 	return f, h
 }
 
-// oppositeLockOrder tries to deadlock two nodes, [fixture.target] and a second node called the rival, on the counter
-// shards of three videos named "a", "m" and "z". Without the guard "shard-order", a transaction first locks the shards
-// that it subtracts from, and then the shards that it adds to. The test holds the lock of "m" until both transactions
-// wait:
+// oppositeLockOrder tries to deadlock the transactions of two nodes, the target and the rival. The transactions update
+// the counter shards of the videos "a", "m" and "z". With the safeguard "shard-order" turned off, a transaction first
+// locks the shards that it subtracts from, and then the shards that it adds to. The test locks the shard of "m" until
+// both transactions are blocked as follows:
 //
 //	target: subtracts from a, adds to m and z    holds a, waits for m, then needs z
 //	rival:  subtracts from z, adds to a          holds z, waits for a
 //
-// With the guard, the rival locks the shard of "a" before the shard of "z", so no deadlock forms. The caller must turn
-// off the lock timeout, which could abort a transaction before PostgreSQL detects the deadlock.
+// With the safeguard on, both nodes lock the shard of "a" before the shard of "z", so no deadlock forms. The parameter
+// cfg must turn off the lock timeout, which could abort a transaction before PostgreSQL detects the deadlock.
 func oppositeLockOrder(t *testing.T, cfg cluster.Config) result {
 	const targetSlot, rivalSlot = 1, 2
 	cfg.Args = []string{longDeadline}
@@ -195,10 +195,10 @@ func lostCommitReply(t *testing.T, cfg cluster.Config) result {
 	return f.runCheckers(t, r.History)
 }
 
-// lateCommit breaks the node's database connection while the proxy holds back the COMMIT of a like. The node must then
-// query the database to learn whether the like committed. Before that query, the node must take the slot's lock, which
-// the like's transaction still holds. The proxy delivers the COMMIT once the node waits for that lock. If the node ran
-// the query without the lock, it would not find the like, and would run the like a second time.
+// lateCommit tests that a node does not repeat a like whose COMMIT reaches the database late. A proxy holds back the
+// COMMIT and breaks the node's connection, so the node must query whether the like committed. A correct node first
+// waits for the slot's lock, which the like's transaction holds until the proxy delivers the COMMIT. A node that skips
+// the lock queries too early, does not find the like, and runs the like a second time.
 func lateCommit(t *testing.T, cfg cluster.Config) result {
 	f := start(t, cfg)
 	armed, r := f.arm(t, pgproxy.HoldCommit()), f.NewRecorder(t)
@@ -209,10 +209,9 @@ func lateCommit(t *testing.T, cfg cluster.Config) result {
 	return f.runCheckers(t, r.History)
 }
 
-// raceAfter returns a test body that injects a fault into the COMMIT of a like. While the node recovers from the
-// fault, six clients read and change the same user's reaction. If the node wrongly ran the committed like again, the
-// like could take effect twice, but its client would get only one reply. The linearizability checker would then find a
-// change of the reaction that no reply explains.
+// raceAfter returns a test body that checks that a like takes effect only once, despite a fault at the like's COMMIT.
+// While the node recovers from the fault, six clients read and change the same user's reaction. If the node wrongly
+// runs the like again, the like can overwrite one of these changes. The history is then not linearizable.
 func raceAfter(fault pgproxy.Fault) func(*testing.T, cluster.Config) result {
 	return func(t *testing.T, cfg cluster.Config) result {
 		f := start(t, cfg)

@@ -45,9 +45,9 @@ func startFourNodes(t *testing.T, cfg cluster.Config) *fixture {
 	return start(t, cfg)
 }
 
-// pauseWithQueuedWrites pauses the node eu-1 after the node has begun a forwarded write without an idempotency key.
-// More writes wait in that node's queue. The same users then write through other nodes.
-// When eu-1 resumes, its old writes must not overwrite the newer writes.
+// pauseWithQueuedWrites tests that a paused node's old writes do not overwrite newer writes. It pauses the node eu-1
+// while eu-1 runs one write and has more writes in its queue. The running write was forwarded by another node, and has
+// no idempotency key. The users of all these writes then write again through other nodes, and eu-1 resumes.
 func (f *fixture) pauseWithQueuedWrites(t *testing.T) *workload.History {
 	const group = 6
 	r, others := f.NewRecorder(t), f.Nodes()[1:]

@@ -45,7 +45,8 @@ func TestStandbyCountsHaveCorrectAsOfWhileReplayLags(t *testing.T) {
 			}
 			return storagetest.StandbyURL(t, standbys[region], url)
 		},
-		// The high maximum age lets nodes serve a paused standby's counts. The short refresh makes nodes read the standby often.
+		// With a maximum age of 60 s, nodes keep serving counts from a standby whose replay is paused. With a refresh
+		// interval of 200 ms, nodes query the standby often.
 		Args: []string{"--counts-max-age=60s", "--counts-refresh=200ms"},
 	})
 	s := standbyTest{newCountLoad(t, c, 2*batchSize), c.Node("eu-1"), c.Node("us-1"), c.Node("ap-1")}
@@ -75,9 +76,9 @@ func TestStandbyCountsHaveCorrectAsOfWhileReplayLags(t *testing.T) {
 	t.Run("all regions converge on a recount", s.testConvergence)
 }
 
-// readRandomly reads the counts of either the first or the second half of the videos. Some reads of the second half
-// set a maximum staleness or a consistency token, which can put fresh counts from the primary into the node's cache.
-// Reads of the first half set neither, so they keep returning the standby's old counts, which the test must check too.
+// readRandomly reads the counts of either the first or the second half of the videos. Only reads of the second half
+// ever set a maximum staleness or a consistency token. These options can make the node cache counts from the primary.
+// The first half is read without them, so that the test also checks counts that come from the lagging standby.
 func (s standbyTest) readRandomly(n *cluster.Node) {
 	req := &likewisev1.BatchGetCountsRequest{VideoIds: s.videos[batchSize:]}
 	switch choice := mathrand.IntN(16); {

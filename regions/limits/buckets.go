@@ -31,8 +31,8 @@ func newBuckets(size int, period time.Duration) *buckets {
 	return &buckets{size, rate.Limit(float64(size) / period.Seconds()), maphash.MakeSeed(), otter.Must(&otter.Options[uint64, *bucket]{MaximumSize: maxClients})}
 }
 
-// bucket is one client's token bucket. It reads the clock under a lock, so that concurrent calls pass their times to the
-// rate.Limiter in order. After an out-of-order time, a rate.Limiter would add the same refill twice.
+// bucket is one client's token bucket. Its mutex makes concurrent calls pass their timestamps to the rate.Limiter in
+// order. If a timestamp went backwards, the rate.Limiter would add tokens twice for the same period.
 type bucket struct {
 	mu     sync.Mutex
 	tokens *rate.Limiter
@@ -47,8 +47,8 @@ func (b *bucket) take(n int, refill rate.Limit) bool {
 	return b.tokens.AllowN(time.Now(), n)
 }
 
-// reservation is the result of taking tokens from a bucket. If the bucket had too few tokens, none were taken, and
-// [wait] is the time until the bucket has enough. Otherwise [wait] is 0.
+// reservation is the result of an attempt to take tokens from a bucket. After a success, the field [wait] is 0. If the
+// bucket had too few tokens, none were taken, and [wait] is the time until the bucket has enough.
 type reservation struct {
 	takenFrom *bucket
 	wait      time.Duration
@@ -78,8 +78,9 @@ func (b *buckets) takeAtShare(client string, tokens int, share float64) reservat
 }
 
 // refundIfUnused puts back the token that was reserved for a write, if the write did not need it. A write with an
-// unknown outcome may have committed, so it gets no refund. The bucket keeps refilling during the write, so a late
-// refund can give the client one token more than the limit allows.
+// unknown outcome may have committed, so it gets no refund.
+//
+// The limit is not exact: if the bucket has refilled during the write, a refund can give the client one extra token.
 func (r reservation) refundIfUnused(used bool, err error) { //nolint:revive // used is a result, not a mode
 	if r.takenFrom != nil && !used && !errors.Is(err, storage.ErrOutcomeUnknown) {
 		r.takenFrom.take(-1, r.takenFrom.tokens.Limit()) // a negative amount puts the token back

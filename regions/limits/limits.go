@@ -2,11 +2,13 @@
 //
 // A client is a user, or else the network address that a request comes from: see [Proxies.Client].
 //
-// Each rate limit is a token bucket per client, in this node's memory. Some writes need no token, such as a repeated
-// like. Only the database transaction can tell, because it reads the stored reaction. So the Limiter takes a write's
-// tokens in advance, and afterwards refunds the tokens that the write did not need. If a bucket is empty, the Limiter
-// still passes the write on, but marks it in storage.Set.OverLimit. The transaction refuses a marked write only if the
-// write needs a token from the empty bucket.
+// Each rate limit is a token bucket per client, in this node's memory. Normally a write costs one token from each
+// bucket that applies to it. Some writes are free, such as a repeated like, but only the database transaction can
+// recognize them. So a write is limited in three steps:
+//
+//  1. The Limiter takes the write's tokens in advance. It notes each empty bucket in storage.Set.OverLimit.
+//  2. The transaction refuses the write if the write needs a token from an empty bucket.
+//  3. The Limiter refunds the tokens that the write did not need.
 package limits
 
 import (
@@ -101,9 +103,9 @@ func (l *Limiter) Receive(ctx context.Context, set storage.Set, commit SetFunc) 
 // Decide applies a user's limit on new reactions at the node that commits the write. Without this second check, a user
 // could multiply the allowed rate by calling several nodes.
 //
-// Different nodes commit a user's writes to different videos. So each node allows only a fraction of the rate, and the
-// fractions add up to about the configured rate. The parameter share is that fraction: the part of all writes that this
-// node commits. The burst is not divided.
+// A user's writes are spread over all nodes, so each node allows only a fraction of the configured rate. The parameter
+// share is that fraction: the part of the cluster's writes that this node commits. Each node still allows the full
+// burst.
 func (l *Limiter) Decide(ctx context.Context, set storage.Set, share float64, commit SetFunc) (storage.Result, error) {
 	if set.Desired == storage.None || !guard.HomeLimit {
 		return l.committing.admit(ctx, set, commit)
@@ -130,8 +132,9 @@ func (l *Limiter) Read(ctx context.Context, client string, cacheMisses int) erro
 	return nil
 }
 
-// AllowCacheMiss charges one cache miss to a client, and reports whether the client was within that limit. A write calls
-// it before loading uncached counts for the reply. After false, the write proceeds without counts.
+// AllowCacheMiss charges one cache miss to a client, and reports whether the client was within that limit. The reply to
+// a write normally includes the video's counts. If those counts are not cached and AllowCacheMiss returns false, the
+// reply omits them.
 func (l *Limiter) AllowCacheMiss(client string) bool { return l.cacheMisses.take(client, 1).wait == 0 }
 
 // Erase charges a client for one request to erase the user's own data. It fails if the daily limit is reached. The limit

@@ -100,8 +100,8 @@ func TestDefaultLimitsAllowADayOfHeavyLegitimateUse(t *testing.T) {
 	})
 }
 
-// unmarkedOf200 sends 200 likes of one user through the given Limiter method, while the clock stands still. Each like
-// ends with an unknown outcome. The result is the number of likes that were not marked as over the limit.
+// unmarkedOf200 sends 200 likes of one user at the same instant through the given Limiter method. It returns how many
+// likes were within the rate limit, as shown by storage.Set.OverLimit. Each like ends with an unknown outcome.
 func unmarkedOf200(t *testing.T, limit func(*Limiter, context.Context, storage.Set, SetFunc) (storage.Result, error)) (n int) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New(defaults, nil)
@@ -146,15 +146,16 @@ func TestCommittingNodeAllowsFullBurstButOnlyAFractionOfTheRate(t *testing.T) {
 	require.InDelta(t, 50+60*10/5, acceptedInMinute(t), 2)
 }
 
-// R54: a write with an unknown outcome must count against the rate limit. Otherwise a client could escape the limit by
-// disconnecting before each reply.
+// R54: a write with an unknown outcome must count against the rate limit. If such writes were free, a client could
+// escape the limit by disconnecting before each reply.
 func TestWriteWithUnknownOutcomeCountsAgainstRateLimit(t *testing.T) {
 	require.Equal(t, 50, unmarkedOf200(t, (*Limiter).Receive))
 	require.Equal(t, 50, unmarkedOf200(t, decideAlone))
 }
 
 // R59: one user sends 5,000 writes while the database is locked, and the write queue holds only 4,096. Another user's
-// writes must still succeed. The last round turns the limit off, to show that the queue then overflows.
+// writes must still succeed. The loop's last iteration turns Config.WaitingWrites off, to show that the queue overflows
+// without that limit.
 func TestUserWith5000OpenWritesLeavesRoomForOthers(t *testing.T) {
 	for i, limit := range []int{32, 32, 0} {
 		url := storagetest.URL(t)

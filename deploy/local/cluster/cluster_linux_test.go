@@ -75,7 +75,7 @@ func TestClusterRestartsAndClosesNodes(t *testing.T) {
 	require.NoDirExists(t, c.Dir())
 }
 
-func TestStartErrorIncludesNodeLog(t *testing.T) {
+func TestClusterReportsNodeLogIfStartupFails(t *testing.T) {
 	t.Parallel()
 	_, err := cluster.Start(t.Context(), cluster.Config{
 		Binary: testcluster.Binary(t), DatabaseURL: storagetest.EmptyURL(t), Regions: []string{"eu"}, Args: []string{"--no-such-flag"},

@@ -27,7 +27,8 @@ type Config struct {
 	// does not change the database's counting mode.
 	Counting string
 
-	// DatabaseURLOf replaces DatabaseURL for a node, for example with the URL of a proxy.
+	// DatabaseURLOf, if set, returns the database URL that a node uses instead of DatabaseURL, such as the URL of a
+	// proxy.
 	DatabaseURLOf func(node string) string
 	// ReplicaURLOf returns the URL of the replica from which a region's nodes read counts, or "" for no replica.
 	ReplicaURLOf func(region string) string
@@ -35,13 +36,13 @@ type Config struct {
 	BinaryOf func(node string) string
 	// EnvOf returns a node's extra environment variables. They override Env.
 	EnvOf func(node string) []string
-	// HostOf, if set, returns a separate [Host] for each node, such as a network namespace. Each node then listens on
-	// Likewise's default ports. APIPort and RTT must be unset, because the caller provides the network.
+	// HostOf, if set, gives each node its own [Host], such as a network namespace that the caller has created. Each
+	// node then listens on Likewise's default ports. HostOf cannot be combined with APIPort or RTT.
 	HostOf func(node string) Host
 
-	// APIPort is the first node's API port on 127.0.0.1. The next nodes use APIPort+1, APIPort+2 and so on. A node's
-	// port for [Node.OpsAddr] is its API port plus 100. A port that is in use is replaced by a free one. By default
-	// the nodes use free ports on this process's own loopback address; see package loopback.
+	// APIPort, if set, is the first node's API port on 127.0.0.1. The next nodes use APIPort+1, APIPort+2 and so on.
+	// Each node serves metrics and the admin API on its API port plus 100. If a port is in use, the node gets a free
+	// port instead. By default, all nodes use free ports on the address that [loopback.Host] returns.
 	APIPort int
 	// RTT returns the round-trip time between two regions. By default there is no delay.
 	RTT wan.RTT
@@ -61,8 +62,8 @@ type Config struct {
 	Dir string
 	// StartTimeout limits the migration, and the start of each node. The default is a minute.
 	StartTimeout time.Duration
-	// StopTimeout is how long a node may drain before it is killed.
-	// The default is 15 s, which exceeds a node's own drain timeout.
+	// StopTimeout is how long the cluster waits for a node to shut down gracefully before killing it. The default of 15
+	// s is longer than the node's own drain timeout.
 	StopTimeout time.Duration
 	// Progress, if set, receives one line before each step of Start.
 	Progress func(string)
@@ -72,8 +73,7 @@ type Config struct {
 type Host struct {
 	// Addr is the IP address that the node listens on.
 	Addr netip.Addr
-	// Within is a function that runs the start of the node's process inside this host's Linux network namespace; see
-	// [process.Spec].
+	// Within makes the node's process run in this host's Linux network namespace; see [process.Spec].
 	Within func(func() error) error
 	// Dial connects to the node for health checks. The default is an ordinary dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)

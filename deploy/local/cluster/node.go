@@ -97,7 +97,7 @@ func (n *Node) terminate(ctx context.Context) error {
 	return nil
 }
 
-// start starts the node's process, and kills the process unless it becomes healthy in time.
+// start starts the node's process and waits until the node is healthy. If the wait times out, start kills the process.
 func (n *Node) start(ctx context.Context) (err error) {
 	spec := n.spec
 	if spec.Output, err = os.OpenFile(n.logFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600); err != nil {

@@ -113,7 +113,8 @@ func (c *Cluster) assignAddrs(ctx context.Context, n *Node, host Host) error {
 	return errors.Join(errs[:]...)
 }
 
-// clientAddr returns a free address for an API or operator listener. It prefers the port Config.APIPort+offset.
+// clientAddr returns a free address for a node's public API or admin API. It uses the port Config.APIPort+offset if
+// Config.APIPort is set and that port is free.
 func (c *Cluster) clientAddr(ctx context.Context, offset int) (string, error) {
 	if c.config.APIPort == 0 {
 		return loopback.FreeAddr(ctx, loopback.Host())

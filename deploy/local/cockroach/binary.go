@@ -12,7 +12,7 @@ import (
 
 // MissingError means that no usable cockroach binary was found.
 type MissingError struct {
-	// Path is the binary that cannot be run. It is empty if the PATH holds no binary.
+	// Path is the file that could not be run. It is empty if no cockroach binary was found on the PATH.
 	Path string
 	// Cause is the error from searching for the binary, or from running "cockroach version" to test the binary.
 	Cause error
@@ -30,8 +30,8 @@ func (e *MissingError) Unwrap() error { return e.Cause }
 // versionTimeout is enough to load a binary of 300 MB from a slow disk.
 const versionTimeout = 30 * time.Second
 
-// findBinary returns the absolute path of the cockroach binary, and its version, such as "v25.4.1".
-// It searches the PATH if given is empty.
+// findBinary returns the absolute path of the cockroach binary, and its version, such as "v25.4.1". If the parameter
+// [given] is empty, findBinary searches the PATH.
 func findBinary(ctx context.Context, given string) (path, version string, err error) {
 	if path, err = exec.LookPath(cmp.Or(given, "cockroach")); err == nil {
 		path, err = filepath.Abs(path)

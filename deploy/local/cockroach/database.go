@@ -10,10 +10,11 @@ import (
 )
 
 const (
-	// connectTimeout limits one connection attempt. A node that has not joined a cluster
-	// accepts a connection and does not answer.
+	// connectTimeout limits one connection attempt. Without it, connecting to a CockroachDB node that has not yet
+	// joined its cluster would hang.
 	connectTimeout = 5 * time.Second
-	// ddlTimeout limits one statement. It is long, because a schema change waits until no node uses the old schema.
+	// ddlTimeout limits one statement. It is long, because a schema change waits until all CockroachDB nodes have
+	// stopped using the old schema.
 	ddlTimeout = 2 * time.Minute
 	// defaultDatabase exists in every cluster.
 	defaultDatabase = "defaultdb"
@@ -46,7 +47,7 @@ func (s *Server) Exec(ctx context.Context, database, sql string) error {
 	})
 }
 
-// readVersion returns a node's product name and version, such as "CockroachDB v25.4.1".
+// readVersion returns the product name and version of a CockroachDB node, such as "CockroachDB v25.4.1".
 func (s *Server) readVersion(ctx context.Context, at gateway) (string, error) {
 	full, err := s.queryValue(ctx, at, "SELECT version()")
 	if err != nil {
@@ -59,13 +60,13 @@ func (s *Server) readVersion(ctx context.Context, at gateway) (string, error) {
 	return words[0] + " " + words[2], nil // "CockroachDB CCL v25.4.1 (…)"
 }
 
-// readGatewayRegion returns a node's region, or "" if the node has no region or does not answer.
+// readGatewayRegion returns the region of a CockroachDB node, or "" if that node has no region or does not answer.
 func (s *Server) readGatewayRegion(ctx context.Context, at gateway) string {
 	region, _ := s.queryValue(ctx, at, "SELECT gateway_region()")
 	return region
 }
 
-// queryValue runs a query for one value on one node.
+// queryValue runs a query on the given CockroachDB node, and returns the query's single value.
 func (s *Server) queryValue(ctx context.Context, at gateway, sql string) (value string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()

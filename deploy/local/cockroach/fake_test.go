@@ -110,7 +110,8 @@ func (f fakeBinary) listen(addr, region string) {
 	}()
 }
 
-// serve answers simple queries. It closes the connection if the cluster is not initialized.
+// serve acts as a CockroachDB node on one SQL connection. If "cockroach init" has not run yet, serve closes the
+// connection instead of answering queries.
 func (f fakeBinary) serve(conn net.Conn, region string) {
 	defer conn.Close()
 	backend := pgproto3.NewBackend(conn, conn)

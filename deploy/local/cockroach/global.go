@@ -21,7 +21,8 @@ const globalNodes = 9
 
 // startGlobal starts "cockroach demo --global", which runs all nodes in one process.
 func (s *Server) startGlobal(ctx context.Context) (err error) {
-	// The nodes use consecutive ports, beginning at --sql-port and at --http-port.
+	// Find an SQL port and an HTTP port for each CockroachDB node. "cockroach demo" is given only the first port of
+	// each kind, and assigns the ports after it to the other nodes.
 	var ports [2 * globalNodes]int
 	for i := range ports {
 		if ports[i], err = loopback.FreePort(ctx, loopback.Shared); err != nil {
@@ -67,10 +68,9 @@ func (s *Server) readURL(path string) error {
 	return nil
 }
 
-// findGateways finds the address and the region of each node of "cockroach demo", and stores them in s.gateways. The
-// nodes listen on consecutive ports, so findGateways sends a query to each of these ports. The queries run
-// concurrently, because a port may belong to another program that never answers. If no node reports its region, the
-// clients of all regions connect to the first node, which works but is slower.
+// findGateways stores the address and region of each CockroachDB node in s.gateways, so that clients can connect to a
+// node in their own region. The nodes listen on consecutive ports. findGateways queries these ports concurrently, so
+// that a port that never answers does not delay the others. If no node reports a region, s.gateways stays unchanged.
 func (s *Server) findGateways(ctx context.Context) {
 	firstPort, _ := strconv.Atoi(s.url.Port())
 	gateways := make([]gateway, globalNodes)

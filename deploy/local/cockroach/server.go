@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// startTimeout is enough for nine nodes on two cores.
+	// startTimeout is long enough to start nine CockroachDB nodes on a machine with two CPU cores.
 	startTimeout = 3 * time.Minute
 	// stopTimeout is how long "cockroach demo" may take to exit before it is killed.
 	stopTimeout = 5 * time.Second
@@ -111,8 +111,9 @@ func (s *Server) startChild(name string, stdin *os.File, args ...string) error {
 	return nil
 }
 
-// environment returns the environment of a cockroach process. It turns telemetry off, and omits the caller's
-// COCKROACH_ variables, which act as flags, and LIKEWISE_ variables, which may hold secrets.
+// environment returns the environment of a cockroach process, with telemetry turned off. It omits the caller's
+// COCKROACH_ variables, because cockroach treats them as flags. It also omits the LIKEWISE_ variables, because they
+// might hold secrets.
 func (s *Server) environment() []string {
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool {
 		return strings.HasPrefix(v, "COCKROACH_") || strings.HasPrefix(v, "LIKEWISE_")

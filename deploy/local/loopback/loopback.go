@@ -35,9 +35,9 @@ var (
 	portsTried atomic.Int64
 )
 
-// Host returns a loopback address for this process. On Linux, the address is derived from the process ID, so no other
-// process gets it. On other systems, it is [Shared]. In both cases, a server on the address sees its clients connect
-// from 127.0.0.1.
+// Host returns the loopback address on which this process's servers should listen. On Linux, the address is derived
+// from the process ID, so it is unique to this process. On other systems, it is [Shared]. The source address of local
+// clients is always 127.0.0.1.
 func Host() string {
 	if runtime.GOOS != "linux" {
 		return Shared
@@ -64,15 +64,16 @@ func FreeAddr(ctx context.Context, host string) (string, error) {
 	return net.JoinHostPort(host, strconv.Itoa(port)), err
 }
 
-// CheckFree binds a TCP port on an IPv4 host, and releases the port again. It returns [syscall.EADDRINUSE]
-// if the port is taken. Dialing the port would not be enough: a starting node holds its port but refuses connections.
+// CheckFree checks that a TCP port on an IPv4 host is free, by briefly binding the port. It returns
+// [syscall.EADDRINUSE] if the port is taken, even by a program that does not accept connections yet.
 func CheckFree(ctx context.Context, host string, port int) error {
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip4", host)
 	if err != nil {
 		return err
 	}
-	// ForkLock delays forks while the socket is open. A forked child would inherit the socket and keep the port
-	// bound. The code below avoids net.Listen, because on macOS net.Listen also takes ForkLock and could deadlock.
+	// Hold ForkLock while the socket is open, so that no new child process inherits the socket and keeps the port
+	// bound. Do not call net.Listen while holding the lock: on macOS, net.Listen also takes ForkLock and could
+	// deadlock.
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)

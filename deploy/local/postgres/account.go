@@ -32,7 +32,8 @@ func defaultAccount() (account, error) {
 	return account{}, errors.New(`PostgreSQL refuses to run as root, and there is no account "postgres" or "nobody": add one, or run as another user`)
 }
 
-// accountOf returns the account for an existing data folder. If the caller is root, that is the folder's owner.
+// accountOf returns the operating system account that runs PostgreSQL on an existing data folder. That is the caller's
+// account or, if the caller is root, the folder's owner.
 func accountOf(folder fs.FileInfo) (account, error) {
 	uid, _ := ownerOf(folder)
 	if os.Geteuid() != 0 || uid == 0 {
@@ -54,7 +55,7 @@ func newAccount(u *user.User) (account, error) {
 	return account{name: u.Username, credential: &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}}, nil
 }
 
-// own makes the account the owner of the file at path. Pass [os.Chown] or [os.Root.Chown] as the parameter chown.
+// own makes the account the owner of the file at path. The parameter [chown] is [os.Chown] or [os.Root.Chown].
 func (a account) own(chown func(path string, uid, gid int) error, path string) error {
 	if a.credential == nil {
 		return nil

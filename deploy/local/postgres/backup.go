@@ -17,8 +17,8 @@ import (
 
 const controlFile = "global/pg_control"
 
-// baseBackup copies the running server's data to target, for a new standby. It replaces pg_basebackup,
-// which the downloaded programs lack. It copies no WAL, because the standby streams the WAL that it needs.
+// baseBackup copies the running server's data to target, for a new standby. It does the job of pg_basebackup, which the
+// PostgreSQL download does not include. It copies no WAL, because the standby streams the WAL that it needs.
 func (s *Server) baseBackup(ctx context.Context, target dataDir) error {
 	if err := target.create(); err != nil {
 		return err
@@ -46,8 +46,8 @@ func (s *Server) baseBackup(ctx context.Context, target dataDir) error {
 	})
 }
 
-// copier copies files between two data folders. It uses [os.Root], because the copy may run as root.
-// Otherwise the folders' owner could add a symbolic link that makes root read or write files elsewhere.
+// copier copies files between two data folders. It uses [os.Root], so that a symbolic link in a data folder cannot
+// trick a caller that runs as root into reading or writing files elsewhere.
 type copier struct {
 	from, to *os.Root
 	owner    account
@@ -102,8 +102,8 @@ func (c copier) copyDir(name string) error {
 	}
 }
 
-// copyFile copies a file, but skips the running server's own files, such as its PID file.
-// It also skips this package's log and password.
+// copyFile copies one file to the standby's data folder. It skips the files that belong to the primary alone, such as
+// the PID file, the log and the password file.
 func (c copier) copyFile(name string) error {
 	switch name {
 	case "postmaster.pid", "postmaster.opts", passwordFile, logFile, controlFile:

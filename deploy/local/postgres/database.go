@@ -30,7 +30,8 @@ const (
 // CreateDatabase creates an empty database, unless the database exists.
 // Several callers may create the same database concurrently.
 func (s *Server) CreateDatabase(ctx context.Context, name string) error {
-	// CREATE DATABASE fails while a session uses the template. So use template0, which accepts no sessions.
+	// Copy the new database from template0, which accepts no connections. Copying from the default template would fail
+	// whenever a client is connected to that template.
 	err := s.exec(ctx, "CREATE DATABASE "+pgx.Identifier{name}.Sanitize()+" TEMPLATE template0")
 	if hasCode(err, duplicateDatabase) || hasCode(err, uniqueViolation) {
 		return nil
@@ -78,9 +79,9 @@ func (s *Server) runClient(ctx context.Context, program, database string, input 
 	address := *s.localURL
 	address.User = url.User(superuser) // without the password, because other users can read a command line
 	cmd := s.programs.command(ctx, s.data.owner, program, append(args, "--dbname="+withDatabase(address, database))...)
-	// A pg_restore that runs in one transaction can deadlock with the statements of running Likewise nodes.
-	// PostgreSQL aborts the session that detects the deadlock, and a session checks only after its deadlock_timeout.
-	// So pg_restore gets a long timeout: a node's session detects the deadlock first, and the restore continues.
+	// Make sure that a deadlock between pg_restore and a Likewise node aborts the node's transaction, and not the
+	// restore. PostgreSQL aborts the session whose deadlock_timeout expires first, so give pg_restore a long
+	// deadlock_timeout.
 	cmd.Env = append(cmd.Env, "PGPASSWORD="+s.data.password, "PGOPTIONS=-c deadlock_timeout=30s")
 	var stderr bytes.Buffer
 	cmd.Stdin, cmd.Stderr = bytes.NewReader(input), &stderr
@@ -131,7 +132,8 @@ func withConn(ctx context.Context, address string, use func(*pgx.Conn) error) er
 		return err
 	}
 	defer func() {
-		// Send the Terminate message even if ctx has ended, so that the server ends the session at once.
+		// Tell the server that the session is over, even if ctx has ended, so that the server frees the session at
+		// once.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
 		_ = conn.Close(ctx)

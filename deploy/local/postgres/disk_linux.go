@@ -39,8 +39,8 @@ func fillDisk(path string) error {
 		if err != nil {
 			return err
 		}
-		// The database may use up space at the same time, and a fallocate that runs out of space allocates nothing.
-		// So each iteration requests only half of the free space.
+		// Request only half of the free space. A request for all of it would fail, and allocate nothing, if PostgreSQL
+		// wrote to the disk in the meantime.
 		err = syscall.Fallocate(int(filler.Fd()), 0, info.Size(), int64(stat.Bavail)*stat.Bsize/2) //nolint:gosec // far below 2^63
 		if err != nil && !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EINTR) {
 			return os.NewSyscallError("fallocate", err)

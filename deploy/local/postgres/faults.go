@@ -30,8 +30,8 @@ func (s *Server) Crash(ctx context.Context) error {
 	return wrap(killChildren(ctx, postmaster), "crashing PostgreSQL")
 }
 
-// killChildren pauses the postmaster, so that it starts no more children, and kills each child.
-// Killing the process group would miss the children, because each child has its own session.
+// killChildren kills each child process of the postmaster. It first pauses the postmaster, so that no new child starts.
+// One signal to the postmaster's process group would not work, because each child has its own process group.
 func killChildren(ctx context.Context, postmaster *process.Process) error {
 	err := postmaster.Signal(syscall.SIGSTOP)
 	if err == nil {
@@ -52,7 +52,8 @@ func killChildren(ctx context.Context, postmaster *process.Process) error {
 	return process.AwaitEnd(ctx, children...)
 }
 
-// A postmaster refuses to start while children of a killed postmaster still run. Restart retries until they have exited.
+// These constants limit the retries of [Server.Restart]. Retries are needed after a crash, because PostgreSQL refuses
+// to start until all processes of the crashed server have exited.
 const (
 	restartAttempts = 20
 	restartBackoff  = 100 * time.Millisecond
@@ -69,8 +70,8 @@ func (s *Server) Restart(ctx context.Context) error {
 	if s.isClosed() {
 		return errClosed
 	}
-	// Stop the old server first, and give up only if its shutdown timed out. Any other error merely reports how the old
-	// server exited, for example that a test killed it, and does not prevent a new start.
+	// Stop the old server. Ignore all errors except a shutdown timeout: the other errors only say how the old server
+	// exited, for example that a test killed it.
 	if err := s.stop(ctx, fastShutdown); errors.Is(err, process.ErrKilled) {
 		return err
 	}
@@ -103,8 +104,8 @@ func (s *Server) alterSystem(ctx context.Context, clause string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, statementTimeout)
 	defer cancel()
-	// The postmaster reloads its configuration asynchronously. In a new session, this query returns the time of the
-	// postmaster's last reload. So the code below polls until that time advances.
+	// PostgreSQL reloads its configuration asynchronously. To wait for the reload, poll the time of the last reload
+	// until that time advances.
 	const loadTime = "SELECT pg_conf_load_time()"
 	before, err := queryValue[time.Time](ctx, s.localURL.String(), loadTime)
 	if err != nil {

@@ -27,7 +27,7 @@ func TestFullDiskFailsWritesUntilSpaceIsFreed(t *testing.T) {
 	require.NoDirExists(t, s.temp.path)
 }
 
-func TestCleanupStopsPausedServerThatKilledTestLeftBehind(t *testing.T) {
+func TestCleanupStopsAbandonedServerEvenIfPaused(t *testing.T) {
 	parent := publicTempDir(t)
 	t.Setenv("TMPDIR", parent)
 	s := startServer(t, Options{})

@@ -17,8 +17,8 @@ import (
 	"likewise/deploy/local/process"
 )
 
-// keptWALMegabytes is how much WAL a server keeps for a disconnected standby. The server uses no permanent
-// replication slot, because a slot stays in the data folder after its standby is gone, and then retains WAL forever.
+// keptWALMegabytes is how much old WAL a primary keeps, so that a disconnected standby can catch up. A replication slot
+// would also keep the WAL, but would fill the disk if the standby never returned.
 const keptWALMegabytes = 512
 
 // launch chooses the server's addresses, and starts the server for the first time.
@@ -121,8 +121,8 @@ func (s *Server) arguments() []string {
 		settings["wal_keep_segments"] = strconv.Itoa(keptWALMegabytes / 16) // a segment has 16 MB
 	}
 	if s.options.DataDir == "" {
-		// A killed server does not free its dynamic shared memory. With the setting "mmap", PostgreSQL keeps that
-		// memory in files in the data folder, so removing the temporary data folder frees the memory.
+		// Avoid leaking shared memory when the server is killed. With "mmap", PostgreSQL keeps its dynamic shared
+		// memory in files in the temporary data folder, so removing that folder frees the memory.
 		settings["dynamic_shared_memory_type"] = "mmap"
 	}
 	if s.options.Within != nil {

@@ -19,8 +19,8 @@ const (
 	// Volatile is the fastest mode, for tests. A crash of the server loses the latest commits,
 	// and a crash of the machine may corrupt the data.
 	Volatile
-	// CrashSafe is for tests that crash the server. A commit waits for the operating system but
-	// not for the disk, so it survives a crash of the server but not of the machine.
+	// CrashSafe is for tests that crash the server. A commit writes its WAL without fsync, so the commit survives a
+	// crash of PostgreSQL, but not a crash of the machine.
 	CrashSafe
 )
 
@@ -29,8 +29,8 @@ func (d Durability) settings() map[string]string {
 	case Volatile:
 		return map[string]string{"fsync": "off", "synchronous_commit": "off", "full_page_writes": "off"}
 	case CrashSafe:
-		// full_page_writes stays on, because killing the server can leave a page half written. Crash recovery then
-		// needs the page's full copy in the WAL.
+		// Although fsync is off, leave PostgreSQL's full_page_writes setting on. A killed server can leave a page half
+		// written, and crash recovery needs full_page_writes to repair that page.
 		return map[string]string{"fsync": "off", "synchronous_commit": "on"}
 	default:
 		return nil
@@ -58,9 +58,8 @@ type Options struct {
 	Port int
 	// Networks lists the client networks that may connect, in addition to loopback.
 	Networks []netip.Prefix
-	// Within, if set, is a function that runs the server's start inside a Linux network namespace; see [process.Spec].
-	// This package then sends its own SQL through a Unix socket, so that network faults that a test injects do not
-	// affect that SQL.
+	// Within, if set, makes the server run in a Linux network namespace; see [process.Spec]. This package then connects
+	// to the server through a Unix socket, which still works when a test cuts the namespace's network.
 	Within func(func() error) error
 	// DiskSize puts the data on a tmpfs of that many bytes, which [Server.FillDisk] can fill.
 	// It needs Linux and the right to mount, and cannot be combined with DataDir.

@@ -20,8 +20,8 @@ import (
 // fakePrograms returns a folder of scripts that stand in for PostgreSQL's server programs. Each script prints a
 // version, and appends the ID of the user that runs it to the file "runs" beside the folder.
 //
-// A test that calls fakePrograms must not be parallel. If another test forks while a script is open for writing, the
-// child inherits the open file. Running the script then fails with "text file busy".
+// A test that calls fakePrograms must not call t.Parallel. A child process of another test could inherit a script's
+// file descriptor while the script is being written. Running the script would then fail with "text file busy".
 func fakePrograms(t *testing.T, version string) (dir string) {
 	t.Helper()
 	dir = filepath.Join(publicTempDir(t), "bin")

@@ -77,8 +77,8 @@ func TestServerAppliesOptionsAndManagesDatabases(t *testing.T) {
 
 func TestStandbyCatchesUpAfterCrashAndCanBePromoted(t *testing.T) {
 	t.Parallel()
-	// Setting Options.Within makes this package connect through the Unix socket. The function given here enters no
-	// network namespace, so the test covers the socket without needing root.
+	// To test connections through the Unix socket, set Options.Within. This Within function enters no network
+	// namespace, so the test does not need root.
 	primary := startServer(t, Options{Within: func(start func() error) error { return start() }})
 	require.NoError(t, primary.exec(t.Context(), "CREATE TABLE likes AS SELECT 1 AS n"))
 	standby, err := primary.Standby(t.Context(), StandbyOptions{Name: `it's a \ name`})
@@ -127,7 +127,7 @@ func TestStandbyCatchesUpAfterCrashAndCanBePromoted(t *testing.T) {
 	})
 }
 
-func TestPostgresRefusesDataFolderThatItDidNotCreate(t *testing.T) {
+func TestStartRejectsDataFolderWithUnrelatedFiles(t *testing.T) {
 	t.Parallel()
 	for file, want := range map[string]string{"letter.txt": "something other than", "PG_VERSION": "not made by likewise"} {
 		dir := t.TempDir()

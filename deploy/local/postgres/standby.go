@@ -62,8 +62,8 @@ func (s *Server) standbyOptions(o StandbyOptions) Options {
 		"hot_standby":                 "on",
 		"shared_buffers":              "64MB",
 		"wal_retrieve_retry_interval": "100ms",
-		// The standby cancels a query that blocks WAL replay for this long. Otherwise one slow query would make all
-		// clients of the standby read stale like counts.
+		// If a query blocks WAL replay for this long, the standby cancels the query. Otherwise one slow query would
+		// make the standby's data stale for all clients.
 		"max_standby_streaming_delay": "500ms",
 	}
 	if s.programs.major >= 13 {
@@ -176,9 +176,9 @@ func (sb *Standby) Received(ctx context.Context) (int64, error) {
 	return position, wrap(err, "reading the WAL position of standby %q", sb.name)
 }
 
-// Promote replays all received WAL, makes the standby a primary at the same address, and returns that primary. The new
-// primary is still the standby's process, so it stops when the caller closes the standby or the old primary. Before
-// calling Promote, the caller must stop all writes to the old primary.
+// Promote replays all received WAL, turns the standby into a primary at the same address, and returns the new primary.
+// Stop all writes to the old primary before calling Promote. Closing the standby or the old primary also stops the new
+// primary.
 func (sb *Standby) Promote(ctx context.Context) (*Server, error) {
 	if err := sb.ResumeReplay(ctx); err != nil { // a promotion would wait forever for a paused replay
 		return nil, err

@@ -68,9 +68,9 @@ func (d *tempDir) remove() error {
 	return os.RemoveAll(d.path)
 }
 
-// removeAbandoned cleans up after killed test or demo processes. It removes the temporary folders that such processes
-// of the current user left in the folder [parent], and stops the servers that still use them. It ignores errors,
-// because the next call tries again.
+// removeAbandoned cleans up after tests and demos that were killed. It finds their temporary folders in the folder
+// [parent], stops any PostgreSQL server that still runs there, and removes these temporary folders. It skips the
+// folders of other users. It ignores errors, because the next call tries again.
 func removeAbandoned(ctx context.Context, parent string) {
 	paths, _ := filepath.Glob(filepath.Join(parent, tempPrefix+"*"))
 	for _, path := range paths {
@@ -92,8 +92,8 @@ func removeAbandoned(ctx context.Context, parent string) {
 	}
 }
 
-// stopOrphans stops the servers whose data is below dir, and waits for their exit. A server normally
-// exits with its parent, but a server that a fault test has paused cannot handle the signal to exit.
+// stopOrphans stops the servers whose data is below dir, and waits for their exit. A server normally exits when the
+// test that started it dies, but a server that was paused with SIGSTOP stays behind.
 func stopOrphans(ctx context.Context, dir string) error {
 	pids, err := process.All()
 	if err != nil {
@@ -115,9 +115,8 @@ func stopOrphans(ctx context.Context, dir string) error {
 	return process.AwaitEnd(ctx, postmasters...)
 }
 
-// isPostmasterIn reports whether a process is a PostgreSQL postmaster whose data folder is inside dir. It inspects the
-// process's command line. It cannot use the file postmaster.pid, because the data folder may be a mount that is visible
-// only in another mount namespace.
+// isPostmasterIn reports whether a process is a PostgreSQL postmaster whose data folder is inside dir. It reads the
+// process's command line, because the file postmaster.pid might be on a tmpfs that this process cannot see.
 func isPostmasterIn(dir string, pid int) bool {
 	cmdline, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // empty if the process has exited
 	args := strings.Split(string(cmdline), "\x00")

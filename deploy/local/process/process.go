@@ -72,8 +72,8 @@ func Start(spec Spec) (*Process, error) {
 	return p, nil
 }
 
-// run starts cmd and waits for it on one locked thread. Linux sends Spec.OrphanSignal when the thread that
-// forked the child ends. Go may end an unlocked thread at any time, and the child would then get the signal too early.
+// run starts cmd and waits for its exit. It locks the goroutine to its thread, so that the thread lives as long as the
+// child. Linux sends Spec.OrphanSignal to the child as soon as that thread ends, even if the parent process still runs.
 func (p *Process) run(cmd *exec.Cmd, within func(func() error) error, started chan<- error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

@@ -93,7 +93,7 @@ func TestStartFailsIfNamespaceCannotBeEntered(t *testing.T) {
 	require.ErrorIs(t, err, errNoNamespace)
 }
 
-func TestFailedProcessReturnsErrorWithLastLinesOfItsLog(t *testing.T) {
+func TestRunErrorIncludesEndOfChildProcessLog(t *testing.T) {
 	t.Parallel()
 	for _, script := range []string{"echo last; exit 3", "echo first; seq 5000; echo last; exit 3"} {
 		err := process.Run(t.Context(), shell(script), filepath.Join(t.TempDir(), "log"))

@@ -60,8 +60,8 @@ func All() ([]int, error) {
 	return pids, nil
 }
 
-// ChildrenOf returns the IDs of a process's children, without zombies. Pause the parent first to
-// keep the list valid: a paused parent starts no child and reaps none, so no ID is reused.
+// ChildrenOf returns the IDs of a process's children, without zombies. The list can be outdated at once, unless the
+// caller has paused the parent with SIGSTOP.
 func ChildrenOf(parent int) ([]int, error) {
 	pids, err := All()
 	return slices.DeleteFunc(pids, func(pid int) bool {

@@ -60,8 +60,8 @@ func (n *Network) Listen(ctx context.Context, region string) (proxyURL string, e
 	return "http://" + addr, err
 }
 
-// Forward opens a plain TCP forwarder, for clients that cannot use a CONNECT proxy, and returns its host:port.
-// Connections to that address travel from the region to the target, which Place must have registered.
+// Forward returns a local host:port that forwards TCP connections to target, with the delay of a client in the given
+// region. It is for clients that cannot use a CONNECT proxy. Register target with [Network.Place] first.
 func (n *Network) Forward(ctx context.Context, region, target string) (addr string, err error) {
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp4", "127.0.0.1:0")
 	if err != nil {

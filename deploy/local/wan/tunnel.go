@@ -43,8 +43,8 @@ func (t *tunnel) run(ctx context.Context) {
 	toTarget := make(chan chunk, maxChunksInFlight)
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	// Connecting to the target blocks while the link between the regions is cut. So start reading from the client now,
-	// in order to notice if the client disconnects during that wait.
+	// Start reading from the client before connecting to the target. Connecting blocks while the link between the
+	// regions is cut, and only a read can detect that the client has disconnected in the meantime.
 	wg.Go(func() {
 		if err := enqueue(ctx, t.clientReader, toTarget); err != nil || !t.connected.Load() {
 			t.abort()
@@ -120,8 +120,8 @@ func enqueue(ctx context.Context, src io.Reader, queue chan<- chunk) error {
 	}
 }
 
-// deliver writes each queued chunk to dst when the chunk has crossed the link.
-// At the end of the stream it half-closes dst, so that the other direction stays open.
+// deliver writes each queued chunk to dst once the link's simulated delay has passed and the link is not cut. At the
+// end of the stream it closes dst for writing only, so that data can still flow in the other direction.
 func deliver(ctx context.Context, l *link, queue <-chan chunk, dst *net.TCPConn) error {
 	for {
 		var next chunk

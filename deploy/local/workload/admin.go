@@ -12,7 +12,8 @@ import (
 
 const (
 	toggleInterval = time.Second
-	// toggleTimeout limits one SetVideoState call. The call waits for all in-flight writes of the video.
+	// toggleTimeout limits one SetVideoState call. It is long, because the service waits for all in-flight writes to
+	// the video before it replies.
 	toggleTimeout = 15 * time.Second
 )
 
@@ -29,8 +30,8 @@ func (w *Workload) toggleVideos(ctx context.Context) {
 		case OK:
 			change.Active = !change.Active
 		case Unknown:
-			// The state change has an unknown outcome and may take effect at any later time. The checkers can never
-			// again be certain of this video's state, so continue with a new video.
+			// The call may still take effect at any later time, so a checker can no longer tell whether this video is
+			// enabled. Switch to a new video.
 			w.toggled.Add(1)
 			change = StateChange{Video: w.toggledVideo()}
 		}

@@ -29,8 +29,8 @@ func (w *Workload) newClient(id int) *client {
 	return &client{Workload: w, id: id, generator: newGenerator(w.cfg, id, w.toggledVideo)}
 }
 
-// run performs one random action (a [step]) after the other until ctx ends. An action that has begun still finishes, so
-// that the client learns the outcome of its requests.
+// run performs random actions, one at a time, until ctx ends. It always finishes the current action, so that the client
+// learns the outcome of its requests.
 func (c *client) run(ctx context.Context) error {
 	for c.limiter.Wait(ctx) == nil && ctx.Err() == nil {
 		if err := c.execute(context.WithoutCancel(ctx), c.generator.next()); err != nil {
@@ -40,9 +40,8 @@ func (c *client) run(ctx context.Context) error {
 	return nil
 }
 
-// execute performs one action of the simulated client. The action s is either one read of like counts, or a group of
-// Set or Get requests, which execute sends concurrently. After such a group, execute reports the results to the
-// client's [generator], which bases later requests on them.
+// execute sends the requests of the action s: either one count read, or several concurrent Sets or Gets. It passes the
+// results of Sets and Gets to the [generator], which builds later requests from them.
 func (c *client) execute(ctx context.Context, s step) error {
 	if s.countRead != nil {
 		return c.readCounts(ctx, s.countRead)
@@ -101,15 +100,15 @@ func (c *client) sendWithRetries(ctx context.Context, req request) (op Op, reply
 	return op, reply, nil
 }
 
-// backoff returns the pause after an operation's failed attempt in a region with the given number of nodes.
+// backoff returns how long to wait before retrying op. The parameter [nodes] is the number of nodes in op's region.
 func backoff(op Op, nodes int) time.Duration {
 	delay := detail[*likewisev1.RetryAfter](op.Err).GetDelay()
 	if !delay.IsValid() {
 		return defaultBackoff
 	}
-	// The node asked the client to wait before a retry. If the Set has not been sent to every node yet, wait less,
-	// because the retry goes to another node, which may accept the Set at once. But wait the full time after an
-	// overload error, so that the overload does not spread to other nodes.
+	// If the region has a node that this Set has not tried yet, shorten the requested delay: that node may accept the
+	// Set at once. Do not shorten the delay after an overload error, because quick retries would overload the other
+	// nodes too.
 	if op.Kind == Set && op.Attempts < nodes && connect.CodeOf(op.Err) != connect.CodeResourceExhausted {
 		return min(delay.AsDuration(), defaultBackoff)
 	}

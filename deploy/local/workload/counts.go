@@ -27,9 +27,8 @@ func (c *client) readCounts(ctx context.Context, req *countRequest) error {
 		counts, err := getCounts(verify.WithToken(attemptCtx, token), n, req)
 		cancel()
 		read.Return, read.Err = c.history.Now(), err
-		// If a read sets a consistency token or a maximum staleness, a node may be unable to provide counts that are
-		// fresh enough. An error from the node is then a valid answer, so the client does not retry. The client does
-		// retry such a read after a network error.
+		// Do not retry a read that a node has validly refused. A node is allowed to refuse some reads, such as a read
+		// that demands fresher counts than the node has; see [CountRead.MustSucceed].
 		read.Retried = retryable(err) && i+1 < c.cfg.MaxAttempts && (read.MustSucceed() || !connect.IsWireError(err))
 		if err == nil {
 			c.meter.record(countReadLatency, read.Return-read.Call)
@@ -73,8 +72,8 @@ func getCounts(ctx context.Context, n node, req *countRequest) (map[storage.Vide
 	return counts, err
 }
 
-// withCounts completes the record of a count read. It returns a copy of the given record that also holds the video and
-// the counts that a node returned. If counts is nil, the copy has the outcome Failed.
+// withCounts returns a copy of the parameter [read], with the video and its counts filled in. If counts is nil, the
+// copy has the outcome Failed.
 func (c *client) withCounts(read CountRead, video storage.VideoID, counts *likewisev1.Counts) CountRead {
 	read.Video = video
 	if counts == nil {

@@ -95,8 +95,8 @@ func (s *fakeService) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Goroutines that wake at the same instant of fake time run in an unpredictable order. A delay derived from the
-	// request's content makes different requests arrive at different instants, so that a run is repeatable.
+	// To make runs repeatable, delay each request by a hash of its content. Otherwise several requests would arrive at
+	// the same instant of fake time, and Go would schedule them in an unpredictable order.
 	jitter := time.Duration(crc32.ChecksumIEEE(fmt.Append(nil, req.Header["Authorization"], body))) % (100 * time.Microsecond)
 	storage.Sleep(req.Context(), oneWayDelay+jitter)
 	received := req.WithContext(context.WithoutCancel(req.Context()))
@@ -111,8 +111,7 @@ func (s *fakeService) RoundTrip(req *http.Request) (*http.Response, error) {
 	return recorder.Result(), nil
 }
 
-// load returns the key that consists of the video and the request's authenticated user, and the reaction row that is
-// stored for that key.
+// load looks up the authenticated user's reaction to the video. It returns the lookup key and the reaction's row.
 func (s *fakeService) load(ctx context.Context, video string) (workload.Key, row) {
 	info, _ := connect.CallInfoForHandlerContext(ctx)
 	user := strings.TrimPrefix(info.RequestHeader().Get("Authorization"), "Bearer ")

@@ -16,9 +16,8 @@ const (
 	// 200 such videos, the 10 most popular are chosen more than half of the time.
 	zipfSkew = 1.1
 
-	// A generator remembers a random selection of its client's earlier requests, to build later requests from them. It
-	// keeps three lists: keys to write again, Sets to resend, and acknowledged writes whose consistency tokens a read
-	// can send. These constants are the maximum lengths of the lists.
+	// These constants limit how much a [generator] remembers for later requests: the keys that it can write again, the
+	// Sets that it can resend, and the acknowledged Sets whose consistency tokens it can attach to reads.
 	maxUsedKeys    = 64
 	maxReplayable  = 16
 	maxAckedWrites = 8
@@ -48,9 +47,8 @@ type countRequest struct {
 	tokenOf      *AckedWrite
 }
 
-// generator chooses one client's steps at random. The steps depend only on the seed, the client's number, the results
-// passed to [generator.observe], and which video the admin client currently disables and enables. A generator is not
-// safe for concurrent use.
+// generator chooses random actions for one simulated client. Its choices are repeatable, given the same seed, client
+// number, results of earlier requests, and [Workload.toggledVideo]. A generator is not safe for concurrent use.
 type generator struct {
 	cfg          Config
 	client       int

@@ -81,8 +81,8 @@ func Keys(ops []Op) []Key {
 // Summary counts Sets by outcome.
 type Summary struct {
 	Acknowledged int // Changed + Unchanged
-	// Changed is the number of times that a reaction really changed. If several Sets share an idempotency key, all
-	// their replies report the same change. Only one of these Sets counts here, and the others count as Unchanged.
+	// Changed is the number of acknowledged Sets that changed a reaction. If a Set was sent several times with one
+	// idempotency key, its change counts once, and the duplicates count as Unchanged.
 	Changed   int
 	Unchanged int
 	Failed    int // includes the Sets that the service rejected

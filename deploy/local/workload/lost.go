@@ -54,8 +54,9 @@ func contradiction(ops []Op, final Result) string {
 			}
 		}
 	}
-	// Each Set with an unknown outcome raises the version by at most 1. The exception is a key's first change,
-	// whose version is an offset in the change log and can therefore be any number.
+	// The final version may exceed the highest acknowledged version, because Sets with an unknown outcome may have
+	// taken effect. Each such Set adds at most 1 to the version. If the highest acknowledged version is 0, there is no
+	// such limit, because a reaction's first version can be any positive number.
 	switch ahead := final.Version - newest.Version; {
 	case ahead == 0 && final.Reaction == newest.Reaction:
 		return ""

@@ -52,7 +52,7 @@ func TestLostWriteCheckReportsFinalStateThatContradictsHistory(t *testing.T) {
 	}
 }
 
-func TestSummaryCountsDuplicateRepliesAsOneChangedReaction(t *testing.T) {
+func TestSummarizeDoesNotCountOneChangeTwice(t *testing.T) {
 	t.Parallel()
 	unchanged := acked(like, 7)
 	unchanged.Result.Changed = false

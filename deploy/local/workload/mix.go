@@ -39,9 +39,8 @@ func (g *generator) keepForReplay(set request) {
 	}
 }
 
-// replayStep returns a client's next action: to resend an earlier Set with the same idempotency key, half of the time
-// to another region. In one case of four, the resent Set has a different argument, so the service must reject it for
-// reusing the idempotency key.
+// replayStep returns an action that resends an earlier Set with its original idempotency key. Half of these Sets go to
+// another region. A quarter get a different argument, to test that the service rejects a reused idempotency key.
 func (g *generator) replayStep() step {
 	set := pick(g.rng, g.replayable...)
 	set.region, set.believed, set.firstTimeout = pick(g.rng, g.home, g.otherRegion()), g.lastResult[set.Key].Reaction, 0
@@ -56,9 +55,8 @@ func (g *generator) replayStep() step {
 	return step{requests: []request{set}}
 }
 
-// likeOnlyStep returns a client's next action: a like or a count read of a video that only ever gets likes. Each user
-// likes such a video only once and never undoes the like, so the video's count only rises. A checker can then compute a
-// narrow range in which each count must lie.
+// likeOnlyStep returns an action that likes a video or reads its counts. The likes of these videos are never undone, so
+// their counts only rise. That lets a checker compute a tight lower and upper bound for each count that is read.
 func (g *generator) likeOnlyStep() step {
 	if g.chance(0.5) {
 		return g.countReadStep(g.likeOnlyVideo(g.rng.IntN(likeOnlyVideos)))
@@ -89,8 +87,8 @@ func (g *generator) toggledStep() step {
 	return step{requests: []request{set}}
 }
 
-// countReadStep returns a client's next action: a read of the given video's counts. Sometimes the read sends the
-// consistency token of an earlier write. It then reads the video of that write instead of the given video.
+// countReadStep returns an action that reads a video's counts. The read sometimes carries the consistency token of an
+// earlier Set. In that case it reads the video that the Set wrote, and ignores the parameter [video].
 func (g *generator) countReadStep(video storage.VideoID) step {
 	req := &countRequest{user: g.anyUser(), region: g.home}
 	switch {

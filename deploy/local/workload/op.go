@@ -43,8 +43,8 @@ const (
 	OK Outcome = iota
 	// Failed means that the operation ended with an error and had no effect.
 	Failed
-	// Unknown means that the client cannot tell whether the write took effect. The write may take effect once, at any
-	// time after its call, or never.
+	// Unknown means that the client cannot tell whether the write took effect. The write might have been applied
+	// already, might be applied later, or might never be applied. It is applied at most once.
 	Unknown
 	// VersionMismatch means that the service rejected the Set, because its expected version was not current.
 	VersionMismatch
@@ -153,8 +153,8 @@ type CountRead struct {
 
 	Outcome Outcome // OK or Failed
 	Shown   storage.Tally
-	// AsOf is the as-of time of the counts, relative to the history's start. The database's clock sets
-	// the as-of, so AsOf is comparable with Call and Return only if the database runs on this machine.
+	// AsOf is the time at which the counts were current, measured from the history's start. It comes from the
+	// database's clock, so compare it with Call and Return only if the database runs on this machine.
 	AsOf    time.Duration
 	Source  likewisev1.CountSource
 	Err     error
@@ -166,9 +166,8 @@ func (r CountRead) String() string {
 		r.Node, r.Shown.Likes, r.Shown.Dislikes, r.AsOf, r.Client, r.Return)
 }
 
-// MustSucceed reports whether an error of this read counts as unavailability, even during a fault. A node may refuse a
-// read that sets a maximum staleness or a consistency token, and a read of a deleted video. It must answer every other
-// read.
+// MustSucceed reports whether a node is required to answer this read, even during a fault. A node is allowed to refuse
+// only a read with a maximum staleness, a read with a consistency token, or a read of a deleted video.
 func (r CountRead) MustSucceed() bool {
 	return r.MaxStaleness == 0 && r.TokenOf == nil && connect.CodeOf(r.Err) != connect.CodeNotFound
 }
@@ -178,6 +177,6 @@ type StateChange struct {
 	Video        storage.VideoID
 	Active       bool // true enables the video, false disables it
 	Call, Return time.Duration
-	// Outcome is OK, Failed or Unknown. An Unknown change may take effect at any later time.
+	// Outcome is OK, Failed or Unknown. If it is Unknown, the state change might still take effect at any later time.
 	Outcome Outcome
 }

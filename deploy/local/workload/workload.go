@@ -69,8 +69,8 @@ type Config struct {
 // Mix adds special operations to a workload, such as conditional writes, which help to expose rare bugs. The zero Mix
 // adds nothing. Each field whose name ends in Share is a fraction from 0 to 1.
 type Mix struct {
-	// Each of the next five fields is the fraction of a client's actions that are of one special kind. Their sum must
-	// not exceed 1.
+	// The next five fields say how often a client picks each special action: 0.1 means one action in ten. Their sum
+	// must not exceed 1.
 	ContendedShare float64 // Sets and Gets of a few keys that all clients share
 	ReplayShare    float64 // Sets that repeat an earlier idempotency key, sometimes with different arguments
 	LikeOnlyShare  float64 // likes and count reads of videos whose likes are never undone
@@ -80,8 +80,8 @@ type Mix struct {
 	ContendedKeys    int     // number of keys for ContendedShare
 	ConditionalShare float64 // fraction of ordinary Sets that carry an expected version
 
-	// The next three fields give the fraction of count reads that use a special feature. They affect only the count
-	// reads that LikeOnlyShare and CountReadShare add to the workload.
+	// BatchShare, TokenShare and MaxStalenessShare are fractions of count reads. They apply only to the count reads
+	// that result from LikeOnlyShare and CountReadShare.
 	BatchShare        float64 // reads of several videos in one request
 	TokenShare        float64 // reads with the consistency token of an earlier write
 	MaxStalenessShare float64 // reads with a maximum staleness
@@ -153,7 +153,7 @@ func New(cfg Config) (*Workload, error) {
 	w := &Workload{
 		cfg: cfg, history: NewHistory(), meter: newMeter(),
 		limiter: rate.NewLimiter(cmp.Or(rate.Limit(cfg.Rate), rate.Inf), max(1, int(cfg.Rate/10))),
-		// HTTP/1.1 costs less per call than HTTP/2, and a broken connection fails only one call.
+		// The clients use HTTP/1.1. It costs less per call than HTTP/2, and a broken connection fails only one call.
 		transport: &http.Transport{
 			DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
 			MaxIdleConnsPerHost: 4 * cfg.ClientsPerRegion,

@@ -85,8 +85,8 @@ func TestWorkloadPassesChecksOnCorrectService(t *testing.T) {
 	require.Greater(t, int(beforeSetCalls.Load()), summary.Acknowledged+summary.Failed+summary.Unknown, "BeforeSet also runs before retries")
 }
 
-// For each bug of the fake service, the workload must produce a history that a checker rejects.
-// This proves that TestWorkloadPassesChecksOnCorrectService can fail.
+// The test gives the fake service one bug at a time, and expects a checker to reject the workload's history. This shows
+// that the workload and the checkers can detect real bugs.
 func TestWorkloadExposesServiceBugs(t *testing.T) {
 	t.Parallel()
 	for b, want := range map[bug]check.Rule{

@@ -16,8 +16,7 @@ const (
 	// reasons: a node waits before a retry, or the kernel retransmits a request after a network partition. idlePeriod
 	// is longer than either delay, so no late write can arrive after Settle has returned.
 	idlePeriod = 2500 * time.Millisecond
-	// settleTimeout is the longest time that Settle waits for the database to become idle. A transaction that a crashed
-	// node left open does not keep the database busy that long, because the database aborts it after 2 s.
+	// settleTimeout is the longest time that Settle waits for the database to become idle.
 	settleTimeout = time.Minute
 	pollInterval  = 100 * time.Millisecond
 )
@@ -32,8 +31,8 @@ const activityQuery = `SELECT (SELECT count(*) FROM pg_stat_activity
 
 var errNotIdle = errors.New("the database did not become idle: nodes still write, or the projection lags")
 
-// Settle waits until a PostgreSQL database has had no write and no projection lag for 2.5 s.
-// After that, a write with an unknown outcome can no longer take effect.
+// Settle waits until a PostgreSQL database has been idle for 2.5 s: no write has run, and the asynchronous counts have
+// not lagged behind the change log. After that, a write with an unknown outcome can no longer take effect.
 func Settle(ctx context.Context, url string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, settleTimeout, errNotIdle)
 	defer cancel()

@@ -36,8 +36,8 @@ func SnapshotSince(ctx context.Context, url string, from map[storage.Slot]int64,
 	return snap, err
 }
 
-// KeepDeletedChanges installs a trigger that copies each change that the retention job deletes.
-// A snapshot then still contains the whole change log.
+// KeepDeletedChanges lets [Snapshot] return the whole change log, even after the retention job has deleted old entries.
+// It installs a trigger that saves a copy of each deleted entry.
 func KeepDeletedChanges(ctx context.Context, url string) error {
 	conn, err := pgx.Connect(ctx, url)
 	if err != nil {
@@ -51,7 +51,7 @@ func KeepDeletedChanges(ctx context.Context, url string) error {
 	return err
 }
 
-// readLog adds the heads and the changes to snap.
+// readLog adds the change log, and each slot's next log offset, to snap.
 func readLog(ctx context.Context, tx pgx.Tx, from map[storage.Slot]int64, snap *check.Snapshot) error {
 	var slots, offsets []int64
 	var slot storage.Slot

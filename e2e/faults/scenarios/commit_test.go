@@ -30,10 +30,10 @@ const (
 
 var (
 	proxiedCluster = &runner.ClusterConfig{ProxiedDatabase: true}
-	// resetLimits holds the limits for the scenarios that break database connections at a COMMIT. Such a fault can
-	// delay a write until the node that forwarded the write stops waiting. If the write has no idempotency key, that
-	// node cannot retry it, and reports an unknown outcome. Forwarded writes that are queued behind the delayed write
-	// can end in the same way. A run on a slow machine had 13 unknown outcomes, so a limit of 40 leaves a margin.
+	// resetLimits holds the limits for the scenarios that break database connections at a COMMIT. These scenarios allow
+	// some writes to end with an unknown outcome. The fault can delay a forwarded write until the forwarding node times
+	// out, and that node cannot retry a write that has no idempotency key. A run on a slow machine had 13 unknown
+	// outcomes, so a limit of 40 leaves a margin.
 	resetLimits = runner.Limits{MaxUnknown: 40, MaxUnavailability: 10 * time.Second, RecoveryTime: 10 * time.Second}
 )
 
@@ -62,9 +62,9 @@ var commitScenarios = []runner.Scenario{
 	},
 }
 
-// disturbCommits returns a scenario body that applies the given faults to random COMMITs of every node. At least
-// minCommitFaults of these COMMITs must have the outcome in the parameter want. If that parameter is pgproxy.Unknown,
-// COMMITs with any outcome count towards the minimum.
+// disturbCommits returns a scenario body that applies the given faults to random COMMITs of every node. The scenario
+// fails unless at least minCommitFaults of these COMMITs end with the wanted outcome. Pass pgproxy.Unknown as the
+// wanted outcome to accept any outcome.
 func disturbCommits(want pgproxy.Outcome, faults ...pgproxy.Fault) func(*runner.ScenarioContext) {
 	return func(s *runner.ScenarioContext) {
 		d := &commitDisturber{faults: faults, want: want, outcomes: map[pgproxy.Outcome]int{}}

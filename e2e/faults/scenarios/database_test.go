@@ -111,9 +111,9 @@ func runDiskFull(s *runner.ScenarioContext) {
 			}
 		}
 	}
-	// On a full disk, writes still succeed while the current WAL file has space. After that, each COMMIT can crash the
-	// server, which leaves the write's outcome unknown. So it can take long until a node replies that a write had no
-	// effect.
+	// awaitRefusal sends likes until a node refuses one, which can take long. On a full disk, writes still succeed
+	// while the current WAL file has space. After that, a COMMIT can crash the server, and the write then ends with an
+	// unknown outcome instead of a refusal.
 	awaitRefusal := func() {
 		defer probeDone.Store(true)
 		for start := time.Now(); time.Since(start) < 2*time.Minute; {

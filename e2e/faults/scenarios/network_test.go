@@ -17,9 +17,8 @@ import (
 // the 1 s for which a node waits for a peer's reply before it tries another node.
 const cutFailover = 4 * time.Second
 
-// slowNetworkLimits holds the limits for scenarios that delay or drop packets. They are high for two reasons. A
-// conditional write can need four attempts, each with two network hops of 1 s. And TCP doubles its retransmission
-// timeout each time that the same packet is lost.
+// slowNetworkLimits holds the time limits for scenarios that delay or drop packets. The limits are high, because one
+// write can need several slow attempts, and because TCP doubles its retransmission timeout after each loss.
 var slowNetworkLimits = runner.Limits{MaxUnavailability: 14 * time.Second, RecoveryTime: 15 * time.Second}
 
 var networkScenarios = []runner.Scenario{

@@ -165,9 +165,9 @@ func pauseNode(s *runner.ScenarioContext, n *cluster.Node) runner.Fault {
 	}
 }
 
-// pauseInTransaction returns a fault that pauses a node between the two round trips of a write transaction. The fault
-// delays the primary's replies to lengthen the time between the round trips. If the transaction ends despite the
-// pause, the fault resumes the node and tries again.
+// pauseInTransaction returns a fault that pauses a node while the node has a write transaction open. To keep
+// transactions open long enough, the fault delays the primary's replies to the node. If the pause comes too late and
+// the transaction ends, the fault resumes the node and tries again.
 func pauseInTransaction(s *runner.ScenarioContext, n *cluster.Node) runner.Fault {
 	const delay, attempts = 400 * time.Millisecond, 50
 	conn := s.Connect()
@@ -206,8 +206,9 @@ func checkIdleInTransaction(ctx context.Context, conn *pgx.Conn, clientAddr stri
 	return err
 }
 
-// assertSlotsFailOver injects the fault for 6 s. The fault must disable the nodes in the parameter [homes]. During the
-// fault, writes to the slots of these nodes must succeed through the other nodes within the limit.
+// assertSlotsFailOver checks that other nodes take over the slots of failed nodes. It injects the fault for 6 s; the
+// parameter [homes] lists the nodes that the fault makes unavailable. Writes to the slots of these nodes must succeed
+// through the other nodes within the limit.
 func assertSlotsFailOver(s *runner.ScenarioContext, fault runner.Fault, limit time.Duration, homes ...*cluster.Node) {
 	p := newProbe(s)
 	var users []string

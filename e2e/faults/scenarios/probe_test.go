@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// defaultLimit bounds a step that takes almost no time in a healthy cluster.
+	// defaultLimit is the timeout for waiting on a condition that a healthy cluster meets almost at once.
 	defaultLimit = 10 * time.Second
 	// refusalTimeout is the deadline of a write that a node must refuse.
 	refusalTimeout = 3 * time.Second
@@ -59,8 +59,7 @@ func (p *probe) newUsers(n int) (users []string) {
 	return users
 }
 
-// newUsersAt returns n new users. The given node is the home node of each user's like on the probe's video, so that
-// node normally commits these likes.
+// newUsersAt returns n new users, chosen so that their likes of the probe's video are routed to the given home node.
 func (p *probe) newUsersAt(home *cluster.Node, n int) (users []string) {
 	for len(users) < n {
 		if user := p.newUser(); p.s.HomeNode(p.s.T, p.key(user)) == home.Name() {

@@ -42,7 +42,8 @@ func TestScenarios(t *testing.T) {
 	}
 }
 
-// shortScenarios returns the four scenarios of -short. They share one cluster, whose nodes drain faster.
+// shortScenarios returns the four scenarios that run with the flag -short. To save time, they share one cluster, whose
+// nodes have a drain timeout of only 4 s.
 func shortScenarios(t *testing.T) (scenarios []runner.Scenario) {
 	shared := &runner.ClusterConfig{
 		ProxiedDatabase: true,

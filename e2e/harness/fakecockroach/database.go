@@ -265,7 +265,7 @@ func (s *Server) showQueries() []showQuery {
 		{pattern: `SHOW REGIONS FROM DATABASE`, sql: `SELECT current_database()::TEXT AS database, region, is_primary AS "primary", '{}'::TEXT[] AS zones
 				FROM emulated.regions ORDER BY is_primary DESC, region`},
 		{pattern: `SHOW SURVIVAL GOAL FROM DATABASE`, sql: `SELECT current_database()::TEXT AS database, survive AS survival_goal FROM emulated.goals`},
-		// Schema changes are synchronous here, so no job is ever running.
+		// The emulator runs no background jobs, not even for schema changes, so SHOW JOBS never lists a running job.
 		{pattern: `SHOW JOBS`, sql: `SELECT 0::INT8 AS job_id, ''::TEXT AS job_type, ''::TEXT AS description, ''::TEXT AS user_name, ''::TEXT AS status,
 				now() AS created, now() AS started, now() AS finished, now() AS modified, 0::FLOAT4 AS fraction_completed WHERE false`},
 		{pattern: `SHOW TABLES`, sql: `SELECT t.table_schema::TEXT AS schema_name, t.table_name::TEXT AS table_name, 'table'::TEXT AS type,

@@ -27,8 +27,8 @@ func (e extended) forward(st *statement) (result, error) { return e.sess.forward
 
 func (e extended) fail(r *refusal, st *statement) error { return e.sess.fail(r, st.kind) }
 
-// simple implements [protocol] for PostgreSQL's simple query protocol. Its methods do not forward PostgreSQL's
-// ReadyForQuery, because session.query sends that message after session.execute returns.
+// simple implements [protocol] for PostgreSQL's simple query protocol. Its methods drop PostgreSQL's ReadyForQuery
+// message, because [session.query] sends the client that message itself.
 type simple struct{ sess *session }
 
 func (s simple) forward(st *statement) (result, error) {
@@ -93,9 +93,8 @@ func (sess *session) query(ctx context.Context, m *pgproto3.Query) error {
 	return sess.flush()
 }
 
-// execute runs one statement. It injects any matching fault, checks the session's state, runs the Go action st.do,
-// and forwards the statement to PostgreSQL. It then checks the transaction's locks and writes with checkWriteRules,
-// and runs st.after. If the fault's rule sets [Rule.Applied], the fault comes last instead.
+// execute checks and runs one statement, and buffers the reply for the client. If a [Rule] matches the statement,
+// execute also injects the rule's fault.
 func (sess *session) execute(ctx context.Context, st *statement, proto protocol) error {
 	if sess.gateway.isDraining() && !sess.tx.open {
 		return proto.fail(fatal(draining, "server is shutting down"), st)
@@ -183,9 +182,9 @@ func (sess *session) trackTransaction(st *statement, r result) {
 	}
 }
 
-// checkWriteRules checks two of Likewise's rules for CockroachDB after a statement has run. A transaction may lock
-// at most one row of the table "slots". A transaction must not write both a GLOBAL and a regional table, because
-// CockroachDB would delay its commit.
+// checkWriteRules returns an error if the open transaction has broken one of two rules that Likewise follows on
+// CockroachDB. First, a transaction must not lock more than one row of the table "slots". Second, a transaction must
+// not write both a GLOBAL and a regional table, because a write to a GLOBAL table makes the whole commit slow.
 func (sess *session) checkWriteRules(ctx context.Context, st *statement, r result) *refusal {
 	if r.failed || !sess.tx.open {
 		return nil
@@ -236,8 +235,8 @@ func (s *Server) localityOf(ctx context.Context, database, table string) (string
 	return tables[table], err
 }
 
-// reconnectIfCreated handles a client that connected to a database that did not exist yet. Such a session runs on
-// maintenanceDatabase. If the statement has just created the missing database, the session reconnects to it.
+// reconnectIfCreated moves a session to the database that the client asked for at login, if the statement has just
+// created that database. Until then, the session uses PostgreSQL's built-in database "postgres" as a substitute.
 func (sess *session) reconnectIfCreated(ctx context.Context, st *statement, r result) error {
 	if !sess.databaseMissing || r.failed || !strings.HasPrefix(strings.ToUpper(st.sent), "CREATE DATABASE") {
 		return nil

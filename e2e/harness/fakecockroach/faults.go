@@ -27,14 +27,14 @@ const (
 	stall
 )
 
-// Fail replies with an error. As on CockroachDB, the error aborts the open transaction. A
-// COMMIT rolls back unless Rule.Applied is true.
+// Fail returns a fault that replies with the given SQLSTATE and aborts the open transaction. If the fault hits a
+// COMMIT and [Rule.Applied] is true, the transaction commits, but the client still receives the error.
 func Fail(code string) Fault {
 	return Fault{kind: fail, refusal: refuse(code, "injected fault")}
 }
 
-// FailAndClose replies with an error and closes the connection, like a node that drains or
-// shuts down.
+// FailAndClose returns a fault that replies with the given SQLSTATE and closes the connection, as a CockroachDB node
+// does when it shuts down.
 func FailAndClose(code string) Fault {
 	return Fault{kind: fail, refusal: fatal(code, "injected fault")}
 }
@@ -115,8 +115,8 @@ func (active *ActiveRule) Heal() {
 	}
 }
 
-// fires reports whether the rule injects its fault into the given statement. Each statement that matches the rule's
-// pattern counts towards [Rule.Skip] or [Rule.Times].
+// fires reports whether the rule injects its fault into the given statement. It also counts the matching statements,
+// to enforce [Rule.Skip] and [Rule.Times].
 func (active *ActiveRule) fires(sent string) bool {
 	active.mu.Lock()
 	defer active.mu.Unlock()
@@ -176,8 +176,8 @@ type reply struct {
 	sql     string
 }
 
-// stubbedSQL reports whether a statement matches a pattern given to [Server.Reply]. If so, it also returns the query
-// that PostgreSQL runs instead, which produces the rows given to Server.Reply.
+// stubbedSQL looks for a stubbed result that a test registered for the statement with [Server.Reply]. It returns a
+// query that produces the stubbed rows, or false if there is no such result.
 func (s *Server) stubbedSQL(sent string) (string, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -221,7 +221,7 @@ func (sess *session) injectAfter(ctx context.Context, active *ActiveRule, st *st
 	}
 }
 
-// disconnect ends the connection. Buffered replies are lost, as in a node crash.
+// disconnect ends the client's connection and discards unsent replies, as if the CockroachDB node had crashed.
 func (sess *session) disconnect(fault Fault) error {
 	sess.out = nil
 	if fault.kind == resetConn {

@@ -15,7 +15,7 @@ import (
 	"likewise/e2e/harness/wait"
 )
 
-func TestFaultRuleFailsMatchingStatement(t *testing.T) {
+func TestFaultRuleMakesMatchingStatementFail(t *testing.T) {
 	t.Parallel()
 	s, url := startGateway(t, Options{})
 	for slot, test := range []struct {
@@ -49,7 +49,7 @@ func TestFaultRuleFailsMatchingStatement(t *testing.T) {
 	}
 }
 
-func TestFaultRuleSkipsFirstMatchesThenFiresLimitedTimes(t *testing.T) {
+func TestFaultRuleHonorsItsSkipAndTimesFields(t *testing.T) {
 	t.Parallel()
 	s, url := startGateway(t, Options{})
 	conn := dial(t, url)
@@ -102,7 +102,7 @@ func TestFrozenReplicaBlocksReadsOfNewerTimestamps(t *testing.T) {
 	require.NoError(t, <-done)
 }
 
-func TestClosingServerInterruptsRunningStatement(t *testing.T) {
+func TestServerCloseInterruptsARunningStatement(t *testing.T) {
 	t.Parallel()
 	s, url := startGateway(t, Options{})
 	conn, direct := dial(t, url), dial(t, upstream.URL("postgres"))

@@ -9,9 +9,9 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// awaitAsOf blocks a read AS OF SYSTEM TIME while [Server.Freeze] keeps this region's data older than the read's
-// timestamp. CockroachDB also blocks such a read if it cannot reach the leaseholder. awaitAsOf refuses a timestamp
-// that is in the future or older than gc.ttlseconds.
+// awaitAsOf blocks a read with AS OF SYSTEM TIME until the emulated CockroachDB node has data for the read's
+// timestamp. A read has to wait only after [Server.Freeze]. awaitAsOf refuses a timestamp that is in the future or
+// older than gc.ttlseconds.
 func (sess *session) awaitAsOf(ctx context.Context, st *statement) (*refusal, error) {
 	if st.asOf == "" || sess.tx.failed {
 		return nil, nil
@@ -51,8 +51,8 @@ func (s *Server) parseAsOf(text string, now time.Time) (time.Time, bool) {
 	return at, err == nil
 }
 
-// ttlOf returns how far into the past a read of all the given tables can go. The result is the shortest
-// gc.ttlseconds setting among the tables, and at most defaultTTL.
+// ttlOf returns the maximum age of an AS OF SYSTEM TIME timestamp for a query on the given tables. That age is the
+// smallest gc.ttlseconds setting of the tables, and at most defaultTTL.
 func (s *Server) ttlOf(ctx context.Context, database string, tables []string) (time.Duration, error) {
 	key := database + " " + strings.Join(tables, " ")
 	if known, ok := s.ttls.Load(key); ok {

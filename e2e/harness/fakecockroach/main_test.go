@@ -36,8 +36,8 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// startGateway starts an emulator and returns the URL of a new database with three regions. The
-// database has the regional table slots, with 256 rows, and the GLOBAL table videos.
+// startGateway starts an emulated CockroachDB node, and returns it with the URL of a new three-region database. The
+// database has a regional table named "slots", with 256 rows, and a GLOBAL table named "videos".
 func startGateway(t *testing.T, o Options) (*Server, string) {
 	t.Helper()
 	s, err := New(t.Context(), upstream.URL("postgres"), o)

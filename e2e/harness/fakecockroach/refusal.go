@@ -22,7 +22,8 @@ const (
 // refusal is an error that the emulator sends to a client.
 type refusal struct {
 	severity, code, message string
-	// expected is true if the client made no mistake. Server.Refusals omits such errors.
+	// The field [refusal.expected] marks an error that even a correct client can receive. [Server.Refusals] lists only
+	// the client's mistakes, so it omits such an error.
 	expected bool
 }
 

@@ -25,7 +25,7 @@ func whole(pattern string, apply rewriteFunc) rewrite {
 	return rewrite{pattern: regexp.MustCompile(`(?i)^` + pattern + `$`), whole: true, apply: apply}
 }
 
-// clause returns a rewrite for statements that contain pattern.
+// clause returns a rewrite that applies if the pattern matches any part of a statement.
 func clause(pattern string, apply rewriteFunc) rewrite {
 	return rewrite{pattern: regexp.MustCompile(`(?i)` + pattern), apply: apply}
 }
@@ -172,8 +172,8 @@ func (s *Server) asOf(st *statement, _ []string) *refusal {
 	return nil
 }
 
-// regionColumns translates a computed region column to PostgreSQL's syntax. It casts the
-// region literals, because only CockroachDB infers their type.
+// regionColumns translates the definition of a computed region column to PostgreSQL's syntax. It casts each region
+// name, such as 'eu', to the enum type crdb_internal_region, because PostgreSQL would treat the name as text.
 func regionColumns(st *statement, _ []string) *refusal {
 	if st.kind != ddl {
 		return nil

@@ -39,7 +39,7 @@ func TestCockroachStatementsAreEmulated(t *testing.T) {
 	require.Empty(t, s.Refusals())
 }
 
-func TestSetLocalityChangesRegionColumn(t *testing.T) {
+func TestAlterTableSetLocalitySwitchesTheRegionColumn(t *testing.T) {
 	t.Parallel()
 	_, url := startGateway(t, Options{})
 	conn := dial(t, url)
@@ -50,7 +50,7 @@ func TestSetLocalityChangesRegionColumn(t *testing.T) {
 	require.Equal(t, "REGIONAL BY ROW AS region_2", queryValue[string](t, conn, "SELECT locality FROM [SHOW TABLES] WHERE table_name = 'slots'"))
 }
 
-func TestAsOfSystemTimeReportsItsTimestampAndRejectsFutureOrExpiredTimestamps(t *testing.T) {
+func TestAsOfSystemTimeSetsTheResultOfNowAndRejectsFutureOrExpiredTimestamps(t *testing.T) {
 	t.Parallel()
 	_, url := startGateway(t, Options{Staleness: time.Hour})
 	conn := dial(t, url)

@@ -31,10 +31,11 @@ const (
 type Options struct {
 	// Regions lists the cluster's regions. Default: eu, us, ap.
 	Regions []string
-	// Staleness is the age of follower_read_timestamp(). The default is 4.2 s, as on CockroachDB.
+	// Staleness is how far follower_read_timestamp() lags behind the current time. The default is 4.2 s, as on
+	// CockroachDB.
 	Staleness time.Duration
-	// Serializable runs write transactions at PostgreSQL's SERIALIZABLE instead of READ COMMITTED. A transaction
-	// that waits for a row which another transaction updates then fails, and the client must retry it.
+	// Serializable runs write transactions at PostgreSQL's SERIALIZABLE instead of READ COMMITTED. If two concurrent
+	// transactions update the same row, the second then fails with a serialization error.
 	Serializable bool
 }
 
@@ -73,8 +74,8 @@ type Server struct {
 	refusals []string               // guarded by mu
 }
 
-// New starts an emulated node on a free loopback port. upstream is the URL of a PostgreSQL superuser.
-// The node runs until Close; ctx limits only the start.
+// New starts an emulated CockroachDB node on a free loopback port. The parameter upstream is a superuser's connection
+// URL for the PostgreSQL server that stores the data. Only [Server.Close] stops the emulator; cancelling ctx does not.
 func New(ctx context.Context, upstream string, o Options) (*Server, error) {
 	if _, err := url.Parse(upstream); err != nil {
 		return nil, fmt.Errorf("parsing the database's URL: %w", err)
@@ -97,7 +98,7 @@ func New(ctx context.Context, upstream string, o Options) (*Server, error) {
 // Addr returns the "host:port" that clients connect to.
 func (s *Server) Addr() string { return s.listener.Addr().String() }
 
-// URL returns a connection URL that reaches the database through this emulated node.
+// URL returns a connection URL that reaches the database through this emulated CockroachDB node.
 func (s *Server) URL(database string) string {
 	u, err := url.Parse(s.upstream)
 	if err != nil {
@@ -136,8 +137,8 @@ func (s *Server) closeIdle() {
 	}
 }
 
-// Drain emulates a node that shuts down. The node refuses new
-// connections, and ends each session at its next statement outside a transaction.
+// Drain emulates a CockroachDB node that shuts down gracefully. The server refuses new connections, and lets open
+// transactions finish. Any other statement fails and closes its connection.
 func (s *Server) Drain() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -150,8 +151,8 @@ func (s *Server) isDraining() bool {
 	return s.draining
 }
 
-// Freeze simulates a partition of the node's region. The newest timestamp that the region can read (the closed
-// timestamp) stops advancing, and reads AS OF SYSTEM TIME at a later timestamp block.
+// Freeze simulates a network partition that stops replication to this CockroachDB node. A read with AS OF SYSTEM TIME
+// then blocks until [Server.Thaw] if its timestamp is newer than the replicated data.
 func (s *Server) Freeze() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -170,8 +171,8 @@ func (s *Server) Thaw() {
 	}
 }
 
-// canServe reports whether the node can serve a read AS OF SYSTEM TIME at the given timestamp. After [Server.Freeze],
-// the node cannot serve timestamps later than the freeze. [Server.Thaw] closes the returned channel.
+// canServe reports whether this CockroachDB node has the data for a read at the given timestamp. It can return false
+// only after [Server.Freeze]. The caller can then wait on the returned channel, which [Server.Thaw] closes.
 func (s *Server) canServe(at time.Time) (bool, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -262,8 +262,8 @@ func (sess *session) setTxStatus(status byte) {
 // PostgreSQL aborts the open transaction too.
 const invalidSQL = "emulated failure"
 
-// fail sends the client the error r, and also aborts the transaction on PostgreSQL. The parameter [of] is the kind
-// of the failed statement. If that statement is a COMMIT, fail rolls the transaction back.
+// fail sends the client the error r, and aborts the open transaction on PostgreSQL. If the failed statement is a
+// COMMIT, fail also ends the transaction with a ROLLBACK.
 func (sess *session) fail(r *refusal, of kind) error {
 	committing := of == commit
 	mark := len(sess.out)

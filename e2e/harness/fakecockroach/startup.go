@@ -44,8 +44,8 @@ func (s *Server) serve(ctx context.Context, conn net.Conn) {
 	sess.run(ctx)
 }
 
-// recordConnectRefusal adds a refused connection to [Server.Refusals] only if the client sent an unknown setting.
-// Other causes, such as an injected fault, do not show that the client is incompatible with CockroachDB.
+// recordConnectRefusal adds a refused connection to [Server.Refusals] if the cause was an unknown session variable.
+// Other causes, such as an injected fault, are not mistakes of the client, so they are not recorded.
 func (s *Server) recordConnectRefusal(r *refusal, sent string) {
 	if r.code == unknownObject {
 		s.recordRefusal(r, sent)
@@ -97,8 +97,9 @@ func (s *Server) open(ctx context.Context, conn net.Conn, client *pgproto3.Backe
 	databaseMissing := false
 	backend, err := connect(ctx, cfg)
 	if hasSQLState(err, noDatabase) {
-		// CockroachDB accepts a connection to a missing database, and refuses the session's statements later.
-		// PostgreSQL refuses the connection, so the emulator connects to maintenanceDatabase instead.
+		// A client must be able to connect to a database that does not exist yet, as it can on CockroachDB. PostgreSQL
+		// does not allow that, so the session uses the built-in database "postgres" until the requested database is
+		// created.
 		databaseMissing, cfg.Database = true, maintenanceDatabase
 		backend, err = connect(ctx, cfg)
 	}

@@ -37,7 +37,7 @@ type statement struct {
 	tag string
 }
 
-// action is a step of a statement that the emulator runs in Go, not in PostgreSQL.
+// action is Go code that the emulator runs for a statement, in addition to or instead of SQL on PostgreSQL.
 type action func(context.Context, *session) *refusal
 
 // noopSQL is sent to PostgreSQL in place of a statement that the emulator runs in Go. It returns no rows.

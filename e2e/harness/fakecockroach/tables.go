@@ -21,9 +21,8 @@ func (s *Server) tableRewrites() []rewrite {
 	}
 }
 
-// runInGateway makes the emulator execute the statement itself, by calling the given action. PostgreSQL receives only
-// a no-op. The client receives the given command tag, such as "ALTER TABLE". With a nil action, the statement has no
-// effect.
+// runInGateway makes the emulator run the given Go function, if not nil, in place of the statement's SQL. PostgreSQL
+// receives only a no-op. The client's reply carries the given command tag, such as "ALTER TABLE".
 func (st *statement) runInGateway(tag string, do action) {
 	st.sql, st.tag, st.do = noopSQL, tag, do
 }
@@ -104,7 +103,8 @@ func (s *Server) setLocality(st *statement, match []string) *refusal {
 	return nil
 }
 
-// checkRegionColumn refuses a column that cannot be a table's region column.
+// checkRegionColumn checks the column named in REGIONAL BY ROW AS. The column must be NOT NULL and have the type
+// crdb_internal_region.
 func (s *Server) checkRegionColumn(ctx context.Context, database, table, column string) *refusal {
 	var kind string
 	var nullable bool
@@ -124,7 +124,8 @@ func (s *Server) checkRegionColumn(ctx context.Context, database, table, column 
 	}
 }
 
-// dropColumn refuses to drop a table's region column. PostgreSQL drops any other column.
+// dropColumn refuses a DROP COLUMN of the column that holds each row's region. It forwards any other DROP COLUMN to
+// PostgreSQL.
 func (s *Server) dropColumn(st *statement, match []string) *refusal {
 	table, column := identifier(match[1]), identifier(match[2])
 	st.do = func(ctx context.Context, sess *session) *refusal {

@@ -1,5 +1,5 @@
-// Package fixedseed makes property tests repeatable. A test package that imports it runs the same
-// cases of pgregory.net/rapid each time. RAPID_SEED=0 or -rapid.seed=0 selects random cases.
+// Package fixedseed makes property tests repeatable. Importing it fixes the random seed of pgregory.net/rapid, so every
+// run generates the same test cases. For a random seed, set RAPID_SEED=0 or pass -rapid.seed=0.
 package fixedseed
 
 import (

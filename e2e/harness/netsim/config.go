@@ -27,12 +27,11 @@ type HostConfig struct {
 	// Name must differ from the names of all other hosts and of all regions.
 	Name   string
 	Region string
-	// InHarness gives the host's address to the test process, instead of creating a network namespace for the host.
-	// The test can then send packets as that host. Packets between two such hosts bypass the router, so latency and
-	// faults do not affect them.
+	// InHarness lets the test process itself send packets as this host. The host then has no network namespace of its
+	// own. Latency and faults do not affect packets between two hosts that both set InHarness.
 	InHarness bool
-	// ProxyFor, if set, makes this host a proxy for the named host, which must come earlier in [Config.Hosts]. The
-	// proxy is in the named host's region. A [Link] that names that host also matches the proxy.
+	// ProxyFor names the host that this host is a proxy for, if any. The proxy gets the region of the named host, and
+	// faults on the named host also affect the proxy. List the named host before the proxy in [Config.Hosts].
 	ProxyFor string
 }
 

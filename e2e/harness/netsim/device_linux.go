@@ -13,13 +13,13 @@ import (
 const (
 	tunPath    = "/dev/net/tun"
 	deviceName = "netsim"
-	// deviceQueueLength is the number of packets that a device buffers while the router is busy.
-	// The queue is long so that bursts do not overflow it: only faults may drop packets.
+	// deviceQueueLength is the number of packets that a TUN device buffers while the router is busy. A short queue
+	// would overflow during a burst, and cause packet loss that the test did not ask for.
 	deviceQueueLength = 20_000
 )
 
-// openHarnessDevice opens a device in the namespace of the test process. It fails if a device other
-// than loopback is up, because the namespace could then be the machine's real network.
+// openHarnessDevice creates the TUN device of the test process. To avoid changing the machine's real network, it fails
+// unless the current network namespace looks new: only the loopback device is up.
 func openHarnessDevice(hosts []*host) (device, error) {
 	links, err := netlink.LinkList()
 	if err != nil {
@@ -95,7 +95,8 @@ func createTUN(fd int) error {
 	if err := unix.IoctlIfreq(fd, unix.TUNSETIFF, req); err != nil {
 		return withTUNCreateAdvice(fmt.Errorf("creating a TUN device: %w", err))
 	}
-	// Checksum and segmentation offload let one packet carry up to 64 KiB, which saves CPU in the router.
+	// These offload flags stop the kernel from splitting TCP data into small packets. The router then handles fewer
+	// packets and uses less CPU.
 	const offloads = unix.TUN_F_CSUM | unix.TUN_F_TSO4 | unix.TUN_F_TSO_ECN
 	if err := unix.IoctlSetInt(fd, unix.TUNSETOFFLOAD, offloads); err != nil {
 		return fmt.Errorf("enabling offloads on a TUN device: %w", err)

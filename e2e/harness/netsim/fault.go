@@ -21,7 +21,7 @@ type Impairment struct {
 	Jitter time.Duration
 }
 
-// ActiveFault is an impairment on a set of links. It is safe for concurrent use.
+// ActiveFault is a network fault that [Network.Impair] has started. It is safe for concurrent use.
 type ActiveFault struct {
 	impairment Impairment
 	links      []Link
@@ -54,14 +54,14 @@ func (f *ActiveFault) matches(from, to *host, service Service) bool {
 	return slices.ContainsFunc(f.links, func(l Link) bool { return l.matches(from, to, service) })
 }
 
-// applyFaults decides how the faults change one packet. It returns the extra delay of each copy to
-// deliver: no copy for a dropped packet, and two copies for a duplicated packet.
+// applyFaults decides whether the faults drop, duplicate or delay one packet. The result has one extra delay for each
+// time that the packet must be delivered. It is empty for a dropped packet, and has two elements for a duplicated
+// packet.
 func applyFaults(faults []*ActiveFault, random *rand.Rand) []time.Duration {
 	if len(faults) == 0 {
 		return []time.Duration{0}
 	}
-	// All faults compare their probabilities with the same two random numbers. If several faults match the packet,
-	// the highest probability therefore applies, and the probabilities do not add up.
+	// Draw once per packet, not once per fault, so that two faults with 10% loss each drop 10% of the packets, not 19%.
 	lossDraw, duplicateDraw := random.Float64(), random.Float64()
 	dropped := false
 	for _, f := range faults {

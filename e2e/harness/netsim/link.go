@@ -5,8 +5,8 @@ import "strings"
 // Link selects packets by source, destination and service. From and To each hold a host name, a
 // region name or the result of [Except]. An empty name matches every host that is in a region.
 //
-// A Link selects one direction. For example, a node in "eu" calls the peer port of a node in "us".
-// The replies then match Link{From: "us", To: "eu", Service: Peer}.
+// A Link matches packets in one direction only. For example, Link{From: "us", To: "eu", Service: Peer} matches the peer
+// requests and the peer replies that "us" sends to "eu", but no packet that "eu" sends.
 type Link struct {
 	From, To string
 	Service  Service
@@ -23,9 +23,8 @@ func Bidirectional(links ...Link) []Link {
 
 const exceptPrefix = "!"
 
-// Except returns a value for [Link.From] or [Link.To]. The value matches every host that is in a region, apart from
-// the named host or the hosts of the named region. For example, Bidirectional(Link{From: region, To: Except(region)})
-// selects all packets that enter or leave a region.
+// Except returns a value for [Link.From] or [Link.To] that means "every host except the named host or region". The
+// value never matches a host without a region, such as [Harness].
 func Except(name string) string { return exceptPrefix + name }
 
 func (l Link) matches(from, to *host, service Service) bool {
@@ -50,23 +49,22 @@ type Service uint16
 const (
 	// Any makes a [Link] match packets of all ports and protocols.
 	Any Service = 0
-	// API carries requests from clients to nodes.
+	// API is the port on which a Likewise node serves clients.
 	API Service = 8080
-	// Peer carries requests between nodes.
+	// Peer is the port on which a Likewise node serves other Likewise nodes.
 	Peer Service = 7947
 	// Gossip carries the membership protocol, over UDP and TCP.
 	Gossip Service = 7946
 	// Database carries PostgreSQL queries and replication.
 	Database Service = 5432
-	// Ops carries requests for metrics and to AdminService.
+	// Ops is the port on which a Likewise node serves metrics and the admin API.
 	Ops Service = 8180
 )
 
 // Port returns the service's port number, which is the same on every host.
 func (s Service) Port() uint16 { return uint16(s) }
 
-// serviceOf returns the [Service] of the first given port that is one of the Service constants. It returns [Any] if
-// there is no such port.
+// serviceOf returns the first of the ports that belongs to a known [Service], or [Any] if none does.
 func serviceOf(ports ...uint16) Service {
 	for _, port := range ports {
 		switch s := Service(port); s {

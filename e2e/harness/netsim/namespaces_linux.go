@@ -52,8 +52,9 @@ func (n namespaces) close() error {
 	return errors.Join(errs...)
 }
 
-// restoringNamespace calls fn on a locked thread and then restores the thread's network namespace.
-// If restoring fails, the thread stays locked, so that no other goroutine runs in the wrong namespace.
+// restoringNamespace calls fn, which can switch the OS thread to another network namespace, and then switches the
+// thread back. If switching back fails, the thread stays locked, so that no other goroutine runs in the wrong
+// namespace.
 func restoringNamespace(fn func() error) (err error) {
 	runtime.LockOSThread()
 	original, err := netns.Get()

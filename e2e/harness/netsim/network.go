@@ -38,7 +38,8 @@ func newNetwork(cfg Config, hosts []*host) *Network {
 	return n
 }
 
-// openDevices opens one device for all hosts inside the test process, and one device for each other host.
+// openDevices creates the TUN devices. The hosts that set [HostConfig.InHarness] share one device. Every other host
+// gets its own device.
 func (n *Network) openDevices(ctx context.Context, hosts []*host) error {
 	var inHarness, inNamespace []*host
 	for _, h := range hosts {
@@ -99,8 +100,8 @@ func (n *Network) Within(host string) func(fn func() error) error {
 	}
 }
 
-// Dialer returns a TCP dialer whose source address is the address of a host. Every dial fails unless
-// the host has InHarness set. To dial from another host, use [Network.Within].
+// Dialer returns a TCP dialer that connects from the given host's address. It works only for a host that sets
+// [HostConfig.InHarness]. For any other host, use [Network.Within].
 func (n *Network) Dialer(host string) *net.Dialer {
 	h := n.hosts[host]
 	if h == nil || !h.InHarness {

@@ -38,8 +38,7 @@ func TestTCPConnectionSurvivesCut(t *testing.T) {
 	server, err := listener.Accept()
 	require.NoError(t, err)
 
-	// A Link with Service: API matches packets from the API port as well as packets to it. This fault therefore
-	// drops the data that the server in "eu" sends to the client.
+	// Drop the data that the server sends to the client. A Link's Service also matches a packet's source port.
 	cut := n.Impair(Impairment{Cut: true}, Link{From: "eu", To: "us", Service: API})
 	_, err = io.WriteString(server, "hello")
 	require.NoError(t, err)

@@ -30,8 +30,7 @@ func parseHeader(packet []byte) header {
 	ip := packet[virtioHeaderSize:]
 	h := header{from: netip.AddrFrom4([4]byte(ip[12:])), to: netip.AddrFrom4([4]byte(ip[16:]))}
 	payload := ip[min(int(ip[0]&0xf)*4, len(ip)):]
-	// Only the first fragment of an IP packet holds the ports, so a fault on one service matches only that fragment.
-	// That is enough, because the receiver discards a packet that lacks a fragment.
+	// If an IP packet is fragmented, only its first fragment contains the TCP or UDP ports.
 	firstFragment := binary.BigEndian.Uint16(ip[6:])&0x1fff == 0
 	if (ip[9] == protocolTCP || ip[9] == protocolUDP) && firstFragment && len(payload) >= 4 {
 		sourcePort, destinationPort := binary.BigEndian.Uint16(payload), binary.BigEndian.Uint16(payload[2:])

@@ -40,7 +40,7 @@ func (q *delayQueue) add(due time.Time, to *port, packet []byte) {
 	}
 }
 
-// run sends each packet when it is due, until ctx ends or a port fails.
+// run delivers each packet when it is due, until ctx ends or a write to a TUN device fails.
 func (q *delayQueue) run(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()

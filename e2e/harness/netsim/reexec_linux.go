@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// parentPIDVariable is the environment variable by which the child of RunInNamespace recognises
-// that it is the child. It holds the parent's process ID.
+// parentPIDVariable names an environment variable that holds the parent's process ID. RunInNamespace reads the variable
+// to tell whether it is running in the child process that it started.
 const parentPIDVariable = "LIKEWISE_NETSIM_PARENT_PID"
 
 // RunInNamespace re-executes this program in new network, mount and IPC namespaces, and returns the
@@ -66,8 +66,8 @@ func runChild() (int, error) {
 		Stderr:      os.Stderr,
 		SysProcAttr: childAttributes(os.Geteuid(), os.Getegid()),
 	}
-	// The kernel kills the child (Pdeathsig) as soon as the OS thread that started the child exits. Locking this
-	// goroutine to its thread keeps the thread alive until the child has exited.
+	// Keep this OS thread alive while the child process runs. Because of Pdeathsig, the kernel kills the child as soon
+	// as the thread that started the child exits.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 

@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 	}))
 }
 
-// helperMain prints one line with its namespaces, and then waits for SIGTERM.
+// helperMain prints the IDs of the process's Linux namespaces on one line, and then waits for SIGTERM.
 func helperMain() int {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM)

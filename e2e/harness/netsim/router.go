@@ -20,7 +20,7 @@ type device interface {
 	SetReadDeadline(time.Time) error
 }
 
-// port connects one device to the router.
+// port is the router's connection to one TUN device, like a socket on a network switch. It is not a TCP port.
 type port struct {
 	name   string
 	device device
@@ -75,8 +75,8 @@ func (r *router) run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// receive reads packets from one port's device and routes them. It returns nil when the device's read deadline
-// expires, which is how the router stops it.
+// receive reads packets from the TUN device of p and routes them. To stop receive, the router sets a read deadline on
+// the device; receive then returns nil.
 func (r *router) receive(p *port) error {
 	buf := make([]byte, maxPacketSize)
 	for {
@@ -110,8 +110,7 @@ func (r *router) route(source *port, packet []byte) error {
 	return nil
 }
 
-// impair applies the matching faults to a packet. It returns one extra delay for each copy of the packet to deliver:
-// none if the packet is dropped, and two if it is duplicated.
+// impair finds the active faults that match a packet, and returns the result of [applyFaults] for those faults.
 func (r *router) impair(from, to *host, service Service) []time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()

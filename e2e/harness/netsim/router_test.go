@@ -158,7 +158,7 @@ func TestPacketLossDropsConfiguredFraction(t *testing.T) {
 	})
 }
 
-func TestPacketDuplicationRepeatsConfiguredFraction(t *testing.T) {
+func TestDuplicationDeliversConfiguredFractionOfPacketsTwice(t *testing.T) {
 	withFakeNetwork(t, func(t *testing.T, n fakeNetwork) {
 		duplicate := n.Impair(Impairment{Duplicate: 0.2}, Link{})
 		arrived := n.send("eu-2", 1000)

@@ -64,8 +64,8 @@ func (a *ArmedFault) Triggered() <-chan struct{} { return a.triggered }
 // not triggered yet is disarmed. Heal is idempotent.
 func (a *ArmedFault) Heal() { a.healOnce.Do(func() { close(a.healed) }) }
 
-// Done returns a channel that is closed when [ArmedFault.Outcome] is final. The channel stays open
-// unless a COMMIT triggers the fault.
+// Done returns a channel that is closed when [ArmedFault.Outcome] is final. For a fault that does not act on a COMMIT,
+// such as [Delay], the channel is never closed.
 func (a *ArmedFault) Done() <-chan struct{} { return a.done }
 
 // Outcome returns the result of the COMMIT that triggered the fault, or Unknown until Done is closed.
@@ -112,9 +112,8 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// trigger is called when an event, such as a COMMIT, occurs in a session with the given application_name. It returns
-// the fault to apply now, or nil. A fault is due once its event has occurred [Fault.Nth] times. If several faults are
-// due, trigger activates only the fault that was armed first.
+// trigger records that an event, such as a COMMIT, has occurred in a session. It returns the armed fault that the event
+// activates, or nil. The parameter application is the session's application_name.
 func (p *Proxy) trigger(event Trigger, application string) *ArmedFault {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -143,8 +142,8 @@ func (p *Proxy) activeLinkFaults() []*ArmedFault {
 	return slices.Clone(p.linkFaults)
 }
 
-// awaitLink makes the caller wait before it forwards data. It waits until each active [BlackHole] fault heals. It
-// also sleeps for the duration of each active [Delay] fault. It returns an error if ctx ends.
+// awaitLink blocks for as long as [BlackHole] and [Delay] faults hold up traffic. Call it before forwarding data. It
+// returns an error if ctx ends.
 func (p *Proxy) awaitLink(ctx context.Context) error {
 	for _, a := range p.activeLinkFaults() {
 		switch a.fault.Link {

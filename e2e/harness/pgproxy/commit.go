@@ -18,8 +18,8 @@ func newCommitFinder() *commitFinder {
 	return &commitFinder{prepared: map[string]string{}, portals: map[string]string{}}
 }
 
-// find returns, for each COMMIT in a batch, the index of the COMMIT's first message. The parameter flush is the
-// batch: a client's messages up to a Sync, Flush or Query message.
+// find returns the index at which each COMMIT statement begins in the parameter flush, a batch of client messages. One
+// statement can span several messages.
 func (c *commitFinder) find(flush []frame) ([]int, error) {
 	var starts []int
 	for i, f := range flush {
@@ -34,8 +34,8 @@ func (c *commitFinder) find(flush []frame) ([]int, error) {
 	return starts, nil
 }
 
-// executedSQL returns the SQL that an Execute or Query message runs. It records Parse and Bind
-// messages for later calls.
+// executedSQL returns the SQL that an Execute or Query message runs. An Execute message contains no SQL, so executedSQL
+// remembers the SQL from earlier Parse and Bind messages.
 func (c *commitFinder) executedSQL(f frame) (sql string, err error) {
 	switch f.kind() {
 	case msgParse:
@@ -58,9 +58,9 @@ func (c *commitFinder) executedSQL(f frame) (sql string, err error) {
 	return sql, err
 }
 
-// statementStart returns the index of the first message of the statement that the message flush[i] runs. In the
-// extended protocol, a statement consists of up to five messages: Parse, Describe (of the prepared statement), Bind,
-// Describe (of the portal) and Execute. Only Execute is required.
+// statementStart returns the index at which a statement's messages begin, given the index i of its Execute or Query
+// message. Up to four messages of the same statement can precede an Execute: Parse, Describe, Bind and another
+// Describe.
 func statementStart(flush []frame, i int) int {
 	if flush[i].kind() != msgExecute {
 		return i

@@ -9,7 +9,7 @@ import (
 type Trigger int
 
 const (
-	// Immediately activates a fault as soon as it is armed.
+	// Immediately means that the fault waits for no event: it is active as soon as [Proxy.Arm] returns.
 	Immediately Trigger = iota
 	// commitSent occurs when a client sends a batch of messages with a COMMIT, before the proxy forwards the batch.
 	commitSent
@@ -20,7 +20,7 @@ const (
 	idleInTransaction
 )
 
-// LinkState is the effect of a fault on all connections of the proxy.
+// LinkState says whether the proxy works normally, blocks all traffic, delays all traffic or refuses new connections.
 type LinkState int
 
 const (
@@ -32,7 +32,7 @@ const (
 	refusing
 )
 
-// commitDelivery selects how the proxy forwards a batch of client messages (a flush) whose COMMIT has triggered a fault.
+// commitDelivery selects what a fault does with a client's COMMIT: drop it, delay it, or delay its whole pipeline.
 type commitDelivery int
 
 const (
@@ -52,7 +52,7 @@ type Fault struct {
 	// Nth makes the fault trigger at the n-th occurrence of the event in [Fault.When]. Zero means the first
 	// occurrence.
 	Nth int
-	// After is the time from the trigger until the fault heals by itself. Zero means that only Heal ends the fault.
+	// After, if not zero, makes the fault heal by itself this long after it has triggered.
 	After time.Duration
 
 	anySession  bool // see InAnySession
@@ -67,9 +67,8 @@ func (f Fault) OnNth(n int) Fault {
 	return f
 }
 
-// InAnySession returns a copy of the fault that any database session can trigger. By default, a Likewise node
-// triggers a fault only from its pool for writes (application_name "likewise-write"). Otherwise a background job's
-// COMMIT could trigger a fault that the test intended for a write request.
+// InAnySession returns a copy of the fault that any database session can trigger. By default, a fault ignores all
+// sessions of a Likewise node except those of its write pool, so that background jobs do not trigger the fault.
 func (f Fault) InAnySession() Fault {
 	f.anySession = true
 	return f
@@ -105,9 +104,10 @@ func StallCommitReply() Fault {
 }
 
 // HoldCommit disconnects the client and delays its COMMIT until the fault heals. The transaction keeps its locks and
-// commits late. Statements that precede the COMMIT in the same pipeline reach the server at once. The server then
-// waits for the rest of the pipeline and does not count as idle, so idle_in_transaction_session_timeout cannot abort
-// the transaction.
+// commits late.
+//
+// Earlier statements in the COMMIT's pipeline reach the server at once. While PostgreSQL waits for the rest of a
+// pipeline, idle_in_transaction_session_timeout does not apply.
 func HoldCommit() Fault {
 	return Fault{Name: "hold COMMIT and disconnect client", When: commitSent, delivery: delayCommit}
 }

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// headerSize is the size of a message's type byte and length field. The length excludes the type byte.
+	// headerSize is the size of a message's header: one byte for the type and four bytes for the length.
 	headerSize = 5
 	// maxFrameSize is PostgreSQL's limit for the size of a message.
 	maxFrameSize = 1 << 30
@@ -53,7 +53,7 @@ func readFrame(r *bufio.Reader) (frame, error) {
 	return f, err
 }
 
-// readFlush reads client messages through the next message that ends a pipeline, such as Sync or
+// readFlush reads one batch of client messages, up to and including the message that ends the batch, such as Sync or
 // Query. On an error, readFlush also returns the complete messages that it has read.
 func readFlush(r *bufio.Reader) ([]frame, error) {
 	var flush []frame

@@ -24,8 +24,8 @@ type Proxy struct {
 	listener net.Listener
 	stop     context.CancelFunc
 	running  sync.WaitGroup
-	// detachedBackends holds the PostgreSQL process ID of each session whose client a fault has disconnected or
-	// stalled. The proxy drops cancel requests for these sessions.
+	// detachedBackends holds the PostgreSQL process IDs of the sessions that a fault has cut off from their clients.
+	// The proxy drops cancel requests for these sessions, so that a delayed COMMIT can still succeed.
 	detachedBackends sync.Map
 
 	mu         sync.Mutex
@@ -177,8 +177,8 @@ func (p *Proxy) cancelsDetachedBackend(msg pgproto3.FrontendMessage) bool {
 
 // receiveStartup declines encryption and returns the client's startup message or cancel request.
 func receiveStartup(client net.Conn) (pgproto3.FrontendMessage, error) {
-	// The decoder buffers its input, and is discarded when this function returns. No data is lost: after its startup
-	// message, the client waits for a reply, so the buffer holds no further message.
+	// This temporary decoder cannot swallow later messages, because the client sends nothing more until the server has
+	// answered the startup message.
 	decoder := pgproto3.NewBackend(client, client)
 	for {
 		msg, err := decoder.ReceiveStartupMessage()

@@ -14,7 +14,7 @@ import (
 	"likewise/e2e/harness/wait"
 )
 
-func TestCommitFaultsFailClientCallAndReportWhetherServerCommitted(t *testing.T) {
+func TestCommitFaultGivesClientAnErrorAndReportsWhetherServerCommitted(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		fault Fault
@@ -29,7 +29,7 @@ func TestCommitFaultsFailClientCallAndReportWhetherServerCommitted(t *testing.T)
 		{StallCommit(), true, Committed, 2},
 		{HoldFlush(), true, Committed, 2},
 	} {
-		// The modes send COMMIT as a prepared statement, an unnamed statement and a simple query.
+		// These pgx modes send COMMIT as a prepared statement, an unnamed statement and a simple query, respectively.
 		for _, mode := range []string{"cache_statement", "exec", "simple_protocol"} {
 			t.Run(test.fault.Name+"/"+mode, func(t *testing.T) {
 				t.Parallel()
@@ -64,10 +64,10 @@ func TestCommitFaultsFailClientCallAndReportWhetherServerCommitted(t *testing.T)
 	}
 }
 
-// A COMMIT that [HoldCommit] delays must still succeed, although two events could abort its transaction. First, the
-// disconnected client sends a cancel request while the server runs pg_sleep. The proxy must drop that request.
-// Second, the delay exceeds idle_in_transaction_session_timeout. That timeout does not apply, because the server is
-// still waiting for the rest of the pipeline.
+// A COMMIT that [HoldCommit] delays must succeed despite two events that could abort its transaction:
+//
+//   - pgx sends a cancel request when it loses its connection. The proxy must drop that request.
+//   - The delay exceeds idle_in_transaction_session_timeout, which PostgreSQL does not apply in mid-pipeline.
 func TestDelayedCommitSurvivesCancelRequestAndIdleTimeout(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
@@ -78,7 +78,7 @@ func TestDelayedCommitSurvivesCancelRequestAndIdleTimeout(t *testing.T) {
 	require.Equal(t, 1, f.count(t, f.table))
 }
 
-func TestDelayedCommitReportsNotCommittedIfServerEndedSession(t *testing.T) {
+func TestDelayedCommitFailsIfServerHasEndedTheSession(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	conn := f.connect(t)

@@ -50,8 +50,8 @@ func (s *session) run(ctx context.Context) {
 	directions.Wait()
 }
 
-// close closes both connections. During a [BlackHole] fault it first waits until the fault heals, because a network
-// that drops all packets would not deliver the close either.
+// close closes both connections. During a [BlackHole] fault it first waits until the fault heals, because a real
+// network outage would also keep the TCP FIN packets from arriving.
 func (s *session) close(ctx context.Context) {
 	_ = s.proxy.awaitLink(ctx)
 	_ = s.client.Close()
@@ -114,14 +114,14 @@ func (s *session) interruptCommit(ctx context.Context, a *ArmedFault, flush []fr
 	return nil
 }
 
-// commitAfterHeal waits until the fault heals, and then sends the server the client messages that the fault has held
-// back. These messages include a COMMIT, and commitAfterHeal returns its outcome.
+// commitAfterHeal waits until the fault heals, sends the delayed COMMIT to the server, and returns the COMMIT's
+// outcome. The parameter held contains the COMMIT and the other delayed messages.
 func (s *session) commitAfterHeal(ctx context.Context, a *ArmedFault, held []frame) Outcome {
 	if a.awaitHeal(ctx, nil) != nil {
 		return NotCommitted
 	}
-	// Sending fails if the server has already ended the session. The error is ignored, because the outcome comes
-	// from the server's replies: an error that the server sent before closing means NotCommitted.
+	// A write error needs no handling: it means that the connection is closed, and s.commitResult still yields an
+	// outcome.
 	_ = s.sendToServer(held)
 	return <-s.commitResult // Unknown if the server disconnected without a reply
 }
@@ -172,8 +172,9 @@ func (s *session) forwardReplies(ctx context.Context) {
 	}
 }
 
-// sendToClient waits until no fault blocks or delays traffic, and writes replies to the client. If a fault has cut
-// the client off, it discards the replies without an error, so that the server connection stays open.
+// sendToClient writes replies to the client, after any wait that a fault imposes. If a fault has disconnected or
+// stalled the client, sendToClient discards the replies and returns nil. An error would close the server connection,
+// which a delayed COMMIT still needs.
 func (s *session) sendToClient(ctx context.Context, replies []byte) error {
 	if err := s.proxy.awaitLink(ctx); err != nil {
 		return err

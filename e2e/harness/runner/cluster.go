@@ -78,8 +78,8 @@ type Cluster struct {
 	changeLog changeLogVerifier
 }
 
-// lifetime is a testing.TB whose cleanups run when its method end is called.
-// It lets a cluster outlive the subtest that started it.
+// lifetime is a testing.TB that postpones its cleanups until [lifetime.end] is called. A cluster that is started with
+// it keeps running after the current subtest, so the next scenario can reuse the cluster.
 type lifetime struct {
 	testing.TB
 	cleanups []func()
@@ -109,8 +109,9 @@ func (c *Cluster) start(options Options) {
 	nodes := cluster.Config{
 		Regions: Regions(), HostOf: c.hostOf, Counting: options.Counting, Dir: filepath.Join(c.dir, "nodes"),
 		DatabaseURL: c.socketURL(t), DatabaseURLOf: func(node string) string { return c.nodeURL(t, node) }, ReplicaURLOf: c.replicaURL,
-		// Short lifetimes make the retention jobs delete rows during a scenario. Idempotency keys
-		// must outlive a scenario, because a client may repeat any of its earlier requests.
+		// Tombstones and change log entries expire quickly, so that scenarios also exercise the jobs that delete them.
+		// Idempotency keys last longer than a scenario, because a node must recognize any request that a client
+		// repeats.
 		Env:          []string{"LIKEWISE_TOMBSTONE_LIFETIME=5s", "LIKEWISE_CHANGES_RETENTION=40s", "LIKEWISE_IDEMPOTENCY_LIFETIME=3m"},
 		StartTimeout: 90 * time.Second,
 	}

@@ -114,7 +114,8 @@ func (s *ScenarioContext) AwaitAckedWrites(n int64) {
 	wait.Until(s.T, "more writes are acknowledged", func() bool { return s.workload.Stats().Acknowledged >= target })
 }
 
-// MarkRestored records that a restore has just discarded acknowledged writes. See [testcluster.CheckOptions].
+// MarkRestored records that the scenario has just restored the database to an older state. The checkers then tolerate
+// the writes that the restore lost; see [testcluster.CheckOptions.RestoredAt].
 func (s *ScenarioContext) MarkRestored() { s.restoredAt = s.history.Now() }
 
 // Restart starts nodes again, concurrently, and waits until they serve.
@@ -149,8 +150,8 @@ func (s *ScenarioContext) OpenStore() *sqlstore.Store {
 	return store
 }
 
-// HomedAt returns a function for the field [Fault.Affects]. The function reports whether one of the given nodes is a
-// key's home node, which is the node that normally commits the key's writes.
+// HomedAt returns a predicate for [Fault.Affects] that selects the keys whose home node is one of the given nodes. A
+// key's home node is the node that normally commits the key's writes.
 func (s *ScenarioContext) HomedAt(nodes ...*cluster.Node) func(region string, key workload.Key) bool {
 	names, homes := Names(nodes), map[routing.Slot]string{}
 	return func(_ string, key workload.Key) bool {

@@ -75,8 +75,8 @@ func (c *Cluster) primaryOptions(config ClusterConfig) postgres.Options {
 	return o
 }
 
-// startProxies starts a database proxy for each node. The simulated network treats each proxy as part of the primary's
-// host, so a network fault between a node and the primary also applies between the node and its proxy.
+// startProxies starts a database proxy for each node. A simulated network fault between a node and the primary also
+// affects the node's connections to its proxy.
 func (c *Cluster) startProxies(t testing.TB) {
 	target, err := pgproxy.Target(c.primary.URL(Database))
 	require.NoError(t, err)
@@ -115,8 +115,8 @@ func (c *Cluster) replicaURL(region string) string {
 	return ""
 }
 
-// socketURL returns the test's database URL, which uses Unix sockets to bypass network faults.
-// The URL leads to the current primary, even if the primary is read-only or is a promoted standby.
+// socketURL returns the database URL for the test's own connections, which use Unix sockets to bypass network faults.
+// The URL still works after the primary has become read-only, or after a standby has been promoted.
 func (c *Cluster) socketURL(t testing.TB) string {
 	u := parseURL(t, c.primary.LocalURL(Database))
 	query := u.Query()

@@ -20,6 +20,7 @@
 //	eu-clients, …           the source of a region's workload
 //	eu-1-database, …        with ClusterConfig.ProxiedDatabase, a node's proxy to the primary
 //
-// The test itself bypasses all network faults. It reaches the databases through Unix sockets,
-// and the nodes from an address in no region. The package's TestMain must call [netsim.RunInNamespace].
+// Network faults do not affect the test's own connections. The test reaches the databases through Unix sockets, and
+// calls the nodes from an IP address that belongs to no simulated region. A test package that uses the runner must
+// call [netsim.RunInNamespace] in its TestMain.
 package runner

@@ -54,9 +54,8 @@ func measure(ops []workload.Op, reads []workload.CountRead, faults []*ActiveFaul
 	}
 	m.recoveryTime, m.recovered = check.RecoveryTime(samples, at.healedAt, steadyPeriod, Regions()...)
 
-	// Measure a client's availability only by its calls to its own region. A client calls other regions so rarely that
-	// the gaps between those calls would look like outages. The workload assigns clients to regions round-robin, so a
-	// client's number gives its region.
+	// Ignore a client's calls to other regions when measuring availability. Such calls are so rare that the gaps
+	// between them would look like outages. Client number i belongs to the region regions[i%len(regions)].
 	regions := Regions()
 	remote := func(s check.OpSample) bool { return s.Region != regions[s.Client%len(regions)] }
 	exempt := func(s check.OpSample) bool { return remote(s) || slices.Contains(unavailableRegions, s.Region) }
@@ -106,8 +105,8 @@ func (f *ActiveFault) failoverTime(samples []check.OpSample) (longest time.Durat
 	return longest, true
 }
 
-// awaitSteadyState waits until the workload has recovered after the time in the parameter since. Every region must
-// serve a new operation, and then no operation may fail for steadyPeriod. It returns false if it times out.
+// awaitSteadyState waits until every region serves operations and no operation has failed for steadyPeriod. It
+// considers only operations that returned after the time [since]. It returns false if it times out.
 func (s *ScenarioContext) awaitSteadyState(since, limit time.Duration) bool {
 	var samples []check.OpSample
 	seen := 0

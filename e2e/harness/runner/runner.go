@@ -21,15 +21,17 @@ type Scenario struct {
 	Name string
 	// Invariant states in one sentence the behaviour that the scenario proves.
 	Invariant string
-	// Cluster is nil for the default cluster. Consecutive scenarios with the same pointer share a cluster.
-	// A scenario that leaves its cluster damaged must have its own ClusterConfig.
+	// Cluster configures the scenario's cluster; nil selects the default. The runner reuses a running cluster if the
+	// previous scenario had the same *ClusterConfig pointer. A scenario that damages its cluster permanently must
+	// therefore use a pointer of its own.
 	Cluster *ClusterConfig
 	Limits  Limits
 	// ConfigureWorkload, if not nil, changes the default workload.
 	ConfigureWorkload func(*workload.Config)
 	// Run injects the faults. The runner heals the faults that Run leaves active.
 	Run func(*ScenarioContext)
-	// ExpectLostWrites makes the scenario a negative control: the checkers must detect a lost write.
+	// ExpectLostWrites marks a scenario that loses acknowledged writes on purpose, to test the checkers. The scenario
+	// fails unless the checkers detect the loss.
 	ExpectLostWrites bool
 }
 
@@ -46,18 +48,18 @@ type Limits struct {
 	NoUnknown  bool
 	MaxUnknown int
 
-	// FailoverTime bounds the time from a fault's injection until every region has served a new Set or Get that the
-	// fault affects (see [Fault.Affects]). The regions in [Fault.UnavailableRegions] are exempt.
+	// FailoverTime limits how long after a fault's injection a region may take to serve a Set or Get again. Only
+	// operations that [Fault.Affects] selects count. The regions in [Fault.UnavailableRegions] are exempt.
 	FailoverTime time.Duration
-	// RecoveryTime bounds the time from healing the last fault until every region serves Sets and Gets,
-	// and none fails for a second. The default is 30 s.
+	// RecoveryTime limits how long the workload may take to recover after the last fault is healed. The workload has
+	// recovered when every region serves Sets and Gets, and no operation fails for one second. The default is 30 s.
 	RecoveryTime time.Duration
-	// MaxUnavailability bounds the longest period in which none of one client's Sets and Gets is served. The clients
-	// of the regions in [Fault.UnavailableRegions] are exempt.
+	// MaxUnavailability limits how long any single client may go without a served Set or Get. Clients in the regions
+	// of [Fault.UnavailableRegions] are exempt.
 	MaxUnavailability time.Duration
-	// MaxCountsUnavailability is like MaxUnavailability, but for count reads that set neither a maximum staleness nor
-	// a consistency token. No region is exempt. The default of 8 s lets a client time out twice and succeed at its
-	// third attempt.
+	// MaxCountsUnavailability limits how long any single client, in any region, may go without a successful count
+	// read. Reads that set a maximum staleness or a consistency token are ignored. The default is 8 s, which leaves
+	// time for two timeouts of 3 s and a third attempt.
 	MaxCountsUnavailability time.Duration
 }
 
@@ -73,8 +75,8 @@ type Options struct {
 	Counting string
 	// LogTimeLimits logs an exceeded time limit instead of failing the test.
 	LogTimeLimits bool
-	// RetryRestarts retries the restart of a node. On a saturated machine, a starting node can
-	// time out while it connects to the database, and exit.
+	// RetryRestarts makes [ScenarioContext.Restart] try again if a node fails to start. On an overloaded machine, a
+	// starting node can exit because connecting to the database timed out.
 	RetryRestarts bool
 }
 
@@ -114,7 +116,8 @@ func (r *Runner) Run(t testing.TB, scenario Scenario) {
 	stopWorkload := s.startWorkload(scenario)
 	require.True(t, s.awaitSteadyState(0, 30*time.Second), "the workload fails before any fault is injected")
 
-	// The deferred calls also run after a fatal error in the scenario, or in a fault's Inject or Heal.
+	// Deferring these calls ensures that the faults are healed and the results checked even if the scenario calls
+	// t.FailNow.
 	defer r.check(s, scenario, s.history.Now(), stopWorkload)
 	defer s.healAll()
 	scenario.Run(s)

@@ -30,7 +30,8 @@ func (r *errorRecorder) Errorf(format string, args ...any) {
 
 func (r *errorRecorder) FailNow() { runtime.Goexit() }
 
-// errorsOf returns the errors that run reports, in a context without a cluster.
+// errorsOf calls the given function with a ScenarioContext that has no cluster, and returns the test errors that the
+// function reports.
 func errorsOf(t *testing.T, options Options, run func(*ScenarioContext)) string {
 	recorder := &errorRecorder{TB: t}
 	var running sync.WaitGroup // FailNow ends only this goroutine
@@ -39,7 +40,7 @@ func errorsOf(t *testing.T, options Options, run func(*ScenarioContext)) string 
 	return recorder.errors
 }
 
-func TestFaultWithoutEffectFailsScenario(t *testing.T) {
+func TestScenarioFailsWhenAFaultHasNoEffect(t *testing.T) {
 	require.Contains(t, errorsOf(t, Options{}, func(s *ScenarioContext) {
 		s.Inject(Fault{Name: "cut", Proof: func(context.Context) (string, error) { return "", errors.New("no packet was affected") }})
 		s.healAll()
@@ -93,7 +94,7 @@ func outage(outcome workload.Outcome, until time.Duration, fault Fault) *measure
 	return measure(ops, reads, faults, timeline{start: time.Second, healedAt: 4 * time.Second, end: 10 * time.Second})
 }
 
-func TestExceededLimitFailsScenario(t *testing.T) {
+func TestScenarioFailsWhenALimitIsExceeded(t *testing.T) {
 	failures, unknowns := outage(workload.Failed, 6*time.Second, Fault{}), outage(workload.Unknown, 6*time.Second, Fault{})
 	endless := outage(workload.Failed, time.Hour, Fault{})
 	for _, tt := range []struct {
@@ -121,7 +122,7 @@ func TestExceededLimitFailsScenario(t *testing.T) {
 	require.Empty(t, errorsOf(t, Options{}, func(s *ScenarioContext) { s.checkLimits(exempt, strict) }))
 }
 
-func TestViolationFailsScenario(t *testing.T) {
+func TestScenarioFailsWhenCheckersFindAViolation(t *testing.T) {
 	drift := []check.Violation{{Rule: check.Drift}}
 	require.Contains(t, errorsOf(t, Options{}, func(s *ScenarioContext) { s.checkViolations(drift, false) }), "violated its invariants")
 	require.Contains(t, errorsOf(t, Options{}, func(s *ScenarioContext) { s.checkViolations(drift, true) }), "detected no lost write")
@@ -129,8 +130,8 @@ func TestViolationFailsScenario(t *testing.T) {
 
 func TestChangeLogVerifierDetectsGapsAndBadChanges(t *testing.T) {
 	const slot = storage.Slot(9)
-	// part builds a section of one slot's change log, with the matching stored rows and counts. The map gives the
-	// video for each offset. Each entry is the first like of its video.
+	// The function [part] builds a section of one slot's change log, with matching stored rows and counts. The map
+	// [videos] defines the log entries: each is a first like of the given video at the given offset.
 	part := func(head int64, videos map[int64]storage.VideoID) check.Snapshot {
 		s := check.Snapshot{Heads: map[storage.Slot]int64{slot: head}, Shards: map[check.ShardKey]storage.Tally{}}
 		for offset := range head {

@@ -19,7 +19,8 @@ import (
 	"likewise/storage"
 )
 
-// verify waits until no write can take effect any more. It then checks the history, the counts and the change log.
+// verify waits until the database has finished all in-flight writes. It then checks the history of operations, the
+// counts and the change log.
 func (s *ScenarioContext) verify() testcluster.Result {
 	ctx, url := s.T.Context(), s.Config.DatabaseURL
 	require.NoError(s.T, stored.Settle(ctx, url))
@@ -62,9 +63,10 @@ type changeLogVerifier struct {
 	verified []string               // the video prefixes of earlier scenarios
 }
 
-// verify checks one scenario's part of the change log. The part must have no gap, change no video of an earlier
-// scenario, and match the stored rows and counter shards of the videos whose names begin with prefix.
-// verify returns the changed videos that have the prefix.
+// verify checks the change log entries that were written during one scenario. The parameter prefix begins the names of
+// that scenario's videos. The entries must have consecutive offsets, and must not change a video of an earlier
+// scenario. Replaying the entries must reproduce the stored rows and counts of this scenario's videos. verify returns
+// the scenario's changed videos and the violations.
 func (v *changeLogVerifier) verify(part check.Snapshot, prefix string) (videos []storage.VideoID, violations []check.Violation) {
 	violations = check.Gaps(part, v.next)
 	own := part

@@ -61,7 +61,8 @@ func Build(t testing.TB, name string, flags ...string) string {
 	path := filepath.Join(binaryDir, name)
 	build, _ := builds.LoadOrStore(name, sync.OnceValues(func() ([]byte, error) {
 		args := append([]string{"build", "-buildvcs=false", "-o", path}, flags...)
-		// Other tests wait for this build, so the end of this test must not cancel it.
+		// Other tests in this process may be waiting for the same binary, so the build must continue even if this test
+		// ends.
 		ctx := context.WithoutCancel(t.Context())
 		return exec.CommandContext(ctx, "go", append(args, "likewise/cmd/likewise")...).CombinedOutput()
 	}))

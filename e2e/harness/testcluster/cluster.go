@@ -176,8 +176,8 @@ func (c *Cluster) Client(n *cluster.Node) likewisev1connect.ReactionServiceClien
 	return workload.Dial(c.HTTP, n.Addr())
 }
 
-// AwaitHealthy waits until every node lists all nodes as ready, and no node still routes around a peer because of an
-// earlier unanswered call.
+// AwaitHealthy waits until every node sees all nodes as ready, and no node avoids a peer because an earlier call to
+// that peer went unanswered.
 func (c *Cluster) AwaitHealthy(t testing.TB) {
 	t.Helper()
 	if len(c.Nodes()) == 1 {

@@ -37,8 +37,8 @@ func (c *Cluster) NewRecorder(t testing.TB) *Recorder {
 	return &Recorder{History: workload.NewHistory(), t: t, cluster: c}
 }
 
-// Do sends an operation to a node as the key's user, and returns the operation with its outcome.
-// The test fails if the node returns an error code that overload, a race or a fault cannot explain, such as INTERNAL.
+// Do sends an operation to a node as the key's user, and returns the operation with its outcome. The test fails if the
+// node returns an error code that indicates a bug, such as INTERNAL.
 func (r *Recorder) Do(ctx context.Context, n *cluster.Node, op workload.Op) workload.Op {
 	token, err := mintToken(r.cluster.Config.JWTSecret, string(op.Key.User))
 	assert.NoError(r.t, err) //nolint:testifylint // Do may run outside the test's goroutine
@@ -54,7 +54,8 @@ func (r *Recorder) Do(ctx context.Context, n *cluster.Node, op workload.Op) work
 	return op
 }
 
-// DoAll sends all operations concurrently, to the nodes in turn, and returns them in the same order.
+// DoAll sends all operations concurrently, and distributes them round-robin over the nodes. It returns the operations
+// with their outcomes, in the original order.
 func (r *Recorder) DoAll(ctx context.Context, nodes []*cluster.Node, ops []workload.Op) []workload.Op {
 	ops = slices.Clone(ops)
 	start := make(chan struct{})

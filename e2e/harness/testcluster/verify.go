@@ -44,18 +44,18 @@ type CheckOptions struct {
 	Ops []workload.Op
 	// Videos lists more videos whose final counts must equal a recount.
 	Videos []storage.VideoID
-	// RestartedNodes names nodes that restarted. A restart empties a node's count cache, so the node's as-of may decrease.
+	// RestartedNodes names the nodes that restarted during the test. Normally, the as-of timestamp of a node's counts
+	// must never decrease. These nodes are exempt from that check, because a restart empties the count cache.
 	RestartedNodes []string
-	// TombstonesSwept states that the retention job may have deleted tombstones, which are the rows of removed
-	// reactions. A key without a row has version 0, so the checkers then allow a removed reaction's version to return
-	// to 0.
+	// TombstonesSwept states that the retention job may have deleted tombstones (the rows of removed reactions).
+	// Deleting a tombstone resets its key's version to 0, so the checkers then accept such a reset.
 	TombstonesSwept bool
 	// DatabaseSettled states that the test has already waited with [stored.Settle] until the database was idle.
 	// [Cluster.Check] then does not wait again.
 	DatabaseSettled bool
-	// RestoredAt is the [workload.History.Now] time at which a database restore discarded acknowledged writes, or
-	// zero. If it is set, [Cluster.Check] ignores all count reads, and all operations on keys that were used before
-	// the restore. It still checks the final counts of all videos.
+	// RestoredAt, if not zero, is the time of a database restore, on the clock of [workload.History.Now]. A restore
+	// loses acknowledged writes, so [Cluster.Check] then skips all count reads and every key that was used before the
+	// restore. It still checks the final counts of all videos.
 	RestoredAt time.Duration
 }
 
@@ -69,9 +69,11 @@ func (c *Cluster) Verify(t testing.TB, h *workload.History) {
 	}
 }
 
-// Check reads every key of the history again, runs the history checkers, and compares each node's counts with a recount.
-// All operations must have returned, all nodes must be running, and the history must hold every Set of its videos.
-// Check returns the violations. It fails the test only if it cannot complete the check.
+// Check returns the consistency violations in a history. It also reads the final state of every key in the history,
+// and compares each node's counts with a recount. Check fails the test only if it cannot complete these steps.
+//
+// Before the call, all operations must have returned, and all nodes must be running. Every Set that was sent for one
+// of the history's videos must be recorded in the history.
 func (c *Cluster) Check(t testing.TB, h *workload.History, options CheckOptions) Result {
 	t.Helper()
 	sent, videos := opsAndVideos(h, options)

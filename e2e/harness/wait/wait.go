@@ -1,4 +1,4 @@
-// Package wait lets a test wait for an event that offers no channel, such as a row, a lock or a metric.
+// Package wait lets a test poll until a condition holds, for example until a row exists or a metric changes.
 package wait
 
 import (
@@ -12,9 +12,9 @@ const Timeout = time.Minute
 
 const pollInterval = 10 * time.Millisecond
 
-// Until calls condition until it returns true, and fails the test after [Timeout].
-// The event completes the sentence "waiting until …". Until calls condition in the
-// test's goroutine, so condition may use require.
+// Until polls the function condition until it returns true, and fails the test after [Timeout]. The parameter event
+// completes the failure message "timed out waiting until …". The function runs in the test's goroutine, so it can use
+// testify's require package.
 func Until(t testing.TB, event string, condition func() bool) {
 	t.Helper()
 	Within(t, Timeout, event, condition)

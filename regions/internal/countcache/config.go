@@ -14,13 +14,14 @@ const maxVideos = 1_000_000_000
 type Config struct {
 	// Videos is the maximum number of cached videos. Default 100,000.
 	Videos int
-	// RefreshAfter is how long after a video's load a cache hit starts to reload the video in the background. The
-	// cache varies this time randomly by ± 10 %. Default 300 ms.
+	// RefreshAfter is the time after which a video's cached counts are due for a refresh. A cache hit then
+	// reloads them in the background. The cache varies this time randomly by ± 10 %. Default 300 ms.
 	RefreshAfter time.Duration
 	// MaxAge is the maximum staleness of a call that is not strict. Default 2 s, which suits
 	// PostgreSQL; see sqlstore.Store.MaxAge.
 	MaxAge time.Duration
-	// MaxStale replaces MaxAge while no source has counts within MaxAge. Default 60 s.
+	// MaxStale is the maximum age of the counts that a call returns when no source has fresh counts. It does not
+	// apply to strict calls. Default 60 s.
 	MaxStale time.Duration
 	// LoadTimeout limits one query on the primary. A query on the follower gets half of this
 	// time. Default 2 s.

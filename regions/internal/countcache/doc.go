@@ -13,14 +13,15 @@
 //  2. Otherwise the call loads from the follower, if the follower's last query succeeded and showed
 //     a lag that is small enough for the Freshness. A call never waits for the follower to catch up.
 //  3. The call loads from the primary if it skipped the follower. It also does so if the follower
-//     failed, used half of the call's time, or returned counts that do not meet the Freshness.
-//     A primary load that started after the call arrived meets every Freshness.
+//     failed, was too slow, or returned counts that do not meet the Freshness.
+//     A primary load that started after the call arrived is recent enough for every Freshness.
 //  4. If the primary fails, the call returns stale counts from the cache or from the follower.
 //     If the call does not accept the stale counts, it returns a [StaleError].
 //
-// A call that has acceptable stale counts waits at most 500 ms for loads. A source is down if its
-// last query failed. While the primary is down, step 4 comes before step 3: a call loads from the
-// primary only if neither the cache nor the follower has stale counts that the call accepts.
+// A call that has acceptable stale counts waits at most 500 ms for loads. Any other call gives the
+// follower at most half of its time, and can fail with its context's error if the context ends.
+// A source is down if its last query failed. While the primary is down, step 4 comes before step 3:
+// a call loads from the primary only if neither the cache nor the follower has acceptable stale counts.
 //
 // The cache also loads from the primary in these cases:
 //
@@ -33,9 +34,13 @@
 // # Time
 //
 // Counts.AsOf is a time on the database's clock. Staleness is measured on this process's monotonic
-// clock: cached counts include every write that was acknowledged before their freshAt time. For a
-// primary load, freshAt is the start of the query. For a follower load, freshAt is that start minus
-// the replica lag. The node's wall clock is never used.
+// clock, never its wall clock: a snapshot includes every write acknowledged before its freshAt time.
+// freshAt is the start of the query, minus the replica lag if the snapshot comes from the follower.
+//
+// With asynchronous counting, a snapshot's counts lack the writes that a background job, the projection,
+// has not applied yet. If that lag is large, a default call accepts counts as old as Config.MaxAge plus
+// the lag. A call that is strict or has a token waits for the projection, and fails with a [StaleError]
+// if the projection is too far behind, the wait takes too long, or the primary fails.
 //
 // Start with freshness.go and fetch.go, which choose the source. loader.go batches loads into
 // queries. entry.go merges loads with the counter shards that writes push.

@@ -24,8 +24,8 @@ const maxClockSkew = 2 * time.Second
 type entry struct {
 	video storage.VideoID
 	// identity is the Store.Identity of the database that the shards come from. A restore from a backup changes
-	// the identity, and can lower each shard's revision (Rev). A merge keeps the highest revision, so shards from
-	// before the restore would hide the restored shards. Therefore each identity gets a new entry.
+	// the identity. The cache then replaces the entry, so that shards from before the restore cannot hide the
+	// restored shards.
 	identity string
 
 	mu      sync.Mutex
@@ -61,9 +61,8 @@ type cachedShard struct {
 	// seenAt is the latest database time at which the shard is known to have existed: the commit time
 	// of a push, or the snapshot time of a load.
 	seenAt time.Time
-	// arrivedDuring holds the loads that were unfinished when the entry stored this revision of the shard. The
-	// snapshots of these loads may be older than the shard. So the entry keeps the shard even if one of these
-	// snapshots lacks it.
+	// arrivedDuring holds the loads that were running when this revision of the shard was cached. Such a load
+	// cannot remove the shard from the entry, because the load's snapshot may be older than the shard.
 	arrivedDuring bySource[*load]
 }
 
@@ -122,8 +121,9 @@ func (e *entry) finish(l *load, result storage.CountShards, freshAt, refreshAt t
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	l.fromPrimary = result.Source == storage.Primary
-	// If the entry has accepted no newer snapshot since this load was created, a result from the primary is the
-	// newest. That holds even if the result has an earlier timestamp, because the database's clock can go back.
+	// Normally the snapshot with the latest timestamp is the newest. But the database's clock can go back. So a
+	// result from the primary also counts as the newest, unless another load delivered the newest snapshot while
+	// this load ran.
 	isNewest := result.SnapshotTime().After(e.current.snapshotTime) || l.fromPrimary && !l.overlapped
 	if isNewest || !guard.Newest {
 		e.mergeNewestLocked(l, result)
@@ -177,8 +177,8 @@ func (e *entry) mergeNewestLocked(l *load, result storage.CountShards) {
 	})
 }
 
-// mergeOlderLocked merges the shards of a snapshot that is not the newest. It skips a shard that was
-// written before the newest snapshot and is not cached, because that shard has been deleted since.
+// mergeOlderLocked merges the shards of a snapshot that is older than the entry's newest snapshot. It does not
+// bring back deleted shards: it adds an uncached shard only if the shard was written since the newest snapshot.
 func (e *entry) mergeOlderLocked(result storage.CountShards) {
 	for _, shard := range result.Shards {
 		if e.findLocked(shard.Slot) != nil || writtenSince(shard, e.current.snapshotTime) || !guard.Removals {

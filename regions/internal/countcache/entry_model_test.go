@@ -200,9 +200,8 @@ func (m *entryModel) finishLoad(from storage.Source) {
 		deletedSince := len(m.writes[slot]) == 0 || m.writes[slot][0].Rev > rev
 		m.expect(deletedSince || after[slot] >= rev, "a load lowers no rev")
 	}
-	// The load must not add a counter shard that the database deleted before the entry's as-of time. A deleted shard
-	// that was cached before this load may stay: if the shard was cached while the load ran, the entry cannot tell
-	// whether the snapshot lacks the shard because of a deletion or because the snapshot is too old.
+	// The load must not add a counter shard that the database deleted before the entry's as-of time. The check
+	// skips shards that were already cached, because the entry cannot always detect a deletion at once.
 	for slot, rev := range after {
 		_, wasCached := before[slot]
 		deleted := rev <= m.deletions[slot].Rev && m.deletions[slot].committedAt < m.entry.view().AsOf.UnixMicro()

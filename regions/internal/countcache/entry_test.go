@@ -45,9 +45,8 @@ func TestEntryPrefersNewestSnapshotIfShardRevisionsAreEqual(t *testing.T) {
 	require.EqualValues(t, 4, e.view().Likes)
 }
 
-// A write sets a counter shard's revision (Rev) to the time of its SQL statement, and commits later. A snapshot
-// taken between these two times lacks a newly created shard, although the shard's revision is older than the
-// snapshot. The cache entry must not conclude from such a snapshot that the shard was deleted.
+// A cache entry normally removes a counter shard that the newest snapshot lacks. But a snapshot also lacks a new
+// shard whose write had not committed yet. The entry must keep such a shard.
 func TestEntryKeepsShardThatLoadMayHaveMissed(t *testing.T) {
 	for name, steps := range map[string]func(*entry){
 		"pushed during the load": func(e *entry) {

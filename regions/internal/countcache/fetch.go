@@ -27,8 +27,8 @@ var (
 type fetcher struct {
 	cache *Cache
 	req   request
-	// staleDeadline is when the call stops waiting for fresh counts of a video, if the call accepts the video's
-	// stale cached counts.
+	// staleDeadline is when the call stops waiting for fresh counts, and returns stale counts instead. It
+	// applies only to videos whose cached counts the call accepts as a fallback.
 	staleDeadline time.Time
 	// followerDeadline ends the wait for the follower, so that time is left for the primary. It is
 	// zero if the primary comes first.
@@ -86,7 +86,9 @@ func (f *fetcher) await(ctx context.Context, s *source, l *load, r *read) (retry
 		return waitErr == nil
 	}
 	v := r.entry.view()
-	// The entry may have merged a strong load as an older snapshot, which does not raise freshAt.
+	// A primary load that started after the call arrived is normally fresh enough. Check freshAt too: if the
+	// database's clock was set back, the entry may have treated the load as outdated and skipped some of its
+	// shards.
 	strong := waitErr == nil && l.isStrongSince(f.req.arrived) && !v.freshAt.Before(f.req.arrived)
 	if f.req.isMetBy(v) || strong && v.valid() {
 		r.answer, r.view = answerMiss, v

@@ -245,9 +245,8 @@ func TestGetIncludesAsyncCountingLagInAgeOfCachedCounts(t *testing.T) {
 	})
 }
 
-// After the database's clock is set back, a new snapshot can have an earlier timestamp than the cached snapshot.
-// The cache entry then treats the new snapshot as the older one, and ignores the counter shards that it adds. A
-// read that allows no staleness would miss those likes, so the read must query the primary again.
+// After the database's clock is set back, the cache can mistake a new snapshot for an old one, and skip the
+// snapshot's new counter shards. A read that allows no staleness must then query the primary again.
 func TestGetQueriesPrimaryAgainIfClockSetBackMakesSnapshotLookOld(t *testing.T) {
 	inFakeTime(t, noFollower, func(t *testing.T, f fixture) {
 		f.db.setLatency(storage.Primary, 100*ms)

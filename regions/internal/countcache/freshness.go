@@ -6,8 +6,8 @@ import (
 	"likewise/storage"
 )
 
-// Freshness says which writes the counts must include. The zero value asks for a maximum staleness
-// of Config.MaxAge, and accepts Config.MaxStale if no source has fresher counts.
+// Freshness says which writes the counts must include. The zero value asks for counts that are at most
+// Config.MaxAge old. If no source has such counts, it accepts counts that are up to Config.MaxStale old.
 type Freshness struct {
 	// Strict makes the call use MaxStaleness, and fail rather than return staler counts.
 	Strict bool
@@ -48,9 +48,9 @@ func (r request) isMetBy(v view) bool {
 	if r.Strict {
 		return r.isWithin(v, r.MaxStaleness)
 	}
-	// With asynchronous counting, the counts are older than their snapshot by the projection lag, so that lag is
-	// subtracted from MaxAge. A lag of 3/4 of MaxAge or more is not subtracted. Otherwise even reloaded counts
-	// would be too old almost at once, and nearly every call would query the database.
+	// With asynchronous counting, the counts are older than their snapshot by the projection lag. Normally that
+	// lag counts toward MaxAge. A lag of 3/4 of MaxAge or more is ignored: counting it would make nearly every
+	// call query the database.
 	if lag := v.projectionLag(); lag < r.cfg.MaxAge*3/4 {
 		return r.isWithin(v, r.cfg.MaxAge-lag)
 	}
@@ -93,8 +93,8 @@ func (c *Cache) predictFollower() view {
 	return view{Counts: Counts{AsOf: asOf, Source: storage.Follower}, snapshotTime: asOf, freshAt: time.Now().Add(-lag)}
 }
 
-// answerFromCache returns answerHit or answerStale if the request takes the cached counts without
-// a load. Otherwise it returns "".
+// answerFromCache returns answerHit or answerStale if the cached counts can answer the request. It returns "" if
+// the request needs a database read.
 func (c *Cache) answerFromCache(req request, cached view) answer {
 	switch {
 	case req.isMetBy(cached):

@@ -115,9 +115,9 @@ func (c *Cache) dispatchLocked(s *source) {
 	}
 }
 
-// untilNextQuery returns how long the queued loads must still wait. An idle source is queried at once
-// if its last query had a single video, or if a full batch is queued. Otherwise the delay between two
-// queries follows the last query's duration, so a slow or distant database gets fewer and larger queries.
+// untilNextQuery returns how long the queued loads must still wait. Normally the delay between two queries grows
+// with the last query's duration, so that a slow database gets fewer and larger queries. An idle source is
+// queried at once if its last query had a single video, or if a full batch is queued.
 func (s *source) untilNextQuery() time.Duration {
 	full := len(s.queue) >= maxBatch
 	switch {

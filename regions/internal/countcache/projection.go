@@ -47,9 +47,9 @@ func (c *Cache) awaitProjection(ctx context.Context, req request, reads []read) 
 	var err error
 	for polls := 0; ; polls++ {
 		waiting = slices.DeleteFunc(waiting, func(r *read) bool {
-			// The wait ends when the counts' AsOf has passed [target]. It also ends when AsOf has reached the time of the
-			// snapshot in r.view, because that snapshot contains every write that the request needs. The second condition
-			// ends the wait even if the consistency token holds a time in the future.
+			// The counts include the needed writes once their AsOf has passed [target], or has reached the time
+			// of the snapshot that the call first got (r.view). Without the second condition, a consistency
+			// token with a future time would make the call wait until it times out.
 			switch v := r.entry.view(); {
 			case v.valid() && (v.AsOf.After(target) || !v.AsOf.Before(r.view.snapshotTime)):
 				r.view = v

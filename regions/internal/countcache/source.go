@@ -48,8 +48,8 @@ func (c *Cache) recordSuccess(s *source, result storage.CountShards, started tim
 	return freshAt
 }
 
-// recordFailureLocked marks the source as down. A panic is a bug in this process, and does not mark
-// the source as down.
+// recordFailureLocked marks the source as down after a failed query. The exception is a query that panicked,
+// because a panic is a bug in this process.
 func (c *Cache) recordFailureLocked(s *source, err error) {
 	c.metrics.queries.WithLabelValues(s.id.String(), "error").Inc()
 	if !errors.Is(err, errPanicked) {
@@ -76,9 +76,9 @@ func (c *Cache) loadInBackground(entries ...*entry) {
 	c.probe(first, entries[0])
 }
 
-// probe loads an entry in the background from each source that calls avoid: a source that is down,
-// and a follower that is not the first choice. Otherwise the cache would never see such a source
-// recover. Each source gets at most one probe per Config.RefreshAfter.
+// probe lets the cache notice that a source has recovered. It starts a background load from each source that is
+// down, and from the follower if calls currently skip the follower. Each source gets at most one probe per
+// Config.RefreshAfter.
 func (c *Cache) probe(first *source, e *entry) {
 	for _, s := range []*source{c.follower, c.primary} {
 		avoided := s.down.Load() || s == c.follower && s != first

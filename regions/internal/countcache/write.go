@@ -23,9 +23,9 @@ func (c *Cache) ApplyWrite(video storage.VideoID, write storage.Result) {
 // is deleted, or if no such counts are available within Config.ReplyTimeout.
 func (c *Cache) AfterWrite(ctx context.Context, video storage.VideoID, write storage.Result) (counts Counts, ok bool) {
 	c.ApplyWrite(video, write)
-	// A write that succeeded despite an error at COMMIT may have no counter shard in its result. The counts must
-	// then come from a snapshot taken after the write. A result with version 0 is different: the user has no
-	// stored reaction, so the write changed no shard.
+	// A write's result normally has the updated counter shard or the counts. Both can be missing if the write
+	// succeeded despite an error at COMMIT. The counts must then come from a snapshot taken after the write.
+	// (Version 0 means that the write stored no reaction, and so changed no shard.)
 	shardLost := write.Shard == nil && write.Counts == nil && write.Version > 0
 	if shardLost || write.Identity != c.store.Identity() {
 		r, ok := c.readForWrite(ctx, video, write, Freshness{Strict: true, After: write.CommittedAt})
@@ -41,9 +41,8 @@ func (c *Cache) AfterWrite(ctx context.Context, video storage.VideoID, write sto
 		v := r.entry.push(*write.Shard, write.CommittedAt)
 		return v.Counts, v.valid() && !v.deleted()
 	case write.Counts != nil:
-		// With asynchronous counting, the write's result has counts that include the write, and the cache does not
-		// store them. The reply uses the earlier of the result's AsOf and the cached AsOf. Otherwise the client's next
-		// read from this node could return an earlier AsOf than this reply.
+		// With asynchronous counting, return the counts from the write's result. Cap their AsOf at the cached
+		// AsOf, so that AsOf does not go back when the client next reads from this cache.
 		own := write.Counts
 		return Counts{Likes: own.Likes, Dislikes: own.Dislikes, AsOf: earlier(own.AsOf, r.view.AsOf), Source: storage.Primary}, true
 	default:
@@ -69,9 +68,8 @@ func (c *Cache) readForWrite(ctx context.Context, video storage.VideoID, write s
 // Invalidate tells the cache that this node has changed a video's state. It starts a primary load.
 // The cache returns no counts of the video until a load has seen the change.
 func (c *Cache) Invalidate(video storage.VideoID, committedAt time.Time) {
-	// Advance c.clock, the estimate of the database's time, to committedAt before invalidating the entry. The
-	// cache measures replica lag against c.clock. A follower snapshot that lacks the change then counts as older
-	// than the invalidation, and cannot make the entry valid again.
+	// A follower snapshot from before the state change must not make the entry valid again. So first advance
+	// c.clock, the estimate of the database's time, by which the cache measures a snapshot's age.
 	c.clock.Observe(committedAt)
 	e := c.entry(video)
 	e.invalidate()

@@ -50,9 +50,9 @@ func (s *connSet) setState(netConn net.Conn, state http.ConnState) {
 	case state == http.StateActive:
 		c.markBusy()
 	case state == http.StateIdle:
-		// Mark the connection as idle before reading s.finalResponse. In the opposite order, this function could read
-		// nil while a concurrent closeIdle still sees a busy connection. Neither function would then send the final
-		// response.
+		// During a shutdown, either this function or a concurrent closeIdle must send the final response. So mark the
+		// connection as idle before reading s.finalResponse. In the opposite order, this function could see no response
+		// while closeIdle sees a busy connection, and neither would send it.
 		c.markIdle()
 		s.mu.Lock()
 		response := s.finalResponse

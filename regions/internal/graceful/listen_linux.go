@@ -21,7 +21,7 @@ func dropSYN(_, _ string, raw syscall.RawConn) error {
 func reserve(l net.Listener) error {
 	return control(l, func(fd int) error {
 		return errors.Join(
-			setReuseAddr(fd, 0), // otherwise another process could bind the port
+			setReuseAddr(fd, 0), // with SO_REUSEADDR on, another process could bind the port
 			os.NewSyscallError("shutdown", unix.Shutdown(fd, unix.SHUT_RD)))
 	})
 }

@@ -118,8 +118,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		s.moveClientsAway(ctx)
 	} else {
 		s.closeListener()
-		// A client sends its first request as soon as its side of the TLS handshake ends. Closing that
-		// connection would leave the request's outcome unknown, so new connections get time to start.
+		// Give new connections time to deliver their first request. A client may already have sent that request, and
+		// would not learn its outcome if the connection closed now.
 		waitWhile(ctx, s.cfg.Timeout/10, s.conns.hasUnused)
 	}
 	s.conns.closeUnused()
@@ -133,8 +133,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 func (s *Server) moveClientsAway(ctx context.Context) {
 	rejectNewConns(s.listener)
 	storage.Sleep(ctx, min(handshakeTime, s.cfg.Timeout/20))
-	// Closing a listener resets the connections in its accept queue. A client may already have sent
-	// a request on such a connection.
+	// Wait until the accept queue is empty. Closing the listener would reset the queued connections, on which clients
+	// may already have sent requests.
 	waitWhile(ctx, s.cfg.Timeout/10, func() bool { return hasBacklog(s.listener) })
 	s.closeListener()
 

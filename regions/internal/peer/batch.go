@@ -157,8 +157,8 @@ func (b *batch) finish(err, cancelCause error) {
 			write.finishLocked(reply{err: b.errorWithoutAnswer(write.node, err)})
 		}
 	}
-	// If the call failed without an error reply from the peer, treat the peer as disconnected. Skip a call that
-	// was canceled for any reason but the hop timeout, because the peer may be healthy.
+	// If the call failed without an error reply from the peer, treat the peer as disconnected. A call that this
+	// node canceled says nothing about the peer, unless the reason was Config.HopTimeout.
 	if err != nil && errorReply(err) == nil && (cancelCause == nil || errors.Is(cancelCause, errHopTimeout)) {
 		b.queue.connected = false
 		if !b.sent.Load() {

@@ -13,15 +13,14 @@ import (
 )
 
 const (
-	// A database outage can affect one node, one region or all nodes. These two constants limit how many nodes
-	// that cannot reach their database a write tries: in one region, and in total. After reaching a limit, the
-	// write may still try the local node.
+	// A write goes to another node if a node cannot reach its database. These two constants limit the number of
+	// such failed attempts: in one region, and in total. After reaching a limit, the write may still try the
+	// local node.
 	maxUnavailablePerRegion = 2
 	maxUnavailable          = 5
 
-	// maxUnanswered is the number of unanswered attempts after which a call prefers this node.
-	// Each such attempt can take a whole HopTimeout. In an isolated region, a call that tried
-	// every remote node would run out of time, although this node could serve the call.
+	// maxUnanswered is the number of unanswered attempts at peers after which the local node serves the call
+	// itself. Without this limit, a call in an isolated region would use up its time on unreachable peers.
 	maxUnanswered = 2
 
 	// refreshTimeout limits the wait for a newer topology. After it, the call continues with its old map.

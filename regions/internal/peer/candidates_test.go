@@ -15,9 +15,8 @@ import (
 // itself.
 func TestIsolatedNodeServesAfterTwoUnansweredAttempts(t *testing.T) {
 	t.Parallel()
-	// isolate drops all traffic between the front node and its peers. It first opens a connection to the home node
-	// with a read. The next write is sent on that connection, so the front node cannot know whether the write
-	// arrived.
+	// isolate cuts off c.front, the node that the test calls, from its peers. It first opens a connection to the
+	// home node. c.front sends the next write on that connection, and so cannot know whether the write arrived.
 	isolate := func(c *cluster) time.Time {
 		c.mustGet()
 		c.isolateFront(testkit.BlackHole)

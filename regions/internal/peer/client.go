@@ -18,8 +18,8 @@ import (
 	"likewise/storage"
 )
 
-// minWaitToMarkDown is how long an attempt must have waited for a peer before the end of the caller's context
-// marks the peer as down. Otherwise a caller with a short deadline could mark a healthy peer as down.
+// minWaitToMarkDown keeps a caller with a short deadline from marking a healthy peer as down. If the caller's
+// context ends an attempt sooner than this, the missing answer does not count against the peer.
 const minWaitToMarkDown = 250 * time.Millisecond
 
 var errHopTimeout = fmt.Errorf("%w: the peer took too long", context.DeadlineExceeded)

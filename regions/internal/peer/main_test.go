@@ -84,8 +84,8 @@ type cluster struct {
 	nodes   []*node
 	front   *node // the first node, which the tests call
 
-	// inCluster picks [user] so that the front node forwards that user's reaction to the video "cat". The front node
-	// tries the node [home] first, the node [second] next, and itself last.
+	// When the field [user] reacts to the video "cat", the node [front] forwards the write to the node [home].
+	// If that fails, [front] tries the node [second] next, and itself last.
 	user         storage.UserID
 	home, second *node
 }
@@ -198,7 +198,8 @@ func (c *cluster) mustGet() storage.State {
 	return state
 }
 
-// requireSets asserts how many writes have reached the stores of the nodes c.home, c.second and c.front.
+// requireSets asserts how many writes have reached the store of each of three nodes: the first forwarding target
+// (c.home), the second (c.second), and the node that the tests call (c.front).
 func (c *cluster) requireSets(home, second, front int64) {
 	c.t.Helper()
 	require.Equal(c.t, []int64{home, second, front},
@@ -212,7 +213,8 @@ func (c *cluster) isolateFront(fault testkit.Fault) {
 	}
 }
 
-// resetConnections returns a store hook that breaks the connections between the front node and n.
+// resetConnections returns a store hook that breaks the connections between the node n and c.front, the node
+// that the tests call.
 func (c *cluster) resetConnections(n *node) func(context.Context, storage.Set) error {
 	return func(context.Context, storage.Set) error {
 		c.network.Reset(c.front.Name, n.Name)

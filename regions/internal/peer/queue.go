@@ -52,9 +52,9 @@ type queue struct {
 
 	waiting   []*pendingWrite // in order of arrival
 	blockedBy *batch          // the batch that the waiting writes wait for; nil if the queue is idle
-	// connected says whether the latest batch got a connection. If not, the peer may be down, so the next batch
-	// takes only one write. The other writes stay queued and are certainly not sent. If that batch fails too, the
-	// queued writes can therefore safely go to another node.
+	// connected says whether the latest batch got a connection. While it is false, the peer may be down, so a
+	// batch takes only one write. The other writes stay unsent in the queue, and can still safely go to another
+	// node.
 	connected bool
 }
 
@@ -139,9 +139,9 @@ func (s *sender) send(ctx context.Context, node routing.Node, topology routing.T
 	return r.result, r.err
 }
 
-// enqueue adds a write to its peer's queue. If the queue is idle, enqueue starts a batch with only this write,
-// and returns the function [run], which sends the batch. The caller must call that function, so a single write
-// needs no other goroutine. Otherwise [run] is nil.
+// enqueue adds a write to its peer's queue. If the queue is busy, the result [run] is nil, and a later batch
+// takes the write. If the queue is idle, the caller must call [run] to send the write, which saves starting a
+// goroutine.
 func (s *sender) enqueue(ctx context.Context, write *pendingWrite) (q *queue, run func(), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,8 +162,8 @@ func (s *sender) enqueue(ctx context.Context, write *pendingWrite) (q *queue, ru
 	return q, nil, nil
 }
 
-// cancel ends a write whose caller stops waiting. The write gets its reply at once, or as soon as
-// its canceled batch has ended.
+// cancel ends a write whose caller stops waiting. Normally the write fails at once. If it is the last unanswered
+// write of a batch, cancel aborts the batch's call, and the write fails when that call has ended.
 func (s *sender) cancel(q *queue, write *pendingWrite, cause error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

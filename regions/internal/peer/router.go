@@ -101,14 +101,13 @@ func (r *Router) Set(ctx context.Context, set storage.Set) (storage.Result, erro
 	return storage.Result{}, &rpc.NothingChangedError{Cause: noNodeError(ctx, lastErr)}
 }
 
-// mayRetry reports whether a write that one node may have applied can go to another node. The write needs an
-// idempotency key. Without a key, the first node could stall, and apply its copy of the write after the retry
-// has succeeded. That late copy could overwrite a newer reaction of the same user.
+// mayRetry reports whether a write with an unknown outcome may be sent to another node. That is safe only if the
+// write has an idempotency key. Without a key, the first node could apply its copy late, and overwrite a newer
+// reaction of the same user.
 func mayRetry(set storage.Set) bool { return set.IdempotencyKey != "" || !guard.RepeatKey }
 
-// rejectedAfterUnknown returns the error for a rejected retry of a write that an earlier attempt may have
-// applied. The earlier attempt may itself have caused the rejection, for example a version mismatch. So the
-// rejection does not prove that nothing changed, and the error reports an unknown outcome.
+// rejectedAfterUnknown turns the rejection of a retried write into "outcome unknown". An earlier attempt may
+// have applied the write, so the rejection does not prove that nothing changed.
 func rejectedAfterUnknown(rejection error) error {
 	if !guard.Doubt {
 		return rejection

@@ -165,7 +165,7 @@ func TestGetManyFailsOnlyVideosOfFailedRegion(t *testing.T) {
 
 func TestGetManyRecoversFromPanicInEachGoroutine(t *testing.T) {
 	inCluster(t, threeRegions, func(t *testing.T, c *cluster) {
-		c.isolateFront(testkit.Refuse) // the front node then reads for all regions
+		c.isolateFront(testkit.Refuse) // the node that the test calls then reads for all regions itself
 		c.front.store.BeforeGet = func(context.Context) error { panic("corrupt row") }
 		for _, outcome := range c.front.GetMany(t.Context(), "alice", c.likeSomeVideos()) {
 			require.ErrorIs(t, outcome.Err, rpc.ErrPanic)

@@ -62,9 +62,8 @@ func (s service) admit(epoch int64, hash uint64) error {
 	if s.router.draining.Load() {
 		return rpc.ErrDraining
 	}
-	// Check the database before comparing the topologies. While its database is down, this node may hold a
-	// topology epoch that a restore has since removed. A StaleMapError would then make the caller wait for an
-	// epoch that no longer exists.
+	// Report a database outage before comparing the topologies. During an outage, this node's topology may have
+	// been undone by a database restore, and the caller must not be told to wait for that topology.
 	if s.router.deps.DatabaseDown() {
 		return errDatabaseDown
 	}

@@ -39,8 +39,8 @@ func (s service) SetMany(ctx context.Context, req *peerv1.SetManyRequest, stream
 	if len(items) < 1 || len(items) > maxBatchWrites {
 		return errBatchSize
 	}
-	// The timeout of each write comes from the client that sent the write, and may be very short. The forwarding
-	// node logs and counts a timeout. So WithShortDeadline makes this node report the timeout only as canceled.
+	// A client may give its write a very short timeout, so a timeout here must not count as a failure of this
+	// node. The forwarding node still logs and counts the timeout.
 	ctx, cancel := context.WithCancel(rpc.WithShortDeadline(ctx))
 	defer cancel()
 	finished := make(chan finishedWrite, len(items))

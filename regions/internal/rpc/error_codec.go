@@ -62,9 +62,8 @@ func sentinelAs(target, decoded error, detail proto.Message) errorCodec {
 }
 
 // aboutCall returns the codec for an error about the call itself, such as an invalid request or a timeout. The
-// codec has no decode function. If a peer returns such an error, the error concerns the call between the two
-// nodes, and would mislead the client. So the forwarding node learns only whether the peer may have changed
-// anything.
+// codec cannot decode, so a forwarding node does not pass such an error from a peer on to the client. The error
+// would describe the call between the two nodes, not the client's call.
 func aboutCall(match func(error) error) errorCodec {
 	return errorCodec{encode: func(err error) ([]proto.Message, error) { return nil, match(err) }}
 }

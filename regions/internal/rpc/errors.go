@@ -109,9 +109,9 @@ func ToConnect(err error) *connect.Error {
 	return NewError(ProblemInternal, "internal error; nothing is known to have happened")
 }
 
-// publicError is like ToConnect, but if ctx is canceled, the error always has the code "canceled". net/http
-// also cancels ctx when an HTTP/1.1 client closes only the sending side of its connection. Such a client still
-// reads the reply, so the error still says whether a write may have been applied.
+// publicError is like ToConnect, but uses connect.CodeCanceled for every error once ctx is canceled. The error
+// still says whether a write may have been applied, because the client may still read the reply: net/http also
+// cancels ctx when an HTTP/1.1 client closes only the sending side of its connection.
 func publicError(ctx context.Context, err error) *connect.Error {
 	if !errors.Is(ctx.Err(), context.Canceled) {
 		return ToConnect(err)

@@ -35,8 +35,8 @@ func (o *Observer) ItemErrors(procedure string) *ItemErrors {
 	return &ItemErrors{observer: o, procedure: procedure}
 }
 
-// Add records the result of one item. It returns nil if err is nil. Otherwise it returns the
-// public error that a call for this item alone would have got.
+// Add records the result of one item, and converts err to the public error that a call for this item alone would
+// have got. It returns nil if err is nil.
 func (e *ItemErrors) Add(ctx context.Context, err error) *likewisev1.ItemError {
 	if err == nil {
 		e.succeeded++

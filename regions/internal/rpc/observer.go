@@ -117,8 +117,9 @@ func Recover(err *error) {
 	}
 }
 
-// reportedCode returns the code under which a failed call is logged and counted. If the client's own
-// short deadline ended the call, the code is canceled. Otherwise any client could fill the log and raise alerts.
+// reportedCode returns the status code under which a failed call is logged and counted. Normally that is the
+// code that the client gets. If the client's own short deadline ended the call, reportedCode returns
+// connect.CodeCanceled, so that a client cannot use short deadlines to fill the log and raise alerts.
 func reportedCode(ctx context.Context, public *connect.Error, cause error) connect.Code {
 	expired := errors.Is(cause, context.DeadlineExceeded) || errors.Is(cause, errPeerUnknown)
 	if expired && ctx.Value(shortDeadlineKey{}) != nil {

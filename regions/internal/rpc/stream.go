@@ -53,8 +53,8 @@ type interceptedConn struct {
 	received bool // the handler has called Receive
 }
 
-// Receive replays the request if ReceiveRequest has already received it. Otherwise it reads from the stream,
-// and returns errBadFrames if the request does not arrive, for example because the caller has abandoned the call.
+// Receive returns the request that ReceiveRequest has stored. If none is stored, Receive reads from the stream.
+// It returns errBadFrames if the request does not arrive, for example because the caller has abandoned the call.
 func (c *interceptedConn) Receive(message any) error {
 	first := !c.received
 	c.received = true
@@ -103,8 +103,8 @@ func (s timedStream) Send(message any) error {
 	return nil
 }
 
-// EndStreams returns an Interceptor that cancels all streams when done is closed. A canceled stream
-// ends without an error, also if its client canceled it. Unary calls are not affected.
+// EndStreams returns an Interceptor that cancels all streams when the channel [done] is closed. A stream that
+// the Interceptor or the client cancels ends without an error. Unary calls are not affected.
 func EndStreams(done <-chan struct{}) Interceptor {
 	return func(ctx context.Context, call *Call, next Handler) error {
 		if call.Stream == nil {

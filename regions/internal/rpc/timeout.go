@@ -13,9 +13,9 @@ const (
 	// reach the client. It is one round trip between distant regions.
 	NetworkReserve = 250 * time.Millisecond
 
-	// shortTimeout is the threshold below which a client's timeout can expire even on a healthy service. The
-	// expiry of a shorter timeout is reported as canceled, not as a failure of the node. The threshold is a little
-	// less than a second, so that the common timeout of one second stays above it.
+	// shortTimeout is the shortest client timeout that a healthy node is expected to meet. A call that misses a
+	// shorter timeout is logged and counted as connect.CodeCanceled, not as a failure of the node. The value is
+	// just under one second, so that the common timeout of one second does not count as short.
 	shortTimeout = 900 * time.Millisecond
 )
 
@@ -49,8 +49,8 @@ func TimeToServe(timeout, longest time.Duration) time.Duration {
 
 type shortDeadlineKey struct{}
 
-// WithShortDeadline marks a call whose client chose a deadline that even a healthy node may miss. If such a
-// call times out, an Observer logs and counts the call as canceled, not as a failure of the node.
+// WithShortDeadline marks a call whose client chose a deadline that even a healthy node may miss. If such a call
+// times out, an Observer logs and counts it as connect.CodeCanceled, not as a failure of the node.
 func WithShortDeadline(ctx context.Context) context.Context {
 	return context.WithValue(ctx, shortDeadlineKey{}, true)
 }

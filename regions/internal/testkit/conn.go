@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// pipeCapacity is the number of unread bytes at which Write blocks. It is large so that Write rarely blocks. TLS
-// and HTTP/2 call Write while they hold a mutex, and testing/synctest does not advance its fake time while
-// another goroutine waits for that mutex. So a blocked Write could hang the test.
+// pipeCapacity is the number of unread bytes at which Write blocks. It is large because a blocked Write can hang a
+// test. TLS and HTTP/2 hold a mutex during Write, and the fake clock of testing/synctest stands still while a goroutine
+// waits for a mutex.
 const pipeCapacity = 1 << 20
 
 // pipe is one direction of a connection. The network's mutex guards it.

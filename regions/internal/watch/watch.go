@@ -21,10 +21,11 @@ import (
 
 const (
 	// minInterval is the shortest pause between two rounds of loading the watched videos. It is a little longer than
-	// the count cache's default refresh interval, so that each round finds a refresh due.
+	// the count cache's default refresh interval, so that each round makes the cache refresh its counts.
 	minInterval = 350 * time.Millisecond
-	// timePerItem limits a busy node to about 10,000 messages and 10,000 video loads per second. Run waits this long
-	// for each open stream between two rounds, and this long for each video between two calls of Config.Load.
+	// timePerItem limits a busy node to about 10,000 messages and 10,000 video loads per second. After loading all
+	// videos, Run pauses for timePerItem times the number of open streams. Between two calls of Config.Load, it pauses
+	// for timePerItem times loadChunk.
 	timePerItem = 100 * time.Microsecond
 	// keepAlive is the time between empty messages, which keep proxies from closing an idle stream.
 	keepAlive = 15 * time.Second
@@ -76,10 +77,10 @@ type topic struct {
 type value struct {
 	outcome  *likewisev1.CountsOutcome
 	revision int64
-	// changedAt is the database's time at which this node first saw the current like and dislike counts. When the
-	// as-of time of the counts passes changedAt, the revision is incremented, so watchers get the same counts again
-	// with the later as-of time. A client compares that time with the commit time of its own write, to learn that
-	// the counts include the write.
+	// changedAt is the database's time at which this node first saw the current like and dislike counts.
+	//
+	// Normally watchers get a message only when the counts change. They get one more when the as-of time of the counts
+	// passes changedAt. From that later as-of time, a client can tell that the counts include its own write.
 	changedAt time.Time
 }
 
@@ -115,9 +116,8 @@ func (h *Hub) Run(ctx context.Context) {
 	}
 }
 
-// load returns the counts or an error for each topic's video. If ctx has ended, it returns nil instead. The
-// results could then hold ctx's error, and all watchers of a video share the result, so one canceled stream
-// would pass its error to other streams.
+// load returns the counts or an error for each topic's video. If ctx has ended, it returns nil, so that the error of
+// one canceled stream is not published to the video's other watchers.
 func (h *Hub) load(ctx context.Context, topics []*topic) []*likewisev1.CountsOutcome {
 	videos := make([]storage.VideoID, len(topics))
 	for i, t := range topics {
