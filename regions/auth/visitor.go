@@ -17,7 +17,7 @@ const (
 	// One client network may request visitorBurst visitor tokens at once, and then one more per visitorInterval.
 	visitorBurst    = 20
 	visitorInterval = time.Minute
-	// maxNetworks limits the number of rate limiters in memory.
+	// maxNetworks limits how many client networks have their own rate limiter in memory.
 	maxNetworks = 100_000
 )
 

@@ -19,7 +19,7 @@ type identity struct {
 	incarnation uint64
 }
 
-// String returns the process's member name in memberlist. A node name cannot contain "#".
+// String returns the member name that memberlist knows the process by: "name#incarnation".
 func (id identity) String() string {
 	return id.name + "#" + strconv.FormatUint(id.incarnation, 10)
 }

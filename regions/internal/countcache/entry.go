@@ -23,9 +23,8 @@ const maxClockSkew = 2 * time.Second
 //   - A push does not raise the as-of, because the entry may still lack other writes.
 type entry struct {
 	video storage.VideoID
-	// identity is the Store.Identity of the database that the shards come from. A restore from a backup changes
-	// the identity. The cache then replaces the entry, so that shards from before the restore cannot hide the
-	// restored shards.
+	// identity is the Store.Identity of the database that the shards come from. After a restore from a backup, the
+	// identity changes and the cache starts a new entry. The old entry would keep its lost shards, which have higher revs.
 	identity string
 
 	mu      sync.Mutex

@@ -62,8 +62,8 @@ func (c *codec) Unmarshal(data []byte, message any) error {
 		return errNotProto
 	}
 	if err := c.decode(data, msg); err != nil {
-		// Store the error in an unknown protobuf field of the message. A client cannot send such a field to fake an
-		// error, because c.decode rejects unknown fields.
+		// The message carries the error to RejectUndecodable, in an unknown protobuf field.
+		// A client cannot forge that field, because c.decode rejects unknown fields.
 		tag := protowire.AppendTag(nil, protowire.MaxValidNumber, protowire.BytesType)
 		proto.Reset(msg)
 		msg.ProtoReflect().SetUnknown(protowire.AppendString(tag, err.message+"\x00"+err.field))

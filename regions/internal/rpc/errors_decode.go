@@ -23,9 +23,8 @@ var (
 	errPeerUnknown     = fmt.Errorf("%w: reported by the peer, which logs the cause", storage.ErrOutcomeUnknown)
 )
 
-// FromPeer turns the public error of a peer back into the domain error that the peer passed to ToConnect.
-// Only a typed detail proves what happened. An error without a known detail, such as a panic of
-// the peer, becomes storage.ErrOutcomeUnknown.
+// FromPeer is the inverse of ToConnect: it turns a peer's error reply back into a domain error. It recognizes the
+// error by its protobuf detail. A reply without a known detail, such as a panic's, becomes storage.ErrOutcomeUnknown.
 func FromPeer(public *connect.Error) error {
 	for _, encoded := range public.Details() {
 		if detail, err := encoded.Value(); err == nil { // fails for a type from a newer release
