@@ -76,13 +76,14 @@ soak: build ## Run the simulation and the fault scenarios with random seeds (DUR
 	LIKEWISE_SIM_SEEDS=2000 go test -count=1 -timeout 0 -run '^TestSimulation$$' ./regions
 	LIKEWISE_SOAK=$(or $(DURATION),10m) go test -count=1 -tags faults,soak -v -timeout 0 -run TestSoak ./e2e/faults/scenarios
 
-bench: ## Measure a call's cost in each protocol, or the background jobs at full size (JOBS=1)
+bench: build ## Compare with two small services (ARGS="-rounds 3"), or measure the background jobs (JOBS=1); needs Linux
 	@$(INSTALL_DATABASE)
 ifdef JOBS
 	LIKEWISE_FULL_SIZE=1 go test -count=1 -tags faults -p 1 -v -timeout 90m -bench . -benchtime 1x \
 		./storage/{projection,reconcile,retention,erasure,transfer} ./regions/limits ./e2e
 else
-	go test -run '^$$' -bench Protocols ./e2e
+	@e2e/environments/with-programs --only wrk redis-server
+	go -C e2e/compare run . -likewise $(CURDIR)/bin/likewise $(ARGS)
 endif
 
 generate: ## Generate Go code and OpenAPI from proto/, and bundle the TypeScript
@@ -107,4 +108,5 @@ lint: ## Check the code, the protocol, and that generated files are current
 	$(LINT) run --build-tags environments,faults,soak
 	$(LINT) run --build-tags environments,faults,soak,unguarded
 	cd proto/tools && $(LINT) run
+	cd e2e/compare && $(LINT) run
 	GOOS=darwin go build ./storage/sqldb

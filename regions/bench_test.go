@@ -2,6 +2,7 @@ package regions
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -17,6 +18,7 @@ import (
 	"likewise/regions/auth"
 	"likewise/regions/internal/testkit"
 	"likewise/routing"
+	"likewise/storage"
 )
 
 // newIdleNode returns a node that does not run. Benchmarks and fuzz targets call its handlers directly.
@@ -71,15 +73,29 @@ func BenchmarkGetCounts(b *testing.B) {
 	}
 }
 
-// BenchmarkRESTCounts measures a cached count read over REST, without a connection.
-func BenchmarkRESTCounts(b *testing.B) {
-	handler := newIdleNode(b).publicHTTP.Handler
-	req := httptest.NewRequestWithContext(b.Context(), http.MethodGet, "/v1/videos/cat/reaction-counts", nil)
-	b.ReportAllocs()
-	for b.Loop() {
-		w := httptest.NewRecorder()
-		if handler.ServeHTTP(w, req); w.Code != http.StatusOK {
-			b.Fatal(w.Body)
-		}
+// BenchmarkButton measures the like button's three REST calls, with cached counts, and without a connection or a database.
+func BenchmarkButton(b *testing.B) {
+	page := "/v1/reaction-counts:batchGet?videoIds=video-0"
+	for i := 1; i < 20; i++ {
+		page += fmt.Sprint("&videoIds=video-", i)
+	}
+	noReactions := func(_ context.Context, _ storage.UserID, keys []storage.Key, _ []time.Time) ([]storage.Own, error) {
+		return make([]storage.Own, len(keys)), nil
+	}
+	signedIn := http.Header{"Authorization": {"Bearer " + mintClaims(b, auth.Claims{Subject: "ann"})}, "Content-Type": {"application/json"}}
+	for name, r := range map[string]rawRequest{
+		"public page":    {method: http.MethodGet, target: page, header: http.Header{}},
+		"signed-in page": {method: http.MethodGet, target: page + "&ownReaction=true", header: signedIn},
+		"keyed write":    {method: http.MethodPut, target: "/v1/videos/cat/reaction", header: signedIn, body: `{"reaction":"LIKE","idempotencyKey":"0123456789abcdef"}`},
+	} {
+		b.Run(name, func(b *testing.B) {
+			handler := newIdleNode(b, func(_ *Config, deps *Deps) { deps.ReadOwn = noReactions }).publicHTTP.Handler
+			b.ReportAllocs()
+			for b.Loop() {
+				if w := r.serve(handler); w.Code != http.StatusOK {
+					b.Fatal(w.Body)
+				}
+			}
+		})
 	}
 }

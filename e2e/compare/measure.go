@@ -1,0 +1,140 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"likewise/deploy/local/process"
+)
+
+// run is the result of one service in one round. load.lua sets the exported fields. All times are in microseconds.
+type run struct {
+	Calls, Failed, Micros, P99 float64
+	serverCPU, databaseCPU     float64
+}
+
+func (r run) rate() float64 { return r.Calls / r.Micros * 1e6 }
+
+// measure sends a load to a service for the given time.
+func (b *bench) measure(ctx context.Context, t *target, l load, duration time.Duration) (r run, err error) {
+	server, database := cpuTime(t.server), cpuTime(t.database)
+	output, err := exec.CommandContext(ctx, "wrk", "--threads", "1", "--connections", strconv.Itoa(l.connections), //nolint:gosec // no outside input
+		"--duration", duration.String(), "--timeout", "10s", "--script", filepath.Join(b.dir, "load.lua"), "http://"+t.addr,
+		"--", filepath.Join(b.dir, "tokens"), l.kind, fmt.Sprint(rand.Uint32())).CombinedOutput()
+	if err == nil {
+		err = json.Unmarshal(output[max(0, bytes.LastIndexByte(output, '{')):], &r)
+	}
+	if err != nil {
+		return r, fmt.Errorf("wrk: %w\n%s", err, output)
+	}
+	if r.Failed > 0 || r.Calls == 0 {
+		return r, fmt.Errorf("%s failed %.0f of %.0f calls", t.name, r.Failed, r.Calls)
+	}
+	r.serverCPU, r.databaseCPU = cpuTime(t.server)-server, cpuTime(t.database)-database
+	return r, nil
+}
+
+// warmUp fills a service's caches and pools. With -profiles, it then profiles Likewise in a run that is not reported.
+func (b *bench) warmUp(ctx context.Context, t *target, l load) error {
+	if _, err := b.measure(ctx, t, l, 2*time.Second); err != nil || b.profiles == "" || t.name != "likewise" {
+		return err
+	}
+	loadErr := make(chan error, 1)
+	go func() {
+		_, err := b.measure(ctx, t, l, 10*time.Second)
+		loadErr <- err
+	}()
+	profile, err := call(ctx, http.MethodGet, b.opsAddr+"/debug/pprof/profile?seconds=9", "", "")
+	return errors.Join(err, <-loadErr, os.WriteFile(filepath.Join(b.profiles, l.name+".pprof"), profile, 0o600))
+}
+
+// cpuTime returns the microseconds of CPU time that a process and its children have used.
+func cpuTime(pid int) (micros float64) {
+	const microsPerTick = 10_000
+	children, _ := process.ChildrenOf(pid)
+	for _, pid := range append(children, pid) {
+		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+		if err != nil {
+			continue // the child has exited, so its time is now in its parent's total
+		}
+		// See proc_pid_stat(5): utime, stime, cutime and cstime.
+		for _, field := range strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))[11:15] {
+			ticks, _ := strconv.ParseFloat(field, 64)
+			micros += ticks * microsPerTick
+		}
+	}
+	return micros
+}
+
+// verify checks each service's replies to a known sequence of clicks, and compares its counts with a recount.
+func (b *bench) verify(ctx context.Context) error {
+	for _, t := range b.targets {
+		if err := checkReplies(ctx, t); err != nil {
+			return fmt.Errorf("%s: %w", t.name, err)
+		}
+		var output []byte
+		var err error
+		if t.name == "likewise" {
+			recount := exec.CommandContext(ctx, b.likewise, "verify", "--all", "--addr", t.addr, "--database-url", b.postgres.URL("likewise")) //nolint:gosec // the user names the binary
+			output, err = recount.CombinedOutput()
+		} else {
+			_, err = call(ctx, http.MethodGet, t.addr+"/verify", "", "")
+		}
+		if err != nil {
+			return fmt.Errorf("recount of %s: %w\n%s", t.name, err, output)
+		}
+	}
+	return nil
+}
+
+// checkReplies lets three users react to a new video, with a double click and a switch. A user's page
+// must then show two likes, one dislike, and the user's own like.
+func checkReplies(ctx context.Context, t *target) error {
+	for i, click := range []string{"ann LIKE", "ann LIKE", "bob LIKE", "bob DISLIKE", "eve LIKE"} {
+		user, reaction, _ := strings.Cut(click, " ")
+		body := fmt.Sprintf(`{"reaction":%q,"idempotencyKey":"key-%d"}`, reaction, i)
+		if _, err := call(ctx, http.MethodPut, t.addr+"/v1/videos/checked/reaction", tokenOf(user), body); err != nil {
+			return err
+		}
+	}
+	page, err := call(ctx, http.MethodGet, t.addr+"/v1/reaction-counts:batchGet?videoIds=checked&ownReaction=true", tokenOf("ann"), "")
+	want := regexp.MustCompile(`"checked",.*"likes":"2",\s*"dislikes":"1",.*"ownReaction":(1|\{"reaction":"LIKE")`)
+	if err == nil && !want.Match(page) {
+		return fmt.Errorf("wrong page: %s", page)
+	}
+	return err
+}
+
+// call sends one request, and returns the body of a reply with status 200. target is a URL without its scheme.
+func call(ctx context.Context, method, target, token, body string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+target, strings.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	req.Header = http.Header{"Authorization": {"Bearer " + token}, "Content-Type": {"application/json"}}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close() //nolint:errcheck // the body is only read
+	reply, err := io.ReadAll(resp.Body)
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("%s %s: %s: %s", method, target, resp.Status, reply)
+	}
+	return reply, err
+}

@@ -1,0 +1,159 @@
+package main
+
+import (
+	"context"
+	_ "embed"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"likewise/deploy/local/loopback"
+	"likewise/deploy/local/postgres"
+	"likewise/deploy/local/process"
+	"likewise/e2e/compare/service"
+)
+
+const (
+	users  = 50_000
+	secret = "a secret that only this benchmark uses" //nolint:gosec // the services listen on loopback
+)
+
+//go:embed load.lua
+var loadScript []byte
+
+// bench holds the running services and their databases.
+type bench struct {
+	options
+	dir      string
+	postgres *postgres.Server
+	targets  []*target // Likewise comes first
+	children []*process.Process
+	opsAddr  string // of the Likewise node
+}
+
+// target is a running service.
+type target struct {
+	name, addr       string
+	server, database int // process IDs
+}
+
+// start starts the databases and the services. The caller must call close, also after an error.
+func (b *bench) start(ctx context.Context) (err error) {
+	if b.dir, err = os.MkdirTemp("", "likewise-compare"); err != nil {
+		return err
+	}
+	options := postgres.Options{Settings: map[string]string{"shared_buffers": "1GB", "max_wal_size": "8GB", "commit_siblings": "0"}}
+	if b.postgres, err = postgres.Start(ctx, options); err != nil {
+		return err
+	}
+	var addrs [5]string
+	for i := range addrs {
+		if addrs[i], err = loopback.FreeAddr(ctx, loopback.Host()); err != nil {
+			return err
+		}
+	}
+	redisAddr, self := addrs[3], "/proc/self/exe"
+	b.opsAddr = addrs[4]
+	host, port, _ := net.SplitHostPort(redisAddr)
+	redis, err := b.startChild(ctx, redisAddr, "redis-server", "--bind", host, "--port", port, "--protected-mode", "no",
+		"--dir", b.dir, "--save", "", "--appendonly", "yes", "--appendfsync", "always")
+	err = errors.Join(err, b.writeLoadFiles(), b.postgres.CreateDatabase(ctx, "likewise"), b.postgres.CreateDatabase(ctx, "own"))
+	if err != nil {
+		return err
+	}
+	b.targets = []*target{
+		{name: "likewise", addr: addrs[0], database: b.postgres.Pid()},
+		{name: "table", addr: addrs[1], database: b.postgres.Pid()},
+		{name: "redis", addr: addrs[2], database: redis},
+	}
+	for i, command := range [][]string{
+		{b.likewise, "serve", "--region", "eu", "--listen", addrs[0], "--ops-listen", b.opsAddr, "--database-url", b.postgres.URL("likewise")},
+		{self, "-serve", "table", addrs[1], b.postgres.URL("own")},
+		{self, "-serve", "redis", addrs[2], redisAddr},
+	} {
+		if b.targets[i].server, err = b.startChild(ctx, addrs[i], command...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// startChild starts a program, waits until it accepts connections at addr, and returns its process ID.
+func (b *bench) startChild(ctx context.Context, addr string, command ...string) (int, error) {
+	path, err := exec.LookPath(command[0])
+	if err != nil {
+		return 0, err
+	}
+	log, err := os.CreateTemp(b.dir, "log")
+	if err != nil {
+		return 0, err
+	}
+	defer log.Close() //nolint:errcheck // only the child writes
+	child, err := process.Start(process.Spec{Path: path, Args: command[1:], Env: []string{"LIKEWISE_JWT_SECRET=" + secret}, Output: log})
+	if err != nil {
+		return 0, err
+	}
+	b.children = append(b.children, child)
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	err = child.AwaitReady(ctx, func() error {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	})
+	if err != nil {
+		return 0, fmt.Errorf("start %s: %w\n%s", command[0], err, process.Tail(log.Name()))
+	}
+	return child.Pid(), nil
+}
+
+// writeLoadFiles writes wrk's script, and a token for each user.
+func (b *bench) writeLoadFiles() error {
+	var tokens strings.Builder
+	for i := range users {
+		tokens.WriteString(tokenOf(fmt.Sprint("user-", i)) + "\n")
+	}
+	return errors.Join(
+		os.WriteFile(filepath.Join(b.dir, "tokens"), []byte(tokens.String()), 0o600),
+		os.WriteFile(filepath.Join(b.dir, "load.lua"), loadScript, 0o600))
+}
+
+func tokenOf(user string) string {
+	claims := jwt.MapClaims{"sub": user, "exp": time.Now().Add(24 * time.Hour).Unix()}
+	token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(secret)) // HMAC cannot fail
+	return token
+}
+
+func (b *bench) close(ctx context.Context) (err error) {
+	for _, child := range b.children {
+		child.Kill()
+	}
+	if b.postgres != nil {
+		err = b.postgres.Close(ctx)
+	}
+	return errors.Join(err, os.RemoveAll(b.dir))
+}
+
+// runService runs the service "table" or "redis" in this process, until the process is killed.
+func runService(ctx context.Context, name, addr, database string) (err error) {
+	var store service.Store
+	if name == "redis" {
+		store, err = service.NewRedis(database)
+	} else {
+		store, err = service.NewTable(ctx, database)
+	}
+	if err != nil {
+		return err
+	}
+	return http.ListenAndServe(addr, service.Handler(store, []byte(secret))) //nolint:gosec // timeouts would only slow this service
+}
