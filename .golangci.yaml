@@ -50,6 +50,8 @@ linters:
     - usetesting
 
   settings:
+    gomoddirectives:
+      replace-allow-list: [likewise] # e2e/compare uses the main module of the same checkout
     depguard:
       rules:
         # Imports go one way: cmd → regions → {routing, storage}.
@@ -138,7 +140,7 @@ linters:
           deny:
             - { pkg: connectrpc.com, desc: only regions and the clients of the API import Connect }
         flags:
-          files: ["$all", "!**/cmd/**", "!**/e2e/harness/fixedseed/**"]
+          files: ["$all", "!**/cmd/**", "!**/e2e/compare/**", "!**/e2e/harness/fixedseed/**"]
           deny:
             - { pkg: flag, desc: flags and environment are read in cmd only }
             - { pkg: github.com/alecthomas/kong, desc: flags and environment are read in cmd only }
@@ -307,7 +309,7 @@ linters:
     warn-unused: false # the two runs, with and without the tag unguarded, see different files
     rules:
       # These tests sleep in the fake time of testing/synctest.
-      - path: ^regions/.*_test\.go$
+      - path: ^(regions/.*|storage/sqlstore/sharedread_queue)_test\.go$
         linters: [forbidigo]
         text: time\.Sleep
       # The tests of cmd still poll with testify.
@@ -315,7 +317,7 @@ linters:
         linters: [forbidigo]
         text: Eventually|Never
       # main owns the exit code.
-      - path: ^cmd/likewise/main\.go$
+      - path: ^(cmd/likewise|e2e/compare)/main\.go$
         linters: [forbidigo]
         text: os\.Exit
       # These packages implement TestMain, and start servers that outlive a test.

@@ -1,5 +1,6 @@
 -- A wrk script that sends the requests of <like-button>.
--- Arguments: a file with one token a line, the kind of request (hot, spread, public or signed-in), and a random seed.
+-- Arguments: a file with one token a line, the kind of request (hot, spread, public, gzip or signed-in),
+-- and a random seed.
 local tokens, kind = {}, nil
 local random = math.random
 
@@ -26,6 +27,7 @@ function request()
   for i = 1, 20 do ids[i] = "videoIds=" .. video() end
   local page = "/v1/reaction-counts:batchGet?" .. table.concat(ids, "&")
   if kind == "public" then return wrk.format("GET", page) end
+  if kind == "gzip" then return wrk.format("GET", page, { ["Accept-Encoding"] = "gzip" }) end
   return wrk.format("GET", page .. "&ownReaction=true", { Authorization = tokens[random(#tokens)] })
 end
 

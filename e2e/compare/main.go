@@ -26,7 +26,6 @@ type load struct {
 	flush       time.Duration // added to each flush of PostgreSQL's log, as on a network disk
 }
 
-// allLoads lists the writes first, so that the pages find counts.
 func allLoads() []load {
 	const slowDisk = 2 * time.Millisecond
 	return []load{
@@ -37,6 +36,7 @@ func allLoads() []load {
 		{"writes to all videos, slow disk", "spread", 256, slowDisk},
 		{"writes on one connection, slow disk", "spread", 1, slowDisk},
 		{"public page", "public", 64, 0},
+		{"public page, gzip accepted", "gzip", 64, 0},
 		{"signed-in page", "signed-in", 64, 0},
 	}
 }
@@ -55,7 +55,7 @@ func main() {
 	flag.IntVar(&o.rounds, "rounds", 5, "number of rounds for each load")
 	flag.DurationVar(&o.duration, "duration", 4*time.Second, "time for each service in a round, in whole seconds")
 	flag.TextVar(o.loads, "loads", o.loads, "regular expression that selects loads by name")
-	flag.StringVar(&o.profiles, "profiles", "", "folder for a CPU profile of Likewise under each load")
+	flag.StringVar(&o.profiles, "profiles", "", "absolute path of a folder for a CPU profile of Likewise under each load")
 	serve := flag.String("serve", "", "internal: run the service table or redis, with the arguments ADDRESS DATABASE")
 	flag.Parse()
 
@@ -83,6 +83,11 @@ func compare(ctx context.Context, o options) (err error) {
 	}
 	fmt.Fprintf(os.Stdout, "%s. Medians of %d rounds of %s. CPU time is per call.\n", b.postgres.Describe(), o.rounds, o.duration)
 	fmt.Fprintf(os.Stdout, "%-36s %-9s %8s %9s %10s %12s  %s\n", "load", "service", "calls/s", "p99", "server CPU", "database CPU", "Likewise's rate ÷ this rate")
+	for _, t := range b.targets { // gives the pages some counts, even if -loads selects no writes
+		if _, err := b.measure(ctx, t, allLoads()[1], b.duration); err != nil {
+			return err
+		}
+	}
 	for _, l := range allLoads() {
 		if o.loads.MatchString(l.name) {
 			if err := b.compareLoad(ctx, l); err != nil {
@@ -99,10 +104,7 @@ func compare(ctx context.Context, o options) (err error) {
 
 // compareLoad runs all rounds of one load, and prints a line for each service.
 func (b *bench) compareLoad(ctx context.Context, l load) error {
-	// The tables grow faster than autovacuum analyzes them. With old statistics, the table service would scan its tables.
-	err := errors.Join(b.postgres.Exec(ctx, "own", "VACUUM ANALYZE"), b.postgres.Exec(ctx, "likewise", "VACUUM ANALYZE"),
-		b.postgres.Set(ctx, "commit_delay", fmt.Sprint(l.flush.Microseconds())))
-	if err != nil {
+	if err := b.postgres.Set(ctx, "commit_delay", fmt.Sprint(l.flush.Microseconds())); err != nil {
 		return err
 	}
 	targets := slices.DeleteFunc(slices.Clone(b.targets), func(t *target) bool { return l.flush > 0 && t.name == "redis" })
@@ -110,6 +112,10 @@ func (b *bench) compareLoad(ctx context.Context, l load) error {
 		if err := b.warmUp(ctx, t, l); err != nil {
 			return err
 		}
+	}
+	// The tables grow faster than autovacuum analyzes them. With old statistics, the table service would scan its tables.
+	if err := errors.Join(b.postgres.Exec(ctx, "own", "VACUUM ANALYZE"), b.postgres.Exec(ctx, "likewise", "VACUUM ANALYZE")); err != nil {
+		return err
 	}
 	runs := map[*target][]run{}
 	order := slices.Clone(targets)

@@ -32,7 +32,7 @@ func (r run) rate() float64 { return r.Calls / r.Micros * 1e6 }
 func (b *bench) measure(ctx context.Context, t *target, l load, duration time.Duration) (r run, err error) {
 	server, database := cpuTime(t.server), cpuTime(t.database)
 	output, err := exec.CommandContext(ctx, "wrk", "--threads", "1", "--connections", strconv.Itoa(l.connections), //nolint:gosec // no outside input
-		"--duration", duration.String(), "--timeout", "10s", "--script", filepath.Join(b.dir, "load.lua"), "http://"+t.addr,
+		"--duration", fmt.Sprint(int(duration.Seconds())), "--timeout", "10s", "--script", filepath.Join(b.dir, "load.lua"), "http://"+t.addr,
 		"--", filepath.Join(b.dir, "tokens"), l.kind, fmt.Sprint(rand.Uint32())).CombinedOutput()
 	if err == nil {
 		err = json.Unmarshal(output[max(0, bytes.LastIndexByte(output, '{')):], &r)
@@ -79,41 +79,59 @@ func cpuTime(pid int) (micros float64) {
 	return micros
 }
 
+// recountLikewise fails if the counter shards of any video differ from the video's reactions.
+const recountLikewise = `DO $$ BEGIN ASSERT NOT EXISTS (
+	SELECT FROM (SELECT video_id, likes, dislikes FROM counter_shards
+		UNION ALL SELECT video_id, -(reaction = 1)::int, -(reaction = 2)::int FROM reactions) AS terms
+	GROUP BY video_id HAVING sum(likes) <> 0 OR sum(dislikes) <> 0), 'a count is wrong'; END $$`
+
 // verify checks each service's replies to a known sequence of clicks, and compares its counts with a recount.
 func (b *bench) verify(ctx context.Context) error {
+	// wrk sees only the HTTP status, but Likewise reports a page's failed videos inside a reply with status 200.
+	// A video counts as canceled if wrk disconnects at the end of a run.
+	metrics, err := call(ctx, http.MethodGet, b.opsAddr+"/metrics", "", "")
+	if err != nil {
+		return err
+	}
+	for _, match := range regexp.MustCompile(`batch_items_total\{code="(\w+)".*`).FindAllStringSubmatch(string(metrics), -1) {
+		if match[1] != "ok" && match[1] != "canceled" {
+			return fmt.Errorf("likewise failed videos of pages: %s", match[0])
+		}
+	}
 	for _, t := range b.targets {
 		if err := checkReplies(ctx, t); err != nil {
 			return fmt.Errorf("%s: %w", t.name, err)
 		}
-		var output []byte
-		var err error
 		if t.name == "likewise" {
-			recount := exec.CommandContext(ctx, b.likewise, "verify", "--all", "--addr", t.addr, "--database-url", b.postgres.URL("likewise")) //nolint:gosec // the user names the binary
-			output, err = recount.CombinedOutput()
+			err = b.postgres.Exec(ctx, "likewise", recountLikewise)
 		} else {
 			_, err = call(ctx, http.MethodGet, t.addr+"/verify", "", "")
 		}
 		if err != nil {
-			return fmt.Errorf("recount of %s: %w\n%s", t.name, err, output)
+			return fmt.Errorf("recount of %s: %w", t.name, err)
 		}
 	}
 	return nil
 }
 
-// checkReplies lets three users react to a new video, with a double click and a switch. A user's page
-// must then show two likes, one dislike, and the user's own like.
-func checkReplies(ctx context.Context, t *target) error {
+// checkReplies lets three users react to a new video, with a double click and a switch. The last write's reply
+// and a user's page must then show two likes and one dislike. The page must also show the user's own like.
+func checkReplies(ctx context.Context, t *target) (err error) {
+	const counts = `"likes":"2",\s*"dislikes":"1"`
+	var reply []byte
 	for i, click := range []string{"ann LIKE", "ann LIKE", "bob LIKE", "bob DISLIKE", "eve LIKE"} {
 		user, reaction, _ := strings.Cut(click, " ")
 		body := fmt.Sprintf(`{"reaction":%q,"idempotencyKey":"key-%d"}`, reaction, i)
-		if _, err := call(ctx, http.MethodPut, t.addr+"/v1/videos/checked/reaction", tokenOf(user), body); err != nil {
+		if reply, err = call(ctx, http.MethodPut, t.addr+"/v1/videos/checked/reaction", tokenOf(user), body); err != nil {
 			return err
 		}
 	}
-	page, err := call(ctx, http.MethodGet, t.addr+"/v1/reaction-counts:batchGet?videoIds=checked&ownReaction=true", tokenOf("ann"), "")
-	want := regexp.MustCompile(`"checked",.*"likes":"2",\s*"dislikes":"1",.*"ownReaction":(1|\{"reaction":"LIKE")`)
-	if err == nil && !want.Match(page) {
-		return fmt.Errorf("wrong page: %s", page)
+	if !regexp.MustCompile(counts).Match(reply) {
+		return fmt.Errorf("wrong reply to a write: %s", reply)
+	}
+	reply, err = call(ctx, http.MethodGet, t.addr+"/v1/reaction-counts:batchGet?videoIds=checked&ownReaction=true", tokenOf("ann"), "")
+	if err == nil && !regexp.MustCompile(counts+`.*"ownReaction":(1|\{"reaction":\s*"LIKE")`).Match(reply) {
+		return fmt.Errorf("wrong page: %s", reply)
 	}
 	return err
 }
