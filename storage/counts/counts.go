@@ -148,19 +148,19 @@ func (q *countQuery) query(ctx context.Context, videos []string, columns []any, 
 func (q *countQuery) read(ctx context.Context, videos []storage.VideoID) ([]storage.CountShards, error) {
 	ids := sqldb.Column(videos, func(v storage.VideoID) string { return string(v) })
 	counts := make([]storage.CountShards, len(videos))
-	var asOf, projected *time.Time
+	var asOf, projected pgtype.Timestamptz
 	var position int64
 	var state storage.VideoState
 	var slot, likes, dislikes, rev pgtype.Int8 // NULL for a video without shards
 	identity, err := q.query(ctx, ids, []any{&asOf, &projected, &position, &state, &slot, &likes, &dislikes, &rev}, func() error {
-		if asOf == nil { // checked in every row, because a standby may be promoted between two rows
+		if !asOf.Valid { // checked in every row, because a standby may be promoted between two rows
 			return errNoAsOf
 		}
 		c := &counts[position-1]
-		if projected != nil {
-			c.ProjectionLag = max(0, asOf.Sub(*projected))
+		if projected.Valid {
+			c.ProjectionLag = max(0, asOf.Time.Sub(projected.Time))
 		}
-		c.Source, c.AsOf, c.Video = q.source, asOf.Add(-q.clockUncertainty-c.ProjectionLag), state
+		c.Source, c.AsOf, c.Video = q.source, asOf.Time.Add(-q.clockUncertainty-c.ProjectionLag), state
 		if slot.Valid {
 			c.Shards = append(c.Shards, storage.CounterShard{Slot: storage.Slot(slot.Int64), Likes: likes.Int64, Dislikes: dislikes.Int64, Rev: rev.Int64})
 		}

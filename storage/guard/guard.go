@@ -26,5 +26,6 @@ const (
 	LocalSettings    = true // each transaction behind a connection pooler sets its own timeouts and durability
 	RecountLog       = true // a recount over several snapshots includes the writes between them
 	RepairSource     = true // no count is repaired while the database is being restored
+	ReadAfterArrival = true // a caller shares only a read statement that starts after the caller has arrived
 	AuditNumber      = true // numbered audit records keep a correction from being applied twice
 )

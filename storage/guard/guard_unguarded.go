@@ -34,6 +34,7 @@ var (
 	LocalSettings    = InForce("local-settings")
 	RecountLog       = InForce("recount-log")
 	RepairSource     = InForce("repair-source")
+	ReadAfterArrival = InForce("read-after-arrival")
 	AuditNumber      = InForce("audit-number")
 )
 

@@ -112,6 +112,26 @@ func TestCockroachDialectServes(t *testing.T) { // R42, R45
 	storagetest.Audit(t, e.direct)
 }
 
+// The store runs one statement at a time for each set of regions. The first statement hangs, as if its region were down.
+func TestCockroachRegionThatIsDownDelaysNoReadOfAnotherRegion(t *testing.T) {
+	t.Parallel()
+	e := onCockroach(t)
+	s := e.open(t, func(c *sqlstore.Config) { c.ReadConnections = 2 })
+	s.LoadPlacement(t.Context())
+	stall := e.Inject(fakecockroach.Rule{On: "WHERE r.version IS NOT NULL", Do: fakecockroach.Stall()})
+	stalled := make(chan error, 1)
+	go func() {
+		_, err := s.Get(t.Context(), 0, "cat", "ann")
+		stalled <- err
+	}()
+	<-stall.Triggered()
+	_, err := s.Get(t.Context(), storage.Slots-1, "cat", "bob")
+	require.NoError(t, err)
+	require.Empty(t, stalled)
+	stall.Heal()
+	require.NoError(t, <-stalled)
+}
+
 // deploy/README.md states this number.
 func TestCockroachMaxConnectionsPerNode(t *testing.T) {
 	t.Parallel()

@@ -1,6 +1,8 @@
 package sqlstore
 
 import (
+	"context"
+
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"likewise/storage/sqldb"
@@ -35,3 +37,29 @@ func Statements() (map[string]string, error) {
 
 // WithDefaults replaces the zero fields of a Config with their defaults.
 func WithDefaults(c Config) Config { return c.withDefaults() }
+
+// AfterSharedRead calls hook after each shared read statement has run on the database, before its callers get their
+// rows. users has the user of each of the statement's keys. It must be called before the Store is used.
+func AfterSharedRead(s *Store, hook func(ctx context.Context, users []string)) {
+	s.queueFor(nil).query = func(ctx context.Context, keys reactionKeys) ([]reactionRow, error) {
+		rows, err := s.queryReactions(ctx, keys)
+		hook(ctx, keys.users)
+		return rows, err
+	}
+}
+
+// SharedReadCallers returns the number of callers that wait for the newest shared read statement.
+func SharedReadCallers(s *Store) int {
+	q := s.queueFor(nil)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.newest.callers
+}
+
+// NewestSharedRead identifies the newest shared read statement.
+func NewestSharedRead(s *Store) any {
+	q := s.queueFor(nil)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.newest
+}

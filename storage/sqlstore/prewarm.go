@@ -8,9 +8,6 @@ import (
 	"likewise/storage"
 )
 
-// prewarmReads is the number of connections for strong reads that Prewarm opens.
-const prewarmReads = 2
-
 // Prewarm opens connections and prepares statements before the first calls need them. With a
 // distant database this takes a second, so a request forwarded by another node could otherwise
 // time out. Prewarm writes nothing. Call it while Store.Run is running.
@@ -24,10 +21,10 @@ func (s *Store) Prewarm(ctx context.Context) error {
 			return err
 		})
 	}
-	for range prewarmReads {
+	for range s.sharedReads {
 		group.Go(func() error {
-			_, err := s.Get(ctx, 0, noVideo, noUser)
-			return err
+			_, err := s.queryReactions(ctx, reactionKeys{})
+			return s.ReadError(err)
 		})
 	}
 	group.Go(func() error {

@@ -3,9 +3,11 @@ package sqlstore
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"likewise/storage"
 	"likewise/storage/sqldb"
@@ -28,42 +30,76 @@ func (s *Store) Get(ctx context.Context, slot storage.Slot, video storage.VideoI
 // GetMany is like Get for several reactions of one user. It takes one round trip and returns
 // the reactions in the order of keys.
 func (s *Store) GetMany(ctx context.Context, user storage.UserID, keys []storage.Key) ([]storage.VideoReaction, error) {
-	scan := func(row pgx.CollectableRow) (r storage.VideoReaction, err error) {
-		return r, row.Scan(&r.Reaction, &r.Version, &r.Video)
-	}
-	return readKeys(ctx, s, scan, "read_own_reactions", keys, user)
-}
-
-// GetWithCounts reads a user's reactions strongly, in the order of keys. asOf holds, for each key, the
-// as-of of the video's cached counts. If those counts may lack the reaction, it also reads newer counts.
-func (s *Store) GetWithCounts(ctx context.Context, user storage.UserID, keys []storage.Key, asOf []time.Time) ([]storage.Own, error) {
-	return readKeys(ctx, s, s.scanOwn, "read_reactions_with_counts", keys, asOf, user, txn.MaxReplySearch/max(1, len(keys)))
-}
-
-// readKeys runs a strong read whose first two parameters are the slots and videos of keys.
-func readKeys[T any](ctx context.Context, s *Store, scan pgx.RowToFunc[T], name sqldb.Statement, keys []storage.Key, args ...any) ([]T, error) {
 	ctx, cancel := s.ReadContext(ctx)
 	defer cancel()
-	slots := sqldb.Column(keys, func(k storage.Key) int64 { return int64(k.Slot) })
-	videos := sqldb.Column(keys, func(k storage.Key) string { return string(k.Video) })
-	all, err := sqldb.RetryRead(ctx, s.Reads, func() (all []T, err error) {
-		_, err = s.Primary.Query(ctx, s.Reads, sqldb.AppendTo(&all, scan), s.SQL.Text(name), append([]any{slots, videos}, args...)...)
-		return all, err
-	})
+	rows, err := s.queueFor(keys).read(ctx, user, keys)
 	if err != nil {
 		return nil, fmt.Errorf("read reactions to %d videos: %w", len(keys), s.ReadError(err))
 	}
-	return all, nil
+	return sqldb.Column(rows, func(row reactionRow) storage.VideoReaction { return row.VideoReaction }), nil
 }
 
-func (s *Store) scanOwn(row pgx.CollectableRow) (own storage.Own, err error) {
-	var asOf *time.Time
-	var stored storage.Tally
-	var counted *storage.Reaction
-	if err = row.Scan(&own.Reaction, &own.Version, &asOf, &stored.Likes, &stored.Dislikes, &counted); asOf != nil {
-		own.Recent, own.Counts = true, txn.WithUncounted(stored, counted, own.Reaction, asOf.Add(-s.ClockOffset))
+// maxCommitDelay bounds the time from a reaction's updated_at to the commit of its transaction.
+const maxCommitDelay = 10 * time.Second
+
+// GetWithCounts reads a user's reactions strongly, in the order of keys. asOf holds, for each key, the as-of of the
+// video's cached counts, or the zero time if the caller needs no counts. If the cached counts may be older than the
+// user's reaction, GetWithCounts reads that video's counts in a second round trip.
+func (s *Store) GetWithCounts(ctx context.Context, user storage.UserID, keys []storage.Key, asOf []time.Time) ([]storage.Own, error) {
+	ctx, cancel := s.ReadContext(ctx)
+	defer cancel()
+	rows, err := s.queueFor(keys).read(ctx, user, keys)
+	own := make([]storage.Own, len(rows))
+	var recent []int
+	for i, row := range rows {
+		if own[i].State = row.State; !asOf[i].IsZero() && row.updatedAt.Add(maxCommitDelay).After(asOf[i]) {
+			recent = append(recent, i)
+		}
 	}
-	return own, err
+	if len(recent) > 0 {
+		var withCounts []storage.Own
+		withCounts, err = s.queryWithCounts(ctx, user, sqldb.Column(recent, func(i int) storage.Key { return keys[i] }))
+		for j := range withCounts {
+			own[recent[j]] = withCounts[j]
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read reactions to %d videos: %w", len(keys), s.ReadError(err))
+	}
+	return own, nil
+}
+
+// queryReactions runs one statement of a readQueue.
+func (s *Store) queryReactions(ctx context.Context, keys reactionKeys) ([]reactionRow, error) {
+	return sqldb.RetryRead(ctx, s.Reads, func() ([]reactionRow, error) {
+		all := slices.Repeat([]reactionRow{{VideoReaction: storage.VideoReaction{Video: storage.VideoActive}}}, len(keys.slots))
+		var row storage.VideoReaction
+		var updatedAt pgtype.Timestamptz
+		var position int
+		scan := sqldb.ForEach([]any{&row.Reaction, &row.Version, &row.Video, &updatedAt, &position}, func() {
+			all[position-1] = reactionRow{row, updatedAt.Time}
+		})
+		_, err := s.Primary.Query(ctx, s.Reads, scan, s.SQL.Text("read_own_reactions"), keys.slots, keys.videos, keys.users)
+		return all, err
+	})
+}
+
+// queryWithCounts reads a user's reactions and the videos' counts in one snapshot.
+func (s *Store) queryWithCounts(ctx context.Context, user storage.UserID, keys []storage.Key) ([]storage.Own, error) {
+	slots := sqldb.Column(keys, func(k storage.Key) int64 { return int64(k.Slot) })
+	videos := sqldb.Column(keys, func(k storage.Key) string { return string(k.Video) })
+	scan := func(row pgx.CollectableRow) (own storage.Own, err error) {
+		var asOf time.Time
+		var stored storage.Tally
+		var counted *storage.Reaction
+		err = row.Scan(&own.Reaction, &own.Version, &asOf, &stored.Likes, &stored.Dislikes, &counted)
+		own.Recent, own.Counts = true, txn.WithUncounted(stored, counted, own.Reaction, asOf.Add(-s.ClockOffset))
+		return own, err
+	}
+	return sqldb.RetryRead(ctx, s.Reads, func() (all []storage.Own, err error) {
+		_, err = s.Primary.Query(ctx, s.Reads, sqldb.AppendTo(&all, scan), s.SQL.Text("read_reactions_with_counts"), slots, videos, user, txn.MaxReplySearch/len(keys))
+		return all, err
+	})
 }
 
 // Recount counts the reaction rows of a video. Its cost grows with their number, so it is

@@ -108,6 +108,10 @@ type Store struct {
 	committer   *groupcommit.Committer
 	workers     int
 	adminLogins chan struct{} // semaphore that limits the connections that SetVideoState opens at once
+
+	sharedReads int // concurrent statements of one readQueue: half of the read connections, so that count reads find one
+	queuesMu    sync.Mutex
+	queues      map[regionSet]*readQueue // guarded by queuesMu
 }
 
 // adminLogins limits how many connections acquireAdmin opens concurrently.
@@ -136,6 +140,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	return &Store{
 		DB: db, Manager: schema.Manager{DB: db}, Reader: counts.NewReader(db, cfg.Registerer), runner: runner,
 		committer: groupcommit.New(cfg.Committer, db, runner, cfg.Registerer), workers: cfg.Committer.Workers, adminLogins: make(chan struct{}, adminLogins),
+		sharedReads: max(1, cfg.ReadConnections/2), queues: map[regionSet]*readQueue{},
 	}, nil
 }
 
