@@ -28,7 +28,7 @@ func (s *Server) drain(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.DrainTimeout, graceful.ErrTimeout)
 	defer cancel()
 	s.FailHealthChecks()
-	defer time.AfterFunc(streamGrace, func() { close(s.streamsDone) }).Stop()
+	defer time.AfterFunc(streamGrace, s.endStreams).Stop()
 	var peers errgroup.Group
 	peers.Go(func() error { return s.drainPeers(ctx) })
 	err := errors.Join(shutdown(ctx, s.publicServer, "users"), peers.Wait())

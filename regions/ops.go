@@ -50,7 +50,7 @@ func (s *Server) streamServices() map[string]http.Handler {
 // cancellation, one open stream could keep the drain waiting until DrainTimeout.
 func (s *Server) untilDrain(handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		ctx, stop := rpc.CancelWhenClosed(r.Context(), s.streamsDone, w)
+		ctx, stop := rpc.CancelOnDrain(r.Context(), s.streams, w)
 		defer stop()
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Time{}) // after a failure, the write timeout still applies
 		handler.ServeHTTP(w, r.WithContext(ctx))

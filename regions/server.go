@@ -33,9 +33,10 @@ type Server struct {
 	router    *peer.Router
 	reactions *api.ReactionService
 
-	health      *grpchealth.StaticChecker
-	unhealthy   atomic.Bool   // set by FailHealthChecks
-	streamsDone chan struct{} // closed during the drain, to end all streams
+	health     *grpchealth.StaticChecker
+	unhealthy  atomic.Bool     // set by FailHealthChecks
+	streams    context.Context //nolint:containedctx // endStreams cancels it during the drain, which ends all streams
+	endStreams context.CancelFunc
 
 	publicHTTP, opsHTTP          *http.Server
 	publicListener, peerListener net.Listener // peerListener is nil if this node runs alone
@@ -52,11 +53,11 @@ func New(cfg Config, deps Deps) (*Server, error) {
 		return nil, fmt.Errorf("configure the server:\n%w", err)
 	}
 	s := &Server{
-		cfg:         cfg.withDefaults(),
-		deps:        deps.withDefaults(),
-		health:      grpchealth.NewStaticChecker(likewisev1connect.ReactionServiceName),
-		streamsDone: make(chan struct{}),
+		cfg:    cfg.withDefaults(),
+		deps:   deps.withDefaults(),
+		health: grpchealth.NewStaticChecker(likewisev1connect.ReactionServiceName),
 	}
+	s.streams, s.endStreams = context.WithCancel(context.Background()) //nolint:forbidigo // streams outlive the context of Run
 	for _, step := range []func() error{s.listen, s.buildComponents, s.buildServers} {
 		if err := step(); err != nil {
 			s.Close()

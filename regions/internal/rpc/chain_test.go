@@ -13,7 +13,7 @@ import (
 func TestChainAllocatesNothingForAUnaryCall(t *testing.T) {
 	pass := func(ctx context.Context, call *Call, next Handler) error { return next(ctx, call) }
 	req, resp := connect.NewRequest(&likewisev1.GetCountsRequest{VideoId: "cat"}), connect.NewResponse(&likewisev1.GetCountsResponse{})
-	serve := Chain{ByKind(pass, SendTimeout), EndStreams(nil), ReceiveRequest, Validate}.WrapUnary(
+	serve := Chain{ByKind(pass, SendTimeout), EndStreams(t.Context()), ReceiveRequest, Validate}.WrapUnary(
 		func(context.Context, connect.AnyRequest) (connect.AnyResponse, error) { return resp, nil })
 	ctx := WithCall(t.Context(), new(Call))
 

@@ -103,14 +103,14 @@ func (s timedStream) Send(message any) error {
 	return nil
 }
 
-// EndStreams returns an Interceptor that cancels all streams when the channel [done] is closed. A stream that
+// EndStreams returns an Interceptor that cancels all streams when the context [draining] ends. A stream that
 // the Interceptor or the client cancels ends without an error. Unary calls are not affected.
-func EndStreams(done <-chan struct{}) Interceptor {
+func EndStreams(draining context.Context) Interceptor {
 	return func(ctx context.Context, call *Call, next Handler) error {
 		if call.Stream == nil {
 			return next(ctx, call)
 		}
-		ctx, stop := CancelWhenClosed(ctx, done, call.Writer)
+		ctx, stop := CancelOnDrain(ctx, draining, call.Writer)
 		defer stop()
 		if err := next(ctx, call); !errors.Is(err, context.Canceled) {
 			return err
@@ -119,21 +119,20 @@ func EndStreams(done <-chan struct{}) Interceptor {
 	}
 }
 
-// CancelWhenClosed returns a context that is canceled when done is closed. Closing done also
+// CancelOnDrain returns a child of ctx that is canceled when the context [draining] ends. The drain also
 // interrupts a read of the request's body. The HTTP handler of w must call stop before it returns.
-func CancelWhenClosed(parent context.Context, done <-chan struct{}, w http.ResponseWriter) (_ context.Context, stop func()) {
-	ctx, cancel := context.WithCancel(parent)
-	var watcher sync.WaitGroup
-	watcher.Go(func() {
-		select {
-		case <-done:
-			cancel()
-			_ = http.NewResponseController(w).SetReadDeadline(time.Now()) // fails only if no read can be in progress
-		case <-ctx.Done():
-		}
+func CancelOnDrain(ctx, draining context.Context, w http.ResponseWriter) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var interrupting sync.WaitGroup
+	interrupting.Add(1)
+	unregister := context.AfterFunc(draining, func() {
+		defer interrupting.Done()
+		cancel()
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now()) // fails only if no read can be in progress
 	})
 	return ctx, func() {
-		cancel()
-		watcher.Wait()
+		if cancel(); !unregister() {
+			interrupting.Wait() // w must not be used after the handler has returned
+		}
 	}
 }

@@ -53,6 +53,8 @@ func knownValid(request proto.Message) bool {
 		return validBatch(req.GetVideoIds()) && req.GetMaxStaleness() == nil && req.GetConsistencyToken() == ""
 	case *likewisev1.BatchGetReactionsRequest:
 		return validBatch(req.GetVideoIds())
+	case *likewisev1.WatchCountsRequest:
+		return validBatch(req.GetVideoIds())
 	case *likewisev1.SetReactionRequest:
 		_, err := ReactionFromProto(req.GetReaction())
 		return err == nil && storage.VideoID(req.GetVideoId()).Valid() && ValidIdempotencyKey(req.GetIdempotencyKey()) && req.GetExpectedVersion() >= 0

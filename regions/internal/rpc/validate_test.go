@@ -29,7 +29,8 @@ func TestValidationFastPathAcceptsOnlyRequestsThatProtovalidateAccepts(t *testin
 		require.Equal(t, protovalidate.Validate(set) == nil, knownValid(set))
 		ids := slices.Repeat([]string{id}, rapid.SampledFrom([]int{0, 1, 2, MaxBatch, MaxBatch + 1}).Draw(t, "ids"))
 		batch := &likewisev1.BatchGetCountsRequest{VideoIds: ids, MaxStaleness: counts.GetMaxStaleness(), ConsistencyToken: counts.GetConsistencyToken()}
-		for request, fields := range map[proto.Message]int{set: 4, counts: 4, batch: 4, &likewisev1.BatchGetReactionsRequest{VideoIds: ids}: 1} {
+		own, watch := &likewisev1.BatchGetReactionsRequest{VideoIds: ids}, &likewisev1.WatchCountsRequest{VideoIds: ids}
+		for request, fields := range map[proto.Message]int{set: 4, counts: 4, batch: 4, own: 1, watch: 1} {
 			require.True(t, !knownValid(request) || protovalidate.Validate(request) == nil)
 			require.Equal(t, fields, request.ProtoReflect().Descriptor().Fields().Len(), "knownValid must check the rules of a new field")
 		}
