@@ -99,8 +99,8 @@ func TestBatchGetCountsKeepsIDsFromQueryStringUnchangedAndInOrder(t *testing.T) 
 	get := func(query string) answer {
 		return n.rest(t, restCall{Method: http.MethodGet, Path: batchCounts + "?" + query})
 	}
-	require.Regexp(t, `"b,c".*"a\+\|".*"b,c"`, get("videoIds=b,c&videoIds=a%2B%7C&videoIds=b,c").Raw)
-	for _, query := range []string{"", "videoIds=", "videoIds=a&video_ids=b", strings.Repeat("videoIds=a&", rpc.MaxBatch+1)} {
+	require.Regexp(t, `"b,c".*"a\+\|".*"b,c"`, get("videoIds=b,c&video_ids=a%2B%7C&videoIds=b,c").Raw)
+	for _, query := range []string{"", "videoIds=", strings.Repeat("videoIds=a&", rpc.MaxBatch+1)} {
 		requireProblem(t, get(query), http.StatusBadRequest, "invalid-request")
 	}
 }

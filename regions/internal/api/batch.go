@@ -127,7 +127,7 @@ func readBatch[Result, Item any](
 // distinct removes duplicates from ids. For each i, videos[indexes[i]] is ids[i].
 func distinct(ids []string) (videos []storage.VideoID, indexes []int) {
 	indexOf := make(map[string]int, len(ids))
-	indexes = make([]int, len(ids))
+	videos, indexes = make([]storage.VideoID, 0, len(ids)), make([]int, len(ids))
 	for i, id := range ids {
 		index, ok := indexOf[id]
 		if !ok {

@@ -2,8 +2,10 @@ package api
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"hash/fnv"
+	"math"
 	"net/http"
 	"time"
 
@@ -27,8 +29,13 @@ func (s *ReactionService) cacheableResponse(ctx context.Context, freshness count
 // their as-of timestamps. A nil element of counts stands for a deleted video.
 func allowHTTPCaching(header http.Header, maxAge time.Duration, counts ...*likewisev1.Counts) {
 	hash := fnv.New64a()
+	encoded := make([]byte, 0, 16)
 	for _, c := range counts {
-		fmt.Fprintln(hash, c != nil, c.GetLikes(), c.GetDislikes())
+		likes := uint64(c.GetLikes()) //nolint:gosec // a count is not negative
+		if c == nil {
+			likes = math.MaxUint64 // marks a deleted video
+		}
+		_, _ = hash.Write(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(encoded, likes), uint64(c.GetDislikes()))) //nolint:gosec // as above
 	}
 	seconds := int64(maxAge.Seconds())
 	header.Set("Cache-Control", fmt.Sprintf("public, max-age=%d, stale-while-revalidate=%d", seconds, 2*seconds))

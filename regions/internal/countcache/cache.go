@@ -3,6 +3,7 @@ package countcache
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -111,7 +112,7 @@ func (c *Cache) Get(ctx context.Context, video storage.VideoID, f Freshness) (Co
 		c.awaitProjection(ctx, req, reads)
 		r = reads[0]
 	}
-	return c.reply(req, &r)
+	return c.reply(req, &r, c.clock.Now())
 }
 
 // GetMany is Get for distinct videos. It returns one Result for each video, in order. The videos
@@ -119,7 +120,7 @@ func (c *Cache) Get(ctx context.Context, video storage.VideoID, f Freshness) (Co
 func (c *Cache) GetMany(ctx context.Context, videos []storage.VideoID, f Freshness) []Result {
 	req := c.newRequest(f)
 	reads := make([]read, len(videos))
-	var due []*entry
+	due := make([]*entry, 0, len(videos))
 	for i, video := range videos {
 		if reads[i] = c.readCache(req, video); reads[i].needsRefresh(req) {
 			due = append(due, reads[i].entry)
@@ -128,9 +129,9 @@ func (c *Cache) GetMany(ctx context.Context, videos []storage.VideoID, f Freshne
 	c.refresh(due...)
 	c.fetch(ctx, req, reads)
 	c.awaitProjection(ctx, req, reads)
-	results := make([]Result, len(videos))
+	results, now := make([]Result, len(videos)), c.clock.Now()
 	for i := range reads {
-		results[i].Counts, results[i].Err = c.reply(req, &reads[i])
+		results[i].Counts, results[i].Err = c.reply(req, &reads[i], now)
 	}
 	return results
 }
@@ -175,14 +176,18 @@ func (r *read) needsRefresh(req request) bool {
 }
 
 // reply records an answered read in the metrics, and returns the read's counts or error.
-func (c *Cache) reply(req request, r *read) (Counts, error) {
+// now is the database's time.
+func (c *Cache) reply(req request, r *read, now time.Time) (Counts, error) {
 	if r.answer == answerError {
 		c.metrics.reads.WithLabelValues(string(r.answer), "none", req.label()).Inc()
 		return Counts{}, r.err
 	}
-	from := r.view.Source.String()
-	c.metrics.reads.WithLabelValues(string(r.answer), from, req.label()).Inc()
-	c.metrics.age.WithLabelValues(from).Observe(max(0, c.clock.Now().Sub(r.view.AsOf)).Seconds())
+	if r.answer == answerHit && req.Freshness == (Freshness{}) {
+		c.metrics.defaultHits[r.view.Source].Inc()
+	} else {
+		c.metrics.reads.WithLabelValues(string(r.answer), r.view.Source.String(), req.label()).Inc()
+	}
+	c.metrics.ages[r.view.Source].Observe(max(0, now.Sub(r.view.AsOf)).Seconds())
 	if r.view.saturated {
 		c.metrics.saturated.Inc()
 	}
@@ -209,6 +214,7 @@ func (c *Cache) entry(video storage.VideoID) *entry {
 	if e, ok := c.lookup(video); ok && e.identity == c.store.Identity() {
 		return e
 	}
+	video = storage.VideoID(strings.Clone(string(video))) // the id may be part of a long URL, which must not stay in memory
 	e, _ := c.entries.Compute(video, func(e *entry, found bool) (*entry, otter.ComputeOp) {
 		if identity := c.store.Identity(); !found || e.identity != identity {
 			e = &entry{video: video, identity: identity}

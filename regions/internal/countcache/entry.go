@@ -162,7 +162,7 @@ func (e *entry) advanceLocked(result storage.CountShards, freshAt time.Time) {
 // snapshot lacks, unless that shard may be newer than the snapshot.
 func (e *entry) mergeNewestLocked(l *load, result storage.CountShards) {
 	snapshotTime := result.SnapshotTime()
-	found := make(map[storage.Slot]bool, len(result.Shards))
+	var found [storage.Slots]bool
 	for _, shard := range result.Shards {
 		found[shard.Slot] = true
 		if cached := e.mergeShardLocked(shard, snapshotTime); cached.Rev == shard.Rev {

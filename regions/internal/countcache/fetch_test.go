@@ -76,7 +76,8 @@ func TestGetChoosesSource(t *testing.T) {
 			if tc.tokenAge != 0 {
 				tc.freshness.After = f.db.now().Add(-tc.tokenAge)
 			}
-			f.metrics.reads.Reset()
+			reads := f.metrics.reads.WithLabelValues(string(tc.answer), tc.source.String(), tc.freshness.label())
+			readsBefore := testutil.ToFloat64(reads)
 			ctx, cancel := context.WithTimeout(t.Context(), 5*second)
 			defer cancel()
 
@@ -91,7 +92,7 @@ func TestGetChoosesSource(t *testing.T) {
 				require.EqualValues(t, 1, counts.Likes)
 			})
 			require.Len(t, f.db.queriesOn(primary), tc.primaryQueries)
-			require.InDelta(t, 1, testutil.ToFloat64(f.metrics.reads.WithLabelValues(string(tc.answer), tc.source.String(), tc.freshness.label())), 0)
+			require.InDelta(t, readsBefore+1, testutil.ToFloat64(reads), 0)
 		})
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 const (
 	// maxBatch is the maximum number of videos in one query.
-	maxBatch = 100
+	maxBatch = 500
 	// minBatchDelay and maxBatchDelay bound the delay between the starts of two queries on a busy source. The
 	// loads that are queued during the delay share the next query.
 	minBatchDelay = 5 * time.Millisecond
@@ -189,7 +189,9 @@ func (c *Cache) runQuery(s *source, batch []*load, started time.Time) {
 			e.fail(l, errIdentityChanged, c.nextRefresh())
 		default:
 			e.finish(l, results[i], freshAt, c.nextRefresh())
-			c.entries.SetIfAbsent(e.video, e) // the entry may have been evicted during the load
+			if _, cached := c.entries.GetEntryQuietly(e.video); !cached { // the entry was evicted during the load
+				c.entries.SetIfAbsent(e.video, e)
+			}
 		}
 		c.unpinLocked(l.entry)
 	}

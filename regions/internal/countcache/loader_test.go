@@ -100,12 +100,12 @@ func TestFollowerLoadAndPrimaryLoadAreIndependent(t *testing.T) {
 	})
 }
 
-// getConcurrently starts 20 calls of ten uncached videos each, with a pause between the starts.
-func (f fixture) getConcurrently(pause time.Duration) (wait func()) {
+// getConcurrently reads uncached videos in calls of ten videos each, with a pause between the starts of the calls.
+func (f fixture) getConcurrently(videos int, pause time.Duration) (wait func()) {
 	var calls sync.WaitGroup
-	for videos := range slices.Chunk(videoIDs(200), 10) {
+	for chunk := range slices.Chunk(videoIDs(videos), 10) {
 		calls.Go(func() {
-			for _, result := range f.GetMany(f.t.Context(), videos, Freshness{}) {
+			for _, result := range f.GetMany(f.t.Context(), chunk, Freshness{}) {
 				assert.NoError(f.t, result.Err)
 			}
 		})
@@ -117,7 +117,7 @@ func (f fixture) getConcurrently(pause time.Duration) (wait func()) {
 func TestQueuedLoadsAreCombinedIntoBatchQueries(t *testing.T) {
 	inFakeTime(t, 0, func(t *testing.T, f fixture) {
 		f.db.setLatency(storage.Follower, ms)
-		f.getConcurrently(0)()
+		f.getConcurrently(maxBatch+100, 0)()
 		require.Equal(t, []int{10, maxBatch, 90}, f.db.queriesOn(storage.Follower))
 	})
 }
@@ -127,7 +127,7 @@ func TestQueuedLoadsAreCombinedIntoBatchQueries(t *testing.T) {
 func TestQueriesOverlapUpToLimit(t *testing.T) {
 	inFakeTime(t, 0, func(t *testing.T, f fixture) {
 		f.db.setLatency(storage.Follower, 150*ms)
-		wait := f.getConcurrently(minBatchDelay + ms)
+		wait := f.getConcurrently(200, minBatchDelay+ms)
 		require.Len(t, f.db.queriesOn(storage.Follower), f.cfg.Loads, "no query has ended yet")
 		wait()
 	})

@@ -3,6 +3,8 @@ package countcache
 import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"likewise/storage"
 )
 
 // answer says how the cache answered the read of one video. It is a label of the metrics.
@@ -21,11 +23,15 @@ type metrics struct {
 	refreshes prometheus.Counter
 	age       *prometheus.HistogramVec
 	saturated prometheus.Counter
+
+	// These series are looked up once, because a page needs them for each of its videos.
+	defaultHits bySource[prometheus.Counter]
+	ages        bySource[prometheus.Observer]
 }
 
 func newMetrics(registerer prometheus.Registerer) metrics {
 	factory := promauto.With(registerer)
-	return metrics{
+	m := metrics{
 		reads: factory.NewCounterVec(prometheus.CounterOpts{
 			Name: "likewise_regions_counts_total",
 			Help: "Count reads by answer (hit, miss, stale, error), by source (follower, or writer for the primary) and by the caller's bound (default, age, token). " +
@@ -49,4 +55,9 @@ func newMetrics(registerer prometheus.Registerer) metrics {
 			Help: "Counts returned as 2^63-1 because the sum of the counter shards overflowed. Any increase means a corrupt counter shard: verify the video.",
 		}),
 	}
+	for _, source := range []storage.Source{storage.Follower, storage.Primary} {
+		m.defaultHits[source] = m.reads.WithLabelValues(string(answerHit), source.String(), Freshness{}.label())
+		m.ages[source] = m.age.WithLabelValues(source.String())
+	}
+	return m
 }

@@ -61,7 +61,7 @@ func (c *Cache) readForWrite(ctx context.Context, video storage.VideoID, write s
 		c.fetch(ctx, req, reads)
 		r = reads[0]
 	}
-	_, err := c.reply(req, &r)
+	_, err := c.reply(req, &r, c.clock.Now())
 	return r, err == nil && r.entry.identity == write.Identity
 }
 

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,15 +18,12 @@ import (
 	"likewise/regions/internal/rpc"
 )
 
-// jsonOptions makes JSON responses include zero values, so that likes and dislikes appear even when they are 0.
-var jsonOptions = protojson.MarshalOptions{EmitDefaultValues: true} //nolint:gochecknoglobals // never modified
-
 // withStrictCodecs replaces Connect's codecs by codecs that reject unknown fields.
 func withStrictCodecs() connect.HandlerOption {
 	return connect.WithHandlerOptions(
 		connect.WithCodec(&codec{"proto", proto.MarshalOptions{}.MarshalAppend, decodeProto}),
-		connect.WithCodec(&codec{"json", jsonOptions.MarshalAppend, decodeJSON}),
-		connect.WithCodec(&codec{"json; charset=utf-8", jsonOptions.MarshalAppend, decodeJSON}),
+		connect.WithCodec(&codec{"json", appendJSON, decodeJSON}),
+		connect.WithCodec(&codec{"json; charset=utf-8", appendJSON, decodeJSON}),
 	)
 }
 
@@ -124,6 +122,9 @@ func decodeJSON(data []byte, msg proto.Message) *decodeError {
 // rejectEnumNumbers requires enum values by name, although protojson also accepts numbers.
 // A client might send 1 for a like, but 1 is NONE and removes the like.
 func rejectEnumNumbers(data []byte, desc protoreflect.MessageDescriptor) *decodeError {
+	if bytes.Count(data, []byte(`:`)) == bytes.Count(data, []byte(`:"`)) {
+		return nil // every value is a string, so data need not be parsed again
+	}
 	var members map[string]json.RawMessage
 	for i := range desc.Fields().Len() {
 		field := desc.Fields().Get(i)

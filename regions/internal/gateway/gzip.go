@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -20,7 +21,7 @@ func withGzip() connect.HandlerOption {
 		connect.WithCompressMinBytes(rpc.MinCompress),
 		connect.WithCompression("gzip",
 			func() connect.Decompressor { return new(gzipReader) },
-			func() connect.Compressor { return gzip.NewWriter(io.Discard) }),
+			func() connect.Compressor { return newGzipWriter() }),
 	)
 }
 
@@ -66,12 +67,19 @@ func gzipError(err error) *connect.Error {
 	return invalidf("the body is not gzip: compress the body, or leave out the encoding header")
 }
 
-var gzipWriters = sync.Pool{New: func() any { return gzip.NewWriter(io.Discard) }} //nolint:gochecknoglobals // all responses share the pool
+// newGzipWriter returns a writer with the fastest level. Replies are so repetitive that a higher level saves few bytes.
+func newGzipWriter() *gzip.Writer {
+	writer, _ := gzip.NewWriterLevel(io.Discard, gzip.BestSpeed) // fails only for an unknown level
+	return writer
+}
+
+var gzipWriters = sync.Pool{New: func() any { return newGzipWriter() }} //nolint:gochecknoglobals // all responses share the pool
 
 // writeCompressed writes a REST response's body. It compresses a large body if the client accepts gzip.
 // It ignores write errors, which mean that the client has disconnected.
 func writeCompressed(w http.ResponseWriter, r *http.Request, body []byte) {
 	if len(body) < rpc.MinCompress || !acceptsGzip(r) {
+		w.Header().Set("Content-Length", strconv.Itoa(len(body))) // net/http would send a body over 2 KiB in chunks
 		_, _ = w.Write(body)
 		return
 	}

@@ -12,12 +12,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/internal/rpc"
 )
 
@@ -26,7 +28,11 @@ const (
 	timeoutHeader = "X-Server-Timeout"
 	// maxTimeoutSeconds keeps the timeout from overflowing a time.Duration.
 	maxTimeoutSeconds = 1e6
+	// replyBufferBytes is enough for the counts of 100 videos with short ids. A larger reply allocates its own buffer.
+	replyBufferBytes = 24 << 10
 )
+
+var replyBuffers = sync.Pool{New: func() any { return new([replyBufferBytes]byte) }} //nolint:gochecknoglobals // all responses share the pool
 
 // restHandler serves the REST routes. It decodes a request into its protobuf message, and then calls the interceptors
 // and the service method directly, without going through Connect's handler.
@@ -105,7 +111,9 @@ func writeResponse(w http.ResponseWriter, r *http.Request, message proto.Message
 		w.WriteHeader(http.StatusNotModified)
 		return nil
 	}
-	body, err := jsonOptions.Marshal(message)
+	buffer, _ := replyBuffers.Get().(*[replyBufferBytes]byte)
+	defer replyBuffers.Put(buffer)
+	body, err := appendJSON(buffer[:0], message)
 	if err != nil {
 		return err
 	}
@@ -131,8 +139,8 @@ func matchesETag(ifNoneMatch []string, etag string) bool {
 
 // decode builds the RPC's request from the path, and from either the body or the query.
 func (rt *restRoute) decode(body io.Reader, r *http.Request, segments []string) (proto.Message, error) {
-	query, err := rt.queryAsJSON(r.URL.RawQuery)
-	if err != nil {
+	message := rt.input.New()
+	if err := rt.decodeQuery(r.URL.RawQuery, message); err != nil {
 		return nil, err
 	}
 	fields, err := readBody(body, r)
@@ -143,11 +151,7 @@ func (rt *restRoute) decode(body io.Reader, r *http.Request, segments []string) 
 		return nil, invalidf("the body is empty: send a JSON object with %s", rt.fieldNames)
 	case !rt.hasBody && len(fields) > 0:
 		return nil, invalidf("%s accepts no body at this path: leave the body out", rt.method)
-	case !rt.hasBody:
-		fields = query
-	}
-	message := rt.input.New()
-	if len(fields) > 0 {
+	case rt.hasBody:
 		if err := decodeJSON(fields, message.Interface()); err != nil {
 			// The error must not suggest a field that belongs in the path.
 			err.message = strings.Replace(err.message, fieldList(rt.input.Descriptor()), rt.fieldNames, 1)
@@ -175,39 +179,62 @@ func setPathField(message protoreflect.Message, field protoreflect.FieldDescript
 	case message.Has(field):
 		return fieldError(field, "is in the path: leave it out of the body").toConnect()
 	}
-	message.Set(field, protoreflect.ValueOfString(value))
+	message.Set(field, protoreflect.ValueOfString(strings.Clone(value))) // a stored id must not keep the whole URL in memory
 	return nil
 }
 
-// queryAsJSON turns a query into a JSON object, so that one decoder reads queries and bodies.
-func (rt *restRoute) queryAsJSON(raw string) ([]byte, error) {
-	if raw == "" {
-		return nil, nil
-	}
-	query, err := url.ParseQuery(raw)
-	if decoded, _ := url.QueryUnescape(raw); err != nil || !utf8.ValidString(decoded) {
-		return nil, malformedQuery()
-	}
-	object := make(map[string]any, len(query))
-	for name, values := range query {
-		switch field := fieldByName(rt.input.Descriptor(), name); {
+// decodeQuery stores the parameters of a URL's query in the fields of message.
+func (rt *restRoute) decodeQuery(query string, message protoreflect.Message) error {
+	var seen []protoreflect.FieldDescriptor
+	for parameter := range strings.SplitSeq(query, "&") {
+		if parameter == "" {
+			continue
+		}
+		name, value, _ := strings.Cut(parameter, "=")
+		name, nameErr := url.QueryUnescape(name)
+		value, valueErr := url.QueryUnescape(value)
+		field := fieldByName(message.Descriptor(), name)
+		switch {
+		case nameErr != nil || valueErr != nil || strings.Contains(parameter, ";") || !utf8.ValidString(name) || !utf8.ValidString(value):
+			return malformedQuery()
 		case rt.hasBody:
-			return nil, invalidf("unknown query parameter %q: this path accepts fields only in the body", truncate(name))
+			return invalidf("unknown query parameter %q: this path accepts fields only in the body", truncate(name))
 		case field == nil || rt.inPath(field):
-			return nil, invalidf("unknown query parameter %q: this path accepts %s", truncate(name), cmp.Or(rt.fieldNames, "none"))
-		case len(values) > 1 && !field.IsList() || object[field.JSONName()] != nil:
-			return nil, repeatedParameter(field.JSONName())
-		case len(values) > rpc.MaxBatch:
-			return nil, tooManyIDs(field).toConnect()
-		case field.IsList():
-			object[field.JSONName()] = values
-		case field.Kind() == protoreflect.BoolKind && (values[0] == "true" || values[0] == "false"):
-			object[field.JSONName()] = values[0] == "true"
-		default: // protobuf's JSON format accepts numbers as strings
-			object[field.JSONName()] = values[0]
+			return invalidf("unknown query parameter %q: this path accepts %s", truncate(name), cmp.Or(rt.fieldNames, "none"))
+		case slices.Contains(seen, field):
+			return repeatedParameter(field.JSONName())
+		}
+		if !field.IsList() {
+			seen = append(seen, field)
+		}
+		if err := setQueryField(message, field, value); err != nil {
+			return err.toConnect()
 		}
 	}
-	return json.Marshal(object)
+	return nil
+}
+
+// setQueryField stores the value of a query parameter in a field of message.
+func setQueryField(message protoreflect.Message, field protoreflect.FieldDescriptor, value string) *decodeError {
+	switch page, isPage := message.Interface().(*likewisev1.BatchGetCountsRequest); {
+	case len(value) > MaxBodyBytes:
+		return &decodeError{message: tooLargeMessage}
+	case isPage && field.Name() == "video_ids": // the only list in a query; protoreflect's lists are slow
+		if len(page.VideoIds) == rpc.MaxBatch {
+			return tooManyIDs(field)
+		}
+		page.VideoIds = append(page.VideoIds, value)
+	case field.Kind() == protoreflect.BoolKind && (value == "true" || value == "false"):
+		message.Set(field, protoreflect.ValueOfBool(value == "true"))
+	default: // protobuf's JSON format accepts numbers, enums and durations as strings
+		object, _ := json.Marshal(map[string]string{field.JSONName(): value}) // strings cannot fail
+		parsed := message.New()
+		if err := decodeJSON(object, parsed.Interface()); err != nil {
+			return err
+		}
+		message.Set(field, parsed.Get(field))
+	}
+	return nil
 }
 
 // readBody reads and decompresses a request's body. It takes the bytes from the parameter body, and the headers from r.
@@ -245,6 +272,9 @@ func readBody(body io.Reader, r *http.Request) ([]byte, error) {
 func isJSON(contentTypes []string) bool {
 	if len(contentTypes) != 1 {
 		return false
+	}
+	if contentTypes[0] == "application/json" {
+		return true
 	}
 	mediaType, params, err := mime.ParseMediaType(contentTypes[0])
 	charset, hasCharset := params["charset"]

@@ -3,7 +3,6 @@ package gateway
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/http"
 	"net/url"
 
@@ -62,11 +61,11 @@ func (s *eventStream) Send(value any) error {
 	}
 	event := []byte(": keep-alive\n\n")
 	if message, _ := value.(proto.Message); proto.Size(message) > 0 {
-		data, err := jsonOptions.Marshal(message)
+		data, err := appendJSON([]byte("data: "), message)
 		if err != nil {
 			return err
 		}
-		event = fmt.Appendf(nil, "data: %s\n\n", data)
+		event = append(data, "\n\n"...)
 	}
 	if _, err := s.w.Write(event); err != nil {
 		return err

@@ -1,0 +1,139 @@
+package gateway
+
+import (
+	"encoding/json"
+	"strconv"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	likewisev1 "likewise/proto/likewise/v1"
+)
+
+// jsonOptions writes zero values too, so that a response always shows both counts.
+var jsonOptions = protojson.MarshalOptions{EmitDefaultValues: true} //nolint:gochecknoglobals // never modified
+
+// appendJSON appends a message to dst in protobuf's JSON format. It writes the like button's replies by hand, because
+// protojson's reflection would take a third of the CPU time of a page. A test compares the result with protojson's.
+func appendJSON(dst []byte, message proto.Message) ([]byte, error) {
+	w := jsonWriter{buf: dst}
+	switch m := message.(type) {
+	case *likewisev1.SetReactionResponse:
+		w.setReply(m)
+	case *likewisev1.BatchGetCountsResponse:
+		w.outcomes(m.GetOutcomes())
+	case *likewisev1.WatchCountsResponse:
+		w.outcomes(m.GetOutcomes())
+	default:
+		w.message("", m)
+	}
+	return w.buf, w.err
+}
+
+// jsonWriter appends JSON to a buffer. The parameter prefix of its methods is literal JSON that precedes the value.
+type jsonWriter struct {
+	buf []byte
+	err error
+}
+
+func (w *jsonWriter) setReply(m *likewisev1.SetReactionResponse) {
+	w.enum(`{"reaction":`, likewisev1.Reaction_name, int32(m.GetReaction()))
+	w.int64(`,"version":`, m.GetVersion())
+	w.enum(`,"previousReaction":`, likewisev1.Reaction_name, int32(m.GetPreviousReaction()))
+	w.raw(`,"changed":`, strconv.FormatBool(m.GetChanged()))
+	w.string(`,"consistencyToken":`, m.GetConsistencyToken())
+	w.counts(m.GetCounts())
+	w.raw(`,"countsIncludeChange":`, strconv.FormatBool(m.GetCountsIncludeChange()))
+	w.time(`,"committedAt":`, m.GetCommittedAt())
+	w.raw("}", "")
+}
+
+func (w *jsonWriter) outcomes(outcomes []*likewisev1.CountsOutcome) {
+	w.raw(`{"outcomes":[`, "")
+	for i, outcome := range outcomes {
+		if i > 0 {
+			w.raw(",", "")
+		}
+		w.string(`{"videoId":`, outcome.GetVideoId())
+		w.counts(outcome.GetCounts())
+		if failure := outcome.GetError(); failure != nil {
+			w.message(`,"error":`, failure)
+		}
+		if own := outcome.GetOwnReaction(); own != nil {
+			w.enum(`,"ownReaction":{"reaction":`, likewisev1.Reaction_name, int32(own.GetReaction()))
+			w.int64(`,"version":`, own.GetVersion())
+			w.raw("}", "")
+		}
+		w.raw("}", "")
+	}
+	w.raw("]}", "")
+}
+
+// counts writes the member "counts", unless c is nil.
+func (w *jsonWriter) counts(c *likewisev1.Counts) {
+	if c == nil {
+		return
+	}
+	w.int64(`,"counts":{"likes":`, c.GetLikes())
+	w.int64(`,"dislikes":`, c.GetDislikes())
+	w.time(`,"asOf":`, c.GetAsOf())
+	w.enum(`,"source":`, likewisev1.CountSource_name, int32(c.GetSource()))
+	w.raw("}", "")
+}
+
+func (w *jsonWriter) raw(prefix, value string) { w.buf = append(append(w.buf, prefix...), value...) }
+
+// message writes any message with protojson.
+func (w *jsonWriter) message(prefix string, m proto.Message) {
+	if w.err == nil {
+		w.buf, w.err = jsonOptions.MarshalAppend(append(w.buf, prefix...), m)
+	}
+}
+
+// int64 writes n in quotes, because a JavaScript number cannot hold every int64.
+func (w *jsonWriter) int64(prefix string, n int64) {
+	w.raw(prefix, `"`)
+	w.buf = append(strconv.AppendInt(w.buf, n, 10), '"')
+}
+
+func (w *jsonWriter) string(prefix, s string) {
+	for i := range len(s) {
+		if c := s[i]; c < ' ' || c > '~' || c == '"' || c == '\\' {
+			quoted, _ := json.Marshal(s) // a string cannot fail
+			w.raw(prefix, string(quoted))
+			return
+		}
+	}
+	w.raw(prefix, `"`)
+	w.raw(s, `"`)
+}
+
+// enum writes the name of an enum's value, or the number of a value that has no name.
+func (w *jsonWriter) enum(prefix string, names map[int32]string, value int32) {
+	if name, ok := names[value]; ok {
+		w.string(prefix, name)
+	} else {
+		w.raw(prefix, strconv.Itoa(int(value)))
+	}
+}
+
+// time writes t in RFC 3339 with 0, 3, 6 or 9 decimal places. If t is nil, it writes nothing, not even the prefix.
+func (w *jsonWriter) time(prefix string, t *timestamppb.Timestamp) {
+	if t == nil {
+		return
+	}
+	w.raw(prefix, `"`)
+	w.buf = time.Unix(t.GetSeconds(), 0).UTC().AppendFormat(w.buf, time.RFC3339)
+	if nanos := int64(t.GetNanos()); nanos > 0 {
+		digits := 1e9 + nanos // keeps the leading zeros; the decimal point overwrites the extra digit 1
+		for digits%1000 == 0 {
+			digits /= 1000
+		}
+		point := len(w.buf) - len("Z")
+		w.buf = append(strconv.AppendInt(w.buf[:point], digits, 10), 'Z')
+		w.buf[point] = '.'
+	}
+	w.raw(`"`, "")
+}
