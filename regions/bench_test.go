@@ -79,8 +79,10 @@ func BenchmarkButton(b *testing.B) {
 	for i := 1; i < 20; i++ {
 		page += fmt.Sprint("&videoIds=video-", i)
 	}
-	noReactions := func(_ context.Context, _ storage.UserID, keys []storage.Key, _ []time.Time) ([]storage.Own, error) {
-		return make([]storage.Own, len(keys)), nil
+	noReactions := func(_ *Config, deps *Deps) {
+		deps.ReadOwn = func(_ context.Context, _ storage.UserID, keys []storage.Key, _ []time.Time) ([]storage.Own, error) {
+			return make([]storage.Own, len(keys)), nil
+		}
 	}
 	signedIn := http.Header{"Authorization": {"Bearer " + mintClaims(b, auth.Claims{Subject: "ann"})}, "Content-Type": {"application/json"}}
 	for name, r := range map[string]rawRequest{
@@ -89,7 +91,7 @@ func BenchmarkButton(b *testing.B) {
 		"keyed write":    {method: http.MethodPut, target: "/v1/videos/cat/reaction", header: signedIn, body: `{"reaction":"LIKE","idempotencyKey":"0123456789abcdef"}`},
 	} {
 		b.Run(name, func(b *testing.B) {
-			handler := newIdleNode(b, func(_ *Config, deps *Deps) { deps.ReadOwn = noReactions }).publicHTTP.Handler
+			handler := newIdleNode(b, noReactions).publicHTTP.Handler
 			b.ReportAllocs()
 			for b.Loop() {
 				if w := r.serve(handler); w.Code != http.StatusOK {

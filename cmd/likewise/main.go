@@ -32,7 +32,7 @@ func main() {
 // Open streams hold much memory and make little garbage, and each has two goroutines. So GOGC falls as the goroutines
 // exceed 3,000, down to 50. At GOGC=300, garbage would take twice as much memory as the streams.
 func tuneGC() {
-	for current := 0; ; time.Sleep(time.Second) {
+	for current, tick := 0, time.Tick(time.Second); ; <-tick {
 		if percent := min(max(300*3000/runtime.NumGoroutine(), 50), 300); percent != current { // SetGCPercent pauses all goroutines
 			debug.SetGCPercent(percent)
 			current = percent

@@ -23,7 +23,7 @@ func TestReadQueueServes1000PagesASecondFromDistantDatabase(t *testing.T) {
 		readPage := func() time.Duration {
 			began := time.Now()
 			_, err := q.read(t.Context(), "ann", make([]storage.Key, 20))
-			assert.NoError(t, err)
+			assert.NoError(t, err) //nolint:testifylint // not always the test's goroutine
 			return time.Since(began)
 		}
 		assert.Equal(t, roundTrip, readPage(), "a lone page does not wait")

@@ -34,7 +34,7 @@ func TestAppendJSONEqualsProtojson(t *testing.T) {
 }
 
 // fill sets random values in all fields of m, or in a random subset of the fields. It sets one random field of a oneof.
-func fill(t *rapid.T, m protoreflect.Message, all bool) { //nolint:revive // all describes the message
+func fill(t *rapid.T, m protoreflect.Message, all bool) {
 	switch m := m.Interface().(type) {
 	case *timestamppb.Timestamp:
 		unit := rapid.SampledFrom([]int32{1, 10, 1e3, 1e6, 1e9}).Draw(t, "unit")

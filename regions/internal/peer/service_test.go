@@ -94,7 +94,7 @@ func TestServiceDoesNotCountAbandonedCallAsInternal(t *testing.T) {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "https://"+c.home.PeerAddr+peerv1connect.PeerServiceSetManyProcedure, body)
 		require.NoError(t, err)
 		req.Header = http.Header{"Content-Type": {"application/connect+proto"}, "Connect-Timeout-Ms": {"10"}}
-		_, err = c.front.client.transport.RoundTrip(req) //nolint:bodyclose // the call must fail
+		_, err = c.front.client.transport.RoundTrip(req)
 		require.Error(t, err)
 		require.Contains(t, c.home.metrics(), "PeerService/SetMany")
 		require.NotContains(t, c.home.metrics(), `code="internal"`)
