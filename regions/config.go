@@ -69,9 +69,6 @@ type Config struct {
 	Auth auth.Config
 	// PrivateCounts requires a token for reads of counts.
 	PrivateCounts bool
-	// Visitors makes the node issue tokens to browser users who have no account. Auth.Secret and TrustedProxies must
-	// then be set.
-	Visitors bool
 
 	// TrustedProxies lists the networks of the proxies whose X-Forwarded-For header the node trusts. If it is nil, the
 	// node treats client addresses as unknown, and applies no per-address limit.

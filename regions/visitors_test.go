@@ -19,16 +19,19 @@ func TestVisitorTokensWorkAndAreRateLimitedPerClientNetwork(t *testing.T) {
 		requireProblem(t, startNode(t, "off").rest(t, from("")), http.StatusNotFound, "not-found")
 
 		n := startNode(t, "n1", func(cfg *Config, _ *Deps) {
-			cfg.Visitors, cfg.Auth.Issuer, cfg.Auth.UserClaim = true, "site", "oid"
+			cfg.Auth.Visitors, cfg.Auth.Issuer, cfg.Auth.UserClaim = true, "site", "oid"
+			cfg.Limits.VisitorsPerAddress = 30
 			cfg.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/1")} // includes the test's client, but not the visitors
 		})
-		for i := range 20 {
+		for i := range 30 {
 			token, _ := n.rest(t, from(fmt.Sprint("192.0.2.", i))).Body["token"].(string)
 			reply, err := clientOf(t, n.PublicAddr(), token).SetReaction(t.Context(), like("cat"))
 			require.NoError(t, err)
 			require.True(t, reply.GetChanged(), "each visitor is a new user")
 		}
-		require.Equal(t, "60", n.rest(t, from("192.0.2.99")).Header.Get("Retry-After"))
+		refused := n.rest(t, from("192.0.2.99"))
+		require.Equal(t, http.StatusTooManyRequests, refused.Status)
+		require.Contains(t, []string{"120", "121"}, refused.Header.Get("Retry-After"), "30 new visitors an hour")
 
 		otherNetwork := from("198.51.100.1")
 		require.Equal(t, http.StatusOK, n.rest(t, otherNetwork).Status)

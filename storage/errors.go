@@ -79,11 +79,12 @@ const (
 	LimitCalls         Limit = "calls"
 	LimitCacheMisses   Limit = "cache-misses"
 	LimitWaitingWrites Limit = "waiting-writes"
+	LimitVisitors      Limit = "visitors"
 )
 
 // AllLimits lists every rate limit and quota that applies to a client.
 func AllLimits() []Limit {
-	return []Limit{LimitReactions, LimitVideos, LimitKeys, LimitErasures, LimitCalls, LimitCacheMisses, LimitWaitingWrites}
+	return []Limit{LimitReactions, LimitVideos, LimitKeys, LimitErasures, LimitCalls, LimitCacheMisses, LimitWaitingWrites, LimitVisitors}
 }
 
 // LimitError refuses a client that has exceeded a limit. Nothing was applied.
@@ -102,6 +103,7 @@ func (e *LimitError) Error() string {
 		LimitCalls:         "too many reads a second; retry later",
 		LimitCacheMisses:   "too many ids a second that are not cached; retry later",
 		LimitWaitingWrites: "too many writes at once; wait for their replies",
+		LimitVisitors:      "too many new visitors from this network; retry later",
 	}[e.Limit])
 }
 

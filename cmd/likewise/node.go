@@ -306,8 +306,9 @@ func (n *node) serverConfig() regions.Config {
 		Limits: limits.Config{
 			Reactions: f.LimitReactions, Videos: f.LimitVideos, Keys: f.LimitKeys, Erasures: f.LimitErasures,
 			Calls: f.LimitCalls, CacheMisses: f.LimitCacheMisses, WaitingWrites: f.LimitWaitingWrites,
+			VisitorsPerAddress: cmp.Or(f.VisitorsPerAddress, defaultVisitorsPerAddress),
 		},
-		TrustedProxies: proxies, Visitors: f.Visitors, WatchStreams: f.WatchStreams, WatchStreamsPerClient: f.WatchStreamsPerClient,
+		TrustedProxies: proxies, WatchStreams: f.WatchStreams, WatchStreamsPerClient: f.WatchStreamsPerClient,
 	}
 }
 

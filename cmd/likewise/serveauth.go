@@ -13,6 +13,7 @@ func (c *serveCmd) authConfig() auth.Config {
 	cfg := auth.Config{
 		Secret:        []byte(c.JWTSecret),
 		RefuseProxied: c.usesDevSecret(),
+		Visitors:      c.Visitors,
 		JWKSFile:      c.JWKSFile,
 		JWKSURL:       c.JWKSURL,
 		JWKSRefresh:   c.JWKSRefresh,

@@ -26,11 +26,10 @@ const (
 
 // Authenticator verifies bearer tokens and applies access levels. It is safe for concurrent use.
 type Authenticator struct {
-	cfg      Config
-	errs     configuredErrors
-	keys     *keyring
-	cache    *otter.Cache[tokenHash, verifiedToken]
-	visitors *visitorLimiter
+	cfg   Config
+	errs  configuredErrors
+	keys  *keyring
+	cache *otter.Cache[tokenHash, verifiedToken]
 }
 
 // tokenHash is the cache key of a token. With a hash as the key, a long token takes
@@ -69,11 +68,10 @@ func New(cfg Config, log *zap.Logger, reg prometheus.Registerer) (*Authenticator
 		return nil, fmt.Errorf("create the token cache: %w", err)
 	}
 	return &Authenticator{
-		cfg:      cfg,
-		errs:     newConfiguredErrors(cfg),
-		keys:     newKeyring(cfg, log, reg),
-		cache:    cache,
-		visitors: newVisitorLimiter(),
+		cfg:   cfg,
+		errs:  newConfiguredErrors(cfg),
+		keys:  newKeyring(cfg, log, reg),
+		cache: cache,
 	}, nil
 }
 
@@ -136,7 +134,7 @@ func (a *Authenticator) verify(ctx context.Context, token string) (verifiedToken
 	if method == nil || guard.Algorithms && !slices.Contains(a.cfg.Algorithms, signed.header.algorithm) {
 		return verifiedToken{}, a.errs.algorithm
 	}
-	keys, err := a.verifySignature(ctx, method, signed)
+	keys, visitor, err := a.verifySignature(ctx, method, signed)
 	if err != nil {
 		return verifiedToken{}, err
 	}
@@ -147,20 +145,36 @@ func (a *Authenticator) verify(ctx context.Context, token string) (verifiedToken
 	if err := a.checkClaims(claims, time.Now()); err != nil {
 		return verifiedToken{}, err
 	}
-	return verifiedToken{caller: claims.caller(), expires: claims.expires, keys: keys}, nil
+	caller := claims.caller()
+	caller.visitor = visitor
+	return verifiedToken{caller: caller, expires: claims.expires, keys: keys}, nil
 }
 
 // verifySignature checks a token's signature. It returns the key set that verified the token, or nil if Config.Secret
 // verified it. An HMAC signature is checked only against the secret, never against a public key. Otherwise an attacker
 // could forge tokens by using the public key as the HMAC key.
-func (a *Authenticator) verifySignature(ctx context.Context, method jwt.SigningMethod, signed signedToken) (*keySet, error) {
-	if _, isHMAC := method.(*jwt.SigningMethodHMAC); !isHMAC {
-		return a.keys.verify(ctx, method, signed)
+func (a *Authenticator) verifySignature(ctx context.Context, method jwt.SigningMethod, signed signedToken) (keys *keySet, visitor bool, err error) {
+	if _, isHMAC := method.(*jwt.SigningMethodHMAC); isHMAC {
+		visitor, err = a.verifyHMAC(method, signed)
+	} else {
+		keys, err = a.keys.verify(ctx, method, signed)
 	}
-	if method.Verify(signed.input, signed.signature, a.cfg.Secret) != nil {
-		return nil, errBadSignature
+	return keys, visitor, err
+}
+
+// verifyHMAC checks a signature against the secret, and then against the key for visitors' tokens.
+// It reports whether the token belongs to a visitor.
+func (a *Authenticator) verifyHMAC(method jwt.SigningMethod, signed signedToken) (visitor bool, err error) {
+	switch {
+	case method.Verify(signed.input, signed.signature, a.cfg.Secret) == nil:
+		return false, nil
+	case method.Verify(signed.input, signed.signature, visitorKey(a.cfg.Secret)) != nil:
+		return false, errBadSignature
+	case !a.cfg.Visitors:
+		return false, errVisitorsOff
+	default:
+		return true, nil
 	}
-	return nil, nil
 }
 
 // checkClaims checks a token's period of validity, its issuer and its audience.

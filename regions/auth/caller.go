@@ -16,6 +16,8 @@ type Caller struct {
 	User storage.UserID
 	// Scopes holds the claims "scope" and "scp". Requests with the same token share the slice; do not modify it.
 	Scopes []string
+
+	visitor bool // the key for visitors' tokens has signed the token
 }
 
 // HasScope reports whether the caller's token carries a scope.

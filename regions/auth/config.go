@@ -31,6 +31,8 @@ type Config struct {
 	// known, as the development secret is. Such a node is safe only on loopback, and a local proxy would let remote
 	// clients reach it with forged tokens.
 	RefuseProxied bool
+	// Visitors makes the node issue and accept tokens for browsers without an account. It needs Secret.
+	Visitors bool
 
 	// JWKSFile is the path of a JSON Web Key Set with the issuer's public keys. The node rereads the
 	// file every 5 s. If the file is unreadable or invalid, the node keeps the previous keys.
@@ -98,6 +100,9 @@ func (c Config) Validate() error {
 	}
 	if n := len(c.Secret); n > 0 && n < minSecretBytes {
 		errs = append(errs, fmt.Errorf("Auth.Secret: want at least %d bytes, have %d", minSecretBytes, n))
+	}
+	if c.Visitors && len(c.Secret) == 0 {
+		errs = append(errs, errors.New("Auth.Visitors: needs Auth.Secret, equal on all nodes"))
 	}
 	if err := validateKeysURL(c.JWKSURL); c.JWKSURL != "" && err != nil {
 		errs = append(errs, fmt.Errorf("Auth.JWKSURL: %w", err))

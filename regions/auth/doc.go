@@ -11,8 +11,8 @@
 //	keyset.go          parses a key set, and verifies a signature with its keys
 //	keyset_refresh.go  reloads the key sets, periodically and when a token names an unknown key
 //	keyset_fetch.go    reads a key set from a file or a URL
-//	issue.go           signs tokens with the shared secret, for the command line and for visitors
-//	visitor.go         gives user ids to browsers without an account
+//	issue.go           signs tokens, for the command line and for visitors
+//	visitor.go         gives tokens to browsers without an account, signed with a key derived from the secret
 //
 // # Adding a second token issuer
 //

@@ -47,6 +47,7 @@ var (
 	errType         = unauthenticated("the token is not an access token: its header field 'typ' must be JWT, at+jwt or absent")
 	errBadSignature = unauthenticated("the token's signature is invalid: get a new token")
 	errUnknownKey   = unauthenticated("the token's signature matches no key that its issuer publishes: get a new token, or retry in a few seconds if the key is new")
+	errVisitorsOff  = unauthenticated("the token belongs to a visitor, but visitors are off: log in, or start the node with --visitors")
 	errExpired      = unauthenticated("the token is expired: get a new one")
 	errNotYetValid  = unauthenticated("the token is not valid yet: check the clock of its issuer")
 	errNoExpiry     = unauthenticated("the token never expires: it needs the claim 'exp'")

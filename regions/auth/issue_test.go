@@ -2,9 +2,9 @@ package auth
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/golang-jwt/jwt/v5"
 	"github.com/stretchr/testify/require"
 )
 
@@ -45,27 +45,29 @@ func TestIssueTokenRoundTrip(t *testing.T) {
 }
 
 // R61
-func TestIssueVisitorTokenIsLimitedPerNetwork(t *testing.T) {
+func TestIssueVisitorTokenNamesANewVisitor(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		a := newAuthenticator(t, Config{Secret: testSecret, Issuer: "site", Audience: []string{"likes"}, UserClaim: "oid"})
-		newVisitor := func(network string) Caller {
-			token, err := a.IssueVisitorToken(network)
-			require.NoError(t, err)
-			caller, err := a.Identify(t.Context(), bearer(token))
-			require.NoError(t, err)
-			require.True(t, caller.IsVisitor())
-			return caller
-		}
-		users := map[string]bool{}
-		for range visitorBurst {
-			users[string(newVisitor("192.0.2.0/24").User)] = true
-		}
-		require.Len(t, users, visitorBurst, "each visitor has its own user id")
-		_, err := a.IssueVisitorToken("192.0.2.0/24")
-		require.ErrorIs(t, err, ErrTooManyVisitors)
-		newVisitor("198.51.100.0/24")
-		sleep(visitorInterval + time.Second)
-		newVisitor("192.0.2.0/24")
-	})
+	a := newAuthenticator(t, Config{Secret: testSecret, Visitors: true, Issuer: "site", Audience: []string{"likes"}, UserClaim: "oid"})
+	first := must(a.Identify(t.Context(), bearer(must(a.IssueVisitorToken()))))
+	second := must(a.Identify(t.Context(), bearer(must(a.IssueVisitorToken()))))
+	require.True(t, first.IsVisitor())
+	require.NotEqual(t, first.User, second.User)
+}
+
+// R61: the site's own API may verify its tokens with the same secret.
+func TestVisitorTokenIsNotSignedWithTheSecret(t *testing.T) {
+	t.Parallel()
+	a := newAuthenticator(t, Config{Secret: testSecret, Visitors: true})
+	_, err := jwt.Parse(must(a.IssueVisitorToken()), func(*jwt.Token) (any, error) { return testSecret, nil })
+	require.ErrorIs(t, err, jwt.ErrTokenSignatureInvalid)
+
+	user := must(a.Identify(t.Context(), bearer(userToken(t, visitorPrefix+"ann"))))
+	require.False(t, user.IsVisitor(), "the key marks a visitor, not the name")
+}
+
+// R61
+func TestVisitorTokenIsRefusedWhileVisitorsAreOff(t *testing.T) {
+	t.Parallel()
+	token := must(newAuthenticator(t, Config{Secret: testSecret, Visitors: true}).IssueVisitorToken())
+	requireRejected(t, errVisitorsOff, newAuthenticator(t, Config{Secret: testSecret}), token)
 }

@@ -1,50 +1,38 @@
 package auth
 
 import (
+	"crypto/hmac"
 	"crypto/rand"
-	"errors"
-	"strings"
+	"crypto/sha256"
 	"time"
-
-	"github.com/maypok86/otter/v2"
-	"golang.org/x/time/rate"
 )
 
 const (
 	visitorPrefix   = "visitor:"
 	visitorLifetime = 365 * 24 * time.Hour // of a visitor's token
-
-	// One client network may request visitorBurst visitor tokens at once, and then one more per visitorInterval.
-	visitorBurst    = 20
-	visitorInterval = time.Minute
-	// maxNetworks limits how many client networks have their own rate limiter in memory.
-	maxNetworks = 100_000
 )
 
-// ErrTooManyVisitors means that a client network has requested too many visitor tokens: see IssueVisitorToken. Its text
-// is safe to send to the client.
-var ErrTooManyVisitors = errors.New("this network has had too many new visitors; try again later")
-
-// visitorLimiter holds a rate limiter for each client network.
-type visitorLimiter = otter.Cache[string, *rate.Limiter]
-
-func newVisitorLimiter() *visitorLimiter {
-	return otter.Must(&otter.Options[string, *rate.Limiter]{MaximumSize: maxNetworks})
+// visitorKey derives the key that signs visitors' tokens. Any browser can get such a token. The secret itself must not
+// sign the token, because the site's own API may accept every token that the secret has signed.
+func visitorKey(secret []byte) []byte {
+	mac := hmac.New(sha256.New, secret)
+	mac.Write([]byte("likewise visitor tokens"))
+	return mac.Sum(nil)
 }
 
-// IssueVisitorToken returns a token with a random user id, for a browser without an account.
-// The token is valid for a year. It is signed with Config.Secret, which must be set.
-//
-// One person can get a new id, and so react again, by clearing the browser's storage. To slow that abuse, each client
-// network gets 20 tokens at once and then one per minute. Beyond that, the error is ErrTooManyVisitors.
-func (a *Authenticator) IssueVisitorToken(network string) (string, error) {
-	limiter, _ := a.visitors.SetIfAbsent(network, rate.NewLimiter(rate.Every(visitorInterval), visitorBurst))
-	if !limiter.Allow() {
-		return "", ErrTooManyVisitors
+// IssueVisitorToken returns a token with a random user id, for a browser without an account. The token is valid for a
+// year. One person can react again with each new token, so the caller must limit the rate of new tokens.
+func (a *Authenticator) IssueVisitorToken() (string, error) {
+	return a.signVisitorToken(visitorPrefix + rand.Text())
+}
+
+func (a *Authenticator) signVisitorToken(subject string) (string, error) {
+	if !a.cfg.Visitors {
+		return "", errVisitorsOff
 	}
-	claims := Claims{Subject: visitorPrefix + rand.Text(), UserClaim: a.cfg.UserClaim, Issuer: a.cfg.Issuer, Audience: a.cfg.Audience}
-	return IssueToken(a.cfg.Secret, claims, visitorLifetime)
+	claims := Claims{Subject: subject, UserClaim: a.cfg.UserClaim, Issuer: a.cfg.Issuer, Audience: a.cfg.Audience}
+	return IssueToken(visitorKey(a.cfg.Secret), claims, visitorLifetime)
 }
 
-// IsVisitor reports whether the caller's subject is a visitor's id: see IssueVisitorToken.
-func (c Caller) IsVisitor() bool { return strings.HasPrefix(c.Subject, visitorPrefix) }
+// IsVisitor reports whether a node has issued the caller's token to a browser without an account.
+func (c Caller) IsVisitor() bool { return c.visitor }

@@ -44,11 +44,15 @@ type Config struct {
 	Videos, Keys, Erasures int
 	// WaitingWrites is the maximum number of one user's writes in flight.
 	WaitingWrites int
+	// VisitorsPerAddress is the number of visitors (browsers without an account) that may share an address. Together,
+	// the visitors of an address get that multiple of a user's limits on writes. A network gets that many new visitors
+	// an hour.
+	VisitorsPerAddress int
 }
 
 // Limiter applies the limits. It is safe for concurrent use.
 type Limiter struct {
-	reactions, committedReactions, videos, keys, erasures, calls, cacheMisses *buckets
+	reactions, committedReactions, videos, keys, erasures, calls, cacheMisses, newVisitors *buckets
 
 	// These fields limit each user's writes in flight. A write can wait at two nodes, so it is counted twice: in
 	// [receiving] at the node that the client called, and in [committing] at the node that commits the write.
@@ -65,7 +69,8 @@ func New(cfg Config, registerer prometheus.Registerer) *Limiter {
 		reactions: perSecond(cfg.Reactions), committedReactions: perSecond(cfg.Reactions),
 		calls: perSecond(cfg.Calls), cacheMisses: perSecond(cfg.CacheMisses),
 		videos: perDay(cfg.Videos), keys: perDay(cfg.Keys), erasures: perDay(cfg.Erasures),
-		receiving: newWaitingWrites(cfg.WaitingWrites), committing: newWaitingWrites(cfg.WaitingWrites),
+		newVisitors: newBuckets(cfg.VisitorsPerAddress, time.Hour),
+		receiving:   newWaitingWrites(cfg.WaitingWrites), committing: newWaitingWrites(cfg.WaitingWrites),
 		refusals: promauto.With(registerer).NewCounterVec(prometheus.CounterOpts{
 			Name: "likewise_limits_refusals_total", Help: "Calls that this node refused because their client exceeded a limit.",
 		}, []string{"limit"}),

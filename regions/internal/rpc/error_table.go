@@ -135,7 +135,6 @@ var errorTable = []errorRow{ //nolint:gochecknoglobals // never modified
 	},
 	{problemOverloaded, watch.ErrNodeFull.Error(), sentinel(watch.ErrNodeFull, retryAfter(time.Minute))},
 	{problemOverloaded, watch.ErrClientFull.Error(), sentinel(watch.ErrClientFull, retryAfter(time.Minute))},
-	{problemOverloaded, auth.ErrTooManyVisitors.Error(), sentinel(auth.ErrTooManyVisitors, retryAfter(time.Minute))},
 	{
 		ProblemUnavailable,
 		"this node is shutting down, nothing was changed; try another node",
