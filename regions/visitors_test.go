@@ -20,7 +20,7 @@ func TestVisitorTokensWorkAndAreRateLimitedPerClientNetwork(t *testing.T) {
 
 		n := startNode(t, "n1", func(cfg *Config, _ *Deps) {
 			cfg.Auth.Visitors, cfg.Auth.Issuer, cfg.Auth.UserClaim = true, "site", "oid"
-			cfg.Limits.VisitorsPerAddress = 30
+			cfg.Limits.Visitors = 30
 			cfg.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/1")} // includes the test's client, but not the visitors
 		})
 		for i := range 30 {

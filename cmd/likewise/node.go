@@ -305,8 +305,7 @@ func (n *node) serverConfig() regions.Config {
 		},
 		Limits: limits.Config{
 			Reactions: f.LimitReactions, Videos: f.LimitVideos, Keys: f.LimitKeys, Erasures: f.LimitErasures,
-			Calls: f.LimitCalls, CacheMisses: f.LimitCacheMisses, WaitingWrites: f.LimitWaitingWrites,
-			VisitorsPerAddress: cmp.Or(f.VisitorsPerAddress, defaultVisitorsPerAddress),
+			Calls: f.LimitCalls, CacheMisses: f.LimitCacheMisses, WaitingWrites: f.LimitWaitingWrites, Visitors: f.LimitVisitors,
 		},
 		TrustedProxies: proxies, WatchStreams: f.WatchStreams, WatchStreamsPerClient: f.WatchStreamsPerClient,
 	}

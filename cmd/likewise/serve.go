@@ -77,7 +77,7 @@ type serveCmd struct {
 	LimitWaitingWrites  int           `default:"32" placeholder:"N" group:"limits" help:"Writes of one user that wait for their replies at once. 0 turns it off. Default ${default}."`
 	LimitCalls          int           `default:"200" placeholder:"N" group:"limits" help:"Reads a second of one user, or of one address with --trusted-proxies. 0 turns it off. Default ${default}."`
 	LimitCacheMisses    int           `default:"1000" placeholder:"N" group:"limits" help:"Ids a second that such reads take from the database. 0 turns it off. Default ${default}."`
-	VisitorsPerAddress  int           `default:"50" placeholder:"N" group:"limits" help:"How many --visitors may share an address. Together they get this multiple of a user's limits on writes. A network gets this many new visitors an hour. 0 takes the default, ${default}."`
+	LimitVisitors       int           `default:"50" placeholder:"N" group:"limits" help:"Visitors that may share an address. Together they get this multiple of a user's limits on writes, and a network gets this many new visitors an hour. 0 turns it off. Default ${default}."`
 
 	WatchStreams          int `default:"20000" placeholder:"N" group:"limits" help:"Most open streams of live counts. 0 takes the default, ${default}."`
 	WatchStreamsPerClient int `default:"100" placeholder:"N" group:"limits" help:"Most such streams of one user, or of one address with --trusted-proxies. A stream counts once for every 20 videos. 0 takes the default, ${default}."`
@@ -124,8 +124,6 @@ const (
 	defaultGossipListen = "0.0.0.0:7946"
 	defaultPeerListen   = "0.0.0.0:7947"
 	defaultDrainTimeout = 10 * time.Second
-
-	defaultVisitorsPerAddress = 50
 )
 
 // alone reports whether the node runs without others.

@@ -184,7 +184,7 @@ func (c *serveCmd) checkLimits() error {
 		demoRange("limit-calls", c.LimitCalls, 0, 100_000_000),
 		demoRange("limit-cache-misses", c.LimitCacheMisses, 0, 100_000_000),
 		demoRange("limit-waiting-writes", c.LimitWaitingWrites, 0, 100_000_000),
-		between("visitors-per-address", c.VisitorsPerAddress, 1_000_000),
+		demoRange("limit-visitors", c.LimitVisitors, 0, 1_000_000),
 		c.checkSweep(),
 		demoRange("reconcile-rate", c.ReconcileRate, 0, 10_000),
 		notLess("deleted-retention", c.DeletedRetention),

@@ -44,19 +44,23 @@ type Config struct {
 	Videos, Keys, Erasures int
 	// WaitingWrites is the maximum number of one user's writes in flight.
 	WaitingWrites int
-	// VisitorsPerAddress is the number of visitors (browsers without an account) that may share an address. Together,
-	// the visitors of an address get that multiple of a user's limits on writes. A network gets that many new visitors
-	// an hour.
-	VisitorsPerAddress int
+	// Visitors is the number of visitors (browsers without an account) that may share an address. Together, the visitors
+	// of an address get that multiple of a user's limits on writes. A network gets that many new visitors an hour.
+	Visitors int
 }
 
 // Limiter applies the limits. It is safe for concurrent use.
 type Limiter struct {
-	reactions, committedReactions, videos, keys, erasures, calls, cacheMisses, newVisitors *buckets
+	// A write is charged to its user. A visitor's write is also charged to the visitor's address.
+	users, addresses writeBuckets
+
+	committedReactions, erasures, calls, cacheMisses, newVisitors *buckets
 
 	// These fields limit each user's writes in flight. A write can wait at two nodes, so it is counted twice: in
 	// [receiving] at the node that the client called, and in [committing] at the node that commits the write.
 	receiving, committing *waitingWrites
+	// [receivingByAddress] limits the writes in flight of all visitors of an address.
+	receivingByAddress *waitingWrites
 
 	refusals *prometheus.CounterVec
 }
@@ -65,12 +69,15 @@ type Limiter struct {
 func New(cfg Config, registerer prometheus.Registerer) *Limiter {
 	perSecond := func(n int) *buckets { return newBuckets(n*burstSeconds, burstSeconds*time.Second) }
 	perDay := func(n int) *buckets { return newBuckets(n, 24*time.Hour) }
+	forUsers := func(n int) writeBuckets {
+		return writeBuckets{reactions: perSecond(n * cfg.Reactions), videos: perDay(n * cfg.Videos), keys: perDay(n * cfg.Keys)}
+	}
 	l := &Limiter{
-		reactions: perSecond(cfg.Reactions), committedReactions: perSecond(cfg.Reactions),
+		users: forUsers(1), addresses: forUsers(cfg.Visitors), committedReactions: perSecond(cfg.Reactions),
 		calls: perSecond(cfg.Calls), cacheMisses: perSecond(cfg.CacheMisses),
-		videos: perDay(cfg.Videos), keys: perDay(cfg.Keys), erasures: perDay(cfg.Erasures),
-		newVisitors: newBuckets(cfg.VisitorsPerAddress, time.Hour),
-		receiving:   newWaitingWrites(cfg.WaitingWrites), committing: newWaitingWrites(cfg.WaitingWrites),
+		erasures: perDay(cfg.Erasures), newVisitors: newBuckets(cfg.Visitors, time.Hour),
+		receiving: newWaitingWrites(cfg.WaitingWrites), committing: newWaitingWrites(cfg.WaitingWrites),
+		receivingByAddress: newWaitingWrites(cfg.Visitors * cfg.WaitingWrites),
 		refusals: promauto.With(registerer).NewCounterVec(prometheus.CounterOpts{
 			Name: "likewise_limits_refusals_total", Help: "Calls that this node refused because their client exceeded a limit.",
 		}, []string{"limit"}),
@@ -86,21 +93,36 @@ type SetFunc func(context.Context, storage.Set) (storage.Result, error)
 
 // Receive applies a user's limits at the node that the client has called.
 func (l *Limiter) Receive(ctx context.Context, set storage.Set, commit SetFunc) (storage.Result, error) {
+	result, err := l.users.charge(ctx, string(set.User), set, l.receiving, commit)
+	if over, ok := errors.AsType[*storage.LimitError](err); ok && !errors.Is(err, storage.ErrOutcomeUnknown) {
+		return result, l.refuse(ctx, over.Limit, over.RetryAfter)
+	}
+	return result, err
+}
+
+// writeBuckets holds the token buckets of the limits on writes.
+type writeBuckets struct{ reactions, videos, keys *buckets }
+
+// charge runs a write, and charges the write to a client: see the three steps in the package's comment. If the write is
+// refused, charge raises the error's RetryAfter to the time at which the client's bucket has a token again.
+func (b writeBuckets) charge(ctx context.Context, client string, set storage.Set, waiting *waitingWrites, commit SetFunc) (storage.Result, error) {
 	var reaction, video, key reservation
 	if set.Desired != storage.None {
-		reaction, video = l.reactions.take(string(set.User), 1), l.videos.take(string(set.User), 1)
+		reaction, video = b.reactions.take(client, 1), b.videos.take(client, 1)
 	}
 	if set.IdempotencyKey != "" {
-		key = l.keys.take(string(set.User), 1)
+		key = b.keys.take(client, 1)
 	}
-	set.OverLimit = storage.Usage{Reaction: reaction.wait > 0, Video: video.wait > 0, Key: key.wait > 0}
-	result, err := l.receiving.admit(ctx, set, commit)
+	set.OverLimit.Reaction = set.OverLimit.Reaction || reaction.wait > 0
+	set.OverLimit.Video = set.OverLimit.Video || video.wait > 0
+	set.OverLimit.Key = set.OverLimit.Key || key.wait > 0
+	result, err := waiting.admit(ctx, client, set, commit)
 	reaction.refundIfUnused(result.Used.Reaction, err)
 	video.refundIfUnused(result.Used.Video, err)
 	key.refundIfUnused(result.Used.Key, err)
-	if over, ok := errors.AsType[*storage.LimitError](err); ok && !errors.Is(err, storage.ErrOutcomeUnknown) {
+	if over, ok := errors.AsType[*storage.LimitError](err); ok {
 		waits := map[storage.Limit]time.Duration{storage.LimitReactions: reaction.wait, storage.LimitVideos: video.wait, storage.LimitKeys: key.wait}
-		return result, l.refuse(ctx, over.Limit, max(over.RetryAfter, waits[over.Limit]))
+		over.RetryAfter = max(over.RetryAfter, waits[over.Limit])
 	}
 	return result, err
 }
@@ -113,11 +135,11 @@ func (l *Limiter) Receive(ctx context.Context, set storage.Set, commit SetFunc) 
 // burst.
 func (l *Limiter) Decide(ctx context.Context, set storage.Set, share float64, commit SetFunc) (storage.Result, error) {
 	if set.Desired == storage.None || !guard.HomeLimit {
-		return l.committing.admit(ctx, set, commit)
+		return l.committing.admit(ctx, string(set.User), set, commit)
 	}
 	reaction := l.committedReactions.takeAtShare(string(set.User), 1, share) // a marked write needs the wait time too
 	set.OverLimit.Reaction = set.OverLimit.Reaction || reaction.wait > 0
-	result, err := l.committing.admit(ctx, set, commit)
+	result, err := l.committing.admit(ctx, string(set.User), set, commit)
 	reaction.refundIfUnused(result.Used.Reaction, err)
 	if over, ok := errors.AsType[*storage.LimitError](err); ok {
 		over.RetryAfter = max(over.RetryAfter, reaction.wait)

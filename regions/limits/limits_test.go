@@ -191,6 +191,6 @@ func TestUserWith5000OpenWritesLeavesRoomForOthers(t *testing.T) {
 		storagetest.Exec(t, conn, "ROLLBACK")
 		writes.Wait()
 		require.Equal(t, limit == 0, overloaded.Load()+othersFailed.Load() > 0, "limit %d", limit)
-		require.Empty(t, l.receiving.byUser)
+		require.Empty(t, l.receiving.byClient)
 	}
 }

@@ -14,3 +14,11 @@ func (l *Limiter) NewVisitor(ctx context.Context, network string) error {
 	}
 	return nil
 }
+
+// ReceiveFromVisitor is Receive for a visitor's write. It also charges the write to the visitor's address, because one
+// person can be many visitors.
+func (l *Limiter) ReceiveFromVisitor(ctx context.Context, address string, set storage.Set, commit SetFunc) (storage.Result, error) {
+	return l.Receive(ctx, set, func(ctx context.Context, set storage.Set) (storage.Result, error) {
+		return l.addresses.charge(ctx, address, set, l.receivingByAddress, commit)
+	})
+}

@@ -1868,7 +1868,7 @@ func (x *RetryAfter) GetDelay() *durationpb.Duration {
 // or quota. The call changed nothing.
 type LimitExceeded struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The limit's name: "reactions", "videos", "keys", "erasures", "calls", "cache-misses" or
+	// The limit's name: "reactions", "videos", "keys", "erasures", "calls", "cache-misses", "visitors" or
 	// "waiting-writes". The operator sets each limit with the flag --limit-NAME.
 	Limit string `protobuf:"bytes,1,opt,name=limit,proto3" json:"limit,omitempty"`
 	// How long the client should wait before a retry, as in the detail RetryAfter.

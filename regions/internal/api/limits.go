@@ -119,4 +119,17 @@ func clientOf(caller auth.Caller, call *rpc.Call, proxies limits.Proxies) string
 	return proxies.Client(call.RemoteAddr, call.Header, clientBitsIPv4, clientBitsIPv6)
 }
 
+// visitorAddress returns the network address of the caller in ctx if the caller is a visitor, or else "".
+func visitorAddress(ctx context.Context, proxies limits.Proxies) string {
+	caller, _ := auth.CallerFrom(ctx)
+	if !caller.IsVisitor() {
+		return ""
+	}
+	call, ok := rpc.CallFrom(ctx)
+	if !ok {
+		return ""
+	}
+	return clientOf(caller, call, proxies)
+}
+
 func userClient(user storage.UserID) string { return "user " + string(user) }

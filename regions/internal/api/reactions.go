@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -85,12 +86,17 @@ func (s *ReactionService) write(ctx context.Context, set storage.Set) (*likewise
 	if set, err = withPreconditions(ctx, set); err != nil {
 		return nil, err
 	}
-	cache := s.cfg.Counts
-	withCounts := cache.Misses(countcache.Freshness{}, string(set.Video)) == 0 || s.cfg.Limiter.AllowCacheMiss(userClient(user))
+	cache, address := s.cfg.Counts, visitorAddress(ctx, s.cfg.TrustedProxies)
+	withCounts := cache.Misses(countcache.Freshness{}, string(set.Video)) == 0 || s.cfg.Limiter.AllowCacheMiss(cmp.Or(address, userClient(user)))
 	if withCounts {
 		cache.Prefetch(set.Video)
 	}
-	result, err := s.cfg.Limiter.Receive(ctx, set, s.cfg.Router.Set)
+	var result storage.Result
+	if address == "" {
+		result, err = s.cfg.Limiter.Receive(ctx, set, s.cfg.Router.Set)
+	} else {
+		result, err = s.cfg.Limiter.ReceiveFromVisitor(ctx, address, set, s.cfg.Router.Set)
+	}
 	if err != nil {
 		return nil, err
 	}

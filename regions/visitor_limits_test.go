@@ -1,0 +1,55 @@
+package regions
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/regions/limits"
+	"likewise/storage"
+)
+
+// videoQuotaStore applies the quota on new videos as the real store does. It treats every write as one to a new video.
+type videoQuotaStore struct{ Store }
+
+func (s videoQuotaStore) Set(ctx context.Context, set storage.Set) (storage.Result, error) {
+	if set.OverLimit.Video {
+		return storage.Result{}, &storage.LimitError{Limit: storage.LimitVideos}
+	}
+	result, err := s.Store.Set(ctx, set)
+	result.Used.Video = true
+	return result, err
+}
+
+// R54, R61: one person collects 20 visitor tokens, and writes with all of them from one IPv6 /64.
+func TestVisitorsShareTheWriteLimitsOfTheirAddress(t *testing.T) {
+	t.Parallel()
+	inFakeTime(t, func(t *testing.T) {
+		n := startNode(t, "n1", func(cfg *Config, deps *Deps) {
+			cfg.Auth.Visitors, cfg.Limits = true, limits.Config{Videos: 1, Visitors: 3}
+			cfg.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
+			deps.Store = videoQuotaStore{deps.Store}
+		})
+		newVisitor := func() string {
+			token, err := n.auth.IssueVisitorToken()
+			require.NoError(t, err)
+			return token
+		}
+		passes := func(token, address string) bool {
+			got := n.rest(t, restCall{Method: http.MethodPut, Path: "/v1/videos/cat/reaction", Body: `{"reaction":"LIKE"}`, Header: map[string]string{
+				"Authorization": "Bearer " + token, "X-Forwarded-For": address,
+			}})
+			require.Contains(t, []int{http.StatusOK, http.StatusTooManyRequests}, got.Status)
+			return got.Status == http.StatusOK
+		}
+		for i := range 20 {
+			require.Equal(t, i < 3, passes(newVisitor(), fmt.Sprint("2001:db8::", i)), "visitor %d", i)
+		}
+		require.True(t, passes(newVisitor(), "2001:db8:0:1::1"), "another /64")
+		require.True(t, passes(mint(t, "ann"), "2001:db8::1"), "a user with an account")
+	})
+}
