@@ -177,16 +177,20 @@ func serveKeySet(t *testing.T, document string) string {
 	return server.URL
 }
 
-func TestServerDoesNotStartWithEmptyJWKS(t *testing.T) {
+func TestServerStartsWhileLoginServiceIsDown(t *testing.T) {
 	t.Parallel()
-	other := startNode(t, "n1")
-	s, err := New(
-		Config{Node: "n2", Region: "here", Listen: "127.0.0.1:0", Auth: auth.Config{JWKSURL: serveKeySet(t, `{"keys":[]}`)}},
-		Deps{Store: other.store, Routes: other.routes, Clock: other.store.Clock},
-	)
+	_, private, err := ed25519.GenerateKey(nil)
 	require.NoError(t, err)
-	require.ErrorAs(t, s.LoadKeys(t.Context()), new(*auth.KeysError))
-	require.ErrorAs(t, s.Run(t.Context()), new(*auth.KeysError))
+	claims := jwt.MapClaims{"sub": "alice", "exp": time.Now().Add(time.Hour).Unix()}
+	token, err := jwt.NewWithClaims(jwt.SigningMethodEdDSA, claims).SignedString(private)
+	require.NoError(t, err)
+
+	url := serveKeySet(t, "down for maintenance")
+	n := startNode(t, "n1", func(cfg *Config, _ *Deps) { cfg.Auth = auth.Config{JWKSURL: url} })
+	call := restCall{Method: http.MethodGet, Path: "/v1/reaction-counts:batchGet?videoIds=cat", Header: map[string]string{"Authorization": ""}}
+	require.Equal(t, http.StatusOK, n.rest(t, call).Status)
+	call.Path, call.Header["Authorization"] = "/v1/videos/cat/reaction", "Bearer "+token
+	requireProblem(t, n.rest(t, call), http.StatusServiceUnavailable, "unavailable")
 }
 
 // The first request races with the start of Run. Run must load the keys before it serves that request.

@@ -122,7 +122,7 @@ func (s *Server) PeerAddr() string {
 	return s.peerListener.Addr().String()
 }
 
-// LoadKeys loads the key sets that verify tokens. A failure is an *auth.KeysError. Run loads them too;
+// LoadKeys loads the key sets that verify tokens. An unusable file gives an *auth.KeysError. Run loads them too;
 // call LoadKeys first to get that error before the node announces that it is ready.
 func (s *Server) LoadKeys(ctx context.Context) error { return s.auth.LoadKeys(ctx) }
 

@@ -28,7 +28,7 @@ func (c *serveCmd) explain(err error) error {
 		return disagreef([]string{"database-url", "join"}, "%w: give both the same database, or do not join that node", other)
 	}
 	if keys, ok := errors.AsType[*auth.KeysError](err); ok {
-		return wrongf(keysFlag(keys.Field), "no keys from %s (%w): see to it that they can be had there, or name another place", keys.From, keys.Cause)
+		return wrongf("jwks-file", "no keys from %s (%w): put the key set there, or name another file", keys.Path, keys.Cause)
 	}
 	return explainDatabase(c.databaseFlag(err), err)
 }
@@ -53,13 +53,6 @@ func isOf(err *sqldb.ConnectError, text string) bool {
 	at, parseErr := sqldb.ParseAddress(text)
 	return text != "" && parseErr == nil && strings.Contains(err.Address, at.Host) &&
 		at.User == err.User && at.Database == err.Database
-}
-
-func keysFlag(field string) string {
-	if field == "Auth.JWKSFile" {
-		return "jwks-file"
-	}
-	return "jwks-url"
 }
 
 // explainDatabase says why a database cannot be used; flag is the one that named

@@ -76,7 +76,7 @@ func New(cfg Config, log *zap.Logger, reg prometheus.Registerer) (*Authenticator
 }
 
 // Identify verifies the bearer token in header and returns its caller. It applies no access level.
-// A missing or invalid token gives an *UnauthenticatedError.
+// A missing or invalid token gives an *UnauthenticatedError. Before the issuer's keys are loaded, see ErrKeysUnavailable.
 //
 // If the token names an unknown key, Identify waits up to Config.JWKSTimeout for a reload of the
 // key sets. If ctx ends during that wait, the error wraps ctx.Err().

@@ -39,6 +39,7 @@ type Config struct {
 	JWKSFile string
 	// JWKSURL is the URL of a JSON Web Key Set: https://, or http:// on a loopback host. The node
 	// follows no redirect and uses no proxy. If a fetch fails, the node keeps the previous keys.
+	// The node starts even if the first fetch fails: see Authenticator.LoadKeys.
 	JWKSURL string
 	// JWKSRefresh is the time between two fetches of JWKSURL, ± 10 %. A revoked key stays
 	// valid until the next fetch. Default 5 min.

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -20,15 +21,18 @@ type PermissionDeniedError struct{ Message string }
 
 func (e *PermissionDeniedError) Error() string { return e.Message }
 
-// KeysError reports that a key set could not be loaded at startup.
+// ErrKeysUnavailable means that a token may be valid, but the node has not yet loaded the keys that could verify it.
+// Its text is safe to send to the client.
+var ErrKeysUnavailable = errors.New("this node has no keys from the login service yet, nothing was changed; retry later with the same token")
+
+// KeysError reports that Config.JWKSFile could not be loaded at startup.
 type KeysError struct {
-	Field string // "Auth.JWKSFile" or "Auth.JWKSURL"
-	From  string // the file's path, or the URL without credentials and query
+	Path  string
 	Cause error
 }
 
 func (e *KeysError) Error() string {
-	return fmt.Sprintf("%s: no keys from %s: %v; publish the key set there, or configure another location", e.Field, e.From, e.Cause)
+	return fmt.Sprintf("Auth.JWKSFile: no keys from %s: %v; put the key set there, or name another file", e.Path, e.Cause)
 }
 
 // Unwrap returns the cause.

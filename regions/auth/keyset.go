@@ -55,21 +55,25 @@ func (k publicKey) allows(method jwt.SigningMethod) bool {
 }
 
 // keySet is an immutable list of public keys.
-type keySet struct{ keys []publicKey }
+type keySet struct {
+	keys       []publicKey
+	incomplete bool // a configured key source has never been loaded
+}
 
 // verify checks a token's signature. It returns errBadSignature if the token names a key of the set and
 // the signature is wrong. It returns errUnknownKey if the token names a key that the set lacks, or if the
-// token names no key and no key of the set verifies it.
+// token names no key and no key of the set verifies it. A key without an id is tried for every token.
 func (s *keySet) verify(method jwt.SigningMethod, token signedToken) error {
 	err := errUnknownKey
 	for _, key := range s.keys {
-		if token.header.hasKeyID && key.id != token.header.keyID || !key.allows(method) {
+		bothHaveID := token.header.hasKeyID && key.id != ""
+		if bothHaveID && key.id != token.header.keyID || !key.allows(method) {
 			continue
 		}
 		if method.Verify(token.input, token.signature, key.key) == nil {
 			return nil
 		}
-		if token.header.hasKeyID {
+		if bothHaveID {
 			err = errBadSignature
 		}
 	}

@@ -43,7 +43,7 @@ type keyring struct {
 // keySource is a file or URL with a key set.
 type keySource struct {
 	ring     *keyring
-	field    string // the name of the setting, for errors
+	required bool   // a node does not start without this source's keys
 	kind     string // the metric label: "file" or "url"
 	location string // the path or URL, without secrets
 	read     func(context.Context) ([]byte, error)
@@ -51,6 +51,7 @@ type keySource struct {
 	cooldown time.Duration // the minimum between the starts of two loads
 	log      *zap.Logger
 	keys     []publicKey // guarded by ring.mu
+	loaded   bool        // keys has been set; guarded by ring.mu
 	// [rescheduled] passes each new value of nextLoad to the goroutine that reloads the keys periodically. That
 	// goroutine needs the value because a token with an unknown key also causes a load, which changes nextLoad.
 	rescheduled chan time.Time
@@ -67,20 +68,20 @@ type keySource struct {
 func newKeyring(cfg Config, log *zap.Logger, reg prometheus.Registerer) *keyring {
 	r := &keyring{transport: newKeyTransport(), timeout: cfg.JWKSTimeout}
 	r.ctx, r.stop = context.WithCancel(context.Background()) //nolint:forbidigo // Run cancels it
-	r.current.Store(&keySet{})
+	r.current.Store(&keySet{incomplete: cfg.hasKeySet()})
 	r.loads = promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
 		Name: "likewise_regions_key_loads_total",
 		Help: "Loads of the key sets that verify tokens, by source (file or url) and outcome (ok or error). While loads fail, the node rejects new keys and still accepts revoked keys.",
 	}, []string{"source", "outcome"})
 	if cfg.JWKSFile != "" {
 		r.sources = append(r.sources, &keySource{
-			field: "Auth.JWKSFile", kind: "file", location: cfg.JWKSFile, read: fileReader(cfg.JWKSFile),
+			required: true, kind: "file", location: cfg.JWKSFile, read: fileReader(cfg.JWKSFile),
 			interval: min(fileRefresh, cfg.JWKSRefresh), cooldown: min(fileCooldown, cfg.JWKSCooldown),
 		})
 	}
 	if cfg.JWKSURL != "" {
 		r.sources = append(r.sources, &keySource{
-			field: "Auth.JWKSURL", kind: "url", location: redactURL(cfg.JWKSURL), read: urlReader(r.transport, cfg.JWKSURL, cfg.JWKSTimeout),
+			kind: "url", location: redactURL(cfg.JWKSURL), read: urlReader(r.transport, cfg.JWKSURL, cfg.JWKSTimeout),
 			interval: cfg.JWKSRefresh, cooldown: cfg.JWKSCooldown,
 		})
 	}
@@ -93,23 +94,26 @@ func newKeyring(cfg Config, log *zap.Logger, reg prometheus.Registerer) *keyring
 	return r
 }
 
-// LoadKeys loads each key set that has not been loaded yet. The error holds a *KeysError for each
-// key set that failed. Do not serve requests after an error: the node would reject valid tokens.
+// LoadKeys loads the key sets before the first request. It returns a *KeysError if Config.JWKSFile cannot be loaded.
+//
+// A failed fetch of Config.JWKSURL is no error, because a node must serve public counts while the issuer is down.
+// Run repeats the fetch. Until a fetch succeeds, a token that needs the issuer's keys gets ErrKeysUnavailable.
 func (a *Authenticator) LoadKeys(ctx context.Context) error {
-	var errs []error
 	for _, s := range a.keys.sources {
 		_, err, _ := s.flight.Do("", func() (any, error) {
 			if s.document != nil {
 				return s.nextLoad, nil
 			}
-			s.load(ctx)
+			if s.required || s.lastLoad.IsZero() {
+				s.load(ctx)
+			}
 			return s.nextLoad, s.lastErr
 		})
-		if err != nil {
-			errs = append(errs, &KeysError{Field: s.field, From: s.location, Cause: err})
+		if err != nil && s.required {
+			return &KeysError{Path: s.location, Cause: err}
 		}
 	}
-	return errors.Join(errs...)
+	return nil
 }
 
 // Run reloads the key sets periodically until ctx ends. It then cancels the loads in flight and
@@ -128,7 +132,10 @@ func (a *Authenticator) Run(ctx context.Context) {
 // is unknown, the issuer may have added the key recently. verify then reloads the keys and tries again.
 func (r *keyring) verify(ctx context.Context, method jwt.SigningMethod, token signedToken) (*keySet, error) {
 	before := r.current.Load()
-	if err := before.verify(method, token); !errors.Is(err, errUnknownKey) {
+	switch err := before.verify(method, token); {
+	case err != nil && before.incomplete:
+		return nil, ErrKeysUnavailable // without a reload: the request would wait for an issuer that is down
+	case !errors.Is(err, errUnknownKey):
 		return before, err
 	}
 	if err := r.reload(ctx); err != nil {
@@ -164,10 +171,11 @@ func (r *keyring) reload(ctx context.Context) error {
 func (r *keyring) setKeys(source *keySource, keys []publicKey) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	source.keys = keys
+	source.keys, source.loaded = keys, true
 	all := &keySet{}
 	for _, s := range r.sources {
 		all.keys = append(all.keys, s.keys...)
+		all.incomplete = all.incomplete || !s.loaded
 	}
 	r.current.Store(all)
 }
@@ -206,6 +214,8 @@ func (s *keySource) load(ctx context.Context) {
 	switch {
 	case err != nil && s.lastErr == nil && s.document != nil:
 		s.log.Warn("cannot load the issuer's keys; the previous keys stay in use", zap.Error(err))
+	case err != nil && s.lastErr == nil && !s.required:
+		s.log.Warn("cannot load the issuer's keys; calls with the issuer's tokens get status 503 until a retry succeeds", zap.Error(err))
 	case err == nil && s.lastErr != nil:
 		s.log.Info("loading the issuer's keys works again")
 	}

@@ -188,9 +188,9 @@ func TestKeyRefreshStopsWhenRunIsCanceled(t *testing.T) {
 	})
 }
 
-// If the issuer sends a bad response at startup, LoadKeys fails. After startup, a bad response leaves the
-// keys unchanged.
-func TestKeyFetchWithBadResponseFailsStartupButLaterKeepsOldKeys(t *testing.T) {
+// If the issuer sends a bad response at startup, the node starts without keys and retries. After startup, a bad
+// response leaves the keys unchanged.
+func TestKeyFetchWithBadResponseIsRetriedAndKeepsOldKeys(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		respond http.HandlerFunc
@@ -214,15 +214,21 @@ func TestKeyFetchWithBadResponseFailsStartupButLaterKeepsOldKeys(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				keys, issuer := testSigners(), startIssuer(t)
 				issuer.respond(c.respond)
-				a := issuer.connect(t, Config{})
-				var keysErr *KeysError
-				require.ErrorAs(t, a.LoadKeys(t.Context()), &keysErr)
-				require.Equal(t, "Auth.JWKSURL", keysErr.Field)
-				require.ErrorContains(t, keysErr, c.want)
+				a := issuer.connect(t, Config{Secret: testSecret})
+				require.NoError(t, a.LoadKeys(t.Context()))
+				run(t, a)
+				start := time.Now()
+				requireRejected(t, ErrKeysUnavailable, a, keys.ec.issue(t, "k"))
+				require.Zero(t, time.Since(start), "a call does not wait for the issuer")
+				require.True(t, a.accepts(t, userToken(t, "alice")), "the secret needs no issuer")
 				require.Len(t, issuer.takeFetches(), 1, "no redirect is followed")
+				atStartup := issuer.logs.FilterMessageSnippet("status 503").All()
+				require.Len(t, atStartup, 1)
+				require.Contains(t, atStartup[0].ContextMap()["error"], c.want)
 
 				issuer.publish(t, keys.ec.jwk(t, "k"))
-				run(t, a)
+				sleep(2 * defaultCooldown)
+				require.True(t, a.accepts(t, keys.ec.issue(t, "k")))
 				issuer.respond(c.respond)
 				for range 3 {
 					sleep(defaultCooldown)
@@ -258,14 +264,10 @@ func TestKeyFetchHidesSecretsOfURL(t *testing.T) {
 	a, err := New(Config{JWKSURL: "http://me:sesame@localhost/jwks.json?key=sesame"}, zap.New(core), nil)
 	require.NoError(t, err)
 	a.keys.transport.DialContext = func(context.Context, string, string) (net.Conn, error) { return nil, errors.New("connection refused") }
-	err = a.LoadKeys(t.Context())
-	require.ErrorContains(t, err, "Auth.JWKSURL: no keys from http://localhost/jwks.json: fetch the key set: connection refused")
-	require.NotContains(t, err.Error(), "sesame")
-
-	source := a.keys.sources[0]
-	source.document, source.lastErr = []byte("{}"), nil // as after a successful load, so that the next failure is logged
-	source.load(t.Context())
-	require.Equal(t, 1, logs.FilterFieldKey("error").Len())
+	require.NoError(t, a.LoadKeys(t.Context()))
+	failures := logs.FilterFieldKey("error").All()
+	require.Len(t, failures, 1)
+	require.Equal(t, map[string]any{"keys_from": "http://localhost/jwks.json", "error": "fetch the key set: connection refused"}, failures[0].ContextMap())
 	require.NotContains(t, fmt.Sprint(logs.All()), "sesame")
 }
 

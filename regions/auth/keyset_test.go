@@ -51,6 +51,15 @@ func TestKeySetVerifiesSignature(t *testing.T) {
 	}
 }
 
+func TestKeySetTriesKeyWithoutIDForEveryToken(t *testing.T) {
+	t.Parallel()
+	keys := testSigners()
+	a := newAuthenticatorWithKeys(t, Config{}, keys.ec.jwk(t, ""))
+	require.True(t, a.accepts(t, keys.ec.issue(t, "2026-01")))
+	require.True(t, a.accepts(t, keys.ec.sign(t, `{"alg":"ES256"}`, aliceClaims())))
+	requireRejected(t, errUnknownKey, a, keys.otherEC.issue(t, "2026-02")) // this error makes the node look for a new key
+}
+
 // An attacker knows the public key. In any encoding, that key must not work as the key of an HS256 token.
 func TestKeySetRejectsTokenSignedWithPublicKeyAsHMACSecret(t *testing.T) {
 	t.Parallel()

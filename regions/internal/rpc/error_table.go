@@ -133,6 +133,7 @@ var errorTable = []errorRow{ //nolint:gochecknoglobals // never modified
 			func(*countcache.StaleError) *likewisev1.RetryAfter { return retryAfter(storage.RetryAfter) },
 			func(*likewisev1.RetryAfter) error { return &countcache.StaleError{Cause: errPeerUnavailable} }),
 	},
+	{ProblemUnavailable, auth.ErrKeysUnavailable.Error(), sentinel(auth.ErrKeysUnavailable, retryAfter(storage.RetryAfter))},
 	{problemOverloaded, watch.ErrNodeFull.Error(), sentinel(watch.ErrNodeFull, retryAfter(time.Minute))},
 	{problemOverloaded, watch.ErrClientFull.Error(), sentinel(watch.ErrClientFull, retryAfter(time.Minute))},
 	{

@@ -65,6 +65,7 @@ func errorCases() map[string]errorCase {
 		"stale counts":               {&countcache.StaleError{Cause: errDriver}, unavailable, 503, "unavailable", soon},
 		"too many streams of node":   {watch.ErrNodeFull, exhausted, 429, "overloaded", minute},
 		"too many streams of client": {watch.ErrClientFull, exhausted, 429, "overloaded", minute},
+		"login service down":         {auth.ErrKeysUnavailable, unavailable, 503, "unavailable", soon},
 		"committer closing":          {storage.ErrClosing, unavailable, 503, "unavailable", soon},
 		"slots moved":                {storage.ErrStaleMap, unavailable, 503, "unavailable", soon},
 		"peer draining":              {ErrDraining, unavailable, 503, "unavailable", &peerv1.Leaving{}},
