@@ -23,8 +23,9 @@ func TestVisitorTokensWorkAndAreRateLimitedPerClientNetwork(t *testing.T) {
 			cfg.Limits.Visitors = 30
 			cfg.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("0.0.0.0/1")} // includes the test's client, but not the visitors
 		})
+		var token string
 		for i := range 30 {
-			token, _ := n.rest(t, from(fmt.Sprint("192.0.2.", i))).Body["token"].(string)
+			token, _ = n.rest(t, from(fmt.Sprint("192.0.2.", i))).Body["token"].(string)
 			reply, err := clientOf(t, n.PublicAddr(), token).SetReaction(t.Context(), like("cat"))
 			require.NoError(t, err)
 			require.True(t, reply.GetChanged(), "each visitor is a new user")
@@ -32,6 +33,13 @@ func TestVisitorTokensWorkAndAreRateLimitedPerClientNetwork(t *testing.T) {
 		refused := n.rest(t, from("192.0.2.99"))
 		require.Equal(t, http.StatusTooManyRequests, refused.Status)
 		require.Contains(t, []string{"120", "121"}, refused.Header.Get("Retry-After"), "30 new visitors an hour")
+
+		renewal := from("192.0.2.99")
+		renewal.Header["Authorization"] = "Bearer " + token
+		renewed, _ := n.rest(t, renewal).Body["token"].(string)
+		reply, err := clientOf(t, n.PublicAddr(), renewed).SetReaction(t.Context(), like("cat"))
+		require.NoError(t, err, "the limit does not apply to a renewal")
+		require.False(t, reply.GetChanged(), "the visitor keeps the id")
 
 		otherNetwork := from("198.51.100.1")
 		require.Equal(t, http.StatusOK, n.rest(t, otherNetwork).Status)

@@ -229,7 +229,7 @@ func (n *node) readTopology(ctx context.Context) (routing.Topology, error) {
 }
 
 func (n *node) newGossip(ctx context.Context, initial routing.Topology) (*membership.Gossip, error) {
-	key, err := n.flags.gossipKey()
+	keys, err := n.flags.gossipKeys()
 	if err != nil {
 		return nil, err
 	}
@@ -239,16 +239,17 @@ func (n *node) newGossip(ctx context.Context, initial routing.Topology) (*member
 		return nil, err
 	}
 	self.Incarnation = uint64(incarnation) //nolint:gosec // the table allows only positive values
-	return membership.NewGossip(n.gossipConfig(self, key, initial))
+	return membership.NewGossip(n.gossipConfig(self, keys, initial))
 }
 
-func (n *node) gossipConfig(self routing.Node, key []byte, initial routing.Topology) membership.GossipConfig {
+func (n *node) gossipConfig(self routing.Node, keys gossipKeys, initial routing.Topology) membership.GossipConfig {
 	return membership.GossipConfig{
 		Self:          self,
 		BindAddr:      n.flags.GossipListen,
 		AdvertiseAddr: n.flags.GossipAdvertise,
 		Seeds:         n.flags.Join,
-		Key:           key,
+		Key:           keys.first,
+		SecondKey:     keys.second,
 		Topology:      n.readTopology,
 		Initial:       initial,
 		RejoinEvery:   n.flags.GossipRejoin,

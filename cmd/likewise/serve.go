@@ -30,17 +30,18 @@ type serveCmd struct {
 	CORSOrigins    []string `name:"cors-origins" placeholder:"ORIGIN" group:"http" help:"Web pages that may call from a browser with their visitors' tokens, such as https://www.example.com. No wildcard. Default: none but those of this node's own origin."`
 	TrustedProxies []string `placeholder:"NETWORK" group:"http" help:"Networks of your proxies, such as 10.0.0.0/8. The node trusts their X-Forwarded-For. \"none\" means that clients connect directly. Default: no limit applies to an address."`
 
-	JWTSecret     string        `name:"jwt-secret" placeholder:"SECRET" group:"auth" help:"Secret of bearer tokens by HS256, at least 32 bytes. Better given in the environment than on the command line, where every user of the machine reads it."`
-	JWKSFile      string        `name:"jwks-file" placeholder:"FILE" type:"path" group:"auth" help:"File with a JSON Web Key Set: public keys of bearer tokens. It may be replaced at any time."`
-	JWKSURL       string        `name:"jwks-url" placeholder:"URL" group:"auth" help:"Where a JSON Web Key Set is fetched, by https://."`
-	JWKSRefresh   time.Duration `name:"jwks-refresh" default:"5m" group:"auth" help:"Time between two fetches of --jwks-url, and so how long a key that was withdrawn still counts. A token with an unknown key causes one, at most every 10s. 0 takes the default, ${default}."`
-	JWTIssuer     string        `name:"jwt-issuer" placeholder:"ISS" group:"auth" help:"The claim iss that every token must carry, whichever key or secret signed it. Required with a key set; \"any\" accepts every issuer."`
-	JWTAudience   []string      `name:"jwt-audience" placeholder:"AUD" group:"auth" help:"Names of this service, one of which must be in the claim aud of every token. Required with a key set; \"any\" also accepts tokens made for other services."`
-	JWTUserClaim  string        `name:"jwt-user-claim" default:"sub" placeholder:"CLAIM" group:"auth" help:"The top-level claim that holds the user's id, a string of 1 to 255 bytes. Choose one that users cannot change, the same on every node. Default ${default}."`
-	JWTAlgorithms []string      `name:"jwt-algorithms" placeholder:"ALG" group:"auth" help:"How tokens may be signed: HS256 with --jwt-secret; RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384, ES512, EdDSA with a key set. Default: HS256 with the one, RS256, ES256 and EdDSA with the other."`
-	JWTLeeway     time.Duration `name:"jwt-leeway" default:"30s" group:"auth" help:"By how much the clocks of this node and of the tokens' issuer may differ. 0 takes the default, ${default}."`
-	Visitors      bool          `group:"auth" help:"Give tokens to browsers without an account, at POST /v1/visitors. One person can get many, so the counts are easy to inflate. Needs --jwt-secret, equal on all nodes, and --trusted-proxies."`
-	PrivateCounts bool          `group:"auth" help:"Ask for a token before answering counts as well. Default: counts are public."`
+	JWTSecret       string        `name:"jwt-secret" placeholder:"SECRET" group:"auth" help:"Secret of bearer tokens by HS256, at least 32 bytes. Better given in the environment than on the command line, where every user of the machine reads it."`
+	JWTSecondSecret string        `name:"jwt-second-secret" placeholder:"SECRET" group:"auth" help:"Also verifies tokens, but never signs one. To replace --jwt-secret, restart all nodes three times: add the new secret here, swap the two, remove the old one."`
+	JWKSFile        string        `name:"jwks-file" placeholder:"FILE" type:"path" group:"auth" help:"File with a JSON Web Key Set: public keys of bearer tokens. It may be replaced at any time."`
+	JWKSURL         string        `name:"jwks-url" placeholder:"URL" group:"auth" help:"Where a JSON Web Key Set is fetched, by https://. Until the first fetch succeeds, tokens that need its keys get status 503."`
+	JWKSRefresh     time.Duration `name:"jwks-refresh" default:"5m" group:"auth" help:"Time between two fetches of --jwks-url, and so how long a key that was withdrawn still counts. A token with an unknown key causes one, at most every 10s. 0 takes the default, ${default}."`
+	JWTIssuer       string        `name:"jwt-issuer" placeholder:"ISS" group:"auth" help:"The claim iss that every token must carry, whichever key or secret signed it. Required with a key set; \"any\" accepts every issuer."`
+	JWTAudience     []string      `name:"jwt-audience" placeholder:"AUD" group:"auth" help:"Names of this service, one of which must be in the claim aud of every token. Required with a key set; \"any\" also accepts tokens made for other services."`
+	JWTUserClaim    string        `name:"jwt-user-claim" default:"sub" placeholder:"CLAIM" group:"auth" help:"The top-level claim that holds the user's id, a string of 1 to 255 bytes. Choose one that users cannot change, the same on every node. Default ${default}."`
+	JWTAlgorithms   []string      `name:"jwt-algorithms" placeholder:"ALG" group:"auth" help:"How tokens may be signed: HS256 with --jwt-secret; RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384, ES512, EdDSA with a key set. Default: HS256 with the one, RS256, ES256 and EdDSA with the other."`
+	JWTLeeway       time.Duration `name:"jwt-leeway" default:"30s" group:"auth" help:"By how much the clocks of this node and of the tokens' issuer may differ. 0 takes the default, ${default}."`
+	Visitors        bool          `group:"auth" help:"Give tokens to browsers without an account, at POST /v1/visitors. One person can get many, so the counts are easy to inflate. Needs --jwt-secret, equal on all nodes, and --trusted-proxies."`
+	PrivateCounts   bool          `group:"auth" help:"Ask for a token before answering counts as well. Default: counts are public."`
 
 	DevSecret       bool `group:"auth" help:"Use the publicly known development secret, with which \"likewise token\" mints tokens for any user. The node must listen on loopback, and refuses calls through an HTTP proxy."`
 	DevSecretPublic bool `group:"auth" help:"Allow the development secret on an address other than loopback. Every client that reaches the node can then act as any user or administrator."`
@@ -50,6 +51,7 @@ type serveCmd struct {
 	GossipListen    string        `placeholder:"ADDR" group:"cluster" help:"IP:port for gossip, by TCP and UDP. Port 0 takes a free one. Default: 0.0.0.0:7946 if --join is given."`
 	GossipAdvertise string        `placeholder:"ADDR" group:"cluster" help:"IP or IP:port at which others reach --gossip-listen. Default: the address that was bound."`
 	GossipKey       string        `placeholder:"BASE64" group:"cluster" help:"Encrypts gossip: 16, 24 or 32 random bytes in base64, the same on every node (\"openssl rand -base64 32\")."`
+	GossipSecondKey string        `placeholder:"BASE64" group:"cluster" help:"Also decrypts gossip, but never encrypts it. To replace --gossip-key, restart all nodes three times: add the new key here, swap the two, remove the old one."`
 	GossipRejoin    time.Duration `default:"5s" group:"cluster" help:"Time between two rounds of joining nodes that are missing. It bounds how long a healed cut goes unnoticed. 0 takes the default, ${default}."`
 
 	PeerListen    string        `placeholder:"ADDR" group:"cluster" help:"host:port for calls of other nodes, by TLS with certificates on both sides. Port 0 takes a free one. Default: 0.0.0.0:7947 if --join is given."`

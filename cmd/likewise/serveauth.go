@@ -12,6 +12,7 @@ import (
 func (c *serveCmd) authConfig() auth.Config {
 	cfg := auth.Config{
 		Secret:        []byte(c.JWTSecret),
+		SecondSecret:  []byte(c.JWTSecondSecret),
 		RefuseProxied: c.usesDevSecret(),
 		Visitors:      c.Visitors,
 		JWKSFile:      c.JWKSFile,
@@ -49,6 +50,8 @@ func (c *serveCmd) checkSecret() error {
 		return disagreef([]string{"dev-secret", "jwks-file", "jwks-url"}, "leave it out: the development secret is public, so any client could sign tokens despite the key set")
 	case c.usesDevSecret() && c.hasKeySet():
 		return wrongf("jwt-secret", "is the publicly known development secret: do not combine it with a key set")
+	case strings.TrimSpace(c.JWTSecondSecret) == devSecret:
+		return wrongf("jwt-second-secret", "is the publicly known development secret, so any client could sign tokens: leave it out")
 	default:
 		return nil
 	}

@@ -98,6 +98,7 @@ func (c *serveCmd) checkAlone() error {
 	var errs []error
 	for _, g := range []given{
 		{"gossip-key", c.GossipKey},
+		{"gossip-second-key", c.GossipSecondKey},
 		{"gossip-advertise", c.GossipAdvertise},
 		{"peer-listen", c.PeerListen},
 		{"peer-advertise", c.PeerAdvertise},
@@ -129,11 +130,11 @@ func (c *serveCmd) checkTogether() error {
 
 // checkGossip lets the package membership validate its settings.
 func (c *serveCmd) checkGossip() error {
-	key, err := c.gossipKey()
+	keys, err := c.gossipKeys()
 	if err != nil {
-		key = make([]byte, 32) // prevents a second error about the key's length
+		keys = gossipKeys{first: make([]byte, 32)} // prevents a second error about the key's length
 	}
-	cfg := (&node{flags: *c}).gossipConfig(routing.Node{}, key, routing.Topology{})
+	cfg := (&node{flags: *c}).gossipConfig(routing.Node{}, keys, routing.Topology{})
 	return gather(err, flagErrors(cfg.Validate()))
 }
 
@@ -144,10 +145,19 @@ func isRemote(addr string) bool {
 	return ok && port > 0 && host != ""
 }
 
-func (c *serveCmd) gossipKey() ([]byte, error) {
-	key, err := base64.StdEncoding.DecodeString(c.GossipKey)
+// gossipKeys holds the decoded values of --gossip-key and --gossip-second-key.
+type gossipKeys struct{ first, second []byte }
+
+func (c *serveCmd) gossipKeys() (gossipKeys, error) {
+	first, firstErr := decodeGossipKey("gossip-key", c.GossipKey)
+	second, secondErr := decodeGossipKey("gossip-second-key", c.GossipSecondKey)
+	return gossipKeys{first, second}, gather(firstErr, secondErr)
+}
+
+func decodeGossipKey(flag, text string) ([]byte, error) {
+	key, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
-		return nil, wrongf("gossip-key", "want base64, such as \"openssl rand -base64 32\" prints")
+		return nil, wrongf(flag, "want base64, such as \"openssl rand -base64 32\" prints")
 	}
 	return key, nil
 }

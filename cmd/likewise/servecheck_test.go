@@ -56,6 +56,8 @@ func changes() []change {
 		setting(func(c *serveCmd) *[]string { return &c.Join }, nil, []string{"10.0.0.1:7946", "eu-2:7946"}, []string{"eu-2"}, []string{"eu-2:0"}),
 		setting(func(c *serveCmd) *string { return &c.GossipListen }, "", ":0", "localhost:0", "127.0.0.1"),
 		setting(func(c *serveCmd) *string { return &c.GossipAdvertise }, "10.0.0.1", "10.0.0.1:7946", "eu-1"),
+		setting(func(c *serveCmd) *string { return &c.JWTSecondSecret }, "short", secret),
+		setting(func(c *serveCmd) *string { return &c.GossipSecondKey }, otherGossipKey, "c2hvcnQ=", "!"),
 		setting(func(c *serveCmd) *string { return &c.GossipKey }, "", "c2hvcnQ=", "!"),
 		duration(func(c *serveCmd) *time.Duration { return &c.GossipRejoin }),
 		setting(func(c *serveCmd) *string { return &c.PeerAdvertise }, "", "eu-1:7947", "eu-1"),
@@ -143,9 +145,9 @@ func requireAccepted(t require.TestingT, flags *serveCmd, files keyFiles) bool {
 }
 
 func gossipOf(t require.TestingT, n *node) membership.GossipConfig {
-	key, err := n.flags.gossipKey()
+	keys, err := n.flags.gossipKeys()
 	require.NoError(t, err)
 	topology, err := routing.NewTopology(1, routing.Contiguous([]routing.Region{"eu"}))
 	require.NoError(t, err)
-	return n.gossipConfig(routing.Node{Name: n.flags.Name, Region: "eu", Incarnation: 1}, key, topology)
+	return n.gossipConfig(routing.Node{Name: n.flags.Name, Region: "eu", Incarnation: 1}, keys, topology)
 }

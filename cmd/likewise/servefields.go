@@ -17,13 +17,14 @@ func flagOfField(field string) (string, bool) {
 		"HTTP.CORSOrigins":  "cors-origins",
 		"HTTP.CountsMaxAge": "counts-http-max-age",
 
-		"Auth.Secret":      "jwt-secret",
-		"Auth.JWKSFile":    "jwks-file",
-		"Auth.JWKSURL":     "jwks-url",
-		"Auth.JWKSRefresh": "jwks-refresh",
-		"Auth.Audience":    "jwt-audience",
-		"Auth.Algorithms":  "jwt-algorithms",
-		"Auth.Leeway":      "jwt-leeway",
+		"Auth.Secret":       "jwt-secret",
+		"Auth.SecondSecret": "jwt-second-secret",
+		"Auth.JWKSFile":     "jwks-file",
+		"Auth.JWKSURL":      "jwks-url",
+		"Auth.JWKSRefresh":  "jwks-refresh",
+		"Auth.Audience":     "jwt-audience",
+		"Auth.Algorithms":   "jwt-algorithms",
+		"Auth.Leeway":       "jwt-leeway",
 
 		"Counts.Videos":       "counts-videos",
 		"Counts.RefreshAfter": "counts-refresh",
@@ -37,6 +38,7 @@ func flagOfField(field string) (string, bool) {
 		"AdvertiseAddr": "gossip-advertise",
 		"Seeds":         "join",
 		"Key":           "gossip-key",
+		"SecondKey":     "gossip-second-key",
 		"RejoinEvery":   "gossip-rejoin",
 	}[field]
 	return flag, ok
@@ -47,7 +49,7 @@ func flagHint(flag string) string {
 	switch flag {
 	case "jwt-secret":
 		return `; "openssl rand -base64 32" prints a good secret, and on your own machine --dev-secret is enough`
-	case "gossip-key":
+	case "gossip-key", "gossip-second-key":
 		return `; "openssl rand -base64 32" prints a good key`
 	default:
 		return ""

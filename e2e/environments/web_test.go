@@ -72,6 +72,12 @@ func TestWebClientKeepsLastClickAndCountsUserOnce(t *testing.T) {
 	require.Equal(t, "1000 schedules passed", run(t, "node", "schedules.mjs"))
 }
 
+// R61
+func TestWebClientRenewsVisitorToken(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, "passed", run(t, "node", "renewal.mjs"))
+}
+
 // R61: schedules.mjs tests the web client against a fake server. The script must report a failure if that server
 // ignores idempotency keys, or returns counts with a wrong as-of time.
 func TestNegativeWebClientTestDetectsBrokenServer(t *testing.T) {

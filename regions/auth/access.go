@@ -67,7 +67,7 @@ func (a *Authenticator) Authorize(ctx context.Context, access Access, header htt
 // of each user, and takes the user from that token.
 func (a *Authenticator) AuthorizeStream(ctx context.Context, access Access, header http.Header, serve func(context.Context) error) error {
 	credentials := http.Header{"Authorization": header.Values("Authorization")} // a copy for the goroutine below
-	if _, err := bearerToken(credentials); err == nil && access == AccessPublic {
+	if HasToken(credentials) && access == AccessPublic {
 		access = AccessUserOrService
 	}
 	ctx, err := a.Authorize(ctx, access, header)

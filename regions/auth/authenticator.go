@@ -106,6 +106,12 @@ func (a *Authenticator) keysUnchanged(cached verifiedToken) bool {
 	return cached.keys == nil || cached.keys == a.keys.current.Load() || !guard.Withdrawal
 }
 
+// HasToken reports whether header has exactly one bearer token. It does not verify the token.
+func HasToken(header http.Header) bool {
+	_, err := bearerToken(header)
+	return err == nil
+}
+
 // bearerToken returns the bearer token in the Authorization header. It fails if the header is missing or repeated.
 func bearerToken(header http.Header) (string, error) {
 	values := header.Values("Authorization")
@@ -162,19 +168,22 @@ func (a *Authenticator) verifySignature(ctx context.Context, method jwt.SigningM
 	return keys, visitor, err
 }
 
-// verifyHMAC checks a signature against the secret, and then against the key for visitors' tokens.
-// It reports whether the token belongs to a visitor.
+// verifyHMAC checks a signature against each secret, and against the key for visitors' tokens that is derived from
+// that secret. It reports whether the token belongs to a visitor.
 func (a *Authenticator) verifyHMAC(method jwt.SigningMethod, signed signedToken) (visitor bool, err error) {
-	switch {
-	case method.Verify(signed.input, signed.signature, a.cfg.Secret) == nil:
-		return false, nil
-	case method.Verify(signed.input, signed.signature, visitorKey(a.cfg.Secret)) != nil:
-		return false, errBadSignature
-	case !a.cfg.Visitors:
-		return false, errVisitorsOff
-	default:
-		return true, nil
+	for _, secret := range [][]byte{a.cfg.Secret, a.cfg.SecondSecret} {
+		switch {
+		case len(secret) == 0: // not configured; any client could sign with an empty key
+		case method.Verify(signed.input, signed.signature, secret) == nil:
+			return false, nil
+		case method.Verify(signed.input, signed.signature, visitorKey(secret)) != nil:
+		case !a.cfg.Visitors:
+			return false, errVisitorsOff
+		default:
+			return true, nil
+		}
 	}
+	return false, errBadSignature
 }
 
 // checkClaims checks a token's period of validity, its issuer and its audience.

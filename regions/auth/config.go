@@ -27,6 +27,8 @@ func supportedAlgorithms() []string {
 type Config struct {
 	// Secret is the shared key for HS256. It must have at least 32 bytes.
 	Secret []byte
+	// SecondSecret also verifies tokens, but never signs one. It lets the operator replace Secret in rolling restarts.
+	SecondSecret []byte
 	// RefuseProxied rejects every call with a Forwarded, X-Forwarded-For or Via header. Set it if Secret is publicly
 	// known, as the development secret is. Such a node is safe only on loopback, and a local proxy would let remote
 	// clients reach it with forged tokens.
@@ -104,6 +106,12 @@ func (c Config) Validate() error {
 	}
 	if c.Visitors && len(c.Secret) == 0 {
 		errs = append(errs, errors.New("Auth.Visitors: needs Auth.Secret, equal on all nodes"))
+	}
+	if n := len(c.SecondSecret); n > 0 && n < minSecretBytes {
+		errs = append(errs, fmt.Errorf("Auth.SecondSecret: want at least %d bytes, have %d", minSecretBytes, n))
+	}
+	if len(c.SecondSecret) > 0 && len(c.Secret) == 0 {
+		errs = append(errs, errors.New("Auth.SecondSecret: needs Auth.Secret"))
 	}
 	if err := validateKeysURL(c.JWKSURL); c.JWKSURL != "" && err != nil {
 		errs = append(errs, fmt.Errorf("Auth.JWKSURL: %w", err))

@@ -66,6 +66,7 @@ var (
 	errNeedsAdmin       = permissionDenied("this call needs the scope " + ScopeAdmin + ": get a token that has it in the claim 'scope'")
 	errNeedsSubject     = permissionDenied("this call needs a token with the claim 'sub': the log must name the administrator")
 	errNeedsUserOrScope = permissionDenied("this call needs a token that names a user, or one with the scope " + ScopeService + " or " + ScopeAdmin)
+	errNeedsVisitor     = permissionDenied("only a visitor's token can be renewed here: send no token to become a new visitor")
 	errProxied          = permissionDenied("this node uses the development secret and refuses calls through a proxy: call it directly, or start it with a secret or key set of your own")
 )
 

@@ -71,3 +71,43 @@ func TestVisitorTokenIsRefusedWhileVisitorsAreOff(t *testing.T) {
 	token := must(newAuthenticator(t, Config{Secret: testSecret, Visitors: true}).IssueVisitorToken())
 	requireRejected(t, errVisitorsOff, newAuthenticator(t, Config{Secret: testSecret}), token)
 }
+
+// R2
+func TestSecondSecretVerifiesButNeverSigns(t *testing.T) {
+	t.Parallel()
+	newSecret := []byte("the next secret, also of at least 32 bytes")
+	before := newAuthenticator(t, Config{Secret: testSecret, Visitors: true})
+	during := newAuthenticator(t, Config{Secret: newSecret, SecondSecret: testSecret, Visitors: true})
+	after := newAuthenticator(t, Config{Secret: newSecret, Visitors: true})
+	require.True(t, during.accepts(t, userToken(t, "alice")))
+	requireRejected(t, errBadSignature, after, userToken(t, "alice"))
+	requireRejected(t, errBadSignature, before, must(during.IssueVisitorToken()))
+
+	old := must(before.IssueVisitorToken())
+	renewed, err := during.RenewVisitorToken(t.Context(), bearer(old))
+	require.NoError(t, err)
+	require.Equal(t, must(before.Identify(t.Context(), bearer(old))), must(after.Identify(t.Context(), bearer(renewed))))
+	requireRejected(t, errBadSignature, after, old)
+}
+
+// R2
+func TestSecondSecretIsNoEmptyKeyWhenUnset(t *testing.T) {
+	t.Parallel()
+	a := newAuthenticator(t, Config{Secret: testSecret, Visitors: true})
+	for _, key := range [][]byte{{}, visitorKey(nil)} {
+		requireRejected(t, errBadSignature, a, signer{jwt.SigningMethodHS256, key}.sign(t, hs256Header, aliceClaims()))
+	}
+}
+
+// R2: otherwise a user could exchange a short-lived token for one that is valid for a year.
+func TestRenewVisitorTokenRefusesOtherTokens(t *testing.T) {
+	t.Parallel()
+	a := newAuthenticator(t, Config{Secret: testSecret, Visitors: true})
+	for token, want := range map[string]error{
+		userToken(t, visitorPrefix+"ann"):      errNeedsVisitor,
+		testSigners().otherSecret.issue(t, ""): errBadSignature,
+	} {
+		_, err := a.RenewVisitorToken(t.Context(), bearer(token))
+		require.Equal(t, want, err)
+	}
+}

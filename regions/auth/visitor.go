@@ -1,9 +1,11 @@
 package auth
 
 import (
+	"context"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
+	"net/http"
 	"time"
 )
 
@@ -24,6 +26,19 @@ func visitorKey(secret []byte) []byte {
 // year. One person can react again with each new token, so the caller must limit the rate of new tokens.
 func (a *Authenticator) IssueVisitorToken() (string, error) {
 	return a.signVisitorToken(visitorPrefix + rand.Text())
+}
+
+// RenewVisitorToken exchanges the visitor's token in header for a new token with the same user id. The key of the new
+// token is derived from Config.Secret, so the visitor keeps the id when the operator removes Config.SecondSecret.
+func (a *Authenticator) RenewVisitorToken(ctx context.Context, header http.Header) (string, error) {
+	caller, err := a.Identify(ctx, header)
+	if err != nil {
+		return "", err
+	}
+	if !caller.IsVisitor() {
+		return "", errNeedsVisitor
+	}
+	return a.signVisitorToken(caller.Subject)
 }
 
 func (a *Authenticator) signVisitorToken(subject string) (string, error) {

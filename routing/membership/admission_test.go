@@ -214,6 +214,24 @@ func TestJoinWithAWrongKeyFails(t *testing.T) {
 	})
 }
 
+// R57
+func TestGossipKeyIsRotatedInThreeRollingRestarts(t *testing.T) {
+	runCluster(t, func(t *testing.T, c *testCluster) {
+		nodes := c.startAll("a-1", "b-1")
+		for _, step := range []struct{ key, secondKey []byte }{{testKey, otherKey}, {otherKey, testKey}, {otherKey, nil}} {
+			for i, n := range nodes {
+				require.NoError(t, n.stop())
+				n.spec.key, n.spec.secondKey = step.key, step.secondKey
+				nodes[i] = c.restart(n, n.spec.incarnation+1)
+				advance(admissionPeriod + time.Second)
+				awaitAll(nodes, eventually, hasReady(len(nodes)))
+			}
+		}
+		withOldKey := c.start(nodeSpec{name: "c-1", key: testKey, secondKey: otherKey, seeds: []string{nodes[0].addr}})
+		require.ErrorAs(t, withOldKey.awaitExit(), new(*SeedsRefusedError), "a node never encrypts with its second key")
+	})
+}
+
 func TestJoinNeedsOnlyOneSeedWithTheRightKey(t *testing.T) {
 	runCluster(t, func(_ *testing.T, c *testCluster) {
 		seeds := []string{c.start(nodeSpec{name: "a-1", key: otherKey}).addr, c.start(nodeSpec{name: "b-1"}).addr}

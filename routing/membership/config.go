@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hashicorp/memberlist"
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
@@ -39,6 +40,9 @@ type GossipConfig struct {
 
 	// Key encrypts and authenticates gossip: 16, 24 or 32 secret bytes, the same on every node. Required.
 	Key []byte
+
+	// SecondKey also decrypts gossip, but never encrypts it. It lets the operator replace Key in rolling restarts. Optional.
+	SecondKey []byte
 
 	// Topology reads the topology from the database. The node calls it about every 2 s, and when another node
 	// reports a higher epoch. The read must be strongly consistent, because the node uses every result, even a
@@ -86,8 +90,11 @@ func (c GossipConfig) Validate() error {
 			errs = append(errs, fmt.Errorf("Seeds: %w", err))
 		}
 	}
-	if n := len(c.Key); n != 16 && n != 24 && n != 32 {
-		errs = append(errs, fmt.Errorf("Key: want 16, 24 or 32 bytes, the same on every node, have %d", n))
+	if memberlist.ValidateKey(c.Key) != nil {
+		errs = append(errs, fmt.Errorf("Key: want 16, 24 or 32 bytes, the same on every node, have %d", len(c.Key)))
+	}
+	if len(c.SecondKey) > 0 && memberlist.ValidateKey(c.SecondKey) != nil {
+		errs = append(errs, fmt.Errorf("SecondKey: want 16, 24 or 32 bytes, have %d", len(c.SecondKey)))
 	}
 	if c.RejoinEvery < 0 {
 		errs = append(errs, fmt.Errorf("RejoinEvery: want more than 0, have %s", c.RejoinEvery))

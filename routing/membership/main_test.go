@@ -113,6 +113,7 @@ type nodeSpec struct {
 	addr        string
 	seeds       []string
 	key         []byte
+	secondKey   []byte
 	db          *database
 	alive       memberlist.AliveDelegate
 }
@@ -146,7 +147,7 @@ func (c *testCluster) start(spec nodeSpec) *testNode {
 			Name: spec.name, Region: routing.Region(spec.name[:1]), PeerAddr: "peer-" + spec.addr,
 			Incarnation: spec.incarnation, State: routing.Ready,
 		},
-		BindAddr: spec.addr, Seeds: spec.seeds, Key: spec.key,
+		BindAddr: spec.addr, Seeds: spec.seeds, Key: spec.key, SecondKey: spec.secondKey,
 		Topology: spec.db.read, Initial: *spec.db.topology.Load(), Log: zap.New(core),
 	})
 	require.NoError(c.t, err)

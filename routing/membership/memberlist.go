@@ -56,9 +56,13 @@ type cluster struct {
 // other nodes do not route calls to it yet.
 func newCluster(g *Gossip) (*cluster, error) {
 	d := &delegate{g: g, self: g.latest.Load().self.identity, conflictLog: rate.Sometimes{First: 1, Interval: time.Minute}}
+	keyring, err := newKeyring(g.cfg)
+	if err != nil {
+		return nil, err
+	}
 	conf := memberlist.DefaultLANConfig()
 	conf.Name = d.self.String()
-	conf.SecretKey = g.cfg.Key
+	conf.Keyring = keyring
 	conf.PushPullInterval = pushPullInterval
 	conf.TCPTimeout = streamTimeout
 	conf.Delegate, conf.Events, conf.Conflict = d, d, d
@@ -86,6 +90,14 @@ func newCluster(g *Gossip) (*cluster, error) {
 	// Copy this node's address now, and do not call list.LocalNode later. LocalNode returns a pointer to memory
 	// that list.UpdateNode modifies, so a later read would be a data race.
 	return &cluster{list: list, delegate: d, addr: addrOf(list.LocalNode()), dial: dial}, nil
+}
+
+// newKeyring returns a keyring that encrypts with cfg.Key, and decrypts with cfg.Key or cfg.SecondKey.
+func newKeyring(cfg GossipConfig) (*memberlist.Keyring, error) {
+	if len(cfg.SecondKey) == 0 {
+		return memberlist.NewKeyring(nil, cfg.Key)
+	}
+	return memberlist.NewKeyring([][]byte{cfg.SecondKey}, cfg.Key)
 }
 
 func addrOf(n *memberlist.Node) netip.AddrPort {

@@ -70,9 +70,13 @@ func (n *Node) Terminate(ctx context.Context) error {
 }
 
 // Restart terminates the node if it runs, starts a new process, and returns when the node is healthy.
-func (n *Node) Restart(ctx context.Context) error {
+func (n *Node) Restart(ctx context.Context) error { return n.RestartWithEnv(ctx) }
+
+// RestartWithEnv is like Restart, but first sets environment variables, given as NAME=value. Later restarts keep them.
+func (n *Node) RestartWithEnv(ctx context.Context, env ...string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	n.spec.Env = append(n.spec.Env, env...)
 	if err := n.terminate(ctx); err != nil {
 		return err
 	}

@@ -2,9 +2,10 @@ import type { Options } from '../likewise';
 import { isTemporary, request } from './http';
 
 const renewBeforeExpiry = 5000;
+const renewVisitorAfter = 3_600_000;
 
 /** Reads the claims of a JWT without checking its signature. */
-export function claimsOf(token = ''): { sub?: string; exp?: number } {
+export function claimsOf(token = ''): { sub?: string; exp?: number; iat?: number } {
   try {
     return { ...JSON.parse(atob(token.split('.')[1].replace(/-/g, '+').replace(/_/g, '/'))) };
   } catch {
@@ -32,6 +33,7 @@ export class Tokens {
   #loading?: Promise<void>;
   #issuing?: Promise<void>;
   #visitorInMemory?: string;
+  #nextRenewal = 0;
 
   constructor(private options: Options, private onUserChange: () => void) {}
 
@@ -45,6 +47,7 @@ export class Tokens {
 
   async get(): Promise<string | undefined> {
     if (Date.now() >= this.#validUntil) await (this.#loading ??= this.#load().finally(() => (this.#loading = undefined)));
+    this.#renewVisitor().catch(() => {}); // after a failure, the old token stays in use
     return this.#token;
   }
 
@@ -72,8 +75,25 @@ export class Tokens {
   }
 
   async #issue() {
-    const token = this.#visitor ?? JSON.parse(await request(`${this.options.url}/v1/visitors`, { method: 'POST' })).token;
+    const token = this.#visitor ?? (await this.#requestVisitorToken());
     this.#use((this.#visitor ??= token)); // another tab may have stored an identity meanwhile
+  }
+
+  /** Exchanges a visitor's token for a new token with the same id. The id then outlives the token's expiry and the node's secret. */
+  async #renewVisitor() {
+    const old = this.#token;
+    const now = Date.now();
+    if (!old || old !== this.#visitor || now < this.#nextRenewal) return;
+    // The age is negative if the browser's clock is behind.
+    if (Math.abs(now - (claimsOf(old).iat ?? 0) * 1000) < renewVisitorAfter) return;
+    this.#nextRenewal = now + renewVisitorAfter;
+    const token = await this.#requestVisitorToken({ Authorization: `Bearer ${old}` });
+    if (this.#visitor === old) this.#visitor = token; // another tab may have stored a token meanwhile
+    if (this.#token === old) this.#use(token);
+  }
+
+  async #requestVisitorToken(headers?: Record<string, string>): Promise<string> {
+    return JSON.parse(await request(`${this.options.url}/v1/visitors`, { method: 'POST', headers })).token;
   }
 
   #use(token?: string) {

@@ -50,7 +50,7 @@ type Config struct {
 	CORSOrigins []string
 	// PublicCounts lets web pages of every origin read the stream of counts.
 	PublicCounts bool
-	// IssueVisitorToken returns a token for a new anonymous user. Nil disables POST /v1/visitors.
+	// IssueVisitorToken returns a new or renewed token for an anonymous user. Nil disables POST /v1/visitors.
 	IssueVisitorToken func(*http.Request) (string, error)
 	// IndexPage is the HTML document at "/". If it is nil, that path is not found.
 	IndexPage []byte
