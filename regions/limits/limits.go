@@ -7,7 +7,7 @@
 // recognize them. So a write is limited in three steps:
 //
 //  1. The Limiter takes the write's tokens in advance. It notes each empty bucket in storage.Set.OverLimit.
-//  2. The transaction refuses the write if the write needs a token from an empty bucket.
+//  2. The transaction refuses the write if the write needs a token from an empty bucket. An undo or a switch always passes.
 //  3. The Limiter refunds the tokens that the write did not need.
 package limits
 

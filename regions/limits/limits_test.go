@@ -41,13 +41,21 @@ func TestDailyQuotasRefuseOnlyWritesWithANewVideoOrNewIdempotencyKey(t *testing.
 		{"c", storage.Like, "2", storage.LimitVideos},
 		{"a", storage.None, "3", ""},
 		{"a", storage.Like, "", ""},
-		{"b", storage.None, "4", storage.LimitKeys},
-		{"b", storage.None, "", ""},
+		{"b", storage.Dislike, "4", ""},                // a switch beyond the quota of keys
+		{"b", storage.Dislike, "5", storage.LimitKeys}, // a no-op
+		{"b", storage.None, "6", ""},                   // an undo
+		{"b", storage.None, "7", storage.LimitKeys},
+		{"b", storage.Like, "8", storage.LimitKeys},
+		{"b", storage.Dislike, "4", ""}, // a repeat: a refusal would show that the switch stored no key
+		{"b", storage.None, "6", ""},
+		{"b", storage.Like, "", ""},
 		{"a", storage.Like, "1", ""},
 	} {
 		set := jobtest.Set(step.video, "ann", step.desired)
 		set.IdempotencyKey = step.key
-		_, err := l.Receive(t.Context(), set, store.Set)
+		before, err := store.Get(t.Context(), set.Slot, set.Video, set.User)
+		require.NoError(t, err)
+		_, err = l.Receive(t.Context(), set, store.Set)
 		if step.refused == "" {
 			require.NoError(t, err, "step %d", i)
 			continue
@@ -58,7 +66,7 @@ func TestDailyQuotasRefuseOnlyWritesWithANewVideoOrNewIdempotencyKey(t *testing.
 		require.InDelta(t, 12, over.RetryAfter.Hours(), 0.1)
 		state, err := store.Get(t.Context(), set.Slot, set.Video, set.User)
 		require.NoError(t, err)
-		require.NotEqual(t, step.desired, state.Reaction, "a refused write changes nothing")
+		require.Equal(t, before, state, "a refused write changes nothing")
 	}
 }
 

@@ -159,7 +159,8 @@ func (p *Plan) apply(set storage.Set, snap snapshot, counterSlot func(storage.Vi
 	}
 	isNew := r.Reaction == storage.None && set.Desired != storage.None
 	used := storage.Usage{Reaction: isNew, Video: isNew && r.Version == 0, Key: set.IdempotencyKey != ""}
-	if limit := exceededLimit(used, set.OverLimit); limit != "" {
+	undoOrSwitch := r.Reaction != storage.None && set.Desired != r.Reaction // passes every limit: a user can always take a reaction back
+	if limit := exceededLimit(used, set.OverLimit); limit != "" && !undoOrSwitch {
 		return Reply{Err: &storage.LimitError{Limit: limit}}
 	}
 	v := p.applyTransition(set, r, snap, counterSlot)
