@@ -97,7 +97,7 @@ func advice(err *sqldb.ConnectError) string {
 	case sqldb.ReasonTooManyConnections:
 		return "raise its max_connections or the user's limit, or give each node fewer by --commit-workers and --read-connections"
 	case sqldb.ReasonWrongDatabase:
-		return "name the same database as --database-url does"
+		return "name the same database as --database-url does, not a copy of it"
 	case sqldb.ReasonReadOnly:
 		return "name the primary"
 	default:

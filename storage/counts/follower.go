@@ -256,7 +256,7 @@ func (s FollowerState) meaning() string {
 	case FollowerPaused:
 		return "WAL replay is paused: resume it with pg_wal_replay_resume()"
 	case FollowerWrongDatabase:
-		return "the standby has not replayed the primary's last restart or restore: if this lasts, rebuild the standby or correct the replica's URL"
+		return "the standby holds another database, or has not replayed the primary's last restart or restore: if this lasts, rebuild the standby or correct the replica's URL"
 	case FollowerPromoted:
 		return "the replica's URL leads to a primary: name a standby, or omit the URL"
 	case FollowerNoHeartbeat:

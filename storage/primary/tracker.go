@@ -14,6 +14,9 @@
 // The check also reads the database's identity. The identity changes at each restart,
 // failover, upgrade and restore. Data of two identities must not be merged, because the
 // database may have lost writes in between.
+//
+// Only the URL for writes defines the identity. A server behind any other URL must report that
+// identity: see [Tracker.Verifier].
 package primary
 
 import (
@@ -35,7 +38,14 @@ import (
 var (
 	ErrStandby  = errors.New("the server is a standby")
 	ErrReplaced = errors.New("another server was promoted after this primary: stop this primary, or restart the node if it is a restored copy")
+	// ErrOtherDatabase means that a server's identity differs from the identity of the primary that receives the writes.
+	ErrOtherDatabase = errors.New("the URL does not lead to the database that receives the writes")
 )
+
+// IsRefusal reports whether err means that a Tracker refused a server.
+func IsRefusal(err error) bool {
+	return errors.Is(err, ErrStandby) || errors.Is(err, ErrReplaced) || errors.Is(err, ErrOtherDatabase)
+}
 
 // Tracker remembers the newest primary. It is safe for concurrent use. All exported
 // fields are required. A nil Tracker checks nothing, and its identity is empty.
@@ -53,6 +63,7 @@ type Tracker struct {
 	OnChange func()
 	Log      *zap.Logger
 
+	verifies    *Tracker // not nil in a Verifier: the Tracker whose identity each server must report
 	useFallback atomic.Bool
 	current     atomic.Pointer[status] // nil before the first check
 
@@ -68,6 +79,13 @@ type status struct {
 }
 
 func (s *status) columns() []any { return []any{&s.inRecovery, &s.identity, &s.system, &s.timeline} }
+
+// Verifier returns a Tracker for a second URL, which must lead to t's primary. The Verifier refuses a
+// server with another identity, such as a restored copy, and never changes t. It needs no timeline, because
+// only one running server has t's identity. Ask t, not the Verifier, for the identity.
+func (t *Tracker) Verifier() *Tracker {
+	return &Tracker{SQL: t.FallbackSQL, Unsupported: func(error) bool { return false }, verifies: t}
+}
 
 // Identity returns the last seen identity of the database: a string that changes at each
 // restart, failover, upgrade and restore. It does not block.
@@ -148,7 +166,7 @@ func (t *Tracker) Query(ctx context.Context, pool *pgxpool.Pool, scan func(pgx.R
 	batch.Queue(sql, args...).Query(scan)
 	t.Queue(batch, &identity) // last, to notice a restore that ended while the statement was blocked
 	err = pooler.Send(ctx, pool, batch)
-	if errors.Is(err, ErrStandby) || errors.Is(err, ErrReplaced) {
+	if IsRefusal(err) {
 		pool.Reset() // new connections try the other hosts
 	}
 	return identity, err
@@ -160,6 +178,12 @@ func (t *Tracker) Query(ctx context.Context, pool *pgxpool.Pool, scan func(pgx.R
 func (t *Tracker) check(s status, before *status) error {
 	if s.inRecovery {
 		return ErrStandby
+	}
+	if t.verifies != nil {
+		if s.identity != t.verifies.Identity() {
+			return ErrOtherDatabase
+		}
+		return nil
 	}
 	if before != nil && before.identity == s.identity {
 		return t.checkTimeline(before.system, s.timeline)

@@ -19,6 +19,7 @@ import (
 	_ "likewise/e2e/harness/fixedseed"
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
+	"likewise/storage/primary"
 	"likewise/storage/projection"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
@@ -234,5 +235,5 @@ func TestSweepURLOfAnotherDatabaseIsRefused(t *testing.T) {
 	identity := store.Identity()
 	_, err := newSweeper(store, atOnce).pass(t.Context())
 	require.Equal(t, identity, store.Identity())
-	require.ErrorIs(t, err, sqldb.ErrSweepsOtherDatabase)
+	require.ErrorIs(t, err, primary.ErrOtherDatabase)
 }

@@ -266,11 +266,13 @@ func (d *schemaDB) initDatabase(ctx context.Context, spec Spec, plan ddlData) er
 func (m Manager) Topology(ctx context.Context) (storage.Topology, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.Timeouts.Read)
 	defer cancel()
-	var t storage.Topology
-	_, err := m.Primary.Query(ctx, m.Reads, func(rows pgx.Rows) (err error) {
-		t, err = scanTopology(rows, nil)
-		return err
-	}, m.SQL.Text(sqldb.ReadTopology))
+	t, err := sqldb.RetryRead(ctx, m.Reads, func() (t storage.Topology, err error) {
+		_, err = m.ReadsCheck.Query(ctx, m.Reads, func(rows pgx.Rows) (err error) {
+			t, err = scanTopology(rows, nil)
+			return err
+		}, m.SQL.Text(sqldb.ReadTopology))
+		return t, err
+	})
 	switch {
 	case errors.Is(err, sqldb.ErrNoSchema), sqldb.IsUndefinedTable(err):
 		return storage.Topology{}, sqldb.ErrNoSchema

@@ -46,7 +46,7 @@ func Send(ctx context.Context, conn *pgxpool.Conn, batch *pgx.Batch) error {
 	data := conn.Conn().PgConn().CustomData()
 	delete(data, warningKey)
 	if err := pooler.SendBatch(ctx, conn.Conn(), batch); err != nil {
-		if readOnly(err) || errors.Is(err, primary.ErrReplaced) {
+		if readOnly(err) || primary.IsRefusal(err) {
 			_ = conn.Conn().Close(ctx) // a new connection tries the other hosts
 		}
 		return err
@@ -90,6 +90,9 @@ func RetryRead[T any](ctx context.Context, pool *pgxpool.Pool, read func() (T, e
 
 // isRetryableRead reports whether a failed read may succeed immediately on another connection.
 func isRetryableRead(err error) bool {
+	if errors.Is(err, primary.ErrOtherDatabase) {
+		return true // a new connection updates the identity, or avoids the wrong URL
+	}
 	if _, refused := errors.AsType[*pgconn.ConnectError](err); refused || pgconn.Timeout(err) {
 		return false // the read has used up its time, or no server accepts connections
 	}

@@ -47,7 +47,7 @@ const (
 	ReasonTooManyConnections
 	// ReasonReadOnly means that the server is a standby, or read-only.
 	ReasonReadOnly
-	// ReasonWrongDatabase means that the URL for reads leads to a different database than the URL for writes.
+	// ReasonWrongDatabase means that the URL for reads or sweeps leads to a different database than the URL for writes.
 	ReasonWrongDatabase
 )
 
@@ -127,7 +127,10 @@ func OneLine(text string) string { return strings.Join(strings.Fields(text), " "
 
 // reasonOf classifies an error by its SQLSTATE or type, never by its text.
 func reasonOf(err error) ConnectReason {
-	if errors.Is(err, primary.ErrStandby) || errors.Is(err, primary.ErrReplaced) {
+	if errors.Is(err, primary.ErrOtherDatabase) {
+		return ReasonWrongDatabase
+	}
+	if primary.IsRefusal(err) {
 		return ReasonReadOnly
 	}
 	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok {
@@ -306,7 +309,8 @@ func (db *DB) checkWritable(ctx context.Context, cfg Config) error {
 	return nil
 }
 
-// checkReader checks that strong reads and writes go to the same database.
+// checkReader checks that strong reads and writes go to the same database. On PostgreSQL, the login
+// also refuses a copy of the database: see secondURL.
 func (db *DB) checkReader(ctx context.Context) error {
 	bounded, cancel := context.WithTimeoutCause(ctx, db.Timeouts.connectAndPing(), ErrNoAnswer)
 	defer cancel()

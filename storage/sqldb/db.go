@@ -43,7 +43,8 @@ type DB struct {
 	Probes          *pgxpool.Pool    // one connection for trial follower reads, which may hang; CockroachDB only
 	HeartbeatPool   *pgxpool.Pool    // one connection, reserved for the heartbeat
 	Primary         *primary.Tracker // nil on CockroachDB
-	sweepPrimary    *primary.Tracker // separate, because Config.SweepURL may name a wrong server
+	ReadsCheck      *primary.Tracker // checks the statements on Reads; Primary, unless Config.ReadURL is a second URL
+	sweepsCheck     *primary.Tracker // the same for Sweeps and Config.SweepURL
 	clock           *storage.Clock
 	Target          Target
 	pooler          *pooler.Detector // for Config.URL; nil on CockroachDB
@@ -98,10 +99,8 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 	}
 	logins, followerLogins := make(chan struct{}, maxConcurrentLogins), make(chan struct{}, maxConcurrentLogins)
 	lead := &lastPrimary{}
-	db.Primary, db.sweepPrimary = db.newTracker(), db.newTracker()
-	if db.sweepPrimary != nil {
-		db.sweepPrimary.Log, db.sweepPrimary.OnChange = zap.NewNop(), func() {}
-	}
+	db.Primary = db.newTracker()
+	db.ReadsCheck, db.sweepsCheck = db.Primary, db.Primary
 	for _, p := range []struct {
 		pool **pgxpool.Pool
 		role PoolKind
@@ -132,8 +131,8 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 		}
 		if p.role != PoolStale && db.Primary != nil {
 			o.lastPrimary, o.accept = lead, db.Primary.ValidateConnect
-			if p.pool == &db.Sweeps {
-				o.lastPrimary, o.accept = &lastPrimary{}, db.sweepPrimary.ValidateConnect
+			if p.url != cfg.URL {
+				db.verifySecondURL(p.role, &o)
 			}
 		}
 		if *p.pool, err = openPool(ctx, p.url, o); err != nil {

@@ -32,6 +32,8 @@ type poolOptions struct {
 	size     int
 	// accept, if not nil, may reject a host of the URL. The driver then tries the next host.
 	accept pgconn.ValidateConnectFunc
+	// fallback, if not nil, sends new connections to Config.URL while the pool's own URL is wrong.
+	fallback *secondURL
 	// lastPrimary, if not nil, names the host to try first.
 	lastPrimary *lastPrimary
 	// logins, if not nil, is a semaphore that limits concurrent logins.
@@ -45,6 +47,9 @@ type poolOptions struct {
 // prepare sets the host order, session settings and dialer of a new connection. It is the pool's
 // BeforeConnect hook.
 func (o poolOptions) prepare(ctx context.Context, cfg *pgx.ConnConfig) error {
+	if o.fallback != nil && o.fallback.isWrong(ctx, cfg) {
+		*cfg, o.pooler = *o.fallback.db.primaryConfig(), o.fallback.db.pooler
+	}
 	rememberHost := func(string) {}
 	switch {
 	case o.lastPrimary != nil:

@@ -32,19 +32,12 @@ func (db *DB) CheckRights(ctx context.Context) error {
 	return db.checkFollowerRights(ctx)
 }
 
-// ErrSweepsOtherDatabase means that Config.SweepURL and Config.URL lead to different databases.
-var ErrSweepsOtherDatabase = errors.New("--sweep-url does not lead to the database of --database-url")
-
 // CheckSweep checks that the user of Config.SweepURL may delete old rows. On PostgreSQL it also
 // checks that the URL leads to the primary. Missing rights are a ConnectError.
 func (db *DB) CheckSweep(ctx context.Context) error {
 	sweeper := db.targetOf(db.Sweeps)
 	if err := db.Sweep(ctx, func(context.Context, *Tx) error { return nil }); err != nil {
 		return fmt.Errorf("--sweep-url: %w", sweeper.Explain(ctx, err))
-	}
-	if db.Primary != nil && db.sweepPrimary.Identity() != db.Identity() {
-		db.Sweeps.Reset() // the connection may lead to a former primary
-		return ErrSweepsOtherDatabase
 	}
 	return db.checkRights(ctx, db.Sweeps, sweeper, SweepRole)
 }

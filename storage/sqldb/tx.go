@@ -33,13 +33,20 @@ func (db *DB) Snapshot(ctx context.Context, do func(context.Context, *Tx) error)
 
 // Read runs do in a transaction, like Transact, but on the read-only connections that serve clients.
 func (db *DB) Read(ctx context.Context, do func(context.Context, *Tx) error) error {
-	return db.transact(ctx, db.Reads, db.Primary, db.SQL.Traits.Begin, do)
+	return db.transact(ctx, db.Reads, db.ReadsCheck, db.SQL.Traits.Begin, do)
 }
 
 // Sweep runs do in a transaction, like Transact, but as the user of Config.SweepURL, which may
 // delete rows.
 func (db *DB) Sweep(ctx context.Context, do func(context.Context, *Tx) error) error {
-	return db.transact(ctx, db.Sweeps, db.sweepPrimary, db.SQL.Traits.Begin, do)
+	return db.transact(ctx, db.Sweeps, db.sweepsCheck, db.SQL.Traits.Begin, func(ctx context.Context, tx *Tx) error {
+		if db.sweepsCheck != db.Primary { // check the server first, so that no row of another database is deleted
+			if err := tx.Flush(ctx); err != nil {
+				return err
+			}
+		}
+		return do(ctx, tx)
+	})
 }
 
 func (db *DB) transact(ctx context.Context, pool *pgxpool.Pool, tracker *primary.Tracker, begin string, do func(context.Context, *Tx) error) error {

@@ -79,7 +79,7 @@ func (s *Store) queryReactions(ctx context.Context, keys reactionKeys) ([]reacti
 		scan := sqldb.ForEach([]any{&row.Reaction, &row.Version, &row.Video, &updatedAt, &position}, func() {
 			all[position-1] = reactionRow{row, updatedAt.Time}
 		})
-		_, err := s.Primary.Query(ctx, s.Reads, scan, s.SQL.Text("read_own_reactions"), keys.slots, keys.videos, keys.users)
+		_, err := s.ReadsCheck.Query(ctx, s.Reads, scan, s.SQL.Text("read_own_reactions"), keys.slots, keys.videos, keys.users)
 		return all, err
 	})
 }
@@ -97,7 +97,7 @@ func (s *Store) queryWithCounts(ctx context.Context, user storage.UserID, keys [
 		return own, err
 	}
 	return sqldb.RetryRead(ctx, s.Reads, func() (all []storage.Own, err error) {
-		_, err = s.Primary.Query(ctx, s.Reads, sqldb.AppendTo(&all, scan), s.SQL.Text("read_reactions_with_counts"), slots, videos, user, txn.MaxReplySearch/len(keys))
+		_, err = s.ReadsCheck.Query(ctx, s.Reads, sqldb.AppendTo(&all, scan), s.SQL.Text("read_reactions_with_counts"), slots, videos, user, txn.MaxReplySearch/len(keys))
 		return all, err
 	})
 }

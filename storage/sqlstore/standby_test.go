@@ -3,6 +3,7 @@
 package sqlstore_test
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -72,6 +73,17 @@ func TestReplicaOfWrongDatabaseIsRejected(t *testing.T) {
 	b := newStandbyFixture(t, standby)
 	b.awaitFresh(t)
 	awaitFollowerError(t, openWithReplica(t, b.url, storagetest.StandbyURL(t, standby, other)), counts.FollowerWrongDatabase)
+
+	t.Run("a copy with the original's heartbeat is rejected too", func(t *testing.T) {
+		copied := storagetest.URL(t)
+		storagetest.Exec(t, storagetest.Conn(t, copied), "INSERT INTO heartbeat (name, beat_at, identity) VALUES ('primary', now(), $1)", storagetest.Open(t, b.url).Identity())
+		s := openWithReplica(t, b.url, storagetest.Replica(t, copied))
+		wait.Until(t, "the follower is refused for its database", func() bool {
+			_, err := s.CountShards(t.Context(), storage.Follower, "cat")
+			refused, ok := errors.AsType[*counts.FollowerError](err)
+			return ok && refused.State == counts.FollowerWrongDatabase
+		})
+	})
 
 	t.Run("the primary is rejected as a replica too", func(t *testing.T) {
 		awaitFollowerError(t, openWithReplica(t, b.url, b.url), counts.FollowerPromoted)
