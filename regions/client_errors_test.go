@@ -139,3 +139,28 @@ func TestMissedDeadlineRaisesAlertOnlyIfClientTimeoutWasLong(t *testing.T) {
 		})
 	}
 }
+
+// R59
+func TestDemandForNewerCountsThanProjectionHasRaisesNoAlert(t *testing.T) {
+	t.Parallel()
+	futureToken := api.FormatConsistencyToken(time.Now().AddDate(100, 0, 0))
+	for _, lag := range []time.Duration{2 * time.Second, time.Minute} { // a call waits only for the smaller lag
+		t.Run(lag.String(), func(t *testing.T) {
+			t.Parallel()
+			inFakeTime(t, func(t *testing.T) {
+				n := startNode(t, "n1")
+				n.store.ProjectionLag = lag
+				for _, path := range []string{"/v1/videos/cat/reaction-counts?", "/v1/reaction-counts:batchGet?videoIds=cat&"} {
+					for _, demand := range []string{"maxStaleness=0s", "consistencyToken=" + futureToken} {
+						for _, seconds := range []string{"0.1", "1", "2"} {
+							r := rawRequest{method: http.MethodGet, target: path + demand, header: http.Header{"X-Server-Timeout": {seconds}}}
+							require.Contains(t, r.serve(n.publicHTTP.Handler).Body.String(), "counts this fresh are not available")
+						}
+					}
+				}
+				requireNoAlarm(t, n)
+				require.Contains(t, page(t, n.url("/metrics")), `code="projection_lag"`)
+			})
+		})
+	}
+}

@@ -21,10 +21,10 @@ type ItemErrors struct {
 	observer  *Observer
 	procedure string
 	succeeded int
-	failures  map[connect.Code]failures
+	failures  map[failureClass]failures
 }
 
-// failures sums up the items that failed with one code.
+// failures sums up the failed items of one class.
 type failures struct {
 	first error
 	count int
@@ -43,15 +43,15 @@ func (e *ItemErrors) Add(ctx context.Context, err error) *likewisev1.ItemError {
 		return nil
 	}
 	if e.failures == nil {
-		e.failures = make(map[connect.Code]failures)
+		e.failures = make(map[failureClass]failures)
 	}
 	public := publicError(ctx, err)
-	code := reportedCode(ctx, public, err)
-	failed := e.failures[code]
+	class := classify(ctx, public, err)
+	failed := e.failures[class]
 	if failed.count++; failed.first == nil {
 		failed.first = err
 	}
-	e.failures[code] = failed
+	e.failures[class] = failed
 	return ToItemError(public)
 }
 
@@ -60,10 +60,10 @@ func (e *ItemErrors) Report() {
 	if e.succeeded > 0 {
 		e.observer.batchItems.WithLabelValues(e.procedure, labelOK).Add(float64(e.succeeded))
 	}
-	for code, failed := range e.failures {
-		e.observer.batchItems.WithLabelValues(e.procedure, code.String()).Add(float64(failed.count))
-		e.observer.log.Log(logLevel(code), "items of a batch failed",
-			zap.String("procedure", e.procedure), zap.Stringer("code", code), zap.Int("items", failed.count), zap.Error(failed.first))
+	for class, failed := range e.failures {
+		e.observer.batchItems.WithLabelValues(e.procedure, class.label).Add(float64(failed.count))
+		e.observer.log.Log(class.level, "items of a batch failed",
+			zap.String("procedure", e.procedure), zap.String("code", class.label), zap.Int("items", failed.count), zap.Error(failed.first))
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap/zapcore"
 
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/internal/countcache"
 	"likewise/storage"
 )
 
@@ -22,6 +23,7 @@ import (
 const (
 	labelOK            = "ok"
 	labelLimitExceeded = "limit_exceeded"
+	labelProjectionLag = "projection_lag"
 )
 
 // Observer counts and logs the calls of a node. It is safe for concurrent use.
@@ -45,7 +47,8 @@ func NewObserver(log *zap.Logger, reg prometheus.Registerer) *Observer {
 		}, []string{"procedure"}),
 		calls: metrics.NewCounterVec(prometheus.CounterOpts{
 			Name: "likewise_regions_calls_total",
-			Help: "Calls served, by code. A high share of unavailable or internal: users see errors. Canceled includes calls that missed a client's own deadline of less than 0.9 s.",
+			Help: "Calls served, by code. A high share of unavailable or internal: users see errors. Canceled includes calls that missed a client's own deadline of less than 0.9 s. " +
+				"The code projection_lag means that a client asked for newer counts than asynchronous counting had.",
 		}, []string{"procedure", "code"}),
 		batchItems: metrics.NewCounterVec(prometheus.CounterOpts{
 			Name: "likewise_regions_batch_items_total",
@@ -71,12 +74,9 @@ func (o *Observer) Observe(ctx context.Context, call *Call, next Handler) (err e
 		return nil
 	}
 	public := publicError(ctx, err)
-	code := reportedCode(ctx, public, err)
-	label = code.String()
-	if _, limited := errors.AsType[*storage.LimitError](err); limited && code == connect.CodeResourceExhausted {
-		label = labelLimitExceeded // one client must not raise the alert for overload
-	}
-	o.log.Log(logLevel(code), "call failed", zap.String("procedure", call.Procedure), zap.Stringer("code", code), zap.Error(err))
+	failure := classify(ctx, public, err)
+	label = failure.label
+	o.log.Log(failure.level, "call failed", zap.String("procedure", call.Procedure), zap.String("code", label), zap.Error(err))
 	return public
 }
 
@@ -117,15 +117,30 @@ func Recover(err *error) {
 	}
 }
 
-// reportedCode returns the status code under which a failed call is logged and counted. Normally that is the
-// code that the client gets. If the client's own short deadline ended the call, reportedCode returns
-// connect.CodeCanceled, so that a client cannot use short deadlines to fill the log and raise alerts.
-func reportedCode(ctx context.Context, public *connect.Error, cause error) connect.Code {
+// failureClass says how a failed call is counted and logged.
+type failureClass struct {
+	label string // the value of the label "code"
+	level zapcore.Level
+}
+
+// classify returns the class of a failed call. Normally the label is the code that the client gets. A failure that a
+// client can provoke on a healthy node gets another label, so that the client cannot fill the log or raise an alert.
+func classify(ctx context.Context, public *connect.Error, cause error) failureClass {
+	code := public.Code()
 	expired := errors.Is(cause, context.DeadlineExceeded) || errors.Is(cause, errPeerUnknown)
-	if expired && ctx.Value(shortDeadlineKey{}) != nil {
-		return connect.CodeCanceled
+	_, limited := errors.AsType[*storage.LimitError](cause)
+	switch {
+	case expired && ctx.Value(shortDeadlineKey{}) != nil:
+		return failureClass{connect.CodeCanceled.String(), zap.DebugLevel}
+	case limited && code == connect.CodeResourceExhausted:
+		return failureClass{labelLimitExceeded, zap.DebugLevel}
+	case errors.Is(cause, countcache.ErrProjectionLag) && code == connect.CodeUnavailable:
+		// Asynchronous counting always lags, and the client chooses the freshness and the deadline.
+		// The alert LikewiseProjectionLags reports a lag that is too large.
+		return failureClass{labelProjectionLag, zap.DebugLevel}
+	default:
+		return failureClass{code.String(), logLevel(code)}
 	}
-	return public.Code()
 }
 
 // logLevel returns the level at which a call that failed with the code is logged. Errors that a client can
