@@ -37,12 +37,37 @@ func TestEntryKeepsHighestRev(t *testing.T) {
 // An operator who corrects a counter shard with SQL may leave the shard's revision (Rev) unchanged. So if two
 // values have the same revision, the cache entry must keep the value from the newest snapshot.
 func TestEntryPrefersNewestSnapshotIfShardRevisionsAreEqual(t *testing.T) {
-	var e entry
-	startTestLoad(&e, storage.Primary)(20, shard(1, 5, 10))
-	startTestLoad(&e, storage.Primary)(30, shard(1, 4, 10))
-	startTestLoad(&e, storage.Follower)(25, shard(1, 5, 10))
-	e.push(shard(1, 5, 10), time.UnixMicro(11))
-	require.EqualValues(t, 4, e.view().Likes)
+	wrong, corrected := shard(1, 1100, 10), shard(1, 100, 10)
+	for name, events := range map[string]func(*entry){
+		"the later snapshot finishes last": func(e *entry) {
+			startTestLoad(e, storage.Primary)(20, wrong)
+			startTestLoad(e, storage.Follower)(30, corrected)
+		},
+		"an earlier snapshot of the follower finishes last": func(e *entry) {
+			startTestLoad(e, storage.Primary)(30, corrected)
+			startTestLoad(e, storage.Follower)(20, wrong)
+		},
+		"an earlier snapshot of the primary finishes last": func(e *entry) {
+			finish := startTestLoad(e, storage.Primary)
+			startTestLoad(e, storage.Follower)(30, corrected)
+			finish(20, wrong)
+		},
+		"a push arrives last": func(e *entry) {
+			startTestLoad(e, storage.Primary)(30, corrected)
+			e.push(wrong, time.UnixMicro(40))
+		},
+		"a push arrives during the load": func(e *entry) {
+			finish := startTestLoad(e, storage.Primary)
+			e.push(wrong, time.UnixMicro(40))
+			finish(30, corrected)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var e entry
+			events(&e)
+			require.EqualValues(t, 100, e.view().Likes)
+		})
+	}
 }
 
 // A cache entry normally removes a counter shard that the newest snapshot lacks. But a snapshot also lacks a new
