@@ -15,6 +15,11 @@ import (
 	"likewise/regions/internal/rpc"
 )
 
+// maxGzipBytes limits a request message in its compressed form. The cost of decompression grows with the input, even
+// if there is no output: every 12 bytes can start a block with new Huffman tables. The limit leaves room for a batch of
+// 100 random video ids of 64 characters.
+const maxGzipBytes = 6 << 10
+
 // withGzip makes Connect decompress with gzipReader, and compress only large responses.
 func withGzip() connect.HandlerOption {
 	return connect.WithHandlerOptions(
@@ -25,7 +30,7 @@ func withGzip() connect.HandlerOption {
 	)
 }
 
-// gzipReader decompresses at most MaxBodyBytes. Every error but io.EOF is a *connect.Error.
+// gzipReader reads at most maxGzipBytes, and returns at most MaxBodyBytes. Every error but io.EOF is a *connect.Error.
 type gzipReader struct {
 	reader    gzip.Reader
 	resetErr  error
@@ -35,7 +40,7 @@ type gzipReader struct {
 // Reset starts to decompress src, and always returns nil. If the gzip header is invalid, the next Read returns the
 // error. Connect passes an error from Read to the client unchanged, but would reword an error from Reset.
 func (g *gzipReader) Reset(src io.Reader) error {
-	g.remaining, g.resetErr = MaxBodyBytes, g.reader.Reset(src)
+	g.remaining, g.resetErr = MaxBodyBytes, g.reader.Reset(http.MaxBytesReader(nil, io.NopCloser(src), maxGzipBytes))
 	return nil
 }
 
@@ -59,10 +64,13 @@ func (g *gzipReader) Read(p []byte) (int, error) {
 func (g *gzipReader) Close() error { return nil }
 
 // gzipError converts an error of gzip.Reader into the error that is sent to the client. A *connect.Error comes from
-// reading the request's body, and is returned unchanged. Any other error means that the body is not valid gzip.
+// reading the request's body, and is returned unchanged. Any other error means that the body is too long or not gzip.
 func gzipError(err error) *connect.Error {
 	if public, ok := errors.AsType[*connect.Error](err); ok {
 		return public
+	}
+	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return invalidf("the compressed request is larger than %d bytes: send it without compression", maxGzipBytes)
 	}
 	return invalidf("the body is not gzip: compress the body, or leave out the encoding header")
 }

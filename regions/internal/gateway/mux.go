@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// MaxBodyBytes limits the size of a request message, both compressed and decompressed, and so limits the cost of
+	// MaxBodyBytes limits the size of a request message, also after decompression, and so limits the cost of
 	// decoding. The largest valid message is a batch of 100 video ids in JSON, which takes 13.3 kB.
 	MaxBodyBytes = 16 << 10
 	// MaxHeaderBytes limits the total size of a request's URL and headers. It leaves room for large bearer tokens: a JWT
