@@ -155,7 +155,7 @@ type rawRequest struct {
 }
 
 func (r rawRequest) serve(handler http.Handler) *httptest.ResponseRecorder {
-	req := httptest.NewRequest(r.method, "/", strings.NewReader(r.body))
+	req := httptest.NewRequest(r.method, "http://localhost/", strings.NewReader(r.body))
 	req.URL, _ = url.ParseRequestURI(r.target)
 	req.RequestURI, req.Header, req.ProtoMajor, req.ProtoMinor = r.target, r.header.Clone(), 2, 0
 	w := httptest.NewRecorder()

@@ -37,6 +37,7 @@ func TestConfigValidateNamesInvalidField(t *testing.T) {
 		"Peers.CA":            func(c *Config) { c.Peers.CA = nil },
 		"Peers.Cert":          func(c *Config) { c.Peers.Cert = nil },
 		"Peers.HopTimeout":    func(c *Config) { c.Peers.HopTimeout = -1 },
+		"HTTP.AllowedHosts":   func(c *Config) { c.HTTP.AllowedHosts = []string{"ops.example:8180"} },
 		"Peers.Proxy":         func(c *Config) { c.Peers.Proxy = &url.URL{Scheme: "socks5", Host: "h:1"} },
 	} {
 		t.Run(field, func(t *testing.T) {

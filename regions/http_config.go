@@ -9,11 +9,18 @@ import (
 	"time"
 )
 
-// HTTPConfig configures CORS, HTTP caching and TLS on the users' and the operators' listener.
+// HTTPConfig configures CORS, the Host check, HTTP caching and TLS on the users' and the operators' listener.
 type HTTPConfig struct {
 	// CORSOrigins lists the origins whose pages may call from a browser, each as scheme://host or
 	// scheme://host:port. There is no wildcard. An empty list allows no other origin.
 	CORSOrigins []string
+
+	// AllowedHosts lists the names that a request's Host header may have, besides localhost and IP addresses.
+	// The node checks Host on the operators' listener, if that listener is bound to loopback.
+	AllowedHosts []string
+	// CheckPublicHost extends the Host check to the users' listener, if that listener is bound to loopback.
+	// Set it if the secret of the tokens is publicly known.
+	CheckPublicHost bool
 
 	// CountsMaxAge is how long HTTP caches may serve public counts, in whole seconds.
 	// 0 forbids caching.
@@ -32,6 +39,11 @@ func (c HTTPConfig) validate() error {
 	for _, origin := range c.CORSOrigins {
 		if err := validateOrigin(origin); err != nil {
 			errs = append(errs, fmt.Errorf("HTTP.CORSOrigins: %w", err))
+		}
+	}
+	for _, name := range c.AllowedHosts {
+		if err := validateHostName(name); err != nil {
+			errs = append(errs, fmt.Errorf("HTTP.AllowedHosts: %w", err))
 		}
 	}
 	if c.CountsMaxAge < 0 || c.CountsMaxAge%time.Second != 0 {

@@ -188,6 +188,7 @@ func TestExitStatus(t *testing.T) {
 		"too many connections":                    {with("--dev-secret", "--read-connections", "99999999999"), statusUsage, "--read-connections: "},
 		"a number that is none":                   {with("--dev-secret", "--counts-videos", "many"), statusUsage, `--counts-videos: want a whole number, have "many"`},
 		"counts that are stale before they age":   {with("--dev-secret", "--counts-max-stale", "1s"), statusUsage, "--counts-max-stale: want at least --counts-max-age"},
+		"a host name with a port":                 {with("--dev-secret", "--allowed-hosts", "ops:8180"), statusUsage, "--allowed-hosts: want a name"},
 		"a format that does not exist":            {with("--dev-secret", "--log-format", "xml"), statusUsage, "--log-format: want one of json, console"},
 		"serve among others without a key":        {among, statusUsage, "--gossip-key"},
 		"serve among others with a bad key":       {amongWith("--gossip-key", "!"), statusUsage, "base64"},

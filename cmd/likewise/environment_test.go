@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,4 +13,49 @@ func TestInvalidVariableIsIgnoredWhenFlagOverridesIt(t *testing.T) {
 	line, err := newCommandLine(t.Context(), streams{})
 	require.NoError(t, err)
 	require.NoError(t, line.parse(strings.Fields("serve --region eu --dev-secret --database-url postgres://localhost/x --deadline 1s")))
+}
+
+// parseServe parses a valid serve command in the current environment.
+func parseServe(t *testing.T) (*commandLine, error) {
+	t.Helper()
+	line, err := newCommandLine(t.Context(), streams{})
+	require.NoError(t, err)
+	return line, line.parse(strings.Fields("serve --region eu --dev-secret --database-url postgres://localhost/x"))
+}
+
+func TestMisspeltVariableStopsServe(t *testing.T) {
+	for misspelt, meant := range map[string]string{
+		"PRIVATE_COUNT": "PRIVATE_COUNTS", "private_counts": "PRIVATE_COUNTS", "REGOIN": "REGION", "JWKS_URI": "JWKS_URL",
+	} {
+		t.Run(misspelt, func(t *testing.T) {
+			t.Setenv(variablePrefix+misspelt, "true")
+			_, err := parseServe(t)
+			require.ErrorContains(t, err, "LIKEWISE_"+misspelt+" is not a variable of any command: rename it to LIKEWISE_"+meant+",")
+			require.Equal(t, statusUsage, statusOf(err))
+		})
+	}
+}
+
+func TestUnrelatedVariableDoesNotStopServe(t *testing.T) {
+	ofOtherCommands := strings.Fields("ADDR TOKEN CA REGIONS POSTGRES_URL POSTGRES_BIN")
+	ofKubernetes := strings.Fields("SERVICE_HOST SERVICE_PORT_HTTP PORT PORT_8080_TCP_ADDR PEER_PORT")
+	ofTests := strings.Fields(`BINARY BUF CLOCK_OFFSET COUNTING FULL_SIZE GOLDEN JSON PICTURES PLOT POSTGRES_12_BIN
+		SEED SIM_SEEDS SOAK TEST_DATABASE TEST_DATABASE_URL TEST_REPORT UNGUARDED URL USER`)
+	for _, name := range slices.Concat(ofOtherCommands, ofKubernetes, ofTests) {
+		t.Setenv(variablePrefix+name, "x")
+	}
+	line, err := parseServe(t)
+	require.NoError(t, err)
+	for _, name := range ofOtherCommands {
+		require.NotContains(t, unknownVariables(line.parser.Model), variablePrefix+name)
+	}
+}
+
+func TestUnknownVariableIsLogged(t *testing.T) {
+	t.Setenv("LIKEWISE_COLOR", "a value that may be secret")
+	// The node cannot listen on this address, and ends at once. At debug level, the node still writes its log.
+	_, _, stderr := invoke(t, "serve", "--region", "eu", "--dev-secret", "--log-level", "debug",
+		"--listen", "192.0.2.1:8080", "--dev-secret-public", "--database-url", "postgres://127.0.0.1:1/x")
+	require.Regexp(t, `ignoring unknown environment variables.*"LIKEWISE_COLOR"`, stderr)
+	require.NotContains(t, stderr, "may be secret")
 }

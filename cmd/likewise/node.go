@@ -292,7 +292,7 @@ func (n *node) serverConfig() regions.Config {
 		Region:        routing.Region(f.Region),
 		Listener:      n.front,
 		OpsListener:   n.ops,
-		HTTP:          regions.HTTPConfig{CORSOrigins: f.CORSOrigins, CountsMaxAge: f.CountsHTTPMaxAge, TLSCert: n.files.tlsCert, TLSKey: n.files.tlsKey},
+		HTTP:          f.httpConfig(n.files),
 		Peers:         n.peersConfig(),
 		Auth:          f.authConfig(),
 		ReportHops:    f.DemoPage,

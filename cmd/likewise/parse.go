@@ -91,6 +91,9 @@ func (l *commandLine) wantsHelp() bool {
 // chosen, and with the file.
 func (l *commandLine) problems() error {
 	found := l.file.problems(l.parser.Model)
+	if l.parsed.Selected().Name == "serve" {
+		found = append(found, misspeltVariables(l.parser.Model)...)
+	}
 	seen := make(map[string]bool)
 	for _, value := range l.values() {
 		if err := l.problem(value); err != nil {

@@ -8,6 +8,9 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/alecthomas/kong"
+	"go.uber.org/zap"
 )
 
 type serveCmd struct {
@@ -28,6 +31,7 @@ type serveCmd struct {
 	TLSCert        string   `name:"tls-cert" placeholder:"FILE" type:"path" group:"http" help:"PEM certificate chain with which --listen and --ops-listen speak TLS. Default: plaintext, for a machine or a proxy of your own in front."`
 	TLSKey         string   `name:"tls-key" placeholder:"FILE" type:"path" group:"http" help:"PEM private key of --tls-cert."`
 	CORSOrigins    []string `name:"cors-origins" placeholder:"ORIGIN" group:"http" help:"Web pages that may call from a browser with their visitors' tokens, such as https://www.example.com. No wildcard. Default: none but those of this node's own origin."`
+	AllowedHosts   []string `placeholder:"NAME" group:"http" help:"Names that the Host header may have, besides localhost and IP addresses. Against DNS rebinding, the node checks Host on --ops-listen, and with the development secret on --listen. It checks only a listener on loopback."`
 	TrustedProxies []string `placeholder:"NETWORK" group:"http" help:"Networks of your proxies, such as 10.0.0.0/8. The node trusts their X-Forwarded-For. \"none\" means that clients connect directly. Default: no limit applies to an address."`
 
 	JWTSecret       string        `name:"jwt-secret" placeholder:"SECRET" group:"auth" help:"Secret of bearer tokens by HS256, at least 32 bytes. Better given in the environment than on the command line, where every user of the machine reads it."`
@@ -146,7 +150,7 @@ func (c *serveCmd) withDefaults() serveCmd {
 }
 
 // Run serves until ctx ends.
-func (c *serveCmd) Run(ctx context.Context, std streams) error {
+func (c *serveCmd) Run(ctx context.Context, std streams, parsed *kong.Context) error {
 	flags := c.withDefaults()
 	files, err := flags.readFiles()
 	if err != nil {
@@ -154,6 +158,9 @@ func (c *serveCmd) Run(ctx context.Context, std streams) error {
 	}
 	held := &heldWriter{to: std.err, open: flags.LogLevel == "debug"}
 	log := newLogger(held, flags.LogFormat, flags.LogLevel)
+	if unknown := unknownVariables(parsed.Model); len(unknown) > 0 {
+		log.Warn("ignoring unknown environment variables", zap.Strings("variables", unknown))
+	}
 	n, err := newNode(ctx, flags, files, log, held.release)
 	if err != nil {
 		return flags.explain(err)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"likewise/regions"
 	"likewise/regions/auth"
 	"likewise/regions/limits"
 )
@@ -32,6 +33,13 @@ func (c *serveCmd) authConfig() auth.Config {
 		cfg.Audience = c.JWTAudience
 	}
 	return cfg
+}
+
+func (c *serveCmd) httpConfig(files keyFiles) regions.HTTPConfig {
+	return regions.HTTPConfig{
+		CORSOrigins: c.CORSOrigins, AllowedHosts: c.AllowedHosts, CheckPublicHost: c.usesDevSecret(),
+		CountsMaxAge: c.CountsHTTPMaxAge, TLSCert: files.tlsCert, TLSKey: files.tlsKey,
+	}
 }
 
 func (c *serveCmd) checkAuth() error {

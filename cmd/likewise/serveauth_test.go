@@ -59,3 +59,10 @@ func TestAuditLinesIgnoreSamplingAndLogLevel(t *testing.T) {
 	require.Equal(t, lines, strings.Count(out.String(), "administration"))
 	require.Less(t, strings.Count(out.String(), "ordinary"), lines)
 }
+
+func TestDevSecretTurnsOnHostCheckForUsers(t *testing.T) {
+	t.Parallel()
+	require.True(t, (&serveCmd{DevSecret: true}).httpConfig(keyFiles{}).CheckPublicHost)
+	require.True(t, (&serveCmd{JWTSecret: devSecret}).httpConfig(keyFiles{}).CheckPublicHost)
+	require.False(t, new(serveCmd).httpConfig(keyFiles{}).CheckPublicHost)
+}

@@ -15,6 +15,7 @@ func flagOfField(field string) (string, bool) {
 		"IdleTimeout": "idle-timeout",
 
 		"HTTP.CORSOrigins":  "cors-origins",
+		"HTTP.AllowedHosts": "allowed-hosts",
 		"HTTP.CountsMaxAge": "counts-http-max-age",
 
 		"Auth.Secret":       "jwt-secret",

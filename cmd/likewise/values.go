@@ -119,7 +119,7 @@ func bindEnvironment(ctx *kong.Context) {
 	}
 	for _, flag := range ctx.Flags() {
 		if readsEnvironment(command.Name, flag) {
-			flag.Envs = []string{"LIKEWISE_" + strings.ToUpper(strings.ReplaceAll(flag.Name, "-", "_"))}
+			flag.Envs = []string{variableOf(flag)}
 			flag.Tag.Envs = flag.Envs
 		}
 	}

@@ -1,0 +1,61 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/alecthomas/kong"
+)
+
+const variablePrefix = "LIKEWISE_"
+
+// variableOf returns the name of a flag's environment variable.
+func variableOf(flag *kong.Flag) string {
+	return variablePrefix + strings.ToUpper(strings.ReplaceAll(flag.Name, "-", "_"))
+}
+
+// knownVariables returns the sorted names of the environment variables that any command reads.
+func knownVariables(app *kong.Application) []string {
+	known := []string{"LIKEWISE_POSTGRES_BIN"} // package deploy/local/postgres reads this variable itself
+	for _, command := range app.Leaves(false) {
+		for _, flag := range slices.Concat(command.AllFlags(false)...) {
+			if readsEnvironment(command.Name, flag) {
+				known = append(known, variableOf(flag))
+			}
+		}
+	}
+	slices.Sort(known)
+	return slices.Compact(known)
+}
+
+// unknownVariables returns the sorted names of the LIKEWISE_ variables that are set, and that no command reads.
+func unknownVariables(app *kong.Application) (unknown []string) {
+	known := knownVariables(app)
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, variablePrefix) && !slices.Contains(known, name) {
+			unknown = append(unknown, name)
+		}
+	}
+	slices.Sort(unknown)
+	return unknown
+}
+
+// misspeltVariables returns an error for each unknown variable whose name is close to a known name.
+func misspeltVariables(app *kong.Application) (found problems) {
+	// Kubernetes sets variables for each Service. For a Service "likewise-peer", it sets LIKEWISE_PEER_PORT,
+	// which is close to LIKEWISE_PEER_CERT.
+	fromKubernetes := regexp.MustCompile(`_(SERVICE_HOST|PORT(_\w+)?)$`)
+	known := knownVariables(app)
+	for _, name := range slices.DeleteFunc(unknownVariables(app), fromKubernetes.MatchString) {
+		upper := strings.ToUpper(name)
+		closest := slices.MinFunc(known, func(a, b string) int { return distance(upper, a) - distance(upper, b) })
+		// A short name allows fewer typos, because two edits turn JOIN into an unrelated word such as JSON.
+		if maxTypos := min(2, len(strings.TrimPrefix(closest, variablePrefix))/3); distance(upper, closest) <= maxTypos {
+			found = append(found, fmt.Errorf("%s is not a variable of any command: rename it to %s, or unset it", name, closest))
+		}
+	}
+	return found
+}

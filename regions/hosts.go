@@ -1,0 +1,48 @@
+package regions
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// checkHost protects a listener on loopback from DNS rebinding. In that attack, a web page points its own domain name
+// at 127.0.0.1, and the browser then lets the page call the listener. The browser still sends the page's domain name
+// in the Host header, so the returned handler refuses unknown names.
+//
+// For any other listener, checkHost returns next, because the node cannot know the names by which clients reach it.
+func (c HTTPConfig) checkHost(listener net.Listener, next http.Handler) http.Handler {
+	if addr, err := netip.ParseAddrPort(listener.Addr().String()); err != nil || !addr.Addr().IsLoopback() {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !c.allowsHost(r.Host) {
+			http.Error(w, "unknown Host: call localhost or an IP address, or add the name to --allowed-hosts", http.StatusMisdirectedRequest)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// allowsHost also accepts an empty Host. Some health checks send no Host, but a browser always sends one.
+func (c HTTPConfig) allowsHost(hostPort string) bool {
+	host := (&url.URL{Host: hostPort}).Hostname()
+	if _, err := netip.ParseAddr(host); err == nil || hostPort == "" {
+		return true
+	}
+	isHost := func(name string) bool { return strings.EqualFold(name, strings.TrimSuffix(host, ".")) }
+	return isHost("localhost") || slices.ContainsFunc(c.AllowedHosts, isHost)
+}
+
+// validateHostName rejects a name that would never match a request.
+func validateHostName(name string) error {
+	if !regexp.MustCompile(`^[\w-]+(\.[\w-]+)*$`).MatchString(name) {
+		return fmt.Errorf("want a name such as ops.example.com, with no scheme, port or wildcard, have %q", name)
+	}
+	return nil
+}
