@@ -3,16 +3,12 @@ package e2e
 import (
 	"net/http"
 	"net/url"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"likewise/e2e/harness/wait"
 )
 
-// R55, R56. This test has its own node, because an erasure rewrites the change log.
-// On the shared cluster, that would break the other tests' checks of the log.
+// R55, R56. This test has its own node, because it checks the node's whole log.
 func TestUserDataIsListedExportedAndErasedOverREST(t *testing.T) {
 	t.Parallel()
 	node := singleNode(t).Nodes()[0]
@@ -41,9 +37,10 @@ func TestUserDataIsListedExportedAndErasedOverREST(t *testing.T) {
 	}
 
 	requireHTTP(t, http.StatusUnauthorized, "", "DELETE "+api+"me")
-	requireHTTP(t, http.StatusOK, ann, "DELETE "+api+"me")
+	reply, _ := requireHTTP(t, http.StatusOK, ann, "DELETE "+api+"me")
+	require.Regexp(t, `"idRetainedUntil": ?"2`, reply)
 	requireHTTP(t, http.StatusOK, admin, "DELETE "+ops+"users/"+url.PathEscape(zoeID))
-	wait.Until(t, "both users are erased", func() bool { return !strings.Contains(get(admin, ops+"videos/cat/reactions"), "LIKE") })
+	require.NotContains(t, get(admin, ops+"videos/cat/reactions"), "LIKE")
 	require.Contains(t, node.LogTail(), "likewise-erasure_", "the log must record the erasure")
 	require.NotRegexp(t, "annabel|zo[ë!]", node.LogTail(), "the log must not name an erased user")
 }

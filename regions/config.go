@@ -19,8 +19,8 @@ import (
 	"likewise/regions/limits"
 	"likewise/routing"
 	"likewise/storage"
+	"likewise/storage/erasure"
 	"likewise/storage/reconcile"
-	"likewise/storage/sqlstore"
 )
 
 const (
@@ -166,8 +166,8 @@ type Deps struct {
 	Gatherer prometheus.Gatherer
 }
 
-// NewUserData returns a value for Deps.UserData that lists, exports and erases the reactions in the given store.
-func NewUserData(store *sqlstore.Store) api.UserData { return api.NewUserData(store) }
+// NewUserData returns a value for Deps.UserData that lists, exports and erases the reactions in the eraser's store.
+func NewUserData(eraser erasure.Eraser) api.UserData { return api.NewUserData(eraser) }
 
 func (d Deps) withDefaults() Deps {
 	d.Log = cmp.Or(d.Log, zap.NewNop())

@@ -22,7 +22,7 @@ import (
 func (n *node) newJobs() {
 	n.jobs = append(n.jobs, projection.New(n.store.DB, n.homeSlots, n.log, n.registry).Run)
 	erases := func() bool { return slices.Contains(n.homeSlots(), 0) }
-	n.jobs = append(n.jobs, erasure.NewJob(n.store, erases, n.log, n.log.Named(regions.AuditLogger), n.registry).Run)
+	n.jobs = append(n.jobs, erasure.NewJob(n.eraser(), erases, n.log, n.log.Named(regions.AuditLogger), n.registry).Run)
 	if n.flags.ReconcileRate > 0 {
 		n.jobs = append(n.jobs, reconcile.NewJob(n.reconciler(), n.flags.ReconcileRate, n.homeSlots, n.log, n.registry).Run)
 	}
@@ -35,6 +35,14 @@ func (n *node) newJobs() {
 	if n.flags.DeletedRetention > 0 {
 		n.jobs = append(n.jobs, cleanup.Job{Store: n.store, Retention: n.flags.DeletedRetention, Slots: n.homeSlots, Log: n.log}.Run)
 	}
+}
+
+func (n *node) eraser() erasure.Eraser {
+	eraser := erasure.Eraser{Store: n.store}
+	if f := n.flags; f.SweepRate > 0 {
+		eraser.Retention = max(f.ChangesRetention, f.TombstoneLifetime, cmp.Or(f.IdempotencyLifetime, 24*time.Hour))
+	}
+	return eraser
 }
 
 func (n *node) reconciler() reconcile.Reconciler {

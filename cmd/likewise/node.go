@@ -262,7 +262,7 @@ func (n *node) newServer() (*regions.Server, error) {
 	deps := regions.Deps{
 		Store:      n.store,
 		ReadOwn:    n.store.GetWithCounts,
-		UserData:   regions.NewUserData(n.store),
+		UserData:   regions.NewUserData(n.eraser()),
 		Reconciler: n.reconciler(),
 		Routes:     n.routes,
 		Clock:      n.store.Clock(),

@@ -21,7 +21,7 @@ type userCmd struct {
 }
 
 func (*userCmd) Help() string {
-	return `erase stores the request, prints its receipt, and waits until a running node has carried it out. Ctrl-C ends only the wait. It needs the rights of likewise_write. export writes the user's reactions to standard output.
+	return `erase stores the request, prints its receipt, and waits until a running node has undone the user's reactions. It then prints when the id leaves the database. Ctrl-C ends only the wait. It needs the rights of likewise_write. export writes the user's reactions to standard output.
 
 Examples, while a demo runs:
   likewise user export alice
@@ -58,7 +58,7 @@ func (c *userCmd) Run(ctx context.Context, std streams) error {
 		return c.repeat(ctx, std, store)
 	}
 	if found, err := lists.ByUser(ctx, store, user, lists.Entry{}, 1); err == nil && len(found) == 0 {
-		fmt.Fprintln(std.err, "this id has no current reaction: check its spelling. Its older data is erased anyway")
+		fmt.Fprintln(std.err, "this id has no current reaction: check its spelling. The erasure is stored anyway")
 	}
 	receipt, err := erasure.Request(ctx, store, user, func(r erasure.Receipt) { fmt.Fprintln(std.out, r) })
 	if err != nil {
@@ -73,12 +73,12 @@ func (c *userCmd) repeat(ctx context.Context, std streams, store *sqlstore.Store
 		return usage(wrongf("repeat", "%w", err))
 	}
 	defer log.Close()
-	receipts, unusable, err := erasure.ReadReceipts(ctx, store, log)
+	receipts, damaged, err := erasure.ReadReceipts(ctx, store, log)
 	if err != nil {
 		return err
 	}
-	if len(receipts)+len(unusable) == 0 {
-		return &statusError{statusNo, errors.New("the log has no receipt, so nothing was erased; if users were erased, give the uncompressed logs of all nodes")}
+	if len(receipts)+len(damaged) == 0 {
+		return &statusError{statusNo, errors.New("the log has no receipt of this installation, so nothing was erased; if users were erased, give the uncompressed logs of all nodes")}
 	}
 	bar := newProgress(std, "searching for the users", -1)
 	found, err := erasure.Repeat(ctx, store, receipts, bar.increment)
@@ -86,26 +86,33 @@ func (c *userCmd) repeat(ctx context.Context, std streams, store *sqlstore.Store
 		return err
 	}
 	fmt.Fprintf(std.out, "%s in the log, %d to erase again\n", counted(len(receipts), "erased user"), found)
-	if err := awaitErasures(ctx, std, store, receipts); err != nil || len(unusable) == 0 {
+	if err := awaitErasures(ctx, std, store, receipts); err != nil || len(damaged) == 0 {
 		return err
 	}
-	return &statusError{statusNo, fmt.Errorf("skipped %s, the first in line %d: damaged, from another installation, or the backup is older than the key",
-		counted(len(unusable), "receipt"), unusable[0])}
+	return &statusError{statusNo, fmt.Errorf("skipped %s, the first in line %d", counted(len(damaged), "damaged receipt"), damaged[0])}
 }
 
 func awaitErasures(ctx context.Context, std streams, store *sqlstore.Store, receipts []erasure.Receipt) error {
 	fmt.Fprintln(std.err, `the request is stored, and a running node carries it out; if it stalls, search the nodes' logs for "erasure failed"`)
-	bar := newProgress(std, "erasing", storage.Slots)
 	for {
-		slots, err := erasure.Progress(ctx, store, receipts)
+		incomplete, last, err := erasure.Progress(ctx, store, receipts)
 		if err != nil {
-			bar.clear()
 			return fmt.Errorf("stopped waiting for the nodes: %w", cmp.Or(context.Cause(ctx), err))
 		}
-		if bar.set(max(slots, 0)); slots == storage.Slots {
-			fmt.Fprintln(std.err, "erased")
+		if incomplete == 0 {
+			printErased(std, last)
 			return nil
 		}
 		storage.Sleep(ctx, 250*time.Millisecond)
+	}
+}
+
+func printErased(std streams, result erasure.Result) {
+	fmt.Fprintln(std.err, "the reactions are undone")
+	if until := result.RetainedUntil; until != nil {
+		fmt.Fprintln(std.err, "the id leaves the database when its last rows expire, at", until.UTC().Format(time.RFC3339))
+	}
+	if result.Warning != "" {
+		fmt.Fprintln(std.err, "warning:", result.Warning)
 	}
 }

@@ -214,7 +214,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: expired rows are not being deleted, so the database grows
+          summary: expired rows are not being deleted, so the database grows and keeps the ids of erased users
           description: Search the logs for "old rows". Without such a line, check the projection, or raise --sweep-rate.
 
       - alert: LikewiseErasureLags

@@ -54,13 +54,13 @@ func TestGuideImportsErasesRestoresAndUpgrades(t *testing.T) {
 	}
 	requireErased := func() {
 		require.Equal(t, 99_900, queryValue[int](t, admin, "SELECT sum(likes) FROM own.counter_shards"))
-		require.Zero(t, queryValue[int](t, admin, "SELECT count(*) FROM own.changes WHERE user_id = '42'"))
+		require.Zero(t, queryValue[int](t, admin, "SELECT count(*) FROM own.reactions WHERE user_id = '42' AND reaction <> 0"))
 	}
 
 	require.Contains(t, runScript(importTable), "100000 changed")
 	require.Regexp(t, `\| +1000\n`, runScript(topVideos))
 	runScript(backUp)
-	runScript(erase)
+	require.Contains(t, runScript(erase), "the id leaves the database")
 	requireErased()
 	require.Contains(t, runScript(restore), "1 erased user in the log, 1 to erase again")
 	requireErased()

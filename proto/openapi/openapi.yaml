@@ -26,7 +26,7 @@ tags:
 paths:
     /v1/me:
         delete:
-            description: EraseMe removes the caller's reactions, and then the caller's user id, from the database. The call returns when the erasure request is stored. The nodes erase the data in the background. After an error, repeat the call.
+            description: EraseMe undoes all the caller's reactions before it replies. A reaction that is sent after the reply stays. The reply says when the caller's user id leaves the database. After an error, a node may still finish the erasure. Repeat the call to be sure.
             operationId: ReactionService_EraseMe
             parameters:
                 - $ref: '#/components/parameters/Timeout'
@@ -1073,19 +1073,33 @@ components:
                     type: string
             type: object
         EraseMeResponse:
-            description: EraseMeResponse confirms that the erasure request is stored.
+            description: EraseMeResponse confirms that the user's reactions are undone.
             properties:
                 cutoff:
-                    description: The nodes erase the user's reactions from before this time. They keep a reaction that the user changes later.
+                    description: When the erasure began. An import omits the user's reactions from before this time.
                     format: date-time
+                    type: string
+                idRetainedUntil:
+                    description: When the user's id expires from the change log and the other tables, unless the user reacts again. Nodes then delete it. It is unset if the node deletes no old rows, so that the id stays.
+                    format: date-time
+                    type: string
+                warning:
+                    description: Empty, unless the id stays in the database for more than 30 days. It then says why.
                     type: string
             type: object
         EraseUserResponse:
-            description: EraseUserResponse confirms that the erasure request is stored.
+            description: EraseUserResponse confirms that the user's reactions are undone.
             properties:
                 cutoff:
-                    description: The nodes erase the user's reactions from before this time. They keep a reaction that the user changes later.
+                    description: When the erasure began. An import omits the user's reactions from before this time.
                     format: date-time
+                    type: string
+                idRetainedUntil:
+                    description: When the user's id expires from the change log and the other tables, unless the user reacts again. Nodes then delete it. It is unset if the node deletes no old rows, so that the id stays.
+                    format: date-time
+                    type: string
+                warning:
+                    description: Empty, unless the id stays in the database for more than 30 days. It then says why.
                     type: string
             type: object
         ExportMyDataResponse:

@@ -164,13 +164,18 @@ func (l *Limiter) Read(ctx context.Context, client string, cacheMisses int) erro
 // reply omits them.
 func (l *Limiter) AllowCacheMiss(client string) bool { return l.cacheMisses.take(client, 1).wait == 0 }
 
-// Erase charges a client for one request to erase the user's own data. It fails if the daily limit is reached. The limit
-// exists because each erasure is expensive: it writes log lines and searches the database's change log.
-func (l *Limiter) Erase(ctx context.Context, client string) error {
-	if wait := l.erasures.take(client, 1).wait; wait > 0 {
-		return l.refuse(ctx, storage.LimitErasures, wait)
+// Erase calls erase, unless the client has reached its daily limit of erasures. The limit exists because each erasure
+// writes log lines and briefly locks every slot. A failed erasure is refunded. The exception is an erasure that may be
+// stored when ctx ends: otherwise a client could avoid the limit by cancelling its calls.
+func (l *Limiter) Erase(ctx context.Context, client string, erase func() error) error {
+	token := l.erasures.take(client, 1)
+	if token.wait > 0 {
+		return l.refuse(ctx, storage.LimitErasures, token.wait)
 	}
-	return nil
+	err := erase()
+	used := err == nil || ctx.Err() != nil && errors.Is(err, storage.ErrOutcomeUnknown)
+	token.refundIfUnused(used, nil)
+	return err
 }
 
 func (l *Limiter) refuse(ctx context.Context, limit storage.Limit, retryAfter time.Duration) error {

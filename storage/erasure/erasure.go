@@ -1,14 +1,17 @@
-// Package erasure removes a user's reactions, and then the user's id, from the database.
+// Package erasure undoes a user's reactions. The user's id stays in tombstones, idempotency records and the
+// change log, until package retention deletes these rows. A pseudonym would not hide the user, because each
+// row's slot reveals eight bits of the id.
 //
-// [Request] stores the erasure, and [Job] carries it out in the background. Reactions that the user
-// changes after the request stay. Restoring a backup can undo an erasure, so each erasure is also
-// written to the application log, as a [Receipt]. [Repeat] erases the users of such receipts again.
+// [Eraser.Erase] stores an erasure and carries it out. [Request] only stores it, and [Job] carries out every
+// incomplete erasure. Both first wait for the writes in flight, which a list of reactions would miss.
+//
+// Restoring a backup can undo an erasure, so each erasure is also written to the application log, as a
+// [Receipt]. [Repeat] erases the users of such receipts again.
 package erasure
 
 import (
 	"context"
 	"crypto/hmac"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -23,21 +26,33 @@ import (
 	"likewise/storage/sqlstore"
 )
 
-// An erasure's progress starts at removing (the user's reactions are being removed) and ends at
-// complete. A value between them is the next slot from which the user's id must be removed.
-const (
-	removing = -1
-	complete = storage.Slots
-)
-
 // record is a row of the table erasures.
 type record struct {
-	Hash        string
-	User        storage.UserID
-	Salt        string
-	Cutoff      time.Time
-	Step        int64
-	RequestedAt time.Time
+	Hash          string
+	User          storage.UserID // empty once the erasure is complete
+	UndoAll       bool           // false: undo only the reactions from before Cutoff
+	Cutoff        time.Time
+	RequestedAt   time.Time
+	RetainedUntil *time.Time
+}
+
+// Result describes a complete erasure.
+type Result struct {
+	Cutoff time.Time
+	// RetainedUntil is when the last row with the user's id expires. It is nil if old rows are not deleted.
+	RetainedUntil *time.Time
+	// Warning is empty, unless the id stays in the database for more than 30 days.
+	Warning string
+}
+
+func (r record) result() Result {
+	result := Result{Cutoff: r.Cutoff, RetainedUntil: r.RetainedUntil}
+	if r.RetainedUntil == nil {
+		result.Warning = "the id stays in the database, because old rows are not deleted: check --sweep-rate and --sweep-url"
+	} else if r.RetainedUntil.Sub(r.RequestedAt).Truncate(time.Hour) > 30*24*time.Hour {
+		result.Warning = "the id stays in the database for more than 30 days: check --changes-retention, --tombstone-lifetime and --idempotency-lifetime"
+	}
+	return result
 }
 
 func readRecords(ctx context.Context, store *sqlstore.Store, statement string, args ...any) ([]record, error) {
@@ -65,59 +80,59 @@ func (k hashKey) hash(user storage.UserID) string {
 // id returns a fingerprint of the secret that hashes user ids: the hash of the empty id, which no user has.
 func (k hashKey) id() string { return k.hash("")[:8] }
 
-// Request stores a request to erase a user. Repeating it is safe. It passes a record of the request to log
-// before the commit, so an operator can repeat every erasure from the application log after a database restore.
+// Request stores a request to undo all reactions of a user, whatever their time. Repeating it is safe. It passes a
+// receipt to log before the commit, so an operator can repeat every erasure from the application log after a restore.
 func Request(ctx context.Context, store *sqlstore.Store, user storage.UserID, log func(Receipt)) (Receipt, error) {
+	receipt, _, err := request(ctx, store, user, log)
+	return receipt, err
+}
+
+func request(ctx context.Context, store *sqlstore.Store, user storage.UserID, log func(Receipt)) (Receipt, record, error) {
 	key, now, err := readKey(ctx, store)
 	if err != nil {
-		return Receipt{}, err
+		return Receipt{}, record{}, err
 	}
 	receipt := Receipt{keyID: key.id(), hash: key.hash(user), Cutoff: now}
 	log(receipt)
-	if err := save(ctx, store, receipt, user); err != nil {
-		return receipt, errors.Join(storage.ErrOutcomeUnknown, err)
+	stored, err := readRecords(ctx, store, "erasure_request", receipt.hash, user, true, now)
+	if err != nil {
+		return receipt, record{}, errors.Join(storage.ErrOutcomeUnknown, err)
 	}
-	return receipt, nil
+	return receipt, stored[0], nil
 }
 
-// Restart runs a user's stored erasure again. Reactions that are newer than the original request stay.
+// Restart runs a user's stored erasure again, for the reactions from before its cutoff.
 func Restart(ctx context.Context, store *sqlstore.Store, user storage.UserID) error {
 	key, _, err := readKey(ctx, store)
 	if err != nil {
 		return err
 	}
-	return save(ctx, store, Receipt{hash: key.hash(user)}, user)
+	return requestAgain(ctx, store, Receipt{hash: key.hash(user)}, user)
 }
 
-// save stores a request to erase a user, for the background job. An empty user means that the database holds no data of
-// that user. A new request is then stored as complete, and only keeps imports from bringing the erased reactions back.
-func save(ctx context.Context, store *sqlstore.Store, receipt Receipt, user storage.UserID) error {
-	salt, step := rand.Text(), removing
-	if user == "" {
-		salt, step = "", complete
-	}
-	return store.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
-		tx.Queue("erasure_request", receipt.hash, user, salt, receipt.Cutoff, step)
-		return nil
-	})
+// requestAgain stores a request to undo a user's reactions from before the cutoff. An empty user means that the database
+// holds no data of that user. The erasure is then complete, and only keeps imports from bringing the reactions back.
+func requestAgain(ctx context.Context, store *sqlstore.Store, receipt Receipt, user storage.UserID) error {
+	_, err := readRecords(ctx, store, "erasure_request", receipt.hash, user, false, receipt.Cutoff)
+	return err
 }
 
-// Progress reports how far the slowest of the given user erasures is. It returns -1 while that erasure removes
-// reactions. Afterwards it returns the number of slots whose change log no longer holds the user's id.
-func Progress(ctx context.Context, store *sqlstore.Store, receipts []Receipt) (int64, error) {
-	var hashes []string
-	for _, receipt := range receipts {
-		hashes = append(hashes, receipt.hash)
-	}
-	records, err := readRecords(ctx, store, "erasure_read", hashes)
+// Progress returns how many of the given erasures are incomplete. If none is, last is the result of the
+// erasure whose user id stays longest.
+func Progress(ctx context.Context, store *sqlstore.Store, receipts []Receipt) (incomplete int, last Result, err error) {
+	records, err := readRecords(ctx, store, "erasure_read", sqldb.Column(receipts, func(r Receipt) string { return r.hash }))
 	if err == nil && len(records) < len(receipts) {
 		err = errors.New("the erasure is no longer stored, as after a restore: request it again")
 	}
-	step := int64(complete)
-	for _, r := range records {
-		step = min(step, r.Step)
+	for i, r := range records {
+		if r.User != "" {
+			incomplete++
+		}
+		if i == 0 || r.RetainedUntil == nil || last.RetainedUntil != nil && r.RetainedUntil.After(*last.RetainedUntil) {
+			last = r.result()
+		}
 	}
-	return step, err
+	return incomplete, last, err
 }
 
 // Cutoffs returns the time of the last erasure for each of the users who has one.

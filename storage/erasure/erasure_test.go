@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
@@ -13,7 +14,7 @@ import (
 
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
-	"likewise/storage/projection"
+	"likewise/storage/retention"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 	"likewise/storage/storagetest/jobtest"
@@ -29,7 +30,7 @@ func TestMain(m *testing.M) {
 }
 
 func newJob(store *sqlstore.Store) *Job {
-	return NewJob(store, func() bool { return true }, zap.NewExample(), zap.NewNop(), nil)
+	return NewJob(Eraser{store, time.Hour}, func() bool { return true }, zap.NewExample(), zap.NewNop(), nil)
 }
 
 func fastJob(store *sqlstore.Store) *Job {
@@ -69,13 +70,23 @@ func (db database) request(user storage.UserID) Receipt {
 	return receipt
 }
 
-func (db database) awaitStep(step int64, receipts ...Receipt) {
-	wait.Within(db, jobtest.Timeout(), fmt.Sprint("step ", step), func() bool {
-		current, err := Progress(db.Context(), db.store, receipts)
+func (db database) erase(retention time.Duration) Result {
+	result, err := Eraser{db.store, retention}.Erase(db.Context(), person, func(Receipt) {})
+	require.NoError(db, err)
+	return result
+}
+
+func (db database) await(receipts ...Receipt) {
+	wait.Within(db, jobtest.Timeout(), "the erasures are complete", func() bool {
+		incomplete, _, err := Progress(db.Context(), db.store, receipts)
 		require.NoError(db, err)
-		return current >= step
+		return incomplete == 0
 	})
 }
+
+func (db database) pass() { require.NoError(db, fastJob(db.store).pass(db.Context())) }
+
+func (db database) likes() int { return db.number("SELECT count(*) FROM reactions WHERE reaction = 1") }
 
 // tablesWith searches every column of every table.
 func (db database) tablesWith(text string) []string {
@@ -88,54 +99,105 @@ func (db database) tablesWith(text string) []string {
 }
 
 // R55
-func TestErasureCoversClosedVideosAndLateWritesButKeepsLaterReactions(t *testing.T) {
+func TestEraseUndoesEveryReactionAndKeepsLaterLike(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	db.like(person, 3)
-	storagetest.Exec(t, db.conn, "INSERT INTO videos VALUES ('liked-0', 2, 1, now()), ('liked-1', 3, 1, now())")
-	receipt := db.request(person)
-	storagetest.Exec(t, db.conn, "UPDATE erasures SET step = 240") // as if the three likes had committed after the removal
-	jobtest.Write(t, db.store, "later", person, storage.Like)
-	jobtest.Run(t, fastJob(db.store).Run)
-	db.awaitStep(complete, receipt)
-	for _, table := range []string{"reactions", "changes"} {
-		require.Equal(t, 1, db.number("SELECT count(*) FROM "+table+" WHERE user_id = '"+person+"'"), table)
-	}
-	require.Equal(t, 1, db.number("SELECT sum(likes) FROM counter_shards WHERE video_id = 'later'"))
-}
-
-// anonymizeUnprojected tries to anonymize an undo that no projector has counted.
-// It cancels the attempt as soon as the job starts to wait for the projector.
-func anonymizeUnprojected(t *testing.T) (database, error) {
-	db := newDatabase(t)
-	require.NoError(t, projection.SetMode(t.Context(), db.store.DB, projection.Async, func(int) {}))
-	jobtest.Write(t, db.store, "cat", person, storage.Like)
-	jobtest.Write(t, db.store, "cat", person, storage.None)
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	job := fastJob(db.store)
-	job.pollDelay = func(context.Context) { cancel() }
-	return db, job.anonymizeSlot(ctx, int64(jobtest.Set("cat", person, 0).Slot), []string{person}, []string{"salt"})
+	db.like(person, undoChunk+2)
+	storagetest.Exec(t, db.conn, `INSERT INTO videos VALUES ('liked-0', 2, 1, now()), ('liked-1', 3, 1, now());
+		UPDATE reactions SET updated_at = now() + INTERVAL '1 year' WHERE video_id = 'liked-2'`)
+	db.erase(time.Hour)
+	require.Zero(t, db.likes())
+	require.True(t, jobtest.Write(t, db.store, "liked-3", person, storage.Like).Changed)
+	db.pass()
+	require.Equal(t, 1, db.likes())
+	require.Zero(t, jobtest.Drift(t, db.conn))
 }
 
 // R55
-func TestErasureWaitsForProjection(t *testing.T) {
+func TestErasureWaitsForWriteInFlight(t *testing.T) {
 	t.Parallel()
-	db, err := anonymizeUnprojected(t)
-	require.ErrorIs(t, err, context.Canceled)
-	require.Equal(t, []string{"changes", "reactions"}, db.tablesWith(person))
-	receipt := db.request(person)
-	jobtest.Run(t, projection.New(db.store.DB, storage.AllSlots, zap.NewNop(), nil).Run)
-	jobtest.Run(t, fastJob(db.store).Run)
-	db.awaitStep(complete, receipt)
-	require.Empty(t, db.tablesWith(person))
-	require.Zero(t, jobtest.Drift(t, db.conn))
+	for name, erase := range map[string]func(database){
+		"request": func(db database) { db.erase(time.Hour) },
+		"job":     func(db database) { db.request(person); db.pass() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			db := newDatabase(t)
+			storagetest.Exec(t, db.conn, `BEGIN; SELECT 1 FROM slots WHERE slot = 7 FOR UPDATE;
+				INSERT INTO reactions VALUES (7, 'cat', '`+person+`', 1, 1, 7, now()); INSERT INTO counter_shards VALUES ('cat', 7, 1, 0, 1, now())`)
+			done := make(chan struct{})
+			go func() { defer close(done); erase(db) }()
+			wait.Until(t, "the erasure waits or ends", func() bool {
+				return db.number("SELECT (SELECT count(*) FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY (pg_blocking_pids(pid))) + count(*) FROM erasures WHERE user_id = ''") > 0
+			})
+			storagetest.Exec(t, db.conn, "COMMIT")
+			<-done
+			require.Zero(t, db.likes())
+		})
+	}
+}
+
+// R55
+func TestJobKeepsLikeAfterAnotherNodeCompletedErasure(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	_, r, err := request(t.Context(), db.store, person, func(Receipt) {})
+	require.NoError(t, err)
+	db.pass()
+	db.like(person, 1)
+	require.ErrorIs(t, fastJob(db.store).finish(t.Context(), r, db.store.Identity()), errOutdated)
+	require.Equal(t, 1, db.likes())
+}
+
+// R55
+func TestRestartUndoesOnlyReactionsBeforeCutoff(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	db.erase(time.Hour)
+	db.like(person, 3)
+	storagetest.Exec(t, db.conn, "UPDATE reactions SET updated_at = '2020-01-01' WHERE video_id = 'liked-0'")
+	require.NoError(t, Restart(t.Context(), db.store, person))
+	db.pass()
+	require.Equal(t, 2, db.likes())
+}
+
+// R55
+func TestRetentionDeletesErasedID(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	db.like(person, 5)
+	jobtest.Write(t, db.store, "liked-1", person, storage.None)
+	db.erase(24 * time.Hour)
+	require.Equal(t, []string{"changes", "idempotency", "reactions"}, db.tablesWith(person))
+	require.Equal(t, 10, db.number("SELECT count(*) FROM changes WHERE user_id = '"+person+"'"), "a pseudonym could be reversed")
+	storagetest.Exec(t, db.conn, `UPDATE changes SET changed_at = changed_at - INTERVAL '24 hours';
+		UPDATE reactions SET updated_at = updated_at - INTERVAL '24 hours'; UPDATE idempotency SET expires_at = expires_at - INTERVAL '24 hours'`)
+	jobtest.Run(t, retention.New(db.store.DB, retention.Config{
+		Changes: 24 * time.Hour, Tombstones: 24 * time.Hour, Rate: 1000, Slots: storage.AllSlots, Log: zap.NewNop(),
+	}).Run)
+	wait.Until(t, "no table holds the id", func() bool { return len(db.tablesWith(person)) == 0 })
+}
+
+// R55
+func TestEraseSaysHowLongIDStays(t *testing.T) {
+	t.Parallel()
+	const month = 30 * 24 * time.Hour
+	db := newDatabase(t)
+	result := db.erase(month)
+	require.Empty(t, result.Warning)
+	require.Equal(t, month, result.RetainedUntil.Sub(result.Cutoff).Truncate(24*time.Hour))
+	require.Contains(t, db.erase(month+time.Hour).Warning, "more than 30 days")
+	result = db.erase(0)
+	require.Nil(t, result.RetainedUntil)
+	require.Contains(t, result.Warning, "old rows are not deleted")
 }
 
 // R55
 func TestRepeatFindsUserInEachTable(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
+	// A client can get such text logged, for example as its Origin.
+	forged := "\n" + receiptPrefix + " " + Receipt{"00000000", strings.Repeat("0", 32), time.Now()}.String()
 	var log strings.Builder
 	for _, table := range []string{"reactions", "changes", "idempotency", "none"} {
 		db.like("only-"+table, 1)
@@ -143,62 +205,54 @@ func TestRepeatFindsUserInEachTable(t *testing.T) {
 	}
 	storagetest.Exec(t, db.conn, `DELETE FROM erasures; DELETE FROM reactions WHERE user_id <> 'only-reactions';
 		DELETE FROM changes WHERE user_id <> 'only-changes'; DELETE FROM idempotency WHERE user_id <> 'only-idempotency'`)
-	receipts, unusable, err := ReadReceipts(t.Context(), db.store, strings.NewReader(log.String()+log.String()+log.String()[:70]))
+	receipts, damaged, err := ReadReceipts(t.Context(), db.store, strings.NewReader(log.String()+log.String()+log.String()[:70]+forged))
 	require.NoError(t, err)
-	require.Equal(t, []int{18}, unusable)
+	require.Equal(t, []int{18}, damaged)
 	found, err := Repeat(t.Context(), db.store, receipts, func() {})
 	require.NoError(t, err)
 	require.Equal(t, 3, found)
-	jobtest.Run(t, fastJob(db.store).Run)
-	db.awaitStep(complete, receipts...)
-	require.Empty(t, db.tablesWith("only-"))
-
-	storagetest.Exec(t, db.conn, "UPDATE erasure_key SET secret = 'other'")
-	_, unusable, err = ReadReceipts(t.Context(), db.store, strings.NewReader(log.String()))
-	require.NoError(t, err)
-	require.Len(t, unusable, 4)
+	db.pass()
+	db.await(receipts...)
+	require.Zero(t, db.likes())
 }
 
 // R55
-func TestProgressIsDroppedAfterRestoreOrNewRequest(t *testing.T) {
+func TestErasureStaysIncompleteAfterRestoreOrNewRequest(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	request := func() []record {
-		records, err := readRecords(t.Context(), db.store, "erasure_read", []string{db.request(person).hash})
+	requestRow := func() record {
+		_, r, err := request(t.Context(), db.store, person, func(Receipt) {})
 		require.NoError(t, err)
-		return records
+		return r
 	}
-	stepAfterSave := func(identity string, before []record) int {
-		require.NoError(t, newJob(db.store).saveSteps(t.Context(), identity, before, []record{{Step: 0}}))
-		return db.number("SELECT step FROM erasures")
+	complete := func(r record) record {
+		r, err := Eraser{Store: db.store}.complete(t.Context(), r, db.store.Identity())
+		require.NoError(t, err)
+		return r
 	}
-	first, second := request(), request()
-	require.Equal(t, first[0].Salt, second[0].Salt)
-	require.Equal(t, removing, stepAfterSave(db.store.Identity(), first))
-	require.Equal(t, removing, stepAfterSave("before a restore", second))
-	require.Zero(t, stepAfterSave(db.store.Identity(), second))
+	first, second := requestRow(), requestRow()
+	require.True(t, complete(first).UndoAll)
+	_, err := Eraser{Store: db.store}.complete(t.Context(), second, "before a restore")
+	require.ErrorContains(t, err, "restored")
+	require.NoError(t, Restart(t.Context(), db.store, person))
+	restarted := complete(second)
+	require.EqualValues(t, person, restarted.User)
+	require.False(t, restarted.UndoAll, "the restarted erasure must keep the reactions after its cutoff")
 }
 
-// R55: each phase of a large erasure runs at its normal pace.
+// R55: the job undoes the reactions of a large erasure at its normal pace.
 func BenchmarkErasureDisturbsWrites(b *testing.B) {
 	db := newDatabase(b)
 	db.like(person, jobtest.Size(100_000, 1_000_000))
-	receipt := db.request(person)
-	measure := func(b *testing.B) {
-		jobtest.Disturbance(b, db.store, jobtest.Random(100, 100_000), func() func() { return jobtest.Run(b, newJob(db.store).Run) })
-	}
-	b.Run("remove", measure)
-	stop := jobtest.Run(b, fastJob(db.store).Run)
-	db.awaitStep(0, receipt)
-	stop()
-	b.Run("anonymize", measure)
-	require.Less(b, db.number("SELECT step FROM erasures"), complete, "the erasure ended before the measurement")
+	db.request(person)
+	jobtest.Disturbance(b, db.store, jobtest.Random(100, 100_000), func() func() { return jobtest.Run(b, newJob(db.store).Run) })
+	require.Equal(b, 1, db.number("SELECT count(*) FROM erasures WHERE user_id <> ''"), "the erasure ended before the measurement")
 }
 
 // Repeat finds no data of a user, and the user requests a new erasure at the same time.
 func TestRepeatWithoutUserKeepsIncompleteErasure(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	require.NoError(t, save(t.Context(), db.store, db.request(person), ""))
-	require.Equal(t, removing, db.number("SELECT step FROM erasures WHERE user_id = '"+person+"' AND salt <> ''"))
+	require.NoError(t, requestAgain(t.Context(), db.store, db.request(person), ""))
+	require.Equal(t, 1, db.number("SELECT count(*) FROM erasures WHERE user_id = '"+person+"' AND undo_all"))
 }

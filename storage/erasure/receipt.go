@@ -21,13 +21,11 @@ import (
 // restore. It holds a keyed hash instead of the user's id.
 type Receipt struct {
 	keyID, hash string
-	// Cutoff is when the user's erasure was requested. Only earlier reactions are erased.
+	// Cutoff is when the user's erasure was requested. A repeated erasure undoes only earlier reactions.
 	Cutoff time.Time
 }
 
 const receiptPrefix = "likewise-erasure_"
-
-var receiptPattern = regexp.MustCompile(receiptPrefix + `(?:([0-9a-f]{8})_([0-9a-f]{32})_([0-9T:.-]+Z))?`)
 
 // String encodes the Receipt as one word that no log format escapes. Keep the encoding stable: later
 // releases parse it from old logs.
@@ -36,26 +34,27 @@ func (r Receipt) String() string {
 }
 
 // ReadReceipts searches an application log of any format for receipts, the records of user erasures. It returns each
-// user's latest receipt. unusable lists the line numbers of receipts that are malformed or come from another database.
-// These lines cause no error: a client could otherwise make ReadReceipts fail by getting a fake receipt logged.
-func ReadReceipts(ctx context.Context, store *sqlstore.Store, log io.Reader) (receipts []Receipt, unusable []int, err error) {
+// user's latest receipt, and the line numbers of damaged receipts. A client can get any text logged, but does not know
+// the fingerprint of this database's key. So ReadReceipts ignores all text that lacks the fingerprint.
+func ReadReceipts(ctx context.Context, store *sqlstore.Store, log io.Reader) (receipts []Receipt, damaged []int, err error) {
 	key, _, err := readKey(ctx, store)
 	if err != nil {
 		return nil, nil, err
 	}
+	pattern := regexp.MustCompile(receiptPrefix + key.id() + `(?:_([0-9a-f]{32})_([0-9T:.-]+Z))?`)
 	latest := map[string]Receipt{}
 	lines := bufio.NewScanner(log)
 	lines.Buffer(nil, 64<<20)
 	for number := 1; lines.Scan(); number++ {
-		for _, match := range receiptPattern.FindAllStringSubmatch(lines.Text(), -1) {
-			if cutoff, err := time.Parse(time.RFC3339Nano, match[3]); err != nil || match[1] != key.id() {
-				unusable = append(unusable, number)
-			} else if cutoff.After(latest[match[2]].Cutoff) {
-				latest[match[2]] = Receipt{match[1], match[2], cutoff}
+		for _, match := range pattern.FindAllStringSubmatch(lines.Text(), -1) {
+			if cutoff, err := time.Parse(time.RFC3339Nano, match[2]); err != nil {
+				damaged = append(damaged, number)
+			} else if cutoff.After(latest[match[1]].Cutoff) {
+				latest[match[1]] = Receipt{key.id(), match[1], cutoff}
 			}
 		}
 	}
-	return slices.Collect(maps.Values(latest)), unusable, lines.Err()
+	return slices.Collect(maps.Values(latest)), damaged, lines.Err()
 }
 
 // Repeat requests again the logged erasures that the database has lost, as after a restore. It returns
@@ -87,7 +86,7 @@ func Repeat(ctx context.Context, store *sqlstore.Store, receipts []Receipt, prog
 	})
 	for hash, receipt := range lost {
 		if err == nil {
-			err = save(ctx, store, receipt, users[hash])
+			err = requestAgain(ctx, store, receipt, users[hash])
 		}
 	}
 	return len(users), err

@@ -22,7 +22,6 @@ const (
 	ImportTime       = true // an import does not overwrite a newer reaction
 	Cleanup          = true // the clean-up of a deleted video reads the video's state while it holds the slot's lock
 	VideoBarrier     = true // SetVideoState waits for in-flight writes by locking every slot once
-	ErasureWaits     = true // an erased user's id stays in the change log until asynchronous counting has read it
 	LocalSettings    = true // each transaction behind a connection pooler sets its own timeouts and durability
 	RecountLog       = true // a recount over several snapshots includes the writes between them
 	RepairSource     = true // no count is repaired while the database is being restored

@@ -30,7 +30,6 @@ var (
 	ImportTime       = InForce("import-time")
 	Cleanup          = InForce("cleanup")
 	VideoBarrier     = InForce("video-barrier")
-	ErasureWaits     = InForce("erasure-waits")
 	LocalSettings    = InForce("local-settings")
 	RecountLog       = InForce("recount-log")
 	RepairSource     = InForce("repair-source")

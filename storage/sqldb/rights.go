@@ -121,8 +121,7 @@ func (d *Traits) Grants(role string) []Grant {
 		}
 	case SweepRole:
 		return []Grant{
-			{Rights: "SELECT, DELETE", Tables: []string{"reactions", "idempotency"}},
-			{Rights: "SELECT, UPDATE, DELETE", Tables: []string{"changes"}},
+			{Rights: "SELECT, DELETE", Tables: []string{"reactions", "idempotency", "changes"}},
 			{Rights: "SELECT, UPDATE", Tables: []string{"slots"}},
 			{Rights: "SELECT, INSERT, UPDATE", Tables: []string{"cursors"}},
 		}

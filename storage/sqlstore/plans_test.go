@@ -34,25 +34,24 @@ func ofMigrations() []string {
 
 // readRanges lists further statements that read a range of keys.
 func readRanges() []string {
-	return []string{"lists_all", "erasure_scan_changes", "erasure_scan_idempotency", "erasure_delete_idempotency", "erasure_delete_tombstones"}
+	return []string{"lists_all", "erasure_scan_changes", "erasure_scan_idempotency"}
 }
 
 // lookedUpBy are the columns that every scan of an index must be given.
 func lookedUpBy() map[string][]string {
 	return map[string][]string{
-		"reactions_pkey":           {"slot", "video_id", "user_id"},
-		"counter_shards_pkey":      {"video_id"},
-		"videos_pkey":              {"video_id"},
-		"slots_pkey":               {"slot"},
-		"changes_pkey":             {"slot", "log_offset"},
-		"idempotency_pkey":         {"slot", "user_id", "video_id", "key"},
-		"cursors_pkey":             {"name"},
-		"reactions_tombstones":     {"slot", "updated_at"},
-		"idempotency_by_expiry":    {"slot", "expires_at"},
-		"reactions_by_user":        {"user_id", "updated_at"},
-		"reactions_undone_by_user": {"user_id", "slot"},
-		"nodes_pkey":               {"name"},
-		"heartbeat_pkey":           {"name"},
+		"reactions_pkey":        {"slot", "video_id", "user_id"},
+		"counter_shards_pkey":   {"video_id"},
+		"videos_pkey":           {"video_id"},
+		"slots_pkey":            {"slot"},
+		"changes_pkey":          {"slot", "log_offset"},
+		"idempotency_pkey":      {"slot", "user_id", "video_id", "key"},
+		"cursors_pkey":          {"name"},
+		"reactions_tombstones":  {"slot", "updated_at"},
+		"idempotency_by_expiry": {"slot", "expires_at"},
+		"reactions_by_user":     {"user_id", "updated_at"},
+		"nodes_pkey":            {"name"},
+		"heartbeat_pkey":        {"name"},
 	}
 }
 

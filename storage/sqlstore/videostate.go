@@ -35,7 +35,7 @@ func (s *Store) SetVideoState(ctx context.Context, video storage.VideoID, state 
 		return storage.VideoChange{}, fmt.Errorf("set the state of %q: %w", video, &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: err})
 	}
 	if err == nil && guard.VideoBarrier {
-		err = s.waitForWriters(ctx)
+		err = s.WaitForWriters(ctx)
 	}
 	if err != nil {
 		return storage.VideoChange{}, fmt.Errorf("set the state of %q: %w", video, &storage.UnsettledError{Cause: err})
@@ -62,8 +62,9 @@ func (s *Store) setVideoState(ctx context.Context, video storage.VideoID, state 
 	return change, nil
 }
 
-// waitForWriters waits for all in-flight writes by taking and releasing every slot's write lock.
-func (s *Store) waitForWriters(ctx context.Context) error {
+// WaitForWriters waits for all in-flight writes by taking and releasing every slot's write lock.
+// It retries until ctx ends.
+func (s *Store) WaitForWriters(ctx context.Context) error {
 	all := sqldb.Column(storage.AllSlots(), func(slot storage.Slot) int64 { return int64(slot) })
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(s.SQL.Traits.BarrierConns)
@@ -123,7 +124,7 @@ func (s *Store) sendTransaction(ctx context.Context, batch *pgx.Batch) error {
 }
 
 // acquireAdmin acquires an admin connection, for at most adminLogins callers at a time.
-// waitForWriters needs many connections. On a busy server, that many concurrent logins would
+// WaitForWriters needs many connections. On a busy server, that many concurrent logins would
 // all time out and then all be retried.
 func (s *Store) acquireAdmin(ctx context.Context) (*pgxpool.Conn, error) {
 	select {

@@ -115,14 +115,14 @@ func TestErasureAndRestoreDuringChunkAreNoticed(t *testing.T) {
 	jobtest.UntilBlocking(t, db.conn)
 	_, err := erasure.Request(t.Context(), db.store, "ann", func(erasure.Receipt) {})
 	require.NoError(t, err)
-	storagetest.Exec(t, storagetest.Conn(t, db.url), "UPDATE erasures SET step = 256, user_id = '', salt = ''; TRUNCATE counter_shards") // TRUNCATE changes the identity, as a restore does
+	storagetest.Exec(t, storagetest.Conn(t, db.url), "UPDATE erasures SET user_id = '', undo_all = false; TRUNCATE counter_shards") // TRUNCATE changes the identity, as a restore does
 	storagetest.Exec(t, db.conn, "ROLLBACK")
 	require.ErrorContains(t, <-failed, "restored")
-	require.Equal(t, -1, db.number("SELECT step FROM erasures WHERE user_id = 'ann'"))
+	require.Equal(t, 1, db.number("SELECT count(*) FROM erasures WHERE user_id = 'ann' AND NOT undo_all"))
 
-	storagetest.Exec(t, db.conn, "UPDATE erasures SET step = 256, user_id = '', salt = ''") // as if the import was killed before it restarted the erasure
+	storagetest.Exec(t, db.conn, "UPDATE erasures SET user_id = '', undo_all = false") // as if the import was killed before it restarted the erasure
 	require.Equal(t, Summary{Erased: 1}, db.load(header+"ann,cat,1,2020-01-01"))
-	require.Equal(t, -1, db.number("SELECT step FROM erasures WHERE user_id = 'ann'"))
+	require.Equal(t, 1, db.number("SELECT count(*) FROM erasures WHERE user_id = 'ann' AND NOT undo_all"))
 }
 
 // R58

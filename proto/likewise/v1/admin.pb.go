@@ -755,12 +755,16 @@ func (x *EraseUserRequest) GetUserId() string {
 	return ""
 }
 
-// EraseUserResponse confirms that the erasure request is stored.
+// EraseUserResponse confirms that the user's reactions are undone.
 type EraseUserResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The nodes erase the user's reactions from before this time. They keep a reaction that the user
-	// changes later.
-	Cutoff        *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=cutoff,proto3" json:"cutoff,omitempty"`
+	// When the erasure began. An import omits the user's reactions from before this time.
+	Cutoff *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=cutoff,proto3" json:"cutoff,omitempty"`
+	// When the user's id expires from the change log and the other tables, unless the user reacts
+	// again. Nodes then delete it. It is unset if the node deletes no old rows, so that the id stays.
+	IdRetainedUntil *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=id_retained_until,json=idRetainedUntil,proto3" json:"id_retained_until,omitempty"`
+	// Empty, unless the id stays in the database for more than 30 days. It then says why.
+	Warning       string `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -800,6 +804,20 @@ func (x *EraseUserResponse) GetCutoff() *timestamppb.Timestamp {
 		return x.Cutoff
 	}
 	return nil
+}
+
+func (x *EraseUserResponse) GetIdRetainedUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.IdRetainedUntil
+	}
+	return nil
+}
+
+func (x *EraseUserResponse) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
 }
 
 var File_likewise_v1_admin_proto protoreflect.FileDescriptor
@@ -861,9 +879,11 @@ const file_likewise_v1_admin_proto_rawDesc = "" +
 	"\treactions\x18\x01 \x03(\v2\x1b.likewise.v1.ListedReactionR\treactions\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"+\n" +
 	"\x10EraseUserRequest\x12\x17\n" +
-	"\auser_id\x18\x01 \x01(\tR\x06userId\"G\n" +
+	"\auser_id\x18\x01 \x01(\tR\x06userId\"\xa9\x01\n" +
 	"\x11EraseUserResponse\x122\n" +
-	"\x06cutoff\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x06cutoff2\xa7\x04\n" +
+	"\x06cutoff\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x06cutoff\x12F\n" +
+	"\x11id_retained_until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x0fidRetainedUntil\x12\x18\n" +
+	"\awarning\x18\x03 \x01(\tR\awarning2\xa7\x04\n" +
 	"\fAdminService\x12~\n" +
 	"\rSetVideoState\x12!.likewise.v1.SetVideoStateRequest\x1a\".likewise.v1.SetVideoStateResponse\"&\x82\xd3\xe4\x93\x02 :\x01*\x1a\x1b/v1/videos/{video_id}/state\x12U\n" +
 	"\vVerifyVideo\x12\x1f.likewise.v1.VerifyVideoRequest\x1a .likewise.v1.VerifyVideoResponse\"\x03\x90\x02\x01\x12\x82\x01\n" +
@@ -919,21 +939,22 @@ var file_likewise_v1_admin_proto_depIdxs = []int32{
 	15, // 11: likewise.v1.Audit.time:type_name -> google.protobuf.Timestamp
 	16, // 12: likewise.v1.ListReactionsResponse.reactions:type_name -> likewise.v1.ListedReaction
 	15, // 13: likewise.v1.EraseUserResponse.cutoff:type_name -> google.protobuf.Timestamp
-	0,  // 14: likewise.v1.AdminService.SetVideoState:input_type -> likewise.v1.SetVideoStateRequest
-	2,  // 15: likewise.v1.AdminService.VerifyVideo:input_type -> likewise.v1.VerifyVideoRequest
-	9,  // 16: likewise.v1.AdminService.ListReactions:input_type -> likewise.v1.ListReactionsRequest
-	11, // 17: likewise.v1.AdminService.EraseUser:input_type -> likewise.v1.EraseUserRequest
-	6,  // 18: likewise.v1.AdminService.ListAudits:input_type -> likewise.v1.ListAuditsRequest
-	1,  // 19: likewise.v1.AdminService.SetVideoState:output_type -> likewise.v1.SetVideoStateResponse
-	3,  // 20: likewise.v1.AdminService.VerifyVideo:output_type -> likewise.v1.VerifyVideoResponse
-	10, // 21: likewise.v1.AdminService.ListReactions:output_type -> likewise.v1.ListReactionsResponse
-	12, // 22: likewise.v1.AdminService.EraseUser:output_type -> likewise.v1.EraseUserResponse
-	7,  // 23: likewise.v1.AdminService.ListAudits:output_type -> likewise.v1.ListAuditsResponse
-	19, // [19:24] is the sub-list for method output_type
-	14, // [14:19] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	15, // 14: likewise.v1.EraseUserResponse.id_retained_until:type_name -> google.protobuf.Timestamp
+	0,  // 15: likewise.v1.AdminService.SetVideoState:input_type -> likewise.v1.SetVideoStateRequest
+	2,  // 16: likewise.v1.AdminService.VerifyVideo:input_type -> likewise.v1.VerifyVideoRequest
+	9,  // 17: likewise.v1.AdminService.ListReactions:input_type -> likewise.v1.ListReactionsRequest
+	11, // 18: likewise.v1.AdminService.EraseUser:input_type -> likewise.v1.EraseUserRequest
+	6,  // 19: likewise.v1.AdminService.ListAudits:input_type -> likewise.v1.ListAuditsRequest
+	1,  // 20: likewise.v1.AdminService.SetVideoState:output_type -> likewise.v1.SetVideoStateResponse
+	3,  // 21: likewise.v1.AdminService.VerifyVideo:output_type -> likewise.v1.VerifyVideoResponse
+	10, // 22: likewise.v1.AdminService.ListReactions:output_type -> likewise.v1.ListReactionsResponse
+	12, // 23: likewise.v1.AdminService.EraseUser:output_type -> likewise.v1.EraseUserResponse
+	7,  // 24: likewise.v1.AdminService.ListAudits:output_type -> likewise.v1.ListAuditsResponse
+	20, // [20:25] is the sub-list for method output_type
+	15, // [15:20] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_likewise_v1_admin_proto_init() }

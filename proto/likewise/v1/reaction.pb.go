@@ -2363,12 +2363,16 @@ func (*EraseMeRequest) Descriptor() ([]byte, []int) {
 	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{33}
 }
 
-// EraseMeResponse confirms that the erasure request is stored.
+// EraseMeResponse confirms that the user's reactions are undone.
 type EraseMeResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The nodes erase the user's reactions from before this time. They keep a reaction that the user
-	// changes later.
-	Cutoff        *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=cutoff,proto3" json:"cutoff,omitempty"`
+	// When the erasure began. An import omits the user's reactions from before this time.
+	Cutoff *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=cutoff,proto3" json:"cutoff,omitempty"`
+	// When the user's id expires from the change log and the other tables, unless the user reacts
+	// again. Nodes then delete it. It is unset if the node deletes no old rows, so that the id stays.
+	IdRetainedUntil *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=id_retained_until,json=idRetainedUntil,proto3" json:"id_retained_until,omitempty"`
+	// Empty, unless the id stays in the database for more than 30 days. It then says why.
+	Warning       string `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2408,6 +2412,20 @@ func (x *EraseMeResponse) GetCutoff() *timestamppb.Timestamp {
 		return x.Cutoff
 	}
 	return nil
+}
+
+func (x *EraseMeResponse) GetIdRetainedUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.IdRetainedUntil
+	}
+	return nil
+}
+
+func (x *EraseMeResponse) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
 }
 
 var File_likewise_v1_reaction_proto protoreflect.FileDescriptor
@@ -2569,9 +2587,11 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\x14ExportMyDataResponse\x129\n" +
 	"\treactions\x18\x01 \x03(\v2\x1b.likewise.v1.ListedReactionR\treactions\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x10\n" +
-	"\x0eEraseMeRequest\"E\n" +
+	"\x0eEraseMeRequest\"\xa7\x01\n" +
 	"\x0fEraseMeResponse\x122\n" +
-	"\x06cutoff\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x06cutoff*E\n" +
+	"\x06cutoff\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x06cutoff\x12F\n" +
+	"\x11id_retained_until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x0fidRetainedUntil\x12\x18\n" +
+	"\awarning\x18\x03 \x01(\tR\awarning*E\n" +
 	"\bReaction\x12\x18\n" +
 	"\x14REACTION_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04NONE\x10\x01\x12\b\n" +
@@ -2701,33 +2721,34 @@ var file_likewise_v1_reaction_proto_depIdxs = []int32{
 	21, // 37: likewise.v1.ListedReaction.counts:type_name -> likewise.v1.Counts
 	33, // 38: likewise.v1.ExportMyDataResponse.reactions:type_name -> likewise.v1.ListedReaction
 	38, // 39: likewise.v1.EraseMeResponse.cutoff:type_name -> google.protobuf.Timestamp
-	3,  // 40: likewise.v1.ReactionService.SetReaction:input_type -> likewise.v1.SetReactionRequest
-	5,  // 41: likewise.v1.ReactionService.DeleteReaction:input_type -> likewise.v1.DeleteReactionRequest
-	7,  // 42: likewise.v1.ReactionService.CastVote:input_type -> likewise.v1.CastVoteRequest
-	9,  // 43: likewise.v1.ReactionService.GetReaction:input_type -> likewise.v1.GetReactionRequest
-	11, // 44: likewise.v1.ReactionService.BatchGetReactions:input_type -> likewise.v1.BatchGetReactionsRequest
-	16, // 45: likewise.v1.ReactionService.GetCounts:input_type -> likewise.v1.GetCountsRequest
-	18, // 46: likewise.v1.ReactionService.BatchGetCounts:input_type -> likewise.v1.BatchGetCountsRequest
-	29, // 47: likewise.v1.ReactionService.WatchCounts:input_type -> likewise.v1.WatchCountsRequest
-	31, // 48: likewise.v1.ReactionService.ListMyReactions:input_type -> likewise.v1.ListMyReactionsRequest
-	34, // 49: likewise.v1.ReactionService.ExportMyData:input_type -> likewise.v1.ExportMyDataRequest
-	36, // 50: likewise.v1.ReactionService.EraseMe:input_type -> likewise.v1.EraseMeRequest
-	4,  // 51: likewise.v1.ReactionService.SetReaction:output_type -> likewise.v1.SetReactionResponse
-	6,  // 52: likewise.v1.ReactionService.DeleteReaction:output_type -> likewise.v1.DeleteReactionResponse
-	8,  // 53: likewise.v1.ReactionService.CastVote:output_type -> likewise.v1.CastVoteResponse
-	10, // 54: likewise.v1.ReactionService.GetReaction:output_type -> likewise.v1.GetReactionResponse
-	12, // 55: likewise.v1.ReactionService.BatchGetReactions:output_type -> likewise.v1.BatchGetReactionsResponse
-	17, // 56: likewise.v1.ReactionService.GetCounts:output_type -> likewise.v1.GetCountsResponse
-	19, // 57: likewise.v1.ReactionService.BatchGetCounts:output_type -> likewise.v1.BatchGetCountsResponse
-	30, // 58: likewise.v1.ReactionService.WatchCounts:output_type -> likewise.v1.WatchCountsResponse
-	32, // 59: likewise.v1.ReactionService.ListMyReactions:output_type -> likewise.v1.ListMyReactionsResponse
-	35, // 60: likewise.v1.ReactionService.ExportMyData:output_type -> likewise.v1.ExportMyDataResponse
-	37, // 61: likewise.v1.ReactionService.EraseMe:output_type -> likewise.v1.EraseMeResponse
-	51, // [51:62] is the sub-list for method output_type
-	40, // [40:51] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	38, // 40: likewise.v1.EraseMeResponse.id_retained_until:type_name -> google.protobuf.Timestamp
+	3,  // 41: likewise.v1.ReactionService.SetReaction:input_type -> likewise.v1.SetReactionRequest
+	5,  // 42: likewise.v1.ReactionService.DeleteReaction:input_type -> likewise.v1.DeleteReactionRequest
+	7,  // 43: likewise.v1.ReactionService.CastVote:input_type -> likewise.v1.CastVoteRequest
+	9,  // 44: likewise.v1.ReactionService.GetReaction:input_type -> likewise.v1.GetReactionRequest
+	11, // 45: likewise.v1.ReactionService.BatchGetReactions:input_type -> likewise.v1.BatchGetReactionsRequest
+	16, // 46: likewise.v1.ReactionService.GetCounts:input_type -> likewise.v1.GetCountsRequest
+	18, // 47: likewise.v1.ReactionService.BatchGetCounts:input_type -> likewise.v1.BatchGetCountsRequest
+	29, // 48: likewise.v1.ReactionService.WatchCounts:input_type -> likewise.v1.WatchCountsRequest
+	31, // 49: likewise.v1.ReactionService.ListMyReactions:input_type -> likewise.v1.ListMyReactionsRequest
+	34, // 50: likewise.v1.ReactionService.ExportMyData:input_type -> likewise.v1.ExportMyDataRequest
+	36, // 51: likewise.v1.ReactionService.EraseMe:input_type -> likewise.v1.EraseMeRequest
+	4,  // 52: likewise.v1.ReactionService.SetReaction:output_type -> likewise.v1.SetReactionResponse
+	6,  // 53: likewise.v1.ReactionService.DeleteReaction:output_type -> likewise.v1.DeleteReactionResponse
+	8,  // 54: likewise.v1.ReactionService.CastVote:output_type -> likewise.v1.CastVoteResponse
+	10, // 55: likewise.v1.ReactionService.GetReaction:output_type -> likewise.v1.GetReactionResponse
+	12, // 56: likewise.v1.ReactionService.BatchGetReactions:output_type -> likewise.v1.BatchGetReactionsResponse
+	17, // 57: likewise.v1.ReactionService.GetCounts:output_type -> likewise.v1.GetCountsResponse
+	19, // 58: likewise.v1.ReactionService.BatchGetCounts:output_type -> likewise.v1.BatchGetCountsResponse
+	30, // 59: likewise.v1.ReactionService.WatchCounts:output_type -> likewise.v1.WatchCountsResponse
+	32, // 60: likewise.v1.ReactionService.ListMyReactions:output_type -> likewise.v1.ListMyReactionsResponse
+	35, // 61: likewise.v1.ReactionService.ExportMyData:output_type -> likewise.v1.ExportMyDataResponse
+	37, // 62: likewise.v1.ReactionService.EraseMe:output_type -> likewise.v1.EraseMeResponse
+	52, // [52:63] is the sub-list for method output_type
+	41, // [41:52] is the sub-list for method input_type
+	41, // [41:41] is the sub-list for extension type_name
+	41, // [41:41] is the sub-list for extension extendee
+	0,  // [0:41] is the sub-list for field type_name
 }
 
 func init() { file_likewise_v1_reaction_proto_init() }

@@ -30,8 +30,15 @@ const (
 func LimitCalls(cfg Config) rpc.Interceptor {
 	l := &callLimiter{cfg: cfg, isRead: readProcedures()}
 	return func(ctx context.Context, call *rpc.Call, next rpc.Handler) error {
-		if err := l.charge(ctx, call); err != nil {
-			return err
+		switch {
+		case l.isRead[call.Procedure]:
+			if err := l.chargeRead(ctx, call); err != nil {
+				return err
+			}
+		case call.Procedure == likewisev1connect.ReactionServiceEraseMeProcedure:
+			caller, _ := auth.CallerFrom(ctx)
+			client := cmp.Or(clientOf(caller, call, cfg.TrustedProxies), string(caller.User))
+			return cfg.Limiter.Erase(ctx, client, func() error { return next(ctx, call) })
 		}
 		return next(ctx, call)
 	}
@@ -55,18 +62,6 @@ func readProcedures() map[string]bool {
 		}
 	}
 	return isRead
-}
-
-func (l *callLimiter) charge(ctx context.Context, call *rpc.Call) error {
-	switch {
-	case l.isRead[call.Procedure]:
-		return l.chargeRead(ctx, call)
-	case call.Procedure == likewisev1connect.ReactionServiceEraseMeProcedure:
-		caller, _ := auth.CallerFrom(ctx)
-		return l.cfg.Limiter.Erase(ctx, cmp.Or(clientOf(caller, call, l.cfg.TrustedProxies), string(caller.User)))
-	default:
-		return nil
-	}
 }
 
 // chargeRead counts a read against its client's rate limits. A token with ScopeService or ScopeAdmin has no limit.

@@ -17,7 +17,6 @@ import (
 	"likewise/storage"
 	"likewise/storage/erasure"
 	"likewise/storage/lists"
-	"likewise/storage/sqlstore"
 )
 
 const (
@@ -30,28 +29,24 @@ var (
 	errBadUserID    = &rpc.InvalidError{Field: "user_id", Message: "must be 1 to 255 bytes"}
 )
 
-// UserData lists and erases reactions. In production, its methods call lists.ByUser, lists.ByVideo and erasure.Request.
+// UserData lists and erases reactions. In production, its methods call lists.ByUser, lists.ByVideo and erasure.Eraser.Erase.
 type UserData interface {
 	ByUser(ctx context.Context, user storage.UserID, after lists.Entry, limit int) ([]lists.Entry, error)
 	ByVideo(ctx context.Context, video storage.VideoID, after lists.Entry, limit int) ([]lists.Entry, error)
-	Erase(ctx context.Context, user storage.UserID, log func(erasure.Receipt)) (erasure.Receipt, error)
+	Erase(ctx context.Context, user storage.UserID, log func(erasure.Receipt)) (erasure.Result, error)
 }
 
 // NewUserData returns the UserData of a database.
-func NewUserData(store *sqlstore.Store) UserData { return sqlUserData{store} }
+func NewUserData(eraser erasure.Eraser) UserData { return sqlUserData{eraser} }
 
-type sqlUserData struct{ store *sqlstore.Store }
+type sqlUserData struct{ erasure.Eraser }
 
 func (d sqlUserData) ByUser(ctx context.Context, user storage.UserID, after lists.Entry, limit int) ([]lists.Entry, error) {
-	return lists.ByUser(ctx, d.store, user, after, limit)
+	return lists.ByUser(ctx, d.Store, user, after, limit)
 }
 
 func (d sqlUserData) ByVideo(ctx context.Context, video storage.VideoID, after lists.Entry, limit int) ([]lists.Entry, error) {
-	return lists.ByVideo(ctx, d.store, video, after, limit)
-}
-
-func (d sqlUserData) Erase(ctx context.Context, user storage.UserID, log func(erasure.Receipt)) (erasure.Receipt, error) {
-	return erasure.Request(ctx, d.store, user, log)
+	return lists.ByVideo(ctx, d.Store, video, after, limit)
 }
 
 // ListMyReactions lists the caller's reactions, newest first.
@@ -82,39 +77,44 @@ func (s *ReactionService) ExportMyData(ctx context.Context, req *likewisev1.Expo
 	return &likewisev1.ExportMyDataResponse{Reactions: page.GetReactions(), NextPageToken: page.GetNextPageToken()}, err
 }
 
-// ListReactions lists the reactions to a video.
+// ListReactions lists the reactions to a video. The list names users, so each call is recorded in the audit log.
 func (s *AdminService) ListReactions(ctx context.Context, req *likewisev1.ListReactionsRequest) (*likewisev1.ListReactionsResponse, error) {
+	caller, _ := auth.CallerFrom(ctx)
+	s.cfg.Audit.Info("listing the users of a video", zap.String("video_id", req.GetVideoId()), zap.String("subject", caller.Subject))
 	reactions, next, err := readPage(req.GetPageToken(), req.GetPageSize(), func(after lists.Entry, limit int) ([]lists.Entry, error) {
 		return s.cfg.UserData.ByVideo(ctx, storage.VideoID(req.GetVideoId()), after, limit)
 	})
 	return &likewisev1.ListReactionsResponse{Reactions: reactions, NextPageToken: next}, err
 }
 
-// EraseMe requests the erasure of the caller's reactions.
+// EraseMe undoes the caller's reactions.
 func (s *ReactionService) EraseMe(ctx context.Context, _ *likewisev1.EraseMeRequest) (*likewisev1.EraseMeResponse, error) {
 	caller, _ := auth.CallerFrom(ctx)
-	cutoff, err := erase(ctx, s.cfg.UserData, s.cfg.Audit, caller.User)
-	return &likewisev1.EraseMeResponse{Cutoff: cutoff}, err
+	return erase(ctx, s.cfg.UserData, s.cfg.Audit, caller.User)
 }
 
-// EraseUser requests the erasure of any user's reactions.
+// EraseUser undoes any user's reactions.
 func (s *AdminService) EraseUser(ctx context.Context, req *likewisev1.EraseUserRequest) (*likewisev1.EraseUserResponse, error) {
 	user, ok := storage.EncodeUserID(req.GetUserId())
 	if !ok {
 		return nil, errBadUserID
 	}
-	cutoff, err := erase(ctx, s.cfg.UserData, s.cfg.Audit, user)
-	return &likewisev1.EraseUserResponse{Cutoff: cutoff}, err
+	erased, err := erase(ctx, s.cfg.UserData, s.cfg.Audit, user)
+	return &likewisev1.EraseUserResponse{Cutoff: erased.GetCutoff(), IdRetainedUntil: erased.GetIdRetainedUntil(), Warning: erased.GetWarning()}, err
 }
 
-// erase requests the erasure of a user's reactions, and records the request in the audit log. If an administrator made
+// erase undoes a user's reactions, and records the request in the audit log. If an administrator made
 // the request, the log names the administrator. The log never names the erased user.
-func erase(ctx context.Context, data UserData, audit *zap.Logger, user storage.UserID) (cutoff *timestamppb.Timestamp, err error) {
+func erase(ctx context.Context, data UserData, audit *zap.Logger, user storage.UserID) (*likewisev1.EraseMeResponse, error) {
 	if caller, _ := auth.CallerFrom(ctx); caller.User != user {
 		audit = audit.With(zap.String("subject", caller.Subject))
 	}
-	receipt, err := data.Erase(ctx, user, func(r erasure.Receipt) { audit.Info("erasure requested", zap.Stringer("receipt", r)) })
-	return timestamppb.New(receipt.Cutoff), err
+	result, err := data.Erase(ctx, user, func(r erasure.Receipt) { audit.Info("erasure requested", zap.Stringer("receipt", r)) })
+	reply := &likewisev1.EraseMeResponse{Cutoff: timestamppb.New(result.Cutoff), Warning: result.Warning}
+	if result.RetainedUntil != nil {
+		reply.IdRetainedUntil = timestamppb.New(*result.RetainedUntil)
+	}
+	return reply, err
 }
 
 // readPage returns one page of a list, and the token of the next page. It reads one extra entry to learn whether another

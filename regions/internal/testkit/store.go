@@ -162,11 +162,11 @@ func (s *Store) ByVideo(ctx context.Context, _ storage.VideoID, after lists.Entr
 	return s.ByUser(ctx, "alice", after, limit)
 }
 
-// Erase is a stub that erases nothing and returns an empty receipt. It calls Get, and returns any error from
+// Erase is a stub that erases nothing and returns an empty result. It calls Get, and returns any error from
 // Get.
-func (s *Store) Erase(ctx context.Context, user storage.UserID, _ func(erasure.Receipt)) (erasure.Receipt, error) {
+func (s *Store) Erase(ctx context.Context, user storage.UserID, _ func(erasure.Receipt)) (erasure.Result, error) {
 	_, err := s.Get(ctx, 0, "cat", user)
-	return erasure.Receipt{}, err
+	return erasure.Result{}, err
 }
 
 // CountShards returns a video's counter shards.

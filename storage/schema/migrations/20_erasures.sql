@@ -1,10 +1,10 @@
--- One row for each erased user. step is -1 while reactions are removed, then the next slot whose change log still holds the id. salt is the random input of the pseudonyms that replace the id. At step 256 the erasure is complete, and user_id and salt are empty.
+-- One row for each erased user. user_id is empty once the erasure is complete. An incomplete erasure undoes every reaction if undo_all is set, and otherwise the reactions from before cutoff. The id expires from the other tables at retained_until, or never if that is NULL.
 CREATE TABLE IF NOT EXISTS {{.Schema}}erasures (
-    user_hash    {{.ID}}     NOT NULL,
-    user_id      {{.ID}}     NOT NULL,
-    salt         TEXT        NOT NULL,
-    cutoff       TIMESTAMPTZ NOT NULL,
-    step         INT8        NOT NULL,
-    requested_at TIMESTAMPTZ NOT NULL,
+    user_hash      {{.ID}}     NOT NULL,
+    user_id        {{.ID}}     NOT NULL,
+    undo_all       BOOL        NOT NULL,
+    cutoff         TIMESTAMPTZ NOT NULL,
+    requested_at   TIMESTAMPTZ NOT NULL,
+    retained_until TIMESTAMPTZ,
     CONSTRAINT erasures_pkey PRIMARY KEY (user_hash)
 ){{.Global}};

@@ -123,9 +123,9 @@ type ReactionServiceClient interface {
 	// ExportMyData returns the caller's current likes and dislikes with the caller's user id, in
 	// pages of 1,000.
 	ExportMyData(context.Context, *v1.ExportMyDataRequest) (*v1.ExportMyDataResponse, error)
-	// EraseMe removes the caller's reactions, and then the caller's user id, from the database. The
-	// call returns when the erasure request is stored. The nodes erase the data in the background.
-	// After an error, repeat the call.
+	// EraseMe undoes all the caller's reactions before it replies. A reaction that is sent after the
+	// reply stays. The reply says when the caller's user id leaves the database.
+	// After an error, a node may still finish the erasure. Repeat the call to be sure.
 	EraseMe(context.Context, *v1.EraseMeRequest) (*v1.EraseMeResponse, error)
 }
 
@@ -379,9 +379,9 @@ type ReactionServiceHandler interface {
 	// ExportMyData returns the caller's current likes and dislikes with the caller's user id, in
 	// pages of 1,000.
 	ExportMyData(context.Context, *v1.ExportMyDataRequest) (*v1.ExportMyDataResponse, error)
-	// EraseMe removes the caller's reactions, and then the caller's user id, from the database. The
-	// call returns when the erasure request is stored. The nodes erase the data in the background.
-	// After an error, repeat the call.
+	// EraseMe undoes all the caller's reactions before it replies. A reaction that is sent after the
+	// reply stays. The reply says when the caller's user id leaves the database.
+	// After an error, a node may still finish the erasure. Repeat the call to be sure.
 	EraseMe(context.Context, *v1.EraseMeRequest) (*v1.EraseMeResponse, error)
 }
 

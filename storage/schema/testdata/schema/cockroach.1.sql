@@ -250,22 +250,19 @@ CREATE INDEX CONCURRENTLY IF NOT EXISTS reactions_tombstones ON public.reactions
 -- A user's reactions are listed by time. No user id is empty: that condition only keeps other statements from choosing this index.
 CREATE INDEX CONCURRENTLY IF NOT EXISTS reactions_by_user ON public.reactions (user_id, updated_at, video_id) WHERE reaction <> 0 AND user_id <> '';
 
--- An erasure finds a user's tombstones. The condition is spelled unlike that of reactions_tombstones, so that each statement has only one choice.
-CREATE INDEX CONCURRENTLY IF NOT EXISTS reactions_undone_by_user ON public.reactions (user_id, slot) WHERE reaction < 1 AND user_id <> '';
-
--- One row for each erased user. step is -1 while reactions are removed, then the next slot whose change log still holds the id. salt is the random input of the pseudonyms that replace the id. At step 256 the erasure is complete, and user_id and salt are empty.
+-- One row for each erased user. user_id is empty once the erasure is complete. An incomplete erasure undoes every reaction if undo_all is set, and otherwise the reactions from before cutoff. The id expires from the other tables at retained_until, or never if that is NULL.
 CREATE TABLE IF NOT EXISTS public.erasures (
-    user_hash    TEXT        NOT NULL,
-    user_id      TEXT        NOT NULL,
-    salt         TEXT        NOT NULL,
-    cutoff       TIMESTAMPTZ NOT NULL,
-    step         INT8        NOT NULL,
-    requested_at TIMESTAMPTZ NOT NULL,
+    user_hash      TEXT        NOT NULL,
+    user_id        TEXT        NOT NULL,
+    undo_all       BOOL        NOT NULL,
+    cutoff         TIMESTAMPTZ NOT NULL,
+    requested_at   TIMESTAMPTZ NOT NULL,
+    retained_until TIMESTAMPTZ,
     CONSTRAINT erasures_pkey PRIMARY KEY (user_hash)
 ) LOCALITY GLOBAL;
 
 -- The job finds incomplete erasures.
-CREATE INDEX CONCURRENTLY IF NOT EXISTS erasures_pending ON public.erasures (step) WHERE user_id <> '';
+CREATE INDEX CONCURRENTLY IF NOT EXISTS erasures_pending ON public.erasures (requested_at) WHERE user_id <> '';
 
 -- The key for the hashes of erased user ids. It never changes, so every backup has it.
 CREATE TABLE IF NOT EXISTS public.erasure_key (
@@ -366,10 +363,7 @@ GRANT CONNECT ON DATABASE "likewise" TO likewise_sweep;
 GRANT USAGE ON SCHEMA public TO likewise_sweep;
 
 -- A node's deletions.
-GRANT SELECT, DELETE ON TABLE public.reactions, public.idempotency TO likewise_sweep;
-
--- A node's deletions.
-GRANT SELECT, UPDATE, DELETE ON TABLE public.changes TO likewise_sweep;
+GRANT SELECT, DELETE ON TABLE public.reactions, public.idempotency, public.changes TO likewise_sweep;
 
 -- A node's deletions.
 GRANT SELECT, UPDATE ON TABLE public.slots TO likewise_sweep;

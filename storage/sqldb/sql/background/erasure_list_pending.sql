@@ -1,5 +1,5 @@
--- Up to 1,000 incomplete erasures at the steps $1 to $2, the most advanced first.
+-- The oldest 1,000 incomplete erasures.
 -- Index: erasures_pending.
 -- Regions accessed: the local replica.
-SELECT user_hash, user_id, salt, cutoff, step, requested_at FROM {{.Schema}}erasures
- WHERE user_id <> '' AND step >= $1::INT8 AND step <= $2::INT8 ORDER BY step DESC, requested_at LIMIT 1000;
+SELECT user_hash, user_id, undo_all, cutoff, requested_at, retained_until FROM {{.Schema}}erasures
+ WHERE user_id <> '' AND requested_at >= '1970-01-01' ORDER BY requested_at LIMIT 1000;

@@ -1,0 +1,97 @@
+package erasure
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage"
+	"likewise/storage/lists"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
+)
+
+// undoChunk is the number of a user's reactions that an erasure undoes concurrently.
+const undoChunk = 64
+
+// Eraser carries out erasures.
+type Eraser struct {
+	// Store must be running.
+	Store *sqlstore.Store
+	// Retention is the longest time for which the node keeps a change, a tombstone or an idempotency
+	// record. 0 means that the node deletes none of these rows.
+	Retention time.Duration
+}
+
+// Erase calls [Request], and undoes all the user's reactions before it returns. So a write that starts
+// afterwards finds no old reaction, and stays. After storage.ErrOutcomeUnknown, a [Job] may finish the erasure.
+func (e Eraser) Erase(ctx context.Context, user storage.UserID, log func(Receipt)) (Result, error) {
+	_, r, err := request(ctx, e.Store, user, log)
+	if err != nil {
+		return Result{}, err
+	}
+	identity := e.Store.Identity()
+	if err = e.Store.WaitForWriters(ctx); err == nil {
+		err = e.undo(ctx, r, func() error { return nil })
+	}
+	if err == nil {
+		r, err = e.complete(ctx, r, identity)
+	}
+	if err != nil {
+		return Result{}, errors.Join(storage.ErrOutcomeUnknown, err)
+	}
+	return r.result(), nil
+}
+
+// undo sets the reactions that an erasure covers to NONE. It calls confirm between listing a chunk of
+// reactions and undoing the chunk, and stops if confirm fails.
+func (e Eraser) undo(ctx context.Context, r record, confirm func() error) error {
+	var last lists.Entry
+	if !r.UndoAll {
+		last.UpdatedAt = r.Cutoff
+	}
+	for {
+		entries, err := lists.ByUser(ctx, e.Store, r.User, last, undoChunk)
+		if err != nil || len(entries) == 0 {
+			return err
+		}
+		if err := confirm(); err != nil {
+			return err
+		}
+		undos := sqldb.Column(entries, func(e lists.Entry) storage.Set {
+			return storage.Set{Slot: e.Slot, Video: e.Video, User: e.User, Desired: storage.None, ExpectedVersion: &e.Version, Erasure: true}
+		})
+		for _, reply := range e.Store.SetAll(ctx, undos...) {
+			// A version mismatch means that the reaction has changed since the listing. The newer reaction stays.
+			if _, changed := errors.AsType[*storage.VersionMismatchError](reply.Err); reply.Err != nil && !changed {
+				return reply.Err
+			}
+		}
+		last = entries[len(entries)-1]
+	}
+}
+
+// complete marks an erasure as complete, and returns its updated row. identity is the database's identity
+// before the first undo. If the identity has changed, the undos may be lost, so complete fails.
+func (e Eraser) complete(ctx context.Context, r record, identity string) (record, error) {
+	if e.Retention > 0 && e.Store.CheckSweep(ctx) != nil {
+		e.Retention = 0
+	}
+	var updated []record
+	err := e.Store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
+		if err := tx.Flush(ctx); err != nil || tx.Identity() != identity {
+			return err
+		}
+		tx.Queue("erasure_complete", r.Hash, r.RequestedAt, r.Cutoff, e.Retention.Seconds()).Query(sqldb.AppendTo(&updated, pgx.RowToStructByPos[record]))
+		return nil
+	})
+	if err != nil {
+		return r, err
+	}
+	if len(updated) == 0 {
+		return r, errors.New("the database was restarted or restored during the erasure")
+	}
+	return updated[0], nil
+}
