@@ -109,11 +109,15 @@ func (e *decodeError) toConnect() *connect.Error {
 	return rpc.NewError(rpc.ProblemInvalid, fmt.Sprintf("the field %q %s", e.field, e.message), detail)
 }
 
+// maxQuotes keeps a long JSON list cheap to reject: protojson would decode every item before validation checks the
+// list's length. No valid request has so many quotes, because a list has at most 100 video ids, which contain no quote.
+const maxQuotes = 1000
+
 func decodeJSON(data []byte, msg proto.Message) *decodeError {
 	if len(data) > MaxBodyBytes {
 		return &decodeError{message: tooLargeMessage}
 	}
-	if err := protojson.Unmarshal(data, msg); err != nil {
+	if bytes.Count(data, []byte(`"`)) > maxQuotes || protojson.Unmarshal(data, msg) != nil {
 		return explainJSON(data, msg.ProtoReflect().Descriptor())
 	}
 	return rejectEnumNumbers(data, msg.ProtoReflect().Descriptor())
