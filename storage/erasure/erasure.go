@@ -32,7 +32,7 @@ type record struct {
 	User          storage.UserID // empty once the erasure is complete
 	UndoAll       bool           // false: undo only the reactions from before Cutoff
 	Cutoff        time.Time
-	RequestedAt   time.Time
+	DueAt         time.Time // from this time on, the Job carries out the erasure
 	RetainedUntil *time.Time
 }
 
@@ -49,7 +49,7 @@ func (r record) result() Result {
 	result := Result{Cutoff: r.Cutoff, RetainedUntil: r.RetainedUntil}
 	if r.RetainedUntil == nil {
 		result.Warning = "the id stays in the database, because old rows are not deleted: check --sweep-rate and --sweep-url"
-	} else if r.RetainedUntil.Sub(r.RequestedAt).Truncate(time.Hour) > 30*24*time.Hour {
+	} else if r.RetainedUntil.Sub(r.DueAt).Truncate(time.Hour) > 30*24*time.Hour {
 		result.Warning = "the id stays in the database for more than 30 days: check --changes-retention, --tombstone-lifetime and --idempotency-lifetime"
 	}
 	return result
@@ -83,18 +83,19 @@ func (k hashKey) id() string { return k.hash("")[:8] }
 // Request stores a request to undo all reactions of a user, whatever their time. Repeating it is safe. It passes a
 // receipt to log before the commit, so an operator can repeat every erasure from the application log after a restore.
 func Request(ctx context.Context, store *sqlstore.Store, user storage.UserID, log func(Receipt)) (Receipt, error) {
-	receipt, _, err := request(ctx, store, user, log)
+	receipt, _, err := request(ctx, store, user, 0, log)
 	return receipt, err
 }
 
-func request(ctx context.Context, store *sqlstore.Store, user storage.UserID, log func(Receipt)) (Receipt, record, error) {
+// request stores an erasure that the Job leaves alone for the given delay.
+func request(ctx context.Context, store *sqlstore.Store, user storage.UserID, delay time.Duration, log func(Receipt)) (Receipt, record, error) {
 	key, now, err := readKey(ctx, store)
 	if err != nil {
 		return Receipt{}, record{}, err
 	}
 	receipt := Receipt{keyID: key.id(), hash: key.hash(user), Cutoff: now}
 	log(receipt)
-	stored, err := readRecords(ctx, store, "erasure_request", receipt.hash, user, true, now)
+	stored, err := readRecords(ctx, store, "erasure_request", receipt.hash, user, true, now, delay.Seconds())
 	if err != nil {
 		return receipt, record{}, errors.Join(storage.ErrOutcomeUnknown, err)
 	}
@@ -113,7 +114,7 @@ func Restart(ctx context.Context, store *sqlstore.Store, user storage.UserID) er
 // requestAgain stores a request to undo a user's reactions from before the cutoff. An empty user means that the database
 // holds no data of that user. The erasure is then complete, and only keeps imports from bringing the reactions back.
 func requestAgain(ctx context.Context, store *sqlstore.Store, receipt Receipt, user storage.UserID) error {
-	_, err := readRecords(ctx, store, "erasure_request", receipt.hash, user, false, receipt.Cutoff)
+	_, err := readRecords(ctx, store, "erasure_request", receipt.hash, user, false, receipt.Cutoff, 0.0)
 	return err
 }
 

@@ -141,12 +141,26 @@ func TestErasureWaitsForWriteInFlight(t *testing.T) {
 func TestJobKeepsLikeAfterAnotherNodeCompletedErasure(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	_, r, err := request(t.Context(), db.store, person, func(Receipt) {})
+	_, r, err := request(t.Context(), db.store, person, 0, func(Receipt) {})
 	require.NoError(t, err)
 	db.pass()
 	db.like(person, 1)
 	require.ErrorIs(t, fastJob(db.store).finish(t.Context(), r, db.store.Identity()), errOutdated)
 	require.Equal(t, 1, db.likes())
+}
+
+// R55
+func TestJobLeavesErasureAloneUntilItIsDue(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	db.like(person, 1)
+	_, _, err := request(t.Context(), db.store, person, time.Hour, func(Receipt) {})
+	require.NoError(t, err)
+	db.pass()
+	require.Equal(t, 1, db.likes())
+	storagetest.Exec(t, db.conn, "UPDATE erasures SET due_at = now()")
+	db.pass()
+	require.Zero(t, db.likes())
 }
 
 // R55
@@ -221,7 +235,7 @@ func TestErasureStaysIncompleteAfterRestoreOrNewRequest(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	requestRow := func() record {
-		_, r, err := request(t.Context(), db.store, person, func(Receipt) {})
+		_, r, err := request(t.Context(), db.store, person, 0, func(Receipt) {})
 		require.NoError(t, err)
 		return r
 	}

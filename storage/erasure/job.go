@@ -80,7 +80,7 @@ func (j *Job) listPending(ctx context.Context) (pending []record, err error) {
 		pending, err = readRecords(ctx, j.eraser.Store, "erasure_list_pending")
 	}
 	if len(pending) > 0 {
-		j.age.Set(j.eraser.Store.Clock().Now().Sub(pending[0].RequestedAt).Seconds())
+		j.age.Set(j.eraser.Store.Clock().Now().Sub(pending[0].DueAt).Seconds())
 	} else if err == nil {
 		j.age.Set(0)
 	}
@@ -95,7 +95,7 @@ func (j *Job) finish(ctx context.Context, r record, identity string) error {
 		storage.Sleep(ctx, min(time.Duration(j.pauseFactor)*time.Since(began), time.Second))
 		began = time.Now()
 		current, err := readRecords(ctx, j.eraser.Store, "erasure_read", []string{r.Hash})
-		if len(current) == 0 || current[0].User == "" || current[0].UndoAll != r.UndoAll || !current[0].RequestedAt.Equal(r.RequestedAt) {
+		if len(current) == 0 || current[0].User == "" || current[0].UndoAll != r.UndoAll || !current[0].DueAt.Equal(r.DueAt) {
 			return cmp.Or(err, errOutdated)
 		}
 		return nil

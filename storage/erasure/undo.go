@@ -28,7 +28,13 @@ type Eraser struct {
 // Erase calls [Request], and undoes all the user's reactions before it returns. So a write that starts
 // afterwards finds no old reaction, and stays. After storage.ErrOutcomeUnknown, a [Job] may finish the erasure.
 func (e Eraser) Erase(ctx context.Context, user storage.UserID, log func(Receipt)) (Result, error) {
-	_, r, err := request(ctx, e.Store, user, log)
+	// The Job must not work on this erasure while this call can still succeed. The Job could otherwise
+	// undo a reaction after this call has replied.
+	var delay time.Duration
+	if deadline, ok := ctx.Deadline(); ok {
+		delay = time.Until(deadline)
+	}
+	_, r, err := request(ctx, e.Store, user, delay, log)
 	if err != nil {
 		return Result{}, err
 	}
@@ -84,7 +90,7 @@ func (e Eraser) complete(ctx context.Context, r record, identity string) (record
 		if err := tx.Flush(ctx); err != nil || tx.Identity() != identity {
 			return err
 		}
-		tx.Queue("erasure_complete", r.Hash, r.RequestedAt, r.Cutoff, e.Retention.Seconds()).Query(sqldb.AppendTo(&updated, pgx.RowToStructByPos[record]))
+		tx.Queue("erasure_complete", r.Hash, r.DueAt, r.Cutoff, e.Retention.Seconds()).Query(sqldb.AppendTo(&updated, pgx.RowToStructByPos[record]))
 		return nil
 	})
 	if err != nil {

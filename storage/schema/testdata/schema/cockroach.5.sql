@@ -262,19 +262,19 @@ CREATE INDEX CONCURRENTLY IF NOT EXISTS reactions_tombstones ON public.reactions
 -- A user's reactions are listed by time. No user id is empty: that condition only keeps other statements from choosing this index.
 CREATE INDEX CONCURRENTLY IF NOT EXISTS reactions_by_user ON public.reactions (user_id, updated_at, video_id) WHERE reaction <> 0 AND user_id <> '';
 
--- One row for each erased user. user_id is empty once the erasure is complete. An incomplete erasure undoes every reaction if undo_all is set, and otherwise the reactions from before cutoff. The id expires from the other tables at retained_until, or never if that is NULL.
+-- One row for each erased user. user_id is empty once the erasure is complete. An incomplete erasure undoes every reaction if undo_all is set, and otherwise the reactions from before cutoff. The background job starts at due_at. The id expires from the other tables at retained_until, or never if that is NULL.
 CREATE TABLE IF NOT EXISTS public.erasures (
     user_hash      TEXT        NOT NULL,
     user_id        TEXT        NOT NULL,
     undo_all       BOOL        NOT NULL,
     cutoff         TIMESTAMPTZ NOT NULL,
-    requested_at   TIMESTAMPTZ NOT NULL,
+    due_at         TIMESTAMPTZ NOT NULL,
     retained_until TIMESTAMPTZ,
     CONSTRAINT erasures_pkey PRIMARY KEY (user_hash)
 ) LOCALITY GLOBAL;
 
 -- The job finds incomplete erasures.
-CREATE INDEX CONCURRENTLY IF NOT EXISTS erasures_pending ON public.erasures (requested_at) WHERE user_id <> '';
+CREATE INDEX CONCURRENTLY IF NOT EXISTS erasures_pending ON public.erasures (due_at) WHERE user_id <> '';
 
 -- The key for the hashes of erased user ids. It never changes, so every backup has it.
 CREATE TABLE IF NOT EXISTS public.erasure_key (

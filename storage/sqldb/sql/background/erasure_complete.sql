@@ -1,9 +1,9 @@
--- Completes the erasure that was requested at $2 with the cutoff $3, and forgets the user's id. $4 is the retention in seconds, or 0 if old rows are not deleted.
+-- Completes the erasure that is due at $2 and has the cutoff $3, and forgets the user's id. $4 is the retention in seconds, or 0 if old rows are not deleted.
 -- If the erasure was requested again meanwhile, it stays incomplete. It then keeps undo_all only for a later cutoff.
 -- Index: erasures_pkey.
 -- Regions accessed: the primary.
 UPDATE {{.Schema}}erasures
-   SET user_id = CASE WHEN requested_at = $2::TIMESTAMPTZ THEN '' ELSE user_id END, undo_all = undo_all AND cutoff > $3::TIMESTAMPTZ,
+   SET user_id = CASE WHEN due_at = $2::TIMESTAMPTZ THEN '' ELSE user_id END, undo_all = undo_all AND cutoff > $3::TIMESTAMPTZ,
        retained_until = CASE WHEN $4::FLOAT8 > 0 THEN now() + $4::FLOAT8 * INTERVAL '1 second' END
  WHERE user_hash = $1::TEXT
-RETURNING user_hash, user_id, undo_all, cutoff, requested_at, retained_until;
+RETURNING user_hash, user_id, undo_all, cutoff, due_at, retained_until;

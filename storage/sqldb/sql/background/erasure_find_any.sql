@@ -1,4 +1,4 @@
 -- One erasure, if there is any.
 -- Index: erasures_pkey.
 -- Regions accessed: the local replica.
-SELECT user_hash, user_id, undo_all, cutoff, requested_at, retained_until FROM {{.Schema}}erasures WHERE user_hash >= '' LIMIT 1;
+SELECT user_hash, user_id, undo_all, cutoff, due_at, retained_until FROM {{.Schema}}erasures WHERE user_hash >= '' LIMIT 1;
