@@ -32,7 +32,7 @@ type Set struct {
 	ImportedTime time.Time
 
 	// OverLimit marks the rate limits and quotas that the user has exhausted. The write fails with a
-	// LimitError only if it would count against an exhausted limit. An undo or a switch never fails for a limit.
+	// LimitError only if it would count against an exhausted limit. An undo or a switch counts against none.
 	OverLimit Usage
 }
 

@@ -37,6 +37,8 @@ func (c *serveCmd) explain(err error) error {
 func (c *serveCmd) databaseFlag(err error) string {
 	connect, ok := errors.AsType[*sqldb.ConnectError](err)
 	switch {
+	case ok && connect.Reason == sqldb.ReasonWrongDatabase: // the address may differ only in its port
+		return "read-url"
 	case !ok || isOf(connect, c.DatabaseURL):
 		return "database-url"
 	case isOf(connect, c.ReadURL):

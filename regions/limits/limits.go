@@ -7,7 +7,7 @@
 // recognize them. So a write is limited in three steps:
 //
 //  1. The Limiter takes the write's tokens in advance. It notes each empty bucket in storage.Set.OverLimit.
-//  2. The transaction refuses the write if the write needs a token from an empty bucket. An undo or a switch always passes.
+//  2. The transaction refuses the write if the write needs a token from an empty bucket. An undo or a switch needs no token.
 //  3. The Limiter refunds the tokens that the write did not need.
 package limits
 
@@ -65,6 +65,9 @@ type Limiter struct {
 	refusals *prometheus.CounterVec
 }
 
+// maxWaitingVisitors caps an address's multiple of Config.WaitingWrites, so that one address cannot fill a write queue.
+const maxWaitingVisitors = 8
+
 // New returns a Limiter. registerer may be nil.
 func New(cfg Config, registerer prometheus.Registerer) *Limiter {
 	perSecond := func(n int) *buckets { return newBuckets(n*burstSeconds, burstSeconds*time.Second) }
@@ -77,7 +80,7 @@ func New(cfg Config, registerer prometheus.Registerer) *Limiter {
 		calls: perSecond(cfg.Calls), cacheMisses: perSecond(cfg.CacheMisses),
 		erasures: perDay(cfg.Erasures), newVisitors: newBuckets(cfg.Visitors, time.Hour),
 		receiving: newWaitingWrites(cfg.WaitingWrites), committing: newWaitingWrites(cfg.WaitingWrites),
-		receivingByAddress: newWaitingWrites(cfg.Visitors * cfg.WaitingWrites),
+		receivingByAddress: newWaitingWrites(min(cfg.Visitors, maxWaitingVisitors) * cfg.WaitingWrites),
 		refusals: promauto.With(registerer).NewCounterVec(prometheus.CounterOpts{
 			Name: "likewise_limits_refusals_total", Help: "Calls that this node refused because their client exceeded a limit.",
 		}, []string{"limit"}),

@@ -35,14 +35,14 @@ func ByUser(ctx context.Context, store *sqlstore.Store, user storage.UserID, aft
 	if after.UpdatedAt.IsZero() {
 		after.UpdatedAt = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
 	}
-	return sqldb.Collect(ctx, store.Read, pgx.RowToStructByPos[Entry], "lists_by_user", user, after.UpdatedAt, after.Video, limit)
+	return read(ctx, store, "lists_by_user", user, after.UpdatedAt, after.Video, limit)
 }
 
 // ByVideo lists up to limit reactions to a video, by slot and user. after is the previous page's last
 // entry; only its Slot and User matter.
 func ByVideo(ctx context.Context, store *sqlstore.Store, video storage.VideoID, after Entry, limit int) (page []Entry, err error) {
 	for slots := range slices.Chunk(storage.AllSlots()[after.Slot:], slotsPerStatement) {
-		entries, err := sqldb.Collect(ctx, store.Read, pgx.RowToStructByPos[Entry], "lists_by_video", video, slots, after.User, limit-len(page))
+		entries, err := read(ctx, store, "lists_by_video", video, slots, after.User, limit-len(page))
 		if page, after.User = append(page, entries...), ""; err != nil || len(page) == limit {
 			return page, err
 		}
@@ -70,4 +70,11 @@ func Walk[Row any](nextPage func(after Row) ([]Row, error), visit func(Row) erro
 			}
 		}
 	}
+}
+
+// read runs a strong read. It retries after a broken connection, as after a restart of the database.
+func read(ctx context.Context, store *sqlstore.Store, statement string, args ...any) ([]Entry, error) {
+	return sqldb.RetryRead(ctx, store.Reads, func() ([]Entry, error) {
+		return sqldb.Collect(ctx, store.Read, pgx.RowToStructByPos[Entry], statement, args...)
+	})
 }

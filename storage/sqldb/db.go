@@ -44,7 +44,7 @@ type DB struct {
 	HeartbeatPool   *pgxpool.Pool    // one connection, reserved for the heartbeat
 	Primary         *primary.Tracker // nil on CockroachDB
 	ReadsCheck      *primary.Tracker // checks the statements on Reads; Primary, unless Config.ReadURL is a second URL
-	sweepsCheck     *primary.Tracker // the same for Sweeps and Config.SweepURL
+	sweepsCheck     *primary.Tracker // checks the statements on Sweeps
 	clock           *storage.Clock
 	Target          Target
 	pooler          *pooler.Detector // for Config.URL; nil on CockroachDB

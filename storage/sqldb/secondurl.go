@@ -16,9 +16,9 @@ import (
 // secondURL checks that Config.ReadURL or Config.SweepURL leads to the PostgreSQL primary of
 // Config.URL. It is safe for concurrent use.
 type secondURL struct {
-	db       *DB
-	lead     *lastPrimary // of Config.URL
-	verifier *primary.Tracker
+	db          *DB
+	lastPrimary *lastPrimary // of Config.URL
+	verifier    *primary.Tracker
 
 	refused atomic.Bool // the last server that answered was not the primary
 	warned  atomic.Bool // the log says that the node does not use the URL
@@ -27,7 +27,7 @@ type secondURL struct {
 // verifySecondURL makes the pool for reads or sweeps refuse every server but the primary of Config.URL.
 // While their URL is wrong, reads use Config.URL. Sweeps fail, because the user of Config.URL may lack the right to delete.
 func (db *DB) verifySecondURL(kind PoolKind, o *poolOptions) {
-	u := &secondURL{db: db, lead: o.lastPrimary, verifier: db.Primary.Verifier()}
+	u := &secondURL{db: db, lastPrimary: o.lastPrimary, verifier: db.Primary.Verifier()}
 	o.accept = u.validateConnect
 	if kind == PoolRead {
 		db.ReadsCheck, o.fallback = u.verifier, u
@@ -42,7 +42,7 @@ func (u *secondURL) validateConnect(ctx context.Context, conn *pgconn.PgConn) er
 	err := u.verifier.ValidateConnect(ctx, conn)
 	if errors.Is(err, primary.ErrOtherDatabase) {
 		cfg := u.db.primaryConfig()
-		u.lead.tryFirst(cfg)
+		u.lastPrimary.tryFirst(cfg)
 		if err := tryLogIn(ctx, cfg); err != nil {
 			return fmt.Errorf("read the primary's identity: %w", err)
 		}
@@ -62,6 +62,7 @@ func (u *secondURL) isWrong(ctx context.Context, cfg *pgx.ConnConfig) bool {
 	}
 	err := tryLogIn(ctx, cfg)
 	switch wrong := err != nil; {
+	case wrong && !primary.IsRefusal(err): // the server is down, which the log reports elsewhere
 	case u.warned.Swap(wrong) == wrong:
 	case wrong:
 		u.db.Log.Warn("--read-url does not lead to the primary of --database-url: the node reads through --database-url until that is corrected",
