@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"sync"
 	"sync/atomic"
 
 	"connectrpc.com/grpchealth"
@@ -37,6 +38,8 @@ type Server struct {
 	unhealthy  atomic.Bool     // set by FailHealthChecks
 	streams    context.Context //nolint:containedctx // endStreams cancels it during the drain, which ends all streams
 	endStreams context.CancelFunc
+
+	proxyWarning sync.Once // see warnOfUnknownProxy
 
 	publicHTTP, opsHTTP          *http.Server
 	publicListener, peerListener net.Listener // peerListener is nil if this node runs alone

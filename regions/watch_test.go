@@ -185,3 +185,19 @@ func TestStreamCountsAsOneCallAgainstReadRateLimit(t *testing.T) {
 		require.Equal(t, "calls", detailOf[*likewisev1.LimitExceeded](t, requireCode(t, connect.CodeResourceExhausted, err)).GetLimit())
 	})
 }
+
+// R59
+func TestStreamWithUnreadBodyOrTrailersIsRefused(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, "n1")
+	for rest, want := range map[string]string{
+		"Content-Length: 1\r\n\r\na":                                "no body",
+		"Transfer-Encoding: chunked\r\nTrailer: A\r\n\r\n0\r\n\r\n": "no trailers",
+	} {
+		conn, reply := dial(t, n.PublicAddr()), make([]byte, 4096)
+		fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: localhost\r\n%s", watchCat, rest)
+		size, err := conn.Read(reply)
+		require.NoError(t, err)
+		require.Contains(t, string(reply[:size]), want)
+	}
+}

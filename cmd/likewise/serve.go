@@ -82,7 +82,7 @@ type serveCmd struct {
 	LimitErasures       int           `default:"10" placeholder:"N" group:"limits" help:"Requests of one user a day to be erased. 0 turns it off. Default ${default}."`
 	LimitWaitingWrites  int           `default:"32" placeholder:"N" group:"limits" help:"Writes of one user that wait for their replies at once. 0 turns it off. Default ${default}."`
 	LimitCalls          int           `default:"200" placeholder:"N" group:"limits" help:"Reads a second of one user, or of one address with --trusted-proxies. 0 turns it off. Default ${default}."`
-	LimitCacheMisses    int           `default:"1000" placeholder:"N" group:"limits" help:"Ids a second that such reads take from the database. 0 turns it off. Default ${default}."`
+	LimitCacheMisses    int           `default:"1000" placeholder:"N" group:"limits" help:"Ids a second that such reads and streams take from the database, refreshes included. 0 turns it off. Default ${default}."`
 	LimitVisitors       int           `default:"50" placeholder:"N" group:"limits" help:"Visitors that may share an address. Together they get this multiple of a user's limits on writes, and a network gets this many new visitors an hour. 0 turns it off. Default ${default}."`
 
 	WatchStreams          int `default:"20000" placeholder:"N" group:"limits" help:"Most open streams of live counts. 0 takes the default, ${default}."`

@@ -64,17 +64,32 @@ func (b *buckets) takeAtShare(client string, tokens int, share float64) reservat
 	if b == nil || tokens == 0 {
 		return reservation{}
 	}
-	hash, refill := maphash.String(b.seed, client), b.refill*rate.Limit(share)
-	found, ok := b.byClient.GetIfPresent(hash)
-	if !ok {
-		found, _ = b.byClient.SetIfAbsent(hash, &bucket{tokens: rate.NewLimiter(refill, b.size)})
-	}
+	found, refill := b.bucketOf(client), b.refill*rate.Limit(share)
 	tokens = min(tokens, b.size) // a full bucket allows any call
 	if found.take(tokens, refill) {
 		return reservation{takenFrom: found}
 	}
 	missing := max(0, float64(tokens)-found.tokens.Tokens())
 	return reservation{wait: time.Millisecond + time.Duration(missing/float64(refill)*float64(time.Second))}
+}
+
+// takeFromUpperHalf takes tokens only if the client's bucket stays at least half full. It reports whether it took them.
+func (b *buckets) takeFromUpperHalf(client string, tokens int) bool {
+	if b == nil {
+		return true
+	}
+	found := b.bucketOf(client)
+	return found.tokens.Tokens() >= float64(tokens+b.size/2) && found.take(tokens, b.refill)
+}
+
+// bucketOf returns a client's bucket. A new client gets a full bucket.
+func (b *buckets) bucketOf(client string) *bucket {
+	hash := maphash.String(b.seed, client)
+	found, ok := b.byClient.GetIfPresent(hash)
+	if !ok {
+		found, _ = b.byClient.SetIfAbsent(hash, &bucket{tokens: rate.NewLimiter(b.refill, b.size)})
+	}
+	return found
 }
 
 // refundIfUnused puts back the token that was reserved for a write, if the write did not need it. A write with an

@@ -162,6 +162,12 @@ func (l *Limiter) Read(ctx context.Context, client string, cacheMisses int) erro
 	return nil
 }
 
+// AllowRefresh charges the refresh of cached videos to a client's limit on cache misses, and reports whether the
+// refresh may run. Refreshes leave half of the client's burst unused, so that they alone cause no refusal of a read.
+func (l *Limiter) AllowRefresh(client string, videos int) bool {
+	return l.cacheMisses.takeFromUpperHalf(client, videos)
+}
+
 // AllowCacheMiss charges one cache miss to a client, and reports whether the client was within that limit. The reply to
 // a write normally includes the video's counts. If those counts are not cached and AllowCacheMiss returns false, the
 // reply omits them.

@@ -29,7 +29,7 @@ func (s *ReactionService) GetCounts(ctx context.Context, req *likewisev1.GetCoun
 		read := s.countsWithOwnReaction(ctx, []storage.VideoID{video}, freshness)[0]
 		return read.Value, read.Err
 	}
-	counts, err := s.cfg.Counts.Get(ctx, video, freshness)
+	counts, err := s.cfg.Counts.Get(ctx, video, limitRefresh(ctx, freshness))
 	if err != nil {
 		return nil, err
 	}
@@ -101,11 +101,11 @@ func (s *ReactionService) readOwn(ctx context.Context, videos []storage.VideoID,
 
 // loadCounts returns the counts or an error for each video, with no special requirement on freshness.
 // WatchCounts and ListMyReactions use it.
-func (s *ReactionService) loadCounts(ctx context.Context, videos []storage.VideoID) []*likewisev1.CountsOutcome {
+func (s *ReactionService) loadCounts(ctx context.Context, videos []storage.VideoID, refresh countcache.Refresh) []*likewisev1.CountsOutcome {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.LoadTimeout)
 	defer cancel()
 	outcomes := make([]*likewisev1.CountsOutcome, len(videos))
-	for i, read := range s.cfg.Counts.GetMany(ctx, videos, countcache.Freshness{}) {
+	for i, read := range s.cfg.Counts.GetMany(ctx, videos, limitRefresh(ctx, countcache.Freshness{Refresh: refresh})) {
 		if read.Err != nil {
 			outcomes[i] = failedCounts(string(videos[i]), rpc.ToItemError(rpc.ToConnect(read.Err)))
 		} else {

@@ -71,38 +71,56 @@ func (l *callLimiter) chargeRead(ctx context.Context, call *rpc.Call) error {
 		caller, _ = l.cfg.Authenticator.Identify(ctx, call.Header) // a public read with an invalid token counts against its address
 	}
 	client := cmp.Or(clientOf(caller, call, l.cfg.TrustedProxies), string(caller.User))
-	if client == "" || caller.HasScope(auth.ScopeService) || caller.HasScope(auth.ScopeAdmin) {
+	if client == "" || hasUnlimitedReads(caller) {
 		return nil
 	}
-	return l.cfg.Limiter.Read(ctx, client, l.cacheMisses(call.Request))
+	misses, refreshes := l.cost(call.Request)
+	if err := l.cfg.Limiter.Read(ctx, client, misses); err != nil {
+		return err
+	}
+	call.SkipRefresh = refreshes > 0 && !l.cfg.Limiter.AllowRefresh(client, refreshes)
+	return nil
 }
 
-// cacheMisses returns the number of ids that a request will read from the database.
-func (l *callLimiter) cacheMisses(request proto.Message) int {
+func hasUnlimitedReads(caller auth.Caller) bool {
+	return caller.HasScope(auth.ScopeService) || caller.HasScope(auth.ScopeAdmin)
+}
+
+// limitRefresh returns freshness, changed to start no refresh if the call's client has reached its limit.
+func limitRefresh(ctx context.Context, freshness countcache.Freshness) countcache.Freshness {
+	if call, ok := rpc.CallFrom(ctx); ok && call.SkipRefresh {
+		freshness.Refresh = countcache.RefreshNever
+	}
+	return freshness
+}
+
+// cost returns the number of ids that a request must read from the database, and the number of further ids whose
+// cached counts it would refresh.
+func (l *callLimiter) cost(request proto.Message) (misses, refreshes int) {
 	switch req := request.(type) {
 	case *likewisev1.GetCountsRequest:
-		return l.countMisses(req, req.GetVideoId())
+		return l.countsCost(req, req.GetVideoId())
 	case *likewisev1.BatchGetCountsRequest:
-		return l.countMisses(req, req.GetVideoIds()...)
+		return l.countsCost(req, req.GetVideoIds()...)
 	case *likewisev1.WatchCountsRequest:
-		return l.cfg.Counts.Misses(countcache.Freshness{}, req.GetVideoIds()...)
+		return l.cfg.Counts.Cost(countcache.Freshness{}, req.GetVideoIds()...)
 	case *likewisev1.BatchGetReactionsRequest:
-		return len(req.GetVideoIds())
+		return len(req.GetVideoIds()), 0
 	case *likewisev1.ListMyReactionsRequest:
-		return cmp.Or(int(req.GetPageSize()), defaultPageSize)
+		return cmp.Or(int(req.GetPageSize()), defaultPageSize), 0
 	case *likewisev1.ExportMyDataRequest:
-		return exportPageSize
+		return exportPageSize, 0
 	default:
-		return 1
+		return 1, 0
 	}
 }
 
-func (l *callLimiter) countMisses(req countsRequest, ids ...string) int {
+func (l *callLimiter) countsCost(req countsRequest, ids ...string) (misses, refreshes int) {
 	freshness, err := freshnessOf(req)
 	if err != nil || req.GetOwnReaction() {
-		return len(ids)
+		return len(ids), 0
 	}
-	return l.cfg.Counts.Misses(freshness, ids...)
+	return l.cfg.Counts.Cost(freshness, ids...)
 }
 
 // clientOf returns the key under which a call is rate-limited: the user, or else the network address, or else "". A

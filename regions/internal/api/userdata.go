@@ -13,6 +13,7 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/auth"
+	"likewise/regions/internal/countcache"
 	"likewise/regions/internal/rpc"
 	"likewise/storage"
 	"likewise/storage/erasure"
@@ -64,7 +65,7 @@ func (s *ReactionService) ListMyReactions(ctx context.Context, req *likewisev1.L
 		for i, r := range reactions {
 			videos[i] = storage.VideoID(r.GetVideoId())
 		}
-		for i, outcome := range s.loadCounts(ctx, videos) {
+		for i, outcome := range s.loadCounts(ctx, videos, countcache.RefreshInBackground) {
 			reactions[i].Counts = outcome.GetCounts()
 		}
 	}

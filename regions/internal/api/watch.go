@@ -7,11 +7,14 @@ import (
 	"connectrpc.com/connect"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+	"google.golang.org/protobuf/proto"
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/auth"
+	"likewise/regions/internal/countcache"
 	"likewise/regions/internal/rpc"
 	"likewise/regions/internal/watch"
+	"likewise/storage"
 )
 
 const (
@@ -21,7 +24,10 @@ const (
 
 func (s *ReactionService) newHub() *watch.Hub {
 	hub := watch.New(watch.Config{
-		Load:      s.loadCounts,
+		Load: func(ctx context.Context, videos []storage.VideoID) []*likewisev1.CountsOutcome {
+			return s.loadCounts(ctx, videos, countcache.RefreshAndWait)
+		},
+		AllowLoad: func(client string) bool { return s.cfg.Limiter.AllowRefresh(client, 1) },
 		Now:       s.cfg.Clock.Now,
 		PerNode:   cmp.Or(s.cfg.WatchStreams, defaultWatchStreams),
 		PerClient: cmp.Or(s.cfg.WatchStreamsPerClient, defaultWatchStreamsPerClient),
@@ -41,13 +47,22 @@ func (s *ReactionService) WatchCounts(ctx context.Context, req *likewisev1.Watch
 	return s.Watch(ctx, req, stream.Conn())
 }
 
-// Watch is WatchCounts for any kind of stream, such as Server-Sent Events.
+// Watch is WatchCounts for any kind of stream, such as Server-Sent Events. It clears req.
 func (s *ReactionService) Watch(ctx context.Context, req *likewisev1.WatchCountsRequest, stream rpc.Stream) error {
-	var client string
-	if call, ok := rpc.CallFrom(ctx); ok {
-		caller, _ := auth.CallerFrom(ctx)
-		client = clientOf(caller, call, s.cfg.TrustedProxies)
-	}
 	videos, _ := distinct(req.GetVideoIds())
+	req.Reset() // the hub has its own copy of each id, so an open stream need not keep the request's ids in memory
+	var client watch.Client
+	if call, ok := rpc.CallFrom(ctx); ok {
+		proto.Reset(call.Request)
+		client = s.watchClient(ctx, call)
+	}
 	return s.hub.Watch(ctx, client, videos, func(message *likewisev1.WatchCountsResponse) error { return stream.Send(message) })
+}
+
+// watchClient identifies the client of a stream by its user, or else its address, or else its connection. A connection
+// has no limit on streams, because a proxy may send the streams of many clients over one connection.
+func (s *ReactionService) watchClient(ctx context.Context, call *rpc.Call) watch.Client {
+	caller, _ := auth.CallerFrom(ctx)
+	key := clientOf(caller, call, s.cfg.TrustedProxies)
+	return watch.Client{Key: cmp.Or(key, "connection "+call.RemoteAddr), LimitStreams: key != "", LimitLoads: !hasUnlimitedReads(caller)}
 }

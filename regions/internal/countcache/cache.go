@@ -126,8 +126,11 @@ func (c *Cache) GetMany(ctx context.Context, videos []storage.VideoID, f Freshne
 			due = append(due, reads[i].entry)
 		}
 	}
-	c.refresh(due...)
+	loads := c.refresh(due...)
 	c.fetch(ctx, req, reads)
+	if f.Refresh == RefreshAndWait {
+		awaitRefresh(ctx, req, loads, reads)
+	}
 	c.awaitProjection(ctx, req, reads)
 	results, now := make([]Result, len(videos)), c.clock.Now()
 	for i := range reads {
@@ -138,14 +141,27 @@ func (c *Cache) GetMany(ctx context.Context, videos []storage.VideoID, f Freshne
 
 // Misses returns the number of the given videos for which a call with the Freshness f would have to wait for
 // the database. It starts no load, and adds no video to the cache.
-func (c *Cache) Misses(f Freshness, videos ...string) (misses int) {
+func (c *Cache) Misses(f Freshness, videos ...string) int {
+	misses, _ := c.Cost(f, videos...)
+	return misses
+}
+
+// Cost is like Misses, but also returns the number of videos whose refresh the call would start.
+func (c *Cache) Cost(f Freshness, videos ...string) (misses, refreshes int) {
 	req := c.newRequest(f)
 	for _, video := range videos {
-		if e, ok := c.lookup(storage.VideoID(video)); !ok || c.answerFromCache(req, e.view()) == "" {
+		var r read
+		if e, ok := c.lookup(storage.VideoID(video)); ok {
+			r.entry, r.view = e, e.view()
+			r.answer = c.answerFromCache(req, r.view)
+		}
+		if r.needsLoad() {
 			misses++
+		} else if r.needsRefresh(req) && !r.entry.isLoading() {
+			refreshes++
 		}
 	}
-	return misses
+	return misses, refreshes
 }
 
 // Prefetch starts a background load of a video, unless the cached counts meet the zero Freshness.
@@ -172,7 +188,7 @@ func (c *Cache) readCache(req request, video storage.VideoID) read {
 func (r *read) needsLoad() bool { return r.answer == "" }
 
 func (r *read) needsRefresh(req request) bool {
-	return !r.needsLoad() && !req.arrived.Before(r.view.refreshAt)
+	return !r.needsLoad() && req.Refresh != RefreshNever && !req.arrived.Before(r.view.refreshAt)
 }
 
 // reply records an answered read in the metrics, and returns the read's counts or error.
@@ -182,7 +198,7 @@ func (c *Cache) reply(req request, r *read, now time.Time) (Counts, error) {
 		c.metrics.reads.WithLabelValues(string(r.answer), "none", req.label()).Inc()
 		return Counts{}, r.err
 	}
-	if r.answer == answerHit && req.Freshness == (Freshness{}) {
+	if r.answer == answerHit && !req.Strict && req.After.IsZero() {
 		c.metrics.defaultHits[r.view.Source].Inc()
 	} else {
 		c.metrics.reads.WithLabelValues(string(r.answer), r.view.Source.String(), req.label()).Inc()

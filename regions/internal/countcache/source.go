@@ -1,6 +1,7 @@
 package countcache
 
 import (
+	"context"
 	"errors"
 	"math/rand/v2"
 	"sync/atomic"
@@ -59,21 +60,37 @@ func (c *Cache) recordFailureLocked(s *source, err error) {
 }
 
 // refresh reloads entries whose cached counts a call has returned, and whose refresh is due.
-func (c *Cache) refresh(due ...*entry) {
-	if len(due) > 0 {
-		c.metrics.refreshes.Add(float64(len(due)))
-		c.loadInBackground(due...)
+func (c *Cache) refresh(due ...*entry) []*load {
+	if len(due) == 0 {
+		return nil
+	}
+	c.metrics.refreshes.Add(float64(len(due)))
+	return c.loadInBackground(due...)
+}
+
+// awaitRefresh waits for the loads of a refresh, and gives the refreshed counts to the reads.
+func awaitRefresh(ctx context.Context, req request, loads []*load, reads []read) {
+	for _, l := range loads {
+		if l.wait(ctx, req.arrived.Add(maxRefreshWait)) != nil {
+			break
+		}
+	}
+	for _, r := range selectReads(reads, func(r *read) bool { return r.answer == answerHit }) {
+		if v := r.entry.view(); req.isMetBy(v) {
+			r.view = v
+		}
 	}
 }
 
 // loadInBackground starts loads of the entries, and does not wait for them. It uses the source that a call
 // with the default Freshness would try first. If that source is down, it starts only the probes that are due.
-func (c *Cache) loadInBackground(entries ...*entry) {
+func (c *Cache) loadInBackground(entries ...*entry) (loads []*load) {
 	first, _ := c.chooseSources(c.newRequest(Freshness{}))
 	if !first.down.Load() {
-		c.load(first, entries...)
+		loads = c.load(first, entries...)
 	}
 	c.probe(first, entries[0])
+	return loads
 }
 
 // probe lets the cache notice that a source has recovered. It starts a background load from each source that is

@@ -65,6 +65,9 @@ func New(cfg Config) http.Handler {
 	m := &mux{cfg: cfg, paths: connectHandlers(cfg), rest: restHandler(cfg), unknown: unknownPathHandler(cfg)}
 	m.paths[healthCheckPath] = healthCheckHandler(cfg.Health)
 	m.paths[eventsPath] = eventsHandler(cfg)
+	for _, path := range []string{eventsPath, likewisev1connect.ReactionServiceWatchCountsProcedure} {
+		m.paths[path] = limitStream(m.paths[path])
+	}
 	m.paths[visitorsPath] = visitorsHandler(cfg)
 	maps.Copy(m.paths, pageHandlers(cfg))
 	maps.Copy(m.paths, cfg.Handlers)

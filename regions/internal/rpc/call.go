@@ -34,6 +34,8 @@ type Call struct {
 	// Counted is true if an Observer records the call in the metrics. If it stays false, package gateway records
 	// the request.
 	Counted bool
+	// SkipRefresh is true if the client's limit does not allow the call to refresh cached counts.
+	SkipRefresh bool
 
 	// The fields below carry Connect's values through a Chain.
 	connectRequest  connect.AnyRequest

@@ -1,16 +1,18 @@
 // Package watch sends the newest counts of videos to many streams.
 //
-// A watcher is one open stream. One loop loads the counts of all watched videos at regular intervals; each pass
-// is called a round. A round loads each video once, however many watchers it has. Each watcher has its own
-// goroutine, which sends the newest counts if they have changed since its last message. So a slow watcher skips
-// intermediate counts, needs no queue, and delays no other watcher.
+// A watcher is one open stream. One loop loads the counts of the watched videos at regular intervals; each pass
+// is called a round. A round loads a video at most once, however many watchers it has. Clients take turns to choose
+// the videos of a round, so a client with too many videos delays only its own counts.
+//
+// Each watcher has its own goroutine, which sends the newest counts if they have changed since its last message.
+// So a slow watcher skips intermediate counts, needs no queue, and delays no other watcher.
 package watch
 
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,17 +25,21 @@ const (
 	// minInterval is the shortest pause between two rounds of loading the watched videos. It is a little longer than
 	// the count cache's default refresh interval, so that each round makes the cache refresh its counts.
 	minInterval = 350 * time.Millisecond
-	// timePerItem limits a busy node to about 10,000 messages and 10,000 video loads per second. After loading all
-	// videos, Run pauses for timePerItem times the number of open streams. Between two calls of Config.Load, it pauses
-	// for timePerItem times loadChunk.
-	timePerItem = 100 * time.Microsecond
+	// timePerMessage limits a busy node to about 10,000 messages per second. After a round, Run pauses for
+	// timePerMessage times the number of watchers that got new counts.
+	timePerMessage = 100 * time.Microsecond
 	// keepAlive is the time between empty messages, which keep proxies from closing an idle stream.
 	keepAlive = 15 * time.Second
 	// maxVideos bounds the distinct videos that a node watches.
 	maxVideos = 50_000
+	// reservedVideos is room beyond maxVideos for streams of at most videosPerStream videos. So a few hundred large
+	// streams cannot lock all pages out.
+	reservedVideos = 10_000
 	// videosPerStream makes large streams count more towards Config.PerClient: a stream counts once for every
 	// videosPerStream videos that it watches, rounded up.
 	videosPerStream = 20
+	// roundSize is the maximum number of videos in one round. It limits a node to about 5,000 video loads per second.
+	roundSize = 2000
 	// loadChunk is the number of videos in one call of Config.Load.
 	loadChunk = 500
 )
@@ -48,10 +54,21 @@ var (
 type Config struct {
 	// Load returns the counts or an error for each video, in the order of the videos. The Hub passes no duplicates.
 	Load func(context.Context, []storage.VideoID) []*likewisev1.CountsOutcome
+	// AllowLoad charges the load of one video to the client with the given key, and reports whether the client is
+	// within its limit. It must not block.
+	AllowLoad func(key string) bool
 	// Now returns the database's time.
 	Now func() time.Time
 	// PerNode and PerClient limit the open streams.
 	PerNode, PerClient int
+}
+
+// Client identifies the owner of a stream.
+type Client struct {
+	// Key names a user, a network address or a connection.
+	Key string
+	// LimitStreams applies Config.PerClient to the client. LimitLoads applies Config.AllowLoad.
+	LimitStreams, LimitLoads bool
 }
 
 // Hub holds the watched videos of a node. It is safe for concurrent use.
@@ -60,15 +77,24 @@ type Hub struct {
 
 	mu       sync.Mutex
 	topics   map[storage.VideoID]*topic // guarded by mu
-	clients  map[string]int             // guarded by mu
+	clients  map[Client]*clientState    // guarded by mu
+	turns    []*clientState             // guarded by mu; the clients in the order of their next turns
 	watchers int                        // guarded by mu
-	changed  chan struct{}              // guarded by mu; closed and replaced after a round with a new revision
+	round    int64                      // guarded by mu; the number of the current round
+}
+
+// watcher is one open stream.
+type watcher struct {
+	topics  []*topic
+	changed chan struct{} // signals that a topic has a new revision
+	round   int64         // guarded by Hub.mu; the last round that signaled the watcher
 }
 
 // topic is one watched video.
 type topic struct {
 	video    storage.VideoID
-	watchers int // guarded by Hub.mu
+	watchers map[*watcher]struct{} // guarded by Hub.mu
+	round    int64                 // guarded by Hub.mu; the last round that chose the video
 	latest   atomic.Pointer[value]
 }
 
@@ -86,34 +112,42 @@ type value struct {
 
 // New returns a Hub.
 func New(cfg Config) *Hub {
-	return &Hub{cfg: cfg, topics: map[storage.VideoID]*topic{}, clients: map[string]int{}, changed: make(chan struct{})}
+	return &Hub{cfg: cfg, topics: map[storage.VideoID]*topic{}, clients: map[Client]*clientState{}}
 }
 
 // Run loads the watched videos until ctx ends.
 func (h *Hub) Run(ctx context.Context) {
-	for interval := minInterval; storage.Sleep(ctx, interval); {
-		h.mu.Lock()
-		topics := slices.Collect(maps.Values(h.topics))
-		interval = max(minInterval, time.Duration(h.watchers)*timePerItem)
-		h.mu.Unlock()
-
-		changed := false
-		for len(topics) > 0 { // in paced chunks, because other reads wait in the same queue of loads
-			chunk := topics[:min(len(topics), loadChunk)]
+	for woken := 0; storage.Sleep(ctx, max(minInterval, time.Duration(woken)*timePerMessage)); {
+		woken = 0
+		for chunk := range slices.Chunk(h.startRound(), loadChunk) {
+			var changed []*topic
 			for i, outcome := range h.load(ctx, chunk) {
-				changed = chunk[i].publish(outcome, h.cfg.Now()) || changed
+				if chunk[i].publish(outcome, h.cfg.Now()) {
+					changed = append(changed, chunk[i])
+				}
 			}
-			if topics = topics[len(chunk):]; len(topics) > 0 && !storage.Sleep(ctx, loadChunk*timePerItem) {
-				return
-			}
-		}
-		if changed {
-			h.mu.Lock()
-			close(h.changed)
-			h.changed = make(chan struct{})
-			h.mu.Unlock()
+			woken += h.wake(changed)
 		}
 	}
+}
+
+// wake signals the watchers of the topics. It returns how many watchers got their first signal of the round.
+func (h *Hub) wake(topics []*topic) (woken int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, t := range topics {
+		for w := range t.watchers {
+			if w.round != h.round {
+				w.round = h.round
+				woken++
+			}
+			select {
+			case w.changed <- struct{}{}:
+			default: // the watcher has a signal already
+			}
+		}
+	}
+	return woken
 }
 
 // load returns the counts or an error for each topic's video. If ctx has ended, it returns nil, so that the error of
@@ -148,13 +182,14 @@ func (t *topic) publish(outcome *likewisev1.CountsOutcome, now time.Time) bool {
 }
 
 // Watch sends the counts of all videos in one message, and then each change, until ctx ends or send
-// fails. The videos must be distinct. If client is empty, Config.PerClient does not apply.
-func (h *Hub) Watch(ctx context.Context, client string, videos []storage.VideoID, send func(*likewisev1.WatchCountsResponse) error) error {
-	topics, err := h.join(client, videos)
+// fails. The videos must be distinct.
+func (h *Hub) Watch(ctx context.Context, client Client, videos []storage.VideoID, send func(*likewisev1.WatchCountsResponse) error) error {
+	w, err := h.join(client, videos)
 	if err != nil {
 		return err
 	}
-	defer h.leave(client, topics)
+	defer h.leave(client, w)
+	topics := w.topics
 	unloaded := slices.DeleteFunc(slices.Clone(topics), func(t *topic) bool { return t.latest.Load() != nil })
 	for i, outcome := range h.load(ctx, unloaded) {
 		unloaded[i].latest.CompareAndSwap(nil, &value{outcome, 1, h.cfg.Now()})
@@ -162,16 +197,13 @@ func (h *Hub) Watch(ctx context.Context, client string, videos []storage.VideoID
 	sent, idle := make([]int64, len(topics)), time.NewTicker(keepAlive)
 	defer idle.Stop()
 	for ctx.Err() == nil && err == nil {
-		h.mu.Lock()
-		changed := h.changed
-		h.mu.Unlock()
 		if outcomes := takeNew(topics, sent); len(outcomes) > 0 {
 			if err := send(&likewisev1.WatchCountsResponse{Outcomes: outcomes}); err != nil {
 				return err
 			}
 		}
 		select {
-		case <-changed:
+		case <-w.changed:
 		case <-idle.C:
 			err = send(&likewisev1.WatchCountsResponse{})
 		case <-ctx.Done():
@@ -195,38 +227,56 @@ func takeNew(topics []*topic, sent []int64) (outcomes []*likewisev1.CountsOutcom
 // videos.
 func weight(videos int) int { return 1 + (videos-1)/videosPerStream }
 
-func (h *Hub) join(client string, videos []storage.VideoID) ([]*topic, error) {
+func (h *Hub) join(client Client, videos []storage.VideoID) (*watcher, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	isNew := func(video storage.VideoID) bool { return h.topics[video] == nil }
-	switch {
-	case client != "" && h.clients[client] >= h.cfg.PerClient:
-		return nil, ErrClientFull
-	case h.watchers >= h.cfg.PerNode, len(h.topics) >= maxVideos && slices.ContainsFunc(videos, isNew):
-		return nil, ErrNodeFull
+	if err := h.admitLocked(client, videos); err != nil {
+		return nil, err
 	}
-	h.watchers++
-	h.clients[client] += weight(len(videos))
-	topics := make([]*topic, len(videos))
+	w := &watcher{topics: make([]*topic, len(videos)), changed: make(chan struct{}, 1)}
 	for i, video := range videos {
-		if isNew(video) {
-			h.topics[video] = &topic{video: video}
+		if h.topics[video] == nil {
+			video = storage.VideoID(strings.Clone(string(video))) // the id may be part of a long URL, which must not stay in memory
+			h.topics[video] = &topic{video: video, watchers: map[*watcher]struct{}{}}
 		}
-		topics[i] = h.topics[video]
-		topics[i].watchers++
+		w.topics[i] = h.topics[video]
+		w.topics[i].watchers[w] = struct{}{}
 	}
-	return topics, nil
+	if h.clients[client] == nil {
+		h.clients[client] = &clientState{Client: client}
+		h.turns = append(h.turns, h.clients[client])
+	}
+	h.clients[client].add(w)
+	h.watchers++
+	return w, nil
 }
 
-func (h *Hub) leave(client string, topics []*topic) {
+// admitLocked returns an error if a new stream would exceed a limit.
+func (h *Hub) admitLocked(client Client, videos []storage.VideoID) error {
+	videoLimit := maxVideos
+	if len(videos) <= videosPerStream {
+		videoLimit += reservedVideos
+	}
+	isNew := func(video storage.VideoID) bool { return h.topics[video] == nil }
+	switch c := h.clients[client]; {
+	case client.LimitStreams && c != nil && c.weight >= h.cfg.PerClient:
+		return ErrClientFull
+	case h.watchers >= h.cfg.PerNode, len(h.topics) >= videoLimit && slices.ContainsFunc(videos, isNew):
+		return ErrNodeFull
+	default:
+		return nil
+	}
+}
+
+func (h *Hub) leave(client Client, w *watcher) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.watchers--
-	if h.clients[client] -= weight(len(topics)); h.clients[client] == 0 {
+	if h.clients[client].remove(w); len(h.clients[client].watchers) == 0 {
 		delete(h.clients, client)
 	}
-	for _, t := range topics {
-		if t.watchers--; t.watchers == 0 {
+	for _, t := range w.topics {
+		if delete(t.watchers, w); len(t.watchers) == 0 {
 			delete(h.topics, t.video)
 		}
 	}

@@ -33,7 +33,7 @@ func (s *fakeCache) load(_ context.Context, videos []storage.VideoID) (outcomes 
 func open(ctx context.Context, h *Hub, client string) <-chan *likewisev1.Counts {
 	messages := make(chan *likewisev1.Counts)
 	go func() {
-		_ = h.Watch(ctx, client, []storage.VideoID{"cat"}, func(message *likewisev1.WatchCountsResponse) error {
+		_ = h.Watch(ctx, Client{Key: client, LimitStreams: client != ""}, []storage.VideoID{"cat"}, func(message *likewisev1.WatchCountsResponse) error {
 			select {
 			case messages <- append(message.GetOutcomes(), nil)[0].GetCounts():
 			case <-ctx.Done():
@@ -74,9 +74,9 @@ func TestWatchEnforcesStreamLimitsAndReleasesClosedStreams(t *testing.T) {
 		h := New(Config{Load: new(fakeCache).load, Now: time.Now, PerNode: 2, PerClient: 1})
 		ctx, cancel := context.WithCancel(t.Context())
 		open(ctx, h, "ann")
-		require.ErrorIs(t, h.Watch(ctx, "ann", nil, nil), ErrClientFull)
+		require.ErrorIs(t, h.Watch(ctx, Client{Key: "ann", LimitStreams: true}, nil, nil), ErrClientFull)
 		open(ctx, h, "bob")
-		require.ErrorIs(t, h.Watch(ctx, "", nil, nil), ErrNodeFull)
+		require.ErrorIs(t, h.Watch(ctx, Client{}, nil, nil), ErrNodeFull)
 		cancel()
 		synctest.Wait()
 		require.Zero(t, int(h.Watchers())+len(h.topics)+len(h.clients))

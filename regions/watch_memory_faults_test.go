@@ -1,0 +1,193 @@
+//go:build faults
+
+package regions
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"net/http"
+	"runtime"
+	"slices"
+	"sort"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/auth"
+	"likewise/regions/internal/gateway"
+	"likewise/regions/internal/rpc"
+)
+
+// watchRequest is a request for a stream. The test encodes it by hand, so that no HTTP client adds to the measured memory.
+type watchRequest struct {
+	method, target, body string
+	fields               [][2]string
+}
+
+func eventsRequest(videos []string) watchRequest {
+	return watchRequest{method: http.MethodGet, target: "/v1/reaction-counts:watch?videoIds=" + strings.Join(videos, "&videoIds=")}
+}
+
+func connectWatchRequest(videos []string) watchRequest {
+	return watchRequest{
+		method: http.MethodPost, target: likewisev1connect.ReactionServiceWatchCountsProcedure,
+		body:   grpcFrame(0, `{"videoIds":["`+strings.Join(videos, `","`)+`"]}`),
+		fields: [][2]string{{"content-type", "application/connect+json"}},
+	}
+}
+
+func (r watchRequest) http1() []byte {
+	out := fmt.Appendf(nil, "%s %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n", r.method, r.target, len(r.body))
+	for _, field := range r.fields {
+		out = fmt.Appendf(out, "%s: %s\r\n", field[0], field[1])
+	}
+	return append(out, "\r\n"+r.body...)
+}
+
+func (r watchRequest) http2() []byte {
+	const data, headers, settings, continuation, endStream, endHeaders = 0, 1, 4, 9, 1, 4
+	out := []byte("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
+	frame := func(kind, flags, stream byte, payload []byte) {
+		out = append(out, binary.BigEndian.AppendUint16([]byte{0}, uint16(len(payload)))...)
+		out = append(append(out, kind, flags, 0, 0, 0, stream), payload...)
+	}
+	frame(settings, 0, 0, nil)
+	var block []byte
+	for _, field := range slices.Concat([][2]string{{":method", r.method}, {":scheme", "http"}, {":authority", "localhost"}, {":path", r.target}}, r.fields) {
+		block = appendHPACKString(appendHPACKString(append(block, 0), field[0]), field[1])
+	}
+	kind, flags := byte(headers), byte(0)
+	if r.body == "" {
+		flags = endStream
+	}
+	for ; len(block) > maxFrameBytes; block, kind, flags = block[maxFrameBytes:], continuation, 0 {
+		frame(kind, flags, 1, block[:maxFrameBytes])
+	}
+	frame(kind, flags|endHeaders, 1, block)
+	if r.body != "" {
+		frame(data, endStream, 1, []byte(r.body))
+	}
+	return out
+}
+
+func appendHPACKString(out []byte, text string) []byte {
+	out = append(out, byte(min(len(text), 127)))
+	if len(text) >= 127 {
+		out = binary.AppendUvarint(out, uint64(len(text)-127))
+	}
+	return append(out, text...)
+}
+
+// acceptsStream sends a request on a new connection, which stays open. It reports whether counts arrive.
+func (n *node) acceptsStream(t *testing.T, request []byte) bool {
+	t.Helper()
+	conn := dial(t, n.PublicAddr())
+	_, err := conn.Write(request)
+	var reply []byte
+	has := func(text string) bool { return bytes.Contains(reply, []byte(text)) }
+	for buffer := make([]byte, 4096); err == nil && !has("asOf") && !has("exceed") && !has("Too Large"); {
+		var size int
+		size, err = conn.Read(buffer)
+		reply = append(reply, buffer[:size]...)
+	}
+	return has("asOf")
+}
+
+// bytesPerStream opens streams with a request, and returns the live heap and stack memory that each stream adds.
+func bytesPerStream(t *testing.T, name string, request []byte) (size int) {
+	t.Helper()
+	const streams = 48
+	used := func() int {
+		for range 3 { // pools and stacks shrink in steps
+			runtime.GC()
+		}
+		var stats runtime.MemStats
+		runtime.ReadMemStats(&stats)
+		return int(stats.HeapAlloc + stats.StackInuse)
+	}
+	t.Run(name, func(t *testing.T) {
+		n := startNode(t, "n1", func(cfg *Config, _ *Deps) {
+			cfg.WatchStreamsPerClient = 10_000
+			// A refresh would send another message to each stream, and the garbage would count as live memory.
+			cfg.Counts.RefreshAfter, cfg.Counts.MaxAge, cfg.Counts.MaxStale = time.Hour, time.Hour, time.Hour
+		})
+		require.True(t, n.acceptsStream(t, request)) // loads the videos
+		sizes, before := make([]int, 3), used()
+		for i := range sizes {
+			for range streams {
+				require.True(t, n.acceptsStream(t, request))
+			}
+			after := used()
+			sizes[i], before = (after-before)/streams, after
+		}
+		slices.Sort(sizes)
+		size = sizes[1] // the median ignores an allocation that the process makes only once
+		t.Logf("%d bytes for each stream, of %d", size, sizes)
+	})
+	return size
+}
+
+// largestAccepted returns the largest of the requests that a node accepts, to within 10 % of the padding.
+func largestAccepted(t *testing.T, request func(padding int) []byte) (largest []byte) {
+	t.Helper()
+	atStep := func(step int) []byte { return request(int(gateway.MaxHeaderBytes * math.Pow(0.9, float64(step)))) }
+	t.Run("search", func(t *testing.T) { // a subtest ends its streams, which would disturb a measurement
+		n := startNode(t, "n1")
+		largest = atStep(sort.Search(63, func(step int) bool { return n.acceptsStream(t, atStep(step)) }))
+	})
+	return largest
+}
+
+// paddings returns ways to enlarge a request by about the given number of bytes.
+func paddings(t *testing.T) map[string]func(*watchRequest, int) {
+	t.Helper()
+	return map[string]func(*watchRequest, int){
+		"many headers": func(r *watchRequest, size int) {
+			for i := range size / 4 {
+				r.fields = append(r.fields, [2]string{fmt.Sprintf("%x", i), ""})
+			}
+		},
+		"long header": func(r *watchRequest, size int) {
+			r.fields = append(r.fields, [2]string{"cookie", strings.Repeat("a", size)})
+		},
+		"long URL": func(r *watchRequest, size int) {
+			if r.body != "" {
+				r.target += "?"
+			}
+			r.target = strings.ReplaceAll(r.target, "=v", "=%76") + strings.Repeat("&", min(size, 9000)) // decoding copies each id
+		},
+		"long token": func(r *watchRequest, size int) {
+			token := mintClaims(t, auth.Claims{Subject: "ann", Scopes: []string{strings.Repeat("a", size)}})
+			r.fields = append(r.fields, [2]string{"authorization", "Bearer " + token})
+		},
+	}
+}
+
+// R59. The streams share their videos, because a separate limit bounds the memory of watched videos.
+// The test measures the whole process, so it must not run in parallel.
+func TestStreamMemoryOfWorstAcceptedRequestIsAtMostTwiceTheOrdinary(t *testing.T) {
+	longestIDs := make([]string, rpc.MaxBatch)
+	for i := range longestIDs {
+		longestIDs[i] = fmt.Sprintf("v%0127d", i)
+	}
+	for version, encode := range map[string]func(watchRequest) []byte{"HTTP1": watchRequest.http1, "HTTP2": watchRequest.http2} {
+		for protocol, build := range map[string]func([]string) watchRequest{"SSE": eventsRequest, "Connect": connectWatchRequest} {
+			ordinary := bytesPerStream(t, version+" "+protocol+" ordinary", encode(build([]string{"cat"})))
+			for kind, pad := range paddings(t) {
+				name := version + " " + protocol + " " + kind
+				worst := largestAccepted(t, func(padding int) []byte {
+					r := build(longestIDs)
+					pad(&r, padding)
+					return encode(r)
+				})
+				assert.LessOrEqual(t, bytesPerStream(t, name, worst), 2*ordinary, name)
+			}
+		}
+	}
+}
