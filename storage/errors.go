@@ -99,7 +99,7 @@ func (e *LimitError) Error() string {
 		LimitReactions:     "too many new reactions a second; retry later",
 		LimitVideos:        "too many new videos a day; retry later",
 		LimitKeys:          "too many idempotency keys a day; repeat the write without a key, or retry later",
-		LimitErasures:      "too many erasures a day; retry later",
+		LimitErasures:      "too many erasures; retry later",
 		LimitCalls:         "too many reads a second; retry later",
 		LimitCacheMisses:   "too many ids a second that are not cached; retry later",
 		LimitWaitingWrites: "too many writes at once; wait for their replies",

@@ -31,11 +31,11 @@ func knownVariables(app *kong.Application) []string {
 	return slices.Compact(known)
 }
 
-// unknownVariables returns the sorted names of the LIKEWISE_ variables that are set, and that no command reads.
-func unknownVariables(app *kong.Application) (unknown []string) {
+// unknownVariables returns the sorted names of the variables that are set, begin with prefix, and are read by no command.
+func unknownVariables(app *kong.Application, prefix string) (unknown []string) {
 	known := knownVariables(app)
 	for _, variable := range os.Environ() {
-		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, variablePrefix) && !slices.Contains(known, name) {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, prefix) && !slices.Contains(known, name) {
 			unknown = append(unknown, name)
 		}
 	}
@@ -49,7 +49,7 @@ func misspeltVariables(app *kong.Application) (found problems) {
 	// which is close to LIKEWISE_PEER_CERT.
 	fromKubernetes := regexp.MustCompile(`_(SERVICE_HOST|PORT(_\w+)?)$`)
 	known := knownVariables(app)
-	for _, name := range slices.DeleteFunc(unknownVariables(app), fromKubernetes.MatchString) {
+	for _, name := range slices.DeleteFunc(unknownVariables(app, ""), fromKubernetes.MatchString) { // the typo may be in the prefix
 		upper := strings.ToUpper(name)
 		closest := slices.MinFunc(known, func(a, b string) int { return distance(upper, a) - distance(upper, b) })
 		// A short name allows fewer typos, because two edits turn JOIN into an unrelated word such as JSON.

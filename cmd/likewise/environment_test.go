@@ -25,12 +25,13 @@ func parseServe(t *testing.T) (*commandLine, error) {
 
 func TestMisspeltVariableStopsServe(t *testing.T) {
 	for misspelt, meant := range map[string]string{
-		"PRIVATE_COUNT": "PRIVATE_COUNTS", "private_counts": "PRIVATE_COUNTS", "REGOIN": "REGION", "JWKS_URI": "JWKS_URL",
+		"LIKEWISE_PRIVATE_COUNT": "PRIVATE_COUNTS", "likewise_private_counts": "PRIVATE_COUNTS", "LIKEWSE_PRIVATE_COUNTS": "PRIVATE_COUNTS",
+		"LIKEWISE_REGOIN": "REGION", "LIKEWISE_JWKS_URI": "JWKS_URL",
 	} {
 		t.Run(misspelt, func(t *testing.T) {
-			t.Setenv(variablePrefix+misspelt, "true")
+			t.Setenv(misspelt, "true")
 			_, err := parseServe(t)
-			require.ErrorContains(t, err, "LIKEWISE_"+misspelt+" is not a variable of any command: rename it to LIKEWISE_"+meant+",")
+			require.ErrorContains(t, err, misspelt+" is not a variable of any command: rename it to LIKEWISE_"+meant+",")
 			require.Equal(t, statusUsage, statusOf(err))
 		})
 	}
@@ -47,7 +48,7 @@ func TestUnrelatedVariableDoesNotStopServe(t *testing.T) {
 	line, err := parseServe(t)
 	require.NoError(t, err)
 	for _, name := range ofOtherCommands {
-		require.NotContains(t, unknownVariables(line.parser.Model), variablePrefix+name)
+		require.NotContains(t, unknownVariables(line.parser.Model, variablePrefix), variablePrefix+name)
 	}
 }
 

@@ -158,7 +158,7 @@ func (c *serveCmd) Run(ctx context.Context, std streams, parsed *kong.Context) e
 	}
 	held := &heldWriter{to: std.err, open: flags.LogLevel == "debug"}
 	log := newLogger(held, flags.LogFormat, flags.LogLevel)
-	if unknown := unknownVariables(parsed.Model); len(unknown) > 0 {
+	if unknown := unknownVariables(parsed.Model, variablePrefix); len(unknown) > 0 {
 		log.Warn("ignoring unknown environment variables", zap.Strings("variables", unknown))
 	}
 	n, err := newNode(ctx, flags, files, log, held.release)

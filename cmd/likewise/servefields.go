@@ -8,7 +8,7 @@ import (
 
 // flagOfField returns the flag that sets a field of regions.Config or membership.GossipConfig.
 func flagOfField(field string) (string, bool) {
-	flag, ok := map[string]string{
+	flag, ok := map[string]string{ //nolint:gosec // names of flags, not secrets
 		"Region":      "region",
 		"Deadline":    "deadline",
 		"MaxDeadline": "max-deadline",

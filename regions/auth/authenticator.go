@@ -152,12 +152,14 @@ func (a *Authenticator) verify(ctx context.Context, token string) (verifiedToken
 		return verifiedToken{}, err
 	}
 	caller := claims.caller()
-	caller.visitor = visitor
+	if caller.visitor = visitor; visitor && (claims.user != claims.subject || !strings.HasPrefix(claims.subject, visitorPrefix)) {
+		return verifiedToken{}, errBadSignature // a thief of an old secret must not renew a token in a user's name
+	}
 	return verifiedToken{caller: caller, expires: claims.expires, keys: keys}, nil
 }
 
 // verifySignature checks a token's signature. It returns the key set that verified the token, or nil if Config.Secret
-// verified it. An HMAC signature is checked only against the secret, never against a public key. Otherwise an attacker
+// verified it. visitor is as for verifyHMAC. An HMAC signature is checked only against the secret, never against a public key. Otherwise an attacker
 // could forge tokens by using the public key as the HMAC key.
 func (a *Authenticator) verifySignature(ctx context.Context, method jwt.SigningMethod, signed signedToken) (keys *keySet, visitor bool, err error) {
 	if _, isHMAC := method.(*jwt.SigningMethodHMAC); isHMAC {

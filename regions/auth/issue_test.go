@@ -83,6 +83,8 @@ func TestSecondSecretVerifiesButNeverSigns(t *testing.T) {
 	requireRejected(t, errBadSignature, after, userToken(t, "alice"))
 	requireRejected(t, errBadSignature, before, must(during.IssueVisitorToken()))
 
+	requireRejected(t, errBadSignature, during, must(before.signVisitorToken("alice")))
+
 	old := must(before.IssueVisitorToken())
 	renewed, err := during.RenewVisitorToken(t.Context(), bearer(old))
 	require.NoError(t, err)

@@ -54,7 +54,7 @@ type Limiter struct {
 	// A write is charged to its user. A visitor's write is also charged to the visitor's address.
 	users, addresses writeBuckets
 
-	committedReactions, erasures, calls, cacheMisses, newVisitors *buckets
+	committedReactions, erasures, nodeErasures, calls, cacheMisses, newVisitors *buckets
 
 	// These fields limit each user's writes in flight. A write can wait at two nodes, so it is counted twice: in
 	// [receiving] at the node that the client called, and in [committing] at the node that commits the write.
@@ -67,6 +67,9 @@ type Limiter struct {
 
 // maxWaitingVisitors caps an address's multiple of Config.WaitingWrites, so that one address cannot fill a write queue.
 const maxWaitingVisitors = 8
+
+// erasuresPerSecond limits the erasures of all clients together, because each erasure briefly locks every slot.
+const erasuresPerSecond = 2
 
 // New returns a Limiter. registerer may be nil.
 func New(cfg Config, registerer prometheus.Registerer) *Limiter {
@@ -84,6 +87,9 @@ func New(cfg Config, registerer prometheus.Registerer) *Limiter {
 		refusals: promauto.With(registerer).NewCounterVec(prometheus.CounterOpts{
 			Name: "likewise_limits_refusals_total", Help: "Calls that this node refused because their client exceeded a limit.",
 		}, []string{"limit"}),
+	}
+	if cfg.Erasures > 0 {
+		l.nodeErasures = perSecond(erasuresPerSecond)
 	}
 	for _, limit := range storage.AllLimits() {
 		l.refusals.WithLabelValues(string(limit))
@@ -173,16 +179,19 @@ func (l *Limiter) AllowRefresh(client string, videos int) bool {
 // reply omits them.
 func (l *Limiter) AllowCacheMiss(client string) bool { return l.cacheMisses.take(client, 1).wait == 0 }
 
-// Erase calls erase, unless the client has reached its daily limit of erasures. The limit exists because each erasure
-// writes log lines and briefly locks every slot. A failed erasure is refunded. The exception is an erasure that may be
-// stored when ctx ends: otherwise a client could avoid the limit by cancelling its calls.
+// Erase calls erase, unless the client has reached its daily limit of erasures, or the node has reached its rate. A failed
+// erasure is refunded, unless the client has cancelled the call after the erasure may have been stored.
 func (l *Limiter) Erase(ctx context.Context, client string, erase func() error) error {
 	token := l.erasures.take(client, 1)
 	if token.wait > 0 {
 		return l.refuse(ctx, storage.LimitErasures, token.wait)
 	}
+	if wait := l.nodeErasures.take("", 1).wait; wait > 0 {
+		token.refundIfUnused(false, nil)
+		return l.refuse(ctx, storage.LimitErasures, wait)
+	}
 	err := erase()
-	used := err == nil || ctx.Err() != nil && errors.Is(err, storage.ErrOutcomeUnknown)
+	used := err == nil || errors.Is(ctx.Err(), context.Canceled) && errors.Is(err, storage.ErrOutcomeUnknown)
 	token.refundIfUnused(used, nil)
 	return err
 }

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hashicorp/memberlist"
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
@@ -90,10 +89,10 @@ func (c GossipConfig) Validate() error {
 			errs = append(errs, fmt.Errorf("Seeds: %w", err))
 		}
 	}
-	if memberlist.ValidateKey(c.Key) != nil {
+	if !isAESKey(c.Key) {
 		errs = append(errs, fmt.Errorf("Key: want 16, 24 or 32 bytes, the same on every node, have %d", len(c.Key)))
 	}
-	if len(c.SecondKey) > 0 && memberlist.ValidateKey(c.SecondKey) != nil {
+	if len(c.SecondKey) > 0 && !isAESKey(c.SecondKey) {
 		errs = append(errs, fmt.Errorf("SecondKey: want 16, 24 or 32 bytes, have %d", len(c.SecondKey)))
 	}
 	if c.RejoinEvery < 0 {
@@ -140,3 +139,5 @@ func parseSeed(seed string) (string, uint16, error) {
 	}
 	return host, uint16(port), nil
 }
+
+func isAESKey(key []byte) bool { return len(key) == 16 || len(key) == 24 || len(key) == 32 }

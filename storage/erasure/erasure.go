@@ -3,7 +3,7 @@
 // row's slot reveals eight bits of the id.
 //
 // [Eraser.Erase] stores an erasure and carries it out. [Request] only stores it, and [Job] carries out every
-// incomplete erasure. Both first wait for the writes in flight, which a list of reactions would miss.
+// incomplete erasure. Both first wait for the writes in flight, because a list of reactions would miss those writes.
 //
 // Restoring a backup can undo an erasure, so each erasure is also written to the application log, as a
 // [Receipt]. [Repeat] erases the users of such receipts again.

@@ -70,8 +70,8 @@ func (db database) request(user storage.UserID) Receipt {
 	return receipt
 }
 
-func (db database) erase(retention time.Duration) Result {
-	result, err := Eraser{db.store, retention}.Erase(db.Context(), person, func(Receipt) {})
+func (db database) erase(keep time.Duration) Result {
+	result, err := Eraser{db.store, keep}.Erase(db.Context(), person, func(Receipt) {})
 	require.NoError(db, err)
 	return result
 }
@@ -88,13 +88,13 @@ func (db database) pass() { require.NoError(db, fastJob(db.store).pass(db.Contex
 
 func (db database) likes() int { return db.number("SELECT count(*) FROM reactions WHERE reaction = 1") }
 
-// tablesWith searches every column of every table.
-func (db database) tablesWith(text string) []string {
+// tablesWithID searches every column of every table for the erased user's id.
+func (db database) tablesWithID() []string {
 	rows, _ := db.conn.Query(db.Context(), "SELECT tablename::TEXT FROM pg_tables WHERE schemaname = 'public' ORDER BY 1")
 	tables, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	require.NoError(db, err)
 	return slices.DeleteFunc(tables, func(table string) bool {
-		return db.number("SELECT count(*) FROM "+table+" AS t WHERE strpos(t::TEXT, '"+text+"') > 0") == 0
+		return db.number("SELECT count(*) FROM "+table+" AS t WHERE strpos(t::TEXT, '"+person+"') > 0") == 0
 	})
 }
 
@@ -182,14 +182,14 @@ func TestRetentionDeletesErasedID(t *testing.T) {
 	db.like(person, 5)
 	jobtest.Write(t, db.store, "liked-1", person, storage.None)
 	db.erase(24 * time.Hour)
-	require.Equal(t, []string{"changes", "idempotency", "reactions"}, db.tablesWith(person))
+	require.Equal(t, []string{"changes", "idempotency", "reactions"}, db.tablesWithID())
 	require.Equal(t, 10, db.number("SELECT count(*) FROM changes WHERE user_id = '"+person+"'"), "a pseudonym could be reversed")
 	storagetest.Exec(t, db.conn, `UPDATE changes SET changed_at = changed_at - INTERVAL '24 hours';
 		UPDATE reactions SET updated_at = updated_at - INTERVAL '24 hours'; UPDATE idempotency SET expires_at = expires_at - INTERVAL '24 hours'`)
 	jobtest.Run(t, retention.New(db.store.DB, retention.Config{
 		Changes: 24 * time.Hour, Tombstones: 24 * time.Hour, Rate: 1000, Slots: storage.AllSlots, Log: zap.NewNop(),
 	}).Run)
-	wait.Until(t, "no table holds the id", func() bool { return len(db.tablesWith(person)) == 0 })
+	wait.Until(t, "no table holds the id", func() bool { return len(db.tablesWithID()) == 0 })
 }
 
 // R55

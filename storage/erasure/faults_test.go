@@ -23,7 +23,7 @@ func TestErasureUnderLoadContinuesAfterKill(t *testing.T) {
 	require.Equal(t, n+100, db.number(likes))
 	stop := jobtest.Load(t, db.store, 8, 30*time.Millisecond, jobtest.Random(20, 1000))
 	receipt := db.request(person)
-	require.Equal(t, []string{"changes", "erasures", "idempotency", "reactions"}, db.tablesWith(person))
+	require.Equal(t, []string{"changes", "erasures", "idempotency", "reactions"}, db.tablesWithID())
 
 	// The kill needs an open transaction, which would slow down a long run. So a large erasure first gets close.
 	approach := func(reached string) {
@@ -42,6 +42,6 @@ func TestErasureUnderLoadContinuesAfterKill(t *testing.T) {
 
 	require.Equal(t, 100, db.number(likes))
 	require.Zero(t, jobtest.Drift(t, db.conn))
-	require.NotContains(t, db.tablesWith(person), "erasures")
+	require.NotContains(t, db.tablesWithID(), "erasures")
 	require.Equal(t, db.number("SELECT sum(next_offset - 1) FROM slots"), db.number("SELECT count(*) FROM changes"))
 }

@@ -37,7 +37,7 @@ func (r Receipt) String() string {
 // user's latest receipt, and the line numbers of damaged receipts. A client can get any text logged, but does not know
 // the fingerprint of this database's key. So ReadReceipts ignores all text that lacks the fingerprint.
 func ReadReceipts(ctx context.Context, store *sqlstore.Store, log io.Reader) (receipts []Receipt, damaged []int, err error) {
-	key, _, err := readKey(ctx, store)
+	key, now, err := readKey(ctx, store)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -47,7 +47,7 @@ func ReadReceipts(ctx context.Context, store *sqlstore.Store, log io.Reader) (re
 	lines.Buffer(nil, 64<<20)
 	for number := 1; lines.Scan(); number++ {
 		for _, match := range pattern.FindAllStringSubmatch(lines.Text(), -1) {
-			if cutoff, err := time.Parse(time.RFC3339Nano, match[2]); err != nil {
+			if cutoff, err := time.Parse(time.RFC3339Nano, match[2]); err != nil || cutoff.After(now) {
 				damaged = append(damaged, number)
 			} else if cutoff.After(latest[match[1]].Cutoff) {
 				latest[match[1]] = Receipt{key.id(), match[1], cutoff}

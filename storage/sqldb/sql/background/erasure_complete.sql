@@ -1,5 +1,5 @@
 -- Completes the erasure that is due at $2 and has the cutoff $3, and forgets the user's id. $4 is the retention in seconds, or 0 if old rows are not deleted.
--- If the erasure was requested again meanwhile, it stays incomplete. It then keeps undo_all only for a later cutoff.
+-- A newer request keeps the erasure incomplete, and keeps undo_all if its cutoff is later.
 -- Index: erasures_pkey.
 -- Regions accessed: the primary.
 UPDATE {{.Schema}}erasures
