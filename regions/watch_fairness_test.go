@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -67,13 +68,14 @@ func TestStreamShowsLikeWithinOneSecondBesideHostileStreams(t *testing.T) {
 			require.Contains(t, page(t, n.url("/metrics")), "likewise_regions_watch_streams 500")
 			time.Sleep(time.Second)
 
-			stream := n.openStream(t, "", []string{"cat"})
+			stream := n.openStream(t, "", append(inventedIDs(500)[:19], "cat")) // a page of 20 videos
 			require.True(t, stream.Receive(), stream.Err())
 			for likes := range int64(2) {
 				_, err := other.as(t, storage.UserID(fmt.Sprint("user", likes))).SetReaction(t.Context(), like("cat"))
 				require.NoError(t, err)
 				liked := time.Now()
-				for stream.Msg().GetOutcomes()[0].GetCounts().GetLikes() <= likes {
+				showsLike := func(o *likewisev1.CountsOutcome) bool { return o.GetCounts().GetLikes() > likes }
+				for !slices.ContainsFunc(stream.Msg().GetOutcomes(), showsLike) {
 					require.True(t, stream.Receive(), stream.Err())
 					require.Less(t, time.Since(liked), time.Second)
 				}

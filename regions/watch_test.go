@@ -194,10 +194,13 @@ func TestStreamWithUnreadBodyOrTrailersIsRefused(t *testing.T) {
 		"Content-Length: 1\r\n\r\na":                                "no body",
 		"Transfer-Encoding: chunked\r\nTrailer: A\r\n\r\n0\r\n\r\n": "no trailers",
 	} {
-		conn, reply := dial(t, n.PublicAddr()), make([]byte, 4096)
+		conn := dial(t, n.PublicAddr())
 		fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: localhost\r\n%s", watchCat, rest)
-		size, err := conn.Read(reply)
+		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 		require.NoError(t, err)
-		require.Contains(t, string(reply[:size]), want)
+		require.Equal(t, http.StatusBadRequest, resp.StatusCode)
+		reply, err := io.ReadAll(resp.Body)
+		require.NoError(t, err)
+		require.Contains(t, string(reply), want)
 	}
 }

@@ -9,7 +9,7 @@ import (
 
 const (
 	// maxStreamHeaderBytes limits the URL and headers of a stream, which net/http keeps in memory until the stream ends.
-	// The longest URL, with 100 video ids, takes 13.8 kB.
+	// A URL with 100 of the longest video ids takes 13.8 kB.
 	maxStreamHeaderBytes = 16 << 10
 	// fieldOverhead is the memory that one header field takes in an http.Header, besides its name and value.
 	fieldOverhead = 128
@@ -34,10 +34,10 @@ func limitStream(next http.Handler) http.Handler {
 		case r.Method == http.MethodGet && r.ContentLength != 0: // HTTP/2 would buffer the unread body
 			http.Error(w, "a GET accepts no body: leave it out", http.StatusBadRequest)
 		default:
-			r.Header = r.Header.Clone() // the original still holds the memory of fields that net/http has deleted
+			r.Header = r.Header.Clone() // frees the map space of the headers that net/http has deleted
 			if r.ProtoMajor == 1 && r.ContentLength < 0 {
 				body := trailerDropper{r.Body, r}
-				r = r.WithContext(r.Context()) // a copy, because net/http inspects the body of the original
+				r = r.WithContext(r.Context()) // net/http checks the type of the original's Body, so change a copy
 				r.Body = body
 			}
 			if r.ProtoMajor == 2 {

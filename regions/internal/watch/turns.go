@@ -44,8 +44,8 @@ func (c *clientState) peek() *topic {
 	}
 }
 
-// startRound chooses the topics of the next round. The clients take turns, and each turn adds one topic. If the round
-// is full, the next round continues with the clients and the topics that had to wait.
+// startRound chooses the topics of the next round. The clients take turns. If the round is full, the next round
+// continues with the clients and the topics that had to wait.
 func (h *Hub) startRound() (topics []*topic) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -56,30 +56,33 @@ func (h *Hub) startRound() (topics []*topic) {
 	}
 	var finished []*clientState
 	for ; len(queue) > 0 && len(topics) < roundSize; queue = queue[1:] {
-		if t := h.takeTurnLocked(queue[0]); t != nil {
-			topics, queue = append(topics, t), append(queue, queue[0])
+		c := queue[0]
+		if topics = h.takeTurnLocked(c, topics); c.unvisited > 0 {
+			queue = append(queue, c)
 		} else {
-			finished = append(finished, queue[0])
+			finished = append(finished, c)
 		}
 	}
 	h.turns = slices.Concat(finished, queue)
 	return topics
 }
 
-// takeTurnLocked returns the client's next topic that is not yet in the round. It returns nil if the client has no
-// such topic, or has reached its limit on loads.
-func (h *Hub) takeTurnLocked(c *clientState) *topic {
-	for ; c.unvisited > 0; c.unvisited-- {
-		t := c.peek()
-		if t.round == h.round {
-			c.nextTopic++
-			continue
-		}
-		if c.LimitLoads && !h.cfg.AllowLoad(c.Key) {
-			return nil
-		}
-		t.round = h.round
-		return t
+// takeTurnLocked appends a client's next topic to the round. A client with the videos of only one page
+// appends them all, so that large clients do not delay the page's last video.
+func (h *Hub) takeTurnLocked(c *clientState, round []*topic) []*topic {
+	limit := len(round) + 1
+	if c.videos <= videosPerStream {
+		limit = len(round) + c.videos
 	}
-	return nil
+	for ; c.unvisited > 0 && len(round) < limit; c.unvisited-- {
+		if t := c.peek(); t.round != h.round {
+			if c.LimitLoads && !h.cfg.AllowLoad(c.Key) {
+				c.unvisited = 0
+				break
+			}
+			t.round, round = h.round, append(round, t)
+		}
+		c.nextTopic++
+	}
+	return round
 }

@@ -38,8 +38,10 @@ const (
 	// videosPerStream makes large streams count more towards Config.PerClient: a stream counts once for every
 	// videosPerStream videos that it watches, rounded up.
 	videosPerStream = 20
-	// roundSize is the maximum number of videos in one round. It limits a node to about 5,000 video loads per second.
+	// roundSize is the number of videos at which a round is full. It limits a node to about 5,000 video loads per second.
 	roundSize = 2000
+	// staleRounds is the number of rounds without a load after which a new stream loads a video itself.
+	staleRounds = 3
 	// loadChunk is the number of videos in one call of Config.Load.
 	loadChunk = 500
 )
@@ -120,13 +122,7 @@ func (h *Hub) Run(ctx context.Context) {
 	for woken := 0; storage.Sleep(ctx, max(minInterval, time.Duration(woken)*timePerMessage)); {
 		woken = 0
 		for chunk := range slices.Chunk(h.startRound(), loadChunk) {
-			var changed []*topic
-			for i, outcome := range h.load(ctx, chunk) {
-				if chunk[i].publish(outcome, h.cfg.Now()) {
-					changed = append(changed, chunk[i])
-				}
-			}
-			woken += h.wake(changed)
+			woken += h.wake(h.load(ctx, chunk))
 		}
 	}
 }
@@ -150,26 +146,31 @@ func (h *Hub) wake(topics []*topic) (woken int) {
 	return woken
 }
 
-// load returns the counts or an error for each topic's video. If ctx has ended, it returns nil, so that the error of
-// one canceled stream is not published to the video's other watchers.
-func (h *Hub) load(ctx context.Context, topics []*topic) []*likewisev1.CountsOutcome {
-	videos := make([]storage.VideoID, len(topics))
+// load loads and publishes the topics' counts, and returns the topics whose watchers need a message. If ctx has
+// ended, load publishes nothing, so that the error of one canceled stream does not reach the video's other watchers.
+func (h *Hub) load(ctx context.Context, topics []*topic) (changed []*topic) {
+	videos, before := make([]storage.VideoID, len(topics)), make([]*value, len(topics))
 	for i, t := range topics {
-		videos[i] = t.video
+		videos[i], before[i] = t.video, t.latest.Load()
 	}
-	if outcomes := h.cfg.Load(ctx, videos); ctx.Err() == nil {
-		return outcomes
+	outcomes := h.cfg.Load(ctx, videos)
+	if ctx.Err() != nil {
+		return nil
 	}
-	return nil
+	for i, t := range topics {
+		if t.publish(before[i], outcomes[i], h.cfg.Now()) {
+			changed = append(changed, t)
+		}
+	}
+	return changed
 }
 
-// publish stores the video's newest counts or error, and reports whether the video's watchers must be sent a
-// message.
-func (t *topic) publish(outcome *likewisev1.CountsOutcome, now time.Time) bool {
-	if t.latest.CompareAndSwap(nil, &value{outcome, 1, now}) {
-		return true
+// publish replaces the value old by the video's newest counts or error, and reports whether the video's watchers must
+// be sent a message. It does nothing if a concurrent load has already replaced old.
+func (t *topic) publish(old *value, outcome *likewisev1.CountsOutcome, now time.Time) bool {
+	if old == nil {
+		return t.latest.CompareAndSwap(nil, &value{outcome, 1, now})
 	}
-	old := t.latest.Load()
 	next := &value{outcome, old.revision, old.changedAt}
 	switch was, is := old.outcome.GetCounts(), outcome.GetCounts(); {
 	case is.GetLikes() != was.GetLikes(), is.GetDislikes() != was.GetDislikes(), outcome.GetError().GetCode() != old.outcome.GetError().GetCode():
@@ -177,8 +178,7 @@ func (t *topic) publish(outcome *likewisev1.CountsOutcome, now time.Time) bool {
 	case is.GetAsOf().AsTime().After(old.changedAt) && !was.GetAsOf().AsTime().After(old.changedAt):
 		next.revision++
 	}
-	t.latest.Store(next)
-	return next.revision != old.revision
+	return t.latest.CompareAndSwap(old, next) && next.revision != old.revision
 }
 
 // Watch sends the counts of all videos in one message, and then each change, until ctx ends or send
@@ -190,10 +190,7 @@ func (h *Hub) Watch(ctx context.Context, client Client, videos []storage.VideoID
 	}
 	defer h.leave(client, w)
 	topics := w.topics
-	unloaded := slices.DeleteFunc(slices.Clone(topics), func(t *topic) bool { return t.latest.Load() != nil })
-	for i, outcome := range h.load(ctx, unloaded) {
-		unloaded[i].latest.CompareAndSwap(nil, &value{outcome, 1, h.cfg.Now()})
-	}
+	h.wake(h.load(ctx, h.outdated(topics)))
 	sent, idle := make([]int64, len(topics)), time.NewTicker(keepAlive)
 	defer idle.Stop()
 	for ctx.Err() == nil && err == nil {
@@ -210,6 +207,13 @@ func (h *Hub) Watch(ctx context.Context, client Client, videos []storage.VideoID
 		}
 	}
 	return errors.Join(err, context.Cause(ctx))
+}
+
+// outdated returns the topics that have no counts, or that recent rounds have skipped.
+func (h *Hub) outdated(topics []*topic) []*topic {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(topics), func(t *topic) bool { return t.latest.Load() != nil && h.round-t.round <= staleRounds })
 }
 
 // takeNew returns the outcomes (counts or errors) that a stream has not sent yet. sent[i] is the last revision

@@ -2,6 +2,7 @@ package watch
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -80,5 +81,40 @@ func TestWatchEnforcesStreamLimitsAndReleasesClosedStreams(t *testing.T) {
 		cancel()
 		synctest.Wait()
 		require.Zero(t, int(h.Watchers())+len(h.topics)+len(h.clients))
+	})
+}
+
+// R14
+func TestRoundsReachEveryVideoOfManyLargeClients(t *testing.T) {
+	h := New(Config{PerNode: roundSize})
+	for client := range roundSize {
+		videos := make([]storage.VideoID, videosPerStream+1)
+		for i := range videos {
+			videos[i] = storage.VideoID(fmt.Sprint(client, "-", i))
+		}
+		_, err := h.join(Client{Key: fmt.Sprint(client)}, videos)
+		require.NoError(t, err)
+	}
+	loaded := map[*topic]bool{}
+	for range videosPerStream + 1 {
+		for _, chosen := range h.startRound() {
+			loaded[chosen] = true
+		}
+	}
+	require.Len(t, h.topics, len(loaded))
+}
+
+// R14
+func TestNewStreamReloadsVideoThatRoundsHaveSkipped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &fakeCache{}
+		h := New(Config{Load: s.load, AllowLoad: func(string) bool { return false }, Now: time.Now, PerNode: 2})
+		go h.Run(t.Context())
+		go func() {
+			_ = h.Watch(t.Context(), Client{LimitLoads: true}, []storage.VideoID{"cat"}, func(*likewisev1.WatchCountsResponse) error { return nil })
+		}()
+		time.Sleep(10 * time.Second)
+		s.likes.Store(7)
+		require.EqualValues(t, 7, (<-open(t.Context(), h, "")).GetLikes())
 	})
 }
