@@ -51,7 +51,7 @@ linters:
 
   settings:
     gomoddirectives:
-      replace-allow-list: [likewise] # e2e/compare uses the main module of the same checkout
+      replace-local: true # e2e/compare uses the main module of the same checkout
     depguard:
       rules:
         # Imports go one way: cmd → regions → {routing, storage}.

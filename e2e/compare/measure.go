@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"os"
 	"os/exec"
@@ -31,9 +30,9 @@ func (r run) rate() float64 { return r.Calls / r.Micros * 1e6 }
 // measure sends a load to a service for the given time.
 func (b *bench) measure(ctx context.Context, t *target, l load, duration time.Duration) (r run, err error) {
 	server, database := cpuTime(t.server), cpuTime(t.database)
-	output, err := exec.CommandContext(ctx, "wrk", "--threads", "1", "--connections", strconv.Itoa(l.connections), //nolint:gosec // no outside input
+	output, err := exec.CommandContext(ctx, "wrk", "--threads", "1", "--connections", strconv.Itoa(l.connections),
 		"--duration", fmt.Sprint(int(duration.Seconds())), "--timeout", "10s", "--script", filepath.Join(b.dir, "load.lua"), "http://"+t.addr,
-		"--", filepath.Join(b.dir, "tokens"), l.kind, fmt.Sprint(rand.Uint32())).CombinedOutput()
+		"--", filepath.Join(b.dir, "tokens"), l.kind, fmt.Sprint(time.Now().Nanosecond())).CombinedOutput()
 	if err == nil {
 		err = json.Unmarshal(output[max(0, bytes.LastIndexByte(output, '{')):], &r)
 	}
@@ -145,11 +144,11 @@ func call(ctx context.Context, method, target, token, body string) ([]byte, erro
 		return nil, err
 	}
 	req.Header = http.Header{"Authorization": {"Bearer " + token}, "Content-Type": {"application/json"}}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := new(http.Client).Do(req)
 	if err != nil {
 		return nil, err
 	}
-	defer resp.Body.Close() //nolint:errcheck // the body is only read
+	defer resp.Body.Close()
 	reply, err := io.ReadAll(resp.Body)
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("%s %s: %s: %s", method, target, resp.Status, reply)

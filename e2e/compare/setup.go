@@ -14,16 +14,16 @@ import (
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
-
 	"likewise/deploy/local/loopback"
 	"likewise/deploy/local/postgres"
 	"likewise/deploy/local/process"
+
 	"likewise/e2e/compare/service"
 )
 
 const (
 	users  = 50_000
-	secret = "a secret that only this benchmark uses" //nolint:gosec // the services listen on loopback
+	secret = "a secret that only this benchmark uses"
 )
 
 //go:embed load.lua
@@ -96,7 +96,7 @@ func (b *bench) startChild(ctx context.Context, addr string, command ...string) 
 	if err != nil {
 		return 0, err
 	}
-	defer log.Close() //nolint:errcheck // only the child writes
+	defer log.Close()
 	child, err := process.Start(process.Spec{Path: path, Args: command[1:], Env: []string{"LIKEWISE_JWT_SECRET=" + secret}, Output: log})
 	if err != nil {
 		return 0, err
@@ -155,5 +155,6 @@ func runService(ctx context.Context, name, addr, database string) (err error) {
 	if err != nil {
 		return err
 	}
-	return http.ListenAndServe(addr, service.Handler(store, []byte(secret))) //nolint:gosec // timeouts would only slow this service
+	server := http.Server{Addr: addr, Handler: service.Handler(store, []byte(secret))} //nolint:gosec // timeouts would only slow this service
+	return server.ListenAndServe()
 }
