@@ -66,7 +66,8 @@ func (t Topology) From(origin string) Topology {
 // [Topology.From]. Only the zero Topology has the hash 0.
 func (t Topology) Hash() uint64 { return t.hash }
 
-// runEnd returns the first slot after [start] whose region differs from regions[start], or Slots if there is none.
+// runEnd returns the end (exclusive) of the run of consecutive slots that begins at the slot [start] and has one
+// region.
 func runEnd(regions *[Slots]Region, start int) int {
 	end := start + 1
 	for end < Slots && regions[end] == regions[start] {

@@ -158,9 +158,10 @@ func (a *Authenticator) verify(ctx context.Context, token string) (verifiedToken
 	return verifiedToken{caller: caller, expires: claims.expires, keys: keys}, nil
 }
 
-// verifySignature checks a token's signature. It returns the key set that verified the token, or nil if Config.Secret
-// verified it. visitor is as for verifyHMAC. An HMAC signature is checked only against the secret, never against a public key. Otherwise an attacker
-// could forge tokens by using the public key as the HMAC key.
+// verifySignature checks a token's signature. The result [keys] is the key set that verified the token, or nil for an
+// HMAC signature. The result [visitor] reports whether the token was issued to a browser without an account. An HMAC
+// signature is never checked against a public key. Otherwise an attacker could forge tokens by using the public key as
+// the HMAC key.
 func (a *Authenticator) verifySignature(ctx context.Context, method jwt.SigningMethod, signed signedToken) (keys *keySet, visitor bool, err error) {
 	if _, isHMAC := method.(*jwt.SigningMethodHMAC); isHMAC {
 		visitor, err = a.verifyHMAC(method, signed)
@@ -170,8 +171,8 @@ func (a *Authenticator) verifySignature(ctx context.Context, method jwt.SigningM
 	return keys, visitor, err
 }
 
-// verifyHMAC checks a signature against each secret, and against the key for visitors' tokens that is derived from
-// that secret. It reports whether the token belongs to a visitor.
+// verifyHMAC checks a signature against Config.Secret, Config.SecondSecret and the [visitorKey] of each. It returns
+// true if a visitorKey matches, which means that the token belongs to a visitor: a browser without an account.
 func (a *Authenticator) verifyHMAC(method jwt.SigningMethod, signed signedToken) (visitor bool, err error) {
 	for _, secret := range [][]byte{a.cfg.Secret, a.cfg.SecondSecret} {
 		switch {

@@ -54,7 +54,8 @@ func TestIssueVisitorTokenNamesANewVisitor(t *testing.T) {
 	require.NotEqual(t, first.User, second.User)
 }
 
-// R61: the site's own API may verify its tokens with the same secret.
+// R61: the site's own API may share the secret with Likewise. If the secret signed visitors' tokens, which any browser
+// can get, that API would accept them as logins.
 func TestVisitorTokenIsNotSignedWithTheSecret(t *testing.T) {
 	t.Parallel()
 	a := newAuthenticator(t, Config{Secret: testSecret, Visitors: true})
@@ -101,7 +102,8 @@ func TestSecondSecretIsNoEmptyKeyWhenUnset(t *testing.T) {
 	}
 }
 
-// R2: otherwise a user could exchange a short-lived token for one that is valid for a year.
+// R2: renewal returns a token that is valid for a year. If renewal accepted a logged-in user's short-lived token, that
+// user could extend the login to a year.
 func TestRenewVisitorTokenRefusesOtherTokens(t *testing.T) {
 	t.Parallel()
 	a := newAuthenticator(t, Config{Secret: testSecret, Visitors: true})

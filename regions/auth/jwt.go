@@ -37,8 +37,8 @@ type claims struct {
 	expires, notBefore, issuedAt time.Time // notBefore and issuedAt are zero if the token lacks them
 }
 
-// caller returns the Caller that the claims name. A token without a user is valid:
-// it may belong to a program.
+// caller builds a Caller from the claims. A token without a user id is valid, because a backend program acts for no
+// user.
 func (c claims) caller() Caller {
 	user, _ := storage.EncodeUserID(c.user)
 	return Caller{Subject: c.subject, User: user, Scopes: c.scopes}

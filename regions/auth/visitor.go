@@ -14,8 +14,9 @@ const (
 	visitorLifetime = 365 * 24 * time.Hour // of a visitor's token
 )
 
-// visitorKey derives the key that signs visitors' tokens. Any browser can get such a token. The secret itself must not
-// sign the token, because the site's own API may accept every token that the secret has signed.
+// visitorKey derives the key that signs the tokens of visitors, which are browsers without an account. The site's own
+// API may accept every token that the secret has signed. If the secret signed visitors' tokens, any browser could
+// therefore get access to that API.
 func visitorKey(secret []byte) []byte {
 	mac := hmac.New(sha256.New, secret)
 	mac.Write([]byte("likewise visitor tokens"))
@@ -28,8 +29,9 @@ func (a *Authenticator) IssueVisitorToken() (string, error) {
 	return a.signVisitorToken(visitorPrefix + rand.Text())
 }
 
-// RenewVisitorToken exchanges the visitor's token in header for a new token with the same user id. The key of the new
-// token is derived from Config.Secret, so the visitor keeps the id when the operator removes Config.SecondSecret.
+// RenewVisitorToken exchanges the visitor's token in header for a new token with the same user id. Renewal lets a
+// visitor keep the id when the operator replaces the secret. The old token may depend on Config.SecondSecret, but the
+// new token depends only on Config.Secret.
 func (a *Authenticator) RenewVisitorToken(ctx context.Context, header http.Header) (string, error) {
 	caller, err := a.Identify(ctx, header)
 	if err != nil {

@@ -44,8 +44,8 @@ type Config struct {
 	Videos, Keys, Erasures int
 	// WaitingWrites is the maximum number of one user's writes in flight.
 	WaitingWrites int
-	// Visitors is the number of visitors (browsers without an account) that may share an address. Together, the visitors
-	// of an address get that multiple of a user's limits on writes. A network gets that many new visitors an hour.
+	// Visitors is the number of visitors (browsers without an account) expected behind one IP address. Together, they
+	// may write Visitors times as much as one user. Visitors is also the limit on new visitors per network and hour.
 	Visitors int
 }
 
@@ -65,7 +65,8 @@ type Limiter struct {
 	refusals *prometheus.CounterVec
 }
 
-// maxWaitingVisitors caps an address's multiple of Config.WaitingWrites, so that one address cannot fill a write queue.
+// The visitors (browsers without an account) of one address may together have at most maxWaitingVisitors times
+// Config.WaitingWrites writes in flight, so that one address cannot fill the node's write queue.
 const maxWaitingVisitors = 8
 
 // erasuresPerSecond limits the erasures of all clients together, because each erasure briefly locks every slot.
@@ -168,8 +169,9 @@ func (l *Limiter) Read(ctx context.Context, client string, cacheMisses int) erro
 	return nil
 }
 
-// AllowRefresh charges the refresh of cached videos to a client's limit on cache misses, and reports whether the
-// refresh may run. Refreshes leave half of the client's burst unused, so that they alone cause no refusal of a read.
+// AllowRefresh reports whether a client's read may refresh the cached counts of that many videos. If so, it takes one
+// token per video from the client's bucket for cache misses. It always leaves the bucket at least half full, so that
+// tokens remain for reads of videos that are not cached.
 func (l *Limiter) AllowRefresh(client string, videos int) bool {
 	return l.cacheMisses.takeFromUpperHalf(client, videos)
 }
@@ -179,8 +181,9 @@ func (l *Limiter) AllowRefresh(client string, videos int) bool {
 // reply omits them.
 func (l *Limiter) AllowCacheMiss(client string) bool { return l.cacheMisses.take(client, 1).wait == 0 }
 
-// Erase calls erase, unless the client has reached its daily limit of erasures, or the node has reached its rate. A failed
-// erasure is refunded, unless the client has cancelled the call after the erasure may have been stored.
+// Erase calls the parameter [erase], unless the client has reached its daily limit of erasures or the node has reached
+// erasuresPerSecond. A failed erasure does not count against the daily limit, with one exception: the client canceled
+// the call, and the erasure may have been stored. Otherwise a client could escape the limit by canceling each call.
 func (l *Limiter) Erase(ctx context.Context, client string, erase func() error) error {
 	token := l.erasures.take(client, 1)
 	if token.wait > 0 {

@@ -15,8 +15,8 @@ func (l *Limiter) NewVisitor(ctx context.Context, network string) error {
 	return nil
 }
 
-// ReceiveFromVisitor is Receive for a visitor's write. It also charges the write to the visitor's address, because one
-// person can be many visitors.
+// ReceiveFromVisitor is Receive for a write by a visitor (a browser without an account). It also applies the limits of
+// the visitor's IP address, because one person could otherwise escape the limits by registering as many visitors.
 func (l *Limiter) ReceiveFromVisitor(ctx context.Context, address string, set storage.Set, commit SetFunc) (storage.Result, error) {
 	return l.Receive(ctx, set, func(ctx context.Context, set storage.Set) (storage.Result, error) {
 		return l.addresses.charge(ctx, address, set, l.receivingByAddress, commit)

@@ -81,7 +81,8 @@ func (g *Gossip) stop(c *cluster) error {
 	s := g.latest.Load()
 	err := s.sendErr
 	// Send no leave message if another process has the same name and incarnation as this node. The message
-	// contains no address, so the other nodes would remove that process too.
+	// identifies a process only by name and incarnation, so the other nodes would mark the other process as dead
+	// too.
 	if s.duplicate == nil {
 		err = errors.Join(err, c.leave())
 	}

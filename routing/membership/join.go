@@ -181,7 +181,8 @@ func (r seedRejections) add(attempts []joinAttempt) {
 }
 
 // seeds returns, sorted, each seed that rejected more than half of the join attempts, and at least minRejections
-// of them. A majority is enough because, on a busy machine, a slow rejection can be mistaken for a timeout.
+// of them. It does not require all attempts to be rejected, because a busy machine can mistake a slow rejection
+// for a timeout.
 func (r seedRejections) seeds() []string {
 	var seeds []string
 	for seed, count := range r {

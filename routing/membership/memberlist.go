@@ -29,7 +29,7 @@ const (
 	// leaveTimeout is how long a stopping node waits for memberlist to broadcast that the node leaves. If all
 	// nodes stop at once, no node remains to receive the broadcast, so the wait lasts the whole timeout.
 	leaveTimeout = time.Second
-	// dialTimeout is the timeout of the TCP connection with which acceptsConnections tests an address.
+	// dialTimeout is how long acceptsConnections waits for a TCP connection to open.
 	dialTimeout = 500 * time.Millisecond
 	// parallelPings is how many pings isRunning sends to a process at once. One answer is enough; isRunning sends
 	// several pings because UDP may lose packets.

@@ -72,8 +72,8 @@ func (s *state) liveOthers() []member {
 	return slices.DeleteFunc(slices.Collect(maps.Values(s.others)), func(m member) bool { return !m.alive() })
 }
 
-// owners chooses, for each node name, the one process that the routing map lists under that name. The result is
-// sorted by name. If several processes share a name, owners prefers a live process, and then the higher
+// owners returns the owner of each node name, sorted by name. The owner is the one process that the routing map
+// lists under that name. If several processes share a name, owners prefers a live process, and then the higher
 // incarnation. It skips processes that have not published their gossip metadata (their entry) yet.
 func (s *state) owners() []member {
 	members := slices.AppendSeq([]member{s.self}, maps.Values(s.others))
@@ -100,7 +100,7 @@ func (s *state) setTopology(t routing.Topology) {
 	s.highestEpoch = max(s.highestEpoch, t.Epoch)
 }
 
-// behind reports whether this node's topology is outdated: another node has reported a higher topology epoch.
+// behind reports whether this node's topology is behind the cluster's: another node has reported a higher epoch.
 func (s *state) behind() bool { return s.highestEpoch > s.topology.Epoch }
 
 // expireEpoch makes this node stop waiting for a topology epoch that no longer exists, as after a database

@@ -86,7 +86,8 @@ func hasUnlimitedReads(caller auth.Caller) bool {
 	return caller.HasScope(auth.ScopeService) || caller.HasScope(auth.ScopeAdmin)
 }
 
-// limitRefresh returns freshness, changed to start no refresh if the call's client has reached its limit.
+// limitRefresh returns the parameter [freshness]. If the client's rate limit allows no refresh of cached counts,
+// limitRefresh first sets freshness.Refresh to RefreshNever.
 func limitRefresh(ctx context.Context, freshness countcache.Freshness) countcache.Freshness {
 	if call, ok := rpc.CallFrom(ctx); ok && call.SkipRefresh {
 		freshness.Refresh = countcache.RefreshNever

@@ -59,8 +59,9 @@ func (s *ReactionService) Watch(ctx context.Context, req *likewisev1.WatchCounts
 	return s.hub.Watch(ctx, client, videos, func(message *likewisev1.WatchCountsResponse) error { return stream.Send(message) })
 }
 
-// watchClient identifies the client of a stream by its user, or else its address, or else its connection. A connection
-// has no limit on streams, because a proxy may send the streams of many clients over one connection.
+// watchClient identifies the client of a stream by its user, or else its address, or else its connection. A client that
+// is identified only by its connection is exempt from the per-client limit on streams. The connection may come from a
+// proxy that carries the streams of many clients.
 func (s *ReactionService) watchClient(ctx context.Context, call *rpc.Call) watch.Client {
 	caller, _ := auth.CallerFrom(ctx)
 	key := clientOf(caller, call, s.cfg.TrustedProxies)

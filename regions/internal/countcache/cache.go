@@ -41,7 +41,7 @@ type Result struct {
 
 // StaleError means that no source returned counts that are fresh enough. A retry may succeed.
 type StaleError struct {
-	// Cause is for the log, never for a client.
+	// Cause is the underlying error. Log it, but never send it to a client.
 	Cause error
 }
 
@@ -171,7 +171,7 @@ func (c *Cache) Prefetch(video storage.VideoID) {
 	}
 }
 
-// read is the state of one video in one call.
+// read tracks one call's progress in getting the counts of one video.
 type read struct {
 	entry  *entry
 	answer answer // empty until the cache has answered

@@ -33,14 +33,17 @@
 //
 // # Time
 //
-// Counts.AsOf is a time on the database's clock. Staleness is measured on this process's monotonic
-// clock, never its wall clock: a snapshot includes every write acknowledged before its freshAt time.
-// freshAt is the start of the query, minus the replica lag if the snapshot comes from the follower.
+// Cached counts have two timestamps that say up to when the counts include all acknowledged writes. Counts.AsOf is
+// on the database's clock, and is returned to the caller. The internal timestamp freshAt is on this process's
+// monotonic clock, and the cache measures staleness from it. freshAt is the start of the query, minus the replica
+// lag if the query ran on the follower. The cache never uses this process's wall clock, which may differ from the
+// database's clock.
 //
-// With asynchronous counting, a snapshot's counts lack the writes that a background job, the projection,
-// has not applied yet. If that lag is large, a default call accepts counts as old as Config.MaxAge plus
-// the lag. A call that is strict or has a token waits for the projection, and fails with a [StaleError]
-// if the projection is too far behind, the wait takes too long, or the primary fails.
+// With asynchronous counting, a background job called the projection applies writes to the counter shards. AsOf
+// accounts for the projection's lag, but freshAt does not. If that lag is large, a call with the zero Freshness
+// accepts counts as old as Config.MaxAge plus the lag. A call that is strict or has a token waits for the
+// projection. It fails with a [StaleError] if the projection is too far behind, the wait takes too long, or the
+// primary fails.
 //
 // Start with freshness.go and fetch.go, which choose the source. loader.go batches loads into
 // queries. entry.go merges loads with the counter shards that writes push.

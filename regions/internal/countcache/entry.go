@@ -23,8 +23,9 @@ const maxClockSkew = 2 * time.Second
 //   - A push does not raise the as-of, because the entry may still lack other writes.
 type entry struct {
 	video storage.VideoID
-	// identity is the Store.Identity of the database that the shards come from. After a restore from a backup, the
-	// identity changes and the cache starts a new entry. The old entry would keep its lost shards, which have higher revs.
+	// identity is the Store.Identity of the database that the shards come from. A restore from a backup changes
+	// the identity, and the cache then starts a new entry. The old entry would reject the restored shards, because
+	// their revisions are lower than the cached revisions.
 	identity string
 
 	mu      sync.Mutex
@@ -120,9 +121,9 @@ func (e *entry) finish(l *load, result storage.CountShards, freshAt, refreshAt t
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	l.fromPrimary = result.Source == storage.Primary
-	// Normally the snapshot with the latest timestamp is the newest. But the database's clock can go back. So a
-	// result from the primary also counts as the newest, unless another load delivered the newest snapshot while
-	// this load ran.
+	// Decide whether the result is the newest snapshot that the entry has seen. Timestamps alone cannot decide
+	// that, because the database's clock can be set back. A primary load sees everything that earlier loads saw.
+	// So its result is also the newest, unless another load advanced the entry while this load ran (l.overlapped).
 	isNewest := result.SnapshotTime().After(e.current.snapshotTime) || l.fromPrimary && !l.overlapped
 	if isNewest || !guard.Newest {
 		e.mergeNewestLocked(l, result)
@@ -190,7 +191,8 @@ func (e *entry) mergeOlderLocked(result storage.CountShards) {
 // compare the shard's revision (Rev) with t, because a revision starts at the database's time in microseconds.
 func writtenSince(shard storage.CounterShard, t time.Time) bool { return shard.Rev >= t.UnixMicro() }
 
-// mergeShardLocked stores a shard, unless the cached rev is at least as high. It returns the cached shard.
+// mergeShardLocked stores a counter shard, unless the entry already has that shard with the same or a higher
+// revision (Rev). It returns the shard that the entry holds afterwards.
 func (e *entry) mergeShardLocked(shard storage.CounterShard, seenAt time.Time) *cachedShard {
 	cached := e.findLocked(shard.Slot)
 	if cached == nil {

@@ -86,9 +86,9 @@ func (f *fetcher) await(ctx context.Context, s *source, l *load, r *read) (retry
 		return waitErr == nil
 	}
 	v := r.entry.view()
-	// A primary load that started after the call arrived is normally fresh enough. Check freshAt too: if the
-	// database's clock was set back, the entry may have treated the load as outdated and skipped some of its
-	// shards.
+	// A primary load that started after the call arrived meets every Freshness, but only if the entry merged all
+	// of its shards. After the database's clock is set back, the entry can mistake the load for an old one and
+	// skip shards. The entry's freshAt time then does not advance, so check that time too.
 	strong := waitErr == nil && l.isStrongSince(f.req.arrived) && !v.freshAt.Before(f.req.arrived)
 	if f.req.isMetBy(v) || strong && v.valid() {
 		r.answer, r.view = answerMiss, v

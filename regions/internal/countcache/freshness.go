@@ -22,7 +22,8 @@ type Freshness struct {
 	Refresh Refresh
 }
 
-// Refresh is a way to treat cached counts that are older than Config.RefreshAfter.
+// Refresh selects whether a call reloads cached counts that are older than Config.RefreshAfter, and whether the
+// call waits for that load.
 type Refresh uint8
 
 const (
@@ -49,7 +50,7 @@ func (f Freshness) label() string {
 	}
 }
 
-// request is the Freshness of one call, measured from the call's arrival.
+// request holds the Freshness of one call and the call's arrival time, at which staleness is measured.
 type request struct {
 	Freshness
 	arrived time.Time
@@ -97,7 +98,7 @@ func (c *Cache) chooseSources(req request) (first, second *source) {
 	}
 }
 
-// followerMeets reports whether a follower load is expected to meet the request.
+// followerMeets reports whether the follower is up, and its last known lag is small enough for the request.
 func (c *Cache) followerMeets(req request) bool {
 	return !c.follower.down.Load() && req.isMetBy(c.predictFollower())
 }

@@ -33,8 +33,8 @@ type load struct {
 	entry  *entry
 	source storage.Source
 	done   chan struct{}
-	// overlapped means that another load has given the entry a newer snapshot since this load was
-	// created. entry.mu guards it.
+	// overlapped means that another load of the video finished while this load was unfinished, and delivered the
+	// entry's newest snapshot. This load's snapshot may then be the older of the two. entry.mu guards the field.
 	overlapped bool
 
 	// A call may read the following fields after done is closed.
@@ -64,8 +64,8 @@ func (l *load) wait(ctx context.Context, deadline time.Time) error {
 	return cmp.Or(context.Cause(ctx), errWaitTimeout)
 }
 
-// isStrongSince reports whether the load was a primary read that started at or after t. Such a load
-// includes every write that was acknowledged before t, regardless of the database's clock.
+// isStrongSince reports whether the load was a strongly consistent read, that is, a read from the primary, and
+// started at or after t. Such a load includes every write that was acknowledged before t.
 func (l *load) isStrongSince(t time.Time) bool { return l.fromPrimary && !l.started.Before(t) }
 
 // load returns a load from the source for each of the distinct entries. It returns an entry's

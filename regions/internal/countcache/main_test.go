@@ -51,7 +51,7 @@ func inFakeTime(t *testing.T, followerLag time.Duration, test func(*testing.T, f
 	})
 }
 
-// runInFakeTime runs inFakeTime as a subtest.
+// runInFakeTime starts a subtest with the given name, and calls [inFakeTime] in that subtest.
 func runInFakeTime(t *testing.T, name string, followerLag time.Duration, test func(*testing.T, fixture)) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) { inFakeTime(t, followerLag, test) })

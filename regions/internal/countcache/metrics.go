@@ -24,7 +24,7 @@ type metrics struct {
 	age       *prometheus.HistogramVec
 	saturated prometheus.Counter
 
-	// These series are looked up once, because a page needs them for each of its videos.
+	// These metric series are stored here to save a lookup by label for each video that a call reads.
 	defaultHits bySource[prometheus.Counter]
 	ages        bySource[prometheus.Observer]
 }

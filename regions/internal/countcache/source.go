@@ -32,9 +32,9 @@ type source struct {
 	timer        *time.Timer // calls dispatchLocked when the batch delay is over
 }
 
-// recordSuccess marks the source as up, and measures its replica lag. The result contains every write that was
-// acknowledged before freshAt. If the result comes from the follower and c.clock does not know the database's
-// time yet, the lag is unknown and freshAt is zero.
+// recordSuccess marks the source as up after a successful query, and measures its replica lag. It returns freshAt,
+// a time on this process's clock: the query saw every write that was acknowledged before that time. freshAt is
+// zero for a follower query if the lag is unknown, because c.clock has no estimate of the database's time yet.
 func (c *Cache) recordSuccess(s *source, result storage.CountShards, started time.Time) (freshAt time.Time) {
 	var lag time.Duration
 	if result.Source == storage.Primary {
@@ -49,8 +49,8 @@ func (c *Cache) recordSuccess(s *source, result storage.CountShards, started tim
 	return freshAt
 }
 
-// recordFailureLocked marks the source as down after a failed query. The exception is a query that panicked,
-// because a panic is a bug in this process.
+// recordFailureLocked marks the source as down after a failed query, unless the query panicked. A panic is a bug
+// in this process, and says nothing about the database's health.
 func (c *Cache) recordFailureLocked(s *source, err error) {
 	c.metrics.queries.WithLabelValues(s.id.String(), "error").Inc()
 	if !errors.Is(err, errPanicked) {
@@ -68,7 +68,8 @@ func (c *Cache) refresh(due ...*entry) []*load {
 	return c.loadInBackground(due...)
 }
 
-// awaitRefresh waits for the loads of a refresh, and gives the refreshed counts to the reads.
+// awaitRefresh waits for the loads of a refresh, until at most maxRefreshWait after the call arrived. It then
+// updates each read that was a cache hit to the video's latest cached counts.
 func awaitRefresh(ctx context.Context, req request, loads []*load, reads []read) {
 	for _, l := range loads {
 		if l.wait(ctx, req.arrived.Add(maxRefreshWait)) != nil {

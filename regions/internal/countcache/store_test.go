@@ -59,7 +59,8 @@ func newFakeStore(followerLag time.Duration) *fakeStore {
 	return &fakeStore{clock: &storage.Clock{}, clockOffset: 100_000 * time.Hour, followerLag: followerLag, commits: map[storage.VideoID][]commit{}}
 }
 
-// change lets running queries advance until they block, and then calls edit with the lock held.
+// change modifies the store by calling the function [edit] with the store's lock held. It first waits until all
+// running queries have finished or blocked.
 func (s *fakeStore) change(edit func()) {
 	synctest.Wait()
 	s.mu.Lock()

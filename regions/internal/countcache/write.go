@@ -36,8 +36,8 @@ func (c *Cache) AfterWrite(ctx context.Context, video storage.VideoID, write sto
 	case !ok:
 		return Counts{}, false
 	case write.Shard != nil:
-		// Push the shard again. The entry may not have existed during ApplyWrite, and the entry's
-		// load may have read a snapshot from before the write.
+		// Merge the write's counter shard again, so that the counts include the write. ApplyWrite did nothing if
+		// the video was not cached yet, and the load since then may have read a snapshot from before the write.
 		v := r.entry.push(*write.Shard, write.CommittedAt)
 		return v.Counts, v.valid() && !v.deleted()
 	case write.Counts != nil:
@@ -68,8 +68,9 @@ func (c *Cache) readForWrite(ctx context.Context, video storage.VideoID, write s
 // Invalidate tells the cache that this node has changed a video's state. It starts a primary load.
 // The cache returns no counts of the video until a load has seen the change.
 func (c *Cache) Invalidate(video storage.VideoID, committedAt time.Time) {
-	// A follower snapshot from before the state change must not make the entry valid again. So first advance
-	// c.clock, the estimate of the database's time, by which the cache measures a snapshot's age.
+	// A follower snapshot from before the state change must not make the entry valid again. The cache computes a
+	// snapshot's age from c.clock, its estimate of the database's time. If that estimate were behind committedAt,
+	// such a snapshot could look newer than the change. So advance the estimate first.
 	c.clock.Observe(committedAt)
 	e := c.entry(video)
 	e.invalidate()

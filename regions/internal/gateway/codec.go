@@ -109,8 +109,9 @@ func (e *decodeError) toConnect() *connect.Error {
 	return rpc.NewError(rpc.ProblemInvalid, fmt.Sprintf("the field %q %s", e.field, e.message), detail)
 }
 
-// maxQuotes keeps a long JSON list cheap to reject: protojson would decode every item before validation checks the
-// list's length. No valid request has so many quotes, because a list has at most 100 video ids, which contain no quote.
+// maxQuotes limits the quotation marks in a JSON request. Counting them rejects an overlong list of strings before
+// protojson spends time on decoding every item. A valid request stays far below the limit: its list has at most 100
+// video ids, with two quotation marks each.
 const maxQuotes = 1000
 
 func decodeJSON(data []byte, msg proto.Message) *decodeError {

@@ -33,8 +33,8 @@ func allowOrigins(origins []string, log *zap.Logger, next http.Handler) http.Han
 	}
 	refused := &originLog{log: log, logged: map[string]bool{}}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// A browser also sends Origin with a write from this node's own pages, and such a write is no CORS refusal. So
-		// refusals are logged only for OPTIONS and GET, where Origin means that the page has another origin.
+		// Log a refused origin only for OPTIONS and GET. With other methods, a browser sends the Origin header even
+		// from this node's own pages, so the log would wrongly report the node's own origin as refused.
 		origin := r.Header.Get("Origin")
 		crossOrigin := origin != "" && (r.Method == http.MethodOptions || r.Method == http.MethodGet)
 		next.ServeHTTP(w, r)

@@ -7,8 +7,7 @@ import (
 	"strings"
 )
 
-// maxEchoBytes limits how much of a header's value an error response or a log line may quote. Every valid
-// value of those headers is shorter.
+// maxEchoBytes limits how much of a request header's value is echoed (quoted) in an error response or a log line.
 const maxEchoBytes = 128
 
 // truncate shortens a client's text for quoting in an error.
@@ -20,9 +19,9 @@ func truncate(text string) string {
 	return strings.ToValidUTF8(text[:maxBytes], "") + "…"
 }
 
-// limitEcho keeps Connect from quoting long parts of r in an error response. Connect
-// quotes invalid protocol headers and invalid gRPC-Web trailers in full, and escaping
-// multiplies their size. limitEcho changes r.
+// limitEcho keeps Connect's error responses small. Connect echoes (quotes) invalid protocol headers and invalid
+// gRPC-Web trailers in full. So limitEcho truncates long protocol headers in r, and makes r.Body reject gRPC-Web
+// trailers.
 func limitEcho(r *http.Request) {
 	for _, name := range []string{
 		"Content-Type", "Content-Encoding", "Grpc-Encoding", "Grpc-Timeout",

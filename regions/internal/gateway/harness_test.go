@@ -56,7 +56,7 @@ func (stubService) BatchGetCounts(_ context.Context, req *likewisev1.BatchGetCou
 	return resp, nil
 }
 
-// testGateway is a handler in front of stubService. It must serve one request at a time.
+// testGateway is the gateway's HTTP handler, connected to a stubService. It is not safe for concurrent requests.
 type testGateway struct {
 	handler  http.Handler
 	logs     *observer.ObservedLogs

@@ -16,7 +16,7 @@ import (
 var jsonOptions = protojson.MarshalOptions{EmitDefaultValues: true} //nolint:gochecknoglobals // never modified
 
 // appendJSON appends a message to dst in protobuf's JSON format. It writes the like button's replies by hand, because
-// protojson's reflection would take a third of the CPU time of a page. A test compares the result with protojson's.
+// protojson's reflection would take a third of a batch read's CPU time. A test compares the result with protojson's.
 func appendJSON(dst []byte, message proto.Message) ([]byte, error) {
 	w := jsonWriter{buf: dst}
 	switch m := message.(type) {

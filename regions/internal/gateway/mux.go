@@ -115,9 +115,9 @@ func (m *mux) handlerFor(path string) http.Handler {
 	if path == "/v1" || strings.HasPrefix(path, "/v1/") {
 		return m.rest
 	}
-	// A path such as /debug/pprof/heap goes to the handler of its parent, /debug/pprof/. That handler
-	// decodes the path itself, so a percent-encoded path could bypass a proxy's rule for the plain path.
-	// Encoded paths are therefore not found.
+	// A path such as /debug/pprof/heap goes to the handler of its parent, /debug/pprof/, unless the path is
+	// percent-encoded. That handler would decode /debug/pprof/%68eap to /debug/pprof/heap, so a client could bypass a
+	// proxy that blocks the plain path.
 	if end := strings.LastIndexByte(path, '/'); end > 0 && !strings.Contains(path, "%") {
 		if handler, ok := m.paths[path[:end+1]]; ok {
 			return handler

@@ -36,8 +36,9 @@ type exchange struct {
 	usage  string       // the message for a 405 or 415 from Connect, which sends these without a body
 }
 
-// observed returns a handler that wraps each request in an [exchange] and calls serve. If the request ends before it
-// reaches the interceptors, the handler records it in the request metrics, with procedure as the label.
+// observed returns a handler that calls serve and ensures that every request appears in the metrics. Normally the RPC
+// interceptors record a request. If the request ends before it reaches them, the handler records it, with the
+// parameter procedure as the label.
 func observed(observer *rpc.Observer, procedure string, serve func(*exchange, *http.Request)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		x := &exchange{
@@ -103,7 +104,8 @@ func (x *exchange) reject(err error) {
 	writeProblem(x, public)
 }
 
-// WriteHeader records the status. It adds a body to the errors that Connect sends without one.
+// WriteHeader records and sends the status. Connect sends the statuses 405 and 415 without a body, so WriteHeader adds
+// a body that explains how to call the RPC.
 func (x *exchange) WriteHeader(status int) {
 	if x.status == 0 {
 		x.status = status

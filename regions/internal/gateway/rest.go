@@ -153,7 +153,8 @@ func (rt *restRoute) decode(body io.Reader, r *http.Request, segments []string) 
 		return nil, invalidf("%s accepts no body at this path: leave the body out", rt.method)
 	case rt.hasBody:
 		if err := decodeJSON(fields, message.Interface()); err != nil {
-			// The error must not suggest a field that belongs in the path.
+			// The error message may list all fields of the request. List only the fields that the body accepts, so
+			// that the client does not put a field of the URL's path into the body.
 			err.message = strings.Replace(err.message, fieldList(rt.input.Descriptor()), rt.fieldNames, 1)
 			return nil, err.toConnect()
 		}

@@ -48,8 +48,8 @@ func limitStream(next http.Handler) http.Handler {
 	})
 }
 
-// trailerDropper is a chunked HTTP/1.1 body. It drops the trailers that net/http stores in the request at the body's
-// end, even if the client has not declared them.
+// trailerDropper wraps a chunked HTTP/1.1 request body and discards its trailers (headers that follow the body).
+// net/http stores even undeclared trailers in the request, where they would use memory until the stream ends.
 type trailerDropper struct {
 	io.ReadCloser
 	request *http.Request
@@ -61,7 +61,8 @@ func (d trailerDropper) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// smallFrames splits a large HTTP/2 write, because a connection keeps a buffer as large as its largest sent frame.
+// smallFrames splits a large write into small HTTP/2 frames to save memory. An HTTP/2 connection keeps a buffer as
+// large as the largest frame that it has sent.
 type smallFrames struct{ http.ResponseWriter }
 
 func (w smallFrames) Write(p []byte) (written int, err error) {

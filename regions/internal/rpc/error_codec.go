@@ -41,7 +41,8 @@ func withDetail[E error, D proto.Message](encode func(E) D, decode func(D) error
 	}
 }
 
-// sentinel returns the codec for an error value, which travels as a fixed detail.
+// sentinel returns the codec for a sentinel error, such as ErrDraining. The codec encodes [target] as the protobuf
+// message [detail], and decodes that message back to [target].
 func sentinel(target error, detail proto.Message) errorCodec {
 	return sentinelAs(target, target, detail)
 }

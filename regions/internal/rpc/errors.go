@@ -34,7 +34,8 @@ type NothingChangedError struct{ Cause error }
 func (e *NothingChangedError) Error() string { return e.Cause.Error() }
 func (e *NothingChangedError) Unwrap() error { return e.Cause }
 
-// StaleMapError means that a peer uses a newer topology than the calling node. The peer has not started the call.
+// StaleMapError means that a peer rejected a call because the calling node's topology (its map of the cluster) is older
+// than the peer's. The peer has not started the call.
 type StaleMapError struct{ Epoch int64 }
 
 func (e *StaleMapError) Error() string {

@@ -19,7 +19,7 @@ import (
 	"likewise/storage"
 )
 
-// Values of the label "code", besides Connect's codes.
+// The metric label "code" holds either a Connect error code or one of these values.
 const (
 	labelOK            = "ok"
 	labelLimitExceeded = "limit_exceeded"
@@ -135,8 +135,9 @@ func classify(ctx context.Context, public *connect.Error, cause error) failureCl
 	case limited && code == connect.CodeResourceExhausted:
 		return failureClass{labelLimitExceeded, zap.DebugLevel}
 	case errors.Is(cause, countcache.ErrProjectionLag) && code == connect.CodeUnavailable:
-		// Asynchronous counting always lags, and the client chooses the freshness and the deadline.
-		// The alert LikewiseProjectionLags reports a lag that is too large.
+		// With asynchronous counting, the counts always lag behind the writes. A client can therefore cause this error
+		// on a healthy node, by asking for fresh counts with a short deadline. The alert LikewiseProjectionLags reports
+		// excessive lag.
 		return failureClass{labelProjectionLag, zap.DebugLevel}
 	default:
 		return failureClass{code.String(), logLevel(code)}

@@ -2,16 +2,16 @@ package watch
 
 import "slices"
 
-// clientState holds the streams of one client, and the position of the client's next turn. Hub.mu guards it.
+// clientState holds the open streams of one client, and remembers which of their videos to load next. Hub.mu guards it.
 type clientState struct {
 	Client
 	watchers []*watcher
 	weight   int // the used part of Config.PerClient
 	videos   int // the number of topics, summed over the watchers
 
-	// The client's next turn starts at watchers[nextWatcher].topics[nextTopic].
+	// watchers[nextWatcher].topics[nextTopic] is the next video of this client that startRound will consider loading.
 	nextWatcher, nextTopic int
-	// unvisited is the number of the client's topics that the current round has not looked at.
+	// unvisited is the number of the client's watched videos that the current startRound call has not yet considered.
 	unvisited int
 }
 
@@ -33,7 +33,7 @@ func (c *clientState) remove(w *watcher) {
 	}
 }
 
-// peek returns the topic at which the client's next turn starts. The client must have a topic.
+// peek returns the client's next video to load. The client must watch at least one video.
 func (c *clientState) peek() *topic {
 	for {
 		c.nextWatcher %= len(c.watchers)
@@ -44,8 +44,8 @@ func (c *clientState) peek() *topic {
 	}
 }
 
-// startRound chooses the topics of the next round. The clients take turns. If the round is full, the next round
-// continues with the clients and the topics that had to wait.
+// startRound chooses the videos to load in the next round, which is one pass of Run's loop. The clients take turns to
+// add their videos, until the round has roundSize videos. The next round starts with the videos that did not fit.
 func (h *Hub) startRound() (topics []*topic) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -67,8 +67,8 @@ func (h *Hub) startRound() (topics []*topic) {
 	return topics
 }
 
-// takeTurnLocked appends a client's next topic to the round. A client with the videos of only one page
-// appends them all, so that large clients do not delay the page's last video.
+// takeTurnLocked adds a client's next video to the round, the list of videos to load. A client that watches at most
+// videosPerStream videos adds them all in one turn, so that none of them waits behind clients with many videos.
 func (h *Hub) takeTurnLocked(c *clientState, round []*topic) []*topic {
 	limit := len(round) + 1
 	if c.videos <= videosPerStream {

@@ -32,15 +32,17 @@ const (
 	keepAlive = 15 * time.Second
 	// maxVideos bounds the distinct videos that a node watches.
 	maxVideos = 50_000
-	// reservedVideos is room beyond maxVideos for streams of at most videosPerStream videos. So a few hundred large
-	// streams cannot lock all pages out.
+	// reservedVideos is the number of videos beyond maxVideos that only small streams (at most videosPerStream videos)
+	// may add. So an ordinary web page can still open a stream after large streams have used up maxVideos.
 	reservedVideos = 10_000
 	// videosPerStream makes large streams count more towards Config.PerClient: a stream counts once for every
 	// videosPerStream videos that it watches, rounded up.
 	videosPerStream = 20
-	// roundSize is the number of videos at which a round is full. It limits a node to about 5,000 video loads per second.
+	// roundSize limits the videos that Run loads in one round (one pass of its loop). With the pause of minInterval
+	// between rounds, a node loads at most about 5,000 videos per second.
 	roundSize = 2000
-	// staleRounds is the number of rounds without a load after which a new stream loads a video itself.
+	// A new stream normally starts with the counts that Run has already loaded. If Run has skipped a video for
+	// staleRounds passes of its loop, those counts are stale, so the stream loads the video itself.
 	staleRounds = 3
 	// loadChunk is the number of videos in one call of Config.Load.
 	loadChunk = 500
@@ -107,8 +109,9 @@ type value struct {
 	revision int64
 	// changedAt is the database's time at which this node first saw the current like and dislike counts.
 	//
-	// Normally watchers get a message only when the counts change. They get one more when the as-of time of the counts
-	// passes changedAt. From that later as-of time, a client can tell that the counts include its own write.
+	// Normally a stream gets a message only when the counts change. It gets one more message when the as-of time of the
+	// counts passes changedAt. A client needs that message because it compares the as-of time with the commit time of
+	// its own write, to learn whether the counts include the write.
 	changedAt time.Time
 }
 
@@ -127,7 +130,8 @@ func (h *Hub) Run(ctx context.Context) {
 	}
 }
 
-// wake signals the watchers of the topics. It returns how many watchers got their first signal of the round.
+// wake tells each stream that watches one of the topics to send new counts. It returns the number of these streams,
+// without the streams that it has already woken in this pass of Run's loop.
 func (h *Hub) wake(topics []*topic) (woken int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -209,7 +213,7 @@ func (h *Hub) Watch(ctx context.Context, client Client, videos []storage.VideoID
 	return errors.Join(err, context.Cause(ctx))
 }
 
-// outdated returns the topics that have no counts, or that recent rounds have skipped.
+// outdated returns the topics (watched videos) that have no counts yet, or that Run has not loaded recently.
 func (h *Hub) outdated(topics []*topic) []*topic {
 	h.mu.Lock()
 	defer h.mu.Unlock()
