@@ -163,7 +163,7 @@ func (r rawRequest) serve(handler http.Handler) *httptest.ResponseRecorder {
 	return w
 }
 
-// grpcFrame returns data in gRPC's envelope.
+// grpcFrame encodes data as one gRPC message: the flags byte, the length in four bytes, and then the data.
 func grpcFrame(flags byte, data string) string {
 	return string(binary.BigEndian.AppendUint32([]byte{flags}, uint32(len(data)))) + data
 }

@@ -26,8 +26,8 @@ import (
 const (
 	// PeerName is the DNS name that the certificate of every node must carry.
 	PeerName = peer.CertificateName
-	// HopHeader is the response header that lists each attempt to commit a write at a node. Only a node with
-	// Config.ReportHops sends the header.
+	// HopHeader names a response header that lists the nodes that were asked to commit a write. A node sends the header
+	// only if Config.ReportHops is set.
 	HopHeader = peer.HopHeader
 	// AuditLogger is the name of the logger that records administrators' changes and erasures of user data. Deps.Log
 	// must keep every line of this logger, even if it samples other lines.
@@ -39,7 +39,7 @@ type (
 	PeersConfig = peer.Config
 	// CountsConfig configures the count cache.
 	CountsConfig = countcache.Config
-	// Hop is one attempt of a write, as HopHeader reports it.
+	// Hop is one entry of HopHeader: an attempt to commit a write at one node.
 	Hop = peer.Hop
 )
 
@@ -65,9 +65,9 @@ type Config struct {
 	// Counts configures the count cache.
 	Counts CountsConfig
 
-	// Auth selects the tokens that the node accepts.
+	// Auth configures how the node verifies the authentication tokens of clients.
 	Auth auth.Config
-	// PrivateCounts requires a token for reads of counts.
+	// PrivateCounts makes the node reject count reads that carry no authentication token.
 	PrivateCounts bool
 
 	// TrustedProxies lists the networks of the proxies whose X-Forwarded-For header the node trusts. If it is nil, the
@@ -75,7 +75,8 @@ type Config struct {
 	TrustedProxies limits.Proxies
 	// Limits sets the limits of each client. The zero value sets no limit.
 	Limits limits.Config
-	// WatchStreams and WatchStreamsPerClient limit the open WatchCounts calls. Defaults: 20,000 and 100.
+	// WatchStreams limits the open WatchCounts streams of the whole node (default 20,000). WatchStreamsPerClient limits
+	// the open streams of one client (default 100).
 	WatchStreams, WatchStreamsPerClient int
 
 	// Deadline is the timeout of a call whose client sets no deadline. Default 5 s.
@@ -138,7 +139,7 @@ func positive(field string, d time.Duration) error {
 type Deps struct {
 	// Store writes and reads reactions and counts.
 	Store Store
-	// Clock estimates the database's time. It must be the same Clock that Deps.Store uses.
+	// Clock estimates the current time on the database server. Deps.Store must use this same Clock.
 	Clock *storage.Clock
 	// Routes provides the current routing map. The types membership.Gossip and membership.Single implement it.
 	Routes peer.Routes

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// streamGrace is how long streams stay open after the health checks have begun to fail.
-	// In that time, a client of Health/Watch receives the new status.
+	// streamGrace is how long a draining node keeps streams open after it starts to fail its health checks. The delay
+	// lets Health/Watch streams deliver the failing status to their clients.
 	streamGrace = 200 * time.Millisecond
 	// announceTimeout is how long the drain waits for Deps.AnnounceLeaving. The wait is short, so that calls in flight
 	// can still finish within DrainTimeout.
@@ -35,9 +35,8 @@ func (s *Server) drain(ctx context.Context) error {
 	return errors.Join(err, shutdown(ctx, s.opsServer, "operators"))
 }
 
-// drainPeers announces that this node is leaving, and serves forwarded calls during the announcement. It then rejects
-// new forwarded calls before they change anything, so that the forwarding nodes can try another node. Last, it shuts
-// down the server for peers.
+// drainPeers tells the other nodes that this node is leaving, and then shuts down the server that they call. After the
+// announcement, this node rejects forwarded calls without running them, so the sender can safely try another node.
 func (s *Server) drainPeers(ctx context.Context) error {
 	if s.deps.AnnounceLeaving != nil {
 		announceCtx, cancel := context.WithTimeout(ctx, min(announceTimeout, s.cfg.DrainTimeout/2))
@@ -50,7 +49,8 @@ func (s *Server) drainPeers(ctx context.Context) error {
 	return shutdown(ctx, s.peerServer, "other nodes")
 }
 
-// shutdown shuts down a server, which may be nil. The parameter callers, such as "users", appears only in the error.
+// shutdown shuts down server, and does nothing if server is nil. The parameter callers names the server's clients, such
+// as "users", for the error message.
 func shutdown(ctx context.Context, server *graceful.Server, callers string) error {
 	if server == nil {
 		return nil

@@ -30,7 +30,8 @@ func inBackground(do func() error) <-chan error {
 	return done
 }
 
-// likeInBackground sends a like without an idempotency key, so that no node may retry the write.
+// likeInBackground sends a like in a new goroutine. The like has no idempotency key, because a key would allow the
+// nodes to retry the write.
 func likeInBackground(t *testing.T, n *node, user storage.UserID) <-chan error {
 	t.Helper()
 	client := n.as(t, user)

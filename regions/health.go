@@ -15,8 +15,8 @@ const (
 	// failoverOutage is how long this node's database must be down before the node prefers to forward calls to other
 	// nodes. It is about the time that one heartbeat to the database takes to fail.
 	failoverOutage = 1200 * time.Millisecond
-	// unhealthyOutage is how long the database must be down before /healthz/writes fails. A restart of the database is
-	// usually shorter, so a restart does not make load balancers move writes away.
+	// unhealthyOutage is how long the database must be down before /healthz/writes fails. A database restart is usually
+	// shorter, so the check keeps passing and load balancers keep sending writes to this node.
 	unhealthyOutage = 3 * time.Second
 )
 

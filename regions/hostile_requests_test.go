@@ -156,9 +156,9 @@ const (
 	oversizedPayload = 64 << 10
 )
 
-// hostileRequests yields named requests: each entry of [hostilePayloads] and [hostileEdits], for each endpoint and
-// protocol. Each edit has nearly the largest size that the gateway accepts. Each payload has four variants: just below
-// and above the gateway's size limit, each with and without gzip.
+// hostileRequests yields a named request for each combination of endpoint, protocol, and entry of [hostilePayloads] or
+// [hostileEdits]. Each payload comes in two sizes, one below and one above the gateway's body limit, both with and
+// without gzip.
 func hostileRequests(endpoints []endpoint) iter.Seq2[string, rawRequest] {
 	builders := make(map[string]func(endpoint, string) rawRequest)
 	for _, size := range []int{largestPayload, oversizedPayload} {

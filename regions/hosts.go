@@ -15,7 +15,8 @@ import (
 // at 127.0.0.1, and the browser then lets the page call the listener. The browser still sends the page's domain name
 // in the Host header, so the returned handler refuses unknown names.
 //
-// For any other listener, checkHost returns next, because the node cannot know the names by which clients reach it.
+// If the listener is not bound to loopback, checkHost returns the handler next unchanged. The node cannot know which
+// host names remote clients use.
 func (c HTTPConfig) checkHost(listener net.Listener, next http.Handler) http.Handler {
 	if addr, err := netip.ParseAddrPort(listener.Addr().String()); err != nil || !addr.Addr().IsLoopback() {
 		return next
@@ -29,7 +30,8 @@ func (c HTTPConfig) checkHost(listener net.Listener, next http.Handler) http.Han
 	})
 }
 
-// allowsHost also accepts an empty Host. Some health checks send no Host, but a browser always sends one.
+// allowsHost accepts localhost, IP addresses, the names in AllowedHosts, and an empty Host header. Some health checks
+// send no Host. Accepting them is safe, because DNS rebinding needs a browser, and browsers always send Host.
 func (c HTTPConfig) allowsHost(hostPort string) bool {
 	host := (&url.URL{Host: hostPort}).Hostname()
 	if _, err := netip.ParseAddr(host); err == nil || hostPort == "" {

@@ -18,8 +18,9 @@ type HTTPConfig struct {
 	// AllowedHosts lists the names that a request's Host header may have, besides localhost and IP addresses.
 	// The node checks Host on the operators' listener, if that listener is bound to loopback.
 	AllowedHosts []string
-	// CheckPublicHost extends the Host check to the users' listener, if that listener is bound to loopback.
-	// Set it if the secret of the tokens is publicly known.
+	// CheckPublicHost makes the users' listener refuse unknown Host headers (see AllowedHosts), if it is bound to
+	// loopback. Set it if the secret that signs tokens is publicly known. Otherwise a web page could forge a token and
+	// call the node through DNS rebinding.
 	CheckPublicHost bool
 
 	// CountsMaxAge is how long HTTP caches may serve public counts, in whole seconds.

@@ -30,8 +30,8 @@ func TestDeleteReactionSucceedsWithoutCountsWhenCacheMissLimitIsReached(t *testi
 	}
 }
 
-// R54: the limit is 10 reactions a second, and each of the three nodes allows about a third of that rate. When the home
-// node refuses a write, the error's retry time must be computed from that lower rate.
+// R54: a user may send 10 reactions a second to the cluster, so each of the three nodes allows about a third of that
+// rate. When a node refuses a write, it must compute RetryAfter from its own third, not from the full rate.
 func TestLimitErrorRetryTimeFollowsRateThatHomeNodeAllows(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, oneRegion, func(cfg *Config, _ *Deps) { cfg.Limits.Reactions = 10 })

@@ -106,8 +106,8 @@ func (doc *openapiDocument) requireDocumented(t *testing.T, op openapiOperation,
 	require.Empty(t, doc.check(content.Schema, any(got.Body), op.OperationID))
 }
 
-// check describes the first mismatch between value and schema, or returns "". A property that
-// the schema lacks is a mismatch, so that the document cannot omit a field.
+// check describes the first mismatch between value and schema, or returns "". A property of value that is missing from
+// the schema is also a mismatch. This catches fields that the OpenAPI document omits.
 func (doc *openapiDocument) check(schema *openapiSchema, value any, location string) string {
 	if schema.Ref != "" {
 		return doc.check(doc.Components.Schemas[path.Base(schema.Ref)], value, location)

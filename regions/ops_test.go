@@ -17,8 +17,8 @@ import (
 
 func (n *node) opsAddr() string { return n.cfg.OpsListener.Addr().String() }
 
-// addrOf returns the operators' address for metrics and AdminService, and the
-// users' address for other paths.
+// addrOf returns the address of the listener that serves the URL path [target]: the operators' listener for metrics and
+// AdminService, and otherwise the users' listener.
 func (n *node) addrOf(target string) string {
 	path, _, _ := strings.Cut(target, "?")
 	if path == "/metrics" || regexp.MustCompile(`/state$|^/v1/users/|^/v1/videos/.*/reactions$`).MatchString(path) || strings.Contains(path, likewisev1connect.AdminServiceName) {

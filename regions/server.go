@@ -125,13 +125,12 @@ func (s *Server) PeerAddr() string {
 	return s.peerListener.Addr().String()
 }
 
-// LoadKeys loads the key sets that verify tokens. An unusable file gives an *auth.KeysError. Run loads them too;
-// call LoadKeys first to get that error before the node announces that it is ready.
+// LoadKeys loads the keys that verify tokens. It returns an *auth.KeysError if a key file is unusable. Run also calls
+// LoadKeys; an earlier call detects a bad file before the node is reported as ready.
 func (s *Server) LoadKeys(ctx context.Context) error { return s.auth.LoadKeys(ctx) }
 
-// Open makes the listeners accept connections. Requests on these connections wait until Run serves them. Calling Open
-// is optional, because Run calls it too. A caller that reports the node as ready should call Open before that report,
-// so that no client is refused afterwards.
+// Open makes the listeners accept connections; their requests wait until Run starts. Run also calls Open. Call Open
+// yourself before you report the node as ready, or its first clients may be refused.
 func (s *Server) Open() (err error) {
 	for _, server := range s.servers() {
 		err = errors.Join(err, server.Open())

@@ -125,8 +125,8 @@ func (c *simClient) readCounts(stub *replyRecorder, timeout time.Duration, read 
 	return c.recordCounts(read, reply.GetCounts())
 }
 
-// recordCounts adds the returned counts and the current time to the parameter read, and records it for the checkers.
-// The parameter counts is nil if the read failed; recordCounts then records nothing.
+// recordCounts records a finished count read for the consistency checkers. The parameter read describes the request,
+// and counts is the reply. If the read failed, counts is nil and nothing is recorded.
 func (c *simClient) recordCounts(read workload.CountRead, counts *likewisev1.Counts) workload.CountRead {
 	if counts == nil {
 		return read

@@ -17,7 +17,7 @@ type Store interface {
 	api.VideoStates
 }
 
-// limitedStore limits each user's writes at the node that commits them.
+// limitedStore applies the per-user rate limits to each write that this node commits.
 type limitedStore struct {
 	peer.Store
 	limiter *limits.Limiter
@@ -31,8 +31,8 @@ func (s limitedStore) Set(ctx context.Context, set storage.Set) (storage.Result,
 // writeShare estimates the fraction of the cluster's writes that this node commits. The node allows each user that
 // fraction of the reaction rate limit.
 //
-// Normally the estimate is the fraction of slots whose home is this node. But a node with few slots also commits writes
-// for unreachable nodes, so the estimate is at least 1/n for n ready nodes.
+// The estimate is the fraction of slots whose home is this node, but at least 1/n for n ready nodes. The minimum exists
+// because a node with few slots must still commit writes in place of unreachable nodes.
 func (s *Server) writeShare() float64 {
 	routes := s.deps.Routes.Map()
 	ready := routes.Route(0) // every slot's route lists all ready nodes

@@ -13,7 +13,8 @@ import (
 	"likewise/storage"
 )
 
-// videoQuotaStore applies the quota on new videos as the real store does. It treats every write as one to a new video.
+// videoQuotaStore enforces the limit on how many new videos a client may react to. Unlike the real store, it counts
+// every write against that limit.
 type videoQuotaStore struct{ Store }
 
 func (s videoQuotaStore) Set(ctx context.Context, set storage.Set) (storage.Result, error) {

@@ -20,7 +20,7 @@ import (
 	"likewise/storage"
 )
 
-// inventedIDs returns the nth of many different batches of video ids.
+// inventedIDs returns a full batch of made-up video ids. Batches for different values of n share no id.
 func inventedIDs(n int) []string {
 	ids := make([]string, rpc.MaxBatch)
 	for i := range ids {
@@ -33,7 +33,8 @@ type discardStream struct{}
 
 func (discardStream) Send(any) error { return nil }
 
-// watchIdly opens a stream without a token from an address, and discards its messages. It skips HTTP, which saves time.
+// watchIdly opens a stream as an anonymous client at remoteAddr, and discards the stream's messages. For speed, it
+// calls the service directly, without HTTP.
 func (n *node) watchIdly(t *testing.T, remoteAddr string, videos []string) {
 	t.Helper()
 	req := &likewisev1.WatchCountsRequest{VideoIds: videos}

@@ -114,7 +114,8 @@ func bytesPerStream(t *testing.T, name string, request []byte) (size int) {
 	t.Run(name, func(t *testing.T) {
 		n := startNode(t, "n1", func(cfg *Config, _ *Deps) {
 			cfg.WatchStreamsPerClient = 10_000
-			// A refresh would send another message to each stream, and the garbage would count as live memory.
+			// Disable cache refreshes. Each refresh sends a message to every stream, and its allocations would distort
+			// the memory measurement.
 			cfg.Counts.RefreshAfter, cfg.Counts.MaxAge, cfg.Counts.MaxStale = time.Hour, time.Hour, time.Hour
 		})
 		require.True(t, n.acceptsStream(t, request)) // loads the videos
@@ -133,7 +134,8 @@ func bytesPerStream(t *testing.T, name string, request []byte) (size int) {
 	return size
 }
 
-// largestAccepted returns the largest of the requests that a node accepts, to within 10 % of the padding.
+// largestAccepted returns the largest request that a node accepts. The function [request] builds a request with a given
+// number of extra bytes; largestAccepted tries sizes that are 10 % apart.
 func largestAccepted(t *testing.T, request func(padding int) []byte) (largest []byte) {
 	t.Helper()
 	atStep := func(step int) []byte { return request(int(gateway.MaxHeaderBytes * math.Pow(0.9, float64(step)))) }
@@ -169,8 +171,8 @@ func paddings(t *testing.T) map[string]func(*watchRequest, int) {
 	}
 }
 
-// R59. The streams share their videos, because a separate limit bounds the memory of watched videos.
-// The test measures the whole process, so it must not run in parallel.
+// R59. All streams watch the same videos, so that the test measures the memory per stream and not per video. The test
+// measures the whole process, so it must not run in parallel.
 func TestStreamMemoryOfWorstAcceptedRequestIsAtMostTwiceTheOrdinary(t *testing.T) {
 	longestIDs := make([]string, rpc.MaxBatch)
 	for i := range longestIDs {

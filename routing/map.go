@@ -68,8 +68,8 @@ func (m *Map) Serving(s Slot) Region {
 	return m.topology.Home(s)
 }
 
-// HomeNode returns the node that should batch the slot's writes, or false if no node is ready.
-// The result is a hint, not a lease: any node can commit any slot.
+// HomeNode returns the node that should batch the slot's writes, or false if no node is ready. The home node has no
+// exclusive right to the slot: any node can commit a write to any slot.
 func (m *Map) HomeNode(s Slot) (Node, bool) {
 	route := m.Route(s)
 	if len(route) == 0 {
@@ -95,8 +95,8 @@ func (m *Map) HomeShare(name string) float64 {
 // Route returns all ready nodes, in the order in which a caller should try them for the slot.
 // The first node is the home node.
 //
-// The home region's nodes come first, then the topology's other regions, then regions without slots.
-// Rendezvous hashing orders the regions, and the nodes within each region.
+// The order is: nodes of the slot's home region, nodes of regions that are the home of other slots, and nodes of
+// regions without slots. Rendezvous hashing orders the regions within each group, and the nodes within each region.
 func (m *Map) Route(s Slot) []Node {
 	if route := m.routes[s].Load(); route != nil {
 		return *route

@@ -8,9 +8,8 @@ import (
 // weight returns the rendezvous (highest random weight) score of a name for a slot. All nodes compute
 // the same scores, so they choose the same home node without coordination.
 //
-// The score is the 64-bit FNV-1a hash of the name, mixed with the slot by SplitMix64. The mixing makes
-// the scores of adjacent slots independent. The function must never change, because nodes of two
-// releases route together during an upgrade.
+// The score is the 64-bit FNV-1a hash of the name, mixed with the slot by SplitMix64. Never change this formula:
+// during a rolling upgrade, old and new releases must choose the same home nodes.
 func weight(name string, s Slot) uint64 {
 	h := uint64(14695981039346656037)
 	for i := range len(name) {

@@ -49,9 +49,8 @@ func NewTopology(epoch int64, regions [Slots]Region) (Topology, error) {
 	return t.From(""), nil
 }
 
-// From returns a copy of t whose hash also includes the parameter [origin], a stable identifier of the database
-// that t was read from. Two nodes that use different databases then get different hashes, even for equal
-// topologies, and can detect the misconfiguration.
+// From returns a copy of t whose hash also covers origin, the identifier of the database that t was read from.
+// Nodes compare these hashes to detect that they were configured with different databases by mistake.
 func (t Topology) From(origin string) Topology {
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%d %q", t.Epoch, origin)

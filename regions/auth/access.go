@@ -63,8 +63,8 @@ func (a *Authenticator) Authorize(ctx context.Context, access Access, header htt
 // again every second. When the token expires or its key is revoked, AuthorizeStream cancels serve's
 // context and returns the token's error.
 //
-// A public stream needs no token, but a token that the client does send must be valid. The node limits the open streams
-// of each user, and takes the user from that token.
+// A public stream needs no token, but a token that the client does send must be valid. The reason is that the node
+// counts the stream against the stream limit of the token's user.
 func (a *Authenticator) AuthorizeStream(ctx context.Context, access Access, header http.Header, serve func(context.Context) error) error {
 	credentials := http.Header{"Authorization": header.Values("Authorization")} // a copy for the goroutine below
 	if HasToken(credentials) && access == AccessPublic {

@@ -75,8 +75,9 @@ func New(cfg Config, log *zap.Logger, reg prometheus.Registerer) (*Authenticator
 	}, nil
 }
 
-// Identify verifies the bearer token in header and returns its caller. It applies no access level.
-// A missing or invalid token gives an *UnauthenticatedError. Before the issuer's keys are loaded, see ErrKeysUnavailable.
+// Identify verifies the bearer token in header and returns the token's Caller. It does not check permissions. A missing
+// or invalid token gives an *UnauthenticatedError. A token that needs keys that the node has not yet loaded gives
+// ErrKeysUnavailable.
 //
 // If the token names an unknown key, Identify waits up to Config.JWKSTimeout for a reload of the
 // key sets. If ctx ends during that wait, the error wraps ctx.Err().
@@ -159,9 +160,9 @@ func (a *Authenticator) verify(ctx context.Context, token string) (verifiedToken
 }
 
 // verifySignature checks a token's signature. The result [keys] is the key set that verified the token, or nil for an
-// HMAC signature. The result [visitor] reports whether the token was issued to a browser without an account. An HMAC
-// signature is never checked against a public key. Otherwise an attacker could forge tokens by using the public key as
-// the HMAC key.
+// HMAC signature. The result [visitor] reports whether the token was issued to a browser without an account.
+//
+// Never check an HMAC signature against a public key: an attacker knows that key, and could sign tokens with it.
 func (a *Authenticator) verifySignature(ctx context.Context, method jwt.SigningMethod, signed signedToken) (keys *keySet, visitor bool, err error) {
 	if _, isHMAC := method.(*jwt.SigningMethodHMAC); isHMAC {
 		visitor, err = a.verifyHMAC(method, signed)

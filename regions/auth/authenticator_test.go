@@ -228,7 +228,7 @@ func TestIdentifyRejectsNonCanonicalEncoding(t *testing.T) {
 	}
 }
 
-// The tokens are signed with the right secret, but with HS384 and HS512.
+// The tokens have the right secret but use HS384 and HS512. The node accepts only HS256.
 func TestIdentifyRejectsUnconfiguredAlgorithm(t *testing.T) {
 	t.Parallel()
 	a := newAuthenticator(t, Config{Secret: testSecret})

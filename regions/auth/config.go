@@ -27,11 +27,12 @@ func supportedAlgorithms() []string {
 type Config struct {
 	// Secret is the shared key for HS256. It must have at least 32 bytes.
 	Secret []byte
-	// SecondSecret also verifies tokens, but never signs one. It lets the operator replace Secret in rolling restarts.
+	// SecondSecret is a second key that verifies HS256 tokens, but never signs one. While the operator replaces Secret
+	// node by node, SecondSecret lets every node accept tokens of both the old and the new secret.
 	SecondSecret []byte
 	// RefuseProxied rejects every call with a Forwarded, X-Forwarded-For or Via header. Set it if Secret is publicly
-	// known, as the development secret is. Such a node is safe only on loopback, and a local proxy would let remote
-	// clients reach it with forged tokens.
+	// known, as in development. It keeps remote clients from sending forged tokens through a proxy on the node's
+	// machine.
 	RefuseProxied bool
 	// Visitors makes the node issue and accept tokens for browsers without an account. It needs Secret.
 	Visitors bool
@@ -49,11 +50,12 @@ type Config struct {
 	// JWKSCooldown is the minimum time between two fetches of JWKSURL. A failed fetch and a token with an unknown key
 	// each cause an early fetch, and the cooldown limits their rate. Default 10 s, or JWKSRefresh if that is shorter.
 	JWKSCooldown time.Duration
-	// JWKSTimeout limits one fetch of JWKSURL, and a request's wait for new keys. Default 5 s.
+	// JWKSTimeout is the timeout of one fetch of JWKSURL. It is also the longest time that a request waits for a reload
+	// of the keys, if its token names an unknown key. Default 5 s.
 	JWKSTimeout time.Duration
 
-	// Issuer is the required value of the claim "iss", for the secret and for all keys.
-	// If it is empty, any issuer is accepted.
+	// Issuer is the value that the claim "iss" must have in every token, whether Secret or a public key verifies the
+	// token. If Issuer is empty, the claim is not checked.
 	Issuer string
 	// Audience lists the names of this service. A token's claim "aud" must contain one of the names.
 	// If the list is empty, tokens that were issued for other services are accepted too.
@@ -140,9 +142,8 @@ func positive(field string, d time.Duration) error {
 	return fmt.Errorf("%s: want more than 0, have %s", field, d)
 }
 
-// validateAlgorithms checks that the algorithms and the keys match: HS256 needs Secret, and the other algorithms need a
-// key set. A configured secret or key set also needs an algorithm that uses it. Without this check, HS256 could verify
-// tokens with an empty secret.
+// validateAlgorithms checks that each entry of c.Algorithms has a key: Secret for HS256, a key set for the others. It
+// also rejects a secret or key set that no entry uses.
 func (c Config) validateAlgorithms() error {
 	var errs []error
 	for _, name := range c.Algorithms {

@@ -14,8 +14,8 @@ import (
 
 // Claims are the contents of a token that IssueToken signs.
 type Claims struct {
-	// Subject is the user: 1 to 255 bytes of UTF-8. It may be empty if Scopes
-	// is not empty and does not contain ScopeAdmin.
+	// Subject is the user's id: 1 to 255 bytes of UTF-8. Only a token that has scopes, none of them ScopeAdmin, may
+	// have an empty Subject.
 	Subject string
 	// UserClaim is the name of an additional claim that gets the value of Subject. Set it if the nodes read the user's
 	// id from a claim other than "sub": see Config.UserClaim.

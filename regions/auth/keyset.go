@@ -60,9 +60,8 @@ type keySet struct {
 	incomplete bool // a configured key source has never been loaded
 }
 
-// verify checks a token's signature. It returns errBadSignature if the token names a key of the set and
-// the signature is wrong. It returns errUnknownKey if the token names a key that the set lacks, or if the
-// token names no key and no key of the set verifies it. A key without an id is tried for every token.
+// verify checks a token's signature against the keys of the set. If no key verifies the signature, the error is
+// errBadSignature if a key has the token's key id and allows method, and errUnknownKey otherwise.
 func (s *keySet) verify(method jwt.SigningMethod, token signedToken) error {
 	err := errUnknownKey
 	for _, key := range s.keys {

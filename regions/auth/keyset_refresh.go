@@ -52,8 +52,8 @@ type keySource struct {
 	log      *zap.Logger
 	keys     []publicKey // guarded by ring.mu
 	loaded   bool        // keys has been set; guarded by ring.mu
-	// [rescheduled] passes each new value of nextLoad to the goroutine that reloads the keys periodically. That
-	// goroutine needs the value because a token with an unknown key also causes a load, which changes nextLoad.
+	// [rescheduled] carries each new value of nextLoad to keySource.run, which then resets its timer. Without it, run
+	// would not learn of the loads that requests start.
 	rescheduled chan time.Time
 
 	// [flight] lets only one load of the keys run at a time. The fields below need no mutex, because only functions that
@@ -180,9 +180,11 @@ func (r *keyring) setKeys(source *keySource, keys []publicKey) {
 	r.current.Store(all)
 }
 
-// refresh starts a load of the keys, or joins the load in flight. It starts no load if the last one began less than
-// s.cooldown ago, so that tokens with unknown keys cannot flood the issuer with requests. The channel delivers the time
-// of the next periodic load.
+// refresh starts a load of the keys, or joins the load in flight. The result's Val is the time of the next periodic
+// load.
+//
+// refresh skips the load if the last one began less than s.cooldown ago. Otherwise an attacker could make the node
+// flood the issuer, by sending tokens with unknown keys.
 func (s *keySource) refresh() <-chan singleflight.Result {
 	return s.flight.DoChan("", func() (any, error) {
 		if s.ring.ctx.Err() == nil && time.Since(s.lastLoad) >= s.cooldown {
@@ -206,8 +208,8 @@ func (s *keySource) run() {
 	<-s.refresh() // wait for a load that a request has started
 }
 
-// load reads the source once and records the outcome. After a failure, the previous keys stay in use.
-// load logs only the first failure of a series.
+// load reads the source once and schedules the next load. After a failure, the previous keys stay in use. Of
+// consecutive failures, only the first is logged.
 func (s *keySource) load(ctx context.Context) {
 	s.lastLoad = time.Now()
 	err := s.update(ctx)
@@ -232,8 +234,8 @@ func (s *keySource) load(ctx context.Context) {
 	s.rescheduled <- s.nextLoad
 }
 
-// update reads the key set, and puts its keys into use if the set has changed. If the set has no usable keys, the first
-// load fails. In a later load, such a set means that the issuer has revoked all its keys.
+// update reads the key set, and puts its keys into use if the set has changed. A set without usable keys is an error
+// until one load has succeeded. After that, update accepts such a set and drops the source's previous keys.
 func (s *keySource) update(ctx context.Context) error {
 	document, err := s.read(ctx)
 	if err != nil {

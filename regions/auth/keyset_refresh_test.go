@@ -128,8 +128,8 @@ func TestKeyRefreshKeepsTimeBetweenFetchesWithinBounds(t *testing.T) {
 	}
 }
 
-// The request that starts a fetch of the keys times out. The fetch must continue, and other requests must
-// get the new key from it.
+// A request starts a fetch of the keys, and the request's deadline passes before the issuer replies. The fetch must
+// continue, and must deliver the new key to other requests.
 func TestKeyRefreshIsSharedByRequests(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -14,9 +14,8 @@ const (
 	visitorLifetime = 365 * 24 * time.Hour // of a visitor's token
 )
 
-// visitorKey derives the key that signs the tokens of visitors, which are browsers without an account. The site's own
-// API may accept every token that the secret has signed. If the secret signed visitors' tokens, any browser could
-// therefore get access to that API.
+// visitorKey derives from secret a separate key for the tokens of visitors (browsers without an account). The website's
+// own API may treat any token signed with secret as a login. The separate key keeps visitors' tokens invalid there.
 func visitorKey(secret []byte) []byte {
 	mac := hmac.New(sha256.New, secret)
 	mac.Write([]byte("likewise visitor tokens"))
@@ -24,14 +23,13 @@ func visitorKey(secret []byte) []byte {
 }
 
 // IssueVisitorToken returns a token with a random user id, for a browser without an account. The token is valid for a
-// year. One person can react again with each new token, so the caller must limit the rate of new tokens.
+// year. Rate-limit calls of this method: each new id lets the same person like a video once more.
 func (a *Authenticator) IssueVisitorToken() (string, error) {
 	return a.signVisitorToken(visitorPrefix + rand.Text())
 }
 
-// RenewVisitorToken exchanges the visitor's token in header for a new token with the same user id. Renewal lets a
-// visitor keep the id when the operator replaces the secret. The old token may depend on Config.SecondSecret, but the
-// new token depends only on Config.Secret.
+// RenewVisitorToken exchanges the visitor's token in header for a new token with the same user id. It also accepts a
+// token issued under Config.SecondSecret, so visitors keep their ids when the operator replaces Config.Secret.
 func (a *Authenticator) RenewVisitorToken(ctx context.Context, header http.Header) (string, error) {
 	caller, err := a.Identify(ctx, header)
 	if err != nil {
@@ -51,5 +49,5 @@ func (a *Authenticator) signVisitorToken(subject string) (string, error) {
 	return IssueToken(visitorKey(a.cfg.Secret), claims, visitorLifetime)
 }
 
-// IsVisitor reports whether a node has issued the caller's token to a browser without an account.
+// IsVisitor reports whether the caller is a visitor: a browser without an account, whose token a node has issued.
 func (c Caller) IsVisitor() bool { return c.visitor }

@@ -31,8 +31,8 @@ func newBuckets(size int, period time.Duration) *buckets {
 	return &buckets{size, rate.Limit(float64(size) / period.Seconds()), maphash.MakeSeed(), otter.Must(&otter.Options[uint64, *bucket]{MaximumSize: maxClients})}
 }
 
-// bucket is one client's token bucket. Its mutex makes concurrent calls pass their timestamps to the rate.Limiter in
-// order. If a timestamp went backwards, the rate.Limiter would add tokens twice for the same period.
+// bucket is one client's token bucket. [mu] is held while a call reads the clock and passes the time to [tokens].
+// Without mu, an older time could arrive after a newer one, and rate.Limiter would refill twice for the time between.
 type bucket struct {
 	mu     sync.Mutex
 	tokens *rate.Limiter
@@ -95,7 +95,7 @@ func (b *buckets) bucketOf(client string) *bucket {
 // refundIfUnused puts back the token that was reserved for a write, if the write did not need it. A write with an
 // unknown outcome may have committed, so it gets no refund.
 //
-// The limit is not exact: if the bucket has refilled during the write, a refund can give the client one extra token.
+// A refund can give the client one token too many. That happens if the bucket became full while the write was running.
 func (r reservation) refundIfUnused(used bool, err error) { //nolint:revive // used is a result, not a mode
 	if r.takenFrom != nil && !used && !errors.Is(err, storage.ErrOutcomeUnknown) {
 		r.takenFrom.take(-1, r.takenFrom.tokens.Limit()) // a negative amount puts the token back

@@ -34,7 +34,7 @@ const (
 	refusalDelay = 250 * time.Millisecond
 )
 
-// Config sets the limits of each client. 0 turns a limit off.
+// Config sets the limits of each client. A field with the value 0 turns its limit off.
 type Config struct {
 	// These limits are per second. [Reactions] counts new likes and dislikes, and [Calls] counts read requests.
 	// [CacheMisses] counts the videos whose data a request must read from the database.
@@ -44,8 +44,9 @@ type Config struct {
 	Videos, Keys, Erasures int
 	// WaitingWrites is the maximum number of one user's writes in flight.
 	WaitingWrites int
-	// Visitors is the number of visitors (browsers without an account) expected behind one IP address. Together, they
-	// may write Visitors times as much as one user. Visitors is also the limit on new visitors per network and hour.
+	// Visitors is the number of visitors (browsers without an account) expected behind one IP address. The address's
+	// write rate limits are Visitors times those of one user. Each network may also register Visitors new visitors per
+	// hour.
 	Visitors int
 }
 
@@ -56,8 +57,8 @@ type Limiter struct {
 
 	committedReactions, erasures, nodeErasures, calls, cacheMisses, newVisitors *buckets
 
-	// These fields limit each user's writes in flight. A write can wait at two nodes, so it is counted twice: in
-	// [receiving] at the node that the client called, and in [committing] at the node that commits the write.
+	// [receiving] limits each user's writes in flight that this node received from the client. [committing] limits each
+	// user's writes in flight that this node commits, including writes that other nodes forwarded.
 	receiving, committing *waitingWrites
 	// [receivingByAddress] limits the writes in flight of all visitors of an address.
 	receivingByAddress *waitingWrites
@@ -65,11 +66,12 @@ type Limiter struct {
 	refusals *prometheus.CounterVec
 }
 
-// The visitors (browsers without an account) of one address may together have at most maxWaitingVisitors times
-// Config.WaitingWrites writes in flight, so that one address cannot fill the node's write queue.
+// maxWaitingVisitors keeps the visitors (browsers without an account) of one IP address from filling the node's write
+// queue. The address may have at most maxWaitingVisitors * Config.WaitingWrites writes in flight.
 const maxWaitingVisitors = 8
 
-// erasuresPerSecond limits the erasures of all clients together, because each erasure briefly locks every slot.
+// erasuresPerSecond limits how many requests to erase a user's data one node accepts from all clients together. Each
+// erasure briefly locks every slot, which delays other users' writes.
 const erasuresPerSecond = 2
 
 // New returns a Limiter. registerer may be nil.
@@ -101,7 +103,8 @@ func New(cfg Config, registerer prometheus.Registerer) *Limiter {
 // SetFunc commits a write.
 type SetFunc func(context.Context, storage.Set) (storage.Result, error)
 
-// Receive applies a user's limits at the node that the client has called.
+// Receive applies a user's write limits, and calls commit to store the write. It runs on the node that the client
+// called, which may differ from the node that commits the write.
 func (l *Limiter) Receive(ctx context.Context, set storage.Set, commit SetFunc) (storage.Result, error) {
 	result, err := l.users.charge(ctx, string(set.User), set, l.receiving, commit)
 	if over, ok := errors.AsType[*storage.LimitError](err); ok && !errors.Is(err, storage.ErrOutcomeUnknown) {
@@ -113,8 +116,9 @@ func (l *Limiter) Receive(ctx context.Context, set storage.Set, commit SetFunc) 
 // writeBuckets holds the token buckets of the limits on writes.
 type writeBuckets struct{ reactions, videos, keys *buckets }
 
-// charge runs a write, and charges the write to a client: see the three steps in the package's comment. If the write is
-// refused, charge raises the error's RetryAfter to the time at which the client's bucket has a token again.
+// charge takes a write's tokens from the client's buckets, calls commit, and refunds the tokens that the write did not
+// need. The parameter waiting limits the client's writes in flight. If an empty bucket causes a refusal, the error's
+// RetryAfter is at least the time until that bucket has a token.
 func (b writeBuckets) charge(ctx context.Context, client string, set storage.Set, waiting *waitingWrites, commit SetFunc) (storage.Result, error) {
 	var reaction, video, key reservation
 	if set.Desired != storage.None {
@@ -140,9 +144,8 @@ func (b writeBuckets) charge(ctx context.Context, client string, set storage.Set
 // Decide applies a user's limit on new reactions at the node that commits the write. Without this second check, a user
 // could multiply the allowed rate by calling several nodes.
 //
-// A user's writes are spread over all nodes, so each node allows only a fraction of the configured rate. The parameter
-// share is that fraction: the part of the cluster's writes that this node commits. Each node still allows the full
-// burst.
+// The parameter share is the fraction of the cluster's writes that this node commits. The node multiplies the
+// configured rate by share, so that the rates of all nodes add up to the configured rate. The burst is not reduced.
 func (l *Limiter) Decide(ctx context.Context, set storage.Set, share float64, commit SetFunc) (storage.Result, error) {
 	if set.Desired == storage.None || !guard.HomeLimit {
 		return l.committing.admit(ctx, string(set.User), set, commit)
@@ -157,8 +160,9 @@ func (l *Limiter) Decide(ctx context.Context, set storage.Set, share float64, co
 	return result, err
 }
 
-// Read charges a read request to the client's limits: one call, and cacheMisses videos that the request must read from
-// the database. It returns a *storage.LimitError if the client exceeds either limit.
+// Read applies the limits Config.Calls and Config.CacheMisses to one read request. The parameter cacheMisses is the
+// number of requested videos that are not cached. Read returns a *storage.LimitError if the client exceeds either
+// limit.
 func (l *Limiter) Read(ctx context.Context, client string, cacheMisses int) error {
 	if wait := l.calls.take(client, 1).wait; wait > 0 {
 		return l.refuse(ctx, storage.LimitCalls, wait)
@@ -169,21 +173,22 @@ func (l *Limiter) Read(ctx context.Context, client string, cacheMisses int) erro
 	return nil
 }
 
-// AllowRefresh reports whether a client's read may refresh the cached counts of that many videos. If so, it takes one
-// token per video from the client's bucket for cache misses. It always leaves the bucket at least half full, so that
-// tokens remain for reads of videos that are not cached.
+// AllowRefresh reports whether a client may make the node reread the cached counts of the given number of videos. Each
+// video costs one token of the client's Config.CacheMisses limit. Refreshes may use only half of the bucket; the other
+// half is reserved for videos that are not cached.
 func (l *Limiter) AllowRefresh(client string, videos int) bool {
 	return l.cacheMisses.takeFromUpperHalf(client, videos)
 }
 
-// AllowCacheMiss charges one cache miss to a client, and reports whether the client was within that limit. The reply to
-// a write normally includes the video's counts. If those counts are not cached and AllowCacheMiss returns false, the
-// reply omits them.
+// AllowCacheMiss reports whether a client may make the node read one uncached video's counts for the reply to a write.
+// The read costs one token of the client's Config.CacheMisses limit.
 func (l *Limiter) AllowCacheMiss(client string) bool { return l.cacheMisses.take(client, 1).wait == 0 }
 
-// Erase calls the parameter [erase], unless the client has reached its daily limit of erasures or the node has reached
-// erasuresPerSecond. A failed erasure does not count against the daily limit, with one exception: the client canceled
-// the call, and the erasure may have been stored. Otherwise a client could escape the limit by canceling each call.
+// Erase calls erase to delete a user's data, unless the client has reached Config.Erasures or the node has reached
+// erasuresPerSecond.
+//
+// A failed erasure normally does not count against Config.Erasures. An erasure that the client canceled does count if
+// it may have committed. If such erasures were free, a client could escape the limit by canceling each call.
 func (l *Limiter) Erase(ctx context.Context, client string, erase func() error) error {
 	token := l.erasures.take(client, 1)
 	if token.wait > 0 {

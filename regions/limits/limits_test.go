@@ -108,9 +108,8 @@ func TestDefaultLimitsAllowADayOfHeavyLegitimateUse(t *testing.T) {
 	})
 }
 
-// unmarkedOf200 sends 200 likes of one user at the same instant through the given Limiter method. It returns how many
-// likes the method did not mark as over the rate limit in storage.Set.OverLimit. Each like ends with an unknown
-// outcome.
+// unmarkedOf200 passes 200 likes of one user to the method limit, with no time between them. It returns how many likes
+// were within the rate limit (storage.Set.OverLimit.Reaction is false). Every commit returns storage.ErrOutcomeUnknown.
 func unmarkedOf200(t *testing.T, limit func(*Limiter, context.Context, storage.Set, SetFunc) (storage.Result, error)) (n int) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New(defaults, nil)

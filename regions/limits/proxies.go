@@ -32,9 +32,11 @@ func ParseProxies(values []string) (proxies Proxies, err error) {
 	return proxies, nil
 }
 
-// Client returns the network that a request comes from, such as "192.0.2.1/32", or "" if p is nil. bits4 and bits6 are
-// the network's prefix lengths for IPv4 and IPv6. Behind a trusted proxy, Client uses the rightmost address in
-// X-Forwarded-For that is not a trusted proxy. A client can forge the addresses further left.
+// Client returns the client's IP address masked to a network, such as "192.0.2.0/24", or "" if p is nil. bits4 and
+// bits6 are the network's prefix lengths for IPv4 and IPv6.
+//
+// If remoteAddr is a trusted proxy, the client's address is the rightmost entry of X-Forwarded-For that is not a
+// trusted proxy. Entries further left are ignored, because the client can forge them.
 func (p Proxies) Client(remoteAddr string, header http.Header, bits4, bits6 int) string {
 	if p == nil {
 		return ""

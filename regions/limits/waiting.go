@@ -19,9 +19,8 @@ func newWaitingWrites(limit int) *waitingWrites {
 	return &waitingWrites{limit: limit, byClient: map[string]int{}}
 }
 
-// admit calls commit, unless the client already has the maximum number of writes in flight. In that case it
-// returns a *storage.LimitError at once. A write counts as in flight until commit returns, even if commit
-// returns early because ctx has ended.
+// admit calls commit, and counts the write as in flight until commit returns. If the client already has w.limit writes
+// in flight, admit returns a *storage.LimitError without calling commit.
 func (w *waitingWrites) admit(ctx context.Context, client string, set storage.Set, commit SetFunc) (storage.Result, error) {
 	if w.limit == 0 {
 		return commit(ctx, set)

@@ -107,9 +107,9 @@ type Verifier struct {
 	Nodes Nodes
 	// Token is the bearer token for count reads. It is needed only if the nodes require authentication for counts.
 	Token string
-	// WritesStopped tells the Verifier that no client writes during the verification. The Verifier then reads
-	// counts like any client, through caches and follower replicas. It waits until their as-of time reaches the
-	// start of the verification, and compares once.
+	// WritesStopped tells the Verifier that no client writes during the verification. The Verifier then lets the
+	// nodes answer from caches and follower replicas. It waits for counts whose as-of time is at or after the start
+	// of the verification, and compares them once.
 	//
 	// If WritesStopped is false, the Verifier bypasses the caches, and repeats a comparison that finds a
 	// difference, because a concurrent write may have caused it.
@@ -156,9 +156,9 @@ func (v Verifier) Videos(ctx context.Context, videos []storage.VideoID) (Report,
 	return report, err
 }
 
-// compare fills each row with three values: a recount of the video's reaction rows, the stored counts, and the
-// counts that the nodes return. If the values differ and clients may be writing, compare recounts a second time.
-// If the two recounts differ, a write happened in between, and compare sets Row.Changing.
+// compare fills each row with the video's stored counts, a recount of its reaction rows, and the counts that the
+// nodes return. It sets Row.Changing if these values disagree and a second recount shows a concurrent write. began
+// is the database's time at the start of the verification; see [Verifier.read].
 func (v Verifier) compare(ctx context.Context, rows []*Row, began time.Time) error {
 	request := &likewisev1.BatchGetCountsRequest{}
 	for _, row := range rows {
@@ -216,9 +216,8 @@ func (v Verifier) addShown(ctx context.Context, rows []*Row, request *likewisev1
 	return nil
 }
 
-// read requests counts from one node. If v.WritesStopped is set, the node may answer from an old cache entry. The
-// request is then repeated until the as-of time of every video's counts is at or after [began], the start of the
-// verification.
+// read requests counts from one node. If v.WritesStopped is set, read retries until no count has an as-of time
+// before began, the start of the verification. An older count could be a cached value that misses the last writes.
 func (v Verifier) read(ctx context.Context, node string, request *likewisev1.BatchGetCountsRequest, began time.Time) (*likewisev1.BatchGetCountsResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()

@@ -9,23 +9,22 @@ import (
 )
 
 const (
-	// admissionPeriod is how long a starting node checks whether another process has its name or uses a different
-	// database. The period is long enough for memberlist to detect a crashed process, and for a dozen starting
-	// nodes to find each other.
+	// admissionPeriod is how long a starting node looks for a process with a duplicate node name or a different
+	// database. In 8 s, memberlist can detect a crashed process, and a dozen starting nodes can find each other.
 	admissionPeriod = 8 * time.Second
 	// admissionInterval is how often a starting node repeats its checks for a duplicate name or a different
 	// database.
 	admissionInterval = 100 * time.Millisecond
-	// discoveryDelay is how long a starting node waits after it finds the first other member, before it treats its
-	// member list as complete. memberlist reports members one by one, so a process with the same name as this node
-	// may be reported later than the first member.
+	// discoveryDelay is how long a starting node waits for the rest of the member list after memberlist reports the
+	// first other member. Without the wait, the node could miss a member with a duplicate name.
 	discoveryDelay = 500 * time.Millisecond
 )
 
-// admit runs the startup checks. For admissionPeriod, it looks for another process that has this node's name or
-// uses a different database. If this node must stop because of such a conflict, admit returns a NameTakenError or
-// a TopologyConflictError. Once the node has found other members and no conflict, admit lets the node publish its
-// gossip metadata, so that other nodes can route to it before the period ends.
+// admit runs the startup checks for admissionPeriod. It returns an error if this node must stop because of a
+// duplicate name (NameTakenError) or a different database (TopologyConflictError).
+//
+// If admit finds other members and no conflict, it lets this node publish its gossip metadata before the period
+// ends. Other nodes need the metadata to route calls to this node.
 func (g *Gossip) admit(ctx context.Context, c *cluster) error {
 	var firstContact, outvotedSince time.Time
 	for end := time.Now().Add(admissionPeriod); time.Now().Before(end); {
@@ -56,10 +55,9 @@ func (g *Gossip) admit(ctx context.Context, c *cluster) error {
 
 // finishAdmission ends the startup checks and marks this node as admitted.
 //
-// If some nodes use a different database, finishAdmission first compares that group with the group that uses this
-// node's database. The group with more admitted nodes wins. Ties go to the larger group, then to the lower
-// topology hash, so both groups choose the same winner. If this node's group loses, finishAdmission returns a
-// TopologyConflictError and does not admit the node.
+// If the nodes use different databases, finishAdmission returns a TopologyConflictError unless this node's database
+// wins a vote. The database with more admitted nodes wins. A tie goes to the database with more nodes, and then to
+// the lower topology hash.
 func (g *Gossip) finishAdmission() error {
 	s := g.latest.Load()
 	if agree, disagree := s.topologyVote(); len(disagree) > 0 {
@@ -86,7 +84,7 @@ func countAdmitted(members []member) (n int) {
 	return n
 }
 
-// checkName returns a NameTakenError if a running process had this node's name first.
+// checkName returns a NameTakenError if another process took this node's name earlier and is still running.
 func checkName(ctx context.Context, c *cluster, s *snapshot) error {
 	var earlier []member
 	for _, m := range s.liveOthers() {
@@ -95,10 +93,9 @@ func checkName(ctx context.Context, c *cluster, s *snapshot) error {
 		}
 	}
 	if d := s.duplicate; d != nil {
-		// Process d has the same name and incarnation as this node, so the incarnation cannot show which started
-		// first. d keeps the name if it has passed its startup checks (Admitted). Otherwise, if only one of the
-		// two has published its gossip metadata, that process keeps the name. Otherwise the lower address keeps
-		// it.
+		// Process d has the same name and incarnation as this node, and only one of the two may keep the name. d
+		// keeps it if d has passed its startup checks (Admitted). Otherwise prefer a process that has published its
+		// gossip metadata, and then the lower gossip address.
 		if d.Admitted || cmp.Or(trueFirst(d.hasEntry(), s.announced), d.gossipAddr.Compare(c.addr)) < 0 {
 			earlier = append(earlier, *d)
 		}

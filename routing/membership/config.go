@@ -40,7 +40,8 @@ type GossipConfig struct {
 	// Key encrypts and authenticates gossip: 16, 24 or 32 secret bytes, the same on every node. Required.
 	Key []byte
 
-	// SecondKey also decrypts gossip, but never encrypts it. It lets the operator replace Key in rolling restarts. Optional.
+	// SecondKey is an optional extra key that the node uses only to decrypt gossip. It lets nodes with an old and a
+	// new Key understand each other while the operator replaces Key in rolling restarts.
 	SecondKey []byte
 
 	// Topology reads the topology from the database. The node calls it about every 2 s, and when another node

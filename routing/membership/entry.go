@@ -12,8 +12,7 @@ import (
 )
 
 // identity identifies one process, that is, one run of a node from start to exit. memberlist treats each identity
-// as a separate member. So when it declares an old process dead, the restarted process with the same node name
-// stays alive.
+// as a separate member, so a report that a node's old process is dead does not affect the node's new process.
 type identity struct {
 	name        string
 	incarnation uint64

@@ -34,8 +34,8 @@ func (e *SeedsRefusedError) Error() string {
 	return "seeds rejected this node, because the gossip key or the address is wrong: " + strings.Join(e.Seeds, ", ")
 }
 
-// TopologyConflictError means that the cluster uses another database than the starting node:
-// their topologies have the same epoch but different hashes.
+// TopologyConflictError means that the starting node and the other nodes use different databases. The evidence is
+// that their topologies have the same epoch but different hashes.
 type TopologyConflictError struct {
 	// Node and PeerAddr are the name and the RPC address of one of the nodes that use the other database.
 	Node, PeerAddr string

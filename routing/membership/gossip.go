@@ -24,8 +24,8 @@ type Gossip struct {
 	bound chan struct{} // closed when addr is set
 	addr  string
 
-	// mu serializes calls of [Gossip.update]. memberlist's callbacks call that method while memberlist holds its
-	// own lock. To avoid a deadlock, never call memberlist while holding mu.
+	// mu serializes calls of [Gossip.update]. Never call memberlist while holding mu: memberlist's callbacks take
+	// mu while they hold memberlist's lock, and the opposite lock order could deadlock.
 	mu     sync.Mutex
 	latest atomic.Pointer[snapshot]
 }
@@ -98,9 +98,9 @@ func (g *Gossip) stop(c *cluster) error {
 // Map returns the current map. It never blocks.
 func (g *Gossip) Map() *routing.Map { return g.latest.Load().routes }
 
-// Refresh returns a map with at least the given topology epoch, which a peer has reported.
-// If the current map is older, Refresh waits for a read of the topology, or until ctx ends.
-// Concurrent callers share one read.
+// Refresh returns a routing map whose topology epoch is at least the given epoch. Call it when another node reports
+// that epoch. If the current map has a lower epoch, Refresh waits until the database returns a recent enough
+// topology, or until ctx ends. Concurrent callers share one database read.
 func (g *Gossip) Refresh(ctx context.Context, epoch int64) (*routing.Map, error) {
 	if epoch > g.latest.Load().highestEpoch {
 		g.update(func(s *state) { s.highestEpoch = max(s.highestEpoch, epoch) })

@@ -18,7 +18,8 @@ const (
 	// that nodes that start together find each other quickly. The interval then doubles after each attempt, up to
 	// RejoinEvery.
 	minRejoinInterval = 250 * time.Millisecond
-	// parallelJoins is the number of seeds that a node joins at once, so that an unreachable seed does not delay the others.
+	// parallelJoins is the maximum number of seeds that a node tries to join concurrently. If the node tried one
+	// seed at a time, an unreachable seed would delay the remaining seeds.
 	parallelJoins = 8
 	// resolveTimeout limits the DNS lookup of one seed.
 	resolveTimeout = 2 * time.Second
@@ -28,9 +29,9 @@ const (
 	minRejections = 3
 )
 
-// joinSeeds runs until ctx ends, and keeps trying to join each seed that is not a live member of the cluster. The
-// retries reconnect the cluster after a network partition. memberlist alone would not reconnect after a long
-// partition, because it stops contacting a member that has been dead for 30 s.
+// joinSeeds keeps trying to join each seed that is not a live member, until ctx ends. These retries reconnect the
+// cluster after a long network partition, because memberlist itself stops contacting a member that has been dead
+// for 30 s.
 //
 // Once, when admissionPeriod has passed, joinSeeds checks for a wrong gossip key or seed address. It returns a
 // SeedsRefusedError if the node has found no other member and a seed has rejected most join attempts.
@@ -51,8 +52,8 @@ func (g *Gossip) joinSeeds(ctx context.Context, c *cluster) error {
 			rejections = nil
 		}
 		g.update(func(s *state) { s.forgetDead(time.Now()) })
-		// Subtract the time that the join attempts took from the wait. A partition may have healed while an
-		// attempt was waiting for its timeout, and a full wait would delay the reconnection further.
+		// Count the interval from the start of the join attempts, not from their end. Otherwise an attempt that
+		// takes seconds to time out would delay the next attempt by those seconds.
 		if !sleep(ctx, max(interval-time.Since(start), shortest)) {
 			return nil
 		}
@@ -72,9 +73,8 @@ type joiner struct {
 type joinAttempt struct {
 	seed netip.AddrPort
 	err  error
-	// rejected is true if the attempt failed quickly although the seed accepts TCP connections. That suggests a
-	// different gossip key, or a port that does not serve gossip. It is false for a stopped seed, which accepts no
-	// connections, and for a hung seed, which makes the attempt time out.
+	// rejected is true if the seed accepts TCP connections, but the join failed well before its timeout. The likely
+	// cause is a different gossip key, or a port that does not serve gossip.
 	rejected bool
 }
 
@@ -180,9 +180,9 @@ func (r seedRejections) add(attempts []joinAttempt) {
 	}
 }
 
-// seeds returns, sorted, each seed that rejected more than half of the join attempts, and at least minRejections
-// of them. It does not require all attempts to be rejected, because a busy machine can mistake a slow rejection
-// for a timeout.
+// seeds returns the sorted addresses of the seeds that rejected at least minRejections join attempts and more than
+// half of all attempts. A majority is enough because, on a busy machine, a rejection can arrive so late that it
+// counts as a timeout.
 func (r seedRejections) seeds() []string {
 	var seeds []string
 	for seed, count := range r {

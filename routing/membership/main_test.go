@@ -24,9 +24,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// eventually is the timeout for a condition that gossip reaches eventually, but within no guaranteed time.
-// memberlist picks its peers at random, and tests cannot control that. So the timeout is long enough for several
-// of the periodic full exchanges that recover a lost broadcast.
+// eventually is the timeout for waiting until gossip has reached all nodes. It is long because a broadcast goes to
+// random nodes and can miss one. That node catches up only at a later periodic exchange of member lists.
 const eventually = 3 * time.Minute
 
 var (
@@ -259,8 +258,8 @@ func hasReady(count int) func(*snapshot) bool {
 	return func(s *snapshot) bool { return len(s.routes.Route(0)) == count }
 }
 
-// lists returns a predicate for awaitAll and holdsAlways: does the routing map contain n, with n's incarnation and
-// address, in the state [want]?
+// lists returns a predicate: does a snapshot's routing map contain node n in the wanted state? The incarnation and
+// the address must match too.
 func lists(n *testNode, want routing.State) func(*snapshot) bool {
 	node := n.cfg.Self
 	node.State = want

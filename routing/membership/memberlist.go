@@ -23,8 +23,8 @@ const (
 	// pushPullInterval is how often a node exchanges its whole member list with another node.
 	// The exchange repairs lost broadcasts. memberlist's default is 30 s.
 	pushPullInterval = 15 * time.Second
-	// streamTimeout limits one exchange of member lists, and so one attempt to join a seed.
-	// It is half of memberlist's default, so that a node dials again soon after a partition heals.
+	// streamTimeout limits one exchange of member lists, such as an attempt to join a seed. It is half of
+	// memberlist's default, so that an attempt that hangs in a network partition is retried sooner.
 	streamTimeout = 5 * time.Second
 	// leaveTimeout is how long a stopping node waits for memberlist to broadcast that the node leaves. If all
 	// nodes stop at once, no node remains to receive the broadcast, so the wait lasts the whole timeout.
@@ -110,9 +110,8 @@ func addrOf(n *memberlist.Node) netip.AddrPort {
 func (c *cluster) setMetadata(metadata []byte, timeout time.Duration) error {
 	c.delegate.offered.Store(string(metadata))
 	for {
-		// When another node suspects that this node is dead, memberlist broadcasts a denial with a new version
-		// number. If that happens during UpdateNode, memberlist treats the update as outdated and drops it without
-		// an error. So repeat the update until memberlist has stored the new metadata.
+		// Repeat UpdateNode until memberlist has stored the new metadata. memberlist can drop the update without an
+		// error if, at the same moment, it is denying a report that this node is dead.
 		err := c.list.UpdateNode(timeout)
 		if c.delegate.stored.Load() == string(metadata) {
 			return err
@@ -129,8 +128,8 @@ func (c *cluster) join(addr netip.AddrPort) error {
 func (c *cluster) leave() error    { return c.list.Leave(leaveTimeout) }
 func (c *cluster) shutdown() error { return c.list.Shutdown() }
 
-// isRunning pings a process directly, because the failure detector needs seconds to notice a crash.
-// A ping contains the process's identity, so another process at the same address does not answer.
+// isRunning reports whether process m answers a ping now. The member list cannot tell, because it shows a crashed
+// process as alive for several seconds. The ping names m, so a different process at m's address does not answer.
 func (c *cluster) isRunning(ctx context.Context, m member) bool {
 	if m.gossipAddr == c.addr || !c.acceptsConnections(ctx, m.gossipAddr) {
 		return false
@@ -202,8 +201,7 @@ func (d *delegate) NotifyLeave(n *memberlist.Node) {
 }
 
 // NotifyConflict is called by memberlist when two processes at different addresses have the same name and
-// incarnation. memberlist keeps the address that it knew first. It repeats the call for every message about the
-// second address, so NotifyConflict logs at most once a minute.
+// incarnation. The call can repeat with every gossip message, so NotifyConflict logs at most once a minute.
 func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
 	d.g.metrics.identityConflicts.Inc()
 	if existing.Name == d.self.String() {

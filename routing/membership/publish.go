@@ -33,8 +33,8 @@ func (g *Gossip) update(change func(*state)) {
 	next.others = maps.Clone(old.others)
 	change(&next.state)
 
-	// Build a new routing map only if the nodes or the topology changed, because a new map starts with an empty
-	// route cache.
+	// Keep the old routing map unless the nodes or the topology changed. A map caches each slot's route, and a new
+	// map would have to compute all routes again.
 	if nodes := next.nodes(); !slices.Equal(nodes, old.routes.Nodes()) || next.topology.Hash() != old.topology.Hash() {
 		next.routes = routing.NewMap(next.topology, nodes)
 	}
@@ -100,8 +100,8 @@ func (g *Gossip) sendEntry(c *cluster, e entry) {
 	if e.State == routing.Leaving {
 		err = c.setMetadata(e.encode(), announceTimeout)
 	} else {
-		// Do not wait for the broadcast. The timeout is 1 ns because memberlist treats 0 as no limit. Ignore the
-		// resulting timeout error: the broadcast stays queued, and memberlist sends it later.
+		// Queue the broadcast without waiting for it. Use a timeout of 1 ns, because 0 would mean no timeout. The
+		// timeout error is harmless: memberlist still sends the queued broadcast.
 		_ = c.setMetadata(e.encode(), time.Nanosecond)
 	}
 	g.update(func(s *state) { s.sent, s.sendErr = e, err })

@@ -93,7 +93,8 @@ func (s *state) nodes() []routing.Node {
 	return nodes
 }
 
-// setTopology makes this node use t. After a restore of the database, t may have a lower epoch.
+// setTopology makes this node use t, even if t has a lower epoch than the current topology. A restore of the
+// database can lower the epoch.
 func (s *state) setTopology(t routing.Topology) {
 	s.topology = t
 	s.self.TopologyEpoch, s.self.TopologyHash = t.Epoch, t.Hash()
@@ -106,9 +107,9 @@ func (s *state) behind() bool { return s.highestEpoch > s.topology.Epoch }
 // expireEpoch makes this node stop waiting for a topology epoch that no longer exists, as after a database
 // restore. It lowers highestEpoch to the highest epoch that a live node still uses.
 //
-// Call expireEpoch after a successful read of the topology, and pass the value that highestEpoch had before the
-// read. If highestEpoch rose during the read, expireEpoch does nothing, because the read may have missed the new
-// epoch.
+// Call expireEpoch after a successful read of the topology. beforeRead is the value of highestEpoch when that read
+// began. If a node reported a higher epoch during the read, that epoch may be newer than the read, so expireEpoch
+// does nothing.
 func (s *state) expireEpoch(beforeRead int64) {
 	if s.highestEpoch != beforeRead {
 		return
@@ -121,8 +122,8 @@ func (s *state) expireEpoch(beforeRead int64) {
 	}
 }
 
-// nameConflicts counts the names that more than one live process uses.
-// A conflict is normal for a few seconds after a crashed node restarts.
+// nameConflicts counts the names that more than one live process uses. A conflict is normal for a few seconds after
+// a crash and restart, because memberlist still considers the crashed process alive.
 func (s *state) nameConflicts() (conflicts int) {
 	processes := map[string]int{s.self.name: 1}
 	for _, m := range s.liveOthers() {
@@ -140,10 +141,11 @@ func (s *state) nameOwner() member {
 	return owners[slices.IndexFunc(owners, func(m member) bool { return m.name == s.self.name })]
 }
 
-// topologyVote compares this node's topology with the topology of each live node that has the same epoch. The
-// result [agree] lists this node and the nodes with an equal topology hash. The result [disagree] lists the nodes
-// with a different hash, which means that they use another database. In [disagree], the nodes that have passed
-// their startup checks (entry.Admitted) come first.
+// topologyVote splits the live nodes by database, which it recognizes by the topology hash. It skips nodes whose
+// topology epoch differs from this node's.
+//
+// agree lists the nodes that use this node's database, including this node. disagree lists the nodes that use
+// another database, with the admitted nodes (entry.Admitted) first.
 func (s *state) topologyVote() (agree, disagree []member) {
 	agree = []member{s.self}
 	for _, m := range s.owners() {

@@ -50,9 +50,8 @@ func (g *Gossip) followTopology(ctx context.Context) {
 	}
 }
 
-// pollTopology reads the topology once, and makes this node use the result, even if its epoch is lower than
-// before. Reads are strongly consistent and never overlap, so a lower epoch means a database restore, not a stale
-// read.
+// pollTopology reads the topology from the database once, and makes this node use it. A topology with a lower epoch
+// is accepted too: the read is never stale, so only a restore of the database can have lowered the epoch.
 func (g *Gossip) pollTopology(ctx context.Context, reader *topologyReader) {
 	before := g.latest.Load()
 	reader.poll(ctx, before.topology, func(t routing.Topology) error {
@@ -76,8 +75,8 @@ type topologyReader struct {
 	failing  bool
 }
 
-// poll reads the topology once, and passes the result to the function [adopt]. It logs a message if the result
-// differs from the parameter [current]. An error from [adopt] counts as a failed read.
+// poll reads the topology once, and calls adopt to make the node use it. An error from adopt counts as a failed
+// read. current is the topology in use before the read; poll needs it only to log a change.
 func (r *topologyReader) poll(ctx context.Context, current routing.Topology, adopt func(routing.Topology) error) {
 	readCtx, cancel := context.WithTimeoutCause(ctx, readTimeout, errReadTimeout)
 	defer cancel()

@@ -61,9 +61,9 @@ func TestTopologyEpochSpreadsByGossip(t *testing.T) {
 		require.Equal(t, moved, m.Topology())
 		require.Zero(t, time.Since(start), "Refresh does not wait for the next poll")
 
-		// The second node learns of epoch 2 by gossip, but its database still returns epoch 1. Each such read
-		// counts as a failure. Three failures within a second show that the node retries without waiting for its
-		// next poll.
+		// The second node learns of epoch 2 by gossip, but its database still returns epoch 1, which counts as a
+		// failed read. Regular polls are 2 s apart, so three failed reads in one second prove that the node retries
+		// early.
 		awaitAll([]*testNode{second}, time.Second, (*snapshot).behind)
 		advance(time.Second)
 		require.GreaterOrEqual(t, testutil.ToFloat64(second.metrics.readFailures), 3.0)

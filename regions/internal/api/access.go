@@ -5,8 +5,8 @@ import (
 	"likewise/regions/auth"
 )
 
-// AccessTable returns the access that each procedure requires. rpc.Authenticate rejects every call
-// of a procedure that is missing here. With privateCounts, reads of counts need a token too.
+// AccessTable returns the permission that each RPC requires. rpc.Authenticate rejects calls of any RPC that the table
+// lacks. Reading counts requires a bearer token only if privateCounts is true.
 func AccessTable(privateCounts bool) map[string]auth.Access { //nolint:revive // the parameter is a setting
 	counts := auth.AccessPublic
 	if privateCounts {

@@ -99,9 +99,9 @@ func countsOf(outcomes []*likewisev1.CountsOutcome) (counts []*likewisev1.Counts
 	return counts, true
 }
 
-// readBatch reads each distinct video once, and returns one item for each id, in order. A video that
-// cannot be read in time fails only its own items. The whole batch fails only if ctx has
-// ended before the read, or if the client cancels the call.
+// readBatch calls read once with the distinct ids, and uses toItem to build one reply item for each id, in order. If the
+// read of a video times out, only that video's items hold an error. readBatch itself fails only if ctx has already
+// ended, or if the client cancels the call.
 func readBatch[Result, Item any](
 	ctx context.Context, ids []string,
 	read func(context.Context, []storage.VideoID) []Result,
@@ -140,7 +140,8 @@ func distinct(ids []string) (videos []storage.VideoID, indexes []int) {
 	return videos, indexes
 }
 
-// reserveReplyTime returns a context that ends a little before ctx. The node then has time to send the items that it has read.
+// reserveReplyTime returns a context for a batch read, with a deadline slightly earlier than the deadline of ctx. If the
+// read times out, the node can still send the partial results before the client's deadline.
 func reserveReplyTime(ctx context.Context) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok {

@@ -44,11 +44,12 @@ type Config struct {
 	HTTPMaxAge time.Duration
 	// LoadTimeout limits each load of counts for WatchCounts streams or for a page of ListMyReactions.
 	LoadTimeout time.Duration
-	// WatchStreams and WatchStreamsPerClient limit the open WatchCounts calls. Defaults: 20,000 and 100.
+	// WatchStreams limits the open WatchCounts streams on this node (default 20,000). WatchStreamsPerClient limits the
+	// open streams of one client (default 100).
 	WatchStreams, WatchStreamsPerClient int
 }
 
-// Router writes and reads reactions, at this node or at another node.
+// Router writes and reads reactions. It either runs an operation on this node or forwards it to another node.
 type Router interface {
 	Set(ctx context.Context, set storage.Set) (storage.Result, error)
 	Get(ctx context.Context, video storage.VideoID, user storage.UserID) (storage.State, error)
@@ -61,7 +62,6 @@ type VideoStates interface {
 	SetVideoState(ctx context.Context, video storage.VideoID, state storage.VideoState) (storage.VideoChange, error)
 }
 
-// OwnReader reads a user's reactions from the primary database, as sqlstore.Store.GetWithCounts does. asOf[i] is the
-// time of the cached counts for keys[i]. If the user's reaction may have changed after that time, the cached counts may
-// lack the change, so OwnReader also returns that video's current counts.
+// OwnReader reads a user's reactions from the primary database. asOf[i] is the time of the cached counts for keys[i]. If
+// the reaction may be newer than asOf[i], OwnReader also returns that video's current counts.
 type OwnReader func(ctx context.Context, user storage.UserID, keys []storage.Key, asOf []time.Time) ([]storage.Own, error)

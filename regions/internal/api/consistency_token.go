@@ -23,8 +23,8 @@ var (
 	errBadToken = &rpc.InvalidError{Field: "consistency_token", Message: "must be a token from an earlier reply, unchanged; or leave it out"}
 )
 
-// FormatConsistencyToken returns the token for a write. committedAt is a time of the database's
-// clock at which the write was certainly committed. A read of counts with the token includes the write.
+// FormatConsistencyToken returns the token for a write. A client that sends the token with a read gets counts that
+// include the write. committedAt is a time, on the database's clock, at or after the write's commit.
 func FormatConsistencyToken(committedAt time.Time) string {
 	var raw [tokenBytes]byte
 	raw[0] = tokenVersion

@@ -61,9 +61,8 @@ func freshnessOf(req countsRequest) (freshness countcache.Freshness, err error) 
 // ownOutcome holds the counts of one video together with the caller's reaction.
 type ownOutcome = rpc.Outcome[*likewisev1.GetCountsResponse]
 
-// countsWithOwnReaction reads counts from the cache, and then the caller's reactions from the primary database. If the
-// caller's reaction may be newer than a video's cached counts, it uses counts from the primary instead. So the returned
-// counts always include the returned reaction.
+// countsWithOwnReaction returns each video's counts together with the caller's reaction. The counts always include that
+// reaction: if the cached counts may be older than the reaction, the counts come from the primary database.
 func (s *ReactionService) countsWithOwnReaction(ctx context.Context, videos []storage.VideoID, freshness countcache.Freshness) []ownOutcome {
 	cached := s.cfg.Counts.GetMany(ctx, videos, freshness)
 	own, err := s.readOwn(ctx, videos, cached)
@@ -99,8 +98,8 @@ func (s *ReactionService) readOwn(ctx context.Context, videos []storage.VideoID,
 	return s.cfg.ReadOwn(ctx, caller.User, keys, asOf)
 }
 
-// loadCounts returns the counts or an error for each video, with no special requirement on freshness.
-// WatchCounts and ListMyReactions use it.
+// loadCounts returns the counts or an error for each video, for WatchCounts and ListMyReactions. The parameter refresh
+// tells the cache when to reload counts that it already holds.
 func (s *ReactionService) loadCounts(ctx context.Context, videos []storage.VideoID, refresh countcache.Refresh) []*likewisev1.CountsOutcome {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.LoadTimeout)
 	defer cancel()

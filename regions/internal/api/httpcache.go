@@ -24,9 +24,8 @@ func (s *ReactionService) cacheableResponse(ctx context.Context, freshness count
 	return call.Writer.Header(), true
 }
 
-// allowHTTPCaching sets the headers that let shared caches store public counts for maxAge, and let every origin read
-// them. The ETag is weak, because it hashes only the likes and dislikes: two responses with the same ETag can differ in
-// their as-of timestamps. A nil element of counts stands for a deleted video.
+// allowHTTPCaching sets the headers that let HTTP caches serve the response for maxAge, to web pages of any origin. The
+// ETag is a hash of the likes and dislikes in counts. A nil element of counts stands for a deleted video.
 func allowHTTPCaching(header http.Header, maxAge time.Duration, counts ...*likewisev1.Counts) {
 	hash := fnv.New64a()
 	encoded := make([]byte, 0, 16)

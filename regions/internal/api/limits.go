@@ -18,8 +18,8 @@ import (
 	"likewise/storage"
 )
 
-// The limits identify an anonymous client by its IP address. These are the numbers of leading bits that count, so all
-// addresses of one IPv6 /64 network are one client.
+// The rate limits identify an anonymous client by a prefix of its IP address. These constants are the prefix lengths in
+// bits: one IPv4 address is one client, and one IPv6 /64 network is one client.
 const (
 	clientBitsIPv4 = 32
 	clientBitsIPv6 = 64
@@ -49,7 +49,8 @@ type callLimiter struct {
 	isRead map[string]bool // by procedure
 }
 
-// readProcedures returns the procedures that stream replies, or that the .proto files mark with NO_SIDE_EFFECTS.
+// readProcedures reports for each RPC whether the rate limits treat it as a read. An RPC is a read if it streams
+// replies, or if its .proto file marks it NO_SIDE_EFFECTS.
 func readProcedures() map[string]bool {
 	isRead := make(map[string]bool)
 	for _, file := range []protoreflect.FileDescriptor{likewisev1.File_likewise_v1_reaction_proto, likewisev1.File_likewise_v1_admin_proto} {
@@ -64,7 +65,7 @@ func readProcedures() map[string]bool {
 	return isRead
 }
 
-// chargeRead counts a read against its client's rate limits. A token with ScopeService or ScopeAdmin has no limit.
+// chargeRead counts a read against its client's rate limits. Callers with ScopeService or ScopeAdmin are exempt.
 func (l *callLimiter) chargeRead(ctx context.Context, call *rpc.Call) error {
 	caller, authenticated := auth.CallerFrom(ctx)
 	if !authenticated && l.cfg.TrustedProxies != nil && call.Header.Get("Authorization") != "" {
@@ -86,8 +87,8 @@ func hasUnlimitedReads(caller auth.Caller) bool {
 	return caller.HasScope(auth.ScopeService) || caller.HasScope(auth.ScopeAdmin)
 }
 
-// limitRefresh returns the parameter [freshness]. If the client's rate limit allows no refresh of cached counts,
-// limitRefresh first sets freshness.Refresh to RefreshNever.
+// limitRefresh returns a copy of freshness. If the client has reached its rate limit on cache refreshes, the copy
+// forbids this call to refresh cached counts.
 func limitRefresh(ctx context.Context, freshness countcache.Freshness) countcache.Freshness {
 	if call, ok := rpc.CallFrom(ctx); ok && call.SkipRefresh {
 		freshness.Refresh = countcache.RefreshNever
@@ -95,8 +96,8 @@ func limitRefresh(ctx context.Context, freshness countcache.Freshness) countcach
 	return freshness
 }
 
-// cost returns the number of ids that a request must read from the database, and the number of further ids whose
-// cached counts it would refresh.
+// cost returns the work that a request charges to the client's rate limits. misses counts the items that must be read
+// from the database. refreshes counts the cached videos whose counts the request would reload.
 func (l *callLimiter) cost(request proto.Message) (misses, refreshes int) {
 	switch req := request.(type) {
 	case *likewisev1.GetCountsRequest:

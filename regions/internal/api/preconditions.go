@@ -75,8 +75,8 @@ func expectedVersion(header http.Header, field *int64) (*int64, error) {
 	}
 }
 
-// versionFromHeader returns nil if no header sets a precondition. It rejects a header that it cannot
-// parse, because ignoring the header would turn a conditional write into an unconditional write.
+// versionFromHeader returns the version that If-Match or If-None-Match expects, or nil if both headers are absent. A
+// malformed header is an error: ignoring it would make a conditional write unconditional.
 func versionFromHeader(header http.Header) (*int64, error) {
 	match, noneMatch := header.Values(matchHeader), header.Values(noneMatchHeader)
 	switch {

@@ -37,7 +37,7 @@ type UserData interface {
 	Erase(ctx context.Context, user storage.UserID, log func(erasure.Receipt)) (erasure.Result, error)
 }
 
-// NewUserData returns the UserData of a database.
+// NewUserData returns a UserData that lists and erases reactions in the SQL database that eraser uses.
 func NewUserData(eraser erasure.Eraser) UserData { return sqlUserData{eraser} }
 
 type sqlUserData struct{ erasure.Eraser }
@@ -72,7 +72,7 @@ func (s *ReactionService) ListMyReactions(ctx context.Context, req *likewisev1.L
 	return &likewisev1.ListMyReactionsResponse{Reactions: reactions, NextPageToken: next}, err
 }
 
-// ExportMyData returns the caller's reactions in large pages.
+// ExportMyData lists the caller's reactions as ListMyReactions does, but with the fixed page size exportPageSize.
 func (s *ReactionService) ExportMyData(ctx context.Context, req *likewisev1.ExportMyDataRequest) (*likewisev1.ExportMyDataResponse, error) {
 	page, err := s.ListMyReactions(ctx, &likewisev1.ListMyReactionsRequest{PageToken: req.GetPageToken(), PageSize: exportPageSize})
 	return &likewisev1.ExportMyDataResponse{Reactions: page.GetReactions(), NextPageToken: page.GetNextPageToken()}, err
@@ -94,7 +94,7 @@ func (s *ReactionService) EraseMe(ctx context.Context, _ *likewisev1.EraseMeRequ
 	return erase(ctx, s.cfg.UserData, s.cfg.Audit, caller.User)
 }
 
-// EraseUser undoes any user's reactions.
+// EraseUser lets an administrator undo all reactions of the user that the request names.
 func (s *AdminService) EraseUser(ctx context.Context, req *likewisev1.EraseUserRequest) (*likewisev1.EraseUserResponse, error) {
 	user, ok := storage.EncodeUserID(req.GetUserId())
 	if !ok {

@@ -47,7 +47,8 @@ func (s *ReactionService) WatchCounts(ctx context.Context, req *likewisev1.Watch
 	return s.Watch(ctx, req, stream.Conn())
 }
 
-// Watch is WatchCounts for any kind of stream, such as Server-Sent Events. It clears req.
+// Watch implements WatchCounts for both Connect and Server-Sent Events. It clears req, so that a long-lived stream does
+// not keep the request's video ids in memory.
 func (s *ReactionService) Watch(ctx context.Context, req *likewisev1.WatchCountsRequest, stream rpc.Stream) error {
 	videos, _ := distinct(req.GetVideoIds())
 	req.Reset() // the hub has its own copy of each id, so an open stream need not keep the request's ids in memory
@@ -59,9 +60,8 @@ func (s *ReactionService) Watch(ctx context.Context, req *likewisev1.WatchCounts
 	return s.hub.Watch(ctx, client, videos, func(message *likewisev1.WatchCountsResponse) error { return stream.Send(message) })
 }
 
-// watchClient identifies the client of a stream by its user, or else its address, or else its connection. A client that
-// is identified only by its connection is exempt from the per-client limit on streams. The connection may come from a
-// proxy that carries the streams of many clients.
+// watchClient identifies the client of a stream by user id, or else by IP address, or else by connection. In the last
+// case the per-client limit on streams does not apply, because one connection from a proxy can carry many clients.
 func (s *ReactionService) watchClient(ctx context.Context, call *rpc.Call) watch.Client {
 	caller, _ := auth.CallerFrom(ctx)
 	key := clientOf(caller, call, s.cfg.TrustedProxies)

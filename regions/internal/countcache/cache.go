@@ -17,7 +17,8 @@ import (
 type Store interface {
 	// CountShards reads all counter shards of one video in one snapshot.
 	CountShards(context.Context, storage.Source, storage.VideoID) (storage.CountShards, error)
-	// CountShardsOf reads the counter shards of distinct videos in one snapshot, in their order.
+	// CountShardsOf reads the counter shards of distinct videos in one snapshot. It returns one result for each
+	// video, in the order of the videos.
 	CountShardsOf(context.Context, storage.Source, []storage.VideoID) ([]storage.CountShards, error)
 	// Identity changes whenever the database may have lost writes, as in a restore.
 	Identity() string
@@ -64,7 +65,8 @@ type Cache struct {
 	queries sync.WaitGroup             // grows only while mu is held and closed is false
 }
 
-// New returns an empty Cache. clock must be the clock that store updates. registerer may be nil.
+// New returns an empty Cache. clock estimates the database's time, and must be the same Clock that store updates.
+// registerer receives the cache's metrics, and may be nil.
 func New(cfg Config, store Store, clock *storage.Clock, registerer prometheus.Registerer) (*Cache, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -98,8 +100,9 @@ func (c *Cache) Close() {
 	c.queries.Wait()
 }
 
-// Get returns counts of a video that meet f. The error is a *storage.VideoDeletedError or a
-// *StaleError, or it wraps the cause of ctx.
+// Get returns a video's counts, at least as fresh as f demands. It fails with a *storage.VideoDeletedError if the
+// video is deleted, and with a *StaleError if no counts are fresh enough. If ctx ends, the error may wrap
+// context.Cause(ctx) instead.
 func (c *Cache) Get(ctx context.Context, video storage.VideoID, f Freshness) (Counts, error) {
 	req := c.newRequest(f)
 	r := c.readCache(req, video)
@@ -146,7 +149,8 @@ func (c *Cache) Misses(f Freshness, videos ...string) int {
 	return misses
 }
 
-// Cost is like Misses, but also returns the number of videos whose refresh the call would start.
+// Cost predicts the database work of reading the videos with the Freshness f, and starts no work itself. misses
+// counts the videos that would wait for the database. refreshes counts the cached videos that would be reloaded.
 func (c *Cache) Cost(f Freshness, videos ...string) (misses, refreshes int) {
 	req := c.newRequest(f)
 	for _, video := range videos {
@@ -164,7 +168,7 @@ func (c *Cache) Cost(f Freshness, videos ...string) (misses, refreshes int) {
 	return misses, refreshes
 }
 
-// Prefetch starts a background load of a video, unless the cached counts meet the zero Freshness.
+// Prefetch starts a background load of a video, unless the cached counts are fresh enough for a default read.
 func (c *Cache) Prefetch(video storage.VideoID) {
 	if e := c.entry(video); !c.newRequest(Freshness{}).isMetBy(e.view()) {
 		c.loadInBackground(e)
@@ -191,8 +195,8 @@ func (r *read) needsRefresh(req request) bool {
 	return !r.needsLoad() && req.Refresh != RefreshNever && !req.arrived.Before(r.view.refreshAt)
 }
 
-// reply records an answered read in the metrics, and returns the read's counts or error.
-// now is the database's time.
+// reply returns the counts or the error of a finished read, and records the read in the metrics. now is the
+// database's time, from which reply computes the age of the counts for a metric.
 func (c *Cache) reply(req request, r *read, now time.Time) (Counts, error) {
 	if r.answer == answerError {
 		c.metrics.reads.WithLabelValues(string(r.answer), "none", req.label()).Inc()
@@ -213,7 +217,8 @@ func (c *Cache) reply(req request, r *read, now time.Time) (Counts, error) {
 	return r.view.Counts, nil
 }
 
-// lookup returns the video's entry, if the entry is cached or has a load.
+// lookup returns the video's entry, and does not create one. It also finds an entry that was evicted from the cache
+// while a load of the video is still unfinished.
 func (c *Cache) lookup(video storage.VideoID) (*entry, bool) {
 	if e, ok := c.entries.GetIfPresent(video); ok {
 		return e, true
@@ -224,8 +229,8 @@ func (c *Cache) lookup(video storage.VideoID) (*entry, bool) {
 	return e, ok
 }
 
-// entry returns the video's entry for the database's current identity. It creates a missing entry,
-// and replaces an entry of another identity.
+// entry returns the video's cache entry, and creates the entry if it is missing. It replaces the entry by an empty
+// one if Store.Identity has changed, as it does after a restore from a backup.
 func (c *Cache) entry(video storage.VideoID) *entry {
 	if e, ok := c.lookup(video); ok && e.identity == c.store.Identity() {
 		return e

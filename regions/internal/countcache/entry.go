@@ -39,8 +39,8 @@ type view struct {
 	Counts
 	saturated bool // the sum of the shards overflowed
 	state     storage.VideoState
-	// snapshotTime is the database's time of the newest snapshot. It is later than AsOf only with
-	// asynchronous counting.
+	// snapshotTime is the database's time of the newest snapshot. It normally equals AsOf. With asynchronous
+	// counting, AsOf can be earlier, because writes reach the counter shards some time after they commit.
 	snapshotTime time.Time
 
 	// The following times are on this process's monotonic clock.
@@ -58,11 +58,11 @@ func (v view) valid() bool { return v.loaded() && !v.freshAt.Before(v.invalidate
 
 type cachedShard struct {
 	storage.CounterShard
-	// seenAt is the latest database time at which the shard is known to have existed: the commit time
-	// of a push, or the snapshot time of a load.
+	// seenAt is the latest database time at which the shard is known to have existed. If a snapshot from before
+	// seenAt lacks the shard, the entry does not conclude that the shard was deleted.
 	seenAt time.Time
-	// arrivedDuring holds the loads that were running when this revision of the shard was cached. Such a load
-	// cannot remove the shard from the entry, because the load's snapshot may be older than the shard.
+	// arrivedDuring holds the loads (database reads) that were running when this revision of the shard was cached.
+	// Their snapshots may be older than the shard, so the entry keeps the shard even if those snapshots lack it.
 	arrivedDuring bySource[*load]
 }
 
@@ -78,15 +78,16 @@ func (e *entry) isLoading() bool {
 	return e.loads != bySource[*load]{}
 }
 
-// invalidate makes the counts invalid until a snapshot from now or later has been merged.
+// invalidate stops the cache from returning this entry's counts, until a load delivers a snapshot that was taken
+// after this call.
 func (e *entry) invalidate() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.current.freshAt, e.current.invalidatedAt = time.Time{}, time.Now()
 }
 
-// push merges the shard that a write returned, and returns the resulting counts. It ignores the
-// shard if the entry has neither counts nor an unfinished load.
+// push stores the counter shard that a write has updated, and returns the resulting counts. It ignores the shard if
+// the video is neither loaded nor being loaded, because one shard alone does not give the video's counts.
 func (e *entry) push(shard storage.CounterShard, committedAt time.Time) view {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -116,14 +117,15 @@ func (e *entry) fail(l *load, err error, refreshAt time.Time) {
 	e.endLoadLocked(l, refreshAt)
 }
 
-// finish merges the result of a load, and ends the load.
+// finish merges the result of load l into the entry, and wakes the calls that wait for l. The result includes every
+// write acknowledged before freshAt. refreshAt is when the entry's next refresh is due.
 func (e *entry) finish(l *load, result storage.CountShards, freshAt, refreshAt time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	l.fromPrimary = result.Source == storage.Primary
-	// Decide whether the result is the newest snapshot that the entry has seen. Timestamps alone cannot decide
-	// that, because the database's clock can be set back. A primary load sees everything that earlier loads saw.
-	// So its result is also the newest, unless another load advanced the entry while this load ran (l.overlapped).
+	// The result is the entry's newest snapshot if it has the latest timestamp. Timestamps mislead after the
+	// database's clock is set back. So a result from the primary also counts as the newest, unless another load
+	// delivered a snapshot to the entry in the meantime (l.overlapped).
 	isNewest := result.SnapshotTime().After(e.current.snapshotTime) || l.fromPrimary && !l.overlapped
 	if isNewest || !guard.Newest {
 		e.mergeNewestLocked(l, result)
@@ -177,8 +179,9 @@ func (e *entry) mergeNewestLocked(l *load, result storage.CountShards) {
 	})
 }
 
-// mergeOlderLocked merges the shards of a snapshot that is older than the entry's newest snapshot. It does not
-// bring back deleted shards: it adds an uncached shard only if the shard was written since the newest snapshot.
+// mergeOlderLocked merges the shards of a snapshot that is older than the entry's newest snapshot. A shard that the
+// entry lacks may have been deleted between the two snapshots. Such a shard is added only if it was written at or
+// after the time of the newest snapshot.
 func (e *entry) mergeOlderLocked(result storage.CountShards) {
 	for _, shard := range result.Shards {
 		if e.findLocked(shard.Slot) != nil || writtenSince(shard, e.current.snapshotTime) || !guard.Removals {
@@ -187,12 +190,12 @@ func (e *entry) mergeOlderLocked(result storage.CountShards) {
 	}
 }
 
-// writtenSince reports whether a shard was written at or after t, a time on the database's clock. It can
-// compare the shard's revision (Rev) with t, because a revision starts at the database's time in microseconds.
+// writtenSince reports whether a shard was written at or after t, a time on the database's clock. A shard's revision
+// (Rev) serves as the time of its last write, in microseconds.
 func writtenSince(shard storage.CounterShard, t time.Time) bool { return shard.Rev >= t.UnixMicro() }
 
 // mergeShardLocked stores a counter shard, unless the entry already has that shard with the same or a higher
-// revision (Rev). It returns the shard that the entry holds afterwards.
+// revision (Rev). seenAt is a database time at which the shard existed. It returns the entry's copy of the shard.
 func (e *entry) mergeShardLocked(shard storage.CounterShard, seenAt time.Time) *cachedShard {
 	cached := e.findLocked(shard.Slot)
 	if cached == nil {

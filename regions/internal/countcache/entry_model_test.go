@@ -133,8 +133,8 @@ func (m *entryModel) content(from storage.Source) storage.CountShards {
 
 func (m *entryModel) recordCommit() { m.history = append(m.history, m.content(storage.Follower)) }
 
-// commit adds a like to a counter shard. The simulated SQL statement sets the shard's revision (Rev) to the time
-// at which it runs. The parameter duration is the time from that statement to the commit, in microseconds.
+// commit simulates a transaction that adds a like to the counter shard in slot, and commits now. duration is how
+// many microseconds ago the transaction ran its SQL statement, which sets the shard's revision (Rev).
 func (m *entryModel) commit(slot storage.Slot, duration int64) {
 	old := m.shards[slot]
 	m.shards[slot] = shard(slot, old.Likes+1, max(old.Rev+1, m.unlockedAt[slot], m.now-duration))

@@ -10,11 +10,12 @@ import (
 )
 
 const (
-	// maxStaleWait is how long a call that has acceptable stale counts waits for fresh counts.
+	// maxStaleWait limits how long a call waits for fresh counts when it could return stale counts from the cache
+	// instead.
 	maxStaleWait = 500 * time.Millisecond
-	// maxAttempts limits how often one call loads one video from one source. A call can need three loads. The
-	// first load may have started before the call, and so be too old. During the second load, the video may be
-	// invalidated or the database may be restored.
+	// maxAttempts limits how often one call loads one video from one source. It allows two retries. One retry
+	// replaces a shared load that started before the call and is too old. The other replaces a load that a change of
+	// the video's state or a database restore has made obsolete.
 	maxAttempts = 3
 )
 
@@ -30,8 +31,8 @@ type fetcher struct {
 	// staleDeadline is when the call stops waiting for fresh counts, and returns stale counts instead. It
 	// applies only to videos whose cached counts the call accepts as a fallback.
 	staleDeadline time.Time
-	// followerDeadline ends the wait for the follower, so that time is left for the primary. It is
-	// zero if the primary comes first.
+	// followerDeadline is when the call stops waiting for the follower, so that time is left to query the primary.
+	// It is zero (no deadline) if the call queries the primary before the follower.
 	followerDeadline time.Time
 }
 
@@ -77,8 +78,8 @@ func (f *fetcher) loadFrom(ctx context.Context, s *source, reads []*read) {
 	}
 }
 
-// await waits for a load, and answers the read if the counts are now fresh enough. It reports
-// whether the read should load from the same source again.
+// await waits for load l from source s. If the video's counts are then fresh enough, await stores them in r as the
+// answer. retry is true if the caller should load the video from s again.
 func (f *fetcher) await(ctx context.Context, s *source, l *load, r *read) (retry bool) {
 	waitErr := l.wait(ctx, f.deadline(s, r))
 	if r.entry.identity != f.cache.store.Identity() {
@@ -86,9 +87,9 @@ func (f *fetcher) await(ctx context.Context, s *source, l *load, r *read) (retry
 		return waitErr == nil
 	}
 	v := r.entry.view()
-	// A primary load that started after the call arrived meets every Freshness, but only if the entry merged all
-	// of its shards. After the database's clock is set back, the entry can mistake the load for an old one and
-	// skip shards. The entry's freshAt time then does not advance, so check that time too.
+	// strong means that the entry is known to include every write acknowledged before the call arrived. A primary
+	// load that started after the arrival normally ensures that. The check of v.freshAt covers the exception: after
+	// the database's clock is set back, the entry may treat that load as old and skip some of its shards.
 	strong := waitErr == nil && l.isStrongSince(f.req.arrived) && !v.freshAt.Before(f.req.arrived)
 	if f.req.isMetBy(v) || strong && v.valid() {
 		r.answer, r.view = answerMiss, v

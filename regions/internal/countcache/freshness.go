@@ -9,11 +9,12 @@ import (
 // Freshness says which writes the counts must include. The zero value asks for counts that are at most
 // Config.MaxAge old. If no source has such counts, it accepts counts that are up to Config.MaxStale old.
 type Freshness struct {
-	// Strict makes the call use MaxStaleness, and fail rather than return staler counts.
+	// Strict limits the age of the counts to MaxStaleness instead of Config.MaxAge. A strict call fails if it cannot
+	// get such counts; it never falls back to older counts.
 	Strict bool
-	// MaxStaleness applies only if Strict is set. The counts include every write that was
-	// acknowledged more than MaxStaleness before the call. On CockroachDB, Counts.AsOf may be
-	// older than that by the database's maximum clock offset.
+	// MaxStaleness is the maximum age of the counts, and applies only if Strict is set. The counts include every
+	// write that was acknowledged at least that long before the call. On CockroachDB, the reported Counts.AsOf may
+	// exceed this age by up to the database's maximum clock offset.
 	MaxStaleness time.Duration
 	// After is the commit time from a write's consistency token. If After is not zero, the counts
 	// include that write.
@@ -50,7 +51,8 @@ func (f Freshness) label() string {
 	}
 }
 
-// request holds the Freshness of one call and the call's arrival time, at which staleness is measured.
+// request holds the Freshness of one call and the time at which the call arrived. The age of counts is measured at
+// that arrival time, so counts do not become too old while the call waits.
 type request struct {
 	Freshness
 	arrived time.Time
@@ -66,9 +68,9 @@ func (r request) isMetBy(v view) bool {
 	if r.Strict {
 		return r.isWithin(v, r.MaxStaleness)
 	}
-	// With asynchronous counting, the counts are older than their snapshot by the projection lag. Normally that
-	// lag counts toward MaxAge. A lag of 3/4 of MaxAge or more is ignored: counting it would make nearly every
-	// call query the database.
+	// With asynchronous counting, writes reach the counter shards after a delay (lag), which adds to the age of the
+	// counts. So subtract lag from the allowed age. Skip that if lag is 3/4 of MaxAge or more: the remaining age
+	// would be so short that nearly every call would query the database.
 	if lag := v.projectionLag(); lag < r.cfg.MaxAge*3/4 {
 		return r.isWithin(v, r.cfg.MaxAge-lag)
 	}
@@ -78,13 +80,15 @@ func (r request) isMetBy(v view) bool {
 // acceptsStale reports whether the request may return the counts in v when fresh counts are unavailable.
 func (r request) acceptsStale(v view) bool { return !r.Strict && r.isWithin(v, r.cfg.MaxStale) }
 
-// isWithin reports whether the counts are at most maxStaleness old and include the token's write.
+// isWithin reports whether the counts in v are valid and at most maxStaleness old. If the request has a consistency
+// token (r.After), v's snapshot must also be later than the token's commit time.
 func (r request) isWithin(v view, maxStaleness time.Duration) bool {
 	includesToken := r.After.IsZero() || v.snapshotTime.After(r.After)
 	return v.valid() && r.arrived.Sub(v.freshAt) <= maxStaleness && includesToken
 }
 
-// chooseSources returns the sources that a cache miss loads from, in order. second may be nil.
+// chooseSources returns the source (follower or primary) to query first on a cache miss, and the source to query if
+// the first gives no fresh counts. second is nil if only one source is worth querying.
 func (c *Cache) chooseSources(req request) (first, second *source) {
 	switch {
 	case c.followerMeets(req):

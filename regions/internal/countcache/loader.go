@@ -33,8 +33,8 @@ type load struct {
 	entry  *entry
 	source storage.Source
 	done   chan struct{}
-	// overlapped means that another load of the video finished while this load was unfinished, and delivered the
-	// entry's newest snapshot. This load's snapshot may then be the older of the two. entry.mu guards the field.
+	// overlapped is set if another load gave the entry a new snapshot while this load was unfinished. This load's
+	// snapshot may then be older than the entry's. entry.mu guards the field.
 	overlapped bool
 
 	// A call may read the following fields after done is closed.
@@ -68,8 +68,8 @@ func (l *load) wait(ctx context.Context, deadline time.Time) error {
 // started at or after t. Such a load includes every write that was acknowledged before t.
 func (l *load) isStrongSince(t time.Time) bool { return l.fromPrimary && !l.started.Before(t) }
 
-// load returns a load from the source for each of the distinct entries. It returns an entry's
-// unfinished load if there is one, and queues a new load otherwise.
+// load requests a database read (a load) from source s for each entry, and returns the loads without waiting. If an
+// entry already has an unfinished load from s, that load is reused. The entries must be distinct.
 func (c *Cache) load(s *source, entries ...*entry) []*load {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -89,8 +89,8 @@ func (c *Cache) load(s *source, entries ...*entry) []*load {
 	return loads
 }
 
-// dispatchLocked starts a query for the queued loads, or sets a timer to do so later. It batches
-// loads because a query costs far more than one more video in a query.
+// dispatchLocked starts one query for a batch of queued loads, or sets a timer to do so later. Batching saves work:
+// adding a video to a query costs far less than running another query.
 func (c *Cache) dispatchLocked(s *source) {
 	if c.closed {
 		c.failQueuedLocked(s, len(s.queue), storage.ErrClosing)
@@ -115,9 +115,8 @@ func (c *Cache) dispatchLocked(s *source) {
 	}
 }
 
-// untilNextQuery returns how long the queued loads must still wait. Normally the delay between two queries grows
-// with the last query's duration, so that a slow database gets fewer and larger queries. An idle source is
-// queried at once if its last query had a single video, or if a full batch is queued.
+// untilNextQuery returns how long the queued loads must still wait for their query. The wait is longer after a slow
+// query, so that more loads collect in the queue and a slow database gets fewer queries.
 func (s *source) untilNextQuery() time.Duration {
 	full := len(s.queue) >= maxBatch
 	switch {

@@ -10,13 +10,12 @@ import (
 	"likewise/storage"
 )
 
-// With asynchronous counting, a background job called the projection applies writes to the counter shards. The
-// counts in a snapshot can then lack writes that committed before the snapshot. [Cache.fetch] checks only that
-// the snapshot is recent enough. So a call that is strict or has a consistency token also waits until the
-// projection has applied the writes that the call needs.
+// With asynchronous counting, a background job (the projection) applies writes to the counter shards after they
+// commit. Even a recent snapshot can then have counts that lack a committed write. The code in this file makes a
+// call that is strict or has a consistency token wait until the projection has applied the writes it needs.
 
 const (
-	// projectionPoll is the time between two loads of a call that waits for the projection.
+	// projectionPoll is how often a call rereads the primary while it waits for asynchronous counting to catch up.
 	projectionPoll = 100 * time.Millisecond
 	// maxProjectionLag is the projection lag above which a call fails instead of waiting.
 	maxProjectionLag = 3 * time.Second
@@ -47,9 +46,9 @@ func (c *Cache) awaitProjection(ctx context.Context, req request, reads []read) 
 	var err error
 	for polls := 0; ; polls++ {
 		waiting = slices.DeleteFunc(waiting, func(r *read) bool {
-			// The counts include the needed writes once their AsOf has passed [target], or has reached the time
-			// of the snapshot that the call first got (r.view). Without the second condition, a consistency
-			// token with a future time would make the call wait until it times out.
+			// Stop waiting once the counts include all writes up to target, the time that the request demands. Also
+			// stop once they include all writes up to the call's first snapshot (r.view.snapshotTime). That second
+			// test keeps a consistency token with a future time from blocking the call until its timeout.
 			switch v := r.entry.view(); {
 			case v.valid() && (v.AsOf.After(target) || !v.AsOf.Before(r.view.snapshotTime)):
 				r.view = v

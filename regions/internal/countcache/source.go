@@ -32,9 +32,9 @@ type source struct {
 	timer        *time.Timer // calls dispatchLocked when the batch delay is over
 }
 
-// recordSuccess marks the source as up after a successful query, and measures its replica lag. It returns freshAt,
-// a time on this process's clock: the query saw every write that was acknowledged before that time. freshAt is
-// zero for a follower query if the lag is unknown, because c.clock has no estimate of the database's time yet.
+// recordSuccess marks the source as up after a successful query, and stores the source's replica lag. The query saw
+// every write acknowledged before the returned freshAt, a time on this process's clock. freshAt is the zero time if
+// the follower answered and its lag cannot be measured yet.
 func (c *Cache) recordSuccess(s *source, result storage.CountShards, started time.Time) (freshAt time.Time) {
 	var lag time.Duration
 	if result.Source == storage.Primary {
@@ -59,7 +59,7 @@ func (c *Cache) recordFailureLocked(s *source, err error) {
 	}
 }
 
-// refresh reloads entries whose cached counts a call has returned, and whose refresh is due.
+// refresh starts background loads of the given entries, whose cached counts are due for a refresh.
 func (c *Cache) refresh(due ...*entry) []*load {
 	if len(due) == 0 {
 		return nil
@@ -68,8 +68,8 @@ func (c *Cache) refresh(due ...*entry) []*load {
 	return c.loadInBackground(due...)
 }
 
-// awaitRefresh waits for the loads of a refresh, until at most maxRefreshWait after the call arrived. It then
-// updates each read that was a cache hit to the video's latest cached counts.
+// awaitRefresh waits for the loads that refresh cached counts, but no longer than maxRefreshWait from the call's
+// arrival. It then gives each read that was a cache hit the latest cached counts of its video.
 func awaitRefresh(ctx context.Context, req request, loads []*load, reads []read) {
 	for _, l := range loads {
 		if l.wait(ctx, req.arrived.Add(maxRefreshWait)) != nil {
@@ -83,8 +83,8 @@ func awaitRefresh(ctx context.Context, req request, loads []*load, reads []read)
 	}
 }
 
-// loadInBackground starts loads of the entries, and does not wait for them. It uses the source that a call
-// with the default Freshness would try first. If that source is down, it starts only the probes that are due.
+// loadInBackground starts loads of the entries, and does not wait for them. It uses the source that a default read
+// would try first. While that source is down, it loads at most one entry, as an occasional health check.
 func (c *Cache) loadInBackground(entries ...*entry) (loads []*load) {
 	first, _ := c.chooseSources(c.newRequest(Freshness{}))
 	if !first.down.Load() {
@@ -94,9 +94,9 @@ func (c *Cache) loadInBackground(entries ...*entry) (loads []*load) {
 	return loads
 }
 
-// probe lets the cache notice that a source has recovered. It starts a background load from each source that is
-// down, and from the follower if calls currently skip the follower. Each source gets at most one probe per
-// Config.RefreshAfter.
+// probe checks whether a source that calls avoid has recovered, by loading e from that source in the background.
+// Calls avoid a source that is down. They also avoid the follower if first, the source that they try first, is the
+// primary. Each source gets about one probe per Config.RefreshAfter at most.
 func (c *Cache) probe(first *source, e *entry) {
 	for _, s := range []*source{c.follower, c.primary} {
 		avoided := s.down.Load() || s == c.follower && s != first

@@ -93,9 +93,9 @@ func TestGetUsesPrimaryWhileDatabaseTimeIsUnknown(t *testing.T) {
 	})
 }
 
-// A node keeps an estimate of the database's clock. That estimate can be ahead of the as-of time of a fresh read
-// from the primary: for up to a minute after the database's clock was set back, and always on CockroachDB. The
-// cache must still accept such a read as fresh, and must neither wait nor query again.
+// The cache must accept a new read from the primary as fresh, without a wait or a second query. That must hold even
+// if the read's as-of time looks old by the node's estimate of the database's clock. The as-of time looks old after
+// the database's clock was set back, and always on CockroachDB.
 func TestClockEstimateAheadOfPrimaryDelaysNoRead(t *testing.T) {
 	for name, skew := range map[string]func(*fakeStore){
 		"clock set back by 10 s":   func(db *fakeStore) { db.clockOffset -= 10 * time.Second },

@@ -23,9 +23,9 @@ func (c *Cache) ApplyWrite(video storage.VideoID, write storage.Result) {
 // is deleted, or if no such counts are available within Config.ReplyTimeout.
 func (c *Cache) AfterWrite(ctx context.Context, video storage.VideoID, write storage.Result) (counts Counts, ok bool) {
 	c.ApplyWrite(video, write)
-	// A write's result normally has the updated counter shard or the counts. Both can be missing if the write
-	// succeeded despite an error at COMMIT. The counts must then come from a snapshot taken after the write.
-	// (Version 0 means that the write stored no reaction, and so changed no shard.)
+	// shardLost means that the write changed a counter shard (Version > 0), but its result has neither the shard nor
+	// counts. That happens if the write succeeded although COMMIT returned an error. Only a database read after the
+	// write can then give counts that include the write.
 	shardLost := write.Shard == nil && write.Counts == nil && write.Version > 0
 	if shardLost || write.Identity != c.store.Identity() {
 		r, ok := c.readForWrite(ctx, video, write, Freshness{Strict: true, After: write.CommittedAt})
@@ -36,13 +36,13 @@ func (c *Cache) AfterWrite(ctx context.Context, video storage.VideoID, write sto
 	case !ok:
 		return Counts{}, false
 	case write.Shard != nil:
-		// Merge the write's counter shard again, so that the counts include the write. ApplyWrite did nothing if
-		// the video was not cached yet, and the load since then may have read a snapshot from before the write.
+		// Store the write's counter shard in the entry, so that the counts include the write. ApplyWrite above has
+		// not done so if the video was uncached, and readForWrite may have loaded a snapshot from before the write.
 		v := r.entry.push(*write.Shard, write.CommittedAt)
 		return v.Counts, v.valid() && !v.deleted()
 	case write.Counts != nil:
-		// With asynchronous counting, return the counts from the write's result. Cap their AsOf at the cached
-		// AsOf, so that AsOf does not go back when the client next reads from this cache.
+		// With asynchronous counting, the write's result carries the counts. Report an AsOf no later than the cached
+		// AsOf. Otherwise the client's next read from this cache could show an earlier AsOf than this reply.
 		own := write.Counts
 		return Counts{Likes: own.Likes, Dislikes: own.Dislikes, AsOf: earlier(own.AsOf, r.view.AsOf), Source: storage.Primary}, true
 	default:
@@ -65,12 +65,13 @@ func (c *Cache) readForWrite(ctx context.Context, video storage.VideoID, write s
 	return r, err == nil && r.entry.identity == write.Identity
 }
 
-// Invalidate tells the cache that this node has changed a video's state. It starts a primary load.
-// The cache returns no counts of the video until a load has seen the change.
+// Invalidate tells the cache that this node changed a video's state (for example, deleted the video) at committedAt.
+// It starts reloading the video from the primary. The cache returns no counts of the video until a load has seen the
+// change.
 func (c *Cache) Invalidate(video storage.VideoID, committedAt time.Time) {
-	// A follower snapshot from before the state change must not make the entry valid again. The cache computes a
-	// snapshot's age from c.clock, its estimate of the database's time. If that estimate were behind committedAt,
-	// such a snapshot could look newer than the change. So advance the estimate first.
+	// Advance c.clock, the estimate of the database's time, to at least committedAt. The cache computes the age of a
+	// follower's snapshot from this estimate. With an estimate that is too early, the cache could accept a snapshot
+	// from before the state change as fresh.
 	c.clock.Observe(committedAt)
 	e := c.entry(video)
 	e.invalidate()

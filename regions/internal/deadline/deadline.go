@@ -13,16 +13,15 @@ import (
 // WithTimeoutCause is like context.WithTimeoutCause, but it creates its timer only when Done is first called.
 // The timeout still counts from the call of WithTimeoutCause.
 //
-// There is one visible difference. Until Done is called, the context checks its deadline only when Err or the
-// cancel function is called. If the deadline passes unchecked and the parent then ends, the context reports the
-// parent's error instead of the timeout.
+// The result differs from the standard context in one case: the deadline passes and then the parent ends, both before
+// any call of Done, Err or cancel. Err then returns the parent's error instead of the timeout.
 func WithTimeoutCause(parent context.Context, timeout time.Duration, cause error) (context.Context, context.CancelFunc) {
 	c := &lazyContext{parent: parent, deadline: time.Now().Add(timeout), cause: cause}
 	return c, c.cancel
 }
 
-// lazyContext is a context that delays the call of context.WithDeadlineCause until the result is needed. The
-// method [start] makes that call. Until then, lazyContext answers from its parent and its own fields.
+// lazyContext is a context with a deadline that postpones creating a timer. It calls context.WithDeadlineCause only
+// when Done is called, or when Err must return an error.
 //
 //nolint:containedctx // this type is a context
 type lazyContext struct {

@@ -36,7 +36,7 @@ type codec struct {
 
 var errNotProto = errors.New("not a protobuf message")
 
-// Name returns the codec's name in content types.
+// Name returns the part of the content type that selects this codec, such as "json" in application/json.
 func (c *codec) Name() string { return c.name }
 
 // Marshal encodes message.
@@ -51,9 +51,9 @@ func (c *codec) MarshalAppend(dst []byte, message any) ([]byte, error) {
 	return c.encode(dst, msg)
 }
 
-// Unmarshal decodes data into message. If data is invalid, Unmarshal still returns nil, and stores the error in an
-// unknown field of message. The interceptor RejectUndecodable later finds that field and fails the call. If Unmarshal
-// returned the error, Connect would skip the interceptors, reword the error and drop its details.
+// Unmarshal decodes data into message. It does not return a decoding error, because Connect would reword the error and
+// skip the interceptors. Instead it stores the error inside message, and the interceptor RejectUndecodable fails the
+// call.
 func (c *codec) Unmarshal(data []byte, message any) error {
 	msg, ok := message.(proto.Message)
 	if !ok {
@@ -109,9 +109,8 @@ func (e *decodeError) toConnect() *connect.Error {
 	return rpc.NewError(rpc.ProblemInvalid, fmt.Sprintf("the field %q %s", e.field, e.message), detail)
 }
 
-// maxQuotes limits the quotation marks in a JSON request. Counting them rejects an overlong list of strings before
-// protojson spends time on decoding every item. A valid request stays far below the limit: its list has at most 100
-// video ids, with two quotation marks each.
+// maxQuotes limits the number of quotation marks in a JSON request. The count is a cheap way to reject a huge list of
+// strings before decoding it. The longest valid list, 100 video ids, has 200 quotation marks.
 const maxQuotes = 1000
 
 func decodeJSON(data []byte, msg proto.Message) *decodeError {

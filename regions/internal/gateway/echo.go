@@ -19,9 +19,8 @@ func truncate(text string) string {
 	return strings.ToValidUTF8(text[:maxBytes], "") + "…"
 }
 
-// limitEcho keeps Connect's error responses small. Connect echoes (quotes) invalid protocol headers and invalid
-// gRPC-Web trailers in full. So limitEcho truncates long protocol headers in r, and makes r.Body reject gRPC-Web
-// trailers.
+// limitEcho truncates long protocol headers in r, and makes r.Body reject gRPC-Web trailers. Without limitEcho, Connect
+// would copy an invalid header or trailer of any size into its error response.
 func limitEcho(r *http.Request) {
 	for _, name := range []string{
 		"Content-Type", "Content-Encoding", "Grpc-Encoding", "Grpc-Timeout",

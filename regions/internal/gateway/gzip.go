@@ -15,9 +15,8 @@ import (
 	"likewise/regions/internal/rpc"
 )
 
-// maxGzipBytes limits a request message in its compressed form. The cost of decompression grows with the input, even
-// if there is no output: every 12 bytes can start a block with new Huffman tables. The limit leaves room for a batch of
-// 100 random video ids of 64 characters.
+// maxGzipBytes limits the compressed size of a request message, because crafted gzip data can use much CPU time even if
+// it decompresses to nothing. A batch of 100 random video ids of 64 characters fits within the limit.
 const maxGzipBytes = 6 << 10
 
 // withGzip makes Connect decompress with gzipReader, and compress only large responses.
@@ -30,7 +29,8 @@ func withGzip() connect.HandlerOption {
 	)
 }
 
-// gzipReader reads at most maxGzipBytes, and returns at most MaxBodyBytes. Every error but io.EOF is a *connect.Error.
+// gzipReader decompresses a request message. It fails if the input exceeds maxGzipBytes or the output exceeds
+// MaxBodyBytes. Every error but io.EOF is a *connect.Error.
 type gzipReader struct {
 	reader    gzip.Reader
 	resetErr  error

@@ -12,11 +12,11 @@ import (
 	likewisev1 "likewise/proto/likewise/v1"
 )
 
-// jsonOptions writes zero values too, so that a response always shows both counts.
+// jsonOptions makes protojson write fields whose value is zero, so that a reply shows 0 likes or 0 dislikes explicitly.
 var jsonOptions = protojson.MarshalOptions{EmitDefaultValues: true} //nolint:gochecknoglobals // never modified
 
-// appendJSON appends a message to dst in protobuf's JSON format. It writes the like button's replies by hand, because
-// protojson's reflection would take a third of a batch read's CPU time. A test compares the result with protojson's.
+// appendJSON appends a message to dst in protobuf's JSON format. For speed, hand-written code encodes the replies of
+// SetReaction, BatchGetCounts and WatchCounts. protojson would take a third of a batch read's CPU time.
 func appendJSON(dst []byte, message proto.Message) ([]byte, error) {
 	w := jsonWriter{buf: dst}
 	switch m := message.(type) {

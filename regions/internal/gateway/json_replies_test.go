@@ -33,7 +33,8 @@ func TestAppendJSONEqualsProtojson(t *testing.T) {
 	}
 }
 
-// fill sets random values in all fields of m, or in a random subset of the fields. It sets one random field of a oneof.
+// fill sets random values in m: in every field if the parameter all is true, otherwise in a random subset of the fields.
+// In a oneof, it sets at most one field.
 func fill(t *rapid.T, m protoreflect.Message, all bool) {
 	switch m := m.Interface().(type) {
 	case *timestamppb.Timestamp:
@@ -60,7 +61,8 @@ func fill(t *rapid.T, m protoreflect.Message, all bool) {
 	}
 }
 
-// randomValue returns a random value of a field. empty is a new value of the field's type.
+// randomValue returns a random value for field. If the field's type is a message, randomValue populates the blank
+// message empty by calling fill, and returns that message.
 func randomValue(t *rapid.T, field protoreflect.FieldDescriptor, empty protoreflect.Value, all bool) protoreflect.Value {
 	switch name := string(field.Name()); field.Kind() {
 	case protoreflect.MessageKind:

@@ -22,9 +22,9 @@ const (
 	// MaxBodyBytes limits the size of a request message, also after decompression, and so limits the cost of
 	// decoding. The largest valid message is a batch of 100 video ids in JSON, which takes 13.3 kB.
 	MaxBodyBytes = 16 << 10
-	// MaxHeaderBytes limits the total size of a request's URL and headers. It leaves room for large bearer tokens: a JWT
-	// that lists 300 user groups takes about half of the limit. Set http.Server.MaxHeaderBytes higher, so that this
-	// limit applies first. Over HTTP/2, net/http enforces its own limit by closing the whole connection.
+	// MaxHeaderBytes limits the total size of a request's URL and headers. A JWT with 300 user groups takes about half.
+	// Set http.Server.MaxHeaderBytes to a larger value: when an HTTP/2 request exceeds the server's limit, net/http
+	// closes the whole connection instead of rejecting only that request.
 	MaxHeaderBytes = 32 << 10
 )
 
@@ -55,8 +55,8 @@ type Config struct {
 	// IndexPage is the HTML document at "/". If it is nil, that path is not found.
 	IndexPage []byte
 
-	// Pages and Handlers map additional paths to handlers that run without the interceptors. A handler in [Pages]
-	// receives only GET and HEAD. A path that ends in a slash also matches one more segment: "/a/" matches "/a/b".
+	// Pages and Handlers map additional paths to handlers that run without the interceptors. Pages accept only GET and
+	// HEAD, whereas Handlers accept every method. The key "/a/" also matches "/a/b", but not "/a/b/c".
 	Pages, Handlers map[string]http.Handler
 }
 
@@ -115,9 +115,8 @@ func (m *mux) handlerFor(path string) http.Handler {
 	if path == "/v1" || strings.HasPrefix(path, "/v1/") {
 		return m.rest
 	}
-	// A path such as /debug/pprof/heap goes to the handler of its parent, /debug/pprof/, unless the path is
-	// percent-encoded. That handler would decode /debug/pprof/%68eap to /debug/pprof/heap, so a client could bypass a
-	// proxy that blocks the plain path.
+	// Send a path such as /debug/pprof/heap to the handler of /debug/pprof/. Exclude paths that contain "%": a client
+	// could otherwise request /debug/pprof/%68eap to bypass a proxy that blocks /debug/pprof/heap.
 	if end := strings.LastIndexByte(path, '/'); end > 0 && !strings.Contains(path, "%") {
 		if handler, ok := m.paths[path[:end+1]]; ok {
 			return handler
@@ -126,8 +125,8 @@ func (m *mux) handlerFor(path string) http.Handler {
 	return m.unknown
 }
 
-// recoverPanic logs a panic outside the interceptors and aborts the request.
-// net/http would log the panic only at debug level.
+// recoverPanic logs a panic as an error and aborts the request. It handles the panics that the RPC interceptors do not
+// catch. Without recoverPanic, these panics would appear only in net/http's debug-level log.
 func (m *mux) recoverPanic(r *http.Request) {
 	switch reason := recover(); reason {
 	case nil:
@@ -150,9 +149,9 @@ func headerSize(r *http.Request) int {
 	return size
 }
 
-// rawPath returns the path as the client sent it, without percent-decoding. Routes match this form, so a request for
-// /%6detrics cannot bypass a proxy that blocks /metrics. URL.EscapedPath alone is not enough: if the path contains a
-// character such as "|", EscapedPath discards the client's encoding and encodes the decoded path anew.
+// rawPath returns the path exactly as the client sent it, without percent-decoding. If routes matched the decoded path,
+// a client could request /%6detrics to bypass a proxy that blocks /metrics. URL.EscapedPath alone is not enough, because
+// it re-encodes a path that contains a character such as "|".
 func rawPath(u *url.URL) string {
 	if !guard.RawPath {
 		return u.Path

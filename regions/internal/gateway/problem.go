@@ -16,8 +16,8 @@ import (
 	"likewise/regions/internal/rpc"
 )
 
-// A Problem is a kind of error response. These kinds concern HTTP itself, such as a wrong path or method.
-// Package rpc defines all other kinds.
+// These variables define the error responses for mistakes in HTTP itself, such as a wrong path or method. Package rpc
+// defines all other error responses.
 //
 //nolint:gochecknoglobals // never modified
 var (

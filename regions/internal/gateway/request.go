@@ -36,9 +36,8 @@ type exchange struct {
 	usage  string       // the message for a 405 or 415 from Connect, which sends these without a body
 }
 
-// observed returns a handler that calls serve and ensures that every request appears in the metrics. Normally the RPC
-// interceptors record a request. If the request ends before it reaches them, the handler records it, with the
-// parameter procedure as the label.
+// observed returns a handler that calls serve. If a request ends before the RPC interceptors can record it in the
+// metrics, the handler records the request itself. procedure is the RPC name that labels the metric.
 func observed(observer *rpc.Observer, procedure string, serve func(*exchange, *http.Request)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		x := &exchange{
@@ -87,8 +86,8 @@ func (x *exchange) errorCode() connect.Code {
 	}
 }
 
-// drainBody discards the rest of a rejected HTTP/1.1 request. If the connection closed
-// while the client was still sending, the client might never read the error.
+// drainBody reads and discards the remaining body of a rejected HTTP/1.1 request. Otherwise net/http might close the
+// connection while the client is still sending, and the client would miss the error response.
 func (x *exchange) drainBody(r *http.Request) {
 	if r.ProtoMajor != 1 || r.ContentLength == 0 {
 		return

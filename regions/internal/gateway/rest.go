@@ -28,7 +28,8 @@ const (
 	timeoutHeader = "X-Server-Timeout"
 	// maxTimeoutSeconds keeps the timeout from overflowing a time.Duration.
 	maxTimeoutSeconds = 1e6
-	// replyBufferBytes is enough for the counts of 100 videos with short ids. A larger reply allocates its own buffer.
+	// replyBufferBytes is the size of a pooled buffer for a JSON reply. The counts of 100 videos with short ids fit in
+	// it.
 	replyBufferBytes = 24 << 10
 )
 
@@ -153,8 +154,8 @@ func (rt *restRoute) decode(body io.Reader, r *http.Request, segments []string) 
 		return nil, invalidf("%s accepts no body at this path: leave the body out", rt.method)
 	case rt.hasBody:
 		if err := decodeJSON(fields, message.Interface()); err != nil {
-			// The error message may list all fields of the request. List only the fields that the body accepts, so
-			// that the client does not put a field of the URL's path into the body.
+			// The error message may list the valid field names. Remove from that list the fields that come from the
+			// URL's path, because the client must not send them in the body.
 			err.message = strings.Replace(err.message, fieldList(rt.input.Descriptor()), rt.fieldNames, 1)
 			return nil, err.toConnect()
 		}
@@ -262,8 +263,8 @@ func readBody(body io.Reader, r *http.Request) ([]byte, error) {
 	case len(data) > MaxBodyBytes:
 		return nil, tooLarge()
 	case len(data) > 0 && !isJSON(r.Header.Values("Content-Type")):
-		// A missing content type is an error too. A browser sends such a request to any origin without a CORS preflight,
-		// so accepting it would let web pages bypass the list of allowed origins.
+		// Reject a body without a Content-Type too. Browsers skip the CORS preflight check for such a request, so a web
+		// page from a forbidden origin could send one.
 		return nil, rpc.NewError(problemMediaType, "a request with a body needs the header Content-Type: application/json")
 	}
 	return data, nil

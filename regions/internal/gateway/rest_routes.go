@@ -90,7 +90,8 @@ func route[Req, Resp proto.Message](pattern string, serve func(context.Context, 
 	return rt
 }
 
-// matches reports whether a path has the route's fixed segments. It compares them without decoding.
+// matches reports whether the segments of a request's path fit the route's pattern. A variable matches any segment.
+// Fixed text must equal the segment as sent, without percent-decoding.
 func (rt *restRoute) matches(segments []string) bool {
 	return slices.EqualFunc(rt.segments, segments, func(want pathSegment, got string) bool {
 		return want.field != nil || want.text == got

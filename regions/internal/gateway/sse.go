@@ -38,8 +38,8 @@ func eventsHandler(cfg Config) http.Handler {
 		stream := &eventStream{w: x}
 		x.call.Request, x.call.Stream = &likewisev1.WatchCountsRequest{VideoIds: query["videoIds"]}, stream
 		err = watch(rpc.WithCall(r.Context(), &x.call), &x.call)
-		// Once the first event is sent, status 200 is sent too, so an error can only end the stream. The client then
-		// reconnects, and gets an error response if the cause persists.
+		// Send an error response only if the stream has not started, because the first event has otherwise already sent
+		// status 200. A started stream just ends, and the client reconnects.
 		if !stream.started {
 			x.reject(cmp.Or(err, storage.ErrClosing))
 		}

@@ -17,7 +17,8 @@ const (
 	maxFrameBytes = 4 << 10
 )
 
-// limitStream bounds the memory that a request holds for as long as its stream is open.
+// limitStream limits the memory that each open stream uses. For example, it rejects a request with large headers,
+// because net/http keeps the headers in memory until the stream ends.
 func limitStream(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		size := headerSize(r) + len(r.Host)

@@ -50,9 +50,9 @@ func (s *connSet) setState(netConn net.Conn, state http.ConnState) {
 	case state == http.StateActive:
 		c.markBusy()
 	case state == http.StateIdle:
-		// During a shutdown, either this function or a concurrent closeIdle must send the final response. So mark the
-		// connection as idle before reading s.finalResponse. In the opposite order, this function could see no response
-		// while closeIdle sees a busy connection, and neither would send it.
+		// Mark the connection as idle before reading s.finalResponse. In the opposite order, closeIdle could run
+		// between the two steps and skip the connection as busy. The connection would then never get its final
+		// response.
 		c.markIdle()
 		s.mu.Lock()
 		response := s.finalResponse
@@ -63,7 +63,7 @@ func (s *connSet) setState(netConn net.Conn, state http.ConnState) {
 	}
 }
 
-// closeIdle sends the final response on each connection that is idle now or becomes idle later.
+// closeIdle sends finalResponse, an HTTP 408, on each connection that is idle now or becomes idle later.
 func (s *connSet) closeIdle(finalResponse []byte) {
 	s.mu.Lock()
 	s.finalResponse = finalResponse
@@ -129,8 +129,8 @@ func (c *conn) markIdle() {
 	}
 }
 
-// startRequest reports whether the server may process the request. It returns false if the final
-// response has already answered the request.
+// startRequest reports whether the server may process r. It returns false if the shutdown has already sent its final
+// 408 on this connection, because the client takes that 408 to mean that r was not processed.
 func (c *conn) startRequest(r *http.Request) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -152,9 +152,8 @@ func (c *conn) closeIfUnused() {
 	}
 }
 
-// finishIfIdle sends the final response (HTTP 408) on an idle or unused connection, and closes the write side.
-// It leaves the read side open until the client closes the connection. An unused TLS connection is closed
-// instead.
+// finishIfIdle sends finalResponse (HTTP 408) if no request is in flight, and then closes only the write side of the
+// connection. A TLS connection that has never had a request is closed without a response.
 func (c *conn) finishIfIdle(finalResponse []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -166,7 +165,7 @@ func (c *conn) finishIfIdle(finalResponse []byte) {
 		return
 	}
 	c.state = finished
-	// An error below means that the client has closed the connection.
+	// Errors from the next calls are ignored: they mean that the client has closed the connection.
 	_ = c.SetWriteDeadline(time.Now().Add(finalResponseTimeout))
 	_, err := c.Write(finalResponse)
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); err == nil && ok {

@@ -12,7 +12,7 @@
 //     15.5.9). An idle client discards that response. A client whose request is on its way reads
 //     it as the reply, and learns that the request was not started.
 //
-// [Listen] covers the start of a node: it reserves a port, but refuses clients until [Server.Open].
+// [Listen] is for a node that is starting: it reserves a port, but refuses clients until [Server.Open] is called.
 package graceful
 
 import (
@@ -29,8 +29,8 @@ import (
 )
 
 const (
-	// handshakeTime is how long TCP handshakes get to complete before the listener closes. It is
-	// one round trip around the world.
+	// handshakeTime is how long Shutdown lets TCP handshakes in progress finish before it closes the listener. The
+	// value is about one network round trip between distant continents.
 	handshakeTime = 250 * time.Millisecond
 	pollInterval  = 5 * time.Millisecond
 )
@@ -40,7 +40,7 @@ var ErrTimeout = errors.New("drain timed out")
 
 // Config configures the shutdown of a Server.
 type Config struct {
-	// Timeout limits Shutdown. Each wait for clients takes a fixed fraction of it.
+	// Timeout is the longest time that Shutdown may take.
 	Timeout time.Duration
 	// FinalResponse is a complete HTTP/1.1 response with the status 408. Shutdown sends it on each idle HTTP/1.1
 	// connection, so that a client knows that its next request was not started. If FinalResponse is nil, Shutdown
@@ -70,8 +70,8 @@ func New(server *http.Server, listener net.Listener, cfg Config) *Server {
 	return s
 }
 
-// closeAfterResponse makes each response end its connection while the server drains. In HTTP/2,
-// net/http turns the header into a GOAWAY.
+// closeAfterResponse adds the header "Connection: close" to each response while the server drains. In HTTP/2, net/http
+// sends a GOAWAY frame in place of that header.
 func (s *Server) closeAfterResponse(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c, ok := r.Context().Value(connKey{}).(*conn); ok && !c.startRequest(r) {
@@ -108,9 +108,9 @@ func (s *Server) Serve() (err error) {
 	return fmt.Errorf("serve %s: %w", s.listener.Addr(), err)
 }
 
-// Shutdown stops accepting, and waits for the requests in flight. When ctx or Config.Timeout ends
-// first, Shutdown closes all connections and returns ErrTimeout or the cause of ctx. Serve must also be
-// called, before or concurrently.
+// Shutdown stops accepting connections, and waits for the requests in flight. If they outlast Config.Timeout or ctx,
+// Shutdown closes all connections and returns ErrTimeout or the cause of ctx. Shutdown waits for Serve to return, so it
+// blocks forever if Serve is never called.
 func (s *Server) Shutdown(ctx context.Context) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, s.cfg.Timeout, ErrTimeout)
 	defer cancel()
@@ -129,7 +129,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	return errors.Join(context.Cause(ctx), s.http.Close())
 }
 
-// moveClientsAway runs the three steps that the package comment describes.
+// moveClientsAway ends the clients' connections without losing a request. It closes the listener, then makes each
+// response close its connection, and finally sends Config.FinalResponse on idle connections.
 func (s *Server) moveClientsAway(ctx context.Context) {
 	rejectNewConns(s.listener)
 	storage.Sleep(ctx, min(handshakeTime, s.cfg.Timeout/20))

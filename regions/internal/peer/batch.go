@@ -13,8 +13,8 @@ import (
 	"likewise/storage"
 )
 
-// maxBatchDelay is the longest time for which a batch that has a connection blocks its queue. It is
-// about as long as a commit under load, and short compared with a round trip between continents.
+// maxBatchDelay limits how long queued writes wait for the previous batch, counted from when that batch got its
+// connection. The value is about the duration of a commit under load.
 const maxBatchDelay = 10 * time.Millisecond
 
 var (
@@ -98,8 +98,8 @@ func (b *batch) onConnect() {
 	b.scheduleNextLocked()
 }
 
-// scheduleNextLocked starts the next batch at most maxBatchDelay after this batch has connected.
-// It sets a timer only if a write is waiting, because a timer is costly for a single write.
+// scheduleNextLocked makes sure that the next batch starts at most maxBatchDelay after b got its connection. To
+// save the cost of a timer, it sets none while the queue is empty.
 func (b *batch) scheduleNextLocked() {
 	if b.queue.blockedBy != b || b.connectedAt.IsZero() || b.timer != nil {
 		return
@@ -116,7 +116,7 @@ func (b *batch) scheduleNextLocked() {
 	}
 }
 
-// unblockQueueLocked starts the next batch if this batch still blocks the queue, and writes are waiting.
+// unblockQueueLocked stops b from blocking its queue, and sends the waiting writes, if any, as the next batch.
 func (b *batch) unblockQueueLocked() {
 	if b.queue.blockedBy != b {
 		return
@@ -146,8 +146,8 @@ func (b *batch) deliver(answers []*peerv1.SetAnswer) {
 	b.unblockQueueLocked()
 }
 
-// finish fails the writes that got no answer. err is the call's error. cancelCause is nil unless
-// the call was canceled. If the peer was unreachable, finish also fails the writes in the queue.
+// finish fails the writes of b that got no answer. If the peer was unreachable, it also fails the queued writes.
+// err is the error of the SetMany call. cancelCause is the reason why this node canceled that call, or nil.
 func (b *batch) finish(err, cancelCause error) {
 	b.sender.mu.Lock()
 	defer b.sender.mu.Unlock()
@@ -168,9 +168,9 @@ func (b *batch) finish(err, cancelCause error) {
 	b.unblockQueueLocked()
 }
 
-// errorWithoutAnswer returns the error for a write that has no answer when the call ends with err. If the peer
-// sent err before it answered any write, err applies to every write of the batch. If the peer sent err after
-// an answer, the peer has started the batch, so the write's outcome is unknown.
+// errorWithoutAnswer returns the error for a write that is still unanswered when the SetMany call ends with err.
+// An error from the peer counts as a rejection of the write only if the peer has answered no write of the batch.
+// After an answer, the peer may have applied the other writes too, so their outcome is unknown.
 func (b *batch) errorWithoutAnswer(node routing.Node, err error) error {
 	if err == nil || b.answered && errorReply(err) != nil {
 		return badReply(node, errMissingAnswer)

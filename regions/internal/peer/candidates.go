@@ -13,9 +13,8 @@ import (
 )
 
 const (
-	// A write goes to another node if a node cannot reach its database. These two constants limit the number of
-	// such failed attempts: in one region, and in total. After reaching a limit, the write may still try the
-	// local node.
+	// A write stops trying a region after maxUnavailablePerRegion nodes there have reported that their database
+	// is unavailable. It stops trying all peers after maxUnavailable such reports in total.
 	maxUnavailablePerRegion = 2
 	maxUnavailable          = 5
 
@@ -54,8 +53,8 @@ func (c *candidates) next() (routing.Node, bool) {
 	return node, ok
 }
 
-// choose returns the first eligible node of the slot's route. This node is the last resort, even
-// if the route does not list it, or if its database seems to be down.
+// choose returns the first eligible node of the slot's route. It falls back to the local node if no node of the
+// route is eligible, or if maxUnanswered peers have not answered.
 func (c *candidates) choose() (routing.Node, bool) {
 	self := c.router.self
 	if c.unanswered >= maxUnanswered && c.selfEligible() {
@@ -125,7 +124,8 @@ func (c *candidates) refresh(ctx context.Context, epoch int64) {
 	ctx, cancel := context.WithTimeoutCause(ctx, refreshTimeout, errRefreshTimeout)
 	defer cancel()
 	if routes, err := source.Refresh(ctx, epoch); err == nil {
-		// The peer that reported the newer topology may still be the home node, so it becomes a candidate again.
+		// The last peer rejected the call only because this node's topology was outdated. Remove that peer from
+		// c.tried, so that the call can try it again with the new topology.
 		c.routes, c.tried = routes, c.tried[:len(c.tried)-1]
 	}
 }

@@ -18,8 +18,8 @@ import (
 	"likewise/storage"
 )
 
-// minWaitToMarkDown keeps a caller with a short deadline from marking a healthy peer as down. If the caller's
-// context ends an attempt sooner than this, the missing answer does not count against the peer.
+// minWaitToMarkDown is how long a caller must have waited for a peer before the caller's timeout or cancellation
+// marks the peer as down. Without this minimum, a very short timeout could mark a healthy peer as down.
 const minWaitToMarkDown = 250 * time.Millisecond
 
 var errHopTimeout = fmt.Errorf("%w: the peer took too long", context.DeadlineExceeded)
@@ -105,7 +105,8 @@ func (c *client) probe(ctx context.Context, node routing.Node) bool {
 	return err == nil && resp.GetNode() == node.Name
 }
 
-// observe counts an attempt, and marks the peer as down if the peer did not answer.
+// observe records an attempt in the metrics, and marks the peer as down if the peer did not answer. The parameter
+// call is the metric label for the kind of request: "set" or "batch_get".
 func (c *client) observe(ctx context.Context, call string, node routing.Node, began time.Time, err error) {
 	if err != nil && isUnanswered(err) && (ctx.Err() == nil || time.Since(began) >= minWaitToMarkDown) {
 		c.health.markDown(node)
@@ -113,9 +114,9 @@ func (c *client) observe(ctx context.Context, call string, node routing.Node, be
 	c.attempts.WithLabelValues(call, classify(err).label()).Inc()
 }
 
-// traceSent returns a context for one call. When the call gets a connection, the trace sets sent
-// and calls onConnect. While sent is false, no byte of the call can have reached the peer's handler.
-// If net/http retries a stream that the peer has not started, the trace resets sent.
+// traceSent returns a context that records in [sent] whether an HTTP request may have reached the peer. When the
+// request gets a connection, [sent] becomes true and onConnect runs. [sent] becomes false again if the peer
+// refuses the request unprocessed and net/http retries it.
 func traceSent(ctx context.Context, sent *atomic.Bool, onConnect func()) context.Context {
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn: func(string) { sent.Store(false) },

@@ -70,13 +70,14 @@ type Deps struct {
 	DatabaseDown func() bool
 	// OnCommit is called after this node has committed a write that another node forwarded.
 	OnCommit func(storage.VideoID, storage.Result)
-	// Deadline and MaxDeadline are the default and the longest timeout of a call from another node.
+	// Deadline is the timeout for a call from another node that sets no timeout. MaxDeadline caps a timeout that
+	// the other node has set.
 	Deadline, MaxDeadline time.Duration
 	// ReportHops adds HopHeader to the reply of each write.
 	ReportHops bool
 	// Observer counts and logs the calls from other nodes.
 	Observer *rpc.Observer
-	// Registerer receives the Router's metrics. It may be nil.
+	// Registerer is the Prometheus registry for the Router's metrics. If it is nil, the metrics are not exported.
 	Registerer prometheus.Registerer
 }
 
@@ -116,8 +117,8 @@ func (c *Config) Validate() error {
 
 func (c *Config) hopTimeout() time.Duration { return cmp.Or(c.HopTimeout, defaultHopTimeout) }
 
-// tlsConfig returns the TLS configuration for both ends of a connection. Each end accepts only a
-// certificate of the CA for CertificateName. The name matters if other services use the same CA.
+// tlsConfig returns the TLS configuration for both ends of a connection. Each end accepts only a certificate that
+// c.CA has issued for CertificateName. Checking the name keeps out other services that use the same CA.
 func (c *Config) tlsConfig() (*tls.Config, error) {
 	cert, err := tls.X509KeyPair(c.Cert, c.Key)
 	if err != nil {

@@ -1,9 +1,9 @@
 // Package peer sends each write and strong read of a reaction to the node that should serve it.
 // It also serves the calls that other nodes forward to this node.
 //
-// Any node can commit any slot. Forwarding only lets one node batch the writes of a slot. So a
-// [Router] tries the slot's home node first, and then the other nodes of the slot's route. A node
-// serves a forwarded call itself, and never forwards the call again.
+// Any node can commit a write to any slot (a partition of the reactions). But if one node gets all writes of a
+// slot, it can commit them in batches. So a [Router] tries the slot's home node first, and then the slot's
+// fallback nodes. A node never forwards a call that was forwarded to it.
 //
 // # When a node fails
 //

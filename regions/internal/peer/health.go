@@ -18,8 +18,9 @@ const (
 	maxConcurrentProbes = 16
 )
 
-// health lists the peers that did not answer this node. Gossip needs seconds to detect a dead node,
-// and never detects a peer that only this node cannot reach. health is safe for concurrent use.
+// health lists the peers that did not answer this node, so that the Router can skip them. Gossip is not enough
+// for that: it needs seconds to detect a dead node, and misses a peer that is unreachable only from this node.
+// health is safe for concurrent use.
 type health struct {
 	wake      chan struct{} // tells Router.Run that a peer is down
 	downCount atomic.Int64  // len(down); lets isDown skip the lock while all peers are up

@@ -33,9 +33,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // guard) is switched off.
 var guarded = true
 
-// requireGuard asserts that the parameter holds is true. While TestNegativeControls has switched a safety check
-// off, it asserts the opposite, which proves that the check is needed. The parameter promise describes the
-// condition.
+// requireGuard asserts a condition ([holds]) that a safety check should guarantee; [promise] describes it in the
+// failure message. If TestNegativeControls has disabled the safety check, the condition must be false instead.
 func requireGuard(t *testing.T, holds bool, promise string) {
 	t.Helper()
 	require.Equal(t, guarded, holds, promise)
@@ -206,7 +205,8 @@ func (c *cluster) requireSets(home, second, front int64) {
 		[]int64{c.home.store.Sets.Load(), c.second.store.Sets.Load(), c.front.store.Sets.Load()}, "writes at home, second, front")
 }
 
-// isolateFront sets a network fault between c.front, the node that the tests call, and every other node.
+// isolateFront applies a network fault to every link between c.front (the node that the tests call) and another
+// node.
 func (c *cluster) isolateFront(fault testkit.Fault) {
 	for _, n := range c.nodes[1:] {
 		c.network.Partition(c.front.Name, n.Name, fault)

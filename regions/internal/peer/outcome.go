@@ -69,12 +69,14 @@ func replyLost(node routing.Node, cause error) error {
 	return fmt.Errorf("%w: %w", storage.ErrOutcomeUnknown, &unansweredError{node.Name, cause})
 }
 
-// badReply returns the error for a write whose outcome the peer's reply does not reveal.
+// badReply returns an "outcome unknown" error for a write. Use it if the peer replied, but the write's answer is
+// missing or cannot be decoded.
 func badReply(node routing.Node, cause error) error {
 	return fmt.Errorf("%w: node %q: %w", storage.ErrOutcomeUnknown, node.Name, cause)
 }
 
-// callError converts the error of a call to a peer. sent says whether the call got a connection.
+// callError converts the error of a call to a peer into an error that says whether the peer may have applied the
+// call. [sent] is true if the request got a connection, and so may have reached the peer.
 func callError(node routing.Node, err error, sent bool) error {
 	switch reply := errorReply(err); {
 	case reply != nil:

@@ -32,10 +32,8 @@ var (
 // sender sends writes to peers in batches, because a call costs both nodes much more than one
 // more write in a call does. It keeps one queue for each peer, and is safe for concurrent use.
 //
-// A write that finds its queue idle is sent at once, as a batch of one. That batch blocks the queue
-// until its first reply arrives, or until maxBatchDelay after it got a connection. The writes that
-// arrive in this time form the next batch. So neither a stalled write nor a long round trip delays
-// later writes by more than maxBatchDelay. A write that is still in a queue was certainly not sent.
+// If a queue is idle, a write is sent at once. Writes that arrive after it wait, and form the next batch. The
+// next batch starts when the previous batch gets its first reply, or has been connected for maxBatchDelay.
 type sender struct {
 	newStub func(addr string) peerv1connect.PeerServiceClient // does not block
 	running sync.WaitGroup                                    // counts the batches in flight
@@ -52,9 +50,9 @@ type queue struct {
 
 	waiting   []*pendingWrite // in order of arrival
 	blockedBy *batch          // the batch that the waiting writes wait for; nil if the queue is idle
-	// connected says whether the latest batch got a connection. While it is false, the peer may be down, so a
-	// batch takes only one write. The other writes stay unsent in the queue, and can still safely go to another
-	// node.
+	// connected says whether the latest batch got a connection. While it is false, the peer may be down, and each
+	// batch takes only one write. The other writes stay unsent, so the Router can retry them at another node
+	// without the risk of applying them twice.
 	connected bool
 }
 
@@ -100,7 +98,8 @@ func (s *sender) queueLocked(node routing.Node) *queue {
 	return q
 }
 
-// retain forgets the queues of all addresses that are not in nameByAddr. A forgotten queue still sends its writes.
+// retain removes the queues of peers that have left the cluster. nameByAddr maps the address of each current node
+// to its name. Writes that already wait in a removed queue are still sent.
 func (s *sender) retain(nameByAddr map[string]string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -139,9 +138,8 @@ func (s *sender) send(ctx context.Context, node routing.Node, topology routing.T
 	return r.result, r.err
 }
 
-// enqueue adds a write to its peer's queue. If the queue is busy, the result [run] is nil, and a later batch
-// takes the write. If the queue is idle, the caller must call [run] to send the write, which saves starting a
-// goroutine.
+// enqueue adds a write to its peer's queue. If the queue was idle, enqueue returns a function [run] that sends
+// the write, and the caller must call it. Otherwise [run] is nil, and a later batch sends the write.
 func (s *sender) enqueue(ctx context.Context, write *pendingWrite) (q *queue, run func(), err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -151,7 +151,8 @@ func reportHop(ctx context.Context, node routing.Node, start time.Time, err erro
 	}
 }
 
-// ServeRoutes is a debugging page. For each slot, it names the node that this node would try first.
+// ServeRoutes serves a debugging page. For each slot, the page names the node to which this Router would first
+// send a write.
 func (r *Router) ServeRoutes(w http.ResponseWriter, _ *http.Request) {
 	var names [routing.Slots]string
 	routes := r.deps.Routes.Map()

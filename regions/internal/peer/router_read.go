@@ -71,8 +71,9 @@ func (r *Router) readRecovering(ctx context.Context, routes *routing.Map, user s
 	return r.read(ctx, routes, user, keys)
 }
 
-// read reads keys that one region serves. Any node can read any slot, so all keys follow the route
-// of the first key. A read changes nothing, so read tries the next node after any failure but overload.
+// read reads the user's reactions for keys, which must all be served by one region. It chooses the node by the
+// slot of the first key; that node can read the other keys too. If a peer fails, read tries the next node, unless
+// the peer reported overload.
 func (r *Router) read(ctx context.Context, routes *routing.Map, user storage.UserID, keys []storage.Key) ([]storage.VideoReaction, error) {
 	slot := routing.Slot(keys[0].Slot) //nolint:gosec // a slot is below 256
 	if routes.Serving(slot) == r.self.Region && !r.deps.DatabaseDown() {

@@ -44,8 +44,8 @@ func (c *cluster) getsIn(region routing.Region) (gets int64) {
 	return gets
 }
 
-// requireGetMany reads Alice's reactions to 30 videos in one call. Each read that failedRegion serves must fail
-// with the error [want]. Every other read must return the reaction that the database holds.
+// requireGetMany reads Alice's reactions to 30 videos in one call. It asserts the error [want] for each reaction
+// that is routed to failedRegion, and the stored reaction for all others.
 func (c *cluster) requireGetMany(ctx context.Context, failedRegion routing.Region, want error) {
 	c.t.Helper()
 	videos, failed := c.likeSomeVideos(), false

@@ -192,7 +192,8 @@ func TestSetReportsUnknownOutcomeIfAllRepliesAreLost(t *testing.T) {
 	})
 }
 
-// net/http still holds the request bodies when a connection breaks. It must not send them again.
+// When a connection breaks, net/http must not resend the requests that were in flight, because the peer could
+// then apply a write twice.
 func TestSetIsNotResentAfterConnectionBreaks(t *testing.T) {
 	inCluster(t, oneRegion, func(t *testing.T, c *cluster) {
 		const writes = 20

@@ -17,8 +17,8 @@ var errDatabaseDown = &rpc.NothingChangedError{
 	Cause: &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: errors.New("the database is down")},
 }
 
-// ConfigureServer makes server serve the calls of other nodes, over HTTP/2 and mutual TLS.
-// The Router must have a Config.
+// ConfigureServer sets up server to handle the calls of other nodes, over HTTP/2 and mutual TLS. Call it only if
+// New was given a non-nil Config, which holds the TLS certificates.
 func (r *Router) ConfigureServer(server *http.Server) {
 	path, handler := peerv1connect.NewPeerServiceHandler(service{r},
 		connect.WithReadMaxBytes(maxMessageBytes),
@@ -30,7 +30,8 @@ func (r *Router) ConfigureServer(server *http.Server) {
 	server.IdleTimeout = 2 * idleTimeout // the calling node closes an idle connection first
 }
 
-// StartDraining makes this node reject new calls from other nodes, which then try their next candidate.
+// StartDraining makes this node reject new calls from other nodes. A node whose call is rejected retries the call
+// elsewhere.
 func (r *Router) StartDraining() { r.draining.Store(true) }
 
 // service implements likewise.peer.v1.PeerService. It serves every call from this node's Store.
@@ -57,13 +58,15 @@ func (s service) Probe(context.Context, *peerv1.ProbeRequest) (*peerv1.ProbeResp
 	return &peerv1.ProbeResponse{Node: s.router.self.Name, Leaving: s.router.draining.Load()}, nil
 }
 
-// admit rejects a call that another node should serve. epoch and hash identify the caller's topology.
+// admit returns an error if this node is draining, if its database is down, or if the calling node's topology is
+// outdated. epoch and hash are the version and the checksum of the calling node's topology.
 func (s service) admit(epoch int64, hash uint64) error {
 	if s.router.draining.Load() {
 		return rpc.ErrDraining
 	}
-	// Report a database outage before comparing the topologies. During an outage, this node's topology may have
-	// been undone by a database restore, and the caller must not be told to wait for that topology.
+	// Check the database before comparing the topologies. While the database is down, a restore from backup may
+	// discard this node's topology. A StaleMapError would then make the caller wait for a topology that no longer
+	// exists.
 	if s.router.deps.DatabaseDown() {
 		return errDatabaseDown
 	}

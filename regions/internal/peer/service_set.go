@@ -29,8 +29,8 @@ type finishedWrite struct {
 	index int
 }
 
-// SetMany commits the writes of another node concurrently, and answers each write when it has
-// finished. SetMany returns after all writes have finished, even if the caller has disconnected.
+// SetMany concurrently commits the writes that another node has forwarded, and streams back each write's result
+// as soon as it is known. It returns only after all writes have finished, even if that node has disconnected.
 func (s service) SetMany(ctx context.Context, req *peerv1.SetManyRequest, stream *connect.ServerStream[peerv1.SetManyResponse]) (err error) {
 	arrived, items := time.Now(), req.GetSets()
 	if err := s.admit(req.GetTopologyEpoch(), req.GetTopologyHash()); err != nil {
@@ -73,7 +73,8 @@ func (s service) SetMany(ctx context.Context, req *peerv1.SetManyRequest, stream
 	return err
 }
 
-// set commits one write. The write's timeout counts from the time at which its call arrived.
+// set commits one forwarded write. The write's timeout starts at [arrived], the time when this node received the
+// SetMany request.
 func (s service) set(ctx context.Context, arrived time.Time, item *peerv1.SetItem) (_ storage.Result, err error) {
 	defer rpc.Recover(&err)
 	deps := &s.router.deps
@@ -129,7 +130,8 @@ type flushControl struct {
 
 type flushControlKey struct{}
 
-// withFlushControl lets handler call skipNextFlush.
+// withFlushControl wraps the ResponseWriter of each request in a flushControl. skipNextFlush has no effect in a
+// handler without this wrapper.
 func withFlushControl(handler http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		control := &flushControl{ResponseWriter: w}

@@ -85,8 +85,8 @@ func TestServiceAcceptsOnlyNodes(t *testing.T) {
 	}
 }
 
-// A forwarding node can abandon a call after it has sent only the header. If the call's timeout has
-// passed by then, the receiving node must not report the missing body as an internal error.
+// A forwarding node may send a request's HTTP headers, and then time out before it sends the body. The receiving
+// node must not count the missing body as an internal error.
 func TestServiceDoesNotCountAbandonedCallAsInternal(t *testing.T) {
 	inCluster(t, oneRegion, func(t *testing.T, c *cluster) {
 		body, sending := io.Pipe()

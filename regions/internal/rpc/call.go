@@ -31,10 +31,10 @@ type Call struct {
 	Response proto.Message
 	// Stream sends the replies of a streaming RPC. It is nil for a unary RPC. An interceptor may wrap it.
 	Stream Stream
-	// Counted is true if an Observer records the call in the metrics. If it stays false, package gateway records
-	// the request.
+	// Counted is set by Observer.Observe when it records the call in the metrics. Package gateway records only
+	// the requests for which Counted is false, so that no request is counted twice.
 	Counted bool
-	// SkipRefresh is true if the client's limit does not allow the call to refresh cached counts.
+	// SkipRefresh is true if the client's rate limit forbids this call to reload cached counts from the database.
 	SkipRefresh bool
 
 	// The fields below carry Connect's values through a Chain.

@@ -29,8 +29,8 @@ func ByKind(unary, stream Interceptor) Interceptor {
 // handlers of unary and server-streaming RPCs.
 type Chain []Interceptor
 
-// Then returns a Handler that runs the interceptors around handler. Call Then once for each
-// route. The returned Handler allocates nothing itself.
+// Then returns a Handler that runs the interceptors around handler. Then allocates memory, so call it once when
+// setting up a route, not for each request.
 func (c Chain) Then(handler Handler) Handler {
 	for _, intercept := range slices.Backward(c) {
 		next := handler

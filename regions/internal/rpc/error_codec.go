@@ -62,9 +62,9 @@ func sentinelAs(target, decoded error, detail proto.Message) errorCodec {
 	}
 }
 
-// aboutCall returns the codec for an error about the call itself, such as an invalid request or a timeout. The
-// codec cannot decode, so a forwarding node does not pass such an error from a peer on to the client. The error
-// would describe the call between the two nodes, not the client's call.
+// aboutCall returns an encode-only codec for an error such as an invalid request or a timeout. [match] finds that
+// error in a chain of wrapped errors. There is no decoder, because such an error from a peer describes the call
+// between the two nodes, and must not reach the client.
 func aboutCall(match func(error) error) errorCodec {
 	return errorCodec{encode: func(err error) ([]proto.Message, error) { return nil, match(err) }}
 }

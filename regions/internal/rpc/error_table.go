@@ -147,7 +147,8 @@ var errorTable = []errorRow{ //nolint:gochecknoglobals // never modified
 		sentinel(storage.ErrStaleMap, retryAfter(storage.RetryAfter)),
 	},
 
-	// A peer has not started the call. Only other nodes get these errors.
+	// With these errors, a node rejects a forwarded call without executing it. Only the forwarding node sees
+	// them.
 	{ProblemUnavailable, "this node is draining", sentinel(ErrDraining, &peerv1.Leaving{})},
 	{
 		Problem{connect.CodeFailedPrecondition, ProblemInternal.Status, ProblemInternal.Slug, ProblemInternal.Title},
@@ -207,7 +208,8 @@ func isWriteToDeletedVideo(err error) bool {
 	return ok && rejected.State == storage.VideoDeleted
 }
 
-// retryAfter returns the detail that tells a client when to retry. A delay of zero selects the default.
+// retryAfter returns the error detail that tells a client how long to wait before a retry. If delay is not
+// positive, it uses storage.RetryAfter.
 func retryAfter(delay time.Duration) *likewisev1.RetryAfter {
 	if delay <= 0 {
 		delay = storage.RetryAfter

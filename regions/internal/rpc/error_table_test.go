@@ -158,10 +158,8 @@ func (p inProcess) Do(r *http.Request) (*http.Response, error) {
 	return w.Result(), nil
 }
 
-// A client must get the same error whether the error arose on the node that it called, or on a peer to which
-// that node forwarded the request. The test skips errors about the call itself, such as a timeout (see
-// aboutCall): if a peer returns one of these, the client learns only whether the request may have changed
-// anything.
+// A client must get the same error whether the error arose on the node that it called, or on a peer to which that
+// node forwarded the request. The test skips errors that are not passed on from a peer, such as a timeout.
 func TestFromPeerPreservesErrorThatClientSees(t *testing.T) {
 	t.Parallel()
 	for name, c := range errorCases() {

@@ -16,14 +16,14 @@ import (
 )
 
 var (
-	// ErrDraining means that a peer is shutting down and has not started the call.
+	// ErrDraining means that a peer rejected a call without executing it, because the peer is shutting down.
 	ErrDraining = errors.New("this node is draining")
 	// ErrPanic means that the code that served a call panicked.
 	ErrPanic = errors.New("panicked")
 )
 
-// InvalidError rejects a request for a reason that the rules in the .proto files cannot express.
-// The client reads both fields, so they must not quote the request.
+// InvalidError rejects a request for a reason that the rules in the .proto files cannot express. Field and
+// Message are sent to the client, and must not contain text copied from the request.
 type InvalidError struct{ Field, Message string }
 
 func (e *InvalidError) Error() string { return e.Field + " " + e.Message }
@@ -34,8 +34,8 @@ type NothingChangedError struct{ Cause error }
 func (e *NothingChangedError) Error() string { return e.Cause.Error() }
 func (e *NothingChangedError) Unwrap() error { return e.Cause }
 
-// StaleMapError means that a peer rejected a call because the calling node's topology (its map of the cluster) is older
-// than the peer's. The peer has not started the call.
+// StaleMapError means that a peer rejected a call without executing it, because the calling node's topology (its
+// map of the cluster) is outdated. Epoch is the version of the peer's topology.
 type StaleMapError struct{ Epoch int64 }
 
 func (e *StaleMapError) Error() string {
@@ -111,8 +111,8 @@ func ToConnect(err error) *connect.Error {
 }
 
 // publicError is like ToConnect, but uses connect.CodeCanceled for every error once ctx is canceled. The error
-// still says whether a write may have been applied, because the client may still read the reply: net/http also
-// cancels ctx when an HTTP/1.1 client closes only the sending side of its connection.
+// still says whether a write may have been applied. A client can read it: an HTTP/1.1 client that closes only the
+// sending side of its connection cancels ctx, but still receives the reply.
 func publicError(ctx context.Context, err error) *connect.Error {
 	if !errors.Is(ctx.Err(), context.Canceled) {
 		return ToConnect(err)

@@ -15,8 +15,8 @@ import (
 // ErrPeerTimeout means that a peer ran out of time, and has certainly not applied the write.
 var ErrPeerTimeout = errors.New("the peer ran out of time, and changed nothing")
 
-// These errors stand for failures that a peer has reported. A peer does not send the cause of a failure, but
-// logs it.
+// These errors stand for failures that a peer has reported. They carry no cause: the cause is only in the peer's
+// log.
 var (
 	errPeerFailed      = &NothingChangedError{errors.New("the peer failed, and changed nothing")}
 	errPeerUnavailable = errors.New("the peer cannot reach the database")

@@ -24,13 +24,15 @@ type ItemErrors struct {
 	failures  map[failureClass]failures
 }
 
-// failures sums up the failed items of one class.
+// failures holds the first error and the number of failed items, for the items of a batch that share a
+// failureClass.
 type failures struct {
 	first error
 	count int
 }
 
-// ItemErrors returns the ItemErrors for one call of procedure.
+// ItemErrors returns an empty recorder for the item results of one batch call. procedure is the RPC's name, which
+// labels the metrics and the log lines.
 func (o *Observer) ItemErrors(procedure string) *ItemErrors {
 	return &ItemErrors{observer: o, procedure: procedure}
 }

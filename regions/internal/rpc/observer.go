@@ -95,8 +95,8 @@ func (o *Observer) count(procedure, label string, began time.Time) {
 // CountPanic counts a panic that was recovered outside Observe.
 func (o *Observer) CountPanic() { o.panics.Inc() }
 
-// recoverPanic turns a handler's panic into an internal error. Defer it.
-// It passes on http.ErrAbortHandler, which tells net/http to drop the connection.
+// recoverPanic turns a handler's panic into an internal error in *err. Call it with defer. The exception is
+// http.ErrAbortHandler: recoverPanic panics with it again, so that net/http aborts the response.
 func (o *Observer) recoverPanic(procedure string, err *error) {
 	switch reason := recover(); reason {
 	case nil:
@@ -123,8 +123,9 @@ type failureClass struct {
 	level zapcore.Level
 }
 
-// classify returns the class of a failed call. Normally the label is the code that the client gets. A failure that a
-// client can provoke on a healthy node gets another label, so that the client cannot fill the log or raise an alert.
+// classify returns the metric label and the log level for a failed call. Normally the label is the error code
+// that the client gets. Failures that a client can cause on a healthy node, such as missing a very short
+// deadline, get labels that raise no alert.
 func classify(ctx context.Context, public *connect.Error, cause error) failureClass {
 	code := public.Code()
 	expired := errors.Is(cause, context.DeadlineExceeded) || errors.Is(cause, errPeerUnknown)

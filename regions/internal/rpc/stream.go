@@ -23,8 +23,8 @@ const sendTimeout = 5 * time.Second
 // code "internal", which would report the client's mistake as a failure of the node.
 var errBadFrames = &InvalidError{Field: "the body", Message: "must be exactly one framed message of at most 16 KiB"}
 
-// ReceiveRequest is the Interceptor that receives the one request of a Connect stream into Call.Request.
-// Put it before every interceptor that reads Call.Request. These interceptors then treat unary calls and streams alike.
+// ReceiveRequest is the Interceptor that reads the single request message of a Connect stream into Call.Request.
+// Put it before every interceptor that uses Call.Request, because that field is nil for such a stream until then.
 func ReceiveRequest(ctx context.Context, call *Call, next Handler) error {
 	conn := call.connectStream
 	if conn == nil {
@@ -103,8 +103,8 @@ func (s timedStream) Send(message any) error {
 	return nil
 }
 
-// EndStreams returns an Interceptor that cancels all streams when the context [draining] ends. A stream that
-// the Interceptor or the client cancels ends without an error. Unary calls are not affected.
+// EndStreams returns an Interceptor that cancels all streams when the context [draining] ends, at shutdown. A
+// canceled stream ends without an error, also if the client canceled it. Unary calls are not affected.
 func EndStreams(draining context.Context) Interceptor {
 	return func(ctx context.Context, call *Call, next Handler) error {
 		if call.Stream == nil {
@@ -119,8 +119,9 @@ func EndStreams(draining context.Context) Interceptor {
 	}
 }
 
-// CancelOnDrain returns a child of ctx that is canceled when the context [draining] ends. The drain also
-// interrupts a read of the request's body. The HTTP handler of w must call stop before it returns.
+// CancelOnDrain returns a child of ctx that is canceled when the context [draining] ends, at shutdown. At that
+// moment it also sets a read deadline on w, to interrupt any read of the request's body. The HTTP handler must
+// call stop before the handler returns.
 func CancelOnDrain(ctx, draining context.Context, w http.ResponseWriter) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var interrupting sync.WaitGroup

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// NetworkReserve is the longest part of a client's timeout that is reserved for the reply to
-	// reach the client. It is one round trip between distant regions.
+	// NetworkReserve is the most time that a node subtracts from a client's timeout, to leave time for the reply
+	// to reach the client. It equals one round trip between distant regions.
 	NetworkReserve = 250 * time.Millisecond
 
 	// shortTimeout is the shortest client timeout that a healthy node is expected to meet. A call that misses a
@@ -22,8 +22,8 @@ const (
 // ErrTimeout is the cause of a context whose call has run out of time.
 var ErrTimeout = fmt.Errorf("%w: the call took too long", context.DeadlineExceeded)
 
-// Timeout returns an Interceptor that gives each call a deadline. If the client has set no timeout, the time
-// limit is the parameter [standard]. Otherwise the limit is TimeToServe(the client's timeout, longest).
+// Timeout returns an Interceptor that gives each call a deadline. A call without a client timeout may run for
+// [standard]. Any other call may run slightly shorter than its client's timeout, and at most for [longest].
 func Timeout(standard, longest time.Duration) Interceptor {
 	return func(ctx context.Context, call *Call, next Handler) error {
 		limit := standard
@@ -40,9 +40,9 @@ func Timeout(standard, longest time.Duration) Interceptor {
 	}
 }
 
-// TimeToServe returns how long a node may work on a call, given the client's timeout. The result is at most
-// the parameter [longest]. The node stops before the client's timeout, so that the node's error still reaches
-// the client and can say that nothing was changed. A client that timed out first would not know the outcome.
+// TimeToServe returns how long a node may work on a call: slightly less than the client's timeout, and at most
+// [longest]. The margin lets the node's error reach the client in time, so that the client learns whether its
+// write was applied.
 func TimeToServe(timeout, longest time.Duration) time.Duration {
 	return min(longest, timeout-min(timeout/4, NetworkReserve))
 }

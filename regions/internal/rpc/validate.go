@@ -42,9 +42,8 @@ func Validate(ctx context.Context, call *Call, next Handler) error {
 	return next(ctx, call)
 }
 
-// knownValid reports whether a request is certainly valid. It checks the most frequent requests in plain Go,
-// because the library protovalidate takes longer than a read from the cache. False does not mean invalid:
-// protovalidate then checks the request, and produces any error message.
+// knownValid is a fast check that lets the most frequent requests skip the slow library protovalidate. True means
+// that the request is valid. False means only that protovalidate must decide.
 func knownValid(request proto.Message) bool {
 	switch req := request.(type) {
 	case *likewisev1.GetCountsRequest:

@@ -11,8 +11,8 @@ import (
 )
 
 // pipeCapacity is the number of unread bytes at which Write blocks. It is large because a blocked Write can hang a
-// test. TLS and HTTP/2 hold a mutex during Write, and the fake clock of testing/synctest stands still while a goroutine
-// waits for a mutex.
+// test: other goroutines then wait for the writer's TLS or HTTP/2 mutex, and a wait for a mutex stops the fake clock of
+// testing/synctest.
 const pipeCapacity = 1 << 20
 
 // pipe is one direction of a connection. The network's mutex guards it.

@@ -95,7 +95,8 @@ func hasVersion(state storage.State, expected *int64) bool {
 	return expected == nil || *expected == state.Version || *expected == 0 && state.Reaction == storage.None
 }
 
-// Set changes a reaction and its counter shard without the checks of Write.
+// Set changes a reaction and its counter shard. Unlike Write, it does not check the idempotency key, the video's state
+// or the expected version.
 func (db *Database) Set(set storage.Set) storage.Result {
 	db.mu.Lock()
 	defer db.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Fault is the condition of the traffic from one node to another.
+// Fault is a kind of network failure that affects the traffic from one node to another.
 type Fault int
 
 const (
@@ -58,8 +58,8 @@ func (n *Network) SetLatency(latency time.Duration) {
 	n.latency = latency
 }
 
-// SetFault sets the condition of the traffic in one direction only. For example, after a Stall from node A to
-// node B, B's requests still reach A, but A's replies and A's own requests do not reach B.
+// SetFault applies a fault to the bytes that the node [from] sends to the node [to], both requests and replies. Use
+// Partition to apply a fault in both directions.
 func (n *Network) SetFault(from, to string, fault Fault) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -75,7 +75,7 @@ func (n *Network) SetFault(from, to string, fault Fault) {
 	}
 }
 
-// Partition sets the condition of the traffic between two nodes in both directions.
+// Partition applies a fault to the traffic between the nodes a and b, in both directions.
 func (n *Network) Partition(a, b string, fault Fault) {
 	n.SetFault(a, b, fault)
 	n.SetFault(b, a, fault)

@@ -37,8 +37,8 @@ type Store struct {
 	ProjectionLag time.Duration // is reported with the primary's counts, and also subtracted from their as-of
 	Down          atomic.Bool   // fails count reads from the primary with ErrDatabaseDown
 
-	// These fields count the calls that write reactions, read reactions, read counts and set a video's state. A call
-	// for several videos counts once.
+	// Sets counts the calls that write reactions, and Gets the calls that read reactions. Counts counts the calls that
+	// read counts, and States the calls that set a video's state. A batch is one call.
 	Sets, Gets, Counts, States atomic.Int64
 	CountsFrom                 [storage.Primary + 1]atomic.Int64 // Counts, by requested source
 
@@ -150,20 +150,20 @@ func (s *Store) GetMany(ctx context.Context, user storage.UserID, keys []storage
 	return reactions, nil
 }
 
-// ByUser is a stub that always lists one like, of the video "cat". It calls Get, and returns any error from Get.
+// ByUser is a stub that always lists one like, of the video "cat". It fails whenever Get fails, so that tests can
+// inject errors.
 func (s *Store) ByUser(ctx context.Context, user storage.UserID, _ lists.Entry, _ int) ([]lists.Entry, error) {
 	_, err := s.Get(ctx, 0, "cat", user)
 	return []lists.Entry{{Video: "cat", User: user, Reaction: storage.Like}}, err
 }
 
-// ByVideo is a stub that always lists one like, by the user "alice". It calls Get, and returns any error from
-// Get.
+// ByVideo is a stub that always lists one like, by the user "alice". It fails whenever Get fails, so that tests can
+// inject errors.
 func (s *Store) ByVideo(ctx context.Context, _ storage.VideoID, after lists.Entry, limit int) ([]lists.Entry, error) {
 	return s.ByUser(ctx, "alice", after, limit)
 }
 
-// Erase is a stub that erases nothing and returns an empty result. It calls Get, and returns any error from
-// Get.
+// Erase is a stub that erases nothing. It fails whenever Get fails, so that tests can inject errors.
 func (s *Store) Erase(ctx context.Context, user storage.UserID, _ func(erasure.Receipt)) (erasure.Result, error) {
 	_, err := s.Get(ctx, 0, "cat", user)
 	return erasure.Result{}, err

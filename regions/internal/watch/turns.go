@@ -67,8 +67,8 @@ func (h *Hub) startRound() (topics []*topic) {
 	return topics
 }
 
-// takeTurnLocked adds a client's next video to the round, the list of videos to load. A client that watches at most
-// videosPerStream videos adds them all in one turn, so that none of them waits behind clients with many videos.
+// takeTurnLocked appends the client's next video to round, the list of videos to load. If the client watches at most
+// videosPerStream videos, it appends all of them, so that a small client never needs a second turn.
 func (h *Hub) takeTurnLocked(c *clientState, round []*topic) []*topic {
 	limit := len(round) + 1
 	if c.videos <= videosPerStream {

@@ -23,7 +23,7 @@ import (
 
 const (
 	// minInterval is the shortest pause between two rounds of loading the watched videos. It is a little longer than
-	// the count cache's default refresh interval, so that each round makes the cache refresh its counts.
+	// the count cache's default RefreshAfter. The cached counts are then due for a refresh in every round.
 	minInterval = 350 * time.Millisecond
 	// timePerMessage limits a busy node to about 10,000 messages per second. After a round, Run pauses for
 	// timePerMessage times the number of watchers that got new counts.
@@ -32,8 +32,8 @@ const (
 	keepAlive = 15 * time.Second
 	// maxVideos bounds the distinct videos that a node watches.
 	maxVideos = 50_000
-	// reservedVideos is the number of videos beyond maxVideos that only small streams (at most videosPerStream videos)
-	// may add. So an ordinary web page can still open a stream after large streams have used up maxVideos.
+	// reservedVideos is extra capacity on top of maxVideos. Only streams that watch at most videosPerStream videos
+	// may use it. An ordinary web page can then still open a stream after large streams have used up maxVideos.
 	reservedVideos = 10_000
 	// videosPerStream makes large streams count more towards Config.PerClient: a stream counts once for every
 	// videosPerStream videos that it watches, rounded up.
@@ -41,8 +41,8 @@ const (
 	// roundSize limits the videos that Run loads in one round (one pass of its loop). With the pause of minInterval
 	// between rounds, a node loads at most about 5,000 videos per second.
 	roundSize = 2000
-	// A new stream normally starts with the counts that Run has already loaded. If Run has skipped a video for
-	// staleRounds passes of its loop, those counts are stale, so the stream loads the video itself.
+	// staleRounds is how many passes of Run's loop may skip a video before the Hub's counts of the video are stale.
+	// A new stream reloads stale counts before it sends its first message.
 	staleRounds = 3
 	// loadChunk is the number of videos in one call of Config.Load.
 	loadChunk = 500
@@ -58,12 +58,13 @@ var (
 type Config struct {
 	// Load returns the counts or an error for each video, in the order of the videos. The Hub passes no duplicates.
 	Load func(context.Context, []storage.VideoID) []*likewisev1.CountsOutcome
-	// AllowLoad charges the load of one video to the client with the given key, and reports whether the client is
-	// within its limit. It must not block.
+	// AllowLoad is a rate limiter: it reports whether the Hub may load one more video for the client with the given
+	// key. Each call counts as one load. It must not block.
 	AllowLoad func(key string) bool
 	// Now returns the database's time.
 	Now func() time.Time
-	// PerNode and PerClient limit the open streams.
+	// PerNode is the maximum number of open streams on this node. PerClient is the maximum for one client; a stream
+	// that watches many videos counts as several streams towards PerClient.
 	PerNode, PerClient int
 }
 
@@ -71,7 +72,8 @@ type Config struct {
 type Client struct {
 	// Key names a user, a network address or a connection.
 	Key string
-	// LimitStreams applies Config.PerClient to the client. LimitLoads applies Config.AllowLoad.
+	// LimitStreams says whether Config.PerClient limits this client's open streams. LimitLoads says whether the Hub
+	// calls Config.AllowLoad before Run loads a video for this client.
 	LimitStreams, LimitLoads bool
 }
 
@@ -109,9 +111,8 @@ type value struct {
 	revision int64
 	// changedAt is the database's time at which this node first saw the current like and dislike counts.
 	//
-	// Normally a stream gets a message only when the counts change. It gets one more message when the as-of time of the
-	// counts passes changedAt. A client needs that message because it compares the as-of time with the commit time of
-	// its own write, to learn whether the counts include the write.
+	// A stream gets one extra message, with unchanged counts, when their as-of time passes changedAt. From that
+	// later as-of time, a client can tell that the counts include the client's own write.
 	changedAt time.Time
 }
 
@@ -130,8 +131,8 @@ func (h *Hub) Run(ctx context.Context) {
 	}
 }
 
-// wake tells each stream that watches one of the topics to send new counts. It returns the number of these streams,
-// without the streams that it has already woken in this pass of Run's loop.
+// wake tells each stream that watches one of the topics to send new counts. It returns the number of streams that it
+// woke for the first time in the current pass of Run's loop.
 func (h *Hub) wake(topics []*topic) (woken int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -150,8 +151,9 @@ func (h *Hub) wake(topics []*topic) (woken int) {
 	return woken
 }
 
-// load loads and publishes the topics' counts, and returns the topics whose watchers need a message. If ctx has
-// ended, load publishes nothing, so that the error of one canceled stream does not reach the video's other watchers.
+// load loads and stores the counts of the topics (watched videos), and returns the topics whose streams need a
+// message. If ctx has ended, load stores nothing. Otherwise one stream's cancellation error would be sent to all
+// streams that watch the same video.
 func (h *Hub) load(ctx context.Context, topics []*topic) (changed []*topic) {
 	videos, before := make([]storage.VideoID, len(topics)), make([]*value, len(topics))
 	for i, t := range topics {
@@ -169,8 +171,8 @@ func (h *Hub) load(ctx context.Context, topics []*topic) (changed []*topic) {
 	return changed
 }
 
-// publish replaces the value old by the video's newest counts or error, and reports whether the video's watchers must
-// be sent a message. It does nothing if a concurrent load has already replaced old.
+// publish stores outcome (counts or an error) as the video's latest value, and reports whether the video's streams
+// need a message. old is the value from before the load. If another load has replaced old, publish does nothing.
 func (t *topic) publish(old *value, outcome *likewisev1.CountsOutcome, now time.Time) bool {
 	if old == nil {
 		return t.latest.CompareAndSwap(nil, &value{outcome, 1, now})
@@ -231,8 +233,8 @@ func takeNew(topics []*topic, sent []int64) (outcomes []*likewisev1.CountsOutcom
 	return outcomes
 }
 
-// weight returns how much of the limit Config.PerClient is used by one stream that watches the given number of
-// videos.
+// weight returns how many streams a single stream with this number of videos counts as, for the limit
+// Config.PerClient.
 func weight(videos int) int { return 1 + (videos-1)/videosPerStream }
 
 func (h *Hub) join(client Client, videos []storage.VideoID) (*watcher, error) {
