@@ -1,7 +1,7 @@
 //go:build environments
 
-// Package example tests the Lab, a web page of "likewise demo", in Chromium. The test takes minutes and mostly waits,
-// so it has its own package, which go test runs in parallel with the other packages.
+// Package example tests the Lab, a web page of "likewise demo", in Chromium. The Lab runs load tests that need both
+// cores of a small machine. So the test has its own package, which the Makefile runs after the other packages.
 package example
 
 import (
