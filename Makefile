@@ -54,7 +54,7 @@ test-environments: build ## Run tier 2, with other programs and PostgreSQL versi
 	@$(INSTALL_DATABASE)
 	LIKEWISE_BUF=$$(go tool -modfile=proto/tools/go.mod -n buf) \
 		e2e/environments/with-programs go test -count=1 -p 3 -timeout 30m -tags environments \
-		$(filter-out ./storage/% %/example/,$(call tagged,environments))
+		./e2e/environments $(filter-out ./storage/% ./e2e/environments/%,$(call tagged,environments))
 	e2e/environments/with-programs go test -count=1 -timeout 30m -tags environments ./e2e/environments/example
 	go test -count=1 -tags environments -coverpkg=./storage/sqldb,./storage/counts -coverprofile=bin/dialect.cover ./storage/sqldb ./storage/sqlstore
 	awk -f e2e/harness/fakecockroach/coverage.awk bin/dialect.cover
