@@ -26,7 +26,10 @@ else
 endif
 
 # $(call tagged,TAG) lists the packages that have tests with a build tag.
-tagged = $(sort $(dir $(shell grep -rlE --include='*_test.go' '^//go:build (.* )?$(1)\b' ./cmd ./regions ./routing ./storage ./deploy ./e2e)))
+# $(call only,TAG) is the flag of go test that selects these tests, so that a later tier does not repeat tier 1.
+files  = grep -rlE --include='*_test.go' '^//go:build (.* )?$(1)\b' ./cmd ./regions ./routing ./storage ./deploy ./e2e
+tagged = $(sort $(dir $(shell $(files))))
+only   = -run "^($$($(files) | xargs grep -hoE '^func Test\w+' | cut -c 6- | paste -sd '|' -))$$"
 
 # This filter fails if a -run pattern selects no test.
 REQUIRE_TESTS := { none=0; while IFS= read -r line; do echo "$$line"; [[ $$line != *"no tests to run"* ]] || none=1; done; exit $$none; }
@@ -50,12 +53,12 @@ test: build ## Run tier 1, which needs only Go and a database (RACE=1 PACKAGES=.
 	@$(INSTALL_DATABASE)
 	$(TEST) $(if $(RACE),-race) $(PACKAGES)
 
-test-environments: build ## Run tier 2, with other programs and PostgreSQL versions; installs missing programs
+test-environments: build ## Run tier 2, with other programs and PostgreSQL versions; installs missing programs (SHORT=1)
 	@$(INSTALL_DATABASE)
 	LIKEWISE_BUF=$$(go tool -modfile=proto/tools/go.mod -n buf) \
-		e2e/environments/with-programs go test -count=1 -p 3 -timeout 30m -tags environments \
+		e2e/environments/with-programs go test -count=1 -p 3 -timeout 30m -tags environments $(if $(SHORT),-short) $(call only,environments) \
 		./e2e/environments $(filter-out ./storage/% ./e2e/environments/%,$(call tagged,environments))
-	e2e/environments/with-programs go test -count=1 -timeout 30m -tags environments ./e2e/environments/example
+	e2e/environments/with-programs go test -count=1 -timeout 30m -tags environments $(if $(SHORT),-short) ./e2e/environments/example
 	go test -count=1 -tags environments -coverpkg=./storage/sqldb,./storage/counts -coverprofile=bin/dialect.cover ./storage/sqldb ./storage/sqlstore
 	awk -f e2e/harness/fakecockroach/coverage.awk bin/dialect.cover
 	e2e/environments/with-programs bash -ec 'for programs in $$LIKEWISE_POSTGRES_12_BIN $$LIKEWISE_POSTGRES_18_BIN; do \
@@ -65,7 +68,7 @@ test-environments: build ## Run tier 2, with other programs and PostgreSQL versi
 
 test-faults: build ## Run tier 3, with faults; needs Linux and network namespaces (SHORT=1 SCENARIO= SEED= COUNTING=async)
 	@$(INSTALL_DATABASE)
-	$(if $(SCENARIO),,go test -count=1 -tags faults $(if $(SHORT),-short -p 3,-p 1) $(filter-out %/scenarios/,$(call tagged,faults)))
+	$(if $(SCENARIO),,go test -count=1 -tags faults $(if $(SHORT),-short -p 3,-p 1) $(call only,faults) $(filter-out %/scenarios/,$(call tagged,faults)))
 	@go test -count=1 -tags faults $(if $(SHORT),-short) -v -timeout 1h -run 'TestScenarios/$(SCENARIO)' ./e2e/faults/scenarios | $(REQUIRE_TESTS)
 
 test-negative: build ## Switch off each guard, and check that a test notices

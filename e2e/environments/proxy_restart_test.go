@@ -28,15 +28,19 @@ const (
 // node wait 8 s instead of 1.6 s before it closes idle connections, which gives nginx time to close them first. HAProxy
 // keeps idle connections open, so a longer wait would only slow its subtests.
 func TestProxyRollingRestartCausesNoFailedCall(t *testing.T) {
-	for _, tt := range []struct {
+	proxies := []struct {
 		name      string
 		start     func(*testing.T, ...string) *reverseProxy
 		drainFlag string
 	}{
-		{"nginx", startNginx, "--drain-timeout=50s"},
 		{"HAProxy", startHAProxy, "--drain-delay=2s"},
+		{"nginx", startNginx, "--drain-timeout=50s"},
 		{"Compose", startComposeHAProxy, "--drain-delay=2s"},
-	} {
+	}
+	if testing.Short() {
+		proxies = proxies[:1]
+	}
+	for _, tt := range proxies {
 		t.Run(tt.name, func(t *testing.T) {
 			c := testcluster.Start(t, cluster.Config{
 				Regions: []string{"eu"}, NodesPerRegion: 3, StopTimeout: wait.Timeout,

@@ -20,7 +20,13 @@ func TestMain(m *testing.M) { testcluster.Main(m) }
 func TestLabInChromium(t *testing.T) {
 	chromium, err := exec.LookPath("chromium")
 	require.NoError(t, err, "install chromium, or run make test-environments")
-	output, err := exec.CommandContext(t.Context(), "node", "--test-reporter=spec", "lab.mjs", chromium, testcluster.Binary(t)).CombinedOutput()
+	selected := "."
+	if testing.Short() { // uses every panel once
+		selected = "^(Three regions|Repair|Every panel .* 375 px|Ctrl-C after .Isolate)"
+	}
+	output, err := exec.CommandContext(t.Context(), "node", "--test-reporter=spec", "--test-name-pattern", selected,
+		"lab.mjs", chromium, testcluster.Binary(t)).CombinedOutput()
 	t.Logf("%s", output)
 	require.NoError(t, err)
+	require.Contains(t, string(output), "✔ Every panel")
 }
