@@ -16,7 +16,7 @@ const (
 	// maxSharedKeys is the number of keys at which a shared read accepts no more callers.
 	maxSharedKeys = 2000
 	// The next statement starts when the running statement ends, or after an interval between these two bounds.
-	minReadInterval = 2 * time.Millisecond
+	minReadInterval = 10 * time.Millisecond
 	maxReadInterval = 50 * time.Millisecond
 )
 

@@ -13,7 +13,8 @@ type table struct{ pool *pgxpool.Pool }
 
 // NewTable creates two tables in a PostgreSQL database, and returns a Store that uses them.
 func NewTable(ctx context.Context, url string) (Store, error) {
-	pool, err := pgxpool.New(ctx, url+"&pool_max_conns=8")
+	// In a short run the tables stay small, and the planner would scan them for each page. That is slower than the index.
+	pool, err := pgxpool.New(ctx, url+"&pool_max_conns=8&enable_seqscan=off")
 	if err != nil {
 		return nil, err
 	}

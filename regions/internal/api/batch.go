@@ -34,8 +34,7 @@ func (s *ReactionService) BatchGetReactions(ctx context.Context, req *likewisev1
 			if failure := itemErrors.Add(ctx, read.Err); failure != nil {
 				return &likewisev1.ReactionOutcome{VideoId: id, Outcome: &likewisev1.ReactionOutcome_Error{Error: failure}}
 			}
-			state := &likewisev1.ReactionState{Reaction: rpc.ReactionToProto(read.Value.Reaction), Version: read.Value.Version}
-			return &likewisev1.ReactionOutcome{VideoId: id, Outcome: &likewisev1.ReactionOutcome_State{State: state}}
+			return &likewisev1.ReactionOutcome{VideoId: id, Outcome: &likewisev1.ReactionOutcome_State{State: stateToProto(read.Value)}}
 		})
 	return &likewisev1.BatchGetReactionsResponse{Outcomes: outcomes}, err
 }
@@ -60,7 +59,7 @@ func (s *ReactionService) BatchGetCounts(ctx context.Context, req *likewisev1.Ba
 			if failure := itemErrors.Add(ctx, read.Err); failure != nil {
 				return failedCounts(id, failure)
 			}
-			return countsOutcome(id, countsToProto(read.Counts))
+			return countsOutcome(id, read.Counts)
 		})
 	if header, ok := s.cacheableResponse(ctx, freshness); ok && err == nil {
 		if counts, complete := countsOf(outcomes); complete {
@@ -81,8 +80,8 @@ func (s *ReactionService) batchWithOwnReaction(
 			if failure := itemErrors.Add(ctx, read.Err); failure != nil {
 				return failedCounts(id, failure)
 			}
-			outcome := countsOutcome(id, read.Value.GetCounts())
-			outcome.OwnReaction = read.Value.GetOwnReaction()
+			outcome := countsOutcome(id, read.Counts)
+			outcome.OwnReaction = stateToProto(read.own)
 			return outcome
 		})
 }

@@ -27,7 +27,10 @@ func (s *ReactionService) GetCounts(ctx context.Context, req *likewisev1.GetCoun
 	video := storage.VideoID(req.GetVideoId())
 	if req.GetOwnReaction() {
 		read := s.countsWithOwnReaction(ctx, []storage.VideoID{video}, freshness)[0]
-		return read.Value, read.Err
+		if read.Err != nil {
+			return nil, read.Err
+		}
+		return &likewisev1.GetCountsResponse{Counts: countsToProto(read.Counts), OwnReaction: stateToProto(read.own)}, nil
 	}
 	counts, err := s.cfg.Counts.Get(ctx, video, limitRefresh(ctx, freshness))
 	if err != nil {
@@ -59,7 +62,10 @@ func freshnessOf(req countsRequest) (freshness countcache.Freshness, err error) 
 }
 
 // ownOutcome holds the counts of one video together with the caller's reaction.
-type ownOutcome = rpc.Outcome[*likewisev1.GetCountsResponse]
+type ownOutcome struct {
+	countcache.Result
+	own storage.State
+}
 
 // countsWithOwnReaction returns each video's counts together with the caller's reaction. The counts always include that
 // reaction: if the cached counts may be older than the reaction, the counts come from the primary database.
@@ -68,19 +74,15 @@ func (s *ReactionService) countsWithOwnReaction(ctx context.Context, videos []st
 	own, err := s.readOwn(ctx, videos, cached)
 	outcomes := make([]ownOutcome, len(videos))
 	for i := range outcomes {
-		if outcomes[i].Err = cmp.Or(cached[i].Err, err); outcomes[i].Err != nil {
+		o := &outcomes[i]
+		if o.Err = cmp.Or(cached[i].Err, err); o.Err != nil {
 			continue
 		}
-		counts := cached[i].Counts
+		o.Counts, o.own = cached[i].Counts, own[i].State
 		if fresh := own[i].Counts; fresh != nil {
-			counts = countcache.Counts{Likes: fresh.Likes, Dislikes: fresh.Dislikes, AsOf: fresh.AsOf, Source: storage.Primary}
+			o.Counts = countcache.Counts{Likes: fresh.Likes, Dislikes: fresh.Dislikes, AsOf: fresh.AsOf, Source: storage.Primary}
 		} else if own[i].Recent {
-			outcomes[i].Err = &countcache.StaleError{Cause: countcache.ErrProjectionLag}
-			continue
-		}
-		outcomes[i].Value = &likewisev1.GetCountsResponse{
-			Counts:      countsToProto(counts),
-			OwnReaction: &likewisev1.ReactionState{Reaction: rpc.ReactionToProto(own[i].Reaction), Version: own[i].Version},
+			o.Err = &countcache.StaleError{Cause: countcache.ErrProjectionLag}
 		}
 	}
 	return outcomes
@@ -108,14 +110,22 @@ func (s *ReactionService) loadCounts(ctx context.Context, videos []storage.Video
 		if read.Err != nil {
 			outcomes[i] = failedCounts(string(videos[i]), rpc.ToItemError(rpc.ToConnect(read.Err)))
 		} else {
-			outcomes[i] = countsOutcome(string(videos[i]), countsToProto(read.Counts))
+			outcomes[i] = countsOutcome(string(videos[i]), read.Counts)
 		}
 	}
 	return outcomes
 }
 
-func countsOutcome(id string, counts *likewisev1.Counts) *likewisev1.CountsOutcome {
-	return &likewisev1.CountsOutcome{VideoId: id, Outcome: &likewisev1.CountsOutcome_Counts{Counts: counts}}
+// countsOutcome builds the four messages of a video's counts in one allocation, because a page has many videos.
+func countsOutcome(id string, counts countcache.Counts) *likewisev1.CountsOutcome {
+	m := new(struct {
+		outcome likewisev1.CountsOutcome
+		oneof   likewisev1.CountsOutcome_Counts
+		counts  countsMessages
+	})
+	m.oneof.Counts = m.counts.fill(counts)
+	m.outcome.VideoId, m.outcome.Outcome = id, &m.oneof
+	return &m.outcome
 }
 
 func failedCounts(id string, failure *likewisev1.ItemError) *likewisev1.CountsOutcome {
@@ -123,12 +133,26 @@ func failedCounts(id string, failure *likewisev1.ItemError) *likewisev1.CountsOu
 }
 
 func countsToProto(counts countcache.Counts) *likewisev1.Counts {
-	converted := &likewisev1.Counts{Likes: counts.Likes, Dislikes: counts.Dislikes, AsOf: timestamppb.New(counts.AsOf)}
+	return new(countsMessages).fill(counts)
+}
+
+type countsMessages struct {
+	counts likewisev1.Counts
+	asOf   timestamppb.Timestamp
+}
+
+func (m *countsMessages) fill(counts countcache.Counts) *likewisev1.Counts {
+	m.asOf.Seconds, m.asOf.Nanos = counts.AsOf.Unix(), int32(counts.AsOf.Nanosecond()) //nolint:gosec // below 1e9
+	m.counts.Likes, m.counts.Dislikes, m.counts.AsOf = counts.Likes, counts.Dislikes, &m.asOf
 	switch counts.Source {
 	case storage.Follower:
-		converted.Source = likewisev1.CountSource_FOLLOWER
+		m.counts.Source = likewisev1.CountSource_FOLLOWER
 	case storage.Primary:
-		converted.Source = likewisev1.CountSource_WRITER
+		m.counts.Source = likewisev1.CountSource_WRITER
 	}
-	return converted
+	return &m.counts
+}
+
+func stateToProto(state storage.State) *likewisev1.ReactionState {
+	return &likewisev1.ReactionState{Reaction: rpc.ReactionToProto(state.Reaction), Version: state.Version}
 }

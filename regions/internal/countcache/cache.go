@@ -72,7 +72,10 @@ func New(cfg Config, store Store, clock *storage.Clock, registerer prometheus.Re
 		return nil, err
 	}
 	cfg = cfg.withDefaults()
-	entries, err := otter.New(&otter.Options[storage.VideoID, *entry]{MaximumSize: cfg.Videos})
+	entries, err := otter.New(&otter.Options[storage.VideoID, *entry]{
+		MaximumSize:      cfg.Videos,
+		OnAtomicDeletion: func(event otter.DeletionEvent[storage.VideoID, *entry]) { event.Value.evicted.Store(true) },
+	})
 	if err != nil {
 		return nil, fmt.Errorf("create the count cache: %w", err)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"time"
+	"sync/atomic"
 
 	"likewise/regions/internal/guard"
 	"likewise/storage"
@@ -27,6 +28,8 @@ type entry struct {
 	// the identity, and the cache then starts a new entry. The old entry would reject the restored shards, because
 	// their revisions are lower than the cached revisions.
 	identity string
+	// evicted is set when the cache drops the entry. The end of a load then puts the entry back.
+	evicted atomic.Bool
 
 	mu      sync.Mutex
 	shards  []cachedShard   // guarded by mu; one for each slot

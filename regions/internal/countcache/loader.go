@@ -188,7 +188,7 @@ func (c *Cache) runQuery(s *source, batch []*load, started time.Time) {
 			e.fail(l, errIdentityChanged, c.nextRefresh())
 		default:
 			e.finish(l, results[i], freshAt, c.nextRefresh())
-			if _, cached := c.entries.GetEntryQuietly(e.video); !cached { // the entry was evicted during the load
+			if e.evicted.Swap(false) {
 				c.entries.SetIfAbsent(e.video, e)
 			}
 		}
