@@ -149,14 +149,13 @@ func (a *Authenticator) verify(ctx context.Context, token string) (verifiedToken
 	if err != nil {
 		return verifiedToken{}, err
 	}
+	if visitor {
+		return a.verifyVisitor(claims)
+	}
 	if err := a.checkClaims(claims, time.Now()); err != nil {
 		return verifiedToken{}, err
 	}
-	caller := claims.caller()
-	if caller.visitor = visitor; visitor && (claims.user != claims.subject || !strings.HasPrefix(claims.subject, visitorPrefix)) {
-		return verifiedToken{}, errBadSignature // a thief of an old secret must not renew a token in a user's name
-	}
-	return verifiedToken{caller: caller, expires: claims.expires, keys: keys}, nil
+	return verifiedToken{caller: claims.caller(), expires: claims.expires, keys: keys}, nil
 }
 
 // verifySignature checks a token's signature. The result [keys] is the key set that verified the token, or nil for an

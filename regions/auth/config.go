@@ -55,7 +55,7 @@ type Config struct {
 	JWKSTimeout time.Duration
 
 	// Issuer is the value that the claim "iss" must have in every token, whether Secret or a public key verifies the
-	// token. If Issuer is empty, the claim is not checked.
+	// token. If Issuer is empty, the claim is not checked. Issuer, Audience and UserClaim do not apply to visitors.
 	Issuer string
 	// Audience lists the names of this service. A token's claim "aud" must contain one of the names.
 	// If the list is empty, tokens that were issued for other services are accepted too.

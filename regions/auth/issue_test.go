@@ -115,3 +115,36 @@ func TestRenewVisitorTokenRefusesOtherTokens(t *testing.T) {
 		require.Equal(t, want, err)
 	}
 }
+
+// R61: the button drops a token that a node refuses, and the visitor can then like every video again. So the settings
+// for a login service must not apply to visitors' tokens.
+func TestVisitorKeepsTheIDWhenLoginSettingsChange(t *testing.T) {
+	t.Parallel()
+	before := newAuthenticator(t, Config{Secret: testSecret, Visitors: true})
+	token := must(before.IssueVisitorToken())
+	want := must(before.Identify(t.Context(), bearer(token)))
+	for name, cfg := range map[string]Config{
+		"issuer":     {Issuer: "login"},
+		"audience":   {Audience: []string{"likes"}},
+		"user claim": {UserClaim: "oid"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cfg.Secret, cfg.Visitors = testSecret, true
+			got, err := newAuthenticator(t, cfg).Identify(t.Context(), bearer(token))
+			require.NoError(t, err)
+			require.Equal(t, want, got)
+		})
+	}
+}
+
+// R61
+func TestVisitorTokenGrantsNoScopeAndExpires(t *testing.T) {
+	t.Parallel()
+	a := newAuthenticator(t, Config{Secret: testSecret, Visitors: true})
+	admin := must(IssueToken(visitorKey(testSecret), Claims{Subject: visitorPrefix + "ann", Scopes: []string{ScopeAdmin}}, time.Hour))
+	require.Empty(t, must(a.Identify(t.Context(), bearer(admin))).Scopes)
+
+	expired := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": visitorPrefix + "ann", "exp": 1})
+	requireRejected(t, errExpired, a, must(expired.SignedString(visitorKey(testSecret))))
+}

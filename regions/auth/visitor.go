@@ -6,7 +6,10 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"net/http"
+	"strings"
 	"time"
+
+	"likewise/storage"
 )
 
 const (
@@ -45,8 +48,22 @@ func (a *Authenticator) signVisitorToken(subject string) (string, error) {
 	if !a.cfg.Visitors {
 		return "", errVisitorsOff
 	}
-	claims := Claims{Subject: subject, UserClaim: a.cfg.UserClaim, Issuer: a.cfg.Issuer, Audience: a.cfg.Audience}
-	return IssueToken(visitorKey(a.cfg.Secret), claims, visitorLifetime)
+	return IssueToken(visitorKey(a.cfg.Secret), Claims{Subject: subject}, visitorLifetime)
+}
+
+// verifyVisitor checks the claims of a token that a visitorKey has signed. Only nodes sign with that key, so
+// Config.Issuer, Config.Audience and Config.UserClaim do not apply. Visitors thus keep their ids when the operator adds
+// or replaces a login service.
+func (a *Authenticator) verifyVisitor(c claims) (verifiedToken, error) {
+	user, ok := storage.EncodeUserID(c.subject)
+	switch {
+	case !ok || !strings.HasPrefix(c.subject, visitorPrefix):
+		return verifiedToken{}, errBadSignature // a thief of an old secret must not renew a token in a user's name
+	case a.expired(c.expires, time.Now()):
+		return verifiedToken{}, errExpired
+	default:
+		return verifiedToken{caller: Caller{Subject: c.subject, User: user, visitor: true}, expires: c.expires}, nil
+	}
 }
 
 // IsVisitor reports whether the caller is a visitor: a browser without an account, whose token a node has issued.
