@@ -87,7 +87,8 @@ func Request(ctx context.Context, store *sqlstore.Store, user storage.UserID, lo
 	return receipt, err
 }
 
-// request stores an erasure that the Job leaves alone for the given delay.
+// request stores an erasure that the Job leaves alone for the given delay. An incomplete erasure of the same
+// user keeps its earlier due time, so that a user cannot postpone an operator's erasure.
 func request(ctx context.Context, store *sqlstore.Store, user storage.UserID, delay time.Duration, log func(Receipt)) (Receipt, record, error) {
 	key, now, err := readKey(ctx, store)
 	if err != nil {

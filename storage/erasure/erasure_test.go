@@ -164,6 +164,19 @@ func TestJobLeavesErasureAloneUntilItIsDue(t *testing.T) {
 }
 
 // R55
+func TestUsersRequestDoesNotPostponeOperatorsErasure(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	db.like(person, 1)
+	receipt := db.request(person)
+	_, _, err := request(t.Context(), db.store, person, time.Hour, func(Receipt) {})
+	require.NoError(t, err)
+	db.pass()
+	require.Zero(t, db.likes())
+	db.await(receipt)
+}
+
+// R55
 func TestRestartUndoesOnlyReactionsBeforeCutoff(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
@@ -207,6 +220,17 @@ func TestEraseSaysHowLongIDStays(t *testing.T) {
 }
 
 // R55
+func TestEraseSaysIDStaysOnlyIfSweepURLIsWrong(t *testing.T) {
+	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "only PostgreSQL detects a --sweep-url of another database")
+	url := storagetest.URL(t)
+	for sweepURL, stays := range map[string]bool{"postgres://sweeper@127.0.0.1:1/down": false, storagetest.URL(t): true} {
+		db := database{TB: t, store: storagetest.Open(t, url, func(c *sqlstore.Config) { c.SweepURL = sweepURL })}
+		require.Equal(t, stays, db.erase(time.Hour).RetainedUntil == nil, sweepURL)
+	}
+}
+
+// R55
 func TestRepeatFindsUserInEachTable(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
@@ -245,7 +269,9 @@ func TestErasureStaysIncompleteAfterRestoreOrNewRequest(t *testing.T) {
 		return r
 	}
 	first, second := requestRow(), requestRow()
-	require.True(t, complete(first).UndoAll)
+	outdated := complete(first)
+	require.EqualValues(t, person, outdated.User)
+	require.True(t, outdated.UndoAll)
 	_, err := Eraser{Store: db.store}.complete(t.Context(), second, "before a restore")
 	require.ErrorContains(t, err, "restored")
 	require.NoError(t, Restart(t.Context(), db.store, person))

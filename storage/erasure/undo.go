@@ -3,6 +3,7 @@ package erasure
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -28,7 +29,7 @@ type Eraser struct {
 // Erase calls [Request], and undoes all the user's reactions before it returns. So a write that starts
 // afterwards finds no old reaction, and stays. After storage.ErrOutcomeUnknown, a [Job] may finish the erasure.
 func (e Eraser) Erase(ctx context.Context, user storage.UserID, log func(Receipt)) (Result, error) {
-	// The Job must not work on this erasure while this call can still succeed. The Job could otherwise
+	// The Job must not start a new erasure while this call can still succeed. The Job could otherwise
 	// undo a reaction after this call has replied.
 	var delay time.Duration
 	if deadline, ok := ctx.Deadline(); ok {
@@ -82,7 +83,7 @@ func (e Eraser) undo(ctx context.Context, r record, confirm func() error) error 
 // complete marks an erasure as complete, and returns its updated row. identity is the database's identity
 // before the first undo. If the identity has changed, the undos may be lost, so complete fails.
 func (e Eraser) complete(ctx context.Context, r record, identity string) (record, error) {
-	if e.Retention > 0 && e.Store.CheckSweep(ctx) != nil {
+	if e.Retention > 0 && needsOperator(e.Store.CheckSweep(ctx)) {
 		e.Retention = 0
 	}
 	var updated []record
@@ -100,4 +101,12 @@ func (e Eraser) complete(ctx context.Context, r record, identity string) (record
 		return r, errors.New("the database was restarted or restored during the erasure")
 	}
 	return updated[0], nil
+}
+
+// needsOperator reports whether an error of CheckSweep lasts until an operator corrects --sweep-url or its rights.
+// After any other error, such as a timeout, the sweeper retries and still deletes the user's id.
+func needsOperator(err error) bool {
+	refusal, ok := errors.AsType[*sqldb.ConnectError](err)
+	temporary := []sqldb.ConnectReason{sqldb.ReasonUnreachable, sqldb.ReasonStarting, sqldb.ReasonTooManyConnections, sqldb.ReasonOther}
+	return ok && !slices.Contains(temporary, refusal.Reason)
 }

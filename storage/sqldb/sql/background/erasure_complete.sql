@@ -3,7 +3,7 @@
 -- Index: erasures_pkey.
 -- Regions accessed: the primary.
 UPDATE {{.Schema}}erasures
-   SET user_id = CASE WHEN due_at = $2::TIMESTAMPTZ THEN '' ELSE user_id END, undo_all = undo_all AND cutoff > $3::TIMESTAMPTZ,
+   SET user_id = CASE WHEN due_at = $2::TIMESTAMPTZ AND cutoff = $3::TIMESTAMPTZ THEN '' ELSE user_id END, undo_all = undo_all AND cutoff > $3::TIMESTAMPTZ,
        retained_until = CASE WHEN $4::FLOAT8 > 0 THEN now() + $4::FLOAT8 * INTERVAL '1 second' END
  WHERE user_hash = $1::TEXT
 RETURNING user_hash, user_id, undo_all, cutoff, due_at, retained_until;
