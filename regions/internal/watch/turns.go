@@ -13,6 +13,8 @@ type clientState struct {
 	nextWatcher, nextTopic int
 	// unvisited is the number of the client's watched videos that the current startRound call has not yet considered.
 	unvisited int
+	// round is the last round that loaded a video for this client.
+	round int64
 }
 
 func (c *clientState) add(w *watcher) {
@@ -69,6 +71,8 @@ func (h *Hub) startRound() (topics []*topic) {
 
 // takeTurnLocked appends the client's next video to round, the list of videos to load. If the client watches at most
 // videosPerStream videos, it appends all of them, so that a small client never needs a second turn.
+//
+// A client over its rate limit still gets one video in each round, so that its streams slow down but never stop.
 func (h *Hub) takeTurnLocked(c *clientState, round []*topic) []*topic {
 	limit := len(round) + 1
 	if c.videos <= videosPerStream {
@@ -76,11 +80,11 @@ func (h *Hub) takeTurnLocked(c *clientState, round []*topic) []*topic {
 	}
 	for ; c.unvisited > 0 && len(round) < limit; c.unvisited-- {
 		if t := c.peek(); t.round != h.round {
-			if c.LimitLoads && !h.cfg.AllowLoad(c.Key) {
+			if c.LimitLoads && !h.cfg.AllowLoad(c.Key) && c.round == h.round {
 				c.unvisited = 0
 				break
 			}
-			t.round, round = h.round, append(round, t)
+			c.round, t.round, round = h.round, h.round, append(round, t)
 		}
 		c.nextTopic++
 	}

@@ -59,7 +59,7 @@ type Config struct {
 	// Load returns the counts or an error for each video, in the order of the videos. The Hub passes no duplicates.
 	Load func(context.Context, []storage.VideoID) []*likewisev1.CountsOutcome
 	// AllowLoad is a rate limiter: it reports whether the Hub may load one more video for the client with the given
-	// key. Each call counts as one load. It must not block.
+	// key. Each call counts as one load. It must not block. The Hub ignores a refusal of a client's first load in a round.
 	AllowLoad func(key string) bool
 	// Now returns the database's time.
 	Now func() time.Time

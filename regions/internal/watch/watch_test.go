@@ -111,10 +111,22 @@ func TestNewStreamReloadsVideoThatRoundsHaveSkipped(t *testing.T) {
 		h := New(Config{Load: s.load, AllowLoad: func(string) bool { return false }, Now: time.Now, PerNode: 2})
 		go h.Run(t.Context())
 		go func() {
-			_ = h.Watch(t.Context(), Client{LimitLoads: true}, []storage.VideoID{"cat"}, func(*likewisev1.WatchCountsResponse) error { return nil })
+			videos := []storage.VideoID{"cat", "a", "b", "c", "d", "e", "f", "g"} // each round loads one video
+			_ = h.Watch(t.Context(), Client{LimitLoads: true}, videos, func(*likewisev1.WatchCountsResponse) error { return nil })
 		}()
-		time.Sleep(10 * time.Second)
+		time.Sleep((staleRounds + 3) * minInterval)
+		synctest.Wait()
 		s.likes.Store(7)
 		require.EqualValues(t, 7, (<-open(t.Context(), h, "")).GetLikes())
 	})
+}
+
+// R14, R59
+func TestRoundsLoadOneVideoOfClientOverItsLimit(t *testing.T) {
+	h := New(Config{AllowLoad: func(string) bool { return false }, PerNode: 1})
+	_, err := h.join(Client{LimitLoads: true}, []storage.VideoID{"cat", "dog"})
+	require.NoError(t, err)
+	for _, want := range []storage.VideoID{"cat", "dog", "cat"} {
+		require.Equal(t, []*topic{h.topics[want]}, h.startRound())
+	}
 }
