@@ -156,7 +156,7 @@ func (g *testGateway) serve(r *http.Request) response {
 // requireProblem requires an RFC 9457 problem with the given status, and that the service was not called.
 func requireProblem(t *testing.T, got response, status int) {
 	t.Helper()
-	slugs := map[int]string{400: "invalid-request", 404: "not-found", 405: "method-not-allowed", 413: "too-large", 415: "unsupported-media-type"}
+	slugs := map[int]string{400: "invalid-request", 404: "not-found", 405: "method-not-allowed", 413: "too-large", 415: "unsupported-media-type", 431: "too-large"}
 	require.Equal(t, status, got.status, got.body)
 	require.Equal(t, "application/problem+json", got.header.Get("Content-Type"))
 	require.Equal(t, "urn:likewise:problem:"+slugs[status], got.json["type"])

@@ -66,7 +66,7 @@ func New(cfg Config) http.Handler {
 	m.paths[healthCheckPath] = healthCheckHandler(cfg.Health)
 	m.paths[eventsPath] = eventsHandler(cfg)
 	for _, path := range []string{eventsPath, likewisev1connect.ReactionServiceWatchCountsProcedure} {
-		m.paths[path] = limitStream(m.paths[path])
+		m.paths[path] = limitStream(cfg.Observer, m.paths[path])
 	}
 	m.paths[visitorsPath] = visitorsHandler(cfg)
 	maps.Copy(m.paths, pageHandlers(cfg))

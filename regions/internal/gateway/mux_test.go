@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/proto/openapi"
 )
 
@@ -74,4 +75,14 @@ func TestPanicBeforeInterceptorsIsLoggedAndCounted(t *testing.T) {
 	metrics := g.do(get("/metrics")).body
 	require.Contains(t, metrics, "likewise_regions_panics_total 1")
 	require.Contains(t, metrics, `likewise_regions_calls_total{code="internal",procedure="`+setProcedure+`"} 1`)
+}
+
+func TestRejectedStreamGetsErrorOfItsProtocolAndIsCounted(t *testing.T) {
+	t.Parallel()
+	g := newTestGateway()
+	large := headers{"Content-Type": "application/connect+json", "Cookie": spaces(maxStreamHeaderBytes)}
+	got := g.do(request{method: http.MethodPost, target: likewisev1connect.ReactionServiceWatchCountsProcedure, header: large})
+	require.Contains(t, got.body, `{"error":{"code":"invalid_argument","message":"the URL and headers of a stream`)
+	g.do(request{method: http.MethodGet, target: eventsPath, header: large})
+	require.Regexp(t, `code="invalid_argument".*WatchCounts.*} 2\n`, g.do(get("/metrics")).body)
 }

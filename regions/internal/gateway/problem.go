@@ -25,6 +25,7 @@ var (
 	problemNotServed = rpc.Problem{Code: connect.CodeUnimplemented, Status: http.StatusNotFound, Slug: problemNotFound.Slug, Title: problemNotFound.Title}
 	problemMethod    = rpc.Problem{Code: connect.CodeInvalidArgument, Status: http.StatusMethodNotAllowed, Slug: "method-not-allowed", Title: "The path does not accept this method"}
 	problemTooLarge  = rpc.Problem{Code: connect.CodeInvalidArgument, Status: http.StatusRequestEntityTooLarge, Slug: "too-large", Title: "The request is too large"}
+	problemHeaders   = rpc.Problem{Code: connect.CodeInvalidArgument, Status: http.StatusRequestHeaderFieldsTooLarge, Slug: problemTooLarge.Slug, Title: problemTooLarge.Title}
 	problemMediaType = rpc.Problem{Code: connect.CodeInvalidArgument, Status: http.StatusUnsupportedMediaType, Slug: "unsupported-media-type", Title: "The body's format is not supported"}
 )
 

@@ -147,6 +147,8 @@ func TestRESTRejectsInvalidRequests(t *testing.T) {
 		"too large":           {put(spaces(MaxBodyBytes + 1)), 413, "larger than 16384 bytes"},
 		"too large in chunks": {put(spaces(MaxBodyBytes + 1)).inChunks(), 413, "larger than 16384 bytes"},
 		"1 MiB in chunks":     {put(spaces(1 << 20)).inChunks(), 413, "larger than 16384 bytes"},
+		"stream with body":    {request{method: "GET", target: eventsPath, body: "{}"}, 400, "GET accepts no body"},
+		"long URL of stream":  {get(eventsPath + "?" + strings.Repeat("a", maxStreamHeaderBytes)), 431, "send fewer ids"},
 		"gzip bomb":           {put(gzipped(spaces(1<<20))).with("Content-Encoding", "gzip"), 413, "larger than 16384 bytes"},
 	} {
 		t.Run(name, func(t *testing.T) {

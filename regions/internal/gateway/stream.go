@@ -5,6 +5,11 @@ import (
 	"io"
 	"net/http"
 	"slices"
+
+	"connectrpc.com/connect"
+
+	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/internal/rpc"
 )
 
 const (
@@ -19,33 +24,54 @@ const (
 
 // limitStream limits the memory that each open stream uses. For example, it rejects a request with large headers,
 // because net/http keeps the headers in memory until the stream ends.
-func limitStream(next http.Handler) http.Handler {
+func limitStream(observer *rpc.Observer, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		size := headerSize(r) + len(r.Host)
-		for _, values := range r.Header {
-			size += len(values) * fieldOverhead
+		if err := checkStream(r); err != nil {
+			rejectStream(observer, err).ServeHTTP(w, r)
+			return
 		}
-		switch {
-		case size > maxStreamHeaderBytes:
-			message := fmt.Sprintf("the URL and headers of a stream exceed %d bytes, counting %d more for each header: send fewer ids, fewer headers or a shorter token",
-				maxStreamHeaderBytes, fieldOverhead)
-			http.Error(w, message, http.StatusRequestHeaderFieldsTooLarge)
-		case len(r.Trailer) > 0:
-			http.Error(w, "a stream accepts no trailers: leave out the header Trailer", http.StatusBadRequest)
-		case r.Method == http.MethodGet && r.ContentLength != 0: // HTTP/2 would buffer the unread body
-			http.Error(w, "a GET accepts no body: leave it out", http.StatusBadRequest)
-		default:
-			r.Header = r.Header.Clone() // frees the map space of the headers that net/http has deleted
-			if r.ProtoMajor == 1 && r.ContentLength < 0 {
-				body := trailerDropper{r.Body, r}
-				r = r.WithContext(r.Context()) // net/http checks the type of the original's Body, so change a copy
-				r.Body = body
-			}
-			if r.ProtoMajor == 2 {
-				w = smallFrames{w}
-			}
-			next.ServeHTTP(w, r)
+		r.Header = r.Header.Clone() // frees the map space of the headers that net/http has deleted
+		if r.ProtoMajor == 1 && r.ContentLength < 0 {
+			body := trailerDropper{r.Body, r}
+			r = r.WithContext(r.Context()) // net/http checks the type of the original's Body, so change a copy
+			r.Body = body
 		}
+		if r.ProtoMajor == 2 {
+			w = smallFrames{w}
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// checkStream returns an error if a request would hold too much memory as a stream.
+func checkStream(r *http.Request) *connect.Error {
+	size := headerSize(r) + len(r.Host)
+	for _, values := range r.Header {
+		size += len(values) * fieldOverhead
+	}
+	switch {
+	case size > maxStreamHeaderBytes:
+		return rpc.NewError(problemHeaders, fmt.Sprintf(
+			"the URL and headers of a stream exceed %d bytes, counting %d more for each header: send fewer ids, fewer headers or a shorter token",
+			maxStreamHeaderBytes, fieldOverhead))
+	case len(r.Trailer) > 0:
+		return invalidf("a stream accepts no trailers: leave out the header Trailer")
+	case r.Method == http.MethodGet && r.ContentLength != 0: // HTTP/2 would buffer the unread body
+		return invalidf("a GET accepts no body: leave it out")
+	default:
+		return nil
+	}
+}
+
+// rejectStream returns a handler that sends err in the protocol of the request, and counts the request in the metrics.
+func rejectStream(observer *rpc.Observer, err *connect.Error) http.Handler {
+	return observed(observer, likewisev1connect.ReactionServiceWatchCountsProcedure, func(x *exchange, r *http.Request) {
+		if rawPath(r.URL) == eventsPath {
+			x.reject(err)
+			return
+		}
+		x.code = err.Code()
+		_ = connect.NewErrorWriter().Write(x, r, err) // fails only if the client has disconnected
 	})
 }
 
