@@ -16,7 +16,8 @@ func TestVisitorTokensWorkAndAreRateLimitedPerClientNetwork(t *testing.T) {
 		from := func(addr string) restCall {
 			return restCall{Method: http.MethodPost, Path: "/v1/visitors", Header: map[string]string{"X-Forwarded-For": addr, "Authorization": ""}}
 		}
-		requireProblem(t, startNode(t, "off").rest(t, from("")), http.StatusNotFound, "not-found")
+		off := startNode(t, "off")
+		requireProblem(t, off.rest(t, from("")), http.StatusNotFound, "not-found")
 
 		n := startNode(t, "n1", func(cfg *Config, _ *Deps) {
 			cfg.Auth.Visitors, cfg.Auth.Issuer, cfg.Auth.UserClaim = true, "site", "oid"
@@ -40,6 +41,8 @@ func TestVisitorTokensWorkAndAreRateLimitedPerClientNetwork(t *testing.T) {
 		reply, err := clientOf(t, n.PublicAddr(), renewed).SetReaction(t.Context(), like("cat"))
 		require.NoError(t, err, "the limit does not apply to a renewal")
 		require.False(t, reply.GetChanged(), "the visitor keeps the id")
+		read := restCall{Method: http.MethodGet, Path: "/v1/videos/cat/reaction", Header: renewal.Header}
+		requireProblem(t, off.rest(t, read), http.StatusForbidden, "permission-denied") // the button discards a token after 401
 
 		otherNetwork := from("198.51.100.1")
 		require.Equal(t, http.StatusOK, n.rest(t, otherNetwork).Status)

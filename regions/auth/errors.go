@@ -51,7 +51,6 @@ var (
 	errType         = unauthenticated("the token is not an access token: its header field 'typ' must be JWT, at+jwt or absent")
 	errBadSignature = unauthenticated("the token's signature is invalid: get a new token")
 	errUnknownKey   = unauthenticated("the token's signature matches no key that its issuer publishes: get a new token, or retry in a few seconds if the key is new")
-	errVisitorsOff  = unauthenticated("the token belongs to a visitor, but visitors are off: log in, or start the node with --visitors")
 	errExpired      = unauthenticated("the token is expired: get a new one")
 	errNotYetValid  = unauthenticated("the token is not valid yet: check the clock of its issuer")
 	errNoExpiry     = unauthenticated("the token never expires: it needs the claim 'exp'")
@@ -69,6 +68,9 @@ var (
 	errNeedsVisitor     = permissionDenied("only a visitor's token can be renewed here: send no token to become a new visitor")
 	errProxied          = permissionDenied("this node uses the development secret and refuses calls through a proxy: call it directly, or start it with a secret or key set of your own")
 )
+
+// errVisitorsOff has status 403, because status 401 would make the button discard the token, and with it the visitor's id.
+var errVisitorsOff = permissionDenied("the token belongs to a visitor, but visitors are off: log in, or start the node with --visitors")
 
 // configuredErrors holds the errors for invalid tokens whose messages depend on Config, for example by
 // naming the expected issuer.
