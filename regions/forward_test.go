@@ -46,7 +46,8 @@ func TestForwardedWriteUpdatesCountCachesOfForwardingAndHomeNode(t *testing.T) {
 		}
 		require.EqualValues(t, 2, c.home.store.Sets.Load())
 		for _, n := range []*node{c.front, c.home} {
-			require.Zero(t, n.counts.Misses(countcache.Freshness{}, "cat"))
+			misses, _ := n.counts.Cost(countcache.Freshness{}, "cat")
+			require.Zero(t, misses)
 			cached, err := n.counts.Get(t.Context(), "cat", countcache.Freshness{})
 			require.NoError(t, err)
 			require.EqualValues(t, 1, cached.Likes)

@@ -87,7 +87,8 @@ func (s *ReactionService) write(ctx context.Context, set storage.Set) (*likewise
 		return nil, err
 	}
 	cache, address := s.cfg.Counts, visitorAddress(ctx, s.cfg.TrustedProxies)
-	withCounts := cache.Misses(countcache.Freshness{}, string(set.Video)) == 0 || s.cfg.Limiter.AllowCacheMiss(cmp.Or(address, userClient(user)))
+	misses, _ := cache.Cost(countcache.Freshness{}, string(set.Video))
+	withCounts := misses == 0 || s.cfg.Limiter.AllowCacheMiss(cmp.Or(address, userClient(user)))
 	if withCounts {
 		cache.Prefetch(set.Video)
 	}

@@ -145,13 +145,6 @@ func (c *Cache) GetMany(ctx context.Context, videos []storage.VideoID, f Freshne
 	return results
 }
 
-// Misses returns the number of the given videos for which a call with the Freshness f would have to wait for
-// the database. It starts no load, and adds no video to the cache.
-func (c *Cache) Misses(f Freshness, videos ...string) int {
-	misses, _ := c.Cost(f, videos...)
-	return misses
-}
-
 // Cost predicts the database work of reading the videos with the Freshness f, and starts no work itself. misses
 // counts the videos that would wait for the database. refreshes counts the cached videos that would be reloaded.
 func (c *Cache) Cost(f Freshness, videos ...string) (misses, refreshes int) {

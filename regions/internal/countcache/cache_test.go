@@ -120,16 +120,16 @@ func TestGetManyStillReturnsCachedVideosWhenQueriesFail(t *testing.T) {
 func TestMissesCountsVideosThatNeedDatabaseQuery(t *testing.T) {
 	inFakeTime(t, noFollower, func(t *testing.T, f fixture) {
 		f.cacheOneOfTwoLikes()
-		require.Equal(t, 1, f.Misses(Freshness{}, "v", "uncached"))
-		require.Equal(t, 1, f.Misses(strict(0), "v"))
+		require.Equal(t, 1, missesOf(f.Cost(Freshness{}, "v", "uncached")))
+		require.Equal(t, 1, missesOf(f.Cost(strict(0), "v")))
 		_, cached := f.lookup("uncached")
 		require.False(t, cached)
 
 		advance(3 * time.Second)
-		require.Equal(t, 1, f.Misses(Freshness{}, "v"))
+		require.Equal(t, 1, missesOf(f.Cost(Freshness{}, "v")))
 		f.db.setFault(storage.Primary, refuse)
 		f.learnHealth()
-		require.Zero(t, f.Misses(Freshness{}, "v"), "Get would return the stale counts without a load")
+		require.Zero(t, missesOf(f.Cost(Freshness{}, "v")), "Get would return the stale counts without a load")
 	})
 }
 
@@ -198,3 +198,6 @@ func BenchmarkCountsFromCache(b *testing.B) {
 		}
 	})
 }
+
+// missesOf returns the first result of Cache.Cost.
+func missesOf(misses, _ int) int { return misses }

@@ -4,8 +4,8 @@ import (
 	"math"
 	"slices"
 	"sync"
-	"time"
 	"sync/atomic"
+	"time"
 
 	"likewise/regions/internal/guard"
 	"likewise/storage"

@@ -81,8 +81,8 @@ func TestAgeOfCountsFromFollowerIncludesReplicaLag(t *testing.T) {
 	inFakeTime(t, 1500*ms, func(t *testing.T, f fixture) {
 		f.db.setLatency(storage.Follower, 100*ms)
 		f.get(Freshness{})
-		require.Zero(t, f.Misses(strict(1600*ms), "v"))
-		require.Equal(t, 1, f.Misses(strict(1599*ms), "v"))
+		require.Zero(t, missesOf(f.Cost(strict(1600*ms), "v")))
+		require.Equal(t, 1, missesOf(f.Cost(strict(1599*ms), "v")))
 	})
 }
 
@@ -115,7 +115,7 @@ func TestClockEstimateAheadOfPrimaryDelaysNoRead(t *testing.T) {
 				require.Len(t, f.db.queriesOn(storage.Primary), int(likes))
 			}
 			requireOneQuery(func(time.Time) Freshness { return Freshness{} })
-			require.Zero(t, f.Misses(Freshness{}, "v"))
+			require.Zero(t, missesOf(f.Cost(Freshness{}, "v")))
 			requireOneQuery(func(time.Time) Freshness { return strict(0) })
 			requireOneQuery(func(at time.Time) Freshness { return Freshness{After: at} })
 			requireOneQuery(func(time.Time) Freshness { return Freshness{After: oldToken} })
