@@ -25,6 +25,11 @@ func TestTheFlagOfADatabaseIsTheOneThatNamedIt(t *testing.T) {
 	require.Equal(t, "replica-url", c.databaseFlag(about("stale", "standby:5432")))
 	require.Equal(t, "database-url", c.databaseFlag(about("nobody", "elsewhere:1")))
 	require.Equal(t, "database-url", c.databaseFlag(errors.New("something else")))
+
+	for _, address := range []string{"primary:5433", "primary:54321", "primary-copy:5432"} {
+		c.ReadURL = "postgres://writer@" + address + "/likewise"
+		require.Equal(t, "read-url", c.databaseFlag(about("writer", address)), address)
+	}
 }
 
 // R57

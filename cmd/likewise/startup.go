@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -37,7 +38,7 @@ func (c *serveCmd) explain(err error) error {
 func (c *serveCmd) databaseFlag(err error) string {
 	connect, ok := errors.AsType[*sqldb.ConnectError](err)
 	switch {
-	case ok && connect.Reason == sqldb.ReasonWrongDatabase: // the address may differ only in its port
+	case ok && connect.Reason == sqldb.ReasonWrongDatabase: // both URLs may have the same address, as behind a load balancer
 		return "read-url"
 	case !ok || isOf(connect, c.DatabaseURL):
 		return "database-url"
@@ -53,7 +54,7 @@ func (c *serveCmd) databaseFlag(err error) string {
 // isOf reports whether an error is about the database of a connection string.
 func isOf(err *sqldb.ConnectError, text string) bool {
 	at, parseErr := sqldb.ParseAddress(text)
-	return text != "" && parseErr == nil && strings.Contains(err.Address, at.Host) &&
+	return text != "" && parseErr == nil && slices.Contains(strings.Split(err.Address, ","), at.HostPort) &&
 		at.User == err.User && at.Database == err.Database
 }
 

@@ -15,7 +15,7 @@ import (
 
 // Address is the host, user and database that a connection string selects.
 type Address struct {
-	Host     string // the first host, if the string lists several
+	HostPort string // of the first host, if the string lists several
 	User     string
 	Database string // empty if neither the string nor PGDATABASE names a database
 }
@@ -27,7 +27,7 @@ func ParseAddress(text string) (Address, error) {
 	if err != nil {
 		return Address{}, errURL
 	}
-	return Address{Host: cfg.Host, User: cfg.User, Database: cfg.Database}, nil
+	return Address{HostPort: joinHostPort(cfg.Host, cfg.Port), User: cfg.User, Database: cfg.Database}, nil
 }
 
 // CheckURL refuses a connection string that is malformed, or that could reach another

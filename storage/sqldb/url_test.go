@@ -7,19 +7,19 @@ import (
 )
 
 func TestParseAddress(t *testing.T) {
-	for _, name := range []string{"PGHOST", "PGUSER", "PGSERVICE"} {
+	for _, name := range []string{"PGHOST", "PGPORT", "PGUSER", "PGSERVICE"} {
 		t.Setenv(name, "")
 	}
 	t.Setenv("PGDATABASE", "fallback")
 	for text, database := range map[string]string{
-		"postgresql://me:p%2Fw@x:1,y:2/likes?a=b/c":            "likes",
+		"postgresql://me:p%2Fw@x:5432,y:2/likes?a=b/c":         "likes",
 		"user = 'me' host=x password='a b/c' dbname = 'likes'": "likes",
 		"postgres://me@x/my%20likes":                           "my likes",
 		"host=x user=me":                                       "fallback",
 	} {
 		got, err := ParseAddress(text)
 		require.NoError(t, err, text)
-		require.Equal(t, Address{Host: "x", User: "me", Database: database}, got, text)
+		require.Equal(t, Address{HostPort: "x:5432", User: "me", Database: database}, got, text)
 	}
 
 	_, err := ParseAddress("postgres://me:secret@x:port/likes")
