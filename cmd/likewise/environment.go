@@ -50,12 +50,27 @@ func misspeltVariables(app *kong.Application) (found problems) {
 	fromKubernetes := regexp.MustCompile(`_(SERVICE_HOST|PORT(_\w+)?)$`)
 	known := knownVariables(app)
 	for _, name := range slices.DeleteFunc(unknownVariables(app, ""), fromKubernetes.MatchString) { // the typo may be in the prefix
-		upper := strings.ToUpper(name)
-		closest := slices.MinFunc(known, func(a, b string) int { return distance(upper, a) - distance(upper, b) })
-		// A short name allows fewer typos, because two edits turn JOIN into an unrelated word such as JSON.
-		if maxTypos := min(2, len(strings.TrimPrefix(closest, variablePrefix))/3); distance(upper, closest) <= maxTypos {
-			found = append(found, fmt.Errorf("%s is not a variable of any command: rename it to %s, or unset it", name, closest))
+		if meant, ok := closeName(strings.ToUpper(name), known); ok {
+			found = append(found, fmt.Errorf("%s is not a variable of any command: rename it to %s, or unset it", name, meant))
 		}
 	}
 	return found
+}
+
+// closeName returns a known name from which name differs by a few typos, by the order of its words, or by a missing end.
+func closeName(name string, known []string) (string, bool) {
+	closest := slices.MinFunc(known, func(a, b string) int { return distance(name, a) - distance(name, b) })
+	// A short name allows fewer typos, because two edits turn JOIN into an unrelated word such as JSON.
+	if maxTypos := min(2, len(strings.TrimPrefix(closest, variablePrefix))/3); distance(name, closest) <= maxTypos {
+		return closest, true
+	}
+	words := func(s string) []string { return slices.Sorted(strings.SplitSeq(s, "_")) }
+	// A short name, such as LIKEWISE_DEV, can be the start of a known name by chance.
+	isLong := len(name) >= len(variablePrefix)+7
+	for _, candidate := range known {
+		if slices.Equal(words(name), words(candidate)) || isLong && strings.HasPrefix(candidate, name[:len(name)-1]) { // a plural may change the last letter
+			return candidate, true
+		}
+	}
+	return "", false
 }

@@ -26,7 +26,8 @@ func parseServe(t *testing.T) (*commandLine, error) {
 func TestMisspeltVariableStopsServe(t *testing.T) {
 	for misspelt, meant := range map[string]string{
 		"LIKEWISE_PRIVATE_COUNT": "PRIVATE_COUNTS", "likewise_private_counts": "PRIVATE_COUNTS", "LIKEWSE_PRIVATE_COUNTS": "PRIVATE_COUNTS",
-		"LIKEWISE_REGOIN": "REGION", "LIKEWISE_JWKS_URI": "JWKS_URL",
+		"LIKEWISE_REGOIN": "REGION", "LIKEWISE_JWKS_URI": "JWKS_URL", "LIKEWISE_TRUSTED_PROXY": "TRUSTED_PROXIES",
+		"LIKEWISE_COUNTS_PRIVATE": "PRIVATE_COUNTS", "LIKEWISE_PRIVATE": "PRIVATE_COUNTS", "LIKEWISE_JWT_AUD": "JWT_AUDIENCE",
 	} {
 		t.Run(misspelt, func(t *testing.T) {
 			t.Setenv(misspelt, "true")
@@ -40,7 +41,7 @@ func TestMisspeltVariableStopsServe(t *testing.T) {
 func TestUnrelatedVariableDoesNotStopServe(t *testing.T) {
 	ofOtherCommands := strings.Fields("ADDR TOKEN CA REGIONS POSTGRES_URL POSTGRES_BIN")
 	ofKubernetes := strings.Fields("SERVICE_HOST SERVICE_PORT_HTTP PORT PORT_8080_TCP_ADDR PEER_PORT")
-	ofTests := strings.Fields(`BINARY BUF CLOCK_OFFSET COUNTING FULL_SIZE GOLDEN JSON PICTURES PLOT POSTGRES_12_BIN
+	ofTests := strings.Fields(`BINARY BUF CLOCK_OFFSET COUNTING DEMO_PAGE DIALECT FULL_SIZE GOLDEN JOB_DATABASE_URL JSON PICTURES PLOT POSTGRES_12_BIN
 		SEED SIM_SEEDS SOAK TEST_DATABASE TEST_DATABASE_URL TEST_REPORT UNGUARDED URL USER`)
 	for _, name := range slices.Concat(ofOtherCommands, ofKubernetes, ofTests) {
 		t.Setenv(variablePrefix+name, "x")
