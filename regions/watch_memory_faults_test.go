@@ -99,6 +99,18 @@ func (n *node) acceptsStream(t *testing.T, request []byte) bool {
 	return has("asOf")
 }
 
+// unshared marks a video id that no other stream watches. bytesPerStream replaces the mark by the stream's number.
+const unshared = "NNNN"
+
+// videoIDs returns distinct ids of the given length, which contain mark.
+func videoIDs(count, length int, mark string) []string {
+	ids := make([]string, count)
+	for i := range ids {
+		ids[i] = fmt.Sprintf("v%s%0*d", mark, length-1-len(mark), i)
+	}
+	return ids
+}
+
 // bytesPerStream opens streams with a request, and returns the live heap and stack memory that each stream adds.
 func bytesPerStream(t *testing.T, name string, request []byte) (size int) {
 	t.Helper()
@@ -121,8 +133,8 @@ func bytesPerStream(t *testing.T, name string, request []byte) (size int) {
 		require.True(t, n.acceptsStream(t, request)) // loads the videos
 		sizes, before := make([]int, 3), used()
 		for i := range sizes {
-			for range streams {
-				require.True(t, n.acceptsStream(t, request))
+			for j := range streams {
+				require.True(t, n.acceptsStream(t, bytes.ReplaceAll(request, []byte(unshared), fmt.Appendf(nil, "%04d", i*streams+j))))
 			}
 			after := used()
 			sizes[i], before = (after-before)/streams, after
@@ -174,10 +186,7 @@ func paddings(t *testing.T) map[string]func(*watchRequest, int) {
 // R59. All streams watch the same videos, so that the test measures the memory per stream and not per video. The test
 // measures the whole process, so it must not run in parallel.
 func TestStreamMemoryOfWorstAcceptedRequestIsAtMostTwiceTheOrdinary(t *testing.T) {
-	longestIDs := make([]string, rpc.MaxBatch)
-	for i := range longestIDs {
-		longestIDs[i] = fmt.Sprintf("v%0127d", i)
-	}
+	longestIDs := videoIDs(rpc.MaxBatch, 128, "")
 	for version, encode := range map[string]func(watchRequest) []byte{"HTTP1": watchRequest.http1, "HTTP2": watchRequest.http2} {
 		for protocol, build := range map[string]func([]string) watchRequest{"SSE": eventsRequest, "Connect": connectWatchRequest} {
 			ordinary := bytesPerStream(t, version+" "+protocol+" ordinary", encode(build([]string{"cat"})))
@@ -192,4 +201,21 @@ func TestStreamMemoryOfWorstAcceptedRequestIsAtMostTwiceTheOrdinary(t *testing.T
 			}
 		}
 	}
+}
+
+// R59. No two streams watch the same video, so each stream also pays for its videos in the hub and in the count cache.
+// The test uses Connect over HTTP/2 with a long header, because that request holds the most memory.
+func TestStreamMemoryWithUnsharedVideosIsAtMostTwiceThatOfPlainRequest(t *testing.T) {
+	plain := func(videos int) int {
+		return bytesPerStream(t, fmt.Sprint("plain ", videos), connectWatchRequest(videoIDs(videos, 11, unshared)).http2())
+	}
+	one, page, batch := plain(1), plain(20), plain(rpc.MaxBatch)
+	worst := bytesPerStream(t, "worst", largestAccepted(t, func(padding int) []byte {
+		r := connectWatchRequest(videoIDs(rpc.MaxBatch, 128, unshared))
+		paddings(t)["long header"](&r, padding)
+		return r.http2()
+	}))
+	t.Logf("%d bytes for each video; the worst stream holds %.1f times a stream of 1 video, and %.1f times a stream of 20",
+		(batch-one)/(rpc.MaxBatch-1), float64(worst)/float64(one), float64(worst)/float64(page))
+	assert.LessOrEqual(t, worst, 2*batch)
 }

@@ -92,6 +92,7 @@ type Hub struct {
 // watcher is one open stream.
 type watcher struct {
 	topics  []*topic
+	links   []link        // guarded by Hub.mu; links[i] is in the list of the watchers of topics[i]
 	changed chan struct{} // signals that a topic has a new revision
 	round   int64         // guarded by Hub.mu; the last round that signaled the watcher
 }
@@ -99,9 +100,30 @@ type watcher struct {
 // topic is one watched video.
 type topic struct {
 	video    storage.VideoID
-	watchers map[*watcher]struct{} // guarded by Hub.mu
-	round    int64                 // guarded by Hub.mu; the last round that chose the video
+	watchers link  // guarded by Hub.mu; the head of the list, which has no watcher itself
+	round    int64 // guarded by Hub.mu; the last round that chose the video
 	latest   atomic.Pointer[value]
+}
+
+// link is an element of a doubly linked list of one video's watchers. A map or a slice would keep its largest size
+// after the watchers have left. One open stream could then hold the memory of thousands of closed streams.
+type link struct {
+	watcher    *watcher
+	prev, next *link
+}
+
+func (l *link) insertAfter(head *link) {
+	l.prev, l.next, head.next = head, head.next, l
+	if l.next != nil {
+		l.next.prev = l
+	}
+}
+
+func (l *link) remove() {
+	l.prev.next = l.next
+	if l.next != nil {
+		l.next.prev = l.prev
+	}
 }
 
 // value holds the newest outcome (the counts or an error) of a video. Its revision is incremented whenever the
@@ -137,7 +159,8 @@ func (h *Hub) wake(topics []*topic) (woken int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, t := range topics {
-		for w := range t.watchers {
+		for l := t.watchers.next; l != nil; l = l.next {
+			w := l.watcher
 			if w.round != h.round {
 				w.round = h.round
 				woken++
@@ -243,14 +266,14 @@ func (h *Hub) join(client Client, videos []storage.VideoID) (*watcher, error) {
 	if err := h.admitLocked(client, videos); err != nil {
 		return nil, err
 	}
-	w := &watcher{topics: make([]*topic, len(videos)), changed: make(chan struct{}, 1)}
+	w := &watcher{topics: make([]*topic, len(videos)), links: make([]link, len(videos)), changed: make(chan struct{}, 1)}
 	for i, video := range videos {
 		if h.topics[video] == nil {
 			video = storage.VideoID(strings.Clone(string(video))) // the id may be part of a long URL, which must not stay in memory
-			h.topics[video] = &topic{video: video, watchers: map[*watcher]struct{}{}}
+			h.topics[video] = &topic{video: video}
 		}
-		w.topics[i] = h.topics[video]
-		w.topics[i].watchers[w] = struct{}{}
+		w.topics[i], w.links[i].watcher = h.topics[video], w
+		w.links[i].insertAfter(&w.topics[i].watchers)
 	}
 	if h.clients[client] == nil {
 		h.clients[client] = &clientState{Client: client}
@@ -285,8 +308,8 @@ func (h *Hub) leave(client Client, w *watcher) {
 	if h.clients[client].remove(w); len(h.clients[client].watchers) == 0 {
 		delete(h.clients, client)
 	}
-	for _, t := range w.topics {
-		if delete(t.watchers, w); len(t.watchers) == 0 {
+	for i, t := range w.topics {
+		if w.links[i].remove(); t.watchers.next == nil {
 			delete(h.topics, t.video)
 		}
 	}

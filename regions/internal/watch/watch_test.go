@@ -130,3 +130,25 @@ func TestRoundsLoadOneVideoOfClientOverItsLimit(t *testing.T) {
 		require.Equal(t, []*topic{h.topics[want]}, h.startRound())
 	}
 }
+
+// R14
+func TestWakeReachesOnlyOpenStreamsAfterOthersLeaveInAnyOrder(t *testing.T) {
+	for _, order := range [][]int{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}} {
+		h, watchers := New(Config{PerNode: len(order)}), make([]*watcher, len(order))
+		for i := range watchers {
+			var err error
+			watchers[i], err = h.join(Client{}, []storage.VideoID{"cat"})
+			require.NoError(t, err)
+		}
+		for step, leaving := range order {
+			h.leave(Client{}, watchers[leaving])
+			h.round++
+			open := order[step+1:]
+			require.Equal(t, len(open), h.wake(watchers[leaving].topics))
+			for _, i := range open {
+				require.Equal(t, h.round, watchers[i].round)
+			}
+			require.Len(t, h.topics, min(len(open), 1))
+		}
+	}
+}
