@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"io"
 	"math"
 	"net/http"
 	"runtime"
@@ -218,4 +219,26 @@ func TestStreamMemoryWithUnsharedVideosIsAtMostTwiceThatOfPlainRequest(t *testin
 	t.Logf("%d bytes for each video; the worst stream holds %.1f times a stream of 1 video, and %.1f times a stream of 20",
 		(batch-one)/(rpc.MaxBatch-1), float64(worst)/float64(one), float64(worst)/float64(page))
 	assert.LessOrEqual(t, worst, 2*batch)
+}
+
+// R59. An HTTP/2 connection keeps a buffer as large as its largest frame, for as long as a later stream stays open.
+func TestHTTP2FramesOfLargeRepliesAreSmall(t *testing.T) {
+	const dataFrame, endStream = 0, 1
+	n := startNode(t, "n1")
+	batch := "/v1/reaction-counts:batchGet?videoIds=" + strings.Join(videoIDs(rpc.MaxBatch, 128, ""), "&videoIds=")
+	for _, target := range []string{"/likewise.js", batch} {
+		conn := dial(t, n.PublicAddr())
+		_, err := conn.Write(watchRequest{method: http.MethodGet, target: target}.http2())
+		require.NoError(t, err)
+		var largest int64
+		for ended := false; !ended; {
+			var header [9]byte
+			_, err = io.ReadFull(conn, header[:])
+			require.NoError(t, err)
+			size, err := io.CopyN(io.Discard, conn, int64(binary.BigEndian.Uint32(header[:])>>8))
+			require.NoError(t, err)
+			largest, ended = max(largest, size), header[3] == dataFrame && header[4]&endStream != 0
+		}
+		assert.EqualValues(t, 4<<10, largest, "%.30s", target)
+	}
 }

@@ -105,6 +105,9 @@ func (m *mux) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if guard.SmallErrors {
 		limitEcho(r)
 	}
+	if r.ProtoMajor == 2 {
+		w = smallFrames{w}
+	}
 	m.handlerFor(rawPath(r.URL)).ServeHTTP(w, r)
 }
 

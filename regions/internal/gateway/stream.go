@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 
 	"connectrpc.com/connect"
 
@@ -18,8 +17,6 @@ const (
 	maxStreamHeaderBytes = 16 << 10
 	// fieldOverhead is the memory that one header field takes in an http.Header, besides its name and value.
 	fieldOverhead = 128
-	// maxFrameBytes limits the HTTP/2 frames that a stream sends. It equals the size of net/http's buffer for a response.
-	maxFrameBytes = 4 << 10
 )
 
 // limitStream limits the memory that each open stream uses. For example, it rejects a request with large headers,
@@ -35,9 +32,6 @@ func limitStream(observer *rpc.Observer, next http.Handler) http.Handler {
 			body := trailerDropper{r.Body, r}
 			r = r.WithContext(r.Context()) // net/http checks the type of the original's Body, so change a copy
 			r.Body = body
-		}
-		if r.ProtoMajor == 2 {
-			w = smallFrames{w}
 		}
 		next.ServeHTTP(w, r)
 	})
@@ -87,20 +81,3 @@ func (d trailerDropper) Read(p []byte) (int, error) {
 	d.request.Trailer = nil
 	return n, err
 }
-
-// smallFrames splits a large write into small HTTP/2 frames to save memory. An HTTP/2 connection keeps a buffer as
-// large as the largest frame that it has sent.
-type smallFrames struct{ http.ResponseWriter }
-
-func (w smallFrames) Write(p []byte) (written int, err error) {
-	for part := range slices.Chunk(p, maxFrameBytes) {
-		n, err := w.ResponseWriter.Write(part)
-		if written += n; err != nil {
-			return written, err
-		}
-	}
-	return written, nil
-}
-
-// Unwrap lets http.ResponseController flush and set deadlines.
-func (w smallFrames) Unwrap() http.ResponseWriter { return w.ResponseWriter }
