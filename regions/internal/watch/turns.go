@@ -55,6 +55,9 @@ func (h *Hub) startRound() (topics []*topic) {
 	queue := slices.DeleteFunc(h.turns, func(c *clientState) bool { return len(c.watchers) == 0 })
 	for _, c := range queue {
 		c.unvisited = c.videos
+		if c.videos <= roundSize/len(queue) { // a client within its equal share of the round never waits for other clients
+			topics = h.takeTurnLocked(c, topics)
+		}
 	}
 	var finished []*clientState
 	for ; len(queue) > 0 && len(topics) < roundSize; queue = queue[1:] {
@@ -65,7 +68,7 @@ func (h *Hub) startRound() (topics []*topic) {
 			finished = append(finished, c)
 		}
 	}
-	h.turns = slices.Concat(finished, queue)
+	h.turns = slices.Concat(queue, finished)
 	return topics
 }
 

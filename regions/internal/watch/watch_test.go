@@ -105,6 +105,30 @@ func TestRoundsReachEveryVideoOfManyLargeClients(t *testing.T) {
 }
 
 // R14
+func TestRoundsReachEveryPageAndNeverSkipClientWithinItsShare(t *testing.T) {
+	const rounds = 5
+	h := New(Config{PerNode: roundSize})
+	for page := range rounds*roundSize/videosPerStream - 1 {
+		videos := make([]storage.VideoID, videosPerStream)
+		for i := range videos {
+			videos[i] = storage.VideoID(fmt.Sprint(page, "-", i))
+		}
+		_, err := h.join(Client{Key: fmt.Sprint(page)}, videos)
+		require.NoError(t, err)
+	}
+	small, err := h.join(Client{Key: "small"}, []storage.VideoID{"cat"})
+	require.NoError(t, err)
+	loaded := map[*topic]bool{}
+	for range rounds {
+		for _, chosen := range h.startRound() {
+			loaded[chosen] = true
+		}
+		require.Equal(t, h.round, small.topics[0].round, "the last round that loaded the small client's video")
+	}
+	require.Zero(t, len(h.topics)-len(loaded), "videos that no round has loaded")
+}
+
+// R14
 func TestNewStreamReloadsVideoThatRoundsHaveSkipped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &fakeCache{}
