@@ -27,7 +27,10 @@ require (
 	github.com/prometheus/common v0.72.0 // tests: parses the metrics of a running node
 	github.com/rs/cors v1.11.1 // answers browsers from other origins
 	github.com/schollz/progressbar/v3 v3.19.1 // progress bars of long commands
+	github.com/standard-webhooks/standard-webhooks/libraries v1.3.0 // signs the relay's webhooks as the standard specifies
 	github.com/stretchr/testify v1.12.1 // tests: require
+	github.com/twmb/franz-go v1.22.3 // the relay's Kafka producer
+	github.com/twmb/franz-go/pkg/kfake v0.0.0-20260918054303-01f206a7e32c // tests: Kafka brokers in the test's process
 	github.com/vishvananda/netlink v1.3.1 // tests: addresses of network namespaces
 	github.com/vishvananda/netns v0.0.5 // tests: a network namespace for each host
 	go.uber.org/goleak v1.3.0 // tests: no goroutine is left behind
@@ -64,15 +67,18 @@ require (
 	github.com/jackc/pgpassfile v1.0.0 // indirect
 	github.com/jackc/pgservicefile v0.0.0-20240606120523-5a60cdf6a761 // indirect
 	github.com/jackc/puddle/v2 v2.2.3 // indirect
+	github.com/klauspost/compress v1.20.3 // indirect
 	github.com/kylelemons/godebug v1.1.0 // indirect
 	github.com/lib/pq v1.10.9 // indirect
 	github.com/miekg/dns v1.1.73 // indirect
 	github.com/mitchellh/colorstring v0.0.0-20190213212951-d06e56a500db // indirect
 	github.com/munnerz/goautoneg v0.0.0-20191010083416-a7dc8b61c822 // indirect
+	github.com/pierrec/lz4/v4 v4.1.33 // indirect
 	github.com/prometheus/client_model v0.6.3 // indirect
 	github.com/prometheus/procfs v0.22.0 // indirect
 	github.com/rivo/uniseg v0.4.7 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
+	github.com/twmb/franz-go/pkg/kmsg v1.15.1 // indirect
 	github.com/xi2/xz v0.0.0-20171230120015-48954b6210f8 // indirect
 	go.uber.org/multierr v1.10.0 // indirect
 	go.yaml.in/yaml/v3 v3.0.5 // indirect
