@@ -1,0 +1,46 @@
+package relay
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	likewisev1 "likewise/proto/likewise/v1"
+)
+
+// Event is one message for a target.
+type Event struct {
+	ID     string             // a repeated delivery has the same id
+	Change *likewisev1.Change // nil for stream.reset, which goes to every Kafka partition
+	Body   []byte             // JSON with the fields type, timestamp and data
+}
+
+// Target receives the events of a relay.
+type Target interface {
+	// Deliver returns nil when the target has acknowledged every event. It retries until ctx ends.
+	Deliver(ctx context.Context, events []Event) error
+	// Close closes the target's connections.
+	Close()
+}
+
+// changeEvent returns the event reaction.changed.
+func changeEvent(change *likewisev1.Change) (Event, error) {
+	data, err := protojson.Marshal(change)
+	if err != nil {
+		return Event{}, fmt.Errorf("encode change %s: %w", change.GetId(), err)
+	}
+	return Event{ID: change.GetId(), Change: change, Body: body("reaction.changed", change.GetTime().AsTime(), data)}, nil
+}
+
+// resetEvent returns the event stream.reset. The database has lost changes that the relay has delivered,
+// and the relay continues at asOf.
+func resetEvent(asOf time.Time) Event {
+	data := fmt.Appendf(nil, `{"asOf":%q}`, asOf.Format(time.RFC3339Nano))
+	return Event{ID: fmt.Sprintf("reset-%d", asOf.UnixMicro()), Body: body("stream.reset", asOf, data)}
+}
+
+func body(kind string, at time.Time, data []byte) []byte {
+	return fmt.Appendf(nil, `{"type":%q,"timestamp":%q,"data":%s}`, kind, at.Format(time.RFC3339Nano), data)
+}
