@@ -11,7 +11,8 @@
 //   - Counts include every write that was acknowledged before their as-of.
 //
 // This package holds only types and does no I/O. reaction.go has ids and reactions, set.go a write,
-// tally.go the numbers that are counted, shards.go their sum, and video.go a video's state.
+// tally.go the numbers that are counted, shards.go their sum, video.go a video's state,
+// and change.go the cause of a change.
 //
 // A package imports only packages that are listed below it:
 //

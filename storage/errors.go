@@ -66,6 +66,29 @@ func (e *KeyReusedError) Error() string { return fmt.Sprintf("idempotency key %q
 // changed since its deletion.
 var ErrRestored = errors.New("the video was restored")
 
+// ErrInvalidCursor means that a cursor of the change log is damaged, or belongs to another database.
+var ErrInvalidCursor = errors.New("invalid cursor")
+
+// CursorExpiredError means that retention has deleted changes that a reader of the change log has not read.
+type CursorExpiredError struct {
+	// Oldest is the time from which the log still holds every change.
+	Oldest time.Time
+}
+
+func (e *CursorExpiredError) Error() string {
+	return "retention has deleted unread changes; the log is complete from " + e.Oldest.UTC().Format(time.RFC3339Nano)
+}
+
+// CursorRewoundError means that a restore or failover has lost changes that a reader of the change log has seen.
+type CursorRewoundError struct {
+	// AsOf is the as-of of the page that returned the cursor.
+	AsOf time.Time
+}
+
+func (e *CursorRewoundError) Error() string {
+	return "a restore or failover has lost changes that the reader has seen; the cursor is as of " + e.AsOf.UTC().Format(time.RFC3339Nano)
+}
+
 // Limit names a rate limit or quota of one client, in the API and in metrics. The flag
 // --limit-<name> sets it.
 type Limit string

@@ -24,8 +24,8 @@ type Set struct {
 	// number of state changes at the deletion. The write fails with ErrRestored if the state has changed since.
 	DeletedGeneration int64
 
-	// Erasure marks a write that removes a reaction of an erased user. It succeeds even on a disabled or deleted video.
-	Erasure bool
+	// Cause is stored in the change log. A write with CauseErasure succeeds even on a disabled or deleted video.
+	Cause Cause
 
 	// ImportedTime, if not zero, becomes the row's updated_at. The write is a no-op
 	// if the key has a row or a tombstone of that time or later.

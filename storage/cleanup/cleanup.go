@@ -97,7 +97,7 @@ func (j Job) cleanSlot(ctx context.Context, v video, slot storage.Slot) error {
 		var removals errgroup.Group
 		for _, user := range users {
 			removals.Go(func() error {
-				_, err := j.Store.Set(ctx, storage.Set{Slot: slot, Video: v.ID, User: user, Desired: storage.None, DeletedGeneration: v.Generation})
+				_, err := j.Store.Set(ctx, storage.Set{Slot: slot, Video: v.ID, User: user, Desired: storage.None, DeletedGeneration: v.Generation, Cause: storage.CauseCleanup})
 				return err
 			})
 		}

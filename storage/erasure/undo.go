@@ -68,7 +68,7 @@ func (e Eraser) undo(ctx context.Context, r record, confirm func() error) error 
 			return err
 		}
 		undos := sqldb.Column(entries, func(e lists.Entry) storage.Set {
-			return storage.Set{Slot: e.Slot, Video: e.Video, User: e.User, Desired: storage.None, ExpectedVersion: &e.Version, Erasure: true}
+			return storage.Set{Slot: e.Slot, Video: e.Video, User: e.User, Desired: storage.None, ExpectedVersion: &e.Version, Cause: storage.CauseErasure}
 		})
 		for _, reply := range e.Store.SetAll(ctx, undos...) {
 			// A version mismatch means that the reaction has changed since the listing. The newer reaction stays.

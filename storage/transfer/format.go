@@ -140,6 +140,7 @@ func (f fields) toSet(now time.Time) (set storage.Set, err error) {
 	default:
 		return set, fmt.Errorf("reaction: want LIKE, DISLIKE, 1 or -1, have %.20q", f[2])
 	}
+	set.Cause = storage.CauseImport
 	set.ImportedTime, err = parseTime(f[3], now)
 	return set, err
 }

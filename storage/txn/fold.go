@@ -62,6 +62,7 @@ type Change struct {
 	offset      int64
 	previous    storage.Reaction
 	next        storage.Reaction
+	cause       storage.Cause
 	version     int64
 	counterSlot storage.Slot
 }
@@ -140,7 +141,7 @@ func (p *Plan) apply(set storage.Set, snap snapshot, counterSlot func(storage.Vi
 		if guard.Cleanup && (state != storage.VideoDeleted || snap.generations[set.Video] != set.DeletedGeneration) {
 			return Reply{Err: storage.ErrRestored}
 		}
-	case ok && state != storage.VideoActive && !set.Erasure:
+	case ok && state != storage.VideoActive && set.Cause != storage.CauseErasure:
 		return Reply{Err: &storage.VideoStateError{State: state}}
 	}
 	r := snap.rows[keyOf(set)]
@@ -240,7 +241,7 @@ func (p *Plan) applyTransition(set storage.Set, r *row, snap snapshot, counterSl
 		p.deltas[shard] = p.deltas[shard].Plus(delta)
 	}
 	p.Changes = append(p.Changes, Change{
-		key: keyOf(set), offset: offset, previous: previous, next: set.Desired,
+		key: keyOf(set), offset: offset, previous: previous, next: set.Desired, cause: set.Cause,
 		version: r.Version, counterSlot: r.counterSlot,
 	})
 	return Reply{Result: result, Shard: &shard}

@@ -39,8 +39,8 @@ func postgresRow(in Inputs) rowSizes {
 	const int8s, int2, uuid, hash = 8.0, 2.0, 16.0, 1 + 32.0
 	return rowSizes{
 		reaction: reactionHeap(in) + index(int8s+v+u, randomFill) + index(aligned(u)+int8s+v, randomFill),
-		// slot, offset, ids, previous, next; version, counter_slot; attempt, then the time.
-		change: heap(aligned(2*int8s+v+u+2*int2)+aligned(2*int8s+uuid)+int8s) + index(2*int8s, growingFill),
+		// the bitmap that marks cause as NULL; slot, offset, ids, previous, next; version, counter_slot; attempt, then the time.
+		change: heap(int8s+aligned(2*int8s+v+u+2*int2)+aligned(2*int8s+uuid)+int8s) + index(2*int8s, growingFill),
 		// slot, ids, key, hash, previous, reaction; version, changed; expires_at.
 		key: heap(aligned(int8s+v+u+k+hash+2*int2)+aligned(int8s+1)+int8s) + index(int8s+v+u+k, randomFill) + index(2*int8s, growingFill),
 		// video; counter_slot, likes, dislikes, rev, updated_at.

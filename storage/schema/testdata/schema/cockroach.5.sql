@@ -179,6 +179,9 @@ CREATE TABLE IF NOT EXISTS public.changes (
     CONSTRAINT changes_transition_check CHECK (previous IN (0, 1, 2) AND next IN (0, 1, 2) AND previous <> next)
 ) LOCALITY REGIONAL BY ROW AS home_region;
 
+-- Why the reaction changed. NULL means that the user changed it. The column has no default, so that no database rewrites the log.
+ALTER TABLE public.changes ADD COLUMN IF NOT EXISTS cause INT2;
+
 -- The results of writes that had an idempotency key. Every read filters by expires_at.
 CREATE TABLE IF NOT EXISTS public.idempotency (
     slot         INT8        NOT NULL,
@@ -296,7 +299,7 @@ CREATE TABLE IF NOT EXISTS public.likewise_imports (
 ) LOCALITY GLOBAL;
 
 -- The version is stored last: it marks the schema as complete.
-INSERT INTO public.likewise_versions (version, oldest_binary) VALUES (5, 2)
+INSERT INTO public.likewise_versions (version, oldest_binary) VALUES (6, 2)
     ON CONFLICT (version) DO NOTHING;
 
 -- A node's writes log in as likewise_write. It has no password: give it one, or certificates.
