@@ -11,7 +11,7 @@ info:
         member "type" identifies the kind of error.
 
         Connect, gRPC and gRPC-Web clients reach the same calls under
-        /likewise.v1.ReactionService/ and /likewise.v1.AdminService/.
+        /likewise.v1.ReactionService/, /likewise.v1.AdminService/ and /likewise.v1.ChangeService/.
     title: Likewise
     version: v1
 servers:
@@ -23,7 +23,79 @@ tags:
       name: ReactionService
     - description: For operators. A node serves it only on its --ops-listen address.
       name: AdminService
+    - description: Lets other systems follow every change. A node serves it only on its --ops-listen address.
+      name: ChangeService
 paths:
+    /v1/changes:
+        get:
+            description: |-
+                ListChanges returns the next page of the change log. The first call sets start or start_time. Each later call sets cursor, and may go to any node. A reader that stores the cursor in one transaction with its own data gets each change exactly once.
+
+                The call fails with OUT_OF_RANGE and the detail CursorExpired if the log no longer holds the next change. It fails with FAILED_PRECONDITION and the detail CursorRewound if the database has lost changes that the reader has seen. A damaged cursor, or a cursor of another database, gives INVALID_ARGUMENT. After UNAVAILABLE, repeat the call with the same cursor.
+
+                A node serves this call only on its --ops-listen address.
+            operationId: ChangeService_ListChanges
+            parameters:
+                - description: The cursor of the previous page.
+                  in: query
+                  name: cursor
+                  schema:
+                    type: string
+                - description: 'Where a new reader starts: OLDEST or NOW.'
+                  in: query
+                  name: start
+                  schema:
+                    enum:
+                        - OLDEST
+                        - NOW
+                    type: string
+                - description: A new reader gets every change from this time on. It may also get a few earlier changes.
+                  in: query
+                  name: startTime
+                  schema:
+                    format: date-time
+                    type: string
+                - description: The slots that a new reader follows, such as "0-127". The default is all slots, "0-255". Readers with different ranges share the work. All changes of one video and user are in one slot.
+                  in: query
+                  name: slots
+                  schema:
+                    type: string
+                - description: 'The maximum number of changes on the page: 256 to 5,000. The default, 0, means 1,000.'
+                  in: query
+                  name: pageSize
+                  schema:
+                    format: int32
+                    maximum: 5000
+                    minimum: 256
+                    type: integer
+                - $ref: '#/components/parameters/Timeout'
+            responses:
+                "200":
+                    content:
+                        application/json:
+                            schema:
+                                $ref: '#/components/schemas/ListChangesResponse'
+                    description: OK
+                "400":
+                    $ref: '#/components/responses/InvalidRequest'
+                "401":
+                    $ref: '#/components/responses/Unauthenticated'
+                "403":
+                    $ref: '#/components/responses/PermissionDenied'
+                "409":
+                    $ref: '#/components/responses/CursorRewound'
+                "410":
+                    $ref: '#/components/responses/CursorExpired'
+                "499":
+                    $ref: '#/components/responses/Canceled'
+                "500":
+                    $ref: '#/components/responses/Internal'
+                "503":
+                    $ref: '#/components/responses/Unavailable'
+                "504":
+                    $ref: '#/components/responses/DeadlineExceeded'
+            tags:
+                - ChangeService
     /v1/me:
         delete:
             description: EraseMe undoes all the caller's reactions before it replies. A reaction that is sent after the reply stays. The reply says when the caller's user id leaves the database. After an error, a node may still finish the erasure. Repeat the call to be sure.
@@ -777,6 +849,18 @@ components:
                     schema:
                         $ref: '#/components/schemas/Problem'
             description: urn:likewise:problem:canceled. The client canceled the request.
+        CursorExpired:
+            content:
+                application/problem+json:
+                    schema:
+                        $ref: '#/components/schemas/Problem'
+            description: urn:likewise:problem:cursor-expired. Retention has deleted changes that the reader has not read. The log holds every change from the member oldestTime on.
+        CursorRewound:
+            content:
+                application/problem+json:
+                    schema:
+                        $ref: '#/components/schemas/Problem'
+            description: urn:likewise:problem:cursor-rewound. A restore or failover has lost changes that the reader has seen. The member asOf holds the asOf of the cursor's page.
         DeadlineExceeded:
             content:
                 application/problem+json:
@@ -999,6 +1083,49 @@ components:
                     description: The reaction's version after the write. See SetReactionResponse.version.
                     type: string
             type: object
+        Change:
+            description: Change is one transition of a user's reaction to a video.
+            properties:
+                cause:
+                    description: Why the reaction changed.
+                    enum:
+                        - USER
+                        - IMPORT
+                        - ERASURE
+                        - CLEANUP
+                        - ADMIN
+                    type: string
+                id:
+                    description: The change's id, such as "7-2-2540b2a7". A repeated delivery has the same id. No change after a restore has the id of a lost change.
+                    type: string
+                previousReaction:
+                    description: The reaction before the change.
+                    enum:
+                        - NONE
+                        - LIKE
+                        - DISLIKE
+                    type: string
+                reaction:
+                    description: The reaction after the change.
+                    enum:
+                        - NONE
+                        - LIKE
+                        - DISLIKE
+                    type: string
+                time:
+                    description: 'When the change''s transaction began. It is for display: use version to order changes.'
+                    format: date-time
+                    type: string
+                userId:
+                    description: The user's id, as in the claim sub of the user's token.
+                    type: string
+                version:
+                    description: The reaction's version after the change. A later change of this video and user has a higher version.
+                    type: string
+                videoId:
+                    description: The video's id.
+                    type: string
+            type: object
         Counts:
             description: Counts are the totals of all users' current reactions to one video.
             properties:
@@ -1161,6 +1288,25 @@ components:
                     description: A description for developers. The text may change.
                     type: string
             type: object
+        ListChangesResponse:
+            description: ListChangesResponse is one page of the change log.
+            properties:
+                asOf:
+                    description: Every change acknowledged before this time is on this page or an earlier one, unless it is from before the reader's start. An empty page advances this time too.
+                    format: date-time
+                    type: string
+                changes:
+                    description: The changes of one video and user are in order. Other changes have no order.
+                    items:
+                        $ref: '#/components/schemas/Change'
+                    type: array
+                cursor:
+                    description: 'The position after this page: an opaque string of up to 4,096 URL-safe characters.'
+                    type: string
+                more:
+                    description: True if more changes are waiting. Otherwise the reader should sleep, for example for 500 ms.
+                    type: boolean
+            type: object
         ListMyReactionsResponse:
             description: ListMyReactionsResponse is one page of the caller's reactions.
             properties:
@@ -1214,6 +1360,10 @@ components:
             additionalProperties: false
             description: An error, in the format of RFC 9457.
             properties:
+                asOf:
+                    description: 'For cursor-rewound: the startTime with which a reader without a copy can continue.'
+                    format: date-time
+                    type: string
                 code:
                     description: The equivalent RPC error code, such as failed_precondition.
                     pattern: ^[a-z_]+$
@@ -1223,6 +1373,10 @@ components:
                     type: string
                 limit:
                     description: 'For limit-exceeded: the name of the limit.'
+                    type: string
+                oldestTime:
+                    description: 'For cursor-expired: the earliest startTime that the log can serve.'
+                    format: date-time
                     type: string
                 reaction:
                     description: 'For version-mismatch: the current reaction.'

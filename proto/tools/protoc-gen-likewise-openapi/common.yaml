@@ -14,7 +14,7 @@ info:
     member "type" identifies the kind of error.
 
     Connect, gRPC and gRPC-Web clients reach the same calls under
-    /likewise.v1.ReactionService/ and /likewise.v1.AdminService/.
+    /likewise.v1.ReactionService/, /likewise.v1.AdminService/ and /likewise.v1.ChangeService/.
 servers:
   - url: /
 security:
@@ -24,6 +24,8 @@ tags:
     description: Stores reactions and returns counts.
   - name: AdminService
     description: For operators. A node serves it only on its --ops-listen address.
+  - name: ChangeService
+    description: Lets other systems follow every change. A node serves it only on its --ops-listen address.
 paths: {}
 components:
   securitySchemes:
@@ -101,6 +103,12 @@ components:
       headers:
         ETag: {$ref: '#/components/headers/ETag'}
       content: *problem
+    CursorExpired:
+      description: "urn:likewise:problem:cursor-expired. Retention has deleted changes that the reader has not read. The log holds every change from the member oldestTime on."
+      content: *problem
+    CursorRewound:
+      description: "urn:likewise:problem:cursor-rewound. A restore or failover has lost changes that the reader has seen. The member asOf holds the asOf of the cursor's page."
+      content: *problem
     TooLarge:
       description: "urn:likewise:problem:too-large. The body is larger than 16384 bytes."
       content: *problem
@@ -145,6 +153,8 @@ components:
         version: {type: string, pattern: '^[0-9]+$', description: 'For version-mismatch: the current version.'}
         state: {type: string, enum: [ACTIVE, DISABLED, DELETED], description: 'For video-not-active: the state of the video.'}
         limit: {type: string, description: 'For limit-exceeded: the name of the limit.'}
+        oldestTime: {type: string, format: date-time, description: 'For cursor-expired: the earliest startTime that the log can serve.'}
+        asOf: {type: string, format: date-time, description: 'For cursor-rewound: the startTime with which a reader without a copy can continue.'}
         violations:
           description: "For invalid-request: the invalid fields."
           type: array

@@ -95,6 +95,7 @@ func (o *operation) constrain(inPath map[string]bool) error {
 			return err
 		}
 		p.Value.Required = p.Value.Required || isRequired(fields[p.Value.Name])
+		tidyEnum(p.Value.Schema.Value)
 		p.Value.Schema.Value.Description = "" // the parameter already has this description
 	}
 	if o.op.RequestBody == nil {
@@ -169,6 +170,8 @@ func (o *operation) addResponses() {
 		maps.Copy(responses, map[int]string{403: "PermissionDenied", 410: "VideoDeleted"})
 	case "BatchGetCounts", "SetVideoState", "ListReactions", "EraseUser":
 		responses[403] = "PermissionDenied"
+	case "ListChanges":
+		maps.Copy(responses, map[int]string{403: "PermissionDenied", 409: "CursorRewound", 410: "CursorExpired"})
 	}
 	for status, name := range responses {
 		o.op.Responses.Set(strconv.Itoa(status), &openapi3.ResponseRef{Ref: "#/components/responses/" + name})
@@ -185,13 +188,16 @@ func tidySchema(schema *openapi3.Schema) {
 		if property.Ref != "" {
 			continue
 		}
-		field := property.Value
-		field.Description = joinLines(field.Description)
-		if field.Format == "enum" {
-			field.Format = ""
-			// A node neither sends nor accepts the value *_UNSPECIFIED.
-			field.Enum = slices.DeleteFunc(field.Enum, func(name any) bool { return strings.HasSuffix(fmt.Sprint(name), "_UNSPECIFIED") })
-		}
+		property.Value.Description = joinLines(property.Value.Description)
+		tidyEnum(property.Value)
+	}
+}
+
+// tidyEnum removes the value *_UNSPECIFIED from an enum's schema, because a node neither sends nor accepts that value.
+func tidyEnum(schema *openapi3.Schema) {
+	if schema.Format == "enum" {
+		schema.Format = ""
+		schema.Enum = slices.DeleteFunc(schema.Enum, func(name any) bool { return strings.HasSuffix(fmt.Sprint(name), "_UNSPECIFIED") })
 	}
 }
 

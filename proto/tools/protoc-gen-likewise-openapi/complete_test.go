@@ -102,6 +102,7 @@ func TestConstrainCEL(t *testing.T) {
 		`this.size() >= 1 && this.size() <= 100`:   func(s *openapi3.Schema) bool { return s.MinItems == 1 && *s.MaxItems == 100 },
 		`this in ['like', 'none']`:                 func(s *openapi3.Schema) bool { return len(s.Enum) == 3 && s.Enum[2] == "none" },
 		`this in [1, 2]`:                           func(s *openapi3.Schema) bool { return len(s.Enum) == 1 },
+		`this == 0 || this >= 2 && this <= 9`:      func(s *openapi3.Schema) bool { return *s.Min == 2 && *s.Max == 9 },
 		`this > 7`:                                 nil,
 		`this.startsWith('a') && this.size() < 10`: nil,
 	} {

@@ -53,11 +53,12 @@ var (
 	matches = regexp.MustCompile(`^this\.matches\('(.*)'\)$`)
 	sizes   = regexp.MustCompile(`^this\.size\(\) >= ([0-9]+) && this\.size\(\) <= ([0-9]+)$`)
 	atMost  = regexp.MustCompile(`^this >= 0 && this <= ([0-9]+)$`)
+	zeroOr  = regexp.MustCompile(`^this == 0 \|\| this >= ([0-9]+) && this <= ([0-9]+)$`)
 	words   = regexp.MustCompile(`^this in \['(.*)'\]$`)
 	numbers = regexp.MustCompile(`^this in \[[0-9, ]+\]$`)
 )
 
-// constrainCEL translates a CEL rule to constraints of a schema. It supports only the five forms of rule that this API uses.
+// constrainCEL translates a CEL rule to constraints of a schema. It supports only the six forms of rule that this API uses.
 func constrainCEL(schema *openapi3.Schema, rule string) error {
 	if found := matches.FindStringSubmatch(rule); found != nil {
 		schema.Pattern = strings.ReplaceAll(found[1], `\\`, `\`)
@@ -74,6 +75,12 @@ func constrainCEL(schema *openapi3.Schema, rule string) error {
 		schema.WithMin(0).WithMax(most)
 		return nil
 	}
+	if found := zeroOr.FindStringSubmatch(rule); found != nil { // a client omits the parameter instead of sending 0
+		least, _ := strconv.ParseFloat(found[1], 64) // the regular expression matched only digits
+		most, _ := strconv.ParseFloat(found[2], 64)
+		schema.WithMin(least).WithMax(most)
+		return nil
+	}
 	if found := sizes.FindStringSubmatch(rule); found != nil {
 		least, _ := strconv.ParseUint(found[1], 10, 64) // the regular expression matched only digits
 		most, _ := strconv.ParseUint(found[2], 10, 64)
@@ -81,7 +88,7 @@ func constrainCEL(schema *openapi3.Schema, rule string) error {
 		return nil
 	}
 	if numbers.MatchString(rule) && len(schema.Enum) > 0 {
-		return nil // the rule only forbids the enum's zero value, which tidySchema has already removed
+		return nil // the schema already lists the enum's values
 	}
 	return fmt.Errorf("the CEL rule %q has an unsupported form", rule)
 }
@@ -89,8 +96,8 @@ func constrainCEL(schema *openapi3.Schema, rule string) error {
 // isRequired reports whether a rule rejects the field's zero value, so that a request must set the field.
 func isRequired(field *protogen.Field) bool {
 	for _, rule := range rulesOf(field).GetCel() {
-		if atMost.MatchString(rule.GetExpression()) {
-			continue // the range starts at 0
+		if text := rule.GetExpression(); atMost.MatchString(text) || zeroOr.MatchString(text) || strings.HasPrefix(text, "this in [0,") {
+			continue // the rule allows 0
 		}
 		found := matches.FindStringSubmatch(rule.GetExpression())
 		if found == nil {
