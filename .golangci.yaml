@@ -106,14 +106,14 @@ linters:
           allow: [likewise/storage/ddl, likewise/storage/guard, likewise/storage/oldsnapshot, likewise/storage/pooler, likewise/storage/primary, likewise/storage/counts, likewise/storage/groupcommit, likewise/storage/schema, likewise/storage/sqldb, likewise/storage/txn]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-features:
-          files: ["**/storage/cleanup/*.go", "**/storage/erasure/*.go", "**/storage/lists/*.go", "**/storage/transfer/*.go", "!$test"]
+          files: ["**/storage/changes/*.go", "**/storage/cleanup/*.go", "**/storage/erasure/*.go", "**/storage/lists/*.go", "**/storage/transfer/*.go", "!$test"]
           list-mode: lax
           allow: [likewise/storage/erasure, likewise/storage/guard, likewise/storage/lists, likewise/storage/sqldb, likewise/storage/sqlstore]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         regions-storage:
           files: ["**/regions/**", "!$test"]
           list-mode: lax
-          allow: [likewise/storage/erasure, likewise/storage/guard, likewise/storage/lists, likewise/storage/reconcile, likewise/storage/sqlstore]
+          allow: [likewise/storage/changes, likewise/storage/erasure, likewise/storage/guard, likewise/storage/lists, likewise/storage/reconcile, likewise/storage/sqlstore]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         # Each package of regions imports only packages of lower rows.
         regions-row-1:

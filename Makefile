@@ -84,7 +84,7 @@ bench: build ## Compare with two small services (ARGS="-rounds 3"), or measure t
 	@$(INSTALL_DATABASE)
 ifdef JOBS
 	LIKEWISE_FULL_SIZE=1 go test -count=1 -tags faults -p 1 -v -timeout 90m -bench . -benchtime 1x \
-		./storage/{projection,reconcile,retention,erasure,transfer} ./regions/limits ./e2e
+		./storage/{projection,reconcile,retention,erasure,transfer,changes} ./regions/limits ./e2e
 else
 	@e2e/environments/with-programs --only wrk redis-server
 	go -C e2e/compare run . -likewise $(CURDIR)/bin/likewise $(ARGS)

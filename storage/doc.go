@@ -16,7 +16,7 @@
 //
 // A package imports only packages that are listed below it:
 //
-//	cleanup, erasure, lists, transfer               features that use a Store
+//	changes, cleanup, erasure, lists, transfer      features that use a Store
 //	sqlstore, preflight                             the Store; checks of a new cluster
 //	groupcommit, projection, reconcile, retention   batches of writes; background jobs
 //	txn, counts, schema                             one transaction; count reads; tables

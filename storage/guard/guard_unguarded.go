@@ -35,6 +35,7 @@ var (
 	RepairSource     = InForce("repair-source")
 	ReadAfterArrival = InForce("read-after-arrival")
 	AuditNumber      = InForce("audit-number")
+	CursorAttempt    = InForce("cursor-attempt")
 )
 
 // InForce reports whether the named guard, of any package, is enabled. It exists only in the

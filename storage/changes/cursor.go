@@ -1,0 +1,80 @@
+package changes
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"hash/crc32"
+	"math"
+	"time"
+
+	"likewise/storage"
+)
+
+const (
+	cursorFormat = 1
+	// maxCursorLength is enough for offsets up to 2^49 in every slot.
+	maxCursorLength = 4096
+	// maxMicros is the end of the year 9999, in microseconds. The API cannot return a later time.
+	maxMicros = 253402300800e6 - 1
+)
+
+// cursor is a consumer's place in the logs of consecutive slots.
+type cursor struct {
+	origin    time.Time // identifies the database; a restart, failover or restore keeps the origin
+	asOf      time.Time // the Page.AsOf of the cursor's page
+	snapshot  time.Time // the time of the snapshot that the page was read from
+	first     storage.Slot
+	positions []position // for the slots first, first+1 and so on
+}
+
+// position is a consumer's place in one slot's log.
+type position struct {
+	next    int64  // the offset of the first unread change
+	attempt uint32 // the start of the attempt_id at the offset next-1; 0 if unknown
+}
+
+// encode returns the cursor in URL-safe base64. A checksum at the end reveals accidental damage.
+//
+//nolint:gosec // slots are below 256, and times and offsets are not negative
+func (c *cursor) encode() string {
+	b := []byte{cursorFormat, byte(c.first), byte(len(c.positions) - 1)}
+	for _, t := range []time.Time{c.origin, c.asOf, c.snapshot} {
+		b = binary.AppendUvarint(b, uint64(t.UnixMicro()))
+	}
+	for _, p := range c.positions {
+		b = binary.BigEndian.AppendUint32(binary.AppendUvarint(b, uint64(p.next)), p.attempt)
+	}
+	return base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b)))
+}
+
+// decodeCursor reverses encode. The text comes from a client, which can also forge the checksum.
+func decodeCursor(text string) (*cursor, error) {
+	if len(text) > maxCursorLength {
+		return nil, storage.ErrInvalidCursor
+	}
+	b, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil || len(b) < 3 || int(b[1])+int(b[2]) >= storage.Slots {
+		return nil, storage.ErrInvalidCursor
+	}
+	c := &cursor{first: storage.Slot(b[1]), positions: make([]position, int(b[2])+1)}
+	b = b[3:]
+	number := func(limit uint64) int64 {
+		n, size := binary.Uvarint(b)
+		b = b[max(size, 0):]
+		return int64(min(n, limit)) //nolint:gosec // no limit exceeds MaxInt64
+	}
+	for _, t := range []*time.Time{&c.origin, &c.asOf, &c.snapshot} {
+		*t = time.UnixMicro(number(maxMicros))
+	}
+	for i := range c.positions {
+		next := number(math.MaxInt64)
+		if next < 1 || len(b) < 4 {
+			return nil, storage.ErrInvalidCursor
+		}
+		c.positions[i], b = position{next, binary.BigEndian.Uint32(b)}, b[4:]
+	}
+	if c.encode() != text { // a wrong format or checksum, a number above its limit, or extra bytes
+		return nil, storage.ErrInvalidCursor
+	}
+	return c, nil
+}

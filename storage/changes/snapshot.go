@@ -1,0 +1,159 @@
+package changes
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
+
+	"likewise/storage"
+	"likewise/storage/guard"
+	"likewise/storage/sqldb"
+)
+
+// maxWriteTime bounds the time from a change's changed_at, the start of its transaction, to its acknowledgement.
+const maxWriteTime = 10 * time.Second
+
+var errMissingRows = errors.New("rows are missing: a restore is running, or rows were deleted by hand")
+
+// snapshot is the transaction that reads one page. It moves its cursor.
+type snapshot struct {
+	tx          *sqldb.Tx
+	cursor      *cursor
+	origin, now time.Time
+	logs        []slotLog // one for each of the cursor's positions
+}
+
+// slotLog describes one slot's log, which holds the offsets from Start up to, but without, Head.
+type slotLog struct {
+	Start, Head int64
+	SweptAt     pgtype.Timestamptz // the changed_at of the newest deleted change
+	// Attempt and ChangedAt describe the change before the cursor's position, if the log holds that change.
+	Attempt   pgtype.UUID
+	ChangedAt pgtype.Timestamptz
+}
+
+func attemptPrefix(id pgtype.UUID) uint32 { return binary.BigEndian.Uint32(id.Bytes[:]) }
+
+// missingRows returns an error that the consumer retries, because pg_restore fills one table after the other.
+func missingRows(table string) error {
+	return &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: fmt.Errorf("table %s: %w", table, errMissingRows)}
+}
+
+// open reads the database's origin, the snapshot's time and the state of the logs, in one round trip.
+func (s *snapshot) open(ctx context.Context) error {
+	var found int
+	s.tx.Queue("changes_read_origin").Query(sqldb.ScanInto(&found, &s.origin, &s.now))
+	err := s.readLogs(ctx)
+	if err == nil && found == 0 {
+		return missingRows("topology")
+	}
+	return err
+}
+
+// readLogs reads s.logs for the cursor's current positions.
+func (s *snapshot) readLogs(ctx context.Context) error {
+	c := s.cursor
+	s.logs = s.logs[:0]
+	s.tx.Queue("changes_read_logs", storage.AllSlots()[c.first:][:len(c.positions)], sqldb.Column(c.positions, func(p position) int64 { return p.next - 1 })).
+		Query(sqldb.AppendTo(&s.logs, pgx.RowToStructByPos[slotLog]))
+	if err := s.tx.Flush(ctx); err != nil {
+		return err
+	}
+	if len(s.logs) != len(c.positions) {
+		return missingRows("slots")
+	}
+	for i, log := range s.logs {
+		if next := c.positions[i].next; log.Start < next && next <= log.Head && !log.Attempt.Valid {
+			return missingRows("changes")
+		}
+	}
+	return nil
+}
+
+// check returns an error unless every slot's log continues at the cursor. It adds the attempt ids that
+// the cursor lacks. If a cursor is both rewound and expired, check reports the restore.
+func (s *snapshot) check() (err error) {
+	for i, log := range s.logs {
+		p := &s.cursor.positions[i]
+		if p.attempt == 0 {
+			p.attempt = attemptPrefix(log.Attempt)
+		}
+		switch {
+		case p.next > log.Head, guard.CursorAttempt && log.Attempt.Valid && p.attempt != attemptPrefix(log.Attempt):
+			return &storage.CursorRewoundError{AsOf: s.cursor.asOf}
+		case p.next < log.Start && err == nil:
+			err = &storage.CursorExpiredError{Oldest: s.completeFrom()}
+		}
+	}
+	return err
+}
+
+// margin returns how long after its changed_at a change can be acknowledged, by any database node's clock.
+func (s *snapshot) margin() time.Duration { return maxWriteTime + s.tx.DB.ClockOffset }
+
+// completeFrom returns the time from which the logs hold every acknowledged change. It returns the zero
+// time if retention has deleted nothing.
+func (s *snapshot) completeFrom() (from time.Time) {
+	for _, log := range s.logs {
+		if t := log.SweptAt.Time.Add(s.margin()); log.SweptAt.Valid && t.After(from) {
+			from = t
+		}
+	}
+	return from
+}
+
+// seek moves a new cursor to the request's start.
+func (s *snapshot) seek(ctx context.Context, req Request) error {
+	offsets := sqldb.Column(s.logs, func(log slotLog) int64 { return log.Start })
+	heads := sqldb.Column(s.logs, func(log slotLog) int64 { return log.Head })
+	switch req.Start {
+	case Oldest:
+	case Now:
+		offsets = heads
+	case AtTime:
+		if from := s.completeFrom(); req.Time.Before(from) {
+			return &storage.CursorExpiredError{Oldest: from}
+		}
+		if err := s.bisect(ctx, offsets, heads, req.Time.Add(-s.margin())); err != nil {
+			return err
+		}
+	}
+	for i, offset := range offsets {
+		s.cursor.positions[i].next = offset
+	}
+	return s.readLogs(ctx)
+}
+
+// bisect raises each slot's offset in low to skip the changes that began before cutoff. It searches all
+// slots together, up to their offsets in high.
+//
+// changed_at is only roughly ordered, but offsets are in commit order. bisect skips a part of a log only
+// if the part's last change began before cutoff. So the whole part was acknowledged before cutoff plus the margin.
+func (s *snapshot) bisect(ctx context.Context, low, high []int64, cutoff time.Time) error {
+	positions := s.cursor.positions
+	for {
+		searching := false
+		for i := range positions {
+			positions[i].next = high[i] - (high[i]-low[i])/2
+			searching = searching || low[i] < high[i]
+		}
+		if !searching {
+			return nil
+		}
+		if err := s.readLogs(ctx); err != nil {
+			return err
+		}
+		for i, p := range positions {
+			if s.logs[i].ChangedAt.Time.Before(cutoff) {
+				low[i] = p.next
+			} else {
+				high[i] = max(low[i], p.next-1)
+			}
+		}
+	}
+}
