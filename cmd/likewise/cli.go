@@ -35,6 +35,8 @@ type cli struct {
 	Import    importCmd    `cmd:"" group:"node" help:"Import reactions from CSV or JSON lines."`
 	Export    exportCmd    `cmd:"" group:"node" help:"Export all reactions."`
 	User      userCmd      `cmd:"" group:"node" help:"Erase or export one user's data."`
+	Changes   changesCmd   `cmd:"" group:"node" help:"Print the changes of reactions as JSON lines."`
+	Relay     relayCmd     `cmd:"" group:"node" help:"Deliver every change to Kafka or to a webhook."`
 	SQL       sqlCmd       `cmd:"" name:"sql" group:"node" help:"List every statement that can be sent, or have a cluster explain them."`
 	Plan      planCmd      `cmd:"" group:"node" help:"Compute what a site needs: load, nodes, bytes, times."`
 	Version   versionCmd   `cmd:"" group:"node" help:"Say which version this is."`

@@ -218,6 +218,10 @@ func detailText(refused *connect.Error) string {
 			}
 		case *likewisev1.OutcomeUnknown:
 			text.WriteString("; the write may or may not have happened: repeat it with the same --key")
+		case *likewisev1.CursorExpired:
+			fmt.Fprintf(&text, "; --from %s gives the changes that remain", m.GetOldestTime().AsTime().Format(time.RFC3339Nano))
+		case *likewisev1.CursorRewound:
+			fmt.Fprintf(&text, "; continue with --from %s", m.GetAsOf().AsTime().Format(time.RFC3339Nano))
 		case *likewisev1.RetryAfter:
 			fmt.Fprintf(&text, "; try again in %s", m.GetDelay().AsDuration())
 		}

@@ -131,7 +131,7 @@ func readsEnvironment(command string, flag *kong.Flag) bool {
 	switch flag.Name {
 	case "addr", "token", "ca":
 		return true
-	case "jwt-secret", "database-url", "postgres-url": // other users of a machine can read command lines
+	case "jwt-secret", "webhook-secret", "database-url", "postgres-url": // other users of a machine can read command lines
 		return true
 	case "schema": // without it, LIKEWISE_DATABASE_URL could lead to the tables of another installation
 		return true

@@ -1,7 +1,9 @@
 package relay
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 	"time"
 
@@ -25,11 +27,22 @@ type Target interface {
 	Close()
 }
 
-// changeEvent returns the event reaction.changed.
-func changeEvent(change *likewisev1.Change) (Event, error) {
+// Marshal returns a change as one line of JSON.
+func Marshal(change *likewisev1.Change) ([]byte, error) {
 	data, err := protojson.Marshal(change)
 	if err != nil {
-		return Event{}, fmt.Errorf("encode change %s: %w", change.GetId(), err)
+		return nil, fmt.Errorf("encode change %s: %w", change.GetId(), err)
+	}
+	var compact bytes.Buffer // protojson adds spaces that differ between builds
+	err = json.Compact(&compact, data)
+	return compact.Bytes(), err
+}
+
+// changeEvent returns the event reaction.changed.
+func changeEvent(change *likewisev1.Change) (Event, error) {
+	data, err := Marshal(change)
+	if err != nil {
+		return Event{}, err
 	}
 	return Event{ID: change.GetId(), Change: change, Body: body("reaction.changed", change.GetTime().AsTime(), data)}, nil
 }

@@ -1,0 +1,170 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/cenkalti/backoff/v5"
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/auth"
+	"likewise/regions/verify"
+	"likewise/storage"
+)
+
+const (
+	pollInterval = 500 * time.Millisecond // the pause after a page that reached the end of the log
+	callTimeout  = 30 * time.Second       // Standard Webhooks recommends 15 to 30 s
+)
+
+// Position says where the next page begins. A cursor file holds one Position as JSON.
+type Position struct {
+	Slots string `json:"slots"`
+	// Time is the as-of of the cursor's page. Without a cursor, Time is the start time, and zero means the oldest change.
+	Time   time.Time `json:"time,omitzero"`
+	Cursor string    `json:"cursor,omitempty"`
+	// Now makes the first call start at the end of the log. If that call fails, the next call starts at Time,
+	// so that the reader misses no change while it retries.
+	Now bool `json:"-"`
+}
+
+func (p Position) request() *likewisev1.ListChangesRequest {
+	switch {
+	case p.Cursor != "":
+		return &likewisev1.ListChangesRequest{Cursor: p.Cursor}
+	case p.Now:
+		return &likewisev1.ListChangesRequest{Slots: p.Slots, Start: likewisev1.Start_NOW}
+	case p.Time.IsZero():
+		return &likewisev1.ListChangesRequest{Slots: p.Slots, Start: likewisev1.Start_OLDEST}
+	default:
+		return &likewisev1.ListChangesRequest{Slots: p.Slots, StartTime: timestamppb.New(p.Time)}
+	}
+}
+
+// Credentials provide the bearer token for each call. The first of File, Token and Secret that is set applies.
+type Credentials struct {
+	File     string // read for each call, so that another program can renew the token
+	Token    string
+	Secret   string // signs a new token for each call
+	Issuer   string // the claim iss of a signed token
+	Audience []string
+}
+
+// Bearer returns the token for the next call.
+func (c Credentials) Bearer() (string, error) {
+	switch {
+	case c.File != "":
+		token, err := os.ReadFile(c.File)
+		return strings.TrimSpace(string(token)), err
+	case c.Token != "":
+		return c.Token, nil
+	default:
+		claims := auth.Claims{Scopes: []string{"likewise:changes"}, Issuer: c.Issuer, Audience: c.Audience}
+		return auth.IssueToken([]byte(c.Secret), claims, time.Hour)
+	}
+}
+
+// Reader reads the change log page by page. It is not safe for concurrent use.
+type Reader struct {
+	Client      likewisev1connect.ChangeServiceClient
+	Credentials Credentials
+	Position    Position           // each page advances it
+	Causes      []likewisev1.Cause // the causes to keep; empty keeps all changes
+	Log         *zap.Logger
+
+	started  bool // a call has succeeded
+	caughtUp bool // the last page reached the end of the log
+}
+
+// CaughtUp reports whether the last page reached the end of the log.
+func (r *Reader) CaughtUp() bool { return r.caughtUp }
+
+// Next returns the changes of the next page, which may be empty. At the end of the log, Next first sleeps.
+// It retries until ctx ends, unless a retry cannot help.
+func (r *Reader) Next(ctx context.Context) (changes []*likewisev1.Change, err error) {
+	if r.caughtUp && !storage.Sleep(ctx, pollInterval) {
+		return nil, ctx.Err()
+	}
+	err = retry(ctx, r.Log, "reading changes", func() (err error) {
+		if changes, err = r.Read(ctx); r.isPermanent(err) {
+			return backoff.Permanent(err)
+		}
+		return err
+	})
+	return changes, err
+}
+
+// Read is like Next, but calls the node once and does not sleep.
+func (r *Reader) Read(ctx context.Context) ([]*likewisev1.Change, error) {
+	request := r.Position.request()
+	r.Position.Now = false
+	token, err := r.Credentials.Bearer()
+	if err != nil {
+		return nil, fmt.Errorf("get a token: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	page, err := r.Client.ListChanges(verify.WithToken(ctx, token), request)
+	if err != nil {
+		return nil, err
+	}
+	r.Position.Cursor, r.Position.Time = page.GetCursor(), page.GetAsOf().AsTime()
+	r.started, r.caughtUp = true, !page.GetMore()
+	return slices.DeleteFunc(page.GetChanges(), func(c *likewisev1.Change) bool {
+		return len(r.Causes) > 0 && !slices.Contains(r.Causes, c.GetCause())
+	}), nil
+}
+
+func (r *Reader) isPermanent(err error) bool {
+	switch connect.CodeOf(err) {
+	case connect.CodeInvalidArgument, connect.CodeOutOfRange, connect.CodeFailedPrecondition:
+		return true
+	case connect.CodeUnauthenticated, connect.CodePermissionDenied, connect.CodeUnimplemented:
+		// At the start, a flag is wrong. Later, a token is being renewed or a node is being replaced.
+		return !r.started
+	default:
+		return false
+	}
+}
+
+// rewoundTo returns the cursor's as-of if err is cursor-rewound.
+func rewoundTo(err error) (time.Time, bool) {
+	if refusal, ok := errors.AsType[*connect.Error](err); ok {
+		for _, detail := range refusal.Details() {
+			value, _ := detail.Value() // nil for a detail of a newer node
+			if rewound, ok := value.(*likewisev1.CursorRewound); ok {
+				return rewound.GetAsOf().AsTime(), true
+			}
+		}
+	}
+	return time.Time{}, false
+}
+
+// retry calls attempt until it succeeds, it returns a [backoff.Permanent] error, or ctx ends.
+// It logs the first error, each different error, and the recovery.
+func retry(ctx context.Context, log *zap.Logger, action string, attempt func() error) error {
+	pauses := backoff.NewExponentialBackOff()
+	pauses.MaxInterval = 40 * time.Second // with jitter, at most a minute
+	var logged string
+	_, err := backoff.Retry(ctx, func() (struct{}, error) { return struct{}{}, attempt() },
+		backoff.WithBackOff(pauses), backoff.WithMaxElapsedTime(0),
+		backoff.WithNotify(func(err error, _ time.Duration) {
+			if err.Error() != logged {
+				logged = err.Error()
+				log.Warn(action+" failed: retrying", zap.Error(err))
+			}
+		}))
+	if err == nil && logged != "" {
+		log.Info(action + " works again")
+	}
+	return err
+}
