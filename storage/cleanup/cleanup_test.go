@@ -57,6 +57,8 @@ func TestCountsEqualRowsThroughTheLifeOfAVideo(t *testing.T) {
 			jobtest.Write(t, store, "cat", "ann", storage.Like)
 			step(storage.VideoActive, perSlot+1)
 			step(storage.VideoDeleted, 0)
+			require.Zero(t, jobtest.Number(t, conn, fmt.Sprintf("SELECT count(*) FROM changes WHERE cause IS DISTINCT FROM CASE next WHEN 0 THEN %d END", storage.CauseCleanup)),
+				"each removal has the cause clean-up, and each like has NULL")
 			storagetest.Audit(t, url)
 		})
 	}

@@ -111,6 +111,7 @@ func TestEraseUndoesEveryReactionAndKeepsLaterLike(t *testing.T) {
 	db.pass()
 	require.Equal(t, 1, db.likes())
 	require.Zero(t, jobtest.Drift(t, db.conn))
+	require.Equal(t, undoChunk+2, db.number(fmt.Sprint("SELECT count(*) FROM changes WHERE cause = ", storage.CauseErasure)))
 }
 
 // R55

@@ -101,6 +101,8 @@ func TestNewestReactionUndoAndErasureWinAgainstFile(t *testing.T) {
 		db.load(header + "ann,cat," + line)
 	}
 	require.Equal(t, header+"ann,cat,LIKE,2022-01-01T00:00:00Z\n", db.export("csv"))
+	require.Zero(t, db.number(fmt.Sprintf("SELECT count(*) FROM changes WHERE cause IS DISTINCT FROM CASE user_id WHEN 'ann' THEN %d END", storage.CauseImport)),
+		"only the imported changes have the cause import")
 }
 
 // R55, R58
