@@ -70,6 +70,7 @@ func accessCases(counts auth.Access) []accessCase {
 		// because the test node has no reconciler, and the test would mistake that 403 for denied access.
 		{likewisev1connect.AdminServiceVerifyVideoProcedure, `{}`, auth.AccessAdmin},
 		{likewisev1connect.AdminServiceListAuditsProcedure, `{"pageSize":-1}`, auth.AccessAdmin},
+		{likewisev1connect.ChangeServiceListChangesProcedure, `{"start":"NOW"}`, auth.AccessChanges},
 	}
 }
 
@@ -101,12 +102,14 @@ func TestAccessToEachProcedureRequiresTheRightToken(t *testing.T) {
 		"unknown scope": mintClaims(t, auth.Claims{Scopes: []string{"other"}}),
 		"user":          mint(t, "alice"),
 		"service":       mintClaims(t, auth.Claims{Scopes: []string{auth.ScopeService}}),
+		"changes":       mintClaims(t, auth.Claims{Scopes: []string{auth.ScopeChanges}}),
 		"admin":         mintClaims(t, auth.Claims{Subject: "ops", Scopes: []string{auth.ScopeAdmin}}),
 	}
 	rejected := map[auth.Access]map[string]int{
-		auth.AccessUserOrService: {"anonymous": 401, "invalid token": 401, "unknown scope": 403},
-		auth.AccessUser:          {"anonymous": 401, "invalid token": 401, "unknown scope": 401, "service": 401},
-		auth.AccessAdmin:         {"anonymous": 401, "invalid token": 401, "unknown scope": 403, "service": 403, "user": 403},
+		auth.AccessUserOrService: {"anonymous": 401, "invalid token": 401, "unknown scope": 403, "changes": 403},
+		auth.AccessUser:          {"anonymous": 401, "invalid token": 401, "unknown scope": 401, "service": 401, "changes": 401},
+		auth.AccessAdmin:         {"anonymous": 401, "invalid token": 401, "unknown scope": 403, "service": 403, "user": 403, "changes": 403},
+		auth.AccessChanges:       {"anonymous": 401, "invalid token": 401, "unknown scope": 403, "service": 403, "user": 403, "admin": 403},
 	}
 	for name, counts := range map[string]auth.Access{"public counts": auth.AccessPublic, "private counts": auth.AccessUserOrService} {
 		t.Run(name, func(t *testing.T) {
@@ -129,7 +132,7 @@ func TestAccessToEachProcedureRequiresTheRightToken(t *testing.T) {
 			}
 			store := rejecting.store
 			require.Zero(t, store.Sets.Load()+store.Gets.Load()+store.Counts.Load()+store.States.Load(), "a rejected call reached the store")
-			all := proceduresOf(likewisev1.File_likewise_v1_reaction_proto, likewisev1.File_likewise_v1_admin_proto)
+			all := proceduresOf(likewisev1.File_likewise_v1_reaction_proto, likewisev1.File_likewise_v1_admin_proto, likewisev1.File_likewise_v1_changes_proto)
 			require.ElementsMatch(t, all, slices.Collect(maps.Keys(tested)), "accessCases must cover every procedure")
 		})
 	}

@@ -56,7 +56,7 @@ type Config struct {
 	// function [Listen]. The Server closes the listener.
 	Listener net.Listener
 	// OpsListener is the listener for operators. The Server closes it. Only this listener serves metrics,
-	// profiles, reflection, Health/Watch and AdminService. If it is nil, the node serves none of them.
+	// profiles, reflection, Health/Watch, AdminService and ChangeService. If it is nil, the node serves none of them.
 	OpsListener net.Listener
 	// HTTP configures CORS, HTTP caching and TLS.
 	HTTP HTTPConfig
@@ -147,6 +147,8 @@ type Deps struct {
 	// ReadOwn reads counts together with the caller's own reactions. Set it to sqlstore.Store.GetWithCounts. If it is
 	// nil, count reads that set the request field own_reaction fail.
 	ReadOwn api.OwnReader
+	// ReadChanges serves ListChanges. Set it to changes.Reader.List. If it is nil, the node has no ChangeService.
+	ReadChanges api.ChangeReader
 	// Reconciler serves VerifyVideo and ListAudits. If its Store is nil, the node rejects these calls.
 	Reconciler reconcile.Reconciler
 	// UserData serves the calls that list, export and erase reactions. See [NewUserData].

@@ -34,15 +34,13 @@ var sampleBodies = map[string]string{
 func TestOpenAPIDocumentMatchesResponses(t *testing.T) {
 	t.Parallel()
 	doc := readOpenAPI(t)
-	require.Len(t, doc.Paths, 11)
+	require.Len(t, doc.Paths, 12)
 	for _, op := range doc.operations() {
 		service, name, _ := strings.Cut(op.OperationID, "_")
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			call := restCall{Method: op.method, Path: op.path, Body: sampleBodies[name]}
-			if name == "BatchGetCountsByQuery" {
-				call.Path += "?videoIds=cat"
-			}
+			call.Path += map[string]string{"BatchGetCountsByQuery": "?videoIds=cat", "ListChanges": "?start=NOW"}[name]
 			if op.RequestBody != nil {
 				var body map[string]any
 				require.NoError(t, json.Unmarshal([]byte(call.Body), &body))
@@ -70,8 +68,8 @@ func TestOpenAPIDocumentMatchesResponses(t *testing.T) {
 func provokeStatuses(t *testing.T, service, name string, valid restCall) (responses []answer) {
 	t.Helper()
 	valid.Header = map[string]string{}
-	if service == "AdminService" {
-		valid.Header["Authorization"] = "Bearer " + mintClaims(t, auth.Claims{Subject: "operator", Scopes: []string{auth.ScopeAdmin}})
+	if service != "ReactionService" {
+		valid.Header["Authorization"] = opsBearer(t)
 	}
 	send := func(n *node, call restCall) { responses = append(responses, n.rest(t, call)) }
 	withHeader := func(name, value string) restCall {
@@ -89,7 +87,7 @@ func provokeStatuses(t *testing.T, service, name string, valid restCall) (respon
 		send(n, restCall{Method: valid.Method, Path: valid.Path, Body: strings.Repeat(" ", gateway.MaxBodyBytes+1)})
 		send(n, withHeader("Content-Type", "text/plain"))
 	}
-	if strings.Contains(name, "GetCounts") || service == "AdminService" {
+	if strings.Contains(name, "GetCounts") || service != "ReactionService" {
 		send(n, withHeader("Authorization", "Bearer "+mintClaims(t, auth.Claims{Scopes: []string{"other"}})))
 	}
 	for _, err := range storeErrors(name) {
@@ -129,6 +127,8 @@ func storeErrors(name string) []error {
 		)
 	case "GetReaction", "GetCounts":
 		return append(errs, &storage.VideoDeletedError{})
+	case "ListChanges":
+		return append(errs, &storage.CursorExpiredError{Oldest: changeTime}, &storage.CursorRewoundError{AsOf: changeTime})
 	default:
 		return errs
 	}

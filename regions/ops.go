@@ -21,6 +21,9 @@ import (
 func (s *Server) opsEndpoints() gateway.Config {
 	cfg := s.publicEndpoints()
 	cfg.Admin = api.NewAdminService(s.apiConfig())
+	if s.deps.ReadChanges != nil {
+		cfg.Changes = api.NewChangeService(s.deps.ReadChanges)
+	}
 	cfg.Handlers = s.streamServices()
 	// The node does not serve /debug/pprof/cmdline, because the command-line flags may contain secrets.
 	cfg.Pages["/debug/pprof/"] = s.untilDrain(http.HandlerFunc(pprof.Index))
@@ -37,7 +40,7 @@ func (s *Server) opsEndpoints() gateway.Config {
 func (s *Server) streamServices() map[string]http.Handler {
 	options := connect.WithHandlerOptions(connect.WithReadMaxBytes(gateway.MaxBodyBytes), connect.WithCompressMinBytes(rpc.MinCompress))
 	reflector := grpcreflect.NewStaticReflector(
-		likewisev1connect.ReactionServiceName, likewisev1connect.AdminServiceName, grpchealth.HealthV1ServiceName)
+		likewisev1connect.ReactionServiceName, likewisev1connect.AdminServiceName, likewisev1connect.ChangeServiceName, grpchealth.HealthV1ServiceName)
 	services := make(map[string]http.Handler)
 	mount := func(path string, handler http.Handler) { services[path] = s.untilDrain(handler) }
 	mount(grpchealth.NewHandler(s.health, options))

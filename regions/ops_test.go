@@ -17,11 +17,11 @@ import (
 
 func (n *node) opsAddr() string { return n.cfg.OpsListener.Addr().String() }
 
-// addrOf returns the address of the listener that serves the URL path [target]: the operators' listener for metrics and
-// AdminService, and otherwise the users' listener.
+// addrOf returns the address of the listener that serves the URL path [target]: the operators' listener for metrics,
+// AdminService and ChangeService, and otherwise the users' listener.
 func (n *node) addrOf(target string) string {
 	path, _, _ := strings.Cut(target, "?")
-	if path == "/metrics" || regexp.MustCompile(`/state$|^/v1/users/|^/v1/videos/.*/reactions$`).MatchString(path) || strings.Contains(path, likewisev1connect.AdminServiceName) {
+	if regexp.MustCompile(`^/metrics$|/state$|^/v1/users/|^/v1/videos/.*/reactions$|^/v1/changes$|\.(Admin|Change)Service`).MatchString(path) {
 		return n.opsAddr()
 	}
 	return n.PublicAddr()
@@ -42,7 +42,7 @@ func protocolClients[Req, Resp any](t *testing.T, addr, procedure string) map[st
 
 func opsBearer(t *testing.T) string {
 	t.Helper()
-	return "Bearer " + mintClaims(t, auth.Claims{Subject: "ops", Scopes: []string{auth.ScopeAdmin}})
+	return "Bearer " + mintClaims(t, auth.Claims{Subject: "ops", Scopes: []string{auth.ScopeAdmin, auth.ScopeChanges}})
 }
 
 // rpcServed reports whether a listener serves an RPC, given the call's error. It returns true for nil, and false for
@@ -70,13 +70,17 @@ func (n *node) restServed(t *testing.T, addr string, call restCall) bool {
 func (n *node) opsEndpointsAt(t *testing.T, addr string) map[string]bool {
 	t.Helper()
 	served := make(map[string]bool)
-	for _, path := range []string{"/metrics", "/debug/routes", "/debug/pprof/", "/debug/pprof/heap", "/debug/pprof/profile?seconds=1", "/debug/pprof/trace?seconds=0.01"} {
+	for _, path := range []string{"/metrics", "/v1/changes?start=NOW", "/debug/routes", "/debug/pprof/", "/debug/pprof/heap", "/debug/pprof/profile?seconds=1", "/debug/pprof/trace?seconds=0.01"} {
 		served[path] = n.restServed(t, addr, restCall{Method: http.MethodGet, Path: path})
 	}
 	served["AdminService over REST"] = n.restServed(t, addr, restCall{Method: http.MethodPut, Path: "/v1/videos/cat/state", Body: `{"state":"DISABLED"}`})
 	for name, client := range protocolClients[likewisev1.SetVideoStateRequest, likewisev1.SetVideoStateResponse](t, addr, likewisev1connect.AdminServiceSetVideoStateProcedure) {
 		_, err := client.CallUnary(t.Context(), connect.NewRequest(toState(likewisev1.VideoState_DISABLED)))
 		served["AdminService over "+name] = rpcServed(t, err)
+	}
+	for name, client := range protocolClients[likewisev1.ListChangesRequest, likewisev1.ListChangesResponse](t, addr, likewisev1connect.ChangeServiceListChangesProcedure) {
+		_, err := client.CallUnary(t.Context(), connect.NewRequest(&likewisev1.ListChangesRequest{Start: likewisev1.Start_NOW}))
+		served["ChangeService over "+name] = rpcServed(t, err)
 	}
 	for name, client := range protocolClients[healthv1.HealthCheckRequest, healthv1.HealthCheckResponse](t, addr, healthv1.Health_Watch_FullMethodName) {
 		stream, err := client.CallServerStream(t.Context(), connect.NewRequest(&healthv1.HealthCheckRequest{}))

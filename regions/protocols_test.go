@@ -95,6 +95,7 @@ func TestHealthReflectionAndMetrics(t *testing.T) {
 		require.NoError(t, err)
 		require.EqualValues(t, likewisev1connect.ReactionServiceName, names[0])
 		require.Contains(t, fmt.Sprint(names), likewisev1connect.AdminServiceName)
+		require.Contains(t, fmt.Sprint(names), likewisev1connect.ChangeServiceName)
 		_, err = stream.Close()
 		require.NoError(t, err)
 

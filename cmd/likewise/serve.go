@@ -19,7 +19,7 @@ type serveCmd struct {
 	Listen      string `default:"127.0.0.1:8080" placeholder:"ADDR" group:"self" help:"host:port for users, who call by Connect, gRPC, gRPC-Web or REST, over HTTP/1.1 or HTTP/2; also health checks. Port 0 takes a free one. Default ${default}."`
 	DatabaseURL string `required:"" placeholder:"URL" group:"self" help:"The writer's database: postgres://user:password@host:port/name?sslmode=verify-full. A host on another machine needs an sslmode. Better given in the environment than on the command line, where every user of the machine reads it."`
 	Schema      string `placeholder:"NAME" group:"self" help:"The SQL schema that holds the tables, as given to migrate. Default public."`
-	OpsListen   string `placeholder:"ADDR" group:"self" help:"host:port for operators: /metrics, /debug/pprof/, reflection, Health/Watch, AdminService, and all that --listen serves. Keep it private: metrics and profiles need no token. Default: 127.0.0.1:8180, or a free port if that port is taken."`
+	OpsListen   string `placeholder:"ADDR" group:"self" help:"host:port for operators: /metrics, /debug/pprof/, reflection, Health/Watch, AdminService, ChangeService, and all that --listen serves. Keep it private: metrics and profiles need no token. Default: 127.0.0.1:8180, or a free port if that port is taken."`
 	LogFormat   string `default:"json" enum:"json,console" group:"self" help:"json or console. Default ${default}."`
 	LogLevel    string `default:"info" enum:"debug,info,warn,error" group:"self" help:"debug, info, warn or error. What is logged before the node serves is written once it does, and not at all if it cannot, but for debug. Default ${default}."`
 
@@ -120,7 +120,7 @@ In a region with a hot standby of its own, which answers counts:
 
   likewise serve --region us --name us-1 --database-url 'postgres://…@eu-primary/likewise?sslmode=verify-full' --replica-url 'postgres://…@us-standby/likewise?sslmode=verify-full' …
 
-Bearer tokens are JWTs: the claim sub names the user, and the claim scope or scp may hold likewise:admin or likewise:service. At least one of --jwt-secret, --jwks-file and --jwks-url must name the keys that sign tokens.
+Bearer tokens are JWTs: the claim sub names the user, and the claim scope or scp may hold likewise:admin, likewise:changes or likewise:service. At least one of --jwt-secret, --jwks-file and --jwks-url must name the keys that sign tokens.
 
 A node that cannot start says why in one line, and logs nothing. Otherwise it logs a line "serving" with its addresses. Among others it may still have to end in its first seconds, if its name is taken, its gossip key is another one, or the others use another database: then that line comes last. SIGTERM, SIGINT or SIGHUP makes it wait for --drain-delay, leave the map, finish what it has and end; a second one ends it at once.`
 }

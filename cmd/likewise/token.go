@@ -32,8 +32,8 @@ func mintUser(user string, ttl time.Duration) (string, error) {
 }
 
 type tokenCmd struct {
-	User      string        `placeholder:"U" aliases:"as" help:"The user's id, as in the claim sub. Optional with --scope likewise:service alone."`
-	Scope     []string      `placeholder:"S" help:"What else its bearer may do: likewise:admin, likewise:service."`
+	User      string        `placeholder:"U" aliases:"as" help:"The user's id, as in the claim sub. Optional with a --scope other than likewise:admin."`
+	Scope     []string      `placeholder:"S" help:"What else its bearer may do: likewise:admin, likewise:changes, likewise:service."`
 	Issuer    string        `name:"jwt-issuer" placeholder:"ISS" help:"The claim iss, where the server asks for one."`
 	Audience  []string      `name:"jwt-audience" placeholder:"AUD" help:"The claim aud, where the server asks for one."`
 	UserClaim string        `name:"jwt-user-claim" placeholder:"CLAIM" help:"A second claim for --user, if the server reads the user from it."`
@@ -82,8 +82,8 @@ func (c *tokenCmd) checkClaims() error {
 		errs = append(errs, refused("user", err))
 	}
 	for _, scope := range c.Scope {
-		if scope != auth.ScopeAdmin && scope != auth.ScopeService {
-			errs = append(errs, wrongf("scope", "no node knows %q: want %s or %s", scope, auth.ScopeAdmin, auth.ScopeService))
+		if scope != auth.ScopeAdmin && scope != auth.ScopeChanges && scope != auth.ScopeService {
+			errs = append(errs, wrongf("scope", "no node knows %q: want %s, %s or %s", scope, auth.ScopeAdmin, auth.ScopeChanges, auth.ScopeService))
 		}
 	}
 	return gather(errs...)

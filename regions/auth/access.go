@@ -14,6 +14,8 @@ import (
 const (
 	// ScopeAdmin permits the calls of AdminService.
 	ScopeAdmin = "likewise:admin"
+	// ScopeChanges permits the calls of ChangeService, which reveal every user's reactions. ScopeAdmin does not include it.
+	ScopeChanges = "likewise:changes"
 	// ScopeService marks the token of a backend program, which acts for no user. The program may read counts even if
 	// they are not public, and its reads are not rate-limited.
 	ScopeService = "likewise:service"
@@ -30,6 +32,7 @@ const (
 	AccessUserOrService        // needs a token that names a user, or that has ScopeService or ScopeAdmin
 	AccessUser                 // needs a token that names a user
 	AccessAdmin                // needs a token with ScopeAdmin and the claim "sub"
+	AccessChanges              // needs a token with ScopeChanges
 )
 
 // streamCheckInterval is how often the token of an open stream is verified again.
@@ -106,6 +109,10 @@ func (a *Authenticator) checkAccess(access Access, caller Caller) error {
 		}
 		if guard.AdminSubject && caller.Subject == "" {
 			return errNeedsSubject
+		}
+	case AccessChanges:
+		if !caller.HasScope(ScopeChanges) {
+			return errNeedsChanges
 		}
 	default:
 		return errClosed

@@ -63,6 +63,7 @@ var (
 var (
 	errClosed           = permissionDenied("no caller may use this procedure")
 	errNeedsAdmin       = permissionDenied("this call needs the scope " + ScopeAdmin + ": get a token that has it in the claim 'scope'")
+	errNeedsChanges     = permissionDenied("this call needs the scope " + ScopeChanges + ": get a token that has it in the claim 'scope'")
 	errNeedsSubject     = permissionDenied("this call needs a token with the claim 'sub': the log must name the administrator")
 	errNeedsUserOrScope = permissionDenied("this call needs a token that names a user, or one with the scope " + ScopeService + " or " + ScopeAdmin)
 	errNeedsVisitor     = permissionDenied("only a visitor's token can be renewed here: send no token to become a new visitor")

@@ -29,5 +29,6 @@ func AccessTable(privateCounts bool) map[string]auth.Access { //nolint:revive //
 		likewisev1connect.AdminServiceListReactionsProcedure:        auth.AccessAdmin,
 		likewisev1connect.AdminServiceEraseUserProcedure:            auth.AccessAdmin,
 		likewisev1connect.AdminServiceListAuditsProcedure:           auth.AccessAdmin,
+		likewisev1connect.ChangeServiceListChangesProcedure:         auth.AccessChanges,
 	}
 }

@@ -50,7 +50,8 @@ type callLimiter struct {
 }
 
 // readProcedures reports for each RPC whether the rate limits treat it as a read. An RPC is a read if it streams
-// replies, or if its .proto file marks it NO_SIDE_EFFECTS.
+// replies, or if its .proto file marks it NO_SIDE_EFFECTS. ListChanges has no rate limit, because changes.Reader
+// limits how many pages a node reads at once.
 func readProcedures() map[string]bool {
 	isRead := make(map[string]bool)
 	for _, file := range []protoreflect.FileDescriptor{likewisev1.File_likewise_v1_reaction_proto, likewisev1.File_likewise_v1_admin_proto} {

@@ -36,6 +36,10 @@ func connectHandlers(cfg Config) map[string]http.Handler {
 		_, admin := likewisev1connect.NewAdminServiceHandler(cfg.Admin, options)
 		add(likewisev1.File_likewise_v1_admin_proto.Services().ByName("AdminService"), admin)
 	}
+	if cfg.Changes != nil {
+		_, changes := likewisev1connect.NewChangeServiceHandler(cfg.Changes, options)
+		add(likewisev1.File_likewise_v1_changes_proto.Services().ByName("ChangeService"), changes)
+	}
 	return handlers
 }
 
@@ -140,7 +144,7 @@ const (
 	unknownProcedure = "unknown"
 
 	notFoundMessage = "this path does not exist: RPCs are at /likewise.v1.ReactionService/<Method>, and REST is under /v1/ (see /openapi.yaml); " +
-		"AdminService, /metrics, /debug/pprof/, reflection and Health/Watch are only on --ops-listen"
+		"AdminService, ChangeService (/v1/changes), /metrics, /debug/pprof/, reflection and Health/Watch are only on --ops-listen"
 )
 
 // unknownPathHandler returns "not found" in the protocol that the request appears to use.

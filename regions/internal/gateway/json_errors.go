@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"likewise/regions/internal/rpc"
@@ -128,6 +129,9 @@ func checkValue(raw json.RawMessage, field protoreflect.FieldDescriptor) *decode
 		probe, want = &wrapperspb.BoolValue{}, "must be true or false"
 	case protoreflect.MessageKind:
 		probe, want = &durationpb.Duration{}, `must be a duration in seconds, such as "1.5s"`
+		if field.Message().Name() == "Timestamp" {
+			probe, want = &timestamppb.Timestamp{}, `must be a time in RFC 3339, such as "2026-12-01T00:00:00Z"`
+		}
 	default:
 		return nil // no request has a field of another kind
 	}

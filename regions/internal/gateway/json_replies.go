@@ -16,7 +16,7 @@ import (
 var jsonOptions = protojson.MarshalOptions{EmitDefaultValues: true} //nolint:gochecknoglobals // never modified
 
 // appendJSON appends a message to dst in protobuf's JSON format. For speed, hand-written code encodes the replies of
-// SetReaction, BatchGetCounts and WatchCounts. protojson would take a third of a batch read's CPU time.
+// SetReaction, BatchGetCounts, WatchCounts and ListChanges. protojson would take a third of a batch read's CPU time.
 func appendJSON(dst []byte, message proto.Message) ([]byte, error) {
 	w := jsonWriter{buf: dst}
 	switch m := message.(type) {
@@ -26,6 +26,8 @@ func appendJSON(dst []byte, message proto.Message) ([]byte, error) {
 		w.outcomes(m.GetOutcomes())
 	case *likewisev1.WatchCountsResponse:
 		w.outcomes(m.GetOutcomes())
+	case *likewisev1.ListChangesResponse:
+		w.changesPage(m)
 	default:
 		w.message("", m)
 	}
@@ -69,6 +71,28 @@ func (w *jsonWriter) outcomes(outcomes []*likewisev1.CountsOutcome) {
 		w.raw("}", "")
 	}
 	w.raw("]}", "")
+}
+
+func (w *jsonWriter) changesPage(m *likewisev1.ListChangesResponse) {
+	w.raw(`{"changes":[`, "")
+	for i, c := range m.GetChanges() {
+		if i > 0 {
+			w.raw(",", "")
+		}
+		w.string(`{"id":`, c.GetId())
+		w.string(`,"videoId":`, c.GetVideoId())
+		w.string(`,"userId":`, c.GetUserId())
+		w.enum(`,"previousReaction":`, likewisev1.Reaction_name, int32(c.GetPreviousReaction()))
+		w.enum(`,"reaction":`, likewisev1.Reaction_name, int32(c.GetReaction()))
+		w.int64(`,"version":`, c.GetVersion())
+		w.time(`,"time":`, c.GetTime())
+		w.enum(`,"cause":`, likewisev1.Cause_name, int32(c.GetCause()))
+		w.raw("}", "")
+	}
+	w.string(`],"cursor":`, m.GetCursor())
+	w.raw(`,"more":`, strconv.FormatBool(m.GetMore()))
+	w.time(`,"asOf":`, m.GetAsOf())
+	w.raw("}", "")
 }
 
 // counts writes the member "counts", unless c is nil.

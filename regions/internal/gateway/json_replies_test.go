@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -18,10 +19,14 @@ import (
 func TestAppendJSONEqualsProtojson(t *testing.T) {
 	t.Parallel()
 	methods := likewisev1.File_likewise_v1_reaction_proto.Services().Get(0).Methods()
+	replies := []protoreflect.FullName{"likewise.v1.ListChangesResponse"}
 	for i := range methods.Len() {
-		reply, err := protoregistry.GlobalTypes.FindMessageByName(methods.Get(i).Output().FullName())
+		replies = append(replies, methods.Get(i).Output().FullName())
+	}
+	for _, name := range replies {
+		reply, err := protoregistry.GlobalTypes.FindMessageByName(name)
 		require.NoError(t, err)
-		t.Run(string(methods.Get(i).Name()), rapid.MakeCheck(func(t *rapid.T) {
+		t.Run(string(name.Name()), rapid.MakeCheck(func(t *rapid.T) {
 			message := reply.New()
 			fill(t, message, rapid.Bool().Draw(t, "every field"))
 			want, err := jsonOptions.Marshal(message.Interface())
@@ -30,6 +35,22 @@ func TestAppendJSONEqualsProtojson(t *testing.T) {
 			require.NoError(t, err)
 			require.JSONEq(t, string(want), string(got))
 		}))
+	}
+}
+
+func BenchmarkJSONOfLargestChangesPage(b *testing.B) {
+	page := &likewisev1.ListChangesResponse{Changes: slices.Repeat([]*likewisev1.Change{{
+		Id: "7-123456-2540b2a7", VideoId: "dQw4w9WgXcQ", UserId: "0198c0de-7a11-7b0b-8a11-0123456789ab", Version: 123456,
+		PreviousReaction: likewisev1.Reaction_NONE, Reaction: likewisev1.Reaction_LIKE, Time: timestamppb.Now(), Cause: likewisev1.Cause_USER,
+	}}, 5000)}
+	for name, encode := range map[string]func([]byte, proto.Message) ([]byte, error){"appendJSON": appendJSON, "protojson": jsonOptions.MarshalAppend} {
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				body, err := encode(nil, page)
+				require.NoError(b, err)
+				b.SetBytes(int64(len(body)))
+			}
+		})
 	}
 }
 

@@ -38,8 +38,10 @@ type Config struct {
 	Health grpchealth.Checker
 	// Admin is the AdminService. Set it only for the operators' listener. If it is set, CORSOrigins is ignored.
 	Admin likewisev1connect.AdminServiceHandler
+	// Changes is the ChangeService. Set it only for the operators' listener.
+	Changes likewisev1connect.ChangeServiceHandler
 
-	// Chain holds the interceptors that run around every method of both services. It must contain RejectUndecodable.
+	// Chain holds the interceptors that run around every method of every service. It must contain RejectUndecodable.
 	Chain rpc.Chain
 	// Observer records the metrics of requests that are rejected before they reach the interceptors. It is required.
 	Observer *rpc.Observer

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"buf.build/gen/go/bufbuild/protovalidate/protocolbuffers/go/buf/validate"
 	"buf.build/go/protovalidate"
@@ -62,6 +63,8 @@ type problemBody struct {
 	Version    string      `json:"version,omitempty"`
 	State      string      `json:"state,omitempty"`
 	Limit      string      `json:"limit,omitempty"`
+	OldestTime *time.Time  `json:"oldestTime,omitempty"`
+	AsOf       *time.Time  `json:"asOf,omitempty"`
 	Violations []violation `json:"violations,omitempty"`
 }
 
@@ -76,7 +79,7 @@ func writeProblem(w http.ResponseWriter, err *connect.Error) {
 	var body bytes.Buffer
 	enc := json.NewEncoder(&body)
 	enc.SetEscapeHTML(false) // keeps "<" and "&" readable
-	_ = enc.Encode(problem)  // strings and numbers cannot fail
+	_ = enc.Encode(problem)  // strings, numbers and the database's times cannot fail
 	header := w.Header()
 	for name, values := range err.Meta() {
 		header[http.CanonicalHeaderKey(name)] = values
@@ -105,6 +108,10 @@ func newProblemBody(err *connect.Error) problemBody {
 			body.State = detail.GetState().String()
 		case *likewisev1.LimitExceeded:
 			body.Limit = detail.GetLimit()
+		case *likewisev1.CursorExpired:
+			body.OldestTime = new(detail.GetOldestTime().AsTime())
+		case *likewisev1.CursorRewound:
+			body.AsOf = new(detail.GetAsOf().AsTime())
 		case *validate.Violations:
 			for _, v := range detail.GetViolations() {
 				body.Violations = append(body.Violations, violation{Field: jsonPath(v.GetField()), Message: v.GetMessage()})

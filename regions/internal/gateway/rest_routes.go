@@ -27,6 +27,9 @@ func restRoutes(cfg Config) []*restRoute {
 		route("GET /v1/me/data", cfg.Reactions.ExportMyData),
 		route("DELETE /v1/me", cfg.Reactions.EraseMe),
 	}
+	if cfg.Changes != nil {
+		routes = append(routes, route("GET /v1/changes", cfg.Changes.ListChanges))
+	}
 	if cfg.Admin == nil {
 		return routes
 	}

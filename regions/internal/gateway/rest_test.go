@@ -25,7 +25,7 @@ func TestRESTRoutesMatchAnnotations(t *testing.T) {
 		hasBody                 bool
 	}
 	var annotated, served []binding
-	for _, file := range []protoreflect.FileDescriptor{likewisev1.File_likewise_v1_reaction_proto, likewisev1.File_likewise_v1_admin_proto} {
+	for _, file := range []protoreflect.FileDescriptor{likewisev1.File_likewise_v1_reaction_proto, likewisev1.File_likewise_v1_admin_proto, likewisev1.File_likewise_v1_changes_proto} {
 		methods := file.Services().Get(0).Methods()
 		for i := range methods.Len() {
 			first, _ := proto.GetExtension(methods.Get(i).Options(), annotations.E_Http).(*annotations.HttpRule)
@@ -38,7 +38,9 @@ func TestRESTRoutesMatchAnnotations(t *testing.T) {
 			}
 		}
 	}
-	for _, rt := range restRoutes(Config{Reactions: stubService{}, Admin: likewisev1connect.UnimplementedAdminServiceHandler{}}) {
+	for _, rt := range restRoutes(Config{
+		Reactions: stubService{}, Admin: likewisev1connect.UnimplementedAdminServiceHandler{}, Changes: likewisev1connect.UnimplementedChangeServiceHandler{},
+	}) {
 		var segments []string
 		for _, segment := range rt.segments {
 			segments = append(segments, segment.text)

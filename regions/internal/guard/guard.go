@@ -21,7 +21,7 @@ const (
 const (
 	SmallErrors = true // an error quotes no long input, and has at most one field violation
 	Parting     = true // a draining node tells a client before it closes the client's connection
-	OpsOnly     = true // only the operators' listener serves metrics, profiles, reflection and AdminService
+	OpsOnly     = true // only the operators' listener serves metrics, profiles, reflection, AdminService and ChangeService
 	RawPath     = true // a percent-encoded fixed path segment matches no route
 )
 

@@ -8,6 +8,7 @@ import (
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	peerv1 "likewise/proto/likewise/peer/v1"
 	likewisev1 "likewise/proto/likewise/v1"
@@ -94,6 +95,35 @@ var errorTable = []errorRow{ //nolint:gochecknoglobals // never modified
 			func(d *likewisev1.IdempotencyKeyReused) error {
 				return &storage.KeyReusedError{Key: d.GetIdempotencyKey()}
 			}),
+	},
+
+	// A reader of the change log cannot continue with its cursor.
+	{
+		Problem{connect.CodeOutOfRange, http.StatusGone, "cursor-expired", "The log no longer holds the next change"},
+		"retention has deleted changes that the reader has not read; start again, with this error's time as startTime",
+		withDetail(
+			func(e *storage.CursorExpiredError) *likewisev1.CursorExpired {
+				return &likewisev1.CursorExpired{OldestTime: timestamppb.New(e.Oldest)}
+			},
+			func(d *likewisev1.CursorExpired) error {
+				return &storage.CursorExpiredError{Oldest: d.GetOldestTime().AsTime()}
+			}),
+	},
+	{
+		Problem{connect.CodeFailedPrecondition, http.StatusConflict, "cursor-rewound", "The database has lost changes"},
+		"a restore or failover has lost changes that the reader has seen; build the copy again, or continue with this error's time as startTime",
+		withDetail(
+			func(e *storage.CursorRewoundError) *likewisev1.CursorRewound {
+				return &likewisev1.CursorRewound{AsOf: timestamppb.New(e.AsOf)}
+			},
+			func(d *likewisev1.CursorRewound) error {
+				return &storage.CursorRewoundError{AsOf: d.GetAsOf().AsTime()}
+			}),
+	},
+	{
+		ProblemInvalid,
+		"cursor is damaged, or belongs to another database: send the cursor of the previous page unchanged",
+		aboutCall(is(storage.ErrInvalidCursor)),
 	},
 
 	// Nothing was changed, and the client may retry later.

@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	peerv1 "likewise/proto/likewise/peer/v1"
 	likewisev1 "likewise/proto/likewise/v1"
@@ -47,6 +48,7 @@ func errorCases() map[string]errorCase {
 	deleted, disabled := &likewisev1.VideoNotActive{State: likewisev1.VideoState_DELETED}, &likewisev1.VideoNotActive{State: likewisev1.VideoState_DISABLED}
 	mismatch := &storage.VersionMismatchError{Current: storage.State{Reaction: storage.Dislike, Version: 7}}
 	limit := &storage.LimitError{Limit: storage.LimitKeys, RetryAfter: time.Second}
+	at := &timestamppb.Timestamp{Seconds: 7}
 	return map[string]errorCase{
 		"unsettled video state":      {&storage.UnsettledError{Cause: ErrTimeout}, unavailable, 503, "outcome-unknown", unknown},
 		"outcome unknown":            {errors.Join(storage.ErrOutcomeUnknown, errDriver), unavailable, 503, "outcome-unknown", unknown},
@@ -58,6 +60,9 @@ func errorCases() map[string]errorCase {
 		"write to a disabled video":  {&storage.VideoStateError{State: storage.VideoDisabled}, precondition, 409, "video-not-active", disabled},
 		"read of a deleted video":    {&storage.VideoDeletedError{}, connect.CodeNotFound, 410, "video-not-active", deleted},
 		"key reused":                 {&storage.KeyReusedError{Key: "k1"}, connect.CodeAlreadyExists, 422, "idempotency-key-reused", &likewisev1.IdempotencyKeyReused{IdempotencyKey: "k1"}},
+		"cursor expired":             {&storage.CursorExpiredError{Oldest: at.AsTime()}, connect.CodeOutOfRange, 410, "cursor-expired", &likewisev1.CursorExpired{OldestTime: at}},
+		"cursor rewound":             {&storage.CursorRewoundError{AsOf: at.AsTime()}, precondition, 409, "cursor-rewound", &likewisev1.CursorRewound{AsOf: at}},
+		"invalid cursor":             {storage.ErrInvalidCursor, connect.CodeInvalidArgument, 400, "invalid-request", nil},
 		"limit exceeded":             {limit, exhausted, 429, "limit-exceeded", &likewisev1.LimitExceeded{Limit: "keys", RetryAfter: durationpb.New(time.Second)}},
 		"overloaded":                 {&storage.OverloadedError{RetryAfter: time.Minute}, exhausted, 429, "overloaded", minute},
 		"database down":              {&storage.UnavailableError{RetryAfter: time.Minute, Cause: errDriver}, unavailable, 503, "unavailable", minute},

@@ -87,7 +87,7 @@ func ValidIdempotencyKey(key string) bool {
 func DescribeViolations(violations *validate.Violations, fieldName func(*validate.FieldPath) string) string {
 	parts := make([]string, len(violations.GetViolations()))
 	for i, violation := range violations.GetViolations() {
-		parts[i] = fieldName(violation.GetField()) + " " + violation.GetMessage()
+		parts[i] = strings.TrimSpace(fieldName(violation.GetField()) + " " + violation.GetMessage()) // a rule of a whole message has no field
 	}
 	return strings.Join(parts, "; ")
 }

@@ -68,7 +68,7 @@ func (c Credentials) Bearer() (string, error) {
 	case c.Token != "":
 		return c.Token, nil
 	default:
-		claims := auth.Claims{Scopes: []string{"likewise:changes"}, Issuer: c.Issuer, Audience: c.Audience}
+		claims := auth.Claims{Scopes: []string{auth.ScopeChanges}, Issuer: c.Issuer, Audience: c.Audience}
 		return auth.IssueToken([]byte(c.Secret), claims, time.Hour)
 	}
 }
