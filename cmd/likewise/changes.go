@@ -18,6 +18,7 @@ import (
 	"likewise/cmd/likewise/internal/relay"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
+	"likewise/regions/auth"
 )
 
 // streamFlags are the flags that the commands changes and relay share.
@@ -46,7 +47,7 @@ func (f *streamFlags) checkStream(from string) error {
 		errs = append(errs, twoSecrets())
 	}
 	if f.Addr != "" && f.TokenFile+f.Token+f.JWTSecret == "" && !f.DevSecret {
-		errs = append(errs, wrongf("addr", "needs a token with the scope %s: set LIKEWISE_JWT_SECRET, or give --token-file", "likewise:changes"))
+		errs = append(errs, wrongf("addr", "needs a token with the scope %s: set LIKEWISE_JWT_SECRET, or give --token-file", auth.ScopeChanges))
 	}
 	return gather(errs...)
 }

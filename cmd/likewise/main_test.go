@@ -1,10 +1,19 @@
 package main
 
 import (
+	"os"
 	"testing"
 
 	_ "likewise/e2e/harness/fixedseed"
 	"likewise/storage/storagetest"
 )
 
-func TestMain(m *testing.M) { storagetest.Main(m) }
+// runMainVariable makes the test binary run as likewise, so that a test can kill a command's process.
+const runMainVariable = "RUN_AS_LIKEWISE"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(runMainVariable) != "" {
+		main()
+	}
+	storagetest.Main(m)
+}

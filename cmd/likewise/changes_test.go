@@ -1,0 +1,174 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"likewise/e2e/harness/wait"
+	"likewise/storage/storagetest"
+)
+
+const webhookSecret = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"
+
+func likeCat(t *testing.T, n *running, user string) {
+	t.Helper()
+	token, err := mintUser(user, time.Hour)
+	require.NoError(t, err)
+	status, _, stderr := invoke(t, "set", "cat", "LIKE", "--addr", n.addr, "--token", token)
+	require.Equal(t, statusOK, status, stderr)
+}
+
+// startCommand runs a command in the background. The function stop interrupts the command and returns its exit status.
+func startCommand(t *testing.T, args ...string) (output *logBuffer, stop func() int) {
+	t.Helper()
+	ctx, cancel := context.WithCancel(t.Context())
+	output, ended := &logBuffer{}, make(chan int, 1)
+	go func() { ended <- run(ctx, args, streams{out: output, err: output}) }()
+	stop = sync.OnceValue(func() int { cancel(); return <-ended })
+	t.Cleanup(func() { stop() })
+	return output, stop
+}
+
+func awaitText(t *testing.T, output *logBuffer, text string) {
+	t.Helper()
+	wait.Until(t, "the output has "+text, func() bool { return strings.Contains(output.String(), text) })
+}
+
+// relayTo starts a webhook, and returns the command line of a relay to it. The webhook passes each verified body to receive.
+func relayTo(t *testing.T, n *running, cursorFile string, receive func(body []byte)) []string {
+	t.Helper()
+	verifier, err := standardwebhooks.NewWebhook(webhookSecret)
+	require.NoError(t, err)
+	site := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
+		if body, err := io.ReadAll(req.Body); err == nil && assert.NoError(t, verifier.Verify(body, req.Header)) {
+			receive(body)
+		}
+	}))
+	t.Cleanup(site.Close)
+	return []string{"relay", "--addr", n.ops, "--dev-secret", "--to", site.URL, "--webhook-secret", webhookSecret, "--cursor-file", cursorFile}
+}
+
+// R27
+func TestChangesPrintsTheLogOfANode(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, new(bench).alone(storagetest.EmptyURL(t)))
+	likeCat(t, n, "Anna B")
+	changes := []string{"changes", "--addr", n.ops, "--dev-secret"}
+	for flags, lines := range map[string]int{"": 1, "--from 1h --cause import,user": 1, "--cause import": 0, "--from now": 0} {
+		status, stdout, stderr := invoke(t, append(changes, strings.Fields(flags)...)...)
+		require.Equal(t, statusOK, status, stderr)
+		require.Equal(t, lines, strings.Count(stdout, "\n"), flags)
+	}
+	_, low, _ := invoke(t, append(changes, "--slots", "0")...)
+	_, high, _ := invoke(t, append(changes, "--slots", "1-255")...)
+	require.Regexp(t, `^{"id":"\d+-1-\w+","videoId":"cat","userId":"Anna B","previousReaction":"NONE","reaction":"LIKE","version":"1","time":"[^"]+","cause":"USER"}\n$`, low+high)
+
+	token, err := mintUser("anna", time.Hour)
+	require.NoError(t, err)
+	for flags, says := range map[string]string{"--token " + token: "likewise:changes", "--addr " + n.addr: "--ops-listen"} {
+		status, _, stderr := invoke(t, append(changes, strings.Fields("--follow "+flags)...)...)
+		require.NotEqual(t, statusOK, status)
+		require.Contains(t, stderr, says)
+	}
+
+	in, closed, err := os.Pipe()
+	require.NoError(t, err)
+	defer closed.Close()
+	require.NoError(t, in.Close())
+	var stderr bytes.Buffer
+	require.Equal(t, statusOK, run(t.Context(), append(changes, "--follow"), streams{out: closed, err: &stderr}))
+	require.Empty(t, stderr.String())
+
+	output, stop := startCommand(t, append(changes, "--follow")...)
+	awaitText(t, output, "Anna B")
+	likeCat(t, n, "bob")
+	awaitText(t, output, "bob")
+	require.Equal(t, statusOK, stop())
+}
+
+// R27
+func TestRelayFollowsANodeThroughRestoreUntilCursorExpires(t *testing.T) {
+	t.Parallel()
+	database, cursorFile := storagetest.EmptyURL(t), filepath.Join(t.TempDir(), "cursor")
+	n := startNode(t, new(bench).alone(database))
+	conn := storagetest.Conn(t, database)
+	var received logBuffer
+	args := relayTo(t, n, cursorFile, func(body []byte) { _, _ = received.Write(body) })
+	likeCat(t, n, "early")
+	log, stop := startCommand(t, append(args, "--metrics-listen", "127.0.0.1:0")...)
+	awaitText(t, log, "relaying")
+	likeCat(t, n, "anna")
+	awaitText(t, &received, "anna")
+	var event struct {
+		Type string
+		Data struct{ UserID string }
+	}
+	require.NoError(t, json.Unmarshal([]byte(received.String()), &event), "--from now skips the earlier change")
+	require.Equal(t, "reaction.changed anna", event.Type+" "+event.Data.UserID)
+
+	addr := regexp.MustCompile(`"metrics_listen":"(.*?)"`).FindStringSubmatch(log.String())[1]
+	resp, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}}).Get("http://" + addr + "/metrics")
+	require.NoError(t, err)
+	defer resp.Body.Close()
+	metrics, err := io.ReadAll(resp.Body)
+	require.NoError(t, err)
+	require.Contains(t, string(metrics), "\nlikewise_relay_lag_seconds ")
+
+	status, _, stderr := invoke(t, args...)
+	require.Equal(t, statusCannot, status)
+	require.Contains(t, stderr, "another relay uses "+cursorFile)
+
+	_, err = conn.Exec(t.Context(), "DELETE FROM changes; UPDATE slots SET next_offset = 1") // a restore
+	require.NoError(t, err)
+	awaitText(t, &received, "stream.reset")
+	likeCat(t, n, "bob")
+	awaitText(t, &received, "bob")
+	require.Equal(t, statusOK, stop(), "%s", log)
+	require.NotContains(t, log.String(), webhookSecret)
+
+	likeCat(t, n, "late")
+	_, err = conn.Exec(t.Context(), `DELETE FROM changes; DELETE FROM cursors WHERE name = 'sweep_changes';
+		INSERT INTO cursors (name, slot, next_offset, as_of, updated_at) SELECT 'sweep_changes', slot, next_offset, now(), now() FROM slots`)
+	require.NoError(t, err)
+	status, _, stderr = invoke(t, args...)
+	require.Equal(t, statusNo, status, stderr)
+	require.Regexp(t, `out_of_range: .*; --from 2\S+Z gives the changes that remain; to start anew, delete `+regexp.QuoteMeta(cursorFile), stderr)
+}
+
+func TestRelayRefusesMalformedFlags(t *testing.T) {
+	t.Parallel()
+	cursorFile := filepath.Join(t.TempDir(), "cursor")
+	for flags, says := range map[string]string{
+		"--to ftp://user:hidden@site":     "--to: want https://",
+		"--to https://user:hidden@si^te":  "--to: want a URL",
+		"--webhook-secret whsec_hidden==": "--webhook-secret: want whsec_",
+		"--from yesterday":                "--from: want now, oldest",
+		"--cause robot":                   "--cause: want user",
+		"--slots 0-256":                   "--slots: want a range",
+		"--token-file /nope":              "--token-file: open /nope",
+		"--dev-secret=false":              "set LIKEWISE_JWT_SECRET",
+	} {
+		valid := "relay --addr 127.0.0.1:1 --dev-secret --to http://127.0.0.1:1 --webhook-secret " + webhookSecret
+		status, _, stderr := invoke(t, append(strings.Fields(valid+" "+flags), "--cursor-file", cursorFile)...)
+		require.Equal(t, statusUsage, status, stderr)
+		requireOneLine(t, stderr)
+		require.Contains(t, stderr, says)
+		require.NotContains(t, stderr, "hidden")
+		require.NoFileExists(t, cursorFile)
+	}
+}
