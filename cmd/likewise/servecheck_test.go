@@ -34,7 +34,7 @@ func number(flag func(*serveCmd) *int) []change {
 	return setting(flag, -1, 0, 1, 256, 257, 10_000, 100_000, 1_000_001, 1<<40)
 }
 
-func changes() []change {
+func flagChanges() []change {
 	const secret = "0123456789abcdef0123456789abcdef"
 	return slices.Concat(
 		setting(func(c *serveCmd) *string { return &c.Region }, "", "us", "a b"),
@@ -99,7 +99,7 @@ func TestWhatTheFlagsAllowThePackagesAccept(t *testing.T) {
 	certPEM, keyPEM, err := readPair(given{"tls-cert", cert}, given{"tls-key", key})
 	require.NoError(t, err)
 	files := keyFiles{tlsCert: certPEM, tlsKey: keyPEM, peerCA: certPEM, peerCert: certPEM, peerKey: keyPEM}
-	all := changes()
+	all := flagChanges()
 
 	t.Run("after every single change", func(t *testing.T) {
 		t.Parallel()
