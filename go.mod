@@ -31,6 +31,7 @@ require (
 	github.com/stretchr/testify v1.12.1 // tests: require
 	github.com/twmb/franz-go v1.22.3 // the relay's Kafka producer
 	github.com/twmb/franz-go/pkg/kfake v0.0.0-20260918054303-01f206a7e32c // tests: Kafka brokers in the test's process
+	github.com/twmb/franz-go/pkg/kmsg v1.15.1 // the request with which the relay checks its Kafka topic
 	github.com/vishvananda/netlink v1.3.1 // tests: addresses of network namespaces
 	github.com/vishvananda/netns v0.0.5 // tests: a network namespace for each host
 	go.uber.org/goleak v1.3.0 // tests: no goroutine is left behind
@@ -78,7 +79,6 @@ require (
 	github.com/prometheus/procfs v0.22.0 // indirect
 	github.com/rivo/uniseg v0.4.7 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
-	github.com/twmb/franz-go/pkg/kmsg v1.15.1 // indirect
 	github.com/xi2/xz v0.0.0-20171230120015-48954b6210f8 // indirect
 	go.uber.org/multierr v1.10.0 // indirect
 	go.yaml.in/yaml/v3 v3.0.5 // indirect

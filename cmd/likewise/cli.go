@@ -18,7 +18,7 @@ Try it: "likewise demo" starts three regions on this machine. While it runs:
   likewise counts cat --region ap
   likewise verify --all
 
-serve and migrate also read their flags from the environment. Other commands read only secrets and a client's address, token and CA from it. A command's help names its variables. Every flag but --yes can be given in a YAML file by --config: at its top level, or below a command's name for that command alone. A flag wins over the environment, and the environment over the file.
+serve and migrate also read their flags from the environment. Other commands read only secrets, the Kafka settings, and a client's address, token and CA from it. A command's help names its variables. Every flag but --yes can be given in a YAML file by --config: at its top level, or below a command's name for that command alone. A flag wins over the environment, and the environment over the file.
 
 Exit status: 0 it worked; 1 a check found a difference, or a request was refused; 2 wrong usage; 3 something could not be reached, started or kept up.`
 

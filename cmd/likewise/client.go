@@ -114,7 +114,7 @@ func (u userFlags) token(server serverFlags) (string, error) {
 
 // newTransport calls nodes by TLS where their URL says so, and trusts the CA.
 func newTransport(ca string) (*http.Transport, error) {
-	pool, err := readAuthority(ca)
+	pool, err := readAuthority(given{"ca", ca})
 	if err != nil {
 		return nil, usage(err)
 	}

@@ -123,17 +123,17 @@ func (c *serveCmd) checkKeySetFile() error {
 
 // readAuthority reads the certificates of a CA, for a client. Empty: those that
 // the machine trusts.
-func readAuthority(path string) (*x509.CertPool, error) {
-	if path == "" {
+func readAuthority(file given) (*x509.CertPool, error) {
+	if file.value == "" {
 		return nil, nil
 	}
-	raw, err := readPEM(given{"ca", path}, "CERTIFICATE")
+	raw, err := readPEM(file, "CERTIFICATE")
 	if err != nil {
 		return nil, err
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(raw) {
-		return nil, wrongf("ca", "%s: want a certificate that can be read", path)
+		return nil, wrongf(file.flag, "%s: want a certificate that can be read", file.value)
 	}
 	return pool, nil
 }

@@ -24,7 +24,7 @@ type running struct {
 }
 
 // startNode runs a node until the test has ended, or stop is called.
-func startNode(t *testing.T, args []string) *running {
+func startNode(t testing.TB, args []string) *running {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	n := &running{log: &logBuffer{}}

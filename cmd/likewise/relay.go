@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -22,6 +23,7 @@ type relayCmd struct {
 	WebhookSecret string   `placeholder:"SECRET" help:"Sign webhooks with this secret: whsec_ and at least 24 bytes in base64. Give it in the environment."`
 	MetricsListen string   `placeholder:"ADDR" help:"Serve the relay's lag at /metrics on this host:port. Default: no metrics."`
 	streamFlags
+	kafkaFlags
 }
 
 func (*relayCmd) Help() string {
@@ -66,6 +68,9 @@ func (c *relayCmd) Run(ctx context.Context, std streams) error {
 	}
 	target, err := c.newTarget(ctx, log)
 	if err != nil {
+		if errors.Is(err, context.Cause(ctx)) {
+			return nil // a stop signal ended the wait for a broker
+		}
 		return err
 	}
 	defer target.Close()
@@ -77,7 +82,10 @@ func (c *relayCmd) Run(ctx context.Context, std streams) error {
 	return c.explainCall(err)
 }
 
-func (c *relayCmd) newTarget(_ context.Context, log *zap.Logger) (relay.Target, error) {
+func (c *relayCmd) newTarget(ctx context.Context, log *zap.Logger) (relay.Target, error) {
+	if c.To.Scheme == "kafka" {
+		return c.newKafka(ctx, c.To, log)
+	}
 	return relay.NewWebhook(c.To, c.WebhookSecret, log)
 }
 

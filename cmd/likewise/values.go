@@ -133,6 +133,8 @@ func readsEnvironment(command string, flag *kong.Flag) bool {
 		return true
 	case "jwt-secret", "webhook-secret", "database-url", "postgres-url": // other users of a machine can read command lines
 		return true
+	case "kafka-tls", "kafka-ca", "kafka-sasl", "kafka-user", "kafka-password":
+		return true
 	case "schema": // without it, LIKEWISE_DATABASE_URL could lead to the tables of another installation
 		return true
 	default:
