@@ -1,0 +1,384 @@
+package changes
+
+import (
+	"bytes"
+	"context"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
+	"likewise/e2e/harness/wait"
+	"likewise/storage"
+	"likewise/storage/lists"
+	"likewise/storage/retention"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
+	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
+	"likewise/storage/transfer"
+)
+
+func TestMain(m *testing.M) { storagetest.Main(m) }
+
+type database struct {
+	*Reader
+	store *sqlstore.Store
+	conn  *pgx.Conn
+}
+
+func openDatabase(tb testing.TB, url string) database {
+	tb.Helper()
+	store := storagetest.Open(tb, url)
+	return database{NewReader(store.DB), store, storagetest.Conn(tb, url)}
+}
+
+func newDatabase(tb testing.TB) database {
+	tb.Helper()
+	storagetest.NeedsPostgreSQL(tb, "it expects a snapshot to hold the latest writes")
+	return openDatabase(tb, storagetest.URL(tb))
+}
+
+func from(start Start) Request { return Request{Start: start, Last: storage.Slots - 1, PageSize: 256} }
+
+func since(t time.Time) Request {
+	return Request{Start: AtTime, Time: t, Last: storage.Slots - 1, PageSize: 256}
+}
+
+func after(page Page) Request { return Request{Cursor: page.Cursor, PageSize: 256} }
+
+func (db database) page(tb testing.TB, req Request) Page {
+	tb.Helper()
+	page, err := db.List(tb.Context(), req)
+	require.NoError(tb, err)
+	require.LessOrEqual(tb, len(page.Changes), req.PageSize)
+	return page
+}
+
+// readAll reads until a page has no more. It returns the last page with the changes of all pages.
+func (db database) readAll(tb testing.TB, req Request) Page {
+	tb.Helper()
+	page := db.page(tb, req)
+	for page.More {
+		earlier := page.Changes
+		page = db.page(tb, after(page))
+		page.Changes = slices.Concat(earlier, page.Changes)
+	}
+	return page
+}
+
+func (db database) now(tb testing.TB) time.Time {
+	tb.Helper()
+	now, err := db.store.Now(tb.Context())
+	require.NoError(tb, err)
+	return now
+}
+
+// fill appends n changes of the given age to each slot from first to last. A change's video is the
+// number of its slot, and its version is its offset.
+func (db database) fill(tb testing.TB, first, last, n int, age time.Duration) {
+	tb.Helper()
+	storagetest.Exec(tb, db.conn, `WITH heads AS (UPDATE slots SET next_offset = next_offset + $3 WHERE slot BETWEEN $1 AND $2 RETURNING slot, next_offset)
+		INSERT INTO changes (slot, log_offset, video_id, user_id, previous, next, version, counter_slot, attempt_id, changed_at)
+		SELECT slot, o, slot::TEXT, 'user-' || o, 0, 1, o, slot, md5(random()::TEXT)::UUID, now() - $4::INTERVAL
+		  FROM heads, generate_series(next_offset - $3, next_offset - 1) AS o ORDER BY o, heads.slot`, first, last, n, age)
+}
+
+// offsets returns the offsets of changes that fill wrote, by slot.
+func offsets(changes []Change) map[storage.VideoID][]int64 {
+	bySlot := map[storage.VideoID][]int64{}
+	for _, c := range changes {
+		bySlot[c.Video] = append(bySlot[c.Video], c.Version)
+	}
+	return bySlot
+}
+
+func sequence(first, last int64) (all []int64) {
+	for n := first; n <= last; n++ {
+		all = append(all, n)
+	}
+	return all
+}
+
+func (db database) startSweeper(tb testing.TB, keep time.Duration) (stop func()) {
+	tb.Helper()
+	return jobtest.Run(tb, retention.New(db.store.DB, retention.Config{Changes: keep, Tombstones: time.Hour, Rate: 50_000, Slots: storage.AllSlots, Log: zap.NewNop()}).Run)
+}
+
+// sweep runs the real sweeper until no change is older than keep.
+func (db database) sweep(tb testing.TB, keep time.Duration) {
+	tb.Helper()
+	defer db.startSweeper(tb, keep)()
+	wait.Until(tb, "the old changes are deleted", func() bool {
+		return jobtest.Number(tb, db.conn, "SELECT count(*) FROM changes WHERE changed_at < now() - $1::INTERVAL", keep) == 0
+	})
+}
+
+func TestListReturnsWrittenChanges(t *testing.T) { // R27
+	t.Parallel()
+	db := newDatabase(t)
+	var empty []Page
+	for _, req := range []Request{from(Oldest), from(Now), since(time.Time{}), since(time.Now().AddDate(1, 0, 0))} {
+		empty = append(empty, db.page(t, req))
+	}
+	set := jobtest.Set("cat", "a!2Fb", storage.Like)
+	jobtest.Write(t, db.store, "cat", "a!2Fb", storage.Dislike)
+	late := db.page(t, from(Now))
+	set.Cause = storage.CauseImport
+	_, err := db.store.Set(t.Context(), set)
+	require.NoError(t, err)
+
+	want := Change{Video: "cat", User: "a!2Fb", Previous: storage.Dislike, Reaction: storage.Like, Version: 2, Cause: storage.CauseImport}
+	require.NoError(t, db.conn.QueryRow(t.Context(), "SELECT slot || '-2-' || left(attempt_id::TEXT, 8), changed_at FROM changes WHERE log_offset = 2").Scan(&want.ID, &want.Time))
+	require.Equal(t, []Change{want}, db.page(t, after(late)).Changes)
+	for _, page := range empty {
+		require.Empty(t, page.Changes)
+		require.False(t, page.More)
+		changes := db.page(t, after(page)).Changes
+		require.Len(t, changes, 2)
+		require.Equal(t, storage.CauseUser, changes[0].Cause)
+		require.Equal(t, want, changes[1])
+	}
+}
+
+func TestListSharesPagesAmongSlots(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	db.fill(t, 0, 4, 10, 3*time.Hour)
+	db.fill(t, 1, 1, 200, time.Hour)
+	db.fill(t, 2, 2, 200, 2*time.Hour)
+	first := db.page(t, Request{First: 1, Last: 3, PageSize: 256})
+	require.Equal(t, map[storage.VideoID][]int64{"1": sequence(1, 123), "2": sequence(1, 123), "3": sequence(1, 10)}, offsets(first.Changes))
+	require.True(t, first.More)
+	require.Equal(t, first.Changes[255].Time, first.AsOf, "slot 2 is the unfinished slot that is furthest behind")
+
+	for _, want := range []map[storage.VideoID][]int64{{"1": sequence(124, 210), "2": sequence(124, 210)}, {}} {
+		before := db.now(t)
+		first = db.page(t, after(first))
+		require.Equal(t, want, offsets(first.Changes))
+		require.False(t, first.More)
+		require.WithinRange(t, first.AsOf, before, db.now(t))
+	}
+	db.fill(t, 1, 1, 300, time.Hour)
+	require.True(t, first.AsOf.Equal(db.page(t, after(first)).AsOf), "the as-of does not go back")
+}
+
+// The change at offset n is acknowledged at second n. Its transaction began up to 10 s earlier.
+func TestStartTimeMissesNoChange(t *testing.T) { // R27
+	t.Parallel()
+	db := newDatabase(t)
+	const slots, n = 8, 100
+	db.fill(t, 0, slots-1, n, 0)
+	storagetest.Exec(t, db.conn, "UPDATE changes SET changed_at = to_timestamp(1e9 + log_offset - (log_offset * slot) % 11)")
+	for second := int64(-5); second < n+25; second += 7 {
+		got := offsets(db.readAll(t, since(time.Unix(1e9+second, 0))).Changes)
+		for slot := range slots {
+			read := got[storage.VideoID(fmt.Sprint(slot))]
+			first := n + 1 - int64(len(read))
+			require.Equal(t, sequence(first, n), read)
+			require.LessOrEqual(t, first, max(second, 1), "a change is missing")
+			require.GreaterOrEqual(t, first, min(second-10, n+1), "the start is too early")
+		}
+	}
+}
+
+func TestListOnSweptLog(t *testing.T) { // R27
+	t.Parallel()
+	db := newDatabase(t)
+	unread := db.page(t, from(Oldest))
+	db.fill(t, 0, 1, 3, 5*time.Hour)
+	db.sweep(t, 4*time.Hour)
+	beforeLast := db.page(t, from(Oldest))
+	db.fill(t, 0, 1, 1, 3*time.Hour)
+	read := db.page(t, after(beforeLast))
+	oldest := read.Changes[0].Time.Add(maxWriteTime)
+	db.sweep(t, 2*time.Hour)
+
+	for _, req := range []Request{after(unread), after(beforeLast), since(oldest.Add(-time.Microsecond))} {
+		_, err := db.List(t.Context(), req)
+		require.Equal(t, &storage.CursorExpiredError{Oldest: oldest}, err)
+	}
+	var empty []Page
+	for _, req := range []Request{after(read), from(Oldest), from(Now), since(oldest)} {
+		empty = append(empty, db.page(t, req))
+	}
+	db.fill(t, 0, 0, 1, 0)
+	want := map[storage.VideoID][]int64{"0": {5}}
+	require.Equal(t, want, offsets(db.page(t, since(oldest)).Changes), "a quiet slot has no change as old as the start")
+	for _, page := range empty {
+		require.Empty(t, page.Changes)
+		require.Equal(t, want, offsets(db.page(t, after(page)).Changes))
+	}
+}
+
+// R27: the sweeper deletes 1,000 changes at a time, and overtakes a reader of 256.
+func TestSlowReaderGetsEveryChangeOrExpires(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	const n = 6000
+	db.fill(t, 0, 0, n, time.Hour)
+	page := db.page(t, from(Oldest))
+	db.startSweeper(t, time.Minute)
+	expired := 0
+	wait.Until(t, "the reader is at the end", func() bool {
+		last := page.Changes[len(page.Changes)-1].Version
+		if expired == 0 && jobtest.Number(t, db.conn, "SELECT count(*) FROM changes WHERE log_offset = $1", last+1) > 0 {
+			return false
+		}
+		next, err := db.List(t.Context(), after(page))
+		if _, ok := errors.AsType[*storage.CursorExpiredError](err); ok {
+			require.Zero(t, jobtest.Number(t, db.conn, "SELECT count(*) FROM changes WHERE log_offset = $1", last+1))
+			next, expired = db.page(t, from(Oldest)), expired+1
+		} else {
+			require.NoError(t, err)
+			require.Equal(t, sequence(last+1, min(last+256, n)), offsets(next.Changes)["0"])
+		}
+		page = next
+		return !page.More
+	})
+	require.Positive(t, expired)
+}
+
+// inSnapshot reads a page in a snapshot that first runs before. It also returns how many rows and index entries the page read.
+func (db database) inSnapshot(t *testing.T, req Request, before func()) (page Page, rows int64) {
+	t.Helper()
+	count := func(tx *sqldb.Tx, n *int64) {
+		tx.Batch.Queue("SELECT sum(pg_stat_get_xact_tuples_returned(oid))::INT8 FROM unnest($1::TEXT[]::REGCLASS[]) AS oid", []string{
+			"changes", "changes_pkey", "slots", "slots_pkey", "cursors", "cursors_pkey", "topology", "topology_pkey",
+		}).QueryRow(func(row pgx.Row) error { return row.Scan(n) })
+	}
+	c, err := req.cursor()
+	require.NoError(t, err)
+	var earlier int64
+	require.NoError(t, db.store.Snapshot(t.Context(), func(ctx context.Context, tx *sqldb.Tx) (err error) {
+		count(tx, &earlier)
+		require.NoError(t, tx.Flush(ctx))
+		before()
+		page, err = (&snapshot{tx: tx, cursor: c}).page(ctx, req)
+		count(tx, &rows)
+		return err
+	}))
+	return page, rows - earlier
+}
+
+func TestSweepDuringPageLosesNothing(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	db.fill(t, 0, 0, 100, time.Hour)
+	page, _ := db.inSnapshot(t, from(Oldest), func() { db.sweep(t, time.Minute) })
+	require.Equal(t, sequence(1, 100), offsets(page.Changes)["0"])
+}
+
+func TestPageReadsOnlyItsOwnRows(t *testing.T) { // R27
+	t.Parallel()
+	db := newDatabase(t)
+	db.fill(t, 0, 255, 40, 0)
+	storagetest.Exec(t, db.conn, "INSERT INTO cursors (name, slot, next_offset, as_of, updated_at) SELECT 'sweep_changes', slot, 1, now(), now() FROM slots")
+	req := after(db.page(t, Request{Last: 255, PageSize: 5000}))
+	for _, statistics := range []string{"SELECT 1", "ANALYZE"} {
+		storagetest.Exec(t, db.conn, statistics)
+		page, rows := db.inSnapshot(t, req, func() {})
+		require.Len(t, page.Changes, 256)
+		t.Log(rows, "rows")
+		// Each slot has a head, a sweep cursor and a previous change. The index still holds each head's old version.
+		require.Less(t, rows, int64(256+5*storage.Slots))
+		require.Greater(t, rows, int64(256))
+	}
+}
+
+func TestListRefusesDamagedOrForeignDatabase(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	db.fill(t, 0, 0, 1, 0)
+	req := after(db.page(t, from(Now)))
+	db.fill(t, 0, 0, 3, 0)
+	backup := db.copyTables(t)
+	for sql, want := range map[string]error{
+		"DELETE FROM changes WHERE log_offset = 1": errMissingRows,
+		"DELETE FROM changes WHERE log_offset = 3": errMissingRows,
+		"DELETE FROM slots":                        errMissingRows,
+		"DELETE FROM topology":                     errMissingRows,
+		"UPDATE topology SET created_at = now()":   storage.ErrInvalidCursor,
+	} {
+		storagetest.Exec(t, db.conn, sql)
+		_, err := db.List(t.Context(), req)
+		require.ErrorIs(t, err, want, sql)
+		backup()
+	}
+	require.Len(t, db.page(t, req).Changes, 3)
+}
+
+// export returns the output of "likewise export" by video and user. It calls between before each page.
+func (db database) export(t *testing.T, between func()) map[[2]string]string {
+	t.Helper()
+	var file bytes.Buffer
+	require.NoError(t, transfer.Export(&file, "csv", func(last lists.Entry) ([]lists.Entry, error) {
+		between()
+		page, err := lists.All(t.Context(), db.store, last)
+		return page[:min(len(page), 200)], err
+	}, func() {}))
+	lines, err := csv.NewReader(&file).ReadAll()
+	require.NoError(t, err)
+	reactions := map[[2]string]string{}
+	for _, line := range lines[1:] {
+		reactions[[2]string{line[1], line[0]}] = line[2]
+	}
+	return reactions
+}
+
+func TestExportAndStartTimeGiveExactCopy(t *testing.T) { // R27
+	t.Parallel()
+	db := openDatabase(t, storagetest.URL(t))
+	random := jobtest.Random(10, 100)
+	write := func(n int) { jobtest.WriteMany(t, db.store, n, func(int) storage.Set { return random() }) }
+	var reactions map[[2]string]string
+	follow := func(req Request) Request {
+		end := db.now(t)
+		wait.Until(t, "the copy has caught up", func() bool {
+			page := db.readAll(t, req)
+			for _, c := range page.Changes {
+				key := [2]string{string(c.Video), string(c.User)}
+				if reactions[key] = c.Reaction.String(); c.Reaction == storage.None {
+					delete(reactions, key)
+				}
+			}
+			req = after(page)
+			return page.AsOf.After(end)
+		})
+		return req
+	}
+	write(1500)
+	storagetest.Exec(t, db.conn, "UPDATE changes SET changed_at = changed_at - INTERVAL '1 hour'") // only the export has these changes
+	stop := jobtest.Load(t, db.store, 4, 5*time.Millisecond, random)
+	began := db.now(t)
+	reactions = db.export(t, func() { write(100) })
+	req := follow(since(began.Add(-time.Minute)))
+	stop()
+	follow(req)
+	require.Equal(t, db.export(t, func() {}), reactions)
+}
+
+// BenchmarkList reads a whole log with the default and the largest page size. The goal is 50,000 changes a second.
+func BenchmarkList(b *testing.B) {
+	db := newDatabase(b)
+	perSlot := jobtest.Size(200, 3907)
+	db.fill(b, 0, storage.Slots-1, perSlot, 0)
+	for _, size := range []int{1000, 5000} {
+		b.Run(fmt.Sprint("page=", size), func(b *testing.B) {
+			read := 0
+			for b.Loop() {
+				for page := (Page{More: true}); page.More; read += len(page.Changes) {
+					page = db.page(b, Request{Cursor: page.Cursor, Last: storage.Slots - 1, PageSize: size})
+				}
+			}
+			require.Equal(b, b.N*perSlot*storage.Slots, read)
+			b.ReportMetric(float64(read)/b.Elapsed().Seconds(), "changes/s")
+		})
+	}
+}

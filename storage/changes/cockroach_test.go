@@ -1,0 +1,49 @@
+//go:build environments
+
+package changes
+
+import (
+	"net/url"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/e2e/harness/fakecockroach"
+	"likewise/storage"
+	"likewise/storage/schema"
+	"likewise/storage/storagetest"
+)
+
+func TestCockroachReaderFollowsChanges(t *testing.T) { // R27, R45
+	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "it runs on an emulation in front of PostgreSQL")
+	direct, err := url.Parse(storagetest.EmptyURL(t))
+	require.NoError(t, err)
+	server, err := fakecockroach.New(t.Context(), direct.String(), fakecockroach.Options{})
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		require.NoError(t, server.Close())
+		require.Empty(t, server.Refusals())
+	})
+	db := openDatabase(t, server.URL(direct.Path[1:]))
+	require.NoError(t, db.store.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
+	db.changeBob(t, 2)
+	page := db.page(t, since(db.now(t).Add(-time.Hour)))
+	db.changeBob(t, 1)
+	require.Equal(t, sequence(1, 2), offsets(page.Changes)["cat"])
+	require.Equal(t, sequence(3, 3), offsets(db.page(t, after(page)).Changes)["cat"])
+
+	c, err := decodeCursor(page.Cursor)
+	require.NoError(t, err)
+	require.Positive(t, db.store.ClockOffset)
+	require.Equal(t, db.store.ClockOffset, c.snapshot.Sub(page.AsOf))
+
+	// The emulation's snapshots do not lag, so the test forges the cursor of a newer snapshot.
+	c.positions[0].next += 10
+	_, err = db.List(t.Context(), after(Page{Cursor: c.encode()}))
+	require.ErrorAs(t, err, new(*storage.CursorRewoundError))
+	c.snapshot = c.snapshot.Add(time.Hour)
+	unchanged := Page{Cursor: c.encode(), AsOf: c.asOf}
+	require.Equal(t, unchanged, db.page(t, after(unchanged)))
+}

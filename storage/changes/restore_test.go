@@ -1,0 +1,70 @@
+package changes
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/storage"
+	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
+)
+
+// backupFunc takes a backup, and returns a function that restores the backup.
+type backupFunc func(*testing.T) (restore func())
+
+// copyTables is a backupFunc that needs no other program.
+func (db database) copyTables(t *testing.T) (restore func()) {
+	t.Helper()
+	var restoreSQL string
+	for _, table := range []string{"topology", "slots", "cursors", "changes", "reactions", "counter_shards"} {
+		storagetest.Exec(t, db.conn, "DROP TABLE IF EXISTS backup_"+table+"; CREATE TEMPORARY TABLE backup_"+table+" AS TABLE "+table)
+		restoreSQL += "DELETE FROM " + table + "; INSERT INTO " + table + " TABLE backup_" + table + ";"
+	}
+	return func() { storagetest.Exec(t, db.conn, restoreSQL) }
+}
+
+// changeBob changes one user's reaction n times, and returns the last version.
+func (db database) changeBob(t *testing.T, n int) int64 {
+	t.Helper()
+	state, err := db.store.Get(t.Context(), jobtest.Set("cat", "bob", 0).Slot, "cat", "bob")
+	require.NoError(t, err)
+	for range n {
+		state.Reaction = (state.Reaction + 1) % 3
+		state.Version = jobtest.Write(t, db.store, "cat", "bob", state.Reaction).Version
+	}
+	return state.Version
+}
+
+// checkRestores restores a backup that lacks two changes and a sweep, and checks the cursors of four readers.
+func checkRestores(t *testing.T, db database, backup backupFunc) {
+	t.Helper()
+	db.changeBob(t, 1)
+	restore := backup(t)
+	unaffected := map[string]Page{"read the backup's change": db.page(t, from(Oldest))}
+	db.sweep(t, time.Microsecond)
+	unaffected["started after a sweep that the restore undoes"] = db.page(t, from(Oldest))
+	db.changeBob(t, 2)
+	affected := map[string]Page{"read the lost changes": db.page(t, from(Oldest)), "started after the lost changes": db.page(t, from(Now))}
+	restore()
+
+	for version := int64(1); version <= 4; version = db.changeBob(t, 1) { // new writes reach the lost offsets, and pass them
+		for name, page := range unaffected {
+			require.Equal(t, sequence(2, version), offsets(db.page(t, after(page)).Changes)["cat"], name)
+		}
+		for name, page := range affected {
+			_, err := db.List(t.Context(), after(page))
+			var rewound *storage.CursorRewoundError
+			require.ErrorAs(t, err, &rewound, "%s, at version %d", name, version)
+			require.True(t, page.AsOf.Equal(rewound.AsOf), name)
+			require.Subset(t, offsets(db.page(t, since(rewound.AsOf)).Changes)["cat"], sequence(2, version), name)
+		}
+	}
+}
+
+func TestRestoreRewindsOnlyCursorsPastLostChanges(t *testing.T) { // R27, R46
+	t.Parallel()
+	db := newDatabase(t)
+	checkRestores(t, db, db.copyTables)
+}
