@@ -17,6 +17,7 @@ func TestCommandsReadAndShowOnlyTheirEnvironmentVariables(t *testing.T) {
 		"reconcile": "database-url schema", "audits": "database-url schema",
 		"import": "database-url schema", "export": "database-url schema", "user": "database-url schema",
 		"token": "jwt-secret", "topology": "database-url schema", "sql": "database-url schema", "demo": "postgres-url", "bench": "postgres-url",
+		"changes": client + " jwt-secret", "relay": client + " jwt-secret webhook-secret kafka-tls kafka-ca kafka-sasl kafka-user kafka-password",
 	}
 	parser, err := newParser(t.Context(), &cli{}, streams{})
 	require.NoError(t, err)
