@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"encoding/json"
+	"slices"
 	"strconv"
 	"time"
 
@@ -74,6 +75,8 @@ func (w *jsonWriter) outcomes(outcomes []*likewisev1.CountsOutcome) {
 }
 
 func (w *jsonWriter) changesPage(m *likewisev1.ListChangesResponse) {
+	const changeBytes = 256 // enough for ids of the usual length, so that the buffer grows only once
+	w.buf = slices.Grow(w.buf, changeBytes*len(m.GetChanges()))
 	w.raw(`{"changes":[`, "")
 	for i, c := range m.GetChanges() {
 		if i > 0 {
