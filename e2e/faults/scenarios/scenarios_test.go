@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 // Consecutive scenarios with the same cluster configuration share a cluster.
 var allScenarios = slices.Concat(
 	nodeScenarios, topologyScenarios, isolationScenarios, networkScenarios, standbyScenarios,
-	databaseScenarios, commitScenarios, clockScenarios, promotionScenarios, restoreScenarios,
+	databaseScenarios, commitScenarios, clockScenarios, promotionScenarios, restoreScenarios, changeScenarios,
 )
 
 // With -short, TestScenarios runs four scenarios, and logs exceeded time limits without failing.
