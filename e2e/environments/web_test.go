@@ -53,12 +53,12 @@ func TestButtonInChromium(t *testing.T) {
 		site, listedOrigin, unlistedOrigin, public.Addr(), private.Addr(), stale.Addr()))
 }
 
-func startExampleSite(t *testing.T, addr, nodeAddr string) {
+func startExampleSite(t *testing.T, addr, nodeAddr string, env ...string) {
 	t.Helper()
 	_, port, _ := strings.Cut(addr, ":")
 	site := startDaemon(t, process.Spec{
 		Path: lookPath(t, "node"), Args: []string{"server.mjs"}, Dir: filepath.Join("example", siteDir),
-		Env: []string{"PATH=" + os.Getenv("PATH"), "PORT=" + port, "LIKEWISE_URL=http://" + nodeAddr, "LIKEWISE_JWT_SECRET=" + testcluster.Secret},
+		Env: append(env, "PATH="+os.Getenv("PATH"), "PORT="+port, "LIKEWISE_URL=http://"+nodeAddr, "LIKEWISE_JWT_SECRET="+testcluster.Secret),
 	})
 	site.await(t, "the site listens", func() bool {
 		conn, err := net.Dial("tcp", addr)
