@@ -106,20 +106,11 @@ func (att *Attempt) queueChanges(batch *pgx.Batch, texts sqldb.Statements, done 
 		sqldb.Column(changes, func(c Change) int16 { return int16(c.next) }),
 		sqldb.Column(changes, func(c Change) int64 { return c.version }),
 		sqldb.Column(changes, func(c Change) int64 { return int64(c.counterSlot) }),
-		att.ID, causes(changes)).Exec(counted(done))
+		att.ID, sqldb.Column(changes, func(c Change) int16 { return int16(c.cause) })).Exec(counted(done))
 	heads := sortedSlots(att.Plan.heads)
 	read := sqldb.Column(heads, func(slot int64) int64 { return att.Plan.heads[storage.Slot(slot)] })
 	moved := sqldb.Column(heads, func(slot int64) int64 { return att.Plan.next[storage.Slot(slot)] })
 	batch.Queue(fenced(texts, "advance_heads"), heads, read, moved).Exec(counted(done))
-}
-
-// causes returns the column of causes. The column is empty if users made all changes, because unnest
-// fills a short array with NULL. The column is never nil: CockroachDB's unnest returns no rows for a NULL array.
-func causes(changes []Change) []int16 {
-	if !slices.ContainsFunc(changes, func(c Change) bool { return c.cause != storage.CauseUser }) {
-		return []int16{}
-	}
-	return sqldb.Column(changes, func(c Change) int16 { return int16(c.cause) })
 }
 
 // shardArgs returns the video and slot columns of keys.

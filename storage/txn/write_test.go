@@ -70,12 +70,6 @@ func TestBatchHasNoDuplicateRows(t *testing.T) {
 	})
 }
 
-func TestCausesAreEmptyIfUsersMadeAllChanges(t *testing.T) {
-	t.Parallel()
-	require.Equal(t, []int16{}, causes([]Change{{}, {}}))
-	require.Equal(t, []int16{0, 1, 0}, causes([]Change{{}, {cause: storage.CauseImport}, {}}))
-}
-
 func TestRepeatedRowsDetectsDuplicate(t *testing.T) {
 	t.Parallel()
 	texts, err := sqldb.Scope{Dialect: sqldb.PostgreSQL.Traits()}.Statements()
