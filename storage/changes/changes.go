@@ -68,7 +68,7 @@ type Page struct {
 	// Changes has the changes of each slot in commit order.
 	Changes []Change
 	Cursor  string
-	// More reports whether the page's snapshot had further changes.
+	// More is false if the page reached the end of the log.
 	More bool
 	// AsOf is a time of the database's clock. Every change acknowledged between the consumer's start and
 	// AsOf is on this page or an earlier page.
@@ -136,7 +136,8 @@ func (s *snapshot) page(ctx context.Context, req Request) (Page, error) {
 		return Page{}, storage.ErrInvalidCursor
 	case s.tx.DB.SQL.Traits.FollowerReads && !s.now.After(c.snapshot):
 		// The previous page came from a node whose clock is ahead. This older snapshot would look like a restore.
-		return Page{Cursor: req.Cursor, AsOf: c.asOf}, nil
+		// More is set because a consumer that stops at the end of the log must not stop here.
+		return Page{Cursor: req.Cursor, More: true, AsOf: c.asOf}, nil
 	}
 	if err := s.check(); err != nil {
 		return Page{}, err
@@ -204,8 +205,8 @@ func (s *snapshot) readChanges(ctx context.Context, ranges []logRange) ([]Change
 	return changes, nil
 }
 
-// progress returns the page's as-of, and reports whether a slot still has unread changes. A slot's
-// unread changes committed after the transaction of its last read change began.
+// progress returns the page's as-of, and reports whether a slot still has unread changes. Such a slot limits
+// the as-of to the changed_at of its last read change, because its unread changes committed after that time.
 func (s *snapshot) progress() (asOf time.Time, more bool) {
 	times := []time.Time{s.now}
 	for i, p := range s.cursor.positions {
@@ -215,7 +216,7 @@ func (s *snapshot) progress() (asOf time.Time, more bool) {
 	}
 	asOf = slices.MinFunc(times, time.Time.Compare).Add(-s.tx.DB.ClockOffset)
 	if previous := s.cursor.asOf; previous.After(asOf) && previous.Before(s.now) {
-		asOf = previous // still true, so the as-of need not go back
+		asOf = previous // the previous page's as-of also holds for this page
 	}
 	return asOf, len(times) > 1
 }

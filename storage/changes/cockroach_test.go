@@ -44,6 +44,6 @@ func TestCockroachReaderFollowsChanges(t *testing.T) { // R27, R45
 	_, err = db.List(t.Context(), after(Page{Cursor: c.encode()}))
 	require.ErrorAs(t, err, new(*storage.CursorRewoundError))
 	c.snapshot = c.snapshot.Add(time.Hour)
-	unchanged := Page{Cursor: c.encode(), AsOf: c.asOf}
+	unchanged := Page{Cursor: c.encode(), More: true, AsOf: c.asOf}
 	require.Equal(t, unchanged, db.page(t, after(unchanged)))
 }

@@ -20,7 +20,7 @@ const maxWriteTime = 10 * time.Second
 
 var errMissingRows = errors.New("rows are missing: a restore is running, or rows were deleted by hand")
 
-// snapshot is the transaction that reads one page. It moves its cursor.
+// snapshot reads one page in one transaction, and advances the cursor past that page.
 type snapshot struct {
 	tx          *sqldb.Tx
 	cursor      *cursor
@@ -39,7 +39,7 @@ type slotLog struct {
 
 func attemptPrefix(id pgtype.UUID) uint32 { return binary.BigEndian.Uint32(id.Bytes[:]) }
 
-// missingRows returns an error that the consumer retries, because pg_restore fills one table after the other.
+// missingRows returns a retryable error. Rows are missing for a while when pg_restore fills one table after the other.
 func missingRows(table string) error {
 	return &storage.UnavailableError{RetryAfter: storage.RetryAfter, Cause: fmt.Errorf("table %s: %w", table, errMissingRows)}
 }
@@ -132,8 +132,8 @@ func (s *snapshot) seek(ctx context.Context, req Request) error {
 // bisect raises each slot's offset in low to skip the changes that began before cutoff. It searches all
 // slots together, up to their offsets in high.
 //
-// changed_at is only roughly ordered, but offsets are in commit order. bisect skips a part of a log only
-// if the part's last change began before cutoff. So the whole part was acknowledged before cutoff plus the margin.
+// changed_at is only roughly ordered, but offsets are in commit order. If a change began before cutoff, then
+// that change and all lower offsets committed before cutoff plus the margin. bisect skips only such offsets.
 func (s *snapshot) bisect(ctx context.Context, low, high []int64, cutoff time.Time) error {
 	positions := s.cursor.positions
 	for {
