@@ -32,7 +32,7 @@ const (
 	Start_START_UNSPECIFIED Start = 0
 	// The oldest change that the log still holds.
 	Start_OLDEST Start = 1
-	// The end of the log. The reader gets every change that is acknowledged after the first page's as_of.
+	// The end of the log. The reader gets every change whose write begins after the first call has returned.
 	Start_NOW Start = 2
 )
 

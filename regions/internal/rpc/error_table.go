@@ -100,7 +100,7 @@ var errorTable = []errorRow{ //nolint:gochecknoglobals // never modified
 	// A reader of the change log cannot continue with its cursor.
 	{
 		Problem{connect.CodeOutOfRange, http.StatusGone, "cursor-expired", "The log no longer holds the next change"},
-		"retention has deleted changes that the reader has not read; start again, with this error's time as startTime",
+		"retention has deleted changes that the reader has not read; build the copy again, or start again at OLDEST",
 		withDetail(
 			func(e *storage.CursorExpiredError) *likewisev1.CursorExpired {
 				return &likewisev1.CursorExpired{OldestTime: timestamppb.New(e.Oldest)}
