@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"strings"
 	"time"
 
@@ -82,12 +83,25 @@ func (f *streamFlags) causes() (causes []likewisev1.Cause, _ error) {
 	return causes, nil
 }
 
+// token returns the bearer token for one call. It reads --token-file each time, so that another program can renew the token.
+func (f *streamFlags) token() (string, error) {
+	switch {
+	case f.TokenFile != "":
+		token, err := os.ReadFile(f.TokenFile)
+		return strings.TrimSpace(string(token)), refused("token-file", err)
+	case f.Token != "":
+		return f.Token, nil
+	default:
+		claims := auth.Claims{Scopes: []string{auth.ScopeChanges}, Issuer: f.Issuer, Audience: f.Audience}
+		return auth.IssueToken([]byte(cmp.Or(f.JWTSecret, devSecret)), claims, time.Hour)
+	}
+}
+
 // newReader returns a reader for flags that checkStream has accepted. It sets f.Addr to the node's URL.
 // The reader's connections close when ctx ends.
 func (f *streamFlags) newReader(ctx context.Context, from string, log *zap.Logger) (_ *relay.Reader, err error) {
-	credentials := relay.Credentials{File: f.TokenFile, Token: f.Token, Secret: cmp.Or(f.JWTSecret, devSecret), Issuer: f.Issuer, Audience: f.Audience}
-	if _, err := credentials.Bearer(); err != nil {
-		return nil, usage(wrongf("token-file", "%w", err))
+	if _, err := f.token(); err != nil {
+		return nil, usage(err)
 	}
 	if f.Addr, err = (serverFlags{Addr: f.Addr}).url(func(r demo.RegionState) []string { return r.OpsAddrs }); err != nil {
 		return nil, err
@@ -98,7 +112,8 @@ func (f *streamFlags) newReader(ctx context.Context, from string, log *zap.Logge
 	}
 	transport.HTTP2 = &http.HTTP2Config{SendPingTimeout: callTimeout} // otherwise retries would reuse a dead connection
 	context.AfterFunc(ctx, transport.CloseIdleConnections)
-	reader := &relay.Reader{Client: likewisev1connect.NewChangeServiceClient(&http.Client{Transport: transport}, f.Addr), Credentials: credentials, Log: log}
+	client := likewisev1connect.NewChangeServiceClient(&http.Client{Transport: transport, Timeout: callTimeout}, f.Addr)
+	reader := &relay.Reader{Client: client, Token: f.token, Log: log}
 	reader.Position, _ = f.position(from)
 	reader.Causes, _ = f.causes()
 	return reader, nil
@@ -137,18 +152,19 @@ func (c *changesCmd) Run(ctx context.Context, std streams) error {
 	if err != nil {
 		return err
 	}
-	if err := c.print(ctx, reader, std.out); !unread(std.out, err) && (!c.Follow || ctx.Err() == nil) {
+	if err := c.print(ctx, reader, std.out); !c.Follow || ctx.Err() == nil {
 		return c.explainCall(err)
 	}
-	return nil // a closed pipe, or Ctrl-C with --follow, is the normal end
+	return nil // Ctrl-C is the normal end of --follow
 }
 
 func (c *changesCmd) print(ctx context.Context, reader *relay.Reader, out io.Writer) error {
-	next := reader.Next
-	if !c.Follow {
-		next = reader.Read // a wrong address must fail at once
+	next := reader.Read
+	if c.Follow {
+		next = reader.Next
 	}
-	for lines := bufio.NewWriter(out); c.Follow || !reader.CaughtUp(); next = reader.Next {
+	lines := bufio.NewWriter(out)
+	for c.Follow || !reader.CaughtUp {
 		changes, err := next(ctx)
 		if err != nil {
 			return err

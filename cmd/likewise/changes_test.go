@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -15,11 +16,14 @@ import (
 	"testing"
 	"time"
 
+	"connectrpc.com/connect"
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"likewise/e2e/harness/wait"
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/storage/storagetest"
 )
 
@@ -91,7 +95,7 @@ func TestChangesPrintsTheLogOfANode(t *testing.T) {
 	defer closed.Close()
 	require.NoError(t, in.Close())
 	var stderr bytes.Buffer
-	require.Equal(t, statusOK, run(t.Context(), append(changes, "--follow"), streams{out: closed, err: &stderr}))
+	require.Equal(t, statusUnread, run(t.Context(), append(changes, "--follow"), streams{out: closed, err: &stderr}))
 	require.Empty(t, stderr.String())
 
 	output, stop := startCommand(t, append(changes, "--follow")...)
@@ -99,6 +103,23 @@ func TestChangesPrintsTheLogOfANode(t *testing.T) {
 	likeCat(t, n, "bob")
 	awaitText(t, output, "bob")
 	require.Equal(t, statusOK, stop())
+}
+
+func TestChangesWithoutFollowRereadsTokenFileAndFailsWithNode(t *testing.T) {
+	t.Parallel()
+	tokenFile := filepath.Join(t.TempDir(), "token")
+	require.NoError(t, os.WriteFile(tokenFile, []byte("old\n"), 0o600))
+	node := httptest.NewServer(connect.NewUnaryHandler(likewisev1connect.ChangeServiceListChangesProcedure,
+		func(_ context.Context, req *connect.Request[likewisev1.ListChangesRequest]) (*connect.Response[likewisev1.ListChangesResponse], error) {
+			if req.Msg.GetCursor() != "" {
+				return nil, connect.NewError(connect.CodeUnavailable, errors.New(req.Header().Get("Authorization")))
+			}
+			return connect.NewResponse(&likewisev1.ListChangesResponse{Cursor: "second", More: true}), os.WriteFile(tokenFile, []byte("renewed\n"), 0o600)
+		}))
+	defer node.Close()
+	status, _, stderr := invoke(t, "changes", "--addr", node.URL, "--token-file", tokenFile, "--token", "unused")
+	require.Equal(t, statusCannot, status)
+	require.Equal(t, "likewise: unavailable: Bearer renewed\n", stderr)
 }
 
 // R27

@@ -21,7 +21,7 @@ type Event struct {
 
 // Target receives the events of a relay.
 type Target interface {
-	// Deliver returns nil when the target has acknowledged every event. It retries until ctx ends.
+	// Deliver returns nil when the target has acknowledged every event. It retries until ctx ends. events may be empty.
 	Deliver(ctx context.Context, events []Event) error
 	// Close closes the target's connections.
 	Close()

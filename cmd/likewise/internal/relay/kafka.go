@@ -21,7 +21,7 @@ import (
 const (
 	// kafkaTimeout is how long the relay waits for Kafka before it logs a warning.
 	kafkaTimeout = 10 * time.Second
-	// resetKey is the record key of stream.reset. The key of a change differs from it, because that key has a slash.
+	// resetKey is the record key of stream.reset. No change has this key, because the key of a change has a slash.
 	resetKey = "stream.reset"
 )
 

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -16,15 +14,12 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
-	"likewise/regions/auth"
 	"likewise/regions/verify"
 	"likewise/storage"
 )
 
-const (
-	pollInterval = 500 * time.Millisecond // the pause after a page that reached the end of the log
-	callTimeout  = 30 * time.Second       // Standard Webhooks recommends 15 to 30 s
-)
+// pollInterval is the pause after a page that reached the end of the log.
+const pollInterval = 500 * time.Millisecond
 
 // Position says where the next page begins. A cursor file holds one Position as JSON.
 type Position struct {
@@ -50,48 +45,22 @@ func (p Position) request() *likewisev1.ListChangesRequest {
 	}
 }
 
-// Credentials provide the bearer token for each call. The first of File, Token and Secret that is set applies.
-type Credentials struct {
-	File     string // read for each call, so that another program can renew the token
-	Token    string
-	Secret   string // signs a new token for each call
-	Issuer   string // the claim iss of a signed token
-	Audience []string
-}
-
-// Bearer returns the token for the next call.
-func (c Credentials) Bearer() (string, error) {
-	switch {
-	case c.File != "":
-		token, err := os.ReadFile(c.File)
-		return strings.TrimSpace(string(token)), err
-	case c.Token != "":
-		return c.Token, nil
-	default:
-		claims := auth.Claims{Scopes: []string{auth.ScopeChanges}, Issuer: c.Issuer, Audience: c.Audience}
-		return auth.IssueToken([]byte(c.Secret), claims, time.Hour)
-	}
-}
-
 // Reader reads the change log page by page. It is not safe for concurrent use.
 type Reader struct {
-	Client      likewisev1connect.ChangeServiceClient
-	Credentials Credentials
-	Position    Position           // each page advances it
-	Causes      []likewisev1.Cause // the causes to keep; empty keeps all changes
-	Log         *zap.Logger
+	Client   likewisev1connect.ChangeServiceClient // must have a timeout
+	Token    func() (string, error)                // returns the bearer token for the next call
+	Causes   []likewisev1.Cause                    // the causes to keep; empty keeps all changes
+	Log      *zap.Logger
+	Position Position // each page advances it
+	CaughtUp bool     // the last page reached the end of the log
 
-	started  bool // a call has succeeded
-	caughtUp bool // the last page reached the end of the log
+	started bool // a call has succeeded
 }
-
-// CaughtUp reports whether the last page reached the end of the log.
-func (r *Reader) CaughtUp() bool { return r.caughtUp }
 
 // Next returns the changes of the next page, which may be empty. At the end of the log, Next first sleeps.
 // It retries until ctx ends, unless a retry cannot help.
 func (r *Reader) Next(ctx context.Context) (changes []*likewisev1.Change, err error) {
-	if r.caughtUp && !storage.Sleep(ctx, pollInterval) {
+	if r.CaughtUp && !storage.Sleep(ctx, pollInterval) {
 		return nil, ctx.Err()
 	}
 	err = retry(ctx, r.Log, "reading changes", func() (err error) {
@@ -107,18 +76,16 @@ func (r *Reader) Next(ctx context.Context) (changes []*likewisev1.Change, err er
 func (r *Reader) Read(ctx context.Context) ([]*likewisev1.Change, error) {
 	request := r.Position.request()
 	r.Position.Now = false
-	token, err := r.Credentials.Bearer()
+	token, err := r.Token()
 	if err != nil {
 		return nil, fmt.Errorf("get a token: %w", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	page, err := r.Client.ListChanges(verify.WithToken(ctx, token), request)
 	if err != nil {
 		return nil, err
 	}
 	r.Position.Cursor, r.Position.Time = page.GetCursor(), page.GetAsOf().AsTime()
-	r.started, r.caughtUp = true, !page.GetMore()
+	r.started, r.CaughtUp = true, !page.GetMore()
 	return slices.DeleteFunc(page.GetChanges(), func(c *likewisev1.Change) bool {
 		return len(r.Causes) > 0 && !slices.Contains(r.Causes, c.GetCause())
 	}), nil
@@ -129,7 +96,7 @@ func (r *Reader) isPermanent(err error) bool {
 	case connect.CodeInvalidArgument, connect.CodeOutOfRange, connect.CodeFailedPrecondition:
 		return true
 	case connect.CodeUnauthenticated, connect.CodePermissionDenied, connect.CodeUnimplemented:
-		// At the start, a flag is wrong. Later, a token is being renewed or a node is being replaced.
+		// Before the first page, these codes mean a wrong flag. Later, a renewed token or a replaced node can end the error.
 		return !r.started
 	default:
 		return false

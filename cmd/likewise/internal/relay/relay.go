@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"sync/atomic"
 	"time"
 
@@ -19,18 +20,19 @@ import (
 // Relay delivers the changes of a reader, and keeps the reader's position in a cursor file.
 type Relay struct {
 	reader *Reader
-	file   cursorFile
+	path   string // the cursor file
+	lock   *os.File
 	asOf   atomic.Int64 // the time of the saved position, in Unix microseconds
 }
 
 // Open locks the cursor file, and moves the reader to the saved position.
 // If the file does not exist, Open saves the reader's position, so that a restart begins at the same change.
 func Open(ctx context.Context, path string, reader *Reader) (*Relay, error) {
-	file, err := lockCursorFile(path)
+	lock, err := lockCursorFile(path)
 	if err != nil {
 		return nil, err
 	}
-	r := &Relay{reader: reader, file: file}
+	r := &Relay{reader: reader, path: path, lock: lock}
 	r.asOf.Store(time.Now().UnixMicro())
 	if err := r.resume(ctx); err != nil {
 		r.Close()
@@ -40,24 +42,26 @@ func Open(ctx context.Context, path string, reader *Reader) (*Relay, error) {
 }
 
 func (r *Relay) resume(ctx context.Context) error {
-	switch saved, err := r.file.load(); {
+	switch saved, err := readCursorFile(r.path); {
 	case errors.Is(err, fs.ErrNotExist):
 		if r.reader.Position.Now {
-			// The page at the end of the log is empty. If the call fails, the relay saves the start time, and Run retries.
+			// The relay needs only the cursor: a page that starts now has no changes.
+			// If the call fails, the relay saves the start time, and Run retries.
 			_, _ = r.reader.Read(ctx)
 		}
 	case err != nil:
 		return err
 	case saved.Slots != r.reader.Position.Slots:
-		return fmt.Errorf("%s follows other slots: give --slots %s, or name another file", r.file.path, saved.Slots)
+		return fmt.Errorf("%s follows other slots: give --slots %s, or name another file", r.path, saved.Slots)
 	default:
 		r.reader.Position = saved
+		r.reader.Log.Info("the cursor file exists, so --from is unused")
 	}
-	return r.save()
+	return r.save(r.reader.Position)
 }
 
 // Close unlocks the cursor file.
-func (r *Relay) Close() { r.file.lock.Close() }
+func (r *Relay) Close() { r.lock.Close() }
 
 // Lag returns the metric of the relay's lag.
 func (r *Relay) Lag() prometheus.GaugeFunc {
@@ -70,31 +74,42 @@ func (r *Relay) Lag() prometheus.GaugeFunc {
 // Run delivers changes until ctx ends, and then returns nil.
 // It returns an error if the node refuses the position, or if the position cannot be saved.
 func (r *Relay) Run(ctx context.Context, target Target) error {
-	for {
-		err := r.relayPage(ctx, target)
-		select {
-		case <-ctx.Done():
-			return nil
-		default:
-		}
-		if err != nil {
+	for ctx.Err() == nil {
+		if err := r.relayPage(ctx, target); err != nil && ctx.Err() == nil {
 			return err
 		}
 	}
+	return nil
 }
 
 // relayPage saves the position also after an empty page. Otherwise an idle relay would restart with an expired cursor.
 func (r *Relay) relayPage(ctx context.Context, target Target) error {
+	fromOldest := r.reader.Position.Time.IsZero()
 	events, err := r.nextEvents(ctx)
 	if err != nil {
 		return err
 	}
-	if len(events) > 0 {
-		if err := target.Deliver(ctx, events); err != nil {
-			return fmt.Errorf("deliver changes: %w", err)
+	if fromOldest {
+		if err := r.saveStartTime(events); err != nil {
+			return err
 		}
 	}
-	return r.save()
+	if err := target.Deliver(ctx, events); err != nil {
+		return fmt.Errorf("deliver changes: %w", err)
+	}
+	return r.save(r.reader.Position)
+}
+
+// saveStartTime replaces the saved position "oldest" with the time at which the first page begins. If retention deletes
+// that page before its delivery, a restarted relay then gets cursor-expired, and does not skip the page silently.
+func (r *Relay) saveStartTime(firstPage []Event) error {
+	start := Position{Slots: r.reader.Position.Slots, Time: r.reader.Position.Time}
+	for _, event := range firstPage {
+		if at := event.Change.GetTime().AsTime(); at.Before(start.Time) {
+			start.Time = at
+		}
+	}
+	return r.save(start)
 }
 
 func (r *Relay) nextEvents(ctx context.Context) ([]Event, error) {
@@ -116,10 +131,9 @@ func (r *Relay) nextEvents(ctx context.Context) ([]Event, error) {
 	return events, nil
 }
 
-func (r *Relay) save() error {
-	position := r.reader.Position
-	if err := r.file.save(position); err != nil {
-		return fmt.Errorf("save the cursor: %w", err)
+func (r *Relay) save(position Position) error {
+	if err := writeCursorFile(r.path, position); err != nil {
+		return fmt.Errorf("save the position in --cursor-file: %w", err)
 	}
 	if !position.Time.IsZero() {
 		r.asOf.Store(position.Time.UnixMicro())

@@ -77,7 +77,7 @@ func (f *fixture) open(t *testing.T, from Position) *Relay {
 	t.Helper()
 	core, logs := observer.New(zap.InfoLevel)
 	f.logs, from.Slots = logs, "0-127"
-	r, err := Open(t.Context(), f.path, &Reader{Client: f, Credentials: Credentials{Token: "token"}, Position: from, Log: zap.New(core)})
+	r, err := Open(t.Context(), f.path, &Reader{Client: f, Token: func() (string, error) { return "token", nil }, Position: from, Log: zap.New(core)})
 	require.NoError(t, err)
 	return r
 }
@@ -139,6 +139,25 @@ func TestRelayKilledAtEachStepMissesNothing(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The node refuses a start time before its oldest change, but never refuses the start OLDEST.
+func TestRelayFromOldestRestartsAtTimeOfUndeliveredFirstPage(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		oldest := time.Now().UTC()
+		f.write("a")
+		storage.Sleep(t.Context(), time.Hour)
+		f.write("b", "c")
+		f.onDeliver = runtime.Goexit
+		require.NoError(t, f.run(t, f.open(t, Position{}), time.Second))
+		f.onDeliver = func() {}
+		require.NoError(t, f.run(t, f.open(t, Position{}), time.Second))
+		require.Equal(t, oldest, f.requests[1].GetStartTime().AsTime())
+		require.Equal(t, 1, f.logs.FilterMessageSnippet("--from is unused").Len())
+		require.Equal(t, []string{"a", "b", "c"}, f.received)
+	})
 }
 
 func TestRelayFromNowMissesNothingWhileNodeIsDown(t *testing.T) {
@@ -261,15 +280,4 @@ func TestOpenRefusesCursorFile(t *testing.T) {
 	require.ErrorContains(t, open(), "give --slots 0-127")
 	require.NoError(t, os.WriteFile(f.path, nil, 0o600))
 	require.ErrorContains(t, open(), "is not a cursor file")
-}
-
-func TestCredentialsReadRenewedTokenFile(t *testing.T) {
-	t.Parallel()
-	credentials := Credentials{File: filepath.Join(t.TempDir(), "token"), Token: "unused"}
-	for _, want := range []string{"old", "new"} {
-		require.NoError(t, os.WriteFile(credentials.File, []byte(want+"\n"), 0o600))
-		token, err := credentials.Bearer()
-		require.NoError(t, err)
-		require.Equal(t, want, token)
-	}
 }

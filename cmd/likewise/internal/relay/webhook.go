@@ -17,6 +17,9 @@ import (
 	"go.uber.org/zap"
 )
 
+// webhookTimeout bounds one POST. Standard Webhooks recommends 15 to 30 s.
+const webhookTimeout = 30 * time.Second
+
 // webhook posts one event at a time, signed as Standard Webhooks specifies.
 type webhook struct {
 	url    string
@@ -36,8 +39,9 @@ func NewWebhook(to *url.URL, secret string, log *zap.Logger) (Target, error) {
 		return nil, err
 	}
 	return &webhook{url: to.String(), signer: signer, log: log, client: &http.Client{
-		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment},
-		Timeout:   callTimeout,
+		// Without pings, retries would reuse a dead HTTP/2 connection.
+		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, HTTP2: &http.HTTP2Config{SendPingTimeout: webhookTimeout}},
+		Timeout:   webhookTimeout,
 		// A redirect could send users' reactions to another host, or turn the POST into a GET that succeeds.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}, nil

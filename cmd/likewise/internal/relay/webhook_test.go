@@ -1,11 +1,14 @@
 package relay
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +19,8 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 )
 
+const secret = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"
+
 type roundTripFunc func(*http.Request) (*http.Response, error)
 
 func (f roundTripFunc) RoundTrip(req *http.Request) (*http.Response, error) { return f(req) }
@@ -24,7 +29,6 @@ func (f roundTripFunc) RoundTrip(req *http.Request) (*http.Response, error) { re
 func TestWebhookSignsAndRetriesInOrder(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const secret = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"
 		verifier, err := standardwebhooks.NewWebhook(secret)
 		require.NoError(t, err)
 		core, logs := observer.New(zap.InfoLevel)
@@ -60,5 +64,31 @@ func TestWebhookSignsAndRetriesInOrder(t *testing.T) {
 		for _, line := range logs.All() {
 			require.NotContains(t, fmt.Sprint(line.ContextMap()), "hidden")
 		}
+	})
+}
+
+func TestWebhookReplacesDeadHTTP2Connection(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		target, err := NewWebhook(&url.URL{Scheme: "http", Host: "site.example"}, secret, zap.NewNop())
+		require.NoError(t, err)
+		hook, ok := target.(*webhook)
+		require.True(t, ok)
+		transport, ok := hook.client.Transport.(*http.Transport)
+		require.True(t, ok)
+		transport.Proxy, transport.Protocols = nil, new(http.Protocols)
+		transport.Protocols.SetUnencryptedHTTP2(true)
+		var dials atomic.Int32
+		transport.DialContext = func(context.Context, string, string) (net.Conn, error) {
+			dials.Add(1)
+			client, server := net.Pipe()
+			context.AfterFunc(t.Context(), func() { server.Close() })
+			go io.Copy(io.Discard, server) //nolint:errcheck // the server never replies
+			return client, nil
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer cancel()
+		require.ErrorIs(t, target.Deliver(ctx, []Event{{ID: "a"}}), context.DeadlineExceeded)
+		require.Greater(t, dials.Load(), int32(1))
 	})
 }
