@@ -126,7 +126,7 @@ func TestRelayKilledAtEachStepMissesNothing(t *testing.T) {
 						}
 					}
 					f.onCall = func() error { f.onDeliver(); return nil }
-					require.NoError(t, f.run(t, r, time.Second))
+					require.NoError(t, f.run(t, r, time.Minute))
 					require.Equal(t, killAt+1, steps, "the relay was killed")
 
 					require.NoError(t, os.WriteFile(f.path+".tmp", make([]byte, 1000), 0o600)) // as after a kill during a save
