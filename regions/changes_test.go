@@ -69,7 +69,7 @@ func TestListChangesErrorNamesWhatToChange(t *testing.T) {
 		cursor + "&start=NOW":     onePosition,
 		cursor + "&slots=0-7":     "leave out slots: a cursor remembers its range of slots",
 		"start=now":               `the field "start" must be OLDEST or NOW`,
-		"startTime=yesterday":     `the field "startTime" must be a time in RFC 3339, such as "2026-12-01T00:00:00Z"`,
+		"startTime=yesterday":     `the field "startTime" must be a time with a zone, such as "2026-12-01T00:00:00Z"; in a URL, write + as %2B`,
 		"start=NOW&pageSize=255":  "pageSize must be 256 to 5000",
 		"start=NOW&pageSize=5001": "pageSize must be 256 to 5000",
 		"start=NOW&slots=7":       slots,

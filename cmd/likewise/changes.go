@@ -48,7 +48,7 @@ func (f *streamFlags) checkStream(from string) error {
 		errs = append(errs, twoSecrets())
 	}
 	if f.Addr != "" && f.TokenFile+f.Token+f.JWTSecret == "" && !f.DevSecret {
-		errs = append(errs, wrongf("addr", "needs a token with the scope %s: set LIKEWISE_JWT_SECRET, or give --token-file", auth.ScopeChanges))
+		errs = append(errs, wrongf("jwt-secret", "is missing: set LIKEWISE_JWT_SECRET to the nodes' secret, or give --token-file with the scope %s", auth.ScopeChanges))
 	}
 	return gather(errs...)
 }
@@ -69,7 +69,7 @@ func (f *streamFlags) position(from string) (relay.Position, error) {
 	if at, err := time.Parse(time.RFC3339, from); err == nil {
 		return relay.Position{Slots: slots, Time: at}, nil
 	}
-	return relay.Position{}, wrongf("from", "want now, oldest, an age such as 1h, or a time such as 2026-12-01T00:00:00Z, have %q", from)
+	return relay.Position{}, wrongf("from", "want now, oldest, an age in hours such as 48h, or a time with a zone such as 2026-12-01T00:00:00Z, have %q", from)
 }
 
 func (f *streamFlags) causes() (causes []likewisev1.Cause, _ error) {
@@ -126,6 +126,8 @@ func (f *streamFlags) explainCall(err error) error {
 		return err
 	case failed.Code() == connect.CodeUnimplemented:
 		return usage(wrongf("addr", "%s does not serve changes: give the address of a node's --ops-listen", f.Addr))
+	case failed.Code() == connect.CodeUnauthenticated && f.TokenFile+f.Token == "":
+		return usage(wrongf("jwt-secret", "%s refuses the signed token: give the node's secret, --jwt-issuer and --jwt-audience", f.Addr))
 	default:
 		return explain(f.Addr, err)
 	}

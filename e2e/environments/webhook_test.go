@@ -20,6 +20,7 @@ import (
 	"likewise/deploy/local/loopback"
 	"likewise/deploy/local/process"
 	"likewise/e2e/harness/testcluster"
+	"likewise/e2e/harness/wait"
 )
 
 const (
@@ -86,7 +87,7 @@ func postLike(t *testing.T, site, user, secret string, signedAt time.Time) int {
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+site+"/hooks/likes", strings.NewReader(body))
 	require.NoError(t, err)
 	req.Header = http.Header{"Webhook-Id": {"id"}, "Webhook-Timestamp": {strconv.FormatInt(signedAt.Unix(), 10)}, "Webhook-Signature": {signature}}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := (&http.Client{Timeout: wait.Timeout}).Do(req)
 	require.NoError(t, err)
 	defer resp.Body.Close()
 	return resp.StatusCode
@@ -98,7 +99,7 @@ func notificationsOf(t *testing.T, site, author string) (notifications []string)
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+site, http.NoBody)
 	require.NoError(t, err)
 	req.Header.Set("Cookie", "example_user="+author)
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := (&http.Client{Timeout: wait.Timeout}).Do(req)
 	require.NoError(t, err)
 	defer resp.Body.Close()
 	page, err := io.ReadAll(resp.Body)

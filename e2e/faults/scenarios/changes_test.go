@@ -156,7 +156,7 @@ func (r *changeReader) runUntilCrash(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer conn.Close(context.WithoutCancel(ctx))
+	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }()
 	var cursor string
 	if err := conn.QueryRow(ctx, "SELECT cursor FROM reader_cursor").Scan(&cursor); err != nil {
 		return err

@@ -130,7 +130,7 @@ func checkValue(raw json.RawMessage, field protoreflect.FieldDescriptor) *decode
 	case protoreflect.MessageKind:
 		probe, want = &durationpb.Duration{}, `must be a duration in seconds, such as "1.5s"`
 		if field.Message().Name() == "Timestamp" {
-			probe, want = &timestamppb.Timestamp{}, `must be a time in RFC 3339, such as "2026-12-01T00:00:00Z"`
+			probe, want = &timestamppb.Timestamp{}, `must be a time with a zone, such as "2026-12-01T00:00:00Z"; in a URL, write + as %2B`
 		}
 	default:
 		return nil // no request has a field of another kind

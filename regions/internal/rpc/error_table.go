@@ -111,7 +111,7 @@ var errorTable = []errorRow{ //nolint:gochecknoglobals // never modified
 	},
 	{
 		Problem{connect.CodeFailedPrecondition, http.StatusConflict, "cursor-rewound", "The database has lost changes"},
-		"a restore or failover has lost changes that the reader has seen; build the copy again, or continue with this error's time as startTime",
+		"a restore or failover has lost changes that the reader has seen; a reader with a copy must build it again",
 		withDetail(
 			func(e *storage.CursorRewoundError) *likewisev1.CursorRewound {
 				return &likewisev1.CursorRewound{AsOf: timestamppb.New(e.AsOf)}

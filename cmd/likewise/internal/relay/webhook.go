@@ -78,6 +78,9 @@ func (w *webhook) post(ctx context.Context, event Event) error {
 	}
 	defer resp.Body.Close()
 	_, _ = io.CopyN(io.Discard, resp.Body, 64<<10) // the client reuses a connection only after the whole reply
+	if resp.StatusCode == http.StatusUnauthorized {
+		return fmt.Errorf("event %s got status 401: check that the receiver has the same LIKEWISE_WEBHOOK_SECRET", event.ID)
+	}
 	if resp.StatusCode/100 != 2 {
 		return fmt.Errorf("event %s got status %d, want 2xx", event.ID, resp.StatusCode)
 	}
