@@ -115,7 +115,7 @@ func (c *reconcileCmd) videos(ctx context.Context, std streams, r reconcile.Reco
 	bar := newBar(std, "listing videos", -1)
 	defer bar.Close() //nolint:errcheck // it only clears the line
 	for after := c.After; ; after = videos[len(videos)-1] {
-		page, err := r.Videos(ctx, slots, after, 10_000)
+		page, err := r.Store.ListVideos(ctx, slots, after, 10_000)
 		if err != nil || len(page) == 0 {
 			return videos, err
 		}

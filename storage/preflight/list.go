@@ -158,7 +158,7 @@ func fixedStatements(d *sqldb.Traits) []Statement {
 		{Kind: kindCheck, Name: "begin a check", Purpose: "Sent by the driver.", SQL: "begin read only"},
 		{Kind: kindCheck, Name: "end a check", Purpose: "Sent by the driver.", SQL: "commit"},
 		{Kind: kindCheck, Name: "roll back a check", Purpose: "Sent by the driver.", SQL: "rollback"},
-		{Kind: kindCheck, Name: "unbounded", Purpose: "Allows a check to run long and to scan tables.", SQL: d.Unbounded},
+		{Kind: kindCheck, Name: "unbounded", Purpose: "Allows a check to run long.", SQL: d.Unbounded},
 	}
 	if d.Name == sqldb.CockroachDB {
 		all = append(all,

@@ -114,7 +114,7 @@ func (j *Job) walk(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		videos, err := j.reconciler.Videos(ctx, storage.AllSlots(), last, walkPage)
+		videos, err := store.ListVideos(ctx, storage.AllSlots(), last, walkPage)
 		if err != nil {
 			return err
 		}

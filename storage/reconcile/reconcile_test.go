@@ -178,6 +178,8 @@ func TestIncompleteSourceIsRefused(t *testing.T) {
 	for _, damage := range []string{
 		duringRestore, "TRUNCATE reactions", "DELETE FROM cursors WHERE slot = 7",
 		"UPDATE cursors SET as_of = now(); DELETE FROM changes WHERE log_offset = 1",
+		"UPDATE cursors SET as_of = now(); DELETE FROM changes WHERE log_offset = 2", // the end of the log
+		"UPDATE cursors SET as_of = now(); TRUNCATE slots",
 	} {
 		require.ErrorIs(t, reconcileAfter(t, damage), ErrIncomplete, damage)
 	}
@@ -239,7 +241,7 @@ func TestVideosListsEachVideoOnce(t *testing.T) {
 	storagetest.Exec(t, db.conn, "INSERT INTO counter_shards SELECT 'video-' || v, 0, 1, 0, 1, now() FROM generate_series(2000, 5999) AS v")
 	all := []storage.VideoID{""}
 	for before := 0; len(all) > before; {
-		page, err := db.Videos(t.Context(), storage.AllSlots(), all[len(all)-1], 10_000)
+		page, err := db.Store.ListVideos(t.Context(), storage.AllSlots(), all[len(all)-1], 10_000)
 		require.NoError(t, err)
 		before, all = len(all), append(all, page...)
 	}

@@ -108,9 +108,3 @@ func (r Reconciler) Audits(ctx context.Context, video storage.VideoID, after Aud
 	}
 	return audits, nil
 }
-
-// Videos returns the next page of ids of videos that have a reaction or a counter shard in the slots.
-// The page is sorted, and empty only at the end.
-func (r Reconciler) Videos(ctx context.Context, slots []storage.Slot, after storage.VideoID, limit int) ([]storage.VideoID, error) {
-	return sqldb.Collect(ctx, r.Store.Snapshot, pgx.RowTo[storage.VideoID], "list_videos", after, limit, slots)
-}

@@ -175,7 +175,7 @@ func (d *schemaDB) observePlacements(ctx context.Context, layout *Layout) error 
 		return sqldb.ErrNoSchema
 	}
 	layout.Placement, layout.Placed = current.Number, current.Homes
-	if layout.Pending, err = sqldb.ScanPlacements(d.conn.Query(ctx, d.sql.Text("read_moves"))); err != nil {
+	if layout.Pending, err = sqldb.ScanPlacements(d.conn.Query(ctx, d.sql.Text("read_moves"), current.Number)); err != nil {
 		return fmt.Errorf("read moves: %w", err)
 	}
 	return nil

@@ -101,8 +101,7 @@ type Traits struct {
 	scanClock func(pgx.Row) (time.Time, error)
 	// Now reads the time of the database.
 	Now string
-	// Unbounded is the SQL that lets one transaction read whole tables. It disables the statement
-	// timeout and allows table scans.
+	// Unbounded is the SQL that disables the statement timeout for one transaction.
 	Unbounded string
 	// lookup is the hint that forces a lookup join.
 	lookup string

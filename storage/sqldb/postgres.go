@@ -21,11 +21,9 @@ func postgreSQL() *Traits {
 		Clock:         "SELECT clock_timestamp()",
 		scanClock:     scanTimestamp,
 		Now:           "SELECT clock_timestamp()",
-		Unbounded: `SELECT set_config(name, value, true) FROM (VALUES
-		('statement_timeout', '0'), ('enable_seqscan', 'on'), ('enable_bitmapscan', 'on'), ('enable_hashjoin', 'on'),
-		('enable_mergejoin', 'on'), ('enable_material', 'on'), ('plan_cache_mode', 'force_custom_plan')) AS settings (name, value)`,
-		Workers:  1,
-		LockHold: 1,
+		Unbounded:     "SET LOCAL statement_timeout = 0",
+		Workers:       1,
+		LockHold:      1,
 		// Disabling a video waits for running writes by locking every slot once. It takes few locks at a
 		// time, because the locks that it holds block writes while it waits for the next lock.
 		BarrierSlots: 16,

@@ -126,7 +126,7 @@ func (d *Traits) Grants(role string) []Grant {
 			{Rights: "SELECT, INSERT, UPDATE", Tables: []string{"cursors"}},
 		}
 	case ReadRole:
-		return []Grant{{Rights: "SELECT", Tables: slices.Concat([]string{"topology"}, placementTables, []string{"videos", "reactions", "counter_shards", "changes", "cursors", "audits"}, heartbeatTables)}}
+		return []Grant{{Rights: "SELECT", Tables: slices.Concat([]string{"topology"}, placementTables, []string{"videos", "slots", "reactions", "counter_shards", "changes", "cursors", "audits"}, heartbeatTables)}}
 	default:
 		return []Grant{{Rights: "SELECT", Tables: slices.Concat([]string{"topology", "videos", "counter_shards", "cursors"}, heartbeatTables)}}
 	}

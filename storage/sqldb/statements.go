@@ -67,11 +67,6 @@ func (s Scope) ProjectedAsOf() string {
 	return "(SELECT min(p.as_of) FROM " + s.Schema() + "cursors AS p WHERE p.name = 'counts' AND p.as_of < 'infinity')"
 }
 
-// LogEnd returns an SQL expression for the offset after the last entry in a slot's change log.
-func (s Scope) LogEnd(slot string) string {
-	return "coalesce((SELECT e.log_offset + 1 FROM " + s.Schema() + "changes AS e WHERE e.slot = " + slot + " ORDER BY e.log_offset DESC LIMIT 1), " + s.LogStart(slot) + ")"
-}
-
 // LogStart returns an SQL expression for the first offset in a slot's change log that has not
 // been deleted.
 func (s Scope) LogStart(slot string) string {

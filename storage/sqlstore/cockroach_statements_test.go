@@ -54,7 +54,7 @@ func TestCockroachListStatementsCoversSentStatements(t *testing.T) {
 	_, err = s.SetVideoState(ctx, "cat", storage.VideoDisabled)
 	require.NoError(t, err)
 	requireExact(t, s, "cat", storage.Tally{Likes: 1})
-	_, err = s.Videos(ctx, "", 10)
+	_, err = s.Videos(ctx, "a", 10)
 	require.NoError(t, err)
 	_, err = s.Now(ctx)
 	require.NoError(t, err)

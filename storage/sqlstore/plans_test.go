@@ -18,7 +18,7 @@ import (
 
 // offPath are the statements that no request waits for.
 func offPath() []string {
-	return []string{"recount", "list_videos", "insert_topology", "missing_rights", "read_topology", "read_known_regions", "read_columns", "find_installation"}
+	return []string{"recount", "list_videos_of_reactions", "list_videos_of_shards", "insert_topology", "missing_rights", "read_topology", "read_known_regions", "read_columns", "find_installation"}
 }
 
 // onReadConnections are the statements of the request path that read outside a
@@ -196,28 +196,4 @@ func TestPlannerScansWithoutSessionSettings(t *testing.T) {
 	generic := map[string]string{"plan_cache_mode": "force_generic_plan"}
 	require.NotEmpty(t, scansOnRequestPath(t, url, generic, settingsOf(sqldb.PoolWrite)), "read connections")
 	require.NotEmpty(t, scansOnRequestPath(t, url, settingsOf(sqldb.PoolRead), generic), "write connections")
-}
-
-// Queries that count all rows may use table scans. With scans disabled, these queries would
-// be very slow.
-func TestLongReadsMayScan(t *testing.T) {
-	t.Parallel()
-	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's plans; likewise sql --explain checks CockroachDB's")
-	statements, err := sqlstore.Statements()
-	require.NoError(t, err)
-	conn := session(t, analyzedURL(t, 5000), settingsOf(sqldb.PoolRead))
-	tx, err := conn.Begin(t.Context())
-	require.NoError(t, err)
-	_, err = tx.Exec(t.Context(), sqldb.PostgreSQL.Traits().Unbounded)
-	require.NoError(t, err)
-	require.Equal(t, []string{`Seq Scan on "reactions"`}, plan(t, conn, "count_all", "SELECT count(updated_at) FROM reactions").scans())
-	for _, name := range []string{"list_videos", "recount"} {
-		require.Less(t, plan(t, conn, name, statements[name]).Cost, 1e9, name)
-	}
-	require.NoError(t, tx.Rollback(t.Context()))
-	for setting, want := range map[string]string{"statement_timeout": "1min", "enable_seqscan": "off", "enable_material": "off"} {
-		var got string
-		require.NoError(t, conn.QueryRow(t.Context(), "SHOW "+setting).Scan(&got))
-		require.Equal(t, want, got, "%s, for one transaction only", setting)
-	}
 }

@@ -116,14 +116,17 @@ func (s *Store) Recount(ctx context.Context, video storage.VideoID) (storage.Rec
 	return r, nil
 }
 
-// Videos lists, in order, up to limit videos after the given one that have a
-// reaction row or a counter shard. The list is empty only at the end.
+// snapshotLag exceeds the age of a snapshot on CockroachDB, which is 4.2 s by default.
+const snapshotLag = 5 * time.Second
+
+// Videos lists, in order, up to limit videos after the given one that have a reaction row or a
+// counter shard. The list is empty only at the end. On CockroachDB the first page waits for
+// snapshotLag, so that the pages include the videos of all earlier writes.
 func (s *Store) Videos(ctx context.Context, after storage.VideoID, limit int) ([]storage.VideoID, error) {
-	videos, err := sqldb.Collect(ctx, s.Transact, pgx.RowTo[storage.VideoID], "list_videos", after, limit, storage.AllSlots())
-	if err != nil {
-		return nil, fmt.Errorf("list videos: %w", err)
+	if after == "" && s.SQL.Traits.FollowerReads && !storage.Sleep(ctx, snapshotLag) {
+		return nil, fmt.Errorf("list videos: %w", ctx.Err())
 	}
-	return videos, nil
+	return s.ListVideos(ctx, storage.AllSlots(), after, limit)
 }
 
 // longRead runs a read-only transaction that only ctx limits in time.

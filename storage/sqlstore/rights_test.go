@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/storage"
+	"likewise/storage/reconcile"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
@@ -49,7 +50,7 @@ func TestCheckRightsListsMissingRights(t *testing.T) {
 func TestCheckRightsListsMissingReadRights(t *testing.T) {
 	t.Parallel()
 	text := storagetest.URL(t)
-	reader := createTestRole(t, text, "GRANT SELECT ON topology, videos, counter_shards, changes, audits, cursors, heartbeat TO $ROLE")
+	reader := createTestRole(t, text, "GRANT SELECT ON topology, videos, slots, counter_shards, changes, audits, cursors, heartbeat TO $ROLE")
 	store := storagetest.Open(t, text, func(c *sqlstore.Config) { c.ReadURL = modifyURL(t, text, reader, "") })
 	refused := requireConnectError(t, store.CheckRights(t.Context()))
 	require.Equal(t, []string{"SELECT on reactions"}, refused.Missing)
@@ -106,10 +107,13 @@ func TestRolesHaveLeastPrivilege(t *testing.T) {
 	require.NotEqual(t, "42501", sqldb.SQLState(err), "a follower read may fail on a primary, but not for a missing right")
 	_, err = store.Recount(t.Context(), "cat")
 	require.NoError(t, err)
+	reader := storagetest.Open(t, as[sqldb.ReadRole], func(c *sqlstore.Config) { c.ReadOnly = true })
+	_, err = reconcile.Reconciler{Store: reader.DB}.Measure(t.Context(), "cat")
+	require.NoError(t, err, "reconcile --dry-run")
 
 	for role, forbidden := range map[string][]string{
 		sqldb.WriteRole: {"DELETE FROM changes", "UPDATE changes SET version = 1", "INSERT INTO topology (epoch, slot, region) VALUES (9, 1, 'x')", "DROP TABLE slots", "CREATE TABLE mine (a INT8)"},
-		sqldb.ReadRole:  {"SELECT next_offset FROM slots", "SELECT key FROM idempotency", "UPDATE videos SET state = 1"},
+		sqldb.ReadRole:  {"SELECT next_offset FROM slots FOR UPDATE", "SELECT key FROM idempotency", "UPDATE videos SET state = 1"},
 		sqldb.StaleRole: {"SELECT user_id FROM reactions", "SELECT slot FROM changes", "UPDATE counter_shards SET likes = 1"},
 	} {
 		conn := storagetest.Conn(t, as[role])

@@ -330,7 +330,7 @@ GRANT CONNECT ON DATABASE "likewise" TO likewise_read;
 GRANT USAGE ON SCHEMA public TO likewise_read;
 
 -- A node's strong reads.
-GRANT SELECT ON TABLE public.topology, public.placements, public.videos, public.reactions, public.counter_shards, public.changes, public.cursors, public.audits TO likewise_read;
+GRANT SELECT ON TABLE public.topology, public.placements, public.videos, public.slots, public.reactions, public.counter_shards, public.changes, public.cursors, public.audits TO likewise_read;
 
 -- A node's strong reads: a limit for every session.
 ALTER ROLE likewise_read SET default_transaction_read_only = 'on';

@@ -1,4 +1,6 @@
--- The offset after the last change of each slot, without reading its head.
--- Index: changes_pkey, cursors_pkey.
+-- The offset after the last change of each slot, or 0 if the slot's head is missing. It reads heads, so it must run in a snapshot.
+-- Index: slots_pkey.
 -- Regions accessed: the slot's.
-SELECT {{.LogEnd "q.slot"}} FROM unnest($1::INT8[]) WITH ORDINALITY AS q (slot, place) ORDER BY q.place;
+SELECT coalesce(h.next_offset, 0) FROM unnest($1::INT8[]) WITH ORDINALITY AS q (slot, place)
+  LEFT {{.Lookup}}JOIN {{.Schema}}slots AS h ON h.slot = q.slot
+ ORDER BY q.place;

@@ -7,8 +7,8 @@ SELECT stored.likes + waiting.likes, stored.dislikes + waiting.dislikes, counted
           FROM {{.Schema}}counter_shards WHERE video_id = $1::TEXT) AS stored,
        (SELECT count(*) FILTER (WHERE c.next = 1) - count(*) FILTER (WHERE c.previous = 1) AS likes,
                count(*) FILTER (WHERE c.next = 2) - count(*) FILTER (WHERE c.previous = 2) AS dislikes
-          FROM {{.Schema}}cursors AS k,
-               LATERAL (SELECT previous, next FROM {{.Schema}}changes WHERE slot = k.slot AND log_offset >= k.next_offset AND video_id = $1::TEXT OFFSET 0) AS c
+          FROM {{.Schema}}cursors AS k
+         INNER {{.Lookup}}JOIN {{.Schema}}changes AS c ON c.slot = k.slot AND c.log_offset >= k.next_offset AND c.video_id = $1::TEXT
          WHERE k.name = 'counts' AND k.as_of < 'infinity') AS waiting,
        (SELECT count(*) FILTER (WHERE r.reaction = 1) AS likes, count(*) FILTER (WHERE r.reaction = 2) AS dislikes
           FROM generate_series(0::INT8, 255::INT8) AS s (slot) INNER {{.Lookup}}JOIN {{.Schema}}reactions AS r ON r.slot = s.slot AND r.video_id = $1::TEXT) AS counted;

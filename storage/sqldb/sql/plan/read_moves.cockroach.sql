@@ -1,5 +1,4 @@
--- The pending placements: started, and newer than the current placement.
--- Index: moves_pkey, placements_pkey.
+-- The pending placements: started, and newer than the current placement $1.
+-- Index: moves_pkey.
 -- Regions accessed: the local replica.
-SELECT placement, slot, region FROM {{.Schema}}moves
- WHERE placement > (SELECT max(placement) FROM {{.Schema}}placements) ORDER BY placement, slot;
+SELECT placement, slot, region FROM {{.Schema}}moves WHERE placement > $1::INT8 ORDER BY placement, slot;
