@@ -88,7 +88,7 @@ func (sess *session) query(ctx context.Context, m *pgproto3.Query) error {
 	case sess.tx.open:
 		status = 'T'
 	}
-	sess.setTxStatus(status)
+	sess.endRoundTrip(status)
 	sess.send(&pgproto3.ReadyForQuery{TxStatus: status})
 	return sess.flush()
 }
@@ -99,6 +99,7 @@ func (sess *session) execute(ctx context.Context, st *statement, proto protocol)
 	if sess.gateway.isDraining() && !sess.tx.open {
 		return proto.fail(fatal(draining, "server is shutting down"), st)
 	}
+	sess.executed = append(sess.executed, st.sent)
 	active := sess.gateway.matchRule(st.sent)
 	if active != nil && !active.rule.Applied {
 		if ended, err := sess.injectBefore(ctx, active, st, proto); ended || err != nil {

@@ -71,6 +71,7 @@ type Server struct {
 	rules    []*ActiveRule          // guarded by mu
 	replies  []reply                // guarded by mu
 	sent     []string               // guarded by mu
+	trips    [][]string             // guarded by mu
 	refusals []string               // guarded by mu
 }
 
@@ -185,6 +186,20 @@ func (s *Server) Sent() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.sent)
+}
+
+// RoundTrips lists the statements that each round trip executed, in the form of [Server.Sent]. It omits
+// logins, and round trips that only prepare statements.
+func (s *Server) RoundTrips() [][]string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.trips)
+}
+
+func (s *Server) recordRoundTrip(statements []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.trips = append(s.trips, statements)
 }
 
 // Refusals lists the statements that the emulator refused, except for injected faults. Each

@@ -31,6 +31,7 @@ type session struct {
 	out           []byte // replies not yet sent to the client
 	skipUntilSync bool   // after an error, messages are ignored until Sync
 	tx            transaction
+	executed      []string // the statements of the current round trip
 }
 
 // transaction is a session's transaction state.
@@ -246,12 +247,16 @@ func (sess *session) relayUntilReady() error {
 	if err != nil {
 		return err
 	}
-	sess.setTxStatus(status)
+	sess.endRoundTrip(status)
 	return sess.flush()
 }
 
-// setTxStatus updates the transaction state from the status in ReadyForQuery.
-func (sess *session) setTxStatus(status byte) {
+// endRoundTrip records a round trip, and updates the transaction state from the status in ReadyForQuery.
+func (sess *session) endRoundTrip(status byte) {
+	if len(sess.executed) > 0 {
+		sess.gateway.recordRoundTrip(sess.executed)
+		sess.executed = nil
+	}
 	if status == 'I' {
 		sess.tx = transaction{committed: sess.tx.committed || sess.tx.ran && !sess.tx.failed}
 	}
