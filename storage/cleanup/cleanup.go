@@ -75,7 +75,13 @@ func (j Job) pass(ctx context.Context) (failed error) {
 }
 
 func (j Job) cleanVideo(ctx context.Context, v video) error {
-	slots, err := sqldb.Collect(ctx, j.Store.Snapshot, pgx.RowTo[storage.Slot], "cleanup_list_slots", v.ID, j.Slots())
+	var slots []storage.Slot
+	err := j.Store.Snapshot(ctx, func(_ context.Context, tx *sqldb.Tx) error {
+		for _, slot := range j.Slots() {
+			tx.Queue("cleanup_probe_slot", slot, v.ID).Query(sqldb.AppendTo(&slots, pgx.RowTo[storage.Slot]))
+		}
+		return nil
+	})
 	if len(slots) > 0 {
 		j.Log.Info("removing the reactions of a deleted video", zap.String("video_id", string(v.ID)))
 	}

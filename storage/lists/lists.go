@@ -16,7 +16,7 @@ import (
 	"likewise/storage/sqlstore"
 )
 
-// slotsPerStatement is how many slots one query for a video's reactions reads. It bounds the rows to sort.
+// slotsPerStatement is how many slots one query for a video's reactions reads. CockroachDB may read a page from each slot.
 const slotsPerStatement = 16
 
 // Entry is a row of the table reactions. The zero Entry is the position before the first page.
@@ -42,7 +42,7 @@ func ByUser(ctx context.Context, store *sqlstore.Store, user storage.UserID, aft
 // entry; only its Slot and User matter.
 func ByVideo(ctx context.Context, store *sqlstore.Store, video storage.VideoID, after Entry, limit int) (page []Entry, err error) {
 	for slots := range slices.Chunk(storage.AllSlots()[after.Slot:], slotsPerStatement) {
-		entries, err := read(ctx, store, "lists_by_video", video, slots, after.User, limit-len(page))
+		entries, err := read(ctx, store, "lists_by_video", video, slots[0], after.User, slots[1:], limit-len(page))
 		if page, after.User = append(page, entries...), ""; err != nil || len(page) == limit {
 			return page, err
 		}

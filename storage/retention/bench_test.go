@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"math"
 	"os"
 	"slices"
 	"sync"
@@ -85,7 +86,7 @@ func BenchmarkDeleteCost(b *testing.B) {
 			began = time.Now()
 			for _, slot := range storage.AllSlots() {
 				for full := true; full; {
-					n, err := db.deleteBatch(b.Context(), t, slot)
+					n, err := db.deleteBatch(b.Context(), t, slot, math.MaxInt64)
 					require.NoError(b, err)
 					full = n == t.batch
 				}

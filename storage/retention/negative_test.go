@@ -17,5 +17,5 @@ func TestNegativeWithoutHeadLockTombstoneVanishesUnderAWrite(t *testing.T) {
 
 func TestNegativeIgnoringTheProjectorLosesChanges(t *testing.T) {
 	t.Parallel()
-	require.ErrorContains(t, sweepBacklog(t, "UPDATE slots SET counts_async = false"), "lacks rows")
+	require.ErrorContains(t, sweepBacklog(t, 1), "lacks rows")
 }

@@ -4,6 +4,9 @@
 // and kind of row lets the next batch skip the index entries of deleted rows. The sweeper
 // sends a batch and its COMMIT in one round trip, so a stopped node holds no lock. Two
 // sweepers of one slot are harmless.
+//
+// The sweeper reads the bounds of a range first, and passes them as parameters. With a bound
+// from a subquery, CockroachDB would scan the whole slot.
 package retention
 
 import (
@@ -48,6 +51,22 @@ type table struct {
 	keep      time.Duration // how long a row stays after the time that it stores
 	batch     int64
 	locksHead bool
+	isLog     bool // offsets order the rows, not times
+}
+
+// bounds is the range of a slot's rows that the sweeper may delete: offsets for the log, and times for
+// the other tables.
+type bounds struct {
+	Slot                   storage.Slot
+	FirstOffset, EndOffset int64
+	From, Until            time.Time
+}
+
+// oldestRow describes the oldest row of a table in one slot.
+type oldestRow struct {
+	Slot    storage.Slot
+	Overdue float64 // in seconds; negative while the row must stay
+	Head    int64   // the slot's committed head; only for the log
 }
 
 // minPause separates batches of deletions, so that small batches do not constantly block a slot's
@@ -78,7 +97,7 @@ func New(store *sqldb.DB, cfg Config) *Sweeper {
 	s := &Sweeper{
 		store: store, cfg: cfg,
 		tables: []table{
-			{name: "changes", relation: "changes", lifetime: cfg.Changes, keep: cfg.Changes, batch: 1000},
+			{name: "changes", relation: "changes", lifetime: cfg.Changes, keep: cfg.Changes, batch: 1000, isLog: true},
 			{name: "tombstones", relation: "reactions_tombstones", lifetime: cfg.Tombstones, keep: cfg.Tombstones, batch: 200, locksHead: true},
 		},
 		rows: metrics.NewGaugeVec(prometheus.GaugeOpts{
@@ -137,12 +156,12 @@ func (s *Sweeper) pass(ctx context.Context) (more bool, failed error) {
 
 // sweepSlots deletes batches of expired rows from the slots, round-robin. It starts no new round after
 // a time limit, and returns the slots that may have more expired rows.
-func (s *Sweeper) sweepSlots(ctx context.Context, t table, slots []storage.Slot) (left []storage.Slot, failed error) {
+func (s *Sweeper) sweepSlots(ctx context.Context, t table, slots []oldestRow) (left []oldestRow, failed error) {
 	for began := time.Now(); len(slots) > 0 && time.Since(began) < maxTurn; {
-		slots = slices.DeleteFunc(slots, func(slot storage.Slot) bool {
-			n, err := s.deleteBatch(ctx, t, slot)
+		slots = slices.DeleteFunc(slots, func(oldest oldestRow) bool {
+			n, err := s.deleteBatch(ctx, t, oldest.Slot, oldest.Head)
 			if err != nil { // one locked slot must not stop the others
-				failed = fmt.Errorf("%s of slot %d: %w", t.name, slot, err)
+				failed = fmt.Errorf("%s of slot %d: %w", t.name, oldest.Slot, err)
 			}
 			storage.Sleep(ctx, max(minPause, time.Duration(n)*time.Second/time.Duration(s.cfg.Rate)))
 			return n < t.batch
@@ -168,15 +187,21 @@ func (s *Sweeper) checkConnection(ctx context.Context) (mayDelete bool, err erro
 
 // findOverdue returns the node's slots that have expired rows in table t. It also updates the metrics
 // for that table's size and oldest row.
-func (s *Sweeper) findOverdue(ctx context.Context, t table) (slots []storage.Slot, err error) {
-	type oldestRow struct {
-		Slot    storage.Slot
-		Overdue float64 // in seconds; negative while the row must stay
-	}
+func (s *Sweeper) findOverdue(ctx context.Context, t table) (slots []oldestRow, err error) {
 	var oldest []oldestRow
 	var estimates []float64
-	err = s.store.Snapshot(ctx, func(_ context.Context, tx *sqldb.Tx) error {
-		tx.Queue("retention_oldest_"+t.name, s.cfg.Slots(), t.keep.Seconds()).Query(sqldb.AppendTo(&oldest, pgx.RowToStructByPos[oldestRow]))
+	err = s.store.Snapshot(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
+		all, err := t.readBounds(ctx, tx, s.cfg.Slots())
+		if err != nil {
+			return err
+		}
+		for _, b := range all {
+			var start any = b.From
+			if t.isLog {
+				start = b.FirstOffset
+			}
+			tx.Queue("retention_oldest_"+t.name, b.Slot, start, t.keep.Seconds()).Query(sqldb.AppendTo(&oldest, pgx.RowToStructByPos[oldestRow]))
+		}
 		if s.store.Dialect() == sqldb.PostgreSQL {
 			tx.Queue("retention_estimate_rows", t.relation).Query(sqldb.AppendTo(&estimates, pgx.RowTo[float64]))
 		}
@@ -188,7 +213,7 @@ func (s *Sweeper) findOverdue(ctx context.Context, t table) (slots []storage.Slo
 	var age float64
 	for _, row := range oldest {
 		if age = max(age, t.lifetime.Seconds()+row.Overdue); row.Overdue >= 0 {
-			slots = append(slots, row.Slot)
+			slots = append(slots, row)
 		}
 	}
 	s.age.WithLabelValues(t.name).Set(age)
@@ -199,13 +224,30 @@ func (s *Sweeper) findOverdue(ctx context.Context, t table) (slots []storage.Slo
 	return slots, nil
 }
 
-func (s *Sweeper) deleteBatch(ctx context.Context, t table, slot storage.Slot) (n int64, err error) {
+// deleteBatch deletes a slot's oldest expired rows. In the log it stops at head, which must come from an
+// earlier snapshot. A read beyond a committed head would wait for running writes. Also, a switch to
+// asynchronous counting after readBounds affects only changes from head on.
+func (s *Sweeper) deleteBatch(ctx context.Context, t table, slot storage.Slot, head int64) (n int64, err error) {
 	defer prometheus.NewTimer(s.batchSeconds).ObserveDuration()
-	err = s.store.Sweep(ctx, func(_ context.Context, tx *sqldb.Tx) error {
+	err = s.store.Sweep(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
+		found, err := t.readBounds(ctx, tx, []storage.Slot{slot})
+		if err != nil || len(found) == 0 {
+			return err
+		}
+		b := found[0]
+		args := []any{slot, b.From, b.Until, t.batch}
+		if t.isLog {
+			var end int64
+			tx.Queue("retention_find_batch_end", slot, b.FirstOffset, min(b.EndOffset, head), b.Until, t.batch).QueryRow(func(row pgx.Row) error { return row.Scan(&end) })
+			if err := tx.Flush(ctx); err != nil {
+				return err
+			}
+			args = []any{slot, b.FirstOffset, end}
+		}
 		if t.locksHead { // block the slot's writes, so that no row vanishes between a write's read and its update
 			tx.Queue("lock_heads", []storage.Slot{slot})
 		}
-		tx.Queue("retention_delete_"+t.name, slot, t.keep.Seconds(), t.batch).QueryRow(func(row pgx.Row) error { return row.Scan(&n) })
+		tx.Queue("retention_delete_"+t.name, args...).QueryRow(func(row pgx.Row) error { return row.Scan(&n) })
 		return nil
 	})
 	if err != nil {
@@ -213,4 +255,11 @@ func (s *Sweeper) deleteBatch(ctx context.Context, t table, slot storage.Slot) (
 	}
 	s.deleted.WithLabelValues(t.name).Add(float64(n))
 	return n, nil
+}
+
+// readBounds takes one round trip, and locks no row.
+func (t table) readBounds(ctx context.Context, tx *sqldb.Tx, slots []storage.Slot) (all []bounds, err error) {
+	tx.Queue("retention_read_bounds", slots, "sweep_"+t.name, t.keep.Seconds()).Query(sqldb.AppendTo(&all, pgx.RowToStructByPos[bounds]))
+	err = tx.Flush(ctx)
+	return all, err
 }

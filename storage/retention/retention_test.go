@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
+	"golang.org/x/sync/errgroup"
 	"pgregory.net/rapid"
 
 	_ "likewise/e2e/harness/fixedseed"
@@ -119,16 +120,18 @@ func TestOnlyOverdueRowsAreDeleted(t *testing.T) {
 	require.Zero(t, testutil.ToFloat64(db.lag.WithLabelValues("changes")))
 }
 
-// sweepBacklog sweeps an undo that is not projected yet, and returns the error of the projection.
-func sweepBacklog(t *testing.T, before string) error {
+// sweepBacklog sweeps an undo that is not projected yet, and returns the error of the projection. During the
+// sweep, the projector's cursor is too high by ahead.
+func sweepBacklog(t *testing.T, ahead int) error {
 	t.Helper()
 	db := newDatabase(t, atOnce)
 	jobtest.Write(t, db.writer, "cat", "ann", storage.Like)
 	require.NoError(t, projection.SetMode(t.Context(), db.store, projection.Async, func(int) {}))
 	jobtest.Write(t, db.writer, "cat", "ann", storage.None)
-	storagetest.Exec(t, db.conn, before)
+	const move = "UPDATE cursors SET next_offset = next_offset + %d WHERE name = 'counts'"
+	storagetest.Exec(t, db.conn, fmt.Sprintf(move, ahead))
 	db.sweep(t)
-	storagetest.Exec(t, db.conn, "UPDATE slots SET counts_async = true")
+	storagetest.Exec(t, db.conn, fmt.Sprintf(move, -ahead))
 	require.EqualValues(t, 1, db.count(t)[1], "the tombstone stays")
 	require.Less(t, db.count(t)[0], int64(2), "the counted change is deleted")
 	return projection.SetMode(t.Context(), db.store, projection.Sync, func(int) {})
@@ -137,7 +140,21 @@ func sweepBacklog(t *testing.T, before string) error {
 // R28, R32
 func TestUnprojectedChangesAndTheirTombstonesStay(t *testing.T) {
 	t.Parallel()
-	require.NoError(t, sweepBacklog(t, ""))
+	require.NoError(t, sweepBacklog(t, 0))
+}
+
+// R28, R32
+func TestTombstoneStaysIfItsSlotBecomesAsynchronousDuringTheBatch(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t, atOnce)
+	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
+	storagetest.Exec(t, db.conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE")
+	var swept errgroup.Group
+	swept.Go(func() error { _, err := db.pass(t.Context()); return err })
+	jobtest.UntilBlocking(t, db.conn) // the sweeper has read its bounds, and waits for the head
+	storagetest.Exec(t, db.conn, "UPDATE cursors SET as_of = now() - INTERVAL '1 hour' WHERE name = 'counts'; COMMIT")
+	require.NoError(t, swept.Wait())
+	require.EqualValues(t, 1, db.count(t)[1])
 }
 
 // R28, R50
@@ -189,7 +206,7 @@ func TestVersionsRiseAcrossSweepsAtRandomMoments(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		for range jobtest.Size(4, 100) {
 			if rapid.Bool().Draw(rt, "sweep") {
-				n, err := db.deleteBatch(t.Context(), db.tables[1], 0)
+				n, err := db.deleteBatch(t.Context(), db.tables[1], 0, 0)
 				require.NoError(rt, err)
 				swept += n
 			}

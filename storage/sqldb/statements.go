@@ -73,33 +73,18 @@ func (s Scope) LogStart(slot string) string {
 	return "coalesce((SELECT w.next_offset FROM " + s.Schema() + "cursors AS w WHERE w.name = 'sweep_changes' AND w.slot = " + slot + "), 1)"
 }
 
-// LogNeeded returns an SQL expression for the first offset in a slot's change log that a
-// consumer has not read yet. No other code lists the log's consumers.
-func (s Scope) LogNeeded(slot string) string {
-	return "(SELECT CASE WHEN h.counts_async THEN k.next_offset ELSE h.next_offset END FROM " + s.Schema() + "slots AS h, " + s.Schema() +
-		"cursors AS k WHERE h.slot = " + slot + " AND k.name = 'counts' AND k.slot = " + slot + ")"
-}
-
-// SweptTo returns an SQL expression for the time from which the retention job searches a slot for
-// rows older than $2 seconds. The search always includes the rows that expired in the last minute.
-// A row commits some seconds after its timestamp, so an earlier search may have missed it.
-func (s Scope) SweptTo(cursor, slot string) string {
-	return "least(now() - ($2::FLOAT8 + 60) * INTERVAL '1 second', coalesce((SELECT w.as_of FROM " + s.Schema() +
-		"cursors AS w WHERE w.name = 'sweep_" + cursor + "' AND w.slot = " + slot + "), '1970-01-01'))"
-}
-
-// AmongRows lets a DELETE remove a limited number of rows. A template uses it like this:
+// AmongRows lets a DELETE remove a limited number of rows from the slot $1. A template uses it like this:
 //
 //	DELETE FROM t WHERE {{.AmongRows "key"}} FROM t WHERE … LIMIT 100))
 //
 // On PostgreSQL it matches rows by ctid, their physical address, because a match by key could scan the
 // whole table. Do not use JOIN in the subquery. A join has no ctid, so PostgreSQL would take the ctid
-// of the outer row, and delete every row.
+// of the outer row, and delete every row. On CockroachDB the DELETE names the slot, so that it asks one region.
 func (s Scope) AmongRows(key string) string {
 	if s.Dialect.Name == PostgreSQL {
 		return "ctid = ANY (ARRAY(SELECT ctid"
 	}
-	return "((" + key + ") IN (SELECT " + key
+	return "slot = $1::INT8 AND ((" + key + ") IN (SELECT " + key
 }
 
 // AsOf returns the AS OF SYSTEM TIME clause of a follower read.

@@ -1,10 +1,9 @@
--- Deletes up to $3 idempotency records that expired more than $2 seconds ago, and moves the cursor. The outer condition keeps a record that a concurrent write has renewed.
+-- Deletes up to $4 idempotency records that expired between the times $2 and $3, and moves the cursor. The outer condition keeps a record that a concurrent write has renewed.
 -- Index: idempotency_by_expiry, cursors_pkey.
 -- Regions accessed: the slot's.
 WITH deleted AS (
   DELETE FROM {{.Schema}}idempotency WHERE expires_at <= now() AND ctid = ANY (ARRAY(SELECT ctid FROM {{.Schema}}idempotency
-     WHERE slot = $1::INT8 AND key <> '' AND expires_at >= {{.SweptTo "idempotency" "$1::INT8"}} AND expires_at <= now() - $2::FLOAT8 * INTERVAL '1 second'
-     ORDER BY expires_at LIMIT $3::INT8))
+     WHERE slot = $1::INT8 AND key <> '' AND expires_at >= $2::TIMESTAMPTZ AND expires_at <= $3::TIMESTAMPTZ ORDER BY expires_at LIMIT $4::INT8))
   RETURNING expires_at),
 moved AS (
   INSERT INTO {{.Schema}}cursors (name, slot, next_offset, as_of, updated_at)

@@ -1,6 +1,5 @@
--- For each slot in $1 with a change: how many seconds ago its oldest change reached the age of $2 seconds.
--- Index: changes_pkey, cursors_pkey.
+-- A slot's first change from the offset $2: how many seconds ago it reached the age of $3 seconds. The last column is the slot's committed head.
+-- Index: changes_pkey, slots_pkey.
 -- Regions accessed: the slot's.
-SELECT q.slot, extract(epoch FROM now() - oldest.changed_at)::FLOAT8 - $2::FLOAT8
-  FROM unnest($1::INT8[]) AS q (slot),
-       LATERAL (SELECT changed_at FROM {{.Schema}}changes WHERE slot = q.slot AND log_offset >= {{.LogStart "q.slot"}} ORDER BY log_offset LIMIT 1) AS oldest;
+SELECT slot, extract(epoch FROM now() - changed_at)::FLOAT8 - $3::FLOAT8, (SELECT h.next_offset FROM {{.Schema}}slots AS h WHERE h.slot = $1::INT8)
+  FROM {{.Schema}}changes WHERE slot = $1::INT8 AND log_offset >= $2::INT8 ORDER BY log_offset LIMIT 1;

@@ -1,7 +1,5 @@
--- For each slot in $1 with a tombstone: how many seconds ago its oldest tombstone reached the age of $2 seconds.
--- Index: reactions_tombstones, cursors_pkey.
+-- A slot's oldest tombstone from the time $2: how many seconds ago it reached the age of $3 seconds.
+-- Index: reactions_tombstones.
 -- Regions accessed: the slot's.
-SELECT q.slot, extract(epoch FROM now() - oldest.updated_at)::FLOAT8 - $2::FLOAT8
-  FROM unnest($1::INT8[]) AS q (slot),
-       LATERAL (SELECT updated_at FROM {{.Schema}}reactions
-                 WHERE slot = q.slot AND reaction = 0 AND updated_at >= {{.SweptTo "tombstones" "q.slot"}} ORDER BY updated_at LIMIT 1) AS oldest;
+SELECT slot, extract(epoch FROM now() - updated_at)::FLOAT8 - $3::FLOAT8, 0::INT8 FROM {{.Schema}}reactions
+ WHERE slot = $1::INT8 AND reaction = 0 AND updated_at >= $2::TIMESTAMPTZ ORDER BY updated_at LIMIT 1;
