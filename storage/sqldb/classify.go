@@ -176,7 +176,8 @@ func IsShutdown(err error) bool { return SQLState(err) == "57P01" } // admin_shu
 // below zero.
 func IsNegativeCounter(err error) bool {
 	pgErr, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && pgErr.SQLState() == "23514" && pgErr.TableName == "counter_shards"
+	return ok && pgErr.SQLState() == "23514" && // check_violation; CockroachDB's error does not name the table
+		(pgErr.ConstraintName == "counter_shards_likes_check" || pgErr.ConstraintName == "counter_shards_dislikes_check")
 }
 
 // unsupported reports whether the server lacks or denies a function of the statement.

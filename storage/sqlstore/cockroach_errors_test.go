@@ -8,11 +8,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 
 	"likewise/e2e/harness/fakecockroach"
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
+	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )
 
@@ -117,4 +119,19 @@ func TestCockroachWriteReportsPersistentErrors(t *testing.T) { // R43
 		cancel()
 		require.ErrorIs(t, (<-reply).Err, storage.ErrOutcomeUnknown)
 	})
+}
+
+// The alert LikewiseNegativeCountRefused reads this metric.
+func TestCockroachRefusedNegativeCountIsReported(t *testing.T) {
+	t.Parallel()
+	e, registry := onCockroach(t), prometheus.NewRegistry()
+	s := e.open(t, func(c *sqlstore.Config) { c.Registerer = registry })
+	requireSetAll(t, s, set("cat", "ann", storage.Like), set("dog", "ann", storage.Dislike))
+	storagetest.Exec(t, storagetest.Conn(t, e.direct), "UPDATE counter_shards SET likes = 0, dislikes = 0")
+	for _, video := range []storage.VideoID{"cat", "dog"} {
+		before := metricSum(t, registry, "likewise_storage_refused_negatives_total")
+		_, err := s.Set(t.Context(), set(video, "ann", storage.None))
+		require.Error(t, err)
+		require.Greater(t, metricSum(t, registry, "likewise_storage_refused_negatives_total"), before, video)
+	}
 }

@@ -209,6 +209,8 @@ func (sess *session) relayReplies(st *statement, last func(pgproto3.BackendMessa
 			}
 		case *pgproto3.ErrorResponse:
 			r.failed = true
+			m.SchemaName, m.TableName, m.ColumnName, m.DataTypeName = "", "", "", "" // CockroachDB names only the constraint
+			m.Position, m.InternalPosition, m.InternalQuery, m.Where = 0, 0, "", ""
 			if m.Severity == "FATAL" || m.Severity == "PANIC" {
 				sess.send(reply)
 				return r, fmt.Errorf("%s: %w", m.Code, errBadReply)
