@@ -29,7 +29,7 @@ const (
 	// chunkLines is the most reactions that an import reads from its file before it stores them and its
 	// progress.
 	chunkLines = 65_536
-	// groupSlots is the number of slots whose reactions an import writes together. More slots let a transaction
+	// groupSlots is the number of slots whose reactions an import writes together on PostgreSQL. More slots let a transaction
 	// add more likes to each counter shard that it locks. Fewer slots block fewer writes of clients.
 	groupSlots = 32
 	// groupsAtOnce is the number of slot groups that have a batch queued or in flight. It is one
@@ -79,6 +79,11 @@ type run struct {
 	maybeStored int    // how many of the next reactions an interrupted import may have stored
 	now         time.Time
 	limiter     *rate.Limiter // its burst is the size of a batch
+
+	// groupOf numbers each slot's group. Groups are written concurrently, and a group's batches one at a time.
+	groupOf [storage.Slots]storage.Slot
+	// batchSlots is the number of consecutive slots that may share a batch.
+	batchSlots storage.Slot
 }
 
 // write is a valid line of an imported file, and the result of storing it.
@@ -101,6 +106,7 @@ func (im Importer) Import(ctx context.Context, file *io.SectionReader) (Summary,
 	if err := r.begin(ctx, io.NewSectionReader(file, 0, file.Size())); err != nil {
 		return Summary{}, err
 	}
+	r.chooseGroups(ctx)
 	var chunk []write
 	readAhead := func() (err error) {
 		chunk, err = r.readChunk(next)
@@ -180,7 +186,7 @@ func (r *run) readChunk(next func() (line, error)) (chunk []write, err error) {
 			chunk = append(chunk, write{line: l.number, set: set})
 		}
 	}
-	slices.SortFunc(chunk, func(a, b write) int { return cmp.Or(compareWrites(&a.set, &b.set), a.line-b.line) })
+	slices.SortFunc(chunk, func(a, b write) int { return cmp.Or(r.compareWrites(&a.set, &b.set), a.line-b.line) })
 	return chunk, nil
 }
 
@@ -196,7 +202,7 @@ func (r *run) writeChunk(ctx context.Context, chunk []write, readAhead func() er
 	}
 	kept := slices.DeleteFunc(chunk, erased)
 	r.Erased += len(chunk) - len(kept)
-	chunk = slices.CompactFunc(kept, func(a, b write) bool { return compareWrites(&a.set, &b.set) == 0 }) // at equal times, the first line wins
+	chunk = slices.CompactFunc(kept, func(a, b write) bool { return r.compareWrites(&a.set, &b.set) == 0 }) // at equal times, the first line wins
 	r.Unchanged += len(kept) - len(chunk)
 	if err := r.commitAll(ctx, chunk, readAhead); err != nil {
 		return err
@@ -218,10 +224,30 @@ func (r *run) restartErasures(ctx context.Context, stored []write, erased func(w
 	return err
 }
 
-// compareWrites orders writes by their group of slots, and then by video. So the likes of one video
-// share a transaction, which updates the video's counter shard once.
-func compareWrites(a, b *storage.Set) int {
-	if order := cmp.Compare(a.Slot/groupSlots, b.Slot/groupSlots); order != 0 {
+// chooseGroups divides the slots into groups. On CockroachDB a transaction writes one slot, and the slots of
+// a region share a video's counter shard. Each region is therefore one group, so that the import's
+// transactions do not wait for each other's locks. If the regions are unknown, all slots are one group.
+func (r *run) chooseGroups(ctx context.Context) {
+	if !r.Store.SQL.Traits.OneSlot {
+		r.batchSlots = groupSlots
+		for slot := range r.groupOf {
+			r.groupOf[slot] = storage.Slot(slot) / groupSlots
+		}
+		return
+	}
+	r.batchSlots = 1
+	r.Store.LoadPlacement(ctx)
+	if _, placement := r.Store.SQL.ForSlots(0); placement != nil {
+		for slot := range r.groupOf {
+			r.groupOf[slot] = placement.LowestSlot(storage.Slot(slot))
+		}
+	}
+}
+
+// compareWrites orders writes by group, by the slots that share a batch, and then by video. So the likes of
+// one video share a transaction, which updates the video's counter shard once.
+func (r *run) compareWrites(a, b *storage.Set) int {
+	if order := cmp.Or(cmp.Compare(r.groupOf[a.Slot], r.groupOf[b.Slot]), cmp.Compare(a.Slot/r.batchSlots, b.Slot/r.batchSlots)); order != 0 {
 		return order
 	}
 	if order := strings.Compare(string(a.Video), string(b.Video)); order != 0 {
@@ -234,18 +260,8 @@ func (r *run) commitAll(ctx context.Context, chunk []write, readAhead func() err
 	groups, writing := errgroup.WithContext(ctx)
 	groups.SetLimit(groupsAtOnce)
 	groups.Go(readAhead)
-	for rest := chunk; len(rest) > 0; {
-		n := sort.Search(len(rest), func(i int) bool { return rest[i].set.Slot/groupSlots > rest[0].set.Slot/groupSlots })
-		group := rest[:n]
-		rest = rest[n:]
-		groups.Go(func() error {
-			for batch := range slices.Chunk(group, r.limiter.Burst()) {
-				if err := r.commit(writing, batch); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
+	for _, group := range splitBy(chunk, func(slot storage.Slot) storage.Slot { return r.groupOf[slot] }) {
+		groups.Go(func() error { return r.commitGroup(writing, group) })
 	}
 	if err := groups.Wait(); err != nil {
 		return err
@@ -262,6 +278,26 @@ func (r *run) commitAll(ctx context.Context, chunk []write, readAhead func() err
 		}
 	}
 	return nil
+}
+
+func (r *run) commitGroup(ctx context.Context, group []write) error {
+	for _, writes := range splitBy(group, func(slot storage.Slot) storage.Slot { return slot / r.batchSlots }) {
+		for batch := range slices.Chunk(writes, r.limiter.Burst()) {
+			if err := r.commit(ctx, batch); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// splitBy splits writes into parts with equal keys. The writes must be sorted by key.
+func splitBy(writes []write, key func(storage.Slot) storage.Slot) (parts [][]write) {
+	for len(writes) > 0 {
+		n := sort.Search(len(writes), func(i int) bool { return key(writes[i].set.Slot) > key(writes[0].set.Slot) })
+		parts, writes = append(parts, writes[:n]), writes[n:]
+	}
+	return parts
 }
 
 // erasedAmong looks up which users in chunk were erased. It returns a predicate: is an imported
