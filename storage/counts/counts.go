@@ -1,6 +1,7 @@
 package counts
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,12 +30,12 @@ type Reader struct {
 // background loops in db.Loops.
 func NewReader(db *sqldb.DB, registerer prometheus.Registerer) *Reader {
 	r := &Reader{db: db, primaryCounts: countQuery{
-		source: storage.Primary, pool: db.Reads, primary: db.ReadsCheck, texts: countSQL{text: db.SQL.Text("read_many_counter_shards")},
+		source: storage.Primary, pool: db.Reads, primary: db.ReadsCheck, db: db, texts: countSQL{text: db.SQL.Text("read_many_counter_shards")},
 		clockUncertainty: db.ClockOffset, timeout: db.Timeouts.Read,
 	}}
 	if db.Stale != nil {
 		r.follower = newFollower(db.Log, registerer, countQuery{
-			source: storage.Follower, pool: db.Stale, primary: db.Primary, texts: countSQL{text: withAsOf(db.SQL.Text("follow_many_counter_shards"))},
+			source: storage.Follower, pool: db.Stale, primary: db.Primary, db: db, texts: countSQL{text: withAsOf(db.SQL.Text("follow_many_counter_shards"))},
 			clockUncertainty: db.ClockOffset + time.Microsecond, timeout: db.Timeouts.FollowerRead, // now() was rounded to microseconds
 		}, db.Clock(), db.Heartbeat.MinAsOf)
 		r.follower.checker = r.newFollowerChecker()
@@ -117,7 +118,8 @@ type countQuery struct {
 	source  storage.Source
 	pool    *pgxpool.Pool
 	texts   countSQL
-	primary *primary.Tracker
+	db      *sqldb.DB
+	primary *primary.Tracker // nil on CockroachDB
 	// clockUncertainty is subtracted from the query's timestamp to get the as-of. The database node that chose the
 	// timestamp may be this far ahead of another, so the as-of could otherwise claim writes that the query missed.
 	clockUncertainty time.Duration
@@ -136,13 +138,14 @@ func (q *countQuery) query(ctx context.Context, videos []string, columns []any, 
 		_, err := pgx.ForEachRow(rows, columns, add)
 		return err
 	}
+	identity = q.db.Identity() // before the query, so that counts from before a restore never get the new identity
 	if standby := q.source == storage.Follower && q.primary != nil; standby {
-		identity = q.primary.Identity()
 		batch := &pgx.Batch{}
 		batch.Queue(q.texts.text, videos, identity).Query(scan)
 		return identity, pooler.Send(ctx, q.pool, batch)
 	}
-	return q.primary.Query(ctx, q.pool, scan, q.texts.text, q.texts.arguments(videos)...)
+	reported, err := q.primary.Query(ctx, q.pool, scan, q.texts.text, q.texts.arguments(videos)...)
+	return cmp.Or(reported, identity), err
 }
 
 func (q *countQuery) read(ctx context.Context, videos []storage.VideoID) ([]storage.CountShards, error) {

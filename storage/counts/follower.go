@@ -74,7 +74,7 @@ const (
 	// FollowerNoHeartbeat means that the standby has replayed no heartbeat. PostgreSQL only.
 	FollowerNoHeartbeat
 	// FollowerClockAhead means that the standby's heartbeat is ahead of the primary's clock, which was
-	// set back. PostgreSQL only.
+	// set back. On CockroachDB it means that the read's timestamp is from before a restore.
 	FollowerClockAhead
 )
 
@@ -169,7 +169,7 @@ func (f *follower) read(ctx context.Context, videos []storage.VideoID) ([]storag
 }
 
 // checkRead records a follower read in the metrics. It rejects the result if its as-of time is
-// unreliable because the primary's clock was set back.
+// from before the primary's clock was set back, or from before a restore on CockroachDB.
 func (f *follower) checkRead(ctx context.Context, got []storage.CountShards, err error) ([]storage.CountShards, error) {
 	if err == nil && !f.minAsOf.Allows(got[0].SnapshotTime()) {
 		err = &FollowerError{State: FollowerClockAhead}

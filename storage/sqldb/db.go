@@ -3,6 +3,7 @@ package sqldb
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -57,6 +58,8 @@ type DB struct {
 	Loops []func(context.Context)
 	// ClockOffset is the greatest difference between the clocks of the database's nodes.
 	ClockOffset time.Duration
+
+	tableID atomic.Pointer[string] // the identity on CockroachDB; nil on PostgreSQL
 }
 
 const (
@@ -152,6 +155,8 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 	db.Loops = append(db.Loops, db.Heartbeat.run)
 	if d.Name == PostgreSQL {
 		db.Loops = append(db.Loops, oldsnapshot.New(db.Reads, snapshotInterval, cfg.Registerer).Run)
+	} else {
+		_, _ = db.readTableID(ctx, db.Writes) // fails before the first migration; the heartbeat tries again
 	}
 	if d.OneSlot {
 		db.placementLoader = &placementLoader{sql: db.SQL, log: cfg.Log, timeout: cfg.Timeouts.Placement, read: func(ctx context.Context) (int64, storage.SlotRegions, error) {

@@ -73,6 +73,13 @@ func newHeartbeat(ask func(context.Context) (heartbeatReading, error), clock *st
 }
 
 func (db *DB) sendHeartbeat(ctx context.Context) (heartbeatReading, error) {
+	if db.Dialect() == CockroachDB {
+		now, err := db.readTableID(ctx, db.HeartbeatPool)
+		if err != nil {
+			return heartbeatReading{}, fmt.Errorf("send heartbeat: %w", err)
+		}
+		return heartbeatReading{now: now}, nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, db.Timeouts.Heartbeat)
 	defer cancel()
 	var b heartbeatReading
@@ -203,7 +210,7 @@ func (db *DB) ReadError(err error) error {
 }
 
 // MinAsOf is the time after which a follower's as-of times can be trusted. The heartbeat loop
-// raises it when the primary's clock was set back.
+// raises it when the primary's clock was set back, and after a restore on CockroachDB.
 type MinAsOf struct{ at atomic.Pointer[time.Time] }
 
 // Raise makes follower as-of times up to t untrusted. It never lowers this minimum.

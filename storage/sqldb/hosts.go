@@ -82,7 +82,3 @@ func (db *DB) newTracker() *primary.Tracker {
 	}
 	return t
 }
-
-// Identity returns the database's identity. It changes whenever the database may have
-// lost writes: see package primary. It is empty on CockroachDB.
-func (db *DB) Identity() string { return db.Primary.Identity() }

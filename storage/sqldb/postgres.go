@@ -33,19 +33,6 @@ func postgreSQL() *Traits {
 	}
 }
 
-// Identity returns an SQL expression whose value changes whenever the database may have lost
-// writes. A physical restore, a failover and an upgrade change the server's start time. A
-// logical restore changes the table's file. Only the OID differs if a copy made by CREATE
-// DATABASE takes the database's name.
-func (s Scope) Identity() string {
-	if !guard.Identity {
-		return "''"
-	}
-	return "concat_ws(':', extract(epoch FROM pg_postmaster_start_time()), " +
-		"(SELECT d.oid FROM pg_catalog.pg_database AS d WHERE d.datname = current_database()), " +
-		"pg_relation_filenode(to_regclass('" + s.Schema() + "counter_shards')))"
-}
-
 func scanTimestamp(row pgx.Row) (t time.Time, err error) { return t, row.Scan(&t) }
 
 // tcpUserTimeout is how long sent data may stay unacknowledged before the connection is closed.

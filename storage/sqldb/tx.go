@@ -60,6 +60,9 @@ func (db *DB) transact(ctx context.Context, pool *pgxpool.Pool, tracker *primary
 	tx := &Tx{DB: db, conn: conn, Batch: &pgx.Batch{}}
 	tx.Batch.Queue(begin)
 	tracker.Queue(tx.Batch, &tx.identity)
+	if db.Dialect() == CockroachDB && pool == db.Admin { // the user of another pool may lack the right to read the identity
+		tx.Queue("read_identity").QueryRow(func(row pgx.Row) error { return row.Scan(&tx.identity) })
+	}
 	if err := do(ctx, tx); err != nil {
 		return err
 	}
@@ -67,8 +70,8 @@ func (db *DB) transact(ctx context.Context, pool *pgxpool.Pool, tracker *primary
 	return tx.Flush(ctx)
 }
 
-// Identity returns a string that changes whenever the database may have lost writes. It is empty
-// before the first Flush.
+// Identity returns a string that changes whenever the database may have lost writes. Call it in Transact
+// or Snapshot, after the first Flush.
 func (tx *Tx) Identity() string { return tx.identity }
 
 // Queue adds a statement to the next round trip.

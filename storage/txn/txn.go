@@ -157,6 +157,7 @@ func (a *Runner) lockAndRead(ctx context.Context, conn *pgxpool.Conn, texts sqld
 		generations: map[storage.VideoID]int64{},
 		rows:        map[key]*row{},
 		records:     map[recordKey]idempotencyRecord{},
+		identity:    a.db.Identity(), // on PostgreSQL, the batch reads the identity again
 	}
 	batch := &pgx.Batch{}
 	batch.Queue(a.db.SQL.Traits.Begin)

@@ -1,4 +1,4 @@
--- Checks that the database answers, and reads its clock. On PostgreSQL the heartbeat also writes the time, so that a replica can state the age of its data. A follower read on CockroachDB reports that age itself.
+-- Checks that the database answers, and reads its clock and its identity. It writes nothing, because a follower read on CockroachDB reports the age of its data itself.
 -- Index: none.
 -- Regions accessed: none.
-SELECT clock_timestamp(), NULL::TIMESTAMPTZ;
+SELECT clock_timestamp(), {{.Identity}};

@@ -1,0 +1,50 @@
+//go:build environments
+
+package main
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/e2e/harness/fakecockroach"
+	"likewise/e2e/harness/wait"
+	"likewise/storage/storagetest"
+)
+
+// R46: RESTORE replaces each table by a table with another id. Here the backup is empty.
+func TestCockroachRestoreDropsCachedCounts(t *testing.T) {
+	noDemo(t)
+	direct := storagetest.EmptyURL(t)
+	gateway, err := fakecockroach.New(t.Context(), direct, fakecockroach.Options{Staleness: time.Millisecond})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, gateway.Close()) })
+	conn := storagetest.Conn(t, direct)
+	url := gateway.URL(conn.Config().Database)
+	status, _, stderr := invoke(t, "migrate", "--regions", "eu", "--database-url", url)
+	require.Equal(t, statusOK, status, stderr)
+	n := startNode(t, []string{"serve", "--region", "eu", "--listen", "127.0.0.1:0", "--database-url", url, "--dev-secret"})
+	token, err := mintUser("alice", time.Hour)
+	require.NoError(t, err)
+	awaitCounts := func(want string) {
+		wait.Until(t, "the node shows "+want, func() bool {
+			_, stdout, _ := invoke(t, "counts", "cat", "--addr", n.addr)
+			return strings.Contains(stdout, want)
+		})
+	}
+	like := func() {
+		status, _, stderr := invoke(t, "set", "cat", "LIKE", "--addr", n.addr, "--token", token)
+		require.Equal(t, statusOK, status, stderr)
+		awaitCounts("1 like,")
+	}
+
+	like()
+	storagetest.Exec(t, conn, `DELETE FROM reactions; ALTER TABLE counter_shards RENAME TO replaced;
+		CREATE TABLE counter_shards (LIKE replaced INCLUDING ALL)`)
+	awaitCounts("0 likes,")
+	like()
+	require.Equal(t, statusOK, n.stop(), "%s", n.log)
+	require.Empty(t, gateway.Refusals())
+}

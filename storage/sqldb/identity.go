@@ -1,0 +1,58 @@
+package sqldb
+
+import (
+	"context"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+	"go.uber.org/zap"
+
+	"likewise/storage/guard"
+)
+
+// Identity returns an SQL expression whose value changes whenever the database may have lost writes.
+//
+// On PostgreSQL, a physical restore, a failover and an upgrade change the server's start time. A
+// logical restore changes the table's file. Only the OID differs if a copy made by CREATE
+// DATABASE takes the database's name.
+//
+// On CockroachDB, RESTORE gives each table a new id. The gateway takes the id from its cached schema.
+func (s Scope) Identity() string {
+	table := Literal(s.Schema() + "counter_shards")
+	switch {
+	case !guard.Identity:
+		return "''"
+	case s.Dialect.Name == CockroachDB:
+		return table + "::REGCLASS::INT8::TEXT"
+	}
+	return "concat_ws(':', extract(epoch FROM pg_postmaster_start_time()), " +
+		"(SELECT d.oid FROM pg_catalog.pg_database AS d WHERE d.datname = current_database()), " +
+		"pg_relation_filenode(to_regclass(" + table + ")))"
+}
+
+// Identity returns the last seen identity of the database, which changes whenever the database may have lost
+// writes. On PostgreSQL, each strong read and write updates the identity: see package primary.
+// On CockroachDB, each heartbeat updates it.
+func (db *DB) Identity() string {
+	if id := db.tableID.Load(); id != nil {
+		return *id
+	}
+	return db.Primary.Identity()
+}
+
+// readTableID reads CockroachDB's identity and returns its clock. Calls must not overlap.
+func (db *DB) readTableID(ctx context.Context, pool *pgxpool.Pool) (now time.Time, err error) {
+	ctx, cancel := context.WithTimeout(ctx, db.Timeouts.Heartbeat)
+	defer cancel()
+	var id string
+	if err := pool.QueryRow(ctx, db.SQL.Text("beat_heartbeat")).Scan(&now, &id); err != nil {
+		return time.Time{}, err
+	}
+	if before := db.tableID.Load(); before != nil && *before != id {
+		db.Log.Info("reconnecting and reloading counts, because the database was restored", zap.String("identity", id))
+		db.Heartbeat.MinAsOf.Raise(now) // a follower read at an earlier time could still see the replaced table
+		db.resetPools()
+	}
+	db.tableID.Store(&id)
+	return now, nil
+}

@@ -1,0 +1,4 @@
+-- The database's identity, as the transaction of a job sees it. A snapshot from before a restore has the old identity.
+-- Index: none.
+-- Regions accessed: none.
+SELECT {{.Identity}};
