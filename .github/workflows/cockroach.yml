@@ -7,12 +7,16 @@ on:
   schedule: [{cron: "17 3 * * *"}]
   workflow_dispatch:
     inputs:
-      version: {description: "version of CockroachDB, such as v25.4.1", required: false}
+      version: {description: "release of CockroachDB, as vYY.R.PP", required: false}
 permissions: {contents: read}
 env:
-  VERSION: ${{ inputs.version || 'v25.4.1' }}
+  # The pinned release. A test checks that compose and Kubernetes deploy it.
+  VERSION: ${{ inputs.version || 'v25.4.17' }}
 jobs:
   tests:
+    strategy:
+      fail-fast: false
+      matrix: {newer: ["", v26.2.7]} # the pinned release, and a newer major version that buffers writes until COMMIT
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:
@@ -21,7 +25,7 @@ jobs:
       - uses: actions/setup-go@40f1582b2485089dde7abd97c1529aa768e1baff # v5.6.0
         with: {go-version-file: go.mod, cache-dependency-path: "**/go.sum"}
       - uses: ./.github/actions/cockroach
-        with: {version: "${{ env.VERSION }}"}
+        with: {version: "${{ matrix.newer || env.VERSION }}"}
       - run: make test DB=cockroach
 
   # Nine nodes in three regions, with the delays between them.

@@ -112,9 +112,9 @@ func (m manifests) configMap(t *testing.T, name string) map[string]string {
 }
 
 // secrets returns the names of the secrets that pods may use: the secret of each
-// Certificate, and the gossip key that the operator creates. The CA's key is not among them.
+// Certificate, and the two that the operator creates. The CA's key is not among them.
 func (m manifests) secrets() []string {
-	names := []string{"likewise-gossip"}
+	names := []string{"likewise-gossip", "cockroachdb-license"}
 	for _, r := range m {
 		if r.Kind == "Certificate" {
 			names = append(names, r.Spec.SecretName)

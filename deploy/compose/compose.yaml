@@ -8,7 +8,7 @@
 name: likewise
 
 x-cockroach: &cockroach
-  image: cockroachdb/cockroach:${COCKROACH_TAG:-v25.4.1}
+  image: cockroachdb/cockroach:${COCKROACH_TAG:-v25.4.17}
   networks: [database]
   restart: unless-stopped
   stop_grace_period: 30s

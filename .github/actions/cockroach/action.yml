@@ -3,7 +3,7 @@
 name: cockroach
 description: Fetch CockroachDB's program and name it in COCKROACH_BINARY
 inputs:
-  version: {description: "version of CockroachDB, such as v25.4.1", required: true}
+  version: {description: "release of CockroachDB, as vYY.R.PP", required: true}
 runs:
   using: composite
   steps:

@@ -4,5 +4,5 @@ kind: Component
 labels:
   - pairs: {app.kubernetes.io/part-of: likewise}
 images:
-  - {name: cockroachdb/cockroach, newTag: v25.4.1}
+  - {name: cockroachdb/cockroach, newTag: v25.4.17}
   - {name: likewise, newName: registry.example.com/likewise, newTag: "1"}

@@ -4,7 +4,7 @@
 #
 #   cockroach-init.sh --certs-dir=/cockroach/certs --host=cockroachdb-0.cockroachdb
 #
-# It is safe to run the script again.
+# The optional variable LICENSE_KEY holds the licence key. It is safe to run the script again.
 set -euo pipefail
 cockroach=${COCKROACH_BINARY:-/cockroach/cockroach}
 at=("$@")
@@ -23,3 +23,9 @@ until [[ $(regions) == 3 ]]; do sleep 1; done # a database can only use regions 
 # about 2,000 writes. Older versions call the setting kv.transaction.write_pipelining_max_batch_size.
 run 'SET CLUSTER SETTING kv.transaction.write_pipelining.max_batch_size = 2048'
 run 'CREATE DATABASE IF NOT EXISTS likewise'
+
+if [[ -n ${LICENSE_KEY:-} ]]; then # sent on standard input, because other processes can read a command line
+  printf "SET CLUSTER SETTING enterprise.license = '%s';\n" "${LICENSE_KEY//[[:space:]]/}" | timeout 10 "$cockroach" sql "${at[@]}"
+else
+  echo 'LICENSE_KEY is not set: a cluster without a licence key is throttled after seven days' >&2
+fi

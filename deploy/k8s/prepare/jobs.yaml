@@ -24,6 +24,9 @@ spec:
           args: [--certs-dir=/cockroach/certs, --host=cockroachdb-0.cockroachdb]
           env:
             - {name: COCKROACH_SKIP_KEY_PERMISSION_CHECK, value: "true"}
+            - name: LICENSE_KEY # without a key, CockroachDB throttles the cluster after seven days
+              valueFrom:
+                secretKeyRef: {name: cockroachdb-license, key: key, optional: true}
           resources:
             requests: {cpu: 100m, memory: 256Mi}
             limits: {memory: 512Mi}
