@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/e2e/harness/fakecockroach"
+	"likewise/e2e/harness/wait"
 	"likewise/storage"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
@@ -130,6 +131,25 @@ func TestCockroachRegionThatIsDownDelaysNoReadOfAnotherRegion(t *testing.T) {
 	require.Empty(t, stalled)
 	stall.Heal()
 	require.NoError(t, <-stalled)
+}
+
+// R46: RESTORE replaces each table by a table with another id.
+func TestCockroachRestoreChangesIdentity(t *testing.T) {
+	t.Parallel()
+	e := onCockroach(t)
+	s := e.open(t)
+	written, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
+	require.NoError(t, err)
+	require.Equal(t, s.Identity(), written.Identity)
+
+	storagetest.Exec(t, storagetest.Conn(t, e.direct), "ALTER TABLE counter_shards RENAME TO replaced; CREATE TABLE counter_shards (LIKE replaced INCLUDING ALL)")
+	wait.Until(t, "the heartbeat notices the restore", func() bool { return s.Identity() != written.Identity })
+	require.False(t, s.Heartbeat.MinAsOf.Allows(written.CommittedAt), "a follower read could see the replaced table")
+	require.NoError(t, s.Transact(t.Context(), func(ctx context.Context, tx *sqldb.Tx) error {
+		require.NoError(t, tx.Flush(ctx))
+		require.Equal(t, s.Identity(), tx.Identity(), "jobs compare these identities")
+		return nil
+	}))
 }
 
 // deploy/README.md states this number.
