@@ -31,7 +31,8 @@ const (
 	// connection if the peer does not answer the ping within pingTimeout.
 	pingAfter   = 2 * time.Second
 	pingTimeout = 2 * time.Second
-	idleTimeout = 90 * time.Second
+	// idleTimeout is long, because a write that must open a connection waits two more round trips, for TCP and TLS.
+	idleTimeout = 24 * time.Hour
 
 	// maxMessageBytes limits each message between two nodes.
 	maxMessageBytes = 64 << 10

@@ -158,6 +158,26 @@ func TestQueueIsNotBlockedByStalledWrite(t *testing.T) {
 	})
 }
 
+// R36: a forwarded write waits neither for the reply to an earlier write, nor for a new connection after a quiet hour.
+func TestQueueSendsWriteToDistantPeerInOneRoundTrip(t *testing.T) {
+	inCluster(t, oneRegion, func(t *testing.T, c *cluster) {
+		const roundTrip = 80 * time.Millisecond
+		c.network.SetLatency(roundTrip / 2)
+		c.mustSet("") // opens the connection
+		var callers sync.WaitGroup
+		for _, pause := range append(slices.Repeat([]time.Duration{3 * time.Millisecond}, 50), time.Hour) {
+			<-time.After(pause)
+			callers.Go(func() {
+				began := time.Now()
+				_, err := c.set("")
+				assert.NoError(t, err) //nolint:testifylint // require must not run in this goroutine
+				assert.LessOrEqual(t, time.Since(began), roundTrip+maxBatchDelay, "after a pause of %s", pause)
+			})
+		}
+		callers.Wait()
+	})
+}
+
 func TestBatchWithBrokenConnectionKeepsEarlierAnswers(t *testing.T) {
 	inCluster(t, oneRegion, func(t *testing.T, c *cluster) {
 		_, ended := c.stallWrites("stalled")
