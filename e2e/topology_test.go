@@ -22,9 +22,6 @@ func TestTopologyChangeCausesNoFailedWrite(t *testing.T) {
 	c := testcluster.Start(t, cluster.Config{Regions: []string{"eu", "us"}, NodesPerRegion: 1})
 	eu, us := c.Node("eu-1"), c.Node("us-1")
 	rec, keys := c.NewRecorder(t), c.KeysAt(t, "eu-1", "cat", 3)
-	awaitNewEpoch := func(n *cluster.Node) {
-		wait.Until(t, n.Name()+" uses the new topology", func() bool { return c.Metric(t, n, "likewise_routing_topology_epoch") == 2 })
-	}
 	requireUSCommits := func() {
 		commits := func(n *cluster.Node) int {
 			return int(c.Metric(t, n, "likewise_storage_writes_total", "outcome=changed"))
@@ -42,8 +39,8 @@ func TestTopologyChangeCausesNoFailedWrite(t *testing.T) {
 	stop := writeContinuously(t, rec, c.Nodes(), keys)
 	awaitWrites(t, rec.History, 50)
 	c.Command(t, "topology", "apply", "--database-url", c.Config.DatabaseURL, "--yes", "--serve", "us=0-127")
-	awaitNewEpoch(eu)
-	awaitNewEpoch(us)
+	awaitSecondEpoch(t, c, eu)
+	awaitSecondEpoch(t, c, us)
 	awaitWrites(t, rec.History, 50)
 	stop()
 	requireUSCommits()
@@ -51,7 +48,7 @@ func TestTopologyChangeCausesNoFailedWrite(t *testing.T) {
 	// A node can start in a region without slots, and then forwards all writes.
 	require.NoError(t, eu.Restart(t.Context()))
 	c.AwaitHealthy(t)
-	awaitNewEpoch(eu)
+	awaitSecondEpoch(t, c, eu)
 	requireUSCommits()
 
 	requireSucceeded(t, rec.Ops())
@@ -76,6 +73,11 @@ func TestCountingModeSwitchKeepsCountsCorrectUnderTraffic(t *testing.T) {
 	awaitWrites(t, running.History(), 100)
 	stop()
 	c.Verify(t, running.History())
+}
+
+func awaitSecondEpoch(t testing.TB, c *testcluster.Cluster, n *cluster.Node) {
+	t.Helper()
+	wait.Until(t, n.Name()+" uses the new topology", func() bool { return c.Metric(t, n, "likewise_routing_topology_epoch") == 2 })
 }
 
 // writeContinuously writes each key through each node in a loop. stop waits until the in-flight writes have returned.

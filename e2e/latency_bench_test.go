@@ -1,0 +1,102 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/deploy/local/cluster"
+	"likewise/deploy/local/postgres"
+	"likewise/deploy/local/wan"
+	"likewise/e2e/harness/testcluster"
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/verify"
+	"likewise/storage"
+	"likewise/storage/storagetest/jobtest"
+)
+
+// R36: BenchmarkWriteLatency measures writes in three regions that are 80 ms apart. Each client calls a node of its own region.
+func BenchmarkWriteLatency(b *testing.B) {
+	rtt := wan.Uniform(80 * time.Millisecond)
+	b.Run("DatabaseNearEachNode", func(b *testing.B) {
+		reportWriteLatency(b, startWithPrimaryInEU(b, rtt, wan.Uniform(0)))
+	})
+	c := startWithPrimaryInEU(b, rtt, rtt)
+	b.Run("OnePrimary", func(b *testing.B) { reportWriteLatency(b, c) })
+	b.Run("OnePrimaryWithAllSlots", func(b *testing.B) {
+		c.Command(b, "topology", "apply", "--database-url", c.Config.DatabaseURL, "--serve", "eu=0-255", "--yes")
+		for _, n := range c.Nodes() {
+			awaitSecondEpoch(b, c, n)
+		}
+		reportWriteLatency(b, c)
+	})
+}
+
+// startWithPrimaryInEU starts two nodes in each of the regions eu, us and ap, on a PostgreSQL with fsync.
+// The nodes outside eu read counts from a standby, without a delay.
+func startWithPrimaryInEU(b *testing.B, betweenNodes, toPrimary wan.RTT) *testcluster.Cluster {
+	primary, err := postgres.Start(b.Context(), postgres.FromEnvironment())
+	require.NoError(b, err)
+	b.Cleanup(func() { require.NoError(b, primary.Close(context.WithoutCancel(b.Context()))) })
+	require.NoError(b, primary.CreateDatabase(b.Context(), "likewise"))
+	standby, err := primary.Standby(b.Context(), postgres.StandbyOptions{Name: "standby"})
+	require.NoError(b, err)
+
+	direct, err := url.Parse(primary.URL("likewise"))
+	require.NoError(b, err)
+	links, primaryURLs, standbyURLs := wan.New(toPrimary), map[string]string{"eu": direct.String()}, map[string]string{}
+	links.Place(direct.Host, "eu")
+	for _, region := range []string{"us", "ap"} {
+		delayed := *direct
+		delayed.Host, err = links.Forward(b.Context(), region, direct.Host)
+		require.NoError(b, err)
+		primaryURLs[region], standbyURLs[region] = delayed.String(), standby.URL("likewise")
+	}
+	jobtest.Run(b, func(ctx context.Context) { _ = links.Run(ctx) }) // a failed link makes the writes fail
+	return testcluster.StartWithProductDefaults(b, cluster.Config{
+		RTT: betweenNodes, DatabaseURL: direct.String(),
+		DatabaseURLOf: func(node string) string { return primaryURLs[strings.Split(node, "-")[0]] },
+		ReplicaURLOf:  func(region string) string { return standbyURLs[region] },
+	})
+}
+
+// reportWriteLatency sends likes at random times to random nodes, in an open loop. A like's latency counts from the
+// time at which the like was due, so a stall cannot hide the likes that it delays.
+func reportWriteLatency(b *testing.B, c *testcluster.Cluster) {
+	const perSecond, videos = 150, 1000
+	const warmUp, measured = 4 * perSecond, 14 * perSecond
+	random := rand.New(rand.NewPCG(1, 1)) //nolint:gosec // every run gets the same load
+	latencies, due := make([]time.Duration, warmUp+measured), time.Now()
+	var calls sync.WaitGroup
+	var failed atomic.Int64
+	for i := range latencies {
+		ctx, api := verify.WithToken(b.Context(), token(b, uniqueID("user"))), c.Client(c.Nodes()[random.IntN(len(c.Nodes()))])
+		req := &likewisev1.SetReactionRequest{VideoId: fmt.Sprint("video-", random.IntN(videos)), Reaction: like, IdempotencyKey: "key"}
+		due = due.Add(time.Duration(random.ExpFloat64() * float64(time.Second/perSecond)))
+		storage.Sleep(ctx, time.Until(due))
+		began := due
+		calls.Go(func() {
+			if _, err := api.SetReaction(ctx, req); err != nil {
+				failed.Add(1)
+				b.Log(err)
+			}
+			latencies[i] = time.Since(began)
+		})
+	}
+	calls.Wait()
+	b.ReportMetric(float64(failed.Load()), "failed")
+	sorted := slices.Sorted(slices.Values(latencies[warmUp:]))
+	for _, percentile := range []int{50, 95, 99} {
+		b.ReportMetric(sorted[measured*percentile/100].Seconds()*1000, fmt.Sprintf("p%d-ms", percentile))
+	}
+	b.ReportMetric(0, "ns/op") // hides the wall time, which is fixed
+}
