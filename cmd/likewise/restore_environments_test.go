@@ -14,7 +14,8 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// R46: RESTORE replaces each table by a table with another id. Here the backup is empty.
+// R46: RESTORE replaces each table by a table with another id. The restored counter shard has a lower
+// rev, so a cache that merged it with the cached shard would keep the lost like.
 func TestCockroachRestoreDropsCachedCounts(t *testing.T) {
 	noDemo(t)
 	direct := storagetest.EmptyURL(t)
@@ -42,7 +43,9 @@ func TestCockroachRestoreDropsCachedCounts(t *testing.T) {
 
 	like()
 	storagetest.Exec(t, conn, `DELETE FROM reactions; ALTER TABLE counter_shards RENAME TO replaced;
-		CREATE TABLE counter_shards (LIKE replaced INCLUDING ALL)`)
+		CREATE TABLE counter_shards (LIKE replaced INCLUDING ALL);
+		INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)
+		SELECT video_id, counter_slot, 0, 0, rev - 1, updated_at FROM replaced`)
 	awaitCounts("0 likes,")
 	like()
 	require.Equal(t, statusOK, n.stop(), "%s", n.log)
