@@ -80,7 +80,7 @@ func BenchmarkButton(b *testing.B) {
 		page += fmt.Sprint("&videoIds=video-", i)
 	}
 	noReactions := func(_ *Config, deps *Deps) {
-		deps.ReadOwn = func(_ context.Context, _ storage.UserID, keys []storage.Key, _ []time.Time) ([]storage.Own, error) {
+		deps.ReadOwn = func(_ context.Context, _ storage.UserID, keys []storage.Key, _ []time.Time, _ storage.Source) ([]storage.Own, error) {
 			return make([]storage.Own, len(keys)), nil
 		}
 	}

@@ -72,6 +72,8 @@ type Own struct {
 	// Counts holds the video's counts with this reaction included. It is set only for a recent reaction,
 	// and may be nil while the background job that updates counts is far behind.
 	Counts *Counts
+	// Source is where Counts was read.
+	Source Source
 }
 
 // Recount holds the sum of a video's counter shards and the count of its reaction rows, both

@@ -47,7 +47,7 @@ type backlog struct {
 // readBacklogs returns the uncounted range of the change log for each given slot that counts asynchronously.
 // It also returns other such slots that no node has processed recently, so that this node can take them over.
 func readBacklogs(ctx context.Context, store *sqldb.DB, slots []storage.Slot) ([]backlog, error) {
-	return sqldb.Collect(ctx, store.Transact, pgx.RowToStructByPos[backlog], "projection_read_backlogs", slots, takeOverAfter.Seconds())
+	return sqldb.Collect(ctx, store.Transact, pgx.RowToStructByPos[backlog], "projection_read_backlogs", slots, store.SQL.Traits.TakeOverAfter.Seconds())
 }
 
 // step holds the change log ranges that one transaction adds to the counts, as parallel arrays for

@@ -164,11 +164,22 @@ func TestLateProjectorChangesNothing(t *testing.T) {
 }
 
 // R32
+func TestSynchronousCountReadVisitsNoCursor(t *testing.T) {
+	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's plan")
+	store := storagetest.Store(t)
+	var plan string
+	require.NoError(t, store.Reads.QueryRow(t.Context(), "EXPLAIN (ANALYZE, FORMAT YAML) "+store.SQL.Text("read_many_counter_shards"), []string{"cat"}).Scan(&plan))
+	require.Contains(t, plan, "cursors_async")
+	require.NotRegexp(t, "Rows Removed by Filter: [1-9]", plan)
+}
+
+// R32
 func TestAbandonedSlotsAreTakenOver(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	jobtest.Write(t, db.store, "cat", "ann", storage.Like)
-	storagetest.Exec(t, db.conn, "UPDATE cursors SET as_of = as_of - $1::INTERVAL WHERE name = 'counts'", takeOverAfter)
+	storagetest.Exec(t, db.conn, "UPDATE cursors SET as_of = as_of - $1::INTERVAL WHERE name = 'counts'", db.store.SQL.Traits.TakeOverAfter)
 	jobtest.Run(t, New(db.store.DB, func() []storage.Slot { return nil }, zap.NewNop(), nil).Run)
 	require.Zero(t, jobtest.Drift(t, db.conn))
 }

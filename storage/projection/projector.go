@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 	"go.uber.org/zap"
@@ -22,10 +23,6 @@ const (
 	// idleInterval is the time between polls of an idle change log. Such a poll only records that the
 	// counts are still current.
 	idleInterval = 500 * time.Millisecond
-	// takeOverAfter is how long a slot's counts may go without an update before any node may update
-	// them. The slot's owner may have lost its database connection, which gossip does not detect. One
-	// stalled slot would make all counts stale.
-	takeOverAfter = 1500 * time.Millisecond
 )
 
 // Projector adds logged changes to the counts in the background, for one node's asynchronous slots.
@@ -83,6 +80,22 @@ func (p *Projector) Run(ctx context.Context) {
 			interval = busyInterval
 		}
 		storage.Sleep(ctx, interval-time.Since(began))
+		if err == nil && p.oldestAsOf.Load() == nil {
+			p.awaitAsyncSlot(ctx)
+		}
+	}
+}
+
+// awaitAsyncSlot returns when a slot counts asynchronously, when a poll fails, or when ctx ends. It polls rarely, and
+// in a snapshot, which on CockroachDB stays in this region. After a switch, counts lag until a poll sees the switch.
+// Their as-of shows that lag.
+func (p *Projector) awaitAsyncSlot(ctx context.Context) {
+	for ctx.Err() == nil {
+		async, err := sqldb.Collect(ctx, p.store.Snapshot, pgx.RowToStructByPos[backlog], "projection_read_backlogs", storage.AllSlots(), 0)
+		if err != nil || len(async) > 0 {
+			return // the next round reports a lasting error
+		}
+		storage.Sleep(ctx, p.store.MaxAge()/2)
 	}
 }
 

@@ -41,6 +41,8 @@ func cockroachDB() *Traits {
 		BatchLimit:   pipelinedWrites,
 		maxAge:       6 * time.Second,
 		Settings:     cockroachSettings,
+		// One round of the projector reads all regions and waits for other projectors' locks: an estimated 1.5 s.
+		TakeOverAfter: 5 * time.Second,
 	}
 }
 

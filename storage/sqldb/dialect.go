@@ -128,6 +128,9 @@ type Traits struct {
 	// being pipelined. advice says how to raise the limit, and is empty if the limit is high
 	// enough. BatchLimit is nil if the database has no such limit.
 	BatchLimit func(context.Context, queryer) (limit int, advice string)
+	// TakeOverAfter is how long an asynchronous slot's counts may go without an update before any node may update
+	// them. The slot's home node may have lost its database connection, which gossip does not detect.
+	TakeOverAfter time.Duration
 	// maxAge is how old counts may be by default.
 	maxAge time.Duration
 	// Settings returns the session settings for a kind of connection pool.

@@ -24,6 +24,8 @@ func postgreSQL() *Traits {
 		Unbounded:     "SET LOCAL statement_timeout = 0",
 		Workers:       1,
 		LockHold:      1,
+		// An idle projector updates its slots every 0.5 s.
+		TakeOverAfter: 1500 * time.Millisecond,
 		// Disabling a video waits for running writes by locking every slot once. It takes few locks at a
 		// time, because the locks that it holds block writes while it waits for the next lock.
 		BarrierSlots: 16,

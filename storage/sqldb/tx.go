@@ -36,6 +36,11 @@ func (db *DB) Read(ctx context.Context, do func(context.Context, *Tx) error) err
 	return db.transact(ctx, db.Reads, db.ReadsCheck, db.SQL.Traits.Begin, do)
 }
 
+// ReadSnapshot is like Snapshot, but on the read-only connections that serve clients.
+func (db *DB) ReadSnapshot(ctx context.Context, do func(context.Context, *Tx) error) error {
+	return db.transact(ctx, db.Reads, db.ReadsCheck, db.SQL.Traits.BeginSnapshot, do)
+}
+
 // Sweep runs do in a transaction, like Transact, but as the user of Config.SweepURL, which may
 // delete rows.
 func (db *DB) Sweep(ctx context.Context, do func(context.Context, *Tx) error) error {
@@ -113,7 +118,7 @@ func AppendTo[T any](to *[]T, row pgx.RowToFunc[T]) func(pgx.Rows) error {
 }
 
 // Collect runs one statement in a transaction of its own, and returns its rows.
-// run is DB.Transact, DB.Snapshot, DB.Read or DB.Sweep.
+// run is DB.Transact, DB.Snapshot, DB.Read, DB.ReadSnapshot or DB.Sweep.
 func Collect[T any](ctx context.Context, run func(context.Context, func(context.Context, *Tx) error) error, row pgx.RowToFunc[T], name string, args ...any) ([]T, error) {
 	var all []T
 	err := run(ctx, func(_ context.Context, tx *Tx) error {

@@ -44,8 +44,8 @@ const maxCommitDelay = 10 * time.Second
 
 // GetWithCounts reads a user's reactions strongly, in the order of keys. asOf holds, for each key, the as-of of the
 // video's cached counts, or the zero time if the caller needs no counts. If the cached counts may be older than the
-// user's reaction, GetWithCounts reads that video's counts in a second round trip.
-func (s *Store) GetWithCounts(ctx context.Context, user storage.UserID, keys []storage.Key, asOf []time.Time) ([]storage.Own, error) {
+// user's reaction, GetWithCounts reads that video's counts in a second round trip, from source if possible.
+func (s *Store) GetWithCounts(ctx context.Context, user storage.UserID, keys []storage.Key, asOf []time.Time, source storage.Source) ([]storage.Own, error) {
 	ctx, cancel := s.ReadContext(ctx)
 	defer cancel()
 	rows, err := s.queueFor(keys).read(ctx, user, keys)
@@ -57,10 +57,9 @@ func (s *Store) GetWithCounts(ctx context.Context, user storage.UserID, keys []s
 		}
 	}
 	if len(recent) > 0 {
-		var withCounts []storage.Own
-		withCounts, err = s.queryWithCounts(ctx, user, sqldb.Column(recent, func(i int) storage.Key { return keys[i] }))
-		for j := range withCounts {
-			own[recent[j]] = withCounts[j]
+		rows, source, err = s.readCounts(ctx, source, user, sqldb.Column(recent, func(i int) storage.Key { return keys[i] }))
+		for j, row := range rows {
+			own[recent[j]] = withReaction(row, own[recent[j]].State, source)
 		}
 	}
 	if err != nil {
@@ -69,7 +68,35 @@ func (s *Store) GetWithCounts(ctx context.Context, user storage.UserID, keys []s
 	return own, nil
 }
 
-// queryReactions runs one statement of a readQueue.
+// readCounts reads a user's reactions and the videos' counts in one snapshot, and returns the source that it used.
+// On CockroachDB, a strong read of a counter shard waits for the shard's writer, but a follower read does not.
+// On PostgreSQL no read waits for a writer, so readCounts uses the primary.
+func (s *Store) readCounts(ctx context.Context, source storage.Source, user storage.UserID, keys []storage.Key) ([]reactionRow, storage.Source, error) {
+	if source == storage.Follower && s.SQL.Traits.FollowerReads {
+		ctx, cancel := context.WithTimeout(ctx, s.Timeouts.FollowerRead)
+		defer cancel()
+		if rows, err := s.followerCounts.read(ctx, user, keys); err == nil {
+			return rows, storage.Follower, nil
+		}
+	}
+	rows, err := s.primaryCounts.read(ctx, user, keys)
+	return rows, storage.Primary, err
+}
+
+// withReaction combines a snapshot's counts with a strongly read reaction. The snapshot may be older than that
+// reaction. withReaction then replaces the snapshot's reaction in the counts, so the user is counted exactly once.
+func withReaction(snapshot reactionRow, strong storage.State, source storage.Source) storage.Own {
+	own := storage.Own{State: strong, Recent: true, Source: source}
+	if snapshot.Version > strong.Version { // the user reacted again between the two reads
+		own.State = snapshot.State
+	}
+	if counts := snapshot.counts; counts != nil {
+		own.Counts = txn.WithUncounted(counts.Tally, &snapshot.Reaction, own.Reaction, counts.AsOf)
+	}
+	return own
+}
+
+// queryReactions runs one statement of a queue in Store.queues.
 func (s *Store) queryReactions(ctx context.Context, keys reactionKeys) ([]reactionRow, error) {
 	return sqldb.RetryRead(ctx, s.Reads, func() ([]reactionRow, error) {
 		all := slices.Repeat([]reactionRow{{VideoReaction: storage.VideoReaction{Video: storage.VideoActive}}}, len(keys.slots))
@@ -77,29 +104,42 @@ func (s *Store) queryReactions(ctx context.Context, keys reactionKeys) ([]reacti
 		var updatedAt pgtype.Timestamptz
 		var position int
 		scan := sqldb.ForEach([]any{&row.Reaction, &row.Version, &row.Video, &updatedAt, &position}, func() {
-			all[position-1] = reactionRow{row, updatedAt.Time}
+			all[position-1] = reactionRow{VideoReaction: row, updatedAt: updatedAt.Time}
 		})
 		_, err := s.ReadsCheck.Query(ctx, s.Reads, scan, s.SQL.Text("read_own_reactions"), keys.slots, keys.videos, keys.users)
 		return all, err
 	})
 }
 
-// queryWithCounts reads a user's reactions and the videos' counts in one snapshot.
-func (s *Store) queryWithCounts(ctx context.Context, user storage.UserID, keys []storage.Key) ([]storage.Own, error) {
-	slots := sqldb.Column(keys, func(k storage.Key) int64 { return int64(k.Slot) })
-	videos := sqldb.Column(keys, func(k storage.Key) string { return string(k.Video) })
-	scan := func(row pgx.CollectableRow) (own storage.Own, err error) {
-		var asOf time.Time
-		var stored storage.Tally
-		var counted *storage.Reaction
-		err = row.Scan(&own.Reaction, &own.Version, &asOf, &stored.Likes, &stored.Dislikes, &counted)
-		own.Recent, own.Counts = true, txn.WithUncounted(stored, counted, own.Reaction, asOf.Add(-s.ClockOffset))
-		return own, err
-	}
-	return sqldb.RetryRead(ctx, s.Reads, func() (all []storage.Own, err error) {
-		_, err = s.ReadsCheck.Query(ctx, s.Reads, sqldb.AppendTo(&all, scan), s.SQL.Text("read_reactions_with_counts"), slots, videos, user, txn.MaxReplySearch/len(keys))
+// queryPrimaryCounts runs one statement of Store.primaryCounts.
+func (s *Store) queryPrimaryCounts(ctx context.Context, keys reactionKeys) ([]reactionRow, error) {
+	return sqldb.RetryRead(ctx, s.Reads, func() (all []reactionRow, err error) {
+		scan := sqldb.AppendTo(&all, scanWithCounts(s.ClockOffset))
+		_, err = s.ReadsCheck.Query(ctx, s.Reads, scan, s.SQL.Text("read_reactions_with_counts"), keys.withSearchLimit()...)
 		return all, err
 	})
+}
+
+// queryFollowerCounts runs one statement of Store.followerCounts.
+func (s *Store) queryFollowerCounts(ctx context.Context, keys reactionKeys) ([]reactionRow, error) {
+	scan := scanWithCounts(s.ClockOffset + time.Microsecond) // now() was rounded to microseconds
+	return sqldb.Collect(ctx, s.ReadSnapshot, scan, "read_reactions_with_counts", keys.withSearchLimit()...)
+}
+
+// withSearchLimit returns the parameters of the statement read_reactions_with_counts.
+func (k reactionKeys) withSearchLimit() []any {
+	return []any{k.slots, k.videos, k.users, txn.MaxReplySearch / len(k.slots)}
+}
+
+// scanWithCounts scans a row of the statement read_reactions_with_counts, and subtracts clockUncertainty from its as-of.
+func scanWithCounts(clockUncertainty time.Duration) pgx.RowToFunc[reactionRow] {
+	return func(row pgx.CollectableRow) (r reactionRow, err error) {
+		var stored storage.Counts
+		var counted *storage.Reaction
+		err = row.Scan(&r.Reaction, &r.Version, &stored.AsOf, &stored.Likes, &stored.Dislikes, &counted)
+		r.counts = txn.WithUncounted(stored.Tally, counted, r.Reaction, stored.AsOf.Add(-clockUncertainty))
+		return r, err
+	}
 }
 
 // Recount counts the reaction rows of a video. Its cost grows with their number, so it is

@@ -20,16 +20,17 @@ const (
 	maxReadInterval = 50 * time.Millisecond
 )
 
-// reactionKeys holds the parameters of the statement read_own_reactions. The three slices have one element for each key.
+// reactionKeys holds the keys that one statement reads. The three slices have one element for each key.
 type reactionKeys struct {
 	slots         []int64
 	videos, users []string
 }
 
-// reactionRow is the result of the statement read_own_reactions for one key.
+// reactionRow is the result of a statement for one key.
 type reactionRow struct {
 	storage.VideoReaction
-	updatedAt time.Time // zero if the key has no row
+	updatedAt time.Time       // set by read_own_reactions, if the key has a row
+	counts    *storage.Counts // set by read_reactions_with_counts, if the counts can include the row's reaction
 }
 
 // readQueue lets concurrent callers read their reactions with one statement, as concurrent writes share one transaction.

@@ -112,6 +112,8 @@ type Store struct {
 	sharedReads int // concurrent statements of one readQueue: half of the read connections, so that count reads find one
 	queuesMu    sync.Mutex
 	queues      map[regionSet]*readQueue // guarded by queuesMu
+
+	primaryCounts, followerCounts *readQueue // read counts after a recent reaction
 }
 
 // adminLogins limits how many connections acquireAdmin opens concurrently.
@@ -137,11 +139,14 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	}
 	cfg.Committer.BatchLimit = db.BatchLimit(ctx, cfg.Committer.BatchLimit)
 	runner := txn.NewRunner(db, cfg.Committer.KeyLifetime, cfg.Committer.ColdSlot, cfg.Registerer)
-	return &Store{
+	s := &Store{
 		DB: db, Manager: schema.Manager{DB: db}, Reader: counts.NewReader(db, cfg.Registerer), runner: runner,
 		committer: groupcommit.New(cfg.Committer, db, runner, cfg.Registerer), workers: cfg.Committer.Workers, adminLogins: make(chan struct{}, adminLogins),
 		sharedReads: max(1, cfg.ReadConnections/2), queues: map[regionSet]*readQueue{},
-	}, nil
+	}
+	countReads := max(1, s.sharedReads/2) // few pages follow a recent reaction
+	s.primaryCounts, s.followerCounts = newReadQueue(countReads, s.queryPrimaryCounts), newReadQueue(countReads, s.queryFollowerCounts)
+	return s, nil
 }
 
 // Run commits the writes passed to Set until ctx ends. It then rejects new writes, drains the accepted

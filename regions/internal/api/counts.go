@@ -68,10 +68,10 @@ type ownOutcome struct {
 }
 
 // countsWithOwnReaction returns each video's counts together with the caller's reaction. The counts always include that
-// reaction: if the cached counts may be older than the reaction, the counts come from the primary database.
+// reaction: if the cached counts may be older than the reaction, the counts come from the database.
 func (s *ReactionService) countsWithOwnReaction(ctx context.Context, videos []storage.VideoID, freshness countcache.Freshness) []ownOutcome {
 	cached := s.cfg.Counts.GetMany(ctx, videos, freshness)
-	own, err := s.readOwn(ctx, videos, cached)
+	own, err := s.readOwn(ctx, videos, cached, s.cfg.Counts.SourceFor(freshness))
 	outcomes := make([]ownOutcome, len(videos))
 	for i := range outcomes {
 		o := &outcomes[i]
@@ -80,7 +80,7 @@ func (s *ReactionService) countsWithOwnReaction(ctx context.Context, videos []st
 		}
 		o.Counts, o.own = cached[i].Counts, own[i].State
 		if fresh := own[i].Counts; fresh != nil {
-			o.Counts = countcache.Counts{Likes: fresh.Likes, Dislikes: fresh.Dislikes, AsOf: fresh.AsOf, Source: storage.Primary}
+			o.Counts = countcache.Counts{Likes: fresh.Likes, Dislikes: fresh.Dislikes, AsOf: fresh.AsOf, Source: own[i].Source}
 		} else if own[i].Recent {
 			o.Err = &countcache.StaleError{Cause: countcache.ErrProjectionLag}
 		}
@@ -88,7 +88,7 @@ func (s *ReactionService) countsWithOwnReaction(ctx context.Context, videos []st
 	return outcomes
 }
 
-func (s *ReactionService) readOwn(ctx context.Context, videos []storage.VideoID, cached []countcache.Result) ([]storage.Own, error) {
+func (s *ReactionService) readOwn(ctx context.Context, videos []storage.VideoID, cached []countcache.Result, source storage.Source) ([]storage.Own, error) {
 	if s.cfg.ReadOwn == nil {
 		return nil, errNoOwnReader
 	}
@@ -97,7 +97,7 @@ func (s *ReactionService) readOwn(ctx context.Context, videos []storage.VideoID,
 	for i, video := range videos {
 		keys[i], asOf[i] = storage.Key{Slot: rpc.SlotOf(video, caller.User), Video: video}, cached[i].Counts.AsOf
 	}
-	return s.cfg.ReadOwn(ctx, caller.User, keys, asOf)
+	return s.cfg.ReadOwn(ctx, caller.User, keys, asOf, source)
 }
 
 // loadCounts returns the counts or an error for each video, for WatchCounts and ListMyReactions. The parameter refresh

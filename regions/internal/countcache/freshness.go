@@ -102,6 +102,15 @@ func (c *Cache) chooseSources(req request) (first, second *source) {
 	}
 }
 
+// SourceFor returns the source for a caller that bypasses the cache to read counts with the Freshness f. The cache
+// cannot check such counts, so only the primary may serve a call with a consistency token or a maximum staleness.
+func (c *Cache) SourceFor(f Freshness) storage.Source {
+	if !f.Strict && f.After.IsZero() && c.followerMeets(c.newRequest(f)) {
+		return storage.Follower
+	}
+	return storage.Primary
+}
+
 // followerMeets reports whether the follower is up, and its last known lag is small enough for the request.
 func (c *Cache) followerMeets(req request) bool {
 	return !c.follower.down.Load() && req.isMetBy(c.predictFollower())

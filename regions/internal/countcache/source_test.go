@@ -21,6 +21,17 @@ func TestProbeIsRateLimited(t *testing.T) {
 	})
 }
 
+func TestSourceForIsFollowerOnlyForDefaultFreshnessThatFollowerMeets(t *testing.T) {
+	for lag, want := range map[time.Duration]storage.Source{100 * ms: storage.Follower, 10 * time.Second: storage.Primary} {
+		runInFakeTime(t, lag.String(), lag, func(t *testing.T, f fixture) {
+			f.get(Freshness{}) // measures the lag
+			require.Equal(t, want, f.SourceFor(Freshness{}))
+			require.Equal(t, storage.Primary, f.SourceFor(Freshness{Strict: true, MaxStaleness: time.Hour}))
+			require.Equal(t, storage.Primary, f.SourceFor(Freshness{After: time.Unix(1, 0)}))
+		})
+	}
+}
+
 func TestProbeDetectsThatFollowerOrPrimaryHasRecovered(t *testing.T) {
 	for name, tc := range map[string]struct {
 		lag, laterLag time.Duration

@@ -1,0 +1,114 @@
+//go:build environments
+
+package sqlstore_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
+	"likewise/e2e/harness/fakecockroach"
+	"likewise/e2e/harness/pgproxy"
+	"likewise/e2e/harness/wait"
+	"likewise/storage"
+	"likewise/storage/projection"
+	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
+)
+
+const followerSnapshot = "BEGIN READ ONLY AS OF SYSTEM TIME"
+
+// readsOf describes the round trips that contain substring, except for the first n round trips. A round trip
+// is "follower" if it is a whole transaction in the past, and otherwise "strong".
+func (e *emulated) readsOf(n int, substring string) (kinds []string) {
+	for _, trip := range e.RoundTrips()[n:] {
+		switch {
+		case !strings.Contains(strings.Join(trip, ";"), substring):
+		case strings.HasPrefix(trip[0], followerSnapshot) && slices.Contains(trip, "COMMIT"):
+			kinds = append(kinds, "follower")
+		default:
+			kinds = append(kinds, "strong")
+		}
+	}
+	return kinds
+}
+
+// R15, R42: only a strong read can wait for a counter shard's writer.
+func TestCockroachPageReadsCounterShardsOnlyAfterRecentReactionAndFromFollower(t *testing.T) {
+	t.Parallel()
+	e := onCockroach(t)
+	proxy, proxied := startProxy(t, e.url)
+	s := storagetest.Open(t, proxied)
+	reactedAt := requireSetAll(t, s, set("cat", "ann", storage.Like))[0].Result.CommittedAt
+	defer proxy.Arm(pgproxy.Delay(75 * time.Millisecond)).Heal()
+	requireTrips := func(asOf time.Time, source storage.Source, want ...string) {
+		t.Helper()
+		before := len(e.RoundTrips())
+		got, err := readPage(t.Context(), s, "ann", asOf, source)
+		require.NoError(t, err)
+		require.Equal(t, storage.Like, got.Reaction)
+		require.Equal(t, want, e.readsOf(before, "reactions AS r"))
+		require.Len(t, e.readsOf(before, "counter_shards AS s"), len(want)-1)
+	}
+	requireTrips(reactedAt.Add(time.Minute), storage.Follower, "strong")
+	requireTrips(reactedAt, storage.Follower, "strong", "follower")
+	requireTrips(reactedAt, storage.Primary, "strong", "strong")
+	e.Inject(fakecockroach.Rule{On: "counter_shards AS s", Do: fakecockroach.Fail("42P01")})
+	got, err := readPage(t.Context(), s, "ann", reactedAt, storage.Follower)
+	require.NoError(t, err)
+	require.Equal(t, storage.Primary, got.Source, "the primary replaces a follower that fails")
+}
+
+// R15: the emulator has no old snapshots. So the test changes the rows between the page's two reads.
+func TestCockroachPageCountsOwnReactionOnceInSnapshotOfAnyAge(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		snapshot string
+		reaction storage.Reaction
+		want     storage.Tally
+	}{
+		"before the first reaction": {"DELETE FROM reactions; UPDATE counter_shards SET likes = 7", storage.Like, storage.Tally{Likes: 8}},
+		"before a switch":           {"UPDATE reactions SET reaction = 2, version = version - 1; UPDATE counter_shards SET likes = 7, dislikes = 1", storage.Like, storage.Tally{Likes: 8}},
+		"with the reaction":         {"UPDATE counter_shards SET likes = 8", storage.Like, storage.Tally{Likes: 8}},
+		"after a later undo":        {"UPDATE reactions SET reaction = 0, version = version + 1; UPDATE counter_shards SET likes = 7", storage.None, storage.Tally{Likes: 7}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			e := onCockroach(t)
+			s := e.open(t)
+			reactedAt := requireSetAll(t, s, set("cat", "ann", storage.Dislike), set("cat", "ann", storage.Like))[0].Result.CommittedAt
+			stall := e.Inject(fakecockroach.Rule{On: followerSnapshot, Do: fakecockroach.Stall()})
+			var got storage.Own
+			done := make(chan error, 1)
+			go func() {
+				var err error
+				got, err = readPage(t.Context(), s, "ann", reactedAt, storage.Follower)
+				done <- err
+			}()
+			wait.Until(t, "the second read begins", func() bool { return stall.Hits() > 0 })
+			storagetest.Exec(t, storagetest.Conn(t, e.direct), tc.snapshot)
+			stall.Heal()
+			require.NoError(t, <-done)
+			require.Equal(t, tc.reaction, got.Reaction)
+			require.Equal(t, tc.want, got.Counts.Tally)
+		})
+	}
+}
+
+// R32, R42
+func TestCockroachProjectorPollsFollowerUntilSlotIsAsync(t *testing.T) {
+	t.Parallel()
+	e := onCockroach(t)
+	s := e.open(t)
+	jobtest.Run(t, projection.New(s.DB, storage.AllSlots, zap.NewNop(), nil).Run)
+	wait.Until(t, "the projector polls twice", func() bool { return len(e.readsOf(0, "cursors AS k")) >= 2 })
+	require.Equal(t, []string{"strong", "follower"}, e.readsOf(0, "cursors AS k")[:2])
+
+	require.NoError(t, projection.SetMode(t.Context(), s.DB, projection.Async, func(int) {}))
+	jobtest.Write(t, s, "cat", "ann", storage.Like)
+	require.Zero(t, jobtest.Drift(t, storagetest.Conn(t, e.direct)))
+}

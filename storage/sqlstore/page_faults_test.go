@@ -1,0 +1,67 @@
+//go:build faults
+
+package sqlstore_test
+
+import (
+	"fmt"
+	"net/url"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"likewise/e2e/harness/fakecockroach"
+	"likewise/e2e/harness/pgproxy"
+	"likewise/storage"
+	"likewise/storage/schema"
+	"likewise/storage/storagetest"
+)
+
+// R42: the store has the default pool, and a round trip takes 150 ms. Every eighth user has a recent reaction.
+func TestPagesReach1000ASecondOnDistantCockroach(t *testing.T) {
+	storagetest.NeedsPostgreSQL(t, "it runs on an emulation in front of PostgreSQL")
+	direct, err := url.Parse(storagetest.EmptyURL(t))
+	require.NoError(t, err)
+	server, err := fakecockroach.New(t.Context(), direct.String(), fakecockroach.Options{})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, server.Close()) })
+	proxy, proxied := startProxy(t, server.URL(direct.Path[1:]))
+	s := storagetest.Open(t, proxied)
+	require.NoError(t, s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}))
+	s.LoadPlacement(t.Context())
+	const users, seconds = 640, 3
+	user := func(i int) storage.UserID { return storage.UserID(fmt.Sprint("user-", i)) }
+	var asOf time.Time
+	for i := 0; i < users; i += 8 {
+		asOf = requireSetAll(t, s, set("cat", user(i), storage.Like))[0].Result.CommittedAt
+	}
+
+	defer proxy.Arm(pgproxy.Delay(75 * time.Millisecond)).Heal()
+	start := time.Now().Add(2 * time.Second) // the pool first opens its connections
+	end := start.Add(seconds * time.Second)
+	var pages, recent atomic.Int64
+	var clients sync.WaitGroup
+	for i := range users {
+		clients.Go(func() {
+			for time.Now().Before(end) {
+				got, err := readPage(t.Context(), s, user(i), asOf, storage.Follower)
+				if !assert.NoError(t, err) { //nolint:testifylint // not the test's goroutine
+					return
+				}
+				if now := time.Now(); now.After(start) && now.Before(end) {
+					pages.Add(1)
+					if got.Source == storage.Follower {
+						recent.Add(1)
+					}
+				}
+			}
+		})
+	}
+	clients.Wait()
+	t.Logf("%d pages a second, %d of them after a recent reaction", pages.Load()/seconds, recent.Load()/seconds)
+	require.GreaterOrEqual(t, pages.Load(), int64(1000*seconds))
+	require.GreaterOrEqual(t, recent.Load(), int64(50*seconds))
+}
