@@ -29,6 +29,14 @@ func rules() []rule {
 			Statement{SQL: "SELECT now() FROM videos AS OF SYSTEM TIME $1::TIMESTAMPTZ"},
 		},
 		{
+			"no LIMIT in a correlated subquery: CockroachDB reads every row first", correlatedLimits,
+			Statement{SQL: "SELECT q.slot FROM unnest($2::INT8[]) AS q (slot), LATERAL (SELECT 1 FROM reactions WHERE slot = q.slot LIMIT 1) AS r"},
+		},
+		{
+			"no bound of a range comes from a subquery: CockroachDB scans without the bound", subqueryBounds,
+			Statement{SQL: "SELECT slot FROM moves WHERE placement > (SELECT max(placement) FROM placements)"},
+		},
+		{
 			"no table is changed twice in one statement", changedTwice,
 			Statement{SQL: "WITH a AS (UPDATE slots SET next_offset = 1 RETURNING 1), b AS (INSERT INTO slots (slot) VALUES (1) RETURNING 1) SELECT 1 FROM a, b"},
 		},

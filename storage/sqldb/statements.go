@@ -67,12 +67,6 @@ func (s Scope) ProjectedAsOf() string {
 	return "(SELECT min(p.as_of) FROM " + s.Schema() + "cursors AS p WHERE p.name = 'counts' AND p.as_of < 'infinity')"
 }
 
-// LogStart returns an SQL expression for the first offset in a slot's change log that has not
-// been deleted.
-func (s Scope) LogStart(slot string) string {
-	return "coalesce((SELECT w.next_offset FROM " + s.Schema() + "cursors AS w WHERE w.name = 'sweep_changes' AND w.slot = " + slot + "), 1)"
-}
-
 // AmongRows lets a DELETE remove a limited number of rows from the slot $1. A template uses it like this:
 //
 //	DELETE FROM t WHERE {{.AmongRows "key"}} FROM t WHERE … LIMIT 100))
