@@ -11,6 +11,8 @@ BUNDLE := go tool -modfile=proto/tools/go.mod esbuild --bundle --minify --format
 CLIENT := regions/web/likewise.js
 LAB    := cmd/likewise/internal/lab
 
+JOB_PACKAGES := $(addprefix ./storage/,projection reconcile retention cleanup erasure transfer changes)
+
 # DB=cockroach needs the program cockroach on the PATH or in COCKROACH_BINARY. Nothing downloads it.
 DB ?= postgres
 ifeq ($(DB),postgres)
@@ -19,7 +21,7 @@ ifeq ($(DB),postgres)
   # Many packages wait for the database more than they compute.
   TEST := go test -count=1 -p 4
 else ifeq ($(DB),cockroach)
-  PACKAGES ?= ./storage/sqlstore ./e2e ./e2e/faults
+  PACKAGES ?= ./storage/sqlstore ./storage/preflight $(JOB_PACKAGES) ./e2e ./e2e/faults
   TEST := go run ./deploy/local/cockroach/with go test -count=1 -tags faults -p 1 -timeout 90m
 else
   $(error DB must be postgres or cockroach, not "$(DB)")
@@ -61,6 +63,7 @@ test-environments: build ## Run tier 2, with other programs and PostgreSQL versi
 	e2e/environments/with-programs go test -count=1 -timeout 30m -tags environments $(if $(SHORT),-short) ./e2e/environments/example
 	go test -count=1 -tags environments -coverpkg=./storage/sqldb,./storage/counts -coverprofile=bin/dialect.cover ./storage/sqldb ./storage/sqlstore ./storage/changes
 	awk -f e2e/harness/fakecockroach/coverage.awk bin/dialect.cover
+	LIKEWISE_TEST_DATABASE=emulated go test -count=1 -p 4 $(JOB_PACKAGES)
 	e2e/environments/with-programs bash -ec 'for programs in $$LIKEWISE_POSTGRES_12_BIN $$LIKEWISE_POSTGRES_18_BIN; do \
 		LIKEWISE_POSTGRES_BIN=$$programs go test -count=1 ./storage/sqlstore ./storage/erasure; done'
 	go test -run '^$$' -bench . -benchtime 1x ./storage/sqlstore ./regions ./cmd/likewise/internal/load ./e2e/check

@@ -17,6 +17,7 @@ type backupFunc func(*testing.T) (restore func())
 // copyTables is a backupFunc that needs no other program.
 func (db database) copyTables(t *testing.T) (restore func()) {
 	t.Helper()
+	storagetest.NeedsPostgreSQL(t, "it copies tables without naming their columns, and CockroachDB's tables have a computed column")
 	var restoreSQL string
 	for _, table := range []string{"topology", "slots", "cursors", "changes", "reactions", "counter_shards"} {
 		storagetest.Exec(t, db.conn, "DROP TABLE IF EXISTS backup_"+table+"; CREATE TEMPORARY TABLE backup_"+table+" AS TABLE "+table)

@@ -35,6 +35,7 @@ func TestCountsEqualRowsThroughTheLifeOfAVideo(t *testing.T) {
 				t.Helper()
 				_, err := store.SetVideoState(t.Context(), "cat", state)
 				require.NoError(t, err)
+				jobtest.AwaitSnapshot(t, store.DB)
 				require.NoError(t, job.pass(t.Context()))
 				require.Zero(t, jobtest.Drift(t, conn))
 				require.Equal(t, wantRows, rows())
@@ -46,16 +47,18 @@ func TestCountsEqualRowsThroughTheLifeOfAVideo(t *testing.T) {
 			step(storage.VideoActive, 2*perSlot)
 			step(storage.VideoDisabled, 2*perSlot)
 
-			// The restore commits while a removal waits for the head of slot 2.
-			_, err := store.SetVideoState(t.Context(), "cat", storage.VideoDeleted)
-			require.NoError(t, err)
-			storagetest.Exec(t, blocker, "BEGIN; SELECT FROM slots WHERE slot = 2 FOR UPDATE")
-			awaitPass := jobtest.Run(t, func(context.Context) { assert.NoError(t, job.pass(t.Context())) })
-			jobtest.UntilBlocking(t, blocker)
-			storagetest.Exec(t, blocker, "UPDATE videos SET state = 1, generation = generation + 1; COMMIT")
-			awaitPass()
-			jobtest.Write(t, store, "cat", "ann", storage.Like)
-			step(storage.VideoActive, perSlot+1)
+			// The restore commits while a removal waits for the head of slot 2. Only PostgreSQL lists that wait in pg_locks.
+			if !storagetest.OnCockroachDB() {
+				_, err := store.SetVideoState(t.Context(), "cat", storage.VideoDeleted)
+				require.NoError(t, err)
+				storagetest.Exec(t, blocker, "BEGIN; SELECT FROM slots WHERE slot = 2 FOR UPDATE")
+				awaitPass := jobtest.Run(t, func(context.Context) { assert.NoError(t, job.pass(t.Context())) })
+				jobtest.UntilBlocking(t, blocker)
+				storagetest.Exec(t, blocker, "UPDATE videos SET state = 1, generation = generation + 1; COMMIT")
+				awaitPass()
+				jobtest.Write(t, store, "cat", "ann", storage.Like)
+				step(storage.VideoActive, perSlot+1)
+			}
 			step(storage.VideoDeleted, 0)
 			require.Zero(t, jobtest.Number(t, conn, fmt.Sprintf("SELECT count(*) FROM changes WHERE cause IS DISTINCT FROM CASE next WHEN 0 THEN %d END", storage.CauseCleanup)),
 				"each removal has the cause clean-up, and each like has NULL")

@@ -117,6 +117,7 @@ func TestEraseUndoesEveryReactionAndKeepsLaterLike(t *testing.T) {
 // R55
 func TestErasureWaitsForWriteInFlight(t *testing.T) {
 	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "it reads lock waits from pg_locks")
 	for name, erase := range map[string]func(database){
 		"request": func(db database) { db.erase(time.Hour) },
 		"job":     func(db database) { db.request(person); db.pass() },
@@ -200,6 +201,10 @@ func TestRetentionDeletesErasedID(t *testing.T) {
 	require.Equal(t, 10, db.number("SELECT count(*) FROM changes WHERE user_id = '"+person+"'"), "a pseudonym could be reversed")
 	storagetest.Exec(t, db.conn, `UPDATE changes SET changed_at = changed_at - INTERVAL '24 hours';
 		UPDATE reactions SET updated_at = updated_at - INTERVAL '24 hours'; UPDATE idempotency SET expires_at = expires_at - INTERVAL '24 hours'`)
+	if storagetest.OnCockroachDB() {
+		storagetest.Exec(t, db.conn, "DELETE FROM idempotency WHERE expires_at <= now()") // as the row-level TTL does within hours
+	}
+	jobtest.AwaitSnapshot(t, db.store.DB)
 	jobtest.Run(t, retention.New(db.store.DB, retention.Config{
 		Changes: 24 * time.Hour, Tombstones: 24 * time.Hour, Rate: 1000, Slots: storage.AllSlots, Log: zap.NewNop(),
 	}).Run)
@@ -247,6 +252,7 @@ func TestRepeatFindsUserInEachTable(t *testing.T) {
 	receipts, damaged, err := ReadReceipts(t.Context(), db.store, strings.NewReader(log.String()+log.String()+log.String()[:70]+forged))
 	require.NoError(t, err)
 	require.Equal(t, []int{18}, damaged)
+	jobtest.AwaitSnapshot(t, db.store.DB)
 	found, err := Repeat(t.Context(), db.store, receipts, func() {})
 	require.NoError(t, err)
 	require.Equal(t, 3, found)

@@ -227,5 +227,9 @@ func (t Statement) String() string {
 	if t.Region != "" {
 		label += " in " + t.Region
 	}
-	return t.SQL + "; -- " + label + ": " + strings.TrimSuffix(t.Purpose, ".") + ". Regions accessed: " + t.Regions + "."
+	about := strings.TrimSuffix(t.Purpose, ".")
+	if t.MostRows != "" {
+		about += ". Most rows read: " + t.MostRows
+	}
+	return t.SQL + "; -- " + label + ": " + about + ". Regions accessed: " + t.Regions + "."
 }

@@ -25,6 +25,9 @@ type Statement struct {
 	// completely.
 	Indexes   []string `json:"indexes,omitempty"`
 	FullScans []string `json:"whole,omitempty"`
+	// MostRows is the most rows that the statement may read, as a formula such as "2 * len($1) + $3".
+	// CONTRIBUTING.md explains the terms.
+	MostRows string `json:"most_rows,omitempty"`
 	// Parameters are the types of $1, $2 and so on.
 	Parameters []string `json:"parameters,omitempty"`
 	// SQL is on one line, without a semicolon.
@@ -114,7 +117,7 @@ func (v statementVariants) scopes() []sqldb.Scope {
 }
 
 // parseHeader parses the leading comment of an SQL file: the purpose, then the indexes or fully
-// scanned tables, then the regions.
+// scanned tables, the most rows read, and the regions.
 func parseHeader(raw string) (Statement, error) {
 	var t Statement
 	var purpose []string
@@ -127,6 +130,8 @@ func parseHeader(raw string) (Statement, error) {
 			t.Indexes = parseHeaderList(list)
 		} else if list, is := strings.CutPrefix(words, "Reads all of "); is {
 			t.FullScans = parseHeaderList(list)
+		} else if rows, is := strings.CutPrefix(words, "Most rows read: "); is {
+			t.MostRows = strings.TrimSuffix(rows, ".")
 		} else if regions, is := strings.CutPrefix(words, "Regions accessed: "); is {
 			t.Regions = strings.TrimSuffix(regions, ".")
 		} else {
@@ -134,8 +139,9 @@ func parseHeader(raw string) (Statement, error) {
 		}
 	}
 	t.Purpose = strings.Join(purpose, " ")
-	if t.Purpose == "" || t.Regions == "" || t.Indexes == nil && t.FullScans == nil {
-		return Statement{}, fmt.Errorf("the header comment must state a purpose, an index and regions, as %q, %q, %q", "-- …", "-- Index: t_pkey.", "-- Regions accessed: the slot's.")
+	if t.Purpose == "" || t.Regions == "" || t.MostRows == "" || t.Indexes == nil && t.FullScans == nil {
+		return Statement{}, fmt.Errorf("the header comment must state a purpose, an index, rows and regions, as %q, %q, %q, %q",
+			"-- …", "-- Index: t_pkey.", "-- Most rows read: len($1).", "-- Regions accessed: the slot's.")
 	}
 	return t, nil
 }

@@ -85,7 +85,7 @@ func TestListStatementsHasNoDuplicates(t *testing.T) {
 	}
 }
 
-// The header of each SQL file states a purpose, indexes and regions. The regions come from a
+// The header of each SQL file states a purpose, indexes, rows and regions. The regions come from a
 // fixed list of phrases.
 func TestSQLFileHeadersAreValid(t *testing.T) {
 	t.Parallel()
@@ -102,14 +102,10 @@ func TestSQLFileHeadersAreValid(t *testing.T) {
 			}
 		}
 	}
-	for _, raw := range []string{
-		"SELECT 1;",
-		"-- Index: none.\n-- Regions accessed: none.\nSELECT 1;",
-		"-- Why.\n-- Regions accessed: none.\nSELECT 1;",
-		"-- Why.\n-- Index: none.\nSELECT 1;",
-	} {
-		_, err := parseHeader(raw)
-		require.Error(t, err, raw)
+	header := []string{"-- Why.\n", "-- Index: none.\n", "-- Most rows read: 0.\n", "-- Regions accessed: none.\n"}
+	for i, missing := range header {
+		_, err := parseHeader(strings.Join(slices.Concat(header[:i], header[i+1:]), "") + "SELECT 1;")
+		require.Error(t, err, missing)
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 
 // R50
 func TestKilledWalkIsContinuedByTwoReconcilers(t *testing.T) {
+	storagetest.NeedsPostgreSQL(t, "it reads lock waits from pg_locks")
 	db, videos := newDatabase(t), jobtest.Size(2*walkPage, 1000)
 	db.addRows(t, videos, 1)
 	stop := jobtest.Load(t, db.store, 8, 10*time.Millisecond, jobtest.Random(videos, 10))
@@ -80,6 +81,7 @@ func rebuildLarge(t *testing.T, db database) int64 {
 	require.NoError(t, db.repair(t.Context(), report))
 	took := time.Since(began)
 	db.pace = nil
+	jobtest.AwaitSnapshot(t, db.Store)
 	report, err = db.Measure(t.Context(), "video-0")
 	require.NoError(t, err)
 	require.Empty(t, report.Drifts)

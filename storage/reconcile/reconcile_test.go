@@ -64,8 +64,9 @@ func inBothModes(t *testing.T, test func(*testing.T, database)) {
 // addRows inserts likes of video-0, video-1 and so on by SQL, without counting them.
 func (db database) addRows(tb testing.TB, videos, perVideo int) {
 	tb.Helper()
-	storagetest.Exec(tb, db.conn, `INSERT INTO reactions SELECT (u + v) % 256, 'video-' || v, 'old-' || u, 1, 1, u % 256, now()
+	storagetest.Exec(tb, db.conn, `INSERT INTO reactions (slot, video_id, user_id, reaction, version, counter_slot, updated_at) SELECT (u + v) % 256, 'video-' || v, 'old-' || u, 1, 1, u % 256, now()
 		FROM generate_series(0, $1 - 1) AS v, generate_series(1, $2) AS u ORDER BY 1`, videos, perVideo)
+	jobtest.AwaitSnapshot(tb, db.Store)
 }
 
 // damages change a video that has 3 likes and 1 dislike in the counter slot 201.
@@ -76,11 +77,11 @@ func damages() map[string]struct{ sql, cause string } {
 		"one-less":      {"UPDATE counter_shards SET dislikes = dislikes - 1" + shard, "count lowered"},
 		"shard-missing": {"DELETE FROM counter_shards" + shard, "shard missing"},
 		"all-missing":   {"DELETE FROM counter_shards WHERE video_id = $1", "shard missing"},
-		"extra-shard":   {"INSERT INTO counter_shards VALUES ($1, 202, 9, 9, 1, now())", "without reactions"},
+		"extra-shard":   {"INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at) VALUES ($1, 202, 9, 9, 1, now())", "without reactions"},
 		"duplicate":     {"UPDATE counter_shards SET likes = 2 * likes, dislikes = 2 * dislikes WHERE video_id = $1", "count raised"},
 		"swapped":       {"UPDATE counter_shards SET likes = dislikes, dislikes = likes" + shard, "swapped"},
 		"row-removed":   {"DELETE FROM reactions" + row, "reactions deleted"},
-		"row-inserted":  {"INSERT INTO reactions VALUES (9, $1, 'new', 1, 1, 201, now())", "reactions inserted"},
+		"row-inserted":  {"INSERT INTO reactions (slot, video_id, user_id, reaction, version, counter_slot, updated_at) VALUES (9, $1, 'new', 1, 1, 201, now())", "reactions inserted"},
 		"row-changed":   {"UPDATE reactions SET reaction = 2" + row, "swapped"},
 		"wrong-slot":    {"UPDATE reactions SET counter_slot = 202" + row, "wrong shard"},
 	}
@@ -102,10 +103,11 @@ func TestEachKindOfDriftIsRepairedAndRecordedInOnePass(t *testing.T) {
 		})
 		wait.Until(t, "the load runs", func() bool { return users.Load() > 200 })
 		for video, damage := range damages() {
-			storagetest.Exec(t, db.conn, `WITH shard AS (INSERT INTO counter_shards VALUES ($1, 201, 3, 1, 1, now()))
-				INSERT INTO reactions SELECT u, $1, 'old-' || u, 1 + u / 4, 1, 201, now() FROM generate_series(1, 4) AS u`, video)
+			storagetest.Exec(t, db.conn, `WITH shard AS (INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at) VALUES ($1, 201, 3, 1, 1, now()))
+				INSERT INTO reactions (slot, video_id, user_id, reaction, version, counter_slot, updated_at) SELECT u, $1, 'old-' || u, 1 + div(u, 4), 1, 201, now() FROM generate_series(1, 4) AS u`, video)
 			storagetest.Exec(t, db.conn, damage.sql, video)
 		}
+		jobtest.AwaitSnapshot(t, db.Store)
 		require.NoError(t, newJob(db.store, 1000).walk(t.Context()))
 		stop()
 		require.Zero(t, jobtest.Drift(t, db.conn))
@@ -166,6 +168,7 @@ func reconcileAfter(t *testing.T, damage string) error {
 		jobtest.Write(t, db.store, "cat", "ann", reaction)
 	}
 	storagetest.Exec(t, db.conn, "DELETE FROM reactions WHERE video_id = 'cat';"+damage)
+	jobtest.AwaitSnapshot(t, db.Store)
 	_, err := db.Reconcile(t.Context(), "cat")
 	return err
 }
@@ -176,11 +179,14 @@ const duringRestore = "ALTER TABLE reactions DROP CONSTRAINT reactions_pkey"
 func TestIncompleteSourceIsRefused(t *testing.T) {
 	t.Parallel()
 	for _, damage := range []string{
-		duringRestore, "TRUNCATE reactions", "DELETE FROM cursors WHERE slot = 7",
+		duringRestore, "DELETE FROM reactions", "DELETE FROM cursors WHERE slot = 7",
 		"UPDATE cursors SET as_of = now(); DELETE FROM changes WHERE log_offset = 1",
 		"UPDATE cursors SET as_of = now(); DELETE FROM changes WHERE log_offset = 2", // the end of the log
 		"UPDATE cursors SET as_of = now(); TRUNCATE slots",
 	} {
+		if damage == duringRestore && storagetest.OnCockroachDB() {
+			continue // every table has a primary key there
+		}
 		require.ErrorIs(t, reconcileAfter(t, damage), ErrIncomplete, damage)
 	}
 }
@@ -188,6 +194,7 @@ func TestIncompleteSourceIsRefused(t *testing.T) {
 // R50
 func TestMeasurementFromBeforeRestoreIsRefused(t *testing.T) {
 	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "it imitates a restore with TRUNCATE")
 	db := newDatabase(t)
 	db.addRows(t, 1, 3)
 	report, err := db.Measure(t.Context(), "video-0")
@@ -207,6 +214,7 @@ func TestRepairUnblocksTheProjection(t *testing.T) {
 	jobtest.Write(t, db.store, "dog", "ann", storage.Like)
 	storagetest.Exec(t, db.conn, "DELETE FROM reactions WHERE video_id = 'cat'") // so the repair also waits for the projector
 	jobtest.Run(t, projection.New(db.Store, storage.AllSlots, zap.NewNop(), nil).Run)
+	jobtest.AwaitSnapshot(t, db.Store)
 	require.NoError(t, newJob(db.store, 1000).checkRecent(t.Context()))
 	require.Zero(t, jobtest.Drift(t, db.conn))
 }
@@ -238,7 +246,8 @@ func TestVideosListsEachVideoOnce(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	db.addRows(t, 3000, 5)
-	storagetest.Exec(t, db.conn, "INSERT INTO counter_shards SELECT 'video-' || v, 0, 1, 0, 1, now() FROM generate_series(2000, 5999) AS v")
+	storagetest.Exec(t, db.conn, "INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at) SELECT 'video-' || v, 0, 1, 0, 1, now() FROM generate_series(2000, 5999) AS v")
+	jobtest.AwaitSnapshot(t, db.Store)
 	all := []storage.VideoID{""}
 	for before := 0; len(all) > before; {
 		page, err := db.Store.ListVideos(t.Context(), storage.AllSlots(), all[len(all)-1], 10_000)

@@ -61,6 +61,7 @@ func newDatabase(tb testing.TB, lifetime time.Duration, options ...storagetest.O
 func (db database) sweep(tb testing.TB) {
 	tb.Helper()
 	for more := true; more; {
+		jobtest.AwaitSnapshot(tb, db.store)
 		var err error
 		more, err = db.pass(tb.Context())
 		require.NoError(tb, err)
@@ -104,17 +105,20 @@ func TestOnlyOverdueRowsAreDeleted(t *testing.T) {
 		young = fmt.Sprint(i)
 	}
 	require.NoError(t, db.likeAndUndo(t.Context(), young))
-	storagetest.Exec(t, db.conn, "UPDATE changes SET changed_at = '2000-01-01' WHERE log_offset = 4; ANALYZE") // after a young change, so it must stay
+	storagetest.Exec(t, db.conn, "UPDATE changes SET changed_at = '2000-01-01' WHERE log_offset = 4") // after a young change, so it must stay
+	storagetest.Exec(t, db.conn, "ANALYZE changes; ANALYZE reactions; ANALYZE idempotency")
 	for i := range db.tables {
 		db.tables[i].batch = 1 // full batches, which end between rows with equal times
 	}
 
 	db.sweep(t)
-	require.Equal(t, [3]int64{2, 2, 2}, db.count(t))
-	for table, rows := range map[string][2]float64{"changes": {5, 3}, "tombstones": {2, 1}, "idempotency": {4, 2}} {
-		require.InDelta(t, rows[0], testutil.ToFloat64(db.rows.WithLabelValues(table)), 0, table)
-		require.InDelta(t, rows[1], testutil.ToFloat64(db.deleted.WithLabelValues(table)), 0, table)
-		require.InDelta(t, 3600, testutil.ToFloat64(db.lag.WithLabelValues(table)), 60, table)
+	for i, table := range db.tables {
+		require.EqualValues(t, 2, db.count(t)[i], table.name)
+		require.InDelta(t, []int{3, 1, 2}[i], testutil.ToFloat64(db.deleted.WithLabelValues(table.name)), 0, table.name)
+		require.InDelta(t, 3600, testutil.ToFloat64(db.lag.WithLabelValues(table.name)), 60, table.name)
+		if !storagetest.OnCockroachDB() {
+			require.InDelta(t, []int{5, 2, 4}[i], testutil.ToFloat64(db.rows.WithLabelValues(table.name)), 0, table.name)
+		}
 	}
 	db.sweep(t)
 	require.Zero(t, testutil.ToFloat64(db.lag.WithLabelValues("changes")))
@@ -172,7 +176,8 @@ func TestEmptiedLogKeepsItsEnd(t *testing.T) {
 func sweepDuringWrite(t *testing.T, db database) bool {
 	t.Helper()
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
-	storagetest.Exec(t, db.conn, "BEGIN; SELECT FROM slots FOR UPDATE") // as a write does
+	jobtest.AwaitSnapshot(t, db.store)
+	storagetest.Exec(t, db.conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE") // as a write does
 	if _, err := db.pass(t.Context()); err != nil {
 		require.ErrorContains(t, err, "lock timeout")
 	}
@@ -188,6 +193,7 @@ func TestTombstoneStaysWhileItsHeadIsLocked(t *testing.T) {
 // R9
 func TestRecordRenewedDuringItsDeletionStays(t *testing.T) {
 	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "CockroachDB deletes idempotency records by row-level TTL")
 	db := newDatabase(t, atOnce)
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
 	storagetest.Exec(t, db.conn, "BEGIN; UPDATE idempotency SET expires_at = now() + INTERVAL '1 day' WHERE reaction = 1")
@@ -226,6 +232,7 @@ func TestVersionsRiseAcrossSweepsAtRandomMoments(t *testing.T) {
 // R28
 func TestMissingRightsAreLoggedOnceAndTheSweepRoleSuffices(t *testing.T) {
 	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "it makes a role with a password")
 	db, name := newDatabase(t, atOnce), "sweeper_"+strings.ToLower(rand.Text())
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
 	require.NoError(t, db.writer.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions(), Roles: true}))
@@ -248,6 +255,7 @@ func TestMissingRightsAreLoggedOnceAndTheSweepRoleSuffices(t *testing.T) {
 // R28
 func TestSweepURLOfAnotherDatabaseIsRefused(t *testing.T) {
 	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "only PostgreSQL detects a --sweep-url of another database")
 	store := storagetest.Store(t, func(c *sqlstore.Config) { c.SweepURL = storagetest.URL(t) })
 	identity := store.Identity()
 	_, err := newSweeper(store, atOnce).pass(t.Context())

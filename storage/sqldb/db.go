@@ -31,6 +31,7 @@ type Config struct {
 	WriteConnections func(*Traits) int
 	Registerer       prometheus.Registerer
 	Log              *zap.Logger
+	Tracer           pgx.QueryTracer
 }
 
 // DB holds one connection pool for each kind of work. It is safe for concurrent use.
@@ -123,7 +124,7 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 		}
 		o := poolOptions{
 			settings: d.Settings(p.role, cfg.Timeouts), timeouts: cfg.Timeouts, size: p.size, shuffleHosts: d.gateways,
-			writes: p.role == PoolWrite || p.role == PoolAdmin, pooler: poolers[p.url],
+			writes: p.role == PoolWrite || p.role == PoolAdmin, pooler: poolers[p.url], tracer: cfg.Tracer,
 		}
 		switch p.role {
 		case poolHeartbeat: // no limit: other logins must not delay the heartbeat

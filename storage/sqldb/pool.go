@@ -30,6 +30,7 @@ type poolOptions struct {
 	pooler   *pooler.Detector  // applies the session settings, with or without a connection pooler
 	timeouts Timeouts
 	size     int
+	tracer   pgx.QueryTracer
 	// accept, if not nil, may reject a host of the URL. The driver then tries the next host.
 	accept pgconn.ValidateConnectFunc
 	// fallback, if not nil, sends new connections to Config.URL while the pool's own URL is wrong.
@@ -71,7 +72,7 @@ func openPool(ctx context.Context, url string, o poolOptions) (*pgxpool.Pool, er
 		return nil, err
 	}
 	cfg.MaxConns = int32(o.size) //nolint:gosec // bounded by sqlstore.Config.Validate
-	cfg.ConnConfig.OnNotice = recordWarning
+	cfg.ConnConfig.OnNotice, cfg.ConnConfig.Tracer = recordWarning, o.tracer
 	if o.accept != nil { // overrides the URL's target_session_attrs, which may contradict the settings
 		cfg.ConnConfig.ValidateConnect = o.accept
 	}

@@ -149,20 +149,20 @@ func scansOnRequestPath(t *testing.T, url string, reads, writes map[string]strin
 	return found
 }
 
-// analyzedURL creates a database with the given number of reactions, runs ANALYZE and returns the URL.
-func analyzedURL(t *testing.T, reactions int) string {
+// analyzedURL creates a database with ten rows in each table, runs ANALYZE and returns the URL.
+func analyzedURL(t *testing.T) string {
 	t.Helper()
 	url := storagetest.URL(t)
 	conn := storagetest.Conn(t, url)
 	for _, statement := range []string{
-		`INSERT INTO reactions SELECT i %% 256, 'video-' || i %% 1000, 'user-' || i, 1, 1, i %% 256, now() FROM generate_series(1, %d) AS i`,
-		`INSERT INTO counter_shards SELECT 'video-' || i, i %% 256, 1, 0, 1, now() FROM generate_series(1, %d) AS i`,
-		`INSERT INTO changes SELECT i %% 256, i, 'video-' || i %% 1000, 'user-' || i, 0, 1, 1, i %% 256, md5(i::TEXT)::UUID, now() FROM generate_series(1, %d) AS i`,
-		`INSERT INTO idempotency SELECT i %% 256, 'user-' || i, 'video-' || i %% 1000, 'key', '', 0, 1, 1, true, now() + '1 hour' FROM generate_series(1, %d) AS i`,
-		`INSERT INTO videos SELECT 'video-' || i, 2, 1, now() FROM generate_series(1, %d) AS i`,
-		`INSERT INTO nodes SELECT 'node-' || i, 1, now() FROM generate_series(1, least(100, %d)) AS i`,
+		`INSERT INTO reactions SELECT i % 256, 'video-' || i % 1000, 'user-' || i, 1, 1, i % 256, now() FROM generate_series(1, 10) AS i`,
+		`INSERT INTO counter_shards SELECT 'video-' || i, i % 256, 1, 0, 1, now() FROM generate_series(1, 10) AS i`,
+		`INSERT INTO changes SELECT i % 256, i, 'video-' || i % 1000, 'user-' || i, 0, 1, 1, i % 256, md5(i::TEXT)::UUID, now() FROM generate_series(1, 10) AS i`,
+		`INSERT INTO idempotency SELECT i % 256, 'user-' || i, 'video-' || i % 1000, 'key', '', 0, 1, 1, true, now() + '1 hour' FROM generate_series(1, 10) AS i`,
+		`INSERT INTO videos SELECT 'video-' || i, 2, 1, now() FROM generate_series(1, 10) AS i`,
+		`INSERT INTO nodes SELECT 'node-' || i, 1, now() FROM generate_series(1, 10) AS i`,
 	} {
-		_, err := conn.Exec(t.Context(), fmt.Sprintf(statement, reactions))
+		_, err := conn.Exec(t.Context(), statement)
 		require.NoError(t, err, statement)
 	}
 	_, err := conn.Exec(t.Context(), "ANALYZE")
@@ -170,16 +170,16 @@ func analyzedURL(t *testing.T, reactions int) string {
 	return url
 }
 
-// R24, R33: no request scans a table, regardless of the planner's statistics. The exception
+// R24, R33: a plan that is made for a small table scans nothing, because the plan stays cached while the
+// table grows. Package preflight measures the statements on big tables. The exception
 // is a table that was analyzed while empty: the planner treats scanning it as free.
 // PostgreSQL analyzes such a table again automatically after fifty new rows.
 func TestRequestsLookUpByKey(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's plans; likewise sql --explain checks CockroachDB's")
 	for name, url := range map[string]func(*testing.T) string{
-		"a new database":          func(t *testing.T) string { t.Helper(); return storagetest.URL(t) },
-		"analyzed with few rows":  func(t *testing.T) string { t.Helper(); return analyzedURL(t, 10) },
-		"analyzed with many rows": func(t *testing.T) string { t.Helper(); return analyzedURL(t, 5000) },
+		"a new database":         func(t *testing.T) string { t.Helper(); return storagetest.URL(t) },
+		"analyzed with few rows": analyzedURL,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -192,7 +192,7 @@ func TestRequestsLookUpByKey(t *testing.T) {
 func TestPlannerScansWithoutSessionSettings(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's plans; likewise sql --explain checks CockroachDB's")
-	url := analyzedURL(t, 10)
+	url := analyzedURL(t)
 	generic := map[string]string{"plan_cache_mode": "force_generic_plan"}
 	require.NotEmpty(t, scansOnRequestPath(t, url, generic, settingsOf(sqldb.PoolWrite)), "read connections")
 	require.NotEmpty(t, scansOnRequestPath(t, url, settingsOf(sqldb.PoolRead), generic), "write connections")

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
@@ -62,6 +63,9 @@ type Config struct {
 
 	// Log receives messages for operators. nil disables logging.
 	Log *zap.Logger
+
+	// Tracer observes the statements on all pooled connections. It may be nil.
+	Tracer pgx.QueryTracer
 }
 
 func (c Config) withDefaults() Config {
@@ -128,7 +132,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	cfg = cfg.withDefaults()
 	db, err := sqldb.Open(ctx, sqldb.Config{
 		URL: cfg.URL, ReadURL: cfg.ReadURL, ReplicaURL: cfg.ReplicaURL, SweepURL: cfg.SweepURL, Schema: cfg.Schema, ReadOnly: cfg.ReadOnly,
-		MaxClockOffset: cfg.MaxClockOffset, ReadConnections: cfg.ReadConnections, Timeouts: cfg.Timeouts, Registerer: cfg.Registerer, Log: cfg.Log,
+		MaxClockOffset: cfg.MaxClockOffset, ReadConnections: cfg.ReadConnections, Timeouts: cfg.Timeouts, Registerer: cfg.Registerer, Log: cfg.Log, Tracer: cfg.Tracer,
 		WriteConnections: func(d *sqldb.Traits) int {
 			cfg.Committer.Workers = cmp.Or(cfg.Committer.Workers, d.Workers)
 			return cfg.Committer.Connections(d.OneSlot)

@@ -74,8 +74,11 @@ func awaitFollowerReads(ctx context.Context, conn *pgx.Conn) error {
 	return nil
 }
 
-// OnCockroachDB reports whether this run's database is CockroachDB.
-func OnCockroachDB() bool { return os.Getenv(databaseVariable) == string(sqldb.CockroachDB) }
+// OnCockroachDB reports whether this run's database is CockroachDB or its emulation.
+func OnCockroachDB() bool {
+	name := os.Getenv(databaseVariable)
+	return name == string(sqldb.CockroachDB) || name == emulated
+}
 
 // GatewayURL returns the URL of a test database at a region's own CockroachDB gateways.
 // For any other URL, such as a proxy's or a PostgreSQL server's, it returns url.

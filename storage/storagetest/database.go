@@ -2,6 +2,7 @@ package storagetest
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -138,8 +139,14 @@ func Conn(t testing.TB, url string) *pgx.Conn {
 // Exec runs SQL that must succeed.
 func Exec(t testing.TB, conn *pgx.Conn, sql string, args ...any) {
 	t.Helper()
-	if _, err := conn.Exec(t.Context(), sql, args...); err != nil {
-		t.Fatalf("running %s: %v", sql, err)
+	statements := []string{sql}
+	if OnCockroachDB() { // the emulation takes one statement at a time
+		statements = strings.Split(sql, ";")
+	}
+	for _, statement := range statements {
+		if _, err := conn.Exec(t.Context(), statement, args...); err != nil {
+			t.Fatalf("running %s: %v", statement, err)
+		}
 	}
 }
 

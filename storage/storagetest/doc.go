@@ -8,7 +8,8 @@
 // With LIKEWISE_TEST_DATABASE=cockroach, the server is CockroachDB: one node in each of three
 // regions, or the cluster at LIKEWISE_TEST_DATABASE_URL. The binary comes from COCKROACH_BINARY
 // or the PATH. Without a binary the tests fail, and nothing is downloaded. Tests that call
-// [NeedsPostgreSQL] are reported as not run.
+// [NeedsPostgreSQL] are reported as not run. With LIKEWISE_TEST_DATABASE=emulated, package
+// fakecockroach takes the place of CockroachDB.
 //
 // This package is for tests only. It imports sqlstore, so sqlstore and its dependencies can use it
 // only from external test packages, such as sqlstore_test.

@@ -32,7 +32,7 @@ const (
 
 // Environment variables that select the tests' database.
 const (
-	databaseVariable = "LIKEWISE_TEST_DATABASE"     // postgres, the default, or cockroach
+	databaseVariable = "LIKEWISE_TEST_DATABASE"     // postgres, the default, cockroach or emulated
 	urlVariable      = "LIKEWISE_TEST_DATABASE_URL" // the URL of a running server
 )
 
@@ -51,7 +51,7 @@ type server struct {
 
 	start    sync.Once
 	database database         // set by start, nil if that failed
-	pg       *postgres.Server // equals database on PostgreSQL, nil on CockroachDB
+	pg       *postgres.Server // nil on CockroachDB
 	err      error            // why start failed
 
 	prepared prepared      // templates of Copy
@@ -102,12 +102,12 @@ func running(t testing.TB) *server {
 // launch starts the server that the environment selects.
 func (s *server) launch(ctx context.Context) error {
 	switch name := os.Getenv(databaseVariable); name {
-	case "", string(sqldb.PostgreSQL):
+	case "", string(sqldb.PostgreSQL), emulated:
 		return s.launchPostgres(ctx)
 	case string(sqldb.CockroachDB):
 		return s.launchCockroach(ctx)
 	default:
-		return fmt.Errorf("%s: want %s or %s, have %q", databaseVariable, sqldb.PostgreSQL, sqldb.CockroachDB, name)
+		return fmt.Errorf("%s: want %s, %s or %s, have %q", databaseVariable, sqldb.PostgreSQL, sqldb.CockroachDB, emulated, name)
 	}
 }
 
@@ -126,6 +126,9 @@ func (s *server) launchPostgres(ctx context.Context) error {
 	s.pg, s.database = up, up
 	if err := up.CreateDatabase(ctx, s.template); err != nil {
 		return err
+	}
+	if OnCockroachDB() {
+		return s.emulate(ctx)
 	}
 	return migrate(ctx, up.URL(s.template))
 }

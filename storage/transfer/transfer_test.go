@@ -81,6 +81,7 @@ func (db database) load(text string, wantRejected ...string) Summary {
 
 func (db database) export(format string) string {
 	var out strings.Builder
+	jobtest.AwaitSnapshot(db, db.store.DB)
 	require.NoError(db, Export(&out, format, func(after lists.Entry) ([]lists.Entry, error) { return lists.All(db.Context(), db.store, after) }, func() {}))
 	return out.String()
 }
@@ -108,6 +109,7 @@ func TestNewestReactionUndoAndErasureWinAgainstFile(t *testing.T) {
 // R55, R58
 func TestErasureAndRestoreDuringChunkAreNoticed(t *testing.T) {
 	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "it reads lock waits from pg_locks")
 	db, failed := newDatabase(t), make(chan error, 1)
 	storagetest.Exec(t, db.conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE")
 	go func() {

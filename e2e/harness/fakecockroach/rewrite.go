@@ -37,7 +37,7 @@ const namePattern = `("[^"]+"|[A-Za-z_][A-Za-z0-9_]*)`
 func (s *Server) statementRewrites() []rewrite {
 	return slices.Concat(s.databaseRewrites(), s.tableRewrites(), s.showRewrites(), []rewrite{
 		whole(`SELECT version\(\)`, s.version),
-		whole(`BEGIN( TRANSACTION)?( ISOLATION LEVEL SERIALIZABLE| READ ONLY| READ WRITE|,)*`, s.begin),
+		whole(`BEGIN( TRANSACTION)?( ISOLATION LEVEL SERIALIZABLE| READ ONLY| READ WRITE|,| AS OF SYSTEM TIME follower_read_timestamp\(\))*`, s.begin),
 		whole(`SHOW COMMIT TIMESTAMP`, commitTimestamp),
 		whole(`SHOW CLUSTER SETTING ([a-z0-9_.]+)`, s.showSetting),
 		whole(`SET CLUSTER SETTING ([a-z0-9_.]+) = (.+)`, s.setSetting),

@@ -14,12 +14,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
+	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 )
 
@@ -109,6 +111,23 @@ func Run(tb testing.TB, job func(context.Context)) (stop func()) {
 	}
 	tb.Cleanup(stop)
 	return stop
+}
+
+// AwaitSnapshot waits until the store's snapshots include all commits so far. On CockroachDB, snapshots lag by seconds.
+func AwaitSnapshot(tb testing.TB, store *sqldb.DB) {
+	tb.Helper()
+	if store.Dialect() != sqldb.CockroachDB {
+		return
+	}
+	committed, err := store.Now(tb.Context())
+	require.NoError(tb, err)
+	wait.Until(tb, "snapshots include the last commit", func() (caughtUp bool) {
+		require.NoError(tb, store.Snapshot(tb.Context(), func(_ context.Context, tx *sqldb.Tx) error {
+			tx.Batch.Queue("SELECT now() > $1::TIMESTAMPTZ", committed).QueryRow(func(row pgx.Row) error { return row.Scan(&caughtUp) })
+			return nil
+		}))
+		return caughtUp
+	})
 }
 
 // Timeout returns how long a test waits for a job to finish its work.

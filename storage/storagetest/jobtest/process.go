@@ -59,6 +59,7 @@ func KillInTransaction(tb testing.TB, url, lock string) *process.Process {
 
 func signalInTransaction(tb testing.TB, url, lock string, signal syscall.Signal) *process.Process {
 	tb.Helper()
+	storagetest.NeedsPostgreSQL(tb, "it reads lock waits from pg_locks")
 	conn := storagetest.Conn(tb, url)
 	storagetest.Exec(tb, conn, "BEGIN; "+lock)
 	child := Start(tb, url)

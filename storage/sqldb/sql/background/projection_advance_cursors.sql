@@ -1,6 +1,7 @@
 -- Moves cursors from the offsets $2 to the offsets $3, and raises their as-of to $4. An as-of goes back only after the clock was set back.
 -- A cursor that has moved or has become synchronous leaves fewer rows than $5. That is an error (22P02), and nothing commits.
 -- Index: cursors_pkey.
+-- Most rows read: 256.
 -- Regions accessed: the slot's.
 WITH updated AS (
   UPDATE {{.Schema}}cursors

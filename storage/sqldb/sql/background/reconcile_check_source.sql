@@ -1,5 +1,6 @@
 -- Why this snapshot must not be the source of a repair, or an empty string. pg_restore creates primary keys after it has loaded the rows.
 -- Index: cursors_pkey, reactions_pkey.
+-- Most rows read: 256 + 1.
 -- Regions accessed: all.
 SELECT CASE
   WHEN (SELECT count(*) FROM pg_catalog.pg_constraint AS c INNER JOIN pg_catalog.pg_namespace AS n ON n.oid = c.connamespace

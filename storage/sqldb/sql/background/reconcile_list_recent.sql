@@ -1,6 +1,7 @@
 -- Up to $2 videos that changed within ten minutes, from the last 1,024 changes of each slot in $1. Videos whose counter shards are no longer updated come first, then the hottest videos.
 -- It reads heads, so it must run in a snapshot.
 -- Index: slots_pkey, changes_pkey, counter_shards_pkey.
+-- Most rows read: 1025 * len($1) + 256 * 10 * $2.
 -- Regions accessed: all.
 WITH recent AS (
   SELECT c.video_id, count(*) AS heat, min(c.changed_at) AS first_at, max(c.changed_at) AS last_at

@@ -1,5 +1,6 @@
 -- Deletes up to $4 idempotency records that expired between the times $2 and $3, and moves the cursor. The outer condition keeps a record that a concurrent write has renewed.
 -- Index: idempotency_by_expiry, cursors_pkey.
+-- Most rows read: 2 * $4 + 1.
 -- Regions accessed: the slot's.
 WITH deleted AS (
   DELETE FROM {{.Schema}}idempotency WHERE expires_at <= now() AND ctid = ANY (ARRAY(SELECT ctid FROM {{.Schema}}idempotency

@@ -2,6 +2,7 @@
 -- A tombstone stays until its undo is projected, because a write's reply assumes that a key without a row has no uncounted change. An undo commits less than 10 s after its updated_at.
 -- The statement checks the projector's cursor again, because the slot may have become asynchronous since the sweeper read $3.
 -- Index: reactions_tombstones, reactions_pkey, cursors_pkey, slots_pkey.
+-- Most rows read: 2 * $4 + 3.
 -- Regions accessed: the slot's.
 WITH deleted AS (
   DELETE FROM {{.Schema}}reactions WHERE reaction <= 0 AND EXISTS (SELECT 1 FROM {{.Schema}}slots WHERE slot = $1::INT8)

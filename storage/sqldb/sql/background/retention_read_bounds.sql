@@ -2,6 +2,7 @@
 -- The times always include the rows that expired in the last minute: a row commits some seconds after its timestamp, so an earlier batch may have missed it.
 -- Unprojected changes stay, and so do their tombstones. No other code lists the log's consumers.
 -- Index: cursors_pkey.
+-- Most rows read: 2 * len($1).
 -- Regions accessed: the slot's.
 SELECT q.slot, coalesce(w.next_offset, 1), CASE WHEN k.as_of < 'infinity' THEN k.next_offset ELSE 9223372036854775807 END,
        least(now() - ($3::FLOAT8 + 60) * INTERVAL '1 second', coalesce(w.as_of, '1970-01-01')),

@@ -1,6 +1,7 @@
 -- A video's stored counts and a recount of its reaction rows, in one snapshot. The sum of the counter shards is capped at the largest INT8.
 -- The stored counts include the changes that wait for the projector.
 -- Index: reactions_pkey, counter_shards_pkey, cursors_pkey, changes_pkey.
+-- Most rows read: video_rows + backlog + 2 * 256.
 -- Regions accessed: all.
 SELECT stored.likes + waiting.likes, stored.dislikes + waiting.dislikes, counted.likes, counted.dislikes
   FROM (SELECT least(coalesce(sum(likes), 0), 9223372036854775807)::INT8 AS likes, least(coalesce(sum(dislikes), 0), 9223372036854775807)::INT8 AS dislikes

@@ -1,6 +1,7 @@
 -- Writes a heartbeat if the last one is older than 400 ms. Returns the primary's clock and the previous heartbeat.
 -- After waiting for a concurrent heartbeat, the statement checks the age again. now() is taken before the statement's commit record, and the heartbeat never goes back.
 -- Index: heartbeat_pkey.
+-- Most rows read: 3.
 -- Regions accessed: the primary.
 WITH beaten AS (
     INSERT INTO {{.Schema}}heartbeat AS h (name, beat_at, identity)

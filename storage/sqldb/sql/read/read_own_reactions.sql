@@ -1,5 +1,6 @@
 -- The reactions of many users, on the primary. A key without a reaction row has a result row only if its video has a stored state.
 -- Index: reactions_pkey, videos_pkey.
+-- Most rows read: 2 * len($1).
 -- Regions accessed: the slot's.
 SELECT coalesce(r.reaction, 0)::INT2, coalesce(r.version, 0)::INT8, coalesce(v.state, 1)::INT2, r.updated_at, q.place
   FROM unnest($1::INT8[], $2::TEXT[], $3::TEXT[]) WITH ORDINALITY AS q (slot, video_id, user_id, place)

@@ -1,6 +1,7 @@
 -- The relations and types of a schema, with the columns of its tables. No row: the schema does not exist.
 -- It reads pg_catalog, because information_schema hides tables on which the user has no right.
 -- Index: none.
+-- Most rows read: 0.
 -- Regions accessed: none.
 SELECT coalesce(c.relname::TEXT, ''), coalesce(a.attname::TEXT, ''), coalesce(t.typname::TEXT, '')
   FROM pg_catalog.pg_namespace AS n

@@ -1,5 +1,6 @@
 -- Adds the deltas that have no negative part. It runs after subtract_counter_shards. The caller sorts the shards bytewise, which is the lock order of lock_counter_shards.
 -- Index: counter_shards_pkey.
+-- Most rows read: len($1).
 -- Regions accessed: the counter shard's.
 INSERT INTO {{.Schema}}counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)
 SELECT u.video_id, u.counter_slot, u.likes, u.dislikes, (extract(epoch FROM clock_timestamp()) * 1000000)::INT8, now()

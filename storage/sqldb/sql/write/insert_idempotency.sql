@@ -1,5 +1,6 @@
 -- Stores idempotency records for $10 seconds, and overwrites expired records. The hash of an unexpired record becomes NULL. That is an error (23502), and nothing commits.
 -- Index: idempotency_pkey.
+-- Most rows read: len($1).
 -- Regions accessed: the slot's.
 INSERT INTO {{.Schema}}idempotency (slot, user_id, video_id, key, request_hash, previous, reaction, version, changed, expires_at)
 SELECT u.slot, u.user_id, u.video_id, u.key, u.request_hash, u.previous, u.reaction, u.version, u.changed, now() + $10::FLOAT8 * INTERVAL '1 second'

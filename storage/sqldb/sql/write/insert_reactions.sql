@@ -1,5 +1,6 @@
 -- Inserts the reactions of keys that have no row. A row that appeared since the read is an error (23505), and nothing commits.
 -- Index: reactions_pkey.
+-- Most rows read: 0.
 -- Regions accessed: the slot's.
 INSERT INTO {{.Schema}}reactions (slot, video_id, user_id, reaction, version, counter_slot, updated_at)
 SELECT u.slot, u.video_id, u.user_id, u.reaction, u.version, u.counter_slot, coalesce(u.updated_at, now())

@@ -1,5 +1,6 @@
 -- Locks the batch's existing counter shards before any shard is written. All transactions lock shards in this order, which prevents deadlocks.
 -- Index: counter_shards_pkey.
+-- Most rows read: len($1).
 -- Regions accessed: the counter shard's.
 SELECT c.counter_slot
   FROM unnest($1::TEXT[], $2::INT8[]) AS u (video_id, counter_slot)

@@ -1,4 +1,5 @@
 -- Locks the heads, as the first statement of every write transaction. It reads no other table, because a statement that waits for a lock sees other rows as they were before the wait.
 -- Index: slots_pkey.
+-- Most rows read: len($1).
 -- Regions accessed: the slot's.
 SELECT slot, next_offset, counts_async FROM {{.Schema}}slots WHERE {{.Home ""}}slot = ANY ($1::INT8[]) ORDER BY slot FOR UPDATE;

@@ -1,5 +1,6 @@
 -- The batch's reaction rows. They need no lock, because every transaction that writes them holds their slot's head.
 -- Index: reactions_pkey.
+-- Most rows read: len($1).
 -- Regions accessed: the slot's.
 SELECT r.slot, r.video_id, r.user_id, r.reaction, r.version, r.counter_slot, r.updated_at
   FROM unnest($1::INT8[], $2::TEXT[], $3::TEXT[]) AS q (slot, video_id, user_id)

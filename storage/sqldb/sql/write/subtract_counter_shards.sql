@@ -1,5 +1,6 @@
 -- Adds the deltas that have a negative part. Their counter shards must exist: fewer rows than $5 is an error (22P02), and nothing commits.
 -- Index: counter_shards_pkey.
+-- Most rows read: len($1).
 -- Regions accessed: the counter shard's.
 WITH updated AS (
   UPDATE {{.Schema}}counter_shards AS c

@@ -1,5 +1,6 @@
 -- Updates the reactions of keys that have a row. A row whose version differs from $7 leaves fewer rows than $8. That is an error (22P02), and nothing commits.
 -- Index: reactions_pkey.
+-- Most rows read: len($1).
 -- Regions accessed: the slot's.
 WITH updated AS (
   UPDATE {{.Schema}}reactions AS r

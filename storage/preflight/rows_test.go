@@ -1,0 +1,277 @@
+package preflight_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
+	"likewise/e2e/harness/wait"
+	"likewise/storage"
+	"likewise/storage/changes"
+	"likewise/storage/cleanup"
+	"likewise/storage/erasure"
+	"likewise/storage/lists"
+	"likewise/storage/preflight"
+	"likewise/storage/projection"
+	"likewise/storage/reconcile"
+	"likewise/storage/retention"
+	"likewise/storage/schema"
+	"likewise/storage/sqlstore"
+	"likewise/storage/storagetest"
+	"likewise/storage/storagetest/jobtest"
+	"likewise/storage/transfer"
+)
+
+func TestMain(m *testing.M) { storagetest.Main(m) }
+
+// R24, R33, R45: no statement reads more rows than its header declares.
+func TestStatementsStayWithinDeclaredRows(t *testing.T) {
+	t.Parallel()
+	// In the short run, the hot video is just large enough for a recount slot by slot.
+	db := newBigDatabase(t, jobtest.Size(48_000, 1_000_000))
+	db.write("sync")
+	db.read()
+	db.list()
+	db.reconcile()
+	db.eraseAndImport()
+	db.sendRareStatements()
+	db.countAsynchronously()
+	db.deleteOldRows()
+
+	most, problems := db.results()
+	for _, name := range slices.Sorted(maps.Keys(db.declared)) {
+		t.Logf("%-34s read %7d of %s", name, most[name], db.declared[name].MostRows)
+		assert.Empty(t, problems[name], name)
+		assert.True(t, most[name] > 0 || db.declared[name].MostRows == "0", "%s was never sent, or found no row", name)
+	}
+
+	// The negative controls: a range without an end, and a key without its first column.
+	require.Contains(t, db.without("changes_read_ranges", " AND c.log_offset < q.next_offset", []int64{1}, []int64{10}, []int64{20}), "but declares")
+	if !storagetest.OnCockroachDB() { // CockroachDB may refuse the LOOKUP hint instead
+		require.Contains(t, db.without("read_reactions", "r.slot = q.slot AND ", []int64{1}, []string{"hot"}, []string{"user-1-2"}), "but declares")
+	}
+}
+
+// bigDatabase is a store with big tables, whose statements a rowChecker measures.
+type bigDatabase struct {
+	*testing.T
+	store    *sqlstore.Store
+	conn     *pgx.Conn
+	checker  *rowChecker
+	declared map[string]preflight.Statement // by name
+}
+
+// loadSQL writes about %[1]d changes, and as many reactions. The slots 0 to 3 hold half of them.
+// Half of each slot belongs to the video "hot", and one row in 20 is a tombstone. The first 1,200
+// changes of each slot, their idempotency records and all tombstones are a day old.
+const loadSQL = `
+UPDATE slots SET next_offset = 2 + div(%[1]d, 512) + CASE WHEN slot < 4 THEN div(%[1]d, 8) ELSE 0 END;
+INSERT INTO changes (slot, log_offset, video_id, user_id, previous, next, version, counter_slot, attempt_id, changed_at)
+SELECT slot, o, CASE WHEN o %% 2 = 0 THEN 'hot' ELSE 'video-' || mod(slot * 100 + o, div(%[1]d, 10)::INT8) END, CASE WHEN o = 1 THEN 'fan' ELSE 'user-' || slot || '-' || o END,
+       (o %% 40 >= 38)::INT4, (o %% 40 < 38)::INT4, o, CASE WHEN o %% 2 = 0 THEN slot ELSE 7 END, md5('')::UUID,
+       now() - CASE WHEN o <= 1200 THEN INTERVAL '1 day' ELSE INTERVAL '1 minute' END
+  FROM slots, generate_series(1, next_offset - 1) AS g (o);
+INSERT INTO reactions (slot, video_id, user_id, reaction, version, counter_slot, updated_at)
+SELECT slot, video_id, user_id, next, version, counter_slot, changed_at - previous * INTERVAL '1 day' FROM changes;
+INSERT INTO idempotency (slot, user_id, video_id, key, request_hash, previous, reaction, version, changed, expires_at)
+SELECT slot, user_id, video_id, 'key', '', previous, next, version, true, changed_at + INTERVAL '12 hours' FROM changes WHERE video_id = 'hot';
+INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)
+SELECT video_id, counter_slot, sum(reaction)::INT8, 0, 1, now() FROM reactions GROUP BY video_id, counter_slot;
+INSERT INTO videos (video_id, state, updated_at) SELECT DISTINCT video_id, 1, now() FROM counter_shards;
+INSERT INTO audits (video_id, counter_slot, repair, likes_before, dislikes_before, likes_after, dislikes_after, cause, actor, created_at)
+SELECT video_id, 7, 1, 0, 0, 0, 0, '', '', now() FROM videos;
+INSERT INTO erasures (user_hash, user_id, undo_all, cutoff, due_at) SELECT md5(video_id), '', false, now(), now() FROM videos;
+ANALYZE changes; ANALYZE reactions; ANALYZE idempotency; ANALYZE counter_shards; ANALYZE videos; ANALYZE audits; ANALYZE erasures; ANALYZE slots; ANALYZE cursors`
+
+// writesPerStep is the most changes that one call of write makes.
+const writesPerStep = 30
+
+func newBigDatabase(t *testing.T, rows int) bigDatabase {
+	t.Helper()
+	url := storagetest.URL(t)
+	db := bigDatabase{T: t, conn: storagetest.Conn(t, url), declared: map[string]preflight.Statement{}}
+	for sql := range strings.SplitSeq(fmt.Sprintf(loadSQL, rows), ";") {
+		storagetest.Exec(t, db.conn, sql)
+	}
+	size := func(sql string, more int64) string { return fmt.Sprint(jobtest.Number(t, db.conn, sql) + more) }
+	db.checker = &rowChecker{most: map[string]int64{}, problems: map[string]string{}, sizes: strings.NewReplacer(
+		"video_rows", size("SELECT count(*) FROM reactions WHERE video_id = 'hot'", 2*writesPerStep),
+		"video_tombstones", size("SELECT count(*) FROM reactions WHERE video_id = 'hot' AND reaction = 0", 2*writesPerStep),
+		"versions", size("SELECT count(*) FROM likewise_versions", 0),
+		"video_repairs", "2", "epochs", "1", "backlog", fmt.Sprint(writesPerStep),
+	)}
+	db.store = storagetest.Open(t, url, func(c *sqlstore.Config) { c.Tracer = db.checker })
+	all, err := preflight.ListStatements(db.store.Dialect(), schema.Spec{Homes: storagetest.Regions()}, "likewise")
+	require.NoError(t, err)
+	for _, s := range all {
+		if s.MostRows != "" && !slices.Contains(s.Indexes, "none") {
+			db.checker.statements.Store(s.SQL, s)
+			if _, known := db.declared[s.Name]; !known {
+				db.declared[s.Name] = s
+			}
+		}
+	}
+	jobtest.AwaitSnapshot(t, db.store.DB)
+	return db
+}
+
+func (db bigDatabase) results() (most map[string]int64, problems map[string]string) {
+	db.checker.mu.Lock()
+	defer db.checker.mu.Unlock()
+	return maps.Clone(db.checker.most), maps.Clone(db.checker.problems)
+}
+
+// ok fails the test if a call with one result has failed.
+func (db bigDatabase) ok(_ any, err error) {
+	db.Helper()
+	require.NoError(db, err)
+}
+
+// send runs a statement that the test cannot easily make the store send.
+func (db bigDatabase) send(name string, args ...any) {
+	db.Helper()
+	if s, ok := db.declared[name]; ok { // some statements exist for one database only
+		db.ok(db.store.Admin.Exec(db.Context(), s.SQL, args...))
+	}
+}
+
+// without sends a statement without one of its conditions, and returns the checker's complaint.
+func (db bigDatabase) without(name, condition string, args ...any) string {
+	s := db.declared[name]
+	s.Name, s.SQL = "broken_"+name, strings.Replace(s.SQL, condition, "", 1)
+	db.checker.statements.Store(s.SQL, s)
+	db.ok(db.store.Admin.Exec(db.Context(), s.SQL, args...))
+	_, problems := db.results()
+	return problems[s.Name]
+}
+
+// runUntil runs a job until each of the statements has found a row.
+func (db bigDatabase) runUntil(job func(context.Context), names ...string) {
+	db.Helper()
+	defer jobtest.Run(db, job)()
+	wait.Within(db, jobtest.Timeout(), fmt.Sprint("the job has sent ", names), func() bool {
+		most, problems := db.results()
+		return !slices.ContainsFunc(names, func(name string) bool { return db.declared[name].Name != "" && most[name] == 0 && problems[name] == "" })
+	})
+}
+
+// write sends new reactions, switches, undos and repeats to the big slots.
+func (db bigDatabase) write(newUser storage.UserID) {
+	for _, desired := range []storage.Reaction{storage.Dislike, storage.Dislike, storage.None, storage.Like} {
+		var sets []storage.Set
+		for slot := range storage.Slot(4) {
+			sets = append(sets, storage.Set{Slot: slot, Video: "hot", User: storage.UserID(fmt.Sprintf("user-%d-2", slot)), Desired: desired},
+				storage.Set{Slot: slot, Video: "hot", User: storage.UserID(fmt.Sprintf("user-%d-4", slot)), Desired: storage.Dislike, IdempotencyKey: "key"})
+		}
+		sets = append(sets, storage.Set{Video: "hot", User: newUser, Desired: desired})
+		for _, reply := range db.store.SetAll(db.Context(), sets...) {
+			require.NoError(db, reply.Err)
+		}
+	}
+}
+
+// read sends the reads of a page, for a user who has just reacted.
+func (db bigDatabase) read() {
+	ctx, keys := db.Context(), []storage.Key{{Video: "hot"}, {Video: "video-1"}}
+	old := time.Now().Add(-time.Hour)
+	db.ok(db.store.GetWithCounts(ctx, "user-0-2", keys, []time.Time{old, old}, storage.Primary))
+	db.ok(db.store.CountShardsOf(ctx, storage.Primary, []storage.VideoID{"hot", "video-1"}))
+	db.ok(db.store.Recount(ctx, "hot"))
+}
+
+func (db bigDatabase) list() {
+	ctx, middle := db.Context(), lists.Entry{Slot: 1, Video: "hot", User: "user-1-5"}
+	db.ok(lists.ByUser(ctx, db.store, "fan", lists.Entry{}, 20))
+	db.ok(lists.ByVideo(ctx, db.store, "hot", middle, 20))
+	db.ok(lists.ByVideo(ctx, db.store, "video-1", lists.Entry{}, 20))
+	db.ok(lists.All(ctx, db.store, middle))
+	db.ok(db.store.Videos(ctx, "hot", 100))
+	for _, start := range []changes.Start{changes.Oldest, changes.AtTime} {
+		db.ok(changes.NewReader(db.store.DB).List(ctx, changes.Request{Start: start, Time: time.Now().Add(-time.Hour), Last: storage.Slots - 1, PageSize: 1000}))
+	}
+}
+
+func (db bigDatabase) reconcile() {
+	r := reconcile.Reconciler{Store: db.store.DB, Actor: "test"}
+	storagetest.Exec(db, db.conn, "UPDATE counter_shards SET likes = likes + 1 WHERE video_id IN ('hot', 'video-1') AND counter_slot = 7")
+	jobtest.AwaitSnapshot(db, db.store.DB)
+	for _, video := range []storage.VideoID{"hot", "video-1"} {
+		db.ok(r.Reconcile(db.Context(), video))
+	}
+	for _, video := range []storage.VideoID{"", "video-3"} {
+		db.ok(r.Audits(db.Context(), video, reconcile.Audit{}, 20))
+	}
+	// The job sends these statements only after half a minute.
+	db.send("reconcile_list_recent", []int64{1}, 1)
+	db.send("reconcile_read_position")
+	db.send("reconcile_save_position", "hot")
+}
+
+func (db bigDatabase) eraseAndImport() {
+	ctx, eraser := db.Context(), erasure.Eraser{Store: db.store}
+	receipt, err := erasure.Request(ctx, db.store, "user-1-6", func(erasure.Receipt) {})
+	require.NoError(db, err)
+	require.NoError(db, erasure.Restart(ctx, db.store, "user-1-6"))
+	db.runUntil(erasure.NewJob(eraser, func() bool { return true }, zap.NewNop(), zap.NewNop(), nil).Run, "erasure_complete")
+	_, _, err = erasure.Progress(ctx, db.store, []erasure.Receipt{receipt})
+	require.NoError(db, err)
+	// Only a repeat after a restore sends these statements. It reads all pages, which would take long.
+	db.send("erasure_scan_changes", 1, 100)
+	db.send("erasure_scan_idempotency", 1, "user-1-5")
+
+	const file = "user_id,video_id,reaction,created_at\nann,video-1,1,2020-01-01"
+	for range 2 {
+		db.ok(transfer.Importer{
+			Store: db.store, Again: true, SlotOf: func(storage.VideoID, storage.UserID) storage.Slot { return 2 },
+			Reject: func(_ int, err error) { db.Error(err) }, Progress: func(int64, int64) {},
+		}.Import(ctx, io.NewSectionReader(strings.NewReader(file), 0, int64(len(file)))))
+	}
+}
+
+// sendRareStatements sends the statements of a node's start, of failures and of replicas.
+func (db bigDatabase) sendRareStatements() {
+	db.ok(db.store.Topology(db.Context()))
+	db.ok(db.store.KnownRegions(db.Context()))
+	db.ok(db.store.NextIncarnation(db.Context(), "eu-1"))
+	db.ok(db.store.NextIncarnation(db.Context(), "eu-1"))
+	db.send("read_version")
+	db.send("read_attempts", []int64{0, 1}, []int64{100, 100})
+	db.send("touch_heads", []int64{0, 1})
+	db.send("find_free_heads", []int64{0, 1})
+	follow := []any{[]string{"hot", "video-1"}, db.store.Identity()}
+	db.send("follow_many_counter_shards", follow[:len(db.declared["follow_many_counter_shards"].Parameters)]...)
+	db.runUntil(func(context.Context) {}, "beat_heartbeat")
+	db.send("follow_standby", db.store.Identity())
+	if storagetest.OnCockroachDB() {
+		storagetest.Exec(db, db.conn, "INSERT INTO moves (placement, slot, region) SELECT placement + 1, slot, region FROM placements")
+		db.send("read_placement")
+		db.send("read_moves", 1)
+	}
+}
+
+func (db bigDatabase) countAsynchronously() {
+	require.NoError(db, projection.SetMode(db.Context(), db.store.DB, projection.Async, func(int) {}))
+	db.write("async")
+	db.read()
+	jobtest.AwaitSnapshot(db, db.store.DB)
+	db.ok(reconcile.Reconciler{Store: db.store.DB}.Measure(db.Context(), "video-1"))
+	db.runUntil(projection.New(db.store.DB, storage.AllSlots, zap.NewNop(), nil).Run, "projection_advance_cursors")
+}
+
+func (db bigDatabase) deleteOldRows() {
+	slots := func() []storage.Slot { return []storage.Slot{0, 200} }
+	db.runUntil(retention.New(db.store.DB, retention.Config{Changes: time.Hour, Tombstones: time.Hour, Rate: 50_000, Slots: slots, Log: zap.NewNop()}).Run,
+		"retention_delete_changes", "retention_delete_tombstones", "retention_delete_idempotency")
+	db.ok(db.store.SetVideoState(db.Context(), "hot", storage.VideoDeleted))
+	db.runUntil(cleanup.Job{Store: db.store, Slots: slots, Log: zap.NewNop()}.Run, "cleanup_list_reactions")
+}
