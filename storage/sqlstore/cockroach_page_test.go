@@ -61,6 +61,9 @@ func TestCockroachPageReadsCounterShardsOnlyAfterRecentReactionAndFromFollower(t
 	got, err := readPage(t.Context(), s, "ann", reactedAt, storage.Follower)
 	require.NoError(t, err)
 	require.Equal(t, storage.Primary, got.Source, "the primary replaces a follower that fails")
+
+	s.Heartbeat.MinAsOf.Raise(reactedAt.Add(time.Hour)) // as after a restore
+	requireTrips(reactedAt, storage.Follower, "strong", "strong")
 }
 
 // R15: the emulator has no old snapshots. So the test changes the rows between the page's two reads.

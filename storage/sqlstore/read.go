@@ -72,7 +72,8 @@ func (s *Store) GetWithCounts(ctx context.Context, user storage.UserID, keys []s
 // On CockroachDB, a strong read of a counter shard waits for the shard's writer, but a follower read does not.
 // On PostgreSQL no read waits for a writer, so readCounts uses the primary.
 func (s *Store) readCounts(ctx context.Context, source storage.Source, user storage.UserID, keys []storage.Key) ([]reactionRow, storage.Source, error) {
-	if source == storage.Follower && s.SQL.Traits.FollowerReads {
+	// Just after a restore, a follower's snapshot still holds the reactions that the restore removed.
+	if source == storage.Follower && s.SQL.Traits.FollowerReads && s.Heartbeat.MinAsOf.Allows(s.Clock().Now().Add(-snapshotLag)) {
 		ctx, cancel := context.WithTimeout(ctx, s.Timeouts.FollowerRead)
 		defer cancel()
 		if rows, err := s.followerCounts.read(ctx, user, keys); err == nil {
