@@ -163,15 +163,13 @@ func TestLateProjectorChangesNothing(t *testing.T) {
 	require.Zero(t, repeatStep(t, func(db database) { db.setMode(t, Sync) }))
 }
 
-// R32
-func TestSynchronousCountReadVisitsNoCursor(t *testing.T) {
+// R32: the projector updates each cursor several times a second, and each count read would visit the dead index entries.
+func TestCursorUpdateWritesNoIndexEntry(t *testing.T) {
 	t.Parallel()
-	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's plan")
-	store := storagetest.Store(t)
-	var plan string
-	require.NoError(t, store.Reads.QueryRow(t.Context(), "EXPLAIN (ANALYZE, FORMAT YAML) "+store.SQL.Text("read_many_counter_shards"), []string{"cat"}).Scan(&plan))
-	require.Contains(t, plan, "cursors_async")
-	require.NotRegexp(t, "Rows Removed by Filter: [1-9]", plan)
+	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's statistics")
+	conn := storagetest.Conn(t, storagetest.URL(t))
+	storagetest.Exec(t, conn, "BEGIN; UPDATE cursors SET as_of = now() WHERE name = 'counts' AND slot = 255") // the last page has room
+	require.EqualValues(t, 1, jobtest.Number(t, conn, "SELECT pg_stat_get_xact_tuples_hot_updated('cursors'::REGCLASS)"))
 }
 
 // R32

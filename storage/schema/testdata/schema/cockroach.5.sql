@@ -226,7 +226,7 @@ CREATE TABLE IF NOT EXISTS public.cursors (
     CONSTRAINT cursors_slot_check CHECK (slot BETWEEN 0 AND 255)
 ) LOCALITY REGIONAL BY ROW AS home_region;
 
--- Count reads find the cursors of asynchronous slots. With synchronous counting, the index has no entry with the name 'counts'.
+-- Count reads find the cursors of asynchronous slots. With synchronous counting, the index has no entry with the name 'counts'. PostgreSQL has no such index: with as_of in an index, each update by the projector would leave dead index entries for count reads to visit.
 CREATE INDEX CONCURRENTLY IF NOT EXISTS cursors_async ON public.cursors (name, slot, as_of) WHERE as_of < 'infinity';
 
 -- Every slot starts with synchronous counting, which has the as-of 'infinity' and ignores next_offset.

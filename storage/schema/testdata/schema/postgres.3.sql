@@ -148,9 +148,6 @@ CREATE TABLE IF NOT EXISTS public.cursors (
     CONSTRAINT cursors_slot_check CHECK (slot BETWEEN 0 AND 255)
 );
 
--- Count reads find the cursors of asynchronous slots. With synchronous counting, the index has no entry with the name 'counts'.
-CREATE INDEX CONCURRENTLY IF NOT EXISTS cursors_async ON public.cursors (name, slot, as_of) WHERE as_of < 'infinity';
-
 -- Every slot starts with synchronous counting, which has the as-of 'infinity' and ignores next_offset.
 INSERT INTO public.cursors (name, slot, next_offset, as_of, updated_at)
 SELECT 'counts', g, 1, 'infinity'::TIMESTAMPTZ, now() FROM generate_series(0, 255) AS t (g) ON CONFLICT (name, slot) DO NOTHING;

@@ -1,5 +1,5 @@
 -- The cursor and the committed head of asynchronous slots: of the slots $1, and of slots whose cursor was not written for $2 seconds. now() is taken before the snapshot, so every write acknowledged before now() lies before its head.
--- Index: cursors_async, slots_pkey.
+-- Index: cursors_pkey, cursors_async, slots_pkey.
 -- Most rows read: 2 * 256.
 -- Regions accessed: all.
 SELECT k.slot, k.next_offset, k.as_of, s.next_offset, now()

@@ -1,5 +1,5 @@
 -- The counter shards of many videos in one snapshot of a hot standby. The as-of is NULL unless the server is a standby whose heartbeat has the identity $2.
--- Index: counter_shards_pkey, videos_pkey, heartbeat_pkey, cursors_async.
+-- Index: counter_shards_pkey, videos_pkey, heartbeat_pkey, cursors_pkey.
 -- Most rows read: 257 * len($1) + 256 + 2.
 -- Regions accessed: all, by local replicas.
 SELECT CASE WHEN pg_is_in_recovery() AND (SELECT i.identity FROM {{.Schema}}heartbeat AS i WHERE i.name = 'primary') = $2::TEXT

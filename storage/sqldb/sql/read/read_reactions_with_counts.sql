@@ -1,7 +1,7 @@
 -- Reactions with their videos' stored counts and the counts' as-of, in one snapshot. On CockroachDB it is normally a follower read.
 -- The last column is as in read_reply_counts. It is -1 if the key has no change among the first $4 uncounted changes of its slot, and more changes follow.
 -- OFFSET 0 makes PostgreSQL sum the counter shards once for each key, not once for each change.
--- Index: reactions_pkey, cursors_async, counter_shards_pkey, changes_pkey.
+-- Index: reactions_pkey, cursors_pkey, cursors_async, counter_shards_pkey, changes_pkey.
 -- Most rows read: (259 + min($4, backlog)) * len($1) + 256.
 -- Regions accessed: all, by local replicas.
 SELECT DISTINCT ON (q.place) coalesce(r.reaction, 0)::INT2, coalesce(r.version, 0)::INT8, least(now(), {{.ProjectedAsOf}}), q.likes, q.dislikes,
