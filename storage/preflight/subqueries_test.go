@@ -33,7 +33,7 @@ func correlatedLimits(t Statement) []string {
 }
 
 // mayBeCorrelated reports whether a subquery is LATERAL, uses a table that it does not declare, or
-// compares two unqualified columns. One of these two columns may belong to an outer row.
+// compares a column with an unqualified column. The unqualified column may belong to an outer row.
 func mayBeCorrelated(sql string) bool {
 	for _, used := range regexp.MustCompile(`\b([a-z_]\w*)\.[a-z_]`).FindAllStringSubmatch(sql, -1) {
 		if used[1] != "pg_catalog" && !regexp.MustCompile(`\b(?:as|from|join) `+used[1]+`(?:[^\w.]|$)`).MatchString(sql) {
@@ -41,7 +41,8 @@ func mayBeCorrelated(sql string) bool {
 		}
 	}
 	sql = regexp.MustCompile(`\b(?:true|false|any|interval|case)\b`).ReplaceAllString(sql, "0")
-	return regexp.MustCompile(`^lateral|[ (][a-z_]\w* *[<=>]+ *[a-z_]\w*[ )]`).MatchString(sql)
+	const unqualified, compared = `[a-z_]\w*`, ` *[<=>]+ *`
+	return regexp.MustCompile(`^lateral|[\s(](?:` + column + compared + unqualified + `|` + unqualified + compared + column + `)[\s)]`).MatchString(sql)
 }
 
 // subqueryBounds finds inequalities between columns and a value from a subquery. CockroachDB uses such a
@@ -97,6 +98,8 @@ func TestSubqueryRulesDetectEachSpelling(t *testing.T) {
 		{1, 0, slots + " where exists(select 1 from changes where slot = q.wanted fetch first 1 row only)"},
 		{1, 0, slots + " ORDER BY ARRAY(SELECT log_offset FROM changes WHERE slot = wanted LIMIT 9)"},
 		{1, 0, "SELECT (SELECT e.log_offset FROM changes AS e WHERE e.slot = slots.slot ORDER BY e.log_offset DESC LIMIT 1) FROM slots"},
+		{1, 0, slots + " WHERE EXISTS (SELECT 1 FROM changes AS c WHERE c.slot = wanted LIMIT 1)"},
+		{1, 0, slots + " WHERE EXISTS (SELECT 1 FROM changes AS c WHERE wanted = c.slot\n LIMIT 1)"},
 		{2, 0, slots + " WHERE 0 = (SELECT count(*) FROM (SELECT 1 FROM changes WHERE slot = q.wanted LIMIT 9) AS c)"},
 		{0, 2, "DELETE FROM changes WHERE log_offset >= (SELECT first_offset FROM due) AND log_offset < (SELECT next_offset FROM due) RETURNING 1"},
 		{0, 1, "SELECT 1 FROM reactions AS r WHERE (r.updated_at <= least(now() - $2::FLOAT8 * INTERVAL '1 second', (SELECT min(as_of) FROM cursors)))"},

@@ -224,9 +224,11 @@ func (s *Sweeper) findOverdue(ctx context.Context, t table) (slots []oldestRow, 
 	return slots, nil
 }
 
-// deleteBatch deletes a slot's oldest expired rows. In the log it stops at head, which must come from an
-// earlier snapshot. A read beyond a committed head would wait for running writes. Also, a switch to
-// asynchronous counting after readBounds affects only changes from head on.
+// deleteBatch deletes a slot's oldest expired rows.
+//
+// In the log, deleteBatch stops at head, which must come from an earlier snapshot. On CockroachDB, a read
+// beyond head would wait for running writes. If the slot becomes asynchronous during the batch, the
+// projector needs no change before head.
 func (s *Sweeper) deleteBatch(ctx context.Context, t table, slot storage.Slot, head int64) (n int64, err error) {
 	defer prometheus.NewTimer(s.batchSeconds).ObserveDuration()
 	err = s.store.Sweep(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
@@ -257,7 +259,8 @@ func (s *Sweeper) deleteBatch(ctx context.Context, t table, slot storage.Slot, h
 	return n, nil
 }
 
-// readBounds takes one round trip, and locks no row.
+// readBounds returns the range that the sweeper may delete in each slot. It omits a slot that lacks the
+// projector's cursor, as during a restore.
 func (t table) readBounds(ctx context.Context, tx *sqldb.Tx, slots []storage.Slot) (all []bounds, err error) {
 	tx.Queue("retention_read_bounds", slots, "sweep_"+t.name, t.keep.Seconds()).Query(sqldb.AppendTo(&all, pgx.RowToStructByPos[bounds]))
 	err = tx.Flush(ctx)

@@ -161,6 +161,28 @@ func TestTombstoneStaysIfItsSlotBecomesAsynchronousDuringTheBatch(t *testing.T) 
 	require.EqualValues(t, 1, db.count(t)[1])
 }
 
+// R28
+func TestMissingHeadKeepsOnlyItsOwnLog(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t, atOnce)
+	jobtest.Write(t, db.writer, "cat", "ann", storage.Like)
+	jobtest.Write(t, db.writer, "cat", "bob", storage.Like)
+	storagetest.Exec(t, db.conn, "DELETE FROM slots WHERE slot = (SELECT min(slot) FROM changes)")
+	db.sweep(t)
+	require.EqualValues(t, 1, db.count(t)[0])
+}
+
+// R28, R50
+func TestTimeOfNewestDeletedChangeNeverMovesBack(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t, atOnce)
+	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
+	storagetest.Exec(t, db.conn, "UPDATE changes SET changed_at = '2000-01-01' WHERE log_offset = 2")
+	db.tables[0].batch = 1
+	db.sweep(t)
+	require.EqualValues(t, 3, jobtest.Number(t, db.conn, "SELECT max(next_offset) FROM cursors WHERE name = 'sweep_changes' AND as_of > '2001-01-01'"))
+}
+
 // R28, R50
 func TestEmptiedLogKeepsItsEnd(t *testing.T) {
 	t.Parallel()

@@ -1,5 +1,5 @@
--- Deletes the changes between the offsets $2 and $3, which are the start of a slot's log, and moves the cursor.
--- The cursor's as_of is the time of the newest deleted change. It tells the change stream from when the log is complete.
+-- Deletes a slot's changes from the offset $2 up to, and without, $3, and moves the cursor. $2 must be the start of the log, so that the log keeps no gap.
+-- The cursor's as_of is the time of the newest deleted change. It tells the change stream from when the log is complete. A later offset may have an earlier time.
 -- Index: changes_pkey, cursors_pkey.
 -- Most rows read: $3 - $2 + 1.
 -- Regions accessed: the slot's.
@@ -8,5 +8,5 @@ WITH deleted AS (
 moved AS (
   INSERT INTO {{.Schema}}cursors (name, slot, next_offset, as_of, updated_at)
   SELECT 'sweep_changes', $1::INT8, max(log_offset) + 1, max(changed_at), now() FROM deleted HAVING count(*) > 0
-      ON CONFLICT (name, slot) DO UPDATE SET next_offset = excluded.next_offset, as_of = excluded.as_of, updated_at = now() RETURNING 1)
+      ON CONFLICT (name, slot) DO UPDATE SET next_offset = excluded.next_offset, as_of = greatest(cursors.as_of, excluded.as_of), updated_at = now() RETURNING 1)
 SELECT count(*) FROM deleted;

@@ -1,6 +1,6 @@
 -- For each slot in $1: the offsets and the times between which the sweeper with the cursor $2 may delete rows that are older than $3 seconds.
 -- The times always include the rows that expired in the last minute: a row commits some seconds after its timestamp, so an earlier batch may have missed it.
--- Unprojected changes stay, and so do their tombstones. No other code lists the log's consumers.
+-- The bounds exclude the changes that the projector has not read, and their tombstones. A new consumer of the log needs a bound here.
 -- Index: cursors_pkey.
 -- Most rows read: 2 * len($1).
 -- Regions accessed: the slot's.
