@@ -94,23 +94,31 @@ func (j Job) cleanVideo(ctx context.Context, v video) error {
 }
 
 func (j Job) cleanSlot(ctx context.Context, v video, slot storage.Slot) error {
+	type row struct {
+		User     storage.UserID
+		Reaction storage.Reaction
+	}
 	var after storage.UserID
 	for {
-		users, err := sqldb.Collect(ctx, j.Store.Snapshot, pgx.RowTo[storage.UserID], "cleanup_list_reactions", slot, v.ID, after, chunk)
+		rows, err := sqldb.Collect(ctx, j.Store.Snapshot, pgx.RowToStructByPos[row], "cleanup_list_reactions", slot, v.ID, after, chunk)
 		if err != nil {
 			return err
 		}
 		var removals errgroup.Group
-		for _, user := range users {
+		var pause time.Duration
+		for _, r := range rows {
+			if after = r.User; r.Reaction == storage.None {
+				continue
+			}
+			pause += pausePerRemoval
 			removals.Go(func() error {
-				_, err := j.Store.Set(ctx, storage.Set{Slot: slot, Video: v.ID, User: user, Desired: storage.None, DeletedGeneration: v.Generation, Cause: storage.CauseCleanup})
+				_, err := j.Store.Set(ctx, storage.Set{Slot: slot, Video: v.ID, User: r.User, Desired: storage.None, DeletedGeneration: v.Generation, Cause: storage.CauseCleanup})
 				return err
 			})
 		}
-		storage.Sleep(ctx, time.Duration(len(users))*pausePerRemoval)
-		if err := removals.Wait(); err != nil || len(users) < chunk {
+		storage.Sleep(ctx, pause)
+		if err := removals.Wait(); err != nil || len(rows) < chunk {
 			return err
 		}
-		after = users[len(users)-1]
 	}
 }

@@ -16,8 +16,12 @@ import (
 	"likewise/storage/sqlstore"
 )
 
-// slotsPerStatement is how many slots one query for a video's reactions reads. CockroachDB may read a page from each slot.
-const slotsPerStatement = 16
+const (
+	// slotsPerStatement is how many slots one query for a video's reactions reads. CockroachDB may read a page from each slot.
+	slotsPerStatement = 16
+	// maxRowsPerStatement limits a query that skips a long run of tombstones.
+	maxRowsPerStatement = 10_000
+)
 
 // Entry is a row of the table reactions. The zero Entry is the position before the first page.
 type Entry struct {
@@ -41,13 +45,21 @@ func ByUser(ctx context.Context, store *sqlstore.Store, user storage.UserID, aft
 // ByVideo lists up to limit reactions to a video, by slot and user. after is the previous page's last
 // entry; only its Slot and User matter.
 func ByVideo(ctx context.Context, store *sqlstore.Store, video storage.VideoID, after Entry, limit int) (page []Entry, err error) {
-	for slots := range slices.Chunk(storage.AllSlots()[after.Slot:], slotsPerStatement) {
-		entries, err := read(ctx, store, "lists_by_video", video, slots[0], after.User, slots[1:], limit-len(page))
-		if page, after.User = append(page, entries...), ""; err != nil || len(page) == limit {
-			return page, err
+	size := limit
+	for slots := storage.AllSlots()[after.Slot:]; len(slots) > 0 && len(page) < limit; {
+		next := min(len(slots), slotsPerStatement)
+		rows, err := read(ctx, store, "lists_by_video", video, slots[0], after.User, slots[1:next], size)
+		if err != nil {
+			return nil, err
 		}
+		if after.User = ""; len(rows) == size { // these slots may have more rows
+			after, size = rows[size-1], min(2*size, maxRowsPerStatement)
+			next = int(after.Slot - slots[0])
+		}
+		slots = slots[next:]
+		page = append(page, slices.DeleteFunc(rows, func(e Entry) bool { return e.Reaction == storage.None })...)
 	}
-	return page, nil
+	return page[:min(len(page), limit)], nil
 }
 
 // All returns the next page of all reactions in key order, including tombstones (reactions set to

@@ -106,9 +106,8 @@ func newBigDatabase(t *testing.T, rows int) bigDatabase {
 	size := func(sql string, more int64) string { return fmt.Sprint(jobtest.Number(t, db.conn, sql) + more) }
 	db.checker = &rowChecker{most: map[string]int64{}, problems: map[string]string{}, sizes: strings.NewReplacer(
 		"video_rows", size("SELECT count(*) FROM reactions WHERE video_id = 'hot'", 2*writesPerStep),
-		"video_tombstones", size("SELECT count(*) FROM reactions WHERE video_id = 'hot' AND reaction = 0", 2*writesPerStep),
 		"versions", size("SELECT count(*) FROM likewise_versions", 0),
-		"video_repairs", "2", "epochs", "1", "backlog", fmt.Sprint(writesPerStep),
+		"epochs", "1", "backlog", fmt.Sprint(writesPerStep),
 	)}
 	db.store = storagetest.Open(t, url, func(c *sqlstore.Config) { c.Tracer = db.checker })
 	all, err := preflight.ListStatements(db.store.Dialect(), schema.Spec{Homes: storagetest.Regions()}, "likewise")

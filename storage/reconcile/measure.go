@@ -193,7 +193,7 @@ func (m *measurement) queueRows(tx *sqldb.Tx, slots []storage.Slot, limit int64)
 // the sums differ from the video's reaction rows, a repair may follow. For that repair, it reads how
 // often each shard was repaired before, and checks that no database restore is running.
 func (m *measurement) readStored(ctx context.Context, tx *sqldb.Tx) error {
-	var slot, repairs int64
+	var slot int64
 	var sum storage.Tally
 	var backlogs []logRange
 	tx.Queue("reconcile_read_shards", m.video).Query(sqldb.ForEach([]any{&slot, &sum.Likes, &sum.Dislikes}, func() {
@@ -206,7 +206,11 @@ func (m *measurement) readStored(ctx context.Context, tx *sqldb.Tx) error {
 	if err := m.addChanges(ctx, tx, backlogs, &m.stored); err != nil || m.stored == m.recount {
 		return err
 	}
-	tx.Queue("reconcile_read_repairs", m.video).Query(sqldb.ForEach([]any{&slot, &repairs}, func() { m.repairs[slot] = repairs }))
+	for _, slot := range storage.AllSlots() {
+		if m.stored[slot] != m.recount[slot] {
+			tx.Queue("reconcile_read_repairs", m.video, slot).Query(sqldb.ForEach([]any{&m.repairs[slot]}, func() {}))
+		}
+	}
 	return checkSource(ctx, tx)
 }
 

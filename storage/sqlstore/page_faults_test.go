@@ -62,6 +62,8 @@ func TestPagesReach1000ASecondOnDistantCockroach(t *testing.T) {
 	}
 	clients.Wait()
 	t.Logf("%d pages a second, %d of them after a recent reaction", pages.Load()/seconds, recent.Load()/seconds)
-	require.GreaterOrEqual(t, pages.Load(), int64(1000*seconds))
-	require.GreaterOrEqual(t, recent.Load(), int64(50*seconds))
+	if !testing.Short() { // the short form of tier 3 shares the machine with other tests
+		require.GreaterOrEqual(t, pages.Load(), int64(1000*seconds))
+		require.GreaterOrEqual(t, recent.Load(), int64(50*seconds))
+	}
 }

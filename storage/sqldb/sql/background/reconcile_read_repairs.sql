@@ -1,5 +1,5 @@
--- The number of the newest audit record of each counter shard of a video.
+-- The number of the newest audit record of a counter shard.
 -- Index: audits_pkey.
--- Most rows read: video_repairs.
--- Regions accessed: all.
-SELECT counter_slot, max(repair) FROM {{.Schema}}audits WHERE video_id = $1::TEXT GROUP BY counter_slot;
+-- Most rows read: 1.
+-- Regions accessed: the counter shard's.
+SELECT repair FROM {{.Schema}}audits WHERE video_id = $1::TEXT AND counter_slot = $2::INT8 ORDER BY repair DESC LIMIT 1;
