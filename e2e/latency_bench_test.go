@@ -74,7 +74,7 @@ func startWithPrimaryInEU(b *testing.B, betweenNodes, toPrimary wan.RTT) *testcl
 func reportWriteLatency(b *testing.B, c *testcluster.Cluster) {
 	const perSecond, videos = 150, 1000
 	const warmUp, measured = 4 * perSecond, 14 * perSecond
-	random := rand.New(rand.NewPCG(1, 1)) //nolint:gosec // every run gets the same load
+	random := rand.New(rand.NewPCG(1, 1)) // every run gets the same load
 	latencies, due := make([]time.Duration, warmUp+measured), time.Now()
 	var calls sync.WaitGroup
 	var failed atomic.Int64
