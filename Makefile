@@ -11,7 +11,7 @@ BUNDLE := go tool -modfile=proto/tools/go.mod esbuild --bundle --minify --format
 CLIENT := regions/web/likewise.js
 LAB    := cmd/likewise/internal/lab
 
-JOB_PACKAGES := $(addprefix ./storage/,projection reconcile retention cleanup erasure transfer changes)
+JOB_PACKAGES := $(addprefix ./storage/,projection reconcile retention cleanup erasure transfer lists changes)
 
 # DB=cockroach needs the program cockroach on the PATH or in COCKROACH_BINARY. Nothing downloads it.
 DB ?= postgres

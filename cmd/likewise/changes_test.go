@@ -70,7 +70,7 @@ func relayTo(t *testing.T, n *running, cursorFile string, receive func(body []by
 // R27
 func TestChangesPrintsTheLogOfANode(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, new(bench).alone(storagetest.EmptyURL(t)))
+	n := startNode(t, append(new(bench).alone(storagetest.EmptyURL(t)), "--deadline", "30s"))
 	likeCat(t, n, "Anna B")
 	changes := []string{"changes", "--addr", n.ops, "--dev-secret"}
 	for flags, lines := range map[string]int{"": 1, "--from 1h --cause import,user": 1, "--cause import": 0, "--from now": 0} {
@@ -126,7 +126,7 @@ func TestChangesWithoutFollowRereadsTokenFileAndFailsWithNode(t *testing.T) {
 func TestRelayFollowsANodeThroughRestoreUntilCursorExpires(t *testing.T) {
 	t.Parallel()
 	database, cursorFile := storagetest.EmptyURL(t), filepath.Join(t.TempDir(), "cursor")
-	n := startNode(t, new(bench).alone(database))
+	n := startNode(t, append(new(bench).alone(database), "--deadline", "30s"))
 	conn := storagetest.Conn(t, database)
 	var received logBuffer
 	args := relayTo(t, n, cursorFile, func(body []byte) { _, _ = received.Write(body) })

@@ -26,7 +26,7 @@ func TestCockroachRestoreDropsCachedCounts(t *testing.T) {
 	url := gateway.URL(conn.Config().Database)
 	status, _, stderr := invoke(t, "migrate", "--regions", "eu", "--database-url", url)
 	require.Equal(t, statusOK, status, stderr)
-	n := startNode(t, []string{"serve", "--region", "eu", "--listen", "127.0.0.1:0", "--database-url", url, "--dev-secret"})
+	n := startNode(t, []string{"serve", "--region", "eu", "--listen", "127.0.0.1:0", "--database-url", url, "--dev-secret", "--deadline", "30s"})
 	token, err := mintUser("alice", time.Hour)
 	require.NoError(t, err)
 	awaitCounts := func(want string) {

@@ -105,7 +105,7 @@ func (j Job) cleanSlot(ctx context.Context, v video, slot storage.Slot) error {
 			return err
 		}
 		var removals errgroup.Group
-		var pause time.Duration
+		pause := pausePerRemoval // also for a chunk of tombstones
 		for _, r := range rows {
 			if after = r.User; r.Reaction == storage.None {
 				continue

@@ -90,6 +90,8 @@ SELECT video_id, counter_slot, sum(reaction)::INT8, 0, 1, now() FROM reactions G
 INSERT INTO videos (video_id, state, updated_at) SELECT DISTINCT video_id, 1, now() FROM counter_shards;
 INSERT INTO audits (video_id, counter_slot, repair, likes_before, dislikes_before, likes_after, dislikes_after, cause, actor, created_at)
 SELECT video_id, 7, 1, 0, 0, 0, 0, '', '', now() FROM videos;
+INSERT INTO audits (video_id, counter_slot, repair, likes_before, dislikes_before, likes_after, dislikes_after, cause, actor, created_at)
+SELECT video_id, 7, n, 0, 0, 0, 0, '', '', now() - n * INTERVAL '1 second' FROM videos, generate_series(2, 100) AS g (n) WHERE video_id IN ('video-1', 'video-3');
 INSERT INTO erasures (user_hash, user_id, undo_all, cutoff, due_at) SELECT md5(video_id), '', false, now(), now() FROM videos;
 ANALYZE changes; ANALYZE reactions; ANALYZE idempotency; ANALYZE counter_shards; ANALYZE videos; ANALYZE audits; ANALYZE erasures; ANALYZE slots; ANALYZE cursors`
 

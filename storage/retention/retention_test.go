@@ -150,6 +150,7 @@ func TestUnprojectedChangesAndTheirTombstonesStay(t *testing.T) {
 // R28, R32
 func TestTombstoneStaysIfItsSlotBecomesAsynchronousDuringTheBatch(t *testing.T) {
 	t.Parallel()
+	storagetest.NeedsPostgreSQL(t, "it reads lock waits from pg_locks")
 	db := newDatabase(t, atOnce)
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
 	storagetest.Exec(t, db.conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE")

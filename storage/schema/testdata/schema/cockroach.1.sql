@@ -251,7 +251,7 @@ CREATE TABLE IF NOT EXISTS public.audits (
 CREATE INDEX IF NOT EXISTS audits_by_time ON public.audits (created_at, video_id, counter_slot);
 
 -- The audit records of one video are listed newest first.
-CREATE INDEX IF NOT EXISTS audits_by_video ON public.audits (video_id, created_at, counter_slot);
+CREATE INDEX CONCURRENTLY IF NOT EXISTS audits_by_video ON public.audits (video_id, created_at, counter_slot);
 
 -- The sweeper finds tombstones by their age.
 CREATE INDEX CONCURRENTLY IF NOT EXISTS reactions_tombstones ON public.reactions (slot, updated_at) WHERE reaction = 0;
