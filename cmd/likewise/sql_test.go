@@ -18,7 +18,7 @@ func TestSQLListsStatements(t *testing.T) {
 	require.Contains(t, stdout, `PRIMARY REGION "eu" REGIONS "us", "ap" SURVIVE REGION FAILURE; -- schema`)
 	require.Contains(t, stdout, "WHERE home_region = 'ap' AND slot = ANY ($1::INT8[]) ORDER BY slot FOR UPDATE; -- write, lock_heads in ap")
 	for line := range strings.Lines(stdout) {
-		require.Regexp(t, `^[A-Za-z].*; -- [a-z]+, .*: .* Regions accessed: .*\.\n$`, line)
+		require.Regexp(t, `^\(?[A-Za-z].*; -- [a-z]+, .*: .* Regions accessed: .*\.\n$`, line)
 	}
 
 	status, stdout, stderr = invoke(t, "sql", "--dialect", "postgres", "--regions", "eu", "--json")
