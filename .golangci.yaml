@@ -75,45 +75,51 @@ linters:
           files: ["**/regions/**"]
           deny:
             - { pkg: likewise/cmd, desc: imports go cmd → regions → routing and storage }
+        # Commands share code only through cli. Only the tools may use another command's package.
+        cmd-commands:
+          files: ["**/cmd/likewise/internal/**", "!**/cmd/likewise/internal/tools/**", "!$test"]
+          list-mode: lax
+          allow: [likewise/cmd/likewise/internal/cli, likewise/cmd/likewise/internal/relay] # changes uses the relay's reader
+          deny: [{ pkg: likewise/cmd, desc: "move the shared code to internal/cli" }]
         # Each package of storage imports the contract, and only packages below itself.
         storage-contract:
-          files: ["**/storage/*.go", "**/storage/guard/*.go", "**/storage/ddl/*.go", "**/storage/naive/*.go", "**/storage/labdb/*.go", "!$test"]
+          files: ["**/storage/*.go", "**/storage/guard/*.go", "!$test"]
           list-mode: lax
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
-        storage-connections:
-          files: ["**/storage/oldsnapshot/*.go", "**/storage/pooler/*.go", "**/storage/primary/*.go", "!$test"]
+        storage-pgsession:
+          files: ["**/storage/sqldb/pgsession/*.go", "!$test"]
           list-mode: lax
-          allow: [likewise/storage/guard, likewise/storage/pooler]
+          allow: [likewise/storage/guard]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-sqldb:
           files: ["**/storage/sqldb/*.go", "!$test"]
           list-mode: lax
-          allow: [likewise/storage/ddl, likewise/storage/guard, likewise/storage/oldsnapshot, likewise/storage/pooler, likewise/storage/primary]
+          allow: [likewise/storage/guard, likewise/storage/sqldb/pgsession]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-parts:
           files: ["**/storage/txn/*.go", "**/storage/counts/*.go", "**/storage/schema/*.go", "!$test"]
           list-mode: lax
-          allow: [likewise/storage/ddl, likewise/storage/guard, likewise/storage/oldsnapshot, likewise/storage/pooler, likewise/storage/primary, likewise/storage/sqldb]
+          allow: [likewise/storage/guard, likewise/storage/sqldb]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-jobs:
-          files: ["**/storage/groupcommit/*.go", "**/storage/projection/*.go", "**/storage/reconcile/*.go", "**/storage/retention/*.go", "!$test"]
+          files: ["**/storage/groupcommit/*.go", "**/storage/projection/*.go", "**/storage/reconcile/*.go", "!$test"]
           list-mode: lax
           allow: [likewise/storage/guard, likewise/storage/sqldb, likewise/storage/txn]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-store:
           files: ["**/storage/sqlstore/*.go", "**/storage/preflight/*.go", "!$test"]
           list-mode: lax
-          allow: [likewise/storage/ddl, likewise/storage/guard, likewise/storage/oldsnapshot, likewise/storage/pooler, likewise/storage/primary, likewise/storage/counts, likewise/storage/groupcommit, likewise/storage/schema, likewise/storage/sqldb, likewise/storage/txn]
+          allow: [likewise/storage/guard, likewise/storage/counts, likewise/storage/groupcommit, likewise/storage/schema, likewise/storage/sqldb, likewise/storage/txn]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         storage-features:
-          files: ["**/storage/changes/*.go", "**/storage/cleanup/*.go", "**/storage/erasure/*.go", "**/storage/lists/*.go", "**/storage/transfer/*.go", "!$test"]
+          files: ["**/storage/changes/*.go", "**/storage/erasure/*.go", "**/storage/retention/*.go", "**/storage/transfer/*.go", "!$test"]
           list-mode: lax
-          allow: [likewise/storage/erasure, likewise/storage/guard, likewise/storage/lists, likewise/storage/sqldb, likewise/storage/sqlstore]
+          allow: [likewise/storage/erasure, likewise/storage/guard, likewise/storage/sqldb, likewise/storage/sqlstore]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         regions-storage:
           files: ["**/regions/**", "!$test"]
           list-mode: lax
-          allow: [likewise/storage/changes, likewise/storage/erasure, likewise/storage/guard, likewise/storage/lists, likewise/storage/reconcile, likewise/storage/sqlstore]
+          allow: [likewise/storage/changes, likewise/storage/erasure, likewise/storage/guard, likewise/storage/reconcile, likewise/storage/sqlstore]
           deny: [{ pkg: likewise/storage/, desc: "imports go down: see storage/doc.go" }]
         # Each package of regions imports only packages of lower rows.
         regions-row-1:
@@ -149,7 +155,7 @@ linters:
           deny:
             - { pkg: github.com/hashicorp/memberlist, desc: only routing/membership/memberlist.go imports memberlist }
         pgx:
-          files: ["$all", "!**/cmd/likewise/internal/bench/bulk/**", "!**/deploy/local/**", "!**/e2e/**", "!**/storage/**"]
+          files: ["$all", "!**/cmd/likewise/internal/tools/bench/**", "!**/cmd/likewise/internal/tools/naive/**", "!**/deploy/local/**", "!**/e2e/**", "!**/storage/**"]
           deny:
             - { pkg: github.com/jackc/pgx, desc: SQL is known in storage only }
             - { pkg: github.com/cockroachdb/cockroach-go, desc: SQL is known in storage only }
@@ -166,10 +172,10 @@ linters:
             - { pkg: likewise/e2e, desc: no test helper in the binary }
             - { pkg: likewise/regions/internal/testkit, desc: no test helper in the binary }
             - { pkg: likewise/storage/storagetest, desc: no test helper in the binary }
-        packages:
-          files: ["$all", "!$test", "!**/cmd/**", "!**/e2e/**", "!**/deploy/**", "!**/storage/storagetest/**"]
+        deploy:
+          files: ["$all", "!$test", "!**/cmd/likewise/internal/tools/**", "!**/e2e/**", "!**/deploy/**", "!**/storage/storagetest/**"]
           deny:
-            - { pkg: likewise/deploy, desc: "a node knows nothing of how it is deployed; cmd and tests do" }
+            - { pkg: likewise/deploy, desc: "only the tools of cmd and tests start a deployment" }
         # One way to do a thing.
         choices:
           # memberlist and http.Server accept only a *log.Logger.
@@ -312,10 +318,6 @@ linters:
       - path: ^(regions/.*|storage/sqlstore/sharedread_queue)_test\.go$
         linters: [forbidigo]
         text: time\.Sleep
-      # The tests of cmd still poll with testify.
-      - path: ^cmd/
-        linters: [forbidigo]
-        text: Eventually|Never
       # main owns the exit code.
       - path: ^(cmd/likewise|e2e/compare)/main\.go$
         linters: [forbidigo]

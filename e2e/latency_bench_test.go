@@ -21,7 +21,7 @@ import (
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/verify"
 	"likewise/storage"
-	"likewise/storage/storagetest/jobtest"
+	"likewise/storage/storagetest"
 )
 
 // R36: BenchmarkWriteLatency measures writes in three regions that are 80 ms apart. Each client calls a node of its own region.
@@ -61,11 +61,11 @@ func startWithPrimaryInEU(b *testing.B, betweenNodes, toPrimary wan.RTT) *testcl
 		require.NoError(b, err)
 		primaryURLs[region], standbyURLs[region] = delayed.String(), standby.URL("likewise")
 	}
-	jobtest.Run(b, func(ctx context.Context) { _ = links.Run(ctx) }) // a failed link makes the writes fail
+	storagetest.RunJob(b, func(ctx context.Context) { _ = links.Run(ctx) }) // a failed link makes the writes fail
 	return testcluster.StartWithProductDefaults(b, cluster.Config{
 		RTT: betweenNodes, DatabaseURL: direct.String(),
 		DatabaseURLOf: func(node string) string { return primaryURLs[strings.Split(node, "-")[0]] },
-		ReplicaURLOf:  func(region string) string { return standbyURLs[region] },
+		FollowerURLOf: func(region string) string { return standbyURLs[region] },
 	})
 }
 

@@ -17,7 +17,7 @@ import (
 	"likewise/e2e/harness/wait"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/verify"
-	"likewise/storage/storagetest/jobtest"
+	"likewise/storage/storagetest"
 )
 
 // The default rate limit: a user may add 50 new reactions at once, and 10 more each second.
@@ -28,7 +28,7 @@ const reactionBurst, reactionsPerSecond = 50, 10
 // reaction, switch between like and dislike, and repeat the current reaction. Other users are not affected.
 func TestRateLimitAcrossNodesBoundsOneUsersNewReactions(t *testing.T) {
 	t.Parallel()
-	c := testcluster.Start(t, cluster.Config{NodesPerRegion: jobtest.Size(1, 2), DefaultLimits: true})
+	c := testcluster.Start(t, cluster.Config{NodesPerRegion: storagetest.Size(1, 2), DefaultLimits: true})
 	for _, tc := range []struct {
 		name     string
 		video    func() string
@@ -40,12 +40,12 @@ func TestRateLimitAcrossNodesBoundsOneUsersNewReactions(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			user, began, i := newLimitedUser(t, c), time.Now(), 0
 			require.True(t, user.set(0, "liked", like))
-			stop := user.flood(jobtest.Size(12, 6), tc.video) // a node delays each refusal, so more callers end the test sooner
+			stop := user.flood(storagetest.Size(12, 6), tc.video) // a node delays each refusal, so more callers end the test sooner
 			wait.Until(t, "the limit has refused many likes", func() bool {
 				require.True(t, user.set(i/2, "liked", like+likewisev1.Reaction(i/2%2)), "the limit refused a switch or a no-op")
 				require.True(t, newLimitedUser(t, c).set(i, "cat", like), "the limit refused another user")
 				i++
-				return i >= 4 && user.refused.Load() >= jobtest.Size[int64](60, 1000)
+				return i >= 4 && user.refused.Load() >= storagetest.Size[int64](60, 1000)
 			})
 			stop()
 			ratio := float64(user.accepted.Load()) / (reactionBurst + reactionsPerSecond*time.Since(began).Seconds())
@@ -76,7 +76,7 @@ func BenchmarkFloodDisturbsWrites(b *testing.B) {
 	}
 	for name, video := range map[string]func() string{"one video": sameVideo, "many videos": newVideo} {
 		b.Run(name, func(b *testing.B) {
-			jobtest.Pairs(b, measure, func() func() {
+			storagetest.ComparePairs(b, measure, func() func() {
 				user := newLimitedUser(b, c)
 				stop := user.flood(len(c.Nodes()), video)
 				wait.Until(b, "the user has used up the burst", func() bool { return user.refused.Load() > 12 })
@@ -118,7 +118,7 @@ func (u *limitedUser) set(i int, video string, reaction likewisev1.Reaction) boo
 // flood starts n goroutines, spread over all nodes. Each one alternately likes a video and undoes the like, as fast as
 // it can, until stop is called.
 func (u *limitedUser) flood(n int, nextVideo func() string) (stop func()) {
-	return jobtest.Run(u.t, func(ctx context.Context) {
+	return storagetest.RunJob(u.t, func(ctx context.Context) {
 		var callers sync.WaitGroup
 		for i := range n {
 			callers.Go(func() {

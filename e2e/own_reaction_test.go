@@ -12,7 +12,6 @@ import (
 	"likewise/storage"
 	"likewise/storage/projection"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 // R15
@@ -35,16 +34,16 @@ func TestCountsIncludeCallersOwnWriteDespiteStaleCache(t *testing.T) {
 	// The test writes directly to the database, not through the node, so the node's count cache stays stale.
 	store := storagetest.Open(t, c.Config.DatabaseURL)
 	requireShown(none, "0:0")
-	jobtest.Write(t, store, "cat", "bob", storage.Like)
+	storagetest.Write(t, store, "cat", "bob", storage.Like)
 	requireShown(none, "0:0") // from the cache
-	jobtest.Write(t, store, "cat", "ann", storage.Like)
+	storagetest.Write(t, store, "cat", "ann", storage.Like)
 	requireShown(like, "2:0")
 
 	// With asynchronous counting, a background job (the projection) adds each write to the counts later. The counts
 	// that the user Ann reads must include her own write even while that job is paused.
 	require.NoError(t, projection.SetMode(t.Context(), store.DB, projection.Async, func(int) {}))
 	storagetest.Exec(t, storagetest.Conn(t, c.Config.DatabaseURL), "BEGIN; LOCK cursors IN EXCLUSIVE MODE") // pauses the projection
-	jobtest.Write(t, store, "cat", "ann", storage.Dislike)
+	storagetest.Write(t, store, "cat", "ann", storage.Dislike)
 	requireShown(dislike, "1:1")
 
 	cl, getCounts := grpcClient(t), &likewisev1.GetCountsRequest{VideoId: "cat", OwnReaction: true}

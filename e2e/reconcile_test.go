@@ -37,7 +37,7 @@ func TestAdminAPIReportsWrongCountsAndListsTheirRepairs(t *testing.T) {
 	require.Empty(t, verifyVideo().GetDrifts())
 	wait.Until(t, "the node shows the repaired counts", func() bool { return verifyVideo().GetShown().GetLikes() == 3 })
 
-	// Each repaired counter shard has one audit record.
+	// Each repaired counter shard has one repair record.
 	list := &likewisev1.ListAuditsRequest{PageSize: 2}
 	for _, size := range []int{2, 1} {
 		page, err := admin.ListAudits(ctx, list)

@@ -12,7 +12,7 @@ import (
 	"likewise/e2e/harness/testcluster"
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
-	"likewise/storage/storagetest/jobtest"
+	"likewise/storage/storagetest"
 )
 
 // No write fails while "likewise topology apply" moves all slots from the region eu to the region us.
@@ -82,7 +82,7 @@ func awaitSecondEpoch(t testing.TB, c *testcluster.Cluster, n *cluster.Node) {
 
 // writeContinuously writes each key through each node in a loop. stop waits until the in-flight writes have returned.
 func writeContinuously(t *testing.T, rec *testcluster.Recorder, nodes []*cluster.Node, keys []workload.Key) (stop func()) {
-	return jobtest.Run(t, func(running context.Context) {
+	return storagetest.RunJob(t, func(running context.Context) {
 		for round := 0; running.Err() == nil; round++ {
 			var ops []workload.Op
 			for _, key := range keys {

@@ -20,7 +20,7 @@ import (
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/verify"
 	"likewise/storage"
-	"likewise/storage/storagetest/jobtest"
+	"likewise/storage/storagetest"
 )
 
 // BenchmarkTenThousandWatchers logs a node's CPU and memory use, first without and then with 10,000 streams of live counts.
@@ -72,7 +72,7 @@ func BenchmarkWatchersWithStalledReader(b *testing.B) {
 	smallWindow := &http.Transport{Protocols: new(http.Protocols), HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 1024}}
 	smallWindow.Protocols.SetUnencryptedHTTP2(true)
 	defer smallWindow.CloseIdleConnections()
-	jobtest.Pairs(b, func() []time.Duration {
+	storagetest.ComparePairs(b, func() []time.Duration {
 		takeAges()
 		<-time.After(2 * time.Second)
 		return takeAges()
@@ -87,7 +87,7 @@ func BenchmarkWatchersWithStalledReader(b *testing.B) {
 func startNodeUnderLikes(b *testing.B) *testcluster.Cluster {
 	c := singleNode(b)
 	api := c.Client(c.Nodes()[0])
-	jobtest.Run(b, func(ctx context.Context) {
+	storagetest.RunJob(b, func(ctx context.Context) {
 		var calls sync.WaitGroup
 		defer calls.Wait()
 		for i, began := 0, time.Now(); storage.Sleep(ctx, time.Until(began.Add(time.Duration(i/10)*10*time.Millisecond))); i++ {

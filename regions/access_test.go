@@ -64,6 +64,7 @@ func accessCases(counts auth.Access) []accessCase {
 		{likewisev1connect.ReactionServiceBatchGetCountsProcedure, `{"videoIds":["cat"],"ownReaction":true}`, auth.AccessUser},
 		{likewisev1connect.ReactionServiceWatchCountsProcedure, "", counts},
 		{likewisev1connect.AdminServiceSetVideoStateProcedure, `{"videoId":"cat","state":"ACTIVE"}`, auth.AccessAdmin},
+		{likewisev1connect.AdminServiceListVideoStatesProcedure, `{}`, auth.AccessAdmin},
 		{likewisev1connect.AdminServiceListReactionsProcedure, video, auth.AccessAdmin},
 		{likewisev1connect.AdminServiceEraseUserProcedure, `{"userId":"bob"}`, auth.AccessAdmin},
 		// The next two bodies are invalid on purpose, so that an administrator gets 400. A valid body would get 403

@@ -2,7 +2,9 @@ package regions
 
 import (
 	"context"
+	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -76,6 +78,32 @@ func TestSetVideoStateAppliesAtOnceAndCanBeReverted(t *testing.T) {
 	require.EqualValues(t, 1, counts.GetCounts().GetLikes(), "a restored video has its earlier reactions")
 	_, err = alice.DeleteReaction(t.Context(), &likewisev1.DeleteReactionRequest{VideoId: "cat"})
 	require.NoError(t, err)
+}
+
+func TestListVideoStatesPagesAndSelectsOneVideo(t *testing.T) {
+	t.Parallel()
+	inFakeTime(t, func(t *testing.T) {
+		n := startNode(t, "n1")
+		n.store.DB.SetVideoState("emu", storage.VideoDeleted)
+		n.store.DB.SetVideoState("cat", storage.VideoDisabled)
+		n.store.DB.SetVideoState("dog", storage.VideoDisabled)
+		for want, req := range map[string]*likewisev1.ListVideoStatesRequest{
+			"cat DISABLED, dog DISABLED, emu DELETED, next=": {PageSize: 3},
+			"cat DISABLED, dog DISABLED, next=emu":           {PageSize: 2},
+			"emu DELETED, next=":                             {PageSize: 2, PageToken: "emu"},
+			"dog DISABLED, next=":                            {VideoId: "dog"},
+			"cow ACTIVE, next=":                              {VideoId: "cow"},
+			"fox ACTIVE, next=":                              {VideoId: "fox"},
+		} {
+			page, err := n.admin(t).ListVideoStates(t.Context(), req)
+			require.NoError(t, err)
+			var got strings.Builder
+			for _, video := range page.GetVideos() {
+				fmt.Fprintf(&got, "%s %s, ", video.GetVideoId(), video.GetState())
+			}
+			require.Equal(t, want, got.String()+"next="+page.GetNextPageToken())
+		}
+	})
 }
 
 func TestSetVideoStateLogsTheAdministrator(t *testing.T) {

@@ -71,7 +71,7 @@ type Config struct {
 	PrivateCounts bool
 
 	// TrustedProxies lists the networks of the proxies whose X-Forwarded-For header the node trusts. If it is nil, the
-	// node treats client addresses as unknown, and applies no per-address limit.
+	// node limits no reads by address. It limits visitors' new tokens, writes and erasures by the connection's address.
 	TrustedProxies limits.Proxies
 	// Limits sets the limits of each client. The zero value sets no limit.
 	Limits limits.Config
@@ -102,24 +102,27 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Validate reports every invalid field, in lines of the form "Field: problem".
-// The command line replaces each field's name by the name of its flag.
+// Validate reports every invalid setting, in lines of the form "--flag: problem". An operator reads the error, so it
+// names the flags of "likewise serve". A setting without a flag has the name of its field.
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	var errs []error
 	if c.Node == "" {
-		errs = append(errs, errors.New("Node: give this node a name"))
+		errs = append(errs, errors.New("--name: give this node a name"))
 	}
 	if err := c.Region.Validate(); err != nil {
-		errs = append(errs, fmt.Errorf("Region: %w", err))
+		errs = append(errs, fmt.Errorf("--region: %w", err))
+	}
+	if c.Auth.Visitors && c.PrivateCounts {
+		errs = append(errs, errors.New("--visitors: would let any browser read --private-counts: remove one of the two"))
 	}
 	if c.MaxDeadline < c.Deadline {
-		errs = append(errs, fmt.Errorf("MaxDeadline: want at least Deadline (%s), have %s", c.Deadline, c.MaxDeadline))
+		errs = append(errs, fmt.Errorf("--max-deadline: want at least --deadline (%s), have %s", c.Deadline, c.MaxDeadline))
 	}
 	return errors.Join(append(errs,
-		positive("Deadline", c.Deadline),
-		positive("IdleTimeout", c.IdleTimeout),
-		positive("DrainTimeout", c.DrainTimeout),
+		positive("--deadline", c.Deadline),
+		positive("--idle-timeout", c.IdleTimeout),
+		positive("--drain-timeout", c.DrainTimeout),
 		c.HTTP.validate(),
 		c.Auth.Validate(),
 		c.Counts.Validate(),

@@ -11,34 +11,34 @@ import (
 	"likewise/regions/internal/testkit"
 )
 
-func TestConfigValidateNamesInvalidField(t *testing.T) {
+func TestConfigValidateNamesInvalidSetting(t *testing.T) {
 	t.Parallel()
 	peers := peersConfig(t, testkit.NewCA(t))
 	valid := Config{Node: "n1", Region: "here", Auth: auth.Config{Secret: testSecret}, Peers: peers}
 	require.NoError(t, valid.Validate())
 	for field, invalidate := range map[string]func(*Config){
-		"Node":                func(c *Config) { c.Node = "" },
-		"Region":              func(c *Config) { c.Region = "not a name" },
-		"Auth.Secret":         func(c *Config) { c.Auth.Secret = testSecret[:31] },
-		"Auth.Leeway":         func(c *Config) { c.Auth.Leeway = -1 },
-		"Deadline":            func(c *Config) { c.Deadline = -1 },
-		"MaxDeadline":         func(c *Config) { c.MaxDeadline = time.Second },
-		"IdleTimeout":         func(c *Config) { c.IdleTimeout = -1 },
-		"DrainTimeout":        func(c *Config) { c.DrainTimeout = -1 },
-		"HTTP.CORSOrigins":    func(c *Config) { c.HTTP.CORSOrigins = []string{"*"} },
-		"HTTP.CountsMaxAge":   func(c *Config) { c.HTTP.CountsMaxAge = time.Millisecond },
-		"HTTP.TLSCert":        func(c *Config) { c.HTTP.TLSKey = peers.Key },
-		"Counts.Videos":       func(c *Config) { c.Counts.Videos = -1 },
-		"Counts.RefreshAfter": func(c *Config) { c.Counts.RefreshAfter = -1 },
-		"Counts.MaxStale":     func(c *Config) { c.Counts.MaxStale = time.Second },
-		"Counts.LoadTimeout":  func(c *Config) { c.Counts.LoadTimeout = -1 },
-		"Counts.ReplyTimeout": func(c *Config) { c.Counts.ReplyTimeout = -1 },
-		"Peers.Listen":        func(c *Config) { c.Peers.Listen = "" },
-		"Peers.CA":            func(c *Config) { c.Peers.CA = nil },
-		"Peers.Cert":          func(c *Config) { c.Peers.Cert = nil },
-		"Peers.HopTimeout":    func(c *Config) { c.Peers.HopTimeout = -1 },
-		"HTTP.AllowedHosts":   func(c *Config) { c.HTTP.AllowedHosts = []string{"ops.example:8180"} },
-		"Peers.Proxy":         func(c *Config) { c.Peers.Proxy = &url.URL{Scheme: "socks5", Host: "h:1"} },
+		"--name":                func(c *Config) { c.Node = "" },
+		"--region":              func(c *Config) { c.Region = "not a name" },
+		"--jwt-secret":          func(c *Config) { c.Auth.Secret = testSecret[:31] },
+		"--jwt-leeway":          func(c *Config) { c.Auth.Leeway = -1 },
+		"--deadline":            func(c *Config) { c.Deadline = -1 },
+		"--max-deadline":        func(c *Config) { c.MaxDeadline = time.Second },
+		"--idle-timeout":        func(c *Config) { c.IdleTimeout = -1 },
+		"--drain-timeout":       func(c *Config) { c.DrainTimeout = -1 },
+		"--cors-origins":        func(c *Config) { c.HTTP.CORSOrigins = []string{"*"} },
+		"--counts-http-max-age": func(c *Config) { c.HTTP.CountsMaxAge = time.Millisecond },
+		"--tls-cert":            func(c *Config) { c.HTTP.TLSKey = peers.Key },
+		"--counts-videos":       func(c *Config) { c.Counts.Videos = -1 },
+		"--counts-refresh":      func(c *Config) { c.Counts.RefreshAfter = -1 },
+		"--counts-max-stale":    func(c *Config) { c.Counts.MaxStale = time.Second },
+		"Counts.LoadTimeout":    func(c *Config) { c.Counts.LoadTimeout = -1 },
+		"Counts.ReplyTimeout":   func(c *Config) { c.Counts.ReplyTimeout = -1 },
+		"--peer-listen":         func(c *Config) { c.Peers.Listen = "" },
+		"--peer-ca":             func(c *Config) { c.Peers.CA = nil },
+		"--peer-cert":           func(c *Config) { c.Peers.Cert = nil },
+		"--peer-timeout":        func(c *Config) { c.Peers.HopTimeout = -1 },
+		"--allowed-hosts":       func(c *Config) { c.HTTP.AllowedHosts = []string{"ops.example:8180"} },
+		"--peer-proxy":          func(c *Config) { c.Peers.Proxy = &url.URL{Scheme: "socks5", Host: "h:1"} },
 	} {
 		t.Run(field, func(t *testing.T) {
 			t.Parallel()

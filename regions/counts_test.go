@@ -13,7 +13,7 @@ import (
 	"likewise/regions/internal/testkit"
 )
 
-// withFollower gives a node a follower database with the given replica lag. It also lets counts be an hour old, so
+// withFollower gives a node a follower database with the given lag. It also lets counts be an hour old, so
 // that the node accepts the follower's counts even on a slow test machine.
 func withFollower(lag time.Duration) nodeOption {
 	return func(cfg *Config, deps *Deps) {

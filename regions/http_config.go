@@ -39,16 +39,16 @@ func (c HTTPConfig) validate() error {
 	var errs []error
 	for _, origin := range c.CORSOrigins {
 		if err := validateOrigin(origin); err != nil {
-			errs = append(errs, fmt.Errorf("HTTP.CORSOrigins: %w", err))
+			errs = append(errs, fmt.Errorf("--cors-origins: %w", err))
 		}
 	}
 	for _, name := range c.AllowedHosts {
 		if err := validateHostName(name); err != nil {
-			errs = append(errs, fmt.Errorf("HTTP.AllowedHosts: %w", err))
+			errs = append(errs, fmt.Errorf("--allowed-hosts: %w", err))
 		}
 	}
 	if c.CountsMaxAge < 0 || c.CountsMaxAge%time.Second != 0 {
-		errs = append(errs, fmt.Errorf("HTTP.CountsMaxAge: want whole seconds, or 0 to forbid caching, have %s", c.CountsMaxAge))
+		errs = append(errs, fmt.Errorf("--counts-http-max-age: want whole seconds, or 0 to forbid caching, have %s", c.CountsMaxAge))
 	}
 	_, err := c.tlsConfig()
 	return errors.Join(append(errs, err)...)
@@ -78,7 +78,7 @@ func (c HTTPConfig) tlsConfig() (*tls.Config, error) {
 	}
 	cert, err := tls.X509KeyPair(c.TLSCert, c.TLSKey)
 	if err != nil {
-		return nil, fmt.Errorf("HTTP.TLSCert: want a PEM certificate whose private key is in HTTP.TLSKey: %w", err)
+		return nil, fmt.Errorf("--tls-cert: want a PEM certificate whose private key is in --tls-key: %w", err)
 	}
 	return &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{cert}}, nil
 }

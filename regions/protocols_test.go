@@ -133,8 +133,8 @@ func TestHTTPConfigRequiresMatchingCertificateAndKey(t *testing.T) {
 	t.Parallel()
 	cert, key := testkit.NewCA(t).Issue(t, "api.example")
 	require.NoError(t, HTTPConfig{TLSCert: cert, TLSKey: key}.validate())
-	require.ErrorContains(t, HTTPConfig{TLSCert: cert}.validate(), "HTTP.TLSCert")
-	require.ErrorContains(t, HTTPConfig{TLSCert: []byte("x"), TLSKey: key}.validate(), "HTTP.TLSCert")
+	require.ErrorContains(t, HTTPConfig{TLSCert: cert}.validate(), "--tls-cert")
+	require.ErrorContains(t, HTTPConfig{TLSCert: []byte("x"), TLSKey: key}.validate(), "--tls-cert")
 }
 
 func TestHTTPConfigRequiresExactOrigins(t *testing.T) {
@@ -147,7 +147,7 @@ func TestHTTPConfigRequiresExactOrigins(t *testing.T) {
 		"ftp://app.example", "https://u@app.example", "https://App.example", "https://app.example:", "https://app.example:443",
 		"http://app.example:80", "https://app.example?x", "null", "",
 	} {
-		require.ErrorContains(t, HTTPConfig{CORSOrigins: []string{origin}}.validate(), "HTTP.CORSOrigins", origin)
+		require.ErrorContains(t, HTTPConfig{CORSOrigins: []string{origin}}.validate(), "--cors-origins", origin)
 	}
 }
 

@@ -54,6 +54,11 @@ func invalidRequests() map[string]map[string]string {
 			"slash":            `{"videoId":"a/b"}`,
 			"negative version": `{"videoId":"cat","expectedVersion":"-1"}`,
 		},
+		likewisev1connect.AdminServiceListVideoStatesProcedure: {
+			"slash":              `{"videoId":"a/b"}`,
+			"page too large":     `{"pageSize":1001}`,
+			"zero byte in token": `{"pageToken":"\u0000"}`,
+		},
 		likewisev1connect.AdminServiceSetVideoStateProcedure: {
 			"no state":      `{"videoId":"cat"}`,
 			"unknown state": `{"videoId":"cat","state":4}`,

@@ -54,3 +54,35 @@ func TestVisitorsShareTheWriteLimitsOfTheirAddress(t *testing.T) {
 		require.True(t, passes(mint(t, "ann"), "2001:db8::1"), "a user with an account")
 	})
 }
+
+// R54, R61
+func TestVisitorsWithoutTrustedProxiesAreLimitedByConnectionAddress(t *testing.T) {
+	t.Parallel()
+	inFakeTime(t, func(t *testing.T) {
+		n := startNode(t, "n1", func(cfg *Config, deps *Deps) {
+			cfg.Auth.Visitors, cfg.Limits = true, limits.Config{Videos: 1, Visitors: 3, Calls: 1}
+			deps.Store = videoQuotaStore{deps.Store}
+		})
+		call := func(method, path, body string, header map[string]string) int {
+			return n.rest(t, restCall{Method: method, Path: path, Body: body, Header: header}).Status
+		}
+		proxied := n.rest(t, restCall{Method: http.MethodPost, Path: "/v1/visitors", Header: map[string]string{"Authorization": "", "X-Forwarded-For": "192.0.2.1"}})
+		requireProblem(t, proxied, http.StatusForbidden, "permission-denied")
+		require.Contains(t, proxied.Body["detail"], "--trusted-proxies")
+
+		anonymous := map[string]string{"Authorization": ""}
+		for i := range 10 {
+			want := http.StatusOK
+			if i >= 3 {
+				want = http.StatusTooManyRequests
+			}
+			require.Equal(t, want, call(http.MethodPost, "/v1/visitors", "", anonymous), "token %d", i)
+			token, err := n.auth.IssueVisitorToken()
+			require.NoError(t, err)
+			visitor := map[string]string{"Authorization": "Bearer " + token, "X-Forwarded-For": fmt.Sprint("192.0.2.", i)}
+			require.Equal(t, want, call(http.MethodPut, "/v1/videos/cat/reaction", `{"reaction":"LIKE"}`, visitor), "a forged header gives write %d no new limit", i)
+			require.Equal(t, http.StatusOK, call(http.MethodGet, "/v1/videos/cat/reaction", "", visitor), "visitors share no read limit")
+			require.Equal(t, http.StatusOK, call(http.MethodGet, "/v1/videos/cat/reaction-counts", "", anonymous), "public reads have no limit")
+		}
+	})
+}

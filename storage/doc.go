@@ -16,12 +16,13 @@
 //
 // A package imports only packages that are listed below it:
 //
-//	changes, cleanup, erasure, lists, transfer      features that use a Store
-//	sqlstore, preflight                             the Store; checks of a new cluster
-//	groupcommit, projection, reconcile, retention   batches of writes; background jobs
-//	txn, counts, schema                             one transaction; count reads; tables
-//	sqldb                                           connections, statements, SQLSTATEs
-//	storage, guard, ddl, oldsnapshot, pooler, primary
+//	changes, erasure, retention, transfer   features that use a Store
+//	sqlstore, preflight                     the Store; checks of a new cluster
+//	groupcommit, projection, reconcile      batches of writes; jobs that maintain the counts
+//	txn, counts, schema                     one transaction; count reads; tables
+//	sqldb                                   connections, statements, SQLSTATEs
+//	sqldb/pgsession                         session settings and checks for PostgreSQL
+//	storage, guard                          the contract; switches for the negative controls
 //
-// naive and labdb serve the demo and the benchmarks. storagetest starts databases for tests.
+// transfer also imports erasure. storagetest starts databases for tests.
 package storage

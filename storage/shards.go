@@ -25,7 +25,7 @@ type Source int
 
 // The sources from which counts can be read.
 const (
-	// Follower is a slightly stale replica in this region: a hot standby, or a follower read.
+	// Follower is a source in this region that lags slightly: a hot standby, or a CockroachDB follower read.
 	// It needs no cross-region round trip and works while the primary is down.
 	Follower Source = iota + 1
 	// Primary gives strong reads, which include every write acknowledged before the read began.

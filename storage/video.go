@@ -16,6 +16,13 @@ const (
 	VideoDeleted  VideoState = 3
 )
 
+// VideoRecord is the stored state of a video. Only a video whose state has changed has a record.
+type VideoRecord struct {
+	Video     VideoID
+	State     VideoState
+	UpdatedAt time.Time // when the state last changed
+}
+
 // VideoChange is the result of SetVideoState.
 type VideoChange struct {
 	Previous VideoState

@@ -40,6 +40,4 @@ jobs:
         with: {go-version-file: go.mod, cache-dependency-path: "**/go.sum"}
       - uses: ./.github/actions/cockroach
         with: {version: "${{ env.VERSION }}"}
-      - run: make demo DB=cockroach ARGS="--cockroach-global --headless --duration 60s --json result.json"
-      - if: ${{ !cancelled() && hashFiles('result.json') != '' }} # a demo that did not get so far has failed already
-        run: cat result.json
+      - run: make demo DB=cockroach ARGS="--cockroach-global --headless --duration 60s --json"

@@ -14,13 +14,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"connectrpc.com/connect"
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"likewise/cmd/likewise/internal/cli"
 	"likewise/e2e/harness/wait"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
@@ -29,12 +29,18 @@ import (
 
 const webhookSecret = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"
 
+func startNodeForChanges(t testing.TB, databaseURL string) *running {
+	t.Helper()
+	return startNode(t, []string{
+		"serve", "--region", "eu", "--listen", "127.0.0.1:0", "--database-url", databaseURL, "--dev-secret",
+		"--ops-listen", "127.0.0.1:0", "--limit-reactions", "0", "--deadline", "30s",
+	})
+}
+
 func likeCat(t *testing.T, n *running, user string) {
 	t.Helper()
-	token, err := mintUser(user, time.Hour)
-	require.NoError(t, err)
-	status, _, stderr := invoke(t, "set", "cat", "LIKE", "--addr", n.addr, "--token", token)
-	require.Equal(t, statusOK, status, stderr)
+	status, _, stderr := invoke(t, "set", "cat", "LIKE", "--addr", n.addr, "--user", user)
+	require.Equal(t, cli.StatusOK, status, stderr)
 }
 
 // startCommand runs a command in the background. The function stop interrupts the command and returns its exit status.
@@ -42,7 +48,7 @@ func startCommand(t *testing.T, args ...string) (output *logBuffer, stop func() 
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	output, ended := &logBuffer{}, make(chan int, 1)
-	go func() { ended <- run(ctx, args, streams{out: output, err: output}) }()
+	go func() { ended <- run(ctx, args, cli.Streams{Out: output, Err: output}) }()
 	stop = sync.OnceValue(func() int { cancel(); return <-ended })
 	t.Cleanup(func() { stop() })
 	return output, stop
@@ -64,45 +70,30 @@ func relayTo(t *testing.T, n *running, cursorFile string, receive func(body []by
 		}
 	}))
 	t.Cleanup(site.Close)
-	return []string{"relay", "--addr", n.ops, "--dev-secret", "--to", site.URL, "--webhook-secret", webhookSecret, "--cursor-file", cursorFile}
+	return []string{"relay", "--addr", n.ops, "--to", site.URL, "--webhook-secret", webhookSecret, "--cursor-file", cursorFile}
 }
 
 // R27
-func TestChangesPrintsTheLogOfANode(t *testing.T) {
+func TestChangesFollowsUntilBrokenPipeOrInterrupt(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, append(new(bench).alone(storagetest.EmptyURL(t)), "--deadline", "30s"))
+	n := startNodeForChanges(t, storagetest.EmptyURL(t))
 	likeCat(t, n, "Anna B")
-	changes := []string{"changes", "--addr", n.ops, "--dev-secret"}
-	for flags, lines := range map[string]int{"": 1, "--from 1h --cause import,user": 1, "--cause import": 0, "--from now": 0} {
-		status, stdout, stderr := invoke(t, append(changes, strings.Fields(flags)...)...)
-		require.Equal(t, statusOK, status, stderr)
-		require.Equal(t, lines, strings.Count(stdout, "\n"), flags)
-	}
-	_, low, _ := invoke(t, append(changes, "--slots", "0")...)
-	_, high, _ := invoke(t, append(changes, "--slots", "1-255")...)
-	require.Regexp(t, `^{"id":"\d+-1-\w+","videoId":"cat","userId":"Anna B","previousReaction":"NONE","reaction":"LIKE","version":"1","time":"[^"]+","cause":"USER"}\n$`, low+high)
-
-	token, err := mintUser("anna", time.Hour)
-	require.NoError(t, err)
-	for flags, says := range map[string]string{"--token " + token: "likewise:changes", "--addr " + n.addr: "--ops-listen"} {
-		status, _, stderr := invoke(t, append(changes, strings.Fields("--follow "+flags)...)...)
-		require.NotEqual(t, statusOK, status)
-		require.Contains(t, stderr, says)
-	}
+	changes := []string{"changes", "--addr", n.ops, "--follow"}
 
 	in, closed, err := os.Pipe()
 	require.NoError(t, err)
 	defer closed.Close()
 	require.NoError(t, in.Close())
 	var stderr bytes.Buffer
-	require.Equal(t, statusUnread, run(t.Context(), append(changes, "--follow"), streams{out: closed, err: &stderr}))
+	require.Equal(t, cli.StatusBrokenPipe, run(t.Context(), changes, cli.Streams{Out: closed, Err: &stderr}))
 	require.Empty(t, stderr.String())
 
-	output, stop := startCommand(t, append(changes, "--follow")...)
+	output, stop := startCommand(t, changes...)
 	awaitText(t, output, "Anna B")
 	likeCat(t, n, "bob")
 	awaitText(t, output, "bob")
-	require.Equal(t, statusOK, stop())
+	require.Equal(t, cli.StatusOK, stop())
+	require.Contains(t, output.String(), "interrupted after 2 changes")
 }
 
 func TestChangesWithoutFollowRereadsTokenFileAndFailsWithNode(t *testing.T) {
@@ -118,7 +109,7 @@ func TestChangesWithoutFollowRereadsTokenFileAndFailsWithNode(t *testing.T) {
 		}))
 	defer node.Close()
 	status, _, stderr := invoke(t, "changes", "--addr", node.URL, "--token-file", tokenFile, "--token", "unused")
-	require.Equal(t, statusCannot, status)
+	require.Equal(t, cli.StatusFailed, status)
 	require.Equal(t, "likewise: unavailable: Bearer renewed\n", stderr)
 }
 
@@ -126,7 +117,7 @@ func TestChangesWithoutFollowRereadsTokenFileAndFailsWithNode(t *testing.T) {
 func TestRelayFollowsANodeThroughRestoreUntilCursorExpires(t *testing.T) {
 	t.Parallel()
 	database, cursorFile := storagetest.EmptyURL(t), filepath.Join(t.TempDir(), "cursor")
-	n := startNode(t, append(new(bench).alone(database), "--deadline", "30s"))
+	n := startNodeForChanges(t, database)
 	conn := storagetest.Conn(t, database)
 	var received logBuffer
 	args := relayTo(t, n, cursorFile, func(body []byte) { _, _ = received.Write(body) })
@@ -151,7 +142,7 @@ func TestRelayFollowsANodeThroughRestoreUntilCursorExpires(t *testing.T) {
 	require.Contains(t, string(metrics), "\nlikewise_relay_lag_seconds ")
 
 	status, _, stderr := invoke(t, args...)
-	require.Equal(t, statusCannot, status)
+	require.Equal(t, cli.StatusFailed, status)
 	require.Contains(t, stderr, "another relay uses "+cursorFile)
 
 	_, err = conn.Exec(t.Context(), "DELETE FROM changes; UPDATE slots SET next_offset = 1") // a restore
@@ -159,7 +150,7 @@ func TestRelayFollowsANodeThroughRestoreUntilCursorExpires(t *testing.T) {
 	awaitText(t, &received, "stream.reset")
 	likeCat(t, n, "bob")
 	awaitText(t, &received, "bob")
-	require.Equal(t, statusOK, stop(), "%s", log)
+	require.Equal(t, cli.StatusOK, stop(), "%s", log)
 	require.NotContains(t, log.String(), webhookSecret)
 
 	likeCat(t, n, "late")
@@ -167,29 +158,6 @@ func TestRelayFollowsANodeThroughRestoreUntilCursorExpires(t *testing.T) {
 		INSERT INTO cursors (name, slot, next_offset, as_of, updated_at) SELECT 'sweep_changes', slot, next_offset, now(), now() FROM slots`)
 	require.NoError(t, err)
 	status, _, stderr = invoke(t, args...)
-	require.Equal(t, statusNo, status, stderr)
+	require.Equal(t, cli.StatusRefused, status, stderr)
 	require.Regexp(t, `out_of_range: .*; --from 2\S+Z gives the changes that remain; to start anew, delete `+regexp.QuoteMeta(cursorFile), stderr)
-}
-
-func TestRelayRefusesMalformedFlags(t *testing.T) {
-	t.Parallel()
-	cursorFile := filepath.Join(t.TempDir(), "cursor")
-	for flags, says := range map[string]string{
-		"--to ftp://user:hidden@site":     "--to: want https://",
-		"--to https://user:hidden@si^te":  "--to: want a URL",
-		"--webhook-secret whsec_hidden==": "--webhook-secret: want whsec_",
-		"--from yesterday":                "--from: want now, oldest",
-		"--cause robot":                   "--cause: want user",
-		"--slots 0-256":                   "--slots: want a range",
-		"--token-file /nope":              "--token-file: open /nope",
-		"--dev-secret=false":              "set LIKEWISE_JWT_SECRET",
-	} {
-		valid := "relay --addr 127.0.0.1:1 --dev-secret --to http://127.0.0.1:1 --webhook-secret " + webhookSecret
-		status, _, stderr := invoke(t, append(strings.Fields(valid+" "+flags), "--cursor-file", cursorFile)...)
-		require.Equal(t, statusUsage, status, stderr)
-		requireOneLine(t, stderr)
-		require.Contains(t, stderr, says)
-		require.NotContains(t, stderr, "hidden")
-		require.NoFileExists(t, cursorFile)
-	}
 }

@@ -10,20 +10,80 @@ import (
 	"runtime/debug"
 	"syscall"
 	"time"
+
+	"github.com/alecthomas/kong"
+
+	"likewise/cmd/likewise/internal/admin"
+	"likewise/cmd/likewise/internal/capacity"
+	"likewise/cmd/likewise/internal/cli"
+	"likewise/cmd/likewise/internal/client"
+	"likewise/cmd/likewise/internal/relay"
+	"likewise/cmd/likewise/internal/server"
+	"likewise/cmd/likewise/internal/tools/bench"
+	"likewise/cmd/likewise/internal/tools/demo"
 )
 
+const description = `Count likes and dislikes in several regions, and prove the counts.
+
+Try it: "likewise demo" starts three regions on this machine. While it runs:
+
+  likewise set cat like --user alice
+  likewise counts cat --region ap
+  likewise verify --all
+
+Exit status: 0 success, 1 refused or counts differ, 2 wrong usage, 3 failure.`
+
+// commands is the grammar of the command line. Each field's type holds the flags of a command.
+type commands struct {
+	Demo demo.Command `cmd:"" group:"Try it:" help:"Run three regions on this machine."`
+
+	Set     client.Set     `cmd:"" group:"Call a node:" help:"Set a user's reaction to a video."`
+	Get     client.Get     `cmd:"" group:"Call a node:" help:"Print a user's reaction to a video."`
+	Counts  client.Counts  `cmd:"" group:"Call a node:" help:"Print the counts of videos."`
+	Video   client.Video   `cmd:"" group:"Call a node:" help:"Show, list, disable, enable or delete videos."`
+	Changes client.Changes `cmd:"" group:"Call a node:" help:"Print the changes of reactions as JSON lines."`
+	Token   client.Token   `cmd:"" group:"Call a node:" help:"Sign a bearer token."`
+
+	Serve       server.Serve       `cmd:"" group:"Run nodes:" help:"Run a node."`
+	Migrate     server.Migrate     `cmd:"" group:"Run nodes:" help:"Create or upgrade the tables."`
+	Topology    server.Topology    `cmd:"" group:"Run nodes:" help:"Show or change the regions and the counting mode."`
+	Healthcheck server.Healthcheck `cmd:"" group:"Run nodes:" help:"Check that a node is healthy."`
+	Relay       relay.Command      `cmd:"" group:"Run nodes:" help:"Deliver every change to Kafka or to a webhook."`
+
+	Verify    admin.Verify    `cmd:"" group:"Manage data:" help:"Compare counts with a recount of the reactions."`
+	Reconcile admin.Reconcile `cmd:"" group:"Manage data:" help:"Find and repair wrong counts."`
+	Repairs   admin.Repairs   `cmd:"" group:"Manage data:" help:"List the repairs of counts."`
+	Import    admin.Import    `cmd:"" group:"Manage data:" help:"Import reactions from CSV or JSON lines."`
+	Export    admin.Export    `cmd:"" group:"Manage data:" help:"Export all reactions."`
+	User      admin.User      `cmd:"" group:"Manage data:" help:"Erase or export one user's data."`
+
+	Capacity  capacity.Command  `cmd:"" group:"Plan:" help:"Compute the load, nodes and storage for a site."`
+	Bench     bench.Command     `cmd:"" group:"Plan:" help:"Measure throughput and latency."`
+	BenchNode bench.NodeCommand `cmd:"" group:"Plan:" hidden:"" help:"Run a helper process of bench."`
+	SQL       admin.SQL         `cmd:"" name:"sql" group:"Plan:" help:"Print every SQL statement that a node can send."`
+	Preflight admin.Preflight   `cmd:"" group:"Plan:" help:"Check the query plans and settings of a CockroachDB cluster."`
+
+	Version    cli.Version    `cmd:"" group:"Other:" help:"Print the version."`
+	Completion cli.Completion `cmd:"" group:"Other:" help:"Print a script for shell completion."`
+}
+
+func parserOptions() []kong.Option { return []kong.Option{kong.Description(description)} }
+
+// run runs one command line and returns its exit status.
+func run(ctx context.Context, args []string, std cli.Streams) int {
+	return cli.Run(ctx, &commands{}, args, std, parserOptions()...)
+}
+
 func main() {
-	// A write to an output that nobody reads is an error and not the end: what was
-	// started must be stopped.
+	// A write to a closed pipe must return an error and not kill the process, so that the command can stop its child processes.
 	signal.Ignore(syscall.SIGPIPE)
 	if os.Getenv("GOGC") == "" {
 		go tuneGC()
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP) //nolint:forbidigo // the root
-	// The first signal asks; after it signals have their usual effect again, so
-	// that the second one ends the process at once.
+	// The first signal cancels ctx. The second signal kills the process.
 	context.AfterFunc(ctx, stop)
-	code := run(ctx, os.Args[1:], streams{out: os.Stdout, err: os.Stderr})
+	code := run(ctx, os.Args[1:], cli.Streams{Out: os.Stdout, Err: os.Stderr})
 	stop()
 	os.Exit(code)
 }

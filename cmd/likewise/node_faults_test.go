@@ -11,45 +11,48 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"likewise/cmd/likewise/internal/cli"
+	"likewise/e2e/harness/wait"
 )
 
-func TestARegionThatServesNoMoreStartsItsNodes(t *testing.T) {
+func TestServeStartsInRegionWithoutSlots(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
+	b := newFixtures(t)
 	database := b.database(t, "eu,us")
 	status, stdout, stderr := invoke(t, "topology", "apply", "--database-url", database, "--regions", "us", "--yes")
-	require.Equal(t, statusOK, status, stderr)
+	require.Equal(t, cli.StatusOK, status, stderr)
 	require.Contains(t, stdout, "Nodes in eu serve no slot once the new epoch is active.")
-	require.Contains(t, stdout, "Nodes that run go by epoch 2 within seconds")
+	require.Contains(t, stdout, "Running nodes use epoch 2 within seconds")
 
 	n := startNode(t, b.among("eu-1", database))
-	require.Contains(t, n.log.String(), "this region serves no slot any more")
-	require.Equal(t, statusOK, n.stop(), "%s", n.log)
+	require.Contains(t, n.log.String(), "this region serves no slots")
+	require.Equal(t, cli.StatusOK, n.stop(), "%s", n.log)
 
 	status, _, stderr = invoke(t, b.among("eu-1", database, "--region", "mars")...)
-	require.Equal(t, statusUsage, status, stderr)
-	require.Contains(t, stderr, "--region: this database serves the regions us, and mars is none of them")
+	require.Equal(t, cli.StatusUsage, status, stderr)
+	require.Contains(t, stderr, "--region: this database serves the regions us, not mars")
 }
 
-func TestANodeAloneSeesATopologyThatWasApplied(t *testing.T) {
+func TestSingleNodeFollowsAppliedTopology(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
+	b := newFixtures(t)
 	database := b.database(t, "eu")
 	n := startNode(t, b.alone(database))
-	require.True(t, n.says(t, "likewise_regions_map_epoch 1"))
+	require.True(t, n.hasMetric(t, "likewise_regions_map_epoch 1"))
 	status, _, stderr := invoke(t, "topology", "apply", "--database-url", database, "--serve", "us=0-84", "--yes")
-	require.Equal(t, statusOK, status, stderr)
-	require.Eventually(t, func() bool { return n.says(t, "likewise_regions_map_epoch 2") }, 20*time.Second, 50*time.Millisecond)
-	token, err := mintUser("alice", time.Hour)
+	require.Equal(t, cli.StatusOK, status, stderr)
+	wait.Until(t, "the node uses epoch 2", func() bool { return n.hasMetric(t, "likewise_regions_map_epoch 2") })
+	token, err := cli.SigningFlags{}.Mint("alice", time.Hour)
 	require.NoError(t, err)
 	status, stdout, stderr := invoke(t, "set", "cat", "LIKE", "--addr", n.addr, "--token", token)
-	require.Equal(t, statusOK, status, stderr)
+	require.Equal(t, cli.StatusOK, status, stderr)
 	require.Contains(t, stdout, "LIKE (was NONE)")
-	require.Equal(t, statusOK, n.stop(), "%s", n.log)
+	require.Equal(t, cli.StatusOK, n.stop(), "%s", n.log)
 }
 
-// says reports whether a line stands in the node's metrics.
-func (n *running) says(t *testing.T, line string) bool {
+// hasMetric reports whether the node's metrics contain a line.
+func (n *running) hasMetric(t *testing.T, line string) bool {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()

@@ -18,7 +18,7 @@ import (
 // R27: each relay process gets SIGKILL while the webhook holds its request. The webhook discards that request.
 func TestRelayProcessKilledMissesNothing(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, append(new(bench).alone(storagetest.EmptyURL(t)), "--deadline", "30s"))
+	n := startNodeForChanges(t, storagetest.EmptyURL(t))
 	var received logBuffer
 	var untilKill atomic.Int64
 	kill, killed := make(chan struct{}), make(chan struct{})

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -12,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -22,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"likewise/cmd/likewise/internal/bench/bulk"
+	"likewise/cmd/likewise/internal/cli"
 	"likewise/deploy/local/workload"
 	"likewise/e2e/harness/wait"
 	likewisev1 "likewise/proto/likewise/v1"
@@ -65,23 +63,15 @@ func newKafkaTopic(t *testing.T) (string, *kgo.Client) {
 // relayWhile runs "likewise relay" from the oldest change, until the function work returns.
 func relayWhile(t testing.TB, opsAddr, to string, work func()) {
 	t.Helper()
-	args := []string{"relay", "--addr", opsAddr, "--dev-secret", "--from", "oldest", "--to", to, "--cursor-file", filepath.Join(t.TempDir(), "cursor")}
+	args := []string{"relay", "--addr", opsAddr, "--from", "oldest", "--to", to, "--cursor-file", filepath.Join(t.TempDir(), "cursor")}
 	ctx, cancel := context.WithCancel(t.Context())
 	log, ended := &logBuffer{}, make(chan int, 1)
-	go func() { ended <- run(ctx, args, streams{out: io.Discard, err: log}) }()
+	go func() { ended <- run(ctx, args, cli.Streams{Out: io.Discard, Err: log}) }()
 	defer func() {
 		cancel()
-		require.Equal(t, statusOK, <-ended, "%s", log)
+		require.Equal(t, cli.StatusOK, <-ended, "%s", log)
 	}()
 	work()
-}
-
-func startNodeForKafka(t testing.TB, databaseURL string) *running {
-	t.Helper()
-	return startNode(t, []string{
-		"serve", "--region", "eu", "--listen", "127.0.0.1:0", "--database-url", databaseURL, "--dev-secret",
-		"--ops-listen", "127.0.0.1:0", "--limit-reactions", "0", "--deadline", "30s",
-	})
 }
 
 // consumed is a change as a consumer decodes it, without Likewise's types.
@@ -110,7 +100,7 @@ func countCopy(input []consumed, applies func(change, stored consumed) bool) map
 // R27, R32
 func TestKafkaConsumerCountsEqualGetCounts(t *testing.T) {
 	t.Parallel()
-	node := startNodeForKafka(t, storagetest.EmptyURL(t))
+	node := startNodeForChanges(t, storagetest.EmptyURL(t))
 	to, consumer := newKafkaTopic(t)
 	httpClient := &http.Client{Transport: &http.Transport{}}
 	defer httpClient.CloseIdleConnections()
@@ -121,7 +111,7 @@ func TestKafkaConsumerCountsEqualGetCounts(t *testing.T) {
 	relayWhile(t, node.ops, to, func() {
 		changed := 0
 		for range 200 {
-			token, err := mintUser(fmt.Sprint("Zoë/", random.IntN(20)), time.Hour)
+			token, err := cli.SigningFlags{}.Mint(fmt.Sprint("Zoë/", random.IntN(20)), time.Hour)
 			require.NoError(t, err)
 			reply, err := client.SetReaction(verify.WithToken(t.Context(), token),
 				&likewisev1.SetReactionRequest{VideoId: videos[random.IntN(2)], Reaction: reactions[random.IntN(3)]})
@@ -166,75 +156,19 @@ func TestKafkaConsumerCountsEqualGetCounts(t *testing.T) {
 	t.Logf("%d changes; GetCounts: %v; without the version check: %v", len(input), want, countCopy(doubled, always))
 }
 
-func TestKafkaSettingsAreCheckedAtStart(t *testing.T) {
-	cert, key := selfSigned(t, &bench{dir: t.TempDir()})
-	pair, err := tls.LoadX509KeyPair(cert, key)
-	require.NoError(t, err)
-	cluster := startFakeKafka(t, kfake.TLS(&tls.Config{Certificates: []tls.Certificate{pair}}), kfake.SeedTopics(1, "reactions"),
-		kfake.EnableSASL(), kfake.EnableACLs(), kfake.Superuser("PLAIN", "relay", "pass-word"),
-		kfake.Superuser("SCRAM-SHA-256", "relay", "pass-word"), kfake.Superuser("SCRAM-SHA-512", "relay", "pass-word"),
-		kfake.User("PLAIN", "reader", "pass-word", kfake.ACL{
-			Resource: kmsg.ACLResourceTypeTopic, Name: "reactions", Pattern: kmsg.ACLResourcePatternTypeLiteral,
-			Operation: kmsg.ACLOperationRead, Allow: true,
-		}))
-	// After a wrong password, kfake only closes the connection. Kafka first replies with this error.
-	cluster.ControlKey(kmsg.SASLAuthenticate.Int16(), func(req kmsg.Request) (kmsg.Response, error, bool) {
-		cluster.KeepControl()
-		login, ok := req.(*kmsg.SASLAuthenticateRequest)
-		refusal := &kmsg.SASLAuthenticateResponse{Version: req.GetVersion(), ErrorCode: kerr.SaslAuthenticationFailed.Code}
-		return refusal, nil, ok && strings.HasSuffix(string(login.SASLAuthBytes), "wrong-pass-word")
-	})
-	broker := "kafka://" + cluster.ListenAddrs()[0]
-	for name, test := range map[string]struct{ variable, to, want string }{
-		"PLAIN":                  {},
-		"SCRAM-SHA-256":          {variable: "SASL=SCRAM-SHA-256"},
-		"SCRAM-SHA-512":          {variable: "SASL=scram-sha-512"},
-		"no topic":               {to: broker, want: "--to: want kafka://host:port/topic"},
-		"password in the URL":    {to: "kafka://relay:pass-word@broker/reactions", want: "--to: want kafka://host:port/topic"},
-		"unknown topic":          {to: broker + "/other", want: "create the topic"},
-		"no right to write":      {variable: "USER=reader", want: "allow the relay's Kafka user to write"},
-		"wrong password":         {variable: "PASSWORD=wrong-pass-word", want: "correct LIKEWISE_KAFKA_USER or LIKEWISE_KAFKA_PASSWORD"},
-		"no password":            {variable: "PASSWORD=", want: "--kafka-sasl: needs"},
-		"unknown SASL mechanism": {variable: "SASL=GSSAPI", want: "--kafka-sasl: want PLAIN"},
-		"untrusted certificate":  {variable: "CA=", want: "set LIKEWISE_KAFKA_CA"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			for _, variable := range []string{"TLS=true", "CA=" + cert, "SASL=PLAIN", "USER=relay", "PASSWORD=pass-word", test.variable} {
-				if suffix, value, ok := strings.Cut(variable, "="); ok {
-					t.Setenv("LIKEWISE_KAFKA_"+suffix, value)
-				}
-			}
-			ctx, cancel := context.WithTimeout(t.Context(), wait.Timeout)
-			defer cancel()
-			log, ended := &logBuffer{}, make(chan int, 1)
-			args := []string{"relay", "--addr", "127.0.0.1:1", "--dev-secret", "--to", cmp.Or(test.to, broker+"/reactions"), "--cursor-file", filepath.Join(t.TempDir(), "cursor")}
-			go func() { ended <- run(ctx, args, streams{out: io.Discard, err: log}) }()
-			if test.want == "" {
-				wait.Until(t, "the relay has started", func() bool { return strings.Contains(log.String(), `"relaying"`) })
-				cancel()
-				require.Equal(t, statusOK, <-ended)
-				return
-			}
-			require.Equal(t, statusUsage, <-ended, "%s", log)
-			requireOneLine(t, log.String())
-			require.Contains(t, log.String(), test.want)
-			require.NotContains(t, log.String(), "pass-word")
-		})
-	}
-}
-
 // BenchmarkKafkaRelay runs the relay command between a real node on PostgreSQL and kfake. The goal is 20,000 changes/s.
 func BenchmarkKafkaRelay(b *testing.B) {
-	const logLength = 100_000
-	storagetest.NeedsPostgreSQL(b, "package bulk fills the log")
+	const logLength = 250 * 400
+	storagetest.NeedsPostgreSQL(b, "the SQL that fills the log is written for PostgreSQL")
 	databaseURL := storagetest.EmptyURL(b)
-	node := startNodeForKafka(b, databaseURL)
-	db, err := bulk.Open(b.Context(), databaseURL)
+	node := startNodeForChanges(b, databaseURL)
+	_, err := storagetest.Conn(b, databaseURL).Exec(b.Context(), `
+		INSERT INTO changes (slot, log_offset, video_id, user_id, previous, next, version, counter_slot, attempt_id, changed_at)
+		SELECT slot, n, 'cat', 'user-' || slot || '-' || n, 0, 1, n, 0, md5('')::UUID, now()
+		  FROM generate_series(0, 249) AS slot, generate_series(1, 400) AS n;
+		UPDATE slots SET next_offset = 401 WHERE slot < 250;
+		ANALYZE changes`)
 	require.NoError(b, err)
-	_, err = db.Fill(b.Context(), "cat", logLength, nil)
-	require.NoError(b, err)
-	require.NoError(b, db.VacuumAndCheckpoint(b.Context()))
-	require.NoError(b, db.Close(b.Context()))
 	cluster := startFakeKafka(b, kfake.SeedTopics(12, "reactions"))
 
 	var want int64

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/cmd/likewise/internal/cli"
 	"likewise/e2e/harness/fakecockroach"
 	"likewise/e2e/harness/wait"
 	"likewise/storage/storagetest"
@@ -25,9 +26,9 @@ func TestCockroachRestoreDropsCachedCounts(t *testing.T) {
 	conn := storagetest.Conn(t, direct)
 	url := gateway.URL(conn.Config().Database)
 	status, _, stderr := invoke(t, "migrate", "--regions", "eu", "--database-url", url)
-	require.Equal(t, statusOK, status, stderr)
+	require.Equal(t, cli.StatusOK, status, stderr)
 	n := startNode(t, []string{"serve", "--region", "eu", "--listen", "127.0.0.1:0", "--database-url", url, "--dev-secret", "--deadline", "30s"})
-	token, err := mintUser("alice", time.Hour)
+	token, err := cli.SigningFlags{}.Mint("alice", time.Hour)
 	require.NoError(t, err)
 	awaitCounts := func(want string) {
 		wait.Until(t, "the node shows "+want, func() bool {
@@ -37,7 +38,7 @@ func TestCockroachRestoreDropsCachedCounts(t *testing.T) {
 	}
 	like := func() {
 		status, _, stderr := invoke(t, "set", "cat", "LIKE", "--addr", n.addr, "--token", token)
-		require.Equal(t, statusOK, status, stderr)
+		require.Equal(t, cli.StatusOK, status, stderr)
 		awaitCounts("1 like,")
 	}
 
@@ -48,6 +49,6 @@ func TestCockroachRestoreDropsCachedCounts(t *testing.T) {
 		SELECT video_id, counter_slot, 0, 0, rev - 1, updated_at FROM replaced`)
 	awaitCounts("0 likes,")
 	like()
-	require.Equal(t, statusOK, n.stop(), "%s", n.log)
+	require.Equal(t, cli.StatusOK, n.stop(), "%s", n.log)
 	require.Empty(t, gateway.Refusals())
 }

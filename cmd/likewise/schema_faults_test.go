@@ -11,7 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/storage/ddl"
+	"likewise/cmd/likewise/internal/cli"
+	"likewise/storage/schema"
 	"likewise/storage/sqldb"
 	"likewise/storage/storagetest"
 )
@@ -19,18 +20,18 @@ import (
 // R47, R57. It is not parallel, because roles belong to the whole server.
 func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	noDemo(t)
-	b := newBench(t)
+	b := newFixtures(t)
 	owner := b.database(t, "")
 	storagetest.Exec(t, storagetest.Conn(t, owner), "CREATE TABLE videos (id INT8)")
 	migrate := []string{"migrate", "--database-url", owner, "--regions", "eu", "--roles"}
-	requireOutput(t, statusCannot, `table "videos".*--schema likes`, migrate...)
-	requireOutput(t, statusCannot, `table "videos".*--schema likes`, b.alone(owner)...)
+	requireOutput(t, cli.StatusFailed, `table "videos".*--schema likes`, migrate...)
+	requireOutput(t, cli.StatusFailed, `table "videos".*--schema likes`, b.alone(owner)...)
 
 	t.Setenv("LIKEWISE_SCHEMA", "like") // a keyword of SQL
-	requireOutput(t, statusCannot, "holds no Likewise", b.among("eu-1", owner)...)
-	requireOutput(t, statusOK, "up to date", migrate...)
+	requireOutput(t, cli.StatusFailed, "has no Likewise tables", b.among("eu-1", owner)...)
+	requireOutput(t, cli.StatusOK, "up to date", migrate...)
 	admin, as := storagetest.Conn(t, owner), map[string]string{}
-	for _, name := range []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.StaleRole, sqldb.SweepRole} {
+	for _, name := range []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.CountsReaderRole, sqldb.SweepRole} {
 		storagetest.Exec(t, storagetest.Conn(t, owner), "ALTER ROLE "+name+" PASSWORD '"+rolePassword+"'; ALTER ROLE "+name+" SET search_path = ''")
 		as[name] = with(t, owner, func(u *url.URL) { u.User = url.UserPassword(name, rolePassword) })
 		t.Cleanup(func() {
@@ -40,12 +41,12 @@ func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	}
 	n := startNode(t, b.alone(as[sqldb.WriteRole], "--read-url", as[sqldb.ReadRole]))
 	requireLike(t, n, "cat")
-	requireOutput(t, statusOK, "1 video checked, 0 differ", "verify", "--all", "--schema", "like", "--addr", n.addr, "--database-url", as[sqldb.ReadRole])
+	requireOutput(t, cli.StatusOK, "1 video checked, 0 differ", "verify", "--all", "--schema", "like", "--addr", n.addr, "--database-url", as[sqldb.ReadRole])
 
 	storagetest.Exec(t, storagetest.Conn(t, owner), `REVOKE INSERT ON "like".changes FROM `+sqldb.WriteRole)
-	requireOutput(t, statusCannot, "INSERT on changes", b.alone(as[sqldb.WriteRole])...)
-	requireOutput(t, statusOK, "", "topology", "apply", "--schema", "like", "--database-url", owner, "--regions", "eu,us", "--yes")
-	requireOutput(t, statusOK, "epoch 2", "migrate", "--database-url", owner, "--regions", "eu,us")
+	requireOutput(t, cli.StatusFailed, "INSERT on changes", b.alone(as[sqldb.WriteRole])...)
+	requireOutput(t, cli.StatusOK, "", "topology", "apply", "--schema", "like", "--database-url", owner, "--regions", "eu,us", "--yes")
+	requireOutput(t, cli.StatusOK, "epoch 2", "migrate", "--database-url", owner, "--regions", "eu,us")
 }
 
 // R47
@@ -53,43 +54,50 @@ func TestForgottenSchemaFlagCreatesNoSecondInstallation(t *testing.T) {
 	t.Parallel()
 	database := storagetest.EmptyURL(t)
 	migrate := []string{"migrate", "--database-url", database, "--regions", "eu"}
-	requireOutput(t, statusOK, "up to date", append(migrate, "--schema", "likes")...)
-	requireOutput(t, statusCannot, "add --schema likes", migrate...)
-	requireOutput(t, statusCannot, "add --schema likes", newBench(t).alone(database)...)
-	requireOutput(t, statusCannot, "correct --schema", "verify", "--all", "--addr", "localhost:1", "--database-url", database)
-	requireOutput(t, statusOK, "up to date", append(migrate, "--schema", "public")...)
+	requireOutput(t, cli.StatusOK, "up to date", append(migrate, "--schema", "likes")...)
+	requireOutput(t, cli.StatusFailed, "add --schema likes", migrate...)
+	requireOutput(t, cli.StatusFailed, "add --schema likes", newFixtures(t).alone(database)...)
+	requireOutput(t, cli.StatusFailed, "correct --schema", "verify", "--all", "--addr", "localhost:1", "--database-url", database)
+	requireOutput(t, cli.StatusOK, "up to date", append(migrate, "--schema", "public")...)
 }
 
 // R47
 func TestSchemaVersionIsCheckedByMigrateAndServe(t *testing.T) {
 	noDemo(t)
-	b := newBench(t)
+	b := newFixtures(t)
 	address := b.database(t, "eu")
 	migrate := []string{"migrate", "--database-url", address, "--regions", "eu"}
 	const removeVersion = "DROP TABLE likewise_versions; ALTER TABLE heartbeat DROP COLUMN identity"
 
 	storagetest.Exec(t, storagetest.Conn(t, address), removeVersion)
-	requireOutput(t, statusCannot, "schema is too old.*likewise migrate", b.among("eu-1", address)...)
-	requireOutput(t, statusOK, "up to date", migrate...)
+	requireOutput(t, cli.StatusFailed, "schema is too old.*likewise migrate", b.among("eu-1", address)...)
+	requireOutput(t, cli.StatusOK, "up to date", migrate...)
 	storagetest.Exec(t, storagetest.Conn(t, address), removeVersion) // fails unless migrate has added both
 	requireLike(t, startNode(t, b.alone(address)), "upgraded")
 
 	// A newer, compatible schema is served. migrate leaves its tables alone.
-	own := ddl.Current().Number
+	own := schema.CurrentVersion().Number
 	storagetest.Exec(t, storagetest.Conn(t, address), fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d); ALTER TABLE nodes RENAME TO renamed", own+1, own))
-	requireOutput(t, statusOK, "up to date", migrate...)
+	requireOutput(t, cli.StatusOK, "up to date", migrate...)
 	storagetest.Exec(t, storagetest.Conn(t, address), "ALTER TABLE renamed RENAME TO nodes")
 	requireLike(t, startNode(t, b.alone(address)), "newer")
 
 	storagetest.Exec(t, storagetest.Conn(t, address), fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d)", own+2, own+1))
 	for _, args := range [][]string{migrate, b.alone(address), b.among("eu-1", address)} {
-		requireOutput(t, statusCannot, "binary is too old", args...)
+		requireOutput(t, cli.StatusFailed, "binary is too old", args...)
 	}
 }
 
 func requireLike(t *testing.T, n *running, video string) {
 	t.Helper()
-	token, err := mintUser("alice", time.Hour)
+	token, err := cli.SigningFlags{}.Mint("alice", time.Hour)
 	require.NoError(t, err)
-	requireOutput(t, statusOK, "was NONE", "set", video, "LIKE", "--addr", n.addr, "--token", token)
+	requireOutput(t, cli.StatusOK, "was NONE", "set", video, "LIKE", "--addr", n.addr, "--token", token)
+}
+
+// R47
+func TestMigrateAsSchemaOwnerNeedsNoRightOnDatabase(t *testing.T) {
+	t.Parallel()
+	address := role(t, "schema_owner", storagetest.EmptyURL(t), "CREATE SCHEMA likes AUTHORIZATION schema_owner")
+	requireOutput(t, cli.StatusOK, "up to date", "migrate", "--database-url", address, "--regions", "eu", "--schema", "likes")
 }

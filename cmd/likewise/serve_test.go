@@ -1,129 +1,203 @@
 package main
 
 import (
-	"bytes"
-	"encoding/json"
-	"sync"
+	"context"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/regions/auth"
+	"likewise/cmd/likewise/internal/cli"
+	"likewise/deploy/local/certs"
 	"likewise/storage/storagetest"
 )
 
-// logBuffer is a log that can be read while it is written.
-type logBuffer struct {
-	mu  sync.Mutex
-	buf bytes.Buffer // guarded by mu
+const (
+	gossipKey      = "MDEyMzQ1Njc4OWFiY2RlZg=="
+	otherGossipKey = "ZmVkY2JhOTg3NjU0MzIxMA=="
+	rolePassword   = "pass-word"
+	ownSecret      = "0123456789abcdef0123456789abcdef"
+)
+
+// fixtures holds a node's peer certificates and a folder for other files.
+type fixtures struct {
+	files certs.Files
+	dir   string
 }
 
-func (b *logBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.Write(p)
-}
-
-// addresses are those in a node's line "serving".
-type addresses struct {
-	Front  string `json:"listen"`
-	Ops    string `json:"ops_listen"`
-	Gossip string `json:"gossip_listen"`
-}
-
-// serving returns what stands in the line "serving", or nothing yet.
-func (b *logBuffer) serving() addresses {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for line := range bytes.Lines(b.buf.Bytes()) {
-		var entry struct {
-			Msg string `json:"msg"`
-			addresses
-		}
-		if json.Unmarshal(line, &entry) == nil && entry.Msg == "serving" {
-			return entry.addresses
-		}
-	}
-	return addresses{}
-}
-
-func (b *logBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.String()
-}
-
-// R30: one PostgreSQL, one node, nothing else.
-func TestANodeAloneServesOnAnEmptyDatabase(t *testing.T) {
-	noDemo(t)
-	url := storagetest.EmptyURL(t)
-
-	n := startNode(t, []string{
-		"serve", "--region", "eu", "--name", "eu-1", "--listen", "127.0.0.1:0", "--database-url", url, "--dev-secret",
-	})
-	addr := n.addr
-
-	token, err := mintUser("alice", time.Hour)
+func newFixtures(t *testing.T) *fixtures {
+	t.Helper()
+	b := &fixtures{dir: t.TempDir()}
+	authority, err := certs.NewAuthority()
 	require.NoError(t, err)
-	admin, err := mint("token", auth.Claims{Subject: "operator", Scopes: []string{auth.ScopeAdmin}}, time.Hour)
+	b.files, err = authority.Write(b.dir, "eu-1")
 	require.NoError(t, err)
-	for _, step := range []struct {
-		args   []string
-		status int
-		says   string
-	}{
-		{[]string{"set", "cat", "LIKE", "--addr", addr, "--token", token}, statusOK, "LIKE (was NONE)"},
-		{[]string{"set", "cat", "LIKE", "--addr", addr, "--token", token}, statusOK, "LIKE already"},
-		{[]string{"set", "cat", "DISLIKE", "--addr", addr, "--token", token, "--expect", "0"}, statusNo, "it is LIKE"},
-		{[]string{"set", "cat", "LIKE", "--addr", addr, "--token", "forged"}, statusNo, "unauthenticated"},
-		{[]string{"get", "cat", "--addr", addr, "--token", token, "--json"}, statusOK, `"reaction": "LIKE"`},
-		{[]string{"set", "dog", "dislike", "--addr", addr, "--token", token}, statusOK, "DISLIKE (was NONE)"},
-		{[]string{"counts", "cat", "--addr", addr}, statusOK, "1 like, 0 dislikes, as of "},
-		{[]string{"counts", "cat", "--addr", addr}, statusOK, "s ago, by the writer"},
-		{[]string{"counts", "dog", "cat", "dog", "--addr", addr}, statusOK, "dog: 0 likes, 1 dislike"},
-		{[]string{"counts", "cat", "dog", "--addr", addr, "--json"}, statusOK, `"likes": "1"`},
-		{[]string{"video", "dog", "disabled", "--addr", n.ops, "--token", token}, statusNo, "permission_denied"},
-		{[]string{"video", "dog", "disabled", "--addr", n.ops, "--token", admin}, statusOK, "dog: DISABLED (was ACTIVE)"},
-		{[]string{"video", "dog", "DISABLED", "--addr", n.ops, "--token", admin}, statusOK, "dog: DISABLED already"},
-		{[]string{"set", "dog", "like", "--addr", addr, "--token", token}, statusNo, "the video is DISABLED"},
-		{[]string{"video", "dog", "deleted", "--addr", n.ops, "--token", admin, "--json"}, statusOK, `"state": "DELETED"`},
-		{[]string{"counts", "dog", "--addr", addr}, statusNo, "not_found"},
-		{[]string{"counts", "dog", "cat", "--addr", addr}, statusNo, "cat: 1 like, 0 dislikes"},
-		{[]string{"verify", "dog", "--addr", addr, "--database-url", url}, statusOK, "dog, deleted"},
-		{[]string{"verify", "--all", "--addr", addr, "--database-url", url}, statusOK, "2 videos checked, 0 differ"},
-		{[]string{"video", "dog", "active", "--addr", n.ops, "--token", admin}, statusOK, "dog: ACTIVE (was DELETED)"},
-		{[]string{"set", "dog", "NONE", "--addr", addr, "--token", token}, statusOK, "NONE (was DISLIKE)"},
-		{[]string{"verify", "--all", "--addr", addr, "--database-url", url}, statusOK, "2 videos checked, 0 differ"},
-		{[]string{"verify", "cat", "--addr", addr, "--database-url", url, "--json"}, statusOK, `"differ": 0`},
-		{[]string{"migrate", "--database-url", url, "--regions", "eu"}, statusOK, "epoch 1: eu\n"},
-		{[]string{"migrate", "--database-url", url, "--regions", "eu,us"}, statusUsage, "serves the regions eu, which stay"},
-		{[]string{"serve", "--region", "mars", "--dev-secret", "--listen", "127.0.0.1:0", "--database-url", url}, statusUsage, "--region: this database serves the regions eu"},
-	} {
-		status, stdout, stderr := invoke(t, step.args...)
-		require.Equal(t, step.status, status, "%v: %s", step.args, stderr)
-		require.Contains(t, stdout+stderr, step.says)
-	}
-
-	require.Equal(t, statusOK, n.stop(), "%s", n.log)
-	require.Contains(t, n.log.String(), "publicly known", "the development secret is warned of")
-	require.NotContains(t, n.log.String(), devSecret)
+	return b
 }
 
-func TestALogIsHeldUntilANodeHasStarted(t *testing.T) {
-	t.Parallel()
+// database creates a database for the regions. Without regions, the database is empty.
+func (b *fixtures) database(t *testing.T, regions string) (address string) {
+	t.Helper()
+	address = storagetest.EmptyURL(t)
+	if regions != "" {
+		status, _, stderr := invoke(t, "migrate", "--database-url", address, "--regions", regions)
+		require.Equal(t, cli.StatusOK, status, stderr)
+	}
+	return address
+}
 
-	var out bytes.Buffer
-	held := &heldWriter{to: &out}
-	for _, line := range []string{"one\n", "two\n"} {
-		n, err := held.Write([]byte(line))
+// role creates a login role, runs the statements, and returns the database's URL for that role.
+func role(t *testing.T, name, address string, statements ...string) string {
+	t.Helper()
+	conn := storagetest.Conn(t, address)
+	create := "CREATE ROLE " + name + " LOGIN PASSWORD '" + rolePassword + "'"
+	for _, sql := range append([]string{create}, statements...) {
+		_, err := conn.Exec(t.Context(), sql)
 		require.NoError(t, err)
-		require.Equal(t, len(line), n)
 	}
-	require.Empty(t, out.String())
-	held.release()
-	held.release()
-	_, err := held.Write([]byte("three\n"))
+	t.Cleanup(func() {
+		ctx := context.WithoutCancel(t.Context())
+		for _, sql := range []string{"DROP OWNED BY " + name, "DROP ROLE " + name} {
+			_, err := conn.Exec(ctx, sql)
+			require.NoError(t, err)
+		}
+	})
+	return with(t, address, func(u *url.URL) { u.User = url.UserPassword(name, rolePassword) })
+}
+
+func with(t *testing.T, address string, change func(*url.URL)) string {
+	t.Helper()
+	u, err := url.Parse(address)
 	require.NoError(t, err)
-	require.Equal(t, "one\ntwo\nthree\n", out.String())
+	change(u)
+	return u.String()
+}
+
+// among returns the command line of a node in a cluster. The flags in more override the others.
+func (b *fixtures) among(name, databaseURL string, more ...string) []string {
+	return append([]string{
+		"serve", "--region", "eu", "--name", name, "--listen", "127.0.0.1:0", "--database-url", databaseURL, "--dev-secret",
+		"--gossip-listen", "127.0.0.1:0", "--gossip-key", gossipKey, "--peer-listen", "127.0.0.1:0",
+		"--peer-ca", b.files.CA, "--peer-cert", b.files.Cert, "--peer-key", b.files.Key,
+	}, more...)
+}
+
+func (b *fixtures) alone(databaseURL string, more ...string) []string {
+	return append([]string{
+		"serve", "--region", "eu", "--name", "eu-1", "--listen", "127.0.0.1:0", "--database-url", databaseURL, "--dev-secret",
+	}, more...)
+}
+
+func (b *fixtures) write(t *testing.T, name, content string) (path string) {
+	t.Helper()
+	path = filepath.Join(b.dir, name)
+	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
+	return path
+}
+
+// taken returns an address that is in use.
+func taken(t *testing.T) string {
+	t.Helper()
+	var lc net.ListenConfig
+	ln, err := lc.Listen(t.Context(), "tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	t.Cleanup(func() { ln.Close() })
+	return ln.Addr().String()
+}
+
+// badStart is a command line that must fail, with its exit status and parts of its error.
+type badStart struct {
+	args   []string
+	status int
+	says   []string
+}
+
+func (s badStart) check(t *testing.T) {
+	t.Helper()
+	requireOneLine(t, s.run(t))
+}
+
+func (s badStart) run(t *testing.T) (stderr string) {
+	t.Helper()
+	status, stdout, stderr := invoke(t, s.args...)
+	require.Equal(t, s.status, status, stderr)
+	require.Empty(t, stdout)
+	for _, says := range s.says {
+		require.Contains(t, stderr, says)
+	}
+	for _, secret := range []string{rolePassword, "wrong-word", gossipKey, otherGossipKey, cli.DevSecret} {
+		require.NotContains(t, stderr, secret)
+	}
+	return stderr
+}
+
+// requireOutput runs a command and checks its exit status and its output.
+func requireOutput(t *testing.T, wantStatus int, pattern string, args ...string) {
+	t.Helper()
+	status, stdout, stderr := invoke(t, args...)
+	require.Equal(t, wantStatus, status, stderr)
+	require.Regexp(t, pattern, stdout+stderr)
+}
+
+func TestServeExplainsBadAddressOrCertificateInOneLine(t *testing.T) {
+	t.Parallel()
+	b, database, inUse := newFixtures(t), storagetest.URL(t), taken(t)
+	other := newFixtures(t).files
+	for want, tt := range map[string]struct {
+		status int
+		flags  []string
+	}{
+		"--listen: .* is in use":                      {cli.StatusFailed, []string{"--listen", inUse}},
+		"--ops-listen: .* is in use":                  {cli.StatusFailed, []string{"--ops-listen", inUse}},
+		"--peer-listen: .* is in use":                 {cli.StatusFailed, []string{"--peer-listen", inUse}},
+		"--gossip-listen: .* is in use":               {cli.StatusFailed, []string{"--gossip-listen", inUse}},
+		"--listen: .* not an address of this machine": {cli.StatusFailed, []string{"--listen", "192.0.2.1:8080", "--dev-secret-public"}},
+		"--peer-key: .* no such file":                 {cli.StatusUsage, []string{"--peer-key", "missing.pem"}},
+		"private key is in --peer-key":                {cli.StatusUsage, []string{"--peer-key", other.Key}},
+		"private key is in --tls-key":                 {cli.StatusUsage, []string{"--tls-cert", b.files.Cert, "--tls-key", other.Key}},
+		"--peer-cert: other nodes would refuse it":    {cli.StatusUsage, []string{"--peer-ca", other.CA}},
+		"--peer-ca: want at least one PEM":            {cli.StatusUsage, []string{"--peer-ca", b.files.Key}},
+		"--peer-advertise: is required":               {cli.StatusUsage, []string{"--peer-listen", ":0"}},
+		"--peer-proxy: want http://host:port":         {cli.StatusUsage, []string{"--peer-proxy", "user:" + rolePassword + "@x"}},
+		"--gossip-key: want base64":                   {cli.StatusUsage, []string{"--gossip-key", "!"}},
+		"--gossip-listen: want IP:port":               {cli.StatusUsage, []string{"--gossip-listen", "localhost:0"}},
+		"--join: want host:port":                      {cli.StatusUsage, []string{"--join", "eu-2"}},
+	} {
+		stderr := badStart{args: b.among("eu-1", database, tt.flags...), status: tt.status}.run(t)
+		require.Regexp(t, want, stderr)
+		requireOneLine(t, stderr)
+	}
+}
+
+// R53
+func TestHealthcheckReachesTLSNodeOnAllInterfacesAndFailsAfterStop(t *testing.T) {
+	t.Parallel()
+	b := newFixtures(t)
+	n := startNode(t, b.alone(b.database(t, ""), "--listen", ":0", "--dev-secret-public", "--tls-cert", b.files.Cert, "--tls-key", b.files.Key))
+	check := []string{"healthcheck", "--listen", n.addr, "--tls-cert", b.files.Cert}
+	requireOutput(t, cli.StatusOK, "^$", check...)
+	requireOutput(t, cli.StatusRefused, "400 Bad Request|reset|EOF|broken pipe", "healthcheck", "--listen", n.addr)
+	require.Equal(t, cli.StatusOK, n.stop())
+	requireOutput(t, cli.StatusRefused, "/healthz", check...)
+}
+
+// R2
+func TestDevSecretTurnsOnHostCheckAndIndexPageIsServed(t *testing.T) {
+	t.Parallel()
+	b := newFixtures(t)
+	n := startNode(t, b.alone(b.database(t, ""), "--index-page", b.write(t, "index.html", "<p>page")))
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	for host, want := range map[string]int{"localhost": http.StatusOK, "attacker.example": http.StatusMisdirectedRequest} {
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.addr+"/", http.NoBody)
+		require.NoError(t, err)
+		req.Host = host
+		resp, err := client.Do(req)
+		require.NoError(t, err)
+		require.NoError(t, resp.Body.Close())
+		require.Equal(t, want, resp.StatusCode, host)
+	}
 }

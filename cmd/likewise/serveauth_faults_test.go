@@ -12,6 +12,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/stretchr/testify/require"
 
+	"likewise/cmd/likewise/internal/cli"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/auth"
 )
@@ -19,7 +20,7 @@ import (
 // R2
 func TestIssuerAndAudienceApplyToEveryKeySource(t *testing.T) {
 	t.Parallel()
-	login := newIssuer(t, newBench(t))
+	login := newIssuer(t, newFixtures(t))
 	strict := startWithOwnSecret(t, "--jwks-file", login.file, "--jwt-issuer", "ours", "--jwt-audience", "likewise")
 	lax := startWithOwnSecret(t, "--jwks-file", login.file, "--jwt-issuer", "any", "--jwt-audience", "any")
 	overEachProtocol(t, func(t *testing.T, c *apiClient) {
@@ -41,7 +42,7 @@ func TestAdministrationNeedsSubjectAndLogsIt(t *testing.T) {
 	t.Setenv("LIKEWISE_JWT_SECRET", ownSecret)
 	n := startWithOwnSecret(t)
 	status, _, stderr := invoke(t, "token", "--scope", auth.ScopeAdmin)
-	require.Equal(t, statusUsage, status)
+	require.Equal(t, cli.StatusUsage, status)
 	require.Contains(t, stderr, "--user: is missing")
 	overEachProtocol(t, func(t *testing.T, c *apiClient) {
 		unnamed := signWithOwnSecret(t, jwt.MapClaims{"scope": auth.ScopeAdmin})
@@ -69,8 +70,8 @@ func TestUserClaimNamesTheUser(t *testing.T) {
 // R2
 func TestDevSecretRefusesProxiedCalls(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
-	byFlag, byValue := startNode(t, b.alone(b.database(t, ""))), startWithOwnSecret(t, "--jwt-secret", devSecret)
+	b := newFixtures(t)
+	byFlag, byValue := startNode(t, b.alone(b.database(t, ""))), startWithOwnSecret(t, "--jwt-secret", cli.DevSecret)
 	own := startWithOwnSecret(t)
 	require.Contains(t, byValue.log.String(), "the development secret is publicly known")
 	token := runToken(t, "--dev-secret", "--user", "alice", "--scope", auth.ScopeAdmin)
@@ -111,7 +112,7 @@ func TestLongTokenIsAcceptedUpToHeaderLimit(t *testing.T) {
 // startWithOwnSecret runs a node alone, with ownSecret and more flags.
 func startWithOwnSecret(t *testing.T, more ...string) *running {
 	t.Helper()
-	b := newBench(t)
+	b := newFixtures(t)
 	return startNode(t, append(b.alone(b.database(t, ""), "--dev-secret=false", "--jwt-secret", ownSecret), more...))
 }
 
@@ -127,6 +128,6 @@ func signWithOwnSecret(t *testing.T, claims jwt.MapClaims) string {
 func runToken(t *testing.T, args ...string) string {
 	t.Helper()
 	status, stdout, stderr := invoke(t, append([]string{"token"}, args...)...)
-	require.Equal(t, statusOK, status, stderr)
+	require.Equal(t, cli.StatusOK, status, stderr)
 	return strings.TrimSpace(stdout)
 }

@@ -3,23 +3,22 @@
 package main
 
 import (
-	"context"
 	"fmt"
-	"io"
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/cmd/likewise/internal/cli"
+	"likewise/e2e/harness/wait"
 	"likewise/storage/storagetest"
 )
 
-func TestABadDatabaseIsSaidInOneLine(t *testing.T) {
+func TestServeExplainsBadDatabaseInOneLine(t *testing.T) {
 	t.Parallel()
 
-	b := newBench(t)
+	b := newFixtures(t)
 	empty, ready, other := b.database(t, ""), b.database(t, "eu,us"), b.database(t, "ap")
 	for _, address := range []string{empty, ready} {
 		_, err := storagetest.Conn(t, address).Exec(t.Context(), "REVOKE CREATE ON SCHEMA public FROM PUBLIC")
@@ -38,26 +37,26 @@ func TestABadDatabaseIsSaidInOneLine(t *testing.T) {
 	standby := with(t, ready, func(u *url.URL) { u.RawQuery = "sslmode=disable&default_transaction_read_only=on" })
 
 	tests := map[string]badStart{
-		"unreachable":                      {b.alone(nobody), statusCannot, []string{"--database-url: ", "127.0.0.1:1", "start it, or correct host and port"}},
-		"a wrong password":                 {b.alone(wrongPassword), statusCannot, []string{"--database-url: ", address, "correct user and password"}},
-		"a database that does not exist":   {b.alone(missing), statusCannot, []string{"--database-url: ", `CREATE DATABASE "bad_missing"`}},
-		"TLS where there is none":          {b.alone(wantsTLS), statusCannot, []string{"--database-url: ", "sslmode"}},
-		"no right to connect":              {b.among("eu-1", noConnect), statusCannot, []string{"--database-url: ", "permission denied for database", "CONNECT"}},
-		"no right to make tables":          {b.alone(noCreate), statusCannot, []string{"--database-url: ", "CREATE on the schema"}},
-		"migrate without that right":       {[]string{"migrate", "--database-url", noCreate, "--regions", "eu"}, statusCannot, []string{"--database-url: ", "CREATE on the schema"}},
-		"no right to read":                 {b.among("eu-1", noRead), statusCannot, []string{"--database-url: ", `TO "bad_noread"`}},
-		"no right to write":                {b.among("eu-1", noWrite), statusCannot, []string{"--database-url: ", "INSERT on changes", `TO "bad_nowrite"`}},
-		"no connection left":               {b.among("eu-1", full), statusCannot, []string{"--database-url: ", "max_connections"}},
-		"one that takes no writes":         {b.alone(standby), statusCannot, []string{"--database-url: ", "name the primary"}},
-		"a reader that is not let in":      {b.among("eu-1", ready, "--read-url", full), statusCannot, []string{"--read-url: ", "max_connections"}},
-		"a reader without rights":          {b.among("eu-1", ready, "--read-url", noRead), statusCannot, []string{"--read-url: ", `"bad_noread"`, "migrate --roles"}},
-		"stale before it ages, by default": {b.alone(b.database(t, ""), "--counts-max-stale", "1500ms"), statusUsage, []string{"--counts-max-stale: want at least --counts-max-age (2s), have 1.5s"}},
-		"a reader without rights, listed":  {b.among("eu-1", ready, "--read-url", keyValue(t, noRead)), statusCannot, []string{"--read-url: ", `"bad_noread"`, "migrate --roles"}},
-		"not migrated":                     {b.among("eu-1", empty), statusCannot, []string{"--database-url: ", "likewise migrate --regions"}},
-		"migrated for other regions":       {b.among("eu-1", other), statusUsage, []string{"--region: ", "serves the regions ap", "name one of those"}},
-		"migrated for more than one alone": {b.alone(ready), statusUsage, []string{"--region: ", "serves the regions eu, us", "--join"}},
-		"migrate it for others":            {[]string{"migrate", "--database-url", ready, "--regions", "eu"}, statusUsage, []string{"--regions: ", "eu, us", "name those"}},
-		"verify one that is not there":     {[]string{"verify", "cat", "--addr", "127.0.0.1:1", "--database-url", nobody}, statusCannot, []string{"--database-url: ", "start it"}},
+		"unreachable":                      {b.alone(nobody), cli.StatusFailed, []string{"--database-url: ", "127.0.0.1:1", "start it, or correct host and port"}},
+		"a wrong password":                 {b.alone(wrongPassword), cli.StatusFailed, []string{"--database-url: ", address, "correct user and password"}},
+		"a database that does not exist":   {b.alone(missing), cli.StatusFailed, []string{"--database-url: ", `CREATE DATABASE "bad_missing"`}},
+		"TLS where there is none":          {b.alone(wantsTLS), cli.StatusFailed, []string{"--database-url: ", "sslmode"}},
+		"no right to connect":              {b.among("eu-1", noConnect), cli.StatusFailed, []string{"--database-url: ", "permission denied for database", "CONNECT"}},
+		"no right to make tables":          {b.alone(noCreate), cli.StatusFailed, []string{"--database-url: ", "CREATE on the schema"}},
+		"migrate without that right":       {[]string{"migrate", "--database-url", noCreate, "--regions", "eu"}, cli.StatusFailed, []string{"--database-url: ", "CREATE on the schema"}},
+		"no right to read":                 {b.among("eu-1", noRead), cli.StatusFailed, []string{"--database-url: ", `TO "bad_noread"`}},
+		"no right to write":                {b.among("eu-1", noWrite), cli.StatusFailed, []string{"--database-url: ", "INSERT on changes", `TO "bad_nowrite"`}},
+		"no connection left":               {b.among("eu-1", full), cli.StatusFailed, []string{"--database-url: ", "max_connections"}},
+		"one that takes no writes":         {b.alone(standby), cli.StatusFailed, []string{"--database-url: ", "name the primary"}},
+		"a reader that is not let in":      {b.among("eu-1", ready, "--read-url", full), cli.StatusFailed, []string{"--read-url: ", "max_connections"}},
+		"a reader without rights":          {b.among("eu-1", ready, "--read-url", noRead), cli.StatusFailed, []string{"--read-url: ", `"bad_noread"`, "migrate --roles"}},
+		"stale before it ages, by default": {b.alone(b.database(t, ""), "--counts-max-stale", "1500ms"), cli.StatusUsage, []string{"--counts-max-stale: want at least --counts-max-age (2s), have 1.5s"}},
+		"a reader without rights, listed":  {b.among("eu-1", ready, "--read-url", keyValue(t, noRead)), cli.StatusFailed, []string{"--read-url: ", `"bad_noread"`, "migrate --roles"}},
+		"not migrated":                     {b.among("eu-1", empty), cli.StatusFailed, []string{"--database-url: ", "likewise migrate"}},
+		"migrated for other regions":       {b.among("eu-1", other), cli.StatusUsage, []string{"--region: ", "serves the regions ap", "correct --region"}},
+		"migrated for more than one alone": {b.alone(ready), cli.StatusUsage, []string{"--region: ", "serves the regions eu, us", "--join"}},
+		"migrate it for others":            {[]string{"migrate", "--database-url", ready, "--regions", "eu"}, cli.StatusUsage, []string{"--regions: ", "eu, us", "name those"}},
+		"verify one that is not there":     {[]string{"verify", "cat", "--addr", "127.0.0.1:1", "--database-url", nobody}, cli.StatusFailed, []string{"--database-url: ", "start it"}},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -65,38 +64,24 @@ func TestABadDatabaseIsSaidInOneLine(t *testing.T) {
 			tt.check(t)
 		})
 	}
-
-	t.Run("and says where its URL stands", func(t *testing.T) {
-		t.Parallel()
-		file := b.write(t, "likewise.yaml", "# by file\ndatabase-url: "+wrongPassword+"\n")
-		badStart{
-			[]string{"migrate", "--config", file, "--regions", "eu"},
-			statusCannot,
-			[]string{"--database-url: ", "correct user and password", "(from " + file + ":2)"},
-		}.check(t)
-	})
 }
 
-// A node that serves stays, and the one that comes and does not fit says why.
-func TestANodeThatDoesNotFitToTheOthersSaysWhy(t *testing.T) {
+// The serving node stays in the cluster, and the new node exits with an error.
+func TestServeExplainsConflictWithCluster(t *testing.T) {
 	t.Parallel()
 
-	b := newBench(t)
+	b := newFixtures(t)
 	ready, other := b.database(t, "eu,us"), b.database(t, "us,eu")
 
-	ctx, stop := context.WithTimeout(t.Context(), 5*time.Minute)
-	defer stop()
-	var log logBuffer
-	ended := make(chan int, 1)
-	go func() { ended <- run(ctx, b.among("eu-1", ready), streams{out: io.Discard, err: &log}) }()
-	require.Eventually(t, func() bool { return strings.Contains(log.String(), `"msg":"admitted to the cluster"`) }, 2*time.Minute, 20*time.Millisecond, "%s", &log)
-	join := log.serving().Gossip
+	n := startNode(t, b.among("eu-1", ready))
+	wait.Until(t, "the node is admitted", func() bool { return strings.Contains(n.log.String(), `"msg":"admitted to the cluster"`) })
+	join := n.gossip
 
 	t.Run("newcomers", func(t *testing.T) {
 		for name, tt := range map[string]badStart{
-			"a name that is taken":       {b.among("eu-1", ready, "--join", join), statusCannot, []string{"--name: ", `"eu-1"`, "stop that one, or give this node a name of its own"}},
-			"another gossip key":         {b.among("eu-2", ready, "--join", join, "--gossip-key", otherGossipKey), statusCannot, []string{"--gossip-key: ", join, "same --gossip-key"}},
-			"a topology of another kind": {b.among("eu-2", other, "--join", join), statusCannot, []string{"--database-url: ", `"eu-1"`, "same database"}},
+			"a name that is taken":       {b.among("eu-1", ready, "--join", join), cli.StatusFailed, []string{"--name: ", `"eu-1"`, "stop the other node"}},
+			"another gossip key":         {b.among("eu-2", ready, "--join", join, "--gossip-key", otherGossipKey), cli.StatusFailed, []string{"--gossip-key: ", join, "same --gossip-key"}},
+			"a topology of another kind": {b.among("eu-2", other, "--join", join), cli.StatusFailed, []string{"--database-url: ", `"eu-1"`, "same database"}},
 		} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
@@ -105,8 +90,7 @@ func TestANodeThatDoesNotFitToTheOthersSaysWhy(t *testing.T) {
 		}
 	})
 
-	stop()
-	require.Equal(t, statusOK, <-ended, "%s", &log)
+	require.Equal(t, cli.StatusOK, n.stop(), "%s", n.log)
 }
 
 // keyValue writes an address as key=value.

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/e2e/harness/wait"
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/storage"
 	"likewise/storage/storagetest"
@@ -71,10 +71,10 @@ func subjects() map[string]string {
 // R2: every call goes to both nodes, so one of the two nodes forwards it.
 func TestRealSubjectsReactAndReadOnEveryNode(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
+	b := newFixtures(t)
 	database := b.database(t, "eu,us")
 	eu := startNode(t, b.among("eu-1", database, "--peer-timeout", "5s"))
-	us := startNode(t, b.among("us-1", database, "--peer-timeout", "5s", "--region", "us", "--join", eu.log.serving().Gossip))
+	us := startNode(t, b.among("us-1", database, "--peer-timeout", "5s", "--region", "us", "--join", eu.gossip))
 	nodes := []*running{eu, us}
 	for _, n := range nodes {
 		awaitForwarding(t, n)
@@ -114,9 +114,9 @@ func TestRealSubjectsReactAndReadOnEveryNode(t *testing.T) {
 func awaitForwarding(t *testing.T, n *running) {
 	t.Helper()
 	users := 0
-	require.Eventually(t, func() bool {
+	wait.Until(t, "another node has served a write", func() bool {
 		users++
 		invoke(t, "set", "probe", "LIKE", "--addr", n.addr, "--token", runToken(t, "--dev-secret", fmt.Sprintf("--user=probe-%d", users)))
-		return n.says(t, `likewise_regions_forwarded_total{call="set",outcome="served"} 1`)
-	}, 30*time.Second, 20*time.Millisecond)
+		return n.hasMetric(t, `likewise_regions_forwarded_total{call="set",outcome="served"} 1`)
+	})
 }

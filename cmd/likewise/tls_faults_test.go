@@ -3,11 +3,17 @@
 package main
 
 import (
+	"crypto/ecdsa"
 	"crypto/ed25519"
+	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/base64"
+	"encoding/pem"
 	"fmt"
 	"io"
+	"math/big"
 	"net"
 	"strings"
 	"testing"
@@ -15,11 +21,13 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/stretchr/testify/require"
+
+	"likewise/cmd/likewise/internal/cli"
 )
 
-func TestANodeSpeaksTLSAndTrustsAKeySet(t *testing.T) {
+func TestServeWithTLSAndKeySet(t *testing.T) {
 	noDemo(t)
-	b := newBench(t)
+	b := newFixtures(t)
 	cert, key := selfSigned(t, b)
 	login := newIssuer(t, b)
 	n := startNode(t, []string{
@@ -30,7 +38,7 @@ func TestANodeSpeaksTLSAndTrustsAKeySet(t *testing.T) {
 	addr := n.addr
 	alice := login.token(t, jwt.MapClaims{"sub": "alice", "iss": "https://login.example", "aud": "likewise"})
 	foreign := login.token(t, jwt.MapClaims{"sub": "alice", "iss": "https://login.example", "aud": "shop"})
-	dev, err := mintUser("alice", time.Hour)
+	dev, err := cli.SigningFlags{}.Mint("alice", time.Hour)
 	require.NoError(t, err)
 
 	for name, tt := range map[string]struct {
@@ -38,30 +46,30 @@ func TestANodeSpeaksTLSAndTrustsAKeySet(t *testing.T) {
 		status int
 		says   string
 	}{
-		"a like":                       {[]string{"set", "cat", "like", "--addr", "https://" + addr, "--ca", cert, "--token", alice}, statusOK, "LIKE"},
-		"a count":                      {[]string{"counts", "cat", "--addr", "https://" + addr, "--ca", cert}, statusOK, "likes"},
-		"TLS on --ops-listen":          {[]string{"video", "cat", "deleted", "--addr", "https://" + n.ops, "--ca", cert, "--token", alice}, statusNo, "permission_denied"},
-		"a token for another service":  {[]string{"get", "cat", "--addr", "https://" + addr, "--ca", cert, "--token", foreign}, statusNo, "unauthenticated"},
-		"the development secret's":     {[]string{"get", "cat", "--addr", "https://" + addr, "--ca", cert, "--token", dev}, statusNo, "unauthenticated"},
-		"a CA that is not trusted":     {[]string{"counts", "cat", "--addr", "https://" + addr}, statusCannot, "--ca: "},
-		"a name that is not in it":     {[]string{"counts", "cat", "--addr", "https://localhost" + addr[strings.LastIndex(addr, ":"):], "--ca", cert}, statusCannot, "--addr: "},
-		"plaintext to a node with TLS": {[]string{"counts", "cat", "--addr", addr}, statusCannot, "does it speak http or https?"},
-		"TLS to a port without it":     {[]string{"counts", "cat", "--addr", "https://" + plainPort(t)}, statusCannot, "does not speak TLS"},
+		"a like":                       {[]string{"set", "cat", "like", "--addr", "https://" + addr, "--ca", cert, "--token", alice}, cli.StatusOK, "LIKE"},
+		"a count":                      {[]string{"counts", "cat", "--addr", "https://" + addr, "--ca", cert}, cli.StatusOK, "likes"},
+		"TLS on --ops-listen":          {[]string{"video", "delete", "cat", "--addr", "https://" + n.ops, "--ca", cert, "--token", alice}, cli.StatusRefused, "permission_denied"},
+		"a token for another service":  {[]string{"get", "cat", "--addr", "https://" + addr, "--ca", cert, "--token", foreign}, cli.StatusRefused, "unauthenticated"},
+		"the development secret's":     {[]string{"get", "cat", "--addr", "https://" + addr, "--ca", cert, "--token", dev}, cli.StatusRefused, "unauthenticated"},
+		"a CA that is not trusted":     {[]string{"counts", "cat", "--addr", "https://" + addr}, cli.StatusFailed, "--ca: "},
+		"a name that is not in it":     {[]string{"counts", "cat", "--addr", "https://localhost" + addr[strings.LastIndex(addr, ":"):], "--ca", cert}, cli.StatusFailed, "--addr: "},
+		"plaintext to a node with TLS": {[]string{"counts", "cat", "--addr", addr}, cli.StatusFailed, "--addr: "},
+		"TLS to a port without it":     {[]string{"counts", "cat", "--addr", "https://" + plainPort(t)}, cli.StatusFailed, "does not speak TLS"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			status, stdout, stderr := invoke(t, tt.args...)
 			require.Equal(t, tt.status, status, stdout+stderr)
 			require.Contains(t, stdout+stderr, tt.says)
-			if status != statusOK {
+			if status != cli.StatusOK {
 				requireOneLine(t, stderr)
 			}
 		})
 	}
 
-	require.Equal(t, statusOK, n.stop(), "%s", n.log)
+	require.Equal(t, cli.StatusOK, n.stop(), "%s", n.log)
 }
 
-func newIssuer(t *testing.T, b *bench) issuer {
+func newIssuer(t *testing.T, b *fixtures) issuer {
 	t.Helper()
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	require.NoError(t, err)
@@ -109,4 +117,28 @@ func plainPort(t *testing.T) string {
 		}
 	}()
 	return ln.Addr().String()
+}
+
+// selfSigned writes a certificate for 127.0.0.1 that is its own CA.
+func selfSigned(t *testing.T, b *fixtures) (cert, key string) {
+	t.Helper()
+	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	require.NoError(t, err)
+	template := &x509.Certificate{
+		SerialNumber:          big.NewInt(1),
+		Subject:               pkix.Name{CommonName: "likewise"},
+		NotBefore:             time.Now().Add(-time.Hour),
+		NotAfter:              time.Now().Add(time.Hour),
+		IPAddresses:           []net.IP{net.IPv4(127, 0, 0, 1)},
+		IsCA:                  true,
+		BasicConstraintsValid: true,
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
+	require.NoError(t, err)
+	pkcs8, err := x509.MarshalPKCS8PrivateKey(private)
+	require.NoError(t, err)
+	write := func(name, kind string, raw []byte) string {
+		return b.write(t, name, string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: raw})))
+	}
+	return write("front.pem", "CERTIFICATE", der), write("front.key", "PRIVATE KEY", pkcs8)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"likewise/cmd/likewise/internal/cli"
 	"likewise/e2e/harness/fakecockroach"
 	"likewise/storage/storagetest"
 )
@@ -27,18 +28,18 @@ func TestTopologyInTheDialectOfCockroachDB(t *testing.T) {
 		status int
 		says   string
 	}{
-		{[]string{"migrate", "--database-url", database, "--regions", "eu,mars"}, statusCannot, "--regions: no node of the cluster is in mars: SHOW REGIONS FROM CLUSTER lists only"},
-		{[]string{"migrate", "--database-url", database, "--regions", "eu,us,ap", "--survive", "zone"}, statusOK, "epoch 1: ap, eu, us\n"},
-		{[]string{"migrate", "--database-url", database, "--regions", "eu,us,ap"}, statusOK, "epoch 1: ap, eu, us\n"},
-		{[]string{"migrate", "--database-url", database, "--regions", "eu,us,ap", "--survive", "region"}, statusUsage, "topology apply --survive region"},
-		{topology("plan"), statusOK, "There is nothing to do"},
-		{topology("plan", "--regions", "eu,mars"), statusCannot, "--regions: no node of the cluster is in mars"},
-		{topology("apply", "--survive", "region", "--yes"), statusOK, "1 step applied"},
-		{topology("apply", "--serve", "sa=0-63", "--yes"), statusOK, "64 slots are served by a region that does not store their rows"},
-		{topology("plan", "--move-rows"), statusOK, "This rewrites slots, reactions"},
-		{topology("apply", "--move-rows", "--yes"), statusOK, "Left to do: 7 steps. Give the same command again when all nodes have read epoch 3"},
-		{topology("apply", "--move-rows", "--yes"), statusOK, "7 steps applied"},
-		{topology("plan", "--move-rows"), statusOK, "There is nothing to do"},
+		{[]string{"migrate", "--database-url", database, "--regions", "eu,mars"}, cli.StatusFailed, "--regions: no node of the cluster is in mars: SHOW REGIONS FROM CLUSTER lists only"},
+		{[]string{"migrate", "--database-url", database, "--regions", "eu,us,ap", "--survive", "zone"}, cli.StatusOK, "epoch 1: ap, eu, us\n"},
+		{[]string{"migrate", "--database-url", database, "--regions", "eu,us,ap"}, cli.StatusOK, "epoch 1: ap, eu, us\n"},
+		{[]string{"migrate", "--database-url", database, "--regions", "eu,us,ap", "--survive", "region"}, cli.StatusUsage, "topology apply --survive region"},
+		{topology("plan"), cli.StatusOK, "There is nothing to do"},
+		{topology("plan", "--regions", "eu,mars"), cli.StatusFailed, "--regions: no node of the cluster is in mars"},
+		{topology("apply", "--survive", "region", "--yes"), cli.StatusOK, "1 step applied"},
+		{topology("apply", "--serve", "sa=0-63", "--yes"), cli.StatusOK, "64 slots are served by a region that does not store their rows"},
+		{topology("plan", "--move-rows"), cli.StatusOK, "This rewrites slots, reactions"},
+		{topology("apply", "--move-rows", "--yes"), cli.StatusOK, "Left to do: 7 steps. Run the command again when all nodes use epoch 3"},
+		{topology("apply", "--move-rows", "--yes"), cli.StatusOK, "7 steps applied"},
+		{topology("plan", "--move-rows"), cli.StatusOK, "There is nothing to do"},
 	} {
 		status, stdout, stderr := invoke(t, step.args...)
 		require.Equal(t, step.status, status, "%v: %s", step.args, stderr)

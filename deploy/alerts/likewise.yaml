@@ -110,7 +110,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "more than 1 % of the counts served in {{ $labels.region }} are older than 10 s"
-          description: The field as_of shows clients the age. Check replica lag, and look for errors in likewise_regions_count_loads_total.
+          description: The field as_of shows clients the age. Check follower lag, and look for errors in likewise_regions_count_loads_total.
 
       - alert: LikewiseCountLoadsFail
         expr: |
@@ -122,21 +122,21 @@ groups:
           summary: "more than 10 % of the count queries in {{ $labels.region }} fail"
           description: Nodes serve cached counts, which grow older. Check the standby and the primary.
 
-      - alert: LikewiseCopyLags
+      - alert: LikewiseFollowerLags
         expr: max by (region) (likewise_storage_follower_lag_seconds) > 30
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "replica lag in {{ $labels.region }} is {{ $value | humanizeDuration }}"
+          summary: "follower lag in {{ $labels.region }} is {{ $value | humanizeDuration }}"
           description: Nodes read counts from the primary, or serve old counts. See likewise_storage_follower_state.
 
-      - alert: LikewiseCopyIsOfNoUse
+      - alert: LikewiseFollowerUnusable
         expr: max by (region, state) (likewise_storage_follower_state{state=~"down|foreign|promoted|silent|ahead"}) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "nodes cannot use the standby in {{ $labels.region }} (state {{ $labels.state }})"
-          description: Nodes read counts from the primary. The nodes' logs give the reason. Check --replica-url, and start or rebuild the standby.
+          description: Nodes read counts from the primary. The nodes' logs give the reason. Check --follower-url, and start or rebuild the standby.
 
       - alert: LikewiseHeartbeatFails
         expr: max by (region) (likewise_storage_heartbeat_failing) > 0
@@ -199,7 +199,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: a stored count differed from its reactions
-          description: Run "likewise audits". Unless rows were changed by hand, report a bug.
+          description: Run "likewise repairs". Unless rows were changed by hand, report a bug.
 
       - alert: LikewiseReconcileFails
         expr: sum(increase(likewise_reconcile_failures_total[10m])) > 0

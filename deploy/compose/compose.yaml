@@ -24,7 +24,7 @@ x-likewise: &likewise
   restart: unless-stopped
   stop_grace_period: 30s # above --drain-delay (2s) plus --drain-timeout (10s)
   healthcheck:
-    test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:8080/healthz"]
+    test: [CMD, likewise, healthcheck]
     interval: 2s
     timeout: 2s
     start_period: 30s
@@ -174,7 +174,7 @@ services:
     healthcheck: {disable: true}
     environment:
       LIKEWISE_DATABASE_URL: postgres://root@roach-eu-1:26257,roach-eu-2:26257,roach-eu-3:26257/likewise?sslmode=disable
-      LIKEWISE_DIALECT: cockroach
+      LIKEWISE_DB: cockroach
       LIKEWISE_REGIONS: eu,us,ap
       LIKEWISE_SURVIVE: region
       LIKEWISE_ROLES: "true"
@@ -190,7 +190,7 @@ services:
       LIKEWISE_PEER_ADVERTISE: likewise-eu-1:7947
       LIKEWISE_DATABASE_URL: postgres://likewise_write@roach-eu-1:26257,roach-eu-2:26257,roach-eu-3:26257/likewise?sslmode=disable
       LIKEWISE_READ_URL: postgres://likewise_read@roach-eu-1:26257,roach-eu-2:26257,roach-eu-3:26257/likewise?sslmode=disable
-      LIKEWISE_REPLICA_URL: postgres://likewise_counts_reader@roach-eu-1:26257,roach-eu-2:26257,roach-eu-3:26257/likewise?sslmode=disable
+      LIKEWISE_FOLLOWER_URL: postgres://likewise_counts_reader@roach-eu-1:26257,roach-eu-2:26257,roach-eu-3:26257/likewise?sslmode=disable
       LIKEWISE_SWEEP_URL: postgres://likewise_sweep@roach-eu-1:26257,roach-eu-2:26257,roach-eu-3:26257/likewise?sslmode=disable
 
   likewise-eu-2:
@@ -202,7 +202,7 @@ services:
       LIKEWISE_PEER_ADVERTISE: likewise-eu-2:7947
       LIKEWISE_DATABASE_URL: postgres://likewise_write@roach-eu-2:26257,roach-eu-3:26257,roach-eu-1:26257/likewise?sslmode=disable
       LIKEWISE_READ_URL: postgres://likewise_read@roach-eu-2:26257,roach-eu-3:26257,roach-eu-1:26257/likewise?sslmode=disable
-      LIKEWISE_REPLICA_URL: postgres://likewise_counts_reader@roach-eu-2:26257,roach-eu-3:26257,roach-eu-1:26257/likewise?sslmode=disable
+      LIKEWISE_FOLLOWER_URL: postgres://likewise_counts_reader@roach-eu-2:26257,roach-eu-3:26257,roach-eu-1:26257/likewise?sslmode=disable
       LIKEWISE_SWEEP_URL: postgres://likewise_sweep@roach-eu-2:26257,roach-eu-3:26257,roach-eu-1:26257/likewise?sslmode=disable
 
   likewise-us-1:
@@ -214,7 +214,7 @@ services:
       LIKEWISE_PEER_ADVERTISE: likewise-us-1:7947
       LIKEWISE_DATABASE_URL: postgres://likewise_write@roach-us-1:26257,roach-us-2:26257,roach-us-3:26257/likewise?sslmode=disable
       LIKEWISE_READ_URL: postgres://likewise_read@roach-us-1:26257,roach-us-2:26257,roach-us-3:26257/likewise?sslmode=disable
-      LIKEWISE_REPLICA_URL: postgres://likewise_counts_reader@roach-us-1:26257,roach-us-2:26257,roach-us-3:26257/likewise?sslmode=disable
+      LIKEWISE_FOLLOWER_URL: postgres://likewise_counts_reader@roach-us-1:26257,roach-us-2:26257,roach-us-3:26257/likewise?sslmode=disable
       LIKEWISE_SWEEP_URL: postgres://likewise_sweep@roach-us-1:26257,roach-us-2:26257,roach-us-3:26257/likewise?sslmode=disable
 
   likewise-us-2:
@@ -226,7 +226,7 @@ services:
       LIKEWISE_PEER_ADVERTISE: likewise-us-2:7947
       LIKEWISE_DATABASE_URL: postgres://likewise_write@roach-us-2:26257,roach-us-3:26257,roach-us-1:26257/likewise?sslmode=disable
       LIKEWISE_READ_URL: postgres://likewise_read@roach-us-2:26257,roach-us-3:26257,roach-us-1:26257/likewise?sslmode=disable
-      LIKEWISE_REPLICA_URL: postgres://likewise_counts_reader@roach-us-2:26257,roach-us-3:26257,roach-us-1:26257/likewise?sslmode=disable
+      LIKEWISE_FOLLOWER_URL: postgres://likewise_counts_reader@roach-us-2:26257,roach-us-3:26257,roach-us-1:26257/likewise?sslmode=disable
       LIKEWISE_SWEEP_URL: postgres://likewise_sweep@roach-us-2:26257,roach-us-3:26257,roach-us-1:26257/likewise?sslmode=disable
 
   likewise-ap-1:
@@ -238,7 +238,7 @@ services:
       LIKEWISE_PEER_ADVERTISE: likewise-ap-1:7947
       LIKEWISE_DATABASE_URL: postgres://likewise_write@roach-ap-1:26257,roach-ap-2:26257,roach-ap-3:26257/likewise?sslmode=disable
       LIKEWISE_READ_URL: postgres://likewise_read@roach-ap-1:26257,roach-ap-2:26257,roach-ap-3:26257/likewise?sslmode=disable
-      LIKEWISE_REPLICA_URL: postgres://likewise_counts_reader@roach-ap-1:26257,roach-ap-2:26257,roach-ap-3:26257/likewise?sslmode=disable
+      LIKEWISE_FOLLOWER_URL: postgres://likewise_counts_reader@roach-ap-1:26257,roach-ap-2:26257,roach-ap-3:26257/likewise?sslmode=disable
       LIKEWISE_SWEEP_URL: postgres://likewise_sweep@roach-ap-1:26257,roach-ap-2:26257,roach-ap-3:26257/likewise?sslmode=disable
 
   likewise-ap-2:
@@ -250,7 +250,7 @@ services:
       LIKEWISE_PEER_ADVERTISE: likewise-ap-2:7947
       LIKEWISE_DATABASE_URL: postgres://likewise_write@roach-ap-2:26257,roach-ap-3:26257,roach-ap-1:26257/likewise?sslmode=disable
       LIKEWISE_READ_URL: postgres://likewise_read@roach-ap-2:26257,roach-ap-3:26257,roach-ap-1:26257/likewise?sslmode=disable
-      LIKEWISE_REPLICA_URL: postgres://likewise_counts_reader@roach-ap-2:26257,roach-ap-3:26257,roach-ap-1:26257/likewise?sslmode=disable
+      LIKEWISE_FOLLOWER_URL: postgres://likewise_counts_reader@roach-ap-2:26257,roach-ap-3:26257,roach-ap-1:26257/likewise?sslmode=disable
       LIKEWISE_SWEEP_URL: postgres://likewise_sweep@roach-ap-2:26257,roach-ap-3:26257,roach-ap-1:26257/likewise?sslmode=disable
 
   # Port 8080 balances over all regions. Port 8081 prefers eu, 8082 us, and 8083 ap.

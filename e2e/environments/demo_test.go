@@ -131,7 +131,7 @@ func (d demo) interrupt(t *testing.T) {
 	require.NoError(t, d.Signal(os.Interrupt))
 	<-d.Done()
 	require.NoError(t, d.Err())
-	require.Contains(t, d.output(t), "What happened")
+	require.Regexp(t, `Results of|"drift": 0`, d.output(t))
 	require.NotContains(t, d.output(t), "WRONG")
 	d.requireEmpty(t)
 }
@@ -139,8 +139,7 @@ func (d demo) interrupt(t *testing.T) {
 // "likewise demo --headless", running its own PostgreSQL primary and standbys, must report no lost write and no wrong
 // count. The test stops the demo once there has been enough traffic to compute every statistic in the report.
 func TestDemoHeadlessReportsCorrectCounts(t *testing.T) {
-	reportFile := filepath.Join(t.TempDir(), "report.json")
-	flags := []string{"--headless", "--duration", "1h", "--clients", "16", "--json", reportFile}
+	flags := []string{"--headless", "--duration", "1h", "--clients", "16", "--json"}
 	if dir := os.Getenv("LIKEWISE_POSTGRES_BIN"); dir != "" {
 		flags = append(flags, "--postgres-bin", dir)
 	}
@@ -151,7 +150,7 @@ func TestDemoHeadlessReportsCorrectCounts(t *testing.T) {
 			FROM (SELECT FROM changes WHERE video_id LIKE 'fresh-%' GROUP BY video_id HAVING count(*) >= 4) AS probes`)[0]
 	})
 	d.interrupt(t)
-	output := []byte(readFile(t, reportFile))
+	output := []byte(d.printed(t, `(?ms)^(\{$.*^\})$`))
 	t.Logf("%s", output)
 
 	var report map[string]any
@@ -176,7 +175,7 @@ func TestDemoHeadlessReportsCorrectCounts(t *testing.T) {
 func TestDemoStopsAfterDurationAndPrintsOnlyJSON(t *testing.T) {
 	t.Parallel()
 	s := sandbox(publicTempDir(t))
-	output, err := s.command(t, "demo", "--headless", "--duration", "1s", "--rate", "20", "--json", "-",
+	output, err := s.command(t, "demo", "--headless", "--duration", "1s", "--rate", "20", "--json",
 		"--port", "0", "--regions", "eu", "--nodes", "1", "--postgres-url", storagetest.EmptyURL(t)).Output()
 	require.NoError(t, err)
 	require.True(t, json.Valid(output), "%s", output)
@@ -188,8 +187,8 @@ func TestDemoStopsAfterDurationAndPrintsOnlyJSON(t *testing.T) {
 func TestDemoWorksWithClientAndAdminCommands(t *testing.T) {
 	t.Parallel()
 	d := startDemo(t, "--rate", "20")
-	d.likewise(t, 0, "set", "cat", "LIKE", "--as", "alice", "--region", "us")
-	require.Contains(t, d.likewise(t, 0, "get", "cat", "--as", "alice", "--region", "ap"), "LIKE")
+	d.likewise(t, 0, "set", "cat", "LIKE", "--user", "alice", "--region", "us")
+	require.Contains(t, d.likewise(t, 0, "get", "cat", "--user", "alice", "--region", "ap"), "LIKE")
 	require.Contains(t, d.likewise(t, 0, "counts", "cat"), "1 like, 0 dislikes")
 	require.Contains(t, d.likewise(t, 0, "verify", "cat"), "equal")
 	require.Contains(t, d.likewise(t, 0, "verify", "--all"), " 0 differ")
@@ -203,11 +202,10 @@ func TestDemoWorksWithClientAndAdminCommands(t *testing.T) {
 		UPDATE counter_shards SET likes = likes + 1, rev = rev + 1 WHERE video_id = 'cat'`)
 	require.NoError(t, conn.Close(t.Context()))
 	report := d.likewise(t, 1, "verify", "--all")
-	require.Contains(t, report, "cat in eu-1")
-	require.Contains(t, report, "DIFFERS")
+	require.Regexp(t, "cat +node eu-1 .* DIFFERS", report)
 	require.Contains(t, d.likewise(t, 1, "reconcile", "--slots", "0-255", "--dry-run"), `"cat": wrong, likes 2 → 1`)
 	d.likewise(t, 0, "reconcile", "--all")
-	require.Regexp(t, "cat .* 2 → 1 .* administrator", d.likewise(t, 0, "audits", "cat"))
+	require.Regexp(t, "cat .* 2 → 1 .* administrator", d.likewise(t, 0, "repairs", "cat"))
 	d.likewise(t, 0, "verify", "--all")
 
 	d.interrupt(t)
@@ -253,10 +251,10 @@ func TestDemoPrintsWorkingExamplesAndServesPageWithValidToken(t *testing.T) {
 }
 
 // Only "likewise demo" may enable the demo page and the response header regions.HopHeader.
-// "likewise serve" must keep both off, even with --dev-secret and LIKEWISE_DEMO_PAGE=true.
+// "likewise serve" must keep both off, even with --dev-secret.
 func TestDevSecretAloneEnablesNoDemoFeatures(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, cluster.Config{Args: []string{"--dev-secret"}, Env: []string{"LIKEWISE_JWT_SECRET=", "LIKEWISE_DEMO_PAGE=true"}})
+	n := startNode(t, cluster.Config{Args: []string{"--dev-secret"}, Env: []string{"LIKEWISE_JWT_SECRET="}})
 	resp, _ := send(t, http.MethodGet, "http://"+n.Addr(), "")
 	require.Equal(t, http.StatusNotFound, resp.StatusCode)
 

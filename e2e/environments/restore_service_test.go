@@ -39,7 +39,7 @@ func startService(t *testing.T, url string, standby *postgres.Standby) *service 
 	c := testcluster.Start(t, cluster.Config{
 		Regions: []string{"eu", "us"}, NodesPerRegion: 1, DatabaseURL: url,
 		Args: []string{"--peer-timeout", "1s"}, Env: []string{withReconcile},
-		ReplicaURLOf: func(region string) string {
+		FollowerURLOf: func(region string) string {
 			if region != "us" || standby == nil {
 				return ""
 			}

@@ -32,7 +32,7 @@ func TestNodeServesOnEachPostgreSQLVersion(t *testing.T) {
 			require.NoError(t, err)
 			n := startNode(t, cluster.Config{
 				DatabaseURL: primaryURL,
-				Args:        []string{"--read-url", withUser(t, primaryURL, "reader"), "--replica-url", standby.URL(databaseName)},
+				Args:        []string{"--read-url", withUser(t, primaryURL, "reader"), "--follower-url", standby.URL(databaseName)},
 			})
 			require.NotContains(t, n.log(t), "pooler")
 

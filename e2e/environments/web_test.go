@@ -39,7 +39,7 @@ func TestButtonInChromium(t *testing.T) {
 		args = append(args, "--cors-origins", "http://"+site+",http://"+listedOrigin, "--reconcile-rate", "0")
 		return startNode(t, cluster.Config{DatabaseURL: databaseURL, Args: args})
 	}
-	public := start("--visitors", "--trusted-proxies", "none")
+	public := start("--visitors")
 	private := start("--private-counts", "--limit-keys", "1")
 	stale := start("--counts-refresh", "5m", "--counts-max-age", "10m", "--counts-max-stale", "10m")
 	storagetest.Exec(t, storagetest.Conn(t, databaseURL), `
@@ -92,7 +92,7 @@ func TestWebSourcesAndTarballPassTypeCheck(t *testing.T) {
 	tsc, err := filepath.Abs("example/node_modules/.bin/tsc")
 	require.NoError(t, err)
 	run(t, tsc, "--project", webDir)
-	run(t, tsc, "--project", "../../../cmd/likewise/internal/lab")
+	run(t, tsc, "--project", "../../../cmd/likewise/internal/tools/lab")
 
 	app := t.TempDir()
 	require.NoError(t, os.CopyFS(app, os.DirFS("example/testdata/app")))

@@ -62,7 +62,7 @@ func startStandbyReader(t *testing.T, cfg cluster.Config) *standbyReader {
 	cfg.Args = []string{"--counts-max-age=60s", "--counts-refresh=200ms"}
 	s := &standbyReader{t: t, fixture: start(t, cfg), standby: storagetest.Standby(t)}
 	url := storagetest.StandbyURL(t, s.standby, s.Config.DatabaseURL)
-	s.rival = s.startRival(t, "--replica-url", url).Nodes()[0]
+	s.rival = s.startRival(t, "--follower-url", url).Nodes()[0]
 	_, err := s.db.Exec(t.Context(), lockableVideos)
 	require.NoError(t, err)
 	newCountLoad(t, s.Cluster, 0).awaitStandbyCounts(t, s.rival)

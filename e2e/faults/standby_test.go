@@ -39,7 +39,7 @@ func TestStandbyCountsHaveCorrectAsOfWhileReplayLags(t *testing.T) {
 	standbys := map[string]*postgres.Standby{"us": storagetest.Standby(t), "ap": storagetest.Standby(t)}
 	c := testcluster.Start(t, cluster.Config{
 		NodesPerRegion: 1, RTT: wan.Uniform(40 * time.Millisecond), DatabaseURL: url,
-		ReplicaURLOf: func(region string) string {
+		FollowerURLOf: func(region string) string {
 			if standbys[region] == nil {
 				return ""
 			}

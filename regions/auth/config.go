@@ -95,41 +95,44 @@ func (c Config) defaultAlgorithms() []string {
 	return algorithms
 }
 
-// Validate reports every invalid field. Each line of the error begins with the field's name in
-// regions.Config, such as "Auth.Secret: ".
+// Validate reports every invalid setting. Each line of the error begins with the setting's flag, or else with its
+// field in regions.Config.
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	var errs []error
 	if len(c.Secret) == 0 && !c.hasKeySet() {
-		errs = append(errs, errors.New("Auth.Secret: give this, or Auth.JWKSFile, or Auth.JWKSURL: a node needs one of them to verify tokens"))
+		errs = append(errs, errors.New("--jwt-secret: give this, or --jwks-file, or --jwks-url: a node needs one of them to verify tokens; on your own machine, --dev-secret is enough"))
 	}
 	if n := len(c.Secret); n > 0 && n < minSecretBytes {
-		errs = append(errs, fmt.Errorf("Auth.Secret: want at least %d bytes, have %d", minSecretBytes, n))
+		errs = append(errs, fmt.Errorf(`--jwt-secret: want at least %d bytes, have %d; "openssl rand -base64 32" prints a good secret`, minSecretBytes, n))
 	}
 	if c.Visitors && len(c.Secret) == 0 {
-		errs = append(errs, errors.New("Auth.Visitors: needs Auth.Secret, equal on all nodes"))
+		errs = append(errs, errors.New("--visitors: needs --jwt-secret, equal on all nodes"))
 	}
 	if n := len(c.SecondSecret); n > 0 && n < minSecretBytes {
-		errs = append(errs, fmt.Errorf("Auth.SecondSecret: want at least %d bytes, have %d", minSecretBytes, n))
+		errs = append(errs, fmt.Errorf("--jwt-second-secret: want at least %d bytes, have %d", minSecretBytes, n))
 	}
 	if len(c.SecondSecret) > 0 && len(c.Secret) == 0 {
-		errs = append(errs, errors.New("Auth.SecondSecret: needs Auth.Secret"))
+		errs = append(errs, errors.New("--jwt-second-secret: needs --jwt-secret"))
 	}
 	if err := validateKeysURL(c.JWKSURL); c.JWKSURL != "" && err != nil {
-		errs = append(errs, fmt.Errorf("Auth.JWKSURL: %w", err))
+		errs = append(errs, fmt.Errorf("--jwks-url: %w", err))
 	}
 	if c.JWKSRefresh < c.JWKSCooldown {
-		errs = append(errs, fmt.Errorf("Auth.JWKSRefresh: want at least Auth.JWKSCooldown (%s), have %s", c.JWKSCooldown, c.JWKSRefresh))
+		errs = append(errs, fmt.Errorf("--jwks-refresh: want at least Auth.JWKSCooldown (%s), have %s", c.JWKSCooldown, c.JWKSRefresh))
 	}
 	if slices.Contains(c.Audience, "") {
-		errs = append(errs, errors.New("Auth.Audience: want names, have an empty one"))
+		errs = append(errs, errors.New("--jwt-audience: want names, have an empty one"))
+	}
+	if slices.Contains([]string{"iss", "aud", "exp", "nbf", "iat", "scope", "scp"}, c.UserClaim) {
+		errs = append(errs, fmt.Errorf("--jwt-user-claim: %s does not identify a user: want a claim such as sub or oid", c.UserClaim))
 	}
 	if c.Leeway < 0 {
-		errs = append(errs, fmt.Errorf("Auth.Leeway: want 0 or more, have %s", c.Leeway))
+		errs = append(errs, fmt.Errorf("--jwt-leeway: want 0 or more, have %s", c.Leeway))
 	}
 	return errors.Join(append(errs,
 		c.validateAlgorithms(),
-		positive("Auth.JWKSRefresh", c.JWKSRefresh),
+		positive("--jwks-refresh", c.JWKSRefresh),
 		positive("Auth.JWKSCooldown", c.JWKSCooldown),
 		positive("Auth.JWKSTimeout", c.JWKSTimeout),
 	)...)
@@ -149,18 +152,18 @@ func (c Config) validateAlgorithms() error {
 	for _, name := range c.Algorithms {
 		switch {
 		case !slices.Contains(supportedAlgorithms(), name):
-			errs = append(errs, fmt.Errorf("Auth.Algorithms: want some of %s, have %q", strings.Join(supportedAlgorithms(), ", "), name))
+			errs = append(errs, fmt.Errorf("--jwt-algorithms: want some of %s, have %q", strings.Join(supportedAlgorithms(), ", "), name))
 		case name == hs256 && len(c.Secret) == 0:
-			errs = append(errs, errors.New("Auth.Algorithms: HS256 needs Auth.Secret"))
+			errs = append(errs, errors.New("--jwt-algorithms: HS256 needs --jwt-secret"))
 		case name != hs256 && !c.hasKeySet():
-			errs = append(errs, fmt.Errorf("Auth.Algorithms: %s needs Auth.JWKSFile or Auth.JWKSURL", name))
+			errs = append(errs, fmt.Errorf("--jwt-algorithms: %s needs --jwks-file or --jwks-url", name))
 		}
 	}
 	if len(c.Secret) > 0 && !slices.Contains(c.Algorithms, hs256) {
-		errs = append(errs, errors.New("Auth.Algorithms: add HS256, or remove Auth.Secret: no other algorithm uses the secret"))
+		errs = append(errs, errors.New("--jwt-algorithms: add HS256, or remove --jwt-secret: no other algorithm uses the secret"))
 	}
 	if c.hasKeySet() && !slices.ContainsFunc(c.Algorithms, func(name string) bool { return name != hs256 }) {
-		errs = append(errs, errors.New("Auth.Algorithms: add RS256 or another public-key algorithm, or remove Auth.JWKSFile and Auth.JWKSURL"))
+		errs = append(errs, errors.New("--jwt-algorithms: add RS256 or another public-key algorithm, or remove --jwks-file and --jwks-url"))
 	}
 	return errors.Join(errs...)
 }

@@ -32,7 +32,7 @@ type KeysError struct {
 }
 
 func (e *KeysError) Error() string {
-	return fmt.Sprintf("Auth.JWKSFile: no keys from %s: %v; put the key set there, or name another file", e.Path, e.Cause)
+	return fmt.Sprintf("--jwks-file: no keys from %s: %v; put the key set there, or name another file", e.Path, e.Cause)
 }
 
 // Unwrap returns the cause.

@@ -278,7 +278,7 @@ func TestKeyFileIsReloaded(t *testing.T) {
 		write := func(content []byte) { require.NoError(t, os.WriteFile(path, content, 0o600)) }
 		a := newAuthenticator(t, Config{JWKSFile: path})
 		err := a.LoadKeys(t.Context())
-		require.ErrorContains(t, err, "Auth.JWKSFile: no keys from "+path)
+		require.ErrorContains(t, err, "--jwks-file: no keys from "+path)
 		require.ErrorIs(t, err, os.ErrNotExist)
 		write(keySetJSON(t))
 		require.ErrorIs(t, a.LoadKeys(t.Context()), errNoUsableKeys)

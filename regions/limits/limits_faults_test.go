@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"likewise/storage/storagetest/jobtest"
+	"likewise/storage/storagetest"
 )
 
 // R59: by default the test has 150,000 clients. Under "make bench JOBS=1" it has 10 million.
@@ -18,7 +18,7 @@ func TestLimiterWithManyClientsBoundsMemoryAndStillLimitsAnAbuser(t *testing.T) 
 	cfg.Visitors = 50
 	l := New(cfg, nil)
 	abuserPassed := 0
-	for i := range jobtest.Size(maxClients*3/2, 10_000_000) {
+	for i := range storagetest.Size(maxClients*3/2, 10_000_000) {
 		client := strconv.Itoa(i)
 		for _, limit := range []*buckets{
 			l.users.reactions, l.users.videos, l.users.keys, l.addresses.reactions, l.addresses.videos, l.addresses.keys,

@@ -17,7 +17,6 @@ import (
 	"likewise/storage"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 func TestMain(m *testing.M) { storagetest.Main(m) }
@@ -51,7 +50,7 @@ func TestDailyQuotasRefuseOnlyWritesWithANewVideoOrNewIdempotencyKey(t *testing.
 		{"b", storage.Like, "", ""},
 		{"a", storage.Like, "1", ""},
 	} {
-		set := jobtest.Set(step.video, "ann", step.desired)
+		set := storagetest.Set(step.video, "ann", step.desired)
 		set.IdempotencyKey = step.key
 		before, err := store.Get(t.Context(), set.Slot, set.Video, set.User)
 		require.NoError(t, err)
@@ -95,7 +94,7 @@ func TestDefaultLimitsAllowADayOfHeavyLegitimateUse(t *testing.T) {
 				clicks = []storage.Reaction{storage.Like, storage.Like, storage.None, storage.Dislike, storage.Dislike}
 			}
 			for _, desired := range clicks {
-				set := jobtest.Set(fmt.Sprint("video-", i), "ann", desired)
+				set := storagetest.Set(fmt.Sprint("video-", i), "ann", desired)
 				set.IdempotencyKey = desired.String()
 				_, err := l.Receive(t.Context(), set, commit)
 				require.NoError(t, errors.Join(err, l.Read(t.Context(), "ann", 100)))
@@ -114,7 +113,7 @@ func unmarkedOf200(t *testing.T, limit func(*Limiter, context.Context, storage.S
 	synctest.Test(t, func(t *testing.T) {
 		l := New(defaults, nil)
 		for range 200 {
-			_, _ = limit(l, t.Context(), jobtest.Set("cat", "ann", storage.Like), func(_ context.Context, set storage.Set) (storage.Result, error) {
+			_, _ = limit(l, t.Context(), storagetest.Set("cat", "ann", storage.Like), func(_ context.Context, set storage.Set) (storage.Result, error) {
 				if !set.OverLimit.Reaction {
 					n++
 				}
@@ -136,7 +135,7 @@ func acceptedInMinute(t *testing.T) (accepted int) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New(defaults, nil)
 		for range 6000 {
-			_, _ = l.Decide(t.Context(), jobtest.Set(strconv.Itoa(accepted), "ann", storage.Like), 0.2, func(_ context.Context, set storage.Set) (storage.Result, error) {
+			_, _ = l.Decide(t.Context(), storagetest.Set(strconv.Itoa(accepted), "ann", storage.Like), 0.2, func(_ context.Context, set storage.Set) (storage.Result, error) {
 				if set.OverLimit.Reaction {
 					return storage.Result{}, &storage.LimitError{Limit: storage.LimitReactions}
 				}
@@ -180,7 +179,7 @@ func TestUserWith5000OpenWritesLeavesRoomForOthers(t *testing.T) {
 		var limited, overloaded, othersFailed atomic.Int64
 		for range 5000 {
 			writes.Go(func() {
-				_, err := send(t.Context(), jobtest.Set("cat", "flooder", storage.Like), store.Set)
+				_, err := send(t.Context(), storagetest.Set("cat", "flooder", storage.Like), store.Set)
 				if _, ok := errors.AsType[*storage.LimitError](err); ok {
 					limited.Add(1)
 				} else if err != nil {
@@ -191,7 +190,7 @@ func TestUserWith5000OpenWritesLeavesRoomForOthers(t *testing.T) {
 		wait.Until(t, "the excess is refused", func() bool { return limited.Load() == 5000-32 || overloaded.Load() > 0 })
 		for i := range 8 {
 			writes.Go(func() {
-				if _, err := send(t.Context(), jobtest.Set(fmt.Sprint(i), "ann", storage.Like), store.Set); err != nil {
+				if _, err := send(t.Context(), storagetest.Set(fmt.Sprint(i), "ann", storage.Like), store.Set); err != nil {
 					othersFailed.Add(1)
 				}
 			})

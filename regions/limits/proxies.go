@@ -32,6 +32,14 @@ func ParseProxies(values []string) (proxies Proxies, err error) {
 	return proxies, nil
 }
 
+// OrDirect returns p, or the empty list if p is nil. So Client returns the connection's address instead of "".
+func (p Proxies) OrDirect() Proxies {
+	if p == nil {
+		return Proxies{}
+	}
+	return p
+}
+
 // Client returns the client's IP address masked to a network, such as "192.0.2.0/24", or "" if p is nil. bits4 and
 // bits6 are the network's prefix lengths for IPv4 and IPv6.
 //

@@ -12,7 +12,6 @@ import (
 
 	"likewise/storage"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 // R54, R61
@@ -25,7 +24,7 @@ func TestVisitorsOfAnAddressGetAMultipleOfEachLimit(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			l, accepted := New(cfg, nil), 0
 			for i := range 100 {
-				set := jobtest.Set(fmt.Sprint(i), fmt.Sprint("visitor:", i%20), storage.Like)
+				set := storagetest.Set(fmt.Sprint(i), fmt.Sprint("visitor:", i%20), storage.Like)
 				set.IdempotencyKey = "key"
 				_, err := l.ReceiveFromVisitor(t.Context(), "192.0.2.1/32", set, func(_ context.Context, set storage.Set) (storage.Result, error) {
 					if set.OverLimit != (storage.Usage{}) {
@@ -60,7 +59,7 @@ func TestVisitorsCanUndoAndSwitchAtAnAddressOverItsQuota(t *testing.T) {
 		{"school", "bob", "a", storage.None, 0},
 		{"home", "cyd", "a", storage.Like, 0},
 	} {
-		_, err := l.ReceiveFromVisitor(t.Context(), step.address, jobtest.Set(step.video, step.visitor, step.desired), store.Set)
+		_, err := l.ReceiveFromVisitor(t.Context(), step.address, storagetest.Set(step.video, step.visitor, step.desired), store.Set)
 		if step.wait == 0 {
 			require.NoError(t, err, "step %d", i)
 			continue
@@ -76,7 +75,7 @@ func TestVisitorsOfAnAddressShareALimitOnWaitingWrites(t *testing.T) {
 	l, waiting := New(Config{WaitingWrites: 2, Visitors: 3}, nil), 0
 	var send func(context.Context) (storage.Result, error)
 	send = func(ctx context.Context) (storage.Result, error) { // each write waits for the write of the next visitor
-		set := jobtest.Set("cat", fmt.Sprint("visitor:", waiting), storage.Like)
+		set := storagetest.Set("cat", fmt.Sprint("visitor:", waiting), storage.Like)
 		return l.ReceiveFromVisitor(ctx, "school", set, func(ctx context.Context, _ storage.Set) (storage.Result, error) {
 			if waiting++; waiting == 20 {
 				return storage.Result{}, nil

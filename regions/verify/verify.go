@@ -108,7 +108,7 @@ type Verifier struct {
 	// Token is the bearer token for count reads. It is needed only if the nodes require authentication for counts.
 	Token string
 	// WritesStopped tells the Verifier that no client writes during the verification. The Verifier then lets the
-	// nodes answer from caches and follower replicas. It waits for counts whose as-of time is at or after the start
+	// nodes answer from caches and followers. It waits for counts whose as-of time is at or after the start
 	// of the verification, and compares them once.
 	//
 	// If WritesStopped is false, the Verifier bypasses the caches, and repeats a comparison that finds a
@@ -116,21 +116,24 @@ type Verifier struct {
 	WritesStopped bool
 }
 
-// All verifies every video, and calls progress with the number of videos checked so far.
+// All verifies every video, and calls progress with the number of videos checked so far. After an error, the report
+// holds the videos that All had checked.
 func (v Verifier) All(ctx context.Context, progress func(int)) (all Report, err error) {
 	for after := storage.VideoID(""); ; {
 		videos, err := v.Store.Videos(ctx, after, 5*maxBatch)
 		if err != nil || len(videos) == 0 {
 			return all, err
 		}
-		report, err := v.Videos(ctx, videos)
-		if err != nil {
-			return all, err
+		for batch := range slices.Chunk(videos, maxBatch) {
+			report, err := v.Videos(ctx, batch)
+			if err != nil {
+				return all, err
+			}
+			all.Checked += report.Checked
+			all.Rows = append(all.Rows, slices.DeleteFunc(report.Rows, func(r Row) bool { return r.Drift() == 0 && !r.Changing && r.Unavailable == "" })...)
+			progress(all.Checked)
 		}
-		all.Checked += report.Checked
-		all.Rows = append(all.Rows, slices.DeleteFunc(report.Rows, func(r Row) bool { return r.Drift() == 0 && !r.Changing && r.Unavailable == "" })...)
 		after = videos[len(videos)-1]
-		progress(all.Checked)
 	}
 }
 

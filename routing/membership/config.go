@@ -69,7 +69,8 @@ func (c GossipConfig) withDefaults() GossipConfig {
 	return c
 }
 
-// Validate returns an error that reports every invalid field, in lines of the form "Field: problem".
+// Validate returns an error that reports every invalid setting. Each line begins with the setting's flag, or else
+// with its field.
 func (c GossipConfig) Validate() error {
 	var errs []error
 	if err := c.Self.Validate(); err != nil {
@@ -77,27 +78,27 @@ func (c GossipConfig) Validate() error {
 	}
 	longest := entry{Region: c.Self.Region, PeerAddr: c.Self.PeerAddr, TopologyEpoch: math.MaxInt64, TopologyHash: math.MaxUint64}
 	if excess := len(longest.encode()) - maxMetadataSize; excess > 0 {
-		errs = append(errs, fmt.Errorf("Self: the peer address is %d bytes too long for gossip", excess))
+		errs = append(errs, fmt.Errorf("--peer-advertise: the address is %d bytes too long for gossip", excess))
 	}
 	if _, err := parseBindAddr(c.BindAddr); err != nil {
-		errs = append(errs, fmt.Errorf("BindAddr: want IP:port, such as 0.0.0.0:7946, have %q", c.BindAddr))
+		errs = append(errs, fmt.Errorf("--gossip-listen: want IP:port, such as 0.0.0.0:7946, have %q", c.BindAddr))
 	}
 	if _, err := parseAdvertiseAddr(c.AdvertiseAddr); err != nil {
-		errs = append(errs, fmt.Errorf("AdvertiseAddr: want IP or IP:port, have %q", c.AdvertiseAddr))
+		errs = append(errs, fmt.Errorf("--gossip-advertise: want IP or IP:port, have %q", c.AdvertiseAddr))
 	}
 	for _, seed := range c.Seeds {
 		if _, _, err := parseSeed(seed); err != nil {
-			errs = append(errs, fmt.Errorf("Seeds: %w", err))
+			errs = append(errs, fmt.Errorf("--join: %w", err))
 		}
 	}
 	if !isAESKey(c.Key) {
-		errs = append(errs, fmt.Errorf("Key: want 16, 24 or 32 bytes, the same on every node, have %d", len(c.Key)))
+		errs = append(errs, fmt.Errorf("--gossip-key: want 16, 24 or 32 bytes, the same on every node, have %d", len(c.Key)))
 	}
 	if len(c.SecondKey) > 0 && !isAESKey(c.SecondKey) {
-		errs = append(errs, fmt.Errorf("SecondKey: want 16, 24 or 32 bytes, have %d", len(c.SecondKey)))
+		errs = append(errs, fmt.Errorf("--gossip-second-key: want 16, 24 or 32 bytes, have %d", len(c.SecondKey)))
 	}
 	if c.RejoinEvery < 0 {
-		errs = append(errs, fmt.Errorf("RejoinEvery: want more than 0, have %s", c.RejoinEvery))
+		errs = append(errs, fmt.Errorf("--gossip-rejoin: want more than 0, have %s", c.RejoinEvery))
 	}
 	return errors.Join(append(errs, validateTopologySource(c.Topology, c.Initial))...)
 }

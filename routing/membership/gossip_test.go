@@ -331,7 +331,7 @@ func TestRefreshAndAddrReturnWhenTheContextIsCanceled(t *testing.T) {
 	require.ErrorIs(t, err, cause)
 }
 
-func TestGossipConfigErrorsNameTheField(t *testing.T) {
+func TestGossipConfigErrorsNameTheFlag(t *testing.T) {
 	t.Parallel()
 	_, err := NewGossip(GossipConfig{
 		Self:          routing.Node{Name: "node 1", PeerAddr: strings.Repeat("<", 100)}, // JSON needs six bytes for "<"
@@ -344,10 +344,10 @@ func TestGossipConfigErrorsNameTheField(t *testing.T) {
 	})
 	for _, want := range []string{
 		`name "node 1": must be`, `region "": must be`, "incarnation is 0", "bytes too long for gossip",
-		`BindAddr: want IP:port, such as 0.0.0.0:7946, have "localhost"`, `AdvertiseAddr: want IP or IP:port, have "example.com:1"`,
-		`Seeds: want host:port of each node, such as eu-2:7946, have "10.0.0.1"`, `have "10.0.0.2:0"`,
-		"Key: want 16, 24 or 32 bytes, the same on every node, have 5", "SecondKey: want 16, 24 or 32 bytes, have 7",
-		"Topology: is required", "Initial: is required", "RejoinEvery",
+		`--gossip-listen: want IP:port, such as 0.0.0.0:7946, have "localhost"`, `--gossip-advertise: want IP or IP:port, have "example.com:1"`,
+		`--join: want host:port of each node, such as eu-2:7946, have "10.0.0.1"`, `have "10.0.0.2:0"`,
+		"--gossip-key: want 16, 24 or 32 bytes, the same on every node, have 5", "--gossip-second-key: want 16, 24 or 32 bytes, have 7",
+		"Topology: is required", "Initial: is required", "--gossip-rejoin",
 	} {
 		require.ErrorContains(t, err, want)
 	}

@@ -17,12 +17,10 @@ import (
 
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
-	"likewise/storage/lists"
 	"likewise/storage/retention"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 	"likewise/storage/transfer"
 )
 
@@ -55,7 +53,7 @@ func after(page Page) Request { return Request{Cursor: page.Cursor, PageSize: 25
 
 func (db database) page(tb testing.TB, req Request) Page {
 	tb.Helper()
-	jobtest.AwaitSnapshot(tb, db.store.DB)
+	storagetest.AwaitSnapshot(tb, db.store.DB)
 	page, err := db.List(tb.Context(), req)
 	require.NoError(tb, err)
 	require.LessOrEqual(tb, len(page.Changes), req.PageSize)
@@ -109,16 +107,16 @@ func sequence(first, last int64) (all []int64) {
 
 func (db database) startSweeper(tb testing.TB, keep time.Duration) (stop func()) {
 	tb.Helper()
-	return jobtest.Run(tb, retention.New(db.store.DB, retention.Config{Changes: keep, Tombstones: time.Hour, Rate: 50_000, Slots: storage.AllSlots, Log: zap.NewNop()}).Run)
+	return storagetest.RunJob(tb, retention.New(db.store.DB, retention.Config{Changes: keep, Tombstones: time.Hour, Rate: 50_000, Slots: storage.AllSlots, Log: zap.NewNop()}).Run)
 }
 
 // sweep runs the real sweeper until no change is older than keep.
 func (db database) sweep(tb testing.TB, keep time.Duration) {
 	tb.Helper()
-	jobtest.AwaitSnapshot(tb, db.store.DB)
+	storagetest.AwaitSnapshot(tb, db.store.DB)
 	defer db.startSweeper(tb, keep)()
 	wait.Until(tb, "the old changes are deleted", func() bool {
-		return jobtest.Number(tb, db.conn, "SELECT count(*) FROM changes WHERE changed_at < now() - $1::INTERVAL", keep) == 0
+		return storagetest.Number(tb, db.conn, "SELECT count(*) FROM changes WHERE changed_at < now() - $1::INTERVAL", keep) == 0
 	})
 }
 
@@ -129,8 +127,8 @@ func TestListReturnsWrittenChanges(t *testing.T) { // R27
 	for _, req := range []Request{from(Oldest), from(Now), since(time.Time{}), since(time.Now().AddDate(1, 0, 0))} {
 		empty = append(empty, db.page(t, req))
 	}
-	set := jobtest.Set("cat", "a!2Fb", storage.Like)
-	jobtest.Write(t, db.store, "cat", "a!2Fb", storage.Dislike)
+	set := storagetest.Set("cat", "a!2Fb", storage.Like)
+	storagetest.Write(t, db.store, "cat", "a!2Fb", storage.Dislike)
 	late := db.page(t, from(Now))
 	set.Cause = storage.CauseImport
 	_, err := db.store.Set(t.Context(), set)
@@ -230,13 +228,13 @@ func TestSlowReaderGetsEveryChangeOrExpires(t *testing.T) {
 	expired := 0
 	wait.Until(t, "the reader is at the end", func() bool {
 		last := page.Changes[len(page.Changes)-1].Version
-		if expired == 0 && jobtest.Number(t, db.conn, "SELECT count(*) FROM changes WHERE log_offset = $1", last+1) > 0 {
+		if expired == 0 && storagetest.Number(t, db.conn, "SELECT count(*) FROM changes WHERE log_offset = $1", last+1) > 0 {
 			return false
 		}
-		jobtest.AwaitSnapshot(t, db.store.DB)
+		storagetest.AwaitSnapshot(t, db.store.DB)
 		next, err := db.List(t.Context(), after(page))
 		if _, ok := errors.AsType[*storage.CursorExpiredError](err); ok {
-			require.Zero(t, jobtest.Number(t, db.conn, "SELECT count(*) FROM changes WHERE log_offset = $1", last+1))
+			require.Zero(t, storagetest.Number(t, db.conn, "SELECT count(*) FROM changes WHERE log_offset = $1", last+1))
 			next, expired = db.page(t, from(Oldest)), expired+1
 		} else {
 			require.NoError(t, err)
@@ -252,7 +250,7 @@ func TestSweepDuringPageLosesNothing(t *testing.T) {
 	t.Parallel()
 	db, req := newDatabase(t), from(Oldest)
 	db.fill(t, 0, 0, 100, time.Hour)
-	jobtest.AwaitSnapshot(t, db.store.DB)
+	storagetest.AwaitSnapshot(t, db.store.DB)
 	c, err := req.cursor()
 	require.NoError(t, err)
 	var page Page
@@ -292,10 +290,10 @@ func TestListRefusesDamagedOrForeignDatabase(t *testing.T) {
 func (db database) export(t *testing.T, between func()) map[[2]string]string {
 	t.Helper()
 	var file bytes.Buffer
-	jobtest.AwaitSnapshot(t, db.store.DB)
-	require.NoError(t, transfer.Export(&file, "csv", func(last lists.Entry) ([]lists.Entry, error) {
+	storagetest.AwaitSnapshot(t, db.store.DB)
+	require.NoError(t, transfer.Export(&file, "csv", func(last sqlstore.ListEntry) ([]sqlstore.ListEntry, error) {
 		between()
-		page, err := lists.All(t.Context(), db.store, last)
+		page, err := db.store.ListAll(t.Context(), last)
 		return page[:min(len(page), 200)], err
 	}, func() {}))
 	lines, err := csv.NewReader(&file).ReadAll()
@@ -310,8 +308,8 @@ func (db database) export(t *testing.T, between func()) map[[2]string]string {
 func TestExportAndStartTimeGiveExactCopy(t *testing.T) { // R27
 	t.Parallel()
 	db := newDatabase(t)
-	random := jobtest.Random(10, 100)
-	write := func(n int) { jobtest.WriteMany(t, db.store, n, func(int) storage.Set { return random() }) }
+	random := storagetest.RandomSets(10, 100)
+	write := func(n int) { storagetest.WriteMany(t, db.store, n, func(int) storage.Set { return random() }) }
 	var reactions map[[2]string]string
 	follow := func(req Request) Request {
 		end := db.now(t)
@@ -330,7 +328,7 @@ func TestExportAndStartTimeGiveExactCopy(t *testing.T) { // R27
 	}
 	write(1500)
 	storagetest.Exec(t, db.conn, "UPDATE changes SET changed_at = changed_at - INTERVAL '1 hour'") // only the export has these changes
-	stop := jobtest.Load(t, db.store, 4, 5*time.Millisecond, random)
+	stop := storagetest.Load(t, db.store, 4, 5*time.Millisecond, random)
 	began := db.now(t)
 	reactions = db.export(t, func() { write(100) })
 	req := follow(since(began.Add(-time.Minute)))
@@ -342,7 +340,7 @@ func TestExportAndStartTimeGiveExactCopy(t *testing.T) { // R27
 // BenchmarkList reads a whole log with the default and the largest page size. The goal is 50,000 changes a second.
 func BenchmarkList(b *testing.B) {
 	db := newDatabase(b)
-	perSlot := jobtest.Size(200, 3907)
+	perSlot := storagetest.Size(200, 3907)
 	db.fill(b, 0, storage.Slots-1, perSlot, 0)
 	for _, size := range []int{1000, 5000} {
 		b.Run(fmt.Sprint("page=", size), func(b *testing.B) {

@@ -8,7 +8,6 @@ import (
 
 	"likewise/storage"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 // backupFunc takes a backup, and returns a function that restores the backup.
@@ -29,11 +28,11 @@ func (db database) copyTables(t *testing.T) (restore func()) {
 // changeBob changes one user's reaction n times, and returns the last version.
 func (db database) changeBob(t *testing.T, n int) int64 {
 	t.Helper()
-	state, err := db.store.Get(t.Context(), jobtest.Set("cat", "bob", 0).Slot, "cat", "bob")
+	state, err := db.store.Get(t.Context(), storagetest.Set("cat", "bob", 0).Slot, "cat", "bob")
 	require.NoError(t, err)
 	for range n {
 		state.Reaction = (state.Reaction + 1) % 3
-		state.Version = jobtest.Write(t, db.store, "cat", "bob", state.Reaction).Version
+		state.Version = storagetest.Write(t, db.store, "cat", "bob", state.Reaction).Version
 	}
 	return state.Version
 }

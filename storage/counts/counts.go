@@ -14,16 +14,15 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"likewise/storage"
-	"likewise/storage/pooler"
-	"likewise/storage/primary"
 	"likewise/storage/sqldb"
+	"likewise/storage/sqldb/pgsession"
 )
 
 // Reader reads counts from the primary or from the region's follower. It is safe for concurrent use.
 type Reader struct {
 	db            *sqldb.DB
 	primaryCounts countQuery
-	follower      *follower // nil without a replica
+	follower      *follower // nil if the region has no follower
 }
 
 // NewReader returns a Reader. If db has a follower, NewReader adds its health check to the
@@ -33,9 +32,9 @@ func NewReader(db *sqldb.DB, registerer prometheus.Registerer) *Reader {
 		source: storage.Primary, pool: db.Reads, primary: db.ReadsCheck, db: db, texts: countSQL{text: db.SQL.Text("read_many_counter_shards")},
 		clockUncertainty: db.ClockOffset, timeout: db.Timeouts.Read,
 	}}
-	if db.Stale != nil {
+	if db.FollowerPool != nil {
 		r.follower = newFollower(db.Log, registerer, countQuery{
-			source: storage.Follower, pool: db.Stale, primary: db.Primary, db: db, texts: countSQL{text: withAsOf(db.SQL.Text("follow_many_counter_shards"))},
+			source: storage.Follower, pool: db.FollowerPool, primary: db.Primary, db: db, texts: countSQL{text: withAsOf(db.SQL.Text("follow_many_counter_shards"))},
 			clockUncertainty: db.ClockOffset + time.Microsecond, timeout: db.Timeouts.FollowerRead, // now() was rounded to microseconds
 		}, db.Clock(), db.Heartbeat.MinAsOf)
 		r.follower.checker = r.newFollowerChecker()
@@ -93,7 +92,7 @@ func (r *Reader) newFollowerChecker() followerChecker {
 		return newStaleReadChecker(f.query, r.db, &f.lastVideo)
 	}
 	return &standbyChecker{
-		pool: r.db.Stale, primary: r.db.Primary, text: r.db.SQL.Text("follow_standby"), clock: r.db.Clock(),
+		pool: r.db.FollowerPool, primary: r.db.Primary, text: r.db.SQL.Text("follow_standby"), clock: r.db.Clock(),
 		minAsOf: f.minAsOf, maxAge: r.db.MaxAge(), timeout: r.db.Timeouts.StandbyCheck,
 	}
 }
@@ -119,7 +118,7 @@ type countQuery struct {
 	pool    *pgxpool.Pool
 	texts   countSQL
 	db      *sqldb.DB
-	primary *primary.Tracker // nil on CockroachDB
+	primary *pgsession.PrimaryTracker // nil on CockroachDB
 	// clockUncertainty is subtracted from the query's timestamp to get the as-of. The database node that chose the
 	// timestamp may be this far ahead of another, so the as-of could otherwise claim writes that the query missed.
 	clockUncertainty time.Duration
@@ -142,7 +141,7 @@ func (q *countQuery) query(ctx context.Context, videos []string, columns []any, 
 	if standby := q.source == storage.Follower && q.primary != nil; standby {
 		batch := &pgx.Batch{}
 		batch.Queue(q.texts.text, videos, identity).Query(scan)
-		return identity, pooler.Send(ctx, q.pool, batch)
+		return identity, pgsession.Send(ctx, q.pool, batch)
 	}
 	reported, err := q.primary.Query(ctx, q.pool, scan, q.texts.text, q.texts.arguments(videos)...)
 	return cmp.Or(reported, identity), err

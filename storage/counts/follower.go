@@ -102,8 +102,8 @@ func (e *FollowerError) Error() string {
 
 func (e *FollowerError) Unwrap() error { return e.Cause }
 
-// follower reads counts from this region's replica. Until the first health check has finished, it
-// assumes that the replica is usable. It is safe for concurrent use.
+// follower reads counts from this region's standby or CockroachDB gateways. Until the first health check has finished, it
+// assumes that the follower is usable. It is safe for concurrent use.
 type follower struct {
 	checker   followerChecker
 	query     countQuery     // requests run it with the SQL that the last health check chose
@@ -256,9 +256,9 @@ func (s FollowerState) meaning() string {
 	case FollowerPaused:
 		return "WAL replay is paused: resume it with pg_wal_replay_resume()"
 	case FollowerWrongDatabase:
-		return "the standby holds another database, or has not replayed the primary's last restart or restore: if this lasts, rebuild the standby or correct the replica's URL"
+		return "the standby holds another database, or has not replayed the primary's last restart or restore: if this lasts, rebuild the standby or correct --follower-url"
 	case FollowerPromoted:
-		return "the replica's URL leads to a primary: name a standby, or omit the URL"
+		return "--follower-url leads to a primary: name a standby, or omit the flag"
 	case FollowerNoHeartbeat:
 		return "the standby has replayed no heartbeat: a node must be connected to the primary, as a user that may write the table heartbeat"
 	case FollowerClockAhead:

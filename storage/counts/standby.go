@@ -7,8 +7,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"likewise/storage"
-	"likewise/storage/primary"
 	"likewise/storage/sqldb"
+	"likewise/storage/sqldb/pgsession"
 )
 
 // failuresBeforeDown is how many consecutive checks must fail before a standby counts as
@@ -18,7 +18,7 @@ const failuresBeforeDown = 2
 // standbyChecker checks the health of a hot standby.
 type standbyChecker struct {
 	pool    *pgxpool.Pool
-	primary *primary.Tracker
+	primary *pgsession.PrimaryTracker
 	text    string         // the health query
 	clock   *storage.Clock // read only
 	minAsOf *sqldb.MinAsOf

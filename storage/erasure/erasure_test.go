@@ -17,13 +17,12 @@ import (
 	"likewise/storage/retention"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 const person = "the-person"
 
 func TestMain(m *testing.M) {
-	jobtest.Main(m, func(ctx context.Context, store *sqlstore.Store) {
+	storagetest.MainWithJob(m, func(ctx context.Context, store *sqlstore.Store) {
 		go func() { _ = store.Run(ctx, ctx) }()
 		fastJob(store).Run(ctx)
 	})
@@ -51,12 +50,12 @@ func newDatabase(tb testing.TB) database {
 	return database{tb, url, storagetest.Open(tb, url), storagetest.Conn(tb, url)}
 }
 
-func (db database) number(sql string) int { return int(jobtest.Number(db, db.conn, sql)) }
+func (db database) number(sql string) int { return int(storagetest.Number(db, db.conn, sql)) }
 
 // like lets a user like the videos liked-0, liked-1 and so on. Some writes have an idempotency key.
 func (db database) like(user string, videos int) {
-	jobtest.WriteMany(db, db.store, videos, func(i int) storage.Set {
-		set := jobtest.Set(fmt.Sprint("liked-", i), user, storage.Like)
+	storagetest.WriteMany(db, db.store, videos, func(i int) storage.Set {
+		set := storagetest.Set(fmt.Sprint("liked-", i), user, storage.Like)
 		if i%4 == 0 {
 			set.IdempotencyKey = "key"
 		}
@@ -77,7 +76,7 @@ func (db database) erase(keep time.Duration) Result {
 }
 
 func (db database) await(receipts ...Receipt) {
-	wait.Within(db, jobtest.Timeout(), "the erasures are complete", func() bool {
+	wait.Within(db, storagetest.JobTimeout(), "the erasures are complete", func() bool {
 		incomplete, _, err := Progress(db.Context(), db.store, receipts)
 		require.NoError(db, err)
 		return incomplete == 0
@@ -107,10 +106,10 @@ func TestEraseUndoesEveryReactionAndKeepsLaterLike(t *testing.T) {
 		UPDATE reactions SET updated_at = now() + INTERVAL '1 year' WHERE video_id = 'liked-2'`)
 	db.erase(time.Hour)
 	require.Zero(t, db.likes())
-	require.True(t, jobtest.Write(t, db.store, "liked-3", person, storage.Like).Changed)
+	require.True(t, storagetest.Write(t, db.store, "liked-3", person, storage.Like).Changed)
 	db.pass()
 	require.Equal(t, 1, db.likes())
-	require.Zero(t, jobtest.Drift(t, db.conn))
+	require.Zero(t, storagetest.Drift(t, db.conn))
 	require.Equal(t, undoChunk+2, db.number(fmt.Sprint("SELECT count(*) FROM changes WHERE cause = ", storage.CauseErasure)))
 }
 
@@ -195,7 +194,7 @@ func TestRetentionDeletesErasedID(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	db.like(person, 5)
-	jobtest.Write(t, db.store, "liked-1", person, storage.None)
+	storagetest.Write(t, db.store, "liked-1", person, storage.None)
 	db.erase(24 * time.Hour)
 	require.Equal(t, []string{"changes", "idempotency", "reactions"}, db.tablesWithID())
 	require.Equal(t, 10, db.number("SELECT count(*) FROM changes WHERE user_id = '"+person+"'"), "a pseudonym could be reversed")
@@ -204,8 +203,8 @@ func TestRetentionDeletesErasedID(t *testing.T) {
 	if storagetest.OnCockroachDB() {
 		storagetest.Exec(t, db.conn, "DELETE FROM idempotency WHERE expires_at <= now()") // as the row-level TTL does within hours
 	}
-	jobtest.AwaitSnapshot(t, db.store.DB)
-	jobtest.Run(t, retention.New(db.store.DB, retention.Config{
+	storagetest.AwaitSnapshot(t, db.store.DB)
+	storagetest.RunJob(t, retention.New(db.store.DB, retention.Config{
 		Changes: 24 * time.Hour, Tombstones: 24 * time.Hour, Rate: 1000, Slots: storage.AllSlots, Log: zap.NewNop(),
 	}).Run)
 	wait.Until(t, "no table holds the id", func() bool { return len(db.tablesWithID()) == 0 })
@@ -252,7 +251,7 @@ func TestRepeatFindsUserInEachTable(t *testing.T) {
 	receipts, damaged, err := ReadReceipts(t.Context(), db.store, strings.NewReader(log.String()+log.String()+log.String()[:70]+forged))
 	require.NoError(t, err)
 	require.Equal(t, []int{18}, damaged)
-	jobtest.AwaitSnapshot(t, db.store.DB)
+	storagetest.AwaitSnapshot(t, db.store.DB)
 	found, err := Repeat(t.Context(), db.store, receipts, func() {})
 	require.NoError(t, err)
 	require.Equal(t, 3, found)
@@ -290,9 +289,9 @@ func TestErasureStaysIncompleteAfterRestoreOrNewRequest(t *testing.T) {
 // R55: the job undoes the reactions of a large erasure at its normal pace.
 func BenchmarkErasureDisturbsWrites(b *testing.B) {
 	db := newDatabase(b)
-	db.like(person, jobtest.Size(100_000, 1_000_000))
+	db.like(person, storagetest.Size(100_000, 1_000_000))
 	db.request(person)
-	jobtest.Disturbance(b, db.store, jobtest.Random(100, 100_000), func() func() { return jobtest.Run(b, newJob(db.store).Run) })
+	storagetest.Disturbance(b, db.store, storagetest.RandomSets(100, 100_000), func() func() { return storagetest.RunJob(b, newJob(db.store).Run) })
 	require.Equal(b, 1, db.number("SELECT count(*) FROM erasures WHERE user_id <> ''"), "the erasure ended before the measurement")
 }
 

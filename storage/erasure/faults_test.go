@@ -10,38 +10,38 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/e2e/harness/wait"
-	"likewise/storage/storagetest/jobtest"
+	"likewise/storage/storagetest"
 )
 
 // R55
 func TestErasureUnderLoadContinuesAfterKill(t *testing.T) {
 	t.Parallel()
-	db, n := newDatabase(t), jobtest.Size(2000, 1_000_000)
+	db, n := newDatabase(t), storagetest.Size(2000, 1_000_000)
 	const likes = "SELECT sum(likes) FROM counter_shards WHERE video_id LIKE 'liked-%'"
 	db.like(person, n)
 	db.like("neighbor", 100)
 	require.Equal(t, n+100, db.number(likes))
-	stop := jobtest.Load(t, db.store, 8, 30*time.Millisecond, jobtest.Random(20, 1000))
+	stop := storagetest.Load(t, db.store, 8, 30*time.Millisecond, storagetest.RandomSets(20, 1000))
 	receipt := db.request(person)
 	require.Equal(t, []string{"changes", "erasures", "idempotency", "reactions"}, db.tablesWithID())
 
 	// The kill needs an open transaction, which would slow down a long run. So a large erasure first gets close.
 	approach := func(reached string) {
 		if n > 2000 {
-			defer jobtest.Start(t, db.url).Kill()
-			wait.Within(t, jobtest.Timeout(), reached, func() bool { return db.number(reached) > 0 })
+			defer storagetest.StartJob(t, db.url).Kill()
+			wait.Within(t, storagetest.JobTimeout(), reached, func() bool { return db.number(reached) > 0 })
 		}
 	}
-	near := jobtest.Set(fmt.Sprint("liked-", n/2+5000), person, 0)
+	near := storagetest.Set(fmt.Sprint("liked-", n/2+5000), person, 0)
 	approach(fmt.Sprintf("SELECT count(*) FROM reactions WHERE slot = %d AND video_id = '%s' AND reaction + 1 = 1", near.Slot, near.Video))
-	jobtest.KillInTransaction(t, db.url, fmt.Sprintf("SELECT 1 FROM reactions WHERE video_id = 'liked-%d' FOR UPDATE", n/2))
+	storagetest.KillInTransaction(t, db.url, fmt.Sprintf("SELECT 1 FROM reactions WHERE video_id = 'liked-%d' FOR UPDATE", n/2))
 	require.InDelta(t, n/2, db.number(likes), 900, "killed half-way through the removal")
-	jobtest.Start(t, db.url)
+	storagetest.StartJob(t, db.url)
 	db.await(receipt)
 	t.Log(len(stop()), "other writes succeeded")
 
 	require.Equal(t, 100, db.number(likes))
-	require.Zero(t, jobtest.Drift(t, db.conn))
+	require.Zero(t, storagetest.Drift(t, db.conn))
 	require.NotContains(t, db.tablesWithID(), "erasures")
 	require.Equal(t, db.number("SELECT sum(next_offset - 1) FROM slots"), db.number("SELECT count(*) FROM changes"))
 }

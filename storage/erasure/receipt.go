@@ -12,7 +12,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"likewise/storage"
-	"likewise/storage/lists"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 )
@@ -100,7 +99,7 @@ func scanUsers(ctx context.Context, store *sqlstore.Store, visit func(storage.Us
 		Offset int64
 	}
 	scan := func(statement string, position func(row) any) error {
-		return lists.Walk(func(after row) ([]row, error) {
+		return sqlstore.WalkPages(func(after row) ([]row, error) {
 			return sqldb.Collect(ctx, store.Snapshot, pgx.RowToStructByPos[row], statement, after.Slot, position(after))
 		}, func(r row) error { visit(r.User); return nil })
 	}
@@ -110,6 +109,6 @@ func scanUsers(ctx context.Context, store *sqlstore.Store, visit func(storage.Us
 	if err := scan("erasure_scan_idempotency", func(r row) any { return r.User }); err != nil {
 		return err
 	}
-	return lists.Walk(func(after lists.Entry) ([]lists.Entry, error) { return lists.All(ctx, store, after) },
-		func(e lists.Entry) error { visit(e.User); return nil })
+	return sqlstore.WalkPages(func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) { return store.ListAll(ctx, after) },
+		func(e sqlstore.ListEntry) error { visit(e.User); return nil })
 }

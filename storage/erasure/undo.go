@@ -9,7 +9,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"likewise/storage"
-	"likewise/storage/lists"
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 )
@@ -55,19 +54,19 @@ func (e Eraser) Erase(ctx context.Context, user storage.UserID, log func(Receipt
 // undo sets the reactions that an erasure covers to NONE. It calls confirm between listing a chunk of
 // reactions and undoing the chunk, and stops if confirm fails.
 func (e Eraser) undo(ctx context.Context, r record, confirm func() error) error {
-	var last lists.Entry
+	var last sqlstore.ListEntry
 	if !r.UndoAll {
 		last.UpdatedAt = r.Cutoff
 	}
 	for {
-		entries, err := lists.ByUser(ctx, e.Store, r.User, last, undoChunk)
+		entries, err := e.Store.ListByUser(ctx, r.User, last, undoChunk)
 		if err != nil || len(entries) == 0 {
 			return err
 		}
 		if err := confirm(); err != nil {
 			return err
 		}
-		undos := sqldb.Column(entries, func(e lists.Entry) storage.Set {
+		undos := sqldb.Column(entries, func(e sqlstore.ListEntry) storage.Set {
 			return storage.Set{Slot: e.Slot, Video: e.Video, User: e.User, Desired: storage.None, ExpectedVersion: &e.Version, Cause: storage.CauseErasure}
 		})
 		for _, reply := range e.Store.SetAll(ctx, undos...) {

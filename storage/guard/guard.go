@@ -26,6 +26,6 @@ const (
 	RecountLog       = true // a recount over several snapshots includes the writes between them
 	RepairSource     = true // no count is repaired while the database is being restored
 	ReadAfterArrival = true // a caller shares only a read statement that starts after the caller has arrived
-	AuditNumber      = true // numbered audit records keep a correction from being applied twice
+	RepairNumber     = true // numbered repair records keep a correction from being applied twice
 	CursorAttempt    = true // the change stream compares attempt ids, to notice a restore after new writes have reused the lost offsets
 )

@@ -34,7 +34,7 @@ var (
 	RecountLog       = InForce("recount-log")
 	RepairSource     = InForce("repair-source")
 	ReadAfterArrival = InForce("read-after-arrival")
-	AuditNumber      = InForce("audit-number")
+	RepairNumber     = InForce("repair-number")
 	CursorAttempt    = InForce("cursor-attempt")
 )
 

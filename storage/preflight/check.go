@@ -12,7 +12,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"likewise/storage"
-	"likewise/storage/ddl"
 	"likewise/storage/sqldb"
 )
 
@@ -56,7 +55,7 @@ type clusterChecker struct {
 // every statement on the request path, and the settings that Likewise relies on. It also writes a batch
 // and rolls it back, which briefly locks one slot. The tables must be about five seconds old, because
 // follower reads see the database as it was that long ago.
-func Check(ctx context.Context, url string, schemaName ddl.SchemaName) ([]Finding, error) {
+func Check(ctx context.Context, url string, schemaName sqldb.SchemaName) ([]Finding, error) {
 	if err := schemaName.Validate(); err != nil {
 		return nil, fmt.Errorf("schema: %w", err)
 	}

@@ -9,10 +9,9 @@ import (
 	"strings"
 
 	"likewise/storage"
-	"likewise/storage/oldsnapshot"
-	"likewise/storage/pooler"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
+	"likewise/storage/sqldb/pgsession"
 )
 
 // ListStatements lists every statement that Likewise can send to a database with this schema,
@@ -185,11 +184,11 @@ func postgresStatements(d *sqldb.Traits) []Statement {
 	}
 	const local = "Behind a pooler, the first statement of a transaction."
 	all := []Statement{
-		{Kind: kindStart, Name: "log in", Purpose: "Detects a pooler. Without one, makes the session's commits wait for the disk.", SQL: pooler.LogInSQL},
-		{Kind: kindCheck, Name: "oldest snapshot", Purpose: "Finds the oldest snapshot that keeps dead rows.", SQL: oldsnapshot.SQL},
+		{Kind: kindStart, Name: "log in", Purpose: "Detects a pooler. Without one, makes the session's commits wait for the disk.", SQL: pgsession.LogInSQL},
+		{Kind: kindCheck, Name: "oldest snapshot", Purpose: "Finds the oldest snapshot that keeps dead rows.", SQL: pgsession.OldestSnapshotSQL},
 	}
 	for _, r := range d.PoolKinds() {
-		all = append(all, Statement{Kind: kindTransaction, Name: "settings of " + string(r), Purpose: local, SQL: pooler.LocalSQL(d.Settings(r, sqldb.DefaultTimeouts()))})
+		all = append(all, Statement{Kind: kindTransaction, Name: "settings of " + string(r), Purpose: local, SQL: pgsession.LocalSQL(d.Settings(r, sqldb.DefaultTimeouts()))})
 	}
 	return all
 }

@@ -1,3 +1,5 @@
+//go:build faults
+
 package preflight_test
 
 import (
@@ -18,9 +20,7 @@ import (
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
 	"likewise/storage/changes"
-	"likewise/storage/cleanup"
 	"likewise/storage/erasure"
-	"likewise/storage/lists"
 	"likewise/storage/preflight"
 	"likewise/storage/projection"
 	"likewise/storage/reconcile"
@@ -28,7 +28,6 @@ import (
 	"likewise/storage/schema"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 	"likewise/storage/transfer"
 )
 
@@ -38,7 +37,7 @@ func TestMain(m *testing.M) { storagetest.Main(m) }
 func TestStatementsStayWithinDeclaredRows(t *testing.T) {
 	t.Parallel()
 	// In the short run, the hot video is just large enough for a recount slot by slot.
-	db := newBigDatabase(t, jobtest.Size(48_000, 1_000_000))
+	db := newBigDatabase(t, storagetest.Size(48_000, 1_000_000))
 	db.write("sync")
 	db.read()
 	db.list()
@@ -105,7 +104,7 @@ func newBigDatabase(t *testing.T, rows int) bigDatabase {
 	for sql := range strings.SplitSeq(fmt.Sprintf(loadSQL, rows), ";") {
 		storagetest.Exec(t, db.conn, sql)
 	}
-	size := func(sql string, more int64) string { return fmt.Sprint(jobtest.Number(t, db.conn, sql) + more) }
+	size := func(sql string, more int64) string { return fmt.Sprint(storagetest.Number(t, db.conn, sql) + more) }
 	db.checker = &rowChecker{most: map[string]int64{}, problems: map[string]string{}, sizes: strings.NewReplacer(
 		// EXPLAIN rounds the average rows of a recount's 256 loops, which can add half a row for each slot.
 		"video_rows", size("SELECT count(*) FROM reactions WHERE video_id = 'hot'", 2*writesPerStep+storage.Slots/2),
@@ -123,7 +122,7 @@ func newBigDatabase(t *testing.T, rows int) bigDatabase {
 			}
 		}
 	}
-	jobtest.AwaitSnapshot(t, db.store.DB)
+	storagetest.AwaitSnapshot(t, db.store.DB)
 	return db
 }
 
@@ -160,8 +159,8 @@ func (db bigDatabase) without(name, condition string, args ...any) string {
 // runUntil runs a job until each of the statements has found a row.
 func (db bigDatabase) runUntil(job func(context.Context), names ...string) {
 	db.Helper()
-	defer jobtest.Run(db, job)()
-	wait.Within(db, jobtest.Timeout(), fmt.Sprint("the job has sent ", names), func() bool {
+	defer storagetest.RunJob(db, job)()
+	wait.Within(db, storagetest.JobTimeout(), fmt.Sprint("the job has sent ", names), func() bool {
 		most, problems := db.results()
 		return !slices.ContainsFunc(names, func(name string) bool { return db.declared[name].Name != "" && most[name] == 0 && problems[name] == "" })
 	})
@@ -192,12 +191,13 @@ func (db bigDatabase) read() {
 }
 
 func (db bigDatabase) list() {
-	ctx, middle := db.Context(), lists.Entry{Slot: 1, Video: "hot", User: "user-1-5"}
-	db.ok(lists.ByUser(ctx, db.store, "fan", lists.Entry{}, 20))
-	db.ok(lists.ByVideo(ctx, db.store, "hot", middle, 20))
-	db.ok(lists.ByVideo(ctx, db.store, "video-1", lists.Entry{}, 20))
-	db.ok(lists.All(ctx, db.store, middle))
+	ctx, middle := db.Context(), sqlstore.ListEntry{Slot: 1, Video: "hot", User: "user-1-5"}
+	db.ok(db.store.ListByUser(ctx, "fan", sqlstore.ListEntry{}, 20))
+	db.ok(db.store.ListByVideo(ctx, "hot", middle, 20))
+	db.ok(db.store.ListByVideo(ctx, "video-1", sqlstore.ListEntry{}, 20))
+	db.ok(db.store.ListAll(ctx, middle))
 	db.ok(db.store.Videos(ctx, "hot", 100))
+	db.ok(db.store.ListVideoStates(ctx, "video-1", 100))
 	for _, start := range []changes.Start{changes.Oldest, changes.AtTime} {
 		db.ok(changes.NewReader(db.store.DB).List(ctx, changes.Request{Start: start, Time: time.Now().Add(-time.Hour), Last: storage.Slots - 1, PageSize: 1000}))
 	}
@@ -206,12 +206,12 @@ func (db bigDatabase) list() {
 func (db bigDatabase) reconcile() {
 	r := reconcile.Reconciler{Store: db.store.DB, Actor: "test"}
 	storagetest.Exec(db, db.conn, "UPDATE counter_shards SET likes = likes + 1 WHERE video_id IN ('hot', 'video-1') AND counter_slot = 7")
-	jobtest.AwaitSnapshot(db, db.store.DB)
+	storagetest.AwaitSnapshot(db, db.store.DB)
 	for _, video := range []storage.VideoID{"hot", "video-1"} {
 		db.ok(r.Reconcile(db.Context(), video))
 	}
 	for _, video := range []storage.VideoID{"", "video-3"} {
-		db.ok(r.Audits(db.Context(), video, reconcile.Audit{}, 20))
+		db.ok(r.Repairs(db.Context(), video, reconcile.Repair{}, 20))
 	}
 	// The job sends these statements only after half a minute.
 	db.send("reconcile_list_recent", []int64{1}, 1)
@@ -240,7 +240,7 @@ func (db bigDatabase) eraseAndImport() {
 	}
 }
 
-// sendRareStatements sends the statements of a node's start, of failures and of replicas.
+// sendRareStatements sends the statements of a node's start, of failures and of follower reads.
 func (db bigDatabase) sendRareStatements() {
 	db.ok(db.store.Topology(db.Context()))
 	db.ok(db.store.KnownRegions(db.Context()))
@@ -265,7 +265,7 @@ func (db bigDatabase) countAsynchronously() {
 	require.NoError(db, projection.SetMode(db.Context(), db.store.DB, projection.Async, func(int) {}))
 	db.write("async")
 	db.read()
-	jobtest.AwaitSnapshot(db, db.store.DB)
+	storagetest.AwaitSnapshot(db, db.store.DB)
 	db.ok(reconcile.Reconciler{Store: db.store.DB}.Measure(db.Context(), "video-1"))
 	db.runUntil(projection.New(db.store.DB, storage.AllSlots, zap.NewNop(), nil).Run, "projection_advance_cursors")
 }
@@ -275,5 +275,5 @@ func (db bigDatabase) deleteOldRows() {
 	db.runUntil(retention.New(db.store.DB, retention.Config{Changes: time.Hour, Tombstones: time.Hour, Rate: 50_000, Slots: slots, Log: zap.NewNop()}).Run,
 		"retention_delete_changes", "retention_delete_tombstones", "retention_delete_idempotency")
 	db.ok(db.store.SetVideoState(db.Context(), "hot", storage.VideoDeleted))
-	db.runUntil(cleanup.Job{Store: db.store, Slots: slots, Log: zap.NewNop()}.Run, "cleanup_list_reactions")
+	db.runUntil(retention.VideoCleanup{Store: db.store, Slots: slots, Log: zap.NewNop()}.Run, "cleanup_list_reactions")
 }

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -107,16 +108,19 @@ func rules() []rule {
 func TestStatementsFollowSQLRules(t *testing.T) {
 	t.Parallel()
 	for _, dialect := range []sqldb.Dialect{sqldb.PostgreSQL, sqldb.CockroachDB} {
+		distinct := map[string]Statement{} // most statements do not depend on the number of regions
 		for _, regions := range []int{1, 3, 5} {
-			texts := listedStatements(t, dialect, regions)
-			for _, r := range rules() {
-				t.Run(fmt.Sprintf("%s of %d: %s", dialect, regions, r.name), func(t *testing.T) {
-					t.Parallel()
-					for _, text := range texts {
-						require.Empty(t, r.violations(text), text.String())
-					}
-				})
+			for _, s := range listedStatements(t, dialect, regions) {
+				distinct[fmt.Sprint(s.Kind, s.Name, s.Region, s.SQL)] = s
 			}
+		}
+		for _, r := range rules() {
+			t.Run(fmt.Sprintf("%s: %s", dialect, r.name), func(t *testing.T) {
+				t.Parallel()
+				for _, s := range distinct {
+					require.Empty(t, r.violations(s), s.String())
+				}
+			})
 		}
 	}
 }
@@ -128,24 +132,38 @@ func TestSQLRulesDetectViolations(t *testing.T) {
 	}
 }
 
+// patterns holds the results of compiled, by pattern.
+var patterns sync.Map
+
+// compiled is regexp.MustCompile with a cache. The rules apply each pattern to hundreds of statements.
+func compiled(pattern string) *regexp.Regexp {
+	cached, _ := patterns.Load(pattern)
+	re, ok := cached.(*regexp.Regexp)
+	if !ok {
+		re = regexp.MustCompile(pattern)
+		patterns.Store(pattern, re)
+	}
+	return re
+}
+
 // unquoted empties the string literals of a statement and removes the schema from table names.
 func unquoted(sql string) string {
 	sql = strings.ReplaceAll(sql, "public.", "")
-	return regexp.MustCompile(`'(?:[^']|'')*'|\$\$.*\$\$`).ReplaceAllString(sql, "''")
+	return compiled(`'(?:[^']|'')*'|\$\$.*\$\$`).ReplaceAllString(sql, "''")
 }
 
 // matches returns a check that reports every match of pattern outside string literals.
 func matches(pattern string) func(Statement) []string {
-	return func(t Statement) []string { return regexp.MustCompile(pattern).FindAllString(unquoted(t.SQL), -1) }
+	return func(t Statement) []string { return compiled(pattern).FindAllString(unquoted(t.SQL), -1) }
 }
 
 func unqualifiedTables(t Statement) []string {
-	return regexp.MustCompile(`(?:(?:FROM|INTO|UPDATE|JOIN|TABLE|EXISTS|ON) "?|')`+
+	return compiled(`(?:(?:FROM|INTO|UPDATE|JOIN|TABLE|EXISTS|ON) "?|')`+
 		`(?:slots|videos|reactions|counter_shards|changes|idempotency|cursors|audits|nodes|topology|heartbeat|placements|moves|likewise_versions|erasures|erasure_key|likewise_imports)\b`).FindAllString(t.SQL, -1)
 }
 
 func asOfPlaceholder(t Statement) (found []string) {
-	for _, at := range regexp.MustCompile(`(?:AS OF SYSTEM TIME|with_m(?:ax_staleness|in_timestamp)\() *(\S+)`).FindAllStringSubmatch(t.SQL, -1) {
+	for _, at := range compiled(`(?:AS OF SYSTEM TIME|with_m(?:ax_staleness|in_timestamp)\() *(\S+)`).FindAllStringSubmatch(t.SQL, -1) {
 		if at[1] != "follower_read_timestamp()" && !strings.HasPrefix(at[1], "'") {
 			found = append(found, at[0])
 		}
@@ -155,8 +173,8 @@ func asOfPlaceholder(t Statement) (found []string) {
 
 // writtenTables returns the tables that a statement writes. A table written twice is listed twice.
 func writtenTables(sql string) (tables []string) {
-	sql = regexp.MustCompile(`(?:DO|FOR) UPDATE`).ReplaceAllString(unquoted(sql), "")
-	for _, found := range regexp.MustCompile(`(?:INSERT INTO|UPDATE|DELETE FROM|UPSERT INTO) ([a-z_]+)`).FindAllStringSubmatch(sql, -1) {
+	sql = compiled(`(?:DO|FOR) UPDATE`).ReplaceAllString(unquoted(sql), "")
+	for _, found := range compiled(`(?:INSERT INTO|UPDATE|DELETE FROM|UPSERT INTO) ([a-z_]+)`).FindAllStringSubmatch(sql, -1) {
 		tables = append(tables, found[1])
 	}
 	return tables
@@ -195,11 +213,11 @@ func mixedLocalities(t Statement) (found []string) {
 func narrowNumbers(t Statement) (found []string) {
 	const names = `(?:slot|counter_slot|log_offset|next_offset|offset_read|version|version_read|likes|dislikes|rev)`
 	sql := unquoted(t.SQL)
-	found = regexp.MustCompile(`[(,] *`+names+` +(?:INT|INT2|INT4|BIGINT|INTEGER|SMALLINT)\b`).FindAllString(sql, -1)
-	found = append(found, regexp.MustCompile(names+` = (?:ANY \()?\$[0-9]+::(?:INT|INT2|INT4)\b`).FindAllString(sql, -1)...)
+	found = compiled(`[(,] *`+names+` +(?:INT|INT2|INT4|BIGINT|INTEGER|SMALLINT)\b`).FindAllString(sql, -1)
+	found = append(found, compiled(names+` = (?:ANY \()?\$[0-9]+::(?:INT|INT2|INT4)\b`).FindAllString(sql, -1)...)
 	for _, call := range sqltext.Unnested(sql) {
 		for i, name := range call.Names {
-			if i < len(call.Types) && regexp.MustCompile(`^`+names+`$`).MatchString(name) && call.Types[i] != "INT8[]" {
+			if i < len(call.Types) && compiled(`^`+names+`$`).MatchString(name) && call.Types[i] != "INT8[]" {
 				found = append(found, name+" "+call.Types[i])
 			}
 		}
@@ -214,7 +232,7 @@ func parametersWithGaps(t Statement) (found []string) {
 			found = append(found, fmt.Sprintf("$%d is missing", i+1))
 		}
 	}
-	return append(found, regexp.MustCompile(`\$[0-9]+(?:[^0-9:]|:[^:]|$)`).FindAllString(sql, -1)...)
+	return append(found, compiled(`\$[0-9]+(?:[^0-9:]|:[^:]|$)`).FindAllString(sql, -1)...)
 }
 
 func otherConflict(t Statement) (found []string) {
@@ -226,7 +244,7 @@ func otherConflict(t Statement) (found []string) {
 	}
 	for _, insert := range strings.Split(unquoted(t.SQL), "INSERT INTO ")[1:] {
 		table, _, _ := strings.Cut(insert, " ")
-		if conflict := regexp.MustCompile(`ON CONFLICT \(([^()]*)\)`).FindStringSubmatch(insert); conflict != nil && keys[table] != conflict[1] {
+		if conflict := compiled(`ON CONFLICT \(([^()]*)\)`).FindStringSubmatch(insert); conflict != nil && keys[table] != conflict[1] {
 			found = append(found, table+" "+conflict[0])
 		}
 	}
@@ -245,12 +263,12 @@ func unrepeatable(t Statement) (found []string) {
 		`DROP (?:TABLE|COLUMN|INDEX|ROLE|REGION|DATABASE) (?:[^I]|I[^F]).*`,
 		`ADD (?:COLUMN|REGION) (?:[^I]|I[^F]).*`,
 	} {
-		found = append(found, regexp.MustCompile(pattern).FindAllString(sql, -1)...)
+		found = append(found, compiled(pattern).FindAllString(sql, -1)...)
 	}
 	if strings.HasPrefix(sql, "INSERT INTO") && !strings.Contains(sql, "ON CONFLICT") {
 		found = append(found, "INSERT without ON CONFLICT")
 	}
-	if begins := regexp.MustCompile(`^(?:BEGIN|COMMIT|START)\b`).FindString(sql); begins != "" {
+	if begins := compiled(`^(?:BEGIN|COMMIT|START)\b`).FindString(sql); begins != "" {
 		found = append(found, begins)
 	}
 	return found
@@ -260,11 +278,11 @@ func definitions(t Statement) []string {
 	if t.Kind == kindSchema || t.Kind == kindPlan || t.Kind == kindOperator {
 		return nil
 	}
-	return regexp.MustCompile(`\b(?:CREATE|ALTER|DROP|TRUNCATE|GRANT|REVOKE) +[A-Z]+.*`).FindAllString(unquoted(t.SQL), -1)
+	return compiled(`\b(?:CREATE|ALTER|DROP|TRUNCATE|GRANT|REVOKE) +[A-Z]+.*`).FindAllString(unquoted(t.SQL), -1)
 }
 
 func nullableRegion(t Statement) (found []string) {
-	for _, column := range regexp.MustCompile(`crdb_internal_region (.{9})`).FindAllStringSubmatch(t.SQL, -1) {
+	for _, column := range compiled(`crdb_internal_region (.{9})`).FindAllStringSubmatch(t.SQL, -1) {
 		if column[1] != "NOT NULL " {
 			found = append(found, column[0])
 		}
@@ -281,7 +299,7 @@ func namedRegions(t Statement) (found []string) {
 	case kindSchema, kindPlan, kindOperator, kindSession:
 		return nil
 	}
-	for _, named := range regexp.MustCompile(`home_region[a-z0-9_]* = '([^']*)'|home_region|crdb_region`).FindAllStringSubmatch(t.SQL, -1) {
+	for _, named := range compiled(`home_region[a-z0-9_]* = '([^']*)'|home_region|crdb_region`).FindAllStringSubmatch(t.SQL, -1) {
 		if t.Kind != kindWrite || t.Region == "" || named[1] != t.Region {
 			found = append(found, named[0])
 		}
@@ -302,5 +320,5 @@ func regionOfShards(t Statement) []string {
 	case kindSchema, kindPlan, kindOperator:
 		return nil
 	}
-	return regexp.MustCompile(`home_region`).FindAllString(t.SQL, -1)
+	return compiled(`home_region`).FindAllString(t.SQL, -1)
 }

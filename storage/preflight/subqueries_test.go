@@ -1,7 +1,6 @@
 package preflight
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -15,7 +14,7 @@ const column = `[a-z_][\w.]*`
 // subqueries returns each subquery of a statement in lower case, with the keyword LATERAL if it has one.
 func subqueries(t Statement) (all []string) {
 	sql := strings.ToLower(unquoted(t.SQL))
-	for _, at := range regexp.MustCompile(`(?:lateral\s*)?(\()[\s(]*(?:select|with)\b`).FindAllStringSubmatchIndex(sql, -1) {
+	for _, at := range compiled(`(?:lateral\s*)?(\()[\s(]*(?:select|with)\b`).FindAllStringSubmatchIndex(sql, -1) {
 		end := at[3]
 		for depth := 1; depth > 0 && end < len(sql); end++ {
 			depth += map[byte]int{'(': 1, ')': -1}[sql[end]]
@@ -28,21 +27,21 @@ func subqueries(t Statement) (all []string) {
 // correlatedLimits finds subqueries that have a LIMIT and refer to an outer row. CockroachDB turns such a
 // subquery into a join, and applies the limit after it has read every row (cockroachdb/cockroach#62471).
 func correlatedLimits(t Statement) []string {
-	limit := regexp.MustCompile(`\b(?:limit|fetch)\b`)
+	limit := compiled(`\b(?:limit|fetch)\b`)
 	return slices.DeleteFunc(subqueries(t), func(sql string) bool { return !limit.MatchString(sql) || !mayBeCorrelated(sql) })
 }
 
 // mayBeCorrelated reports whether a subquery is LATERAL, uses a table that it does not declare, or
 // compares a column with an unqualified column. The unqualified column may belong to an outer row.
 func mayBeCorrelated(sql string) bool {
-	for _, used := range regexp.MustCompile(`\b([a-z_]\w*)\.[a-z_]`).FindAllStringSubmatch(sql, -1) {
-		if used[1] != "pg_catalog" && !regexp.MustCompile(`\b(?:as|from|join) `+used[1]+`(?:[^\w.]|$)`).MatchString(sql) {
+	for _, used := range compiled(`\b([a-z_]\w*)\.[a-z_]`).FindAllStringSubmatch(sql, -1) {
+		if used[1] != "pg_catalog" && !compiled(`\b(?:as|from|join) `+used[1]+`(?:[^\w.]|$)`).MatchString(sql) {
 			return true
 		}
 	}
-	sql = regexp.MustCompile(`\b(?:true|false|any|interval|case)\b`).ReplaceAllString(sql, "0")
+	sql = compiled(`\b(?:true|false|any|interval|case)\b`).ReplaceAllString(sql, "0")
 	const unqualified, compared = `[a-z_]\w*`, ` *[<=>]+ *`
-	return regexp.MustCompile(`^lateral|[\s(](?:` + column + compared + unqualified + `|` + unqualified + compared + column + `)[\s)]`).MatchString(sql)
+	return compiled(`^lateral|[\s(](?:` + column + compared + unqualified + `|` + unqualified + compared + column + `)[\s)]`).MatchString(sql)
 }
 
 // subqueryBounds finds inequalities between columns and a value from a subquery. CockroachDB uses such a
@@ -51,15 +50,15 @@ func mayBeCorrelated(sql string) bool {
 // It checks the innermost parentheses first, and then replaces them by one token: § if they hold a subquery.
 func subqueryBounds(t Statement) (found []string) {
 	var (
-		innermost = regexp.MustCompile(`(\w*)\(([^()]*)\)`)
-		subquery  = regexp.MustCompile(`^\s*(?:select|with)\b|§`)
-		row       = regexp.MustCompile(`^` + column + `(?:, *` + column + `)*$`)
-		between   = regexp.MustCompile(`\bbetween\b(.*?)\band\b`)
-		separator = regexp.MustCompile(`,|\b(?:select|from|where|on|and|or|not|when|then|else|join|group|having|order|limit|union|returning|for)\b`)
-		bound     = regexp.MustCompile(`^\s*` + column + `\s*[<>]=?(?:[^>].*)?§|§(?:.*[^<])?[<>]=?\s*` + column + `\s*$`)
+		innermost = compiled(`(\w*)\(([^()]*)\)`)
+		subquery  = compiled(`^\s*(?:select|with)\b|§`)
+		row       = compiled(`^` + column + `(?:, *` + column + `)*$`)
+		between   = compiled(`\bbetween\b(.*?)\band\b`)
+		separator = compiled(`,|\b(?:select|from|where|on|and|or|not|when|then|else|join|group|having|order|limit|union|returning|for)\b`)
+		bound     = compiled(`^\s*` + column + `\s*[<>]=?(?:[^>].*)?§|§(?:.*[^<])?[<>]=?\s*` + column + `\s*$`)
 	)
 	sql := "(" + strings.ToLower(unquoted(t.SQL)) + ")"
-	sql = regexp.MustCompile(`\bend\b`).ReplaceAllString(regexp.MustCompile(`\bcase\b`).ReplaceAllString(sql, "("), ")")
+	sql = compiled(`\bend\b`).ReplaceAllString(compiled(`\bcase\b`).ReplaceAllString(sql, "("), ")")
 	for innermost.MatchString(sql) {
 		sql = innermost.ReplaceAllStringFunc(sql, func(group string) string {
 			function, body, _ := strings.Cut(strings.TrimSuffix(group, ")"), "(")

@@ -13,7 +13,6 @@ import (
 	"likewise/e2e/check"
 	"likewise/storage"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 // likeAndRead likes a video and reads its counts for a while. It returns the first violation of an as-of.
@@ -22,7 +21,7 @@ func (db database) likeAndRead(t *testing.T, duration time.Duration) []check.Vio
 	video, ledger := storage.VideoID(fmt.Sprint("rising-", time.Now().UnixNano())), check.NewLikeTracker()
 	for i, end := 0, time.Now().Add(duration); time.Now().Before(end); i++ {
 		ledger.Begin(video)
-		ledger.AcknowledgeAt(video, jobtest.Write(t, db.store, string(video), fmt.Sprint(i), storage.Like).CommittedAt)
+		ledger.AcknowledgeAt(video, storagetest.Write(t, db.store, string(video), fmt.Sprint(i), storage.Like).CommittedAt)
 		counts := db.counts(t, video)
 		if found := ledger.Check(check.LikeCount{Video: video, Likes: counts.Likes, AsOf: counts.AsOf}); found != nil {
 			return found
@@ -35,10 +34,10 @@ func (db database) likeAndRead(t *testing.T, duration time.Duration) []check.Vio
 func underLoad(t *testing.T, faults func(database)) {
 	t.Helper()
 	db := newDatabase(t)
-	stop := jobtest.Load(t, db.store, 32, 20*time.Millisecond, jobtest.Random(20, 500))
+	stop := storagetest.Load(t, db.store, 32, 20*time.Millisecond, storagetest.RandomSets(20, 500))
 	faults(db)
 	t.Logf("%d writes", len(stop()))
-	require.Zero(t, jobtest.Drift(t, db.conn))
+	require.Zero(t, storagetest.Drift(t, db.conn))
 	storagetest.Audit(t, db.url)
 }
 
@@ -46,12 +45,12 @@ func underLoad(t *testing.T, faults func(database)) {
 func TestKilledProjectorLeavesNoDrift(t *testing.T) {
 	t.Parallel()
 	underLoad(t, func(db database) {
-		for range jobtest.Size(3, 60) {
-			child := jobtest.Start(t, db.url)
-			require.Empty(t, db.likeAndRead(t, jobtest.Size(300*time.Millisecond, 2*time.Second)))
+		for range storagetest.Size(3, 60) {
+			child := storagetest.StartJob(t, db.url)
+			require.Empty(t, db.likeAndRead(t, storagetest.Size(300*time.Millisecond, 2*time.Second)))
 			child.Kill()
 		}
-		jobtest.Start(t, db.url)
+		storagetest.StartJob(t, db.url)
 	})
 }
 
@@ -59,12 +58,12 @@ func TestKilledProjectorLeavesNoDrift(t *testing.T) {
 func TestTwoProjectorsAndModeSwitchesLeaveNoDrift(t *testing.T) {
 	t.Parallel()
 	underLoad(t, func(db database) {
-		jobtest.Start(t, db.url)
-		jobtest.Start(t, db.url)
-		for i := range jobtest.Size(2, 12) {
+		storagetest.StartJob(t, db.url)
+		storagetest.StartJob(t, db.url)
+		for i := range storagetest.Size(2, 12) {
 			switched := make(chan error)
 			go func() { switched <- SetMode(t.Context(), db.store.DB, []Mode{Sync, Async}[i%2], func(int) {}) }()
-			found := db.likeAndRead(t, jobtest.Size(time.Second, 10*time.Second))
+			found := db.likeAndRead(t, storagetest.Size(time.Second, 10*time.Second))
 			require.NoError(t, <-switched)
 			require.Empty(t, found)
 		}
@@ -82,26 +81,38 @@ func TestStoppedProjectorBlocksNeitherWritesNorOtherProjectors(t *testing.T) {
 	t.Parallel()
 	for _, block := range []string{blockRead, blockWrite} {
 		db := newDatabase(t)
-		jobtest.Write(t, db.store, "cat", "ann", storage.Like)
-		child := jobtest.StopInTransaction(t, db.url, block)
-		jobtest.Write(t, db.store, "cat", "ann", storage.Dislike)
-		jobtest.Run(t, newProjector(db.store).Run)
-		require.Zero(t, jobtest.Drift(t, db.conn))
+		storagetest.Write(t, db.store, "cat", "ann", storage.Like)
+		child := storagetest.StopInTransaction(t, db.url, block)
+		storagetest.Write(t, db.store, "cat", "ann", storage.Dislike)
+		storagetest.RunJob(t, newProjector(db.store).Run)
+		require.Zero(t, storagetest.Drift(t, db.conn))
 		require.NoError(t, child.Signal(syscall.SIGCONT))
 		require.Empty(t, db.likeAndRead(t, 200*time.Millisecond))
-		require.Zero(t, jobtest.Drift(t, db.conn))
+		require.Zero(t, storagetest.Drift(t, db.conn))
 	}
 }
 
 func BenchmarkWritesWithStoppedSecondProjector(b *testing.B) {
 	db := newDatabase(b)
-	pauseFirst, users := jobtest.Run(b, newProjector(db.store).Run), 0
-	jobtest.Disturbance(b, db.store, jobtest.Random(20, 100_000), func() func() {
+	pauseFirst, users := storagetest.RunJob(b, newProjector(db.store).Run), 0
+	storagetest.Disturbance(b, db.store, storagetest.RandomSets(20, 100_000), func() func() {
 		pauseFirst()
 		users++
-		jobtest.Write(b, db.store, "cat", fmt.Sprint(users), storage.Like)
-		child := jobtest.StopInTransaction(b, db.url, []string{blockRead, blockWrite}[users%2])
-		pauseFirst = jobtest.Run(b, newProjector(db.store).Run)
+		storagetest.Write(b, db.store, "cat", fmt.Sprint(users), storage.Like)
+		child := storagetest.StopInTransaction(b, db.url, []string{blockRead, blockWrite}[users%2])
+		pauseFirst = storagetest.RunJob(b, newProjector(db.store).Run)
 		return child.Kill
 	})
+}
+
+// R32
+func TestLongBacklogIsNotSearchedForRepliesAndIsCountedBeforeSwitchToSync(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	slot := storagetest.Set("cat", "ann", storage.Like).Slot
+	db.addBacklog(t, slot, slot, 66_000)
+	require.EqualValues(t, 1, storagetest.Write(t, db.store, "cat", "ann", storage.Like).Counts.Likes, "a new row needs no search")
+	require.Nil(t, storagetest.Write(t, db.store, "cat", "ann", storage.Dislike).Counts)
+	db.setMode(t, Sync)
+	require.Zero(t, storagetest.Drift(t, db.conn))
 }

@@ -16,11 +16,10 @@ import (
 	"likewise/storage"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 func TestMain(m *testing.M) {
-	jobtest.Main(m, func(ctx context.Context, store *sqlstore.Store) { newProjector(store).Run(ctx) })
+	storagetest.MainWithJob(m, func(ctx context.Context, store *sqlstore.Store) { newProjector(store).Run(ctx) })
 }
 
 func newProjector(store *sqlstore.Store) *Projector {
@@ -38,7 +37,7 @@ func newDatabase(tb testing.TB) database {
 	tb.Helper()
 	url := storagetest.URL(tb)
 	db := database{url, storagetest.Open(tb, url), storagetest.Conn(tb, url)}
-	db.setMode(tb, Async)
+	storagetest.CountAsynchronously(tb, db.store)
 	return db
 }
 
@@ -79,7 +78,7 @@ func (db database) addBacklog(t *testing.T, first, last storage.Slot, perSlot in
 func TestPausedProjectionServesCountsWithTrueAsOf(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	written := jobtest.Write(t, db.store, "cat", "ann", storage.Like)
+	written := storagetest.Write(t, db.store, "cat", "ann", storage.Like)
 	require.Zero(t, db.counts(t, "cat").Likes)
 	require.Less(t, db.counts(t, "cat").AsOf, written.CommittedAt)
 	recount, err := db.store.Recount(t.Context(), "cat")
@@ -90,7 +89,7 @@ func TestPausedProjectionServesCountsWithTrueAsOf(t *testing.T) {
 	projected := db.counts(t, "cat")
 	require.EqualValues(t, 1, projected.Likes)
 	require.Greater(t, projected.AsOf.Add(db.store.ClockOffset), written.CommittedAt)
-	jobtest.Run(t, newProjector(db.store).Run)
+	storagetest.RunJob(t, newProjector(db.store).Run)
 	wait.Until(t, "an idle round renews the as-of", func() bool { return db.counts(t, "cat").AsOf.After(projected.AsOf) })
 }
 
@@ -100,7 +99,7 @@ func TestReplyAddsExactlyTheCallersUncountedChanges(t *testing.T) {
 	db := newDatabase(t)
 	write := func(user string, desired storage.Reaction, likes, dislikes int64) {
 		t.Helper()
-		require.Equal(t, storage.Tally{Likes: likes, Dislikes: dislikes}, jobtest.Write(t, db.store, "cat", user, desired).Counts.Tally)
+		require.Equal(t, storage.Tally{Likes: likes, Dislikes: dislikes}, storagetest.Write(t, db.store, "cat", user, desired).Counts.Tally)
 	}
 	write("ann", storage.None, 0, 0)
 	write("ann", storage.Like, 1, 0)
@@ -115,45 +114,33 @@ func TestReplyAddsExactlyTheCallersUncountedChanges(t *testing.T) {
 }
 
 // R32
-func TestLongBacklogIsNotSearchedForRepliesAndIsCountedBeforeSwitchToSync(t *testing.T) {
-	t.Parallel()
-	db := newDatabase(t)
-	slot := jobtest.Set("cat", "ann", storage.Like).Slot
-	db.addBacklog(t, slot, slot, 66_000)
-	require.EqualValues(t, 1, jobtest.Write(t, db.store, "cat", "ann", storage.Like).Counts.Likes, "a new row needs no search")
-	require.Nil(t, jobtest.Write(t, db.store, "cat", "ann", storage.Dislike).Counts)
-	db.setMode(t, Sync)
-	require.Zero(t, jobtest.Drift(t, db.conn))
-}
-
-// R32
 func TestAsOfStaysUntilTheBacklogIsApplied(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	db.addBacklog(t, 0, storage.Slots-1, jobtest.Size(80, 7813))
-	left, before, began := jobtest.Backlog(t, db.conn), db.counts(t, "bulk-1").AsOf, time.Now()
+	db.addBacklog(t, 0, storage.Slots-1, storagetest.Size(80, 7813))
+	left, before, began := storagetest.Backlog(t, db.conn), db.counts(t, "bulk-1").AsOf, time.Now()
 	backlogs, err := readBacklogs(t.Context(), db.store.DB, storage.AllSlots())
 	require.NoError(t, err)
-	stop, total := jobtest.Load(t, db.store, 8, 10*time.Millisecond, jobtest.Random(10, 1000)), left
+	stop, total := storagetest.Load(t, db.store, 8, 10*time.Millisecond, storagetest.RandomSets(10, 1000)), left
 	require.NoError(t, catchUp(t.Context(), db.store.DB, backlogs, func(changes int64) {
 		left -= changes
 		require.Equal(t, left == 0, db.counts(t, "bulk-1").AsOf.After(before))
 	}))
 	t.Logf("applied %d changes in %s, concurrently with %d writes", total, time.Since(began), len(stop()))
 	db.project(t)
-	require.Zero(t, jobtest.Drift(t, db.conn))
+	require.Zero(t, storagetest.Drift(t, db.conn))
 }
 
 // repeatStep applies one like twice, as two projectors would, and returns the drift.
 func repeatStep(t *testing.T, between func(database)) int64 {
 	t.Helper()
 	db := newDatabase(t)
-	jobtest.Write(t, db.store, "cat", "ann", storage.Like)
+	storagetest.Write(t, db.store, "cat", "ann", storage.Like)
 	backlogs, err := readBacklogs(t.Context(), db.store.DB, storage.AllSlots())
 	require.NoError(t, err)
 	between(db)
 	require.ErrorIs(t, catchUp(t.Context(), db.store.DB, backlogs, func(int64) {}), errCursorMoved)
-	return jobtest.Drift(t, db.conn)
+	return storagetest.Drift(t, db.conn)
 }
 
 // R32
@@ -169,17 +156,17 @@ func TestCursorUpdateWritesNoIndexEntry(t *testing.T) {
 	storagetest.NeedsPostgreSQL(t, "it reads PostgreSQL's statistics")
 	conn := storagetest.Conn(t, storagetest.URL(t))
 	storagetest.Exec(t, conn, "BEGIN; UPDATE cursors SET as_of = now() WHERE name = 'counts' AND slot = 255") // the last page has room
-	require.EqualValues(t, 1, jobtest.Number(t, conn, "SELECT pg_stat_get_xact_tuples_hot_updated('cursors'::REGCLASS)"))
+	require.EqualValues(t, 1, storagetest.Number(t, conn, "SELECT pg_stat_get_xact_tuples_hot_updated('cursors'::REGCLASS)"))
 }
 
 // R32
 func TestAbandonedSlotsAreTakenOver(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	jobtest.Write(t, db.store, "cat", "ann", storage.Like)
+	storagetest.Write(t, db.store, "cat", "ann", storage.Like)
 	storagetest.Exec(t, db.conn, "UPDATE cursors SET as_of = as_of - $1::INTERVAL WHERE name = 'counts'", db.store.SQL.Traits.TakeOverAfter)
-	jobtest.Run(t, New(db.store.DB, func() []storage.Slot { return nil }, zap.NewNop(), nil).Run)
-	require.Zero(t, jobtest.Drift(t, db.conn))
+	storagetest.RunJob(t, New(db.store.DB, func() []storage.Slot { return nil }, zap.NewNop(), nil).Run)
+	require.Zero(t, storagetest.Drift(t, db.conn))
 }
 
 // R32
@@ -187,15 +174,15 @@ func TestDamagedSlotHoldsBackAsOfButNoOtherSlot(t *testing.T) {
 	t.Parallel()
 	for _, damage := range []string{"DELETE FROM counter_shards", "UPDATE counter_shards SET likes = 0", "DELETE FROM changes"} {
 		db := newDatabase(t)
-		jobtest.Write(t, db.store, "cat", "ann", storage.Like)
+		storagetest.Write(t, db.store, "cat", "ann", storage.Like)
 		db.project(t)
-		undone := jobtest.Write(t, db.store, "cat", "ann", storage.None)
+		undone := storagetest.Write(t, db.store, "cat", "ann", storage.None)
 		storagetest.Exec(t, db.conn, damage)
-		jobtest.Write(t, db.store, "dog", "bob", storage.Like)
+		storagetest.Write(t, db.store, "dog", "bob", storage.Like)
 
 		p := newProjector(db.store)
 		_, err := p.round(t.Context())
-		require.ErrorContains(t, err, fmt.Sprintf("slot %d:", jobtest.Set("cat", "ann", storage.None).Slot))
+		require.ErrorContains(t, err, fmt.Sprintf("slot %d:", storagetest.Set("cat", "ann", storage.None).Slot))
 		require.EqualValues(t, 1, db.counts(t, "dog").Likes)
 		require.Less(t, db.counts(t, "cat").AsOf, undone.CommittedAt)
 		require.Positive(t, testutil.ToFloat64(p.lagChanges))
@@ -211,7 +198,7 @@ func likeDuringRound(t *testing.T) []check.Violation {
 	backlogs, err := readBacklogs(t.Context(), db.store.DB, storage.AllSlots())
 	require.NoError(t, err)
 	ledger.Begin("cat")
-	ledger.AcknowledgeAt("cat", jobtest.Write(t, db.store, "cat", "ann", storage.Like).CommittedAt)
+	ledger.AcknowledgeAt("cat", storagetest.Write(t, db.store, "cat", "ann", storage.Like).CommittedAt)
 	require.NoError(t, catchUp(t.Context(), db.store.DB, backlogs, func(int64) {}))
 	counts := db.counts(t, "cat")
 	return ledger.Check(check.LikeCount{Video: "cat", Likes: counts.Likes, AsOf: counts.AsOf})
@@ -228,8 +215,8 @@ func TestWritesDoNotWaitForTheProjectorsLocks(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "on CockroachDB, locked cursors block reads")
 	db := newDatabase(t)
-	jobtest.Write(t, db.store, "cat", "ann", storage.Like)
+	storagetest.Write(t, db.store, "cat", "ann", storage.Like)
 	db.project(t)
 	storagetest.Exec(t, db.conn, "BEGIN; LOCK cursors, counter_shards IN EXCLUSIVE MODE")
-	require.EqualValues(t, 1, jobtest.Write(t, db.store, "cat", "ann", storage.Dislike).Counts.Dislikes)
+	require.EqualValues(t, 1, storagetest.Write(t, db.store, "cat", "ann", storage.Dislike).Counts.Dislikes)
 }

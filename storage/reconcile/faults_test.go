@@ -14,24 +14,23 @@ import (
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 // R50
 func TestKilledWalkIsContinuedByTwoReconcilers(t *testing.T) {
 	storagetest.NeedsPostgreSQL(t, "it reads lock waits from pg_locks")
-	db, videos := newDatabase(t), jobtest.Size(2*walkPage, 1000)
+	db, videos := newDatabase(t), storagetest.Size(2*walkPage, 1000)
 	db.addRows(t, videos, 1)
-	stop := jobtest.Load(t, db.store, 8, 10*time.Millisecond, jobtest.Random(videos, 10))
-	jobtest.KillInTransaction(t, db.url, "INSERT INTO audits VALUES ('video-5', 1, 1, 0, 0, 0, 0, '', '', now())") // not in the first page
-	require.Positive(t, jobtest.Number(t, db.conn, "SELECT length(last_key) FROM cursors WHERE name = 'reconcile'"))
-	second := jobtest.Start(t, db.url)
+	stop := storagetest.Load(t, db.store, 8, 10*time.Millisecond, storagetest.RandomSets(videos, 10))
+	storagetest.KillInTransaction(t, db.url, "INSERT INTO audits VALUES ('video-5', 1, 1, 0, 0, 0, 0, '', '', now())") // not in the first page
+	require.Positive(t, storagetest.Number(t, db.conn, "SELECT length(last_key) FROM cursors WHERE name = 'reconcile'"))
+	second := storagetest.StartJob(t, db.url)
 	require.NoError(t, newJob(db.store, 300).walk(t.Context()))
 	<-second.Done()
 	require.NoError(t, second.Err())
 	stop()
-	require.Zero(t, jobtest.Drift(t, db.conn))
-	require.EqualValues(t, videos, jobtest.Number(t, db.conn, "SELECT count(*) FROM audits"))
+	require.Zero(t, storagetest.Drift(t, db.conn))
+	require.EqualValues(t, videos, storagetest.Number(t, db.conn, "SELECT count(*) FROM audits"))
 }
 
 // R50
@@ -39,17 +38,17 @@ func TestJobFindsRecentlyChangedVideosBeforeTheWalkDoes(t *testing.T) {
 	db := newDatabase(t)
 	db.addIdleVideos(t)
 	db.addRows(t, 1, maxSnapshotRows) // a large video without counts
-	jobtest.Write(t, db.store, "video-0", "ann", storage.Like)
-	jobtest.Write(t, db.store, "zebra", "ann", storage.Like)
+	storagetest.Write(t, db.store, "video-0", "ann", storage.Like)
+	storagetest.Write(t, db.store, "zebra", "ann", storage.Like)
 	storagetest.Exec(t, db.conn, "UPDATE counter_shards SET likes = 2 WHERE video_id = 'zebra'")
-	jobtest.Load(t, db.store, 4, 40*time.Millisecond, jobtest.Random(jobtest.Size(5, 300), 1000))
-	job, began := newJob(db.store, jobtest.Size(2000, defaultRate)), time.Now()
+	storagetest.Load(t, db.store, 4, 40*time.Millisecond, storagetest.RandomSets(storagetest.Size(5, 300), 1000))
+	job, began := newJob(db.store, storagetest.Size(2000, defaultRate)), time.Now()
 	storagetest.Exec(t, db.conn, "ALTER TABLE cursors ADD CHECK (last_key < 'idle-9')") // the walk never reaches the wrong videos
-	job.interval = jobtest.Size(10*time.Millisecond, roundInterval)
-	jobtest.Run(t, job.Run)
+	job.interval = storagetest.Size(10*time.Millisecond, roundInterval)
+	storagetest.RunJob(t, job.Run)
 	for _, video := range []string{"zebra", "video-0"} {
-		wait.Within(t, jobtest.Timeout(), video+" is repaired", func() bool {
-			return jobtest.Number(t, db.conn, "SELECT count(*) FROM audits WHERE video_id = $1", video) > 0
+		wait.Within(t, storagetest.JobTimeout(), video+" is repaired", func() bool {
+			return storagetest.Number(t, db.conn, "SELECT count(*) FROM audits WHERE video_id = $1", video) > 0
 		})
 		t.Logf("%s was repaired after %s", video, time.Since(began))
 	}
@@ -59,10 +58,10 @@ func TestJobFindsRecentlyChangedVideosBeforeTheWalkDoes(t *testing.T) {
 // rebuildLarge rebuilds a large video from zero under writes, and returns the drift.
 func rebuildLarge(t *testing.T, db database) int64 {
 	t.Helper()
-	rows, users := jobtest.Size(maxSnapshotRows, 1_000_000), 5000
+	rows, users := storagetest.Size(maxSnapshotRows, 1_000_000), 5000
 	db.addRows(t, 1, rows)
-	stop := jobtest.Load(t, db.store, 16, 10*time.Millisecond, jobtest.Random(1, users))
-	stopReader := jobtest.Run(t, func(ctx context.Context) {
+	stop := storagetest.Load(t, db.store, 16, 10*time.Millisecond, storagetest.RandomSets(1, users))
+	stopReader := storagetest.RunJob(t, func(ctx context.Context) {
 		for storage.Sleep(ctx, time.Millisecond) {
 			var likes int
 			assert.NoError(t, db.conn.QueryRow(t.Context(), "SELECT coalesce(sum(likes), 0) FROM counter_shards").Scan(&likes)) //nolint:testifylint // not the test's goroutine
@@ -81,13 +80,13 @@ func rebuildLarge(t *testing.T, db database) int64 {
 	require.NoError(t, db.repair(t.Context(), report))
 	took := time.Since(began)
 	db.pace = nil
-	jobtest.AwaitSnapshot(t, db.Store)
+	storagetest.AwaitSnapshot(t, db.Store)
 	report, err = db.Measure(t.Context(), "video-0")
 	require.NoError(t, err)
 	require.Empty(t, report.Drifts)
 	t.Logf("rebuilt %d reactions in %s during %d writes; no snapshot took more than %s", rows, took, len(stop()), longest)
 	stopReader()
-	return jobtest.Drift(t, db.conn)
+	return storagetest.Drift(t, db.conn)
 }
 
 // R32, R50

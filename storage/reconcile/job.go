@@ -147,7 +147,7 @@ func (j *Job) check(ctx context.Context, r Reconciler, video storage.VideoID) {
 	}
 	j.checked.Inc()
 	if len(report.Drifts) > 0 {
-		j.log.Warn(`repaired a wrong count: see "likewise audits"`, zap.String("video_id", string(video)), zap.String("cause", report.Drifts[0].Cause))
+		j.log.Warn(`repaired a wrong count: see "likewise repairs"`, zap.String("video_id", string(video)), zap.String("cause", report.Drifts[0].Cause))
 	}
 }
 

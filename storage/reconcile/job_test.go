@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 // defaultRate is the default of --reconcile-rate.
@@ -21,7 +20,7 @@ func TestWalkStartsAtItsStoredPosition(t *testing.T) {
 	storagetest.Exec(t, db.conn, "UPDATE cursors SET last_key = 'video-2' WHERE name = 'reconcile'")
 	for _, left := range []int64{3, 0} {
 		require.NoError(t, newJob(db.store, 1000).walk(t.Context()))
-		require.Equal(t, left, jobtest.Drift(t, db.conn))
+		require.Equal(t, left, storagetest.Drift(t, db.conn))
 	}
 }
 
@@ -34,9 +33,9 @@ func (db database) addIdleVideos(tb testing.TB) {
 func BenchmarkWritesWithReconcileAtDefaultRate(b *testing.B) {
 	db := newDatabase(b)
 	db.addIdleVideos(b)
-	jobtest.Disturbance(b, db.store, jobtest.Random(100, 100_000), func() func() {
+	storagetest.Disturbance(b, db.store, storagetest.RandomSets(100, 100_000), func() func() {
 		job := newJob(db.store, defaultRate)
 		job.interval = 10 * time.Millisecond
-		return jobtest.Run(b, job.Run)
+		return storagetest.RunJob(b, job.Run)
 	})
 }

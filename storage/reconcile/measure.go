@@ -53,10 +53,11 @@ type Reconciler struct {
 // Report compares a video's stored counts with a recount of its reactions at one moment. The stored
 // counts include the logged changes that asynchronous counting has yet to add.
 type Report struct {
-	Video           storage.VideoID
-	Stored, Recount storage.Tally
+	Video   storage.VideoID `json:"video"`
+	Stored  storage.Tally   `json:"stored"`
+	Recount storage.Tally   `json:"recount"`
 	// Drifts lists the wrong counter shards, even if their errors cancel out.
-	Drifts []Drift
+	Drifts []Drift `json:"drifts,omitempty"`
 
 	identity string // changes when the database is restarted or restored
 }

@@ -16,8 +16,8 @@ func switchOff(t *testing.T, off *bool) {
 	t.Cleanup(func() { *off = true })
 }
 
-func TestNegativeWithoutAuditRecordTwoRepairsAddUp(t *testing.T) {
-	switchOff(t, &guard.AuditNumber)
+func TestNegativeWithoutRepairNumberTwoRepairsAddUp(t *testing.T) {
+	switchOff(t, &guard.RepairNumber)
 	require.Positive(t, repairTwice(t))
 }
 

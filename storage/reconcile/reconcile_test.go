@@ -19,11 +19,10 @@ import (
 	"likewise/storage/projection"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 func TestMain(m *testing.M) {
-	jobtest.Main(m, func(ctx context.Context, store *sqlstore.Store) {
+	storagetest.MainWithJob(m, func(ctx context.Context, store *sqlstore.Store) {
 		if err := newJob(store, 300).walk(ctx); err != nil {
 			panic(err)
 		}
@@ -54,8 +53,10 @@ func inBothModes(t *testing.T, test func(*testing.T, database)) {
 		t.Run(string(mode), func(t *testing.T) {
 			t.Parallel()
 			db := newDatabase(t)
-			require.NoError(t, projection.SetMode(t.Context(), db.Store, mode, func(int) {}))
-			jobtest.Run(t, projection.New(db.Store, storage.AllSlots, zap.NewNop(), nil).Run)
+			if mode == projection.Async {
+				storagetest.CountAsynchronously(t, db.store)
+			}
+			storagetest.RunJob(t, projection.New(db.Store, storage.AllSlots, zap.NewNop(), nil).Run)
 			test(t, db)
 		})
 	}
@@ -66,7 +67,7 @@ func (db database) addRows(tb testing.TB, videos, perVideo int) {
 	tb.Helper()
 	storagetest.Exec(tb, db.conn, `INSERT INTO reactions (slot, video_id, user_id, reaction, version, counter_slot, updated_at) SELECT (u + v) % 256, 'video-' || v, 'old-' || u, 1, 1, u % 256, now()
 		FROM generate_series(0, $1 - 1) AS v, generate_series(1, $2) AS u ORDER BY 1`, videos, perVideo)
-	jobtest.AwaitSnapshot(tb, db.Store)
+	storagetest.AwaitSnapshot(tb, db.Store)
 }
 
 // damages change a video that has 3 likes and 1 dislike in the counter slot 201.
@@ -93,10 +94,10 @@ func TestEachKindOfDriftIsRepairedAndRecordedInOnePass(t *testing.T) {
 	inBothModes(t, func(t *testing.T, db database) {
 		videos := slices.Sorted(maps.Keys(damages()))
 		var users atomic.Int64
-		stop := jobtest.Load(t, db.store, 8, 5*time.Millisecond, func() storage.Set { // only new users: an undo would fail on a missing shard
+		stop := storagetest.Load(t, db.store, 8, 5*time.Millisecond, func() storage.Set { // only new users: an undo would fail on a missing shard
 			for {
 				user := int(users.Add(1))
-				if set := jobtest.Set(videos[user%len(videos)], fmt.Sprint(user), storage.Like); set.Slot < 200 {
+				if set := storagetest.Set(videos[user%len(videos)], fmt.Sprint(user), storage.Like); set.Slot < 200 {
 					return set
 				}
 			}
@@ -107,17 +108,17 @@ func TestEachKindOfDriftIsRepairedAndRecordedInOnePass(t *testing.T) {
 				INSERT INTO reactions (slot, video_id, user_id, reaction, version, counter_slot, updated_at) SELECT u, $1, 'old-' || u, 1 + div(u, 4), 1, 201, now() FROM generate_series(1, 4) AS u`, video)
 			storagetest.Exec(t, db.conn, damage.sql, video)
 		}
-		jobtest.AwaitSnapshot(t, db.Store)
+		storagetest.AwaitSnapshot(t, db.Store)
 		require.NoError(t, newJob(db.store, 1000).walk(t.Context()))
 		stop()
-		require.Zero(t, jobtest.Drift(t, db.conn))
-		require.Zero(t, jobtest.Number(t, db.conn, "SELECT count(*) FROM counter_shards JOIN audits USING (video_id, counter_slot) WHERE rev < 1e15"), "caches must accept the repaired shards")
+		require.Zero(t, storagetest.Drift(t, db.conn))
+		require.Zero(t, storagetest.Number(t, db.conn, "SELECT count(*) FROM counter_shards JOIN audits USING (video_id, counter_slot) WHERE rev < 1e15"), "caches must accept the repaired shards")
 		for video, damage := range damages() {
-			audits, err := db.Audits(t.Context(), storage.VideoID(video), Audit{}, 1)
+			repairs, err := db.Repairs(t.Context(), storage.VideoID(video), Repair{}, 1)
 			require.NoError(t, err)
-			require.Len(t, audits, 1, video)
-			require.Contains(t, audits[0].Cause, damage.cause, video)
-			require.NotEqual(t, audits[0].Stored, audits[0].Recount)
+			require.Len(t, repairs, 1, video)
+			require.Contains(t, repairs[0].Cause, damage.cause, video)
+			require.NotEqual(t, repairs[0].Stored, repairs[0].Recount)
 		}
 	})
 }
@@ -126,7 +127,7 @@ func TestEachKindOfDriftIsRepairedAndRecordedInOnePass(t *testing.T) {
 func TestChecksUnderHeavyWritesRepairNothing(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, func(t *testing.T, db database) {
-		stop, checks := jobtest.Load(t, db.store, 64, 20*time.Millisecond, jobtest.Random(20, 50)), jobtest.Size(100, 50_000)
+		stop, checks := storagetest.Load(t, db.store, 64, 20*time.Millisecond, storagetest.RandomSets(20, 50)), storagetest.Size(100, 50_000)
 		var checkers errgroup.Group
 		checkers.SetLimit(4)
 		for i := range checks {
@@ -137,7 +138,7 @@ func TestChecksUnderHeavyWritesRepairNothing(t *testing.T) {
 		}
 		require.NoError(t, checkers.Wait())
 		t.Logf("%d checks during %d writes", checks, len(stop()))
-		require.Zero(t, jobtest.Number(t, db.conn, "SELECT count(*) FROM audits"))
+		require.Zero(t, storagetest.Number(t, db.conn, "SELECT count(*) FROM audits"))
 	})
 }
 
@@ -150,7 +151,7 @@ func repairTwice(t *testing.T) int64 {
 	require.NoError(t, err)
 	require.NoError(t, db.repair(t.Context(), report))
 	_ = db.repair(t.Context(), report)
-	return jobtest.Drift(t, db.conn)
+	return storagetest.Drift(t, db.conn)
 }
 
 // R50
@@ -163,12 +164,12 @@ func TestSecondRepairOfOneMeasurementIsRefused(t *testing.T) {
 func reconcileAfter(t *testing.T, damage string) error {
 	t.Helper()
 	db := newDatabase(t)
-	jobtest.Write(t, db.store, "dog", "ann", storage.Like)
+	storagetest.Write(t, db.store, "dog", "ann", storage.Like)
 	for _, reaction := range []storage.Reaction{storage.Like, storage.Dislike} {
-		jobtest.Write(t, db.store, "cat", "ann", reaction)
+		storagetest.Write(t, db.store, "cat", "ann", reaction)
 	}
 	storagetest.Exec(t, db.conn, "DELETE FROM reactions WHERE video_id = 'cat';"+damage)
-	jobtest.AwaitSnapshot(t, db.Store)
+	storagetest.AwaitSnapshot(t, db.Store)
 	_, err := db.Reconcile(t.Context(), "cat")
 	return err
 }
@@ -207,16 +208,16 @@ func TestMeasurementFromBeforeRestoreIsRefused(t *testing.T) {
 func TestRepairUnblocksTheProjection(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	jobtest.Write(t, db.store, "cat", "ann", storage.Like)
+	storagetest.Write(t, db.store, "cat", "ann", storage.Like)
 	require.NoError(t, projection.SetMode(t.Context(), db.Store, projection.Async, func(int) {}))
 	storagetest.Exec(t, db.conn, "DELETE FROM counter_shards")
-	jobtest.Write(t, db.store, "cat", "ann", storage.Dislike)
-	jobtest.Write(t, db.store, "dog", "ann", storage.Like)
+	storagetest.Write(t, db.store, "cat", "ann", storage.Dislike)
+	storagetest.Write(t, db.store, "dog", "ann", storage.Like)
 	storagetest.Exec(t, db.conn, "DELETE FROM reactions WHERE video_id = 'cat'") // so the repair also waits for the projector
-	jobtest.Run(t, projection.New(db.Store, storage.AllSlots, zap.NewNop(), nil).Run)
-	jobtest.AwaitSnapshot(t, db.Store)
+	storagetest.RunJob(t, projection.New(db.Store, storage.AllSlots, zap.NewNop(), nil).Run)
+	storagetest.AwaitSnapshot(t, db.Store)
 	require.NoError(t, newJob(db.store, 1000).checkRecent(t.Context()))
-	require.Zero(t, jobtest.Drift(t, db.conn))
+	require.Zero(t, storagetest.Drift(t, db.conn))
 }
 
 // rebuildBetweenLikes rebuilds a large video that gets one new like after each snapshot of the
@@ -227,12 +228,12 @@ func rebuildBetweenLikes(t *testing.T) int64 {
 	db.addRows(t, 1, maxSnapshotRows)
 	db.pace = func(ctx context.Context, _ int64) error {
 		likes++
-		_, err := db.store.Set(ctx, jobtest.Set("video-0", fmt.Sprint("new-", likes), storage.Like))
+		_, err := db.store.Set(ctx, storagetest.Set("video-0", fmt.Sprint("new-", likes), storage.Like))
 		return err
 	}
 	_, err := db.Reconcile(t.Context(), "video-0")
 	require.NoError(t, err)
-	return jobtest.Drift(t, db.conn)
+	return storagetest.Drift(t, db.conn)
 }
 
 // R50
@@ -247,7 +248,7 @@ func TestVideosListsEachVideoOnce(t *testing.T) {
 	db := newDatabase(t)
 	db.addRows(t, 3000, 5)
 	storagetest.Exec(t, db.conn, "INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at) SELECT 'video-' || v, 0, 1, 0, 1, now() FROM generate_series(2000, 5999) AS v")
-	jobtest.AwaitSnapshot(t, db.Store)
+	storagetest.AwaitSnapshot(t, db.Store)
 	all := []storage.VideoID{""}
 	for before := 0; len(all) > before; {
 		page, err := db.Store.ListVideos(t.Context(), storage.AllSlots(), all[len(all)-1], 10_000)

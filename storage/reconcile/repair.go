@@ -66,7 +66,7 @@ func (r Reconciler) repair(ctx context.Context, report Report) error {
 		var slots []storage.Slot
 		for _, d := range report.Drifts {
 			slots = append(slots, d.CounterSlot)
-			if guard.AuditNumber {
+			if guard.RepairNumber {
 				tx.Queue("reconcile_insert_audit", report.Video, d.CounterSlot, d.repairs+1,
 					d.Stored.Likes, d.Stored.Dislikes, d.Recount.Likes, d.Recount.Dislikes, d.Cause, r.Actor)
 			}
@@ -84,27 +84,28 @@ func (r Reconciler) repair(ctx context.Context, report Report) error {
 	})
 }
 
-// Audit records the repair of one counter shard. It holds the shard's wrong counts and the correct
+// Repair records the repair of one counter shard. It holds the shard's wrong counts and the correct
 // counts, both as of the recount that found the error.
-type Audit struct {
+type Repair struct {
 	Video storage.VideoID `json:"video"`
 	Drift
 	Actor string    `json:"actor"`
 	Time  time.Time `json:"time"`
 }
 
-// Audits lists up to limit records, newest first. An empty video selects all videos.
-// after is the last record of the previous page, or the zero Audit for the first page.
-func (r Reconciler) Audits(ctx context.Context, video storage.VideoID, after Audit, limit int) (audits []Audit, err error) {
+// Repairs lists up to limit records, newest first. An empty video selects all videos.
+// after is the last record of the previous page, or the zero Repair for the first page.
+func (r Reconciler) Repairs(ctx context.Context, video storage.VideoID, after Repair, limit int) (repairs []Repair, err error) {
 	if after.Time.IsZero() {
 		after.Time = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
 	}
-	audits, err = sqldb.Collect(ctx, r.Store.Transact, func(row pgx.CollectableRow) (a Audit, err error) {
-		err = row.Scan(&a.Video, &a.CounterSlot, &a.Stored.Likes, &a.Stored.Dislikes, &a.Recount.Likes, &a.Recount.Dislikes, &a.Cause, &a.Actor, &a.Time)
-		return a, err
+	repairs, err = sqldb.Collect(ctx, r.Store.Transact, func(row pgx.CollectableRow) (repair Repair, err error) {
+		err = row.Scan(&repair.Video, &repair.CounterSlot, &repair.Stored.Likes, &repair.Stored.Dislikes,
+			&repair.Recount.Likes, &repair.Recount.Dislikes, &repair.Cause, &repair.Actor, &repair.Time)
+		return repair, err
 	}, "reconcile_list_audits", video, after.Time, after.Video, after.CounterSlot, limit)
 	if err != nil {
-		return nil, fmt.Errorf("list audit records: %w", err)
+		return nil, fmt.Errorf("list repairs: %w", err)
 	}
-	return audits, nil
+	return repairs, nil
 }

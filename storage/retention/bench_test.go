@@ -5,27 +5,23 @@ package retention
 import (
 	"context"
 	"crypto/rand"
-	"fmt"
 	"math"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/go-analyze/charts"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
 	"likewise/storage"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 func (db database) megabytes(tb testing.TB, table string) float64 {
 	tb.Helper()
-	return float64(jobtest.Number(tb, db.conn, "SELECT pg_total_relation_size($1)", table)) / 1e6
+	return float64(storagetest.Number(tb, db.conn, "SELECT pg_total_relation_size($1)", table)) / 1e6
 }
 
 // writePairs writes a like and its undo for each of n new users, as fast as it can.
@@ -49,7 +45,7 @@ func TestSecondRoundOfLikesAndUndosReusesTheSpace(t *testing.T) {
 	db := newDatabase(t, atOnce)
 	var peaks [2]float64
 	for round := range peaks {
-		db.writePairs(t, jobtest.Size[int64](20, 1_000_000))
+		db.writePairs(t, storagetest.Size[int64](20, 1_000_000))
 		peaks[round] = db.megabytes(t, "changes") + db.megabytes(t, "reactions") + db.megabytes(t, "idempotency")
 		db.sweep(t)
 		require.Zero(t, db.count(t))
@@ -65,7 +61,7 @@ func BenchmarkWritesWithStoppedOrKilledSweeper(b *testing.B) {
 	for name, interrupt := range interruptions() {
 		b.Run(name, func(b *testing.B) {
 			db := newDatabase(b, atOnce)
-			jobtest.Disturbance(b, db.writer, jobtest.Random(20, 100_000), func() func() {
+			storagetest.Disturbance(b, db.writer, storagetest.RandomSets(20, 100_000), func() func() {
 				storagetest.Exec(b, db.conn, "TRUNCATE changes") // so that the sweeper reaches the tombstones at once
 				require.NoError(b, db.likeAndUndo(b.Context(), "ann"))
 				return interrupt(b, db.url, blockSweep).Kill
@@ -141,50 +137,28 @@ func (db database) writeSteadily(ctx context.Context, writes *latencies) error {
 	return users.Wait()
 }
 
-// BenchmarkHalfAnHour prints sizes and latencies for each minute. LIKEWISE_PLOT names an SVG file for them.
+// BenchmarkHalfAnHour prints sizes and latencies for each minute.
 func BenchmarkHalfAnHour(b *testing.B) {
 	db := newDatabase(b, 5*time.Minute)
 	var writes, sweeps latencies
 	var err error
 	db.batchSeconds = &sweeps
-	jobtest.Run(b, db.Run)
-	stop := jobtest.Run(b, func(ctx context.Context) { err = db.writeSteadily(ctx, &writes) })
-	series, minutes, tick := make([][]float64, 7), []string{}, time.Tick(time.Minute)
+	storagetest.RunJob(b, db.Run)
+	stop := storagetest.RunJob(b, func(ctx context.Context) { err = db.writeSteadily(ctx, &writes) })
+	var megabytes [][]float64 // the sizes of three tables, for each minute
+	tick := time.Tick(time.Minute)
 	for minute := 1; minute <= 30; minute++ {
 		<-tick
 		writeP50, writeP99, n := writes.take()
 		sweepP50, sweepP99, _ := sweeps.take()
-		values := []float64{db.megabytes(b, "changes"), db.megabytes(b, "reactions"), db.megabytes(b, "idempotency"), writeP50, writeP99, sweepP50, sweepP99}
-		b.Logf("minute %d: %d changes; MB %.0f; write ms %.1f; sweep ms %.1f", minute, n, values[:3], values[3:5], values[5:])
-		for i, value := range values {
-			series[i] = append(series[i], value)
-		}
-		minutes = append(minutes, fmt.Sprint(minute))
+		sizes := []float64{db.megabytes(b, "changes"), db.megabytes(b, "reactions"), db.megabytes(b, "idempotency")}
+		megabytes = append(megabytes, sizes)
+		b.Logf("minute %d: %d changes; MB %.0f; write ms %.1f, %.1f; sweep ms %.1f, %.1f", minute, n, sizes, writeP50, writeP99, sweepP50, sweepP99)
 	}
 	stop()
-	if file := os.Getenv("LIKEWISE_PLOT"); file != "" {
-		plot(b, file, minutes, series)
-	}
 	require.NoError(b, err)
-	for _, sizes := range series[:3] {
-		require.Less(b, sizes[29], 1.2*sizes[19], "without sweeping, the factor would be 1.5")
+	for table, size := range megabytes[29] {
+		require.Less(b, size, 1.2*megabytes[19][table], "without sweeping, the factor would be 1.5")
 	}
-	require.Zero(b, jobtest.Drift(b, db.conn))
-}
-
-func plot(tb testing.TB, file string, minutes []string, series [][]float64) {
-	tb.Helper()
-	painter := charts.NewPainter(charts.PainterOptions{OutputFormat: charts.ChartOutputSVG, Width: 800, Height: 520})
-	draw := func(top int, unit string, values [][]float64, names ...string) {
-		chart := charts.NewLineChartOptionWithData(values)
-		chart.Legend.SeriesNames, chart.Symbol = names, charts.Symbol{Shape: charts.SymbolNone}
-		chart.XAxis = charts.XAxisOption{Title: "minute", Labels: minutes, BoundaryGap: new(false)}
-		chart.YAxis = []charts.YAxisOption{{Title: unit, Min: new(0.0)}}
-		require.NoError(tb, painter.Child(charts.PainterBoxOption(charts.NewBox(0, top, 800, top+260))).LineChart(chart))
-	}
-	draw(0, "MB with indexes", series[:3], "changes", "reactions", "idempotency")
-	draw(260, "latency, ms", series[3:], "write p50", "write p99", "sweep p50", "sweep p99")
-	svg, err := painter.Bytes()
-	require.NoError(tb, err)
-	require.NoError(tb, os.WriteFile(file, svg, 0o600))
+	require.Zero(b, storagetest.Drift(b, db.conn))
 }

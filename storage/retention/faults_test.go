@@ -10,11 +10,10 @@ import (
 	"likewise/deploy/local/process"
 	"likewise/e2e/harness/wait"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 func interruptions() map[string]func(testing.TB, string, string) *process.Process {
-	return map[string]func(testing.TB, string, string) *process.Process{"stopped": jobtest.StopInTransaction, "killed": jobtest.KillInTransaction}
+	return map[string]func(testing.TB, string, string) *process.Process{"stopped": storagetest.StopInTransaction, "killed": storagetest.KillInTransaction}
 }
 
 // blockSweep holds up a sweeper after it has locked a head.
@@ -29,7 +28,7 @@ func TestStoppedOrKilledSweeperHoldsNoHeadAndIsReplaced(t *testing.T) {
 		require.NoError(t, db.likeAndUndo(t.Context(), "bob"))
 		interrupt(t, db.url, blockSweep)
 		wait.Until(t, "the database has run the sweeper's last round trip", func() bool {
-			return jobtest.Number(t, db.conn, "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'likewise-admin' AND state = 'active'") == 0
+			return storagetest.Number(t, db.conn, "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'likewise-admin' AND state = 'active'") == 0
 		})
 		storagetest.Exec(t, db.conn, "SELECT FROM slots FOR UPDATE NOWAIT")
 		require.Positive(t, db.count(t)[1])

@@ -1,12 +1,5 @@
-// Package retention deletes old changes, old tombstones and expired idempotency records.
-//
-// A slot's home node sweeps it in small batches, oldest rows first. A cursor for each slot
-// and kind of row lets the next batch skip the index entries of deleted rows. The sweeper
-// sends a batch and its COMMIT in one round trip, so a stopped node holds no lock. Two
-// sweepers of one slot are harmless.
-//
-// The sweeper reads the bounds of a range first, and passes them as parameters. With a bound
-// from a subquery, CockroachDB would scan the whole slot.
+// Package retention deletes data that has expired. A [Sweeper] deletes old changes, old tombstones and
+// expired idempotency records. [VideoCleanup] removes the reactions of videos that were deleted long ago.
 package retention
 
 import (
@@ -78,6 +71,14 @@ const minPause = 5 * time.Millisecond
 const maxTurn = 10 * time.Second
 
 // Sweeper deletes expired rows from the slots of one node.
+//
+// A slot's home node sweeps it in small batches, oldest rows first. A cursor for each slot
+// and kind of row lets the next batch skip the index entries of deleted rows. The sweeper
+// sends a batch and its COMMIT in one round trip, so a stopped node holds no lock. Two
+// sweepers of one slot are harmless.
+//
+// The sweeper reads the bounds of a range first, and passes them as parameters. With a bound
+// from a subquery, CockroachDB would scan the whole slot.
 type Sweeper struct {
 	store  *sqldb.DB
 	cfg    Config

@@ -20,17 +20,16 @@ import (
 	_ "likewise/e2e/harness/fixedseed"
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
-	"likewise/storage/primary"
 	"likewise/storage/projection"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
+	"likewise/storage/sqldb/pgsession"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 func TestMain(m *testing.M) {
-	jobtest.Main(m, func(ctx context.Context, store *sqlstore.Store) { newSweeper(store, atOnce).Run(ctx) })
+	storagetest.MainWithJob(m, func(ctx context.Context, store *sqlstore.Store) { newSweeper(store, atOnce).Run(ctx) })
 }
 
 const (
@@ -61,7 +60,7 @@ func newDatabase(tb testing.TB, lifetime time.Duration, options ...storagetest.O
 func (db database) sweep(tb testing.TB) {
 	tb.Helper()
 	for more := true; more; {
-		jobtest.AwaitSnapshot(tb, db.store)
+		storagetest.AwaitSnapshot(tb, db.store)
 		var err error
 		more, err = db.pass(tb.Context())
 		require.NoError(tb, err)
@@ -70,7 +69,7 @@ func (db database) sweep(tb testing.TB) {
 
 // keyed returns a write with a new idempotency key.
 func keyed(video, user string, desired storage.Reaction) storage.Set {
-	set := jobtest.Set(video, user, desired)
+	set := storagetest.Set(video, user, desired)
 	set.IdempotencyKey = rand.Text()
 	return set
 }
@@ -87,7 +86,7 @@ func (db database) likeAndUndo(ctx context.Context, user string) error {
 func (db database) count(tb testing.TB) (rows [3]int64) {
 	tb.Helper()
 	for i, table := range []string{"changes", "reactions", "idempotency"} {
-		rows[i] = jobtest.Number(tb, db.conn, "SELECT count(*) FROM "+table)
+		rows[i] = storagetest.Number(tb, db.conn, "SELECT count(*) FROM "+table)
 	}
 	return rows
 }
@@ -97,11 +96,11 @@ func TestOnlyOverdueRowsAreDeleted(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t, time.Hour)
 	require.NoError(t, db.likeAndUndo(t.Context(), "old"))
-	jobtest.Write(t, db.writer, "cat", "loyal", storage.Like)
+	storagetest.Write(t, db.writer, "cat", "loyal", storage.Like)
 	storagetest.Exec(t, db.conn, `UPDATE changes SET changed_at = now() - INTERVAL '2 hours'; UPDATE reactions SET updated_at = now() - INTERVAL '2 hours';
 		UPDATE idempotency SET expires_at = now() - INTERVAL '1 hour'`)
 	young := "young"
-	for i := 0; jobtest.Set("cat", young, storage.None).Slot != jobtest.Set("cat", "old", storage.None).Slot; i++ {
+	for i := 0; storagetest.Set("cat", young, storage.None).Slot != storagetest.Set("cat", "old", storage.None).Slot; i++ {
 		young = fmt.Sprint(i)
 	}
 	require.NoError(t, db.likeAndUndo(t.Context(), young))
@@ -129,9 +128,9 @@ func TestOnlyOverdueRowsAreDeleted(t *testing.T) {
 func sweepBacklog(t *testing.T, ahead int) error {
 	t.Helper()
 	db := newDatabase(t, atOnce)
-	jobtest.Write(t, db.writer, "cat", "ann", storage.Like)
+	storagetest.Write(t, db.writer, "cat", "ann", storage.Like)
 	require.NoError(t, projection.SetMode(t.Context(), db.store, projection.Async, func(int) {}))
-	jobtest.Write(t, db.writer, "cat", "ann", storage.None)
+	storagetest.Write(t, db.writer, "cat", "ann", storage.None)
 	const move = "UPDATE cursors SET next_offset = next_offset + %d WHERE name = 'counts'"
 	storagetest.Exec(t, db.conn, fmt.Sprintf(move, ahead))
 	db.sweep(t)
@@ -156,7 +155,7 @@ func TestTombstoneStaysIfItsSlotBecomesAsynchronousDuringTheBatch(t *testing.T) 
 	storagetest.Exec(t, db.conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE")
 	var swept errgroup.Group
 	swept.Go(func() error { _, err := db.pass(t.Context()); return err })
-	jobtest.UntilBlocking(t, db.conn) // the sweeper has read its bounds, and waits for the head
+	storagetest.UntilBlocking(t, db.conn) // the sweeper has read its bounds, and waits for the head
 	storagetest.Exec(t, db.conn, "UPDATE cursors SET as_of = now() - INTERVAL '1 hour' WHERE name = 'counts'; COMMIT")
 	require.NoError(t, swept.Wait())
 	require.EqualValues(t, 1, db.count(t)[1])
@@ -166,8 +165,8 @@ func TestTombstoneStaysIfItsSlotBecomesAsynchronousDuringTheBatch(t *testing.T) 
 func TestMissingHeadKeepsOnlyItsOwnLog(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t, atOnce)
-	jobtest.Write(t, db.writer, "cat", "ann", storage.Like)
-	jobtest.Write(t, db.writer, "cat", "bob", storage.Like)
+	storagetest.Write(t, db.writer, "cat", "ann", storage.Like)
+	storagetest.Write(t, db.writer, "cat", "bob", storage.Like)
 	storagetest.Exec(t, db.conn, "DELETE FROM slots WHERE slot = (SELECT min(slot) FROM changes)")
 	db.sweep(t)
 	require.EqualValues(t, 1, db.count(t)[0])
@@ -181,7 +180,7 @@ func TestTimeOfNewestDeletedChangeNeverMovesBack(t *testing.T) {
 	storagetest.Exec(t, db.conn, "UPDATE changes SET changed_at = '2000-01-01' WHERE log_offset = 2")
 	db.tables[0].batch = 1
 	db.sweep(t)
-	require.EqualValues(t, 3, jobtest.Number(t, db.conn, "SELECT max(next_offset) FROM cursors WHERE name = 'sweep_changes' AND as_of > '2001-01-01'"))
+	require.EqualValues(t, 3, storagetest.Number(t, db.conn, "SELECT max(next_offset) FROM cursors WHERE name = 'sweep_changes' AND as_of > '2001-01-01'"))
 }
 
 // R28, R50
@@ -190,7 +189,7 @@ func TestEmptiedLogKeepsItsEnd(t *testing.T) {
 	db := newDatabase(t, atOnce)
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
 	db.sweep(t)
-	ends, err := sqldb.Collect(t.Context(), db.store.Snapshot, pgx.RowTo[int64], "reconcile_read_log_ends", []storage.Slot{jobtest.Set("cat", "ann", storage.None).Slot})
+	ends, err := sqldb.Collect(t.Context(), db.store.Snapshot, pgx.RowTo[int64], "reconcile_read_log_ends", []storage.Slot{storagetest.Set("cat", "ann", storage.None).Slot})
 	require.NoError(t, err)
 	require.Equal(t, []int64{3}, ends)
 }
@@ -199,7 +198,7 @@ func TestEmptiedLogKeepsItsEnd(t *testing.T) {
 func sweepDuringWrite(t *testing.T, db database) bool {
 	t.Helper()
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
-	jobtest.AwaitSnapshot(t, db.store)
+	storagetest.AwaitSnapshot(t, db.store)
 	storagetest.Exec(t, db.conn, "BEGIN; SELECT 1 FROM slots FOR UPDATE") // as a write does
 	if _, err := db.pass(t.Context()); err != nil {
 		require.ErrorContains(t, err, "lock timeout")
@@ -220,8 +219,8 @@ func TestRecordRenewedDuringItsDeletionStays(t *testing.T) {
 	db := newDatabase(t, atOnce)
 	require.NoError(t, db.likeAndUndo(t.Context(), "ann"))
 	storagetest.Exec(t, db.conn, "BEGIN; UPDATE idempotency SET expires_at = now() + INTERVAL '1 day' WHERE reaction = 1")
-	jobtest.Run(t, db.Run)
-	jobtest.UntilBlocking(t, db.conn)
+	storagetest.RunJob(t, db.Run)
+	storagetest.UntilBlocking(t, db.conn)
 	storagetest.Exec(t, db.conn, "COMMIT")
 	wait.Until(t, "the batch has committed", func() bool { return db.count(t)[2] < 2 })
 	require.EqualValues(t, 1, db.count(t)[2])
@@ -233,7 +232,7 @@ func TestVersionsRiseAcrossSweepsAtRandomMoments(t *testing.T) {
 	db := newDatabase(t, atOnce)
 	highest, swept := map[storage.UserID]int64{}, int64(0)
 	rapid.Check(t, func(rt *rapid.T) {
-		for range jobtest.Size(4, 100) {
+		for range storagetest.Size(4, 100) {
 			if rapid.Bool().Draw(rt, "sweep") {
 				n, err := db.deleteBatch(t.Context(), db.tables[1], 0, 0)
 				require.NoError(rt, err)
@@ -283,5 +282,5 @@ func TestSweepURLOfAnotherDatabaseIsRefused(t *testing.T) {
 	identity := store.Identity()
 	_, err := newSweeper(store, atOnce).pass(t.Context())
 	require.Equal(t, identity, store.Identity())
-	require.ErrorIs(t, err, primary.ErrOtherDatabase)
+	require.ErrorIs(t, err, pgsession.ErrOtherDatabase)
 }

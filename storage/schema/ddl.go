@@ -8,7 +8,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"likewise/storage"
-	"likewise/storage/ddl"
 	"likewise/storage/sqldb"
 )
 
@@ -43,7 +42,7 @@ type ddlData struct {
 func (b ddlData) Schema() string { return b.dialect.Schema.Prefix() }
 
 // Version is the schema version that the migration files create.
-func (ddlData) Version() ddl.Version { return ddl.Current() }
+func (ddlData) Version() Version { return CurrentVersion() }
 
 // ID is the type of ids, which are compared byte by byte.
 func (b ddlData) ID() string {

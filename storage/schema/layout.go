@@ -12,7 +12,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"likewise/storage"
-	"likewise/storage/ddl"
 	"likewise/storage/sqldb"
 )
 
@@ -21,7 +20,7 @@ import (
 type Layout struct {
 	Dialect  sqldb.Dialect
 	Database string
-	Schema   ddl.SchemaName
+	Schema   sqldb.SchemaName
 
 	// Served says which region serves each slot. Epoch is the version number of that assignment.
 	Epoch  int64

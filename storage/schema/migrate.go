@@ -11,7 +11,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"likewise/storage"
-	"likewise/storage/ddl"
 	"likewise/storage/sqldb"
 )
 
@@ -19,7 +18,7 @@ import (
 type Spec struct {
 	// Name is the SQL schema to use when SQL is only generated. A real migration ignores Name, and uses
 	// the schema that the database was opened with.
-	Name ddl.SchemaName
+	Name sqldb.SchemaName
 	// Homes maps each slot to the region that serves it. On CockroachDB that region also stores
 	// the slot's rows. Slot 0's region is the database's primary region.
 	Homes storage.SlotRegions
@@ -150,7 +149,7 @@ func (d *schemaDB) migrate(ctx context.Context, spec Spec) error {
 	if err != nil {
 		return err
 	}
-	if version.Number > ddl.Current().Number {
+	if version.Number > CurrentVersion().Number {
 		err = version.Check()
 	} else {
 		err = d.migrateTables(ctx, spec)
@@ -183,7 +182,7 @@ func (d *schemaDB) migrateTables(ctx context.Context, spec Spec) error {
 	if err != nil {
 		return err
 	}
-	return d.runAll(ctx, slices.DeleteFunc(steps, func(step Step) bool { return existing.HasAddedColumn(step.SQL) }))
+	return d.runAll(ctx, slices.DeleteFunc(steps, func(step Step) bool { return existing.hasAddedColumn(step.SQL) }))
 }
 
 // ensurePlacement adds a new database's regions, and records which region stores each slot. It returns

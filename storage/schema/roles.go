@@ -35,7 +35,7 @@ func roleSteps(d *sqldb.Traits, database string) []Step {
 	}{
 		{name: sqldb.WriteRole, pool: sqldb.PoolWrite, subject: "A node's writes"},
 		{name: sqldb.ReadRole, pool: sqldb.PoolRead, subject: "A node's strong reads"},
-		{name: sqldb.StaleRole, pool: sqldb.PoolStale, subject: "A node's follower reads"},
+		{name: sqldb.CountsReaderRole, pool: sqldb.PoolFollower, subject: "A node's follower reads"},
 		{name: sqldb.SweepRole, pool: sqldb.PoolAdmin, subject: "A node's deletions"},
 	} {
 		steps = append(steps, createRole(d, r.name, r.subject),

@@ -13,13 +13,12 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"likewise/storage"
-	"likewise/storage/ddl"
 	"likewise/storage/guard"
 	"likewise/storage/sqldb"
 )
 
 // CheckVersion returns nil if the schema is complete and this binary may serve it.
-// Otherwise it returns sqldb.ErrNoSchema, an error of ddl.Version.Check, or a sqldb.ConnectError.
+// Otherwise it returns sqldb.ErrNoSchema, an error of Version.Check, or a sqldb.ConnectError.
 func (m Manager) CheckVersion(ctx context.Context) error {
 	bounded, cancel := context.WithTimeout(ctx, m.Timeouts.Read)
 	defer cancel()
@@ -44,8 +43,8 @@ func (m Manager) CheckVersion(ctx context.Context) error {
 	return version.Check()
 }
 
-func scanVersion(row pgx.Row) (ddl.Version, error) {
-	var version ddl.Version
+func scanVersion(row pgx.Row) (Version, error) {
+	var version Version
 	if err := row.Scan(&version.Number, &version.OldestBinary); err != nil && !sqldb.IsUndefinedTable(err) {
 		return version, fmt.Errorf("read schema version: %w", err)
 	}
@@ -55,11 +54,11 @@ func scanVersion(row pgx.Row) (ddl.Version, error) {
 // refuseSecondInstallation returns an error if --schema is unset although Likewise's tables are in a
 // schema other than public. Migrating would create empty tables in public, and every video would show 0
 // likes.
-func (d *schemaDB) refuseSecondInstallation(ctx context.Context, existing ddl.Tables) error {
+func (d *schemaDB) refuseSecondInstallation(ctx context.Context, existing tableColumns) error {
 	if d.sql.Traits.Schema != "" || existing["counter_shards"] != nil {
 		return nil
 	}
-	var other ddl.SchemaName
+	var other sqldb.SchemaName
 	if err := d.conn.QueryRow(ctx, d.sql.Text("find_installation")).Scan(&other); err != nil || other.IsPublic() {
 		return err
 	}
@@ -68,12 +67,12 @@ func (d *schemaDB) refuseSecondInstallation(ctx context.Context, existing ddl.Ta
 
 // existingTables reads the schema's tables. It fails if another application's table has a name that
 // Likewise needs. The result is empty only if the schema does not exist.
-func (d *schemaDB) existingTables(ctx context.Context, plan ddlData) (ddl.Tables, error) {
-	existing := ddl.Tables{}
+func (d *schemaDB) existingTables(ctx context.Context, plan ddlData) (tableColumns, error) {
+	existing := tableColumns{}
 	var table, column, sqlType string
 	rows, _ := d.conn.Query(ctx, d.sql.Text("read_columns"), d.sql.Traits.Schema.String()) // ForEachRow returns the error
 	if _, err := pgx.ForEachRow(rows, []any{&table, &column, &sqlType}, func() error {
-		existing.Add(table, column, sqlType)
+		existing.add(table, column, sqlType)
 		return nil
 	}); err != nil {
 		return nil, fmt.Errorf("read existing tables: %w", err)
@@ -86,7 +85,7 @@ func (d *schemaDB) existingTables(ctx context.Context, plan ddlData) (ddl.Tables
 		return nil, err
 	}
 	for _, step := range steps {
-		if err := existing.CheckForeign(step.SQL); err != nil && guard.ForeignTables {
+		if err := existing.checkForeign(step.SQL); err != nil && guard.ForeignTables {
 			return nil, err
 		}
 	}
@@ -95,7 +94,7 @@ func (d *schemaDB) existingTables(ctx context.Context, plan ddlData) (ddl.Tables
 
 // CreateSchema returns the statement that creates the SQL schema for Likewise's tables, if it is
 // missing.
-func CreateSchema(name ddl.SchemaName) Step {
+func CreateSchema(name sqldb.SchemaName) Step {
 	return Step{Purpose: "The schema that holds all tables.", SQL: fmt.Sprintf("CREATE SCHEMA IF NOT EXISTS %s", name.Identifier())}
 }
 
@@ -105,7 +104,7 @@ func (d *schemaDB) execStep(ctx context.Context, sql string) (pgconn.CommandTag,
 	if d.sql.Traits.Name != sqldb.PostgreSQL {
 		return d.conn.Exec(ctx, sql)
 	}
-	if index, table := ddl.ConcurrentIndex(sql); index != "" {
+	if index, table := concurrentIndex(sql); index != "" {
 		return pgconn.CommandTag{}, d.buildIndex(ctx, index, table, sql)
 	}
 	return d.conn.Exec(ctx, d.sql.Text("limit_step")+";\n"+sql) // one message is one transaction
@@ -125,7 +124,7 @@ func (d *schemaDB) buildIndex(ctx context.Context, index, table, create string) 
 		err := d.conn.QueryRow(ctx, d.sql.Text("read_index"), d.sql.Traits.Schema.Prefix()+index, table).Scan(&foreign, &valid, &building)
 		switch {
 		case foreign:
-			err = &ddl.ForeignTableError{Table: index, Difference: "it is not an index of " + table}
+			err = &ForeignTableError{Table: index, Difference: "it is not an index of " + table}
 		case valid:
 			return struct{}{}, nil
 		case errors.Is(err, pgx.ErrNoRows):

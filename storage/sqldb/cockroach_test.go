@@ -97,12 +97,12 @@ func TestSessionSettings(t *testing.T) { // R57
 				settings := d.Settings(r, DefaultTimeouts())
 				require.Equal(t, string(r), settings["application_name"])
 				require.NotEmpty(t, settings["statement_timeout"], r)
-				reads := r == PoolRead || r == PoolStale || r == poolProbe
+				reads := r == PoolRead || r == PoolFollower || r == poolProbe
 				require.Equal(t, reads, settings["default_transaction_read_only"] == "on", r)
 				require.Equal(t, !reads, settings["idle_in_transaction_session_timeout"] != "", r)
 				require.Equal(t, !reads, settings["lock_timeout"] != "", r)
 			}
-			require.Equal(t, "1000", d.Settings(PoolStale, DefaultTimeouts())["statement_timeout"])
+			require.Equal(t, "1000", d.Settings(PoolFollower, DefaultTimeouts())["statement_timeout"])
 			require.Equal(t, d.FollowerReads, slices.Contains(d.PoolKinds(), poolProbe))
 		})
 	}
@@ -114,9 +114,9 @@ func TestFollowerURL(t *testing.T) {
 	cfg := Config{URL: "write", ReadURL: "read"}
 	require.Empty(t, postgreSQL().followerURL(cfg), "a primary is not a follower")
 	require.Equal(t, "read", cockroachDB().followerURL(cfg), "every gateway serves follower reads")
-	cfg.ReplicaURL = "stale"
-	require.Equal(t, "stale", postgreSQL().followerURL(cfg))
-	require.Equal(t, "stale", cockroachDB().followerURL(cfg))
+	cfg.FollowerURL = "follower"
+	require.Equal(t, "follower", postgreSQL().followerURL(cfg))
+	require.Equal(t, "follower", cockroachDB().followerURL(cfg))
 }
 
 func TestStatementFilesBelongToDialects(t *testing.T) {

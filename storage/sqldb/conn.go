@@ -13,8 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"likewise/storage/guard"
-	"likewise/storage/pooler"
-	"likewise/storage/primary"
+	"likewise/storage/sqldb/pgsession"
 )
 
 // PostgreSQL answers COMMIT with success and a warning if a timeout or an operator ends its wait for standbys.
@@ -45,8 +44,8 @@ func Warned(conn *pgxpool.Conn) bool { return conn.Conn().PgConn().CustomData()[
 func Send(ctx context.Context, conn *pgxpool.Conn, batch *pgx.Batch) error {
 	data := conn.Conn().PgConn().CustomData()
 	delete(data, warningKey)
-	if err := pooler.SendBatch(ctx, conn.Conn(), batch); err != nil {
-		if readOnly(err) || primary.IsRefusal(err) {
+	if err := pgsession.SendBatch(ctx, conn.Conn(), batch); err != nil {
+		if readOnly(err) || pgsession.IsRefusal(err) {
 			_ = conn.Conn().Close(ctx) // a new connection tries the other hosts
 		}
 		return err
@@ -90,7 +89,7 @@ func RetryRead[T any](ctx context.Context, pool *pgxpool.Pool, read func() (T, e
 
 // isRetryableRead reports whether a failed read may succeed immediately on another connection.
 func isRetryableRead(err error) bool {
-	if errors.Is(err, primary.ErrOtherDatabase) {
+	if errors.Is(err, pgsession.ErrOtherDatabase) {
 		return true // a new connection updates the identity, or avoids the wrong URL
 	}
 	if _, refused := errors.AsType[*pgconn.ConnectError](err); refused || pgconn.Timeout(err) {

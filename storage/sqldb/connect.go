@@ -17,8 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"likewise/storage/pooler"
-	"likewise/storage/primary"
+	"likewise/storage/sqldb/pgsession"
 )
 
 // ConnectReason says why a process cannot connect to its database, or cannot use it.
@@ -127,10 +126,10 @@ func OneLine(text string) string { return strings.Join(strings.Fields(text), " "
 
 // reasonOf classifies an error by its SQLSTATE or type, never by its text.
 func reasonOf(err error) ConnectReason {
-	if errors.Is(err, primary.ErrOtherDatabase) {
+	if errors.Is(err, pgsession.ErrOtherDatabase) {
 		return ReasonWrongDatabase
 	}
-	if primary.IsRefusal(err) {
+	if pgsession.IsRefusal(err) {
 		return ReasonReadOnly
 	}
 	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok {
@@ -267,7 +266,7 @@ func (t Target) refusesTLS(ctx context.Context) bool {
 }
 
 // detect connects and returns the dialect. On PostgreSQL it also returns a pooler detector for each URL.
-func (t Target) detect(ctx context.Context, cfg Config) (*Traits, map[string]*pooler.Detector, error) {
+func (t Target) detect(ctx context.Context, cfg Config) (*Traits, map[string]*pgsession.PoolerDetector, error) {
 	bounded, cancel := context.WithTimeoutCause(ctx, t.Timeouts.connectAndPing(), ErrNoAnswer)
 	defer cancel()
 	unprepared := t.Config.Copy()
@@ -278,9 +277,9 @@ func (t Target) detect(ctx context.Context, cfg Config) (*Traits, map[string]*po
 	}
 	defer conn.Close(bounded) //nolint:errcheck // a failed close does not affect the detected dialect
 	d, err := Detect(bounded, conn)
-	var poolers map[string]*pooler.Detector
+	var poolers map[string]*pgsession.PoolerDetector
 	if err == nil && d.Name == PostgreSQL {
-		poolers = pooler.Detectors(cfg.Log, cfg.URL, cfg.ReadURL, cfg.ReplicaURL, cfg.SweepURL)
+		poolers = pgsession.PoolerDetectors(cfg.Log, cfg.URL, cfg.ReadURL, cfg.FollowerURL, cfg.SweepURL)
 		err = poolers[cfg.URL].Probe(bounded, conn.PgConn())
 	}
 	if err != nil {

@@ -7,22 +7,20 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
 	"likewise/storage"
-	"likewise/storage/ddl"
-	"likewise/storage/oldsnapshot"
-	"likewise/storage/pooler"
-	"likewise/storage/primary"
+	"likewise/storage/sqldb/pgsession"
 )
 
 // Config has the fields of sqlstore.Config that concern connections. It has no defaults.
 type Config struct {
-	URL, ReadURL, ReplicaURL, SweepURL string
+	URL, ReadURL, FollowerURL, SweepURL string
 
-	Schema          ddl.SchemaName
+	Schema          SchemaName
 	ReadOnly        bool
 	MaxClockOffset  time.Duration
 	ReadConnections int
@@ -41,16 +39,16 @@ type DB struct {
 	Reads           *pgxpool.Pool
 	Admin           *pgxpool.Pool
 	Sweeps          *pgxpool.Pool
-	Stale           *pgxpool.Pool    // follower reads; nil where there is no follower
-	Probes          *pgxpool.Pool    // one connection for trial follower reads, which may hang; CockroachDB only
-	HeartbeatPool   *pgxpool.Pool    // one connection, reserved for the heartbeat
-	Primary         *primary.Tracker // nil on CockroachDB
-	ReadsCheck      *primary.Tracker // checks the statements on Reads; Primary, unless Config.ReadURL is a second URL
-	sweepsCheck     *primary.Tracker // checks the statements on Sweeps
+	FollowerPool    *pgxpool.Pool             // follower reads; nil where there is no follower
+	Probes          *pgxpool.Pool             // one connection for trial follower reads, which may hang; CockroachDB only
+	HeartbeatPool   *pgxpool.Pool             // one connection, reserved for the heartbeat
+	Primary         *pgsession.PrimaryTracker // nil on CockroachDB
+	ReadsCheck      *pgsession.PrimaryTracker // checks the statements on Reads; Primary, unless Config.ReadURL is a second URL
+	sweepsCheck     *pgsession.PrimaryTracker // checks the statements on Sweeps
 	clock           *storage.Clock
 	Target          Target
-	pooler          *pooler.Detector // for Config.URL; nil on CockroachDB
-	placementLoader *placementLoader // nil unless the database places rows in regions
+	pooler          *pgsession.PoolerDetector // for Config.URL; nil on CockroachDB
+	placementLoader *placementLoader          // nil unless the database places rows in regions
 	Heartbeat       *Heartbeat
 	Log             *zap.Logger
 	Timeouts        Timeouts
@@ -113,7 +111,7 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 	}{
 		{pool: &db.Writes, role: PoolWrite, url: cfg.URL, size: cfg.WriteConnections(d)},
 		{pool: &db.Reads, role: PoolRead, url: cfg.ReadURL, size: cfg.ReadConnections},
-		{pool: &db.Stale, role: PoolStale, url: d.followerURL(cfg), size: cfg.ReadConnections},
+		{pool: &db.FollowerPool, role: PoolFollower, url: d.followerURL(cfg), size: cfg.ReadConnections},
 		{pool: &db.Admin, role: PoolAdmin, url: cfg.URL, size: adminConnections + d.BarrierConns},
 		{pool: &db.Sweeps, role: PoolAdmin, url: cfg.SweepURL, size: 1},
 		{pool: &db.HeartbeatPool, role: poolHeartbeat, url: cfg.URL, size: 1},
@@ -128,12 +126,12 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 		}
 		switch p.role {
 		case poolHeartbeat: // no limit: other logins must not delay the heartbeat
-		case PoolStale, poolProbe: // separate limit: a hanging standby must not delay logins to the primary
+		case PoolFollower, poolProbe: // separate limit: a hanging standby must not delay logins to the primary
 			o.logins = followerLogins
 		default:
 			o.logins = logins
 		}
-		if p.role != PoolStale && db.Primary != nil {
+		if p.role != PoolFollower && db.Primary != nil {
 			o.lastPrimary, o.accept = lead, db.Primary.ValidateConnect
 			if p.url != cfg.URL {
 				db.verifySecondURL(p.role, &o)
@@ -155,7 +153,7 @@ func (db *DB) open(ctx context.Context, cfg Config) error {
 	db.Heartbeat = newHeartbeat(db.sendHeartbeat, db.clock, &MinAsOf{}, cfg)
 	db.Loops = append(db.Loops, db.Heartbeat.run)
 	if d.Name == PostgreSQL {
-		db.Loops = append(db.Loops, oldsnapshot.New(db.Reads, snapshotInterval, cfg.Registerer).Run)
+		db.Loops = append(db.Loops, pgsession.NewSnapshotWatcher(db.Reads, snapshotInterval, cfg.Registerer).Run)
 	} else {
 		_, _ = db.readTableID(ctx, db.Writes) // fails before the first migration; the heartbeat tries again
 	}
@@ -230,9 +228,84 @@ func (db *DB) resetPools() {
 
 // Close closes all connections. It waits until connections in use are released.
 func (db *DB) Close() {
-	for _, pool := range []*pgxpool.Pool{db.HeartbeatPool, db.Probes, db.Admin, db.Sweeps, db.Stale, db.Reads, db.Writes} {
+	for _, pool := range []*pgxpool.Pool{db.HeartbeatPool, db.Probes, db.Admin, db.Sweeps, db.FollowerPool, db.Reads, db.Writes} {
 		if pool != nil {
 			pool.Close()
 		}
 	}
+}
+
+// ParseURL parses a connection string, and sets the connect timeout and TCP keep-alive. Its
+// error omits the string, which may hold a password.
+func ParseURL(url string, timeouts Timeouts) (*pgxpool.Config, error) {
+	cfg, err := pgxpool.ParseConfig(url)
+	if err != nil {
+		return nil, fmt.Errorf("open storage: %w", errURL)
+	}
+	cfg.ConnConfig.ConnectTimeout = timeouts.Connect
+	dialer := keepAliveDialer(timeouts.Ping)
+	cfg.ConnConfig.DialFunc = dialer.DialContext
+	return cfg, nil
+}
+
+// poolOptions holds the settings that differ between connection pools.
+type poolOptions struct {
+	settings map[string]string         // of each session
+	pooler   *pgsession.PoolerDetector // applies the session settings, with or without a connection pooler
+	timeouts Timeouts
+	size     int
+	tracer   pgx.QueryTracer
+	// accept, if not nil, may reject a host of the URL. The driver then tries the next host.
+	accept pgconn.ValidateConnectFunc
+	// fallback, if not nil, sends new connections to Config.URL while the pool's own URL is wrong.
+	fallback *secondURL
+	// lastPrimary, if not nil, names the host to try first.
+	lastPrimary *lastPrimary
+	// logins, if not nil, is a semaphore that limits concurrent logins.
+	logins chan struct{}
+	// shuffleHosts makes each connection try the URL's hosts in random order. The hosts must be equivalent.
+	shuffleHosts bool
+	// writes means that the pool's commits may wait for synchronous standbys, so its statements must not be cancelled.
+	writes bool
+}
+
+// prepare sets the host order, session settings and dialer of a new connection. It is the pool's
+// BeforeConnect hook.
+func (o poolOptions) prepare(ctx context.Context, cfg *pgx.ConnConfig) error {
+	if o.fallback != nil && o.fallback.isWrong(ctx, cfg) {
+		*cfg, o.pooler = *o.fallback.db.primaryConfig(), o.fallback.db.pooler
+	}
+	rememberHost := func(string) {}
+	switch {
+	case o.lastPrimary != nil:
+		o.lastPrimary.tryFirst(cfg)
+		rememberHost = o.lastPrimary.remember
+	case o.shuffleHosts:
+		shuffleHosts(cfg)
+	}
+	if err := o.pooler.Configure(ctx, cfg, o.settings); err != nil {
+		return err
+	}
+	installDialer(cfg, o, rememberHost)
+	return nil
+}
+
+func openPool(ctx context.Context, url string, o poolOptions) (*pgxpool.Pool, error) {
+	cfg, err := ParseURL(url, o.timeouts)
+	if err != nil {
+		return nil, err
+	}
+	cfg.MaxConns = int32(o.size) //nolint:gosec // bounded by sqlstore.Config.Validate
+	cfg.ConnConfig.OnNotice, cfg.ConnConfig.Tracer = recordWarning, o.tracer
+	if o.accept != nil { // overrides the URL's target_session_attrs, which may contradict the settings
+		cfg.ConnConfig.ValidateConnect = o.accept
+	}
+	cfg.BeforeConnect = o.prepare
+	cfg.PingTimeout = o.timeouts.Ping
+	cfg.MaxConnLifetime, cfg.MaxConnLifetimeJitter = connLifetime, connLifetime/5
+	pool, err := pgxpool.NewWithConfig(ctx, cfg)
+	if err != nil {
+		return nil, fmt.Errorf("open storage: %w", err)
+	}
+	return pool, nil
 }

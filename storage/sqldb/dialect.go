@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-
-	"likewise/storage/ddl"
 )
 
 // Dialect is one of the two databases that Likewise runs on.
@@ -51,7 +49,7 @@ type PoolKind string
 const (
 	PoolWrite     PoolKind = "likewise-write"
 	PoolRead      PoolKind = "likewise-read"      // strong reads on the primary
-	PoolStale     PoolKind = "likewise-stale"     // follower reads
+	PoolFollower  PoolKind = "likewise-follower"  // follower reads
 	poolProbe     PoolKind = "likewise-probe"     // finds a timestamp for follower reads; CockroachDB only
 	PoolAdmin     PoolKind = "likewise-admin"     // operator commands and checks
 	poolHeartbeat PoolKind = "likewise-heartbeat" // the heartbeat, which other queries must not delay
@@ -73,7 +71,7 @@ func limitsOf(r PoolKind, t Timeouts) map[string]string {
 }
 
 // reads reports whether pools of this kind are read-only.
-func (r PoolKind) reads() bool { return r == PoolRead || r == PoolStale || r == poolProbe }
+func (r PoolKind) reads() bool { return r == PoolRead || r == PoolFollower || r == poolProbe }
 
 // The statements that end a transaction, on both databases.
 const (
@@ -90,7 +88,7 @@ type queryer interface {
 type Traits struct {
 	Name Dialect
 	// Schema holds the tables. Every statement names it.
-	Schema ddl.SchemaName
+	Schema SchemaName
 	// Begin opens a write transaction.
 	Begin string
 	// BeginSnapshot opens a read-only transaction with one snapshot.
@@ -111,7 +109,7 @@ type Traits struct {
 	OneSlot bool
 	// gateways means that every host in a database URL accepts reads and writes, as on CockroachDB.
 	gateways bool
-	// FollowerReads means that every database node can serve stale reads, so no replica URL is needed.
+	// FollowerReads means that every database node can serve follower reads, so no follower URL is needed.
 	FollowerReads bool
 	// Workers is how many transactions of a node are in flight by default.
 	Workers int
@@ -138,7 +136,7 @@ type Traits struct {
 }
 
 // WithSchema returns a copy of the traits whose statements use the tables in schema.
-func (d *Traits) WithSchema(schema ddl.SchemaName) *Traits {
+func (d *Traits) WithSchema(schema SchemaName) *Traits {
 	qualified := *d
 	qualified.Schema = schema
 	return &qualified
@@ -146,7 +144,7 @@ func (d *Traits) WithSchema(schema ddl.SchemaName) *Traits {
 
 // PoolKinds returns the kinds of connection pools that a DB can open on this database.
 func (d *Traits) PoolKinds() []PoolKind {
-	all := []PoolKind{PoolWrite, PoolRead, PoolStale, PoolAdmin, poolHeartbeat}
+	all := []PoolKind{PoolWrite, PoolRead, PoolFollower, PoolAdmin, poolHeartbeat}
 	if d.FollowerReads {
 		all = append(all, poolProbe)
 	}
@@ -155,10 +153,10 @@ func (d *Traits) PoolKinds() []PoolKind {
 
 // followerURL returns the URL for follower reads, or "" if there is no follower.
 func (d *Traits) followerURL(cfg Config) string {
-	if cfg.ReplicaURL == "" && d.FollowerReads {
+	if cfg.FollowerURL == "" && d.FollowerReads {
 		return cfg.ReadURL
 	}
-	return cfg.ReplicaURL
+	return cfg.FollowerURL
 }
 
 // probeURL returns the URL for probing follower reads, or "" if the dialect needs no probes.

@@ -1,12 +1,15 @@
 // Package sqldb talks to PostgreSQL or CockroachDB.
 //
-//	db.go          opens one connection pool for each kind of work; pool.go configures a pool
+//	db.go          opens one connection pool for each kind of work
+//	url.go         checks a URL, and orders its hosts
 //	timeouts.go    how long each wait for the database may take
 //	sql/           every query, in a folder for its kind; statements.go renders them
 //	dialect.go     how the databases differ, with postgres.go and cockroach.go
 //	classify.go    which SQLSTATE means retry, outage or unknown outcome
 //	connect.go     why a connection failed, in words for an operator
+//	identity.go    notices a restored database, and a second URL that leads to another database
 //	heartbeat.go   whether the primary is up
 //	placement.go   in which region CockroachDB stores each slot's rows
 //	tx.go          transactions of background jobs
+//	pgsession/     session settings, connection poolers and the check of the primary on PostgreSQL
 package sqldb

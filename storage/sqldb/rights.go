@@ -26,7 +26,7 @@ func (db *DB) CheckRights(ctx context.Context) error {
 	if err := db.checkRights(ctx, db.Reads, db.targetOf(db.Reads), ReadRole); err != nil {
 		return err
 	}
-	if db.Stale == nil {
+	if db.FollowerPool == nil {
 		return nil
 	}
 	return db.checkFollowerRights(ctx)
@@ -70,13 +70,13 @@ func (db *DB) checkRights(ctx context.Context, pool *pgxpool.Pool, of Target, ro
 }
 
 func (db *DB) checkFollowerRights(ctx context.Context) error {
-	err := db.checkRights(ctx, db.Stale, db.targetOf(db.Stale), StaleRole)
+	err := db.checkRights(ctx, db.FollowerPool, db.targetOf(db.FollowerPool), CountsReaderRole)
 	refused, ok := errors.AsType[*ConnectError](err)
 	switch {
 	case err == nil:
 		return nil
 	case ctx.Err() != nil:
-		return fmt.Errorf("check the replica's rights: %w", context.Cause(ctx))
+		return fmt.Errorf("check the follower's rights: %w", context.Cause(ctx))
 	case ok && refused.Reason.isUserError():
 		return refused
 	default:
@@ -92,10 +92,10 @@ func (r ConnectReason) isUserError() bool { return r == ReasonNoRights || r == R
 // The login roles of a node, one for each kind of connection pool. They have no password: the
 // operator adds passwords or certificates.
 const (
-	WriteRole = "likewise_write"         // --database-url
-	ReadRole  = "likewise_read"          // --read-url
-	StaleRole = "likewise_counts_reader" // --replica-url
-	SweepRole = "likewise_sweep"         // --sweep-url
+	WriteRole        = "likewise_write"         // --database-url
+	ReadRole         = "likewise_read"          // --read-url
+	CountsReaderRole = "likewise_counts_reader" // --follower-url
+	SweepRole        = "likewise_sweep"         // --sweep-url
 )
 
 // Grant is a list of rights on tables.

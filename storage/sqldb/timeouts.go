@@ -79,7 +79,7 @@ func (t Timeouts) connectAndPing() time.Duration { return t.Connect + t.Ping }
 // statement returns the statement_timeout for a kind of connection pool.
 func (t Timeouts) statement(r PoolKind) time.Duration {
 	switch r {
-	case PoolStale:
+	case PoolFollower:
 		return t.FollowerRead
 	case poolProbe:
 		return t.Probe

@@ -6,7 +6,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
-	"likewise/storage/primary"
+	"likewise/storage/sqldb/pgsession"
 )
 
 // Tx is a transaction of a background job on the primary. It runs the statements in
@@ -54,7 +54,7 @@ func (db *DB) Sweep(ctx context.Context, do func(context.Context, *Tx) error) er
 	})
 }
 
-func (db *DB) transact(ctx context.Context, pool *pgxpool.Pool, tracker *primary.Tracker, begin string, do func(context.Context, *Tx) error) error {
+func (db *DB) transact(ctx context.Context, pool *pgxpool.Pool, tracker *pgsession.PrimaryTracker, begin string, do func(context.Context, *Tx) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, db.Timeouts.Attempt, ErrAttemptTimeout)
 	defer cancel()
 	conn, err := db.Acquire(ctx, pool)

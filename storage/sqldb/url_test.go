@@ -1,8 +1,11 @@
 package sqldb
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/stretchr/testify/require"
 )
 
@@ -25,4 +28,71 @@ func TestParseAddress(t *testing.T) {
 	_, err := ParseAddress("postgres://me:secret@x:port/likes")
 	require.Error(t, err)
 	require.NotContains(t, err.Error(), "secret")
+}
+
+func TestConnectionTriesLastPrimaryFirst(t *testing.T) {
+	t.Parallel()
+	parsed, err := pgx.ParseConfig("postgres://ann@a:1,b:2,c:3/likewise?sslmode=prefer") // pgx tries each host with TLS first, then without
+	require.NoError(t, err)
+	var l lastPrimary
+	tried := func() []string {
+		cfg := parsed.Copy()
+		l.tryFirst(cfg)
+		return dialOrder(cfg)
+	}
+	before := dialOrder(parsed)
+	require.Equal(t, before, tried(), "no primary is known yet")
+	l.remember("b:2")
+	require.Equal(t, []string{"b:2 true", "b:2 false", "a:1 true", "a:1 false", "c:3 true", "c:3 false"}, tried())
+	l.remember("elsewhere:4")
+	require.Equal(t, before, tried())
+	require.Equal(t, before, dialOrder(parsed), "the pool's configuration is unchanged")
+}
+
+// dialOrder lists the host, port and TLS choice of each connection attempt, in order.
+func dialOrder(cfg *pgx.ConnConfig) (all []string) {
+	add := func(host string, port uint16, secured bool) {
+		all = append(all, fmt.Sprintf("%s:%d %t", host, port, secured))
+	}
+	add(cfg.Host, cfg.Port, cfg.TLSConfig != nil)
+	for _, f := range cfg.Fallbacks {
+		add(f.Host, f.Port, f.TLSConfig != nil)
+	}
+	return all
+}
+
+func TestConnectionsSpreadOverGateways(t *testing.T) {
+	t.Parallel()
+	for _, url := range []string{
+		"postgres://ann@a:1,b:2,c:3/likewise?sslmode=disable",
+		"postgres://ann@a:1,a:2,c:3/likewise?sslmode=prefer", // pgx tries each host with TLS first, then without
+		"postgres://ann@a:1/likewise?sslmode=prefer",
+		"postgres://ann@a:1/likewise?sslmode=disable",
+	} {
+		t.Run(url, func(t *testing.T) {
+			t.Parallel()
+			parsed, err := pgx.ParseConfig(url)
+			require.NoError(t, err)
+			before := dialOrder(parsed)
+			firsts := map[string]bool{}
+			for range 200 {
+				cfg := parsed.Copy()
+				shuffleHosts(cfg)
+				tried := dialOrder(cfg)
+				require.ElementsMatch(t, before, tried)
+				firsts[tried[0]] = true
+				for i, entry := range before[:len(before)-1] { // the attempts for one host stay adjacent
+					if next := before[i+1]; entry[:3] == next[:3] {
+						require.Equal(t, slices.Index(tried, entry)+1, slices.Index(tried, next))
+					}
+				}
+			}
+			hosts := map[string]bool{}
+			for _, entry := range before {
+				hosts[entry[:3]] = true
+			}
+			require.Len(t, firsts, len(hosts), "every host is sometimes first")
+			require.Equal(t, before, dialOrder(parsed), "the pool's configuration is unchanged")
+		})
+	}
 }

@@ -17,7 +17,6 @@ import (
 	"likewise/deploy/local/wan"
 	"likewise/storage"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 	"likewise/storage/transfer"
 )
 
@@ -28,7 +27,7 @@ func TestCockroachImportWritesOneSlotOfARegionAtATime(t *testing.T) { // R42, R5
 	network.Place(e.Addr(), "us")
 	distant, err := network.Forward(t.Context(), "eu", e.Addr())
 	require.NoError(t, err)
-	jobtest.Run(t, func(ctx context.Context) { _ = network.Run(ctx) })
+	storagetest.RunJob(t, func(ctx context.Context) { _ = network.Run(ctx) })
 	s := storagetest.Open(t, strings.Replace(e.url, e.Addr(), distant, 1))
 
 	slots := []storage.Slot{0, 40, 100, 101, 200, 255} // two in each region

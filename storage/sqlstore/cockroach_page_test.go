@@ -17,7 +17,6 @@ import (
 	"likewise/storage"
 	"likewise/storage/projection"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 const followerSnapshot = "BEGIN READ ONLY AS OF SYSTEM TIME"
@@ -107,11 +106,11 @@ func TestCockroachProjectorPollsFollowerUntilSlotIsAsync(t *testing.T) {
 	t.Parallel()
 	e := onCockroach(t)
 	s := e.open(t)
-	jobtest.Run(t, projection.New(s.DB, storage.AllSlots, zap.NewNop(), nil).Run)
+	storagetest.RunJob(t, projection.New(s.DB, storage.AllSlots, zap.NewNop(), nil).Run)
 	wait.Until(t, "the projector polls twice", func() bool { return len(e.readsOf(0, "cursors AS k")) >= 2 })
 	require.Equal(t, []string{"strong", "follower"}, e.readsOf(0, "cursors AS k")[:2])
 
 	require.NoError(t, projection.SetMode(t.Context(), s.DB, projection.Async, func(int) {}))
-	jobtest.Write(t, s, "cat", "ann", storage.Like)
-	require.Zero(t, jobtest.Drift(t, storagetest.Conn(t, e.direct)))
+	storagetest.Write(t, s, "cat", "ann", storage.Like)
+	require.Zero(t, storagetest.Drift(t, storagetest.Conn(t, e.direct)))
 }

@@ -19,7 +19,6 @@ import (
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 // R45: ListStatements lists every statement that a running process sends.
@@ -61,12 +60,12 @@ func TestCockroachListStatementsCoversSentStatements(t *testing.T) {
 	_, err = s.Layout(ctx)
 	require.NoError(t, err)
 	require.NoError(t, projection.SetMode(ctx, s.DB, projection.Async, func(int) {}))
-	require.EqualValues(t, 1, jobtest.Write(t, s, "dog", "ann", storage.Like).Counts.Likes)
+	require.EqualValues(t, 1, storagetest.Write(t, s, "dog", "ann", storage.Like).Counts.Likes)
 	storagetest.Exec(t, storagetest.Conn(t, e.direct), "DELETE FROM counter_shards")
 	_, err = reconcile.Reconciler{Store: s.DB}.Reconcile(ctx, "cat")
 	require.NoError(t, err)
-	jobtest.Run(t, projection.New(s.DB, storage.AllSlots, zap.NewNop(), nil).Run)
-	require.Zero(t, jobtest.Drift(t, storagetest.Conn(t, e.direct)))
+	storagetest.RunJob(t, projection.New(s.DB, storage.AllSlots, zap.NewNop(), nil).Run)
+	require.Zero(t, storagetest.Drift(t, storagetest.Conn(t, e.direct)))
 
 	listed := listedSQL(t, spec, e.direct)
 	sent := e.Sent()

@@ -14,7 +14,6 @@ import (
 	"likewise/storage"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 	"likewise/storage/txn"
 )
 
@@ -34,7 +33,7 @@ func TestLockedHeadsDoNotBlockOtherSlots(t *testing.T) {
 	}
 	replies := make(chan []txn.Reply, 1)
 	go func() { replies <- store.SetAll(t.Context(), writes...) }()
-	wait.Until(t, "the unlocked slots have committed", func() bool { return jobtest.Number(t, observer, "SELECT count(*) FROM reactions") == unlocked })
+	wait.Until(t, "the unlocked slots have committed", func() bool { return storagetest.Number(t, observer, "SELECT count(*) FROM reactions") == unlocked })
 	storagetest.Exec(t, blocker, "ROLLBACK")
 	for _, reply := range <-replies {
 		require.NoError(t, reply.Err)

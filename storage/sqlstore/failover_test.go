@@ -15,11 +15,10 @@ import (
 	"likewise/deploy/local/postgres"
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
-	"likewise/storage/primary"
 	"likewise/storage/schema"
+	"likewise/storage/sqldb/pgsession"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 	"likewise/storage/txn"
 )
 
@@ -57,7 +56,7 @@ func commitWithoutStandby(t *testing.T, options ...storagetest.Option) (s *sqlst
 	require.NoError(t, server.Set(t.Context(), "synchronous_standby_names", "ANY 1 (missing)"))
 	storagetest.Exec(t, conn, "CHECKPOINT") // commits wait only after the checkpointer has read the setting
 	reply = setAsync(t.Context(), s, set("cat", "bob", storage.Like))
-	wait.Until(t, "the commit waits for a standby", func() bool { return jobtest.Number(t, conn, "SELECT count(*)"+replicationWaits) > 0 })
+	wait.Until(t, "the commit waits for a standby", func() bool { return storagetest.Number(t, conn, "SELECT count(*)"+replicationWaits) > 0 })
 	return s, conn, reply, func() {
 		require.NoError(t, server.Reset(t.Context(), "synchronous_standby_names"))
 		require.NoError(t, (<-reply).Err)
@@ -73,9 +72,9 @@ func unreplicated(t *testing.T) []string {
 	_, conn, reply, finish := commitWithoutStandby(t)
 	defer finish()
 	storagetest.Exec(t, conn, "SELECT pg_cancel_backend(pid)"+replicationWaits)
-	wait.Until(t, "the commit is visible", func() bool { return jobtest.Number(t, conn, "SELECT count(*) FROM reactions") > 0 })
+	wait.Until(t, "the commit is visible", func() bool { return storagetest.Number(t, conn, "SELECT count(*) FROM reactions") > 0 })
 	wait.Until(t, "the write ends, or its outcome lookup waits for a standby", func() bool {
-		return len(reply) > 0 || jobtest.Number(t, conn, "SELECT count(*)"+replicationWaits) > 0
+		return len(reply) > 0 || storagetest.Number(t, conn, "SELECT count(*)"+replicationWaits) > 0
 	})
 	if len(reply) > 0 {
 		return []string{"the write was acknowledged, and no standby has it"}
@@ -121,8 +120,8 @@ func stalePrimaryReturns(t *testing.T) []string {
 	require.NoError(t, err)
 	s := storagetest.Open(t, twoHosts(t, primaryURL, standby.URL("likewise")), oneWorker)
 	requireSetAll(t, s, set("cat", "ann", storage.Like))
-	replica := storagetest.Conn(t, standby.URL("likewise"))
-	wait.Until(t, "the standby has the write", func() bool { return jobtest.Number(t, replica, "SELECT count(*) FROM reactions") == 1 })
+	onStandby := storagetest.Conn(t, standby.URL("likewise"))
+	wait.Until(t, "the standby has the write", func() bool { return storagetest.Number(t, onStandby, "SELECT count(*) FROM reactions") == 1 })
 
 	require.NoError(t, server.Crash(t.Context()))
 	promoted, err := standby.Promote(t.Context())
@@ -136,7 +135,7 @@ func stalePrimaryReturns(t *testing.T) []string {
 	require.NoError(t, server.Restart(t.Context()))
 	wait.Until(t, "the store accepts or rejects the old primary", func() bool {
 		err = s.Writes.Ping(t.Context())
-		return err == nil || errors.Is(err, primary.ErrReplaced)
+		return err == nil || errors.Is(err, pgsession.ErrReplaced)
 	})
 	ctx := t.Context()
 	if err != nil { // the store retries a write until ctx ends

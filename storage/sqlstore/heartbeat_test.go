@@ -11,7 +11,6 @@ import (
 	"likewise/storage"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 // lastHeartbeat returns the time of the last heartbeat, or the Unix epoch if there is none.
@@ -77,7 +76,7 @@ func TestBlockedAdminCallsDoNotStopHeartbeat(t *testing.T) {
 	awaitLockWaits(t, url, int(store.Admin.Config().MaxConns))
 	watcher := storagetest.Conn(t, url)
 	storagetest.Exec(t, watcher, "DELETE FROM heartbeat")
-	wait.Until(t, "the node writes a new heartbeat", func() bool { return jobtest.Number(t, watcher, "SELECT count(*) FROM heartbeat") > 0 })
+	wait.Until(t, "the node writes a new heartbeat", func() bool { return storagetest.Number(t, watcher, "SELECT count(*) FROM heartbeat") > 0 })
 	release()
 	for range cap(ended) {
 		require.NoError(t, <-ended)

@@ -28,7 +28,7 @@ func standbyAfterDataLoss(t *testing.T) []string {
 	server, here := dedicatedServer(t)
 	standby, err := server.Standby(t.Context(), postgres.StandbyOptions{})
 	require.NoError(t, err)
-	s := openWithReplica(t, here, standby.URL("likewise"))
+	s := openWithStandby(t, here, standby.URL("likewise"))
 	written, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
 	require.NoError(t, err)
 	require.Equal(t, written.Identity, awaitFollowerCount(t, s, "cat", written.CommittedAt).Identity)

@@ -18,7 +18,6 @@ import (
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 	"likewise/storage/txn"
 )
 
@@ -125,7 +124,7 @@ func count(t *testing.T, url, query string) int64 {
 	t.Helper()
 	conn := storagetest.Conn(t, url)
 	defer sqldb.CloseConn(t.Context(), conn)
-	return jobtest.Number(t, conn, query)
+	return storagetest.Number(t, conn, query)
 }
 
 // lockWaits counts the sessions of conn's database that wait for a lock.
@@ -134,7 +133,7 @@ func lockWaits(t *testing.T, conn *pgx.Conn) int {
 	if storagetest.OnCockroachDB() {
 		return math.MaxInt // a real cluster has no such view, so the order of events is not forced there
 	}
-	return int(jobtest.Number(t, conn, "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'"))
+	return int(storagetest.Number(t, conn, "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'"))
 }
 
 // awaitLockWaits waits until at least n sessions of the database wait for a lock.

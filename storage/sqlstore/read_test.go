@@ -14,7 +14,6 @@ import (
 	"likewise/storage"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 func annKey(video storage.VideoID) storage.Key {
@@ -146,7 +145,7 @@ func TestCountsIncludeWritesAcknowledgedBeforeAsOf(t *testing.T) {
 	writer, reader := storagetest.Open(t, url), storagetest.Open(t, url)
 	videos := []storage.VideoID{"first", "second"}
 	var reads [][]storage.CountShards
-	stop := jobtest.Run(t, func(ctx context.Context) {
+	stop := storagetest.RunJob(t, func(ctx context.Context) {
 		for more := true; more; more = ctx.Err() == nil {
 			got, err := reader.CountShardsOf(t.Context(), storage.Primary, videos)
 			if !assert.NoError(t, err) { //nolint:testifylint // not the test's goroutine
@@ -217,7 +216,7 @@ func TestHugeCounts(t *testing.T) {
 }
 
 // Without a follower, the primary serves follower reads and is reported as their source.
-func TestFollowerReadUsesPrimaryWithoutReplica(t *testing.T) {
+func TestFollowerReadUsesPrimaryWithoutStandby(t *testing.T) {
 	t.Parallel()
 	storagetest.NeedsPostgreSQL(t, "CockroachDB always has followers")
 	s := storagetest.Store(t)

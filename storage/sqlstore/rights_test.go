@@ -67,7 +67,7 @@ func TestRolesHaveLeastPrivilege(t *testing.T) {
 	for range 2 { // the migration is idempotent
 		require.NoError(t, owner.Migrate(t.Context(), spec))
 	}
-	roles := []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.StaleRole, sqldb.SweepRole}
+	roles := []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.CountsReaderRole, sqldb.SweepRole}
 	t.Cleanup(func() {
 		ctx := context.WithoutCancel(t.Context())
 		for _, role := range roles {
@@ -85,7 +85,7 @@ func TestRolesHaveLeastPrivilege(t *testing.T) {
 	}
 
 	store := storagetest.Open(t, as[sqldb.WriteRole], func(c *sqlstore.Config) {
-		c.ReadURL, c.ReplicaURL = as[sqldb.ReadRole], as[sqldb.StaleRole]
+		c.ReadURL, c.FollowerURL = as[sqldb.ReadRole], as[sqldb.CountsReaderRole]
 	})
 	require.NoError(t, store.CheckRights(t.Context()))
 	_, err := store.Topology(t.Context())
@@ -112,9 +112,9 @@ func TestRolesHaveLeastPrivilege(t *testing.T) {
 	require.NoError(t, err, "reconcile --dry-run")
 
 	for role, forbidden := range map[string][]string{
-		sqldb.WriteRole: {"DELETE FROM changes", "UPDATE changes SET version = 1", "INSERT INTO topology (epoch, slot, region) VALUES (9, 1, 'x')", "DROP TABLE slots", "CREATE TABLE mine (a INT8)"},
-		sqldb.ReadRole:  {"SELECT next_offset FROM slots FOR UPDATE", "SELECT key FROM idempotency", "UPDATE videos SET state = 1"},
-		sqldb.StaleRole: {"SELECT user_id FROM reactions", "SELECT slot FROM changes", "UPDATE counter_shards SET likes = 1"},
+		sqldb.WriteRole:        {"DELETE FROM changes", "UPDATE changes SET version = 1", "INSERT INTO topology (epoch, slot, region) VALUES (9, 1, 'x')", "DROP TABLE slots", "CREATE TABLE mine (a INT8)"},
+		sqldb.ReadRole:         {"SELECT next_offset FROM slots FOR UPDATE", "SELECT key FROM idempotency", "UPDATE videos SET state = 1"},
+		sqldb.CountsReaderRole: {"SELECT user_id FROM reactions", "SELECT slot FROM changes", "UPDATE counter_shards SET likes = 1"},
 	} {
 		conn := storagetest.Conn(t, as[role])
 		_, err := conn.Exec(t.Context(), "SET default_transaction_read_only = off")

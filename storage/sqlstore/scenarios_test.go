@@ -17,7 +17,6 @@ import (
 	"likewise/storage"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 	"likewise/storage/txn"
 )
 
@@ -263,7 +262,7 @@ func disableDuringWrite(fault commitFault) dialectScenario {
 		armed.Heal()
 		require.NoError(t, <-disabled)
 		<-delayed
-		if jobtest.Number(t, observer, changes) != before {
+		if storagetest.Number(t, observer, changes) != before {
 			return []string{"a change was committed after the video was disabled"}
 		}
 		return anomalies(t, db.direct)

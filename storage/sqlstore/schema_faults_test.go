@@ -10,7 +10,6 @@ import (
 
 	"likewise/e2e/harness/wait"
 	"likewise/storage"
-	"likewise/storage/ddl"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
 	"likewise/storage/storagetest"
@@ -25,7 +24,7 @@ func TestMigrateBehindTableLockTimesOutAndStoresNoVersion(t *testing.T) {
 	storagetest.Exec(t, storagetest.Conn(t, url), "BEGIN; LOCK heartbeat IN ACCESS SHARE MODE")
 	s := storagetest.Open(t, url)
 	require.Equal(t, "55P03", sqldb.SQLState(s.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()})))
-	require.ErrorIs(t, s.CheckVersion(t.Context()), ddl.ErrSchemaTooOld)
+	require.ErrorIs(t, s.CheckVersion(t.Context()), schema.ErrSchemaTooOld)
 }
 
 // R47

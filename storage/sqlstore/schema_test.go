@@ -8,11 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
-	"likewise/storage/ddl"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 const foreignSlots = "CREATE TABLE slots (slot INT8 PRIMARY KEY, room TEXT)"
@@ -26,13 +24,13 @@ func foreignTable(table, create string) scenario {
 		storagetest.Exec(t, storagetest.Conn(t, url), create)
 		conn := storagetest.Conn(t, url)
 		const relations = "SELECT count(*) FROM pg_class"
-		before := jobtest.Number(t, conn, relations)
+		before := storagetest.Number(t, conn, relations)
 		err := storagetest.Open(t, url).Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()})
-		isTable := jobtest.Number(t, conn, "SELECT count(*) FROM pg_tables WHERE tablename = '"+table+"'") > 0
-		if jobtest.Number(t, conn, relations) != before || isTable && jobtest.Number(t, conn, "SELECT count(*) FROM "+table) > 0 {
+		isTable := storagetest.Number(t, conn, "SELECT count(*) FROM pg_tables WHERE tablename = '"+table+"'") > 0
+		if storagetest.Number(t, conn, relations) != before || isTable && storagetest.Number(t, conn, "SELECT count(*) FROM "+table) > 0 {
 			found = append(found, "migrate changed the database")
 		}
-		if foreign, ok := errors.AsType[*ddl.ForeignTableError](err); !ok || foreign.Table != table {
+		if foreign, ok := errors.AsType[*schema.ForeignTableError](err); !ok || foreign.Table != table {
 			found = append(found, fmt.Sprintf("migrate returned %v", err))
 		}
 		return found

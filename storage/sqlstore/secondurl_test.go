@@ -16,9 +16,9 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"likewise/storage"
-	"likewise/storage/primary"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
+	"likewise/storage/sqldb/pgsession"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
 )
@@ -57,7 +57,7 @@ func TestSecondURLIsNotUsedWhileItLeadsToCopy(t *testing.T) {
 	}
 
 	redirectAndRead(storagetest.URL(t))
-	require.ErrorIs(t, s.CheckSweep(t.Context()), primary.ErrOtherDatabase)
+	require.ErrorIs(t, s.CheckSweep(t.Context()), pgsession.ErrOtherDatabase)
 	require.Equal(t, 1, logs.FilterMessageSnippet("--read-url does not lead").Len())
 
 	redirectAndRead(original)
@@ -87,7 +87,7 @@ func TestSecondURLFollowsNewIdentityOfPrimary(t *testing.T) {
 		t.Error("the sweep ran before its server was checked")
 		return nil
 	})
-	require.ErrorIs(t, err, primary.ErrOtherDatabase)
+	require.ErrorIs(t, err, pgsession.ErrOtherDatabase)
 	counts, err := s.CountShards(t.Context(), storage.Primary, "cat")
 	require.NoError(t, err)
 	require.NotEqual(t, before, counts.Identity)

@@ -10,7 +10,6 @@ import (
 	"likewise/storage/sqldb"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 // show returns the value of a setting in a session of the pool.
@@ -70,10 +69,10 @@ func TestPrewarmOpensConnectionsWithoutWriting(t *testing.T) {
 	storagetest.Exec(t, conn, "ROLLBACK")
 	require.NoError(t, <-prewarmed)
 	const loggedIn = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = "
-	require.GreaterOrEqual(t, jobtest.Number(t, conn, loggedIn+"'likewise-write'"), int64(3), "one for each worker")
-	require.Positive(t, jobtest.Number(t, conn, loggedIn+"'likewise-read'"))
+	require.GreaterOrEqual(t, storagetest.Number(t, conn, loggedIn+"'likewise-write'"), int64(3), "one for each worker")
+	require.Positive(t, storagetest.Number(t, conn, loggedIn+"'likewise-read'"))
 	for _, table := range []string{"reactions", "changes", "counter_shards", "idempotency"} {
-		require.Zero(t, jobtest.Number(t, conn, "SELECT count(*) FROM "+table), table)
+		require.Zero(t, storagetest.Number(t, conn, "SELECT count(*) FROM "+table), table)
 	}
 	storagetest.Audit(t, url)
 }

@@ -113,7 +113,7 @@ const (
 func standbyReadsDuringWrites(readings int) scenario {
 	return func(t *testing.T) []string {
 		url := storagetest.URL(t)
-		s := openWithReplica(t, url, storagetest.StandbyURL(t, storagetest.Standby(t), url))
+		s := openWithStandby(t, url, storagetest.StandbyURL(t, storagetest.Standby(t), url))
 		awaitFollowerCount(t, s, "nothing", time.Time{})
 		// An open snapshot keeps the primary from pruning rows. Replay of a pruning would wait for
 		// each running read, and so hide an as-of that is newer than the read's snapshot.

@@ -29,8 +29,8 @@ import (
 // standbyFixture is a store that reaches its primary and its standby through proxies.
 type standbyFixture struct {
 	followerFixture
-	standby          *postgres.Standby
-	primary, replica *pgproxy.Proxy
+	standby               *postgres.Standby
+	primary, standbyProxy *pgproxy.Proxy
 }
 
 // newStandbyFixture creates a fixture on a new database that the standby has already
@@ -39,10 +39,10 @@ func newStandbyFixture(t *testing.T, standby *postgres.Standby) standbyFixture {
 	t.Helper()
 	core, logs := observer.New(zapcore.InfoLevel)
 	b := standbyFixture{followerFixture: followerFixture{url: storagetest.URL(t), registry: prometheus.NewRegistry(), logs: logs}, standby: standby}
-	var primary, replica string
+	var primary, standbyURL string
 	b.primary, primary = startProxy(t, b.url)
-	b.replica, replica = startProxy(t, storagetest.StandbyURL(t, standby, b.url))
-	b.Store = openWithReplica(t, primary, replica, func(c *sqlstore.Config) {
+	b.standbyProxy, standbyURL = startProxy(t, storagetest.StandbyURL(t, standby, b.url))
+	b.Store = openWithStandby(t, primary, standbyURL, func(c *sqlstore.Config) {
 		c.Registerer, c.Log = b.registry, zap.New(core)
 		c.Timeouts.StandbyCheck = sqldb.DefaultTimeouts().StandbyCheck
 	})
@@ -123,7 +123,7 @@ func TestStandbyUnderFaults(t *testing.T) {
 	})
 
 	t.Run("a hanging standby does not block callers", func(t *testing.T) {
-		hanging := b.replica.Arm(pgproxy.BlackHole())
+		hanging := b.standbyProxy.Arm(pgproxy.BlackHole())
 		t.Cleanup(hanging.Heal)
 		b.requireRejects(t, counts.FollowerDown)
 		const reads = "likewise_storage_follower_reads_total"
@@ -179,7 +179,7 @@ func TestStandbyUnderFaults(t *testing.T) {
 		})
 		b.requireRejects(t, counts.FollowerClockAhead)
 		// A new node never saw the future heartbeat, so it trusts the standby.
-		awaitFollowerCount(t, openWithReplica(t, b.url, storagetest.StandbyURL(t, standby, b.url)), "cat", now)
+		awaitFollowerCount(t, openWithStandby(t, b.url, storagetest.StandbyURL(t, standby, b.url)), "cat", now)
 	})
 
 	t.Run("a promoted standby is no longer read", func(t *testing.T) {

@@ -22,17 +22,17 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// openWithReplica opens a store that reads counts from a standby of its database.
-func openWithReplica(t *testing.T, url, replica string, options ...storagetest.Option) *sqlstore.Store {
+// openWithStandby opens a store that reads counts from a standby of its database.
+func openWithStandby(t *testing.T, url, standbyURL string, options ...storagetest.Option) *sqlstore.Store {
 	t.Helper()
-	return storagetest.Open(t, url, append(options, func(c *sqlstore.Config) { c.ReplicaURL = replica })...)
+	return storagetest.Open(t, url, append(options, func(c *sqlstore.Config) { c.FollowerURL = standbyURL })...)
 }
 
 // R42: counts are read from the standby, and report their source and as-of.
 func TestCountsComeFromTheStandby(t *testing.T) {
 	t.Parallel()
 	url := storagetest.URL(t)
-	s := openWithReplica(t, url, storagetest.Replica(t, url))
+	s := openWithStandby(t, url, storagetest.SharedStandbyURL(t, url))
 	began, err := s.Now(t.Context())
 	require.NoError(t, err)
 
@@ -64,20 +64,20 @@ func TestCountsComeFromTheStandby(t *testing.T) {
 	require.Equal(t, storage.Primary, strong.Source)
 }
 
-// The store reads no counts from a replica of a different database.
-func TestReplicaOfWrongDatabaseIsRejected(t *testing.T) {
+// The store reads no counts from a standby of a different database.
+func TestStandbyOfWrongDatabaseIsRejected(t *testing.T) {
 	t.Parallel()
 	other := storagetest.URL(t)
 	storagetest.Open(t, other) // writes heartbeats
 	standby := storagetest.SharedStandby(t)
 	b := newStandbyFixture(t, standby)
 	b.awaitFresh(t)
-	awaitFollowerError(t, openWithReplica(t, b.url, storagetest.StandbyURL(t, standby, other)), counts.FollowerWrongDatabase)
+	awaitFollowerError(t, openWithStandby(t, b.url, storagetest.StandbyURL(t, standby, other)), counts.FollowerWrongDatabase)
 
 	t.Run("a copy with the original's heartbeat is rejected too", func(t *testing.T) {
 		copied := storagetest.URL(t)
 		storagetest.Exec(t, storagetest.Conn(t, copied), "INSERT INTO heartbeat (name, beat_at, identity) VALUES ('primary', now(), $1)", storagetest.Open(t, b.url).Identity())
-		s := openWithReplica(t, b.url, storagetest.Replica(t, copied))
+		s := openWithStandby(t, b.url, storagetest.SharedStandbyURL(t, copied))
 		wait.Until(t, "the follower is refused for its database", func() bool {
 			_, err := s.CountShards(t.Context(), storage.Follower, "cat")
 			refused, ok := errors.AsType[*counts.FollowerError](err)
@@ -85,8 +85,8 @@ func TestReplicaOfWrongDatabaseIsRejected(t *testing.T) {
 		})
 	})
 
-	t.Run("the primary is rejected as a replica too", func(t *testing.T) {
-		awaitFollowerError(t, openWithReplica(t, b.url, b.url), counts.FollowerPromoted)
+	t.Run("the primary is rejected as a standby too", func(t *testing.T) {
+		awaitFollowerError(t, openWithStandby(t, b.url, b.url), counts.FollowerPromoted)
 	})
 }
 
@@ -107,11 +107,11 @@ func TestNodeStartsWhileStandbyIsDown(t *testing.T) {
 	t.Parallel()
 	standby := storagetest.SharedStandby(t)
 	at := storagetest.URL(t)
-	replicaURL := storagetest.StandbyURL(t, standby, at)
-	proxy, proxied := startProxy(t, replicaURL)
+	standbyURL := storagetest.StandbyURL(t, standby, at)
+	proxy, proxied := startProxy(t, standbyURL)
 	outage := proxy.Arm(pgproxy.Refuse())
 
-	s := openWithReplica(t, at, proxied)
+	s := openWithStandby(t, at, proxied)
 	_, err := s.CountShards(t.Context(), storage.Follower, "cat")
 	var refused *counts.FollowerError
 	require.ErrorAs(t, err, &refused)
@@ -127,13 +127,13 @@ func TestNodeStartsWhileStandbyIsDown(t *testing.T) {
 func TestStandbyIsUsedIfItStartsWhilePrimaryIsDown(t *testing.T) {
 	t.Parallel()
 	url := storagetest.URL(t)
-	replica, replicaURL := startProxy(t, storagetest.Replica(t, url))
+	standby, standbyURL := startProxy(t, storagetest.SharedStandbyURL(t, url))
 	primary, primaryURL := startProxy(t, url)
-	replicaDown := replica.Arm(pgproxy.Refuse())
-	s := openWithReplica(t, primaryURL, replicaURL)
+	standbyDown := standby.Arm(pgproxy.Refuse())
+	s := openWithStandby(t, primaryURL, standbyURL)
 	result, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
 	require.NoError(t, err)
-	direct := storagetest.Conn(t, storagetest.Replica(t, url))
+	direct := storagetest.Conn(t, storagetest.SharedStandbyURL(t, url))
 	wait.Until(t, "the write is replayed", func() bool {
 		var beat time.Time
 		err := direct.QueryRow(t.Context(), "SELECT beat_at FROM heartbeat").Scan(&beat)
@@ -143,7 +143,7 @@ func TestStandbyIsUsedIfItStartsWhilePrimaryIsDown(t *testing.T) {
 	primaryDown := primary.Arm(pgproxy.Refuse())
 	t.Cleanup(primaryDown.Heal)
 	primary.ResetAll()
-	replicaDown.Heal()
+	standbyDown.Heal()
 	got := awaitFollowerCount(t, s, "cat", result.CommittedAt)
 	require.Equal(t, storage.Follower, got.Source)
 	require.Equal(t, storage.Tally{Likes: 1}, sum(got))
@@ -154,13 +154,13 @@ func TestStandbyIsUsedIfItStartsWhilePrimaryIsDown(t *testing.T) {
 func TestStandbyInPrimaryURLIsSkipped(t *testing.T) { // R4
 	t.Parallel()
 	primary := storagetest.URL(t)
-	standby := storagetest.Replica(t, primary)
+	standby := storagetest.SharedStandbyURL(t, primary)
 	s := open(t, twoHosts(t, standby, primary)+"&target_session_attrs=read-write")
 	done, err := s.Set(t.Context(), set("cat", "ann", storage.Like))
 	require.NoError(t, err)
 	state, err := s.Get(t.Context(), slotOf("cat", "ann"), "cat", "ann")
 	require.NoError(t, err)
-	require.Equal(t, storage.State{Reaction: storage.Like, Version: done.Version}, state, "the write is visible without replica lag")
+	require.Equal(t, storage.State{Reaction: storage.Like, Version: done.Version}, state, "the write is visible without the standby's lag")
 	require.Equal(t, sqldb.ReasonReadOnly, openError(t, primary, func(c *sqlstore.Config) { c.ReadURL = standby }).Reason)
 }
 
@@ -169,10 +169,10 @@ func TestCheckRightsCoversFollowerUser(t *testing.T) {
 	t.Parallel()
 	text := storagetest.URL(t)
 	user := createTestRole(t, text, "GRANT SELECT ON videos, counter_shards, cursors TO $ROLE")
-	proxy, proxied := startProxy(t, storagetest.Replica(t, text))
+	proxy, proxied := startProxy(t, storagetest.SharedStandbyURL(t, text))
 	core, logs := observer.New(zapcore.WarnLevel)
 	store := storagetest.Open(t, text, func(c *sqlstore.Config) {
-		c.ReplicaURL, c.Log = modifyURL(t, proxied, user, ""), zap.New(core)
+		c.FollowerURL, c.Log = modifyURL(t, proxied, user, ""), zap.New(core)
 	})
 
 	var refused *sqldb.ConnectError

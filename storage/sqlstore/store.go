@@ -14,7 +14,6 @@ import (
 
 	"likewise/storage"
 	"likewise/storage/counts"
-	"likewise/storage/ddl"
 	"likewise/storage/groupcommit"
 	"likewise/storage/schema"
 	"likewise/storage/sqldb"
@@ -31,16 +30,16 @@ type Config struct {
 	// read-only user. Default: URL.
 	ReadURL string
 
-	// ReplicaURL serves count reads that may be stale, optionally as a read-only user. On PostgreSQL
-	// it names this region's hot standby. If ReplicaURL is empty, the primary serves counts.
-	// CockroachDB needs no separate server, so there ReplicaURL defaults to ReadURL.
-	ReplicaURL string
+	// FollowerURL serves count reads that may be stale, optionally as a read-only user. On PostgreSQL
+	// it names this region's hot standby. If FollowerURL is empty, the primary serves counts.
+	// CockroachDB needs no separate server, so there FollowerURL defaults to ReadURL.
+	FollowerURL string
 
 	// SweepURL is the same database, as a user who may delete old rows. Default: URL.
 	SweepURL string
 
 	// Schema holds the tables. Default: public.
-	Schema ddl.SchemaName
+	Schema sqldb.SchemaName
 
 	// ReadOnly accepts a URL whose user cannot write. The caller must only read.
 	ReadOnly bool
@@ -85,7 +84,7 @@ func (c Config) withDefaults() Config {
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	var errs []error
-	for _, u := range []struct{ field, url string }{{"URL", c.URL}, {"ReadURL", c.ReadURL}, {"ReplicaURL", c.ReplicaURL}, {"SweepURL", c.SweepURL}} {
+	for _, u := range []struct{ field, url string }{{"URL", c.URL}, {"ReadURL", c.ReadURL}, {"FollowerURL", c.FollowerURL}, {"SweepURL", c.SweepURL}} {
 		if err := sqldb.CheckURL(u.url); err != nil && (u.url != "" || u.field == "URL") {
 			errs = append(errs, fmt.Errorf("%s: %w", u.field, err))
 		}
@@ -131,7 +130,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	}
 	cfg = cfg.withDefaults()
 	db, err := sqldb.Open(ctx, sqldb.Config{
-		URL: cfg.URL, ReadURL: cfg.ReadURL, ReplicaURL: cfg.ReplicaURL, SweepURL: cfg.SweepURL, Schema: cfg.Schema, ReadOnly: cfg.ReadOnly,
+		URL: cfg.URL, ReadURL: cfg.ReadURL, FollowerURL: cfg.FollowerURL, SweepURL: cfg.SweepURL, Schema: cfg.Schema, ReadOnly: cfg.ReadOnly,
 		MaxClockOffset: cfg.MaxClockOffset, ReadConnections: cfg.ReadConnections, Timeouts: cfg.Timeouts, Registerer: cfg.Registerer, Log: cfg.Log, Tracer: cfg.Tracer,
 		WriteConnections: func(d *sqldb.Traits) int {
 			cfg.Committer.Workers = cmp.Or(cfg.Committer.Workers, d.Workers)

@@ -6,8 +6,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"likewise/storage/pooler"
 	"likewise/storage/sqldb"
+	"likewise/storage/sqldb/pgsession"
 )
 
 // KnownRegions returns the sorted regions of all topology epochs, including regions that no
@@ -31,7 +31,7 @@ func (s *Store) NextIncarnation(ctx context.Context, node string) (int64, error)
 	var incarnation int64
 	batch := &pgx.Batch{}
 	batch.Queue(s.SQL.Text("next_incarnation"), node).QueryRow(func(row pgx.Row) error { return row.Scan(&incarnation) })
-	if err := pooler.Send(ctx, s.Writes, batch); err != nil {
+	if err := pgsession.Send(ctx, s.Writes, batch); err != nil {
 		return 0, fmt.Errorf("allocate an incarnation for %q: %w", node, s.AsConnectError(ctx, sqldb.Unavailable(err)))
 	}
 	return incarnation, nil

@@ -62,6 +62,14 @@ func (s *Store) setVideoState(ctx context.Context, video storage.VideoID, state 
 	return change, nil
 }
 
+// ListVideoStates returns up to limit records, ordered by video id. The first record has the id
+// from, or the next higher id. The read is strong.
+func (s *Store) ListVideoStates(ctx context.Context, from storage.VideoID, limit int) ([]storage.VideoRecord, error) {
+	return sqldb.RetryRead(ctx, s.Reads, func() ([]storage.VideoRecord, error) {
+		return sqldb.Collect(ctx, s.Read, pgx.RowToStructByPos[storage.VideoRecord], "lists_video_states", from, limit)
+	})
+}
+
 // WaitForWriters waits for all in-flight writes by taking and releasing every slot's write lock.
 // It retries until ctx ends.
 func (s *Store) WaitForWriters(ctx context.Context) error {

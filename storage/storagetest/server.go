@@ -55,7 +55,7 @@ type server struct {
 	err      error            // why start failed
 
 	prepared prepared      // templates of Copy
-	replica  sharedStandby // used by SharedStandby
+	shared   sharedStandby // used by SharedStandby
 	atExit   exitCleanups  // used by AtExit
 }
 
@@ -118,7 +118,7 @@ func (s *server) launchPostgres(ctx context.Context) error {
 	if url := os.Getenv(urlVariable); url != "" {
 		options = postgres.Options{URL: url}
 	}
-	options.Durability, options.MaxConnections = postgres.Volatile, maxConnections
+	options.Durability, options.MaxConnections, options.CacheInitdb = postgres.Volatile, maxConnections, true
 	up, err := postgres.Start(ctx, options)
 	if err != nil {
 		return err
@@ -142,7 +142,7 @@ func (s *server) stop() error {
 	defer cancel()
 	var err error
 	if s.pg != nil {
-		err = errors.Join(s.replica.stop(ctx), s.pg.DropDatabase(ctx, s.template), s.dropPrepared(ctx))
+		err = errors.Join(s.shared.stop(ctx), s.pg.DropDatabase(ctx, s.template), s.dropPrepared(ctx))
 	}
 	return errors.Join(err, s.database.Close(ctx))
 }
@@ -173,9 +173,12 @@ func (s *server) copy(ctx context.Context, template, name string) error {
 		return fmt.Errorf("connecting to the test server: %w", err)
 	}
 	defer conn.Close(ctx) //nolint:errcheck // the statement has finished
-	_, err = conn.Exec(ctx, fmt.Sprintf("CREATE DATABASE %s TEMPLATE %s",
-		pgx.Identifier{name}.Sanitize(), pgx.Identifier{template}.Sanitize()))
-	if err != nil {
+	create := "CREATE DATABASE " + pgx.Identifier{name}.Sanitize() + " TEMPLATE " + pgx.Identifier{template}.Sanitize()
+	var major int
+	if _, err := fmt.Sscanf(conn.PgConn().ParameterStatus("server_version"), "%d", &major); err == nil && major >= 15 {
+		create += " STRATEGY FILE_COPY" // the default since version 15 also writes the whole template to the WAL
+	}
+	if _, err := conn.Exec(ctx, create); err != nil {
 		return fmt.Errorf("copying the database %q: %w", template, err)
 	}
 	return nil

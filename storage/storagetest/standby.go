@@ -50,28 +50,28 @@ func SharedStandby(t testing.TB) *postgres.Standby {
 	t.Helper()
 	NeedsPostgreSQL(t, "only PostgreSQL has hot standbys")
 	s := running(t)
-	s.replica.start.Do(func() {
+	s.shared.start.Do(func() {
 		// The standby outlives the first test, so it must not use that test's cancellation.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), startTimeout)
 		defer cancel()
-		s.replica.standby, s.replica.err = s.pg.Standby(ctx, postgres.StandbyOptions{Name: "standby_shared_" + random()})
+		s.shared.standby, s.shared.err = s.pg.Standby(ctx, postgres.StandbyOptions{Name: "standby_shared_" + random()})
 	})
-	if s.replica.err != nil {
-		t.Fatalf("starting the tests' standby: %v", s.replica.err)
+	if s.shared.err != nil {
+		t.Fatalf("starting the tests' standby: %v", s.shared.err)
 	}
-	return s.replica.standby
+	return s.shared.standby
 }
 
-// Replica returns the URL of a database on the shared standby. It waits until the database
+// SharedStandbyURL returns the URL of a database on the shared standby. It waits until the database
 // exists there.
-func Replica(t testing.TB, at string) string {
+func SharedStandbyURL(t testing.TB, at string) string {
 	t.Helper()
-	replica := StandbyURL(t, SharedStandby(t), at)
+	onStandby := StandbyURL(t, SharedStandby(t), at)
 	wait.Until(t, "the database exists on the standby", func() bool {
-		conn, err := pgx.Connect(t.Context(), replica)
+		conn, err := pgx.Connect(t.Context(), onStandby)
 		return err == nil && conn.Close(t.Context()) == nil
 	})
-	return replica
+	return onStandby
 }
 
 // stop closes the standby, if it was started.

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 // R58
@@ -17,9 +16,9 @@ func TestKilledImportContinuesAndSecondImportChangesNothing(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	node := storagetest.Open(t, db.url) // a node shares the database with an import, but not its queue
-	stop := jobtest.Load(t, node, 4, 50*time.Millisecond, jobtest.Random(20, 1000))
-	jobtest.KillInTransaction(t, db.url, "INSERT INTO counter_shards SELECT 'marker', g, 0, 0, 1, now() FROM generate_series(0, 255) AS g")
-	require.Zero(t, jobtest.Drift(t, db.conn), "during the import")
+	stop := storagetest.Load(t, node, 4, 50*time.Millisecond, storagetest.RandomSets(20, 1000))
+	storagetest.KillInTransaction(t, db.url, "INSERT INTO counter_shards SELECT 'marker', g, 0, 0, 1, now() FROM generate_series(0, 255) AS g")
+	require.Zero(t, storagetest.Drift(t, db.conn), "during the import")
 
 	storagetest.Exec(t, db.conn, "UPDATE likewise_imports SET started_at = now() - INTERVAL '25 hours'")
 	sum := db.load(largeFile())
@@ -27,7 +26,7 @@ func TestKilledImportContinuesAndSecondImportChangesNothing(t *testing.T) {
 	require.Less(t, sum.Skipped, largeLines)
 	stop()
 	require.Equal(t, largeLines, db.number("SELECT sum(likes) FROM counter_shards WHERE video_id NOT LIKE 'video-%'"))
-	require.Zero(t, jobtest.Drift(t, db.conn))
+	require.Zero(t, storagetest.Drift(t, db.conn))
 
 	const state = "SELECT sum(hashtext(r::TEXT)) + (SELECT count(*) FROM changes) FROM reactions AS r"
 	before := db.number(state)

@@ -19,7 +19,7 @@ import (
 	"unicode/utf8"
 
 	"likewise/storage"
-	"likewise/storage/lists"
+	"likewise/storage/sqlstore"
 )
 
 // fields holds one reaction of an imported or exported file as text: user id, video id, reaction and time.
@@ -171,13 +171,13 @@ func parseTime(text string, now time.Time) (time.Time, error) {
 }
 
 // Export writes the reactions of all pages in the format "csv" or "jsonl". It calls progress for each reaction.
-func Export(file io.Writer, format string, nextPage func(after lists.Entry) ([]lists.Entry, error), progress func()) error {
+func Export(file io.Writer, format string, nextPage func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error), progress func()) error {
 	out, names := bufio.NewWriter(file), fieldNames()
 	table, objects := csv.NewWriter(out), json.NewEncoder(out)
 	if format == "csv" {
 		_ = table.Write(names[:]) // Flush returns the error
 	}
-	err := lists.Walk(nextPage, func(e lists.Entry) error {
+	err := sqlstore.WalkPages(nextPage, func(e sqlstore.ListEntry) error {
 		if e.Reaction == storage.None {
 			return nil
 		}

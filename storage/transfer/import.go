@@ -63,10 +63,11 @@ type Importer struct {
 
 // Summary counts the lines of a file by their result.
 type Summary struct {
-	// Unchanged counts lines for which an equal or newer reaction was already stored. Erased counts lines
-	// that predate the erasure of their user's data. Skipped counts lines that an earlier import of
-	// the file had finished.
-	Changed, Unchanged, Erased, Skipped, Rejected int
+	Changed   int `json:"changed"`
+	Unchanged int `json:"unchanged"` // an equal or newer reaction was already stored
+	Erased    int `json:"erased"`    // the line predates the erasure of its user's data
+	Skipped   int `json:"skipped"`   // an earlier import of the file had finished the line
+	Rejected  int `json:"rejected"`
 }
 
 // run is the state of one import.

@@ -9,15 +9,15 @@ import (
 
 	"likewise/storage"
 	"likewise/storage/guard"
-	"likewise/storage/storagetest/jobtest"
+	"likewise/storage/storagetest"
 )
 
 func TestNegativeImportOverwritesUndoWithoutTimeCheck(t *testing.T) {
 	guard.ImportTime = false
 	t.Cleanup(func() { guard.ImportTime = true })
 	db := newDatabase(t)
-	jobtest.Write(t, db.store, "old-0", "user-0", storage.Like)
-	jobtest.Write(t, db.store, "old-0", "user-0", storage.None)
+	storagetest.Write(t, db.store, "old-0", "user-0", storage.Like)
+	storagetest.Write(t, db.store, "old-0", "user-0", storage.None)
 	db.load(header + "user-0,old-0,1,2020-01-01")
 	require.Equal(t, 1, db.number("SELECT reaction FROM reactions WHERE user_id = 'user-0'"))
 }

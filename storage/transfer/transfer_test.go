@@ -13,23 +13,21 @@ import (
 
 	"likewise/storage"
 	"likewise/storage/erasure"
-	"likewise/storage/lists"
 	"likewise/storage/sqlstore"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 const header = "user_id,video_id,reaction,created_at\n"
 
 // A rate limit also limits the lines of a chunk, so a short file can have two chunks.
 var (
-	largeRate  = jobtest.Size(10_000, 0)
+	largeRate  = storagetest.Size(10_000, 0)
 	largeChunk = cmp.Or(largeRate, chunkLines)
-	largeLines = jobtest.Size(largeChunk+500, 1_000_000)
+	largeLines = storagetest.Size(largeChunk+500, 1_000_000)
 )
 
 func TestMain(m *testing.M) {
-	jobtest.Main(m, func(ctx context.Context, store *sqlstore.Store) {
+	storagetest.MainWithJob(m, func(ctx context.Context, store *sqlstore.Store) {
 		go func() { _ = store.Run(ctx, ctx) }()
 		_, _, _ = importText(ctx, Importer{Store: store, Rate: largeRate}, largeFile())
 	})
@@ -50,7 +48,7 @@ func largeFile() string {
 
 func importText(ctx context.Context, im Importer, text string) (sum Summary, rejected []string, err error) {
 	im.SlotOf = func(v storage.VideoID, u storage.UserID) storage.Slot {
-		return jobtest.Set(string(v), string(u), 0).Slot
+		return storagetest.Set(string(v), string(u), 0).Slot
 	}
 	im.Reject = func(line int, reason error) { rejected = append(rejected, fmt.Sprintf("%d %.10s", line, reason)) }
 	im.Progress = func(int64, int64) {}
@@ -70,7 +68,7 @@ func newDatabase(tb testing.TB) database {
 	return database{tb, url, storagetest.Open(tb, url), storagetest.Conn(tb, url)}
 }
 
-func (db database) number(sql string) int { return int(jobtest.Number(db, db.conn, sql)) }
+func (db database) number(sql string) int { return int(storagetest.Number(db, db.conn, sql)) }
 
 func (db database) load(text string, wantRejected ...string) Summary {
 	sum, rejected, err := importText(db.Context(), Importer{Store: db.store}, text)
@@ -81,8 +79,10 @@ func (db database) load(text string, wantRejected ...string) Summary {
 
 func (db database) export(format string) string {
 	var out strings.Builder
-	jobtest.AwaitSnapshot(db, db.store.DB)
-	require.NoError(db, Export(&out, format, func(after lists.Entry) ([]lists.Entry, error) { return lists.All(db.Context(), db.store, after) }, func() {}))
+	storagetest.AwaitSnapshot(db, db.store.DB)
+	require.NoError(db, Export(&out, format, func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) {
+		return db.store.ListAll(db.Context(), after)
+	}, func() {}))
 	return out.String()
 }
 
@@ -90,8 +90,8 @@ func (db database) export(format string) string {
 func TestNewestReactionUndoAndErasureWinAgainstFile(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	jobtest.Write(t, db.store, "cat", "undone", storage.Like)
-	jobtest.Write(t, db.store, "cat", "undone", storage.None)
+	storagetest.Write(t, db.store, "cat", "undone", storage.Like)
+	storagetest.Write(t, db.store, "cat", "undone", storage.None)
 	_, err := erasure.Request(t.Context(), db.store, "erased", func(erasure.Receipt) {})
 	require.NoError(t, err)
 	const file = header + "undone,cat,1,2020-01-01\nerased,cat,1,2020-01-01\n"
@@ -116,7 +116,7 @@ func TestErasureAndRestoreDuringChunkAreNoticed(t *testing.T) {
 		_, _, err := importText(t.Context(), Importer{Store: db.store}, header+"ann,cat,1,2020-01-01")
 		failed <- err
 	}()
-	jobtest.UntilBlocking(t, db.conn)
+	storagetest.UntilBlocking(t, db.conn)
 	_, err := erasure.Request(t.Context(), db.store, "ann", func(erasure.Receipt) {})
 	require.NoError(t, err)
 	storagetest.Exec(t, storagetest.Conn(t, db.url), "UPDATE erasures SET user_id = '', undo_all = false; TRUNCATE counter_shards") // TRUNCATE changes the identity, as a restore does

@@ -14,8 +14,8 @@ import (
 
 	"likewise/storage"
 	"likewise/storage/guard"
-	"likewise/storage/pooler"
 	"likewise/storage/sqldb"
+	"likewise/storage/sqldb/pgsession"
 )
 
 // Runner runs single transactions. It does not retry.
@@ -163,7 +163,7 @@ func (a *Runner) lockAndRead(ctx context.Context, conn *pgxpool.Conn, texts sqld
 	batch.Queue(a.db.SQL.Traits.Begin)
 	snap.queueFirst(batch, texts, keys)
 	a.db.Primary.Queue(batch, &snap.identity)
-	if err := pooler.SendBatch(ctx, conn.Conn(), batch); err != nil {
+	if err := pgsession.SendBatch(ctx, conn.Conn(), batch); err != nil {
 		return snapshot{}, err
 	}
 	if guard.ExactHeads && len(snap.heads) != len(keys.slots) {
@@ -259,7 +259,7 @@ func (a *Runner) UnlockedSlots(ctx context.Context, slots []storage.Slot) ([]sto
 	var free []storage.Slot
 	batch := &pgx.Batch{}
 	batch.Queue(texts["find_free_heads"], slots).Query(sqldb.AppendTo(&free, pgx.RowTo[storage.Slot]))
-	if err := pooler.SendBatch(ctx, conn.Conn(), batch); err != nil {
+	if err := pgsession.SendBatch(ctx, conn.Conn(), batch); err != nil {
 		return nil, fmt.Errorf("find unlocked heads: %w", err)
 	}
 	return free, nil

@@ -93,8 +93,8 @@ tests:
           - {labels: '{alertname="LikewisePanics"}', value: 1}
           - {labels: '{alertname="LikewiseCountsAreOld"}', value: 1}
           - {labels: '{alertname="LikewiseCountLoadsFail"}', value: 1}
-          - {labels: '{alertname="LikewiseCopyLags"}', value: 1}
-          - {labels: '{alertname="LikewiseCopyIsOfNoUse"}', value: 1}
+          - {labels: '{alertname="LikewiseFollowerLags"}', value: 1}
+          - {labels: '{alertname="LikewiseFollowerUnusable"}', value: 1}
           - {labels: '{alertname="LikewiseHeartbeatFails"}', value: 1}
           - {labels: '{alertname="LikewiseClockSetBack"}', value: 1}
           - {labels: '{alertname="LikewiseNodeNameTwice"}', value: 1}

@@ -74,7 +74,7 @@ spec:
           image: likewise
           args: [migrate]
           env:
-            - {name: LIKEWISE_DIALECT, value: cockroach}
+            - {name: LIKEWISE_DB, value: cockroach}
             - {name: LIKEWISE_REGIONS, value: "eu,us,ap"}
             - {name: LIKEWISE_SURVIVE, value: region}
             - {name: LIKEWISE_ROLES, value: "true"}

@@ -30,8 +30,8 @@ type Config struct {
 	// DatabaseURLOf, if set, returns the database URL that a node uses instead of DatabaseURL, such as the URL of a
 	// proxy.
 	DatabaseURLOf func(node string) string
-	// ReplicaURLOf returns the URL of the replica from which a region's nodes read counts, or "" for no replica.
-	ReplicaURLOf func(region string) string
+	// FollowerURLOf returns the --follower-url of a region's nodes, or "" for no follower.
+	FollowerURLOf func(region string) string
 	// BinaryOf returns the absolute path of a node's binary, or "" to use Binary.
 	BinaryOf func(node string) string
 	// EnvOf returns a node's extra environment variables. They override Env.

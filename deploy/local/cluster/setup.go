@@ -85,8 +85,8 @@ func (c *Cluster) newNode(ctx context.Context, name, region string) (*Node, erro
 		Env:    c.environment(cmp.Or(callOptional(c.config.DatabaseURLOf, name), c.config.DatabaseURL)),
 		Within: host.Within,
 	}
-	if url := callOptional(c.config.ReplicaURLOf, region); url != "" {
-		n.spec.Env = append(n.spec.Env, "LIKEWISE_REPLICA_URL="+url)
+	if url := callOptional(c.config.FollowerURLOf, region); url != "" {
+		n.spec.Env = append(n.spec.Env, "LIKEWISE_FOLLOWER_URL="+url)
 	}
 	if c.config.JWTSecret == "" {
 		n.spec.Args = append(n.spec.Args, "--dev-secret")

@@ -48,6 +48,9 @@ type Options struct {
 	DataDir string
 	// Durability is Durable by default.
 	Durability Durability
+	// CacheInitdb saves a second at the start: a temporary data folder is a copy of a cached result of initdb.
+	// All such servers of one account have the same password and system identifier. CacheInitdb has no effect with DataDir.
+	CacheInitdb bool
 	// MaxConnections is 300 by default, which is enough for six nodes and the demo.
 	MaxConnections int
 	// Settings are more server settings, such as "deadlock_timeout". [Server.Set] cannot override them.

@@ -81,7 +81,7 @@ func searchPath() (dirs []string) {
 	return dirs
 }
 
-// cacheDir returns the folder for downloaded programs. It avoids root's home folder,
+// cacheDir returns the folder for downloaded programs and cached results of initdb. It avoids root's home folder,
 // because the unprivileged account that runs PostgreSQL cannot enter that folder.
 func cacheDir() string {
 	home, err := os.UserHomeDir()

@@ -86,11 +86,7 @@ func (s *Server) start(ctx context.Context) (err error) {
 		return err
 	}
 	if s.data.major == 0 {
-		var flags []string
-		if s.options.DataDir == "" || s.options.Durability != Durable {
-			flags = []string{"--no-sync"} // the sync takes seconds on a busy disk
-		}
-		if err := s.data.initialize(ctx, s.programs, s.temp.path, flags...); err != nil {
+		if err := s.initialize(ctx); err != nil {
 			return err
 		}
 	}
@@ -98,6 +94,18 @@ func (s *Server) start(ctx context.Context) (err error) {
 		return err
 	}
 	return s.launch(ctx)
+}
+
+// initialize fills the empty data folder.
+func (s *Server) initialize(ctx context.Context) error {
+	switch temporary := s.options.DataDir == ""; {
+	case temporary && s.options.CacheInitdb:
+		return s.data.initializeFromCache(ctx, s.programs, s.temp.path)
+	case temporary || s.options.Durability != Durable:
+		return s.data.initialize(ctx, s.programs, s.temp.path, "--no-sync") // the sync takes seconds on a busy disk
+	default:
+		return s.data.initialize(ctx, s.programs, s.temp.path)
+	}
 }
 
 // prepareDataPath returns the path of the data folder. It mounts the tmpfs if Options.DiskSize is set.

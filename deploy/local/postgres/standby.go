@@ -26,7 +26,7 @@ type StandbyOptions struct {
 	LogFile string
 }
 
-// Standby is a hot standby: a read-only replica that streams its primary's WAL.
+// Standby is a hot standby: a read-only server that streams its primary's WAL.
 // Its methods are safe for concurrent use.
 //
 // While the primary is unreachable, the standby keeps answering reads and keeps reconnecting.

@@ -181,7 +181,7 @@ scenario('Repair: a changed count and a deleted count are corrected and recorded
     await press(button(name));
     await shows('#repair figcaption', /UPDATE|DELETE|corrected/);
     await picture('#repair', 'repair', 600);
-    await shows('#audit tr:first-child .r', new RegExp(`^${correction}$`));
+    await shows('#repairs tr:first-child .r', new RegExp(`^${correction}$`));
     await shows('#balance:not(.differs) .num', /^216\|216$/);
   }
   await press(button('Check now'));
@@ -205,7 +205,7 @@ for (const [width, colorScheme] of [[375, 'light'], [1440, 'dark']]) {
       ['#three', button('Like', user('Ivo, Asia')), 'Space', /Asia after/],
       ['#break', button('Two devices'), 'Space', /Likewise 0/],
       ['#hot', page.locator('#clients'), 'ArrowLeft', /With 64 clients/],
-      ['#regions', page.locator('#who'), 'ArrowDown', /Ben's like.*committed/],
+      ['#regions', page.locator('#user'), 'ArrowDown', /Ben's like.*committed/],
       ['#repair', button('Check now'), 'Space', /was right/],
     ]) {
       await press(control, key);

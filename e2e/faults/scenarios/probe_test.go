@@ -163,7 +163,7 @@ func (p *probe) awaitFreshCounts(limit time.Duration, nodes []*cluster.Node) {
 	p.awaitCounts(limit, nodes, "fresh counts", runner.IsFresh)
 }
 
-func (p *probe) awaitReplicaReads(limit time.Duration, nodes []*cluster.Node) {
+func (p *probe) awaitFollowerReads(limit time.Duration, nodes []*cluster.Node) {
 	p.awaitCounts(limit, nodes, "counts from its standby", func(c *likewisev1.Counts) bool {
 		return c.GetSource() == likewisev1.CountSource_FOLLOWER
 	})

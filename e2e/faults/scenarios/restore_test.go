@@ -49,7 +49,7 @@ func runRestore(s *runner.ScenarioContext) {
 
 	p.awaitExactLikes(dumpedLikes)
 	p.addLikes(1, dumpedLikes+1)
-	p.awaitReplicaReads(databaseRecovery, s.NodesOutside(runner.PrimaryRegion))
+	p.awaitFollowerReads(databaseRecovery, s.NodesOutside(runner.PrimaryRegion))
 	s.AwaitAckedWrites(500)
 }
 

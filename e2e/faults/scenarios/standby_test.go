@@ -14,8 +14,8 @@ const (
 	standbyFaultDuration = 6 * time.Second
 	// freshCountsLimit is the time in which a node must show fresh counts, during and after a fault of its standby.
 	freshCountsLimit = 5 * time.Second
-	// replicaReadsLimit is the time in which a healed standby must start, catch up and serve reads again.
-	replicaReadsLimit = 15 * time.Second
+	// followerReadsLimit is the time in which a healed standby must start, catch up and serve reads again.
+	followerReadsLimit = 15 * time.Second
 )
 
 var standbyScenarios = []runner.Scenario{
@@ -56,7 +56,7 @@ func standbyScenario(name, invariant string, newFault func(s *runner.ScenarioCon
 				},
 			)
 			p.awaitFreshCounts(freshCountsLimit, s.Nodes())
-			p.awaitReplicaReads(replicaReadsLimit, readers)
+			p.awaitFollowerReads(followerReadsLimit, readers)
 		},
 	}
 }
@@ -68,9 +68,9 @@ func pauseReplay(s *runner.ScenarioContext, region string) runner.Fault {
 		Proof: func(context.Context) (string, error) {
 			lag := s.Metric(s.T, s.NodesIn(region)[0], "likewise_storage_follower_lag_seconds")
 			if lag < standbyFaultDuration.Seconds()/2 {
-				return "", fmt.Errorf("the replica lag is only %.1f s", lag)
+				return "", fmt.Errorf("the standby's lag is only %.1f s", lag)
 			}
-			return fmt.Sprintf("the replica lag is %.1f s", lag), nil
+			return fmt.Sprintf("the standby's lag is %.1f s", lag), nil
 		},
 		Heal: s.Standby(region).ResumeReplay,
 	}

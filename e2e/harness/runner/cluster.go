@@ -108,7 +108,7 @@ func (c *Cluster) start(options Options) {
 	c.startDatabases(t, config)
 	nodes := cluster.Config{
 		Regions: Regions(), HostOf: c.hostOf, Counting: options.Counting, Dir: filepath.Join(c.dir, "nodes"),
-		DatabaseURL: c.socketURL(t), DatabaseURLOf: func(node string) string { return c.nodeURL(t, node) }, ReplicaURLOf: c.replicaURL,
+		DatabaseURL: c.socketURL(t), DatabaseURLOf: func(node string) string { return c.nodeURL(t, node) }, FollowerURLOf: c.standbyURL,
 		// Tombstones and change log entries expire quickly, so that scenarios also exercise the jobs that delete them.
 		// Idempotency keys last longer than a scenario, because a node must recognize any request that a client
 		// repeats.

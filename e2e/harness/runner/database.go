@@ -100,7 +100,7 @@ func (c *Cluster) nodeURL(t testing.TB, node string) string {
 		u.Host = proxy.Addr()
 	}
 	for _, region := range StandbyRegions() {
-		u.Host += "," + parseURL(t, c.replicaURL(region)).Host
+		u.Host += "," + parseURL(t, c.standbyURL(region)).Host
 	}
 	query := u.Query()
 	query.Set("target_session_attrs", "read-write")
@@ -108,7 +108,7 @@ func (c *Cluster) nodeURL(t testing.TB, node string) string {
 	return u.String()
 }
 
-func (c *Cluster) replicaURL(region string) string {
+func (c *Cluster) standbyURL(region string) string {
 	if standby := c.standbys[region]; standby != nil {
 		return standby.URL(Database)
 	}

@@ -152,6 +152,186 @@ func (x *SetVideoStateResponse) GetGeneration() int64 {
 	return 0
 }
 
+// ListVideoStatesRequest asks for one page of videos.
+type ListVideoStatesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// If set, the page has exactly this video, even if its state has never changed.
+	VideoId string `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
+	// The maximum number of videos on the page: 1 to 1,000. The default, 0, means 100.
+	PageSize int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The next_page_token of the previous page, or empty for the first page.
+	PageToken     string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListVideoStatesRequest) Reset() {
+	*x = ListVideoStatesRequest{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListVideoStatesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListVideoStatesRequest) ProtoMessage() {}
+
+func (x *ListVideoStatesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListVideoStatesRequest.ProtoReflect.Descriptor instead.
+func (*ListVideoStatesRequest) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ListVideoStatesRequest) GetVideoId() string {
+	if x != nil {
+		return x.VideoId
+	}
+	return ""
+}
+
+func (x *ListVideoStatesRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListVideoStatesRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+// ListVideoStatesResponse is one page of videos.
+type ListVideoStatesResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Videos []*ListedVideo         `protobuf:"bytes,1,rep,name=videos,proto3" json:"videos,omitempty"`
+	// The page_token for the next page. It is empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListVideoStatesResponse) Reset() {
+	*x = ListVideoStatesResponse{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListVideoStatesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListVideoStatesResponse) ProtoMessage() {}
+
+func (x *ListVideoStatesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListVideoStatesResponse.ProtoReflect.Descriptor instead.
+func (*ListVideoStatesResponse) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ListVideoStatesResponse) GetVideos() []*ListedVideo {
+	if x != nil {
+		return x.Videos
+	}
+	return nil
+}
+
+func (x *ListVideoStatesResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+// ListedVideo is a video and its current state.
+type ListedVideo struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	VideoId string                 `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
+	State   VideoState             `protobuf:"varint,2,opt,name=state,proto3,enum=likewise.v1.VideoState" json:"state,omitempty"`
+	// The time of the last change of the state. It is unset if the state has never changed.
+	UpdatedAt     *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListedVideo) Reset() {
+	*x = ListedVideo{}
+	mi := &file_likewise_v1_admin_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListedVideo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListedVideo) ProtoMessage() {}
+
+func (x *ListedVideo) ProtoReflect() protoreflect.Message {
+	mi := &file_likewise_v1_admin_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListedVideo.ProtoReflect.Descriptor instead.
+func (*ListedVideo) Descriptor() ([]byte, []int) {
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ListedVideo) GetVideoId() string {
+	if x != nil {
+		return x.VideoId
+	}
+	return ""
+}
+
+func (x *ListedVideo) GetState() VideoState {
+	if x != nil {
+		return x.State
+	}
+	return VideoState_VIDEO_STATE_UNSPECIFIED
+}
+
+func (x *ListedVideo) GetUpdatedAt() *timestamppb.Timestamp {
+	if x != nil {
+		return x.UpdatedAt
+	}
+	return nil
+}
+
 // VerifyVideoRequest names the video to verify.
 type VerifyVideoRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -163,7 +343,7 @@ type VerifyVideoRequest struct {
 
 func (x *VerifyVideoRequest) Reset() {
 	*x = VerifyVideoRequest{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[2]
+	mi := &file_likewise_v1_admin_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -175,7 +355,7 @@ func (x *VerifyVideoRequest) String() string {
 func (*VerifyVideoRequest) ProtoMessage() {}
 
 func (x *VerifyVideoRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[2]
+	mi := &file_likewise_v1_admin_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -188,7 +368,7 @@ func (x *VerifyVideoRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyVideoRequest.ProtoReflect.Descriptor instead.
 func (*VerifyVideoRequest) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{2}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *VerifyVideoRequest) GetVideoId() string {
@@ -218,7 +398,7 @@ type VerifyVideoResponse struct {
 
 func (x *VerifyVideoResponse) Reset() {
 	*x = VerifyVideoResponse{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[3]
+	mi := &file_likewise_v1_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -230,7 +410,7 @@ func (x *VerifyVideoResponse) String() string {
 func (*VerifyVideoResponse) ProtoMessage() {}
 
 func (x *VerifyVideoResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[3]
+	mi := &file_likewise_v1_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -243,7 +423,7 @@ func (x *VerifyVideoResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyVideoResponse.ProtoReflect.Descriptor instead.
 func (*VerifyVideoResponse) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{3}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *VerifyVideoResponse) GetShown() *Counts {
@@ -285,7 +465,7 @@ type Tally struct {
 
 func (x *Tally) Reset() {
 	*x = Tally{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[4]
+	mi := &file_likewise_v1_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -297,7 +477,7 @@ func (x *Tally) String() string {
 func (*Tally) ProtoMessage() {}
 
 func (x *Tally) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[4]
+	mi := &file_likewise_v1_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -310,7 +490,7 @@ func (x *Tally) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tally.ProtoReflect.Descriptor instead.
 func (*Tally) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{4}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Tally) GetLikes() int64 {
@@ -345,7 +525,7 @@ type Drift struct {
 
 func (x *Drift) Reset() {
 	*x = Drift{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[5]
+	mi := &file_likewise_v1_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -357,7 +537,7 @@ func (x *Drift) String() string {
 func (*Drift) ProtoMessage() {}
 
 func (x *Drift) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[5]
+	mi := &file_likewise_v1_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -370,7 +550,7 @@ func (x *Drift) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drift.ProtoReflect.Descriptor instead.
 func (*Drift) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{5}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Drift) GetCounterSlot() int64 {
@@ -416,7 +596,7 @@ type ListAuditsRequest struct {
 
 func (x *ListAuditsRequest) Reset() {
 	*x = ListAuditsRequest{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[6]
+	mi := &file_likewise_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -428,7 +608,7 @@ func (x *ListAuditsRequest) String() string {
 func (*ListAuditsRequest) ProtoMessage() {}
 
 func (x *ListAuditsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[6]
+	mi := &file_likewise_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -441,7 +621,7 @@ func (x *ListAuditsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditsRequest) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListAuditsRequest) GetVideoId() string {
@@ -477,7 +657,7 @@ type ListAuditsResponse struct {
 
 func (x *ListAuditsResponse) Reset() {
 	*x = ListAuditsResponse{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[7]
+	mi := &file_likewise_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -489,7 +669,7 @@ func (x *ListAuditsResponse) String() string {
 func (*ListAuditsResponse) ProtoMessage() {}
 
 func (x *ListAuditsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[7]
+	mi := &file_likewise_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -502,7 +682,7 @@ func (x *ListAuditsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditsResponse) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListAuditsResponse) GetAudits() []*Audit {
@@ -535,7 +715,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[8]
+	mi := &file_likewise_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -547,7 +727,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[8]
+	mi := &file_likewise_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -560,7 +740,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Audit) GetVideoId() string {
@@ -606,7 +786,7 @@ type ListReactionsRequest struct {
 
 func (x *ListReactionsRequest) Reset() {
 	*x = ListReactionsRequest{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[9]
+	mi := &file_likewise_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -618,7 +798,7 @@ func (x *ListReactionsRequest) String() string {
 func (*ListReactionsRequest) ProtoMessage() {}
 
 func (x *ListReactionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[9]
+	mi := &file_likewise_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -631,7 +811,7 @@ func (x *ListReactionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReactionsRequest.ProtoReflect.Descriptor instead.
 func (*ListReactionsRequest) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListReactionsRequest) GetVideoId() string {
@@ -667,7 +847,7 @@ type ListReactionsResponse struct {
 
 func (x *ListReactionsResponse) Reset() {
 	*x = ListReactionsResponse{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[10]
+	mi := &file_likewise_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -679,7 +859,7 @@ func (x *ListReactionsResponse) String() string {
 func (*ListReactionsResponse) ProtoMessage() {}
 
 func (x *ListReactionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[10]
+	mi := &file_likewise_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -692,7 +872,7 @@ func (x *ListReactionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReactionsResponse.ProtoReflect.Descriptor instead.
 func (*ListReactionsResponse) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListReactionsResponse) GetReactions() []*ListedReaction {
@@ -720,7 +900,7 @@ type EraseUserRequest struct {
 
 func (x *EraseUserRequest) Reset() {
 	*x = EraseUserRequest{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[11]
+	mi := &file_likewise_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -732,7 +912,7 @@ func (x *EraseUserRequest) String() string {
 func (*EraseUserRequest) ProtoMessage() {}
 
 func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[11]
+	mi := &file_likewise_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -745,7 +925,7 @@ func (x *EraseUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserRequest.ProtoReflect.Descriptor instead.
 func (*EraseUserRequest) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *EraseUserRequest) GetUserId() string {
@@ -771,7 +951,7 @@ type EraseUserResponse struct {
 
 func (x *EraseUserResponse) Reset() {
 	*x = EraseUserResponse{}
-	mi := &file_likewise_v1_admin_proto_msgTypes[12]
+	mi := &file_likewise_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -783,7 +963,7 @@ func (x *EraseUserResponse) String() string {
 func (*EraseUserResponse) ProtoMessage() {}
 
 func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_likewise_v1_admin_proto_msgTypes[12]
+	mi := &file_likewise_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -796,7 +976,7 @@ func (x *EraseUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EraseUserResponse.ProtoReflect.Descriptor instead.
 func (*EraseUserResponse) Descriptor() ([]byte, []int) {
-	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *EraseUserResponse) GetCutoff() *timestamppb.Timestamp {
@@ -836,7 +1016,24 @@ const file_likewise_v1_admin_proto_rawDesc = "" +
 	"\achanged\x18\x03 \x01(\bR\achanged\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x04 \x01(\x03R\n" +
-	"generation\"\xb8\x01\n" +
+	"generation\"\xaf\x03\n" +
+	"\x16ListVideoStatesRequest\x12\xa1\x01\n" +
+	"\bvideo_id\x18\x01 \x01(\tB\x85\x01\xbaH\x81\x01\xba\x01~\n" +
+	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{0,128}$')R\avideoId\x12\\\n" +
+	"\tpage_size\x18\x02 \x01(\x05B?\xbaH<\xba\x019\n" +
+	"\tpage_size\x12\x11must be 0 to 1000\x1a\x19this >= 0 && this <= 1000R\bpageSize\x12\x92\x01\n" +
+	"\n" +
+	"page_token\x18\x03 \x01(\tBs\xbaHp\xba\x01m\n" +
+	"\n" +
+	"page_token\x12/must be the next_page_token of an earlier reply\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{0,128}$')R\tpageToken\"s\n" +
+	"\x17ListVideoStatesResponse\x120\n" +
+	"\x06videos\x18\x01 \x03(\v2\x18.likewise.v1.ListedVideoR\x06videos\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x92\x01\n" +
+	"\vListedVideo\x12\x19\n" +
+	"\bvideo_id\x18\x01 \x01(\tR\avideoId\x12-\n" +
+	"\x05state\x18\x02 \x01(\x0e2\x17.likewise.v1.VideoStateR\x05state\x129\n" +
+	"\n" +
+	"updated_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tupdatedAt\"\xb8\x01\n" +
 	"\x12VerifyVideoRequest\x12\xa1\x01\n" +
 	"\bvideo_id\x18\x01 \x01(\tB\x85\x01\xbaH\x81\x01\xba\x01~\n" +
 	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{1,128}$')R\avideoId\"\xc6\x01\n" +
@@ -883,9 +1080,10 @@ const file_likewise_v1_admin_proto_rawDesc = "" +
 	"\x11EraseUserResponse\x122\n" +
 	"\x06cutoff\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x06cutoff\x12F\n" +
 	"\x11id_retained_until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x0fidRetainedUntil\x12\x18\n" +
-	"\awarning\x18\x03 \x01(\tR\awarning2\xa7\x04\n" +
+	"\awarning\x18\x03 \x01(\tR\awarning2\x8a\x05\n" +
 	"\fAdminService\x12~\n" +
-	"\rSetVideoState\x12!.likewise.v1.SetVideoStateRequest\x1a\".likewise.v1.SetVideoStateResponse\"&\x82\xd3\xe4\x93\x02 :\x01*\x1a\x1b/v1/videos/{video_id}/state\x12U\n" +
+	"\rSetVideoState\x12!.likewise.v1.SetVideoStateRequest\x1a\".likewise.v1.SetVideoStateResponse\"&\x82\xd3\xe4\x93\x02 :\x01*\x1a\x1b/v1/videos/{video_id}/state\x12a\n" +
+	"\x0fListVideoStates\x12#.likewise.v1.ListVideoStatesRequest\x1a$.likewise.v1.ListVideoStatesResponse\"\x03\x90\x02\x01\x12U\n" +
 	"\vVerifyVideo\x12\x1f.likewise.v1.VerifyVideoRequest\x1a .likewise.v1.VerifyVideoResponse\"\x03\x90\x02\x01\x12\x82\x01\n" +
 	"\rListReactions\x12!.likewise.v1.ListReactionsRequest\x1a\".likewise.v1.ListReactionsResponse\"*\x82\xd3\xe4\x93\x02!\x12\x1f/v1/videos/{video_id}/reactions\x90\x02\x01\x12g\n" +
 	"\tEraseUser\x12\x1d.likewise.v1.EraseUserRequest\x1a\x1e.likewise.v1.EraseUserResponse\"\x1b\x82\xd3\xe4\x93\x02\x15*\x13/v1/users/{user_id}\x12R\n" +
@@ -904,57 +1102,65 @@ func file_likewise_v1_admin_proto_rawDescGZIP() []byte {
 	return file_likewise_v1_admin_proto_rawDescData
 }
 
-var file_likewise_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_likewise_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_likewise_v1_admin_proto_goTypes = []any{
-	(*SetVideoStateRequest)(nil),  // 0: likewise.v1.SetVideoStateRequest
-	(*SetVideoStateResponse)(nil), // 1: likewise.v1.SetVideoStateResponse
-	(*VerifyVideoRequest)(nil),    // 2: likewise.v1.VerifyVideoRequest
-	(*VerifyVideoResponse)(nil),   // 3: likewise.v1.VerifyVideoResponse
-	(*Tally)(nil),                 // 4: likewise.v1.Tally
-	(*Drift)(nil),                 // 5: likewise.v1.Drift
-	(*ListAuditsRequest)(nil),     // 6: likewise.v1.ListAuditsRequest
-	(*ListAuditsResponse)(nil),    // 7: likewise.v1.ListAuditsResponse
-	(*Audit)(nil),                 // 8: likewise.v1.Audit
-	(*ListReactionsRequest)(nil),  // 9: likewise.v1.ListReactionsRequest
-	(*ListReactionsResponse)(nil), // 10: likewise.v1.ListReactionsResponse
-	(*EraseUserRequest)(nil),      // 11: likewise.v1.EraseUserRequest
-	(*EraseUserResponse)(nil),     // 12: likewise.v1.EraseUserResponse
-	(VideoState)(0),               // 13: likewise.v1.VideoState
-	(*Counts)(nil),                // 14: likewise.v1.Counts
-	(*timestamppb.Timestamp)(nil), // 15: google.protobuf.Timestamp
-	(*ListedReaction)(nil),        // 16: likewise.v1.ListedReaction
+	(*SetVideoStateRequest)(nil),    // 0: likewise.v1.SetVideoStateRequest
+	(*SetVideoStateResponse)(nil),   // 1: likewise.v1.SetVideoStateResponse
+	(*ListVideoStatesRequest)(nil),  // 2: likewise.v1.ListVideoStatesRequest
+	(*ListVideoStatesResponse)(nil), // 3: likewise.v1.ListVideoStatesResponse
+	(*ListedVideo)(nil),             // 4: likewise.v1.ListedVideo
+	(*VerifyVideoRequest)(nil),      // 5: likewise.v1.VerifyVideoRequest
+	(*VerifyVideoResponse)(nil),     // 6: likewise.v1.VerifyVideoResponse
+	(*Tally)(nil),                   // 7: likewise.v1.Tally
+	(*Drift)(nil),                   // 8: likewise.v1.Drift
+	(*ListAuditsRequest)(nil),       // 9: likewise.v1.ListAuditsRequest
+	(*ListAuditsResponse)(nil),      // 10: likewise.v1.ListAuditsResponse
+	(*Audit)(nil),                   // 11: likewise.v1.Audit
+	(*ListReactionsRequest)(nil),    // 12: likewise.v1.ListReactionsRequest
+	(*ListReactionsResponse)(nil),   // 13: likewise.v1.ListReactionsResponse
+	(*EraseUserRequest)(nil),        // 14: likewise.v1.EraseUserRequest
+	(*EraseUserResponse)(nil),       // 15: likewise.v1.EraseUserResponse
+	(VideoState)(0),                 // 16: likewise.v1.VideoState
+	(*timestamppb.Timestamp)(nil),   // 17: google.protobuf.Timestamp
+	(*Counts)(nil),                  // 18: likewise.v1.Counts
+	(*ListedReaction)(nil),          // 19: likewise.v1.ListedReaction
 }
 var file_likewise_v1_admin_proto_depIdxs = []int32{
-	13, // 0: likewise.v1.SetVideoStateRequest.state:type_name -> likewise.v1.VideoState
-	13, // 1: likewise.v1.SetVideoStateResponse.state:type_name -> likewise.v1.VideoState
-	13, // 2: likewise.v1.SetVideoStateResponse.previous_state:type_name -> likewise.v1.VideoState
-	14, // 3: likewise.v1.VerifyVideoResponse.shown:type_name -> likewise.v1.Counts
-	4,  // 4: likewise.v1.VerifyVideoResponse.stored:type_name -> likewise.v1.Tally
-	4,  // 5: likewise.v1.VerifyVideoResponse.recount:type_name -> likewise.v1.Tally
-	5,  // 6: likewise.v1.VerifyVideoResponse.drifts:type_name -> likewise.v1.Drift
-	4,  // 7: likewise.v1.Drift.stored:type_name -> likewise.v1.Tally
-	4,  // 8: likewise.v1.Drift.recount:type_name -> likewise.v1.Tally
-	8,  // 9: likewise.v1.ListAuditsResponse.audits:type_name -> likewise.v1.Audit
-	5,  // 10: likewise.v1.Audit.drift:type_name -> likewise.v1.Drift
-	15, // 11: likewise.v1.Audit.time:type_name -> google.protobuf.Timestamp
-	16, // 12: likewise.v1.ListReactionsResponse.reactions:type_name -> likewise.v1.ListedReaction
-	15, // 13: likewise.v1.EraseUserResponse.cutoff:type_name -> google.protobuf.Timestamp
-	15, // 14: likewise.v1.EraseUserResponse.id_retained_until:type_name -> google.protobuf.Timestamp
-	0,  // 15: likewise.v1.AdminService.SetVideoState:input_type -> likewise.v1.SetVideoStateRequest
-	2,  // 16: likewise.v1.AdminService.VerifyVideo:input_type -> likewise.v1.VerifyVideoRequest
-	9,  // 17: likewise.v1.AdminService.ListReactions:input_type -> likewise.v1.ListReactionsRequest
-	11, // 18: likewise.v1.AdminService.EraseUser:input_type -> likewise.v1.EraseUserRequest
-	6,  // 19: likewise.v1.AdminService.ListAudits:input_type -> likewise.v1.ListAuditsRequest
-	1,  // 20: likewise.v1.AdminService.SetVideoState:output_type -> likewise.v1.SetVideoStateResponse
-	3,  // 21: likewise.v1.AdminService.VerifyVideo:output_type -> likewise.v1.VerifyVideoResponse
-	10, // 22: likewise.v1.AdminService.ListReactions:output_type -> likewise.v1.ListReactionsResponse
-	12, // 23: likewise.v1.AdminService.EraseUser:output_type -> likewise.v1.EraseUserResponse
-	7,  // 24: likewise.v1.AdminService.ListAudits:output_type -> likewise.v1.ListAuditsResponse
-	20, // [20:25] is the sub-list for method output_type
-	15, // [15:20] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	16, // 0: likewise.v1.SetVideoStateRequest.state:type_name -> likewise.v1.VideoState
+	16, // 1: likewise.v1.SetVideoStateResponse.state:type_name -> likewise.v1.VideoState
+	16, // 2: likewise.v1.SetVideoStateResponse.previous_state:type_name -> likewise.v1.VideoState
+	4,  // 3: likewise.v1.ListVideoStatesResponse.videos:type_name -> likewise.v1.ListedVideo
+	16, // 4: likewise.v1.ListedVideo.state:type_name -> likewise.v1.VideoState
+	17, // 5: likewise.v1.ListedVideo.updated_at:type_name -> google.protobuf.Timestamp
+	18, // 6: likewise.v1.VerifyVideoResponse.shown:type_name -> likewise.v1.Counts
+	7,  // 7: likewise.v1.VerifyVideoResponse.stored:type_name -> likewise.v1.Tally
+	7,  // 8: likewise.v1.VerifyVideoResponse.recount:type_name -> likewise.v1.Tally
+	8,  // 9: likewise.v1.VerifyVideoResponse.drifts:type_name -> likewise.v1.Drift
+	7,  // 10: likewise.v1.Drift.stored:type_name -> likewise.v1.Tally
+	7,  // 11: likewise.v1.Drift.recount:type_name -> likewise.v1.Tally
+	11, // 12: likewise.v1.ListAuditsResponse.audits:type_name -> likewise.v1.Audit
+	8,  // 13: likewise.v1.Audit.drift:type_name -> likewise.v1.Drift
+	17, // 14: likewise.v1.Audit.time:type_name -> google.protobuf.Timestamp
+	19, // 15: likewise.v1.ListReactionsResponse.reactions:type_name -> likewise.v1.ListedReaction
+	17, // 16: likewise.v1.EraseUserResponse.cutoff:type_name -> google.protobuf.Timestamp
+	17, // 17: likewise.v1.EraseUserResponse.id_retained_until:type_name -> google.protobuf.Timestamp
+	0,  // 18: likewise.v1.AdminService.SetVideoState:input_type -> likewise.v1.SetVideoStateRequest
+	2,  // 19: likewise.v1.AdminService.ListVideoStates:input_type -> likewise.v1.ListVideoStatesRequest
+	5,  // 20: likewise.v1.AdminService.VerifyVideo:input_type -> likewise.v1.VerifyVideoRequest
+	12, // 21: likewise.v1.AdminService.ListReactions:input_type -> likewise.v1.ListReactionsRequest
+	14, // 22: likewise.v1.AdminService.EraseUser:input_type -> likewise.v1.EraseUserRequest
+	9,  // 23: likewise.v1.AdminService.ListAudits:input_type -> likewise.v1.ListAuditsRequest
+	1,  // 24: likewise.v1.AdminService.SetVideoState:output_type -> likewise.v1.SetVideoStateResponse
+	3,  // 25: likewise.v1.AdminService.ListVideoStates:output_type -> likewise.v1.ListVideoStatesResponse
+	6,  // 26: likewise.v1.AdminService.VerifyVideo:output_type -> likewise.v1.VerifyVideoResponse
+	13, // 27: likewise.v1.AdminService.ListReactions:output_type -> likewise.v1.ListReactionsResponse
+	15, // 28: likewise.v1.AdminService.EraseUser:output_type -> likewise.v1.EraseUserResponse
+	10, // 29: likewise.v1.AdminService.ListAudits:output_type -> likewise.v1.ListAuditsResponse
+	24, // [24:30] is the sub-list for method output_type
+	18, // [18:24] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_likewise_v1_admin_proto_init() }
@@ -969,7 +1175,7 @@ func file_likewise_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_likewise_v1_admin_proto_rawDesc), len(file_likewise_v1_admin_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -94,7 +94,7 @@ type CountSource int32
 const (
 	// The source is not set.
 	CountSource_COUNT_SOURCE_UNSPECIFIED CountSource = 0
-	// A replica in the node's region, which may lag: a PostgreSQL standby, or a CockroachDB follower
+	// A source in the node's region, which may lag: a PostgreSQL standby, or a CockroachDB follower
 	// read.
 	CountSource_FOLLOWER CountSource = 1
 	// The primary database, which may be in another region.

@@ -20,9 +20,9 @@ import (
 	"likewise/storage/reconcile"
 )
 
-// auditPageToken is the fmt format of a page token of ListAudits. The token identifies the page's last audit record by
+// repairPageToken is the fmt format of a page token of ListAudits. The token identifies the page's last repair by
 // three values: its time, its counter slot and its video id.
-const auditPageToken = "%d.%d.%x" //nolint:gosec // not a secret
+const repairPageToken = "%d.%d.%x" //nolint:gosec // not a secret
 
 var errNoReconciler = &auth.PermissionDeniedError{Message: "this server cannot verify counts"}
 
@@ -58,6 +58,42 @@ func (s *AdminService) SetVideoState(ctx context.Context, req *likewisev1.SetVid
 	}, nil
 }
 
+// ListVideoStates lists the videos that have a stored state. A page token is the id of the page's first video.
+func (s *AdminService) ListVideoStates(ctx context.Context, req *likewisev1.ListVideoStatesRequest) (*likewisev1.ListVideoStatesResponse, error) {
+	if req.GetVideoId() != "" {
+		return s.oneVideoState(ctx, storage.VideoID(req.GetVideoId()))
+	}
+	size := cmp.Or(int(req.GetPageSize()), defaultPageSize)
+	records, err := s.cfg.VideoStates.ListVideoStates(ctx, storage.VideoID(req.GetPageToken()), size+1)
+	if err != nil {
+		return nil, err
+	}
+	resp := &likewisev1.ListVideoStatesResponse{}
+	if len(records) > size {
+		records, resp.NextPageToken = records[:size], string(records[size].Video)
+	}
+	for _, record := range records {
+		resp.Videos = append(resp.Videos, videoToProto(record))
+	}
+	return resp, nil
+}
+
+func (s *AdminService) oneVideoState(ctx context.Context, video storage.VideoID) (*likewisev1.ListVideoStatesResponse, error) {
+	records, err := s.cfg.VideoStates.ListVideoStates(ctx, video, 1)
+	if err != nil {
+		return nil, err
+	}
+	listed := &likewisev1.ListedVideo{VideoId: string(video), State: likewisev1.VideoState_ACTIVE}
+	if len(records) > 0 && records[0].Video == video {
+		listed = videoToProto(records[0])
+	}
+	return &likewisev1.ListVideoStatesResponse{Videos: []*likewisev1.ListedVideo{listed}}, nil
+}
+
+func videoToProto(r storage.VideoRecord) *likewisev1.ListedVideo {
+	return &likewisev1.ListedVideo{VideoId: string(r.Video), State: rpc.VideoStateToProto(r.State), UpdatedAt: timestamppb.New(r.UpdatedAt)}
+}
+
 // VerifyVideo compares a video's stored counts with a recount.
 func (s *AdminService) VerifyVideo(ctx context.Context, req *likewisev1.VerifyVideoRequest) (*likewisev1.VerifyVideoResponse, error) {
 	if s.cfg.Reconciler.Store == nil {
@@ -80,37 +116,37 @@ func (s *AdminService) VerifyVideo(ctx context.Context, req *likewisev1.VerifyVi
 	return resp, nil
 }
 
-// ListAudits lists the audit records, newest first. Each record describes one repair of a video's wrong counts.
+// ListAudits lists the repairs of wrong counts, newest first.
 func (s *AdminService) ListAudits(ctx context.Context, req *likewisev1.ListAuditsRequest) (*likewisev1.ListAuditsResponse, error) {
 	if s.cfg.Reconciler.Store == nil {
 		return nil, errNoReconciler
 	}
-	after, err := parseAuditPageToken(req.GetPageToken())
+	after, err := parseRepairPageToken(req.GetPageToken())
 	if err != nil {
 		return nil, err
 	}
 	size := cmp.Or(int(req.GetPageSize()), defaultPageSize)
-	audits, err := s.cfg.Reconciler.Audits(ctx, storage.VideoID(req.GetVideoId()), after, size+1)
+	repairs, err := s.cfg.Reconciler.Repairs(ctx, storage.VideoID(req.GetVideoId()), after, size+1)
 	if err != nil {
 		return nil, err
 	}
 	resp := &likewisev1.ListAuditsResponse{}
-	if len(audits) > size {
-		last := audits[size-1]
-		audits, resp.NextPageToken = audits[:size], fmt.Sprintf(auditPageToken, last.Time.UnixMicro(), last.CounterSlot, last.Video)
+	if len(repairs) > size {
+		last := repairs[size-1]
+		repairs, resp.NextPageToken = repairs[:size], fmt.Sprintf(repairPageToken, last.Time.UnixMicro(), last.CounterSlot, last.Video)
 	}
-	for _, a := range audits {
-		resp.Audits = append(resp.Audits, &likewisev1.Audit{VideoId: string(a.Video), Drift: driftToProto(a.Drift), Actor: a.Actor, Time: timestamppb.New(a.Time)})
+	for _, r := range repairs {
+		resp.Audits = append(resp.Audits, &likewisev1.Audit{VideoId: string(r.Video), Drift: driftToProto(r.Drift), Actor: r.Actor, Time: timestamppb.New(r.Time)})
 	}
 	return resp, nil
 }
 
-func parseAuditPageToken(token string) (last reconcile.Audit, err error) {
+func parseRepairPageToken(token string) (last reconcile.Repair, err error) {
 	if token == "" {
 		return last, nil
 	}
 	var micros int64
-	_, err = fmt.Sscanf(token, auditPageToken, &micros, &last.CounterSlot, &last.Video)
+	_, err = fmt.Sscanf(token, repairPageToken, &micros, &last.CounterSlot, &last.Video)
 	if err != nil || micros < 0 || !utf8.ValidString(string(last.Video)) || strings.ContainsRune(string(last.Video), 0) {
 		return last, errBadPageToken
 	}

@@ -57,9 +57,10 @@ type Router interface {
 	GetMany(ctx context.Context, user storage.UserID, videos []storage.VideoID) []rpc.Outcome[storage.State]
 }
 
-// VideoStates changes the states of videos. When SetVideoState returns, the state applies to the writes of every node.
+// VideoStates changes and lists the states of videos. When SetVideoState returns, the state applies to the writes of every node.
 type VideoStates interface {
 	SetVideoState(ctx context.Context, video storage.VideoID, state storage.VideoState) (storage.VideoChange, error)
+	ListVideoStates(ctx context.Context, from storage.VideoID, limit int) ([]storage.VideoRecord, error)
 }
 
 // OwnReader reads a user's reactions from the primary database. asOf[i] is the time of the cached counts for keys[i]. If

@@ -37,7 +37,7 @@ func LimitCalls(cfg Config) rpc.Interceptor {
 			}
 		case call.Procedure == likewisev1connect.ReactionServiceEraseMeProcedure:
 			caller, _ := auth.CallerFrom(ctx)
-			client := cmp.Or(clientOf(caller, call, cfg.TrustedProxies), string(caller.User))
+			client := clientOf(caller, call, cfg.TrustedProxies.OrDirect())
 			return cfg.Limiter.Erase(ctx, client, func() error { return next(ctx, call) })
 		}
 		return next(ctx, call)
@@ -135,7 +135,8 @@ func clientOf(caller auth.Caller, call *rpc.Call, proxies limits.Proxies) string
 	return proxies.Client(call.RemoteAddr, call.Header, clientBitsIPv4, clientBitsIPv6)
 }
 
-// visitorAddress returns the network address of the caller in ctx if the caller is a visitor, or else "".
+// visitorAddress returns the network address of the caller in ctx if the caller is a visitor, or else "". If the
+// operator has named no proxies, the address is the connection's address, because visitors' writes need a limit.
 func visitorAddress(ctx context.Context, proxies limits.Proxies) string {
 	caller, _ := auth.CallerFrom(ctx)
 	if !caller.IsVisitor() {
@@ -145,7 +146,7 @@ func visitorAddress(ctx context.Context, proxies limits.Proxies) string {
 	if !ok {
 		return ""
 	}
-	return clientOf(caller, call, proxies)
+	return clientOf(caller, call, proxies.OrDirect())
 }
 
 func userClient(user storage.UserID) string { return "user " + string(user) }

@@ -17,7 +17,7 @@ import (
 	"likewise/regions/internal/rpc"
 	"likewise/storage"
 	"likewise/storage/erasure"
-	"likewise/storage/lists"
+	"likewise/storage/sqlstore"
 )
 
 const (
@@ -30,10 +30,10 @@ var (
 	errBadUserID    = &rpc.InvalidError{Field: "user_id", Message: "must be 1 to 255 bytes"}
 )
 
-// UserData lists and erases reactions. In production, its methods call lists.ByUser, lists.ByVideo and erasure.Eraser.Erase.
+// UserData lists and erases reactions. In production, it calls sqlstore.Store and erasure.Eraser.
 type UserData interface {
-	ByUser(ctx context.Context, user storage.UserID, after lists.Entry, limit int) ([]lists.Entry, error)
-	ByVideo(ctx context.Context, video storage.VideoID, after lists.Entry, limit int) ([]lists.Entry, error)
+	ByUser(ctx context.Context, user storage.UserID, after sqlstore.ListEntry, limit int) ([]sqlstore.ListEntry, error)
+	ByVideo(ctx context.Context, video storage.VideoID, after sqlstore.ListEntry, limit int) ([]sqlstore.ListEntry, error)
 	Erase(ctx context.Context, user storage.UserID, log func(erasure.Receipt)) (erasure.Result, error)
 }
 
@@ -42,18 +42,18 @@ func NewUserData(eraser erasure.Eraser) UserData { return sqlUserData{eraser} }
 
 type sqlUserData struct{ erasure.Eraser }
 
-func (d sqlUserData) ByUser(ctx context.Context, user storage.UserID, after lists.Entry, limit int) ([]lists.Entry, error) {
-	return lists.ByUser(ctx, d.Store, user, after, limit)
+func (d sqlUserData) ByUser(ctx context.Context, user storage.UserID, after sqlstore.ListEntry, limit int) ([]sqlstore.ListEntry, error) {
+	return d.Store.ListByUser(ctx, user, after, limit)
 }
 
-func (d sqlUserData) ByVideo(ctx context.Context, video storage.VideoID, after lists.Entry, limit int) ([]lists.Entry, error) {
-	return lists.ByVideo(ctx, d.Store, video, after, limit)
+func (d sqlUserData) ByVideo(ctx context.Context, video storage.VideoID, after sqlstore.ListEntry, limit int) ([]sqlstore.ListEntry, error) {
+	return d.Store.ListByVideo(ctx, video, after, limit)
 }
 
 // ListMyReactions lists the caller's reactions, newest first.
 func (s *ReactionService) ListMyReactions(ctx context.Context, req *likewisev1.ListMyReactionsRequest) (*likewisev1.ListMyReactionsResponse, error) {
 	caller, _ := auth.CallerFrom(ctx)
-	reactions, next, err := readPage(req.GetPageToken(), req.GetPageSize(), func(after lists.Entry, limit int) ([]lists.Entry, error) {
+	reactions, next, err := readPage(req.GetPageToken(), req.GetPageSize(), func(after sqlstore.ListEntry, limit int) ([]sqlstore.ListEntry, error) {
 		return s.cfg.UserData.ByUser(ctx, caller.User, after, limit)
 	})
 	if position, _ := decodePosition(next); next != "" {
@@ -82,7 +82,7 @@ func (s *ReactionService) ExportMyData(ctx context.Context, req *likewisev1.Expo
 func (s *AdminService) ListReactions(ctx context.Context, req *likewisev1.ListReactionsRequest) (*likewisev1.ListReactionsResponse, error) {
 	caller, _ := auth.CallerFrom(ctx)
 	s.cfg.Audit.Info("listing the users of a video", zap.String("video_id", req.GetVideoId()), zap.String("subject", caller.Subject))
-	reactions, next, err := readPage(req.GetPageToken(), req.GetPageSize(), func(after lists.Entry, limit int) ([]lists.Entry, error) {
+	reactions, next, err := readPage(req.GetPageToken(), req.GetPageSize(), func(after sqlstore.ListEntry, limit int) ([]sqlstore.ListEntry, error) {
 		return s.cfg.UserData.ByVideo(ctx, storage.VideoID(req.GetVideoId()), after, limit)
 	})
 	return &likewisev1.ListReactionsResponse{Reactions: reactions, NextPageToken: next}, err
@@ -120,7 +120,7 @@ func erase(ctx context.Context, data UserData, audit *zap.Logger, user storage.U
 
 // readPage returns one page of a list, and the token of the next page. It reads one extra entry to learn whether another
 // page follows. If none follows, the returned token is empty.
-func readPage(token string, size int32, list func(after lists.Entry, limit int) ([]lists.Entry, error)) (page []*likewisev1.ListedReaction, next string, err error) {
+func readPage(token string, size int32, list func(after sqlstore.ListEntry, limit int) ([]sqlstore.ListEntry, error)) (page []*likewisev1.ListedReaction, next string, err error) {
 	after, ok := decodePosition(token)
 	if !ok {
 		return nil, "", errBadPageToken
@@ -144,11 +144,11 @@ func readPage(token string, size int32, list func(after lists.Entry, limit int) 
 
 // encodePosition returns the page token that continues a list after the entry e. The token only sets where the page
 // starts. The request determines whose reactions are listed, so a forged token cannot reveal another user's list.
-func encodePosition(e lists.Entry) string {
+func encodePosition(e sqlstore.ListEntry) string {
 	return base64.RawURLEncoding.EncodeToString(fmt.Appendln(nil, e.Slot, e.UpdatedAt.UnixMicro(), e.Video, e.User))
 }
 
-func decodePosition(token string) (e lists.Entry, ok bool) {
+func decodePosition(token string) (e sqlstore.ListEntry, ok bool) {
 	if token == "" {
 		return e, true
 	}

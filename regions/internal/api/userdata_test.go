@@ -19,7 +19,6 @@ import (
 	"likewise/storage"
 	"likewise/storage/erasure"
 	"likewise/storage/storagetest"
-	"likewise/storage/storagetest/jobtest"
 )
 
 func TestMain(m *testing.M) { storagetest.Main(m) }
@@ -54,26 +53,26 @@ func TestPagesListUnchangedReactionOnce(t *testing.T) {
 		read func(size int32, token string) (page, error)
 	}{
 		"by user": {
-			func(id string, r storage.Reaction) storage.Set { return jobtest.Set(id, "ann", r) },
+			func(id string, r storage.Reaction) storage.Set { return storagetest.Set(id, "ann", r) },
 			func(size int32, token string) (page, error) {
 				return users.ListMyReactions(ctx, &likewisev1.ListMyReactionsRequest{PageSize: size, PageToken: token})
 			},
 		},
 		"by video": {
-			func(id string, r storage.Reaction) storage.Set { return jobtest.Set("cat", id, r) },
+			func(id string, r storage.Reaction) storage.Set { return storagetest.Set("cat", id, r) },
 			func(size int32, token string) (page, error) {
 				return admin.ListReactions(ctx, &likewisev1.ListReactionsRequest{VideoId: "cat", PageSize: size, PageToken: token})
 			},
 		},
 	} {
-		jobtest.WriteMany(t, store, n, func(i int) storage.Set { return list.set(fmt.Sprint("fixed-", i), storage.Like) })
+		storagetest.WriteMany(t, store, n, func(i int) storage.Set { return list.set(fmt.Sprint("fixed-", i), storage.Like) })
 		for _, changes := range []int{0, 10} {
 			for size, pagesWithoutChanges := range map[int32]int{0: 1, 1: n, n - 1: 2, n: 1, n + 1: 1} {
 				var fixed []string
 				var times []int64
 				pages := 0
 				for token := ""; pages == 0 || token != ""; pages++ {
-					jobtest.WriteMany(t, store, changes, func(i int) storage.Set { return list.set(fmt.Sprint("changing-", i), storage.Reaction((i+pages)%3)) })
+					storagetest.WriteMany(t, store, changes, func(i int) storage.Set { return list.set(fmt.Sprint("changing-", i), storage.Reaction((i+pages)%3)) })
 					p, err := list.read(size, token)
 					require.NoError(t, err)
 					for _, r := range p.GetReactions() {

@@ -179,8 +179,8 @@ func TestGetOfUncachedVideoFailsAfterClose(t *testing.T) {
 func TestNewReportsEachInvalidConfigField(t *testing.T) {
 	t.Parallel()
 	_, err := New(Config{Videos: -1, RefreshAfter: -1, MaxAge: -1, MaxStale: -2, LoadTimeout: -1, Loads: -1, ReplyTimeout: -1}, nil, nil, nil)
-	for _, field := range []string{"Videos", "RefreshAfter", "MaxAge", "MaxStale", "LoadTimeout", "Loads", "ReplyTimeout"} {
-		require.ErrorContains(t, err, "Counts."+field+":")
+	for _, field := range []string{"--counts-videos", "--counts-refresh", "--counts-max-age", "--counts-max-stale", "LoadTimeout", "Loads", "ReplyTimeout"} {
+		require.ErrorContains(t, err, field+":")
 	}
 }
 

@@ -44,24 +44,24 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Validate returns an error that names each invalid field, as in "Counts.Videos".
+// Validate returns an error that names each invalid setting by its flag, or else by its field.
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	var videosErr, maxStaleErr error
 	if c.Videos < 1 || c.Videos > maxVideos {
-		videosErr = fmt.Errorf("Counts.Videos: want 1 to %d, have %d", maxVideos, c.Videos)
+		videosErr = fmt.Errorf("--counts-videos: want 1 to %d, have %d", maxVideos, c.Videos)
 	}
 	if c.MaxStale < c.MaxAge {
-		maxStaleErr = fmt.Errorf("Counts.MaxStale: want at least Counts.MaxAge (%s), have %s", c.MaxAge, c.MaxStale)
+		maxStaleErr = fmt.Errorf("--counts-max-stale: want at least --counts-max-age (%s), have %s", c.MaxAge, c.MaxStale)
 	}
 	return errors.Join(
 		videosErr,
-		positive("RefreshAfter", c.RefreshAfter),
-		positive("MaxAge", c.MaxAge),
+		positive("--counts-refresh", c.RefreshAfter),
+		positive("--counts-max-age", c.MaxAge),
 		maxStaleErr,
-		positive("LoadTimeout", c.LoadTimeout),
-		positive("Loads", c.Loads),
-		positive("ReplyTimeout", c.ReplyTimeout),
+		positive("Counts.LoadTimeout", c.LoadTimeout),
+		positive("Counts.Loads", c.Loads),
+		positive("Counts.ReplyTimeout", c.ReplyTimeout),
 	)
 }
 
@@ -69,5 +69,5 @@ func positive[T int | time.Duration](field string, value T) error {
 	if value > 0 {
 		return nil
 	}
-	return fmt.Errorf("Counts.%s: want more than 0, have %v", field, value)
+	return fmt.Errorf("%s: want more than 0, have %v", field, value)
 }

@@ -1,6 +1,6 @@
 // Package countcache returns the counts of videos, as fresh as the caller asks.
 //
-// The database has two sources. The follower is a replica in this region, and lags. The primary has
+// The database has two sources. The follower is in this region, and lags. The primary has
 // every acknowledged write, but may be in another region. A load reads one video's counter shards
 // from one source. Concurrent calls share loads, and loads share queries.
 //
@@ -35,7 +35,7 @@
 //
 // Cached counts have two timestamps that say up to when the counts include all acknowledged writes. Counts.AsOf is
 // on the database's clock, and is returned to the caller. The internal timestamp freshAt is on this process's
-// monotonic clock, and the cache measures staleness from it. freshAt is the start of the query, minus the replica
+// monotonic clock, and the cache measures staleness from it. freshAt is the start of the query, minus the follower
 // lag if the query ran on the follower. The cache never uses this process's wall clock, which may differ from the
 // database's clock.
 //

@@ -117,7 +117,7 @@ func (c *Cache) followerMeets(req request) bool {
 }
 
 // predictFollower returns a view with the timestamps that a load from the follower would return now. It
-// assumes that the replica lag has not changed since the follower's last query.
+// assumes that the follower lag has not changed since the follower's last query.
 func (c *Cache) predictFollower() view {
 	lag := time.Duration(c.follower.lag.Load())
 	asOf := c.clock.Now().Add(-lag)

@@ -113,7 +113,7 @@ func (f fixture) cacheOneOfTwoLikes() Counts {
 	return counts
 }
 
-// learnHealth queries both sources, so that the cache knows the replica lag and which source is down.
+// learnHealth queries both sources, so that the cache knows the follower lag and which source is down.
 // Then it resets the store's list of queries.
 func (f fixture) learnHealth() {
 	for _, s := range []*source{f.follower, f.primary} {

@@ -20,7 +20,7 @@ type source struct {
 	timeout time.Duration // limits a query, and a load's time in the queue
 
 	down atomic.Bool  // the last query failed
-	lag  atomic.Int64 // the replica lag that the last successful query showed, as a time.Duration
+	lag  atomic.Int64 // the lag that the last successful query showed, as a time.Duration
 
 	// Cache.mu guards the following fields.
 	nextProbe    time.Time
@@ -32,7 +32,7 @@ type source struct {
 	timer        *time.Timer // calls dispatchLocked when the batch delay is over
 }
 
-// recordSuccess marks the source as up after a successful query, and stores the source's replica lag. The query saw
+// recordSuccess marks the source as up after a successful query, and stores the source's lag. The query saw
 // every write acknowledged before the returned freshAt, a time on this process's clock. freshAt is the zero time if
 // the follower answered and its lag cannot be measured yet.
 func (c *Cache) recordSuccess(s *source, result storage.CountShards, started time.Time) (freshAt time.Time) {

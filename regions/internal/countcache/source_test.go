@@ -88,7 +88,7 @@ func TestPanicInQueryDoesNotMarkFollowerDown(t *testing.T) {
 	})
 }
 
-func TestAgeOfCountsFromFollowerIncludesReplicaLag(t *testing.T) {
+func TestAgeOfCountsIncludesFollowerLag(t *testing.T) {
 	inFakeTime(t, 1500*ms, func(t *testing.T, f fixture) {
 		f.db.setLatency(storage.Follower, 100*ms)
 		f.get(Freshness{})

@@ -97,20 +97,20 @@ type refresher interface {
 	Refresh(ctx context.Context, epoch int64) (*routing.Map, error)
 }
 
-// Validate returns an error that names every invalid field. A nil Config is valid.
+// Validate returns an error that names the flag of every invalid setting. A nil Config is valid.
 func (c *Config) Validate() error {
 	if c == nil {
 		return nil
 	}
 	var errs []error
 	if c.Listen == "" && c.Listener == nil {
-		errs = append(errs, errors.New("Peers.Listen: give a host:port"))
+		errs = append(errs, errors.New("--peer-listen: give a host:port"))
 	}
 	if c.Proxy != nil && (c.Proxy.Scheme != "http" || c.Proxy.Host == "") {
-		errs = append(errs, errors.New("Peers.Proxy: want http://host:port")) // the URL may contain a password
+		errs = append(errs, errors.New("--peer-proxy: want http://host:port")) // the URL may contain a password
 	}
 	if c.HopTimeout < 0 {
-		errs = append(errs, fmt.Errorf("Peers.HopTimeout: want more than 0, have %s", c.HopTimeout))
+		errs = append(errs, fmt.Errorf("--peer-timeout: want more than 0, have %s", c.HopTimeout))
 	}
 	_, err := c.tlsConfig()
 	return errors.Join(append(errs, err)...)
@@ -123,11 +123,11 @@ func (c *Config) hopTimeout() time.Duration { return cmp.Or(c.HopTimeout, defaul
 func (c *Config) tlsConfig() (*tls.Config, error) {
 	cert, err := tls.X509KeyPair(c.Cert, c.Key)
 	if err != nil {
-		err = fmt.Errorf("Peers.Cert: want a PEM certificate whose private key is in Peers.Key: %w", err)
+		err = fmt.Errorf("--peer-cert: want a PEM certificate whose private key is in --peer-key: %w", err)
 	}
 	authority := x509.NewCertPool()
 	if !authority.AppendCertsFromPEM(c.CA) {
-		err = errors.Join(err, errors.New("Peers.CA: want at least one PEM certificate"))
+		err = errors.Join(err, errors.New("--peer-ca: want at least one PEM certificate"))
 	}
 	if err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -11,7 +12,7 @@ import (
 
 	"likewise/storage"
 	"likewise/storage/erasure"
-	"likewise/storage/lists"
+	"likewise/storage/sqlstore"
 )
 
 // ErrDatabaseDown imitates an error of the database driver. It contains an internal address, so tests can check
@@ -48,7 +49,7 @@ type Store struct {
 	getBatches   []int  // guarded by mu
 }
 
-// Follower is a replica that lags behind the Database.
+// Follower is a source of counts that lags behind the Database.
 type Follower struct {
 	Lag         time.Duration
 	ExtraLag    atomic.Int64                // nanoseconds that are added to Lag
@@ -152,14 +153,14 @@ func (s *Store) GetMany(ctx context.Context, user storage.UserID, keys []storage
 
 // ByUser is a stub that always lists one like, of the video "cat". It fails whenever Get fails, so that tests can
 // inject errors.
-func (s *Store) ByUser(ctx context.Context, user storage.UserID, _ lists.Entry, _ int) ([]lists.Entry, error) {
+func (s *Store) ByUser(ctx context.Context, user storage.UserID, _ sqlstore.ListEntry, _ int) ([]sqlstore.ListEntry, error) {
 	_, err := s.Get(ctx, 0, "cat", user)
-	return []lists.Entry{{Video: "cat", User: user, Reaction: storage.Like}}, err
+	return []sqlstore.ListEntry{{Video: "cat", User: user, Reaction: storage.Like}}, err
 }
 
 // ByVideo is a stub that always lists one like, by the user "alice". It fails whenever Get fails, so that tests can
 // inject errors.
-func (s *Store) ByVideo(ctx context.Context, _ storage.VideoID, after lists.Entry, limit int) ([]lists.Entry, error) {
+func (s *Store) ByVideo(ctx context.Context, _ storage.VideoID, after sqlstore.ListEntry, limit int) ([]sqlstore.ListEntry, error) {
 	return s.ByUser(ctx, "alice", after, limit)
 }
 
@@ -229,4 +230,16 @@ func (s *Store) SetVideoState(ctx context.Context, video storage.VideoID, state 
 		return storage.VideoChange{}, err
 	}
 	return s.DB.SetVideoState(video, state), nil
+}
+
+// ListVideoStates lists the videos whose state has been set, starting at from.
+func (s *Store) ListVideoStates(_ context.Context, from storage.VideoID, limit int) (records []storage.VideoRecord, _ error) {
+	s.DB.mu.Lock()
+	defer s.DB.mu.Unlock()
+	for _, video := range slices.Sorted(maps.Keys(s.DB.videos)) {
+		if change := s.DB.videos[video]; video >= from && len(records) < limit {
+			records = append(records, storage.VideoRecord{Video: video, State: change.State, UpdatedAt: change.CommittedAt})
+		}
+	}
+	return records, nil
 }

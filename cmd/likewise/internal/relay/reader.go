@@ -3,7 +3,6 @@ package relay
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -14,7 +13,6 @@ import (
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
-	"likewise/regions/verify"
 	"likewise/storage"
 )
 
@@ -48,7 +46,6 @@ func (p Position) request() *likewisev1.ListChangesRequest {
 // Reader reads the change log page by page. It is not safe for concurrent use.
 type Reader struct {
 	Client   likewisev1connect.ChangeServiceClient // must have a timeout
-	Token    func() (string, error)                // returns the bearer token for the next call
 	Causes   []likewisev1.Cause                    // the causes to keep; empty keeps all changes
 	Log      *zap.Logger
 	Position Position // each page advances it
@@ -76,11 +73,7 @@ func (r *Reader) Next(ctx context.Context) (changes []*likewisev1.Change, err er
 func (r *Reader) Read(ctx context.Context) ([]*likewisev1.Change, error) {
 	request := r.Position.request()
 	r.Position.Now = false
-	token, err := r.Token()
-	if err != nil {
-		return nil, fmt.Errorf("get a token: %w", err)
-	}
-	page, err := r.Client.ListChanges(verify.WithToken(ctx, token), request)
+	page, err := r.Client.ListChanges(ctx, request)
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,7 @@
 // Package relay follows the change log through a node's API, and delivers the changes to Kafka or to a webhook.
 //
-// A [Reader] reads pages. A [Relay] delivers each page to a [Target], and then saves its position in a file.
-// So delivery is at least once: after a crash, the target receives at most one page again.
+// [Command] is "likewise relay". A [Reader] reads pages. A [Relay] delivers each page to a [Target], and then saves its
+// position in a file. So delivery is at least once: after a crash, the target receives at most one page again.
 package relay
 
 import (

@@ -77,7 +77,7 @@ func (f *fixture) open(t *testing.T, from Position) *Relay {
 	t.Helper()
 	core, logs := observer.New(zap.InfoLevel)
 	f.logs, from.Slots = logs, "0-127"
-	r, err := Open(t.Context(), f.path, &Reader{Client: f, Token: func() (string, error) { return "token", nil }, Position: from, Log: zap.New(core)})
+	r, err := Open(t.Context(), f.path, &Reader{Client: f, Position: from, Log: zap.New(core)})
 	require.NoError(t, err)
 	return r
 }

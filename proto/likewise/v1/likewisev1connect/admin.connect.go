@@ -36,6 +36,9 @@ const (
 	// AdminServiceSetVideoStateProcedure is the fully-qualified name of the AdminService's
 	// SetVideoState RPC.
 	AdminServiceSetVideoStateProcedure = "/likewise.v1.AdminService/SetVideoState"
+	// AdminServiceListVideoStatesProcedure is the fully-qualified name of the AdminService's
+	// ListVideoStates RPC.
+	AdminServiceListVideoStatesProcedure = "/likewise.v1.AdminService/ListVideoStates"
 	// AdminServiceVerifyVideoProcedure is the fully-qualified name of the AdminService's VerifyVideo
 	// RPC.
 	AdminServiceVerifyVideoProcedure = "/likewise.v1.AdminService/VerifyVideo"
@@ -59,6 +62,9 @@ type AdminServiceClient interface {
 	//
 	// A node serves this call only on its --ops-listen address.
 	SetVideoState(context.Context, *v1.SetVideoStateRequest) (*v1.SetVideoStateResponse, error)
+	// ListVideoStates lists the videos whose state an administrator has changed, ordered by id. The
+	// list includes videos that are ACTIVE again. Every video that is not in the list is ACTIVE.
+	ListVideoStates(context.Context, *v1.ListVideoStatesRequest) (*v1.ListVideoStatesResponse, error)
 	// VerifyVideo compares a video's stored counts with a recount of its reactions. It changes
 	// nothing. A video with millions of reactions needs a longer deadline than the default of 5
 	// seconds.
@@ -93,6 +99,13 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			connect.WithSchema(adminServiceMethods.ByName("SetVideoState")),
 			connect.WithClientOptions(opts...),
 		),
+		listVideoStates: connect.NewClient[v1.ListVideoStatesRequest, v1.ListVideoStatesResponse](
+			httpClient,
+			baseURL+AdminServiceListVideoStatesProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("ListVideoStates")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
 		verifyVideo: connect.NewClient[v1.VerifyVideoRequest, v1.VerifyVideoResponse](
 			httpClient,
 			baseURL+AdminServiceVerifyVideoProcedure,
@@ -125,16 +138,26 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 
 // adminServiceClient implements AdminServiceClient.
 type adminServiceClient struct {
-	setVideoState *connect.Client[v1.SetVideoStateRequest, v1.SetVideoStateResponse]
-	verifyVideo   *connect.Client[v1.VerifyVideoRequest, v1.VerifyVideoResponse]
-	listReactions *connect.Client[v1.ListReactionsRequest, v1.ListReactionsResponse]
-	eraseUser     *connect.Client[v1.EraseUserRequest, v1.EraseUserResponse]
-	listAudits    *connect.Client[v1.ListAuditsRequest, v1.ListAuditsResponse]
+	setVideoState   *connect.Client[v1.SetVideoStateRequest, v1.SetVideoStateResponse]
+	listVideoStates *connect.Client[v1.ListVideoStatesRequest, v1.ListVideoStatesResponse]
+	verifyVideo     *connect.Client[v1.VerifyVideoRequest, v1.VerifyVideoResponse]
+	listReactions   *connect.Client[v1.ListReactionsRequest, v1.ListReactionsResponse]
+	eraseUser       *connect.Client[v1.EraseUserRequest, v1.EraseUserResponse]
+	listAudits      *connect.Client[v1.ListAuditsRequest, v1.ListAuditsResponse]
 }
 
 // SetVideoState calls likewise.v1.AdminService.SetVideoState.
 func (c *adminServiceClient) SetVideoState(ctx context.Context, req *v1.SetVideoStateRequest) (*v1.SetVideoStateResponse, error) {
 	response, err := c.setVideoState.CallUnary(ctx, connect.NewRequest(req))
+	if response != nil {
+		return response.Msg, err
+	}
+	return nil, err
+}
+
+// ListVideoStates calls likewise.v1.AdminService.ListVideoStates.
+func (c *adminServiceClient) ListVideoStates(ctx context.Context, req *v1.ListVideoStatesRequest) (*v1.ListVideoStatesResponse, error) {
+	response, err := c.listVideoStates.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -188,6 +211,9 @@ type AdminServiceHandler interface {
 	//
 	// A node serves this call only on its --ops-listen address.
 	SetVideoState(context.Context, *v1.SetVideoStateRequest) (*v1.SetVideoStateResponse, error)
+	// ListVideoStates lists the videos whose state an administrator has changed, ordered by id. The
+	// list includes videos that are ACTIVE again. Every video that is not in the list is ACTIVE.
+	ListVideoStates(context.Context, *v1.ListVideoStatesRequest) (*v1.ListVideoStatesResponse, error)
 	// VerifyVideo compares a video's stored counts with a recount of its reactions. It changes
 	// nothing. A video with millions of reactions needs a longer deadline than the default of 5
 	// seconds.
@@ -216,6 +242,13 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 		AdminServiceSetVideoStateProcedure,
 		svc.SetVideoState,
 		connect.WithSchema(adminServiceMethods.ByName("SetVideoState")),
+		connect.WithHandlerOptions(opts...),
+	)
+	adminServiceListVideoStatesHandler := connect.NewUnaryHandlerSimple(
+		AdminServiceListVideoStatesProcedure,
+		svc.ListVideoStates,
+		connect.WithSchema(adminServiceMethods.ByName("ListVideoStates")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
 	adminServiceVerifyVideoHandler := connect.NewUnaryHandlerSimple(
@@ -249,6 +282,8 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 		switch r.URL.Path {
 		case AdminServiceSetVideoStateProcedure:
 			adminServiceSetVideoStateHandler.ServeHTTP(w, r)
+		case AdminServiceListVideoStatesProcedure:
+			adminServiceListVideoStatesHandler.ServeHTTP(w, r)
 		case AdminServiceVerifyVideoProcedure:
 			adminServiceVerifyVideoHandler.ServeHTTP(w, r)
 		case AdminServiceListReactionsProcedure:
@@ -268,6 +303,10 @@ type UnimplementedAdminServiceHandler struct{}
 
 func (UnimplementedAdminServiceHandler) SetVideoState(context.Context, *v1.SetVideoStateRequest) (*v1.SetVideoStateResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.SetVideoState is not implemented"))
+}
+
+func (UnimplementedAdminServiceHandler) ListVideoStates(context.Context, *v1.ListVideoStatesRequest) (*v1.ListVideoStatesResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.ListVideoStates is not implemented"))
 }
 
 func (UnimplementedAdminServiceHandler) VerifyVideo(context.Context, *v1.VerifyVideoRequest) (*v1.VerifyVideoResponse, error) {

@@ -1,0 +1,131 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"sync"
+	"time"
+
+	"likewise/cmd/likewise/internal/cli"
+	"likewise/routing"
+	"likewise/storage"
+	"likewise/storage/groupcommit"
+	"likewise/storage/sqlstore"
+	"likewise/storage/transfer"
+)
+
+// Import is the command "import".
+type Import struct {
+	File string `arg:"" help:"Read this file: CSV with a header, or JSON lines. - is standard input."`
+
+	Again bool `help:"Import a file that was imported before. Reactions that users have undone since may come back."`
+	Rate  int  `placeholder:"N" help:"Import at most this many lines a second, to leave room for clients' writes. 0 turns the limit off."`
+	cli.DatabaseFlags
+	JSON bool `name:"json" help:"Print the totals as JSON."`
+}
+
+// Help implements kong.HelpProvider.
+func (*Import) Help() string {
+	return `Give each line a user_id, a video_id (or item_id), a reaction (or value: LIKE, DISLIKE, 1, -1) and created_at. A newer stored reaction wins, erased users stay erased, and nodes keep serving. Repeat the command to continue an interrupted import. It needs the rights of likewise_write. Exit status 1 means that some lines were rejected, and the other lines were imported.
+
+Example:
+  likewise import likes.csv`
+}
+
+// Validate checks --rate.
+func (c *Import) Validate() error { return cli.CheckRange("rate", c.Rate, 0, 10_000_000) }
+
+// Run imports the file and prints the totals.
+func (c *Import) Run(ctx context.Context, std cli.Streams) error {
+	store, stop, err := c.runStore(ctx)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	file, size, err := openSeekable(c.File)
+	if err != nil {
+		return cli.WithStatus(cli.StatusUsage, err)
+	}
+	defer file.Close()
+	began, bar := time.Now(), startProgress(std, "importing", 100)
+	totals, err := transfer.Importer{
+		Store: store, Again: c.Again, Rate: c.Rate,
+		SlotOf: func(video storage.VideoID, user storage.UserID) storage.Slot {
+			return storage.Slot(routing.SlotOf(string(video), string(user)))
+		},
+		Reject: func(line int, reason error) {
+			bar.Clear()
+			fmt.Fprintf(std.Err, "line %d: %v\n", line, reason)
+		},
+		Progress: func(done, total int64) { bar.Set(100 * done / total) },
+	}.Import(ctx, io.NewSectionReader(file, 0, size))
+	bar.Clear()
+	switch {
+	case errors.Is(err, transfer.ErrFormat):
+		return cli.WithStatus(cli.StatusUsage, err)
+	case errors.Is(err, transfer.ErrImportedBefore):
+		return cli.WithStatus(cli.StatusRefused, fmt.Errorf("%w; add --again to accept that", err))
+	case err != nil:
+		err = fmt.Errorf("%w; repeat the command to continue the import", explain(ctx, err))
+	case totals.Rejected > 0:
+		err = cli.WithStatus(cli.StatusRefused, errors.New("some lines were rejected: correct them, and import them as a new file"))
+	}
+	return cmp.Or(c.printTotals(std.Out, totals, time.Since(began)), err)
+}
+
+func (c *Import) printTotals(w io.Writer, totals transfer.Summary, elapsed time.Duration) error {
+	if c.JSON {
+		return cli.PrintJSON(w, totals)
+	}
+	_, err := fmt.Fprintf(w, "%d changed, %d unchanged, %d of erased users, %d done earlier, %d rejected, in %.1f s\n",
+		totals.Changed, totals.Unchanged, totals.Erased, totals.Skipped, totals.Rejected, elapsed.Seconds())
+	return err
+}
+
+// runStore opens the database, and runs group commit until the caller calls stop.
+func (c *Import) runStore(ctx context.Context) (_ *sqlstore.Store, stop func(), _ error) {
+	var topology routing.Topology
+	store, err := c.Open(ctx, sqlstore.Config{Committer: groupcommit.Config{
+		BatchLimit: transfer.BatchLines, QueueTime: time.Second,
+		ColdSlot: func(slot storage.Slot) storage.Slot { return cli.LowestSlot(topology, slot) },
+	}})
+	if err != nil {
+		return nil, nil, err
+	}
+	if topology, err = cli.ReadTopology(ctx, store); err != nil {
+		store.Close()
+		return nil, nil, explain(ctx, err)
+	}
+	running, cancel := context.WithCancel(ctx)
+	var committer sync.WaitGroup
+	committer.Go(func() { _ = store.Run(running, ctx) }) // each write returns its own error
+	return store, func() {
+		cancel()
+		committer.Wait()
+		store.Close()
+	}, nil
+}
+
+// openSeekable is like openInput, but copies a pipe to a temporary file, because an import reads its input twice.
+func openSeekable(name string) (file *os.File, size int64, err error) {
+	input, err := openInput(name)
+	if err != nil {
+		return nil, 0, err
+	}
+	if info, err := input.Stat(); err == nil && info.Mode().IsRegular() {
+		return input, info.Size(), nil
+	}
+	defer input.Close()
+	if file, err = os.CreateTemp("", "likewise-import-"); err != nil {
+		return nil, 0, err
+	}
+	os.Remove(file.Name()) // the open file stays readable, and a killed import leaves no file behind
+	if size, err = io.Copy(file, input); err != nil {
+		file.Close()
+	}
+	return file, size, err
+}

@@ -1,0 +1,171 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"likewise/cmd/likewise/internal/cli"
+	"likewise/storage"
+	"likewise/storage/erasure"
+	"likewise/storage/sqlstore"
+)
+
+// erasurePollInterval is the pause between two checks of whether the nodes have finished an erasure.
+const erasurePollInterval = 250 * time.Millisecond
+
+// User is the command "user".
+type User struct {
+	Erase  userErase  `cmd:"" help:"Undo a user's reactions, and let the user's id expire."`
+	Export userExport `cmd:"" help:"Write a user's reactions to standard output."`
+}
+
+func checkUserID(id string) error {
+	if _, valid := storage.EncodeUserID(id); !valid {
+		return errors.New("give the user's id: 1 to 255 bytes of UTF-8")
+	}
+	return nil
+}
+
+type userExport struct {
+	ID string `arg:"" help:"Export the user with this id, as in the user's token."`
+	Export
+}
+
+// Help implements kong.HelpProvider.
+func (*userExport) Help() string { return "Example:\n  likewise user export alice > alice.csv" }
+
+// Validate checks the user's id.
+func (c *userExport) Validate() error { return checkUserID(c.ID) }
+
+// Run exports the user's reactions.
+func (c *userExport) Run(ctx context.Context, std cli.Streams) error {
+	user, _ := storage.EncodeUserID(c.ID)
+	return c.export(ctx, std, func(store *sqlstore.Store, after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) {
+		return store.ListByUser(ctx, user, after, pageSize)
+	})
+}
+
+type userErase struct {
+	ID string `arg:"" optional:"" help:"Erase the user with this id, as in the user's token."`
+
+	Repeat string `placeholder:"FILE" help:"After a restore, erase again the users whose receipts are in this log. - is standard input."`
+	cli.DatabaseFlags
+	JSON bool `name:"json" help:"Print the result as JSON."`
+}
+
+// Help implements kong.HelpProvider.
+func (*userErase) Help() string {
+	return `Store the request, print its receipt, and wait until a running node has undone the user's reactions. Ctrl-C ends only the wait. Keep the receipt: --repeat needs it after a restore. The command needs the rights of likewise_write.
+
+Example:
+  likewise user erase alice >> nodes.log`
+}
+
+// Validate checks that the command has either an id or --repeat.
+func (c *userErase) Validate() error {
+	switch {
+	case c.Repeat == "":
+		return checkUserID(c.ID)
+	case c.ID != "":
+		return cli.FlagErrorf("repeat", "takes the users from the log: leave out the id")
+	default:
+		return nil
+	}
+}
+
+// Run stores the erasures and waits for the nodes to carry them out.
+func (c *userErase) Run(ctx context.Context, std cli.Streams) error {
+	store, err := c.Open(ctx, sqlstore.Config{})
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	if c.Repeat != "" {
+		return c.repeat(ctx, std, store)
+	}
+	user, _ := storage.EncodeUserID(c.ID)
+	if found, err := store.ListByUser(ctx, user, sqlstore.ListEntry{}, 1); err == nil && len(found) == 0 {
+		fmt.Fprintln(std.Err, "this id has no current reaction: check its spelling. The erasure is stored anyway")
+	}
+	receipt, err := erasure.Request(ctx, store, user, func(r erasure.Receipt) { fmt.Fprintln(c.textStreams(std).Out, r) })
+	if err != nil {
+		return err
+	}
+	return c.await(ctx, std, store, []erasure.Receipt{receipt})
+}
+
+// textStreams returns the streams for plain text. With --json, standard output holds only the JSON object.
+func (c *userErase) textStreams(std cli.Streams) cli.Streams {
+	if c.JSON {
+		std.Out = std.Err
+	}
+	return std
+}
+
+// repeat requests again the erasures whose receipts are in the log.
+func (c *userErase) repeat(ctx context.Context, std cli.Streams, store *sqlstore.Store) error {
+	log, err := openInput(c.Repeat)
+	if err != nil {
+		return cli.Usagef("--repeat: %w", err)
+	}
+	defer log.Close()
+	receipts, damaged, err := erasure.ReadReceipts(ctx, store, log)
+	if err != nil {
+		return explain(ctx, err)
+	}
+	if len(receipts)+len(damaged) == 0 {
+		return cli.WithStatus(cli.StatusRefused, errors.New("the log has no receipt of this installation, so nothing was erased; "+
+			"if users were erased, give the uncompressed logs of all nodes"))
+	}
+	bar, searched := startProgress(std, "searching for the users", -1), 0
+	found, err := erasure.Repeat(ctx, store, receipts, func() {
+		if searched++; searched%pageSize == 0 {
+			bar.Add(pageSize)
+		}
+	})
+	if bar.Clear(); err != nil {
+		return fmt.Errorf("%w after a search of %s; repeat the command", explain(ctx, err), cli.Plural(searched, "row"))
+	}
+	fmt.Fprintf(c.textStreams(std).Out, "%s in the log, %d to erase again\n", cli.Plural(len(receipts), "erased user"), found)
+	if err := c.await(ctx, std, store, receipts); err != nil || len(damaged) == 0 {
+		return err
+	}
+	return cli.WithStatus(cli.StatusRefused, fmt.Errorf("skipped %s, the first in line %d", cli.Plural(len(damaged), "damaged receipt"), damaged[0]))
+}
+
+// await waits until the nodes have carried out the erasures, and prints the result.
+func (c *userErase) await(ctx context.Context, std cli.Streams, store *sqlstore.Store, receipts []erasure.Receipt) error {
+	fmt.Fprintln(std.Err, `the request is stored, and a running node carries it out; if it stalls, search the nodes' logs for "erasure failed"`)
+	bar := startProgress(std, "erasing", int64(len(receipts)))
+	for done := 0; ; storage.Sleep(ctx, erasurePollInterval) {
+		incomplete, result, err := erasure.Progress(ctx, store, receipts)
+		if err != nil {
+			bar.Clear()
+			return fmt.Errorf("stopped waiting for the nodes, with %d of %s complete: %w", done, cli.Plural(len(receipts), "erasure"), explain(ctx, err))
+		}
+		done = len(receipts) - incomplete
+		if bar.Set(int64(done)); incomplete == 0 {
+			return c.printResult(std, receipts, result)
+		}
+	}
+}
+
+func (c *userErase) printResult(std cli.Streams, receipts []erasure.Receipt, result erasure.Result) error {
+	if c.JSON {
+		texts := make([]string, len(receipts))
+		for i, receipt := range receipts {
+			texts[i] = receipt.String()
+		}
+		return cli.PrintJSON(std.Out, map[string]any{"receipts": texts, "retained_until": result.RetainedUntil, "warning": result.Warning})
+	}
+	fmt.Fprintln(std.Err, "the reactions are undone")
+	if until := result.RetainedUntil; until != nil {
+		fmt.Fprintln(std.Err, "the id leaves the database when its last rows expire, at", until.UTC().Format(time.RFC3339))
+	}
+	if result.Warning != "" {
+		fmt.Fprintln(std.Err, "warning:", result.Warning)
+	}
+	return nil
+}

@@ -1,0 +1,115 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"likewise/routing"
+	"likewise/storage"
+	"likewise/storage/schema"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
+)
+
+// DatabaseFlags name the database of a command that connects to it directly.
+type DatabaseFlags struct {
+	DatabaseURL string `env:"LIKEWISE_DATABASE_URL" placeholder:"URL" help:"Connect to this primary: postgres://user:password@host:port/name. Without it, use the running demo's."`
+	Schema      string `env:"LIKEWISE_SCHEMA" default:"public" placeholder:"NAME" help:"Use the tables in this SQL schema."`
+}
+
+// Validate checks the URL and the schema's name. kong calls it.
+func (f DatabaseFlags) Validate() error {
+	return errors.Join(CheckDatabaseURL("database-url", f.DatabaseURL), WrapFlag("schema", sqldb.SchemaName(f.Schema).Validate()))
+}
+
+// Open connects with cfg, whose URL and schema it sets, and checks the schema's version. The caller closes the Store.
+func (f DatabaseFlags) Open(ctx context.Context, cfg sqlstore.Config) (*sqlstore.Store, error) {
+	cfg.URL, cfg.Schema = f.DatabaseURL, sqldb.SchemaName(f.Schema)
+	if cfg.URL == "" {
+		demo, ok := RunningDemo()
+		if !ok {
+			return nil, Usagef("--database-url (or LIKEWISE_DATABASE_URL) is missing, and no demo is running")
+		}
+		cfg.URL = demo.DatabaseURL
+	}
+	store, err := sqlstore.Open(ctx, cfg)
+	if err != nil {
+		return nil, ExplainDatabase("database-url", err)
+	}
+	if err := store.CheckVersion(ctx); err != nil {
+		store.Close()
+		return nil, ExplainDatabase("database-url", err)
+	}
+	return store, nil
+}
+
+// CheckDatabaseURL accepts an empty URL. Its error never quotes the URL, which may hold a password.
+func CheckDatabaseURL(flag, url string) error {
+	if url == "" {
+		return nil
+	}
+	return WrapFlag(flag, sqldb.CheckURL(url))
+}
+
+// ParseRegions checks the value of --regions.
+func ParseRegions(names []string) (regions []routing.Region, _ error) {
+	for _, name := range names {
+		region := routing.Region(strings.TrimSpace(name))
+		if err := region.Validate(); err != nil {
+			return nil, WrapFlag("regions", err)
+		}
+		if slices.Contains(regions, region) {
+			return nil, FlagErrorf("regions", "%q is named twice", region)
+		}
+		regions = append(regions, region)
+	}
+	if n := len(regions); n < 1 || n > storage.Slots {
+		return nil, FlagErrorf("regions", "want 1 to %d names, have %d", storage.Slots, n)
+	}
+	return regions, nil
+}
+
+// ExplainDatabase adds advice to an error of the database that flag names. It returns other errors, and nil, unchanged.
+func ExplainDatabase(flag string, err error) error {
+	if _, explained := errors.AsType[*FlagError](err); explained {
+		return err
+	}
+	if foreign, ok := errors.AsType[*schema.ForeignTableError](err); ok {
+		return FlagErrorf("schema", "%w; nothing was changed: give Likewise a schema of its own, such as --schema likes", foreign)
+	}
+	switch failed, ok := errors.AsType[*sqldb.ConnectError](err); {
+	case errors.Is(err, sqldb.ErrNoSchema):
+		return FlagErrorf(flag, `the database has no Likewise tables: run "likewise migrate" on it, or correct --schema`)
+	case errors.Is(err, schema.ErrSchemaTooOld), errors.Is(err, schema.ErrBinaryTooOld):
+		return WrapFlag(flag, err)
+	case ok:
+		return FlagErrorf(flag, "%w; %s", failed, connectAdvice(failed))
+	default:
+		return err
+	}
+}
+
+func connectAdvice(err *sqldb.ConnectError) string {
+	quote := func(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
+	if err.Reason == sqldb.ReasonNoRights && len(err.Missing) > 0 {
+		return "GRANT these TO " + quote(err.User)
+	}
+	advice, ok := map[sqldb.ConnectReason]string{
+		sqldb.ReasonUnreachable:        "start it, or correct host and port",
+		sqldb.ReasonStarting:           "try again once it is up",
+		sqldb.ReasonTLS:                "correct sslmode and sslrootcert in the URL, or the server's certificate",
+		sqldb.ReasonWrongPassword:      "correct user and password, or this host's line in pg_hba.conf",
+		sqldb.ReasonNoDatabase:         fmt.Sprintf("create it (CREATE DATABASE %s), or correct the name", quote(err.Database)),
+		sqldb.ReasonNoRights:           `a node's role gets its rights from "likewise migrate --roles"; the user of migrate needs CONNECT, CREATE on the schema (or on the database, if the schema is missing), and CREATEROLE for --roles`,
+		sqldb.ReasonTooManyConnections: "raise its max_connections or the user's limit, or lower --commit-workers and --read-connections",
+		sqldb.ReasonWrongDatabase:      "name the same database as --database-url does, not a copy of it",
+		sqldb.ReasonReadOnly:           "name the primary",
+	}[err.Reason]
+	if !ok {
+		return "see the database's own log"
+	}
+	return advice
+}

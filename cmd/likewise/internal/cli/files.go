@@ -1,0 +1,40 @@
+package cli
+
+import (
+	"crypto/x509"
+	"fmt"
+	"io"
+	"os"
+)
+
+// ReadFile reads a file of settings, keys or certificates. It refuses a file of more than 1 MiB.
+func ReadFile(path string) ([]byte, error) {
+	const maxSize = 1 << 20
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	raw, err := io.ReadAll(io.LimitReader(file, maxSize+1))
+	if len(raw) > maxSize {
+		return nil, fmt.Errorf("%s is larger than 1 MiB", path)
+	}
+	return raw, err
+}
+
+// ReadCA reads the PEM certificates in the file that a flag names. For an empty path it returns nil, which
+// makes TLS trust the machine's CAs.
+func ReadCA(flag, path string) (*x509.CertPool, error) {
+	if path == "" {
+		return nil, nil
+	}
+	raw, err := ReadFile(path)
+	if err != nil {
+		return nil, Usagef("--%s: %w", flag, err)
+	}
+	pool := x509.NewCertPool()
+	if !pool.AppendCertsFromPEM(raw) {
+		return nil, Usagef("--%s: %s holds no PEM certificate", flag, path)
+	}
+	return pool, nil
+}

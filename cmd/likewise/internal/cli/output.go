@@ -1,0 +1,62 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/schollz/progressbar/v3"
+	"golang.org/x/term"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+)
+
+// PrintJSON prints v as indented JSON. It prints a protobuf message as the API does, zero values included.
+func PrintJSON(w io.Writer, v any) error {
+	if message, ok := v.(proto.Message); ok {
+		raw, err := protojson.MarshalOptions{EmitDefaultValues: true}.Marshal(message)
+		if err != nil {
+			return fmt.Errorf("encode the reply: %w", err)
+		}
+		v = json.RawMessage(raw)
+	}
+	encoder := json.NewEncoder(w)
+	encoder.SetIndent("", "  ")
+	encoder.SetEscapeHTML(false)
+	return encoder.Encode(v)
+}
+
+// Plural returns a number and a noun, such as "1 like" or "2 likes".
+func Plural[N int | int64](n N, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// IsTerminal reports whether w is a terminal.
+func IsTerminal(w io.Writer) bool {
+	file, ok := w.(*os.File)
+	return ok && term.IsTerminal(int(file.Fd()))
+}
+
+// Progress is a progress bar on standard error. It draws only on a terminal.
+type Progress struct{ bar *progressbar.ProgressBar }
+
+// NewProgress returns the progress bar of a task. A total of -1 means that the total is unknown.
+func NewProgress(std Streams, task string, total int64) Progress {
+	return Progress{progressbar.NewOptions64(total, progressbar.OptionSetWriter(std.Err), progressbar.OptionSetVisibility(IsTerminal(std.Err)),
+		progressbar.OptionSetDescription(task), progressbar.OptionShowCount(), progressbar.OptionClearOnFinish(),
+		progressbar.OptionThrottle(100*time.Millisecond), progressbar.OptionSetSpinnerChangeInterval(0))}
+}
+
+// Add adds n to the finished work.
+func (p Progress) Add(n int) { _ = p.bar.Add(n) }
+
+// Set sets the amount of finished work.
+func (p Progress) Set(n int64) { _ = p.bar.Set64(n) }
+
+// Clear erases the bar, so that the caller can print a line. The next Add or Set draws the bar again.
+func (p Progress) Clear() { _ = p.bar.Clear() }

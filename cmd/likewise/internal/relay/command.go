@@ -1,0 +1,123 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"connectrpc.com/connect"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+
+	"likewise/cmd/likewise/internal/cli"
+)
+
+// Command is the command "relay".
+type Command struct {
+	To            string `required:"" placeholder:"URL" help:"Deliver to a webhook at https://host/path, or to kafka://broker:9092/topic."`
+	CursorFile    string `required:"" placeholder:"FILE" type:"path" help:"Keep the position in this file. Give each relay its own file, in a writable directory that survives restarts."`
+	From          string `default:"now" placeholder:"START" help:"If the cursor file does not exist yet, start at now, oldest, an age such as 1h, or an RFC 3339 time."`
+	WebhookSecret string `env:"LIKEWISE_WEBHOOK_SECRET" placeholder:"SECRET" help:"Sign webhooks with this secret: whsec_ and at least 24 bytes in base64. Prefer the variable."`
+	MetricsListen string `placeholder:"ADDR" help:"Serve the relay's lag at /metrics on this host:port."`
+	StreamFlags
+	Kafka kafkaFlags `embed:"" group:"Kafka:"`
+}
+
+// Help implements kong.HelpProvider.
+func (*Command) Help() string {
+	return `Deliver each change at least once, and continue from the cursor file after a restart. Retry an unreachable node or target without end. If a restore has lost delivered changes, send the event stream.reset and continue.
+
+Example:
+  likewise relay --cursor-file mail.cursor --cause user --to https://example.com/hooks/likes`
+}
+
+// Run delivers changes until ctx ends.
+func (c *Command) Run(ctx context.Context, std cli.Streams) error {
+	log := newLogger(std.Err)
+	openTarget, err := c.parseTarget(log)
+	if err != nil {
+		return err
+	}
+	reader, node, err := c.NewReader(c.From, log)
+	if err != nil {
+		return err
+	}
+	defer node.Close()
+	// Open saves the first position. It must run before openTarget, which may wait for a broker.
+	relay, err := Open(ctx, c.CursorFile, reader)
+	if err != nil {
+		return cli.WrapFlag("cursor-file", err)
+	}
+	defer relay.Close()
+	if c.MetricsListen != "" {
+		server, err := serveMetric(ctx, c.MetricsListen, relay.Lag(), log)
+		if err != nil {
+			return err
+		}
+		defer server.Close() //nolint:errcheck // the process ends
+	}
+	target, err := openTarget(ctx)
+	if err != nil {
+		if errors.Is(err, context.Cause(ctx)) {
+			return nil // a stop signal ended the wait for a broker
+		}
+		return cli.Usagef("--to: %w", err)
+	}
+	defer target.Close()
+	log.Info("relaying", zap.String("cursor_file", c.CursorFile), zap.String("slots", c.Slots))
+	return c.explain(node, relay.Run(ctx, target))
+}
+
+// parseTarget checks the target's flags, and returns a function that connects to the target.
+// Its errors never quote --to, which may hold a secret.
+func (c *Command) parseTarget(log *zap.Logger) (func(context.Context) (Target, error), error) {
+	to, err := url.Parse(c.To)
+	if err != nil || to.Hostname() == "" || !slices.Contains([]string{"http", "https", "kafka"}, to.Scheme) {
+		return nil, cli.Usagef("--to: want https://host/path or kafka://broker:9092/topic")
+	}
+	if to.Scheme == "kafka" {
+		cfg, err := c.Kafka.config()
+		return func(ctx context.Context) (Target, error) { return NewKafka(ctx, to, cfg, log) }, err
+	}
+	target, err := NewWebhook(to, c.WebhookSecret, log)
+	if err != nil {
+		return nil, cli.Usagef("--webhook-secret: %w", err)
+	}
+	return func(context.Context) (Target, error) { return target, nil }, nil
+}
+
+// explain adds advice to the error that ended the relay.
+func (c *Command) explain(node *cli.Node, err error) error {
+	if code := connect.CodeOf(err); code == connect.CodeOutOfRange || code == connect.CodeInvalidArgument {
+		return fmt.Errorf("%w; to start anew, delete %s and give --from; a consumer with a copy must build it again", node.Explain(err), c.CursorFile)
+	}
+	return node.Explain(err)
+}
+
+// newLogger writes JSON lines in the format of a node's log.
+func newLogger(w io.Writer) *zap.Logger {
+	encoding := zap.NewProductionEncoderConfig()
+	encoding.EncodeTime = zapcore.RFC3339NanoTimeEncoder
+	return zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(encoding), zapcore.Lock(zapcore.AddSync(w)), zap.InfoLevel))
+}
+
+// serveMetric serves one metric until the caller closes the server.
+func serveMetric(ctx context.Context, addr string, metric prometheus.Collector, log *zap.Logger) (*http.Server, error) {
+	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
+	if err != nil {
+		return nil, cli.WrapFlag("metrics-listen", err)
+	}
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(metric)
+	server := &http.Server{Handler: promhttp.HandlerFor(registry, promhttp.HandlerOpts{}), ReadHeaderTimeout: cli.CallTimeout}
+	go server.Serve(ln) //nolint:errcheck // Serve fails only when the server is closed
+	log.Info("serving metrics", zap.Stringer("metrics_listen", ln.Addr()))
+	return server, nil
+}

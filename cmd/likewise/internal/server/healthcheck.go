@@ -1,0 +1,65 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/http"
+	"time"
+
+	"likewise/cmd/likewise/internal/cli"
+)
+
+// healthcheckTimeout is long, because a container runtime sets its own timeout.
+const healthcheckTimeout = 30 * time.Second
+
+// Healthcheck is the command "likewise healthcheck".
+type Healthcheck struct {
+	Listen  string `env:"LIKEWISE_LISTEN" default:"127.0.0.1:8080" placeholder:"ADDR" help:"Call the node that has this --listen."`
+	TLSCert string `name:"tls-cert" env:"LIKEWISE_TLS_CERT" placeholder:"FILE" help:"Use TLS if this flag is set, as serve does. The file is not read."`
+}
+
+// Help implements kong.HelpProvider.
+func (*Healthcheck) Help() string {
+	return `Call /healthz of the node in this container, and exit with 0 if the node serves, or else with 1. The command reads the node's variables, but not its --config.
+
+Example:
+  likewise healthcheck`
+}
+
+// Run gives every failure the exit status 1, because Docker reserves the status 2.
+func (c *Healthcheck) Run(ctx context.Context) error {
+	return cli.WithStatus(cli.StatusRefused, c.check(ctx))
+}
+
+func (c *Healthcheck) check(ctx context.Context) error {
+	host, port, err := net.SplitHostPort(c.Listen)
+	if err != nil {
+		return cli.FlagErrorf("listen", "want host:port, have %q", c.Listen)
+	}
+	if isAllInterfaces(host) {
+		host = "127.0.0.1" // a listener on [::] also accepts IPv4
+	}
+	scheme := "http://"
+	if c.TLSCert != "" {
+		scheme = "https://"
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+net.JoinHostPort(host, port)+"/healthz", http.NoBody)
+	if err != nil {
+		return cli.FlagErrorf("listen", "%w", err)
+	}
+	client := &http.Client{Timeout: healthcheckTimeout, Transport: &http.Transport{
+		DisableKeepAlives: true,
+		TLSClientConfig:   &tls.Config{InsecureSkipVerify: true}, //nolint:gosec // the certificate names the public host, and the call carries no secret
+	}}
+	resp, err := client.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s returned %s", req.URL, resp.Status)
+	}
+	return nil
+}

@@ -1,0 +1,60 @@
+package server
+
+import (
+	"context"
+	"slices"
+
+	"likewise/regions"
+	"likewise/routing"
+	"likewise/storage"
+	"likewise/storage/erasure"
+	"likewise/storage/projection"
+	"likewise/storage/reconcile"
+	"likewise/storage/retention"
+)
+
+// newJobs creates the node's background jobs and registers their metrics. Each job runs until its context ends.
+func (n *node) newJobs() []func(context.Context) {
+	flags := n.cfg.flags
+	runsErasures := func() bool { return slices.Contains(n.homeSlots(), 0) } // true on one node of the cluster
+	jobs := []func(context.Context){
+		projection.New(n.store.DB, n.homeSlots, n.log, n.registry).Run,
+		erasure.NewJob(n.eraser(), runsErasures, n.log, n.log.Named(regions.AuditLogger), n.registry).Run,
+	}
+	if flags.ReconcileRate > 0 {
+		jobs = append(jobs, reconcile.NewJob(n.reconciler(), flags.ReconcileRate, n.homeSlots, n.log, n.registry).Run)
+	}
+	if flags.SweepRate > 0 {
+		jobs = append(jobs, retention.New(n.store.DB, retention.Config{
+			Changes: flags.ChangesRetention, Tombstones: flags.TombstoneLifetime, Idempotency: flags.IdempotencyLifetime,
+			Rate: flags.SweepRate, Slots: n.homeSlots, Log: n.log, Registerer: n.registry,
+		}).Run)
+	}
+	if flags.DeletedRetention > 0 {
+		jobs = append(jobs, retention.VideoCleanup{Store: n.store, Retention: flags.DeletedRetention, Slots: n.homeSlots, Log: n.log}.Run)
+	}
+	return jobs
+}
+
+func (n *node) eraser() erasure.Eraser {
+	eraser := erasure.Eraser{Store: n.store}
+	if flags := n.cfg.flags; flags.SweepRate > 0 {
+		eraser.Retention = max(flags.ChangesRetention, flags.TombstoneLifetime, flags.IdempotencyLifetime)
+	}
+	return eraser
+}
+
+func (n *node) reconciler() reconcile.Reconciler {
+	return reconcile.Reconciler{Store: n.store.DB, Actor: "node " + n.cfg.server.Node}
+}
+
+// homeSlots returns the slots whose home node is this node.
+func (n *node) homeSlots() (slots []storage.Slot) {
+	current := n.routes.Map()
+	for slot := range routing.Slots {
+		if home, ok := current.HomeNode(routing.Slot(slot)); ok && home.Name == n.cfg.server.Node {
+			slots = append(slots, storage.Slot(slot))
+		}
+	}
+	return slots
+}

@@ -1,0 +1,79 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"net"
+	"syscall"
+
+	"go.uber.org/zap"
+
+	"likewise/cmd/likewise/internal/cli"
+	"likewise/regions"
+)
+
+func (n *node) listen(ctx context.Context) (err error) {
+	flags := n.cfg.flags
+	if n.apiListener, err = regions.Listen(ctx, flags.Listen); err != nil {
+		return listenError("listen", flags.Listen, err)
+	}
+	if !flags.single() {
+		if n.peerListener, err = regions.Listen(ctx, flags.PeerListen); err != nil {
+			return listenError("peer-listen", flags.PeerListen, err)
+		}
+		if err := probeGossipPort(ctx, flags.GossipListen); err != nil {
+			return listenError("gossip-listen", flags.GossipListen, err)
+		}
+	}
+	if flags.OpsListen == "" {
+		n.opsListener, err = listenOrFreePort(ctx, defaultOpsListen, n.log)
+		return listenError("ops-listen", defaultOpsListen, err)
+	}
+	n.opsListener, err = regions.Listen(ctx, flags.OpsListen)
+	return listenError("ops-listen", flags.OpsListen, err)
+}
+
+// listenOrFreePort opens the operators' listener on a free port if addr is in use. So several nodes can start on one
+// machine without --ops-listen.
+func listenOrFreePort(ctx context.Context, addr string, log *zap.Logger) (net.Listener, error) {
+	var lc net.ListenConfig
+	listener, err := lc.Listen(ctx, "tcp", addr)
+	if !errors.Is(err, syscall.EADDRINUSE) {
+		return listener, err
+	}
+	if listener, err = lc.Listen(ctx, "tcp", "127.0.0.1:0"); err == nil {
+		log.Warn("the default port of --ops-listen is in use: using a free port", zap.Stringer("ops_listen", listener.Addr()))
+	}
+	return listener, err
+}
+
+// probeGossipPort binds and releases the gossip port, because memberlist's own error would hide the cause of a failure.
+func probeGossipPort(ctx context.Context, addr string) error {
+	var lc net.ListenConfig
+	tcp, err := lc.Listen(ctx, "tcp", addr)
+	if err != nil {
+		return err
+	}
+	defer tcp.Close()
+	udp, err := lc.ListenPacket(ctx, "udp", addr)
+	if err != nil {
+		return err
+	}
+	return udp.Close()
+}
+
+// listenError adds the flag and a remedy to the error of a listener. It returns nil if err is nil.
+func listenError(flag, addr string, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, syscall.EADDRINUSE):
+		return cli.FlagErrorf(flag, "%s is in use: stop the program that listens there, or choose another port", addr)
+	case errors.Is(err, syscall.EACCES):
+		return cli.FlagErrorf(flag, "this user may not listen on %s: choose a port above 1023", addr)
+	case errors.Is(err, syscall.EADDRNOTAVAIL):
+		return cli.FlagErrorf(flag, "%s is not an address of this machine: correct it, or use 0.0.0.0", addr)
+	default:
+		return cli.FlagErrorf(flag, "cannot listen on %s: %w", addr, err)
+	}
+}

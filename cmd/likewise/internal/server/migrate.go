@@ -1,0 +1,184 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"likewise/cmd/likewise/internal/cli"
+	"likewise/routing"
+	"likewise/storage/projection"
+	"likewise/storage/schema"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
+)
+
+// Migrate is the command "likewise migrate".
+type Migrate struct {
+	cli.ConfigFlag
+	DatabaseURL string   `placeholder:"URL" help:"Connect to this primary: postgres://user:password@host:port/name. --print takes only the database's name from it."`
+	Schema      string   `placeholder:"NAME" help:"Create the tables in this SQL schema, instead of public."`
+	Regions     []string `required:"" placeholder:"NAME" help:"Divide a new database's 256 slots among these regions. On CockroachDB, the first is the primary region."`
+	Survive     string   `enum:",zone,region" default:"" placeholder:"GOAL" help:"On CockroachDB, survive the loss of a zone or a region. With region, each commit waits for a second region. Default: region with three regions or more."`
+	Counting    string   `enum:",sync,async" default:"" placeholder:"MODE" help:"Update a new database's counts in each write (sync, the default) or in the background (async)."`
+	Roles       bool     `help:"Also create roles with the least rights for a node: likewise_write, likewise_read, likewise_counts_reader and likewise_sweep."`
+	Print       bool     `help:"Print the statements instead of running them. Needs --db."`
+	DB          string   `name:"db" enum:",postgres,cockroach" default:"" placeholder:"KIND" help:"Print for postgres or cockroach. Without --print, refuse the other kind of database."`
+	JSON        bool     `name:"json" help:"Print JSON."`
+}
+
+// Help implements kong.HelpProvider.
+func (*Migrate) Help() string {
+	return `Create the missing tables and columns. It is safe to run migrate again, or from several machines at once. To change the regions of an existing database, use "likewise topology".
+
+Example:
+  likewise migrate --database-url postgres://localhost/likewise --regions eu,us,ap`
+}
+
+// spec validates the flags, and returns the schema that they describe.
+func (c *Migrate) spec() (schema.Spec, error) {
+	homes, err := cli.ContiguousRegions(c.Regions)
+	spec := schema.Spec{Name: sqldb.SchemaName(c.Schema), Homes: homes, Survive: schema.Survival(c.Survive), Roles: c.Roles}
+	switch {
+	case !c.Print && c.DatabaseURL == "":
+		return spec, errors.New("--database-url (or LIKEWISE_DATABASE_URL) is missing")
+	case c.Print && c.DB == "":
+		return spec, cli.FlagErrorf("db", "is required with --print: want postgres or cockroach")
+	case c.Print && c.Counting != "":
+		return spec, cli.FlagErrorf("counting", `cannot be printed: run "likewise topology counting" after the printed statements`)
+	default:
+		return spec, cmp.Or(err, cli.CheckDatabaseURL("database-url", c.DatabaseURL), cli.WrapFlag("schema", spec.Name.Validate()),
+			cli.CheckSurvive(c.Survive, c.DB, len(c.Regions)))
+	}
+}
+
+// Run migrates the database, or prints the statements.
+func (c *Migrate) Run(ctx context.Context, std cli.Streams) error {
+	spec, err := c.spec()
+	if err != nil {
+		return cli.WithStatus(cli.StatusUsage, err)
+	}
+	if c.Print {
+		return c.printStatements(std.Out, spec)
+	}
+	return c.explain(c.migrate(ctx, std.Out, spec))
+}
+
+func (c *Migrate) printStatements(w io.Writer, spec schema.Spec) error {
+	dialect, database := sqldb.Dialect(c.DB), cli.DatabaseName(c.DatabaseURL)
+	if c.JSON {
+		statements, err := spec.Statements(dialect, database)
+		if err != nil {
+			return cli.WithStatus(cli.StatusUsage, err)
+		}
+		return cli.PrintJSON(w, map[string]any{"db": dialect, "statements": statements})
+	}
+	script, err := spec.Script(dialect, database)
+	if err != nil {
+		return cli.WithStatus(cli.StatusUsage, err)
+	}
+	_, err = io.WriteString(w, script)
+	return err
+}
+
+func (c *Migrate) migrate(ctx context.Context, w io.Writer, spec schema.Spec) error {
+	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: c.DatabaseURL, Schema: spec.Name})
+	if err != nil {
+		return err
+	}
+	defer store.Close()
+	if c.DB != "" && c.DB != string(store.Dialect()) {
+		return usageErrorf("db", "the database is %s: correct --db or --database-url", store.Dialect())
+	}
+	isNew := errors.Is(store.CheckVersion(ctx), sqldb.ErrNoSchema)
+	newRoles, err := migrateAndListNewRoles(ctx, store, spec)
+	if err != nil {
+		return err
+	}
+	topology, err := cli.ReadTopology(ctx, store)
+	if err != nil {
+		return err
+	}
+	if wanted := slices.Compact(slices.Sorted(slices.Values(spec.Homes[:]))); regionList(topology) != strings.Join(wanted, ", ") {
+		return usageErrorf("regions", `this database serves the regions %s: name those, or change them with "likewise topology"`, regionList(topology))
+	}
+	switch mode := projection.Mode(c.Counting); {
+	case mode == "":
+	case isNew:
+		err = projection.SetMode(ctx, store.DB, mode, func(int) {})
+	default: // an existing database keeps its mode, because its nodes may be too old to know the other mode
+		err = projection.CheckMode(ctx, store.DB, mode)
+	}
+	if err != nil {
+		return err
+	}
+	return c.printResult(w, topology, newRoles)
+}
+
+func migrateAndListNewRoles(ctx context.Context, store *sqlstore.Store, spec schema.Spec) ([]string, error) {
+	if !spec.Roles {
+		return nil, store.Migrate(ctx, spec)
+	}
+	before, err := store.Roles(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := store.Migrate(ctx, spec); err != nil {
+		return nil, err
+	}
+	after, err := store.Roles(ctx)
+	return slices.DeleteFunc(after, func(role string) bool { return slices.Contains(before, role) }), err
+}
+
+func (c *Migrate) printResult(w io.Writer, topology routing.Topology, newRoles []string) error {
+	if c.JSON {
+		return cli.PrintJSON(w, map[string]any{"epoch": topology.Epoch, "regions": topology.Regions(), "roles_created": notNull(newRoles)})
+	}
+	fmt.Fprintf(w, "schema is up to date; topology epoch %d: %s\n", topology.Epoch, regionList(topology))
+	switch {
+	case len(newRoles) > 0:
+		fmt.Fprintf(w, "roles created: %s. Give each a certificate or a password: ALTER ROLE %s PASSWORD '…'\n", strings.Join(newRoles, ", "), newRoles[0])
+	case c.Roles:
+		fmt.Fprintln(w, "all roles exist already, and have their rights")
+	}
+	return nil
+}
+
+// explain adds to an error the flag to change. It returns nil if err is nil.
+func (c *Migrate) explain(err error) error {
+	if missing, ok := errors.AsType[*schema.RegionsError](err); ok {
+		return cli.WrapFlag("regions", missing)
+	}
+	switch otherGoal, hasOtherGoal := errors.AsType[*schema.SurvivalError](err); {
+	case hasOtherGoal:
+		return usageErrorf("survive", `%w: "likewise topology apply --survive %s" changes it`, otherGoal, c.Survive)
+	case errors.Is(err, schema.ErrSinglePrimary):
+		return usageErrorf("survive", "%w", schema.ErrSinglePrimary)
+	case errors.Is(err, projection.ErrOtherMode):
+		return usageErrorf("counting", `%w; remove the flag, or run "likewise topology counting %s"`, err, c.Counting)
+	default:
+		return cli.ExplainDatabase("database-url", err)
+	}
+}
+
+// usageErrorf returns the error of a flag, with the exit status for wrong usage.
+func usageErrorf(flag, format string, args ...any) error {
+	return cli.WithStatus(cli.StatusUsage, cli.FlagErrorf(flag, format, args...))
+}
+
+// regionList returns a topology's regions in alphabetical order, separated by commas.
+func regionList(topology routing.Topology) string {
+	var names []string
+	for _, region := range topology.Regions() {
+		names = append(names, string(region))
+	}
+	slices.Sort(names)
+	return strings.Join(names, ", ")
+}
+
+// notNull makes JSON print a nil slice as [].
+func notNull[T any](values []T) []T { return append([]T{}, values...) }

@@ -1,0 +1,216 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"slices"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"go.uber.org/zap"
+
+	"likewise/cmd/likewise/internal/cli"
+	"likewise/regions"
+	"likewise/routing"
+	"likewise/routing/membership"
+	"likewise/storage"
+	"likewise/storage/changes"
+	"likewise/storage/schema"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
+)
+
+// node holds the parts of a serving process.
+type node struct {
+	cfg      config
+	log      *zap.Logger
+	registry *prometheus.Registry
+
+	store                                  *sqlstore.Store
+	apiListener, opsListener, peerListener net.Listener       // a single node has no peerListener
+	gossip                                 *membership.Gossip // nil on a single node
+	routes                                 routes
+	server                                 *regions.Server
+}
+
+// routes provides the current routing map. Run keeps the map up to date.
+type routes interface {
+	Map() *routing.Map
+	Run(ctx context.Context) error
+}
+
+// runNode runs a node until ctx ends. It calls onServing when the node has begun to serve.
+func runNode(ctx context.Context, cfg config, log *zap.Logger, onServing func()) error {
+	if cfg.flags.Region == "" {
+		region, err := storedRegion(ctx, cfg.store)
+		if err != nil {
+			return err
+		}
+		cfg.server.Region = routing.Region(region)
+	}
+	n := &node{
+		cfg:      cfg,
+		log:      log.With(zap.String("node", cfg.server.Node), zap.String("region", string(cfg.server.Region))),
+		registry: prometheus.NewRegistry(),
+	}
+	n.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	defer n.close()
+	// The listeners open before openRoutes migrates, so a node whose port is in use leaves the database unchanged.
+	for _, step := range []func(context.Context) error{n.openStore, n.listen, n.openRoutes, n.openServer} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return n.run(ctx, onServing)
+}
+
+// close closes the listeners and the store, as far as the node has opened them.
+func (n *node) close() {
+	for _, listener := range []net.Listener{n.apiListener, n.opsListener, n.peerListener} {
+		if listener != nil {
+			listener.Close() // already closed if the server ran
+		}
+	}
+	if n.store != nil {
+		n.store.Close()
+	}
+}
+
+func (n *node) openStore(ctx context.Context) (err error) {
+	cfg := n.cfg.store
+	cfg.Log, cfg.Registerer = n.log, n.registry
+	// A cold video has one counter shard in each region, so that a read of its counts touches few rows.
+	cfg.Committer.ColdSlot = func(slot storage.Slot) storage.Slot { return cli.LowestSlot(n.routes.Map().Topology(), slot) }
+	if n.store, err = sqlstore.Open(ctx, cfg); err != nil {
+		return err
+	}
+	counts := &n.cfg.server.Counts
+	counts.MaxAge = cmp.Or(counts.MaxAge, n.store.MaxAge())
+	if err := counts.Validate(); err != nil { // the database's default may exceed --counts-max-stale
+		return cli.WithStatus(cli.StatusUsage, err)
+	}
+	return nil
+}
+
+func (n *node) openRoutes(ctx context.Context) error {
+	if n.cfg.flags.single() {
+		return n.openSingle(ctx)
+	}
+	return n.openGossip(ctx)
+}
+
+// openSingle creates the routes of a single node. Only a single node migrates its database itself.
+func (n *node) openSingle(ctx context.Context) error {
+	self := routing.Node{Name: n.cfg.server.Node, Region: n.cfg.server.Region}
+	if err := n.migrateIfNeeded(ctx); err != nil {
+		return err
+	}
+	topology, err := n.readTopology(ctx)
+	if err != nil {
+		return err
+	}
+	if !slices.Equal(topology.Regions(), []routing.Region{self.Region}) {
+		return usageErrorf("region", "this database serves the regions %s, but a single node would serve only %s: correct --region or --database-url, or add --join", regionList(topology), self.Region)
+	}
+	if err := n.store.CheckRights(ctx); err != nil {
+		return err
+	}
+	n.routes, err = membership.NewSingle(membership.SingleConfig{
+		Self: self, Topology: n.readTopology, Initial: topology, Log: n.log, Registerer: n.registry,
+	})
+	return err
+}
+
+// migrateIfNeeded migrates only a schema that is missing or too old. So the node of a current schema needs no right to
+// create tables.
+func (n *node) migrateIfNeeded(ctx context.Context) error {
+	versionErr := n.store.CheckVersion(ctx)
+	tooOld := errors.Is(versionErr, schema.ErrSchemaTooOld)
+	if !tooOld && !errors.Is(versionErr, sqldb.ErrNoSchema) {
+		return versionErr
+	}
+	homes, err := cli.ContiguousRegions([]string{string(n.cfg.server.Region)})
+	if err != nil {
+		return err
+	}
+	err = n.store.Migrate(ctx, schema.Spec{Homes: homes})
+	if refused, ok := errors.AsType[*sqldb.ConnectError](err); ok && refused.Reason == sqldb.ReasonNoRights && tooOld {
+		return versionErr // tells the operator to run migrate
+	}
+	return err
+}
+
+func (n *node) openGossip(ctx context.Context) (err error) {
+	if err := n.store.CheckVersion(ctx); err != nil {
+		return err
+	}
+	if err := n.store.CheckRights(ctx); err != nil {
+		return err
+	}
+	cfg := n.cfg.gossip
+	cfg.Topology, cfg.Log, cfg.Registerer = n.readTopology, n.log, n.registry
+	cfg.Self.PeerAddr = cmp.Or(cfg.Self.PeerAddr, n.peerListener.Addr().String())
+	if cfg.Initial, err = n.readTopology(ctx); err != nil {
+		return err
+	}
+	if err := n.checkRegion(ctx, cfg.Initial); err != nil {
+		return err
+	}
+	incarnation, err := n.store.NextIncarnation(ctx, cfg.Self.Name)
+	if err != nil {
+		return err
+	}
+	cfg.Self.Incarnation = uint64(incarnation) //nolint:gosec // the table allows only positive values
+	n.gossip, err = membership.NewGossip(cfg)
+	n.routes = n.gossip
+	return err
+}
+
+// checkRegion refuses a region that was never part of the topology. A region that has lost all its slots keeps its
+// nodes, which forward writes.
+func (n *node) checkRegion(ctx context.Context, topology routing.Topology) error {
+	region := n.cfg.server.Region
+	if slices.Contains(topology.Regions(), region) {
+		return nil
+	}
+	known, err := n.store.KnownRegions(ctx)
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(known, string(region)) {
+		return usageErrorf("region", "this database serves the regions %s, not %s: correct --region or --database-url", regionList(topology), region)
+	}
+	n.log.Warn("this region serves no slots: the node forwards writes to other regions", zap.String("regions", regionList(topology)))
+	return nil
+}
+
+func (n *node) readTopology(ctx context.Context) (routing.Topology, error) {
+	return cli.ReadTopology(ctx, n.store)
+}
+
+func (n *node) openServer(ctx context.Context) (err error) {
+	cfg := n.cfg.server
+	cfg.Listener, cfg.OpsListener = n.apiListener, n.opsListener
+	deps := regions.Deps{
+		Store:       n.store,
+		ReadOwn:     n.store.GetWithCounts,
+		ReadChanges: changes.NewReader(n.store.DB).List,
+		UserData:    regions.NewUserData(n.eraser()),
+		Reconciler:  n.reconciler(),
+		Routes:      n.routes,
+		Clock:       n.store.Clock(),
+		Outage:      n.store.Outage,
+		Log:         n.log,
+		Registerer:  n.registry,
+		Gatherer:    n.registry,
+	}
+	if n.gossip != nil {
+		cfg.Peers.Listener, deps.AnnounceLeaving = n.peerListener, n.gossip.Leave
+	}
+	if n.server, err = regions.New(cfg, deps); err != nil {
+		return err
+	}
+	return n.server.LoadKeys(ctx)
+}

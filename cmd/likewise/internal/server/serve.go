@@ -1,0 +1,164 @@
+// Package server holds the commands that run a node and prepare its database: serve, migrate, topology and
+// healthcheck.
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"reflect"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/alecthomas/kong"
+	"go.uber.org/zap"
+
+	"likewise/cmd/likewise/internal/cli"
+	"likewise/routing/membership"
+	"likewise/storage/schema"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
+)
+
+const (
+	defaultRegion       = "local"
+	defaultOpsListen    = "127.0.0.1:8180"
+	defaultGossipListen = "0.0.0.0:7946"
+	defaultPeerListen   = "0.0.0.0:7947"
+)
+
+// Help implements kong.HelpProvider.
+func (*Serve) Help() string {
+	return `A single node needs only a database and a secret, and creates its tables itself. Pass secrets in variables.
+
+Example:
+  likewise serve --database-url postgres://localhost/likewise --dev-secret`
+}
+
+// Run serves until ctx ends.
+func (c *Serve) Run(ctx context.Context, std cli.Streams, parsed *kong.Context) error {
+	if err := checkRanges(parsed.Flags()); err != nil {
+		return cli.WithStatus(cli.StatusUsage, err)
+	}
+	cfg, err := c.withDefaults().config()
+	if err != nil {
+		return cli.WithStatus(cli.StatusUsage, err)
+	}
+	buffer := &startupBuffer{out: std.Err, flushed: c.LogLevel == "debug"}
+	log := newLogger(buffer, c.LogFormat, c.LogLevel)
+	if unknown := cli.UnknownVariables(parsed.Model); len(unknown) > 0 {
+		log.Warn("ignoring unknown environment variables", zap.Strings("variables", unknown))
+	}
+	if err := runNode(ctx, cfg, log, buffer.flush); err != nil {
+		return c.explain(err)
+	}
+	buffer.flush() // a signal may have stopped the node before it served
+	return nil
+}
+
+// single reports whether the node runs without a cluster.
+func (c *Serve) single() bool { return len(c.Join) == 0 && c.GossipListen == "" }
+
+// withDefaults returns a copy with the defaults that depend on the machine or on other flags.
+func (c *Serve) withDefaults() *Serve {
+	flags := *c
+	if flags.Name == "" {
+		flags.Name, _ = os.Hostname() // without a host name, validation asks for --name
+	}
+	if !flags.single() {
+		flags.GossipListen = cmp.Or(flags.GossipListen, defaultGossipListen)
+		flags.PeerListen = cmp.Or(flags.PeerListen, defaultPeerListen)
+	}
+	return &flags
+}
+
+// checkRanges checks each number and duration against its tags "zero" and "max". The packages would replace 0 by their
+// default, so they cannot refuse it.
+func checkRanges(flags []*kong.Flag) error {
+	for _, flag := range flags {
+		value := reflect.Indirect(flag.Target)
+		if !value.CanInt() {
+			continue
+		}
+		limit, noLimit := strconv.ParseInt(flag.Tag.Get("max"), 10, 64)
+		switch n := value.Int(); {
+		case n <= 0 && !flag.Tag.Has("zero"):
+			return cli.FlagErrorf(flag.Name, "want more than 0, have %v", value)
+		case n < 0:
+			return cli.FlagErrorf(flag.Name, "want 0 or more, have %v", value)
+		case noLimit == nil && n > limit:
+			return cli.FlagErrorf(flag.Name, "want at most %d, have %d", limit, n)
+		}
+	}
+	return nil
+}
+
+func (c *Serve) checkRetention() error {
+	switch minimum := c.MaxDeadline + 10*time.Second; {
+	case c.SweepRate == 0:
+		return nil
+	case c.ChangesRetention < minimum:
+		return cli.FlagErrorf("changes-retention", "want at least %s (--max-deadline plus 10s), because a node looks up a write with an unknown outcome in the change log", minimum)
+	case c.TombstoneLifetime < time.Second:
+		return cli.FlagErrorf("tombstone-lifetime", "want at least 1s, have %s", c.TombstoneLifetime)
+	default:
+		return nil
+	}
+}
+
+// explain adds to a node's error the flag to change.
+func (c *Serve) explain(err error) error {
+	if taken, ok := errors.AsType[*membership.NameTakenError](err); ok {
+		return cli.FlagErrorf("name", "%w: stop the other node, or choose another name", taken)
+	}
+	if refused, ok := errors.AsType[*membership.SeedsRefusedError](err); ok {
+		return cli.FlagErrorf("gossip-key", "%s refused this node: give every node the same --gossip-key, and list gossip addresses in --join", strings.Join(refused.Seeds, ", "))
+	}
+	if conflict, ok := errors.AsType[*membership.TopologyConflictError](err); ok {
+		return cli.FlagErrorf("database-url", "%w: give both nodes the same database, or correct --join", conflict)
+	}
+	if missing, ok := errors.AsType[*schema.RegionsError](err); ok {
+		return cli.WrapFlag("region", missing)
+	}
+	return cli.ExplainDatabase(c.databaseFlag(err), err)
+}
+
+// databaseFlag returns the flag whose URL caused a connection error.
+func (c *Serve) databaseFlag(err error) string {
+	failure, ok := errors.AsType[*sqldb.ConnectError](err)
+	switch {
+	case ok && failure.Reason == sqldb.ReasonWrongDatabase: // behind a load balancer, both URLs have the same address
+		return "read-url"
+	case !ok || matchesURL(failure, c.DatabaseURL):
+		return "database-url"
+	case matchesURL(failure, c.ReadURL):
+		return "read-url"
+	case matchesURL(failure, c.FollowerURL):
+		return "follower-url"
+	default:
+		return "database-url"
+	}
+}
+
+func matchesURL(failure *sqldb.ConnectError, url string) bool {
+	address, err := sqldb.ParseAddress(url)
+	return url != "" && err == nil && slices.Contains(strings.Split(failure.Address, ","), address.HostPort) &&
+		address.User == failure.User && address.Database == failure.Database
+}
+
+// storedRegion returns the region of a single node without --region: the database's region, or defaultRegion for a
+// new database. It uses a store of its own, because the node's store logs the region.
+func storedRegion(ctx context.Context, cfg sqlstore.Config) (string, error) {
+	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: cfg.URL, Schema: cfg.Schema})
+	if err != nil {
+		return "", err
+	}
+	defer store.Close()
+	if topology, err := cli.ReadTopology(ctx, store); err == nil { // the node reads the topology again, and reports an error then
+		return string(topology.Regions()[0]), nil
+	}
+	return defaultRegion, nil
+}

@@ -1,0 +1,70 @@
+package pgsession
+
+import (
+	"context"
+	_ "embed"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+)
+
+// OldestSnapshotSQL finds the oldest open snapshot: the oldest backend_xmin of this database's sessions and of
+// standbys. Every database user may read that column; xact_start would need pg_read_all_stats.
+// The query skips VACUUM, whose snapshot retains no rows. The query's own snapshot counts, but
+// does not look old on an idle database, because heartbeat writes advance it.
+//
+//go:embed oldest_xmin.sql
+var OldestSnapshotSQL string
+
+// SnapshotWatcher periodically measures the age of PostgreSQL's oldest open snapshot, and exports it as a metric.
+// VACUUM cannot remove row versions that an open snapshot may need. Writes update the same few
+// rows constantly, so old versions pile up and slow the writes.
+type SnapshotWatcher struct {
+	pool     *pgxpool.Pool
+	interval time.Duration
+	age      prometheus.Gauge
+}
+
+// NewSnapshotWatcher returns a SnapshotWatcher and registers its snapshot age metric. pool must connect to the primary.
+func NewSnapshotWatcher(pool *pgxpool.Pool, interval time.Duration, registerer prometheus.Registerer) *SnapshotWatcher {
+	return &SnapshotWatcher{pool: pool, interval: interval, age: promauto.With(registerer).NewGauge(prometheus.GaugeOpts{
+		Name: "likewise_storage_oldest_snapshot_seconds",
+		Help: "For how long this node has seen the same oldest backend_xmin on the primary. High means that an open transaction keeps dead rows, and writes slow down.",
+	})}
+}
+
+// Run updates the snapshot age metric periodically until ctx ends. A failed query leaves the
+// metric unchanged.
+func (w *SnapshotWatcher) Run(ctx context.Context) {
+	var oldest string
+	var since time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(w.interval):
+		}
+		xmin, err := w.sample(ctx)
+		if err != nil {
+			continue // not logged: the heartbeat loop already logs that the primary is down
+		}
+		now := time.Now()
+		if xmin != oldest {
+			oldest, since = xmin, now
+		}
+		w.age.Set(now.Sub(since).Seconds())
+	}
+}
+
+// sampleTimeout bounds one query for the oldest snapshot. It equals the timeout of the other
+// reads that share the connection pool.
+const sampleTimeout = 4 * time.Second
+
+func (w *SnapshotWatcher) sample(ctx context.Context) (xmin string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
+	defer cancel()
+	err = w.pool.QueryRow(ctx, OldestSnapshotSQL).Scan(&xmin)
+	return xmin, err
+}

@@ -1,0 +1,211 @@
+package pgsession
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgtype"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"go.uber.org/zap"
+)
+
+// These errors mean that a server is not the current primary, so it must serve no writes or strong reads.
+var (
+	errStandby  = errors.New("the server is a standby")
+	ErrReplaced = errors.New("another server was promoted after this primary: stop this primary, or restart the node if it is a restored copy")
+	// ErrOtherDatabase means that a server's identity differs from the identity of the primary that receives the writes.
+	ErrOtherDatabase = errors.New("the URL does not lead to the database that receives the writes")
+)
+
+// IsRefusal reports whether err means that a PrimaryTracker refused a server.
+func IsRefusal(err error) bool {
+	return errors.Is(err, errStandby) || errors.Is(err, ErrReplaced) || errors.Is(err, ErrOtherDatabase)
+}
+
+// PrimaryTracker checks that the current primary ran a statement. It is safe for concurrent use.
+// All exported fields are required. A nil PrimaryTracker checks nothing, and its identity is empty.
+//
+// A URL may name several hosts, a DNS name may move, and a pooler may change the server
+// behind an open connection. So the check runs at log-in, and again in the round trip of
+// each strong read and write. It refuses two kinds of servers:
+//
+//   - A standby, which may lack acknowledged writes.
+//   - A replaced primary. Each promotion starts a higher timeline, so a replaced primary
+//     has a lower timeline than another server with its system identifier.
+//
+// A process that has not reached the new primary cannot recognize the replaced one. The
+// operator must stop that server.
+//
+// The check also reads the database's identity. The identity changes at each restart,
+// failover, upgrade and restore. Data of two identities must not be merged, because the
+// database may have lost writes in between.
+//
+// Only the URL for writes defines the identity. A server behind any other URL must report that
+// identity: see [PrimaryTracker.Verifier].
+type PrimaryTracker struct {
+	// SQL queries a server's status. It returns one row: in recovery, identity (see
+	// PrimaryTracker.Identity), system identifier, timeline. Its parameter is the last known identity. If
+	// the identity is unchanged, the row may omit the system identifier.
+	SQL string
+	// FallbackSQL queries the status of a server that does not report its timeline, the number that
+	// each promotion increases.
+	FallbackSQL string
+	// Unsupported reports whether an error of the status query means that the server cannot report its timeline.
+	Unsupported func(error) bool
+	// OnChange is called after the database has restarted, failed over or been restored. It must not block.
+	OnChange func()
+	Log      *zap.Logger
+
+	verifies    *PrimaryTracker // not nil in a Verifier: the PrimaryTracker whose identity each server must report
+	useFallback atomic.Bool
+	current     atomic.Pointer[status] // nil before the first check
+
+	mu        sync.Mutex
+	timelines map[int64]int64 // guarded by mu; the highest timeline of each system identifier
+}
+
+// status is what a server reports about itself: whether it is a standby, and which database it holds.
+type status struct {
+	inRecovery       bool
+	identity         string
+	system, timeline int64
+}
+
+func (s *status) columns() []any { return []any{&s.inRecovery, &s.identity, &s.system, &s.timeline} }
+
+// Verifier returns a PrimaryTracker for a second URL, which must lead to t's primary. The Verifier refuses a
+// server with another identity, such as a restored copy, and never changes t. It needs no timeline, because
+// only one running server has t's identity. Ask t, not the Verifier, for the identity.
+func (t *PrimaryTracker) Verifier() *PrimaryTracker {
+	return &PrimaryTracker{SQL: t.FallbackSQL, Unsupported: func(error) bool { return false }, verifies: t}
+}
+
+// Identity returns the last seen identity of the database: a string that changes at each
+// restart, failover, upgrade and restore. It does not block.
+func (t *PrimaryTracker) Identity() string {
+	if t == nil {
+		return ""
+	}
+	return identityOf(t.current.Load())
+}
+
+func identityOf(s *status) string {
+	if s == nil {
+		return ""
+	}
+	return s.identity
+}
+
+// ValidateConnect rejects a new connection unless its server is the current primary. After an
+// error, pgx tries the URL's next host.
+func (t *PrimaryTracker) ValidateConnect(ctx context.Context, conn *pgconn.PgConn) error {
+	before := t.current.Load()
+	s, err := readStatus(ctx, conn, t.sql())
+	if before == nil && t.Unsupported(err) { // later, the fallback could admit a replaced primary
+		cause := err
+		if s, err = readStatus(ctx, conn, t.FallbackSQL); err == nil && !s.inRecovery {
+			t.useFallback.Store(true)
+			t.Log.Warn("the database does not report its timeline: this node cannot recognize a replaced primary", zap.Error(cause))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return t.check(s, before)
+}
+
+func readStatus(ctx context.Context, conn *pgconn.PgConn, sql string) (status, error) {
+	rows := pgx.RowsFromResultReader(pgtype.NewMap(), conn.ExecParams(ctx, sql, [][]byte{{}}, nil, nil, nil))
+	return pgx.CollectExactlyOneRow(rows, func(row pgx.CollectableRow) (s status, err error) {
+		err = row.Scan(s.columns()...)
+		return s, err
+	})
+}
+
+func (t *PrimaryTracker) sql() string {
+	if t.useFallback.Load() {
+		return t.FallbackSQL
+	}
+	return t.SQL
+}
+
+// Queue appends to a batch the check that the server is the current primary. Reading the batch's
+// results sets *identity, and fails on any other server. The server runs the other statements in
+// either case.
+func (t *PrimaryTracker) Queue(batch *pgx.Batch, identity *string) {
+	if t == nil {
+		return
+	}
+	before := t.current.Load()
+	batch.Queue(t.sql(), identityOf(before)).QueryRow(func(row pgx.Row) error {
+		var s status
+		if err := row.Scan(s.columns()...); err != nil {
+			return err
+		}
+		*identity = s.identity
+		return t.check(s, before)
+	})
+}
+
+// Query runs a statement, and checks in the same round trip that the server is the current
+// primary. After an error, the caller must discard the rows that the scan callback received.
+func (t *PrimaryTracker) Query(ctx context.Context, pool *pgxpool.Pool, scan func(pgx.Rows) error, sql string, args ...any) (identity string, err error) {
+	if t == nil {
+		rows, _ := pool.Query(ctx, sql, args...) // scan returns the error
+		defer rows.Close()
+		return "", scan(rows)
+	}
+	batch := &pgx.Batch{}
+	batch.Queue(sql, args...).Query(scan)
+	t.Queue(batch, &identity) // last, to notice a restore that ended while the statement was blocked
+	err = Send(ctx, pool, batch)
+	if IsRefusal(err) {
+		pool.Reset() // new connections try the other hosts
+	}
+	return identity, err
+}
+
+// check returns an error for a standby or a replaced primary, and otherwise records the server's
+// status. before is the status known when the query was sent; it keeps a late reply from
+// replacing a newer status.
+func (t *PrimaryTracker) check(s status, before *status) error {
+	if s.inRecovery {
+		return errStandby
+	}
+	if t.verifies != nil {
+		if s.identity != t.verifies.Identity() {
+			return ErrOtherDatabase
+		}
+		return nil
+	}
+	if before != nil && before.identity == s.identity {
+		return t.checkTimeline(before.system, s.timeline)
+	}
+	if err := t.checkTimeline(s.system, s.timeline); err != nil {
+		return err
+	}
+	if t.current.CompareAndSwap(before, new(s)) && before != nil {
+		t.Log.Info("reconnecting and reloading counts, as usual after a migration, restart or restore of the database", zap.String("identity", s.identity))
+		t.OnChange()
+	}
+	return nil
+}
+
+// checkTimeline records a PostgreSQL cluster's timeline, which each promotion increases. It
+// returns ErrReplaced if the cluster already had a higher timeline.
+func (t *PrimaryTracker) checkTimeline(system, timeline int64) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if timeline < t.timelines[system] {
+		return ErrReplaced
+	}
+	if t.timelines == nil {
+		t.timelines = map[int64]int64{}
+	}
+	t.timelines[system] = timeline
+	return nil
+}

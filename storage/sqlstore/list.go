@@ -1,0 +1,90 @@
+package sqlstore
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage"
+	"likewise/storage/sqldb"
+)
+
+const (
+	// slotsPerStatement is how many slots one query for a video's reactions reads. CockroachDB may read a page from each slot.
+	slotsPerStatement = 16
+	// maxRowsPerStatement limits a query that skips a long run of tombstones.
+	maxRowsPerStatement = 10_000
+)
+
+// ListEntry is a row of the table reactions. The zero ListEntry is the position before the first page.
+//
+// A page starts after the last entry of the previous page, not at an offset. So a
+// reaction that does not change is listed exactly once, while other reactions change.
+type ListEntry struct {
+	Slot      storage.Slot
+	Video     storage.VideoID
+	User      storage.UserID
+	Reaction  storage.Reaction
+	Version   int64
+	UpdatedAt time.Time
+}
+
+// ListByUser lists up to limit reactions of a user, newest first. after is the previous page's last entry;
+// only its update time and video id matter.
+func (s *Store) ListByUser(ctx context.Context, user storage.UserID, after ListEntry, limit int) ([]ListEntry, error) {
+	if after.UpdatedAt.IsZero() {
+		after.UpdatedAt = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
+	}
+	return s.readList(ctx, "lists_by_user", user, after.UpdatedAt, after.Video, limit)
+}
+
+// ListByVideo lists up to limit reactions to a video, by slot and user. after is the previous page's last
+// entry; only its Slot and User matter.
+func (s *Store) ListByVideo(ctx context.Context, video storage.VideoID, after ListEntry, limit int) (page []ListEntry, err error) {
+	size := limit
+	for slots := storage.AllSlots()[after.Slot:]; len(slots) > 0 && len(page) < limit; {
+		next := min(len(slots), slotsPerStatement)
+		rows, err := s.readList(ctx, "lists_by_video", video, slots[0], after.User, slots[1:next], size)
+		if err != nil {
+			return nil, err
+		}
+		if after.User = ""; len(rows) == size { // these slots may have more rows
+			after, size = rows[size-1], min(2*size, maxRowsPerStatement)
+			next = int(after.Slot - slots[0])
+		}
+		slots = slots[next:]
+		page = append(page, slices.DeleteFunc(rows, func(e ListEntry) bool { return e.Reaction == storage.None })...)
+	}
+	return page[:min(len(page), limit)], nil
+}
+
+// ListAll returns the next page of all reactions in key order, including tombstones (reactions set to
+// NONE). Only the last page is empty.
+func (s *Store) ListAll(ctx context.Context, after ListEntry) ([]ListEntry, error) {
+	return sqldb.Collect(ctx, s.Snapshot, pgx.RowToStructByPos[ListEntry], "lists_all", after.Slot, after.Video, after.User)
+}
+
+// WalkPages calls visit for each row of each page, until a page is empty.
+func WalkPages[Row any](nextPage func(after Row) ([]Row, error), visit func(Row) error) error {
+	var last Row
+	for {
+		page, err := nextPage(last)
+		if err != nil || len(page) == 0 {
+			return err
+		}
+		for _, last = range page {
+			if err := visit(last); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// readList runs a strong read. It retries after a broken connection, as after a restart of the database.
+func (s *Store) readList(ctx context.Context, statement string, args ...any) ([]ListEntry, error) {
+	return sqldb.RetryRead(ctx, s.Reads, func() ([]ListEntry, error) {
+		return sqldb.Collect(ctx, s.Read, pgx.RowToStructByPos[ListEntry], statement, args...)
+	})
+}

@@ -1,0 +1,178 @@
+package storagetest
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"likewise/e2e/harness/wait"
+	"likewise/storage"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
+)
+
+// Size returns full if LIKEWISE_FULL_SIZE is set, and short otherwise.
+func Size[T any](short, full T) T {
+	if os.Getenv("LIKEWISE_FULL_SIZE") != "" {
+		return full
+	}
+	return short
+}
+
+// Set builds the request that sets a user's reaction to a video, with the slot filled in.
+func Set(video, user string, desired storage.Reaction) storage.Set {
+	slot := storage.Slot(sha256.Sum256([]byte(video + "\x00" + user))[0])
+	return storage.Set{Slot: slot, Video: storage.VideoID(video), User: storage.UserID(user), Desired: desired}
+}
+
+// Write commits one write.
+func Write(tb testing.TB, store *sqlstore.Store, video, user string, desired storage.Reaction) storage.Result {
+	tb.Helper()
+	result, err := store.Set(tb.Context(), Set(video, user, desired))
+	require.NoError(tb, err)
+	return result
+}
+
+// WriteMany commits n writes concurrently.
+func WriteMany(tb testing.TB, store *sqlstore.Store, n int, set func(i int) storage.Set) {
+	tb.Helper()
+	var writes errgroup.Group
+	writes.SetLimit(500) // fits one batch, so no write is refused
+	for i := range n {
+		writes.Go(func() error {
+			_, err := store.Set(tb.Context(), set(i))
+			return err
+		})
+	}
+	require.NoError(tb, writes.Wait())
+}
+
+// CountAsynchronously switches a database without writes to asynchronous counting. It needs one
+// transaction, whereas projection.SetMode needs one for each slot.
+func CountAsynchronously(tb testing.TB, store *sqlstore.Store) {
+	tb.Helper()
+	require.NoError(tb, store.Transact(tb.Context(), func(_ context.Context, tx *sqldb.Tx) error {
+		const firstOffset = 1
+		for _, slot := range storage.AllSlots() {
+			tx.Queue("projection_set_mode", slot, true, firstOffset)
+		}
+		return nil
+	}))
+}
+
+// RandomSets returns a source of pseudo-random writes to video-0, video-1 and so on. The source has a
+// fixed seed, and is safe for concurrent use.
+func RandomSets(videos, users int) func() storage.Set {
+	var calls atomic.Uint64
+	return func() storage.Set {
+		rng := rand.New(rand.NewPCG(1, calls.Add(1)))                                                                           //nolint:gosec // no secret
+		return Set(fmt.Sprint("video-", rng.IntN(videos)), fmt.Sprint("user-", rng.IntN(users)), storage.Reaction(rng.IntN(3))) //nolint:gosec // below 3
+	}
+}
+
+// Load starts writers, each of which pauses for a random time below pause between its
+// writes. Every write must succeed. stop ends the writers and returns the sorted latencies.
+func Load(tb testing.TB, store *sqlstore.Store, writers int, pause time.Duration, next func() storage.Set) (stop func() []time.Duration) {
+	tb.Helper()
+	running, cancel := context.WithCancel(tb.Context())
+	latencies := make([][]time.Duration, writers)
+	var all sync.WaitGroup
+	for i := range writers {
+		all.Go(func() {
+			for running.Err() == nil {
+				set, began := next(), time.Now()
+				if _, err := store.Set(context.WithoutCancel(running), set); !assert.NoError(tb, err) {
+					return
+				}
+				latencies[i] = append(latencies[i], time.Since(began))
+				<-time.After(rand.N(pause + 1)) //nolint:gosec // no secret
+			}
+		})
+	}
+	stop = func() []time.Duration {
+		cancel()
+		all.Wait()
+		return slices.Sorted(slices.Values(slices.Concat(latencies...)))
+	}
+	tb.Cleanup(func() { stop() })
+	return stop
+}
+
+// RunJob runs a job in this process until stop is called or the test ends.
+func RunJob(tb testing.TB, job func(context.Context)) (stop func()) {
+	tb.Helper()
+	ctx, cancel := context.WithCancel(tb.Context())
+	var running sync.WaitGroup
+	running.Go(func() { job(ctx) })
+	stop = func() {
+		cancel()
+		running.Wait()
+	}
+	tb.Cleanup(stop)
+	return stop
+}
+
+// AwaitSnapshot waits until the store's snapshots include all commits so far. On CockroachDB, snapshots lag by seconds.
+func AwaitSnapshot(tb testing.TB, store *sqldb.DB) {
+	tb.Helper()
+	if store.Dialect() != sqldb.CockroachDB {
+		return
+	}
+	committed, err := store.Now(tb.Context())
+	require.NoError(tb, err)
+	wait.Until(tb, "snapshots include the last commit", func() (caughtUp bool) {
+		require.NoError(tb, store.Snapshot(tb.Context(), func(_ context.Context, tx *sqldb.Tx) error {
+			tx.Batch.Queue("SELECT now() > $1::TIMESTAMPTZ", committed).QueryRow(func(row pgx.Row) error { return row.Scan(&caughtUp) })
+			return nil
+		}))
+		return caughtUp
+	})
+}
+
+// JobTimeout returns how long a test waits for a job to finish its work.
+func JobTimeout() time.Duration { return Size(wait.Timeout, 5*time.Minute) }
+
+// Disturbance reports how much background work slows down writes, as ratios of p50 and p99 latency.
+func Disturbance(b *testing.B, store *sqlstore.Store, next func() storage.Set, disturb func() (end func())) {
+	b.Helper()
+	ComparePairs(b, func() []time.Duration {
+		stop := Load(b, store, 32, 24*time.Millisecond, next) // about 2,000 writes a second
+		<-time.After(2 * time.Second)
+		return stop()
+	}, disturb)
+}
+
+// ComparePairs measures sorted latencies with and without the background work that disturb starts, in seven
+// pairs of alternating order. It reports the median ratios of p50 and p99.
+func ComparePairs(b *testing.B, measure func() []time.Duration, disturb func() (end func())) {
+	b.Helper()
+	var p50, p99 []float64
+	for pair := range 7 {
+		latencies := map[bool][]time.Duration{}
+		for _, disturbed := range []bool{pair%2 == 0, pair%2 != 0} {
+			end := func() {}
+			if disturbed {
+				end = disturb()
+			}
+			latencies[disturbed] = measure()
+			end()
+		}
+		with, without := latencies[true], latencies[false]
+		p50 = append(p50, float64(with[len(with)/2])/float64(without[len(without)/2]))
+		p99 = append(p99, float64(with[len(with)*99/100])/float64(without[len(without)*99/100]))
+	}
+	b.ReportMetric(slices.Sorted(slices.Values(p50))[3], "p50-ratio")
+	b.ReportMetric(slices.Sorted(slices.Values(p99))[3], "p99-ratio")
+}
