@@ -164,7 +164,7 @@ func TestAbandonedSlotsAreTakenOver(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
 	storagetest.Write(t, db.store, "cat", "ann", storage.Like)
-	storagetest.Exec(t, db.conn, "UPDATE cursors SET as_of = as_of - $1::INTERVAL WHERE name = 'counts'", db.store.SQL.Traits.TakeOverAfter)
+	storagetest.Exec(t, db.conn, "UPDATE cursors SET updated_at = updated_at - $1::INTERVAL WHERE name = 'counts'", db.store.SQL.Traits.TakeOverAfter)
 	storagetest.RunJob(t, New(db.store.DB, func() []storage.Slot { return nil }, zap.NewNop(), nil).Run)
 	require.Zero(t, storagetest.Drift(t, db.conn))
 }

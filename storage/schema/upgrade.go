@@ -128,7 +128,9 @@ func (d *schemaDB) buildIndex(ctx context.Context, index, table, create string) 
 		case valid:
 			return struct{}{}, nil
 		case errors.Is(err, pgx.ErrNoRows):
-			_, err = d.conn.Exec(ctx, create)
+			if _, err = d.conn.Exec(ctx, create); err == nil {
+				return struct{}{}, backoff.RetryAfter(0) // the build has ended, so check its result at once
+			}
 		case err == nil && !building:
 			_, err = d.conn.Exec(ctx, strings.TrimSuffix(d.sql.Text("drop_index"), "invalid_index")+index)
 		}
