@@ -17,8 +17,8 @@ import (
 // R44
 func TestDrainDelayFailsHealthChecksAndServesCalls(t *testing.T) {
 	t.Parallel()
-	b := newFixtures(t)
-	n := startNode(t, b.alone(b.database(t, "eu"), "--drain-delay", "6s", "--drain-timeout", "1s"))
+	f := newFixtures(t)
+	n := startNode(t, f.singleNode(f.database(t, "eu"), "--drain-delay", "6s", "--drain-timeout", "1s"))
 	token, err := cli.SigningFlags{}.Mint("alice", time.Hour)
 	require.NoError(t, err)
 	client := &http.Client{Transport: &http.Transport{}}
@@ -47,8 +47,8 @@ func TestDrainDelayFailsHealthChecksAndServesCalls(t *testing.T) {
 
 func TestIdleTimeoutClosesIdleConnection(t *testing.T) {
 	t.Parallel()
-	b := newFixtures(t)
-	n := startNode(t, b.alone(b.database(t, "eu"), "--idle-timeout", "500ms"))
+	f := newFixtures(t)
+	n := startNode(t, f.singleNode(f.database(t, "eu"), "--idle-timeout", "500ms"))
 	conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", n.addr)
 	require.NoError(t, err)
 	defer conn.Close()

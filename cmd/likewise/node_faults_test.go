@@ -18,27 +18,27 @@ import (
 
 func TestServeStartsInRegionWithoutSlots(t *testing.T) {
 	t.Parallel()
-	b := newFixtures(t)
-	database := b.database(t, "eu,us")
+	f := newFixtures(t)
+	database := f.database(t, "eu,us")
 	status, stdout, stderr := invoke(t, "topology", "apply", "--database-url", database, "--regions", "us", "--yes")
 	require.Equal(t, cli.StatusOK, status, stderr)
 	require.Contains(t, stdout, "Nodes in eu serve no slot once the new epoch is active.")
 	require.Contains(t, stdout, "Running nodes use epoch 2 within seconds")
 
-	n := startNode(t, b.among("eu-1", database))
+	n := startNode(t, f.clusterNode("eu-1", database))
 	require.Contains(t, n.log.String(), "this region serves no slots")
 	require.Equal(t, cli.StatusOK, n.stop(), "%s", n.log)
 
-	status, _, stderr = invoke(t, b.among("eu-1", database, "--region", "mars")...)
+	status, _, stderr = invoke(t, f.clusterNode("eu-1", database, "--region", "mars")...)
 	require.Equal(t, cli.StatusUsage, status, stderr)
 	require.Contains(t, stderr, "--region: this database serves the regions us, not mars")
 }
 
 func TestSingleNodeFollowsAppliedTopology(t *testing.T) {
 	t.Parallel()
-	b := newFixtures(t)
-	database := b.database(t, "eu")
-	n := startNode(t, b.alone(database))
+	f := newFixtures(t)
+	database := f.database(t, "eu")
+	n := startNode(t, f.singleNode(database))
 	require.True(t, n.hasMetric(t, "likewise_regions_map_epoch 1"))
 	status, _, stderr := invoke(t, "topology", "apply", "--database-url", database, "--serve", "us=0-84", "--yes")
 	require.Equal(t, cli.StatusOK, status, stderr)

@@ -20,31 +20,31 @@ import (
 // R47, R57. It is not parallel, because roles belong to the whole server.
 func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	noDemo(t)
-	b := newFixtures(t)
-	owner := b.database(t, "")
+	f := newFixtures(t)
+	owner := f.database(t, "")
 	storagetest.Exec(t, storagetest.Conn(t, owner), "CREATE TABLE videos (id INT8)")
 	migrate := []string{"migrate", "--database-url", owner, "--regions", "eu", "--roles"}
 	requireOutput(t, cli.StatusFailed, `table "videos".*--schema likes`, migrate...)
-	requireOutput(t, cli.StatusFailed, `table "videos".*--schema likes`, b.alone(owner)...)
+	requireOutput(t, cli.StatusFailed, `table "videos".*--schema likes`, f.singleNode(owner)...)
 
 	t.Setenv("LIKEWISE_SCHEMA", "like") // a keyword of SQL
-	requireOutput(t, cli.StatusFailed, "has no Likewise tables", b.among("eu-1", owner)...)
+	requireOutput(t, cli.StatusFailed, "has no Likewise tables", f.clusterNode("eu-1", owner)...)
 	requireOutput(t, cli.StatusOK, "up to date", migrate...)
 	admin, as := storagetest.Conn(t, owner), map[string]string{}
 	for _, name := range []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.CountsReaderRole, sqldb.SweepRole} {
 		storagetest.Exec(t, storagetest.Conn(t, owner), "ALTER ROLE "+name+" PASSWORD '"+rolePassword+"'; ALTER ROLE "+name+" SET search_path = ''")
-		as[name] = with(t, owner, func(u *url.URL) { u.User = url.UserPassword(name, rolePassword) })
+		as[name] = changeURL(t, owner, func(u *url.URL) { u.User = url.UserPassword(name, rolePassword) })
 		t.Cleanup(func() {
 			_, err := admin.Exec(context.WithoutCancel(t.Context()), "DROP OWNED BY "+name+"; DROP ROLE "+name)
 			require.NoError(t, err)
 		})
 	}
-	n := startNode(t, b.alone(as[sqldb.WriteRole], "--read-url", as[sqldb.ReadRole]))
+	n := startNode(t, f.singleNode(as[sqldb.WriteRole], "--read-url", as[sqldb.ReadRole]))
 	requireLike(t, n, "cat")
 	requireOutput(t, cli.StatusOK, "1 video checked, 0 differ", "verify", "--all", "--schema", "like", "--addr", n.addr, "--database-url", as[sqldb.ReadRole])
 
 	storagetest.Exec(t, storagetest.Conn(t, owner), `REVOKE INSERT ON "like".changes FROM `+sqldb.WriteRole)
-	requireOutput(t, cli.StatusFailed, "INSERT on changes", b.alone(as[sqldb.WriteRole])...)
+	requireOutput(t, cli.StatusFailed, "INSERT on changes", f.singleNode(as[sqldb.WriteRole])...)
 	requireOutput(t, cli.StatusOK, "", "topology", "apply", "--schema", "like", "--database-url", owner, "--regions", "eu,us", "--yes")
 	requireOutput(t, cli.StatusOK, "epoch 2", "migrate", "--database-url", owner, "--regions", "eu,us")
 }
@@ -56,7 +56,7 @@ func TestForgottenSchemaFlagCreatesNoSecondInstallation(t *testing.T) {
 	migrate := []string{"migrate", "--database-url", database, "--regions", "eu"}
 	requireOutput(t, cli.StatusOK, "up to date", append(migrate, "--schema", "likes")...)
 	requireOutput(t, cli.StatusFailed, "add --schema likes", migrate...)
-	requireOutput(t, cli.StatusFailed, "add --schema likes", newFixtures(t).alone(database)...)
+	requireOutput(t, cli.StatusFailed, "add --schema likes", newFixtures(t).singleNode(database)...)
 	requireOutput(t, cli.StatusFailed, "correct --schema", "verify", "--all", "--addr", "localhost:1", "--database-url", database)
 	requireOutput(t, cli.StatusOK, "up to date", append(migrate, "--schema", "public")...)
 }
@@ -64,26 +64,26 @@ func TestForgottenSchemaFlagCreatesNoSecondInstallation(t *testing.T) {
 // R47
 func TestSchemaVersionIsCheckedByMigrateAndServe(t *testing.T) {
 	noDemo(t)
-	b := newFixtures(t)
-	address := b.database(t, "eu")
+	f := newFixtures(t)
+	address := f.database(t, "eu")
 	migrate := []string{"migrate", "--database-url", address, "--regions", "eu"}
 	const removeVersion = "DROP TABLE likewise_versions; ALTER TABLE heartbeat DROP COLUMN identity"
 
 	storagetest.Exec(t, storagetest.Conn(t, address), removeVersion)
-	requireOutput(t, cli.StatusFailed, "schema is too old.*likewise migrate", b.among("eu-1", address)...)
+	requireOutput(t, cli.StatusFailed, "schema is too old.*likewise migrate", f.clusterNode("eu-1", address)...)
 	requireOutput(t, cli.StatusOK, "up to date", migrate...)
 	storagetest.Exec(t, storagetest.Conn(t, address), removeVersion) // fails unless migrate has added both
-	requireLike(t, startNode(t, b.alone(address)), "upgraded")
+	requireLike(t, startNode(t, f.singleNode(address)), "upgraded")
 
 	// A newer, compatible schema is served. migrate leaves its tables alone.
 	own := schema.CurrentVersion().Number
 	storagetest.Exec(t, storagetest.Conn(t, address), fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d); ALTER TABLE nodes RENAME TO renamed", own+1, own))
 	requireOutput(t, cli.StatusOK, "up to date", migrate...)
 	storagetest.Exec(t, storagetest.Conn(t, address), "ALTER TABLE renamed RENAME TO nodes")
-	requireLike(t, startNode(t, b.alone(address)), "newer")
+	requireLike(t, startNode(t, f.singleNode(address)), "newer")
 
 	storagetest.Exec(t, storagetest.Conn(t, address), fmt.Sprintf("INSERT INTO likewise_versions VALUES (%d, %d)", own+2, own+1))
-	for _, args := range [][]string{migrate, b.alone(address), b.among("eu-1", address)} {
+	for _, args := range [][]string{migrate, f.singleNode(address), f.clusterNode("eu-1", address)} {
 		requireOutput(t, cli.StatusFailed, "binary is too old", args...)
 	}
 }
@@ -98,6 +98,6 @@ func requireLike(t *testing.T, n *running, video string) {
 // R47
 func TestMigrateAsSchemaOwnerNeedsNoRightOnDatabase(t *testing.T) {
 	t.Parallel()
-	address := role(t, "schema_owner", storagetest.EmptyURL(t), "CREATE SCHEMA likes AUTHORIZATION schema_owner")
+	address := createRole(t, "schema_owner", storagetest.EmptyURL(t), "CREATE SCHEMA likes AUTHORIZATION schema_owner")
 	requireOutput(t, cli.StatusOK, "up to date", "migrate", "--database-url", address, "--regions", "eu", "--schema", "likes")
 }

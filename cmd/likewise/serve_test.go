@@ -31,16 +31,16 @@ type fixtures struct {
 
 func newFixtures(t *testing.T) *fixtures {
 	t.Helper()
-	b := &fixtures{dir: t.TempDir()}
+	f := &fixtures{dir: t.TempDir()}
 	authority, err := certs.NewAuthority()
 	require.NoError(t, err)
-	b.files, err = authority.Write(b.dir, "eu-1")
+	f.files, err = authority.Write(f.dir, "eu-1")
 	require.NoError(t, err)
-	return b
+	return f
 }
 
 // database creates a database for the regions. Without regions, the database is empty.
-func (b *fixtures) database(t *testing.T, regions string) (address string) {
+func (f *fixtures) database(t *testing.T, regions string) (address string) {
 	t.Helper()
 	address = storagetest.EmptyURL(t)
 	if regions != "" {
@@ -50,8 +50,8 @@ func (b *fixtures) database(t *testing.T, regions string) (address string) {
 	return address
 }
 
-// role creates a login role, runs the statements, and returns the database's URL for that role.
-func role(t *testing.T, name, address string, statements ...string) string {
+// createRole creates a login role, runs the statements, and returns the database's URL for that role.
+func createRole(t *testing.T, name, address string, statements ...string) string {
 	t.Helper()
 	conn := storagetest.Conn(t, address)
 	create := "CREATE ROLE " + name + " LOGIN PASSWORD '" + rolePassword + "'"
@@ -66,10 +66,10 @@ func role(t *testing.T, name, address string, statements ...string) string {
 			require.NoError(t, err)
 		}
 	})
-	return with(t, address, func(u *url.URL) { u.User = url.UserPassword(name, rolePassword) })
+	return changeURL(t, address, func(u *url.URL) { u.User = url.UserPassword(name, rolePassword) })
 }
 
-func with(t *testing.T, address string, change func(*url.URL)) string {
+func changeURL(t *testing.T, address string, change func(*url.URL)) string {
 	t.Helper()
 	u, err := url.Parse(address)
 	require.NoError(t, err)
@@ -77,30 +77,30 @@ func with(t *testing.T, address string, change func(*url.URL)) string {
 	return u.String()
 }
 
-// among returns the command line of a node in a cluster. The flags in more override the others.
-func (b *fixtures) among(name, databaseURL string, more ...string) []string {
+// clusterNode returns the command line of a node in a cluster. The flags in more override the others.
+func (f *fixtures) clusterNode(name, databaseURL string, more ...string) []string {
 	return append([]string{
 		"serve", "--region", "eu", "--name", name, "--listen", "127.0.0.1:0", "--database-url", databaseURL, "--dev-secret",
 		"--gossip-listen", "127.0.0.1:0", "--gossip-key", gossipKey, "--peer-listen", "127.0.0.1:0",
-		"--peer-ca", b.files.CA, "--peer-cert", b.files.Cert, "--peer-key", b.files.Key,
+		"--peer-ca", f.files.CA, "--peer-cert", f.files.Cert, "--peer-key", f.files.Key,
 	}, more...)
 }
 
-func (b *fixtures) alone(databaseURL string, more ...string) []string {
+func (f *fixtures) singleNode(databaseURL string, more ...string) []string {
 	return append([]string{
 		"serve", "--region", "eu", "--name", "eu-1", "--listen", "127.0.0.1:0", "--database-url", databaseURL, "--dev-secret",
 	}, more...)
 }
 
-func (b *fixtures) write(t *testing.T, name, content string) (path string) {
+func (f *fixtures) write(t *testing.T, name, content string) (path string) {
 	t.Helper()
-	path = filepath.Join(b.dir, name)
+	path = filepath.Join(f.dir, name)
 	require.NoError(t, os.WriteFile(path, []byte(content), 0o600))
 	return path
 }
 
-// taken returns an address that is in use.
-func taken(t *testing.T) string {
+// usedAddress returns an address that is in use.
+func usedAddress(t *testing.T) string {
 	t.Helper()
 	var lc net.ListenConfig
 	ln, err := lc.Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -145,7 +145,7 @@ func requireOutput(t *testing.T, wantStatus int, pattern string, args ...string)
 
 func TestServeExplainsBadAddressOrCertificateInOneLine(t *testing.T) {
 	t.Parallel()
-	b, database, inUse := newFixtures(t), storagetest.URL(t), taken(t)
+	f, database, inUse := newFixtures(t), storagetest.URL(t), usedAddress(t)
 	other := newFixtures(t).files
 	for want, tt := range map[string]struct {
 		status int
@@ -158,16 +158,16 @@ func TestServeExplainsBadAddressOrCertificateInOneLine(t *testing.T) {
 		"--listen: .* not an address of this machine": {cli.StatusFailed, []string{"--listen", "192.0.2.1:8080", "--dev-secret-public"}},
 		"--peer-key: .* no such file":                 {cli.StatusUsage, []string{"--peer-key", "missing.pem"}},
 		"private key is in --peer-key":                {cli.StatusUsage, []string{"--peer-key", other.Key}},
-		"private key is in --tls-key":                 {cli.StatusUsage, []string{"--tls-cert", b.files.Cert, "--tls-key", other.Key}},
+		"private key is in --tls-key":                 {cli.StatusUsage, []string{"--tls-cert", f.files.Cert, "--tls-key", other.Key}},
 		"--peer-cert: other nodes would refuse it":    {cli.StatusUsage, []string{"--peer-ca", other.CA}},
-		"--peer-ca: want at least one PEM":            {cli.StatusUsage, []string{"--peer-ca", b.files.Key}},
+		"--peer-ca: want at least one PEM":            {cli.StatusUsage, []string{"--peer-ca", f.files.Key}},
 		"--peer-advertise: is required":               {cli.StatusUsage, []string{"--peer-listen", ":0"}},
 		"--peer-proxy: want http://host:port":         {cli.StatusUsage, []string{"--peer-proxy", "user:" + rolePassword + "@x"}},
 		"--gossip-key: want base64":                   {cli.StatusUsage, []string{"--gossip-key", "!"}},
 		"--gossip-listen: want IP:port":               {cli.StatusUsage, []string{"--gossip-listen", "localhost:0"}},
 		"--join: want host:port":                      {cli.StatusUsage, []string{"--join", "eu-2"}},
 	} {
-		stderr := badStart{args: b.among("eu-1", database, tt.flags...), status: tt.status}.run(t)
+		stderr := badStart{args: f.clusterNode("eu-1", database, tt.flags...), status: tt.status}.run(t)
 		require.Regexp(t, want, stderr)
 		requireOneLine(t, stderr)
 	}
@@ -176,9 +176,9 @@ func TestServeExplainsBadAddressOrCertificateInOneLine(t *testing.T) {
 // R53
 func TestHealthcheckReachesTLSNodeOnAllInterfacesAndFailsAfterStop(t *testing.T) {
 	t.Parallel()
-	b := newFixtures(t)
-	n := startNode(t, b.alone(b.database(t, ""), "--listen", ":0", "--dev-secret-public", "--tls-cert", b.files.Cert, "--tls-key", b.files.Key))
-	check := []string{"healthcheck", "--listen", n.addr, "--tls-cert", b.files.Cert}
+	f := newFixtures(t)
+	n := startNode(t, f.singleNode(f.database(t, ""), "--listen", ":0", "--dev-secret-public", "--tls-cert", f.files.Cert, "--tls-key", f.files.Key))
+	check := []string{"healthcheck", "--listen", n.addr, "--tls-cert", f.files.Cert}
 	requireOutput(t, cli.StatusOK, "^$", check...)
 	requireOutput(t, cli.StatusRefused, "400 Bad Request|reset|EOF|broken pipe", "healthcheck", "--listen", n.addr)
 	require.Equal(t, cli.StatusOK, n.stop())
@@ -188,8 +188,8 @@ func TestHealthcheckReachesTLSNodeOnAllInterfacesAndFailsAfterStop(t *testing.T)
 // R2
 func TestDevSecretTurnsOnHostCheckAndIndexPageIsServed(t *testing.T) {
 	t.Parallel()
-	b := newFixtures(t)
-	n := startNode(t, b.alone(b.database(t, ""), "--index-page", b.write(t, "index.html", "<p>page")))
+	f := newFixtures(t)
+	n := startNode(t, f.singleNode(f.database(t, ""), "--index-page", f.write(t, "index.html", "<p>page")))
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	for host, want := range map[string]int{"localhost": http.StatusOK, "attacker.example": http.StatusMisdirectedRequest} {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.addr+"/", http.NoBody)

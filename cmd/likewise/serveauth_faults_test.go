@@ -70,8 +70,8 @@ func TestUserClaimNamesTheUser(t *testing.T) {
 // R2
 func TestDevSecretRefusesProxiedCalls(t *testing.T) {
 	t.Parallel()
-	b := newFixtures(t)
-	byFlag, byValue := startNode(t, b.alone(b.database(t, ""))), startWithOwnSecret(t, "--jwt-secret", cli.DevSecret)
+	f := newFixtures(t)
+	byFlag, byValue := startNode(t, f.singleNode(f.database(t, ""))), startWithOwnSecret(t, "--jwt-secret", cli.DevSecret)
 	own := startWithOwnSecret(t)
 	require.Contains(t, byValue.log.String(), "the development secret is publicly known")
 	token := runToken(t, "--dev-secret", "--user", "alice", "--scope", auth.ScopeAdmin)
@@ -112,8 +112,8 @@ func TestLongTokenIsAcceptedUpToHeaderLimit(t *testing.T) {
 // startWithOwnSecret runs a node alone, with ownSecret and more flags.
 func startWithOwnSecret(t *testing.T, more ...string) *running {
 	t.Helper()
-	b := newFixtures(t)
-	return startNode(t, append(b.alone(b.database(t, ""), "--dev-secret=false", "--jwt-secret", ownSecret), more...))
+	f := newFixtures(t)
+	return startNode(t, append(f.singleNode(f.database(t, ""), "--dev-secret=false", "--jwt-secret", ownSecret), more...))
 }
 
 func signWithOwnSecret(t *testing.T, claims jwt.MapClaims) string {

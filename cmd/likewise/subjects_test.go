@@ -71,10 +71,10 @@ func subjects() map[string]string {
 // R2: every call goes to both nodes, so one of the two nodes forwards it.
 func TestRealSubjectsReactAndReadOnEveryNode(t *testing.T) {
 	t.Parallel()
-	b := newFixtures(t)
-	database := b.database(t, "eu,us")
-	eu := startNode(t, b.among("eu-1", database, "--peer-timeout", "5s"))
-	us := startNode(t, b.among("us-1", database, "--peer-timeout", "5s", "--region", "us", "--join", eu.gossip))
+	f := newFixtures(t)
+	database := f.database(t, "eu,us")
+	eu := startNode(t, f.clusterNode("eu-1", database, "--peer-timeout", "5s"))
+	us := startNode(t, f.clusterNode("us-1", database, "--peer-timeout", "5s", "--region", "us", "--join", eu.gossip))
 	nodes := []*running{eu, us}
 	for _, n := range nodes {
 		awaitForwarding(t, n)

@@ -27,11 +27,11 @@ import (
 
 func TestServeWithTLSAndKeySet(t *testing.T) {
 	noDemo(t)
-	b := newFixtures(t)
-	cert, key := selfSigned(t, b)
-	login := newIssuer(t, b)
+	f := newFixtures(t)
+	cert, key := selfSigned(t, f)
+	login := newIssuer(t, f)
 	n := startNode(t, []string{
-		"serve", "--region", "eu", "--name", "eu-1", "--listen", "127.0.0.1:0", "--database-url", b.database(t, ""),
+		"serve", "--region", "eu", "--name", "eu-1", "--listen", "127.0.0.1:0", "--database-url", f.database(t, ""),
 		"--tls-cert", cert, "--tls-key", key, "--cors-origins", "https://www.example.com",
 		"--jwks-file", login.file, "--jwt-issuer", "https://login.example", "--jwt-audience", "likewise,other",
 	})
@@ -69,13 +69,13 @@ func TestServeWithTLSAndKeySet(t *testing.T) {
 	require.Equal(t, cli.StatusOK, n.stop(), "%s", n.log)
 }
 
-func newIssuer(t *testing.T, b *fixtures) issuer {
+func newIssuer(t *testing.T, f *fixtures) issuer {
 	t.Helper()
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	require.NoError(t, err)
 	set := fmt.Sprintf(`{"keys": [{"kty": "OKP", "crv": "Ed25519", "alg": "EdDSA", "use": "sig", "kid": "one", "x": %q}]}`,
 		base64.RawURLEncoding.EncodeToString(public))
-	return issuer{b.write(t, "keys.json", set), private}
+	return issuer{f.write(t, "keys.json", set), private}
 }
 
 // issuer signs tokens with a key that it publishes in a file.
@@ -120,7 +120,7 @@ func plainPort(t *testing.T) string {
 }
 
 // selfSigned writes a certificate for 127.0.0.1 that is its own CA.
-func selfSigned(t *testing.T, b *fixtures) (cert, key string) {
+func selfSigned(t *testing.T, f *fixtures) (cert, key string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
@@ -138,7 +138,7 @@ func selfSigned(t *testing.T, b *fixtures) (cert, key string) {
 	pkcs8, err := x509.MarshalPKCS8PrivateKey(private)
 	require.NoError(t, err)
 	write := func(name, kind string, raw []byte) string {
-		return b.write(t, name, string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: raw})))
+		return f.write(t, name, string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: raw})))
 	}
 	return write("front.pem", "CERTIFICATE", der), write("front.key", "PRIVATE KEY", pkcs8)
 }
