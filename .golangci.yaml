@@ -155,7 +155,7 @@ linters:
           deny:
             - { pkg: github.com/hashicorp/memberlist, desc: only routing/membership/memberlist.go imports memberlist }
         pgx:
-          files: ["$all", "!**/cmd/likewise/internal/tools/bench/**", "!**/cmd/likewise/internal/tools/naive/**", "!**/deploy/local/**", "!**/e2e/**", "!**/storage/**"]
+          files: ["$all", "!**/cmd/likewise/script_test.go", "!**/cmd/likewise/internal/tools/bench/**", "!**/cmd/likewise/internal/tools/naive/**", "!**/deploy/local/**", "!**/e2e/**", "!**/storage/**"]
           deny:
             - { pkg: github.com/jackc/pgx, desc: SQL is known in storage only }
             - { pkg: github.com/cockroachdb/cockroach-go, desc: SQL is known in storage only }
