@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -75,13 +76,14 @@ func normalizeArgs(args []string) (normalized []string, helpAll bool) {
 
 func ignoreCaseOfEnums(parser *kong.Kong) error {
 	return kong.Visit(parser.Model, func(node kong.Visitable, next kong.Next) error {
-		if value, ok := node.(*kong.Value); ok && value.Enum != "" && value.Target.Kind() == reflect.String {
+		if value, ok := node.(*kong.Value); ok && value.Enum != "" {
 			mapper := value.Mapper
 			value.Mapper = kong.MapperFunc(func(ctx *kong.DecodeContext, target reflect.Value) error {
 				err := mapper.Decode(ctx, target)
+				text := reflect.Indirect(target) // an optional flag is a pointer
 				for _, word := range value.EnumSlice() {
-					if strings.EqualFold(word, target.String()) {
-						target.SetString(word)
+					if text.Kind() == reflect.String && strings.EqualFold(word, text.String()) {
+						text.SetString(word)
 					}
 				}
 				return err
@@ -99,7 +101,7 @@ func report(std Streams, parsed *kong.Context, err error) int {
 	if isBrokenPipe(std.Out, err) {
 		return StatusBrokenPipe
 	}
-	text, command := err.Error(), "likewise"
+	text, command := hideSecret(err.Error()), "likewise"
 	if parsed != nil && parsed.Selected() != nil {
 		command = parsed.Selected().FullPath()
 		for node := parsed.Selected(); node.Parent != nil; node = node.Parent {
@@ -114,4 +116,13 @@ func report(std Streams, parsed *kong.Context, err error) int {
 	text = strings.NewReplacer(":\n  ", ": ", ":\n\t", ": ", "\n\t", "; ", "\n", "; ", "\r", "").Replace(text) // libraries and errors.Join write several lines
 	fmt.Fprintf(std.Err, "likewise: %s\n", text)
 	return status
+}
+
+// hideSecret removes a long value that an error of kong or of the YAML parser quotes. The value may be a misplaced secret.
+func hideSecret(text string) string {
+	quoted := regexp.MustCompile(`(?:but got "|unexpected argument |unknown anchor ')([^\s"']{20,})`).FindStringSubmatch(text)
+	if quoted == nil {
+		return text
+	}
+	return strings.ReplaceAll(text, quoted[1], "(hidden)")
 }
