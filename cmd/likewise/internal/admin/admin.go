@@ -26,13 +26,6 @@ func explain(ctx context.Context, err error) error {
 	return cli.ExplainDatabase("database-url", err)
 }
 
-// startProgress draws a progress bar at once, because the first step of a task can take seconds.
-func startProgress(std cli.Streams, task string, total int64) cli.Progress {
-	bar := cli.NewProgress(std, task, total)
-	bar.Set(0)
-	return bar
-}
-
 func newTable(w io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(w, 0, 0, 2, ' ', 0) }
 
 // openInput opens a file, or standard input for "-".

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"io"
 
 	"likewise/cmd/likewise/internal/cli"
 	"likewise/storage/sqlstore"
@@ -40,7 +41,11 @@ func (c *Export) export(ctx context.Context, std cli.Streams, list listPage) err
 		return err
 	}
 	defer store.Close()
-	bar, exported := startProgress(std, "exporting", -1), 0
+	barStreams := std
+	if cli.IsTerminal(std.Out) { // the bar would mix with the exported lines
+		barStreams.Err = io.Discard
+	}
+	bar, exported := cli.NewProgress(barStreams, "exporting", -1), 0
 	err = transfer.Export(std.Out, c.Format, func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) {
 		bar.Set(int64(exported))
 		return list(store, after)

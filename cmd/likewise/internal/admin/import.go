@@ -51,7 +51,7 @@ func (c *Import) Run(ctx context.Context, std cli.Streams) error {
 		return cli.WithStatus(cli.StatusUsage, err)
 	}
 	defer file.Close()
-	began, bar := time.Now(), startProgress(std, "importing", 100)
+	began, bar := time.Now(), cli.NewProgress(std, "importing", 100)
 	totals, err := transfer.Importer{
 		Store: store, Again: c.Again, Rate: c.Rate,
 		SlotOf: func(video storage.VideoID, user storage.UserID) storage.Slot {

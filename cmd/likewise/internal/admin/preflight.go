@@ -34,7 +34,9 @@ func (c *Preflight) Validate() error {
 
 // Run checks the cluster and prints the findings.
 func (c *Preflight) Run(ctx context.Context, std cli.Streams) error {
+	bar := cli.NewProgress(std, "checking the cluster", -1)
 	findings, err := preflight.Check(ctx, c.DatabaseURL, sqldb.SchemaName(c.Schema))
+	bar.Clear()
 	switch {
 	case errors.Is(err, preflight.ErrNotCockroach):
 		return cli.WrapFlag("database-url", err)

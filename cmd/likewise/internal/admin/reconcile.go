@@ -95,7 +95,7 @@ func (c *Reconcile) listVideos(ctx context.Context, std cli.Streams, store *sqls
 	if first, last, ok := cli.ParseSlots(c.Slots); ok {
 		slots = slots[first : last+1]
 	}
-	bar := startProgress(std, "listing videos", -1)
+	bar := cli.NewProgress(std, "listing videos", -1)
 	defer bar.Clear()
 	for after := c.After; ; after = videos[len(videos)-1] {
 		page, err := store.ListVideos(ctx, slots, after, pageSize)
@@ -113,7 +113,7 @@ func (c *Reconcile) checkVideos(ctx context.Context, std cli.Streams, r reconcil
 	if c.DryRun {
 		check = r.Measure
 	}
-	bar := startProgress(std, "checking videos", int64(len(videos)))
+	bar := cli.NewProgress(std, "checking videos", int64(len(videos)))
 	defer bar.Clear()
 	for i, video := range videos {
 		report, err := check(ctx, video)

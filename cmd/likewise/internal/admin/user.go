@@ -119,7 +119,7 @@ func (c *userErase) repeat(ctx context.Context, std cli.Streams, store *sqlstore
 		return cli.WithStatus(cli.StatusRefused, errors.New("the log has no receipt of this installation, so nothing was erased; "+
 			"if users were erased, give the uncompressed logs of all nodes"))
 	}
-	bar, searched := startProgress(std, "searching for the users", -1), 0
+	bar, searched := cli.NewProgress(std, "searching for the users", -1), 0
 	found, err := erasure.Repeat(ctx, store, receipts, func() {
 		if searched++; searched%pageSize == 0 {
 			bar.Add(pageSize)
@@ -138,7 +138,7 @@ func (c *userErase) repeat(ctx context.Context, std cli.Streams, store *sqlstore
 // await waits until the nodes have carried out the erasures, and prints the result.
 func (c *userErase) await(ctx context.Context, std cli.Streams, store *sqlstore.Store, receipts []erasure.Receipt) error {
 	fmt.Fprintln(std.Err, `the request is stored, and a running node carries it out; if it stalls, search the nodes' logs for "erasure failed"`)
-	bar := startProgress(std, "erasing", int64(len(receipts)))
+	bar := cli.NewProgress(std, "erasing", int64(len(receipts)))
 	for done := 0; ; storage.Sleep(ctx, erasurePollInterval) {
 		incomplete, result, err := erasure.Progress(ctx, store, receipts)
 		if err != nil {

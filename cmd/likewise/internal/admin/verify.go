@@ -125,7 +125,7 @@ func describeSources(nodes []string) string {
 
 // compare verifies the selected videos. After an error, the report holds only videos whose check had finished.
 func (c *Verify) compare(ctx context.Context, std cli.Streams, verifier verify.Verifier) (verify.Report, error) {
-	bar := startProgress(std, "checking videos", -1)
+	bar := cli.NewProgress(std, "checking videos", -1)
 	defer bar.Clear()
 	if c.All {
 		return verifier.All(ctx, func(checked int) { bar.Set(int64(checked)) })

@@ -68,15 +68,15 @@ func (c *Command) Run(std cli.Streams) error {
 	if c.DB == "postgres" {
 		db = c.postgres()
 	}
-	p := c.plan(db)
-	p.Measured, p.Assumed = c.measurements(db), c.assumptions(db)
+	e := c.estimate(db)
+	e.Measured, e.Assumed = c.measurements(db), c.assumptions(db)
 	if c.JSON {
-		return cli.PrintJSON(std.Out, p)
+		return cli.PrintJSON(std.Out, e)
 	}
-	printList(std.Out, "Estimate for "+cli.Plural(c.RegionCount, "region")+" on "+db.name, c.estimates(p))
-	printList(std.Out, "\nMeasured", p.Measured)
-	printList(std.Out, "\nAssumed", p.Assumed)
-	printList(std.Out, "\nWarnings", p.Warnings)
+	printList(std.Out, "Estimate for "+cli.Plural(c.RegionCount, "region")+" on "+db.name, c.figures(e))
+	printList(std.Out, "\nMeasured", e.Measured)
+	printList(std.Out, "\nAssumed", e.Assumed)
+	printList(std.Out, "\nWarnings", e.Warnings)
 	return nil
 }
 
@@ -88,23 +88,23 @@ func (c *Command) survivesRegion() bool {
 	return c.DB == "cockroach" && c.RegionCount >= 3
 }
 
-// estimates lists the figures of the plan.
-func (c *Command) estimates(p plan) []string {
+// figures lists the figures of the estimate.
+func (c *Command) figures(e estimate) []string {
 	databaseCores := "unknown: measure your cluster, and set --db-changes-per-core"
-	if p.DatabaseCores > 0 {
-		databaseCores = fmt.Sprintf("%d for writes", p.DatabaseCores)
+	if e.DatabaseCores > 0 {
+		databaseCores = fmt.Sprintf("%d for writes", e.DatabaseCores)
 	}
-	nodes := strings.ReplaceAll(strings.Trim(fmt.Sprint(p.Nodes), "[]"), " ", " + ")
+	nodes := strings.ReplaceAll(strings.Trim(fmt.Sprint(e.Nodes), "[]"), " ", " + ")
 	return []string{
-		fmt.Sprintf("Changes          %s a day, %s a second at peak", short(c.ChangesPerDay), short(p.PeakChanges)),
-		fmt.Sprintf("Count reads      %s a day, %s a second at peak", short(c.ReadsPerDay), short(p.PeakReads)),
-		fmt.Sprintf("Hottest video    %s changes a second at peak, in %s", short(p.HotVideoChanges), cli.Plural(p.HotVideoShards, "counter shard")),
+		fmt.Sprintf("Changes          %s a day, %s a second at peak", short(c.ChangesPerDay), short(e.PeakChanges)),
+		fmt.Sprintf("Count reads      %s a day, %s a second at peak", short(c.ReadsPerDay), short(e.PeakReads)),
+		fmt.Sprintf("Hottest video    %s changes a second at peak, in %s", short(e.HotVideoChanges), cli.Plural(e.HotVideoShards, "counter shard")),
 		fmt.Sprintf("Nodes by region  %s, each with %s", nodes, cli.Plural(c.NodeCores, "core")),
 		"Database cores   " + databaseCores,
-		fmt.Sprintf("Reactions        %s rows after %s", short(p.Reactions), cli.Plural(c.Years, "year")),
-		fmt.Sprintf("Disk space       %sB of data, %sB with replication", short(p.DataBytes), short(p.DiskBytes)),
-		fmt.Sprintf("Write latency    about %d ms at peak (calculated, not measured)", p.WriteLatencyMS),
-		fmt.Sprintf("Count staleness  about %d ms for a popular video", p.CountStalenessMS),
+		fmt.Sprintf("Reactions        %s rows after %s", short(e.Reactions), cli.Plural(c.Years, "year")),
+		fmt.Sprintf("Disk space       %sB of data, %sB with replication", short(e.DataBytes), short(e.DiskBytes)),
+		fmt.Sprintf("Write latency    about %d ms at peak (calculated, not measured)", e.WriteLatencyMS),
+		fmt.Sprintf("Count staleness  about %d ms for a popular video", e.CountStalenessMS),
 	}
 }
 

@@ -35,8 +35,8 @@ const (
 	reactionRowBytes = 116        // on PostgreSQL, without indexes
 )
 
-// plan is the result of the formulas. The flag --json prints it.
-type plan struct {
+// estimate is the result of the formulas. The flag --json prints it.
+type estimate struct {
 	PeakChanges      float64  `json:"peak_changes_per_second"`
 	PeakReads        float64  `json:"peak_reads_per_second"`
 	HotVideoChanges  float64  `json:"hot_video_changes_per_second"`
@@ -97,38 +97,38 @@ func (c *Command) cockroach() database {
 	return db
 }
 
-func (c *Command) plan(db database) plan {
-	p := plan{PeakChanges: c.peak(c.ChangesPerDay), PeakReads: c.peak(c.ReadsPerDay), Nodes: c.nodes(db), Warnings: []string{}}
+func (c *Command) estimate(db database) estimate {
+	e := estimate{PeakChanges: c.peak(c.ChangesPerDay), PeakReads: c.peak(c.ReadsPerDay), Nodes: c.nodes(db), Warnings: []string{}}
 	if rate := cmp.Or(c.DBChangesPerCore, &db.changesPerCore); *rate > 0 {
-		p.DatabaseCores = int(math.Ceil(p.PeakChanges / float64(*rate) / utilization))
+		e.DatabaseCores = int(math.Ceil(e.PeakChanges / float64(*rate) / utilization))
 	}
 
 	// A video has one counter shard in each home region. Once its writes overlap, it has one in each slot.
-	p.HotVideoChanges, p.HotVideoShards = p.PeakChanges*c.HotShare, db.homeRegions
-	if p.HotVideoChanges/float64(db.homeRegions*p.Nodes[0])*db.batchInterval.Seconds() >= hotThreshold {
-		p.HotVideoShards = storage.Slots
+	e.HotVideoChanges, e.HotVideoShards = e.PeakChanges*c.HotShare, db.homeRegions
+	if e.HotVideoChanges/float64(db.homeRegions*e.Nodes[0])*db.batchInterval.Seconds() >= hotThreshold {
+		e.HotVideoShards = storage.Slots
 	}
 
 	// The idempotency records of one day are stored, which is serve's default.
-	p.Reactions = float64(c.ChangesPerDay) * newReactionShare * 365.25 * float64(c.Years)
-	p.DataBytes = p.Reactions*db.reactionBytes + float64(c.ChangesPerDay)*(changeLogDays*db.changeBytes+db.idempotencyBytes)
-	p.DiskBytes = p.DataBytes * float64(db.replication)
+	e.Reactions = float64(c.ChangesPerDay) * newReactionShare * 365.25 * float64(c.Years)
+	e.DataBytes = e.Reactions*db.reactionBytes + float64(c.ChangesPerDay)*(changeLogDays*db.changeBytes+db.idempotencyBytes)
+	e.DiskBytes = e.DataBytes * float64(db.replication)
 
 	// A slow write is forwarded to its home region. There it waits for the transaction in flight, and then for its own.
 	latency := 2 * db.batchInterval
 	if c.RegionCount > 1 {
 		latency += c.RTT
 	}
-	p.WriteLatencyMS = latency.Round(time.Millisecond).Milliseconds()
-	p.CountStalenessMS = (db.followerLag + cacheRefresh).Milliseconds()
+	e.WriteLatencyMS = latency.Round(time.Millisecond).Milliseconds()
+	e.CountStalenessMS = (db.followerLag + cacheRefresh).Milliseconds()
 
-	if c.DB == "postgres" && p.Reactions*reactionRowBytes > maxTableBytes {
-		p.Warnings = append(p.Warnings, "The reactions exceed the 35TB that PostgreSQL can store in one table. Try --db cockroach.")
+	if c.DB == "postgres" && e.Reactions*reactionRowBytes > maxTableBytes {
+		e.Warnings = append(e.Warnings, "The reactions exceed the 35TB that PostgreSQL can store in one table. Try --db cockroach.")
 	}
-	if c.DB == "cockroach" && p.PeakChanges/storage.Slots*db.batchInterval.Seconds() > maxBatch {
-		p.Warnings = append(p.Warnings, "At peak, a slot receives more changes than its transactions can hold. Raise serve's --commit-batch.")
+	if c.DB == "cockroach" && e.PeakChanges/storage.Slots*db.batchInterval.Seconds() > maxBatch {
+		e.Warnings = append(e.Warnings, "At peak, a slot receives more changes than its transactions can hold. Raise serve's --commit-batch.")
 	}
-	return p
+	return e
 }
 
 // peak converts calls a day to calls in the busiest second.

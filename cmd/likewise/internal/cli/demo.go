@@ -25,7 +25,7 @@ type DemoRegion struct {
 }
 
 // ErrOtherDemo means that another demo of this user is running.
-var ErrOtherDemo = errors.New("another demo runs")
+var ErrOtherDemo = errors.New("another demo is running")
 
 // demoStatePath prefers the runtime directory, which the system cleans even if the demo is killed.
 func demoStatePath() (string, error) {

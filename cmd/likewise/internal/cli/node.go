@@ -76,6 +76,7 @@ type Node struct {
 	Token func() (string, error)
 
 	client *http.Client
+	port   Port
 	signs  bool // the command signs its own tokens
 }
 
@@ -93,7 +94,7 @@ func (f NodeFlags) Connect(port Port, user string, scopes ...string) (*Node, err
 	if err != nil {
 		return nil, err
 	}
-	node := &Node{URL: base, signs: f.Token == "" && (user != "" || len(scopes) > 0)}
+	node := &Node{URL: base, port: port, signs: f.Token == "" && (user != "" || len(scopes) > 0)}
 	node.Token = func() (string, error) {
 		if node.signs {
 			return f.Mint(user, time.Hour, scopes...)
@@ -166,7 +167,8 @@ func (n *Node) Explain(err error) error {
 	case !ok || errors.Is(err, context.Canceled):
 		return err
 	case failed.Code() == connect.CodeUnimplemented:
-		return WithStatus(StatusUsage, FlagErrorf("addr", "%s does not serve this call: give the address of a node's --ops-listen", n.URL))
+		flag := map[Port]string{PublicPort: "--listen", OpsPort: "--ops-listen"}[n.port]
+		return WithStatus(StatusUsage, FlagErrorf("addr", "%s does not serve this call: give the address of a node's %s", n.URL, flag))
 	case !connect.IsWireError(err):
 		return n.explainNoReply(err)
 	case failed.Code() == connect.CodeUnauthenticated && n.signs:

@@ -45,11 +45,14 @@ func IsTerminal(w io.Writer) bool {
 // Progress is a progress bar on standard error. It draws only on a terminal.
 type Progress struct{ bar *progressbar.ProgressBar }
 
-// NewProgress returns the progress bar of a task. A total of -1 means that the total is unknown.
+// NewProgress draws the progress bar of a task at once, because the first step can take seconds.
+// A total of -1 means that the total is unknown.
 func NewProgress(std Streams, task string, total int64) Progress {
-	return Progress{progressbar.NewOptions64(total, progressbar.OptionSetWriter(std.Err), progressbar.OptionSetVisibility(IsTerminal(std.Err)),
+	p := Progress{progressbar.NewOptions64(total, progressbar.OptionSetWriter(std.Err), progressbar.OptionSetVisibility(IsTerminal(std.Err)),
 		progressbar.OptionSetDescription(task), progressbar.OptionShowCount(), progressbar.OptionClearOnFinish(),
 		progressbar.OptionThrottle(100*time.Millisecond), progressbar.OptionSetSpinnerChangeInterval(0))}
+	p.Set(0)
+	return p
 }
 
 // Add adds n to the finished work.

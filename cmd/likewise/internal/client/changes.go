@@ -54,7 +54,7 @@ func (c *Changes) printPages(ctx context.Context, reader *relay.Reader, std cli.
 	if c.Follow {
 		next = reader.Next
 	}
-	progress := cli.NewProgress(std, "changes", -1)
+	progress := cli.NewProgress(std, "reading changes", -1)
 	defer progress.Clear()
 	for c.Follow || !reader.CaughtUp {
 		changes, err := next(ctx)

@@ -72,7 +72,11 @@ func (c *Command) Run(ctx context.Context, std cli.Streams) error {
 	}
 	defer target.Close()
 	log.Info("relaying", zap.String("cursor_file", c.CursorFile), zap.String("slots", c.Slots))
-	return c.explain(node, relay.Run(ctx, target))
+	if err := relay.Run(ctx, target); err != nil {
+		return c.explain(node, err)
+	}
+	log.Info("stopped", zap.Int("delivered_events", relay.delivered))
+	return nil
 }
 
 // parseTarget checks the target's flags, and returns a function that connects to the target.
@@ -96,7 +100,7 @@ func (c *Command) parseTarget(log *zap.Logger) (func(context.Context) (Target, e
 // explain adds advice to the error that ended the relay.
 func (c *Command) explain(node *cli.Node, err error) error {
 	if code := connect.CodeOf(err); code == connect.CodeOutOfRange || code == connect.CodeInvalidArgument {
-		return fmt.Errorf("%w; to start anew, delete %s and give --from; a consumer with a copy must build it again", node.Explain(err), c.CursorFile)
+		return fmt.Errorf("%w; to start anew, delete %s and give --from; a consumer that stores the reactions must then load them again", node.Explain(err), c.CursorFile)
 	}
 	return node.Explain(err)
 }

@@ -23,6 +23,8 @@ type Relay struct {
 	path   string // the cursor file
 	lock   *os.File
 	asOf   atomic.Int64 // the time of the saved position, in Unix microseconds
+
+	delivered int // the events that the target has acknowledged since Open
 }
 
 // Open locks the cursor file, and moves the reader to the saved position.
@@ -97,6 +99,7 @@ func (r *Relay) relayPage(ctx context.Context, target Target) error {
 	if err := target.Deliver(ctx, events); err != nil {
 		return fmt.Errorf("deliver changes: %w", err)
 	}
+	r.delivered += len(events)
 	return r.save(r.reader.Position)
 }
 

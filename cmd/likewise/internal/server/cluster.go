@@ -74,7 +74,7 @@ func checkPeerCert(cfg *regions.PeersConfig) error {
 	intermediates.AppendCertsFromPEM(cfg.Cert)
 	pair, err := tls.X509KeyPair(cfg.Cert, cfg.Key)
 	if err != nil {
-		return cli.FlagErrorf("peer-cert", "%w", err)
+		return cli.WrapFlag("peer-cert", err)
 	}
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 		options := x509.VerifyOptions{DNSName: regions.PeerName, Roots: roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}}

@@ -22,7 +22,7 @@ import (
 // anyClaim turns off the check of --jwt-issuer or --jwt-audience.
 const anyClaim = "any"
 
-// config holds the flags of a node, and the configurations that they give its packages.
+// config holds the flags of a node, and the configuration of each package that the node runs.
 type config struct {
 	flags  *Serve
 	store  sqlstore.Config
@@ -63,7 +63,7 @@ func (c *Serve) storeConfig() sqlstore.Config {
 func (c *Serve) serverConfig() (regions.Config, error) {
 	proxies, err := limits.ParseProxies(c.TrustedProxies)
 	if err != nil {
-		return regions.Config{}, cli.FlagErrorf("trusted-proxies", "%w", err)
+		return regions.Config{}, cli.WrapFlag("trusted-proxies", err)
 	}
 	http, httpErr := c.httpConfig()
 	peers, peersErr := c.peersConfig()

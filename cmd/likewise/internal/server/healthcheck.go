@@ -47,7 +47,7 @@ func (c *Healthcheck) check(ctx context.Context) error {
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, scheme+net.JoinHostPort(host, port)+"/healthz", http.NoBody)
 	if err != nil {
-		return cli.FlagErrorf("listen", "%w", err)
+		return cli.WrapFlag("listen", err)
 	}
 	client := &http.Client{Timeout: healthcheckTimeout, Transport: &http.Transport{
 		DisableKeepAlives: true,

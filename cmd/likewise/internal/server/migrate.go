@@ -18,6 +18,8 @@ import (
 )
 
 // Migrate is the command "likewise migrate".
+//
+// --schema has no default value, here and in serve. Without the flag, a migration fails if another schema already has the tables.
 type Migrate struct {
 	cli.ConfigFlag
 	DatabaseURL string   `placeholder:"URL" help:"Connect to this primary: postgres://user:password@host:port/name. --print takes only the database's name from it."`
@@ -65,7 +67,7 @@ func (c *Migrate) Run(ctx context.Context, std cli.Streams) error {
 	if c.Print {
 		return c.printStatements(std.Out, spec)
 	}
-	return c.explain(c.migrate(ctx, std.Out, spec))
+	return c.explain(c.migrate(ctx, std, spec))
 }
 
 func (c *Migrate) printStatements(w io.Writer, spec schema.Spec) error {
@@ -85,7 +87,7 @@ func (c *Migrate) printStatements(w io.Writer, spec schema.Spec) error {
 	return err
 }
 
-func (c *Migrate) migrate(ctx context.Context, w io.Writer, spec schema.Spec) error {
+func (c *Migrate) migrate(ctx context.Context, std cli.Streams, spec schema.Spec) error {
 	store, err := sqlstore.Open(ctx, sqlstore.Config{URL: c.DatabaseURL, Schema: spec.Name})
 	if err != nil {
 		return err
@@ -95,7 +97,9 @@ func (c *Migrate) migrate(ctx context.Context, w io.Writer, spec schema.Spec) er
 		return usageErrorf("db", "the database is %s: correct --db or --database-url", store.Dialect())
 	}
 	isNew := errors.Is(store.CheckVersion(ctx), sqldb.ErrNoSchema)
+	bar := cli.NewProgress(std, "migrating", -1)
 	newRoles, err := migrateAndListNewRoles(ctx, store, spec)
+	bar.Clear()
 	if err != nil {
 		return err
 	}
@@ -116,7 +120,7 @@ func (c *Migrate) migrate(ctx context.Context, w io.Writer, spec schema.Spec) er
 	if err != nil {
 		return err
 	}
-	return c.printResult(w, topology, newRoles)
+	return c.printResult(std.Out, topology, newRoles)
 }
 
 func migrateAndListNewRoles(ctx context.Context, store *sqlstore.Store, spec schema.Spec) ([]string, error) {

@@ -83,13 +83,13 @@ func checkRanges(flags []*kong.Flag) error {
 		if !value.CanInt() {
 			continue
 		}
-		limit, noLimit := strconv.ParseInt(flag.Tag.Get("max"), 10, 64)
+		limit, err := strconv.ParseInt(flag.Tag.Get("max"), 10, 64) // fails without the tag
 		switch n := value.Int(); {
 		case n <= 0 && !flag.Tag.Has("zero"):
 			return cli.FlagErrorf(flag.Name, "want more than 0, have %v", value)
 		case n < 0:
 			return cli.FlagErrorf(flag.Name, "want 0 or more, have %v", value)
-		case noLimit == nil && n > limit:
+		case err == nil && n > limit:
 			return cli.FlagErrorf(flag.Name, "want at most %d, have %d", limit, n)
 		}
 	}
@@ -130,12 +130,19 @@ func (c *Serve) explain(err error) error {
 func (c *Serve) databaseFlag(err error) string {
 	failure, ok := errors.AsType[*sqldb.ConnectError](err)
 	switch {
-	case ok && failure.Reason == sqldb.ReasonWrongDatabase: // behind a load balancer, both URLs have the same address
+	case !ok:
+		return "database-url"
+	case failure.Reason == sqldb.ReasonWrongDatabase: // behind a load balancer, the address may equal that of --database-url
+		if matchesURL(failure, c.SweepURL) && !matchesURL(failure, c.ReadURL) {
+			return "sweep-url"
+		}
 		return "read-url"
-	case !ok || matchesURL(failure, c.DatabaseURL):
+	case matchesURL(failure, c.DatabaseURL):
 		return "database-url"
 	case matchesURL(failure, c.ReadURL):
 		return "read-url"
+	case matchesURL(failure, c.SweepURL):
+		return "sweep-url"
 	case matchesURL(failure, c.FollowerURL):
 		return "follower-url"
 	default:

@@ -15,11 +15,14 @@ func TestConnectErrorNamesTheFlagOfItsURL(t *testing.T) {
 	c.DatabaseURL = "postgres://writer@primary:5432/likewise"
 	c.ReadURL = "postgres://reader@primary:5432/likewise"
 	c.FollowerURL = "postgres://counts@standby:5432/likewise"
+	c.SweepURL = "postgres://sweeper@primary:5432/likewise"
 	about := func(user, address string) error {
 		return &sqldb.ConnectError{Reason: sqldb.ReasonNoRights, User: user, Address: address, Database: "likewise"}
 	}
 	require.Equal(t, "database-url", c.databaseFlag(about("writer", "primary:5432")))
 	require.Equal(t, "read-url", c.databaseFlag(about("reader", "primary:5432")))
+	require.Equal(t, "sweep-url", c.databaseFlag(about("sweeper", "primary:5432")))
+	require.Equal(t, "sweep-url", c.databaseFlag(&sqldb.ConnectError{Reason: sqldb.ReasonWrongDatabase, User: "sweeper", Address: "primary:5432", Database: "likewise"}))
 	require.Equal(t, "follower-url", c.databaseFlag(about("counts", "standby:5432")))
 	require.Equal(t, "database-url", c.databaseFlag(about("other", "elsewhere:1")))
 	require.Equal(t, "database-url", c.databaseFlag(errors.New("something else")))

@@ -125,7 +125,7 @@ func (c *topologyCounting) switchMode(ctx context.Context, std cli.Streams, stor
 	if c.Mode == "" {
 		return nil
 	}
-	progress, done := cli.NewProgress(std, "slots", storage.Slots), 0
+	progress, done := cli.NewProgress(std, "switching slots", storage.Slots), 0
 	defer progress.Clear()
 	err := projection.SetMode(ctx, store.DB, projection.Mode(c.Mode), func(slots int) {
 		done = slots
