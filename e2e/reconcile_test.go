@@ -38,17 +38,17 @@ func TestAdminAPIReportsWrongCountsAndListsTheirRepairs(t *testing.T) {
 	wait.Until(t, "the node shows the repaired counts", func() bool { return verifyVideo().GetShown().GetLikes() == 3 })
 
 	// Each repaired counter shard has one repair record.
-	list := &likewisev1.ListAuditsRequest{PageSize: 2}
+	list := &likewisev1.ListRepairsRequest{PageSize: 2}
 	for _, size := range []int{2, 1} {
-		page, err := admin.ListAudits(ctx, list)
+		page, err := admin.ListRepairs(ctx, list)
 		require.NoError(t, err)
-		require.Len(t, page.GetAudits(), size)
+		require.Len(t, page.GetRepairs(), size)
 		list.PageToken = page.GetNextPageToken()
 	}
 	require.Empty(t, list.GetPageToken())
-	_, err = admin.ListAudits(ctx, &likewisev1.ListAuditsRequest{PageToken: "1.1.00"})
+	_, err = admin.ListRepairs(ctx, &likewisev1.ListRepairsRequest{PageToken: "1.1.00"})
 	require.Equal(t, connect.CodeInvalidArgument, connect.CodeOf(err))
-	_, err = admin.ListAudits(t.Context(), list)
+	_, err = admin.ListRepairs(t.Context(), list)
 	require.Equal(t, connect.CodeUnauthenticated, connect.CodeOf(err))
 
 	_, err = admin.SetVideoState(ctx, &likewisev1.SetVideoStateRequest{VideoId: "cat", State: likewisev1.VideoState_DELETED})

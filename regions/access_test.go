@@ -70,7 +70,7 @@ func accessCases(counts auth.Access) []accessCase {
 		// The next two bodies are invalid on purpose, so that an administrator gets 400. A valid body would get 403
 		// because the test node has no reconciler, and the test would mistake that 403 for denied access.
 		{likewisev1connect.AdminServiceVerifyVideoProcedure, `{}`, auth.AccessAdmin},
-		{likewisev1connect.AdminServiceListAuditsProcedure, `{"pageSize":-1}`, auth.AccessAdmin},
+		{likewisev1connect.AdminServiceListRepairsProcedure, `{"pageSize":-1}`, auth.AccessAdmin},
 		{likewisev1connect.ChangeServiceListChangesProcedure, `{"start":"NOW"}`, auth.AccessChanges},
 	}
 }

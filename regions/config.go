@@ -152,7 +152,7 @@ type Deps struct {
 	ReadOwn api.OwnReader
 	// ReadChanges serves ListChanges. Set it to changes.Reader.List. If it is nil, the node has no ChangeService.
 	ReadChanges api.ChangeReader
-	// Reconciler serves VerifyVideo and ListAudits. If its Store is nil, the node rejects these calls.
+	// Reconciler serves VerifyVideo and ListRepairs. If its Store is nil, the node rejects these calls.
 	Reconciler reconcile.Reconciler
 	// UserData serves the calls that list, export and erase reactions. See [NewUserData].
 	UserData api.UserData

@@ -104,7 +104,7 @@ regions: [eu, us] # a flag of migrate
 	require.NoError(t, err)
 	require.Equal(t, "127.0.0.1:1003", parsed.Serve.Listen)
 	require.Equal(t, "variable", parsed.Serve.Name)
-	require.EqualValues(t, "file", parsed.Serve.Region)
+	require.Equal(t, "file", parsed.Serve.Region)
 	require.Equal(t, 2*time.Second, parsed.Serve.Deadline)
 	require.True(t, parsed.Serve.PrivateCounts)
 	require.Equal(t, []string{"a.example", "b.example"}, parsed.Serve.AllowedHosts)

@@ -101,7 +101,7 @@ func (c Config) Validate() error {
 	c = c.withDefaults()
 	var errs []error
 	if len(c.Secret) == 0 && !c.hasKeySet() {
-		errs = append(errs, errors.New("--jwt-secret: give this, or --jwks-file, or --jwks-url: a node needs one of them to verify tokens; on your own machine, --dev-secret is enough"))
+		errs = append(errs, errors.New("--jwt-secret: missing: a node needs it, or --jwks-file, or --jwks-url, to verify tokens; on your own machine, --dev-secret is enough"))
 	}
 	if n := len(c.Secret); n > 0 && n < minSecretBytes {
 		errs = append(errs, fmt.Errorf(`--jwt-secret: want at least %d bytes, have %d; "openssl rand -base64 32" prints a good secret`, minSecretBytes, n))

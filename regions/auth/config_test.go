@@ -23,7 +23,7 @@ func TestConfigValidate(t *testing.T) {
 		"http on ::1":               {cfg: Config{JWKSURL: "http://[::1]:1/"}},
 		"secret, file and URL":      {cfg: Config{Secret: testSecret, JWKSFile: "keys.json", JWKSURL: keysURL, Algorithms: []string{"HS256", "PS512", "ES384"}}},
 		"short refresh":             {cfg: Config{JWKSURL: keysURL, JWKSRefresh: time.Second}},
-		"no secret or key set":      {Config{}, "--jwt-secret: give this, or --jwks-file, or --jwks-url"},
+		"no secret or key set":      {Config{}, "--jwt-secret: missing: a node needs it, or --jwks-file, or --jwks-url"},
 		"short secret":              {Config{Secret: testSecret[:31]}, "--jwt-secret: want at least 32 bytes, have 31"},
 		"URL without scheme":        {Config{JWKSURL: "issuer.example/jwks.json"}, "--jwks-url: want a URL such as"},
 		"unparsable URL":            {Config{JWKSURL: "https://me:sesame@%zz"}, "--jwks-url: want a URL such as"},

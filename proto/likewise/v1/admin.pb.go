@@ -581,8 +581,8 @@ func (x *Drift) GetCause() string {
 	return ""
 }
 
-// ListAuditsRequest asks for one page of audit records.
-type ListAuditsRequest struct {
+// ListRepairsRequest asks for one page of repairs.
+type ListRepairsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// If set, the page has only the records of this video.
 	VideoId string `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
@@ -594,20 +594,20 @@ type ListAuditsRequest struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ListAuditsRequest) Reset() {
-	*x = ListAuditsRequest{}
+func (x *ListRepairsRequest) Reset() {
+	*x = ListRepairsRequest{}
 	mi := &file_likewise_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ListAuditsRequest) String() string {
+func (x *ListRepairsRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ListAuditsRequest) ProtoMessage() {}
+func (*ListRepairsRequest) ProtoMessage() {}
 
-func (x *ListAuditsRequest) ProtoReflect() protoreflect.Message {
+func (x *ListRepairsRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_likewise_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -619,56 +619,56 @@ func (x *ListAuditsRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ListAuditsRequest.ProtoReflect.Descriptor instead.
-func (*ListAuditsRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use ListRepairsRequest.ProtoReflect.Descriptor instead.
+func (*ListRepairsRequest) Descriptor() ([]byte, []int) {
 	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
-func (x *ListAuditsRequest) GetVideoId() string {
+func (x *ListRepairsRequest) GetVideoId() string {
 	if x != nil {
 		return x.VideoId
 	}
 	return ""
 }
 
-func (x *ListAuditsRequest) GetPageSize() int32 {
+func (x *ListRepairsRequest) GetPageSize() int32 {
 	if x != nil {
 		return x.PageSize
 	}
 	return 0
 }
 
-func (x *ListAuditsRequest) GetPageToken() string {
+func (x *ListRepairsRequest) GetPageToken() string {
 	if x != nil {
 		return x.PageToken
 	}
 	return ""
 }
 
-// ListAuditsResponse is one page of audit records.
-type ListAuditsResponse struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Audits []*Audit               `protobuf:"bytes,1,rep,name=audits,proto3" json:"audits,omitempty"`
+// ListRepairsResponse is one page of repairs.
+type ListRepairsResponse struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Repairs []*Repair              `protobuf:"bytes,1,rep,name=repairs,proto3" json:"repairs,omitempty"`
 	// The page_token for the next page. It is empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ListAuditsResponse) Reset() {
-	*x = ListAuditsResponse{}
+func (x *ListRepairsResponse) Reset() {
+	*x = ListRepairsResponse{}
 	mi := &file_likewise_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ListAuditsResponse) String() string {
+func (x *ListRepairsResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ListAuditsResponse) ProtoMessage() {}
+func (*ListRepairsResponse) ProtoMessage() {}
 
-func (x *ListAuditsResponse) ProtoReflect() protoreflect.Message {
+func (x *ListRepairsResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_likewise_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -680,27 +680,27 @@ func (x *ListAuditsResponse) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ListAuditsResponse.ProtoReflect.Descriptor instead.
-func (*ListAuditsResponse) Descriptor() ([]byte, []int) {
+// Deprecated: Use ListRepairsResponse.ProtoReflect.Descriptor instead.
+func (*ListRepairsResponse) Descriptor() ([]byte, []int) {
 	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
-func (x *ListAuditsResponse) GetAudits() []*Audit {
+func (x *ListRepairsResponse) GetRepairs() []*Repair {
 	if x != nil {
-		return x.Audits
+		return x.Repairs
 	}
 	return nil
 }
 
-func (x *ListAuditsResponse) GetNextPageToken() string {
+func (x *ListRepairsResponse) GetNextPageToken() string {
 	if x != nil {
 		return x.NextPageToken
 	}
 	return ""
 }
 
-// Audit records the repair of one counter shard.
-type Audit struct {
+// Repair records the repair of one counter shard.
+type Repair struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	VideoId string                 `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
 	// The difference that was repaired.
@@ -713,20 +713,20 @@ type Audit struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Audit) Reset() {
-	*x = Audit{}
+func (x *Repair) Reset() {
+	*x = Repair{}
 	mi := &file_likewise_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Audit) String() string {
+func (x *Repair) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Audit) ProtoMessage() {}
+func (*Repair) ProtoMessage() {}
 
-func (x *Audit) ProtoReflect() protoreflect.Message {
+func (x *Repair) ProtoReflect() protoreflect.Message {
 	mi := &file_likewise_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -738,33 +738,33 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use Audit.ProtoReflect.Descriptor instead.
-func (*Audit) Descriptor() ([]byte, []int) {
+// Deprecated: Use Repair.ProtoReflect.Descriptor instead.
+func (*Repair) Descriptor() ([]byte, []int) {
 	return file_likewise_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
-func (x *Audit) GetVideoId() string {
+func (x *Repair) GetVideoId() string {
 	if x != nil {
 		return x.VideoId
 	}
 	return ""
 }
 
-func (x *Audit) GetDrift() *Drift {
+func (x *Repair) GetDrift() *Drift {
 	if x != nil {
 		return x.Drift
 	}
 	return nil
 }
 
-func (x *Audit) GetActor() string {
+func (x *Repair) GetActor() string {
 	if x != nil {
 		return x.Actor
 	}
 	return ""
 }
 
-func (x *Audit) GetTime() *timestamppb.Timestamp {
+func (x *Repair) GetTime() *timestamppb.Timestamp {
 	if x != nil {
 		return x.Time
 	}
@@ -1049,18 +1049,18 @@ const file_likewise_v1_admin_proto_rawDesc = "" +
 	"\fcounter_slot\x18\x01 \x01(\x03R\vcounterSlot\x12*\n" +
 	"\x06stored\x18\x02 \x01(\v2\x12.likewise.v1.TallyR\x06stored\x12,\n" +
 	"\arecount\x18\x03 \x01(\v2\x12.likewise.v1.TallyR\arecount\x12\x14\n" +
-	"\x05cause\x18\x04 \x01(\tR\x05cause\"\xb4\x02\n" +
-	"\x11ListAuditsRequest\x12\xa1\x01\n" +
+	"\x05cause\x18\x04 \x01(\tR\x05cause\"\xb5\x02\n" +
+	"\x12ListRepairsRequest\x12\xa1\x01\n" +
 	"\bvideo_id\x18\x01 \x01(\tB\x85\x01\xbaH\x81\x01\xba\x01~\n" +
 	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{0,128}$')R\avideoId\x12\\\n" +
 	"\tpage_size\x18\x02 \x01(\x05B?\xbaH<\xba\x019\n" +
 	"\tpage_size\x12\x11must be 0 to 1000\x1a\x19this >= 0 && this <= 1000R\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x03 \x01(\tR\tpageToken\"h\n" +
-	"\x12ListAuditsResponse\x12*\n" +
-	"\x06audits\x18\x01 \x03(\v2\x12.likewise.v1.AuditR\x06audits\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x92\x01\n" +
-	"\x05Audit\x12\x19\n" +
+	"page_token\x18\x03 \x01(\tR\tpageToken\"l\n" +
+	"\x13ListRepairsResponse\x12-\n" +
+	"\arepairs\x18\x01 \x03(\v2\x13.likewise.v1.RepairR\arepairs\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x93\x01\n" +
+	"\x06Repair\x12\x19\n" +
 	"\bvideo_id\x18\x01 \x01(\tR\avideoId\x12(\n" +
 	"\x05drift\x18\x02 \x01(\v2\x12.likewise.v1.DriftR\x05drift\x12\x14\n" +
 	"\x05actor\x18\x03 \x01(\tR\x05actor\x12.\n" +
@@ -1080,15 +1080,14 @@ const file_likewise_v1_admin_proto_rawDesc = "" +
 	"\x11EraseUserResponse\x122\n" +
 	"\x06cutoff\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x06cutoff\x12F\n" +
 	"\x11id_retained_until\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x0fidRetainedUntil\x12\x18\n" +
-	"\awarning\x18\x03 \x01(\tR\awarning2\x8a\x05\n" +
+	"\awarning\x18\x03 \x01(\tR\awarning2\x8d\x05\n" +
 	"\fAdminService\x12~\n" +
 	"\rSetVideoState\x12!.likewise.v1.SetVideoStateRequest\x1a\".likewise.v1.SetVideoStateResponse\"&\x82\xd3\xe4\x93\x02 :\x01*\x1a\x1b/v1/videos/{video_id}/state\x12a\n" +
 	"\x0fListVideoStates\x12#.likewise.v1.ListVideoStatesRequest\x1a$.likewise.v1.ListVideoStatesResponse\"\x03\x90\x02\x01\x12U\n" +
 	"\vVerifyVideo\x12\x1f.likewise.v1.VerifyVideoRequest\x1a .likewise.v1.VerifyVideoResponse\"\x03\x90\x02\x01\x12\x82\x01\n" +
 	"\rListReactions\x12!.likewise.v1.ListReactionsRequest\x1a\".likewise.v1.ListReactionsResponse\"*\x82\xd3\xe4\x93\x02!\x12\x1f/v1/videos/{video_id}/reactions\x90\x02\x01\x12g\n" +
-	"\tEraseUser\x12\x1d.likewise.v1.EraseUserRequest\x1a\x1e.likewise.v1.EraseUserResponse\"\x1b\x82\xd3\xe4\x93\x02\x15*\x13/v1/users/{user_id}\x12R\n" +
-	"\n" +
-	"ListAudits\x12\x1e.likewise.v1.ListAuditsRequest\x1a\x1f.likewise.v1.ListAuditsResponse\"\x03\x90\x02\x01B'Z%likewise/proto/likewise/v1;likewisev1b\x06proto3"
+	"\tEraseUser\x12\x1d.likewise.v1.EraseUserRequest\x1a\x1e.likewise.v1.EraseUserResponse\"\x1b\x82\xd3\xe4\x93\x02\x15*\x13/v1/users/{user_id}\x12U\n" +
+	"\vListRepairs\x12\x1f.likewise.v1.ListRepairsRequest\x1a .likewise.v1.ListRepairsResponse\"\x03\x90\x02\x01B'Z%likewise/proto/likewise/v1;likewisev1b\x06proto3"
 
 var (
 	file_likewise_v1_admin_proto_rawDescOnce sync.Once
@@ -1113,9 +1112,9 @@ var file_likewise_v1_admin_proto_goTypes = []any{
 	(*VerifyVideoResponse)(nil),     // 6: likewise.v1.VerifyVideoResponse
 	(*Tally)(nil),                   // 7: likewise.v1.Tally
 	(*Drift)(nil),                   // 8: likewise.v1.Drift
-	(*ListAuditsRequest)(nil),       // 9: likewise.v1.ListAuditsRequest
-	(*ListAuditsResponse)(nil),      // 10: likewise.v1.ListAuditsResponse
-	(*Audit)(nil),                   // 11: likewise.v1.Audit
+	(*ListRepairsRequest)(nil),      // 9: likewise.v1.ListRepairsRequest
+	(*ListRepairsResponse)(nil),     // 10: likewise.v1.ListRepairsResponse
+	(*Repair)(nil),                  // 11: likewise.v1.Repair
 	(*ListReactionsRequest)(nil),    // 12: likewise.v1.ListReactionsRequest
 	(*ListReactionsResponse)(nil),   // 13: likewise.v1.ListReactionsResponse
 	(*EraseUserRequest)(nil),        // 14: likewise.v1.EraseUserRequest
@@ -1138,9 +1137,9 @@ var file_likewise_v1_admin_proto_depIdxs = []int32{
 	8,  // 9: likewise.v1.VerifyVideoResponse.drifts:type_name -> likewise.v1.Drift
 	7,  // 10: likewise.v1.Drift.stored:type_name -> likewise.v1.Tally
 	7,  // 11: likewise.v1.Drift.recount:type_name -> likewise.v1.Tally
-	11, // 12: likewise.v1.ListAuditsResponse.audits:type_name -> likewise.v1.Audit
-	8,  // 13: likewise.v1.Audit.drift:type_name -> likewise.v1.Drift
-	17, // 14: likewise.v1.Audit.time:type_name -> google.protobuf.Timestamp
+	11, // 12: likewise.v1.ListRepairsResponse.repairs:type_name -> likewise.v1.Repair
+	8,  // 13: likewise.v1.Repair.drift:type_name -> likewise.v1.Drift
+	17, // 14: likewise.v1.Repair.time:type_name -> google.protobuf.Timestamp
 	19, // 15: likewise.v1.ListReactionsResponse.reactions:type_name -> likewise.v1.ListedReaction
 	17, // 16: likewise.v1.EraseUserResponse.cutoff:type_name -> google.protobuf.Timestamp
 	17, // 17: likewise.v1.EraseUserResponse.id_retained_until:type_name -> google.protobuf.Timestamp
@@ -1149,13 +1148,13 @@ var file_likewise_v1_admin_proto_depIdxs = []int32{
 	5,  // 20: likewise.v1.AdminService.VerifyVideo:input_type -> likewise.v1.VerifyVideoRequest
 	12, // 21: likewise.v1.AdminService.ListReactions:input_type -> likewise.v1.ListReactionsRequest
 	14, // 22: likewise.v1.AdminService.EraseUser:input_type -> likewise.v1.EraseUserRequest
-	9,  // 23: likewise.v1.AdminService.ListAudits:input_type -> likewise.v1.ListAuditsRequest
+	9,  // 23: likewise.v1.AdminService.ListRepairs:input_type -> likewise.v1.ListRepairsRequest
 	1,  // 24: likewise.v1.AdminService.SetVideoState:output_type -> likewise.v1.SetVideoStateResponse
 	3,  // 25: likewise.v1.AdminService.ListVideoStates:output_type -> likewise.v1.ListVideoStatesResponse
 	6,  // 26: likewise.v1.AdminService.VerifyVideo:output_type -> likewise.v1.VerifyVideoResponse
 	13, // 27: likewise.v1.AdminService.ListReactions:output_type -> likewise.v1.ListReactionsResponse
 	15, // 28: likewise.v1.AdminService.EraseUser:output_type -> likewise.v1.EraseUserResponse
-	10, // 29: likewise.v1.AdminService.ListAudits:output_type -> likewise.v1.ListAuditsResponse
+	10, // 29: likewise.v1.AdminService.ListRepairs:output_type -> likewise.v1.ListRepairsResponse
 	24, // [24:30] is the sub-list for method output_type
 	18, // [18:24] is the sub-list for method input_type
 	18, // [18:18] is the sub-list for extension type_name

@@ -20,7 +20,7 @@ import (
 	"likewise/storage/reconcile"
 )
 
-// repairPageToken is the fmt format of a page token of ListAudits. The token identifies the page's last repair by
+// repairPageToken is the fmt format of a page token of ListRepairs. The token identifies the page's last repair by
 // three values: its time, its counter slot and its video id.
 const repairPageToken = "%d.%d.%x" //nolint:gosec // not a secret
 
@@ -116,8 +116,8 @@ func (s *AdminService) VerifyVideo(ctx context.Context, req *likewisev1.VerifyVi
 	return resp, nil
 }
 
-// ListAudits lists the repairs of wrong counts, newest first.
-func (s *AdminService) ListAudits(ctx context.Context, req *likewisev1.ListAuditsRequest) (*likewisev1.ListAuditsResponse, error) {
+// ListRepairs lists the repairs of wrong counts, newest first.
+func (s *AdminService) ListRepairs(ctx context.Context, req *likewisev1.ListRepairsRequest) (*likewisev1.ListRepairsResponse, error) {
 	if s.cfg.Reconciler.Store == nil {
 		return nil, errNoReconciler
 	}
@@ -130,13 +130,13 @@ func (s *AdminService) ListAudits(ctx context.Context, req *likewisev1.ListAudit
 	if err != nil {
 		return nil, err
 	}
-	resp := &likewisev1.ListAuditsResponse{}
+	resp := &likewisev1.ListRepairsResponse{}
 	if len(repairs) > size {
 		last := repairs[size-1]
 		repairs, resp.NextPageToken = repairs[:size], fmt.Sprintf(repairPageToken, last.Time.UnixMicro(), last.CounterSlot, last.Video)
 	}
 	for _, r := range repairs {
-		resp.Audits = append(resp.Audits, &likewisev1.Audit{VideoId: string(r.Video), Drift: driftToProto(r.Drift), Actor: r.Actor, Time: timestamppb.New(r.Time)})
+		resp.Repairs = append(resp.Repairs, &likewisev1.Repair{VideoId: string(r.Video), Drift: driftToProto(r.Drift), Actor: r.Actor, Time: timestamppb.New(r.Time)})
 	}
 	return resp, nil
 }

@@ -29,7 +29,7 @@ type Config struct {
 	// ReadOwn serves the count requests that set own_reaction, which asks for the caller's reaction together with the
 	// counts. If ReadOwn is nil, these requests fail.
 	ReadOwn OwnReader
-	// Reconciler serves VerifyVideo and ListAudits. If its Store is nil, these calls are rejected.
+	// Reconciler serves VerifyVideo and ListRepairs. If its Store is nil, these calls are rejected.
 	Reconciler reconcile.Reconciler
 	// Audit logs each erasure, and each change that an administrator makes. The logger must not sample or filter lines:
 	// after restoring a backup, an operator repeats the erasures from this log.

@@ -36,7 +36,7 @@ type Verify struct {
 
 // Help implements kong.HelpProvider.
 func (*Verify) Help() string {
-	return `Recount the reactions in the database, and compare the stored counts with the recount. No node needs to run: verify asks only the nodes in --addr, or the nodes of the demo if it uses the demo's database. Exit status 1 means that a count differs; "likewise reconcile" repairs it.
+	return `Recount the reactions in the database, and compare the stored counts with the recount. The command needs only the database. With --addr, it also checks the counts that these nodes show. On the demo's database, it checks the demo's nodes. Exit status 1 means that a count differs; "likewise reconcile" repairs it.
 
 Example:
   likewise verify --all`

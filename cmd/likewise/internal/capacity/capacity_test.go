@@ -16,7 +16,7 @@ func TestCapacity(t *testing.T) {
 	planningFigures := []string{
 		"500M a day, 46.3k a second at peak", "2G a day, 185k a second at peak", "9.26k changes a second at peak, in 256 counter shards",
 		"5 + 5 + 5, each with 4 cores", // (25,720 / 5,000 + 61,728 / 13,900) / 0.5 = 19.2 cores in each region
-		"457G rows after 5 years", "89.1TB of data, 446TB with replication",
+		"457 billion rows after 5 years", "89.1TB of data, 446TB with replication",
 		"about 403 ms", "about 4500 ms", // 80 + 2 × (1.3 + 2 × 80), and 4,200 + 300
 		"5k changes a second (on PostgreSQL", "13.9k count reads a second (on PostgreSQL",
 		"Database cores   unknown", "Nothing was measured on CockroachDB",

@@ -101,7 +101,7 @@ func (c *Command) figures(e estimate) []string {
 		fmt.Sprintf("Hottest video    %s changes a second at peak, in %s", short(e.HotVideoChanges), cli.Plural(e.HotVideoShards, "counter shard")),
 		fmt.Sprintf("Nodes by region  %s, each with %s", nodes, cli.Plural(c.NodeCores, "core")),
 		"Database cores   " + databaseCores,
-		fmt.Sprintf("Reactions        %s rows after %s", short(e.Reactions), cli.Plural(c.Years, "year")),
+		fmt.Sprintf("Reactions        %s rows after %s", strings.NewReplacer("G", " billion", "T", " trillion").Replace(short(e.Reactions)), cli.Plural(c.Years, "year")),
 		fmt.Sprintf("Disk space       %sB of data, %sB with replication", short(e.DataBytes), short(e.DiskBytes)),
 		fmt.Sprintf("Write latency    about %d ms at peak (calculated, not measured)", e.WriteLatencyMS),
 		fmt.Sprintf("Count staleness  about %d ms for a popular video", e.CountStalenessMS),

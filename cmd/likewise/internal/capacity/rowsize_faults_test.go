@@ -20,6 +20,6 @@ func TestReactionSizeMatchesSchema(t *testing.T) {
 SELECT abs(hashint4(i) % 256), left(md5('v' || i), 11), md5('u' || i)::UUID::TEXT, 1, i, 0, now() FROM generate_series(1, 20000) AS i`)
 	var row, withIndexes float64
 	require.NoError(t, conn.QueryRow(t.Context(), "SELECT pg_relation_size('reactions') / 2e4, pg_total_relation_size('reactions') / 2e4").Scan(&row, &withIndexes))
-	require.InEpsilon(t, row, reactionRowBytes, 0.05)
+	require.InEpsilon(t, reactionRowBytes, row, 0.05)
 	require.InEpsilon(t, withIndexes, new(Command).postgres().reactionBytes, 0.15)
 }

@@ -202,7 +202,7 @@ func (n *Node) explainNoReply(err error) error {
 	case errors.Is(err, context.DeadlineExceeded):
 		return FlagErrorf("addr", "%s does not answer within %s: is it up?", n.URL, CallTimeout)
 	default:
-		return FlagErrorf("addr", `no node answers at %s: is it up? Correct the address and its scheme, or start "likewise demo" (%w)`, n.URL, err)
+		return FlagErrorf("addr", `no node answers at %s: start one with "likewise serve" or "likewise demo", or correct the address and its scheme (%w)`, n.URL, err)
 	}
 }
 

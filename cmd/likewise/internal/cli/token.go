@@ -9,7 +9,7 @@ import (
 
 // DevSecret signs the tokens of the demo and of nodes that run with --dev-secret. It is public, so any client can
 // act as any user of such a node.
-const DevSecret = "likewise-development-secret-known-to-everybody" //nolint:gosec // public on purpose
+const DevSecret = "likewise-development-secret-known-to-everybody"
 
 // SigningFlags say how a command signs tokens. They read the same variables as serve.
 type SigningFlags struct {

@@ -28,7 +28,7 @@ type Counts struct {
 
 // Help implements kong.HelpProvider.
 func (*Counts) Help() string {
-	return `The counts include every write that was acknowledged before their "as of" time. Their source is the primary database, or a follower, which lags a little behind the primary.
+	return `The counts include every write that was acknowledged before their "as of" time. The node reads counts from the primary database, or from a follower, which lags a little behind the primary.
 
 Example:
   likewise counts cat dog`

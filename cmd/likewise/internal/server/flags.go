@@ -36,8 +36,8 @@ type Serve struct {
 	CommitBatch     int           `default:"512" max:"100000" placeholder:"N" group:"Database:" help:"Commit at most this many writes in one transaction."`
 	CommitQueue     int           `default:"4096" max:"1000000" placeholder:"N" group:"Database:" help:"Queue at most this many writes for each worker, and refuse the rest."`
 
-	TLSCert        string        `name:"tls-cert" placeholder:"FILE" type:"path" and:"tls" group:"HTTP:" help:"Serve TLS on --listen and --ops-listen with this PEM certificate chain."`
-	TLSKey         string        `name:"tls-key" placeholder:"FILE" type:"path" and:"tls" group:"HTTP:" help:"Read the private key of --tls-cert from this PEM file."`
+	TLSCert        string        `name:"tls-cert" placeholder:"FILE" and:"tls" group:"HTTP:" help:"Serve TLS on --listen and --ops-listen with this PEM certificate chain."`
+	TLSKey         string        `name:"tls-key" placeholder:"FILE" and:"tls" group:"HTTP:" help:"Read the private key of --tls-cert from this PEM file."`
 	TrustedProxies []string      `placeholder:"NETWORK" group:"HTTP:" help:"Trust X-Forwarded-For from these networks, such as 10.0.0.0/8, and limit reads by address. Give \"none\" if clients connect directly."`
 	AllowedHosts   []string      `placeholder:"NAME" group:"HTTP:" help:"Accept these Host names besides localhost and IP addresses. Applies on loopback, to --ops-listen, and with --dev-secret to --listen."`
 	Deadline       time.Duration `default:"5s" placeholder:"DURATION" group:"HTTP:" help:"End a call after this time, unless the client sets a deadline."`
@@ -47,7 +47,7 @@ type Serve struct {
 	DrainTimeout   time.Duration `default:"10s" placeholder:"DURATION" group:"HTTP:" help:"After --drain-delay, wait this long for calls in flight and their commits."`
 
 	JWTSecondSecret string        `name:"jwt-second-secret" placeholder:"SECRET" group:"Tokens:" help:"Also accept tokens of this secret, while you rotate --jwt-secret."`
-	JWKSFile        string        `name:"jwks-file" placeholder:"FILE" type:"path" group:"Tokens:" help:"Verify tokens with the JSON Web Key Set in this file. The node rereads the file."`
+	JWKSFile        string        `name:"jwks-file" placeholder:"FILE" group:"Tokens:" help:"Verify tokens with the JSON Web Key Set in this file. The node rereads the file."`
 	JWKSURL         string        `name:"jwks-url" placeholder:"URL" group:"Tokens:" help:"Verify tokens with the JSON Web Key Set at this https:// URL."`
 	JWKSRefresh     time.Duration `name:"jwks-refresh" default:"5m" placeholder:"DURATION" group:"Tokens:" help:"Fetch --jwks-url at this interval. A revoked key stays valid until the next fetch."`
 	JWTIssuer       string        `name:"jwt-issuer" placeholder:"ISS" group:"Tokens:" help:"Require this claim iss, or \"any\". Required with a key set."`
@@ -65,9 +65,9 @@ type Serve struct {
 	GossipRejoin    time.Duration `default:"5s" placeholder:"DURATION" group:"Cluster:" help:"Try to join missing nodes at this interval."`
 	PeerListen      string        `placeholder:"ADDR" group:"Cluster:" help:"Serve other nodes at this host:port, by mutual TLS. Default with --join: 0.0.0.0:7947."`
 	PeerAdvertise   string        `placeholder:"ADDR" group:"Cluster:" help:"Tell other nodes to call this host:port. Required if --peer-listen is on all interfaces."`
-	PeerCA          string        `placeholder:"FILE" type:"path" group:"Cluster:" help:"Trust nodes whose certificate a CA in this PEM file signed."`
-	PeerCert        string        `placeholder:"FILE" type:"path" group:"Cluster:" help:"Show other nodes this PEM certificate, for peer.likewise.internal and for client and server use."`
-	PeerKey         string        `placeholder:"FILE" type:"path" group:"Cluster:" help:"Read the private key of --peer-cert from this PEM file."`
+	PeerCA          string        `placeholder:"FILE" group:"Cluster:" help:"Trust nodes whose certificate a CA in this PEM file signed."`
+	PeerCert        string        `placeholder:"FILE" group:"Cluster:" help:"Show other nodes this PEM certificate, for peer.likewise.internal and for client and server use."`
+	PeerKey         string        `placeholder:"FILE" group:"Cluster:" help:"Read the private key of --peer-cert from this PEM file."`
 	PeerProxy       string        `placeholder:"URL" group:"Cluster:" help:"Call other nodes through this proxy: http://host:port. The node ignores HTTPS_PROXY."`
 	PeerTimeout     time.Duration `default:"1s" placeholder:"DURATION" group:"Cluster:" help:"Wait this long for another node's reply."`
 

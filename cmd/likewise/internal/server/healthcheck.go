@@ -16,13 +16,13 @@ const healthcheckTimeout = 30 * time.Second
 
 // Healthcheck is the command "likewise healthcheck".
 type Healthcheck struct {
-	Listen  string `env:"LIKEWISE_LISTEN" default:"127.0.0.1:8080" placeholder:"ADDR" help:"Call the node that has this --listen."`
+	Listen  string `env:"LIKEWISE_LISTEN" default:"127.0.0.1:8080" placeholder:"ADDR" help:"Call the node at this address, which is the value of serve's --listen."`
 	TLSCert string `name:"tls-cert" env:"LIKEWISE_TLS_CERT" placeholder:"FILE" help:"Use TLS if this flag is set, as serve does. The file is not read."`
 }
 
 // Help implements kong.HelpProvider.
 func (*Healthcheck) Help() string {
-	return `Call /healthz of the node in this container, and exit with 0 if the node serves, or else with 1. The command reads the node's variables, but not its --config.
+	return `Call /healthz of a node on this machine, as a container's health check. Print nothing and exit with 0 if the node serves, or else exit with 1. The command reads the node's environment variables, but not its --config file.
 
 Example:
   likewise healthcheck`
@@ -55,7 +55,7 @@ func (c *Healthcheck) check(ctx context.Context) error {
 	}}
 	resp, err := client.Do(req)
 	if err != nil {
-		return err
+		return fmt.Errorf("no node answers: start the node, or correct --listen (%w)", err)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {

@@ -32,7 +32,7 @@ const (
 
 // Help implements kong.HelpProvider.
 func (*Serve) Help() string {
-	return `A single node needs only a database and a secret, and creates its tables itself. Pass secrets in variables.
+	return `A single node needs only a database and a secret, and creates its tables itself. Pass secrets in environment variables.
 
 Example:
   likewise serve --database-url postgres://localhost/likewise --dev-secret`

@@ -78,7 +78,7 @@ func (c *topologyShow) Run(ctx context.Context, std cli.Streams) error {
 func slotRanges(served storage.SlotRegions) map[string][]string {
 	ranges, first := map[string][]string{}, 0
 	for last, region := range served {
-		if last+1 < len(served) && served[last+1] == region {
+		if rest := served[last+1:]; len(rest) > 0 && rest[0] == region {
 			continue
 		}
 		text := strconv.Itoa(first)

@@ -47,8 +47,9 @@ const (
 	AdminServiceListReactionsProcedure = "/likewise.v1.AdminService/ListReactions"
 	// AdminServiceEraseUserProcedure is the fully-qualified name of the AdminService's EraseUser RPC.
 	AdminServiceEraseUserProcedure = "/likewise.v1.AdminService/EraseUser"
-	// AdminServiceListAuditsProcedure is the fully-qualified name of the AdminService's ListAudits RPC.
-	AdminServiceListAuditsProcedure = "/likewise.v1.AdminService/ListAudits"
+	// AdminServiceListRepairsProcedure is the fully-qualified name of the AdminService's ListRepairs
+	// RPC.
+	AdminServiceListRepairsProcedure = "/likewise.v1.AdminService/ListRepairs"
 )
 
 // AdminServiceClient is a client for the likewise.v1.AdminService service.
@@ -78,8 +79,8 @@ type AdminServiceClient interface {
 	//
 	// A node serves this call only on its --ops-listen address.
 	EraseUser(context.Context, *v1.EraseUserRequest) (*v1.EraseUserResponse, error)
-	// ListAudits lists the audit records of repaired counts, newest first.
-	ListAudits(context.Context, *v1.ListAuditsRequest) (*v1.ListAuditsResponse, error)
+	// ListRepairs lists the repairs of counts, newest first.
+	ListRepairs(context.Context, *v1.ListRepairsRequest) (*v1.ListRepairsResponse, error)
 }
 
 // NewAdminServiceClient constructs a client for the likewise.v1.AdminService service. By default,
@@ -126,10 +127,10 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			connect.WithSchema(adminServiceMethods.ByName("EraseUser")),
 			connect.WithClientOptions(opts...),
 		),
-		listAudits: connect.NewClient[v1.ListAuditsRequest, v1.ListAuditsResponse](
+		listRepairs: connect.NewClient[v1.ListRepairsRequest, v1.ListRepairsResponse](
 			httpClient,
-			baseURL+AdminServiceListAuditsProcedure,
-			connect.WithSchema(adminServiceMethods.ByName("ListAudits")),
+			baseURL+AdminServiceListRepairsProcedure,
+			connect.WithSchema(adminServiceMethods.ByName("ListRepairs")),
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
@@ -143,7 +144,7 @@ type adminServiceClient struct {
 	verifyVideo     *connect.Client[v1.VerifyVideoRequest, v1.VerifyVideoResponse]
 	listReactions   *connect.Client[v1.ListReactionsRequest, v1.ListReactionsResponse]
 	eraseUser       *connect.Client[v1.EraseUserRequest, v1.EraseUserResponse]
-	listAudits      *connect.Client[v1.ListAuditsRequest, v1.ListAuditsResponse]
+	listRepairs     *connect.Client[v1.ListRepairsRequest, v1.ListRepairsResponse]
 }
 
 // SetVideoState calls likewise.v1.AdminService.SetVideoState.
@@ -191,9 +192,9 @@ func (c *adminServiceClient) EraseUser(ctx context.Context, req *v1.EraseUserReq
 	return nil, err
 }
 
-// ListAudits calls likewise.v1.AdminService.ListAudits.
-func (c *adminServiceClient) ListAudits(ctx context.Context, req *v1.ListAuditsRequest) (*v1.ListAuditsResponse, error) {
-	response, err := c.listAudits.CallUnary(ctx, connect.NewRequest(req))
+// ListRepairs calls likewise.v1.AdminService.ListRepairs.
+func (c *adminServiceClient) ListRepairs(ctx context.Context, req *v1.ListRepairsRequest) (*v1.ListRepairsResponse, error) {
+	response, err := c.listRepairs.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -227,8 +228,8 @@ type AdminServiceHandler interface {
 	//
 	// A node serves this call only on its --ops-listen address.
 	EraseUser(context.Context, *v1.EraseUserRequest) (*v1.EraseUserResponse, error)
-	// ListAudits lists the audit records of repaired counts, newest first.
-	ListAudits(context.Context, *v1.ListAuditsRequest) (*v1.ListAuditsResponse, error)
+	// ListRepairs lists the repairs of counts, newest first.
+	ListRepairs(context.Context, *v1.ListRepairsRequest) (*v1.ListRepairsResponse, error)
 }
 
 // NewAdminServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -271,10 +272,10 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 		connect.WithSchema(adminServiceMethods.ByName("EraseUser")),
 		connect.WithHandlerOptions(opts...),
 	)
-	adminServiceListAuditsHandler := connect.NewUnaryHandlerSimple(
-		AdminServiceListAuditsProcedure,
-		svc.ListAudits,
-		connect.WithSchema(adminServiceMethods.ByName("ListAudits")),
+	adminServiceListRepairsHandler := connect.NewUnaryHandlerSimple(
+		AdminServiceListRepairsProcedure,
+		svc.ListRepairs,
+		connect.WithSchema(adminServiceMethods.ByName("ListRepairs")),
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
@@ -290,8 +291,8 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 			adminServiceListReactionsHandler.ServeHTTP(w, r)
 		case AdminServiceEraseUserProcedure:
 			adminServiceEraseUserHandler.ServeHTTP(w, r)
-		case AdminServiceListAuditsProcedure:
-			adminServiceListAuditsHandler.ServeHTTP(w, r)
+		case AdminServiceListRepairsProcedure:
+			adminServiceListRepairsHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -321,6 +322,6 @@ func (UnimplementedAdminServiceHandler) EraseUser(context.Context, *v1.EraseUser
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.EraseUser is not implemented"))
 }
 
-func (UnimplementedAdminServiceHandler) ListAudits(context.Context, *v1.ListAuditsRequest) (*v1.ListAuditsResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.ListAudits is not implemented"))
+func (UnimplementedAdminServiceHandler) ListRepairs(context.Context, *v1.ListRepairsRequest) (*v1.ListRepairsResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("likewise.v1.AdminService.ListRepairs is not implemented"))
 }

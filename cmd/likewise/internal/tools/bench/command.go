@@ -37,7 +37,7 @@ type commonFlags struct {
 	Runs     int           `default:"1" placeholder:"N" help:"Measure this many times, each time on a new database, and report the median run."`
 
 	PostgresURL string `env:"LIKEWISE_POSTGRES_URL" xor:"postgres" placeholder:"URL" help:"Create the temporary databases on this PostgreSQL server, instead of starting a server."`
-	PostgresBin string `xor:"postgres" type:"path" placeholder:"DIR" help:"Take initdb and postgres from this folder, instead of searching for them."`
+	PostgresBin string `xor:"postgres" placeholder:"DIR" help:"Take initdb and postgres from this folder, instead of searching for them."`
 
 	JSON bool `name:"json" help:"Print the result as JSON."`
 }

@@ -16,7 +16,7 @@ func TestResultKeepsJSONNames(t *testing.T) {
 	t.Parallel()
 	text, err := json.Marshal(result{Freshness: map[string]freshness{"eu": {120, 340}, "us": {SameRegion: 120}}})
 	require.NoError(t, err)
-	for _, name := range strings.Fields(`database regions nodes acknowledged changed unchanged failed unknown forwarded set_p50_ms
+	for name := range strings.FieldsSeq(`database regions nodes acknowledged changed unchanged failed unknown forwarded set_p50_ms
 		set_p99_ms counts_p99_ms videos_checked drift lost blind_counter_off_by read_then_write_off_by counts_sources`) {
 		require.Contains(t, string(text), `"`+name+`":`)
 	}
