@@ -74,9 +74,9 @@ func (n node) counts(ctx context.Context, maxStaleness *durationpb.Duration) (*l
 	return resp.GetCounts(), err
 }
 
-func (n node) setVideoState(t *testing.T, id, state string) {
+func (n node) setVideoState(t *testing.T, id, subcommand string) {
 	t.Helper()
-	n.cluster.Command(t, "video", id, state, "--addr", n.OpsAddr(), "--token", token(t, "admin", "likewise:admin"))
+	n.cluster.Command(t, "video", subcommand, id, "--addr", n.OpsAddr(), "--token", token(t, "admin", "likewise:admin"))
 }
 
 func (n node) log(t *testing.T) string {

@@ -72,7 +72,7 @@ func TestNegativePgBouncerNeedsPerTransactionSettings(t *testing.T) {
 	cfg.DatabaseURL = b.url.String()
 	cfg.Args = []string{"--deadline", "5s"} // ends the blocked write
 	other := startNode(t, cfg)
-	other.setVideoState(t, video, "active")
+	other.setVideoState(t, video, "enable")
 	b.freezeNodeInWrite(t, cfg, afterFirstRoundTrip)
 	require.Error(t, other.set(t.Context(), dislike))
 	b.awaitSession(t, openWrite+" AND state_change < now() - INTERVAL '3 seconds'") // the guard ends such a session after 2 s
@@ -141,7 +141,7 @@ func (b *pgbouncer) commitEveryKind(t *testing.T, cfg cluster.Config) {
 	proxy.Arm(pgproxy.DropCommitReplyAfter())
 	require.NoError(t, n.set(t.Context(), dislike))
 	require.Positive(t, n.cluster.Metric(t, n.Node, "likewise_storage_lookups_total", "found=applied"))
-	n.setVideoState(t, video, "disabled")
+	n.setVideoState(t, video, "disable")
 	verifyAll(t, n.cluster)
 	require.NoError(t, n.Terminate(t.Context()))
 	require.Equal(t, 1, strings.Count(n.log(t), poolerDetected))

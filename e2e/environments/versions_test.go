@@ -42,7 +42,7 @@ func TestNodeServesOnEachPostgreSQLVersion(t *testing.T) {
 				counts, err := n.counts(t.Context(), nil)
 				return err == nil && counts.GetSource() == likewisev1.CountSource_FOLLOWER
 			})
-			n.setVideoState(t, video, "disabled")
+			n.setVideoState(t, video, "disable")
 			verifyAll(t, n.cluster)
 
 			// The metric for the age of the oldest snapshot must include the transactions of all database users,

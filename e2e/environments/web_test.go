@@ -45,8 +45,8 @@ func TestButtonInChromium(t *testing.T) {
 	storagetest.Exec(t, storagetest.Conn(t, databaseURL), `
 		INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)
 		VALUES ('huge', 0, 9007199254740993, 0, 1, now())`)
-	for _, state := range []string{"disabled", "deleted"} {
-		public.setVideoState(t, state+"-video", state)
+	for _, subcommand := range []string{"disable", "delete"} {
+		public.setVideoState(t, subcommand+"d-video", subcommand)
 	}
 	startExampleSite(t, site, public.Addr())
 	t.Log(run(t, "node", "--test-reporter=spec", "browser.mjs", lookPath(t, "chromium"),
