@@ -120,7 +120,10 @@ func (u Unavailability) Duration() time.Duration { return u.To - u.From }
 // A wait begins with a call, and ends when the service next serves an operation of that client.
 // A client that is never served again waits until the end of the period. Idle time before a call does not count.
 // Pass only the samples of operations that must stay available during the fault.
-func MaxUnavailability(samples []OpSample, from, to time.Duration) Unavailability {
+//
+// remote lists the clients' calls to other regions. A client makes no new call while such a call is blocked.
+// That time does not count, unless a sample of the client is in flight too.
+func MaxUnavailability(samples []OpSample, from, to time.Duration, remote ...OpSample) Unavailability {
 	// clientInRegion identifies one client's calls to one region. [MaxUnavailability] measures each such pair
 	// separately, so that the client's successes in one region do not hide an outage of another region.
 	type clientInRegion struct {
@@ -134,7 +137,7 @@ func MaxUnavailability(samples []OpSample, from, to time.Duration) Unavailabilit
 	}
 	var longest Unavailability
 	for _, samples := range byClient {
-		if wait := longestWait(samples, from, to); wait.Duration() > longest.Duration() {
+		if wait := longestWait(samples, remote, from, to); wait.Duration() > longest.Duration() {
 			longest = wait
 		}
 	}
@@ -142,7 +145,7 @@ func MaxUnavailability(samples []OpSample, from, to time.Duration) Unavailabilit
 }
 
 // longestWait computes [MaxUnavailability] for one client. samples must be sorted by return time.
-func longestWait(samples []OpSample, from, to time.Duration) Unavailability {
+func longestWait(samples, remote []OpSample, from, to time.Duration) Unavailability {
 	var longest Unavailability
 	lastServed, waitStart, waiting := from, time.Duration(0), false
 	endWait := func(at time.Duration) {
@@ -150,9 +153,14 @@ func longestWait(samples []OpSample, from, to time.Duration) Unavailability {
 			longest = wait
 		}
 	}
-	for _, s := range samples {
+	for i, s := range samples {
 		if s.Return < from {
 			continue
+		}
+		for _, r := range remote {
+			if waiting && r.Client == s.Client {
+				waitStart += max(0, min(r.Return, s.Call)-max(r.Call, samples[i-1].Return))
+			}
 		}
 		if start := max(s.Call, lastServed); !waiting || start < waitStart {
 			waitStart, waiting = start, true

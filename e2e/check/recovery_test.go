@@ -130,3 +130,14 @@ func TestRecoveryMeasurementsAgreeWithASimulatedOutage(t *testing.T) {
 		require.LessOrEqual(t, recovery, time.Duration(3*maxLatency))
 	})
 }
+
+func TestMaxUnavailabilityOmitsTheWaitForAnotherRegion(t *testing.T) {
+	t.Parallel()
+	const s = time.Second
+	remote := OpSample{Region: "us", Call: 0, Return: 11 * s}
+	failedEarly := []OpSample{{Call: 0, Return: s}, {Call: 11 * s, Return: 12 * s, Served: true}}
+	require.Equal(t, 12*s, MaxUnavailability(failedEarly, 0, 20*s).Duration())
+	require.Equal(t, 2*s, MaxUnavailability(failedEarly, 0, 20*s, remote).Duration())
+	blockedToo := []OpSample{{Call: 0, Return: 11 * s}, {Call: 11 * s, Return: 12 * s, Served: true}}
+	require.Equal(t, 12*s, MaxUnavailability(blockedToo, 0, 20*s, remote).Duration())
+}

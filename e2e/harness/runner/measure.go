@@ -59,7 +59,8 @@ func measure(ops []workload.Op, reads []workload.CountRead, faults []*ActiveFaul
 	regions := Regions()
 	remote := func(s check.OpSample) bool { return s.Region != regions[s.Client%len(regions)] }
 	exempt := func(s check.OpSample) bool { return remote(s) || slices.Contains(unavailableRegions, s.Region) }
-	m.unavailability = check.MaxUnavailability(slices.DeleteFunc(samples, exempt), at.start, at.end)
+	remoteCalls := slices.DeleteFunc(slices.Clone(samples), func(s check.OpSample) bool { return !remote(s) })
+	m.unavailability = check.MaxUnavailability(slices.DeleteFunc(samples, exempt), at.start, at.end, remoteCalls...)
 	m.countsUnavailability = check.MaxUnavailability(slices.DeleteFunc(check.Samples(nil, reads), remote), at.start, at.end)
 	return m
 }
