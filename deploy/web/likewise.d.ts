@@ -2,18 +2,24 @@
 
 export type Reaction = 'none' | 'like' | 'dislike';
 
+/** Returns the user's token, or nothing if no user is logged in. */
+export type TokenSource = () => string | null | undefined | Promise<string | null | undefined>;
+
 export interface Options {
   /** The address of a node, such as https://likes.example.com. */
   url: string;
-  /** Returns the user's token, or undefined if no user is logged in. The client calls it again to renew the token. */
-  token?: () => string | undefined | Promise<string | undefined>;
+  /** The client calls this function for each click, so that the click belongs to the current user. */
+  token?: TokenSource;
+  /** A page of the site that returns the user's token as plain text. `token` takes precedence. */
+  tokenUrl?: string;
   /** Without a token, the first reaction gets an anonymous identity. The node needs --visitors. */
   visitors?: boolean;
 }
 
 export interface Counts<T> {
   likes: T;
-  dislikes: T;
+  /** Absent if the node does not show dislikes to the caller. */
+  dislikes?: T;
 }
 
 /** What a page shows for one video. */
@@ -24,27 +30,48 @@ export interface View {
   /** Undefined until the counts are known, and for a deleted video. Rounded above 2⁵³. */
   counts?: Counts<number>;
   exactCounts?: Counts<bigint>;
+  /** False if the node runs with --dislikes off. */
+  canDislike: boolean;
   /** Why the last write was not confirmed. */
   error?: Error;
 }
 
+/** A video causes requests only while it has a subscriber or a write. */
 export interface Video {
+  /** Stays the same object until the view changes. */
   readonly view: View;
-  /** Calls the listener now and after each update. Counts are live until the returned function is called. */
-  subscribe(listener: (view: View) => void): () => void;
-  /** Shows the reaction at once, and sends it after any earlier write. */
-  set(reaction: Reaction): void;
-  /** Sends the last reaction again after an error. */
-  retry(): void;
+  /** Calls the listener now and after each change. Counts are live until the returned function is called. */
+  readonly subscribe: (listener: (view: View) => void) => () => void;
+  /**
+   * Shows the reaction at once, and sends it after any earlier write.
+   * Resolves when the write is confirmed or has failed: see the view's `state` and `error`. Never rejects.
+   */
+  set(reaction: Reaction): Promise<View>;
+  /** Sends the last reaction again after an error. Resolves like `set`. */
+  retry(): Promise<View>;
 }
 
 export class Client {
   constructor(options: Options);
-  /** Returns the same object for the same id. Throws a RangeError if the id is invalid. */
+  /** Returns the same object for the same id. Throws a RangeError unless the id is 1 to 255 bytes without control characters. */
   video(id: string): Video;
+  /** Reads counts once, also on a server. The map lacks deleted videos. Rejects if another count cannot be read. */
+  counts(ids: string[]): Promise<Map<string, Counts<number>>>;
   /** Reads the token and the user's reactions again. Call it after a login or logout without a page load. */
   refresh(): void;
+  /** Prepares a write, so that a click just before the user leaves the page reaches the node. Call it on hover and focus. */
+  prepare(): void;
 }
+
+export interface Settings extends Partial<Options> {
+  labels?: Partial<Record<'label' | 'like-label' | 'dislike-label' | 'retry-label' | 'error-label', string>>;
+}
+
+/** Sets the defaults of all buttons of the page, before or after the buttons exist. `url` is the site's node. */
+export function configure(settings: Settings): void;
+
+/** Calls `Client.refresh` for all buttons. */
+export function refresh(): void;
 
 export class LikeButton extends HTMLElement {
   /** Shared by all buttons with the same settings. Undefined without a video-id, or outside a document. */
@@ -57,5 +84,6 @@ declare global {
   }
   interface GlobalEventHandlersEventMap {
     reaction: CustomEvent<Reaction>;
+    reacted: CustomEvent<{ videoId: string; reaction: Reaction; error?: Error }>;
   }
 }
