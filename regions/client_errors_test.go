@@ -91,7 +91,7 @@ func TestConsistencyTokenWithFutureTimeMakesNodeReadFromPrimary(t *testing.T) {
 	for i, r := range jsonRequests(likewisev1connect.ReactionServiceGetCountsProcedure, `{"videoId":"cat","consistencyToken":"`+token+`"}`,
 		rawRequest{method: http.MethodGet, target: "/v1/videos/cat/reaction-counts?consistencyToken=" + token}) {
 		n.store.DB.Set(storage.Set{Video: "cat", User: storage.UserID(fmt.Sprint("user", i)), Desired: storage.Like})
-		require.Regexp(t, fmt.Sprintf(`"likes": ?"%d".*"WRITER"`, i+1), r.serve(n.publicHTTP.Handler).Body.String())
+		require.Regexp(t, fmt.Sprintf(`"likes": ?"%d".*"PRIMARY"`, i+1), r.serve(n.publicHTTP.Handler).Body.String())
 		require.EqualValues(t, i+1, n.store.CountsFrom[storage.Primary].Load())
 	}
 	requireNoAlarm(t, n)

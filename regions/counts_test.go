@@ -46,18 +46,18 @@ func TestCountSourceFollowsRequestedFreshness(t *testing.T) {
 	committed, err := api.ParseConsistencyToken(written.GetConsistencyToken())
 	require.NoError(t, err)
 	withToken := ask(&likewisev1.GetCountsRequest{ConsistencyToken: written.GetConsistencyToken()})
-	require.Equal(t, likewisev1.CountSource_WRITER, withToken.GetSource())
+	require.Equal(t, likewisev1.CountSource_PRIMARY, withToken.GetSource())
 	require.True(t, withToken.GetAsOf().AsTime().After(committed))
 	require.EqualValues(t, 1, withToken.GetLikes())
 
 	strict := ask(&likewisev1.GetCountsRequest{MaxStaleness: durationpb.New(0)})
-	require.Equal(t, likewisev1.CountSource_WRITER, strict.GetSource())
+	require.Equal(t, likewisev1.CountSource_PRIMARY, strict.GetSource())
 	batch, err := alice.BatchGetCounts(t.Context(), &likewisev1.BatchGetCountsRequest{
 		VideoIds: []string{"dog", "bird"}, ConsistencyToken: written.GetConsistencyToken(),
 	})
 	require.NoError(t, err)
 	for _, item := range batch.GetOutcomes() {
-		require.Equal(t, likewisev1.CountSource_WRITER, item.GetCounts().GetSource(), item.GetVideoId())
+		require.Equal(t, likewisev1.CountSource_PRIMARY, item.GetCounts().GetSource(), item.GetVideoId())
 	}
 
 	metrics := page(t, n.url("/metrics"))

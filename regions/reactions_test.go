@@ -38,7 +38,7 @@ func TestWriteCallsShareOneReaction(t *testing.T) {
 
 	disliked := vote("dislike")
 	require.Equal(t, likewisev1.Reaction_LIKE, disliked.GetPreviousReaction())
-	require.True(t, proto.Equal(&likewisev1.Counts{Dislikes: 1, AsOf: disliked.GetCounts().GetAsOf(), Source: likewisev1.CountSource_WRITER}, disliked.GetCounts()))
+	require.True(t, proto.Equal(&likewisev1.Counts{Dislikes: new(int64(1)), AsOf: disliked.GetCounts().GetAsOf(), Source: likewisev1.CountSource_PRIMARY}, disliked.GetCounts()))
 
 	deleted, err := alice.DeleteReaction(t.Context(), &likewisev1.DeleteReactionRequest{VideoId: "cat"})
 	require.NoError(t, err)

@@ -117,7 +117,7 @@ func (s standbyTest) testSources(t *testing.T) {
 		require.Positive(t, s.served(t, n, "follower"))
 		require.Positive(t, s.cluster.Metric(t, n, "likewise_storage_follower_reads_total", "outcome=answered"))
 	}
-	require.Equal(t, likewisev1.CountSource_WRITER, s.getCounts(t, s.eu, &likewisev1.GetCountsRequest{VideoId: s.videos[0]}).GetSource())
+	require.Equal(t, likewisev1.CountSource_PRIMARY, s.getCounts(t, s.eu, &likewisev1.GetCountsRequest{VideoId: s.videos[0]}).GetSource())
 	require.Zero(t, s.served(t, s.eu, "follower"))
 }
 
@@ -126,7 +126,7 @@ func (s standbyTest) testPausedAsOf(t *testing.T) {
 	var asOf time.Time
 	for video, fallbacks := rand.Text(), 0; time.Since(paused) < pause; storage.Sleep(t.Context(), 500*time.Millisecond) {
 		counts := s.getCounts(t, s.us, &likewisev1.GetCountsRequest{VideoId: video})
-		if counts.GetSource() == likewisev1.CountSource_WRITER {
+		if counts.GetSource() == likewisev1.CountSource_PRIMARY {
 			// The standby was too slow, so the node read the primary and cached that count. Switch to a video that is
 			// not in the cache, so that the next read goes to the standby again.
 			video, fallbacks = rand.Text(), fallbacks+1
@@ -150,14 +150,14 @@ func (s standbyTest) testFreshReads(t *testing.T) {
 	const clockError = 50 * time.Millisecond // a node only estimates the database's clock
 	before, asked := s.served(t, s.us, "writer"), time.Now()
 	fresh := s.getCounts(t, s.us, &likewisev1.GetCountsRequest{VideoId: "fresh", MaxStaleness: durationpb.New(time.Second)})
-	require.Equal(t, likewisev1.CountSource_WRITER, fresh.GetSource())
+	require.Equal(t, likewisev1.CountSource_PRIMARY, fresh.GetSource())
 	require.Less(t, asked.Sub(fresh.GetAsOf().AsTime()), time.Second+clockError)
 
 	single := newCountLoad(t, s.cluster, 1)
 	single.like(s.eu)
 	own := s.getCounts(t, s.us, &likewisev1.GetCountsRequest{VideoId: single.videos[0], ConsistencyToken: *single.lastToken.Load()})
 	require.EqualValues(t, 1, own.GetLikes())
-	require.Equal(t, likewisev1.CountSource_WRITER, own.GetSource())
+	require.Equal(t, likewisev1.CountSource_PRIMARY, own.GetSource())
 	require.Greater(t, s.served(t, s.us, "writer"), before)
 }
 

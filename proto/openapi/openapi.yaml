@@ -988,6 +988,13 @@ components:
         BatchGetCountsResponse:
             description: BatchGetCountsResponse holds the counts of the requested videos.
             properties:
+                dislikeMode:
+                    description: How the node treats dislikes. The value is the same for every caller.
+                    enum:
+                        - DISLIKES_PUBLIC
+                        - DISLIKES_HIDDEN
+                        - DISLIKES_OFF
+                    type: string
                 outcomes:
                     description: One outcome for each id, in the order of the request.
                     items:
@@ -1133,8 +1140,11 @@ components:
                     description: The counts include every write that was acknowledged before this time, by the database's clock. They may also include later writes.
                     format: date-time
                     type: string
+                disabled:
+                    description: True if the video is disabled, and so rejects all writes. The value is as fresh as the counts.
+                    type: boolean
                 dislikes:
-                    description: The number of users whose reaction is DISLIKE.
+                    description: The number of users whose reaction is DISLIKE. The field is present, also if it is 0, unless the node hides the number from the caller. See DislikeMode.
                     type: string
                 likes:
                     description: The number of users whose reaction is LIKE.
@@ -1143,7 +1153,7 @@ components:
                     description: The database from which the node read the counts at as_of.
                     enum:
                         - FOLLOWER
-                        - WRITER
+                        - PRIMARY
                     type: string
             type: object
         CountsOutcome:

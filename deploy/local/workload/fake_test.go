@@ -187,7 +187,7 @@ func (s *fakeService) currentCounts(video string) *likewisev1.Counts {
 	case s.bug == changesDisabledCounts && s.disabled[video]:
 		likes += s.changes
 	}
-	return &likewisev1.Counts{AsOf: timestamppb.Now(), Likes: likes, Dislikes: s.totals[total{video, likewisev1.Reaction_DISLIKE}]}
+	return &likewisev1.Counts{AsOf: timestamppb.Now(), Likes: likes, Dislikes: new(s.totals[total{video, likewisev1.Reaction_DISLIKE}])}
 }
 
 // cachedCounts returns a video's cached counts. It refreshes the cache if the token or maxStaleness requires newer counts.

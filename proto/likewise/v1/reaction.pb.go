@@ -88,6 +88,64 @@ func (Reaction) EnumDescriptor() ([]byte, []int) {
 	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{0}
 }
 
+// DislikeMode is the node's setting --dislikes.
+type DislikeMode int32
+
+const (
+	// The mode is not set.
+	DislikeMode_DISLIKE_MODE_UNSPECIFIED DislikeMode = 0
+	// Users can dislike, and every caller gets the number of dislikes.
+	DislikeMode_DISLIKES_PUBLIC DislikeMode = 1
+	// Users can dislike. Only a caller with the service or admin scope gets the number of dislikes.
+	DislikeMode_DISLIKES_HIDDEN DislikeMode = 2
+	// A dislike fails with INVALID_ARGUMENT. A user can undo an earlier dislike, or change it to a
+	// like. Only a caller with the service or admin scope gets the number of earlier dislikes.
+	DislikeMode_DISLIKES_OFF DislikeMode = 3
+)
+
+// Enum value maps for DislikeMode.
+var (
+	DislikeMode_name = map[int32]string{
+		0: "DISLIKE_MODE_UNSPECIFIED",
+		1: "DISLIKES_PUBLIC",
+		2: "DISLIKES_HIDDEN",
+		3: "DISLIKES_OFF",
+	}
+	DislikeMode_value = map[string]int32{
+		"DISLIKE_MODE_UNSPECIFIED": 0,
+		"DISLIKES_PUBLIC":          1,
+		"DISLIKES_HIDDEN":          2,
+		"DISLIKES_OFF":             3,
+	}
+)
+
+func (x DislikeMode) Enum() *DislikeMode {
+	p := new(DislikeMode)
+	*p = x
+	return p
+}
+
+func (x DislikeMode) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (DislikeMode) Descriptor() protoreflect.EnumDescriptor {
+	return file_likewise_v1_reaction_proto_enumTypes[1].Descriptor()
+}
+
+func (DislikeMode) Type() protoreflect.EnumType {
+	return &file_likewise_v1_reaction_proto_enumTypes[1]
+}
+
+func (x DislikeMode) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use DislikeMode.Descriptor instead.
+func (DislikeMode) EnumDescriptor() ([]byte, []int) {
+	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{1}
+}
+
 // CountSource is the database from which a node read counts.
 type CountSource int32
 
@@ -98,7 +156,7 @@ const (
 	// read.
 	CountSource_FOLLOWER CountSource = 1
 	// The primary database, which may be in another region.
-	CountSource_WRITER CountSource = 2
+	CountSource_PRIMARY CountSource = 2
 )
 
 // Enum value maps for CountSource.
@@ -106,12 +164,12 @@ var (
 	CountSource_name = map[int32]string{
 		0: "COUNT_SOURCE_UNSPECIFIED",
 		1: "FOLLOWER",
-		2: "WRITER",
+		2: "PRIMARY",
 	}
 	CountSource_value = map[string]int32{
 		"COUNT_SOURCE_UNSPECIFIED": 0,
 		"FOLLOWER":                 1,
-		"WRITER":                   2,
+		"PRIMARY":                  2,
 	}
 )
 
@@ -126,11 +184,11 @@ func (x CountSource) String() string {
 }
 
 func (CountSource) Descriptor() protoreflect.EnumDescriptor {
-	return file_likewise_v1_reaction_proto_enumTypes[1].Descriptor()
+	return file_likewise_v1_reaction_proto_enumTypes[2].Descriptor()
 }
 
 func (CountSource) Type() protoreflect.EnumType {
-	return &file_likewise_v1_reaction_proto_enumTypes[1]
+	return &file_likewise_v1_reaction_proto_enumTypes[2]
 }
 
 func (x CountSource) Number() protoreflect.EnumNumber {
@@ -139,7 +197,7 @@ func (x CountSource) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CountSource.Descriptor instead.
 func (CountSource) EnumDescriptor() ([]byte, []int) {
-	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{1}
+	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{2}
 }
 
 // VideoState controls whether a video accepts writes and shows its reactions.
@@ -183,11 +241,11 @@ func (x VideoState) String() string {
 }
 
 func (VideoState) Descriptor() protoreflect.EnumDescriptor {
-	return file_likewise_v1_reaction_proto_enumTypes[2].Descriptor()
+	return file_likewise_v1_reaction_proto_enumTypes[3].Descriptor()
 }
 
 func (VideoState) Type() protoreflect.EnumType {
-	return &file_likewise_v1_reaction_proto_enumTypes[2]
+	return &file_likewise_v1_reaction_proto_enumTypes[3]
 }
 
 func (x VideoState) Number() protoreflect.EnumNumber {
@@ -196,7 +254,7 @@ func (x VideoState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use VideoState.Descriptor instead.
 func (VideoState) EnumDescriptor() ([]byte, []int) {
-	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{2}
+	return file_likewise_v1_reaction_proto_rawDescGZIP(), []int{3}
 }
 
 // SetReactionRequest names a video and the desired reaction.
@@ -1373,7 +1431,9 @@ func (x *BatchGetCountsRequest) GetOwnReaction() bool {
 type BatchGetCountsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One outcome for each id, in the order of the request.
-	Outcomes      []*CountsOutcome `protobuf:"bytes,1,rep,name=outcomes,proto3" json:"outcomes,omitempty"`
+	Outcomes []*CountsOutcome `protobuf:"bytes,1,rep,name=outcomes,proto3" json:"outcomes,omitempty"`
+	// How the node treats dislikes. The value is the same for every caller.
+	DislikeMode   DislikeMode `protobuf:"varint,2,opt,name=dislike_mode,json=dislikeMode,proto3,enum=likewise.v1.DislikeMode" json:"dislike_mode,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1413,6 +1473,13 @@ func (x *BatchGetCountsResponse) GetOutcomes() []*CountsOutcome {
 		return x.Outcomes
 	}
 	return nil
+}
+
+func (x *BatchGetCountsResponse) GetDislikeMode() DislikeMode {
+	if x != nil {
+		return x.DislikeMode
+	}
+	return DislikeMode_DISLIKE_MODE_UNSPECIFIED
 }
 
 // CountsOutcome holds either the counts of one video or an error.
@@ -1522,13 +1589,16 @@ type Counts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The number of users whose reaction is LIKE.
 	Likes int64 `protobuf:"varint,1,opt,name=likes,proto3" json:"likes,omitempty"`
-	// The number of users whose reaction is DISLIKE.
-	Dislikes int64 `protobuf:"varint,2,opt,name=dislikes,proto3" json:"dislikes,omitempty"`
+	// The number of users whose reaction is DISLIKE. The field is present, also if it is 0, unless the
+	// node hides the number from the caller. See DislikeMode.
+	Dislikes *int64 `protobuf:"varint,2,opt,name=dislikes,proto3,oneof" json:"dislikes,omitempty"`
 	// The counts include every write that was acknowledged before this time, by the database's clock.
 	// They may also include later writes.
 	AsOf *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=as_of,json=asOf,proto3" json:"as_of,omitempty"`
 	// The database from which the node read the counts at as_of.
-	Source        CountSource `protobuf:"varint,4,opt,name=source,proto3,enum=likewise.v1.CountSource" json:"source,omitempty"`
+	Source CountSource `protobuf:"varint,4,opt,name=source,proto3,enum=likewise.v1.CountSource" json:"source,omitempty"`
+	// True if the video is disabled, and so rejects all writes. The value is as fresh as the counts.
+	Disabled      bool `protobuf:"varint,5,opt,name=disabled,proto3" json:"disabled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1571,8 +1641,8 @@ func (x *Counts) GetLikes() int64 {
 }
 
 func (x *Counts) GetDislikes() int64 {
-	if x != nil {
-		return x.Dislikes
+	if x != nil && x.Dislikes != nil {
+		return *x.Dislikes
 	}
 	return 0
 }
@@ -1589,6 +1659,13 @@ func (x *Counts) GetSource() CountSource {
 		return x.Source
 	}
 	return CountSource_COUNT_SOURCE_UNSPECIFIED
+}
+
+func (x *Counts) GetDisabled() bool {
+	if x != nil {
+		return x.Disabled
+	}
+	return false
 }
 
 // VersionMismatch is a detail of the error FAILED_PRECONDITION. The write changed nothing, because
@@ -2527,20 +2604,23 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{1,128}$')R\bvideoIds\x12H\n" +
 	"\rmax_staleness\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\b\xbaH\x05\xaa\x01\x022\x00R\fmaxStaleness\x124\n" +
 	"\x11consistency_token\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18@R\x10consistencyToken\x12!\n" +
-	"\fown_reaction\x18\x04 \x01(\bR\vownReaction\"P\n" +
+	"\fown_reaction\x18\x04 \x01(\bR\vownReaction\"\x8d\x01\n" +
 	"\x16BatchGetCountsResponse\x126\n" +
-	"\boutcomes\x18\x01 \x03(\v2\x1a.likewise.v1.CountsOutcomeR\boutcomes\"\xd3\x01\n" +
+	"\boutcomes\x18\x01 \x03(\v2\x1a.likewise.v1.CountsOutcomeR\boutcomes\x12;\n" +
+	"\fdislike_mode\x18\x02 \x01(\x0e2\x18.likewise.v1.DislikeModeR\vdislikeMode\"\xd3\x01\n" +
 	"\rCountsOutcome\x12\x19\n" +
 	"\bvideo_id\x18\x01 \x01(\tR\avideoId\x12-\n" +
 	"\x06counts\x18\x02 \x01(\v2\x13.likewise.v1.CountsH\x00R\x06counts\x12.\n" +
 	"\x05error\x18\x03 \x01(\v2\x16.likewise.v1.ItemErrorH\x00R\x05error\x12=\n" +
 	"\fown_reaction\x18\x04 \x01(\v2\x1a.likewise.v1.ReactionStateR\vownReactionB\t\n" +
-	"\aoutcome\"\x9d\x01\n" +
+	"\aoutcome\"\xcb\x01\n" +
 	"\x06Counts\x12\x14\n" +
-	"\x05likes\x18\x01 \x01(\x03R\x05likes\x12\x1a\n" +
-	"\bdislikes\x18\x02 \x01(\x03R\bdislikes\x12/\n" +
+	"\x05likes\x18\x01 \x01(\x03R\x05likes\x12\x1f\n" +
+	"\bdislikes\x18\x02 \x01(\x03H\x00R\bdislikes\x88\x01\x01\x12/\n" +
 	"\x05as_of\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04asOf\x120\n" +
-	"\x06source\x18\x04 \x01(\x0e2\x18.likewise.v1.CountSourceR\x06source\"^\n" +
+	"\x06source\x18\x04 \x01(\x0e2\x18.likewise.v1.CountSourceR\x06source\x12\x1a\n" +
+	"\bdisabled\x18\x05 \x01(\bR\bdisabledB\v\n" +
+	"\t_dislikes\"^\n" +
 	"\x0fVersionMismatch\x121\n" +
 	"\breaction\x18\x01 \x01(\x0e2\x15.likewise.v1.ReactionR\breaction\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x03R\aversion\"?\n" +
@@ -2596,12 +2676,16 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\x14REACTION_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04NONE\x10\x01\x12\b\n" +
 	"\x04LIKE\x10\x02\x12\v\n" +
-	"\aDISLIKE\x10\x03*E\n" +
+	"\aDISLIKE\x10\x03*g\n" +
+	"\vDislikeMode\x12\x1c\n" +
+	"\x18DISLIKE_MODE_UNSPECIFIED\x10\x00\x12\x13\n" +
+	"\x0fDISLIKES_PUBLIC\x10\x01\x12\x13\n" +
+	"\x0fDISLIKES_HIDDEN\x10\x02\x12\x10\n" +
+	"\fDISLIKES_OFF\x10\x03*F\n" +
 	"\vCountSource\x12\x1c\n" +
 	"\x18COUNT_SOURCE_UNSPECIFIED\x10\x00\x12\f\n" +
-	"\bFOLLOWER\x10\x01\x12\n" +
-	"\n" +
-	"\x06WRITER\x10\x02*P\n" +
+	"\bFOLLOWER\x10\x01\x12\v\n" +
+	"\aPRIMARY\x10\x02*P\n" +
 	"\n" +
 	"VideoState\x12\x1b\n" +
 	"\x17VIDEO_STATE_UNSPECIFIED\x10\x00\x12\n" +
@@ -2635,120 +2719,122 @@ func file_likewise_v1_reaction_proto_rawDescGZIP() []byte {
 	return file_likewise_v1_reaction_proto_rawDescData
 }
 
-var file_likewise_v1_reaction_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_likewise_v1_reaction_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
 var file_likewise_v1_reaction_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_likewise_v1_reaction_proto_goTypes = []any{
 	(Reaction)(0),                     // 0: likewise.v1.Reaction
-	(CountSource)(0),                  // 1: likewise.v1.CountSource
-	(VideoState)(0),                   // 2: likewise.v1.VideoState
-	(*SetReactionRequest)(nil),        // 3: likewise.v1.SetReactionRequest
-	(*SetReactionResponse)(nil),       // 4: likewise.v1.SetReactionResponse
-	(*DeleteReactionRequest)(nil),     // 5: likewise.v1.DeleteReactionRequest
-	(*DeleteReactionResponse)(nil),    // 6: likewise.v1.DeleteReactionResponse
-	(*CastVoteRequest)(nil),           // 7: likewise.v1.CastVoteRequest
-	(*CastVoteResponse)(nil),          // 8: likewise.v1.CastVoteResponse
-	(*GetReactionRequest)(nil),        // 9: likewise.v1.GetReactionRequest
-	(*GetReactionResponse)(nil),       // 10: likewise.v1.GetReactionResponse
-	(*BatchGetReactionsRequest)(nil),  // 11: likewise.v1.BatchGetReactionsRequest
-	(*BatchGetReactionsResponse)(nil), // 12: likewise.v1.BatchGetReactionsResponse
-	(*ReactionOutcome)(nil),           // 13: likewise.v1.ReactionOutcome
-	(*ReactionState)(nil),             // 14: likewise.v1.ReactionState
-	(*ItemError)(nil),                 // 15: likewise.v1.ItemError
-	(*GetCountsRequest)(nil),          // 16: likewise.v1.GetCountsRequest
-	(*GetCountsResponse)(nil),         // 17: likewise.v1.GetCountsResponse
-	(*BatchGetCountsRequest)(nil),     // 18: likewise.v1.BatchGetCountsRequest
-	(*BatchGetCountsResponse)(nil),    // 19: likewise.v1.BatchGetCountsResponse
-	(*CountsOutcome)(nil),             // 20: likewise.v1.CountsOutcome
-	(*Counts)(nil),                    // 21: likewise.v1.Counts
-	(*VersionMismatch)(nil),           // 22: likewise.v1.VersionMismatch
-	(*VideoNotActive)(nil),            // 23: likewise.v1.VideoNotActive
-	(*IdempotencyKeyReused)(nil),      // 24: likewise.v1.IdempotencyKeyReused
-	(*OutcomeUnknown)(nil),            // 25: likewise.v1.OutcomeUnknown
-	(*NothingChanged)(nil),            // 26: likewise.v1.NothingChanged
-	(*RetryAfter)(nil),                // 27: likewise.v1.RetryAfter
-	(*LimitExceeded)(nil),             // 28: likewise.v1.LimitExceeded
-	(*WatchCountsRequest)(nil),        // 29: likewise.v1.WatchCountsRequest
-	(*WatchCountsResponse)(nil),       // 30: likewise.v1.WatchCountsResponse
-	(*ListMyReactionsRequest)(nil),    // 31: likewise.v1.ListMyReactionsRequest
-	(*ListMyReactionsResponse)(nil),   // 32: likewise.v1.ListMyReactionsResponse
-	(*ListedReaction)(nil),            // 33: likewise.v1.ListedReaction
-	(*ExportMyDataRequest)(nil),       // 34: likewise.v1.ExportMyDataRequest
-	(*ExportMyDataResponse)(nil),      // 35: likewise.v1.ExportMyDataResponse
-	(*EraseMeRequest)(nil),            // 36: likewise.v1.EraseMeRequest
-	(*EraseMeResponse)(nil),           // 37: likewise.v1.EraseMeResponse
-	(*timestamppb.Timestamp)(nil),     // 38: google.protobuf.Timestamp
-	(*anypb.Any)(nil),                 // 39: google.protobuf.Any
-	(*durationpb.Duration)(nil),       // 40: google.protobuf.Duration
+	(DislikeMode)(0),                  // 1: likewise.v1.DislikeMode
+	(CountSource)(0),                  // 2: likewise.v1.CountSource
+	(VideoState)(0),                   // 3: likewise.v1.VideoState
+	(*SetReactionRequest)(nil),        // 4: likewise.v1.SetReactionRequest
+	(*SetReactionResponse)(nil),       // 5: likewise.v1.SetReactionResponse
+	(*DeleteReactionRequest)(nil),     // 6: likewise.v1.DeleteReactionRequest
+	(*DeleteReactionResponse)(nil),    // 7: likewise.v1.DeleteReactionResponse
+	(*CastVoteRequest)(nil),           // 8: likewise.v1.CastVoteRequest
+	(*CastVoteResponse)(nil),          // 9: likewise.v1.CastVoteResponse
+	(*GetReactionRequest)(nil),        // 10: likewise.v1.GetReactionRequest
+	(*GetReactionResponse)(nil),       // 11: likewise.v1.GetReactionResponse
+	(*BatchGetReactionsRequest)(nil),  // 12: likewise.v1.BatchGetReactionsRequest
+	(*BatchGetReactionsResponse)(nil), // 13: likewise.v1.BatchGetReactionsResponse
+	(*ReactionOutcome)(nil),           // 14: likewise.v1.ReactionOutcome
+	(*ReactionState)(nil),             // 15: likewise.v1.ReactionState
+	(*ItemError)(nil),                 // 16: likewise.v1.ItemError
+	(*GetCountsRequest)(nil),          // 17: likewise.v1.GetCountsRequest
+	(*GetCountsResponse)(nil),         // 18: likewise.v1.GetCountsResponse
+	(*BatchGetCountsRequest)(nil),     // 19: likewise.v1.BatchGetCountsRequest
+	(*BatchGetCountsResponse)(nil),    // 20: likewise.v1.BatchGetCountsResponse
+	(*CountsOutcome)(nil),             // 21: likewise.v1.CountsOutcome
+	(*Counts)(nil),                    // 22: likewise.v1.Counts
+	(*VersionMismatch)(nil),           // 23: likewise.v1.VersionMismatch
+	(*VideoNotActive)(nil),            // 24: likewise.v1.VideoNotActive
+	(*IdempotencyKeyReused)(nil),      // 25: likewise.v1.IdempotencyKeyReused
+	(*OutcomeUnknown)(nil),            // 26: likewise.v1.OutcomeUnknown
+	(*NothingChanged)(nil),            // 27: likewise.v1.NothingChanged
+	(*RetryAfter)(nil),                // 28: likewise.v1.RetryAfter
+	(*LimitExceeded)(nil),             // 29: likewise.v1.LimitExceeded
+	(*WatchCountsRequest)(nil),        // 30: likewise.v1.WatchCountsRequest
+	(*WatchCountsResponse)(nil),       // 31: likewise.v1.WatchCountsResponse
+	(*ListMyReactionsRequest)(nil),    // 32: likewise.v1.ListMyReactionsRequest
+	(*ListMyReactionsResponse)(nil),   // 33: likewise.v1.ListMyReactionsResponse
+	(*ListedReaction)(nil),            // 34: likewise.v1.ListedReaction
+	(*ExportMyDataRequest)(nil),       // 35: likewise.v1.ExportMyDataRequest
+	(*ExportMyDataResponse)(nil),      // 36: likewise.v1.ExportMyDataResponse
+	(*EraseMeRequest)(nil),            // 37: likewise.v1.EraseMeRequest
+	(*EraseMeResponse)(nil),           // 38: likewise.v1.EraseMeResponse
+	(*timestamppb.Timestamp)(nil),     // 39: google.protobuf.Timestamp
+	(*anypb.Any)(nil),                 // 40: google.protobuf.Any
+	(*durationpb.Duration)(nil),       // 41: google.protobuf.Duration
 }
 var file_likewise_v1_reaction_proto_depIdxs = []int32{
 	0,  // 0: likewise.v1.SetReactionRequest.reaction:type_name -> likewise.v1.Reaction
 	0,  // 1: likewise.v1.SetReactionResponse.reaction:type_name -> likewise.v1.Reaction
 	0,  // 2: likewise.v1.SetReactionResponse.previous_reaction:type_name -> likewise.v1.Reaction
-	21, // 3: likewise.v1.SetReactionResponse.counts:type_name -> likewise.v1.Counts
-	38, // 4: likewise.v1.SetReactionResponse.committed_at:type_name -> google.protobuf.Timestamp
+	22, // 3: likewise.v1.SetReactionResponse.counts:type_name -> likewise.v1.Counts
+	39, // 4: likewise.v1.SetReactionResponse.committed_at:type_name -> google.protobuf.Timestamp
 	0,  // 5: likewise.v1.DeleteReactionResponse.reaction:type_name -> likewise.v1.Reaction
 	0,  // 6: likewise.v1.DeleteReactionResponse.previous_reaction:type_name -> likewise.v1.Reaction
-	21, // 7: likewise.v1.DeleteReactionResponse.counts:type_name -> likewise.v1.Counts
-	38, // 8: likewise.v1.DeleteReactionResponse.committed_at:type_name -> google.protobuf.Timestamp
+	22, // 7: likewise.v1.DeleteReactionResponse.counts:type_name -> likewise.v1.Counts
+	39, // 8: likewise.v1.DeleteReactionResponse.committed_at:type_name -> google.protobuf.Timestamp
 	0,  // 9: likewise.v1.CastVoteResponse.reaction:type_name -> likewise.v1.Reaction
 	0,  // 10: likewise.v1.CastVoteResponse.previous_reaction:type_name -> likewise.v1.Reaction
-	21, // 11: likewise.v1.CastVoteResponse.counts:type_name -> likewise.v1.Counts
-	38, // 12: likewise.v1.CastVoteResponse.committed_at:type_name -> google.protobuf.Timestamp
+	22, // 11: likewise.v1.CastVoteResponse.counts:type_name -> likewise.v1.Counts
+	39, // 12: likewise.v1.CastVoteResponse.committed_at:type_name -> google.protobuf.Timestamp
 	0,  // 13: likewise.v1.GetReactionResponse.reaction:type_name -> likewise.v1.Reaction
-	13, // 14: likewise.v1.BatchGetReactionsResponse.outcomes:type_name -> likewise.v1.ReactionOutcome
-	14, // 15: likewise.v1.ReactionOutcome.state:type_name -> likewise.v1.ReactionState
-	15, // 16: likewise.v1.ReactionOutcome.error:type_name -> likewise.v1.ItemError
+	14, // 14: likewise.v1.BatchGetReactionsResponse.outcomes:type_name -> likewise.v1.ReactionOutcome
+	15, // 15: likewise.v1.ReactionOutcome.state:type_name -> likewise.v1.ReactionState
+	16, // 16: likewise.v1.ReactionOutcome.error:type_name -> likewise.v1.ItemError
 	0,  // 17: likewise.v1.ReactionState.reaction:type_name -> likewise.v1.Reaction
-	39, // 18: likewise.v1.ItemError.details:type_name -> google.protobuf.Any
-	40, // 19: likewise.v1.GetCountsRequest.max_staleness:type_name -> google.protobuf.Duration
-	21, // 20: likewise.v1.GetCountsResponse.counts:type_name -> likewise.v1.Counts
-	14, // 21: likewise.v1.GetCountsResponse.own_reaction:type_name -> likewise.v1.ReactionState
-	40, // 22: likewise.v1.BatchGetCountsRequest.max_staleness:type_name -> google.protobuf.Duration
-	20, // 23: likewise.v1.BatchGetCountsResponse.outcomes:type_name -> likewise.v1.CountsOutcome
-	21, // 24: likewise.v1.CountsOutcome.counts:type_name -> likewise.v1.Counts
-	15, // 25: likewise.v1.CountsOutcome.error:type_name -> likewise.v1.ItemError
-	14, // 26: likewise.v1.CountsOutcome.own_reaction:type_name -> likewise.v1.ReactionState
-	38, // 27: likewise.v1.Counts.as_of:type_name -> google.protobuf.Timestamp
-	1,  // 28: likewise.v1.Counts.source:type_name -> likewise.v1.CountSource
-	0,  // 29: likewise.v1.VersionMismatch.reaction:type_name -> likewise.v1.Reaction
-	2,  // 30: likewise.v1.VideoNotActive.state:type_name -> likewise.v1.VideoState
-	40, // 31: likewise.v1.RetryAfter.delay:type_name -> google.protobuf.Duration
-	40, // 32: likewise.v1.LimitExceeded.retry_after:type_name -> google.protobuf.Duration
-	20, // 33: likewise.v1.WatchCountsResponse.outcomes:type_name -> likewise.v1.CountsOutcome
-	33, // 34: likewise.v1.ListMyReactionsResponse.reactions:type_name -> likewise.v1.ListedReaction
-	0,  // 35: likewise.v1.ListedReaction.reaction:type_name -> likewise.v1.Reaction
-	38, // 36: likewise.v1.ListedReaction.updated_at:type_name -> google.protobuf.Timestamp
-	21, // 37: likewise.v1.ListedReaction.counts:type_name -> likewise.v1.Counts
-	33, // 38: likewise.v1.ExportMyDataResponse.reactions:type_name -> likewise.v1.ListedReaction
-	38, // 39: likewise.v1.EraseMeResponse.cutoff:type_name -> google.protobuf.Timestamp
-	38, // 40: likewise.v1.EraseMeResponse.id_retained_until:type_name -> google.protobuf.Timestamp
-	3,  // 41: likewise.v1.ReactionService.SetReaction:input_type -> likewise.v1.SetReactionRequest
-	5,  // 42: likewise.v1.ReactionService.DeleteReaction:input_type -> likewise.v1.DeleteReactionRequest
-	7,  // 43: likewise.v1.ReactionService.CastVote:input_type -> likewise.v1.CastVoteRequest
-	9,  // 44: likewise.v1.ReactionService.GetReaction:input_type -> likewise.v1.GetReactionRequest
-	11, // 45: likewise.v1.ReactionService.BatchGetReactions:input_type -> likewise.v1.BatchGetReactionsRequest
-	16, // 46: likewise.v1.ReactionService.GetCounts:input_type -> likewise.v1.GetCountsRequest
-	18, // 47: likewise.v1.ReactionService.BatchGetCounts:input_type -> likewise.v1.BatchGetCountsRequest
-	29, // 48: likewise.v1.ReactionService.WatchCounts:input_type -> likewise.v1.WatchCountsRequest
-	31, // 49: likewise.v1.ReactionService.ListMyReactions:input_type -> likewise.v1.ListMyReactionsRequest
-	34, // 50: likewise.v1.ReactionService.ExportMyData:input_type -> likewise.v1.ExportMyDataRequest
-	36, // 51: likewise.v1.ReactionService.EraseMe:input_type -> likewise.v1.EraseMeRequest
-	4,  // 52: likewise.v1.ReactionService.SetReaction:output_type -> likewise.v1.SetReactionResponse
-	6,  // 53: likewise.v1.ReactionService.DeleteReaction:output_type -> likewise.v1.DeleteReactionResponse
-	8,  // 54: likewise.v1.ReactionService.CastVote:output_type -> likewise.v1.CastVoteResponse
-	10, // 55: likewise.v1.ReactionService.GetReaction:output_type -> likewise.v1.GetReactionResponse
-	12, // 56: likewise.v1.ReactionService.BatchGetReactions:output_type -> likewise.v1.BatchGetReactionsResponse
-	17, // 57: likewise.v1.ReactionService.GetCounts:output_type -> likewise.v1.GetCountsResponse
-	19, // 58: likewise.v1.ReactionService.BatchGetCounts:output_type -> likewise.v1.BatchGetCountsResponse
-	30, // 59: likewise.v1.ReactionService.WatchCounts:output_type -> likewise.v1.WatchCountsResponse
-	32, // 60: likewise.v1.ReactionService.ListMyReactions:output_type -> likewise.v1.ListMyReactionsResponse
-	35, // 61: likewise.v1.ReactionService.ExportMyData:output_type -> likewise.v1.ExportMyDataResponse
-	37, // 62: likewise.v1.ReactionService.EraseMe:output_type -> likewise.v1.EraseMeResponse
-	52, // [52:63] is the sub-list for method output_type
-	41, // [41:52] is the sub-list for method input_type
-	41, // [41:41] is the sub-list for extension type_name
-	41, // [41:41] is the sub-list for extension extendee
-	0,  // [0:41] is the sub-list for field type_name
+	40, // 18: likewise.v1.ItemError.details:type_name -> google.protobuf.Any
+	41, // 19: likewise.v1.GetCountsRequest.max_staleness:type_name -> google.protobuf.Duration
+	22, // 20: likewise.v1.GetCountsResponse.counts:type_name -> likewise.v1.Counts
+	15, // 21: likewise.v1.GetCountsResponse.own_reaction:type_name -> likewise.v1.ReactionState
+	41, // 22: likewise.v1.BatchGetCountsRequest.max_staleness:type_name -> google.protobuf.Duration
+	21, // 23: likewise.v1.BatchGetCountsResponse.outcomes:type_name -> likewise.v1.CountsOutcome
+	1,  // 24: likewise.v1.BatchGetCountsResponse.dislike_mode:type_name -> likewise.v1.DislikeMode
+	22, // 25: likewise.v1.CountsOutcome.counts:type_name -> likewise.v1.Counts
+	16, // 26: likewise.v1.CountsOutcome.error:type_name -> likewise.v1.ItemError
+	15, // 27: likewise.v1.CountsOutcome.own_reaction:type_name -> likewise.v1.ReactionState
+	39, // 28: likewise.v1.Counts.as_of:type_name -> google.protobuf.Timestamp
+	2,  // 29: likewise.v1.Counts.source:type_name -> likewise.v1.CountSource
+	0,  // 30: likewise.v1.VersionMismatch.reaction:type_name -> likewise.v1.Reaction
+	3,  // 31: likewise.v1.VideoNotActive.state:type_name -> likewise.v1.VideoState
+	41, // 32: likewise.v1.RetryAfter.delay:type_name -> google.protobuf.Duration
+	41, // 33: likewise.v1.LimitExceeded.retry_after:type_name -> google.protobuf.Duration
+	21, // 34: likewise.v1.WatchCountsResponse.outcomes:type_name -> likewise.v1.CountsOutcome
+	34, // 35: likewise.v1.ListMyReactionsResponse.reactions:type_name -> likewise.v1.ListedReaction
+	0,  // 36: likewise.v1.ListedReaction.reaction:type_name -> likewise.v1.Reaction
+	39, // 37: likewise.v1.ListedReaction.updated_at:type_name -> google.protobuf.Timestamp
+	22, // 38: likewise.v1.ListedReaction.counts:type_name -> likewise.v1.Counts
+	34, // 39: likewise.v1.ExportMyDataResponse.reactions:type_name -> likewise.v1.ListedReaction
+	39, // 40: likewise.v1.EraseMeResponse.cutoff:type_name -> google.protobuf.Timestamp
+	39, // 41: likewise.v1.EraseMeResponse.id_retained_until:type_name -> google.protobuf.Timestamp
+	4,  // 42: likewise.v1.ReactionService.SetReaction:input_type -> likewise.v1.SetReactionRequest
+	6,  // 43: likewise.v1.ReactionService.DeleteReaction:input_type -> likewise.v1.DeleteReactionRequest
+	8,  // 44: likewise.v1.ReactionService.CastVote:input_type -> likewise.v1.CastVoteRequest
+	10, // 45: likewise.v1.ReactionService.GetReaction:input_type -> likewise.v1.GetReactionRequest
+	12, // 46: likewise.v1.ReactionService.BatchGetReactions:input_type -> likewise.v1.BatchGetReactionsRequest
+	17, // 47: likewise.v1.ReactionService.GetCounts:input_type -> likewise.v1.GetCountsRequest
+	19, // 48: likewise.v1.ReactionService.BatchGetCounts:input_type -> likewise.v1.BatchGetCountsRequest
+	30, // 49: likewise.v1.ReactionService.WatchCounts:input_type -> likewise.v1.WatchCountsRequest
+	32, // 50: likewise.v1.ReactionService.ListMyReactions:input_type -> likewise.v1.ListMyReactionsRequest
+	35, // 51: likewise.v1.ReactionService.ExportMyData:input_type -> likewise.v1.ExportMyDataRequest
+	37, // 52: likewise.v1.ReactionService.EraseMe:input_type -> likewise.v1.EraseMeRequest
+	5,  // 53: likewise.v1.ReactionService.SetReaction:output_type -> likewise.v1.SetReactionResponse
+	7,  // 54: likewise.v1.ReactionService.DeleteReaction:output_type -> likewise.v1.DeleteReactionResponse
+	9,  // 55: likewise.v1.ReactionService.CastVote:output_type -> likewise.v1.CastVoteResponse
+	11, // 56: likewise.v1.ReactionService.GetReaction:output_type -> likewise.v1.GetReactionResponse
+	13, // 57: likewise.v1.ReactionService.BatchGetReactions:output_type -> likewise.v1.BatchGetReactionsResponse
+	18, // 58: likewise.v1.ReactionService.GetCounts:output_type -> likewise.v1.GetCountsResponse
+	20, // 59: likewise.v1.ReactionService.BatchGetCounts:output_type -> likewise.v1.BatchGetCountsResponse
+	31, // 60: likewise.v1.ReactionService.WatchCounts:output_type -> likewise.v1.WatchCountsResponse
+	33, // 61: likewise.v1.ReactionService.ListMyReactions:output_type -> likewise.v1.ListMyReactionsResponse
+	36, // 62: likewise.v1.ReactionService.ExportMyData:output_type -> likewise.v1.ExportMyDataResponse
+	38, // 63: likewise.v1.ReactionService.EraseMe:output_type -> likewise.v1.EraseMeResponse
+	53, // [53:64] is the sub-list for method output_type
+	42, // [42:53] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_likewise_v1_reaction_proto_init() }
@@ -2767,12 +2853,13 @@ func file_likewise_v1_reaction_proto_init() {
 		(*CountsOutcome_Counts)(nil),
 		(*CountsOutcome_Error)(nil),
 	}
+	file_likewise_v1_reaction_proto_msgTypes[18].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_likewise_v1_reaction_proto_rawDesc), len(file_likewise_v1_reaction_proto_rawDesc)),
-			NumEnums:      3,
+			NumEnums:      4,
 			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   1,

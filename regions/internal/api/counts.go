@@ -137,18 +137,20 @@ func countsToProto(counts countcache.Counts) *likewisev1.Counts {
 }
 
 type countsMessages struct {
-	counts likewisev1.Counts
-	asOf   timestamppb.Timestamp
+	counts   likewisev1.Counts
+	asOf     timestamppb.Timestamp
+	dislikes int64
 }
 
 func (m *countsMessages) fill(counts countcache.Counts) *likewisev1.Counts {
 	m.asOf.Seconds, m.asOf.Nanos = counts.AsOf.Unix(), int32(counts.AsOf.Nanosecond()) //nolint:gosec // below 1e9
-	m.counts.Likes, m.counts.Dislikes, m.counts.AsOf = counts.Likes, counts.Dislikes, &m.asOf
+	m.dislikes = counts.Dislikes
+	m.counts.Likes, m.counts.Dislikes, m.counts.AsOf = counts.Likes, &m.dislikes, &m.asOf
 	switch counts.Source {
 	case storage.Follower:
 		m.counts.Source = likewisev1.CountSource_FOLLOWER
 	case storage.Primary:
-		m.counts.Source = likewisev1.CountSource_WRITER
+		m.counts.Source = likewisev1.CountSource_PRIMARY
 	}
 	return &m.counts
 }

@@ -13,7 +13,7 @@ import (
 	likewisev1 "likewise/proto/likewise/v1"
 )
 
-// jsonOptions makes protojson write fields whose value is zero, so that a reply shows 0 likes or 0 dislikes explicitly.
+// jsonOptions makes protojson write fields whose value is zero, so that a reply shows 0 likes explicitly.
 var jsonOptions = protojson.MarshalOptions{EmitDefaultValues: true} //nolint:gochecknoglobals // never modified
 
 // appendJSON appends a message to dst in protobuf's JSON format. For speed, hand-written code encodes the replies of
@@ -25,8 +25,11 @@ func appendJSON(dst []byte, message proto.Message) ([]byte, error) {
 		w.setReply(m)
 	case *likewisev1.BatchGetCountsResponse:
 		w.outcomes(m.GetOutcomes())
+		w.enum(`,"dislikeMode":`, likewisev1.DislikeMode_name, int32(m.GetDislikeMode()))
+		w.raw("}", "")
 	case *likewisev1.WatchCountsResponse:
 		w.outcomes(m.GetOutcomes())
+		w.raw("}", "")
 	case *likewisev1.ListChangesResponse:
 		w.changesPage(m)
 	default:
@@ -53,6 +56,7 @@ func (w *jsonWriter) setReply(m *likewisev1.SetReactionResponse) {
 	w.raw("}", "")
 }
 
+// outcomes opens an object and writes its member "outcomes". The caller closes the object.
 func (w *jsonWriter) outcomes(outcomes []*likewisev1.CountsOutcome) {
 	w.raw(`{"outcomes":[`, "")
 	for i, outcome := range outcomes {
@@ -71,7 +75,7 @@ func (w *jsonWriter) outcomes(outcomes []*likewisev1.CountsOutcome) {
 		}
 		w.raw("}", "")
 	}
-	w.raw("]}", "")
+	w.raw("]", "")
 }
 
 func (w *jsonWriter) changesPage(m *likewisev1.ListChangesResponse) {
@@ -104,9 +108,12 @@ func (w *jsonWriter) counts(c *likewisev1.Counts) {
 		return
 	}
 	w.int64(`,"counts":{"likes":`, c.GetLikes())
-	w.int64(`,"dislikes":`, c.GetDislikes())
+	if c.Dislikes != nil {
+		w.int64(`,"dislikes":`, c.GetDislikes())
+	}
 	w.time(`,"asOf":`, c.GetAsOf())
 	w.enum(`,"source":`, likewisev1.CountSource_name, int32(c.GetSource()))
+	w.raw(`,"disabled":`, strconv.FormatBool(c.GetDisabled()))
 	w.raw("}", "")
 }
 

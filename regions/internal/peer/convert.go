@@ -88,7 +88,7 @@ func resultToProto(r storage.Result) *peerv1.SetResult {
 		Used:              usageToProto(r.Used),
 	}
 	if c := r.Counts; c != nil {
-		resp.Counts = &likewisev1.Counts{Likes: c.Likes, Dislikes: c.Dislikes, AsOf: timestamppb.New(c.AsOf)}
+		resp.Counts = &likewisev1.Counts{Likes: c.Likes, Dislikes: &c.Dislikes, AsOf: timestamppb.New(c.AsOf)}
 	}
 	if r.Shard != nil {
 		resp.CounterShard = &peerv1.CounterShard{

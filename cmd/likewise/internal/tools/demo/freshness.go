@@ -161,7 +161,7 @@ func (p *prober) recordSource(region string, source likewisev1.CountSource) {
 	switch source {
 	case likewisev1.CountSource_FOLLOWER:
 		p.regions[region].sources.Follower++
-	case likewisev1.CountSource_WRITER:
+	case likewisev1.CountSource_PRIMARY:
 		p.regions[region].sources.Writer++
 	}
 }

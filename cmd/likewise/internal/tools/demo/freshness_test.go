@@ -64,8 +64,8 @@ func TestProberMeasuresSlowestNodeOfEachRegion(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				db := &fakeDatabase{liked: map[string]bool{}, writtenAt: map[string]time.Time{}, failures: tt.failures}
 				p := newProber([]endpoint{
-					{"eu", fakeNode{db, 0, likewisev1.CountSource_WRITER}},
-					{"eu", fakeNode{db, 100 * time.Millisecond, likewisev1.CountSource_WRITER}},
+					{"eu", fakeNode{db, 0, likewisev1.CountSource_PRIMARY}},
+					{"eu", fakeNode{db, 100 * time.Millisecond, likewisev1.CountSource_PRIMARY}},
 					{"us", fakeNode{db, tt.usLag, likewisev1.CountSource_FOLLOWER}},
 				}, probeInterval, "run")
 				ctx, cancel := context.WithTimeout(t.Context(), probeTimeout/2) // ends during a probe that times out
