@@ -3,6 +3,7 @@
 package environments
 
 import (
+	"cmp"
 	"net"
 	"os"
 	"path/filepath"
@@ -24,7 +25,8 @@ const (
 	webDir  = "../../../deploy/web"
 )
 
-// R3, R14, R15, R61: the like button must pass the browser tests in example/browser.mjs.
+// R3, R14, R15, R61: the like button must pass the browser tests in the folder "example". Each file is a subtest.
+// To run only some scenarios, set LIKEWISE_SCENARIOS to a regular expression for their names.
 func TestButtonInChromium(t *testing.T) {
 	origin := func() string { // the example site listens only on 127.0.0.1
 		address, err := loopback.FreeAddr(t.Context(), loopback.Shared)
@@ -42,6 +44,8 @@ func TestButtonInChromium(t *testing.T) {
 	public := start("--visitors")
 	private := start("--private-counts", "--limit-keys", "1")
 	stale := start("--counts-refresh", "5m", "--counts-max-age", "10m", "--counts-max-stale", "10m")
+	hidden, off := start("--visitors"), start("--visitors")
+	claim := start("--jwt-user-claim", "oid")
 	storagetest.Exec(t, storagetest.Conn(t, databaseURL), `
 		INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)
 		VALUES ('huge', 0, 9007199254740993, 0, 1, now())`)
@@ -49,8 +53,19 @@ func TestButtonInChromium(t *testing.T) {
 		public.setVideoState(t, subcommand+"d-video", subcommand)
 	}
 	startExampleSite(t, site, public.Addr())
-	t.Log(run(t, "node", "--test-reporter=spec", "browser.mjs", lookPath(t, "chromium"),
-		site, listedOrigin, unlistedOrigin, public.Addr(), private.Addr(), stale.Addr()))
+	for _, file := range []string{"browser", "writes", "button"} {
+		t.Run(file, func(t *testing.T) { // not in parallel: each file listens on the same two origins
+			runScenarios(t, file+".mjs", lookPath(t, "chromium"), site, listedOrigin, unlistedOrigin,
+				public.Addr(), private.Addr(), stale.Addr(), hidden.Addr(), off.Addr(), claim.Addr())
+		})
+	}
+}
+
+// runScenarios runs a file of browser tests. args holds the file's name and then its arguments.
+func runScenarios(t *testing.T, args ...string) {
+	t.Helper()
+	pattern := cmp.Or(os.Getenv("LIKEWISE_SCENARIOS"), ".")
+	t.Log(run(t, "node", append([]string{"--test-reporter=spec", "--test-name-pattern=" + pattern}, args...)...))
 }
 
 func startExampleSite(t *testing.T, addr, nodeAddr string, env ...string) {
