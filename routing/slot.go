@@ -14,8 +14,8 @@ const Slots = 256
 // String returns the slot's number.
 func (s Slot) String() string { return strconv.Itoa(int(s)) }
 
-// maxKey is the longest key that SlotOf hashes without allocating: two ids of 128 bytes and a separator.
-const maxKey = 128 + 1 + 128
+// maxKey is the longest key that SlotOf hashes without allocating: two ids of 255 bytes and a separator.
+const maxKey = 255 + 1 + 255
 
 // SlotOf returns the slot of a user's reaction to a video: the first byte of
 //
@@ -31,7 +31,7 @@ const maxKey = 128 + 1 + 128
 //
 // In PostgreSQL, select
 //
-//	get_byte(sha256(video::bytea || '\x00'::bytea || "user"::bytea), 0)
+//	get_byte(sha256(convert_to(video, 'UTF8') || '\x00'::bytea || convert_to("user", 'UTF8')), 0)
 func SlotOf(video, user string) Slot {
 	key := make([]byte, 0, maxKey)
 	key = append(key, video...)

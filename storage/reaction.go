@@ -22,7 +22,7 @@ type (
 // Connect sets this limit. A UserID is at most three times as long.
 const MaxSubject = 255
 
-// EncodeUserID returns the stored form of a subject. Every byte that IsIDByte
+// EncodeUserID returns the stored form of a subject. Every byte that isPlainByte
 // rejects becomes "!" and two hexadecimal digits: a/b is stored as a!2Fb.
 // It reports false unless the subject is 1 to MaxSubject bytes of UTF-8.
 func EncodeUserID(subject string) (UserID, bool) {
@@ -32,7 +32,7 @@ func EncodeUserID(subject string) (UserID, bool) {
 	const digits = "0123456789ABCDEF"
 	id := make([]byte, 0, 3*MaxSubject)
 	for _, c := range []byte(subject) {
-		if IsIDByte(c) {
+		if isPlainByte(c) {
 			id = append(id, c)
 		} else {
 			id = append(id, '!', digits[c>>4], digits[c&0xF])
@@ -63,19 +63,25 @@ func DecodeUserID(id UserID) string {
 	return string(subject)
 }
 
-// Valid reports whether the id has 1 to 128 bytes that IsIDByte accepts.
+// MaxVideoID is the maximum length of a video id in bytes.
+const MaxVideoID = 255
+
+// VideoIDRule describes a valid video id, for error messages. The .proto files state the same rule.
+const VideoIDRule = "1 to 255 bytes of UTF-8 without control characters"
+
+// Valid reports whether the id meets VideoIDRule. The control characters are U+0000 to U+001F and U+007F to U+009F.
 func (v VideoID) Valid() bool {
-	for i := range len(v) {
-		if !IsIDByte(v[i]) {
+	for _, r := range v {
+		if r < 0x20 || r >= 0x7F && r <= 0x9F {
 			return false
 		}
 	}
-	return v != "" && len(v) <= 128
+	return v != "" && len(v) <= MaxVideoID && utf8.ValidString(string(v))
 }
 
-// IsIDByte reports whether c is allowed in a video id and unescaped in a user id.
+// isPlainByte reports whether c stays unescaped in a stored user id.
 // The set must never change, because stored user ids and their slots depend on it.
-func IsIDByte(c byte) bool {
+func isPlainByte(c byte) bool {
 	switch c {
 	case '-', '.', '_', '~', ':', '@', '+', '=', ',', '|':
 		return true

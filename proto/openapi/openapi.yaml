@@ -220,7 +220,7 @@ paths:
                   required: true
                   schema:
                     items:
-                        pattern: ^[A-Za-z0-9._~:@+=,|-]{1,128}$
+                        pattern: ^[^\x00-\x1f\x7f-\x9f]{1,255}$
                         type: string
                     maxItems: 100
                     minItems: 1
@@ -396,12 +396,12 @@ paths:
             description: DeleteReaction undoes the caller's reaction to a video. It is equivalent to SetReaction with NONE.
             operationId: ReactionService_DeleteReaction
             parameters:
-                - description: 'The video''s id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |'
+                - description: 'The video''s id: 1 to 255 bytes of UTF-8 without control characters.'
                   in: path
                   name: videoId
                   required: true
                   schema:
-                    pattern: ^[A-Za-z0-9._~:@+=,|-]{1,128}$
+                    pattern: ^[^\x00-\x1f\x7f-\x9f]{1,255}$
                     type: string
                 - description: An optional key that makes retries safe. See SetReactionRequest.idempotency_key.
                   in: query
@@ -457,12 +457,12 @@ paths:
             description: GetReaction returns the caller's reaction to a video. The result includes every write that was acknowledged before the call, in any region. If the video is deleted, the call fails with NOT_FOUND.
             operationId: ReactionService_GetReaction
             parameters:
-                - description: 'The video''s id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |'
+                - description: 'The video''s id: 1 to 255 bytes of UTF-8 without control characters.'
                   in: path
                   name: videoId
                   required: true
                   schema:
-                    pattern: ^[A-Za-z0-9._~:@+=,|-]{1,128}$
+                    pattern: ^[^\x00-\x1f\x7f-\x9f]{1,255}$
                     type: string
                 - $ref: '#/components/parameters/IfNoneMatch'
                 - $ref: '#/components/parameters/Timeout'
@@ -505,12 +505,12 @@ paths:
                 Over HTTP, If-Match: "7" is equivalent to expected_version 7, and If-None-Match: * to expected_version 0. The response's ETag is the version.
             operationId: ReactionService_SetReaction
             parameters:
-                - description: 'The video, post or other item that the user reacts to. A video needs no registration. The id has 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |'
+                - description: The video, post or other item that the user reacts to. A video needs no registration. The id has 1 to 255 bytes of UTF-8 without control characters.
                   in: path
                   name: videoId
                   required: true
                   schema:
-                    pattern: ^[A-Za-z0-9._~:@+=,|-]{1,128}$
+                    pattern: ^[^\x00-\x1f\x7f-\x9f]{1,255}$
                     type: string
                 - $ref: '#/components/parameters/IdempotencyKey'
                 - $ref: '#/components/parameters/IfMatch'
@@ -568,12 +568,12 @@ paths:
                 Without max_staleness and consistency_token, the counts are normally at most 2 seconds old (6 seconds on CockroachDB). If the node cannot read such counts, it returns older ones, by default up to 60 seconds old. Beyond that age, the call fails with UNAVAILABLE.
             operationId: ReactionService_GetCounts
             parameters:
-                - description: 'The video''s id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |'
+                - description: 'The video''s id: 1 to 255 bytes of UTF-8 without control characters.'
                   in: path
                   name: videoId
                   required: true
                   schema:
-                    pattern: ^[A-Za-z0-9._~:@+=,|-]{1,128}$
+                    pattern: ^[^\x00-\x1f\x7f-\x9f]{1,255}$
                     type: string
                 - description: |-
                     If set, the counts include every write that was acknowledged longer ago than this duration. The value 0 asks for all writes that were acknowledged before the call. If the node cannot read such counts, the call fails with UNAVAILABLE.
@@ -637,12 +637,12 @@ paths:
                 A node serves this call only on its --ops-listen address.
             operationId: AdminService_ListReactions
             parameters:
-                - description: 'The video''s id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |'
+                - description: 'The video''s id: 1 to 255 bytes of UTF-8 without control characters.'
                   in: path
                   name: videoId
                   required: true
                   schema:
-                    pattern: ^[A-Za-z0-9._~:@+=,|-]{1,128}$
+                    pattern: ^[^\x00-\x1f\x7f-\x9f]{1,255}$
                     type: string
                 - description: 'The maximum number of reactions on the page: 1 to 1,000. The default, 0, means 100.'
                   in: query
@@ -691,12 +691,12 @@ paths:
                 A node serves this call only on its --ops-listen address.
             operationId: AdminService_SetVideoState
             parameters:
-                - description: 'The video''s id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |'
+                - description: 'The video''s id: 1 to 255 bytes of UTF-8 without control characters.'
                   in: path
                   name: videoId
                   required: true
                   schema:
-                    pattern: ^[A-Za-z0-9._~:@+=,|-]{1,128}$
+                    pattern: ^[^\x00-\x1f\x7f-\x9f]{1,255}$
                     type: string
                 - $ref: '#/components/parameters/Timeout'
             requestBody:
@@ -977,7 +977,7 @@ components:
                 videoIds:
                     description: 1 to 100 video ids, each in the format of SetReactionRequest.video_id. Duplicates are allowed.
                     items:
-                        pattern: ^[A-Za-z0-9._~:@+=,|-]{1,128}$
+                        pattern: ^[^\x00-\x1f\x7f-\x9f]{1,255}$
                         type: string
                     maxItems: 100
                     minItems: 1
@@ -1008,7 +1008,7 @@ components:
                 videoIds:
                     description: 1 to 100 video ids, each in the format of SetReactionRequest.video_id. Duplicates are allowed.
                     items:
-                        pattern: ^[A-Za-z0-9._~:@+=,|-]{1,128}$
+                        pattern: ^[^\x00-\x1f\x7f-\x9f]{1,255}$
                         type: string
                     maxItems: 100
                     minItems: 1
@@ -1037,8 +1037,8 @@ components:
                         - none
                     type: string
                 content_id:
-                    description: 'The item''s id, which other calls name video_id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |'
-                    pattern: ^[A-Za-z0-9._~:@+=,|-]{1,128}$
+                    description: 'The item''s id, which other calls name video_id: 1 to 255 bytes of UTF-8 without control characters.'
+                    pattern: ^[^\x00-\x1f\x7f-\x9f]{1,255}$
                     type: string
                 expectedVersion:
                     description: If set, the write succeeds only if the reaction has this version. See SetReactionRequest.expected_version.

@@ -130,7 +130,7 @@ func (f fields) toSet(now time.Time) (set storage.Set, err error) {
 		return set, errors.New("user_id: want 1 to 255 bytes of UTF-8")
 	}
 	if set.Video = storage.VideoID(f[1]); !set.Video.Valid() {
-		return set, errors.New("video_id: want 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |")
+		return set, errors.New("video_id: want " + storage.VideoIDRule)
 	}
 	switch strings.ToUpper(f[2]) {
 	case "LIKE", "1":

@@ -27,7 +27,7 @@ const (
 // SetVideoStateRequest names a video and its desired state.
 type SetVideoStateRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The video's id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |
+	// The video's id: 1 to 255 bytes of UTF-8 without control characters.
 	VideoId string `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
 	// The desired state: ACTIVE, DISABLED or DELETED.
 	State         VideoState `protobuf:"varint,2,opt,name=state,proto3,enum=likewise.v1.VideoState" json:"state,omitempty"`
@@ -335,7 +335,7 @@ func (x *ListedVideo) GetUpdatedAt() *timestamppb.Timestamp {
 // VerifyVideoRequest names the video to verify.
 type VerifyVideoRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The video's id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |
+	// The video's id: 1 to 255 bytes of UTF-8 without control characters.
 	VideoId       string `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -774,7 +774,7 @@ func (x *Repair) GetTime() *timestamppb.Timestamp {
 // ListReactionsRequest asks for one page of a video's reactions.
 type ListReactionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The video's id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |
+	// The video's id: 1 to 255 bytes of UTF-8 without control characters.
 	VideoId string `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
 	// The maximum number of reactions on the page: 1 to 1,000. The default, 0, means 100.
 	PageSize int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
@@ -1004,10 +1004,10 @@ var File_likewise_v1_admin_proto protoreflect.FileDescriptor
 
 const file_likewise_v1_admin_proto_rawDesc = "" +
 	"\n" +
-	"\x17likewise/v1/admin.proto\x12\vlikewise.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1alikewise/v1/reaction.proto\"\xb0\x02\n" +
-	"\x14SetVideoStateRequest\x12\xa1\x01\n" +
-	"\bvideo_id\x18\x01 \x01(\tB\x85\x01\xbaH\x81\x01\xba\x01~\n" +
-	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{1,128}$')R\avideoId\x12t\n" +
+	"\x17likewise/v1/admin.proto\x12\vlikewise.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1alikewise/v1/reaction.proto\"\xca\x02\n" +
+	"\x14SetVideoStateRequest\x12\xbb\x01\n" +
+	"\bvideo_id\x18\x01 \x01(\tB\x9f\x01\xbaH\x9b\x01\xba\x01\x97\x01\n" +
+	"\bvideo_id\x12:must be 1 to 255 bytes of UTF-8 without control characters\x1aOthis.matches('^[^\\\\x00-\\\\x1f\\\\x7f-\\\\x9f]{1,255}$') && bytes(this).size() <= 255R\avideoId\x12t\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x17.likewise.v1.VideoStateBE\xbaHB\xba\x01?\n" +
 	"\x05state\x12#must be ACTIVE, DISABLED or DELETED\x1a\x11this in [1, 2, 3]R\x05state\"\xc0\x01\n" +
 	"\x15SetVideoStateResponse\x12-\n" +
@@ -1016,16 +1016,16 @@ const file_likewise_v1_admin_proto_rawDesc = "" +
 	"\achanged\x18\x03 \x01(\bR\achanged\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x04 \x01(\x03R\n" +
-	"generation\"\xaf\x03\n" +
-	"\x16ListVideoStatesRequest\x12\xa1\x01\n" +
-	"\bvideo_id\x18\x01 \x01(\tB\x85\x01\xbaH\x81\x01\xba\x01~\n" +
-	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{0,128}$')R\avideoId\x12\\\n" +
+	"generation\"\xed\x03\n" +
+	"\x16ListVideoStatesRequest\x12\xbb\x01\n" +
+	"\bvideo_id\x18\x01 \x01(\tB\x9f\x01\xbaH\x9b\x01\xba\x01\x97\x01\n" +
+	"\bvideo_id\x12:must be 1 to 255 bytes of UTF-8 without control characters\x1aOthis.matches('^[^\\\\x00-\\\\x1f\\\\x7f-\\\\x9f]{0,255}$') && bytes(this).size() <= 255R\avideoId\x12\\\n" +
 	"\tpage_size\x18\x02 \x01(\x05B?\xbaH<\xba\x019\n" +
-	"\tpage_size\x12\x11must be 0 to 1000\x1a\x19this >= 0 && this <= 1000R\bpageSize\x12\x92\x01\n" +
+	"\tpage_size\x12\x11must be 0 to 1000\x1a\x19this >= 0 && this <= 1000R\bpageSize\x12\xb6\x01\n" +
 	"\n" +
-	"page_token\x18\x03 \x01(\tBs\xbaHp\xba\x01m\n" +
+	"page_token\x18\x03 \x01(\tB\x96\x01\xbaH\x92\x01\xba\x01\x8e\x01\n" +
 	"\n" +
-	"page_token\x12/must be the next_page_token of an earlier reply\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{0,128}$')R\tpageToken\"s\n" +
+	"page_token\x12/must be the next_page_token of an earlier reply\x1aOthis.matches('^[^\\\\x00-\\\\x1f\\\\x7f-\\\\x9f]{0,255}$') && bytes(this).size() <= 255R\tpageToken\"s\n" +
 	"\x17ListVideoStatesResponse\x120\n" +
 	"\x06videos\x18\x01 \x03(\v2\x18.likewise.v1.ListedVideoR\x06videos\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x92\x01\n" +
@@ -1033,10 +1033,10 @@ const file_likewise_v1_admin_proto_rawDesc = "" +
 	"\bvideo_id\x18\x01 \x01(\tR\avideoId\x12-\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x17.likewise.v1.VideoStateR\x05state\x129\n" +
 	"\n" +
-	"updated_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tupdatedAt\"\xb8\x01\n" +
-	"\x12VerifyVideoRequest\x12\xa1\x01\n" +
-	"\bvideo_id\x18\x01 \x01(\tB\x85\x01\xbaH\x81\x01\xba\x01~\n" +
-	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{1,128}$')R\avideoId\"\xc6\x01\n" +
+	"updated_at\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tupdatedAt\"\xd2\x01\n" +
+	"\x12VerifyVideoRequest\x12\xbb\x01\n" +
+	"\bvideo_id\x18\x01 \x01(\tB\x9f\x01\xbaH\x9b\x01\xba\x01\x97\x01\n" +
+	"\bvideo_id\x12:must be 1 to 255 bytes of UTF-8 without control characters\x1aOthis.matches('^[^\\\\x00-\\\\x1f\\\\x7f-\\\\x9f]{1,255}$') && bytes(this).size() <= 255R\avideoId\"\xc6\x01\n" +
 	"\x13VerifyVideoResponse\x12)\n" +
 	"\x05shown\x18\x01 \x01(\v2\x13.likewise.v1.CountsR\x05shown\x12*\n" +
 	"\x06stored\x18\x02 \x01(\v2\x12.likewise.v1.TallyR\x06stored\x12,\n" +
@@ -1049,10 +1049,10 @@ const file_likewise_v1_admin_proto_rawDesc = "" +
 	"\fcounter_slot\x18\x01 \x01(\x03R\vcounterSlot\x12*\n" +
 	"\x06stored\x18\x02 \x01(\v2\x12.likewise.v1.TallyR\x06stored\x12,\n" +
 	"\arecount\x18\x03 \x01(\v2\x12.likewise.v1.TallyR\arecount\x12\x14\n" +
-	"\x05cause\x18\x04 \x01(\tR\x05cause\"\xb5\x02\n" +
-	"\x12ListRepairsRequest\x12\xa1\x01\n" +
-	"\bvideo_id\x18\x01 \x01(\tB\x85\x01\xbaH\x81\x01\xba\x01~\n" +
-	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{0,128}$')R\avideoId\x12\\\n" +
+	"\x05cause\x18\x04 \x01(\tR\x05cause\"\xcf\x02\n" +
+	"\x12ListRepairsRequest\x12\xbb\x01\n" +
+	"\bvideo_id\x18\x01 \x01(\tB\x9f\x01\xbaH\x9b\x01\xba\x01\x97\x01\n" +
+	"\bvideo_id\x12:must be 1 to 255 bytes of UTF-8 without control characters\x1aOthis.matches('^[^\\\\x00-\\\\x1f\\\\x7f-\\\\x9f]{0,255}$') && bytes(this).size() <= 255R\avideoId\x12\\\n" +
 	"\tpage_size\x18\x02 \x01(\x05B?\xbaH<\xba\x019\n" +
 	"\tpage_size\x12\x11must be 0 to 1000\x1a\x19this >= 0 && this <= 1000R\bpageSize\x12\x1d\n" +
 	"\n" +
@@ -1064,10 +1064,10 @@ const file_likewise_v1_admin_proto_rawDesc = "" +
 	"\bvideo_id\x18\x01 \x01(\tR\avideoId\x12(\n" +
 	"\x05drift\x18\x02 \x01(\v2\x12.likewise.v1.DriftR\x05drift\x12\x14\n" +
 	"\x05actor\x18\x03 \x01(\tR\x05actor\x12.\n" +
-	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\"\xb7\x02\n" +
-	"\x14ListReactionsRequest\x12\xa1\x01\n" +
-	"\bvideo_id\x18\x01 \x01(\tB\x85\x01\xbaH\x81\x01\xba\x01~\n" +
-	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{1,128}$')R\avideoId\x12\\\n" +
+	"\x04time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\"\xd1\x02\n" +
+	"\x14ListReactionsRequest\x12\xbb\x01\n" +
+	"\bvideo_id\x18\x01 \x01(\tB\x9f\x01\xbaH\x9b\x01\xba\x01\x97\x01\n" +
+	"\bvideo_id\x12:must be 1 to 255 bytes of UTF-8 without control characters\x1aOthis.matches('^[^\\\\x00-\\\\x1f\\\\x7f-\\\\x9f]{1,255}$') && bytes(this).size() <= 255R\avideoId\x12\\\n" +
 	"\tpage_size\x18\x02 \x01(\x05B?\xbaH<\xba\x019\n" +
 	"\tpage_size\x12\x11must be 0 to 1000\x1a\x19this >= 0 && this <= 1000R\bpageSize\x12\x1d\n" +
 	"\n" +

@@ -261,7 +261,7 @@ func (VideoState) EnumDescriptor() ([]byte, []int) {
 type SetReactionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The video, post or other item that the user reacts to. A video needs no registration. The id
-	// has 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |
+	// has 1 to 255 bytes of UTF-8 without control characters.
 	VideoId string `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
 	// The desired reaction: LIKE, DISLIKE or NONE.
 	Reaction Reaction `protobuf:"varint,2,opt,name=reaction,proto3,enum=likewise.v1.Reaction" json:"reaction,omitempty"`
@@ -455,7 +455,7 @@ func (x *SetReactionResponse) GetCommittedAt() *timestamppb.Timestamp {
 // DeleteReactionRequest names the video whose reaction the caller undoes.
 type DeleteReactionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The video's id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |
+	// The video's id: 1 to 255 bytes of UTF-8 without control characters.
 	VideoId string `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
 	// An optional key that makes retries safe. See SetReactionRequest.idempotency_key.
 	IdempotencyKey string `protobuf:"bytes,2,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
@@ -630,8 +630,8 @@ func (x *DeleteReactionResponse) GetCommittedAt() *timestamppb.Timestamp {
 // CastVoteRequest names an item and the desired reaction.
 type CastVoteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The item's id, which other calls name video_id: 1 to 128 of the characters
-	// A-Z a-z 0-9 - . _ ~ : @ + = , |
+	// The item's id, which other calls name video_id: 1 to 255 bytes of UTF-8
+	// without control characters.
 	ContentId string `protobuf:"bytes,1,opt,name=content_id,proto3" json:"content_id,omitempty"`
 	// The desired reaction: "like", "dislike" or "none".
 	Action string `protobuf:"bytes,2,opt,name=action,proto3" json:"action,omitempty"`
@@ -815,7 +815,7 @@ func (x *CastVoteResponse) GetCommittedAt() *timestamppb.Timestamp {
 // GetReactionRequest names a video. The bearer token names the user.
 type GetReactionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The video's id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |
+	// The video's id: 1 to 255 bytes of UTF-8 without control characters.
 	VideoId       string `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1222,7 +1222,7 @@ func (x *ItemError) GetDetails() []*anypb.Any {
 // GetCountsRequest names a video, and optionally how fresh its counts must be.
 type GetCountsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The video's id: 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |
+	// The video's id: 1 to 255 bytes of UTF-8 without control characters.
 	VideoId string `protobuf:"bytes,1,opt,name=video_id,json=videoId,proto3" json:"video_id,omitempty"`
 	// If set, the counts include every write that was acknowledged longer ago than this duration. The
 	// value 0 asks for all writes that were acknowledged before the call. If the node cannot read
@@ -2509,10 +2509,10 @@ var File_likewise_v1_reaction_proto protoreflect.FileDescriptor
 
 const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\n" +
-	"\x1alikewise/v1/reaction.proto\x12\vlikewise.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x19google/protobuf/any.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x98\x04\n" +
-	"\x12SetReactionRequest\x12\xa1\x01\n" +
-	"\bvideo_id\x18\x01 \x01(\tB\x85\x01\xbaH\x81\x01\xba\x01~\n" +
-	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{1,128}$')R\avideoId\x12u\n" +
+	"\x1alikewise/v1/reaction.proto\x12\vlikewise.v1\x1a\x1bbuf/validate/validate.proto\x1a\x1cgoogle/api/annotations.proto\x1a\x19google/protobuf/any.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb2\x04\n" +
+	"\x12SetReactionRequest\x12\xbb\x01\n" +
+	"\bvideo_id\x18\x01 \x01(\tB\x9f\x01\xbaH\x9b\x01\xba\x01\x97\x01\n" +
+	"\bvideo_id\x12:must be 1 to 255 bytes of UTF-8 without control characters\x1aOthis.matches('^[^\\\\x00-\\\\x1f\\\\x7f-\\\\x9f]{1,255}$') && bytes(this).size() <= 255R\avideoId\x12u\n" +
 	"\breaction\x18\x02 \x01(\x0e2\x15.likewise.v1.ReactionBB\xbaH?\xba\x01<\n" +
 	"\breaction\x12\x1dmust be NONE, LIKE or DISLIKE\x1a\x11this in [1, 2, 3]R\breaction\x12\x98\x01\n" +
 	"\x0fidempotency_key\x18\x03 \x01(\tBo\xbaHl\xba\x01i\n" +
@@ -2527,10 +2527,10 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\x11consistency_token\x18\x05 \x01(\tR\x10consistencyToken\x12+\n" +
 	"\x06counts\x18\x06 \x01(\v2\x13.likewise.v1.CountsR\x06counts\x122\n" +
 	"\x15counts_include_change\x18\a \x01(\bR\x13countsIncludeChange\x12=\n" +
-	"\fcommitted_at\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\vcommittedAt\"\xa4\x03\n" +
-	"\x15DeleteReactionRequest\x12\xa1\x01\n" +
-	"\bvideo_id\x18\x01 \x01(\tB\x85\x01\xbaH\x81\x01\xba\x01~\n" +
-	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{1,128}$')R\avideoId\x12\x98\x01\n" +
+	"\fcommitted_at\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\vcommittedAt\"\xbe\x03\n" +
+	"\x15DeleteReactionRequest\x12\xbb\x01\n" +
+	"\bvideo_id\x18\x01 \x01(\tB\x9f\x01\xbaH\x9b\x01\xba\x01\x97\x01\n" +
+	"\bvideo_id\x12:must be 1 to 255 bytes of UTF-8 without control characters\x1aOthis.matches('^[^\\\\x00-\\\\x1f\\\\x7f-\\\\x9f]{1,255}$') && bytes(this).size() <= 255R\avideoId\x12\x98\x01\n" +
 	"\x0fidempotency_key\x18\x02 \x01(\tBo\xbaHl\xba\x01i\n" +
 	"\x0fidempotency_key\x12.must be at most 128 printable ASCII characters\x1a&this.matches('^[\\\\x21-\\\\x7e]{0,128}$')R\x0eidempotencyKey\x127\n" +
 	"\x10expected_version\x18\x03 \x01(\x03B\a\xbaH\x04\"\x02(\x00H\x00R\x0fexpectedVersion\x88\x01\x01B\x13\n" +
@@ -2543,12 +2543,12 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\x11consistency_token\x18\x05 \x01(\tR\x10consistencyToken\x12+\n" +
 	"\x06counts\x18\x06 \x01(\v2\x13.likewise.v1.CountsR\x06counts\x122\n" +
 	"\x15counts_include_change\x18\a \x01(\bR\x13countsIncludeChange\x12=\n" +
-	"\fcommitted_at\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\vcommittedAt\"\x92\x04\n" +
-	"\x0fCastVoteRequest\x12\xa9\x01\n" +
+	"\fcommitted_at\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\vcommittedAt\"\xab\x04\n" +
+	"\x0fCastVoteRequest\x12\xc2\x01\n" +
 	"\n" +
-	"content_id\x18\x01 \x01(\tB\x88\x01\xbaH\x84\x01\xba\x01\x80\x01\n" +
+	"content_id\x18\x01 \x01(\tB\xa1\x01\xbaH\x9d\x01\xba\x01\x99\x01\n" +
 	"\n" +
-	"content_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{1,128}$')R\n" +
+	"content_id\x12:must be 1 to 255 bytes of UTF-8 without control characters\x1aOthis.matches('^[^\\\\x00-\\\\x1f\\\\x7f-\\\\x9f]{1,255}$') && bytes(this).size() <= 255R\n" +
 	"content_id\x12j\n" +
 	"\x06action\x18\x02 \x01(\tBR\xbaHO\xba\x01L\n" +
 	"\x06action\x12\x1dmust be like, dislike or none\x1a#this in ['like', 'dislike', 'none']R\x06action\x12\x98\x01\n" +
@@ -2564,17 +2564,17 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\x11consistency_token\x18\x05 \x01(\tR\x10consistencyToken\x12+\n" +
 	"\x06counts\x18\x06 \x01(\v2\x13.likewise.v1.CountsR\x06counts\x122\n" +
 	"\x15counts_include_change\x18\a \x01(\bR\x13countsIncludeChange\x12=\n" +
-	"\fcommitted_at\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\vcommittedAt\"\xb8\x01\n" +
-	"\x12GetReactionRequest\x12\xa1\x01\n" +
-	"\bvideo_id\x18\x01 \x01(\tB\x85\x01\xbaH\x81\x01\xba\x01~\n" +
-	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{1,128}$')R\avideoId\"b\n" +
+	"\fcommitted_at\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\vcommittedAt\"\xd2\x01\n" +
+	"\x12GetReactionRequest\x12\xbb\x01\n" +
+	"\bvideo_id\x18\x01 \x01(\tB\x9f\x01\xbaH\x9b\x01\xba\x01\x97\x01\n" +
+	"\bvideo_id\x12:must be 1 to 255 bytes of UTF-8 without control characters\x1aOthis.matches('^[^\\\\x00-\\\\x1f\\\\x7f-\\\\x9f]{1,255}$') && bytes(this).size() <= 255R\avideoId\"b\n" +
 	"\x13GetReactionResponse\x121\n" +
 	"\breaction\x18\x01 \x01(\x0e2\x15.likewise.v1.ReactionR\breaction\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x03R\aversion\"\x95\x02\n" +
-	"\x18BatchGetReactionsRequest\x12\xf8\x01\n" +
-	"\tvideo_ids\x18\x01 \x03(\tB\xda\x01\xbaH\xd6\x01\xba\x01K\n" +
-	"\tvideo_ids\x12\x16must hold 1 to 100 ids\x1a&this.size() >= 1 && this.size() <= 100\x92\x01\x84\x01\"\x81\x01\xba\x01~\n" +
-	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{1,128}$')R\bvideoIds\"U\n" +
+	"\aversion\x18\x02 \x01(\x03R\aversion\"\xaf\x02\n" +
+	"\x18BatchGetReactionsRequest\x12\x92\x02\n" +
+	"\tvideo_ids\x18\x01 \x03(\tB\xf4\x01\xbaH\xf0\x01\xba\x01K\n" +
+	"\tvideo_ids\x12\x16must hold 1 to 100 ids\x1a&this.size() >= 1 && this.size() <= 100\x92\x01\x9e\x01\"\x9b\x01\xba\x01\x97\x01\n" +
+	"\bvideo_id\x12:must be 1 to 255 bytes of UTF-8 without control characters\x1aOthis.matches('^[^\\\\x00-\\\\x1f\\\\x7f-\\\\x9f]{1,255}$') && bytes(this).size() <= 255R\bvideoIds\"U\n" +
 	"\x19BatchGetReactionsResponse\x128\n" +
 	"\boutcomes\x18\x01 \x03(\v2\x1c.likewise.v1.ReactionOutcomeR\boutcomes\"\x9b\x01\n" +
 	"\x0fReactionOutcome\x12\x19\n" +
@@ -2588,20 +2588,20 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\tItemError\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12.\n" +
-	"\adetails\x18\x03 \x03(\v2\x14.google.protobuf.AnyR\adetails\"\xd9\x02\n" +
-	"\x10GetCountsRequest\x12\xa1\x01\n" +
-	"\bvideo_id\x18\x01 \x01(\tB\x85\x01\xbaH\x81\x01\xba\x01~\n" +
-	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{1,128}$')R\avideoId\x12H\n" +
+	"\adetails\x18\x03 \x03(\v2\x14.google.protobuf.AnyR\adetails\"\xf3\x02\n" +
+	"\x10GetCountsRequest\x12\xbb\x01\n" +
+	"\bvideo_id\x18\x01 \x01(\tB\x9f\x01\xbaH\x9b\x01\xba\x01\x97\x01\n" +
+	"\bvideo_id\x12:must be 1 to 255 bytes of UTF-8 without control characters\x1aOthis.matches('^[^\\\\x00-\\\\x1f\\\\x7f-\\\\x9f]{1,255}$') && bytes(this).size() <= 255R\avideoId\x12H\n" +
 	"\rmax_staleness\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\b\xbaH\x05\xaa\x01\x022\x00R\fmaxStaleness\x124\n" +
 	"\x11consistency_token\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18@R\x10consistencyToken\x12!\n" +
 	"\fown_reaction\x18\x04 \x01(\bR\vownReaction\"\x7f\n" +
 	"\x11GetCountsResponse\x12+\n" +
 	"\x06counts\x18\x01 \x01(\v2\x13.likewise.v1.CountsR\x06counts\x12=\n" +
-	"\fown_reaction\x18\x02 \x01(\v2\x1a.likewise.v1.ReactionStateR\vownReaction\"\xb5\x03\n" +
-	"\x15BatchGetCountsRequest\x12\xf8\x01\n" +
-	"\tvideo_ids\x18\x01 \x03(\tB\xda\x01\xbaH\xd6\x01\xba\x01K\n" +
-	"\tvideo_ids\x12\x16must hold 1 to 100 ids\x1a&this.size() >= 1 && this.size() <= 100\x92\x01\x84\x01\"\x81\x01\xba\x01~\n" +
-	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{1,128}$')R\bvideoIds\x12H\n" +
+	"\fown_reaction\x18\x02 \x01(\v2\x1a.likewise.v1.ReactionStateR\vownReaction\"\xcf\x03\n" +
+	"\x15BatchGetCountsRequest\x12\x92\x02\n" +
+	"\tvideo_ids\x18\x01 \x03(\tB\xf4\x01\xbaH\xf0\x01\xba\x01K\n" +
+	"\tvideo_ids\x12\x16must hold 1 to 100 ids\x1a&this.size() >= 1 && this.size() <= 100\x92\x01\x9e\x01\"\x9b\x01\xba\x01\x97\x01\n" +
+	"\bvideo_id\x12:must be 1 to 255 bytes of UTF-8 without control characters\x1aOthis.matches('^[^\\\\x00-\\\\x1f\\\\x7f-\\\\x9f]{1,255}$') && bytes(this).size() <= 255R\bvideoIds\x12H\n" +
 	"\rmax_staleness\x18\x02 \x01(\v2\x19.google.protobuf.DurationB\b\xbaH\x05\xaa\x01\x022\x00R\fmaxStaleness\x124\n" +
 	"\x11consistency_token\x18\x03 \x01(\tB\a\xbaH\x04r\x02\x18@R\x10consistencyToken\x12!\n" +
 	"\fown_reaction\x18\x04 \x01(\bR\vownReaction\"\x8d\x01\n" +
@@ -2636,11 +2636,11 @@ const file_likewise_v1_reaction_proto_rawDesc = "" +
 	"\rLimitExceeded\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\tR\x05limit\x12:\n" +
 	"\vretry_after\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\n" +
-	"retryAfter\"\x8f\x02\n" +
-	"\x12WatchCountsRequest\x12\xf8\x01\n" +
-	"\tvideo_ids\x18\x01 \x03(\tB\xda\x01\xbaH\xd6\x01\xba\x01K\n" +
-	"\tvideo_ids\x12\x16must hold 1 to 100 ids\x1a&this.size() >= 1 && this.size() <= 100\x92\x01\x84\x01\"\x81\x01\xba\x01~\n" +
-	"\bvideo_id\x12Bmust be 1 to 128 of the characters A-Z a-z 0-9 - . _ ~ : @ + = , |\x1a.this.matches('^[A-Za-z0-9._~:@+=,|-]{1,128}$')R\bvideoIds\"M\n" +
+	"retryAfter\"\xa9\x02\n" +
+	"\x12WatchCountsRequest\x12\x92\x02\n" +
+	"\tvideo_ids\x18\x01 \x03(\tB\xf4\x01\xbaH\xf0\x01\xba\x01K\n" +
+	"\tvideo_ids\x12\x16must hold 1 to 100 ids\x1a&this.size() >= 1 && this.size() <= 100\x92\x01\x9e\x01\"\x9b\x01\xba\x01\x97\x01\n" +
+	"\bvideo_id\x12:must be 1 to 255 bytes of UTF-8 without control characters\x1aOthis.matches('^[^\\\\x00-\\\\x1f\\\\x7f-\\\\x9f]{1,255}$') && bytes(this).size() <= 255R\bvideoIds\"M\n" +
 	"\x13WatchCountsResponse\x126\n" +
 	"\boutcomes\x18\x01 \x03(\v2\x1a.likewise.v1.CountsOutcomeR\boutcomes\"\xb4\x01\n" +
 	"\x16ListMyReactionsRequest\x12Z\n" +

@@ -39,7 +39,7 @@ func TestValidatorRejectsBrokenDocument(t *testing.T) {
 		"parameter missing from the path": {"/v1/videos/{videoId}/state:", "/v1/videos/{video}/state:"},
 		"dangling reference":              {"#/components/responses/TooLarge", "#/components/responses/TooSmall"},
 		"unknown type":                    {"type: boolean", "type: truth"},
-		"invalid pattern":                 {"[A-Za-z0-9._~:@+=,|-]{1,128}", "[A-Za-z0-9._~:@+=,|-{1,128}"},
+		"invalid pattern":                 {"]{1,255}", "{1,255}"},
 	} {
 		broken := strings.ReplaceAll(string(readDocument(t)), change[0], change[1])
 		if broken == string(readDocument(t)) {

@@ -50,7 +50,7 @@ func constrain(schema *openapi3.Schema, field *protogen.Field) error {
 }
 
 var (
-	matches = regexp.MustCompile(`^this\.matches\('(.*)'\)$`)
+	matches = regexp.MustCompile(`^this\.matches\('(.*)'\)(?: && bytes\(this\)\.size\(\) <= [0-9]+)?$`) // a schema cannot count bytes
 	sizes   = regexp.MustCompile(`^this\.size\(\) >= ([0-9]+) && this\.size\(\) <= ([0-9]+)$`)
 	atMost  = regexp.MustCompile(`^this >= 0 && this <= ([0-9]+)$`)
 	zeroOr  = regexp.MustCompile(`^this == 0 \|\| this >= ([0-9]+) && this <= ([0-9]+)$`)

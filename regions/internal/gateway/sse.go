@@ -5,6 +5,8 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"slices"
+	"unicode/utf8"
 
 	"google.golang.org/protobuf/proto"
 
@@ -33,6 +35,10 @@ func eventsHandler(cfg Config) http.Handler {
 		query, err := url.ParseQuery(r.URL.RawQuery)
 		if err != nil || len(query) != 1 || !query.Has("videoIds") {
 			x.reject(invalidf("this path accepts only the query parameter videoIds, once for each video"))
+			return
+		}
+		if slices.ContainsFunc(query["videoIds"], func(id string) bool { return !utf8.ValidString(id) }) {
+			x.reject(malformedQuery())
 			return
 		}
 		stream := &eventStream{w: x}

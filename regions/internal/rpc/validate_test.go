@@ -2,7 +2,10 @@ package rpc
 
 import (
 	"slices"
+	"strings"
 	"testing"
+	"unicode"
+	"unicode/utf8"
 
 	"buf.build/go/protovalidate"
 	"github.com/stretchr/testify/require"
@@ -17,7 +20,7 @@ import (
 
 func TestValidationFastPathAcceptsOnlyRequestsThatProtovalidateAccepts(t *testing.T) {
 	t.Parallel()
-	text := rapid.OneOf(rapid.Just(""), rapid.Just("cat"), rapid.StringMatching(`[ -~]{1,3}|a{64,65}|a{128,129}`), rapid.String())
+	text := rapid.OneOf(rapid.Just(""), rapid.Just("cat"), rapid.StringMatching(`[ -~]{1,3}|a{128,129}|a{255,256}|é{127,128}`), rapid.String())
 	rapid.Check(t, func(t *rapid.T) {
 		id, version := text.Draw(t, "id"), rapid.Ptr(rapid.Int64Range(-1, 1), true).Draw(t, "version")
 		counts := &likewisev1.GetCountsRequest{VideoId: id, ConsistencyToken: text.Draw(t, "token")}
@@ -40,7 +43,10 @@ func TestValidationFastPathAcceptsOnlyRequestsThatProtovalidateAccepts(t *testin
 // Video IDs and idempotency keys are validated in two places: by rules in the .proto files, and by Go functions.
 // Both must accept exactly the same values.
 func FuzzRulesOfIDsAndKeys(f *testing.F) {
-	for _, seed := range []string{"cat", "", "a/b", "a b", "a%20b", "a\x00", "k\u00f6", "A-z_0.9~:@+=,|", "cat\n", "\u0085"} {
+	for _, seed := range []string{
+		"cat", "", "a/b", "a b", "a%20b", "a\x00", "k\u00f6", "A-z_0.9~:@+=,|", "cat\n",
+		"\x1f", "\x7f", "\u0085", "\u009f", "\u00a0", "\u2028", "\ufffd", "\xff", strings.Repeat("€", 85), strings.Repeat("é", 128),
+	} {
 		f.Add(seed, seed)
 	}
 	validator, err := protovalidate.New()
@@ -48,6 +54,11 @@ func FuzzRulesOfIDsAndKeys(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Fuzz(func(t *testing.T, id, key string) {
+		if !utf8.ValidString(id) { // every decoder rejects such a request before it is validated
+			require.False(t, storage.VideoID(id).Valid())
+			return
+		}
+		require.Equal(t, id != "" && len(id) <= 255 && !strings.ContainsFunc(id, unicode.IsControl), storage.VideoID(id).Valid())
 		set := &likewisev1.SetReactionRequest{VideoId: id, Reaction: likewisev1.Reaction_LIKE}
 		require.Equal(t, storage.VideoID(id).Valid(), validator.Validate(set) == nil, "video_id")
 		vote := &likewisev1.CastVoteRequest{ContentId: id, Action: "like"}
@@ -56,21 +67,5 @@ func FuzzRulesOfIDsAndKeys(f *testing.F) {
 		require.Equal(t, storage.VideoID(id).Valid(), validator.Validate(batch) == nil, "video_ids")
 		named := &likewisev1.DeleteReactionRequest{VideoId: "cat", IdempotencyKey: key}
 		require.Equal(t, ValidIdempotencyKey(key), validator.Validate(named) == nil, "idempotency_key")
-	})
-}
-
-func FuzzValidID(f *testing.F) {
-	f.Add("A-z.0_9~:@+=,|")
-	f.Add("a/b")
-	f.Add("a\x00")
-	f.Fuzz(func(t *testing.T, id string) {
-		if !storage.VideoID(id).Valid() {
-			return
-		}
-		require.LessOrEqual(t, len(id), 128)
-		for _, r := range id {
-			require.Greater(t, r, ' ')
-			require.NotContains(t, `/\%?#&"'<>`, string(r))
-		}
 	})
 }
