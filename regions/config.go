@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/proto/likewise/v1/likewisev1connect"
 	"likewise/regions/auth"
 	"likewise/regions/internal/api"
@@ -69,6 +70,8 @@ type Config struct {
 	Auth auth.Config
 	// PrivateCounts makes the node reject count reads that carry no authentication token.
 	PrivateCounts bool
+	// Dislikes says whether users may dislike, and which callers get the number of dislikes. Default: public.
+	Dislikes likewisev1.DislikeMode
 
 	// TrustedProxies lists the networks of the proxies whose X-Forwarded-For header the node trusts. If it is nil, the
 	// node limits no reads by address. It limits visitors' new tokens, writes and erasures by the connection's address.
@@ -95,6 +98,7 @@ type Config struct {
 
 func (c Config) withDefaults() Config {
 	c.Listen = cmp.Or(c.Listen, "127.0.0.1:8080")
+	c.Dislikes = cmp.Or(c.Dislikes, likewisev1.DislikeMode_DISLIKES_PUBLIC)
 	c.Deadline = cmp.Or(c.Deadline, 5*time.Second)
 	c.MaxDeadline = cmp.Or(c.MaxDeadline, 30*time.Second)
 	c.IdleTimeout = cmp.Or(c.IdleTimeout, 11*time.Minute)

@@ -111,7 +111,7 @@ func (s *AdminService) VerifyVideo(ctx context.Context, req *likewisev1.VerifyVi
 		resp.Drifts = append(resp.Drifts, driftToProto(drift))
 	}
 	if shown, err := s.cfg.Counts.Get(ctx, report.Video, countcache.Freshness{}); err == nil {
-		resp.Shown = countsToProto(shown)
+		resp.Shown = countsToProto(shown, showDislikes)
 	}
 	return resp, nil
 }

@@ -47,9 +47,10 @@ func (s *ReactionService) BatchGetCounts(ctx context.Context, req *likewisev1.Ba
 	}
 	itemErrors := s.cfg.Observer.ItemErrors(likewisev1connect.ReactionServiceBatchGetCountsProcedure)
 	defer itemErrors.Report()
+	v := s.visibilityFor(ctx)
 	if req.GetOwnReaction() {
-		outcomes, err := s.batchWithOwnReaction(ctx, req.GetVideoIds(), freshness, itemErrors)
-		return &likewisev1.BatchGetCountsResponse{Outcomes: outcomes}, err
+		outcomes, err := s.batchWithOwnReaction(ctx, req.GetVideoIds(), freshness, v, itemErrors)
+		return &likewisev1.BatchGetCountsResponse{Outcomes: outcomes, DislikeMode: s.cfg.Dislikes}, err
 	}
 	outcomes, err := readBatch(ctx, req.GetVideoIds(),
 		func(ctx context.Context, videos []storage.VideoID) []countcache.Result {
@@ -59,18 +60,18 @@ func (s *ReactionService) BatchGetCounts(ctx context.Context, req *likewisev1.Ba
 			if failure := itemErrors.Add(ctx, read.Err); failure != nil {
 				return failedCounts(id, failure)
 			}
-			return countsOutcome(id, read.Counts)
+			return countsOutcome(id, read.Counts, v)
 		})
-	if header, ok := s.cacheableResponse(ctx, freshness); ok && err == nil {
+	if header, ok := s.cacheableResponse(ctx, freshness, v); ok && err == nil {
 		if counts, complete := countsOf(outcomes); complete {
-			allowHTTPCaching(header, s.cfg.HTTPMaxAge, counts...)
+			s.allowHTTPCaching(header, counts...)
 		}
 	}
-	return &likewisev1.BatchGetCountsResponse{Outcomes: outcomes}, err
+	return &likewisev1.BatchGetCountsResponse{Outcomes: outcomes, DislikeMode: s.cfg.Dislikes}, err
 }
 
 func (s *ReactionService) batchWithOwnReaction(
-	ctx context.Context, ids []string, freshness countcache.Freshness, itemErrors *rpc.ItemErrors,
+	ctx context.Context, ids []string, freshness countcache.Freshness, v visibility, itemErrors *rpc.ItemErrors,
 ) ([]*likewisev1.CountsOutcome, error) {
 	return readBatch(ctx, ids,
 		func(ctx context.Context, videos []storage.VideoID) []ownOutcome {
@@ -80,7 +81,7 @@ func (s *ReactionService) batchWithOwnReaction(
 			if failure := itemErrors.Add(ctx, read.Err); failure != nil {
 				return failedCounts(id, failure)
 			}
-			outcome := countsOutcome(id, read.Counts)
+			outcome := countsOutcome(id, read.Counts, v)
 			outcome.OwnReaction = stateToProto(read.own)
 			return outcome
 		})

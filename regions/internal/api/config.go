@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/zap"
 
+	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/auth"
 	"likewise/regions/internal/countcache"
 	"likewise/regions/internal/rpc"
@@ -40,6 +41,8 @@ type Config struct {
 	// TrustedProxies determines the network address of a client. If it is nil, addresses are unknown, so requests
 	// without a token are not rate-limited.
 	TrustedProxies limits.Proxies
+	// Dislikes says whether users may dislike, and which callers get the number of dislikes.
+	Dislikes likewisev1.DislikeMode
 	// HTTPMaxAge is how long an HTTP cache may serve counts. 0 forbids caching.
 	HTTPMaxAge time.Duration
 	// LoadTimeout limits each load of counts for WatchCounts streams or for a page of ListMyReactions.

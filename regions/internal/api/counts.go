@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions/auth"
@@ -24,21 +23,21 @@ func (s *ReactionService) GetCounts(ctx context.Context, req *likewisev1.GetCoun
 	if err != nil {
 		return nil, err
 	}
-	video := storage.VideoID(req.GetVideoId())
+	video, v := storage.VideoID(req.GetVideoId()), s.visibilityFor(ctx)
 	if req.GetOwnReaction() {
 		read := s.countsWithOwnReaction(ctx, []storage.VideoID{video}, freshness)[0]
 		if read.Err != nil {
 			return nil, read.Err
 		}
-		return &likewisev1.GetCountsResponse{Counts: countsToProto(read.Counts), OwnReaction: stateToProto(read.own)}, nil
+		return &likewisev1.GetCountsResponse{Counts: countsToProto(read.Counts, v), OwnReaction: stateToProto(read.own)}, nil
 	}
 	counts, err := s.cfg.Counts.Get(ctx, video, limitRefresh(ctx, freshness))
 	if err != nil {
 		return nil, err
 	}
-	resp := &likewisev1.GetCountsResponse{Counts: countsToProto(counts)}
-	if header, ok := s.cacheableResponse(ctx, freshness); ok {
-		allowHTTPCaching(header, s.cfg.HTTPMaxAge, resp.GetCounts())
+	resp := &likewisev1.GetCountsResponse{Counts: countsToProto(counts, v)}
+	if header, ok := s.cacheableResponse(ctx, freshness, v); ok {
+		s.allowHTTPCaching(header, resp.GetCounts())
 	}
 	return resp, nil
 }
@@ -80,7 +79,8 @@ func (s *ReactionService) countsWithOwnReaction(ctx context.Context, videos []st
 		}
 		o.Counts, o.own = cached[i].Counts, own[i].State
 		if fresh := own[i].Counts; fresh != nil {
-			o.Counts = countcache.Counts{Likes: fresh.Likes, Dislikes: fresh.Dislikes, AsOf: fresh.AsOf, Source: own[i].Source}
+			o.Counts.Likes, o.Counts.Dislikes = fresh.Likes, fresh.Dislikes
+			o.Counts.AsOf, o.Counts.Source = fresh.AsOf, own[i].Source
 		} else if own[i].Recent {
 			o.Err = &countcache.StaleError{Cause: countcache.ErrProjectionLag}
 		}
@@ -102,7 +102,7 @@ func (s *ReactionService) readOwn(ctx context.Context, videos []storage.VideoID,
 
 // loadCounts returns the counts or an error for each video, for WatchCounts and ListMyReactions. The parameter refresh
 // tells the cache when to reload counts that it already holds.
-func (s *ReactionService) loadCounts(ctx context.Context, videos []storage.VideoID, refresh countcache.Refresh) []*likewisev1.CountsOutcome {
+func (s *ReactionService) loadCounts(ctx context.Context, videos []storage.VideoID, refresh countcache.Refresh, v visibility) []*likewisev1.CountsOutcome {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.LoadTimeout)
 	defer cancel()
 	outcomes := make([]*likewisev1.CountsOutcome, len(videos))
@@ -110,20 +110,20 @@ func (s *ReactionService) loadCounts(ctx context.Context, videos []storage.Video
 		if read.Err != nil {
 			outcomes[i] = failedCounts(string(videos[i]), rpc.ToItemError(rpc.ToConnect(read.Err)))
 		} else {
-			outcomes[i] = countsOutcome(string(videos[i]), read.Counts)
+			outcomes[i] = countsOutcome(string(videos[i]), read.Counts, v)
 		}
 	}
 	return outcomes
 }
 
 // countsOutcome builds the four messages of a video's counts in one allocation, because a page has many videos.
-func countsOutcome(id string, counts countcache.Counts) *likewisev1.CountsOutcome {
+func countsOutcome(id string, counts countcache.Counts, v visibility) *likewisev1.CountsOutcome {
 	m := new(struct {
 		outcome likewisev1.CountsOutcome
 		oneof   likewisev1.CountsOutcome_Counts
 		counts  countsMessages
 	})
-	m.oneof.Counts = m.counts.fill(counts)
+	m.oneof.Counts = m.counts.fill(counts, v)
 	m.outcome.VideoId, m.outcome.Outcome = id, &m.oneof
 	return &m.outcome
 }
@@ -132,27 +132,8 @@ func failedCounts(id string, failure *likewisev1.ItemError) *likewisev1.CountsOu
 	return &likewisev1.CountsOutcome{VideoId: id, Outcome: &likewisev1.CountsOutcome_Error{Error: failure}}
 }
 
-func countsToProto(counts countcache.Counts) *likewisev1.Counts {
-	return new(countsMessages).fill(counts)
-}
-
-type countsMessages struct {
-	counts   likewisev1.Counts
-	asOf     timestamppb.Timestamp
-	dislikes int64
-}
-
-func (m *countsMessages) fill(counts countcache.Counts) *likewisev1.Counts {
-	m.asOf.Seconds, m.asOf.Nanos = counts.AsOf.Unix(), int32(counts.AsOf.Nanosecond()) //nolint:gosec // below 1e9
-	m.dislikes = counts.Dislikes
-	m.counts.Likes, m.counts.Dislikes, m.counts.AsOf = counts.Likes, &m.dislikes, &m.asOf
-	switch counts.Source {
-	case storage.Follower:
-		m.counts.Source = likewisev1.CountSource_FOLLOWER
-	case storage.Primary:
-		m.counts.Source = likewisev1.CountSource_PRIMARY
-	}
-	return &m.counts
+func countsToProto(counts countcache.Counts, v visibility) *likewisev1.Counts {
+	return new(countsMessages).fill(counts, v)
 }
 
 func stateToProto(state storage.State) *likewisev1.ReactionState {

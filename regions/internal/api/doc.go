@@ -8,6 +8,7 @@
 //     userdata.go, admin.go or changes.go.
 //  3. Add a row to [AccessTable] in access.go. Without a row, every call is rejected.
 //  4. For a REST path, add a route in package gateway.
+//  5. If the reply has counts, build them with countsToProto, which hides dislikes as dislikes.go decides.
 //
 // To add a limit, put its token bucket into package limits, and charge it in limits.go.
 // To add a domain error, add a row to the error table of package rpc.

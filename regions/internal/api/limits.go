@@ -73,7 +73,7 @@ func (l *callLimiter) chargeRead(ctx context.Context, call *rpc.Call) error {
 		caller, _ = l.cfg.Authenticator.Identify(ctx, call.Header) // a public read with an invalid token counts against its address
 	}
 	client := cmp.Or(clientOf(caller, call, l.cfg.TrustedProxies), string(caller.User))
-	if client == "" || hasUnlimitedReads(caller) {
+	if client == "" || isPrivileged(caller) {
 		return nil
 	}
 	misses, refreshes := l.cost(call.Request)
@@ -84,7 +84,8 @@ func (l *callLimiter) chargeRead(ctx context.Context, call *rpc.Call) error {
 	return nil
 }
 
-func hasUnlimitedReads(caller auth.Caller) bool {
+// isPrivileged reports whether a caller reads without rate limits, and sees hidden dislikes.
+func isPrivileged(caller auth.Caller) bool {
 	return caller.HasScope(auth.ScopeService) || caller.HasScope(auth.ScopeAdmin)
 }
 

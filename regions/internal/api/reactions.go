@@ -19,13 +19,15 @@ var errBadAction = &rpc.InvalidError{Field: "action", Message: "must be like, di
 // ReactionService implements likewise.v1.ReactionService. It is safe for concurrent use.
 type ReactionService struct {
 	cfg Config
-	hub *watch.Hub
+	// hubs has one hub for each visibility in use. Streams without dislikes have their own hub, which never sees a
+	// dislike and so sends no event for it.
+	hubs map[visibility]*watch.Hub
 }
 
 // NewReactionService returns a ReactionService, and registers its metrics. Its streams get updates only while Run runs.
 func NewReactionService(cfg Config) *ReactionService {
 	s := &ReactionService{cfg: cfg}
-	s.hub = s.newHub()
+	s.addHubs()
 	return s
 }
 
@@ -82,6 +84,9 @@ func (s *ReactionService) write(ctx context.Context, set storage.Set) (*likewise
 	if err != nil {
 		return nil, err
 	}
+	if set.Desired == storage.Dislike && s.cfg.Dislikes == likewisev1.DislikeMode_DISLIKES_OFF {
+		return nil, errDislikesOff
+	}
 	set.User, set.Slot = user, rpc.SlotOf(set.Video, user)
 	if set, err = withPreconditions(ctx, set); err != nil {
 		return nil, err
@@ -113,7 +118,7 @@ func (s *ReactionService) write(ctx context.Context, set storage.Set) (*likewise
 	if !withCounts {
 		cache.ApplyWrite(set.Video, result)
 	} else if counts, ok := cache.AfterWrite(ctx, set.Video, result); ok {
-		resp.Counts, resp.CountsIncludeChange = countsToProto(counts), true
+		resp.Counts, resp.CountsIncludeChange = countsToProto(counts, s.visibilityFor(ctx)), true
 	}
 	return resp, nil
 }

@@ -65,7 +65,7 @@ func (s *ReactionService) ListMyReactions(ctx context.Context, req *likewisev1.L
 		for i, r := range reactions {
 			videos[i] = storage.VideoID(r.GetVideoId())
 		}
-		for i, outcome := range s.loadCounts(ctx, videos, countcache.RefreshInBackground) {
+		for i, outcome := range s.loadCounts(ctx, videos, countcache.RefreshInBackground, s.visibilityFor(ctx)) {
 			reactions[i].Counts = outcome.GetCounts()
 		}
 	}

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"sync"
 
 	"connectrpc.com/connect"
 	"github.com/prometheus/client_golang/prometheus"
@@ -22,25 +23,44 @@ const (
 	defaultWatchStreamsPerClient = 100
 )
 
-func (s *ReactionService) newHub() *watch.Hub {
-	hub := watch.New(watch.Config{
+func (s *ReactionService) addHubs() {
+	s.hubs = map[visibility]*watch.Hub{showDislikes: s.newHub(showDislikes)}
+	if s.publicVisibility() == hideDislikes {
+		s.hubs[hideDislikes] = s.newHub(hideDislikes)
+	}
+	promauto.With(s.cfg.Registerer).NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "likewise_regions_watch_streams",
+		Help: "Open streams of live counts.",
+	}, s.openStreams)
+}
+
+func (s *ReactionService) newHub(v visibility) *watch.Hub {
+	return watch.New(watch.Config{
 		Load: func(ctx context.Context, videos []storage.VideoID) []*likewisev1.CountsOutcome {
-			return s.loadCounts(ctx, videos, countcache.RefreshAndWait)
+			return s.loadCounts(ctx, videos, countcache.RefreshAndWait, v)
 		},
 		AllowLoad: func(client string) bool { return s.cfg.Limiter.AllowRefresh(client, 1) },
 		Now:       s.cfg.Clock.Now,
 		PerNode:   cmp.Or(s.cfg.WatchStreams, defaultWatchStreams),
 		PerClient: cmp.Or(s.cfg.WatchStreamsPerClient, defaultWatchStreamsPerClient),
 	})
-	promauto.With(s.cfg.Registerer).NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "likewise_regions_watch_streams",
-		Help: "Open streams of live counts.",
-	}, hub.Watchers)
-	return hub
+}
+
+func (s *ReactionService) openStreams() (streams float64) {
+	for _, hub := range s.hubs {
+		streams += hub.Watchers()
+	}
+	return streams
 }
 
 // Run loads the counts of the watched videos for the open streams, until ctx ends.
-func (s *ReactionService) Run(ctx context.Context) { s.hub.Run(ctx) }
+func (s *ReactionService) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	for _, hub := range s.hubs {
+		wg.Go(func() { hub.Run(ctx) })
+	}
+	wg.Wait()
+}
 
 // WatchCounts streams the newest counts of videos.
 func (s *ReactionService) WatchCounts(ctx context.Context, req *likewisev1.WatchCountsRequest, stream *connect.ServerStream[likewisev1.WatchCountsResponse]) error {
@@ -57,7 +77,8 @@ func (s *ReactionService) Watch(ctx context.Context, req *likewisev1.WatchCounts
 		proto.Reset(call.Request)
 		client = s.watchClient(ctx, call)
 	}
-	return s.hub.Watch(ctx, client, videos, func(message *likewisev1.WatchCountsResponse) error { return stream.Send(message) })
+	hub := s.hubs[s.visibilityFor(ctx)]
+	return hub.Watch(ctx, client, videos, func(message *likewisev1.WatchCountsResponse) error { return stream.Send(message) })
 }
 
 // watchClient identifies the client of a stream by user id, or else by IP address, or else by connection. In the last
@@ -65,5 +86,5 @@ func (s *ReactionService) Watch(ctx context.Context, req *likewisev1.WatchCounts
 func (s *ReactionService) watchClient(ctx context.Context, call *rpc.Call) watch.Client {
 	caller, _ := auth.CallerFrom(ctx)
 	key := clientOf(caller, call, s.cfg.TrustedProxies)
-	return watch.Client{Key: cmp.Or(key, "connection "+call.RemoteAddr), LimitStreams: key != "", LimitLoads: !hasUnlimitedReads(caller)}
+	return watch.Client{Key: cmp.Or(key, "connection "+call.RemoteAddr), LimitStreams: key != "", LimitLoads: !isPrivileged(caller)}
 }

@@ -32,6 +32,8 @@ type Counts struct {
 	AsOf time.Time
 	// Source is where the counts were read.
 	Source storage.Source
+	// Disabled is true if the video rejects writes.
+	Disabled bool
 }
 
 // Result holds the counts of one video, or the error that [Cache.Get] would return for the video.

@@ -157,6 +157,7 @@ func (e *entry) advanceLocked(result storage.CountShards, freshAt time.Time) {
 	v.AsOf = later(v.AsOf, result.AsOf)
 	v.freshAt = later(v.freshAt, freshAt)
 	v.Source, v.state = result.Source, result.Video
+	v.Disabled = result.Video == storage.VideoDisabled
 	for _, l := range e.loads {
 		if l != nil {
 			l.overlapped = true

@@ -43,8 +43,8 @@ func (c *Cache) AfterWrite(ctx context.Context, video storage.VideoID, write sto
 	case write.Counts != nil:
 		// With asynchronous counting, the write's result carries the counts. Report an AsOf no later than the cached
 		// AsOf. Otherwise the client's next read from this cache could show an earlier AsOf than this reply.
-		own := write.Counts
-		return Counts{Likes: own.Likes, Dislikes: own.Dislikes, AsOf: earlier(own.AsOf, r.view.AsOf), Source: storage.Primary}, true
+		own, asOf := write.Counts, earlier(write.Counts.AsOf, r.view.AsOf)
+		return Counts{Likes: own.Likes, Dislikes: own.Dislikes, AsOf: asOf, Source: storage.Primary, Disabled: r.view.Disabled}, true
 	default:
 		return r.view.Counts, true
 	}

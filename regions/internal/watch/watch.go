@@ -202,7 +202,8 @@ func (t *topic) publish(old *value, outcome *likewisev1.CountsOutcome, now time.
 	}
 	next := &value{outcome, old.revision, old.changedAt}
 	switch was, is := old.outcome.GetCounts(), outcome.GetCounts(); {
-	case is.GetLikes() != was.GetLikes(), is.GetDislikes() != was.GetDislikes(), outcome.GetError().GetCode() != old.outcome.GetError().GetCode():
+	case is.GetLikes() != was.GetLikes(), is.GetDislikes() != was.GetDislikes(), is.GetDisabled() != was.GetDisabled(),
+		outcome.GetError().GetCode() != old.outcome.GetError().GetCode():
 		next.revision, next.changedAt = old.revision+1, now
 	case is.GetAsOf().AsTime().After(old.changedAt) && !was.GetAsOf().AsTime().After(old.changedAt):
 		next.revision++

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"likewise/cmd/likewise/internal/cli"
+	likewisev1 "likewise/proto/likewise/v1"
 	"likewise/regions"
 	"likewise/regions/auth"
 	"likewise/regions/limits"
@@ -75,6 +76,7 @@ func (c *Serve) serverConfig() (regions.Config, error) {
 		Auth:          c.authConfig(),
 		ReportHops:    c.IndexPage != "",
 		PrivateCounts: c.PrivateCounts,
+		Dislikes:      likewisev1.DislikeMode(likewisev1.DislikeMode_value["DISLIKES_"+strings.ToUpper(c.Dislikes)]),
 		Deadline:      c.Deadline,
 		MaxDeadline:   c.MaxDeadline,
 		IdleTimeout:   c.IdleTimeout,

@@ -56,6 +56,7 @@ type Serve struct {
 	JWTAlgorithms   []string      `name:"jwt-algorithms" placeholder:"ALG" group:"Tokens:" help:"Accept only these signature algorithms. Default: HS256 with a secret; RS256, ES256 and EdDSA with a key set."`
 	JWTLeeway       time.Duration `name:"jwt-leeway" default:"30s" placeholder:"DURATION" group:"Tokens:" help:"Tolerate this difference between the clocks of the node and the token's issuer."`
 	PrivateCounts   bool          `group:"Tokens:" help:"Require a token to read counts."`
+	Dislikes        string        `default:"public" enum:"public,hidden,off" placeholder:"MODE" group:"Tokens:" help:"Make dislikes public, hidden (only the service and admin scopes get their number) or off (hidden, and new ones are refused)."`
 	DevSecretPublic bool          `group:"Tokens:" help:"Allow --dev-secret beyond loopback. Every client can then act as any user or administrator."`
 
 	GossipListen    string        `placeholder:"ADDR" group:"Cluster:" help:"Gossip at this IP:port, by TCP and UDP. Default with --join: 0.0.0.0:7946."`
