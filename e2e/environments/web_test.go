@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -59,6 +60,19 @@ func TestButtonInChromium(t *testing.T) {
 				public.Addr(), private.Addr(), stale.Addr(), hidden.Addr(), off.Addr(), claim.Addr())
 		})
 	}
+}
+
+// R61: the like button must pass the browser tests in example/firefox.mjs.
+func TestButtonInFirefox(t *testing.T) {
+	t.Parallel()
+	site, err := loopback.FreeAddr(t.Context(), loopback.Shared)
+	require.NoError(t, err)
+	n := startNode(t, cluster.Config{Args: []string{"--visitors", "--cors-origins", "loopback"}})
+	firefox, err := exec.LookPath("firefox-esr")
+	if err != nil {
+		firefox = lookPath(t, "firefox")
+	}
+	runScenarios(t, "firefox.mjs", firefox, site, n.Addr())
 }
 
 // runScenarios runs a file of browser tests. args holds the file's name and then its arguments.
