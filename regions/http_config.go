@@ -4,15 +4,16 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net/url"
-	"strings"
 	"time"
+
+	"likewise/regions/internal/gateway"
 )
 
 // HTTPConfig configures CORS, the Host check, HTTP caching and TLS on the users' and the operators' listener.
 type HTTPConfig struct {
 	// CORSOrigins lists the origins whose pages may call from a browser, each as scheme://host or
-	// scheme://host:port. There is no wildcard. An empty list allows no other origin.
+	// scheme://host:port. A host may start with the label "*", which matches one label.
+	// The entry "loopback" matches every loopback origin. An empty list allows no other origin.
 	CORSOrigins []string
 
 	// AllowedHosts lists the names that a request's Host header may have, besides localhost and IP addresses.
@@ -37,10 +38,8 @@ type HTTPConfig struct {
 
 func (c HTTPConfig) validate() error {
 	var errs []error
-	for _, origin := range c.CORSOrigins {
-		if err := validateOrigin(origin); err != nil {
-			errs = append(errs, fmt.Errorf("--cors-origins: %w", err))
-		}
+	if err := gateway.Origins(c.CORSOrigins).Validate(); err != nil {
+		errs = append(errs, fmt.Errorf("--cors-origins: %w", err))
 	}
 	for _, name := range c.AllowedHosts {
 		if err := validateHostName(name); err != nil {
@@ -52,23 +51,6 @@ func (c HTTPConfig) validate() error {
 	}
 	_, err := c.tlsConfig()
 	return errors.Join(append(errs, err)...)
-}
-
-// validateOrigin accepts only the exact form that a browser sends in the Origin header.
-// An origin in any other form would never match a request.
-func validateOrigin(origin string) error {
-	u, err := url.Parse(origin)
-	defaultPort := map[string]string{"http": "80", "https": "443"}
-	switch {
-	case strings.Contains(origin, "*"):
-		return errors.New("a wildcard would let any page act for its visitors: list the origins")
-	case err != nil, defaultPort[u.Scheme] == "", u.Hostname() == "", strings.HasSuffix(u.Host, ":"), origin != strings.ToLower(u.Scheme+"://"+u.Host):
-		return fmt.Errorf("want https://host or https://host:port, in lower case, with no path, have %q", origin)
-	case u.Port() == defaultPort[u.Scheme]:
-		return fmt.Errorf("leave out the scheme's own port, as browsers do, have %q", origin)
-	default:
-		return nil
-	}
 }
 
 // tlsConfig returns nil if the node serves plaintext.

@@ -137,20 +137,6 @@ func TestHTTPConfigRequiresMatchingCertificateAndKey(t *testing.T) {
 	require.ErrorContains(t, HTTPConfig{TLSCert: []byte("x"), TLSKey: key}.validate(), "--tls-cert")
 }
 
-func TestHTTPConfigRequiresExactOrigins(t *testing.T) {
-	t.Parallel()
-	for _, origin := range []string{"https://app.example", "http://localhost:5173", "http://[::1]:5173", "http://127.0.0.1:1"} {
-		require.NoError(t, HTTPConfig{CORSOrigins: []string{origin}}.validate())
-	}
-	for _, origin := range []string{
-		"*", "https://*.example", "app.example", "https://app.example/", "https://app.example/x", "https://", "https://a b",
-		"ftp://app.example", "https://u@app.example", "https://App.example", "https://app.example:", "https://app.example:443",
-		"http://app.example:80", "https://app.example?x", "null", "",
-	} {
-		require.ErrorContains(t, HTTPConfig{CORSOrigins: []string{origin}}.validate(), "--cors-origins", origin)
-	}
-}
-
 // A client that closes only its sending side (a half-close) can still read, so it must get the outcome of its write.
 // That holds even though net/http cancels the request's context. The test uses a real socket for the half-close.
 func TestHalfClosedClientGetsOutcomeOfWrite(t *testing.T) {

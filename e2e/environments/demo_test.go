@@ -182,6 +182,16 @@ func TestDemoStopsAfterDurationAndPrintsOnlyJSON(t *testing.T) {
 	s.requireEmpty(t)
 }
 
+// R61
+func TestDemoGivesVisitorTokensOnlyToLoopbackOrigins(t *testing.T) {
+	t.Parallel()
+	d := startDemo(t, "--rate", "20", "--regions", "eu", "--nodes", "1")
+	url := d.printed(t, `serves at (http://[^,]+),`) + "/v1/visitors"
+	require.Contains(t, run(t, "curl", "-s", "-X", "POST", "-H", "Origin: http://localhost:5173", url), `{"token":`)
+	require.Contains(t, run(t, "curl", "-s", "-X", "POST", "-H", "Origin: https://evil.example", url), "not in --cors-origins")
+	d.interrupt(t)
+}
+
 // Client and admin commands must find a running demo without connection flags.
 // "verify" must detect a count that the test corrupts, and "reconcile" must repair the count.
 func TestDemoWorksWithClientAndAdminCommands(t *testing.T) {

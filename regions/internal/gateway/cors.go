@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"net/http"
-	"slices"
 	"sync"
 
 	connectcors "connectrpc.com/cors"
@@ -11,9 +10,9 @@ import (
 )
 
 const (
-	// preflightSeconds is how long a browser may cache the answer to a CORS preflight request. Two hours
-	// is Chromium's maximum.
-	preflightSeconds = 7200
+	// preflightSeconds is how long a browser may cache the answer to a CORS preflight request. One day
+	// is Firefox's maximum. Chromium shortens the time to two hours.
+	preflightSeconds = 86400
 	// maxLoggedOrigins is how many different refused CORS origins are remembered and logged. Further
 	// origins are not logged.
 	maxLoggedOrigins = 100
@@ -21,14 +20,14 @@ const (
 
 // allowOrigins lets web pages of the given origins call next, with any request header. It allows no
 // cookies, because the token is in the Authorization header. It logs each refused origin once.
-func allowOrigins(origins []string, log *zap.Logger, next http.Handler) http.Handler {
-	if len(origins) > 0 { // the library reads an empty list as "all origins"
+func allowOrigins(origins Origins, log *zap.Logger, next http.Handler) http.Handler {
+	if len(origins) > 0 {
 		next = cors.New(cors.Options{
-			AllowedOrigins: origins,
-			AllowedMethods: append(connectcors.AllowedMethods(), http.MethodPut, http.MethodDelete, http.MethodHead),
-			AllowedHeaders: []string{"*"},
-			ExposedHeaders: append(connectcors.ExposedHeaders(), "ETag", "Retry-After", "WWW-Authenticate"),
-			MaxAge:         preflightSeconds,
+			AllowOriginFunc: origins.allows,
+			AllowedMethods:  append(connectcors.AllowedMethods(), http.MethodPut, http.MethodDelete, http.MethodHead),
+			AllowedHeaders:  []string{"*"},
+			ExposedHeaders:  append(connectcors.ExposedHeaders(), "ETag", "Retry-After", "WWW-Authenticate"),
+			MaxAge:          preflightSeconds,
 		}).Handler(next)
 	}
 	refused := &originLog{log: log, logged: map[string]bool{}}
@@ -38,7 +37,7 @@ func allowOrigins(origins []string, log *zap.Logger, next http.Handler) http.Han
 		origin := r.Header.Get("Origin")
 		crossOrigin := origin != "" && (r.Method == http.MethodOptions || r.Method == http.MethodGet)
 		next.ServeHTTP(w, r)
-		if crossOrigin && w.Header().Get("Access-Control-Allow-Origin") == "" && !slices.Contains(origins, origin) {
+		if crossOrigin && w.Header().Get("Access-Control-Allow-Origin") == "" && !origins.allows(origin) {
 			refused.once(origin)
 		}
 	})

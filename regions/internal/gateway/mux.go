@@ -48,8 +48,8 @@ type Config struct {
 	// Log is required.
 	Log *zap.Logger
 
-	// CORSOrigins lists the origins whose web pages may call the API, each as scheme://host[:port].
-	CORSOrigins []string
+	// CORSOrigins lists the origins whose web pages may call the API.
+	CORSOrigins Origins
 	// PublicCounts lets web pages of every origin read the stream of counts.
 	PublicCounts bool
 	// IssueVisitorToken returns a new or renewed token for an anonymous user. Nil disables POST /v1/visitors.

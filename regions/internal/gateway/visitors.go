@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"slices"
 
 	"likewise/regions/auth"
 	"likewise/regions/internal/rpc"
@@ -24,7 +23,7 @@ func visitorsHandler(cfg Config) http.Handler {
 			err = methodNotAllowed(x, http.MethodPost)
 		case cfg.IssueVisitorToken == nil:
 			err = rpc.NewError(problemNotServed, "visitors are off: start the node with --visitors")
-		case !slices.Contains(cfg.CORSOrigins, r.Header.Get("Origin")) && sameOrigin.Check(r) != nil:
+		case !cfg.CORSOrigins.allows(r.Header.Get("Origin")) && sameOrigin.Check(r) != nil:
 			err = &auth.PermissionDeniedError{Message: "this origin is not in --cors-origins"}
 		default:
 			err = cfg.Observer.Observe(r.Context(), &x.call, func(context.Context, *rpc.Call) error {

@@ -205,8 +205,6 @@ func (c *Serve) checkDevSecret() error {
 		return cli.FlagErrorf("jwt-secret", "is the publicly known development secret: do not combine it with a key set")
 	case strings.TrimSpace(c.JWTSecondSecret) == cli.DevSecret:
 		return cli.FlagErrorf("jwt-second-secret", "is the publicly known development secret, so any client could sign tokens: remove it")
-	case c.DevSecret && c.Visitors:
-		return cli.FlagErrorf("visitors", "needs --jwt-secret, equal on all nodes")
 	default:
 		return nil
 	}

@@ -17,7 +17,7 @@ type Serve struct {
 	JWTSecret   string   `name:"jwt-secret" placeholder:"SECRET" help:"Verify tokens with this secret of 32 bytes or more."`
 	DevSecret   bool     `help:"Use the public development secret, on loopback."`
 	Visitors    bool     `help:"Give tokens to browsers without an account."`
-	CORSOrigins []string `name:"cors-origins" placeholder:"ORIGIN" help:"Allow calls from web pages of these origins."`
+	CORSOrigins []string `name:"cors-origins" placeholder:"ORIGIN" help:"Allow calls from pages of these origins, such as https://*.example.app, or \"loopback\". Never put * before a shared hosting domain, such as vercel.app."`
 	Region      string   `placeholder:"NAME" help:"Run in this region. Required with --join. Default: the database's region, or \"local\"."`
 	Join        []string `placeholder:"ADDR" help:"Form a cluster with the nodes at these gossip addresses."`
 

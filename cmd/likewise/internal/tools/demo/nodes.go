@@ -50,10 +50,10 @@ func (e *environment) startNodes(ctx context.Context) error {
 		Progress:       e.logLine,
 		Args: []string{
 			"--index-page", indexPage,
+			"--cors-origins", "loopback", "--visitors", // a developer can try the button on any local site, also without logins
 			"--read-connections", "3", // all nodes share one machine with the database
 			"--tombstone-lifetime", "8760h", // the final check compares the versions of undone reactions
 		},
-		Env: []string{"LIKEWISE_CORS_ORIGINS=http://127.0.0.1:3000,http://localhost:3000"}, // for deploy/example
 	}
 	if e.flags.Counting != nil {
 		config.Counting = *e.flags.Counting
