@@ -69,9 +69,12 @@ func readOpenAPI(tb testing.TB) *openapiDocument {
 	return doc
 }
 
-// operations returns all operations in a fixed order, with sample ids in their paths.
+// operations returns the operations of all RPCs in a fixed order, with sample ids in their paths.
 func (doc *openapiDocument) operations() (ops []openapiOperation) {
 	for template, item := range doc.Paths {
+		if template == "/v1/visitors" { // no RPC serves this path
+			continue
+		}
 		for method, op := range item {
 			op.method, op.path = strings.ToUpper(method), strings.NewReplacer("{videoId}", "cat", "{userId}", "bob").Replace(template)
 			ops = append(ops, op)

@@ -34,7 +34,7 @@ var sampleBodies = map[string]string{
 func TestOpenAPIDocumentMatchesResponses(t *testing.T) {
 	t.Parallel()
 	doc := readOpenAPI(t)
-	require.Len(t, doc.Paths, 12)
+	require.Len(t, doc.Paths, 13)
 	for _, op := range doc.operations() {
 		service, name, _ := strings.Cut(op.OperationID, "_")
 		t.Run(name, func(t *testing.T) {

@@ -48,5 +48,10 @@ func TestVisitorTokensWorkAndAreRateLimitedPerClientNetwork(t *testing.T) {
 		require.Equal(t, http.StatusOK, n.rest(t, otherNetwork).Status)
 		otherNetwork.Header["Origin"] = "https://other.example"
 		requireProblem(t, n.rest(t, otherNetwork), http.StatusForbidden, "permission-denied")
+
+		doc := readOpenAPI(t)
+		for _, got := range []answer{n.rest(t, renewal), n.rest(t, otherNetwork), off.rest(t, renewal), refused} {
+			doc.requireDocumented(t, doc.Paths["/v1/visitors"]["post"], got)
+		}
 	})
 }

@@ -732,6 +732,44 @@ paths:
                     $ref: '#/components/responses/DeadlineExceeded'
             tags:
                 - AdminService
+    /v1/visitors:
+        post:
+            description: Returns a token for a new visitor, which is a browser without an account. If the request has a visitor's token, the new token keeps that visitor's id.
+            operationId: IssueVisitorToken
+            responses:
+                "200":
+                    content:
+                        application/json:
+                            schema:
+                                properties:
+                                    token:
+                                        description: A bearer token that is valid for a year.
+                                        type: string
+                                required:
+                                    - token
+                                type: object
+                    description: OK
+                "401":
+                    $ref: '#/components/responses/Unauthenticated'
+                "403":
+                    content:
+                        application/problem+json:
+                            schema:
+                                $ref: '#/components/schemas/Problem'
+                    description: urn:likewise:problem:permission-denied. The node refuses the request's origin, proxy or token. The member detail names the cause.
+                "404":
+                    content:
+                        application/problem+json:
+                            schema:
+                                $ref: '#/components/schemas/Problem'
+                    description: urn:likewise:problem:not-found. The node runs without --visitors.
+                "429":
+                    $ref: '#/components/responses/Overloaded'
+            security:
+                - {}
+                - token: []
+            tags:
+                - ReactionService
     /v1/votes:
         post:
             description: CastVote is equivalent to SetReaction. Its request has the fields content_id and action in place of video_id and reaction.

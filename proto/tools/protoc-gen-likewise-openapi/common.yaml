@@ -1,5 +1,5 @@
-# The parts of the OpenAPI document that the .proto files cannot express: the introduction,
-# the headers and the errors. The generator merges this file into the document.
+# The parts of the OpenAPI document that the .proto files cannot express: the introduction, the headers,
+# the errors and the path that has no RPC. The generator merges this file into the document.
 openapi: 3.0.3
 info:
   title: Likewise
@@ -26,7 +26,33 @@ tags:
     description: For operators. A node serves it only on its --ops-listen address.
   - name: ChangeService
     description: Lets other systems follow every change. A node serves it only on its --ops-listen address.
-paths: {}
+paths:
+  /v1/visitors:
+    post:
+      operationId: IssueVisitorToken
+      tags: [ReactionService]
+      description: Returns a token for a new visitor, which is a browser without an account. If the request has a visitor's token, the new token keeps that visitor's id.
+      security: [{}, {token: []}]
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [token]
+                properties:
+                  token: {type: string, description: A bearer token that is valid for a year.}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403':
+          description: "urn:likewise:problem:permission-denied. The node refuses the request's origin, proxy or token. The member detail names the cause."
+          content: &problem
+            application/problem+json:
+              schema: {$ref: '#/components/schemas/Problem'}
+        '404':
+          description: "urn:likewise:problem:not-found. The node runs without --visitors."
+          content: *problem
+        '429': {$ref: '#/components/responses/Overloaded'}
 components:
   securitySchemes:
     token:
@@ -81,9 +107,7 @@ components:
         ETag: {required: true, schema: {type: string}}
     InvalidRequest:
       description: "urn:likewise:problem:invalid-request. The request is invalid. The member violations, if present, names the invalid fields."
-      content: &problem
-        application/problem+json:
-          schema: {$ref: '#/components/schemas/Problem'}
+      content: *problem
     Unauthenticated:
       description: "urn:likewise:problem:unauthenticated. The token is missing, invalid or expired."
       headers:

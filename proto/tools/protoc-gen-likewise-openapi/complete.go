@@ -51,6 +51,9 @@ func complete(doc *openapi3.T, files []*protogen.File) error {
 			}
 		}
 	}
+	for path, item := range common.Paths.Map() {
+		doc.Paths.Set(path, item)
+	}
 	return nil
 }
 
