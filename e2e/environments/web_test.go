@@ -45,7 +45,7 @@ func TestButtonInChromium(t *testing.T) {
 	public := start("--visitors")
 	private := start("--private-counts", "--limit-keys", "1")
 	stale := start("--counts-refresh", "5m", "--counts-max-age", "10m", "--counts-max-stale", "10m")
-	hidden, off := start("--visitors"), start("--visitors")
+	hidden, off := start("--visitors", "--dislikes", "hidden"), start("--visitors", "--dislikes", "off")
 	claim := start("--jwt-user-claim", "oid")
 	storagetest.Exec(t, storagetest.Conn(t, databaseURL), `
 		INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)
