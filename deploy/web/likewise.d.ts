@@ -67,15 +67,47 @@ export interface Settings extends Partial<Options> {
   labels?: Partial<Record<'label' | 'like-label' | 'dislike-label' | 'retry-label' | 'error-label', string>>;
 }
 
-/** Sets the defaults of all buttons of the page, before or after the buttons exist. `url` is the site's node. */
+/**
+ * Changes the given settings for all buttons of the page, before or after the buttons exist.
+ * `url` is the site's node: no other `api-url` gets a token. With `token` or `tokenUrl`, buttons ignore their token attributes.
+ */
 export function configure(settings: Settings): void;
 
 /** Calls `Client.refresh` for all buttons. */
 export function refresh(): void;
 
 export class LikeButton extends HTMLElement {
-  /** Shared by all buttons with the same settings. Undefined without a video-id, or outside a document. */
+  /** Shared by all buttons with the same settings. Undefined without a video, or outside a document. */
   readonly client: Client | undefined;
+  /** The view that the button shows. Undefined until the button first comes near the viewport. */
+  readonly view: View | undefined;
+}
+
+export type ReactedEvent = CustomEvent<{ videoId: string; reaction: Reaction; error?: Error }>;
+
+/** The attributes of <like-button> in JSX. */
+export interface LikeButtonAttributes extends NonNullable<Settings['labels']> {
+  'video-id'?: string;
+  'page'?: boolean;
+  'api-url'?: string;
+  'token-url'?: string;
+  'token'?: string;
+  'visitors'?: boolean;
+  'disabled'?: boolean;
+  'readonly'?: boolean;
+  'like-only'?: boolean;
+  'bare'?: boolean;
+  /** Shown until live counts arrive. */
+  'likes'?: number | string;
+  'dislikes'?: number | string;
+  /** Only for a button without a video. */
+  'reaction'?: Reaction;
+  'state'?: View['state'];
+  /** React 18 needs `class` in place of `className`. */
+  'class'?: string;
+  /** React 18 needs `addEventListener` in place of these two. */
+  'onreaction'?: (event: CustomEvent<Reaction>) => void;
+  'onreacted'?: (event: ReactedEvent) => void;
 }
 
 declare global {
@@ -84,6 +116,15 @@ declare global {
   }
   interface GlobalEventHandlersEventMap {
     reaction: CustomEvent<Reaction>;
-    reacted: CustomEvent<{ videoId: string; reaction: Reaction; error?: Error }>;
+    reacted: ReactedEvent;
+  }
+}
+
+declare module 'react' {
+  namespace JSX {
+    interface IntrinsicElements {
+      // The button also takes the properties of a <span>. The keyof lets this file compile without React's types.
+      'like-button': LikeButtonAttributes & IntrinsicElements['span' & keyof IntrinsicElements];
+    }
   }
 }

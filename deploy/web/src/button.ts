@@ -1,10 +1,11 @@
-// <like-button> draws its own attributes. With a video-id, it copies the video's view into these attributes.
+// <like-button> draws the view of its video. Without a video, it draws its attributes.
+// It never changes its own attributes, because React compares them with the server's HTML.
 import type * as types from '../likewise';
-import { Client } from './client';
-import { css, html } from './template';
-import { fetchToken } from './tokens';
+import type { Client } from './client';
+import { formatCount, languageOf, optional, pageId, watchPage } from './page';
+import { clientFor, hasFlag, refresh, settings } from './settings';
+import { addStyles, createGroup, kinds, setAttributes, setText } from './template';
 
-const settings = ['video-id', 'api-url', 'token-url', 'token', 'visitors'];
 const labels = {
   'label': 'Reactions',
   'like-label': 'Like',
@@ -12,116 +13,189 @@ const labels = {
   'retry-label': 'Try again',
   'error-label': 'Your reaction was not confirmed',
 };
-const kinds = ['like', 'dislike'] as const;
-const exact = new Intl.NumberFormat();
-const compact = new Intl.NumberFormat(undefined, { notation: 'compact', maximumFractionDigits: 1 });
+const sources = ['video-id', 'page', 'api-url', 'token-url', 'token', 'visitors'];
+const looks = ['reaction', 'state', 'likes', 'dislikes', 'bare', 'disabled', 'readonly', 'like-only', 'lang'];
+const customStates = ['ready', 'pending', 'error', 'disabled', ...kinds];
 const compactFrom = 100_000n;
-const clients = new Map<string, Client>();
-let sheet: CSSStyleSheet | undefined; // unlike <style>, a constructed sheet passes a Content-Security-Policy
+const viewportMargin = '200px'; // counts usually arrive before the reader scrolls this far
 
-function clientFor(button: Element): Client {
-  const url = button.getAttribute('api-url') ?? import.meta.url.replace(/\/[^/?]*(\?.*)?$/, '');
-  const token = button.getAttribute('token');
-  const tokenUrl = button.getAttribute('token-url') ?? '/like-token';
-  const visitors = button.hasAttribute('visitors');
-  const key = JSON.stringify([url, token, tokenUrl, visitors]);
-  if (!clients.has(key)) clients.set(key, new Client({ url, visitors, token: () => token ?? (tokenUrl && fetchToken(tokenUrl)) }));
-  return clients.get(key)!;
+/** The update function of each button that is in a document. */
+const connected = new Map<Element, (nearViewport?: boolean) => void>();
+let viewport: IntersectionObserver | undefined;
+
+function updateAll() {
+  for (const update of connected.values()) update();
+}
+
+export function configure(changes: types.Settings) {
+  Object.assign(settings, changes, { labels: { ...settings.labels, ...changes.labels } });
+  if ('token' in changes) refresh();
+  updateAll();
+}
+
+export function defineButton() {
+  viewport = optional(() => new IntersectionObserver((entries) => {
+    for (const entry of entries) connected.get(entry.target)?.(entry.isIntersecting);
+  }, { rootMargin: viewportMargin }));
+  watchPage(updateAll);
+  customElements.define('like-button', LikeButton);
 }
 
 // A server that renders pages can import this module without a DOM.
 const Base: typeof HTMLElement = globalThis.HTMLElement ?? Object;
 
+// No property has the name of an attribute. React 19 would set that property, and not the attribute.
 export class LikeButton extends Base implements types.LikeButton {
-  static observedAttributes = [...settings, ...Object.keys(labels), 'reaction', 'state', 'likes', 'dislikes', 'bare'];
+  static observedAttributes = [...sources, ...looks, ...Object.keys(labels)];
 
   client: Client | undefined;
+  #root = this.attachShadow({ mode: 'open' });
+  #states = optional(() => this.attachInternals().states);
+  #id: string | null = null;
   #video?: types.Video;
+  #view?: types.View; // stays while the button is far from the viewport
+  #reportedView?: types.View;
   #unsubscribe?: () => void;
-  #connected = false;
+  #nearViewport = false;
   #lastClick: types.Reaction = 'like';
 
   constructor() {
     super();
-    if (!sheet) (sheet = new CSSStyleSheet()).replaceSync(css);
-    const root = this.attachShadow({ mode: 'open' });
-    root.adoptedStyleSheets = [sheet];
-    root.innerHTML = html;
-    for (const kind of kinds) {
-      this.#part(kind).onclick = () => {
-        if (this.#dispatch(this.getAttribute('reaction') === kind ? 'none' : kind)) this.#video?.set(this.#lastClick);
-      };
+    addStyles(this.#root);
+    this.#root.addEventListener('click', (event) => {
+      const button = event.composedPath().find((target) => target instanceof HTMLButtonElement && this.#root.contains(target));
+      if (button) void this.#click((button as Element).id as types.Reaction | 'retry');
+    });
+    for (const type of ['pointerenter', 'pointerdown', 'focusin']) {
+      this.addEventListener(type, () => this.#state !== 'disabled' && !hasFlag(this, 'readonly') && this.client?.prepare());
     }
-    this.#part('retry').onclick = () => {
-      this.#part('like').focus(); // the retry button disappears
-      if (this.#dispatch(this.#lastClick)) this.#video?.retry();
-    };
+  }
+
+  get view() {
+    return this.#view;
   }
 
   connectedCallback() {
-    this.#connected = true;
-    this.#render();
-    this.#bind();
+    if (!connected.size) refresh(); // another user may have logged in on a route without buttons
+    connected.set(this, (nearViewport) => this.#update(nearViewport));
+    viewport?.observe(this);
+    this.#update(!viewport);
   }
 
   disconnectedCallback() {
-    this.#connected = false;
-    this.#bind();
+    connected.delete(this);
+    viewport?.unobserve(this);
+    this.#update(false);
   }
 
-  attributeChangedCallback(name: string, before: string | null, after: string | null) {
-    if (!this.#connected || before === after) return;
-    if (settings.includes(name)) this.#bind();
-    else this.#render();
+  attributeChangedCallback(_name: string, before: string | null, after: string | null) {
+    if (connected.has(this) && before !== after) this.#update();
   }
 
-  #bind() {
-    this.#unsubscribe?.();
-    this.client = this.#video = this.#unsubscribe = undefined;
-    const id = this.getAttribute('video-id');
-    if (!this.#connected || id === null) return;
-    this.setAttribute('state', 'disabled'); // stays if the id is invalid
-    this.client = clientFor(this);
-    this.#video = this.client.video(id);
-    this.#unsubscribe = this.#video.subscribe(({ reaction, state, exactCounts, error }) => {
-      this.#part('retry').title = error?.message ?? '';
-      for (const [name, value] of Object.entries({ reaction, state, likes: '', dislikes: '', ...exactCounts })) {
-        this.setAttribute(name, String(value));
-      }
+  #update(nearViewport = this.#nearViewport) {
+    this.#nearViewport = nearViewport;
+    const video = this.#findVideo();
+    if (video !== this.#video || !nearViewport) {
+      this.#unsubscribe?.();
+      this.#unsubscribe = undefined;
+    }
+    if (video !== this.#video) this.#view = undefined;
+    this.#video = video;
+    if (nearViewport) this.#unsubscribe ??= video?.subscribe((view) => this.#render(view));
+    if (connected.has(this)) this.#render();
+  }
+
+  #findVideo(): types.Video | undefined {
+    this.client = undefined;
+    this.#id = this.getAttribute('video-id') ?? (hasFlag(this, 'page') ? pageId() : null);
+    if (this.#id === null || !connected.has(this)) return;
+    try {
+      return (this.client = clientFor(this)).video(this.#id);
+    } catch (error) {
+      if (this.#nearViewport) console.warn(`likewise: ${error}`);
+    }
+  }
+
+  async #click(target: types.Reaction | 'retry') {
+    this.#update(); // the address may have changed without an event
+    if (this.#state === 'disabled') return;
+    const [video, videoId] = [this.#video, this.#id];
+    if (target === 'retry') this.#part('like').focus(); // the retry button disappears
+    else this.#lastClick = this.#reaction === target ? 'none' : target;
+    if (!this.#dispatch('reaction', this.#lastClick) || !video) return;
+    const view = await (target === 'retry' ? video.retry() : video.set(this.#lastClick));
+    if (video === this.#video) this.#render(video.view); // a button far from the viewport has no subscription
+    if (view === this.#reportedView) return; // fast clicks share one write
+    this.#reportedView = view;
+    this.#dispatch('reacted', { videoId, reaction: view.reaction, error: view.error });
+  }
+
+  /** Returns false if a listener called preventDefault. */
+  #dispatch(type: string, detail: unknown): boolean {
+    return this.dispatchEvent(new CustomEvent(type, { detail, bubbles: true, composed: true, cancelable: type === 'reaction' }));
+  }
+
+  get #state() {
+    if (hasFlag(this, 'disabled')) return 'disabled';
+    if (this.#id === null) return this.getAttribute('state') ?? 'ready';
+    return this.#video ? (this.#view?.state ?? 'ready') : 'disabled';
+  }
+
+  get #reaction() {
+    return this.#id === null ? this.getAttribute('reaction') : this.#view?.reaction;
+  }
+
+  #render(view = this.#view) {
+    this.#view = view;
+    const readonly = hasFlag(this, 'readonly');
+    const state = readonly ? 'ready' : this.#state;
+    // After the node turns dislikes off, a user can still undo an earlier dislike.
+    const likeOnly = hasFlag(this, 'like-only') || (view?.canDislike === false && view.reaction !== 'dislike');
+    const classes = [readonly && 'readonly', likeOnly && 'like-only', hasFlag(this, 'bare') && 'bare'].filter(Boolean);
+    this.#build(readonly ? 'span' : 'button');
+    setAttributes(this.#part('group'), { 'aria-label': this.#label('label'), 'data-state': state, 'class': classes.join(' ') });
+    for (const kind of kinds) {
+      this.#renderCount(kind);
+      const pressed = this.#reaction === kind;
+      setAttributes(this.#part(kind), readonly ? { role: 'img' } : { 'aria-pressed': pressed, 'aria-disabled': state === 'disabled' });
+    }
+    setAttributes(this.#part('retry'), { title: view?.error?.message ?? '' });
+    setText(this.#part('retry'), this.#label('retry-label'));
+    setText(this.#part('status'), state === 'error' ? this.#label('error-label') : '');
+    optional(() => {
+      for (const name of customStates) this.#states![name === state || name === this.#reaction ? 'add' : 'delete'](name);
     });
   }
 
-  /** Returns false if the button is disabled, or if the page handles the click itself. */
-  #dispatch(reaction: types.Reaction): boolean {
-    if (this.getAttribute('state') === 'disabled') return false;
-    this.#lastClick = reaction;
-    return this.dispatchEvent(new CustomEvent('reaction', { detail: reaction, bubbles: true, composed: true, cancelable: true }));
+  #build(tag: 'button' | 'span') {
+    if (this.#part('like')?.localName === tag) return;
+    this.#part('group')?.remove();
+    this.#root.append(createGroup(tag));
   }
 
-  #render() {
-    const state = this.getAttribute('state');
-    this.#part('group').setAttribute('aria-label', this.#label('label'));
-    for (const kind of kinds) {
-      const button = this.#part(kind);
-      const digits = this.getAttribute(`${kind}s`) ?? '';
-      const count = /^\d+$/.test(digits) && !this.hasAttribute('bare') ? BigInt(digits) : null;
-      button.lastChild!.textContent = count === null ? '–' : (count < compactFrom ? exact : compact).format(count);
-      button.title = this.#label(`${kind}-label`) + (count === null ? '' : `: ${exact.format(count)}`);
-      button.setAttribute('aria-label', button.title);
-      button.setAttribute('aria-pressed', String(this.getAttribute('reaction') === kind));
-      button.setAttribute('aria-disabled', String(state === 'disabled'));
-    }
-    this.#part('retry').hidden = state !== 'error';
-    this.#part('retry').textContent = this.#label('retry-label');
-    const status = state === 'error' ? this.#label('error-label') : '';
-    if (this.#part('status').textContent !== status) this.#part('status').textContent = status; // screen readers announce each assignment
+  #renderCount(kind: 'like' | 'dislike') {
+    const format = (count: bigint, notation: 'standard' | 'compact') => formatCount(count, languageOf(this), notation);
+    const count = this.#count(`${kind}s`);
+    const name = this.#label(`${kind}-label`) + (count === undefined ? '' : `: ${format(count, 'standard')}`);
+    // If only the likes are known, the site hides the number of dislikes.
+    const placeholder = this.#count('likes') === undefined ? '–' : '';
+    setText(this.#part(kind).lastChild!, count === undefined ? placeholder : format(count, count < compactFrom ? 'standard' : 'compact'));
+    setAttributes(this.#part(kind), { 'title': name, 'aria-label': name });
+  }
+
+  /** Returns the live count, or the attribute's count until live counts arrive. */
+  #count(name: 'likes' | 'dislikes'): bigint | undefined {
+    if (hasFlag(this, 'bare')) return;
+    if (this.#view?.exactCounts) return this.#view.exactCounts[name];
+    const digits = this.getAttribute(name) ?? '';
+    return /^\d{1,19}$/.test(digits) ? BigInt(digits) : undefined;
   }
 
   #label(name: keyof typeof labels) {
-    return this.getAttribute(name) ?? labels[name];
+    return this.getAttribute(name) ?? settings.labels?.[name] ?? labels[name];
   }
 
   #part(id: string) {
-    return this.shadowRoot!.getElementById(id)!;
+    return this.#root.getElementById(id)!;
   }
 }

@@ -1,6 +1,7 @@
-import { LikeButton } from './button';
+import { defineButton } from './button';
 
+export { configure, LikeButton } from './button';
 export { Client } from './client';
-export { LikeButton };
+export { refresh } from './settings';
 
-if (globalThis.customElements && !customElements.get('like-button')) customElements.define('like-button', LikeButton);
+if (globalThis.customElements && !customElements.get('like-button')) defineButton();
