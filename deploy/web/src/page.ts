@@ -37,8 +37,8 @@ export function watchPage(listener: () => void) {
 
 /** Returns the nearest lang attribute, also from outside a shadow tree. */
 export function languageOf(element: Element): string {
-  const { host } = element.getRootNode() as ShadowRoot;
-  return element.closest('[lang]')?.getAttribute('lang') ?? (host instanceof Element ? languageOf(host) : '');
+  const root = element.getRootNode();
+  return element.closest('[lang]')?.getAttribute('lang') ?? (root instanceof ShadowRoot ? languageOf(root.host) : '');
 }
 
 const formats = new Map<string, Intl.NumberFormat | undefined>();

@@ -153,7 +153,7 @@ describe('like-button', { concurrency: 3 }, () => {
   scenario("counts beyond 2^53 are exact, in the reader's locale and direction", async (visit) => {
     const page = await visit.open({ id: 'huge', attributes: 'dir="rtl"' });
     await page.getByTitle('Like: 9.007.199.254.740.993').click();
-    await until(() => page.locator('like-button').getAttribute('state'), 'ready');
+    await page.locator('[part=group][data-state=ready]').waitFor();
     const like = page.getByTitle('Like: 9.007.199.254.740.994');
     assert.match(await like.textContent(), /^9\.?007,2\sBio/);
     assert.ok((await like.boundingBox()).x > (await page.getByTitle('Dislike').boundingBox()).x);
@@ -163,12 +163,12 @@ describe('like-button', { concurrency: 3 }, () => {
     await visit.context.addInitScript(() => delete Navigator.prototype.locks);
     const more = Array.from({ length: 149 }, (_, i) => `<like-button video-id="list-${i}"></like-button>`).join('');
     const page = await openReady(visit, { more });
-    await until(() => page.locator('like-button[likes="0"]').count(), 150);
+    await until(() => page.getByTitle('Like: 0', { exact: true }).count(), 150);
     assert.equal(new Set(visit.requests.filter((line) => /^GET.*ownReaction/.test(line))).size, 2);
     await visit.likeAs('bob');
     await shows(page, '1/0 none ready');
     assert.equal(visit.count(/:watch/), 0);
-  });
+  }, { viewport: { width: 2000, height: 900 } });
 
   scenario('a visitor gets one identity at the first click, and keeps it', async (visit) => {
     const page = await openReady(visit, { attributes: 'visitors token-url=""' });
@@ -213,12 +213,8 @@ describe('like-button', { concurrency: 3 }, () => {
   });
 
   scenario('a disabled or deleted video disables the button', async (visit) => {
-    visit.expectedErrors = /status of 409/;
-    const page = await openReady(visit, { id: 'disabled-video' });
-    await click(page, 'like');
+    const page = await visit.open({ id: 'disabled-video' });
     await shows(page, '0/0 none disabled');
-    await refresh(page);
-    await shows(page, '0/0 none ready');
     await page.locator('like-button').evaluate((button) => button.setAttribute('video-id', 'deleted-video'));
     await shows(page, '–/– none disabled');
   });

@@ -43,13 +43,19 @@ for (const origin of [listed, unlisted]) {
 // recordStates runs in the page. It records each state of the first button as "likes/dislikes reaction state".
 function recordStates() {
   window.states = [];
-  new MutationObserver(() => {
-    const button = document.querySelector('like-button[state]');
-    if (!button) return;
-    const counts = [...button.shadowRoot.querySelectorAll('b')].map((count) => count.textContent).join('/');
-    const pressed = button.shadowRoot.querySelector('[aria-pressed=true]')?.id ?? 'none';
-    states.push(`${counts} ${pressed} ${button.getAttribute('state')}`);
-  }).observe(document, { subtree: true, attributes: true });
+  const observer = new MutationObserver(() => {
+    const group = document.querySelector('like-button')?.shadowRoot?.getElementById('group');
+    if (!group) return;
+    const counts = [...group.querySelectorAll('b')].map((count) => count.textContent).join('/');
+    states.push(`${counts} ${group.querySelector('[aria-pressed=true]')?.id ?? 'none'} ${group.dataset.state}`);
+  });
+  observer.observe(document, { subtree: true, childList: true });
+  const { attachShadow } = Element.prototype;
+  Element.prototype.attachShadow = function (options) {
+    const root = attachShadow.call(this, options);
+    observer.observe(root, { subtree: true, childList: true, attributes: true });
+    return root;
+  };
 }
 
 export const shows = (page, state) => until(() => page.evaluate(() => states.at(-1)), state);
