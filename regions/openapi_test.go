@@ -80,7 +80,8 @@ func provokeStatuses(t *testing.T, service, name string, valid restCall) (respon
 	}
 
 	n := startNode(t, "private", func(cfg *Config, _ *Deps) { cfg.PrivateCounts = true })
-	send(n, restCall{Method: valid.Method, Path: valid.Path + "?nonsense=1", Body: valid.Body})
+	route, _, _ := strings.Cut(valid.Path, "?")
+	send(n, restCall{Method: valid.Method, Path: route + "?nonsense=1", Body: valid.Body})
 	send(n, withHeader("Authorization", ""))
 	send(n, withHeader("X-Server-Timeout", "0"))
 	if valid.Body != "" {
