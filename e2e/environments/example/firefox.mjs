@@ -42,9 +42,10 @@ await once(server.listen(new URL(site).port, '127.0.0.1').unref(), 'listening');
 
 // readState runs in the page. It returns the button's state as "likes/dislikes reaction state".
 function readState() {
-  const button = document.querySelector('like-button');
-  const counts = [...(button.shadowRoot?.querySelectorAll('[part~=count]') ?? [])].map((count) => count.textContent).join('/');
-  return `${counts} ${button.shadowRoot?.querySelector('[aria-pressed=true]')?.id ?? 'none'} ${button.getAttribute('state')}`;
+  const group = document.querySelector('like-button').shadowRoot?.getElementById('group');
+  if (!group) return 'not rendered';
+  const counts = [...group.querySelectorAll('b')].map((count) => count.textContent).join('/');
+  return `${counts} ${group.querySelector('[aria-pressed=true]')?.id ?? 'none'} ${group.dataset.state}`;
 }
 
 // A Tab is a page with one button. An uncaught error in the page fails the next call of shows.
