@@ -59,7 +59,7 @@ export class Client {
   counts(ids: string[]): Promise<Map<string, Counts<number>>>;
   /** Reads the token and the user's reactions again. Call it after a login or logout without a page load. */
   refresh(): void;
-  /** Prepares a write, so that a click just before the user leaves the page reaches the node. Call it on hover and focus. */
+  /** Gets the token for a likely click, which then survives if the user leaves the page at once. Call it on hover and focus. */
   prepare(): void;
 }
 

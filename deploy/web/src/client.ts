@@ -1,9 +1,9 @@
 import type * as types from '../likewise';
-import { Api, batches } from './api';
+import { Api, batches, checkId } from './api';
 import { backoff, isTemporary, sleep } from './http';
 import { Live, type Message } from './live';
 import { Tokens } from './tokens';
-import { VideoState } from './video';
+import { toNumbers, VideoState } from './video';
 
 export class Client implements types.Client {
   #videos = new Map<string, VideoState>();
@@ -20,24 +20,54 @@ export class Client implements types.Client {
     addEventListener('focus', () => this.refresh());
     // A browser may freeze a hidden tab, so a hidden tab must not lead the stream.
     document.addEventListener('visibilitychange', () => (document.hidden ? this.#live.watch([]) : this.refresh()));
+    addEventListener('pageshow', (event) => event.persisted && this.refresh());
+    addEventListener('pagehide', () => this.#videos.forEach((video) => video.flush()));
     addEventListener('online', () => {
       this.#live.reconnect();
       this.refresh();
+      for (const video of this.#videos.values()) video.resume();
     });
   }
 
   video(id: string): types.Video {
-    // One invalid id would fail a whole batch, and the stream of all tabs.
-    if (!/^[\w.~:@+=,|-]{1,128}$/.test(id)) throw new RangeError(`video id "${id}": use 1 to 128 of A-Z a-z 0-9 - . _ ~ : @ + = , |`);
+    checkId(id);
     if (!this.#videos.has(id)) {
-      this.#videos.set(id, new VideoState(id, this.#api, () => this.#syncSoon(), (type) => this.#live.sendToOtherTabs({ type, id })));
+      this.#videos.set(id, new VideoState(id, this.#api, {
+        beforeWatch: () => this.#beforeWatch(),
+        sync: () => this.#syncSoon(),
+        announce: (type) => this.#live.sendToOtherTabs({ type, id }),
+      }));
     }
     return this.#videos.get(id)!;
   }
 
+  async counts(ids: string[]) {
+    ids.forEach(checkId);
+    const result = new Map<string, types.Counts<number>>();
+    const replies = await Promise.all(batches(ids).map((batch) => this.#api.readCountsOnce(batch)));
+    for (const { videoId, counts, error } of replies.flat()) {
+      if (counts) result.set(videoId, toNumbers(counts));
+      else if (error?.code !== 'not_found') throw new Error(`cannot read the counts of ${JSON.stringify(videoId)}: ${error?.code}`);
+    }
+    return result;
+  }
+
   refresh() {
-    this.#api.tokens.expire();
+    this.#api.tokens.refresh();
     for (const video of this.#videos.values()) video.refresh();
+  }
+
+  prepare() {
+    this.#api.tokens.prepare().catch(() => {}); // the click tries again, and reports the error
+  }
+
+  get #watched() {
+    return [...this.#videos.values()].filter((video) => video.watched);
+  }
+
+  // While the page had no buttons, another user may have logged in.
+  #beforeWatch() {
+    if (!this.#watched.length) this.#api.tokens.expire();
   }
 
   #changeUser() {
@@ -49,7 +79,7 @@ export class Client implements types.Client {
     if (message.type === 'counts') {
       for (const outcome of message.outcomes) this.#videos.get(outcome.videoId)?.receiveLive(outcome);
     } else if ('id' in message) {
-      if (!this.#api.tokens.user) this.#api.tokens.expire(); // the other tab has a token
+      if (!this.#api.tokens.current) this.#api.tokens.expire(); // the other tab has a token
       this.#videos.get(message.id)?.receiveOtherTab(message.type);
     }
   }
@@ -59,7 +89,7 @@ export class Client implements types.Client {
     this.#syncTimer ??= setTimeout(() => {
       this.#syncTimer = undefined;
       if (globalThis.document?.hidden) return;
-      const watched = [...this.#videos.values()].filter((video) => video.watched);
+      const watched = this.#watched;
       this.#live.watch(watched.map((video) => video.id));
       for (const ids of batches(watched.filter((video) => video.needsRead).map((video) => video.id))) void this.#read(ids);
     });
@@ -67,13 +97,13 @@ export class Client implements types.Client {
 
   async #read(ids: string[]) {
     let reads = ids.map((id) => ({ id, finish: this.#videos.get(id)!.beginRead() }));
-    for (let failures = 1; ; failures++) {
+    for (let failures = 1; reads.length; failures++) {
       let error: unknown;
       const outcomes = await this.#api.readOwn(reads.map((read) => read.id)).catch((reason) => void (error = reason));
       reads = reads.filter((read, i) => !read.finish(outcomes?.[i]));
       if (!isTemporary(error)) return console.warn(`likewise: cannot read reactions: ${error}`);
-      if (!reads.length) return;
-      await sleep(backoff(failures, error));
+      if (reads.length) await sleep(backoff(failures, error));
+      reads = reads.filter((read) => this.#videos.get(read.id)!.watched);
     }
   }
 }

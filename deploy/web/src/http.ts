@@ -23,8 +23,38 @@ export function backoff(failures: number, error?: unknown): number {
 
 export const sleep = (milliseconds: number) => new Promise((resolve) => setTimeout(resolve, milliseconds));
 
-// crypto.randomUUID is missing on pages without HTTPS.
-export const randomId = () => crypto.getRandomValues(new Uint32Array(4)).join('-');
+export function randomId(): string {
+  try {
+    return crypto.getRandomValues(new Uint32Array(4)).join('-'); // crypto.randomUUID is missing on pages without HTTPS
+  } catch {
+    return `${Math.random()}-${Math.random()}`;
+  }
+}
+
+/** Rejects when the signal aborts, also if the promise never settles. */
+export function abortable<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const abort = () => reject(new Error('no reply in time'));
+    if (signal.aborted) abort();
+    signal.addEventListener('abort', abort);
+    void promise.then(resolve, reject).finally(() => signal.removeEventListener('abort', abort));
+  });
+}
+
+/** Aborts the call after the request timeout, or when the outer signal aborts. */
+export async function withTimeout<T>(call: (signal: AbortSignal) => Promise<T>, outer?: AbortSignal | null): Promise<T> {
+  const controller = new AbortController();
+  const abort = () => controller.abort();
+  const timer = setTimeout(abort, requestTimeout);
+  if (outer?.aborted) abort();
+  outer?.addEventListener('abort', abort);
+  try {
+    return await abortable(call(controller.signal), controller.signal);
+  } finally {
+    clearTimeout(timer);
+    outer?.removeEventListener('abort', abort);
+  }
+}
 
 /** Like fetch, but throws a StatusError unless the status is 2xx. */
 export async function open(url: string, init: RequestInit): Promise<Response> {
@@ -36,14 +66,8 @@ export async function open(url: string, init: RequestInit): Promise<Response> {
 }
 
 /** Returns the body of the reply. */
-export async function request(url: string, init?: RequestInit): Promise<string> {
-  const controller = new AbortController();
-  const timer = setTimeout(() => controller.abort(), requestTimeout);
-  try {
-    return await (await open(url, { ...init, signal: controller.signal })).text();
-  } finally {
-    clearTimeout(timer);
-  }
+export function request(url: string, init?: RequestInit): Promise<string> {
+  return withTimeout(async (signal) => (await open(url, { ...init, signal })).text(), init?.signal);
 }
 
 /** Call it only after a failure: a browser that reports "offline" can still reach a node on loopback. */

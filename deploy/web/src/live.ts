@@ -24,15 +24,19 @@ export class Live {
 
   constructor(private api: Api, private onMessage: (message: Message) => void) {
     this.#name = `likewise-1 ${api.url}`; // 1 is the version of Message
-    if (!globalThis.document || !globalThis.BroadcastChannel) return;
-    this.#channel = new BroadcastChannel(this.#name);
-    this.#channel.onmessage = (event) => this.#receive(event.data);
-    this.#locks = navigator.locks;
+    if (!globalThis.document) return;
+    try {
+      this.#channel = new BroadcastChannel(this.#name);
+      this.#channel.onmessage = (event) => this.#receive(event.data);
+      this.#locks = navigator.locks;
+    } catch {
+      // A browser that blocks cookies may refuse both features. Each tab then polls for itself.
+    }
   }
 
   /** Replaces the ids that this tab watches. A tab without ids does not lead. */
   watch(ids: string[]) {
-    if (ids.join(' ') === this.#ids.join(' ')) return;
+    if (JSON.stringify(ids) === JSON.stringify(this.#ids)) return;
     this.#ids = ids;
     if (!ids.length) {
       this.#candidacy?.abort();
@@ -44,7 +48,11 @@ export class Live {
   }
 
   sendToOtherTabs(message: Message) {
-    this.#channel?.postMessage(message);
+    try {
+      this.#channel?.postMessage(message);
+    } catch {
+      this.#channel = this.#locks = undefined;
+    }
   }
 
   reconnect() {
@@ -63,8 +71,11 @@ export class Live {
   }
 
   async #elect(signal: AbortSignal) {
-    // The request fails in a sandboxed frame. Without a lock, each tab polls for itself.
-    await this.#locks?.request(this.#name, { signal }, () => this.#lead(signal, 'stream')).catch(() => {});
+    try {
+      await this.#locks?.request(this.#name, { signal }, () => this.#lead(signal, 'stream'));
+    } catch {
+      // The request fails in a sandboxed frame. Without a lock, each tab polls for itself.
+    }
     await this.#lead(signal, 'poll');
   }
 
@@ -115,6 +126,7 @@ class Leader {
         this.#deliver(outcomes);
       }).catch((error: unknown) => error);
       clearTimeout(timer);
+      if (!this.api.canStream) return this.#poll(ids, signal);
       if (failures && !signal.aborted) await this.#read(ids); // the node or a proxy may refuse only streams
       await sleep(backoff(failures, error));
     }

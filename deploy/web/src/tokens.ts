@@ -1,20 +1,17 @@
+// The token of the site's user, or else of an anonymous visitor.
+//
+// A user can log in or out without notice. So each click, and each repeat of a write, asks the site for the token.
+// Only a page that closes before the site's answer sends a click with the previous answer.
 import type { Options } from '../likewise';
-import { isTemporary, request } from './http';
+import { claimsOf, userOf } from './claims';
+import { isOffline, isTemporary, request, StatusError, withTimeout } from './http';
+import { Visitor } from './visitor';
 
 const renewBeforeExpiry = 5000;
-const renewVisitorAfter = 3_600_000;
-
-/** Reads the claims of a JWT without checking its signature. */
-export function claimsOf(token = ''): { sub?: string; exp?: number; iat?: number } {
-  try {
-    return { ...JSON.parse(atob(token.split('.')[1].replace(/-/g, '+').replace(/_/g, '/'))) };
-  } catch {
-    return {};
-  }
-}
+const prepareInterval = 5000; // limits the requests of a pointer that moves over a list
 
 /** Reads the token from a page of the site. An empty reply or a refusal means that no user is logged in. */
-export async function fetchToken(url: string): Promise<string | undefined> {
+async function fetchToken(url: string): Promise<string | undefined> {
   try {
     const text = (await request(url, { cache: 'no-store' })).trim();
     if (/^[\w-]+\.[\w-]+\.[\w-]+$/.test(text)) return text;
@@ -24,101 +21,114 @@ export async function fetchToken(url: string): Promise<string | undefined> {
   }
 }
 
-/** Keeps the token of the site's user, or else of an anonymous visitor. */
 export class Tokens {
-  #token?: string;
-  #validUntil = 0;
-  #loaded = false;
-  #loadAgain = false;
-  #loading?: Promise<void>;
-  #issuing?: Promise<void>;
-  #visitorInMemory?: string;
-  #nextRenewal = 0;
+  readonly visitor: Visitor;
+  /** Identifies the site's user. It is empty for a guest, and undefined before the site's first answer. */
+  user?: string;
+  #siteToken = '';
+  #trusted = false; // there was no sign of a login or logout since the site's last answer
+  #reading?: Promise<string>; // the newest call of the site, while that call is in flight
+  #readAt = 0;
+  #refreshes = 0;
 
-  constructor(private options: Options, private onUserChange: () => void) {}
+  constructor(private options: Options, private onUserChange: () => void) {
+    this.visitor = new Visitor(options.url);
+  }
 
-  get user() {
-    return claimsOf(this.#token).sub;
+  get current() {
+    return this.#siteToken || (this.options.visitors ? this.visitor.token : '');
   }
 
   get readOnly() {
-    return this.#loaded && !this.#token && !this.options.visitors;
+    return this.user === '' && !this.options.visitors;
   }
 
-  async get(): Promise<string | undefined> {
-    if (Date.now() >= this.#validUntil) await (this.#loading ??= this.#load().finally(() => (this.#loading = undefined)));
-    this.#renewVisitor().catch(() => {}); // after a failure, the old token stays in use
-    return this.#token;
+  get #isVisitor() {
+    return this.user === '' && this.options.visitors;
   }
 
-  /** Like get, but asks for a visitor's identity if the options allow visitors and the site gives no token. */
-  async getForWrite(): Promise<string | undefined> {
-    if ((await this.get()) || !this.options.visitors) return this.#token;
-    await (this.#issuing ??= this.#issue().finally(() => (this.#issuing = undefined)));
-    return this.#token;
+  /** Returns the token for a read. */
+  async get(): Promise<string> {
+    const { exp = Infinity } = claimsOf(this.#siteToken);
+    if (Date.now() >= exp * 1000 - renewBeforeExpiry) await (this.#reading ?? this.read());
+    await this.#settle();
+    return this.current;
   }
 
-  /** Makes the next call ask the site again. A visitor's token is dropped if the node refused it. */
-  expire(refused?: string) {
-    this.#validUntil = 0;
-    this.#loadAgain ||= !refused; // a reply in flight may be older than a login or logout
-    if (refused && refused === this.#visitor) this.#visitor = undefined;
-  }
-
-  async #load() {
-    let token;
-    do {
-      this.#loadAgain = false;
-      token = await this.options.token?.();
-    } while (this.#loadAgain);
-    this.#use(token || this.#visitor);
-  }
-
-  async #issue() {
-    const token = this.#visitor ?? (await this.#requestVisitorToken());
-    this.#use((this.#visitor ??= token)); // another tab may have stored an identity meanwhile
-  }
-
-  /** Exchanges a visitor's token for a new token with the same id. The id then outlives the token's expiry and the node's secret. */
-  async #renewVisitor() {
-    const old = this.#token;
-    const now = Date.now();
-    if (!old || old !== this.#visitor || now < this.#nextRenewal) return;
-    // The age is negative if the browser's clock is behind.
-    if (Math.abs(now - (claimsOf(old).iat ?? 0) * 1000) < renewVisitorAfter) return;
-    this.#nextRenewal = now + renewVisitorAfter;
-    const token = await this.#requestVisitorToken({ Authorization: `Bearer ${old}` });
-    if (this.#visitor === old) this.#visitor = token; // another tab may have stored a token meanwhile
-    if (this.#token === old) this.#use(token);
-  }
-
-  async #requestVisitorToken(headers?: Record<string, string>): Promise<string> {
-    return JSON.parse(await request(`${this.options.url}/v1/visitors`, { method: 'POST', headers })).token;
-  }
-
-  #use(token?: string) {
-    const { sub, exp = Infinity } = claimsOf(token);
-    const changed = this.#loaded && sub !== this.user;
-    this.#token = token;
-    this.#validUntil = exp * 1000 - renewBeforeExpiry;
-    this.#loaded = true;
-    if (changed) this.onUserChange();
-  }
-
-  get #visitor(): string | undefined {
-    if (!this.options.visitors) return undefined;
-    try {
-      return localStorage.getItem(`likewise-visitor ${this.options.url}`) || this.#visitorInMemory;
-    } catch {
-      return this.#visitorInMemory;
+  /** Returns the token for a click of the given user, or no token if that user has left. A guest becomes a visitor. */
+  async getForWrite(user?: string): Promise<string> {
+    await this.#settle();
+    if (user === this.user && this.#isVisitor && !this.current) {
+      await this.visitor.prefetch().catch((error: Error) => {
+        throw isOffline() ? error : new StatusError(403, error.message); // a refusal can last for an hour, so do not retry
+      });
+      await this.#settle();
     }
+    return this.getAtOnce(user);
   }
 
-  set #visitor(token) {
-    try {
-      localStorage.setItem(`likewise-visitor ${this.options.url}`, token ?? '');
-    } catch {
-      this.#visitorInMemory = token; // the browser blocks storage
+  /** Like getForWrite, but waits for no request. Returns no token after a sign of a login or logout. */
+  getAtOnce(user?: string): string {
+    if (!this.#trusted || user !== this.user) return '';
+    if (this.#isVisitor && !this.current) {
+      this.visitor.activate();
+      if (this.current) this.onUserChange();
     }
+    return this.current;
+  }
+
+  /** Asks the site which user is clicking now. */
+  async identify(): Promise<string | undefined> {
+    const [before, refreshes] = [this.user, this.#refreshes];
+    const user = userOf(await this.read());
+    // After a refresh, the site's answer may describe a login that followed the click.
+    return refreshes === this.#refreshes ? user : (before ?? user);
+  }
+
+  /** Asks the site for the token. Only the answer to the newest call becomes the current token. */
+  read(): Promise<string> {
+    const { token, tokenUrl } = this.options;
+    const ask = async () => (await (token ? token() : tokenUrl && fetchToken(tokenUrl))) || '';
+    const reading: Promise<string> = withTimeout(ask)
+      .then((answer) => {
+        if (this.#reading === reading) this.#use(answer);
+        return answer;
+      })
+      .finally(() => {
+        if (this.#reading === reading) this.#reading = undefined;
+      });
+    this.#readAt = Date.now();
+    return (this.#reading = reading);
+  }
+
+  async prepare() {
+    if (Date.now() - this.#readAt < prepareInterval) await this.#settle();
+    else await this.read();
+    if (this.#isVisitor) await this.visitor.prefetch();
+  }
+
+  /** Makes the next request wait for a new answer from the site. An answer in flight may be older than a login or logout. */
+  expire() {
+    this.#trusted = false;
+    this.#reading = undefined;
+  }
+
+  /** Like expire, for a login or logout that may have happened just now. */
+  refresh() {
+    this.#refreshes++;
+    this.expire();
+  }
+
+  async #settle() {
+    while (this.#reading || !this.#trusted) await (this.#reading ?? this.read());
+    if (this.#isVisitor) this.visitor.renew().catch(() => {}); // after a failure, the old token stays in use
+  }
+
+  #use(token: string) {
+    const before = this.user;
+    this.#siteToken = token;
+    this.#trusted = true;
+    this.user = userOf(token);
+    if (before !== undefined && before !== this.user) this.onUserChange();
   }
 }

@@ -4,9 +4,11 @@
 // The counts of the other users come only from counts for which the included own reaction is known.
 import type { Counts, Reaction, Video, View } from '../likewise';
 import type { Api, Intent, Outcome, WireCounts } from './api';
-import { backoff, isOffline, isTemporary, randomId, sleep, StatusError, statusOf, untilOnline } from './http';
+import { abortable, backoff, isOffline, isTemporary, randomId, sleep, StatusError, statusOf, untilOnline } from './http';
 
 const maxAttempts = 5;
+const maxPending = 20_000; // counted from the last click
+const maxRetryAfter = 5000; // if the node asks for a longer wait, the click fails at once
 const otherTabTimeout = 30_000; // a closed tab never reports the end of its write
 
 /** Pads an RFC 3339 time in UTC, so that strings compare like times. Date would drop the microseconds. */
@@ -14,15 +16,33 @@ const sortable = (time = '') => time.slice(0, 19) + time.slice(20, -1).padEnd(9,
 
 const isInactive = (error: unknown) => [409, 410].includes(statusOf(error));
 
+function mapCounts<A, B>({ likes, dislikes }: Counts<A>, convert: (count: A, kind: Reaction) => B): Counts<B> {
+  return { likes: convert(likes, 'like'), ...(dislikes !== undefined && { dislikes: convert(dislikes, 'dislike') }) };
+}
+
+export const toNumbers = (counts: Counts<bigint | string>) => mapCounts(counts, Number);
+
 function add(counts: Counts<bigint | string>, reaction: Reaction, amount: bigint): Counts<bigint> {
-  const sum = (count: bigint | string, kind: Reaction) => {
-    const result = BigInt(count) + (reaction === kind ? amount : 0n);
-    return result < 0n ? 0n : result;
-  };
-  return { likes: sum(counts.likes, 'like'), dislikes: sum(counts.dislikes, 'dislike') };
+  return mapCounts(counts, (count, kind) => {
+    const sum = BigInt(count) + (reaction === kind ? amount : 0n);
+    return sum < 0n ? 0n : sum;
+  });
+}
+
+const fieldsOf = (view: View) => [view.reaction, view.state, view.exactCounts?.likes, view.exactCounts?.dislikes, view.canDislike, view.error];
+
+/** The calls from a video to its client. */
+interface Host {
+  /** Precedes the video's first subscription. */
+  beforeWatch(): void;
+  /** Updates the client's reads and its stream. */
+  sync(): void;
+  /** Reports a write to the other tabs. */
+  announce(type: 'writing' | 'wrote'): void;
 }
 
 export class VideoState implements Video {
+  view: View = { reaction: 'none', state: 'ready', canDislike: true };
   #listeners = new Set<(view: View) => void>();
   #confirmed: Reaction = 'none';
   #others?: Counts<bigint>;
@@ -35,25 +55,32 @@ export class VideoState implements Video {
   #lastClick?: Intent;
   #unconfirmed?: Intent; // was sent, and may still take effect
   #sending = false;
+  #waiters: ((view: View) => void)[] = [];
+  #deadline = new AbortController();
+  #deadlineTimer?: ReturnType<typeof setTimeout>;
   #error?: Error;
+  #failedOffline = false;
   #deleted = false;
+  #disabled = false;
 
-  /** `sync` asks the client to update its reads and its stream. `announce` reports a write to the other tabs. */
-  constructor(readonly id: string, private api: Api, private sync: () => void, private announce: (type: 'writing' | 'wrote') => void) {}
+  constructor(readonly id: string, private api: Api, private host: Host) {
+    this.#update();
+  }
 
-  get view(): View {
-    const reaction = this.#sending ? this.#lastClick!.reaction : this.#confirmed;
-    // While the user's share of the live counts is unknown, they are shown unchanged.
-    const total = this.#others ? add(this.#others, reaction, 1n) : this.#live && add(this.#live, reaction, 0n);
-    const exactCounts = this.#deleted ? undefined : total;
-    const counts = exactCounts && { likes: Number(exactCounts.likes), dislikes: Number(exactCounts.dislikes) };
-    return { reaction, state: this.#state, counts, exactCounts, error: this.#error };
+  get #pending() {
+    return this.#sending && !this.#lastClick!.dropped;
   }
 
   get #state(): View['state'] {
-    if (this.#sending) return 'pending';
-    if (this.#deleted || this.api.tokens.readOnly || isInactive(this.#error)) return 'disabled';
+    if (this.#pending) return 'pending';
+    if (this.#deleted || this.#disabled || this.api.tokens.readOnly || isInactive(this.#error)) return 'disabled';
     return this.#error ? 'error' : 'ready';
+  }
+
+  /** The visitor's reaction that a write of the signed-in user replaces. */
+  get #replaced(): Reaction {
+    const { user, visitor } = this.api.tokens;
+    return user && visitor.token ? visitor.reaction(this.id) : 'none';
   }
 
   get watched() {
@@ -64,26 +91,42 @@ export class VideoState implements Video {
     return this.watched && this.#stale && !this.#sending && this.#readGeneration !== this.#generation;
   }
 
-  subscribe(listener: (view: View) => void) {
-    if (!this.watched) this.invalidate();
+  readonly subscribe = (listener: (view: View) => void) => {
+    if (!this.watched) {
+      this.host.beforeWatch();
+      this.invalidate();
+    }
     this.#listeners.add(listener);
     listener(this.view);
     return () => {
       this.#listeners.delete(listener);
-      this.sync();
+      this.host.sync();
     };
-  }
+  };
 
   set(reaction: Reaction) {
-    this.#lastClick = { reaction, key: randomId(), user: this.api.tokens.user, attempts: 0 };
-    if (this.#sending) this.#update();
-    else void this.#send();
+    const { tokens } = this.api;
+    const click: Intent = { reaction, key: randomId(), attempts: 0, user: tokens.user, fresh: !this.#sending && !this.#unconfirmed };
+    click.identifying = tokens.identify()
+      .then((user) => (click.user = user), () => (click.fresh = false))
+      .then(() => (click.identifying = undefined));
+    this.#lastClick = click;
+    return this.#start();
   }
 
-  retry() {
-    if (!this.#error || this.#sending) return;
-    if (this.#unconfirmed) void this.#send();
-    else this.set(this.#lastClick!.reaction);
+  async retry() {
+    if (!this.#error && !this.#sending) return this.view;
+    return this.#sending || this.#unconfirmed ? this.#start() : this.set(this.#lastClick!.reaction);
+  }
+
+  /** Sends a click again that failed while the browser was offline. The click keeps its user. */
+  resume() {
+    if (this.#error && this.#failedOffline) void this.#start();
+  }
+
+  /** Sends the last click before the page closes. An earlier write in flight was sent first, and usually commits first. */
+  flush() {
+    if (this.#sending) this.api.writeAtOnce(this.id, this.#lastClick!);
   }
 
   refresh() {
@@ -91,10 +134,17 @@ export class VideoState implements Video {
     this.invalidate();
   }
 
-  /** Drops the previous user's reaction and failed click. Api.write checks the user of a pending click. */
+  /** Drops the previous user's reaction and clicks. The shown counts stay. */
   changeUser() {
+    for (const click of [this.#unconfirmed, this.#lastClick]) {
+      if (click && !click.identifying) click.dropped ||= click.user !== this.api.tokens.user;
+    }
+    this.#others &&= add(this.#others, this.#confirmed, 1n);
     this.#confirmed = 'none';
-    if (!this.#sending) this.#others = this.#unconfirmed = this.#error = undefined;
+    if (!this.#sending) {
+      if (this.#others) this.#live = { ...this.#others, asOf: this.#live?.asOf ?? '' };
+      this.#others = this.#unconfirmed = this.#error = undefined;
+    }
     this.invalidate();
     this.#update();
   }
@@ -102,7 +152,7 @@ export class VideoState implements Video {
   invalidate() {
     this.#stale = true;
     this.#generation++;
-    this.sync();
+    this.host.sync();
   }
 
   /** Returns the function that takes the read's outcome. That function returns false if the read must be repeated. */
@@ -116,6 +166,7 @@ export class VideoState implements Video {
         this.#adopt(outcome.counts, outcome.counts.asOf);
         this.#live ??= outcome.counts;
         this.#stale = this.#deleted = false;
+        if (this.#confirmed !== 'none' && this.api.tokens.visitor.isUndoDue(this.id)) void this.#finishUndo();
       } else {
         this.#deleted ||= outcome?.error?.code === 'not_found';
         // Reactions need the primary, but counts do not. Show live counts until a read succeeds.
@@ -130,6 +181,7 @@ export class VideoState implements Video {
     if (error?.code === 'not_found') this.#deleted = true;
     if (counts && this.#deleted) this.invalidate();
     if (counts && sortable(counts.asOf) >= sortable(this.#live?.asOf)) this.#live = counts;
+    if (counts && counts === this.#live && sortable(counts.asOf) >= this.#includedAfter) this.#disabled = !!counts.disabled;
     this.#update();
   }
 
@@ -139,61 +191,132 @@ export class VideoState implements Video {
     if (type === 'wrote') this.invalidate();
   }
 
+  /** Sends the last click, and gives that click the full time. Resolves when no write is pending. */
+  #start(): Promise<View> {
+    const result = new Promise<View>((resolve) => this.#waiters.push(resolve));
+    if (!this.#sending) this.#deadline = new AbortController();
+    clearTimeout(this.#deadlineTimer);
+    this.#deadlineTimer = setTimeout(() => this.#deadline.abort(), maxPending);
+    if (this.#sending) this.#update();
+    else void this.#send();
+    return result;
+  }
+
   // An unconfirmed write is repeated before a newer click is sent. Otherwise a delayed
   // copy of the older write could arrive last and overwrite the newer click.
   async #send() {
     this.#sending = true;
+    this.#error = undefined;
     this.#generation++;
     let intent: Intent;
+    let error: Error | undefined;
     do {
       intent = this.#unconfirmed ??= this.#lastClick!;
-      this.#error = undefined;
       this.#update();
-      try {
-        await this.#write(intent);
-      } catch (error) {
-        this.#error = error as Error;
-        this.#stale = true;
-        if (intent.attempts && (isTemporary(error) || statusOf(error) === 401)) break;
-      }
+      error = await this.#write(intent, this.#deadline.signal).then(() => undefined, (reason: Error) => reason);
+      if (error) this.#stale = true;
+      if (error && intent.attempts && !intent.dropped && (isTemporary(error) || statusOf(error) === 401)) break;
       this.#unconfirmed = undefined;
     } while (intent !== this.#lastClick);
-    this.#sending = false;
-    this.announce('wrote');
-    this.sync();
-    this.#update();
+    this.#finish(error);
   }
 
-  async #write(intent: Intent) {
+  // Only the caller of `set` gets the error of a dropped click. The next user must not see that error.
+  #finish(error?: Error) {
+    const waiters = this.#waiters.splice(0);
+    clearTimeout(this.#deadlineTimer);
+    this.#sending = false;
+    this.#error = this.#lastClick!.dropped ? undefined : error;
+    this.#failedOffline = !statusOf(error) && isOffline();
+    this.host.announce('wrote');
+    this.host.sync();
+    const view = this.#update();
+    for (const resolve of waiters) resolve(view.error === error ? view : { ...view, state: 'error', error });
+  }
+
+  async #write(intent: Intent, signal: AbortSignal) {
+    if (intent.identifying) await abortable(intent.identifying, signal);
+    if (intent.user === undefined) throw new StatusError(403, "cannot get the user's token from the site");
     for (let failures = 0; ; ) {
-      this.announce('writing');
       try {
-        const { counts, committedAt } = await this.api.write(this.id, intent);
-        this.#confirmed = intent.reaction;
-        // The counts in the reply to a repeat may include a later reaction from another device.
-        if (counts && committedAt && intent.attempts === 1) this.#adopt(counts, committedAt);
-        else this.#stale = true;
-        return;
+        return await this.#attempt(intent, signal);
       } catch (error) {
-        const limit = error instanceof StatusError && error.limit;
-        if (limit === 'videos') throw error; // the wait would be too long for a pending click
+        const { limit, retryAfter = 0 } = error as Partial<StatusError>;
         if (limit === 'keys' && intent.attempts === 1) intent.key = ''; // no earlier attempt can still commit
-        else if (!statusOf(error) && isOffline()) await untilOnline();
-        else if (isTemporary(error) && ++failures < maxAttempts) await sleep(backoff(failures, error));
+        else if (limit === 'videos' || retryAfter > maxRetryAfter || intent.dropped || signal.aborted) throw error;
+        else if (!statusOf(error) && isOffline()) await abortable(untilOnline(), signal);
+        else if (isTemporary(error) && ++failures < maxAttempts) await abortable(sleep(backoff(failures, error)), signal);
         else throw error;
       }
     }
   }
 
+  async #attempt(intent: Intent, signal: AbortSignal) {
+    const { tokens } = this.api;
+    this.host.announce('writing');
+    if (!intent.fresh) await abortable(tokens.read(), signal);
+    intent.fresh = false;
+    const { counts, committedAt } = await this.api.write(this.id, intent, signal);
+    if (!intent.user) tokens.visitor.setReaction(this.id, intent.reaction);
+    if (intent.dropped) return; // the reply describes the previous user
+    this.#confirmed = intent.reaction;
+    // The counts in the reply to a repeat may include a later reaction from another device.
+    if (counts && committedAt && intent.attempts === 1) this.#adopt(counts, committedAt);
+    else this.#stale = true;
+    if (this.#replaced !== 'none') await this.#undoVisitor(signal);
+  }
+
+  /** Removes the visitor's reaction from the node and from the counts. After a failure, the next read tries again. */
+  async #undoVisitor(signal: AbortSignal) {
+    try {
+      const { previousReaction = 'none', committedAt } = await this.api.undoVisitor(this.id, signal);
+      this.api.tokens.visitor.setReaction(this.id, 'none');
+      this.#others &&= add(this.#others, previousReaction.toLowerCase() as Reaction, -1n);
+      this.#requireAsOf(committedAt);
+    } catch {
+      this.#stale = true;
+    }
+  }
+
+  /** Repeats an undo that failed, or that a closed page could not send. */
+  async #finishUndo() {
+    if (this.#replaced === 'none') return;
+    const error = await this.api.undoVisitor(this.id).then(() => undefined, (reason: Error) => reason);
+    if (error && isTemporary(error)) return;
+    this.api.tokens.visitor.setReaction(this.id, 'none');
+    this.invalidate();
+  }
+
   /** Takes counts that include the confirmed reaction. */
   #adopt(counts: WireCounts, includedAfter: string) {
     this.#others = add(counts, this.#confirmed, -1n);
-    this.#includedAfter = [this.#includedAfter, sortable(includedAfter), sortable(counts.asOf)].sort()[2];
+    this.#disabled = !!counts.disabled;
+    this.#requireAsOf(includedAfter, counts.asOf);
   }
 
-  #update() {
+  /** Makes the view ignore live counts that are not newer than the given times. */
+  #requireAsOf(...times: (string | undefined)[]) {
+    this.#includedAfter = [this.#includedAfter, ...times.map((time) => sortable(time))].sort().at(-1)!;
+  }
+
+  #computeView(): View {
+    const reaction = this.#pending ? this.#lastClick!.reaction : this.#confirmed;
+    const others = this.#others && this.#pending ? add(this.#others, this.#replaced, -1n) : this.#others;
+    // While the user's share of the live counts is unknown, they are shown unchanged.
+    const total = others ? add(others, reaction, 1n) : this.#live && add(this.#live, reaction, 0n);
+    const exactCounts = this.#deleted ? undefined : total;
+    const counts = exactCounts && toNumbers(exactCounts);
+    return { reaction, state: this.#state, counts, exactCounts, canDislike: this.api.canDislike, error: this.#error };
+  }
+
+  /** Returns the view, and calls the listeners if the view has changed. */
+  #update(): View {
     const settled = !this.#stale && !this.#unconfirmed && !this.#otherTabWrite;
     if (settled && this.#live && sortable(this.#live.asOf) > this.#includedAfter) this.#others = add(this.#live, this.#confirmed, -1n);
+    const view = this.#computeView();
+    const before = fieldsOf(this.view);
+    if (fieldsOf(view).every((field, i) => field === before[i])) return this.view;
+    this.view = view;
     for (const listener of this.#listeners) {
       try {
         listener(this.view);
@@ -201,5 +324,6 @@ export class VideoState implements Video {
         console.error(error); // a faulty listener must not stop a write
       }
     }
+    return view;
   }
 }

@@ -32,7 +32,7 @@ describe('like-button', { concurrency: 3 }, () => {
     });
     await shows(page, '0/1 dislike ready');
     assert.equal(await visit.storedReaction(), 'DISLIKE');
-    assert.ok(visit.count(/^PUT/) <= 3);
+    assert.ok(visit.count(/^POST.*votes/) <= 3);
     await assertCountedOnce(page);
   });
 
@@ -43,7 +43,7 @@ describe('like-button', { concurrency: 3 }, () => {
     await page.getByRole('status').getByText('not confirmed').waitFor({ state: 'attached' });
     await click(page, 'retry');
     await shows(page, '1/0 like ready');
-    assert.equal(visit.count(/^PUT/), 7);
+    assert.equal(visit.count(/^POST.*votes/), 7);
     await assertCountedOnce(page);
   });
 
@@ -100,7 +100,7 @@ describe('like-button', { concurrency: 3 }, () => {
 
   scenario('two tabs show the same reaction, and count the user once', async (visit) => {
     const tabs = [await openReady(visit), await openReady(visit)];
-    visit.latency = () => (visit.requests.at(-1).startsWith('PUT') ? 3000 : 0); // the live counts arrive before the reply to the write
+    visit.latency = () => (visit.requests.at(-1).startsWith('POST') ? 3000 : 0); // the live counts arrive before the reply to the write
     await click(tabs[0], 'like');
     for (const tab of tabs) await shows(tab, '1/0 like ready');
     await click(tabs[1], 'dislike');
@@ -197,10 +197,10 @@ describe('like-button', { concurrency: 3 }, () => {
       await click(page, 'like');
       await shows(page, state);
     }
-    assert.equal(visit.count(/^PUT/), 2);
+    assert.equal(visit.count(/^POST.*votes/), 2);
     await click(page, 'like');
     await shows(page, '1/0 like ready');
-    assert.equal(visit.count(/^PUT/), 4);
+    assert.equal(visit.count(/^POST.*votes/), 4);
   });
 
   scenario("a node with a stale cache shows the user's reaction from another node", async (visit) => {

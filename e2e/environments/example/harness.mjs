@@ -92,7 +92,7 @@ class Visit {
     await delay(oneWay);
     const upstream = httpRequest(this.node + url, { method, headers, agent: false }, async (reply) => {
       await delay(oneWay);
-      if (method === 'PUT' && this.lostReplies-- > 0) response.destroy();
+      if (method === 'POST' && url === '/v1/votes' && this.lostReplies-- > 0) response.destroy();
       if (response.destroyed) return upstream.destroy();
       // Close each connection. If a reused connection closed, Chromium would repeat the request and hide the lost reply.
       pipeline(reply, response.writeHead(reply.statusCode, { ...reply.headers, connection: 'close' }), () => upstream.destroy());

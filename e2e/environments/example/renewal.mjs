@@ -15,11 +15,12 @@ const [old, recent, renewed] = [tokenAged(61), tokenAged(59), tokenAged(0)];
 async function visit(stored, status) {
   const renewals = [];
   let lastWrite;
-  const storage = { getItem: () => stored, setItem: (key, value) => (stored = value) };
+  const storage = new Map([['likewise-visitor ', stored]]);
+  Object.assign(storage, { getItem: storage.get, setItem: storage.set, removeItem: storage.delete });
   Object.defineProperty(globalThis, 'localStorage', { value: storage, configurable: true });
-  globalThis.fetch = async (url, { method, headers }) => {
+  globalThis.fetch = async (url, { headers }) => {
     const token = headers.Authorization.replace('Bearer ', '');
-    if (method === 'PUT') lastWrite = token;
+    if (url === '/v1/votes') lastWrite = token;
     if (url === '/v1/visitors') renewals.push(token);
     const reply = url === '/v1/visitors' ? status : 200;
     return { ok: reply === 200, status: reply, headers: new Map(), json: async () => ({}), text: async () => JSON.stringify({ token: renewed }) };
@@ -29,7 +30,7 @@ async function visit(stored, status) {
     video.set(reaction);
     await new Promise(setImmediate); // the fake node replies without a timer
   }
-  return { renewals, stored, lastWrite };
+  return { renewals, stored: storage.get('likewise-visitor '), lastWrite };
 }
 
 assert.deepEqual(await visit(old, 200), { renewals: [old], stored: renewed, lastWrite: renewed });

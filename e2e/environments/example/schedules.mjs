@@ -69,9 +69,10 @@ class Server {
       return { outcomes: [{ videoId: 'cat', ...(this.fails() ? { error: { code: 'unavailable' } } : result) }] };
     }
     if (!body) return this.cached();
-    const { reaction, idempotencyKey } = JSON.parse(body);
+    assert.equal(url, '/v1/votes');
+    const { action, idempotencyKey } = JSON.parse(body);
     if (!this.commits.has(idempotencyKey) || fault === 'ignore-keys') {
-      this.change({ reaction: reaction.toLowerCase() });
+      this.change({ reaction: action });
       this.commits.set(idempotencyKey, timestamp(now));
     }
     return { committedAt: this.commits.get(idempotencyKey), counts: this.fails() ? undefined : this.counts(now, now - 2000) };
@@ -87,22 +88,25 @@ class Server {
     } while (between(0, 20));
   }
 
-  async reply(url, { body, signal }) {
+  async reply(url, { body }) {
     const loss = this.fails() && pick(['request', 'reply', 'late', 'timeout', 401, 429, 503]);
     await this.travel();
     if (loss === 'late') setTimeout(() => this.handle(url, body), between(0, 30_000));
     const result = [false, 'reply', 'timeout', 503].includes(loss) && this.handle(url, body);
-    await (loss === 'timeout' ? new Promise((resolve) => (signal.onabort = resolve)) : this.travel());
+    await (loss === 'timeout' ? new Promise(() => {}) : this.travel());
     if (typeof loss === 'string') throw new TypeError('Failed to fetch');
-    if (loss) return { status: loss === 401 && !body ? 502 : loss, headers: new Map([['Retry-After', '1']]), json: async () => ({}) };
+    const headers = new Map([['Retry-After', body ? pick(['1', '1', '4', '3600']) : '1']]);
+    if (loss) return { status: loss === 401 && !body ? 502 : loss, headers, json: async () => ({}) };
     const events = this.events();
     return { ok: true, text: async () => JSON.stringify(result), body: { getReader: () => ({ read: () => events.next() }) } };
   }
 
   fetch = (url, init) => {
-    if (!init.body) return this.reply(url, init);
+    const aborted = new Promise((resolve, reject) => (init.signal.onabort = () => reject(init.signal.reason)));
+    const reply = Promise.race([this.reply(url, init), aborted]);
+    if (!init.body) return reply;
     this.overlapped ||= ++this.writesInFlight > 1;
-    return this.reply(url, init).finally(() => this.writesInFlight--);
+    return reply.finally(() => this.writesInFlight--);
   };
 }
 
@@ -119,7 +123,8 @@ async function runSchedule(seed) {
   const server = new Server();
   globalThis.fetch = server.fetch;
   navigator.locks = seed % 4 ? { request: async (name, options, lead) => lead() } : undefined; // without locks, the client polls
-  const client = new Client({ url: '', token: () => `e30.${btoa('{"sub":"ann"}')}.x` });
+  // Each call renews the token, which must not drop a pending click.
+  const client = new Client({ url: '', token: () => `e30.${btoa(JSON.stringify({ uid: 'ann', jti: Math.random() }))}.x` });
   const video = client.video('cat');
   const views = [];
   let exact = false;
@@ -127,9 +132,16 @@ async function runSchedule(seed) {
   await advance(pick([0, 500, 3001, 3001]));
   exact = now > 3000 && !server.lossRate;
 
-  let lastClick;
+  let lastClick, lastClickAt;
+  let unresolved = 0;
+  let longestPending = 0;
   for (let clicks = between(1, 10); clicks > 0; clicks--) {
-    video.set((lastClick = pick(reactions)));
+    [lastClick, lastClickAt] = [pick(reactions), now];
+    unresolved++;
+    video.set(lastClick).then(() => {
+      unresolved--;
+      longestPending = Math.max(longestPending, now - lastClickAt);
+    });
     assert.equal(video.view.reaction, lastClick, 'the click is not shown at once');
     setTimeout(() => server.change({ others: server.current.others + 10 }), between(0, 10_000));
     if (!between(0, 4)) setTimeout(() => client.refresh(), between(0, 5000));
@@ -137,6 +149,7 @@ async function runSchedule(seed) {
   }
   server.lossRate = 0;
   await advance(20_000);
+  assert.ok(!unresolved && longestPending <= 20_000, 'a click was pending for over 20 s');
   video.retry(); // does nothing unless the video is in the error state
   await advance(100_000);
 
