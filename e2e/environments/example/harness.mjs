@@ -10,7 +10,7 @@ import { it } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { chromium } from 'playwright-core';
 
-export const [site, listed, unlisted, node, privateNode, staleNode] = process.argv.slice(3).map((address) => `http://${address}`);
+export const [site, listed, unlisted, node, privateNode, staleNode, hiddenNode, offNode, claimNode] = process.argv.slice(3).map((address) => `http://${address}`);
 export const browser = await chromium.launch({ executablePath: process.argv[2], chromiumSandbox: process.getuid() !== 0, args: ['--disable-gpu'] });
 const twoLines = readFileSync('testdata/two-lines.html', 'utf8');
 const visits = new Map();
