@@ -15,8 +15,8 @@ export const browser = await chromium.launch({ executablePath: process.argv[2], 
 const twoLines = readFileSync('testdata/two-lines.html', 'utf8');
 const visits = new Map();
 
-export function mint(sub, seconds = 900) {
-  const parts = [{ alg: 'HS256', typ: 'JWT' }, { sub, exp: Math.floor(Date.now() / 1000) + seconds }];
+export function mint(sub, seconds = 900, claims = {}) {
+  const parts = [{ alg: 'HS256', typ: 'JWT' }, { sub, exp: Math.floor(Date.now() / 1000) + seconds, ...claims }];
   const payload = parts.map((part) => Buffer.from(JSON.stringify(part)).toString('base64url')).join('.');
   return `${payload}.${createHmac('sha256', process.env.LIKEWISE_JWT_SECRET).update(payload).digest('base64url')}`;
 }
@@ -68,6 +68,8 @@ class Visit {
   token = () => mint('ann');
   latency = () => 0;
   lostReplies = 0;
+  // The proxy answers each POST to this path with status 429, and asks for a wait of an hour.
+  refusedPath = '';
   requests = [];
   streams = new Set();
   errors = [];
@@ -87,6 +89,10 @@ class Visit {
   async forward(request, response) {
     const { method, url, headers } = request;
     this.requests.push(`${method} ${url}`);
+    if (method === 'POST' && url === this.refusedPath) {
+      const cors = { 'Access-Control-Allow-Origin': '*', 'Access-Control-Expose-Headers': 'Retry-After' };
+      return response.writeHead(429, { ...cors, 'Retry-After': '3600' }).end();
+    }
     if (url.includes(':watch')) this.streams.add(response.on('close', () => this.streams.delete(response)));
     const oneWay = this.latency() / 2;
     await delay(oneWay);

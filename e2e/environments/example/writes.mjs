@@ -1,0 +1,152 @@
+// Tests in Chromium that each click is stored once, and for the user who clicked. TestButtonInChromium runs this file.
+import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
+import { after, describe } from 'node:test';
+import { browser, claimNode, click, mint, node, scenario, shows, until } from './harness.mjs';
+
+const votes = /^POST \/v1\/votes$/;
+
+async function openReady(visit, options) {
+  const page = await visit.open(options);
+  await shows(page, '0/0 none ready');
+  return page;
+}
+
+// Clicks without the pointer events that would let the client prepare the write.
+const clickUnprepared = (page, ...parts) =>
+  page.locator('like-button').evaluate((button, ids) => ids.forEach((id) => button.shadowRoot.getElementById(id).click()), parts);
+const stored = (visit, ...users) => Promise.all(users.map((user) => visit.call(user, visit.id)));
+const likes = async (id) => (await (await fetch(`${node}/v1/videos/${id}/reaction-counts?maxStaleness=0s`)).json()).counts.likes;
+
+describe('writes', { concurrency: 3 }, () => {
+  after(() => browser.close());
+
+  for (const [name, afterLogin] of Object.entries({
+    'without notice': () => {},
+    'on a route without buttons': () => document.body.append(document.body.removeChild(document.querySelector('like-button'))),
+    'while the page was in the back/forward cache': () => dispatchEvent(new PageTransitionEvent('pageshow', { persisted: true })),
+  })) {
+    scenario(`a click belongs to the user who logged in ${name}`, async (visit) => {
+      const page = await openReady(visit);
+      visit.token = () => mint('bob');
+      await page.evaluate(afterLogin);
+      await clickUnprepared(page, 'like');
+      await shows(page, '1/0 like ready');
+      assert.deepEqual(await stored(visit, 'ann', 'bob'), ['NONE', 'LIKE']);
+    });
+  }
+
+  scenario('a click after a logout in another tab is not sent', async (visit) => {
+    const page = await openReady(visit);
+    visit.token = () => '';
+    await clickUnprepared(page, 'like');
+    await shows(page, '0/0 none disabled');
+    assert.equal(visit.count(votes), 0);
+  });
+
+  for (const [name, oid, state, writes] of [['survives a renewal', 'ann', '1/0 like', 1], ['is dropped at a login', 'bob', '0/0 none', 0]]) {
+    scenario(`with --jwt-user-claim, an offline click ${name}`, async (visit) => {
+      const tokenOf = (user) => () => mint('app', 900, { oid: user, jti: randomUUID() });
+      Object.assign(visit, { node: claimNode, token: tokenOf('ann'), expectedErrors: /net::ERR_/ });
+      const page = await openReady(visit);
+      await visit.context.setOffline(true);
+      await Promise.all([page.waitForEvent('requestfailed', (request) => request.url().endsWith('/like-token')), clickUnprepared(page, 'like')]);
+      await shows(page, '1/0 like pending');
+      visit.token = tokenOf(oid);
+      await visit.context.setOffline(false);
+      await shows(page, `${state} ready`);
+      assert.equal(visit.count(votes), writes);
+    });
+  }
+
+  scenario("a user's like replaces this browser's visitor like, and the count stays 1", async (visit) => {
+    visit.token = () => '';
+    const page = await openReady(visit, { attributes: 'visitors' });
+    await click(page, 'like');
+    await shows(page, '1/0 like ready');
+    visit.token = () => mint('ann');
+    await page.reload();
+    await shows(page, '1/0 none ready');
+    assert.equal(visit.count(votes), 1, 'a login moves nothing');
+    await click(page, 'like');
+    await shows(page, '1/0 like ready');
+    assert.deepEqual([await likes(visit.id), await visit.storedReaction(), visit.count(votes)], ['1', 'LIKE', 3]);
+    for (const state of await page.evaluate(() => states)) assert.match(state, /^(–|1)\//);
+    await click(page, 'like');
+    await shows(page, '0/0 none ready');
+    assert.equal(visit.count(votes), 4, "the visitor's like is undone once");
+  });
+
+  scenario('a click reaches a node 400 ms away although the reader leaves at once', async (visit) => {
+    const page = await openReady(visit);
+    visit.latency = () => 400;
+    await clickUnprepared(page, 'like');
+    await page.goto('about:blank');
+    await until(visit.storedReaction, 'LIKE');
+  });
+
+  scenario('a closing page sends its last click without waiting for the previous write or the site', async (visit) => {
+    const page = await openReady(visit);
+    visit.latency = () => 400;
+    visit.token = () => new Promise(() => {});
+    await clickUnprepared(page, 'like', 'dislike');
+    await page.goto('about:blank');
+    await until(visit.storedReaction, 'DISLIKE');
+  });
+
+  scenario("a visitor's first click after a hover survives leaving", async (visit) => {
+    const page = await openReady(visit, { attributes: 'visitors token-url=""' });
+    visit.latency = () => 400;
+    await page.locator('[part=like]').hover();
+    await page.waitForFunction(() => sessionStorage.length);
+    assert.equal(await page.evaluate(() => localStorage.length), 0);
+    await click(page, 'like');
+    await page.goto('about:blank');
+    await until(() => likes(visit.id), '1');
+  });
+
+  for (const refusedPath of ['/v1/visitors', '/v1/votes']) {
+    scenario(`a refusal of ${refusedPath} for an hour shows the error without a retry`, async (visit) => {
+      Object.assign(visit, { refusedPath, expectedErrors: /status of 429/ });
+      const page = await openReady(visit, { attributes: 'visitors token-url=""' });
+      await clickUnprepared(page, 'like');
+      await shows(page, '0/0 none error');
+      assert.equal(visit.count(new RegExp(`^POST ${refusedPath}`)), 1);
+    });
+  }
+
+  scenario('a browser whose optional features all throw can react, and polls counts', async (visit) => {
+    await visit.context.addInitScript(() => {
+      const refuse = () => { throw new DOMException('refused', 'SecurityError'); };
+      for (const name of ['BroadcastChannel', 'localStorage', 'sessionStorage', 'crypto']) Object.defineProperty(window, name, { get: refuse });
+      Object.defineProperty(navigator, 'locks', { get: refuse });
+      const send = fetch;
+      window.fetch = (url, init) => (init.keepalive ? refuse() : send(url, init));
+    });
+    const page = await openReady(visit, { attributes: 'visitors token-url=""' });
+    await clickUnprepared(page, 'like');
+    await shows(page, '1/0 like ready');
+    await visit.likeAs('bob');
+    await shows(page, '2/0 like ready');
+  });
+
+  scenario('a browser without streams polls counts', async (visit) => {
+    await visit.context.addInitScript(() => delete Response.prototype.body);
+    const page = await openReady(visit);
+    await visit.likeAs('bob');
+    await shows(page, '1/0 none ready');
+    assert.equal(visit.count(/:watch/), 1);
+  });
+
+  scenario('without a DOM, the client writes and reads 100 ids of 255 bytes, and refuses invalid ids', async (visit) => {
+    const { Client } = await import(`data:text/javascript,${encodeURIComponent(await (await fetch(`${node}/likewise.js`)).text())}`);
+    const client = new Client({ url: node, token: () => mint('ann') });
+    const ids = Array.from({ length: 100 }, (_, i) => `${visit.id}/${100 + i} %2F+&;'${'ü'.repeat(103)}x`);
+    assert.equal(Buffer.byteLength(ids[0]), 255);
+    assert.equal((await client.video(ids[0]).set('like')).state, 'ready');
+    await until(async () => (await client.counts(ids)).get(ids[0]).likes, 1);
+    const counts = await client.counts([...ids, 'deleted-video']);
+    assert.deepEqual([counts.size, counts.get(ids[99])], [100, { likes: 0, dislikes: 0 }]);
+    for (const id of ['', `${ids[0]}x`, 'a\n', 'a\u0085', '\ud800']) assert.throws(() => client.video(id), RangeError);
+  });
+});
