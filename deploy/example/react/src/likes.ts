@@ -3,12 +3,10 @@ import { Client, configure, refresh } from 'likewise-client';
 import { useSyncExternalStore } from 'react';
 
 const url = import.meta.env.VITE_LIKEWISE_URL ?? 'http://127.0.0.1:8080';
+const tokenUrl = '/like-token';
 
-// An empty reply means that no user is logged in.
-const token = async () => (await fetch('/like-token')).text();
-
-configure({ url, token }); // for <like-button>
-const client = new Client({ url, token }); // for useVideo
+configure({ url, tokenUrl }); // for <like-button>
+const client = new Client({ url, tokenUrl }); // for useVideo
 
 /** Call this function after each login and logout, so that the next click uses the new user's token. */
 export function refreshLikes() {
