@@ -22,14 +22,14 @@ describe('writes', { concurrency: 3 }, () => {
   after(() => browser.close());
 
   for (const [name, afterLogin] of Object.entries({
-    'without notice': () => {},
+    'without notice': undefined,
     'on a route without buttons': () => document.body.append(document.body.removeChild(document.querySelector('like-button'))),
     'while the page was in the back/forward cache': () => dispatchEvent(new PageTransitionEvent('pageshow', { persisted: true })),
   })) {
     scenario(`a click belongs to the user who logged in ${name}`, async (visit) => {
       const page = await openReady(visit);
       visit.token = () => mint('bob');
-      await page.evaluate(afterLogin);
+      if (afterLogin) await Promise.all([page.waitForRequest(/like-token/), page.evaluate(afterLogin)]);
       await clickUnprepared(page, 'like');
       await shows(page, '1/0 like ready');
       assert.deepEqual(await stored(visit, 'ann', 'bob'), ['NONE', 'LIKE']);
