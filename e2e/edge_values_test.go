@@ -17,15 +17,12 @@ import (
 	"likewise/storage/storagetest"
 )
 
-// idCharacters lists all characters that a video id may contain.
-const idCharacters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~:@+=,|"
-
 // R13: the plain and the percent-encoded form of an id name the same video, and the database stores the id unchanged.
 func TestVideoIDInRESTPathIsStoredUnchanged(t *testing.T) {
 	t.Parallel()
 	c, user := sharedCluster(t), uniqueID("user")
 	node, userToken, grpc := c.Nodes()[0], token(t, user), grpcClient(t)
-	ids := append(strings.Split("aA0-._~:@+=,|", ""), "..", "...", "a:b", "41", idCharacters, strings.Repeat("x", 128))
+	ids := append(strings.Split("aA0-._~:@+=,|", ""), "..", "...", "a:b", "41", strings.Repeat("x", 255))
 	for _, id := range ids {
 		var encoded strings.Builder
 		for _, char := range []byte(id) {

@@ -46,10 +46,10 @@ func likeRequest(token, video string) request {
 func TestInvalidValuesAreRefusedAndWriteNothing(t *testing.T) {
 	t.Parallel()
 	c, user := sharedCluster(t), uniqueID("user")
-	userToken, tooLong := token(t, user), strings.Repeat("x", 129)
+	userToken, tooLong := token(t, user), strings.Repeat("x", 256)
 	req := func(message proto.Message) request { return newRequest(userToken, message) }
 	valid := func() request { return likeRequest(userToken, "cat") }
-	const idRule, batchRule = "must be 1 to 128 of the characters", "must hold 1 to 100 ids"
+	const idRule, batchRule = "must be 1 to 255 bytes of UTF-8", "must hold 1 to 100 ids"
 	cases := map[string]invalidRequest{
 		"missing reaction":          {req(&likewisev1.SetReactionRequest{VideoId: "cat"}), "must be NONE, LIKE or DISLIKE"},
 		"unknown reaction":          {req(&likewisev1.SetReactionRequest{VideoId: "cat", Reaction: 99}), "must be NONE, LIKE or DISLIKE"},
@@ -72,17 +72,9 @@ func TestInvalidValuesAreRefusedAndWriteNothing(t *testing.T) {
 		"bad consistency token":     {req(&likewisev1.GetCountsRequest{VideoId: "cat", ConsistencyToken: "garbage"}), "consistency_token"},
 		"empty batch":               {req(&likewisev1.BatchGetReactionsRequest{}), batchRule},
 		"batch of 101 ids":          {req(&likewisev1.BatchGetCountsRequest{VideoIds: slices.Repeat([]string{"cat"}, 101)}), batchRule},
-		"bad id in a batch":         {req(&likewisev1.BatchGetCountsRequest{VideoIds: []string{"cat", "a b"}}), idRule},
+		"bad id in a batch":         {req(&likewisev1.BatchGetCountsRequest{VideoIds: []string{"cat", "a\tb"}}), idRule},
 	}
-	// Characters that a video id must not contain: an accented letter, a combining accent, a Cyrillic "a", a zero-width
-	// space and an emoji. The loop adds the forbidden ASCII characters.
-	forbidden := []rune("é\u0301\u0430\u200b😀")
-	for char := range rune(128) {
-		if !strings.ContainsRune(idCharacters, char) {
-			forbidden = append(forbidden, char)
-		}
-	}
-	for _, char := range forbidden {
+	for _, char := range "\x00\t\n\x1f\x7f\u0080\u009f" {
 		cases[fmt.Sprintf("id with %U", char)] = invalidRequest{likeRequest(userToken, "a"+string(char)+"b"), idRule}
 	}
 	requireRefused(t, c, connect.CodeInvalidArgument, cases)

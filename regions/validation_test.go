@@ -16,13 +16,13 @@ import (
 // procedure, and the inner key names the test case.
 func invalidRequests() map[string]map[string]string {
 	batches := map[string]string{
-		"no ids":          `{"videoIds":[]}`,
-		"101 ids":         `{"videoIds":["` + strings.Join(batchOf(101), `","`) + `"]}`,
-		"101 equal ids":   `{"videoIds":["cat"` + strings.Repeat(`,"cat"`, 100) + `]}`,
-		"id with a space": `{"videoIds":["cat","a b"]}`,
-		"empty id":        `{"videoIds":["","cat"]}`,
-		"long id":         `{"videoIds":["` + strings.Repeat("a", 129) + `"]}`,
-		"not ASCII":       `{"videoIds":["кот"]}`,
+		"no ids":        `{"videoIds":[]}`,
+		"101 ids":       `{"videoIds":["` + strings.Join(batchOf(101), `","`) + `"]}`,
+		"101 equal ids": `{"videoIds":["cat"` + strings.Repeat(`,"cat"`, 100) + `]}`,
+		"id with a tab": `{"videoIds":["cat","a\tb"]}`,
+		"empty id":      `{"videoIds":["","cat"]}`,
+		"long id":       `{"videoIds":["` + strings.Repeat("é", 128) + `"]}`,
+		"C1 control":    `{"videoIds":["a\u0085"]}`,
 	}
 	return map[string]map[string]string{
 		likewisev1connect.ReactionServiceBatchGetCountsProcedure:    batches,
@@ -33,29 +33,28 @@ func invalidRequests() map[string]map[string]string {
 			"unknown name":     `{"videoId":"cat","reaction":"LOVE"}`,
 			"unknown number":   `{"videoId":"cat","reaction":7}`,
 			"no video":         `{"reaction":"LIKE"}`,
-			"slash":            `{"videoId":"a/b","reaction":"LIKE"}`,
-			"percent":          `{"videoId":"a%20b","reaction":"LIKE"}`,
+			"DEL":              `{"videoId":"a\u007f","reaction":"LIKE"}`,
 			"NUL":              `{"videoId":"a\u0000b","reaction":"LIKE"}`,
 			"line break":       `{"videoId":"cat\n","reaction":"LIKE"}`,
-			"not ASCII":        `{"videoId":"кот","reaction":"LIKE"}`,
-			"long id":          `{"videoId":"` + strings.Repeat("a", 129) + `","reaction":"LIKE"}`,
+			"lone surrogate":   `{"videoId":"\ud800","reaction":"LIKE"}`,
+			"long id":          `{"videoId":"` + strings.Repeat("é", 128) + `","reaction":"LIKE"}`,
 			"negative version": `{"videoId":"cat","reaction":"LIKE","expectedVersion":"-1"}`,
 			"key with a space": `{"videoId":"cat","reaction":"LIKE","idempotencyKey":"a b"}`,
 			"long key":         `{"videoId":"cat","reaction":"LIKE","idempotencyKey":"` + strings.Repeat("k", 129) + `"}`,
 		},
 		likewisev1connect.ReactionServiceCastVoteProcedure: {
-			"no action":       `{"content_id":"cat"}`,
-			"upper case":      `{"content_id":"cat","action":"LIKE"}`,
-			"no content":      `{"action":"like"}`,
-			"id with a space": `{"content_id":"a b","action":"like"}`,
+			"no action":     `{"content_id":"cat"}`,
+			"upper case":    `{"content_id":"cat","action":"LIKE"}`,
+			"no content":    `{"action":"like"}`,
+			"id with a tab": `{"content_id":"a\tb","action":"like"}`,
 		},
 		likewisev1connect.ReactionServiceDeleteReactionProcedure: {
 			"no video":         `{}`,
-			"slash":            `{"videoId":"a/b"}`,
+			"tab":              `{"videoId":"a\tb"}`,
 			"negative version": `{"videoId":"cat","expectedVersion":"-1"}`,
 		},
 		likewisev1connect.AdminServiceListVideoStatesProcedure: {
-			"slash":              `{"videoId":"a/b"}`,
+			"tab":                `{"videoId":"a\tb"}`,
 			"page too large":     `{"pageSize":1001}`,
 			"zero byte in token": `{"pageToken":"\u0000"}`,
 		},
@@ -63,7 +62,7 @@ func invalidRequests() map[string]map[string]string {
 			"no state":      `{"videoId":"cat"}`,
 			"unknown state": `{"videoId":"cat","state":4}`,
 			"no video":      `{"state":"DELETED"}`,
-			"slash":         `{"videoId":"a/b","state":"DELETED"}`,
+			"tab":           `{"videoId":"a\tb","state":"DELETED"}`,
 		},
 	}
 }

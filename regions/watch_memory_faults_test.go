@@ -187,14 +187,14 @@ func paddings(t *testing.T) map[string]func(*watchRequest, int) {
 // R59. All streams watch the same videos, so that the test measures the memory per stream and not per video. The test
 // measures the whole process, so it must not run in parallel.
 func TestStreamMemoryOfWorstAcceptedRequestIsAtMostTwiceTheOrdinary(t *testing.T) {
-	longestIDs := videoIDs(rpc.MaxBatch, 128, "")
+	longIDs := videoIDs(rpc.MaxBatch, 128, "")
 	for version, encode := range map[string]func(watchRequest) []byte{"HTTP1": watchRequest.http1, "HTTP2": watchRequest.http2} {
 		for protocol, build := range map[string]func([]string) watchRequest{"SSE": eventsRequest, "Connect": connectWatchRequest} {
 			ordinary := bytesPerStream(t, version+" "+protocol+" ordinary", encode(build([]string{"cat"})))
 			for kind, pad := range paddings(t) {
 				name := version + " " + protocol + " " + kind
 				worst := largestAccepted(t, func(padding int) []byte {
-					r := build(longestIDs)
+					r := build(longIDs)
 					pad(&r, padding)
 					return encode(r)
 				})
@@ -212,7 +212,7 @@ func TestStreamMemoryWithUnsharedVideosIsAtMostTwiceThatOfPlainRequest(t *testin
 	}
 	one, page, batch := plain(1), plain(20), plain(rpc.MaxBatch)
 	worst := bytesPerStream(t, "worst", largestAccepted(t, func(padding int) []byte {
-		r := connectWatchRequest(videoIDs(rpc.MaxBatch, 128, unshared))
+		r := connectWatchRequest(videoIDs(rpc.MaxBatch, 160, unshared)) // the ids fill the message
 		paddings(t)["long header"](&r, padding)
 		return r.http2()
 	}))

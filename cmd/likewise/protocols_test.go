@@ -26,7 +26,6 @@ type apiClient struct {
 	rpc       connect.ClientOption // nil for REST
 	transport *http.Transport
 	header    http.Header // sent with every request
-	status    int         // of the last response
 }
 
 // overEachProtocol runs a subtest for REST, Connect and gRPC, one after the other.
@@ -56,11 +55,7 @@ func (c *apiClient) as(token string) *apiClient {
 // Do implements connect.HTTPClient.
 func (c *apiClient) Do(req *http.Request) (*http.Response, error) {
 	maps.Copy(req.Header, c.header)
-	resp, err := c.transport.RoundTrip(req)
-	if err == nil {
-		c.status = resp.StatusCode
-	}
-	return resp, err
+	return c.transport.RoundTrip(req)
 }
 
 // rest calls a path below the client's video. Its error reads like an RPC's.
@@ -76,8 +71,8 @@ func (c *apiClient) rest(method, addr, path, body string, reply proto.Message) e
 	if resp.StatusCode == http.StatusOK {
 		return protojson.Unmarshal(text, reply)
 	}
-	problem := &restError{Detail: string(text)}
-	_ = json.Unmarshal(text, problem) // the body of a 431 is plain text
+	problem := &restError{}
+	require.NoError(c.t, json.Unmarshal(text, problem), "%s", text)
 	return problem
 }
 

@@ -4,7 +4,6 @@ package main
 
 import (
 	"fmt"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -94,17 +93,18 @@ func TestLongTokenIsAcceptedUpToHeaderLimit(t *testing.T) {
 	t.Parallel()
 	n := startWithOwnSecret(t)
 	overEachProtocol(t, func(t *testing.T, c *apiClient) {
-		const tooLong = http.StatusRequestHeaderFieldsTooLarge
 		// A group adds 52 bytes to the token.
-		for count, want := range map[int]int{300: http.StatusOK, 615: http.StatusOK, 630: tooLong, 1200: tooLong} {
+		for count, fits := range map[int]bool{300: true, 615: true, 630: false, 1200: false} {
 			groups := make([]string, count)
 			for i := range groups {
 				groups[i] = fmt.Sprintf("%08x-7c1d-4e5f-9a2b-3c4d5e6f7a8b", i)
 			}
-			c.status = 0
 			err := c.as(signWithOwnSecret(t, jwt.MapClaims{"sub": "alice", "groups": groups})).like(n)
-			require.Equal(t, want, c.status, "%d groups: %v", count, err)
-			require.Equal(t, want == http.StatusOK, err == nil, "%d groups: %v", count, err)
+			if fits {
+				require.NoError(t, err, "%d groups", count)
+			} else {
+				require.ErrorContains(t, err, "invalid_argument: the URL and headers exceed 32768 bytes", "%d groups", count)
+			}
 		}
 	})
 }

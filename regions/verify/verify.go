@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// maxBatch is the API's limit on the number of videos in one BatchGetCounts call.
-	maxBatch = 100
+	// maxBatch is the number of videos in one BatchGetCounts call. 60 of the longest ids fit the API's limit of 16 KiB.
+	maxBatch = 60
 	// maxAttempts is the maximum number of times that the Verifier compares one video's counts. The Verifier
 	// retries because a concurrent write can make correct counts differ.
 	maxAttempts  = 10

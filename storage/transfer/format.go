@@ -119,8 +119,22 @@ func parseJSON(text []byte) (f fields, err error) {
 		if json.Unmarshal(value, &f[i]) != nil && json.Unmarshal(value, (*json.Number)(&f[i])) != nil {
 			return f, fmt.Errorf("%s: want a string or a number", name)
 		}
+		if hasLoneSurrogate(value, f[i]) {
+			return f, fmt.Errorf("%s: want valid Unicode, have half of a surrogate pair", name)
+		}
 	}
 	return f, nil
+}
+
+// hasLoneSurrogate reports whether a JSON string has an escape such as \ud800 without its second half. Package json
+// decodes such an escape as U+FFFD, so different ids would become equal.
+func hasLoneSurrogate(encoded []byte, decoded string) bool {
+	replacements := strings.Count(decoded, "\uFFFD")
+	if replacements == 0 {
+		return false
+	}
+	text := strings.ToLower(strings.ReplaceAll(string(encoded), `\\`, "")) // an escaped backslash starts no escape
+	return replacements > strings.Count(text, "\uFFFD")+strings.Count(text, `\ufffd`)
 }
 
 // toSet validates an imported line and converts it to a write. The caller must fill in the slot.

@@ -137,7 +137,7 @@ func TestImportRejectsBadLinesAndExportRoundTrips(t *testing.T) {
 	db.load("\uFEFF"+`id,value,item_id,user_id,created_at
 1,-1,"a,b","Zoë ""/""",2020-01-01 12:00:00.5+02
 2,0,cat,ann,2020-01-01
-3,1,c t,ann,2020-01-01
+3,1,c	t,ann,2020-01-01
 4,1,cat,,2020-01-01
 5,1,cat,ann,2999-01-01
 6,1,cat
@@ -145,7 +145,9 @@ func TestImportRejectsBadLinesAndExportRoundTrips(t *testing.T) {
 	db.load(`{"user_id":9007199254740993,"item_id":7,"value":1,"created_at":"2020-01-01T00:00:00+05:30"}
 
 {"user_id":{}}
-[`, "3 user_id: w", "4 want one J")
+[
+{"user_id":"ann","item_id":"\\ufffd\ud800","value":1,"created_at":"2020-01-01"}
+{"user_id":"ann","item_id":"\uFFFD\ud83c\udf89","value":0}`, "3 user_id: w", "4 want one J", "5 video_id: ", "6 created_at")
 	want := db.export("csv")
 	require.Contains(t, want, `"Zoë ""/""","a,b",DISLIKE,2020-01-01T10:00:00.5Z`)
 	require.Contains(t, want, "9007199254740993,7,LIKE,2019-12-31T18:30:00Z")

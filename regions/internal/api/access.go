@@ -29,7 +29,7 @@ func AccessTable(privateCounts bool) map[string]auth.Access { //nolint:revive //
 		likewisev1connect.AdminServiceVerifyVideoProcedure:          auth.AccessAdmin,
 		likewisev1connect.AdminServiceListReactionsProcedure:        auth.AccessAdmin,
 		likewisev1connect.AdminServiceEraseUserProcedure:            auth.AccessAdmin,
-		likewisev1connect.AdminServiceListRepairsProcedure:           auth.AccessAdmin,
+		likewisev1connect.AdminServiceListRepairsProcedure:          auth.AccessAdmin,
 		likewisev1connect.ChangeServiceListChangesProcedure:         auth.AccessChanges,
 	}
 }

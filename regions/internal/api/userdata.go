@@ -23,6 +23,8 @@ import (
 const (
 	defaultPageSize = 100 // for a list request without a page size
 	exportPageSize  = 1000
+	// positionFormat is the content of a page token: slot, time, video and user. Only a video id can contain spaces.
+	positionFormat = "%d %d %q %s"
 )
 
 var (
@@ -145,7 +147,7 @@ func readPage(token string, size int32, list func(after sqlstore.ListEntry, limi
 // encodePosition returns the page token that continues a list after the entry e. The token only sets where the page
 // starts. The request determines whose reactions are listed, so a forged token cannot reveal another user's list.
 func encodePosition(e sqlstore.ListEntry) string {
-	return base64.RawURLEncoding.EncodeToString(fmt.Appendln(nil, e.Slot, e.UpdatedAt.UnixMicro(), e.Video, e.User))
+	return base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, positionFormat, e.Slot, e.UpdatedAt.UnixMicro(), e.Video, e.User))
 }
 
 func decodePosition(token string) (e sqlstore.ListEntry, ok bool) {
@@ -154,7 +156,8 @@ func decodePosition(token string) (e sqlstore.ListEntry, ok bool) {
 	}
 	var micros int64
 	text, _ := base64.RawURLEncoding.DecodeString(token) // a damaged token fails the comparison below
-	_, err := fmt.Sscan(string(text), &e.Slot, &micros, &e.Video, &e.User)
+	_, err := fmt.Sscanf(string(text), positionFormat, &e.Slot, &micros, &e.Video, &e.User)
 	e.UpdatedAt = time.UnixMicro(micros)
-	return e, err == nil && encodePosition(e) == token && e.Slot >= 0 && e.Slot < storage.Slots && micros >= 0 && !bytes.Contains(text, []byte{0})
+	intact := err == nil && encodePosition(e) == token && !bytes.Contains(text, []byte{0})
+	return e, intact && e.Slot >= 0 && e.Slot < storage.Slots && micros >= 0 && e.Video.Valid()
 }

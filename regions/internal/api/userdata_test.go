@@ -53,7 +53,7 @@ func TestPagesListUnchangedReactionOnce(t *testing.T) {
 		read func(size int32, token string) (page, error)
 	}{
 		"by user": {
-			func(id string, r storage.Reaction) storage.Set { return storagetest.Set(id, "ann", r) },
+			func(id string, r storage.Reaction) storage.Set { return storagetest.Set(` "é" `+id, "ann", r) },
 			func(size int32, token string) (page, error) {
 				return users.ListMyReactions(ctx, &likewisev1.ListMyReactionsRequest{PageSize: size, PageToken: token})
 			},
@@ -93,7 +93,7 @@ func TestPagesListUnchangedReactionOnce(t *testing.T) {
 }
 
 func TestPageTokenMustBeIntact(t *testing.T) {
-	for _, text := range []string{"x", "256 1 v u\n", "-1 1 v u\n", "1 -1 v u\n", "1 1 v \x00\n", "1 1 v \xff\n", "1 1 v u"} {
+	for _, text := range []string{"x", `256 1 "v" u`, `-1 1 "v" u`, `1 -1 "v" u`, `1 1 "\x00" u`, `1 1 "\xff" u`, "1 1 \"v\" \x00", "1 1 \"v\" \xff", `1 1 "v" u `} {
 		_, ok := decodePosition(base64.RawURLEncoding.EncodeToString([]byte(text)))
 		require.False(t, ok, "%q", text)
 	}

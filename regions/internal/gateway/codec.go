@@ -110,14 +110,16 @@ func (e *decodeError) toConnect() *connect.Error {
 }
 
 // maxQuotes limits the number of quotation marks in a JSON request. The count is a cheap way to reject a huge list of
-// strings before decoding it. The longest valid list, 100 video ids, has 200 quotation marks.
+// strings before decoding it. The longest valid list, 100 video ids, has 200 quotation marks. Escaped quotation
+// marks do not count, because an id may contain them.
 const maxQuotes = 1000
 
 func decodeJSON(data []byte, msg proto.Message) *decodeError {
 	if len(data) > MaxBodyBytes {
 		return &decodeError{message: tooLargeMessage}
 	}
-	if bytes.Count(data, []byte(`"`)) > maxQuotes || protojson.Unmarshal(data, msg) != nil {
+	quotes := bytes.Count(data, []byte(`"`)) - bytes.Count(data, []byte(`\"`))
+	if quotes > maxQuotes || protojson.Unmarshal(data, msg) != nil {
 		return explainJSON(data, msg.ProtoReflect().Descriptor())
 	}
 	return rejectEnumNumbers(data, msg.ProtoReflect().Descriptor())

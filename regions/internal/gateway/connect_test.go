@@ -41,6 +41,7 @@ func TestConnectRejectsInvalidRequests(t *testing.T) {
 		message string
 	}{
 		"too large":            {set(large), 400, "the request is larger than 16384 bytes"},
+		"long header":          {set("{}").with("Cookie", spaces(MaxHeaderBytes)), 400, "the URL and headers exceed 32768 bytes"},
 		"too large in chunks":  {set(large).inChunks(), 400, "the request is larger than 16384 bytes"},
 		"gzip bomb":            {setGzip(gzipped(spaces(1 << 20))), 400, "the request is larger than 16384 bytes"},
 		"invalid gzip":         {setGzip("{}"), 400, "the body is not gzip"},

@@ -29,7 +29,7 @@ func FuzzRESTPath(f *testing.F) {
 	g := newTestGateway()
 	for _, id := range []string{
 		"cat", "..", ".", "%2e%2e", "%2E.", "a%2Fb", "a%252Fb", "a%00b", "%", "%zz", "%ff", "%C0%80", "a:b", ":", "a;b", "a?b", "a#b", "", "%20", "+",
-		"-._~:@+=,|", "*", "**", "{video_id}", "%7Bvideo_id%7D", "a%61", "%2561", "%25", "%F0%9F%90%88", "a/b", "a//b", "/", "\\", "%5c", strings.Repeat("a", 129),
+		"-._~:@+=,|", "*", "**", "{video_id}", "%7Bvideo_id%7D", "a%61", "%2561", "%25", "%F0%9F%90%88", "a/b", "a//b", "/", "\\", "%5c", strings.Repeat("a", 256),
 	} {
 		f.Add("/v1/videos/" + id + "/reaction")
 	}

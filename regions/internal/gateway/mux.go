@@ -20,7 +20,7 @@ import (
 
 const (
 	// MaxBodyBytes limits the size of a request message, also after decompression, and so limits the cost of
-	// decoding. The largest valid message is a batch of 100 video ids in JSON, which takes 13.3 kB.
+	// decoding. A batch of 100 video ids of 160 bytes fits. A client must split a batch of longer ids.
 	MaxBodyBytes = 16 << 10
 	// MaxHeaderBytes limits the total size of a request's URL and headers. A JWT with 300 user groups takes about half.
 	// Set http.Server.MaxHeaderBytes to a larger value: when an HTTP/2 request exceeds the server's limit, net/http
@@ -99,13 +99,14 @@ type mux struct {
 
 func (m *mux) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer m.recoverPanic(r)
-	if headerSize(r) > MaxHeaderBytes {
-		message := fmt.Sprintf("the URL and headers exceed %d bytes: send a shorter token or fewer headers", MaxHeaderBytes)
-		http.Error(w, message, http.StatusRequestHeaderFieldsTooLarge)
-		return
-	}
+	size := headerSize(r) // before limitEcho shortens headers
 	if guard.SmallErrors {
 		limitEcho(r)
+	}
+	if size > MaxHeaderBytes {
+		message := fmt.Sprintf("the URL and headers exceed %d bytes: send fewer ids, fewer headers or a shorter token", MaxHeaderBytes)
+		rejectHandler(m.cfg.Observer, unknownProcedure, rpc.NewError(problemHeaders, message)).ServeHTTP(w, r)
+		return
 	}
 	if r.ProtoMajor == 2 {
 		w = smallFrames{w}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -48,6 +49,18 @@ func observed(observer *rpc.Observer, procedure string, serve func(*exchange, *h
 		}
 		defer x.observe(observer, r, time.Now())
 		serve(x, r)
+	})
+}
+
+// rejectHandler returns a handler that sends err in the protocol of the request, and counts the request in the metrics.
+func rejectHandler(observer *rpc.Observer, procedure string, err *connect.Error) http.Handler {
+	return observed(observer, procedure, func(x *exchange, r *http.Request) {
+		if path := rawPath(r.URL); !strings.HasPrefix(path, "/likewise.v1.") && !strings.HasPrefix(path, "/grpc.") {
+			x.reject(err)
+			return
+		}
+		x.code = err.Code()
+		_ = connect.NewErrorWriter().Write(x, r, err) // fails only if the client has disconnected
 	})
 }
 

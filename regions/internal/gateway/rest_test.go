@@ -56,20 +56,19 @@ func TestRESTPathNamesExactlyOneVideoOrIsRejected(t *testing.T) {
 	g := newTestGateway()
 	putTo := func(path string) response { return g.do(request{method: http.MethodPut, target: path, body: likeBody}) }
 	const allowed = "-._~:@+=,|ABCxyz019"
-	longest := strings.Repeat("a", 128)
+	longest := strings.Repeat("a", 255)
 
 	for segment, video := range map[string]string{
 		allowed: allowed, url.PathEscape(allowed): allowed, longest: longest,
 		"%63at": "cat", "..": "..", ".": ".", "%2e%2e": "..", "a:b": "a:b", "reaction": "reaction",
+		"c%2561t": "c%61t", "a%2Fb": "a/b", "a%252Fb": "a%2Fb", "%25": "%", "%D0%BA": "к", "a%20b": "a b", "a+b": "a+b", "a;b": "a;b",
+		"{video_id}": "{video_id}", "cat:batchGet": "cat:batchGet",
 	} {
 		got := putTo("/v1/videos/" + segment + "/reaction")
 		require.Equal(t, http.StatusOK, got.status, got.body)
 		requireReceived(t, &likewisev1.SetReactionRequest{VideoId: video, Reaction: likewisev1.Reaction_LIKE}, got)
 	}
-	for _, segment := range []string{
-		"c%2561t", "c%252561t", // decoding again would yield "cat"
-		"a%2Fb", "a%00b", "%25", "%ff", "%D0%BA", "a%20b", "a;b", "{video_id}", "*", "", longest + "a",
-	} {
+	for _, segment := range []string{"a%00b", "%7F", "%C2%85", "%ff", "%ED%A0%80", "", longest + "a"} {
 		got := putTo("/v1/videos/" + segment + "/reaction")
 		requireProblem(t, got, http.StatusBadRequest)
 		require.Contains(t, got.body, `"violations":[{"field":"videoId","message":"`, segment)
@@ -81,6 +80,15 @@ func TestRESTPathNamesExactlyOneVideoOrIsRejected(t *testing.T) {
 	} {
 		requireProblem(t, putTo(path), http.StatusNotFound)
 	}
+}
+
+// R13
+func TestDecodeJSONAcceptsIDsWithManyQuotationMarks(t *testing.T) {
+	t.Parallel()
+	id := `"` + strings.Repeat(`\"`, 255) + `"`
+	var batch likewisev1.BatchGetCountsRequest
+	require.Nil(t, decodeJSON([]byte(`{"videoIds":[`+strings.Repeat(id+",", 9)+id+`]}`), &batch))
+	require.Len(t, batch.GetVideoIds(), 10)
 }
 
 func requireReceived(t *testing.T, want proto.Message, got response) {
@@ -114,7 +122,7 @@ func TestRESTRejectsInvalidRequests(t *testing.T) {
 		"enum as number":        {put(`{"reaction":1}`), 400, badReaction},
 		"missing reaction":      {put(`{}`), 400, "must be NONE, LIKE or DISLIKE"},
 		"number in list":        {post(batchPath, `{"videoIds":["cat",7]}`), 400, `the field "videoIds[1]" must be a string`},
-		"invalid id in list":    {post(batchPath, `{"videoIds":["cat","a/b"]}`), 400, "videoIds[1] must be"},
+		"invalid id in list":    {post(batchPath, `{"videoIds":["cat","a\n"]}`), 400, "videoIds[1] must be"},
 		"string for list":       {post(batchPath, `{"videoIds":"cat"}`), 400, `the field "videoIds" must be a JSON array`},
 		"101 ids":               {post(batchPath, `{"videoIds":["cat"`+strings.Repeat(`,"cat"`, 100)+`]}`), 400, "must hold 1 to 100 ids"},
 		"truncated JSON":        {put(`{"reaction":"LIKE"`), 400, "invalid JSON at byte 18"},
@@ -150,6 +158,8 @@ func TestRESTRejectsInvalidRequests(t *testing.T) {
 		"too large in chunks": {put(spaces(MaxBodyBytes + 1)).inChunks(), 413, "larger than 16384 bytes"},
 		"1 MiB in chunks":     {put(spaces(1 << 20)).inChunks(), 413, "larger than 16384 bytes"},
 		"stream with body":    {request{method: "GET", target: eventsPath, body: "{}"}, 400, "GET accepts no body"},
+		"long URL":            {get("/v1/reaction-counts:batchGet?" + strings.Repeat("a", MaxHeaderBytes)), 431, "exceed 32768 bytes: send fewer ids"},
+		"Latin-1 in a stream": {get(eventsPath + "?videoIds=%FCber"), 400, "percent-encode its values as UTF-8"},
 		"long URL of stream":  {get(eventsPath + "?" + strings.Repeat("a", maxStreamHeaderBytes)), 431, "send fewer ids"},
 		"gzip bomb":           {put(gzipped(spaces(1<<20))).with("Content-Encoding", "gzip"), 413, "larger than 16384 bytes"},
 	} {

@@ -13,7 +13,7 @@ import (
 
 const (
 	// maxStreamHeaderBytes limits the URL and headers of a stream, which net/http keeps in memory until the stream ends.
-	// A URL with 100 of the longest video ids takes 13.8 kB.
+	// A URL with 100 video ids of 128 bytes takes 13.8 kB.
 	maxStreamHeaderBytes = 16 << 10
 	// fieldOverhead is the memory that one header field takes in an http.Header, besides its name and value.
 	fieldOverhead = 128
@@ -24,7 +24,7 @@ const (
 func limitStream(observer *rpc.Observer, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := checkStream(r); err != nil {
-			rejectStream(observer, err).ServeHTTP(w, r)
+			rejectHandler(observer, likewisev1connect.ReactionServiceWatchCountsProcedure, err).ServeHTTP(w, r)
 			return
 		}
 		r.Header = r.Header.Clone() // frees the map space of the headers that net/http has deleted
@@ -55,18 +55,6 @@ func checkStream(r *http.Request) *connect.Error {
 	default:
 		return nil
 	}
-}
-
-// rejectStream returns a handler that sends err in the protocol of the request, and counts the request in the metrics.
-func rejectStream(observer *rpc.Observer, err *connect.Error) http.Handler {
-	return observed(observer, likewisev1connect.ReactionServiceWatchCountsProcedure, func(x *exchange, r *http.Request) {
-		if rawPath(r.URL) == eventsPath {
-			x.reject(err)
-			return
-		}
-		x.code = err.Code()
-		_ = connect.NewErrorWriter().Write(x, r, err) // fails only if the client has disconnected
-	})
 }
 
 // trailerDropper wraps a chunked HTTP/1.1 request body and discards its trailers (headers that follow the body).

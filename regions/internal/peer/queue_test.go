@@ -336,7 +336,7 @@ func TestBatchStaysWithinWriteCountAndMessageSizeLimits(t *testing.T) {
 	long := strings.Repeat("x", 128)
 	for name, set := range map[string]storage.Set{
 		"short":   {Video: "v", User: "u"},
-		"long":    {Video: storage.VideoID(long), User: storage.UserID(strings.Repeat("x", storage.MaxSubject)), IdempotencyKey: long, ExpectedVersion: new(int64(1) << 62), Desired: storage.Dislike},
+		"long":    {Video: storage.VideoID(strings.Repeat("x", storage.MaxVideoID)), User: storage.UserID(strings.Repeat("x", storage.MaxSubject)), IdempotencyKey: long, ExpectedVersion: new(int64(1) << 62), Desired: storage.Dislike},
 		"escaped": {Video: "v", User: storage.UserID(strings.Repeat("!2F", storage.MaxSubject))},
 	} {
 		q := &queue{waiting: slices.Repeat([]*pendingWrite{{set: set, deadline: time.Now().Add(time.Hour)}}, maxQueued)}

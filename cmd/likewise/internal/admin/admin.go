@@ -7,6 +7,7 @@ package admin
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"regexp"
@@ -14,6 +15,7 @@ import (
 	"text/tabwriter"
 
 	"likewise/cmd/likewise/internal/cli"
+	"likewise/storage"
 )
 
 var errInterrupted = errors.New("interrupted")
@@ -27,6 +29,16 @@ func explain(ctx context.Context, err error) error {
 }
 
 func newTable(w io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(w, 0, 0, 2, ' ', 0) }
+
+// checkVideoIDs returns an error for the first invalid id.
+func checkVideoIDs(videos ...storage.VideoID) error {
+	for _, video := range videos {
+		if !video.Valid() {
+			return fmt.Errorf("<video>: want %s, have %.40q", storage.VideoIDRule, video)
+		}
+	}
+	return nil
+}
 
 // openInput opens a file, or standard input for "-".
 func openInput(name string) (*os.File, error) {

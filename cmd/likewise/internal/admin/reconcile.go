@@ -49,7 +49,7 @@ func (c *Reconcile) Validate() error {
 	case c.After != "" && named:
 		return cli.FlagErrorf("after", "needs --all or --slots")
 	default:
-		return nil
+		return checkVideoIDs(c.Videos...)
 	}
 }
 

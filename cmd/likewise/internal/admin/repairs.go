@@ -51,7 +51,7 @@ func (c *Repairs) Run(ctx context.Context, std cli.Streams) error {
 	table := newTable(std.Out)
 	fmt.Fprintln(table, "time\tvideo\tshard\tlikes\tdislikes\tprobable cause\trepaired by")
 	for _, r := range repairs {
-		fmt.Fprintf(table, "%s\t%s\t%d\t%d → %d\t%d → %d\t%s\t%s\n", r.Time.UTC().Format(time.RFC3339), r.Video, r.CounterSlot,
+		fmt.Fprintf(table, "%s\t%s\t%d\t%d → %d\t%d → %d\t%s\t%s\n", r.Time.UTC().Format(time.RFC3339), cli.FormatID(r.Video), r.CounterSlot,
 			r.Stored.Likes, r.Recount.Likes, r.Stored.Dislikes, r.Recount.Dislikes, r.Cause, r.Actor)
 	}
 	return table.Flush()

@@ -53,7 +53,7 @@ func (c *Verify) Validate() error {
 	if c.CA != "" && !slices.ContainsFunc(c.Addr, func(addr string) bool { return strings.HasPrefix(addr, "https://") }) {
 		return cli.FlagErrorf("ca", "needs --addr https://host:port")
 	}
-	return nil
+	return checkVideoIDs(c.Videos...)
 }
 
 // Run compares the counts and prints the result.
@@ -162,7 +162,7 @@ func (c *Verify) print(w io.Writer, nodes []string, report verify.Report) error 
 // printRow prints one line for each source of a video's counts.
 func printRow(table io.Writer, row verify.Row) {
 	line := func(source string, counts storage.Tally, result string) {
-		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%s\n", row.Video, source, counts.Likes, counts.Dislikes, result)
+		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%s\n", cli.FormatID(row.Video), source, counts.Likes, counts.Dislikes, result)
 	}
 	compare := func(counts storage.Tally) string {
 		if counts == row.Recount {
@@ -180,7 +180,7 @@ func printRow(table io.Writer, row verify.Row) {
 		}
 	}
 	if row.Deleted {
-		fmt.Fprintf(table, "%s\tnodes\t-\t-\tdeleted\n", row.Video)
+		fmt.Fprintf(table, "%s\tnodes\t-\t-\tdeleted\n", cli.FormatID(row.Video))
 	}
 }
 

@@ -143,7 +143,7 @@ func (c *Command) assumptions(db database) []string {
 		fmt.Sprintf("A slot can commit once in %s. The follower lags %s, and the count cache %s.", db.batchInterval, db.followerLag, cacheRefresh),
 		fmt.Sprintf("%g%% of the changes add a reaction. Every change has an idempotency key.", 100*newReactionShare),
 		fmt.Sprintf("The change log is kept for %d days, and idempotency records for 24 hours.", changeLogDays),
-		fmt.Sprintf("A reaction takes %g bytes, a change %g, and an idempotency record %g, if user ids are UUIDs.", db.reactionBytes, db.changeBytes, db.idempotencyBytes),
+		fmt.Sprintf("A reaction takes %g bytes, a change %g, and an idempotency record %g, if user ids are UUIDs and video ids have 11 bytes.", db.reactionBytes, db.changeBytes, db.idempotencyBytes),
 		"Disk space omits counter shards, dead rows, compression and backups.",
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/alecthomas/kong"
 )
@@ -30,6 +31,10 @@ func Run(ctx context.Context, grammar any, args []string, std Streams, options .
 	parser, err := NewParser(grammar, append(options, kong.Writers(std.Out, std.Err), kong.Bind(std), kong.BindTo(ctx, (*context.Context)(nil)))...)
 	if err != nil {
 		return report(std, nil, err)
+	}
+	// kong would replace invalid bytes with U+FFFD, so a command would use another id.
+	if i := slices.IndexFunc(args, func(arg string) bool { return !utf8.ValidString(arg) }); i >= 0 {
+		return report(std, nil, Usagef("argument %d is not UTF-8", i+1))
 	}
 	args, showAll := normalizeArgs(args)
 	if traced, _ := kong.Trace(parser, args); wantsHelp(traced) {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/schollz/progressbar/v3"
@@ -34,6 +36,15 @@ func Plural[N int | int64](n N, noun string) string {
 		return "1 " + noun
 	}
 	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// FormatID returns a video id for a terminal. It quotes an id that has a space, a quotation mark or an invisible
+// character. Users choose ids, and a character such as U+202E would reverse the rest of the line.
+func FormatID[ID ~string](id ID) string {
+	if strings.ContainsFunc(string(id), func(r rune) bool { return r == ' ' || r == '"' || !strconv.IsPrint(r) }) {
+		return strconv.Quote(string(id))
+	}
+	return string(id)
 }
 
 // IsTerminal reports whether w is a terminal.

@@ -121,6 +121,6 @@ func describeChange[State likewisev1.Reaction | likewisev1.VideoState](before, a
 
 // printLine prints one line about a video.
 func printLine(out io.Writer, video, text string) error {
-	_, err := fmt.Fprintf(out, "%s: %s\n", video, text)
+	_, err := fmt.Fprintf(out, "%s: %s\n", cli.FormatID(video), text)
 	return err
 }

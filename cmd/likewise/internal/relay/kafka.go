@@ -154,7 +154,7 @@ func (k *kafka) produce(ctx context.Context, events []Event) error {
 	var result kgo.FirstErrPromise
 	for _, event := range events {
 		if change := event.Change; change != nil {
-			key := change.GetVideoId() + "/" + change.GetUserId() // a video's id has no slash
+			key := url.PathEscape(change.GetVideoId()) + "/" + change.GetUserId() // the first slash ends the video's id
 			k.client.Produce(ctx, &kgo.Record{Key: []byte(key), Value: event.Body}, result.Promise())
 			continue
 		}

@@ -47,7 +47,7 @@ func kafkaTarget(t *testing.T, cluster *kfake.Cluster) Target {
 // kafkaEvents returns the versions 1 to n for each of ten users. A body is the version, padded to 4 kB.
 func kafkaEvents(n int) (events []Event) {
 	for i := range 10 * n {
-		change := &likewisev1.Change{VideoId: "cat", UserId: fmt.Sprint("user/", i%10)}
+		change := &likewisev1.Change{VideoId: "pets/cat", UserId: fmt.Sprint("user/", i%10)}
 		events = append(events, Event{Change: change, Body: fmt.Appendf(nil, "%4000d", i/10+1)})
 	}
 	return events
@@ -113,7 +113,7 @@ func TestKafkaKeepsOrderOfKeyAcrossRetries(t *testing.T) {
 				newest[key], used[record.Partition] = max(version, newest[key]), true
 			}
 			for user := range 10 {
-				require.Equal(t, versions, newest[fmt.Sprint("cat/user/", user)])
+				require.Equal(t, versions, newest[fmt.Sprint("pets%2Fcat/user/", user)])
 			}
 			require.True(t, test.repeats || len(records) == 10*versions, "%d records", len(records))
 			require.Len(t, used, kafkaPartitions, "one video uses all partitions")
