@@ -75,7 +75,7 @@ func TestStreamWithMalformedRequestGetsErrorCodeInvalidArgument(t *testing.T) {
 		require.Contains(t, got, "invalid_argument", body)
 		require.Contains(t, got, want)
 	}
-	for _, query := range []string{"&x=1", "&videoIds=a/b", "&videoIds=%ff"} {
+	for _, query := range []string{"&x=1", "&videoIds=a%0Ab", "&videoIds=%ff"} {
 		requireProblem(t, n.rest(t, restCall{Method: http.MethodGet, Path: watchCat + query}), http.StatusBadRequest, "invalid-request")
 	}
 	requireNoAlarm(t, n)
