@@ -63,8 +63,8 @@ func TestCountSourceFollowsRequestedFreshness(t *testing.T) {
 	metrics := page(t, n.url("/metrics"))
 	for _, line := range []string{
 		`likewise_regions_counts_total{answer="miss",bound="default",source="follower"} `,
-		`likewise_regions_counts_total{answer="miss",bound="token",source="writer"} `,
-		`likewise_regions_count_loads_total{outcome="ok",source="writer"} `,
+		`likewise_regions_counts_total{answer="miss",bound="token",source="primary"} `,
+		`likewise_regions_count_loads_total{outcome="ok",source="primary"} `,
 		`likewise_regions_counts_age_seconds_count{source="follower"} `,
 	} {
 		require.Contains(t, metrics, line)

@@ -37,7 +37,7 @@ func (s Source) String() string {
 	case Follower:
 		return "follower"
 	case Primary:
-		return "writer"
+		return "primary"
 	default:
 		return "none"
 	}

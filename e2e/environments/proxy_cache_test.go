@@ -4,6 +4,8 @@ package environments
 
 import (
 	"fmt"
+	"io"
+	"net/http"
 	"net/url"
 	"regexp"
 	"sync/atomic"
@@ -15,6 +17,8 @@ import (
 
 	"likewise/deploy/local/cluster"
 	"likewise/e2e/harness/wait"
+	likewisev1 "likewise/proto/likewise/v1"
+	"likewise/regions/auth"
 )
 
 // batchCountsRequest returns a request for the counts of several videos. Each video id is the prefix and two digits.
@@ -69,4 +73,39 @@ func TestNginxCacheAbsorbsReadsAndShowsNewLike(t *testing.T) {
 	t.Logf("%.0f of %d reads reached the node in %.1f s; the last client saw the like after %s", reached, reads.Load(), seconds, time.Since(likedAt))
 	require.Positive(t, reached)
 	require.LessOrEqual(t, reached/seconds, 2.0, "reads per second that reached the node")
+}
+
+// R18: privileged and public reads of one URL alternate, so each read could get the other's reply from nginx's cache.
+func TestNginxCacheKeepsHiddenDislikesPrivate(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, cluster.Config{Args: []string{"--dislikes", "hidden", "--counts-http-max-age", "1h"}})
+	require.NoError(t, n.set(t.Context(), likewisev1.Reaction_DISLIKE))
+	c := startNginx(t, n.Addr()).rest(t, 1)
+	read := func(path, bearer string) (cacheControl, body string) {
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, c.url+path, http.NoBody)
+		require.NoError(t, err)
+		if bearer != "" {
+			req.Header.Set("Authorization", "Bearer "+bearer)
+		}
+		resp, err := c.client.Do(req)
+		require.NoError(t, err)
+		defer resp.Body.Close()
+		raw, err := io.ReadAll(resp.Body)
+		require.NoError(t, err)
+		return resp.Header.Get("Cache-Control"), string(raw)
+	}
+	for procedure, path := range map[string]string{
+		"GetCounts": "/v1/videos/" + video + "/reaction-counts", "BatchGetCounts": "/v1/reaction-counts:batchGet?videoIds=" + video,
+	} {
+		for _, scope := range []string{auth.ScopeService, auth.ScopeAdmin} {
+			cacheControl, body := read(path, token(t, "backend", scope))
+			require.Equal(t, "private, no-store", cacheControl)
+			require.Regexp(t, `"dislikes": *"1"`, body)
+			cacheControl, body = read(path, "")
+			require.Contains(t, cacheControl, "public")
+			require.NotContains(t, body, `"dislikes"`)
+		}
+		reached := n.cluster.Metric(t, n.Node, "likewise_regions_calls_total", "procedure=/likewise.v1.ReactionService/"+procedure)
+		require.InDelta(t, 3, reached, 0, "nginx must answer the second public read from its cache")
+	}
 }

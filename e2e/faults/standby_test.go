@@ -105,7 +105,7 @@ func (s standbyTest) getCounts(t *testing.T, n *cluster.Node, req *likewisev1.Ge
 	return counts
 }
 
-// served returns how many counts a node has served from a source: "follower" (a standby) or "writer" (the primary).
+// served returns how many counts a node has served from a source: "follower" (a standby) or "primary".
 func (s standbyTest) served(t *testing.T, n *cluster.Node, source string) float64 {
 	t.Helper()
 	return s.cluster.Metric(t, n, "likewise_regions_counts_total", "source="+source)
@@ -148,7 +148,7 @@ func (s standbyTest) testPausedAsOf(t *testing.T) {
 
 func (s standbyTest) testFreshReads(t *testing.T) {
 	const clockError = 50 * time.Millisecond // a node only estimates the database's clock
-	before, asked := s.served(t, s.us, "writer"), time.Now()
+	before, asked := s.served(t, s.us, "primary"), time.Now()
 	fresh := s.getCounts(t, s.us, &likewisev1.GetCountsRequest{VideoId: "fresh", MaxStaleness: durationpb.New(time.Second)})
 	require.Equal(t, likewisev1.CountSource_PRIMARY, fresh.GetSource())
 	require.Less(t, asked.Sub(fresh.GetAsOf().AsTime()), time.Second+clockError)
@@ -158,7 +158,7 @@ func (s standbyTest) testFreshReads(t *testing.T) {
 	own := s.getCounts(t, s.us, &likewisev1.GetCountsRequest{VideoId: single.videos[0], ConsistencyToken: *single.lastToken.Load()})
 	require.EqualValues(t, 1, own.GetLikes())
 	require.Equal(t, likewisev1.CountSource_PRIMARY, own.GetSource())
-	require.Greater(t, s.served(t, s.us, "writer"), before)
+	require.Greater(t, s.served(t, s.us, "primary"), before)
 }
 
 // testConvergence checks that every node eventually shows counts that equal a recount. It sets no maximum

@@ -30,8 +30,26 @@ const (
 
 // Shown holds the counts that one node returned.
 type Shown struct {
-	Node string `json:"node"`
-	storage.Tally
+	Node  string `json:"node"`
+	Likes int64  `json:"likes"`
+	// Dislikes is nil if the node hides the number of dislikes from the Verifier.
+	Dislikes *int64 `json:"dislikes,omitempty"`
+}
+
+// Drift returns the difference between the node's counts and a recount. It ignores hidden dislikes.
+func (s Shown) Drift(recount storage.Tally) int64 {
+	shown := storage.Tally{Likes: s.Likes, Dislikes: recount.Dislikes}
+	if s.Dislikes != nil {
+		shown.Dislikes = *s.Dislikes
+	}
+	return distance(shown, recount)
+}
+
+func (s Shown) String() string {
+	if s.Dislikes == nil {
+		return fmt.Sprintf("{%s Likes:%d}", s.Node, s.Likes)
+	}
+	return fmt.Sprintf("{%s Likes:%d Dislikes:%d}", s.Node, s.Likes, *s.Dislikes)
 }
 
 // Row is the result of comparing one video's counts; after retries, it holds the last attempt. The fields Stored
@@ -56,7 +74,7 @@ func (r Row) Drift() int64 {
 	drift := distance(r.Stored, r.Recount)
 	for _, shown := range r.Shown {
 		if !r.Changing {
-			drift += distance(shown.Tally, r.Recount)
+			drift += shown.Drift(r.Recount)
 		}
 	}
 	return drift
@@ -69,6 +87,10 @@ func distance(a, b storage.Tally) int64 {
 	return min(limit, max(a.Likes-b.Likes, b.Likes-a.Likes)) + min(limit, max(a.Dislikes-b.Dislikes, b.Dislikes-a.Dislikes))
 }
 
+func (r Row) hasHiddenDislikes() bool {
+	return slices.ContainsFunc(r.Shown, func(s Shown) bool { return s.Dislikes == nil })
+}
+
 func (r Row) String() string {
 	return fmt.Sprintf("video %s: recount %+v, stored %+v, shown %v", r.Video, r.Recount, r.Stored, r.Shown)
 }
@@ -78,6 +100,8 @@ type Report struct {
 	Checked int
 	// Rows has one row for each video. [Verifier.All] omits the rows of videos that it verified as correct.
 	Rows []Row
+	// DislikesHidden is true if a node hid its numbers of dislikes, so that only its likes were compared.
+	DislikesHidden bool
 }
 
 // Wrong returns the rows whose counts differ from the recount (see [Row.Drift]). The result is never nil.
@@ -105,7 +129,7 @@ type Nodes = map[string]likewisev1connect.ReactionServiceClient
 type Verifier struct {
 	Store store
 	Nodes Nodes
-	// Token is the bearer token for count reads. It is needed only if the nodes require authentication for counts.
+	// Token is the bearer token for count reads. It is needed only if the nodes have private counts or hide dislikes.
 	Token string
 	// WritesStopped tells the Verifier that no client writes during the verification. The Verifier then lets the
 	// nodes answer from caches and followers. It waits for counts whose as-of time is at or after the start
@@ -130,6 +154,7 @@ func (v Verifier) All(ctx context.Context, progress func(int)) (all Report, err 
 				return all, err
 			}
 			all.Checked += report.Checked
+			all.DislikesHidden = all.DislikesHidden || report.DislikesHidden
 			all.Rows = append(all.Rows, slices.DeleteFunc(report.Rows, func(r Row) bool { return r.Drift() == 0 && !r.Changing && r.Unavailable == "" })...)
 			progress(all.Checked)
 		}
@@ -156,6 +181,7 @@ func (v Verifier) Videos(ctx context.Context, videos []storage.VideoID) (Report,
 		}
 		storage.Sleep(ctx, retryBackoff)
 	}
+	report.DislikesHidden = slices.ContainsFunc(report.Rows, Row.hasHiddenDislikes)
 	return report, err
 }
 
@@ -208,7 +234,7 @@ func (v Verifier) addShown(ctx context.Context, rows []*Row, request *likewisev1
 		for j, outcome := range replies[i].GetOutcomes() {
 			switch counts := outcome.GetCounts(); {
 			case counts != nil:
-				rows[j].Shown = append(rows[j].Shown, Shown{node, storage.Tally{Likes: counts.GetLikes(), Dislikes: counts.GetDislikes()}})
+				rows[j].Shown = append(rows[j].Shown, Shown{node, counts.GetLikes(), counts.Dislikes})
 			case isDeleted(outcome.GetError()):
 				rows[j].Deleted = true
 			default:

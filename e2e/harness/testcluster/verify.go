@@ -127,7 +127,7 @@ func (c *Cluster) RequireCounts(t testing.TB, video storage.VideoID, likes, disl
 	require.Equal(t, want, row.Recount, "recount of %s", video)
 	require.Len(t, row.Shown, len(c.Nodes()), "nodes that returned counts of %s", video)
 	for _, shown := range row.Shown {
-		require.Equal(t, want, shown.Tally, "counts of %s at %s", video, shown.Node)
+		require.Zero(t, shown.Drift(want), "counts of %s: want %+v, have %s", video, want, shown)
 	}
 }
 

@@ -34,7 +34,7 @@ func newMetrics(registerer prometheus.Registerer) metrics {
 	m := metrics{
 		reads: factory.NewCounterVec(prometheus.CounterOpts{
 			Name: "likewise_regions_counts_total",
-			Help: "Count reads by answer (hit, miss, stale, error), by source (follower, or writer for the primary) and by the caller's bound (default, age, token). " +
+			Help: "Count reads by answer (hit, miss, stale, error), by source (follower, primary) and by the caller's bound (default, age, token). " +
 				"Many misses: the cache is too small. Many reads from the primary: the follower is down, or lags more than callers allow.",
 		}, []string{"answer", "source", "bound"}),
 		queries: factory.NewCounterVec(prometheus.CounterOpts{

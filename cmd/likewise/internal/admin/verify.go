@@ -30,7 +30,7 @@ type Verify struct {
 	cli.DatabaseFlags
 	Addr  []string `env:"LIKEWISE_ADDR" placeholder:"ADDR" help:"Also check the counts that these nodes return: host:port or https://host:port."`
 	CA    string   `name:"ca" env:"LIKEWISE_CA" placeholder:"FILE" help:"Trust these PEM certificates for https:// nodes, instead of the machine's."`
-	Token string   `env:"LIKEWISE_TOKEN" placeholder:"JWT" help:"Send this bearer token to nodes whose counts are private."`
+	Token string   `env:"LIKEWISE_TOKEN" placeholder:"JWT" help:"Send this bearer token to nodes that have private counts or hide dislikes."`
 	JSON  bool     `name:"json" help:"Print JSON."`
 }
 
@@ -156,28 +156,29 @@ func (c *Verify) print(w io.Writer, nodes []string, report verify.Report) error 
 	if n := report.Changing(); n > 0 && len(nodes) > 0 {
 		fmt.Fprintf(table, "%s changed too fast to check the nodes' counts\n", cli.Plural(n, "video"))
 	}
+	if report.DislikesHidden {
+		fmt.Fprintf(table, "a node hides dislikes; to check them too, give a --token with the scope %s\n", auth.ScopeService)
+	}
 	return table.Flush()
 }
 
 // printRow prints one line for each source of a video's counts.
 func printRow(table io.Writer, row verify.Row) {
-	line := func(source string, counts storage.Tally, result string) {
-		fmt.Fprintf(table, "%s\t%s\t%d\t%d\t%s\n", cli.FormatID(row.Video), source, counts.Likes, counts.Dislikes, result)
+	line := func(source string, likes int64, dislikes any, result string) {
+		fmt.Fprintf(table, "%s\t%s\t%d\t%v\t%s\n", cli.FormatID(row.Video), source, likes, dislikes, result)
 	}
-	compare := func(counts storage.Tally) string {
-		if counts == row.Recount {
-			return "equal"
-		}
-		return "DIFFERS"
-	}
-	line("recount", row.Recount, "")
-	line("stored", row.Stored, compare(row.Stored))
+	result := map[bool]string{true: "equal", false: "DIFFERS"}
+	line("recount", row.Recount.Likes, row.Recount.Dislikes, "")
+	line("stored", row.Stored.Likes, row.Stored.Dislikes, result[row.Stored == row.Recount])
 	for _, shown := range row.Shown {
-		if row.Changing {
-			line("node "+shown.Node, shown.Tally, "changing")
-		} else {
-			line("node "+shown.Node, shown.Tally, compare(shown.Tally))
+		dislikes, outcome := any("hidden"), result[shown.Drift(row.Recount) == 0]
+		if shown.Dislikes != nil {
+			dislikes = *shown.Dislikes
 		}
+		if row.Changing {
+			outcome = "changing"
+		}
+		line("node "+shown.Node, shown.Likes, dislikes, outcome)
 	}
 	if row.Deleted {
 		fmt.Fprintf(table, "%s\tnodes\t-\t-\tdeleted\n", cli.FormatID(row.Video))

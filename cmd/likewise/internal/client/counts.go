@@ -49,7 +49,7 @@ func (c *Counts) Validate() error {
 // Run prints the counts of each video.
 func (c *Counts) Run(ctx context.Context, std cli.Streams) error {
 	var scopes []string
-	if c.JWTSecret != "" { // a node with --private-counts needs a token
+	if c.JWTSecret != "" { // private counts and hidden dislikes need a token
 		scopes = []string{auth.ScopeService}
 	}
 	node, err := c.Connect(cli.PublicPort, "", scopes...)
@@ -101,9 +101,9 @@ func (c *Counts) maxStaleness() *durationpb.Duration {
 
 func printOutcomes(out io.Writer, reply *likewisev1.BatchGetCountsResponse) error {
 	for _, outcome := range reply.GetOutcomes() {
-		text := describeCounts(outcome.GetCounts())
-		if failure := outcome.GetError(); failure != nil {
-			text = failure.GetCode() + ": " + failure.GetMessage()
+		text := outcome.GetError().GetCode() + ": " + outcome.GetError().GetMessage()
+		if counts := outcome.GetCounts(); counts != nil {
+			text = describeCounts(counts)
 		}
 		if err := printLine(out, outcome.GetVideoId(), text); err != nil {
 			return err
@@ -135,7 +135,15 @@ func describeCounts(counts *likewisev1.Counts) string {
 	if counts.GetSource() == likewisev1.CountSource_FOLLOWER {
 		source = "follower"
 	}
-	return fmt.Sprintf("%s, %s, as of %s (%.1fs ago), from the %s",
-		cli.Plural(counts.GetLikes(), "like"), cli.Plural(counts.GetDislikes(), "dislike"),
+	numbers := cli.Plural(counts.GetLikes(), "like")
+	if counts.Dislikes == nil {
+		numbers += ", dislikes hidden"
+	} else {
+		numbers += ", " + cli.Plural(counts.GetDislikes(), "dislike")
+	}
+	if counts.GetDisabled() {
+		numbers += ", disabled"
+	}
+	return fmt.Sprintf("%s, as of %s (%.1fs ago), from the %s", numbers,
 		asOf.Local().Format("15:04:05.000"), max(0, time.Since(asOf)).Seconds(), source)
 }

@@ -39,7 +39,7 @@ type freshness struct {
 // sources counts the probes' reads by the source that the node reported.
 type sources struct {
 	Follower int64 `json:"follower"`
-	Writer   int64 `json:"writer"`
+	Primary  int64 `json:"primary"`
 }
 
 // endpoint is the API of one node.
@@ -162,7 +162,7 @@ func (p *prober) recordSource(region string, source likewisev1.CountSource) {
 	case likewisev1.CountSource_FOLLOWER:
 		p.regions[region].sources.Follower++
 	case likewisev1.CountSource_PRIMARY:
-		p.regions[region].sources.Writer++
+		p.regions[region].sources.Primary++
 	}
 }
 

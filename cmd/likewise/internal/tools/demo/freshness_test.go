@@ -76,10 +76,10 @@ func TestProberMeasuresSlowestNodeOfEachRegion(t *testing.T) {
 				require.Equal(t, freshness{100, 100}, delays["eu"])
 				require.InEpsilon(t, tt.usResult.Milliseconds(), delays["us"].SameRegion, 0.001)
 				require.InEpsilon(t, tt.usResult.Milliseconds(), delays["us"].OtherRegions, 0.001)
-				require.Positive(t, reads["eu"].Writer)
+				require.Positive(t, reads["eu"].Primary)
 				require.Zero(t, reads["eu"].Follower)
 				require.Positive(t, reads["us"].Follower)
-				require.Zero(t, reads["us"].Writer)
+				require.Zero(t, reads["us"].Primary)
 			})
 		})
 	}
