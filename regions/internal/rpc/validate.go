@@ -57,6 +57,9 @@ func knownValid(request proto.Message) bool {
 	case *likewisev1.SetReactionRequest:
 		_, err := ReactionFromProto(req.GetReaction())
 		return err == nil && storage.VideoID(req.GetVideoId()).Valid() && ValidIdempotencyKey(req.GetIdempotencyKey()) && req.GetExpectedVersion() >= 0
+	case *likewisev1.CastVoteRequest:
+		validAction := req.GetAction() == "like" || req.GetAction() == "dislike" || req.GetAction() == "none"
+		return validAction && storage.VideoID(req.GetContentId()).Valid() && ValidIdempotencyKey(req.GetIdempotencyKey()) && req.GetExpectedVersion() >= 0
 	default:
 		return false
 	}

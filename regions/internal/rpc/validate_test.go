@@ -30,10 +30,13 @@ func TestValidationFastPathAcceptsOnlyRequestsThatProtovalidateAccepts(t *testin
 		reaction := likewisev1.Reaction(rapid.Int32Range(-1, 4).Draw(t, "reaction"))
 		set := &likewisev1.SetReactionRequest{VideoId: id, Reaction: reaction, IdempotencyKey: text.Draw(t, "key"), ExpectedVersion: version}
 		require.Equal(t, protovalidate.Validate(set) == nil, knownValid(set))
+		action := rapid.SampledFrom([]string{"like", "dislike", "none", "LIKE", ""}).Draw(t, "action")
+		vote := &likewisev1.CastVoteRequest{ContentId: id, Action: action, IdempotencyKey: set.GetIdempotencyKey(), ExpectedVersion: version}
+		require.Equal(t, protovalidate.Validate(vote) == nil, knownValid(vote))
 		ids := slices.Repeat([]string{id}, rapid.SampledFrom([]int{0, 1, 2, MaxBatch, MaxBatch + 1}).Draw(t, "ids"))
 		batch := &likewisev1.BatchGetCountsRequest{VideoIds: ids, MaxStaleness: counts.GetMaxStaleness(), ConsistencyToken: counts.GetConsistencyToken()}
 		own, watch := &likewisev1.BatchGetReactionsRequest{VideoIds: ids}, &likewisev1.WatchCountsRequest{VideoIds: ids}
-		for request, fields := range map[proto.Message]int{set: 4, counts: 4, batch: 4, own: 1, watch: 1} {
+		for request, fields := range map[proto.Message]int{set: 4, vote: 4, counts: 4, batch: 4, own: 1, watch: 1} {
 			require.True(t, !knownValid(request) || protovalidate.Validate(request) == nil)
 			require.Equal(t, fields, request.ProtoReflect().Descriptor().Fields().Len(), "knownValid must check the rules of a new field")
 		}
