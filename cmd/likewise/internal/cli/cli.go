@@ -66,7 +66,7 @@ func NewParser(grammar any, options ...kong.Option) (*kong.Kong, error) {
 // normalizeArgs accepts other common spellings of --help and version. It also replaces --help-all with --help.
 func normalizeArgs(args []string) (normalized []string, helpAll bool) {
 	switch i := slices.Index(args, "--help-all"); {
-	case i >= 0:
+	case i >= 0 && !slices.Contains(args[:i], "--"): // an argument after "--" is a value, such as a video id
 		return slices.Replace(slices.Clone(args), i, i+1, "--help"), true
 	case len(args) == 0:
 		return []string{"--help"}, false
