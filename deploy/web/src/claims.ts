@@ -1,7 +1,7 @@
 // Reads a JWT without checking its signature.
 
 /** Matches the claims that login services change when they renew a token. */
-const renewalClaims = /^(exp|iat|nbf|jti|nonce|at_hash|c_hash|aio|rh|uti)$|_(at|time)$/;
+const renewalClaims = /^(acr|aio|at_hash|c_hash|event_id|ipaddr|rh|uti)$|^xms_|(^|_)(at|jti|nonce|time)$/;
 
 export function claimsOf(token = ''): { exp?: number; iat?: number } {
   try {
@@ -13,9 +13,9 @@ export function claimsOf(token = ''): { exp?: number; iat?: number } {
 
 /**
  * Returns a string that differs between two users, and is empty without a token.
- * The node's --jwt-user-claim can name any claim. So the string has each string or number that a renewal keeps.
+ * The node's --jwt-user-claim can name any string claim. So the result has each string claim that a renewal keeps.
  */
 export function userOf(token = ''): string {
-  const claims = Object.entries(claimsOf(token)).filter(([name, value]) => typeof value !== 'object' && !renewalClaims.test(name));
+  const claims = Object.entries(claimsOf(token)).filter(([name, value]) => typeof value === 'string' && !renewalClaims.test(name));
   return claims.length ? JSON.stringify(claims.sort()) : token;
 }

@@ -34,10 +34,16 @@ export function createGroup(tag: 'button' | 'span'): Element {
     create('span', { id: 'status', role: 'status' }));
 }
 
+function createSheet() {
+  const created = new CSSStyleSheet();
+  created.replaceSync(css);
+  return created;
+}
+
 /** Prefers a constructed sheet, because a Content-Security-Policy may forbid <style>. */
 export function addStyles(root: ShadowRoot) {
   try {
-    if (!sheet) (sheet = new CSSStyleSheet()).replaceSync(css);
+    sheet ??= createSheet();
     root.adoptedStyleSheets.push(sheet);
   } catch {
     root.appendChild(create('style', {})).textContent = css;

@@ -93,6 +93,9 @@ export class Tokens {
       .then((answer) => {
         if (this.#reading === reading) this.#use(answer);
         return answer;
+      }, (error) => {
+        if (this.#reading === reading) this.expire(); // many login libraries throw after a logout
+        throw error;
       })
       .finally(() => {
         if (this.#reading === reading) this.#reading = undefined;
@@ -101,6 +104,7 @@ export class Tokens {
     return (this.#reading = reading);
   }
 
+  /** Gets the tokens for a click that may follow. */
   async prepare() {
     if (Date.now() - this.#readAt < prepareInterval) await this.#settle();
     else await this.read();

@@ -33,7 +33,7 @@ const fieldsOf = (view: View) => [view.reaction, view.state, view.exactCounts?.l
 
 /** The calls from a video to its client. */
 interface Host {
-  /** Precedes the video's first subscription. */
+  /** The video calls beforeWatch when a subscriber arrives and the video has no other subscriber. */
   beforeWatch(): void;
   /** Updates the client's reads and its stream. */
   sync(): void;
@@ -96,10 +96,11 @@ export class VideoState implements Video {
       this.host.beforeWatch();
       this.invalidate();
     }
-    this.#listeners.add(listener);
+    const own = (view: View) => listener(view); // two subscriptions may share one function
+    this.#listeners.add(own);
     listener(this.view);
     return () => {
-      this.#listeners.delete(listener);
+      this.#listeners.delete(own);
       this.host.sync();
     };
   };

@@ -44,9 +44,26 @@ describe('writes', { concurrency: 3 }, () => {
     assert.equal(visit.count(votes), 0);
   });
 
+  scenario('a closing page sends no click after the token function threw', async (visit) => {
+    const page = await openReady(visit);
+    const writes = await page.evaluate(async ([url, token]) => {
+      const video = new (await import(`${url}/likewise.js`)).Client({ url, token: () => token ?? Promise.reject(new Error('login required')) }).video('left');
+      await video.set('none');
+      token = undefined;
+      const urls = [];
+      window.fetch = (target) => new Promise(() => urls.push(target));
+      void video.set('like');
+      await new Promise((resolve) => setTimeout(resolve));
+      dispatchEvent(new PageTransitionEvent('pagehide'));
+      return urls.filter((target) => target.endsWith('/v1/votes'));
+    }, [visit.proxy, mint('ann')]);
+    assert.deepEqual(writes, []);
+  });
+
   for (const [name, oid, state, writes] of [['survives a renewal', 'ann', '1/0 like', 1], ['is dropped at a login', 'bob', '0/0 none', 0]]) {
     scenario(`with --jwt-user-claim, an offline click ${name}`, async (visit) => {
-      const tokenOf = (user) => () => mint('app', 900, { oid: user, jti: randomUUID() });
+      const renewed = () => Object.fromEntries(['jti', 'uti', 'xms_ftd', 'ipaddr', 'acr', 'origin_jti', 'identity_nonce'].map((claim) => [claim, randomUUID()]));
+      const tokenOf = (user) => () => mint('app', 900, { oid: user, ttl: Math.random(), ...renewed() });
       Object.assign(visit, { node: claimNode, token: tokenOf('ann'), expectedErrors: /net::ERR_/ });
       const page = await openReady(visit);
       await visit.context.setOffline(true);
