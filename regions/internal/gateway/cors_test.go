@@ -72,10 +72,10 @@ func TestOriginsMatchAlikeForCORSAndVisitors(t *testing.T) {
 		g := newTestGateway(func(cfg *Config) {
 			cfg.CORSOrigins, cfg.IssueVisitorToken = origins, func(*http.Request) (string, error) { return "token", nil }
 		})
-		for _, origin := range strings.Fields(tt.allowed) {
+		for origin := range strings.FieldsSeq(tt.allowed) {
 			requireOrigin(t, g, origin, origin, http.StatusOK)
 		}
-		for _, origin := range strings.Fields(tt.refused + " https://evil.com null *") {
+		for origin := range strings.FieldsSeq(tt.refused + " https://evil.com null *") {
 			requireOrigin(t, g, origin, "", http.StatusForbidden)
 		}
 	}
