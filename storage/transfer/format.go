@@ -31,6 +31,20 @@ func fieldNames() fields { return fields{"user_id", "video_id", "reaction", "cre
 // use them.
 func otherNames() fields { return fields{"user_id", "item_id", "value", "created_at"} }
 
+// Format says how to read an imported file. The zero value reads an export, and detects the delimiter.
+type Format struct {
+	// Columns maps a field, such as user_id, to the name of its column or to a position from 1.
+	Columns map[string]string
+	// Like, Dislike and None list the values of the reaction column.
+	Like, Dislike, None []string
+	// Delimiter separates the columns.
+	Delimiter string
+}
+
+// noTime returns the time of a line that has none. It is older than every erasure and every stored reaction.
+// An export writes it as 1970-01-01T00:00:00Z, so it survives another import.
+func noTime() time.Time { return time.Unix(0, 0) }
+
 // ErrFormat means that a file cannot be read at all.
 var ErrFormat = errors.New("want JSON lines, or CSV with the header user_id,video_id,reaction,created_at")
 
@@ -151,6 +165,8 @@ func (f fields) toSet(now time.Time) (set storage.Set, err error) {
 		set.Desired = storage.Like
 	case "DISLIKE", "-1":
 		set.Desired = storage.Dislike
+	case "NONE":
+		set.Desired = storage.None
 	default:
 		return set, fmt.Errorf("reaction: want LIKE, DISLIKE, 1 or -1, have %.20q", f[2])
 	}
@@ -161,6 +177,9 @@ func (f fields) toSet(now time.Time) (set storage.Set, err error) {
 
 // parseTime reads RFC 3339, and the forms that PostgreSQL and MySQL print. Without a zone, the time is in UTC.
 func parseTime(text string, now time.Time) (time.Time, error) {
+	if text == "" {
+		return noTime(), nil
+	}
 	var layout string // chosen first, because a failed parse costs several successful ones
 	switch zone := strings.LastIndexAny(text, "Z+-"); {
 	case len(text) <= len(time.DateOnly):

@@ -51,6 +51,7 @@ type Importer struct {
 	// Store must be running.
 	Store  *sqlstore.Store
 	SlotOf func(storage.VideoID, storage.UserID) storage.Slot
+	Format Format
 	// Again allows importing a file a second time. That can bring back reactions that users have removed since.
 	Again bool
 	// Rate limits the reactions imported per second. 0 is unlimited.
