@@ -24,12 +24,21 @@ type Set struct {
 	// number of state changes at the deletion. The write fails with ErrRestored if the state has changed since.
 	DeletedGeneration int64
 
-	// Cause is stored in the change log. A write with CauseErasure succeeds even on a disabled or deleted video.
+	// Cause is stored in the change log. An import and an operator's write succeed on a disabled video.
+	// An erasure and an operator's undo also succeed on a deleted video.
 	Cause Cause
 
 	// ImportedTime, if not zero, becomes the row's updated_at. The write is a no-op
-	// if the key has a row or a tombstone of that time or later.
+	// if the key has a row or a tombstone of that time or later. A new tombstone always gets the
+	// current time, because retention deletes tombstones in the order of their times.
 	ImportedTime time.Time
+
+	// ReplaceBefore, if not zero, changes the condition of a write with an ImportedTime. The write
+	// is a no-op if the key has a row or a tombstone of the time ReplaceBefore or later.
+	ReplaceBefore time.Time
+
+	// DryRun makes the write change nothing. Its result has only Previous, Reaction and Changed.
+	DryRun bool
 
 	// OverLimit marks the rate limits and quotas that the user has exhausted. The write fails with a
 	// LimitError only if it would count against an exhausted limit. An undo or a switch counts against none.

@@ -272,7 +272,7 @@ func (r *run) commitAll(ctx context.Context, chunk []write, readAhead func() err
 		switch {
 		case w.refused:
 			r.Rejected++
-			r.Reject(w.line, errors.New("the video is disabled or deleted"))
+			r.Reject(w.line, errors.New("the video is deleted: restore it first"))
 		case w.changed:
 			r.Changed++
 		default:

@@ -133,7 +133,7 @@ func TestErasureAndRestoreDuringChunkAreNoticed(t *testing.T) {
 func TestImportRejectsBadLinesAndExportRoundTrips(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)
-	storagetest.Exec(t, db.conn, "INSERT INTO videos VALUES ('closed', 2, 1, now())")
+	storagetest.Exec(t, db.conn, "INSERT INTO videos VALUES ('closed', 3, 1, now())")
 	db.load("\uFEFF"+`id,value,item_id,user_id,created_at
 1,-1,"a,b","Zoë ""/""",2020-01-01 12:00:00.5+02
 2,0,cat,ann,2020-01-01

@@ -141,7 +141,7 @@ func (p *Plan) apply(set storage.Set, snap snapshot, counterSlot func(storage.Vi
 		if guard.Cleanup && (state != storage.VideoDeleted || snap.generations[set.Video] != set.DeletedGeneration) {
 			return Reply{Err: storage.ErrRestored}
 		}
-	case ok && state != storage.VideoActive && set.Cause != storage.CauseErasure:
+	case ok && !allowedIn(state, set):
 		return Reply{Err: &storage.VideoStateError{State: state}}
 	}
 	r := snap.rows[keyOf(set)]
@@ -152,11 +152,16 @@ func (p *Plan) apply(set storage.Set, snap snapshot, counterSlot func(storage.Vi
 	if !r.meets(set.ExpectedVersion) {
 		return Reply{Err: &storage.VersionMismatchError{Current: r.State}}
 	}
-	if imported := set.ImportedTime; !imported.IsZero() && r.Version > 0 {
-		if guard.ImportTime && (r.updatedAt.IsZero() || !imported.After(r.updatedAt)) {
-			return Reply{Result: storage.Result{Previous: r.Reaction, Reaction: r.Reaction, Version: r.Version}}
-		}
-		r.updatedAt, p.rows[keyOf(set)] = imported, r // store the newer time even if the reaction is unchanged, so that the order of imported lines does not matter
+	if guard.ImportTime && r.winsAgainst(set) {
+		return Reply{Result: storage.Result{Previous: r.Reaction, Reaction: r.Reaction, Version: r.Version}}
+	}
+	if set.DryRun {
+		return Reply{Result: storage.Result{Previous: r.Reaction, Reaction: set.Desired, Changed: r.Reaction != set.Desired}}
+	}
+	// Store an imported time even if the reaction is unchanged, so that the order of imported lines does not
+	// matter. A line without a time has the Unix time 0.
+	if imported := set.ImportedTime; imported.Unix() > 0 && r.Reaction != storage.None && !imported.Equal(r.updatedAt) {
+		r.updatedAt, p.rows[keyOf(set)] = imported, r
 	}
 	isNew := r.Reaction == storage.None && set.Desired != storage.None
 	used := storage.Usage{Reaction: isNew, Video: isNew && r.Version == 0, Key: set.IdempotencyKey != ""}
@@ -170,6 +175,28 @@ func (p *Plan) apply(set storage.Set, snap snapshot, counterSlot func(storage.Vi
 	}
 	v.Result.Used = used
 	return v
+}
+
+// allowedIn reports whether a video in the given state accepts the write.
+func allowedIn(state storage.VideoState, set storage.Set) bool {
+	switch set.Cause {
+	case storage.CauseErasure:
+		return true
+	case storage.CauseAdmin:
+		return state != storage.VideoDeleted || set.Desired == storage.None
+	case storage.CauseImport:
+		return state != storage.VideoDeleted
+	default:
+		return state == storage.VideoActive
+	}
+}
+
+// winsAgainst reports whether the write is an imported reaction, and the row is too new for it to replace.
+func (r *row) winsAgainst(set storage.Set) bool {
+	if set.ImportedTime.IsZero() || r.Version == 0 {
+		return false
+	}
+	return r.updatedAt.IsZero() || !r.updatedAt.Before(cmp.Or(set.ReplaceBefore, set.ImportedTime))
 }
 
 // exceededLimit returns a limit that a write would use (u) but that is already exhausted, or "".
@@ -234,6 +261,9 @@ func (p *Plan) applyTransition(set storage.Set, r *row, snap snapshot, counterSl
 		r.Version++
 	}
 	r.Reaction, r.updatedAt = set.Desired, set.ImportedTime
+	if set.Desired == storage.None {
+		r.updatedAt = time.Time{} // retention would miss a tombstone with an old time, or delete it too early
+	}
 	result.Version = r.Version
 	shard := storage.ShardKey{Video: set.Video, Slot: r.counterSlot}
 	p.rows[keyOf(set)] = r

@@ -119,6 +119,23 @@ func TestFold(t *testing.T) {
 	})
 }
 
+func TestFoldVideoStateDependsOnCause(t *testing.T) { // R8, R58
+	t.Parallel()
+	for cause, want := range map[storage.Cause][4]bool{ // a like and an undo on a disabled video, then on a deleted video
+		storage.CauseUser:    {false, false, false, false},
+		storage.CauseImport:  {true, true, false, false},
+		storage.CauseAdmin:   {true, true, false, true},
+		storage.CauseErasure: {true, true, true, true},
+	} {
+		for i, accepted := range want {
+			snap := emptySnapshot(1)
+			snap.videos["cat"] = []storage.VideoState{storage.VideoDisabled, storage.VideoDeleted}[i/2]
+			set := storage.Set{Slot: 1, Video: "cat", User: "ann", Cause: cause, Desired: []storage.Reaction{storage.Like, storage.None}[i%2]}
+			require.Equal(t, accepted, fold([]storage.Set{set}, allWaiting, snap, ownSlot).Replies[0].Err == nil, "cause %d, case %d", cause, i)
+		}
+	}
+}
+
 // A reaction is counted in at most one counter shard, and a batch's deltas match its rows.
 func TestFoldDeltasFollowRows(t *testing.T) { // R26
 	t.Parallel()
