@@ -20,6 +20,8 @@ const (
 	Cancel           = true // a statement that may wait for standbys is not cancelled
 	QueueTime        = true // a write that would queue too long is rejected immediately
 	ImportTime       = true // an import does not overwrite a newer reaction
+	ImportStart      = true // a continued import overwrites only reactions from before its first start
+	NewestLine       = true // an import writes only the newest line of a reaction, if the stored time cannot decide
 	Cleanup          = true // the clean-up of a deleted video reads the video's state while it holds the slot's lock
 	VideoBarrier     = true // SetVideoState waits for in-flight writes by locking every slot once
 	LocalSettings    = true // each transaction behind a connection pooler sets its own timeouts and durability

@@ -28,6 +28,8 @@ var (
 	Cancel           = InForce("cancel")
 	QueueTime        = InForce("queue-time")
 	ImportTime       = InForce("import-time")
+	ImportStart      = InForce("import-start")
+	NewestLine       = InForce("newest-line")
 	Cleanup          = InForce("cleanup")
 	VideoBarrier     = InForce("video-barrier")
 	LocalSettings    = InForce("local-settings")

@@ -3,19 +3,14 @@ package transfer
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
-	"fmt"
 	"io"
-	"math"
 	"slices"
 	"sort"
 	"strings"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
-	"github.com/jackc/pgx/v5"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/time/rate"
 
@@ -37,16 +32,9 @@ const (
 	groupsAtOnce = 4
 	// BatchLines is the most reactions that an import submits at once. The Store's batch limit should equal it.
 	BatchLines = 1024
-	// repeatWindow is how long importing the same file again succeeds and does nothing, so that a
-	// script can safely retry. A later import of that file is probably a mistake, and fails.
-	repeatWindow = 24 * time.Hour
 )
 
-// ErrImportedBefore means that the file was already imported. Another import could bring back
-// reactions that users have undone since.
-var ErrImportedBefore = errors.New("importing it again would bring back reactions that users have undone since")
-
-// Importer imports reactions from CSV or JSON lines files. All fields except Again and Rate are required.
+// Importer imports reactions from CSV or JSON lines files. Store, SlotOf, Reject and Progress are required.
 type Importer struct {
 	// Store must be running.
 	Store  *sqlstore.Store
@@ -54,18 +42,36 @@ type Importer struct {
 	Format Format
 	// Again allows importing a file a second time. That can bring back reactions that users have removed since.
 	Again bool
+	// Overwrite lets the file win against every reaction from before the import's first start, whatever a line's time.
+	Overwrite bool
+	// DryRun makes the import report what it would do, and store nothing.
+	DryRun bool
 	// Rate limits the reactions imported per second. 0 is unlimited.
 	Rate int
 	// Reject is called for each line of the file that cannot be imported. Progress receives the number of
 	// bytes read so far.
 	Reject   func(line int, reason error)
 	Progress func(done, total int64)
+	// Observe receives each line that the import has compared with the stored reaction, in no particular order.
+	Observe func(Outcome)
 }
+
+// Outcome is a line of a file as a write, and the write's result.
+type Outcome struct {
+	Line int
+	Set  storage.Set
+	// Previous and Stored are the reactions before and after the write.
+	Previous, Stored storage.Reaction
+}
+
+// Lost reports whether a different stored reaction, or a stored undo, won against the line.
+func (o Outcome) Lost() bool { return o.Stored != o.Set.Desired }
 
 // Summary counts the lines of a file by their result.
 type Summary struct {
 	Changed   int `json:"changed"`
-	Unchanged int `json:"unchanged"` // an equal or newer reaction was already stored
+	Unchanged int `json:"unchanged"` // an equal or newer reaction was already stored, or is in the file
+	Lost      int `json:"lost"`      // the unchanged lines that differ from the stored reaction
 	Erased    int `json:"erased"`    // the line predates the erasure of its user's data
 	Skipped   int `json:"skipped"`   // an earlier import of the file had finished the line
 	Rejected  int `json:"rejected"`
@@ -80,6 +86,8 @@ type run struct {
 	lastLine    int    // the last line that an earlier import finished
 	maybeStored int    // how many of the next reactions an interrupted import may have stored
 	now         time.Time
+	started     time.Time // the import's first start
+	newest      newestLines
 	limiter     *rate.Limiter // its burst is the size of a batch
 
 	// groupOf numbers each slot's group. Groups are written concurrently, and a group's batches one at a time.
@@ -92,10 +100,12 @@ type run struct {
 type write struct {
 	line             int
 	set              storage.Set
-	changed, refused bool
+	previous, stored storage.Reaction // before and after the write
+	refused          bool
 }
 
-// Import imports a file, or continues its interrupted import. It recognizes the file by its SHA-256.
+// Import imports a file, or continues its interrupted import. It recognizes the file by its content and the options
+// that change its meaning.
 func (im Importer) Import(ctx context.Context, file *io.SectionReader) (Summary, error) {
 	next, err := newReader(file)
 	if err != nil {
@@ -106,6 +116,9 @@ func (im Importer) Import(ctx context.Context, file *io.SectionReader) (Summary,
 		r.limiter = rate.NewLimiter(rate.Limit(im.Rate), min(1+im.Rate/10, BatchLines))
 	}
 	if err := r.begin(ctx, io.NewSectionReader(file, 0, file.Size())); err != nil {
+		return Summary{}, err
+	}
+	if err := r.findNewest(ctx, io.NewSectionReader(file, 0, file.Size())); err != nil {
 		return Summary{}, err
 	}
 	r.chooseGroups(ctx)
@@ -128,44 +141,6 @@ func (im Importer) Import(ctx context.Context, file *io.SectionReader) (Summary,
 	return r.Summary, r.saveProgress(ctx, 0)
 }
 
-func (r *run) begin(ctx context.Context, file io.Reader) error {
-	hash := sha256.New()
-	if _, err := io.Copy(hash, file); err != nil {
-		return err
-	}
-	r.hash = hex.EncodeToString(hash.Sum(nil))
-	r.identity = r.Store.Identity()
-	var started time.Time
-	var finished bool
-	err := r.Store.Transact(ctx, func(_ context.Context, tx *sqldb.Tx) error {
-		tx.Queue("transfer_begin", r.hash, r.Again).QueryRow(func(row pgx.Row) error { return row.Scan(&started, &r.lastLine, &finished, &r.now) })
-		return nil
-	})
-	switch {
-	case err != nil:
-		return err
-	case finished && r.now.Sub(started) > repeatWindow:
-		return fmt.Errorf("this file was imported at %s: %w", started.UTC().Format(time.RFC3339), ErrImportedBefore)
-	case finished:
-		r.lastLine = math.MaxInt
-	case started.Before(r.now):
-		r.maybeStored = chunkLines
-	}
-	return nil
-}
-
-// saveProgress stores the number of the file's last imported line, so that an interrupted import can
-// resume. 0 marks the import as finished.
-func (r *run) saveProgress(ctx context.Context, line int) error {
-	return r.Store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
-		if err := tx.Flush(ctx); err != nil || tx.Identity() != r.identity {
-			return cmp.Or(err, errors.New("the database was restarted or restored, and may have lost lines"))
-		}
-		tx.Queue("transfer_save_progress", r.hash, line, line == 0)
-		return nil
-	})
-}
-
 // readChunk returns the file's next valid reactions that are not imported yet, in the order in which to
 // store them. The result is empty at the end of the file.
 func (r *run) readChunk(next func() (line, error)) (chunk []write, err error) {
@@ -177,19 +152,35 @@ func (r *run) readChunk(next func() (line, error)) (chunk []write, err error) {
 		if err != nil {
 			return nil, err
 		}
-		switch set, invalid := l.fields.toSet(r.now); {
-		case l.problem != nil || invalid != nil:
+		switch set, invalid := r.toSet(l); {
+		case invalid != nil:
 			r.Rejected++
-			r.Reject(l.number, cmp.Or(l.problem, invalid))
+			r.Reject(l.number, invalid)
 		case l.number <= r.lastLine:
 			r.Skipped++
+		case r.newest.supersede(l.number, set):
+			r.Unchanged++
 		default:
 			set.Slot = r.SlotOf(set.Video, set.User)
 			chunk = append(chunk, write{line: l.number, set: set})
 		}
 	}
-	slices.SortFunc(chunk, func(a, b write) int { return cmp.Or(r.compareWrites(&a.set, &b.set), a.line-b.line) })
+	slices.SortFunc(chunk, func(a, b write) int {
+		if order := r.compareWrites(&a.set, &b.set); order != 0 {
+			return order
+		}
+		return cmp.Or(b.set.ImportedTime.Compare(a.set.ImportedTime), a.line-b.line)
+	})
 	return chunk, nil
+}
+
+// toSet validates a line, and converts it to a write without a slot.
+func (r *run) toSet(l line) (storage.Set, error) {
+	set, invalid := l.fields.toSet(r.now)
+	if r.Overwrite {
+		set.ReplaceBefore = r.started
+	}
+	return set, cmp.Or(l.problem, invalid)
 }
 
 // writeChunk stores imported reactions, and runs readAhead concurrently with their commits.
@@ -204,7 +195,7 @@ func (r *run) writeChunk(ctx context.Context, chunk []write, readAhead func() er
 	}
 	kept := slices.DeleteFunc(chunk, erased)
 	r.Erased += len(chunk) - len(kept)
-	chunk = slices.CompactFunc(kept, func(a, b write) bool { return r.compareWrites(&a.set, &b.set) == 0 }) // at equal times, the first line wins
+	chunk = slices.CompactFunc(kept, func(a, b write) bool { return r.compareWrites(&a.set, &b.set) == 0 }) // keeps the newest line of each reaction
 	r.Unchanged += len(kept) - len(chunk)
 	if err := r.commitAll(ctx, chunk, readAhead); err != nil {
 		return err
@@ -217,6 +208,9 @@ func (r *run) writeChunk(ctx context.Context, chunk []write, readAhead func() er
 
 // restartErasures erases users again whose imported reactions may have been stored after their erasure.
 func (r *run) restartErasures(ctx context.Context, stored []write, erased func(write) bool) (err error) {
+	if r.DryRun {
+		return nil
+	}
 	restarted := map[storage.UserID]bool{}
 	for _, w := range stored {
 		if user := w.set.User; erased(w) && !restarted[user] && err == nil {
@@ -255,7 +249,7 @@ func (r *run) compareWrites(a, b *storage.Set) int {
 	if order := strings.Compare(string(a.Video), string(b.Video)); order != 0 {
 		return order
 	}
-	return cmp.Or(strings.Compare(string(a.User), string(b.User)), a.ImportedTime.Compare(b.ImportedTime))
+	return strings.Compare(string(a.User), string(b.User))
 }
 
 func (r *run) commitAll(ctx context.Context, chunk []write, readAhead func() error) error {
@@ -269,17 +263,30 @@ func (r *run) commitAll(ctx context.Context, chunk []write, readAhead func() err
 		return err
 	}
 	for _, w := range chunk {
-		switch {
-		case w.refused:
-			r.Rejected++
-			r.Reject(w.line, errors.New("the video is deleted: restore it first"))
-		case w.changed:
-			r.Changed++
-		default:
-			r.Unchanged++
-		}
+		r.count(w)
 	}
 	return nil
+}
+
+// count adds a finished write to the summary, and reports it.
+func (r *run) count(w write) {
+	if w.refused {
+		r.Rejected++
+		r.Reject(w.line, errors.New("the video is deleted: restore it first"))
+		return
+	}
+	outcome := Outcome{Line: w.line, Set: w.set, Previous: w.previous, Stored: w.stored}
+	if w.previous != w.stored {
+		r.Changed++
+	} else {
+		r.Unchanged++
+	}
+	if outcome.Lost() {
+		r.Lost++
+	}
+	if r.Observe != nil {
+		r.Observe(outcome)
+	}
 }
 
 func (r *run) commitGroup(ctx context.Context, group []write) error {
@@ -319,10 +326,13 @@ func (r *run) commit(ctx context.Context, batch []write) error {
 	if err := r.limiter.WaitN(ctx, len(batch)); err != nil {
 		return err
 	}
+	for i := range batch {
+		batch[i].set.DryRun = r.DryRun
+	}
 	_, err := backoff.Retry(ctx, func() (_ struct{}, err error) {
 		failed := 0 // the failed writes move to the front of the batch
 		for i, reply := range r.Store.SetAll(ctx, sqldb.Column(batch, func(w write) storage.Set { return w.set })...) {
-			batch[i].changed = reply.Result.Changed
+			batch[i].previous, batch[i].stored = reply.Result.Previous, reply.Result.Reaction
 			if _, batch[i].refused = errors.AsType[*storage.VideoStateError](reply.Err); reply.Err != nil && !batch[i].refused {
 				batch[failed], batch[i] = batch[i], batch[failed]
 				failed, err = failed+1, reply.Err

@@ -21,3 +21,15 @@ func TestNegativeImportOverwritesUndoWithoutTimeCheck(t *testing.T) {
 	db.load(header + "user-0,old-0,1,2020-01-01")
 	require.Equal(t, 1, db.number("SELECT reaction FROM reactions WHERE user_id = 'user-0'"))
 }
+
+func TestNegativeContinuedOverwriteLosesClickWithoutFirstStart(t *testing.T) {
+	guard.ImportStart = false
+	t.Cleanup(func() { guard.ImportStart = true })
+	require.Equal(t, storage.Like, continueOverwriteAfterClick(t))
+}
+
+func TestNegativeOlderLineWinsWithoutNewestLine(t *testing.T) {
+	guard.NewestLine = false
+	t.Cleanup(func() { guard.NewestLine = true })
+	require.Equal(t, storage.Like, importInTwoChunks(t, Importer{})[0], "an older like wins against NONE")
+}

@@ -95,7 +95,7 @@ func TestNewestReactionUndoAndErasureWinAgainstFile(t *testing.T) {
 	_, err := erasure.Request(t.Context(), db.store, "erased", func(erasure.Receipt) {})
 	require.NoError(t, err)
 	const file = header + "undone,cat,1,2020-01-01\nerased,cat,1,2020-01-01\n"
-	require.Equal(t, Summary{Unchanged: 1, Erased: 1}, db.load(file))
+	require.Equal(t, Summary{Unchanged: 1, Lost: 1, Erased: 1}, db.load(file))
 	storagetest.Exec(t, db.conn, "DELETE FROM reactions") // the sweeper deletes the tombstone
 	require.Equal(t, Summary{Skipped: 2}, db.load(file))
 	for _, line := range []string{"-1,2019-01-01", "1,2020-01-01T00:00:00+0200", "1,2020-06-01 00:00:00", "1,2022-01-01\nann,cat,-1,2022-01-01", "-1,2021-01-01", "-1,2022-01-01"} {

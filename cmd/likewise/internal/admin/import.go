@@ -22,8 +22,10 @@ import (
 type Import struct {
 	File string `arg:"" help:"Read this file: CSV with a header, or JSON lines. - is standard input."`
 
-	Again bool `help:"Import a file that was imported before. Reactions that users have undone since may come back."`
-	Rate  int  `placeholder:"N" help:"Import at most this many lines a second, to leave room for clients' writes. 0 turns the limit off."`
+	DryRun    bool `help:"Store nothing. Show the first lines as they were understood, and what would change."`
+	Overwrite bool `help:"Let the file win against every reaction from before the import's first start, whatever the times in the file."`
+	Again     bool `help:"Import a file that was imported before. Reactions that users have undone since may come back."`
+	Rate      int  `placeholder:"N" help:"Import at most this many lines a second, to leave room for clients' writes. 0 turns the limit off."`
 	cli.DatabaseFlags
 	JSON bool `name:"json" help:"Print the totals as JSON."`
 }
@@ -52,8 +54,9 @@ func (c *Import) Run(ctx context.Context, std cli.Streams) error {
 	}
 	defer file.Close()
 	began, bar := time.Now(), cli.NewProgress(std, "importing", 100)
+	var report importReport
 	totals, err := transfer.Importer{
-		Store: store, Again: c.Again, Rate: c.Rate,
+		Store: store, Again: c.Again, Rate: c.Rate, Overwrite: c.Overwrite, DryRun: c.DryRun, Observe: report.add,
 		SlotOf: func(video storage.VideoID, user storage.UserID) storage.Slot {
 			return storage.Slot(routing.SlotOf(string(video), string(user)))
 		},
@@ -64,6 +67,7 @@ func (c *Import) Run(ctx context.Context, std cli.Streams) error {
 		Progress: func(done, total int64) { bar.Set(100 * done / total) },
 	}.Import(ctx, io.NewSectionReader(file, 0, size))
 	bar.Clear()
+	c.printReport(std, &report, totals)
 	switch {
 	case errors.Is(err, transfer.ErrFormat):
 		return cli.WithStatus(cli.StatusUsage, err)

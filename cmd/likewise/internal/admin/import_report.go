@@ -1,0 +1,83 @@
+package admin
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"likewise/cmd/likewise/internal/cli"
+	"likewise/storage"
+	"likewise/storage/transfer"
+)
+
+// shownLines is the number of lines that an import shows as examples.
+const shownLines = 10
+
+// importReport collects what a dry run shows, and the first lines that lost against a stored reaction.
+type importReport struct {
+	first, lost              firstLines
+	desired                  [storage.Dislike + 1]int // the number of lines with each reaction
+	added, switched, removed int
+}
+
+// firstLines holds the outcomes with the lowest line numbers, sorted.
+type firstLines []transfer.Outcome
+
+func (f firstLines) with(o transfer.Outcome) firstLines {
+	i, _ := slices.BinarySearchFunc(f, o.Line, func(kept transfer.Outcome, line int) int { return kept.Line - line })
+	return slices.Insert(f, i, o)[:min(len(f)+1, shownLines)]
+}
+
+func (r *importReport) add(o transfer.Outcome) {
+	r.first = r.first.with(o)
+	r.desired[o.Set.Desired]++
+	switch {
+	case o.Lost():
+		r.lost = r.lost.with(o)
+	case o.Previous == o.Stored:
+	case o.Previous == storage.None:
+		r.added++
+	case o.Stored == storage.None:
+		r.removed++
+	default:
+		r.switched++
+	}
+}
+
+func (c *Import) printReport(std cli.Streams, report *importReport, totals transfer.Summary) {
+	if c.DryRun && c.JSON {
+		report.printPreview(std.Err)
+	} else if c.DryRun {
+		report.printPreview(std.Out)
+	}
+	if totals.Lost == 0 {
+		return
+	}
+	for _, o := range report.lost {
+		fmt.Fprintf(std.Err, "line %d: the file has %s, but the stored %s stays\n", o.Line, o.Set.Desired, o.Stored)
+	}
+	reason := "a different stored reaction that is as new or newer; --overwrite lets the file win"
+	if c.Overwrite {
+		reason = "a reaction from after the import's first start"
+	}
+	fmt.Fprintf(std.Err, "%s lost against %s\n", cli.Plural(totals.Lost, "line"), reason)
+}
+
+func (r *importReport) printPreview(w io.Writer) {
+	if len(r.first) == 0 {
+		return
+	}
+	table := newTable(w)
+	fmt.Fprintln(table, "LINE\tUSER\tVIDEO\tREACTION\tTIME\tSTORED\tAFTERWARDS")
+	for _, o := range r.first {
+		at := "-"
+		if o.Set.ImportedTime.Unix() > 0 {
+			at = o.Set.ImportedTime.UTC().Format(time.RFC3339)
+		}
+		fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\t%s\t%s\n", o.Line, cli.FormatID(storage.DecodeUserID(o.Set.User)), cli.FormatID(o.Set.Video), o.Set.Desired, at, o.Previous, o.Stored)
+	}
+	_ = table.Flush() // a failed write to a terminal cannot be reported
+	fmt.Fprintf(w, "\nread: %d LIKE, %d DISLIKE, %d NONE\n", r.desired[storage.Like], r.desired[storage.Dislike], r.desired[storage.None])
+	fmt.Fprintf(w, "dry run, nothing was stored: the import would add %d, switch %d and remove %d reactions\n", r.added, r.switched, r.removed)
+}

@@ -1,0 +1,73 @@
+package transfer
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"io"
+
+	"likewise/storage"
+	"likewise/storage/guard"
+)
+
+// newestLines holds the newest line of a file for each (video, user). At equal times, it holds the first line.
+//
+// An ordinary line needs no entry: its row stores its time, so an older line loses against the row. But an overwriting
+// line ignores that time, and a line with NONE stores no time. So the import writes only the newest of such lines.
+type newestLines map[keyHash]struct {
+	number    int
+	unixMicro int64
+}
+
+// keyHash identifies a (video, user) in less memory than the ids.
+type keyHash [16]byte
+
+func hashKey(set storage.Set) keyHash {
+	sum := sha256.Sum256([]byte(string(set.Video) + "\x00" + string(set.User))) // a video id has no control characters
+	return keyHash(sum[:])
+}
+
+// add records a line, if the line needs an entry or its (video, user) has one.
+func (n newestLines) add(number int, set storage.Set) {
+	needed := set.Desired == storage.None || !set.ReplaceBefore.IsZero()
+	if !needed && len(n) == 0 {
+		return
+	}
+	key, at := hashKey(set), set.ImportedTime.UnixMicro()
+	if newest, found := n[key]; found && at > newest.unixMicro || !found && needed {
+		newest.number, newest.unixMicro = number, at
+		n[key] = newest
+	}
+}
+
+// supersede reports whether another line of the file wins against the given line.
+func (n newestLines) supersede(number int, set storage.Set) bool {
+	if len(n) == 0 || !guard.NewestLine {
+		return false
+	}
+	newest, found := n[hashKey(set)]
+	at := set.ImportedTime.UnixMicro()
+	return found && (at < newest.unixMicro || at == newest.unixMicro && number > newest.number)
+}
+
+// findNewest reads the whole file, and fills r.newest.
+func (r *run) findNewest(ctx context.Context, file io.Reader) error {
+	next, err := newReader(file)
+	if err != nil {
+		return err
+	}
+	r.newest = newestLines{}
+	for ctx.Err() == nil {
+		l, err := next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		if set, invalid := r.toSet(l); invalid == nil {
+			r.newest.add(l.number, set)
+		}
+	}
+	return ctx.Err()
+}

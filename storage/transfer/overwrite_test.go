@@ -1,0 +1,108 @@
+package transfer
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"likewise/storage"
+	"likewise/storage/erasure"
+	"likewise/storage/storagetest"
+)
+
+func (db database) loadWith(im Importer, lines string) Summary {
+	im.Store = db.store
+	sum, rejected, err := importText(db.Context(), im, header+lines)
+	require.NoError(db, err)
+	require.Empty(db, rejected)
+	return sum
+}
+
+// reactionOf returns the user's only reaction.
+func (db database) reactionOf(user string) storage.Reaction {
+	return storage.Reaction(storagetest.Number(db, db.conn, "SELECT coalesce(max(reaction), 0)::INT8 FROM reactions WHERE user_id = $1", user))
+}
+
+// R55, R58
+func TestOverwriteDoesWhatDryRunPredicts(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	db.loadWith(Importer{}, "ann,cat,-1,2024-01-01\nbob,cat,1,2024-01-01\ncy,cat,1,2024-01-01")
+	storagetest.Write(t, db.store, "cat", "undone", storage.Like)
+	storagetest.Write(t, db.store, "cat", "undone", storage.None)
+	_, err := erasure.Request(t.Context(), db.store, "erased", func(erasure.Receipt) {})
+	require.NoError(t, err)
+	storagetest.Exec(t, db.conn, "UPDATE erasures SET user_id = '', undo_all = false") // the erasure is complete
+	storagetest.Exec(t, db.conn, "INSERT INTO videos VALUES ('cat', 2, 1, now())")     // the video is disabled
+
+	const file = "ann,cat,1,2024-01-01\nbob,cat,NONE,2020-01-01\ncy,cat,1,2020-01-01\nundone,cat,1,2020-01-01\nerased,cat,1,2020-01-01"
+	const state = `SELECT (SELECT sum(version + extract(epoch FROM updated_at)::INT8) FROM reactions)::INT8 + (SELECT count(*) FROM changes)
+		+ (SELECT count(*) FROM likewise_imports) + (SELECT count(*) FROM erasures WHERE user_id <> '')`
+	for _, step := range []struct {
+		im   Importer
+		want Summary
+	}{
+		{Importer{}, Summary{Unchanged: 4, Lost: 3, Erased: 1}},
+		{Importer{Overwrite: true}, Summary{Changed: 3, Unchanged: 1, Erased: 1}},
+		{Importer{Overwrite: true}, Summary{Skipped: 5}},
+		{Importer{Overwrite: true, Again: true}, Summary{Unchanged: 4, Erased: 1}},
+	} {
+		before, dry := db.number(state), step.im
+		dry.DryRun = true
+		require.Equal(t, step.want, db.loadWith(dry, file))
+		require.Equal(t, before, db.number(state), "a dry run stores nothing")
+		require.Equal(t, step.want, db.loadWith(step.im, file))
+	}
+	require.ElementsMatch(t, []string{"ann,cat,LIKE,2024-01-01T00:00:00Z", "cy,cat,LIKE,2020-01-01T00:00:00Z", "undone,cat,LIKE,2020-01-01T00:00:00Z"},
+		slices.DeleteFunc(strings.Fields(db.export("csv")), func(line string) bool { return !strings.Contains(line, "LIKE") }))
+	require.Equal(t, 1, db.number("SELECT count(*) FROM reactions WHERE reaction = 0 AND updated_at > now() - INTERVAL '1 hour'"),
+		"retention finds only tombstones that have the time of their undo")
+	require.Zero(t, storagetest.Drift(t, db.conn))
+
+	storagetest.Exec(t, db.conn, "DELETE FROM videos")
+	storagetest.Write(t, db.store, "cat", "ann", storage.None)
+	require.Equal(t, 1, db.loadWith(Importer{Overwrite: true, Again: true}, file).Changed, "Again is a new start")
+}
+
+// continueOverwriteAfterClick interrupts an overwriting import before ann's like, lets ann dislike, and continues the import.
+func continueOverwriteAfterClick(t *testing.T) storage.Reaction {
+	t.Helper()
+	db := newDatabase(t)
+	const file = "bob,cat,1,2020-01-01\nann,cat,1,2020-01-01"
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	_, _, err := importText(ctx, Importer{Store: db.store, Overwrite: true, Rate: 1, Observe: func(Outcome) { interrupt() }}, header+file)
+	require.ErrorIs(t, err, context.Canceled)
+	storagetest.Write(t, db.store, "cat", "ann", storage.Dislike)
+	db.loadWith(Importer{Overwrite: true}, file)
+	return db.reactionOf("ann")
+}
+
+// R58
+func TestOverwriteKeepsClickAfterFirstStart(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, storage.Dislike, continueOverwriteAfterClick(t))
+}
+
+// importInTwoChunks imports two lines of each of four users, and returns the users' reactions. The newest lines have
+// NONE, DISLIKE, LIKE and LIKE.
+func importInTwoChunks(t *testing.T, im Importer) []storage.Reaction {
+	t.Helper()
+	db := newDatabase(t)
+	im.Rate = largeRate
+	db.loadWith(im, "ann,cat,NONE,2021-01-01\nbob,cat,-1,2021-01-01\ncy,cat,NONE,2021-01-01\ndi,cat,1,2021-01-01\n"+
+		strings.Repeat("other,cat,1,2020-01-01\n", largeChunk)+
+		"ann,cat,1,2020-01-01\nbob,cat,1,2020-01-01\ncy,cat,1,2022-01-01\ndi,cat,-1,2021-01-01")
+	return []storage.Reaction{db.reactionOf("ann"), db.reactionOf("bob"), db.reactionOf("cy"), db.reactionOf("di")}
+}
+
+// R58
+func TestNewestLineWinsAcrossChunks(t *testing.T) {
+	t.Parallel()
+	for _, im := range []Importer{{}, {Overwrite: true}} {
+		require.Equal(t, []storage.Reaction{storage.None, storage.Dislike, storage.Like, storage.Like}, importInTwoChunks(t, im), "overwrite: %t", im.Overwrite)
+	}
+}

@@ -1,0 +1,85 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage/guard"
+	"likewise/storage/sqldb"
+)
+
+// repeatWindow is how long importing the same file again succeeds and does nothing, so that a
+// script can safely retry. A later import of that file is probably a mistake, and fails.
+const repeatWindow = 24 * time.Hour
+
+// ErrImportedBefore means that the file was already imported. Another import could bring back
+// reactions that users have undone since.
+var ErrImportedBefore = errors.New("importing it again would bring back reactions that users have undone since")
+
+// errRollBack ends a dry run's transaction without a commit.
+var errRollBack = errors.New("roll back")
+
+// identify returns the key of an import's progress: a hash of the file, and of the options that change the file's meaning.
+func (im Importer) identify(file io.Reader) (string, error) {
+	hash := sha256.New()
+	if err := json.NewEncoder(hash).Encode([]any{im.Format, im.Overwrite}); err != nil {
+		return "", err
+	}
+	_, err := io.Copy(hash, file)
+	return hex.EncodeToString(hash.Sum(nil)), err
+}
+
+// begin stores the start of a new import, or reads the progress of an earlier one.
+func (r *run) begin(ctx context.Context, file io.Reader) (err error) {
+	if r.hash, err = r.identify(file); err != nil {
+		return err
+	}
+	r.identity = r.Store.Identity()
+	var finished bool
+	err = r.Store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
+		tx.Queue("transfer_begin", r.hash, r.Again).QueryRow(func(row pgx.Row) error { return row.Scan(&r.started, &r.lastLine, &finished, &r.now) })
+		if r.DryRun {
+			return cmp.Or(tx.Flush(ctx), errRollBack)
+		}
+		return nil
+	})
+	switch {
+	case err != nil && !errors.Is(err, errRollBack):
+		return err
+	case finished && r.now.Sub(r.started) > repeatWindow:
+		return fmt.Errorf("this file was imported at %s: %w", r.started.UTC().Format(time.RFC3339), ErrImportedBefore)
+	case finished:
+		r.lastLine = math.MaxInt
+	case r.started.Before(r.now) || r.Again:
+		r.maybeStored = chunkLines
+	}
+	if !guard.ImportStart {
+		r.started = r.now
+	}
+	return nil
+}
+
+// saveProgress stores the number of the file's last imported line, so that an interrupted import can
+// resume. 0 marks the import as finished.
+func (r *run) saveProgress(ctx context.Context, line int) error {
+	if r.DryRun {
+		return nil
+	}
+	return r.Store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
+		if err := tx.Flush(ctx); err != nil || tx.Identity() != r.identity {
+			return cmp.Or(err, errors.New("the database was restarted or restored, and may have lost lines"))
+		}
+		tx.Queue("transfer_save_progress", r.hash, line, line == 0)
+		return nil
+	})
+}
