@@ -138,6 +138,7 @@ func TestDocumentedCommandsRun(t *testing.T) {
 	}))
 	for name, content := range map[string]string{
 		"likewise-demo.json": state.String(),
+		"mallory.jsonl":      `{"created_at":"2020-01-01T00:00:00Z","reaction":"LIKE","user_id":"mallory","video_id":"dog"}`,
 		"likes.csv":          "user_id,video_id,reaction,created_at\n42,dog,LIKE,2020-01-01T00:00:00Z\n",
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
@@ -148,6 +149,7 @@ func TestDocumentedCommandsRun(t *testing.T) {
 	require.NoError(t, err)
 
 	lines, _ := documentedLines(t)
+	lines = slices.Insert(lines, 0, []string{"user", "erase", "zoe"}) // writes nodes.log, whatever the order of the documents
 	done := map[string]bool{}
 	for _, args := range lines {
 		line := strings.Join(args, " ")

@@ -22,7 +22,8 @@ import (
 func TestGuideImportsErasesRestoresAndUpgrades(t *testing.T) {
 	t.Parallel()
 	section := readFile(t, "../../deploy/docs/import.md") +
-		regexp.MustCompile(`(?s)## Erase a user.*## Schema versions`).FindString(readFile(t, "../../deploy/README.md"))
+		readFile(t, "../../deploy/docs/moderation.md") +
+		regexp.MustCompile(`(?s)## Backup and restore.*## Schema versions`).FindString(readFile(t, "../../deploy/README.md"))
 	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1)
 	require.Len(t, blocks, 6)
 	importTable, topVideos, erase, backUp, restore, upgrade := blocks[0][1], blocks[1][1], blocks[2][1], blocks[3][1], blocks[4][1], blocks[5][1]

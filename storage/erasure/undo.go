@@ -13,7 +13,7 @@ import (
 	"likewise/storage/sqlstore"
 )
 
-// undoChunk is the number of a user's reactions that an erasure undoes concurrently.
+// undoChunk is the number of a user's reactions that are undone concurrently.
 const undoChunk = 64
 
 // Eraser carries out erasures.
@@ -54,28 +54,58 @@ func (e Eraser) Erase(ctx context.Context, user storage.UserID, log func(Receipt
 // undo sets the reactions that an erasure covers to NONE. It calls confirm between listing a chunk of
 // reactions and undoing the chunk, and stops if confirm fails.
 func (e Eraser) undo(ctx context.Context, r record, confirm func() error) error {
-	var last sqlstore.ListEntry
+	undo := Undo{Store: e.Store, User: r.User, Cause: storage.CauseErasure}
 	if !r.UndoAll {
-		last.UpdatedAt = r.Cutoff
+		undo.Before = r.Cutoff
 	}
+	_, err := undo.Run(ctx, func(chunk []sqlstore.ListEntry) ([]sqlstore.ListEntry, error) { return chunk, confirm() })
+	return err
+}
+
+// Undo sets one user's reactions to NONE, newest first. It stores no erasure.
+type Undo struct {
+	// Store must be running.
+	Store *sqlstore.Store
+	User  storage.UserID
+	Cause storage.Cause
+	// Before, if not zero, limits the undo to older reactions.
+	Before time.Time
+}
+
+// Undone counts the reactions that an [Undo] has listed.
+type Undone struct {
+	Removed int `json:"removed"`
+	Left    int `json:"left"` // not selected, or changed since the listing
+}
+
+// Run lists the user's reactions in chunks, and passes each chunk to prepare. It then undoes the reactions that
+// prepare returns, each at its listed version. It stops at the first error.
+func (u Undo) Run(ctx context.Context, prepare func(chunk []sqlstore.ListEntry) ([]sqlstore.ListEntry, error)) (sum Undone, err error) {
+	last := sqlstore.ListEntry{UpdatedAt: u.Before}
 	for {
-		entries, err := e.Store.ListByUser(ctx, r.User, last, undoChunk)
-		if err != nil || len(entries) == 0 {
-			return err
+		chunk, err := u.Store.ListByUser(ctx, u.User, last, undoChunk)
+		if err != nil || len(chunk) == 0 {
+			return sum, err
 		}
-		if err := confirm(); err != nil {
-			return err
+		last = chunk[len(chunk)-1]
+		selected, err := prepare(chunk)
+		if err != nil {
+			return sum, err
 		}
-		undos := sqldb.Column(entries, func(e sqlstore.ListEntry) storage.Set {
-			return storage.Set{Slot: e.Slot, Video: e.Video, User: e.User, Desired: storage.None, ExpectedVersion: &e.Version, Cause: storage.CauseErasure}
+		sum.Left += len(chunk) - len(selected)
+		undos := sqldb.Column(selected, func(e sqlstore.ListEntry) storage.Set {
+			return storage.Set{Slot: e.Slot, Video: e.Video, User: e.User, Desired: storage.None, ExpectedVersion: &e.Version, Cause: u.Cause}
 		})
-		for _, reply := range e.Store.SetAll(ctx, undos...) {
-			// A version mismatch means that the reaction has changed since the listing. The newer reaction stays.
-			if _, changed := errors.AsType[*storage.VersionMismatchError](reply.Err); reply.Err != nil && !changed {
-				return reply.Err
+		for _, reply := range u.Store.SetAll(ctx, undos...) {
+			switch _, changed := errors.AsType[*storage.VersionMismatchError](reply.Err); {
+			case changed: // the reaction has changed since the listing, and the newer reaction stays
+				sum.Left++
+			case reply.Err != nil:
+				return sum, reply.Err
+			default:
+				sum.Removed++
 			}
 		}
-		last = entries[len(entries)-1]
 	}
 }
 

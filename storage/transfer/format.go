@@ -1,4 +1,4 @@
-// Package transfer imports and exports reactions as CSV or JSON lines.
+// Package transfer imports and exports reactions as CSV or JSON lines. It also clears and merges users' reactions.
 //
 // Each line has the fields user_id, video_id, reaction and created_at. An import is a
 // series of ordinary writes, so nodes keep serving, and counts are right at every moment.

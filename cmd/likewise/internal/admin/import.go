@@ -43,7 +43,7 @@ func (c *Import) Validate() error { return cli.CheckRange("rate", c.Rate, 0, 10_
 
 // Run imports the file and prints the totals.
 func (c *Import) Run(ctx context.Context, std cli.Streams) error {
-	store, stop, err := c.runStore(ctx)
+	store, stop, err := runStore(ctx, &c.DatabaseFlags)
 	if err != nil {
 		return err
 	}
@@ -57,9 +57,7 @@ func (c *Import) Run(ctx context.Context, std cli.Streams) error {
 	var report importReport
 	totals, err := transfer.Importer{
 		Store: store, Again: c.Again, Rate: c.Rate, Overwrite: c.Overwrite, DryRun: c.DryRun, Observe: report.add,
-		SlotOf: func(video storage.VideoID, user storage.UserID) storage.Slot {
-			return storage.Slot(routing.SlotOf(string(video), string(user)))
-		},
+		SlotOf: slotOf,
 		Reject: func(line int, reason error) {
 			bar.Clear()
 			fmt.Fprintf(std.Err, "line %d: %v\n", line, reason)
@@ -90,10 +88,14 @@ func (c *Import) printTotals(w io.Writer, totals transfer.Summary, elapsed time.
 	return err
 }
 
+func slotOf(video storage.VideoID, user storage.UserID) storage.Slot {
+	return storage.Slot(routing.SlotOf(string(video), string(user)))
+}
+
 // runStore opens the database, and runs group commit until the caller calls stop.
-func (c *Import) runStore(ctx context.Context) (_ *sqlstore.Store, stop func(), _ error) {
+func runStore(ctx context.Context, database *cli.DatabaseFlags) (_ *sqlstore.Store, stop func(), _ error) {
 	var topology routing.Topology
-	store, err := c.Open(ctx, sqlstore.Config{Committer: groupcommit.Config{
+	store, err := database.Open(ctx, sqlstore.Config{Committer: groupcommit.Config{
 		BatchLimit: transfer.BatchLines, QueueTime: time.Second,
 		ColdSlot: func(slot storage.Slot) storage.Slot { return cli.LowestSlot(topology, slot) },
 	}})

@@ -17,6 +17,8 @@ const erasurePollInterval = 250 * time.Millisecond
 
 // User is the command "user".
 type User struct {
+	Clear  userClear  `cmd:"" help:"Remove a user's reactions, and save them in a file."`
+	Merge  userMerge  `cmd:"" help:"Move a user's reactions to another account."`
 	Erase  userErase  `cmd:"" help:"Undo a user's reactions, and let the user's id expire."`
 	Export userExport `cmd:"" help:"Write a user's reactions to standard output."`
 }

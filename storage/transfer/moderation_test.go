@@ -1,0 +1,86 @@
+package transfer
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+
+	"likewise/storage"
+	"likewise/storage/erasure"
+	"likewise/storage/storagetest"
+)
+
+func (db database) merge(from, to storage.UserID) (int, erasure.Undone, error) {
+	return Merge{Store: db.store, From: from, To: to, SlotOf: func(v storage.VideoID, u storage.UserID) storage.Slot {
+		return storagetest.Set(string(v), string(u), 0).Slot
+	}}.Run(db.Context())
+}
+
+// R55
+func TestMergeKeepsChoicesOfNewAccount(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	db.load(header + "new,both,-1,2019-01-01\nnew,undone,1,2019-01-01\nold,free,-1,2020-01-01\nold,both,1,2020-01-01\n" +
+		"old,disabled,1,2020-01-01\nold,deleted,1,2020-01-01\n")
+	storagetest.Write(t, db.store, "undone", "new", storage.None)
+	storagetest.Write(t, db.store, "undone", "old", storage.Like) // newer than the tombstone
+	for video, state := range map[storage.VideoID]storage.VideoState{"disabled": storage.VideoDisabled, "deleted": storage.VideoDeleted} {
+		_, err := db.store.SetVideoState(t.Context(), video, state)
+		require.NoError(t, err)
+	}
+
+	copied, undone, err := db.merge("old", "new")
+	require.NoError(t, err)
+	require.Equal(t, 2, copied)
+	require.Equal(t, erasure.Undone{Removed: 4, Left: 1}, undone)
+	rows, _ := db.conn.Query(t.Context(), `SELECT user_id || ' ' || video_id || ' ' || reaction::TEXT || ' ' || left((updated_at AT TIME ZONE 'UTC')::TEXT, 4)
+		FROM reactions WHERE reaction <> 0`)
+	stored, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	require.NoError(t, err)
+	require.ElementsMatch(t, []string{"new both 2 2019", "new free 2 2020", "new disabled 1 2020", "old deleted 1 2020"}, stored)
+	require.Equal(t, 6, db.number("SELECT count(*) FROM changes WHERE cause = 4"))
+	require.Zero(t, storagetest.Drift(t, db.conn))
+}
+
+func TestMergeRefusesErasedUsers(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	db.load(header + "ann,cat,1,2020-01-01\nerased,dog,1,2020-01-01\n")
+	_, err := erasure.Request(t.Context(), db.store, "erased", func(erasure.Receipt) {})
+	require.NoError(t, err)
+	for from, to := range map[storage.UserID]storage.UserID{"ann": "erased", "erased": "ann"} {
+		_, _, err := db.merge(from, to)
+		require.ErrorIs(t, err, ErrErased)
+	}
+	require.Equal(t, 2, db.number("SELECT count(*) FROM changes"))
+}
+
+func TestClearRemovesOnlyWhatItsBackupRestores(t *testing.T) {
+	t.Parallel()
+	db, name := newDatabase(t), filepath.Join(t.TempDir(), "backup")
+	db.load(header + "ann,cat,1,2020-01-01\nann,dog,-1,2020-01-01\nbob,cat,1,2020-01-01\n")
+	require.NoError(t, os.WriteFile(name, []byte(`{"crea`), 0o600)) // a crash has cut this line short
+	backup, err := OpenBackup(name)
+	require.NoError(t, err)
+	backup.Close()
+	_, err = Clear(t.Context(), db.store, "ann", backup)
+	require.ErrorIs(t, err, os.ErrClosed)
+	require.Equal(t, 3, db.number("SELECT count(*) FROM reactions WHERE reaction <> 0"), "after a failed write to the file")
+
+	backup, err = OpenBackup(name)
+	require.NoError(t, err)
+	defer backup.Close()
+	undone, err := Clear(t.Context(), db.store, "ann", backup)
+	require.NoError(t, err)
+	require.Equal(t, erasure.Undone{Removed: 2}, undone)
+
+	saved, err := os.ReadFile(name)
+	require.NoError(t, err)
+	sum, _, err := importText(t.Context(), Importer{Store: db.store, Overwrite: true}, string(saved))
+	require.NoError(t, err)
+	require.Equal(t, Summary{Changed: 2, Rejected: 1}, sum)
+	require.Equal(t, 4, db.number("SELECT sum(reaction) FROM reactions WHERE updated_at < '2021-01-01'"))
+}
