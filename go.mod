@@ -40,6 +40,7 @@ require (
 	golang.org/x/sync v0.25.0 // errgroup: Run returns when all it started has ended
 	golang.org/x/sys v0.50.0 // a port that is held before it listens, and how long an unanswered connection lives; in tests, TUN devices
 	golang.org/x/term v0.48.0 // the demo's live line, only where there is a terminal
+	golang.org/x/text v0.42.0 // imports the UTF-16 that Excel and PowerShell write
 	golang.org/x/time v0.16.0 // bounds the rate of traffic and of repeated log lines
 	google.golang.org/genproto/googleapis/api v0.0.0-20261110000943-09e21b237f2c // the HTTP annotations in our .proto files, as Go
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20261104224025-d1e00e9f33ab // tests: reads the details of gRPC's errors
@@ -81,7 +82,6 @@ require (
 	go.yaml.in/yaml/v3 v3.0.5 // indirect
 	golang.org/x/exp v0.0.0-20260820142414-ca536658362e // indirect
 	golang.org/x/net v0.60.0 // indirect
-	golang.org/x/text v0.42.0 // indirect
 	golang.org/x/tools v0.49.0 // indirect
 )
 

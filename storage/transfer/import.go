@@ -107,7 +107,10 @@ type write struct {
 // Import imports a file, or continues its interrupted import. It recognizes the file by its content and the options
 // that change its meaning.
 func (im Importer) Import(ctx context.Context, file *io.SectionReader) (Summary, error) {
-	next, err := newReader(file)
+	if err := im.Format.check(file); err != nil {
+		return Summary{}, err
+	}
+	next, err := im.Format.newReader(file, reactionColumns())
 	if err != nil {
 		return Summary{}, err
 	}
@@ -176,7 +179,7 @@ func (r *run) readChunk(next func() (line, error)) (chunk []write, err error) {
 
 // toSet validates a line, and converts it to a write without a slot.
 func (r *run) toSet(l line) (storage.Set, error) {
-	set, invalid := l.fields.toSet(r.now)
+	set, invalid := r.Format.toSet(l.fields, r.now)
 	if r.Overwrite {
 		set.ReplaceBefore = r.started
 	}

@@ -52,7 +52,7 @@ func (n newestLines) supersede(number int, set storage.Set) bool {
 
 // findNewest reads the whole file, and fills r.newest.
 func (r *run) findNewest(ctx context.Context, file io.Reader) error {
-	next, err := newReader(file)
+	next, err := r.Format.newReader(file, reactionColumns())
 	if err != nil {
 		return err
 	}

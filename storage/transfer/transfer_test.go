@@ -141,13 +141,13 @@ func TestImportRejectsBadLinesAndExportRoundTrips(t *testing.T) {
 4,1,cat,,2020-01-01
 5,1,cat,ann,2999-01-01
 6,1,cat
-7,1,closed,ann,2020-01-01`, "3 reaction: ", "4 video_id: ", "5 user_id: w", "6 created_at", "7 wrong numb", "8 the video ")
+7,1,closed,ann,2020-01-01`, "3 reaction: ", "4 video_id: ", "5 user_id: i", "6 created_at", "7 want 5 col", "8 the video ")
 	db.load(`{"user_id":9007199254740993,"item_id":7,"value":1,"created_at":"2020-01-01T00:00:00+05:30"}
 
 {"user_id":{}}
 [
 {"user_id":"ann","item_id":"\\ufffd\ud800","value":1,"created_at":"2020-01-01"}
-{"user_id":"ann","item_id":"\uFFFD\ud83c\udf89","value":0}`, "3 user_id: w", "4 want one J", "5 video_id: ", "6 created_at")
+{"user_id":"ann","item_id":"\uFFFD\ud83c\udf89","value":0}`, "3 user_id: w", "4 want one J", "5 video_id: ", "6 reaction: ")
 	want := db.export("csv")
 	require.Contains(t, want, `"Zoë ""/""","a,b",DISLIKE,2020-01-01T10:00:00.5Z`)
 	require.Contains(t, want, "9007199254740993,7,LIKE,2019-12-31T18:30:00Z")

@@ -20,26 +20,29 @@ import (
 
 // Import is the command "import".
 type Import struct {
-	File string `arg:"" help:"Read this file: CSV with a header, or JSON lines. - is standard input."`
+	File string `arg:"" help:"Read this file: CSV, tab-separated text or JSON lines. - is standard input."`
 
 	DryRun    bool `help:"Store nothing. Show the first lines as they were understood, and what would change."`
 	Overwrite bool `help:"Let the file win against every reaction from before the import's first start, whatever the times in the file."`
 	Again     bool `help:"Import a file that was imported before. Reactions that users have undone since may come back."`
 	Rate      int  `placeholder:"N" help:"Import at most this many lines a second, to leave room for clients' writes. 0 turns the limit off."`
+	FormatFlags
 	cli.DatabaseFlags
 	JSON bool `name:"json" help:"Print the totals as JSON."`
 }
 
 // Help implements kong.HelpProvider.
 func (*Import) Help() string {
-	return `Give each line a user_id, a video_id (or item_id), a reaction (or value: LIKE, DISLIKE, 1, -1) and created_at. A newer stored reaction wins, erased users stay erased, and nodes keep serving. Repeat the command to continue an interrupted import. It needs the rights of likewise_write. Exit status 1 means that some lines were rejected, and the other lines were imported.
+	return `Each line needs a user_id and a video_id. It may have a reaction (LIKE, DISLIKE, NONE, 1, -1, true, false) and created_at. A newer stored reaction wins, erased users stay erased, and nodes keep serving. Repeat the command to continue an interrupted import. It needs the rights of likewise_write. Exit status 1 means that some lines were rejected, and the other lines were imported. Status 2 means that the file cannot be read.
 
 Example:
   likewise import likes.csv`
 }
 
-// Validate checks --rate.
-func (c *Import) Validate() error { return cli.CheckRange("rate", c.Rate, 0, 10_000_000) }
+// Validate checks --rate and the format.
+func (c *Import) Validate() error {
+	return cmp.Or(cli.CheckRange("rate", c.Rate, 0, 10_000_000), transfer.Format(c.FormatFlags).Validate())
+}
 
 // Run imports the file and prints the totals.
 func (c *Import) Run(ctx context.Context, std cli.Streams) error {
@@ -55,16 +58,18 @@ func (c *Import) Run(ctx context.Context, std cli.Streams) error {
 	defer file.Close()
 	began, bar := time.Now(), cli.NewProgress(std, "importing", 100)
 	var report importReport
+	problems := lineProblems{out: std.Err, counts: map[string]int{}}
 	totals, err := transfer.Importer{
 		Store: store, Again: c.Again, Rate: c.Rate, Overwrite: c.Overwrite, DryRun: c.DryRun, Observe: report.add,
-		SlotOf: slotOf,
+		SlotOf: slotOf, Format: transfer.Format(c.FormatFlags),
 		Reject: func(line int, reason error) {
 			bar.Clear()
-			fmt.Fprintf(std.Err, "line %d: %v\n", line, reason)
+			problems.add(line, reason)
 		},
 		Progress: func(done, total int64) { bar.Set(100 * done / total) },
 	}.Import(ctx, io.NewSectionReader(file, 0, size))
 	bar.Clear()
+	problems.printSums()
 	c.printReport(std, &report, totals)
 	switch {
 	case errors.Is(err, transfer.ErrFormat):

@@ -1,0 +1,119 @@
+package transfer
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// column describes a field that an import reads from each line.
+type column struct {
+	names    []string // the field's name, then the names that sites' tables often use
+	optional bool
+	absent   string // the field's value in a file without this column
+}
+
+// reactionColumns returns the columns of a file of reactions, in the order of fields.
+func reactionColumns() []column {
+	return []column{
+		{names: []string{"user_id"}},
+		{names: []string{"video_id", "item_id"}},
+		{names: []string{"reaction", "value", "rating", "vote"}, optional: true, absent: "LIKE"},
+		{names: []string{"created_at", "updated_at", "timestamp"}, optional: true},
+	}
+}
+
+// indexOfName returns the position in the header of the first name that the header has, or -1.
+// Unless the header has the exact name, userId and "User ID" equal user_id.
+func indexOfName(header []string, names ...string) int {
+	plain := strings.NewReplacer("_", "", " ", "").Replace
+	for _, name := range names {
+		if i := slices.Index(header, name); i >= 0 {
+			return i
+		}
+		if i := slices.IndexFunc(header, func(have string) bool { return strings.EqualFold(plain(have), plain(name)) }); i >= 0 {
+			return i
+		}
+	}
+	return -1
+}
+
+// locate returns the position of each column in the file's first line, or -1 for an absent column.
+func (f Format) locate(first []string, columns []column) ([]int, error) {
+	names, positions := make([]string, len(columns)), make([]int, len(columns))
+	for i, c := range columns {
+		names[i] = c.names[0]
+	}
+	for _, name := range slices.Sorted(maps.Keys(f.Columns)) {
+		if !slices.Contains(names, name) {
+			return nil, fmt.Errorf("%w: --columns: want the fields %s, have %q", ErrFormat, strings.Join(names, ", "), name)
+		}
+	}
+	for i, c := range columns {
+		source, given := f.Columns[names[i]]
+		switch position, err := strconv.Atoi(source); {
+		case !given:
+			positions[i] = indexOfName(first, c.names...)
+		case err == nil && position >= 1 && position <= len(first):
+			positions[i] = position - 1
+		case source == "":
+			positions[i] = -1
+		default:
+			positions[i] = indexOfName(first, source)
+		}
+		if positions[i] < 0 && (!c.optional || source != "") {
+			return nil, f.columnError(first, "no column for %[1]s: choose one with --columns %[1]s=NAME or %[1]s=POSITION", names[i])
+		}
+		if other := slices.Index(positions[:i], positions[i]); other >= 0 && positions[i] >= 0 {
+			return nil, f.columnError(first, "%s and %s have the same column: correct --columns", names[other], names[i])
+		}
+	}
+	if i := slices.Index(names, "reaction"); i >= 0 && positions[i] < 0 {
+		return positions, f.checkOnlyLikes(first, positions)
+	}
+	return positions, nil
+}
+
+// checkOnlyLikes refuses a file in which no reaction column was found, if an unused column could hold the reactions.
+// The import would store that file's dislikes as likes.
+func (f Format) checkOnlyLikes(first []string, positions []int) error {
+	if len(f.Like)+len(f.Dislike)+len(f.None) > 0 {
+		return f.columnError(first, "--like, --dislike and --none need a column: choose it with --columns reaction=NAME")
+	}
+	_, confirmed := f.Columns["reaction"]
+	idOrTime := regexp.MustCompile(`(?i:^id|[_ ]id|[_ ]at)$|[a-z](Id|ID|At)$`)
+	for i, name := range first {
+		if !confirmed && !slices.Contains(positions, i) && !idOrTime.MatchString(name) {
+			return f.columnError(first, "column %d may hold the reactions: add --columns reaction=%[1]d, or --columns reaction= if each line is a like", i+1)
+		}
+	}
+	return nil
+}
+
+// isHeader reports whether the first line holds names. It fails if a wrong guess could lose or invent a reaction.
+func (f Format) isHeader(first []string, columns []column) (bool, error) {
+	if f.FirstLine != "" {
+		return f.FirstLine == "header", nil
+	}
+	for _, c := range columns {
+		source := f.Columns[c.names[0]]
+		if _, err := strconv.Atoi(source); (err != nil && source != "") || indexOfName(first, c.names...) >= 0 {
+			return true, nil
+		}
+	}
+	if slices.ContainsFunc(first, regexp.MustCompile(`^-?\d`).MatchString) {
+		return false, nil
+	}
+	return false, f.columnError(first, "add --first-line header or --first-line data")
+}
+
+func (f Format) columnError(first []string, format string, args ...any) error {
+	advice := ""
+	if len(first) == 1 && f.Delimiter != "" {
+		advice = ". If that is more than one column, set --delimiter"
+	}
+	return fmt.Errorf("%w: %s. The first line has %.40q%s", ErrFormat, fmt.Sprintf(format, args...), first[:min(len(first), 20)], advice)
+}

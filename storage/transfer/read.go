@@ -1,0 +1,292 @@
+package transfer
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/csv"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
+
+// peekBytes is the longest first line from which an import detects the format of a file.
+const peekBytes = 64 << 10
+
+// line is one record of an imported file. If problem is not nil, the import rejects the record.
+type line struct {
+	number  int
+	fields  fields
+	problem error
+}
+
+// record is a line of a delimited file, before the import picks its columns. A NULL is an empty value.
+type record struct {
+	line
+	values []string
+}
+
+// newReader returns a function that reads the given columns from the file's next record, or returns io.EOF.
+func (f Format) newReader(file io.Reader, columns []column) (func() (line, error), error) {
+	in := bufio.NewReaderSize(transform.NewReader(file, unicode.BOMOverride(transform.Nop)), peekBytes)
+	peeked, err := in.Peek(peekBytes)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	start := strings.TrimLeft(string(peeked), " \r\n")
+	if cause := unreadable(start); cause != "" {
+		return nil, fmt.Errorf("%w: %s", ErrFormat, cause)
+	}
+	if !strings.Contains(start, "\n") { // Excel for Mac ends lines with a carriage return alone
+		in, start = bufio.NewReader(returnsAsNewlines{in}), strings.ReplaceAll(start, "\r", "\n")
+	}
+	first, _, _ := strings.Cut(start, "\n")
+	if regexp.MustCompile(`^\{\s*("|$)`).MatchString(first) { // a GUID also starts with a brace
+		return f.jsonReader(in, first, columns)
+	}
+	f.Delimiter = cmp.Or(strings.ReplaceAll(f.Delimiter, `\t`, "\t"), detectDelimiter(first))
+	if f.Quoting == "backslash" || f.Quoting == "none" || utf8.RuneCountInString(f.Delimiter) > 1 {
+		return f.tableReader(f.unquotedRecords(in), columns)
+	}
+	return f.tableReader(f.csvRecords(in), columns)
+}
+
+// unreadable recognizes, by their start, the files that operators mistake for CSV. It returns advice, or "".
+func unreadable(start string) string {
+	for _, kind := range [][2]string{
+		{`^$`, "it is empty"},
+		{`^PK\x03\x04`, "it is a ZIP archive or a spreadsheet: unpack it, or save it as CSV"},
+		{`^.*\x00`, "it is compressed, binary, or UTF-16 without a byte order mark: unpack it, or export it as CSV in UTF-8"},
+		{`^\[\s*[{\]]`, "it is a JSON array: convert it to JSON lines with jq -c '.[]'"},
+		{`^(--\s|/\*|INSERT INTO |PRAGMA )`, "it is an SQL dump: export the table as CSV"},
+		{`^(.*\n)?[-+ ]*---[-+ ]*\r?\n`, "it is a table padded for the screen: use psql --csv, mysql --batch or sqlite3 -csv"},
+	} {
+		if regexp.MustCompile(kind[0]).MatchString(start) {
+			return kind[1]
+		}
+	}
+	return ""
+}
+
+type returnsAsNewlines struct{ io.Reader }
+
+func (r returnsAsNewlines) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	copy(p, bytes.ReplaceAll(p[:n], []byte("\r"), []byte("\n")))
+	return n, err
+}
+
+// detectDelimiter returns the most frequent delimiter outside quotes. A tab always wins, because values rarely contain one.
+func detectDelimiter(first string) string {
+	first = regexp.MustCompile(`"[^"]*"`).ReplaceAllString(first, "")
+	if strings.Contains(first, "\t") {
+		return "\t"
+	}
+	return slices.MaxFunc([]string{";", ",", "|", "::"}, func(a, b string) int { return strings.Count(first, a) - strings.Count(first, b) })
+}
+
+// isNull reports whether an unquoted value is the NULL of a database's export.
+func isNull(value string) bool { return value == `\N` || value == "NULL" }
+
+func (f Format) csvRecords(file io.Reader) func() (record, error) {
+	var unread bytes.Buffer // package csv does not tell whether a value was quoted
+	in := csv.NewReader(io.TeeReader(file, &unread))
+	in.Comma, _ = utf8.DecodeRuneInString(f.Delimiter)
+	in.FieldsPerRecord, in.ReuseRecord = -1, true
+	return func() (r record, err error) {
+		offset := in.InputOffset()
+		r.values, err = in.Read()
+		text := unread.Next(int(in.InputOffset() - offset))
+		if broken, ok := errors.AsType[*csv.ParseError](err); ok {
+			r.number, r.problem = broken.StartLine, fmt.Errorf("%w; see --quoting", broken.Err)
+			if broken.Line > broken.StartLine {
+				r.problem = fmt.Errorf("want a closing quote, have none up to line %d; all these lines are rejected", broken.Line)
+			}
+			return r, nil
+		}
+		if err != nil {
+			return r, err
+		}
+		r.number, _ = in.FieldPos(0)
+		for i, value := range r.values {
+			if isNull(value) && !bytes.Contains(text, []byte(`"`+value+`"`)) {
+				r.values[i] = ""
+			}
+		}
+		return r, nil
+	}
+}
+
+// unquotedRecords reads lines in which a quote is an ordinary character.
+func (f Format) unquotedRecords(in *bufio.Reader) func() (record, error) {
+	unescape := strings.NewReplacer(`\\`, `\`, `\t`, "\t", `\n`, "\n", `\r`, "\r", `\b`, "\b", `\f`, "\f", `\v`, "\v", `\0`, "\x00", `\`, "")
+	endsInEscape := func(text string) bool {
+		return f.Quoting == "backslash" && (len(text)-len(strings.TrimRight(text, `\`)))%2 == 1
+	}
+	next := textLines(in)
+	return func() (r record, err error) {
+		var text string
+		r.number, text, err = next()
+		for err == nil && endsInEscape(text) { // MySQL puts a backslash before a value's line ends and delimiters
+			var more string
+			if _, more, err = next(); errors.Is(err, io.EOF) {
+				r.problem = errors.New("the file ends after a backslash")
+				return r, nil
+			}
+			text += "\n" + more
+		}
+		value := ""
+		for part := range strings.SplitSeq(text, f.Delimiter) {
+			switch value += part; {
+			case endsInEscape(value):
+				value += f.Delimiter
+				continue
+			case isNull(value):
+				value = ""
+			case f.Quoting == "backslash":
+				value = unescape.Replace(value)
+			}
+			r.values, value = append(r.values, value), ""
+		}
+		return r, err
+	}
+}
+
+// textLines returns a function that reads the next line that is not blank, without its line end.
+func textLines(in *bufio.Reader) func() (number int, text string, err error) {
+	number := 0
+	return func() (int, string, error) {
+		for {
+			text, err := in.ReadString('\n')
+			if number++; strings.TrimSpace(text) != "" && (err == nil || errors.Is(err, io.EOF)) {
+				return number, strings.TrimRight(text, "\r\n"), nil
+			}
+			if err != nil {
+				return 0, "", err
+			}
+		}
+	}
+}
+
+// tableReader picks columns from the records of a delimited file.
+func (f Format) tableReader(next func() (record, error), columns []column) (func() (line, error), error) {
+	first, err := next()
+	if err = cmp.Or(err, first.problem); err != nil {
+		return nil, fmt.Errorf("%w: the first line: %w", ErrFormat, err)
+	}
+	positions, err := f.locate(first.values, columns)
+	if err != nil {
+		return nil, err
+	}
+	firstIsRead, err := f.isHeader(first.values, columns)
+	if err != nil {
+		return nil, err
+	}
+	footer := regexp.MustCompile(`^\(\d+ rows?\)$`) // psql prints it
+	return func() (line, error) {
+		if !firstIsRead {
+			firstIsRead = true
+			return f.pick(first, columns, positions), nil
+		}
+		r, err := next()
+		for err == nil && r.problem == nil && (!slices.ContainsFunc(r.values, isSet) || len(r.values) == 1 && footer.MatchString(r.values[0])) {
+			r, err = next()
+		}
+		if len(r.values) != len(first.values) && r.problem == nil {
+			r.problem = fmt.Errorf("want %d columns as in the first line, have %d", len(first.values), len(r.values))
+		}
+		if err != nil || r.problem != nil {
+			return r.line, err
+		}
+		return f.pick(r, columns, positions), nil
+	}, nil
+}
+
+func isSet(value string) bool { return value != "" }
+
+func (f Format) pick(r record, columns []column, positions []int) line {
+	for i, position := range positions {
+		if r.fields[i] = columns[i].absent; position >= 0 {
+			r.fields[i] = r.values[position]
+		}
+		if f.Delimiter == "\t" && f.Quoting == "" && strings.Contains(r.fields[i], `\`) { // a guess could change an id
+			r.problem = errors.New("a backslash is ambiguous: add --quoting backslash for PostgreSQL and MySQL, or --quoting csv for a spreadsheet")
+		}
+	}
+	return r.line
+}
+
+// jsonReader reads JSON lines. The keys of the first object serve as the header.
+func (f Format) jsonReader(in *bufio.Reader, first string, columns []column) (func() (line, error), error) {
+	object, err := parseObject(first)
+	if err != nil {
+		return nil, fmt.Errorf("%w: the first line: %w; jq -c puts each object on one line", ErrFormat, err)
+	}
+	keys := slices.Sorted(maps.Keys(object))
+	positions, err := f.locate(keys, columns)
+	if err != nil {
+		return nil, err
+	}
+	next := textLines(in)
+	return func() (line, error) {
+		number, text, err := next()
+		object, problem := parseObject(text)
+		l := line{number: number, problem: problem}
+		for i, c := range columns {
+			key := c.names[0] // later objects may have a key that the first one omits
+			if positions[i] >= 0 {
+				key = keys[positions[i]]
+			} else if _, dropped := f.Columns[key]; dropped || object[key] == nil {
+				l.fields[i] = c.absent
+				continue
+			}
+			if l.fields[i], problem = jsonText(object[key]); problem != nil {
+				l.problem = fmt.Errorf("%s: %w", c.names[0], problem)
+			}
+		}
+		return l, err
+	}, nil
+}
+
+func parseObject(text string) (object map[string]json.RawMessage, err error) {
+	if json.Unmarshal([]byte(text), &object) != nil || !utf8.ValidString(text) {
+		return nil, errors.New("want one JSON object in UTF-8")
+	}
+	return object, nil
+}
+
+// jsonText returns a JSON value as text. A number keeps its exact digits, and null is empty.
+func jsonText(value json.RawMessage) (text string, err error) {
+	switch {
+	case value == nil:
+		return "", nil
+	case value[0] == '{' || value[0] == '[':
+		return "", errors.New("want a string, a number or a boolean")
+	case value[0] != '"' && value[0] != 'n':
+		return string(value), nil
+	}
+	if err = json.Unmarshal(value, &text); hasLoneSurrogate(value, text) {
+		return "", errors.New("want valid Unicode, have half of a surrogate pair")
+	}
+	return text, err
+}
+
+// hasLoneSurrogate reports whether a JSON string has an escape such as \ud800 without its second half. Package json
+// decodes such an escape as U+FFFD, so different ids would become equal.
+func hasLoneSurrogate(encoded []byte, decoded string) bool {
+	replacements := strings.Count(decoded, "\uFFFD")
+	if replacements == 0 {
+		return false
+	}
+	text := strings.ToLower(strings.ReplaceAll(string(encoded), `\\`, "")) // an escaped backslash starts no escape
+	return replacements > strings.Count(text, "\uFFFD")+strings.Count(text, `\ufffd`)
+}
