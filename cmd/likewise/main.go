@@ -54,7 +54,7 @@ type commands struct {
 	Reconcile admin.Reconcile `cmd:"" group:"Manage data:" help:"Find and repair wrong counts."`
 	Repairs   admin.Repairs   `cmd:"" group:"Manage data:" help:"List the repairs of counts."`
 	Import    admin.Import    `cmd:"" group:"Manage data:" help:"Import reactions from CSV or JSON lines."`
-	Export    admin.Export    `cmd:"" group:"Manage data:" help:"Export all reactions."`
+	Export    admin.Export    `cmd:"" group:"Manage data:" help:"Export all reactions, or all counts."`
 	User      admin.User      `cmd:"" group:"Manage data:" help:"Clear, merge, erase or export one user's data."`
 
 	Capacity  capacity.Command  `cmd:"" group:"Plan:" help:"Compute the load, nodes and storage for a site."`

@@ -31,7 +31,7 @@ func TestOwnSchemaWithLeastRightsServesDespiteForeignTables(t *testing.T) {
 	requireOutput(t, cli.StatusFailed, "has no Likewise tables", f.clusterNode("eu-1", owner)...)
 	requireOutput(t, cli.StatusOK, "up to date", migrate...)
 	admin, as := storagetest.Conn(t, owner), map[string]string{}
-	for _, name := range []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.CountsReaderRole, sqldb.SweepRole} {
+	for _, name := range []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.CountsReaderRole, sqldb.SweepRole, sqldb.SiteRole} {
 		storagetest.Exec(t, storagetest.Conn(t, owner), "ALTER ROLE "+name+" PASSWORD '"+rolePassword+"'; ALTER ROLE "+name+" SET search_path = ''")
 		as[name] = changeURL(t, owner, func(u *url.URL) { u.User = url.UserPassword(name, rolePassword) })
 		t.Cleanup(func() {

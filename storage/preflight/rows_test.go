@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -58,6 +60,31 @@ func TestStatementsStayWithinDeclaredRows(t *testing.T) {
 	require.Contains(t, db.without("changes_read_ranges", " AND c.log_offset < q.next_offset", []int64{1}, []int64{10}, []int64{20}), "but declares")
 	if !storagetest.OnCockroachDB() { // CockroachDB may refuse the LOOKUP hint instead
 		require.Contains(t, db.without("read_reactions", "r.slot = q.slot AND ", []int64{1}, []string{"hot"}, []string{"user-1-2"}), "but declares")
+	}
+}
+
+// R29: the guide's query for a page of posts reads only the shards and states of the page's videos.
+// The query runs with the database's default settings, as in a site's session.
+func TestCountsViewReadsOnlyRequestedVideos(t *testing.T) {
+	t.Parallel()
+	guide, err := os.ReadFile("../../deploy/docs/sql.md")
+	require.NoError(t, err)
+	page := preflight.Statement{Name: "page", SQL: regexp.MustCompile(`SELECT .* ANY \(\$1.*\)`).FindString(string(guide)), Parameters: []string{"TEXT[]"}}
+	conn := storagetest.Conn(t, storagetest.URL(t))
+	storagetest.Exec(t, conn, `INSERT INTO videos (video_id, state, updated_at) SELECT n::TEXT, 1 + n % 3, now() FROM generate_series(1, 40000) AS v (n);
+		INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)
+		SELECT video_id, s, 1, 0, 1, now() FROM videos, generate_series(1, 2) AS shards (s);
+		ANALYZE videos; ANALYZE counter_shards`)
+	posts := make([]string, 50)
+	for i := range posts {
+		posts[i] = fmt.Sprint(1 + 700*i)
+	}
+	for _, mode := range []string{"force_custom_plan", "force_generic_plan"} {
+		storagetest.Exec(t, conn, "SET plan_cache_mode = "+mode)
+		rows, plan, err := rowsRead(t.Context(), conn, page, []any{posts})
+		require.NoError(t, err)
+		require.GreaterOrEqual(t, rows, int64(50*2), plan)
+		require.LessOrEqual(t, rows, 50*3*tolerance(), "each video has two shards and a state: %s", plan)
 	}
 }
 
@@ -196,6 +223,7 @@ func (db bigDatabase) list() {
 	db.ok(db.store.ListByVideo(ctx, "hot", middle, 20))
 	db.ok(db.store.ListByVideo(ctx, "video-1", sqlstore.ListEntry{}, 20))
 	db.ok(db.store.ListAll(ctx, middle))
+	require.NoError(db, transfer.ExportCounts(ctx, db.store, io.Discard, "csv", func() {}))
 	db.ok(db.store.Videos(ctx, "hot", 100))
 	db.ok(db.store.ListVideoStates(ctx, "video-1", 100))
 	for _, start := range []changes.Start{changes.Oldest, changes.AtTime} {

@@ -25,8 +25,8 @@ type Spec struct {
 	// Survive is the failure that a CockroachDB database must survive. The default is the loss of a
 	// region if the database has three or more regions or already has that goal, else the loss of a zone.
 	Survive Survival
-	// Roles also creates the roles likewise_write, likewise_read, likewise_counts_reader and
-	// likewise_sweep. Each role gets only the rights that its connection pool needs.
+	// Roles also creates the roles likewise_write, likewise_read, likewise_counts_reader,
+	// likewise_sweep and likewise_site. Each role gets only the rights that it needs.
 	Roles bool
 }
 
@@ -182,7 +182,7 @@ func (d *schemaDB) migrateTables(ctx context.Context, spec Spec) error {
 	if err != nil {
 		return err
 	}
-	return d.runAll(ctx, slices.DeleteFunc(steps, func(step Step) bool { return existing.hasAddedColumn(step.SQL) }))
+	return d.runAll(ctx, slices.DeleteFunc(steps, func(step Step) bool { return existing.isApplied(step.SQL) }))
 }
 
 // ensurePlacement adds a new database's regions, and records which region stores each slot. It returns

@@ -37,6 +37,7 @@ func roleSteps(d *sqldb.Traits, database string) []Step {
 		{name: sqldb.ReadRole, pool: sqldb.PoolRead, subject: "A node's strong reads"},
 		{name: sqldb.CountsReaderRole, pool: sqldb.PoolFollower, subject: "A node's follower reads"},
 		{name: sqldb.SweepRole, pool: sqldb.PoolAdmin, subject: "A node's deletions"},
+		{name: sqldb.SiteRole, pool: sqldb.PoolRead, subject: "A site's own queries"},
 	} {
 		steps = append(steps, createRole(d, r.name, r.subject),
 			Step{Purpose: r.subject + " may connect to the database.", SQL: fmt.Sprintf("GRANT CONNECT ON DATABASE %s TO %s", identifier(database), r.name)},

@@ -10,6 +10,7 @@ import (
 // does. They skip computed region columns, because moving rows between regions replaces those columns.
 var (
 	createTablePattern = regexp.MustCompile(`^CREATE TABLE IF NOT EXISTS \S+\.(\w+) `)
+	createViewPattern  = regexp.MustCompile(`^CREATE OR REPLACE VIEW \S+\.(\w+) `)
 	columnLinePattern  = regexp.MustCompile(`(?m)^ +([a-z][a-z0-9_]*) +([A-Z][A-Z0-9]+)\b`)
 	addColumnPattern   = regexp.MustCompile(`^ALTER TABLE \S+\.(\w+) ADD COLUMN IF NOT EXISTS (\w+) `)
 	createIndexPattern = regexp.MustCompile(`^CREATE INDEX CONCURRENTLY IF NOT EXISTS (\w+)\s+ON (\S+)`)
@@ -17,6 +18,9 @@ var (
 
 // tableColumns describes the existing relations of a schema: table, then column, then type.
 type tableColumns map[string]map[string]string
+
+// viewQuery takes the place of a column's name in tableColumns. Its value is the query of a view.
+const viewQuery = "view query"
 
 // add records one column.
 func (t tableColumns) add(table, column, sqlType string) {
@@ -36,7 +40,11 @@ func (e *ForeignTableError) Error() string {
 // checkForeign returns a ForeignTableError if a CREATE TABLE statement names an existing table with other
 // columns: that table belongs to another application. Additional columns are accepted once Likewise is
 // installed (its table "topology" exists), because a later migration or the operator may have added them.
+// An existing view belongs to Likewise if it reads the counter shards.
 func (t tableColumns) checkForeign(statement string) error {
+	if view := t.existingView(statement); view != "" && !strings.Contains(t[view][viewQuery], "counter_shards") {
+		return &ForeignTableError{Table: view, Difference: "it is not a view of counter_shards"}
+	}
 	match := createTablePattern.FindStringSubmatch(statement)
 	if match == nil {
 		return nil
@@ -59,11 +67,19 @@ func (t tableColumns) checkForeign(statement string) error {
 	return nil
 }
 
-// hasAddedColumn reports whether an SQL statement adds a column that already exists. A migration skips
-// such a statement, because it would change nothing and still lock its table exclusively.
-func (t tableColumns) hasAddedColumn(statement string) bool {
+// existingView returns the name of the view that a statement creates, if a relation already has that name.
+func (t tableColumns) existingView(statement string) string {
+	if match := createViewPattern.FindStringSubmatch(statement); match != nil && t[match[1]] != nil {
+		return match[1]
+	}
+	return ""
+}
+
+// isApplied reports whether an SQL statement adds a column or a view that already exists. A migration skips
+// such a statement, because it would change nothing and still lock its table or view exclusively.
+func (t tableColumns) isApplied(statement string) bool {
 	match := addColumnPattern.FindStringSubmatch(statement)
-	return match != nil && t[match[1]][match[2]] != ""
+	return match != nil && t[match[1]][match[2]] != "" || t.existingView(statement) != ""
 }
 
 // concurrentIndex returns the index that the statement builds concurrently, and its table.

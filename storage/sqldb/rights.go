@@ -98,6 +98,9 @@ const (
 	SweepRole        = "likewise_sweep"         // --sweep-url
 )
 
+// SiteRole is the login role for a site's own queries. It may read only the view video_counts.
+const SiteRole = "likewise_site"
+
 // Grant is a list of rights on tables.
 type Grant struct {
 	Rights string
@@ -125,6 +128,8 @@ func (d *Traits) Grants(role string) []Grant {
 			{Rights: "SELECT, UPDATE", Tables: []string{"slots"}},
 			{Rights: "SELECT, INSERT, UPDATE", Tables: []string{"cursors"}},
 		}
+	case SiteRole:
+		return []Grant{{Rights: "SELECT", Tables: []string{"video_counts"}}}
 	case ReadRole:
 		return []Grant{{Rights: "SELECT", Tables: slices.Concat([]string{"topology"}, placementTables, []string{"videos", "slots", "reactions", "counter_shards", "changes", "cursors", "audits"}, heartbeatTables)}}
 	default:

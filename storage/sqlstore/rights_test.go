@@ -67,7 +67,7 @@ func TestRolesHaveLeastPrivilege(t *testing.T) {
 	for range 2 { // the migration is idempotent
 		require.NoError(t, owner.Migrate(t.Context(), spec))
 	}
-	roles := []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.CountsReaderRole, sqldb.SweepRole}
+	roles := []string{sqldb.WriteRole, sqldb.ReadRole, sqldb.CountsReaderRole, sqldb.SweepRole, sqldb.SiteRole}
 	t.Cleanup(func() {
 		ctx := context.WithoutCancel(t.Context())
 		for _, role := range roles {
@@ -110,11 +110,13 @@ func TestRolesHaveLeastPrivilege(t *testing.T) {
 	reader := storagetest.Open(t, as[sqldb.ReadRole], func(c *sqlstore.Config) { c.ReadOnly = true })
 	_, err = reconcile.Reconciler{Store: reader.DB}.Measure(t.Context(), "cat")
 	require.NoError(t, err, "reconcile --dry-run")
+	require.EqualValues(t, 1, storagetest.Number(t, storagetest.Conn(t, as[sqldb.SiteRole]), "SELECT count(*) FROM video_counts"))
 
 	for role, forbidden := range map[string][]string{
 		sqldb.WriteRole:        {"DELETE FROM changes", "UPDATE changes SET version = 1", "INSERT INTO topology (epoch, slot, region) VALUES (9, 1, 'x')", "DROP TABLE slots", "CREATE TABLE mine (a INT8)"},
 		sqldb.ReadRole:         {"SELECT next_offset FROM slots FOR UPDATE", "SELECT key FROM idempotency", "UPDATE videos SET state = 1"},
 		sqldb.CountsReaderRole: {"SELECT user_id FROM reactions", "SELECT slot FROM changes", "UPDATE counter_shards SET likes = 1"},
+		sqldb.SiteRole:         {"SELECT likes FROM counter_shards", "SELECT state FROM videos", "SELECT user_id FROM reactions", "DROP VIEW video_counts"},
 	} {
 		conn := storagetest.Conn(t, as[role])
 		_, err := conn.Exec(t.Context(), "SET default_transaction_read_only = off")

@@ -41,13 +41,14 @@ func foreignTable(table, create string) scenario {
 func TestMigrateWithForeignTableChangesNothing(t *testing.T) {
 	t.Parallel()
 	for table, create := range map[string]string{
-		"slots":       foreignSlots,
-		"videos":      "CREATE TABLE videos (video_id UUID, state INT2, generation INT8, updated_at TIMESTAMPTZ)",
-		"heartbeat":   "CREATE TABLE heartbeat (name TEXT PRIMARY KEY, beat_at TIMESTAMPTZ, host TEXT NOT NULL)",
-		"nodes":       "CREATE VIEW nodes AS SELECT ''::TEXT AS name, 1::INT8 AS incarnation, now() AS started_at WHERE false",
-		"topology":    "CREATE TABLE topology ()",
-		"videos_pkey": "CREATE TABLE videos (id INT8 PRIMARY KEY); ALTER TABLE videos RENAME TO films",
-		"reactions":   "CREATE TYPE reactions AS ENUM ('like')",
+		"slots":        foreignSlots,
+		"videos":       "CREATE TABLE videos (video_id UUID, state INT2, generation INT8, updated_at TIMESTAMPTZ)",
+		"heartbeat":    "CREATE TABLE heartbeat (name TEXT PRIMARY KEY, beat_at TIMESTAMPTZ, host TEXT NOT NULL)",
+		"nodes":        "CREATE VIEW nodes AS SELECT ''::TEXT AS name, 1::INT8 AS incarnation, now() AS started_at WHERE false",
+		"topology":     "CREATE TABLE topology ()",
+		"videos_pkey":  "CREATE TABLE videos (id INT8 PRIMARY KEY); ALTER TABLE videos RENAME TO films",
+		"video_counts": "CREATE VIEW video_counts AS SELECT '' AS video_id, 1::INT8 AS likes, 1::INT8 AS dislikes",
+		"reactions":    "CREATE TYPE reactions AS ENUM ('like')",
 	} {
 		t.Run(table, func(t *testing.T) {
 			t.Parallel()

@@ -12,6 +12,12 @@ import (
 
 // Export is the command "export".
 type Export struct {
+	Counts bool `help:"Write video_id, likes and dislikes for each video that is not deleted, instead of the reactions."`
+	exportFlags
+}
+
+// exportFlags holds the flags that "export" and "user export" share.
+type exportFlags struct {
 	Format string `default:"csv" enum:"csv,jsonl" help:"Write csv or jsonl (JSON lines)."`
 	cli.DatabaseFlags
 }
@@ -24,18 +30,25 @@ Example:
   likewise export > reactions.csv`
 }
 
-// Run exports all reactions.
+// Run exports all reactions or all counts.
 func (c *Export) Run(ctx context.Context, std cli.Streams) error {
-	return c.export(ctx, std, func(store *sqlstore.Store, after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) {
-		return store.ListAll(ctx, after)
+	if c.Counts {
+		return c.export(ctx, std, "video", func(store *sqlstore.Store, progress func()) error {
+			return transfer.ExportCounts(ctx, store, std.Out, c.Format, progress)
+		})
+	}
+	return c.export(ctx, std, "reaction", func(store *sqlstore.Store, progress func()) error {
+		nextPage := func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) { return store.ListAll(ctx, after) }
+		return transfer.Export(std.Out, c.Format, nextPage, progress)
 	})
 }
 
-// listPage returns the page of reactions that follows a given reaction.
-type listPage func(store *sqlstore.Store, after sqlstore.ListEntry) ([]sqlstore.ListEntry, error)
+// linesPerUpdate is how many exported lines move the progress bar once. Moving the bar costs more than writing a line.
+const linesPerUpdate = 1000
 
-// export writes the reactions to standard output, and their number to standard error.
-func (c *Export) export(ctx context.Context, std cli.Streams, list listPage) error {
+// export opens the database and runs write, which calls progress for each line. It prints the number of lines
+// to standard error. noun says what a line holds.
+func (c *exportFlags) export(ctx context.Context, std cli.Streams, noun string, write func(store *sqlstore.Store, progress func()) error) error {
 	store, err := c.Open(ctx, sqlstore.Config{ReadOnly: true})
 	if err != nil {
 		return err
@@ -46,13 +59,14 @@ func (c *Export) export(ctx context.Context, std cli.Streams, list listPage) err
 		barStreams.Err = io.Discard
 	}
 	bar, exported := cli.NewProgress(barStreams, "exporting", -1), 0
-	err = transfer.Export(std.Out, c.Format, func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) {
-		bar.Set(int64(exported))
-		return list(store, after)
-	}, func() { exported++ })
+	err = write(store, func() {
+		if exported++; exported%linesPerUpdate == 0 {
+			bar.Set(int64(exported))
+		}
+	})
 	bar.Clear()
 	if err == nil || ctx.Err() != nil {
-		fmt.Fprintln(std.Err, cli.Plural(exported, "reaction"), "exported")
+		fmt.Fprintln(std.Err, cli.Plural(exported, noun), "exported")
 	}
 	return explain(ctx, err)
 }

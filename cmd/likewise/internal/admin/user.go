@@ -10,6 +10,7 @@ import (
 	"likewise/storage"
 	"likewise/storage/erasure"
 	"likewise/storage/sqlstore"
+	"likewise/storage/transfer"
 )
 
 // erasurePollInterval is the pause between two checks of whether the nodes have finished an erasure.
@@ -32,7 +33,7 @@ func checkUserID(id string) error {
 
 type userExport struct {
 	ID string `arg:"" help:"Export the user with this id, as in the user's token."`
-	Export
+	exportFlags
 }
 
 // Help implements kong.HelpProvider.
@@ -44,8 +45,10 @@ func (c *userExport) Validate() error { return checkUserID(c.ID) }
 // Run exports the user's reactions.
 func (c *userExport) Run(ctx context.Context, std cli.Streams) error {
 	user, _ := storage.EncodeUserID(c.ID)
-	return c.export(ctx, std, func(store *sqlstore.Store, after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) {
-		return store.ListByUser(ctx, user, after, pageSize)
+	return c.export(ctx, std, "reaction", func(store *sqlstore.Store, progress func()) error {
+		return transfer.Export(std.Out, c.Format, func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) {
+			return store.ListByUser(ctx, user, after, pageSize)
+		}, progress)
 	})
 }
 

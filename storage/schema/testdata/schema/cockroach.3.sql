@@ -298,8 +298,14 @@ CREATE TABLE IF NOT EXISTS public.likewise_imports (
     CONSTRAINT likewise_imports_pkey PRIMARY KEY (file_hash)
 ) LOCALITY GLOBAL;
 
+-- The counts of each video that is not deleted. This view is the only stable SQL interface: its name and its columns never change.
+CREATE OR REPLACE VIEW public.video_counts AS
+SELECT c.video_id, c.likes, c.dislikes
+  FROM (SELECT video_id, sum(likes)::INT8 AS likes, sum(dislikes)::INT8 AS dislikes FROM public.counter_shards GROUP BY video_id) AS c
+ WHERE NOT EXISTS (SELECT 1 FROM public.videos AS v WHERE v.video_id = c.video_id AND v.state = 3);
+
 -- The version is stored last: it marks the schema as complete.
-INSERT INTO public.likewise_versions (version, oldest_binary) VALUES (6, 2)
+INSERT INTO public.likewise_versions (version, oldest_binary) VALUES (7, 2)
     ON CONFLICT (version) DO NOTHING;
 
 -- A node's writes log in as likewise_write. It has no password: give it one, or certificates.
@@ -394,6 +400,24 @@ ALTER ROLE likewise_sweep SET lock_timeout = '3000';
 
 -- A node's deletions: a limit for every session.
 ALTER ROLE likewise_sweep SET statement_timeout = '4000';
+
+-- A site's own queries log in as likewise_site. It has no password: give it one, or certificates.
+CREATE ROLE IF NOT EXISTS likewise_site LOGIN;
+
+-- A site's own queries may connect to the database.
+GRANT CONNECT ON DATABASE "likewise" TO likewise_site;
+
+-- A site's own queries may use the schema.
+GRANT USAGE ON SCHEMA public TO likewise_site;
+
+-- A site's own queries.
+GRANT SELECT ON TABLE public.video_counts TO likewise_site;
+
+-- A site's own queries: a limit for every session.
+ALTER ROLE likewise_site SET default_transaction_read_only = 'on';
+
+-- A site's own queries: a limit for every session.
+ALTER ROLE likewise_site SET statement_timeout = '4000';
 
 -- Lets a node read how many writes of one statement the cluster pipelines. The node sizes its batches to match.
 GRANT SYSTEM VIEWCLUSTERSETTING TO likewise_write;

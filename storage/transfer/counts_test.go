@@ -1,0 +1,149 @@
+package transfer
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
+
+	"likewise/e2e/harness/wait"
+	"likewise/storage"
+	"likewise/storage/projection"
+	"likewise/storage/schema"
+	"likewise/storage/sqlstore"
+	"likewise/storage/storagetest"
+)
+
+// queryLines returns the rows of a query with one text column, each row as a line.
+func queryLines(t *testing.T, conn *pgx.Conn, sql string) string {
+	t.Helper()
+	rows, _ := conn.Query(t.Context(), sql) // CollectRows returns the error
+	lines, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	require.NoError(t, err)
+	return strings.Join(lines, "\n") + "\n"
+}
+
+// requireViewAndExport checks that the view and the export both have the wanted CSV lines.
+func requireViewAndExport(t *testing.T, store *sqlstore.Store, conn *pgx.Conn, want string) {
+	t.Helper()
+	require.Equal(t, want, queryLines(t, conn, "SELECT concat_ws(',', video_id, likes::TEXT, dislikes::TEXT) FROM video_counts ORDER BY video_id"))
+	storagetest.AwaitSnapshot(t, store.DB)
+	var file strings.Builder
+	require.NoError(t, ExportCounts(t.Context(), store, &file, "csv", func() {}))
+	require.Equal(t, "video_id,likes,dislikes\n"+want, file.String())
+}
+
+// R29
+func TestCountsViewEqualsExportAndRows(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []projection.Mode{projection.Sync, projection.Async} {
+		t.Run(fmt.Sprint(mode), func(t *testing.T) {
+			t.Parallel()
+			url := storagetest.URL(t)
+			store, conn, next := storagetest.Open(t, url), storagetest.Conn(t, url), storagetest.RandomSets(4, 20)
+			if mode == projection.Async {
+				storagetest.CountAsynchronously(t, store)
+				storagetest.RunJob(t, projection.New(store.DB, storage.AllSlots, zap.NewNop(), nil).Run)
+			}
+			storagetest.WriteMany(t, store, 200, func(int) storage.Set { return next() })
+			storagetest.Exec(t, conn, "INSERT INTO videos (video_id, state, updated_at) VALUES ('video-0', 1, now()), ('video-1', 3, now()), ('video-2', 2, now())")
+			wait.Until(t, "all changes are counted", func() bool { return storagetest.Backlog(t, conn) == 0 })
+			requireViewAndExport(t, store, conn, queryLines(t, conn, `SELECT concat_ws(',', video_id, sum((reaction = 1)::INT4)::TEXT, sum((reaction = 2)::INT4)::TEXT)
+				FROM reactions WHERE video_id <> 'video-1' GROUP BY video_id ORDER BY video_id`))
+		})
+	}
+}
+
+// loadShards gives the videos 1, 2 and so on three counter shards each. Video n has 3n likes and 3 dislikes.
+const loadShards = `INSERT INTO counter_shards (video_id, counter_slot, likes, dislikes, rev, updated_at)
+	SELECT n::TEXT, 100 * s, n, 1, 1, now() FROM generate_series(1, $1::INT8) AS v (n), generate_series(0, 2) AS shards (s)`
+
+// A page has 10,000 shards, so the first page ends inside a video.
+func TestExportCountsSumsShardsAcrossPages(t *testing.T) {
+	t.Parallel()
+	url := storagetest.URL(t)
+	conn := storagetest.Conn(t, url)
+	storagetest.Exec(t, conn, loadShards, 3400)
+	requireViewAndExport(t, storagetest.Open(t, url), conn, queryLines(t, conn, "SELECT n::TEXT || ',' || (3 * n)::TEXT || ',3' FROM generate_series(1, 3400) AS v (n) ORDER BY n::TEXT"))
+}
+
+// guideSite is a site with the guide's table of posts, and the guide's statements for PostgreSQL.
+type guideSite struct {
+	store                    *sqlstore.Store
+	conn                     *pgx.Conn
+	page, mostLiked, refresh string
+}
+
+func newGuideSite(tb testing.TB, posts int) guideSite {
+	tb.Helper()
+	storagetest.NeedsPostgreSQL(tb, "the guide has other statements for CockroachDB")
+	guide, err := os.ReadFile("../../deploy/docs/sql.md")
+	require.NoError(tb, err)
+	blocks := regexp.MustCompile("```sql\n([A-Z][^`]*)```").FindAllStringSubmatch(string(guide), -1)
+	require.Len(tb, blocks, 4)
+	url := storagetest.URL(tb)
+	conn := storagetest.Conn(tb, url)
+	storagetest.Exec(tb, conn, loadShards, posts)
+	storagetest.Exec(tb, conn, "CREATE TABLE posts (id INT8 PRIMARY KEY, title TEXT)")
+	storagetest.Exec(tb, conn, "INSERT INTO posts SELECT n, 'post ' || n FROM generate_series(1, $1::INT8) AS p (n)", posts)
+	storagetest.Exec(tb, conn, "ANALYZE posts, counter_shards, videos;"+blocks[1][1]+"ANALYZE most_liked")
+	return guideSite{store: storagetest.Open(tb, url), conn: conn, page: blocks[0][1], mostLiked: blocks[2][1], refresh: blocks[3][1]}
+}
+
+// R29
+func TestCountsViewGuideQueriesRun(t *testing.T) {
+	t.Parallel()
+	site := newGuideSite(t, 20)
+	requireFirstRow := func(want []any, sql string, args ...any) {
+		rows, _ := site.conn.Query(t.Context(), sql, args...) // CollectOneRow returns the error
+		row, err := pgx.CollectOneRow(rows, pgx.CollectableRow.Values)
+		require.NoError(t, err)
+		require.Equal(t, want, row)
+	}
+	requireFirstRow([]any{"7", int64(21), int64(3)}, site.page, []string{"7", "unknown"})
+	requireFirstRow([]any{"post 20", int64(60)}, site.mostLiked)
+
+	storagetest.Write(t, site.store, "20", "ann", storage.Like)
+	storagetest.Exec(t, site.conn, "BEGIN;"+site.refresh)
+	require.NoError(t, site.store.Migrate(t.Context(), schema.Spec{Homes: storagetest.Regions()}), "a running refresh must not block a migration")
+	storagetest.Exec(t, site.conn, "COMMIT")
+	requireFirstRow([]any{"post 20", int64(61)}, site.mostLiked)
+}
+
+// BenchmarkCountsView measures the costs that deploy/docs/sql.md states.
+func BenchmarkCountsView(b *testing.B) {
+	videos := storagetest.Size(5000, 1_000_000)
+	site, posts := newGuideSite(b, videos), make([]string, 50)
+	b.Run("page", func(b *testing.B) {
+		for n := 0; b.Loop(); n++ {
+			for i := range posts {
+				posts[i] = fmt.Sprint(1 + (n+i*videos/len(posts))%videos)
+			}
+			storagetest.Exec(b, site.conn, site.page, posts)
+		}
+	})
+	b.Run("most liked", func(b *testing.B) {
+		for b.Loop() {
+			storagetest.Exec(b, site.conn, site.mostLiked)
+		}
+	})
+	b.Run("refresh", func(b *testing.B) {
+		for b.Loop() {
+			b.StopTimer()
+			storagetest.Exec(b, site.conn, "UPDATE counter_shards SET likes = likes + 1 WHERE video_id LIKE '%00'")
+			b.StartTimer()
+			storagetest.Exec(b, site.conn, site.refresh)
+		}
+	})
+	b.Run("export", func(b *testing.B) {
+		for b.Loop() {
+			require.NoError(b, ExportCounts(b.Context(), site.store, io.Discard, "csv", func() {}))
+		}
+	})
+}
