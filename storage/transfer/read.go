@@ -51,7 +51,7 @@ func (f Format) newReader(file io.Reader, columns []column) (func() (line, error
 	}
 	first, _, _ := strings.Cut(start, "\n")
 	if regexp.MustCompile(`^\{\s*("|$)`).MatchString(first) { // a GUID also starts with a brace
-		return f.jsonReader(in, first, columns)
+		return f.jsonReader(in, start, columns)
 	}
 	f.Delimiter = cmp.Or(strings.ReplaceAll(f.Delimiter, `\t`, "\t"), detectDelimiter(first))
 	if f.Quoting == "backslash" || f.Quoting == "none" || utf8.RuneCountInString(f.Delimiter) > 1 {
@@ -225,13 +225,18 @@ func (f Format) pick(r record, columns []column, positions []int) line {
 	return r.line
 }
 
-// jsonReader reads JSON lines. The keys of the first object serve as the header.
-func (f Format) jsonReader(in *bufio.Reader, first string, columns []column) (func() (line, error), error) {
-	object, err := parseObject(first)
-	if err != nil {
-		return nil, fmt.Errorf("%w: the first line: %w; jq -c puts each object on one line", ErrFormat, err)
+// jsonReader reads JSON lines. The keys of the first whole object in start serve as the header.
+func (f Format) jsonReader(in *bufio.Reader, start string, columns []column) (func() (line, error), error) {
+	var keys []string
+	for text := range strings.Lines(start) {
+		if object, _ := parseObject(text); len(object) > 0 { // a crash can cut the first line of a backup short
+			keys = slices.Sorted(maps.Keys(object))
+			break
+		}
 	}
-	keys := slices.Sorted(maps.Keys(object))
+	if keys == nil {
+		return nil, fmt.Errorf("%w: want each JSON object on one line, in UTF-8: convert it with jq -c", ErrFormat)
+	}
 	positions, err := f.locate(keys, columns)
 	if err != nil {
 		return nil, err

@@ -91,6 +91,11 @@ func TestUnreadableFileGetsOneErrorWithItsCause(t *testing.T) {
 	}
 }
 
+func TestImportReadsJSONAfterShortFirstLine(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, Summary{Changed: 1, Rejected: 1}, newDatabase(t).load(`{"crea`+"\n"+`{"user_id":1,"video_id":2}`, "1 want one J"))
+}
+
 // R58
 func TestExportKeepsIDsThatLookLikeNull(t *testing.T) {
 	t.Parallel()
