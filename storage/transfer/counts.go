@@ -41,7 +41,7 @@ func ExportCounts(ctx context.Context, store *sqlstore.Store, file io.Writer, fo
 		}
 		progress()
 		if format == "csv" {
-			return table.Write([]string{string(c.Video), strconv.FormatInt(c.Likes, 10), strconv.FormatInt(c.Dislikes, 10)})
+			return writeCSV(out, table, []string{string(c.Video), strconv.FormatInt(c.Likes, 10), strconv.FormatInt(c.Dislikes, 10)})
 		}
 		return objects.Encode(c)
 	})
