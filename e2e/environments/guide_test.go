@@ -55,7 +55,7 @@ func TestGuideImportsErasesRestoresAndUpgrades(t *testing.T) {
 		return string(out)
 	}
 	requireErased := func() {
-		require.Equal(t, 99_900, queryValue[int](t, admin, "SELECT sum(likes) FROM own.counter_shards"))
+		require.Equal(t, 99_900, queryValue[int](t, admin, "SELECT sum(likes) FROM own.video_counts"))
 		require.Zero(t, queryValue[int](t, admin, "SELECT count(*) FROM own.reactions WHERE user_id = '42' AND reaction <> 0"))
 	}
 
