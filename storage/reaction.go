@@ -22,13 +22,27 @@ type (
 // Connect sets this limit. A UserID is at most three times as long.
 const MaxSubject = 255
 
+// MadeUpPrefix starts the ids of made-up users, which hold the reactions of imported totals. OpenID Connect
+// allows only ASCII in a subject, so the prefix excludes no id of a login service.
+const MadeUpPrefix = "§total:"
+
+// UserIDRule describes a valid user id, for error messages.
+const UserIDRule = `1 to 255 bytes of UTF-8 without the prefix "` + MadeUpPrefix + `"`
+
+// MadeUpUser returns the stored form of the id MadeUpPrefix + name. EncodeUserID never returns that form.
+func MadeUpUser(name string) UserID { return escape(MadeUpPrefix + name) }
+
 // EncodeUserID returns the stored form of a subject. Every byte that isPlainByte
 // rejects becomes "!" and two hexadecimal digits: a/b is stored as a!2Fb.
-// It reports false unless the subject is 1 to MaxSubject bytes of UTF-8.
+// It reports false unless the subject meets UserIDRule.
 func EncodeUserID(subject string) (UserID, bool) {
-	if subject == "" || len(subject) > MaxSubject || !utf8.ValidString(subject) {
+	if subject == "" || len(subject) > MaxSubject || !utf8.ValidString(subject) || strings.HasPrefix(subject, MadeUpPrefix) {
 		return "", false
 	}
+	return escape(subject), true
+}
+
+func escape(subject string) UserID {
 	const digits = "0123456789ABCDEF"
 	id := make([]byte, 0, 3*MaxSubject)
 	for _, c := range []byte(subject) {
@@ -39,9 +53,9 @@ func EncodeUserID(subject string) (UserID, bool) {
 		}
 	}
 	if len(id) == len(subject) {
-		return UserID(subject), true // saves an allocation
+		return UserID(subject) // saves an allocation
 	}
-	return UserID(id), true
+	return UserID(id)
 }
 
 // DecodeUserID reverses EncodeUserID: it returns the user id as it is written in the user's token.

@@ -14,7 +14,7 @@ func FuzzUserIDRoundTrip(f *testing.F) {
 	for c := range rune(256) {
 		f.Add(string(c))
 	}
-	for _, seed := range []string{"", "auth0|1", "a/b", "a!2Fb", "!2", "!!21", "\xff", strings.Repeat("/", 255), strings.Repeat("a", 256)} {
+	for _, seed := range []string{"", "auth0|1", "a/b", "a!2Fb", "!2", "!!21", "§total:like:1", "!C2!A7total:like:1", "§1", "\xff", strings.Repeat("/", 255), strings.Repeat("a", 256)} {
 		f.Add(seed)
 	}
 	plain := regexp.MustCompile(`^[A-Za-z0-9._~:@+=,|-]+$`)
@@ -22,7 +22,8 @@ func FuzzUserIDRoundTrip(f *testing.F) {
 	f.Fuzz(func(t *testing.T, subject string) {
 		require.NotPanics(t, func() { DecodeUserID(UserID(subject)) })
 		id, ok := EncodeUserID(subject)
-		require.Equal(t, subject != "" && len(subject) <= 255 && utf8.ValidString(subject), ok)
+		require.Equal(t, subject != "" && len(subject) <= 255 && utf8.ValidString(subject) && !strings.HasPrefix(subject, "§total:"), ok)
+		require.False(t, strings.HasPrefix(string(id), string(MadeUpUser(""))), "no token names a made-up user")
 		if ok {
 			require.Regexp(t, stored, string(id))
 			require.Equal(t, subject, DecodeUserID(id))

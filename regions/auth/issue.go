@@ -60,7 +60,7 @@ func checkIssuable(secret []byte, claims Claims, ttl time.Duration) error {
 	}
 	needsSubject := len(claims.Scopes) == 0 || slices.Contains(claims.Scopes, ScopeAdmin)
 	if _, ok := storage.EncodeUserID(claims.Subject); !ok && (claims.Subject != "" || needsSubject) {
-		errs = append(errs, fmt.Errorf("want a user of 1 to %d bytes of UTF-8, have %d bytes", storage.MaxSubject, len(claims.Subject)))
+		errs = append(errs, fmt.Errorf("want a user of %s, have %d bytes", storage.UserIDRule, len(claims.Subject)))
 	}
 	for _, scope := range claims.Scopes {
 		if !validScope(scope) {

@@ -29,7 +29,7 @@ const (
 
 var (
 	errBadPageToken = &rpc.InvalidError{Field: "page_token", Message: "must be the next_page_token of an earlier reply"}
-	errBadUserID    = &rpc.InvalidError{Field: "user_id", Message: "must be 1 to 255 bytes"}
+	errBadUserID    = &rpc.InvalidError{Field: "user_id", Message: "must be " + storage.UserIDRule}
 )
 
 // UserData lists and erases reactions. In production, it calls sqlstore.Store and erasure.Eraser.

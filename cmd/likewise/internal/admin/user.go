@@ -26,7 +26,7 @@ type User struct {
 
 func checkUserID(id string) error {
 	if _, valid := storage.EncodeUserID(id); !valid {
-		return errors.New("give the user's id: 1 to 255 bytes of UTF-8")
+		return errors.New("give the user's id: " + storage.UserIDRule)
 	}
 	return nil
 }
