@@ -259,13 +259,15 @@ func (db bigDatabase) eraseAndImport() {
 	db.send("erasure_scan_changes", 1, 100)
 	db.send("erasure_scan_idempotency", 1, "user-1-5")
 
-	const file = "user_id,video_id,reaction,created_at\nann,video-1,1,2020-01-01"
+	const file = "user_id,video_id,reaction,created_at\nann,video-1,1,2020-01-01\n§total:like:1,video-1,1,\n,video-2,DISABLED,\n,closed,DISABLED,"
 	for range 2 {
 		db.ok(transfer.Importer{
 			Store: db.store, Again: true, SlotOf: func(storage.VideoID, storage.UserID) storage.Slot { return 2 },
 			Reject: func(_ int, err error) { db.Error(err) }, Progress: func(int64, int64) {},
 		}.Import(ctx, io.NewSectionReader(strings.NewReader(file), 0, int64(len(file)))))
 	}
+	db.send("transfer_list_made_up", storage.MadeUpUser(""), time.Time{}, "", storage.MadeUpUser("~"))
+	db.send("transfer_insert_states", []string{"closed"}, []int16{2})
 }
 
 // sendRareStatements sends the statements of a node's start, of failures and of follower reads.

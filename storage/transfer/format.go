@@ -7,6 +7,7 @@ package transfer
 import (
 	"bufio"
 	"cmp"
+	"context"
 	"encoding/csv"
 	"encoding/json"
 	"errors"
@@ -60,7 +61,7 @@ func (f Format) Validate() error {
 	return nil
 }
 
-// check reads up to the first line that holds a known reaction. If the file has no such line, the flags
+// check reads up to the first line that holds a known reaction or a state. If the file has no such line, the flags
 // are probably wrong, and check returns ErrFormat with the problem of the first line.
 func (f Format) check(file *io.SectionReader) error {
 	next, err := f.newReader(io.NewSectionReader(file, 0, file.Size()), reactionColumns())
@@ -73,6 +74,9 @@ func (f Format) check(file *io.SectionReader) error {
 		l, err := next()
 		if errors.Is(err, io.EOF) {
 			return fmt.Errorf("%w: %w", ErrFormat, cmp.Or(first, errors.New("it has only a header")))
+		}
+		if _, isState := l.toState(); isState {
+			return nil
 		}
 		_, invalid := f.toSet(l.fields, latest)
 		if _, known := f.reaction(l.fields[2]); !known && invalid == nil && len(f.Like) > 0 {
@@ -89,17 +93,38 @@ func (f Format) check(file *io.SectionReader) error {
 
 // Export writes the reactions of all pages in the format "csv" or "jsonl". It calls progress for each reaction.
 func Export(file io.Writer, format string, nextPage func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error), progress func()) error {
+	return writeLines(file, format, func(write func(fields) error) error { return exportReactions(nextPage, progress, write) })
+}
+
+// ExportAll is like Export, but writes all reactions, and then a line for each disabled or deleted video.
+func ExportAll(ctx context.Context, store *sqlstore.Store, file io.Writer, format string, progress func()) error {
+	nextPage := func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) { return store.ListAll(ctx, after) }
+	return writeLines(file, format, func(write func(fields) error) error {
+		if err := exportReactions(nextPage, progress, write); err != nil {
+			return err
+		}
+		return exportStates(ctx, store, write)
+	})
+}
+
+func exportReactions(nextPage func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error), progress func(), write func(fields) error) error {
+	return sqlstore.WalkPages(nextPage, func(e sqlstore.ListEntry) error {
+		if e.Reaction == storage.None {
+			return nil
+		}
+		progress()
+		return write(fields{storage.DecodeUserID(e.User), string(e.Video), e.Reaction.String(), e.UpdatedAt.UTC().Format(time.RFC3339Nano)})
+	})
+}
+
+// writeLines runs produce, and writes each line that produce passes to write.
+func writeLines(file io.Writer, format string, produce func(write func(fields) error) error) error {
 	out, names := bufio.NewWriter(file), fieldNames()
 	table, objects := csv.NewWriter(out), json.NewEncoder(out)
 	if format == "csv" {
 		_ = table.Write(names[:]) // Flush returns the error
 	}
-	err := sqlstore.WalkPages(nextPage, func(e sqlstore.ListEntry) error {
-		if e.Reaction == storage.None {
-			return nil
-		}
-		progress()
-		f := fields{storage.DecodeUserID(e.User), string(e.Video), e.Reaction.String(), e.UpdatedAt.UTC().Format(time.RFC3339Nano)}
+	err := produce(func(f fields) error {
 		if format == "csv" {
 			return writeCSV(out, table, f[:])
 		}

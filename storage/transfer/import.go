@@ -34,6 +34,8 @@ const (
 	BatchLines = 1024
 )
 
+var errDeleted = errors.New("the video is deleted: restore it first")
+
 // Importer imports reactions from CSV or JSON lines files. Store, SlotOf, Reject and Progress are required.
 type Importer struct {
 	// Store must be running.
@@ -88,6 +90,7 @@ type run struct {
 	now         time.Time
 	started     time.Time // the import's first start
 	newest      newestLines
+	states      []stateLine
 	limiter     *rate.Limiter // its burst is the size of a batch
 
 	// groupOf numbers each slot's group. Groups are written concurrently, and a group's batches one at a time.
@@ -114,10 +117,7 @@ func (im Importer) Import(ctx context.Context, file *io.SectionReader) (Summary,
 	if err != nil {
 		return Summary{}, err
 	}
-	r := &run{Importer: im, limiter: rate.NewLimiter(rate.Inf, BatchLines)}
-	if im.Rate > 0 {
-		r.limiter = rate.NewLimiter(rate.Limit(im.Rate), min(1+im.Rate/10, BatchLines))
-	}
+	r := im.newRun()
 	if err := r.begin(ctx, io.NewSectionReader(file, 0, file.Size())); err != nil {
 		return Summary{}, err
 	}
@@ -138,10 +138,21 @@ func (im Importer) Import(ctx context.Context, file *io.SectionReader) (Summary,
 			r.Progress(position, file.Size())
 		}
 	}
+	if err == nil {
+		err = r.importStates(ctx)
+	}
 	if err != nil {
 		return r.Summary, err
 	}
 	return r.Summary, r.saveProgress(ctx, 0)
+}
+
+func (im Importer) newRun() *run {
+	r := &run{Importer: im, limiter: rate.NewLimiter(rate.Inf, BatchLines)}
+	if im.Rate > 0 {
+		r.limiter = rate.NewLimiter(rate.Limit(im.Rate), min(1+im.Rate/10, BatchLines))
+	}
+	return r
 }
 
 // readChunk returns the file's next valid reactions that are not imported yet, in the order in which to
@@ -154,6 +165,10 @@ func (r *run) readChunk(next func() (line, error)) (chunk []write, err error) {
 		}
 		if err != nil {
 			return nil, err
+		}
+		if state, isState := l.toState(); isState {
+			r.states = append(r.states, state) // also before lastLine: an import stores the states last
+			continue
 		}
 		switch set, invalid := r.toSet(l); {
 		case invalid != nil:
@@ -275,7 +290,7 @@ func (r *run) commitAll(ctx context.Context, chunk []write, readAhead func() err
 func (r *run) count(w write) {
 	if w.refused {
 		r.Rejected++
-		r.Reject(w.line, errors.New("the video is deleted: restore it first"))
+		r.Reject(w.line, errDeleted)
 		return
 	}
 	outcome := Outcome{Line: w.line, Set: w.set, Previous: w.previous, Stored: w.stored}

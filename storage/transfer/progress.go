@@ -76,10 +76,18 @@ func (r *run) saveProgress(ctx context.Context, line int) error {
 		return nil
 	}
 	return r.Store.Transact(ctx, func(ctx context.Context, tx *sqldb.Tx) error {
-		if err := tx.Flush(ctx); err != nil || tx.Identity() != r.identity {
-			return cmp.Or(err, errors.New("the database was restarted or restored, and may have lost lines"))
+		if err := r.checkIdentity(ctx, tx); err != nil {
+			return err
 		}
 		tx.Queue("transfer_save_progress", r.hash, line, line == 0)
 		return nil
 	})
+}
+
+// checkIdentity fails if the database may have lost writes since the import began.
+func (r *run) checkIdentity(ctx context.Context, tx *sqldb.Tx) error {
+	if err := tx.Flush(ctx); err != nil || tx.Identity() != r.identity {
+		return cmp.Or(err, errors.New("the database was restarted or restored, and may have lost lines"))
+	}
+	return nil
 }

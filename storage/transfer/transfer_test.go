@@ -46,10 +46,12 @@ func largeFile() string {
 	return string(file)
 }
 
+func slotOf(v storage.VideoID, u storage.UserID) storage.Slot {
+	return storagetest.Set(string(v), string(u), 0).Slot
+}
+
 func importText(ctx context.Context, im Importer, text string) (sum Summary, rejected []string, err error) {
-	im.SlotOf = func(v storage.VideoID, u storage.UserID) storage.Slot {
-		return storagetest.Set(string(v), string(u), 0).Slot
-	}
+	im.SlotOf = slotOf
 	im.Reject = func(line int, reason error) { rejected = append(rejected, fmt.Sprintf("%d %.10s", line, reason)) }
 	im.Progress = func(int64, int64) {}
 	sum, err = im.Import(ctx, io.NewSectionReader(strings.NewReader(text), 0, int64(len(text))))
@@ -80,9 +82,7 @@ func (db database) load(text string, wantRejected ...string) Summary {
 func (db database) export(format string) string {
 	var out strings.Builder
 	storagetest.AwaitSnapshot(db, db.store.DB)
-	require.NoError(db, Export(&out, format, func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) {
-		return db.store.ListAll(db.Context(), after)
-	}, func() {}))
+	require.NoError(db, ExportAll(db.Context(), db.store, &out, format, func() {}))
 	return out.String()
 }
 
@@ -148,6 +148,7 @@ func TestImportRejectsBadLinesAndExportRoundTrips(t *testing.T) {
 [
 {"user_id":"ann","item_id":"\\ufffd\ud800","value":1,"created_at":"2020-01-01"}
 {"user_id":"ann","item_id":"\uFFFD\ud83c\udf89","value":0}`, "3 user_id: w", "4 want one J", "5 video_id: ", "6 reaction: ")
+	storagetest.Exec(t, db.conn, "DELETE FROM videos") // an imported state gets a new time
 	want := db.export("csv")
 	require.Contains(t, want, `"Zoë ""/""","a,b",DISLIKE,2020-01-01T10:00:00.5Z`)
 	require.Contains(t, want, "9007199254740993,7,LIKE,2019-12-31T18:30:00Z")

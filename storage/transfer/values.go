@@ -22,8 +22,8 @@ func (f Format) toSet(text fields, now time.Time) (set storage.Set, err error) {
 	if text[0] == "" {
 		return set, errors.New("user_id: is empty or NULL")
 	}
-	if set.User, ok = storage.EncodeUserID(text[0]); !ok {
-		return set, errors.New("user_id: want 1 to 255 bytes of UTF-8")
+	if set.User, ok = encodeUserID(text[0]); !ok {
+		return set, errors.New("user_id: want " + storage.UserIDRule)
 	}
 	if set.Video = storage.VideoID(text[1]); !set.Video.Valid() {
 		return set, errors.New("video_id: want " + storage.VideoIDRule)

@@ -24,7 +24,7 @@ type exportFlags struct {
 
 // Help implements kong.HelpProvider.
 func (*Export) Help() string {
-	return `Write every like and dislike to standard output, in the form that "likewise import" reads. Nodes keep serving, so the export is not a snapshot. The rights of likewise_read are enough.
+	return `Write every like and dislike, and then each disabled or deleted video, to standard output, in the form that "likewise import" reads. Nodes keep serving, so the export is not a snapshot. The rights of likewise_read are enough.
 
 Example:
   likewise export > reactions.csv`
@@ -38,8 +38,7 @@ func (c *Export) Run(ctx context.Context, std cli.Streams) error {
 		})
 	}
 	return c.export(ctx, std, "reaction", func(store *sqlstore.Store, progress func()) error {
-		nextPage := func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) { return store.ListAll(ctx, after) }
-		return transfer.Export(std.Out, c.Format, nextPage, progress)
+		return transfer.ExportAll(ctx, store, std.Out, c.Format, progress)
 	})
 }
 

@@ -22,6 +22,7 @@ import (
 type Import struct {
 	File string `arg:"" help:"Read this file: CSV, tab-separated text or JSON lines. - is standard input."`
 
+	Totals    bool `help:"Read video_id, likes and dislikes, and store these totals as reactions of made-up users."`
 	DryRun    bool `help:"Store nothing. Show the first lines as they were understood, and what would change."`
 	Overwrite bool `help:"Let the file win against every reaction from before the import's first start, whatever the times in the file."`
 	Again     bool `help:"Import a file that was imported before. Reactions that users have undone since may come back."`
@@ -39,8 +40,11 @@ Example:
   likewise import likes.csv`
 }
 
-// Validate checks --rate and the format.
+// Validate checks --totals, --rate and the format.
 func (c *Import) Validate() error {
+	if c.Totals && len(c.Like)+len(c.Dislike)+len(c.None) > 0 {
+		return errors.New("--totals reads no reaction column: choose the columns with --columns likes=NAME,dislikes=NAME")
+	}
 	return cmp.Or(cli.CheckRange("rate", c.Rate, 0, 10_000_000), transfer.Format(c.FormatFlags).Validate())
 }
 
@@ -59,7 +63,7 @@ func (c *Import) Run(ctx context.Context, std cli.Streams) error {
 	began, bar := time.Now(), cli.NewProgress(std, "importing", 100)
 	var report importReport
 	problems := lineProblems{out: std.Err, counts: map[string]int{}}
-	totals, err := transfer.Importer{
+	importer := transfer.Importer{
 		Store: store, Again: c.Again, Rate: c.Rate, Overwrite: c.Overwrite, DryRun: c.DryRun, Observe: report.add,
 		SlotOf: slotOf, Format: transfer.Format(c.FormatFlags),
 		Reject: func(line int, reason error) {
@@ -67,7 +71,16 @@ func (c *Import) Run(ctx context.Context, std cli.Streams) error {
 			problems.add(line, reason)
 		},
 		Progress: func(done, total int64) { bar.Set(100 * done / total) },
-	}.Import(ctx, io.NewSectionReader(file, 0, size))
+	}
+	var totals transfer.Summary
+	if c.Totals {
+		totals, err = importer.ImportTotals(ctx, io.NewSectionReader(file, 0, size), func(plan transfer.TotalsPlan) {
+			bar.Clear()
+			c.printPlan(std.Err, plan)
+		})
+	} else {
+		totals, err = importer.Import(ctx, io.NewSectionReader(file, 0, size))
+	}
 	bar.Clear()
 	problems.printSums()
 	c.printReport(std, &report, totals)
@@ -82,6 +95,18 @@ func (c *Import) Run(ctx context.Context, std cli.Streams) error {
 		err = cli.WithStatus(cli.StatusRefused, errors.New("some lines were rejected: correct them, and import them as a new file"))
 	}
 	return cmp.Or(c.printTotals(std.Out, totals, time.Since(began)), err)
+}
+
+// printPlan says what an import of totals will change, and how much disk space that takes.
+func (c *Import) printPlan(w io.Writer, plan transfer.TotalsPlan) {
+	const reactionBytes, changeBytes = 330, 170 // with indexes, as measured on PostgreSQL
+	megabytes := func(bytes int) int { return (bytes + 999_999) / 1_000_000 }
+	fmt.Fprintf(w, "read: %s and %s of %s\n", cli.Plural(plan.Likes, "like"), cli.Plural(plan.Dislikes, "dislike"), cli.Plural(plan.Videos, "video"))
+	fmt.Fprintf(w, "reactions of made-up users: %d to add, %d to remove\n", plan.Add, plan.Remove)
+	fmt.Fprintf(w, "disk space for each replica: about %d MB, and %d MB until the changes expire\n", megabytes(plan.Add*reactionBytes), megabytes((plan.Add+plan.Remove)*changeBytes))
+	if c.DryRun {
+		fmt.Fprintln(w, "dry run, nothing was stored")
+	}
 }
 
 func (c *Import) printTotals(w io.Writer, totals transfer.Summary, elapsed time.Duration) error {

@@ -1,0 +1,249 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"likewise/storage"
+	"likewise/storage/sqldb"
+	"likewise/storage/sqlstore"
+)
+
+// maxTotal is above the likes of any known video. It stops a wrong column, such as a Unix time, from filling the disk.
+const maxTotal = 100_000_000
+
+func totalsColumns() []column {
+	return []column{reactionColumns()[1], {names: []string{"likes"}}, {names: []string{"dislikes"}, optional: true}}
+}
+
+// madeUpUser is the user that holds one like or one dislike of each imported total from number upwards.
+type madeUpUser struct {
+	reaction storage.Reaction
+	number   int // starts at 1
+}
+
+// name returns the user's id without storage.MadeUpPrefix, such as like:17.
+func (u madeUpUser) name() string {
+	return strings.ToLower(u.reaction.String()) + ":" + strconv.Itoa(u.number)
+}
+
+// parseMadeUpUser reads an id as an export writes it.
+func parseMadeUpUser(id string) (madeUpUser, bool) {
+	name, found := strings.CutPrefix(id, storage.MadeUpPrefix)
+	if !found {
+		return madeUpUser{}, false
+	}
+	user := madeUpUser{reaction: storage.Like}
+	kind, number, _ := strings.Cut(name, ":")
+	if kind == "dislike" {
+		user.reaction = storage.Dislike
+	}
+	user.number, _ = strconv.Atoi(number) // the comparison below finds every error
+	return user, user.number > 0 && user.name() == name
+}
+
+// encodeUserID is like storage.EncodeUserID, but also accepts the id of a made-up user.
+func encodeUserID(id string) (storage.UserID, bool) {
+	if user, ok := parseMadeUpUser(id); ok {
+		return storage.MadeUpUser(user.name()), true
+	}
+	return storage.EncodeUserID(id)
+}
+
+// total is the number of likes or of dislikes that a file gives for a video.
+type total struct {
+	line     int
+	video    storage.VideoID
+	reaction storage.Reaction
+	want     int
+	stored   []bool // stored[n-1] is true if the made-up user n has the reaction; nil if no user up to want has it
+	surplus  []int  // the made-up users above want that have a reaction
+}
+
+// videoTotals holds a video's total of likes and its total of dislikes.
+type videoTotals [2]total
+
+// TotalsPlan describes a file of totals, and the reactions that its import adds and removes.
+type TotalsPlan struct {
+	Videos, Likes, Dislikes int
+	Add, Remove             int
+}
+
+// ImportTotals imports a file with the fields video_id, likes and dislikes. Afterwards each video in the file has
+// exactly that many reactions of made-up users. Before its first write, ImportTotals calls announce.
+// The Summary counts reactions, but Rejected counts lines.
+//
+// ImportTotals writes only the difference from the stored rows. So it needs no stored progress, and a repeat is always safe.
+func (im Importer) ImportTotals(ctx context.Context, file io.Reader, announce func(TotalsPlan)) (Summary, error) {
+	r := im.newRun()
+	videos, err := r.readTotals(file)
+	if err == nil {
+		videos, err = r.rejectDeleted(ctx, videos)
+	}
+	if err != nil {
+		return r.Summary, err
+	}
+	r.identity = r.Store.Identity()
+	plan, err := r.compareTotals(ctx, videos)
+	if err != nil {
+		return r.Summary, err
+	}
+	announce(plan)
+	if r.DryRun {
+		r.Changed = plan.Add + plan.Remove
+		return r.Summary, nil
+	}
+	if err := r.writeTotals(ctx, videos, plan.Add+plan.Remove); err != nil {
+		return r.Summary, err
+	}
+	return r.Summary, r.Store.Transact(ctx, r.checkIdentity)
+}
+
+// readTotals returns the valid lines of a file, and rejects the other lines.
+func (r *run) readTotals(file io.Reader) (videos []videoTotals, _ error) {
+	next, err := r.Format.newReader(file, totalsColumns())
+	if err != nil {
+		return nil, err
+	}
+	seen := map[string]bool{}
+	for {
+		l, err := next()
+		switch {
+		case errors.Is(err, io.EOF) && len(videos) == 0:
+			return nil, fmt.Errorf("%w: no line is valid", ErrFormat)
+		case errors.Is(err, io.EOF):
+			return videos, nil
+		case err != nil:
+			return nil, err
+		}
+		totals, invalid := l.toTotals()
+		if seen[l.fields[0]] {
+			invalid = errors.New("video_id: an earlier line has the totals of this video")
+		}
+		if err := cmp.Or(l.problem, invalid); err != nil {
+			r.Rejected++
+			r.Reject(l.number, err)
+			continue
+		}
+		seen[l.fields[0]], videos = true, append(videos, totals)
+	}
+}
+
+// toTotals validates a line of a file with totals. An empty or absent count is 0.
+func (l line) toTotals() (totals videoTotals, _ error) {
+	video := storage.VideoID(l.fields[0])
+	if !video.Valid() {
+		return totals, errors.New("video_id: want " + storage.VideoIDRule)
+	}
+	for i, reaction := range []storage.Reaction{storage.Like, storage.Dislike} {
+		text := strings.TrimSpace(l.fields[1+i])
+		want, err := strconv.Atoi(cmp.Or(text, "0"))
+		if err != nil || want < 0 || want > maxTotal {
+			return totals, fmt.Errorf("%s: want a whole number from 0 to %d, have %.20q", totalsColumns()[1+i].names[0], maxTotal, text)
+		}
+		totals[i] = total{line: l.number, video: video, reaction: reaction, want: want}
+	}
+	return totals, nil
+}
+
+// rejectDeleted rejects the line of each deleted video once. The writes would reject it once for each reaction.
+func (r *run) rejectDeleted(ctx context.Context, videos []videoTotals) ([]videoTotals, error) {
+	states, err := readStates(ctx, r.Store, sqldb.Column(videos, func(v videoTotals) storage.VideoID { return v[0].video }))
+	return slices.DeleteFunc(videos, func(v videoTotals) bool {
+		if states[v[0].video] != storage.VideoDeleted {
+			return false
+		}
+		r.Rejected++
+		r.Reject(v[0].line, errDeleted)
+		return true
+	}), err
+}
+
+// compareTotals reads all reactions of made-up users, and marks them in videos as stored or as surplus.
+func (r *run) compareTotals(ctx context.Context, videos []videoTotals) (TotalsPlan, error) {
+	plan := TotalsPlan{Videos: len(videos)}
+	byID := make(map[storage.VideoID]*videoTotals, len(videos))
+	for i, v := range videos {
+		byID[v[0].video] = &videos[i]
+		plan.Likes, plan.Dislikes = plan.Likes+v[0].want, plan.Dislikes+v[1].want
+	}
+	err := sqlstore.WalkPages(func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) {
+		first := storage.MadeUpUser("")
+		return sqldb.Collect(ctx, r.Store.Read, pgx.RowToStructByPos[sqlstore.ListEntry], "transfer_list_made_up",
+			cmp.Or(after.User, first), after.UpdatedAt, after.Video, first+"~") // "~" sorts after every name
+	}, func(e sqlstore.ListEntry) error {
+		user, ok := parseMadeUpUser(storage.DecodeUserID(e.User))
+		if !ok || byID[e.Video] == nil {
+			return nil
+		}
+		switch t := &byID[e.Video][user.reaction-storage.Like]; {
+		case user.number > t.want:
+			t.surplus = append(t.surplus, user.number)
+			plan.Remove++
+		case e.Reaction == t.reaction:
+			if t.stored == nil {
+				t.stored = make([]bool, t.want)
+			}
+			t.stored[user.number-1] = true
+			r.Unchanged++
+		}
+		return nil
+	})
+	plan.Add = plan.Likes + plan.Dislikes - r.Unchanged
+	return plan, err
+}
+
+// differences yields the number of each made-up user whose reaction must change, and the desired reaction.
+func (t *total) differences() iter.Seq2[int, storage.Reaction] {
+	return func(yield func(int, storage.Reaction) bool) {
+		for i := range t.want {
+			if (t.stored == nil || !t.stored[i]) && !yield(i+1, t.reaction) {
+				return
+			}
+		}
+		for _, number := range t.surplus {
+			if !yield(number, storage.None) {
+				return
+			}
+		}
+	}
+}
+
+// writeTotals stores the differences in chunks. count is the number of differences.
+func (r *run) writeTotals(ctx context.Context, videos []videoTotals, count int) error {
+	r.chooseGroups(ctx)
+	always := time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC) // a made-up user has no live reaction to protect
+	var chunk []write
+	done := 0
+	for _, v := range videos {
+		for _, t := range v {
+			for number, desired := range t.differences() {
+				user := storage.MadeUpUser(madeUpUser{t.reaction, number}.name())
+				chunk = append(chunk, write{line: t.line, set: storage.Set{
+					Slot: r.SlotOf(t.video, user), Video: t.video, User: user, Desired: desired,
+					Cause: storage.CauseImport, ImportedTime: noTime(), ReplaceBefore: always,
+				}})
+				if done++; len(chunk) < chunkLines && done < count {
+					continue
+				}
+				slices.SortFunc(chunk, func(a, b write) int { return r.compareWrites(&a.set, &b.set) })
+				if err := r.commitAll(ctx, chunk, func() error { return nil }); err != nil {
+					return err
+				}
+				r.Progress(int64(done), int64(count))
+				chunk = chunk[:0]
+			}
+		}
+	}
+	return nil
+}
