@@ -1,11 +1,8 @@
 package transfer
 
 import (
-	"bufio"
 	"cmp"
 	"context"
-	"encoding/csv"
-	"encoding/json"
 	"io"
 	"strconv"
 
@@ -29,24 +26,16 @@ type videoCounts struct {
 //
 // It reads the tables, because a LIMIT on the view would not limit the rows that CockroachDB reads.
 func ExportCounts(ctx context.Context, store *sqlstore.Store, file io.Writer, format string, progress func()) error {
-	out := bufio.NewWriter(file)
-	table, objects := csv.NewWriter(out), json.NewEncoder(out)
-	if format == "csv" {
-		_ = table.Write([]string{"video_id", "likes", "dislikes"}) // Flush returns the error
-	}
+	w := newLineWriter(file, format, "video_id", "likes", "dislikes")
 	nextPage := func(after videoCounts) ([]videoCounts, error) { return listCounts(ctx, store, after.Video) }
 	err := sqlstore.WalkPages(nextPage, func(c videoCounts) error {
 		if c.State == storage.VideoDeleted {
 			return nil
 		}
 		progress()
-		if format == "csv" {
-			return writeCSV(out, table, []string{string(c.Video), strconv.FormatInt(c.Likes, 10), strconv.FormatInt(c.Dislikes, 10)})
-		}
-		return objects.Encode(c)
+		return w.write(c, string(c.Video), strconv.FormatInt(c.Likes, 10), strconv.FormatInt(c.Dislikes, 10))
 	})
-	table.Flush()
-	return cmp.Or(err, out.Flush())
+	return cmp.Or(err, w.out.Flush())
 }
 
 // listCounts returns the counts of the videos that follow a video. Only the last page is empty.

@@ -24,7 +24,7 @@ import (
 // fields holds one reaction of an imported or exported file as text: user id, video id, reaction and time.
 type fields [4]string
 
-func fieldNames() fields { return fields{"user_id", "video_id", "reaction", "created_at"} }
+func fieldNames() []string { return []string{"user_id", "video_id", "reaction", "created_at"} }
 
 // Format says how to read an imported file. The zero value reads an export, and detects the delimiter.
 type Format struct {
@@ -63,17 +63,12 @@ func (f Format) Validate() error {
 
 // check reads up to the first line that holds a known reaction or a state. If the file has no such line, the flags
 // are probably wrong, and check returns ErrFormat with the problem of the first line.
-func (f Format) check(file *io.SectionReader) error {
-	next, err := f.newReader(io.NewSectionReader(file, 0, file.Size()), reactionColumns())
-	if err != nil {
-		return err
-	}
+func (f Format) check(file io.ReaderAt) error {
 	latest := time.Now().Add(time.Hour) // the database's clock decides later
 	var first error
-	for {
-		l, err := next()
-		if errors.Is(err, io.EOF) {
-			return fmt.Errorf("%w: %w", ErrFormat, cmp.Or(first, errors.New("it has only a header")))
+	for l, err := range f.lines(file, reactionColumns()) {
+		if err != nil {
+			return err
 		}
 		if _, isState := l.toState(); isState {
 			return nil
@@ -82,68 +77,82 @@ func (f Format) check(file *io.SectionReader) error {
 		if _, known := f.reaction(l.fields[2]); !known && invalid == nil && len(f.Like) > 0 {
 			invalid = fmt.Errorf("reaction: want a value of --like or --dislike, have %.20q", l.fields[2])
 		}
-		if invalid = cmp.Or(l.problem, invalid); err != nil || invalid == nil {
-			return err
+		if invalid = cmp.Or(l.problem, invalid); invalid == nil {
+			return nil
 		}
 		if first == nil {
 			first = fmt.Errorf("no line is valid; line %d: %w", l.number, invalid)
 		}
 	}
+	return fmt.Errorf("%w: %w", ErrFormat, cmp.Or(first, errors.New("it has only a header")))
 }
 
 // Export writes the reactions of all pages in the format "csv" or "jsonl". It calls progress for each reaction.
 func Export(file io.Writer, format string, nextPage func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error), progress func()) error {
-	return writeLines(file, format, func(write func(fields) error) error { return exportReactions(nextPage, progress, write) })
+	w := newLineWriter(file, format, fieldNames()...)
+	return cmp.Or(w.writeReactions(nextPage, progress), w.out.Flush())
 }
 
 // ExportAll is like Export, but writes all reactions, and then a line for each disabled or deleted video.
 func ExportAll(ctx context.Context, store *sqlstore.Store, file io.Writer, format string, progress func()) error {
-	nextPage := func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) { return store.ListAll(ctx, after) }
-	return writeLines(file, format, func(write func(fields) error) error {
-		if err := exportReactions(nextPage, progress, write); err != nil {
-			return err
-		}
-		return exportStates(ctx, store, write)
-	})
+	w := newLineWriter(file, format, fieldNames()...)
+	err := w.writeReactions(func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error) { return store.ListAll(ctx, after) }, progress)
+	if err == nil {
+		err = w.writeStates(ctx, store)
+	}
+	return cmp.Or(err, w.out.Flush())
 }
 
-func exportReactions(nextPage func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error), progress func(), write func(fields) error) error {
+// lineWriter writes CSV or JSON lines. The caller must flush out.
+type lineWriter struct {
+	out   *bufio.Writer
+	table *csv.Writer // uses out as its buffer; nil for JSON lines
+}
+
+func newLineWriter(file io.Writer, format string, header ...string) lineWriter {
+	w := lineWriter{out: bufio.NewWriter(file)}
+	if format == "csv" {
+		w.table = csv.NewWriter(w.out)
+		_ = w.table.Write(header) // Flush returns the error
+	}
+	return w
+}
+
+// write writes object as JSON, or values as CSV. In CSV an id such as NULL needs quotes, or an import would
+// read it as no value. Package csv cannot add these quotes.
+func (w lineWriter) write(object any, values ...string) error {
+	if w.table == nil {
+		return json.NewEncoder(w.out).Encode(object)
+	}
+	if !slices.ContainsFunc(values, isNull) {
+		return w.table.Write(values)
+	}
+	for i, value := range values {
+		values[i] = `"` + strings.ReplaceAll(value, `"`, `""`) + `"`
+	}
+	_, err := fmt.Fprintln(w.out, strings.Join(values, ","))
+	return err
+}
+
+// exportedReaction is a line of an export of reactions. OpenBackup recognizes a backup by the first key.
+type exportedReaction struct {
+	Time     string `json:"created_at"`
+	Reaction string `json:"reaction"`
+	User     string `json:"user_id"`
+	Video    string `json:"video_id"`
+}
+
+func (w lineWriter) writeReaction(user string, video storage.VideoID, reaction string, at time.Time) error {
+	r := exportedReaction{at.UTC().Format(time.RFC3339Nano), reaction, user, string(video)}
+	return w.write(r, r.User, r.Video, r.Reaction, r.Time)
+}
+
+func (w lineWriter) writeReactions(nextPage func(after sqlstore.ListEntry) ([]sqlstore.ListEntry, error), progress func()) error {
 	return sqlstore.WalkPages(nextPage, func(e sqlstore.ListEntry) error {
 		if e.Reaction == storage.None {
 			return nil
 		}
 		progress()
-		return write(fields{storage.DecodeUserID(e.User), string(e.Video), e.Reaction.String(), e.UpdatedAt.UTC().Format(time.RFC3339Nano)})
+		return w.writeReaction(storage.DecodeUserID(e.User), e.Video, e.Reaction.String(), e.UpdatedAt)
 	})
-}
-
-// writeLines runs produce, and writes each line that produce passes to write.
-func writeLines(file io.Writer, format string, produce func(write func(fields) error) error) error {
-	out, names := bufio.NewWriter(file), fieldNames()
-	table, objects := csv.NewWriter(out), json.NewEncoder(out)
-	if format == "csv" {
-		_ = table.Write(names[:]) // Flush returns the error
-	}
-	err := produce(func(f fields) error {
-		if format == "csv" {
-			return writeCSV(out, table, f[:])
-		}
-		return objects.Encode(map[string]string{names[0]: f[0], names[1]: f[1], names[2]: f[2], names[3]: f[3]})
-	})
-	table.Flush()
-	return cmp.Or(err, out.Flush())
-}
-
-// writeCSV writes a record to table, whose buffer must be out. An id such as NULL needs quotes, or an
-// import would read it as no value. Package csv cannot add these quotes.
-func writeCSV(out *bufio.Writer, table *csv.Writer, values []string) error {
-	if !slices.ContainsFunc(values, isNull) {
-		return table.Write(values)
-	}
-	quoted := make([]string, len(values))
-	for i, value := range values {
-		quoted[i] = `"` + strings.ReplaceAll(value, `"`, `""`) + `"`
-	}
-	_, err := fmt.Fprintln(out, strings.Join(quoted, ","))
-	return err
 }

@@ -55,19 +55,20 @@ type Importer struct {
 	Reject   func(line int, reason error)
 	Progress func(done, total int64)
 	// Observe receives each line that the import has compared with the stored reaction, in no particular order.
-	Observe func(Outcome)
+	Observe func(Write)
 }
 
-// Outcome is a line of a file as a write, and the write's result.
-type Outcome struct {
+// Write is a valid line of an imported file, and the result of storing it.
+type Write struct {
 	Line int
 	Set  storage.Set
 	// Previous and Stored are the reactions before and after the write.
 	Previous, Stored storage.Reaction
+	refused          bool // the video is deleted
 }
 
 // Lost reports whether a different stored reaction, or a stored undo, won against the line.
-func (o Outcome) Lost() bool { return o.Stored != o.Set.Desired }
+func (w Write) Lost() bool { return w.Stored != w.Set.Desired }
 
 // Summary counts the lines of a file by their result.
 type Summary struct {
@@ -99,14 +100,6 @@ type run struct {
 	batchSlots storage.Slot
 }
 
-// write is a valid line of an imported file, and the result of storing it.
-type write struct {
-	line             int
-	set              storage.Set
-	previous, stored storage.Reaction // before and after the write
-	refused          bool
-}
-
 // Import imports a file, or continues its interrupted import. It recognizes the file by its content and the options
 // that change its meaning.
 func (im Importer) Import(ctx context.Context, file *io.SectionReader) (Summary, error) {
@@ -121,17 +114,17 @@ func (im Importer) Import(ctx context.Context, file *io.SectionReader) (Summary,
 	if err := r.begin(ctx, io.NewSectionReader(file, 0, file.Size())); err != nil {
 		return Summary{}, err
 	}
-	if err := r.findNewest(ctx, io.NewSectionReader(file, 0, file.Size())); err != nil {
+	if err := r.findNewest(ctx, file); err != nil {
 		return Summary{}, err
 	}
 	r.chooseGroups(ctx)
-	var chunk []write
+	var chunk []Write
 	readAhead := func() (err error) {
 		chunk, err = r.readChunk(next)
 		return err
 	}
 	for err = readAhead(); err == nil && len(chunk) > 0; {
-		last := slices.MaxFunc(chunk, func(a, b write) int { return a.line - b.line }).line
+		last := slices.MaxFunc(chunk, func(a, b Write) int { return a.Line - b.Line }).Line
 		position, _ := file.Seek(0, io.SeekCurrent) // cannot fail
 		if err = r.writeChunk(ctx, chunk, readAhead); err == nil {
 			err = r.saveProgress(ctx, last)
@@ -157,7 +150,7 @@ func (im Importer) newRun() *run {
 
 // readChunk returns the file's next valid reactions that are not imported yet, in the order in which to
 // store them. The result is empty at the end of the file.
-func (r *run) readChunk(next func() (line, error)) (chunk []write, err error) {
+func (r *run) readChunk(next func() (line, error)) (chunk []Write, err error) {
 	for len(chunk) < min(chunkLines, cmp.Or(r.Rate, chunkLines)) { // a slow import also stores its progress every second
 		l, err := next()
 		if errors.Is(err, io.EOF) {
@@ -172,22 +165,21 @@ func (r *run) readChunk(next func() (line, error)) (chunk []write, err error) {
 		}
 		switch set, invalid := r.toSet(l); {
 		case invalid != nil:
-			r.Rejected++
-			r.Reject(l.number, invalid)
+			r.reject(l.number, invalid)
 		case l.number <= r.lastLine:
 			r.Skipped++
 		case r.newest.supersede(l.number, set):
 			r.Unchanged++
 		default:
 			set.Slot = r.SlotOf(set.Video, set.User)
-			chunk = append(chunk, write{line: l.number, set: set})
+			chunk = append(chunk, Write{Line: l.number, Set: set})
 		}
 	}
-	slices.SortFunc(chunk, func(a, b write) int {
-		if order := r.compareWrites(&a.set, &b.set); order != 0 {
+	slices.SortFunc(chunk, func(a, b Write) int {
+		if order := r.compareWrites(&a.Set, &b.Set); order != 0 {
 			return order
 		}
-		return cmp.Or(b.set.ImportedTime.Compare(a.set.ImportedTime), a.line-b.line)
+		return cmp.Or(b.Set.ImportedTime.Compare(a.Set.ImportedTime), a.Line-b.Line)
 	})
 	return chunk, nil
 }
@@ -195,6 +187,7 @@ func (r *run) readChunk(next func() (line, error)) (chunk []write, err error) {
 // toSet validates a line, and converts it to a write without a slot.
 func (r *run) toSet(l line) (storage.Set, error) {
 	set, invalid := r.Format.toSet(l.fields, r.now)
+	set.DryRun = r.DryRun
 	if r.Overwrite {
 		set.ReplaceBefore = r.started
 	}
@@ -202,7 +195,7 @@ func (r *run) toSet(l line) (storage.Set, error) {
 }
 
 // writeChunk stores imported reactions, and runs readAhead concurrently with their commits.
-func (r *run) writeChunk(ctx context.Context, chunk []write, readAhead func() error) error {
+func (r *run) writeChunk(ctx context.Context, chunk []Write, readAhead func() error) error {
 	erased, err := r.erasedAmong(ctx, chunk)
 	if err == nil && r.maybeStored > 0 {
 		r.maybeStored -= len(chunk)
@@ -213,7 +206,7 @@ func (r *run) writeChunk(ctx context.Context, chunk []write, readAhead func() er
 	}
 	kept := slices.DeleteFunc(chunk, erased)
 	r.Erased += len(chunk) - len(kept)
-	chunk = slices.CompactFunc(kept, func(a, b write) bool { return r.compareWrites(&a.set, &b.set) == 0 }) // keeps the newest line of each reaction
+	chunk = slices.CompactFunc(kept, func(a, b Write) bool { return r.compareWrites(&a.Set, &b.Set) == 0 }) // keeps the newest line of each reaction
 	r.Unchanged += len(kept) - len(chunk)
 	if err := r.commitAll(ctx, chunk, readAhead); err != nil {
 		return err
@@ -225,13 +218,13 @@ func (r *run) writeChunk(ctx context.Context, chunk []write, readAhead func() er
 }
 
 // restartErasures erases users again whose imported reactions may have been stored after their erasure.
-func (r *run) restartErasures(ctx context.Context, stored []write, erased func(write) bool) (err error) {
+func (r *run) restartErasures(ctx context.Context, stored []Write, erased func(Write) bool) (err error) {
 	if r.DryRun {
 		return nil
 	}
 	restarted := map[storage.UserID]bool{}
 	for _, w := range stored {
-		if user := w.set.User; erased(w) && !restarted[user] && err == nil {
+		if user := w.Set.User; erased(w) && !restarted[user] && err == nil {
 			restarted[user], err = true, erasure.Restart(ctx, r.Store, user)
 		}
 	}
@@ -270,7 +263,7 @@ func (r *run) compareWrites(a, b *storage.Set) int {
 	return strings.Compare(string(a.User), string(b.User))
 }
 
-func (r *run) commitAll(ctx context.Context, chunk []write, readAhead func() error) error {
+func (r *run) commitAll(ctx context.Context, chunk []Write, readAhead func() error) error {
 	groups, writing := errgroup.WithContext(ctx)
 	groups.SetLimit(groupsAtOnce)
 	groups.Go(readAhead)
@@ -286,28 +279,31 @@ func (r *run) commitAll(ctx context.Context, chunk []write, readAhead func() err
 	return nil
 }
 
+func (r *run) reject(line int, reason error) {
+	r.Rejected++
+	r.Reject(line, reason)
+}
+
 // count adds a finished write to the summary, and reports it.
-func (r *run) count(w write) {
+func (r *run) count(w Write) {
 	if w.refused {
-		r.Rejected++
-		r.Reject(w.line, errDeleted)
+		r.reject(w.Line, errDeleted)
 		return
 	}
-	outcome := Outcome{Line: w.line, Set: w.set, Previous: w.previous, Stored: w.stored}
-	if w.previous != w.stored {
+	if w.Previous != w.Stored {
 		r.Changed++
 	} else {
 		r.Unchanged++
 	}
-	if outcome.Lost() {
+	if w.Lost() {
 		r.Lost++
 	}
 	if r.Observe != nil {
-		r.Observe(outcome)
+		r.Observe(w)
 	}
 }
 
-func (r *run) commitGroup(ctx context.Context, group []write) error {
+func (r *run) commitGroup(ctx context.Context, group []Write) error {
 	for _, writes := range splitBy(group, func(slot storage.Slot) storage.Slot { return slot / r.batchSlots }) {
 		for batch := range slices.Chunk(writes, r.limiter.Burst()) {
 			if err := r.commit(ctx, batch); err != nil {
@@ -319,9 +315,9 @@ func (r *run) commitGroup(ctx context.Context, group []write) error {
 }
 
 // splitBy splits writes into parts with equal keys. The writes must be sorted by key.
-func splitBy(writes []write, key func(storage.Slot) storage.Slot) (parts [][]write) {
+func splitBy(writes []Write, key func(storage.Slot) storage.Slot) (parts [][]Write) {
 	for len(writes) > 0 {
-		n := sort.Search(len(writes), func(i int) bool { return key(writes[i].set.Slot) > key(writes[0].set.Slot) })
+		n := sort.Search(len(writes), func(i int) bool { return key(writes[i].Set.Slot) > key(writes[0].Set.Slot) })
 		parts, writes = append(parts, writes[:n]), writes[n:]
 	}
 	return parts
@@ -329,28 +325,25 @@ func splitBy(writes []write, key func(storage.Slot) storage.Slot) (parts [][]wri
 
 // erasedAmong looks up which users in chunk were erased. It returns a predicate: is an imported
 // reaction older than its user's erasure? If so, the import must not keep the reaction.
-func (r *run) erasedAmong(ctx context.Context, chunk []write) (func(write) bool, error) {
+func (r *run) erasedAmong(ctx context.Context, chunk []Write) (func(Write) bool, error) {
 	users := make([]storage.UserID, len(chunk))
 	for i, w := range chunk {
-		users[i] = w.set.User
+		users[i] = w.Set.User
 	}
 	cutoffs, err := erasure.Cutoffs(ctx, r.Store, users)
-	return func(w write) bool { return w.set.ImportedTime.Before(cutoffs[w.set.User]) }, err
+	return func(w Write) bool { return w.Set.ImportedTime.Before(cutoffs[w.Set.User]) }, err
 }
 
 // commit stores imported reactions, and retries the failed ones for up to a minute. A retry is safe
 // after any error, because an import never overwrites a newer reaction.
-func (r *run) commit(ctx context.Context, batch []write) error {
+func (r *run) commit(ctx context.Context, batch []Write) error {
 	if err := r.limiter.WaitN(ctx, len(batch)); err != nil {
 		return err
 	}
-	for i := range batch {
-		batch[i].set.DryRun = r.DryRun
-	}
 	_, err := backoff.Retry(ctx, func() (_ struct{}, err error) {
 		failed := 0 // the failed writes move to the front of the batch
-		for i, reply := range r.Store.SetAll(ctx, sqldb.Column(batch, func(w write) storage.Set { return w.set })...) {
-			batch[i].previous, batch[i].stored = reply.Result.Previous, reply.Result.Reaction
+		for i, reply := range r.Store.SetAll(ctx, sqldb.Column(batch, func(w Write) storage.Set { return w.Set })...) {
+			batch[i].Previous, batch[i].Stored = reply.Result.Previous, reply.Result.Reaction
 			if _, batch[i].refused = errors.AsType[*storage.VideoStateError](reply.Err); reply.Err != nil && !batch[i].refused {
 				batch[failed], batch[i] = batch[i], batch[failed]
 				failed, err = failed+1, reply.Err

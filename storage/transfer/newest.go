@@ -1,9 +1,9 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
-	"errors"
 	"io"
 
 	"likewise/storage"
@@ -51,23 +51,15 @@ func (n newestLines) supersede(number int, set storage.Set) bool {
 }
 
 // findNewest reads the whole file, and fills r.newest.
-func (r *run) findNewest(ctx context.Context, file io.Reader) error {
-	next, err := r.Format.newReader(file, reactionColumns())
-	if err != nil {
-		return err
-	}
+func (r *run) findNewest(ctx context.Context, file io.ReaderAt) error {
 	r.newest = newestLines{}
-	for ctx.Err() == nil {
-		l, err := next()
-		if errors.Is(err, io.EOF) {
-			return nil
-		}
-		if err != nil {
+	for l, err := range r.Format.lines(file, reactionColumns()) {
+		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
 		if set, invalid := r.toSet(l); invalid == nil {
 			r.newest.add(l.number, set)
 		}
 	}
-	return ctx.Err()
+	return nil
 }

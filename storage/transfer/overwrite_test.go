@@ -74,7 +74,7 @@ func continueOverwriteAfterClick(t *testing.T) storage.Reaction {
 	const file = "bob,cat,1,2020-01-01\nann,cat,1,2020-01-01"
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	_, _, err := importText(ctx, Importer{Store: db.store, Overwrite: true, Rate: 1, Observe: func(Outcome) { interrupt() }}, header+file)
+	_, _, err := importText(ctx, Importer{Store: db.store, Overwrite: true, Rate: 1, Observe: func(Write) { interrupt() }}, header+file)
 	require.ErrorIs(t, err, context.Canceled)
 	storagetest.Write(t, db.store, "cat", "ann", storage.Dislike)
 	db.loadWith(Importer{Overwrite: true}, file)

@@ -9,7 +9,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"maps"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -33,6 +35,20 @@ type line struct {
 type record struct {
 	line
 	values []string
+}
+
+// lines yields all records of a file from its start, or stops at an error.
+func (f Format) lines(file io.ReaderAt, columns []column) iter.Seq2[line, error] {
+	return func(yield func(line, error) bool) {
+		next, err := f.newReader(io.NewSectionReader(file, 0, math.MaxInt64), columns)
+		for err == nil {
+			var l line
+			if l, err = next(); errors.Is(err, io.EOF) || err == nil && !yield(l, nil) {
+				return
+			}
+		}
+		yield(line{}, err)
+	}
 }
 
 // newReader returns a function that reads the given columns from the file's next record, or returns io.EOF.

@@ -75,6 +75,7 @@ func TestUnreadableFileGetsOneErrorWithItsCause(t *testing.T) {
 		{Format{}, "user_id,video_id,stars\n1,2,1", "column 3 may hold the reactions"},
 		{Format{}, "user_id\tvideo_id\na\\\\b\t2", "--quoting backslash"},
 		{Format{}, header + "1,2,0,", `line 2: reaction: want a value that --like, --dislike or --none lists, have "0"`},
+		{Format{}, header + ",2,deleted,", "user_id: is empty"},
 		{Format{}, header + "1,2,,", `lists, have ""`},
 		{Format{}, header + "1,2,1,5/1/2024", "--date-order"},
 		{Format{Like: []string{"yes"}}, header + "1,2,y,", `--like or --dislike, have "y"`},

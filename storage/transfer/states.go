@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -22,8 +21,8 @@ func stateNames() []string {
 	return []string{storage.VideoDisabled: "DISABLED", storage.VideoDeleted: "DELETED"}
 }
 
-// exportStates writes a line for each disabled or deleted video.
-func exportStates(ctx context.Context, store *sqlstore.Store, write func(fields) error) error {
+// writeStates writes a line for each disabled or deleted video.
+func (w lineWriter) writeStates(ctx context.Context, store *sqlstore.Store) error {
 	return sqlstore.WalkPages(func(after storage.VideoRecord) ([]storage.VideoRecord, error) {
 		page, err := store.ListVideoStates(ctx, after.Video, statesPerStatement)
 		return slices.DeleteFunc(page, func(r storage.VideoRecord) bool { return r.Video == after.Video }), err
@@ -31,7 +30,7 @@ func exportStates(ctx context.Context, store *sqlstore.Store, write func(fields)
 		if r.State == storage.VideoActive {
 			return nil
 		}
-		return write(fields{"", string(r.Video), stateNames()[r.State], r.UpdatedAt.UTC().Format(time.RFC3339Nano)})
+		return w.writeReaction("", r.Video, stateNames()[r.State], r.UpdatedAt)
 	})
 }
 
@@ -42,12 +41,13 @@ type stateLine struct {
 	state storage.VideoState
 }
 
-// toState reports whether a line is a valid line with a video's state.
+// toState reports whether a line is a valid line with a video's state. It accepts only an export's upper case:
+// in a site's own table, "deleted" without a user is more likely a removed anonymous vote.
 func (l line) toState() (stateLine, bool) {
-	if l.problem != nil || l.fields[0] != "" || l.fields[2] == "" {
+	if l.problem != nil || l.fields[0] != "" {
 		return stateLine{}, false
 	}
-	video, state := storage.VideoID(l.fields[1]), slices.Index(stateNames(), strings.ToUpper(l.fields[2]))
+	video, state := storage.VideoID(l.fields[1]), slices.Index(stateNames(), l.fields[2])
 	return stateLine{l.number, video, storage.VideoState(state)}, state > 0 && video.Valid() //nolint:gosec // an index of stateNames
 }
 
@@ -66,8 +66,7 @@ func (r *run) importStates(ctx context.Context) error {
 		case state == l.state:
 			r.Unchanged++
 		default:
-			r.Rejected++
-			r.Reject(l.line, errors.New(`the video already has another state: change it with "likewise video"`))
+			r.reject(l.line, errors.New(`the video already has another state: change it with "likewise video"`))
 		}
 	}
 	if len(r.states) > 0 && !r.DryRun {

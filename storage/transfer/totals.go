@@ -26,7 +26,7 @@ func totalsColumns() []column {
 	return []column{reactionColumns()[1], {names: []string{"likes"}}, {names: []string{"dislikes"}, optional: true}}
 }
 
-// madeUpUser is the user that holds one like or one dislike of each imported total from number upwards.
+// madeUpUser holds one like or one dislike of an imported total. A total of n uses the users 1 to n, for every video.
 type madeUpUser struct {
 	reaction storage.Reaction
 	number   int // starts at 1
@@ -84,7 +84,7 @@ type TotalsPlan struct {
 // The Summary counts reactions, but Rejected counts lines.
 //
 // ImportTotals writes only the difference from the stored rows. So it needs no stored progress, and a repeat is always safe.
-func (im Importer) ImportTotals(ctx context.Context, file io.Reader, announce func(TotalsPlan)) (Summary, error) {
+func (im Importer) ImportTotals(ctx context.Context, file io.ReaderAt, announce func(TotalsPlan)) (Summary, error) {
 	r := im.newRun()
 	videos, err := r.readTotals(file)
 	if err == nil {
@@ -110,20 +110,10 @@ func (im Importer) ImportTotals(ctx context.Context, file io.Reader, announce fu
 }
 
 // readTotals returns the valid lines of a file, and rejects the other lines.
-func (r *run) readTotals(file io.Reader) (videos []videoTotals, _ error) {
-	next, err := r.Format.newReader(file, totalsColumns())
-	if err != nil {
-		return nil, err
-	}
+func (r *run) readTotals(file io.ReaderAt) (videos []videoTotals, _ error) {
 	seen := map[string]bool{}
-	for {
-		l, err := next()
-		switch {
-		case errors.Is(err, io.EOF) && len(videos) == 0:
-			return nil, fmt.Errorf("%w: no line is valid", ErrFormat)
-		case errors.Is(err, io.EOF):
-			return videos, nil
-		case err != nil:
+	for l, err := range r.Format.lines(file, totalsColumns()) {
+		if err != nil {
 			return nil, err
 		}
 		totals, invalid := l.toTotals()
@@ -131,12 +121,15 @@ func (r *run) readTotals(file io.Reader) (videos []videoTotals, _ error) {
 			invalid = errors.New("video_id: an earlier line has the totals of this video")
 		}
 		if err := cmp.Or(l.problem, invalid); err != nil {
-			r.Rejected++
-			r.Reject(l.number, err)
+			r.reject(l.number, err)
 			continue
 		}
 		seen[l.fields[0]], videos = true, append(videos, totals)
 	}
+	if len(videos) == 0 {
+		return nil, fmt.Errorf("%w: no line is valid", ErrFormat)
+	}
+	return videos, nil
 }
 
 // toTotals validates a line of a file with totals. An empty or absent count is 0.
@@ -163,8 +156,7 @@ func (r *run) rejectDeleted(ctx context.Context, videos []videoTotals) ([]videoT
 		if states[v[0].video] != storage.VideoDeleted {
 			return false
 		}
-		r.Rejected++
-		r.Reject(v[0].line, errDeleted)
+		r.reject(v[0].line, errDeleted)
 		return true
 	}), err
 }
@@ -223,20 +215,20 @@ func (t *total) differences() iter.Seq2[int, storage.Reaction] {
 func (r *run) writeTotals(ctx context.Context, videos []videoTotals, count int) error {
 	r.chooseGroups(ctx)
 	always := time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC) // a made-up user has no live reaction to protect
-	var chunk []write
+	var chunk []Write
 	done := 0
 	for _, v := range videos {
 		for _, t := range v {
 			for number, desired := range t.differences() {
 				user := storage.MadeUpUser(madeUpUser{t.reaction, number}.name())
-				chunk = append(chunk, write{line: t.line, set: storage.Set{
+				chunk = append(chunk, Write{Line: t.line, Set: storage.Set{
 					Slot: r.SlotOf(t.video, user), Video: t.video, User: user, Desired: desired,
 					Cause: storage.CauseImport, ImportedTime: noTime(), ReplaceBefore: always,
 				}})
 				if done++; len(chunk) < chunkLines && done < count {
 					continue
 				}
-				slices.SortFunc(chunk, func(a, b write) int { return r.compareWrites(&a.set, &b.set) })
+				slices.SortFunc(chunk, func(a, b Write) int { return r.compareWrites(&a.Set, &b.Set) })
 				if err := r.commitAll(ctx, chunk, func() error { return nil }); err != nil {
 					return err
 				}

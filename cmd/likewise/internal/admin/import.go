@@ -29,7 +29,19 @@ type Import struct {
 	Rate      int  `placeholder:"N" help:"Import at most this many lines a second, to leave room for clients' writes. 0 turns the limit off."`
 	FormatFlags
 	cli.DatabaseFlags
-	JSON bool `name:"json" help:"Print the totals as JSON."`
+	JSON bool `name:"json" help:"Print the summary as JSON."`
+}
+
+// FormatFlags are the fields of transfer.Format as flags.
+type FormatFlags struct {
+	Columns   map[string]string `mapsep:"," placeholder:"FIELD=COLUMN,..." help:"Choose columns by name or by position from 1, as in user_id=voter,video_id=2."`
+	Like      []string          `placeholder:"VALUE" help:"Read only these values as likes. Unlisted values then mean NONE, or are rejected if --none is set."`
+	Dislike   []string          `placeholder:"VALUE" help:"Read these values as dislikes."`
+	None      []string          `placeholder:"VALUE" help:"Read these values as no reaction."`
+	Delimiter string            `placeholder:"TEXT" group:"Format:" help:"Split lines at this text. Default: a tab, comma, semicolon, | or ::, as in the first line."`
+	Quoting   string            `enum:",csv,backslash,none" default:"" placeholder:"STYLE" group:"Format:" help:"Read special characters as csv, with backslash escapes, or with none."`
+	FirstLine string            `enum:",header,data" default:"" placeholder:"KIND" group:"Format:" help:"Read the first line as a header or as data."`
+	DateOrder string            `enum:",dmy,mdy" default:"" placeholder:"ORDER" group:"Format:" help:"Read a date such as 5/1/2024 as dmy or mdy."`
 }
 
 // Help implements kong.HelpProvider.
@@ -48,7 +60,7 @@ func (c *Import) Validate() error {
 	return cmp.Or(cli.CheckRange("rate", c.Rate, 0, 10_000_000), transfer.Format(c.FormatFlags).Validate())
 }
 
-// Run imports the file and prints the totals.
+// Run imports the file and prints the summary.
 func (c *Import) Run(ctx context.Context, std cli.Streams) error {
 	store, stop, err := runStore(ctx, &c.DatabaseFlags)
 	if err != nil {
@@ -72,18 +84,18 @@ func (c *Import) Run(ctx context.Context, std cli.Streams) error {
 		},
 		Progress: func(done, total int64) { bar.Set(100 * done / total) },
 	}
-	var totals transfer.Summary
+	var summary transfer.Summary
 	if c.Totals {
-		totals, err = importer.ImportTotals(ctx, io.NewSectionReader(file, 0, size), func(plan transfer.TotalsPlan) {
+		summary, err = importer.ImportTotals(ctx, file, func(plan transfer.TotalsPlan) {
 			bar.Clear()
 			c.printPlan(std.Err, plan)
 		})
 	} else {
-		totals, err = importer.Import(ctx, io.NewSectionReader(file, 0, size))
+		summary, err = importer.Import(ctx, io.NewSectionReader(file, 0, size))
 	}
 	bar.Clear()
 	problems.printSums()
-	c.printReport(std, &report, totals)
+	c.printReport(std, &report, summary)
 	switch {
 	case errors.Is(err, transfer.ErrFormat):
 		return cli.WithStatus(cli.StatusUsage, err)
@@ -91,10 +103,10 @@ func (c *Import) Run(ctx context.Context, std cli.Streams) error {
 		return cli.WithStatus(cli.StatusRefused, fmt.Errorf("%w; add --again to accept that", err))
 	case err != nil:
 		err = fmt.Errorf("%w; repeat the command to continue the import", explain(ctx, err))
-	case totals.Rejected > 0:
+	case summary.Rejected > 0:
 		err = cli.WithStatus(cli.StatusRefused, errors.New("some lines were rejected: correct them, and import them as a new file"))
 	}
-	return cmp.Or(c.printTotals(std.Out, totals, time.Since(began)), err)
+	return cmp.Or(c.printSummary(std.Out, summary, time.Since(began)), err)
 }
 
 // printPlan says what an import of totals will change, and how much disk space that takes.
@@ -109,12 +121,12 @@ func (c *Import) printPlan(w io.Writer, plan transfer.TotalsPlan) {
 	}
 }
 
-func (c *Import) printTotals(w io.Writer, totals transfer.Summary, elapsed time.Duration) error {
+func (c *Import) printSummary(w io.Writer, summary transfer.Summary, elapsed time.Duration) error {
 	if c.JSON {
-		return cli.PrintJSON(w, totals)
+		return cli.PrintJSON(w, summary)
 	}
 	_, err := fmt.Fprintf(w, "%d changed, %d unchanged, %d of erased users, %d done earlier, %d rejected, in %.1f s\n",
-		totals.Changed, totals.Unchanged, totals.Erased, totals.Skipped, totals.Rejected, elapsed.Seconds())
+		summary.Changed, summary.Unchanged, summary.Erased, summary.Skipped, summary.Rejected, elapsed.Seconds())
 	return err
 }
 
@@ -146,7 +158,7 @@ func runStore(ctx context.Context, database *cli.DatabaseFlags) (_ *sqlstore.Sto
 	}, nil
 }
 
-// openSeekable is like openInput, but copies a pipe to a temporary file, because an import reads its input twice.
+// openSeekable is like openInput, but copies a pipe to a temporary file, because an import reads its input more than once.
 func openSeekable(name string) (file *os.File, size int64, err error) {
 	input, err := openInput(name)
 	if err != nil {

@@ -3,7 +3,9 @@ package admin
 import (
 	"fmt"
 	"io"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"likewise/cmd/likewise/internal/cli"
@@ -21,15 +23,15 @@ type importReport struct {
 	added, switched, removed int
 }
 
-// firstLines holds the outcomes with the lowest line numbers, sorted.
-type firstLines []transfer.Outcome
+// firstLines holds the writes with the lowest line numbers, sorted.
+type firstLines []transfer.Write
 
-func (f firstLines) with(o transfer.Outcome) firstLines {
-	i, _ := slices.BinarySearchFunc(f, o.Line, func(kept transfer.Outcome, line int) int { return kept.Line - line })
+func (f firstLines) with(o transfer.Write) firstLines {
+	i, _ := slices.BinarySearchFunc(f, o.Line, func(kept transfer.Write, line int) int { return kept.Line - line })
 	return slices.Insert(f, i, o)[:min(len(f)+1, shownLines)]
 }
 
-func (r *importReport) add(o transfer.Outcome) {
+func (r *importReport) add(o transfer.Write) {
 	r.first = r.first.with(o)
 	r.desired[o.Set.Desired]++
 	switch {
@@ -45,13 +47,13 @@ func (r *importReport) add(o transfer.Outcome) {
 	}
 }
 
-func (c *Import) printReport(std cli.Streams, report *importReport, totals transfer.Summary) {
+func (c *Import) printReport(std cli.Streams, report *importReport, summary transfer.Summary) {
 	if c.DryRun && c.JSON {
 		report.printPreview(std.Err)
 	} else if c.DryRun {
 		report.printPreview(std.Out)
 	}
-	if totals.Lost == 0 {
+	if summary.Lost == 0 {
 		return
 	}
 	for _, o := range report.lost {
@@ -61,7 +63,7 @@ func (c *Import) printReport(std cli.Streams, report *importReport, totals trans
 	if c.Overwrite {
 		reason = "a reaction from after the import's first start"
 	}
-	fmt.Fprintf(std.Err, "%s lost against %s\n", cli.Plural(totals.Lost, "line"), reason)
+	fmt.Fprintf(std.Err, "%s lost against %s\n", cli.Plural(summary.Lost, "line"), reason)
 }
 
 func (r *importReport) printPreview(w io.Writer) {
@@ -80,4 +82,29 @@ func (r *importReport) printPreview(w io.Writer) {
 	_ = table.Flush() // a failed write to a terminal cannot be reported
 	fmt.Fprintf(w, "\nread: %d LIKE, %d DISLIKE, %d NONE\n", r.desired[storage.Like], r.desired[storage.Dislike], r.desired[storage.None])
 	fmt.Fprintf(w, "dry run, nothing was stored: the import would add %d, switch %d and remove %d reactions\n", r.added, r.switched, r.removed)
+}
+
+// examplesPerProblem is the number of lines that an import prints for each kind of problem.
+const examplesPerProblem = 5
+
+// lineProblems prints the first lines with each kind of problem, and counts the other lines.
+// A problem's kind is its text without the line's own values, which follow ", have ".
+type lineProblems struct {
+	out    io.Writer
+	counts map[string]int
+}
+
+func (p lineProblems) add(line int, problem error) {
+	kind, _, _ := strings.Cut(problem.Error(), ", have ")
+	if p.counts[kind]++; p.counts[kind] <= examplesPerProblem {
+		fmt.Fprintf(p.out, "line %d: %v\n", line, problem)
+	}
+}
+
+func (p lineProblems) printSums() {
+	for _, kind := range slices.Sorted(maps.Keys(p.counts)) {
+		if more := p.counts[kind] - examplesPerProblem; more > 0 {
+			fmt.Fprintf(p.out, "%s: %s\n", cli.Plural(more, "more line"), kind)
+		}
+	}
 }
