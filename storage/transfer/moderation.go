@@ -93,7 +93,8 @@ func Clear(ctx context.Context, store *sqlstore.Store, user storage.UserID, back
 }
 
 // Merge moves the reactions of the user From to the user To, who must differ. Reactions keep their times.
-// If To has a row or a tombstone for a video, To keeps it. Reactions to deleted videos stay with From.
+// If To has a row or a tombstone for a video, To keeps it. From keeps its reaction if To has a tombstone,
+// or if the video is deleted.
 type Merge struct {
 	// Store must be running.
 	Store    *sqlstore.Store
@@ -119,7 +120,9 @@ func (m Merge) Run(ctx context.Context) (copied int, _ erasure.Undone, _ error) 
 			if reply.Result.Changed {
 				copied++
 			}
-			selected = append(selected, chunk[i])
+			if reply.Result.Reaction != storage.None { // an earlier merge in the other direction may have left the tombstone
+				selected = append(selected, chunk[i])
+			}
 		}
 		return selected, m.checkErasures(ctx, chunk) // an erasure may have begun during the writes
 	})

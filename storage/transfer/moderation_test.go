@@ -35,14 +35,26 @@ func TestMergeKeepsChoicesOfNewAccount(t *testing.T) {
 	copied, undone, err := db.merge("old", "new")
 	require.NoError(t, err)
 	require.Equal(t, 2, copied)
-	require.Equal(t, erasure.Undone{Removed: 4, Left: 1}, undone)
+	require.Equal(t, erasure.Undone{Removed: 3, Left: 2}, undone)
 	rows, _ := db.conn.Query(t.Context(), `SELECT user_id || ' ' || video_id || ' ' || reaction::TEXT || ' ' || left((updated_at AT TIME ZONE 'UTC')::TEXT, 4)
-		FROM reactions WHERE reaction <> 0`)
+		FROM reactions WHERE reaction <> 0 AND video_id <> 'undone'`)
 	stored, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	require.NoError(t, err)
 	require.ElementsMatch(t, []string{"new both 2 2019", "new free 2 2020", "new disabled 1 2020", "old deleted 1 2020"}, stored)
-	require.Equal(t, 6, db.number("SELECT count(*) FROM changes WHERE cause = 4"))
+	require.Equal(t, 5, db.number("SELECT count(*) FROM changes WHERE cause = 4"))
 	require.Zero(t, storagetest.Drift(t, db.conn))
+}
+
+func TestMergeInOtherDirectionLosesNothing(t *testing.T) {
+	t.Parallel()
+	db := newDatabase(t)
+	db.load(header + "ann,cat,1,2020-01-01\n")
+	_, _, err := db.merge("ann", "bob")
+	require.NoError(t, err)
+	_, undone, err := db.merge("bob", "ann")
+	require.NoError(t, err)
+	require.Equal(t, erasure.Undone{Left: 1}, undone)
+	require.Equal(t, 1, db.number("SELECT count(*) FROM reactions WHERE reaction <> 0"))
 }
 
 func TestMergeRefusesErasedUsers(t *testing.T) {

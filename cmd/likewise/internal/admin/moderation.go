@@ -92,7 +92,8 @@ func (c *userMerge) Run(ctx context.Context, std cli.Streams) error {
 	from, _ := storage.EncodeUserID(c.Old)
 	to, _ := storage.EncodeUserID(c.New)
 	copied, undone, err := transfer.Merge{Store: store, SlotOf: slotOf, From: from, To: to}.Run(ctx)
-	err = explainUndo(ctx, std, undone, err, "the video is deleted, or the old account is still reacting; in that case, repeat the command")
+	err = explainUndo(ctx, std, undone, err, `the video is deleted, the new account has taken its reaction back, or the old account is still reacting; `+
+		`repeat the command, or remove the rest with "likewise user clear"`)
 	if c.JSON {
 		return cmp.Or(err, cli.PrintJSON(std.Out, map[string]int{"added": copied, "removed": undone.Removed, "left": undone.Left}))
 	}
